@@ -181,47 +181,6 @@ func TestFullDiskLosesNothing(t *testing.T) {
 	})
 }
 
-// A full disk gets room again; but where one is dead nobody would ever hear what became of its tasks, nor replace them.
-func TestADeadDiskIsNotOfferedAndHidesNoEnd(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, nil).ready()
-		defer r.end()
-		offered := func(want bool) {
-			t.Helper()
-			all := r.leader.Registers()
-			last := all[len(all)-1]
-			if last.GetDiskFull() == want || strings.Contains(strings.Join(last.GetWithheld(), ""), "cannot be written to (read-only file system)") == want {
-				t.Errorf("offered: %v, %q; want %v", !last.GetDiskFull(), last.GetWithheld(), want)
-			}
-		}
-		r.launch(frameworkInfo(), command("a"))
-		r.world.fillDisk(syscall.EROFS)
-		r.launch(frameworkInfo(), command("b"))
-		r.wantStates("b", lost)
-		offered(false)
-		r.world.fillDisk(nil) // nothing waits to be written
-		time.Sleep(2 * time.Second)
-		r.settle()
-		offered(true)
-
-		r.world.fillDisk(syscall.EROFS)
-		r.exit("a", isolate.Exit{Code: 2})
-		r.wantStates("a", begins, runs)
-		time.Sleep(time.Minute)
-		r.settle()
-		r.wantStates("a", begins, runs, failed)
-		offered(false)
-		r.world.fillDisk(nil)
-		time.Sleep(2 * time.Second)
-		r.settle()
-		r.wantStates("a", begins, runs, failed)
-		offered(true)
-		if n := len(r.agent.State().Tasks); n != 0 || len(r.driver.Running()) != 0 {
-			t.Errorf("%d tasks are left, %v run", n, r.driver.Running())
-		}
-	})
-}
-
 // TestKilledAtAnyPoint kills the agent before every single effect it has on disk,
 // containers and link, lets the next one carry on, and checks what must hold:
 // no task runs twice, no terminal status is lost, updates come in order.

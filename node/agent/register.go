@@ -59,6 +59,10 @@ func (a *Agent) register() {
 		}
 	}
 	for _, t := range a.work.Sorted() {
+		if t.Done() { // on a dead disk its state is still that of before, and no update would follow
+			m.Ended = append(m.Ended, &protocol.Reconcile_Task{FrameworkId: t.Launch.GetFrameworkId(), TaskId: t.Info().GetTaskId()})
+			continue
+		}
 		m.Tasks = append(m.Tasks, a.work.TaskProto(t))
 		tell(t.Framework)
 	}

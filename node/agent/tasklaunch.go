@@ -11,6 +11,7 @@ import (
 	"muster/isolate"
 	"muster/isolate/crash"
 	"muster/node/agent/checkpoint"
+	"muster/node/agent/leader"
 	"muster/node/agent/sandbox"
 	"muster/node/agent/supervise"
 	"muster/node/agent/verdict"
@@ -93,7 +94,8 @@ func (a *Agent) launched(t *workload.Task, err error) {
 		return
 	}
 	if err != nil {
-		t.Updates = nil
+		t.Delivery.Stop() // while the disk hung STARTING may have been told
+		t.Updates, t.Acked, t.Delivery = nil, 0, leader.Delivery{}
 		a.removeWaiting(t)
 		a.refuse(t, &refusal{verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED,
 			fmt.Sprintf("the agent cannot checkpoint the task: %v", err)})

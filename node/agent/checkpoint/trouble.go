@@ -15,9 +15,9 @@ const patience = 10 * time.Second
 func (j *Journal) fail(err error) {
 	if j.failing == nil {
 		j.log.Error("journal cannot be written; tasks are not started until it can", "path", j.path, "err", err)
-		j.tell(0, err)
 	}
 	j.failing = err
+	j.tell(0, err) // each time: a disk that was full may be dead now
 }
 
 func (j *Journal) succeed() {

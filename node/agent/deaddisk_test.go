@@ -1,0 +1,119 @@
+package agent
+
+import (
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/isolate"
+)
+
+// A full disk gets room again; but where one is dead nobody would ever hear what became of its tasks, nor replace them.
+func TestADeadDiskIsNotOfferedAndHidesNoEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, nil).ready()
+		defer r.end()
+		offered := func(want bool) {
+			t.Helper()
+			all := r.leader.Registers()
+			last := all[len(all)-1]
+			if last.GetDiskFull() == want || strings.Contains(strings.Join(last.GetWithheld(), ""), "cannot be written to (read-only file system)") == want {
+				t.Errorf("offered: %v, %q; want %v", !last.GetDiskFull(), last.GetWithheld(), want)
+			}
+		}
+		r.launch(frameworkInfo(), command("a"))
+		r.world.fillDisk(syscall.EROFS)
+		r.launch(frameworkInfo(), command("b"))
+		r.wantStates("b", lost)
+		offered(false)
+		r.world.fillDisk(nil) // nothing waits to be written
+		time.Sleep(2 * time.Second)
+		r.settle()
+		offered(true)
+
+		r.world.fillDisk(syscall.EROFS)
+		r.exit("a", isolate.Exit{Code: 2})
+		r.wantStates("a", begins, runs)
+		time.Sleep(time.Minute)
+		r.settle()
+		r.wantStates("a", begins, runs, failed)
+		offered(false)
+		r.world.fillDisk(nil)
+		time.Sleep(2 * time.Second)
+		r.settle()
+		r.wantStates("a", begins, runs, failed)
+		offered(true)
+		if n := len(r.agent.State().Tasks); n != 0 || len(r.driver.Running()) != 0 {
+			t.Errorf("%d tasks are left, %v run", n, r.driver.Running())
+		}
+	})
+}
+
+func TestAnEndThatWasToldUnwrittenIsNotTakenBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, nil).ready()
+		defer r.end()
+		r.launch(frameworkInfo(), command("a"))
+		r.world.fillDisk(syscall.EROFS)
+		r.exit("a", isolate.Exit{Code: 2})
+		time.Sleep(time.Minute)
+		r.settle()
+		r.wantStates("a", begins, runs, failed)
+
+		before := len(r.leader.Registers())
+		r.leader.Term++
+		r.connect()
+		r.world.fillDisk(nil) // which it tells by registering, too
+		time.Sleep(2 * time.Second)
+		r.settle()
+		since := r.leader.Registers()[before:]
+		if len(since) < 2 {
+			t.Fatalf("%d registrations", len(since))
+		}
+		for _, m := range since {
+			if len(m.GetTasks()) != 0 || len(m.GetEnded()) != 1 {
+				t.Errorf("it registers with the tasks %v, and as ended %v", m.GetTasks(), m.GetEnded())
+			}
+		}
+	})
+}
+
+func TestALaunchWhoseWriteHangsAndFailsIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, nil).ready()
+		defer r.end()
+		hung := make(chan struct{})
+		r.world.during = func() { <-hung }
+		r.launch(frameworkInfo(), command("a"))
+		time.Sleep(time.Minute)
+		r.settle()
+		r.wantStates("a", begins)
+		close(hung)
+		time.Sleep(2 * time.Second)
+		r.settle()
+		r.wantStates("a", begins, lost)
+		if n := len(r.agent.State().Tasks); n != 0 {
+			t.Errorf("%d tasks are left", n)
+		}
+	})
+}
+
+func TestAFullDiskMayDie(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, nil).ready()
+		defer r.end()
+		r.launch(frameworkInfo(), command("a"))
+		r.world.fillDisk(syscall.ENOSPC)
+		r.exit("a", isolate.Exit{Code: 2})
+		time.Sleep(time.Minute)
+		r.settle()
+		r.wantStates("a", begins, runs)
+		r.world.fillDisk(syscall.EIO)
+		time.Sleep(time.Minute)
+		r.settle()
+		r.wantStates("a", begins, runs, failed)
+		r.world.fillDisk(nil)
+	})
+}
