@@ -49,7 +49,7 @@ func nodeRemoveCommand() *cobra.Command {
 		if err := nodes.GetJSON(c.Context(), membersPath, &list); err != nil {
 			return err
 		}
-		m, err := removable(list, args[0])
+		m, err := removable(list, args[0], force)
 		if err != nil {
 			return err
 		}
@@ -71,9 +71,9 @@ seconds; its agent and its tasks are gone. One that is alive should rather leave
 	return c
 }
 
-// removable finds the member that text names, as peers.Pick takes it. Of several it is the one that is silent: a machine
-// whose disk was replaced has joined again under its old name.
-func removable(list []peers.MemberInfo, text string) (peers.MemberInfo, error) {
+// removable finds the member that text names, as peers.Pick takes it. Of several with that very name it is the one that
+// is silent: a machine whose disk was replaced has joined again under its old name. Who forces it may mean one that lives.
+func removable(list []peers.MemberInfo, text string, force bool) (peers.MemberInfo, error) {
 	m, err := peers.Pick(list, peers.MemberInfo.Called, text)
 	e := (*peers.NameError)(nil)
 	switch {
@@ -81,10 +81,12 @@ func removable(list []peers.MemberInfo, text string) (peers.MemberInfo, error) {
 		return m, err
 	case !e.Several:
 		return m, fmt.Errorf("no member is called %q; there are:%s", text, e.List())
+	case force || slices.ContainsFunc(e.Choices, func(c peers.Called) bool { return c.Name != text }):
+		return m, err
 	}
-	silent := slices.DeleteFunc(slices.Clone(list), func(m peers.MemberInfo) bool { return m.Alive })
-	if one, none := peers.Pick(silent, peers.MemberInfo.Called, text); none == nil {
-		return one, nil
+	silent := slices.DeleteFunc(slices.Clone(list), func(m peers.MemberInfo) bool { return m.Alive || m.Name != text })
+	if len(silent) == 1 {
+		return silent[0], nil
 	}
 	return m, err
 }
