@@ -218,6 +218,18 @@ func TestJobsRunAfterTheClockWasSetBack(t *testing.T) {
 	w.is("nightly", "1 runs with 1 tasks, 1 succeeded, 0 failed")
 }
 
+func TestALeaderWithoutTheTimeHasNoJobRunTwice(t *testing.T) {
+	w := newWorld(t, nightly+"}")
+	w.pass(14*time.Hour + 35*time.Minute)
+	w.ends(mesos.TaskState_TASK_FINISHED)
+	right := w.now
+	w.now = time.Unix(0, 0)
+	w.lead()
+	w.now = right.Add(time.Minute) // 2:30 could still be made up for
+	w.lead()
+	w.is("nightly", "0 runs with 0 tasks, 1 succeeded, 0 failed")
+}
+
 func TestADueRunIsSkippedWhileTheJobRuns(t *testing.T) {
 	for policy, want := range map[string]string{"ALLOW": "2 runs with 2 tasks, 0 succeeded, 0 failed", "FORBID": "1 runs with 1 tasks, 0 succeeded, 0 failed"} {
 		w := newWorld(t, nightly+`,"concurrencyPolicy":"`+policy+`"}`)

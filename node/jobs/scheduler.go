@@ -220,7 +220,9 @@ func (s *Scheduler) strike(now time.Time, j *job) {
 		}
 		last := j.clock.Due
 		j.clock.Due = now
-		if now.Sub(last) < patience && (c.Concurrency != Forbid || len(s.runsOf(j.ID)) == 0) {
+		// A leader whose clock was far behind has made it look missed.
+		ran := !j.clock.Last.Before(last) && now.Sub(j.clock.Last) > time.Minute
+		if !ran && now.Sub(last) < patience && (c.Concurrency != Forbid || len(s.runsOf(j.ID)) == 0) {
 			s.begin(now, j, last, last.Add(patience))
 		}
 		s.write(clockKeys+j.ID, j.clock)
