@@ -21,8 +21,6 @@ var (
 	// ErrUncertain: leadership was lost while the operation was under way. It
 	// may be committed, now or by the next leader.
 	ErrUncertain = errors.New("leadership lost before the operation's fate was known")
-	// ErrTooNew: the operation was not taken; a member's version would pass over it.
-	ErrTooNew = errors.New("not all members of the quorum know this operation yet: upgrade them first")
 	// ErrDeposed is the cause that ends OnLead's context when this node no longer leads.
 	ErrDeposed = errors.New("no longer the leader")
 	// ErrStopped is the cause that ends OnLead's context when Run ends.

@@ -228,12 +228,12 @@ func TestANewKindOfOperationWaitsForTheUpgradeOfAll(t *testing.T) {
 		c.grow(3, 3, 0)
 		l := c.leader(time.Second)
 		older.Store(true)
-		if err := propose(l, memberOp("x")); !errors.Is(err, ErrTooNew) || l.State().Member("x") != nil {
+		if err := propose(l, memberOp("x")); !errors.Is(err, registry.ErrTooNew) || l.State().Member("x") != nil {
 			t.Errorf("while one is older: %v", err)
 		}
 		older.Store(false)
 		unmet.Store(true)
-		if err := propose(l, memberOp("x")); !errors.Is(err, ErrTooNew) {
+		if err := propose(l, memberOp("x")); !errors.Is(err, registry.ErrTooNew) {
 			t.Errorf("while one may be older: %v", err)
 		}
 		unmet.Store(false)

@@ -122,7 +122,7 @@ func (q *Quorum) raftConfig() *raft.Config {
 // wait. It never blocks. done is called once, from another goroutine, and must
 // not block: with nil when the operation is committed and applied; with the
 // registry's error when every replica refused it alike; with ErrNotLeader, ErrBusy or
-// ErrTooNew when it was not taken; or with ErrUncertain. Operations are applied
+// registry.ErrTooNew when it was not taken; or with ErrUncertain. Operations are applied
 // in the order they were proposed. op may not be changed afterwards.
 func (q *Quorum) Propose(op *registry.Op, done func(error)) {
 	q.mu.Lock()
@@ -149,7 +149,7 @@ func (q *Quorum) known(op *registry.Op) error {
 	}
 	for _, member := range q.replica.members() {
 		if q.knows(member) < op.Kind() {
-			return fmt.Errorf("%w: %s", ErrTooNew, member)
+			return fmt.Errorf("%w: %s", registry.ErrTooNew, member)
 		}
 	}
 	return nil

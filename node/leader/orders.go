@@ -236,7 +236,7 @@ func orderStatus(err error) int {
 		return http.StatusBadRequest
 	case errors.Is(err, consensus.ErrNotLeader):
 		return http.StatusMisdirectedRequest
-	case errors.Is(err, consensus.ErrUncertain), errors.Is(err, consensus.ErrBusy), errors.Is(err, consensus.ErrTooNew), errors.Is(err, errLate), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, consensus.ErrUncertain), errors.Is(err, consensus.ErrBusy), errors.Is(err, registry.ErrTooNew), errors.Is(err, errLate), errors.Is(err, context.DeadlineExceeded):
 		return http.StatusServiceUnavailable
 	}
 	return http.StatusInternalServerError

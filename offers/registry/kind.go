@@ -1,9 +1,16 @@
 package registry
 
-import "google.golang.org/protobuf/reflect/protoreflect"
+import (
+	"errors"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
 
 // A kind of operation is known by its number in Op. A version passes over kinds that came
 // after it, so none may be proposed before all that keep the registry know it.
+
+// ErrTooNew: an operation was not taken; a member's version would pass over it.
+var ErrTooNew = errors.New("not all members of the quorum know this operation yet: upgrade them first")
 
 // CommonKind is the newest kind that every version knows.
 const CommonKind = 30

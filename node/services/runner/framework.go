@@ -23,14 +23,11 @@ type framework[C Core[E], E any] struct {
 	session atomic.Pointer[client.Session]
 	begun   bool
 	running sync.WaitGroup
-
-	mu    sync.Mutex
-	calls []*scheduler.Call // in the order in which they are to be made
-	wake  chan struct{}
+	outbox  *outbox
 }
 
 func newFramework[C Core[E], E any](r *Runner[C, E], id string) *framework[C, E] {
-	return &framework[C, E]{r: r, id: id, wake: make(chan struct{}, 1)}
+	return &framework[C, E]{r: r, id: id, outbox: newOutbox()}
 }
 
 func (f *framework[C, E]) wait() { f.running.Wait() }
@@ -41,7 +38,7 @@ func (f *framework[C, E]) begin(ctx context.Context, info *mesos.FrameworkInfo) 
 		return
 	}
 	f.begun = true
-	f.running.Go(func() { f.deliver(ctx) })
+	f.running.Go(func() { f.outbox.deliver(ctx, f.call) })
 	f.running.Go(func() {
 		for ctx.Err() == nil {
 			if info.Id = nil; f.id != "" {
@@ -97,41 +94,17 @@ func (f *framework[C, E]) handle(ctx context.Context, s *client.Session, e *sche
 	return nil
 }
 
-func (f *framework[C, E]) send(calls []*scheduler.Call) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.calls = append(f.calls, calls...)
-	select {
-	case f.wake <- struct{}{}:
-	default:
-	}
-}
-
-// deliver makes the calls. One that fails is not made again: the Core hears of its tasks, and of offers, anew
+// call makes a call of the Core. One that fails is not made again: the Core hears of its tasks, and of offers, anew
 // when there is another session.
-func (f *framework[C, E]) deliver(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-f.wake:
-		}
-		f.mu.Lock()
-		calls := f.calls
-		f.calls = nil
-		f.mu.Unlock()
-		for n, c := range calls {
-			calls[n] = nil // thousands may wait, with all that their tasks are told
-			s := f.session.Load()
-			if s == nil {
-				continue // there were no offers and no tasks
-			}
-			if c.GetUpdateFramework() != nil {
-				c.UpdateFramework.FrameworkInfo.Id = s.FrameworkID()
-			}
-			if err := s.Call(ctx, c); err != nil && ctx.Err() == nil {
-				f.r.cfg.Log.Info("call not taken", "store", f.r.cfg.Store, "call", c.GetType().String(), "err", err)
-			}
-		}
+func (f *framework[C, E]) call(ctx context.Context, c *scheduler.Call) {
+	s := f.session.Load()
+	if s == nil {
+		return // there were no offers and no tasks
+	}
+	if c.GetUpdateFramework() != nil {
+		c.UpdateFramework.FrameworkInfo.Id = s.FrameworkID()
+	}
+	if err := s.Call(ctx, c); err != nil && ctx.Err() == nil {
+		f.r.cfg.Log.Info("call not taken", "store", f.r.cfg.Store, "call", c.GetType().String(), "err", err)
 	}
 }

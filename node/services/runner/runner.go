@@ -229,7 +229,7 @@ func (r *Runner[C, E]) step(ctx context.Context, core C, f *framework[C, E]) (er
 	if len(events) > 0 {
 		r.cfg.Publish(events)
 	}
-	f.send(calls)
+	f.outbox.put(calls)
 	return nil
 }
 
@@ -245,8 +245,8 @@ func (r *Runner[C, E]) store(ctx context.Context, writes []*registry.Entry) erro
 			err := r.propose(ctx, &registry.Op{Op: &registry.Op_StageEntries{StageEntries: &registry.StageEntries{
 				Store: &r.cfg.Store, Entries: part, Part: proto.Uint32(uint32(i)), Last: proto.Bool(i == len(parts)-1),
 			}}})
-			if err != nil && i == 0 {
-				break // a member of an earlier version does not know it; nothing is stored yet
+			if errors.Is(err, registry.ErrTooNew) {
+				break // parts that were staged count for nothing without the last
 			}
 			if err != nil || i == len(parts)-1 {
 				return err

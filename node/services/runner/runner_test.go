@@ -118,7 +118,9 @@ func TestALargeChangeIsStoredAsAWhole(t *testing.T) {
 					Propose: func(op *registry.Op, done func(error)) {
 						switch {
 						case old && op.GetStageEntries() != nil:
-							done(errors.New("too new"))
+							done(registry.ErrTooNew)
+						case !old && op.GetStageEntries() == nil:
+							t.Errorf("dead after %d operations: a part is proposed by itself", lives)
 						case left == 0:
 							die()
 						default:

@@ -1,0 +1,40 @@
+package runner
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/node/client"
+	"muster/offers/mesos"
+	"muster/offers/mesos/scheduler"
+)
+
+func TestASlowAgentHoldsUpNoOtherCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		accept := func(op *mesos.Offer_Operation) *scheduler.Call {
+			return &scheduler.Call{Accept: &scheduler.Call_Accept{Operations: []*mesos.Offer_Operation{op}}}
+		}
+		destroy, launch, kill := accept(&mesos.Offer_Operation{Destroy: &mesos.Offer_Operation_Destroy{}}), accept(client.Launch()), &scheduler.Call{}
+		takes := map[*scheduler.Call]time.Duration{destroy: 5 * time.Second, launch: time.Second}
+		o, began, made := newOutbox(), time.Now(), make(chan time.Duration, 3)
+		o.put([]*scheduler.Call{destroy, launch, kill})
+		ctx, stop := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		running.Go(func() {
+			o.deliver(ctx, func(_ context.Context, c *scheduler.Call) {
+				made <- time.Since(began)
+				time.Sleep(takes[c])
+			})
+		})
+		got := []time.Duration{<-made, <-made, <-made}
+		if want := []time.Duration{0, headStart, headStart + time.Second}; !slices.Equal(got, want) {
+			t.Errorf("the calls are made after %v, want %v", got, want)
+		}
+		stop()
+		running.Wait()
+	})
+}
