@@ -98,3 +98,25 @@ func TestTheRegistryIsThereWhileTimeoutsChange(t *testing.T) {
 		time.Sleep(time.Second)
 	})
 }
+
+// Lines were slow for a while. Afterwards no leader waits much longer than those who would replace it.
+func TestALeaderGivesUpTimeoutsThatAreFarTooLong(t *testing.T) {
+	for _, trip := range []time.Duration{200 * time.Millisecond, 400 * time.Millisecond, 700 * time.Millisecond} {
+		virtual(t, func(t *testing.T) {
+			cl := newCluster(t, nil)
+			cl.grow(3, 3, 0)
+			cl.net.delay(trip / 2)
+			time.Sleep(4 * time.Minute)
+			cl.net.delay(0)
+			time.Sleep(20 * time.Minute)
+			if l := cl.leader(time.Second); l.timing().Heartbeat > slack*l.cfg.Heartbeat {
+				t.Errorf("long after round trips of %v the leader's heartbeat is %v", trip, l.timing().Heartbeat)
+			}
+			calm := cl.term()
+			time.Sleep(5 * time.Minute)
+			if now := cl.term(); now > calm {
+				t.Errorf("long after round trips of %v terms go on from %d to %d", trip, calm, now)
+			}
+		})
+	}
+}

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"io/fs"
@@ -37,44 +38,38 @@ const keptEvents = 64
 const historyFile = "history.json"
 
 // history is what this node has done and suffered. It is kept in a file, for
-// people: nothing depends on it.
+// people: nothing depends on it, and nobody waits for it, since the disk may hang.
 type history struct {
 	mu     sync.Mutex
-	path   string // "" until Run
 	events []Event
+	added  chan struct{} // wakes keepHistory
 }
 
 // open reads what earlier runs left.
 func (h *history) open(dir string) error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.path = filepath.Join(dir, historyFile)
-	b, err := os.ReadFile(h.path)
+	b, err := os.ReadFile(filepath.Join(dir, historyFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	return json.Unmarshal(b, &h.events)
 }
 
-// add notes an event. The error is that of the file.
-func (h *history) add(e Event) error {
+func (h *history) add(e Event) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if len(h.events) >= keptEvents {
 		h.events = append([]Event(nil), h.events[len(h.events)-keptEvents+1:]...)
 	}
 	h.events = append(h.events, e)
-	if h.path == "" {
-		return nil
+	select {
+	case h.added <- struct{}{}:
+	default:
 	}
-	b, err := json.Marshal(h.events)
-	if err != nil {
-		return err
-	}
-	return durable.WriteFile(h.path, b, 0o600)
 }
 
 func (h *history) list() []Event {
@@ -86,7 +81,22 @@ func (h *history) list() []Event {
 // note keeps an event.
 func (q *Quorum) note(e Event) {
 	e.Time = time.Now()
-	if err := q.history.add(e); err != nil {
-		q.cfg.Log.Debug("event not kept", "what", e.What, "err", err)
+	q.history.add(e)
+}
+
+// keepHistory writes the file after each event, until ctx has ended and the last one is in it.
+func (q *Quorum) keepHistory(ctx context.Context) {
+	for ctx.Err() == nil || len(q.history.added) > 0 {
+		select {
+		case <-ctx.Done():
+		case <-q.history.added:
+			b, err := json.Marshal(q.history.list())
+			if err == nil {
+				err = durable.WriteFile(filepath.Join(q.cfg.Dir, historyFile), b, 0o600)
+			}
+			if err != nil {
+				q.cfg.Log.Debug("events not kept", "err", err)
+			}
+		}
 	}
 }

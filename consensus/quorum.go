@@ -64,7 +64,7 @@ func New(cfg Config, tr Transport) (*Quorum, error) {
 	q := &Quorum{
 		cfg: cfg, tr: tr, raftLog: newRaftLog(cfg.Log),
 		cut: make(chan struct{}, 1), news: make(chan heard, 1), bids: make(chan uint64, 1), changed: make(chan struct{}),
-		released: map[string]time.Time{}, trips: newRoundTrips(),
+		released: map[string]time.Time{}, trips: newRoundTrips(), history: history{added: make(chan struct{}, 1)},
 	}
 	q.replica = newReplica(q.configured)
 	return q, nil

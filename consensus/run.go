@@ -19,6 +19,11 @@ func (q *Quorum) Run(ctx context.Context) error {
 	if err := q.history.open(q.cfg.Dir); err != nil {
 		q.cfg.Log.Warn("earlier events not read", "err", err)
 	}
+	var keeper sync.WaitGroup
+	noting, noted := context.WithCancel(context.WithoutCancel(ctx)) // the end of a leadership is an event, too
+	keeper.Go(func() { q.keepHistory(noting) })
+	defer keeper.Wait()
+	defer noted()
 	if err := q.loadFit(); err != nil {
 		q.cfg.Log.Warn("the distance of voters not read", "err", err)
 	}

@@ -146,12 +146,20 @@ const enoughChange = 1.3
 // away for it: its followers, who need not, have changed by then.
 const patientLeader = 3 * time.Second
 
+// A leader's timeouts may be up to slack times as long as they have to be: how soon it is replaced is up to the others.
+// With longer ones it would go on beside the next leader, and send heartbeats more rarely than its followers expect them.
+// It bears those for slackFor, since after a start on a busy machine answers come late for a while.
+const (
+	slack    = 2
+	slackFor = time.Minute
+)
+
 // tempo is what pace knows of the terms, from one attempt to the next.
 type tempo struct {
 	elect.Tempo
 	term   uint64
 	died   bool      // a stream broke that another had opened, since this term began
-	misfit time.Time // since when a leader's timeouts are too short
+	misfit time.Time // since when a leader's timeouts are too short, or far too long
 	began  time.Time // this attempt
 }
 
@@ -203,7 +211,7 @@ func (q *Quorum) saveFit(fit float64) {
 
 // keepTempo says whether raft is to start again with other timeouts. A leader gives the leadership
 // away first; it need not where it would only become slower for machines that are late, nor where it is
-// more patient than it has to be: how soon it is replaced is up to the others.
+// a little more patient than it has to be.
 func (q *Quorum) keepTempo(r *raft.Raft, now time.Time) bool {
 	t := &q.tempo
 	if term := r.CurrentTerm(); term != t.term {
@@ -219,10 +227,13 @@ func (q *Quorum) keepTempo(r *raft.Raft, now time.Time) bool {
 	if next.fit < before.fit*enoughChange && before.fit < next.fit*enoughChange {
 		next.fit = before.fit
 	}
+	borne := patientLeader
 	if leads {
 		next.doubled = min(next.doubled, before.doubled)
 		if !q.alone(r) && next.times() < before.times() {
-			next = before
+			if borne = slackFor; before.times() <= slack*next.times() {
+				next = before
+			}
 		}
 	}
 	switch {
@@ -233,7 +244,7 @@ func (q *Quorum) keepTempo(r *raft.Raft, now time.Time) bool {
 		if t.misfit.IsZero() {
 			t.misfit = now
 		}
-		if now.Sub(t.misfit) >= patientLeader {
+		if now.Sub(t.misfit) >= borne {
 			r.LeadershipTransfer() // where that fails it is tried again
 		}
 		return false
