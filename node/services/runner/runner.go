@@ -64,6 +64,8 @@ type Runner[C Core[E], E any] struct {
 	cfg Config[C, E]
 	id  atomic.Value // a string: its framework's ID, as it is stored
 
+	storing chan struct{} // held while something is stored: any other write would discard the parts that are staged
+
 	mu    sync.Mutex
 	open  bool // Lead runs
 	queue []job[C]
@@ -81,7 +83,7 @@ func New[C Core[E], E any](cfg Config[C, E]) *Runner[C, E] {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	return &Runner[C, E]{cfg: cfg, wake: make(chan struct{}, 1)}
+	return &Runner[C, E]{cfg: cfg, storing: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
 }
 
 // Lead runs the Core until ctx ends. One that fails, or decides what cannot be stored, is made anew of
@@ -239,6 +241,8 @@ const maxStored = 1 << 19
 
 // store has the registry take in all writes or none.
 func (r *Runner[C, E]) store(ctx context.Context, writes []*registry.Entry) error {
+	r.storing <- struct{}{} // its holder ends with the leadership, too
+	defer func() { <-r.storing }()
 	parts := split(writes)
 	if len(parts) > 1 {
 		for i, part := range parts {
