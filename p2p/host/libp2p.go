@@ -166,10 +166,13 @@ func (g Gate) InterceptAddrDial(p peer.ID, a ma.Multiaddr) bool {
 	if _, err := a.ValueForProtocol(ma.P_QUIC_V1); err == nil && !IsRelayed(a) && g.ByTCP != nil && g.ByTCP(p) {
 		return false
 	}
+	return g.allowAt(p, a)
+}
+func (g Gate) allowAt(p peer.ID, a ma.Multiaddr) bool {
 	return g.allow(p) && (g.Direct == nil || IsRelayed(a) || g.Direct(identity.PeerOf(p)))
 }
 func (g Gate) InterceptSecured(d network.Direction, p peer.ID, c network.ConnMultiaddrs) bool {
-	return d == network.DirInbound && g.allow(p) || d == network.DirOutbound && g.InterceptAddrDial(p, c.RemoteMultiaddr())
+	return d == network.DirInbound && g.allow(p) || d == network.DirOutbound && g.allowAt(p, c.RemoteMultiaddr())
 }
 
 func isUnsupported(err error) bool {
