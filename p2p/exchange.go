@@ -30,6 +30,43 @@ const (
 // connecting, so that a node that has just come knows the leader at once, and
 // when a pulse shows that the other side knows of a newer leadership.
 
+// firstExchange is what a node that has just started waits for: until then it knows few members, or none.
+type firstExchange struct {
+	made <-chan struct{}
+	done func()
+	due  time.Time // where nobody has answered by then, nobody waits any longer
+}
+
+// firstExchangeWithin is what connecting, greeting and exchanging take between far sites.
+const firstExchangeWithin = 3 * time.Second
+
+func newFirstExchange() firstExchange {
+	made := make(chan struct{})
+	return firstExchange{made: made, done: sync.OnceFunc(func() { close(made) }), due: time.Now().Add(firstExchangeWithin)}
+}
+
+func (f firstExchange) pending() bool {
+	select {
+	case <-f.made:
+		return false
+	default:
+		return true
+	}
+}
+
+// AwaitDirectory returns when another member has told this node all that it knows, so that who is not in the directory
+// is really unknown. It waits only in the first seconds after a start, and not where this node has never met another.
+func (m *Mesh) AwaitDirectory(ctx context.Context) {
+	if !m.first.pending() || !m.Met() {
+		return
+	}
+	select {
+	case <-m.first.made:
+	case <-time.After(time.Until(m.first.due)):
+	case <-ctx.Done():
+	}
+}
+
 // exchange says whether it has heard all that the other side knows.
 func (m *Mesh) exchange(ctx context.Context, with peer.ID) bool {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
@@ -95,7 +132,9 @@ func (m *Mesh) swap(s host.Stream, indexes func() ([]byte, error)) (whole bool) 
 		}
 		_ = s.CloseWrite() // its failure shows as the reader's
 	})
-	whole = m.receive(s)
+	if whole = m.receive(s); whole {
+		m.first.done()
+	}
 	wg.Wait()
 	// A peer that knows others and has not heard of this node is not the only one.
 	if mine != nil && len(index) != directory.IndexEach && slices.ContainsFunc(news, func(raw []byte) bool { return bytes.Equal(raw, mine.Raw) }) {

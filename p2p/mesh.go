@@ -41,6 +41,7 @@ type Mesh struct {
 	swaps    *host.Limit     // exchanges of the directory that are answered
 	asking   *host.Limit     // and those that are asked for
 	learning chan struct{}   // held during an exchange that is asked for
+	first    firstExchange
 
 	issuing        atomic.Uint64 // number of the authority that makes certificates now
 	fullyConnected atomic.Bool   // with all that it chose of many
@@ -90,7 +91,7 @@ func New(cfg Config) (*Mesh, error) {
 	m := &Mesh{
 		cfg: cfg, log: cfg.Log, id: id, self: self, directory: directory.New(id.Peer, cfg.AliveTimeout), wakers: newWakers(),
 		swaps: host.NewLimit(maxSwapsEach, maxSwaps), asking: host.NewLimit(1, maxSwaps),
-		learning: make(chan struct{}, 1), record: directory.Record{Name: cfg.Name},
+		learning: make(chan struct{}, 1), first: newFirstExchange(), record: directory.Record{Name: cfg.Name},
 	}
 	if m.host, err = m.newHost(); err != nil {
 		return nil, fmt.Errorf("mesh: %w", err)

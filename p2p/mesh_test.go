@@ -49,6 +49,18 @@ func TestStreamsReachMembers(t *testing.T) {
 	}
 }
 
+func TestANodeThatStartsAgainSoonKnowsAll(t *testing.T) {
+	c := p2ptest.New(t, 3, loud)
+	c.Connected()
+	for range 10 {
+		c.Stop(2)
+		m := c.Start(2)
+		if m.AwaitDirectory(t.Context()); len(m.Directory().Nodes()) != 3 {
+			t.Fatalf("it knows %v", m.Directory().Nodes())
+		}
+	}
+}
+
 // A daemon that is told to stop while it starts has not failed.
 func TestAMeshThatIsStoppedWhileItStartsDoesNotFail(t *testing.T) {
 	c := p2ptest.New(t, 1, loud)

@@ -131,7 +131,8 @@ func intervalOf(pulse [pulseSize]byte) time.Duration {
 
 // handlePulse notes a pulse. If its sender knows of a newer leadership or has a newer
 // record than what gossip has brought, the sender is asked: gossip may lose a
-// message, most of all when two nodes have only just met.
+// message, most of all when two nodes have only just met. So it is while no exchange has
+// succeeded: of two nodes that dial each other at once, both may leave it to the other.
 func (m *Mesh) handlePulse(p peer.ID, every time.Duration, pulse [pulseSize]byte) {
 	m.directory.Contact(identity.PeerOf(p), m.holds(every), time.Now())
 	theirs := directory.Version{
@@ -139,7 +140,8 @@ func (m *Mesh) handlePulse(p peer.ID, every time.Duration, pulse [pulseSize]byte
 		Led:    binary.BigEndian.Uint64(pulse[16:]),
 		Record: binary.BigEndian.Uint64(pulse[24:]),
 	}
-	if m.directory.Misses(identity.PeerOf(p), theirs, time.Now()) && m.asking.Enter(string(p)) { // once at a time, whatever its pulses claim
+	misses := m.first.pending() || m.directory.Misses(identity.PeerOf(p), theirs, time.Now())
+	if misses && m.asking.Enter(string(p)) { // once at a time, whatever its pulses claim
 		if !m.host.Go(func(ctx context.Context) {
 			defer m.asking.Leave(string(p))
 			if m.exchange(ctx, p) {

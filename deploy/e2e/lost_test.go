@@ -136,4 +136,11 @@ func TestMajorityLost(t *testing.T) {
 		m, err := leader.Members(t.Context())
 		return err == nil && len(m.Nodes) == 3 && slices.ContainsFunc(m.Nodes, func(n cluster.Member) bool { return !n.Alive && n.Name != "" })
 	})
+	var all struct{ Away []struct{ Node string } }
+	if err := leader.JSON(t.Context(), "/muster/v1/oversubscription?node=*", &all); err != nil || len(all.Away) != 1 {
+		t.Fatalf("away are %+v, %v", all.Away, err)
+	}
+	if err := leader.JSON(t.Context(), "/muster/v1/oversubscription?node="+all.Away[0].Node, &all); err == nil || !strings.Contains(err.Error(), "is silent") {
+		t.Errorf("asked by its name: %v", err)
+	}
 }

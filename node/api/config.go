@@ -24,7 +24,7 @@ type Config struct {
 	// Verbosity is that of this node's log; nil: it is as it is.
 	Verbosity *Verbosity
 	// AgentID returns the ID of the agent whose node a text names; nil: agents are named by their IDs.
-	AgentID func(text string) (string, error)
+	AgentID func(ctx context.Context, text string) (string, error)
 	// Leader returns the address of the leader's API; "" if there is none now. nil: this node is taken for it.
 	Leader func() string
 	// Figures returns the cluster's, as another node that leads tells them, by the names of metrics; nil: this node's count.

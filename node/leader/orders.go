@@ -169,7 +169,7 @@ func Answer(w http.ResponseWriter, answer any, err error) {
 // nothing, and the next one is asked.
 func (l *Leader) haveDone(o order, body []byte, w http.ResponseWriter, r *http.Request) {
 	ctx := r.Context()
-	if named, err := l.peers.Find(r.PathValue("peer")); err == nil && r.PathValue("peer") != "" && named.Peer == l.mesh.ID() && r.URL.Query().Get("force") != "" {
+	if named, err := l.peers.Find(r.Context(), r.PathValue("peer")); err == nil && r.PathValue("peer") != "" && named.Peer == l.mesh.ID() && r.URL.Query().Get("force") != "" {
 		http.Error(w, "refused: who is shut out does not hear the answer: ask another node, or run `muster leave`", http.StatusBadRequest)
 		return
 	}

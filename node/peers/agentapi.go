@@ -31,7 +31,7 @@ func (p *Peers) AgentAPIs(here http.Handler) map[string]http.Handler {
 	transport := p.Transport(OperateProtocol)
 	transport.MaxIdleConnsPerHost = 8 // who follows the output of tasks asks several times a second
 	h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		to, err := p.Find(r.PathValue("node"))
+		to, err := p.Find(r.Context(), r.PathValue("node"))
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusNotFound)
 			return
@@ -118,6 +118,9 @@ func (c *carried) Unwrap() http.ResponseWriter { return c.ResponseWriter }
 
 // silence says that a member cannot be asked.
 func silence(d directory.Node) error {
+	if d.LastSeen.IsZero() {
+		return fmt.Errorf("node %s is silent: is its daemon running?", d.Name)
+	}
 	return fmt.Errorf("node %s is silent since %s: is its daemon running?", d.Name, d.LastSeen.UTC().Format(time.RFC3339))
 }
 

@@ -1,6 +1,8 @@
 package peers
 
 import (
+	"cmp"
+	"context"
 	"slices"
 	"time"
 
@@ -8,6 +10,18 @@ import (
 	"muster/p2p/directory"
 	"muster/p2p/identity"
 )
+
+// everyMember is the directory's nodes and the missing ones, by name.
+func (p *Peers) everyMember(ctx context.Context) []directory.Node {
+	p.mesh.AwaitDirectory(ctx)
+	all := p.mesh.Directory().Nodes()
+	for _, m := range p.missing(all) {
+		labels := map[string]string{HostLabel: m.Hostname, AgentLabel: m.AgentID}
+		all = append(all, directory.Node{Peer: m.Peer, Record: directory.Record{Name: cmp.Or(m.Name, string(m.Peer)), Labels: labels}, LastSeen: m.LastSeen})
+	}
+	slices.SortFunc(all, func(a, b directory.Node) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Peer, b.Peer)) })
+	return all
+}
 
 // missing are the members that the directory of the mesh does not tell of: they have been silent for an hour, or
 // since this node was started. The registry has them. Before a leader is heard of, the log tells at least who votes.

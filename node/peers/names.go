@@ -2,6 +2,7 @@ package peers
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -116,10 +117,34 @@ func CalledAs(d directory.Node) Called {
 	return Called{Peer: d.Peer, Name: d.Name, Hostname: d.Labels[HostLabel], Agent: d.Labels[AgentLabel], Address: machineAddress(d.Addresses)}
 }
 
+// Find returns the member that a text names, as Pick does; "" is this node.
+func (p *Peers) Find(ctx context.Context, text string) (directory.Node, error) {
+	self := p.mesh.ID()
+	if text == "" || text == string(self) {
+		return directory.Node{Peer: self}, nil
+	}
+	if d, known := p.mesh.Directory().Node(identity.PeerID(text)); known {
+		return d, nil
+	}
+	d, err := p.pick(ctx, text)
+	if err != nil {
+		return d, fmt.Errorf("node: %w", err)
+	}
+	return d, nil
+}
+
+// pick looks among the nodes that were heard of, and then among all members.
+func (p *Peers) pick(ctx context.Context, text string) (directory.Node, error) {
+	if d, err := Pick(p.mesh.Directory().Nodes(), CalledAs, text); err == nil {
+		return d, nil
+	}
+	return Pick(p.everyMember(ctx), CalledAs, text)
+}
+
 // AgentID returns the ID of the agent of the node that text names. An ID that no node tells of
 // may be of one that was forgotten, or whose version does not tell.
-func (p *Peers) AgentID(text string) (string, error) {
-	d, err := Pick(p.mesh.Directory().Nodes(), CalledAs, text)
+func (p *Peers) AgentID(ctx context.Context, text string) (string, error) {
+	d, err := p.pick(ctx, text)
 	if e := (*NameError)(nil); errors.As(err, &e) && !e.Several && strings.Contains(text, "-S") {
 		return text, nil
 	}

@@ -81,7 +81,7 @@ func (p *Peers) Anywhere(here http.Handler) http.Handler {
 			p.gather(w, r, own)
 			return
 		}
-		switch to, err := p.Find(name); {
+		switch to, err := p.Find(r.Context(), name); {
 		case err != nil:
 			http.Error(w, err.Error(), http.StatusNotFound)
 		case to.Peer == p.mesh.ID():
@@ -95,22 +95,6 @@ func (p *Peers) Anywhere(here http.Handler) http.Handler {
 			PassOn(w, response)
 		}
 	})
-}
-
-// Find returns the member that a text names, as Pick does; "" is this node.
-func (p *Peers) Find(text string) (directory.Node, error) {
-	self := p.mesh.ID()
-	if text == "" || text == string(self) {
-		return directory.Node{Peer: self}, nil
-	}
-	if d, known := p.mesh.Directory().Node(identity.PeerID(text)); known {
-		return d, nil
-	}
-	d, err := Pick(p.mesh.Directory().Nodes(), CalledAs, text)
-	if err != nil {
-		return d, fmt.Errorf("node: %w", err)
-	}
-	return d, nil
 }
 
 // Ask asks one member what was asked here. The error says which node it is about.
@@ -146,7 +130,7 @@ func (p *Peers) gather(w http.ResponseWriter, r *http.Request, own Report) {
 	}
 	ctx, cancel := context.WithTimeoutCause(r.Context(), 2*AskPatience, errors.New("it takes too long"))
 	defer cancel()
-	members := p.mesh.Directory().Nodes()
+	members := p.everyMember(ctx)
 	answers, errs := make([]json.RawMessage, len(members)), make([]error, len(members))
 	slots := make(chan struct{}, askAtOnce)
 	var asked sync.WaitGroup

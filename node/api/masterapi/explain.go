@@ -30,7 +30,7 @@ func (m *masterAPI) explain(w http.ResponseWriter, r *http.Request) error {
 	if name := query.Get("agent"); name != "" {
 		what.Agent = &name
 		if m.cfg.AgentID != nil {
-			id, err := m.cfg.AgentID(name)
+			id, err := m.cfg.AgentID(r.Context(), name)
 			if err != nil {
 				return api.Refuse(http.StatusBadRequest, "agent: %v", err)
 			}
