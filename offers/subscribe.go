@@ -250,3 +250,13 @@ func withID(info *mesos.FrameworkInfo, id string) *mesos.FrameworkInfo {
 	c.Id = cluster.FrameworkID(id)
 	return c
 }
+
+// activate lets a framework be made offers, once it has a stream that is served.
+func (m *Master) activate(f *cluster.Framework) {
+	if f.Active() || !f.Subscribed() || f.Session.Link == nil {
+		return
+	}
+	m.Enter(f, cluster.FrameworkActive)
+	m.Allocator.ActivateFramework(m.Now, f.ID)
+	m.Inverse.Forgive(f)
+}

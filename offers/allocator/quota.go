@@ -55,25 +55,6 @@ func (q *quota) set() bool { return !q.guarantees.Empty() || !q.limits.Empty() }
 // counting what roles above it may.
 func (q *quota) claims() bool { return !q.need.Sub(q.owed).Empty() }
 
-// SetWeight makes a role's share count as that of weight roles among its
-// siblings; 1 is the default. What is not above zero is ignored.
-func (a *Allocator) SetWeight(now time.Time, name string, weight float64) {
-	a.observe(now)
-	if !(weight > 0) {
-		return
-	}
-	r := a.role(name)
-	r.users++ // for the length of this function
-	if had, has := r.below.weight != 1, weight != 1; has && !had {
-		r.users++
-	} else if had && !has {
-		a.release(r)
-	}
-	r.below.weight = weight
-	r.below.touch()
-	a.release(r)
-}
-
 // Charged is what counts against the quota of a role: the reservations of its
 // tree, and the unreserved firm scalars that the tree was offered or uses.
 func (a *Allocator) Charged(name string) resource.Quantities {

@@ -2,6 +2,7 @@ package allocator
 
 import (
 	"strings"
+	"time"
 )
 
 // role is a node of the tree of roles. Below the root stand the roles without
@@ -130,4 +131,23 @@ func (c *client) path() []*item {
 		path[i] = &r.below
 	}
 	return path
+}
+
+// SetWeight makes a role's share count as that of weight roles among its
+// siblings; 1 is the default. What is not above zero is ignored.
+func (a *Allocator) SetWeight(now time.Time, name string, weight float64) {
+	a.observe(now)
+	if !(weight > 0) {
+		return
+	}
+	r := a.role(name)
+	r.users++ // for the length of this function
+	if had, has := r.below.weight != 1, weight != 1; has && !had {
+		r.users++
+	} else if had && !has {
+		a.release(r)
+	}
+	r.below.weight = weight
+	r.below.touch()
+	a.release(r)
 }

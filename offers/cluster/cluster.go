@@ -11,6 +11,7 @@ import (
 	"muster/offers/mesos"
 	"muster/offers/operation"
 	"muster/offers/registry"
+	"muster/offers/resource"
 	"muster/offers/task"
 	"muster/offers/timers"
 )
@@ -39,7 +40,7 @@ type Cluster struct {
 	Lost                lostTasks
 	Executing           Index[string, *Agent]      // agents with executors, by framework
 	ResumableSessions   Index[string, *Framework]  // those that may be resumed, by session, as the registry had them at the start
-	AwaitingTaskStatus  Index[string, string]      // frameworks with tasks that awaiting_status.go is about, by the agent of these
+	AwaitingTaskStatus  Index[string, string]      // frameworks with tasks that pending_tasks.go is about, by the agent of these
 	LessOn              func(*Agent)               // hears that an agent has a task or an operation less
 	CutLink             func(a *Agent, why string) // ends an agent's link, if it has one
 	Allocator           *allocator.Allocator
@@ -105,4 +106,12 @@ func OfferID(id string) *mesos.OfferID { return &mesos.OfferID{Value: proto.Stri
 // After arms a timer that fires when d has passed.
 func (c *Cluster) After(d time.Duration, fire func()) *timers.Timer {
 	return c.Timers.Set(c.Now.Add(d), fire)
+}
+
+// Recover gives back what a framework was offered or used on an agent; refuse is
+// for how long the framework does not want it again.
+func (c *Cluster) Recover(framework, agent string, r resource.Set, refuse *time.Duration) {
+	if !r.Empty() {
+		c.Allocator.Recover(c.Now, framework, agent, r, refuse)
+	}
 }

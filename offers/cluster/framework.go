@@ -54,7 +54,7 @@ type Framework struct {
 	ended          recent.Set[string]                 // operations, the same
 	Calls          ratelimit.Bucket                   // of those it may make
 	QueuedCalls    []queuedCall                       // calls that wait for its session to be announced again
-	Unanswered     map[string]map[string]*PendingTask // by agent and task: see awaiting_status.go
+	Unanswered     map[string]map[string]*PendingTask // by agent and task: see pending_tasks.go
 	Used           resource.Set                       // scalars of tasks and executors
 	Offered        resource.Set                       // scalars of offers
 	Stale          staleness

@@ -37,16 +37,6 @@ func (m *Master) recoverFramework(r *registry.Framework) {
 	}
 }
 
-// activate lets a framework be made offers, once it has a stream that is served.
-func (m *Master) activate(f *cluster.Framework) {
-	if f.Active() || !f.Subscribed() || f.Session.Link == nil {
-		return
-	}
-	m.Enter(f, cluster.FrameworkActive)
-	m.Allocator.ActivateFramework(m.Now, f.ID)
-	m.Inverse.Forgive(f)
-}
-
 // recoverEndedFrameworks tells the view of the frameworks that the registry remembers.
 func (m *Master) recoverEndedFrameworks() {
 	for _, f := range m.Registry.EndedFrameworks() {

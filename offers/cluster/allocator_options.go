@@ -1,20 +1,10 @@
 package cluster
 
 import (
-	"time"
-
 	"muster/offers/allocator"
 	"muster/offers/mesos"
 	"muster/offers/resource"
 )
-
-// Recover gives back what a framework was offered or used on an agent; refuse is
-// for how long the framework does not want it again.
-func (c *Cluster) Recover(framework, agent string, r resource.Set, refuse *time.Duration) {
-	if !r.Empty() {
-		c.Allocator.Recover(c.Now, framework, agent, r, refuse)
-	}
-}
 
 // Options is what the allocator has to know of a framework.
 func (f *Framework) Options() allocator.FrameworkOptions {

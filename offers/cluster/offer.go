@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -9,15 +8,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/offers/mesos"
-	"muster/offers/mesos/scheduler"
 	"muster/offers/resource"
 	"muster/offers/timers"
-	"muster/offers/view"
 )
-
-// DefaultRefusal is how long a framework is not offered again what it declined
-// without saying how long.
-const DefaultRefusal = 5 * time.Second
 
 // Offer is one outstanding offer. Its resources count as used while it is out.
 type Offer struct {
@@ -34,36 +27,6 @@ type Offer struct {
 // SortedOffers returns a framework's offers, the oldest first.
 func (f *Framework) SortedOffers() []*Offer { return ByNumber(f.Offers) }
 
-// TakeOffer ends an offer; what becomes of its resources is the caller's to say.
-func (c *Cluster) TakeOffer(o *Offer) {
-	c.Timers.Stop(o.Expiry)
-	delete(c.Offers, o.ID)
-	delete(o.Framework.Offers, o.ID)
-	delete(o.Agent.Offers, o.ID)
-	o.Agent.Offered = o.Agent.Offered.Sub(o.Resources)
-	o.Framework.Offered = o.Framework.Offered.Sub(o.Resources.Scalars())
-	if f := o.Framework; f.Silence.Lasts > 0 && len(f.Offers) == 0 {
-		c.Allocator.Ration(f.ID, true)
-	}
-	c.Dirty.Usage(o.Framework, o.Agent)
-	c.Publish(view.OfferRemovedEvent(o.ID))
-}
-
-// Discard ends an offer without a word to its framework.
-func (c *Cluster) Discard(o *Offer, refuse *time.Duration) {
-	c.TakeOffer(o)
-	c.Recover(o.Framework.ID, o.Agent.ID, o.Resources, refuse)
-}
-
-// Rescind takes an offer back and tells its framework.
-func (c *Cluster) Rescind(o *Offer, refuse *time.Duration) {
-	c.Discard(o, refuse)
-	c.Event(o.Framework, &scheduler.Event{
-		Type:    scheduler.Event_RESCIND.Enum(),
-		Rescind: &scheduler.Event_Rescind{OfferId: OfferID(o.ID)},
-	})
-}
-
 // silence is that a framework has let an offer expire: the others come first, and until
 // it answers it is offered one agent at a time.
 type silence struct {
@@ -77,15 +40,6 @@ func (c *Cluster) EndSilence(f *Framework) {
 	f.Silence = silence{}
 	c.Allocator.Mute(f.ID, false)
 	c.Allocator.Ration(f.ID, false)
-}
-
-// Refusal returns for how long declined resources are not to be offered again.
-func Refusal(f *mesos.Filters) *time.Duration {
-	d := DefaultRefusal
-	if s := f.GetRefuseSeconds(); !math.IsNaN(s) && s >= 0 {
-		d = duration(s)
-	}
-	return &d
 }
 
 func (f *Framework) OrAll(roles []string) []string {

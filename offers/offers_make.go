@@ -1,0 +1,66 @@
+package offers
+
+import (
+	"slices"
+
+	"muster/offers/cluster"
+	"muster/offers/mesos"
+	"muster/offers/mesos/scheduler"
+	"muster/offers/resource"
+	"muster/offers/view"
+)
+
+// offersPerEvent keeps an event within what a link carries: an offer takes one or two
+// kilobytes, and what an agent has attributes and reservations for.
+const offersPerEvent = 1000
+
+// makeOffers asks the allocator who is offered what and tells each framework.
+func (m *Master) makeOffers() {
+	if next := m.Allocator.Next(); next.IsZero() || next.After(m.Now) {
+		return
+	}
+	made := map[string][]*mesos.Offer{}
+	var order []*cluster.Framework
+	for _, g := range m.Allocator.Allocate(m.Now) {
+		f, a := m.Frameworks[g.Framework], m.Agents[g.Agent]
+		res := g.Resources.Allocate(g.Role)
+		if f == nil || !f.Active() || a == nil || !m.Offerable(a) {
+			m.Recover(g.Framework, g.Agent, res, nil)
+			continue
+		}
+		o := m.addOffer(f, a, g.Role, res)
+		full := o.Message()
+		m.Publish(view.OfferEvent(full))
+		if made[f.ID] == nil {
+			order = append(order, f)
+		}
+		made[f.ID] = append(made[f.ID], f.Caps.Offer(full, o.Resources))
+	}
+	for _, f := range order {
+		for some := range slices.Chunk(made[f.ID], offersPerEvent) {
+			m.Event(f, &scheduler.Event{
+				Type:   scheduler.Event_OFFERS.Enum(),
+				Offers: &scheduler.Event_Offers{Offers: some},
+			})
+		}
+	}
+}
+
+func (m *Master) addOffer(f *cluster.Framework, a *cluster.Agent, role string, res resource.Set) *cluster.Offer {
+	o := &cluster.Offer{Framework: f, Agent: a, Role: role, Resources: res, Made: m.Now}
+	o.ID, o.Number = m.IDs.Offer()
+	m.Offers[o.ID] = o
+	f.Offers[o.ID] = o
+	if a.Offers == nil {
+		a.Offers = map[string]*cluster.Offer{}
+	}
+	a.Offers[o.ID] = o
+	a.Offered = a.Offered.Add(res)
+	f.Offered = f.Offered.Add(res.Scalars())
+	m.Dirty.Usage(f, a)
+	m.Inverse.Schedule(a)
+	if m.Config.OfferTimeout > 0 {
+		o.Expiry = m.After(m.Config.OfferTimeout, func() { m.expire(o) })
+	}
+	return o
+}

@@ -1,0 +1,32 @@
+package offers
+
+import (
+	"slices"
+
+	"muster/offers/cluster"
+	"muster/offers/resource"
+)
+
+// revive and suppress drop the whole call when a role is not one the framework has.
+func (m *Master) revive(f *cluster.Framework, roles []string) {
+	if !f.HasRoles(roles) {
+		return
+	}
+	f.Suppressed = resource.RolesWithout(f.Suppressed, f.OrAll(roles))
+	m.EndSilence(f)
+	m.Allocator.Revive(m.Now, f.ID, f.OrAll(roles))
+	m.demandAgain(f)
+	m.Inverse.Forgive(f)
+}
+
+func (m *Master) suppress(f *cluster.Framework, roles []string) {
+	if !f.HasRoles(roles) {
+		return
+	}
+	all := f.OrAll(roles)
+	f.Suppressed = slices.Compact(slices.Sorted(slices.Values(append(resource.RolesWithout(f.Suppressed, all), all...))))
+	m.Allocator.Suppress(f.ID, all)
+	if len(resource.RolesWithout(f.Roles, f.Suppressed)) == 0 {
+		f.Requests = nil
+	}
+}
