@@ -159,3 +159,50 @@ func applyError(err error) error {
 		return fmt.Errorf("%w: %w", ErrUncertain, err)
 	}
 }
+
+// Propose has an operation replicated and applied, together with others that
+// wait. It never blocks. done is called once, from another goroutine, and must
+// not block: with nil when the operation is committed and applied; with the
+// registry's error when every replica refused it alike; with ErrNotLeader, ErrBusy or
+// registry.ErrTooNew when it was not taken; or with ErrUncertain. Operations are applied
+// in the order they were proposed. op may not be changed afterwards.
+func (q *Quorum) Propose(op *registry.Op, done func(error)) {
+	q.mu.Lock()
+	open := q.open
+	q.mu.Unlock()
+	err := ErrNotLeader
+	if open != nil {
+		err = q.known(op)
+	}
+	if err == nil {
+		err = open.add(op, done)
+	}
+	if err != nil {
+		go done(err)
+	}
+}
+
+// known refuses an operation that a member would pass over: it would lack that fact for good
+// once it has made a snapshot. A voter that is taken back to an earlier version after such an
+// operation is not noticed: it has to leave the quorum first (role: worker).
+func (q *Quorum) known(op *registry.Op) error {
+	if q.cfg.Knows == nil || op.Kind() <= q.cfg.Common {
+		return nil
+	}
+	for _, member := range q.replica.members() {
+		if q.knows(member) < op.Kind() {
+			return fmt.Errorf("%w: %s", registry.ErrTooNew, member)
+		}
+	}
+	return nil
+}
+
+// knows is the newest kind of operation that a member's version knows. One that nobody has met since it ended, as after
+// a power failure, knows what the registry holds: else it could not have become a member, or nobody could have proposed it.
+func (q *Quorum) knows(member string) int {
+	kind := q.cfg.Knows(member)
+	if kind == 0 {
+		q.Read(func(s *registry.State) { kind = max(q.cfg.Common, s.Newest()) })
+	}
+	return kind
+}

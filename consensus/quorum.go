@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -70,33 +69,6 @@ func New(cfg Config, tr Transport) (*Quorum, error) {
 	return q, nil
 }
 
-// Bootstrap makes a cluster of this node alone, with ops as its first
-// operations. Only the node that founds a cluster calls it, once, before Run;
-// a second time it gives ErrBootstrapped.
-func (q *Quorum) Bootstrap(ops ...*registry.Op) error {
-	if q.started.Load() {
-		return errors.New("bootstrap: the quorum is running already")
-	}
-	trial := registry.NewState()
-	for _, op := range ops {
-		if err := trial.Apply(op); err != nil {
-			return fmt.Errorf("bootstrap: %w", err)
-		}
-	}
-	first, err := encodeOps(ops)
-	if err != nil {
-		return fmt.Errorf("bootstrap: %w", err)
-	}
-	s, err := openStore(q.cfg.Dir, q.raftLog)
-	if err != nil {
-		return fmt.Errorf("bootstrap: %w", err)
-	}
-	if err := errors.Join(s.bootstrap(q.raftConfig(), first), s.close()); err != nil {
-		return fmt.Errorf("bootstrap %s: %w", q.cfg.Dir, err)
-	}
-	return nil
-}
-
 // timing is the configuration with the timeouts as they are now.
 func (q *Quorum) timing() Config { return q.cfg.slower(q.stretched().times()) }
 
@@ -116,53 +88,6 @@ func (q *Quorum) raftConfig() *raft.Config {
 	c.TrailingLogs = trailingLogs
 	c.NoLegacyTelemetry = true
 	return c
-}
-
-// Propose has an operation replicated and applied, together with others that
-// wait. It never blocks. done is called once, from another goroutine, and must
-// not block: with nil when the operation is committed and applied; with the
-// registry's error when every replica refused it alike; with ErrNotLeader, ErrBusy or
-// registry.ErrTooNew when it was not taken; or with ErrUncertain. Operations are applied
-// in the order they were proposed. op may not be changed afterwards.
-func (q *Quorum) Propose(op *registry.Op, done func(error)) {
-	q.mu.Lock()
-	open := q.open
-	q.mu.Unlock()
-	err := ErrNotLeader
-	if open != nil {
-		err = q.known(op)
-	}
-	if err == nil {
-		err = open.add(op, done)
-	}
-	if err != nil {
-		go done(err)
-	}
-}
-
-// known refuses an operation that a member would pass over: it would lack that fact for good
-// once it has made a snapshot. A voter that is taken back to an earlier version after such an
-// operation is not noticed: it has to leave the quorum first (role: worker).
-func (q *Quorum) known(op *registry.Op) error {
-	if q.cfg.Knows == nil || op.Kind() <= q.cfg.Common {
-		return nil
-	}
-	for _, member := range q.replica.members() {
-		if q.knows(member) < op.Kind() {
-			return fmt.Errorf("%w: %s", registry.ErrTooNew, member)
-		}
-	}
-	return nil
-}
-
-// knows is the newest kind of operation that a member's version knows. One that nobody has met since it ended, as after
-// a power failure, knows what the registry holds: else it could not have become a member, or nobody could have proposed it.
-func (q *Quorum) knows(member string) int {
-	kind := q.cfg.Knows(member)
-	if kind == 0 {
-		q.Read(func(s *registry.State) { kind = max(q.cfg.Common, s.Newest()) })
-	}
-	return kind
 }
 
 // State returns a copy of what this node has applied. On a node that does not

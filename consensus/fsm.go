@@ -1,9 +1,7 @@
 package consensus
 
 import (
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"sync"
 
@@ -12,9 +10,6 @@ import (
 	"muster/consensus/elect"
 	"muster/offers/registry"
 )
-
-// snapshotVersion is the first byte of a snapshot; the encoded State follows.
-const snapshotVersion = 1
 
 // replica is the state machine under raft: the registry, and the committed
 // membership with the index that guards changes to it. Raft's goroutine writes,
@@ -152,38 +147,6 @@ func (f *replica) StoreConfiguration(index uint64, c raft.Configuration) {
 	f.configured(index)
 }
 
-// Snapshot copies the state; Persist encodes it while entries go on.
-func (f *replica) Snapshot() (raft.FSMSnapshot, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return snapshot{f.state.Clone()}, nil
-}
-
-// Restore replaces the state by a snapshot's.
-func (f *replica) Restore(r io.ReadCloser) error {
-	b, err := io.ReadAll(r)
-	if err != nil {
-		return fmt.Errorf("read snapshot: %w", err)
-	}
-	s, err := readSnapshot(b)
-	if err != nil {
-		return err
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.state = s
-	f.reached(f.snapshot)
-	return nil
-}
-
-// opened notes which snapshot comes next.
-func (f *replica) opened(m *raft.SnapshotMeta) {
-	f.mu.Lock()
-	f.snapshot = m.Index
-	f.mu.Unlock()
-	f.StoreConfiguration(m.ConfigurationIndex, m.Configuration)
-}
-
 func (f *replica) clone() *registry.State {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -208,18 +171,3 @@ func (f *replica) configIndex() uint64 {
 	defer f.mu.Unlock()
 	return f.configs
 }
-
-type snapshot struct{ state *registry.State }
-
-func (s snapshot) Persist(sink raft.SnapshotSink) error {
-	b, err := s.state.Encode()
-	if err == nil {
-		_, err = sink.Write(append([]byte{snapshotVersion}, b...))
-	}
-	if err != nil {
-		return fmt.Errorf("write snapshot: %w", errors.Join(err, sink.Cancel()))
-	}
-	return sink.Close()
-}
-
-func (s snapshot) Release() {}

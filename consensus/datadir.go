@@ -3,7 +3,6 @@ package consensus
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -192,55 +191,6 @@ func (s *store) close() error {
 		errs = append(errs, s.lock.Close())
 	}
 	return errors.Join(errs...)
-}
-
-// bootstrap writes the first two entries: this node as the only voter, and the
-// first operations. A crash between the two is made good by the next call.
-func (s *store) bootstrap(cfg *raft.Config, first []byte) error {
-	server := raft.Server{ID: cfg.LocalID, Address: raft.ServerAddress(cfg.LocalID)}
-	err := raft.BootstrapCluster(cfg, s.log, s.log, s.snaps, nil, raft.Configuration{Servers: []raft.Server{server}})
-	if errors.Is(err, raft.ErrCantBootstrap) && len(first) > 0 && s.halfBootstrapped() {
-		err = nil
-	}
-	switch {
-	case errors.Is(err, raft.ErrCantBootstrap):
-		return ErrBootstrapped
-	case err != nil:
-		return err
-	case len(first) == 0:
-		return nil
-	}
-	if err := s.log.StoreLog(&raft.Log{Index: 2, Term: 1, Type: raft.LogCommand, Data: first}); err != nil {
-		return err
-	}
-	return s.noteHeld(2)
-}
-
-func (s *store) halfBootstrapped() bool {
-	last, err := s.log.LastIndex()
-	if err != nil || last != 1 {
-		return false
-	}
-	var entry raft.Log
-	if s.log.GetLog(1, &entry) != nil {
-		return false
-	}
-	return entry.Term == 1 && entry.Type == raft.LogConfiguration
-}
-
-// snapshots tells of the membership a snapshot carries, which raft does not
-// hand to the state machine.
-type snapshots struct {
-	*raft.FileSnapshotStore
-	opened func(*raft.SnapshotMeta)
-}
-
-func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	meta, r, err := s.FileSnapshotStore.Open(id)
-	if err == nil {
-		s.opened(meta)
-	}
-	return meta, r, err
 }
 
 // lastCommand returns the index of the last operations in the log up to an entry, 0 if none are behind the snapshot.

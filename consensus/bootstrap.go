@@ -1,0 +1,71 @@
+package consensus
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/hashicorp/raft"
+
+	"muster/offers/registry"
+)
+
+// Bootstrap makes a cluster of this node alone, with ops as its first
+// operations. Only the node that founds a cluster calls it, once, before Run;
+// a second time it gives ErrBootstrapped.
+func (q *Quorum) Bootstrap(ops ...*registry.Op) error {
+	if q.started.Load() {
+		return errors.New("bootstrap: the quorum is running already")
+	}
+	trial := registry.NewState()
+	for _, op := range ops {
+		if err := trial.Apply(op); err != nil {
+			return fmt.Errorf("bootstrap: %w", err)
+		}
+	}
+	first, err := encodeOps(ops)
+	if err != nil {
+		return fmt.Errorf("bootstrap: %w", err)
+	}
+	s, err := openStore(q.cfg.Dir, q.raftLog)
+	if err != nil {
+		return fmt.Errorf("bootstrap: %w", err)
+	}
+	if err := errors.Join(s.bootstrap(q.raftConfig(), first), s.close()); err != nil {
+		return fmt.Errorf("bootstrap %s: %w", q.cfg.Dir, err)
+	}
+	return nil
+}
+
+// bootstrap writes the first two entries: this node as the only voter, and the
+// first operations. A crash between the two is made good by the next call.
+func (s *store) bootstrap(cfg *raft.Config, first []byte) error {
+	server := raft.Server{ID: cfg.LocalID, Address: raft.ServerAddress(cfg.LocalID)}
+	err := raft.BootstrapCluster(cfg, s.log, s.log, s.snaps, nil, raft.Configuration{Servers: []raft.Server{server}})
+	if errors.Is(err, raft.ErrCantBootstrap) && len(first) > 0 && s.halfBootstrapped() {
+		err = nil
+	}
+	switch {
+	case errors.Is(err, raft.ErrCantBootstrap):
+		return ErrBootstrapped
+	case err != nil:
+		return err
+	case len(first) == 0:
+		return nil
+	}
+	if err := s.log.StoreLog(&raft.Log{Index: 2, Term: 1, Type: raft.LogCommand, Data: first}); err != nil {
+		return err
+	}
+	return s.noteHeld(2)
+}
+
+func (s *store) halfBootstrapped() bool {
+	last, err := s.log.LastIndex()
+	if err != nil || last != 1 {
+		return false
+	}
+	var entry raft.Log
+	if s.log.GetLog(1, &entry) != nil {
+		return false
+	}
+	return entry.Term == 1 && entry.Type == raft.LogConfiguration
+}

@@ -1,0 +1,48 @@
+package elect
+
+import "fmt"
+
+// dropStandby removes standbys that may not stay, and dead ones that can be
+// replaced.
+func (t *tally) dropStandby() Change {
+	replaceable := len(t.candidates()) > 0
+	for _, m := range t.Members {
+		switch {
+		case m.Voter:
+		case !t.eligible(m.ID):
+			return Change{Remove, m.ID, "may not be a standby any more"}
+		case !m.Alive && replaceable:
+			return Change{Remove, m.ID, "dead, and another node can take its place"}
+		}
+	}
+	return Change{}
+}
+
+// wantedStandbys: those that are about to be promoted come on top.
+func (t *tally) wantedStandbys() int {
+	return t.Standbys + max(0, t.target-t.voters)
+}
+
+func (t *tally) trimStandbys() Change {
+	standbys, most := t.pick(func(m Member) bool { return !m.Voter }), t.wantedStandbys()
+	if t.heirApparent() {
+		most++
+	}
+	if len(standbys) <= most {
+		return Change{}
+	}
+	reason := fmt.Sprintf("%d standbys are enough", t.wantedStandbys())
+	if dead := t.pick(func(m Member) bool { return !m.Voter && !m.Alive }); len(dead) > 0 {
+		standbys, reason = dead, "dead, and "+reason
+	}
+	return Change{Remove, t.worst(standbys).ID, reason}
+}
+
+func (t *tally) addStandby() Change {
+	have := t.pick(func(m Member) bool { return !m.Voter && m.Alive })
+	candidates := t.candidates()
+	if len(have) >= t.wantedStandbys() || len(candidates) == 0 {
+		return Change{}
+	}
+	return Change{AddStandby, t.best(candidates)[0].ID, fmt.Sprintf("there were %d of %d standbys", len(have), t.wantedStandbys())}
+}

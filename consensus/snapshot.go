@@ -1,0 +1,76 @@
+package consensus
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/hashicorp/raft"
+
+	"muster/offers/registry"
+)
+
+// snapshotVersion is the first byte of a snapshot; the encoded State follows.
+const snapshotVersion = 1
+
+// Snapshot copies the state; Persist encodes it while entries go on.
+func (f *replica) Snapshot() (raft.FSMSnapshot, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return snapshot{f.state.Clone()}, nil
+}
+
+// Restore replaces the state by a snapshot's.
+func (f *replica) Restore(r io.ReadCloser) error {
+	b, err := io.ReadAll(r)
+	if err != nil {
+		return fmt.Errorf("read snapshot: %w", err)
+	}
+	s, err := readSnapshot(b)
+	if err != nil {
+		return err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.state = s
+	f.reached(f.snapshot)
+	return nil
+}
+
+// opened notes which snapshot comes next.
+func (f *replica) opened(m *raft.SnapshotMeta) {
+	f.mu.Lock()
+	f.snapshot = m.Index
+	f.mu.Unlock()
+	f.StoreConfiguration(m.ConfigurationIndex, m.Configuration)
+}
+
+type snapshot struct{ state *registry.State }
+
+func (s snapshot) Persist(sink raft.SnapshotSink) error {
+	b, err := s.state.Encode()
+	if err == nil {
+		_, err = sink.Write(append([]byte{snapshotVersion}, b...))
+	}
+	if err != nil {
+		return fmt.Errorf("write snapshot: %w", errors.Join(err, sink.Cancel()))
+	}
+	return sink.Close()
+}
+
+func (s snapshot) Release() {}
+
+// snapshots tells of the membership a snapshot carries, which raft does not
+// hand to the state machine.
+type snapshots struct {
+	*raft.FileSnapshotStore
+	opened func(*raft.SnapshotMeta)
+}
+
+func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	meta, r, err := s.FileSnapshotStore.Open(id)
+	if err == nil {
+		s.opened(meta)
+	}
+	return meta, r, err
+}
