@@ -187,3 +187,72 @@ type Driver interface {
 	// List names all containers that were started and not destroyed.
 	List() ([]ID, error)
 }
+
+var (
+	// ErrNotAttachable: the container has neither a terminal nor streams, or has ended.
+	ErrNotAttachable = errors.New("container cannot be attached to: it has neither a terminal nor streams, or has ended")
+	// ErrInputTaken: somebody else writes the container's input.
+	ErrInputTaken = errors.New("the container's input is taken")
+)
+
+// Attacher lets others write the input and read the output of containers with Terminal
+// or Streams while they run.
+type Attacher interface {
+	// AttachInput opens the input, which one has at a time.
+	AttachInput(ctx context.Context, id ID) (Input, error)
+	// AttachOutput opens the output from now on, which many may read. That of a debug
+	// container waits for the first of them.
+	AttachOutput(ctx context.Context, id ID) (Output, error)
+}
+
+// Input is what a container reads. Close leaves it open for another.
+type Input interface {
+	Write(p []byte) (int, error)
+	CloseWrite() error // the container reads the end of its input; on a terminal it gets a Ctrl-D
+	Resize(rows, columns uint16) error
+	Close() error
+}
+
+// Output is what a container writes.
+type Output interface {
+	// Next returns the next piece, and io.EOF once the container has ended and all was read.
+	Next() (Piece, error)
+	Close() error
+}
+
+// Piece is some output.
+type Piece struct {
+	Stderr bool // else stdout; a terminal has only that
+	Data   []byte
+}
+
+// Control changes containers while they run. Its verbs can be repeated, also by
+// a later daemon that does not know what an earlier one did. A container that
+// has ended takes them without effect.
+type Control interface {
+	// LimitCPU caps the CPUs that the container may keep busy. +Inf is back to
+	// the limit that it was given last, or none.
+	LimitCPU(id ID, cpus float64) error
+	// Freeze stops all processes of the container where they are. They keep
+	// their memory. A signal that ends a container thaws it.
+	Freeze(id ID) error
+	Thaw(id ID) error
+}
+
+// OwnNetwork reports whether c asks for a network namespace of its own.
+// Mesos: src/slave/containerizer/mesos/isolators/network/cni/cni.cpp, prepare.
+func OwnNetwork(c *mesos.ContainerInfo) bool {
+	if c.GetType() == mesos.ContainerInfo_DOCKER && c.GetDocker() != nil {
+		return c.GetDocker().GetNetwork() != mesos.ContainerInfo_DockerInfo_HOST
+	}
+	for _, n := range c.GetNetworkInfos() {
+		if Joined(n) {
+			return true
+		}
+	}
+	return false
+}
+
+// Joined reports whether n is a network to join: one without a name is the host's, as in Mesos,
+// unless ports are to be mapped, which there is nothing to map to on the host.
+func Joined(n *mesos.NetworkInfo) bool { return n.Name != nil || len(n.PortMappings) > 0 }

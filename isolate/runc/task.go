@@ -2,32 +2,20 @@ package runc
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"hash/fnv"
-	"io"
 	"maps"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/moby/sys/user"
-	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 
 	"muster/isolate"
 	"muster/isolate/quota"
 	"muster/isolate/runc/state"
 	"muster/offers/mesos"
-	"muster/offers/resource"
 )
-
-// minMemory is the least hard limit: the container's setup itself runs in it.
-// Mesos: src/slave/containerizer/mesos/isolators/cgroups/constants.hpp.
-const minMemory = 32 << 20
 
 // maxHostname is how long a host name may be.
 // Linux: include/uapi/linux/utsname.h, __NEW_UTS_LEN.
@@ -171,21 +159,6 @@ func named(env []string, hostname string) []string {
 	return append(slices.Clip(env), "HOSTNAME="+hostname)
 }
 
-// separable tells whether a container can do what it asks for as somebody who is nobody
-// on the host.
-func separable(r *state.Rights) bool {
-	return !r.HostPIDs && !r.HostIPC && !r.Privileged
-}
-
-// usersOf chooses a container's range of the host's users, above those that people and
-// services have. Two containers in some 65,000 share one.
-func usersOf(id isolate.ID) uint32 {
-	const first, last = 1 << 4, 1<<16 - 2 // the last range of all ends with the kernel's "nobody at all"
-	h := fnv.New32a()
-	_, _ = io.WriteString(h, string(id)) // a hash takes all
-	return (first + h.Sum32()%(last-first)) * state.UserRange
-}
-
 // join has the container run in a network namespace that was made for it, with
 // that network's files in its /etc.
 func join(task *state.Task, n *isolate.Network) error {
@@ -292,46 +265,6 @@ func command(c *mesos.CommandInfo) (string, []string, error) {
 	}
 }
 
-// identity is whom the command runs as.
-func identity(spec isolate.Spec) (*user.ExecUser, error) {
-	if spec.Root != nil && spec.Root.User != nil {
-		u := spec.Root.User
-		return &user.ExecUser{Uid: u.UID, Gid: u.GID, Sgids: u.Groups}, nil
-	}
-	return lookup(spec.User)
-}
-
-// lookup finds a user by name or number in the host's database.
-func lookup(name string) (*user.ExecUser, error) {
-	who, err := user.GetExecUserPath(name, &user.ExecUser{}, "/etc/passwd", "/etc/group")
-	if err != nil {
-		return nil, fmt.Errorf("%w: user %q: %w", isolate.ErrStart, name, err)
-	}
-	return who, nil
-}
-
-// giveSandbox gives the sandbox to the user.
-func giveSandbox(spec isolate.Spec, who *user.ExecUser) error {
-	if !filepath.IsAbs(spec.Sandbox) {
-		return fmt.Errorf("%w: sandbox %q is no absolute path", isolate.ErrStart, spec.Sandbox)
-	}
-	return spec.GiveSandbox(who.Uid, who.Gid)
-}
-
-// give gives directories of the host to a container's user.
-func give(dirs []string, uid, gid int) error {
-	for _, dir := range dirs {
-		d, err := os.OpenFile(dir, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_DIRECTORY, 0)
-		if err == nil {
-			err = errors.Join(d.Chown(uid, gid), d.Close())
-		}
-		if err != nil {
-			return fmt.Errorf("give a volume to user %d: %w", uid, err)
-		}
-	}
-	return nil
-}
-
 // tmp makes the container's own /tmp, which is of its disk.
 func (d *Driver) tmp(spec isolate.Spec) (string, error) {
 	tmp := isolate.TmpDir(d.cfg.Dir, spec.ID)
@@ -342,47 +275,4 @@ func (d *Driver) tmp(spec isolate.Spec) (string, error) {
 		return "", err
 	}
 	return tmp, os.Chmod(tmp, 0o777|os.ModeSticky) // not through the umask
-}
-
-// limits follows Mesos: CPU time is shared by request and capped only by an
-// explicit limit, or by the request where the operator wants that; memory is capped by its limit, or else by its request.
-func (d *Driver) limits(spec isolate.Spec) state.Limits {
-	l := state.Limits{CPUIdle: spec.Revocable, Pids: d.cfg.Pids, CPUs: list(d.cfg.CPUs), Mems: list(d.cfg.Mems)}
-	l.Lent = spec.Revocable || spec.Resources.Revocable().Scalar("mem") > 0
-	cpus := spec.Resources.Scalar("cpus")
-	l.CPUShares = max(2, uint64(cpus)*1024/1000)
-	if limit, ok := finite(spec.Limits, "cpus"); ok {
-		l.CPUQuota = max(minQuota, int64(math.Round(limit*state.CPUPeriod)))
-	} else if _, none := spec.Limits["cpus"]; d.cfg.CapCPU && !none && cpus > 0 {
-		l.CPUQuota = max(minQuota, cpus*state.CPUPeriod/resource.Milli)
-	}
-	request := spec.Resources.Scalar("mem") * (1 << 20) / 1000
-	l.MemorySet = max(request, minMemory)
-	l.Memory = l.MemorySet
-	if limit, ok := finite(spec.Limits, "mem"); ok {
-		l.Memory = max(int64(limit*(1<<20)), l.MemorySet)
-	} else if _, none := spec.Limits["mem"]; none {
-		l.Memory = -1
-	} else if request == 0 && spec.Parent != "" {
-		l.Memory, l.MemorySet = 0, 0 // it is within its parent's limit
-	}
-	l.NoSwap = d.noSwap && l.Memory > 0
-	return l
-}
-
-// list writes numbers as the kernel reads sets of CPUs.
-func list(numbers []int) string {
-	var text []string
-	for _, n := range numbers {
-		text = append(text, strconv.Itoa(n))
-	}
-	return strings.Join(text, ",")
-}
-
-// endless is more CPUs, and MB, than any machine has: the kernel takes no such quota.
-const endless = 1 << 27
-
-func finite(limits map[string]float64, name string) (float64, bool) {
-	v, ok := limits[name]
-	return v, ok && v < endless
 }

@@ -273,21 +273,6 @@ func removeTree(dir string) error {
 	return nil
 }
 
-// OOM returns how often the kernel killed a process of the container for its
-// memory limit, and the most memory it used, in bytes. Both are 0 if unknown.
-func OOM(cgroups map[string]string) (kills, peak uint64) {
-	killed, most := MemoryFiles(cgroups)
-	return field(killed, "oom_kill"), field(most, "")
-}
-
-// MemoryFiles names the files that OOM reads: the line "oom_kill" of the one, and the other.
-func MemoryFiles(cgroups map[string]string) (kills, peak string) {
-	if dir, ok := cgroups["memory"]; ok {
-		return filepath.Join(dir, "memory.oom_control"), filepath.Join(dir, "memory.max_usage_in_bytes")
-	}
-	return filepath.Join(cgroups[""], "memory.events"), filepath.Join(cgroups[""], "memory.peak")
-}
-
 // field reads the number after key in a file; "" reads the only one.
 func field(path, key string) uint64 {
 	body, err := os.ReadFile(path)
@@ -322,4 +307,17 @@ func StartTime(pid int) (uint64, bool) {
 	flags, flagsErr := strconv.ParseUint(words[6], 10, 64)
 	ticks, err := strconv.ParseUint(words[19], 10, 64)
 	return ticks, errors.Join(err, flagsErr) == nil && flags&exiting == 0 && words[0] != "Z" && words[0] != "X"
+}
+
+// writeCgroup writes a cgroup's file. A cgroup that is being removed answers ENODEV:
+// it is gone like one that is not there.
+func writeCgroup(dir, file, text string) error {
+	if dir == "" {
+		return fmt.Errorf("%s: the container has no such cgroup: %w", file, errors.ErrUnsupported)
+	}
+	err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0)
+	if errors.Is(err, unix.ENODEV) {
+		return fmt.Errorf("%s: %w", dir, os.ErrNotExist)
+	}
+	return err
 }

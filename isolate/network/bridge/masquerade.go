@@ -2,8 +2,6 @@ package bridge
 
 import (
 	"encoding/binary"
-	"errors"
-	"fmt"
 	"net/netip"
 	"slices"
 
@@ -11,73 +9,6 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 )
-
-// The registers that hold a protocol and a port, or an address and a port, one after
-// the other. Register 1 is both.
-const (
-	first  = unix.NFT_REG32_00
-	second = unix.NFT_REG32_01
-)
-
-func (b *Bridge) table() *nftables.Table {
-	return &nftables.Table{Name: b.cfg.Name, Family: nftables.TableFamilyIPv4}
-}
-
-// ports maps protocol and host port to a container's address and port.
-func ports(t *nftables.Table) *nftables.Set {
-	key, _ := nftables.ConcatSetType(nftables.TypeInetProto, nftables.TypeInetService) // fails beyond five parts
-	data, _ := nftables.ConcatSetType(nftables.TypeIPAddr, nftables.TypeInetService)   // the same
-	return &nftables.Set{Table: t, Name: "ports", IsMap: true, Concatenation: true, KeyType: key, DataType: data}
-}
-
-func number(protocol string) byte {
-	if protocol == "udp" {
-		return unix.IPPROTO_UDP
-	}
-	return unix.IPPROTO_TCP
-}
-
-func portKey(p Port) []byte {
-	return []byte{number(p.Protocol), 0, 0, 0, byte(p.Host >> 8), byte(p.Host), 0, 0}
-}
-
-func elements(ports []Port, to netip.Addr) []nftables.SetElement {
-	var out []nftables.SetElement
-	for _, p := range ports {
-		out = append(out, nftables.SetElement{
-			Key: portKey(p), Val: append(to.AsSlice(), byte(p.Container>>8), byte(p.Container), 0, 0),
-		})
-	}
-	return out
-}
-
-// rules sees to it that the table is there, whole, with these ports. It is written
-// anew once by every process, and where something else has removed it.
-func (b *Bridge) rules(add []Port, to netip.Addr) error {
-	c := &nftables.Conn{}
-	if b.ruled {
-		t, err := c.ListTableOfFamily(b.cfg.Name, nftables.TableFamilyIPv4)
-		b.ruled = err == nil && t != nil
-	}
-	t := b.table()
-	var err error
-	if b.ruled {
-		if len(add) == 0 {
-			return nil
-		}
-		err = c.SetAddElements(ports(t), elements(add, to))
-	} else {
-		err = b.write(c, t)
-	}
-	if err == nil {
-		err = c.Flush()
-	}
-	if err != nil {
-		return fmt.Errorf("nftables table %s: %w", b.cfg.Name, err)
-	}
-	b.ruled = true
-	return nil
-}
 
 // write replaces the whole table, which happens at once.
 func (b *Bridge) write(c *nftables.Conn, t *nftables.Table) error {
@@ -131,34 +62,6 @@ func (b *Bridge) write(c *nftables.Conn, t *nftables.Table) error {
 	return nil
 }
 
-// unruled removes the table.
-func (b *Bridge) unruled() error {
-	c := &nftables.Conn{}
-	t := b.table()
-	c.AddTable(t)
-	c.DelTable(t)
-	if err := c.Flush(); err != nil {
-		return fmt.Errorf("remove nftables table %s: %w", b.cfg.Name, err)
-	}
-	return nil
-}
-
-// unmap has a lease's ports lead nowhere.
-func (b *Bridge) unmap(l Lease) error {
-	var failed error
-	for _, e := range elements(l.Ports, l.Address.Addr()) {
-		c := &nftables.Conn{} // one by one: what is not there any more must not keep the others
-		err := c.SetDeleteElements(ports(b.table()), []nftables.SetElement{e})
-		if err == nil {
-			err = c.Flush()
-		}
-		if err != nil && !errors.Is(err, unix.ENOENT) {
-			failed = errors.Join(failed, fmt.Errorf("unmap port of container: %w", err))
-		}
-	}
-	return errors.Join(failed, forget(l))
-}
-
 // Where in the IPv4 header an address is.
 const (
 	source      = 12
@@ -176,24 +79,6 @@ func within(offset uint32, op expr.CmpOp, p netip.Prefix) []expr.Any {
 		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: 4},
 		&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 4, Mask: ipNet(p).Mask, Xor: make([]byte, 4)},
 		&expr.Cmp{Op: op, Register: 1, Data: p.Addr().AsSlice()},
-	}
-}
-
-// toThisHost matches what is addressed to any address of the host.
-func toThisHost() []expr.Any {
-	return []expr.Any{
-		&expr.Fib{Register: 1, FlagDADDR: true, ResultADDRTYPE: true},
-		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: binary.NativeEndian.AppendUint32(nil, unix.RTN_LOCAL)},
-	}
-}
-
-// mapped looks the port up and sends the packet where it leads.
-func mapped(set *nftables.Set) []expr.Any {
-	return []expr.Any{
-		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: first},
-		&expr.Payload{DestRegister: second, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2},
-		&expr.Lookup{SourceRegister: first, DestRegister: first, IsDestRegSet: true, SetName: set.Name, SetID: set.ID},
-		&expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: first, RegProtoMin: second},
 	}
 }
 

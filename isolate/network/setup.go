@@ -1,7 +1,6 @@
 package network
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -161,100 +160,6 @@ func settle() error {
 		}
 	}
 	return nil
-}
-
-// files writes those that the container has in its /etc.
-func (s *Step) files(spec *isolate.Spec, r *record, h home) error {
-	var hosts bytes.Buffer
-	fmt.Fprintln(&hosts, "127.0.0.1 localhost")
-	fmt.Fprintln(&hosts, "::1 localhost ip6-localhost ip6-loopback")
-	told := false
-	for _, j := range r.Joined {
-		for _, a := range j.addresses() {
-			if !told { // the first one, as in Mesos
-				fmt.Fprintln(&hosts, a.Addr(), r.Hostname)
-			}
-			told = true
-		}
-	}
-	if !told {
-		fmt.Fprintln(&hosts, "127.0.1.1", r.Hostname)
-	}
-	extra, err := extraHosts(spec.Container, r.gateway())
-	if err != nil {
-		return fmt.Errorf("%w: %w", isolate.ErrStart, err)
-	}
-	for _, line := range extra {
-		fmt.Fprintln(&hosts, line)
-	}
-	resolv, err := s.resolv(spec, r)
-	if err != nil {
-		return err
-	}
-	for name, body := range map[string][]byte{"hosts": hosts.Bytes(), "hostname": []byte(r.Hostname + "\n"), "resolv.conf": resolv} {
-		if err := public(h.file(name), body); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// public writes a file that everybody may read, whatever the umask.
-func public(path string, body []byte) error {
-	if err := os.WriteFile(path, body, 0o644); err != nil {
-		return err
-	}
-	return os.Chmod(path, 0o644)
-}
-
-// resolv is what the container's resolv.conf says: what it asks for itself, or else
-// what its networks say or was set for them, or else the cluster's name server and the machine's.
-func (s *Step) resolv(spec *isolate.Spec, r *record) ([]byte, error) {
-	asked, err := parameters(spec.Container)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", isolate.ErrStart, err)
-	}
-	var out dns
-	for _, j := range r.Joined {
-		if len(j.DNS.Nameservers) > 0 {
-			out = out.merge(j.DNS)
-		} else {
-			out = out.merge(s.cfg.dns.of(spec.Container, j.Name))
-		}
-	}
-	if len(out.Nameservers) == 0 {
-		host, err := hostDNS()
-		if err != nil {
-			return nil, err
-		}
-		if len(r.Joined) > 0 && r.Joined[0].Lease != nil {
-			if own := s.cfg.resolver(bridge.Gateway(*r.Joined[0].Lease)); own.IsValid() {
-				host.Nameservers = append([]string{own.String()}, host.Nameservers...)
-			}
-		}
-		if len(host.Nameservers) == 0 && len(asked.Nameservers) == 0 && len(r.Joined) > 0 {
-			s.log.Warn("a container has no name server: those of this machine listen on loopback addresses; set default_container_dns", "container_id", spec.ID)
-		}
-		out = host
-	}
-	if len(asked.Nameservers) > 0 {
-		out.Nameservers = asked.Nameservers
-	}
-	if len(asked.Search) > 0 {
-		out.Search = asked.Search
-	}
-	if len(asked.Options) > 0 {
-		out.Options = asked.Options
-	}
-	return out.text(), nil
-}
-
-// hostname is that of a container which asks for none: its ID without that of the
-// container it is in, as in Mesos.
-func hostname(id isolate.ID) string {
-	name := string(id)
-	name = name[strings.LastIndexByte(name, '.')+1:]
-	return name[:min(len(name), 63)]
 }
 
 // deviceName makes the name of a device out of what it is for: at most 15 bytes that

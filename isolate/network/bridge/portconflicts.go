@@ -1,0 +1,83 @@
+package bridge
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+
+	"github.com/google/nftables"
+)
+
+// prefix begins the names of the bridges and tables of all nodes.
+const prefix = "muster-"
+
+// free says which of the ports another container or a process of the host has.
+func (b *Bridge) free(ports []Port) error {
+	for i, p := range ports {
+		for _, q := range ports[:i] {
+			if p.Host == q.Host && p.Protocol == q.Protocol {
+				return fmt.Errorf("%w: %s is mapped twice", ErrPort, p)
+			}
+		}
+		for id, l := range b.leases {
+			for _, q := range l.Ports {
+				if p.Host == q.Host && p.Protocol == q.Protocol {
+					return fmt.Errorf("%w: %s leads to container %s", ErrLeased, p, id)
+				}
+			}
+		}
+		if err := unbound(p); err != nil {
+			return fmt.Errorf("%w: %s is used by a process of this machine: %w", ErrPort, p, err)
+		}
+	}
+	return nil
+}
+
+// unbound tries whether a process could listen on the port.
+func unbound(p Port) error {
+	var taken io.Closer
+	var err error
+	at := ":" + strconv.Itoa(int(p.Host))
+	if p.Protocol == "udp" {
+		taken, err = net.ListenPacket("udp4", at)
+	} else {
+		taken, err = net.Listen("tcp4", at)
+	}
+	if err != nil {
+		return err
+	}
+	return taken.Close()
+}
+
+// unmapped says which of the ports another node of this machine has mapped.
+func (b *Bridge) unmapped(wanted []Port) error {
+	if len(wanted) == 0 {
+		return nil
+	}
+	c := &nftables.Conn{}
+	tables, err := c.ListTablesOfFamily(nftables.TableFamilyIPv4)
+	if err != nil {
+		return fmt.Errorf("list nftables tables: %w", err)
+	}
+	for _, t := range tables {
+		if t.Name == b.cfg.Name || !strings.HasPrefix(t.Name, prefix) {
+			continue
+		}
+		elements, err := c.GetSetElements(ports(t))
+		if err != nil {
+			continue // it has gone meanwhile, or is no node's
+		}
+		taken := make(map[string]bool, len(elements))
+		for _, e := range elements {
+			taken[string(e.Key)] = true
+		}
+		for _, p := range wanted {
+			if taken[string(portKey(p))] {
+				return fmt.Errorf("%w: %s leads to a container of another node on this machine, whose bridge is %s", ErrPort, p, t.Name)
+			}
+		}
+	}
+	return nil
+}

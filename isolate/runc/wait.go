@@ -1,0 +1,88 @@
+package runc
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"muster/isolate"
+	"muster/isolate/runc/state"
+)
+
+// Wait returns how the container ended. If its shim died, it ends what the
+// shim left and says that the end is lost.
+func (d *Driver) Wait(ctx context.Context, id isolate.ID) (isolate.Exit, error) {
+	if err := checkID(id); err != nil {
+		return isolate.Exit{}, err
+	}
+	for {
+		ended, shim, err := d.look(ctx, id)
+		if err != nil {
+			return isolate.Exit{}, fmt.Errorf("wait for container %s: %w", id, err)
+		}
+		if ended != nil {
+			return exit(ended), nil
+		}
+		err = await(ctx, shim, 0)
+		shim.File.Close()
+		if err != nil {
+			return isolate.Exit{}, err
+		}
+	}
+}
+
+// look returns either how the container ended or its live shim. It never meets
+// a container that this process is just starting.
+func (d *Driver) look(ctx context.Context, id isolate.ID) (*state.Ended, *state.Shim, error) {
+	defer d.locks.lock(id)()
+	dir := d.dir(id)
+	if !dir.Exists() {
+		return nil, nil, isolate.ErrUnknownContainer
+	}
+	shim, err := dir.Shim() // before the end is looked for: it writes, then dies
+	if err != nil {
+		return nil, nil, err
+	}
+	ended, err := dir.Ended()
+	if err != nil || ended != nil {
+		closeShim(shim)
+		return ended, nil, err
+	}
+	if shim != nil {
+		return nil, shim, nil
+	}
+	ended, err = d.lost(ctx, id)
+	return ended, nil, err
+}
+
+// lost ends a container whose shim has died, and records that.
+func (d *Driver) lost(ctx context.Context, id isolate.ID) (*state.Ended, error) {
+	dir := d.dir(id)
+	started, err := dir.Started()
+	if err != nil {
+		return nil, err
+	}
+	ended := &state.Ended{Lost: "the container's shim died", At: time.Now()}
+	if started == nil {
+		ended.Lost = "the container's shim died before the command began"
+	} else {
+		kills, peak := state.OOM(started.Cgroups)
+		ended.OOM, ended.PeakMem = kills > 0, peak
+	}
+	task, _ := dir.Task()
+	if err := d.kill(ctx, id, task); err != nil {
+		return nil, err
+	}
+	return ended, dir.WriteEnded(ended)
+}
+
+func exit(e *state.Ended) isolate.Exit {
+	out := isolate.Exit{
+		Code: e.Code, Signal: e.Signal, OOM: e.OOM, PeakMem: e.PeakMem,
+		Lost: e.Lost != "", Message: e.Failed, At: e.At,
+	}
+	if out.Lost {
+		out.Message = e.Lost
+	}
+	return out
+}
