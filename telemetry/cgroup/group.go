@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"time"
 
 	"muster/telemetry"
 )
@@ -97,38 +96,6 @@ func (g *Group) alive() error {
 	return telemetry.ErrVanished
 }
 
-// CPU is the CPU time since the cgroup was made, as the kernel accounts it.
-func (g *Group) CPU() (time.Duration, error) {
-	var s telemetry.Sample
-	var f files
-	g.readCPU(&f, &s)
-	return s.CPU, g.whole(&f)
-}
-
-// readCPU returns also what it read in cpu.stat of cgroup2, which has the CPU
-// time even where no controller is enabled.
-func (g *Group) readCPU(f *files, s *telemetry.Sample) map[string]uint64 {
-	stat := f.keyed(g.unified, "cpu.stat")
-	if _, ok := stat["usage_usec"]; ok {
-		s.CPU, s.CPUUser, s.CPUSys = micros(stat["usage_usec"]), micros(stat["user_usec"]), micros(stat["system_usec"])
-		return stat
-	}
-	total, _ := f.number(g.cpuacct, "cpuacct.usage") // ns
-	user, _ := f.number(g.cpuacct, "cpuacct.usage_user")
-	sys, _ := f.number(g.cpuacct, "cpuacct.usage_sys")
-	s.CPU, s.CPUUser, s.CPUSys = time.Duration(total), time.Duration(user), time.Duration(sys)
-	return stat
-}
-
-func (g *Group) readThrottling(stat map[string]uint64, s *telemetry.Sample) {
-	s.Periods, s.ThrottledPeriods = stat["nr_periods"], stat["nr_throttled"]
-	if g.v2 {
-		s.Throttled = micros(stat["throttled_usec"])
-	} else {
-		s.Throttled = time.Duration(stat["throttled_time"])
-	}
-}
-
 func (g *Group) countProcesses(f *files) uint64 {
 	for _, dir := range []string{g.unified, g.memory, g.cpu} {
 		if pids := f.below(dir, "cgroup.procs"); len(pids) > 0 {
@@ -137,5 +104,3 @@ func (g *Group) countProcesses(f *files) uint64 {
 	}
 	return 0
 }
-
-func micros(n uint64) time.Duration { return time.Duration(n) * time.Microsecond }

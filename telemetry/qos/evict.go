@@ -1,0 +1,36 @@
+package qos
+
+import (
+	"fmt"
+	"slices"
+)
+
+// evictFrozen ends the youngest frozen tasks when there is no room for what they
+// ask: elsewhere they could run. One violation after which all can run again ends
+// none, and so does one that went on while they stood still.
+func (c *Controller) evictFrozen(l *Look, d *Decision) {
+	if c.level != Freezing || len(l.Firm) == 0 || l.At-c.began < c.cfg.EvictAfter || l.At-c.eviction < c.cfg.Cooldown || c.signal.unmoved(c.cause) {
+		return
+	}
+	deficit := -c.room(l)
+	for _, r := range c.staying(l) {
+		deficit += r.Request
+	}
+	for _, r := range slices.Backward(c.staying(l)) {
+		if deficit <= 0 {
+			return
+		}
+		if !c.frozen[r.ID] {
+			continue
+		}
+		c.evict(r, l, d, Action{Reason: fmt.Sprintf("frozen, and of %.2f CPUs that revocable tasks ask for %.2f find no room beside the %.2f that all else keeps busy",
+			deficit+c.room(l), deficit, c.firm)})
+		deficit -= r.Request
+	}
+}
+
+func (c *Controller) evict(r Revocable, l *Look, d *Decision, a Action) {
+	c.evicted[r.ID], c.eviction = true, l.At
+	a.Kind, a.Task = Evict, r.ID
+	d.act(a)
+}

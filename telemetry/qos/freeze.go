@@ -1,0 +1,16 @@
+package qos
+
+// freezeMore freezes the youngest: one, then two more, then four more.
+func (c *Controller) freezeMore(l *Look, d *Decision, why *complaint) {
+	c.acted = l.At
+	for n := len(c.frozen) + 1; n > 0; n-- {
+		running := c.running(l)
+		if len(running) == 0 {
+			break
+		}
+		youngest := running[len(running)-1]
+		c.frozen[youngest.ID] = true
+		d.act(Action{Kind: Freeze, Task: youngest.ID, Cause: why.task, Reason: why.String() + "; a lower quota did not help"})
+	}
+	c.signal.forget()
+}
