@@ -4,15 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math/bits"
-	"net"
 	"strconv"
-	"sync"
 	"syscall"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"muster/consensus"
 	"muster/node/agent"
@@ -66,67 +61,6 @@ func (n *Node) accept() error {
 
 func (n *Node) ended(what string, s host.Stream, err error) {
 	n.log.Debug("link served", "protocol", what, "peer", s.RemotePeer(), "err", err)
-}
-
-// lead runs the master for as long as this node leads the quorum.
-func (n *Node) lead(ctx context.Context, term uint64, facts *registry.State) {
-	n.leader.Announce(ctx)
-	defer n.mesh.Resign()
-	ctx, end := context.WithCancel(ctx)
-	var beside sync.WaitGroup
-	beside.Go(func() { n.services.lead(ctx) })
-	n.announcing.Go(func() { n.announceLeader(ctx) }) // the next leadership does not wait for ZooKeeper
-	facts.DropVariables()                             // the core decides nothing by them, and would keep what is replaced meanwhile
-	n.master.Lead(ctx, term, facts)
-	end()
-	beside.Wait()
-}
-
-// missed tells of the members that do not answer since when.
-func (n *Node) missed() map[string]time.Time {
-	out := map[string]time.Time{}
-	for _, d := range n.mesh.Directory().Nodes() {
-		if !d.Alive && !d.LastSeen.IsZero() {
-			out[string(d.Peer)] = d.LastSeen
-		}
-	}
-	return out
-}
-
-// herald announces this node's leadership anew at each change of the quorum, tells
-// the quorum what others announce, and the others what this node cannot do now.
-func (n *Node) herald(ctx context.Context) error {
-	for {
-		quorum, directory := n.quorum.Changed(), n.mesh.Directory().Changed()
-		if _, term := n.master.Leading(); term != 0 {
-			n.leader.Announce(ctx)
-		}
-		n.keepView()
-		if l, ok := n.mesh.Directory().Leadership(); ok && l.Leader != n.mesh.ID() {
-			if l.Epoch > n.epoch { // its log is worth nothing any more
-				n.log.Warn("the cluster was recovered without this node's quorum, whose log is put aside", "epoch", l.Epoch, "leader", l.Leader)
-				return ErrEpoch
-			}
-			voters := make([]string, len(l.Voters))
-			for i, v := range l.Voters {
-				voters[i] = string(v)
-			}
-			n.quorum.Heard(l.Term, string(l.Leader), voters)
-		}
-		if r := n.record(); !maps.Equal(r.Labels, n.labels) {
-			if err := n.mesh.Publish(r); err != nil {
-				return err
-			}
-			n.labels = r.Labels
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-quorum:
-		case <-directory:
-		case <-n.enrolled:
-		}
-	}
 }
 
 // enrolled is this node's agent as its link knows it. The node tells all others which agent
@@ -208,62 +142,6 @@ func (n *Node) meshConfig() p2p.Config {
 		Dir: n.cfg.IdentityDir(), Listen: n.cfg.MeshListen(), Advertise: n.cfg.MeshAdvertised(), Name: n.cfg.Name, NoMDNS: n.cfg.NoMDNS,
 		Reachability: n.cfg.Reachability, Bootstrap: n.cfg.BootstrapAddresses(), MayLead: registry.MayVote, Log: n.log,
 	}
-}
-
-// guarded is a port for those alone that may use it, which only who leads knows.
-type guarded[In, Out proto.Message] struct {
-	link.Port[In, Out]
-	leading link.Leading
-	may     func(peer string) error
-}
-
-func (g guarded[In, Out]) Open(peer string, down link.Sender[Out]) (uint64, link.Receiver[In], error) {
-	if r, _ := g.leading(); r == nil {
-		return 0, nil, link.ErrNotLeading
-	}
-	if err := g.may(peer); err != nil {
-		return 0, nil, err
-	}
-	return g.Port.Open(peer, down)
-}
-
-// shown is the leader's view for a member, and nothing for who is none.
-func (n *Node) shown(peer string) link.Leading {
-	return func() (*link.Replica, uint64) {
-		r, term := n.master.Leading()
-		if r == nil || n.leader.IsMember(peer) != nil {
-			return nil, 0
-		}
-		return r, term
-	}
-}
-
-// electors accepts raft's streams from those alone that may vote. Their certificates say
-// so: a node that was away does not have all members in its registry, and may yet have to
-// follow one that it does not know.
-type electors struct {
-	net.Listener
-	n *Node
-}
-
-func (e electors) Accept() (net.Conn, error) {
-	for {
-		c, err := e.Listener.Accept()
-		if err != nil {
-			return nil, err
-		}
-		if e.n.mayVote(c.RemoteAddr().String()) {
-			return c, nil
-		}
-		e.n.ended(raftProtocol, c.(host.Stream), errors.Join(errors.New("it may not vote"), c.(host.Stream).Reset()))
-	}
-}
-
-func (n *Node) mayVote(peer string) bool {
-	removed := false
-	n.quorum.Read(func(s *registry.State) { removed = s.MemberRemoved(peer) })
-	c := n.mesh.CertificateOf(identity.PeerID(peer))
-	return c != nil && !removed && registry.MayVote(c.Role)
 }
 
 // byNow is a time of this process by the clock as it is now. A machine without a battery starts years in the past, until

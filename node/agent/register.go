@@ -194,14 +194,6 @@ func (a *Agent) history(most int) *protocol.History {
 	return h
 }
 
-// heartbeat tells the leader regularly that the agent lives.
-func (a *Agent) heartbeat(every time.Duration) {
-	a.link.After(every, func() {
-		a.link.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Heartbeat{Heartbeat: &protocol.Heartbeat{MarginOffsets: a.lessons.Load()}}})
-		a.heartbeat(every)
-	})
-}
-
 // refused: the leader does not want this agent, for now or ever. One that was marked gone registers anew, as a new one, when
 // its last task has ended: its resources are really free by then.
 func (a *Agent) refused(m *protocol.Refused) {

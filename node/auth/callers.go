@@ -1,8 +1,6 @@
 package auth
 
 import (
-	"crypto/sha256"
-	"crypto/subtle"
 	"errors"
 	"fmt"
 	"net/http"
@@ -46,23 +44,4 @@ func Bearer(r *http.Request) (token string, sent bool) {
 		return "", false
 	}
 	return strings.TrimSpace(token), true
-}
-
-// Basic authenticates HTTP Basic credentials against a fixed list.
-type Basic struct {
-	digests map[string][sha256.Size]byte // of secrets, by principal
-}
-
-// Authenticate checks the request's credentials. It does the same work for an
-// unknown principal as for a wrong secret, and compares digests, so that neither
-// time nor length tells about the secret.
-func (b *Basic) Authenticate(r *http.Request) (principal string, ok bool) {
-	principal, secret, sent := r.BasicAuth()
-	want, known := b.digests[principal]
-	got := sha256.Sum256([]byte(secret))
-	same := subtle.ConstantTimeCompare(want[:], got[:]) == 1
-	if !sent || !known || !same {
-		return "", false
-	}
-	return principal, true
 }

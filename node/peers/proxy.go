@@ -23,7 +23,7 @@ import (
 // What one node alone can tell, every node tells: a request that names another is
 // carried there, as HTTP over a stream of the mesh. The node that a client asked has
 // authenticated it. What is no report but an order is carried out as far as that node
-// is trusted (leader/rights.go).
+// is trusted (leader/memberrights.go).
 const TellProtocol = "tell/1"
 
 const (

@@ -1,0 +1,15 @@
+package agent
+
+import (
+	"time"
+
+	"muster/offers/protocol"
+)
+
+// heartbeat tells the leader regularly that the agent lives.
+func (a *Agent) heartbeat(every time.Duration) {
+	a.link.After(every, func() {
+		a.link.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Heartbeat{Heartbeat: &protocol.Heartbeat{MarginOffsets: a.lessons.Load()}}})
+		a.heartbeat(every)
+	})
+}

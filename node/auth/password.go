@@ -1,0 +1,26 @@
+package auth
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"net/http"
+)
+
+// Basic authenticates HTTP Basic credentials against a fixed list.
+type Basic struct {
+	digests map[string][sha256.Size]byte // of secrets, by principal
+}
+
+// Authenticate checks the request's credentials. It does the same work for an
+// unknown principal as for a wrong secret, and compares digests, so that neither
+// time nor length tells about the secret.
+func (b *Basic) Authenticate(r *http.Request) (principal string, ok bool) {
+	principal, secret, sent := r.BasicAuth()
+	want, known := b.digests[principal]
+	got := sha256.Sum256([]byte(secret))
+	same := subtle.ConstantTimeCompare(want[:], got[:]) == 1
+	if !sent || !known || !same {
+		return "", false
+	}
+	return principal, true
+}

@@ -1,0 +1,69 @@
+package node
+
+import (
+	"errors"
+	"net"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/node/link"
+	"muster/offers/registry"
+	"muster/p2p/host"
+	"muster/p2p/identity"
+)
+
+// guarded is a port for those alone that may use it, which only who leads knows.
+type guarded[In, Out proto.Message] struct {
+	link.Port[In, Out]
+	leading link.Leading
+	may     func(peer string) error
+}
+
+func (g guarded[In, Out]) Open(peer string, down link.Sender[Out]) (uint64, link.Receiver[In], error) {
+	if r, _ := g.leading(); r == nil {
+		return 0, nil, link.ErrNotLeading
+	}
+	if err := g.may(peer); err != nil {
+		return 0, nil, err
+	}
+	return g.Port.Open(peer, down)
+}
+
+// shown is the leader's view for a member, and nothing for who is none.
+func (n *Node) shown(peer string) link.Leading {
+	return func() (*link.Replica, uint64) {
+		r, term := n.master.Leading()
+		if r == nil || n.leader.IsMember(peer) != nil {
+			return nil, 0
+		}
+		return r, term
+	}
+}
+
+// electors accepts raft's streams from those alone that may vote. Their certificates say
+// so: a node that was away does not have all members in its registry, and may yet have to
+// follow one that it does not know.
+type electors struct {
+	net.Listener
+	n *Node
+}
+
+func (e electors) Accept() (net.Conn, error) {
+	for {
+		c, err := e.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		if e.n.mayVote(c.RemoteAddr().String()) {
+			return c, nil
+		}
+		e.n.ended(raftProtocol, c.(host.Stream), errors.Join(errors.New("it may not vote"), c.(host.Stream).Reset()))
+	}
+}
+
+func (n *Node) mayVote(peer string) bool {
+	removed := false
+	n.quorum.Read(func(s *registry.State) { removed = s.MemberRemoved(peer) })
+	c := n.mesh.CertificateOf(identity.PeerID(peer))
+	return c != nil && !removed && registry.MayVote(c.Role)
+}
