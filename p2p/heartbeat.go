@@ -16,6 +16,7 @@ import (
 // A pulse is how two connected nodes know that the other one lives: a frozen
 // process keeps its connections, and so does a machine that lost its power, for
 // minutes. Of each pair the one with the smaller ID sends and the other answers.
+// Both learn their distance by it: the next pulse is sent an interval after the answer came.
 
 const (
 	pulseProtocol   = "pulse/1"
@@ -53,12 +54,14 @@ func (m *Mesh) pulse(ctx context.Context, s host.Stream, p peer.ID, conn string)
 		if err := s.SetDeadline(time.Now().Add(m.holds(mine))); err != nil {
 			return
 		}
+		sent := time.Now()
 		if _, err := s.Write(m.pulseOf(mine)); err != nil {
 			return
 		}
 		if _, err := io.ReadFull(s, theirs[:]); err != nil {
 			return
 		}
+		m.directory.NoteRoundTrip(identity.PeerOf(p), time.Since(sent))
 		every := max(mine, intervalOf(theirs)) // the one with more peers says how often
 		m.handlePulse(p, every, theirs)
 		select {
@@ -76,6 +79,7 @@ func (m *Mesh) answerPulse(_ context.Context, s host.Stream) {
 		return
 	}
 	var theirs [pulseSize]byte
+	var due time.Time // the next pulse, were there no distance
 	for {
 		if err := s.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 			return
@@ -86,8 +90,13 @@ func (m *Mesh) answerPulse(_ context.Context, s host.Stream) {
 		if !m.host.IsMember(p) {
 			return
 		}
+		if !due.IsZero() {
+			m.directory.NoteRoundTrip(identity.PeerOf(p), time.Since(due))
+		}
 		mine := m.pulseInterval(p)
-		m.handlePulse(p, max(mine, intervalOf(theirs)), theirs)
+		every := max(mine, intervalOf(theirs))
+		m.handlePulse(p, every, theirs)
+		due = time.Now().Add(every)
 		if _, err := s.Write(m.pulseOf(mine)); err != nil {
 			return
 		}

@@ -18,6 +18,8 @@ type Node struct {
 	Lost     bool      // has lost its log, and with it what it voted for: its vote is worth nothing before it was taken
 	Reaches  int       // at least so many members answer it; 0: it does not tell
 	Voters   int       // how many are to vote, as its settings say; odd; 0: it does not tell
+
+	RoundTrip time.Duration // from the leader; 0: not measured
 }
 
 // Member is a voter or standby as its leader sees it.

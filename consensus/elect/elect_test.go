@@ -148,7 +148,8 @@ func drawView(t *rapid.T) View {
 				Since:    time.Unix(rapid.Int64Range(0, 3).Draw(t, "since"), 0),
 				Zone:     rapid.SampledFrom([]string{"", "x", "y"}).Draw(t, "zone"),
 				Draining: rapid.Float64Range(0, 1).Draw(t, "draining") < .2, Relayed: rapid.Float64Range(0, 1).Draw(t, "relayed") < .2,
-				Reaches: rapid.IntRange(0, 9).Draw(t, "reaches"),
+				Reaches:   rapid.IntRange(0, 9).Draw(t, "reaches"),
+				RoundTrip: rapid.SampledFrom([]time.Duration{0, 1, 30, 50, 200, 400}).Draw(t, "round trip") * time.Millisecond,
 			})
 		}
 		if rapid.Bool().Draw(t, "member") {

@@ -3,6 +3,7 @@ package elect
 import (
 	"fmt"
 	"slices"
+	"time"
 )
 
 // promote gives a vote to the best standby. The quorum never rests at an even
@@ -52,6 +53,8 @@ func (t *tally) gain(n Node) (why string, now bool) {
 			why = "all can dial it, which is not so of every voter"
 		case v.Relayed == n.Relayed && zones[v.Zone] > zones[n.Zone]+1:
 			why = fmt.Sprintf("%d voters share a failure domain", zones[v.Zone])
+		case v.Relayed == n.Relayed && (v.Zone == n.Zone || zones[v.Zone] > zones[n.Zone]) && n.farNearer(v):
+			why = fmt.Sprintf("it is %v from the leader, and a voter %v", n.RoundTrip.Round(time.Millisecond), v.RoundTrip.Round(time.Millisecond))
 		}
 	}
 	return why, t.Calm && why != ""

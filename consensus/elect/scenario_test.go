@@ -21,6 +21,7 @@ var update = flag.Bool("update", false, "rewrite testdata")
 //	start NODE [ZONE]        a node starts; the first founds the quorum and leads
 //	kill NODE                it does not answer any more
 //	relay NODE               some nodes reach it by others alone
+//	far NODE DURATION        its round trip from the leader
 //	bar NODE                 it may not belong to the quorum any more
 //	lose NODE                it is back without its log
 //	hold NODE                it holds the log again
@@ -121,6 +122,11 @@ func command(t *testing.T, v View, f []string) View {
 		answers(false)
 	case "relay":
 		node().Relayed = true
+	case "far":
+		var err error
+		if node().RoundTrip, err = time.ParseDuration(f[2]); err != nil {
+			t.Fatal(err)
+		}
 	case "bar":
 		node().Eligible = false
 	case "lose":

@@ -65,7 +65,7 @@ func (p *Peers) Electable() []elect.Node {
 		}
 		nodes = append(nodes, elect.Node{
 			ID: string(d.Peer), Alive: d.Alive && d.Labels[FaultLabel] == "", Since: d.Started, Zone: d.Labels[ZoneLabel],
-			Relayed: d.Reach == directory.ReachRelayed, Lost: d.Labels[LostLabel] != "", Reaches: reaches, Voters: wantedVoters(d),
+			Relayed: d.Reach == directory.ReachRelayed, Lost: d.Labels[LostLabel] != "", Reaches: reaches, RoundTrip: d.RoundTrip, Voters: wantedVoters(d),
 			Eligible: registry.MayVote(d.Labels[RoleLabel]) && d.Labels[LeavingLabel] == "",
 		})
 	}

@@ -29,7 +29,8 @@ type Node struct {
 	Trusts    uint64 // number of the newest authority that it believes
 	Signer    uint64 // number of the authority that its certificate is of
 	LastSeen  time.Time
-	Alive     bool // it answers this node; of a node that is not connected: it has lately been heard of
+	Alive     bool          // it answers this node; of a node that is not connected: it has lately been heard of
+	RoundTrip time.Duration // from this node; 0: not measured
 }
 
 // Directory is who is there and who leads, as far as this node knows. Its
@@ -60,9 +61,10 @@ type entry struct {
 	until     time.Time // answers this node until then
 	heard     time.Time // when its record came, or was made if that is not known; zero: it is gone
 	seen      time.Time
-	isAlive   bool      // as was last told
-	asked     Version   // what its pulse told when it was last asked for what this node misses
-	answered  time.Time // when it had told all it knows
+	isAlive   bool        // as was last told
+	asked     Version     // what its pulse told when it was last asked for what this node misses
+	answered  time.Time   // when it had told all it knows
+	trips     *roundTrips // nil: it was never connected
 
 	failed          bool      // it could not be dialled last, and is not connected
 	gossipSightings int       // how often it was heard of since, by gossip that others carry
@@ -128,7 +130,7 @@ func (d *Directory) Node(p identity.PeerID) (Node, bool) {
 
 // node is called with the lock held.
 func (d *Directory) node(p identity.PeerID, e *entry) Node {
-	n := Node{Peer: p, Record: *e.record.Record, LastSeen: e.seen, Alive: e.isAlive}
+	n := Node{Peer: p, Record: *e.record.Record, LastSeen: e.seen, Alive: e.isAlive, RoundTrip: e.trips.shortest()}
 	n.Labels = maps.Clone(n.Labels)
 	n.Addresses = slices.Clone(e.record.Addresses)
 	n.Reach, n.Trusts, n.Signer = e.record.Reach, e.record.Trusts, e.record.signer()
