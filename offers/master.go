@@ -13,6 +13,7 @@ import (
 	"muster/offers/protocol"
 	"muster/offers/ratelimit"
 	"muster/offers/registry"
+	"muster/offers/timers"
 	"muster/offers/view"
 )
 
@@ -24,6 +25,7 @@ type Master struct {
 	roles    *roles
 	rates    *ratelimit.Limiter // of calls
 	explains explain.Limit
+	hoarding *timers.Timer // armed while there are offers: see expireHoarded
 }
 
 // New returns a core that knows what the registry holds. It takes the state over:

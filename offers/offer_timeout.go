@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"muster/offers/cluster"
+	"muster/offers/resource"
 )
 
 // How long others come before a framework that does not answer: at first so many times as
@@ -33,4 +34,44 @@ func (m *Master) expire(o *cluster.Offer) {
 		})
 	}
 	m.Rescind(o, nil)
+}
+
+// While a framework has asked for offers in vain, one that answers nothing may hold its own for a tenth of the
+// timeout only, but for leastHold at least.
+const (
+	leastHold     = 30 * time.Second
+	hoardingEvery = 5 * time.Second // that is looked at
+)
+
+func (m *Master) watchHoarding() {
+	if m.hoarding == nil && len(m.Offers) > 0 && m.Config.OfferTimeout > leastHold {
+		m.hoarding = m.After(hoardingEvery, func() {
+			m.hoarding = nil
+			m.expireHoarded()
+			m.watchHoarding()
+		})
+	}
+}
+
+// expireHoarded has the offers of silent frameworks expire early if another waits. Those that are rationed already hold little.
+func (m *Master) expireHoarded() {
+	since := m.Now.Add(-max(leastHold, m.Config.OfferTimeout/10))
+	waits, hoarded := false, map[string]*cluster.Offer{}
+	for _, f := range m.Frameworks {
+		switch {
+		case len(f.Offers) == 0:
+			waits = waits || !f.Asked.IsZero() && f.Active() && len(resource.RolesWithout(f.Roles, f.Suppressed)) > 0
+		case f.Silence.Lasts == 0 && !f.Silence.Ended.After(since):
+			for id, o := range f.Offers {
+				if !o.Made.After(since) {
+					hoarded[id] = o
+				}
+			}
+		}
+	}
+	if waits {
+		for _, o := range cluster.ByNumber(hoarded) {
+			m.expire(o)
+		}
+	}
 }

@@ -2,6 +2,7 @@ package offers
 
 import (
 	"slices"
+	"time"
 
 	"muster/offers/cluster"
 	"muster/offers/mesos"
@@ -50,7 +51,7 @@ func (m *Master) addOffer(f *cluster.Framework, a *cluster.Agent, role string, r
 	o := &cluster.Offer{Framework: f, Agent: a, Role: role, Resources: res, Made: m.Now}
 	o.ID, o.Number = m.IDs.Offer()
 	m.Offers[o.ID] = o
-	f.Offers[o.ID] = o
+	f.Offers[o.ID], f.Asked = o, time.Time{}
 	if a.Offers == nil {
 		a.Offers = map[string]*cluster.Offer{}
 	}
@@ -61,6 +62,7 @@ func (m *Master) addOffer(f *cluster.Framework, a *cluster.Agent, role string, r
 	m.Inverse.Schedule(a)
 	if m.Config.OfferTimeout > 0 {
 		o.Expiry = m.After(m.Config.OfferTimeout, func() { m.expire(o) })
+		m.watchHoarding()
 	}
 	return o
 }

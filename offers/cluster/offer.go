@@ -32,12 +32,13 @@ func (f *Framework) SortedOffers() []*Offer { return ByNumber(f.Offers) }
 type silence struct {
 	Lasts time.Duration // this one or the last, if no offer was answered since
 	Over  *timers.Timer // armed while others come first
+	Ended time.Time     // when it last answered
 }
 
 // EndSilence gives a framework the place again that its share gives it.
 func (c *Cluster) EndSilence(f *Framework) {
 	c.Timers.Stop(f.Silence.Over)
-	f.Silence = silence{}
+	f.Silence = silence{Ended: c.Now}
 	c.Allocator.Mute(f.ID, false)
 	c.Allocator.Ration(f.ID, false)
 }
