@@ -201,7 +201,8 @@ func unsupported(t *workload.Task) *refusal {
 
 // refuse ends a task of which nothing was started or checkpointed.
 func (a *Agent) refuse(t *workload.Task, no *refusal) {
-	t.Refusal, t.Phase = true, workload.Ended
+	t.Refusal = true
+	t.Enter(workload.Ended)
 	a.release(t.Claim)
 	s := a.work.Status(t, no.state, mesos.TaskStatus_SOURCE_AGENT)
 	s.Reason, s.Message = no.reason.Enum(), &no.message

@@ -61,7 +61,7 @@ func (c *custom) Run(t *workload.Task) {
 		c.a.endUnfitting(t, c.misplaced(t))
 		return
 	}
-	t.Phase = workload.WaitingForExecutor
+	t.Enter(workload.WaitingForExecutor)
 	if !c.groupReady(t) {
 		return
 	}
@@ -250,7 +250,7 @@ func (c *custom) launchTasks(tasks []*workload.Task, group bool) {
 	slices.SortFunc(tasks, workload.ByOrder)
 	var infos []*mesos.TaskInfo
 	for _, t := range tasks {
-		t.Phase = workload.Running
+		t.Enter(workload.Running)
 		infos = append(infos, t.Info())
 		c.a.published.PutTask(t.Key, c.a.work.View(t))
 	}
@@ -311,9 +311,9 @@ func (c *custom) RecoverExecutor(rebooted bool) {
 		for _, t := range e.Sorted() {
 			if t.Phase != workload.Ended {
 				a.take(t)
-				t.Phase = workload.WaitingForExecutor
+				t.Enter(workload.WaitingForExecutor)
 				if c.session == resumable {
-					t.Phase = workload.Running
+					t.Enter(workload.Running)
 				}
 				a.published.PutTask(t.Key, a.work.View(t))
 			}

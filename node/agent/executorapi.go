@@ -256,7 +256,7 @@ func (c *custom) update(s *mesos.TaskStatus) error {
 		return ErrUnheard
 	}
 	if s = c.complete(t, s); s.GetState().Terminal() {
-		t.Phase = workload.Ended
+		t.Enter(workload.Ended)
 		a.release(t.Claim)
 	}
 	a.reportThen(t, s, func() { c.events.Acknowledge(s) })

@@ -26,7 +26,7 @@ func (p *pod) Run(t *workload.Task) {
 		p.a.end(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_EXECUTOR_TERMINATED, "Executor terminating"))
 		return
 	}
-	t.Phase = workload.WaitingForExecutor
+	t.Enter(workload.WaitingForExecutor)
 	p.a.published.PutTask(t.Key, p.a.work.View(t))
 	if p.e.State < workload.ExecutorStarting {
 		p.start()

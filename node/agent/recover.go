@@ -69,7 +69,7 @@ func (a *Agent) restore(state *checkpoint.State) {
 		t := a.restored(saved, known)
 		a.work.Add(t)
 		if saved.State().Terminal() {
-			t.Phase = workload.Ended
+			t.Enter(workload.Ended)
 		} else {
 			t.Claim = a.restoredClaim(t.Framework, t.Info().GetResources())
 		}
@@ -162,7 +162,7 @@ func (a *Agent) restart(t *workload.Task) {
 		a.restartKilled(t)
 		return
 	}
-	if t.Phase = workload.WaitingForResources; a.failIfImpossible(t) {
+	if t.Enter(workload.WaitingForResources); a.failIfImpossible(t) {
 		return
 	}
 	if !a.inventory.WillFit(t.Claim.Resources, a.waitingClaims()) {
@@ -183,7 +183,7 @@ func (a *Agent) restartKilled(t *workload.Task) {
 
 // reattach watches a container of an earlier agent.
 func (a *Agent) reattach(t *workload.Task) {
-	t.Phase = workload.Starting
+	t.Enter(workload.Starting)
 	t.Cancel = func(error) {} // there is nothing to interrupt
 	a.supervisor.Reattach(t.Supervised(), !t.Executor.IsCommandTask(), func(s isolate.Status, measured bool, err error) { a.reattached(t, s, measured, err) })
 }

@@ -18,7 +18,7 @@ func (a *Agent) end(t *workload.Task, v verdict.Verdict) {
 	if t.Phase == workload.Ended {
 		return
 	}
-	t.Phase = workload.Ended
+	t.Enter(workload.Ended)
 	t.Kill.Stop()
 	t.Checks.End()
 	if t.Limit != nil {

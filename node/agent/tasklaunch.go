@@ -117,7 +117,7 @@ func (a *Agent) advance(t *workload.Task) {
 	case t.Claim.Taken():
 		t.Executor.Runner.Run(t)
 	default:
-		t.Phase = workload.WaitingForResources
+		t.Enter(workload.WaitingForResources)
 		if !a.failIfImpossible(t) {
 			a.log.Info("task waits for its volumes, or for resources of a removed framework", "framework_id", t.Key.Framework, "task_id", t.Key.Task)
 		}
@@ -166,7 +166,7 @@ func (a *Agent) removeWaiting(t *workload.Task) {
 // start has t's container started. Done again for a container that exists, it
 // finds it.
 func (a *Agent) start(t *workload.Task) {
-	t.Phase = workload.Starting
+	t.Enter(workload.Starting)
 	prepare := a.prepare(t.Launch.GetUser(), a.ownVolumes(t))
 	t.Cancel = a.supervisor.Start(t.Framework.ID, a.work.Spec(t), func(spec *isolate.Spec) error {
 		if err := prepare(spec); err != nil || spec.Parent == "" {
@@ -206,7 +206,7 @@ func (a *Agent) startDone(t *workload.Task, s isolate.Status, measured bool, err
 			return
 		}
 		if p, nested := t.Executor.Runner.(*pod); nested && errors.Is(err, isolate.ErrFrozen) {
-			t.Phase = workload.WaitingForExecutor
+			t.Enter(workload.WaitingForExecutor)
 			a.loop.After(thawing, p.deliver)
 			return
 		}
@@ -220,7 +220,8 @@ func (a *Agent) startDone(t *workload.Task, s isolate.Status, measured bool, err
 
 // attached: t's container is known to run, or to have run.
 func (a *Agent) attached(t *workload.Task, s isolate.Status, measured bool) {
-	t.Phase, t.Container, t.Measured = workload.Running, s, measured
+	t.Enter(workload.Running)
+	t.Container, t.Measured = s, measured
 	if t.Executor.AgentManaged() {
 		a.outputWatcher.Begun(a.taskOutputs(t))
 	}

@@ -44,7 +44,7 @@ type Task struct {
 	Claim     *inventory.Claim
 	order     uint64
 
-	Phase     Phase
+	Phase     Phase // changed by Enter alone
 	Container isolate.Status
 	Measured  bool
 	Cancel    context.CancelCauseFunc // of the start job
@@ -62,6 +62,13 @@ type Task struct {
 	// UUIDs of updates that were forgotten for later ones. An executor whose connection broke says them
 	// again, and the framework is not to hear the past.
 	Replaced [][]byte
+}
+
+// Enter takes t to another phase, unless it has ended.
+func (t *Task) Enter(p Phase) {
+	if t.Phase != Ended {
+		t.Phase = p
+	}
 }
 
 // Info returns what the framework asked for.
