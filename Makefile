@@ -35,8 +35,8 @@ java:
 test: build clients java
 	@deploy/deps.sh test
 	CGO_ENABLED=0 go test -trimpath -vet=off -count=1 $(ALONE)
-	GORACE=atexit_sleep_ms=0 go run ./deploy/racetest -vet=off -count=1 -timeout=20m $$(go list ./... | grep -vxF "$$(go list $(ALONE) ./deploy/e2e)")
-	CGO_ENABLED=0 go test -trimpath -vet=off -count=1 -timeout 25m ./deploy/e2e
+	GORACE=atexit_sleep_ms=0 go run ./deploy/racetest -vet=off -count=1 -timeout=30m $$(go list ./... | grep -vxF "$$(go list $(ALONE) ./deploy/e2e)")
+	CGO_ENABLED=0 go test -trimpath -vet=off -count=1 -timeout 45m ./deploy/e2e
 
 # The tests of containers and measurement on a machine with nothing but cgroup v2: qemu.
 test-vm:

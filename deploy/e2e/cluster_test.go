@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"os"
 	"testing"
+	"time"
 
 	"muster/deploy/e2e/cluster"
 	"muster/isolate/isolatetest"
@@ -124,7 +125,12 @@ func parse(t *testing.T, text []byte, into any) {
 // await calls ok until it is true.
 func await(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	if err := cluster.Await(t.Context(), what, ok); err != nil {
+	awaitFor(t, patience, what, ok)
+}
+
+func awaitFor(t *testing.T, most time.Duration, what string, ok func() bool) {
+	t.Helper()
+	if err := cluster.AwaitFor(t.Context(), most, what, ok); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"muster/deploy/e2e/cluster"
 	"muster/isolate/isolatetest"
 )
 
@@ -62,6 +63,23 @@ func TestDevelopmentCluster(t *testing.T) {
 	}
 	if _, err := command("dev", "--nodes", "0"); err == nil || !strings.Contains(err.Error(), "not between") {
 		t.Errorf("no nodes: %v", err)
+	}
+}
+
+func TestADevelopmentClusterIsReadyWhenItCanLoseANode(t *testing.T) {
+	isolatetest.NeedRoot(t)
+	ownNetwork(t)
+	dev := begin(t, "dev", "--nodes", "3", "--dir", t.TempDir())
+	await(t, "it to be ready", func() bool { return strings.Contains(dev.out.String(), "Ctrl-C") })
+	var members cluster.Members
+	if parse(t, output(t, "nodes", "-o", "json"), &members); len(members.Voters()) != 3 {
+		t.Errorf("it is ready with the voters %v", members.Voters())
+	}
+	if err := dev.cmd.Process.Signal(unix.SIGINT); err != nil {
+		t.Fatal(err)
+	}
+	if code := dev.exit(); code != 0 {
+		t.Errorf("exit code %d: %s%s", code, dev.out.String(), dev.err.String())
 	}
 }
 

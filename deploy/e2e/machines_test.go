@@ -37,9 +37,18 @@ func machines(t *testing.T, args []string, names ...string) (all []*machine) {
 	t.Helper()
 	dir := t.TempDir()
 	wan(t)
-	var token string
 	for i, name := range names {
-		m := newMachine(t, dir, name, fmt.Sprintf("198.18.0.%d", i+1))
+		all = append(all, newMachine(t, dir, name, fmt.Sprintf("198.18.0.%d", i+1)))
+	}
+	foundCluster(t, all, args...)
+	return all
+}
+
+// foundCluster has the first machine found a cluster, and the others join it.
+func foundCluster(t *testing.T, all []*machine, args ...string) {
+	t.Helper()
+	var token string
+	for i, m := range all {
 		if i == 0 {
 			var founded struct{ Token string }
 			parse(t, m.own("init", "-o", "json"), &founded)
@@ -48,16 +57,20 @@ func machines(t *testing.T, args []string, names ...string) (all []*machine) {
 			m.own("join", token)
 		}
 		m.begin(args...)
-		all = append(all, m)
 	}
-	return all
 }
 
 // newMachine makes one on which muster has never run, plugged into the wan.
 func newMachine(t *testing.T, dir, name, address string) *machine {
 	t.Helper()
-	m := &machine{host: newHost(t, dir, name), address: address}
+	m := unplugged(t, dir, name, address)
 	m.plug("eth0", m.address+"/24", "", nil, "wan")
+	return m
+}
+
+func unplugged(t *testing.T, dir, name, address string) *machine {
+	t.Helper()
+	m := &machine{host: newHost(t, dir, name), address: address}
 	m.daemon = &daemon{Daemon: &cluster.Daemon{Name: name, IP: "127.0.0.1", Host: m.Host}, t: t}
 	if err := os.Mkdir(m.dir, 0o755); err != nil {
 		t.Fatal(err)
@@ -364,7 +377,7 @@ func TestAMachineThatDiesIsMissed(t *testing.T) {
 	}
 	all := machines(t, nil, "koeln", "bonn", "aachen")
 	dies := settle(t, all)
-	rest := slices.DeleteFunc(slices.Clone(all), func(m *machine) bool { return m == dies })
+	rest := allBut(all, dies)
 	f := subscribe(t, rest[0].daemon, client.Protobuf, nil)
 	occupy(t, f, all)
 	await(t, "a quorum that can lose one", func() bool {

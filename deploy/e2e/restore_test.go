@@ -112,7 +112,7 @@ func TestANodeThatIsCutOffUndoesNothing(t *testing.T) {
 	if isolatetest.InOwnNetwork(t) {
 		return
 	}
-	all := machines(t, []string{"--agent-ping-timeout", "1s"}, "koeln", "bonn", "aachen")
+	all := machines(t, nil, "koeln", "bonn", "aachen")
 	lone, rest := all[0], all[1:]
 	await(t, "three voters", func() bool { return len(lone.members().Voters()) == 3 })
 	lone.cut(netip.MustParseAddr(rest[0].address), netip.MustParseAddr(rest[1].address))
@@ -125,9 +125,11 @@ func TestANodeThatIsCutOffUndoesNothing(t *testing.T) {
 	if got, err := lone.tries("doctor"); err == nil || !strings.Contains(string(got), "ask at another member") || strings.Contains(string(got), "recover") {
 		t.Errorf("doctor where nobody answers: %s, %v", got, err)
 	}
-	await(t, "the others' log to give its agent up", func() bool {
-		return strings.Count(rest[0].tail()+rest[1].tail(), `msg="agent given up`) == 1
-	})
+	for name, least := range map[string]float64{"registrar/log/leaderless_secs": 10, "registrar/log/voters_silent": 2} {
+		if got, err := lone.daemon.Metric(t.Context(), name); err != nil || got < least {
+			t.Errorf("%s: %v, %v", name, got, err)
+		}
+	}
 	lone.kill()
 	recovers := func(want string) {
 		t.Helper()
@@ -138,7 +140,7 @@ func TestANodeThatIsCutOffUndoesNothing(t *testing.T) {
 	recovers("--gone")
 	lone.cut()
 	recovers("the cluster is not lost")
-	lone.begin("--agent-ping-timeout", "1s")
+	lone.begin()
 	settle(t, all)
 	if got := string(lone.must("roles")); !strings.Contains(got, "web") {
 		t.Errorf("what the others decided: %s", got)

@@ -222,7 +222,12 @@ func (c *Cluster) Logs() error {
 // Await asks ok until it says yes; another process's progress can only be looked at. Most of the
 // time it leaves to those that it waits for.
 func Await(ctx context.Context, what string, ok func() bool) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, Patience, fmt.Errorf("waited %v in vain for %s", Patience, what))
+	return AwaitFor(ctx, Patience, what, ok)
+}
+
+// AwaitFor is Await for what takes long by design.
+func AwaitFor(ctx context.Context, most time.Duration, what string, ok func() bool) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, most, fmt.Errorf("waited %v in vain for %s", most, what))
 	defer cancel()
 	for {
 		begin := time.Now()

@@ -1,0 +1,93 @@
+package e2e
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"muster/deploy/e2e/cluster"
+	"muster/deploy/e2e/hosts"
+	"muster/isolate/isolatetest"
+	"muster/node/client"
+	"muster/offers/mesos"
+)
+
+// farMachines is machines on sites that are so far from each other, there and back; 1 % of packets get lost.
+func farMachines(t *testing.T, trip func(i, j int) time.Duration, names ...string) (all []*machine) {
+	t.Helper()
+	dir, distance := t.TempDir(), hosts.NewDistance(0, 0.01)
+	t.Cleanup(func() {
+		if err := distance.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	for i, name := range names {
+		m := unplugged(t, dir, name, fmt.Sprintf("198.18.0.%d", i+1))
+		for j, other := range all {
+			distance.Apart(netip.MustParseAddr(m.address), netip.MustParseAddr(other.address), trip(j, i)/2)
+		}
+		if err := distance.Plug(m.Host, m.address+"/24"); err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, m)
+	}
+	foundCluster(t, all)
+	await(t, "three voters", func() bool { return len(all[0].members().Voters()) == 3 })
+	return all
+}
+
+func TestALeaderLastsBetweenFarSites(t *testing.T) {
+	t.Parallel()
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	trips := []time.Duration{50 * time.Millisecond, 200 * time.Millisecond, 400 * time.Millisecond}
+	all := farMachines(t, func(i, j int) time.Duration { return trips[i+j-1] }, "koeln", "lagos", "perth")
+	term, since := uint64(0), time.Now()
+	awaitFor(t, 3*patience, "a term that lasts for 40 s", func() bool {
+		m, err := all[0].daemon.Members(t.Context())
+		if err != nil || m.Term != term {
+			term, since = m.Term, time.Now()
+		}
+		return time.Since(since) > 40*time.Second
+	})
+	dies := settle(t, all)
+	rest := allBut(all, dies)
+	f := subscribe(t, rest[0].daemon, client.Protobuf, nil)
+	before := f.launch(rest[1].name, "before", 1, "sleep 1000")
+	f.in(mesos.TaskState_TASK_RUNNING, before...)
+	dies.kill()
+	f.offered(dies.name, false)
+	settle(t, rest)
+	f.in(mesos.TaskState_TASK_FINISHED, f.launch(rest[1].name, "after", 1, "true")...)
+	f.in(mesos.TaskState_TASK_RUNNING, before...)
+}
+
+// A cluster has grown on two sites. Whoever leads, a node of its own site votes in place of a far one.
+func TestVotersNearEachOtherArePreferred(t *testing.T) {
+	t.Parallel()
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	names := []string{"koeln-1", "koeln-2", "lagos-1", "lagos-2", "koeln-3"}
+	site := func(name string) string { return strings.TrimRight(name, "-123") }
+	all := farMachines(t, func(i, j int) time.Duration {
+		if site(names[i]) == site(names[j]) {
+			return 0
+		}
+		return 100 * time.Millisecond
+	}, names...)
+	awaitFor(t, 6*patience, "a vote for all nodes beside the leader", func() bool {
+		m, err := all[0].daemon.Members(t.Context())
+		return err == nil && m.LeaderName() != "" && !slices.ContainsFunc(m.Nodes, func(n cluster.Member) bool {
+			return site(n.Name) == site(m.LeaderName()) && n.Role != "leader" && n.Role != "voter"
+		})
+	})
+}
+
+func allBut(all []*machine, one *machine) []*machine {
+	return slices.DeleteFunc(slices.Clone(all), func(m *machine) bool { return m == one })
+}

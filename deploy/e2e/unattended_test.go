@@ -1,0 +1,133 @@
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/deploy/e2e/cluster"
+	"muster/isolate/isolatetest"
+	"muster/node/client"
+	"muster/offers/mesos"
+)
+
+// What goes wrong on a site that nobody watches, with default settings.
+
+// A leader's machine dies, and its successor's daemon is killed 55 s later: the third leader does not begin to wait anew.
+func TestOneClockGivesASilentAgentUp(t *testing.T) {
+	t.Parallel()
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	all := machines(t, nil, "koeln", "bonn", "aachen")
+	await(t, "three voters", func() bool { return len(all[0].members().Voters()) == 3 })
+	dies := settle(t, all)
+	rest := allBut(all, dies)
+	f := subscribe(t, rest[0].daemon, client.Protobuf, nil)
+	ids := f.launch(dies.name, "there", 1, "sleep 1000")
+	f.in(mesos.TaskState_TASK_RUNNING, ids...)
+	dies.kill()
+	died := time.Now()
+	second := settle(t, rest)
+	if err := cluster.Pause(t.Context(), time.Until(died.Add(55*time.Second))); err != nil {
+		t.Fatal(err)
+	}
+	second.kill()
+	changed := time.Now()
+	second.begin()
+	third := settle(t, rest)
+	awaitFor(t, 2*patience, "the agent to be given up", func() bool {
+		n, err := third.daemon.Metric(t.Context(), "master/slaves_unreachable")
+		return err == nil && n == 1
+	})
+	if time.Since(died) < 60*time.Second || time.Since(changed) >= 75*time.Second {
+		t.Errorf("given up %v after its death, and %v after the second leader's", time.Since(died), time.Since(changed))
+	}
+	await(t, "the log to say so", func() bool { return strings.Contains(rest[0].tail()+rest[1].tail(), `msg="agent given up`) })
+	if n, err := third.daemon.Metric(t.Context(), "registrar/log/voters_silent"); err != nil || n != 1 {
+		t.Errorf("%v voters are silent, %v", n, err)
+	}
+}
+
+func TestABurstHoldsUpNobodyElse(t *testing.T) {
+	t.Parallel()
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	m := machines(t, nil, "koeln")[0]
+	settle(t, []*machine{m})
+	bursts := subscribe(t, m.daemon, client.Protobuf, nil)
+	o := bursts.offer("")
+	other := subscribe(t, m.daemon, client.Protobuf, nil)
+	var ids []string
+	var tasks []*mesos.TaskInfo
+	for i := range 200 {
+		one := task(o, fmt.Sprint("burst-", i), "true")
+		one.Resources[0].Scalar.Value, one.Resources[1].Scalar.Value = proto.Float64(0.001), proto.Float64(8)
+		ids, tasks = append(ids, one.GetName()), append(tasks, one)
+	}
+	if err := bursts.session.Accept(t.Context(), 3600, []*mesos.OfferID{o.GetId()}, client.Launch(tasks...)); err != nil {
+		t.Fatal(err)
+	}
+	first := other.launch("", "first", 1, "sleep 1000")
+	other.in(mesos.TaskState_TASK_RUNNING, first...)
+	bursts.in(mesos.TaskState_TASK_FINISHED, ids...)
+	before := 0
+	for _, id := range ids {
+		if bursts.status(id).GetTimestamp() < other.status(first[0]).GetTimestamp() {
+			before++
+		}
+	}
+	if before > len(ids)*3/4 {
+		t.Errorf("%d of the %d tasks of one framework had ended before the first of another ran", before, len(ids))
+	}
+}
+
+func TestASilentFrameworkHoldsLittle(t *testing.T) {
+	t.Parallel()
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	all := machines(t, nil, "koeln", "bonn")
+	settle(t, all)
+	silent := subscribe(t, all[0].daemon, client.Protobuf, nil)
+	silent.offered("koeln", true)
+	silent.offered("bonn", true)
+	comes := subscribe(t, all[1].daemon, client.Protobuf, nil)
+	comes.offered("koeln", true) // long before five minutes are over
+	comes.offered("bonn", true)
+	comes.teardown()
+	held := func() int { return silent.count(func() int { return len(silent.offers) }) }
+	await(t, "an offer of what is free again", func() bool { return held() > 0 })
+	if out := all[0].types("", "run", "--follow", "--", "echo", "hello"); out != "hello\n" || held() > 1 {
+		t.Errorf("beside a framework that is silent and holds %d offers: %q", held(), out)
+	}
+}
+
+func TestADaemonOutlivesAHangupAndItsDoctorAFreeze(t *testing.T) {
+	t.Parallel()
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	m := machines(t, nil, "koeln")[0]
+	settle(t, []*machine{m})
+	signal := func(s syscall.Signal) {
+		if err := m.cmd.Process.Signal(s); err != nil {
+			t.Fatal(err)
+		}
+	}
+	signal(syscall.SIGHUP)
+	await(t, "its log to tell of the hangup", func() bool { return strings.Contains(m.tail(), "hangup: the log goes on") })
+	if left, err := m.daemon.Metric(t.Context(), "mesh/certificate_remaining_secs"); err != nil || left < (24*time.Hour).Seconds() {
+		t.Errorf("its certificate is valid for %v s, %v", left, err)
+	}
+	signal(syscall.SIGSTOP)
+	defer signal(syscall.SIGCONT)
+	if got, err := m.tries("doctor"); err == nil || !strings.Contains(string(got), "does not answer") {
+		t.Errorf("doctor, of a daemon that stands still: %s, %v", got, err)
+	}
+}
