@@ -229,19 +229,6 @@ func (a *Agent) Receive(m *protocol.MasterToAgent) error {
 	return nil
 }
 
-// fence refuses what a deposed leader says.
-func (a *Agent) fence(term uint64) error {
-	for {
-		seen := a.term.Load()
-		if term < seen {
-			return fmt.Errorf("agent: term %d, but %d was heard of: %w", term, seen, ErrStaleTerm)
-		}
-		if term == seen || a.term.CompareAndSwap(seen, term) {
-			return nil
-		}
-	}
-}
-
 // handle does what the leader says.
 func (a *Agent) handle(m *protocol.MasterToAgent) {
 	a.saveTerm()
@@ -278,13 +265,6 @@ func (a *Agent) handle(m *protocol.MasterToAgent) {
 		a.others.Store(m.Heartbeat.GetMarginOffsets())
 	default:
 		a.log.Warn("unknown message of the leader ignored", "type", fmt.Sprintf("%T", m))
-	}
-}
-
-// saveTerm checkpoints the highest term. Launches are written after it.
-func (a *Agent) saveTerm() {
-	if a.term.Load() > a.savedTerm {
-		a.saveAgent()
 	}
 }
 

@@ -2,9 +2,7 @@ package masterapi
 
 import (
 	"net/http"
-	"slices"
 	"strconv"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -61,37 +59,6 @@ func streamID(r *http.Request) *string {
 	}
 	return proto.String(r.Header.Get(streamHeader))
 }
-
-// openSession answers with the event stream of a framework.
-func (m *masterAPI) openSession(w http.ResponseWriter, r *http.Request, call *scheduler.Call) error {
-	out, err := api.ResponseCodec(r)
-	if err != nil {
-		return err
-	}
-	if streamID(r) != nil {
-		return api.Refuse(http.StatusBadRequest, "Subscribe calls should not include the '%s' header", streamHeader)
-	}
-	s, err := m.gateway.Subscribe(r.Context(), api.Principal(r), call)
-	if err != nil {
-		return err
-	}
-	var why error
-	defer func() { m.gateway.Close(s, why) }()
-	w.Header().Set(streamHeader, s.ID)
-	stream := api.NewStream(w, out)
-	why = stream.Follow(r.Context(), api.HeartbeatInterval, func(beat <-chan time.Time) ([]proto.Message, error) {
-		m.gateway.TellProgress(s) // of what was written before
-		events, err := s.Next(r.Context(), beat)
-		records := api.MessagesOf(events)
-		if len(events) == 0 || events[0].GetType() == scheduler.Event_SUBSCRIBED {
-			records = slices.Insert(records, min(1, len(records)), proto.Message(schedulerHeartbeat))
-		}
-		return records, err
-	})
-	return nil
-}
-
-var schedulerHeartbeat = &scheduler.Event{Type: scheduler.Event_HEARTBEAT.Enum()}
 
 // Local returns the scheduler API for a framework of this process, which needs no credentials.
 func Local(g *gateway.Gateway, principal string) http.Handler {
