@@ -53,11 +53,17 @@ func (t *tally) gain(n Node) (why string, now bool) {
 			why = "all can dial it, which is not so of every voter"
 		case v.Relayed == n.Relayed && zones[v.Zone] > zones[n.Zone]+1:
 			why = fmt.Sprintf("%d voters share a failure domain", zones[v.Zone])
-		case v.Relayed == n.Relayed && (v.Zone == n.Zone || zones[v.Zone] > zones[n.Zone]) && n.farNearer(v):
+		case v.Relayed == n.Relayed && n.farNearer(v) && t.mayMove(zones, v.Zone, n.Zone):
 			why = fmt.Sprintf("it is %v from the leader, and a voter %v", n.RoundTrip.Round(time.Millisecond), v.RoundTrip.Round(time.Millisecond))
 		}
 	}
 	return why, t.Calm && why != ""
+}
+
+// mayMove says whether a vote may go from one failure domain to another for the sake of distance: the voters stay
+// as spread as they were, and no domain gains a majority by it.
+func (t *tally) mayMove(zones map[string]int, from, to string) bool {
+	return from == to || zones[from] > zones[to] && zones[to]+1 < quorum(t.voters)
 }
 
 // heirApparent says whether there is a standby that will improve the voters.
