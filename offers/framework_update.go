@@ -118,6 +118,7 @@ const infoRate = 64 << 10
 // updateFramework changes what a framework says of itself. Offers of roles it
 // leaves are taken back.
 func (m *Master) updateFramework(f *cluster.Framework, info *mesos.FrameworkInfo, w cluster.OfferPreferences) {
+	f.Asked = m.Now
 	f.Set(info)
 	f.OfferPreferences = w
 	roles := map[string]bool{}

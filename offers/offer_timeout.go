@@ -1,6 +1,7 @@
 package offers
 
 import (
+	"maps"
 	"time"
 
 	"muster/offers/cluster"
@@ -53,20 +54,18 @@ func (m *Master) watchHoarding() {
 	}
 }
 
-// expireHoarded has the offers of silent frameworks expire early if another waits. Those that are rationed already hold little.
+// expireHoarded has all offers of silent frameworks expire early if another waits. Those that are rationed already
+// hold little; and who has waited for a whole timeout lacks offers for another reason, such as its quota.
 func (m *Master) expireHoarded() {
 	since := m.Now.Add(-max(leastHold, m.Config.OfferTimeout/10))
 	waits, hoarded := false, map[string]*cluster.Offer{}
 	for _, f := range m.Frameworks {
 		switch {
 		case len(f.Offers) == 0:
-			waits = waits || !f.Asked.IsZero() && f.Active() && len(resource.RolesWithout(f.Roles, f.Suppressed)) > 0
-		case f.Silence.Lasts == 0 && !f.Silence.Ended.After(since):
-			for id, o := range f.Offers {
-				if !o.Made.After(since) {
-					hoarded[id] = o
-				}
-			}
+			wants := f.Active() && len(resource.RolesWithout(f.Roles, f.Suppressed)) > 0
+			waits = waits || wants && m.Now.Sub(f.Asked) < m.Config.OfferTimeout
+		case f.Silence.Lasts == 0 && !f.Silence.Ended.After(since) && holdsSince(f, since):
+			maps.Copy(hoarded, f.Offers)
 		}
 	}
 	if waits {
@@ -74,4 +73,13 @@ func (m *Master) expireHoarded() {
 			m.expire(o)
 		}
 	}
+}
+
+func holdsSince(f *cluster.Framework, since time.Time) bool {
+	for _, o := range f.Offers {
+		if !o.Made.After(since) {
+			return true
+		}
+	}
+	return false
 }

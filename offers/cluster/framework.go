@@ -48,7 +48,7 @@ type Framework struct {
 	Lost           []string              // the unreachable ones, those lost first first
 	Offers         map[string]*Offer
 	Silence        silence
-	Asked          time.Time                         // for offers, by subscribing or REVIVE; zero once it was made one
+	Asked          time.Time                         // for offers, by SUBSCRIBE, REVIVE or UPDATE_FRAMEWORK; zero once it was made one
 	Operations     map[string][]*operation.Operation // by the ID it gave them; see addOperation
 	Ends           awaitedEnds
 	Done           recent.Set[string]                 // tasks whose end it has acknowledged
