@@ -42,8 +42,9 @@ const headStart = 100 * time.Millisecond
 
 // deliver makes the calls until ctx ends.
 func (o *outbox) deliver(ctx context.Context, call func(context.Context, *scheduler.Call)) {
-	var unanswered sync.WaitGroup
+	var unanswered, launching sync.WaitGroup // calls that the others do not wait for, without tasks and with
 	defer unanswered.Wait()
+	defer launching.Wait()
 	for {
 		select {
 		case <-ctx.Done():
@@ -53,12 +54,19 @@ func (o *outbox) deliver(ctx context.Context, call func(context.Context, *schedu
 		calls := o.take()
 		for n, c := range calls {
 			calls[n] = nil // thousands may wait, with all that their tasks are told
-			if !slices.ContainsFunc(c.GetAccept().GetOperations(), converts) {
+			if c.GetKill() != nil || c.GetReconcile() != nil {
+				launching.Wait() // or the leader might not know their tasks yet
+			}
+			operations, group := c.GetAccept().GetOperations(), &unanswered
+			if !slices.ContainsFunc(operations, converts) {
 				call(ctx, c)
 				continue
 			}
+			if slices.ContainsFunc(operations, launches) {
+				group = &launching
+			}
 			waiting, answered := context.WithTimeout(ctx, headStart)
-			unanswered.Go(func() {
+			group.Go(func() {
 				defer answered()
 				call(ctx, c)
 			})
@@ -68,6 +76,8 @@ func (o *outbox) deliver(ctx context.Context, call func(context.Context, *schedu
 }
 
 // converts says whether an operation changes its agent's resources, so that its call is answered when the agent has it.
-func converts(op *mesos.Offer_Operation) bool {
-	return op.GetLaunch() == nil && op.GetLaunchGroup() == nil
+func converts(op *mesos.Offer_Operation) bool { return !launches(op) }
+
+func launches(op *mesos.Offer_Operation) bool {
+	return op.GetLaunch() != nil || op.GetLaunchGroup() != nil
 }

@@ -15,13 +15,15 @@ import (
 
 func TestASlowAgentHoldsUpNoOtherCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		accept := func(op *mesos.Offer_Operation) *scheduler.Call {
-			return &scheduler.Call{Accept: &scheduler.Call_Accept{Operations: []*mesos.Offer_Operation{op}}}
+		accept := func(ops ...*mesos.Offer_Operation) *scheduler.Call {
+			return &scheduler.Call{Accept: &scheduler.Call_Accept{Operations: ops}}
 		}
-		destroy, launch, kill := accept(&mesos.Offer_Operation{Destroy: &mesos.Offer_Operation_Destroy{}}), accept(client.Launch()), &scheduler.Call{}
-		takes := map[*scheduler.Call]time.Duration{destroy: 5 * time.Second, launch: time.Second}
-		o, began, made := newOutbox(), time.Now(), make(chan time.Duration, 3)
-		o.put([]*scheduler.Call{destroy, launch, kill})
+		destroy := accept(&mesos.Offer_Operation{Destroy: &mesos.Offer_Operation_Destroy{}})
+		resident := accept(&mesos.Offer_Operation{Create: &mesos.Offer_Operation_Create{}}, client.Launch())
+		launch, kill := accept(client.Launch()), &scheduler.Call{Kill: &scheduler.Call_Kill{}}
+		takes := map[*scheduler.Call]time.Duration{destroy: 5 * time.Second, resident: 2 * time.Second}
+		o, began, made := newOutbox(), time.Now(), make(chan time.Duration, 5)
+		o.put([]*scheduler.Call{destroy, kill, resident, launch, kill})
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() {
@@ -30,8 +32,8 @@ func TestASlowAgentHoldsUpNoOtherCall(t *testing.T) {
 				time.Sleep(takes[c])
 			})
 		})
-		got := []time.Duration{<-made, <-made, <-made}
-		if want := []time.Duration{0, headStart, headStart + time.Second}; !slices.Equal(got, want) {
+		got := []time.Duration{<-made, <-made, <-made, <-made, <-made}
+		if want := []time.Duration{0, headStart, headStart, 2 * headStart, headStart + takes[resident]}; !slices.Equal(got, want) {
 			t.Errorf("the calls are made after %v, want %v", got, want)
 		}
 		stop()
