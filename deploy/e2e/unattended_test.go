@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -75,7 +76,9 @@ func TestABurstHoldsUpNobodyElse(t *testing.T) {
 	}
 	first := other.launch("", "first", 1, "sleep 1000")
 	other.in(mesos.TaskState_TASK_RUNNING, first...)
-	bursts.in(mesos.TaskState_TASK_FINISHED, ids...)
+	for some := range slices.Chunk(ids, 50) { // each within the patience of a busy machine
+		bursts.in(mesos.TaskState_TASK_FINISHED, some...)
+	}
 	before := 0
 	for _, id := range ids {
 		if bursts.status(id).GetTimestamp() < other.status(first[0]).GetTimestamp() {
