@@ -120,3 +120,31 @@ func TestALeaderGivesUpTimeoutsThatAreFarTooLong(t *testing.T) {
 		})
 	}
 }
+
+func TestAFarNodeThatStartsAgainIsNotMisledByItsFirstAnswers(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		cl := newCluster(t, nil)
+		cl.grow(3, 3, 0)
+		cl.net.delay(100 * time.Millisecond)
+		time.Sleep(2 * time.Minute)
+		id := "n1"
+		if cl.leader(time.Second).Status().Node == id {
+			id = "n2"
+		}
+		before := cl.nodes[id].stretched().fit
+		cl.kill(id)
+		cl.net.delay(200 * time.Millisecond)
+		again := cl.run(id)
+		for i := range 60 {
+			if i == 6 {
+				cl.net.delay(100 * time.Millisecond)
+			}
+			time.Sleep(time.Second)
+			if now := again.stretched().fit; before == 1 || now != before {
+				t.Fatalf("its timeouts were %v times as long, and are %v after %d s", before, now, i+1)
+			}
+		}
+		cl.net.delay(0)
+		time.Sleep(time.Second)
+	})
+}
