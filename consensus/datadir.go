@@ -188,7 +188,8 @@ func (s *store) close() error {
 	}
 	errs = append(errs, s.meta.Close())
 	if s.lock != nil {
-		errs = append(errs, s.lock.Close())
+		// Closing alone is not enough: a child that is being forked just now has the file too.
+		errs = append(errs, unix.Flock(int(s.lock.Fd()), unix.LOCK_UN), s.lock.Close())
 	}
 	return errors.Join(errs...)
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sys/unix"
 
 	"muster/consensus/elect"
@@ -260,6 +261,22 @@ func TestBootstrapRefusesOperationsThatDoNotFit(t *testing.T) {
 	}
 	if err := q.Bootstrap(initOp()); err != nil {
 		t.Error(err)
+	}
+}
+
+// Raft is started anew for other timeouts while the daemon forks: until it runs its program the child has all files.
+func TestAChildKeepsNoFolderLocked(t *testing.T) {
+	dir := founded(t)
+	for range 2 {
+		s, err := openStore(dir, hclog.NewNullLogger())
+		if err != nil {
+			t.Fatal(err)
+		}
+		childs, err := unix.Dup(int(s.lock.Fd()))
+		if err = errors.Join(err, s.close()); err != nil {
+			t.Fatal(err)
+		}
+		defer unix.Close(childs)
 	}
 }
 

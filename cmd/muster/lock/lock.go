@@ -3,9 +3,11 @@ package lock
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -30,10 +32,10 @@ func Dir(dir string) (unlock func(), err error) {
 	if err != nil {
 		return nil, fmt.Errorf("directory: %w", err)
 	}
-	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	err = take(f)
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		defer f.Close()
-		return nil, busy(dir, f)
+		return nil, BusyError{dir, holder(f)}
 	}
 	if err == nil {
 		err = f.Truncate(0)
@@ -45,6 +47,20 @@ func Dir(dir string) (unlock func(), err error) {
 		return nil, errors.Join(fmt.Errorf("lock %s: %w", f.Name(), err), f.Close())
 	}
 	return func() { f.Close() }, nil
+}
+
+// orphaned is how long the lock of a killed daemon may outlive it: a child that was just being forked holds it until
+// it runs its own program.
+const orphaned = 2 * time.Second
+
+// take waits for the lock only where the process that took it is gone.
+func take(f *os.File) error {
+	for end := time.Now().Add(orphaned); ; time.Sleep(10 * time.Millisecond) {
+		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+		if pid := holder(f); !errors.Is(err, unix.EWOULDBLOCK) || time.Now().After(end) || pid == 0 || unix.Kill(pid, 0) != unix.ESRCH {
+			return err
+		}
+	}
 }
 
 // Held returns a BusyError if another process works in a node's directory. It writes nothing, so that it can be asked
@@ -60,13 +76,13 @@ func Held(dir string) error {
 	defer f.Close()
 	err = unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB)
 	if errors.Is(err, unix.EWOULDBLOCK) {
-		return busy(dir, f)
+		return BusyError{dir, holder(f)}
 	}
 	return err
 }
 
-func busy(dir string, f *os.File) error {
-	var pid int
-	_, _ = fmt.Fscan(f, &pid) // it may not have been written yet
-	return BusyError{dir, pid}
+// holder is the process that took the lock, 0 if that is not written yet.
+func holder(f *os.File) (pid int) {
+	_, _ = fmt.Fscan(io.NewSectionReader(f, 0, 32), &pid)
+	return pid
 }

@@ -1,0 +1,34 @@
+package lock
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestTheLockOfADeadDaemonIsWaitedFor(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		childRuns, err := Dir(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		if _, err := Dir(dir); !errors.Is(err, BusyError{dir, os.Getpid()}) || time.Since(began) > 0 {
+			t.Errorf("beside a daemon that lives, after %v: %v", time.Since(began), err)
+		}
+		const nobody = "2147483647" // beyond the kernel's IDs
+		if err := os.WriteFile(filepath.Join(dir, "lock"), []byte(nobody), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		time.AfterFunc(time.Second, childRuns)
+		unlock, err := Dir(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		unlock()
+	})
+}
