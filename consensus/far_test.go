@@ -133,10 +133,13 @@ func TestAFarNodeThatStartsAgainIsNotMisledByItsFirstAnswers(t *testing.T) {
 		}
 		before := cl.nodes[id].stretched().fit
 		cl.kill(id)
-		cl.net.delay(200 * time.Millisecond)
 		again := cl.run(id)
+		cl.net.isolate(id, true)
+		time.Sleep(time.Minute) // the others are met late
+		cl.net.delay(200 * time.Millisecond)
+		cl.net.isolate(id, false)
 		for i := range 60 {
-			if i == 6 {
+			if i == 19 {
 				cl.net.delay(100 * time.Millisecond)
 			}
 			time.Sleep(time.Second)

@@ -55,6 +55,17 @@ func (r *roundTrips) note(id raft.ServerID, took time.Duration, now time.Time) {
 	t.n, t.at = t.n+1, now
 }
 
+// unsettled says whether the first answers of a voter are all that is known of it, or a few more. They wait behind all else
+// that a new connection carries, and take twice the round trip or more.
+func (r *roundTrips) unsettled(voters []raft.ServerID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.ContainsFunc(voters, func(id raft.ServerID) bool {
+		t := r.last[id]
+		return t != nil && t.n >= fewTrips && t.n < 2*fewTrips
+	})
+}
+
 // reach is the round trip that a leader's timeouts have to bear: none where a majority is nearby, also when one
 // of it dies; else that of the farthest voter, so that a lost packet on one way does no harm.
 func (r *roundTrips) reach(self raft.ServerID, voters []raft.ServerID) time.Duration {

@@ -56,7 +56,7 @@ type tempo struct {
 	died   bool      // a stream broke that another had opened, since this term began
 	misfit time.Time // since when a leader's timeouts are too short, or far too long
 	began  time.Time // this attempt
-	known  time.Time // until then the distance that was known before this start does not grow
+	far    bool      // the distance was known before this start
 }
 
 // allMeasured is how long it takes at most to know how far those are that answer.
@@ -67,7 +67,7 @@ const allMeasured = 3 * time.Second
 func (q *Quorum) fit(r *raft.Raft, before float64, now time.Time) float64 {
 	self, voters := raft.ServerID(q.cfg.Node), votersOf(r)
 	fit := q.cfg.fit(q.trips.reach(self, voters))
-	if now.Before(q.tempo.known) {
+	if q.tempo.far && q.trips.unsettled(voters) {
 		fit = min(fit, before)
 	}
 	if len(q.trips.shortest(self, voters)) >= len(voters)-1 {
@@ -83,10 +83,6 @@ func (q *Quorum) fit(r *raft.Raft, before float64, now time.Time) float64 {
 // soon lose or give away its leadership.
 const fitFile = "distance.json"
 
-// settling is how long a far node that starts again goes by that file. Its first answers wait behind all else
-// that new connections carry, and take twice the round trip or more.
-const settling = 4 * tripEvery
-
 func (q *Quorum) loadFit() error {
 	b, err := os.ReadFile(filepath.Join(q.cfg.Dir, fitFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -98,9 +94,7 @@ func (q *Quorum) loadFit() error {
 	}
 	if err == nil && fit >= 1 {
 		q.pacing.Store(&pacing{fit: min(fit, slowest)})
-	}
-	if err == nil && fit > 1 {
-		q.tempo.known = time.Now().Add(settling)
+		q.tempo.far = fit > 1
 	}
 	return err
 }
