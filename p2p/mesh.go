@@ -237,6 +237,11 @@ func (m *Mesh) DialEarly(ctx context.Context, to identity.PeerID, protocol strin
 	return m.host.DialEarly(ctx, to, protocol)
 }
 
+// DialSide is DialEarly on a second connection, for a little that must not wait behind other streams.
+func (m *Mesh) DialSide(ctx context.Context, to identity.PeerID, protocol string) (host.Stream, error) {
+	return m.host.DialSide(ctx, to, protocol)
+}
+
 // Ended says whether a peer's process has ended for sure. It takes as long as the peer's machine takes to answer.
 func (m *Mesh) Ended(ctx context.Context, p identity.PeerID) bool { return m.host.Ended(ctx, p) }
 

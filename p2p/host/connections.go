@@ -45,6 +45,7 @@ func (h *Host) onDisconnected(n network.Network, c network.Conn) {
 	p := c.RemotePeer()
 	h.unproven.drop(c.ID())
 	h.noteEnded(c)
+	h.sides.drop(p)
 	if h.roster.dropHandshake(p, c.ID()) && n.Connectedness(p) != network.Connected {
 		h.directory.Disconnected(identity.PeerOf(p), time.Now())
 		h.log.Debug("disconnected", "peer", identity.PeerOf(p))

@@ -3,6 +3,7 @@ package host
 import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/transport"
 )
 
 // Waiting and Joining are what strangers may have going on.
@@ -11,6 +12,9 @@ func (h *Host) Joining() *Limit { return h.joining }
 
 // ByTCP is whom the host's gate does not let be dialled by QUIC.
 func (h *Host) ByTCP(p peer.ID) bool { return h.byTCP(p) }
+
+// SideTransport dials side connections, whoever is at the other end.
+func (h *Host) SideTransport() transport.Transport { return h.libp2p.side }
 
 // Count is how much goes on, and how much of one may.
 func (b *Limit) Count() (sum, each, all int) {

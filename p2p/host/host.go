@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/libp2p/go-libp2p/core/transport"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"muster/p2p/directory"
@@ -71,20 +72,22 @@ type Host struct {
 	traffic   *traffic
 	limits    // of what others make it do
 	waiters   connectWaiters
+	sides     sides
 
 	Sightings directory.Sightings // of peers that may be members: they are no strangers
 
 	ready chan struct{} // closed once libp2p is set and listens
 	done  chan struct{} // closed once all has ended
 
-	mu       sync.Mutex
-	libp2p   libp2p.Host
-	closing  bool
-	ctx      context.Context // for what it starts
-	tasks    sync.WaitGroup
-	handlers map[string]network.StreamHandler
-	metAt    map[peer.ID]net.IP    // see Ended
-	overTCP  map[peer.ID]time.Time // see byTCP
+	mu        sync.Mutex
+	libp2p    *libp2pHost
+	closing   bool
+	ctx       context.Context // for what it starts
+	tasks     sync.WaitGroup
+	handlers  map[string]network.StreamHandler
+	listeners map[string]*listener  // those of the handlers that side connections reach
+	metAt     map[peer.ID]net.IP    // see Ended
+	overTCP   map[peer.ID]time.Time // see byTCP
 }
 
 // New returns a host that neither listens nor dials before Start.
@@ -92,16 +95,18 @@ func New(cfg Config) *Host {
 	return &Host{
 		cfg: cfg, log: cfg.Log, id: cfg.Identity, directory: cfg.Directory, roster: newRoster(cfg.Identity),
 		traffic: newTraffic("/muster/" + cfg.Identity.Cluster + "/"), limits: newLimits(),
-		ready: make(chan struct{}), done: make(chan struct{}), handlers: map[string]network.StreamHandler{}, metAt: map[peer.ID]net.IP{}, overTCP: map[peer.ID]time.Time{},
+		ready: make(chan struct{}), done: make(chan struct{}), handlers: map[string]network.StreamHandler{}, listeners: map[string]*listener{},
+		metAt: map[peer.ID]net.IP{}, overTCP: map[peer.ID]time.Time{},
 	}
 }
 
 // Start makes the libp2p host and serves what has a handler; Listen comes next, once all has one,
 // for who connects learns at once which protocols are spoken here.
 func (h *Host) Start(ctx context.Context) error {
-	l, err := NewLibp2p(Libp2pConfig{
+	l, err := newLibp2p(Libp2pConfig{
 		Key: h.id.Key, Addrs: h.cfg.Advertise, Transports: h.cfg.Transports,
 		Gate: Gate{Any: h.cfg.Allow, Direct: h.cfg.AllowDirect, ByTCP: h.byTCP}, Relayed: true, traffic: h.traffic, Transport: h.cfg.Transport,
+		side: func(c transport.CapableConn) { h.keepSide(c, network.DirInbound) },
 	})
 	if err != nil {
 		return err
@@ -234,6 +239,7 @@ func (h *Host) unhandle(protocol string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.handlers, protocol)
+	delete(h.listeners, protocol)
 	if h.libp2p != nil {
 		h.libp2p.RemoveStreamHandler(h.Protocol(protocol))
 	}

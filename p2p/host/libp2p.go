@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/libp2p/go-libp2p/core/transport"
 	basichost "github.com/libp2p/go-libp2p/p2p/host/basic"
 	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
 	"github.com/libp2p/go-libp2p/p2p/host/peerstore/pstoremem"
@@ -36,9 +37,10 @@ type Libp2pConfig struct {
 	Addrs      []ma.Multiaddr // announced instead of the listening ones
 	Transports Transports
 	Gate       Gate
-	Relayed    bool      // connections by relays, either way
-	traffic    *traffic  // counts what streams carry [not counted]
-	Transport  Transport // in place of TCP
+	Relayed    bool                        // connections by relays, either way
+	traffic    *traffic                    // counts what streams carry [not counted]
+	Transport  Transport                   // in place of TCP
+	side       func(transport.CapableConn) // takes the side connections that peers make [there are none]
 }
 
 // NewLibp2p makes a libp2p host with what the mesh needs and nothing that reaches
@@ -46,6 +48,14 @@ type Libp2pConfig struct {
 // here because libp2p's own constructor has WebRTC, WebTransport and a dependency
 // injector linked in, whatever it is asked for: a tenth of the program, in the memory of each node.
 func NewLibp2p(cfg Libp2pConfig) (host.Host, error) {
+	h, err := newLibp2p(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return h, nil
+}
+
+func newLibp2p(cfg Libp2pConfig) (*libp2pHost, error) {
 	key, err := crypto.UnmarshalEd25519PrivateKey(cfg.Key)
 	if err != nil {
 		return nil, fmt.Errorf("node key: %w", err)
@@ -65,10 +75,11 @@ func NewLibp2p(cfg Libp2pConfig) (host.Host, error) {
 	return h, nil
 }
 
-// libp2pHost is libp2p's host, and what QUIC connections share.
+// libp2pHost is libp2p's host, and what it does not know of.
 type libp2pHost struct {
 	*basichost.BasicHost
 	quic *quicreuse.ConnManager // nil without QUIC
+	side transport.Transport    // dials side connections; nil without TCP
 }
 
 // Close ends the connections before what they use.

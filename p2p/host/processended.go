@@ -65,9 +65,9 @@ func (h *Host) Ended(ctx context.Context, p identity.PeerID) bool {
 	}
 	ended := false
 	for _, address := range h.listened(id) {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-		if err == nil {
-			conn.Close()
+		err := knock(ctx, address)
+		if errors.Is(err, syscall.ECONNRESET) { // the kernel was still closing the process's sockets, one by one
+			err = knock(ctx, address)
 		}
 		if ended = errors.Is(err, syscall.ECONNREFUSED); !ended {
 			break
@@ -76,15 +76,27 @@ func (h *Host) Ended(ctx context.Context, p identity.PeerID) bool {
 	return ended
 }
 
+// knock connects, and waits for the first byte: who listens sends it unasked.
+func knock(ctx context.Context, address *net.TCPAddr) error {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address.String())
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	_, err = conn.Read(make([]byte, 1))
+	return err
+}
+
 // listened are a peer's TCP addresses on the machine where it was met last.
-func (h *Host) listened(id peer.ID) (found []string) {
+func (h *Host) listened(id peer.ID) (found []*net.TCPAddr) {
 	h.mu.Lock()
 	ip := h.metAt[id]
 	h.mu.Unlock()
 	for _, a := range h.libp2p.Peerstore().Addrs(id) {
 		at, err := manet.ToNetAddr(a)
 		if tcp, ok := at.(*net.TCPAddr); err == nil && ok && ip != nil && tcp.IP.Equal(ip) && !IsRelayed(a) {
-			found = append(found, tcp.String())
+			found = append(found, tcp)
 		}
 	}
 	return found

@@ -172,6 +172,9 @@ const backlog = 64
 func (h *Host) Listener(protocol string) net.Listener {
 	l := &listener{host: h, name: protocol, queue: make(chan net.Conn, backlog), open: NewLimit(maxOfMember, maxStreams), closed: make(chan struct{})}
 	h.Handle(protocol, l.enqueue)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.listeners[protocol] = l
 	return l
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/core/sec"
 	"github.com/libp2p/go-libp2p/core/transport"
 	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
@@ -17,6 +18,7 @@ import (
 	libp2pquic "github.com/libp2p/go-libp2p/p2p/transport/quic"
 	"github.com/libp2p/go-libp2p/p2p/transport/quicreuse"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
+	ma "github.com/multiformats/go-multiaddr"
 	"github.com/quic-go/quic-go"
 )
 
@@ -26,25 +28,31 @@ type Transport = func(transport.Upgrader, network.ResourceManager) transport.Tra
 // addTransports gives the host what it connects by: TCP with Noise and yamux, QUIC, and relays.
 func (h *libp2pHost) addTransports(key crypto.PrivKey, cfg Libp2pConfig) error {
 	connections, limits := h.Network().(transport.TransportNetwork), h.Network().ResourceManager()
-	muxers := []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: yamux.DefaultTransport}}
-	security, err := noise.New(noise.ID, key, muxers)
-	if err != nil {
-		return fmt.Errorf("noise: %w", err)
+	muxers := []protocol.ID{yamux.ID}
+	if cfg.side != nil {
+		muxers = append(muxers, sideMuxer)
 	}
-	upgrader, err := upgrader.New([]sec.SecureTransport{security}, muxers, nil, limits, cfg.Gate)
+	upgrader, err := newUpgrader(key, limits, cfg.Gate, muxers...)
 	if err != nil {
-		return fmt.Errorf("connections: %w", err)
+		return err
 	}
 	var transports []transport.Transport
 	switch {
 	case cfg.Transport != nil:
 		transports = append(transports, cfg.Transport(upgrader, limits))
-	case cfg.Transports.TCP: // without sharing of ports, or two daemons could have the same
-		t, err := tcp.NewTCPTransport(upgrader, limits, nil, tcp.DisableReuseport(), tcp.WithDialerForAddr(smallPackets))
+	case cfg.Transports.TCP:
+		t, err := newTCP(upgrader, limits)
 		if err != nil {
-			return fmt.Errorf("TCP: %w", err)
+			return err
 		}
-		transports = append(transports, t)
+		sideways, err := newUpgrader(key, limits, cfg.Gate, sideMuxer)
+		if err == nil {
+			h.side, err = newTCP(sideways, limits)
+		}
+		if err != nil {
+			return err
+		}
+		transports = append(transports, &sortingTCP{t, cfg.side})
 	}
 	if cfg.Transports.QUIC {
 		if h.quic, err = quicConnections(key, limits); err != nil {
@@ -65,6 +73,64 @@ func (h *libp2pHost) addTransports(key crypto.PrivKey, cfg Libp2pConfig) error {
 		return client.AddTransport(h, upgrader)
 	}
 	return nil
+}
+
+// sideMuxer is yamux under another name, by which the end that accepts a connection knows a side connection.
+const sideMuxer = "/muster/side/1"
+
+// newUpgrader puts Noise on connections, and yamux under the first of the names that both ends have.
+func newUpgrader(key crypto.PrivKey, limits network.ResourceManager, gate Gate, names ...protocol.ID) (transport.Upgrader, error) {
+	var muxers []upgrader.StreamMuxer
+	for _, name := range names {
+		muxers = append(muxers, upgrader.StreamMuxer{ID: name, Muxer: yamux.DefaultTransport})
+	}
+	security, err := noise.New(noise.ID, key, muxers)
+	if err != nil {
+		return nil, fmt.Errorf("noise: %w", err)
+	}
+	u, err := upgrader.New([]sec.SecureTransport{security}, muxers, nil, limits, gate)
+	if err != nil {
+		return nil, fmt.Errorf("connections: %w", err)
+	}
+	return u, nil
+}
+
+// newTCP shares no ports, or two daemons could have the same.
+func newTCP(u transport.Upgrader, limits network.ResourceManager) (*tcp.TcpTransport, error) {
+	t, err := tcp.NewTCPTransport(u, limits, nil, tcp.DisableReuseport(), tcp.WithDialerForAddr(smallPackets))
+	if err != nil {
+		return nil, fmt.Errorf("TCP: %w", err)
+	}
+	return t, nil
+}
+
+// sortingTCP keeps the side connections that it accepts from the swarm.
+type sortingTCP struct {
+	*tcp.TcpTransport
+	side func(transport.CapableConn)
+}
+
+func (t *sortingTCP) Listen(a ma.Multiaddr) (transport.Listener, error) {
+	l, err := t.TcpTransport.Listen(a)
+	if err != nil {
+		return nil, err
+	}
+	return &sortingListener{l, t.side}, nil
+}
+
+type sortingListener struct {
+	transport.Listener
+	side func(transport.CapableConn)
+}
+
+func (l *sortingListener) Accept() (transport.CapableConn, error) {
+	for {
+		c, err := l.Listener.Accept()
+		if err != nil || c.ConnState().StreamMultiplexer != sideMuxer {
+			return c, err
+		}
+		l.side(c)
+	}
 }
 
 // quicConnections is what QUIC connections share: sockets, and keys that outlive a restart, by which

@@ -1,0 +1,47 @@
+package host_test
+
+import (
+	"errors"
+	"testing"
+
+	"muster/p2p/host"
+	"muster/p2p/host/hosttest"
+)
+
+func TestAStrangerKeepsNoSideConnection(t *testing.T) {
+	m, stranger := listening(t), listening(t)
+	c, err := stranger.SideTransport().Dial(t.Context(), m.Libp2p().Addrs()[0], m.Libp2p().ID())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	hosttest.Eventually(t, "it is closed", c.IsClosed)
+	if conns := m.Libp2p().Network().Conns(); len(conns) > 0 {
+		t.Errorf("the swarm has learnt of it: %v", conns)
+	}
+}
+
+// A visitor knows of side connections as little as a node of an earlier version.
+func TestAMemberWithoutSideConnectionsStaysConnected(t *testing.T) {
+	m := listening(t)
+	v := hosttest.Visit(t, m.Host)
+	v.Prove(m.founding)
+	at, err := host.Multiaddrs([]string{"127.0.0.1:0"}, host.Transports{TCP: true})
+	if err == nil {
+		err = v.Network().Listen(at...)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.NoteAddresses(v.ID(), host.Dialable(v.Network().ListenAddresses()))
+	hosttest.Eventually(t, "it is dialled in vain", func() bool {
+		_, err := m.DialSide(t.Context(), v.Peer, "side")
+		if !errors.Is(err, host.ErrNoSideConnection) {
+			t.Fatalf("the error is %v", err)
+		}
+		return err != host.ErrNoSideConnection // which says that nothing was tried
+	})
+	if !m.HandshakeDone(v.ID()) {
+		t.Error("it is connected no more")
+	}
+}
