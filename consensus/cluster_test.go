@@ -34,12 +34,14 @@ type network struct {
 	late      time.Duration            // all that is sent
 	far       map[string]time.Duration // what is sent between two sites, by their names in order
 	loss      *rand.Rand               // one packet of a hundred between sites is sent again
+	stalled   time.Time                // until then nothing gets through on main connections
 }
 
 type pipe struct {
 	net.Conn
 	net      *network
 	from, to string
+	side     bool // on a side connection
 }
 
 type peerAddr string
@@ -55,6 +57,9 @@ func (p *pipe) Write(b []byte) (int, error) {
 	lost, late := p.net.off[p.from] || p.net.off[p.to], p.net.late+p.net.far[min(p.from, p.to)+max(p.from, p.to)]
 	for trip := 2 * late; trip > 0 && p.net.loss != nil && p.net.loss.IntN(100) == 0; {
 		late += trip + 200*time.Millisecond // after which TCP sends it again
+	}
+	if !p.side {
+		late = max(late, time.Until(p.net.stalled))
 	}
 	p.net.mu.Unlock()
 	if late > 0 {
@@ -114,7 +119,11 @@ func (n *network) transport(node string) Transport {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		return n.killed[peer]
-	}, Dial: func(ctx context.Context, peer string) (net.Conn, error) {
+	}, Dial: n.dialer(node, false), DialSide: n.dialer(node, true)}
+}
+
+func (n *network) dialer(node string, side bool) func(context.Context, string) (net.Conn, error) {
+	return func(ctx context.Context, peer string) (net.Conn, error) {
 		n.mu.Lock()
 		to, cut := n.listeners[peer], n.off[node] || n.off[peer]
 		n.mu.Unlock()
@@ -126,7 +135,7 @@ func (n *network) transport(node string) Transport {
 			return nil, errors.New("connection refused")
 		}
 		near, far := net.Pipe()
-		a, b := &pipe{near, n, node, peer}, &pipe{far, n, peer, node}
+		a, b := &pipe{near, n, node, peer, side}, &pipe{far, n, peer, node, side}
 		select {
 		case to.in <- b:
 			n.mu.Lock()
@@ -138,7 +147,14 @@ func (n *network) transport(node string) Transport {
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		}
-	}}
+	}
+}
+
+// stall has what is sent on main connections wait, as behind a burst.
+func (n *network) stall(d time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.stalled = time.Now().Add(d)
 }
 
 // delay has all be late that is sent from now on.

@@ -60,16 +60,16 @@ type Config struct {
 	// next OnLead waits until this one has returned. If it returns while the node
 	// still leads, the node gives the leadership away, or, alone, runs it again.
 	OnLead func(ctx context.Context, term uint64, state *registry.State)
-
-	patient bool // see lease
 }
 
 // Transport carries raft's streams between members. Closing a stream must
 // unblock both its ends. RemoteAddr of one that Listener accepts is the peer that
 // opened it, proven: no other is let speak on it. The Quorum closes Listener when Run ends.
 // Ended, which may be nil, says whether a peer's process has ended for sure: then nobody waits for it to answer.
+// DialSide, which may be nil too, opens a stream that does not wait behind those of Dial, nor behind others.
 type Transport struct {
 	Dial     func(ctx context.Context, peer string) (net.Conn, error)
+	DialSide func(ctx context.Context, peer string) (net.Conn, error)
 	Listener net.Listener
 	Ended    func(ctx context.Context, peer string) bool
 }
@@ -100,41 +100,33 @@ func (c Config) withDefaults() (Config, error) {
 
 // slower has all timeouts so many times as long, but for those of whoever waits for an answer.
 func (c Config) slower(times float64) Config {
-	c.patient = times > 1
 	for _, d := range []*time.Duration{&c.Heartbeat, &c.DeadAfter, &c.CalmAfter} {
 		*d = time.Duration(float64(*d) * times)
 	}
 	return c
 }
 
-// fit is how many times as long timeouts have to be where answers take so long: within a lease
-// a heartbeat goes out and is answered, though a packet was lost and sent again.
+// fit is how many times as long timeouts have to be where answers take so long: within a lease a heartbeat
+// goes out and is answered, though a packet was lost and sent again, and all takes half as long again on a busy machine.
 func (c Config) fit(roundTrip time.Duration) float64 {
 	if roundTrip == 0 {
 		return 1
 	}
 	const resent = 200 * time.Millisecond // and a round trip: the least time after which TCP does so
-	lease := c.beat()*4/3 + 2*roundTrip + min(resent, 10*(roundTrip-nearby))
-	return max(1, float64(lease)/float64(c.lease()))
+	answered := c.Heartbeat*2/5 + 2*roundTrip + min(resent, 10*(roundTrip-nearby))
+	return max(1, 1.5*float64(answered)/float64(c.lease()))
 }
 
-// lease is how long a leader goes on without hearing from a quorum. Where answers take long, and one other voter is left
-// to give them, a lost packet and a busy machine come together soon: there it goes on for as long as it can.
-func (c Config) lease() time.Duration {
-	if c.patient {
-		return c.Heartbeat * 9 / 10
-	}
-	return c.Heartbeat * 3 / 5
-}
+// lease is how long a leader goes on without hearing from a quorum.
+func (c Config) lease() time.Duration { return c.Heartbeat * 9 / 10 }
 
-// beat is how long a peer is left without a heartbeat: half a lease, so one may be late. An idle
-// leader of three takes 0.9 % of a core so, and 1.4 % with raft's own, which are two or three times as many.
-func (c Config) beat() time.Duration { return c.lease() / 2 }
+// beat is how long a peer is left without a heartbeat. What is left of a lease is how late one may be.
+func (c Config) beat() time.Duration { return c.Heartbeat / 2 }
 
 // hurry is how soon a follower gives up a leader that is probably gone: later
 // than the lease, so that a leader that is not gone has ended by then. Raft takes
 // no shorter timeout than the lease, so neither can be set without the other.
-func (c Config) hurry() time.Duration { return c.lease() + c.Heartbeat/10 }
+func (c Config) hurry() time.Duration { return c.lease() + c.Heartbeat/20 }
 
 // rpcTimeout bounds one exchange with a peer.
 func (c Config) rpcTimeout() time.Duration { return max(5*c.Heartbeat, time.Second) }

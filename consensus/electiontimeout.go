@@ -47,7 +47,7 @@ func (q *Quorum) pace(ctx context.Context, r *raft.Raft, c *contacts, retime cha
 		}
 		current = d
 	}
-	tick := time.NewTicker(cfg.Heartbeat)
+	tick := time.NewTicker(2 * q.cfg.Heartbeat)
 	defer tick.Stop()
 	for {
 		select {

@@ -41,6 +41,34 @@ func TestLeadersLastBetweenFarSites(t *testing.T) {
 	}
 }
 
+// One of three voters is dead, so the leader depends on one line. It lasts through lost packets and bursts.
+func TestALeaderLastsOnOneFarLine(t *testing.T) {
+	for name, burst := range map[string]time.Duration{"lost packets": 0, "and bursts": 4 * time.Second} {
+		t.Run(name, func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
+				const trip = 200 * time.Millisecond
+				cl := newCluster(t, nil)
+				cl.net.apart(map[string]time.Duration{"n1n2": trip, "n1n3": trip, "n2n3": trip})
+				cl.grow(3, 3, 0)
+				time.Sleep(time.Minute)
+				dead := cl.leader(time.Second).Status().Node
+				cl.kill(dead)
+				cl.leader(8*time.Second, dead)
+				first := cl.term()
+				for range 60 {
+					cl.net.stall(burst)
+					time.Sleep(time.Minute)
+				}
+				if last := cl.term(); last > first {
+					t.Errorf("in an hour terms went from %d to %d", first, last)
+				}
+				cl.net.apart(nil) // nothing may be on its way when all ends
+				time.Sleep(time.Second)
+			})
+		})
+	}
+}
+
 // replaced kills the leader, and says how long it takes until there is another. Then the killed one comes back.
 func (c *cluster) replaced(limit time.Duration) time.Duration {
 	c.t.Helper()

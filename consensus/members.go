@@ -39,20 +39,14 @@ func (l *leading) manage(n *leadership) {
 			return
 		}
 	}
-	tick := time.NewTicker(l.q.cfg.Heartbeat / 2)
-	defer tick.Stop()
 	calm := calm{since: time.Now()}
-	for {
+	for n.ctx.Err() == nil {
 		v := l.view()
 		v.Calm = calm.lasts(v.Members, time.Now()) > l.q.timing().CalmAfter
 		if c := elect.Next(v); c.Do != elect.None {
 			l.change(n, c, v)
 		}
-		select {
-		case <-tick.C:
-		case <-n.ctx.Done():
-			return
-		}
+		pause(n.ctx, l.contacts.untilBeat()) // the process wakes then anyway
 	}
 }
 

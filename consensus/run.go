@@ -66,8 +66,11 @@ func (q *Quorum) attempt(ctx context.Context, front *front) (again bool, err err
 		return false, err
 	}
 	q.replica.reset()
-	streams := newStreams(q.cfg.Node, Transport{Dial: q.tr.Dial, Listener: front.open()}, q.noteCut, q.noteBid)
+	streams := newStreams(q.cfg.Node, Transport{Dial: q.tr.Dial, DialSide: q.tr.DialSide, Listener: front.open()}, q.noteCut, q.noteBid)
 	trans := newContacts(streams, q.raftLog, q.timing().rpcTimeout(), q.trips, q.cfg.beat(), q.term, q.replica.fail)
+	if q.stretched().fit > 1 && q.tr.DialSide != nil {
+		trans.side = newPool(streams.DialSide, trans.main.timeout)
+	}
 	if store.lost.Load() {
 		defer trans.listen()()
 	}

@@ -90,6 +90,17 @@ func (s *streams) Dial(peer raft.ServerAddress, timeout time.Duration) (net.Conn
 	return s.track(conn, string(peer), nil)
 }
 
+// DialSide opens a stream on the side connection with a peer.
+func (s *streams) DialSide(peer raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(s.ctx, timeout)
+	defer cancel()
+	conn, err := s.tr.DialSide(ctx, string(peer))
+	if err != nil {
+		return nil, err
+	}
+	return s.track(conn, string(peer), nil)
+}
+
 // Close ends all dials, streams and the listener, and waits for the acceptor.
 func (s *streams) Close() error {
 	s.stop()

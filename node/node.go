@@ -200,6 +200,9 @@ func (n *Node) newQuorum() (*consensus.Quorum, error) {
 		Dial: func(ctx context.Context, peer string) (net.Conn, error) {
 			return n.mesh.DialEarly(ctx, identity.PeerID(peer), n.raftProtocol())
 		},
+		DialSide: func(ctx context.Context, peer string) (net.Conn, error) {
+			return n.mesh.DialSide(ctx, identity.PeerID(peer), n.raftProtocol())
+		},
 		Listener: electors{n.mesh.Listener(n.raftProtocol()), n},
 		Ended:    func(ctx context.Context, peer string) bool { return n.mesh.Ended(ctx, identity.PeerID(peer)) },
 	})
@@ -211,12 +214,6 @@ func (n *Node) raftProtocol() string {
 		return raftProtocol
 	}
 	return fmt.Sprintf("%s/epoch-%d", raftProtocol, n.epoch)
-}
-
-// Leads tells whether the node leads its cluster.
-func (n *Node) Leads() bool {
-	_, term := n.master.Leading()
-	return term != 0
 }
 
 // Run is the node's life. It ends when ctx does, or when a part of it fails.

@@ -1,0 +1,95 @@
+package consensus
+
+import (
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// heartbeat sends one when it is time, and notes how long its answer takes.
+func (c *contacts) heartbeat(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (err error) {
+	time.Sleep(c.rest(id))
+	began := time.Now()
+	if c.side == nil {
+		err = c.main.call(to, appendEntries, req, resp)
+	} else {
+		*resp, err = c.bothWays(to, *req)
+	}
+	if err == nil {
+		c.trips.note(id, time.Since(began), time.Now())
+		c.heard(id, 0)
+	}
+	return err
+}
+
+// rest is how long a heartbeat to a peer may wait. Raft would send ten to twenty of them in the time after
+// which a silent leader is replaced, and an idle leader does little else. They go to all peers
+// together, so that the process wakes once for all.
+func (c *contacts) rest(id raft.ServerID) time.Duration {
+	c.mu.Lock()
+	heard := c.peers[id].at
+	c.mu.Unlock()
+	return min(c.beat-time.Since(heard), c.untilBeat())
+}
+
+// untilBeat is how long it is until the next heartbeats go out.
+func (c *contacts) untilBeat() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.beat - time.Since(c.since)%c.beat
+}
+
+// bothWays sends a heartbeat on the main and on the side connection, and the first answer counts. The
+// main one stalls under a burst, either one when a packet is lost twice, and seldom both at once.
+func (c *contacts) bothWays(to raft.ServerAddress, req raft.AppendEntriesRequest) (raft.AppendEntriesResponse, error) {
+	type answer struct {
+		resp raft.AppendEntriesResponse
+		err  error
+	}
+	answered := make(chan struct{})
+	defer close(answered)
+	send := func(way *pool) <-chan answer {
+		got, turn := make(chan answer, 1), way.turn(to)
+		go func() {
+			select {
+			case turn <- struct{}{}:
+			case <-answered:
+				return
+			}
+			var a answer
+			a.err = way.call(to, appendEntries, &req, &a.resp)
+			<-turn
+			got <- a
+		}()
+		return got
+	}
+	main, side := send(c.main), send(c.side)
+	for {
+		select {
+		case a := <-main: // its error counts too: the side connection ends with it
+			return a.resp, a.err
+		case a := <-side:
+			if a.err == nil {
+				return a.resp, nil
+			}
+		}
+	}
+}
+
+// ping notes how long a peer takes to answer a heartbeat of a term that has passed. So the
+// side connection stands, too, before this node comes to lead and needs it.
+func (c *contacts) ping(id raft.ServerID, term uint64) {
+	req := raft.AppendEntriesRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.self), Addr: []byte(c.self)}, Term: term,
+	}
+	began := time.Now()
+	var err error
+	if c.side == nil {
+		err = c.main.callOnce(raft.ServerAddress(id), appendEntries, &req, new(raft.AppendEntriesResponse))
+	} else {
+		_, err = c.bothWays(raft.ServerAddress(id), req)
+	}
+	if err == nil { // else it is away, and nothing is known
+		c.trips.note(id, time.Since(began), time.Now())
+	}
+}

@@ -1,0 +1,91 @@
+package consensus
+
+import (
+	"errors"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// pooled is how many idle streams are kept to each peer.
+const pooled = 3
+
+// pool sends requests over the streams of one kind of connection, and keeps those for the next.
+type pool struct {
+	dial    func(raft.ServerAddress, time.Duration) (net.Conn, error)
+	timeout time.Duration // for a response
+
+	mu      sync.Mutex
+	idle    map[raft.ServerAddress][]*rpcConn
+	beating map[raft.ServerAddress]chan struct{} // see turn
+}
+
+func newPool(dial func(raft.ServerAddress, time.Duration) (net.Conn, error), timeout time.Duration) *pool {
+	return &pool{dial: dial, timeout: timeout, idle: map[raft.ServerAddress][]*rpcConn{}, beating: map[raft.ServerAddress]chan struct{}{}}
+}
+
+// call sends a request to a peer and reads the response. A stream may turn out to be broken: when
+// a peer has restarted, all that are kept to it are, and an election or a handover may not be lost
+// to that. All of raft's requests can be repeated.
+func (p *pool) call(peer raft.ServerAddress, kind byte, request, response any) error {
+	err := p.callOnce(peer, kind, request, response)
+	for i := 0; i < pooled && errors.Is(err, errBroken); i++ {
+		err = p.callOnce(peer, kind, request, response)
+	}
+	return err
+}
+
+func (p *pool) callOnce(peer raft.ServerAddress, kind byte, request, response any) error {
+	conn, err := p.take(peer)
+	if err != nil {
+		return err
+	}
+	_ = conn.SetDeadline(time.Now().Add(p.timeout)) // fails on a stream that is broken, as the call then does
+	err = conn.call(kind, request, nil, response)
+	var refused remoteError
+	if err == nil || errors.As(err, &refused) {
+		p.release(peer, conn)
+	} else {
+		_ = conn.Close()
+	}
+	return err
+}
+
+// take returns an idle stream to a peer, or opens one.
+func (p *pool) take(peer raft.ServerAddress) (*rpcConn, error) {
+	p.mu.Lock()
+	if idle := p.idle[peer]; len(idle) > 0 {
+		conn := idle[len(idle)-1]
+		p.idle[peer] = idle[:len(idle)-1]
+		p.mu.Unlock()
+		return conn, nil
+	}
+	p.mu.Unlock()
+	conn, err := p.dial(peer, p.timeout)
+	if err != nil {
+		return nil, err
+	}
+	return newRPCConn(conn), nil
+}
+
+func (p *pool) release(peer raft.ServerAddress, conn *rpcConn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.idle[peer]) < pooled {
+		p.idle[peer] = append(p.idle[peer], conn)
+	} else {
+		_ = conn.Close()
+	}
+}
+
+// turn is full while a heartbeat to the peer is under way on this connection: more would only wait behind it.
+func (p *pool) turn(peer raft.ServerAddress) chan struct{} {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.beating[peer] == nil {
+		p.beating[peer] = make(chan struct{}, 1)
+	}
+	return p.beating[peer]
+}
