@@ -106,7 +106,7 @@ func (n *Node) leave(ctx context.Context) bool {
 // watchRemoval ends the tasks of a node that was shut out, for the cluster takes them for
 // gone, and frameworks have started others.
 func (n *Node) watchRemoval(ctx context.Context) error {
-	tick := time.NewTicker(time.Second)
+	tick := time.NewTicker(3 * time.Second)
 	defer tick.Stop()
 	for !n.mesh.ShutOut() {
 		select {

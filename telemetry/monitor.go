@@ -30,9 +30,10 @@ func (c Config) withDefaults() Config {
 // Monitor polls a Source and keeps a short window of samples per container.
 // Its methods may be called by many goroutines, also while it does not run.
 type Monitor struct {
-	cfg Config
-	src Source
-	log *slog.Logger
+	cfg   Config
+	src   Source
+	log   *slog.Logger
+	added chan struct{} // wakes Run
 
 	mu      sync.Mutex // held for memory only, never over a reading
 	live    map[string]*window
@@ -46,25 +47,39 @@ func NewMonitor(cfg Config, src Source, log *slog.Logger) *Monitor {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &Monitor{cfg: cfg.withDefaults(), src: src, log: log,
+	return &Monitor{cfg: cfg.withDefaults(), src: src, log: log, added: make(chan struct{}, 1),
 		live: map[string]*window{}, gone: map[string]Usage{}}
 }
 
 // Source names where the figures come from: "ebpf" or "cgroup".
 func (m *Monitor) Source() string { return m.src.Name() }
 
-// Run polls until ctx ends.
+// Run polls until ctx ends, and rests while there is no container.
 func (m *Monitor) Run(ctx context.Context) error {
 	tick := time.NewTicker(m.cfg.Interval)
 	defer tick.Stop()
 	for {
+		due := tick.C
+		if m.empty() {
+			due = nil
+		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-tick.C:
+		case <-m.added:
+			if due == nil {
+				tick.Reset(m.cfg.Interval)
+			}
+		case <-due:
 			m.poll()
 		}
 	}
+}
+
+func (m *Monitor) empty() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return len(m.live) == 0
 }
 
 // Add starts measuring c; adding an ID again starts it anew.
@@ -80,6 +95,10 @@ func (m *Monitor) Add(c Container) error {
 	defer m.mu.Unlock()
 	m.live[c.ID] = w
 	delete(m.gone, c.ID)
+	select {
+	case m.added <- struct{}{}:
+	default:
+	}
 	return nil
 }
 

@@ -181,7 +181,15 @@ func TestFailingSourceIsReportedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var text bytes.Buffer
 		src := &steady{added: map[string]time.Time{}, err: errors.New("no counters")}
-		running(t, src, slog.New(slog.NewTextHandler(&text, nil)))
+		m := running(t, src, slog.New(slog.NewTextHandler(&text, nil)))
+		time.Sleep(10 * time.Second)
+		synctest.Wait()
+		if src.reads > 0 {
+			t.Errorf("%d readings without a container", src.reads)
+		}
+		if err := m.Add(Container{ID: "a", Cgroups: someCgroup}); err != nil {
+			t.Fatal(err)
+		}
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
 		if n := strings.Count(text.String(), "no counters"); n != 1 || src.reads < 9 {

@@ -87,7 +87,8 @@ func (s *Server) Listen(at netip.AddrPort) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("dns: %w", err), packets.Close())
 	}
-	for _, one := range []*dns.Server{{PacketConn: packets}, {Listener: streams}} {
+	const never = 24 * time.Hour // a wait for packets that times out only wakes the daemon
+	for _, one := range []*dns.Server{{PacketConn: packets, ReadTimeout: never}, {Listener: streams}} {
 		ready := make(chan struct{})
 		one.Handler, one.NotifyStartedFunc = s, func() { close(ready) }
 		go func() {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -69,14 +68,12 @@ func runDaemon(c *cobra.Command, cfg config.Config, level string) error {
 	defer closeMachine()
 	work := make(chan struct{}, 1)
 	machine.Driver = rousing{machine.Driver, work}
-	var running atomic.Pointer[node.Node]
-	go rest(c.Context(), work, func() bool { n := running.Load(); return n != nil && n.Leads() })
+	go rest(c.Context(), work)
 	for {
 		n, err := node.New(cfg, machine, log)
 		if err != nil {
 			return err
 		}
-		running.Store(n)
 		switch err := n.Run(c.Context()); {
 		case errors.Is(err, node.ErrEpoch):
 			log.Info("the node begins anew, in the cluster's new epoch")

@@ -10,21 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// program is what this process has mapped of its program, which grows with what it does. Most of it
-// the start alone needs, and the beginning of a lead; on a small machine the kernel makes room of what
-// nobody has mapped first. So it is let go of once after each of them: what is used comes back.
-type program struct {
-	forgotten, led bool
-}
-
-// outgrown tells whether this process has started, or changed its role, since it let go.
-func (p *program) outgrown(leads bool) bool {
-	outgrown := !p.forgotten || p.led != leads
-	p.forgotten, p.led = true, leads
-	return outgrown
-}
-
-func (p *program) forget() {
+// forgetProgram lets go of what this process has mapped of its program, which grows with all that it does. Most
+// of that it needs seldom, and on a small machine the kernel makes room first of what nobody has mapped. What is
+// used comes back.
+func forgetProgram() {
 	name, err := os.Readlink("/proc/self/exe")
 	if err != nil {
 		return

@@ -5,16 +5,6 @@ import (
 	"testing"
 )
 
-func TestTheProgramIsForgottenOnceInEachRole(t *testing.T) {
-	var p program
-	for i, step := range []struct{ leads, want bool }{{false, true}, {false, false}, {true, true}, {true, false}, {false, true}, {false, false}} {
-		if got := p.outgrown(step.leads); got != step.want {
-			t.Errorf("step %d: %v", i, got)
-		}
-	}
-	p.forget() // which leaves this process as it was
-}
-
 func TestWhatALoaderHasWrittenIsNotForgotten(t *testing.T) {
 	const smaps = `00400000-01a00000 r-xp 00000000 08:01 77 /usr/bin/muster
 Rss:               22528 kB

@@ -32,29 +32,43 @@ type repose struct {
 	used  time.Duration // of CPU time, at the last look
 	quiet int           // seconds
 	rests bool
-	size  int // bytes that it had after it was cleaned up; 0: it is to be seen yet
+
+	own, mapped mark
 }
 
-// look is called once a second with the CPU time and the memory that are this process's own.
-// It says whether it is time to clean up.
-func (r *repose) look(used time.Duration, size int) (clean bool) {
+// footprint is what this process has in memory, in bytes: of its own, and of files such as its program.
+type footprint struct{ own, mapped int }
+
+// mark is how many bytes a process at rest had after it let go of what it could; 0: that is to be seen yet.
+type mark int
+
+// outgrown says whether it is time to let go again. A process that has only just come to rest sets no mark.
+func (m *mark) outgrown(size int, justCome bool) bool {
+	switch was := int(*m); {
+	case was == 0 && !justCome:
+		*m = mark(size)
+	case was == 0, size > was+max(regrown, was/8):
+		*m = 0
+		return true
+	}
+	return false
+}
+
+// look is called once a second with the CPU time that this process has used. It says whether it
+// is time to clean up its own memory, and to forget its program.
+func (r *repose) look(used time.Duration, memory func() footprint) (clean, forget bool) {
 	quiet := used-r.used <= calm
 	r.used = used
 	if !quiet {
 		r.quiet, r.rests = 0, false
-		return false
+		return false, false
 	}
 	if r.quiet++; r.quiet%atRest != 0 {
-		return false
+		return false, false
 	}
-	r.rests = size <= lightest
-	switch {
-	case r.size == 0 && r.quiet > atRest:
-		r.size = size
-	case r.size == 0, size > r.size+max(regrown, r.size/8):
-		r.size, clean = 0, true
-	}
-	return clean
+	has, justCome := memory(), r.quiet == atRest
+	r.rests = has.own <= lightest
+	return r.own.outgrown(has.own, justCome), r.rests && r.mapped.outgrown(has.mapped, justCome)
 }
 
 // rousing ends the rest before a container starts.
@@ -72,11 +86,10 @@ func (d rousing) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 }
 
 // rest keeps this process light whenever it is at rest, until ctx ends.
-func rest(ctx context.Context, work <-chan struct{}, leads func() bool) {
+func rest(ctx context.Context, work <-chan struct{}) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	r := repose{used: cpuTime()}
-	var p program
 	for {
 		select {
 		case <-ctx.Done():
@@ -90,13 +103,14 @@ func rest(ctx context.Context, work <-chan struct{}, leads func() bool) {
 		case <-tick.C:
 		}
 		before := r.rests
-		if r.look(cpuTime(), memory()) {
+		clean, forget := r.look(cpuTime(), memory)
+		if clean {
 			debug.FreeOSMemory()
 		}
-		r.used = cpuTime()
-		if r.rests && p.outgrown(leads()) {
-			p.forget()
+		if forget {
+			forgetProgram()
 		}
+		r.used = cpuTime()
 		if r.rests != before {
 			slowDown(r.rests)
 		}
@@ -106,7 +120,7 @@ func rest(ctx context.Context, work <-chan struct{}, leads func() bool) {
 // slowDown begins the rest, or ends it.
 func slowDown(rests bool) {
 	if rests {
-		drowse(10*time.Millisecond, 50*time.Millisecond)
+		drowse(20*time.Millisecond, 50*time.Millisecond)
 	} else {
 		drowse(time.Millisecond, time.Millisecond)
 	}
@@ -159,13 +173,13 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// memory is what this process has in memory that is no file's, in bytes.
-func memory() int {
+// memory is what this process has now.
+func memory() footprint {
 	text, err := os.ReadFile("/proc/self/statm")
 	if err != nil {
-		return 0
+		return footprint{}
 	}
 	var pages, shared int
 	_, _ = fmt.Sscanf(string(text), "%d %d %d", new(int), &pages, &shared) // the kernel writes seven numbers
-	return (pages - shared) * os.Getpagesize()
+	return footprint{own: (pages - shared) * os.Getpagesize(), mapped: shared * os.Getpagesize()}
 }

@@ -28,7 +28,7 @@ func TestADaemonComesToRest(t *testing.T) {
 		cleaned := 0
 		for range step.seconds {
 			used += step.each
-			if r.look(used, step.size) {
+			if clean, _ := r.look(used, func() footprint { return footprint{own: step.size} }); clean {
 				cleaned++
 			}
 		}
@@ -38,11 +38,41 @@ func TestADaemonComesToRest(t *testing.T) {
 	}
 }
 
+func TestTheProgramIsForgottenWhenMoreOfItIsMapped(t *testing.T) {
+	const mb = 1 << 20
+	var r repose
+	for _, step := range []struct {
+		what   string
+		works  bool // in the second before
+		mapped int
+		forget bool
+	}{
+		{"after its start", true, 40 * mb, true},
+		{"it has worked before anything was known", true, 35 * mb, true},
+		{"what it needs has come back", false, 20 * mb, false},
+		{"a little more", false, 21 * mb, false},
+		{"work that needed no more", true, 21 * mb, false},
+		{"it has served a page", true, 30 * mb, true},
+	} {
+		if step.works {
+			r.look(r.used+time.Second, nil)
+		}
+		forgot := false
+		for range atRest {
+			_, forgot = r.look(r.used, func() footprint { return footprint{mb, step.mapped} })
+		}
+		if forgot != step.forget {
+			t.Errorf("%s: forgotten: %v", step.what, forgot)
+		}
+	}
+}
+
 // What this process does to itself leaves it as it was.
 func TestARestEnds(t *testing.T) {
 	slowDown(true)
+	forgetProgram()
 	slowDown(false)
-	if memory() == 0 || cpuTime() == 0 {
+	if memory().own == 0 || memory().mapped == 0 || cpuTime() == 0 {
 		t.Error("it does not see itself")
 	}
 }

@@ -22,6 +22,9 @@ type Gauge interface {
 // sampling is how often an Oversubscriber looks at what all tasks use.
 const sampling = time.Second
 
+// machineAtRest is how often it looks at a machine without tasks.
+const machineAtRest = 5 * sampling
+
 // Oversubscriber remembers what the tasks of an agent use, lends what they are predicted
 // not to use, and takes it back where tasks suffer. One goroutine, that of Run,
 // owns it; readers have Report and the History.
@@ -38,21 +41,22 @@ type Oversubscriber struct {
 	published published
 
 	// Owned by Run.
-	began   time.Time     // for the clock that is never set
-	anchor  time.Time     // what the wall said then, as corrected since
-	slept   time.Duration // of the machine, as far as anchor has followed
-	sampled time.Duration
-	saved   time.Time  // step of the history that is on disk
-	writing chan error // gets how the latest save went; nil if there is none
-	before  map[string]reading
-	now     Sample
-	pool    pool
-	memory  *estimate.Node
-	peak    estimate.Amounts // predicted at the end of the latest step
-	score   estimate.Score
-	missed  bool // a prediction fell short in that step
-	protect protection
-	warned  map[string]bool
+	began    time.Time     // for the clock that is never set
+	anchor   time.Time     // what the wall said then, as corrected since
+	slept    time.Duration // of the machine, as far as anchor has followed
+	sampled  time.Duration // since began: when the tasks were looked at last
+	measured time.Duration // and the machine
+	saved    time.Time     // step of the history that is on disk
+	writing  chan error    // gets how the latest save went; nil if there is none
+	before   map[string]reading
+	now      Sample
+	pool     pool
+	memory   *estimate.Node
+	peak     estimate.Amounts // predicted at the end of the latest step
+	score    estimate.Score
+	missed   bool // a prediction fell short in that step
+	protect  protection
+	warned   map[string]bool
 }
 
 // reading is what a container's counter was.

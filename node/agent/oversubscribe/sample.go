@@ -45,7 +45,12 @@ func (o *Oversubscriber) sample() {
 		}
 		o.saved = step
 	}
-	o.measureMachine(&m)
+	if len(known) > 0 || o.sampled-o.measured >= machineAtRest || o.now.machine.At.IsZero() {
+		o.measured = o.sampled
+		o.measureMachine(&m)
+	} else {
+		m.keepMachine(o.now)
+	}
 	m.Missed = o.missed
 	m.Predicted = Amounts{
 		CPUs: o.predicted(estimate.CPU, m.Allocated.CPUs, m.Used.CPUs),
@@ -111,7 +116,7 @@ func (o *Oversubscriber) measureMachine(m *Sample) {
 	now, err := o.machine()
 	if err != nil {
 		o.warn("machine", "the machine's own use is not known: it is taken to be as before", "err", err)
-		m.machine, m.Machine, m.MachineMemUsed, m.System = o.now.machine, o.now.Machine, o.now.MachineMemUsed, o.now.System
+		m.keepMachine(o.now)
 		return
 	}
 	delete(o.warned, "machine")
@@ -126,4 +131,9 @@ func (o *Oversubscriber) measureMachine(m *Sample) {
 	if o.cfg.System != nil {
 		m.System = *o.cfg.System
 	}
+}
+
+// keepMachine takes the machine to be as it was.
+func (m *Sample) keepMachine(was Sample) {
+	m.machine, m.Machine, m.MachineMemUsed, m.System = was.machine, was.Machine, was.MachineMemUsed, was.System
 }
