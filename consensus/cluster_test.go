@@ -35,6 +35,7 @@ type network struct {
 	far       map[string]time.Duration // what is sent between two sites, by their names in order
 	loss      *rand.Rand               // one packet of a hundred between sites is sent again
 	stalled   time.Time                // until then nothing gets through on main connections
+	dropped   bool                     // what is sent on them is lost
 }
 
 type pipe struct {
@@ -59,7 +60,7 @@ func (p *pipe) Write(b []byte) (int, error) {
 		late += trip + 200*time.Millisecond // after which TCP sends it again
 	}
 	if !p.side {
-		late = max(late, time.Until(p.net.stalled))
+		lost, late = lost || p.net.dropped, max(late, time.Until(p.net.stalled))
 	}
 	p.net.mu.Unlock()
 	if late > 0 {
@@ -155,6 +156,13 @@ func (n *network) stall(d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.stalled = time.Now().Add(d)
+}
+
+// dropMain has what is sent on main connections get lost.
+func (n *network) dropMain() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.dropped = true
 }
 
 // delay has all be late that is sent from now on.

@@ -113,12 +113,12 @@ func (c Config) fit(roundTrip time.Duration) float64 {
 		return 1
 	}
 	const resent = 200 * time.Millisecond // and a round trip: the least time after which TCP does so
-	answered := c.Heartbeat*2/5 + 2*roundTrip + min(resent, 10*(roundTrip-nearby))
-	return max(1, 1.5*float64(answered)/float64(c.lease()))
+	answered := c.beat() + 2*roundTrip + min(resent, 10*(roundTrip-nearby))
+	return max(1, float64(answered*3/2)/float64(c.lease()))
 }
 
 // lease is how long a leader goes on without hearing from a quorum.
-func (c Config) lease() time.Duration { return c.Heartbeat * 9 / 10 }
+func (c Config) lease() time.Duration { return c.Heartbeat * 17 / 20 }
 
 // beat is how long a peer is left without a heartbeat. What is left of a lease is how late one may be.
 func (c Config) beat() time.Duration { return c.Heartbeat / 2 }
@@ -126,7 +126,7 @@ func (c Config) beat() time.Duration { return c.Heartbeat / 2 }
 // hurry is how soon a follower gives up a leader that is probably gone: later
 // than the lease, so that a leader that is not gone has ended by then. Raft takes
 // no shorter timeout than the lease, so neither can be set without the other.
-func (c Config) hurry() time.Duration { return c.lease() + c.Heartbeat/20 }
+func (c Config) hurry() time.Duration { return c.lease() + c.Heartbeat/10 }
 
 // rpcTimeout bounds one exchange with a peer.
 func (c Config) rpcTimeout() time.Duration { return max(5*c.Heartbeat, time.Second) }

@@ -43,7 +43,7 @@ func TestLeadersLastBetweenFarSites(t *testing.T) {
 
 // One of three voters is dead, so the leader depends on one line. It lasts through lost packets and bursts.
 func TestALeaderLastsOnOneFarLine(t *testing.T) {
-	for name, burst := range map[string]time.Duration{"lost packets": 0, "and bursts": 4 * time.Second} {
+	for name, burst := range map[string]time.Duration{"lost packets": 0, "bursts": 4 * time.Second} {
 		t.Run(name, func(t *testing.T) {
 			virtual(t, func(t *testing.T) {
 				const trip = 200 * time.Millisecond
@@ -55,6 +55,10 @@ func TestALeaderLastsOnOneFarLine(t *testing.T) {
 				cl.kill(dead)
 				cl.leader(8*time.Second, dead)
 				first := cl.term()
+				if burst > 0 {
+					cl.net.apart(nil)
+					cl.net.delay(trip / 2) // as far, without loss
+				}
 				for range 60 {
 					cl.net.stall(burst)
 					time.Sleep(time.Minute)
@@ -63,10 +67,30 @@ func TestALeaderLastsOnOneFarLine(t *testing.T) {
 					t.Errorf("in an hour terms went from %d to %d", first, last)
 				}
 				cl.net.apart(nil) // nothing may be on its way when all ends
+				cl.net.delay(0)
 				time.Sleep(time.Second)
 			})
 		})
 	}
+}
+
+// A leader whose heartbeats pass and whose entries do not is of no use.
+func TestALeaderDoesNotLastOnSideConnectionsAlone(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		const trip = 200 * time.Millisecond
+		cl := newCluster(t, nil)
+		cl.net.apart(map[string]time.Duration{"n1n2": trip, "n1n3": trip, "n2n3": trip})
+		cl.grow(3, 3, 0)
+		time.Sleep(time.Minute)
+		leader := cl.leader(time.Second)
+		cl.net.dropMain()
+		time.Sleep(leader.timing().rpcTimeout() + 3*leader.timing().Heartbeat)
+		if leader.Status().Role == Leader {
+			t.Error("it leads still")
+		}
+		cl.net.apart(nil) // nothing may be on its way when all ends
+		time.Sleep(time.Second)
+	})
 }
 
 // replaced kills the leader, and says how long it takes until there is another. Then the killed one comes back.

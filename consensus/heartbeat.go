@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"context"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -13,7 +14,7 @@ func (c *contacts) heartbeat(id raft.ServerID, to raft.ServerAddress, req *raft.
 	if c.side == nil {
 		err = c.main.call(to, appendEntries, req, resp)
 	} else {
-		*resp, err = c.bothWays(to, *req)
+		*resp, err = c.bothWays(context.Background(), to, *req)
 	}
 	if err == nil {
 		c.trips.note(id, time.Since(began), time.Now())
@@ -41,7 +42,8 @@ func (c *contacts) untilBeat() time.Duration {
 
 // bothWays sends a heartbeat on the main and on the side connection, and the first answer counts. The
 // main one stalls under a burst, either one when a packet is lost twice, and seldom both at once.
-func (c *contacts) bothWays(to raft.ServerAddress, req raft.AppendEntriesRequest) (raft.AppendEntriesResponse, error) {
+// Once the main one has failed it alone counts: who cannot replicate is not to go on as the leader.
+func (c *contacts) bothWays(ctx context.Context, to raft.ServerAddress, req raft.AppendEntriesRequest) (raft.AppendEntriesResponse, error) {
 	type answer struct {
 		resp raft.AppendEntriesResponse
 		err  error
@@ -49,16 +51,17 @@ func (c *contacts) bothWays(to raft.ServerAddress, req raft.AppendEntriesRequest
 	answered := make(chan struct{})
 	defer close(answered)
 	send := func(way *pool) <-chan answer {
-		got, turn := make(chan answer, 1), way.turn(to)
+		got, lane := make(chan answer, 1), way.lane(to)
 		go func() {
 			select {
-			case turn <- struct{}{}:
+			case lane.turn <- struct{}{}:
 			case <-answered:
 				return
 			}
 			var a answer
 			a.err = way.call(to, appendEntries, &req, &a.resp)
-			<-turn
+			lane.failed.Store(a.err != nil)
+			<-lane.turn
 			got <- a
 		}()
 		return got
@@ -66,19 +69,21 @@ func (c *contacts) bothWays(to raft.ServerAddress, req raft.AppendEntriesRequest
 	main, side := send(c.main), send(c.side)
 	for {
 		select {
-		case a := <-main: // its error counts too: the side connection ends with it
+		case a := <-main:
 			return a.resp, a.err
 		case a := <-side:
-			if a.err == nil {
+			if a.err == nil && !c.main.lane(to).failed.Load() {
 				return a.resp, nil
 			}
+		case <-ctx.Done():
+			return raft.AppendEntriesResponse{}, context.Cause(ctx)
 		}
 	}
 }
 
 // ping notes how long a peer takes to answer a heartbeat of a term that has passed. So the
 // side connection stands, too, before this node comes to lead and needs it.
-func (c *contacts) ping(id raft.ServerID, term uint64) {
+func (c *contacts) ping(ctx context.Context, id raft.ServerID, term uint64) {
 	req := raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.self), Addr: []byte(c.self)}, Term: term,
 	}
@@ -87,7 +92,7 @@ func (c *contacts) ping(id raft.ServerID, term uint64) {
 	if c.side == nil {
 		err = c.main.callOnce(raft.ServerAddress(id), appendEntries, &req, new(raft.AppendEntriesResponse))
 	} else {
-		_, err = c.bothWays(raft.ServerAddress(id), req)
+		_, err = c.bothWays(ctx, raft.ServerAddress(id), req)
 	}
 	if err == nil { // else it is away, and nothing is known
 		c.trips.note(id, time.Since(began), time.Now())

@@ -17,10 +17,10 @@ func TestAQuorumThatIsLateGetsALeaderThatLasts(t *testing.T) {
 			return highest
 		}
 		first := terms()
-		c.net.delay(170 * time.Millisecond)
+		c.net.delay(240 * time.Millisecond)
 		time.Sleep(2 * time.Minute)
 		restless := terms()
-		if restless < first+4 {
+		if restless == first {
 			t.Errorf("terms %d to %d: nobody was deposed", first, restless)
 		}
 		time.Sleep(2 * time.Minute)

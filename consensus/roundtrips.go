@@ -111,8 +111,8 @@ func (q *Quorum) measure(ctx context.Context, r *raft.Raft, c *contacts) {
 		}
 		if r.State() != raft.Leader && r.CurrentTerm() > passed {
 			for _, id := range now {
-				if id != raft.ServerID(q.cfg.Node) && q.trips.due(id, time.Now()) {
-					c.ping(id, passed)
+				if ctx.Err() == nil && id != raft.ServerID(q.cfg.Node) && q.trips.due(id, time.Now()) {
+					c.ping(ctx, id, passed)
 				}
 			}
 		}

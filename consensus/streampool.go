@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -17,13 +18,13 @@ type pool struct {
 	dial    func(raft.ServerAddress, time.Duration) (net.Conn, error)
 	timeout time.Duration // for a response
 
-	mu      sync.Mutex
-	idle    map[raft.ServerAddress][]*rpcConn
-	beating map[raft.ServerAddress]chan struct{} // see turn
+	mu    sync.Mutex
+	idle  map[raft.ServerAddress][]*rpcConn
+	lanes map[raft.ServerAddress]*lane
 }
 
 func newPool(dial func(raft.ServerAddress, time.Duration) (net.Conn, error), timeout time.Duration) *pool {
-	return &pool{dial: dial, timeout: timeout, idle: map[raft.ServerAddress][]*rpcConn{}, beating: map[raft.ServerAddress]chan struct{}{}}
+	return &pool{dial: dial, timeout: timeout, idle: map[raft.ServerAddress][]*rpcConn{}, lanes: map[raft.ServerAddress]*lane{}}
 }
 
 // call sends a request to a peer and reads the response. A stream may turn out to be broken: when
@@ -80,12 +81,17 @@ func (p *pool) release(peer raft.ServerAddress, conn *rpcConn) {
 	}
 }
 
-// turn is full while a heartbeat to the peer is under way on this connection: more would only wait behind it.
-func (p *pool) turn(peer raft.ServerAddress) chan struct{} {
+// lane is how heartbeats to one peer fare on one connection.
+type lane struct {
+	turn   chan struct{} // full while one is under way: more would only wait behind it
+	failed atomic.Bool   // the last one did
+}
+
+func (p *pool) lane(peer raft.ServerAddress) *lane {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.beating[peer] == nil {
-		p.beating[peer] = make(chan struct{}, 1)
+	if p.lanes[peer] == nil {
+		p.lanes[peer] = &lane{turn: make(chan struct{}, 1)}
 	}
-	return p.beating[peer]
+	return p.lanes[peer]
 }

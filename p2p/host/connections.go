@@ -46,7 +46,8 @@ func (h *Host) onDisconnected(n network.Network, c network.Conn) {
 	h.unproven.drop(c.ID())
 	h.noteEnded(c)
 	h.sides.drop(p)
-	if h.roster.dropHandshake(p, c.ID()) && n.Connectedness(p) != network.Connected {
+	// Of two that dialled each other at once, the connection of the greeting may end first.
+	if greeted := h.roster.dropHandshake(p, c.ID()); (greeted || h.IsMember(p)) && n.Connectedness(p) != network.Connected {
 		h.directory.Disconnected(identity.PeerOf(p), time.Now())
 		h.log.Debug("disconnected", "peer", identity.PeerOf(p))
 	}

@@ -18,18 +18,23 @@ import (
 // maxMetAt is of how many peers it is known where they were met: others ask about few of them.
 const maxMetAt = 1024
 
-// noteMet keeps the machine where a peer was met.
-func (h *Host) noteMet(c network.Conn) {
+// machineOf is where a connection's peer is; nil behind a relay.
+func machineOf(c network.Conn) net.IP {
 	ip, err := manet.ToIP(c.RemoteMultiaddr())
 	if err != nil || IsRelayed(c.RemoteMultiaddr()) {
-		ip = nil
+		return nil
 	}
+	return ip
+}
+
+// noteMet keeps the machine where a peer was met.
+func (h *Host) noteMet(c network.Conn) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if len(h.metAt) >= maxMetAt {
 		clear(h.metAt)
 	}
-	h.metAt[c.RemotePeer()] = ip
+	h.metAt[c.RemotePeer()] = machineOf(c)
 }
 
 // tcpReaches is how long a peer that was connected by TCP is dialled by nothing else.
@@ -88,11 +93,14 @@ func knock(ctx context.Context, address *net.TCPAddr) error {
 	return err
 }
 
-// listened are a peer's TCP addresses on the machine where it was met last.
+// listened are a peer's TCP addresses on the machine where it was met last, or is connected.
 func (h *Host) listened(id peer.ID) (found []*net.TCPAddr) {
 	h.mu.Lock()
 	ip := h.metAt[id]
 	h.mu.Unlock()
+	if conns := h.libp2p.Network().ConnsToPeer(id); ip == nil && len(conns) > 0 {
+		ip = machineOf(conns[0])
+	}
 	for _, a := range h.libp2p.Peerstore().Addrs(id) {
 		at, err := manet.ToNetAddr(a)
 		if tcp, ok := at.(*net.TCPAddr); err == nil && ok && ip != nil && tcp.IP.Equal(ip) && !IsRelayed(a) {

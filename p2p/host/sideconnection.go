@@ -26,7 +26,7 @@ import (
 var ErrNoSideConnection = errors.New("no side connection")
 
 const (
-	sideRetry   = 30 * time.Second // after one could not be made
+	sideRetry   = 30 * time.Second // between two that this node dials, while the main connection stands
 	maxSideName = 256              // bytes of the protocol's name, with which each stream begins
 )
 
@@ -39,7 +39,7 @@ type sides struct {
 // side is those with one peer. Either end may have dialled, or both at once.
 type side struct {
 	dialled, accepted transport.CapableConn
-	tried             time.Time // to dial, in vain so far
+	tried             time.Time // to dial
 }
 
 // of is called with the lock held.
@@ -66,7 +66,7 @@ func (s *sides) open(p peer.ID) transport.CapableConn {
 	return nil
 }
 
-// mayDial says so to one caller, and to none while that one tries or has failed lately.
+// mayDial says so to one caller in sideRetry.
 func (s *sides) mayDial(p peer.ID, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -84,7 +84,7 @@ func (s *sides) put(c transport.CapableConn, dir network.Direction) (old transpo
 	defer s.mu.Unlock()
 	with := s.of(c.RemotePeer())
 	if dir == network.DirOutbound {
-		old, with.dialled, with.tried = with.dialled, c, time.Time{}
+		old, with.dialled = with.dialled, c
 	} else {
 		old, with.accepted = with.accepted, c
 	}

@@ -66,9 +66,9 @@ func (r *repose) look(used time.Duration, memory func() footprint) (clean, forge
 	if r.quiet++; r.quiet%atRest != 0 {
 		return false, false
 	}
-	has, justCome := memory(), r.quiet == atRest
+	has, rested := memory(), r.rests
 	r.rests = has.own <= lightest
-	return r.own.outgrown(has.own, justCome), r.rests && r.mapped.outgrown(has.mapped, justCome)
+	return r.own.outgrown(has.own, r.quiet == atRest), r.rests && r.mapped.outgrown(has.mapped, !rested)
 }
 
 // rousing ends the rest before a container starts.
