@@ -37,10 +37,8 @@ func invalid(reason mesos.TaskStatus_Reason, format string, args ...any) *refusa
 // them or none.
 func (a *Agent) runTasks(m *protocol.RunTask) {
 	crash.At(crash.LaunchReceived)
-	for _, t := range a.work.Sorted() {
-		if t.Framework.ID == m.GetFramework().GetId().GetValue() && t.Done() {
-			a.remove(t) // the record of that comes before the new launch
-		}
+	for _, t := range a.work.DoneOf(m.GetFramework().GetId().GetValue()) {
+		a.remove(t) // the record of that comes before the new launch
 	}
 	f := a.work.Framework(m.GetFramework())
 	var tasks []*workload.Task

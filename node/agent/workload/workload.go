@@ -88,6 +88,17 @@ func (w *Workload) Sorted() []*Task {
 	return slices.SortedFunc(maps.Values(w.Tasks), ByOrder)
 }
 
+// DoneOf returns those of a framework's tasks that are done, in the same order.
+func (w *Workload) DoneOf(framework string) (done []*Task) {
+	for _, t := range w.Tasks {
+		if t.Done() && t.Framework.ID == framework {
+			done = append(done, t)
+		}
+	}
+	slices.SortFunc(done, ByOrder)
+	return done
+}
+
 func ByOrder(x, y *Task) int { return cmp.Compare(x.order, y.order) }
 
 // Add takes up a task.
