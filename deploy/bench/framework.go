@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"sync"
 	"time"
 
@@ -227,22 +226,21 @@ func (f *framework) launch(ctx context.Context, t tasks) ([]string, time.Time, e
 func (f *framework) reach(ctx context.Context, state mesos.TaskState, ids ...string) (time.Time, error) {
 	var last time.Time
 	var wrong error
-	open := map[string]bool{}
-	for _, id := range ids {
-		open[id] = true
-	}
+	open := ids // one after the other: to look at all after each event takes CPU from a burst that is being measured
 	err := f.await(ctx, fmt.Sprintf("%d tasks in %v", len(ids), state), func() bool {
-		maps.DeleteFunc(open, func(id string, _ bool) bool {
-			s, ok := f.tasks[id]
-			if ok && s.GetState() == state && s.at.After(last) {
+		for ; len(open) > 0; open = open[1:] {
+			s, ok := f.tasks[open[0]]
+			if !ok || s.GetState() != state {
+				if ok && s.GetState().Terminal() {
+					wrong = fmt.Errorf("%s is %v: %s", open[0], s.GetState(), s.GetMessage())
+				}
+				return wrong != nil
+			}
+			if s.at.After(last) {
 				last = s.at
 			}
-			if ok && s.GetState() != state && s.GetState().Terminal() {
-				wrong = fmt.Errorf("%s is %v: %s", id, s.GetState(), s.GetMessage())
-			}
-			return ok && s.GetState() == state
-		})
-		return len(open) == 0 || wrong != nil
+		}
+		return true
 	})
 	return last, errors.Join(wrong, err)
 }

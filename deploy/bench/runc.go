@@ -3,57 +3,62 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/opencontainers/runtime-spec/specs-go"
 )
 
-// cpuPerContainer measures muster's containers and, where runc is installed, runc's before
-// and after them: what a start costs is mostly the machine's doing.
+// cpuPerContainer measures muster's containers, and before and after them those of libcontainer alone and,
+// where it is installed, of runc: what a start costs is mostly the machine's doing.
 func cpuPerContainer(ctx context.Context, m *machine) (o outcome, err error) {
 	bundle, err := newBundle(ctx)
-	if err != nil && !errors.Is(err, exec.ErrNotFound) {
-		return o, err
-	}
-	defer bundle.remove()
-	before, err := bundle.samples(ctx)
 	if err != nil {
 		return o, err
 	}
-	ours := benchmark{dir: "./isolate/runc", name: "BenchmarkContainer", unit: "cpu-ms/op", time: "30x", count: 5}
-	if o, err = ours.measure(ctx, m); err != nil || bundle == nil {
+	defer bundle.remove()
+	var bare, runc []float64
+	if err := bundle.sample(ctx, &bare, &runc); err != nil {
 		return o, err
 	}
-	after, err := bundle.samples(ctx)
-	theirs := append(before, after...)
-	if err == nil {
-		o.reference = median(theirs)
-		low, high := bounds(theirs)
-		o.note("runc, before and after it, %s to %s", number(low), quantity(high, "ms"))
+	ours := benchmark{dir: "./isolate/runc", name: "BenchmarkContainer", unit: "cpu-ms/op", time: "30x", count: 5}
+	if o, err = ours.measure(ctx, m); err != nil {
+		return o, err
 	}
-	return o, err
+	if err := bundle.sample(ctx, &bare, &runc); err != nil {
+		return o, err
+	}
+	low, high := bounds(bare)
+	o.note("libcontainer alone, before and after it, %s (%s to %s)", quantity(median(bare), "ms"), number(low), number(high))
+	if len(runc) > 0 {
+		o.reference = median(runc)
+		low, high = bounds(runc)
+		o.note("runc %s to %s", number(low), quantity(high, "ms"))
+	}
+	return o, nil
 }
 
 // bundle is a container for runc that does as muster's: the same command in the host's
 // network, with the programs of the host. It is the least that runc can do: one run makes,
 // starts and deletes it, without a seccomp filter, and of the host's root there is /usr alone.
-type bundle struct{ dir string }
+// Libcontainer alone makes its containers on the same root.
+type bundle struct {
+	dir  string
+	runs bool // runc is installed
+}
 
 func newBundle(ctx context.Context) (*bundle, error) {
-	if _, err := exec.LookPath("runc"); err != nil {
-		return nil, err
-	}
 	dir, err := os.MkdirTemp("", "muster-bench-runc-")
 	if err != nil {
 		return nil, err
 	}
-	b := &bundle{dir}
+	_, missing := exec.LookPath("runc")
+	b := &bundle{dir, missing == nil}
 	if err := b.fill(ctx); err != nil {
 		b.remove()
 		return nil, err
@@ -62,9 +67,6 @@ func newBundle(ctx context.Context) (*bundle, error) {
 }
 
 func (b *bundle) remove() {
-	if b == nil {
-		return
-	}
 	_ = os.RemoveAll(b.dir) // of the temporary directory
 	for _, pattern := range []string{"/sys/fs/cgroup/muster", "/sys/fs/cgroup/*/muster"} {
 		above, _ := filepath.Glob(pattern) // it is well formed
@@ -74,8 +76,36 @@ func (b *bundle) remove() {
 	}
 }
 
-// fill writes what `runc spec` proposes, changed.
+// fill makes the root, and builds the program that is libcontainer alone as the shim is built.
 func (b *bundle) fill(ctx context.Context) error {
+	root := filepath.Join(b.dir, "rootfs")
+	if err := os.Mkdir(root, 0o755); err != nil {
+		return err
+	}
+	var mounts []specs.Mount
+	for _, name := range []string{"bin", "lib", "lib64", "usr"} { // the first three are links into the last, or all are directories
+		if to, err := os.Readlink("/" + name); err == nil {
+			if err := os.Symlink(to, filepath.Join(root, name)); err != nil {
+				return err
+			}
+		} else if _, err := os.Stat("/" + name); err == nil {
+			mounts = append(mounts, specs.Mount{Destination: "/" + name, Source: "/" + name, Type: "none", Options: []string{"rbind", "ro"}})
+		}
+	}
+	build := exec.CommandContext(ctx, "go", "build", "-tags", "netgo osusergo runc_nocriu", "-trimpath",
+		"-ldflags", `-s -w -extldflags "-static"`, "-o", b.dir, "./deploy/bench/bare")
+	build.Env = append(os.Environ(), "CGO_ENABLED=1")
+	if out, err := build.CombinedOutput(); err != nil {
+		return fmt.Errorf("build deploy/bench/bare: %w: %s", err, out)
+	}
+	if !b.runs {
+		return nil
+	}
+	return b.configure(ctx, mounts)
+}
+
+// configure writes what `runc spec` proposes, changed.
+func (b *bundle) configure(ctx context.Context, mounts []specs.Mount) error {
 	if _, err := b.runc(ctx, "spec"); err != nil {
 		return err
 	}
@@ -91,39 +121,34 @@ func (b *bundle) fill(ctx context.Context) error {
 	spec.Process.Terminal, spec.Process.Args = false, []string{"/bin/sh", "-c", "exit 0"}
 	spec.Linux.CgroupsPath = "/muster/" + filepath.Base(b.dir)
 	spec.Linux.Namespaces = slices.DeleteFunc(spec.Linux.Namespaces, func(n specs.LinuxNamespace) bool { return n.Type == specs.NetworkNamespace })
-	root := filepath.Join(b.dir, spec.Root.Path)
-	if err := os.Mkdir(root, 0o755); err != nil {
-		return err
-	}
-	for _, name := range []string{"bin", "lib", "lib64", "usr"} { // the first three are links into the last, or all are directories
-		if to, err := os.Readlink("/" + name); err == nil {
-			if err := os.Symlink(to, filepath.Join(root, name)); err != nil {
-				return err
-			}
-		} else if _, err := os.Stat("/" + name); err == nil {
-			spec.Mounts = append(spec.Mounts, specs.Mount{Destination: "/" + name, Source: "/" + name, Type: "none", Options: []string{"rbind", "ro"}})
-		}
-	}
+	spec.Mounts = append(spec.Mounts, mounts...)
 	if text, err = json.Marshal(spec); err != nil {
 		return err
 	}
 	return os.WriteFile(file, text, 0o600)
 }
 
-// samples are what one container takes, in ms of all processes; none without runc.
-func (b *bundle) samples(ctx context.Context) ([]float64, error) {
-	if b == nil {
-		return nil, nil
+// sample adds what one container takes, in ms of all processes: of libcontainer alone, and of runc if there is one.
+func (b *bundle) sample(ctx context.Context, bare, runc *[]float64) error {
+	out, err := exec.CommandContext(ctx, filepath.Join(b.dir, "bare"), b.dir).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("libcontainer alone: %w: %s", err, out)
 	}
-	var out []float64
-	for range 50 {
+	for figure := range strings.FieldsSeq(string(out)) {
+		cost, err := strconv.ParseFloat(figure, 64)
+		if err != nil {
+			return fmt.Errorf("libcontainer alone says %q", out)
+		}
+		*bare = append(*bare, cost)
+	}
+	for i := 0; i < 50 && b.runs; i++ {
 		cost, err := b.runc(ctx, "run", filepath.Base(b.dir))
 		if err != nil {
-			return nil, err
+			return err
 		}
-		out = append(out, cost)
+		*runc = append(*runc, cost)
 	}
-	return out, nil
+	return nil
 }
 
 // runc returns the CPU time of a command and of all that it waited for, in ms.
