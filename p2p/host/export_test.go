@@ -34,3 +34,6 @@ func (h *Host) CompleteHandshake(c network.Conn) (news bool) {
 	h.met(c, false)
 	return news
 }
+
+// DropHandshake does what the end of a handshake's connection does while there is another.
+func (h *Host) DropHandshake(p peer.ID) bool { return h.roster.dropHandshake(p, h.roster.greetedOn(p)) }

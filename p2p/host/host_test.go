@@ -161,6 +161,17 @@ func TestAHandshakeEndsWithItsConnection(t *testing.T) {
 	}
 }
 
+// TestAPeerHasPartedWithItsLastConnection: two that dial each other at once have two, and one of them is the handshake's.
+func TestAPeerHasPartedWithItsLastConnection(t *testing.T) {
+	m := listening(t)
+	v := hosttest.Visit(t, m.Host)
+	v.Prove(m.founding)
+	hosttest.Eventually(t, "it is connected", func() bool { return m.directory.Len() == 1 })
+	m.DropHandshake(v.ID())
+	_ = v.Close()
+	hosttest.Eventually(t, "it has parted", func() bool { return m.directory.Len() == 0 })
+}
+
 // TestWhoSpeaksFirstNeedNotWaitToBeWelcome: what it says is read once it is, and a refusal is an error of Read.
 func TestWhoSpeaksFirstNeedNotWaitToBeWelcome(t *testing.T) {
 	m := listening(t)
