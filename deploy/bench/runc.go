@@ -93,10 +93,10 @@ func (b *bundle) fill(ctx context.Context) error {
 		}
 	}
 	build := exec.CommandContext(ctx, "go", "build", "-tags", "netgo osusergo runc_nocriu", "-trimpath",
-		"-ldflags", `-s -w -extldflags "-static"`, "-o", b.dir, "./deploy/bench/bare")
+		"-ldflags", `-s -w -extldflags "-static"`, "-o", b.dir, "./isolate/runc/bare")
 	build.Env = append(os.Environ(), "CGO_ENABLED=1")
 	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("build deploy/bench/bare: %w: %s", err, out)
+		return fmt.Errorf("build isolate/runc/bare: %w: %s", err, out)
 	}
 	if !b.runs {
 		return nil
