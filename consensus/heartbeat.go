@@ -42,7 +42,7 @@ func (c *contacts) untilBeat() time.Duration {
 
 // bothWays sends a heartbeat on the main and on the side connection, and the first answer counts. The
 // main one stalls under a burst, either one when a packet is lost twice, and seldom both at once.
-// Once the main one has failed it alone counts: who cannot replicate is not to go on as the leader.
+// Once the main one has timed out it alone counts: who cannot replicate is not to go on as the leader.
 func (c *contacts) bothWays(ctx context.Context, to raft.ServerAddress, req raft.AppendEntriesRequest) (raft.AppendEntriesResponse, error) {
 	type answer struct {
 		resp raft.AppendEntriesResponse
@@ -59,8 +59,9 @@ func (c *contacts) bothWays(ctx context.Context, to raft.ServerAddress, req raft
 				return
 			}
 			var a answer
+			began := time.Now()
 			a.err = way.call(to, appendEntries, &req, &a.resp)
-			lane.failed.Store(a.err != nil)
+			lane.timedOut.Store(a.err != nil && time.Since(began) >= way.timeout)
 			<-lane.turn
 			got <- a
 		}()
@@ -72,7 +73,7 @@ func (c *contacts) bothWays(ctx context.Context, to raft.ServerAddress, req raft
 		case a := <-main:
 			return a.resp, a.err
 		case a := <-side:
-			if a.err == nil && !c.main.lane(to).failed.Load() {
+			if a.err == nil && !c.main.lane(to).timedOut.Load() {
 				return a.resp, nil
 			}
 		case <-ctx.Done():

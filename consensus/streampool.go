@@ -83,8 +83,8 @@ func (p *pool) release(peer raft.ServerAddress, conn *rpcConn) {
 
 // lane is how heartbeats to one peer fare on one connection.
 type lane struct {
-	turn   chan struct{} // full while one is under way: more would only wait behind it
-	failed atomic.Bool   // the last one did
+	turn     chan struct{} // full while one is under way: more would only wait behind it
+	timedOut atomic.Bool   // the last one did
 }
 
 func (p *pool) lane(peer raft.ServerAddress) *lane {

@@ -218,15 +218,26 @@ func (m *Mesh) shutOut(removed []identity.PeerID) {
 	m.host.Remove(removed)
 }
 
+// busyFor is how much longer a peer's pulses are waited for while it sends other things. On a far line they
+// wait seconds behind a large transfer, which would begin anew with the connection.
+const busyFor = 15 * time.Second
+
 // watchLiveness is the goroutine that judges who is alive, and ends the
 // connections of peers that are silent for long, so that streams to them fail
 // and their users turn elsewhere.
 func (m *Mesh) watchLiveness(ctx context.Context) error {
+	var busy map[identity.PeerID]time.Time // since when they would be taken for silent
 	for {
-		silent, next := m.directory.Expire(time.Now())
+		now, before := time.Now(), busy
+		silent, next := m.directory.Expire(now)
+		busy = make(map[identity.PeerID]time.Time, len(silent))
 		for _, p := range silent {
 			id, err := p.Decode()
 			if err != nil {
+				continue
+			}
+			if since := cmp.Or(before[p], now); now.Sub(since) < busyFor && now.Sub(m.host.Heard(id)) < m.cfg.AliveTimeout {
+				busy[p] = since
 				continue
 			}
 			m.log.Info("peer is silent, connection closed", "peer", p)

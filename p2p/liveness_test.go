@@ -3,6 +3,7 @@ package p2p_test
 import (
 	"context"
 	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"strings"
@@ -125,6 +126,32 @@ func TestFrozenAndKilledPeersAreNoticed(t *testing.T) {
 			t.Logf("killed: noticed after %s", awaitAlive(t, m, p, false))
 		})
 	}
+}
+
+// Pulses wait behind a large transfer on a far line; here they are not answered at all.
+func TestAConnectionThatCarriesSomethingIsNotSilent(t *testing.T) {
+	t.Parallel()
+	const alive = 2 * time.Second
+	c := p2ptest.New(t, 2, func(c *p2p.Config) { loud(c); c.AliveTimeout = alive })
+	for i := range 2 {
+		c.Mesh(i).Handle("pulse/1", func(_ context.Context, s host.Stream) { _, _ = io.Copy(io.Discard, s); _ = s.Reset() })
+	}
+	c.Mesh(1).Handle("echo", func(_ context.Context, s host.Stream) { _, _ = io.Copy(s, s); _ = s.Reset() })
+	c.Mesh(0).Disconnect(c.Mesh(1).ID()) // and with it the stream of pulses that were answered
+	c.Connected()
+	s := dial(t, c.Mesh(0), c.Mesh(1).ID(), "echo")
+	tick := time.NewTicker(alive / 20)
+	defer tick.Stop()
+	for began := time.Now(); time.Since(began) < 4*alive; <-tick.C {
+		_, err := s.Write([]byte{1})
+		if err == nil {
+			_, err = s.Read(make([]byte, 1))
+		}
+		if err != nil {
+			t.Fatalf("after %v: %v", time.Since(began), err)
+		}
+	}
+	breaks(t, "a connection that carries nothing any more", s)
 }
 
 // Over QUIC nothing tells that the process at the other end is another one, but

@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -48,10 +49,16 @@ func (h *Host) onDisconnected(n network.Network, c network.Conn) {
 	h.sides.drop(p)
 	// Of two that dialled each other at once, the connection of the greeting may end first.
 	if greeted := h.roster.dropHandshake(p, c.ID()); (greeted || h.IsMember(p)) && n.Connectedness(p) != network.Connected {
-		h.directory.Disconnected(identity.PeerOf(p), time.Now())
-		h.log.Debug("disconnected", "peer", identity.PeerOf(p))
+		h.parted(p)
 	}
 	h.cfg.Notify(Parted{})
+}
+
+// parted: a member's last connection has ended.
+func (h *Host) parted(p peer.ID) {
+	h.traffic.heard.Delete(p)
+	h.directory.Disconnected(identity.PeerOf(p), time.Now())
+	h.log.Debug("disconnected", "peer", identity.PeerOf(p))
 }
 
 // met: both sides know each other now.
@@ -59,13 +66,14 @@ func (h *Host) met(c network.Conn, dialled bool) {
 	p := c.RemotePeer()
 	h.libp2p.ConnManager().TagPeer(p, tag, 50)
 	h.noteMet(c)
+	h.traffic.heard.LoadOrStore(p, new(atomic.Int64))
 	h.directory.Connected(identity.PeerOf(p), time.Now())
 	h.log.Debug("connected", "peer", identity.PeerOf(p), "dialled", dialled)
 	h.cfg.Notify(Met{Peer: p, Conn: c.ID(), Dialled: dialled})
 	if c.IsClosed() { // perhaps before the greeting was noted: then nobody else forgets it
 		h.roster.dropHandshake(p, c.ID())
 		if h.libp2p.Network().Connectedness(p) != network.Connected {
-			h.directory.Disconnected(identity.PeerOf(p), time.Now())
+			h.parted(p)
 		}
 		h.cfg.Notify(Parted{})
 	}

@@ -26,8 +26,10 @@ import (
 var ErrNoSideConnection = errors.New("no side connection")
 
 const (
-	sideRetry   = 30 * time.Second // between two that this node dials, while the main connection stands
-	maxSideName = 256              // bytes of the protocol's name, with which each stream begins
+	// Between two that this node dials while the main connection stands: twice as long each time.
+	firstSideRetry, lastSideRetry = 250 * time.Millisecond, 30 * time.Second
+
+	maxSideName = 256 // bytes of the protocol's name, with which each stream begins
 )
 
 // sides are a host's side connections.
@@ -39,7 +41,8 @@ type sides struct {
 // side is those with one peer. Either end may have dialled, or both at once.
 type side struct {
 	dialled, accepted transport.CapableConn
-	tried             time.Time // to dial
+	next              time.Time     // when another may be dialled
+	pause             time.Duration // until then, from the last
 }
 
 // of is called with the lock held.
@@ -66,15 +69,16 @@ func (s *sides) open(p peer.ID) transport.CapableConn {
 	return nil
 }
 
-// mayDial says so to one caller in sideRetry.
+// mayDial says so to one caller, and to none for a while.
 func (s *sides) mayDial(p peer.ID, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	with := s.of(p)
-	if now.Sub(with.tried) < sideRetry {
+	if now.Before(with.next) {
 		return false
 	}
-	with.tried = now
+	with.pause = min(max(firstSideRetry, 2*with.pause), lastSideRetry)
+	with.next = now.Add(with.pause)
 	return true
 }
 

@@ -25,11 +25,20 @@ type Traffic struct {
 // Traffic tells of each protocol that was spoken, by name.
 func (h *Host) Traffic() []Traffic { return h.traffic.all() }
 
+// Heard is when a member that is connected has sent something last, on any stream.
+func (h *Host) Heard(p peer.ID) time.Time {
+	if at, ok := h.traffic.heard.Load(p); ok {
+		return time.Unix(0, at.(*atomic.Int64).Load())
+	}
+	return time.Time{}
+}
+
 // traffic counts; it is libp2p's Reporter, which is asked for nothing but counting.
 type traffic struct {
 	cluster string // what the cluster's protocols begin with
 	mu      sync.RWMutex
 	by      map[protocol.ID]*carried // as many as there are handlers
+	heard   sync.Map                 // peer.ID of each member that is connected → *atomic.Int64, in Unix nanoseconds
 }
 
 type carried struct{ sent, messages, received atomic.Uint64 }
@@ -60,8 +69,11 @@ func (t *traffic) LogSentMessageStream(n int64, p protocol.ID, _ peer.ID) {
 	c.messages.Add(1)
 }
 
-func (t *traffic) LogRecvMessageStream(n int64, p protocol.ID, _ peer.ID) {
+func (t *traffic) LogRecvMessageStream(n int64, p protocol.ID, from peer.ID) {
 	t.of(p).received.Add(uint64(n))
+	if at, ok := t.heard.Load(from); ok && n > 0 {
+		at.(*atomic.Int64).Store(time.Now().UnixNano())
+	}
 }
 
 func (t *traffic) all() []Traffic {
