@@ -144,5 +144,5 @@ func (o *visitor) logsIn() {
 			o.must(o.Sees("do not fit"))
 		}
 	}
-	o.must(o.Sees("glutton", "Log out ops"))
+	o.must(o.Sees("shop_web", "Log out ops")) // of all tasks this one comes back if it was on the lost node
 }
