@@ -41,23 +41,30 @@ func TestLeadersLastBetweenFarSites(t *testing.T) {
 	}
 }
 
+const farTrip = 200 * time.Millisecond
+
+// farVoters are three that are farTrip apart, and have found that out.
+func farVoters(t *testing.T) *cluster {
+	cl := newCluster(t, nil)
+	cl.net.apart(map[string]time.Duration{"n1n2": farTrip, "n1n3": farTrip, "n2n3": farTrip})
+	cl.grow(3, 3, 0)
+	time.Sleep(time.Minute)
+	return cl
+}
+
 // One of three voters is dead, so the leader depends on one line. It lasts through lost packets and bursts.
 func TestALeaderLastsOnOneFarLine(t *testing.T) {
 	for name, burst := range map[string]time.Duration{"lost packets": 0, "bursts": 4 * time.Second} {
 		t.Run(name, func(t *testing.T) {
 			virtual(t, func(t *testing.T) {
-				const trip = 200 * time.Millisecond
-				cl := newCluster(t, nil)
-				cl.net.apart(map[string]time.Duration{"n1n2": trip, "n1n3": trip, "n2n3": trip})
-				cl.grow(3, 3, 0)
-				time.Sleep(time.Minute)
+				cl := farVoters(t)
 				dead := cl.leader(time.Second).Status().Node
 				cl.kill(dead)
 				cl.leader(8*time.Second, dead)
 				first := cl.term()
 				if burst > 0 {
 					cl.net.apart(nil)
-					cl.net.delay(trip / 2) // as far, without loss
+					cl.net.delay(farTrip / 2) // as far, without loss
 				}
 				for range 60 {
 					cl.net.stall(burst)
@@ -77,11 +84,7 @@ func TestALeaderLastsOnOneFarLine(t *testing.T) {
 // A leader whose heartbeats pass and whose entries do not is of no use.
 func TestALeaderDoesNotLastOnSideConnectionsAlone(t *testing.T) {
 	virtual(t, func(t *testing.T) {
-		const trip = 200 * time.Millisecond
-		cl := newCluster(t, nil)
-		cl.net.apart(map[string]time.Duration{"n1n2": trip, "n1n3": trip, "n2n3": trip})
-		cl.grow(3, 3, 0)
-		time.Sleep(time.Minute)
+		cl := farVoters(t)
 		leader := cl.leader(time.Second)
 		cl.net.dropMain()
 		time.Sleep(leader.timing().rpcTimeout() + 3*leader.timing().Heartbeat)

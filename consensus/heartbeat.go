@@ -7,20 +7,27 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// heartbeat sends one when it is time, and notes how long its answer takes.
+// heartbeat sends one when it is time.
 func (c *contacts) heartbeat(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (err error) {
 	time.Sleep(c.rest(id))
-	began := time.Now()
-	if c.side == nil {
-		err = c.main.call(to, appendEntries, req, resp)
-	} else {
-		*resp, err = c.bothWays(context.Background(), to, *req)
-	}
-	if err == nil {
-		c.trips.note(id, time.Since(began), time.Now())
+	if *resp, err = c.timed(context.Background(), id, to, *req); err == nil {
 		c.heard(id, 0)
 	}
 	return err
+}
+
+// timed sends a heartbeat at once, and notes how long its answer takes.
+func (c *contacts) timed(ctx context.Context, id raft.ServerID, to raft.ServerAddress, req raft.AppendEntriesRequest) (resp raft.AppendEntriesResponse, err error) {
+	began := time.Now()
+	if c.side == nil {
+		err = c.main.call(to, appendEntries, &req, &resp)
+	} else {
+		resp, err = c.bothWays(ctx, to, req)
+	}
+	if err == nil {
+		c.trips.note(id, time.Since(began), time.Now())
+	}
+	return resp, err
 }
 
 // rest is how long a heartbeat to a peer may wait. Raft would send ten to twenty of them in the time after
@@ -42,7 +49,7 @@ func (c *contacts) untilBeat() time.Duration {
 
 // bothWays sends a heartbeat on the main and on the side connection, and the first answer counts. The
 // main one stalls under a burst, either one when a packet is lost twice, and seldom both at once.
-// Once the main one has timed out it alone counts: who cannot replicate is not to go on as the leader.
+// Once the main one has timed out it alone counts: a leader that cannot replicate must step down.
 func (c *contacts) bothWays(ctx context.Context, to raft.ServerAddress, req raft.AppendEntriesRequest) (raft.AppendEntriesResponse, error) {
 	type answer struct {
 		resp raft.AppendEntriesResponse
@@ -88,14 +95,5 @@ func (c *contacts) ping(ctx context.Context, id raft.ServerID, term uint64) {
 	req := raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.self), Addr: []byte(c.self)}, Term: term,
 	}
-	began := time.Now()
-	var err error
-	if c.side == nil {
-		err = c.main.callOnce(raft.ServerAddress(id), appendEntries, &req, new(raft.AppendEntriesResponse))
-	} else {
-		_, err = c.bothWays(ctx, raft.ServerAddress(id), req)
-	}
-	if err == nil { // else it is away, and nothing is known
-		c.trips.note(id, time.Since(began), time.Now())
-	}
+	_, _ = c.timed(ctx, id, raft.ServerAddress(id), req) // of a peer that is away nothing is known
 }

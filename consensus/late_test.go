@@ -10,21 +10,15 @@ func TestAQuorumThatIsLateGetsALeaderThatLasts(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(3, 3, 0)
-		terms := func() (highest uint64) {
-			for _, n := range c.all() {
-				highest = max(highest, n.Status().Term)
-			}
-			return highest
-		}
-		first := terms()
+		first := c.term()
 		c.net.delay(240 * time.Millisecond)
 		time.Sleep(2 * time.Minute)
-		restless := terms()
-		if restless == first {
+		restless := c.term()
+		if restless < first+4 {
 			t.Errorf("terms %d to %d: nobody was deposed", first, restless)
 		}
 		time.Sleep(2 * time.Minute)
-		if now := terms(); now > restless+1 {
+		if now := c.term(); now > restless+1 {
 			t.Errorf("terms go on from %d to %d", restless, now)
 		}
 		if err := propose(c.leader(time.Second), memberOp("x")); err != nil {
@@ -32,7 +26,7 @@ func TestAQuorumThatIsLateGetsALeaderThatLasts(t *testing.T) {
 		}
 
 		c.net.delay(0)
-		lasts := terms()
+		lasts := c.term()
 		c.until(30*time.Minute, "the usual timeouts of all who wait for a leader", func() bool {
 			time.Sleep(10 * time.Second)
 			for _, n := range c.all() {
@@ -42,7 +36,7 @@ func TestAQuorumThatIsLateGetsALeaderThatLasts(t *testing.T) {
 			}
 			return true
 		})
-		if now := terms(); now > lasts+1 { // a leader may have been too patient to stay
+		if now := c.term(); now > lasts+1 { // a leader may have been too patient to stay
 			t.Errorf("terms go on from %d to %d though nobody is late any more", lasts, now)
 		}
 		id := c.leader(time.Second).Status().Node

@@ -83,18 +83,18 @@ func (s *streams) Dial(peer raft.ServerAddress, timeout time.Duration) (net.Conn
 			return nil, context.Cause(ctx)
 		}
 	}
-	conn, err := s.tr.Dial(ctx, string(peer))
-	if err != nil {
-		return nil, err
-	}
-	return s.track(conn, string(peer), nil)
+	return s.dial(ctx, s.tr.Dial, peer)
 }
 
 // DialSide opens a stream on the side connection with a peer.
 func (s *streams) DialSide(peer raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
-	conn, err := s.tr.DialSide(ctx, string(peer))
+	return s.dial(ctx, s.tr.DialSide, peer)
+}
+
+func (s *streams) dial(ctx context.Context, by func(context.Context, string) (net.Conn, error), peer raft.ServerAddress) (net.Conn, error) {
+	conn, err := by(ctx, string(peer))
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package host
 import (
 	"context"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -56,7 +55,7 @@ func (h *Host) onDisconnected(n network.Network, c network.Conn) {
 
 // parted: a member's last connection has ended.
 func (h *Host) parted(p peer.ID) {
-	h.traffic.heard.Delete(p)
+	h.traffic.unwatch(p)
 	h.directory.Disconnected(identity.PeerOf(p), time.Now())
 	h.log.Debug("disconnected", "peer", identity.PeerOf(p))
 }
@@ -66,7 +65,7 @@ func (h *Host) met(c network.Conn, dialled bool) {
 	p := c.RemotePeer()
 	h.libp2p.ConnManager().TagPeer(p, tag, 50)
 	h.noteMet(c)
-	h.traffic.heard.LoadOrStore(p, new(atomic.Int64))
+	h.traffic.watch(p)
 	h.directory.Connected(identity.PeerOf(p), time.Now())
 	h.log.Debug("connected", "peer", identity.PeerOf(p), "dialled", dialled)
 	h.cfg.Notify(Met{Peer: p, Conn: c.ID(), Dialled: dialled})

@@ -26,7 +26,7 @@ import (
 var ErrNoSideConnection = errors.New("no side connection")
 
 const (
-	// Between two that this node dials while the main connection stands: twice as long each time.
+	// The pause between dials of a side connection doubles, and starts over with the main connection.
 	firstSideRetry, lastSideRetry = 250 * time.Millisecond, 30 * time.Second
 
 	maxSideName = 256 // bytes of the protocol's name, with which each stream begins
@@ -38,11 +38,11 @@ type sides struct {
 	with map[peer.ID]*side
 }
 
-// side is those with one peer. Either end may have dialled, or both at once.
+// side holds the side connections with one peer. Either end may have dialled, or both at once.
 type side struct {
 	dialled, accepted transport.CapableConn
 	next              time.Time     // when another may be dialled
-	pause             time.Duration // until then, from the last
+	pause             time.Duration // between the last dial and next
 }
 
 // of is called with the lock held.

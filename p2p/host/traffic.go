@@ -25,7 +25,7 @@ type Traffic struct {
 // Traffic tells of each protocol that was spoken, by name.
 func (h *Host) Traffic() []Traffic { return h.traffic.all() }
 
-// Heard is when a member that is connected has sent something last, on any stream.
+// Heard is when a connected member last sent something, on any stream.
 func (h *Host) Heard(p peer.ID) time.Time {
 	if at, ok := h.traffic.heard.Load(p); ok {
 		return time.Unix(0, at.(*atomic.Int64).Load())
@@ -33,7 +33,7 @@ func (h *Host) Heard(p peer.ID) time.Time {
 	return time.Time{}
 }
 
-// traffic counts; it is libp2p's Reporter, which is asked for nothing but counting.
+// traffic counts, and notes when members were heard. It is libp2p's Reporter, which is told of each read and write.
 type traffic struct {
 	cluster string // what the cluster's protocols begin with
 	mu      sync.RWMutex
@@ -46,6 +46,10 @@ type carried struct{ sent, messages, received atomic.Uint64 }
 func newTraffic(cluster string) *traffic {
 	return &traffic{cluster: cluster, by: map[protocol.ID]*carried{}}
 }
+
+// watch begins to note when a peer is heard, and unwatch ends that.
+func (t *traffic) watch(p peer.ID)   { t.heard.LoadOrStore(p, new(atomic.Int64)) }
+func (t *traffic) unwatch(p peer.ID) { t.heard.Delete(p) }
 
 func (t *traffic) of(p protocol.ID) *carried {
 	t.mu.RLock()
