@@ -66,12 +66,12 @@ func TestALeaderLastsOnOneFarLine(t *testing.T) {
 					cl.net.apart(nil)
 					cl.net.delay(farTrip / 2) // as far, without loss
 				}
-				for range 60 {
+				for i := 0; i < 60 && cl.term() == first; i++ {
 					cl.net.stall(burst)
 					time.Sleep(time.Minute)
 				}
 				if last := cl.term(); last > first {
-					t.Errorf("in an hour terms went from %d to %d", first, last)
+					t.Errorf("within an hour terms went from %d to %d", first, last)
 				}
 				cl.net.apart(nil) // nothing may be on its way when all ends
 				cl.net.delay(0)
