@@ -127,6 +127,62 @@ func TestKillGoesOnAfterARestart(t *testing.T) {
 	})
 }
 
+func TestAKillOnAFullDiskIsKnownAfterARestart(t *testing.T) {
+	for name, kill := range map[string]func(*rig){
+		"in the room that is set aside": func(r *rig) {
+			r.kill()
+			r.make(0)
+			r.world.cramped = true
+			r.run()
+			r.connect()
+			r.killTask("a", policy(time.Minute))
+		},
+		"as soon as there is room": func(r *rig) {
+			r.world.fillDisk(syscall.ENOSPC)
+			r.killTask("a", policy(time.Minute))
+			r.wantStates("a", begins, runs)
+			r.world.fillDisk(nil)
+			time.Sleep(2 * time.Second)
+			r.settle()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newRig(t, stubborn).ready()
+				defer func() { r.end() }()
+				r.launch(frameworkInfo(mesos.FrameworkInfo_Capability_TASK_KILLING_STATE), command("a"))
+				kill(r)
+				r.wantStates("a", begins, runs, killing)
+				container := r.container("a")
+				r.kill()
+				if err := r.driver.Exit(container, isolate.Exit{Signal: int(syscall.SIGTERM)}); err != nil {
+					t.Fatal(err)
+				}
+				r.ready()
+				r.wantStates("a", begins, runs, killing, wasKilled)
+			})
+		})
+	}
+}
+
+func TestADiskThatTakesNoWritesKeepsNoTaskAlive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, nil).ready()
+		defer r.end()
+		r.launch(frameworkInfo(), command("a"), command("b"))
+		r.world.fillDisk(syscall.ENOSPC)
+		r.killTask("a", nil)
+		r.killTask("b", nil) // behind one that waits to be written
+		if left := r.driver.Running(); len(left) > 0 {
+			t.Errorf("%v run", left)
+		}
+		r.world.fillDisk(nil)
+		time.Sleep(2 * time.Second)
+		r.settle()
+		r.wantStates("b", begins, runs, wasKilled)
+	})
+}
+
 func TestAClockThatWasSetBackGivesNobodyMoreTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		now := time.Now()

@@ -63,11 +63,11 @@ func (a *Agent) kill(t *workload.Task, k workload.Kill) {
 	if t.Limit != nil {
 		t.Limit.Stop()
 	}
-	a.persistKill(t)
+	a.persistKill(t, a.journal.Urge)
 }
 
 // persistKill writes down that t is to end as t.Kill says, and sees to it.
-func (a *Agent) persistKill(t *workload.Task) {
+func (a *Agent) persistKill(t *workload.Task, write func(func(error), ...*checkpoint.Record)) {
 	k := t.Kill
 	record := &checkpoint.Record{Record: &checkpoint.Record_Kill{Kill: &checkpoint.Kill{
 		FrameworkId: t.Launch.GetFrameworkId(), TaskId: t.Info().GetTaskId(),
@@ -75,8 +75,8 @@ func (a *Agent) persistKill(t *workload.Task) {
 		CompletionTime: proto.Bool(k.Completion), Preempted: &k.Preempted, Unhealthy: &k.Unhealthy, KillPolicy: k.Policy, Operator: k.Operator,
 	}}}
 	// Without the record a restarted agent would call the task failed, not killed.
-	// A full disk must not keep a task alive, so the kill goes on either way.
-	a.journal.Try(func(err error) {
+	// A disk that takes no writes must not keep a task alive, so the kill goes on either way.
+	write(func(err error) {
 		if err != nil {
 			a.log.Warn("kill not checkpointed", "framework_id", t.Key.Framework, "task_id", t.Key.Task, "err", err)
 		}
@@ -139,7 +139,7 @@ func (a *Agent) shortenGrace(t *workload.Task, k workload.Kill) {
 	if now := time.Now(); t.Kill.At.After(now) {
 		t.Kill.At = now
 	}
-	a.persistKill(t)
+	a.persistKill(t, a.journal.Try) // kills can be repeated without end, and must not use up what is set aside
 }
 
 // killNow ends t's container by force.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"syscall"
 
 	"muster/isolate"
 	"muster/isolate/isolatetest"
@@ -20,6 +21,7 @@ type world struct {
 	leader  *agenttest.Leader
 	crashAt int // the effect, from 1, before which it crashes; 0: never
 	disk    error
+	cramped bool   // the disk is full, but what was set aside on it takes writes
 	during  func() // the next write, which fails then; nil: nothing
 
 	mu      sync.Mutex
@@ -134,6 +136,9 @@ func (d disk) Sync() error {
 }
 
 func (d disk) Reserve(size int64) error {
+	if d.w.cramped {
+		return syscall.ENOSPC
+	}
 	if err := d.w.full(); err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ type Config struct {
 }
 
 // reserve is the disk space set aside for what must be written even when the
-// disk is full: the end of tasks that run.
+// disk is full: kills and ends of tasks that run.
 const reserve = 1 << 20
 
 // compactAfter is how many bytes a journal grows beyond its last compaction before the next.
@@ -32,7 +32,7 @@ const compactAfter = 4 << 20
 // ErrClosed: the journal was closed before the records were on disk.
 var ErrClosed = errors.New("journal is closed")
 
-// Journal writes records. Append and Try may be called by any goroutine; Run's
+// Journal writes records. Append, Urge and Try may be called by any goroutine; Run's
 // goroutine owns the file.
 type Journal struct {
 	cfg   Config
@@ -56,11 +56,12 @@ type Journal struct {
 	wake   chan struct{} // holds a token while queue may be non-empty
 }
 
-// entry is what one Append or Try wants to be written together.
+// entry is what one Append, Urge or Try wants to be written together.
 type entry struct {
 	records []*Record
 	done    func(error)
 	try     bool
+	urgent  bool
 }
 
 // Open reads the journal in cfg.Dir, or begins one, and returns what it holds.
@@ -135,6 +136,12 @@ func (j *Journal) Append(done func(error), records ...*Record) {
 	j.push(entry{records: records, done: done})
 }
 
+// Urge is Append for who cannot wait: a failed write is reported to done, which is not called
+// again, and the records are written all the same, before all that are appended later.
+func (j *Journal) Urge(done func(error), records ...*Record) {
+	j.push(entry{records: records, done: done, urgent: true})
+}
+
 // Try is Append that gives up: a failed write, or one that would need the space
 // set aside for Append, is reported to done and is not on disk.
 func (j *Journal) Try(done func(error), records ...*Record) {
@@ -177,21 +184,18 @@ func (j *Journal) Run(ctx context.Context) error {
 		if len(rest) > 0 || j.failing != nil {
 			retry = time.After(j.cfg.Retry)
 		}
-		select {
-		case <-ctx.Done():
-			return j.finish(rest)
-		case <-j.wake:
-			if len(rest) == 0 {
-				continue
-			}
-			// A write has failed and what comes now would fail too: who can be told is told at once.
-			rest = j.reject(append(rest, j.take()...))
+		for due := false; !due; {
 			select {
 			case <-ctx.Done():
 				return j.finish(rest)
 			case <-retry:
+				due = true
+			case <-j.wake:
+				if due = len(rest) == 0; !due {
+					// A write has failed and what comes now would fail too: who can be told is told at once.
+					rest = append(rest, j.reject(j.release(j.take()))...)
+				}
 			}
-		case <-retry:
 		}
 	}
 }

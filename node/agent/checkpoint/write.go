@@ -20,7 +20,7 @@ func (j *Journal) write(entries []entry) []entry {
 				entries = left
 				continue // without the others it may fit
 			}
-			return entries
+			return j.release(entries)
 		}
 		entries = entries[n:]
 	}
@@ -28,7 +28,7 @@ func (j *Journal) write(entries []entry) []entry {
 	return nil
 }
 
-// room sets space aside beyond what is to be written. Without it only Append's records are written.
+// room sets space aside beyond what is to be written. Without it Try's records are not written.
 func (j *Journal) room() bool {
 	if j.roomy() {
 		return true
@@ -56,6 +56,17 @@ func (j *Journal) reject(entries []entry) []entry {
 		}
 	}
 	return left
+}
+
+// release tells who waits for one of Urge's entries that writes fail. All entries stay.
+func (j *Journal) release(entries []entry) []entry {
+	for i, e := range entries {
+		if e.urgent {
+			e.finish(fmt.Errorf("checkpoint: %w", j.failing))
+			entries[i].done = nil
+		}
+	}
+	return entries
 }
 
 // batch writes the first n of entries with one fsync.
