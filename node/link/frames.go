@@ -2,6 +2,7 @@ package link
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -9,8 +10,9 @@ import (
 	"io"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protodelim"
 	"google.golang.org/protobuf/proto"
+
+	"muster/offers/protocol"
 )
 
 const (
@@ -19,6 +21,7 @@ const (
 	helloTimeout = 3 * time.Second         // for dialing and for the first exchange
 	writeTimeout = 10 * time.Second        // for one piece of a frame
 	pieceSize    = 64 << 10                // bytes that are written at once
+	keptSize     = 4 << 10                 // bytes of buffer that an idle link keeps, each way
 	queueSize    = 16384                   // messages waiting for one link
 	maxFrame     = 64 << 20                // bytes
 )
@@ -32,13 +35,16 @@ type frames struct {
 	s   Stream
 	p   *pieces
 	r   *bufio.Reader
-	w   *bufio.Writer
 	buf []byte // what the frame read last was decoded from
+	out []byte // frames that wait to be written together
+
+	peerInflates bool
+	inflated     bytes.Reader // frames that came deflated, and are read before the next of the stream
 }
 
 func newFrames(s Stream) *frames {
 	p := &pieces{Stream: s}
-	return &frames{s: s, p: p, r: bufio.NewReaderSize(p, 4<<10), w: bufio.NewWriterSize(p, 4<<10)}
+	return &frames{s: s, p: p, r: bufio.NewReaderSize(p, keptSize)}
 }
 
 // pieces is a stream of which each piece has its time, and not each frame: a large one may
@@ -69,49 +75,93 @@ func (p *pieces) Write(b []byte) (n int, err error) {
 
 // read decodes the next frame into m and says whether it was more than a keepalive.
 func (f *frames) read(m proto.Message) (bool, error) {
-	size, err := binary.ReadUvarint(f.r)
-	if err != nil {
-		return false, err
-	}
-	if size > maxFrame {
-		return false, fmt.Errorf("%w: %d bytes", errLarge, size)
-	}
-	if size == 0 {
-		return false, nil
-	}
-	if err := f.fill(int(size)); err != nil {
+	if err := f.next(); err != nil || len(f.buf) == 0 {
 		return false, err
 	}
 	return true, proto.Unmarshal(f.buf, m)
 }
 
-// fill reads n bytes into buf, which grows no faster than they come: the length
+// next reads the body of a frame into buf.
+func (f *frames) next() error {
+	if f.inflated.Len() == 0 {
+		if err := f.body(f.r); err != nil || len(f.buf) == 0 || f.buf[0] != deflated {
+			return err
+		}
+		burst, err := inflate(f.buf)
+		if err != nil {
+			return err
+		}
+		f.inflated.Reset(burst)
+	}
+	err := f.body(&f.inflated)
+	if f.inflated.Len() == 0 {
+		f.inflated.Reset(nil)
+	}
+	return err
+}
+
+// source is what frames are read from.
+type source interface {
+	io.Reader
+	io.ByteReader
+}
+
+// body reads a length, and so many bytes into buf, which grows no faster than they come: the length
 // is the peer's word.
-func (f *frames) fill(n int) error {
-	const step = 64 << 10
-	if cap(f.buf) > 64<<10 {
+func (f *frames) body(from source) error {
+	size, err := binary.ReadUvarint(from)
+	if err != nil {
+		return err
+	}
+	if size > maxFrame {
+		return fmt.Errorf("%w: %d bytes", errLarge, size)
+	}
+	if cap(f.buf) > pieceSize {
 		f.buf = nil // of a large frame
 	}
 	f.buf = f.buf[:0]
-	for len(f.buf) < n {
+	for n := int(size); len(f.buf) < n; {
 		have := len(f.buf)
-		more := min(n-have, max(step, have))
+		more := min(n-have, max(pieceSize, have))
 		f.buf = append(f.buf, make([]byte, more)...)
-		if _, err := io.ReadFull(f.r, f.buf[have:]); err != nil {
+		if _, err := io.ReadFull(from, f.buf[have:]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// write adds m to what waits to be written, and writes all of that if it is a piece, or is to be flushed.
 func (f *frames) write(m proto.Message, flush bool) error {
-	if _, err := protodelim.MarshalTo(f.w, m); err != nil {
+	out := binary.AppendUvarint(f.out, uint64(proto.Size(m)))
+	out, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(out, m)
+	if err != nil {
 		return err
 	}
-	if !flush {
+	if f.out = out; !flush && len(out) < pieceSize {
 		return nil
 	}
-	return f.w.Flush()
+	if f.out = out[:0]; flush && cap(out) > keptSize {
+		f.out = nil
+	}
+	if f.peerInflates && compressible(m) {
+		out = deflate(out)
+	}
+	_, err = f.p.Write(out)
+	return err
+}
+
+// greet writes this side's hello.
+func (f *frames) greet(term uint64) error {
+	return f.write(&protocol.Hello{Term: &term, Inflates: proto.Bool(true)}, true)
+}
+
+// hear reads the other side's hello.
+func (f *frames) hear() (*protocol.Hello, error) {
+	hello := &protocol.Hello{}
+	_, err := f.read(hello)
+	f.peerInflates = hello.GetInflates()
+	return hello, err
 }
 
 // greeting runs the first exchange within its time.

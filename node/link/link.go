@@ -75,13 +75,13 @@ func Serve[In, Out proto.Message](ctx context.Context, s Stream, peer string, po
 	var up Receiver[In]
 	err := f.greeting(func() (err error) {
 		var term uint64
-		if err := f.hear(); err != nil {
+		if _, err := f.hear(); err != nil {
 			return fmt.Errorf("hello of %s: %w", peer, err)
 		}
 		if term, up, err = port.Open(peer, down); err != nil {
 			return errors.Join(err, f.refuse(err))
 		}
-		return f.write(&protocol.Hello{Term: &term}, true)
+		return f.greet(term)
 	})
 	switch {
 	case err == nil:
@@ -93,12 +93,6 @@ func Serve[In, Out proto.Message](ctx context.Context, s Stream, peer string, po
 	if up != nil {
 		up.Closed(err)
 	}
-	return err
-}
-
-// hear reads the caller's hello.
-func (f *frames) hear() error {
-	_, err := f.read(&protocol.Hello{})
 	return err
 }
 

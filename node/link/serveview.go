@@ -21,14 +21,14 @@ func ServeView(ctx context.Context, s Stream, leading Leading) error {
 	f := newFrames(s)
 	var r *Replica
 	err := f.greeting(func() error {
-		if err := f.hear(); err != nil {
+		if _, err := f.hear(); err != nil {
 			return fmt.Errorf("hello: %w", err)
 		}
 		var term uint64
 		if r, term = leading(); r == nil {
 			return errors.Join(ErrNotLeading, f.refuse(ErrNotLeading))
 		}
-		return f.write(&protocol.Hello{Term: &term}, true)
+		return f.greet(term)
 	})
 	if err != nil {
 		return err
@@ -52,16 +52,13 @@ func tell(ctx context.Context, f *frames, r *Replica) error {
 	defer w.Close()
 	events := w.Snapshot.Events()
 	w.Snapshot = nil // else all that is replaced in the view would be kept for the link's life
-	for _, e := range events {
+	for i, e := range events {
 		if e.GetSynced() != nil {
 			e = &protocol.ViewEvent{Event: &protocol.ViewEvent_Synced{Synced: &protocol.Synced{Published: &w.told}}}
 		}
-		if err := f.write(e, false); err != nil {
+		if err := f.write(e, i == len(events)-1); err != nil {
 			return err
 		}
-	}
-	if err := f.w.Flush(); err != nil {
-		return err
 	}
 	return pump(ctx, f, w.q, &protocol.ViewEvent{})
 }

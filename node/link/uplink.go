@@ -239,12 +239,11 @@ func (l *attempt[Out, In]) remote(ctx context.Context) error {
 // greet exchanges hellos. A node that leads in an older term than is known of has
 // not heard of its successor, or of its own return, yet.
 func (l *attempt[Out, In]) greet(f *frames) error {
-	var hello protocol.Hello
-	err := f.greeting(func() error {
-		if err := f.write(&protocol.Hello{Term: &l.leader.Term}, true); err != nil {
-			return err
+	var hello *protocol.Hello
+	err := f.greeting(func() (err error) {
+		if err = f.greet(l.leader.Term); err == nil {
+			hello, err = f.hear()
 		}
-		_, err := f.read(&hello)
 		return err
 	})
 	switch {

@@ -186,7 +186,7 @@ func TestLeaderThatFreezesIsNoticed(t *testing.T) {
 		w.uplink.dial = func(context.Context, string, string) (Stream, error) { return here, nil }
 		w.compass.point("a", 1)
 		f := newFrames(there)
-		if err := f.hear(); err != nil {
+		if _, err := f.hear(); err != nil {
 			t.Fatal(err)
 		}
 		one := uint64(1)
@@ -221,7 +221,8 @@ func TestFrozenLeaderWithABlockedWriteIsLeftAtOnce(t *testing.T) {
 		w.compass.point("a", 1)
 		f := newFrames(there)
 		one := uint64(1)
-		if err := errors.Join(f.hear(), f.write(&protocol.Hello{Term: &one}, true)); err != nil {
+		_, err := f.hear()
+		if err := errors.Join(err, f.greet(one)); err != nil {
 			t.Fatal(err)
 		}
 		w.wantLink(1)
@@ -404,6 +405,7 @@ func TestFrameLengthIsNotBelieved(t *testing.T) {
 func FuzzFrames(f *testing.F) {
 	f.Add([]byte{0})
 	f.Add([]byte{3, 8, 1, 0})
+	f.Add(deflate(make([]byte, leastDeflated)))
 	f.Add(binary.AppendUvarint(nil, 1<<62))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		fr := newFrames(bytesStream{bytes.NewReader(b)})

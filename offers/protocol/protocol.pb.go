@@ -3560,9 +3560,11 @@ func (x *Synced) GetPublished() uint64 {
 // Hello is the first message of every link, both ways: the term in which the
 // caller believes the other leads, and the answer's own term or why it refuses.
 type Hello struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Term          *uint64                `protobuf:"varint,1,opt,name=term" json:"term,omitempty"`
-	Refused       *string                `protobuf:"bytes,2,opt,name=refused" json:"refused,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Term    *uint64                `protobuf:"varint,1,opt,name=term" json:"term,omitempty"`
+	Refused *string                `protobuf:"bytes,2,opt,name=refused" json:"refused,omitempty"`
+	// Its sender reads frames that are deflated.
+	Inflates      *bool `protobuf:"varint,3,opt,name=inflates" json:"inflates,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3609,6 +3611,13 @@ func (x *Hello) GetRefused() string {
 		return *x.Refused
 	}
 	return ""
+}
+
+func (x *Hello) GetInflates() bool {
+	if x != nil && x.Inflates != nil {
+		return *x.Inflates
+	}
+	return false
 }
 
 // Seek goes up a view link; it says nothing, the link alone asks.
@@ -5060,10 +5069,11 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\x05event\"\a\n" +
 	"\x05Reset\"&\n" +
 	"\x06Synced\x12\x1c\n" +
-	"\tpublished\x18\x01 \x01(\x04R\tpublished\"5\n" +
+	"\tpublished\x18\x01 \x01(\x04R\tpublished\"Q\n" +
 	"\x05Hello\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x18\n" +
-	"\arefused\x18\x02 \x01(\tR\arefused\"\x06\n" +
+	"\arefused\x18\x02 \x01(\tR\arefused\x12\x1a\n" +
+	"\binflates\x18\x03 \x01(\bR\binflates\"\x06\n" +
 	"\x04SeekB\x18Z\x16muster/offers/protocol"
 
 var (

@@ -1,0 +1,105 @@
+package link
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/klauspost/compress/flate"
+	"google.golang.org/protobuf/encoding/protodelim"
+	"google.golang.org/protobuf/proto"
+
+	"muster/offers/protocol"
+)
+
+// tape is a stream on which a peer has said hello, and that keeps what is written.
+type tape struct {
+	bytesStream
+	written bytes.Buffer
+}
+
+func (s *tape) Write(p []byte) (int, error) { return s.written.Write(p) }
+
+// written is what a peer with that hello is sent for a burst.
+func written(t *testing.T, hello *protocol.Hello, burst []proto.Message) []byte {
+	t.Helper()
+	var said bytes.Buffer
+	if _, err := protodelim.MarshalTo(&said, hello); err != nil {
+		t.Fatal(err)
+	}
+	s := &tape{bytesStream: bytesStream{bytes.NewReader(said.Bytes())}}
+	f := newFrames(s)
+	if _, err := f.hear(); err != nil {
+		t.Fatal(err)
+	}
+	for i, m := range burst {
+		if err := f.write(m, i == len(burst)-1); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if cap(f.out) > keptSize {
+		t.Errorf("%d bytes are kept after the burst", cap(f.out))
+	}
+	return s.written.Bytes()
+}
+
+func TestBurstsAreDeflatedForWhoInflates(t *testing.T) {
+	many := func(n int, one func(string) proto.Message) (all []proto.Message) {
+		for i := range n {
+			all = append(all, one(fmt.Sprint("4775aada-ad10-4016-a607-e9031d058d68-S", i)))
+		}
+		return all
+	}
+	event := func(id string) proto.Message { return agentEvent(id) }
+	today, earlier := &protocol.Hello{Inflates: proto.Bool(true)}, &protocol.Hello{Term: proto.Uint64(1)}
+	for name, c := range map[string]struct {
+		hello    *protocol.Hello
+		burst    []proto.Message
+		deflated bool
+	}{
+		"a view":                   {today, many(5000, event), true},
+		"an agent's history":       {today, []proto.Message{upward(strings.Repeat("task ", 200_000))}, true},
+		"for an earlier version":   {earlier, many(5000, event), false},
+		"a few events":             {today, many(10, event), false},
+		"more than anybody takes":  {today, []proto.Message{upward(strings.Repeat("x", mostDeflated))}, false},
+		"what agents are to start": {today, many(5000, func(id string) proto.Message { return downward(id) }), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var plain bytes.Buffer
+			for _, m := range c.burst {
+				if _, err := protodelim.MarshalTo(&plain, m); err != nil {
+					t.Fatal(err)
+				}
+			}
+			sent := written(t, c.hello, c.burst)
+			if c.deflated && len(sent) > plain.Len()/5 || !c.deflated && !bytes.Equal(sent, plain.Bytes()) {
+				t.Fatalf("%d bytes are sent for %d", len(sent), plain.Len())
+			}
+			f := newFrames(bytesStream{bytes.NewReader(sent)})
+			for i, want := range c.burst {
+				got := want.ProtoReflect().New().Interface()
+				if _, err := f.read(got); err != nil || !proto.Equal(got, want) {
+					t.Fatalf("message %d is another: %v", i, err)
+				}
+			}
+			if err := f.next(); !errors.Is(err, io.EOF) {
+				t.Errorf("after the last: %v", err)
+			}
+		})
+	}
+}
+
+func TestAFrameInflatesWithinBounds(t *testing.T) {
+	body := bytes.NewBuffer([]byte{deflated})
+	if err := flate.StatelessDeflate(body, make([]byte, mostDeflated+1), true, nil); err != nil {
+		t.Fatal(err)
+	}
+	frame := append(binary.AppendUvarint(nil, uint64(body.Len())), body.Bytes()...)
+	if err := newFrames(bytesStream{bytes.NewReader(frame)}).next(); !errors.Is(err, errLarge) {
+		t.Errorf("the error is %v", err)
+	}
+}
