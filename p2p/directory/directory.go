@@ -69,6 +69,7 @@ type entry struct {
 	failed          bool      // it could not be dialled last, and is not connected
 	gossipSightings int       // how often it was heard of since, by gossip that others carry
 	lastSighting    time.Time // the last time
+	failedAlive     bool      // it could not be dialled after it was heard of, either
 
 	missed  bool      // the leader says that it does not hear it
 	givenUp time.Time // when its connections were last closed because it was silent
@@ -167,12 +168,13 @@ func (d *Directory) Apply(a *Announcement, gossiped bool, now time.Time) (news b
 // when it died.
 const echoesCount = 2
 
-// Apart are the nodes that live, for others pass on what they announce, and that this one cannot dial.
+// Apart are the nodes that live, for others pass on what they announce, and that this one cannot dial. One that
+// was down when it was dialled last, and is back, is not of them. In an overlay it may never be dialled again.
 func (d *Directory) Apart(now time.Time) (n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, e := range d.entries {
-		if e.failed && e.gossipSightings >= echoesCount && now.Sub(e.lastSighting) < 5*d.recordEvery()/2 {
+		if (e.failedAlive || d.overlay) && e.gossipSightings >= echoesCount && now.Sub(e.lastSighting) < 5*d.recordEvery()/2 {
 			n++
 		}
 	}

@@ -303,3 +303,27 @@ func TestWhoNeverToldOfItselfIsForgotten(t *testing.T) {
 		t.Errorf("%d are known", n)
 	}
 }
+
+func TestANodeThatIsBackIsNotApartUntilADialFails(t *testing.T) {
+	now := time.Unix(10000, 0)
+	d := New("me", time.Second)
+	announce := func() {
+		now = now.Add(time.Second)
+		if _, err := d.Apply(recorded("a", now, "a"), true, now); err != nil {
+			t.Fatal(err)
+		}
+	}
+	announce()
+	d.Unreachable("a", now)
+	announce()
+	announce()
+	if d.Apart(now) != 0 {
+		t.Error("it is apart by a dial of when it was down")
+	}
+	if d.Unreachable("a", now); d.Apart(now) != 1 {
+		t.Error("it lives and cannot be dialled, but is not apart")
+	}
+	if d.Connected("a", now); d.Apart(now) != 0 {
+		t.Error("it is connected, and apart")
+	}
+}

@@ -110,7 +110,8 @@ func (d *Directory) Connected(p identity.PeerID, now time.Time) {
 	if now.Sub(e.givenUp) < soonBack {
 		d.silence.falseAlarm(now)
 	}
-	e.connected, e.failed, e.gossipSightings, e.givenUp = true, false, 0, time.Time{}
+	e.connected, e.givenUp = true, time.Time{}
+	e.failed, e.failedAlive, e.gossipSightings = false, false, 0
 	d.mu.Unlock()
 	d.Contact(p, d.alive, now)
 }
@@ -126,9 +127,11 @@ func (d *Directory) Unreachable(p identity.PeerID, now time.Time) (news bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	e := d.entries[p]
-	if news = e != nil && !e.failed; news {
-		e.failed = true
+	if e == nil {
+		return false
 	}
+	news = !e.failed
+	e.failed, e.failedAlive = true, e.gossipSightings >= echoesCount
 	return news
 }
 
