@@ -70,15 +70,20 @@ func (h *Host) Ended(ctx context.Context, p identity.PeerID) bool {
 	}
 	ended := false
 	for _, address := range h.listened(id) {
-		err := knock(ctx, address)
-		if errors.Is(err, syscall.ECONNRESET) { // the kernel was still closing the process's sockets, one by one
-			err = knock(ctx, address)
-		}
-		if ended = errors.Is(err, syscall.ECONNREFUSED); !ended {
+		if ended = nobodyListens(ctx, address); !ended {
 			break
 		}
 	}
 	return ended
+}
+
+// nobodyListens says whether a machine answers so of an address.
+func nobodyListens(ctx context.Context, address *net.TCPAddr) bool {
+	err := knock(ctx, address)
+	if errors.Is(err, syscall.ECONNRESET) { // the kernel was still closing the process's sockets, one by one
+		err = knock(ctx, address)
+	}
+	return errors.Is(err, syscall.ECONNREFUSED)
 }
 
 // knock connects, and waits for the first byte: who listens sends it unasked.

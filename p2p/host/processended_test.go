@@ -1,0 +1,32 @@
+package host
+
+import (
+	"net"
+	"testing"
+)
+
+func TestAResetIsNoProofOfAnEnd(t *testing.T) {
+	for name, ends := range map[string]bool{"a process that is ending": true, "one that resets whoever comes": false} {
+		t.Run(name, func(t *testing.T) {
+			l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer l.Close()
+			go func() {
+				for conn, err := l.AcceptTCP(); err == nil; conn, err = l.AcceptTCP() {
+					if ends {
+						l.Close()
+					}
+					if err := conn.SetLinger(0); err != nil { // so that Close resets
+						t.Error(err)
+					}
+					conn.Close()
+				}
+			}()
+			if got := nobodyListens(t.Context(), l.Addr().(*net.TCPAddr)); got != ends {
+				t.Errorf("nobody listens: %t", got)
+			}
+		})
+	}
+}
