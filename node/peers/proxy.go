@@ -186,7 +186,7 @@ func (p *Peers) AskLeader(r *http.Request) (*http.Response, error) {
 		return nil, ErrNoLeader
 	}
 	if !known {
-		to = directory.Node{Peer: l.Leader, Record: directory.Record{Name: "the leader"}, Alive: true}
+		to = directory.Node{Peer: l.Leader, Record: directory.Record{Name: l.Leader.Short()}, Alive: true}
 	}
 	return p.carry(r, to)
 }
