@@ -1,6 +1,8 @@
 package offers
 
 import (
+	"time"
+
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -38,11 +40,14 @@ func (m *Master) accept(f *cluster.Framework, call *scheduler.Call_Accept, reply
 		m.acceptFailed(f, call, err)
 		return
 	}
-	m.EndSilence(f)
 	var offered resource.Set
 	for _, o := range offers {
 		m.TakeOffer(o)
 		offered = offered.Add(o.Resources)
+	}
+	m.OfferAnswered(f)
+	if len(call.GetOperations()) > 0 {
+		f.Asked = time.Time{}
 	}
 	x := &acceptance{m: m, reply: reply, framework: f, agent: offers[0].Agent, role: offers[0].Role, left: operation.Offer(offered)}
 	for _, op := range call.GetOperations() {

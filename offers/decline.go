@@ -10,8 +10,8 @@ func (m *Master) decline(f *cluster.Framework, call *scheduler.Call_Decline) {
 	refuse := cluster.Refusal(call.GetFilters())
 	for _, id := range call.GetOfferIds() {
 		if o := f.Offers[id.GetValue()]; o != nil {
-			m.EndSilence(f)
 			m.Discard(o, refuse)
+			m.OfferAnswered(f)
 		}
 	}
 }

@@ -34,10 +34,12 @@ func (m *Master) expire(o *cluster.Offer) {
 			m.Allocator.Mute(f.ID, false)
 		})
 	}
-	m.Rescind(o, nil)
+	if m.Rescind(o, nil); len(f.Offers) == 0 {
+		f.Ignoring = time.Time{} // it has its time with the next one
+	}
 }
 
-// While a framework has asked for offers in vain, one that answers nothing may hold its own for a tenth of the
+// While a framework that has asked for offers has none, one that answers nothing may hold its own for a tenth of the
 // timeout only, but for leastHold at least.
 const (
 	leastHold     = 30 * time.Second
@@ -54,25 +56,36 @@ func (m *Master) watchHoarding() {
 	}
 }
 
-// expireHoarded has all offers of silent frameworks expire early if another waits. Those that are rationed already
-// hold little; and who has waited for a whole timeout lacks offers for another reason, such as its quota.
+// expireHoarded has all offers of silent frameworks expire early if another waits. One that is rationed loses its
+// agent too, which may be the only one that fits: unless who waits has passed it over.
 func (m *Master) expireHoarded() {
+	asked := m.lastAskedInVain()
+	if asked.IsZero() {
+		return
+	}
 	since := m.Now.Add(-max(leastHold, m.Config.OfferTimeout/10))
-	waits, hoarded := false, map[string]*cluster.Offer{}
+	hoarded := map[string]*cluster.Offer{}
 	for _, f := range m.Frameworks {
-		switch {
-		case len(f.Offers) == 0:
-			wants := f.Active() && len(resource.RolesWithout(f.Roles, f.Suppressed)) > 0
-			waits = waits || wants && m.Now.Sub(f.Asked) < m.Config.OfferTimeout
-		case f.Silence.Lasts == 0 && !f.Silence.Ended.After(since) && holdsSince(f, since):
+		silent := !f.Ignoring.After(since) && holdsSince(f, m.Now.Add(-hoardingEvery)) // a scheduler that is new has a moment
+		if silent && (f.Silence.Lasts == 0 || holdsSince(f, asked)) {
 			maps.Copy(hoarded, f.Offers)
 		}
 	}
-	if waits {
-		for _, o := range cluster.ByNumber(hoarded) {
-			m.expire(o)
+	for _, o := range cluster.ByNumber(hoarded) {
+		m.expire(o)
+	}
+}
+
+// lastAskedInVain is when the last framework asked for offers that has none, and has had none that it could use; zero
+// if none waits. Who has waited for a whole timeout lacks offers for another reason, such as its quota.
+func (m *Master) lastAskedInVain() (last time.Time) {
+	for _, f := range m.Frameworks {
+		if f.Asked.After(last) && m.Now.Sub(f.Asked) < m.Config.OfferTimeout && len(f.Offers) == 0 &&
+			f.Active() && f.Silence.Lasts == 0 && len(resource.RolesWithout(f.Roles, f.Suppressed)) > 0 {
+			last = f.Asked
 		}
 	}
+	return last
 }
 
 func holdsSince(f *cluster.Framework, since time.Time) bool {

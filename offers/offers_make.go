@@ -2,7 +2,6 @@ package offers
 
 import (
 	"slices"
-	"time"
 
 	"muster/offers/cluster"
 	"muster/offers/mesos"
@@ -51,7 +50,10 @@ func (m *Master) addOffer(f *cluster.Framework, a *cluster.Agent, role string, r
 	o := &cluster.Offer{Framework: f, Agent: a, Role: role, Resources: res, Made: m.Now}
 	o.ID, o.Number = m.IDs.Offer()
 	m.Offers[o.ID] = o
-	f.Offers[o.ID], f.Asked = o, time.Time{}
+	f.Offers[o.ID] = o
+	if f.Ignoring.IsZero() {
+		f.Ignoring = m.Now
+	}
 	if a.Offers == nil {
 		a.Offers = map[string]*cluster.Offer{}
 	}

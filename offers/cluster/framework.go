@@ -48,7 +48,8 @@ type Framework struct {
 	Lost           []string              // the unreachable ones, those lost first first
 	Offers         map[string]*Offer
 	Silence        silence
-	Asked          time.Time                         // for offers, by SUBSCRIBE, REVIVE or UPDATE_FRAMEWORK; zero once it was made one
+	Ignoring       time.Time                         // since when it was made offers and has answered none, whatever else it said and by whichever stream
+	Asked          time.Time                         // for offers, by SUBSCRIBE, REVIVE or UPDATE_FRAMEWORK; zero once it has used one
 	Operations     map[string][]*operation.Operation // by the ID it gave them; see addOperation
 	Ends           awaitedEnds
 	Done           recent.Set[string]                 // tasks whose end it has acknowledged

@@ -32,13 +32,20 @@ func (f *Framework) SortedOffers() []*Offer { return ByNumber(f.Offers) }
 type silence struct {
 	Lasts time.Duration // this one or the last, if no offer was answered since
 	Over  *timers.Timer // armed while others come first
-	Ended time.Time     // when it last answered
+}
+
+// OfferAnswered takes in that a framework has accepted or declined an offer, which it holds no more.
+func (c *Cluster) OfferAnswered(f *Framework) {
+	c.EndSilence(f)
+	if f.Ignoring = (time.Time{}); len(f.Offers) > 0 {
+		f.Ignoring = c.Now
+	}
 }
 
 // EndSilence gives a framework the place again that its share gives it.
 func (c *Cluster) EndSilence(f *Framework) {
 	c.Timers.Stop(f.Silence.Over)
-	f.Silence = silence{Ended: c.Now}
+	f.Silence = silence{}
 	c.Allocator.Mute(f.ID, false)
 	c.Allocator.Ration(f.ID, false)
 }
