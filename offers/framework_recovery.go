@@ -13,8 +13,9 @@ import (
 )
 
 // recoverFramework brings in a framework that an earlier leader admitted. It may
-// come back until its failover timeout is over, and for as long as an agent may: no task
-// ends because a leader does.
+// come back until its failover timeout is over. No task ends because a leader does: who was
+// to come back may have found none, and has ten minutes from now. That is given once, or leaders that
+// follow each other would keep a framework for ever; and again where none was there to see them end.
 func (m *Master) recoverFramework(r *registry.Framework) {
 	f := m.AddFramework(r.GetInfo())
 	f.FromEarlierLeader = true
@@ -27,14 +28,15 @@ func (m *Master) recoverFramework(r *registry.Framework) {
 	if r.Deadline == nil {
 		m.Enter(f, cluster.FrameworkAwaited)
 		f.Deadline = m.After(m.Config.GatewayGrace, func() { m.Disconnected(f) })
-	} else {
-		m.Enter(f, cluster.FrameworkRecovered)
-		at := time.Unix(0, r.GetDeadline())
-		if grace := m.Now.Add(m.Config.ResubscribeTimeout); at.Before(grace) {
-			at = grace
-		}
-		f.Deadline = m.Timers.Set(at, func() { m.RemoveFramework(f) })
+		return
 	}
+	m.Enter(f, cluster.FrameworkRecovered)
+	left := time.Unix(0, r.GetDeadline()).Sub(m.Now)
+	if left < m.Config.ResubscribeTimeout && !r.GetExtended() || left < -maxLeaderGap {
+		m.ExtendDeadline(f)
+		return
+	}
+	f.Deadline = m.After(max(left, m.Config.GatewayGrace), func() { m.RemoveFramework(f) })
 }
 
 // recoverEndedFrameworks tells the view of the frameworks that the registry remembers.

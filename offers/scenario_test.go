@@ -217,7 +217,10 @@ func (s *scenario) run(line string) string {
 	case "free": // proposals are committed at once again
 		w.hold = false
 		w.settle()
-	case "failover": // failover [region=REGION/ZONE] [missed=PEER silent=DURATION]: another node leads, with what was committed, and has not heard of a peer for so long
+	case "failover": // failover [after=DURATION] [region=REGION/ZONE] [missed=PEER silent=DURATION]: another node leads, with what was committed, and has not heard of a peer for so long
+		if gap := a.named["after"]; gap != "" { // in which nobody led
+			w.now = w.now.Add(s.duration(gap))
+		}
 		w.cfg.LastHeard = nil
 		if peer := a.named["missed"]; peer != "" {
 			w.cfg.LastHeard = map[string]time.Time{peer: w.now.Add(-s.duration(a.named["silent"]))}

@@ -3,14 +3,17 @@ package agents
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"muster/offers/registry"
 )
 
 // ScheduleAging forgets agents that departed long ago, now and then, and the oldest
-// of too many.
-func (m *Lifecycle) ScheduleAging() {
-	m.After(m.Config.RegistryGCInterval, func() {
+// of too many. The first time is soon: no leader may last for a whole interval.
+func (m *Lifecycle) ScheduleAging() { m.ageAfter(min(time.Minute, m.Config.RegistryGCInterval)) }
+
+func (m *Lifecycle) ageAfter(wait time.Duration) {
+	m.After(wait, func() {
 		for _, id := range m.aged() {
 			m.Propose(forgetAgent(id),
 				func(err error) {
@@ -19,7 +22,7 @@ func (m *Lifecycle) ScheduleAging() {
 					}
 				})
 		}
-		m.ScheduleAging()
+		m.ageAfter(m.Config.RegistryGCInterval)
 	})
 }
 

@@ -133,6 +133,7 @@ func (m *Lifecycle) recoveredLost(id string, r *cluster.Recovered) {
 func (m *Lifecycle) forgetRecovered(id string, r *cluster.Recovered, unreachable bool) {
 	m.Timers.Stop(r.Absence)
 	delete(m.Recovered, id)
+	m.Allocator.AwaitOneLess()
 	delete(m.Changing, id)
 	m.RecoveredAgentsLost = true
 	if m.peers[r.Peer] == id {

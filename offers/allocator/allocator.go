@@ -95,7 +95,7 @@ type Allocator struct {
 	origin    time.Time // of the clock below: the first time seen
 	now       moment
 	lastBatch moment
-	expected  int    // agents that offers wait for, 0: none
+	awaited   int    // agents, for most of which offers wait; 0: none
 	patience  moment // until when
 	expiries  expiries
 	filters   int // that are in force
@@ -151,17 +151,25 @@ func (a *Allocator) observe(now time.Time) {
 func (a *Allocator) Await(now time.Time, agents int) {
 	a.observe(now)
 	if a.quotas > 0 {
-		a.expected = int(float64(agents) * a.cfg.RecoveryFactor)
+		a.awaited = agents
 		a.patience = a.now + moment(a.cfg.RecoveryTimeout)
 	}
 }
 
+// AwaitOneLess takes in that one of those agents is given up.
+func (a *Allocator) AwaitOneLess() { a.awaited = max(0, a.awaited-1) }
+
+// missing is for how many more agents offers are held back.
+func (a *Allocator) missing() int {
+	return int(float64(a.awaited)*a.cfg.RecoveryFactor) - len(a.list)
+}
+
 // awaiting reports whether offers are held back.
 func (a *Allocator) awaiting() bool {
-	if len(a.list) >= a.expected || a.now >= a.patience {
-		a.expected = 0
+	if a.missing() <= 0 || a.now >= a.patience {
+		a.awaited = 0
 	}
-	return a.expected > 0
+	return a.awaited > 0
 }
 
 // Runs returns how often Allocate has decided.

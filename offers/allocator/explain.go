@@ -80,7 +80,7 @@ func (a *Allocator) Explain(now time.Time, frameworkID, roleName, agentID string
 	}
 	out := e.result()
 	if a.awaiting() {
-		out.Awaiting = a.expected - len(a.list)
+		out.Awaiting = a.missing()
 	}
 	return out, true
 }

@@ -29,12 +29,23 @@ func (c *Cluster) Disconnected(f *Framework) {
 		c.RemoveFramework(f)
 		return
 	}
-	at := c.Now.Add(timeout)
-	f.Deadline = c.Timers.Set(at, func() { c.RemoveFramework(f) })
-	op := &registry.FrameworkDisconnected{FrameworkId: f.Info.GetId(), Deadline: proto.Int64(at.UnixNano())}
+	op := &registry.FrameworkDisconnected{}
 	if f.BrokenSession != "" {
 		op.MissedSessionId = proto.String(f.BrokenSession)
 	}
+	c.removeAfter(f, timeout, op)
+}
+
+// ExtendDeadline gives a framework that was away when this leader began as long as one that lost its leader.
+func (c *Cluster) ExtendDeadline(f *Framework) {
+	c.removeAfter(f, c.Config.ResubscribeTimeout, &registry.FrameworkDisconnected{Extended: proto.Bool(true)})
+}
+
+// removeAfter sets a framework's deadline, here and by op in the registry.
+func (c *Cluster) removeAfter(f *Framework, timeout time.Duration, op *registry.FrameworkDisconnected) {
+	at := c.Now.Add(timeout)
+	f.Deadline = c.Timers.Set(at, func() { c.RemoveFramework(f) })
+	op.FrameworkId, op.Deadline = f.Info.GetId(), proto.Int64(at.UnixNano())
 	deadline := f.Deadline
 	c.ProposeWhile(func() bool { return c.Frameworks[f.ID] == f && f.Deadline == deadline },
 		&registry.Op{Op: &registry.Op_FrameworkDisconnected{FrameworkDisconnected: op}})

@@ -217,7 +217,7 @@ func (s *State) updateFramework(o *UpdateFramework) error {
 
 func (s *State) frameworkDisconnected(o *FrameworkDisconnected) error {
 	return s.changeFramework("framework disconnected", o.GetFrameworkId().GetValue(), func(f *Framework) {
-		f.Deadline = proto.Int64(o.GetDeadline())
+		f.Deadline, f.Extended = proto.Int64(o.GetDeadline()), o.Extended
 		if o.MissedSessionId != nil {
 			f.MissedSessionId = o.MissedSessionId
 		}
@@ -226,7 +226,7 @@ func (s *State) frameworkDisconnected(o *FrameworkDisconnected) error {
 
 func (s *State) frameworkConnected(o *FrameworkConnected) error {
 	return s.changeFramework("framework connected", o.GetFrameworkId().GetValue(), func(f *Framework) {
-		f.Deadline, f.SessionId = nil, o.SessionId
+		f.Deadline, f.Extended, f.SessionId = nil, nil, o.SessionId
 	})
 }
 

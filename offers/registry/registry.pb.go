@@ -1984,8 +1984,10 @@ type FrameworkDisconnected struct {
 	// Its event stream, when events were lost that it should have had: no leader may
 	// resume it.
 	MissedSessionId *string `protobuf:"bytes,3,opt,name=missed_session_id,json=missedSessionId" json:"missed_session_id,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// A new leader has put the deadline off.
+	Extended      *bool `protobuf:"varint,4,opt,name=extended" json:"extended,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FrameworkDisconnected) Reset() {
@@ -2037,6 +2039,13 @@ func (x *FrameworkDisconnected) GetMissedSessionId() string {
 		return *x.MissedSessionId
 	}
 	return ""
+}
+
+func (x *FrameworkDisconnected) GetExtended() bool {
+	if x != nil && x.Extended != nil {
+		return *x.Extended
+	}
+	return false
 }
 
 type FrameworkConnected struct {
@@ -2680,8 +2689,10 @@ type Framework struct {
 	SessionId *string `protobuf:"bytes,4,opt,name=session_id,json=sessionId" json:"session_id,omitempty"`
 	// An event stream that was to have had more, and is over.
 	MissedSessionId *string `protobuf:"bytes,5,opt,name=missed_session_id,json=missedSessionId" json:"missed_session_id,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// With deadline: a new leader has put it off.
+	Extended      *bool `protobuf:"varint,6,opt,name=extended" json:"extended,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Framework) Reset() {
@@ -2747,6 +2758,13 @@ func (x *Framework) GetMissedSessionId() string {
 		return *x.MissedSessionId
 	}
 	return ""
+}
+
+func (x *Framework) GetExtended() bool {
+	if x != nil && x.Extended != nil {
+		return *x.Extended
+	}
+	return false
 }
 
 // Entry is what a scheduler of the cluster's own keeps here, in a form that only it reads.
@@ -3498,11 +3516,12 @@ const file_registry_registry_proto_rawDesc = "" +
 	"\n" +
 	"session_id\x18\x03 \x01(\tR\tsessionId\"H\n" +
 	"\x0fUpdateFramework\x125\n" +
-	"\tframework\x18\x01 \x01(\v2\x17.mesos.v1.FrameworkInfoR\tframework\"\x99\x01\n" +
+	"\tframework\x18\x01 \x01(\v2\x17.mesos.v1.FrameworkInfoR\tframework\"\xb5\x01\n" +
 	"\x15FrameworkDisconnected\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12\x1a\n" +
 	"\bdeadline\x18\x02 \x01(\x03R\bdeadline\x12*\n" +
-	"\x11missed_session_id\x18\x03 \x01(\tR\x0fmissedSessionId\"m\n" +
+	"\x11missed_session_id\x18\x03 \x01(\tR\x0fmissedSessionId\x12\x1a\n" +
+	"\bextended\x18\x04 \x01(\bR\bextended\"m\n" +
 	"\x12FrameworkConnected\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12\x1d\n" +
 	"\n" +
@@ -3546,14 +3565,15 @@ const file_registry_registry_proto_rawDesc = "" +
 	"\vUNSPECIFIED\x10\x00\x12\f\n" +
 	"\bADMITTED\x10\x01\x12\x0f\n" +
 	"\vUNREACHABLE\x10\x02\x12\b\n" +
-	"\x04GONE\x10\x03\"\xbd\x01\n" +
+	"\x04GONE\x10\x03\"\xd9\x01\n" +
 	"\tFramework\x12+\n" +
 	"\x04info\x18\x01 \x01(\v2\x17.mesos.v1.FrameworkInfoR\x04info\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1a\n" +
 	"\bdeadline\x18\x03 \x01(\x03R\bdeadline\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x04 \x01(\tR\tsessionId\x12*\n" +
-	"\x11missed_session_id\x18\x05 \x01(\tR\x0fmissedSessionId\"E\n" +
+	"\x11missed_session_id\x18\x05 \x01(\tR\x0fmissedSessionId\x12\x1a\n" +
+	"\bextended\x18\x06 \x01(\bR\bextended\"E\n" +
 	"\x05Entry\x12\x14\n" +
 	"\x05store\x18\x01 \x01(\tR\x05store\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
