@@ -20,6 +20,7 @@ type ID string
 // Spec is all that a driver needs to run one container.
 type Spec struct {
 	ID        ID
+	Owner     string               // whose it is: what steps do only so much of at a time is shared fairly among owners
 	Command   *mesos.CommandInfo   // shell or argv, environment, user
 	Container *mesos.ContainerInfo // nil: the host's root read-only, a private /tmp and the sandbox; limits and rights of Linux, too
 	Env       []string             // NAME=value, complete: nothing of the daemon's own is inherited

@@ -73,7 +73,7 @@ var mayImport = map[string][]string{
 	"node/agent/inventory":      {"node/agent/volume", "isolate", "offers/mesos", "offers/resource"},
 	"node/agent/leader":         {"node/agent/loop", "node/agent/state", "offers/protocol"},
 	"node/agent/limitation":     {"node/agent/loop", "node/agent/volume", "isolate", "offers/mesos", "offers/resource"},
-	"node/agent/loop":           {},
+	"node/agent/loop":           {"isolate/fair"},
 	"node/agent/machine":        {"offers/mesos", "offers/resource"},
 	"node/agent/operations":     {"node/agent/checkpoint", "node/agent/inventory", "node/agent/leader", "node/agent/loop", "node/agent/state", "node/agent/volume", "offers/mesos", "offers/protocol", "offers/resource"},
 	"node/agent/outputs":        {"node/agent/loop", "isolate"},

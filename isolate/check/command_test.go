@@ -200,7 +200,7 @@ func TestACommandThatHangsHoldsNobodyUp(t *testing.T) {
 				spec := parent
 				spec.Command = &mesos.CommandInfo{Value: &line}
 				plans.Go(func() {
-					Plan{Interval: 10 * time.Second}.Run(ctx, turns, Command(d, spec), func(*mesos.CheckStatusInfo, error) { seen++ })
+					Plan{Interval: 10 * time.Second}.Run(ctx, turnOf(turns), Command(d, spec), func(*mesos.CheckStatusInfo, error) { seen++ })
 				})
 				time.Sleep(time.Second)
 			}

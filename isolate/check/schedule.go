@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"sync"
 	"time"
 
 	"muster/offers/mesos"
@@ -55,13 +54,15 @@ func (p Plan) Resumed(ran time.Duration, part float64) Plan {
 	return p
 }
 
+// Turn waits until a probe may begin. leave lets the next one do so, and may be called again.
+type Turn func(context.Context) (leave func(), err error)
+
 // Run probes until ctx ends, and reports each result that is not ErrUnavailable.
-// Turns, if not nil, has room for as many probes as may begin at a time; to wait for a
-// turn is no part of the timeout.
+// To wait for its turn, if it has to, is no part of the timeout.
 // Mesos: src/checks/checker_process.cpp, CheckerProcess::performCheck.
-func (p Plan) Run(ctx context.Context, turns chan struct{}, probe Probe, report func(*mesos.CheckStatusInfo, error)) {
+func (p Plan) Run(ctx context.Context, await Turn, probe Probe, report func(*mesos.CheckStatusInfo, error)) {
 	for wait := p.Delay; pause(ctx, wait); wait = max(p.Interval, shortest) {
-		status, err := p.once(ctx, turns, probe)
+		status, err := p.once(ctx, await, probe)
 		if ctx.Err() != nil {
 			return
 		}
@@ -81,14 +82,12 @@ func begun(ctx context.Context) {
 	}
 }
 
-func (p Plan) once(ctx context.Context, turns chan struct{}, probe Probe) (*mesos.CheckStatusInfo, error) {
-	if turns != nil {
-		select {
-		case turns <- struct{}{}:
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
+func (p Plan) once(ctx context.Context, await Turn, probe Probe) (*mesos.CheckStatusInfo, error) {
+	if await != nil {
+		leave, err := await(ctx)
+		if err != nil {
+			return nil, err
 		}
-		leave := sync.OnceFunc(func() { <-turns })
 		defer leave()
 		defer time.AfterFunc(patience, leave).Stop()
 		ctx = context.WithValue(ctx, turn{}, leave)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,13 +20,25 @@ func exited(code int32) *mesos.CheckStatusInfo {
 	return &mesos.CheckStatusInfo{Type: mesos.CheckInfo_COMMAND.Enum(), Command: &mesos.CheckStatusInfo_Command{ExitCode: &code}}
 }
 
+// turnOf is a turn for each token that turns has room for.
+func turnOf(turns chan struct{}) Turn {
+	return func(ctx context.Context) (func(), error) {
+		select {
+		case turns <- struct{}{}:
+			return sync.OnceFunc(func() { <-turns }), nil
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
 // probed runs a plan for a while and returns when probe was called, and what was reported when.
-func probed(t *testing.T, p Plan, turns chan struct{}, d time.Duration, probe Probe) (calls []time.Duration, reports []string) {
+func probed(t *testing.T, p Plan, await Turn, d time.Duration, probe Probe) (calls []time.Duration, reports []string) {
 	t.Helper()
 	begun := time.Now()
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	defer cancel()
-	p.Run(ctx, turns, func(ctx context.Context) (*mesos.CheckStatusInfo, error) {
+	p.Run(ctx, await, func(ctx context.Context) (*mesos.CheckStatusInfo, error) {
 		calls = append(calls, time.Since(begun))
 		return probe(ctx)
 	}, func(s *mesos.CheckStatusInfo, err error) {
@@ -113,7 +126,7 @@ func TestWaitingForATurnIsNoPartOfTheTimeout(t *testing.T) {
 		turns := make(chan struct{}, 1)
 		turns <- struct{}{}
 		time.AfterFunc(time.Minute, func() { <-turns })
-		_, reports := probed(t, Plan{Timeout: time.Second, Interval: time.Hour}, turns, 2*time.Minute,
+		_, reports := probed(t, Plan{Timeout: time.Second, Interval: time.Hour}, turnOf(turns), 2*time.Minute,
 			func(context.Context) (*mesos.CheckStatusInfo, error) { return exited(0), nil })
 		if want := []string{"1m0s 0 <nil>"}; !slices.Equal(reports, want) || len(turns) != 0 {
 			t.Errorf("reported %v, want %v; %d turns taken", reports, want, len(turns))

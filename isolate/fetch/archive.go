@@ -40,15 +40,17 @@ func archiveKind(it item) string {
 	return ""
 }
 
+// largeAtOnce is how many archives are unpacked at a time that take much memory for it.
+const largeAtOnce = 4
+
 // unpack unpacks an archive into the sandbox. Runs as the task's user.
 func (j *job) unpack(ctx context.Context, it item, file *os.File) error {
 	if kind := archiveKind(it); kind == "zip" || kind == "tar.xz" {
-		select {
-		case j.fetcher.large <- struct{}{}:
-			defer func() { <-j.fetcher.large }()
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		release, err := j.fetcher.large.Acquire(ctx, j.spec.Owner)
+		if err != nil {
+			return err
 		}
+		defer release()
 	}
 	x := &unpacker{ctx: ctx, root: j.sandbox, room: j.room}
 	err := x.unpack(it, file)

@@ -244,8 +244,10 @@ func TestTheListOfAnArchiveIsBounded(t *testing.T) {
 // Nor may a hundred tasks have a hundred of them held at once.
 func TestFewLargeArchivesAreUnpackedAtATime(t *testing.T) {
 	f := newFetcher(t, 0)
-	for range cap(f.large) {
-		f.large <- struct{}{}
+	for range largeAtOnce {
+		if _, err := f.large.Acquire(t.Context(), "another"); err != nil {
+			t.Fatal(err)
+		}
 	}
 	site := newSite(t, map[string][]byte{"/a.zip": nil, "/a.gz": gzipped(t, []byte("small"))})
 	prepare(t, f, spec(t, uri(site.URL+"/a.gz")))

@@ -16,6 +16,7 @@ import (
 
 	"muster/isolate"
 	"muster/isolate/beneath"
+	"muster/isolate/fair"
 	"muster/isolate/fsuser"
 )
 
@@ -36,8 +37,8 @@ type Config struct {
 type Fetcher struct {
 	cfg    Config
 	client *http.Client
-	cache  *cache        // nil: nothing is cached
-	large  chan struct{} // holds a token for each archive that is unpacked and takes much memory for it
+	cache  *cache          // nil: nothing is cached
+	large  *fair.Semaphore // of archives that take much memory to be unpacked
 
 	succeeded, failed atomic.Uint64
 }
@@ -48,7 +49,7 @@ var _ isolate.Step = (*Fetcher)(nil)
 func New(cfg Config) (*Fetcher, error) {
 	cfg.Stall = cmp.Or(cfg.Stall, time.Minute)
 	cfg.progress = cmp.Or(cfg.progress, 10*time.Second)
-	f := &Fetcher{cfg: cfg, large: make(chan struct{}, 4)}
+	f := &Fetcher{cfg: cfg, large: fair.NewSemaphore(largeAtOnce)}
 	var err error
 	if cfg.CacheSize > 0 {
 		if f.cache, err = openCache(cfg.Dir, cfg.CacheSize); err != nil {

@@ -16,7 +16,7 @@ const maxUntold = 16
 // beginChecks has t's container probed until it ends or is killed, and kills it if its health checks say so.
 func (a *Agent) beginChecks(t *workload.Task, resumed bool) {
 	target := check.Target{ID: t.ContainerID(), PID: t.Container.PID, Driver: a.driver}
-	a.prober.Begin(&t.Checks, t.Info(), target, t.Container.Started, resumed, func(about mesos.TaskStatus_Reason) {
+	a.prober.Begin(&t.Checks, t.Key.Framework, t.Info(), target, t.Container.Started, resumed, func(about mesos.TaskStatus_Reason) {
 		healths := about == mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED
 		if healths && t.Checks.Why != "" {
 			a.log.Info("task is not healthy", "framework_id", t.Key.Framework, "task_id", t.Key.Task, "why", t.Checks.Why)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/isolate/check"
+	"muster/isolate/fair"
 	"muster/node/agent/loop"
 	"muster/offers/mesos"
 )
@@ -15,19 +16,19 @@ import (
 // Prober has containers probed beside the agent's goroutine.
 type Prober struct {
 	loop   *loop.Loop
-	turns  chan struct{} // of commands
+	turns  *fair.Semaphore // of commands
 	frozen *Frozen
 	log    *slog.Logger
 }
 
-// NewProber returns one that runs so many commands at a time.
+// NewProber returns one that runs so many commands at a time, fairly among frameworks.
 func NewProber(l *loop.Loop, commands int, frozen *Frozen, log *slog.Logger) *Prober {
-	return &Prober{l, make(chan struct{}, commands), frozen, log}
+	return &Prober{l, fair.NewSemaphore(commands), frozen, log}
 }
 
 // Begin has a task's container, which began to run then, probed until End. One that was running before this agent
 // was is resumed. tell is called by the agent's goroutine when there is news, with what they are about.
-func (p *Prober) Begin(c *Checks, task *mesos.TaskInfo, target check.Target, started time.Time, resumed bool, tell func(mesos.TaskStatus_Reason)) {
+func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target check.Target, started time.Time, resumed bool, tell func(mesos.TaskStatus_Reason)) {
 	if task.HealthCheck == nil && task.Check == nil || c.stop != nil {
 		return
 	}
@@ -43,6 +44,12 @@ func (p *Prober) Begin(c *Checks, task *mesos.TaskInfo, target check.Target, sta
 		}
 		return plan
 	}
+	turn := func(command bool) check.Turn {
+		if !command {
+			return nil
+		}
+		return func(ctx context.Context) (func(), error) { return p.turns.Acquire(ctx, framework) }
+	}
 	post := func(f func()) { // not any more when ctx has ended
 		p.loop.Post(func() {
 			if ctx.Err() == nil {
@@ -53,7 +60,7 @@ func (p *Prober) Begin(c *Checks, task *mesos.TaskInfo, target check.Target, sta
 	for n, h := range Health(task) {
 		c.passed = append(c.passed, c.healthy != nil && *c.healthy)
 		health := check.NewHealth(h, began, c.healthy)
-		p.probe(ctx, plan(check.PlanOf(h)), h.GetCommand() != nil, target, target.Health(h), func(s *mesos.CheckStatusInfo, err error) {
+		p.probe(ctx, plan(check.PlanOf(h)), turn(h.GetCommand() != nil), target, target.Health(h), func(s *mesos.CheckStatusInfo, err error) {
 			if v, news := health.Observe(time.Now(), s, err); news {
 				post(func() {
 					if c.observe(task, n, v) {
@@ -65,7 +72,7 @@ func (p *Prober) Begin(c *Checks, task *mesos.TaskInfo, target check.Target, sta
 	}
 	if asked := task.GetCheck(); asked != nil {
 		news := check.NewCheck(asked, c.status)
-		p.probe(ctx, plan(check.PlanOf(asked)), asked.GetCommand() != nil, target, target.Check(asked), func(s *mesos.CheckStatusInfo, err error) {
+		p.probe(ctx, plan(check.PlanOf(asked)), turn(asked.GetCommand() != nil), target, target.Check(asked), func(s *mesos.CheckStatusInfo, err error) {
 			if s := news.Observe(s, err); s != nil {
 				post(func() {
 					c.status = s
@@ -76,16 +83,12 @@ func (p *Prober) Begin(c *Checks, task *mesos.TaskInfo, target check.Target, sta
 	}
 }
 
-// probe follows a plan until ctx ends. Commands take turns. One that failed while its target was frozen counts for nothing.
-func (p *Prober) probe(ctx context.Context, plan check.Plan, command bool, target check.Target, probe check.Probe, report func(*mesos.CheckStatusInfo, error)) {
-	var turns chan struct{}
-	if command {
-		turns = p.turns
-	}
+// probe follows a plan until ctx ends. A probe that failed while its target was frozen counts for nothing.
+func (p *Prober) probe(ctx context.Context, plan check.Plan, turn check.Turn, target check.Target, probe check.Probe, report func(*mesos.CheckStatusInfo, error)) {
 	var began time.Time
 	blind := 0 // times in a row
 	p.loop.Spawn(func() {
-		plan.Run(ctx, turns, func(ctx context.Context) (*mesos.CheckStatusInfo, error) {
+		plan.Run(ctx, turn, func(ctx context.Context) (*mesos.CheckStatusInfo, error) {
 			began = time.Now()
 			s, err := probe(ctx)
 			if !errors.Is(err, check.ErrUnavailable) || ctx.Err() != nil { // its time was up: that is a result

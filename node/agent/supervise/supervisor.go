@@ -62,7 +62,8 @@ func New(l *loop.Loop, d isolate.Driver, m Meter, concurrency int, makeRoom func
 // Start has a container started, and done called then, unless the loop ends before: the next daemon starts it again, and finds
 // what was there. prepare runs as part of the job. What is returned interrupts it.
 func (s *Supervisor) Start(owner string, spec isolate.Spec, prepare func(*isolate.Spec) error, done func(isolate.Status, bool, error)) context.CancelCauseFunc {
-	return s.startIn(s.starts, owner, spec, done, func(ctx context.Context) (isolate.Status, bool, error) {
+	spec.Owner = owner
+	return s.startIn(s.starts, spec, done, func(ctx context.Context) (isolate.Status, bool, error) {
 		status, measured, err := s.start(ctx, spec, prepare)
 		if errors.Is(err, unix.ENOSPC) {
 			s.log.Info("no room on the disk for a container: old files go", "container_id", spec.ID, "err", err)
@@ -75,12 +76,13 @@ func (s *Supervisor) Start(owner string, spec isolate.Spec, prepare func(*isolat
 
 // StartForCall is Start for somebody who waits for the answer, and may ask for any number.
 func (s *Supervisor) StartForCall(owner string, spec isolate.Spec, prepare func(*isolate.Spec) error, done func(isolate.Status, bool, error)) context.CancelCauseFunc {
-	return s.startIn(s.calls, owner, spec, done, func(ctx context.Context) (isolate.Status, bool, error) { return s.start(ctx, spec, prepare) })
+	spec.Owner = owner
+	return s.startIn(s.calls, spec, done, func(ctx context.Context) (isolate.Status, bool, error) { return s.start(ctx, spec, prepare) })
 }
 
-func (s *Supervisor) startIn(usual *loop.Pool, owner string, spec isolate.Spec, done func(isolate.Status, bool, error), job func(context.Context) (isolate.Status, bool, error)) context.CancelCauseFunc {
+func (s *Supervisor) startIn(usual *loop.Pool, spec isolate.Spec, done func(isolate.Status, bool, error), job func(context.Context) (isolate.Status, bool, error)) context.CancelCauseFunc {
 	ctx, cancel := context.WithCancelCause(s.loop.Context())
-	s.poolFor(owner, spec, usual).DoUntil(ctx, owner, func() {
+	s.poolFor(spec, usual).DoUntil(ctx, spec.Owner, func() {
 		status, measured, err := job(ctx)
 		if err == nil || s.loop.Context().Err() == nil {
 			s.loop.Post(func() {
@@ -95,11 +97,12 @@ func (s *Supervisor) startIn(usual *loop.Pool, owner string, spec isolate.Spec, 
 // poolFor is the pool in which the container of spec is started: one that waits for
 // a download must not keep others from starting, which do so in usual, nor those of
 // one owner the downloads of others.
-func (s *Supervisor) poolFor(owner string, spec isolate.Spec, usual *loop.Pool) *loop.Pool {
+func (s *Supervisor) poolFor(spec isolate.Spec, usual *loop.Pool) *loop.Pool {
 	if spec.Debug || len(spec.Command.GetUris()) == 0 && !HasImage(spec.Container) && !slices.ContainsFunc(spec.Container.GetVolumes(),
 		func(v *mesos.Volume) bool { return v.GetImage() != nil }) {
 		return usual
 	}
+	owner := spec.Owner
 	if s.fetches[owner] == nil {
 		s.fetches[owner] = s.loop.NewPool(16*s.concurrency, time.Minute, func() { delete(s.fetches, owner) })
 	}

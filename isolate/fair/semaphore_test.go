@@ -1,0 +1,55 @@
+package fair
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// work holds a slot for a second, and returns how long it has waited for it.
+func work(t *testing.T, s *Semaphore, of string) time.Duration {
+	asked := time.Now()
+	release, err := s.Acquire(t.Context(), of)
+	if err != nil {
+		t.Error(err)
+		return 0
+	}
+	defer release()
+	waited := time.Since(asked)
+	time.Sleep(time.Second) // in virtual time
+	return waited
+}
+
+func TestAnotherOwnersFirstIsNext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := NewSemaphore(2)
+		for range 100 {
+			go work(t, s, "burst")
+		}
+		synctest.Wait()
+		if waited := work(t, s, "other"); waited != time.Second {
+			t.Errorf("it has waited %v", waited)
+		}
+		if waited := work(t, s, "burst"); waited < 48*time.Second {
+			t.Errorf("an owner's last has overtaken its others: it has waited %v", waited)
+		}
+	})
+}
+
+func TestWhoGivesUpKeepsNoSlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := NewSemaphore(1)
+		go work(t, s, "a")
+		synctest.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		if _, err := s.Acquire(ctx, "b"); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("the error is %v", err)
+		}
+		if work(t, s, "b"); !s.slots.Idle() {
+			t.Error("a slot is taken")
+		}
+	})
+}
