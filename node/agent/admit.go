@@ -210,7 +210,7 @@ func (a *Agent) refuse(t *workload.Task, no *refusal) {
 
 // fits tells whether what t needs is free now, and its volumes made.
 func (a *Agent) fits(t *workload.Task) bool {
-	if a.operations.Pending() && (len(t.Claim.Volumes) > 0 || !t.Executor.Claim.Taken() && len(t.Executor.Claim.Volumes) > 0) {
+	if a.operations.Concern(t.Claim.Volumes) || !t.Executor.Claim.Taken() && a.operations.Concern(t.Executor.Claim.Volumes) {
 		return false
 	}
 	return a.inventory.Fits(t.Claim, t.Executor.Claim)

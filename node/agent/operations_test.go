@@ -302,6 +302,31 @@ func TestTaskGetsItsVolumesAndWaitsForThem(t *testing.T) {
 	})
 }
 
+func TestATaskWaitsForNoOperationOnAnotherVolume(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, nil).ready()
+		defer r.end()
+		on := func(id string, v *mesos.Resource) {
+			task := needs(command(id), "cpus:1")
+			task.Resources = append(task.Resources, v)
+			r.launch(frameworkInfo(), task)
+		}
+		old, other, later := volumeResource(t, "old"), volumeResource(t, "other"), volumeResource(t, "later")
+		r.apply("r", reserveOp(reserved(t, "disk:60")...))
+		r.apply("c1", createOp(old))
+		r.apply("c2", createOp(other))
+		on("holds", old)
+		r.apply("d", destroyOp(old)) // waits for that task
+		r.apply("c3", createOp(later))
+		on("beside", other)
+		on("behind", later)
+		r.wantStates("beside", begins, runs)
+		r.wantStates("behind", begins)
+		r.exit("holds", isolate.Exit{})
+		r.wantStates("behind", begins, runs)
+	})
+}
+
 // A shared volume is used by several tasks at once, outlives one of them and the agent,
 // and goes when none has it any more.
 func TestSharedVolumeIsUsedByTwoTasks(t *testing.T) {

@@ -22,13 +22,14 @@ import (
 // operation converts resources of this agent, one after the other. The total is converted at once, for what
 // comes behind counts on it; its end is told when that is on disk, with what it has made in the same record,
 // for a crash may keep one record of two. CREATE makes the directory first, and only where nothing lies; DESTROY
-// is written down first, and waits until no task uses the volume. Tasks with volumes start when none is left.
+// is written down first, and waits until no task uses the volume. A task starts when none is left that concerns its volumes.
 type operation struct {
 	msg         *mesos.Operation // replaced, never modified
 	conversions []resource.Conversion
-	begun       bool // the work on its volumes or its end is under way
-	persisted   bool // it is in the journal
-	applied     bool // so is what it makes of the resources
+	volumes     map[string]bool // that these name, by their keys
+	begun       bool            // the work on its volumes or its end is under way
+	persisted   bool            // it is in the journal
+	applied     bool            // so is what it makes of the resources
 	delivery    leader.Delivery
 }
 
@@ -58,8 +59,15 @@ func New(cfg Config) *Queue {
 	return &Queue{Config: cfg, all: make(map[string]*operation)}
 }
 
-// Pending tells whether operations have not ended: tasks with volumes start when none is left.
-func (q *Queue) Pending() bool { return len(q.waiting) > 0 }
+// Concern tells whether operations that have not ended make, change or destroy one of the volumes.
+func (q *Queue) Concern(volumes []volume.Volume) bool {
+	if len(volumes) == 0 {
+		return false
+	}
+	return slices.ContainsFunc(q.waiting, func(o *operation) bool {
+		return slices.ContainsFunc(volumes, func(v volume.Volume) bool { return o.volumes[v.Key] })
+	})
+}
 
 func (o *operation) uuid() string { return string(o.msg.GetUuid().GetValue()) }
 
@@ -115,8 +123,12 @@ func (o *operation) resolve(total resource.Set) (resource.Set, error) {
 	if err != nil {
 		return resource.Set{}, err
 	}
-	for i := range conversions {
-		conversions[i] = conversions[i].Unallocate()
+	o.volumes = map[string]bool{}
+	for i, c := range conversions {
+		conversions[i] = c.Unallocate()
+		for _, r := range slices.Concat(c.Consumed.PersistentVolumes().Proto(), c.Converted.PersistentVolumes().Proto()) {
+			o.volumes[volume.Of("", r).Key] = true
+		}
 	}
 	o.conversions = conversions
 	return total.Apply(conversions...)
