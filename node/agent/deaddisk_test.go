@@ -100,6 +100,21 @@ func TestALaunchWhoseWriteHangsAndFailsIsRefused(t *testing.T) {
 	})
 }
 
+func TestADiskThatHangsKeepsNoTaskAlive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, nil).ready()
+		defer r.end()
+		r.launch(frameworkInfo(), command("a"))
+		hung := make(chan struct{})
+		defer close(hung)
+		r.world.during = func() { <-hung }
+		r.killTask("a", nil)
+		time.Sleep(time.Minute)
+		r.settle()
+		r.wantStates("a", begins, runs, wasKilled)
+	})
+}
+
 func TestAFullDiskMayDie(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()

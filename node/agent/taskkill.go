@@ -3,6 +3,7 @@ package agent
 import (
 	"errors"
 	"fmt"
+	"sync"
 	"syscall"
 	"time"
 
@@ -75,12 +76,15 @@ func (a *Agent) persistKill(t *workload.Task, write func(func(error), ...*checkp
 		CompletionTime: proto.Bool(k.Completion), Preempted: &k.Preempted, Unhealthy: &k.Unhealthy, KillPolicy: k.Policy, Operator: k.Operator,
 	}}}
 	// Without the record a restarted agent would call the task failed, not killed.
-	// A disk that takes no writes must not keep a task alive, so the kill goes on either way.
+	// A disk that takes no writes, or hangs, must not keep a task alive, so the kill goes on either way.
+	goOn := sync.OnceFunc(func() { a.continueKill(t) })
+	hangs := a.loop.After(deadAfter, goOn)
 	write(func(err error) {
 		if err != nil {
 			a.log.Warn("kill not checkpointed", "framework_id", t.Key.Framework, "task_id", t.Key.Task, "err", err)
 		}
-		a.loop.Post(func() { a.continueKill(t) })
+		hangs.Stop()
+		a.loop.Post(goOn)
 	}, record)
 }
 

@@ -122,6 +122,7 @@ func (j *Journal) commit(b []byte) error {
 	if err != nil {
 		// Cut off for good, before anybody is told that it is not there.
 		back := j.file.Truncate(j.size)
+		j.reserved = 0 // that went with it
 		if back == nil {
 			back = j.file.Sync()
 		}
