@@ -133,4 +133,7 @@ func TestADaemonOutlivesAHangupAndItsDoctorAFreeze(t *testing.T) {
 	if got, err := m.tries("doctor"); err == nil || !strings.Contains(string(got), "does not answer") {
 		t.Errorf("doctor, of a daemon that stands still: %s, %v", got, err)
 	}
+	if _, err := m.tries("nodes"); err == nil || !strings.Contains(err.Error(), "has answered nothing") {
+		t.Errorf("another command: %v", err)
+	}
 }

@@ -42,6 +42,7 @@ type Config struct {
 	Secret    string        // of the principal
 	Token     string        // of an executor, instead of a principal
 	Silence   time.Duration // a stream that is silent for longer counts as lost [75s, Mesos's five heartbeats]
+	Patience  time.Duration // a node that leaves a call unanswered for so long has as long again to show that it runs [for ever]
 	MaxRecord int           // bytes of one event [recordio.DefaultMax]
 	Transport http.RoundTripper
 	CA        string // file of authorities, as PEM, that sign the nodes' certificates [the machine's]
@@ -88,6 +89,9 @@ func New(cfg Config) (*Client, error) {
 			MaxIdleConnsPerHost: 4,
 			IdleConnTimeout:     time.Minute,
 		}
+	}
+	if cfg.Patience > 0 {
+		cfg.Transport = watchful{cfg.Transport, cfg.Patience}
 	}
 	return &Client{cfg: cfg, base: base, http: &http.Client{Transport: cfg.Transport}}, nil
 }

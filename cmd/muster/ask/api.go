@@ -78,6 +78,9 @@ func answers(ctx context.Context, nodes *client.Client) error {
 	return body.Close()
 }
 
+// patience is how long a call is waited for before its node has to show that it runs.
+const patience = 5 * time.Second
+
 func ConnectTo(c *cobra.Command, address string) (*client.Client, error) {
 	principal, err := FlagOrEnv(c, "principal", "MUSTER_PRINCIPAL", "")
 	if err != nil {
@@ -87,7 +90,7 @@ func ConnectTo(c *cobra.Command, address string) (*client.Client, error) {
 	if f := c.Flags().Lookup("ca"); f != nil && f.Changed {
 		ca = f.Value.String()
 	}
-	return client.New(client.Config{Address: address, Principal: principal, Secret: os.Getenv("MUSTER_SECRET"), CA: ca})
+	return client.New(client.Config{Address: address, Principal: principal, Secret: os.Getenv("MUSTER_SECRET"), CA: ca, Patience: patience})
 }
 
 func FlagOrEnv(c *cobra.Command, flag, env, unset string) (string, error) {
@@ -106,6 +109,9 @@ func FlagOrEnv(c *cobra.Command, flag, env, unset string) (string, error) {
 func Explain(err error, nodes *client.Client) error {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return fmt.Errorf("the certificate of %s is signed by nobody whom this machine trusts: save what `muster ca export` prints on a node of the cluster, and name the file with --ca or $MUSTER_CA", nodes.Address())
+	}
+	if errors.Is(err, client.ErrFrozen) {
+		return fmt.Errorf("the node at %s takes connections, but has answered nothing for %v, and may yet do what it was asked: `muster doctor` on its machine tells more; name another with --api", nodes.Address(), 2*patience)
 	}
 	if errors.Is(err, client.ErrDisconnected) {
 		return fmt.Errorf("no node answers at %s: is its daemon running? Name another with --api (%w)", nodes.Address(), err)

@@ -1,0 +1,47 @@
+package client
+
+import (
+	"errors"
+	"net/http"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// slow is a node that takes so long for its answers, by their paths.
+type slow map[string]time.Duration
+
+func (s slow) RoundTrip(r *http.Request) (*http.Response, error) {
+	select {
+	case <-time.After(s[r.URL.Path]):
+		return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
+	case <-r.Context().Done():
+		return nil, r.Context().Err()
+	}
+}
+
+func TestACallWaitsAsLongAsItsNodeRuns(t *testing.T) {
+	for name, c := range map[string]struct {
+		node slow
+		took time.Duration
+		err  error
+	}{
+		"a long call":   {slow{"/call": time.Hour}, time.Hour, nil},
+		"a frozen node": {slow{"/call": time.Hour, "/health": time.Hour}, 10 * time.Second, ErrFrozen},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			nodes, err := New(Config{Address: "node", Transport: c.node, Patience: 5 * time.Second})
+			if err != nil {
+				t.Fatal(err)
+			}
+			began := time.Now()
+			body, err := nodes.Download(t.Context(), "/call")
+			if err == nil {
+				err = body.Close()
+			}
+			if took := time.Since(began); took != c.took || !errors.Is(err, c.err) {
+				t.Errorf("%s: after %v: %v", name, took, err)
+			}
+		})
+	}
+}
