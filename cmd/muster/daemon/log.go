@@ -8,11 +8,12 @@ import (
 	"os/signal"
 	"sync"
 	"syscall"
+	"time"
 )
 
 // openLog returns the daemon's log. SIGHUP, which logrotate sends, opens its file anew and
-// changes nothing else. close ends that.
-func openLog(file, level string) (log *slog.Logger, close func(), err error) {
+// changes nothing else. end ends that.
+func openLog(file, level string) (log *slog.Logger, end func(), err error) {
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(level)); err != nil {
 		return nil, nil, fmt.Errorf("log-level: %q is none of debug, info, warn, error", level)
@@ -21,9 +22,10 @@ func openLog(file, level string) (log *slog.Logger, close func(), err error) {
 	if err := out.reopen(); err != nil {
 		return nil, nil, fmt.Errorf("log file: %w", err)
 	}
-	log = slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: l}))
+	log = slog.New(slog.NewTextHandler(&impatient{out: out}, &slog.HandlerOptions{Level: l}))
 	hangups, over := make(chan os.Signal, 1), make(chan struct{})
 	signal.Notify(hangups, syscall.SIGHUP)
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // else the daemon ends with who reads its standard error
 	go func() {
 		defer out.Close()
 		for {
@@ -38,7 +40,43 @@ func openLog(file, level string) (log *slog.Logger, close func(), err error) {
 			}
 		}
 	}()
-	return log, func() { signal.Stop(hangups); over <- struct{}{} }, nil
+	return log, func() { signal.Stop(hangups); close(over) }, nil
+}
+
+// logPatience is how long the daemon waits for a line of its log to be taken.
+const logPatience = time.Second
+
+// impatient drops lines while one is not taken, as by a pipe that nobody reads or a disk that hangs: the daemon
+// has to go on. Its handler calls Write for one line at a time.
+type impatient struct {
+	out     io.Writer
+	writing chan error // has the outcome of the last line when there is one; nil: that was waited for
+	dropped int
+}
+
+func (w *impatient) Write(line []byte) (int, error) {
+	if w.writing != nil && len(w.writing) == 0 {
+		w.dropped++
+		return 0, os.ErrDeadlineExceeded
+	}
+	var text []byte
+	if w.dropped > 0 {
+		text = fmt.Appendf(text, "time=%s level=WARN msg=\"the log took nothing for a while\" dropped_lines=%d\n", time.Now().Format(time.RFC3339), w.dropped)
+	}
+	text = append(text, line...)
+	done := make(chan error, 1)
+	go func() {
+		_, err := w.out.Write(text)
+		done <- err
+	}()
+	w.writing, w.dropped = nil, 0
+	select {
+	case err := <-done:
+		return len(line), err
+	case <-time.After(logPatience):
+		w.writing = done
+		return 0, os.ErrDeadlineExceeded
+	}
 }
 
 // logFile is a file that may be moved away while it is written to, or standard error if it has no path.

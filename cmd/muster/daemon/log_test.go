@@ -1,11 +1,15 @@
 package daemon
 
 import (
+	"bytes"
+	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -42,4 +46,26 @@ func TestAHangupOpensTheLogAnew(t *testing.T) {
 	if err != nil || !strings.Contains(string(old), "before") || strings.Contains(string(old), "after") {
 		t.Errorf("the old file has %q, %v", old, err)
 	}
+}
+
+func TestALogThatNobodyReadsHoldsNobodyUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		from, to := io.Pipe()
+		log, began := slog.New(slog.NewTextHandler(&impatient{out: to}, nil)), time.Now()
+		for range 100 {
+			log.Info("unread")
+		}
+		if took := time.Since(began); took != logPatience {
+			t.Errorf("a hundred lines took %v", took)
+		}
+		var read bytes.Buffer
+		go func() { _, _ = io.Copy(&read, from) }()
+		synctest.Wait()
+		log.Info("read again")
+		to.Close()
+		synctest.Wait()
+		if text := read.String(); strings.Count(text, "\n") != 3 || !strings.Contains(text, "dropped_lines=99") || !strings.Contains(text, "read again") {
+			t.Errorf("the log is %q", text)
+		}
+	})
 }
