@@ -69,7 +69,9 @@ func TestALostClusterIsRestoredOnANewMachine(t *testing.T) {
 			t.Errorf("restore %v: %v", c.args, err)
 		}
 	}
-	essen.own(restore...)
+	if said := string(essen.own(restore...)); !strings.Contains(said, "taken for lost") || !strings.Contains(said, "koeln") {
+		t.Errorf("it does not say who is silent: %s", said)
+	}
 	essen.begin()
 
 	alive := []*machine{essen, trier}

@@ -13,6 +13,7 @@ type QuorumView struct {
 	Node        string         `json:"node"`
 	Role        consensus.Role `json:"role"`
 	Term        uint64         `json:"term"`
+	Epoch       uint64         `json:"epoch,omitempty"` // of the last recovery that this node has heard of
 	Leader      string         `json:"leader,omitempty"`
 	Voters      []MemberView   `json:"voters"`
 	Standbys    []MemberView   `json:"standbys"`
@@ -62,7 +63,7 @@ func (p *Peers) QuorumStatus() QuorumView {
 	out := QuorumView{
 		Node: s.Node, Role: s.Role, Term: s.Term, Leader: s.Leader, LastIndex: s.LastIndex, Committed: s.Committed,
 		Applied: s.Applied, LastContact: s.LastContact, Voters: p.members(s.Voters), Standbys: p.members(s.Standbys),
-		Lost: s.Lost, Events: []QuorumEvent{}, Time: time.Now(),
+		Epoch: p.mesh.Directory().Epoch(), Lost: s.Lost, Events: []QuorumEvent{}, Time: time.Now(),
 	}
 	if s.Fault != nil {
 		out.Fault = s.Fault.Error()

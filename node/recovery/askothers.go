@@ -32,6 +32,7 @@ type Others struct {
 	HeardFrom string   `json:"heard_from,omitempty"` // who that is
 	Reached   bool     `json:"reached,omitempty"`    // the leader answers too
 	Refused   string   `json:"refused,omitempty"`    // who turns this node away, for it was removed
+	Epoch     uint64   `json:"epoch,omitempty"`      // the latest that any of those who answer has heard of
 	Keeping   []string `json:"keeping"`              // who answer and keep the registry, standbys too
 	Answering []string `json:"answering"`            // their daemons run, and can vote
 	Stopped   []string `json:"stopped"`              // their machines answer, and no daemon runs there
@@ -151,6 +152,7 @@ func visit(ctx context.Context, from *join.Visitor, p identity.PeerID, addrs []s
 // note takes in what a member answered.
 func (o *Others) note(p identity.PeerID, a visited, state *registry.State, votes bool) {
 	name := state.MemberName(string(p))
+	o.Epoch = max(o.Epoch, a.view.Epoch)
 	switch {
 	case errors.Is(a.err, host.ErrRemoved):
 		o.Refused = cmp.Or(o.Refused, name+" turns this node away: it "+host.ErrRemoved.Error())

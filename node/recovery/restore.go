@@ -25,9 +25,10 @@ import (
 // Restored is what came of a registry that was saved.
 type Restored struct {
 	Epoch   uint64   `json:"epoch"`
-	KeptOut []string `json:"kept_out"`      // members that were removed since, by name
-	Tokens  bool     `json:"tokens"`        // those that were used up or revoked since have ended
-	New     string   `json:"new,omitempty"` // the name of this node, if it was no member before
+	KeptOut []string `json:"kept_out"`         // members that were removed since, by name
+	Tokens  bool     `json:"tokens"`           // those that were used up or revoked since have ended
+	New     string   `json:"new,omitempty"`    // the name of this node, if it was no member before
+	Silent  []string `json:"silent,omitempty"` // who may vote, and was asked by a new machine without any answer
 }
 
 // Restore is Recover with a registry that was saved. The node becomes a member of its cluster if it is in
@@ -46,8 +47,18 @@ func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (Res
 	}
 	out.KeptOut = append(out.KeptOut, saved.KeepOut(gone)...)
 	if !identity.HasMembership(cfg.IdentityDir()) {
-		out.New = cfg.Name
-		out.Epoch, err = restoreAnew(ctx, cfg, saved)
+		if err := identity.CheckName(cfg.Name); err != nil {
+			return out, err
+		}
+		others, err := askAsVisitor(ctx, cfg, saved)
+		if err == nil {
+			err = others.lives()
+		}
+		if err != nil {
+			return out, err
+		}
+		out.New, out.Silent = cfg.Name, others.Silent
+		out.Epoch, err = restoreAnew(cfg, saved, max(clockEpoch(time.Now()), others.Epoch+1))
 		return out, err
 	}
 	if err := readmit(cfg, saved); err != nil {
@@ -102,13 +113,7 @@ func voter(p identity.PeerID, name string) *registry.Op {
 
 // restoreAnew makes a node that is in no cluster a member of the saved one, and its only voter. Its
 // membership is stored last, so that it can be done again after a crash.
-func restoreAnew(ctx context.Context, cfg config.Config, saved *registry.State) (uint64, error) {
-	if err := identity.CheckName(cfg.Name); err != nil {
-		return 0, err
-	}
-	if err := lives(ctx, cfg, saved); err != nil {
-		return 0, err
-	}
+func restoreAnew(cfg config.Config, saved *registry.State, least uint64) (uint64, error) {
 	p, err := identity.Prepare(cfg.IdentityDir())
 	if err != nil {
 		return 0, err
@@ -120,7 +125,7 @@ func restoreAnew(ctx context.Context, cfg config.Config, saved *registry.State) 
 	if err := saved.Apply(voter(p, cfg.Name)); err != nil {
 		return 0, err
 	}
-	epoch, err := beginEpoch(cfg, p, leader.AuthorityOf(saved), saved, clockEpoch(time.Now()))
+	epoch, err := beginEpoch(cfg, p, leader.AuthorityOf(saved), saved, least)
 	if err != nil {
 		return 0, err
 	}
@@ -149,37 +154,45 @@ func membershipBy(saved *registry.State, p identity.PeerID, name string) (identi
 	return m, err
 }
 
-// lives says that the cluster of a saved registry still has a leader, which a new machine is to join, or somebody
-// who knows what was decided since. It asks as a member that nobody will hear of again.
-func lives(ctx context.Context, cfg config.Config, saved *registry.State) error {
+// askAsVisitor asks the members of a saved registry, as one that nobody will hear of again.
+func askAsVisitor(ctx context.Context, cfg config.Config, saved *registry.State) (Others, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o755); err != nil {
-		return err
+		return Others{}, err
 	}
 	dir, err := os.MkdirTemp(cfg.Dir, "visit-")
 	if err != nil {
-		return err
+		return Others{}, err
 	}
 	defer os.RemoveAll(dir)
 	p, err := identity.Prepare(dir)
 	if err != nil {
-		return err
+		return Others{}, err
 	}
 	m, err := membershipBy(saved, p, cfg.Name)
 	if err == nil {
 		err = identity.Install(dir, m)
 	}
 	if err != nil {
-		return fmt.Errorf("the authority of the saved registry: %w", err)
+		return Others{}, fmt.Errorf("the authority of the saved registry: %w", err)
 	}
-	others, err := askOthers(ctx, dir, saved, nil)
+	var voters []string // or may be: a snapshot does not tell
+	for _, m := range saved.Members() {
+		if registry.MayVote(m.GetRole()) {
+			voters = append(voters, m.GetPeerId())
+		}
+	}
+	return askOthers(ctx, dir, saved, voters)
+}
+
+// lives says that the cluster still has a leader, which a new machine is to join, or somebody who knows what was
+// decided since a registry was saved.
+func (o Others) lives() error {
 	switch {
-	case err != nil:
-		return err
-	case others.Leader != "":
-		return fmt.Errorf("%w: make this machine a member with `muster join`; to go back to what was saved, restore it on a member", others.led())
-	case len(others.Keeping) > 0:
+	case o.Leader != "":
+		return fmt.Errorf("%w: make this machine a member with `muster join`; to go back to what was saved, restore it on a member", o.led())
+	case len(o.Keeping) > 0:
 		return fmt.Errorf("%w: %s answers, and keeps a later registry than the saved one: go on with that, by `muster recover` there; to give it up, stop that daemon first",
-			ErrLives, strings.Join(others.Keeping, ", "))
+			ErrLives, strings.Join(o.Keeping, ", "))
 	}
 	return nil
 }

@@ -87,6 +87,13 @@ func (d *Directory) SetEpoch(epoch uint64) {
 	d.epoch = epoch
 }
 
+// Epoch is the latest that this node has heard of.
+func (d *Directory) Epoch() uint64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.epoch
+}
+
 // Changed is closed at the next change of leadership, of a record or of who is
 // alive. Take it first, look then, and wait last.
 func (d *Directory) Changed() <-chan struct{} {
