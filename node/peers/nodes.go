@@ -18,6 +18,7 @@ type NodeView struct {
 	Hostname  string          `json:"hostname,omitempty"` // as offers tell it
 	AgentID   string          `json:"agent_id,omitempty"` // what its agent was registered as last
 	Role      string          `json:"role"`               // leader, voter, standby; or worker, gateway, leaving, member
+	NoTasks   bool            `json:"no_tasks,omitempty"` // it has no agent, being a gateway or for votes alone
 	Alive     bool            `json:"alive"`
 	Self      bool            `json:"self,omitempty"` // the node that answers
 	API       string          `json:"api"`
@@ -75,7 +76,7 @@ func (p *Peers) Nodes() NodesView {
 		}
 		out.Nodes = append(out.Nodes, NodeView{
 			Peer: d.Peer, Name: d.Name, Hostname: called.Hostname, AgentID: called.Agent, Role: cmp.Or(role[d.Peer], purpose(d.Labels)), Alive: d.Alive, Self: d.Peer == p.mesh.ID(),
-			API: d.API, AgentAPI: d.AgentAPI, Version: d.Version, Zone: d.Labels[ZoneLabel], Fault: d.Labels[FaultLabel],
+			NoTasks: !registry.RunsTasks(d.Labels[RoleLabel]), API: d.API, AgentAPI: d.AgentAPI, Version: d.Version, Zone: d.Labels[ZoneLabel], Fault: d.Labels[FaultLabel],
 			Started: d.Started, LastSeen: d.LastSeen, Addresses: d.Addresses, Via: p.mesh.Via(d.Peer), Refuses: p.refusedBy(d.Peer),
 		})
 	}

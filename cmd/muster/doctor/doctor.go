@@ -397,6 +397,10 @@ func examineAgent(c *cobra.Command, nodes *client.Client, view peers.NodesView, 
 		f.What = "none: this node is a gateway"
 		return f
 	}
+	if self.NoTasks {
+		f.What = "none: this node is for votes alone"
+		return f
+	}
 	if !led {
 		f.Verdict, f.What = trouble, "not registered: there is no leader"
 		return f

@@ -77,6 +77,8 @@ func AgentStates(c *cobra.Command, nodes *client.Client, view peers.NodesView) (
 		switch {
 		case known:
 			return s
+		case n.NoTasks:
+			return ""
 		case isDown(down, n):
 			return "down"
 		case n.AgentID == "" && n.Hostname == "": // the node that was asked is of a version that does not tell
