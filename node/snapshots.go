@@ -2,7 +2,9 @@ package node
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"muster/node/snapshot"
@@ -14,7 +16,7 @@ type keeper struct {
 	folder   snapshot.Folder
 	key      snapshot.Key
 	interval time.Duration
-	due      atomic.Int64 // when, in Unix nanoseconds
+	due      atomic.Pointer[time.Time] // by the clock that nobody sets
 	saved    *metrics.Counter
 	failed   *metrics.Counter
 }
@@ -29,16 +31,18 @@ func (n *Node) newKeeper() (*keeper, error) {
 		return nil, err
 	}
 	k := &keeper{
-		folder: snapshot.Folder{Dir: n.cfg.SnapshotDir, Cluster: n.mesh.ClusterName(), Node: n.cfg.Name, Keep: n.cfg.SnapshotsKept},
+		folder: snapshot.Folder{Dir: n.cfg.SnapshotDir, Cluster: n.mesh.ClusterName(), ID: n.mesh.ClusterID(), Node: n.cfg.Name, Keep: n.cfg.SnapshotsKept},
 		key:    key, interval: n.cfg.SnapshotInterval,
 		saved: n.metrics.Counter("snapshots/saved"), failed: n.metrics.Counter("snapshots/failed"),
 	}
-	k.due.Store(time.Now().UnixNano())
+	k.dueIn(0)
 	n.metrics.Gauge("snapshots/overdue_secs", func() float64 { return max(0, time.Since(k.next()).Seconds()) })
 	return k, nil
 }
 
-func (k *keeper) next() time.Time { return time.Unix(0, k.due.Load()) }
+func (k *keeper) next() time.Time { return *k.due.Load() }
+
+func (k *keeper) dueIn(d time.Duration) { k.due.Store(new(time.Now().Add(d))) }
 
 // keepSnapshots saves the registry whenever that is due.
 func (n *Node) keepSnapshots(ctx context.Context) error {
@@ -46,9 +50,9 @@ func (n *Node) keepSnapshots(ctx context.Context) error {
 	if k == nil {
 		return nil
 	}
-	latest, err := apart(ctx, k.folder.Latest) // of an earlier daemon
+	latest, err := apart(ctx, func() (time.Time, error) { return k.folder.Latest(time.Now()) }) // of an earlier daemon
 	if err == nil && !latest.IsZero() {
-		k.due.Store(latest.Add(k.interval).UnixNano())
+		k.dueIn(time.Until(latest.Add(k.interval)))
 	}
 	complained := ""
 	for pause := time.Until(k.next()); ; {
@@ -63,13 +67,17 @@ func (n *Node) keepSnapshots(ctx context.Context) error {
 			return nil
 		case err != nil:
 			k.failed.Inc()
-			if err.Error() != complained {
+			why := err.Error()
+			if errno, ok := errors.AsType[syscall.Errno](err); ok {
+				why = errno.Error() // the file has another name each time
+			}
+			if why != complained {
 				n.log.Warn("no snapshot of the registry is saved; it is tried again", "dir", k.folder.Dir, "err", err)
 			}
-			complained, pause = err.Error(), min(snapshotRetry, k.interval)
+			complained, pause = why, min(snapshotRetry, k.interval)
 		default:
 			k.saved.Inc()
-			k.due.Store(time.Now().Add(k.interval).UnixNano())
+			k.dueIn(k.interval)
 			complained, pause = "", k.interval
 			n.log.Info("snapshot of the registry saved", "file", file)
 		}

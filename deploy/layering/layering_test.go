@@ -86,6 +86,7 @@ var mayImport = map[string][]string{
 	"node/agent/workload":       {"node/agent/checkpoint", "node/agent/checks", "node/agent/inventory", "node/agent/leader", "node/agent/sandbox", "node/agent/spec", "node/agent/state", "node/agent/supervise", "node/agent/verdict", "node/agent/volume", "isolate", "offers/mesos", "offers/protocol", "offers/resource"},
 	"node/agent/volume":         {"isolate", "offers/mesos", "offers/resource"},
 
+	"node/snapshot":  {"isolate/durable", "offers/mesos"},
 	"node/config":    {"node/setting", "node/snapshot", "node/agent", "isolate", "telemetry", "offers"},
 	"node/peers":     {"node/api", "node/gateway", "node/config", "consensus", "p2p", "offers/registry"},
 	"node/leader":    {"node/peers", "node/api", "node/auth", "node/master", "node/secure", "node/variables", "consensus", "p2p", "offers/acl", "offers/registry"},

@@ -16,7 +16,8 @@ import (
 // Folder holds the latest snapshots of one node. Several nodes, and clusters, may have the same directory.
 type Folder struct {
 	Dir     string
-	Cluster string
+	Cluster string // its name
+	ID      string // of the cluster: many have one name
 	Node    string
 	Keep    int // so many are kept
 }
@@ -28,17 +29,18 @@ const (
 
 // prefix of the names of this node's files.
 func (f Folder) prefix() string {
-	return url.PathEscape(f.Cluster) + "-" + url.PathEscape(f.Node) + "-"
+	return url.PathEscape(f.Cluster) + "-" + url.PathEscape(f.Node) + "-" + url.PathEscape(f.ID) + "-"
 }
 
-// list returns this node's files, the oldest first.
-func (f Folder) list() (names []string, err error) {
+// list returns this node's files up to now, the oldest first. Later ones were written by a clock that was wrong, or
+// this one is: they count when their time has come.
+func (f Folder) list(now time.Time) (names []string, err error) {
 	entries, err := os.ReadDir(f.Dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
 	for _, e := range entries {
-		if _, ok := f.at(e.Name()); ok {
+		if at, ok := f.at(e.Name()); ok && !at.After(now) {
 			names = append(names, e.Name())
 		}
 	}
@@ -55,8 +57,8 @@ func (f Folder) at(name string) (time.Time, bool) {
 }
 
 // Latest is when the last snapshot was written, the zero time if there is none.
-func (f Folder) Latest() (time.Time, error) {
-	names, err := f.list()
+func (f Folder) Latest(now time.Time) (time.Time, error) {
+	names, err := f.list(now)
 	if len(names) == 0 {
 		return time.Time{}, err
 	}
@@ -73,7 +75,7 @@ func (f Folder) Put(at time.Time, sealed []byte) (string, error) {
 	if err := durable.WriteFile(file, sealed, 0o600); err != nil {
 		return "", err
 	}
-	names, err := f.list()
+	names, err := f.list(at)
 	for _, name := range names[:max(0, len(names)-f.Keep)] {
 		err = errors.Join(err, os.Remove(filepath.Join(f.Dir, name)))
 	}

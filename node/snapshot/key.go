@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 
 	"filippo.io/age"
 
 	"muster/isolate/durable"
+	"muster/offers/mesos"
 )
 
 // Key seals snapshots and opens them. The zero value is none.
@@ -17,6 +19,8 @@ type Key struct {
 	seals []age.Recipient
 	opens []age.Identity
 	slow  bool // it is a passphrase
+	// literal is the first line of its file, byte for byte, where that is not the passphrase: snapshots may have been sealed by it.
+	literal string
 }
 
 var (
@@ -43,40 +47,58 @@ func ReadKey(text string) (Key, error) {
 	if err != nil {
 		return Key{}, fmt.Errorf("key: %w", err)
 	}
-	k, err := parse(string(raw))
+	k, err := parse(raw)
 	if err != nil {
 		return k, fmt.Errorf("key %s: %w", text, err)
 	}
 	return k, nil
 }
 
-// parse understands what a file of a key holds.
-func parse(text string) (Key, error) {
-	first := ""
+// parse understands what a file of a key holds, however an editor has saved it.
+func parse(raw []byte) (k Key, err error) {
+	text := string(mesos.Text(raw))
+	var lines []string
 	for line := range strings.Lines(text) {
 		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") { // as age-keygen comments
-			first = line
-			break
+			lines = append(lines, line)
 		}
 	}
+	keys := strings.Join(lines, "\n")
 	switch {
-	case strings.HasPrefix(first, secretPrefix):
-		opens, err := age.ParseIdentities(strings.NewReader(text))
-		k := Key{opens: opens}
-		for _, id := range opens {
-			if pair, ok := id.(*age.X25519Identity); ok {
-				k.seals = append(k.seals, pair.Recipient())
-			}
-		}
-		if err == nil && len(k.seals) < len(opens) {
-			err = errors.New("only keys of the kind X25519 seal snapshots")
-		}
-		return k, err
-	case strings.HasPrefix(first, publicPrefix):
-		return public(text)
+	case strings.HasPrefix(keys, secretPrefix):
+		k, err = secret(keys)
+	case strings.HasPrefix(keys, publicPrefix):
+		k, err = public(keys)
+	case publicKey.MatchString(firstLine(text)): // what muster snapshot key prints is no secret
+		k, err = public(publicKey.FindString(text))
+	default:
+		k, err = Passphrase(firstLine(text))
 	}
+	if literal := firstLine(string(raw)); !k.slow || literal != firstLine(text) {
+		k.literal = literal
+	}
+	return k, err
+}
+
+var publicKey = regexp.MustCompile(`\b` + publicPrefix + `[a-z0-9]{58}\b`)
+
+func firstLine(text string) string {
 	line, _, _ := strings.Cut(text, "\n")
-	return Passphrase(strings.TrimSuffix(line, "\r"))
+	return strings.TrimSuffix(line, "\r")
+}
+
+func secret(text string) (Key, error) {
+	opens, err := age.ParseIdentities(strings.NewReader(text))
+	k := Key{opens: opens}
+	for _, id := range opens {
+		if pair, ok := id.(*age.X25519Identity); ok {
+			k.seals = append(k.seals, pair.Recipient())
+		}
+	}
+	if err == nil && len(k.seals) < len(opens) {
+		err = errors.New("only keys of the kind X25519 seal snapshots")
+	}
+	return k, err
 }
 
 func public(text string) (Key, error) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"filippo.io/age"
 )
@@ -27,7 +28,12 @@ func (k Key) Seal(body []byte) ([]byte, error) {
 
 // Open returns what was sealed, and what was not as it is.
 func (k Key) Open(raw []byte) ([]byte, error) {
-	sealed, _ := Sealed(raw)
+	sealed, byPassphrase := Sealed(raw)
+	if byPassphrase && k.literal != "" {
+		if id, err := age.NewScryptIdentity(k.literal); err == nil {
+			k.opens = append(slices.Clip(k.opens), id)
+		}
+	}
 	switch {
 	case !sealed:
 		return raw, nil

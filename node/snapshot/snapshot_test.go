@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -98,8 +99,8 @@ func TestWhatIsSealedOpensWithItsKeyAlone(t *testing.T) {
 
 func TestAFolderKeepsTheLatestOfEachNode(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "made")
-	f := Folder{Dir: dir, Cluster: "far/off", Node: "a", Keep: 2}
-	if at, err := f.Latest(); err != nil || !at.IsZero() {
+	f := Folder{Dir: dir, Cluster: "far/off", ID: "b5r", Node: "a", Keep: 2}
+	if at, err := f.Latest(time.Now()); err != nil || !at.IsZero() {
 		t.Errorf("the latest of none: %v, %v", at, err)
 	}
 	begin := time.Date(2026, 12, 31, 23, 0, 0, 0, time.UTC)
@@ -112,16 +113,78 @@ func TestAFolderKeepsTheLatestOfEachNode(t *testing.T) {
 			}
 		}
 	}
-	if at, err := f.Latest(); err != nil || !at.Equal(begin.Add(3*time.Hour)) {
+	if at, err := f.Latest(begin.Add(24 * time.Hour)); err != nil || !at.Equal(begin.Add(3*time.Hour)) {
 		t.Errorf("the latest: %v, %v", at, err)
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "*"))
 	if err != nil || len(files) != 4 {
 		t.Errorf("kept: %v, %v", files, err)
 	}
-	if body, err := os.ReadFile(filepath.Join(dir, "far%2Foff-a-20270101T020000Z.snapshot")); err != nil || string(body) != "a" {
+	if body, err := os.ReadFile(filepath.Join(dir, "far%2Foff-a-b5r-20270101T020000Z.snapshot")); err != nil || string(body) != "a" {
 		t.Errorf("%q, %v", body, err)
 	}
+}
+
+func TestAFolderLeavesAloneWhatIsOfAnotherClusterOrClock(t *testing.T) {
+	f := Folder{Dir: t.TempDir(), Cluster: "muster", ID: "one", Node: "edge", Keep: 1}
+	clone, now := f, time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	clone.ID = "two"
+	put := func(f Folder, at time.Time) string {
+		file, err := f.Put(at, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return file
+	}
+	files := []string{put(clone, now.Add(-time.Hour)), put(f, now.AddDate(1, 0, 0))}
+	if at, err := f.Latest(now); err != nil || !at.IsZero() {
+		t.Errorf("the latest: %v, %v", at, err)
+	}
+	for _, file := range append(files, put(f, now)) {
+		if _, err := os.Stat(file); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestAKeyIsTheSameHoweverItsFileWasSaved(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "secret")
+	public, err := NewKey(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	secret, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const mark = "\uFEFF"
+	wide := func(text string) string { return "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00" }
+	passes := func(name string, seals, opens Key) {
+		raw, err := seals.Seal([]byte("the registry"))
+		if err == nil {
+			_, err = opens.Open(raw)
+		}
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	for name, c := range map[string]struct{ saved, opens string }{
+		"with a mark":               {mark + string(secret), string(secret)},
+		"in UTF-16":                 {wide(string(secret)), string(secret)},
+		"with spaces":               {strings.ReplaceAll(string(secret), "\n", "  \n"), string(secret)},
+		"the public key, marked":    {mark + public, string(secret)},
+		"as the command prints it":  {"secret opens what is sealed for " + public + "\n\nNodes need", string(secret)},
+		"a passphrase with a mark":  {mark + "correct horse\n", "correct horse"},
+		"a passphrase, to a marked": {"correct horse", mark + "correct horse\n"},
+	} {
+		passes(name, key(t, keyFile(t, c.saved)), key(t, keyFile(t, c.opens)))
+	}
+	literal, err := Passphrase(mark + "correct horse")
+	if err != nil {
+		t.Fatal(err)
+	}
+	literal.seals[0].(*age.ScryptRecipient).SetWorkFactor(10)
+	passes("sealed by the mark too", literal, key(t, keyFile(t, mark+"correct horse\n")))
 }
 
 // FuzzOpen: a file that somebody made up is refused, whatever it holds.
@@ -154,7 +217,7 @@ func FuzzKey(f *testing.F) {
 	f.Add("AGE-SECRET-KEY-1\n")
 	f.Add("a passphrase\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		if k, err := parse(text); err == nil && len(k.seals) == 0 {
+		if k, err := parse([]byte(text)); err == nil && len(k.seals) == 0 {
 			t.Errorf("%q seals nothing", text)
 		}
 	})

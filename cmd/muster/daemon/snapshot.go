@@ -54,6 +54,9 @@ func snapshotSaveCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if err := spareKey(c, args[0]); err != nil {
+			return err
+		}
 		var saved struct{ Registry []byte }
 		if err := nodes.GetJSON(c.Context(), "/muster/v1/registry", &saved); err != nil {
 			return err
@@ -68,11 +71,14 @@ func snapshotSaveCommand() *cobra.Command {
 			return err
 		}
 		return output.Show(c, map[string]any{"file": args[0], "bytes": len(body), "sealed": sealed}, func(out *output.Printer) {
-			if sealed {
-				out.Line("Saved %d bytes to %s, sealed.", len(body), args[0])
-				return
+			switch {
+			case key.IsPassphrase():
+				out.Line("Saved %d bytes to %s, sealed. Its passphrase opens it.", len(body), args[0])
+			case sealed:
+				out.Line("Saved %d bytes to %s, sealed. The secret key opens it.", len(body), args[0])
+			default:
+				out.Line("Saved %d bytes to %s. The key with which members are admitted is in it: keep it as you keep secrets, or seal it with --key.", len(body), args[0])
 			}
-			out.Line("Saved %d bytes to %s. The key with which members are admitted is in it: keep it as you keep secrets, or seal it with --key.", len(body), args[0])
 		})
 	})
 	c.Long = `Saves what the cluster has decided, with its keys and the addresses of its members. --key seals it: a public
@@ -92,11 +98,25 @@ func addKeyFlag(c *cobra.Command, help string) {
 // givenKey is the key that the command line or the environment names; false if neither does.
 func givenKey(c *cobra.Command) (snapshot.Key, bool, error) {
 	text, err := ask.FlagOrEnv(c, "key", keyVariable, "")
+	if err == nil && text == "" && c.Flags().Changed("key") { // as of a variable that is not set
+		err = errors.New(`--key "": want a public key, or a file with a key or a passphrase`)
+	}
 	if err != nil || text == "" {
 		return snapshot.Key{}, false, err
 	}
 	key, err := snapshot.ReadKey(text)
 	return key, true, err
+}
+
+// spareKey refuses to save a snapshot over the file that opens it.
+func spareKey(c *cobra.Command, file string) error {
+	text, err := ask.FlagOrEnv(c, "key", keyVariable, "")
+	key, noFile := os.Stat(text)
+	to, isNew := os.Stat(file)
+	if noFile == nil && isNew == nil && os.SameFile(key, to) {
+		return fmt.Errorf("%s is the key, without which no snapshot opens: name another file to save to", file)
+	}
+	return err
 }
 
 // sealingKey is what a snapshot is to be sealed with; false if it is to stay open.
@@ -192,6 +212,11 @@ since the registry was saved is lost, but who was removed since stays out.`,
 }
 
 func printRestored(out *output.Printer, c *cobra.Command, restored recovery.Restored) {
+	if len(restored.Silent) > 0 {
+		out.Line("Silent from here, and taken for lost: %s.", orNone(restored.Silent))
+		out.Line("If they live and this machine is merely cut off, do NOT start its daemon: when they meet, all that was decided since the snapshot is undone.")
+		out.Line("")
+	}
 	if restored.New != "" {
 		out.Line("This machine is a member of the cluster now, as %s. Members that are left are looked for where they were.", restored.New)
 		out.Line("To add others, once it runs:  muster token create")
