@@ -1,7 +1,8 @@
 package p2p_test
 
 import (
-	"io"
+	"bufio"
+	"fmt"
 	"net"
 	"testing"
 	"time"
@@ -12,29 +13,34 @@ import (
 	"muster/p2p/p2ptest"
 )
 
-// sideStream opens a stream on the side connection, sends a word and returns both ends.
-func sideStream(t *testing.T, from, to *p2p.Mesh, l net.Listener) (near, far net.Conn) {
+// listenSideways has a mesh answer each stream with the peer and the address that it takes it to be of.
+func listenSideways(t *testing.T, m *p2p.Mesh) {
+	l := m.Listener("side")
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		for s, err := l.Accept(); err == nil; s, err = l.Accept() {
+			fmt.Fprintln(s, s.(host.Stream).RemotePeer(), s.RemoteAddr())
+		}
+	}()
+}
+
+// sideStream returns a stream on the side connection that has been answered. The first may break: where two have dialled
+// each other at once one connection ends, and the side connection with it.
+func sideStream(t *testing.T, from, to *p2p.Mesh) (s net.Conn) {
 	t.Helper()
+	var said string
 	hosttest.Eventually(t, "a side connection", func() bool {
 		var err error
-		near, err = from.DialSide(t.Context(), to.ID(), "side")
+		if s, err = from.DialSide(t.Context(), to.ID(), "side"); err == nil {
+			_ = s.SetReadDeadline(time.Now().Add(hosttest.Patience)) // fails where it has broken already
+			said, err = bufio.NewReader(s).ReadString('\n')
+		}
 		return err == nil
 	})
-	if _, err := near.Write([]byte("hello")); err != nil {
-		t.Fatal(err)
+	if want := fmt.Sprintln(from.ID(), from.ID()); said != want {
+		t.Errorf("the stream is said to be of %q, want %q", said, want)
 	}
-	far, err := l.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := make([]byte, 5)
-	if _, err := io.ReadFull(far, got); err != nil || string(got) != "hello" {
-		t.Fatalf("it reads %q, %v", got, err)
-	}
-	if who := far.(host.Stream).RemotePeer(); who != from.ID() || far.RemoteAddr().String() != string(who) {
-		t.Errorf("the stream of %s is said to be of %s, at %s", from.ID(), who, far.RemoteAddr())
-	}
-	return near, far
+	return s
 }
 
 func breaks(t *testing.T, what string, s net.Conn) {
@@ -49,9 +55,9 @@ func breaks(t *testing.T, what string, s net.Conn) {
 func TestASideConnectionServesBothEndsWhileTheyAreConnected(t *testing.T) {
 	c := p2ptest.New(t, 2, loud)
 	a, b := c.Mesh(0), c.Mesh(1)
-	atA, atB := a.Listener("side"), b.Listener("side")
-	there, _ := sideStream(t, a, b, atB)
-	back, _ := sideStream(t, b, a, atA)
+	listenSideways(t, a)
+	listenSideways(t, b)
+	there, back := sideStream(t, a, b), sideStream(t, b, a)
 
 	unknown, err := a.DialSide(t.Context(), b.ID(), "unknown")
 	if err != nil {
@@ -65,8 +71,8 @@ func TestASideConnectionServesBothEndsWhileTheyAreConnected(t *testing.T) {
 
 	c.Stop(1)
 	b = c.Start(1)
-	atB = b.Listener("side")
+	listenSideways(t, b)
 	c.Connected()
-	sideStream(t, b, a, atA)
-	sideStream(t, a, b, atB)
+	sideStream(t, b, a)
+	sideStream(t, a, b)
 }
