@@ -20,6 +20,9 @@ type watchful struct {
 }
 
 func (w watchful) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Body != nil && r.Body != http.NoBody && r.GetBody == nil { // input that streams is answered when it ends, and rides a stall out
+		return w.next.RoundTrip(r)
+	}
 	call, giveUp := context.WithCancelCause(r.Context())
 	waiting, answered := context.WithCancel(call)
 	defer answered()

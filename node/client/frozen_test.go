@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"io"
 	"net/http"
 	"testing"
 	"testing/synctest"
@@ -18,6 +19,21 @@ func (s slow) RoundTrip(r *http.Request) (*http.Response, error) {
 	case <-r.Context().Done():
 		return nil, r.Context().Err()
 	}
+}
+
+func TestInputThatStreamsRidesAStallOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		input, _ := io.Pipe()
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://node/call", input)
+		if err != nil {
+			t.Fatal(err)
+		}
+		response, err := watchful{slow{"/call": time.Hour, "/health": time.Hour}, time.Second}.RoundTrip(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		response.Body.Close()
+	})
 }
 
 func TestACallWaitsAsLongAsItsNodeRuns(t *testing.T) {

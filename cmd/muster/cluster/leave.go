@@ -110,6 +110,8 @@ func waitLeft(c *cobra.Command, nodes *client.Client) error {
 		err := nodes.SendJSON(c.Context(), http.MethodPost, "/muster/v1/leave", nil, nil) // again: it does nothing but answer
 		status := (*client.StatusError)(nil)
 		switch {
+		case errors.Is(err, client.ErrFrozen):
+			return err
 		case errors.Is(err, client.ErrDisconnected):
 			return nil
 		case errors.As(err, &status) && status.Code == http.StatusBadRequest:
