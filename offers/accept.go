@@ -1,9 +1,8 @@
 package offers
 
 import (
-	"time"
-
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 

@@ -12,10 +12,13 @@ import (
 	"muster/offers/view"
 )
 
+// leastLeft is how long any new leader waits for a framework that is away.
+const leastLeft = time.Minute
+
 // recoverFramework brings in a framework that an earlier leader admitted. It may
 // come back until its failover timeout is over. No task ends because a leader does: who was
 // to come back may have found none, and has ten minutes from now. That is given once, or leaders that
-// follow each other would keep a framework for ever; and again where none was there to see them end.
+// follow each other would keep a framework for ever; and again where they ended long ago, so that none was there.
 func (m *Master) recoverFramework(r *registry.Framework) {
 	f := m.AddFramework(r.GetInfo())
 	f.FromEarlierLeader = true
@@ -32,11 +35,11 @@ func (m *Master) recoverFramework(r *registry.Framework) {
 	}
 	m.Enter(f, cluster.FrameworkRecovered)
 	left := time.Unix(0, r.GetDeadline()).Sub(m.Now)
-	if left < m.Config.ResubscribeTimeout && !r.GetExtended() || left < -maxLeaderGap {
+	if left < m.Config.ResubscribeTimeout && !r.GetExtended() || left < -leastLeft-maxLeaderGap {
 		m.ExtendDeadline(f)
 		return
 	}
-	f.Deadline = m.After(max(left, m.Config.GatewayGrace), func() { m.RemoveFramework(f) })
+	f.Deadline = m.After(max(left, min(leastLeft, m.Config.ResubscribeTimeout)), func() { m.RemoveFramework(f) })
 }
 
 // recoverEndedFrameworks tells the view of the frameworks that the registry remembers.

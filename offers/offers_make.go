@@ -50,10 +50,10 @@ func (m *Master) addOffer(f *cluster.Framework, a *cluster.Agent, role string, r
 	o := &cluster.Offer{Framework: f, Agent: a, Role: role, Resources: res, Made: m.Now}
 	o.ID, o.Number = m.IDs.Offer()
 	m.Offers[o.ID] = o
-	f.Offers[o.ID] = o
-	if f.Ignoring.IsZero() {
+	if f.Ignoring.IsZero() || len(f.Offers) == 0 && m.Now.Sub(f.LastHeld) > leastHold { // what it left unanswered long ago is forgotten
 		f.Ignoring = m.Now
 	}
+	f.Offers[o.ID] = o
 	if a.Offers == nil {
 		a.Offers = map[string]*cluster.Offer{}
 	}

@@ -49,6 +49,7 @@ type Framework struct {
 	Offers         map[string]*Offer
 	Silence        silence
 	Ignoring       time.Time                         // since when it was made offers and has answered none, whatever else it said and by whichever stream
+	LastHeld       time.Time                         // when an offer of its ended last
 	Asked          time.Time                         // for offers, by SUBSCRIBE, REVIVE or UPDATE_FRAMEWORK; zero once it has used one
 	Operations     map[string][]*operation.Operation // by the ID it gave them; see addOperation
 	Ends           awaitedEnds

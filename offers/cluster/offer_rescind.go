@@ -12,6 +12,7 @@ func (c *Cluster) TakeOffer(o *Offer) {
 	c.Timers.Stop(o.Expiry)
 	delete(c.Offers, o.ID)
 	delete(o.Framework.Offers, o.ID)
+	o.Framework.LastHeld = c.Now
 	delete(o.Agent.Offers, o.ID)
 	o.Agent.Offered = o.Agent.Offered.Sub(o.Resources)
 	o.Framework.Offered = o.Framework.Offered.Sub(o.Resources.Scalars())

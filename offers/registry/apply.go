@@ -236,7 +236,7 @@ func (s *State) changeFramework(op, id string, change func(*Framework)) error {
 	if f == nil {
 		return fmt.Errorf("%s %q: %w", op, id, ErrUnknown)
 	}
-	next := &Framework{Info: f.Info, Principal: f.Principal, Deadline: f.Deadline, SessionId: f.SessionId, MissedSessionId: f.MissedSessionId}
+	next := &Framework{Info: f.Info, Principal: f.Principal, Deadline: f.Deadline, Extended: f.Extended, SessionId: f.SessionId, MissedSessionId: f.MissedSessionId}
 	change(next)
 	s.frameworks[id] = next
 	return nil
