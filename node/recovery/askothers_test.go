@@ -4,6 +4,9 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
+
+	"muster/node/peers"
 )
 
 func TestARecoveryThatWouldUndoWhatOthersDecideIsRefused(t *testing.T) {
@@ -29,5 +32,16 @@ func TestARecoveryThatWouldUndoWhatOthersDecideIsRefused(t *testing.T) {
 		if !errors.Is(err, c.want) || err != nil && !strings.Contains(err.Error(), c.text) {
 			t.Errorf("%s: %v", c.name, err)
 		}
+	}
+}
+
+func TestARestoreComesAfterEveryEpochThatAMemberKnows(t *testing.T) {
+	var o Others
+	ahead := clockEpoch(time.Now()) + epochsApart
+	for _, epoch := range []uint64{ahead, 7} {
+		o.note("worker", visited{view: peers.QuorumView{Epoch: epoch}}, released(t), false)
+	}
+	if got := o.nextEpoch(); got <= ahead {
+		t.Errorf("epoch %d follows %d", got, ahead)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -57,18 +58,25 @@ func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (Res
 		if err != nil {
 			return out, err
 		}
-		out.New, out.Silent = cfg.Name, others.Silent
-		out.Epoch, err = restoreAnew(cfg, saved, max(clockEpoch(time.Now()), others.Epoch+1))
+		out.New, out.Silent = cfg.Name, slices.Concat(others.Silent, others.Unplaced)
+		out.Epoch, err = restoreAnew(cfg, saved, others.nextEpoch())
 		return out, err
 	}
 	if err := readmit(cfg, saved); err != nil {
 		return out, err
 	}
-	out.Epoch, err = recoverWith(cfg, saved, clockEpoch(time.Now()))
+	others, err := askOthers(ctx, cfg.IdentityDir(), saved, nil) // it may have been away during another restore
+	if err != nil {
+		return out, err
+	}
+	out.Epoch, err = recoverWith(cfg, saved, others.nextEpoch())
 	return out, err
 }
 
-// clockEpoch is the least epoch that a restored registry begins: it was saved before recoveries of which
+// nextEpoch is the least that a restored registry begins.
+func (o Others) nextEpoch() uint64 { return max(o.Epoch+1, clockEpoch(time.Now())) }
+
+// clockEpoch is an epoch after those of the hours before. A registry was saved before recoveries of which
 // neither it nor a new machine knows, and members that have heard of them heed nothing earlier. Raft's terms
 // grow with epochs (consensus.Recover), and a new node takes terms up to those of the year 2095.
 func clockEpoch(now time.Time) uint64 {
