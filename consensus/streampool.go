@@ -16,7 +16,7 @@ const pooled = 3
 // pool sends requests over the streams of one kind of connection, and keeps those for the next.
 type pool struct {
 	dial    func(raft.ServerAddress, time.Duration) (net.Conn, error)
-	timeout time.Duration // for a response
+	timeout time.Duration // for the response to a small request
 
 	mu    sync.Mutex
 	idle  map[raft.ServerAddress][]*rpcConn
@@ -43,7 +43,7 @@ func (p *pool) callOnce(peer raft.ServerAddress, kind byte, request, response an
 	if err != nil {
 		return err
 	}
-	_ = conn.SetDeadline(time.Now().Add(p.timeout)) // fails on a stream that is broken, as the call then does
+	_ = conn.SetDeadline(p.deadline(request)) // fails on a stream that is broken, as the call then does
 	err = conn.call(kind, request, nil, response)
 	var refused remoteError
 	if err == nil || errors.As(err, &refused) {
@@ -52,6 +52,25 @@ func (p *pool) callOnce(peer raft.ServerAddress, kind byte, request, response an
 		_ = conn.Close()
 	}
 	return err
+}
+
+// slowestLine is how many bytes a second are counted on: one TCP connection carries some 20 KB over 700 ms
+// with 1 % of its packets lost, and others share it.
+const slowestLine = 8 << 10
+
+// deadline is when a request that is sent now has to be answered. Raft sends again, and whole, what was not: without
+// time for its bytes a large one would never arrive. A peer that falls silent meanwhile loses its connection.
+func (p *pool) deadline(request any) time.Time {
+	var size int64
+	switch r := request.(type) {
+	case *raft.AppendEntriesRequest:
+		for _, e := range r.Entries {
+			size += int64(len(e.Data))
+		}
+	case *raft.InstallSnapshotRequest:
+		size = r.Size
+	}
+	return time.Now().Add(p.timeout + time.Duration(size)*(time.Second/slowestLine))
 }
 
 // take returns an idle stream to a peer, or opens one.

@@ -135,8 +135,7 @@ func (c *contacts) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req 
 		return err
 	}
 	defer conn.Close()
-	const slowest = 256 << 10 // bytes that may take as long as any other request
-	_ = conn.SetDeadline(time.Now().Add(c.main.timeout * time.Duration(1+req.Size/slowest)))
+	_ = conn.SetDeadline(c.main.deadline(req)) // fails on a stream that is broken, as the call then does
 	err = conn.call(installSnapshot, req, data, resp)
 	if err == nil && resp.Success {
 		c.heard(id, req.LastLogIndex)

@@ -1,0 +1,52 @@
+package consensus
+
+import (
+	"bytes"
+	"io"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// thin is the far end of a line that carries 20 KB a second.
+type thin struct{ net.Conn }
+
+func (c thin) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b[:min(len(b), 2000)])
+	time.Sleep(time.Duration(n) * time.Second / 20_000) // in virtual time
+	return n, err
+}
+
+func TestWhatIsLargeArrivesOverAThinLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dial := func(raft.ServerAddress, time.Duration) (net.Conn, error) {
+			near, far := net.Pipe()
+			t.Cleanup(func() { far.Close() })
+			go func() {
+				conn := newRPCConn(thin{far})
+				for rpc, err := conn.request(); err == nil; rpc, err = conn.request() {
+					if rpc.Reader != nil {
+						_, err = io.Copy(io.Discard, rpc.Reader)
+					}
+					if conn.respond(raft.RPCResponse{Response: &raft.AppendEntriesResponse{Success: true}, Error: err}) != nil {
+						return
+					}
+				}
+			}()
+			return near, nil
+		}
+		c := &contacts{main: newPool(dial, 2500*time.Millisecond), peers: map[raft.ServerID]contact{}}
+		large := make([]byte, 1<<20)
+		entries := &raft.AppendEntriesRequest{Entries: []*raft.Log{{Data: large}}}
+		if err := c.main.call("far", appendEntries, entries, &raft.AppendEntriesResponse{}); err != nil {
+			t.Errorf("an entry: %v", err)
+		}
+		snapshot := &raft.InstallSnapshotRequest{Size: int64(len(large))}
+		if err := c.InstallSnapshot("far", "far", snapshot, &raft.InstallSnapshotResponse{}, bytes.NewReader(large)); err != nil {
+			t.Errorf("a snapshot: %v", err)
+		}
+	})
+}
