@@ -195,7 +195,7 @@ func (m *Mesh) choose(all []identity.PeerID, met map[identity.PeerID]bool, now t
 
 // bootstrap connects with whoever is at an address.
 func (m *Mesh) bootstrap(ctx context.Context, addr string) error {
-	ctx, cancel := context.WithTimeout(ctx, host.DialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, host.MeetTimeout)
 	defer cancel()
 	info, err := host.WhoIsAt(ctx, m.host.Libp2p(), addr, m.cfg.transports())
 	if err != nil {

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -64,6 +65,35 @@ func TestALeaderLastsBetweenFarSites(t *testing.T) {
 	settle(t, rest)
 	f.in(mesos.TaskState_TASK_FINISHED, f.launch(rest[1].name, "after", 1, "true")...)
 	f.in(mesos.TaskState_TASK_RUNNING, before...)
+}
+
+// What takes many round trips, or longer than a small request may.
+func TestAllGetsThroughBetweenFarSites(t *testing.T) {
+	t.Parallel()
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	all := farMachines(t, func(int, int) time.Duration { return 400 * time.Millisecond }, "koeln", "lagos", "perth")
+	leader := settle(t, all)
+	nodes, err := leader.daemon.Client(client.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nodes.Close()
+	large := client.Variable{Name: "large", Version: "1", Value: make([]byte, 900<<10)}
+	awaitFor(t, 4*patience, "a large entry to be committed", func() bool { return nodes.StoreVariable(t.Context(), "/far", large, "") == nil })
+
+	var token struct{ Token string }
+	await(t, "a token", func() bool {
+		out, err := leader.tries("token", "create", "-o", "json")
+		return err == nil && json.Unmarshal(out, &token) == nil
+	})
+	moved := allBut(all, leader)[0]
+	moved.kill()
+	await(t, "a member to find the others by it", func() bool {
+		_, err := moved.tries("join", token.Token)
+		return err == nil
+	})
 }
 
 // A cluster has grown on two sites. Whoever leads, a node of its own site votes in place of a far one.

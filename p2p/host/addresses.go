@@ -140,6 +140,8 @@ func WhoIsAt(ctx context.Context, h libp2p.Host, addr string, t Transports) (pee
 		h.Peerstore().ClearAddrs(nobody)
 		h.Peerstore().RemovePeer(nobody)
 	}()
+	ctx, cancel := context.WithTimeout(ctx, DialTimeout)
+	defer cancel()
 	_, err = h.Network().DialPeer(ctx, nobody)
 	var other sec.ErrPeerIDMismatch
 	if !errors.As(err, &other) {

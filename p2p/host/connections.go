@@ -19,6 +19,9 @@ const tag = "muster" // of members, for libp2p's connection manager
 // DialTimeout is that of one connection.
 const DialTimeout = 3 * time.Second
 
+// MeetTimeout is that of meeting whoever is at an address: two connections and two greetings, some ten round trips.
+const MeetTimeout = 4 * DialTimeout
+
 // onConnected: the side that dialled introduces itself.
 func (h *Host) onConnected(n network.Network, c network.Conn) {
 	if n.Connectedness(c.RemotePeer()) == network.Connected {

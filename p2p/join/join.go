@@ -171,9 +171,7 @@ func (j *joiner) look(ctx context.Context, near chan<- peer.AddrInfo) {
 }
 
 func (j *joiner) askAt(ctx context.Context, addr string) (admission, error) {
-	actx, cancel := context.WithTimeout(ctx, host.DialTimeout)
-	defer cancel()
-	info, err := host.WhoIsAt(actx, j.host, addr, j.cfg.transports())
+	info, err := host.WhoIsAt(ctx, j.host, addr, j.cfg.transports())
 	if err != nil {
 		return admission{}, err
 	}

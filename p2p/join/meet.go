@@ -68,7 +68,7 @@ func (j *joiner) meetAll(ctx context.Context, id *identity.Identity) (map[identi
 }
 
 func (j *joiner) meetAt(ctx context.Context, id *identity.Identity, addr string) (peer.AddrInfo, error) {
-	ctx, cancel := context.WithTimeout(ctx, host.DialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, host.MeetTimeout)
 	defer cancel()
 	info, err := host.WhoIsAt(ctx, j.host, addr, j.cfg.transports())
 	switch {
