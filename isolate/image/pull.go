@@ -331,12 +331,8 @@ func (c *counted) Read(b []byte) (int, error) {
 // unpack takes a layer, from blob if it was fetched, unless another image has
 // brought it meanwhile.
 func (p *pull) unpack(ctx context.Context, n int, blob chan string) error {
-	unlock, err := p.store.unpacks.lock(ctx, p.chains[n])
-	if err != nil {
-		return err
-	}
-	defer unlock()
 	var tar io.ReadCloser
+	var err error
 	if p.found.remote {
 		select {
 		case <-ctx.Done():
@@ -358,6 +354,11 @@ func (p *pull) unpack(ctx context.Context, n int, blob chan string) error {
 		return err
 	}
 	defer tar.Close()
+	unlock, err := p.store.unpacks.lock(ctx, p.chains[n]) // not before: another pull may have the layer sooner
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	if ok, err := p.store.hasLayer(p.chains[n]); ok || err != nil {
 		return err
 	}

@@ -56,11 +56,17 @@ func telling(ctx context.Context, tell func(string)) context.Context {
 	return context.WithValue(ctx, tellKey{}, tell)
 }
 
+func tell(ctx context.Context, why string) {
+	if say, ok := ctx.Value(tellKey{}).(func(string)); ok {
+		say(why)
+	}
+}
+
 // RoundTrip sends a request, and again after as long as the registry says if that is asked too often.
 func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
 	began := time.Now()
 	for {
-		response, err := w.once(r)
+		response, err := w.resumable(r)
 		if err != nil || response.StatusCode != http.StatusTooManyRequests || r.Body != nil && r.Body != http.NoBody {
 			return response, err
 		}
@@ -69,9 +75,7 @@ func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
 			return response, nil
 		}
 		response.Body.Close()
-		if tell, ok := r.Context().Value(tellKey{}).(func(string)); ok {
-			tell(fmt.Sprintf("registry %s is asked too often, and again in %v: one with an account may be asked more", r.URL.Host, wait))
-		}
+		tell(r.Context(), fmt.Sprintf("registry %s is asked too often, and again in %v: one with an account may be asked more", r.URL.Host, wait))
 		select {
 		case <-r.Context().Done():
 			return nil, context.Cause(r.Context())
