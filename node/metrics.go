@@ -45,6 +45,7 @@ func (n *Node) measure() {
 	n.metrics.Gauges(n.fileGauges)
 	n.timePulls()
 	n.metrics.Gauges(n.meshGauges)
+	n.metrics.Gauges(n.tlsGauges)
 	n.metrics.Gauges(n.registrarGauges)
 }
 

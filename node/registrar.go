@@ -16,7 +16,8 @@ type registrar struct {
 	took    *metrics.Timer
 	slow    *metrics.Counter
 	waiting atomic.Int64
-	givenUp func(agent string) // told of each agent that the registry has as unreachable from now on
+	moved   atomic.Pointer[time.Time] // when a write ended last, or began while none waited
+	givenUp func(agent string)        // told of each agent that the registry has as unreachable from now on
 }
 
 // slowWrite is longer than a write takes between far sites: a disk or a link is ailing.
@@ -24,8 +25,12 @@ const slowWrite = time.Second
 
 func (r *registrar) Propose(op *registry.Op, done func(error)) {
 	began := time.Now()
+	if r.waiting.Load() == 0 {
+		r.moved.Store(&began)
+	}
 	r.waiting.Add(1)
 	r.Registry.Propose(op, func(err error) {
+		r.moved.Store(new(time.Now()))
 		r.waiting.Add(-1)
 		took := time.Since(began)
 		if took > slowWrite {
@@ -39,6 +44,14 @@ func (r *registrar) Propose(op *registry.Op, done func(error)) {
 		}
 		done(err)
 	})
+}
+
+// stalled is for how long writes have waited and none has ended: one that hangs is never counted as slow.
+func (r *registrar) stalled() time.Duration {
+	if r.waiting.Load() == 0 {
+		return 0
+	}
+	return time.Since(*r.moved.Load())
 }
 
 // registrarGauges are those of the registry, and of the quorum that keeps it.
@@ -58,6 +71,7 @@ func (n *Node) registrarGauges(emit metrics.Emit) {
 	emit("registrar/log/recovered", recovered)
 	emit("registrar/log/leaderless_secs", n.peers.LeaderlessFor().Seconds()) // for this voter
 	emit("registrar/queued_operations", float64(n.registrar.waiting.Load()))
+	emit("registrar/stalled_secs", n.registrar.stalled().Seconds())
 }
 
 // noteGivenUp logs that the leader, which is this node, waits for an agent no more.

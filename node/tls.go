@@ -14,6 +14,7 @@ import (
 	"muster/node/config"
 	"muster/node/secure"
 	"muster/p2p/directory"
+	"muster/telemetry/metrics"
 )
 
 // Both APIs speak TLS beside plain HTTP. Unless the operator gives a certificate, whoever
@@ -162,4 +163,13 @@ func (n *Node) roots(w http.ResponseWriter, _ *http.Request) {
 	}
 	w.Header().Set("Content-Type", "application/x-pem-file")
 	_, _ = w.Write(pem) // the client may have gone
+}
+
+// tlsGauges are how long the certificate of the HTTP APIs is valid: 0 while there is none.
+func (n *Node) tlsGauges(emit metrics.Emit) {
+	var left time.Duration
+	if c, err := n.certificate.Certificate(); err == nil {
+		left = time.Until(c.Leaf.NotAfter)
+	}
+	emit("tls/certificate_remaining_secs", left.Seconds())
 }

@@ -128,6 +128,10 @@ func TestADaemonOutlivesAHangupAndItsDoctorAFreeze(t *testing.T) {
 	if left, err := m.daemon.Metric(t.Context(), "mesh/certificate_remaining_secs"); err != nil || left < (24*time.Hour).Seconds() {
 		t.Errorf("its certificate is valid for %v s, %v", left, err)
 	}
+	await(t, "the end of its certificate for HTTPS", func() bool {
+		left, err := m.daemon.Metric(t.Context(), "tls/certificate_remaining_secs")
+		return err == nil && left > (30*24*time.Hour).Seconds()
+	})
 	signal(syscall.SIGSTOP)
 	defer signal(syscall.SIGCONT)
 	if got, err := m.tries("doctor"); err == nil || !strings.Contains(string(got), "does not answer") {

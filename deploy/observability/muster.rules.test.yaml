@@ -17,6 +17,8 @@ tests:
       - {series: 'muster_master_slaves_unreachable{job="muster", instance="a"}', values: 0x400}
       - {series: 'muster_registrar_state_store_slow_total{job="muster", instance="a"}', values: 3x400}
       - {series: 'muster_mesh_certificate_remaining_secs{job="muster", instance="a"}', values: 31536000-15x400}
+      - {series: 'muster_tls_certificate_remaining_secs{job="muster", instance="a"}', values: 2592000-15x400}
+      - {series: 'muster_registrar_stalled_secs{job="muster", instance="a"}', values: 0x100 4 0x300}
       - {series: 'muster_snapshots_overdue_secs{job="muster", instance="a"}', values: 0x400}
       - {series: 'muster_slave_disk_unusable{job="muster", instance="a"}', values: 0x100 1x4 0x300}
     promql_expr_test:
@@ -37,6 +39,8 @@ tests:
       - {series: 'muster_master_slaves_unreachable{job="muster", instance="a"}', values: 1x40}
       - {series: 'muster_registrar_state_store_slow_total{job="muster", instance="a"}', values: 0+1x40}
       - {series: 'muster_mesh_certificate_remaining_secs{job="muster", instance="a"}', values: 86400x300}
+      - {series: 'muster_tls_certificate_remaining_secs{job="muster", instance="a"}', values: 86400x300}
+      - {series: 'muster_registrar_stalled_secs{job="muster", instance="a"}', values: 0+15x40}
       - {series: 'muster_snapshots_overdue_secs{job="muster", instance="a"}', values: 300+15x40}
       - {series: 'muster_slave_disk_unusable{job="muster", instance="a"}', values: 1x40}
     promql_expr_test:
@@ -52,7 +56,10 @@ tests:
           - {labels: '{alertname="MusterAgentsUnreachable"}', value: 1}
           - {labels: '{alertname="MusterDiskUnusable"}', value: 1}
           - {labels: '{alertname="MusterRegistrySlow"}', value: 1}
+          - {labels: '{alertname="MusterRegistryStalled"}', value: 1}
           - {labels: '{alertname="MusterSnapshotOverdue"}', value: 1}
-      - expr: count by (alertname) (ALERTS{alertstate="firing", alertname="MusterCertificateEnds"})
+      - expr: count by (alertname) (ALERTS{alertstate="firing", alertname=~".*CertificateEnds"})
         eval_time: 70m
-        exp_samples: [{labels: '{alertname="MusterCertificateEnds"}', value: 1}]
+        exp_samples:
+          - {labels: '{alertname="MusterCertificateEnds"}', value: 1}
+          - {labels: '{alertname="MusterTLSCertificateEnds"}', value: 1}

@@ -72,6 +72,21 @@ groups:
           summary: "{{ $labels.instance }} writes slowly to the registry"
           description: "Writes take more than a second: its disk, those of the other voters, or the way between them is ailing."
 
+      - alert: MusterRegistryStalled
+        expr: muster_registrar_stalled_secs > 60
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has written nothing to the registry for {{ $value | humanizeDuration }}, though writes wait"
+          description: "No agent or framework is admitted meanwhile. `muster quorum` shows which voters lag: look after their disks, and the way to them."
+
+      - alert: MusterTLSCertificateEnds
+        expr: muster_tls_certificate_remaining_secs < 7 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "the HTTPS certificate of {{ $labels.instance }} is valid for {{ $value | humanizeDuration }} more"
+          description: "Replace the files of tls_cert and tls_key: they are read without a restart. A node without them has not been able to renew its own by the leader."
+
       - alert: MusterCertificateEnds
         expr: muster_mesh_certificate_remaining_secs < 60 * 86400
         for: 1h
