@@ -26,6 +26,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // network connects nodes by pipes. A node that is cut off is out of reach for
 // the others: its streams hang, or break, and none can be opened.
 type network struct {
+	slowToTell map[string]time.Duration // how much later a node learns that a peer has ended; under mu
+
 	mu        sync.Mutex
 	listeners map[string]*listener
 	off       map[string]bool
@@ -114,7 +116,7 @@ func (n *network) transport(node string) Transport {
 	n.mu.Unlock()
 	return Transport{Listener: l, Ended: func(_ context.Context, peer string) bool {
 		n.mu.Lock()
-		trip := 2 * (n.late + n.far[min(node, peer)+max(node, peer)])
+		trip := 2*(n.late+n.far[min(node, peer)+max(node, peer)]) + n.slowToTell[node]
 		n.mu.Unlock()
 		time.Sleep(trip)
 		n.mu.Lock()
@@ -429,4 +431,9 @@ func removeOp(id string) *registry.Op {
 }
 
 // virtual runs a test in virtual time.
-func virtual(t *testing.T, f func(t *testing.T)) { synctest.Test(t, f) }
+func virtual(t *testing.T, f func(t *testing.T)) {
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // last of all: what is still on a far line arrives
+		f(t)
+	})
+}

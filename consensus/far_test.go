@@ -206,3 +206,27 @@ func TestAFarNodeThatStartsAgainIsNotMisledByItsFirstAnswers(t *testing.T) {
 		time.Sleep(time.Second)
 	})
 }
+
+// Voters learn of their leader's end one after the other, so one's turn may come just when it has voted for the other.
+func TestWhoHasVotedForASuccessorDoesNotDeposeIt(t *testing.T) {
+	for late := time.Duration(0); late <= time.Second; late += 50 * time.Millisecond {
+		virtual(t, func(t *testing.T) {
+			cl := farVoters(t)
+			dies, before := cl.leader(time.Second).Status().Node, cl.term()
+			first := "n1" // whose turn it is
+			if dies == first {
+				first = "n2"
+			}
+			cl.net.mu.Lock()
+			cl.net.slowToTell = map[string]time.Duration{first: late}
+			cl.net.mu.Unlock()
+			cl.net.kill(dies)
+			cl.leader(time.Minute, dies)
+			won := cl.term()
+			time.Sleep(10 * time.Second)
+			if now := cl.term(); won == before+1 && now != won { // else both stood at once
+				t.Errorf("learnt %v late: the leader of term %d is followed by one of %d", late, won, now)
+			}
+		})
+	}
+}

@@ -21,6 +21,7 @@ type succession struct {
 	busy   bool
 	ended  chan raft.ServerID // one leader that was asked about: "" if it may live
 	dead   raft.ServerID      // whom this node is to follow when it is its turn
+	term   uint64             // in which that one led
 	next   bool               // whose turn it was lacks entries that this node has
 	due    *time.Timer
 }
@@ -42,7 +43,7 @@ func (s *succession) ask() {
 	if s.busy || leader == "" || s.q.tr.Ended == nil {
 		return
 	}
-	s.busy = true
+	s.busy, s.term = true, s.raft.CurrentTerm()
 	s.asking.Go(func() {
 		ctx, cancel := context.WithTimeout(s.ctx, s.q.timing().Heartbeat)
 		defer cancel()
@@ -76,6 +77,9 @@ func (s *succession) stand() {
 	_, leader := s.raft.LeaderWithID()
 	votes := slices.Contains(votersOf(s.raft), raft.ServerID(s.q.cfg.Node))
 	if s.raft.State() != raft.Follower || leader != "" && leader != s.dead || !votes || s.q.running.Load().store.lost.Load() {
+		return
+	}
+	if s.raft.CurrentTerm() > s.term && !s.next { // it has voted for another, whose first heartbeat is on its way
 		return
 	}
 	s.q.cfg.Log.Debug("the leader's process has ended", "peer", string(s.dead))
