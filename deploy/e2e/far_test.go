@@ -74,14 +74,17 @@ func TestAllGetsThroughBetweenFarSites(t *testing.T) {
 		return
 	}
 	all := farMachines(t, func(int, int) time.Duration { return 400 * time.Millisecond }, "koeln", "lagos", "perth")
-	leader := settle(t, all)
-	nodes, err := leader.daemon.Client(client.Config{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer nodes.Close()
+	var leader *machine
 	large := client.Variable{Name: "large", Version: "1", Value: make([]byte, 900<<10)}
-	awaitFor(t, 4*patience, "a large entry to be committed", func() bool { return nodes.StoreVariable(t.Context(), "/far", large, "") == nil })
+	awaitFor(t, 4*patience, "a large entry to be committed", func() bool {
+		leader = settle(t, all) // the first ones do not know the distance yet, and may not last
+		nodes, err := leader.daemon.Client(client.Config{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer nodes.Close()
+		return nodes.StoreVariable(t.Context(), "/far", large, "") == nil
+	})
 
 	var token struct{ Token string }
 	await(t, "a token", func() bool {
