@@ -51,7 +51,7 @@ func (m *Mesh) pulse(ctx context.Context, s host.Stream, p peer.ID, conn string)
 	var theirs [pulseSize]byte
 	for m.host.HandshakeOn(p) == conn {
 		mine := m.pulseInterval(p)
-		if err := s.SetDeadline(time.Now().Add(m.holds(mine))); err != nil {
+		if err := s.SetDeadline(time.Now().Add(m.holds(mine) + busyFor)); err != nil {
 			return
 		}
 		sent := time.Now()

@@ -218,8 +218,8 @@ func (m *Mesh) shutOut(removed []identity.PeerID) {
 	m.host.Remove(removed)
 }
 
-// busyFor is how much longer a peer's pulses are waited for while it sends other things. On a far line they
-// wait seconds behind a large transfer, which would begin anew with the connection.
+// busyFor is how much longer a peer's pulses are waited for while it sends other things. On a thin line they
+// may wait seconds behind a large transfer, which would begin anew with the connection.
 const busyFor = 15 * time.Second
 
 // watchLiveness is the goroutine that judges who is alive, and ends the

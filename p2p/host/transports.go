@@ -20,6 +20,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/quic-go/quic-go"
+
+	"muster/p2p/host/turns"
 )
 
 // Transport makes what libp2p connects by.
@@ -82,13 +84,13 @@ const sideMuxer = "/muster/side/1"
 func newUpgrader(key crypto.PrivKey, limits network.ResourceManager, gate Gate, names ...protocol.ID) (transport.Upgrader, error) {
 	var muxers []upgrader.StreamMuxer
 	for _, name := range names {
-		muxers = append(muxers, upgrader.StreamMuxer{ID: name, Muxer: yamux.DefaultTransport})
+		muxers = append(muxers, upgrader.StreamMuxer{ID: name, Muxer: turns.Muxer{}})
 	}
 	security, err := noise.New(noise.ID, key, muxers)
 	if err != nil {
 		return nil, fmt.Errorf("noise: %w", err)
 	}
-	u, err := upgrader.New([]sec.SecureTransport{security}, muxers, nil, limits, gate)
+	u, err := upgrader.New([]sec.SecureTransport{turns.Security{SecureTransport: security}}, muxers, nil, limits, gate)
 	if err != nil {
 		return nil, fmt.Errorf("connections: %w", err)
 	}

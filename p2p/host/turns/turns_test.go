@@ -1,0 +1,158 @@
+package turns
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"golang.org/x/sys/unix"
+)
+
+// thin is a line that carries 32 KB a second.
+type thin struct {
+	net.Conn
+	open context.Context
+	cut  func()
+}
+
+func (l thin) Write(b []byte) (int, error) {
+	select {
+	case <-time.After(time.Duration(len(b)) * time.Second / (32 << 10)):
+	case <-l.open.Done():
+	}
+	return l.Conn.Write(b)
+}
+
+func (l thin) Close() error {
+	defer l.cut()
+	return l.Conn.Close()
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// overThinLine runs a test in virtual time. open returns both ends of a new stream.
+func overThinLine(t *testing.T, test func(t *testing.T, near network.MuxedConn, open func() (here, there network.MuxedStream))) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := net.Pipe()
+		open, cut := context.WithCancel(t.Context())
+		near, far := must(Muxer{}.NewConn(thin{a, open, cut}, false, nil)), must(Muxer{}.NewConn(b, true, nil))
+		test(t, near, func() (_, _ network.MuxedStream) { return must(near.OpenStream(t.Context())), must(far.AcceptStream()) })
+		_, _ = near.Close(), far.Close()
+	})
+}
+
+func TestASmallMessagePassesALargeOne(t *testing.T) {
+	for name, size := range map[string]int{"in one write": 1 << 20, "in many": 100} {
+		t.Run(name, func(t *testing.T) {
+			overThinLine(t, func(t *testing.T, _ network.MuxedConn, open func() (_, _ network.MuxedStream)) {
+				large := make([]byte, 1<<20)
+				_, _ = rand.Read(large)
+				from, to := open()
+				pulse, heard := open()
+				arrived := make(chan []byte)
+				go func() { arrived <- must(io.ReadAll(to)) }()
+				go func() {
+					for rest := large; len(rest) > 0; {
+						rest = rest[must(from.Write(rest[:min(size, len(rest))])):]
+					}
+					_ = from.Close()
+				}()
+				for range 10 {
+					time.Sleep(time.Second)
+					sent := time.Now()
+					must(pulse.Write([]byte{1}))
+					must(heard.Read(make([]byte, 1)))
+					if took := time.Since(sent); took > 300*time.Millisecond {
+						t.Errorf("a pulse took %v", took)
+					}
+				}
+				if !bytes.Equal(<-arrived, large) {
+					t.Error("the large one has changed on its way")
+				}
+			})
+		})
+	}
+}
+
+func TestAWriteThatWaitsForItsTurnIsEnded(t *testing.T) {
+	for name, end := range map[string]func(network.MuxedConn, network.MuxedStream) error{
+		"by a deadline": func(_ network.MuxedConn, s network.MuxedStream) error {
+			return s.SetWriteDeadline(time.Now().Add(time.Millisecond))
+		},
+		"by one that has passed": func(_ network.MuxedConn, s network.MuxedStream) error { return s.SetDeadline(time.Unix(1, 0)) },
+		"by a reset":             func(_ network.MuxedConn, s network.MuxedStream) error { return s.Reset() },
+		"with its stream":        func(_ network.MuxedConn, s network.MuxedStream) error { return s.Close() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			overThinLine(t, func(t *testing.T, near network.MuxedConn, open func() (_, _ network.MuxedStream)) {
+				s, _ := open()
+				failed := make(chan error, 1)
+				go func() {
+					_, err := s.Write(make([]byte, 1<<20))
+					failed <- err
+				}()
+				time.Sleep(10 * time.Millisecond)
+				if err := end(near, s); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(10 * time.Millisecond) // a turn takes 250
+				if len(failed) == 0 || <-failed == nil {
+					t.Error("it goes on")
+				}
+			})
+		})
+	}
+}
+
+func TestAWriteEndsWithItsConnection(t *testing.T) {
+	overThinLine(t, func(t *testing.T, near network.MuxedConn, open func() (_, _ network.MuxedStream)) {
+		s, _ := open()
+		time.AfterFunc(time.Second, func() { _ = near.Close() })
+		if n, err := s.Write(make([]byte, 1<<20)); err == nil || n > 64<<10 {
+			t.Errorf("%d bytes, %v", n, err)
+		}
+	})
+}
+
+// The peer reads nothing until the sender's kernel takes no more.
+func TestTheKernelKeepsLittleThatIsNotSent(t *testing.T) {
+	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	defer l.Close()
+	plain := must(net.Dial("tcp", l.Addr().String()))
+	peer, c := must(l.Accept()), shortQueue(plain)
+	defer peer.Close()
+	defer c.Close()
+	var sent []byte
+	for err := error(nil); !errors.Is(err, os.ErrDeadlineExceeded); {
+		piece := make([]byte, turn)
+		_, _ = rand.Read(piece)
+		n := 0
+		if err = c.SetWriteDeadline(time.Now().Add(100 * time.Millisecond)); err == nil {
+			n, err = c.Write(piece)
+		}
+		if sent = append(sent, piece[:n]...); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Fatal(err)
+		}
+	}
+	unsent := 0
+	if err := c.(socket).raw.Control(func(fd uintptr) { unsent = must(unix.IoctlGetInt(int(fd), unix.SIOCOUTQNSD)) }); err != nil || unsent > 2*turn {
+		t.Errorf("%d bytes wait, %v", unsent, err)
+	}
+	_ = c.Close()
+	if got := must(io.ReadAll(peer)); !bytes.Equal(got, sent) {
+		t.Errorf("of %d bytes %d arrive, or others", len(sent), len(got))
+	}
+}
