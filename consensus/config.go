@@ -114,8 +114,10 @@ func (c Config) fit(roundTrip time.Duration) float64 {
 	}
 	const resent = 200 * time.Millisecond // and a round trip: the least time after which TCP does so
 	answered := c.beat() + 2*roundTrip + min(resent, 10*(roundTrip-nearby))
-	return max(1, float64(answered*3/2)/float64(c.lease()))
+	return max(1, float64(answered)*margin/float64(c.lease()))
 }
+
+const margin = 1.5
 
 // lease is how long a leader goes on without hearing from a quorum.
 func (c Config) lease() time.Duration { return c.Heartbeat * 17 / 20 }

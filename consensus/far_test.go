@@ -176,6 +176,28 @@ func TestALeaderGivesUpTimeoutsThatAreFarTooLong(t *testing.T) {
 	}
 }
 
+// A large transfer fills the buffers of thin lines for two minutes.
+func TestALeaderBearsBusyLines(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		cl := newCluster(t, nil)
+		cl.grow(3, 3, 0)
+		for _, delay := range []time.Duration{20 * time.Millisecond, 100 * time.Millisecond} { // a sudden one would double timeouts
+			cl.net.delay(delay)
+			time.Sleep(10 * time.Minute)
+		}
+		before := cl.term()
+		cl.net.delay(190 * time.Millisecond)
+		time.Sleep(2 * time.Minute)
+		cl.net.delay(100 * time.Millisecond)
+		time.Sleep(10 * time.Minute)
+		if now := cl.term(); now != before {
+			t.Errorf("term %d has become %d", before, now)
+		}
+		cl.net.delay(0)
+		time.Sleep(time.Second)
+	})
+}
+
 func TestAFarNodeThatStartsAgainIsNotMisledByItsFirstAnswers(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		cl := newCluster(t, nil)

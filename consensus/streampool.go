@@ -58,6 +58,9 @@ func (p *pool) callOnce(peer raft.ServerAddress, kind byte, request, response an
 // with 1 % of its packets lost, and others share it.
 const slowestLine = 8 << 10
 
+// TransferTime is how long so many bytes may take from one node to another.
+func TransferTime(size int64) time.Duration { return time.Duration(size) * (time.Second / slowestLine) }
+
 // deadline is when a request that is sent now has to be answered. Raft sends again, and whole, what was not: without
 // time for its bytes a large one would never arrive. A peer that falls silent meanwhile loses its connection.
 func (p *pool) deadline(request any) time.Time {
@@ -70,7 +73,7 @@ func (p *pool) deadline(request any) time.Time {
 	case *raft.InstallSnapshotRequest:
 		size = r.Size
 	}
-	return time.Now().Add(p.timeout + time.Duration(size)*(time.Second/slowestLine))
+	return time.Now().Add(p.timeout + TransferTime(size))
 }
 
 // take returns an idle stream to a peer, or opens one.

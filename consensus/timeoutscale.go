@@ -49,6 +49,10 @@ const (
 	slackFor = time.Minute
 )
 
+// A large transfer fills a thin line's buffers, and for so long its voters seem farther. A far leader whose timeouts
+// are too short by no more than their margin bears that for busyFor.
+const busyFor = 5 * time.Minute
+
 // tempo is what pace knows of the terms, from one attempt to the next.
 type tempo struct {
 	elect.Tempo
@@ -134,6 +138,8 @@ func (q *Quorum) keepTempo(r *raft.Raft, now time.Time) bool {
 			if borne = slackFor; before.times() <= slack*next.times() {
 				next = before
 			}
+		} else if before.fit > 1 && next.times() <= margin*before.times() {
+			borne = busyFor
 		}
 	}
 	switch {
