@@ -6,12 +6,16 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/offers/mesos"
 	"muster/offers/protocol"
 	"muster/offers/view"
 )
+
+// ErrArriving: a reader's time was up while the leader's view came in. Who waits on will have it.
+var ErrArriving = errors.New("the leader's view is on its way")
 
 // Leading gives the leader's own replica while this node leads, else nil.
 type Leading func() (*Replica, uint64)
@@ -31,6 +35,8 @@ type Views struct {
 	wanted  chan struct{} // signals Run that there is a reader
 	resting bool          // the link is given up for want of readers, not lost
 	former  former
+
+	received atomic.Uint64 // events, over all links
 }
 
 const (
@@ -114,10 +120,13 @@ func (v *Views) Watch(ctx context.Context) (w *Watch, done func(), err error) {
 // whole reads the first replica that is whole, be it this node's own or the
 // remote one: while the reader waits, this node may begin to lead or cease to.
 func whole[T any](ctx context.Context, v *Views, read func(*Replica, context.Context) (T, error)) (out T, done func(), err error) {
+	v.mu.Lock()
+	heard, received := v.heard, v.received.Load()
+	v.mu.Unlock()
 	for {
 		r, term, done := v.replica()
 		turn, cancel := context.WithTimeoutCause(ctx, retake, errReplicaEnded)
-		err := v.catchUp(turn, r, term)
+		err := v.catchUp(turn, r, term, heard)
 		if err == nil {
 			out, err = read(r, turn)
 		}
@@ -126,20 +135,23 @@ func whole[T any](ctx context.Context, v *Views, read func(*Replica, context.Con
 			return out, done, nil
 		}
 		done()
-		if ctx.Err() != nil {
-			return out, nil, fmt.Errorf("no view of the cluster: %w", context.Cause(ctx))
+		if ctx.Err() == nil {
+			continue
 		}
+		if err = context.Cause(ctx); v.received.Load() > received {
+			err = errors.Join(ErrArriving, err)
+		}
+		return out, nil, fmt.Errorf("no view of the cluster: %w", err)
 	}
 }
 
-// catchUp waits until r tells of all that this node has heard from a leader. term is
-// this node's own, when it leads.
-func (v *Views) catchUp(ctx context.Context, r *Replica, term uint64) error {
+// catchUp waits until r tells of all that this node had heard from a leader when the reader came: a view that
+// lags on a thin line would never reach what is heard later. term is this node's own, when it leads.
+func (v *Views) catchUp(ctx context.Context, r *Replica, term uint64, heard Heard) error {
 	if err := r.reach(ctx, 0); err != nil {
 		return err
 	}
 	v.mu.Lock()
-	heard := v.heard
 	if term == 0 {
 		term = v.follows
 	}
@@ -260,6 +272,7 @@ func (u *remoteUser) Connected(term uint64) {
 
 func (u *remoteUser) Receive(e *protocol.ViewEvent) error {
 	u.remote.Apply(e)
+	u.received.Add(1)
 	return nil
 }
 

@@ -384,8 +384,36 @@ func TestReadWithoutALeaderEndsWithItsContext(t *testing.T) {
 		why := errors.New("no leader in time")
 		ctx, cancel := context.WithTimeoutCause(t.Context(), 5*time.Second, why)
 		defer cancel()
-		if _, err := b.Snapshot(ctx); !errors.Is(err, why) {
+		if _, err := b.Snapshot(ctx); !errors.Is(err, why) || errors.Is(err, ErrArriving) {
 			t.Fatalf("read without a leader: %v", err)
+		}
+	})
+}
+
+// The view's link lags, as on a thin line: the node has always heard of more than has arrived.
+func TestAReaderWaitsForAViewThatLags(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		r := wholeReplica() // one event
+		c.lead("a", 1, r)
+		b := c.node("b")
+		var told sync.WaitGroup
+		defer told.Wait()
+		told.Go(func() {
+			for i := range uint64(200) {
+				b.Hear(Heard{Term: 1, Published: i + 30})
+				pass(100 * time.Millisecond)
+				r.Apply(agentEvent(fmt.Sprint(i)))
+			}
+		})
+		pass(time.Millisecond)
+		soon, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := b.Snapshot(soon); !errors.Is(err, ErrArriving) {
+			t.Errorf("a reader without patience: %v", err)
+		}
+		if got := read(t, b); len(got) < 38 {
+			t.Errorf("%d agents, fewer than were heard of", len(got))
 		}
 	})
 }

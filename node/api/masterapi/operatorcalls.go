@@ -24,7 +24,7 @@ type Views interface {
 	Watch(ctx context.Context) (w *link.Watch, done func(), err error)
 }
 
-// readWait is how long a read waits for a view of the cluster.
+// readWait is how long a read waits for a view of the cluster of which nothing arrives.
 const readWait = 5 * time.Second
 
 // call serves POST /api/v1 of the master.

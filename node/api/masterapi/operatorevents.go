@@ -12,7 +12,6 @@ import (
 
 	"muster/node/api"
 	"muster/node/api/encode"
-	"muster/node/gateway"
 	"muster/node/link"
 	"muster/offers/mesos/master"
 	"muster/offers/view"
@@ -24,9 +23,12 @@ var _ Views = (*link.Views)(nil)
 // leader: the client is told how the new leader's view differs from what it has
 // been told so far. Mesos closes the stream there.
 func (m *masterAPI) subscribe(w http.ResponseWriter, r *http.Request, out api.Codec) error {
-	first, cancel := context.WithTimeoutCause(r.Context(), readWait, gateway.ErrNoLeader)
-	watch, done, err := m.views.Watch(first)
-	cancel()
+	var watch *link.Watch
+	var done func()
+	err := whileArriving(r.Context(), func(ctx context.Context) (err error) {
+		watch, done, err = m.views.Watch(ctx)
+		return err
+	})
 	if err != nil {
 		return err
 	}

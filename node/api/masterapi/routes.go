@@ -3,6 +3,7 @@ package masterapi
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"net/netip"
@@ -16,6 +17,7 @@ import (
 	"muster/node/api/files"
 	"muster/node/api/ui"
 	"muster/node/gateway"
+	"muster/node/link"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
 	"muster/offers/protocol"
@@ -151,10 +153,24 @@ func (m *masterAPI) ofView(r *http.Request, kind string, write func(*encode.Cach
 }
 
 // snapshot returns a view of the cluster as it is now.
-func snapshot(ctx context.Context, v Views) (*view.View, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, readWait, gateway.ErrNoLeader)
-	defer cancel()
-	return v.Snapshot(ctx)
+func snapshot(ctx context.Context, v Views) (s *view.View, err error) {
+	err = whileArriving(ctx, func(ctx context.Context) (err error) {
+		s, err = v.Snapshot(ctx)
+		return err
+	})
+	return s, err
+}
+
+// whileArriving gives read its time, and again for as long as a large view takes over a thin line.
+func whileArriving(ctx context.Context, read func(context.Context) error) error {
+	for {
+		turn, cancel := context.WithTimeoutCause(ctx, readWait, gateway.ErrNoLeader)
+		err := read(turn)
+		cancel()
+		if !errors.Is(err, link.ErrArriving) || ctx.Err() != nil {
+			return err
+		}
+	}
 }
 
 // redirect names the leader, as Mesos's masters do, though every node serves everything. It names this node
