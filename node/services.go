@@ -41,7 +41,7 @@ type serviceCalls struct {
 	jobs  *metronome.Runner
 	cron  http.Handler // the API of jobs
 	local *pipe        // its framework's way to this node's gateway
-	away  *http.Client
+	away  *http.Transport
 }
 
 const (
@@ -72,7 +72,6 @@ func (n *Node) newServices() (*serviceCalls, error) {
 	_, port := config.HostPort(address)
 	s.api = marathon.New(s.run, marathon.Info{Leader: address, Port: port, May: may, Machines: n.machines})
 	transport := n.peers.Transport(servicesProtocol)
-	transport.ResponseHeaderTimeout = servicePatience
 	dial := transport.DialContext
 	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		c, err := dial(ctx, network, address)
@@ -81,7 +80,7 @@ func (n *Node) newServices() (*serviceCalls, error) {
 		}
 		return c, nil
 	}
-	s.away = &http.Client{Transport: transport}
+	s.away = transport
 	return s, nil
 }
 
@@ -219,7 +218,7 @@ func (n *Node) askServices(r *http.Request, body []byte) (*http.Response, error)
 		return nil, err
 	}
 	request.Header = r.Header.Clone()
-	return n.services.away.Do(request)
+	return peers.Exchange(n.services.away, request, servicePatience)
 }
 
 // unavailable answers as Marathon does when it cannot now.

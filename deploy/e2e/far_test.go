@@ -1,9 +1,12 @@
 package e2e
 
 import (
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -17,9 +20,14 @@ import (
 )
 
 // farMachines is machines on sites that are so far from each other, there and back; 1 % of packets get lost.
-func farMachines(t *testing.T, trip func(i, j int) time.Duration, names ...string) (all []*machine) {
+func farMachines(t *testing.T, trip func(i, j int) time.Duration, names ...string) []*machine {
 	t.Helper()
-	dir, distance := t.TempDir(), hosts.NewDistance(0, 0.01)
+	return machinesOver(t, hosts.NewDistance(0, 0.01), trip, names...)
+}
+
+func machinesOver(t *testing.T, distance *hosts.Distance, trip func(i, j int) time.Duration, names ...string) (all []*machine) {
+	t.Helper()
+	dir := t.TempDir()
 	t.Cleanup(func() {
 		if err := distance.Close(); err != nil {
 			t.Error(err)
@@ -47,14 +55,7 @@ func TestALeaderLastsBetweenFarSites(t *testing.T) {
 	}
 	trips := []time.Duration{50 * time.Millisecond, 200 * time.Millisecond, 400 * time.Millisecond}
 	all := farMachines(t, func(i, j int) time.Duration { return trips[i+j-1] }, "koeln", "lagos", "perth")
-	term, since := uint64(0), time.Now()
-	awaitFor(t, 3*patience, "a term that lasts for 40 s", func() bool {
-		m, err := all[0].daemon.Members(t.Context())
-		if err != nil || m.Term != term {
-			term, since = m.Term, time.Now()
-		}
-		return time.Since(since) > 40*time.Second
-	})
+	lastingTerm(t, all[0], 40*time.Second)
 	dies := settle(t, all)
 	rest := allBut(all, dies)
 	f := subscribe(t, rest[0].daemon, client.Protobuf, nil)
@@ -74,15 +75,15 @@ func TestAllGetsThroughBetweenFarSites(t *testing.T) {
 		return
 	}
 	all := farMachines(t, func(int, int) time.Duration { return 400 * time.Millisecond }, "koeln", "lagos", "perth")
-	var leader *machine
+	lastingTerm(t, all[0], 10*time.Second)
+	leader := settle(t, all)
+	nodes, err := allBut(all, leader)[0].daemon.Client(client.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nodes.Close()
 	large := client.Variable{Name: "large", Version: "1", Value: make([]byte, 900<<10)}
-	awaitFor(t, 4*patience, "a large entry to be committed", func() bool {
-		leader = settle(t, all) // the first ones do not know the distance yet, and may not last
-		nodes, err := leader.daemon.Client(client.Config{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer nodes.Close()
+	awaitFor(t, 4*patience, "a large entry to be committed through a follower", func() bool {
 		return nodes.StoreVariable(t.Context(), "/far", large, "") == nil
 	})
 
@@ -123,4 +124,63 @@ func TestVotersNearEachOtherArePreferred(t *testing.T) {
 
 func allBut(all []*machine, one *machine) []*machine {
 	return slices.DeleteFunc(slices.Clone(all), func(m *machine) bool { return m == one })
+}
+
+// The lines carry half a megabit a second. What is large takes its time, through any node, and holds up nothing else.
+func TestWhatIsLargeSharesAThinLine(t *testing.T) {
+	t.Parallel()
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	lines := hosts.NewDistance(0, 0.01)
+	all := machinesOver(t, lines, func(int, int) time.Duration { return 200 * time.Millisecond }, "koeln", "lagos", "perth")
+	term := lastingTerm(t, all[0], 10*time.Second)
+	follower := allBut(all, settle(t, all))[0]
+	lines.Thin(64 << 10)
+	nodes, err := follower.daemon.Client(client.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nodes.Close()
+
+	large := client.Variable{Name: "large", Version: "1", Value: make([]byte, 900<<10)}
+	_, _ = rand.Read(large.Value) // it never fails
+	key, saved := filepath.Join(t.TempDir(), "key"), filepath.Join(t.TempDir(), "saved")
+	must(t, "snapshot", "key", key)
+	done := make(chan error, 1)
+	go func() {
+		err := nodes.StoreVariable(t.Context(), "/far", large, "")
+		if err == nil {
+			_, err = follower.tries("snapshot", "save", saved, "--key", key)
+		}
+		done <- err
+	}()
+	for len(done) == 0 {
+		if _, err := nodes.Variables(t.Context(), "/small"); err != nil {
+			t.Fatalf("a small read meanwhile: %v", err)
+		}
+	}
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+	if info, err := os.Stat(saved); err != nil || info.Size() < int64(len(large.Value)) {
+		t.Errorf("the snapshot cannot have the variable: %v, %v", info, err)
+	}
+	if now := follower.members().Term; now != term {
+		t.Errorf("term %d has become %d", term, now)
+	}
+}
+
+// lastingTerm returns the first term that lasts so long: the first ones do not know the distance yet.
+func lastingTerm(t *testing.T, asked *machine, long time.Duration) (term uint64) {
+	t.Helper()
+	since := time.Now()
+	awaitFor(t, 3*patience, "a term that lasts for "+long.String(), func() bool {
+		m, err := asked.daemon.Members(t.Context())
+		if err != nil || m.Term != term {
+			term, since = m.Term, time.Now()
+		}
+		return time.Since(since) > long
+	})
+	return term
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"time"
 
 	"muster/offers/acl"
 	"muster/offers/registry"
@@ -48,9 +49,12 @@ func (l *Leader) RunsTasks(peer string) error {
 
 type askerKey struct{}
 
-// FromMembers notes who asks: the other end of the stream, as the mesh has proven it.
+// FromMembers notes who asks: the other end of the stream, as the mesh has proven it. A large body may take
+// minutes on a thin line, and needs no deadline: a member that falls silent loses its connection.
 func FromMembers(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		rc := http.NewResponseController(w)
+		_, _ = rc.SetReadDeadline(time.Time{}), rc.SetWriteDeadline(time.Time{}) // these fail where reading and writing do
 		h.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), askerKey{}, r.RemoteAddr)))
 	})
 }

@@ -43,7 +43,7 @@ func New(mesh *p2p.Mesh, quorum *consensus.Quorum, c *peers.Peers, m *master.Mas
 
 const (
 	maxOrder  = 64 << 10        // bytes of one, unless it says otherwise
-	orderTime = 5 * time.Second // for the leader to carry one out
+	orderTime = 5 * time.Second // to find the leader; and for the leader to carry a small one out
 )
 
 var (
@@ -78,19 +78,15 @@ func (l *Leader) handlers(orders map[string]order) map[string]http.Handler {
 	out := map[string]http.Handler{}
 	for pattern, o := range orders {
 		out[pattern] = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			ctx, cancel := context.WithTimeoutCause(r.Context(), orderTime, errLate)
-			defer cancel()
-			r = r.WithContext(ctx)
 			most := cmp.Or(o.limit, maxOrder)
 			body, err := io.ReadAll(io.LimitReader(r.Body, most+1))
-			r.Body = io.NopCloser(bytes.NewReader(body))
 			switch {
 			case err != nil:
 				http.Error(w, err.Error(), http.StatusBadRequest)
 			case int64(len(body)) > most:
 				http.Error(w, fmt.Sprintf("refused: the body has more than %d bytes", most), http.StatusRequestEntityTooLarge)
-			case Asker(ctx) != "":
-				answer, err := l.carryOut(o, r)
+			case Asker(r.Context()) != "":
+				answer, err := l.carryOut(o, withBody(r, body))
 				Answer(w, answer, err)
 			default:
 				l.haveDone(o, body, w, r)
@@ -98,6 +94,13 @@ func (l *Leader) handlers(orders map[string]order) map[string]http.Handler {
 		})
 	}
 	return out
+}
+
+// withBody is r with a body that is read from its beginning.
+func withBody(r *http.Request, body []byte) *http.Request {
+	again := r.WithContext(r.Context())
+	again.Body, again.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+	return again
 }
 
 // ForOperators are the endpoints at which any node has the leader do what operators want.
@@ -120,7 +123,7 @@ func (l *Leader) ForMembers() map[string]http.Handler {
 	return out
 }
 
-// carryOut does what is ordered, if this node leads.
+// carryOut does what is ordered, if this node leads. What a large order stores has to reach the other voters.
 func (l *Leader) carryOut(o order, r *http.Request) (any, error) {
 	if !l.leads() {
 		return nil, ErrNotLeading
@@ -128,7 +131,9 @@ func (l *Leader) carryOut(o order, r *http.Request) (any, error) {
 	if err := l.cleared(o, r); err != nil {
 		return nil, err
 	}
-	return o.do(r)
+	ctx, cancel := context.WithTimeoutCause(r.Context(), orderTime+consensus.TransferTime(r.ContentLength), errLate)
+	defer cancel()
+	return o.do(r.WithContext(ctx))
 }
 
 func (l *Leader) leads() bool {
@@ -168,22 +173,22 @@ func Answer(w http.ResponseWriter, answer any, err error) {
 // haveDone has the leader carry out what is ordered. One that has ceased to lead has done
 // nothing, and the next one is asked.
 func (l *Leader) haveDone(o order, body []byte, w http.ResponseWriter, r *http.Request) {
-	ctx := r.Context()
-	if named, err := l.peers.Find(r.Context(), r.PathValue("peer")); err == nil && r.PathValue("peer") != "" && named.Peer == l.mesh.ID() && r.URL.Query().Get("force") != "" {
+	ctx, cancel := context.WithTimeout(r.Context(), orderTime)
+	defer cancel()
+	if named, err := l.peers.Find(ctx, r.PathValue("peer")); err == nil && r.PathValue("peer") != "" && named.Peer == l.mesh.ID() && r.URL.Query().Get("force") != "" {
 		http.Error(w, "refused: who is shut out does not hear the answer: ask another node, or run `muster leave`", http.StatusBadRequest)
 		return
 	}
 	for {
-		r.Body = io.NopCloser(bytes.NewReader(body))
 		l.AwaitLeader(ctx)
 		if l.leads() {
-			answer, err := l.carryOut(o, r)
+			answer, err := l.carryOut(o, withBody(r, body))
 			if !errors.Is(err, consensus.ErrNotLeader) {
 				Answer(w, answer, err)
 				return
 			}
 		} else {
-			response, err := l.peers.AskLeader(r)
+			response, err := l.peers.AskLeader(withBody(r, body))
 			if err != nil {
 				http.Error(w, err.Error(), http.StatusServiceUnavailable)
 				return
@@ -244,8 +249,6 @@ func orderStatus(err error) int {
 
 // byLeader has whoever leads, which may be this node, do what this node itself wants done.
 func byLeader[T any](ctx context.Context, l *Leader, do func(*http.Request) (any, error), method, path string, body any) (out T, err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, orderTime, errLate)
-	defer cancel()
 	text := []byte{}
 	if body != nil {
 		if text, err = json.Marshal(body); err != nil {
@@ -256,9 +259,11 @@ func byLeader[T any](ctx context.Context, l *Leader, do func(*http.Request) (any
 	if err != nil {
 		return out, err
 	}
-	l.AwaitLeader(ctx)
+	soon, cancel := context.WithTimeoutCause(ctx, orderTime, errLate)
+	defer cancel()
+	l.AwaitLeader(soon)
 	if l.leads() {
-		answer, err := do(request)
+		answer, err := do(request.WithContext(soon))
 		if err != nil {
 			return out, err
 		}

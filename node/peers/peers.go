@@ -17,7 +17,7 @@ type Peers struct {
 	mesh   *p2p.Mesh
 	quorum *consensus.Quorum
 	log    *slog.Logger
-	client *http.Client // of what other members tell
+	asks   *http.Transport // to what other members tell
 
 	leaderless atomic.Pointer[time.Time] // since when this voter sees no leader; nil: it sees one, or is none
 }
@@ -25,8 +25,7 @@ type Peers struct {
 // New returns what the node of a name knows by its mesh and its part in the quorum.
 func New(name string, mesh *p2p.Mesh, quorum *consensus.Quorum, log *slog.Logger) *Peers {
 	p := &Peers{name: name, mesh: mesh, quorum: quorum, log: log}
-	transport := p.Transport(TellProtocol)
-	transport.ResponseHeaderTimeout, transport.MaxConnsPerHost = AskPatience, askEach
-	p.client = &http.Client{Transport: transport}
+	p.asks = p.Transport(TellProtocol)
+	p.asks.MaxConnsPerHost = askEach
 	return p
 }

@@ -203,9 +203,10 @@ func (p *Peers) carry(r *http.Request, to directory.Node) (*http.Response, error
 	if with := r.Header.Get("Authorization"); with != "" {
 		request.Header.Set("Authorization", with)
 	}
-	response, err := p.client.Do(request)
+	request.ContentLength = r.ContentLength
+	response, err := Exchange(p.asks, request, AskPatience)
 	if err != nil {
-		return nil, unanswered(to, errors.Unwrap(err)) // url.Error repeats the URL
+		return nil, unanswered(to, err)
 	}
 	return response, nil
 }

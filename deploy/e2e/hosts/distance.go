@@ -21,8 +21,12 @@ type Distance struct {
 	mu    sync.Mutex
 	sites map[netip.Addr]*os.File
 	apart map[[2]netip.Addr]time.Duration // what packets take between two, if it is not delay
+	rate  int                             // bytes a second from one machine to another; 0: any
 	work  sync.WaitGroup
 }
+
+// buffered is how long packets wait for a thin line at most; those that would wait longer are lost.
+const buffered = 250 * time.Millisecond
 
 // packet is on its way until it arrives.
 type packet struct {
@@ -41,6 +45,13 @@ func (d *Distance) Apart(a, b netip.Addr, delay time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.apart[[2]netip.Addr{a, b}], d.apart[[2]netip.Addr{b, a}] = delay, delay
+}
+
+// Thin has each way between two machines carry so many bytes a second, from now on.
+func (d *Distance) Thin(rate int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.rate = rate
 }
 
 // Plug connects a machine, which has this IPv4 address then, with all others.
@@ -90,7 +101,7 @@ func tunnel(name string) (*os.File, error) {
 // send puts on its way what a site sends to others, until the site is closed. Each has a way of its own:
 // on one, packets arrive in order.
 func (d *Distance) send(site *os.File) {
-	ways := map[netip.Addr]chan packet{}
+	ways, busy := map[netip.Addr]chan packet{}, map[netip.Addr]time.Time{} // until when
 	defer func() {
 		for _, way := range ways {
 			close(way)
@@ -108,13 +119,18 @@ func (d *Distance) send(site *os.File) {
 		from, _ := netip.AddrFromSlice(buffer[sourceOffset : sourceOffset+4]) // it has four bytes
 		to, _ := netip.AddrFromSlice(buffer[destinationOffset : destinationOffset+4])
 		d.mu.Lock()
-		other, delay := d.sites[to], d.delay
+		other, delay, rate := d.sites[to], d.delay, d.rate
 		if own, set := d.apart[[2]netip.Addr{from, to}]; set {
 			delay = own
 		}
 		d.mu.Unlock()
-		if other == nil {
+		queued := max(0, time.Until(busy[to]))
+		if other == nil || queued > buffered {
 			continue
+		}
+		if rate > 0 {
+			queued += time.Duration(n) * time.Second / time.Duration(rate)
+			busy[to] = time.Now().Add(queued)
 		}
 		way := ways[to]
 		if way == nil {
@@ -123,7 +139,7 @@ func (d *Distance) send(site *os.File) {
 			d.work.Go(func() { deliver(way) })
 		}
 		select {
-		case way <- packet{time.Now().Add(delay), other, append([]byte(nil), buffer[:n]...)}:
+		case way <- packet{time.Now().Add(queued + delay), other, append([]byte(nil), buffer[:n]...)}:
 		default: // a line that is full loses packets, too
 		}
 	}
