@@ -21,7 +21,7 @@ import (
 const (
 	TextPlain   = "text/plain; charset=utf-8"
 	gzipFrom    = 1024             // bytes from which a response is worth compressing
-	writeChunk  = 256 << 10        // bytes of a response
+	writeChunk  = 64 << 10         // bytes of a response
 	writeBuffer = 32 << 10         // for pieces smaller than this
 	streamWrite = 30 * time.Second // for one chunk or record to a client, which may be slow
 )

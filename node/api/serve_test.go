@@ -149,6 +149,29 @@ func TestBodyThatIsCutShort(t *testing.T) {
 	})
 }
 
+// As that of a far leader, which is passed on as it comes.
+func TestAnAnswerMayTakeLongerThanABody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		slow := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			pass(api.BodyTimeout + time.Second)
+			if r.Context().Err() != nil {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+		})
+		ctx, stop := context.WithCancel(t.Context())
+		p, served := api.NewPipes(), make(chan error)
+		go func() { served <- api.Serve(ctx, p, slow, 8, nil, nil) }()
+		c := p.Dial()
+		if resp := ask(t, c, health); resp == nil || resp.StatusCode != http.StatusOK {
+			t.Errorf("%+v", resp)
+		}
+		stop()
+		if err := errors.Join(c.Close(), <-served); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestReaderThatDoesNotReadLosesItsConnection(t *testing.T) {
 	serving(t, func(t *testing.T, w *world, p *api.Pipes) {
 		w.views.Apply(view.TaskEvent(taskFact("F1", strings.Repeat("x", 1<<20), mesos.TaskState_TASK_RUNNING, 1), nil, false))

@@ -86,7 +86,9 @@ func survive(h http.Handler, log *slog.Logger) http.Handler {
 		if c, ok := r.Context().Value(connKey{}).(maybeTLS); ok {
 			r.TLS = c.TLS()
 		}
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout)) // a writer without deadlines has no body that is late
+		if r.Body != http.NoBody { // else net/http reads on at once, and would take the deadline for the client's end
+			_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout)) // a writer without deadlines has no body that is late
+		}
 		h.ServeHTTP(w, r)
 	})
 }

@@ -20,7 +20,8 @@ const (
 	silence      = 8 * time.Second         // a side that hears nothing for so long gives up
 	helloTimeout = 3 * time.Second         // for dialing and for the first exchange
 	writeTimeout = 10 * time.Second        // for one piece of a frame
-	pieceSize    = 64 << 10                // bytes that are written at once
+	pieceSize    = 16 << 10                // bytes of one
+	burstSize    = 64 << 10                // bytes of frames that are written together
 	keptSize     = 4 << 10                 // bytes of buffer that an idle link keeps, each way
 	queueSize    = 16384                   // messages waiting for one link
 	maxFrame     = 64 << 20                // bytes
@@ -116,13 +117,13 @@ func (f *frames) body(from source) error {
 	if size > maxFrame {
 		return fmt.Errorf("%w: %d bytes", errLarge, size)
 	}
-	if cap(f.buf) > pieceSize {
+	if cap(f.buf) > burstSize {
 		f.buf = nil // of a large frame
 	}
 	f.buf = f.buf[:0]
 	for n := int(size); len(f.buf) < n; {
 		have := len(f.buf)
-		more := min(n-have, max(pieceSize, have))
+		more := min(n-have, max(burstSize, have))
 		f.buf = append(f.buf, make([]byte, more)...)
 		if _, err := io.ReadFull(from, f.buf[have:]); err != nil {
 			return err
@@ -138,7 +139,7 @@ func (f *frames) write(m proto.Message, flush bool) error {
 	if err != nil {
 		return err
 	}
-	if f.out = out; !flush && len(out) < pieceSize {
+	if f.out = out; !flush && len(out) < burstSize {
 		return nil
 	}
 	if f.out = out[:0]; flush && cap(out) > keptSize {

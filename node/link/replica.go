@@ -161,6 +161,12 @@ func (r *Replica) Snapshot(ctx context.Context) (*view.View, error) {
 	return r.shared(), nil
 }
 
+func (r *Replica) complete() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.isWhole
+}
+
 // last returns the view as it is now, nil if it is not whole.
 func (r *Replica) last() *view.View {
 	r.mu.Lock()

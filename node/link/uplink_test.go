@@ -461,9 +461,10 @@ type narrow struct{ net.Conn }
 
 func (s narrow) Write(b []byte) (n int, err error) {
 	for n < len(b) && err == nil {
-		time.Sleep(time.Second) // in virtual time
+		piece := b[n:min(len(b), n+64<<10)]
+		time.Sleep(time.Duration(len(piece)) * time.Second / (64 << 10)) // in virtual time
 		var m int
-		m, err = s.Conn.Write(b[n:min(len(b), n+64<<10)])
+		m, err = s.Conn.Write(piece)
 		n += m
 	}
 	return n, err

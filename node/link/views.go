@@ -36,7 +36,7 @@ type Views struct {
 	resting bool          // the link is given up for want of readers, not lost
 	former  former
 
-	received atomic.Uint64 // events, over all links
+	received atomic.Uint64 // events that a view began with, over all links
 }
 
 const (
@@ -271,8 +271,10 @@ func (u *remoteUser) Connected(term uint64) {
 }
 
 func (u *remoteUser) Receive(e *protocol.ViewEvent) error {
+	if !u.remote.complete() {
+		u.received.Add(1)
+	}
 	u.remote.Apply(e)
-	u.received.Add(1)
 	return nil
 }
 

@@ -128,7 +128,7 @@ func (p *Peers) gather(w http.ResponseWriter, r *http.Request, own Report) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	ctx, cancel := context.WithTimeoutCause(r.Context(), 2*AskPatience, errors.New("it takes too long"))
+	ctx, cancel := context.WithTimeoutCause(r.Context(), 2*AskPatience, errLate)
 	defer cancel()
 	members := p.everyMember(ctx)
 	answers, errs := make([]json.RawMessage, len(members)), make([]error, len(members))

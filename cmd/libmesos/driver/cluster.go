@@ -55,14 +55,18 @@ func (s *clusterStore) close() error {
 }
 
 // call asks one node after another until one has answered. It says whether an earlier one may have done
-// it unheard.
+// it unheard. After an attempt whose time was up the next has twice as much: a large variable takes minutes on a thin line.
 func (s *clusterStore) call(ctx context.Context, do func(context.Context, *client.Client) error) (again bool, err error) {
+	patience := callTimeout
 	for wait := 50 * time.Millisecond; ; wait = min(2*wait, 2*time.Second) {
 		s.mu.Lock()
 		node := s.nodes[0]
 		s.mu.Unlock()
-		limited, cancel := context.WithTimeout(ctx, callTimeout)
+		limited, cancel := context.WithTimeout(ctx, patience)
 		err := do(limited, node)
+		if limited.Err() != nil {
+			patience = min(2*patience, 16*callTimeout)
+		}
 		cancel()
 		if err == nil {
 			s.learn(ctx, node)
