@@ -45,6 +45,8 @@ func (l *leading) manage(n *leadership) {
 		v.Calm = calm.lasts(v.Members, time.Now()) > l.q.timing().CalmAfter
 		if c := elect.Next(v); c.Do != elect.None {
 			l.change(n, c, v)
+		} else if time.Since(calm.since) > l.q.cfg.DeadAfter { // as a rule, and every other beat will do
+			pause(n.ctx, l.contacts.untilBeat())
 		}
 		pause(n.ctx, l.contacts.untilBeat()) // the process wakes then anyway
 	}

@@ -6,7 +6,7 @@ import (
 
 // How often what is announced is repeated, so that nothing rests on one message's arrival.
 const (
-	LeadershipEvery   = 2 * time.Second
+	LeadershipEvery   = 4 * time.Second
 	recordEvery       = 30 * time.Second
 	recordsPerSecond  = 10 // at most, over all nodes: with more than 300 nodes each announces more rarely
 	meetingsPerSecond = 50

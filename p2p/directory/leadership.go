@@ -20,7 +20,7 @@ const (
 	// and a recovery to the next million.
 	MaxLeap = 1 << 32
 
-	takeoverGrace = 3 * LeadershipEvery
+	takeoverGrace = LeadershipEvery * 3 / 2
 )
 
 // Why a leadership is not believed.

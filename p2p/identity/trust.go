@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // Trust is which authorities a node believes. It is replaced, never modified.
@@ -22,8 +23,10 @@ type Trust struct {
 const maxChecked = 1 << 14
 
 // checked are certificates whose signatures were found good: each announcement brings its
-// signer's again.
+// signer's again, and each of a leader its warrant.
 type checked struct {
+	warrant atomic.Pointer[[]byte] // the last
+
 	mu  sync.Mutex
 	all map[[sha256.Size]byte]*Certificate
 }
