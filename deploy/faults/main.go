@@ -33,6 +33,7 @@ type options struct {
 	duration      time.Duration
 	nodes         int
 	far           bool
+	line          int
 	frameworks    int
 	kinds         []schedule.Kind
 	muster, other string
@@ -48,6 +49,7 @@ func parse(args []string, out io.Writer) (o options, err error) {
 	set.DurationVar(&o.duration, "duration", 10*time.Minute, "of the faults")
 	set.IntVar(&o.nodes, "nodes", 5, "of the cluster; from four on, the last is behind a NAT")
 	set.BoolVar(&o.far, "far", false, "nodes are on sites 50 to 400 ms apart, there and back, and 1 % of packets get lost; none has a NAT")
+	set.IntVar(&o.line, "line", 0, "KB a second that a line between far sites carries (default any)")
 	set.IntVar(&o.frameworks, "frameworks", 3, "that use it")
 	kinds := set.String("kinds", "", "of faults, as kill,cut (default all)")
 	set.StringVar(&o.muster, "muster", "bin/muster", "the program under test")
@@ -60,6 +62,9 @@ func parse(args []string, out io.Writer) (o options, err error) {
 	}
 	if set.NArg() > 0 || o.nodes < 1 || o.nodes > 50 || o.frameworks < 1 || o.duration <= 0 {
 		return o, fmt.Errorf("expecting flags, 1 to 50 nodes, a framework or more and a duration: %v", args)
+	}
+	if o.line < 0 || o.line > 0 && !o.far {
+		return o, fmt.Errorf("--line %d: expecting KB a second, and --far", o.line)
 	}
 	if o.kinds, err = schedule.Parse(*kinds); err != nil {
 		return o, fmt.Errorf("kinds: %w", err)

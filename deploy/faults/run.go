@@ -70,7 +70,7 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 	}
 	defer file.Close()
 	t := &trial{options: o, out: out}
-	if t.world, err = world.New(ctx, world.Config{Muster: o.muster, Other: o.other, Dir: o.dir, Nodes: o.nodes, Far: o.far, Disk: disk, Args: daemonArgs}); err != nil {
+	if t.world, err = world.New(ctx, world.Config{Muster: o.muster, Other: o.other, Dir: o.dir, Nodes: o.nodes, Far: o.far, Line: o.line, Disk: disk, Args: daemonArgs}); err != nil {
 		return err
 	}
 	t.log = history.NewLog(file)

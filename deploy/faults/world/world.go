@@ -25,6 +25,7 @@ type Config struct {
 	Dir    string   // for everything that the daemons keep, and their logs; the caller's to remove
 	Nodes  int      // the last is behind a NAT if there are at least four
 	Far    bool     // they are on sites 50 to 400 ms apart, there and back, and 1 % of packets get lost; none has a NAT
+	Line   int      // KB a second that a line between far sites carries [any]
 	Disk   int      // MB of each node's
 	Args   []string // of each daemon, besides those that all have
 }
@@ -113,6 +114,7 @@ func (w *World) build() error {
 	}
 	if w.cfg.Far {
 		w.far = hosts.NewDistance(0, farLoss)
+		w.far.Thin(w.cfg.Line << 10)
 	}
 	for i := range w.cfg.Nodes {
 		dir := w.dir(i)
