@@ -1,10 +1,13 @@
 package driver
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"muster/node/client"
 )
@@ -76,4 +79,27 @@ func TestStateIsChangedThoughTheAnswerIsLost(t *testing.T) {
 	if err := s.close(); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestALargeVariableGetsTheTimeThatItTakes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, err := newClusterStore("127.0.0.1:5050", "/path", "", "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.asked = s.nodes[0] // nobody is asked for the others
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		_, err = s.call(ctx, func(ctx context.Context, _ *client.Client) error {
+			select {
+			case <-time.After(3 * time.Minute):
+				return nil
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		})
+		if err != nil {
+			t.Error(err)
+		}
+	})
 }

@@ -1,0 +1,43 @@
+package masterapi
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"muster/node/gateway"
+	"muster/node/link"
+)
+
+func TestAReadWaitsWhileItsViewArrives(t *testing.T) {
+	for name, c := range map[string]struct {
+		arrives, whole, took time.Duration
+		want                 error
+	}{
+		"over a thin line":  {time.Hour, 42 * time.Second, 42 * time.Second, nil},
+		"until it breaks":   {12 * time.Second, time.Hour, 15 * time.Second, gateway.ErrNoLeader},
+		"not if none comes": {0, time.Hour, readWait, gateway.ErrNoLeader},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				began := time.Now()
+				err := whileArriving(t.Context(), func(ctx context.Context) error {
+					select {
+					case <-time.After(c.whole - time.Since(began)):
+						return nil
+					case <-ctx.Done():
+					}
+					if time.Since(began) < c.arrives {
+						return link.ErrArriving
+					}
+					return context.Cause(ctx)
+				})
+				if !errors.Is(err, c.want) || time.Since(began) != c.took {
+					t.Errorf("%v after %v, want %v after %v", err, time.Since(began), c.want, c.took)
+				}
+			})
+		})
+	}
+}
