@@ -126,7 +126,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		return nil, err
 	}
 	policy.Cluster, n.acls = n.mesh.ClusterName(), policy.ACLs
-	n.registrar = &registrar{Registry: n.quorum, took: n.metrics.Timer("registrar/state_store"), slow: n.metrics.Counter("registrar/state_store_slow"), givenUp: n.noteGivenUp}
+	n.registrar = &registrar{Registry: n.quorum, took: n.metrics.Timer("registrar/state_store"), slow: n.metrics.Counter("registrar/state_store_slow"), written: n.noteWritten}
 	if cfg.Announce != "" {
 		place, err := announce.Parse(cfg.Announce)
 		if err != nil {

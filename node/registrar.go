@@ -17,7 +17,7 @@ type registrar struct {
 	slow    *metrics.Counter
 	waiting atomic.Int64
 	moved   atomic.Pointer[time.Time] // when a write ended last, or began while none waited
-	givenUp func(agent string)        // told of each agent that the registry has as unreachable from now on
+	written func(*registry.Op)        // told of each operation that is committed
 }
 
 // slowWrite is longer than a write takes between far sites: a disk or a link is ailing.
@@ -38,9 +38,7 @@ func (r *registrar) Propose(op *registry.Op, done func(error)) {
 		}
 		if err == nil {
 			r.took.Observe(took)
-			if lost := op.GetMarkAgentUnreachable(); lost != nil {
-				r.givenUp(lost.GetAgentId().GetValue())
-			}
+			r.written(op)
 		}
 		done(err)
 	})
@@ -72,6 +70,18 @@ func (n *Node) registrarGauges(emit metrics.Emit) {
 	emit("registrar/log/leaderless_secs", n.peers.LeaderlessFor().Seconds()) // for this voter
 	emit("registrar/queued_operations", float64(n.registrar.waiting.Load()))
 	emit("registrar/stalled_secs", n.registrar.stalled().Seconds())
+}
+
+// noteWritten logs those decisions of the leader, which is this node, that an operator will look for.
+func (n *Node) noteWritten(op *registry.Op) {
+	if lost := op.GetMarkAgentUnreachable(); lost != nil {
+		n.noteGivenUp(lost.GetAgentId().GetValue())
+	}
+	if c := op.GetFrameworkConnected(); c.GetSilent() {
+		id, name := c.GetFrameworkId().GetValue(), ""
+		n.quorum.Read(func(s *registry.State) { name = s.Framework(id).GetInfo().GetName() })
+		n.log.Warn("framework does not answer its offers: it is offered one agent at a time until it does", "framework_id", id, "name", name)
+	}
 }
 
 // noteGivenUp logs that the leader, which is this node, waits for an agent no more.

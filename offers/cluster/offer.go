@@ -27,29 +27,6 @@ type Offer struct {
 // SortedOffers returns a framework's offers, the oldest first.
 func (f *Framework) SortedOffers() []*Offer { return ByNumber(f.Offers) }
 
-// silence is that a framework has let an offer expire: the others come first, and until
-// it answers it is offered one agent at a time.
-type silence struct {
-	Lasts time.Duration // this one or the last, if no offer was answered since
-	Over  *timers.Timer // armed while others come first
-}
-
-// OfferAnswered takes in that a framework has accepted or declined an offer, which it holds no more.
-func (c *Cluster) OfferAnswered(f *Framework) {
-	c.EndSilence(f)
-	if f.Ignoring = (time.Time{}); len(f.Offers) > 0 {
-		f.Ignoring = c.Now
-	}
-}
-
-// EndSilence gives a framework the place again that its share gives it.
-func (c *Cluster) EndSilence(f *Framework) {
-	c.Timers.Stop(f.Silence.Over)
-	f.Silence = silence{}
-	c.Allocator.Mute(f.ID, false)
-	c.Allocator.Ration(f.ID, false)
-}
-
 func (f *Framework) OrAll(roles []string) []string {
 	if len(roles) == 0 {
 		return f.Roles

@@ -38,6 +38,9 @@ func (d Messages) Propose(op *registry.Op) string {
 		out += " until +" + time.Unix(0, op.GetFrameworkDisconnected().GetDeadline()).Sub(d.Since).String()
 	case op.GetFrameworkConnected() != nil:
 		out += " with " + op.GetFrameworkConnected().GetSessionId()
+		if op.GetFrameworkConnected().GetSilent() {
+			out += ", silent"
+		}
 	case op.GetDrainAgent() != nil:
 		out += Drain(op.GetDrainAgent().GetConfig())
 	case op.GetStartMaintenance() != nil:

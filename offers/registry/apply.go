@@ -226,7 +226,10 @@ func (s *State) frameworkDisconnected(o *FrameworkDisconnected) error {
 
 func (s *State) frameworkConnected(o *FrameworkConnected) error {
 	return s.changeFramework("framework connected", o.GetFrameworkId().GetValue(), func(f *Framework) {
-		f.Deadline, f.Extended, f.SessionId = nil, nil, o.SessionId
+		f.Deadline, f.Extended, f.SessionId, f.SilentSessionId = nil, nil, o.SessionId, nil
+		if o.GetSilent() {
+			f.SilentSessionId = o.SessionId
+		}
 	})
 }
 
@@ -236,7 +239,10 @@ func (s *State) changeFramework(op, id string, change func(*Framework)) error {
 	if f == nil {
 		return fmt.Errorf("%s %q: %w", op, id, ErrUnknown)
 	}
-	next := &Framework{Info: f.Info, Principal: f.Principal, Deadline: f.Deadline, Extended: f.Extended, SessionId: f.SessionId, MissedSessionId: f.MissedSessionId}
+	next := &Framework{
+		Info: f.Info, Principal: f.Principal, Deadline: f.Deadline, Extended: f.Extended,
+		SessionId: f.SessionId, MissedSessionId: f.MissedSessionId, SilentSessionId: f.SilentSessionId,
+	}
 	change(next)
 	s.frameworks[id] = next
 	return nil

@@ -2049,9 +2049,11 @@ func (x *FrameworkDisconnected) GetExtended() bool {
 }
 
 type FrameworkConnected struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	FrameworkId   *mesos.FrameworkID     `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
-	SessionId     *string                `protobuf:"bytes,2,opt,name=session_id,json=sessionId" json:"session_id,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	FrameworkId *mesos.FrameworkID     `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
+	SessionId   *string                `protobuf:"bytes,2,opt,name=session_id,json=sessionId" json:"session_id,omitempty"`
+	// By this stream it has let an offer expire, and answered none since.
+	Silent        *bool `protobuf:"varint,3,opt,name=silent" json:"silent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2098,6 +2100,13 @@ func (x *FrameworkConnected) GetSessionId() string {
 		return *x.SessionId
 	}
 	return ""
+}
+
+func (x *FrameworkConnected) GetSilent() bool {
+	if x != nil && x.Silent != nil {
+		return *x.Silent
+	}
+	return false
 }
 
 // RemoveFramework ends a framework. Its ID may not return.
@@ -2690,9 +2699,11 @@ type Framework struct {
 	// An event stream that was to have had more, and is over.
 	MissedSessionId *string `protobuf:"bytes,5,opt,name=missed_session_id,json=missedSessionId" json:"missed_session_id,omitempty"`
 	// With deadline: a new leader has put it off.
-	Extended      *bool `protobuf:"varint,6,opt,name=extended" json:"extended,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Extended *bool `protobuf:"varint,6,opt,name=extended" json:"extended,omitempty"`
+	// An event stream by which it has let an offer expire, and answered none since.
+	SilentSessionId *string `protobuf:"bytes,7,opt,name=silent_session_id,json=silentSessionId" json:"silent_session_id,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Framework) Reset() {
@@ -2765,6 +2776,13 @@ func (x *Framework) GetExtended() bool {
 		return *x.Extended
 	}
 	return false
+}
+
+func (x *Framework) GetSilentSessionId() string {
+	if x != nil && x.SilentSessionId != nil {
+		return *x.SilentSessionId
+	}
+	return ""
 }
 
 // Entry is what a scheduler of the cluster's own keeps here, in a form that only it reads.
@@ -3521,11 +3539,12 @@ const file_registry_registry_proto_rawDesc = "" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12\x1a\n" +
 	"\bdeadline\x18\x02 \x01(\x03R\bdeadline\x12*\n" +
 	"\x11missed_session_id\x18\x03 \x01(\tR\x0fmissedSessionId\x12\x1a\n" +
-	"\bextended\x18\x04 \x01(\bR\bextended\"m\n" +
+	"\bextended\x18\x04 \x01(\bR\bextended\"\x85\x01\n" +
 	"\x12FrameworkConnected\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12\x1d\n" +
 	"\n" +
-	"session_id\x18\x02 \x01(\tR\tsessionId\"_\n" +
+	"session_id\x18\x02 \x01(\tR\tsessionId\x12\x16\n" +
+	"\x06silent\x18\x03 \x01(\bR\x06silent\"_\n" +
 	"\x0fRemoveFramework\x128\n" +
 	"\fframework_id\x18\x01 \x01(\v2\x15.mesos.v1.FrameworkIDR\vframeworkId\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\"D\n" +
@@ -3565,7 +3584,7 @@ const file_registry_registry_proto_rawDesc = "" +
 	"\vUNSPECIFIED\x10\x00\x12\f\n" +
 	"\bADMITTED\x10\x01\x12\x0f\n" +
 	"\vUNREACHABLE\x10\x02\x12\b\n" +
-	"\x04GONE\x10\x03\"\xd9\x01\n" +
+	"\x04GONE\x10\x03\"\x85\x02\n" +
 	"\tFramework\x12+\n" +
 	"\x04info\x18\x01 \x01(\v2\x17.mesos.v1.FrameworkInfoR\x04info\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1a\n" +
@@ -3573,7 +3592,8 @@ const file_registry_registry_proto_rawDesc = "" +
 	"\n" +
 	"session_id\x18\x04 \x01(\tR\tsessionId\x12*\n" +
 	"\x11missed_session_id\x18\x05 \x01(\tR\x0fmissedSessionId\x12\x1a\n" +
-	"\bextended\x18\x06 \x01(\bR\bextended\"E\n" +
+	"\bextended\x18\x06 \x01(\bR\bextended\x12*\n" +
+	"\x11silent_session_id\x18\a \x01(\tR\x0fsilentSessionId\"E\n" +
 	"\x05Entry\x12\x14\n" +
 	"\x05store\x18\x01 \x01(\tR\x05store\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
