@@ -25,6 +25,8 @@ type world struct {
 	running []string // tasks
 	killed  []string
 	quiet   bool // no offers are wanted
+
+	unreachable string // a task of which that is told to who asks
 }
 
 func newWorld(t *testing.T, jobs ...string) *world {
@@ -97,6 +99,10 @@ func (w *world) do(c *scheduler.Call) {
 		w.quiet = true
 	case scheduler.Call_REVIVE:
 		w.quiet = false
+	case scheduler.Call_RECONCILE:
+		if w.unreachable != "" {
+			w.tell(w.unreachable, mesos.TaskState_TASK_UNREACHABLE)
+		}
 	case scheduler.Call_KILL:
 		w.killed = append(w.killed, c.GetKill().GetTaskId().GetValue())
 	case scheduler.Call_ACCEPT:
@@ -334,6 +340,31 @@ func TestARunIsStopped(t *testing.T) {
 	if w.settle(); len(w.entries) != 0 {
 		t.Errorf("of a deleted job is left %v", w.entries)
 	}
+}
+
+// The leader that gives the agent up has never heard it, and tells of its tasks when it is asked.
+func TestATaskOfAnAgentThatIsGivenUpIsStartedAgain(t *testing.T) {
+	w := newWorld(t, `{"id":"a","run":{"cmd":"sleep 100","cpus":1,"mem":32,"disk":0,"restart":{"policy":"ON_FAILURE"}}}`)
+	if _, err := w.s.Start(w.now, "a"); err != nil {
+		t.Fatal(err)
+	}
+	w.settle()
+	w.lead()
+	w.pass(75 * time.Second)
+	first := w.running[0]
+	w.unreachable = first
+	w.s.Handle(w.now, &scheduler.Event{Type: scheduler.Event_FAILURE.Enum(), Failure: &scheduler.Event_Failure{AgentId: &mesos.AgentID{Value: proto.String("a")}}})
+	w.settle()
+	w.pass(2 * time.Second)
+	if len(w.running) != 2 {
+		t.Fatalf("started %q", w.running)
+	}
+	w.tell(first, mesos.TaskState_TASK_RUNNING)
+	w.settle()
+	if !slices.Equal(w.killed, []string{first}) {
+		t.Errorf("when the first is back, %q are ended", w.killed)
+	}
+	w.is("a", "1 runs with 1 tasks, 0 succeeded, 0 failed")
 }
 
 func TestWrongDefinitionsNameTheField(t *testing.T) {

@@ -46,13 +46,9 @@ type Task struct {
 	Started   time.Time `json:"started,omitzero"`
 	Completed time.Time `json:"completed,omitzero"`
 	Killed    time.Time `json:"killed,omitzero"` // it was told to end
-	Silent    time.Time `json:"silent,omitzero"` // its node is
 }
 
-const (
-	retry     = 30 * time.Second // until what was not answered is said again
-	lostAfter = 10 * time.Minute // a task whose node is silent for so long has failed
-)
+const retry = 30 * time.Second // until what was not answered is said again
 
 func (t *Task) active() bool { return t.Status == Starting || t.Status == Active }
 
@@ -85,13 +81,8 @@ func (r *Run) due() (next time.Time) {
 	}
 	sooner(r.Until)
 	for i := range r.Tasks {
-		if t := &r.Tasks[i]; t.active() {
-			if !t.Killed.IsZero() {
-				sooner(t.Killed.Add(retry))
-			}
-			if !t.Silent.IsZero() {
-				sooner(t.Silent.Add(lostAfter))
-			}
+		if t := &r.Tasks[i]; t.active() && !t.Killed.IsZero() {
+			sooner(t.Killed.Add(retry))
 		}
 	}
 	return next
@@ -158,7 +149,7 @@ func (s *Scheduler) update(now time.Time, status *mesos.TaskStatus) {
 	r := s.tasks[id]
 	if r == nil {
 		if !state.Terminal() && state != mesos.TaskState_TASK_UNREACHABLE && state != mesos.TaskState_TASK_UNKNOWN {
-			s.kill(id, status.GetAgentId().GetValue()) // of a run that is over
+			s.kill(id, status.GetAgentId().GetValue()) // of a run that is over, or given up with its node
 		}
 		return
 	}
@@ -175,12 +166,10 @@ func (s *Scheduler) update(now time.Time, status *mesos.TaskStatus) {
 		s.end(now, r, t, Failed, status.GetMessage())
 		return
 	case state == mesos.TaskState_TASK_UNREACHABLE:
-		if !t.Silent.IsZero() {
-			return
-		}
-		t.Silent = now
-	case state == mesos.TaskState_TASK_RUNNING && (t.Status != Active || !t.Silent.IsZero()):
-		t.Status, t.Silent = Active, time.Time{}
+		s.end(now, r, t, Failed, "its node is silent")
+		return
+	case state == mesos.TaskState_TASK_RUNNING && t.Status != Active:
+		t.Status = Active
 		if t.Started.IsZero() {
 			t.Started = now
 		}
@@ -221,10 +210,6 @@ func (s *Scheduler) lead(now time.Time, r *Run) {
 	for i := range r.Tasks {
 		t := &r.Tasks[i]
 		if !t.active() {
-			continue
-		}
-		if !t.Silent.IsZero() && !now.Before(t.Silent.Add(lostAfter)) {
-			s.end(now, r, t, Failed, "its node is silent")
 			continue
 		}
 		running = true
@@ -290,4 +275,14 @@ func (s *Scheduler) ask(now time.Time) {
 		}
 	}
 	s.calls = append(s.calls, &scheduler.Call{Type: scheduler.Call_RECONCILE.Enum(), Reconcile: c})
+}
+
+// runsOn says whether a task that is not over is an agent's.
+func (s *Scheduler) runsOn(agent string) bool {
+	for _, r := range s.runs {
+		if slices.ContainsFunc(r.Tasks, func(t Task) bool { return t.active() && t.Agent == agent }) {
+			return true
+		}
+	}
+	return false
 }

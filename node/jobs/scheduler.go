@@ -97,6 +97,10 @@ func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 		}
 	case scheduler.Event_UPDATE:
 		s.update(now, e.GetUpdate().GetStatus())
+	case scheduler.Event_FAILURE:
+		if f := e.GetFailure(); f.GetExecutorId() == nil && s.runsOn(f.GetAgentId().GetValue()) {
+			s.reconcile = now // a leader that never heard the agent tells of its tasks only when it is asked
+		}
 	}
 	s.Tick(now)
 }

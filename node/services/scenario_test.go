@@ -196,6 +196,8 @@ func (w *world) do(line string) {
 			}
 		}
 		w.say("%d", n)
+	case "lost": // lost HOST: its agent is given up
+		w.handle(&scheduler.Event{Type: scheduler.Event_FAILURE.Enum(), Failure: &scheduler.Event_Failure{AgentId: &mesos.AgentID{Value: proto.String("agent-" + words[1])}}})
 	case "lead": // another node leads
 		w.lead()
 	case "show":

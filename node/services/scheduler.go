@@ -125,6 +125,15 @@ func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 		s.place(now, e.GetOffers().GetOffers())
 	case scheduler.Event_UPDATE:
 		s.update(now, e.GetUpdate().GetStatus())
+	case scheduler.Event_FAILURE:
+		if e.GetFailure().GetExecutorId() != nil {
+			return
+		}
+		for _, i := range s.tasks { // a leader that never heard an agent tells of its tasks only when it is asked
+			if !i.heard && i.Agent == e.GetFailure().GetAgentId().GetValue() {
+				s.reconcile = now
+			}
+		}
 	}
 }
 
