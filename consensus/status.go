@@ -65,7 +65,7 @@ func (q *Quorum) Status() Status {
 	for _, s := range r.GetConfiguration().Configuration().Servers {
 		m := Member{ID: string(s.ID)}
 		if leads && m.ID != q.cfg.Node {
-			c := run.contacts.of(s.ID)
+			c := run.contacts.last(s.ID)
 			m.LastContact, m.Lag = c.at, st.LastIndex-min(st.LastIndex, c.match)
 		}
 		if s.Suffrage == raft.Voter {

@@ -68,6 +68,13 @@ func (c *contacts) reset() {
 	clear(c.peers)
 }
 
+// last returns when the peer was last heard, zero if not since the last reset.
+func (c *contacts) last(id raft.ServerID) contact {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.peers[id]
+}
+
 // of returns when the peer was last heard, at the earliest at the last reset.
 func (c *contacts) of(id raft.ServerID) contact {
 	c.mu.Lock()

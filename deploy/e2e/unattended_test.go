@@ -2,6 +2,8 @@ package e2e
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -31,6 +33,20 @@ func TestOneClockGivesASilentAgentUp(t *testing.T) {
 	f := subscribe(t, rest[0].daemon, client.Protobuf, nil)
 	ids := f.launch(dies.name, "there", 1, "sleep 1000")
 	f.in(mesos.TaskState_TASK_RUNNING, ids...)
+	job := filepath.Join(t.TempDir(), "job.json")
+	text := `{"id":"there","run":{"cmd":"sleep 1000","cpus":0.1,"mem":32,"disk":0,"placement":{"constraints":[{"attribute":"hostname","operator":"EQ","value":"` + dies.name + `"}]}}}`
+	if err := os.WriteFile(job, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	says := func(word string, args ...string) func() bool {
+		return func() bool {
+			out, err := rest[0].tries(args...)
+			return err == nil && strings.Contains(string(out), word)
+		}
+	}
+	rest[0].own("job", "run", job)
+	rest[0].own("job", "start", "there")
+	await(t, "the job to run", says("ACTIVE", "job", "show", "there"))
 	dies.kill()
 	died := time.Now()
 	second := settle(t, rest)
@@ -49,6 +65,8 @@ func TestOneClockGivesASilentAgentUp(t *testing.T) {
 		t.Errorf("given up %v after its death, and %v after the second leader's", time.Since(died), time.Since(changed))
 	}
 	await(t, "the log to say so", func() bool { return strings.Contains(rest[0].tail()+rest[1].tail(), `msg="agent given up`) })
+	await(t, "the job to have failed", says("FAILED", "job", "show", "there"))
+	await(t, "the agent to be named", says("unreachable", "agents"))
 	if n, err := third.daemon.Metric(t.Context(), "registrar/log/voters_silent"); err != nil || n != 1 {
 		t.Errorf("%v voters are silent, %v", n, err)
 	}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -10,12 +11,17 @@ import (
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
+	"muster/node/peers"
 	"muster/offers/mesos/master"
 )
 
 func agentsCommand() *cobra.Command {
 	return ask.Query("agents", "List the agents and what they offer", func(c *cobra.Command, nodes *client.Client) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_AGENTS)
+		if err != nil {
+			return err
+		}
+		away, err := unreachableAgents(c, nodes)
 		if err != nil {
 			return err
 		}
@@ -33,6 +39,7 @@ func agentsCommand() *cobra.Command {
 			for _, a := range r.GetGetAgents().GetRecoveredAgents() {
 				rows = append(rows, []string{a.GetId().GetValue(), a.GetHostname(), "awaited"})
 			}
+			rows = append(rows, away...)
 			out.Spare("API", "OFFERED")
 			out.Table([]string{"AGENT", "HOST", "STATE", "CPUS", "MEM MB", "DISK MB", "OFFERED", "API"}, rows)
 			for _, a := range r.GetGetAgents().GetAgents() {
@@ -42,6 +49,24 @@ func agentsCommand() *cobra.Command {
 			}
 		})
 	})
+}
+
+// unreachableAgents are rows for those that GET_AGENTS leaves out.
+func unreachableAgents(c *cobra.Command, nodes *client.Client) (rows [][]string, err error) {
+	view, err := resolve.Nodes(c.Context(), nodes)
+	if err != nil || !slices.ContainsFunc(view.Nodes, func(n peers.NodeView) bool { return !n.Alive }) {
+		return nil, err
+	}
+	state, err := resolve.AgentStates(c, nodes, view)
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range view.Nodes {
+		if !n.Alive && n.AgentID != "" && state(n) == resolve.Away {
+			rows = append(rows, []string{n.AgentID, n.Hostname, resolve.Away})
+		}
+	}
+	return rows, nil
 }
 
 func share(used, total float64) string {

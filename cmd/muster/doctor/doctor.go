@@ -376,12 +376,23 @@ func examineQuorum(c *cobra.Command, nodes *client.Client, view peers.NodesView)
 	switch {
 	case spare == 0 && len(q.Voters) > 1:
 		f.Verdict, f.Do = warning, "bring the silent voters back, or add nodes: one more failure stops the cluster"
+	case len(q.Voters) == 1 && len(view.Nodes) > 2 && alive(view) <= 2:
+		f.Verdict, f.Do = warning, "bring the silent nodes back, or add others: with three that run the cluster survives the loss of one"
 	case len(q.Voters) == 1 && len(view.Nodes) > 2:
 		f.Verdict, f.Do = warning, "wait some seconds: two of the other nodes are about to get a vote; `muster quorum` says why not"
 	case len(q.Voters) == 1:
 		f.Verdict, f.Do = warning, "with three nodes the cluster survives the loss of one"
 	}
 	return f
+}
+
+func alive(view peers.NodesView) (n int) {
+	for _, node := range view.Nodes {
+		if node.Alive {
+			n++
+		}
+	}
+	return n
 }
 
 // examineAgent asks the leader of this node's agent, if there is one.

@@ -13,6 +13,7 @@ import (
 	"muster/node/client"
 	"muster/node/services"
 	"muster/node/services/marathon"
+	"muster/offers/mesos"
 )
 
 const (
@@ -103,7 +104,11 @@ func progress(c *cobra.Command, nodes *client.Client, apps []string, told map[st
 // state is how much there is of a service.
 func state(a *marathon.App) string {
 	ready, old, unhealthy, cause := 0, 0, 0, ""
+	var silent []string
 	for _, t := range *a.Tasks {
+		if t.State == mesos.TaskState_TASK_UNREACHABLE.String() && !slices.Contains(silent, t.Host) {
+			silent = append(silent, t.Host)
+		}
 		if len(t.Health) > 0 && !t.Health[0].Alive {
 			unhealthy, cause = unhealthy+1, t.Health[0].LastFailureCause
 		}
@@ -117,6 +122,9 @@ func state(a *marathon.App) string {
 	text := fmt.Sprintf("%d of %d ready", ready, a.Instances)
 	if old > 0 {
 		text += fmt.Sprintf(", %d of the version before", old)
+	}
+	if len(silent) > 0 {
+		text += "; unreachable on " + strings.Join(silent, ", ")
 	}
 	if why := services.Unhealthy(unhealthy, a.Instances, cause); why != "" {
 		return text + "; " + why

@@ -27,6 +27,12 @@ func listCommand() *cobra.Command {
 		return output.Show(c, all.Apps, func(out *output.Printer) {
 			var rows [][]string
 			for _, a := range all.Apps {
+				ready := 0
+				for _, t := range *a.Tasks {
+					if t.Ready(a.App) {
+						ready++
+					}
+				}
 				status := "runs"
 				switch text, waits := why[a.ID]; {
 				case waits:
@@ -37,12 +43,8 @@ func listCommand() *cobra.Command {
 					status = "-"
 				case a.Unhealthy > 0:
 					status = "is unhealthy: " + state(&a)
-				}
-				ready := 0
-				for _, t := range *a.Tasks {
-					if t.Ready(a.App) {
-						ready++
-					}
+				case ready < a.Instances:
+					status = "runs: " + state(&a)
 				}
 				rows = append(rows, []string{a.ID, fmt.Sprintf("%d/%d", ready, a.Instances), output.Since(parse(a.VersionInfo.LastConfigChange)), status})
 			}
