@@ -66,10 +66,12 @@ func TestOneClockGivesASilentAgentUp(t *testing.T) {
 	}
 	await(t, "the log to say so", func() bool { return strings.Contains(rest[0].tail()+rest[1].tail(), `msg="agent given up`) })
 	await(t, "the job to have failed", says("FAILED", "job", "show", "there"))
-	await(t, "the agent to be named", says("unreachable", "agents"))
+	await(t, "the agent to be named", says("given up or gone: "+dies.name, "agents"))
 	if n, err := third.daemon.Metric(t.Context(), "registrar/log/voters_silent"); err != nil || n != 1 {
 		t.Errorf("%v voters are silent, %v", n, err)
 	}
+	dies.begin()
+	await(t, "the job's task to be ended when it is back", says("KILLED", "tasks", "--all"))
 }
 
 func TestABurstHoldsUpNobodyElse(t *testing.T) {

@@ -367,6 +367,29 @@ func TestATaskOfAnAgentThatIsGivenUpIsStartedAgain(t *testing.T) {
 	w.is("a", "1 runs with 1 tasks, 0 succeeded, 0 failed")
 }
 
+func TestANewLeaderListensForTasksThatWereGivenUp(t *testing.T) {
+	w := newWorld(t, nightly+"}")
+	idle := func() bool {
+		s, err := New([32]byte{}, w.entries)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s.Idle()
+	}
+	if !idle() {
+		t.Error("it subscribes before anything has run")
+	}
+	if _, err := w.s.Start(w.now, "nightly"); err != nil {
+		t.Fatal(err)
+	}
+	w.settle()
+	w.ends(mesos.TaskState_TASK_UNREACHABLE)
+	w.is("nightly", "0 runs with 0 tasks, 0 succeeded, 1 failed")
+	if idle() {
+		t.Error("it would not hear that the task is back")
+	}
+}
+
 func TestWrongDefinitionsNameTheField(t *testing.T) {
 	for text, field := range map[string]string{
 		`{"id":"A b","run":{"cmd":"x","cpus":1,"mem":32,"disk":0}}`:                                                 "/id",

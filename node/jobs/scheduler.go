@@ -82,8 +82,18 @@ func (s *Scheduler) Framework() *mesos.FrameworkInfo {
 	return info
 }
 
-// Idle: no run has ever needed a framework.
-func (s *Scheduler) Idle() bool { return !s.subscribed && len(s.runs) == 0 }
+// Idle: no run needs a framework, and none has failed, whose task may come back.
+func (s *Scheduler) Idle() bool {
+	if s.subscribed || len(s.runs) > 0 {
+		return false
+	}
+	for _, j := range s.jobs {
+		if j.history.Failures > 0 {
+			return false
+		}
+	}
+	return true
+}
 
 // Handle takes an event of the framework's subscription.
 func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {

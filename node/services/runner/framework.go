@@ -80,6 +80,8 @@ func (f *framework[C, E]) handle(ctx context.Context, s *client.Session, e *sche
 				return err
 			}
 			f.r.id.Store(id)
+		} else { // a task that the Core has given up may have come back while nobody listened
+			f.call(ctx, &scheduler.Call{Type: scheduler.Call_RECONCILE.Enum(), Reconcile: &scheduler.Call_Reconcile{}})
 		}
 	case scheduler.Event_UPDATE:
 		status := e.GetUpdate().GetStatus()
