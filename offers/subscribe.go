@@ -237,6 +237,7 @@ func (m *Master) begin(f *cluster.Framework, greet bool) {
 	m.Sessions.Flush(s)
 	m.Dirty.Framework(f)
 	m.activate(f)
+	m.InheritSilence(f)
 	m.resumed(f)
 	m.tellAgents(f)
 }

@@ -57,10 +57,7 @@ func (m *Master) resume(l *cluster.Connection, msg *protocol.Subscribe) {
 	m.demand(f, msg.GetRequests())
 	stored := m.Registry.Framework(f.ID)
 	if stored.GetSessionId() == s.ID && stored.Deadline == nil {
-		if m.begin(f, false); stored.GetSilentSessionId() == s.ID && m.Config.OfferTimeout > 0 {
-			m.BeginSilence(f)
-			f.Ignoring = m.Now.Add(-m.Config.OfferTimeout) // it has had its time under the leader before
-		}
+		m.begin(f, false)
 		return
 	}
 	m.proposeConnected(f, s, false)

@@ -23,7 +23,7 @@ type silence struct {
 	Over  *timers.Timer // armed while others come first
 }
 
-// BeginSilence takes in that a framework has let an offer expire, under this leader or one before.
+// BeginSilence takes in that a framework has let an offer expire.
 func (c *Cluster) BeginSilence(f *Framework) {
 	s := &f.Silence
 	if s.Lasts == 0 {
@@ -40,6 +40,18 @@ func (c *Cluster) BeginSilence(f *Framework) {
 	}
 }
 
+// InheritSilence goes on with what the registry says of a framework's stream.
+func (c *Cluster) InheritSilence(f *Framework) {
+	if c.recordedSilent(f) && c.Config.OfferTimeout > 0 {
+		c.BeginSilence(f)
+		f.Ignoring, f.LastHeld = c.Now.Add(-c.Config.OfferTimeout), c.Now // it has had its time
+	}
+}
+
+func (c *Cluster) recordedSilent(f *Framework) bool {
+	return f.Session != nil && c.Registry.Framework(f.ID).GetSilentSessionId() == f.Session.ID
+}
+
 // OfferAnswered takes in that a framework has accepted or declined an offer, which it holds no more.
 func (c *Cluster) OfferAnswered(f *Framework) {
 	c.EndSilence(f)
@@ -50,7 +62,7 @@ func (c *Cluster) OfferAnswered(f *Framework) {
 
 // EndSilence gives a framework the place again that its share gives it.
 func (c *Cluster) EndSilence(f *Framework) {
-	if f.Silence.Lasts > 0 {
+	if f.Silence.Lasts > 0 || c.recordedSilent(f) {
 		c.recordSilence(f, nil)
 	}
 	c.Timers.Stop(f.Silence.Over)
