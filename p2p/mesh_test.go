@@ -134,7 +134,7 @@ func TestListenerAccepts(t *testing.T) {
 	}
 }
 
-// A leader announces itself when its voters change, and every two seconds; of two at once neither is
+// A leader announces itself when its voters change, and every few seconds; of two at once neither is
 // taken for another leader's, after which it would fall silent.
 func TestALeaderMayAnnounceItselfTwiceAtOnce(t *testing.T) {
 	c := p2ptest.New(t, 1, loud)

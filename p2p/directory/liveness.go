@@ -32,7 +32,7 @@ func (d *Directory) judged(e *entry, now time.Time) bool {
 
 // Silent are those that this node, which leads and so is connected with all, has ceased to
 // hear, for as long as others may still take them for alive. So all know of a machine that lost its
-// power some 2 s after the leader does. Of those beyond maxSilent they know after 2.5 announcements of
+// power up to 4 s after the leader does. Of those beyond maxSilent they know after 2.5 announcements of
 // records: 75 s with up to 300 nodes, 250 s with 1,000. That others dial whom the leader misses, to see
 // for themselves, was left out: a thousand nodes would all do so at once.
 func (d *Directory) Silent(now time.Time) (all []identity.PeerID) {

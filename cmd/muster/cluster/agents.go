@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -11,17 +12,12 @@ import (
 	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
-	"muster/node/peers"
 	"muster/offers/mesos/master"
 )
 
 func agentsCommand() *cobra.Command {
 	return ask.Query("agents", "List the agents and what they offer", func(c *cobra.Command, nodes *client.Client) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_AGENTS)
-		if err != nil {
-			return err
-		}
-		away, err := unreachableAgents(c, nodes)
 		if err != nil {
 			return err
 		}
@@ -39,9 +35,11 @@ func agentsCommand() *cobra.Command {
 			for _, a := range r.GetGetAgents().GetRecoveredAgents() {
 				rows = append(rows, []string{a.GetId().GetValue(), a.GetHostname(), "awaited"})
 			}
-			rows = append(rows, away...)
 			out.Spare("API", "OFFERED")
 			out.Table([]string{"AGENT", "HOST", "STATE", "CPUS", "MEM MB", "DISK MB", "OFFERED", "API"}, rows)
+			if names := silentNodes(c, nodes, rows); len(names) > 0 {
+				out.Line("\nSilent, and given up or gone: %s. `muster nodes` tells more.", strings.Join(names, ", "))
+			}
 			for _, a := range r.GetGetAgents().GetAgents() {
 				for _, why := range a.GetWithheld() {
 					out.Line("\n%s has less than it could: %s", a.GetAgentInfo().GetHostname(), why)
@@ -51,22 +49,15 @@ func agentsCommand() *cobra.Command {
 	})
 }
 
-// unreachableAgents are rows for those that GET_AGENTS leaves out.
-func unreachableAgents(c *cobra.Command, nodes *client.Client) (rows [][]string, err error) {
-	view, err := resolve.Nodes(c.Context(), nodes)
-	if err != nil || !slices.ContainsFunc(view.Nodes, func(n peers.NodeView) bool { return !n.Alive }) {
-		return nil, err
-	}
-	state, err := resolve.AgentStates(c, nodes, view)
-	if err != nil {
-		return nil, err
-	}
+// silentNodes names those whose agents are not among the rows: GET_AGENTS leaves unreachable ones out.
+func silentNodes(c *cobra.Command, nodes *client.Client, rows [][]string) (names []string) {
+	view, _ := resolve.Nodes(c.Context(), nodes) // who may not see the nodes has the agents all the same
 	for _, n := range view.Nodes {
-		if !n.Alive && n.AgentID != "" && state(n) == resolve.Away {
-			rows = append(rows, []string{n.AgentID, n.Hostname, resolve.Away})
+		if !n.Alive && n.AgentID != "" && !slices.ContainsFunc(rows, func(row []string) bool { return row[0] == n.AgentID }) {
+			names = append(names, n.Name)
 		}
 	}
-	return rows, nil
+	return names
 }
 
 func share(used, total float64) string {
