@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync/atomic"
+	"sync"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -35,7 +35,27 @@ type incoming struct {
 	log     hclog.Logger
 	term    func() uint64 // of this node
 	calls   chan raft.RPC
-	beat    atomic.Pointer[func(raft.RPC)]
+
+	beating sync.RWMutex   // read-locked while beat runs
+	beat    func(raft.RPC) // nil while raft does not run
+}
+
+// setBeat returns when the handler before has ended. It runs on a stream's goroutine, for which raft's Shutdown
+// does not wait, and panics if it stores a term when the log is closed.
+func (in *incoming) setBeat(f func(raft.RPC)) {
+	in.beating.Lock()
+	defer in.beating.Unlock()
+	in.beat = f
+}
+
+// passBeat says whether raft runs.
+func (in *incoming) passBeat(rpc raft.RPC) bool {
+	in.beating.RLock()
+	defer in.beating.RUnlock()
+	if in.beat != nil {
+		in.beat(rpc)
+	}
+	return in.beat != nil
 }
 
 // serve reads the streams that peers open until there are no more.
@@ -79,11 +99,9 @@ func (in *incoming) pass(rpc raft.RPC) (response raft.RPCResponse, ok bool) {
 	responses := make(chan raft.RPCResponse, 1)
 	rpc.RespChan = responses
 	if entries, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && isHeartbeat(entries) {
-		beat := in.beat.Load()
-		if beat == nil {
-			return raft.RPCResponse{Error: errors.New("raft does not run yet")}, true
+		if !in.passBeat(rpc) {
+			return raft.RPCResponse{Error: errors.New("raft does not run")}, true
 		}
-		(*beat)(rpc)
 	} else {
 		if bid, ok := rpc.Command.(*raft.RequestVoteRequest); ok && bid.LeadershipTransfer && in.streams.bid != nil {
 			in.streams.bid(bid.LastLogIndex)

@@ -8,7 +8,10 @@ import (
 	"log/slog"
 	"math"
 	"net"
+	"runtime"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -164,4 +167,32 @@ func FuzzRequest(f *testing.F) {
 			}
 		}
 	})
+}
+
+// The log is closed next, and a heartbeat of a new term writes to it.
+func TestRaftsEndWaitsForAHeartbeatUnderWay(t *testing.T) {
+	in, entered, goOn := new(incoming), make(chan struct{}), make(chan struct{})
+	var closed atomic.Bool
+	in.setBeat(func(raft.RPC) {
+		close(entered)
+		<-goOn
+		if closed.Load() {
+			t.Error("it writes to a log that is closed")
+		}
+	})
+	var both sync.WaitGroup
+	both.Go(func() { in.passBeat(raft.RPC{}) })
+	<-entered
+	both.Go(func() {
+		in.setBeat(nil)
+		closed.Store(true)
+	})
+	for !closed.Load() && in.beating.TryRLock() { // until the end waits, or has not
+		in.beating.RUnlock()
+		runtime.Gosched()
+	}
+	close(goOn)
+	if both.Wait(); in.passBeat(raft.RPC{}) {
+		t.Error("a heartbeat is taken after the end")
+	}
 }

@@ -86,6 +86,7 @@ func (q *Quorum) attempt(ctx context.Context, front *front) (again bool, err err
 		stopped := r.Shutdown()
 		// A peer that hangs must not delay the end: cut all streams first.
 		err = errors.Join(err, streams.Close(), stopped.Error())
+		trans.SetHeartbeatHandler(nil)
 		if !errors.Is(err, ErrStorage) {
 			err = errors.Join(err, store.noteHeld(applied))
 		}

@@ -58,7 +58,7 @@ func (c *contacts) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raf
 }
 
 // SetHeartbeatHandler is told heartbeats past the queue of the other requests.
-func (c *contacts) SetHeartbeatHandler(f func(raft.RPC)) { c.incoming.beat.Store(&f) }
+func (c *contacts) SetHeartbeatHandler(f func(raft.RPC)) { c.incoming.setBeat(f) }
 
 // reset forgets all: a new leader gives every member the full time to answer.
 func (c *contacts) reset() {
