@@ -110,14 +110,15 @@ var mayImport = map[string][]string{
 	"node/recordio": {},
 	"node/pages":    {},
 
-	"node/jobs":              {"node/services", "offers/mesos", "offers/registry", "offers/resource"},
-	"node/jobs/cron":         {},
-	"node/jobs/metronome":    {"node/jobs", "node/services", "node/api/listing"},
-	"node/services/changes":  {"offers/registry"},
-	"node/services":          {"offers/acl", "offers/mesos", "offers/registry", "offers/resource", "offers/timers"},
-	"node/services/app":      {},
-	"node/services/runner":   {"node/client", "offers/mesos", "offers/registry"},
-	"node/services/marathon": {"node/services", "node/client", "node/api/listing", "offers/registry"},
+	"node/frameworks/app":               {},
+	"node/frameworks/placement":         {"node/frameworks/app", "offers/acl", "offers/capability", "offers/mesos", "offers/resource", "offers/validate"},
+	"node/frameworks/runner":            {"node/client", "offers/mesos", "offers/registry"},
+	"node/frameworks/runner/driver":     {"offers/acl", "offers/mesos", "offers/registry", "offers/validate"},
+	"node/frameworks/services":          {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/registry", "offers/resource", "offers/timers"},
+	"node/frameworks/services/marathon": {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "offers/registry"},
+	"node/frameworks/jobs":              {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/frameworks/services", "offers/mesos", "offers/registry", "offers/resource", "offers/timers"},
+	"node/frameworks/jobs/cron":         {},
+	"node/frameworks/jobs/metronome":    {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/jobs", "node/api/listing"},
 
 	"node/client":     {"node/recordio", "offers/mesos"},
 	"node/variables":  {"offers/registry"},
@@ -139,7 +140,10 @@ var onlyIn = map[string]string{
 }
 
 // pureFolders decide without doing; offers with all that is below it.
-var pureFolders = []string{"offers", "telemetry/estimate", "node/services", "node/services/app", "node/services/changes", "node/jobs", "node/jobs/cron"}
+var pureFolders = []string{
+	"offers", "telemetry/estimate", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver",
+	"node/frameworks/services", "node/frameworks/jobs", "node/frameworks/jobs/cron",
+}
 
 // pure lists the packages that pureFolders may use: none of them does I/O, reads a
 // clock or starts a goroutine. Generated code may use what it needs.

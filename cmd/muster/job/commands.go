@@ -16,7 +16,7 @@ import (
 	"muster/cmd/muster/service"
 	"muster/cmd/muster/tasks"
 	"muster/node/client"
-	"muster/node/jobs"
+	"muster/node/frameworks/jobs"
 )
 
 // Commands are those of this package.

@@ -15,8 +15,8 @@ import (
 	"muster/cmd/muster/ask"
 	"muster/cmd/muster/output"
 	"muster/node/client"
-	"muster/node/services/app"
-	"muster/node/services/marathon"
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/services/marathon"
 )
 
 // Commands are those of this package.

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/node/client"
-	"muster/node/services"
-	"muster/node/services/marathon"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/marathon"
 	"muster/offers/mesos"
 )
 

@@ -13,8 +13,8 @@ import (
 	"muster/cmd/muster/ask"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
-	"muster/node/services"
-	"muster/node/services/marathon"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/marathon"
 )
 
 func logsCommand() *cobra.Command {

@@ -18,7 +18,7 @@ import (
 	"muster/cmd/muster/ask"
 	"muster/cmd/muster/output"
 	"muster/node/client"
-	"muster/node/services/marathon"
+	"muster/node/frameworks/services/marathon"
 	"muster/offers/mesos"
 )
 

@@ -12,7 +12,7 @@ import (
 	"muster/cmd/muster/ask"
 	"muster/cmd/muster/output"
 	"muster/node/client"
-	"muster/node/services/marathon"
+	"muster/node/frameworks/services/marathon"
 )
 
 func listCommand() *cobra.Command {

@@ -224,7 +224,7 @@ export interface JobRow {
   zone?: string;
 }
 
-// What the services' API tells, which is Marathon's: see node/services/marathon/views.go.
+// What the services' API tells, which is Marathon's: see node/frameworks/services/marathon/views.go.
 export interface App {
   id: string;
   cmd?: string;
@@ -268,7 +268,7 @@ export interface Deployment {
   currentStep: number; // from 1
 }
 
-// What the jobs' API tells, which is Metronome's: see node/jobs/metronome/views.go.
+// What the jobs' API tells, which is Metronome's: see node/frameworks/jobs/metronome/views.go.
 export interface Job {
   id: string;
   description?: string;

@@ -1,0 +1,2 @@
+// Package driver collects what a scheduler wants stored, until it is.
+package driver

@@ -1,0 +1,165 @@
+package marathon
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+
+	"muster/node/client"
+	"muster/node/frameworks/runner"
+	"muster/node/frameworks/services"
+	"muster/offers/registry"
+)
+
+// served is the API of a scheduler that leads, and is never offered anything.
+func served(t *testing.T) *httptest.Server {
+	leads := make(chan struct{})
+	var mu sync.Mutex
+	stored := registry.NewState()
+	offline := roundTripper(func(*http.Request) (*http.Response, error) { return nil, errors.New("there is no cluster") })
+	node, err := client.New(client.Config{Address: "127.0.0.1", Transport: offline})
+	if err != nil {
+		t.Fatal(err)
+	}
+	run := runner.New(runner.Config[*services.Scheduler, services.Event]{
+		Store: services.Store, Node: node, Publish: func([]services.Event) {},
+		New: func(entries map[string][]byte) (*services.Scheduler, error) {
+			close(leads)
+			return services.New([32]byte{}, entries)
+		},
+		Entries: func() map[string][]byte {
+			mu.Lock()
+			defer mu.Unlock()
+			return stored.Entries(services.Store)
+		},
+		Propose: func(op *registry.Op, done func(error)) {
+			mu.Lock()
+			defer mu.Unlock()
+			done(stored.Apply(op))
+		},
+	})
+	var running sync.WaitGroup
+	running.Go(func() { run.Lead(t.Context()) })
+	t.Cleanup(running.Wait) // the context ends before
+	<-leads
+	s := httptest.NewServer(New(run, Info{Leader: "127.0.0.1:5050", Port: 5050}))
+	t.Cleanup(s.Close)
+	return s
+}
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// Clients go by the codes, and by a few words and fields.
+func TestAnswers(t *testing.T) {
+	s := served(t)
+	for _, c := range []struct {
+		call, body string
+		code       int
+		holds      string
+	}{
+		{"GET /ping", "", 200, "pong"},
+		{"GET /v2/apps", "", 200, `{"apps":[]}`},
+		{"POST /v2/apps", `{"id":"/shop/web","cmd":"x","instances":2,"labels":{"a":"b"}}`, 201, `"deployments":[{"id":"`},
+		{"POST /v2/apps/", `{"id":"/shop/web","cmd":"x"}`, 409, `already exists`},
+		{"POST /v2/apps", `{"id":"/shop/web`, 400, `"message":"Invalid JSON"`},
+		{"POST /v2/apps", `{"id":"/a","cmd":"x","cpus":-1}`, 422, `{"path":"/cpus","errors":[`},
+		{"GET /v2/apps/shop/web", "", 200, `"tasksRunning":0`},
+		{"GET /v2/apps/shop/web/tasks", "", 200, `{"tasks":[]}`},
+		{"GET /v2/apps/shop/*", "", 200, `{"*":[{"id":"/shop/web"`},
+		{"GET /v2/apps/none", "", 404, `"message":"App '/none' does not exist"`},
+		{"GET /v2/apps?label=a%3D%3Db", "", 200, `"id":"/shop/web"`},
+		{"GET /v2/apps?label=a+notin+(b,c)", "", 200, `{"apps":[]}`},
+		{"GET /v2/apps?label=a%3D%3D%3D", "", 200, `{"apps":[]}`},
+		{"GET /v2/apps?label=(", "", 400, `label`},
+		{"PUT /v2/apps/shop/web", `{"instances":3}`, 409, `"deployments":[{"id":"`},
+		{"PUT /v2/apps/shop/web?force=True", `{"instances":3}`, 200, `"deploymentId"`},
+		{"GET /v2/apps/shop/web/versions", "", 200, `{"versions":["`},
+		{"PATCH /v2/apps/none", `{"instances":3}`, 404, `does not exist`},
+		{"PUT /v2/apps?dryRun=true", `[{"id":"/shop/db","cmd":"x"}]`, 200, `{"action":"StartApplication","app":"/shop/db"}`},
+		{"GET /v2/deployments", "", 200, `"currentActions":[{"action":"ScaleApplication","app":"/shop/web"`},
+		{"DELETE /v2/deployments/none", "", 404, ``},
+		{"GET /v2/queue", "", 200, `"count":3`},
+		{"GET /v2/groups/shop", "", 200, `"apps":[{"id":"/shop/web"`},
+		{"GET /v2/groups/none", "", 404, ``},
+		{"PUT /v2/groups/shop?force=true", `{"scaleBy":1.5}`, 200, `"version"`},
+		{"GET /v2/apps/shop/web", "", 200, `"instances":5`},
+		{"PUT /v2/apps?dryRun=true", `[{"id":"/all","groups":[{"id":"a","dependencies":["../b"],"apps":[{"id":"web","cmd":"x"}]},{"id":"b","apps":[{"id":"db","cmd":"x"}]}]}]`, 200, `{"actions":[{"action":"ScaleApplication","app":"/all/b/db"}]},{"actions":[{"action":"ScaleApplication","app":"/all/a/web"}]}`},
+		{"GET /muster/v1/browse/services?search=WEB&state=waits", "", 200, `"id":"/shop/web","state":"waits","why":"no node has been offered yet`},
+		{"GET /muster/v1/browse/services?limit=0", "", 200, `{"total":1,"matched":1,"states":{"waits":1},"rows":[]}`},
+		{"GET /muster/v1/browse/services?sort=colour", "", 400, `colour`},
+		{"GET /muster/v1/browse/service?id=/shop/web", "", 200, `"ready":0,"instances":5`},
+		{"GET /muster/v1/browse/service?id=/none", "", 404, `does not exist`},
+		{"GET /muster/v1/browse/instances?service=/shop/web", "", 200, `"rows":[]`},
+		{"HEAD /v2/pods", "", 200, ``},
+		{"POST /v2/pods", `{"id":"/shop/pod","containers":[{"name":"a","exec":{"command":{"shell":"x"}},"resources":{"cpus":0.1,"mem":32}}]}`, 201, `"scaling":{"kind":"fixed","instances":1}`},
+		{"POST /v2/pods", `{"id":"/shop/pod","containers":[{"name":"a","exec":{"command":{"shell":"x"}},"resources":{"cpus":0.1,"mem":32}}]}`, 409, `already exists`},
+		{"POST /v2/pods", `{"id":"/p","containers":[{"name":"a","resources":{"cpus":0.1,"mem":32}}]}`, 422, `{"path":"/containers(0)","errors":[`},
+		{"GET /v2/pods", "", 200, `[{"id":"/shop/pod"`},
+		{"GET /v2/pods/shop/pod", "", 200, `{"id":"/shop/pod"`},
+		{"GET /v2/pods/shop/pod::status", "", 200, `"status":"DEGRADED"`},
+		{"GET /v2/pods::status", "", 200, `[{"id":"/shop/pod"`},
+		{"GET /v2/pods/shop/pod::versions", "", 200, `["20`},
+		{"DELETE /v2/pods/shop/pod::instances/none", "", 404, `does not exist`},
+		{"PUT /v2/pods/shop/other", `{"id":"/shop/pod","containers":[{"name":"a","exec":{"command":{"shell":"x"}},"resources":{"cpus":0.1,"mem":32}}]}`, 400, `is not`},
+		{"GET /v2/apps/shop/pod", "", 404, `does not exist`},
+		{"GET /v2/apps/shop/pod?pods=true", "", 200, `"pod":{"containers"`},
+		{"PUT /v2/apps/shop/pod?pods=true&force=true", `{"instances":-1}`, 422, `"path":"/instances"`},
+		{"PUT /v2/apps/shop/pod?pods=true&force=true", `{"instances":1.5}`, 422, `"path":"/instances"`},
+		{"GET /v2/groups/shop", "", 200, `"pods":[{"id":"/shop/pod"`},
+		{"GET /v2/deployments", "", 200, `"affectedPods":["/shop/pod"]`},
+		{"GET /v2/queue", "", 200, `"pod":{"id":"/shop/pod"`},
+		{"DELETE /v2/pods/shop/pod?force=true", "", 202, ``},
+		{"GET /v2/pods/shop/pod", "", 404, ``},
+		{"GET /v2/events", "", 405, ``},
+		{"GET /v2/leader", "", 200, `{"leader":"127.0.0.1:5050"}`},
+		{"DELETE /v2/groups/shop?force=true", "", 200, `"deploymentId"`},
+		{"GET /v2/apps", "", 200, `{"apps":[]}`},
+		{"GET /v2/none", "", 404, `"message"`},
+	} {
+		method, path, _ := strings.Cut(c.call, " ")
+		r, err := http.NewRequest(method, s.URL+path, strings.NewReader(c.body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer, err := s.Client().Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, err := io.ReadAll(answer.Body)
+		if err != nil || answer.Body.Close() != nil {
+			t.Fatal(err)
+		}
+		if answer.StatusCode != c.code || !strings.Contains(string(text), c.holds) || len(text) > 0 && path != "/ping" && !json.Valid(text) {
+			t.Errorf("%s %s\ngot %d %s\nwant %d %s", c.call, c.body, answer.StatusCode, text, c.code, c.holds)
+		}
+	}
+}
+
+// Who comes again has what he missed.
+func TestEventsAreReplayed(t *testing.T) {
+	s := newStream()
+	s.add("a", map[string]any{})
+	s.add("b", map[string]any{})
+	all, _, _ := s.after(0)
+	if len(all) != 2 || all[0].kind != "a" || all[0].id >= all[1].id {
+		t.Fatalf("%+v", all)
+	}
+	rest, more, ok := s.after(all[0].id)
+	if len(rest) != 1 || rest[0].kind != "b" || !ok {
+		t.Errorf("%+v", rest)
+	}
+	for range 2 * keptEvents {
+		s.add("c", map[string]any{})
+	}
+	<-more
+	if _, _, ok := s.after(all[0].id); ok {
+		t.Error("it is not told that events are lost")
+	}
+}

@@ -1,0 +1,185 @@
+package marathon
+
+import (
+	"fmt"
+	"strconv"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/services"
+)
+
+// PodStatus is what is so of a pod.
+type PodStatus struct {
+	ID           string        `json:"id"`
+	Spec         app.PodForm   `json:"spec"`
+	Status       string        `json:"status"` // STABLE, DEGRADED, TERMINAL
+	StatusSince  string        `json:"statusSince"`
+	Message      string        `json:"message,omitempty"`
+	Instances    []PodInstance `json:"instances"`
+	Terminations []Termination `json:"terminationHistory"`
+	LastUpdated  string        `json:"lastUpdated"`
+	LastChanged  string        `json:"lastChanged"`
+}
+
+// Termination is how an instance has ended by itself.
+type Termination struct {
+	Instance   string `json:"instanceID"`
+	Terminated string `json:"terminatedAt"`
+	Message    string `json:"message"`
+}
+
+// PodInstance is one of a pod.
+type PodInstance struct {
+	ID          string         `json:"id"`
+	Status      string         `json:"status"` // PENDING, STAGING and those of the pod
+	StatusSince string         `json:"statusSince"`
+	Hostname    string         `json:"agentHostname"`
+	AgentID     string         `json:"agentId"`
+	Resources   app.Amounts    `json:"resources"`
+	Networks    []PodNetwork   `json:"networks"`
+	Spec        string         `json:"specReference"`
+	Containers  []PodContainer `json:"containers"`
+	LastUpdated string         `json:"lastUpdated"`
+	LastChanged string         `json:"lastChanged"`
+}
+
+// PodNetwork is one that an instance is in.
+type PodNetwork struct {
+	Name      string   `json:"name,omitempty"`
+	Addresses []string `json:"addresses"`
+}
+
+// PodContainer is one of an instance.
+type PodContainer struct {
+	Name        string           `json:"name"`
+	Status      string           `json:"status"`
+	StatusSince string           `json:"statusSince"`
+	ContainerID string           `json:"containerId"`
+	Endpoints   []EndpointStatus `json:"endpoints"`
+	Conditions  []Condition      `json:"conditions"`
+	Termination *Ended           `json:"termination,omitempty"`
+	LastUpdated string           `json:"lastUpdated"`
+	LastChanged string           `json:"lastChanged"`
+}
+
+// EndpointStatus is where an endpoint is reached.
+type EndpointStatus struct {
+	Name     string `json:"name"`
+	HostPort uint64 `json:"allocatedHostPort,omitempty"`
+	Healthy  *bool  `json:"healthy,omitempty"`
+}
+
+// Condition is a fact of a container: "healthy".
+type Condition struct {
+	Name        string `json:"name"`
+	Value       string `json:"value"`
+	Reason      string `json:"reason,omitempty"`
+	LastChanged string `json:"lastChanged"`
+	LastUpdated string `json:"lastUpdated"`
+}
+
+// Ended is how a container has.
+type Ended struct {
+	ExitCode *int   `json:"exitCode,omitempty"`
+	Message  string `json:"message,omitempty"`
+}
+
+func podStatusOf(st services.Status) PodStatus {
+	v := PodStatus{
+		ID: st.App.ID, Spec: st.App.PodForm(), Status: "DEGRADED", StatusSince: st.App.Version, Instances: []PodInstance{}, Terminations: []Termination{},
+		LastUpdated: st.App.Version, LastChanged: st.App.VersionInfo.LastConfigChange,
+	}
+	for _, i := range st.Instances {
+		one := podInstanceOf(st.App, i)
+		v.Instances = append(v.Instances, one)
+		v.StatusSince = max(v.StatusSince, one.StatusSince)
+	}
+	v.LastUpdated = v.StatusSince
+	switch {
+	case st.App.Instances == 0 && len(st.Instances) == 0:
+		v.Status = "TERMINAL"
+	case st.Ready >= st.App.Instances:
+		v.Status = "STABLE"
+	case st.Until.After(st.Since) && st.LastFailure != nil:
+		v.Message = "the next start is delayed after failures: " + st.LastFailure.Message
+	case st.Waiting > 0 && len(st.Refusals) > 0:
+		v.Message = fmt.Sprintf("%d to start, but not on %s: %s", st.Waiting, st.Refusals[0].Host, st.Refusals[0].Text)
+	case st.Waiting > 0:
+		v.Message = fmt.Sprintf("%d to start", st.Waiting)
+	}
+	if f := st.LastFailure; f != nil {
+		instance := services.Instance{Task: f.Task}
+		v.Terminations = append(v.Terminations, Termination{instance.ID(), app.Timestamp(f.Time), f.Message})
+	}
+	return v
+}
+
+func podInstanceOf(a *app.App, i services.Instance) PodInstance {
+	v := PodInstance{
+		ID: i.ID(), Status: "STABLE", Hostname: i.Host, AgentID: i.Agent, Resources: app.Amounts{CPUs: a.CPUs, Mem: a.Mem, Disk: a.Disk, GPUs: a.GPUs},
+		Networks: []PodNetwork{}, Spec: "/v2/pods" + i.Service + "::versions/" + i.Version, Containers: []PodContainer{},
+	}
+	for _, n := range a.Networks {
+		v.Networks = append(v.Networks, PodNetwork{n.Name, append([]string{}, i.Addresses...)})
+	}
+	since, port := i.Staged, 0
+	for n, m := range i.Members {
+		var endpoints []app.Endpoint
+		if n < len(a.Pod.Containers) && a.Pod.Containers[n].Name == m.Name { // else it is of an earlier definition
+			endpoints = a.Pod.Containers[n].Endpoints
+		}
+		v.Containers = append(v.Containers, podContainerOf(m, i, endpoints, port))
+		port += len(endpoints)
+		if m.Since.After(since) {
+			since = m.Since
+		}
+	}
+	switch state := i.State; {
+	case !i.Killed.IsZero():
+		v.Status = "TERMINAL"
+	case state == "TASK_STAGING" || state == "TASK_STARTING":
+		v.Status = "STAGING"
+	case state != "TASK_RUNNING", i.Healthy != nil && !*i.Healthy, !i.Unreachable.IsZero(), anyOver(i):
+		v.Status = "DEGRADED"
+	}
+	v.StatusSince = app.Timestamp(since)
+	v.LastUpdated, v.LastChanged = v.StatusSince, v.StatusSince
+	return v
+}
+
+func anyOver(i services.Instance) bool {
+	for _, m := range i.Members {
+		if m.Over() {
+			return true
+		}
+	}
+	return false
+}
+
+func podContainerOf(m services.Member, i services.Instance, endpoints []app.Endpoint, port int) PodContainer {
+	since := m.Since
+	if since.IsZero() {
+		since = i.Staged
+	}
+	stamp := app.Timestamp(since)
+	v := PodContainer{
+		Name: m.Name, Status: m.State, StatusSince: stamp, ContainerID: m.Task, Endpoints: []EndpointStatus{}, Conditions: []Condition{}, LastUpdated: stamp, LastChanged: stamp,
+	}
+	for n, e := range endpoints {
+		one := EndpointStatus{Name: e.Name, Healthy: m.Healthy}
+		if port+n < len(i.Ports) {
+			one.HostPort = i.Ports[port+n]
+		}
+		v.Endpoints = append(v.Endpoints, one)
+	}
+	if m.Healthy != nil {
+		v.Conditions = append(v.Conditions, Condition{"healthy", strconv.FormatBool(*m.Healthy), m.Message, stamp, stamp})
+	}
+	if m.Over() {
+		v.Termination = &Ended{Message: m.Message}
+		if m.State == "TASK_FINISHED" {
+			v.Termination.ExitCode = new(int)
+		}
+	}
+	return v
+}

@@ -1,0 +1,147 @@
+package marathon
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/services"
+)
+
+// QueueItem is a service that waits to start instances.
+type QueueItem struct {
+	App   *App         `json:"app,omitempty"`
+	Pod   *app.PodForm `json:"pod,omitempty"`
+	Count int          `json:"count"`
+	Role  string       `json:"role,omitempty"` // marathon-python knows no such field
+	Since string       `json:"since"`
+	Delay struct {
+		TimeLeft int  `json:"timeLeftSeconds"`
+		Overdue  bool `json:"overdue"`
+	} `json:"delay"`
+	Summary OffersSummary `json:"processedOffersSummary"`
+	Unused  []UnusedOffer `json:"lastUnusedOffers,omitempty"`
+}
+
+// ID is that of the app or pod.
+func (q QueueItem) ID() string {
+	if q.Pod != nil {
+		return q.Pod.ID
+	}
+	return q.App.ID
+}
+
+// OffersSummary says what has become of the offers since it waits.
+type OffersSummary struct {
+	Processed     int            `json:"processedOffersCount"`
+	Unused        int            `json:"unusedOffersCount"`
+	LastUnused    string         `json:"lastUnusedOfferAt,omitempty"`
+	RejectLast    []RejectReason `json:"rejectSummaryLastOffers"`
+	RejectAttempt []RejectReason `json:"rejectSummaryLaunchAttempt"`
+}
+
+// RejectReason: of those that earlier reasons left over, so many were declined.
+type RejectReason struct {
+	Reason    string `json:"reason"`
+	Declined  int    `json:"declined"`
+	Processed int    `json:"processed"`
+}
+
+// UnusedOffer is one that did not do.
+type UnusedOffer struct {
+	Offer struct {
+		ID         string `json:"id"`
+		Hostname   string `json:"hostname"`
+		AgentID    string `json:"agentId"`
+		Resources  []any  `json:"resources"`
+		Attributes []any  `json:"attributes"`
+	} `json:"offer"`
+	Reason    []string `json:"reason"`
+	Message   string   `json:"message"`         // not Marathon's: what the node lacks, in words
+	Never     bool     `json:"never,omitempty"` // nor is it: no node could run it, were they empty
+	Timestamp string   `json:"timestamp"`
+}
+
+// queue is GET /v2/queue: what waits, and why.
+func (a *API) queue(w http.ResponseWriter, r *http.Request) error {
+	var list []services.Status
+	var now time.Time
+	if err := a.do(r, func(s *services.Scheduler, at time.Time) error {
+		now = at
+		list = s.Services(at, func(string) bool { return true })
+		return nil
+	}); err != nil {
+		return err
+	}
+	unused := slices.Contains(r.URL.Query()["embed"], "lastUnusedOffers")
+	list = slices.DeleteFunc(list, func(st services.Status) bool { return st.Waiting == 0 })
+	var machines []services.Machine
+	if unused && len(list) > 0 {
+		machines = a.machines(r)
+	}
+	out := []QueueItem{}
+	for _, st := range list {
+		st.Explain(machines)
+		out = append(out, queueItemOf(st, now, unused))
+	}
+	return write(w, http.StatusOK, map[string]any{"queue": out})
+}
+
+func queueItemOf(st services.Status, now time.Time, unused bool) QueueItem {
+	q := QueueItem{Count: st.Waiting, Role: strings.TrimPrefix(st.App.Role, "*"), Since: app.Timestamp(st.Since)}
+	if st.App.Pod != nil {
+		pod := st.App.PodForm()
+		q.Pod = &pod
+	} else {
+		q.App = &App{App: st.App, Deployments: []Ident{}}
+	}
+	if f := st.LastFailure; st.Since.IsZero() && f != nil { // it waits for the end of a delay
+		q.Since = app.Timestamp(f.Time)
+	}
+	if left := st.Until.Sub(now); left > 0 {
+		q.Delay.TimeLeft = int(left.Seconds() + 0.999)
+	} else {
+		q.Delay.Overdue = true
+	}
+	counts := map[string]int{}
+	for _, no := range st.Refusals {
+		counts[no.Reason]++
+		if !unused {
+			continue
+		}
+		u := UnusedOffer{Reason: []string{no.Reason}, Message: no.Text, Never: no.Never, Timestamp: app.Timestamp(no.Time)}
+		u.Offer.Hostname, u.Offer.AgentID, u.Offer.Resources, u.Offer.Attributes = no.Host, no.Agent, []any{}, []any{}
+		q.Unused = append(q.Unused, u)
+	}
+	left := len(st.Refusals)
+	q.Summary.Processed, q.Summary.Unused = left, left
+	if left > 0 {
+		q.Summary.LastUnused = app.Timestamp(st.Refusals[0].Time)
+	}
+	for _, reason := range services.Reasons {
+		q.Summary.RejectLast = append(q.Summary.RejectLast, RejectReason{reason, counts[reason], left})
+		left -= counts[reason]
+	}
+	q.Summary.RejectAttempt = q.Summary.RejectLast
+	return q
+}
+
+// undelay is DELETE /v2/queue/{app}/delay.
+func (a *API) undelay(w http.ResponseWriter, r *http.Request) error {
+	id, ok := strings.CutSuffix("/"+strings.Trim(r.PathValue("rest"), "/"), "/delay")
+	if !ok {
+		return refuse(http.StatusNotFound, "there is no such endpoint")
+	}
+	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
+		if !s.Undelay(now, id) {
+			return refuse(http.StatusNotFound, "App '%s' is not in the queue", id)
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}

@@ -1,0 +1,161 @@
+package services
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/node/frameworks/app"
+	"muster/offers/mesos"
+)
+
+// An instance of a pod is a task for each of its containers. To the rest of the package it is one task, whose state and
+// health are made of theirs.
+
+// Member is a container of a pod's instance.
+type Member struct {
+	Name    string    `json:"name"`
+	Task    string    `json:"task"`
+	State   string    `json:"state"`
+	Healthy *bool     `json:"healthy,omitempty"`
+	Since   time.Time `json:"since,omitzero"` // when State or Healthy became what it is
+	Message string    `json:"message,omitempty"`
+}
+
+// Over: the container runs no more.
+func (m Member) Over() bool {
+	s := mesos.TaskState(mesos.TaskState_value[m.State])
+	return s.Terminal() || s == mesos.TaskState_TASK_UNKNOWN
+}
+
+// membersOf are those of a new instance, none if it is of no pod.
+func membersOf(a *app.App, i *Instance) (out []Member) {
+	if a.Pod == nil {
+		return nil
+	}
+	_, run, _ := strings.Cut(i.Task, "._app.")
+	for _, c := range a.Pod.Containers {
+		out = append(out, Member{Name: c.Name, Task: i.ID() + "." + c.Name + "." + run, State: mesos.TaskState_TASK_STAGING.String()})
+	}
+	return out
+}
+
+// live are the tasks of an instance that may run.
+func (i *Instance) live() (out []string) {
+	if len(i.Members) == 0 {
+		return []string{i.Task}
+	}
+	for _, m := range i.Members {
+		if !m.Over() {
+			out = append(out, m.Task)
+		}
+	}
+	return out
+}
+
+// states of a pod's containers, by which of them is the whole's: first of those that may run, then of the others.
+var (
+	liveStates = []mesos.TaskState{
+		mesos.TaskState_TASK_UNREACHABLE, mesos.TaskState_TASK_KILLING, mesos.TaskState_TASK_STAGING, mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_RUNNING,
+	}
+	endStates = []mesos.TaskState{
+		mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_ERROR, mesos.TaskState_TASK_GONE_BY_OPERATOR, mesos.TaskState_TASK_GONE, mesos.TaskState_TASK_LOST,
+		mesos.TaskState_TASK_DROPPED, mesos.TaskState_TASK_UNKNOWN, mesos.TaskState_TASK_KILLED, mesos.TaskState_TASK_FINISHED,
+	}
+)
+
+// join takes the status of one of a pod's containers, and returns that of the instance.
+func (s *Scheduler) join(now time.Time, i *Instance, status *mesos.TaskStatus) *mesos.TaskStatus {
+	i.Members = slices.Clone(i.Members) // readers have the old ones
+	n := slices.IndexFunc(i.Members, func(m Member) bool { return m.Task == status.GetTaskId().GetValue() })
+	m := &i.Members[n]
+	if before := *m; before.State != status.GetState().String() {
+		m.State, m.Since = status.GetState().String(), now
+		c := *i
+		c.Task, c.State = m.Task, m.State
+		s.emit(statusUpdate(&c, status))
+	}
+	m.Message = status.GetMessage()
+	if m.Healthy = status.Healthy; m.Over() {
+		m.Healthy = nil
+	}
+	whole := proto.CloneOf(status)
+	whole.TaskId, whole.State = taskID(i.Task), i.joined().Enum()
+	whole.Healthy = i.healthOfMembers(s.services[i.Service].Active)
+	if at := slices.IndexFunc(i.Members, func(m Member) bool { return m.State == whole.State.String() && m.Message != "" }); at >= 0 && whole.State.Terminal() {
+		whole.Message = proto.String("container " + i.Members[at].Name + ": " + i.Members[at].Message)
+	}
+	return whole
+}
+
+// joined is the state of a pod's instance.
+func (i *Instance) joined() mesos.TaskState {
+	for _, list := range [][]mesos.TaskState{liveStates, endStates} {
+		for _, state := range list {
+			if slices.ContainsFunc(i.Members, func(m Member) bool { return m.State == state.String() }) {
+				return state
+			}
+		}
+	}
+	return mesos.TaskState_TASK_STAGING
+}
+
+// healthOfMembers is good if it is of all containers that are checked, and nil as long as one has said nothing.
+func (i *Instance) healthOfMembers(a *app.App) *bool {
+	if a == nil || a.Pod == nil {
+		return nil
+	}
+	all, checked := true, false
+	for _, m := range i.Members {
+		at := slices.IndexFunc(a.Pod.Containers, func(c app.PodContainer) bool { return c.Name == m.Name && c.HealthCheck != nil })
+		switch {
+		case at < 0 || m.Over():
+			continue
+		case m.Healthy == nil:
+			return nil
+		}
+		all, checked = all && *m.Healthy, true
+	}
+	if !checked {
+		return nil
+	}
+	return &all
+}
+
+// Checked: the health of an App's instances is known.
+func Checked(a *app.App) bool {
+	return len(a.HealthChecks) > 0 || a.Pod != nil && slices.ContainsFunc(a.Pod.Containers, func(c app.PodContainer) bool { return c.HealthCheck != nil })
+}
+
+// split takes amounts out of what an instance holds.
+func split(held []*mesos.Resource, want app.Amounts) (part, rest []*mesos.Resource) {
+	left := map[string]int64{"cpus": milli(want.CPUs), "mem": milli(want.Mem), "disk": milli(want.Disk), "gpus": milli(want.GPUs)}
+	for _, r := range held {
+		has := milli(r.GetScalar().GetValue())
+		n := min(has, left[r.GetName()])
+		if r.GetDisk() != nil || n == 0 {
+			rest = append(rest, r)
+			continue
+		}
+		left[r.GetName()] -= n
+		part = append(part, withAmount(r, n))
+		if has > n {
+			rest = append(rest, withAmount(r, has-n))
+		}
+	}
+	return part, rest
+}
+
+func withAmount(r *mesos.Resource, milli int64) *mesos.Resource {
+	r = proto.CloneOf(r)
+	r.Scalar = &mesos.Value_Scalar{Value: proto.Float64(float64(milli) / 1000)}
+	return r
+}
+
+func milli(v float64) int64 { return int64(v*1000 + 0.5) }
+
+// podVolume is where a pod's own and persistent volumes are in the sandbox that its containers share.
+func podVolume(name string) string { return fmt.Sprintf("volumes/%s", name) }

@@ -1,0 +1,415 @@
+package services
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/node/frameworks/app"
+	"muster/offers/mesos"
+	"muster/offers/mesos/scheduler"
+	"muster/offers/resource"
+)
+
+var rewrite = flag.Bool("update", false, "rewrite the outcomes in testdata")
+
+// TestScenarios runs every testdata/*.txt: lines that start with ">" are done, and
+// what the scheduler does then stands below them.
+func TestScenarios(t *testing.T) {
+	files, err := filepath.Glob("testdata/*.txt")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no scenarios: %v", err)
+	}
+	for _, file := range files {
+		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
+			text, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got := newWorld(t).play(string(text))
+			if *rewrite {
+				if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
+					t.Fatal(err)
+				}
+			} else if got != string(text) {
+				t.Errorf("want\n%s\ngot\n%s", text, got)
+			}
+		})
+	}
+}
+
+// world is what a Scheduler sees: a registry, agents that run tasks, and time.
+type world struct {
+	t        *testing.T
+	s        *Scheduler
+	now      time.Time
+	entries  map[string][]byte
+	names    map[string]string            // short ones of tasks, by their IDs
+	ids      map[string]string            // and back
+	agents   map[string]string            // of tasks
+	uses     map[string][]*mesos.Resource // what is reserved for tasks that run, by their IDs
+	kept     map[string][]*mesos.Resource // and for those that have ended, by agent
+	offers   int
+	launches int
+	machines []Machine
+	infos    map[string]proto.Message // of tasks, and of pods' executors
+	out      strings.Builder
+}
+
+func newWorld(t *testing.T) *world {
+	w := &world{t: t, now: time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC), entries: map[string][]byte{}, names: map[string]string{}, ids: map[string]string{}, agents: map[string]string{}, uses: map[string][]*mesos.Resource{}, kept: map[string][]*mesos.Resource{}, infos: map[string]proto.Message{}}
+	w.lead()
+	return w
+}
+
+// lead begins a new leadership with what the registry holds.
+func (w *world) lead() {
+	s, err := New([32]byte{byte(len(w.names))}, w.entries)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	w.s = s
+	w.handle(&scheduler.Event{Type: scheduler.Event_SUBSCRIBED.Enum()})
+}
+
+func (w *world) handle(e *scheduler.Event) {
+	w.s.Handle(w.now, e)
+	w.s.Tick(w.now)
+}
+
+func (w *world) play(text string) string {
+	w.take()
+	w.out.Reset()
+	for line := range strings.Lines(text) {
+		switch {
+		case strings.HasPrefix(line, ">"):
+			w.out.WriteString(line)
+			w.do(strings.TrimSpace(line[1:]))
+			w.take()
+		case strings.HasPrefix(line, "#"), strings.TrimSpace(line) == "":
+			w.out.WriteString(line)
+		}
+	}
+	return w.out.String()
+}
+
+func (w *world) say(format string, args ...any) { fmt.Fprintf(&w.out, "  "+format+"\n", args...) }
+
+func (w *world) do(line string) {
+	line, rest, _ := strings.Cut(line, " :: ")
+	words := strings.Fields(line)
+	switch words[0] {
+	case "run": // run [force] :: JSON: defines services anew; what has containers is a pod
+		w.define(slices.Contains(words, "force"), rest)
+	case "change": // change ID [force] [undo=DURATION] :: JSON: some fields of a service
+		f, err := app.Parse([]byte(rest))
+		if err != nil {
+			w.say("%v", err)
+			return
+		}
+		a, err := f.Merge(w.s.App(words[1]))
+		w.apply(Change{words[1]: a}, slices.Contains(words, "force"), err)
+		if last, ok := strings.CutPrefix(words[len(words)-1], "undo="); ok && err == nil {
+			limit, err := time.ParseDuration(last)
+			if err != nil {
+				w.t.Fatal(err)
+			}
+			w.s.UndoAfter(w.now, w.s.deployments[len(w.s.deployments)-1], limit)
+		}
+	case "scale": // scale ID N
+		n, err := strconv.Atoi(words[2])
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		next := *w.s.App(words[1])
+		next.Instances = n
+		w.apply(Change{words[1]: &next}, false, nil)
+	case "machines": // machines HOST[,HOST…] RESOURCES [ATTRIBUTE=VALUE…]: what nodes have in all
+		for _, o := range w.offered(words) {
+			for _, r := range o.Resources {
+				r.AllocationInfo = nil
+			}
+			w.machines = append(w.machines, MachineOf(&mesos.AgentInfo{Id: o.AgentId, Hostname: o.Hostname, Resources: o.Resources, Attributes: o.Attributes}))
+		}
+	case "task": // task TASK: how its agent is told of it; pod#N is a pod's executor
+		text, err := mesos.MarshalJSON(w.infos[words[1]])
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		w.say("%s", text)
+	case "end": // end TASK…, by the IDs of their instances
+		var ids []string
+		for _, name := range words[1:] {
+			ids = append(ids, w.s.instance(w.ids[name]).ID())
+		}
+		if _, _, err := w.s.Kill(w.now, ids, false, false, false); err != nil {
+			w.say("%v", err)
+		}
+	case "restart": // restart ID
+		w.apply(Change{words[1]: Restarted(w.s.App(words[1]))}, false, nil)
+	case "stop": // stop ID… [force]
+		c := Change{}
+		for _, id := range words[1:] {
+			if id != "force" {
+				c[id] = nil
+			}
+		}
+		w.apply(c, slices.Contains(words, "force"), nil)
+	case "offer": // offer HOST[,HOST…] RESOURCES [ATTRIBUTE=VALUE…] [role=ROLE]
+		w.offer(words)
+	case "is": // is TASK… STATE [healthy|unhealthy|failing] [:: MESSAGE]
+		w.status(words[1:], rest)
+	case "wait": // wait DURATION
+		d, err := time.ParseDuration(words[1])
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		for end := w.now.Add(d); ; {
+			next := w.s.Deadline()
+			if next.IsZero() || next.After(end) {
+				w.now = end
+				return
+			}
+			if next.After(w.now) {
+				w.now = next
+			}
+			w.s.Tick(w.now)
+			w.take()
+		}
+	case "cancel": // ends the oldest deployment where it is
+		if _, err := w.s.Cancel(w.s.deployments[0].ID, false); err != nil {
+			w.say("%v", err)
+		}
+	case "stored": // how many entries there are, without what is remembered for going back
+		n := 0
+		for key := range w.entries {
+			if !strings.HasPrefix(key, pastKeys) {
+				n++
+			}
+		}
+		w.say("%d", n)
+	case "lost": // lost HOST: its agent is given up
+		w.handle(&scheduler.Event{Type: scheduler.Event_FAILURE.Enum(), Failure: &scheduler.Event_Failure{AgentId: &mesos.AgentID{Value: proto.String("agent-" + words[1])}}})
+	case "lead": // another node leads
+		w.lead()
+	case "show":
+		w.show()
+	default:
+		w.t.Fatalf("unknown command %q", line)
+	}
+}
+
+func (w *world) define(force bool, text string) {
+	c := Change{}
+	for one := range strings.SplitSeq(text, " ;; ") {
+		a, err := defined(one)
+		if err != nil {
+			w.say("%v", err)
+			return
+		}
+		c[a.ID] = a
+	}
+	w.apply(c, force, nil)
+}
+
+func defined(text string) (*app.App, error) {
+	if strings.Contains(text, `"containers"`) {
+		return app.ParsePod([]byte(text))
+	}
+	f, err := app.Parse([]byte(text))
+	if err != nil {
+		return nil, err
+	}
+	return f.New()
+}
+
+func (w *world) apply(c Change, force bool, err error) {
+	var d *Deployment
+	if err == nil {
+		d, err = w.s.Apply(w.now, c, force)
+	}
+	if err != nil {
+		w.say("%v", err)
+		return
+	}
+	for n, step := range d.Steps {
+		var parts []string
+		for _, a := range step.Actions {
+			parts = append(parts, a.Action+" "+a.App)
+		}
+		w.say("step %d: %s", n+1, strings.Join(parts, ", "))
+	}
+	if len(d.Steps) == 0 {
+		w.say("nothing to do")
+	}
+}
+
+func (w *world) offer(words []string) {
+	offers := w.offered(words)
+	w.handle(&scheduler.Event{Type: scheduler.Event_OFFERS.Enum(), Offers: &scheduler.Event_Offers{Offers: offers}})
+}
+
+func (w *world) offered(words []string) (offers []*mesos.Offer) {
+	set, err := resource.Parse(words[2])
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	role := "*"
+	if last, ok := strings.CutPrefix(words[len(words)-1], "role="); ok {
+		role, words = last, words[:len(words)-1]
+	}
+	for host := range strings.SplitSeq(words[1], ",") {
+		w.offers++
+		o := &mesos.Offer{
+			Id: &mesos.OfferID{Value: proto.String(strconv.Itoa(w.offers))}, AgentId: &mesos.AgentID{Value: proto.String("agent-" + host)}, Hostname: &host,
+			Resources: set.Allocate(role).Proto(), AllocationInfo: &mesos.Resource_AllocationInfo{Role: &role},
+		}
+		o.Resources = append(o.Resources, w.kept["agent-"+host]...)
+		for _, a := range words[3:] {
+			name, value, _ := strings.Cut(a, "=")
+			o.Attributes = append(o.Attributes, &mesos.Attribute{Name: &name, Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: &value}})
+		}
+		offers = append(offers, o)
+	}
+	return offers
+}
+
+func (w *world) status(words []string, message string) {
+	var healthy *bool
+	var told *mesos.Labels
+	if last := words[len(words)-1]; strings.HasSuffix(last, "healthy") || last == "failing" {
+		healthy, words = proto.Bool(last == "healthy"), words[:len(words)-1]
+		if last == "failing" {
+			told = labels(map[string]string{"kill_task": "true", "consecutive_failures": "4"})
+		}
+	}
+	state, ok := mesos.TaskState_value["TASK_"+words[len(words)-1]]
+	if !ok {
+		w.t.Fatalf("unknown state %v", words)
+	}
+	for _, name := range words[:len(words)-1] {
+		id := w.ids[name]
+		if id == "" {
+			w.t.Fatalf("unknown task %s after\n%s", name, w.out.String())
+		}
+		if mesos.TaskState(state).Terminal() {
+			w.kept[w.agents[id]] = append(w.kept[w.agents[id]], w.uses[id]...)
+			delete(w.uses, id)
+		}
+		w.handle(&scheduler.Event{Type: scheduler.Event_UPDATE.Enum(), Update: &scheduler.Event_Update{Status: &mesos.TaskStatus{
+			TaskId: taskID(id), AgentId: &mesos.AgentID{Value: proto.String(w.agents[id])}, State: mesos.TaskState(state).Enum(), Healthy: healthy, Message: &message, Labels: told,
+		}}})
+	}
+}
+
+// take stores what is to be stored and writes down what is to be done.
+func (w *world) take() {
+	writes, calls, _ := w.s.Take()
+	for _, e := range writes {
+		if e.Value == nil {
+			delete(w.entries, e.GetKey())
+		} else {
+			w.entries[e.GetKey()] = e.Value
+		}
+	}
+	for _, c := range calls {
+		switch c.GetType() {
+		case scheduler.Call_ACCEPT:
+			for _, op := range c.GetAccept().GetOperations() {
+				if op.GetLaunch() == nil && op.GetLaunchGroup() == nil {
+					w.say("%s", strings.ToLower(op.GetType().String()))
+				}
+				for _, r := range op.GetUnreserve().GetResources() {
+					w.release(instanceOf(r))
+				}
+			}
+			for _, op := range c.GetAccept().GetOperations() {
+				for _, t := range op.GetLaunch().GetTaskInfos() {
+					w.launches++
+					w.launched(t, "")
+				}
+				if op.GetLaunchGroup() != nil {
+					w.launches++
+					w.infos[fmt.Sprintf("pod#%d", w.launches)] = op.GetLaunchGroup().GetExecutor()
+				}
+				for _, t := range op.GetLaunchGroup().GetTaskGroup().GetTasks() {
+					w.launched(t, "/"+t.GetName())
+				}
+			}
+		case scheduler.Call_DECLINE:
+			w.say("decline")
+		case scheduler.Call_KILL:
+			w.say("kill %s", w.names[c.GetKill().GetTaskId().GetValue()])
+		case scheduler.Call_RECONCILE:
+			w.say("reconcile %d", len(c.GetReconcile().GetTasks()))
+		default:
+			w.say("%s", strings.ToLower(c.GetType().String()))
+		}
+	}
+}
+
+// launched names a task, and notes what it holds. Those of a pod's containers differ by their ends.
+func (w *world) launched(t *mesos.TaskInfo, end string) {
+	id := t.GetTaskId().GetValue()
+	for _, r := range t.GetResources() {
+		if instance := instanceOf(r); instance != "" {
+			w.release(instance)
+			w.uses[id] = append(w.uses[id], r)
+		}
+	}
+	service, _, _ := strings.Cut(id, ".")
+	name := fmt.Sprintf("%s#%d%s", service, w.launches, end)
+	w.infos[name] = t
+	w.names[id], w.ids[name], w.agents[id] = name, id, t.GetAgentId().GetValue()
+	w.say("launch %s on %s", name, strings.TrimPrefix(w.agents[id], "agent-"))
+}
+
+// release takes what is reserved for an instance out of what is offered.
+func (w *world) release(instance string) {
+	for agent, list := range w.kept {
+		w.kept[agent] = slices.DeleteFunc(list, func(r *mesos.Resource) bool { return instanceOf(r) == instance })
+	}
+}
+
+func (w *world) show() {
+	for _, sv := range w.s.Services(w.now, func(string) bool { return true }) {
+		sv.Explain(w.machines)
+		line := fmt.Sprintf("%s: %d of %d", sv.App.ID, len(sv.Instances), sv.App.Instances)
+		if sv.Waiting > 0 {
+			line += fmt.Sprintf(", %d wait", sv.Waiting)
+		}
+		if !sv.Until.IsZero() {
+			line += fmt.Sprintf(" for %v", sv.Until.Sub(w.now))
+		}
+		if sv.LastFailure != nil {
+			line += ", last failure: " + sv.LastFailure.Message
+		}
+		w.say("%s", line)
+		for _, i := range sv.Instances {
+			health := ""
+			if i.Healthy != nil {
+				health = map[bool]string{true: " healthy", false: " unhealthy"}[*i.Healthy]
+			}
+			name := w.names[i.Task]
+			if len(i.Members) > 0 {
+				name, _, _ = strings.Cut(w.names[i.Members[0].Task], "/")
+			}
+			w.say("  %s %s%s on %s", name, i.State, health, i.Host)
+		}
+		for _, r := range sv.Refusals {
+			not := map[bool]string{true: "never on", false: "not on"}[r.Never]
+			w.say("  %s %s: %s, %s", not, r.Host, r.Reason, r.Text)
+		}
+	}
+	for _, d := range w.s.Deployments() {
+		w.say("deployment: step %d of %d", d.Current+1, len(d.Steps))
+	}
+}

@@ -1,2 +1,0 @@
-// Package changes collects what a scheduler wants stored, until it is.
-package changes
