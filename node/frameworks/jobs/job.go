@@ -3,6 +3,7 @@ package jobs
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -196,7 +197,6 @@ func (j *Job) app() (*app.App, error) {
 	fields["env"], fields["secrets"], fields["fetch"] = r.Env, r.Secrets, r.Artifacts
 	if len(r.Networks) > 0 {
 		fields["networks"] = r.Networks
-		delete(fields, "portDefinitions")
 	}
 	if c := r.container(); c != nil {
 		fields["container"] = c
@@ -220,14 +220,17 @@ func (j *Job) app() (*app.App, error) {
 	return a, err
 }
 
+// container returns the container of a run's tasks, or nil if they need none.
 func (r Spec) container() *app.Container {
-	c := &app.Container{Type: app.MesosContainer, Volumes: r.Volumes}
+	// A job has no ports. The list is empty rather than nil, because nil selects Marathon's default port.
+	c := &app.Container{Type: app.MesosContainer, Volumes: r.Volumes, PortMappings: []app.PortMapping{}}
+	ownNetwork := slices.ContainsFunc(r.Networks, func(n app.Network) bool { return n.Mode != app.HostNetwork })
 	switch {
 	case r.Docker != nil:
 		c.Type, c.Docker = app.DockerContainer, r.Docker
 	case r.UCR != nil:
 		c.Docker = &app.Docker{Image: r.UCR.Image.ID, ForcePull: r.UCR.Image.ForcePull, Privileged: r.UCR.Privileged}
-	case len(r.Volumes) == 0:
+	case len(r.Volumes) == 0 && !ownNetwork:
 		return nil
 	}
 	return c

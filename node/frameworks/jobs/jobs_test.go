@@ -410,3 +410,22 @@ func TestWrongDefinitionsNameTheField(t *testing.T) {
 		}
 	}
 }
+
+func TestJobWithNetworksRunsWithoutPorts(t *testing.T) {
+	for _, fields := range []string{
+		`"networks":[{"mode":"host"}]`,
+		`"networks":[{"mode":"container/bridge"}]`,
+		`"networks":[{"mode":"container","name":"backend"}]`,
+		`"networks":[{"mode":"host"}],"docker":{"image":"busybox"}`,
+		`"networks":[{"mode":"container/bridge"}],"docker":{"image":"busybox"}`,
+		`"networks":[{"mode":"container/bridge"}],"ucr":{"image":{"id":"busybox"}}`,
+	} {
+		w := newWorld(t, `{"id":"a","run":{"cmd":"true","cpus":1,"mem":32,"disk":0,`+fields+`}}`)
+		if _, err := w.s.Start(w.now, "a"); err != nil {
+			t.Fatal(err)
+		}
+		w.settle()
+		w.ends(mesos.TaskState_TASK_FINISHED)
+		w.is("a", "0 runs with 0 tasks, 1 succeeded, 0 failed")
+	}
+}
