@@ -64,9 +64,11 @@ func (a *App) validateCheck(e *Errors) {
 		e.add("/check", "must have one of http, tcp, exec")
 	case c.Interval <= 0 || c.Timeout < 0 || c.Delay < 0:
 		e.add("/check", "times must not be negative, and the interval more than 0")
+	case c.Exec != nil:
+		c.Exec.validate("/check/exec", e)
 	default:
 		port, index := c.Where()
-		if port == nil && c.Exec == nil && (index < 0 || index >= a.Ports()) {
+		if port == nil && (index < 0 || index >= a.Ports()) {
 			e.add("/check", "portIndex %d is not that of one of the %d ports", index, a.Ports())
 		}
 	}

@@ -57,8 +57,8 @@ func (p *Pod) validateContainer(a *App, c PodContainer, path string, e *Errors) 
 	if c.Exec == nil && c.Image == nil {
 		e.add(path, "must have exec or image")
 	}
-	if c.Exec != nil && (c.Exec.Command.Shell == "") == (len(c.Exec.Command.Argv) == 0) {
-		e.add(path+"/exec/command", "must have either shell or argv")
+	if c.Exec != nil {
+		c.Exec.validate(path+"/exec", e)
 	}
 	if c.Image != nil && (c.Image.ID == "" || c.Image.Kind != "DOCKER") {
 		e.add(path+"/image", "must have an id, and the kind DOCKER")
@@ -74,42 +74,45 @@ func (p *Pod) validateContainer(a *App, c PodContainer, path string, e *Errors) 
 			e.add(path+"/environment/"+name, "secret %q is not in secrets", v.Secret)
 		}
 	}
-	h := c.HealthCheck
-	if h == nil {
-		return
+	if h := c.HealthCheck; h != nil {
+		p.validateHealthCheck(h, path+"/healthCheck", e)
 	}
+}
+
+func (p *Pod) validateHealthCheck(h *PodCheck, path string, e *Errors) {
 	kinds := 0
-	for _, one := range []struct {
-		there    bool
-		endpoint string
-	}{{h.HTTP != nil, endpointOfHTTP(h)}, {h.TCP != nil, endpointOfTCP(h)}, {h.Exec != nil, ""}} {
-		if !one.there {
-			continue
-		}
-		if kinds++; one.endpoint != "" && p.Endpoint(one.endpoint) < 0 {
-			e.add(path+"/healthCheck", "no endpoint is called %q", one.endpoint)
-		}
+	if h.HTTP != nil {
+		kinds++
+		p.validateCheckEndpoint(h.HTTP.Endpoint, path+"/http/endpoint", e)
+	}
+	if h.TCP != nil {
+		kinds++
+		p.validateCheckEndpoint(h.TCP.Endpoint, path+"/tcp/endpoint", e)
+	}
+	if h.Exec != nil {
+		kinds++
+		h.Exec.validate(path+"/exec", e)
 	}
 	if kinds != 1 {
-		e.add(path+"/healthCheck", "must have one of http, tcp, exec")
+		e.add(path, "must have exactly one of http, tcp and exec")
 	}
 	if h.Interval <= 0 || h.Timeout < 0 || h.GracePeriod < 0 || h.MaxFailures < 0 || h.Delay < 0 {
-		e.add(path+"/healthCheck", "times must not be negative, and the interval more than 0")
+		e.add(path, "times must not be negative, and the interval more than 0")
 	}
 }
 
-func endpointOfHTTP(h *PodCheck) string {
-	if h.HTTP == nil {
-		return ""
+func (p *Pod) validateCheckEndpoint(name, path string, e *Errors) {
+	if name == "" {
+		e.add(path, "is required")
+	} else if p.Endpoint(name) < 0 {
+		e.add(path, "no endpoint is called %q", name)
 	}
-	return h.HTTP.Endpoint
 }
 
-func endpointOfTCP(h *PodCheck) string {
-	if h.TCP == nil {
-		return ""
+func (x *Exec) validate(path string, e *Errors) {
+	if (x.Command.Shell == "") == (len(x.Command.Argv) == 0) {
+		e.add(path+"/command", "must have exactly one of shell and argv")
 	}
-	return h.TCP.Endpoint
 }
 
 func (p *Pod) validateEndpoints(a *App, e *Errors) {
