@@ -9,31 +9,11 @@ import (
 	"strings"
 )
 
-var segment = regexp.MustCompile(`^(([a-z0-9]|[a-z0-9][a-z0-9-]*[a-z0-9])\.)*([a-z0-9]|[a-z0-9][a-z0-9-]*[a-z0-9])$`)
-
 const maxPort = 65535
-
-// CheckID says what is wrong with the ID of a service or group, "" if nothing is.
-func CheckID(id string) string {
-	if id == "/" || id == "" {
-		return "must not be empty"
-	}
-	for p := range strings.SplitSeq(strings.TrimPrefix(id, "/"), "/") {
-		if !segment.MatchString(p) {
-			return fmt.Sprintf("%q must consist of lower case letters, digits and hyphens, with dots between", p)
-		}
-	}
-	if last := id[strings.LastIndex(id, "/")+1:]; slices.Contains([]string{"restart", "tasks", "versions"}, last) {
-		return fmt.Sprintf("must not end with %q", last)
-	}
-	return ""
-}
 
 func (a *App) validate() error {
 	var e Errors
-	if wrong := CheckID(a.ID); wrong != "" {
-		e.add("/id", "%s", wrong)
-	}
+	a.validateID(&e)
 	if a.Pod == nil {
 		a.validateCommand(&e)
 	}

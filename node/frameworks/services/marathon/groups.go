@@ -259,8 +259,9 @@ func (c *groupChange) read(id string, raw map[string]any) error {
 
 // readAll takes a definition with all that is below it.
 func (c *groupChange) readAll(id string, raw map[string]any) {
-	if wrong := app.CheckID(id); wrong != "" && id != "/" {
+	if wrong := app.CheckGroupID(id); wrong != "" {
 		c.fail("/id", wrong)
+		return
 	}
 	prefix := strings.TrimSuffix(id, "/") + "/"
 	if list, ok := raw["dependencies"].([]any); ok || raw["enforceRole"] != nil {

@@ -1,0 +1,101 @@
+package app
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// The IDs of tasks, executors and volumes are derived from the ID of their service, without its leading slash.
+// They become file names, so Mesos limits them to 255 bytes.
+const (
+	maxDerivedID = 255
+	uuidLength   = 36
+	// instanceOverhead is the length of a task ID, SERVICE.instance-UUID.CONTAINER.INCARNATION, without SERVICE and
+	// CONTAINER. The incarnation has at most 10 digits.
+	instanceOverhead = len(".instance-") + uuidLength + len("..") + 10
+	// volumeOverhead is the length of a volume ID, SERVICE#PATH#UUID, without SERVICE and PATH.
+	volumeOverhead = len("##") + uuidLength
+
+	// MaxIDLength is the maximum length of a service ID, not counting its leading slash. Long container names, long
+	// volume paths and a custom executor lower it.
+	MaxIDLength = maxDerivedID - instanceOverhead - len("_app")
+	// MaxDepth is the maximum number of segments in a service ID.
+	MaxDepth = 64
+)
+
+var idSegment = regexp.MustCompile(`^([a-z0-9]([a-z0-9-]*[a-z0-9])?\.)*[a-z0-9]([a-z0-9-]*[a-z0-9])?$`)
+
+// reservedSegments name the sub-resources of /v2/apps/ID.
+var reservedSegments = []string{"restart", "tasks", "versions"}
+
+// CheckID returns the reason why an absolute service ID is invalid, or "" if it is valid.
+func CheckID(id string) string { return checkID(id, MaxIDLength, MaxDepth) }
+
+// CheckGroupID returns the reason why an absolute group ID is invalid, or "" if it is valid. A group's ID must leave
+// room for a service in it. The root group, "/", is valid.
+func CheckGroupID(id string) string {
+	if id == "/" {
+		return ""
+	}
+	return checkID(id, MaxIDLength-len("/a"), MaxDepth-1)
+}
+
+func checkID(id string, maxLength, maxDepth int) string {
+	id = strings.TrimPrefix(id, "/")
+	if id == "" {
+		return "must not be empty"
+	}
+	if len(id) > maxLength {
+		return fmt.Sprintf("%.40q... has %d characters; the limit is %d", id, len(id), maxLength)
+	}
+	segments := strings.Split(id, "/")
+	if len(segments) > maxDepth {
+		return fmt.Sprintf("%.40q... has %d segments; the limit is %d", id, len(segments), maxDepth)
+	}
+	for _, s := range segments {
+		if !idSegment.MatchString(s) {
+			return fmt.Sprintf("%q must consist of lower case letters, digits and hyphens, with dots between", s)
+		}
+		if slices.Contains(reservedSegments, s) {
+			return fmt.Sprintf("must not contain the segment %q, which the API reserves", s)
+		}
+	}
+	return ""
+}
+
+// validateID checks the service's ID and the length of every ID derived from it.
+func (a *App) validateID(e *Errors) {
+	if reason := CheckID(a.ID); reason != "" {
+		e.add("/id", "%s", reason)
+		return
+	}
+	fits := func(path, kind string, extra int) {
+		if n := len(a.ID) - len("/") + extra; n > maxDerivedID {
+			e.add(path, "%s IDs would have %d characters; the limit is %d: use a shorter name or service ID",
+				kind, n, maxDerivedID)
+		}
+	}
+	if a.Custom() {
+		fits("/id", "executor", len("marathon-")+instanceOverhead+len("_app"))
+	}
+	if a.Container != nil {
+		for i, v := range a.Container.Volumes {
+			if v.Persistent != nil {
+				fits(fmt.Sprintf("/container/volumes(%d)/containerPath", i), "volume", volumeOverhead+len(v.ContainerPath))
+			}
+		}
+	}
+	if a.Pod == nil {
+		return
+	}
+	for i, c := range a.Pod.Containers {
+		fits(fmt.Sprintf("/containers(%d)/name", i), "task", instanceOverhead+len(c.Name))
+	}
+	for i, v := range a.Pod.Volumes {
+		if v.Persistent != nil {
+			fits(fmt.Sprintf("/volumes(%d)/name", i), "volume", volumeOverhead+len("volumes/")+len(v.Name))
+		}
+	}
+}
