@@ -110,7 +110,7 @@ var mayImport = map[string][]string{
 	"node/recordio": {},
 	"node/pages":    {},
 
-	"node/frameworks/app":               {},
+	"node/frameworks/app":               {"offers/resource"},
 	"node/frameworks/placement":         {"node/frameworks/app", "offers/acl", "offers/capability", "offers/mesos", "offers/resource", "offers/validate"},
 	"node/frameworks/runner":            {"node/client", "offers/mesos", "offers/registry"},
 	"node/frameworks/runner/driver":     {"offers/acl", "offers/mesos", "offers/registry", "offers/validate"},

@@ -14,6 +14,7 @@ const maxPort = 65535
 func (a *App) validate() error {
 	var e Errors
 	a.validateID(&e)
+	a.validateRoles(&e)
 	if a.Pod == nil {
 		a.validateCommand(&e)
 	}

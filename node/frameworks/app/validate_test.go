@@ -54,3 +54,18 @@ func TestMistypedChecksAreRejected(t *testing.T) {
 		appWith(`"check":{"exec":{"command":{"shell":"x","argv":["x"]}}}`): "/check/exec/command",
 	})
 }
+
+// podWith returns a valid pod with additional fields.
+func podWith(fields string) string { return "{" + fields + "," + containerWith(`"tty":false`)[1:] }
+
+func TestInvalidRolesAreRejected(t *testing.T) {
+	for _, role := range []string{`"my team"`, `"a//b"`, `"/a"`, `"-a"`, `".."`, `"a/*"`, `"a\n"`} {
+		accepted := `"acceptedResourceRoles":["*",` + role + `]`
+		wantRejected(t, map[string]string{
+			appWith(`"role":` + role):                                "/role",
+			podWith(`"role":` + role):                                "/role",
+			appWith(`"role":"a",` + accepted):                        "/acceptedResourceRoles(1)",
+			podWith(`"scheduling":{"placement":{` + accepted + `}}`): "/scheduling/placement/acceptedResourceRoles(1)",
+		})
+	}
+}
