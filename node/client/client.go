@@ -45,7 +45,10 @@ type Config struct {
 	Patience  time.Duration // a node that leaves a call unanswered for so long has as long again to show that it runs [for ever]
 	MaxRecord int           // bytes of one event [recordio.DefaultMax]
 	Transport http.RoundTripper
-	CA        string // file of authorities, as PEM, that sign the nodes' certificates [the machine's]
+
+	// CA is a PEM file with the CAs that sign the nodes' certificates [the system's CAs].
+	// Setting it implies TLS: host:port means https, and an http:// address is an error.
+	CA string
 }
 
 // Client speaks to one node. It is safe for concurrent use.
@@ -57,14 +60,15 @@ type Client struct {
 }
 
 const (
-	dialTimeout = 5 * time.Second
-	maxText     = 4 << 10 // bytes of an error's text that are kept
-	maxBody     = 1 << 30 // bytes of one response
+	dialTimeout  = 5 * time.Second
+	maxRedirects = 10
+	maxText      = 4 << 10 // bytes of an error's text that are kept
+	maxBody      = 1 << 30 // bytes of one response
 )
 
 // New returns a Client; it connects when it is first used.
 func New(cfg Config) (*Client, error) {
-	base, err := parseAddress(cfg.Address)
+	base, err := parseAddress(cfg.Address, cfg.CA != "")
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +97,19 @@ func New(cfg Config) (*Client, error) {
 	if cfg.Patience > 0 {
 		cfg.Transport = watchful{cfg.Transport, cfg.Patience}
 	}
-	return &Client{cfg: cfg, base: base, http: &http.Client{Transport: cfg.Transport}}, nil
+	return &Client{cfg: cfg, base: base, http: &http.Client{Transport: cfg.Transport, CheckRedirect: checkRedirect}}, nil
+}
+
+// checkRedirect rejects a redirect from HTTPS to plain HTTP, which net/http would follow with the
+// request body and, on the same host, with the Authorization header.
+func checkRedirect(next *http.Request, via []*http.Request) error {
+	if via[len(via)-1].URL.Scheme == "https" && next.URL.Scheme != "https" {
+		return fmt.Errorf("%w: redirected to %s", ErrPlainHTTP, next.URL.Redacted())
+	}
+	if len(via) >= maxRedirects {
+		return fmt.Errorf("stopped after %d redirects", maxRedirects)
+	}
+	return nil
 }
 
 // trusted is how to check the certificates of nodes.
@@ -112,19 +128,40 @@ func trusted(ca string) (*tls.Config, error) {
 	return &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}, nil
 }
 
-func parseAddress(address string) (*url.URL, error) {
-	text := address
-	if !strings.Contains(text, "://") {
+// ErrPlainHTTP reports that a request which requires TLS would have been sent over plain HTTP.
+var ErrPlainHTTP = errors.New("refusing to use plain HTTP")
+
+// parseAddress parses a URL or host[:port]. The latter uses TLS if requireTLS is set.
+func parseAddress(address string, requireTLS bool) (*url.URL, error) {
+	text, bare := address, !strings.Contains(address, "://")
+	switch {
+	case bare && requireTLS:
+		text = "https://" + text
+	case bare:
 		text = "http://" + text
 	}
 	u, err := url.Parse(text)
 	if err != nil || u.Hostname() == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return nil, fmt.Errorf("address %q: expecting host:port or an http URL", address)
 	}
-	if u.Port() == "" && u.Scheme == "http" {
+	if requireTLS && u.Scheme == "http" {
+		return nil, fmt.Errorf("address %q: %w because a CA is configured: use https://, or remove the CA",
+			u.Redacted(), ErrPlainHTTP)
+	}
+	if u.Port() == "" && (bare || u.Scheme == "http") {
 		u.Host = net.JoinHostPort(u.Hostname(), "5050")
 	}
 	return u, nil
+}
+
+// At returns a client for another host:port with the same credentials and scheme, so that a
+// client that uses TLS never continues in plain HTTP at an address that it has discovered.
+func (c *Client) At(hostPort string) (*Client, error) {
+	base, err := parseAddress(c.base.Scheme+"://"+hostPort, c.cfg.CA != "")
+	if err != nil {
+		return nil, err
+	}
+	return &Client{cfg: c.cfg, base: base, http: c.http}, nil
 }
 
 // AgentOf returns a client of the API of a node's agent, which it reaches through c's node.

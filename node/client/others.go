@@ -29,9 +29,7 @@ func (c *Client) Others(ctx context.Context) ([]*Client, error) {
 		if !n.Alive || n.Self || n.API == "" || loopback(n.API) && !loopback(c.base.Host) {
 			continue
 		}
-		cfg := c.cfg
-		cfg.Address = c.base.Scheme + "://" + n.API
-		if other, err := New(cfg); err == nil && other.Address() != c.Address() {
+		if other, err := c.At(n.API); err == nil && other.Address() != c.Address() {
 			others = append(others, other)
 		}
 	}

@@ -1,7 +1,10 @@
 package driver
 
 import (
+	"encoding/pem"
+	"errors"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -10,6 +13,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/node/client"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 )
@@ -225,6 +229,25 @@ func TestMastersAreCalledOverTLSAsMesossLibraryIsTold(t *testing.T) {
 	}
 	if _, err := clients("h1:5050", nil); err == nil || !strings.Contains(err.Error(), "none.pem") {
 		t.Errorf("without the authority's file: %v", err)
+	}
+}
+
+func TestCAImpliesTLSForMasters(t *testing.T) {
+	server := httptest.NewTLSServer(nil)
+	server.Close()
+	ca := filepath.Join(t.TempDir(), "ca.pem")
+	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	if err := os.WriteFile(ca, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("MUSTER_CA", ca)
+	for _, setting := range []string{"h:5050", "mesos://h", "zk://h:2181/mesos"} {
+		if got, err := clients(setting, nil); err != nil || got[0].Address() != "https://h:5050" {
+			t.Errorf("%s: got %v, %v, want https://h:5050", setting, got, err)
+		}
+	}
+	if _, err := clients("http://h:5050", nil); !errors.Is(err, client.ErrPlainHTTP) {
+		t.Errorf("got %v, want ErrPlainHTTP", err)
 	}
 }
 

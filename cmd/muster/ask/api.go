@@ -2,9 +2,11 @@ package ask
 
 import (
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -20,7 +22,12 @@ import (
 // AddFlags adds the flags that say which node to ask, and as whom.
 func AddFlags(c *cobra.Command) {
 	c.Flags().String("api", "", "nodes to ask, as host:port,…: the first that answers (default $MUSTER_API, or 127.0.0.1:5050)")
-	c.Flags().String("ca", "", "file of the authority that certifies the nodes, for --api https://…, as muster ca export prints it (default $MUSTER_CA, or those that this machine trusts)")
+	AddCredentialFlags(c)
+}
+
+// AddCredentialFlags adds the flags that authenticate the node and the caller.
+func AddCredentialFlags(c *cobra.Command) {
+	c.Flags().String("ca", "", "CA certificate file, as printed by muster ca export; implies TLS (default $MUSTER_CA)")
 	c.Flags().String("principal", "", "principal to call as (default $MUSTER_PRINCIPAL); its secret is $MUSTER_SECRET")
 }
 
@@ -36,13 +43,24 @@ func Connect(c *cobra.Command) (*client.Client, error) {
 	}
 	var each []*client.Client
 	for _, a := range addresses {
-		nodes, err := ConnectTo(c, strings.TrimSpace(a))
+		a = strings.TrimSpace(a)
+		if strings.Contains(strings.ToLower(text), "https://") && !strings.Contains(a, "://") {
+			a = "https://" + withDefaultPort(a) // falling back to the next node must not drop TLS
+		}
+		nodes, err := ConnectTo(c, a)
 		if err != nil {
 			return nil, err
 		}
 		each = append(each, nodes)
 	}
 	return first(c.Context(), each)
+}
+
+func withDefaultPort(address string) string {
+	if _, _, err := net.SplitHostPort(address); err == nil {
+		return address
+	}
+	return net.JoinHostPort(strings.Trim(address, "[]"), "5050")
 }
 
 // answerTime is how long a node may take to answer when others can be asked.
@@ -109,6 +127,15 @@ func FlagOrEnv(c *cobra.Command, flag, env, unset string) (string, error) {
 func Explain(err error, nodes *client.Client) error {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return fmt.Errorf("the certificate of %s is signed by nobody whom this machine trusts: save what `muster ca export` prints on a node of the cluster, and name the file with --ca or $MUSTER_CA", nodes.Address())
+	}
+	if invalid, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return fmt.Errorf("cannot verify the certificate of %s: %w", nodes.Address(), invalid.Err)
+	}
+	if errors.Is(err, http.ErrSchemeMismatch) {
+		return fmt.Errorf("%s does not support TLS, which https://, --ca and $MUSTER_CA require", nodes.Address())
+	}
+	if errors.Is(err, client.ErrPlainHTTP) {
+		return err
 	}
 	if errors.Is(err, client.ErrFrozen) {
 		return fmt.Errorf("the node at %s takes connections, but has answered nothing for %v, and may yet do what it was asked: `muster doctor` on its machine tells more; name another with --api", nodes.Address(), 2*patience)

@@ -66,7 +66,7 @@ It starts two containers, as tasks have them, and leaves nothing of them. It exi
 		},
 	}
 	settings.AddFlags(c, "dir", "api", "agent_api")
-	c.Flags().String("principal", "", "principal to call as (default $MUSTER_PRINCIPAL); its secret is $MUSTER_SECRET")
+	ask.AddCredentialFlags(c)
 	c.Flags().StringVar(&write, writeFlag, "", "")
 	if err := c.Flags().MarkHidden(writeFlag); err != nil {
 		panic(err) // there is no such flag
@@ -100,7 +100,7 @@ func dirOf(c *cobra.Command, cfg config.Config) string {
 	if _, err := node.Membership(cfg); !errors.Is(err, identity.ErrNoIdentity) {
 		return cfg.Dir
 	}
-	nodes, err := ask.ConnectTo(c, cfg.API)
+	nodes, err := connect(c, cfg)
 	var told struct{ Flags map[string]string }
 	if err == nil {
 		ctx, cancel := context.WithTimeout(c.Context(), daemonAnswers)
@@ -158,13 +158,14 @@ func askDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 	if pid != 0 {
 		found = append(found, finding{Check: "daemon", Verdict: fine, What: fmt.Sprintf("it runs as process %d", pid)})
 	}
-	nodes, err := ask.ConnectTo(c, cfg.API)
-	var view peers.NodesView
-	if err == nil {
-		atOnce, cancel := context.WithTimeout(c.Context(), daemonAnswers)
-		err = nodes.GetJSON(atOnce, "/muster/v1/nodes", &view)
-		cancel()
+	nodes, err := connect(c, cfg)
+	if err != nil {
+		return append(found, finding{Check: "api", Verdict: trouble, What: err.Error()})
 	}
+	var view peers.NodesView
+	atOnce, cancel := context.WithTimeout(c.Context(), daemonAnswers)
+	err = nodes.GetJSON(atOnce, "/muster/v1/nodes", &view)
+	cancel()
 	if errors.Is(err, context.DeadlineExceeded) && pid == 0 {
 		return []finding{{Check: "daemon", Verdict: trouble, What: fmt.Sprintf("it does not answer within %v either", daemonAnswers), Do: "start it again when the disk answers: the tasks run on"}}
 	}

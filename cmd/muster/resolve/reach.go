@@ -57,7 +57,7 @@ func reach(c *cobra.Command, nodes *client.Client, id string) (*client.Client, e
 		if a.GetAgentInfo().GetId().GetValue() != id {
 			continue
 		}
-		itself, err := ask.ConnectTo(c, ask.AgentAddress(a.GetPid()))
+		itself, err := nodes.At(ask.AgentAddress(a.GetPid()))
 		if err != nil {
 			return nil, err
 		}
