@@ -2,12 +2,46 @@ package app
 
 import "encoding/json"
 
-// TaskCheck is looked at by the agents, and has no effect.
+// HealthCheck is a health check of an app. The agents run it, whatever its protocol.
+type HealthCheck struct {
+	Protocol      string   `json:"protocol" enum:"HTTP HTTPS TCP COMMAND MESOS_HTTP MESOS_HTTPS MESOS_TCP"`
+	Path          string   `json:"path,omitempty"`
+	Command       *Command `json:"command,omitempty"`
+	PortIndex     *int     `json:"portIndex,omitempty"`
+	Port          *int     `json:"port,omitempty"`
+	GracePeriod   float64  `json:"gracePeriodSeconds"`
+	Interval      float64  `json:"intervalSeconds"`
+	Timeout       float64  `json:"timeoutSeconds"`
+	MaxFailures   int      `json:"maxConsecutiveFailures"`
+	Delay         float64  `json:"delaySeconds"`
+	IgnoreHTTP1xx bool     `json:"ignoreHttp1xx"`
+	IPProtocol    string   `json:"ipProtocol,omitempty" enum:"IPv4 IPv6"`
+}
+
+// Command is a command line for /bin/sh.
+type Command struct {
+	Value string `json:"value"`
+}
+
+// ReadinessCheck decides when a new instance counts as ready during a deployment.
+type ReadinessCheck struct {
+	Name         string  `json:"name"`
+	Protocol     string  `json:"protocol" enum:"HTTP HTTPS"`
+	Path         string  `json:"path"`
+	PortName     string  `json:"portName"`
+	Interval     float64 `json:"intervalSeconds"`
+	Timeout      float64 `json:"timeoutSeconds"`
+	Statuses     []int   `json:"httpStatusCodesForReady"`
+	PreserveLast bool    `json:"preserveLastResponse"`
+}
+
+// TaskCheck is a check whose result is reported but has no effect on the instance.
 type TaskCheck struct {
 	HTTP *struct {
 		PortIndex *int   `json:"portIndex"`
 		Port      *int   `json:"port"`
 		Path      string `json:"path"`
+		Scheme    string `json:"scheme" enum:"HTTP HTTPS"`
 	} `json:"http"`
 	TCP *struct {
 		PortIndex *int `json:"portIndex"`

@@ -1,4 +1,4 @@
-// Package app is the definition of a service, in the form of Marathon's apps: what users
-// send, in every form that is still around, becomes one present-day App with all defaults
-// filled in, or errors that name the fields. It knows nothing of what runs.
+// Package app defines services in the format of Marathon's apps and pods. It parses definitions, including Marathon's
+// deprecated forms, fills in defaults, and validates the result with errors that name the offending fields. It knows
+// nothing about running instances and does no I/O.
 package app

@@ -2,28 +2,21 @@ package app
 
 import (
 	"encoding/json"
-	"fmt"
-	"math"
 	"slices"
 )
 
-// Pod is what makes an App one: containers that run together, in one network and with common volumes. What the App
-// needs is the sum of theirs.
+// Pod is a set of containers that run together and share a network and volumes. The resources of its App are the sum
+// of the containers' and the executor's.
 type Pod struct {
 	Containers []PodContainer `json:"containers"`
 	Volumes    []PodVolume    `json:"volumes,omitempty"`
-	Executor   Amounts        `json:"executorResources"` // of what holds network and volumes
+	Executor   Amounts        `json:"executorResources"`   // for the parent container, which holds network and volumes
+	LinuxInfo  *LinuxInfo     `json:"linuxInfo,omitempty"` // of the parent container
+	// LegacySharedCgroups is nil in pods stored by releases that did not have the field. See SharesCgroups.
+	LegacySharedCgroups *bool `json:"legacySharedCgroups,omitempty"`
 }
 
-// Amounts of resources; memory and disk in MiB.
-type Amounts struct {
-	CPUs float64 `json:"cpus"`
-	Mem  float64 `json:"mem"`
-	Disk float64 `json:"disk"`
-	GPUs float64 `json:"gpus"`
-}
-
-// PodContainer is one of a Pod.
+// PodContainer is a container of a Pod.
 type PodContainer struct {
 	Name           string              `json:"name"`
 	Exec           *Exec               `json:"exec,omitempty"`
@@ -33,58 +26,59 @@ type PodContainer struct {
 	Image          *PodImage           `json:"image,omitempty"`
 	Environment    map[string]Variable `json:"environment,omitempty"`
 	User           string              `json:"user,omitempty"`
-	HealthCheck    *PodCheck           `json:"healthCheck,omitempty"`
+	HealthCheck    *PodHealthCheck     `json:"healthCheck,omitempty"`
+	Check          *PodCheck           `json:"check,omitempty"`
 	VolumeMounts   []VolumeMount       `json:"volumeMounts,omitempty"`
 	Artifacts      []Fetch             `json:"artifacts,omitempty"`
 	Labels         map[string]string   `json:"labels,omitempty"`
 	Lifecycle      *Lifecycle          `json:"lifecycle,omitempty"`
+	LinuxInfo      *LinuxInfo          `json:"linuxInfo,omitempty"`
 	TTY            bool                `json:"tty,omitempty"`
 }
 
-// Exec is what a container runs; without one its image says that.
+// Exec is the command of a container or a check. A container without one runs the command of its image.
 type Exec struct {
 	Command            PodCommand `json:"command"`
 	OverrideEntrypoint *bool      `json:"overrideEntrypoint,omitempty"`
 }
 
-// PodCommand is a line for /bin/sh, or a program and its arguments.
+// PodCommand is either a command line for /bin/sh or a program with its arguments.
 type PodCommand struct {
 	Shell string   `json:"shell,omitempty"`
 	Argv  []string `json:"argv,omitempty"`
 }
 
-// Endpoint is a port of a container: on the host's network a port of the host.
+// Endpoint is a port of a pod's container.
 type Endpoint struct {
 	Name          string            `json:"name"`
 	ContainerPort int               `json:"containerPort,omitempty"`
-	HostPort      *int              `json:"hostPort,omitempty"` // nil: none
+	HostPort      *int              `json:"hostPort,omitempty"` // nil: not published on the host
 	Protocol      []string          `json:"protocol,omitempty"`
 	Labels        map[string]string `json:"labels,omitempty"`
 	NetworkNames  []string          `json:"networkNames,omitempty"`
 }
 
-// In: the endpoint is in a network; "" is the only one.
+// In reports whether the endpoint belongs to a network. The empty name stands for the pod's only network.
 func (e Endpoint) In(network string) bool {
 	return network == "" || len(e.NetworkNames) == 0 || slices.Contains(e.NetworkNames, network)
 }
 
-// PodImage is that of a container.
+// PodImage is the image of a pod's container.
 type PodImage struct {
-	Kind       string `json:"kind"`
-	ID         string `json:"id"`
-	ForcePull  bool   `json:"forcePull,omitempty"`
-	PullConfig *struct {
-		Secret string `json:"secret"`
-	} `json:"pullConfig,omitempty"`
+	Kind       string            `json:"kind" enum:"DOCKER"`
+	ID         string            `json:"id"`
+	ForcePull  bool              `json:"forcePull,omitempty"`
+	PullConfig *PullConfig       `json:"pullConfig,omitempty"`
+	Labels     map[string]string `json:"labels,omitempty"` // stored and returned, without effect
 }
 
-// Lifecycle says how a container ends.
+// Lifecycle controls how a container is stopped.
 type Lifecycle struct {
 	KillGracePeriod *float64 `json:"killGracePeriodSeconds,omitempty"`
 }
 
-// PodVolume is one that containers mount by its name: a path of the host, a secret, a persistent one, or, if it is none
-// of these, a directory that goes with the instance.
+// PodVolume is a volume that containers mount by name: a host path, a secret, a persistent volume or, if it is none
+// of these, a directory that is deleted with the instance.
 type PodVolume struct {
 	Name       string      `json:"name"`
 	Host       string      `json:"host,omitempty"`
@@ -92,24 +86,29 @@ type PodVolume struct {
 	Persistent *Persistent `json:"persistent,omitempty"`
 }
 
-// VolumeMount is where a container has a volume.
+// VolumeMount mounts a PodVolume in a container.
 type VolumeMount struct {
 	Name      string `json:"name"`
 	MountPath string `json:"mountPath"`
 	ReadOnly  bool   `json:"readOnly,omitempty"`
 }
 
-// PodCheck is a container's health check.
-type PodCheck struct {
+// Probe is the test that a check of a pod's container runs. Exactly one field is set.
+type Probe struct {
 	HTTP *struct {
 		Endpoint string `json:"endpoint"`
 		Path     string `json:"path,omitempty"`
-		Scheme   string `json:"scheme,omitempty"`
+		Scheme   string `json:"scheme,omitempty" enum:"HTTP HTTPS"`
 	} `json:"http,omitempty"`
 	TCP *struct {
 		Endpoint string `json:"endpoint"`
 	} `json:"tcp,omitempty"`
-	Exec        *Exec   `json:"exec,omitempty"`
+	Exec *Exec `json:"exec,omitempty"`
+}
+
+// PodHealthCheck is the health check of a pod's container.
+type PodHealthCheck struct {
+	Probe
 	GracePeriod float64 `json:"gracePeriodSeconds"`
 	Interval    float64 `json:"intervalSeconds"`
 	MaxFailures int     `json:"maxConsecutiveFailures"`
@@ -117,14 +116,29 @@ type PodCheck struct {
 	Delay       float64 `json:"delaySeconds"`
 }
 
-// UnmarshalJSON reads a health check.
-func (c *PodCheck) UnmarshalJSON(b []byte) error {
-	type plain PodCheck
-	*c = PodCheck{GracePeriod: 300, Interval: 60, Timeout: 20, MaxFailures: 3, Delay: 15}
+// UnmarshalJSON decodes a health check with defaults for missing fields.
+func (c *PodHealthCheck) UnmarshalJSON(b []byte) error {
+	type plain PodHealthCheck
+	*c = PodHealthCheck{GracePeriod: 300, Interval: 60, Timeout: 20, MaxFailures: 3, Delay: 15}
 	return json.Unmarshal(b, (*plain)(c))
 }
 
-// Endpoints are those of all containers, in their order.
+// PodCheck is a check of a pod's container whose result is reported but has no effect.
+type PodCheck struct {
+	Probe
+	Interval float64 `json:"intervalSeconds"`
+	Timeout  float64 `json:"timeoutSeconds"`
+	Delay    float64 `json:"delaySeconds"`
+}
+
+// UnmarshalJSON decodes a check with defaults for missing fields.
+func (c *PodCheck) UnmarshalJSON(b []byte) error {
+	type plain PodCheck
+	*c = PodCheck{Interval: 60, Timeout: 20, Delay: 15}
+	return json.Unmarshal(b, (*plain)(c))
+}
+
+// Endpoints returns the endpoints of all containers, in order.
 func (p *Pod) Endpoints() (out []Endpoint) {
 	for _, c := range p.Containers {
 		out = append(out, c.Endpoints...)
@@ -132,12 +146,12 @@ func (p *Pod) Endpoints() (out []Endpoint) {
 	return out
 }
 
-// Endpoint is the place of one among all, -1 if there is none of that name.
+// Endpoint returns the index of the named endpoint in Endpoints, or -1.
 func (p *Pod) Endpoint(name string) int {
 	return slices.IndexFunc(p.Endpoints(), func(e Endpoint) bool { return e.Name == name })
 }
 
-// Volume is the one of a name.
+// Volume returns the named volume.
 func (p *Pod) Volume(name string) (PodVolume, bool) {
 	if at := slices.IndexFunc(p.Volumes, func(v PodVolume) bool { return v.Name == name }); at >= 0 {
 		return p.Volumes[at], true
@@ -145,166 +159,11 @@ func (p *Pod) Volume(name string) (PodVolume, bool) {
 	return PodVolume{}, false
 }
 
-// PodForm is the definition of a pod as users write it.
-type PodForm struct {
-	ID                string              `json:"id"`
-	Labels            map[string]string   `json:"labels"`
-	Version           string              `json:"version,omitempty"`
-	User              string              `json:"user,omitempty"`
-	Environment       map[string]Variable `json:"environment"`
-	Containers        []PodContainer      `json:"containers"`
-	Secrets           map[string]Secret   `json:"secrets"`
-	Volumes           []PodVolume         `json:"volumes"`
-	Networks          []Network           `json:"networks"`
-	Scaling           Scaling             `json:"scaling"`
-	Scheduling        Scheduling          `json:"scheduling"`
-	ExecutorResources Amounts             `json:"executorResources"`
-	Role              string              `json:"role,omitempty"`
-}
-
-// Scaling is how many instances there are.
-type Scaling struct {
-	Kind      string `json:"kind"`
-	Instances int    `json:"instances"`
-}
-
-// Scheduling is where and how they start.
-type Scheduling struct {
-	Backoff struct {
-		Backoff        float64 `json:"backoff"`
-		BackoffFactor  float64 `json:"backoffFactor"`
-		MaxLaunchDelay float64 `json:"maxLaunchDelay"`
-	} `json:"backoff"`
-	Upgrade             UpgradeStrategy `json:"upgrade"`
-	KillSelection       string          `json:"killSelection"`
-	UnreachableStrategy Unreachable     `json:"unreachableStrategy"`
-	Placement           struct {
-		Constraints           []PodConstraint `json:"constraints"`
-		AcceptedResourceRoles []string        `json:"acceptedResourceRoles"`
-	} `json:"placement"`
-}
-
-// PodConstraint is a Constraint with names.
-type PodConstraint struct {
-	FieldName string   `json:"fieldName"`
-	Operator  string   `json:"operator"`
-	Value     Variable `json:"value,omitzero"`
-}
-
-// IsPod: the fields are those of a pod.
-func IsPod(f map[string]any) bool {
-	_, ok := f["containers"].([]any)
-	return ok
-}
-
-// ParsePod reads the definition of a pod, with all defaults.
-func ParsePod(body []byte) (*App, error) {
-	var fields map[string]any
-	if err := json.Unmarshal(body, &fields); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrSyntax, err)
+// SharesCgroups reports whether the containers share one memory and CPU limit instead of having one each. Pods stored
+// by earlier releases keep sharing unless they set resource limits, so that an upgrade causes no OOM kills.
+func (p *Pod) SharesCgroups() bool {
+	if p.LegacySharedCgroups != nil {
+		return *p.LegacySharedCgroups
 	}
-	if fields == nil {
-		return nil, fmt.Errorf("%w: expecting an object", ErrSyntax)
-	}
-	return PodOf(fields)
-}
-
-// PodOf does what ParsePod does for an object that was read already.
-func PodOf(fields map[string]any) (*App, error) {
-	fields = withoutNulls(fields)
-	text, err := json.Marshal(fields)
-	if err != nil {
-		return nil, err
-	}
-	f := PodForm{Scaling: Scaling{"fixed", 1}, ExecutorResources: Amounts{CPUs: 0.1, Mem: 32, Disk: 10}, Role: "*"}
-	f.Scheduling.Backoff.Backoff, f.Scheduling.Backoff.BackoffFactor, f.Scheduling.Backoff.MaxLaunchDelay = 1, 1.15, 300
-	f.Scheduling.Upgrade, f.Scheduling.KillSelection = UpgradeStrategy{1, 1}, YoungestFirst
-	if resident := (&Pod{Volumes: volumesOf(text)}).resident(); resident {
-		f.Scheduling.Upgrade, f.Scheduling.UnreachableStrategy = UpgradeStrategy{0.5, 0}, Unreachable{Disabled: true}
-	}
-	if err := json.Unmarshal(text, &f); err != nil {
-		return nil, typeError(err)
-	}
-	a := f.app()
-	a.complete()
-	return a, a.validate()
-}
-
-// volumesOf is read first: defaults depend on it.
-func volumesOf(text []byte) []PodVolume {
-	var f struct{ Volumes []PodVolume }
-	_ = json.Unmarshal(text, &f) // whatever is wrong is said later
-	return f.Volumes
-}
-
-func (p *Pod) resident() bool {
-	return slices.ContainsFunc(p.Volumes, func(v PodVolume) bool { return v.Persistent != nil })
-}
-
-// app is the App that a form defines.
-func (f PodForm) app() *App {
-	a := &App{
-		ID: f.ID, User: f.User, Env: f.Environment, Secrets: f.Secrets, Labels: f.Labels, Instances: f.Scaling.Instances, Role: f.Role, Networks: f.Networks,
-		BackoffSeconds: f.Scheduling.Backoff.Backoff, BackoffFactor: f.Scheduling.Backoff.BackoffFactor, MaxLaunchDelaySeconds: f.Scheduling.Backoff.MaxLaunchDelay,
-		UpgradeStrategy: f.Scheduling.Upgrade, KillSelection: f.Scheduling.KillSelection, UnreachableStrategy: f.Scheduling.UnreachableStrategy,
-		AcceptedResourceRoles: f.Scheduling.Placement.AcceptedResourceRoles,
-		Pod:                   &Pod{Containers: f.Containers, Volumes: f.Volumes, Executor: f.ExecutorResources},
-	}
-	for _, c := range f.Scheduling.Placement.Constraints {
-		one := Constraint{c.FieldName, c.Operator}
-		if c.Value.Value != "" {
-			one = append(one, c.Value.Value)
-		}
-		a.Constraints = append(a.Constraints, one)
-	}
-	return a
-}
-
-// PodForm returns the definition of an App that is a pod.
-func (a *App) PodForm() PodForm {
-	f := PodForm{
-		ID: a.ID, Version: a.Version, User: a.User, Environment: a.Env, Secrets: a.Secrets, Labels: a.Labels, Scaling: Scaling{"fixed", a.Instances}, Role: a.Role,
-		Networks: a.Networks, Containers: a.Pod.Containers, Volumes: a.Pod.Volumes, ExecutorResources: a.Pod.Executor,
-	}
-	if f.Environment == nil {
-		f.Environment = map[string]Variable{}
-	}
-	if f.Secrets == nil {
-		f.Secrets = map[string]Secret{}
-	}
-	if f.Volumes == nil {
-		f.Volumes = []PodVolume{}
-	}
-	s := &f.Scheduling
-	s.Backoff.Backoff, s.Backoff.BackoffFactor, s.Backoff.MaxLaunchDelay = a.BackoffSeconds, a.BackoffFactor, a.MaxLaunchDelaySeconds
-	s.Upgrade, s.KillSelection, s.UnreachableStrategy = a.UpgradeStrategy, a.KillSelection, a.UnreachableStrategy
-	s.Placement.Constraints, s.Placement.AcceptedResourceRoles = []PodConstraint{}, append([]string{}, a.AcceptedResourceRoles...)
-	for _, c := range a.Constraints {
-		s.Placement.Constraints = append(s.Placement.Constraints, PodConstraint{c[0], c[1], Variable{Value: c.Value()}})
-	}
-	return f
-}
-
-// complete fills in what depends on other fields, and the App's sums.
-func (p *Pod) complete(a *App) {
-	host := a.Mode() == HostNetwork
-	sum := p.Executor
-	for n := range p.Containers {
-		c := &p.Containers[n]
-		sum.CPUs, sum.Mem, sum.Disk, sum.GPUs = sum.CPUs+c.Resources.CPUs, sum.Mem+c.Resources.Mem, sum.Disk+c.Resources.Disk, sum.GPUs+c.Resources.GPUs
-		if c.Image != nil && c.Image.Kind == "" {
-			c.Image.Kind = "DOCKER"
-		}
-		for m := range c.Endpoints {
-			e := &c.Endpoints[m]
-			if len(e.Protocol) == 0 {
-				e.Protocol = []string{"tcp"}
-			}
-			if host && e.HostPort == nil {
-				e.HostPort = new(int)
-			}
-		}
-	}
-	exact := func(v float64) float64 { return math.Round(v*1000) / 1000 } // 0.1 + 0.2 is no 0.3 else
-	a.CPUs, a.Mem, a.Disk, a.GPUs = exact(sum.CPUs), exact(sum.Mem), exact(sum.Disk), sum.GPUs
+	return !slices.ContainsFunc(p.Containers, func(c PodContainer) bool { return c.ResourceLimits != nil })
 }

@@ -79,7 +79,7 @@ func (p *Pod) validateContainer(a *App, c PodContainer, path string, e *Errors) 
 	}
 }
 
-func (p *Pod) validateHealthCheck(h *PodCheck, path string, e *Errors) {
+func (p *Pod) validateHealthCheck(h *PodHealthCheck, path string, e *Errors) {
 	kinds := 0
 	if h.HTTP != nil {
 		kinds++

@@ -295,14 +295,6 @@ func (c Constraint) check() string {
 	return ""
 }
 
-// Ports is how many the instances have.
-func (a *App) Ports() int {
-	if a.Mode() == HostNetwork {
-		return len(a.PortDefinitions)
-	}
-	return len(a.Container.PortMappings)
-}
-
 func (a *App) checkHealth(h HealthCheck) string {
 	switch h.Protocol {
 	case "COMMAND":

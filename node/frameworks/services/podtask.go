@@ -159,7 +159,7 @@ func memberContainer(a *app.App, c app.PodContainer) *mesos.ContainerInfo {
 	return out
 }
 
-func memberHealth(a *app.App, i *Instance, h *app.PodCheck) *mesos.HealthCheck {
+func memberHealth(a *app.App, i *Instance, h *app.PodHealthCheck) *mesos.HealthCheck {
 	if h == nil {
 		return nil
 	}

@@ -1,0 +1,202 @@
+package app
+
+import (
+	"encoding/json"
+	"maps"
+	"reflect"
+	"strings"
+)
+
+// jsonTypes is a set of JSON types.
+type jsonTypes uint8
+
+const (
+	jsonString jsonTypes = 1 << iota
+	jsonInteger
+	jsonFraction
+	jsonBool
+	jsonArray
+	jsonObject
+
+	jsonNumber = jsonInteger | jsonFraction
+	jsonScalar = jsonString | jsonNumber | jsonBool
+	jsonAny    = jsonScalar | jsonArray | jsonObject
+)
+
+// A schema describes a JSON value in a definition. Schemas are derived from the Go types, so a new struct field is
+// type-checked and known to UnknownFields and ExpectsString without further changes.
+type schema struct {
+	types  jsonTypes
+	enum   []string           // the allowed strings, from the struct tag "enum"; nil allows all
+	fields map[string]*schema // of an object with fixed keys
+	elem   *schema            // of an array, or of an object with arbitrary keys
+	hidden bool               // deprecated or read-only, so never suggested
+}
+
+// opaque is a read-only field whose content is not examined.
+var opaque = &schema{types: jsonAny, hidden: true}
+
+var (
+	appSchema = newAppSchema()
+	podSchema = newPodSchema()
+	// podStatusSchema describes the entries of "pods" in a group that the API returned.
+	podStatusSchema = (&schema{types: jsonObject, fields: map[string]*schema{"spec": podSchema}}).
+			ignore("id", "status", "statusSince", "message", "instances", "terminationHistory", "lastUpdated", "lastChanged")
+	// groupSchema omits the content of apps, pods and groups, whose schema depends on the shape of each entry.
+	groupSchema = schemaFor[struct {
+		ID           string   `json:"id"`
+		Apps         []any    `json:"apps"`
+		Pods         []any    `json:"pods"`
+		Groups       []any    `json:"groups"`
+		Dependencies []string `json:"dependencies"`
+		Version      string   `json:"version"`
+		ScaleBy      float64  `json:"scaleBy"`
+		EnforceRole  bool     `json:"enforceRole"`
+	}]()
+)
+
+func newAppSchema() *schema {
+	s := schemaFor[App]().deprecate(schemaFor[deprecatedAppFields]())
+	s.fields["pod"].hidden = true
+	s.fields["check"] = schemaFor[TaskCheck]()
+	// Status fields in responses. Users send back what they received.
+	s.ignore("versionInfo", "tasksStaged", "tasksRunning", "tasksHealthy", "tasksUnhealthy", "deployments", "tasks",
+		"readinessCheckResults", "lastTaskFailure", "taskStats", "tasksStats")
+	// Fields that Marathon has dropped.
+	s.ignore("residency", "storeUrls")
+
+	container := s.fields["container"].ignore("appc")
+	container.fields["docker"].deprecate(schemaFor[deprecatedDockerFields]())
+	container.fields["linuxInfo"] = schemaFor[LinuxInfo]()
+	external := schemaFor[External]()
+	external.fields["options"].elem.types |= jsonObject // CSI options are nested; validation rejects the provider
+	container.fields["volumes"].elem.fields["external"] = external
+	return s
+}
+
+func newPodSchema() *schema {
+	s := schemaFor[PodForm]()
+	s.fields["scaling"].ignore("maxInstances")
+	s.fields["scheduling"].fields["placement"].fields["constraints"].elem.fields["value"] = &schema{types: jsonScalar}
+	return s
+}
+
+// ignore adds fields that are accepted but have no effect.
+func (s *schema) ignore(names ...string) *schema {
+	for _, name := range names {
+		s.fields[name] = opaque
+	}
+	return s
+}
+
+// deprecate adds the fields of another object as hidden fields.
+func (s *schema) deprecate(other *schema) *schema {
+	for name, field := range other.fields {
+		field.hidden = true
+		s.fields[name] = field
+	}
+	return s
+}
+
+func schemaFor[T any]() *schema { return schemaOf(reflect.TypeFor[T]()) }
+
+func schemaOf(t reflect.Type) *schema {
+	switch t {
+	case reflect.TypeFor[json.RawMessage](), reflect.TypeFor[any]():
+		return &schema{types: jsonAny}
+	case reflect.TypeFor[Variable]():
+		return &schema{types: jsonScalar | jsonObject, fields: map[string]*schema{"secret": {types: jsonString}}}
+	case reflect.TypeFor[Constraint]():
+		return &schema{types: jsonArray, elem: &schema{types: jsonScalar}}
+	case reflect.TypeFor[Limit]():
+		return &schema{types: jsonNumber | jsonString, enum: []string{"unlimited"}}
+	case reflect.TypeFor[Unreachable]():
+		return &schema{types: jsonObject | jsonString, enum: []string{"disabled"}, fields: fieldSchemas(t)}
+	}
+	switch t.Kind() {
+	case reflect.Pointer:
+		return schemaOf(t.Elem())
+	case reflect.Struct:
+		return &schema{types: jsonObject, fields: fieldSchemas(t)}
+	case reflect.Map:
+		return &schema{types: jsonObject, elem: schemaOf(t.Elem())}
+	case reflect.Slice:
+		return &schema{types: jsonArray, elem: schemaOf(t.Elem())}
+	case reflect.String:
+		return &schema{types: jsonString}
+	case reflect.Bool:
+		return &schema{types: jsonBool}
+	case reflect.Int:
+		return &schema{types: jsonInteger}
+	}
+	return &schema{types: jsonNumber}
+}
+
+func fieldSchemas(t reflect.Type) map[string]*schema {
+	fields := map[string]*schema{}
+	for f := range t.Fields() {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		switch {
+		case f.Anonymous:
+			maps.Copy(fields, fieldSchemas(f.Type))
+		case f.IsExported() && name != "-":
+			fields[name] = schemaOf(f.Type)
+			if enum := f.Tag.Get("enum"); enum != "" {
+				fields[name].enum = strings.Fields(enum)
+			}
+		}
+	}
+	return fields
+}
+
+// fieldName returns the name of the field that a key of object sets, or "" if the key is ignored. Like encoding/json,
+// it matches keys in any case. If several keys name one field, only the exact one counts.
+func (s *schema) fieldName(key string, object map[string]any) string {
+	if s.fields[key] != nil {
+		return key
+	}
+	for name := range s.fields {
+		if !strings.EqualFold(name, key) {
+			continue
+		}
+		for other := range object {
+			if other != key && strings.EqualFold(other, key) {
+				return ""
+			}
+		}
+		return name
+	}
+	return ""
+}
+
+// lookup returns the schema at a path of object keys, looking through arrays, or nil if there is none.
+func (s *schema) lookup(path []string) *schema {
+	switch {
+	case s == nil:
+		return nil
+	case s.types == jsonArray:
+		return s.elem.lookup(path)
+	case len(path) == 0:
+		return s
+	case s.elem != nil:
+		return s.elem.lookup(path[1:])
+	}
+	return s.fields[s.fieldName(path[0], nil)].lookup(path[1:])
+}
+
+// ExpectsString reports whether an app, a pod or a group has a string at path. The path consists of object keys;
+// array indexes are left out, so {"args"} stands for each argument. The CLI uses it to keep the text of YAML scalars
+// such as 1.10 and 0755.
+func ExpectsString(path []string) bool {
+	for len(path) > 0 && (path[0] == "apps" || path[0] == "pods" || path[0] == "groups") {
+		path = path[1:]
+	}
+	for _, root := range []*schema{appSchema, podSchema, groupSchema, podStatusSchema} {
+		s := root.lookup(path)
+		isKeyword := s != nil && s.enum != nil && s.types != jsonString // such as "unlimited" in place of a number
+		if s != nil && s.types&jsonString != 0 && s.types != jsonAny && !isKeyword {
+			return true
+		}
+	}
+	return false
+}
