@@ -1,2 +1,3 @@
-// Package cron says when jobs are due: five fields, and a sixth for years, in the time of a place.
+// Package cron parses cron expressions and computes when they are due in a time zone. An expression has five
+// fields and an optional sixth for the year. The dialect is Metronome's, which uses cron-utils 9.0.0.
 package cron

@@ -5,44 +5,132 @@ import (
 	"time"
 )
 
-// searched is how many days are looked at: leap days fall on all days of the week within 40 years.
-const searched = 41 * 366
+// searchYears is how far Next searches without a year field. 29 February falls on every day of the week within
+// 40 years.
+const searchYears = 41
 
-// Next is when the schedule is due next after a time, zero for never. A time of day that a
-// change to summer time leaves out is due when the clocks change; one that comes twice is due
-// the first time, unless the schedule is of every hour.
-func (s *Schedule) Next(after time.Time, in *time.Location) time.Time {
-	after = after.In(in)
-	y, m, d := after.Date()
-	for i := range searched {
-		day := time.Date(y, m, d+i, 12, 0, 0, 0, in) // noon exists everywhere
-		if !s.on(day) {
+const allHours set = 1<<24 - 1
+
+// Next returns the first time after the given one at which the schedule is due, or zero if there is none.
+//
+// A time of day that is skipped when daylight saving time starts is due at the moment the clocks change. A time
+// of day that occurs twice is due only the first time, unless the schedule matches every hour.
+func (s *Schedule) Next(after time.Time, zone *time.Location) time.Time {
+	after = after.In(zone)
+	firstYear, firstMonth, firstDay := after.Date()
+	lastYear := firstYear + searchYears
+	if s.years != nil {
+		lastYear = s.years[len(s.years)-1]
+	}
+	for year := firstYear; year <= lastYear; year, firstMonth, firstDay = year+1, time.January, 1 {
+		if _, found := slices.BinarySearch(s.years, year); s.years != nil && !found {
 			continue
 		}
-		if t := s.within(day, after); !t.IsZero() {
+		for month := firstMonth; month <= time.December; month, firstDay = month+1, 1 {
+			if t := s.nextInMonth(date{year, month, firstDay}, after); !t.IsZero() {
+				return t
+			}
+		}
+	}
+	return time.Time{}
+}
+
+// Last returns the last time in (after, until] at which the schedule is due, or zero if there is none. It uses
+// bisection, so an interval of many years costs only a few dozen calls of Next.
+func (s *Schedule) Last(after, until time.Time, zone *time.Location) time.Time {
+	var last time.Time
+	for probe, limit := after, until; ; {
+		switch next := s.Next(probe, zone); {
+		case !next.IsZero() && !next.After(until):
+			last, after = next, next
+		case probe.Equal(after):
+			return last
+		default:
+			limit = probe // nothing is due after probe
+		}
+		if probe = after; limit.Sub(after) > time.Minute {
+			probe = after.Add(limit.Sub(after) / 2)
+		}
+	}
+}
+
+// date is a day of the calendar, in no particular time zone.
+type date struct {
+	year  int
+	month time.Month
+	day   int
+}
+
+// nextInMonth returns the first due time after the given one, between a date and the end of its month.
+func (s *Schedule) nextInMonth(d date, after time.Time) time.Time {
+	if !s.months.has(int(d.month)) {
+		return time.Time{}
+	}
+	end := time.Date(d.year, d.month+1, 0, 0, 0, 0, 0, time.UTC)
+	for length := end.Day(); d.day <= length; d.day++ {
+		weekday := (end.Weekday() + time.Weekday(35+d.day-length)) % 7
+		// Both fields must match, as in Metronome. Unix cron is satisfied with either.
+		if !s.matchesDay(d.day, length, weekday) || !s.matchesWeekday(d.day, length, weekday) {
+			continue
+		}
+		if t := s.nextOnDay(d, after); !t.IsZero() {
 			return t
 		}
 	}
 	return time.Time{}
 }
 
-// within is the first time of a day that is after a time.
-func (s *Schedule) within(day, after time.Time) time.Time {
-	y, m, d := day.Date()
-	if s.everyHour { // by the time that passes, whatever the clocks show
-		for t := moment(y, m, d, 0, 0, day.Location()); t.Day() == d; t = t.Add(time.Minute) {
+// matchesDay reports whether the day-of-month field matches a day in a month of the given length.
+func (s *Schedule) matchesDay(day, length int, weekday time.Weekday) bool {
+	if s.days.has(day) || s.daysBeforeLast.has(length-day) {
+		return true
+	}
+	// nW selects the day from Monday to Friday that is nearest to day n, within the same month.
+	selected := func(n int) bool {
+		return n >= 1 && n < length && s.nearestWeekdays.has(n) || n == length && s.nearestWeekdays>>length != 0
+	}
+	switch weekday {
+	case time.Saturday, time.Sunday:
+		return false
+	case time.Monday:
+		return selected(day) || selected(day-1) || day == 3 && selected(1)
+	case time.Friday:
+		return selected(day) || selected(day+1) || day == length-2 && selected(length)
+	}
+	return selected(day)
+}
+
+// matchesWeekday reports whether the day-of-week field matches a day in a month of the given length.
+func (s *Schedule) matchesWeekday(day, length int, weekday time.Weekday) bool {
+	return s.weekdays.has(int(weekday)) ||
+		s.lastWeekdays.has(int(weekday)) && day > length-7 ||
+		s.nthWeekdays[weekday].has((day-1)/7+1)
+}
+
+// nextOnDay returns the first due time on a date that is after the given time, in that time's zone.
+func (s *Schedule) nextOnDay(d date, after time.Time) time.Time {
+	if s.hours == allHours { // follow elapsed time, so that a repeated hour is due twice
+		t := d.at(0, 0, after.Location())
+		if after.After(t) {
+			t = t.Add(after.Sub(t).Truncate(time.Minute))
+		}
+		for ; t.Day() == d.day; t = t.Add(time.Minute) {
 			if t.After(after) && s.minutes.has(t.Minute()) {
 				return t
 			}
 		}
 		return time.Time{}
 	}
-	for h := range 24 {
-		for minute := 0; s.hours.has(h) && minute < 60; minute++ {
+	hour := 0
+	if year, month, day := after.Date(); d == (date{year, month, day}) {
+		hour = after.Hour()
+	}
+	for ; hour < 24; hour++ {
+		for minute := 0; s.hours.has(hour) && minute < 60; minute++ {
 			if !s.minutes.has(minute) {
 				continue
 			}
-			if t := moment(y, m, d, h, minute, day.Location()); t.After(after) {
+			if t := d.at(hour, minute, after.Location()); t.After(after) {
 				return t
 			}
 		}
@@ -50,62 +138,23 @@ func (s *Schedule) within(day, after time.Time) time.Time {
 	return time.Time{}
 }
 
-// moment is when clocks first show a time, or jump over it.
-func moment(y int, m time.Month, d, h, minute int, in *time.Location) time.Time {
-	t := time.Date(y, m, d, h, minute, 0, 0, in)
-	begins, ends := t.ZoneBounds()
-	if t.Hour() != h || t.Minute() != minute { // left out: it is beside a change
-		if !ends.IsZero() && (begins.IsZero() || ends.Sub(t) < t.Sub(begins)) {
-			return ends
+// at returns the moment at which the clocks of a zone first show a time of day, or jump over it.
+func (d date) at(hour, minute int, zone *time.Location) time.Time {
+	t := time.Date(d.year, d.month, d.day, hour, minute, 0, 0, zone)
+	start, end := t.ZoneBounds()
+	if t.Hour() != hour || t.Minute() != minute { // skipped: use the nearest transition
+		if !end.IsZero() && (start.IsZero() || end.Sub(t) < t.Sub(start)) {
+			return end
 		}
-		return begins
+		return start
 	}
-	if !begins.IsZero() { // it may have been shown before the clocks were put back
-		_, now := t.Zone()
-		_, before := begins.Add(-time.Second).Zone()
-		if earlier := t.Add(time.Duration(now-before) * time.Second); earlier.Before(begins) && earlier.Hour() == h && earlier.Minute() == minute {
+	if !start.IsZero() { // the same time of day may have occurred before the clocks went back
+		_, offset := t.Zone()
+		_, previousOffset := start.Add(-time.Second).Zone()
+		earlier := t.Add(time.Duration(offset-previousOffset) * time.Second)
+		if earlier.Before(start) && earlier.Hour() == hour && earlier.Minute() == minute {
 			return earlier
 		}
 	}
 	return t
-}
-
-// on says whether the schedule is due on a day: both its day of the month and its day of the
-// week must fit, as in Metronome.
-func (s *Schedule) on(day time.Time) bool {
-	if !s.months.has(int(day.Month())) || s.years != nil && !s.years[day.Year()] {
-		return false
-	}
-	fits := func(one special) bool { return one.on(day) }
-	return (s.days.has(day.Day()) || slices.ContainsFunc(s.special, fits)) && (s.weekdays.has(int(day.Weekday())) || slices.ContainsFunc(s.specialWeekdays, fits))
-}
-
-func (s special) on(day time.Time) bool {
-	last := time.Date(day.Year(), day.Month()+1, 0, 12, 0, 0, 0, time.UTC).Day()
-	switch s.kind {
-	case 'L':
-		return day.Day() == last
-	case 'W':
-		return day.Day() == workingDay(day.Year(), day.Month(), min(s.day, last), last)
-	case 'l':
-		return int(day.Weekday()) == s.day && day.Day() > last-7
-	}
-	return int(day.Weekday()) == s.day && (day.Day()-1)/7+1 == s.nth
-}
-
-// workingDay is the one next to a day, in the same month.
-func workingDay(y int, m time.Month, d, last int) int {
-	switch time.Date(y, m, d, 12, 0, 0, 0, time.UTC).Weekday() {
-	case time.Saturday:
-		if d == 1 {
-			return 3
-		}
-		return d - 1
-	case time.Sunday:
-		if d == last {
-			return d - 2
-		}
-		return d + 1
-	}
-	return d
 }

@@ -8,173 +8,192 @@ import (
 	"time"
 )
 
-// Schedule is an expression that was understood.
+// maxLength limits an expression, in bytes. One that lists every value of every field is shorter.
+const maxLength = 2048
+
+// Schedule is a parsed expression. The cost of evaluating it does not depend on the expression's length.
 type Schedule struct {
-	minutes, hours, days, months, weekdays set
-	years                                  map[int]bool // nil: all
-	special                                []special    // days besides; nil with days set: those alone
-	specialWeekdays                        []special
-	everyHour                              bool
+	minutes, hours, months set
+	years                  []int // sorted; nil means every year
+
+	days            set // of the month
+	daysBeforeLast  set // L is 0, L-3 is 3
+	nearestWeekdays set // 15W is 15, LW is 31
+
+	weekdays     set    // Sunday is 0
+	lastWeekdays set    // 5L is 5
+	nthWeekdays  [7]set // 1#2 is 2 at index 1
 }
 
-// set of small numbers.
+// set holds numbers from 0 to 63.
 type set uint64
 
 func (s set) has(n int) bool { return s&(1<<n) != 0 }
+func (s *set) add(n int)     { *s |= 1 << n }
 
-// special is a day that depends on the month.
-type special struct {
-	kind rune // L: the last day; W: the working day next to day; l: the last weekday day; #: its nth
-	day  int
-	nth  int
-}
-
+// field describes the values of one position in an expression.
 type field struct {
 	name     string
-	from, to int
-	names    []string // from from on
+	min, max int
+	names    []string // of the values from min upwards
 }
 
 var (
-	months   = []string{"JAN", "FEB", "MAR", "APR", "MAY", "JUN", "JUL", "AUG", "SEP", "OCT", "NOV", "DEC"}
-	weekdays = []string{"SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"}
-	fields   = []field{
-		{"minute", 0, 59, nil}, {"hour", 0, 23, nil}, {"day of month", 1, 31, nil}, {"month", 1, 12, months}, {"day of week", 0, 7, weekdays}, {"year", 1970, 2199, nil},
-	}
+	minuteField  = &field{"minute", 0, 59, nil}
+	hourField    = &field{"hour", 0, 23, nil}
+	dayField     = &field{"day of month", 1, 31, nil}
+	monthField   = &field{"month", 1, 12, strings.Fields("JAN FEB MAR APR MAY JUN JUL AUG SEP OCT NOV DEC")}
+	weekdayField = &field{"day of week", 0, 7, strings.Fields("SUN MON TUE WED THU FRI SAT")} // 7 is Sunday too
+	yearField    = &field{"year", 1970, 2199, nil}
+
 	shorthands = map[string]string{
-		"@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *", "@monthly": "0 0 1 * *", "@weekly": "0 0 * * 0", "@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@hourly": "0 * * * *",
+		"@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *", "@monthly": "0 0 1 * *", "@weekly": "0 0 * * 0",
+		"@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@hourly": "0 * * * *",
 	}
 )
 
-// Parse reads an expression. One that is never due is an error, too.
+// Parse parses an expression. It rejects one that matches no date, such as 30 February.
 func Parse(text string) (*Schedule, error) {
+	if len(text) > maxLength {
+		return nil, fmt.Errorf("cron %.40q...: has %d characters, the limit is %d", text, len(text), maxLength)
+	}
 	if full, ok := shorthands[strings.ToLower(strings.TrimSpace(text))]; ok {
 		text = full
 	}
-	parts := strings.Fields(text)
+	parts := strings.Fields(strings.ToUpper(text))
 	if len(parts) != 5 && len(parts) != 6 {
-		return nil, fmt.Errorf("cron %q: expecting 5 fields, as 30 2 * * MON-FRI, and perhaps a year", text)
+		return nil, fmt.Errorf("cron %q: expected 5 fields, as in \"30 2 * * MON-FRI\", and an optional year", text)
+	}
+	if len(parts) == 6 && parts[5] == "*" {
+		parts = parts[:5]
 	}
 	s := &Schedule{}
-	for i, into := range []*set{&s.minutes, &s.hours, &s.days, &s.months, &s.weekdays} {
-		var special *[]special
-		switch i {
-		case 2:
-			special = &s.special
-		case 4:
-			special = &s.specialWeekdays
-		}
-		if err := fields[i].read(strings.ToUpper(parts[i]), func(n int) { *into |= 1 << n }, special); err != nil {
-			return nil, fmt.Errorf("cron %q: %w", text, err)
-		}
+	parsers := []func(item string) error{
+		func(item string) error { return minuteField.parseRange(item, s.minutes.add) },
+		func(item string) error { return hourField.parseRange(item, s.hours.add) },
+		s.parseDay,
+		func(item string) error { return monthField.parseRange(item, s.months.add) },
+		s.parseWeekday,
+		func(item string) error { return yearField.parseRange(item, s.addYear) },
 	}
-	if s.weekdays.has(7) {
-		s.weekdays |= 1
-	}
-	s.everyHour = s.hours == 1<<24-1
-	if len(parts) == 6 && parts[5] != "*" {
-		s.years = map[int]bool{}
-		if err := fields[5].read(parts[5], func(n int) { s.years[n] = true }, nil); err != nil {
-			return nil, fmt.Errorf("cron %q: %w", text, err)
+	for i, part := range parts {
+		for item := range strings.SplitSeq(part, ",") {
+			if err := parsers[i](item); err != nil {
+				return nil, fmt.Errorf("cron %q: %w", text, err)
+			}
 		}
 	}
-	if s.years == nil && s.Next(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC), time.UTC).IsZero() {
-		return nil, fmt.Errorf("cron %q: there is no such day", text)
+	if s.Next(time.Unix(-1, 0), time.UTC).IsZero() {
+		return nil, fmt.Errorf("cron %q: matches no date (day of month and day of week must both match)", text)
 	}
 	return s, nil
 }
 
-// read reads a field such as 1-5,10/2; special takes what depends on the month.
-func (f field) read(text string, add func(int), special *[]special) error {
-	for part := range strings.SplitSeq(text, ",") {
-		if special != nil {
-			if one, ok, err := f.special(part); err != nil {
-				return err
-			} else if ok {
-				*special = append(*special, one)
-				continue
-			}
-		}
-		span, stepText, stepped := strings.Cut(part, "/")
-		step := 1
-		if stepped {
-			n, err := strconv.Atoi(stepText)
-			if err != nil || n < 1 || n > f.to {
-				return fmt.Errorf("%s: %q is no step of 1 to %d", f.name, stepText, f.to)
-			}
-			step = n
-		}
-		from, to := f.from, f.to
-		if f.name == "day of week" {
-			to = 6
-		}
-		if span != "*" && (span != "?" || special == nil) {
-			first, last, ranged := strings.Cut(span, "-")
-			var err error
-			if from, err = f.number(first); err != nil {
-				return err
-			}
-			switch {
-			case ranged:
-				if to, err = f.number(last); err != nil {
-					return err
-				}
-			case !stepped:
-				to = from
-			}
-			if to < from {
-				return fmt.Errorf("%s: %s ends before it begins", f.name, span)
-			}
-		}
-		for n := from; n <= to; n += step {
-			add(n)
-		}
+func (s *Schedule) addYear(year int) {
+	if i, found := slices.BinarySearch(s.years, year); !found {
+		s.years = slices.Insert(s.years, i, year)
+	}
+}
+
+// parseDay parses one item of the day of month: a range, L, L-3, LW or 15W.
+func (s *Schedule) parseDay(item string) error {
+	switch {
+	case item == "L":
+		s.daysBeforeLast.add(0)
+	case item == "LW":
+		s.nearestWeekdays.add(dayField.max)
+	case strings.HasPrefix(item, "L-"):
+		return dayField.parseValue(item[len("L-"):], s.daysBeforeLast.add)
+	case strings.HasSuffix(item, "W"):
+		return dayField.parseValue(strings.TrimSuffix(item, "W"), s.nearestWeekdays.add)
+	default:
+		return dayField.parseRange(item, s.days.add)
 	}
 	return nil
 }
 
-func (f field) number(text string) (int, error) {
-	if i := slices.Index(f.names, text); i >= 0 {
-		return f.from + i, nil
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil || n < f.from || n > f.to {
-		return 0, fmt.Errorf("%s: %q is not %d to %d", f.name, text, f.from, f.to)
-	}
-	return n, nil
-}
-
-// special reads L, LW, 15W of a month, and 5L, 5#3 of a week.
-func (f field) special(text string) (special, bool, error) {
-	ofMonth := f.name == "day of month"
-	number := func(of string) (int, error) {
-		n, err := f.number(of)
-		if !ofMonth {
-			n %= 7
+// parseWeekday parses one item of the day of week: a range, L, 5L or 1#2.
+func (s *Schedule) parseWeekday(item string) error {
+	if day, nth, ok := strings.Cut(item, "#"); ok {
+		week, err := strconv.Atoi(nth)
+		if err != nil || week < 1 || week > 5 {
+			return fmt.Errorf("%s: %q after # is not between 1 and 5", weekdayField.name, nth)
 		}
-		return n, err
+		return weekdayField.parseValue(day, func(n int) { s.nthWeekdays[n%7].add(week) })
 	}
 	switch {
-	case ofMonth && text == "L":
-		return special{kind: 'L'}, true, nil
-	case ofMonth && text == "LW":
-		return special{kind: 'W', day: 31}, true, nil
-	case ofMonth && strings.HasSuffix(text, "W"):
-		n, err := number(strings.TrimSuffix(text, "W"))
-		return special{kind: 'W', day: n}, true, err
-	case !ofMonth && text == "L":
-		return special{}, false, fmt.Errorf("%s: L wants a day, as 5L for the last Friday", f.name)
-	case !ofMonth && strings.HasSuffix(text, "L"):
-		n, err := number(strings.TrimSuffix(text, "L"))
-		return special{kind: 'l', day: n}, true, err
-	case !ofMonth && strings.Contains(text, "#"):
-		day, nth, _ := strings.Cut(text, "#")
-		n, err := number(day)
-		k, errToo := strconv.Atoi(nth)
-		if err == nil && (errToo != nil || k < 1 || k > 5) {
-			err = fmt.Errorf("%s: %q is not 1 to 5", f.name, nth)
-		}
-		return special{kind: '#', day: n, nth: k}, true, err
+	case item == "L": // the last day of the week, which is Sunday in Metronome
+		s.weekdays.add(int(time.Sunday))
+		return nil
+	case strings.HasSuffix(item, "L"):
+		return weekdayField.parseValue(strings.TrimSuffix(item, "L"), func(n int) { s.lastWeekdays.add(n % 7) })
 	}
-	return special{}, false, nil
+	return weekdayField.parseRange(item, func(n int) { s.weekdays.add(n % 7) })
+}
+
+// parseRange calls add for each value of an item such as *, 5, 1-5, */15, /15, 10/2 or 1-9/2.
+func (f *field) parseRange(item string, add func(int)) error {
+	span, stepText, hasStep := strings.Cut(item, "/")
+	step := 1
+	if hasStep {
+		n, err := strconv.Atoi(stepText)
+		if err != nil || n < 1 || n > f.max {
+			return fmt.Errorf("%s: step %q is not between 1 and %d", f.name, stepText, f.max)
+		}
+		step = n
+	}
+	from, to, err := f.parseSpan(span, hasStep)
+	if err != nil {
+		return err
+	}
+	for n := from; n <= to; n += step {
+		add(n)
+	}
+	return nil
+}
+
+// parseSpan returns the first and last value of an item without its step. A range of weekdays may wrap around the
+// end of the week (FRI-MON); its last value is then above 6.
+func (f *field) parseSpan(span string, hasStep bool) (from, to int, err error) {
+	from, to = f.min, f.max
+	if f == weekdayField {
+		to = int(time.Saturday)
+	}
+	if span == "*" || span == "" && hasStep || span == "?" && (f == dayField || f == weekdayField) {
+		return from, to, nil
+	}
+	first, last, isRange := strings.Cut(span, "-")
+	if err := f.parseValue(first, func(n int) { from = n }); err != nil {
+		return 0, 0, err
+	}
+	switch {
+	case isRange:
+		if err := f.parseValue(last, func(n int) { to = n }); err != nil {
+			return 0, 0, err
+		}
+	case !hasStep:
+		to = from
+	}
+	switch {
+	case to >= from:
+		return from, to, nil
+	case f == weekdayField:
+		return from, to + 7, nil
+	}
+	// Metronome accepts such a range but uses only its first value, which is never what the user means.
+	return 0, 0, fmt.Errorf("%s: range %s ends before it starts; write %d-%d,%d-%d",
+		f.name, span, from, f.max, f.min, to)
+}
+
+// parseValue calls add with the value of a number or a name.
+func (f *field) parseValue(text string, add func(int)) error {
+	n, err := strconv.Atoi(text)
+	if i := slices.Index(f.names, text); i >= 0 {
+		n, err = f.min+i, nil
+	}
+	if err != nil || n < f.min || n > f.max {
+		return fmt.Errorf("%s: %q is not between %d and %d", f.name, text, f.min, f.max)
+	}
+	add(n)
+	return nil
 }
