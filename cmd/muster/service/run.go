@@ -1,31 +1,25 @@
 package service
 
 import (
-	"bytes"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
-	"os"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"go.yaml.in/yaml/v3"
 
 	"muster/cmd/muster/ask"
+	"muster/cmd/muster/deffile"
 	"muster/cmd/muster/output"
 	"muster/node/client"
+	"muster/node/frameworks/app"
 	"muster/node/frameworks/services/marathon"
-	"muster/offers/mesos"
 )
 
 func runCommand() *cobra.Command {
 	var inTurn bool
 	c := changing(command("run FILE…", "Run what files define, and wait until it does", ask.Some("FILE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
-		list, err := definitions(c.InOrStdin(), args)
+		list, err := readDefinitions(c, args)
 		if err != nil {
 			return err
 		}
@@ -44,6 +38,7 @@ func runCommand() *cobra.Command {
 		}
 		return nil
 	}))
+	deffile.AddFlags(c)
 	c.Flags().BoolVar(&inTurn, "in-turn", false, "change one service after the other, as they stand in the files, each when the one before works")
 	c.MarkFlagsMutuallyExclusive("in-turn", "detach")
 	c.Flags().Duration("undo-after", 0, "change back what does not run by then, as 5m (default: never)")
@@ -57,8 +52,8 @@ not is left alone.`
 }
 
 func planCommand() *cobra.Command {
-	return command("plan FILE…", "Show what `muster service run` would do", ask.Some("FILE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
-		list, err := definitions(c.InOrStdin(), args)
+	c := command("plan FILE…", "Show what `muster service run` would do", ask.Some("FILE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+		list, err := readDefinitions(c, args)
 		if err != nil {
 			return err
 		}
@@ -78,58 +73,18 @@ func planCommand() *cobra.Command {
 			}
 		})
 	})
+	deffile.AddFlags(c)
+	return c
 }
 
-// escapes are those of backslashes, and of characters beyond the first 65,536 in JSON.
-var escapes = regexp.MustCompile(`\\\\|\\u[dD][89abAB][[:xdigit:]]{2}\\u[dD][c-fC-F][[:xdigit:]]{2}`)
+var schema = deffile.Schema{ExpectsString: app.ExpectsString}
 
-// unescaped is what an escape of two halves stands for.
-func unescaped(escape []byte) []byte {
-	var text string
-	if len(escape) != len(`\ud83d\ude00`) || json.Unmarshal([]byte(`"`+string(escape)+`"`), &text) != nil {
-		return escape
+// readDefinitions returns the apps, pods and groups in files.
+func readDefinitions(c *cobra.Command, files []string) ([]any, error) {
+	defs, err := deffile.Read(c, files, schema)
+	var list []any
+	for _, def := range defs {
+		list = append(list, def.Fields)
 	}
-	return []byte(text)
-}
-
-// definitions reads what files define.
-func definitions(stdin io.Reader, files []string) ([]any, error) {
-	var all []any
-	for _, name := range files {
-		text, err := os.ReadFile(name)
-		if name == "-" {
-			text, err = io.ReadAll(stdin)
-		}
-		if err != nil {
-			return nil, err
-		}
-		text = mesos.Text(text)
-		if json.Valid(text) { // it is YAML, but for characters that are escaped by halves
-			text = escapes.ReplaceAllFunc(text, unescaped)
-		}
-		d := yaml.NewDecoder(bytes.NewReader(text))
-		for {
-			var one any
-			err := d.Decode(&one)
-			if errors.Is(err, io.EOF) {
-				break
-			}
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", name, err)
-			}
-			switch one := one.(type) {
-			case []any:
-				all = append(all, one...)
-			case map[string]any:
-				all = append(all, one)
-			case nil:
-			default:
-				return nil, fmt.Errorf("%s: expecting a definition or a list of them", name)
-			}
-		}
-	}
-	if len(all) == 0 {
-		return nil, errors.New("nothing is defined there")
-	}
-	return all, nil
+	return list, err
 }

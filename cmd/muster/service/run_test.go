@@ -1,23 +1,48 @@
 package service
 
 import (
-	"fmt"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 )
 
-func TestDefinitionsAreReadAsProgramsWriteThem(t *testing.T) {
-	for text, want := range map[string]string{
-		`{"id": "a", "cmd": "echo \ud83d\ude00 \\ud83d\\ude00"}`: `[map[cmd:echo 😀 \ud83d\ude00 id:a]]`, // as Python's json
-		"\ufeff[{\"id\": \"a\"},\r\n\t{\"id\": \"b\"}]\r\n":      "[map[id:a] map[id:b]]",
-		"\xff\xfei\x00d\x00:\x00 \x00a\x00":                      "[map[id:a]]",
-		"id: a\n---\nid: b\n":                                    "[map[id:a] map[id:b]]",
-		`{"id": "a", "id": "b"}`:                                 "already defined",
-		"":                                                       "nothing is defined",
+// execute runs `muster service ARGS` against a fake API and returns everything that it prints.
+func execute(t *testing.T, api http.HandlerFunc, stdin string, args ...string) (string, error) {
+	t.Helper()
+	server := httptest.NewServer(api)
+	defer server.Close()
+	t.Setenv("MUSTER_API", server.URL)
+	t.Setenv("MUSTER_CA", "")
+	c, out := Commands()[0], &strings.Builder{}
+	c.SilenceErrors, c.SilenceUsage = true, true
+	c.SetIn(strings.NewReader(stdin))
+	c.SetOut(out)
+	c.SetErr(out)
+	c.SetArgs(args)
+	err := c.ExecuteContext(t.Context())
+	return out.String(), err
+}
+
+func TestRunSendsValuesAsTyped(t *testing.T) {
+	for file, want := range map[string]string{
+		"id: 007\nmem: 64\nargs: [chmod, 0755]\nenv: {V: 1.10, 80: 2024-03-05}\nlabels: {a: 1e3}": `[{"args":["chmod","0755"],` +
+			`"env":{"80":"2024-03-05","V":"1.10"},"id":"007","labels":{"a":"1e3"},"mem":64}]`,
+		"id: g\napps: [{id: a, env: {V: 1.10}}]":        `[{"apps":[{"env":{"V":"1.10"},"id":"a"}],"id":"g"}]`,
+		"id: p\ncontainers: [{environment: {V: 0022}}]": `[{"containers":[{"environment":{"V":"0022"}}],"id":"p"}]`,
+		`{"id": "\/escaped", "user": null}`:             `[{"id":"/escaped","user":null}]`,
 	} {
-		got, err := definitions(strings.NewReader(text), []string{"-"})
-		if err != nil && !strings.Contains(err.Error(), want) || err == nil && fmt.Sprint(got) != want {
-			t.Errorf("%q: %v, %v, want %s", text, got, err, want)
+		var got json.RawMessage
+		_, err := execute(t, func(w http.ResponseWriter, r *http.Request) {
+			if err := json.NewDecoder(r.Body).Decode(&got); err != nil {
+				t.Error(err)
+			}
+			io.WriteString(w, "{}")
+		}, file, "run", "-d", "-")
+		if err != nil || string(got) != want {
+			t.Errorf("%q: got %s, %v, want %s", file, got, err, want)
 		}
 	}
 }

@@ -1,0 +1,183 @@
+package deffile
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"go.yaml.in/yaml/v3"
+
+	"muster/offers/mesos"
+)
+
+const (
+	// MaxSize is the limit in bytes for a file and for its expansion. The API has the same limit.
+	MaxSize  = 4 << 20
+	maxDepth = 100
+)
+
+var errTooLarge = fmt.Errorf("larger than the limit of %d MB", MaxSize>>20)
+
+// ReadFile returns the content of a file as UTF-8 without a byte order mark.
+func ReadFile(name string) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return readText(name, f)
+}
+
+func readText(name string, r io.Reader) ([]byte, error) {
+	text, err := io.ReadAll(io.LimitReader(r, MaxSize+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(text) > MaxSize {
+		return nil, fmt.Errorf("%s: the file is %w", name, errTooLarge)
+	}
+	// UTF-16 without a byte order mark is recognized by an ASCII first character (YAML 1.2, 5.2).
+	switch {
+	case len(text) >= 2 && text[0] != 0 && text[1] == 0:
+		text = append([]byte{0xFF, 0xFE}, text...)
+	case len(text) >= 2 && text[0] == 0 && text[1] != 0:
+		text = append([]byte{0xFE, 0xFF}, text...)
+	}
+	text = mesos.Text(text)
+	number := 0
+	for line := range bytes.Lines(text) {
+		if number++; !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0 {
+			return nil, fmt.Errorf("%s:%d: invalid character encoding: save the file as UTF-8", name, number)
+		}
+	}
+	return text, nil
+}
+
+// parse returns the root node of each document in a JSON or YAML text.
+func parse(name string, text []byte) ([]*yaml.Node, error) {
+	var jsonErr error
+	if start := bytes.TrimSpace(text); bytes.HasPrefix(start, []byte("{")) || bytes.HasPrefix(start, []byte("[")) {
+		var roots []*yaml.Node
+		if roots, jsonErr = parseJSON(name, text); jsonErr == nil {
+			return roots, nil
+		}
+	}
+	roots, err := parseYAML(name, text) // its flow style looks like JSON
+	if err != nil && jsonErr != nil && strings.EqualFold(filepath.Ext(name), ".json") {
+		return nil, jsonErr
+	}
+	return roots, err
+}
+
+func parseYAML(name string, text []byte) ([]*yaml.Node, error) {
+	var roots []*yaml.Node
+	for d := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		var document yaml.Node
+		if err := d.Decode(&document); errors.Is(err, io.EOF) {
+			return roots, nil
+		} else if err != nil {
+			return nil, yamlError(name, text, err)
+		}
+		roots = append(roots, document.Content...)
+	}
+}
+
+var yamlPosition = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
+
+// yamlError rewrites a syntax error as file:line, and names tabs, which the parser often does not.
+func yamlError(name string, text []byte, err error) error {
+	problem, line := err.Error(), 0
+	if m := yamlPosition.FindStringSubmatch(problem); m != nil {
+		problem = problem[len(m[0]):]
+		line, _ = strconv.Atoi(m[1]) // 0 if the parser reports no line
+	}
+	// An error that mentions a tab has the line on which the preceding scalar starts.
+	namesTab, badToken := strings.Contains(problem, "tab character"), strings.Contains(problem, "start any token")
+	number := 0
+	for content := range bytes.Lines(text) {
+		number++
+		tabbed := bytes.HasPrefix(bytes.TrimLeft(content, " -"), []byte("\t"))
+		if tabbed && (namesTab && number >= line || badToken && number == max(line, 1)) {
+			return fmt.Errorf("%s:%d: the line is indented with a tab; YAML requires spaces", name, number)
+		}
+	}
+	if line == 0 {
+		return fmt.Errorf("%s: invalid YAML: %s", name, problem)
+	}
+	return fmt.Errorf("%s:%d: invalid YAML: %s", name, line, problem)
+}
+
+// jsonParser builds YAML nodes from JSON, so that both formats are decoded by the same code.
+type jsonParser struct {
+	decoder *json.Decoder
+	text    []byte
+	offset  int64 // up to which lines have been counted
+	line    int
+}
+
+// parseJSON parses one or more concatenated JSON values.
+func parseJSON(name string, text []byte) ([]*yaml.Node, error) {
+	p := &jsonParser{decoder: json.NewDecoder(bytes.NewReader(text)), text: text, line: 1}
+	p.decoder.UseNumber()
+	var roots []*yaml.Node
+	for len(bytes.TrimSpace(text[p.decoder.InputOffset():])) > 0 {
+		root, err := p.parseValue(0)
+		if errors.Is(err, io.EOF) {
+			err = io.ErrUnexpectedEOF
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s:%d: invalid JSON: %w", name, p.currentLine(), err)
+		}
+		roots = append(roots, root)
+	}
+	return roots, nil
+}
+
+func (p *jsonParser) currentLine() int {
+	end := p.decoder.InputOffset()
+	p.line += bytes.Count(p.text[p.offset:end], []byte("\n"))
+	p.offset = end
+	return p.line
+}
+
+func (p *jsonParser) parseValue(depth int) (*yaml.Node, error) {
+	if depth > maxDepth {
+		return nil, errTooDeep
+	}
+	token, err := p.decoder.Token()
+	if err != nil {
+		return nil, err
+	}
+	n := &yaml.Node{Kind: yaml.ScalarNode, Line: p.currentLine(), Value: fmt.Sprint(token)}
+	switch token := token.(type) {
+	case string:
+		n.Tag = "!!str"
+	case json.Number:
+		n.Tag = "!!float"
+	case bool:
+		n.Tag = "!!bool"
+	case nil:
+		n.Tag, n.Value, n.Style = "!!null", "null", yaml.TaggedStyle // null in JSON is never text
+	case json.Delim:
+		if n.Kind, n.Value = yaml.SequenceNode, ""; token == '{' {
+			n.Kind = yaml.MappingNode
+		}
+		for p.decoder.More() {
+			child, err := p.parseValue(depth + 1)
+			if err != nil {
+				return nil, err
+			}
+			n.Content = append(n.Content, child)
+		}
+		_, err = p.decoder.Token() // the closing bracket
+	}
+	return n, err
+}
