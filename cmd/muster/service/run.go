@@ -42,9 +42,10 @@ func runCommand() *cobra.Command {
 	c.Flags().BoolVar(&inTurn, "in-turn", false, "change one service after the other, as they stand in the files, each when the one before works")
 	c.MarkFlagsMutuallyExclusive("in-turn", "detach")
 	c.Flags().Duration("undo-after", 0, "change back what does not run by then, as 5m (default: never)")
-	c.Long = `Runs the services that files define, or changes them to what the files say. A file holds one definition or a list,
-in JSON or YAML, of services, pods, or groups with all that is in them; - is the standard input. What differs from the present definition is rolled out; what does
-not is left alone.`
+	c.Long = `Creates or updates the services that the files define. Only services whose definition has changed are deployed.
+
+A file contains one service, pod or group, or a list of them, in JSON or YAML; - is standard input.
+Unknown fields are rejected unless --allow-unknown-fields is given.`
 	c.Example = `  muster service run web.yaml
   muster service run --in-turn brokers.yaml
   muster service run - <<< '{"id": "/web", "cmd": "python3 -m http.server $PORT", "instances": 3}'`
@@ -77,7 +78,15 @@ func planCommand() *cobra.Command {
 	return c
 }
 
-var schema = deffile.Schema{ExpectsString: app.ExpectsString}
+var schema = deffile.Schema{
+	ExpectsString: app.ExpectsString,
+	UnknownFields: func(fields map[string]any) (unknown []deffile.UnknownField) {
+		for _, f := range app.UnknownFields(fields) {
+			unknown = append(unknown, deffile.UnknownField(f))
+		}
+		return unknown
+	},
+}
 
 // readDefinitions returns the apps, pods and groups in files.
 func readDefinitions(c *cobra.Command, files []string) ([]any, error) {

@@ -5,6 +5,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -43,6 +45,48 @@ func TestRunSendsValuesAsTyped(t *testing.T) {
 		}, file, "run", "-d", "-")
 		if err != nil || string(got) != want {
 			t.Errorf("%q: got %s, %v, want %s", file, got, err, want)
+		}
+	}
+}
+
+func TestUnknownFieldsAreRejectedWithSuggestions(t *testing.T) {
+	const file = "id: /web\ncmd: serve\nimage: nginx\nreplicas: 3\nmemory: 512\nhealthCheck: {path: /}\n"
+	for _, command := range []string{"run", "plan"} {
+		_, err := execute(t, func(http.ResponseWriter, *http.Request) { t.Error("the file was sent") }, file, command, "-")
+		for _, want := range []string{
+			`<stdin>:3: unknown field "image"; did you mean "container.docker.image"?`,
+			`<stdin>:4: unknown field "replicas"; did you mean "instances"?`,
+			`<stdin>:5: unknown field "memory"; did you mean "mem"?`,
+			`<stdin>:6: unknown field "healthCheck"; did you mean "healthChecks"?`,
+		} {
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: got %v, want %s", command, err, want)
+			}
+		}
+	}
+	out, err := execute(t, acceptAll, file, "run", "-d", "--allow-unknown-fields", "-")
+	if err != nil || !strings.Contains(out, `warning: <stdin>:3: unknown field "image"`) {
+		t.Errorf("with --allow-unknown-fields: got %q, %v", out, err)
+	}
+}
+
+func acceptAll(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "{}") }
+
+func TestExampleServicesHaveNoUnknownFields(t *testing.T) {
+	files, err := filepath.Glob("../../../deploy/examples/*/*.yaml")
+	if err != nil || len(files) == 0 {
+		t.Fatal(files, err)
+	}
+	for _, name := range files {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(string(text), "\nrun:") { // a job
+			continue
+		}
+		if _, err := execute(t, acceptAll, "", "run", "-d", name); err != nil {
+			t.Error(err)
 		}
 	}
 }
