@@ -75,11 +75,15 @@ type Change map[string]*app.App
 // Apply begins to carry out a change. What is under way for its services gives way to it with force,
 // and is an error without.
 func (s *Scheduler) Apply(now time.Time, c Change, force bool) (*Deployment, error) {
+	c = maps.Clone(c)
 	for id := range c {
 		if c[id] == nil && s.App(id) == nil {
 			return nil, fmt.Errorf("app '%s' %w", id, ErrUnknown)
 		}
 		c[id] = s.inRole(c[id])
+	}
+	if err := s.assignServicePorts(c); err != nil {
+		return nil, err
 	}
 	if found := s.circle(c); found != "" {
 		return nil, app.Errors{{Path: "/dependencies", Errors: []string{"the services depend on each other: " + found}}}

@@ -9,13 +9,18 @@ import (
 )
 
 // Plan returns the steps that a change would take now. What is new in it has no version.
-func (s *Scheduler) Plan(c Change) []Step { return s.plan(s.stamped(c, ""), nil) }
+func (s *Scheduler) Plan(c Change) ([]Step, error) {
+	c = maps.Clone(c)
+	if err := s.assignServicePorts(c); err != nil {
+		return nil, err
+	}
+	return s.plan(s.stamped(c, ""), nil), nil
+}
 
 // stamped returns a change with all that definitions get here.
 func (s *Scheduler) stamped(c Change, version string) Change {
 	out := Change{}
 	for id, next := range c {
-		next = s.withServicePorts(s.App(id), next)
 		if out[id] = stamped(s.App(id), next, version); next == nil || out[id].VersionInfo.LastConfigChange != version {
 			continue
 		}

@@ -29,7 +29,7 @@ type Scheduler struct {
 	groups       map[string]Group     // that have properties
 	past         []past               // oldest first
 	releasing    map[string]*Instance // whose volumes are to be given up, by ID
-	servicePorts map[int]int          // how many services have each
+	servicePorts portUsers            // which services use each
 	changed      map[string]bool      // services to be looked at
 	starting     map[string]*Service  // that want to start instances
 	timers       timers.Queue
@@ -75,7 +75,7 @@ const retry = 30 * time.Second
 func New(seed [32]byte, entries map[string][]byte) (*Scheduler, error) {
 	s := &Scheduler{
 		random: rand.NewChaCha8(seed), services: map[string]*Service{}, tasks: map[string]*Instance{}, members: map[string]*Instance{},
-		groups: map[string]Group{}, releasing: map[string]*Instance{}, servicePorts: map[int]int{}, changed: map[string]bool{}, stirred: map[*Deployment]bool{}, starting: map[string]*Service{}, agents: map[string]*node{}, writes: driver.Of(Store), roles: []string{"*"},
+		groups: map[string]Group{}, releasing: map[string]*Instance{}, changed: map[string]bool{}, stirred: map[*Deployment]bool{}, starting: map[string]*Service{}, agents: map[string]*node{}, writes: driver.Of(Store), roles: []string{"*"},
 	}
 	if err := s.load(entries); err != nil {
 		return nil, err

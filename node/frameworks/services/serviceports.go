@@ -1,83 +1,240 @@
 package services
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 
 	"muster/node/frameworks/app"
 )
 
-// Service ports are numbers for load balancers, and bind nothing.
+// Service ports identify services to load balancers; nothing binds them. A port of 0 is assigned from this range.
 const (
-	firstServicePort = 10000
-	lastServicePort  = 20000
+	FirstServicePort = 10000
+	LastServicePort  = 20000
 )
 
-// servicePorts points to those of an App.
-func servicePorts(a *app.App) (out []*int) {
+func inServicePortRange(port int) bool { return port >= FirstServicePort && port <= LastServicePort }
+
+// servicePort refers to one service port of a definition.
+type servicePort struct {
+	number *int
+	name   string
+	fixed  bool // with requirePorts the number is also the host port, so it is never assigned
+}
+
+func servicePorts(a *app.App) (out []servicePort) {
 	if a == nil {
 		return nil
 	}
-	for i := range a.PortDefinitions {
-		out = append(out, &a.PortDefinitions[i].Port)
+	for i, p := range a.PortDefinitions {
+		out = append(out, servicePort{&a.PortDefinitions[i].Port, p.Name, a.RequirePorts})
 	}
 	if a.Container != nil {
-		for i := range a.Container.PortMappings {
-			out = append(out, &a.Container.PortMappings[i].ServicePort)
+		for i, p := range a.Container.PortMappings {
+			out = append(out, servicePort{&a.Container.PortMappings[i].ServicePort, p.Name, false})
 		}
 	}
 	return out
 }
 
-// define gives a service another definition.
-func (s *Scheduler) define(sv *Service, a *app.App) {
-	for _, p := range servicePorts(sv.App) {
-		if s.servicePorts[*p]--; s.servicePorts[*p] == 0 {
-			delete(s.servicePorts, *p)
-		}
-	}
-	sv.App = a
-	for _, p := range servicePorts(a) {
-		s.servicePorts[*p]++
-	}
-}
-
-// ServicePorts are the numbers that load balancers know an App's ports by.
+// ServicePorts returns the service ports of a definition, in the order of its ports.
 func ServicePorts(a *app.App) (out []int) {
 	for _, p := range servicePorts(a) {
-		out = append(out, *p)
+		out = append(out, *p.number)
 	}
 	return out
 }
 
-// withServicePorts returns a definition with numbers for those service ports that may be any: the ones that
-// it had before, or free ones.
-func (s *Scheduler) withServicePorts(before, next *app.App) *app.App {
-	if next == nil || next.RequirePorts || !slices.ContainsFunc(servicePorts(next), func(p *int) bool { return *p == 0 }) {
-		return next
+// portUsers records which services use each service port. The zero value is ready to use.
+type portUsers struct {
+	byPort map[int]map[string]bool
+	filled int // this many ports at the start of the range are known to be in use
+}
+
+func (u *portUsers) add(id string, port int) {
+	if u.byPort == nil {
+		u.byPort = map[int]map[string]bool{}
 	}
-	a := *next
-	a.PortDefinitions = slices.Clone(a.PortDefinitions)
+	if u.byPort[port] == nil {
+		u.byPort[port] = map[string]bool{}
+	}
+	u.byPort[port][id] = true
+}
+
+func (u *portUsers) remove(id string, port int) {
+	if delete(u.byPort[port], id); len(u.byPort[port]) == 0 {
+		delete(u.byPort, port)
+	}
+}
+
+// replace moves a service from the ports of one definition to those of another.
+func (u *portUsers) replace(id string, before, next *app.App) {
+	old := ServicePorts(before)
+	for _, port := range old {
+		u.remove(id, port)
+	}
+	for _, port := range ServicePorts(next) {
+		u.add(id, port)
+	}
+	for _, port := range old {
+		if inServicePortRange(port) && u.byPort[port] == nil {
+			u.filled = min(u.filled, port-FirstServicePort)
+		}
+	}
+	for u.byPort[FirstServicePort+u.filled] != nil {
+		u.filled++
+	}
+}
+
+// ServicePortPeer returns another service that uses the port, or "" if there is none. Which of several it returns
+// is not defined.
+func (s *Scheduler) ServicePortPeer(id string, port int) string {
+	for other := range s.servicePorts.byPort[port] {
+		if other != id {
+			return other
+		}
+	}
+	return ""
+}
+
+// portAssigner assigns the service ports of one change. It does not modify the Scheduler.
+type portAssigner struct {
+	s      *Scheduler
+	change Change
+	named  map[int]bool // ports that the change sets explicitly or has restored
+	given  map[int]bool // ports that the change has assigned
+	next   int          // no port below this is free
+}
+
+// assignServicePorts replaces each definition in c by one in which all service ports have numbers. An assigned port
+// is never one that another service uses or that the same change names. Like Marathon, it lets users name one port
+// in several services. Marathon: core/group/impl/AssignDynamicServiceLogic.scala.
+func (s *Scheduler) assignServicePorts(c Change) error {
+	p := portAssigner{s, c, map[int]bool{}, map[int]bool{}, FirstServicePort + s.servicePorts.filled}
+	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(c)), func(id string) bool { return c[id] == nil })
+	restored := map[string][]servicePort{}
+	for _, id := range ids {
+		c[id] = withOwnPorts(c[id])
+		held := portSet(s.App(id))
+		for _, port := range servicePorts(c[id]) {
+			// Only a stored definition has a version. Its ports were probably assigned, not chosen by a user.
+			if c[id].Version != "" && !port.fixed && inServicePortRange(*port.number) && !held[*port.number] {
+				restored[id] = append(restored[id], port)
+			} else {
+				p.named[*port.number] = true
+			}
+		}
+	}
+	// Services keep their ports before any rollback gets one back, and both come before new assignments.
+	for _, id := range ids {
+		p.keepPorts(s.App(id), c[id])
+	}
+	for _, id := range ids {
+		for _, port := range restored[id] {
+			p.restorePort(port)
+		}
+	}
+	for _, id := range ids {
+		if err := p.assignFreePorts(s.App(id), c[id]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func portSet(a *app.App) map[int]bool {
+	set := map[int]bool{}
+	for _, port := range ServicePorts(a) {
+		set[port] = true
+	}
+	return set
+}
+
+// withOwnPorts returns a copy of a definition whose ports can be modified.
+func withOwnPorts(a *app.App) *app.App {
+	out := *a
+	out.PortDefinitions = slices.Clone(a.PortDefinitions)
 	if a.Container != nil {
-		c := *a.Container
-		c.PortMappings = slices.Clone(c.PortMappings)
-		a.Container = &c
+		container := *a.Container
+		container.PortMappings = slices.Clone(container.PortMappings)
+		out.Container = &container
 	}
-	taken := map[int]bool{} // by this definition
-	old, free := servicePorts(before), firstServicePort
-	for i, p := range servicePorts(&a) {
-		if *p != 0 {
-			continue
-		}
-		if i < len(old) && *old[i] >= firstServicePort && *old[i] <= lastServicePort {
-			*p = *old[i]
-			continue
-		}
-		for (taken[free] || s.servicePorts[free] > 0) && free <= lastServicePort {
-			free++
-		}
-		if free <= lastServicePort {
-			*p, taken[free] = free, true
+	return &out
+}
+
+// keepPorts gives unassigned ports the numbers that they had before, matched by name and then by position. If several
+// services of the change were assigned the same number by an earlier release, only the first one keeps it.
+func (p *portAssigner) keepPorts(before, next *app.App) {
+	old, ports, own := servicePorts(before), servicePorts(next), portSet(next)
+	keep := func(port servicePort, number int) {
+		if *port.number == 0 && !port.fixed && inServicePortRange(number) && !own[number] && !p.given[number] {
+			*port.number, p.given[number] = number, true
 		}
 	}
-	return &a
+	byName := map[string]int{}
+	for _, port := range old {
+		if port.name != "" {
+			byName[port.name] = *port.number
+		}
+	}
+	for _, port := range ports {
+		keep(port, byName[port.name])
+	}
+	for i, port := range ports[:min(len(ports), len(old))] {
+		keep(port, *old[i].number)
+	}
+}
+
+// restorePort lets a rollback have a port back, unless another service uses it after the change.
+func (p *portAssigner) restorePort(port servicePort) {
+	number := *port.number
+	taken := p.named[number] || p.given[number]
+	for id := range p.s.servicePorts.byPort[number] {
+		if _, changed := p.change[id]; !changed {
+			taken = true
+			break
+		}
+	}
+	if taken {
+		*port.number = 0
+		return
+	}
+	p.named[number] = true
+}
+
+func (p *portAssigner) assignFreePorts(before, next *app.App) error {
+	for _, port := range servicePorts(next) {
+		if *port.number != 0 || port.fixed {
+			continue
+		}
+		for p.named[p.next] || p.given[p.next] || p.s.servicePorts.byPort[p.next] != nil {
+			p.next++
+		}
+		if p.next <= LastServicePort {
+			*port.number, p.given[p.next] = p.next, true
+			continue
+		}
+		if portSet(before)[0] { // an earlier release accepted it without a port; it must remain changeable
+			return nil
+		}
+		path := "/portDefinitions"
+		if len(next.PortDefinitions) == 0 {
+			path = "/container/portMappings"
+		}
+		return invalid(path, "no service port from %d to %d is free for %s: set one explicitly",
+			FirstServicePort, LastServicePort, next.ID)
+	}
+	return nil
+}
+
+// invalid returns a validation error for one field.
+func invalid(path, format string, args ...any) error {
+	return app.Errors{{Path: path, Errors: []string{fmt.Sprintf(format, args...)}}}
+}
+
+// define sets the definition of a service; nil deletes it.
+func (s *Scheduler) define(sv *Service, a *app.App) {
+	s.servicePorts.replace(sv.id, sv.App, a)
+	sv.App = a
 }

@@ -70,7 +70,11 @@ func TestServicesOfEarlierVersionsGoOn(t *testing.T) {
 					}}})
 				}
 				again := *sv.App
-				if steps := s.Plan(Change{sv.App.ID: &again}); len(sv.Instances) == sv.App.Instances && len(steps) > 0 {
+				steps, err := s.Plan(Change{sv.App.ID: &again})
+				if err != nil {
+					t.Fatal(err)
+				}
+				if len(sv.Instances) == sv.App.Instances && len(steps) > 0 {
 					t.Errorf("%s is as it was defined, and is to be changed: %v", sv.App.ID, steps)
 				}
 			}

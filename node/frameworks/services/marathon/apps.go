@@ -274,8 +274,8 @@ func (a *API) changeSeveral(w http.ResponseWriter, r *http.Request) error {
 			c[id] = next
 		}
 		if dry {
-			steps = g.plan()
-			return nil
+			steps, err = g.plan()
+			return err
 		}
 		d, err = a.carryOutGroups(r, s, now, g)
 		return err

@@ -183,8 +183,8 @@ func (a *API) changeGroup(w http.ResponseWriter, r *http.Request, id string) err
 			return err
 		}
 		if flag(r, "dryRun", false) {
-			steps = c.plan()
-			return nil
+			steps, err = c.plan()
+			return err
 		}
 		d, err = a.carryOutGroups(r, s, now, c)
 		return err
@@ -217,13 +217,14 @@ func (a *API) carryOutGroups(r *http.Request, s *services.Scheduler, now time.Ti
 }
 
 // plan is what carryOutGroups would do.
-func (c groupChange) plan() []Step {
+func (c groupChange) plan() ([]Step, error) {
 	before := c.s.Groups()
 	for id, g := range c.groups {
 		c.s.SetGroup(id, g)
 		defer c.s.SetGroup(id, before[id])
 	}
-	return stepsOf(c.s.Plan(c.apps))
+	steps, err := c.s.Plan(c.apps)
+	return stepsOf(steps), err
 }
 
 // isGroup: a definition is of a group and all below it.
