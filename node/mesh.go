@@ -87,6 +87,7 @@ func (n *Node) record() directory.Record {
 		Name: n.cfg.Name, API: n.cfg.AdvertisedAPI(), AgentAPI: n.cfg.AdvertisedAgentAPI(), Version: n.cfg.Version, Started: byNow(n.started),
 		Labels: map[string]string{peers.RoleLabel: n.role(), peers.VotersLabel: strconv.Itoa(n.cfg.Voters), peers.KindsLabel: strconv.Itoa(registry.NewestKind())},
 	}
+	r.Labels[peers.RankedLabel] = "yes"
 	for label, text := range map[string]string{peers.HostLabel: n.cfg.Hostname, peers.AgentLabel: n.agentID.Load().(string)} {
 		if text != "" && len(text) <= peers.LongestLabel {
 			r.Labels[label] = text

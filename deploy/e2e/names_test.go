@@ -1,11 +1,14 @@
 package e2e
 
 import (
+	"fmt"
 	"strings"
+	"syscall"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/deploy/e2e/hosts"
 	"muster/isolate/isolatetest"
 	"muster/node/client"
 	"muster/offers/mesos"
@@ -27,5 +30,43 @@ func TestTasksFindEachOtherByName(t *testing.T) {
 	f.launchAt("koeln", "own", look, in(&mesos.NetworkInfo{Name: proto.String("muster")}))
 	for _, task := range []string{"host", "own"} {
 		await(t, task+" to find the web", func() bool { return strings.Contains(all[0].types("", "logs", task), all[1].address) })
+	}
+}
+
+// Container bridges have addresses that sort before those of a 192.168.x LAN.
+func TestNamesResolveToTheLANAddressDespiteBridges(t *testing.T) {
+	t.Parallel()
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	dir := t.TempDir()
+	wan(t)
+	all := []*machine{newMachine(t, dir, "koeln", "192.168.1.10"), newMachine(t, dir, "bonn", "192.168.1.11")}
+	bonn := all[1]
+	if err := bonn.Do(func() error { return hosts.Bridge("docker0", "172.17.0.1/16") }); err != nil {
+		t.Fatal(err)
+	}
+	foundCluster(t, all)
+	settle(t, all)
+	f := subscribe(t, all[0].daemon, client.Protobuf, func(info *mesos.FrameworkInfo) { info.Name = proto.String("shop") })
+	f.launchAt("bonn", "web", "exec sleep 1000")
+	f.launchAt("bonn", "bridged", "exec sleep 1000", in(&mesos.NetworkInfo{Name: proto.String("muster")}))
+	f.in(mesos.TaskState_TASK_RUNNING, "web", "bridged")
+
+	// A running daemon notices a new device after a minute; a restarted one sees it immediately.
+	if err := bonn.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	if err := bonn.cmd.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	bonn.begin()
+	settle(t, all)
+	for _, m := range all {
+		want := fmt.Sprintf(`[{"host":"web.shop.mesos.","ip":%q}]`, bonn.address)
+		await(t, m.name+" to resolve web", func() bool { return strings.TrimSpace(m.reads("/v1/hosts/web.shop.mesos")) == want })
+		if nodes := m.reads("/muster/v1/nodes"); strings.Contains(nodes, "/ip4/172.") {
+			t.Errorf("a bridge is announced to %s: %s", m.name, nodes)
+		}
 	}
 }

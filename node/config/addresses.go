@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"muster/p2p/hostaddr"
 )
 
 // checkAddresses finds what is wrong with how others are told to reach this node.
@@ -46,19 +48,14 @@ func (c Config) AdvertisedAgentAPI() string {
 	return cmp.Or(c.AdvertiseAgentAPI, Advertised(c.AgentAPI))
 }
 
-// Advertised is the address at which others find a listener. For one that listens on all
-// interfaces it is that of the default route: others may be of bridges that no other
-// machine reaches.
+// Advertised returns the address at which other machines find a listener. For one that listens on all interfaces,
+// that is the machine's best address, usually the one of the default route.
 func Advertised(listen string) string {
 	ap, err := netip.ParseAddrPort(listen)
 	if err != nil || !ap.Addr().IsUnspecified() {
 		return listen
 	}
-	all := InterfaceAddresses()
-	if routed, ok := routedAddress(ap.Addr()); ok && slices.Contains(all, routed) {
-		return netip.AddrPortFrom(routed, ap.Port()).String()
-	}
-	for _, a := range all {
+	for _, a := range reachableAddresses() {
 		if a.Is4() || ap.Addr().Is6() {
 			return netip.AddrPortFrom(a, ap.Port()).String()
 		}
@@ -66,22 +63,13 @@ func Advertised(listen string) string {
 	return listen
 }
 
-// routedAddress is the address from which this machine speaks to the world, if it has a
-// route there. The kernel tells it of a UDP socket to an address for documentation; nothing
-// is sent.
-func routedAddress(family netip.Addr) (netip.Addr, bool) {
-	for _, world := range []string{"192.0.2.1:9", "[2001:db8::1]:9"} {
-		c, err := net.Dial("udp", world)
-		if err != nil {
-			continue
-		}
-		local, err := netip.ParseAddrPort(c.LocalAddr().String())
-		_ = c.Close() // nothing was sent
-		if err == nil && (local.Addr().Is4() || family.Is6()) {
-			return local.Addr(), true
-		}
+// reachableAddresses returns the addresses at which other machines can reach this one, best first.
+func reachableAddresses() []netip.Addr {
+	ranked, err := hostaddr.Ranked()
+	if err != nil {
+		return InterfaceAddresses() // unranked addresses are better than none
 	}
-	return netip.Addr{}, false
+	return ranked
 }
 
 // BootstrapAddresses are where members may be, as host:port.
@@ -119,7 +107,7 @@ func (c Config) MeshAddresses() []string {
 		return c.MeshListen()
 	}
 	var hosts []string
-	for _, a := range InterfaceAddresses() {
+	for _, a := range reachableAddresses() {
 		if a.Is4() || listen.Is6() {
 			hosts = append(hosts, net.JoinHostPort(a.String(), strconv.Itoa(c.MeshPort)))
 		}

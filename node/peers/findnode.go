@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 
 	"muster/p2p/directory"
@@ -114,7 +113,7 @@ func (c Called) String() string {
 
 // CalledAs is what a member of the directory is known by.
 func CalledAs(d directory.Node) Called {
-	return Called{Peer: d.Peer, Name: d.Name, Hostname: d.Labels[HostLabel], Agent: d.Labels[AgentLabel], Address: machineAddress(d.Addresses)}
+	return Called{Peer: d.Peer, Name: d.Name, Hostname: d.Labels[HostLabel], Agent: d.Labels[AgentLabel], Address: machineAddress(d)}
 }
 
 // Find returns the member that a text names, as Pick does; "" is this node.
@@ -152,24 +151,4 @@ func (p *Peers) AgentID(ctx context.Context, text string) (string, error) {
 		err = fmt.Errorf("node %s has no agent", d.Name)
 	}
 	return d.Labels[AgentLabel], err
-}
-
-// machineAddress is the first IP of a node's multiaddrs that others could dial, "" if none is.
-func machineAddress(multiaddrs []string) string {
-	loopback := ""
-	for _, a := range multiaddrs {
-		parts := strings.Split(a, "/") // /ip4/10.0.0.1/tcp/5055
-		if len(parts) < 3 || strings.Contains(a, "/p2p-circuit") {
-			continue
-		}
-		ip := net.ParseIP(parts[2])
-		switch {
-		case ip == nil:
-		case !ip.IsLoopback():
-			return parts[2]
-		default:
-			loopback = cmp.Or(loopback, parts[2])
-		}
-	}
-	return loopback
 }

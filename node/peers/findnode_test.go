@@ -42,16 +42,3 @@ func TestANodeIsNamedInManyWays(t *testing.T) {
 		t.Error(err)
 	}
 }
-
-func TestAMachineIsToldByTheAddressThatOthersDial(t *testing.T) {
-	for want, list := range map[string][]string{
-		"10.0.0.1":    {"/ip4/127.0.0.1/tcp/5055", "/ip4/10.0.0.1/tcp/5055", "/ip4/10.0.0.9/tcp/5055"},
-		"2001:db8::1": {"/ip4/10.0.0.7/tcp/5055/p2p/x/p2p-circuit", "/ip6/2001:db8::1/udp/5055/quic-v1"},
-		"127.0.0.1":   {"/ip4/127.0.0.1/tcp/5055"},
-		"":            {"/dns4/example.org/tcp/1", "", "/"},
-	} {
-		if got := machineAddress(list); got != want {
-			t.Errorf("%v: %q", list, got)
-		}
-	}
-}

@@ -45,7 +45,7 @@ func (p *Peers) Members() []MemberInfo {
 		d, known := p.mesh.Directory().Node(identity.PeerID(out[i].Peer))
 		out[i].Alive = known && d.Alive
 		out[i].Name = cmp.Or(d.Name, out[i].Name) // it may have another since it joined
-		out[i].Hostname, out[i].AgentID, out[i].Address = cmp.Or(agent.GetHostname(), d.Labels[HostLabel]), agent.GetId().GetValue(), machineAddress(d.Addresses)
+		out[i].Hostname, out[i].AgentID, out[i].Address = cmp.Or(agent.GetHostname(), d.Labels[HostLabel]), agent.GetId().GetValue(), machineAddress(d)
 	}
 	slices.SortFunc(out, func(a, b MemberInfo) int { return strings.Compare(a.Name, b.Name) })
 	return out

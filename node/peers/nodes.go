@@ -27,7 +27,8 @@ type NodeView struct {
 	Zone      string          `json:"zone,omitempty"`
 	Fault     string          `json:"fault,omitempty"` // why it takes no part in the quorum, though it runs
 	Started   time.Time       `json:"started"`
-	LastSeen  time.Time       `json:"last_seen"` // zero where this node has not seen it
+	LastSeen  time.Time       `json:"last_seen"`         // zero where this node has not seen it
+	Address   string          `json:"address,omitempty"` // IP address of its machine, as DNS gives it
 	Addresses []string        `json:"addresses"`
 	Via       string          `json:"via,omitempty"`     // how the node that answers is connected with it: direct or relay
 	Refuses   string          `json:"refuses,omitempty"` // why it turns the node that answers away
@@ -77,7 +78,8 @@ func (p *Peers) Nodes() NodesView {
 		out.Nodes = append(out.Nodes, NodeView{
 			Peer: d.Peer, Name: d.Name, Hostname: called.Hostname, AgentID: called.Agent, Role: cmp.Or(role[d.Peer], purpose(d.Labels)), Alive: d.Alive, Self: d.Peer == p.mesh.ID(),
 			NoTasks: !registry.RunsTasks(d.Labels[RoleLabel]), API: d.API, AgentAPI: d.AgentAPI, Version: d.Version, Zone: d.Labels[ZoneLabel], Fault: d.Labels[FaultLabel],
-			Started: d.Started, LastSeen: d.LastSeen, Addresses: d.Addresses, Via: p.mesh.Via(d.Peer), Refuses: p.refusedBy(d.Peer),
+			Started: d.Started, LastSeen: d.LastSeen, Address: called.Address,
+			Addresses: d.Addresses, Via: p.mesh.Via(d.Peer), Refuses: p.refusedBy(d.Peer),
 		})
 	}
 	for _, m := range p.missing(known) {
@@ -96,7 +98,9 @@ func (p *Peers) LeaderAPI() string {
 
 // Called is what the node is known by.
 func (v NodeView) Called() Called {
-	return Called{Peer: v.Peer, Name: v.Name, Hostname: v.Hostname, Agent: v.AgentID, Address: machineAddress(v.Addresses)}
+	// Daemons of earlier releases do not report Address.
+	address := cmp.Or(v.Address, machineAddress(directory.Node{Addresses: v.Addresses}))
+	return Called{Peer: v.Peer, Name: v.Name, Hostname: v.Hostname, Agent: v.AgentID, Address: address}
 }
 
 // registeredAgents are the agents in the registry by their nodes, as far as this node has it.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,8 +16,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/core/transport"
 	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
 
 	"muster/p2p/directory"
+	"muster/p2p/hostaddr"
 	"muster/p2p/identity"
 )
 
@@ -103,8 +106,12 @@ func New(cfg Config) *Host {
 // Start makes the libp2p host and serves what has a handler; Listen comes next, once all has one,
 // for who connects learns at once which protocols are spoken here.
 func (h *Host) Start(ctx context.Context) error {
+	var choose func([]ma.Multiaddr) []ma.Multiaddr
+	if slices.ContainsFunc(h.cfg.Listen, manet.IsIPUnspecified) {
+		choose = (&addressRanker{rank: hostaddr.Ranked, log: h.log}).announced
+	}
 	l, err := newLibp2p(Libp2pConfig{
-		Key: h.id.Key, Addrs: h.cfg.Advertise, Transports: h.cfg.Transports,
+		Key: h.id.Key, Addrs: h.cfg.Advertise, choose: choose, Transports: h.cfg.Transports,
 		Gate: Gate{Any: h.cfg.Allow, Direct: h.cfg.AllowDirect, ByTCP: h.byTCP}, Relayed: true, traffic: h.traffic, Transport: h.cfg.Transport,
 		side: func(c transport.CapableConn) { h.keepSide(c, network.DirInbound) },
 	})

@@ -34,7 +34,8 @@ const maxConns = 1 << 14
 // Libp2pConfig is what a libp2p host is made of here.
 type Libp2pConfig struct {
 	Key        []byte
-	Addrs      []ma.Multiaddr // announced instead of the listening ones
+	Addrs      []ma.Multiaddr                      // announced instead of the listening ones
+	choose     func([]ma.Multiaddr) []ma.Multiaddr // which listening addresses are announced, if Addrs is empty [all]
 	Transports Transports
 	Gate       Gate
 	Relayed    bool                        // connections by relays, either way
@@ -122,7 +123,7 @@ func newBasicHost(key crypto.PrivKey, limits network.ResourceManager, cfg Libp2p
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("connections: %w", err), manager.Close(), peers.Close())
 	}
-	hostOpts := &basichost.HostOpts{EventBus: events, ConnManager: manager, UserAgent: "muster"}
+	hostOpts := &basichost.HostOpts{EventBus: events, ConnManager: manager, UserAgent: "muster", AddrsFactory: cfg.choose}
 	if len(cfg.Addrs) > 0 {
 		hostOpts.AddrsFactory = func([]ma.Multiaddr) []ma.Multiaddr { return cfg.Addrs }
 	}

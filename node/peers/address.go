@@ -1,0 +1,76 @@
+package peers
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"muster/p2p/directory"
+)
+
+// RankedLabel marks the record of a node that announces its best address first. Earlier releases announce the
+// addresses of all devices in numerical order, container bridges included.
+const RankedLabel = "ranked_addresses"
+
+// MachineAddress returns the IP address of a node's machine, which DNS gives for its tasks. It is the address of the
+// agent API if the node announces that one, and otherwise the best announced address. It is invalid if there is none.
+func MachineAddress(d directory.Node) netip.Addr {
+	ips := directIPs(d.Addresses)
+	if len(ips) == 0 {
+		return netip.Addr{}
+	}
+	if api, err := netip.ParseAddrPort(d.AgentAPI); err == nil && !api.Addr().IsLoopback() {
+		if slices.Contains(ips, api.Addr()) {
+			return api.Addr()
+		}
+	}
+	if d.Labels[RankedLabel] != "" {
+		return ips[0]
+	}
+	return slices.MinFunc(ips, func(a, b netip.Addr) int { return cmp.Compare(suspicion(a), suspicion(b)) })
+}
+
+// machineAddress is MachineAddress as text, "" if there is none.
+func machineAddress(d directory.Node) string {
+	if ip := MachineAddress(d); ip.IsValid() {
+		return ip.String()
+	}
+	return ""
+}
+
+// directIPs returns the IP addresses in multiaddrs such as /ip4/10.0.0.1/tcp/5055, except those of relays.
+func directIPs(multiaddrs []string) (ips []netip.Addr) {
+	for _, a := range multiaddrs {
+		if parts := strings.SplitN(a, "/", 4); len(parts) >= 3 && !strings.Contains(a, "/p2p-circuit") {
+			if ip, err := netip.ParseAddr(parts[2]); err == nil {
+				ips = append(ips, ip)
+			}
+		}
+	}
+	return ips
+}
+
+// guestSubnets contain the default bridge subnets of muster, Docker, Podman, Flannel, LXC and libvirt.
+var guestSubnets = []netip.Prefix{
+	netip.MustParsePrefix("172.16.0.0/12"), netip.MustParsePrefix("10.213.0.0/16"),
+	netip.MustParsePrefix("192.168.192.0/18"), netip.MustParsePrefix("10.88.0.0/15"),
+	netip.MustParsePrefix("10.244.0.0/16"), netip.MustParsePrefix("10.0.3.0/24"),
+	netip.MustParsePrefix("192.168.122.0/24"),
+}
+
+// suspicion guesses how unlikely other machines are to reach an address that an earlier release announces. A bridge
+// has the first address of a private subnet, which on a LAN usually belongs to the router.
+func suspicion(ip netip.Addr) int {
+	switch {
+	case ip.IsLoopback():
+		return 4
+	case ip.Is6():
+		return 2
+	case !ip.IsPrivate() || ip.As4()[3] != 1:
+		return 0
+	case slices.ContainsFunc(guestSubnets, func(p netip.Prefix) bool { return p.Contains(ip) }):
+		return 3
+	}
+	return 1
+}

@@ -1,0 +1,56 @@
+package host
+
+import (
+	"log/slog"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+)
+
+// rankingTTL is how long a ranking is reused while the listening addresses stay the same. The default route can
+// change without them. libp2p caches the machine's addresses for as long.
+const rankingTTL = time.Minute
+
+// addressRanker chooses which of the machine's addresses a host announces when it listens on all of them. libp2p
+// would announce every one, in numerical order. It is safe for concurrent use.
+type addressRanker struct {
+	rank func() ([]netip.Addr, error) // hostaddr.Ranked
+	log  *slog.Logger
+	last atomic.Pointer[ranking]
+}
+
+type ranking struct {
+	listening, announced []ma.Multiaddr
+	expires              time.Time
+}
+
+// announced returns the listening addresses that other machines can reach, best first.
+func (r *addressRanker) announced(listening []ma.Multiaddr) []ma.Multiaddr {
+	last := r.last.Load()
+	if last != nil && time.Now().Before(last.expires) && slices.EqualFunc(listening, last.listening, ma.Multiaddr.Equal) {
+		return slices.Clone(last.announced)
+	}
+	ranked, err := r.rank()
+	if err != nil {
+		r.log.Warn("failed to rank this machine's addresses", "err", err)
+	}
+	var out []ma.Multiaddr
+	for _, ip := range ranked {
+		for _, a := range listening {
+			if at, err := manet.ToIP(a); err == nil && at.Equal(ip.AsSlice()) {
+				out = append(out, a)
+			}
+		}
+	}
+	if len(out) == 0 { // ranking failed, or libp2p has not noticed yet that the machine's address has changed
+		if out = slices.Clone(listening); last != nil && len(last.announced) > 0 {
+			out = last.announced
+		}
+	}
+	r.last.Store(&ranking{slices.Clone(listening), out, time.Now().Add(rankingTTL)})
+	return slices.Clone(out)
+}

@@ -1,0 +1,131 @@
+package hostaddr
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"regexp"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+)
+
+// guestDevice matches the names that muster, Docker, Podman, CNI plugins, Kubernetes, libvirt, LXC, LXD and Incus give
+// to the devices behind which their containers and virtual machines run.
+var guestDevice = regexp.MustCompile(`^(muster-[a-z2-7]{8}|docker\d+|docker_gwbridge|br-[0-9a-f]{12}|podman\d+|` +
+	`(mesos-)?cni.*|cbr\d+|flannel.*|kube-(bridge|ipvs\d+)|nodelocaldns|(vir|lxc|lxd|incus)br\d+)$`)
+
+// class orders addresses by how likely other machines are to reach them.
+type class int
+
+const (
+	external class = iota // on a device that leads to other machines
+	doubtful              // on a bridge or dummy device without a default route, or on a device that is down
+	guest                 // on a device that matches guestDevice and has no default route
+	loopback
+)
+
+type candidate struct {
+	addr  netip.Addr
+	class class
+	route int // position in the result of defaultRoutes; beyond its end if the address has no default route
+	// source is 0 for the address that its default route sends from, and 1 for the device's other addresses.
+	source int
+}
+
+// Ranked returns this machine's addresses, without link-local ones. IPv4 comes before IPv6, and within each the
+// address of the default route is first. Addresses of container bridges are returned only if there are no others, and
+// loopback addresses only if there are not even those.
+func Ranked() ([]netip.Addr, error) {
+	all, err := candidates()
+	// The kernel interrupts a listing when a device changes, as one does whenever a container starts.
+	for retries := 3; retries > 0 && errors.Is(err, netlink.ErrDumpInterrupted); retries-- {
+		all, err = candidates()
+	}
+	if err != nil {
+		return nil, err
+	}
+	slices.SortStableFunc(all, func(a, b candidate) int {
+		return cmp.Or(cmp.Compare(a.class, b.class), cmp.Compare(a.addr.BitLen(), b.addr.BitLen()),
+			cmp.Compare(a.route, b.route), cmp.Compare(a.source, b.source))
+	})
+	var out []netip.Addr
+	for _, c := range all {
+		if c.class <= max(doubtful, all[0].class) {
+			out = append(out, c.addr)
+		}
+	}
+	return out, nil
+}
+
+// candidates classifies every address, in the kernel's order: by device, primary addresses first.
+func candidates() ([]candidate, error) {
+	addrs, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
+	if err != nil {
+		return nil, fmt.Errorf("list addresses: %w", err)
+	}
+	routes, err := defaultRoutes()
+	if err != nil {
+		return nil, fmt.Errorf("list routes: %w", err)
+	}
+	var out []candidate
+	for _, a := range addrs {
+		ip, ok := netip.AddrFromSlice(a.IP)
+		if !ok || ip.IsLinkLocalUnicast() {
+			continue
+		}
+		link, err := netlink.LinkByIndex(a.LinkIndex)
+		if _, removed := errors.AsType[netlink.LinkNotFoundError](err); removed {
+			continue
+		}
+		if err != nil {
+			return nil, fmt.Errorf("device of address %s: %w", a.IP, err)
+		}
+		c := candidate{addr: ip.Unmap(), class: classify(link), route: len(routes), source: 1}
+		if i := slices.IndexFunc(routes, func(r netlink.Route) bool { return r.LinkIndex == a.LinkIndex }); i >= 0 {
+			c.class, c.route = external, i
+			if r := routes[i]; r.Src.Equal(a.IP) || r.Src == nil && a.Contains(r.Gw) {
+				c.source = 0
+			}
+		}
+		if c.addr.IsLoopback() {
+			c.class = loopback
+		}
+		out = append(out, c)
+	}
+	return out, nil
+}
+
+// classify returns the class of a device that has no default route.
+func classify(link netlink.Link) class {
+	switch attrs := link.Attrs(); {
+	case guestDevice.MatchString(attrs.Name):
+		return guest
+	case link.Type() == "bridge", link.Type() == "dummy", attrs.Flags&(net.FlagUp|net.FlagLoopback) != net.FlagUp:
+		return doubtful
+	}
+	return external
+}
+
+// defaultRoutes returns the default routes of the main table, IPv4 first and then by metric. Asking the kernel for
+// the route to a distant address would instead find the tunnel of a VPN client, which other nodes do not share.
+func defaultRoutes() (routes []netlink.Route, err error) {
+	err = netlink.RouteListFilteredIter(netlink.FAMILY_ALL, &netlink.Route{}, 0, func(r netlink.Route) bool {
+		if len(r.MultiPath) > 0 {
+			r.LinkIndex, r.Gw = r.MultiPath[0].LinkIndex, r.MultiPath[0].Gw
+		}
+		if r.Type == unix.RTN_UNICAST && r.Dst != nil {
+			if bits, _ := r.Dst.Mask.Size(); bits == 0 {
+				routes = append(routes, r)
+			}
+		}
+		return true
+	})
+	slices.SortStableFunc(routes, func(a, b netlink.Route) int {
+		return cmp.Or(cmp.Compare(a.Family, b.Family), cmp.Compare(a.Priority, b.Priority))
+	})
+	return routes, err
+}
