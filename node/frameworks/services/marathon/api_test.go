@@ -3,12 +3,12 @@ package marathon
 import (
 	"encoding/json"
 	"errors"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"muster/node/client"
 	"muster/node/frameworks/runner"
@@ -16,8 +16,8 @@ import (
 	"muster/offers/registry"
 )
 
-// served is the API of a scheduler that leads, and is never offered anything.
-func served(t *testing.T) *httptest.Server {
+// newAPI returns the API of a scheduler that leads and receives no offers.
+func newAPI(t testing.TB) *API {
 	leads := make(chan struct{})
 	var mu sync.Mutex
 	stored := registry.NewState()
@@ -26,8 +26,9 @@ func served(t *testing.T) *httptest.Server {
 	if err != nil {
 		t.Fatal(err)
 	}
+	var api *API
 	run := runner.New(runner.Config[*services.Scheduler, services.Event]{
-		Store: services.Store, Node: node, Publish: func([]services.Event) {},
+		Store: services.Store, Node: node, Publish: func(list []services.Event) { api.Publish(list) },
 		New: func(entries map[string][]byte) (*services.Scheduler, error) {
 			close(leads)
 			return services.New([32]byte{}, entries)
@@ -43,27 +44,62 @@ func served(t *testing.T) *httptest.Server {
 			done(stored.Apply(op))
 		},
 	})
+	api = New(run, Info{Leader: "127.0.0.1:5050", Port: 5050})
 	var running sync.WaitGroup
 	running.Go(func() { run.Lead(t.Context()) })
 	t.Cleanup(running.Wait) // the context ends before
 	<-leads
-	s := httptest.NewServer(New(run, Info{Leader: "127.0.0.1:5050", Port: 5050}))
-	t.Cleanup(s.Close)
-	return s
+	return api
+}
+
+// send passes a request such as "GET /v2/apps" to the API. headers are pairs of name and value.
+func send(api *API, call, body string, headers ...string) *httptest.ResponseRecorder {
+	method, path, _ := strings.Cut(call, " ")
+	r := httptest.NewRequest(method, path, strings.NewReader(body))
+	for i := 0; i < len(headers); i += 2 {
+		r.Header.Set(headers[i], headers[i+1])
+	}
+	w := httptest.NewRecorder()
+	api.ServeHTTP(w, r)
+	return w
+}
+
+// exchange is a request with the expected status and a text that the response must contain.
+type exchange struct {
+	call, body string
+	code       int
+	contains   string
+}
+
+// expect sends the requests in order and returns the body of the last response.
+func expect(t testing.TB, api *API, list ...exchange) (body string) {
+	t.Helper()
+	for _, e := range list {
+		w := send(api, e.call, e.body)
+		body = w.Body.String()
+		malformed := body != "" && e.call != "GET /ping" && !json.Valid(w.Body.Bytes())
+		if w.Code != e.code || !strings.Contains(body, e.contains) || malformed {
+			t.Errorf("%.200s %.200s\ngot %d %.2000s\nwant %d %s", e.call, e.body, w.Code, body, e.code, e.contains)
+		}
+	}
+	return body
+}
+
+// inScheduler runs f on the scheduler's goroutine.
+func inScheduler(t testing.TB, api *API, f func(s *services.Scheduler, now time.Time) error) {
+	t.Helper()
+	if err := api.run.Do(t.Context(), f); err != nil {
+		t.Fatal(err)
+	}
 }
 
 type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// Clients go by the codes, and by a few words and fields.
-func TestAnswers(t *testing.T) {
-	s := served(t)
-	for _, c := range []struct {
-		call, body string
-		code       int
-		holds      string
-	}{
+// Clients rely on the status codes and on a few words and fields.
+func TestResponses(t *testing.T) {
+	expect(t, newAPI(t), []exchange{
 		{"GET /ping", "", 200, "pong"},
 		{"GET /v2/apps", "", 200, `{"apps":[]}`},
 		{"POST /v2/apps", `{"id":"/shop/web","cmd":"x","instances":2,"labels":{"a":"b"}}`, 201, `"deployments":[{"id":"`},
@@ -122,27 +158,10 @@ func TestAnswers(t *testing.T) {
 		{"DELETE /v2/groups/shop?force=true", "", 200, `"deploymentId"`},
 		{"GET /v2/apps", "", 200, `{"apps":[]}`},
 		{"GET /v2/none", "", 404, `"message"`},
-	} {
-		method, path, _ := strings.Cut(c.call, " ")
-		r, err := http.NewRequest(method, s.URL+path, strings.NewReader(c.body))
-		if err != nil {
-			t.Fatal(err)
-		}
-		answer, err := s.Client().Do(r)
-		if err != nil {
-			t.Fatal(err)
-		}
-		text, err := io.ReadAll(answer.Body)
-		if err != nil || answer.Body.Close() != nil {
-			t.Fatal(err)
-		}
-		if answer.StatusCode != c.code || !strings.Contains(string(text), c.holds) || len(text) > 0 && path != "/ping" && !json.Valid(text) {
-			t.Errorf("%s %s\ngot %d %s\nwant %d %s", c.call, c.body, answer.StatusCode, text, c.code, c.holds)
-		}
-	}
+	}...)
 }
 
-// Who comes again has what he missed.
+// A client that reconnects receives the events that it missed.
 func TestEventsAreReplayed(t *testing.T) {
 	s := newStream()
 	s.add("a", map[string]any{})

@@ -35,12 +35,13 @@ func tree(id string, list []services.Status, groups map[string]services.Group, e
 	_, known := groups[id]
 	below, prefix := map[string][]services.Status{}, strings.TrimSuffix(id, "/")+"/"
 	for other := range groups {
-		if name, ok := strings.CutPrefix(other, prefix); ok && name != "" {
+		if name, ok := strings.CutPrefix(other, prefix); ok && name != "" && app.CheckGroupID(other) == "" {
 			below[prefix+strings.Split(name, "/")[0]] = nil
 		}
 	}
 	for _, st := range list {
 		name, rest, deeper := strings.Cut(strings.TrimPrefix(st.App.ID, prefix), "/")
+		deeper = deeper && services.Parent(st.App.ID) != id
 		g.Version = max(g.Version, st.App.Version)
 		if !deeper && st.App.Pod != nil {
 			g.Pods = append(g.Pods, st.App.PodForm())
