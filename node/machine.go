@@ -11,6 +11,7 @@ import (
 	"muster/node/api"
 	"muster/node/config"
 	"muster/node/names"
+	"muster/node/peers"
 	"muster/offers/registry"
 	"muster/telemetry"
 )
@@ -49,6 +50,7 @@ func (n *Node) agentConfig() agent.Config {
 	if n.signed != nil {
 		c.Tokens = n.signed
 	}
+	c.TaskIP = n.taskIP
 	c.CPUs = len(n.cpus())
 	c.Variables, _ = n.cfg.ContainerEnvironment() // checked by Defaults
 	c.Disk, _ = n.cfg.DiskRules()                 // likewise
@@ -57,6 +59,17 @@ func (n *Node) agentConfig() agent.Config {
 	c.Ports, _ = n.cfg.PortRules()                // likewise
 	c.Disk.Spare = n.machine.Spare
 	return c
+}
+
+// taskIP returns the address of tasks in the host's network: the one that DNS gives for this node.
+func (n *Node) taskIP() string {
+	self, announced := n.mesh.Directory().Node(n.mesh.ID())
+	if ip := peers.MachineAddress(self); announced && ip.IsValid() {
+		return ip.String()
+	}
+	// The agent recovers its tasks before the mesh has announced an address.
+	ip, _ := config.HostPort(append(n.cfg.MeshAddresses(), n.cfg.AdvertisedAgentAPI())[0])
+	return ip
 }
 
 // cpus are those that containers run on.

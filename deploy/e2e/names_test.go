@@ -69,4 +69,7 @@ func TestNamesResolveToTheLANAddressDespiteBridges(t *testing.T) {
 			t.Errorf("a bridge is announced to %s: %s", m.name, nodes)
 		}
 	}
+	if tasks := bonn.reads("/tasks"); !strings.Contains(tasks, fmt.Sprintf(`"ip_address":%q`, bonn.address)) {
+		t.Errorf("the task in the host's network does not report %s: %s", bonn.address, tasks)
+	}
 }

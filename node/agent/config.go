@@ -23,7 +23,8 @@ import (
 type Config struct {
 	Dir        string            // work directory: checkpoints and sandboxes; must be set
 	Hostname   string            // as offers tell it [the machine's name]
-	IP         string            // where tasks are reached [127.0.0.1]
+	IP         string            // of the agent's HTTP API [127.0.0.1]
+	TaskIP     func() string     // returns the current address of tasks in the host's network; must not block [IP]
 	Port       int               // of the agent's HTTP API [5051]
 	Local      string            // ip:port of that API as this machine's executors find it [IP and Port]
 	Resources  string            // as "cpus:4;mem:8192" or JSON; what it does not name is detected [""]
@@ -74,6 +75,9 @@ func (c Config) withDefaults() (Config, error) {
 		}
 	}
 	c.IP = cmp.Or(c.IP, "127.0.0.1")
+	if ip := c.IP; c.TaskIP == nil {
+		c.TaskIP = func() string { return ip }
+	}
 	c.Port = cmp.Or(c.Port, 5051)
 	c.Local = cmp.Or(c.Local, net.JoinHostPort(c.IP, strconv.Itoa(c.Port)))
 	if c.SwitchUser == nil {

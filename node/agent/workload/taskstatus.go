@@ -62,12 +62,12 @@ func (w *Workload) networks(asked *mesos.ContainerInfo, s isolate.Status) []*mes
 	if len(s.Networks) > 0 || isolate.OwnNetwork(asked) {
 		return s.Networks
 	}
-	protocol := mesos.NetworkInfo_IPv4
-	if ip := net.ParseIP(w.IP); ip != nil && ip.To4() == nil {
+	address, protocol := w.IP(), mesos.NetworkInfo_IPv4
+	if ip := net.ParseIP(address); ip != nil && ip.To4() == nil {
 		protocol = mesos.NetworkInfo_IPv6
 	}
 	return []*mesos.NetworkInfo{{IpAddresses: []*mesos.NetworkInfo_IPAddress{{
-		Protocol: protocol.Enum(), IpAddress: proto.String(w.IP),
+		Protocol: protocol.Enum(), IpAddress: proto.String(address),
 	}}}}
 }
 

@@ -18,8 +18,8 @@ import (
 // Config is what an agent gives all that it runs.
 type Config struct {
 	Host   spec.Host
-	IP     string   // where tasks are reached
-	Hidden []string // directories of the host that they do not see
+	IP     func() string // the current address of tasks in the host's network
+	Hidden []string      // directories of the host that they do not see
 
 	ShutdownGrace  time.Duration // that executors have to end, unless they ask for another time
 	Recovery       time.Duration // that they wait for a daemon which is away
