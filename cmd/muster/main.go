@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/cmd/muster/embedded"
+	"muster/cmd/muster/output"
 )
 
 // version is set by the build.
@@ -29,7 +30,7 @@ func main() {
 	}
 	stop()
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "muster:", err)
+		fmt.Fprintln(os.Stderr, "muster:", output.EscapeLines(err.Error()))
 		os.Exit(exitCode(err))
 	}
 }

@@ -1,7 +1,6 @@
 package ask
 
 import (
-	"fmt"
 	"maps"
 	"net/url"
 
@@ -66,7 +65,7 @@ func Each[T any](c *cobra.Command, nodes *client.Client, only, path string, quer
 		return nil, err
 	}
 	for _, a := range all.Away {
-		fmt.Fprintf(c.ErrOrStderr(), "muster: %s\n", a.Reason)
+		output.Notef(c, "muster: %s", a.Reason)
 	}
 	return all.Nodes, nil
 }

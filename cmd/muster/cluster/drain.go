@@ -121,7 +121,7 @@ func waitDrained(c *cobra.Command, nodes *client.Client, t resolve.Target, gone 
 			return s, nil
 		}
 		if text := fmt.Sprintf("%s, %d tasks left", s.State, s.Tasks); text != last {
-			fmt.Fprintf(c.ErrOrStderr(), "%s %s%s\n", t.ID, text, after(": ", t.Machine()))
+			output.Notef(c, "%s %s%s", t.ID, text, after(": ", t.Machine()))
 			last = text
 		}
 		select {

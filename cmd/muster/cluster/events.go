@@ -51,7 +51,7 @@ func printEvents(c *cobra.Command, nodes *client.Client) error {
 			if err != nil {
 				return fmt.Errorf("write event: %w", err)
 			}
-			out.Line("%s", line)
+			return output.WriteJSON(out.W, json.RawMessage(line), "")
 		}
 		return out.Err
 	}
@@ -61,7 +61,7 @@ func printEvents(c *cobra.Command, nodes *client.Client) error {
 	defer stop()
 	following := func(what string, err error) {
 		if err != nil {
-			fmt.Fprintf(c.ErrOrStderr(), "nothing is told of %s: %v\n", what, err)
+			output.Notef(c, "nothing is told of %s: %v", what, err)
 		}
 	}
 	watching.Go(func() {
@@ -81,7 +81,7 @@ func printEvents(c *cobra.Command, nodes *client.Client) error {
 		case !errors.Is(err, errNeverOpen) && !errors.Is(err, client.ErrDisconnected) && !errors.Is(err, client.ErrSilent):
 			return err // it is not the stream
 		}
-		fmt.Fprintf(c.ErrOrStderr(), "the stream broke and is opened again: %v\n", err)
+		output.Notef(c, "the stream broke and is opened again: %v", err)
 		select {
 		case <-time.After(reopenAfter):
 		case <-c.Context().Done():

@@ -44,7 +44,7 @@ func leaveCommand() *cobra.Command {
 		} else if err != nil {
 			return err
 		}
-		fmt.Fprintf(c.ErrOrStderr(), "%s gives up its place in the quorum …\n", self.Called())
+		output.Notef(c, "%s gives up its place in the quorum …", self.Called())
 		if err := waitLeft(c, nodes); err != nil {
 			return err
 		}
@@ -81,12 +81,12 @@ func askLeave(c *cobra.Command, nodes *client.Client, drained bool) error {
 // agent, as of a gateway, is not drained: if it runs something all the same, it will say so.
 func drainSelf(c *cobra.Command, nodes *client.Client, self peers.NodeView) (drained bool, err error) {
 	if self.AgentID == "" && self.Hostname != "" { // which versions tell that tell of agents
-		fmt.Fprintf(c.ErrOrStderr(), "not drained: %s has no agent\n", self.Name)
+		output.Notef(c, "not drained: %s has no agent", self.Name)
 		return false, nil
 	}
 	t, err := resolve.Agent(c.Context(), nodes, cmp.Or(self.AgentID, self.Name))
 	if err != nil {
-		fmt.Fprintf(c.ErrOrStderr(), "not drained: %v\n", err)
+		output.Notef(c, "not drained: %v", err)
 		return false, nil
 	}
 	call := &master.Call_DrainAgent{AgentId: &mesos.AgentID{Value: proto.String(t.ID)}}

@@ -191,7 +191,7 @@ func machineCommand(use, short, state string, call func([]*mesos.MachineID) *mas
 // identify says which machines are meant, and returns their IDs.
 func identify(c *cobra.Command, machines []resolve.Machine) (ids []*mesos.MachineID) {
 	for _, m := range machines {
-		fmt.Fprintf(c.ErrOrStderr(), "machine %s\n", m)
+		output.Notef(c, "machine %s", m)
 		ids = append(ids, m.ID)
 	}
 	return ids

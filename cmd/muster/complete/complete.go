@@ -2,13 +2,13 @@ package complete
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/ask"
+	"muster/cmd/muster/output"
 	"muster/node/client"
 )
 
@@ -97,7 +97,17 @@ func propose(c *cobra.Command, list lister, begun string) ([]cobra.Completion, c
 	if err != nil {
 		return nil, directive
 	}
-	return slices.DeleteFunc(all, func(one cobra.Completion) bool {
-		return !strings.HasPrefix(one, begun)
-	}), directive
+	var matches []cobra.Completion
+	for _, one := range all {
+		// The shell prints descriptions, and inserts values into the command line.
+		value, description, described := strings.Cut(one, "\t")
+		if !strings.HasPrefix(value, begun) || value != output.Escape(value) {
+			continue
+		}
+		if described {
+			one = cobra.CompletionWithDesc(value, output.Escape(description))
+		}
+		matches = append(matches, one)
+	}
+	return matches, directive
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
+
+	"muster/cmd/muster/output"
 )
 
 // Schema describes one kind of definition.
@@ -69,7 +71,7 @@ func Read(c *cobra.Command, files []string, schema Schema) ([]Definition, error)
 		return nil, errors.New(strings.Join(problems, "\n") + "\nUse --" + allowUnknownFlag + " to ignore unknown fields.")
 	}
 	for _, p := range problems {
-		fmt.Fprintf(c.ErrOrStderr(), "muster: warning: %s\n", p)
+		output.Notef(c, "muster: warning: %s", p)
 	}
 	return all, nil
 }

@@ -152,7 +152,7 @@ func (r *result) write(w io.Writer) error {
 		b.WriteString("\n# What has no setting, and why:\n")
 	}
 	for _, note := range r.Notes {
-		fmt.Fprintf(&b, "# %s\n", note)
+		output.Fprintf(&b, "# %s\n", note)
 	}
 	_, err := io.WriteString(w, b.String())
 	return err

@@ -45,9 +45,7 @@ func Show(c *cobra.Command, v any, table func(*Printer)) error {
 		return err
 	}
 	if asJSON {
-		e := json.NewEncoder(c.OutOrStdout())
-		e.SetIndent("", "  ")
-		return e.Encode(v)
+		return WriteJSON(c.OutOrStdout(), v, "  ")
 	}
 	p := &Printer{W: c.OutOrStdout()}
 	table(p)
@@ -62,15 +60,10 @@ type Printer struct {
 	spare []string // columns
 }
 
+// Line prints a line with its arguments escaped.
 func (p *Printer) Line(format string, args ...any) {
-	args = slices.Clone(args)
-	for i, a := range args {
-		if text, ok := a.(string); ok {
-			args[i] = plain(text)
-		}
-	}
 	if p.Err == nil {
-		_, p.Err = fmt.Fprintf(p.W, format+"\n", args...)
+		_, p.Err = Fprintf(p.W, format+"\n", args...)
 	}
 }
 
@@ -85,7 +78,7 @@ func (p *Printer) Columns(rows [][]string) {
 	for i, row := range rows {
 		rows[i] = slices.Clone(row)
 		for j, cell := range row {
-			rows[i][j] = plain(cell)
+			rows[i][j] = Escape(cell)
 		}
 	}
 	rows, leftOut := fit(rows, cmp.Or(p.Width, Width(p.W)), p.spare)

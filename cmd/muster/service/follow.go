@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
@@ -96,7 +97,7 @@ func progress(c *cobra.Command, nodes *client.Client, apps []string, told map[st
 		}
 		if same := identity.ReplaceAllString(line, ""); told[id] != same {
 			told[id] = same
-			fmt.Fprintf(c.ErrOrStderr(), "%s: %s\n", id, line)
+			output.Notef(c, "%s: %s", id, line)
 		}
 	}
 }

@@ -2,7 +2,6 @@ package simulate
 
 import (
 	"bufio"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -73,7 +72,7 @@ func (o replayOptions) replay(c *cobra.Command, file string) (err error) {
 		return fmt.Errorf("%s: %w", file, err)
 	}
 	if v, version := r.Header.GetVersion(), c.Root().Version; v != version {
-		fmt.Fprintf(c.ErrOrStderr(), "muster: recorded by version %s, replayed by %s: what differs may do so because of that\n", v, version)
+		output.Notef(c, "muster: recorded by version %s, replayed by %s: what differs may do so because of that", v, version)
 	}
 	out, err := newTrace(c, o, re.Began())
 	if err != nil {
@@ -178,21 +177,21 @@ func (t *trace) step(p replay.Played, effects []byte) error {
 		line.Panic = fmt.Sprint(p.Panic)
 	}
 	if t.json {
-		return json.NewEncoder(t.out).Encode(line)
+		return output.WriteJSON(t.out, line, "")
 	}
-	_, err := fmt.Fprintf(t.out, "%d +%v %s\n", line.Step, p.Now.Sub(t.describe.Since).Round(time.Microsecond), line.Input)
+	_, err := output.Fprintf(t.out, "%d +%v %s\n", line.Step, p.Now.Sub(t.describe.Since).Round(time.Microsecond), line.Input)
 	if p.Panic != nil {
-		fmt.Fprintf(t.out, "    PANIC %s\n", line.Panic)
+		output.Fprintf(t.out, "    PANIC %s\n", line.Panic)
 	}
 	for _, text := range line.Effects {
-		_, err = fmt.Fprintf(t.out, "    %s\n", text)
+		_, err = output.Fprintf(t.out, "    %s\n", text)
 	}
 	return err
 }
 
 func (t *trace) summary(s *replaySummary) error {
 	if t.json {
-		return json.NewEncoder(t.out).Encode(s)
+		return output.WriteJSON(t.out, s, "")
 	}
 	verdict := "all as recorded"
 	switch {
@@ -201,7 +200,7 @@ func (t *trace) summary(s *replaySummary) error {
 	case s.Checked == 0:
 		verdict = "none could be checked"
 	}
-	_, err := fmt.Fprintf(t.out, "%d steps with %d effects replayed, %d of them checked: %s. End: %s\n", s.Steps, s.Effects, s.Checked, verdict, s.End)
+	_, err := output.Fprintf(t.out, "%d steps with %d effects replayed, %d of them checked: %s. End: %s\n", s.Steps, s.Effects, s.Checked, verdict, s.End)
 	return err
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/ask"
+	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/offers/mesos"
 	agentv1 "muster/offers/mesos/agent"
@@ -85,7 +86,7 @@ func (a attachment) run(c *cobra.Command, agent *client.Client, id *mesos.Contai
 	err = out.Copy(c.OutOrStdout(), c.ErrOrStderr())
 	switch why := context.Cause(ctx); {
 	case errors.Is(why, errDetached), c.Context().Err() != nil:
-		fmt.Fprintf(c.ErrOrStderr(), "\r\nmuster: detached from %s, which goes on\r\n", a.task)
+		output.Fprintf(c.ErrOrStderr(), "\r\nmuster: detached from %s, which goes on\r\n", a.task)
 		return nil
 	case why != nil:
 		return a.refused(why, agent)

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/ask"
+	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/peers"
 	"muster/telemetry"
@@ -126,7 +127,7 @@ func (e *export) copy(c *cobra.Command, nodes *client.Client, from []source, to 
 	if p.samples == 0 {
 		return errors.New("no node has a history: no task has run lately where one answers")
 	}
-	fmt.Fprintf(p.to, "%d samples of %d tasks on %d nodes\n", p.samples, p.tasks, p.nodes)
+	output.Fprintf(p.to, "%d samples of %d tasks on %d nodes\n", p.samples, p.tasks, p.nodes)
 	return nil
 }
 
@@ -145,7 +146,7 @@ func (p *progress) node(ctx context.Context, nodes *client.Client, s source, out
 	body, err := nodes.Download(ctx, ask.OfNode("/muster/v1/usage/history", s.peer, nil))
 	var status *client.StatusError
 	if s.mayMiss && errors.As(err, &status) && status.Code == http.StatusServiceUnavailable {
-		fmt.Fprintf(p.to, "muster: left out: %s\n", status.Text)
+		output.Fprintf(p.to, "muster: left out: %s\n", status.Text)
 		return nil
 	}
 	if err != nil {
@@ -175,14 +176,14 @@ func (p *progress) node(ctx context.Context, nodes *client.Client, s source, out
 		}
 		if time.Since(p.told) >= progressEvery {
 			p.told = time.Now()
-			fmt.Fprintf(p.to, "%d samples of %d tasks so far\n", p.samples, p.tasks)
+			output.Fprintf(p.to, "%d samples of %d tasks so far\n", p.samples, p.tasks)
 		}
 	}
 	if err := lines.Err(); err != nil {
 		return fmt.Errorf("node %s: its history ends in the middle: %w", s.name, cmp.Or(context.Cause(ctx), err))
 	}
 	if p.samples == before {
-		fmt.Fprintf(p.to, "muster: node %s has no history: no task has run there lately\n", s.name)
+		output.Fprintf(p.to, "muster: node %s has no history: no task has run there lately\n", s.name)
 		return nil
 	}
 	p.nodes++

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -112,7 +113,7 @@ func choices(list []*mesos.Task) string {
 			fmt.Fprintf(&out, "\n  and %d more: `muster tasks` lists them", len(list)-i)
 			break
 		}
-		fmt.Fprintf(&out, "\n  %s (%s) of framework %s", t.GetTaskId().GetValue(), t.GetName(), t.GetFrameworkId().GetValue())
+		output.Fprintf(&out, "\n  %s (%s) of framework %s", t.GetTaskId().GetValue(), t.GetName(), t.GetFrameworkId().GetValue())
 	}
 	return out.String()
 }

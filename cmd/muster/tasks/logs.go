@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"muster/cmd/muster/ask"
+	"muster/cmd/muster/output"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
 	"muster/offers/mesos"
@@ -84,7 +85,7 @@ func PrintLog(c *cobra.Command, nodes *client.Client, framework, id, name string
 		return err
 	}
 	if now, err := findTask(c.Context(), nodes, t.GetFrameworkId().GetValue(), t.GetTaskId().GetValue()); err == nil && now.GetState() != mesos.TaskState_TASK_FINISHED {
-		fmt.Fprintln(c.ErrOrStderr(), silence(now, name))
+		output.Notef(c, "%s", silence(now, name))
 	}
 	return nil
 }

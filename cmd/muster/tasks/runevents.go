@@ -1,7 +1,6 @@
 package tasks
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -44,19 +43,17 @@ func (e *events) update(t *runTask, status *mesos.TaskStatus) {
 			line["reason"] = status.GetReason().String()
 		}
 		maps.DeleteFunc(line, func(_, v string) bool { return v == "" })
-		if text, err := json.Marshal(line); err == nil {
-			fmt.Fprintln(e.out, string(text))
-		}
+		_ = output.WriteJSON(e.out, line, "") // the task keeps running if its reader has gone away
 		return
 	}
 	line := fmt.Sprintf("%s  %-24s %-9s %s  %s", time.Now().Format(time.TimeOnly), status.GetTaskId().GetValue(), state, t.host, status.GetMessage())
-	fmt.Fprintln(e.out, strings.TrimRight(line, " "))
+	fmt.Fprintln(e.out, output.Escape(strings.TrimRight(line, " ")))
 }
 
 func (e *events) note(format string, args ...any) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if !e.json {
-		fmt.Fprintf(e.out, format+"\n", args...)
+		output.Fprintf(e.out, format+"\n", args...)
 	}
 }

@@ -49,7 +49,7 @@ func stopCommand() *cobra.Command {
 			return err
 		}
 		for _, s := range list {
-			fmt.Fprintf(c.ErrOrStderr(), "ending %s\n", s)
+			output.Notef(c, "ending %s", s)
 			if err := s.order(c.Context(), nodes); err != nil {
 				return fmt.Errorf("task %s: %w", s.Task, err)
 			}
@@ -195,7 +195,7 @@ func (s *stopped) wait(c *cobra.Command, nodes *client.Client) error {
 			return nil
 		}
 		if away != nil && !told && c.Context().Err() == nil {
-			fmt.Fprintf(c.ErrOrStderr(), "%s ends when its agent is back: %v\n", s.Task, away)
+			output.Notef(c, "%s ends when its agent is back: %v", s.Task, away)
 			told = true
 		}
 		if pause(c.Context()) != nil {
