@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -195,8 +197,8 @@ func (s Setting) read(text string) (any, error) {
 // like is a value of the setting.
 func (s Setting) like(any string) string { return cmp.Or(s.example, s.Default, any) }
 
-// Text writes a value of a configuration file as Set reads it: lists with what stands between
-// their parts, and maps as JSON, where the setting takes them.
+// Text converts a value from a configuration file to the text that Set parses. It joins lists with the
+// setting's separator, and writes maps as JSON or as name:value pairs if the setting accepts them.
 func (s Setting) Text(value any) (string, error) {
 	switch v := value.(type) {
 	case nil:
@@ -207,6 +209,11 @@ func (s Setting) Text(value any) (string, error) {
 		return fmt.Sprint(v), nil
 	case float64:
 		return strconv.FormatFloat(v, 'f', -1, 64), nil
+	case json.Number:
+		if x, err := v.Float64(); err == nil && strings.ContainsAny(v.String(), ".eE") {
+			return s.Text(x) // 3.0 and 1e3 are valid whole numbers
+		}
+		return v.String(), nil
 	case []any:
 		if s.list == "" {
 			break
@@ -224,6 +231,17 @@ func (s Setting) Text(value any) (string, error) {
 		if strings.HasPrefix(s.Kind, "json") {
 			text, err := json.Marshal(v)
 			return string(text), err
+		}
+		if s.list == ";" { // name:value pairs, such as attributes
+			var pairs []string
+			for _, name := range slices.Sorted(maps.Keys(v)) {
+				text, err := Setting{}.Text(v[name])
+				if err != nil {
+					return "", fmt.Errorf("%.80q: %w", name, err)
+				}
+				pairs = append(pairs, name+":"+text)
+			}
+			return strings.Join(pairs, s.list), nil
 		}
 	}
 	return "", fmt.Errorf("expecting one value, as %s", quoted(s.like("text")))

@@ -11,6 +11,11 @@ import (
 	"muster/cmd/muster/settings"
 )
 
+// cleanupSettings locate the containers, and the cgroups and networks that are released with them.
+var cleanupSettings = []string{
+	"dir", "cgroups_root", "container_subnet", "network_cni_config_dir", "network_cni_plugins_dir", "local_volumes",
+}
+
 func purgeCommand() *cobra.Command {
 	var grace time.Duration
 	c := &cobra.Command{
@@ -18,16 +23,25 @@ func purgeCommand() *cobra.Command {
 		Long: `Tasks outlive their daemon, so that it can be upgraded under them. Where it is
 not to be started again, purge ends them. It refuses to while the daemon runs.`,
 		RunE: func(c *cobra.Command, _ []string) error {
-			cfg, err := settings.Read(c)
+			// Package removal and shutdown run this command, so mistakes in other settings must not stop it.
+			minimal, err := settings.ReadSubset(c, "dir")
 			if err != nil {
 				return err
 			}
-			unlock, err := lock.Dir(cfg.Dir)
+			unlock, err := lock.Dir(minimal.Dir)
 			if err != nil {
 				return err
 			}
 			defer unlock()
-			n, err := machine.EndTasks(c.Context(), cfg, grace)
+			n := 0
+			cfg, err := settings.ReadSubset(c, cleanupSettings...)
+			if err == nil {
+				n, err = machine.EndTasks(c.Context(), cfg, grace)
+			}
+			if err != nil && n == 0 {
+				output.Notef(c, "muster: warning: %v; retrying with default settings", err)
+				n, err = machine.EndTasks(c.Context(), minimal, grace)
+			}
 			if err != nil {
 				return err
 			}

@@ -1,52 +1,148 @@
 package settings
 
 import (
+	"bytes"
 	"fmt"
-	"os"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/viper"
 
+	"muster/cmd/muster/deffile"
 	"muster/node/config"
+	"muster/node/frameworks/app"
 	"muster/node/setting"
-	"muster/offers/mesos"
 )
 
-// readFile returns the settings in a file as text, by their keys.
+// readFile returns the text of each setting in a file, by key.
 func readFile(name string) (map[string]string, error) {
-	body, err := os.ReadFile(name)
+	text, err := deffile.ReadFile(name)
 	if err != nil {
 		return nil, err
 	}
-	values := map[string]any{}
-	decoder, err := viper.NewCodecRegistry().Decoder(format(name))
-	if err == nil {
-		err = decoder.Decode(mesos.Text(body), values)
-	}
+	return parseFile(name, format(name), text, nil)
+}
+
+// salvageFile is readFile for the given keys only. If the file has a syntax error, it also returns the
+// values from the lines that are valid on their own.
+func salvageFile(name string, keys []string) (map[string]string, error) {
+	text, err := deffile.ReadFile(name)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+		return nil, err
 	}
-	known, out := config.Settings(), map[string]string{}
-	for key, value := range values {
-		key = strings.ToLower(key)
-		at := slices.IndexFunc(known, func(s setting.Setting) bool { return s.Key == key })
-		if at < 0 {
-			return nil, fmt.Errorf("%s: unknown setting %q; `muster daemon --help` lists them, with _ for -", name, key)
+	values, err := parseFile(name, format(name), text, keys)
+	if err == nil {
+		return values, nil
+	}
+	values = map[string]string{}
+	for line := range bytes.Lines(text) {
+		one, _ := parseFile(name, format(name), bytes.Trim(line, " \t\r\n{},"), keys) // err describes the file
+		maps.Copy(values, one)
+	}
+	return values, err
+}
+
+// parseFile parses the settings in text. Unless only is nil, it skips all other keys.
+func parseFile(name, format string, text []byte, only []string) (map[string]string, error) {
+	fields, position, err := decode(name, format, text)
+	if err != nil {
+		return nil, err
+	}
+	out := map[string]string{}
+	for _, typed := range slices.Sorted(maps.Keys(fields)) {
+		if only != nil && !slices.Contains(only, strings.ToLower(typed)) {
+			continue
 		}
-		if out[key], err = known[at].Text(value); err != nil {
-			return nil, fmt.Errorf("%s: %s: %w", name, key, err)
+		s, ok := lookup(typed)
+		if !ok {
+			return nil, fmt.Errorf("%s: unknown setting %.80q; %s", position(typed), typed, suggest(typed))
+		}
+		if _, twice := out[s.Key]; twice {
+			return nil, fmt.Errorf("%s: %s is set twice, in different letter case", position(typed), s.Key)
+		}
+		if _, lossy := fields[typed].(float64); lossy && s.Type() == "string" { // only TOML gives a float64
+			return nil, fmt.Errorf("%s: %s: expecting a string; put the value in quotes", position(typed), s.Key)
+		}
+		if out[s.Key], err = s.Text(fields[typed]); err != nil {
+			return nil, fmt.Errorf("%s: %s: %w", position(typed), s.Key, err)
 		}
 	}
 	return out, nil
 }
 
-// format of a file, by its ending; YAML where that says nothing.
+// decode returns the top-level fields of a file, and a function that locates one for error messages.
+func decode(name, format string, text []byte) (map[string]any, func(path ...string) string, error) {
+	fields, wholeFile := map[string]any{}, func(...string) string { return name }
+	if format != "yaml" {
+		decoder, err := viper.NewCodecRegistry().Decoder(format)
+		if err == nil {
+			err = decoder.Decode(text, fields)
+		}
+		if err != nil {
+			return nil, nil, fmt.Errorf("%s: %w", name, err)
+		}
+		return fields, wholeFile, nil
+	}
+	documents, err := deffile.Parse(name, text, expectsString)
+	switch {
+	case err != nil || len(documents) == 0:
+		return nil, wholeFile, err
+	case len(documents) > 1:
+		return nil, nil, fmt.Errorf("%s: expecting one set of settings, not several", documents[1].Position())
+	}
+	return documents[0].Fields, documents[0].Position, nil
+}
+
+// format returns the format of a file by its extension. "yaml" is the default and includes JSON.
 func format(name string) string {
-	ending := strings.ToLower(strings.TrimPrefix(filepath.Ext(name), "."))
-	if slices.Contains([]string{"json", "toml", "env", "dotenv"}, ending) {
-		return ending
+	extension := strings.ToLower(strings.TrimPrefix(filepath.Ext(name), "."))
+	if slices.Contains([]string{"toml", "env", "dotenv"}, extension) {
+		return extension
 	}
 	return "yaml"
+}
+
+func lookup(key string) (setting.Setting, bool) {
+	for _, s := range config.Settings() {
+		if strings.EqualFold(s.Key, key) {
+			return s, true
+		}
+	}
+	return setting.Setting{}, false
+}
+
+func suggest(key string) string {
+	var keys []string
+	for _, s := range config.Settings() {
+		keys = append(keys, s.Key)
+	}
+	if meant := app.ClosestName(key, keys); meant != "" {
+		return fmt.Sprintf("did you mean %q?", meant)
+	}
+	return "`muster daemon --help` lists them, with _ for -"
+}
+
+// stringFields are the string fields of the settings that take Mesos's JSON, such as acls.
+var stringFields = []string{
+	"values", "principal", "name", "key", "value", "path", "host_path", "container_path", "hostname", "groups",
+	"network_name", "domain", "search", "options", "driver", "id",
+}
+
+// expectsString reports whether the value at path keeps its text.
+func expectsString(path []string) bool {
+	if len(path) == 0 {
+		return false
+	}
+	s, ok := lookup(path[0])
+	switch {
+	case !ok:
+		return false
+	case len(path) == 1:
+		return s.Type() == "string" || s.Type() == "duration"
+	case s.Key == "executor_environment_variables" || s.Key == "docker_config" || !strings.HasPrefix(s.Kind, "json"):
+		return true
+	}
+	return slices.Contains(stringFields, path[len(path)-1])
 }

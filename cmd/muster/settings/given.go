@@ -1,7 +1,9 @@
 package settings
 
 import (
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -23,8 +25,18 @@ func SameNode(c *cobra.Command) string {
 func given(c *cobra.Command, which func(*pflag.Flag) bool) (line string) {
 	c.Flags().Visit(func(f *pflag.Flag) {
 		if which(f) {
-			line += " --" + f.Name + "=" + f.Value.String()
+			line += " --" + f.Name + "=" + shellQuote(f.Value.String())
 		}
 	})
 	return line
+}
+
+var shellSafe = regexp.MustCompile(`^[\w@%+=:,./-]*$`)
+
+// shellQuote quotes a value so that a printed command can be pasted into a shell.
+func shellQuote(value string) string {
+	if shellSafe.MatchString(value) {
+		return value
+	}
+	return "'" + strings.ReplaceAll(value, "'", `'\''`) + "'"
 }

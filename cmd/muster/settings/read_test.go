@@ -58,8 +58,11 @@ func TestWhatCannotBeMeantIsRefusedWithAnExample(t *testing.T) {
 		"offer_timeout: 300":     `offer_timeout: "300" in muster.yaml: a duration needs a unit, as 300s`,
 		"fetcher_cache_size: 64": `fetcher_cache_size: "64" in muster.yaml: a size needs a unit, as 64MB`,
 		"no_mdns: perhaps":       `no_mdns: "perhaps" in muster.yaml: expecting yes or no`,
-		"offer_timeuot: 5m":      "muster.yaml: unknown setting \"offer_timeuot\"; `muster daemon --help` lists them, with _ for -",
-		"dir: [a, b]":            "muster.yaml: dir: expecting one value, as /var/lib/muster",
+		"offer_timeuot: 5m":      `muster.yaml:1: unknown setting "offer_timeuot"; did you mean "offer_timeout"?`,
+		"zone: a\ncolour: red":   "muster.yaml:2: unknown setting \"colour\"; `muster daemon --help` lists them, with _ for -",
+		"Zone: a\nzone: b":       "muster.yaml:2: zone is set twice, in different letter case",
+		"zone: a\n---\nname: b":  "muster.yaml:3: expecting one set of settings, not several",
+		"dir: [a, b]":            "muster.yaml:1: dir: expecting one value, as /var/lib/muster",
 		"voters: 4":              "voters: 4 is not an odd number up to 15",
 	} {
 		_, _, err := read(t, "muster.yaml", text)
@@ -76,5 +79,75 @@ func TestAZeroThatIsTheDefaultIsSaidToBe(t *testing.T) {
 	cfg, said, err := read(t, "muster.yaml", "gc_delay: 0\nadvertise_port: 0\n", "--pids-limit=0")
 	if err != nil || cfg.GCDelay > time.Second || cfg.PidsLimit != 4096 || said != "muster: pids_limit: 0 in --pids-limit stands for the default, 4096\n" {
 		t.Errorf("%v, %d, %q, %v", cfg.GCDelay, cfg.PidsLimit, said, err)
+	}
+}
+
+func TestSettingsKeepTheirText(t *testing.T) {
+	cfg, _, err := read(t, "muster.yaml", `
+name: 007
+zone: 1.10
+region: 2024-03-05
+hostname:
+roles: [010, no]
+mesh_port: 05056
+voters: 3.0
+secrets: secrets.txt
+attributes: {Rack: 0x1F, os: v22.10}
+executor_environment_variables: {JAVA_Version: 1.10, umask: 0022, 80: yes}
+acls: {permissive: false, run_tasks: [{principals: {values: [007]}, users: {values: [0100]}}]}
+rate_limits: {limits: [{principal: 007, qps: 1.5}]}
+`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range [][2]any{
+		{cfg.Name, "007"}, {cfg.Zone, "1.10"}, {cfg.Region, "2024-03-05"}, {cfg.Roles, "010,no"}, {cfg.MeshPort, 5056},
+		{cfg.Voters, 3}, {cfg.Attributes, "Rack:0x1F;os:v22.10"},
+		{cfg.ExecutorEnvironment, `{"80":"yes","JAVA_Version":"1.10","umask":"0022"}`},
+		{cfg.ACLs, `{"permissive":false,"run_tasks":[{"principals":{"values":["007"]},"users":{"values":["0100"]}}]}`},
+		{cfg.RateLimits, `{"limits":[{"principal":"007","qps":1.5}]}`},
+	} {
+		if c[0] != c[1] {
+			t.Errorf("got %v, want %v", c[0], c[1])
+		}
+	}
+	if _, _, err := read(t, "muster.toml", "zone = 1.10"); err == nil || !strings.Contains(err.Error(), "quotes") {
+		t.Errorf("TOML number for a string: got %v", err)
+	}
+}
+
+func TestReadSubsetSurvivesMistakesInOtherSettings(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("MUSTER_VOTERS", "many")
+	for _, c := range []struct{ name, text string }{
+		{"a.yaml", "zoen: a\ndir: /data\noffer_timeout: 300\napi: 0.0.0.0:5050"},
+		{"a.yaml", "zone: [a\n\tname: b\ndir: /data # comment\n"},
+		{"a.yaml", "zone: a\nzone: b\ndir: /data"},
+		{"a.json", "{\n  \"zone\": \"a\" \"b\",\n  \"dir\": \"/data\",\n}"},
+		{"a.toml", "zone = a\ndir = \"/data\""},
+	} {
+		if err := os.WriteFile(c.name, []byte(c.text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		command := &cobra.Command{}
+		command.SetErr(&strings.Builder{})
+		AddFlags(command, "dir")
+		if err := command.ParseFlags([]string{"--config", c.name}); err != nil {
+			t.Fatal(err)
+		}
+		if cfg, err := ReadSubset(command, "dir"); err != nil || cfg.Dir != "/data" {
+			t.Errorf("%q: got %q, %v", c.text, cfg.Dir, err)
+		}
+	}
+}
+
+func TestDaemonLineQuotesValues(t *testing.T) {
+	c := &cobra.Command{}
+	AddAllFlags(c)
+	if err := c.ParseFlags([]string{"--attributes=rack:a;zone:b", "--dir=/data", "--name=it's"}); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := DaemonLine(c), `muster daemon --attributes='rack:a;zone:b' --dir=/data --name='it'\''s'`; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"muster/cmd/muster/output"
 	"muster/node/config"
 	"muster/node/setting"
 )
@@ -98,19 +99,49 @@ func usage(c *cobra.Command) error {
 	return nil
 }
 
-// Read merges the configuration file, MUSTER_… variables and flags, the latter winning.
+// Read merges the configuration file, MUSTER_… variables and flags, in increasing order of precedence.
 func Read(c *cobra.Command) (config.Config, error) {
-	var cfg config.Config
+	file, values, err := load(c, readFile)
+	if err != nil {
+		return config.Config{}, err
+	}
+	return merge(c, file, values, nil)
+}
+
+// ReadSubset is Read for a command that must work although the configuration has mistakes. It reads the
+// given settings only; all others have their defaults. A syntax error in the file is a warning.
+func ReadSubset(c *cobra.Command, keys ...string) (config.Config, error) {
+	file, values, err := load(c, func(name string) (map[string]string, error) { return salvageFile(name, keys) })
+	if err != nil && values == nil {
+		return config.Config{}, err
+	}
+	if err != nil {
+		output.Notef(c, "muster: warning: %v; using only its valid lines", err)
+	}
+	return merge(c, file, values, keys)
+}
+
+// load reads the file that --config names, or the default file if it exists.
+func load(c *cobra.Command, read func(string) (map[string]string, error)) (string, map[string]string, error) {
 	name, err := c.Flags().GetString("config")
 	if err != nil {
-		return cfg, err
+		return "", nil, err
 	}
 	file := cmp.Or(name, defaultFile)
-	values, err := readFile(file)
+	values, err := read(file)
 	if err != nil && (name != "" || !errors.Is(err, fs.ErrNotExist)) {
-		return cfg, fmt.Errorf("configuration file: %w", err)
+		return file, values, fmt.Errorf("configuration file: %w", err)
 	}
+	return file, values, nil
+}
+
+// merge applies variables and flags to the file's values. Unless only is nil, it skips all other settings.
+func merge(c *cobra.Command, file string, values map[string]string, only []string) (config.Config, error) {
+	var cfg config.Config
 	for _, s := range config.Settings() {
+		if only != nil && !slices.Contains(only, s.Key) {
+			continue
+		}
 		text, from := values[s.Key], file
 		if v := os.Getenv(variable(s.Key)); v != "" {
 			text, from = v, "$"+variable(s.Key)
@@ -122,7 +153,7 @@ func Read(c *cobra.Command) (config.Config, error) {
 			return cfg, fmt.Errorf("%w: %s: %q in %s: %w", config.ErrConfig, s.Key, text, from, err)
 		}
 		if text != "" && s.Unset(&cfg) && s.Default != "" {
-			fmt.Fprintf(c.ErrOrStderr(), "muster: %s: %s in %s stands for the default, %s\n", s.Key, text, from, s.Default)
+			output.Notef(c, "muster: %s: %s in %s stands for the default, %s", s.Key, text, from, s.Default)
 		}
 	}
 	cfg.Version, cfg.File = c.Root().Version, file

@@ -21,6 +21,8 @@ func TestTheHandbookHasAllSettings(t *testing.T) {
 In ` + "`/etc/muster/muster.yaml`" + `, or the file that ` + "`--config`" + ` names; then variables such as ` + "`MUSTER_MESH_PORT`" + `; then flags such as
 ` + "`--mesh-port`" + `. The latter win. An unknown key is an error.
 
+Text settings keep exactly what you type, so a zone called 1.10 or a node called 007 needs no quotes in YAML.
+
 Durations are written ` + "`300s`, `5m` or `14d`" + `, sizes ` + "`64MB`" + `; Mesos's ` + "`5mins`" + ` is one, too. Lists may be lists of YAML, and Mesos's JSON may stand there
 as it is, or as ` + "`file:///etc/muster/acls.json`" + `. ` + "`~`" + ` is the home directory of whoever starts muster.
 

@@ -134,6 +134,9 @@ func (s *schema) findField(key string) string {
 	return ""
 }
 
+// ClosestName returns the name that key is probably a misspelling of, or "".
+func ClosestName(key string, names []string) string { return closest(foldKey(key), names) }
+
 // closest returns the name that key is a typo or an abbreviation of, or "".
 func closest(key string, names []string) string {
 	if len(key) > maxShown {
