@@ -26,6 +26,7 @@ import (
 	"muster/node/api/masterapi"
 	"muster/node/auth"
 	"muster/node/config"
+	"muster/node/frameworks/placement"
 	"muster/node/gateway"
 	"muster/node/leader"
 	"muster/node/link"
@@ -78,6 +79,7 @@ type Node struct {
 	names          *names.Book
 	services       *serviceCalls
 	acls           *acl.Rules
+	taskPolicy     placement.Policy
 	caller         api.Caller    // nil: tasks cannot be told from others
 	leaving        chan struct{} // 1: told to leave
 	epoch          uint64        // of the cluster, when the node was made
@@ -126,6 +128,9 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		return nil, err
 	}
 	policy.Cluster, n.acls = n.mesh.ClusterName(), policy.ACLs
+	n.taskPolicy = placement.Policy{
+		Roles: policy.Roles, NoRoot: policy.NoRootSubmissions, NamedUsers: policy.ACLs.Restricts(acl.RunTasks),
+	}
 	n.registrar = &registrar{Registry: n.quorum, took: n.metrics.Timer("registrar/state_store"), slow: n.metrics.Counter("registrar/state_store_slow"), written: n.noteWritten}
 	if cfg.Announce != "" {
 		place, err := announce.Parse(cfg.Announce)

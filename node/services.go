@@ -23,6 +23,7 @@ import (
 	"muster/node/config"
 	"muster/node/frameworks/jobs"
 	"muster/node/frameworks/jobs/metronome"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
@@ -85,19 +86,19 @@ func (n *Node) newServices() (*serviceCalls, error) {
 }
 
 // machines are the nodes that run tasks, as far as this one knows.
-func (n *Node) machines(ctx context.Context) (out []services.Machine) {
+func (n *Node) machines(ctx context.Context) (out []placement.Machine) {
 	v, err := n.views.Snapshot(ctx)
 	if err != nil {
 		return nil // they come with the first offers
 	}
 	for _, a := range v.Agents() {
-		out = append(out, services.MachineOf(a.GetAgentInfo()))
+		out = append(out, placement.MachineOf(a.GetAgentInfo()))
 	}
 	return out
 }
 
 // runnerOf runs a scheduler where this node leads, with what it has stored.
-func runnerOf[C runner.Core[E], E any](n *Node, nodes *client.Client, store string, begin func([32]byte, map[string][]byte) (C, error), newer func(*registry.Entry) bool, publish func([]E)) *runner.Runner[C, E] {
+func runnerOf[C runner.Core[E], E any](n *Node, nodes *client.Client, store string, begin func([32]byte, map[string][]byte, placement.Policy) (C, error), newer func(*registry.Entry) bool, publish func([]E)) *runner.Runner[C, E] {
 	return runner.New(runner.Config[C, E]{
 		Store: store, Node: nodes, Log: n.log, Propose: n.registrar.Propose, Newer: newer, Publish: publish,
 		Entries: func() (out map[string][]byte) {
@@ -107,7 +108,7 @@ func runnerOf[C runner.Core[E], E any](n *Node, nodes *client.Client, store stri
 		New: func(entries map[string][]byte) (C, error) {
 			var seed [32]byte
 			_, _ = rand.Read(seed[:]) // it never fails
-			return begin(seed, entries)
+			return begin(seed, entries, n.taskPolicy)
 		},
 	})
 }

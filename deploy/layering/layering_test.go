@@ -112,12 +112,12 @@ var mayImport = map[string][]string{
 	"node/pages":    {},
 
 	"node/frameworks/app":               {"offers/resource"},
-	"node/frameworks/placement":         {"node/frameworks/app", "offers/acl", "offers/capability", "offers/mesos", "offers/resource", "offers/validate"},
+	"node/frameworks/placement":         {"node/frameworks/app", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/operation", "offers/resource", "offers/task", "offers/validate"},
 	"node/frameworks/runner":            {"node/client", "offers/mesos", "offers/registry"},
-	"node/frameworks/runner/driver":     {"offers/acl", "offers/mesos", "offers/registry", "offers/validate"},
+	"node/frameworks/runner/driver":     {"offers/acl", "offers/mesos", "offers/registry"},
 	"node/frameworks/services":          {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/registry", "offers/resource", "offers/timers"},
 	"node/frameworks/services/marathon": {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "offers/registry"},
-	"node/frameworks/jobs":              {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "node/frameworks/services", "offers/mesos", "offers/registry", "offers/resource", "offers/timers"},
+	"node/frameworks/jobs":              {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/timers"},
 	"node/frameworks/jobs/cron":         {},
 	"node/frameworks/jobs/metronome":    {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/jobs", "node/api/listing"},
 

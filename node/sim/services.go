@@ -19,6 +19,7 @@ import (
 	"muster/node/api"
 	"muster/node/api/masterapi"
 	"muster/node/client"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
@@ -148,7 +149,7 @@ func (r *ServicesRun) Lead() error {
 			return out
 		},
 		New: func(entries map[string][]byte) (*services.Scheduler, error) {
-			return services.New([32]byte{byte(r.term)}, entries)
+			return services.New([32]byte{byte(r.term)}, entries, placement.Policy{})
 		},
 	})
 	events = marathon.New(l.run, marathon.Info{Leader: "n:5050", Port: 5050})

@@ -23,7 +23,7 @@ func (r *Rules) AuthorizeTask(f *mesos.FrameworkInfo, t *mesos.TaskInfo, e *meso
 	}
 	for i, user := range users {
 		name, known := UserName(user)
-		if !known && r.about(RunTasks) {
+		if !known && r.Restricts(RunTasks) {
 			return mesos.Errorf("Principal '%s' is not authorized to launch as user '%s': where ACLs say who may run tasks, users are to be named", f.GetPrincipal(), user)
 		}
 		users[i] = name
@@ -38,7 +38,7 @@ func (r *Rules) AuthorizeLaunch(principal string, do Action, user string) error 
 		do = RunTasks
 	}
 	name, known := UserName(user)
-	if !known && r.about(do) {
+	if !known && r.Restricts(do) {
 		return mesos.Errorf("Principal '%s' is not authorized to launch as user '%s': where ACLs say who may, users are to be named", principal, user)
 	}
 	return r.Authorize(principal, do, name)

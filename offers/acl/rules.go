@@ -117,8 +117,8 @@ func (r *Rules) Authorize(principal string, do Action, objects ...string) error 
 	return nil
 }
 
-// about reports whether there are rules of an action.
-func (r *Rules) about(do Action) bool { return r != nil && (len(r.Of[do]) > 0 || !r.otherwise(do)) }
+// Restricts reports whether any rule, or the default, can deny an action.
+func (r *Rules) Restricts(do Action) bool { return r != nil && (len(r.Of[do]) > 0 || !r.otherwise(do)) }
 
 // Allows reports whether a principal may do something to an object; either may be "",
 // which is whoever has no name and whatever there is.

@@ -13,7 +13,7 @@ import (
 	"muster/cmd/muster/ask"
 	"muster/cmd/muster/resolve"
 	"muster/node/client"
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services/marathon"
 )
 
@@ -71,7 +71,7 @@ func outputs(a *marathon.App, framework, name string) (out []logFile) {
 	for _, t := range *a.Tasks {
 		executor := t.ID
 		if a.Custom() {
-			executor = services.ExecutorOf(t.ID)
+			executor = placement.ExecutorOf(t.ID)
 		}
 		run := fmt.Sprintf("/frameworks/%s/executors/%s/runs/latest/", framework, executor)
 		if len(t.Containers) == 0 {

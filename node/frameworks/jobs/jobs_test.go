@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/resource"
@@ -63,7 +64,7 @@ func (w *world) define(text string) {
 // lead begins a new leadership with what the registry holds.
 func (w *world) lead() {
 	w.t.Helper()
-	s, err := New([32]byte{byte(len(w.running)), byte(w.now.Unix())}, w.entries)
+	s, err := New([32]byte{byte(len(w.running)), byte(w.now.Unix())}, w.entries, placement.Policy{})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -370,7 +371,7 @@ func TestATaskOfAnAgentThatIsGivenUpIsStartedAgain(t *testing.T) {
 func TestANewLeaderListensForTasksThatWereGivenUp(t *testing.T) {
 	w := newWorld(t, nightly+"}")
 	idle := func() bool {
-		s, err := New([32]byte{}, w.entries)
+		s, err := New([32]byte{}, w.entries, placement.Policy{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/placement"
 	"muster/offers/mesos"
-	"muster/offers/mesos/scheduler"
 )
 
 // States of runs and tasks, as Metronome names them.
@@ -118,29 +118,35 @@ func (s *Scheduler) missing(now time.Time, r *Run) (out []int) {
 	return out
 }
 
-// place starts what is missing on an offer, the oldest run first.
-func (s *Scheduler) place(now time.Time, o *mesos.Offer) {
-	room := services.NewOffer(o)
+// place starts the missing tasks on offers, the oldest run first.
+func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
+	b := placement.NewBatch(now, offers, s.driver.Rand())
 	for _, r := range s.sorted() {
-		changed := false
-		for _, n := range s.missing(now, r) {
-			j := s.jobs[r.Job]
-			a, err := j.app()
-			if err != nil {
-				break // it was checked
+		missing := s.missing(now, r)
+		if len(missing) == 0 {
+			continue
+		}
+		a, err := s.jobs[r.Job].app()
+		if err != nil {
+			continue // it was checked
+		}
+		request := &placement.Request{App: a}
+		for _, n := range missing {
+			o := b.Choose(request)
+			launch := &placement.Instance{
+				Task: fmt.Sprintf("%s_%s.%s", r.Job, r.ID, strings.ReplaceAll(s.driver.UUID(), "-", "")),
+				Env:  map[string]string{"METRONOME_JOB_ID": r.Job, "METRONOME_RUN_ID": r.ID, "MUSTER_TASK_NUMBER": strconv.Itoa(n)},
 			}
-			id := fmt.Sprintf("%s_%s.%s", r.Job, r.ID, s.uuid())
-			if room.Start(a, id, map[string]string{"METRONOME_JOB_ID": r.Job, "METRONOME_RUN_ID": r.ID, "MUSTER_TASK_NUMBER": strconv.Itoa(n)}) != "" {
+			if o == nil || b.Launch(request, o, launch) != nil {
 				break
 			}
-			r.Tasks = append(r.Tasks, Task{ID: id, Number: n, Agent: room.Agent(), Host: room.Host(), Status: Starting, Staged: now})
-			s.tasks[id], changed = r, true
-		}
-		if changed {
+			r.Tasks = append(r.Tasks, Task{ID: launch.Task, Number: n, Agent: launch.Agent, Host: launch.Host, Status: Starting, Staged: now})
+			s.tasks[launch.Task] = r
+			s.driver.Track(launch.Task, launch.Agent)
 			s.write(runKeys+r.ID, r)
 		}
 	}
-	s.calls = append(s.calls, room.Answer()...)
+	s.driver.Call(b.Calls()...)
 }
 
 // update takes the status of a task.
@@ -149,7 +155,7 @@ func (s *Scheduler) update(now time.Time, status *mesos.TaskStatus) {
 	r := s.tasks[id]
 	if r == nil {
 		if !state.Terminal() && state != mesos.TaskState_TASK_UNREACHABLE && state != mesos.TaskState_TASK_UNKNOWN {
-			s.kill(id, status.GetAgentId().GetValue()) // of a run that is over, or given up with its node
+			s.driver.Kill(id, status.GetAgentId().GetValue()) // of a run that is over, or given up with its node
 		}
 		return
 	}
@@ -160,8 +166,9 @@ func (s *Scheduler) update(now time.Time, status *mesos.TaskStatus) {
 		return
 	case state == mesos.TaskState_TASK_DROPPED && t.Started.IsZero(): // the offer was gone: nothing has failed
 		delete(s.tasks, id)
+		s.driver.Untrack(id)
 		r.Tasks = slices.DeleteFunc(r.Tasks, func(t Task) bool { return t.ID == id })
-		s.more = true
+		s.driver.Revive()
 	case state.Terminal(), state == mesos.TaskState_TASK_UNKNOWN:
 		s.end(now, r, t, Failed, status.GetMessage())
 		return
@@ -183,10 +190,11 @@ func (s *Scheduler) update(now time.Time, status *mesos.TaskStatus) {
 func (s *Scheduler) end(now time.Time, r *Run, t *Task, status, message string) {
 	t.Status, t.Message, t.Completed = status, message, now
 	delete(s.tasks, t.ID)
+	s.driver.Untrack(t.ID)
 	if status == Failed && s.jobs[r.Job] != nil {
 		r.Delay = min(max(1, r.Delay*1.15), s.jobs[r.Job].Run.MaxLaunchDelay)
 		r.Until = now.Add(seconds(r.Delay))
-		s.more = true
+		s.driver.Revive()
 	}
 	s.write(runKeys+r.ID, r)
 }
@@ -215,7 +223,7 @@ func (s *Scheduler) lead(now time.Time, r *Run) {
 		running = true
 		if failed && !now.Before(t.Killed.Add(retry)) {
 			t.Killed = now
-			s.kill(t.ID, t.Agent)
+			s.driver.Kill(t.ID, t.Agent)
 			s.write(runKeys+r.ID, r)
 		}
 	}
@@ -257,32 +265,4 @@ func (s *Scheduler) ready(j *job) bool {
 		}
 	}
 	return true
-}
-
-func (s *Scheduler) kill(task, agent string) {
-	s.calls = append(s.calls, &scheduler.Call{Type: scheduler.Call_KILL.Enum(), Kill: &scheduler.Call_Kill{TaskId: &mesos.TaskID{Value: &task}, AgentId: &mesos.AgentID{Value: &agent}}})
-}
-
-// ask has the cluster tell the state of every task.
-func (s *Scheduler) ask(now time.Time) {
-	s.reconcile = now.Add(10 * time.Minute)
-	c := &scheduler.Call_Reconcile{}
-	for _, r := range s.sorted() {
-		for _, t := range r.Tasks {
-			if t.active() {
-				c.Tasks = append(c.Tasks, &scheduler.Call_Reconcile_Task{TaskId: &mesos.TaskID{Value: &t.ID}, AgentId: &mesos.AgentID{Value: &t.Agent}})
-			}
-		}
-	}
-	s.calls = append(s.calls, &scheduler.Call{Type: scheduler.Call_RECONCILE.Enum(), Reconcile: c})
-}
-
-// runsOn says whether a task that is not over is an agent's.
-func (s *Scheduler) runsOn(agent string) bool {
-	for _, r := range s.runs {
-		if slices.ContainsFunc(r.Tasks, func(t Task) bool { return t.active() && t.Agent == agent }) {
-			return true
-		}
-	}
-	return false
 }

@@ -2,17 +2,14 @@ package jobs
 
 import (
 	"cmp"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/frameworks/jobs/cron"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
@@ -31,16 +28,11 @@ var (
 
 // Scheduler holds all jobs and their runs.
 type Scheduler struct {
-	random     *rand.ChaCha8
-	jobs       map[string]*job
-	runs       map[string]*Run // that are not over, by ID
-	tasks      map[string]*Run // by their tasks' IDs
-	subscribed bool
-	offered    bool      // offers are made
-	more       bool      // something has begun to want offers, which may have been declined before
-	reconcile  time.Time // when tasks are asked for next
-	writes     driver.Set
-	calls      []*scheduler.Call
+	driver *driver.Driver
+	policy placement.Policy
+	jobs   map[string]*job
+	runs   map[string]*Run // that are not over, by ID
+	tasks  map[string]*Run // by their tasks' IDs
 }
 
 // job is a Job with what has become of it.
@@ -62,29 +54,17 @@ type clock struct {
 }
 
 // New returns the Scheduler that the entries describe. seed makes IDs unlike those of any other.
-func New(seed [32]byte, entries map[string][]byte) (*Scheduler, error) {
-	s := &Scheduler{random: rand.NewChaCha8(seed), jobs: map[string]*job{}, runs: map[string]*Run{}, tasks: map[string]*Run{}, writes: driver.Of(Store)}
+func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Scheduler, error) {
+	s := &Scheduler{driver: driver.New("metronome", Store, seed), policy: policy, jobs: map[string]*job{}, runs: map[string]*Run{}, tasks: map[string]*Run{}}
 	return s, s.load(entries)
 }
 
 // Framework is what the Scheduler subscribes as.
-func (s *Scheduler) Framework() *mesos.FrameworkInfo {
-	info := &mesos.FrameworkInfo{
-		User: proto.String("root"), Name: proto.String("metronome"), Roles: []string{"*"},
-		FailoverTimeout: proto.Float64((7 * 24 * time.Hour).Seconds()), Checkpoint: proto.Bool(true),
-	}
-	for _, c := range []mesos.FrameworkInfo_Capability_Type{
-		mesos.FrameworkInfo_Capability_MULTI_ROLE, mesos.FrameworkInfo_Capability_PARTITION_AWARE, mesos.FrameworkInfo_Capability_GPU_RESOURCES,
-		mesos.FrameworkInfo_Capability_TASK_KILLING_STATE, mesos.FrameworkInfo_Capability_REGION_AWARE,
-	} {
-		info.Capabilities = append(info.Capabilities, &mesos.FrameworkInfo_Capability{Type: c.Enum()})
-	}
-	return info
-}
+func (s *Scheduler) Framework() *mesos.FrameworkInfo { return s.driver.Framework() }
 
 // Idle: no run needs a framework, and none has failed, whose task may come back.
 func (s *Scheduler) Idle() bool {
-	if s.subscribed || len(s.runs) > 0 {
+	if s.driver.Subscribed() || len(s.runs) > 0 {
 		return false
 	}
 	for _, j := range s.jobs {
@@ -97,20 +77,13 @@ func (s *Scheduler) Idle() bool {
 
 // Handle takes an event of the framework's subscription.
 func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
+	s.driver.Handle(now, e)
 	switch e.GetType() {
-	case scheduler.Event_SUBSCRIBED:
-		s.subscribed, s.offered, s.reconcile = true, true, now
 	case scheduler.Event_OFFERS:
 		s.Tick(now) // what is due may use them
-		for _, o := range e.GetOffers().GetOffers() {
-			s.place(now, o)
-		}
+		s.place(now, e.GetOffers().GetOffers())
 	case scheduler.Event_UPDATE:
 		s.update(now, e.GetUpdate().GetStatus())
-	case scheduler.Event_FAILURE:
-		if f := e.GetFailure(); f.GetExecutorId() == nil && s.runsOn(f.GetAgentId().GetValue()) {
-			s.reconcile = now // a leader that never heard the agent tells of its tasks only when it is asked
-		}
 	}
 	s.Tick(now)
 }
@@ -124,7 +97,7 @@ func (s *Scheduler) Lost(now time.Time) {
 			}
 		}
 	}
-	s.subscribed = false
+	s.driver.Lost()
 	s.Tick(now)
 }
 
@@ -136,20 +109,11 @@ func (s *Scheduler) Tick(now time.Time) {
 	for _, r := range s.sorted() {
 		s.lead(now, r)
 	}
-	if !s.subscribed {
-		return
+	var roles []string
+	if slices.ContainsFunc(s.sorted(), func(r *Run) bool { return len(s.missing(now, r)) > 0 }) {
+		roles = []string{"*"}
 	}
-	if len(s.tasks) > 0 && !now.Before(s.reconcile) {
-		s.ask(now)
-	}
-	wanted := slices.ContainsFunc(s.sorted(), func(r *Run) bool { return len(s.missing(now, r)) > 0 })
-	switch {
-	case wanted && (!s.offered || s.more):
-		s.calls = append(s.calls, &scheduler.Call{Type: scheduler.Call_REVIVE.Enum(), Revive: &scheduler.Call_Revive{}})
-	case !wanted && s.offered:
-		s.calls = append(s.calls, &scheduler.Call{Type: scheduler.Call_SUPPRESS.Enum(), Suppress: &scheduler.Call_Suppress{}})
-	}
-	s.offered, s.more = wanted, false
+	s.driver.Tick(now, roles)
 }
 
 // Deadline is when Tick is due next; zero: it is not.
@@ -167,17 +131,14 @@ func (s *Scheduler) Deadline() (next time.Time) {
 	for _, r := range s.runs {
 		sooner(r.due())
 	}
-	if s.subscribed && len(s.tasks) > 0 {
-		sooner(s.reconcile)
-	}
+	sooner(s.driver.Deadline())
 	return next
 }
 
 // Take returns what is to be done: the entries are written before the calls are made.
 func (s *Scheduler) Take() ([]*registry.Entry, []*scheduler.Call, []struct{}) {
-	calls := s.calls
-	s.calls = nil
-	return s.writes.Take(), calls, nil
+	writes, calls := s.driver.Take()
+	return writes, calls, nil
 }
 
 // sorted are the runs that are not over, oldest first.
@@ -250,7 +211,7 @@ func (s *Scheduler) begin(now time.Time, j *job, due, deadline time.Time) *Run {
 	j.clock.Last = now
 	s.write(clockKeys+j.ID, j.clock)
 	s.write(runKeys+r.ID, r)
-	s.more = true
+	s.driver.Revive()
 	return r
 }
 
@@ -259,15 +220,9 @@ func (s *Scheduler) letters(n int) string {
 	const all = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 	out := make([]byte, n)
 	for i := range out {
-		out[i] = all[rand.New(s.random).IntN(len(all))]
+		out[i] = all[s.driver.Rand().IntN(len(all))]
 	}
 	return string(out)
-}
-
-func (s *Scheduler) uuid() string {
-	var b [16]byte
-	_, _ = s.random.Read(b[:]) // it never fails
-	return hex.EncodeToString(b[:])
 }
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }

@@ -36,7 +36,7 @@ type History struct {
 	Runs        []*Run    `json:"-"` // those that are kept, oldest first
 }
 
-func (s *Scheduler) write(key string, v any) { s.writes.Write(key, v) }
+func (s *Scheduler) write(key string, v any) { s.driver.Write(key, v) }
 
 func (s *Scheduler) storeJob(j *job) { s.write(jobKeys+j.ID, record{j.Job, j.schedules}) }
 
@@ -106,6 +106,7 @@ func (s *Scheduler) load(entries map[string][]byte) error {
 			for _, t := range r.Tasks {
 				if t.active() {
 					s.tasks[t.ID] = r
+					s.driver.Track(t.ID, t.Agent)
 				}
 			}
 		}

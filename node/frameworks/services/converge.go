@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
 )
 
 // population is what a service has at a moment.
@@ -76,8 +77,9 @@ func (s *Scheduler) converge(now time.Time, sv *Service) {
 		delete(s.starting, sv.id)
 		sv.since, sv.refusals = time.Time{}, nil
 	} else if s.starting[sv.id] == nil {
-		s.starting[sv.id], s.more = sv, true
-		sv.since, sv.refusals = now, map[string]Refusal{}
+		s.starting[sv.id] = sv
+		s.driver.Revive()
+		sv.since, sv.refusals = now, map[string]placement.Refusal{}
 	}
 }
 

@@ -97,7 +97,7 @@ func (s *Scheduler) Apply(now time.Time, c Change, force bool) (*Deployment, err
 	if err != nil {
 		return nil, err
 	}
-	d := &Deployment{ID: s.uuid(), Version: s.version(now), Previous: map[string]*app.App{}}
+	d := &Deployment{ID: s.driver.UUID(), Version: s.version(now), Previous: map[string]*app.App{}}
 	c = s.stamped(c, d.Version)
 	d.Steps = s.plan(c, unfinished)
 	for _, id := range slices.Sorted(maps.Keys(c)) {
@@ -126,7 +126,7 @@ func (s *Scheduler) Apply(now time.Time, c Change, force bool) (*Deployment, err
 	s.emitDeployment("deployment_info", d)
 	s.enter(now, d)
 	s.settle(now)
-	s.adjustOffers()
+	s.driver.Tick(now, s.wantedRoles())
 	return d, nil
 }
 

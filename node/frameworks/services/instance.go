@@ -6,43 +6,41 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
 	"muster/offers/mesos"
-	"muster/offers/mesos/scheduler"
 )
 
 // Instance is one task of a service, as it is stored. Readers get copies.
 type Instance struct {
-	Service     string            `json:"service"`
-	Task        string            `json:"task"`
-	Agent       string            `json:"agent"`
-	Host        string            `json:"host"`
-	Region      string            `json:"region,omitempty"`
-	Zone        string            `json:"zone,omitempty"`
-	Role        string            `json:"role"`
-	At          map[string]string `json:"at,omitempty"` // attributes of its agent that constraints name
-	Version     string            `json:"version"`      // of the App it was started for
-	Config      string            `json:"config"`       // that it runs: LastConfigChange of that App
-	Ports       []uint64          `json:"ports,omitempty"`
-	Addresses   []string          `json:"addresses,omitempty"`
-	State       string            `json:"state"` // of its task, TASK_STAGING before any was told
-	Staged      time.Time         `json:"staged"`
-	Started     time.Time         `json:"started,omitzero"`
-	Healthy     *bool             `json:"healthy,omitempty"`  // nil: not known
-	Since       time.Time         `json:"since,omitzero"`     // when Healthy became what it is
-	Failing     bool              `json:"failing,omitempty"`  // its health checks have failed too often: another takes its place
-	Failures    int               `json:"-"`                  // of a health check in a row
-	Cause       string            `json:"-"`                  // of the last one
-	Answered    int               `json:"answered,omitempty"` // the HTTP status that its readiness check had last
-	Ready       bool              `json:"ready,omitempty"`    // that said once that it is
-	Checked     CheckResult       `json:"checked,omitzero"`
-	Unreachable time.Time         `json:"unreachable,omitzero"`
-	Killed      time.Time         `json:"killed,omitzero"` // when its end was decided; it may still run
-	Volumes     []LocalVolume     `json:"volumes,omitempty"`
-	Dormant     bool              `json:"dormant,omitempty"` // its task has ended, and its volumes wait for the next
-	Wipe        bool              `json:"wipe,omitempty"`    // its volumes are given up with it
-	Members     []Member          `json:"members,omitempty"` // of a pod: its containers; Task is no task then
-
-	heard bool // of it since this Scheduler began
+	Service     string             `json:"service"`
+	Task        string             `json:"task"`
+	Agent       string             `json:"agent"`
+	Host        string             `json:"host"`
+	Region      string             `json:"region,omitempty"`
+	Zone        string             `json:"zone,omitempty"`
+	Role        string             `json:"role"`
+	At          map[string]string  `json:"at,omitempty"` // attributes of its agent that constraints name
+	Version     string             `json:"version"`      // of the App it was started for
+	Config      string             `json:"config"`       // that it runs: LastConfigChange of that App
+	Ports       []uint64           `json:"ports,omitempty"`
+	Addresses   []string           `json:"addresses,omitempty"`
+	State       string             `json:"state"` // of its task, TASK_STAGING before any was told
+	Staged      time.Time          `json:"staged"`
+	Started     time.Time          `json:"started,omitzero"`
+	Healthy     *bool              `json:"healthy,omitempty"`  // nil: not known
+	Since       time.Time          `json:"since,omitzero"`     // when Healthy became what it is
+	Failing     bool               `json:"failing,omitempty"`  // its health checks have failed too often: another takes its place
+	Failures    int                `json:"-"`                  // of a health check in a row
+	Cause       string             `json:"-"`                  // of the last one
+	Answered    int                `json:"answered,omitempty"` // the HTTP status that its readiness check had last
+	Ready       bool               `json:"ready,omitempty"`    // that said once that it is
+	Checked     CheckResult        `json:"checked,omitzero"`
+	Unreachable time.Time          `json:"unreachable,omitzero"`
+	Killed      time.Time          `json:"killed,omitzero"` // when its end was decided; it may still run
+	Volumes     []placement.Volume `json:"volumes,omitempty"`
+	Dormant     bool               `json:"dormant,omitempty"` // its task has ended, and its volumes wait for the next
+	Wipe        bool               `json:"wipe,omitempty"`    // its volumes are given up with it
+	Members     []Member           `json:"members,omitempty"` // of a pod: its containers; Task is no task then
 }
 
 // ID is that of the instance, which its task's begins with.
@@ -103,11 +101,10 @@ func (s *Scheduler) update(now time.Time, status *mesos.TaskStatus) {
 	if i == nil {
 		// Forgotten while its node was silent, or of a service that is gone.
 		if !state.Terminal() && state != mesos.TaskState_TASK_UNREACHABLE && state != mesos.TaskState_TASK_UNKNOWN {
-			s.kill(id, status.GetAgentId().GetValue())
+			s.driver.Kill(id, status.GetAgentId().GetValue())
 		}
 		return
 	}
-	i.heard = true
 	before := *i
 	sv := s.services[i.Service]
 	switch {
@@ -166,12 +163,12 @@ func (s *Scheduler) ended(now time.Time, sv *Service, i *Instance, status *mesos
 		s.emit(statusUpdate(i, status))
 	}
 	ended := *i
-	if len(i.Volumes) > 0 && status.GetState() != mesos.TaskState_TASK_GONE_BY_OPERATOR && (!i.Started.IsZero() || i.heard && status.GetState() == mesos.TaskState_TASK_FAILED) {
+	if len(i.Volumes) > 0 && status.GetState() != mesos.TaskState_TASK_GONE_BY_OPERATOR && (!i.Started.IsZero() || status.GetState() == mesos.TaskState_TASK_FAILED) {
 		s.sleep(sv, i)
 	} else {
 		s.forget(i)
 	}
-	launched := i.heard && (status.GetState() != mesos.TaskState_TASK_DROPPED || status.GetReason() != mesos.TaskStatus_REASON_INVALID_OFFERS)
+	launched := status.GetState() != mesos.TaskState_TASK_DROPPED || status.GetReason() != mesos.TaskStatus_REASON_INVALID_OFFERS
 	unhealthy := status.Healthy != nil && !status.GetHealthy()
 	killed := status.GetState() == mesos.TaskState_TASK_KILLED && !unhealthy
 	if !ended.Killed.IsZero() || killed || !launched || sv.Active == nil {
@@ -205,6 +202,11 @@ func (s *Scheduler) enlist(sv *Service, i *Instance) {
 	for _, m := range i.Members {
 		s.members[m.Task] = i
 	}
+	if !i.Dormant {
+		for _, task := range i.live() {
+			s.driver.Track(task, i.Agent)
+		}
+	}
 }
 
 func (s *Scheduler) delist(sv *Service, i *Instance) {
@@ -212,7 +214,9 @@ func (s *Scheduler) delist(sv *Service, i *Instance) {
 	delete(sv.Instances, i.Task)
 	for _, m := range i.Members {
 		delete(s.members, m.Task)
+		s.driver.Untrack(m.Task)
 	}
+	s.driver.Untrack(i.Task)
 }
 
 func (s *Scheduler) forget(i *Instance) {
@@ -228,12 +232,8 @@ func (s *Scheduler) end(now time.Time, i *Instance) {
 	i.Killed = now
 	s.storeInstance(i)
 	for _, task := range i.live() {
-		s.kill(task, i.Agent)
+		s.driver.Kill(task, i.Agent)
 	}
-}
-
-func (s *Scheduler) kill(task, agent string) {
-	s.call(&scheduler.Call{Type: scheduler.Call_KILL.Enum(), Kill: &scheduler.Call_Kill{TaskId: taskID(task), AgentId: &mesos.AgentID{Value: &agent}}})
 }
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }

@@ -1,9 +1,7 @@
 package services
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -29,18 +27,6 @@ type Member struct {
 func (m Member) Over() bool {
 	s := mesos.TaskState(mesos.TaskState_value[m.State])
 	return s.Terminal() || s == mesos.TaskState_TASK_UNKNOWN
-}
-
-// membersOf are those of a new instance, none if it is of no pod.
-func membersOf(a *app.App, i *Instance) (out []Member) {
-	if a.Pod == nil {
-		return nil
-	}
-	_, run, _ := strings.Cut(i.Task, "._app.")
-	for _, c := range a.Pod.Containers {
-		out = append(out, Member{Name: c.Name, Task: i.ID() + "." + c.Name + "." + run, State: mesos.TaskState_TASK_STAGING.String()})
-	}
-	return out
 }
 
 // live are the tasks of an instance that may run.
@@ -130,32 +116,4 @@ func Checked(a *app.App) bool {
 	return len(a.HealthChecks) > 0 || a.Pod != nil && slices.ContainsFunc(a.Pod.Containers, func(c app.PodContainer) bool { return c.HealthCheck != nil })
 }
 
-// split takes amounts out of what an instance holds.
-func split(held []*mesos.Resource, want app.Amounts) (part, rest []*mesos.Resource) {
-	left := map[string]int64{"cpus": milli(want.CPUs), "mem": milli(want.Mem), "disk": milli(want.Disk), "gpus": milli(want.GPUs)}
-	for _, r := range held {
-		has := milli(r.GetScalar().GetValue())
-		n := min(has, left[r.GetName()])
-		if r.GetDisk() != nil || n == 0 {
-			rest = append(rest, r)
-			continue
-		}
-		left[r.GetName()] -= n
-		part = append(part, withAmount(r, n))
-		if has > n {
-			rest = append(rest, withAmount(r, has-n))
-		}
-	}
-	return part, rest
-}
-
-func withAmount(r *mesos.Resource, milli int64) *mesos.Resource {
-	r = proto.CloneOf(r)
-	r.Scalar = &mesos.Value_Scalar{Value: proto.Float64(float64(milli) / 1000)}
-	return r
-}
-
-func milli(v float64) int64 { return int64(v*1000 + 0.5) }
-
-// podVolume is where a pod's own and persistent volumes are in the sandbox that its containers share.
-func podVolume(name string) string { return fmt.Sprintf("volumes/%s", name) }
+func taskID(id string) *mesos.TaskID { return &mesos.TaskID{Value: &id} }

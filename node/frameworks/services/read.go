@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
 )
 
 // App is the definition of a service, nil if there is none.
@@ -61,10 +62,10 @@ type Status struct {
 	Deployment  string     // that changes it, "" for none
 	Ready       int        // instances that count: they run, and are healthy if that is checked
 	LastFailure *Failure
-	Waiting     int       // instances that wait for an offer, or for the end of a delay
-	Since       time.Time // they do
-	Until       time.Time // new instances are delayed, zero if they are not
-	Refusals    []Refusal // by the agents that were offered, newest first
+	Waiting     int                 // instances that wait for an offer, or for the end of a delay
+	Since       time.Time           // they do
+	Until       time.Time           // new instances are delayed, zero if they are not
+	Refusals    []placement.Refusal // by the agents that were offered, newest first
 }
 
 // Services returns those that keep wants, by ID.
@@ -105,7 +106,7 @@ func (sv *Service) status(now time.Time) Status {
 	if sv.Active != nil && now.Before(sv.Until) {
 		out.Until, out.Waiting = sv.Until, sv.starting(sv.population(now))
 	}
-	out.Refusals = slices.SortedFunc(maps.Values(sv.refusals), func(a, b Refusal) int { return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(a.Host, b.Host)) })
+	out.Refusals = slices.SortedFunc(maps.Values(sv.refusals), func(a, b placement.Refusal) int { return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(a.Host, b.Host)) })
 	return out
 }
 
@@ -121,7 +122,7 @@ func (s *Scheduler) Deployments() []Deployment {
 // Unheard is how many instances this Scheduler knows only from what an earlier one has stored.
 func (s *Scheduler) Unheard() (n int) {
 	for _, i := range s.tasks {
-		if !i.heard && !i.Dormant {
+		if !i.Dormant && slices.ContainsFunc(i.live(), s.driver.Unconfirmed) {
 			n++
 		}
 	}
@@ -139,7 +140,7 @@ type Summary struct {
 	Delayed     bool
 	Changing    bool // by a deployment
 	LastFailure *Failure
-	Refusals    map[string]Refusal
+	Refusals    map[string]placement.Refusal
 }
 
 // Summaries are of all services, by ID. They are to be used before the Scheduler changes.
@@ -178,4 +179,9 @@ func (sv *Service) summary(now time.Time) Summary {
 		out.Delayed = out.Waiting
 	}
 	return out
+}
+
+// Explain adds to the service's refusals the reasons why machines can never run it.
+func (st *Status) Explain(machines []placement.Machine) {
+	st.Refusals = placement.Explain(st.App, st.Refusals, machines, st.Since)
 }

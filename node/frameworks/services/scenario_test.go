@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/resource"
@@ -48,31 +49,32 @@ func TestScenarios(t *testing.T) {
 
 // world is what a Scheduler sees: a registry, agents that run tasks, and time.
 type world struct {
-	t        *testing.T
-	s        *Scheduler
-	now      time.Time
-	entries  map[string][]byte
-	names    map[string]string            // short ones of tasks, by their IDs
-	ids      map[string]string            // and back
-	agents   map[string]string            // of tasks
-	uses     map[string][]*mesos.Resource // what is reserved for tasks that run, by their IDs
-	kept     map[string][]*mesos.Resource // and for those that have ended, by agent
-	offers   int
-	launches int
-	machines []Machine
-	infos    map[string]proto.Message // of tasks, and of pods' executors
-	out      strings.Builder
+	t           *testing.T
+	s           *Scheduler
+	now         time.Time
+	entries     map[string][]byte
+	names       map[string]string       // short ones of tasks, by their IDs
+	ids         map[string]string       // and back
+	agents      map[string]string       // of tasks
+	uses        map[string]resource.Set // reserved resources in use, by task ID
+	reserved    map[string]resource.Set // unused reserved resources, by agent ID
+	offerAgents map[string]string       // agent ID by offer ID
+	offers      int
+	launches    int
+	machines    []placement.Machine
+	infos       map[string]proto.Message // of tasks, and of pods' executors
+	out         strings.Builder
 }
 
 func newWorld(t *testing.T) *world {
-	w := &world{t: t, now: time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC), entries: map[string][]byte{}, names: map[string]string{}, ids: map[string]string{}, agents: map[string]string{}, uses: map[string][]*mesos.Resource{}, kept: map[string][]*mesos.Resource{}, infos: map[string]proto.Message{}}
+	w := &world{t: t, now: time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC), entries: map[string][]byte{}, names: map[string]string{}, ids: map[string]string{}, agents: map[string]string{}, uses: map[string]resource.Set{}, reserved: map[string]resource.Set{}, infos: map[string]proto.Message{}, offerAgents: map[string]string{}}
 	w.lead()
 	return w
 }
 
 // lead begins a new leadership with what the registry holds.
 func (w *world) lead() {
-	s, err := New([32]byte{byte(len(w.names))}, w.entries)
+	s, err := New([32]byte{byte(len(w.names))}, w.entries, placement.Policy{})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -137,7 +139,7 @@ func (w *world) do(line string) {
 			for _, r := range o.Resources {
 				r.AllocationInfo = nil
 			}
-			w.machines = append(w.machines, MachineOf(&mesos.AgentInfo{Id: o.AgentId, Hostname: o.Hostname, Resources: o.Resources, Attributes: o.Attributes}))
+			w.machines = append(w.machines, placement.MachineOf(&mesos.AgentInfo{Id: o.AgentId, Hostname: o.Hostname, Resources: o.Resources, Attributes: o.Attributes}))
 		}
 	case "task": // task TASK: how its agent is told of it; pod#N is a pod's executor
 		text, err := mesos.MarshalJSON(w.infos[words[1]])
@@ -270,9 +272,10 @@ func (w *world) offered(words []string) (offers []*mesos.Offer) {
 		w.offers++
 		o := &mesos.Offer{
 			Id: &mesos.OfferID{Value: proto.String(strconv.Itoa(w.offers))}, AgentId: &mesos.AgentID{Value: proto.String("agent-" + host)}, Hostname: &host,
-			Resources: set.Allocate(role).Proto(), AllocationInfo: &mesos.Resource_AllocationInfo{Role: &role},
+			Resources: set.Sub(w.reserved["agent-"+host].Named("ports").StripReservations().Unallocate()).Allocate(role).Proto(), AllocationInfo: &mesos.Resource_AllocationInfo{Role: &role},
 		}
-		o.Resources = append(o.Resources, w.kept["agent-"+host]...)
+		w.offerAgents[o.GetId().GetValue()] = "agent-" + host
+		o.Resources = append(o.Resources, w.reserved["agent-"+host].AllocatedTo(role).Proto()...)
 		for _, a := range words[3:] {
 			name, value, _ := strings.Cut(a, "=")
 			o.Attributes = append(o.Attributes, &mesos.Attribute{Name: &name, Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: &value}})
@@ -288,7 +291,9 @@ func (w *world) status(words []string, message string) {
 	if last := words[len(words)-1]; strings.HasSuffix(last, "healthy") || last == "failing" {
 		healthy, words = proto.Bool(last == "healthy"), words[:len(words)-1]
 		if last == "failing" {
-			told = labels(map[string]string{"kill_task": "true", "consecutive_failures": "4"})
+			told = &mesos.Labels{Labels: []*mesos.Label{
+				{Key: new("consecutive_failures"), Value: new("4")}, {Key: new("kill_task"), Value: new("true")},
+			}}
 		}
 	}
 	state, ok := mesos.TaskState_value["TASK_"+words[len(words)-1]]
@@ -301,7 +306,7 @@ func (w *world) status(words []string, message string) {
 			w.t.Fatalf("unknown task %s after\n%s", name, w.out.String())
 		}
 		if mesos.TaskState(state).Terminal() {
-			w.kept[w.agents[id]] = append(w.kept[w.agents[id]], w.uses[id]...)
+			w.reserved[w.agents[id]] = w.reserved[w.agents[id]].Add(w.uses[id])
 			delete(w.uses, id)
 		}
 		w.handle(&scheduler.Event{Type: scheduler.Event_UPDATE.Enum(), Update: &scheduler.Event_Update{Status: &mesos.TaskStatus{
@@ -326,9 +331,7 @@ func (w *world) take() {
 			for _, op := range c.GetAccept().GetOperations() {
 				if op.GetLaunch() == nil && op.GetLaunchGroup() == nil {
 					w.say("%s", strings.ToLower(op.GetType().String()))
-				}
-				for _, r := range op.GetUnreserve().GetResources() {
-					w.release(instanceOf(r))
+					w.convert(w.offerAgents[c.GetAccept().GetOfferIds()[0].GetValue()], op)
 				}
 			}
 			for _, op := range c.GetAccept().GetOperations() {
@@ -340,8 +343,11 @@ func (w *world) take() {
 					w.launches++
 					w.infos[fmt.Sprintf("pod#%d", w.launches)] = op.GetLaunchGroup().GetExecutor()
 				}
-				for _, t := range op.GetLaunchGroup().GetTaskGroup().GetTasks() {
+				for n, t := range op.GetLaunchGroup().GetTaskGroup().GetTasks() {
 					w.launched(t, "/"+t.GetName())
+					if n == 0 {
+						w.use(t, op.GetLaunchGroup().GetExecutor().GetResources())
+					}
 				}
 			}
 		case scheduler.Call_DECLINE:
@@ -359,12 +365,7 @@ func (w *world) take() {
 // launched names a task, and notes what it holds. Those of a pod's containers differ by their ends.
 func (w *world) launched(t *mesos.TaskInfo, end string) {
 	id := t.GetTaskId().GetValue()
-	for _, r := range t.GetResources() {
-		if instance := instanceOf(r); instance != "" {
-			w.release(instance)
-			w.uses[id] = append(w.uses[id], r)
-		}
-	}
+	w.use(t, t.GetResources())
 	service, _, _ := strings.Cut(id, ".")
 	name := fmt.Sprintf("%s#%d%s", service, w.launches, end)
 	w.infos[name] = t
@@ -372,10 +373,26 @@ func (w *world) launched(t *mesos.TaskInfo, end string) {
 	w.say("launch %s on %s", name, strings.TrimPrefix(w.agents[id], "agent-"))
 }
 
-// release takes what is reserved for an instance out of what is offered.
-func (w *world) release(instance string) {
-	for agent, list := range w.kept {
-		w.kept[agent] = slices.DeleteFunc(list, func(r *mesos.Resource) bool { return instanceOf(r) == instance })
+// use marks reserved resources as used until a task ends.
+func (w *world) use(t *mesos.TaskInfo, resources []*mesos.Resource) {
+	id, agent, used := t.GetTaskId().GetValue(), t.GetAgentId().GetValue(), resource.Of(resources...).Reserved()
+	if !w.reserved[agent].Contains(used) {
+		w.t.Fatalf("task %s uses %s, but only %s is reserved", id, used, w.reserved[agent])
+	}
+	w.reserved[agent], w.uses[id] = w.reserved[agent].Sub(used), w.uses[id].Add(used)
+}
+
+// convert applies an operation to an agent's reserved resources.
+func (w *world) convert(agent string, op *mesos.Offer_Operation) {
+	conversions, err := resource.Convert(op)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	for _, c := range conversions {
+		if !w.reserved[agent].Contains(c.Consumed.Reserved()) {
+			w.t.Fatalf("%s needs %s, but only %s is reserved", op.GetType(), c.Consumed, w.reserved[agent])
+		}
+		w.reserved[agent] = w.reserved[agent].Sub(c.Consumed.Reserved()).Add(c.Converted.Reserved())
 	}
 }
 

@@ -44,7 +44,7 @@ func Newer(e *registry.Entry) bool {
 
 func instanceKey(task string) string { return instanceKeys + task }
 
-func (s *Scheduler) write(key string, v any) { s.writes.Write(key, v) }
+func (s *Scheduler) write(key string, v any) { s.driver.Write(key, v) }
 
 func (s *Scheduler) storeInstance(i *Instance) { s.write(instanceKey(i.Task), i) }
 

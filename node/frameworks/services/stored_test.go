@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/node/frameworks/placement"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 )
@@ -58,7 +59,7 @@ func TestServicesOfEarlierVersionsGoOn(t *testing.T) {
 				entries[key] = value
 			}
 			now := time.Date(2026, 1, 1, 12, 0, 1, 0, time.UTC)
-			s, err := New([32]byte{}, entries)
+			s, err := New([32]byte{}, entries, placement.Policy{})
 			if err != nil {
 				t.Fatal(err)
 			}

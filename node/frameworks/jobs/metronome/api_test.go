@@ -8,10 +8,11 @@ import (
 	"time"
 
 	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/placement"
 )
 
 func TestWhoMayRunTasksAsAUserMayRunJobsAsHim(t *testing.T) {
-	s, err := jobs.New([32]byte{}, nil)
+	s, err := jobs.New([32]byte{}, nil, placement.Policy{})
 	if err != nil {
 		t.Fatal(err)
 	}

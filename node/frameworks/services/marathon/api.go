@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner"
 	"muster/node/frameworks/services"
 )
@@ -27,7 +28,7 @@ type Info struct {
 	// May says why who asks may not run tasks as a user; it is not asked for reading.
 	May func(r *http.Request, user string) error
 	// Machines are the nodes that run tasks; nil: they are not known.
-	Machines func(ctx context.Context) []services.Machine
+	Machines func(ctx context.Context) []placement.Machine
 }
 
 // API serves /v2 and /ping where the scheduler runs.

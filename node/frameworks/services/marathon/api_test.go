@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/node/client"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner"
 	"muster/node/frameworks/services"
 	"muster/offers/registry"
@@ -31,7 +32,7 @@ func newAPI(t testing.TB) *API {
 		Store: services.Store, Node: node, Publish: func(list []services.Event) { api.Publish(list) },
 		New: func(entries map[string][]byte) (*services.Scheduler, error) {
 			close(leads)
-			return services.New([32]byte{}, entries)
+			return services.New([32]byte{}, entries, placement.Policy{})
 		},
 		Entries: func() map[string][]byte {
 			mu.Lock()

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"muster/node/frameworks/services"
+	"muster/node/frameworks/placement"
 )
 
 // machinesFor is how long the nodes that are known are taken for those that there are: pages ask every few seconds.
@@ -15,10 +15,10 @@ const machinesFor = 10 * time.Second
 type machines struct {
 	mu   sync.Mutex
 	at   time.Time
-	list []services.Machine
+	list []placement.Machine
 }
 
-func (a *API) machines(r *http.Request) []services.Machine {
+func (a *API) machines(r *http.Request) []placement.Machine {
 	if a.info.Machines == nil {
 		return nil
 	}
@@ -33,7 +33,7 @@ func (a *API) machines(r *http.Request) []services.Machine {
 }
 
 // known are those asked for not long ago, nil for none.
-func (m *machines) known() []services.Machine {
+func (m *machines) known() []placement.Machine {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if time.Since(m.at) > machinesFor {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 )
 
@@ -77,7 +78,7 @@ func (a *API) queue(w http.ResponseWriter, r *http.Request) error {
 	}
 	unused := slices.Contains(r.URL.Query()["embed"], "lastUnusedOffers")
 	list = slices.DeleteFunc(list, func(st services.Status) bool { return st.Waiting == 0 })
-	var machines []services.Machine
+	var machines []placement.Machine
 	if unused && len(list) > 0 {
 		machines = a.machines(r)
 	}
@@ -120,7 +121,7 @@ func queueItemOf(st services.Status, now time.Time, unused bool) QueueItem {
 	if left > 0 {
 		q.Summary.LastUnused = app.Timestamp(st.Refusals[0].Time)
 	}
-	for _, reason := range services.Reasons {
+	for _, reason := range placement.Reasons {
 		q.Summary.RejectLast = append(q.Summary.RejectLast, RejectReason{reason, counts[reason], left})
 		left -= counts[reason]
 	}

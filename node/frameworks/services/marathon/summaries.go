@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/node/api/listing"
+	"muster/node/frameworks/placement"
 	"muster/node/frameworks/services"
 )
 
@@ -144,7 +145,7 @@ func standing(s services.Summary) string {
 	return "runs"
 }
 
-func summaryOf(s services.Summary, machines []services.Machine) summary {
+func summaryOf(s services.Summary, machines []placement.Machine) summary {
 	changed, _ := time.Parse(time.RFC3339Nano, s.App.VersionInfo.LastConfigChange) // the scheduler's own
 	out := summary{ID: s.App.ID, State: standing(s), Ready: s.Ready, Instances: s.App.Instances, Changed: float64(changed.UnixMilli()) / 1e3}
 	switch out.State {
@@ -172,16 +173,16 @@ func progress(s services.Summary) string {
 }
 
 // whyWaiting names the nodes that refused it last.
-func whyWaiting(s services.Summary, machines []services.Machine) string {
+func whyWaiting(s services.Summary, machines []placement.Machine) string {
 	const named = 5
 	if s.Delayed {
 		return "the next start is delayed after failures"
 	}
-	all := services.Explain(s.App, slices.Collect(maps.Values(s.Refusals)), machines, time.Time{})
+	all := placement.Explain(s.App, slices.Collect(maps.Values(s.Refusals)), machines, time.Time{})
 	if len(all) == 0 {
 		return "no node has been offered yet: the page of the framework marathon may tell why"
 	}
-	slices.SortFunc(all, func(a, b services.Refusal) int {
+	slices.SortFunc(all, func(a, b placement.Refusal) int {
 		return cmp.Or(b.Time.Compare(a.Time), strings.Compare(a.Host, b.Host))
 	})
 	var parts []string

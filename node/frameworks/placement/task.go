@@ -1,10 +1,11 @@
-package services
+package placement
 
 import (
 	"maps"
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -12,11 +13,6 @@ import (
 	"muster/offers/mesos"
 	"muster/offers/resource"
 )
-
-// taskOf makes the ID of a new instance's task, in Marathon's form.
-func (s *Scheduler) taskOf(service string) string {
-	return strings.ReplaceAll(strings.Trim(service, "/"), "/", "_") + ".instance-" + s.uuid() + "._app.1"
-}
 
 // taskName is a service's ID backwards, as in the names of hosts.
 func taskName(service string) string {
@@ -29,8 +25,8 @@ func taskName(service string) string {
 // Marathon: mesos/TaskBuilder.scala.
 func taskInfo(a *app.App, i *Instance, uses resource.Set) *mesos.TaskInfo {
 	t := &mesos.TaskInfo{
-		Name: proto.String(taskName(a.ID)), TaskId: taskID(i.Task), AgentId: &mesos.AgentID{Value: &i.Agent},
-		Resources: uses.Proto(), Command: command(a), Labels: labels(a.Labels), Container: container(a, i), HealthCheck: healthCheck(a, i), Check: check(a, i),
+		Name: proto.String(taskName(a.ID)), TaskId: &mesos.TaskID{Value: &i.Task}, AgentId: &mesos.AgentID{Value: &i.Agent},
+		Resources: uses.Proto(), Command: command(a), Labels: taskLabels(a.Labels, i), Container: container(a, i), HealthCheck: healthCheck(a, i), Check: check(a, i),
 		Discovery: &mesos.DiscoveryInfo{
 			Visibility: mesos.DiscoveryInfo_FRAMEWORK.Enum(), Name: proto.String(taskName(a.ID)), Ports: &mesos.Ports{Ports: discovered(a, i)},
 		},
@@ -112,6 +108,16 @@ func labels(m map[string]string) *mesos.Labels {
 	}
 	return out
 }
+
+// taskLabels returns the labels of a definition together with those that the scheduler adds.
+func taskLabels(own map[string]string, i *Instance) *mesos.Labels {
+	all := make(map[string]string, len(own)+len(i.Labels))
+	maps.Copy(all, own)
+	maps.Copy(all, i.Labels)
+	return labels(all)
+}
+
+func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
 func container(a *app.App, i *Instance) *mesos.ContainerInfo {
 	c := &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum()}

@@ -1,4 +1,4 @@
-package services
+package placement
 
 import (
 	"fmt"
@@ -52,6 +52,7 @@ func environment(a *app.App, i *Instance) []*mesos.Environment_Variable {
 	if len(ports) > 0 {
 		env["PORT"], env["PORTS"] = ports[0], strings.Join(ports, ",")
 	}
+	maps.Copy(env, i.Env)
 	return variables(a, env, a.Env)
 }
 

@@ -1,8 +1,9 @@
-package services
+package placement
 
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"strconv"
 	"strings"
@@ -19,14 +20,14 @@ import (
 func podLaunch(a *app.App, i *Instance, held []*mesos.Resource, ports resource.Set) *mesos.Offer_Operation {
 	group, first := &mesos.TaskGroupInfo{}, 0
 	for n, c := range a.Pod.Containers {
-		t := memberInfo(a, i, c, i.Members[n].Task, first)
+		t := memberInfo(a, i, c, i.Members[n], first)
 		t.Resources, held = split(held, c.Resources)
 		t.Resources = append(t.Resources, portsOf(ports, i.Ports[first:first+len(c.Endpoints)]).Proto()...)
 		group.Tasks = append(group.Tasks, t)
 		first += len(c.Endpoints)
 	}
 	e := &mesos.ExecutorInfo{
-		Type: mesos.ExecutorInfo_DEFAULT.Enum(), ExecutorId: &mesos.ExecutorID{Value: proto.String(i.ID())}, Resources: held, Labels: labels(a.Labels),
+		Type: mesos.ExecutorInfo_DEFAULT.Enum(), ExecutorId: &mesos.ExecutorID{Value: &i.Executor}, Resources: held, Labels: labels(a.Labels),
 	}
 	if a.Mode() != app.HostNetwork {
 		e.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: podNetworks(a, i)}
@@ -66,7 +67,7 @@ func podPort(a *app.App, i *Instance, n int) uint32 {
 // memberInfo describes the task of a container, whose endpoints are those from first on.
 func memberInfo(a *app.App, i *Instance, c app.PodContainer, task string, first int) *mesos.TaskInfo {
 	t := &mesos.TaskInfo{
-		Name: proto.String(c.Name), TaskId: taskID(task), AgentId: &mesos.AgentID{Value: &i.Agent}, Labels: labels(c.Labels),
+		Name: proto.String(c.Name), TaskId: &mesos.TaskID{Value: &task}, AgentId: &mesos.AgentID{Value: &i.Agent}, Labels: taskLabels(c.Labels, i),
 		Command: memberCommand(a, c), Container: memberContainer(a, c), HealthCheck: memberHealth(a, i, c.HealthCheck),
 		Discovery: &mesos.DiscoveryInfo{Visibility: mesos.DiscoveryInfo_FRAMEWORK.Enum(), Name: proto.String(taskName(a.ID)), Ports: &mesos.Ports{}},
 	}
@@ -202,5 +203,9 @@ func podEnvironment(a *app.App, i *Instance, c app.PodContainer, task string) []
 			env["EP_HOST_"+name] = fmt.Sprint(i.Ports[n])
 		}
 	}
+	maps.Copy(env, i.Env)
 	return variables(a, env, a.Env, c.Environment)
 }
+
+// podVolume is where a pod's own and persistent volumes are in the sandbox that its containers share.
+func podVolume(name string) string { return fmt.Sprintf("volumes/%s", name) }

@@ -1,4 +1,4 @@
-package services
+package placement
 
 import (
 	"cmp"
@@ -13,13 +13,13 @@ import (
 	"muster/offers/resource"
 )
 
-// volume is a persistent one of an App's instances.
+// volume is a persistent volume as a definition declares it.
 type volume struct {
-	path string // in their sandboxes
+	path string // in the sandbox
 	app.Persistent
 }
 
-// persistent are an App's persistent volumes, by their paths.
+// persistent returns a definition's persistent volumes, sorted by path.
 func persistent(a *app.App) (out []volume) {
 	if a.Pod != nil {
 		for _, v := range a.Pod.Volumes {
@@ -39,18 +39,28 @@ func persistent(a *app.App) (out []volume) {
 	return out
 }
 
-// root: the volume is on the disk that tasks' sandboxes are on.
+// DeclaredVolumes returns a definition's persistent volumes by their path in the sandbox.
+func DeclaredVolumes(a *app.App) map[string]app.Persistent {
+	out := map[string]app.Persistent{}
+	for _, v := range persistent(a) {
+		out[v.path] = v.Persistent
+	}
+	return out
+}
+
+// root reports whether the volume is on the disk that holds the sandboxes.
 func (v volume) root() bool { return v.Type == "" || v.Type == "root" }
 
-// disks chooses what an App's persistent volumes are made of, and says what part of an offer they use up.
-func disks(left resource.Set, a *app.App) (chosen []*mesos.Resource, used resource.Set, short string) {
+// disks chooses a disk for each persistent volume, and returns the part of the offer that they use. If there is no
+// suitable disk, it describes the shortage.
+func disks(free resource.Set, a *app.App) (chosen []*mesos.Resource, used resource.Set, short string) {
 	for _, v := range persistent(a) {
 		var r *mesos.Resource
 		var part resource.Set
 		if v.root() {
-			part, short = take(left, a, "disk", milli(v.Size))
+			part, short = take(free, a, "disk", milli(v.Size))
 			r = &mesos.Resource{Name: proto.String("disk"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: &v.Size}}
-		} else if r = v.disk(left, a); r != nil {
+		} else if r = v.disk(free, a); r != nil {
 			part = resource.Of(r)
 		} else {
 			short = fmt.Sprintf("disk: none of the type %s is free that has %g MiB", v.Type, v.Size)
@@ -58,14 +68,14 @@ func disks(left resource.Set, a *app.App) (chosen []*mesos.Resource, used resour
 		if short != "" {
 			return nil, resource.Set{}, short
 		}
-		chosen, used, left = append(chosen, r), used.Add(part), left.Sub(part)
+		chosen, used, free = append(chosen, r), used.Add(part), free.Sub(part)
 	}
 	return chosen, used, ""
 }
 
-// disk is one of an agent's own disks: of a mounted one all is taken, of a path as much as is asked for.
-func (v volume) disk(left resource.Set, a *app.App) *mesos.Resource {
-	for _, part := range usable(left, a) {
+// disk chooses one of the agent's additional disks: a whole MOUNT disk, or the required part of a PATH disk.
+func (v volume) disk(free resource.Set, a *app.App) *mesos.Resource {
+	for _, part := range usable(free, a) {
 		for _, r := range part.Named("disk").Proto() {
 			source, size := r.GetDisk().GetSource(), r.GetScalar().GetValue()
 			mount := v.Type == "mount" && source.GetType() == mesos.Resource_DiskInfo_Source_MOUNT && (v.MaxSize == 0 || size <= v.MaxSize)
@@ -82,7 +92,7 @@ func (v volume) disk(left resource.Set, a *app.App) *mesos.Resource {
 	return nil
 }
 
-// allows: the volume may be below a disk's root.
+// allows reports whether the disk's path satisfies the volume's constraints.
 func (v volume) allows(source *mesos.Resource_DiskInfo_Source) bool {
 	root := cmp.Or(source.GetMount().GetRoot(), source.GetPath().GetRoot())
 	for _, c := range v.Constraints {

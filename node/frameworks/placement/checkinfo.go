@@ -1,4 +1,4 @@
-package services
+package placement
 
 import (
 	"math"
@@ -96,28 +96,6 @@ func check(a *app.App, i *Instance) *mesos.CheckInfo {
 		out.Type, out.Http = mesos.CheckInfo_HTTP.Enum(), &mesos.CheckInfo_Http{Port: port(), Path: &c.HTTP.Path}
 	}
 	return out
-}
-
-// CheckResult is what an instance's check saw last.
-type CheckResult struct {
-	Kind  string `json:"kind"` // http, tcp or command
-	Value int    `json:"value"`
-}
-
-func resultOf(c *mesos.CheckStatusInfo) CheckResult {
-	switch {
-	case c.GetHttp().GetStatusCode() != 0:
-		return CheckResult{"http", int(c.GetHttp().GetStatusCode())}
-	case c.GetCommand() != nil && c.Command.ExitCode != nil:
-		return CheckResult{"command", int(c.GetCommand().GetExitCode())}
-	case c.GetTcp() != nil && c.Tcp.Succeeded != nil:
-		r := CheckResult{Kind: "tcp"}
-		if c.Tcp.GetSucceeded() {
-			r.Value = 1
-		}
-		return r
-	}
-	return CheckResult{}
 }
 
 // readinessCheck has the agent ask, and tell what is answered.

@@ -1,0 +1,132 @@
+package placement
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/offers/mesos"
+	"muster/offers/mesos/scheduler"
+)
+
+// declineSeconds is how long unused resources are not offered again.
+const declineSeconds = 5
+
+// Batch holds the offers of one OFFERS event while instances are placed on them.
+type Batch struct {
+	now      time.Time
+	random   *rand.Rand
+	offers   []*Offer          // in the order received
+	byRoom   []*Offer          // most free CPUs first
+	reserved map[string]*Offer // by the ID of an instance that has reservations in it
+}
+
+// NewBatch prepares offers for placement. random picks host ports.
+func NewBatch(now time.Time, offers []*mesos.Offer, random *rand.Rand) *Batch {
+	b := &Batch{now: now, random: random, reserved: map[string]*Offer{}}
+	for position, received := range offers {
+		o := newOffer(received)
+		o.position = position
+		b.offers = append(b.offers, o)
+		for id := range o.reserved {
+			b.reserved[id] = o
+		}
+	}
+	b.byRoom = slices.SortedFunc(slices.Values(b.offers), compareRoom)
+	return b
+}
+
+// Offers returns the offers in the order in which they were received.
+func (b *Batch) Offers() []*Offer { return b.offers }
+
+func compareRoom(o, p *Offer) int {
+	return cmp.Or(cmp.Compare(p.free.Scalar("cpus"), o.free.Scalar("cpus")), cmp.Compare(o.position, p.position))
+}
+
+// Choose returns the best offer for one more instance, or nil if none is suitable. It prefers the agent with the
+// fewest recent failures, then the one with the fewest instances of the definition, then the one with the most free
+// CPUs.
+func (b *Batch) Choose(r *Request) *Offer {
+	needed := needs(r.App, true)
+	cpus, mem := needed[0].milli, needed[1].milli
+	var best *Offer
+	var bestRank rank
+	budget := r.MaxRefusals
+	for _, o := range b.byRoom {
+		if budget <= 0 && o.free.Scalar("cpus") < cpus {
+			break // the remaining offers have even less
+		}
+		rank := r.rank(b.now, o.Node.Agent)
+		if best != nil && rank.compare(bestRank) >= 0 || budget <= 0 && o.free.Scalar("mem") < mem {
+			continue
+		}
+		if refusal := o.check(b.now, r); refusal.Reason != "" {
+			if budget > 0 && r.refuse(b.now, o.Node, refusal) {
+				budget--
+			}
+			continue
+		}
+		if best, bestRank = o, rank; rank.compare(r.bestPossible) <= 0 {
+			break
+		}
+	}
+	if best == nil {
+		return nil
+	}
+	if r.awaitsBetterAgent(b.now, bestRank.failures) {
+		r.refuse(b.now, best.Node, Refusal{
+			Reason: UnfulfilledConstraint, Text: "tasks failed there recently; waiting for an offer from another node",
+		})
+		return nil
+	}
+	if len(r.App.Constraints) == 0 { // with constraints, placing an instance can make other offers suitable
+		r.bestPossible = bestRank
+	}
+	return best
+}
+
+// Launch plans a new instance on the offer that Choose returned. An error means that no task can be built from the
+// definition; the offer is then unchanged.
+func (b *Batch) Launch(r *Request, o *Offer, i *Instance) error {
+	var err error
+	b.use(o, func() { err = o.launch(r.App, i, b.random) })
+	if err == nil {
+		delete(r.Refusals, o.Node.Agent)
+		r.Add(o.Node.Agent, o.Node.Values(r.App.Constraints))
+	}
+	return err
+}
+
+// use calls consume, which takes resources from an offer, and keeps byRoom sorted.
+func (b *Batch) use(o *Offer, consume func()) {
+	from, _ := slices.BinarySearchFunc(b.byRoom, o, compareRoom)
+	consume()
+	passed, _ := slices.BinarySearchFunc(b.byRoom[from+1:], o, compareRoom)
+	copy(b.byRoom[from:], b.byRoom[from+1:from+1+passed])
+	b.byRoom[from+passed] = o
+}
+
+// Calls returns the calls that accept the used offers and decline the others.
+func (b *Batch) Calls() (calls []*scheduler.Call) {
+	filters := &mesos.Filters{RefuseSeconds: proto.Float64(declineSeconds)}
+	var unused []*mesos.OfferID
+	for _, o := range b.offers {
+		operations := o.allOperations()
+		if len(operations) == 0 {
+			unused = append(unused, o.id)
+			continue
+		}
+		calls = append(calls, &scheduler.Call{Type: scheduler.Call_ACCEPT.Enum(), Accept: &scheduler.Call_Accept{
+			OfferIds: []*mesos.OfferID{o.id}, Filters: filters, Operations: operations,
+		}})
+	}
+	if len(unused) > 0 {
+		calls = append(calls, &scheduler.Call{
+			Type: scheduler.Call_DECLINE.Enum(), Decline: &scheduler.Call_Decline{OfferIds: unused, Filters: filters},
+		})
+	}
+	return calls
+}

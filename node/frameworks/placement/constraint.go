@@ -1,0 +1,164 @@
+package placement
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"muster/node/frameworks/app"
+	"muster/offers/mesos"
+)
+
+// Node holds the properties of an agent that constraints can refer to.
+type Node struct {
+	Agent, Host  string
+	Region, Zone string
+	attributes   map[string]string
+}
+
+func newNode(agent, host string, domain *mesos.DomainInfo, attributes []*mesos.Attribute) *Node {
+	d := domain.GetFaultDomain()
+	n := &Node{
+		Agent: agent, Host: host, Region: d.GetRegion().GetName(), Zone: d.GetZone().GetName(),
+		attributes: make(map[string]string, len(attributes)),
+	}
+	for _, a := range attributes {
+		n.attributes[a.GetName()] = attributeText(a)
+	}
+	return n
+}
+
+// value returns the node's value for a constraint field.
+func (n *Node) value(field string) (string, bool) {
+	switch field {
+	case "hostname", "@hostname":
+		return n.Host, true
+	case "@region":
+		return n.Region, n.Region != ""
+	case "@zone":
+		return n.Zone, n.Zone != ""
+	}
+	v, ok := n.attributes[field]
+	return v, ok
+}
+
+// Values returns the node's values for the fields that the constraints name. A scheduler stores them with each
+// instance, because the agent may not be offered again when the next instance is placed.
+func (n *Node) Values(constraints []app.Constraint) map[string]string {
+	if len(constraints) == 0 {
+		return nil
+	}
+	out := map[string]string{}
+	for _, c := range constraints {
+		if v, ok := n.value(c[0]); ok {
+			out[c[0]] = v
+		}
+	}
+	return out
+}
+
+func attributeText(a *mesos.Attribute) string {
+	switch a.GetType() {
+	case mesos.Value_SCALAR:
+		return strconv.FormatFloat(a.GetScalar().GetValue(), 'f', -1, 64)
+	case mesos.Value_RANGES:
+		var parts []string
+		for _, r := range a.GetRanges().GetRange() {
+			parts = append(parts, fmt.Sprintf("%d-%d", r.GetBegin(), r.GetEnd()))
+		}
+		return "[" + strings.Join(parts, ",") + "]"
+	case mesos.Value_SET:
+		return "{" + strings.Join(a.GetSet().GetItem(), ",") + "}"
+	}
+	return a.GetText().GetValue()
+}
+
+// unmetConstraint describes the first constraint that excludes a node, or returns "" if none does.
+func (r *Request) unmetConstraint(n *Node) string {
+	for _, c := range r.App.Constraints {
+		value, ok := n.value(c[0])
+		if !ok && c[1] != "UNLIKE" {
+			return "it has no " + c[0]
+		}
+		if !ok {
+			continue
+		}
+		if why := r.violation(c, value); why != "" {
+			return fmt.Sprintf("%s %s: %s", c[0], cmp.Or(value, `""`), why)
+		}
+	}
+	return ""
+}
+
+// violation describes how a node with the given value violates a constraint, or returns "" if it does not.
+// Marathon: mesos/Constraints.scala.
+func (r *Request) violation(c app.Constraint, value string) string {
+	counts, want := r.perValue[c[0]], c.Value()
+	switch c[1] {
+	case "UNIQUE":
+		if counts[value] > 0 {
+			return "an instance is there already"
+		}
+	case "CLUSTER":
+		if want == "" && len(counts) > 0 && counts[value] == 0 {
+			want = slices.Min(slices.Collect(maps.Keys(counts)))
+		}
+		if want != "" && value != want {
+			return "it is not " + want
+		}
+	case "MAX_PER":
+		if limit, _ := strconv.Atoi(want); counts[value] >= limit {
+			return fmt.Sprintf("%d instances are there already", counts[value])
+		}
+	case "GROUP_BY":
+		if counts[value] > r.smallestGroup(c[0], want) {
+			return "others have fewer instances"
+		}
+	case "IS":
+		if !equalValues(value, want) {
+			return "it is not " + want
+		}
+	case "LIKE", "UNLIKE":
+		if like, err := regexp.MatchString("^(?:"+want+")$", value); err != nil || like != (c[1] == "LIKE") {
+			return "it is not " + c[1] + " " + want
+		}
+	}
+	return ""
+}
+
+// smallestGroup returns the lowest number of instances that any value of a field has. It considers the values of
+// all known nodes, and returns 0 if there are fewer values than the constraint expects.
+func (r *Request) smallestGroup(field, expected string) int {
+	key := field + " " + expected
+	if least, cached := r.smallest[key]; cached {
+		return least
+	}
+	counts := map[string]int{}
+	for _, n := range r.Nodes {
+		if v, ok := n.value(field); ok {
+			counts[v] = 0
+		}
+	}
+	maps.Copy(counts, r.perValue[field])
+	least := 0
+	if groups, _ := strconv.Atoi(expected); len(counts) >= max(groups, 1) { // groups is 0 if none is given
+		least = slices.Min(slices.Collect(maps.Values(counts)))
+	}
+	if r.smallest == nil {
+		r.smallest = map[string]int{}
+	}
+	r.smallest[key] = least
+	return least
+}
+
+// equalValues compares attribute values. Numbers are compared to three decimals.
+func equalValues(a, b string) bool {
+	x, errA := strconv.ParseFloat(a, 64)
+	y, errB := strconv.ParseFloat(b, 64)
+	return a == b || errA == nil && errB == nil && math.Abs(x-y) < 0.0005
+}

@@ -1,0 +1,61 @@
+package placement
+
+import (
+	"strconv"
+	"strings"
+
+	"muster/node/frameworks/app"
+)
+
+// IDs have Marathon's form. The instance shop_db.instance-UUID of /shop/db runs the task
+// shop_db.instance-UUID._app.N, where N is the incarnation: 1 for its first task, 2 for the next, and so on.
+const (
+	instanceInfix = ".instance-"
+	taskInfix     = "._app."
+)
+
+// InstanceID returns the ID of a service's instance.
+func InstanceID(service, uuid string) string {
+	return strings.ReplaceAll(strings.Trim(service, "/"), "/", "_") + instanceInfix + uuid
+}
+
+// ServiceOf returns the service that an instance or task ID belongs to, or "" if the ID has another form.
+func ServiceOf(id string) string {
+	const uuidLength = 36
+	for end := len(id); ; {
+		if end = strings.LastIndex(id[:end], instanceInfix); end < 0 {
+			return ""
+		}
+		if len(id)-end >= len(instanceInfix)+uuidLength { // a container's name can contain the infix too
+			return "/" + strings.ReplaceAll(id[:end], "_", "/")
+		}
+	}
+}
+
+// TaskID returns the ID of an instance's task.
+func TaskID(instance string, incarnation int) string {
+	return instance + taskInfix + strconv.Itoa(incarnation)
+}
+
+// SplitTaskID is the inverse of TaskID.
+func SplitTaskID(task string) (instance string, incarnation int) {
+	instance, number, _ := strings.Cut(task, taskInfix)
+	incarnation, _ = strconv.Atoi(number) // 0 if the ID has another form
+	return instance, incarnation
+}
+
+// NewInstance returns the IDs for one incarnation of a service's instance.
+func NewInstance(a *app.App, id string, incarnation int) *Instance {
+	i := &Instance{ID: id, Task: TaskID(id, incarnation)}
+	if a.Pod == nil {
+		return i
+	}
+	suffix := "." + strconv.Itoa(incarnation)
+	if i.Executor = id; incarnation > 1 { // the previous executor may still be exiting
+		i.Executor += suffix
+	}
+	for _, c := range a.Pod.Containers {
+		i.Members = append(i.Members, id+"."+c.Name+suffix)
+	}
+	return i
+}

@@ -1,0 +1,117 @@
+package placement
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/offers/acl"
+	"muster/offers/mesos"
+	"muster/offers/resource"
+)
+
+// Machine is an agent with all its resources, whether they are in use or not.
+type Machine struct {
+	node         *Node
+	all          resource.Set
+	reservations []Reservation
+}
+
+// Reservation is what a built-in scheduler has reserved on an agent for one instance.
+type Reservation struct {
+	Instance string
+	Role     string
+	Agent    string
+	Host     string
+	Ports    []uint64
+	Volumes  []Volume
+}
+
+// MachineOf describes an agent. total is its resources after all dynamic reservations, if they are known.
+func MachineOf(a *mesos.AgentInfo, total ...*mesos.Resource) Machine {
+	all, err := resource.FromProto(a.GetResources())
+	if err != nil {
+		all = resource.Set{} // such an agent is not offered either
+	}
+	m := Machine{node: newNode(a.GetId().GetValue(), a.GetHostname(), a.GetDomain(), a.GetAttributes()), all: all}
+	_, reserved := splitReserved(total)
+	for _, id := range slices.Sorted(maps.Keys(reserved)) {
+		info := reserved[id][0].LastReservation()
+		if info.GetPrincipal() != acl.Services {
+			continue // a real Marathon uses the same label
+		}
+		r := Reservation{Instance: id, Role: info.GetRole(), Agent: m.node.Agent, Host: m.node.Host}
+		set := resource.Of(reserved[id]...)
+		for _, v := range set.PersistentVolumes().Proto() {
+			r.Volumes = append(r.Volumes, volumeOf(v))
+		}
+		slices.SortFunc(r.Volumes, func(a, b Volume) int { return strings.Compare(a.Path, b.Path) })
+		for _, ports := range set.Ranges("ports") {
+			for p := ports.Begin; p <= ports.End; p++ {
+				r.Ports = append(r.Ports, p)
+			}
+		}
+		m.reservations = append(m.reservations, r)
+	}
+	return m
+}
+
+// Reservations returns the machine's reservations for instances, sorted by instance ID.
+func (m Machine) Reservations() []Reservation { return m.reservations }
+
+// Never returns why the machine could not run an instance even if it were empty, or the zero Refusal if it could.
+func (m Machine) Never(a *app.App) Refusal {
+	refuse := func(reason, format string, args ...any) Refusal {
+		return Refusal{Agent: m.node.Agent, Host: m.node.Host, Reason: reason, Text: fmt.Sprintf(format, args...)}
+	}
+	if why := (&Request{App: a}).unmetConstraint(m.node); why != "" {
+		return refuse(UnfulfilledConstraint, "%s", why)
+	}
+	has := resource.Sum(usable(m.all.AllocatableTo(a.Role), a)...)
+	if has.Empty() {
+		return refuse(UnfulfilledRole, "nothing is reserved there for %s", strings.Join(a.AcceptedResourceRoles, ", "))
+	}
+	for _, n := range needs(a, true) {
+		if all := has.Scalar(n.name); all < n.milli {
+			return refuse(n.reason, "%s: it has %g in all, and %g are needed", n.name, units(all), units(n.milli))
+		}
+	}
+	if _, _, short := disks(has, a); short != "" {
+		return refuse(InsufficientDisk, "%s", short)
+	}
+	for _, p := range hostPorts(a) {
+		if p > anyPort && !containsPort(has.Ranges("ports"), uint64(p)) {
+			return refuse(InsufficientPorts,
+				"port %d is none of those that it offers, %s: `resources` in its settings names them", p, has.Named("ports"))
+		}
+	}
+	return Refusal{}
+}
+
+// Explain adds the permanent reasons why machines cannot run a definition to the refusals collected from offers. A
+// permanent reason replaces the same agent's refusal. New entries get the time since.
+func Explain(a *app.App, refusals []Refusal, machines []Machine, since time.Time) []Refusal {
+	var never []Refusal
+	for _, m := range machines {
+		if r := m.Never(a); r.Reason != "" {
+			never = append(never, r)
+		}
+	}
+	position := make(map[string]int, len(refusals))
+	for at, r := range refusals {
+		position[r.Agent] = at
+	}
+	for _, r := range never {
+		r.Time, r.Never = since, len(never) == len(machines)
+		if at, known := position[r.Agent]; known {
+			r.Time = refusals[at].Time
+			refusals[at] = r
+		} else {
+			refusals = append(refusals, r)
+		}
+	}
+	return refusals
+}

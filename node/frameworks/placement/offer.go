@@ -1,0 +1,141 @@
+package placement
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/runner/driver"
+	"muster/offers/mesos"
+	"muster/offers/resource"
+)
+
+// Instance identifies one launch of a definition. The scheduler sets the first group of fields, and Launch the second.
+type Instance struct {
+	ID       string            // labels the reservations of an instance with persistent volumes
+	Task     string            // task ID
+	Members  []string          // task IDs of a pod's containers
+	Executor string            // executor ID of a pod
+	Env      map[string]string // additional variables; the definition's own take precedence
+	Labels   map[string]string // additional task labels
+
+	Agent   string
+	Host    string
+	Ports   []uint64 // host port for each declared port; 0 if it has none
+	Volumes []Volume
+}
+
+// Offer is an offer together with the operations planned on it so far.
+type Offer struct {
+	Node *Node
+	Role string
+
+	id          *mesos.OfferID
+	position    int // in its OFFERS event
+	maintenance driver.Window
+	free        resource.Set                 // unused, and not reserved for an instance
+	reserved    map[string][]*mesos.Resource // by instance ID
+	operations  []*mesos.Offer_Operation     // applied before the tasks are launched
+	tasks       []*mesos.TaskInfo
+}
+
+func newOffer(o *mesos.Offer) *Offer {
+	free, reserved := splitReserved(o.GetResources())
+	set, err := resource.FromProto(free)
+	if err != nil {
+		set = resource.Set{} // the leader offers only valid resources; an empty offer is declined
+	}
+	return &Offer{
+		Node: newNode(o.GetAgentId().GetValue(), o.GetHostname(), o.GetDomain(), o.GetAttributes()),
+		Role: o.GetAllocationInfo().GetRole(), id: o.GetId(), maintenance: driver.MaintenanceWindow(o.GetUnavailability()),
+		free: set.NonRevocable(), reserved: reserved,
+	}
+}
+
+// check returns why a new instance of the request's definition cannot use the offer.
+func (o *Offer) check(now time.Time, r *Request) Refusal {
+	a := r.App
+	if o.Role != a.Role {
+		return Refusal{Reason: UnfulfilledRole, Text: "it is offered to the role " + o.Role}
+	}
+	if why := r.unmetConstraint(o.Node); why != "" {
+		return Refusal{Reason: UnfulfilledConstraint, Text: why}
+	}
+	if o.maintenance.Contains(now) {
+		return Refusal{Reason: AgentMaintenance, Text: "it is scheduled for maintenance"}
+	}
+	for _, n := range needs(a, true) {
+		if _, short := take(o.free, a, n.name, n.milli); short != "" {
+			return Refusal{Reason: n.reason, Text: short}
+		}
+	}
+	if _, _, short := disks(o.free, a); short != "" {
+		return Refusal{Reason: InsufficientDisk, Text: short}
+	}
+	if _, short := pickPorts(availablePorts(o.free, a), hostPorts(a), nil, nil); short != "" {
+		return Refusal{Reason: InsufficientPorts, Text: short}
+	}
+	return Refusal{}
+}
+
+// launch plans the first task of an instance on an offer that passed check. If the definition has persistent volumes,
+// it also reserves the instance's resources and creates the volumes.
+func (o *Offer) launch(a *app.App, i *Instance, random *rand.Rand) (err error) {
+	defer o.undoOnPanic(&err)()
+	var used resource.Set
+	for _, n := range needs(a, false) {
+		part, _ := take(o.free, a, n.name, n.milli)
+		used = used.Add(part)
+	}
+	i.Ports, _ = pickPorts(availablePorts(o.free, a), hostPorts(a), nil, random)
+	ports := portsOf(o.free, i.Ports)
+	o.free = o.free.Sub(used).Sub(ports)
+	if !a.Resident() {
+		o.addTask(a, i, used.Proto(), ports)
+		return nil
+	}
+	chosen, diskUsed, _ := disks(o.free, a)
+	o.free = o.free.Sub(diskUsed)
+	reserved := o.reserve(i.ID, used.Add(ports))
+	volumes := o.createVolumes(a, i, chosen)
+	o.addTask(a, i, slices.Concat(reserved.Without("ports").Proto(), volumes), reserved.Named("ports"))
+	return nil
+}
+
+// undoOnPanic returns a function to defer. It turns a panic in the task builder into an error and restores the
+// offer, so that one bad definition cannot stop the scheduler.
+func (o *Offer) undoOnPanic(err *error) func() {
+	before := *o
+	return func() {
+		if p := recover(); p != nil {
+			*o, *err = before, fmt.Errorf("failed to build the task: %v", p)
+		}
+	}
+}
+
+// addTask plans the launch of an instance's task or task group.
+func (o *Offer) addTask(a *app.App, i *Instance, resources []*mesos.Resource, ports resource.Set) {
+	i.Agent, i.Host = o.Node.Agent, o.Node.Host
+	if a.Pod != nil {
+		o.operations = append(o.operations, podLaunch(a, i, resources, ports))
+		return
+	}
+	t := taskInfo(a, i, ports)
+	t.Resources = slices.Concat(resources, t.Resources)
+	if a.Custom() {
+		giveExecutor(a, t)
+	}
+	o.tasks = append(o.tasks, t)
+}
+
+// allOperations returns the operations of the ACCEPT call, or nil if the offer is unused.
+func (o *Offer) allOperations() []*mesos.Offer_Operation {
+	if len(o.tasks) == 0 {
+		return o.operations
+	}
+	return append(slices.Clip(o.operations), &mesos.Offer_Operation{
+		Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{TaskInfos: o.tasks},
+	})
+}

@@ -1,0 +1,130 @@
+package placement
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"muster/node/frameworks/app"
+	"muster/offers/mesos"
+	"muster/offers/resource"
+)
+
+// Special values in the result of hostPorts.
+const (
+	anyPort = 0
+	noPort  = -1
+)
+
+// hostPorts returns the host port that each declared port needs: a number, anyPort or noPort.
+func hostPorts(a *app.App) (out []int) {
+	optional := func(p *int) int {
+		if p == nil {
+			return noPort
+		}
+		return *p
+	}
+	switch {
+	case a.Pod != nil:
+		for _, e := range a.Pod.Endpoints() {
+			out = append(out, optional(e.HostPort))
+		}
+	case a.Mode() == app.HostNetwork:
+		for _, p := range a.PortDefinitions {
+			if !a.RequirePorts {
+				p.Port = anyPort
+			}
+			out = append(out, p.Port)
+		}
+	default:
+		for _, p := range a.Container.PortMappings {
+			out = append(out, optional(p.HostPort))
+		}
+	}
+	return out
+}
+
+func availablePorts(free resource.Set, a *app.App) (out []resource.Range) {
+	for _, part := range usable(free, a) {
+		out = append(out, part.Ranges("ports")...)
+	}
+	return out
+}
+
+func containsPort(ranges []resource.Range, port uint64) bool {
+	return slices.ContainsFunc(ranges, func(r resource.Range) bool { return r.Begin <= port && port <= r.End })
+}
+
+// pickPorts chooses an instance's host ports, or describes the shortage. For anyPort it keeps the previous port at
+// the same position if that is free. Otherwise it picks at random, so that a port that was just released is unlikely
+// to be reused immediately. With a nil random it only checks that there are enough ports.
+func pickPorts(free []resource.Range, want []int, previous []uint64, random *rand.Rand) ([]uint64, string) {
+	out, used := make([]uint64, len(want)), map[uint64]bool{}
+	var available, needed uint64
+	for _, r := range free {
+		available += r.End - r.Begin + 1
+	}
+	for i, p := range want {
+		if p != noPort {
+			needed++
+		}
+		if p <= anyPort {
+			continue
+		}
+		if used[uint64(p)] || !containsPort(free, uint64(p)) {
+			return nil, fmt.Sprintf("port %d is not free", p)
+		}
+		out[i], used[uint64(p)] = uint64(p), true
+	}
+	if available < needed {
+		return nil, fmt.Sprintf("ports: %d of %d are free", available, needed)
+	}
+	if random == nil {
+		return nil, ""
+	}
+	for i, port := range previous[:min(len(previous), len(want))] {
+		if want[i] == anyPort && port != 0 && !used[port] && containsPort(free, port) {
+			out[i], used[port] = port, true
+		}
+	}
+	for i, p := range want {
+		for p == anyPort && out[i] == 0 {
+			if port := nthPort(free, random.Uint64N(available)); !used[port] {
+				out[i], used[port] = port, true
+			}
+		}
+	}
+	return out, ""
+}
+
+func nthPort(free []resource.Range, n uint64) uint64 {
+	for _, r := range free {
+		size := r.End - r.Begin + 1
+		if n < size {
+			return r.Begin + n
+		}
+		n -= size
+	}
+	return 0
+}
+
+// portsOf returns the given ports as resources, with the reservations that they have in from.
+func portsOf(from resource.Set, ports []uint64) (out resource.Set) {
+	if len(ports) == 0 {
+		return out
+	}
+	for _, r := range from.Named("ports").Proto() {
+		offered := r.GetRanges().GetRange()
+		r.Ranges = &mesos.Value_Ranges{}
+		for _, p := range ports {
+			contains := func(v *mesos.Value_Range) bool { return v.GetBegin() <= p && p <= v.GetEnd() }
+			if p != 0 && slices.ContainsFunc(offered, contains) {
+				r.Ranges.Range = append(r.Ranges.Range, &mesos.Value_Range{Begin: &p, End: &p})
+			}
+		}
+		if len(r.Ranges.Range) > 0 {
+			out = out.Add(resource.Of(r))
+		}
+	}
+	return out
+}

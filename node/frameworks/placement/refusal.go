@@ -1,0 +1,33 @@
+package placement
+
+import "time"
+
+// Refusal explains why an instance was not placed on an agent. The zero Refusal means that the agent is suitable.
+type Refusal struct {
+	Agent  string
+	Host   string
+	Reason string // one of Reasons
+	Text   string
+	Time   time.Time
+	Never  bool // no agent in the cluster is suitable, even when empty
+}
+
+// Reasons for a Refusal, as Marathon names them.
+const (
+	UnfulfilledRole       = "UnfulfilledRole"
+	UnfulfilledConstraint = "UnfulfilledConstraint"
+	NoReservation         = "NoCorrespondingReservationFound"
+	AgentMaintenance      = "AgentMaintenance"
+	InsufficientCPUs      = "InsufficientCpus"
+	InsufficientMemory    = "InsufficientMemory"
+	InsufficientDisk      = "InsufficientDisk"
+	InsufficientGPUs      = "InsufficientGpus"
+	InsufficientPorts     = "InsufficientPorts"
+)
+
+// Reasons lists all of Marathon's reasons in the order in which its API reports them. muster never uses the last.
+var Reasons = []string{
+	UnfulfilledRole, UnfulfilledConstraint, NoReservation, AgentMaintenance,
+	InsufficientCPUs, InsufficientMemory, InsufficientDisk, InsufficientGPUs, InsufficientPorts,
+	"DeclinedScarceResources",
+}

@@ -1,0 +1,109 @@
+package placement
+
+import (
+	"cmp"
+	"maps"
+	"time"
+
+	"muster/node/frameworks/app"
+)
+
+// Request describes a definition whose instances are being placed on one Batch. Only App is required. Call Add for
+// each existing instance before the first Choose.
+type Request struct {
+	App      *app.App
+	Nodes    map[string]*Node // all agents that were offered before, by agent ID
+	Failures Failures         // of this definition's tasks
+	Since    time.Time        // when the definition began to wait for offers
+
+	Refusals    map[string]Refusal // receives the reasons for skipping offers, by agent ID
+	MaxRefusals int                // how many one Choose may add
+
+	perAgent     map[string]int            // instances by agent ID
+	perValue     map[string]map[string]int // instances by constraint field and value
+	smallest     map[string]int            // cached results of smallestGroup
+	bestPossible rank                      // no suitable offer ranks better
+}
+
+// Add counts an instance on an agent. values are the agent's values for the constraint fields; pass nil for an
+// instance that is being replaced, so that constraints allow its replacement next to it.
+func (r *Request) Add(agent string, values map[string]string) {
+	if r.perAgent == nil {
+		r.perAgent, r.perValue = map[string]int{}, map[string]map[string]int{}
+	}
+	r.perAgent[agent]++
+	for field, value := range values {
+		if r.perValue[field] == nil {
+			r.perValue[field] = map[string]int{}
+		}
+		r.perValue[field][value]++
+		r.smallest = nil
+	}
+}
+
+// refuse records why an agent was skipped, and reports whether it did. Each agent is offered to each role in turn,
+// so a role mismatch does not overwrite a more useful reason.
+func (r *Request) refuse(now time.Time, n *Node, refusal Refusal) bool {
+	if _, known := r.Refusals[n.Agent]; r.Refusals == nil || known && refusal.Reason == UnfulfilledRole {
+		return false
+	}
+	refusal.Agent, refusal.Host, refusal.Time = n.Agent, n.Host, now
+	r.Refusals[n.Agent] = refusal
+	return true
+}
+
+// rank orders suitable agents; lower is better.
+type rank struct{ failures, instances int }
+
+func (a rank) compare(b rank) int {
+	return cmp.Or(cmp.Compare(a.failures, b.failures), cmp.Compare(a.instances, b.instances))
+}
+
+func (r *Request) rank(now time.Time, agent string) rank {
+	return rank{r.Failures.count(now, agent), r.perAgent[agent]}
+}
+
+// betterAgentWait is how long placement waits for an agent with fewer failures. It is longer than declineSeconds, so
+// that every agent with free resources is offered again in that time.
+const betterAgentWait = (declineSeconds + 2) * time.Second
+
+// awaitsBetterAgent reports whether to skip an agent on which tasks failed repeatedly, because a known agent with
+// clearly fewer failures is missing from this batch.
+func (r *Request) awaitsBetterAgent(now time.Time, failures int) bool {
+	if waited := now.Sub(r.Since); failures < 2 || waited < 0 || waited >= betterAgentWait {
+		return false
+	}
+	for agent, n := range r.Nodes {
+		if r.Failures.count(now, agent) <= failures-2 && r.unmetConstraint(n) == "" {
+			return true
+		}
+	}
+	return false
+}
+
+// failureMemory is how long after its last failure an agent is treated like any other again.
+const failureMemory = 30 * time.Minute
+
+// Failures counts the recent task failures of one definition by agent ID. The zero value is empty.
+type Failures map[string]failureCount
+
+type failureCount struct {
+	count int
+	last  time.Time
+}
+
+// Add records a failure on an agent.
+func (f *Failures) Add(now time.Time, agent string) {
+	if *f == nil {
+		*f = Failures{}
+	}
+	maps.DeleteFunc(*f, func(agent string, _ failureCount) bool { return f.count(now, agent) == 0 })
+	(*f)[agent] = failureCount{(*f)[agent].count + 1, now}
+}
+
+func (f Failures) count(now time.Time, agent string) int {
+	if c, ok := f[agent]; ok && now.Sub(c.last).Abs() < failureMemory {
+		return c.count
+	}
+	return 0
+}

@@ -1,0 +1,117 @@
+package placement
+
+import (
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/node/frameworks/app"
+	"muster/offers/mesos"
+	"muster/offers/resource"
+)
+
+// need is the amount of one scalar resource that an instance uses.
+type need struct {
+	name   string
+	reason string // of the Refusal if there is too little
+	milli  int64
+}
+
+// needs returns what one instance uses: CPUs, memory, disk and GPUs, in this order. With withVolumes, disk includes
+// the persistent volumes on the root disk.
+func needs(a *app.App, withVolumes bool) []need {
+	cpus, mem, disk := milli(a.CPUs), milli(a.Mem), milli(a.Disk)
+	if r := a.ExecutorResources; a.Custom() {
+		cpus, mem, disk = cpus+milli(r.CPUs), mem+milli(r.Mem), disk+milli(r.Disk)
+	}
+	for _, v := range persistent(a) {
+		if withVolumes && v.root() {
+			disk += milli(v.Size)
+		}
+	}
+	return []need{
+		{"cpus", InsufficientCPUs, cpus}, {"mem", InsufficientMemory, mem},
+		{"disk", InsufficientDisk, disk}, {"gpus", InsufficientGPUs, milli(a.GPUs)},
+	}
+}
+
+// usable returns the parts of an offer that a definition may use, those reserved for its role first. A definition
+// with persistent volumes uses only unreserved resources, because it has to reserve them itself.
+func usable(free resource.Set, a *app.App) []resource.Set {
+	if a.Resident() {
+		return []resource.Set{free.Unreserved()}
+	}
+	accepts := func(role string) bool {
+		return len(a.AcceptedResourceRoles) == 0 || slices.Contains(a.AcceptedResourceRoles, role)
+	}
+	var out []resource.Set
+	if a.Role != "*" && accepts(a.Role) {
+		out = append(out, free.Reserved())
+	}
+	if accepts("*") {
+		out = append(out, free.Unreserved())
+	}
+	return out
+}
+
+// take returns the given amount of a resource from the usable parts of an offer. If there is too little, it also
+// describes the shortage.
+func take(free resource.Set, a *app.App, name string, amount int64) (resource.Set, string) {
+	out, missing := takeFrom(usable(free, a), name, amount)
+	if missing > 0 {
+		return out, fmt.Sprintf("%s: %g of %g are free", name, units(amount-missing), units(amount))
+	}
+	return out, ""
+}
+
+// takeFrom returns up to the given amount of a resource, and how much is missing. It skips volumes and named disks.
+func takeFrom(parts []resource.Set, name string, amount int64) (out resource.Set, missing int64) {
+	missing = amount
+	for _, part := range parts {
+		if missing == 0 {
+			break
+		}
+		for _, r := range part.Named(name).Proto() {
+			if r.Disk != nil || missing == 0 {
+				continue
+			}
+			n := min(missing, milli(r.GetScalar().GetValue()))
+			r.Scalar.Value = proto.Float64(units(n))
+			out = out.Add(resource.Of(r))
+			missing -= n
+		}
+	}
+	return out, missing
+}
+
+// split separates the given amounts from an instance's resources, for one container or executor.
+func split(all []*mesos.Resource, want app.Amounts) (part, rest []*mesos.Resource) {
+	left := map[string]int64{
+		"cpus": milli(want.CPUs), "mem": milli(want.Mem), "disk": milli(want.Disk), "gpus": milli(want.GPUs),
+	}
+	for _, r := range all {
+		has := milli(r.GetScalar().GetValue())
+		n := min(has, left[r.GetName()])
+		if r.GetDisk() != nil || n == 0 {
+			rest = append(rest, r)
+			continue
+		}
+		left[r.GetName()] -= n
+		part = append(part, withAmount(r, n))
+		if has > n {
+			rest = append(rest, withAmount(r, has-n))
+		}
+	}
+	return part, rest
+}
+
+func withAmount(r *mesos.Resource, milli int64) *mesos.Resource {
+	r = proto.CloneOf(r)
+	r.Scalar = &mesos.Value_Scalar{Value: proto.Float64(units(milli))}
+	return r
+}
+
+func milli(v float64) int64 { return int64(v*resource.Milli + 0.5) }
+
+func units(milli int64) float64 { return float64(milli) / resource.Milli }

@@ -1,0 +1,222 @@
+package placement
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/node/frameworks/app"
+	"muster/offers/acl"
+	"muster/offers/mesos"
+	"muster/offers/operation"
+	"muster/offers/resource"
+	"muster/offers/task"
+	"muster/offers/validate"
+)
+
+// Policy holds the cluster settings that restrict which tasks may run. The zero value allows everything.
+type Policy struct {
+	Roles      []string // the setting roles; empty allows all
+	NoRoot     bool     // the setting no_root_submissions
+	NamedUsers bool     // ACLs restrict run_tasks, so a numeric user ID cannot be authorized
+}
+
+// Validate checks that the cluster's settings allow a definition, and that it can be launched. The error is an
+// app.Errors.
+func (p Policy) Validate(a *app.App) error {
+	if err := p.CheckRole(a.Role); err != nil {
+		return invalid("/role", "%v", err)
+	}
+	for _, user := range Users(a) {
+		switch name, named := acl.UserName(user); {
+		case p.NoRoot && name == "root":
+			return invalid("/user", "tasks may not run as root, because no_root_submissions is set: name another user")
+		case p.NamedUsers && !named:
+			return invalid("/user", "%q must be a user name, not a number, because ACLs restrict run_tasks", user)
+		}
+	}
+	return Validate(a)
+}
+
+// CheckRole checks that a framework may subscribe to a role.
+func (p Policy) CheckRole(role string) error {
+	if err := resource.ValidateRole(role); err != nil {
+		return err
+	}
+	if len(p.Roles) > 0 && role != "*" && !slices.Contains(p.Roles, role) {
+		return fmt.Errorf("role %q is not in the setting roles (%s)", role, strings.Join(p.Roles, ", "))
+	}
+	return nil
+}
+
+// Users returns the users that a definition's tasks run as.
+func Users(a *app.App) (users []string) {
+	if a.Pod == nil {
+		return []string{cmp.Or(a.User, "root")}
+	}
+	for _, c := range a.Pod.Containers {
+		users = append(users, cmp.Or(c.User, a.User, "root"))
+	}
+	return users
+}
+
+// Validate checks that a definition can be launched. It plans an instance on an offer that has everything the
+// definition needs, and runs the leader's validation on the resulting operations. The error is an app.Errors.
+func Validate(a *app.App) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = invalid("/", "cannot be launched: failed to build the task: %v", p)
+		}
+	}()
+	if err := tryLaunch(a); err != nil {
+		return invalid("/", "cannot be launched: %v", err)
+	}
+	return nil
+}
+
+func invalid(path, format string, args ...any) error {
+	return app.Errors{{Path: path, Errors: []string{fmt.Sprintf(format, args...)}}}
+}
+
+func tryLaunch(a *app.App) error {
+	if err := resource.ValidateRole(a.Role); err != nil {
+		return err
+	}
+	total, err := idealResources(a)
+	if err != nil {
+		return err
+	}
+	o := &Offer{Node: &Node{Agent: "agent", Host: "host"}, Role: a.Role, free: total.Allocate(a.Role)}
+	if _, short := pickPorts(availablePorts(o.free, a), hostPorts(a), nil, nil); short != "" {
+		return fmt.Errorf("even on an empty node, %s", short)
+	}
+	id := InstanceID(a.ID, "00000000-0000-4000-8000-000000000000")
+	i := NewInstance(a, id, 1_000_000) // a high incarnation makes the longest task IDs
+	if err := o.launch(withoutDiskConstraints(a), i, rand.New(rand.NewPCG(0, 0))); err != nil {
+		return err
+	}
+	return validateOperations(o.allOperations(), total, a.Role)
+}
+
+// idealResources returns the resources of an agent that fits one instance exactly, and has all ports.
+func idealResources(a *app.App) (resource.Set, error) {
+	scalar := func(name string, amount float64) *mesos.Resource {
+		return &mesos.Resource{Name: &name, Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: &amount}}
+	}
+	all := []*mesos.Resource{{
+		Name: proto.String("ports"), Type: mesos.Value_RANGES.Enum(),
+		Ranges: &mesos.Value_Ranges{Range: []*mesos.Value_Range{{Begin: proto.Uint64(1), End: proto.Uint64(65535)}}},
+	}}
+	for _, n := range needs(a, true) {
+		all = append(all, scalar(n.name, units(n.milli)))
+	}
+	for n, v := range persistent(a) {
+		if v.root() {
+			continue
+		}
+		root := proto.String(fmt.Sprintf("/disk%d", n))
+		source := &mesos.Resource_DiskInfo_Source{
+			Type: mesos.Resource_DiskInfo_Source_PATH.Enum(), Path: &mesos.Resource_DiskInfo_Source_Path{Root: root},
+		}
+		if v.Type == "mount" {
+			source = &mesos.Resource_DiskInfo_Source{
+				Type: mesos.Resource_DiskInfo_Source_MOUNT.Enum(), Mount: &mesos.Resource_DiskInfo_Source_Mount{Root: root},
+			}
+		}
+		disk := scalar("disk", v.Size)
+		disk.Disk = &mesos.Resource_DiskInfo{Source: source}
+		all = append(all, disk)
+	}
+	if !a.Resident() && len(a.AcceptedResourceRoles) > 0 && !slices.Contains(a.AcceptedResourceRoles, "*") {
+		if a.Role == "*" || !slices.Contains(a.AcceptedResourceRoles, a.Role) {
+			return resource.Set{}, fmt.Errorf("acceptedResourceRoles contains neither \"*\" nor the role %q", a.Role)
+		}
+		for _, r := range all {
+			r.Reservations = []*mesos.Resource_ReservationInfo{{
+				Type: mesos.Resource_ReservationInfo_STATIC.Enum(), Role: &a.Role,
+			}}
+		}
+	}
+	return resource.FromProto(all)
+}
+
+// withoutDiskConstraints returns a copy of a definition whose volumes accept a disk at any path.
+func withoutDiskConstraints(a *app.App) *app.App {
+	if !a.Resident() {
+		return a
+	}
+	relax := func(p *app.Persistent) *app.Persistent {
+		if p == nil {
+			return nil
+		}
+		return &app.Persistent{Type: p.Type, Size: p.Size, MaxSize: p.MaxSize}
+	}
+	out := *a
+	if a.Pod != nil {
+		pod := *a.Pod
+		out.Pod, pod.Volumes = &pod, slices.Clone(pod.Volumes)
+		for n := range pod.Volumes {
+			pod.Volumes[n].Persistent = relax(pod.Volumes[n].Persistent)
+		}
+		return &out
+	}
+	container := *a.Container
+	out.Container, container.Volumes = &container, slices.Clone(container.Volumes)
+	for n := range container.Volumes {
+		container.Volumes[n].Persistent = relax(container.Volumes[n].Persistent)
+	}
+	return &out
+}
+
+// validateOperations checks the operations of an ACCEPT call in order, as the leader does.
+func validateOperations(operations []*mesos.Offer_Operation, total resource.Set, role string) error {
+	var capabilities mesos.AgentCapabilities
+	for c := range mesos.AgentInfo_Capability_Type_name {
+		capabilities = append(capabilities, &mesos.AgentInfo_Capability{Type: mesos.AgentInfo_Capability_Type(c).Enum()})
+	}
+	framework := &mesos.FrameworkInfo{
+		Id: &mesos.FrameworkID{Value: proto.String("framework")}, Roles: []string{role},
+		Capabilities: []*mesos.FrameworkInfo_Capability{{Type: mesos.FrameworkInfo_Capability_MULTI_ROLE.Enum()}},
+	}
+	offered := operation.Offer(total.Allocate(role))
+	preparer := task.Preparer{Framework: framework.Id, Role: role}
+	for _, op := range operations {
+		place := validate.Place{
+			Framework: "framework", Tasks: &task.Table{}, Agent: "agent", Capabilities: capabilities,
+			Available: offered.Available(),
+		}
+		var err error
+		switch op.GetType() {
+		case mesos.Offer_Operation_LAUNCH:
+			err = place.Task(preparer.Task(op.GetLaunch().GetTaskInfos()[0]))
+		case mesos.Offer_Operation_LAUNCH_GROUP:
+			err = place.Group(preparer.Group(op.GetLaunchGroup()))
+		default:
+			agent := &validate.Agent{ID: "agent", Capabilities: capabilities, Total: total}
+			err = applyOperation(op, offered, agent, validate.Client{Principal: acl.Services, Framework: framework})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func applyOperation(op *mesos.Offer_Operation, offered *operation.Offered, a *validate.Agent, by validate.Client) error {
+	op, err := operation.Upgrade(op, a.Total, by.Framework.GetRoles()[0])
+	if err != nil {
+		return err
+	}
+	if err := validate.Operation(op, a, by); err != nil {
+		return err
+	}
+	conversions, err := resource.Convert(op)
+	if err != nil {
+		return err
+	}
+	return offered.Convert(op, conversions)
+}

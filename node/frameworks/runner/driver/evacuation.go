@@ -1,0 +1,129 @@
+package driver
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/offers/mesos"
+	"muster/offers/mesos/scheduler"
+)
+
+// The leader sends inverse offers for agents that are being drained or have maintenance scheduled, and repeats them
+// for as long as the framework has tasks there. Each one starts or renews an evacuation. An evacuation that is not
+// renewed expires, which is how a cancelled maintenance window is noticed.
+const (
+	renewInterval     = 5 * time.Second
+	evacuationTimeout = 30 * time.Second
+)
+
+// Evacuation is the reason why tasks should leave an agent.
+type Evacuation int
+
+const (
+	Stay        Evacuation = iota
+	Maintenance            // tasks that can move should move
+	Drain                  // all tasks have to stop
+)
+
+type evacuation struct {
+	reason  Evacuation
+	expires time.Time
+}
+
+type evacuations struct {
+	byAgent    map[string]evacuation
+	nextExpiry time.Time // no evacuation expires before this
+	changed    []string  // agent IDs
+}
+
+func (e *evacuations) deadline() time.Time { return e.nextExpiry }
+
+// Evacuation returns why tasks should leave an agent, or Stay.
+func (d *Driver) Evacuation(agent string) Evacuation { return d.evacuation.byAgent[agent].reason }
+
+// EvacuationChanges expires evacuations, and returns the agents whose Evacuation has changed since the last call.
+func (d *Driver) EvacuationChanges(now time.Time) []string {
+	d.evacuation.expire(now)
+	changed := d.evacuation.changed
+	d.evacuation.changed = nil
+	return changed
+}
+
+func (e *evacuations) expire(now time.Time) {
+	if e.nextExpiry.IsZero() || !due(now, e.nextExpiry, evacuationTimeout) {
+		return
+	}
+	e.nextExpiry = time.Time{}
+	for _, agent := range slices.Sorted(maps.Keys(e.byAgent)) {
+		if expires := e.byAgent[agent].expires; due(now, expires, evacuationTimeout) {
+			delete(e.byAgent, agent)
+			e.changed = append(e.changed, agent)
+		} else {
+			e.nextExpiry = Earliest(e.nextExpiry, expires)
+		}
+	}
+}
+
+// handleInverseOffer accepts an inverse offer. One that lists resources is a drain: the resources must be returned.
+func (d *Driver) handleInverseOffer(now time.Time, o *mesos.InverseOffer) {
+	agent, repeatAfter := o.GetAgentId().GetValue(), renewInterval
+	if len(o.GetResources()) > 0 {
+		d.evacuation.renew(now, agent, Drain)
+		return // the leader repeats it without a response
+	}
+	switch window := MaintenanceWindow(o.GetUnavailability()); {
+	case window.Contains(now):
+		d.evacuation.renew(now, agent, Maintenance)
+	case now.Before(window.Start):
+		repeatAfter = min(window.Start.Sub(now), fullReconcileInterval)
+	default:
+		repeatAfter = fullReconcileInterval
+	}
+	d.Call(&scheduler.Call{
+		Type: scheduler.Call_ACCEPT_INVERSE_OFFERS.Enum(),
+		AcceptInverseOffers: &scheduler.Call_AcceptInverseOffers{
+			InverseOfferIds: []*mesos.OfferID{o.GetId()},
+			Filters:         &mesos.Filters{RefuseSeconds: proto.Float64(repeatAfter.Seconds())},
+		},
+	})
+}
+
+func (e *evacuations) renew(now time.Time, agent string, reason Evacuation) {
+	if e.byAgent[agent].reason != reason {
+		e.changed = append(e.changed, agent)
+	}
+	expires := now.Add(evacuationTimeout)
+	e.byAgent[agent] = evacuation{reason, expires}
+	e.nextExpiry = Earliest(e.nextExpiry, expires)
+}
+
+// maintenanceLead is how long before scheduled maintenance an agent stops receiving new tasks. It equals Marathon's
+// default for draining_seconds.
+const maintenanceLead = 5 * time.Minute
+
+// Window is the period in which an agent is kept free of tasks. The zero Window is empty.
+type Window struct {
+	Start time.Time
+	End   time.Time // zero if the maintenance has no scheduled end
+}
+
+// MaintenanceWindow returns the window for scheduled maintenance, including the lead time. u may be nil.
+func MaintenanceWindow(u *mesos.Unavailability) Window {
+	if u == nil {
+		return Window{}
+	}
+	start := time.Unix(0, u.GetStart().GetNanoseconds())
+	w := Window{Start: start.Add(-maintenanceLead)}
+	if u.Duration != nil {
+		w.End = start.Add(time.Duration(u.GetDuration().GetNanoseconds()))
+	}
+	return w
+}
+
+// Contains reports whether t is inside the window.
+func (w Window) Contains(t time.Time) bool {
+	return !w.Start.IsZero() && !t.Before(w.Start) && (w.End.IsZero() || t.Before(w.End))
+}

@@ -1,0 +1,85 @@
+package driver
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"muster/offers/mesos"
+	"muster/offers/mesos/scheduler"
+)
+
+const (
+	fullReconcileInterval = 10 * time.Minute // for all tracked tasks
+	pollInterval          = 10 * time.Second // for unconfirmed tasks
+)
+
+// taskSet holds the tasks whose state the scheduler needs to know.
+type taskSet struct {
+	agents      map[string]string // agent ID by task ID
+	unconfirmed map[string]bool   // tasks without a status update since Track
+	nextFull    time.Time
+	nextPoll    time.Time // zero if not scheduled
+}
+
+// Track has a task reconciled: frequently until its next status update arrives, and occasionally after that. This
+// detects a lost launch, and a task that ended unnoticed. To keep polling a task, call Track after each update.
+func (d *Driver) Track(task, agent string) {
+	d.tasks.agents[task], d.tasks.unconfirmed[task] = agent, true
+}
+
+// Untrack stops reconciling a task.
+func (d *Driver) Untrack(task string) {
+	delete(d.tasks.agents, task)
+	delete(d.tasks.unconfirmed, task)
+}
+
+// Unconfirmed reports whether a tracked task has had no status update since Track.
+func (d *Driver) Unconfirmed(task string) bool { return d.tasks.unconfirmed[task] }
+
+// handleAgentFailure reconciles immediately if the agent has unconfirmed tasks. A leader that the agent never
+// registered with does not know these tasks, and reports them as unreachable only on request.
+func (t *taskSet) handleAgentFailure(now time.Time, agent string) {
+	for task := range t.unconfirmed {
+		if t.agents[task] == agent {
+			t.nextPoll = now
+			return
+		}
+	}
+}
+
+func (t *taskSet) deadline() time.Time {
+	if len(t.agents) == 0 {
+		return time.Time{}
+	}
+	return Earliest(t.nextFull, t.nextPoll)
+}
+
+func (d *Driver) reconcileTasks(now time.Time) {
+	t := &d.tasks
+	var ids []string
+	switch {
+	case due(now, t.nextFull, fullReconcileInterval):
+		ids = slices.Sorted(maps.Keys(t.agents))
+		t.nextFull, t.nextPoll = now.Add(fullReconcileInterval), time.Time{}
+	case !t.nextPoll.IsZero() && due(now, t.nextPoll, pollInterval):
+		ids = slices.Sorted(maps.Keys(t.unconfirmed))
+		t.nextPoll = time.Time{}
+	}
+	if len(t.unconfirmed) == 0 {
+		t.nextPoll = time.Time{}
+	} else if t.nextPoll.IsZero() {
+		t.nextPoll = now.Add(pollInterval)
+	}
+	if len(ids) == 0 {
+		return // an empty list would request the state of all tasks
+	}
+	call := &scheduler.Call_Reconcile{}
+	for _, id := range ids {
+		agent := t.agents[id]
+		call.Tasks = append(call.Tasks, &scheduler.Call_Reconcile_Task{
+			TaskId: &mesos.TaskID{Value: &id}, AgentId: &mesos.AgentID{Value: &agent},
+		})
+	}
+	d.Call(&scheduler.Call{Type: scheduler.Call_RECONCILE.Enum(), Reconcile: call})
+}

@@ -1,0 +1,101 @@
+package driver
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"muster/offers/mesos/scheduler"
+)
+
+const defaultRole = "*"
+
+// maxRoles limits the roles that the framework has at one time, so that its FrameworkInfo stays within the leader's
+// limits. If more roles need offers, they take turns.
+const maxRoles = 200
+
+// roleSet tracks the roles that the framework has, and those that receive offers.
+type roleSet struct {
+	member    map[string]bool // the framework's roles
+	active    map[string]bool // members whose offers are not suppressed
+	starved   map[string]bool // active roles without an offer since the last check
+	nextCheck time.Time       // zero while no role is active
+	newDemand bool            // offers that were declined earlier may be useful now
+	turn      int             // index of the first wanted role that is served, if there are more than maxRoles
+}
+
+// reset returns to the state of a new subscription, in which the default role receives offers.
+func (r *roleSet) reset() {
+	*r = roleSet{
+		member: map[string]bool{defaultRole: true}, active: map[string]bool{defaultRole: true},
+		starved: map[string]bool{}, newDemand: true,
+	}
+}
+
+func (r *roleSet) recordOffer(role string) { delete(r.starved, role) }
+
+// Revive makes the next Tick clear the filters on declined offers. Call it when something new needs an offer.
+func (d *Driver) Revive() { d.roles.newDemand = true }
+
+// updateRoles makes the wanted roles, and no others, receive offers.
+func (d *Driver) updateRoles(now time.Time, roles []string) {
+	r := &d.roles
+	check := !r.nextCheck.IsZero() && due(now, r.nextCheck, RetryInterval)
+	if check {
+		r.turn += maxRoles
+	}
+	roles = slices.Compact(slices.Sorted(slices.Values(roles)))
+	if n := len(roles); n > maxRoles {
+		roles = slices.Concat(roles[r.turn%n:], roles)[:maxRoles]
+	}
+	wanted := make(map[string]bool, len(roles))
+	var revive, suppress []string
+	update := false
+	for _, role := range roles {
+		wanted[role] = true
+		retry := check && r.starved[role] // the call that requested its offers may have been lost
+		update = update || !r.member[role] || retry && role != defaultRole
+		if r.member[role] && (retry || r.newDemand || !r.active[role]) {
+			revive = append(revive, role)
+		}
+		if check || !r.active[role] {
+			r.starved[role] = true
+		}
+	}
+	for _, role := range slices.Sorted(maps.Keys(r.active)) {
+		if !wanted[role] {
+			suppress = append(suppress, role)
+		}
+	}
+	r.active, r.newDemand = wanted, false
+	if update {
+		d.updateFramework() // this also suppresses the inactive roles
+	} else if len(suppress) > 0 {
+		d.Call(&scheduler.Call{Type: scheduler.Call_SUPPRESS.Enum(), Suppress: &scheduler.Call_Suppress{Roles: suppress}})
+	}
+	if len(revive) > 0 {
+		d.Call(&scheduler.Call{Type: scheduler.Call_REVIVE.Enum(), Revive: &scheduler.Call_Revive{Roles: revive}})
+	}
+	if len(wanted) == 0 {
+		r.nextCheck = time.Time{}
+	} else if check || r.nextCheck.IsZero() {
+		r.nextCheck = now.Add(RetryInterval)
+	}
+}
+
+// updateFramework adds the active roles to the framework. Inactive roles are kept while there is room, because each
+// change is a write to the replicated state.
+func (d *Driver) updateFramework() {
+	r := &d.roles
+	if maps.Copy(r.member, r.active); len(r.member) > maxRoles {
+		r.member = maps.Clone(r.active)
+		r.member[defaultRole] = true
+	}
+	info := d.Framework()
+	info.Roles = slices.Sorted(maps.Keys(r.member))
+	suppressed := slices.DeleteFunc(slices.Clone(info.Roles), func(role string) bool { return r.active[role] })
+	d.Call(&scheduler.Call{
+		Type:            scheduler.Call_UPDATE_FRAMEWORK.Enum(),
+		UpdateFramework: &scheduler.Call_UpdateFramework{FrameworkInfo: info, SuppressedRoles: suppressed},
+	})
+}
