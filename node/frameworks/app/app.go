@@ -53,6 +53,8 @@ type App struct {
 
 	Version     string      `json:"version,omitempty"`
 	VersionInfo VersionInfo `json:"versionInfo,omitzero"`
+
+	unresolved unresolved // between parsing and Resolve
 }
 
 // VersionInfo records when an App last changed. Instances run the configuration of LastConfigChange; later changes do
@@ -141,6 +143,14 @@ func (a *App) Ports() int {
 		return len(a.PortDefinitions)
 	}
 	return len(a.Container.PortMappings)
+}
+
+// Image returns the name of the app's image, or "" if it has none.
+func (a *App) Image() string {
+	if a.Container == nil || a.Container.Docker == nil {
+		return ""
+	}
+	return a.Container.Docker.Image
 }
 
 // Custom reports whether the App has a custom executor. A definition stored before custom executors were supported

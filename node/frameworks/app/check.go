@@ -1,6 +1,9 @@
 package app
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"strings"
+)
 
 // HealthCheck is a health check of an app. The agents run it, whatever its protocol.
 type HealthCheck struct {
@@ -53,7 +56,7 @@ type TaskCheck struct {
 	Delay    float64 `json:"delaySeconds"`
 }
 
-// TaskCheck reads the App's, nil for none.
+// TaskCheck decodes the app's check. It returns nil if there is none.
 func (a *App) TaskCheck() (*TaskCheck, error) {
 	if len(a.Check) == 0 {
 		return nil, nil
@@ -62,16 +65,7 @@ func (a *App) TaskCheck() (*TaskCheck, error) {
 	return c, json.Unmarshal(a.Check, c)
 }
 
-func (c *TaskCheck) kinds() (n int) {
-	for _, there := range []bool{c.HTTP != nil, c.TCP != nil, c.Exec != nil} {
-		if there {
-			n++
-		}
-	}
-	return n
-}
-
-// Where is the port that is asked, or, if that is nil, the place of one among the App's.
+// Where returns the port that the check connects to or, if that is nil, an index into the app's ports.
 func (c *TaskCheck) Where() (port *int, index int) {
 	var at *int
 	switch {
@@ -86,24 +80,5 @@ func (c *TaskCheck) Where() (port *int, index int) {
 	return port, index
 }
 
-func (a *App) validateCheck(e *Errors) {
-	c, err := a.TaskCheck()
-	switch {
-	case err != nil:
-		e.add("/check", "%v", err)
-	case c == nil:
-	case len(a.ReadinessChecks) > 0:
-		e.add("/check", "cannot be used together with readinessChecks: a task has one check")
-	case c.kinds() != 1:
-		e.add("/check", "must have one of http, tcp, exec")
-	case c.Interval <= 0 || c.Timeout < 0 || c.Delay < 0:
-		e.add("/check", "times must not be negative, and the interval more than 0")
-	case c.Exec != nil:
-		c.Exec.validate("/check/exec", e)
-	default:
-		port, index := c.Where()
-		if port == nil && (index < 0 || index >= a.Ports()) {
-			e.add("/check", "portIndex %d is not that of one of the %d ports", index, a.Ports())
-		}
-	}
-}
+// RequestPath returns the path that an HTTP check requests. As in Marathon, the leading slash is optional.
+func RequestPath(path string) string { return "/" + strings.TrimPrefix(path, "/") }

@@ -3,43 +3,58 @@ package app
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 )
 
-// Same tells whether instances of one App are as good for another: only that differs which is
-// not in their tasks. Marathon starts them all anew for more.
+// Same reports whether instances of a can keep running under b, because the two differ only in fields that do not
+// affect the tasks. Marathon restarts instances for more changes than this.
 func (a *App) Same(b *App) bool {
-	return bytes.Equal(a.task(), b.task())
+	return bytes.Equal(encoded(a.taskFields()), encoded(b.taskFields()))
 }
 
-// Equal tells whether nothing differs but when the Apps were made.
+// Equal reports whether two definitions differ in nothing but their versions.
 func (a *App) Equal(b *App) bool {
 	x, y := *a, *b
 	x.Version, x.VersionInfo, y.Version, y.VersionInfo = "", VersionInfo{}, "", VersionInfo{}
 	return bytes.Equal(encoded(&x), encoded(&y))
 }
 
-// task is all that instances are made of.
-func (a *App) task() []byte {
+// taskFields returns a copy of the App without the fields that running tasks do not depend on.
+func (a *App) taskFields() *App {
 	t := *a
 	t.Instances, t.Constraints, t.AcceptedResourceRoles, t.Dependencies = 0, nil, nil, nil
 	t.BackoffSeconds, t.BackoffFactor, t.MaxLaunchDelaySeconds, t.KillSelection = 0, 0, 0, ""
-	t.UpgradeStrategy, t.UnreachableStrategy, t.ReadinessChecks = UpgradeStrategy{}, Unreachable{}, nil
+	t.UpgradeStrategy, t.UnreachableStrategy = UpgradeStrategy{}, Unreachable{}
 	t.Version, t.VersionInfo = "", VersionInfo{}
 	t.ExecutorResources = nil
-	if t.Pod != nil { // what they need is in their containers
-		pod := *t.Pod
-		pod.Executor, t.Pod = Amounts{}, &pod
-		t.CPUs, t.Mem, t.Disk, t.GPUs = 0, 0, 0, 0
+	t.Labels = nil // tasks keep the labels that they were started with
+	t.RequirePorts = t.RequirePorts && t.Mode() == HostNetwork
+	// The agent runs the readiness check as part of the task, but the scheduler evaluates its results.
+	t.ReadinessChecks = slices.Clone(t.ReadinessChecks)
+	for i := range t.ReadinessChecks {
+		r := &t.ReadinessChecks[i]
+		r.Name, r.Statuses, r.PreserveLast = "", nil, false
 	}
-	t.Labels = nil // the tasks keep those that they were started with
-	return encoded(&t)
+	if t.Container != nil {
+		c := *t.Container
+		c.PortMappings, t.Container = slices.Clone(c.PortMappings), &c
+		for i := range c.PortMappings {
+			c.PortMappings[i].ServicePort = 0
+		}
+	}
+	if t.Pod != nil {
+		pod := *t.Pod
+		pod.Executor, pod.LegacySharedCgroups, t.Pod = Amounts{}, new(pod.SharesCgroups()), &pod
+		t.CPUs, t.Mem, t.Disk, t.GPUs = 0, 0, 0, 0 // these totals include the executor
+	}
+	return &t
 }
 
-// encoded: maps are written in order.
+// encoded is deterministic, because encoding/json sorts map keys.
 func encoded(a *App) []byte {
 	b, err := json.Marshal(a)
 	if err != nil {
-		panic(err) // an App was read from JSON
+		panic(err) // an App was decoded from JSON
 	}
 	return b
 }

@@ -1,16 +1,19 @@
 package app
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
 )
 
-// Errors are what is wrong with a definition, by field.
+// ErrSyntax is returned for a body that is not a JSON object.
+var ErrSyntax = errors.New("invalid JSON")
+
+// Errors lists what is wrong with a definition, by field.
 type Errors []FieldError
 
-// FieldError is about one field, or all: its path is as /container/docker/image, or /.
+// FieldError describes an invalid field. Path has Marathon's format, as in "/container/volumes(0)/mode"; "/" is the
+// whole definition.
 type FieldError struct {
 	Path   string   `json:"path"`
 	Errors []string `json:"errors"`
@@ -24,48 +27,59 @@ func (e Errors) Error() string {
 	return strings.Join(all, "; ")
 }
 
-// add notes what is wrong with a field.
-func (e *Errors) add(path, format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
-	for i, f := range *e {
-		if f.Path == path {
-			(*e)[i].Errors = append(f.Errors, text)
-			return
+// maxErrors limits the size of the response to a large, invalid definition.
+const maxErrors = 100
+
+type violation struct{ path, message string }
+
+// violations collects the broken rules of a definition.
+type violations []violation
+
+func (v *violations) add(path, format string, args ...any) {
+	*v = append(*v, violation{path, fmt.Sprintf(format, args...)})
+}
+
+// without returns the violations that are not in other.
+func (v violations) without(other violations) (out violations) {
+	known := map[violation]bool{}
+	for _, x := range other {
+		known[x] = true
+	}
+	for _, x := range v {
+		if !known[x] {
+			out = append(out, x)
 		}
 	}
-	*e = append(*e, FieldError{path, []string{text}})
+	return out
 }
 
-// or returns nil if nothing is wrong.
-func (e Errors) or() error {
-	if len(e) == 0 {
+// err returns the violations as Errors, or nil if there are none.
+func (v violations) err() error {
+	if len(v) == 0 {
 		return nil
 	}
-	return e
-}
-
-// ErrSyntax marks what is no JSON object.
-var ErrSyntax = errors.New("invalid JSON")
-
-// typeError names the field of a value that has the wrong type.
-func typeError(err error) error {
-	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
-	if !ok {
-		return Errors{{"/", []string{err.Error()}}}
+	var errs Errors
+	index := map[string]int{}
+	for _, x := range v[:min(len(v), maxErrors)] {
+		if _, seen := index[x.path]; !seen {
+			index[x.path], errs = len(errs), append(errs, FieldError{Path: x.path})
+		}
+		e := &errs[index[x.path]]
+		e.Errors = append(e.Errors, x.message)
 	}
-	return Errors{{"/" + strings.ReplaceAll(wrong.Field, ".", "/"), []string{fmt.Sprintf("expecting %s, not %s", kindOf(wrong), wrong.Value)}}}
+	return errs
 }
 
-func kindOf(err *json.UnmarshalTypeError) string {
-	switch kind := err.Type.Kind().String(); {
-	case strings.HasPrefix(kind, "float"), strings.HasPrefix(kind, "int"):
-		return "a number"
-	case kind == "bool":
-		return "true or false"
-	case kind == "slice":
-		return "an array"
-	case kind == "string":
-		return "a text"
+// maxShown is the number of characters of a user's key or value that messages repeat.
+const maxShown = 80
+
+// quote quotes a user's value for a message, shortened if it is long.
+func quote(s string) string {
+	if len(s) > maxShown {
+		return fmt.Sprintf("%.*q...", maxShown, s)
 	}
-	return "an object"
+	return fmt.Sprintf("%q", s)
 }
+
+// item returns the path of an array element.
+func item(path string, i int) string { return fmt.Sprintf("%s(%d)", path, i) }

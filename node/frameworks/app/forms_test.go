@@ -10,24 +10,15 @@ import (
 
 var rewrite = flag.Bool("update", false, "rewrite the outcomes in testdata")
 
-// read is what a definition becomes: its normal form, or what is wrong with it.
+// read returns the normal form of a definition, or its errors.
 func read(text string) string {
-	var form any
-	var raw map[string]any
-	if json.Unmarshal([]byte(text), &raw) == nil && IsPod(raw) {
-		a, err := ParsePod([]byte(text))
-		if err != nil {
-			return err.Error()
-		}
+	a, err := define(text)
+	if err != nil {
+		return err.Error()
+	}
+	var form any = a
+	if a.Pod != nil {
 		form = a.PodForm()
-	} else {
-		f, err := Parse([]byte(text))
-		if err != nil {
-			return err.Error()
-		}
-		if form, err = f.New(); err != nil {
-			return err.Error()
-		}
 	}
 	out, err := json.Marshal(form)
 	if err != nil {
@@ -36,7 +27,7 @@ func read(text string) string {
 	return string(out)
 }
 
-// TestForms reads the definitions of testdata/forms.txt, lines that start with ">"; what becomes of each stands below it.
+// TestForms parses the lines of testdata/forms.txt that start with ">" and compares each result with the next line.
 func TestForms(t *testing.T) {
 	const file = "testdata/forms.txt"
 	text, err := os.ReadFile(file)
@@ -61,34 +52,7 @@ func TestForms(t *testing.T) {
 	}
 }
 
-func TestWhatNeedsNewInstances(t *testing.T) {
-	f, err := Parse([]byte(`{"id":"a","cmd":"x","labels":{"a":"b"}}`))
-	if err != nil {
-		t.Fatal(err)
-	}
-	a, err := f.New()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for change, same := range map[string]bool{
-		`{"instances":5}`: true, `{"labels":{"c":"d"}}`: true, `{"constraints":[["hostname","UNIQUE"]]}`: true, `{"backoffSeconds":9}`: true, `{}`: true,
-		`{"cmd":"y"}`: false, `{"args":["x"]}`: false, `{"env":{"A":1}}`: false, `{"mem":5}`: false, `{"healthChecks":[{}]}`: false,
-	} {
-		f, err := Parse([]byte(change))
-		if err != nil {
-			t.Fatal(err)
-		}
-		b, err := f.Merge(a)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if a.Same(b) != same || a.Equal(b) != (change == "{}") {
-			t.Errorf("%s: same %v, equal %v", change, a.Same(b), a.Equal(b))
-		}
-	}
-}
-
-// What was answered can be sent again and is the same.
+// FuzzParse checks that parsing a response again does not change it.
 func FuzzParse(f *testing.F) {
 	text, err := os.ReadFile("testdata/forms.txt")
 	if err != nil {

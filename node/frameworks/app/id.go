@@ -2,6 +2,7 @@ package app
 
 import (
 	"fmt"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,6 +30,14 @@ var idSegment = regexp.MustCompile(`^([a-z0-9]([a-z0-9-]*[a-z0-9])?\.)*[a-z0-9](
 
 // reservedSegments name the sub-resources of /v2/apps/ID.
 var reservedSegments = []string{"restart", "tasks", "versions"}
+
+// Path resolves an ID against a group, which must end with a slash. "." and ".." mean the same as in file paths.
+func Path(id, group string) string {
+	if !strings.HasPrefix(id, "/") {
+		id = group + id
+	}
+	return path.Clean("/" + id)
+}
 
 // CheckID returns the reason why an absolute service ID is invalid, or "" if it is valid.
 func CheckID(id string) string { return checkID(id, MaxIDLength, MaxDepth) }
@@ -66,14 +75,14 @@ func checkID(id string, maxLength, maxDepth int) string {
 }
 
 // validateID checks the service's ID and the length of every ID derived from it.
-func (a *App) validateID(e *Errors) {
+func (a *App) validateID(v *violations) {
 	if reason := CheckID(a.ID); reason != "" {
-		e.add("/id", "%s", reason)
+		v.add("/id", "%s", reason)
 		return
 	}
-	fits := func(path, kind string, extra int) {
+	fits := func(field, kind string, extra int) {
 		if n := len(a.ID) - len("/") + extra; n > maxDerivedID {
-			e.add(path, "%s IDs would have %d characters; the limit is %d: use a shorter name or service ID",
+			v.add(field, "%s IDs would have %d characters; the limit is %d: use a shorter name or service ID",
 				kind, n, maxDerivedID)
 		}
 	}
@@ -81,9 +90,9 @@ func (a *App) validateID(e *Errors) {
 		fits("/id", "executor", len("marathon-")+instanceOverhead+len("_app"))
 	}
 	if a.Container != nil {
-		for i, v := range a.Container.Volumes {
-			if v.Persistent != nil {
-				fits(fmt.Sprintf("/container/volumes(%d)/containerPath", i), "volume", volumeOverhead+len(v.ContainerPath))
+		for i, volume := range a.Container.Volumes {
+			if volume.Persistent != nil {
+				fits(item("/container/volumes", i)+"/containerPath", "volume", volumeOverhead+len(volume.ContainerPath))
 			}
 		}
 	}
@@ -91,11 +100,11 @@ func (a *App) validateID(e *Errors) {
 		return
 	}
 	for i, c := range a.Pod.Containers {
-		fits(fmt.Sprintf("/containers(%d)/name", i), "task", instanceOverhead+len(c.Name))
+		fits(item("/containers", i)+"/name", "task", instanceOverhead+len(c.Name))
 	}
-	for i, v := range a.Pod.Volumes {
-		if v.Persistent != nil {
-			fits(fmt.Sprintf("/volumes(%d)/name", i), "volume", volumeOverhead+len("volumes/")+len(v.Name))
+	for i, volume := range a.Pod.Volumes {
+		if volume.Persistent != nil {
+			fits(item("/volumes", i)+"/name", "volume", volumeOverhead+len("volumes/")+len(volume.Name))
 		}
 	}
 }

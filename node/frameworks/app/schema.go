@@ -21,6 +21,8 @@ const (
 	jsonNumber = jsonInteger | jsonFraction
 	jsonScalar = jsonString | jsonNumber | jsonBool
 	jsonAny    = jsonScalar | jsonArray | jsonObject
+
+	variableTypes = jsonScalar | jsonObject // of a Variable
 )
 
 // A schema describes a JSON value in a definition. Schemas are derived from the Go types, so a new struct field is
@@ -105,7 +107,7 @@ func schemaOf(t reflect.Type) *schema {
 	case reflect.TypeFor[json.RawMessage](), reflect.TypeFor[any]():
 		return &schema{types: jsonAny}
 	case reflect.TypeFor[Variable]():
-		return &schema{types: jsonScalar | jsonObject, fields: map[string]*schema{"secret": {types: jsonString}}}
+		return &schema{types: variableTypes, fields: map[string]*schema{"secret": {types: jsonString}}}
 	case reflect.TypeFor[Constraint]():
 		return &schema{types: jsonArray, elem: &schema{types: jsonScalar}}
 	case reflect.TypeFor[Limit]():

@@ -106,9 +106,6 @@ func (f *unknownFinder) value(v any, s, root *schema, keys []string) {
 
 var plainKey = regexp.MustCompile(`^[\w$/-]+$`)
 
-// maxShown is the number of characters of a user's key or value that messages repeat.
-const maxShown = 80
-
 // displayKey makes a key safe to print in a terminal or an HTTP header.
 func displayKey(key string) string {
 	if len(key) <= maxShown && plainKey.MatchString(key) {

@@ -1,340 +1,217 @@
 package app
 
 import (
-	"fmt"
-	"math"
-	"regexp"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
+
+	"muster/offers/resource"
 )
 
-const maxPort = 65535
+// Limits of a definition. They are far above real use, and keep arithmetic from overflowing and tasks small.
+const (
+	// MaxInstances is the maximum number of instances of a service.
+	MaxInstances = 1_000_000
 
-func (a *App) validate() error {
-	var e Errors
-	a.validateID(&e)
-	a.validateRoles(&e)
-	if a.Pod == nil {
-		a.validateCommand(&e)
+	maxAmount      = 1e12 // of a resource; the master's limit
+	minAmount      = 0.001
+	maxConstraints = 100
+	// maxArgument is the length limit of one argument or environment entry in Linux (MAX_ARG_STRLEN, less the NUL).
+	maxArgument = 128<<10 - 1
+)
+
+// podPaths maps the paths of an app's fields to the paths of the same fields in a pod.
+var podPaths = map[string]string{
+	"/instances":             "/scaling/instances",
+	"/env":                   "/environment",
+	"/backoffSeconds":        "/scheduling/backoff/backoff",
+	"/backoffFactor":         "/scheduling/backoff/backoffFactor",
+	"/maxLaunchDelaySeconds": "/scheduling/backoff/maxLaunchDelay",
+	"/upgradeStrategy":       "/scheduling/upgrade",
+	"/unreachableStrategy":   "/scheduling/unreachableStrategy",
+	"/constraints":           "/scheduling/placement/constraints",
+	"/acceptedResourceRoles": "/scheduling/placement/acceptedResourceRoles",
+}
+
+// fieldPath returns where the user wrote a field that apps and pods have in common.
+func (a *App) fieldPath(appPath string) string {
+	if a.Pod != nil {
+		return podPaths[appPath]
 	}
-	a.validateAmounts(&e)
-	a.validateNetworks(&e)
-	for i, c := range a.Constraints {
-		if wrong := c.check(); wrong != "" {
-			e.add(fmt.Sprintf("/constraints(%d)", i), "%s", wrong)
+	return appPath
+}
+
+// validate checks a completed App whose field types and enum values are already checked. Merge also calls it on
+// stored definitions. Marathon: api/v2/validation/AppValidation.scala.
+func (a *App) validate() (v violations) {
+	a.validateID(&v)
+	a.validateRoles(&v)
+	a.validateInstances(&v)
+	a.validateStrategies(&v)
+	a.validateConstraints(&v)
+	a.validateNetworks(&v)
+	a.validateEnv(a.fieldPath("/env"), a.Env, &v)
+	v.argument("/user", a.User)
+	for _, name := range slices.Sorted(maps.Keys(a.Labels)) {
+		v.noNUL("/labels/"+displayKey(name), a.Labels[name]) // labels become environment variables
+	}
+	for _, name := range slices.Sorted(maps.Keys(a.Secrets)) {
+		v.required("/secrets/"+displayKey(name)+"/source", a.Secrets[name].Source)
+	}
+	for i, id := range a.Dependencies {
+		if reason := CheckID(id); reason != "" && id != "/" {
+			v.add(item("/dependencies", i), "%s", reason)
 		}
 	}
 	if a.Pod != nil {
-		a.Pod.validate(a, &e)
-		return e.or()
+		a.validatePod(&v)
+		return v
 	}
-	a.validatePorts(&e)
-	if a.Container != nil {
-		a.validateContainer(&e)
-	}
-	for i, h := range a.HealthChecks {
-		if wrong := a.checkHealth(h); wrong != "" {
-			e.add(fmt.Sprintf("/healthChecks(%d)", i), "%s", wrong)
-		}
-	}
-	a.validateReadiness(&e)
-	a.validateCheck(&e)
-	return e.or()
+	a.validateCommand(&v)
+	v.resources("", Amounts{a.CPUs, a.Mem, a.Disk, a.GPUs}, Amounts{CPUs: minAmount})
+	v.limits("/resourceLimits", a.ResourceLimits, Amounts{CPUs: a.CPUs, Mem: a.Mem})
+	v.fetch("/fetch", a.Fetch)
+	a.validatePorts(&v)
+	a.validateContainer(&v)
+	a.validateChecks(&v)
+	return v
 }
 
-func (a *App) validateCommand(e *Errors) {
-	image := a.Container != nil && a.Container.Docker != nil && a.Container.Docker.Image != ""
-	switch {
-	case a.Cmd != "" && len(a.Args) > 0:
-		e.add("/", "AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'.")
-	case a.Cmd == "" && len(a.Args) == 0 && !image:
-		e.add("/", "AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'.")
+// validateRoles applies the master's rules for role names. The scheduler subscribes with the roles of all services,
+// so the master would reject the whole subscription because of one invalid role.
+func (a *App) validateRoles(v *violations) {
+	if err := resource.ValidateRole(a.Role); err != nil {
+		v.add("/role", "%v", err)
 	}
-	for name, v := range a.Env {
-		if _, known := a.Secrets[v.Secret]; v.Secret != "" && !known {
-			e.add("/env/"+name, "secret %q is not in secrets", v.Secret)
+	path, accepted := a.fieldPath("/acceptedResourceRoles"), a.AcceptedResourceRoles
+	for i, role := range accepted {
+		if err := resource.ValidateRole(role); err != nil {
+			v.add(item(path, i), "%v", err)
 		}
 	}
-	a.validateExecutor(e)
-	for i, f := range a.Fetch {
-		if f.URI == "" || len(f.URI) > 1024 {
-			e.add(fmt.Sprintf("/fetch(%d)/uri", i), "must have 1 to 1024 characters")
-		}
+	if len(accepted) > 0 && !slices.Contains(accepted, "*") && !slices.Contains(accepted, a.Role) {
+		v.add(path, `must include "*" or the service's role, %s; no other resources are offered to it`, quote(a.Role))
 	}
 }
 
-func (a *App) validateExecutor(e *Errors) {
+func (a *App) validateInstances(v *violations) {
+	v.between(a.fieldPath("/instances"), float64(a.Instances), 0, MaxInstances)
+	if a.Instances <= 1 {
+		return
+	}
+	if a.Labels[singleInstanceLabel] == "true" {
+		v.add(a.fieldPath("/instances"), "got %d, but the label %s allows at most 1", a.Instances, singleInstanceLabel)
+	}
+	exclusive := func(volume Volume) bool {
+		x, err := volume.AsExternal()
+		return err == nil && x != nil && !x.Shared
+	}
+	if a.Container != nil && slices.ContainsFunc(a.Container.Volumes, exclusive) {
+		v.add("/instances", "got %d, but an external volume that is not shared allows at most 1", a.Instances)
+	}
+}
+
+func (a *App) validateStrategies(v *violations) {
+	v.seconds(a.fieldPath("/backoffSeconds"), a.BackoffSeconds)
+	v.seconds(a.fieldPath("/maxLaunchDelaySeconds"), a.MaxLaunchDelaySeconds)
+	minFactor := 1.0
+	if a.Pod != nil {
+		minFactor = 0 // as in Marathon
+	}
+	v.between(a.fieldPath("/backoffFactor"), a.BackoffFactor, minFactor, MaxSeconds)
+	v.seconds("/shutdownDelaySeconds", a.ShutdownDelay)
+	if a.KillGracePeriod != nil {
+		v.seconds("/taskKillGracePeriodSeconds", *a.KillGracePeriod)
+	}
+
+	path, upgrade := a.fieldPath("/upgradeStrategy"), a.UpgradeStrategy
+	v.between(path+"/minimumHealthCapacity", upgrade.MinimumHealthCapacity, 0, 1)
+	v.between(path+"/maximumOverCapacity", upgrade.MaximumOverCapacity, 0, 1)
+	if a.Resident() && upgrade.MaximumOverCapacity > 0 {
+		v.add(path+"/maximumOverCapacity", "got %v, expected 0: instances with persistent volumes are updated in place",
+			upgrade.MaximumOverCapacity)
+	}
+
+	path, unreachable := a.fieldPath("/unreachableStrategy"), a.UnreachableStrategy
+	v.seconds(path+"/inactiveAfterSeconds", unreachable.InactiveAfter)
+	v.seconds(path+"/expungeAfterSeconds", unreachable.ExpungeAfter)
+	if unreachable.InactiveAfter > unreachable.ExpungeAfter {
+		v.add(path, "inactiveAfterSeconds must not be greater than expungeAfterSeconds")
+	}
+	if a.Resident() && !unreachable.Disabled {
+		v.add(path, `must be "disabled" with persistent volumes: a replacement would start with an empty volume`)
+	}
+}
+
+func (a *App) validateConstraints(v *violations) {
+	path := a.fieldPath("/constraints")
+	if v.atMost(path, len(a.Constraints), maxConstraints) {
+		for i, c := range a.Constraints {
+			v.constraint(item(path, i), c)
+		}
+	}
+}
+
+func (v *violations) constraint(path string, c Constraint) {
+	if len(c) < 2 || len(c) > 3 || c[0] == "" {
+		v.add(path, "expected [field, operator] or [field, operator, value]")
+		return
+	}
+	switch operator, hasValue := c[1], len(c) == 3; operator {
+	case "CLUSTER":
+	case "UNIQUE":
+		if hasValue {
+			v.add(path, "UNIQUE takes no value")
+		}
+	case "GROUP_BY", "MAX_PER":
+		if n, err := strconv.Atoi(c.Value()); (hasValue || operator == "MAX_PER") && (err != nil || n < 1) {
+			v.add(path, "%s takes a whole number above 0, got %s", operator, quote(c.Value()))
+		}
+	case "IS", "LIKE", "UNLIKE":
+		if !hasValue {
+			v.add(path, "%s requires a value", operator)
+		} else if operator != "IS" {
+			if _, err := CompilePattern(c.Value()); err != nil {
+				v.add(path, "%v", err)
+			}
+		}
+	default:
+		v.add(path, "got the operator %s, expected UNIQUE, CLUSTER, GROUP_BY, MAX_PER, IS, LIKE or UNLIKE", quote(operator))
+	}
+}
+
+func (a *App) validateCommand(v *violations) {
+	hasCmd, hasArgs := a.Cmd != "", len(a.Args) > 0
+	if hasCmd && hasArgs || !hasCmd && !hasArgs && a.Image() == "" {
+		v.add("/", "AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'.") // Marathon's text
+	}
+	v.argument("/cmd", a.Cmd)
+	v.arguments("/args", a.Args, a.Image() == "")
 	if !a.Custom() {
 		return
 	}
 	if strings.HasPrefix(a.Executor, "//") || strings.ContainsAny(a.Executor, "'\x00") {
-		e.add("/executor", "%q is neither \"//cmd\" nor the path of an executor", a.Executor)
+		v.add("/executor", `got %s, expected "//cmd" or the path of an executor`, quote(a.Executor))
 	}
-	if len(a.HealthChecks)+len(a.ReadinessChecks)+len(a.Check) > 0 {
-		e.add("/executor", "a custom executor checks its tasks itself: healthChecks, readinessChecks and check are for others")
-	}
-	if r := a.ExecutorResources; r.CPUs < 0.01 || r.Mem < 32 || r.Disk < 0 || r.GPUs != 0 {
-		e.add("/executorResources", "must have cpus of 0.01 and mem of 32 or more, and no gpus")
+	v.executorResources(*a.ExecutorResources, 0)
+}
+
+func (a *App) validateEnv(path string, env map[string]Variable, v *violations) {
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		at := path + "/" + displayKey(name)
+		if name == "" || strings.ContainsAny(name, "=\x00") {
+			v.add(at, `the name of a variable must not be empty or contain "=" or NUL`)
+		}
+		if secret := env[name].Secret; secret != "" {
+			a.validateSecretName(at, secret, v)
+		}
+		v.argument(at, name+"="+env[name].Value)
 	}
 }
 
-func (a *App) validateAmounts(e *Errors) {
-	for _, n := range []struct {
-		path       string
-		value, min float64
-	}{
-		{"/cpus", a.CPUs, 0.001}, {"/mem", a.Mem, 0}, {"/disk", a.Disk, 0}, {"/gpus", a.GPUs, 0},
-		{"/instances", float64(a.Instances), 0}, {"/backoffSeconds", a.BackoffSeconds, 0}, {"/backoffFactor", a.BackoffFactor, 1},
-		{"/maxLaunchDelaySeconds", a.MaxLaunchDelaySeconds, 0}, {"/shutdownDelaySeconds", a.ShutdownDelay, 0},
-	} {
-		if n.value < n.min || math.IsInf(n.value, 0) {
-			e.add(n.path, "got %v, expected %v or more", n.value, n.min)
-		}
+func (a *App) validateSecretName(path, name string, v *violations) {
+	if _, ok := a.Secrets[name]; !ok {
+		v.add(path, "secret %s is not defined in secrets", quote(name))
 	}
-	if !whole(a.GPUs) {
-		e.add("/gpus", "must be a whole number")
-	}
-	for path, share := range map[string]float64{
-		"/upgradeStrategy/minimumHealthCapacity": a.UpgradeStrategy.MinimumHealthCapacity,
-		"/upgradeStrategy/maximumOverCapacity":   a.UpgradeStrategy.MaximumOverCapacity,
-	} {
-		if share < 0 || share > 1 {
-			e.add(path, "got %v, expected between 0.0 and 1.0", share)
-		}
-	}
-	if l := a.ResourceLimits; l != nil {
-		if l.CPUs != nil && *l.CPUs != Unlimited && float64(*l.CPUs) < a.CPUs {
-			e.add("/resourceLimits/cpus", "must not be less than cpus")
-		}
-		if l.Mem != nil && *l.Mem != Unlimited && float64(*l.Mem) < a.Mem {
-			e.add("/resourceLimits/mem", "must not be less than mem")
-		}
-	}
-	if a.KillSelection != YoungestFirst && a.KillSelection != OldestFirst {
-		e.add("/killSelection", "%q is neither %s nor %s", a.KillSelection, YoungestFirst, OldestFirst)
-	}
-	if a.Labels["MARATHON_SINGLE_INSTANCE_APP"] == "true" && a.Instances > 1 {
-		e.add("/instances", "a single instance app has at most one")
-	}
-	if u := a.UnreachableStrategy; u.InactiveAfter > u.ExpungeAfter {
-		e.add("/unreachableStrategy", "inactiveAfterSeconds must not be more than expungeAfterSeconds")
-	}
-}
-
-func (a *App) validateNetworks(e *Errors) {
-	for i, n := range a.Networks {
-		switch n.Mode {
-		case HostNetwork, BridgeNetwork, ContainerNetwork:
-		default:
-			e.add(fmt.Sprintf("/networks(%d)/mode", i), "%q is none of host, container/bridge, container", n.Mode)
-		}
-		if n.Mode != ContainerNetwork && len(a.Networks) > 1 {
-			e.add("/networks", "a %s network must be the only one", n.Mode)
-		}
-		if n.Mode == ContainerNetwork && n.Name == "" {
-			e.add(fmt.Sprintf("/networks(%d)/name", i), "must be set: there is no default network")
-		}
-	}
-}
-
-func (a *App) validatePorts(e *Errors) {
-	names, numbers := map[string]bool{}, map[int]bool{}
-	check := func(path, name, protocol string, number int) {
-		if number < 0 || number > maxPort {
-			e.add(path, "port %d is not between 0 and %d", number, maxPort)
-		}
-		for p := range strings.SplitSeq(protocol, ",") {
-			if p != "tcp" && p != "udp" {
-				e.add(path, "protocol %q is none of tcp, udp, and \"udp,tcp\"", protocol)
-			}
-		}
-		if name != "" && names[name] {
-			e.add(path, "name %q is not unique", name)
-		}
-		names[name] = true
-	}
-	for i, p := range a.PortDefinitions {
-		path := fmt.Sprintf("/portDefinitions(%d)", i)
-		check(path, p.Name, p.Protocol, p.Port)
-		if p.Port != 0 && numbers[p.Port] {
-			e.add(path, "port %d is not unique", p.Port)
-		}
-		numbers[p.Port] = true
-	}
-	if a.Container == nil {
-		return
-	}
-	if a.Mode() == HostNetwork && len(a.Container.PortMappings) > 0 {
-		e.add("/container/portMappings", "must be empty in the host's network: use portDefinitions, or the network container/bridge")
-	}
-	for i, p := range a.Container.PortMappings {
-		check(fmt.Sprintf("/container/portMappings(%d)", i), p.Name, p.Protocol, p.ContainerPort)
-		if p.HostPort != nil && (*p.HostPort < 0 || *p.HostPort > maxPort) {
-			e.add(fmt.Sprintf("/container/portMappings(%d)/hostPort", i), "port %d is not between 0 and %d", *p.HostPort, maxPort)
-		}
-	}
-}
-
-func (a *App) validateContainer(e *Errors) {
-	c := a.Container
-	if c.Type != DockerContainer && c.Type != MesosContainer {
-		e.add("/container/type", "%q is neither DOCKER nor MESOS", c.Type)
-	}
-	if c.Type == DockerContainer && (c.Docker == nil || c.Docker.Image == "") {
-		e.add("/container/docker/image", "must not be empty")
-	}
-	if c.Type == DockerContainer && a.GPUs > 0 {
-		e.add("/gpus", "are not for DOCKER containers: use the type MESOS")
-	}
-	for i, v := range c.Volumes {
-		path := fmt.Sprintf("/container/volumes(%d)", i)
-		if v.ContainerPath == "" {
-			e.add(path+"/containerPath", "must not be empty")
-		}
-		if v.Secret != "" {
-			if _, known := a.Secrets[v.Secret]; !known {
-				e.add(path+"/secret", "%q is not in secrets", v.Secret)
-			}
-		} else if v.Mode != "RW" && v.Mode != "RO" {
-			e.add(path+"/mode", "%q is neither RW nor RO", v.Mode)
-		}
-		a.validateExternal(e, path+"/external", v)
-		if v.Persistent != nil {
-			v.Persistent.validate(e, path+"/persistent")
-		}
-	}
-	if l, err := c.Linux(); err != nil {
-		e.add("/container/linuxInfo", "%v", err)
-	} else if l != nil && c.Type == DockerContainer {
-		e.add("/container/linuxInfo", "is not for DOCKER containers: use the type MESOS")
-	} else if l != nil && l.IPC != nil && l.IPC.Mode != "PRIVATE" && l.IPC.Mode != "SHARE_PARENT" {
-		e.add("/container/linuxInfo/ipcInfo/mode", "%q is neither PRIVATE nor SHARE_PARENT", l.IPC.Mode)
-	}
-}
-
-// validateExternal refuses drivers that are not there: the nodes have Docker's own, local, which keeps volumes where they
-// are made, and tmpfs.
-func (a *App) validateExternal(e *Errors, path string, v Volume) {
-	x, err := v.AsExternal()
-	if err != nil {
-		e.add(path, "%v", err)
-		return
-	}
-	if x == nil {
-		return
-	}
-	if x.Provider != "dvdi" {
-		e.add(path+"/provider", "%q is not supported: only dvdi, with Docker's drivers local and tmpfs", x.Provider)
-	}
-	if x.Name == "" {
-		e.add(path+"/name", "must not be empty")
-	}
-	driver, options := x.Driver()
-	if driver != "local" && driver != "tmpfs" {
-		e.add(path+"/options/dvdi~1driver", "%q is not supported: nodes have Docker's drivers local and tmpfs; a persistent volume keeps data, too", driver)
-	} else if driver == "local" && len(options) > 0 && options["type"] != "tmpfs" {
-		e.add(path+"/options", "the driver local has no options but type=tmpfs")
-	}
-	if a.Instances > 1 && !x.Shared {
-		e.add("/instances", "an external volume that is not shared is for one instance at most")
-	}
-}
-
-func (p *Persistent) validate(e *Errors, path string) {
-	if p.Size <= 0 {
-		e.add(path+"/size", "must be more than 0")
-	}
-	if p.Type != "" && p.Type != "root" && p.Type != "path" && p.Type != "mount" {
-		e.add(path+"/type", "%q is none of root, path, mount", p.Type)
-	}
-	if p.MaxSize != 0 && (p.Type != "mount" || p.MaxSize < p.Size) {
-		e.add(path+"/maxSize", "is for the type mount, and not less than size")
-	}
-	for i, c := range p.Constraints {
-		if c.check() != "" || c[0] != "path" || c[1] != "LIKE" && c[1] != "UNLIKE" {
-			e.add(fmt.Sprintf("%s/constraints(%d)", path, i), "expecting [\"path\", \"LIKE\" or \"UNLIKE\", regular expression]")
-		}
-	}
-	if p.ProfileName != "" {
-		e.add(path+"/profileName", "is not supported: there are no storage profiles")
-	}
-}
-
-var operators = []string{"UNIQUE", "CLUSTER", "GROUP_BY", "MAX_PER", "IS", "LIKE", "UNLIKE"}
-
-func (c Constraint) check() string {
-	if len(c) < 2 || len(c) > 3 || c[0] == "" {
-		return "expecting [field, operator, value]"
-	}
-	n, number := strconv.Atoi(c.Value())
-	switch c[1] {
-	case "UNIQUE":
-		if len(c) == 3 {
-			return "UNIQUE has no value"
-		}
-	case "CLUSTER":
-	case "GROUP_BY":
-		if len(c) == 3 && (number != nil || n < 1) {
-			return "GROUP_BY wants a number above 0"
-		}
-	case "MAX_PER":
-		if number != nil || n < 1 {
-			return "MAX_PER wants a number above 0"
-		}
-	case "IS", "LIKE", "UNLIKE":
-		if len(c) != 3 {
-			return c[1] + " wants a value"
-		}
-		if _, err := regexp.Compile(c.Value()); err != nil && c[1] != "IS" {
-			return err.Error()
-		}
-	default:
-		return fmt.Sprintf("%q is none of %s", c[1], strings.Join(operators, ", "))
-	}
-	return ""
-}
-
-func (a *App) checkHealth(h HealthCheck) string {
-	switch h.Protocol {
-	case "COMMAND":
-		if h.Command == nil || h.Command.Value == "" {
-			return "COMMAND wants a command"
-		}
-	case "HTTP", "HTTPS", "TCP", "MESOS_HTTP", "MESOS_HTTPS", "MESOS_TCP":
-		if h.Port == nil && (*h.PortIndex < 0 || *h.PortIndex >= a.Ports()) {
-			return fmt.Sprintf("portIndex %d is not that of one of the %d ports", *h.PortIndex, a.Ports())
-		}
-	default:
-		return fmt.Sprintf("protocol %q is unknown", h.Protocol)
-	}
-	if h.Interval <= 0 || h.Timeout < 0 || h.GracePeriod < 0 || h.MaxFailures < 0 || h.Delay < 0 {
-		return "times must not be negative, and the interval more than 0"
-	}
-	return ""
-}
-
-func (a *App) validateReadiness(e *Errors) {
-	if len(a.ReadinessChecks) > 1 {
-		e.add("/readinessChecks", "must not hold more than one")
-	}
-	for i, r := range a.ReadinessChecks {
-		path := fmt.Sprintf("/readinessChecks(%d)", i)
-		if !a.namesPort(r.PortName) {
-			e.add(path+"/portName", "no port is called %q", r.PortName)
-		}
-		if r.Protocol != "HTTP" {
-			e.add(path+"/protocol", "%q is not supported: only HTTP", r.Protocol)
-		}
-		if r.Interval <= 0 || r.Timeout <= 0 {
-			e.add(path, "intervalSeconds and timeoutSeconds must be more than 0")
-		}
-	}
-}
-
-func (a *App) namesPort(name string) bool {
-	if a.Mode() == HostNetwork {
-		return slices.ContainsFunc(a.PortDefinitions, func(p Port) bool { return p.Name == name })
-	}
-	return slices.ContainsFunc(a.Container.PortMappings, func(p PortMapping) bool { return p.Name == name })
 }

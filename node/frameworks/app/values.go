@@ -4,15 +4,27 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
+	"time"
 )
 
-// Variable is one of the environment: a text, or the secret that has it.
+// MaxSeconds is the limit for every number of seconds in a definition, about 68 years. It is Marathon's limit, and
+// the sum of four such durations still fits into a time.Duration.
+const MaxSeconds = math.MaxInt32
+
+// Duration converts seconds to a duration between 0 and MaxSeconds. Definitions stored by earlier releases may have
+// values outside that range.
+func Duration(seconds float64) time.Duration {
+	return time.Duration(min(max(seconds, 0), MaxSeconds) * float64(time.Second))
+}
+
+// Variable is the value of an environment variable: a string or the name of a secret.
 type Variable struct {
 	Value  string
 	Secret string
 }
 
-// MarshalJSON writes a text as it is.
+// MarshalJSON writes a string or {"secret": NAME}.
 func (v Variable) MarshalJSON() ([]byte, error) {
 	if v.Secret != "" {
 		return json.Marshal(map[string]string{"secret": v.Secret})
@@ -20,23 +32,23 @@ func (v Variable) MarshalJSON() ([]byte, error) {
 	return json.Marshal(v.Value)
 }
 
-// UnmarshalJSON takes numbers and booleans for texts, as people write them.
+// UnmarshalJSON also accepts numbers and booleans, and keeps their text.
 func (v *Variable) UnmarshalJSON(b []byte) error {
 	if len(b) > 0 && b[0] == '{' {
 		var s struct{ Secret string }
 		if err := json.Unmarshal(b, &s); err != nil || s.Secret == "" {
-			return errors.New(`expecting a text or {"secret": NAME}`)
+			return errors.New(`expected a string or {"secret": NAME}`)
 		}
 		v.Secret = s.Secret
 		return nil
 	}
-	return text(b, &v.Value)
+	return scalarText(b, &v.Value)
 }
 
-// text reads a string, number or boolean.
-func text(b []byte, into *string) error {
+// scalarText decodes a string, or the text of a number or boolean.
+func scalarText(b []byte, into *string) error {
 	if len(b) == 0 || b[0] == '{' || b[0] == '[' {
-		return fmt.Errorf("expecting a text, not %.40s", b)
+		return fmt.Errorf("expected a string, got %.40s", b)
 	}
 	if b[0] != '"' {
 		*into = string(b)
@@ -45,25 +57,25 @@ func text(b []byte, into *string) error {
 	return json.Unmarshal(b, into)
 }
 
-// Constraint is a field, an operator, and mostly a value.
+// Constraint is a field, an operator, and for most operators a value.
 type Constraint []string
 
-// UnmarshalJSON takes numbers for texts.
+// UnmarshalJSON also accepts numbers as values.
 func (c *Constraint) UnmarshalJSON(b []byte) error {
 	var parts []json.RawMessage
 	if err := json.Unmarshal(b, &parts); err != nil {
-		return errors.New("expecting [field, operator, value]")
+		return errors.New("expected [field, operator, value]")
 	}
 	*c = make(Constraint, len(parts))
 	for i, p := range parts {
-		if err := text(p, &(*c)[i]); err != nil {
+		if err := scalarText(p, &(*c)[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// Value is that of the constraint, "" if it has none.
+// Value returns the constraint's value, or "" if it has none.
 func (c Constraint) Value() string {
 	if len(c) < 3 {
 		return ""
@@ -71,13 +83,13 @@ func (c Constraint) Value() string {
 	return c[2]
 }
 
-// Limit of a resource.
+// Limit is the limit of a resource, or Unlimited.
 type Limit float64
 
-// Unlimited is no limit at all.
+// Unlimited is written as "unlimited".
 const Unlimited Limit = -1
 
-// MarshalJSON writes "unlimited" for none.
+// MarshalJSON writes a number or "unlimited".
 func (l Limit) MarshalJSON() ([]byte, error) {
 	if l == Unlimited {
 		return []byte(`"unlimited"`), nil
@@ -94,15 +106,14 @@ func (l *Limit) UnmarshalJSON(b []byte) error {
 	return json.Unmarshal(b, (*float64)(l))
 }
 
-// Unreachable says when an instance whose node is silent is replaced, and when it is
-// forgotten.
+// Unreachable sets when an instance on an unreachable node is replaced, and when its record is deleted.
 type Unreachable struct {
 	InactiveAfter float64 `json:"inactiveAfterSeconds"`
 	ExpungeAfter  float64 `json:"expungeAfterSeconds"`
-	Disabled      bool    `json:"-"` // it is waited for
+	Disabled      bool    `json:"-"` // wait for the node indefinitely
 }
 
-// MarshalJSON writes "disabled" where instances are waited for.
+// MarshalJSON writes both times or "disabled".
 func (u Unreachable) MarshalJSON() ([]byte, error) {
 	if u.Disabled {
 		return []byte(`"disabled"`), nil
@@ -122,7 +133,7 @@ func (u *Unreachable) UnmarshalJSON(b []byte) error {
 	return json.Unmarshal(b, (*plain)(u))
 }
 
-// What is left out has its default: the fields are set before they are read.
+// The following methods set the defaults of a type before decoding it.
 
 // UnmarshalJSON reads a health check.
 func (h *HealthCheck) UnmarshalJSON(b []byte) error {
@@ -134,11 +145,13 @@ func (h *HealthCheck) UnmarshalJSON(b []byte) error {
 // UnmarshalJSON reads a readiness check.
 func (r *ReadinessCheck) UnmarshalJSON(b []byte) error {
 	type plain ReadinessCheck
-	*r = ReadinessCheck{Name: "readinessCheck", Protocol: "HTTP", Path: "/", PortName: "http-api", Interval: 30, Timeout: 10, Statuses: []int{200}}
+	*r = ReadinessCheck{
+		Name: "readinessCheck", Protocol: "HTTP", Path: "/", PortName: "http-api", Interval: 30, Timeout: 10,
+	}
 	return json.Unmarshal(b, (*plain)(r))
 }
 
-// UnmarshalJSON reads a file to be fetched.
+// UnmarshalJSON reads a file to fetch.
 func (f *Fetch) UnmarshalJSON(b []byte) error {
 	type plain Fetch
 	*f = Fetch{Extract: true}
@@ -157,4 +170,11 @@ func (p *PortMapping) UnmarshalJSON(b []byte) error {
 	type plain PortMapping
 	*p = PortMapping{Protocol: "tcp"}
 	return json.Unmarshal(b, (*plain)(p))
+}
+
+// UnmarshalJSON reads a network.
+func (n *Network) UnmarshalJSON(b []byte) error {
+	type plain Network
+	*n = Network{Mode: ContainerNetwork}
+	return json.Unmarshal(b, (*plain)(n))
 }

@@ -1,0 +1,191 @@
+package app
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+)
+
+const (
+	defaultCPUs = 1
+	defaultMem  = 128
+	// residentRole is the default role of services with persistent volumes. Nothing can be reserved for "*".
+	residentRole = "services"
+	// singleInstanceLabel marks an app that must never run twice, not even during an update.
+	singleInstanceLabel = "MARATHON_SINGLE_INSTANCE_APP"
+)
+
+var defaultExecutorResources = Amounts{CPUs: 0.1, Mem: 32, Disk: 10}
+
+// defaultApp returns the values of fields that a definition omits. An instance that has data on its node is
+// updated in place, and is not replaced while the node is unreachable.
+func defaultApp(hasData bool) *App {
+	a := &App{
+		Instances: 1, CPUs: defaultCPUs, Mem: defaultMem,
+		BackoffSeconds: 1, BackoffFactor: 1.15, MaxLaunchDelaySeconds: 300,
+		KillSelection: YoungestFirst, UpgradeStrategy: UpgradeStrategy{1, 1},
+	}
+	if hasData {
+		a.UpgradeStrategy, a.UnreachableStrategy = UpgradeStrategy{0.5, 0}, Unreachable{Disabled: true}
+	}
+	return a
+}
+
+// complete fills in the defaults that depend on other fields. It is idempotent. Merge also applies it to definitions
+// of earlier releases, where it must not cause a difference that Same notices, or scaling would restart them.
+func (a *App) complete() {
+	a.ID = Path(a.ID, "/")
+	a.completeDependencies()
+	a.completeRole()
+	upperCaseOperators(a.Constraints)
+	if a.Labels == nil {
+		a.Labels = map[string]string{}
+	}
+	if len(a.Networks) == 0 {
+		a.Networks = []Network{{Mode: HostNetwork}}
+	}
+	if a.Pod != nil {
+		a.completePod()
+		return
+	}
+	a.completePorts()
+	a.completeContainer()
+	a.completeChecks()
+	if a.namesExecutor() && a.ExecutorResources == nil {
+		a.ExecutorResources = new(defaultExecutorResources)
+	}
+	if a.Labels[singleInstanceLabel] == "true" {
+		a.UpgradeStrategy = UpgradeStrategy{}
+	}
+}
+
+// completeRole infers the role from acceptedResourceRoles. Definitions for Marathon before 1.9 have no role, and name
+// one such as slave_public only there.
+func (a *App) completeRole() {
+	if a.Role != "" && a.Role != "*" {
+		return
+	}
+	a.Role, a.unresolved.role = "*", true
+	if i := slices.IndexFunc(a.AcceptedResourceRoles, func(r string) bool { return r != "*" }); i >= 0 {
+		a.Role = a.AcceptedResourceRoles[i]
+	} else if a.Resident() {
+		a.Role = residentRole
+	}
+}
+
+func upperCaseOperators(constraints []Constraint) {
+	for _, c := range constraints {
+		if len(c) > 1 {
+			c[1] = strings.ToUpper(c[1])
+		}
+	}
+}
+
+func (a *App) completeContainer() {
+	c := a.Container
+	if c == nil {
+		return
+	}
+	if c.Type == "" {
+		if c.Type = DockerContainer; c.Docker == nil {
+			c.Type = MesosContainer
+		}
+	}
+	if c.Volumes == nil {
+		c.Volumes = []Volume{}
+	}
+	for i, v := range c.Volumes {
+		if v.Mode == "" && v.Secret == "" {
+			c.Volumes[i].Mode = "RW"
+		}
+		if v.Persistent != nil {
+			upperCaseOperators(v.Persistent.Constraints)
+		}
+	}
+	if c.Docker != nil && c.Docker.Parameters == nil {
+		c.Docker.Parameters = []Parameter{}
+	}
+}
+
+// completePorts keeps port definitions in the host network and port mappings in the others.
+func (a *App) completePorts() {
+	if a.Mode() == HostNetwork {
+		if a.PortDefinitions == nil {
+			a.PortDefinitions = []Port{{Protocol: "tcp", Name: "default"}}
+		}
+		if a.Container != nil && len(a.Container.PortMappings) > 0 {
+			a.Container.PortMappings = nil
+		}
+		return
+	}
+	if a.Container == nil {
+		a.Container = &Container{Type: MesosContainer}
+	}
+	c := a.Container
+	if c.PortMappings == nil {
+		c.PortMappings = []PortMapping{{Protocol: "tcp", Name: "default"}}
+	}
+	for i := len(c.PortMappings); i < len(a.PortDefinitions) && len(c.PortMappings) > 0; i++ {
+		p := a.PortDefinitions[i]
+		c.PortMappings = append(c.PortMappings,
+			PortMapping{ServicePort: p.Port, Protocol: p.Protocol, Name: p.Name, Labels: p.Labels})
+	}
+	a.PortDefinitions, a.RequirePorts = nil, false
+	for i, m := range c.PortMappings {
+		if m.HostPort == nil && a.Mode() == BridgeNetwork {
+			c.PortMappings[i].HostPort = new(0)
+		}
+	}
+}
+
+func (a *App) completeChecks() {
+	for i := range a.HealthChecks {
+		h := &a.HealthChecks[i]
+		if h.Protocol != "COMMAND" && h.Port != nil && *h.Port == 0 { // some clients send 0 for "not set"
+			h.Port = nil
+		}
+		if h.Protocol != "COMMAND" && h.Port == nil && h.PortIndex == nil {
+			h.PortIndex = new(0)
+		}
+		if strings.Contains(h.Protocol, "HTTP") {
+			h.Path = cmp.Or(h.Path, "/")
+		}
+	}
+	for i, r := range a.ReadinessChecks {
+		if len(r.Statuses) == 0 {
+			a.ReadinessChecks[i].Statuses = []int{200}
+		}
+	}
+}
+
+// completePod also sets the App's resources to the pod's totals.
+func (a *App) completePod() {
+	sum := a.Pod.Executor
+	for _, c := range a.Pod.Containers {
+		r := c.Resources
+		sum = Amounts{sum.CPUs + r.CPUs, sum.Mem + r.Mem, sum.Disk + r.Disk, sum.GPUs + r.GPUs}
+		if c.Image != nil {
+			c.Image.Kind = cmp.Or(c.Image.Kind, "DOCKER")
+		}
+		for i := range c.Endpoints {
+			e := &c.Endpoints[i]
+			if len(e.Protocol) == 0 {
+				e.Protocol = []string{"tcp"}
+			}
+			for j, protocol := range e.Protocol {
+				e.Protocol[j] = strings.ToLower(protocol)
+			}
+			if e.HostPort == nil && a.Mode() != ContainerNetwork {
+				e.HostPort = new(0)
+			}
+		}
+	}
+	for _, v := range a.Pod.Volumes {
+		if v.Persistent != nil {
+			upperCaseOperators(v.Persistent.Constraints)
+		}
+	}
+	round := func(v float64) float64 { return math.Round(v*1000) / 1000 } // or 0.1 + 0.2 would not be 0.3
+	a.CPUs, a.Mem, a.Disk, a.GPUs = round(sum.CPUs), round(sum.Mem), round(sum.Disk), sum.GPUs
+}

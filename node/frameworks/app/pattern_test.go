@@ -1,0 +1,81 @@
+package app
+
+import (
+	"errors"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestPatternMatchesWholeValuesWithLookarounds(t *testing.T) {
+	for _, c := range []struct{ expr, matches, others string }{
+		{`rack-[1-3]|x`, "rack-1 x", "rack-4 rack-11 xx"},
+		{`^(?!.*(gpu|db)).*$`, "web1", "gpu1 my-db"},
+		{`((?!prod).)*`, "pro test", "prod a-prod-b"},
+		{`(?=.*a)(?=.*b).{2}`, "ab ba", "aa abb"},
+		{`.*(?<!\.test)`, "a.prod test", "a.test"},
+		{`\w+(?<=a|bc)-1`, "xa-1 bc-1", "c-1"},
+		{`(?i)(?!a).`, "b", "a A"},
+		{`(?=a(?!b)).*`, "a ac", "ab b"},
+		{`[(?!]+\(?=\Q(?=\E`, "(!=(?=", "a"},
+	} {
+		p, err := CompilePattern(c.expr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for want, values := range map[bool]string{true: c.matches, false: c.others} {
+			for _, value := range strings.Fields(values) {
+				if got, err := p.Match(value); got != want || err != nil {
+					t.Errorf("%s on %q: got %v, %v", c.expr, value, got, err)
+				}
+			}
+		}
+	}
+}
+
+func TestPatternCostIsLimited(t *testing.T) {
+	text := strings.Repeat("a", 200)
+	for expr, want := range map[string]error{
+		`(?=(a*)*(a|aa)*b).*`: nil, // exponential with backtracking
+		strings.Repeat(`((?=`, 8) + `.*b` + strings.Repeat(`b).|.)*`, 8) + "b": ErrPatternTooSlow,
+	} {
+		p, err := CompilePattern(expr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := p.Match(text); got || !errors.Is(err, want) {
+			t.Errorf("%s: got %v, %v; want the error %v", expr, got, err, want)
+		}
+	}
+	for _, expr := range []string{`(a)\1`, `a)|(b`, `(?!a`, strings.Repeat(`a{1000}`, 100)} {
+		if _, err := CompilePattern(expr); err == nil {
+			t.Errorf("%.40s was accepted", expr)
+		}
+	}
+}
+
+// FuzzPattern compares Match with package regexp, directly and through a negative lookahead.
+func FuzzPattern(f *testing.F) {
+	f.Add(`(?i)node-\d+\b.*`, "Node-12.x")
+	f.Add(`(|a)*[^]\n]$`, "aab")
+	f.Add(`(?<!a)(?=b)b`, "b")
+	f.Fuzz(func(t *testing.T, expr, value string) {
+		p, err := CompilePattern(expr)
+		if err != nil {
+			return
+		}
+		got, err := p.Match(value)
+		reference, unsupported := regexp.Compile(`^(?:` + expr + `)$`)
+		if err != nil || unsupported != nil || strings.Contains(expr, "<_") {
+			return
+		}
+		if got != reference.MatchString(value) {
+			t.Fatalf("%q on %q: got %v", expr, value, got)
+		}
+		if negated, err := CompilePattern(`(?!(?:` + expr + `)$)(?s:.*)`); err == nil {
+			if opposite, err := negated.Match(value); err == nil && opposite == got {
+				t.Fatalf("%q on %q: it and its negation are both %v", expr, value, got)
+			}
+		}
+	})
+}

@@ -1,0 +1,104 @@
+package app
+
+import (
+	"path"
+	"slices"
+)
+
+// Context is the state of the cluster that a definition is submitted to.
+type Context struct {
+	// Previous is the definition that is being replaced, or nil.
+	Previous *App
+	// Exists reports whether a service or group will exist after the change. It may be nil.
+	Exists func(id string) bool
+	// DefaultNetwork is the network of definitions that ask for a container network without naming one.
+	DefaultNetwork string
+}
+
+// unresolved records the choices of the parser that Resolve may revise.
+type unresolved struct {
+	role bool // the definition sets no role
+	// dependencies has, by index in App.Dependencies, the other meaning of each relative dependency, or "".
+	dependencies []string
+}
+
+// completeDependencies resolves relative dependencies against the app's group, as Marathon does.
+func (a *App) completeDependencies() {
+	for i, d := range a.Dependencies {
+		a.Dependencies[i] = Path(d, path.Dir(a.ID)+"/")
+		if path.IsAbs(d) {
+			continue
+		}
+		if a.unresolved.dependencies == nil {
+			a.unresolved.dependencies = make([]string, len(a.Dependencies))
+		}
+		a.unresolved.dependencies[i] = Path(d, a.ID+"/")
+	}
+}
+
+// Resolve returns the App with the defaults that depend on the cluster, or Errors. It returns a itself if there is
+// nothing to resolve.
+func (a *App) Resolve(c Context) (*App, error) {
+	var v violations
+	a.validateNewVolumes(c.Previous, &v)
+	unnamed := slices.IndexFunc(a.Networks, func(n Network) bool { return n.Mode == ContainerNetwork && n.Name == "" })
+	if unnamed < 0 && !a.unresolved.role && a.unresolved.dependencies == nil {
+		return a, v.err()
+	}
+	next := *a
+	next.unresolved = unresolved{}
+	// Volumes are reserved for a role, so only an explicit role may change it.
+	if p := c.Previous; a.unresolved.role && p != nil && p.Resident() && a.Resident() {
+		next.Role = p.Role
+		next.validateRoles(&v)
+	}
+	next.Dependencies = a.resolveDependencies(c)
+	if unnamed >= 0 {
+		if c.DefaultNetwork == "" {
+			v.add(item("/networks", unnamed)+"/name", "is required, because the cluster has no default network")
+		}
+		next.Networks = slices.Clone(a.Networks)
+		next.Networks[unnamed].Name = c.DefaultNetwork
+		next.validateNetworks(&v)
+	}
+	return &next, v.err()
+}
+
+// resolveDependencies keeps files working that were written for earlier releases. Those resolved a relative
+// dependency against the app instead of its group, so "../db" named a sibling. That meaning applies if it names
+// something that exists, and either Marathon's meaning does not or the previous definition used it.
+func (a *App) resolveDependencies(c Context) []string {
+	if c.Exists == nil {
+		return a.Dependencies
+	}
+	out := slices.Clone(a.Dependencies)
+	for i, other := range a.unresolved.dependencies {
+		if other == "" || !c.Exists(other) {
+			continue
+		}
+		p := c.Previous
+		used := p != nil && slices.Contains(p.Dependencies, other) && !slices.Contains(p.Dependencies, out[i])
+		if used || !c.Exists(out[i]) {
+			out[i] = other
+		}
+	}
+	return out
+}
+
+// validateNewVolumes rejects persistent volumes with absolute paths, as Marathon does. Earlier releases accepted them
+// and they work with an image. Since a volume's path cannot be changed, a service that has one may keep it.
+func (a *App) validateNewVolumes(previous *App, v *violations) {
+	if a.Container == nil {
+		return
+	}
+	var existing []Volume
+	if previous != nil && previous.Container != nil {
+		existing = previous.Container.Volumes
+	}
+	for i, volume := range a.Container.Volumes {
+		same := func(old Volume) bool { return old.Persistent != nil && old.ContainerPath == volume.ContainerPath }
+		if volume.Persistent != nil && path.IsAbs(volume.ContainerPath) && !slices.ContainsFunc(existing, same) {
+			v.absolutePersistentPath(item("/container/volumes", i), volume)
+		}
+	}
+}
