@@ -88,7 +88,7 @@ func (a *App) resolveDependencies(c Context) []string {
 // validateNewVolumes rejects persistent volumes with absolute paths, as Marathon does. Earlier releases accepted them
 // and they work with an image. Since a volume's path cannot be changed, a service that has one may keep it.
 func (a *App) validateNewVolumes(previous *App, v *violations) {
-	if a.Container == nil {
+	if a.Container == nil || a.Version != "" { // a rollback restores a definition that was accepted before
 		return
 	}
 	var existing []Volume

@@ -76,6 +76,9 @@ type Change map[string]*app.App
 // and is an error without.
 func (s *Scheduler) Apply(now time.Time, c Change, force bool) (*Deployment, error) {
 	c = maps.Clone(c)
+	if err := s.resolve(c); err != nil {
+		return nil, err
+	}
 	for id := range c {
 		if c[id] == nil && s.App(id) == nil {
 			return nil, fmt.Errorf("app '%s' %w", id, ErrUnknown)

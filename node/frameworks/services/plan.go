@@ -11,6 +11,9 @@ import (
 // Plan returns the steps that a change would take now. What is new in it has no version.
 func (s *Scheduler) Plan(c Change) ([]Step, error) {
 	c = maps.Clone(c)
+	if err := s.resolve(c); err != nil {
+		return nil, err
+	}
 	if err := s.assignServicePorts(c); err != nil {
 		return nil, err
 	}
