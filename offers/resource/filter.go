@@ -54,6 +54,11 @@ func (s Set) AllocatableTo(role string) Set {
 	})
 }
 
+// Refined returns the resources that have more than one reservation.
+func (s Set) Refined() Set {
+	return s.filter(func(k *kind) bool { return k != nil && len(k.stack) > 1 })
+}
+
 // Unrefined is what has at most one reservation.
 func (s Set) Unrefined() Set {
 	return s.filter(func(k *kind) bool { return k == nil || len(k.stack) <= 1 })
@@ -82,6 +87,11 @@ func (s Set) NonShared() Set {
 // PersistentVolumes is the disks that have a persistence ID.
 func (s Set) PersistentVolumes() Set {
 	return s.filter(func(k *kind) bool { return k.isPersistent() })
+}
+
+// FromProvider returns the resources of a resource provider; "" selects the agent's own.
+func (s Set) FromProvider(id string) Set {
+	return s.filter(func(k *kind) bool { return k == nil && id == "" || k != nil && k.provider == id })
 }
 
 // AllocatedTo is what is allocated to exactly this role.
