@@ -43,6 +43,7 @@ type csvReader struct {
 	utc     bool  // times are dates, not seconds
 	first   int64 // slot of all samples
 	last    int64
+	marks   decimalMarks
 	rare    int // samples that follow the one before after more than held, less all others
 }
 
@@ -75,7 +76,7 @@ func readCSV(r io.Reader, comma rune, above int) (*Trace, error) {
 	c := &csvReader{file: file, rows: csv.NewReader(file), columns: map[string]int{}, tasks: map[string]*csvTask{}, first: math.MaxInt64}
 	c.rows.Comma = comma
 	c.rows.ReuseRecord = true
-	c.rows.TrimLeadingSpace = true
+	c.rows.TrimLeadingSpace = comma != '\t' // it would swallow empty cells between tabs
 	if err := c.header(); err != nil {
 		return nil, fmt.Errorf("line %d: %w", above+1, err)
 	}
@@ -88,20 +89,26 @@ func readCSV(r io.Reader, comma rune, above int) (*Trace, error) {
 		for i := range f {
 			f[i] = strings.TrimSpace(f[i])
 		}
-		if errors.Is(err, csv.ErrFieldCount) && len(f) == 1 && f[0] == "" { // a line of blanks
+		if (err == nil || errors.Is(err, csv.ErrFieldCount)) && strings.Join(f, "") == "" { // a row of empty cells
 			continue
 		}
 		if err != nil {
 			return nil, fmt.Errorf("below line %d: %w", above+line, err)
 		}
 		if line == 1 {
-			_, err := strconv.ParseFloat(f[c.columns["time"]], 64)
+			_, err := strconv.ParseFloat(strings.Replace(f[c.columns["time"]], ",", ".", 1), 64)
 			c.utc = err != nil
 		}
 		line, _ = c.rows.FieldPos(0)
+		if err := c.normalizeNumbers(f); err != nil {
+			return nil, fmt.Errorf("line %d: %w", above+line, err)
+		}
 		if err := c.sample(f); err != nil {
 			return nil, fmt.Errorf("line %d: %w", above+line, err)
 		}
+	}
+	if err := c.marks.check(); err != nil {
+		return nil, err
 	}
 	if len(c.order) == 0 {
 		return nil, errors.New("no samples below the header")
@@ -116,7 +123,7 @@ func (c *csvReader) header() error {
 	}
 	for i, name := range head {
 		name = columnName(name)
-		if _, twice := c.columns[name]; twice {
+		if _, twice := c.columns[name]; twice && name != "" { // spreadsheets save empty columns
 			return fmt.Errorf("column %q is there twice", name)
 		}
 		c.columns[name] = i
@@ -229,10 +236,7 @@ func (t *csvTask) add(used, limit string, k estimate.Kind, at int64) error {
 // slot is which five minutes a time falls into.
 func (c *csvReader) slot(text string) (int64, error) {
 	if c.utc {
-		at, err := time.Parse(time.RFC3339, text)
-		if err != nil {
-			at, err = time.Parse(time.DateTime, text)
-		}
+		at, err := parseTime(text)
 		if err != nil {
 			return 0, fmt.Errorf("time: %q is neither a number of seconds nor like 2006-01-02T15:04:05Z, as the first", text)
 		}

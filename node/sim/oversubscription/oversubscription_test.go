@@ -162,6 +162,12 @@ func TestShapesOfCSV(t *testing.T) {
 		"capitals":                      "Task,Time,CPU_used,CPU_limit\na,0,1,4\na,600,2,4\n",
 		"a title":                       "Usage of our cluster\n\ntask,time,cpu_used,cpu_limit\na,0,1,4\n\na,600,2,4\n\n",
 		"another order":                 "time,task,cpu_limit,cpu_used\n0,a,4,1\n600,a,4,2\n",
+		"decimal commas":                "task;time;cpu_used;cpu_limit\na;0;1,000;4\na;600,5;2,0;4\n",
+		"quoted decimal commas":         "task,time,cpu_used,cpu_limit\na,0,\"1,0\",4\na,600,2,4\n",
+		"no seconds":                    "task,time,cpu_used,cpu_limit\na,2026-01-02 10:00,1,4\na,2026-01-02 10:10,2,4\n",
+		"German dates":                  "task;time;cpu_used;cpu_limit\na;02.01.2026 23:55;1;4\na;03.01.2026 00:05;2;4\n",
+		"empty rows and columns":        "task;time;cpu_used;cpu_limit;;\n;;;;;\na;0;1;4;;\na;600;2;4;;\n;;;;;\n;;\n",
+		"empty cells between tabs":      "task\tnode\ttime\tcpu_used\tcpu_limit\na\t\t0\t1\t4\na\t\t600\t2\t4\n",
 		"a column more":                 "task,zone,time,cpu_used,cpu_limit\na,b,0,1,4\na,b,600,2,4\n",
 	} {
 		trace, err := readOne(t, text)
@@ -201,6 +207,8 @@ func TestErrorsNameFileAndLine(t *testing.T) {
 		header + "a,0,1,,1,2\n":                  "no use was measured, or nothing was allocated",
 		header + "a,0,,4,1,2\n":                  "no use was measured, or nothing was allocated",
 		header + "a,0,1,4,1,2\na,soon,1,4,1,2\n": `line 3: time: "soon"`,
+		header + "a,0,1,4,\"1,024\",2048\n":      `"1,024" is ambiguous`,
+		header + "a,0,0.5,4,\"1,024\",2048\n":    `line 2: mem_used: the file has both "0.5" and "1,024"`,
 		header + ",0,1,4,1,2\n":                  "line 2: task: empty",
 		header + "a,0,31,2,,\na,300,26,2,,\n":    "cpu_used: all tasks together use 14 times what they were allocated: expecting CPUs",
 		"task,cpu_used,cpu_limit\n":              "line 1: no column time",
