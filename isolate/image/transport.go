@@ -110,7 +110,7 @@ func (w *wire) once(r *http.Request) (*http.Response, error) {
 	response, err := transport.RoundTrip(r.WithContext(ctx))
 	if err != nil {
 		cancel(nil)
-		return nil, err
+		return nil, explainTLS(r.URL.Host, err)
 	}
 	w.conceal(response.Header)
 	response.Body = &watched{
@@ -118,6 +118,17 @@ func (w *wire) once(r *http.Request) (*http.Response, error) {
 		timer: time.AfterFunc(w.stall, func() { cancel(errStalled) }),
 	}
 	return response, nil
+}
+
+// explainTLS names the setting that allows a registry without TLS or without a trusted certificate.
+func explainTLS(host string, err error) error {
+	if record, ok := errors.AsType[tls.RecordHeaderError](err); ok && string(record.RecordHeader[:]) == "HTTP/" {
+		return fmt.Errorf("registry %s uses plain HTTP; add it to insecure_registries to allow that: %w", host, err)
+	}
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return fmt.Errorf("%w; install the registry's CA on this node, or add %s to insecure_registries", err, host)
+	}
+	return err
 }
 
 // watched is a body whose reader is woken when nothing comes.
