@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"muster/cmd/muster/output"
@@ -74,7 +75,7 @@ func pickTask(tasks *master.Response_GetTasks, framework, text string) (*mesos.T
 					found = append(found, t)
 				}
 			}
-			if len(found) > 1 {
+			if found = dropEarlierRuns(found); len(found) > 1 {
 				return nil, fmt.Errorf(by.several+":%s", len(found), text, choices(found))
 			}
 			if len(found) == 1 {
@@ -85,21 +86,50 @@ func pickTask(tasks *master.Response_GetTasks, framework, text string) (*mesos.T
 	return nil, fmt.Errorf("no task %q %w: see muster tasks --all", text, errNoTask)
 }
 
-// pickEnd returns the only task whose ID ends with text.
+// dropEarlierRuns keeps the latest of the tasks for which a framework has reused an ID.
+func dropEarlierRuns(list []*mesos.Task) (latest []*mesos.Task) {
+	index := map[[2]string]int{}
+	for _, t := range list {
+		key := [2]string{t.GetFrameworkId().GetValue(), t.GetTaskId().GetValue()}
+		if i, ok := index[key]; !ok {
+			index[key], latest = len(latest), append(latest, t)
+		} else if lastStatus(t).GetTimestamp() >= lastStatus(latest[i]).GetTimestamp() {
+			latest[i] = t
+		}
+	}
+	return latest
+}
+
+// uuidStart matches the start of a UUID, which the web UI shows for instances and job tasks.
+var uuidStart = regexp.MustCompile(`^[0-9a-f]{8}[0-9a-f-]*$`)
+
+// abbreviates reports whether short is the end of id, id with an ellipsis as tables print it, or the
+// start of the UUID in id.
+func abbreviates(short, id string) bool {
+	if start, end, ok := strings.Cut(short, "…"); ok && end != "" {
+		return strings.HasPrefix(id, start) && strings.HasSuffix(id, end)
+	}
+	if uuidStart.MatchString(short) && (strings.Contains(id, "."+short) || strings.Contains(id, ".instance-"+short)) {
+		return true
+	}
+	return short != "" && strings.HasSuffix(id, short)
+}
+
+// pickEnd returns the only task whose ID text abbreviates.
 func pickEnd(list []*mesos.Task, framework, text string) (*mesos.Task, error) {
 	var found []*mesos.Task
 	for _, t := range list {
-		if text != "" && strings.HasSuffix(t.GetTaskId().GetValue(), text) && (framework == "" || framework == t.GetFrameworkId().GetValue()) {
+		if abbreviates(text, t.GetTaskId().GetValue()) && (framework == "" || framework == t.GetFrameworkId().GetValue()) {
 			found = append(found, t)
 		}
 	}
-	switch len(found) {
+	switch found = dropEarlierRuns(found); len(found) {
 	case 0:
 		return nil, fmt.Errorf("no task %q %w: see muster tasks --all", text, errNoTask)
 	case 1:
 		return found[0], nil
 	}
-	return nil, fmt.Errorf("the IDs of %d tasks end with %q: name one by more of it:%s", len(found), text, choices(found))
+	return nil, fmt.Errorf("the IDs of %d tasks match %q; use a longer part of one:%s", len(found), text, choices(found))
 }
 
 // mostChoices is how many tasks an error lists.

@@ -11,10 +11,13 @@ func TestTasksAreFoundByAnUnsharedEnd(t *testing.T) {
 	task := func(framework, id string) *mesos.Task {
 		return &mesos.Task{FrameworkId: &mesos.FrameworkID{Value: &framework}, TaskId: &mesos.TaskID{Value: &id}}
 	}
-	list := []*mesos.Task{task("F1", "web.abc1"), task("F1", "web.def1"), task("F2", "db.def1")}
+	list := []*mesos.Task{task("F1", "web.abc1"), task("F1", "web.def1"), task("F2", "db.def1"),
+		task("F3", "api.instance-0a1b2c3d-77._app.2"), task("F4", "backup_20260102.9f8e7d6c-55"), task("F1", "web.abc1")}
 	for _, c := range []struct{ framework, text, want, refused string }{
 		{"", "c1", "web.abc1", ""}, {"F2", "def1", "db.def1", ""},
-		{"", "def1", "", "the IDs of 2 tasks end with \"def1\": name one by more of it:\n  web.def1 () of framework F1\n  db.def1 () of framework F2"},
+		{"", "def1", "", "the IDs of 2 tasks match \"def1\"; use a longer part of one:\n  web.def1 () of framework F1\n  db.def1 () of framework F2"},
+		{"", "0a1b2c3d", "api.instance-0a1b2c3d-77._app.2", ""}, {"", "9f8e7d6c", "backup_20260102.9f8e7d6c-55", ""},
+		{"", "…abc1", "web.abc1", ""}, {"", "db…f1", "db.def1", ""}, {"", "0a1b", "", "no task"}, {"", "…", "", "no task"},
 		{"", "web", "", "no task"}, {"", "", "", "no task"}, {"F2", "c1", "", "no task"},
 	} {
 		got, err := pickEnd(list, c.framework, c.text)

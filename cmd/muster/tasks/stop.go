@@ -35,6 +35,10 @@ type stopped struct {
 	Message       string `json:"message,omitempty"`
 
 	machine string
+
+	// Frameworks may reuse task IDs. These fields tell the stopped task from earlier and later ones.
+	container string  // "" if the task had not started
+	earlier   float64 // timestamp of the latest earlier task's last status
 }
 
 // stopping is the state of a task whose end was not waited for.
@@ -110,6 +114,13 @@ func tasksToStop(ctx context.Context, nodes *client.Client, framework string, na
 			return nil, err
 		}
 		s := &stopped{Task: t.GetTaskId().GetValue(), Name: t.GetName(), Framework: t.GetFrameworkId().GetValue(), Agent: t.GetAgentId().GetValue(), State: stopping}
+		if s.container = containerID(t); s.container == "" {
+			r, err := nodes.Get(ctx, master.Call_GET_TASKS)
+			if err != nil {
+				return nil, err
+			}
+			s.earlier = lastStatus(s.findTerminated(r.GetGetTasks().GetCompletedTasks())).GetTimestamp()
+		}
 		if slices.ContainsFunc(out, func(o *stopped) bool { return o.Task == s.Task && o.Framework == s.Framework }) {
 			continue
 		}
@@ -173,7 +184,7 @@ func (s *stopped) order(ctx context.Context, nodes *client.Client) error {
 		if status.Text == "404 page not found" {
 			return errors.New("the version of the node that is asked cannot end a single task: upgrade it, or name another with --api")
 		}
-		if live, err := liveTasks(ctx, nodes); err == nil && s.in(live) == nil {
+		if live, err := liveTasks(ctx, nodes); err == nil && !s.isActive(live) {
 			return nil // it has ended by itself
 		}
 		if err := pause(ctx); err != nil {
@@ -182,8 +193,21 @@ func (s *stopped) order(ctx context.Context, nodes *client.Client) error {
 	}
 }
 
-func (s *stopped) is(t *mesos.Task) bool {
-	return t.GetTaskId().GetValue() == s.Task && t.GetFrameworkId().GetValue() == s.Framework
+// containerID returns the ID of a task's container, or "" if no status has reported one.
+func containerID(t *mesos.Task) string {
+	for _, status := range t.GetStatuses() {
+		if id := status.GetContainerStatus().GetContainerId().GetValue(); id != "" {
+			return id
+		}
+	}
+	return ""
+}
+
+// mayBe reports whether t has the stopped task's ID and is not known to be another use of that ID.
+func (s *stopped) mayBe(t *mesos.Task) bool {
+	container := containerID(t)
+	return t.GetTaskId().GetValue() == s.Task && t.GetFrameworkId().GetValue() == s.Framework &&
+		t.GetAgentId().GetValue() == s.Agent && (s.container == "" || container == "" || container == s.container)
 }
 
 // wait returns when the task has ended, and notes how.
@@ -204,40 +228,61 @@ func (s *stopped) wait(c *cobra.Command, nodes *client.Client) error {
 	}
 }
 
-// end returns the task once it has ended. Its agent knows that whoever leads; of one that is
-// away, or has forgotten the task, the leader may. The error says why the agent does not answer.
+// end returns the task once it has terminated. It queries the agent first, which works without a
+// leader, and then the leader. The error is the reason why the agent did not respond.
 func (s *stopped) end(c *cobra.Command, nodes *client.Client) (*mesos.Task, error) {
+	var known []*mesos.Task
 	a, away := resolve.API(c, nodes, s.Agent)
 	if away == nil {
 		var r *agent.Response
 		r, away = a.Agent(c.Context(), &agent.Call{Type: agent.Call_GET_TASKS.Enum()})
 		has := r.GetGetTasks()
-		if t := s.in(has.GetTerminatedTasks(), has.GetCompletedTasks()); t != nil {
+		known = slices.Concat(has.GetLaunchedTasks(), has.GetQueuedTasks(), has.GetTerminatedTasks(), has.GetCompletedTasks())
+		if t := s.outcome(known); s.container != "" && (t != nil || s.isActive(known)) {
 			return t, nil
 		}
-		if s.in(has.GetLaunchedTasks(), has.GetQueuedTasks()) != nil {
-			return nil, nil
-		}
 	}
+	// A task that had not started may not have reached its agent yet.
 	r, err := nodes.Get(c.Context(), master.Call_GET_TASKS)
-	if err != nil {
-		return nil, away
-	}
-	t := s.in(r.GetGetTasks().GetCompletedTasks())
-	if t == nil && away == nil && s.in(r.GetGetTasks().GetTasks(), r.GetGetTasks().GetUnreachableTasks()) == nil {
-		t = &mesos.Task{State: mesos.TaskState_TASK_UNKNOWN.Enum(), Statuses: []*mesos.TaskStatus{{Message: proto.String("it has ended, and nobody remembers how")}}}
+	all := r.GetGetTasks()
+	known = slices.Concat(known, all.GetTasks(), all.GetUnreachableTasks(), all.GetCompletedTasks())
+	t := s.outcome(known)
+	if t == nil && err == nil && away == nil && !s.isActive(known) {
+		status := &mesos.TaskStatus{Message: proto.String("it has stopped, but its final status is no longer known")}
+		t = &mesos.Task{State: mesos.TaskState_TASK_UNKNOWN.Enum(), Statuses: []*mesos.TaskStatus{status}}
 	}
 	return t, away
 }
 
-// in returns the task from lists, nil if it is in none.
-func (s *stopped) in(lists ...[]*mesos.Task) *mesos.Task {
-	for _, list := range lists {
-		if i := slices.IndexFunc(list, s.is); i >= 0 {
-			return list[i]
-		}
+// outcome returns the stopped task from list if it has terminated, or else nil.
+func (s *stopped) outcome(list []*mesos.Task) *mesos.Task {
+	t := s.findTerminated(list)
+	sameContainer := s.container != "" && containerID(t) == s.container
+	if sameContainer || !s.isActive(list) || s.container == "" && lastStatus(t).GetTimestamp() > s.earlier {
+		return t
 	}
 	return nil
+}
+
+func (s *stopped) isActive(list []*mesos.Task) bool {
+	return slices.ContainsFunc(list, func(t *mesos.Task) bool { return s.mayBe(t) && !t.GetState().Terminal() })
+}
+
+// findTerminated returns the terminated task in list that ran in the stopped task's container, or else the latest
+// that may be the stopped task.
+func (s *stopped) findTerminated(list []*mesos.Task) (latest *mesos.Task) {
+	for _, t := range list {
+		if !s.mayBe(t) || !t.GetState().Terminal() {
+			continue
+		}
+		if s.container != "" && containerID(t) == s.container {
+			return t
+		}
+		if latest == nil || lastStatus(t).GetTimestamp() >= lastStatus(latest).GetTimestamp() {
+			latest = t
+		}
+	}
+	return latest
 }
 
 // pause waits a moment before the cluster is asked again.

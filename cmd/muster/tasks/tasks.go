@@ -1,6 +1,7 @@
 package tasks
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -36,6 +37,11 @@ func tasksCommand() *cobra.Command {
 		if len(awaited) > 0 {
 			addAwaited(c.Context(), nodes, r.GetGetTasks())
 		}
+		frameworks, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
+		if err != nil {
+			return err
+		}
+		names := frameworkNames(frameworks.GetGetFrameworks())
 		return output.ShowMessage(c, r.GetGetTasks(), func(out *output.Printer) {
 			list := slices.Concat(r.GetGetTasks().GetTasks(), r.GetGetTasks().GetUnreachableTasks())
 			if all {
@@ -43,13 +49,13 @@ func tasksCommand() *cobra.Command {
 			}
 			var rows [][]string
 			for _, t := range list {
-				state := taskState(t)
+				state, framework := taskState(t), t.GetFrameworkId().GetValue()
 				if awaited[t.GetAgentId().GetValue()] && !t.GetState().Terminal() {
 					state += ", " + resolve.Awaited
 				}
 				rows = append(rows, []string{
 					t.GetTaskId().GetValue(), state, host[t.GetAgentId().GetValue()],
-					output.Brief(t.GetResources()), lastTime(t), t.GetFrameworkId().GetValue(), whyNot(t),
+					output.Brief(t.GetResources()), lastTime(t), cmp.Or(names[framework], framework), whyNot(t),
 				})
 			}
 			out.Spare("FRAMEWORK", "RESOURCES")
@@ -64,6 +70,23 @@ func tasksCommand() *cobra.Command {
 	})
 	c.Flags().BoolVarP(&all, "all", "a", false, "show completed tasks too")
 	return c
+}
+
+// frameworkNames maps framework IDs to names. A name that several frameworks share is followed by the
+// end of the ID, which --framework accepts.
+func frameworkNames(all *master.Response_GetFrameworks) map[string]string {
+	names, count := map[string]string{}, map[string]int{}
+	for _, f := range slices.Concat(all.GetFrameworks(), all.GetCompletedFrameworks()) {
+		info := f.GetFrameworkInfo()
+		names[info.GetId().GetValue()] = info.GetName()
+		count[info.GetName()]++
+	}
+	for id, name := range names {
+		if name != "" && count[name] > 1 {
+			names[id] = name + " (" + id[max(0, len(id)-8):] + ")"
+		}
+	}
+	return names
 }
 
 func lastStatus(t *mesos.Task) *mesos.TaskStatus {
