@@ -55,8 +55,11 @@ func (noListener) Close() error              { return nil }
 func (noListener) Addr() net.Addr            { return &net.IPAddr{} }
 
 // Join makes the node in cfg.Dir a member of the cluster that token is of.
-func Join(ctx context.Context, cfg config.Config, token string) error {
-	return join.Join(ctx, cfg.IdentityDir(), token, join.Config{Name: cfg.Name, NoMDNS: cfg.NoMDNS})
+// It returns the other members that have the same name.
+func Join(ctx context.Context, cfg config.Config, token string) (namesakes []join.Namesake, err error) {
+	collect := func(n join.Namesake) { namesakes = append(namesakes, n) }
+	err = join.Join(ctx, cfg.IdentityDir(), token, join.Config{Name: cfg.Name, NoMDNS: cfg.NoMDNS, OnNamesake: collect})
+	return namesakes, err
 }
 
 // Meet tells the node in cfg.Dir, which is a member already, where other members are now,

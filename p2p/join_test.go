@@ -131,6 +131,23 @@ func TestJoinThroughAMemberThatDoesNotLead(t *testing.T) {
 	}
 }
 
+func TestJoinReportsMembersWithTheSameName(t *testing.T) {
+	c := p2ptest.New(t, 1, loud)
+	c.Lead(0, 1)
+	existing, _ := c.Mesh(0).Directory().Node(c.Mesh(0).ID())
+	for name, want := range map[string]int{existing.Name: 1, "unique": 0} {
+		var got []join.Namesake
+		cfg := quietly()
+		cfg.Name, cfg.OnNamesake = name, func(n join.Namesake) { got = append(got, n) }
+		if err := join.Join(t.Context(), t.TempDir(), tokenFor(c, 0).String(), cfg); err != nil {
+			t.Fatal(err)
+		}
+		if len(got) != want || want == 1 && got[0].Peer != existing.Peer {
+			t.Errorf("joining as %q: got %+v", name, got)
+		}
+	}
+}
+
 func TestJoinWaitsForALeader(t *testing.T) {
 	c := p2ptest.New(t, 1, loud)
 	joined := make(chan error, 1)

@@ -81,6 +81,25 @@ type admitResponse struct {
 	Peers       map[identity.PeerID][]string `json:"peers,omitempty"` // members and their multiaddrs
 	Electors    []identity.PeerID            `json:"electors,omitempty"`
 	Refusal     *host.Refusal                `json:"refusal,omitempty"`
+	Namesakes   []Namesake                   `json:"namesakes,omitempty"`
+}
+
+// Namesake is an existing member that has the same name as a joining node.
+type Namesake struct {
+	Peer  identity.PeerID `json:"peer"`
+	Alive bool            `json:"alive"`
+}
+
+// maxNamesakes keeps the response well below maxAdmission.
+const maxNamesakes = 10
+
+func (srv *Server) findNamesakes(r admitRequest) (found []Namesake) {
+	for _, n := range srv.directory.Nodes() {
+		if n.Name == r.Name && n.Peer != r.Peer && len(found) < maxNamesakes {
+			found = append(found, Namesake{n.Peer, n.Alive})
+		}
+	}
+	return found
 }
 
 // answerJoiner serves a stranger who holds a token, or says so. It is the only
@@ -116,6 +135,7 @@ func (srv *Server) answerJoiner(ctx context.Context, s network.Stream) {
 		srv.host.TurnAway(p, fmt.Errorf("join of %q from %s: %w", r.Name, from, err))
 	} else {
 		response.Peers, response.Electors = srv.neighbours(), srv.directory.LastVoters()
+		response.Namesakes = srv.findNamesakes(r)
 		srv.log.Debug("joiner answered", "peer", r.Peer, "name", r.Name)
 	}
 	if err := host.WriteFrame(s, maxAdmission, response); err != nil {

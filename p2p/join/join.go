@@ -26,6 +26,8 @@ type Config struct {
 	NoTCP   bool          // QUIC only
 	Timeout time.Duration // to go on trying [30s]
 	Log     *slog.Logger  // [discard]
+
+	OnNamesake func(Namesake) // called after joining, for each other member with this name; may be nil
 }
 
 func (c Config) transports() host.Transports {
@@ -79,14 +81,23 @@ func Join(ctx context.Context, dir, token string, cfg Config) error {
 	if err := errors.Join(directory.SavePeers(dir, a.peers), directory.SaveVoters(dir, a.electors)); err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
-	return identity.Install(dir, a.Membership)
+	if err := identity.Install(dir, a.Membership); err != nil {
+		return err
+	}
+	if cfg.OnNamesake != nil {
+		for _, n := range a.namesakes {
+			cfg.OnNamesake(n)
+		}
+	}
+	return nil
 }
 
 // admission is what a joiner is given.
 type admission struct {
 	identity.Membership
-	peers    map[identity.PeerID][]string // members and their addresses
-	electors []identity.PeerID
+	peers     map[identity.PeerID][]string // members and their addresses
+	electors  []identity.PeerID
+	namesakes []Namesake
 }
 
 type joiner struct {
@@ -226,7 +237,7 @@ func (j *joiner) ask(ctx context.Context, info peer.AddrInfo) (none admission, e
 	if len(response.Electors) > directory.MaxVoters {
 		response.Electors = nil
 	}
-	return admission{membership, response.Peers, response.Electors}, nil
+	return admission{membership, response.Peers, response.Electors, response.Namesakes}, nil
 }
 
 // prove checks that the node's authority is the token's, and that the authority

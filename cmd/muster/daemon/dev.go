@@ -189,7 +189,7 @@ func startDev(ctx context.Context, cluster []*devNode) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, n := range cluster[1:] {
 		g.Go(func() error {
-			err := node.Join(ctx, n.cfg, token.String())
+			_, err := node.Join(ctx, n.cfg, token.String())
 			if err != nil && !errors.Is(err, identity.ErrHasIdentity) {
 				return errors.Join(fmt.Errorf("%s: %w", n.cfg.Name, err), first.failure())
 			}

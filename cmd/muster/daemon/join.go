@@ -17,6 +17,7 @@ import (
 	"muster/node/config"
 	"muster/p2p/host"
 	"muster/p2p/identity"
+	"muster/p2p/join"
 )
 
 func initCommand() *cobra.Command {
@@ -72,14 +73,14 @@ configuration file.`,
 			}
 			token := strings.Join(strings.Fields(strings.Join(args, "")), "") // lines break it where it is copied from
 			fmt.Fprintln(os.Stderr, "asking the cluster to admit this node …")
-			err = node.Join(c.Context(), cfg, token)
+			namesakes, err := node.Join(c.Context(), cfg, token)
 			if errors.Is(err, identity.ErrHasIdentity) {
 				if err = meetAgain(c, cfg, token); !errors.Is(err, host.ErrRemoved) {
 					return err
 				}
 			}
 			if errors.Is(err, host.ErrRemoved) {
-				err = joinAnew(c.Context(), cfg, token)
+				namesakes, err = joinAnew(c.Context(), cfg, token)
 			}
 			if errors.Is(err, identity.ErrTokenRefused) {
 				return fmt.Errorf("%w: `muster token create` on a member makes another", err)
@@ -87,6 +88,7 @@ configuration file.`,
 			if err != nil {
 				return err
 			}
+			warnAboutNamesakes(c, cfg.Name, namesakes)
 			return output.Show(c, map[string]string{"dir": cfg.Dir, "name": cfg.Name}, func(out *output.Printer) {
 				out.Line("%s has joined. Start it:  %s", cfg.Name, settings.DaemonLine(c))
 			})
@@ -97,15 +99,27 @@ configuration file.`,
 	return c
 }
 
+// warnAboutNamesakes explains a duplicate name, which usually means that the machine was reinstalled.
+func warnAboutNamesakes(c *cobra.Command, name string, namesakes []join.Namesake) {
+	for _, n := range namesakes {
+		state := "an unresponsive member"
+		if n.Alive {
+			state = "another member"
+		}
+		output.Notef(c, "muster: warning: %s is also named %q, so commands cannot select either node by name.\n"+
+			"If that member is an earlier installation of this machine, remove it: muster node remove %s", state, name, n.Peer)
+	}
+}
+
 // joinAnew makes a node that was shut out another member: its key can never be one again.
-func joinAnew(ctx context.Context, cfg config.Config, token string) error {
+func joinAnew(ctx context.Context, cfg config.Config, token string) ([]join.Namesake, error) {
 	unlock, err := lock.Dir(cfg.Dir)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer unlock()
 	if err := node.Forget(cfg); err != nil {
-		return err
+		return nil, err
 	}
 	return node.Join(ctx, cfg, token)
 }

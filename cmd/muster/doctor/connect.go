@@ -1,7 +1,9 @@
 package doctor
 
 import (
+	"errors"
 	"net"
+	"net/http"
 
 	"github.com/spf13/cobra"
 
@@ -22,4 +24,23 @@ func dialAddress(listen string) string {
 		return net.JoinHostPort("127.0.0.1", port)
 	}
 	return listen
+}
+
+// checkAPIError explains why the daemon's API cannot be used. A daemon that requires credentials is
+// working correctly, so that is a warning unless the given credentials are wrong.
+func checkAPIError(c *cobra.Command, nodes *client.Client, err error) finding {
+	const setCredentials = "set MUSTER_PRINCIPAL and MUSTER_SECRET; with sudo, add " +
+		"--preserve-env=MUSTER_PRINCIPAL,MUSTER_SECRET"
+	status, ok := errors.AsType[*client.StatusError](err)
+	principal, flagErr := ask.FlagOrEnv(c, "principal", "MUSTER_PRINCIPAL", "")
+	switch {
+	case ok && status.Code == http.StatusUnauthorized && flagErr == nil && principal == "":
+		return finding{
+			Check: "api", Verdict: warning, Do: setCredentials,
+			What: "the daemon responds and requires credentials, so the cluster was not checked",
+		}
+	case ok && status.Code == http.StatusUnauthorized:
+		return finding{Check: "api", Verdict: trouble, What: "the daemon rejects the credentials of " + principal, Do: setCredentials}
+	}
+	return finding{Check: "api", Verdict: trouble, What: ask.Explain(err, nodes).Error(), Do: "give its address with --api"}
 }

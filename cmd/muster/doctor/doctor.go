@@ -176,11 +176,12 @@ func askDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 		}}
 	}
 	if err != nil {
-		return append(found, finding{Check: "api", Verdict: trouble, What: ask.Explain(err, nodes).Error(), Do: "say where it listens with --api, and who you are with --principal"})
+		return append(found, checkAPIError(c, nodes, err))
 	}
 	quorum := examineQuorum(c, nodes, view)
 	found = append(found, examineMembers(view), examineClocks(c, nodes, view), quorum, examineAgent(c, nodes, view, quorum.Verdict != trouble))
 	found = append(found, examineSnapshots(c, nodes, cfg)...)
+	found = append(found, checkDuplicateNames(view.Nodes)...)
 	found = append(found, judgeVersions(view.Nodes)...)
 	if view.Leader != "" {
 		var announced node.AnnouncedView
