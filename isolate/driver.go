@@ -48,6 +48,9 @@ type Spec struct {
 	Terminal bool // has a terminal as its input and output
 	Streams  bool // its input and output can be attached to while it runs
 
+	// BeforeStart, if set, is called by Stepwise after the last step. An error prevents the start.
+	BeforeStart func() error
+
 	// What the steps before the driver have made of Container; see Step.
 	Root    *Root  // nil: the host's root read-only, or Parent's with Debug
 	WorkDir string // in the container; "" is the sandbox

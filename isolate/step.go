@@ -61,6 +61,11 @@ func (s *Stepwise) Start(ctx context.Context, spec Spec) (Status, error) {
 		}
 		crash.At(crash.Made(step.Name()))
 	}
+	if spec.BeforeStart != nil {
+		if err := spec.BeforeStart(); err != nil {
+			return Status{}, err
+		}
+	}
 	// With all that it needs there, a start takes milliseconds. One that hangs, on a file system
 	// that does not answer for one, must not keep others from their turn.
 	ctx, cancel := context.WithTimeoutCause(ctx, longestStart, fmt.Errorf("%w within %v", ErrStart, longestStart))

@@ -29,6 +29,8 @@ func (n *Node) reports() map[string]http.Handler {
 		"GET " + announcedPath:            peers.Report(func(url.Values) (any, error) { return n.announced(), nil }),
 		"GET " + imagesPath:               peers.Report(func(url.Values) (any, error) { return n.imagesView(), nil }),
 		"POST " + imagesPath + "/prune":   http.HandlerFunc(n.pruneImages),
+		"GET " + disksPath:                peers.Report(func(url.Values) (any, error) { return n.disksView(), nil }),
+		"POST " + disksPath + "/accept":   http.HandlerFunc(n.acceptVolume),
 		"GET " + historyPath:              http.HandlerFunc(n.usageHistory),
 		"GET " + awaitedPath:              http.HandlerFunc(awaited.ServeHTTP), // not of all nodes at once: each would want the leader's view
 	}
@@ -68,6 +70,8 @@ func (n *Node) own() map[string]http.Handler {
 	}
 	prune := "POST " + imagesPath + "/prune"
 	out[prune] = n.allowed(acl.PruneImages, out[prune])
+	accept := "POST " + disksPath + "/accept"
+	out[accept] = n.allowed(acl.ManageCluster, out[accept])
 	for pattern, h := range n.leader.ForOperators() {
 		out[pattern] = n.allowed(acl.ManageCluster, h)
 	}

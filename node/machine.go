@@ -41,7 +41,8 @@ type ImageStore interface {
 func (n *Node) agentConfig() agent.Config {
 	ip, port := config.HostPort(n.cfg.AdvertisedAgentAPI())
 	c := agent.Config{
-		Dir: n.cfg.AgentDir(), Hostname: n.cfg.Hostname, IP: ip, Port: port, Local: config.Advertised(n.cfg.AgentAPI),
+		Dir: n.cfg.AgentDir(), Name: n.cfg.Name, Hostname: n.cfg.Hostname,
+		IP: ip, Port: port, Local: config.Advertised(n.cfg.AgentAPI),
 		Resources: n.cfg.Resources, Attributes: n.cfg.Attributes,
 		Domain: n.domain(), Retired: !registry.RunsTasks(n.role()),
 		Registration: n.cfg.ExecutorRegistration, Reregistration: n.cfg.ExecutorReregistration,

@@ -43,6 +43,7 @@ tests:
       - {series: 'muster_registrar_stalled_secs{job="muster", instance="a"}', values: 0+15x40}
       - {series: 'muster_snapshots_overdue_secs{job="muster", instance="a"}', values: 300+15x40}
       - {series: 'muster_slave_disk_unusable{job="muster", instance="a"}', values: 1x40}
+      - {series: 'muster_slave_volumes_unavailable{job="muster", instance="a"}', values: 1x40}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 10m
@@ -55,6 +56,7 @@ tests:
           - {labels: '{alertname="MusterAgentsAwaited"}', value: 1}
           - {labels: '{alertname="MusterAgentsUnreachable"}', value: 1}
           - {labels: '{alertname="MusterDiskUnusable"}', value: 1}
+          - {labels: '{alertname="MusterVolumeUnavailable"}', value: 1}
           - {labels: '{alertname="MusterRegistrySlow"}', value: 1}
           - {labels: '{alertname="MusterRegistryStalled"}', value: 1}
           - {labels: '{alertname="MusterSnapshotOverdue"}', value: 1}

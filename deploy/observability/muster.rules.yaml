@@ -64,6 +64,14 @@ groups:
           summary: "the disk of {{ $labels.instance }} is full, takes no writes, or hangs"
           description: "No task starts there, and it gives up its vote. `muster doctor` there says which, and what to do."
 
+      - alert: MusterVolumeUnavailable
+        expr: muster_slave_volumes_unavailable > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} persistent volumes or disks of {{ $labels.instance }} are unavailable"
+          description: "A disk is not mounted, or a directory was deleted or replaced. `muster doctor` names it."
+
       - alert: MusterRegistrySlow
         expr: increase(muster_registrar_state_store_slow_total[10m]) > 0
         for: 5m

@@ -60,6 +60,7 @@ type Agent struct {
 	published   *state.Published
 	counts      state.Counters
 	sandboxes   *sandbox.Sandboxes
+	volumes     *volume.Store
 
 	frozen checks.Frozen
 
@@ -91,6 +92,8 @@ type Agent struct {
 	dead          bool   // it has not for long, and room is not what it lacks: see tellUnwritten
 	draining      *drain // nil: it takes up tasks
 	purging       bool   // marked gone: ends all tasks, then forgets the agent's ID
+
+	watchingVolumes bool // see watchVolumes
 }
 
 // New reads what an earlier agent left in cfg.Dir and returns one that carries
@@ -153,6 +156,10 @@ func (a *Agent) load(own resource.Set) error {
 	if err != nil {
 		return errors.Join(err, journal.Close())
 	}
+	if a.volumes, err = a.openVolumes(own, saved); err != nil {
+		return errors.Join(fmt.Errorf("agent: %w", err), journal.Close())
+	}
+	a.supervisor.VerifyVolumes = a.volumes.Verify
 	a.inventory = inventory.New(own, settled)
 	a.watcher = &limitation.Watcher{
 		Dir: a.cfg.Dir, Disk: a.cfg.Disk, Ports: a.cfg.Ports, Offered: own.Ranges("ports"), Patience: 2 * a.cfg.GC.Interval,
@@ -173,7 +180,9 @@ func (a *Agent) load(own resource.Set) error {
 	a.Calls = a.containers.Calls()
 	a.operations = operations.New(operations.Config{
 		Loop: a.loop, Disks: a.disks, Journal: journal, Inventory: a.inventory, Link: a.link, Published: a.published, Counts: &a.counts, Log: a.log, Work: a.cfg.Dir,
+		Volumes: a.volumes,
 		Changed: func() {
+			a.watchVolumes()
 			a.publishLink()
 			a.admitWaiting()
 		},
@@ -195,6 +204,7 @@ func (a *Agent) Run(ctx context.Context) error {
 
 	a.recover()
 	a.watcher.Run()
+	a.watchVolumes()
 	a.collector.Schedule()
 	a.loop.Run(ctx)
 	stopWriting()

@@ -22,6 +22,7 @@ import (
 // Config of an Agent.
 type Config struct {
 	Dir        string            // work directory: checkpoints and sandboxes; must be set
+	Name       string            // of the node, for commands that messages suggest [Hostname]
 	Hostname   string            // as offers tell it [the machine's name]
 	IP         string            // of the agent's HTTP API [127.0.0.1]
 	TaskIP     func() string     // returns the current address of tasks in the host's network; must not block [IP]
@@ -74,6 +75,7 @@ func (c Config) withDefaults() (Config, error) {
 			return c, fmt.Errorf("agent: host name: %w", err)
 		}
 	}
+	c.Name = cmp.Or(c.Name, c.Hostname)
 	c.IP = cmp.Or(c.IP, "127.0.0.1")
 	if ip := c.IP; c.TaskIP == nil {
 		c.TaskIP = func() string { return ip }

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -62,10 +63,16 @@ func (a *Agent) resizeExecutor(e *workload.Executor, then func()) bool {
 			own = append(own, a.ownVolumes(t)...)
 		}
 	}
+	added := slices.DeleteFunc(slices.Clone(want.Volumes), func(v volume.Volume) bool {
+		return slices.Contains(old.Volumes, v)
+	})
 	a.supervisor.Control(e.Framework.ID, func() {
 		_, disk := limitation.SandboxDisk(want.Resources.Proto())
 		a.sandboxes.Bound(e.Launch.GetDirectory(), disk)
 		err := a.driver.Resize(e.ContainerID(), want.Resources, want.Limits)
+		if err == nil && !e.AgentManaged() {
+			err = a.volumes.Verify(volume.Mounts(added))
+		}
 		if err == nil && !e.AgentManaged() {
 			err = a.driver.Remount(e.ContainerID(), volume.Mounts(old.Volumes), volume.Mounts(want.Volumes), a.boundVolumes(own))
 		}

@@ -17,6 +17,7 @@ func (a *Agent) State() *state.Agent {
 	s := a.published.Read()
 	s.Incarnation, s.Started, s.Term, s.Counts, s.Disks = a.incarnation, a.started, a.term.Load(), a.counts.Read(), a.watcher.DiskUses()
 	s.Collected = a.collector.Collected()
+	s.UnavailableVolumes = len(a.volumes.Problems())
 	return s
 }
 

@@ -40,6 +40,7 @@ func Agent(s *state.Agent, cpus, mem float64, emit metrics.Emit) {
 		unusable = 1
 	}
 	emit("slave/disk_unusable", unusable)
+	emit("slave/volumes_unavailable", float64(s.UnavailableVolumes))
 	emit("slave/container_launch_errors", float64(s.Counts.LaunchFailures))
 	emit("containerizer/mesos/container_destroy_errors", float64(s.Counts.DestroyFailures))
 	executorGauges(s.Units(), emit)

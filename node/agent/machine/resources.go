@@ -84,7 +84,7 @@ func leaveToSystem(total, kept uint64) uint64 {
 }
 
 // configurable checks what settings may say an agent has: reservations that are
-// static, disks that are there, whole GPUs.
+// static, disks with a root, whole GPUs.
 func configurable(s resource.Set) error {
 	switch made := s.Converted(); {
 	case !made.Empty():
@@ -100,7 +100,7 @@ func configurable(s resource.Set) error {
 		switch source := r.GetDisk().GetSource(); {
 		case source == nil:
 		case source.GetType() == mesos.Resource_DiskInfo_Source_MOUNT:
-			if info, err := os.Stat(source.GetMount().GetRoot()); err != nil || !info.IsDir() || !filepath.IsAbs(source.GetMount().GetRoot()) {
+			if !filepath.IsAbs(source.GetMount().GetRoot()) { // volume.Open checks that it exists
 				return fmt.Errorf("disk.source.mount.root %q is not the absolute path of a directory", source.GetMount().GetRoot())
 			}
 		case source.GetType() == mesos.Resource_DiskInfo_Source_PATH:

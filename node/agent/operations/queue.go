@@ -44,6 +44,7 @@ type Queue struct {
 type Config struct {
 	Loop      *loop.Loop
 	Disks     *loop.Pool // does the work on volumes: one at a time, in order
+	Volumes   *volume.Store
 	Journal   *checkpoint.Journal
 	Inventory *inventory.Inventory
 	Link      *leader.Link
@@ -159,7 +160,7 @@ func (q *Queue) Next() {
 	switch o.msg.GetInfo().GetType() {
 	case mesos.Offer_Operation_CREATE:
 		o.begun = true
-		q.onVolumes(o, o.msg.GetInfo().GetCreate().GetVolumes(), volume.Volume.Make, func(err error) {
+		q.onVolumes(o, o.msg.GetInfo().GetCreate().GetVolumes(), q.Volumes.Create, func(err error) {
 			if err != nil {
 				q.fail(o, err)
 				return
@@ -197,27 +198,41 @@ func (q *Queue) onVolumes(o *operation, volumes []*mesos.Resource, do func(volum
 	})
 }
 
-// beginDestroy notes down that volumes are to go, before anything of them does:
-// should the agent die meanwhile, the next one goes on.
+// beginDestroy verifies the volumes and checkpoints the operation before it deletes anything, so that the next daemon
+// can resume after a crash. A volume that fails verification fails the operation and stays: waiting for its disk would
+// block all later operations.
 func (q *Queue) beginDestroy(o *operation) {
+	volumes := o.msg.GetInfo().GetDestroy().GetVolumes()
 	destroy := func() {
-		q.onVolumes(o, o.msg.GetInfo().GetDestroy().GetVolumes(), volume.Volume.Destroy, func(err error) { q.destroyed(o, err) })
+		q.onVolumes(o, volumes, q.Volumes.Destroy, func(err error) { q.destroyed(o, err) })
 	}
 	if o.applied {
 		destroy()
 		return
 	}
-	q.Journal.Try(func(err error) {
-		q.Loop.Post(func() {
-			if err != nil {
-				q.fail(o, err)
-				return
-			}
-			o.applied = true
-			q.deliver(o)
-			destroy()
-		})
-	}, q.madeRecord(o, o.msg))
+	checkpointed := func(err error) {
+		if err != nil {
+			q.fail(o, err)
+			return
+		}
+		o.applied = true
+		q.deliver(o)
+		destroy()
+	}
+	q.onVolumes(o, volumes, q.Volumes.CheckDestroy, func(err error) {
+		if err != nil {
+			q.fail(o, err)
+			return
+		}
+		q.Journal.Try(func(err error) { q.Loop.Post(func() { checkpointed(err) }) }, q.madeRecord(o, o.msg))
+	})
+}
+
+// forgetVolumes drops the records of volumes that were destroyed or could not be created.
+func (q *Queue) forgetVolumes(volumes []*mesos.Resource) {
+	for _, r := range volumes {
+		q.Volumes.Forget(volume.Of(q.Work, r))
+	}
 }
 
 // destroyed: the volumes are gone, or not yet. It is tried again: what is left of
@@ -259,6 +274,7 @@ func (q *Queue) finish(o *operation) {
 
 // finished: the oldest operation is on disk.
 func (q *Queue) finished(o *operation) {
+	q.forgetVolumes(o.msg.GetInfo().GetDestroy().GetVolumes())
 	q.Inventory.Settled = q.withApplied(o)
 	o.applied = true
 	q.waiting = q.waiting[1:]
@@ -275,6 +291,7 @@ func (q *Queue) finished(o *operation) {
 // would have made.
 func (q *Queue) fail(o *operation, err error) {
 	q.Log.Error("operation failed", "operation", o.msg.GetInfo().GetType().String(), "operation_id", o.msg.GetInfo().GetId().GetValue(), "err", err)
+	q.forgetVolumes(o.msg.GetInfo().GetCreate().GetVolumes())
 	queue := q.waiting
 	q.waiting = nil
 	q.Inventory.Total = q.Inventory.Settled

@@ -34,6 +34,8 @@ type Agent struct {
 	Counts     Counts
 	Collected  sandbox.Collected             // sandboxes, since the agent started
 	Disks      map[string]limitation.DiskUse // what sandboxes held when they were measured last, by container
+
+	UnavailableVolumes int // persistent volumes and disks that failed their last check
 }
 
 // Executor is one that is more than the inside of a command task.

@@ -31,6 +31,10 @@ type Container struct {
 
 // Supervisor belongs to its loop's goroutine, which calls all of its methods and gets all answers.
 type Supervisor struct {
+	// VerifyVolumes returns an error if a container must not get these volumes. It runs as part of a job, and must be
+	// set before the first start.
+	VerifyVolumes func([]isolate.Volume) error
+
 	loop        *loop.Loop
 	driver      isolate.Driver
 	meter       Meter // nil: nothing is measured
@@ -117,6 +121,18 @@ func HasImage(c *mesos.ContainerInfo) bool {
 func (s *Supervisor) start(ctx context.Context, spec isolate.Spec, prepare func(*isolate.Spec) error) (isolate.Status, bool, error) {
 	if ctx.Err() != nil {
 		return isolate.Status{}, false, context.Cause(ctx)
+	}
+	if volumes := spec.Volumes; len(volumes) > 0 {
+		// Verify before prepare changes a directory's quota, and again after downloads, which can take minutes.
+		spec.BeforeStart = func() error { return s.VerifyVolumes(volumes) }
+		if err := spec.BeforeStart(); err != nil {
+			status, statusErr := s.driver.Status(spec.ID)
+			if statusErr != nil {
+				return isolate.Status{}, false, err
+			}
+			// An earlier daemon started this container, which keeps the mounts that it got then.
+			return status, s.measure(spec.ID, status, spec.Parent != ""), nil
+		}
 	}
 	if err := prepare(&spec); err != nil {
 		return isolate.Status{}, false, err

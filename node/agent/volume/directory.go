@@ -14,9 +14,9 @@ import (
 	"muster/isolate/quota"
 )
 
-// Make makes the directory of a new volume, durably. One that is there already
-// must be empty: what is in it is not of this volume. Done again it changes nothing.
-func (v Volume) Make() error {
+// makeDirectory creates the directory of a new volume, durably. An existing directory must be empty, unless it is a
+// MOUNT disk. It is idempotent.
+func (v Volume) makeDirectory() error {
 	if v.Whole {
 		info, err := os.Stat(v.Dir)
 		if err == nil && !info.IsDir() {
@@ -43,9 +43,8 @@ func (v Volume) Make() error {
 	return nil
 }
 
-// Destroy removes all that a volume holds, and follows no link doing so. Done
-// again it goes on.
-func (v Volume) Destroy() error {
+// removeDirectory deletes the contents of a volume without following symbolic links. It is idempotent.
+func (v Volume) removeDirectory() error {
 	if !v.Whole {
 		if err := errors.Join(quota.Release(v.Dir), beneath.Remove(v.Dir, v.Dir)); err != nil {
 			return fmt.Errorf("destroy volume: %w", err)

@@ -21,7 +21,7 @@ func TestDestroyFollowsNoLink(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := v.Destroy(); err != nil {
+		if err := v.removeDirectory(); err != nil {
 			t.Fatal(err)
 		}
 		if left, _ := os.ReadDir(v.Dir); len(left) > 0 || exists(v.Dir) != whole || !exists(filepath.Join(outside, "file")) {

@@ -1,5 +1,6 @@
-// Package volume finds, makes and removes the directories of persistent volumes.
+// Package volume locates, creates, verifies and destroys the directories of persistent volumes.
 //
-// A volume is made durably, and only where nothing lies: what is in a directory that is there
-// already is not of this volume. Nothing here follows a link that a task has left.
+// A Store records the identity of each volume's directory and the mount point of each disk. A directory that no
+// longer matches its record is not given to a task, re-created or deleted. Nothing here follows a symbolic link that
+// a task has left in a volume.
 package volume

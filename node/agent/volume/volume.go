@@ -15,6 +15,7 @@ import (
 type Volume struct {
 	Key      string // role and ID: unique on the agent
 	Dir      string // on the host
+	Disk     string // the directory that holds the volumes of its disk; Dir, if Whole
 	Whole    bool   // Dir is the root of a MOUNT disk, which stays
 	Size     int64  // bytes
 	Shared   bool
@@ -38,13 +39,27 @@ func Of(work string, r *mesos.Resource) Volume {
 	root := work
 	switch disk.GetSource().GetType() {
 	case mesos.Resource_DiskInfo_Source_MOUNT:
-		v.Dir, v.Whole = disk.GetSource().GetMount().GetRoot(), true
+		v.Dir, v.Disk, v.Whole = mountRoot(disk.GetSource()), mountRoot(disk.GetSource()), true
 		return v
 	case mesos.Resource_DiskInfo_Source_PATH:
 		root = pathRoot(work, disk.GetSource())
 	}
-	v.Dir = filepath.Join(root, "volumes", "roles", strings.ReplaceAll(role, "/", " "), disk.GetPersistence().GetId())
+	v.Disk = filepath.Join(root, "volumes")
+	v.Dir = filepath.Join(v.Disk, "roles", strings.ReplaceAll(role, "/", " "), disk.GetPersistence().GetId())
 	return v
+}
+
+// ID returns the volume's persistence ID, which is unique within its role.
+func (v Volume) ID() string {
+	_, id, _ := strings.Cut(v.Key, "\x00")
+	return id
+}
+
+// name returns "role/ID". It is unique because an ID contains no slash.
+func (v Volume) name() string { return strings.Replace(v.Key, "\x00", "/", 1) }
+
+func mountRoot(s *mesos.Resource_DiskInfo_Source) string {
+	return filepath.Clean(s.GetMount().GetRoot())
 }
 
 // pathRoot is where a PATH disk lies; relative ones are below the work directory.
@@ -63,7 +78,7 @@ func Disks(work string, own resource.Set) []string {
 	for _, r := range own.Proto() {
 		switch s := r.GetDisk().GetSource(); s.GetType() {
 		case mesos.Resource_DiskInfo_Source_MOUNT:
-			dirs = append(dirs, s.GetMount().GetRoot())
+			dirs = append(dirs, mountRoot(s))
 		case mesos.Resource_DiskInfo_Source_PATH:
 			dirs = append(dirs, filepath.Join(pathRoot(work, s), "volumes"))
 		}

@@ -1,0 +1,25 @@
+package doctor
+
+import (
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/ask"
+	"muster/node"
+	"muster/node/client"
+	"muster/node/peers"
+)
+
+// examineVolumes reports the persistent volumes and disks that cannot be used, on all nodes that respond.
+func examineVolumes(c *cobra.Command, nodes *client.Client) []finding {
+	var all peers.Everyone[node.DisksView]
+	if err := nodes.GetJSON(c.Context(), ask.OfNode("/muster/v1/disks", "*", nil), &all); err != nil {
+		return []finding{{Check: "volumes", Verdict: warning, What: "not checked: " + err.Error()}}
+	}
+	var found []finding
+	for _, n := range all.Nodes {
+		for _, p := range n.Problems {
+			found = append(found, finding{Check: "volumes", Verdict: trouble, What: n.Node + ": " + p.What, Do: p.Advice})
+		}
+	}
+	return found
+}

@@ -1,0 +1,34 @@
+package resources
+
+import (
+	"net/http"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/ask"
+	"muster/cmd/muster/output"
+	"muster/node"
+	"muster/node/client"
+)
+
+func volumeAcceptCommand() *cobra.Command {
+	c := ask.Change("accept NODE VOLUME", "Accept a volume's directory after restoring or moving its data",
+		ask.Words("NODE", "VOLUME"),
+		func(c *cobra.Command, nodes *client.Client, args []string) error {
+			path := ask.OfNode("/muster/v1/disks/accept", args[0], url.Values{"volume": {args[1]}})
+			var accepted node.AcceptedVolume
+			if err := nodes.SendJSON(c.Context(), http.MethodPost, path, nil, &accepted); err != nil {
+				return err
+			}
+			return output.Show(c, accepted, func(out *output.Printer) {
+				out.Line("%s: accepted %s with its present contents", accepted.Node, accepted.Directory)
+			})
+		})
+	c.Long = `A node does not start a task on a volume whose directory is missing or has been replaced, for example
+because its disk is not mounted. This command declares that the directory that is there now is the right one.
+Tasks then get whatever it contains, even if it is empty.
+
+VOLUME is a volume's ID, or the directory of a volume or disk, as "muster doctor" prints it.`
+	return c
+}

@@ -1,0 +1,86 @@
+package volume
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// isMountPoint reports whether a file system is mounted at dir. A missing directory is not a mount point.
+func isMountPoint(dir string) (bool, error) {
+	var self, parent unix.Statx_t
+	err := unix.Statx(unix.AT_FDCWD, dir, 0, unix.STATX_INO, &self)
+	if err == nil && self.Attributes_mask&unix.STATX_ATTR_MOUNT_ROOT != 0 {
+		return self.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0, nil
+	}
+	if err == nil { // before Linux 5.8, only the device tells
+		err = unix.Statx(unix.AT_FDCWD, filepath.Dir(dir), 0, unix.STATX_INO, &parent)
+	}
+	switch {
+	case errors.Is(err, unix.ENOENT) || errors.Is(err, unix.ENOTDIR):
+		return false, nil
+	case err != nil:
+		return false, &fs.PathError{Op: "statx", Path: dir, Err: err}
+	}
+	return self.Dev_major != parent.Dev_major || self.Dev_minor != parent.Dev_minor, nil
+}
+
+// resolve evaluates the symbolic links in the part of path that exists.
+func resolve(path string) string {
+	resolved, err := filepath.EvalSymlinks(path)
+	if err == nil {
+		return resolved
+	}
+	if parent := filepath.Dir(path); parent != path {
+		return filepath.Join(resolve(parent), filepath.Base(path))
+	}
+	return path
+}
+
+// ownAncestors returns dir and its ancestors, innermost first, without those that also contain work. A file system
+// mounted at one of the latter holds the Store's records too, so it cannot be absent.
+func ownAncestors(dir, work string) []string {
+	var dirs []string
+	work = resolve(work)
+	for dir = resolve(dir); dir != filepath.Dir(dir) && !Within(work, dir); dir = filepath.Dir(dir) {
+		dirs = append(dirs, dir)
+	}
+	return dirs
+}
+
+// mountPointOf returns the mount point of the file system that holds dir, or "" if work lies below it too.
+func mountPointOf(dir, work string) (string, error) {
+	for _, ancestor := range ownAncestors(dir, work) {
+		if mounted, err := isMountPoint(ancestor); mounted || err != nil {
+			return ancestor, err
+		}
+	}
+	return "", nil
+}
+
+// fstabEscapes decodes the escapes of fstab(5).
+var fstabEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\134`, `\`)
+
+// configuredMountPoint is like mountPointOf, but returns what the fstab file says should be mounted.
+func configuredMountPoint(fstab, dir, work string) string {
+	text, err := os.ReadFile(fstab)
+	if err != nil {
+		return "" // the file is only a hint, and containers have none
+	}
+	listed := map[string]bool{}
+	for line := range strings.Lines(string(text)) {
+		if fields := strings.Fields(line); len(fields) > 1 && !strings.HasPrefix(fields[0], "#") {
+			listed[filepath.Clean(fstabEscapes.Replace(fields[1]))] = true
+		}
+	}
+	for _, ancestor := range ownAncestors(dir, work) {
+		if listed[ancestor] {
+			return ancestor
+		}
+	}
+	return ""
+}

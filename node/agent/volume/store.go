@@ -1,0 +1,291 @@
+package volume
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"muster/isolate/durable"
+	"muster/offers/mesos"
+	"muster/offers/resource"
+)
+
+// RecordsFile is the file in the work directory in which a Store persists its records.
+const RecordsFile = "volumes.json"
+
+// Config configures a Store.
+type Config struct {
+	Work      string       // the agent's work directory
+	Node      string       // the node's name, for the commands that error messages suggest
+	Resources resource.Set // the agent's configured resources, which name its disks
+	Volumes   []Volume     // the volumes that exist, including those that are being destroyed
+	Fstab     string       // consulted for disks that have no record yet [/etc/fstab]
+	Log       *slog.Logger
+}
+
+// Store creates, verifies and destroys the persistent volumes of one agent. It is safe for concurrent use. Its
+// methods block on disk I/O, but a disk that hangs does not delay calls about volumes on other disks.
+type Store struct {
+	cfg    Config
+	saving sync.Mutex // serializes writes of RecordsFile
+
+	mu      sync.Mutex        // guards the fields below; never held during I/O
+	volumes map[string]*entry // by directory
+	disks   map[string]error  // the result of each disk's last check, by directory
+	records records
+	dirty   bool // records differ from RecordsFile
+}
+
+// records is the content of RecordsFile.
+type records struct {
+	Volumes map[string]identity `json:"volumes"` // by Volume.name
+	// Disks holds each disk's mount point, or "" for a plain directory, by the disk's directory.
+	Disks map[string]string `json:"disks"`
+}
+
+type entry struct {
+	Volume
+	busy    sync.Mutex // serializes work on the volume's directory
+	problem error      // the result of the last verification; guarded by Store.mu
+}
+
+// Open loads the records of earlier runs. A volume without a record, created by an earlier release, is adopted when
+// it is first verified.
+func Open(cfg Config) (*Store, error) {
+	cfg.Fstab = cmp.Or(cfg.Fstab, "/etc/fstab")
+	saved, err := readRecords(filepath.Join(cfg.Work, RecordsFile))
+	if err != nil {
+		return nil, err
+	}
+	s := &Store{
+		cfg: cfg, volumes: map[string]*entry{}, disks: map[string]error{},
+		records: records{Volumes: map[string]identity{}, Disks: map[string]string{}},
+	}
+	for _, v := range cfg.Volumes {
+		s.track(v)
+		if id, ok := saved.Volumes[v.name()]; ok {
+			s.records.Volumes[v.name()] = id
+		}
+	}
+	if err := s.checkNewMountDisks(saved); err != nil {
+		return nil, err
+	}
+	for _, disk := range Disks(cfg.Work, cfg.Resources) {
+		s.disks[disk] = nil
+	}
+	for disk := range s.disks {
+		if mountPoint, ok := saved.Disks[disk]; ok {
+			s.records.Disks[disk] = mountPoint
+		}
+	}
+	return s, nil
+}
+
+// checkNewMountDisks rejects a mistyped MOUNT disk in the settings. A disk that existed before may be missing: that
+// must affect its volume only, not the daemon's start.
+func (s *Store) checkNewMountDisks(saved records) error {
+	for _, r := range s.cfg.Resources.Proto() {
+		source := r.GetDisk().GetSource()
+		if source.GetType() != mesos.Resource_DiskInfo_Source_MOUNT {
+			continue
+		}
+		root := mountRoot(source)
+		if _, seen := saved.Disks[root]; seen || s.volumes[root] != nil {
+			continue
+		}
+		if info, err := os.Stat(root); err != nil || !info.IsDir() {
+			return fmt.Errorf("resources: disk.source.mount.root %q is not the absolute path of a directory", root)
+		}
+	}
+	return nil
+}
+
+func readRecords(path string) (records, error) {
+	var r records
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return r, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &r)
+	}
+	if err != nil {
+		return r, fmt.Errorf("failed to read %s (if it is damaged, mount all disks and delete it): %w", path, err)
+	}
+	return r, nil
+}
+
+// save persists the records if they have changed.
+func (s *Store) save() error {
+	s.saving.Lock()
+	defer s.saving.Unlock()
+	s.mu.Lock()
+	if !s.dirty {
+		s.mu.Unlock()
+		return nil
+	}
+	snapshot := records{Volumes: maps.Clone(s.records.Volumes), Disks: maps.Clone(s.records.Disks)}
+	s.dirty = false
+	s.mu.Unlock()
+
+	text, err := json.Marshal(snapshot)
+	if err == nil {
+		err = durable.WriteFile(filepath.Join(s.cfg.Work, RecordsFile), text, 0o600)
+	}
+	if err != nil {
+		s.mu.Lock()
+		s.dirty = true
+		s.mu.Unlock()
+		return fmt.Errorf("failed to record volume identities: %w", err)
+	}
+	return nil
+}
+
+// saveOrWarn is save for callers that must not fail because of a full disk. The next Check retries.
+func (s *Store) saveOrWarn() {
+	if err := s.save(); err != nil {
+		s.cfg.Log.Warn("volume records are not saved yet", "err", err)
+	}
+}
+
+// track returns the entry of v, adding it if necessary.
+func (s *Store) track(v Volume) *entry {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e := s.volumes[v.Dir]; e == nil || e.Key != v.Key {
+		s.volumes[v.Dir] = &entry{Volume: v}
+	}
+	if _, ok := s.disks[v.Disk]; !ok {
+		s.disks[v.Disk] = nil
+	}
+	return s.volumes[v.Dir]
+}
+
+// Forget drops the record of a volume that does not exist: it was destroyed, or its creation failed. It does no I/O.
+func (s *Store) Forget(v Volume) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e := s.volumes[v.Dir]; e != nil && e.Key == v.Key {
+		delete(s.volumes, v.Dir)
+		delete(s.records.Volumes, v.name())
+	}
+}
+
+// restamp gives the directory of v a new identity and records it.
+func (s *Store) restamp(v Volume) error {
+	id, err := stamp(v.Dir)
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.records.Volumes[v.name()], s.dirty = id, true
+	return nil
+}
+
+// Create creates the directory of a new volume and records its identity, durably. It is idempotent.
+func (s *Store) Create(v Volume) error {
+	if err := s.checkDisk(v.Disk); err != nil {
+		return fmt.Errorf("cannot create volume %s: %w", v.ID(), s.withAdvice(err, v.Disk))
+	}
+	if err := v.makeDirectory(); err != nil {
+		return err
+	}
+	if _, err := s.checkUnclaimed(v); err != nil {
+		return fmt.Errorf("cannot create volume %s: %w", v.ID(), err)
+	}
+	if err := s.restamp(v); err != nil {
+		return fmt.Errorf("cannot create volume %s: %w", v.ID(), err)
+	}
+	s.track(v)
+	return s.save()
+}
+
+// CheckDestroy returns an error if Destroy would refuse to delete v.
+func (s *Store) CheckDestroy(v Volume) error {
+	e := s.track(v)
+	e.busy.Lock()
+	defer e.busy.Unlock()
+	return s.checkDestroy(e)
+}
+
+func (s *Store) checkDestroy(e *entry) error {
+	err := s.verify(e)
+	if err == nil || errors.Is(err, errMissing) && !e.Whole { // its disk is mounted, and nothing is left to delete
+		return nil
+	}
+	return fmt.Errorf("nothing was deleted: %w", err)
+}
+
+// Destroy deletes the data of v, unless its directory now holds something else. It is idempotent.
+func (s *Store) Destroy(v Volume) error {
+	e := s.track(v)
+	e.busy.Lock()
+	defer e.busy.Unlock()
+	if err := s.checkDestroy(e); err != nil {
+		return err
+	}
+	return v.removeDirectory()
+}
+
+// ErrUnknown is returned by Accept if the agent has no such volume or disk.
+var ErrUnknown = errors.New("no such volume or disk")
+
+// Accept declares that the present directory of a volume or disk is the right one, after an operator has restored or
+// moved it. name is a volume's ID, or the directory of a volume or disk. Accept returns the directory.
+func (s *Store) Accept(name string) (string, error) {
+	e, disk, err := s.find(name)
+	if err != nil {
+		return "", err
+	}
+	mountPoint, err := mountPointOf(disk, s.cfg.Work)
+	if err != nil {
+		return "", err
+	}
+	dir := disk
+	if e != nil {
+		e.busy.Lock()
+		defer e.busy.Unlock()
+		dir = e.Dir
+		if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+			return "", fmt.Errorf("%s is not a directory: restore it, or create it to start with an empty volume", dir)
+		}
+		if err := s.restamp(e.Volume); err != nil {
+			return "", err
+		}
+	}
+	s.recordDisk(disk, mountPoint)
+	return dir, s.save()
+}
+
+// find returns the volume that name refers to and its disk, or only a disk.
+func (s *Store) find(name string) (*entry, string, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	path := filepath.Clean(name)
+	var dirs []string
+	for dir, e := range s.volumes {
+		if dir == path || e.ID() == name {
+			dirs = append(dirs, dir)
+		}
+	}
+	_, isDisk := s.disks[path]
+	switch {
+	case len(dirs) == 1:
+		return s.volumes[dirs[0]], s.volumes[dirs[0]].Disk, nil
+	case len(dirs) > 1:
+		slices.Sort(dirs)
+		return nil, "", fmt.Errorf("several roles have a volume %q: name one of the directories %q", name, dirs)
+	case isDisk:
+		return nil, path, nil
+	}
+	return nil, "", fmt.Errorf("%w: %q", ErrUnknown, name)
+}

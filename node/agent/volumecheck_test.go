@@ -1,0 +1,118 @@
+package agent
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/isolate"
+	"muster/offers/mesos"
+)
+
+// withVolume creates the volume v1, and returns functions that replace its directory with an empty one and undo that.
+func (r *rig) withVolume() (replace, restore func()) {
+	r.apply("r", reserveOp(reserved(r.t, "disk:10")...))
+	r.apply("c", createOp(volumeResource(r.t, "v1")))
+	r.settle()
+	dir := filepath.Join(r.cfg.Dir, volumeDir)
+	must := func(err error) {
+		if err != nil {
+			r.t.Fatal(err)
+		}
+	}
+	replace = func() {
+		must(os.Rename(dir, dir+".real"))
+		must(os.Mkdir(dir, 0o755))
+	}
+	restore = func() {
+		must(os.Remove(dir))
+		must(os.Rename(dir+".real", dir))
+	}
+	return replace, restore
+}
+
+func TestReplacedVolumeIsNotGivenToTasks(t *testing.T) {
+	for name, launch := range map[string]func(r *rig, id string, v *mesos.Resource){
+		"command": func(r *rig, id string, v *mesos.Resource) {
+			task := command(id)
+			task.Resources = append(task.Resources, v)
+			r.launch(frameworkInfo(), task)
+		},
+		"pod": func(r *rig, id string, v *mesos.Resource) {
+			e := defaultExecutor("pod-" + id)
+			e.Resources = append(e.Resources, v)
+			task := command(id)
+			task.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: []*mesos.Volume{{
+				Mode: mesos.Volume_RW.Enum(), ContainerPath: proto.String("db"), Source: &mesos.Volume_Source{
+					Type: mesos.Volume_Source_SANDBOX_PATH.Enum(), SandboxPath: &mesos.Volume_Source_SandboxPath{
+						Type: mesos.Volume_Source_SandboxPath_PARENT.Enum(), Path: proto.String("data"),
+					},
+				},
+			}}}
+			r.group(frameworkInfo(), e, task)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newRig(t, nil).ready()
+				defer func() { r.end() }()
+				replace, restore := r.withVolume()
+				launch(r, "before", volumeResource(t, "v1"))
+				r.kill()
+				replace()
+				r.ready()
+				r.wantStates("before", tSTARTING, tRUNNING) // a running container keeps its mount
+				r.exit("before", isolate.Exit{})
+
+				launch(r, "during", volumeResource(t, "v1"))
+				s := r.last("during")
+				if s.GetState() != tFAILED || !strings.Contains(s.GetMessage(), "`muster volume accept host v1`") {
+					t.Errorf("task on the replaced volume: %v", s)
+				}
+				if n := r.agent.State().UnavailableVolumes; n != 1 {
+					t.Errorf("%d volumes are unavailable, want 1", n)
+				}
+
+				restore()
+				time.Sleep(volumeCheckInterval)
+				synctest.Wait()
+				if n := r.agent.State().UnavailableVolumes; n != 0 {
+					t.Errorf("%d volumes are unavailable, want 0", n)
+				}
+				launch(r, "after", volumeResource(t, "v1"))
+				r.wantStates("after", tSTARTING, tRUNNING)
+			})
+		})
+	}
+}
+
+func TestDestroyOfReplacedVolumeFailsAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, nil).ready()
+		defer r.end()
+		replace, _ := r.withVolume()
+		replace()
+		r.apply("d", destroyOp(volumeResource(t, "v1")))
+		r.apply("e", reserveOp(reserved(t, "cpus:1")...))
+		r.settle()
+		if s := r.operationState("d"); s != mesos.OperationState_OPERATION_FAILED || !strings.Contains(r.total(), "v1") {
+			t.Errorf("DESTROY is %v, and the agent has %s", s, r.total())
+		}
+		if s := r.operationState("e"); s != mesos.OperationState_OPERATION_FINISHED {
+			t.Errorf("the next operation is %v", s)
+		}
+		if _, err := r.agent.AcceptVolume("v1"); err != nil {
+			t.Fatal(err)
+		}
+		r.apply("f", destroyOp(volumeResource(t, "v1")))
+		r.settle()
+		if problems := r.agent.CheckVolumes(); exists(filepath.Join(r.cfg.Dir, volumeDir)) || len(problems) > 0 {
+			t.Errorf("the accepted volume was not destroyed, or left problems %v", problems)
+		}
+	})
+}
