@@ -3,43 +3,74 @@ package p2p_test
 import (
 	"context"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"muster/p2p"
 	"muster/p2p/host"
 	"muster/p2p/p2ptest"
 )
 
-// TestACopiedIdentityIsTurnedAway: of two machines made from one disk the first stays a member.
-func TestACopiedIdentityIsTurnedAway(t *testing.T) {
+// Of two machines made from one disk, the one that was running stays a member. The copy never gets a stream, and the
+// original's streams stay open.
+func TestCopiedIdentityIsNeverAdmitted(t *testing.T) {
+	for name, offset := range map[string]time.Duration{"same clock": 0, "copy's clock is behind": -time.Minute} {
+		t.Run(name, func(t *testing.T) { testCopiedIdentity(t, offset) })
+	}
+}
+
+func testCopiedIdentity(t *testing.T, clockOffset time.Duration) {
 	c := p2ptest.New(t, 4, loud)
 	dir := filepath.Join(t.TempDir(), "copy")
 	if err := os.CopyFS(dir, os.DirFS(c.Dir(3))); err != nil {
 		t.Fatal(err)
 	}
-	for i := range 3 {
-		c.Mesh(i).Handle("echo", func(_ context.Context, s host.Stream) { s.Close() })
-	}
-	cfg := p2p.Config{Dir: dir, NoQUIC: true, Bootstrap: c.Mesh(0).Token().Addresses}
-	loud(&cfg)
-	twin := run(t, cfg)
-	for i := range 3 {
-		p2ptest.Eventually(t, twin, func() bool {
-			s, err := twin.Dial(t.Context(), c.Mesh(i).ID(), "echo")
-			if err == nil {
-				s.Close()
-			}
-			return errors.Is(err, host.ErrTwin)
-		})
-	}
 	c.Connected()
+	var streams []host.Stream
 	for i := range 3 {
+		c.Mesh(i).Handle("echo", func(_ context.Context, s host.Stream) {
+			defer s.Close()
+			_, _ = io.Copy(s, s) // until the test closes the stream
+		})
 		s, err := c.Mesh(3).Dial(t.Context(), c.Mesh(i).ID(), "echo")
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.Close()
+		defer s.Close()
+		streams = append(streams, s)
+	}
+	cfg := p2p.Config{Dir: dir, NoQUIC: true}
+	for i := range 3 { // no member tells the copy where the others are
+		cfg.Bootstrap = append(cfg.Bootstrap, c.Mesh(i).Token().Addresses...)
+	}
+	loud(&cfg)
+	cfg.Clock = func() time.Time { return time.Now().Add(clockOffset) }
+	twin := run(t, cfg)
+	retry := time.NewTicker(10 * time.Millisecond)
+	defer retry.Stop()
+	for i := range 3 {
+		deadline := time.Now().Add(p2ptest.Patience)
+		for { // until the copy has found the member
+			_, err := twin.Dial(t.Context(), c.Mesh(i).ID(), "echo")
+			if errors.Is(err, host.ErrTwin) {
+				break
+			}
+			if err == nil || time.Now().After(deadline) {
+				t.Fatalf("the copy dialled member %d: got error %v, want ErrTwin", i, err)
+			}
+			<-retry.C
+		}
+	}
+	for i, s := range streams {
+		_, err := s.Write([]byte{1})
+		if err == nil {
+			_, err = s.Read(make([]byte, 1))
+		}
+		if err != nil {
+			t.Errorf("the original's stream to member %d: %v", i, err)
+		}
 	}
 }

@@ -1,50 +1,151 @@
 package host
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/multiformats/go-multistream"
 
 	"muster/p2p/identity"
 )
 
-// A machine that was made from the disk of another has its identity, too. Each of the two
-// would end the other's connections for ever, and both would vote. What tells them from a
-// node that was started anew is that the earlier process comes back.
+// A machine that was cloned from another's disk has the same identity. If both were admitted, each would replace the
+// other's connections and agent, and both would vote. A clone differs from a restarted daemon in that the other
+// process still responds. So before a handshake admits a new process, it probes the peer's existing connections.
 
-// processes are those that a member greeted from, by when they began.
+const (
+	// probeTimeout is how long a process has to respond before it counts as dead. The connections of a dead process
+	// are usually reset much sooner.
+	probeTimeout = 4 * time.Second
+
+	maxDuplicates = 64 // rejected processes remembered per peer
+)
+
+// processes are the processes that have used one identity, by Hello.Process.
 type processes struct {
-	now, last int64
-	twin      int64 // it is turned away
+	current    int64
+	duplicates []int64 // rejected until they restart
 }
 
-// isNewProcess notes the process that a peer has greeted from, and says whether it is another one
-// than before. Its answer came after the other had greeted: it lives.
-func (h *Host) isNewProcess(p peer.ID, process int64) bool {
-	anew, twin := h.roster.greetedFrom(p, process)
-	if twin {
-		h.log.Warn("two machines have the same identity, the later one is turned away", "peer", identity.PeerOf(p))
+// rejectDuplicate returns ErrTwin if the process that sent theirs on conn must yield to another with its identity.
+// If the other process must yield instead, its connections are closed.
+func (h *Host) rejectDuplicate(conn network.Conn, theirs Hello) error {
+	p := conn.RemotePeer()
+	known := h.roster.processesOf(p)
+	switch {
+	case theirs.Process == 0: // a command that uses the identity, not a daemon
+		return nil
+	case theirs.Duplicate || slices.Contains(known.duplicates, theirs.Process):
+		return ErrTwin
+	case known.current == 0 || known.current == theirs.Process:
+		return nil
 	}
-	return anew
+	for _, other := range h.libp2p.Network().ConnsToPeer(p) {
+		if other.ID() == conn.ID() {
+			continue
+		}
+		running, err := h.probe(other)
+		if err == nil && running.Process == theirs.Process {
+			continue // both sides dialled at the same time
+		}
+		if err == nil && running.Process != 0 && !slices.Contains(known.duplicates, running.Process) {
+			h.log.Warn("two machines have the same identity, the later one is turned away", "peer", identity.PeerOf(p))
+			if !startedBefore(theirs, running) {
+				h.roster.markDuplicate(p, theirs.Process)
+				return ErrTwin
+			}
+			h.roster.markDuplicate(p, running.Process)
+		}
+		h.roster.dropHandshake(p, other.ID())
+		h.Go(func(context.Context) { _ = other.Close() })
+	}
+	return nil
 }
 
-func (r *roster) greetedFrom(p peer.ID, process int64) (anew, twin bool) {
+// startedBefore reports whether a's process is older than b's. It prefers uptimes, because a clone may boot with a
+// wrong clock; earlier releases send none.
+func startedBefore(a, b Hello) bool {
+	if a.Uptime > 0 && b.Uptime > 0 {
+		return a.Uptime > b.Uptime
+	}
+	return a.Process < b.Process
+}
+
+// probe asks the process at the other end of conn to introduce itself. It sends a joining node's hello, which every
+// release answers without changing any state.
+func (h *Host) probe(conn network.Conn) (Hello, error) {
+	ctx, cancel := context.WithTimeout(h.ctx, probeTimeout)
+	defer cancel()
+	s, err := conn.NewStream(ctx)
+	if err != nil {
+		return Hello{}, err
+	}
+	defer s.Close()
+	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
+	if err := s.SetProtocol(HelloProtocol); err != nil {
+		return Hello{}, err
+	}
+	negotiated := multistream.NewMSSelect(s, HelloProtocol)
+	var theirs Hello
+	if err = WriteFrame(negotiated, MaxHello, Hello{Joining: true}); err == nil {
+		err = ReadFrame(negotiated, MaxHello, &theirs)
+	}
+	return theirs, err
+}
+
+// closeIfDuplicate closes the connection of a rejected clone, which libp2p could otherwise pick for a stream to the
+// original. It first waits until the clone has read the verdict and closed the stream.
+func closeIfDuplicate(s network.Stream, verdict error) {
+	if errors.Is(verdict, ErrTwin) {
+		_, _ = s.Read(make([]byte, 1)) // bounded by the handshake's timeout
+		_ = s.Conn().Close()
+	}
+}
+
+// judgeProcess is judge followed by the check for a duplicate identity.
+func (h *Host) judgeProcess(conn network.Conn, theirs Hello) (*identity.Certificate, error) {
+	c, err := h.judge(conn.RemotePeer(), theirs)
+	if err != nil {
+		return nil, err
+	}
+	if err := h.rejectDuplicate(conn, theirs); err != nil {
+		return nil, fmt.Errorf("peer %s: %w", identity.PeerOf(conn.RemotePeer()), err)
+	}
+	return c, nil
+}
+
+func (r *roster) processesOf(p peer.ID) processes {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.processes[p]
+}
+
+// setProcess records the process that completed a handshake, and reports whether it differs from the previous one.
+func (r *roster) setProcess(p peer.ID, process int64) (changed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	of := r.processes[p]
-	if process == of.now {
-		return false, false
-	}
-	if twin = process == of.last; twin {
-		of.twin = max(of.now, of.last)
-	}
-	of.now, of.last = process, of.now
+	changed, of.current = process != of.current, process
 	r.processes[p] = of
-	return true, twin
+	return changed
 }
 
-// isDuplicate says whether this process is to be turned away; 0 is a member that does not run, and
-// only asks (Meet).
-func (r *roster) isDuplicate(p peer.ID, process int64) bool {
+func (r *roster) markDuplicate(p peer.ID, process int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return process != 0 && r.processes[p].twin == process
+	of := r.processes[p]
+	of.duplicates = append(of.duplicates[max(0, len(of.duplicates)+1-maxDuplicates):], process)
+	r.processes[p] = of
+}
+
+// rejectedAsDuplicate reports whether p has ever rejected this process as a clone.
+func (r *roster) rejectedAsDuplicate(p peer.ID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.duplicateAt[p]
 }

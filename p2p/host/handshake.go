@@ -27,6 +27,11 @@ type Hello struct {
 	Digest  []byte   `json:"digest,omitempty"`  // of the authority in the joiner's token
 	Process int64    `json:"process,omitempty"` // of the sender: when it began, in nanoseconds by its clock
 	Refusal *Refusal `json:"refusal,omitempty"` // why the receiver is turned away
+
+	Uptime time.Duration `json:"uptime,omitempty"` // of the sender's process
+	// Duplicate means that the receiver has rejected the sender's process as a clone before. The receiver may have
+	// restarted since, and must not admit the clone just because it connects before the original.
+	Duplicate bool `json:"duplicate,omitempty"`
 }
 
 // verifyPeer says whether an incoming stream's peer is a member. Normally the peer
@@ -105,7 +110,7 @@ func (h *Host) introduce(ctx context.Context, p peer.ID) error {
 	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
 	defer stop()
 	var theirs Hello
-	err = WriteFrame(s, MaxHello, h.introduction())
+	err = WriteFrame(s, MaxHello, h.introduction(p))
 	if err == nil {
 		err = ReadFrame(s, MaxHello, &theirs)
 	}
@@ -117,7 +122,7 @@ func (h *Host) introduce(ctx context.Context, p peer.ID) error {
 	if err != nil {
 		return fmt.Errorf("%w: greet %s: %w", ErrUnreachable, identity.PeerOf(p).Short(), err)
 	}
-	c, verdict := h.judge(p, theirs)
+	c, verdict := h.judgeProcess(s.Conn(), theirs)
 	reply := Hello{}
 	if verdict != nil {
 		reply.Refusal = RefusalOf(verdict)
@@ -128,6 +133,7 @@ func (h *Host) introduce(ctx context.Context, p peer.ID) error {
 	switch {
 	case verdict != nil:
 		h.TurnAway(p, verdict)
+		closeIfDuplicate(s, verdict)
 		return verdict
 	case theirs.Refusal != nil:
 		err = theirs.Refusal.Err()
@@ -136,7 +142,7 @@ func (h *Host) introduce(ctx context.Context, p peer.ID) error {
 	case err != nil:
 		return fmt.Errorf("%w: greet %s: %w", ErrUnreachable, identity.PeerOf(p).Short(), err)
 	}
-	if h.isNewProcess(p, theirs.Process) {
+	if h.roster.setProcess(p, theirs.Process) {
 		h.supersede(s.Conn(), 0)
 	}
 	if h.roster.completeHandshake(p, s.Conn().ID()) {
@@ -145,8 +151,11 @@ func (h *Host) introduce(ctx context.Context, p peer.ID) error {
 	return nil
 }
 
-func (h *Host) introduction() Hello {
-	return Hello{Introduction: h.id.Introduction(), Process: h.cfg.Began.UnixNano()}
+func (h *Host) introduction(to peer.ID) Hello {
+	return Hello{
+		Introduction: h.id.Introduction(), Process: h.cfg.Began.UnixNano(), Uptime: time.Since(h.created),
+		Duplicate: h.roster.rejectedAsDuplicate(to),
+	}
 }
 
 // answerHello is the other half.
@@ -163,7 +172,7 @@ func (h *Host) answerHello(s network.Stream) {
 		_ = s.Reset()
 		return
 	}
-	mine := h.introduction()
+	mine := h.introduction(p)
 	if theirs.Joining {
 		mine.Introduction = h.id.IntroductionFor(theirs.Digest)
 		if err := WriteFrame(s, MaxHello, mine); err != nil {
@@ -171,7 +180,7 @@ func (h *Host) answerHello(s network.Stream) {
 		}
 		return
 	}
-	c, verdict := h.judge(p, theirs)
+	c, verdict := h.judgeProcess(s.Conn(), theirs)
 	if verdict != nil {
 		mine.Refusal = RefusalOf(verdict)
 	} else {
@@ -185,13 +194,14 @@ func (h *Host) answerHello(s network.Stream) {
 	switch {
 	case verdict != nil:
 		h.TurnAway(p, verdict)
+		closeIfDuplicate(s, verdict)
 	case err != nil:
 		h.log.Debug("greeting broken off", "peer", identity.PeerOf(p), "err", err)
 	case last.Refusal != nil:
 		h.refusedBy(p, last.Refusal.Err())
 	default:
 		apart := crossing
-		if h.isNewProcess(p, theirs.Process) {
+		if h.roster.setProcess(p, theirs.Process) {
 			apart = 0
 		}
 		h.supersede(s.Conn(), apart)
@@ -236,9 +246,6 @@ func (h *Host) judge(p peer.ID, theirs Hello) (*identity.Certificate, error) {
 	}
 	if err == nil && h.roster.isRemoved(id) {
 		err = ErrRemoved
-	}
-	if err == nil && h.roster.isDuplicate(p, theirs.Process) {
-		err = ErrTwin
 	}
 	if err != nil {
 		return nil, fmt.Errorf("peer %s: %w", id, err)

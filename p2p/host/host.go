@@ -71,6 +71,7 @@ type Host struct {
 	log       *slog.Logger
 	id        *identity.Identity
 	directory *directory.Directory
+	created   time.Time // by the monotonic clock, unlike cfg.Began
 	roster    *roster
 	traffic   *traffic
 	limits    // of what others make it do
@@ -97,7 +98,7 @@ type Host struct {
 func New(cfg Config) *Host {
 	return &Host{
 		cfg: cfg, log: cfg.Log, id: cfg.Identity, directory: cfg.Directory, roster: newRoster(cfg.Identity),
-		traffic: newTraffic("/muster/" + cfg.Identity.Cluster + "/"), limits: newLimits(),
+		traffic: newTraffic("/muster/" + cfg.Identity.Cluster + "/"), limits: newLimits(), created: time.Now(),
 		ready: make(chan struct{}), done: make(chan struct{}), handlers: map[string]network.StreamHandler{}, listeners: map[string]*listener{},
 		metAt: map[peer.ID]net.IP{}, overTCP: map[peer.ID]time.Time{},
 	}

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"errors"
 	"sync"
 	"time"
 
@@ -29,6 +30,8 @@ type roster struct {
 	processes map[peer.ID]processes
 	refusing  map[peer.ID]error // what members said who turn this node away
 	removed   map[identity.PeerID]bool
+
+	duplicateAt map[peer.ID]bool // peers that have rejected this process as a clone
 }
 
 type greeting struct {
@@ -46,6 +49,7 @@ func newRoster(id *identity.Identity) *roster {
 		id:      id,
 		members: map[peer.ID]*identity.Certificate{}, greeted: map[peer.ID]string{},
 		greeting: map[peer.ID]*greeting{}, strangers: map[peer.ID]stranger{}, processes: map[peer.ID]processes{}, refusing: map[peer.ID]error{}, removed: map[identity.PeerID]bool{},
+		duplicateAt: map[peer.ID]bool{},
 	}
 }
 
@@ -180,6 +184,9 @@ func (r *roster) refusedBy(p peer.ID, err error) {
 	defer r.mu.Unlock()
 	if len(r.refusing) < maxStrangers {
 		r.refusing[p] = err
+	}
+	if errors.Is(err, ErrTwin) && len(r.duplicateAt) < maxStrangers {
+		r.duplicateAt[p] = true
 	}
 }
 
