@@ -38,6 +38,14 @@ func (d dns) text() []byte {
 	return b.Bytes()
 }
 
+// only returns d with the cluster's DNS server as its only name server. Other servers would deny the cluster's
+// names: musl queries all concurrently and accepts the first response, and glibc alternates with the option rotate.
+func (d dns) only(server netip.Addr) dns {
+	d.Nameservers = []string{server.String()}
+	d.Options = slices.DeleteFunc(slices.Clone(d.Options), func(o string) bool { return o == "rotate" })
+	return d
+}
+
 // merge appends lists; of what there is one, the later wins.
 func (d dns) merge(o dns) dns {
 	d.Nameservers = append(slices.Clip(d.Nameservers), o.Nameservers...)
@@ -204,7 +212,7 @@ func parseResolv(text string) (d dns) {
 				d.Nameservers = append(d.Nameservers, fields[1])
 			}
 		case "domain":
-			d.Domain = fields[1]
+			d.Domain, d.Search = fields[1], nil // the later of domain and search applies
 		case "search":
 			d.Search = fields[1:]
 		case "options":

@@ -1,9 +1,18 @@
 package network
 
 import (
+	"cmp"
+	"errors"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"testing"
+
+	"google.golang.org/protobuf/encoding/prototext"
+
+	"muster/isolate"
+	"muster/isolate/isolatetest"
+	"muster/offers/mesos"
 )
 
 func TestNameServersOnLoopbackAreReplaced(t *testing.T) {
@@ -27,6 +36,45 @@ func TestNameServersOnLoopbackAreReplaced(t *testing.T) {
 		got, err := hostDNS()
 		if err != nil || string(got.text()) != c.want {
 			t.Errorf("%s: %q, %v, want %q", name, got.text(), err, c.want)
+		}
+	}
+}
+
+func TestClusterDNSIsTheOnlyNameServer(t *testing.T) {
+	isolatetest.NeedRoot(t)
+	dir := t.TempDir()
+	before := resolvers
+	t.Cleanup(func() { resolvers = before })
+	resolvers = []string{filepath.Join(dir, "machine")}
+	machine := "nameserver 10.0.0.1\nnameserver 10.0.0.2\nsearch a\noptions rotate ndots:2\n"
+	if err := os.WriteFile(resolvers[0], []byte(machine), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	s, err := New(Config{Dir: filepath.Join(dir, "networks"), Resolver: func(gateway netip.Addr) netip.Addr {
+		return cmp.Or(gateway, netip.MustParseAddr("127.0.0.153"))
+	}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		id, parent      isolate.ID
+		container, want string
+	}{
+		{"host", "", `type: MESOS`, "127.0.0.153\nsearch a"},
+		{"host.nested", "host", `type: MESOS`, "127.0.0.153\nsearch a"},
+		{"search", "", `type: DOCKER docker { image: "x" parameters { key: "dns-search" value: "b" } }`, "127.0.0.153\nsearch b"},
+		{"bridged", "", `type: MESOS network_infos { name: "muster" }`, "172.30.0.1\nsearch a"},
+	} {
+		spec := &isolate.Spec{ID: c.id, Parent: c.parent, Container: &mesos.ContainerInfo{}}
+		if err := errors.Join(prototext.Unmarshal([]byte(c.container), spec.Container), s.Prepare(t.Context(), spec)); err != nil {
+			t.Fatal(err)
+		}
+		got, err := os.ReadFile(spec.Network.Files["resolv.conf"])
+		if want := "nameserver " + c.want + "\noptions ndots:2\n"; err != nil || string(got) != want {
+			t.Errorf("%s: got %q, %v; want %q", c.id, got, err, want)
+		}
+		if err := s.Cleanup(t.Context(), c.id); err != nil {
+			t.Error(err)
 		}
 	}
 }

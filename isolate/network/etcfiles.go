@@ -3,7 +3,9 @@ package network
 import (
 	"bytes"
 	"fmt"
+	"net/netip"
 	"os"
+	"slices"
 	"strings"
 
 	"muster/isolate"
@@ -54,8 +56,8 @@ func public(path string, body []byte) error {
 	return os.Chmod(path, 0o644)
 }
 
-// resolv is what the container's resolv.conf says: what it asks for itself, or else
-// what its networks say or was set for them, or else the cluster's name server and the machine's.
+// resolv returns a container's resolv.conf. Its name servers are the first of these that exist: those in its Docker
+// parameters, those of its networks, the cluster's DNS server, the machine's.
 func (s *Step) resolv(spec *isolate.Spec, r *record) ([]byte, error) {
 	asked, err := parameters(spec.Container)
 	if err != nil {
@@ -74,10 +76,14 @@ func (s *Step) resolv(spec *isolate.Spec, r *record) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if len(r.Joined) > 0 && r.Joined[0].Lease != nil {
-			if own := s.cfg.resolver(bridge.Gateway(*r.Joined[0].Lease)); own.IsValid() {
-				host.Nameservers = append([]string{own.String()}, host.Nameservers...)
-			}
+		var cluster netip.Addr
+		if !isolate.OwnNetwork(spec.Container) {
+			cluster = s.cfg.resolver(netip.Addr{})
+		} else if i := slices.IndexFunc(r.Joined, func(j joined) bool { return j.Lease != nil }); i >= 0 {
+			cluster = s.cfg.resolver(bridge.Gateway(*r.Joined[i].Lease))
+		}
+		if cluster.IsValid() && len(asked.Nameservers) == 0 {
+			host = host.only(cluster)
 		}
 		if len(host.Nameservers) == 0 && len(asked.Nameservers) == 0 && len(r.Joined) > 0 {
 			s.log.Warn("a container has no name server: those of this machine listen on loopback addresses; set default_container_dns", "container_id", spec.ID)

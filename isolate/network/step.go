@@ -100,7 +100,7 @@ func (s *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
 			return fmt.Errorf("%w: %w", isolate.ErrStart, err)
 		}
 		if spec.Parent == "" {
-			if err := s.name(spec); err != nil {
+			if err := s.useClusterDNS(spec); err != nil {
 				return err
 			}
 			return s.filesInHost(spec)
@@ -127,19 +127,17 @@ func (s *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
 	return s.give(spec, r, h)
 }
 
-// name has a container in the machine's network find others by the cluster's name server,
-// and, while that is away, by the machine's.
-func (s *Step) name(spec *isolate.Spec) error {
+// useClusterDNS gives a container in the host's network a resolv.conf that names the cluster's DNS server.
+func (s *Step) useClusterDNS(spec *isolate.Spec) error {
 	server := s.cfg.resolver(netip.Addr{})
 	if !server.IsValid() {
 		return nil
 	}
-	of, err := os.ReadFile(resolvers[0])
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("name servers of this machine: %w", err)
+	host, err := hostDNS()
+	if err != nil {
+		return err
 	}
-	body := append(fmt.Appendln(nil, "nameserver", server), of...)
-	file := s.cfg.dir + ".resolv.conf"
+	body, file := host.only(server).text(), s.cfg.dir+".host.resolv.conf"
 	if now, err := os.ReadFile(file); err != nil || !bytes.Equal(now, body) {
 		if err := durable.Swap(file, body, 0o644); err != nil {
 			return err
@@ -148,6 +146,10 @@ func (s *Step) name(spec *isolate.Spec) error {
 	spec.Network = &isolate.Network{Files: map[string]string{"resolv.conf": file}}
 	return nil
 }
+
+// LegacyResolvConf returns the path of the resolv.conf that earlier releases gave to containers in the host's network,
+// for a Config.Dir. It shows where those containers send their queries.
+func LegacyResolvConf(dir string) string { return dir + ".resolv.conf" }
 
 // filesInHost gives a container in the host's network the name servers and hosts that it asks for, as Docker does.
 func (s *Step) filesInHost(spec *isolate.Spec) error {
@@ -205,7 +207,7 @@ func (s *Step) share(spec *isolate.Spec) error {
 		return err
 	}
 	if r == nil || !r.Done {
-		return nil // the host's
+		return s.useClusterDNS(spec) // its parent is in the host's network
 	}
 	if err := s.home(spec.ID).write(&record{Boot: s.boot, Shares: owner, Done: true}); err != nil {
 		return err
