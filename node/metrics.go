@@ -46,6 +46,7 @@ func (n *Node) measure() {
 	n.timePulls()
 	n.metrics.Gauges(n.meshGauges)
 	n.metrics.Gauges(n.tlsGauges)
+	n.metrics.Gauges(n.dnsGauges)
 	n.metrics.Gauges(n.registrarGauges)
 }
 

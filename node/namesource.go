@@ -2,33 +2,119 @@ package node
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
 	"net/netip"
+	"strings"
 
+	"muster/node/frameworks/services"
 	"muster/node/names"
 	"muster/node/peers"
-	"muster/p2p/identity"
+	"muster/offers/registry"
+	"muster/telemetry/metrics"
 )
 
-// records are the names of what runs now.
-func (n *Node) records(ctx context.Context) (*names.Records, error) {
+// instanceIndexesPath is where the leader tells other members the index of each service task.
+const instanceIndexesPath = "/muster/v1/instance-indexes"
+
+// nameSource provides the state from which DNS records are built.
+type nameSource struct {
+	node    *Node
+	lookups names.Lookups
+}
+
+func (n *Node) newNameSource() *nameSource {
+	return &nameSource{node: n, lookups: names.Lookups{
+		Indexes: n.fetchInstanceIndexes, Log: n.log,
+		Host: func(ctx context.Context, hostname string) ([]netip.Addr, error) {
+			return net.DefaultResolver.LookupNetIP(ctx, "ip", hostname)
+		},
+	}}
+}
+
+func (s *nameSource) HasLeader() bool { return s.node.peers.Leadership().Leader != "" }
+
+func (s *nameSource) Cluster(ctx context.Context) (names.Cluster, error) {
+	n := s.node
 	v, err := n.views.Snapshot(ctx)
+	if err != nil {
+		return names.Cluster{}, err
+	}
+	c := names.Cluster{View: v, Awaited: n.views.Awaited(v), NameServer: n.machine.Names.For(netip.Addr{})}
+	leader, byHostname := n.peers.Leadership().Leader, map[string]netip.Addr{}
+	for _, d := range n.mesh.Directory().Nodes() {
+		m := names.Machine{
+			Agent: d.Labels[peers.AgentLabel], Address: peers.MachineAddress(d),
+			Leads: d.Peer == leader, Local: d.Peer == n.mesh.ID(),
+		}
+		if api, err := netip.ParseAddrPort(d.API); err == nil {
+			m.API = api.Port()
+		}
+		if d.Alive || m.Local {
+			c.Machines = append(c.Machines, m)
+			byHostname[strings.ToLower(d.Labels[peers.HostLabel])] = m.Address
+		}
+	}
+	c.Hostnames, c.Indexes = s.lookups.Hostnames(ctx, v, byHostname), s.lookups.InstanceIndexes(ctx, v)
+	return c, nil
+}
+
+// storedInstanceIndexes returns the index of each service task by its ID, from this node's replicated state.
+func (n *Node) storedInstanceIndexes() map[string]int {
+	var entries map[string][]byte
+	n.quorum.Read(func(s *registry.State) { entries = s.Entries(services.Store) })
+	indexes := map[string]int{}
+	for key, value := range entries {
+		var instance struct {
+			Task    string
+			Index   *int
+			Members []struct{ Task string }
+		}
+		if !strings.HasPrefix(key, "instance/") || json.Unmarshal(value, &instance) != nil || instance.Index == nil {
+			continue // the scheduler reports records that it cannot read
+		}
+		indexes[instance.Task] = *instance.Index
+		for _, m := range instance.Members {
+			indexes[m.Task] = *instance.Index
+		}
+	}
+	return indexes
+}
+
+// fetchInstanceIndexes returns the leader's storedInstanceIndexes. Workers have no replicated state.
+func (n *Node) fetchInstanceIndexes(ctx context.Context) (indexes map[string]int, err error) {
+	if n.services.run.Leading() {
+		return n.storedInstanceIndexes(), nil
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, instanceIndexesPath, nil)
 	if err != nil {
 		return nil, err
 	}
-	leader := n.peers.Leadership().Leader
-	var all []names.Machine
-	for _, d := range n.mesh.Directory().Nodes() {
-		c := peers.CalledAs(d)
-		m := names.Machine{Agent: c.Agent, Leads: d.Peer == leader}
-		if ip, err := netip.ParseAddr(c.Address); err == nil {
-			m.Address = ip
-		}
-		if ap, err := netip.ParseAddrPort(d.API); err == nil {
-			m.API = ap.Port()
-		}
-		if d.Alive || d.Peer == identity.PeerID(n.mesh.ID()) {
-			all = append(all, m)
-		}
+	response, err := n.askServices(request, nil)
+	if err != nil {
+		return nil, err
 	}
-	return names.Of(v, all), nil
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK { // a leader of an earlier release has no indexes
+		return nil, fmt.Errorf("GET %s: %s", instanceIndexesPath, response.Status)
+	}
+	err = json.NewDecoder(response.Body).Decode(&indexes)
+	return indexes, err
+}
+
+// dnsGauges reports the state of the DNS server, unless it is turned off.
+func (n *Node) dnsGauges(emit metrics.Emit) {
+	if n.cfg.DNS == "off" {
+		return
+	}
+	if n.machine.Names == nil {
+		emit("dns/listening", 0)
+		return
+	}
+	servers, failing := n.machine.Names.Forwarding()
+	emit("dns/listening", 1)
+	emit("dns/upstream_servers", float64(servers))
+	emit("dns/upstream_failing", map[bool]float64{true: 1}[failing])
 }

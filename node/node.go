@@ -171,7 +171,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	if n.registers {
 		n.agentID.Store(n.agent.State().Agent.GetId().GetValue())
 	}
-	n.names = names.NewBook(n.records)
+	n.names = names.NewBook(n.newNameSource())
 	if m.Names != nil {
 		m.Names.Answer(n.names)
 	}
@@ -267,6 +267,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.watchRemoval(ctx) })
 	g.Go(func() error { return n.gateways.Run(ctx, n.gateway) })
 	g.Go(func() error { return n.views.Run(ctx) })
+	g.Go(func() error { return n.names.Run(ctx) })
 	g.Go(func() error { return n.serveMembers(ctx) })
 	g.Go(func() error { return n.serveAgent(ctx) })
 	g.Go(func() error { return n.serveServices(ctx) })

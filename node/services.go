@@ -161,6 +161,10 @@ func (n *Node) serviceCallOfMember(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, leader.ErrNotLeading.Error(), http.StatusMisdirectedRequest)
 		return
 	}
+	if r.URL.Path == instanceIndexesPath {
+		peers.WriteJSON(w, n.storedInstanceIndexes())
+		return
+	}
 	n.services.ServeHTTP(w, r)
 }
 

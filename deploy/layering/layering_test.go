@@ -95,7 +95,7 @@ var mayImport = map[string][]string{
 	"node/master":    {"offers", "node/link", "node/pages", "node/recording"},
 	"node/recording": {"offers"},
 	"node/secure":    {"isolate/durable"},
-	"node/names":     {"offers/mesos", "offers/protocol", "offers/resource", "offers/view"},
+	"node/names":     {"isolate/isolatetest", "offers/mesos", "offers/protocol", "offers/resource", "offers/view"},
 	"node/link":      {"p2p", "offers/protocol", "offers/view", "offers/mesos"},
 	"node/gateway":   {"node/link", "offers", "telemetry/metrics"},
 

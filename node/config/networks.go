@@ -17,7 +17,7 @@ type Networks struct {
 	Subnet        string        `key:"container_subnet" unset:"one that the machine has no route to" example:"172.30.0.0/20" help:"subnet of the container network muster, as {}"`
 	CNIConfigs    string        `key:"network_cni_config_dir" kind:"dir" unset:"none" help:"directory of CNI network configurations"`
 	CNIPlugins    string        `key:"network_cni_plugins_dir" list:":" unset:"none" help:"directories of CNI plugins, separated by colons"`
-	DNS           string        `key:"dns" unset:"127.0.0.1, or api if that is in 127.0.0.0/8" help:"IP address at which this node answers DNS, on port 53, for what runs in the cluster, and for its tasks; off: nowhere"`
+	DNS           string        `key:"dns" unset:"127.0.0.153, and 127.0.0.1 unless resolv.conf names it; api if that is another address in 127.0.0.0/8" help:"IP address on which this node serves DNS to its tasks, on port 53; off disables DNS"`
 	ContainerDNS  string        `key:"default_container_dns" kind:"json" unset:"those of the machine" example:"{\"mesos\":[{\"network_mode\":\"CNI\",\"dns\":{\"nameservers\":[\"10.0.0.1\"]}}]}" help:"name servers of containers in networks of their own, as Mesos's JSON: {}"`
 	EnforcePorts  bool          `key:"enforce_container_ports" help:"end tasks in the host's network that listen on TCP ports which they were not allocated"`
 	PortsInterval time.Duration `key:"container_ports_watch_interval" default:"30s" help:"how often what they listen on is looked at"`
@@ -45,7 +45,7 @@ func (n Networks) PortRules() (limitation.PortRules, error) {
 // NetworkDir is where the networks of containers are kept.
 func (c Config) NetworkDir() string { return filepath.Join(c.Dir, "networks") }
 
-// NameServer is the address at which the node answers DNS; invalid: nowhere.
+// NameServer returns the address for names.Config. It is invalid if DNS is off.
 func (c Config) NameServer() (netip.Addr, error) {
 	switch c.DNS {
 	case "off":

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Handlers are the endpoints of Mesos-DNS, by pattern.
+// Handlers returns the HTTP endpoints of Mesos-DNS, by pattern.
 func (b *Book) Handlers(version string) map[string]http.Handler {
 	answer := func(of func(*Records, *http.Request) any) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -22,12 +22,20 @@ func (b *Book) Handlers(version string) map[string]http.Handler {
 	}
 	return map[string]http.Handler{
 		"GET /v1/version": answer(func(*Records, *http.Request) any {
-			return map[string]string{"Service": "Mesos-DNS", "Version": version, "URL": "https://github.com/mesosphere/mesos-dns"}
+			return map[string]string{
+				"Service": "Mesos-DNS", "Version": version, "URL": "https://github.com/mesosphere/mesos-dns",
+			}
 		}),
 		"GET /v1/config": answer(func(*Records, *http.Request) any {
-			return map[string]any{"Domain": strings.TrimSuffix(Zone, "."), "TTL": ttl, "Port": 53, "DnsOn": true, "HttpOn": true, "EnumerationOn": true, "IPSources": []string{"netinfo", "host"}}
+			return map[string]any{
+				"Domain": strings.TrimSuffix(Zone, "."), "TTL": ttl, "Port": port, "DnsOn": true, "HttpOn": true,
+				"EnumerationOn": true, "IPSources": []string{"netinfo", "host"},
+			}
 		}),
-		"GET /v1/enumerate":          answer(func(records *Records, _ *http.Request) any { return map[string]any{"frameworks": records.frameworks} }),
+		"GET /v1/enumerate": answer(func(records *Records, _ *http.Request) any {
+			return map[string]any{"frameworks": records.frameworks}
+		}),
+		"GET /v1/axfr":               answer(zoneTransfer),
 		"GET /v1/hosts/{host}":       answer(hosts),
 		"GET /v1/services/{service}": answer(services),
 	}
@@ -38,9 +46,9 @@ type hostView struct {
 	IP   string `json:"ip"`
 }
 
-// hosts has one empty element where there is none, as clients know it.
+// hosts returns one empty element for an unknown name, as Mesos-DNS does. So does services.
 func hosts(records *Records, r *http.Request) any {
-	name := asked(r.PathValue("host"))
+	name := canonical(r.PathValue("host"))
 	out := []hostView{}
 	for _, a := range records.hosts[name] {
 		out = append(out, hostView{name, a.String()})
@@ -60,7 +68,7 @@ type serviceView struct {
 
 func services(records *Records, r *http.Request) any {
 	out := []serviceView{}
-	for _, at := range records.services[asked(r.PathValue("service"))] {
+	for _, at := range records.services[canonical(r.PathValue("service"))] {
 		for _, a := range records.hosts[at.Host] {
 			out = append(out, serviceView{r.PathValue("service"), at.Host, a.String(), strconv.Itoa(int(at.Port))})
 		}
@@ -71,4 +79,22 @@ func services(records *Records, r *http.Request) any {
 	return out
 }
 
-func asked(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) + "." }
+// zoneTransfer returns all records, as Mesos-DNS's models.AXFR.
+func zoneTransfer(records *Records, _ *http.Request) any {
+	all := map[string]map[string][]string{"As": {}, "AAAAs": {}, "SRVs": {}}
+	for name, addrs := range records.hosts {
+		for _, a := range addrs {
+			set := all[addressType(a)+"s"]
+			set[name] = append(set[name], a.String())
+		}
+	}
+	for name, targets := range records.services {
+		for _, at := range targets {
+			all["SRVs"][name] = append(all["SRVs"][name], at.String())
+		}
+	}
+	return map[string]any{
+		"TTL": ttl, "Serial": serial(), "RefreshSeconds": refreshSeconds, "Mname": nameServer, "Rname": hostmaster,
+		"Domain": strings.TrimSuffix(Zone, "."), "Records": all,
+	}
+}

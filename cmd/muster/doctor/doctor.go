@@ -183,6 +183,7 @@ func askDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 	found = append(found, examineVolumes(c, nodes)...)
 	found = append(found, examineSnapshots(c, nodes, cfg)...)
 	found = append(found, checkDuplicateNames(view.Nodes)...)
+	found = append(found, examineDNS(c, nodes)...)
 	found = append(found, judgeVersions(view.Nodes)...)
 	if view.Leader != "" {
 		var announced node.AnnouncedView

@@ -69,16 +69,18 @@ func openSteps(cfg config.Config, server *names.Server, log *slog.Logger) ([]iso
 	return []isolate.Step{networks, volumes}, nil
 }
 
-// openNames has the node answer DNS. One that cannot works on without, as a machine with a name
-// server of its own on that address.
+// openNames starts the DNS server. If its address is taken, the node runs without one and openNames returns nil.
 func openNames(cfg config.Config, log *slog.Logger) *names.Server {
 	at, err := cfg.NameServer()
 	if err != nil || !at.IsValid() {
 		return nil // Defaults has said which
 	}
-	server, err := names.NewServer(at, "/etc/resolv.conf", log)
+	server, err := names.NewServer(names.Config{
+		Address: at, Explicit: cfg.DNS != "", ResolvConf: "/etc/resolv.conf",
+		LegacyResolvConf: network.LegacyResolvConf(cfg.NetworkDir()),
+	}, log)
 	if err != nil {
-		log.Warn("tasks do not find each other by name: set dns to an address of 127.0.0.0/8 that is free, or to off", "err", err)
+		log.Warn("tasks cannot resolve .mesos names: set dns to a free address in 127.0.0.0/8, or to off", "err", err)
 		return nil
 	}
 	return server
