@@ -62,6 +62,13 @@ func (n *Node) Values(constraints []app.Constraint) map[string]string {
 	return out
 }
 
+// KnownValues is like Values for an agent that has not been offered. It uses the exported fields of n, and the values
+// stored for an earlier set of constraints.
+func KnownValues(constraints []app.Constraint, n Node, stored map[string]string) map[string]string {
+	n.attributes = stored
+	return n.Values(constraints)
+}
+
 func attributeText(a *mesos.Attribute) string {
 	switch a.GetType() {
 	case mesos.Value_SCALAR:

@@ -60,7 +60,11 @@ func (a rank) compare(b rank) int {
 }
 
 func (r *Request) rank(now time.Time, agent string) rank {
-	return rank{r.Failures.count(now, agent), r.perAgent[agent]}
+	failures := r.Failures.count(now, agent)
+	if failures == 1 {
+		failures = 0 // a single crash says little about the node
+	}
+	return rank{failures, r.perAgent[agent]}
 }
 
 // betterAgentWait is how long placement waits for an agent with fewer failures. It is longer than declineSeconds, so

@@ -1,168 +1,196 @@
 package services
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/runner/driver"
 )
 
-// population is what a service has at a moment.
-type population struct {
-	fresh, old []*Instance // of its configuration, and of earlier ones; none that is being killed
-	failing    []*Instance // of its configuration: their health checks have failed too often
-	ending     int         // of all that are being killed
-	replaced   int         // of those, the ones of earlier configurations
-}
-
-func (sv *Service) population(now time.Time) (p population) {
-	for _, i := range sv.Instances {
-		switch {
-		case i.Dormant:
-		case !i.Killed.IsZero():
-			p.ending++
-			if i.Config != sv.Active.VersionInfo.LastConfigChange {
-				p.replaced++
-			}
-		case i.inactive(now, sv.Active):
-		case i.Config == sv.Active.VersionInfo.LastConfigChange && i.Failing && i.Unreachable.IsZero():
-			p.failing = append(p.failing, i)
-		case i.Config == sv.Active.VersionInfo.LastConfigChange:
-			p.fresh = append(p.fresh, i)
-		default:
-			p.old = append(p.old, i)
-		}
-	}
-	return p
-}
-
-func (sv *Service) ready(list []*Instance) (n int) {
-	for _, i := range list {
-		if i.ready(sv.Active) {
-			n++
-		}
-	}
-	return n
-}
-
-// converge kills what a service has too much, and notes how many instances it is to start.
+// converge takes a service one step towards its active definition: it kills the instances that can go now, and
+// determines which slots need a new task. It keeps no record of progress, so it continues correctly after any event.
 func (s *Scheduler) converge(now time.Time, sv *Service) {
+	s.releaseIfDeleted(sv)
 	if s.removeEnded(sv) {
 		return
 	}
-	defer s.arm(now, sv)
-	starts := 0
+	sv.open, sv.missing, sv.steady = nil, 0, false
 	if sv.Active != nil {
-		s.expunge(now, sv)
-		p := sv.population(now)
-		starts = sv.starting(p)
-		for _, i := range sv.surplus(p) {
-			s.end(now, i)
+		s.expire(now, sv)
+		c := sv.takeCensus(now)
+		if s.scale(now, sv, c) || s.deleteVacancies(sv, c) {
+			s.changed[sv.id] = true // settle calls converge again
+			return
 		}
-		for _, i := range sv.failed(now, sv.population(now)) {
-			s.endUnhealthy(now, sv, i)
+		if s.killReplaced(now, sv, c) {
+			c = sv.takeCensus(now)
+		}
+		sv.open, sv.missing = c.openSlots(sv)
+		sv.steady = len(c.outdated)+len(c.failing)+len(c.leaving)+len(c.stopping) == 0
+		sv.unready = sv.Active.Instances - sv.countReady(c.current)
+	}
+	s.updateWaiting(now, sv)
+	s.armTimer(now, sv)
+}
+
+// expire handles everything that depends only on time: kills that need repeating, and unreachable instances that are
+// given up. It also corrects stored times that lie in the future, which happens when the clock is set back.
+func (s *Scheduler) expire(now time.Time, sv *Service) {
+	if latest := now.Add(sv.Delay); sv.Until.After(latest) {
+		sv.Until = latest
+	}
+	for _, i := range sv.sortedInstances() {
+		if i.Unreachable.After(now) {
+			i.Unreachable = now
+		}
+		switch expunge := i.Unreachable.Add(seconds(sv.Active.UnreachableStrategy.ExpungeAfter)); {
+		case i.Dormant:
+		case i.Inactive(now, sv.Active) && !now.Before(expunge):
+			s.deleteInstance(sv, i)
+			s.keepIndex(sv, i)
+		case i.Killed.IsZero() && i.Spare:
+			s.kill(now, i)
+		case !i.Killed.IsZero() && (i.Killed.After(now) || !now.Before(i.Killed.Add(driver.RetryInterval))):
+			s.kill(now, i)
 		}
 	}
-	for _, i := range sv.Instances { // a kill may get lost
-		if !i.Killed.IsZero() && !now.Before(i.Killed.Add(retry)) {
-			s.end(now, i)
+}
+
+// bounds returns how many instances must stay ready while some are replaced, and how many may exist.
+// Marathon: core/deployment/impl/TaskReplaceActor, computeRestartStrategy.
+func bounds(a *app.App) (floor, ceiling int) {
+	n := float64(a.Instances)
+	floor = int(math.Ceil(n*a.UpgradeStrategy.MinimumHealthCapacity - 1e-9))
+	ceiling = int(math.Floor(n*(1+a.UpgradeStrategy.MaximumOverCapacity) + 1e-9))
+	if a.Resident() { // only one task at a time can use a volume
+		return max(min(floor, a.Instances-1), 0), a.Instances
+	}
+	return floor, max(ceiling, floor+1) // with less, no instance could be replaced
+}
+
+// killReplaced kills the outdated, leaving and failing instances that the floor allows, and reports whether it killed
+// any.
+func (s *Scheduler) killReplaced(now time.Time, sv *Service, c *census) (killed bool) {
+	floor, _ := bounds(sv.Active)
+	keep := max(floor-sv.countReady(c.current, c.leaving), 0)
+	for _, i := range c.firstToKill(sv, c.outdated, len(c.outdated)-keep) {
+		s.kill(now, i)
+		killed = true
+	}
+	spare := sv.countReady(c.current, c.leaving, c.outdated) - floor
+	for _, i := range c.firstToKill(sv, c.leaving, len(c.leaving)) {
+		if ready := sv.ready(i); c.mayLeave(now, sv, i) && (!ready || spare > 0) {
+			if ready {
+				spare--
+			}
+			s.kill(now, i)
+			killed = true
 		}
 	}
-	if starts > 0 && now.Before(sv.Until) {
-		starts = 0
+	if killed && len(c.failing) > 0 {
+		c = sv.takeCensus(now)
 	}
-	if sv.starts = starts; starts == 0 {
+	for _, i := range c.firstToKill(sv, c.failing, c.unhealthyToKill(now, sv)) {
+		s.killUnhealthy(now, sv, i)
+		killed = true
+	}
+	return killed
+}
+
+// mayLeave reports whether a leaving instance has no reason to keep running, apart from the floor. It waits for its
+// replacement, unless the replacement cannot run alongside it or a drain finds no capacity for one.
+func (c *census) mayLeave(now time.Time, sv *Service, i *Instance) bool {
+	if replacement := c.byIndex[i.Index].current; replacement != nil {
+		return sv.ready(replacement) || !sv.ready(i)
+	}
+	_, ceiling := bounds(sv.Active)
+	return ceiling <= sv.Active.Instances || i.evacuation == driver.Drain && sv.outOfCapacity(now)
+}
+
+// openSlots returns the existing slots in which a task may start now, most urgent first, and how many new slots may
+// be created.
+func (c *census) openSlots(sv *Service) (open []*slot, missing int) {
+	_, ceiling := bounds(sv.Active)
+	room := ceiling
+	for _, i := range c.stopping {
+		if i.Spare && !i.resident() && i.Config != sv.Active.VersionInfo.LastConfigChange {
+			room-- // an outdated instance outside the slots
+		}
+	}
+	substitutes := c.substitutesAllowed(sv)
+	for _, sl := range c.slots {
+		room -= sl.alive
+		if sl.current != nil || slices.ContainsFunc(sl.all, (*Instance).blocksSlot) {
+			continue
+		}
+		if slices.ContainsFunc(sl.all, sv.awaitsSubstitute) {
+			if sl.alive > 1 || substitutes <= 0 {
+				continue
+			}
+			substitutes--
+		}
+		open = append(open, sl)
+	}
+	slices.SortStableFunc(open, func(a, b *slot) int { return cmp.Compare(a.alive, b.alive) })
+	empty := 0
+	for empty < len(open) && open[empty].alive == 0 {
+		empty++
+	}
+	missing = max(min(sv.Active.Instances-len(c.slots), room-empty), 0)
+	return open[:max(min(len(open), room-missing), 0)], missing
+}
+
+// blocksSlot reports whether an instance's task must end before another may start at its index.
+func (i *Instance) blocksSlot() bool { return !i.Dormant && (i.resident() || i.Restart) }
+
+// starts returns how many tasks the service wants to start, now or after its backoff.
+func (sv *Service) starts() int { return len(sv.open) + sv.missing }
+
+// updateWaiting adds a service to the ones that wait for offers, or removes it.
+func (s *Scheduler) updateWaiting(now time.Time, sv *Service) {
+	if sv.starts() == 0 || now.Before(sv.Until) {
 		delete(s.starting, sv.id)
 		sv.since, sv.refusals = time.Time{}, nil
-	} else if s.starting[sv.id] == nil {
+	} else if s.starting[sv.id] == nil || sv.since.After(now) {
 		s.starting[sv.id] = sv
-		s.driver.Revive()
 		sv.since, sv.refusals = now, map[string]placement.Refusal{}
+		s.driver.Revive()
 	}
 }
 
-// expunge forgets those whose nodes have been silent for too long: they are killed if they return.
-func (s *Scheduler) expunge(now time.Time, sv *Service) {
-	for _, i := range sv.Instances {
-		if i.inactive(now, sv.Active) && !now.Before(i.Unreachable.Add(seconds(sv.Active.UnreachableStrategy.ExpungeAfter))) {
-			s.forget(i)
-		}
-	}
-}
-
-// arm has the service looked at again when time alone changes something.
-func (s *Scheduler) arm(now time.Time, sv *Service) {
+// armTimer schedules the next converge that no event would trigger.
+func (s *Scheduler) armTimer(now time.Time, sv *Service) {
 	s.timers.Stop(sv.timer)
-	sv.timer = nil
+	if sv.timer = nil; sv.Active == nil {
+		return
+	}
 	var next time.Time
-	if sv.Active != nil && now.Before(sv.Until) {
-		next = sv.Until
+	for _, t := range []time.Time{sv.Until, sv.capacityDeadline()} {
+		if t.After(now) {
+			next = driver.Earliest(next, t)
+		}
 	}
 	for _, i := range sv.Instances {
-		if sv.Active == nil {
-			break
-		}
-		if t := i.due(now, sv.Active); !t.IsZero() && (next.IsZero() || t.Before(next)) {
-			next = t
-		}
-	}
-	if t := sv.makesRoom(); now.Before(t) && (next.IsZero() || t.Before(next)) {
-		next = t
+		next = driver.Earliest(next, i.deadline(now, sv.Active))
 	}
 	if !next.IsZero() {
 		sv.timer = s.timers.Set(next, func() { s.changed[sv.id] = true })
 	}
 }
 
-// bounds are how many instances must at least be ready during an update, and how many may run.
-// Marathon: core/deployment/impl/TaskReplaceActor, computeRestartStrategy.
-func bounds(a *app.App) (floor, top int) {
-	n := float64(a.Instances)
-	floor = int(math.Ceil(n*a.UpgradeStrategy.MinimumHealthCapacity - 1e-9))
-	top = int(math.Floor(n*(1+a.UpgradeStrategy.MaximumOverCapacity) + 1e-9))
-	if floor >= top { // else it could not begin
-		if a.Resident() {
-			floor = top - 1
-		} else {
-			top = floor + 1
-		}
-	}
-	return max(floor, 0), top
-}
-
-// starting is how many instances are missing and may be started now.
-func (sv *Service) starting(p population) int {
-	missing := sv.Active.Instances - len(p.fresh) - len(p.failing)
-	if len(p.old)+p.replaced > 0 || sv.Active.Resident() { // what has volumes starts again where it ends
-		_, top := bounds(sv.Active)
-		missing = min(missing, top-len(p.old)-len(p.fresh)-len(p.failing)-p.ending)
-	} else if len(p.failing) > 0 {
-		missing = max(missing, missing+sv.substitutes(p)-p.ending)
-	}
-	return max(missing, 0)
-}
-
-// surplus are the instances that are to end now. Those of earlier configurations make room as new ones
-// become ready, never below the floor.
-func (sv *Service) surplus(p population) []*Instance {
-	a := sv.Active
-	all := slices.Concat(p.fresh, p.failing)
-	out := sv.choose(all, len(all)-a.Instances-sv.substitutes(p))
-	if len(p.old) == 0 {
-		return out
-	}
-	floor, _ := bounds(a)
-	fresh := min(sv.ready(p.fresh), a.Instances)
-	return append(out, sv.choose(p.old, len(p.old)-max(floor-fresh, 0))...)
-}
-
-// settled: the service is what it is to be.
+// settled reports whether a service has reached its active definition: each slot has a ready instance of it, and
+// nothing else is left. An instance that only waits to leave its agent counts as arrived.
 func (sv *Service) settled(now time.Time) bool {
-	if sv.Active == nil {
+	if sv.Active == nil || len(sv.Instances) < sv.Active.Instances {
 		return false
 	}
-	p := sv.population(now)
-	return len(p.old)+len(p.failing) == 0 && p.ending == 0 && len(p.fresh) == sv.Active.Instances && sv.ready(p.fresh) == len(p.fresh)
+	c := sv.takeCensus(now)
+	if len(c.outdated)+len(c.failing)+len(c.stopping) > 0 || len(c.slots) != sv.Active.Instances {
+		return false
+	}
+	return !slices.ContainsFunc(c.slots, func(sl *slot) bool { return !slices.ContainsFunc(sl.all, sv.ready) })
 }

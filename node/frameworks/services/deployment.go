@@ -201,12 +201,9 @@ func (s *Scheduler) enter(now time.Time, d *Deployment) {
 				none.Instances = 0
 				sv.Active = &none
 			}
-			for _, i := range sv.dormant() {
-				s.release(sv, i)
-			}
 		default:
 			if sv.Active == nil || sv.Active.VersionInfo.LastConfigChange != sv.App.VersionInfo.LastConfigChange {
-				sv.Delay, sv.Until = 0, time.Time{}
+				sv.Delay, sv.Until, sv.failures = 0, time.Time{}, nil
 			}
 			sv.Active = sv.App
 			delete(s.starting, a.App) // it may now start on what was declined

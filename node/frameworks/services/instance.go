@@ -2,233 +2,198 @@ package services
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/runner/driver"
 	"muster/offers/mesos"
 )
 
-// Instance is one task of a service, as it is stored. Readers get copies.
+// IndexVariable is the environment variable, and the task label, that holds an instance's index.
+const IndexVariable = "MUSTER_INSTANCE"
+
+// Instance is one replica of a service together with its latest task, as it is stored. Readers get copies.
 type Instance struct {
-	Service     string             `json:"service"`
-	Task        string             `json:"task"`
-	Agent       string             `json:"agent"`
-	Host        string             `json:"host"`
-	Region      string             `json:"region,omitempty"`
-	Zone        string             `json:"zone,omitempty"`
-	Role        string             `json:"role"`
-	At          map[string]string  `json:"at,omitempty"` // attributes of its agent that constraints name
-	Version     string             `json:"version"`      // of the App it was started for
-	Config      string             `json:"config"`       // that it runs: LastConfigChange of that App
-	Ports       []uint64           `json:"ports,omitempty"`
-	Addresses   []string           `json:"addresses,omitempty"`
-	State       string             `json:"state"` // of its task, TASK_STAGING before any was told
-	Staged      time.Time          `json:"staged"`
-	Started     time.Time          `json:"started,omitzero"`
-	Healthy     *bool              `json:"healthy,omitempty"`  // nil: not known
-	Since       time.Time          `json:"since,omitzero"`     // when Healthy became what it is
-	Failing     bool               `json:"failing,omitempty"`  // its health checks have failed too often: another takes its place
-	Failures    int                `json:"-"`                  // of a health check in a row
-	Cause       string             `json:"-"`                  // of the last one
-	Answered    int                `json:"answered,omitempty"` // the HTTP status that its readiness check had last
-	Ready       bool               `json:"ready,omitempty"`    // that said once that it is
-	Checked     CheckResult        `json:"checked,omitzero"`
-	Unreachable time.Time          `json:"unreachable,omitzero"`
-	Killed      time.Time          `json:"killed,omitzero"` // when its end was decided; it may still run
-	Volumes     []placement.Volume `json:"volumes,omitempty"`
-	Dormant     bool               `json:"dormant,omitempty"` // its task has ended, and its volumes wait for the next
-	Wipe        bool               `json:"wipe,omitempty"`    // its volumes are given up with it
-	Members     []Member           `json:"members,omitempty"` // of a pod: its containers; Task is no task then
+	Service string `json:"service"`
+	Index   int    `json:"index"` // stable across restarts and updates; the first instance has 0
+	Task    string `json:"task"`  // for a pod, this names no real task: see Members
+	Version string `json:"version"`
+	Config  string `json:"config"` // the LastConfigChange of the definition that the task runs
+
+	Agent     string             `json:"agent"`
+	Host      string             `json:"host"`
+	Region    string             `json:"region,omitempty"`
+	Zone      string             `json:"zone,omitempty"`
+	Role      string             `json:"role"`
+	At        map[string]string  `json:"at,omitempty"` // the agent's values for the fields that constraints name
+	Ports     []uint64           `json:"ports,omitempty"`
+	Addresses []string           `json:"addresses,omitempty"`
+	Volumes   []placement.Volume `json:"volumes,omitempty"`
+	Members   []Member           `json:"members,omitempty"` // a pod's containers
+
+	State       string    `json:"state"` // of the task; TASK_STAGING until the first status update
+	Staged      time.Time `json:"staged"`
+	Started     time.Time `json:"started,omitzero"`
+	Unreachable time.Time `json:"unreachable,omitzero"` // when its agent was marked unreachable
+	Killed      time.Time `json:"killed,omitzero"`      // when the last KILL was sent; the task may still be running
+
+	Healthy  *bool       `json:"healthy,omitempty"`  // nil until the first health check result
+	Since    time.Time   `json:"since,omitzero"`     // when Healthy last changed
+	Failing  bool        `json:"failing,omitempty"`  // health checks failed too often, so it is to be replaced
+	Failures int         `json:"-"`                  // consecutive health check failures
+	Cause    string      `json:"-"`                  // of the last health check failure
+	Answered int         `json:"answered,omitempty"` // the last HTTP status of the readiness check
+	Ready    bool        `json:"ready,omitempty"`    // the readiness check has succeeded once
+	Checked  CheckResult `json:"checked,omitzero"`
+
+	Dormant bool `json:"dormant,omitempty"` // the task has ended; the index and the volumes wait for the next one
+	Spare   bool `json:"spare,omitempty"`   // scaled away; volumes are kept for when the service grows again
+	Restart bool `json:"restart,omitempty"` // killed by a user; its next task starts after this one has ended
+	Wipe    bool `json:"wipe,omitempty"`    // its volumes are to be destroyed
+
+	evacuation driver.Evacuation // of its agent
 }
 
-// ID is that of the instance, which its task's begins with.
+// ID returns the instance ID, which is a prefix of the task ID.
 func (i *Instance) ID() string {
-	id, _, _ := strings.Cut(i.Task, "._app.")
+	id, _ := placement.SplitTaskID(i.Task)
 	return id
 }
 
-func (i *Instance) runs() bool { return i.State == mesos.TaskState_TASK_RUNNING.String() }
+func (i *Instance) resident() bool { return len(i.Volumes) > 0 }
 
-// ready: it counts as one of those that a service has to have.
-func (i *Instance) ready(a *app.App) bool {
-	return i.runs() && i.Killed.IsZero() && (!Checked(a) || i.Healthy != nil && *i.Healthy) && (len(a.ReadinessChecks) == 0 || i.Ready)
+// vacant reports whether the instance only holds its index: it has neither a task nor volumes.
+func (i *Instance) vacant() bool { return i.Dormant && !i.resident() }
+
+func (i *Instance) running() bool { return i.State == mesos.TaskState_TASK_RUNNING.String() }
+
+// Inactive reports whether the instance's agent has been unreachable for so long that the instance is replaced. That
+// never happens to an instance with volumes.
+func (i *Instance) Inactive(now time.Time, a *app.App) bool {
+	return i.expires(a) && !now.Before(i.Unreachable.Add(seconds(a.UnreachableStrategy.InactiveAfter)))
 }
 
-// inactive: its node has been silent for so long that another takes its place.
-func (i *Instance) inactive(now time.Time, a *app.App) bool {
-	return !i.Unreachable.IsZero() && !a.UnreachableStrategy.Disabled && !now.Before(i.Unreachable.Add(seconds(a.UnreachableStrategy.InactiveAfter)))
+func (i *Instance) expires(a *app.App) bool {
+	return !i.Unreachable.IsZero() && !a.UnreachableStrategy.Disabled && !i.resident()
 }
 
-// due is when the passing of time changes what is to be done about it, zero for never.
-func (i *Instance) due(now time.Time, a *app.App) time.Time {
-	if i.Dormant {
-		return time.Time{}
-	}
-	if !i.Killed.IsZero() {
-		return i.Killed.Add(retry)
-	}
-	if i.Unreachable.IsZero() || a.UnreachableStrategy.Disabled {
-		return time.Time{}
-	}
-	for _, after := range []float64{a.UnreachableStrategy.InactiveAfter, a.UnreachableStrategy.ExpungeAfter} {
-		if t := i.Unreachable.Add(seconds(after)); t.After(now) {
-			return t
+// deadline returns when the instance next needs attention without any event, or the zero time.
+func (i *Instance) deadline(now time.Time, a *app.App) time.Time {
+	switch {
+	case i.Dormant:
+	case !i.Killed.IsZero():
+		return i.Killed.Add(driver.RetryInterval)
+	case i.expires(a):
+		for _, after := range []float64{a.UnreachableStrategy.InactiveAfter, a.UnreachableStrategy.ExpungeAfter} {
+			if t := i.Unreachable.Add(seconds(after)); t.After(now) {
+				return t
+			}
 		}
 	}
 	return time.Time{}
 }
 
-// Failure is how an instance ended by itself.
-type Failure struct {
-	Task    string    `json:"task"`
-	Agent   string    `json:"agent"`
-	Host    string    `json:"host"`
-	State   string    `json:"state"`
-	Message string    `json:"message"`
-	Version string    `json:"version"`
-	Time    time.Time `json:"time"`
-}
-
-// update takes the status of a task.
-func (s *Scheduler) update(now time.Time, status *mesos.TaskStatus) {
-	if pod := s.members[status.GetTaskId().GetValue()]; pod != nil {
-		status = s.join(now, pod, status)
+// definitionOf returns the definition that an instance runs, or the service's own if that is no longer stored.
+func (sv *Service) definitionOf(i *Instance) *app.App {
+	if sv.Active != nil && sv.Active.VersionInfo.LastConfigChange == i.Config {
+		return sv.Active
 	}
-	id, state := status.GetTaskId().GetValue(), status.GetState()
-	i := s.tasks[id]
-	if i == nil {
-		// Forgotten while its node was silent, or of a service that is gone.
-		if !state.Terminal() && state != mesos.TaskState_TASK_UNREACHABLE && state != mesos.TaskState_TASK_UNKNOWN {
-			s.driver.Kill(id, status.GetAgentId().GetValue())
-		}
-		return
-	}
-	before := *i
-	sv := s.services[i.Service]
-	switch {
-	case state == mesos.TaskState_TASK_UNREACHABLE:
-		if i.Unreachable.IsZero() {
-			i.Unreachable = now
-		}
-	case state.Terminal(), state == mesos.TaskState_TASK_UNKNOWN:
-		s.ended(now, sv, i, status)
-		return
-	default:
-		i.Unreachable = time.Time{}
-	}
-	i.State = state.String()
-	if i.runs() {
-		if i.Started.IsZero() {
-			i.Started = now
-		}
-		s.observe(now, i, status)
-		i.Addresses, i.Checked = addresses(status), resultOf(status.GetCheckStatus())
-		if answered := int(status.GetCheckStatus().GetHttp().GetStatusCode()); answered != 0 && len(sv.Active.ReadinessChecks) > 0 {
-			i.Answered = answered
-			i.Ready = i.Ready || slices.Contains(sv.Active.ReadinessChecks[0].Statuses, answered)
+	for _, a := range slices.Backward(sv.versions) {
+		if a.VersionInfo.LastConfigChange == i.Config {
+			return a
 		}
 	}
-	if before.State != i.State && len(i.Members) == 0 {
-		s.emit(statusUpdate(i, status))
+	if sv.Active != nil {
+		return sv.Active
 	}
-	if len(i.Members) == 0 && i.sameAs(&before) {
-		return
-	}
-	s.storeInstance(i)
-	s.changed[sv.id] = true
+	return sv.App
 }
 
-// sameAs: nothing has come about that the next leader needs to know.
-func (i *Instance) sameAs(before *Instance) bool {
-	starts := before.State == mesos.TaskState_TASK_STAGING.String() && i.State == mesos.TaskState_TASK_STARTING.String()
-	return (before.State == i.State || starts) && before.Healthy == i.Healthy && before.Failing == i.Failing && before.Checked == i.Checked &&
-		before.Answered == i.Answered && before.Unreachable.Equal(i.Unreachable) && slices.Equal(before.Addresses, i.Addresses)
+// ready reports whether an instance is serving: it runs, and has passed the checks of its own definition.
+func (sv *Service) ready(i *Instance) bool {
+	if !i.running() || i.Dormant || !i.Killed.IsZero() {
+		return false
+	}
+	a := sv.definitionOf(i)
+	return a != nil && (!Checked(a) || i.Healthy != nil && *i.Healthy) && (len(a.ReadinessChecks) == 0 || i.Ready)
 }
 
-func addresses(status *mesos.TaskStatus) (out []string) {
-	for _, n := range status.GetContainerStatus().GetNetworkInfos() {
-		for _, a := range n.GetIpAddresses() {
-			out = append(out, a.GetIpAddress())
+func (sv *Service) countReady(lists ...[]*Instance) (n int) {
+	for _, list := range lists {
+		for _, i := range list {
+			if sv.ready(i) {
+				n++
+			}
 		}
 	}
-	return out
+	return n
 }
 
-// ended forgets an instance whose task is over. What ends by itself delays the next; what was killed does not.
-func (s *Scheduler) ended(now time.Time, sv *Service, i *Instance, status *mesos.TaskStatus) {
-	i.State = status.GetState().String()
-	if len(i.Members) == 0 {
-		s.emit(statusUpdate(i, status))
-	}
-	ended := *i
-	if len(i.Volumes) > 0 && status.GetState() != mesos.TaskState_TASK_GONE_BY_OPERATOR && (!i.Started.IsZero() || status.GetState() == mesos.TaskState_TASK_FAILED) {
-		s.sleep(sv, i)
-	} else {
-		s.forget(i)
-	}
-	launched := status.GetState() != mesos.TaskState_TASK_DROPPED || status.GetReason() != mesos.TaskStatus_REASON_INVALID_OFFERS
-	unhealthy := status.Healthy != nil && !status.GetHealthy()
-	killed := status.GetState() == mesos.TaskState_TASK_KILLED && !unhealthy
-	if !ended.Killed.IsZero() || killed || !launched || sv.Active == nil {
-		return
-	}
-	sv.LastFailure = &Failure{
-		Task: i.Task, Agent: i.Agent, Host: i.Host, State: i.State, Message: status.GetMessage(), Version: i.Version, Time: now,
-	}
-	if !unhealthy && i.Config == sv.Active.VersionInfo.LastConfigChange {
-		sv.fail(now)
-	}
-	s.storeService(sv)
-}
-
-// fail delays the next start. What has run for longer than any delay has the first one again.
-func (sv *Service) fail(now time.Time) {
-	a := sv.Active
-	most := seconds(a.MaxLaunchDelaySeconds)
-	if sv.Delay == 0 || now.After(sv.Until.Add(most)) {
-		sv.Delay = seconds(a.BackoffSeconds)
-	} else {
-		sv.Delay = time.Duration(float64(sv.Delay) * a.BackoffFactor)
-	}
-	sv.Delay = min(sv.Delay, most)
-	sv.Until = now.Add(sv.Delay)
-}
-
-// enlist has an instance found by its tasks.
-func (s *Scheduler) enlist(sv *Service, i *Instance) {
+// index makes an instance known by its task IDs, and has its tasks reconciled.
+func (s *Scheduler) index(sv *Service, i *Instance) {
 	s.tasks[i.Task], sv.Instances[i.Task] = i, i
 	for _, m := range i.Members {
 		s.members[m.Task] = i
 	}
+	i.evacuation = s.driver.Evacuation(i.Agent)
 	if !i.Dormant {
-		for _, task := range i.live() {
-			s.driver.Track(task, i.Agent)
-		}
+		s.track(i, i.live())
 	}
 }
 
-func (s *Scheduler) delist(sv *Service, i *Instance) {
+func (s *Scheduler) track(i *Instance, tasks []string) {
+	for _, task := range tasks {
+		s.driver.Track(task, i.Agent)
+	}
+}
+
+func (s *Scheduler) untrack(i *Instance) {
+	for _, task := range i.taskIDs() {
+		s.driver.Untrack(task)
+	}
+}
+
+// unindex is the inverse of index.
+func (s *Scheduler) unindex(sv *Service, i *Instance) {
 	delete(s.tasks, i.Task)
 	delete(sv.Instances, i.Task)
 	for _, m := range i.Members {
 		delete(s.members, m.Task)
-		s.driver.Untrack(m.Task)
 	}
-	s.driver.Untrack(i.Task)
+	s.untrack(i)
+	s.changed[sv.id] = true
 }
 
-func (s *Scheduler) forget(i *Instance) {
-	s.write(instanceKey(i.Task), nil)
-	if sv := s.services[i.Service]; sv != nil {
-		s.delist(sv, i)
-		s.changed[i.Service] = true
-	}
+// deleteInstance removes an instance from the service and from the store. If its task turns up later, it is killed.
+func (s *Scheduler) deleteInstance(sv *Service, i *Instance) {
+	s.write(instanceKey(i), nil)
+	s.unindex(sv, i)
 }
 
-// end has an instance killed, and again as long as it runs.
-func (s *Scheduler) end(now time.Time, i *Instance) {
+// suspend makes an instance dormant, because its task has ended or can no longer be waited for.
+func (s *Scheduler) suspend(sv *Service, i *Instance) {
+	s.write(instanceKey(i), nil) // the key of a vacant instance is different
+	s.untrack(i)
+	i.Dormant, i.Restart, i.Failing = true, false, false
+	i.Killed, i.Unreachable, i.Healthy = time.Time{}, time.Time{}, nil
+	s.storeInstance(i)
+	s.changed[sv.id] = true
+}
+
+// keepIndex adds a vacant instance with a new ID in place of one that was removed, so that the index is reused.
+func (s *Scheduler) keepIndex(sv *Service, removed *Instance) {
+	if removed.Spare {
+		return
+	}
+	task := placement.TaskID(placement.InstanceID(sv.id, s.driver.UUID()), 0)
+	i := &Instance{Service: sv.id, Index: removed.Index, Task: task, Dormant: true}
+	s.index(sv, i)
+	s.storeInstance(i)
+}
+
+// kill asks for an instance's tasks to be killed. converge repeats it until they have ended.
+func (s *Scheduler) kill(now time.Time, i *Instance) {
 	i.Killed = now
 	s.storeInstance(i)
 	for _, task := range i.live() {
@@ -236,4 +201,4 @@ func (s *Scheduler) end(now time.Time, i *Instance) {
 	}
 }
 
-func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
+func seconds(s float64) time.Duration { return app.Duration(s) }

@@ -1,12 +1,9 @@
 package services
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
-
-	"muster/node/frameworks/app"
 )
 
 // Kill ends instances by the IDs of their tasks or their own. Others take their places, unless the services
@@ -41,7 +38,9 @@ func (s *Scheduler) Kill(now time.Time, ids []string, shrink, wipe, force bool) 
 	}
 	for _, i := range chosen {
 		i.Wipe = wipe && len(i.Volumes) > 0
-		s.end(now, i)
+		if i.Restart, i.Spare = !shrink, shrink; !i.Dormant {
+			s.kill(now, i)
+		}
 		s.changed[i.Service] = true
 	}
 	if len(c) > 0 {
@@ -54,7 +53,7 @@ func (s *Scheduler) Kill(now time.Time, ids []string, shrink, wipe, force bool) 
 // Undelay has a service start instances at once, whatever has failed before. It says whether it was to wait.
 func (s *Scheduler) Undelay(now time.Time, id string) bool {
 	sv := s.services[id]
-	if sv == nil || sv.App == nil || !now.Before(sv.Until) && sv.starts == 0 {
+	if sv == nil || sv.App == nil || !now.Before(sv.Until) && sv.starts() == 0 {
 		return false
 	}
 	sv.Delay, sv.Until = 0, time.Time{}
@@ -62,30 +61,4 @@ func (s *Scheduler) Undelay(now time.Time, id string) bool {
 	s.changed[id] = true
 	s.Tick(now)
 	return true
-}
-
-// choose picks those that are missed least: what is not ready, then by the service's kill selection.
-func (sv *Service) choose(from []*Instance, n int) []*Instance {
-	if n <= 0 {
-		return nil
-	}
-	rank := func(i *Instance) int {
-		switch {
-		case !i.Unreachable.IsZero():
-			return 0
-		case !i.runs():
-			return 1
-		case !i.ready(sv.Active):
-			return 2
-		}
-		return 3
-	}
-	slices.SortFunc(from, func(a, b *Instance) int {
-		age := b.Staged.Compare(a.Staged)
-		if sv.Active.KillSelection == app.OldestFirst {
-			age = -age
-		}
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), age, cmp.Compare(a.Task, b.Task))
-	})
-	return from[:min(n, len(from))]
 }

@@ -4,19 +4,21 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"muster/node/frameworks/placement"
+	"muster/node/frameworks/runner/driver"
 	"muster/offers/mesos"
 )
 
-// Limits on how many refusals one batch of offers records: in total, and at least for each service.
+// Limits on how many refusals are recorded for one batch of offers.
 const (
 	maxRefusals           = 10_000
 	minRefusalsPerService = 10
 )
 
-// place starts instances on offers, the longest-waiting service first, and declines the remaining offers.
+// place starts tasks on offers, the longest-waiting service first, and declines the remaining offers.
 func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
 	b := placement.NewBatch(now, offers, s.driver.Rand())
 	for _, o := range b.Offers() {
@@ -26,76 +28,141 @@ func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
 		return cmp.Or(a.since.Compare(b.since), cmp.Compare(a.id, b.id))
 	})
 	for _, sv := range waiting {
-		count := s.wake(now, sv, b)
-		r := s.request(sv, max(minRefusalsPerService, maxRefusals/len(waiting)))
-		for ; count > 0; count-- {
-			o := b.Choose(r)
-			if o == nil {
-				break
-			}
-			launch := placement.NewInstance(sv.Active, placement.InstanceID(sv.id, s.driver.UUID()), 1)
-			if b.Launch(r, o, launch) != nil {
-				break
-			}
-			s.addInstance(now, sv, o, launch)
-		}
-		s.changed[sv.id] = true
+		_ = s.placeService(now, sv, b, max(minRefusalsPerService, maxRefusals/len(waiting)))
 	}
-	s.free(b)
+	s.releaseReservations(b)
 	s.driver.Call(b.Calls()...)
 }
 
-// request describes a service and its instances for placement.
-func (s *Scheduler) request(sv *Service, maxRefusals int) *placement.Request {
-	r := &placement.Request{App: sv.Active, Nodes: s.agents, Since: sv.since, Refusals: sv.refusals, MaxRefusals: maxRefusals}
+// placeService starts as many of a service's tasks as the offers allow. An error means that no task can be built from
+// its definition.
+func (s *Scheduler) placeService(now time.Time, sv *Service, b *placement.Batch, maxRefusals int) error {
+	var empty, occupied []*slot
+	for _, sl := range sv.open {
+		switch {
+		case sl.dormant != nil && sl.dormant.resident():
+			if err := s.relaunch(now, sv, sl.dormant, b); err != nil {
+				return err
+			}
+		case sl.alive == 0:
+			empty = append(empty, sl)
+		default:
+			occupied = append(occupied, sl)
+		}
+	}
+	count := len(empty) + sv.missing + len(occupied)
+	if count == 0 {
+		return nil
+	}
+	r := s.request(now, sv, maxRefusals)
+	o := b.Choose(r)
+	if o == nil {
+		return nil
+	}
+	for _, index := range sv.unusedIndexes(sv.missing) {
+		empty = append(empty, &slot{index: index})
+	}
+	for n, sl := range slices.Concat(empty, occupied) {
+		if n > 0 {
+			if o = b.Choose(r); o == nil {
+				break
+			}
+		}
+		launch := s.nextLaunch(sv, sl.index, sl.dormant)
+		if err := b.Launch(r, o, launch); err != nil {
+			return err
+		}
+		s.addInstance(now, sv, sl.index, sl.dormant, o, launch)
+	}
+	return nil
+}
+
+// request describes a service for placement. Constraints count only the instances that are to stay, so that a
+// replacement can be placed next to the instance that it replaces.
+func (s *Scheduler) request(now time.Time, sv *Service, maxRefusals int) *placement.Request {
+	r := &placement.Request{
+		App: sv.Active, Nodes: s.agents, Failures: sv.failures, Since: sv.since,
+		Refusals: sv.refusals, MaxRefusals: maxRefusals,
+	}
 	for _, i := range sv.Instances {
 		switch {
-		case !i.Killed.IsZero():
-		case !i.Failing && i.Config == sv.Active.VersionInfo.LastConfigChange:
-			r.Add(i.Agent, i.At)
-		default:
+		case i.resident(): // its volumes stay on the agent, even while no task runs
+			r.Add(i.Agent, s.constraintValues(sv, i))
+		case i.Dormant || !i.Killed.IsZero():
+		case i.Failing || i.evacuation != driver.Stay || i.Inactive(now, sv.Active),
+			i.Config != sv.Active.VersionInfo.LastConfigChange:
 			r.Add(i.Agent, nil)
+		default:
+			r.Add(i.Agent, s.constraintValues(sv, i))
 		}
 	}
 	return r
 }
 
-// wake restarts dormant instances whose volumes are offered. It returns how many new instances may be created.
-func (s *Scheduler) wake(now time.Time, sv *Service, b *placement.Batch) int {
-	dormant := sv.dormant()
-	left := len(dormant)
-	for _, i := range dormant {
-		refusal := placement.Refusal{Reason: placement.NoReservation, Text: "its volume is there, and is not offered"}
-		if o := b.Holding(i.ID(), i.Agent); o != nil && sv.starts > 0 {
-			id, incarnation := placement.SplitTaskID(i.Task)
-			launch := placement.NewInstance(sv.Active, id, incarnation+1)
-			launch.Ports, launch.Volumes = i.Ports, i.Volumes
-			var err error
-			if refusal, err = b.Relaunch(sv.Active, o, launch); err == nil && refusal.Reason == "" {
-				s.forget(i)
-				s.addInstance(now, sv, o, launch)
-				left--
-				continue
-			}
-		}
-		refusal.Agent, refusal.Host, refusal.Time = i.Agent, i.Host, now
-		sv.refusals[i.Agent] = refusal
+// constraintValues returns an instance's values for the service's constraints. Constraints can change without a
+// restart, so the values stored at launch are used only for agents that have not been offered yet.
+func (s *Scheduler) constraintValues(sv *Service, i *Instance) map[string]string {
+	if n := s.agents[i.Agent]; n != nil {
+		return n.Values(sv.Active.Constraints)
 	}
-	return max(sv.starts-left, 0)
+	return placement.KnownValues(sv.Active.Constraints, placement.Node{Host: i.Host, Region: i.Region, Zone: i.Zone}, i.At)
 }
 
-// addInstance records an instance that was planned on an offer.
-func (s *Scheduler) addInstance(now time.Time, sv *Service, o *placement.Offer, launch *placement.Instance) {
+// relaunch starts the next task of a dormant instance if its volumes are offered, and records the reason otherwise.
+func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placement.Batch) error {
+	refusal := placement.Refusal{Reason: placement.NoReservation, Text: "its volume is there, and is not offered"}
+	if o := b.Holding(i.ID(), i.Agent); o != nil {
+		launch := s.nextLaunch(sv, i.Index, i)
+		var err error
+		if refusal, err = b.Relaunch(sv.Active, o, launch); err != nil {
+			return err
+		}
+		if refusal.Reason == "" {
+			delete(sv.refusals, i.Agent)
+			s.addInstance(now, sv, i.Index, i, o, launch)
+			return nil
+		}
+	} else if known := sv.refusals[i.Agent].Reason; known != "" && known != placement.NoReservation {
+		return nil // keep the more specific reason from its own agent's last offer
+	}
+	refusal.Agent, refusal.Host, refusal.Time = i.Agent, i.Host, now
+	sv.refusals[i.Agent] = refusal
+	return nil
+}
+
+// nextLaunch returns the identity of the next task at an index. previous is the dormant instance there, or nil. As in
+// Marathon, an instance keeps its ID across restarts, and across updates only if it has volumes.
+func (s *Scheduler) nextLaunch(sv *Service, index int, previous *Instance) *placement.Instance {
+	var launch *placement.Instance
+	if previous != nil && (previous.resident() || previous.Config == sv.Active.VersionInfo.LastConfigChange) {
+		id, incarnation := placement.SplitTaskID(previous.Task)
+		launch = placement.NewInstance(sv.Active, id, incarnation+1)
+		launch.Ports, launch.Volumes = previous.Ports, previous.Volumes
+	} else {
+		launch = placement.NewInstance(sv.Active, placement.InstanceID(sv.id, s.driver.UUID()), 1)
+	}
+	launch.Env = map[string]string{IndexVariable: strconv.Itoa(index)}
+	launch.Labels = launch.Env
+	return launch
+}
+
+// addInstance records a task that was planned on an offer. It replaces previous, which may be nil.
+func (s *Scheduler) addInstance(
+	now time.Time, sv *Service, index int, previous *Instance, o *placement.Offer, launch *placement.Instance,
+) {
+	if previous != nil {
+		s.deleteInstance(sv, previous)
+	}
 	a, staging := sv.Active, mesos.TaskState_TASK_STAGING.String()
 	i := &Instance{
-		Service: sv.id, Task: launch.Task, Ports: launch.Ports, Volumes: launch.Volumes, State: staging, Staged: now,
+		Service: sv.id, Index: index, Task: launch.Task, Version: a.Version, Config: a.VersionInfo.LastConfigChange,
 		Agent: o.Node.Agent, Host: o.Node.Host, Region: o.Node.Region, Zone: o.Node.Zone, Role: o.Role,
-		At: o.Node.Values(a.Constraints), Version: a.Version, Config: a.VersionInfo.LastConfigChange,
+		At: o.Node.Values(a.Constraints), Ports: launch.Ports, Volumes: launch.Volumes, State: staging, Staged: now,
 	}
 	for n, task := range launch.Members {
 		i.Members = append(i.Members, Member{Name: a.Pod.Containers[n].Name, Task: task, State: staging})
 	}
-	s.enlist(sv, i)
+	s.index(sv, i)
 	s.storeInstance(i)
-	sv.starts--
+	s.changed[sv.id] = true
 }

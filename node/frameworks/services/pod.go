@@ -10,26 +10,37 @@ import (
 	"muster/offers/mesos"
 )
 
-// An instance of a pod is a task for each of its containers. To the rest of the package it is one task, whose state and
-// health are made of theirs.
+// A pod's instance has one task for each container. The rest of the package treats it as a single task, whose state
+// and health are derived from those of the containers.
 
-// Member is a container of a pod's instance.
+// Member is one container of a pod's instance.
 type Member struct {
 	Name    string    `json:"name"`
 	Task    string    `json:"task"`
 	State   string    `json:"state"`
 	Healthy *bool     `json:"healthy,omitempty"`
-	Since   time.Time `json:"since,omitzero"` // when State or Healthy became what it is
+	Since   time.Time `json:"since,omitzero"` // when State last changed
 	Message string    `json:"message,omitempty"`
 }
 
-// Over: the container runs no more.
+// Over reports whether the container has ended.
 func (m Member) Over() bool {
 	s := mesos.TaskState(mesos.TaskState_value[m.State])
 	return s.Terminal() || s == mesos.TaskState_TASK_UNKNOWN
 }
 
-// live are the tasks of an instance that may run.
+// taskIDs returns the IDs of all of an instance's tasks.
+func (i *Instance) taskIDs() (out []string) {
+	if len(i.Members) == 0 {
+		return []string{i.Task}
+	}
+	for _, m := range i.Members {
+		out = append(out, m.Task)
+	}
+	return out
+}
+
+// live returns the IDs of an instance's tasks that may still be running.
 func (i *Instance) live() (out []string) {
 	if len(i.Members) == 0 {
 		return []string{i.Task}
@@ -42,7 +53,7 @@ func (i *Instance) live() (out []string) {
 	return out
 }
 
-// states of a pod's containers, by which of them is the whole's: first of those that may run, then of the others.
+// A pod's instance has the first of these states that any of its containers has.
 var (
 	liveStates = []mesos.TaskState{
 		mesos.TaskState_TASK_UNREACHABLE, mesos.TaskState_TASK_KILLING, mesos.TaskState_TASK_STAGING, mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_RUNNING,
@@ -53,9 +64,9 @@ var (
 	}
 )
 
-// join takes the status of one of a pod's containers, and returns that of the instance.
-func (s *Scheduler) join(now time.Time, i *Instance, status *mesos.TaskStatus) *mesos.TaskStatus {
-	i.Members = slices.Clone(i.Members) // readers have the old ones
+// mergeMemberStatus applies the status of one of a pod's containers, and returns the status of the whole instance.
+func (s *Scheduler) mergeMemberStatus(now time.Time, sv *Service, i *Instance, status *mesos.TaskStatus) *mesos.TaskStatus {
+	i.Members = slices.Clone(i.Members) // readers may hold the old slice
 	n := slices.IndexFunc(i.Members, func(m Member) bool { return m.Task == status.GetTaskId().GetValue() })
 	m := &i.Members[n]
 	if before := *m; before.State != status.GetState().String() {
@@ -67,18 +78,19 @@ func (s *Scheduler) join(now time.Time, i *Instance, status *mesos.TaskStatus) *
 	m.Message = status.GetMessage()
 	if m.Healthy = status.Healthy; m.Over() {
 		m.Healthy = nil
+		s.driver.Untrack(m.Task)
 	}
 	whole := proto.CloneOf(status)
-	whole.TaskId, whole.State = taskID(i.Task), i.joined().Enum()
-	whole.Healthy = i.healthOfMembers(s.services[i.Service].Active)
+	whole.TaskId, whole.State = taskID(i.Task), i.mergedState().Enum()
+	whole.Healthy = i.healthOfMembers(sv.definitionOf(i))
 	if at := slices.IndexFunc(i.Members, func(m Member) bool { return m.State == whole.State.String() && m.Message != "" }); at >= 0 && whole.State.Terminal() {
 		whole.Message = proto.String("container " + i.Members[at].Name + ": " + i.Members[at].Message)
 	}
 	return whole
 }
 
-// joined is the state of a pod's instance.
-func (i *Instance) joined() mesos.TaskState {
+// mergedState returns the state of a pod's instance.
+func (i *Instance) mergedState() mesos.TaskState {
 	for _, list := range [][]mesos.TaskState{liveStates, endStates} {
 		for _, state := range list {
 			if slices.ContainsFunc(i.Members, func(m Member) bool { return m.State == state.String() }) {
@@ -89,7 +101,8 @@ func (i *Instance) joined() mesos.TaskState {
 	return mesos.TaskState_TASK_STAGING
 }
 
-// healthOfMembers is good if it is of all containers that are checked, and nil as long as one has said nothing.
+// healthOfMembers reports whether all containers with a health check are healthy. It returns nil until each has a
+// result.
 func (i *Instance) healthOfMembers(a *app.App) *bool {
 	if a == nil || a.Pod == nil {
 		return nil
@@ -111,7 +124,7 @@ func (i *Instance) healthOfMembers(a *app.App) *bool {
 	return &all
 }
 
-// Checked: the health of an App's instances is known.
+// Checked reports whether a definition has health checks.
 func Checked(a *app.App) bool {
 	return len(a.HealthChecks) > 0 || a.Pod != nil && slices.ContainsFunc(a.Pod.Containers, func(c app.PodContainer) bool { return c.HealthCheck != nil })
 }

@@ -5,7 +5,6 @@ import (
 	"iter"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"muster/node/frameworks/app"
@@ -39,15 +38,19 @@ func (s *Scheduler) ServiceOf(id string) string {
 	return ""
 }
 
-// instance finds one by its own ID or that of a task of it.
+// instanceOfTask returns the instance that a task belongs to, or nil.
+func (s *Scheduler) instanceOfTask(task string) *Instance {
+	return cmp.Or(s.tasks[task], s.members[task])
+}
+
+// instance returns the instance with the given instance ID or task ID, or nil.
 func (s *Scheduler) instance(id string) *Instance {
-	if i := cmp.Or(s.tasks[id], s.members[id]); i != nil {
+	if i := s.instanceOfTask(id); i != nil && !i.vacant() {
 		return i
 	}
-	service := id[:max(strings.LastIndex(id, ".instance-"), 0)]
-	if sv := s.services["/"+strings.ReplaceAll(service, "_", "/")]; sv != nil {
+	if sv := s.services[placement.ServiceOf(id)]; sv != nil {
 		for _, i := range sv.Instances {
-			if i.ID() == id {
+			if i.ID() == id && !i.vacant() {
 				return i
 			}
 		}
@@ -89,22 +92,24 @@ func (s *Scheduler) Service(now time.Time, id string) (Status, Summary, bool) {
 }
 
 func (sv *Service) status(now time.Time) Status {
-	out := Status{App: sv.App, LastFailure: sv.LastFailure, Instances: make([]Instance, 0, len(sv.Instances)), Waiting: sv.starts, Since: sv.since}
+	out := Status{App: sv.App, LastFailure: sv.LastFailure, Instances: make([]Instance, 0, len(sv.Instances)), Waiting: sv.starts(), Since: sv.since}
 	for _, i := range sv.Instances {
 		if i.Dormant {
 			continue
 		}
 		out.Instances = append(out.Instances, *i)
-		if i.ready(sv.App) {
+		if sv.ready(i) {
 			out.Ready++
 		}
 	}
-	slices.SortFunc(out.Instances, func(a, b Instance) int { return cmp.Or(a.Staged.Compare(b.Staged), cmp.Compare(a.Task, b.Task)) })
+	slices.SortFunc(out.Instances, func(a, b Instance) int {
+		return cmp.Or(a.Staged.Compare(b.Staged), cmp.Compare(a.Index, b.Index), cmp.Compare(a.Task, b.Task))
+	})
 	if sv.deployment != nil {
 		out.Deployment = sv.deployment.ID
 	}
 	if sv.Active != nil && now.Before(sv.Until) {
-		out.Until, out.Waiting = sv.Until, sv.starting(sv.population(now))
+		out.Until = sv.Until
 	}
 	out.Refusals = slices.SortedFunc(maps.Values(sv.refusals), func(a, b placement.Refusal) int { return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(a.Host, b.Host)) })
 	return out
@@ -155,9 +160,9 @@ func (s *Scheduler) Summaries(now time.Time) iter.Seq[Summary] {
 }
 
 func (sv *Service) summary(now time.Time) Summary {
-	out := Summary{App: sv.App, LastFailure: sv.LastFailure, Changing: sv.deployment != nil, Waiting: sv.starts > 0, Refusals: sv.refusals}
+	out := Summary{App: sv.App, LastFailure: sv.LastFailure, Changing: sv.deployment != nil, Waiting: sv.starts() > 0, Refusals: sv.refusals}
 	for _, i := range sv.Instances {
-		old, ready := i.Config != sv.App.VersionInfo.LastConfigChange, i.ready(sv.App)
+		old, ready := i.Config != sv.App.VersionInfo.LastConfigChange, sv.ready(i)
 		switch {
 		case i.Dormant:
 			continue
@@ -175,7 +180,6 @@ func (sv *Service) summary(now time.Time) Summary {
 		}
 	}
 	if sv.Active != nil && now.Before(sv.Until) {
-		out.Waiting = sv.starting(sv.population(now)) > 0
 		out.Delayed = out.Waiting
 	}
 	return out

@@ -61,6 +61,7 @@ type world struct {
 	offerAgents map[string]string       // agent ID by offer ID
 	offers      int
 	launches    int
+	volumes     []string // persistence IDs
 	machines    []placement.Machine
 	infos       map[string]proto.Message // of tasks, and of pods' executors
 	out         strings.Builder
@@ -147,13 +148,17 @@ func (w *world) do(line string) {
 			w.t.Fatal(err)
 		}
 		w.say("%s", text)
-	case "end": // end TASK…, by the IDs of their instances
+	case "end", "shrink", "wipe": // end|shrink|wipe TASK…: kills instances by their IDs
 		var ids []string
 		for _, name := range words[1:] {
 			ids = append(ids, w.s.instance(w.ids[name]).ID())
 		}
-		if _, _, err := w.s.Kill(w.now, ids, false, false, false); err != nil {
+		if _, _, err := w.s.Kill(w.now, ids, words[0] == "shrink", words[0] == "wipe", false); err != nil {
 			w.say("%v", err)
+		}
+	case "ids": // ids TASK…: their task IDs
+		for _, name := range words[1:] {
+			w.say("%s", w.ids[name])
 		}
 	case "restart": // restart ID
 		w.apply(Change{words[1]: Restarted(w.s.App(words[1]))}, false, nil)
@@ -370,7 +375,27 @@ func (w *world) launched(t *mesos.TaskInfo, end string) {
 	name := fmt.Sprintf("%s#%d%s", service, w.launches, end)
 	w.infos[name] = t
 	w.names[id], w.ids[name], w.agents[id] = name, id, t.GetAgentId().GetValue()
-	w.say("launch %s on %s", name, strings.TrimPrefix(w.agents[id], "agent-"))
+	details := ""
+	for _, v := range t.GetCommand().GetEnvironment().GetVariables() {
+		if v.GetName() == IndexVariable {
+			details = " as " + v.GetValue()
+		}
+	}
+	for _, v := range resource.Of(t.GetResources()...).PersistentVolumes().Proto() {
+		details += " with " + w.volumeName(v.GetDisk().GetPersistence().GetId())
+	}
+	if ports := resource.Of(t.GetResources()...).Reserved().Ranges("ports"); len(ports) > 0 {
+		details += fmt.Sprintf(" and port %d", ports[0].Begin)
+	}
+	w.say("launch %s on %s%s", name, strings.TrimPrefix(w.agents[id], "agent-"), details)
+}
+
+// volumeName numbers volumes in the order in which they appear.
+func (w *world) volumeName(id string) string {
+	if !slices.Contains(w.volumes, id) {
+		w.volumes = append(w.volumes, id)
+	}
+	return fmt.Sprintf("volume-%d", slices.Index(w.volumes, id)+1)
 }
 
 // use marks reserved resources as used until a task ends.

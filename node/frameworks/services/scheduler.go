@@ -48,7 +48,11 @@ type Service struct {
 	versions   []*app.App  // oldest first, the present one last
 	deployment *Deployment // that changes it; nil: none
 	timer      *timers.Timer
-	starts     int                          // instances that it wants to start now
+	open       []*slot // existing slots in which a task may start
+	missing    int     // new slots in which a task may start
+	steady     bool    // no instance is being replaced or stopped
+	unready    int     // slots without a ready instance; valid while steady
+	failures   placement.Failures
 	since      time.Time                    // when it began to want some
 	madeRoom   time.Time                    // when one has ended for its health last
 	refusals   map[string]placement.Refusal // why it did not start any on an offer since then, by agent ID
@@ -56,9 +60,6 @@ type Service struct {
 
 // Store is the registry's store that services are in.
 const Store = "services"
-
-// retry is how often what was not answered is asked for again.
-const retry = driver.RetryInterval
 
 // New returns the Scheduler that the entries describe. seed makes IDs unlike those of any other.
 func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Scheduler, error) {
@@ -70,7 +71,8 @@ func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Sc
 	if err := s.load(entries); err != nil {
 		return nil, err
 	}
-	for id := range s.services {
+	for id, sv := range s.services {
+		s.assignIndexes(sv)
 		s.changed[id] = true
 	}
 	return s, nil
@@ -90,14 +92,14 @@ func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 		s.settle(now)
 		s.place(now, e.GetOffers().GetOffers())
 	case scheduler.Event_UPDATE:
-		s.update(now, e.GetUpdate().GetStatus())
+		s.handleStatus(now, e.GetUpdate().GetStatus())
 	}
 }
 
 // Lost is told when the framework is no more, and with it its tasks.
 func (s *Scheduler) Lost(now time.Time) {
 	for _, i := range s.tasks {
-		s.forget(i)
+		s.deleteInstance(s.services[i.Service], i)
 	}
 	s.driver.Lost()
 }
@@ -140,6 +142,11 @@ func (s *Scheduler) settle(now time.Time) {
 func (s *Scheduler) wantedRoles() (roles []string) {
 	for _, sv := range s.starting {
 		roles = append(roles, sv.Active.Role)
+		for _, sl := range sv.open {
+			if sl.dormant != nil && sl.dormant.resident() && sl.dormant.Role != sv.Active.Role {
+				roles = append(roles, sl.dormant.Role) // volumes stay in the role that created them
+			}
+		}
 	}
 	for _, i := range s.releasing {
 		roles = append(roles, i.Role)

@@ -18,6 +18,7 @@ import (
 const (
 	serviceKeys    = "service"   // then the ID, which begins with a slash
 	instanceKeys   = "instance/" // then the task's ID
+	vacancyKeys    = "vacant/"   // then the last task's ID
 	deploymentKeys = "deployment/"
 	versionKeys    = "version/" // then the version, and the service's ID
 	groupKeys      = "group"    // then the ID, which begins with a slash
@@ -42,11 +43,18 @@ func Newer(e *registry.Entry) bool {
 	})
 }
 
-func instanceKey(task string) string { return instanceKeys + task }
+// instanceKey returns where an instance is stored. Vacant instances have their own prefix, because an earlier release
+// that leads during an upgrade would wait for their volumes.
+func instanceKey(i *Instance) string {
+	if i.vacant() {
+		return vacancyKeys + i.Task
+	}
+	return instanceKeys + i.Task
+}
 
 func (s *Scheduler) write(key string, v any) { s.driver.Write(key, v) }
 
-func (s *Scheduler) storeInstance(i *Instance) { s.write(instanceKey(i.Task), i) }
+func (s *Scheduler) storeInstance(i *Instance) { s.write(instanceKey(i), i) }
 
 func (s *Scheduler) storeService(sv *Service) {
 	r := serviceRecord{App: sv.App, Active: sv.Active, Delay: sv.Delay.Seconds(), Until: sv.Until, LastFailure: sv.LastFailure}
@@ -88,15 +96,17 @@ func (s *Scheduler) load(entries map[string][]byte) error {
 			if sv := s.services[a.ID]; sv != nil {
 				sv.versions = append(sv.versions, a)
 			}
-		case strings.HasPrefix(key, instanceKeys):
-			var i Instance
+		case strings.HasPrefix(key, instanceKeys), strings.HasPrefix(key, vacancyKeys):
+			i := Instance{Index: noIndex}
 			if err := json.Unmarshal(b, &i); err != nil {
 				return fmt.Errorf("stored %s: %w", key, err)
 			}
 			if i.Dormant && i.Wipe {
 				s.releasing[i.ID()] = &i
 			} else if sv := s.services[i.Service]; sv != nil {
-				s.enlist(sv, &i)
+				s.index(sv, &i)
+			} else if i.vacant() {
+				s.write(key, nil)
 			}
 		case strings.HasPrefix(key, groupKeys+"/"):
 			var g Group

@@ -4,14 +4,10 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"time"
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 )
-
-// A resident instance has persistent volumes: what it needs is reserved on its agent, under its name. When its task
-// ends it lies dormant, and starts again there and nowhere else, with its data.
 
 // CheckResident says what may not change of a service while it has volumes.
 func checkResident(before, next *app.App) error {
@@ -34,45 +30,43 @@ func checkResident(before, next *app.App) error {
 	return errs
 }
 
-// dormant are a service's instances that lie so, by the time they were started first.
-func (sv *Service) dormant() (out []*Instance) {
-	for _, i := range sv.Instances {
-		if i.Dormant {
-			out = append(out, i)
-		}
-	}
-	slices.SortFunc(out, func(a, b *Instance) int { return strings.Compare(a.Task, b.Task) })
-	return out
-}
-
-// sleep keeps an ended instance with its data, or gives both up where the service is gone.
-func (s *Scheduler) sleep(sv *Service, i *Instance) {
-	if i.Wipe || sv.App == nil {
-		s.release(sv, i)
+// releaseIfDeleted releases the volumes of a deleted service once all its tasks have ended. Until then, the deletion
+// can be rolled back without losing any.
+func (s *Scheduler) releaseIfDeleted(sv *Service) {
+	if sv.App != nil {
 		return
 	}
-	i.Dormant, i.Killed, i.Unreachable, i.Healthy = true, time.Time{}, time.Time{}, nil
-	s.storeInstance(i)
-	s.changed[sv.id] = true
+	for _, i := range sv.Instances {
+		if !i.Dormant {
+			return
+		}
+	}
+	for _, i := range sv.sortedInstances() {
+		s.release(sv, i)
+	}
 }
 
-// release gives up an instance's volumes and reservations, when they are offered next.
+// release removes an instance from its service. Its volumes are destroyed and its resources unreserved when they are
+// next offered.
 func (s *Scheduler) release(sv *Service, i *Instance) {
-	s.delist(sv, i)
+	s.deleteInstance(sv, i)
+	if !i.resident() {
+		return
+	}
 	i.Dormant, i.Wipe = true, true
 	s.releasing[i.ID()] = i
 	s.storeInstance(i)
-	s.changed[sv.id] = true
 	s.driver.Revive()
 }
 
-// free releases the reservations of wiped instances. An instance is deleted when its agent is offered without them.
-func (s *Scheduler) free(b *placement.Batch) {
+// releaseReservations releases what is reserved for wiped instances. An instance is deleted from the store when its
+// agent is offered without its reservation, which confirms the release.
+func (s *Scheduler) releaseReservations(b *placement.Batch) {
 	for _, o := range b.Offers() {
 		for id, i := range s.releasing {
 			if i.Agent == o.Node.Agent && !o.Release(id) {
 				delete(s.releasing, id)
-				s.write(instanceKey(i.Task), nil)
+				s.write(instanceKey(i), nil)
 			}
 		}
 	}

@@ -1,0 +1,139 @@
+package services
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"muster/offers/mesos"
+)
+
+// Agents report instances that have failed their health checks too often, and leave them running. The scheduler
+// replaces them a few at a time and keeps the floor of an update, because when all instances fail at once, the cause
+// is usually elsewhere.
+
+// capacityWait is how long a replacement waits for an offer before an instance is killed to make room for it. The
+// cluster may be full, or both may need the same host port.
+const capacityWait = time.Minute
+
+// replaceAtOnce returns how many unhealthy instances are replaced concurrently: a tenth, and at least one.
+func replaceAtOnce(instances int) int { return max(1, (instances+9)/10) }
+
+// awaitsSubstitute reports whether an instance runs the active configuration and is to be replaced for its health.
+func (sv *Service) awaitsSubstitute(i *Instance) bool {
+	return i.Failing && i.Unreachable.IsZero() && i.Config == sv.Active.VersionInfo.LastConfigChange
+}
+
+// substitutesAllowed returns how many more instances may start alongside failing ones. That is necessary only if the
+// floor forbids killing first.
+func (c *census) substitutesAllowed(sv *Service) int {
+	n := sv.Active.Instances
+	if floor, _ := bounds(sv.Active); floor < n || len(c.failing) == 0 {
+		return 0
+	}
+	allowed := replaceAtOnce(n)
+	for _, sl := range c.slots {
+		if sl.alive > 1 && slices.ContainsFunc(sl.all, sv.awaitsSubstitute) {
+			allowed--
+		}
+	}
+	return allowed
+}
+
+// unhealthyToKill returns how many failing instances may be killed now.
+func (c *census) unhealthyToKill(now time.Time, sv *Service) int {
+	if len(c.failing) == 0 {
+		return 0
+	}
+	n, limit := sv.Active.Instances, replaceAtOnce(sv.Active.Instances)
+	floor, _ := bounds(sv.Active)
+	underway, replaced := len(c.stopping), 0
+	for _, i := range c.current {
+		if !i.running() || i.Healthy == nil {
+			underway++
+		}
+	}
+	for _, i := range c.failing {
+		if replacement := c.byIndex[i.Index].current; replacement != nil && sv.ready(replacement) {
+			replaced++
+		}
+	}
+	missing := max(0, n-len(c.outdated)-len(c.current)-len(c.leaving)-len(c.failing))
+	allowed := min(sv.countReady(c.current, c.outdated, c.leaving)+len(c.failing)-floor, limit-underway-missing)
+	if allowed <= 0 && underway == 0 && sv.outOfCapacity(now) && (missing == 0 || len(c.failing) <= limit) {
+		allowed = 1
+	}
+	return max(allowed, replaced)
+}
+
+// capacityDeadline returns when a service that waits for offers counts as out of capacity, or the zero time.
+func (sv *Service) capacityDeadline() time.Time {
+	switch {
+	case sv.since.IsZero() || sv.steady:
+		return time.Time{}
+	case sv.madeRoom.After(sv.since):
+		return sv.madeRoom.Add(capacityWait)
+	}
+	return sv.since.Add(capacityWait)
+}
+
+func (sv *Service) outOfCapacity(now time.Time) bool {
+	deadline := sv.capacityDeadline()
+	return !deadline.IsZero() && !now.Before(deadline)
+}
+
+// killUnhealthy kills an instance that fails its health checks, and records that as the service's last failure.
+func (s *Scheduler) killUnhealthy(now time.Time, sv *Service, i *Instance) {
+	sv.madeRoom = now
+	s.recordFailure(now, sv, i, mesos.TaskState_TASK_KILLED.String(), i.Cause)
+	c := *i
+	s.emit(Event{Type: "unhealthy_instance_kill_event", Instance: &c, Message: i.Cause})
+	s.kill(now, i)
+}
+
+// applyHealth copies the health check result of a status update into an instance.
+func (s *Scheduler) applyHealth(now time.Time, i *Instance, status *mesos.TaskStatus) {
+	h := status.Healthy
+	if h == nil {
+		return
+	}
+	if i.Healthy == nil || *h != *i.Healthy {
+		i.Healthy, i.Since = h, now
+		s.emit(healthChanged(i))
+	}
+	if *h {
+		i.Failing, i.Failures, i.Cause = false, 0, ""
+		return
+	}
+	if status.GetMessage() != "" {
+		i.Cause = status.GetMessage()
+	}
+	for _, l := range status.GetLabels().GetLabels() {
+		switch l.GetKey() {
+		case "kill_task":
+			i.Failing = i.Failing || l.GetValue() == "true"
+		case "consecutive_failures":
+			if n, err := strconv.Atoi(l.GetValue()); err == nil && n != i.Failures {
+				i.Failures = n
+				c := *i
+				s.emit(Event{Type: "failed_health_check_event", Instance: &c, Message: i.Cause})
+			}
+		}
+	}
+}
+
+// Unhealthy describes a service's failing instances for users. It returns "" if there are none.
+func Unhealthy(failing, instances int, cause string) string {
+	if failing == 0 {
+		return ""
+	}
+	text := fmt.Sprintf("%d unhealthy", failing)
+	if n := replaceAtOnce(instances); failing > n {
+		text += fmt.Sprintf(", replaced %d at a time", n)
+	}
+	if cause != "" {
+		text += ": " + cause
+	}
+	return text
+}

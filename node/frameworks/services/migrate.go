@@ -1,0 +1,104 @@
+package services
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strings"
+)
+
+// noIndex marks a stored instance from a release that had no indexes, until assignIndexes gives it one.
+const noIndex = -1
+
+// assignIndexes gives an index to each of a service's instances that has none, without restarting it. Running
+// instances come first, the oldest with the lowest index. Dormant ones follow, the most recently used first, so a
+// volume that was scaled away long ago never takes the place of one that was serving.
+func (s *Scheduler) assignIndexes(sv *Service) {
+	type key struct {
+		outgoing bool // an outgoing instance without volumes may share its index with its replacement
+		index    int
+	}
+	outgoing := func(i *Instance) bool {
+		current := sv.Active != nil && i.Config == sv.Active.VersionInfo.LastConfigChange
+		return !i.resident() && (!current || i.Failing || !i.Killed.IsZero() || !i.Unreachable.IsZero())
+	}
+	used, pending := map[key]bool{}, []*Instance(nil)
+	for _, i := range sv.Instances {
+		if i.Index == noIndex {
+			pending = append(pending, i)
+		} else if !i.vacant() {
+			used[key{outgoing(i), i.Index}] = true
+		}
+	}
+	slices.SortFunc(pending, compareSeniority)
+	next := map[bool]int{}
+	for _, i := range pending {
+		if outgoing(i) {
+			continue
+		}
+		for used[key{false, next[false]}] {
+			next[false]++
+		}
+		i.Index, used[key{false, next[false]}] = next[false], true
+	}
+	// Outgoing instances first take the indexes that are still free, because they are the ones not yet replaced.
+	wanted, free, shared := 0, []int(nil), []int(nil)
+	if sv.Active != nil {
+		wanted = sv.Active.Instances
+	}
+	for index := 0; index < wanted && len(pending) > 0; index++ {
+		switch {
+		case used[key{true, index}]:
+		case !used[key{false, index}]:
+			free = append(free, index)
+		case !sv.Active.Resident():
+			shared = append(shared, index)
+		}
+	}
+	free, beyond := append(free, shared...), wanted
+	for _, i := range pending {
+		if i.Index == noIndex && len(free) > 0 {
+			i.Index, free = free[0], free[1:]
+		}
+		for ; i.Index == noIndex; beyond++ {
+			if !used[key{false, beyond}] && !used[key{true, beyond}] {
+				i.Index = beyond
+			}
+		}
+		s.storeInstance(i)
+	}
+}
+
+// compareSeniority orders instances by their claim to a low index.
+func compareSeniority(a, b *Instance) int {
+	rank := func(i *Instance) int {
+		switch {
+		case i.Dormant:
+			return 2
+		case !i.Killed.IsZero():
+			return 1
+		}
+		return 0
+	}
+	age := a.Staged.Compare(b.Staged)
+	if a.Dormant {
+		age = -age
+	}
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), age, cmp.Compare(a.Task, b.Task))
+}
+
+// InstanceIndexes returns the index of each task in the scheduler's stored entries, by task ID. Tasks that an earlier
+// release started have an index only here, and not in their labels.
+func InstanceIndexes(entries map[string][]byte) map[string]int {
+	out := map[string]int{}
+	for key, value := range entries {
+		i := Instance{Index: noIndex}
+		if !strings.HasPrefix(key, instanceKeys) || json.Unmarshal(value, &i) != nil || i.Index == noIndex {
+			continue // the scheduler reports entries that it cannot read
+		}
+		for _, task := range i.taskIDs() {
+			out[task] = i.Index
+		}
+	}
+	return out
+}

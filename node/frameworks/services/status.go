@@ -1,0 +1,162 @@
+package services
+
+import (
+	"slices"
+	"time"
+
+	"muster/offers/mesos"
+)
+
+// Failure describes a task that ended without being asked to, or was killed for failing its health checks.
+type Failure struct {
+	Task    string    `json:"task"`
+	Agent   string    `json:"agent"`
+	Host    string    `json:"host"`
+	State   string    `json:"state"`
+	Message string    `json:"message"`
+	Version string    `json:"version"`
+	Time    time.Time `json:"time"`
+}
+
+// alive reports whether a task in this state is known to exist on its agent.
+func alive(state mesos.TaskState) bool {
+	return !state.Terminal() && state != mesos.TaskState_TASK_UNREACHABLE && state != mesos.TaskState_TASK_UNKNOWN
+}
+
+// handleStatus applies a task's status update.
+func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
+	task := status.GetTaskId().GetValue()
+	i := s.instanceOfTask(task)
+	if i == nil {
+		if alive(status.GetState()) { // it was replaced while its agent was unreachable, or its service is gone
+			s.driver.Kill(task, status.GetAgentId().GetValue())
+		}
+		return
+	}
+	sv := s.services[i.Service]
+	if i.Dormant {
+		return
+	}
+	if len(i.Members) > 0 {
+		status = s.mergeMemberStatus(now, sv, i, status)
+	}
+	if state := status.GetState(); state.Terminal() || state == mesos.TaskState_TASK_UNKNOWN {
+		s.handleTaskEnd(now, sv, i, status)
+		return
+	}
+	before := *i
+	s.applyStatus(now, sv, i, status)
+	if before.State != i.State && len(i.Members) == 0 {
+		s.emit(statusUpdate(i, status))
+	}
+	if len(i.Members) > 0 || !i.sameAs(&before) {
+		s.storeInstance(i)
+		s.noteProgress(sv, &before, i)
+	}
+}
+
+// applyStatus copies a non-terminal status into an instance.
+func (s *Scheduler) applyStatus(now time.Time, sv *Service, i *Instance, status *mesos.TaskStatus) {
+	if status.GetState() != mesos.TaskState_TASK_UNREACHABLE {
+		i.Unreachable = time.Time{}
+	} else if i.Unreachable.IsZero() {
+		i.Unreachable = now
+	}
+	if i.State = status.GetState().String(); !i.running() {
+		return
+	}
+	if i.Started.IsZero() {
+		i.Started = now
+	}
+	s.applyHealth(now, i, status)
+	i.Addresses, i.Checked = addresses(status), resultOf(status.GetCheckStatus())
+	code, a := int(status.GetCheckStatus().GetHttp().GetStatusCode()), sv.definitionOf(i)
+	if code != 0 && a != nil && len(a.ReadinessChecks) > 0 {
+		i.Answered = code
+		i.Ready = i.Ready || slices.Contains(a.ReadinessChecks[0].Statuses, code)
+	}
+}
+
+// noteProgress schedules converge after a status update, unless the update cannot change its result. This keeps the
+// cost of starting a service linear in the number of its instances.
+func (s *Scheduler) noteProgress(sv *Service, before, i *Instance) {
+	if sv.steady && !i.Failing && i.Unreachable.IsZero() && before.Unreachable.IsZero() {
+		switch was, is := sv.ready(before), sv.ready(i); {
+		case is && !was:
+			sv.unready--
+		case was && !is:
+			sv.unready++
+		}
+		if sv.unready > 0 {
+			return
+		}
+	}
+	s.changed[sv.id] = true
+}
+
+// sameAs reports whether nothing has changed that the next leader needs to know.
+func (i *Instance) sameAs(before *Instance) bool {
+	starts := before.State == mesos.TaskState_TASK_STAGING.String() && i.State == mesos.TaskState_TASK_STARTING.String()
+	return (before.State == i.State || starts) && before.Healthy == i.Healthy && before.Failing == i.Failing &&
+		before.Checked == i.Checked && before.Answered == i.Answered && before.Unreachable.Equal(i.Unreachable) &&
+		slices.Equal(before.Addresses, i.Addresses)
+}
+
+func addresses(status *mesos.TaskStatus) (out []string) {
+	for _, n := range status.GetContainerStatus().GetNetworkInfos() {
+		for _, a := range n.GetIpAddresses() {
+			out = append(out, a.GetIpAddress())
+		}
+	}
+	return out
+}
+
+// handleTaskEnd suspends an instance whose task has ended, and records a failure if nobody asked for that.
+func (s *Scheduler) handleTaskEnd(now time.Time, sv *Service, i *Instance, status *mesos.TaskStatus) {
+	state := status.GetState()
+	if i.State = state.String(); len(i.Members) == 0 {
+		s.emit(statusUpdate(i, status))
+	}
+	unhealthy := status.Healthy != nil && !status.GetHealthy()
+	intended := !i.Killed.IsZero() || state == mesos.TaskState_TASK_KILLED && !unhealthy
+	offerWasGone := state == mesos.TaskState_TASK_DROPPED && status.GetReason() == mesos.TaskStatus_REASON_INVALID_OFFERS
+	if !intended && !offerWasGone && sv.Active != nil {
+		s.recordFailure(now, sv, i, i.State, status.GetMessage())
+		if !unhealthy && i.Config == sv.Active.VersionInfo.LastConfigChange {
+			sv.backOff(now)
+			s.storeService(sv)
+		}
+	}
+	switch {
+	case i.Wipe:
+		s.release(sv, i)
+		s.keepIndex(sv, i)
+	case i.resident() && (state == mesos.TaskState_TASK_GONE_BY_OPERATOR || i.Started.IsZero() && state != mesos.TaskState_TASK_FAILED):
+		s.deleteInstance(sv, i)
+		s.keepIndex(sv, i)
+	default:
+		s.suspend(sv, i)
+	}
+}
+
+// recordFailure stores a service's last failure, and counts it against the agent so that placement avoids a broken
+// node.
+func (s *Scheduler) recordFailure(now time.Time, sv *Service, i *Instance, state, message string) {
+	sv.LastFailure = &Failure{
+		Task: i.Task, Agent: i.Agent, Host: i.Host, State: state, Message: message, Version: i.Version, Time: now,
+	}
+	s.storeService(sv)
+	sv.failures.Add(now, i.Agent)
+}
+
+// backOff delays the service's next start. The delay is reset once the service has run without a failure for longer
+// than its maximum delay.
+func (sv *Service) backOff(now time.Time) {
+	a := sv.Active
+	delay := sv.Delay.Seconds() * a.BackoffFactor
+	if sv.Delay == 0 || now.After(sv.Until.Add(seconds(a.MaxLaunchDelaySeconds))) {
+		delay = a.BackoffSeconds
+	}
+	sv.Delay = seconds(min(delay, a.MaxLaunchDelaySeconds))
+	sv.Until = now.Add(sv.Delay)
+}
