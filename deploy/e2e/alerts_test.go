@@ -40,9 +40,14 @@ func TestNodesTellWhatAlertsAndTheDashboardShow(t *testing.T) {
 	var pair struct{ Public string }
 	parse(t, must(t, "snapshot", "key", filepath.Join(dir, "key"), "-o", "json"), &pair)
 	c := clusterOf(t, cluster.Config{Nodes: 1, Args: []string{"--snapshot-dir", dir, "--snapshot-key", pair.Public}})
-	code, told := get(t, "http://"+c.nodes[0].API()+"/metrics")
+	code, told := get(t, "http://"+c.nodes[0].API()+"/metrics?legacy=false")
 	if code != 200 {
 		t.Fatal(code)
+	}
+	lint := exec.Command("../../bin/clients/promtool", "check", "metrics")
+	lint.Stdin = strings.NewReader(told)
+	if out, err := lint.CombinedOutput(); err != nil {
+		t.Errorf("promtool check metrics: %v\n%s", err, out)
 	}
 	shown := observabilityFile(t, "muster.rules.yaml") + observabilityFile(t, "muster.dashboard.json")
 	names := metricNames.FindAllString(shown, -1)

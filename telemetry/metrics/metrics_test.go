@@ -82,7 +82,7 @@ func TestPrometheusShowsTheSame(t *testing.T) {
 	}
 	text := exposition(t, s)
 	for _, line := range []string{
-		"# TYPE muster_master_cpus_total gauge\nmuster_master_cpus_total 12.5\n",
+		"# TYPE muster_master_cpus_total untyped\nmuster_master_cpus_total 12.5\n",
 		"# TYPE muster_master_tasks_finished_total counter\nmuster_master_tasks_finished_total 3\n",
 		"muster_registrar_state_store_seconds_count 100\n",
 		"muster_registrar_state_store_seconds_sum 5.05\n",

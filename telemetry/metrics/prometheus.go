@@ -1,18 +1,29 @@
 package metrics
 
 import (
+	"cmp"
 	"net/http"
+	"strconv"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// Handler serves the Prometheus exposition. "master/tasks_running" becomes
-// muster_master_tasks_running; counters end in _total; timers are summaries in
-// seconds.
+// Handler serves the Prometheus exposition. "master/tasks_running" becomes muster_master_tasks_running,
+// counters end in _total, and timers are summaries in seconds. A gauge that a rule renames (names.go) is
+// also exported under the name derived from its path, without a type, unless the query has legacy=false.
 func (s *Set) Handler() http.Handler {
-	return promhttp.HandlerFor(s.prom, promhttp.HandlerOpts{})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		legacy, err := strconv.ParseBool(cmp.Or(r.URL.Query().Get("legacy"), "true"))
+		if err != nil {
+			http.Error(w, "legacy: expecting true or false", http.StatusBadRequest)
+			return
+		}
+		own := prometheus.NewRegistry()
+		own.MustRegister(setCollector{s, legacy})
+		promhttp.HandlerFor(prometheus.Gatherers{s.prom, own}, promhttp.HandlerOpts{}).ServeHTTP(w, r)
+	})
 }
 
 // promName turns a path into a Prometheus name.
@@ -28,36 +39,51 @@ func promName(path string) string {
 
 // setCollector shows a Set to Prometheus. It is "unchecked", as a group's names
 // are only known when it is read.
-type setCollector struct{ set *Set }
+type setCollector struct {
+	set    *Set
+	legacy bool
+}
 
 // Describe sends nothing, which is how a collector says that it is unchecked.
 func (setCollector) Describe(chan<- *prometheus.Desc) {}
 
-// Collect sends each name once: two paths that differ only in characters that
-// Prometheus does not know would spoil the whole exposition.
+// Collect sends each series once, and each name with one type and help text. Different paths can map to
+// the same name, and a duplicate would fail the whole scrape.
 func (c setCollector) Collect(out chan<- prometheus.Metric) {
 	v := c.set.view()
-	sent := map[string]bool{}
-	send := func(name, path string, metric func(*prometheus.Desc) prometheus.Metric) {
-		if sent[name] {
+	helps, sent := map[string]string{}, map[string]bool{}
+	send := func(s series, value float64) {
+		key := s.name + "\xff" + strings.Join(s.values, "\xff")
+		if help, known := helps[s.name]; sent[key] || known && help != s.help {
 			return
 		}
-		sent[name] = true
-		out <- metric(prometheus.NewDesc(name, path, nil, nil))
+		helps[s.name], sent[key] = s.help, true
+		desc := prometheus.NewDesc(s.name, strings.ToValidUTF8(s.help, "\uFFFD"), s.labels, nil)
+		out <- prometheus.MustNewConstMetric(desc, s.kind, value, s.values...)
 	}
-	for path, counter := range v.counters {
+	for path, count := range v.counters {
 		name := strings.TrimSuffix(promName(path), "_total") + "_total"
-		send(name, path, func(d *prometheus.Desc) prometheus.Metric {
-			return prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(counter.Value()))
-		})
+		send(series{name: name, help: path, kind: counter}, float64(count.Value()))
 	}
 	for path, timer := range v.timers {
-		send(promName(path)+"_seconds", path, timer.stats().summary)
+		if name := promName(path) + "_seconds"; helps[name] == "" {
+			helps[name] = path
+			out <- timer.stats().summary(prometheus.NewDesc(name, path, nil, nil))
+		}
 	}
+	rules := c.set.rules()
 	v.emitGauges(func(path string, value float64) {
-		send(promName(path), path, func(d *prometheus.Desc) prometheus.Metric {
-			return prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value)
-		})
+		renamed, matched := rename(rules, path)
+		if renamed.name != "" {
+			send(renamed, value)
+		}
+		switch plain := (series{name: promName(path), help: path, kind: gauge}); {
+		case !matched:
+			send(plain, value)
+		case c.legacy:
+			plain.kind = prometheus.UntypedValue
+			send(plain, value)
+		}
 	})
 }
 

@@ -25,6 +25,7 @@ type Set struct {
 	timers   map[string]*Timer
 	groups   []func(emit Emit)
 	prom     *prometheus.Registry
+	rules    func() []rule // compiled at the first scrape
 }
 
 // Emit reports the value of one metric of a group.
@@ -38,9 +39,9 @@ func New() *Set {
 		counters: map[string]*Counter{},
 		timers:   map[string]*Timer{},
 		prom:     prometheus.NewRegistry(),
+		rules:    sync.OnceValue(newRules),
 	}
-	s.prom.MustRegister(setCollector{s}, collectors.NewGoCollector(),
-		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	s.prom.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return s
 }
 
