@@ -13,7 +13,7 @@ all: build
 build: deps
 	CGO_ENABLED=1 go build -tags "netgo osusergo runc_nocriu" -trimpath -ldflags '-s -w -extldflags "-static"' -o $(SHIM) ./cmd/muster-shim
 	CGO_ENABLED=0 go build -trimpath -ldflags '$(LDFLAGS)' -o bin/muster ./cmd/muster
-	CGO_ENABLED=1 CGO_CFLAGS='-O2 -include $(CURDIR)/cmd/libmesos/glibc.h' go build -buildmode=c-shared -tags "netgo osusergo" -trimpath -ldflags '-s -w' -o bin/libmesos.so ./cmd/libmesos
+	CGO_ENABLED=1 CGO_CFLAGS='-O2 -include $(CURDIR)/cmd/libmesos/glibc.h' go build -buildmode=c-shared -tags "netgo osusergo" -trimpath -ldflags '-s -w -extldflags -Wl,-soname,libmesos.so,-z,relro,-z,now' -o bin/libmesos.so ./cmd/libmesos
 
 # What the build and the tests need from the system.
 deps:

@@ -2,10 +2,16 @@
 # Makes bin/muster_VERSION_ARCH.deb: bin/muster, its service, bin/libmesos.so, the handbook, alert rules and a
 # dashboard, the manual's pages, and what shells need to complete its commands.
 set -eu
+umask 022
 cd "$(dirname "$0")/.."
 described=$(git describe --tags --always --dirty 2>/dev/null || echo unknown)
 version=0~$(git log -1 --format=%cd --date=format:%Y%m%d%H%M 2>/dev/null || date +%Y%m%d%H%M)+$(echo "$described" | tr -- - .)
-case $described in v[0-9]*) version=$(echo "${described#v}" | tr -- - +) ;; esac
+# v1.2.0-rc1-3-gabc becomes 1.2.0~rc1+3+gabc: the tilde sorts a pre-release before its release (Debian Policy 5.6.12).
+case $described in
+v[0-9]*) version=$(echo "${described#v}" | sed -E 's/-dirty$/+dirty/; s/-([0-9]+)-(g[0-9a-f]+)/+\1+\2/; s/-/~/; s/-/./g') ;;
+esac
+maintainer="${DEBFULLNAME:-muster maintainers} <${DEBEMAIL:-$(git log -1 --format=%ae 2>/dev/null || echo muster@example.org)}>"
+export SOURCE_DATE_EPOCH="${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}"
 arch=${GOARCH:-$(dpkg --print-architecture)} # Debian's names of amd64 and arm64 are Go's
 muster=bin/muster # as it runs here
 [ "$arch" = "$(dpkg --print-architecture)" ] || muster="qemu-aarch64 bin/muster"
@@ -18,9 +24,9 @@ install -D -m 644 bin/libmesos.so "$root/usr/lib/libmesos.so"
 install -D -m 644 -t "$root/lib/systemd/system" deploy/systemd/*.service
 install -D -m 644 -t "$root/usr/share/doc/muster" README.md
 install -D -m 644 -t "$root/usr/share/doc/muster/deploy/docs" deploy/docs/*.md
-mkdir -p "$root/usr/share/doc/muster/deploy/examples" && cp -r deploy/examples/* "$root/usr/share/doc/muster/deploy/examples"
+mkdir -p "$root/usr/share/doc/muster/deploy/examples" && cp -r --no-preserve=mode deploy/examples/* "$root/usr/share/doc/muster/deploy/examples"
 install -D -m 644 -t "$root/usr/share/doc/muster/deploy/observability" deploy/observability/muster.rules.yaml deploy/observability/muster.dashboard.json
-SOURCE_DATE_EPOCH=$(git log -1 --format=%ct 2>/dev/null || date +%s) $muster manual "$root/usr/share/man/man1"
+$muster manual "$root/usr/share/man/man1"
 chmod 644 "$root"/usr/share/man/man1/*
 gzip -9n "$root"/usr/share/man/man1/*
 complete() { # complete SHELL FILE
@@ -29,7 +35,34 @@ complete() { # complete SHELL FILE
 complete bash bash-completion/completions/muster
 complete zsh zsh/vendor-completions/_muster
 complete fish fish/vendor_completions.d/muster.fish
-install -D -m 644 LICENSE "$root/usr/share/doc/muster/copyright"
+doc=$root/usr/share/doc/muster
+cat >"$doc/copyright" <<COPYRIGHT
+muster
+Copyright $(date -u -d "@$SOURCE_DATE_EPOCH" +%Y) The muster authors
+
+Licensed under the Apache License, Version 2.0. On Debian systems, its text is
+in /usr/share/common-licenses/Apache-2.0.
+
+The binaries include third-party software. Its copyright notices and licenses
+are in /usr/share/doc/muster/third-party-licenses.gz.
+COPYRIGHT
+deploy/licenses.sh >"$doc/third-party-licenses"
+cat >"$doc/changelog" <<CHANGELOG
+muster ($version) unstable; urgency=medium
+
+  * Build of $described.
+  * Upgrade notes: /usr/share/doc/muster/deploy/docs/upgrading.md
+
+ -- $maintainer  $(date -u -R -d "@$SOURCE_DATE_EPOCH")
+CHANGELOG
+gzip -9n "$doc/third-party-licenses" "$doc/changelog"
+install -D -m 644 /dev/stdin "$root/usr/share/lintian/overrides/muster" <<'OVERRIDES'
+# muster is a static Go binary, so that the same file runs on every distribution.
+muster: statically-linked-binary [usr/bin/muster]
+# Java frameworks load the library by Mesos's file name. Nothing links against it.
+muster: shared-library-lacks-version *
+muster: package-name-doesnt-match-sonames *
+OVERRIDES
 install -D -m 644 /dev/stdin "$root/etc/muster/muster.yaml" <<'YAML'
 # Settings of this node: /usr/share/doc/muster/deploy/docs/settings.md, or muster daemon --help
 # api: 0.0.0.0:5050
@@ -44,8 +77,10 @@ cat >"$root/DEBIAN/control" <<CONTROL
 Package: muster
 Version: $version
 Architecture: $arch
-Maintainer: muster maintainers <muster@localhost>
+Maintainer: $maintainer
 Section: admin
+Depends: libc6 (>= 2.17)
+Recommends: ca-certificates
 Replaces: mesos
 Suggests: bash-completion
 Priority: optional
@@ -91,6 +126,8 @@ discard /var/lib/muster "this node's key and registry, sandboxes, images and per
 discard /etc/muster "settings and secrets"
 rm -f /etc/systemd/system/multi-user.target.wants/muster.service
 POSTRM
+echo 'activate-noawait ldconfig' >"$root/DEBIAN/triggers"
+(cd "$root" && find lib usr -type f -print0 | LC_ALL=C sort -z | xargs -0 md5sum >DEBIAN/md5sums)
 chmod 755 "$root/DEBIAN/postinst" "$root/DEBIAN/prerm" "$root/DEBIAN/postrm"
 rm -f "bin/muster_"*"_$arch.deb"
 dpkg-deb --root-owner-group --build "$root" "bin/muster_${version}_$arch.deb"
