@@ -52,6 +52,9 @@ type Instance struct {
 	Restart bool `json:"restart,omitempty"` // killed by a user; its next task starts after this one has ended
 	Wipe    bool `json:"wipe,omitempty"`    // its volumes are to be destroyed
 
+	// Provisional is set from the request that creates its volumes until a task may have run on them.
+	Provisional bool `json:"provisional,omitempty"`
+
 	evacuation driver.Evacuation // of its agent
 }
 

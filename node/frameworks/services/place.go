@@ -159,6 +159,7 @@ func (s *Scheduler) addInstance(
 		Agent: o.Node.Agent, Host: o.Node.Host, Region: o.Node.Region, Zone: o.Node.Zone, Role: o.Role,
 		At: o.Node.Values(a.Constraints), Ports: launch.Ports, Volumes: launch.Volumes, State: staging, Staged: now,
 	}
+	i.Provisional = i.resident() && (previous == nil || !previous.resident())
 	for n, task := range launch.Members {
 		i.Members = append(i.Members, Member{Name: a.Pod.Containers[n].Name, Task: task, State: staging})
 	}

@@ -205,6 +205,13 @@ func (w *world) do(line string) {
 		w.say("%d", n)
 	case "lost": // lost HOST: its agent is given up
 		w.handle(&scheduler.Event{Type: scheduler.Event_FAILURE.Enum(), Failure: &scheduler.Event_Failure{AgentId: &mesos.AgentID{Value: proto.String("agent-" + words[1])}}})
+	case "teardown": // the framework is removed, and subscribes again
+		w.s.Lost(w.now)
+		for task, used := range w.uses {
+			w.reserved[w.agents[task]] = w.reserved[w.agents[task]].Add(used)
+		}
+		clear(w.uses)
+		w.handle(&scheduler.Event{Type: scheduler.Event_SUBSCRIBED.Enum()})
 	case "lead": // another node leads
 		w.lead()
 	case "show":

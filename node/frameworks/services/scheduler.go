@@ -96,10 +96,14 @@ func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 	}
 }
 
-// Lost is told when the framework is no more, and with it its tasks.
+// Lost reports that the framework was removed, and its tasks with it. Reservations belong to a role, not to the
+// framework, so instances keep their volumes.
 func (s *Scheduler) Lost(now time.Time) {
 	for _, i := range s.tasks {
-		s.deleteInstance(s.services[i.Service], i)
+		if i.Provisional = false; !i.Dormant { // status updates were lost, so its task may have run
+			i.State = mesos.TaskState_TASK_KILLED.String()
+		}
+		s.suspend(s.services[i.Service], i)
 	}
 	s.driver.Lost()
 }

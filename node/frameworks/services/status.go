@@ -34,6 +34,7 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 		return
 	}
 	sv := s.services[i.Service]
+	s.confirmVolumes(i, status)
 	if i.Dormant {
 		return
 	}
@@ -128,10 +129,10 @@ func (s *Scheduler) handleTaskEnd(now time.Time, sv *Service, i *Instance, statu
 		}
 	}
 	switch {
-	case i.Wipe:
+	case i.Wipe, i.neverRan(status):
 		s.release(sv, i)
 		s.keepIndex(sv, i)
-	case i.resident() && (state == mesos.TaskState_TASK_GONE_BY_OPERATOR || i.Started.IsZero() && state != mesos.TaskState_TASK_FAILED):
+	case i.resident() && state == mesos.TaskState_TASK_GONE_BY_OPERATOR:
 		s.deleteInstance(sv, i)
 		s.keepIndex(sv, i)
 	default:

@@ -7,6 +7,7 @@ import (
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
+	"muster/offers/mesos"
 )
 
 // CheckResident says what may not change of a service while it has volumes.
@@ -28,6 +29,34 @@ func checkResident(before, next *app.App) error {
 	}
 	slices.SortFunc(errs, func(a, b app.FieldError) int { return strings.Compare(a.Path, b.Path) })
 	return errs
+}
+
+// confirmVolumes clears Provisional once a status shows that the task may have run. From then on, the volumes may
+// hold data.
+func (s *Scheduler) confirmVolumes(i *Instance, status *mesos.TaskStatus) {
+	switch status.GetState() {
+	case mesos.TaskState_TASK_STAGING, mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_UNREACHABLE,
+		mesos.TaskState_TASK_UNKNOWN, mesos.TaskState_TASK_GONE:
+	default:
+		if i.Provisional && !i.neverRan(status) {
+			i.Provisional = false
+			s.storeInstance(i)
+		}
+	}
+}
+
+// neverRan reports whether a status proves that the first task on an instance's volumes ended without running. The
+// volumes are then empty or were never created. This is the only case in which they are released without a request.
+func (i *Instance) neverRan(status *mesos.TaskStatus) bool {
+	switch status.GetState() {
+	case mesos.TaskState_TASK_DROPPED, mesos.TaskState_TASK_ERROR:
+		return i.Provisional
+	case mesos.TaskState_TASK_FAILED:
+		return i.Provisional && status.GetReason() == mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED
+	case mesos.TaskState_TASK_GONE: // its agent is registered and does not know the task
+		return i.Provisional && status.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION
+	}
+	return false
 }
 
 // releaseIfDeleted releases the volumes of a deleted service once all its tasks have ended. Until then, the deletion
