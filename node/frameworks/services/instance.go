@@ -55,7 +55,8 @@ type Instance struct {
 	// Provisional is set from the request that creates its volumes until a task may have run on them.
 	Provisional bool `json:"provisional,omitempty"`
 
-	evacuation driver.Evacuation // of its agent
+	evacuation   driver.Evacuation // of its agent
+	agentMissing bool              // while dormant: its agent is unreachable, or unknown to the leader
 }
 
 // ID returns the instance ID, which is a prefix of the task ID.
@@ -142,6 +143,8 @@ func (s *Scheduler) index(sv *Service, i *Instance) {
 	i.evacuation = s.driver.Evacuation(i.Agent)
 	if !i.Dormant {
 		s.track(i, i.live())
+	} else if i.resident() {
+		s.track(i, i.taskIDs())
 	}
 }
 
@@ -177,7 +180,10 @@ func (s *Scheduler) deleteInstance(sv *Service, i *Instance) {
 // suspend makes an instance dormant, because its task has ended or can no longer be waited for.
 func (s *Scheduler) suspend(sv *Service, i *Instance) {
 	s.write(instanceKey(i), nil) // the key of a vacant instance is different
-	s.untrack(i)
+	if s.untrack(i); i.resident() {
+		s.track(i, i.taskIDs())
+	}
+	i.agentMissing = i.State == mesos.TaskState_TASK_UNREACHABLE.String() || i.State == mesos.TaskState_TASK_UNKNOWN.String()
 	i.Dormant, i.Restart, i.Failing = true, false, false
 	i.Killed, i.Unreachable, i.Healthy = time.Time{}, time.Time{}, nil
 	s.storeInstance(i)

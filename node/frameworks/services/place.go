@@ -110,7 +110,7 @@ func (s *Scheduler) constraintValues(sv *Service, i *Instance) map[string]string
 
 // relaunch starts the next task of a dormant instance if its volumes are offered, and records the reason otherwise.
 func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placement.Batch) error {
-	refusal := placement.Refusal{Reason: placement.NoReservation, Text: "its volume is there, and is not offered"}
+	refusal := placement.Refusal{Reason: placement.NoReservation, Text: i.waitReason()}
 	if o := b.Holding(i.ID(), i.Agent); o != nil {
 		launch := s.nextLaunch(sv, i.Index, i)
 		var err error

@@ -22,7 +22,9 @@ func (s *Scheduler) scale(now time.Time, sv *Service, c *census) (changed bool) 
 	for _, i := range c.spare { // lowest index first
 		if reused[i.Index] || len(reused) < -extra && c.byIndex[i.Index] == nil {
 			reused[i.Index], i.Spare = true, false
-			s.storeInstance(i)
+			if s.storeInstance(i); i.Dormant && i.resident() {
+				s.track(i, i.taskIDs())
+			}
 		}
 	}
 	return len(reused) > 0

@@ -3,6 +3,7 @@ package services
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -174,6 +175,11 @@ func (w *world) do(line string) {
 		w.offer(words)
 	case "is": // is TASK… STATE [healthy|unhealthy|failing] [:: MESSAGE]
 		w.status(words[1:], rest)
+	case "report": // report TASK STATE: like is, but the task keeps its resources
+		uses := maps.Clone(w.uses)
+		clear(w.uses)
+		w.status(words[1:], rest)
+		w.uses = uses
 	case "wait": // wait DURATION
 		d, err := time.ParseDuration(words[1])
 		if err != nil {

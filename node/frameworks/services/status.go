@@ -35,8 +35,12 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 	}
 	sv := s.services[i.Service]
 	s.confirmVolumes(i, status)
-	if i.Dormant {
+	if i.Dormant && !alive(status.GetState()) {
+		s.handleDormantStatus(sv, i, status)
 		return
+	}
+	if i.Dormant {
+		s.resume(sv, i)
 	}
 	if len(i.Members) > 0 {
 		status = s.mergeMemberStatus(now, sv, i, status)
@@ -53,6 +57,36 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 	if len(i.Members) > 0 || !i.sameAs(&before) {
 		s.storeInstance(i)
 		s.noteProgress(sv, &before, i)
+	}
+}
+
+// resume makes a dormant instance active again, because its task turns out to be running. The leader reports a task
+// as unknown or gone when it has lost track of the agent, and the agent can still return.
+func (s *Scheduler) resume(sv *Service, i *Instance) {
+	s.deleteInstance(sv, i) // the key of a vacant instance is different
+	i.Dormant, i.agentMissing, i.Members = false, false, slices.Clone(i.Members)
+	i.State = mesos.TaskState_TASK_STAGING.String()
+	for n := range i.Members {
+		i.Members[n].State = i.State
+	}
+	s.index(sv, i)
+	s.storeInstance(i)
+}
+
+// handleDormantStatus applies a reconciliation result for the last task of a dormant instance, which shows what has
+// become of the agent that holds its volumes.
+func (s *Scheduler) handleDormantStatus(sv *Service, i *Instance, status *mesos.TaskStatus) {
+	state := status.GetState()
+	switch {
+	case !i.resident():
+	case i.neverRan(status):
+		s.release(sv, i)
+		s.keepIndex(sv, i)
+	default:
+		i.agentMissing = state == mesos.TaskState_TASK_UNREACHABLE || state == mesos.TaskState_TASK_UNKNOWN
+		if i.agentMissing || !i.Spare {
+			s.driver.Track(status.GetTaskId().GetValue(), i.Agent) // keep polling
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package services
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -99,4 +100,12 @@ func (s *Scheduler) releaseReservations(b *placement.Batch) {
 			}
 		}
 	}
+}
+
+// waitReason explains why a dormant instance's volumes have not been offered.
+func (i *Instance) waitReason() string {
+	if i.agentMissing {
+		return fmt.Sprintf("the volume of instance %d is on this node, which is unreachable", i.Index)
+	}
+	return fmt.Sprintf("the volume of instance %d is on this node, which has not offered it yet", i.Index)
 }
