@@ -119,17 +119,18 @@ func (o *Offer) createVolumes(a *app.App, i *Instance, disks []*mesos.Resource) 
 func (o *Offer) Reservations() []string { return slices.Sorted(maps.Keys(o.reserved)) }
 
 // Release plans to destroy an instance's volumes and to unreserve its resources. It reports whether the offer
-// contained any.
+// contained any of the volumes.
 func (o *Offer) Release(instance string) bool {
 	all := resource.Of(o.reserved[instance]...)
-	if volumes := all.PersistentVolumes(); !volumes.Empty() {
+	volumes := all.PersistentVolumes()
+	if !volumes.Empty() {
 		o.operations = append(o.operations, &mesos.Offer_Operation{
 			Type: mesos.Offer_Operation_DESTROY.Enum(), Destroy: &mesos.Offer_Operation_Destroy{Volumes: volumes.Proto()},
 		})
 	}
 	o.unreserve(all.StripVolumes())
 	delete(o.reserved, instance)
-	return !all.Empty()
+	return !volumes.Empty()
 }
 
 // Holding returns the offer that contains an instance's reservation, or nil. It prefers the given agent's offer.

@@ -14,11 +14,12 @@ import (
 // converge takes a service one step towards its active definition: it kills the instances that can go now, and
 // determines which slots need a new task. It keeps no record of progress, so it continues correctly after any event.
 func (s *Scheduler) converge(now time.Time, sv *Service) {
-	s.releaseIfDeleted(sv)
-	if s.removeEnded(sv) {
+	sv.open, sv.missing, sv.steady = nil, 0, false
+	if s.releaseIfDeleted(sv); sv.App == nil && len(sv.Instances) == 0 {
+		s.updateWaiting(now, sv)
+		s.removeEnded(sv)
 		return
 	}
-	sv.open, sv.missing, sv.steady = nil, 0, false
 	if sv.Active != nil {
 		s.expire(now, sv)
 		c := sv.takeCensus(now)
@@ -49,6 +50,8 @@ func (s *Scheduler) expire(now time.Time, sv *Service) {
 		}
 		switch expunge := i.Unreachable.Add(seconds(sv.Active.UnreachableStrategy.ExpungeAfter)); {
 		case i.Dormant:
+		case !i.Killed.IsZero() && !i.Unreachable.IsZero():
+			s.suspend(sv, i) // nobody can confirm the kill; the leader delivers it if the agent returns
 		case i.Inactive(now, sv.Active) && !now.Before(expunge):
 			s.deleteInstance(sv, i)
 			s.keepIndex(sv, i)
@@ -160,6 +163,7 @@ func (s *Scheduler) updateWaiting(now time.Time, sv *Service) {
 		sv.since, sv.refusals = now, map[string]placement.Refusal{}
 		s.driver.Revive()
 	}
+	s.updateDemand(sv)
 }
 
 // armTimer schedules the next converge that no event would trigger.

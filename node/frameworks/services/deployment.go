@@ -298,6 +298,7 @@ func (s *Scheduler) removeEnded(sv *Service) bool {
 	s.timers.Stop(sv.timer)
 	delete(s.services, sv.id)
 	delete(s.starting, sv.id)
+	s.updateDemand(sv)
 	s.write(serviceKeys+sv.id, nil)
 	for _, a := range sv.versions {
 		s.write(versionKey(a), nil)

@@ -18,7 +18,7 @@ func (s *Scheduler) Kill(now time.Time, ids []string, shrink, wipe, force bool) 
 	c := Change{}
 	for _, task := range slices.Sorted(maps.Keys(named)) {
 		i := named[task]
-		if killed = append(killed, *i); !i.Killed.IsZero() {
+		if killed = append(killed, *i); !i.Killed.IsZero() && !wipe || i.Spare && !wipe {
 			continue
 		}
 		chosen = append(chosen, i)
@@ -37,9 +37,14 @@ func (s *Scheduler) Kill(now time.Time, ids []string, shrink, wipe, force bool) 
 		}
 	}
 	for _, i := range chosen {
-		i.Wipe = wipe && len(i.Volumes) > 0
-		if i.Restart, i.Spare = !shrink, shrink; !i.Dormant {
+		if !i.Dormant {
+			i.Restart = !shrink
 			s.kill(now, i)
+		}
+		if sv := s.services[i.Service]; wipe {
+			s.wipe(sv, i)
+		} else if shrink {
+			s.retire(now, sv, i)
 		}
 		s.changed[i.Service] = true
 	}

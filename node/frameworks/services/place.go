@@ -30,7 +30,7 @@ func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
 	for _, sv := range waiting {
 		_ = s.placeService(now, sv, b, max(minRefusalsPerService, maxRefusals/len(waiting)))
 	}
-	s.releaseReservations(b)
+	s.releaseReservations(now, b)
 	s.driver.Call(b.Calls()...)
 }
 

@@ -62,6 +62,7 @@ func (s *Scheduler) instance(id string) *Instance {
 type Status struct {
 	App         *app.App
 	Instances   []Instance // oldest first
+	Suspended   []Instance // have volumes but no task, by index
 	Deployment  string     // that changes it, "" for none
 	Ready       int        // instances that count: they run, and are healthy if that is checked
 	LastFailure *Failure
@@ -95,6 +96,9 @@ func (sv *Service) status(now time.Time) Status {
 	out := Status{App: sv.App, LastFailure: sv.LastFailure, Instances: make([]Instance, 0, len(sv.Instances)), Waiting: sv.starts(), Since: sv.since}
 	for _, i := range sv.Instances {
 		if i.Dormant {
+			if i.resident() {
+				out.Suspended = append(out.Suspended, *i)
+			}
 			continue
 		}
 		out.Instances = append(out.Instances, *i)
@@ -105,6 +109,7 @@ func (sv *Service) status(now time.Time) Status {
 	slices.SortFunc(out.Instances, func(a, b Instance) int {
 		return cmp.Or(a.Staged.Compare(b.Staged), cmp.Compare(a.Index, b.Index), cmp.Compare(a.Task, b.Task))
 	})
+	slices.SortFunc(out.Suspended, func(a, b Instance) int { return cmp.Compare(a.Index, b.Index) })
 	if sv.deployment != nil {
 		out.Deployment = sv.deployment.ID
 	}

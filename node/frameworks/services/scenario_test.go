@@ -459,6 +459,9 @@ func (w *world) show() {
 			}
 			w.say("  %s %s%s on %s", name, i.State, health, i.Host)
 		}
+		for _, i := range sv.Suspended {
+			w.say("  suspended: index %d with %s on %s, spare: %t", i.Index, w.volumeName(i.Volumes[0].ID), i.Host, i.Spare)
+		}
 		for _, r := range sv.Refusals {
 			not := map[bool]string{true: "never on", false: "not on"}[r.Never]
 			w.say("  %s %s: %s, %s", not, r.Host, r.Reason, r.Text)

@@ -25,10 +25,11 @@ type Scheduler struct {
 	stirred      map[*Deployment]bool // whose steps may be done
 	groups       map[string]Group     // that have properties
 	past         []past               // oldest first
-	releasing    map[string]*Instance // whose volumes are to be given up, by ID
-	servicePorts portUsers            // which services use each
-	changed      map[string]bool      // services to be looked at
-	starting     map[string]*Service  // that want to start instances
+	releases     releases
+	demand       demand
+	servicePorts portUsers           // which services use each
+	changed      map[string]bool     // services to be looked at
+	starting     map[string]*Service // that want to start instances
 	timers       timers.Queue
 	agents       map[string]*placement.Node // that were offered since this Scheduler began, by agent ID
 	last         time.Time                  // of the last version, which are all different
@@ -48,10 +49,11 @@ type Service struct {
 	versions   []*app.App  // oldest first, the present one last
 	deployment *Deployment // that changes it; nil: none
 	timer      *timers.Timer
-	open       []*slot // existing slots in which a task may start
-	missing    int     // new slots in which a task may start
-	steady     bool    // no instance is being replaced or stopped
-	unready    int     // slots without a ready instance; valid while steady
+	open       []*slot  // existing slots in which a task may start
+	missing    int      // new slots in which a task may start
+	steady     bool     // no instance is being replaced or stopped
+	unready    int      // slots without a ready instance; valid while steady
+	roles      []string // its part of the demand
 	failures   placement.Failures
 	since      time.Time                    // when it began to want some
 	madeRoom   time.Time                    // when one has ended for its health last
@@ -66,7 +68,9 @@ func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Sc
 	s := &Scheduler{
 		driver: driver.New("marathon", Store, seed), policy: policy,
 		services: map[string]*Service{}, tasks: map[string]*Instance{}, members: map[string]*Instance{},
-		groups: map[string]Group{}, releasing: map[string]*Instance{}, changed: map[string]bool{}, stirred: map[*Deployment]bool{}, starting: map[string]*Service{}, agents: map[string]*placement.Node{},
+		groups: map[string]Group{}, demand: demand{},
+		releases: releases{map[string]*release{}, map[string]*release{}, map[string]map[*release]bool{}},
+		changed:  map[string]bool{}, stirred: map[*Deployment]bool{}, starting: map[string]*Service{}, agents: map[string]*placement.Node{},
 	}
 	if err := s.load(entries); err != nil {
 		return nil, err
@@ -82,7 +86,7 @@ func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Sc
 func (s *Scheduler) Framework() *mesos.FrameworkInfo { return s.driver.Framework() }
 
 // Idle: there is nothing that a framework would be needed for.
-func (s *Scheduler) Idle() bool { return len(s.services)+len(s.releasing) == 0 }
+func (s *Scheduler) Idle() bool { return len(s.services)+len(s.releases.byID) == 0 }
 
 // Handle takes an event of the framework's subscription. What follows from several is done by the next Tick.
 func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
@@ -140,22 +144,6 @@ func (s *Scheduler) settle(now time.Time) {
 		}
 		s.advance(now)
 	}
-}
-
-// wantedRoles returns the roles that need offers.
-func (s *Scheduler) wantedRoles() (roles []string) {
-	for _, sv := range s.starting {
-		roles = append(roles, sv.Active.Role)
-		for _, sl := range sv.open {
-			if sl.dormant != nil && sl.dormant.resident() && sl.dormant.Role != sv.Active.Role {
-				roles = append(roles, sl.dormant.Role) // volumes stay in the role that created them
-			}
-		}
-	}
-	for _, i := range s.releasing {
-		roles = append(roles, i.Role)
-	}
-	return roles
 }
 
 // version returns a timestamp that no version had before.

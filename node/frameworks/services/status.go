@@ -28,7 +28,7 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 	task := status.GetTaskId().GetValue()
 	i := s.instanceOfTask(task)
 	if i == nil {
-		if alive(status.GetState()) { // it was replaced while its agent was unreachable, or its service is gone
+		if s.handleReleasedStatus(status); alive(status.GetState()) { // it was replaced while its agent was unreachable, or its service is gone
 			s.driver.Kill(task, status.GetAgentId().GetValue())
 		}
 		return
@@ -80,8 +80,9 @@ func (s *Scheduler) handleDormantStatus(sv *Service, i *Instance, status *mesos.
 	switch {
 	case !i.resident():
 	case i.neverRan(status):
-		s.release(sv, i)
-		s.keepIndex(sv, i)
+		s.wipe(sv, i)
+	case state == mesos.TaskState_TASK_GONE_BY_OPERATOR:
+		s.abandon(sv, i)
 	default:
 		i.agentMissing = state == mesos.TaskState_TASK_UNREACHABLE || state == mesos.TaskState_TASK_UNKNOWN
 		if i.agentMissing || !i.Spare {
@@ -164,11 +165,9 @@ func (s *Scheduler) handleTaskEnd(now time.Time, sv *Service, i *Instance, statu
 	}
 	switch {
 	case i.Wipe, i.neverRan(status):
-		s.release(sv, i)
-		s.keepIndex(sv, i)
+		s.wipe(sv, i)
 	case i.resident() && state == mesos.TaskState_TASK_GONE_BY_OPERATOR:
-		s.deleteInstance(sv, i)
-		s.keepIndex(sv, i)
+		s.abandon(sv, i)
 	default:
 		s.suspend(sv, i)
 	}

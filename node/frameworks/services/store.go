@@ -102,7 +102,7 @@ func (s *Scheduler) load(entries map[string][]byte) error {
 				return fmt.Errorf("stored %s: %w", key, err)
 			}
 			if i.Dormant && i.Wipe {
-				s.releasing[i.ID()] = &i
+				s.addRelease(&i)
 			} else if sv := s.services[i.Service]; sv != nil {
 				s.index(sv, &i)
 			} else if i.vacant() {

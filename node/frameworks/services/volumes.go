@@ -60,46 +60,11 @@ func (i *Instance) neverRan(status *mesos.TaskStatus) bool {
 	return false
 }
 
-// releaseIfDeleted releases the volumes of a deleted service once all its tasks have ended. Until then, the deletion
-// can be rolled back without losing any.
-func (s *Scheduler) releaseIfDeleted(sv *Service) {
-	if sv.App != nil {
-		return
-	}
-	for _, i := range sv.Instances {
-		if !i.Dormant {
-			return
-		}
-	}
-	for _, i := range sv.sortedInstances() {
-		s.release(sv, i)
-	}
-}
-
-// release removes an instance from its service. Its volumes are destroyed and its resources unreserved when they are
-// next offered.
-func (s *Scheduler) release(sv *Service, i *Instance) {
+// abandon removes an instance whose agent was declared gone. Its index gets new volumes on another agent. The old
+// ones are not destroyed, so they can be attached again if the machine returns.
+func (s *Scheduler) abandon(sv *Service, i *Instance) {
 	s.deleteInstance(sv, i)
-	if !i.resident() {
-		return
-	}
-	i.Dormant, i.Wipe = true, true
-	s.releasing[i.ID()] = i
-	s.storeInstance(i)
-	s.driver.Revive()
-}
-
-// releaseReservations releases what is reserved for wiped instances. An instance is deleted from the store when its
-// agent is offered without its reservation, which confirms the release.
-func (s *Scheduler) releaseReservations(b *placement.Batch) {
-	for _, o := range b.Offers() {
-		for id, i := range s.releasing {
-			if i.Agent == o.Node.Agent && !o.Release(id) {
-				delete(s.releasing, id)
-				s.write(instanceKey(i), nil)
-			}
-		}
-	}
+	s.keepIndex(sv, i)
 }
 
 // waitReason explains why a dormant instance's volumes have not been offered.

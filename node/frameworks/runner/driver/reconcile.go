@@ -37,13 +37,12 @@ func (d *Driver) Untrack(task string) {
 // Unconfirmed reports whether a tracked task has had no status update since Track.
 func (d *Driver) Unconfirmed(task string) bool { return d.tasks.unconfirmed[task] }
 
-// handleAgentFailure reconciles immediately if the agent has unconfirmed tasks. A leader that the agent never
-// registered with does not know these tasks, and reports them as unreachable only on request.
+// handleAgentFailure reconciles an agent's tasks immediately. The leader sends updates only for the tasks that it
+// knows. That excludes ended tasks, and those of an agent that never registered with this leader.
 func (t *taskSet) handleAgentFailure(now time.Time, agent string) {
-	for task := range t.unconfirmed {
-		if t.agents[task] == agent {
-			t.nextPoll = now
-			return
+	for task, on := range t.agents {
+		if on == agent {
+			t.unconfirmed[task], t.nextPoll = true, now
 		}
 	}
 }

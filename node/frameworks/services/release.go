@@ -1,0 +1,158 @@
+package services
+
+import (
+	"time"
+
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/runner/driver"
+	"muster/offers/mesos"
+)
+
+// absenceProof is how long an agent must be offered without a reservation before it counts as nonexistent. One offer
+// proves nothing, because an executor holds its resources for a moment after its tasks have ended.
+const absenceProof = time.Minute
+
+// release is a wiped instance whose volumes have yet to be destroyed. It is stored as a dormant instance with Wipe.
+type release struct {
+	*Instance
+	unended     map[string]bool // its tasks that are not known to have ended
+	wantsOffers bool
+	attempted   time.Time // when its release was last requested
+	destroyed   bool      // a request has included its volumes
+	absentSince time.Time // first offer of its agent without the reservation
+}
+
+// releases holds the pending releases.
+type releases struct {
+	byID    map[string]*release
+	byTask  map[string]*release
+	byAgent map[string]map[*release]bool
+}
+
+// releaseIfDeleted releases the volumes of a deleted service once all its tasks have ended. Until then, the deletion
+// can be rolled back without losing any.
+func (s *Scheduler) releaseIfDeleted(sv *Service) {
+	if sv.App != nil {
+		return
+	}
+	for _, i := range sv.Instances {
+		if !i.Dormant {
+			return
+		}
+	}
+	for _, i := range sv.sortedInstances() {
+		s.deleteInstance(sv, i)
+		s.startRelease(i)
+	}
+}
+
+// wipe removes an instance and has its volumes destroyed. Its index is free for a new instance immediately.
+func (s *Scheduler) wipe(sv *Service, i *Instance) {
+	s.deleteInstance(sv, i)
+	s.keepIndex(sv, i)
+	s.startRelease(i)
+}
+
+// startRelease has the volumes of an instance destroyed, and its resources unreserved, when they are next offered.
+func (s *Scheduler) startRelease(i *Instance) {
+	if i.resident() {
+		i.Dormant, i.Wipe = true, true
+		s.storeInstance(i)
+		s.addRelease(i)
+	}
+}
+
+func (s *Scheduler) addRelease(i *Instance) {
+	r := &release{Instance: i, unended: map[string]bool{}}
+	s.releases.byID[i.ID()] = r
+	if s.releases.byAgent[i.Agent] == nil {
+		s.releases.byAgent[i.Agent] = map[*release]bool{}
+	}
+	s.releases.byAgent[i.Agent][r] = true
+	for _, task := range i.taskIDs() {
+		s.releases.byTask[task], r.unended[task] = r, true
+		s.driver.Track(task, i.Agent)
+	}
+	s.setWantsOffers(r, true)
+}
+
+func (s *Scheduler) setWantsOffers(r *release, wants bool) {
+	if wants = wants && s.policy.CheckRole(r.Role) == nil; wants == r.wantsOffers {
+		return
+	}
+	if r.wantsOffers = wants; wants {
+		s.demand.add(r.Role)
+		s.driver.Revive()
+	} else {
+		s.demand.remove(r.Role)
+	}
+}
+
+func (s *Scheduler) finishRelease(r *release) {
+	s.setWantsOffers(r, false)
+	delete(s.releases.byID, r.ID())
+	if delete(s.releases.byAgent[r.Agent], r); len(s.releases.byAgent[r.Agent]) == 0 {
+		delete(s.releases.byAgent, r.Agent)
+	}
+	for _, task := range r.taskIDs() {
+		delete(s.releases.byTask, task)
+	}
+	s.untrack(r.Instance)
+	s.write(instanceKey(r.Instance), nil)
+}
+
+// handleReleasedStatus applies the status of a wiped instance's task, if that is what it is.
+func (s *Scheduler) handleReleasedStatus(status *mesos.TaskStatus) {
+	task, state := status.GetTaskId().GetValue(), status.GetState()
+	r := s.releases.byTask[task]
+	switch {
+	case r == nil:
+	case state == mesos.TaskState_TASK_GONE_BY_OPERATOR:
+		s.finishRelease(r)
+	case state.Terminal():
+		delete(r.unended, task)
+		s.setWantsOffers(r, true)
+	default:
+		r.unended[task] = true
+		s.driver.Track(task, r.Agent) // keep polling
+		s.setWantsOffers(r, state != mesos.TaskState_TASK_UNREACHABLE)
+	}
+}
+
+// releaseReservations releases what the offers hold for wiped instances, and finishes the releases that they confirm.
+func (s *Scheduler) releaseReservations(now time.Time, b *placement.Batch) {
+	for _, o := range b.Offers() {
+		offered := map[*release]bool{}
+		for _, id := range o.Reservations() {
+			r := s.releases.byID[id]
+			if r == nil {
+				continue
+			}
+			offered[r], r.absentSince = true, time.Time{}
+			if r.Agent != o.Node.Agent { // the machine has registered under a new agent ID
+				s.finishRelease(r)
+				r.Agent = o.Node.Agent
+				s.startRelease(r.Instance)
+				r = s.releases.byID[id]
+				offered[r] = true
+			}
+			if !r.destroyed || now.Sub(r.attempted).Abs() >= driver.RetryInterval { // DESTROY fails on a missing disk
+				r.attempted, r.destroyed = now, o.Release(id) || r.destroyed
+			}
+		}
+		for r := range s.releases.byAgent[o.Node.Agent] {
+			if !offered[r] && r.Role == o.Role && r.confirmAbsence(now) {
+				s.finishRelease(r)
+			}
+		}
+	}
+}
+
+// confirmAbsence records that the agent was offered without the reservation, and reports whether that proves that
+// the reservation is gone.
+func (r *release) confirmAbsence(now time.Time) bool {
+	if r.absentSince.IsZero() || r.absentSince.After(now) || len(r.unended) > 0 {
+		r.absentSince = now
+	}
+	return r.destroyed || now.Sub(r.absentSince) >= absenceProof
+}
