@@ -121,7 +121,8 @@ func TestSeveralHealthChecks(t *testing.T) {
 		}))
 		r.pass(2500 * time.Millisecond)
 		last := r.last("t1")
-		if last.GetHealthy() || last.GetState() != mesos.TaskState_TASK_RUNNING || fmt.Sprint(last.GetLabels().GetLabels()) != fmt.Sprint(failures(3, true)) {
+		labels := append(failures(3, true), &mesos.Label{Key: proto.String("failures_by_check"), Value: proto.String("0,3")})
+		if last.GetHealthy() || last.GetState() != mesos.TaskState_TASK_RUNNING || fmt.Sprint(last.GetLabels().GetLabels()) != fmt.Sprint(labels) {
 			t.Errorf("one of two checks has failed 3 times, and the status is %v", last)
 		}
 		second.Store(0)

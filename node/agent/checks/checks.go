@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -20,6 +21,7 @@ type Checks struct {
 
 	healthy *bool                   // as told last; nil if nothing was
 	passed  []bool                  // of each health check: its last result that counts
+	failed  map[int]uint32          // consecutive failures, by the index of the health check
 	verdict check.Verdict           // that was told last
 	status  *mesos.CheckStatusInfo  // of the check, as told last; nil if nothing was
 	stop    context.CancelCauseFunc // nil: the container is not probed
@@ -66,6 +68,10 @@ func Health(task *mesos.TaskInfo) []*mesos.HealthCheck {
 // observe takes in news of the n-th health check, and reports whether they are to be told.
 // Mesos: src/launcher/executor.cpp, CommandExecutor::taskHealthUpdated.
 func (c *Checks) observe(task *mesos.TaskInfo, n int, v check.Verdict) bool {
+	if c.failed == nil {
+		c.failed = map[int]uint32{}
+	}
+	c.failed[n] = v.Failures
 	if c.passed[n] = v.Healthy; v.Healthy && slices.Contains(c.passed, false) {
 		return false // another has not succeeded yet
 	}
@@ -87,8 +93,23 @@ func (c *Checks) Failures(task *mesos.TaskInfo) *mesos.Labels {
 	if c.verdict.Failures == 0 || !task.GetHealthCheck().GetLeaveRunning() {
 		return nil
 	}
-	return &mesos.Labels{Labels: []*mesos.Label{
+	labels := []*mesos.Label{
 		{Key: proto.String("consecutive_failures"), Value: proto.String(strconv.FormatUint(uint64(c.verdict.Failures), 10))},
 		{Key: proto.String("kill_task"), Value: proto.String(strconv.FormatBool(c.verdict.Fatal))},
-	}}
+	}
+	if len(c.passed) > 1 {
+		labels = append(labels, &mesos.Label{Key: proto.String("failures_by_check"), Value: proto.String(c.failuresByCheck())})
+	}
+	return &mesos.Labels{Labels: labels}
+}
+
+// failuresByCheck lists the consecutive failures of each health check, with "-" for one that has no result yet.
+func (c *Checks) failuresByCheck() string {
+	counts := make([]string, len(c.passed))
+	for n, passed := range c.passed {
+		if counts[n] = "-"; passed || c.failed[n] > 0 {
+			counts[n] = strconv.FormatUint(uint64(c.failed[n]), 10)
+		}
+	}
+	return strings.Join(counts, ",")
 }
