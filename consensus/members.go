@@ -183,6 +183,26 @@ func (q *Quorum) Release(ctx context.Context, node string) error {
 	}
 }
 
+// TransferLeadership makes the most up-to-date other voter the leader. It returns ErrNotLeader if this node is not
+// the leader, and an error if no other voter takes over within an election timeout.
+func (q *Quorum) TransferLeadership(ctx context.Context) error {
+	run := q.running.Load()
+	if run == nil || run.raft.State() != raft.Leader {
+		return ErrNotLeader
+	}
+	if q.alone(run.raft) {
+		return errors.New("this node is the only voter")
+	}
+	done := make(chan error, 1)
+	go func() { done <- run.raft.LeadershipTransfer().Error() }() // raft may not respond if it is being shut down
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
 // agree says whether the members are as enough wants them when only who answers from now on
 // counts as alive: one that died a moment ago still looks it.
 func (q *Quorum) agree(ctx context.Context, r *raft.Raft, contacts *contacts, enough func([]elect.Member) bool) bool {
