@@ -71,7 +71,13 @@ func (n *Node) newServices() (*serviceCalls, error) {
 	s.cron = metronome.New(s.jobs, may)
 	address := n.cfg.AdvertisedAPI()
 	_, port := config.HostPort(address)
-	s.api = marathon.New(s.run, marathon.Info{Leader: address, Port: port, May: may, Machines: n.machines})
+	s.api = marathon.New(s.run, marathon.Info{
+		Leader: address, Port: port, TLSOnly: n.cfg.TLSOnly, May: may, Machines: n.machines,
+		MayManage: func(r *http.Request) error {
+			return n.acls.Authorize(r.Header.Get(principalHeader), acl.ManageCluster)
+		},
+		TransferLeadership: func(ctx context.Context) error { return n.quorum.TransferLeadership(ctx) },
+	})
 	transport := n.peers.Transport(servicesProtocol)
 	dial := transport.DialContext
 	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {

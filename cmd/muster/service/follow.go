@@ -38,6 +38,10 @@ func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
 			return err
 		}
 		at := slices.IndexFunc(list, func(d marathon.Deployment) bool { return d.ID == change.DeploymentID })
+		if at >= 0 && list[at].UndoError != "" {
+			return fmt.Errorf("the change did not finish in time and continues, because it cannot be rolled back: %s",
+				list[at].UndoError)
+		}
 		if err == nil {
 			apps := appsOf(list, at)
 			if at < 0 {
@@ -110,8 +114,8 @@ func state(a *marathon.App) string {
 		if t.State == mesos.TaskState_TASK_UNREACHABLE.String() && !slices.Contains(silent, t.Host) {
 			silent = append(silent, t.Host)
 		}
-		if len(t.Health) > 0 && !t.Health[0].Alive {
-			unhealthy, cause = unhealthy+1, t.Health[0].LastFailureCause
+		if check := t.FailingCheck(); check != nil {
+			unhealthy, cause = unhealthy+1, check.LastFailureCause
 		}
 		switch {
 		case t.Version < a.VersionInfo.LastConfigChange:

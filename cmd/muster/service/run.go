@@ -59,7 +59,7 @@ func planCommand() *cobra.Command {
 			return err
 		}
 		var plan struct{ Steps []marathon.Step }
-		if err := nodes.SendJSON(c.Context(), http.MethodPut, "/v2/apps?dryRun=true&partialUpdate=false", list, &plan); err != nil {
+		if err := nodes.SendJSON(c.Context(), http.MethodPut, "/v2/apps?dryRun=true&force=true&partialUpdate=false", list, &plan); err != nil {
 			return err
 		}
 		return output.Show(c, plan, func(out *output.Printer) {

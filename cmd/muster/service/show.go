@@ -3,6 +3,7 @@ package service
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -41,7 +42,7 @@ func listCommand() *cobra.Command {
 					status = "is changed: " + state(&a)
 				case a.Instances == 0:
 					status = "-"
-				case a.Unhealthy > 0:
+				case slices.ContainsFunc(*a.Tasks, func(t marathon.Task) bool { return t.FailingCheck() != nil }):
 					status = "is unhealthy: " + state(&a)
 				case ready < a.Instances:
 					status = "runs: " + state(&a)
@@ -85,8 +86,10 @@ func showCommand() *cobra.Command {
 					at = append(at, t.Host+":"+strconv.FormatUint(p, 10))
 				}
 				health := "-"
-				if len(t.Health) > 0 {
-					health = map[bool]string{true: "healthy", false: "unhealthy"}[t.Health[0].Alive]
+				if t.Healthy() {
+					health = "healthy"
+				} else if t.FailingCheck() != nil {
+					health = "unhealthy"
 				}
 				rows = append(rows, []string{t.ID, strings.TrimPrefix(t.State, "TASK_"), health, output.Since(parse(t.StagedAt)), cmp.Or(strings.Join(at, " "), t.Host)})
 			}

@@ -1,8 +1,9 @@
 package services
 
 import (
+	"cmp"
+	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -12,24 +13,28 @@ import (
 	"muster/offers/timers"
 )
 
-// Deployment carries out a change step by step. Its steps are those that Marathon shows.
+// Deployment carries out an update step by step, with the steps that Marathon would show. Its steps and maps are
+// never modified, so copies may share them.
 type Deployment struct {
-	ID       string              `json:"id"`
-	Version  string              `json:"version"`
-	Steps    []Step              `json:"steps"`
-	Current  int                 `json:"current"` // from 0
-	Previous map[string]*app.App `json:"previous"`
-	Undo     time.Time           `json:"undo,omitzero"` // when it is undone unless it is done; zero: never
+	ID             string              `json:"id"`
+	Version        string              `json:"version"`
+	Steps          []Step              `json:"steps"`
+	Current        int                 `json:"current"`  // index into Steps
+	Previous       map[string]*app.App `json:"previous"` // the replaced definitions; nil for new services
+	PreviousGroups GroupChange         `json:"previousGroups,omitempty"`
+	Undo           time.Time           `json:"undo,omitzero"`       // when it is rolled back unless finished; zero: never
+	UndoError      string              `json:"undoError,omitempty"` // why that rollback was rejected
 
-	timer *timers.Timer
+	timer   *timers.Timer
+	waiting int // index of the action of the current step that was last found unfinished
 }
 
-// Step is what is done at the same time; the next one waits for all of it.
+// Step is a set of actions that run concurrently. The next step waits for all of them.
 type Step struct {
 	Actions []Action `json:"actions"`
 }
 
-// Action leads one service to what it is to be.
+// Action brings one service to its definition.
 type Action struct {
 	Action string `json:"action"`
 	App    string `json:"app"`
@@ -44,150 +49,98 @@ const (
 	restart = "RestartApplication"
 )
 
-// Apps are those that a deployment changes.
-func (d *Deployment) Apps() []string { return slices.Sorted(maps.Keys(d.Previous)) }
-
-// OfPod: one of the services that it changes is a pod.
-func (d *Deployment) OfPod(id string) bool {
-	if before := d.Previous[id]; before != nil {
-		return before.Pod != nil
-	}
-	return slices.ContainsFunc(d.Steps, func(st Step) bool {
-		return slices.ContainsFunc(st.Actions, func(a Action) bool { return a.App == id && a.Pod })
-	})
-}
+// progressKeys, followed by a deployment's ID, holds the index of its current step. Rewriting the whole deployment
+// at each step would cost the square of its size.
+const progressKeys = "progress/"
 
 var (
 	ErrUnknown = errors.New("does not exist")
-	ErrExists  = errors.New("exists already")
+	ErrExists  = errors.New("already exists")
 )
 
-// LockedError names the deployments that change what was to be changed.
-type LockedError struct{ Deployments []string }
+// Apps returns the IDs of the services that a deployment changes, sorted.
+func (d *Deployment) Apps() []string { return slices.Sorted(maps.Keys(d.Previous)) }
 
-func (e *LockedError) Error() string {
-	return "App is locked by one or more deployments. Override with the option '?force=true'. View details at '/v2/deployments/<DEPLOYMENT_ID>'."
+// Pods returns the subset of Apps that are pods.
+func (d *Deployment) Pods() map[string]bool {
+	pods := map[string]bool{}
+	for id, before := range d.Previous {
+		pods[id] = before != nil && before.Pod != nil
+	}
+	for _, st := range d.Steps {
+		for _, a := range st.Actions {
+			pods[a.App] = a.Pod
+		}
+	}
+	return pods
 }
 
-// Change is a new definition for each of some services; nil ends one.
-type Change map[string]*app.App
+func byVersion(a, b *Deployment) int {
+	return cmp.Or(strings.Compare(a.Version, b.Version), strings.Compare(a.ID, b.ID))
+}
 
-// Apply begins to carry out a change. What is under way for its services gives way to it with force,
-// and is an error without.
+// Apply deploys a change of services only.
 func (s *Scheduler) Apply(now time.Time, c Change, force bool) (*Deployment, error) {
-	c = maps.Clone(c)
-	if err := s.resolve(c); err != nil {
-		return nil, err
-	}
-	for id := range c {
-		if c[id] == nil && s.App(id) == nil {
-			return nil, fmt.Errorf("app '%s' %w", id, ErrUnknown)
-		}
-		c[id] = s.inRole(c[id])
-	}
-	if err := s.assignServicePorts(c); err != nil {
-		return nil, err
-	}
-	if found := s.circle(c); found != "" {
-		return nil, app.Errors{{Path: "/dependencies", Errors: []string{"the services depend on each other: " + found}}}
-	}
-	for id, next := range c {
-		if err := checkResident(s.App(id), next); err != nil {
-			return nil, err
-		}
-	}
-	unfinished, err := s.unlock(now, c, force)
+	return s.Deploy(now, Update{Services: c, Force: force})
+}
+
+// Deploy starts a deployment for an update. With Force, it replaces the deployments that are changing the same
+// services and takes over their unfinished work. If it returns an error, nothing has changed.
+func (s *Scheduler) Deploy(now time.Time, u Update) (*Deployment, error) {
+	p, err := s.propose(now, u)
 	if err != nil {
 		return nil, err
 	}
-	d := &Deployment{ID: s.driver.UUID(), Version: s.version(now), Previous: map[string]*app.App{}}
-	c = s.stamped(c, d.Version)
-	d.Steps = s.plan(c, unfinished)
-	for _, id := range slices.Sorted(maps.Keys(c)) {
+	d := s.startDeployment(p, u.reason)
+	s.Tick(now)
+	return d, nil
+}
+
+func (s *Scheduler) startDeployment(p proposal, reason string) *Deployment {
+	d := &Deployment{ID: s.driver.UUID(), Version: p.version, Steps: p.steps, Previous: map[string]*app.App{}}
+	s.noteVersion(d.Version)
+	for _, old := range p.overridden {
+		s.endDeployment(old, deploymentFailed, cmp.Or(reason, "overridden")+" by deployment "+d.ID)
+	}
+	acted := actedOn(d.Steps)
+	for _, id := range slices.Sorted(maps.Keys(p.services)) {
 		sv := s.services[id]
 		if sv == nil {
 			sv = &Service{id: id, Instances: map[string]*Instance{}}
 			s.services[id] = sv
 		}
-		if d.Previous[id] = sv.App; sv.App != c[id] {
-			s.define(sv, c[id])
-			s.storeVersion(sv)
-		}
-	}
-	for _, id := range d.Apps() {
-		sv := s.services[id]
-		sv.deployment = d
-		s.changed[id] = true
-		if !d.changes(id) {
-			sv.Active = sv.App // nothing that runs has to change
+		d.Previous[id], sv.deployment = sv.App, d
+		s.redefine(sv, p.services[id])
+		if !acted[id] {
+			sv.Active = sv.App // no instance is affected
 		}
 		s.storeService(sv)
 	}
-	s.remember(d)
+	d.PreviousGroups = s.swapGroups(p.groups)
+	s.storeGroups(d)
+	s.recordHistory(d)
 	s.deployments = append(s.deployments, d)
+	s.write(deploymentKeys+d.ID, d)
+	s.emitDeployment("group_change_success", d, "")
+	s.emitDeployment("deployment_info", d, "")
+	s.enterStep(d)
 	s.stir(d)
-	s.emitDeployment("deployment_info", d)
-	s.enter(now, d)
-	s.settle(now)
-	s.driver.Tick(now, s.wantedRoles())
-	return d, nil
+	return d
 }
 
-// changes: one of the steps is about the service.
-func (d *Deployment) changes(id string) bool {
-	return slices.ContainsFunc(d.Steps, func(st Step) bool {
-		return slices.ContainsFunc(st.Actions, func(a Action) bool { return a.App == id })
-	})
+// redefine gives a service a definition and adds it to the service's versions.
+func (s *Scheduler) redefine(sv *Service, a *app.App) {
+	s.changed[sv.id] = true
+	if sv.App != a {
+		s.emitHealthChecks(sv.App, a)
+		s.define(sv, a)
+		s.storeVersion(sv)
+	}
 }
 
-// met are the deployments that change what c does.
-func (s *Scheduler) met(c Change) (met []*Deployment) {
-	for id := range c {
-		if sv := s.services[id]; sv != nil && sv.deployment != nil && !slices.Contains(met, sv.deployment) {
-			met = append(met, sv.deployment)
-		}
-	}
-	return met
-}
-
-// mayChange returns a LockedError if a change needs force.
-func (s *Scheduler) mayChange(c Change, force bool) error {
-	locked := &LockedError{}
-	for _, d := range s.met(c) {
-		locked.Deployments = append(locked.Deployments, d.ID)
-	}
-	if len(locked.Deployments) == 0 || force {
-		return nil
-	}
-	slices.Sort(locked.Deployments)
-	return locked
-}
-
-// unlock ends the deployments that a change meets, and has it go on with the services that they had not
-// finished, which it returns.
-func (s *Scheduler) unlock(now time.Time, c Change, force bool) (unfinished []string, err error) {
-	if err := s.mayChange(c, force); err != nil {
-		return nil, err
-	}
-	for _, d := range s.met(c) {
-		for _, id := range d.Apps() {
-			sv := s.services[id]
-			if sv.App == sv.Active && sv.settled(now) {
-				continue
-			}
-			unfinished = append(unfinished, id)
-			if _, changed := c[id]; !changed {
-				c[id] = sv.App
-			}
-		}
-		s.drop(d)
-	}
-	return unfinished, nil
-}
-
-// enter puts the definitions of a deployment's present step into force.
-func (s *Scheduler) enter(now time.Time, d *Deployment) {
-	if d.Current >= len(d.Steps) {
+// enterStep activates the definitions of a deployment's current step.
+func (s *Scheduler) enterStep(d *Deployment) {
+	if d.waiting = 0; d.Current >= len(d.Steps) {
 		return
 	}
 	for _, a := range d.Steps[d.Current].Actions {
@@ -195,6 +148,7 @@ func (s *Scheduler) enter(now time.Time, d *Deployment) {
 		s.changed[a.App] = true
 		switch a.Action {
 		case start:
+			continue
 		case stop:
 			if sv.Active != nil {
 				none := *sv.Active
@@ -206,93 +160,82 @@ func (s *Scheduler) enter(now time.Time, d *Deployment) {
 				sv.Delay, sv.Until, sv.failures = 0, time.Time{}, nil
 			}
 			sv.Active = sv.App
-			delete(s.starting, a.App) // it may now start on what was declined
+			delete(s.starting, a.App) // it may now fit on offers that were declined
 		}
 		s.storeService(sv)
 	}
-	s.write(deploymentKeys+d.ID, d)
 }
 
-// stir has a deployment looked at, for one of its services has changed.
+// stir schedules a check of a deployment, because one of its services has changed.
 func (s *Scheduler) stir(d *Deployment) {
 	if d != nil {
 		s.stirred[d] = true
 	}
 }
 
-// advance leads deployments on whose steps are done.
+// advance moves the stirred deployments past their finished steps, and rolls back those that are overdue.
 func (s *Scheduler) advance(now time.Time) {
-	stirred := slices.SortedFunc(maps.Keys(s.stirred), func(a, b *Deployment) int { return strings.Compare(a.Version, b.Version) })
-	clear(s.stirred)
+	stirred := slices.SortedFunc(maps.Keys(s.stirred), byVersion)
+	s.stirred = map[*Deployment]bool{} // a cleared map would keep its size, and cost that much to iterate
 	for _, d := range stirred {
-		for d.Current < len(d.Steps) && s.done(now, d.Steps[d.Current]) {
-			s.emitDeployment("deployment_step_success", d)
-			d.Current++
-			s.enter(now, d)
+		for d.Current < len(d.Steps) && s.stepDone(now, d) {
+			s.emitDeployment("deployment_step_success", d, "")
+			if d.Current++; d.Current < len(d.Steps) {
+				s.write(progressKeys+d.ID, d.Current)
+				s.emitDeployment("deployment_info", d, "")
+				s.enterStep(d)
+			}
 		}
-		if d.Current == len(d.Steps) {
-			s.emitDeployment("deployment_success", d)
-			s.drop(d)
+		switch {
+		case d.Current >= len(d.Steps):
+			s.endDeployment(d, "deployment_success", "")
+		case !d.Undo.IsZero() && !now.Before(d.Undo):
+			s.undoOverdue(now, d)
 		}
 	}
 }
 
-func (s *Scheduler) done(now time.Time, st Step) bool {
-	for _, a := range st.Actions {
+// stepDone reports whether all actions of the current step are finished. It starts at the action that was unfinished
+// last time, so a step costs linear time in total although it is checked after every status update.
+func (s *Scheduler) stepDone(now time.Time, d *Deployment) bool {
+	actions := d.Steps[d.Current].Actions
+	for range actions {
+		a := actions[d.waiting]
 		sv := s.services[a.App]
-		switch a.Action {
-		case start:
-		case stop:
-			if len(sv.Instances) > 0 {
-				return false
-			}
-		default:
-			if !sv.settled(now) {
-				return false
-			}
+		if a.Action == stop && !sv.deleted() || a.Action != stop && a.Action != start && !sv.settled(now) {
+			return false
 		}
+		d.waiting = (d.waiting + 1) % len(actions)
 	}
 	return true
 }
 
-// UndoAfter has a deployment changed back if it is not done in time.
-func (s *Scheduler) UndoAfter(now time.Time, d *Deployment, limit time.Duration) {
-	if slices.Contains(s.deployments, d) {
-		d.Undo = now.Add(limit)
-		s.write(deploymentKeys+d.ID, d)
-		s.watch(d)
-	}
-}
+// deleted reports whether a service was deleted and has no instances left.
+func (sv *Service) deleted() bool { return sv.App == nil && len(sv.Instances) == 0 }
 
-// watch undoes a deployment when its time is up.
-func (s *Scheduler) watch(d *Deployment) {
-	if d.Undo.IsZero() {
-		return
+// endDeployment removes a deployment, finished or not, and the services that it has deleted.
+func (s *Scheduler) endDeployment(d *Deployment, event, reason string) {
+	if at, found := slices.BinarySearchFunc(s.deployments, d, byVersion); found {
+		s.deployments = slices.Delete(s.deployments, at, at+1)
 	}
-	d.timer = s.timers.Set(d.Undo, func() {
-		s.emitDeployment("deployment_failed", d)
-		if c, err := s.Cancel(d.ID, true); err == nil {
-			_, _ = s.Apply(d.Undo, c, true) // what was there before is valid, and nothing holds it
-		}
-	})
-}
-
-// drop ends a deployment, done or not, and forgets the services that it has ended.
-func (s *Scheduler) drop(d *Deployment) {
-	s.deployments = slices.DeleteFunc(s.deployments, func(o *Deployment) bool { return o == d })
 	delete(s.stirred, d)
 	s.timers.Stop(d.timer)
 	s.write(deploymentKeys+d.ID, nil)
-	for _, id := range d.Apps() {
-		sv := s.services[id]
-		sv.deployment = nil
-		s.removeEnded(sv)
+	if d.Current > 0 {
+		s.write(progressKeys+d.ID, nil)
 	}
+	for _, id := range d.Apps() {
+		if sv := s.services[id]; sv != nil {
+			sv.deployment = nil
+			s.removeEnded(sv)
+		}
+	}
+	s.emitDeployment(event, d, reason)
 }
 
-// removeEnded forgets a service that is to go, when nothing of it runs and no deployment waits for that.
+// removeEnded removes a deleted service once no deployment waits for it, and reports whether it did.
 func (s *Scheduler) removeEnded(sv *Service) bool {
-	if sv.App != nil || sv.deployment != nil || len(sv.Instances) > 0 {
+	if !sv.deleted() || sv.deployment != nil {
 		return false
 	}
 	s.timers.Stop(sv.timer)
@@ -303,21 +246,32 @@ func (s *Scheduler) removeEnded(sv *Service) bool {
 	for _, a := range sv.versions {
 		s.write(versionKey(a), nil)
 	}
+	s.emit(Event{Type: "app_terminated_event", Service: sv.id})
 	return true
 }
 
-// adopt takes up a deployment of an earlier Scheduler.
-func (s *Scheduler) adopt(d *Deployment) {
-	if slices.ContainsFunc(d.Apps(), func(id string) bool { return s.services[id] == nil }) { // its leader died while it was stored
+// adopt resumes a stored deployment. progress is the value of its progress entry, or nil.
+func (s *Scheduler) adopt(d *Deployment, progress []byte) error {
+	if slices.ContainsFunc(d.Apps(), func(id string) bool { return s.services[id] == nil }) {
+		// The leader died after storing only a part of the deployment.
 		s.write(deploymentKeys+d.ID, nil)
-		return
+		s.write(progressKeys+d.ID, nil)
+		return nil
 	}
-	s.deployments = append(s.deployments, d)
-	slices.SortFunc(s.deployments, func(a, b *Deployment) int { return strings.Compare(a.Version, b.Version) })
+	if progress != nil {
+		var current int
+		if err := json.Unmarshal(progress, &current); err != nil {
+			return err
+		}
+		d.Current = max(d.Current, current)
+	}
+	at, _ := slices.BinarySearchFunc(s.deployments, d, byVersion)
+	s.deployments = slices.Insert(s.deployments, at, d)
 	s.noteVersion(d.Version)
 	s.stir(d)
-	s.watch(d)
-	for _, id := range d.Apps() {
+	s.armUndo(d)
+	for id := range d.Previous {
 		s.services[id].deployment = d
 	}
+	return nil
 }

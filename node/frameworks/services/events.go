@@ -1,16 +1,23 @@
 package services
 
 import (
+	"reflect"
+
+	"muster/node/frameworks/app"
 	"muster/offers/mesos"
 )
 
-// Event is something that others may want to know. What it points to is not modified.
+// Event reports a change to the clients of the API. The values that it points to are never modified.
 type Event struct {
-	Type       string // as Marathon names it
-	Instance   *Instance
+	Type       string // Marathon's name for it
 	Message    string
+	Instance   *Instance
 	Deployment *Deployment
+	Service    string   // for events about a whole service
+	App        *app.App // the definition that an event about health checks refers to
 }
+
+const deploymentFailed = "deployment_failed"
 
 func (s *Scheduler) emit(e Event) { s.events = append(s.events, e) }
 
@@ -24,7 +31,20 @@ func healthChanged(i *Instance) Event {
 	return Event{Type: "health_status_changed_event", Instance: &c}
 }
 
-func (s *Scheduler) emitDeployment(kind string, d *Deployment) {
+func (s *Scheduler) emitDeployment(kind string, d *Deployment, reason string) {
 	c := *d
-	s.emit(Event{Type: kind, Deployment: &c})
+	s.emit(Event{Type: kind, Deployment: &c, Message: reason})
+}
+
+// emitHealthChecks reports that a new definition removes or adds health checks. Either definition may be nil.
+func (s *Scheduler) emitHealthChecks(before, next *app.App) {
+	if before != nil && next != nil && reflect.DeepEqual(before.HealthChecks, next.HealthChecks) {
+		return
+	}
+	if before != nil && len(before.HealthChecks) > 0 {
+		s.emit(Event{Type: "remove_health_check_event", Service: before.ID, App: before})
+	}
+	if next != nil && len(next.HealthChecks) > 0 {
+		s.emit(Event{Type: "add_health_check_event", Service: next.ID, App: next})
+	}
 }

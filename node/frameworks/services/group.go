@@ -3,181 +3,186 @@ package services
 import (
 	"maps"
 	"slices"
-	"strings"
-
-	"muster/node/frameworks/app"
+	"time"
 )
 
-// Group is what a group has besides the services whose IDs are below its own.
+// Group holds the properties of a group. Its members are the services and groups whose IDs lie below its own.
+// Earlier releases stored only groups with properties, so a group also exists whenever it has members.
 type Group struct {
-	Dependencies []string `json:"dependencies,omitempty"` // of all that is below it
-	EnforceRole  bool     `json:"enforceRole,omitempty"`
+	Dependencies []string `json:"dependencies,omitempty"` // inherited by all members
+	EnforceRole  bool     `json:"enforceRole,omitempty"`  // members run in the role that has the group's name
+	Version      string   `json:"version,omitempty"`      // of the last deployment that changed the group or a member
 }
 
-func (g Group) empty() bool { return len(g.Dependencies) == 0 && !g.EnforceRole }
+// Equal reports whether two groups differ at most in their versions.
+func (g Group) Equal(other Group) bool {
+	return g.EnforceRole == other.EnforceRole && slices.Equal(g.Dependencies, other.Dependencies)
+}
 
-// SetGroup gives a group other properties.
-func (s *Scheduler) SetGroup(id string, g Group) {
-	if old, known := s.groups[id]; known && slices.Equal(old.Dependencies, g.Dependencies) && old.EnforceRole == g.EnforceRole || !known && g.empty() {
-		return
+// GroupChange holds new properties for some groups. A nil value deletes the group, but not its members.
+type GroupChange map[string]*Group
+
+// Group returns the properties of a group and whether it exists.
+func (s *Scheduler) Group(id string) (Group, bool) {
+	g, stored := s.groups[id]
+	if id == "/" && len(s.past) > 0 {
+		g.Version = s.past[len(s.past)-1].Version
 	}
-	if g.empty() {
+	return g, stored || id == "/" || s.tree.children[id] != nil
+}
+
+// Children returns the IDs of the services and groups directly below a group, sorted.
+func (s *Scheduler) Children(group string) []string {
+	return slices.Sorted(maps.Keys(s.tree.children[group]))
+}
+
+// Members returns the IDs of all services and all groups below a group, sorted.
+func (s *Scheduler) Members(group string) (services, groups []string) {
+	for _, id := range s.tree.below(group) {
+		if s.App(id) != nil {
+			services = append(services, id)
+		}
+		if _, exists := s.Group(id); exists {
+			groups = append(groups, id)
+		}
+	}
+	return services, groups
+}
+
+// indexGroup sets or deletes a group in memory.
+func (s *Scheduler) indexGroup(id string, g *Group) {
+	if g == nil {
 		delete(s.groups, id)
-		s.write(groupKeys+id, nil)
-		return
+	} else {
+		s.groups[id] = *g
 	}
-	s.groups[id] = g
-	s.write(groupKeys+id, g)
+	s.indexID(id)
 }
 
-// inRole returns a definition with the role that its top-level group enforces, which has the group's name.
-func (s *Scheduler) inRole(a *app.App) *app.App {
-	if a == nil {
-		return nil
+// swapGroups applies a change in memory and returns the change that reverts it.
+func (s *Scheduler) swapGroups(c GroupChange) GroupChange {
+	previous := GroupChange{}
+	for id, g := range c {
+		previous[id] = nil
+		if old, stored := s.groups[id]; stored {
+			previous[id] = &old
+		}
+		s.indexGroup(id, g)
 	}
-	top, _, below := strings.Cut(strings.TrimPrefix(a.ID, "/"), "/")
-	if !below || !s.groups["/"+top].EnforceRole || a.Role == top {
-		return a
-	}
-	next := *a
-	next.Role = top
-	return &next
+	return previous
 }
 
-// Groups returns those that have properties.
-func (s *Scheduler) Groups() map[string]Group { return maps.Clone(s.groups) }
+// defined reports whether a service exists after a change.
+func (s *Scheduler) defined(c Change, id string) bool {
+	if next, changed := c[id]; changed {
+		return next != nil
+	}
+	return s.App(id) != nil
+}
 
-// dependencies of a service are its own, and those of the groups that it is in.
-func (s *Scheduler) dependencies(a *app.App) []string {
-	out := slices.Clone(a.Dependencies)
-	for id, g := range s.groups {
-		if Within(a.ID, id) {
-			out = append(out, g.Dependencies...)
+// groupChanges returns how an update changes the stored groups. Besides the groups that the update names, it creates
+// the missing ancestors of everything that it touches, so that a group outlives its last member. As in Marathon, a
+// new service replaces a group of the same name that has no services.
+func (s *Scheduler) groupChanges(u Update) (GroupChange, error) {
+	c := GroupChange{}
+	maps.Copy(c, u.Groups)
+	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
+		if u.Services[id] == nil || s.App(id) != nil { // earlier releases allowed the conflict
+			continue
+		}
+		if err := s.checkAncestors(u.Services, id); err != nil {
+			return nil, err
+		}
+		for _, member := range append(s.tree.below(id), id) {
+			if c[member] != nil || member != id && s.defined(u.Services, member) {
+				return nil, nameConflict(id)
+			}
+			c[member] = nil
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(u.Groups)) {
+		if _, exists := s.Group(id); exists || u.Groups[id] == nil {
+			continue
+		}
+		if s.defined(u.Services, id) {
+			return nil, nameConflict(id)
+		}
+		if err := s.checkAncestors(u.Services, id); err != nil {
+			return nil, err
+		}
+	}
+	for id := range ancestors(slices.Collect(maps.Keys(u.Services)), slices.Collect(maps.Keys(u.Groups))) {
+		_, named := c[id]
+		if _, stored := s.groups[id]; !named && !stored && !s.defined(u.Services, id) {
+			c[id] = &Group{}
+		}
+	}
+	maps.DeleteFunc(c, func(id string, g *Group) bool {
+		old, stored := s.groups[id]
+		return g == nil && !stored || g != nil && (stored || id == "/") && g.Equal(old)
+	})
+	return c, nil
+}
+
+// checkAncestors rejects a new service or group below a service.
+func (s *Scheduler) checkAncestors(c Change, id string) error {
+	for id = Parent(id); id != "/"; id = Parent(id) {
+		if s.defined(c, id) {
+			return nameConflict(id)
+		}
+	}
+	return nil
+}
+
+func nameConflict(id string) error {
+	return invalid("/id", "Groups and Applications may not have the same identifier: %s would be both", id)
+}
+
+// ancestors returns the groups that contain any of the IDs, except for "/". It skips overlong IDs, whose groups are
+// not worth keeping.
+func ancestors(lists ...[]string) map[string]bool {
+	out := map[string]bool{}
+	for _, id := range slices.Concat(lists...) {
+		if len(id) > maxGroupPath {
+			continue
+		}
+		for id = Parent(id); id != "/" && !out[id]; id = Parent(id) {
+			out[id] = true
 		}
 	}
 	return out
 }
 
-// Within: an ID is a group's or service's, or below it.
-func Within(id, group string) bool {
-	return group == "/" || id == group || strings.HasPrefix(id, group+"/")
-}
-
-// circle names services that depend on each other after a change, "" if none do.
-func (s *Scheduler) circle(c Change) string {
-	depends := func(a *app.App) bool { return a != nil && len(s.dependencies(a)) > 0 }
-	if !slices.ContainsFunc(slices.Collect(maps.Values(c)), depends) {
-		return ""
-	}
-	next := map[string]*app.App{}
-	for id, sv := range s.services {
-		next[id] = sv.App
-	}
-	maps.Copy(next, c)
-	done := map[string]bool{}
-	var visit func(id string, path []string) string
-	visit = func(id string, path []string) string {
-		if at := slices.Index(path, id); at >= 0 {
-			return strings.Join(append(path[at:], id), " → ")
+// storeGroups stores the groups that a deployment changes or whose members it changes, with its version.
+func (s *Scheduler) storeGroups(d *Deployment) {
+	changed := slices.Collect(maps.Keys(d.PreviousGroups))
+	for _, id := range slices.AppendSeq(changed, maps.Keys(ancestors(d.Apps(), changed))) {
+		if g, stored := s.groups[id]; stored {
+			g.Version = d.Version
+			s.groups[id] = g
+			s.write(groupKeys+id, g)
+		} else if d.PreviousGroups[id] != nil {
+			s.write(groupKeys+id, nil)
 		}
-		if done[id] || next[id] == nil {
-			return ""
-		}
-		for _, d := range s.dependencies(next[id]) {
-			for _, other := range slices.Sorted(maps.Keys(next)) {
-				if Within(other, d) {
-					if found := visit(other, append(slices.Clip(path), id)); found != "" {
-						return found
-					}
-				}
-			}
-		}
-		done[id] = true
-		return ""
-	}
-	for _, id := range slices.Sorted(maps.Keys(c)) {
-		if found := visit(id, nil); found != "" {
-			return found
-		}
-	}
-	return ""
-}
-
-// past is what a deployment has changed, so that one can go back to before it.
-type past struct {
-	Version  string              `json:"version"`
-	Previous map[string]*app.App `json:"previous"`
-}
-
-// maxPast are kept.
-const maxPast = 100
-
-func (s *Scheduler) remember(d *Deployment) {
-	p := past{d.Version, d.Previous}
-	s.past = append(s.past, p)
-	s.write(pastKeys+p.Version, p)
-	for len(s.past) > maxPast {
-		s.write(pastKeys+s.past[0].Version, nil)
-		s.past = s.past[1:]
 	}
 }
 
-// GroupVersions are those that one can go back to, newest first.
-func (s *Scheduler) GroupVersions(group string) (out []string) {
-	for _, p := range slices.Backward(s.past) {
-		for id := range p.Previous {
-			if Within(id, group) {
-				out = append(out, p.Version)
-				break
-			}
-		}
-	}
-	return out
+// GroupStatus is a group with all its members. It shares no mutable state with the Scheduler.
+type GroupStatus struct {
+	Services []Status         // sorted by ID
+	Groups   map[string]Group // including the group itself; groups that have members may be missing
 }
 
-// Back is the change that makes a group what it was at a version, false if that is not known any more.
-func (s *Scheduler) Back(group, version string) (Change, bool) {
-	if !slices.ContainsFunc(s.past, func(p past) bool { return p.Version == version }) {
-		return nil, false
+// GroupStatus returns a group with all its members, and whether it exists.
+func (s *Scheduler) GroupStatus(now time.Time, id string) (GroupStatus, bool) {
+	g, exists := s.Group(id)
+	out := GroupStatus{Groups: map[string]Group{id: g}}
+	services, groups := s.Members(id)
+	for _, member := range services {
+		out.Services = append(out.Services, s.services[member].status(now))
 	}
-	c := Change{}
-	for _, p := range slices.Backward(s.past) {
-		if p.Version <= version {
-			break
-		}
-		for id, before := range p.Previous {
-			if Within(id, group) {
-				c[id] = before
-			}
-		}
+	for _, member := range groups {
+		out.Groups[member] = s.groups[member]
 	}
-	maps.DeleteFunc(c, func(id string, before *app.App) bool { return before == nil && s.App(id) == nil })
-	return c, true
-}
-
-// Cancel ends a deployment. What it has not come to stays as it was; with undo, all that it has changed
-// is changed back, by another deployment.
-func (s *Scheduler) Cancel(id string, undo bool) (Change, error) {
-	at := slices.IndexFunc(s.deployments, func(d *Deployment) bool { return d.ID == id })
-	if at < 0 {
-		return nil, ErrUnknown
-	}
-	d := s.deployments[at]
-	if undo {
-		c := Change{}
-		for id, before := range d.Previous {
-			if before != nil || s.App(id) != nil {
-				c[id] = before
-			}
-		}
-		return c, nil
-	}
-	for _, id := range d.Apps() {
-		if sv := s.services[id]; sv.App != sv.Active && sv.Active != nil && sv.App != nil {
-			s.define(sv, sv.Active)
-			s.storeService(sv)
-		}
-	}
-	s.drop(d)
-	return nil, nil
+	return out, exists
 }

@@ -98,6 +98,9 @@ func (s *Scheduler) applyHealth(now time.Time, i *Instance, status *mesos.TaskSt
 	if h == nil {
 		return
 	}
+	if a := s.services[i.Service].definitionOf(i); a != nil && a.Pod == nil {
+		i.recordHealth(now, status, max(len(a.HealthChecks), 1))
+	}
 	if i.Healthy == nil || *h != *i.Healthy {
 		i.Healthy, i.Since = h, now
 		s.emit(healthChanged(i))

@@ -1,6 +1,12 @@
 package services
 
-import "strings"
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"muster/node/frameworks/app"
+)
 
 // maxGroupPath limits the length of a group's ID in the tree, and so the tree's depth. Valid IDs are shorter, but
 // earlier releases stored IDs of any length.
@@ -14,4 +20,75 @@ func Parent(id string) string {
 		return "/"
 	}
 	return id[:at]
+}
+
+// Within reports whether id is the given group or service, or lies below it.
+func Within(id, group string) bool {
+	rest, ok := strings.CutPrefix(id, group)
+	return ok && (group == "/" || rest == "" || rest[0] == '/')
+}
+
+// idTree maps each group to the IDs directly below it. The zero value is an empty tree.
+type idTree struct{ children map[string]map[string]bool }
+
+// add inserts an ID and its ancestors.
+func (t *idTree) add(id string) {
+	if t.children == nil {
+		t.children = map[string]map[string]bool{}
+	}
+	for ; id != "/" && !t.children[Parent(id)][id]; id = Parent(id) {
+		if t.children[Parent(id)] == nil {
+			t.children[Parent(id)] = map[string]bool{}
+		}
+		t.children[Parent(id)][id] = true
+	}
+}
+
+// prune removes an ID and then its ancestors, until it reaches one that has children or is in use.
+func (t *idTree) prune(id string, inUse func(id string) bool) {
+	for ; id != "/" && t.children[id] == nil && !inUse(id); id = Parent(id) {
+		if delete(t.children[Parent(id)], id); len(t.children[Parent(id)]) == 0 {
+			delete(t.children, Parent(id))
+		}
+	}
+}
+
+// below returns all IDs below a group, sorted.
+func (t *idTree) below(group string) []string {
+	ids := slices.Collect(maps.Keys(t.children[group]))
+	for i := 0; i < len(ids); i++ {
+		ids = slices.AppendSeq(ids, maps.Keys(t.children[ids[i]]))
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// addedBy returns the tree of the services that a change creates.
+func (s *Scheduler) addedBy(c Change) (added idTree) {
+	for id, next := range c {
+		if next != nil && s.App(id) == nil {
+			added.add(id)
+		}
+	}
+	return added
+}
+
+// define sets the definition of a service; nil deletes it.
+func (s *Scheduler) define(sv *Service, a *app.App) {
+	s.servicePorts.replace(sv.id, sv.App, a)
+	sv.App = a
+	s.indexID(sv.id)
+}
+
+// indexID updates the tree after a service or group was created or deleted.
+func (s *Scheduler) indexID(id string) {
+	inUse := func(id string) bool {
+		_, stored := s.groups[id]
+		return stored || s.App(id) != nil
+	}
+	if inUse(id) {
+		s.tree.add(id)
+	} else {
+		s.tree.prune(id, inUse)
+	}
 }

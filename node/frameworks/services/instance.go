@@ -47,6 +47,8 @@ type Instance struct {
 	Ready    bool        `json:"ready,omitempty"`    // the readiness check has succeeded once
 	Checked  CheckResult `json:"checked,omitzero"`
 
+	Health []HealthResult `json:"health,omitempty"` // one for each health check of an app
+
 	Dormant bool `json:"dormant,omitempty"` // the task has ended; the index and the volumes wait for the next one
 	Spare   bool `json:"spare,omitempty"`   // scaled away; volumes are kept for when the service grows again
 	Restart bool `json:"restart,omitempty"` // killed by a user; its next task starts after this one has ended

@@ -2,42 +2,143 @@ package services
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"muster/node/frameworks/app"
 )
 
-// Plan returns the steps that a change would take now. What is new in it has no version.
-func (s *Scheduler) Plan(c Change) ([]Step, error) {
-	c = maps.Clone(c)
+// Change holds new definitions for some services. A nil value deletes the service.
+type Change map[string]*app.App
+
+// Update is a request to change services and groups together. The Scheduler never modifies it.
+type Update struct {
+	Services Change
+	Groups   GroupChange
+	Force    bool // override deployments that are changing the same services, instead of failing
+
+	reverts *Deployment // the deployment that a rollback ends
+	reason  string      // why that deployment fails
+}
+
+// LockedError names the deployments that are changing a service of an update.
+type LockedError struct{ Deployments []string }
+
+func (e *LockedError) Error() string {
+	return "App is locked by one or more deployments. Override with the option '?force=true'. " +
+		"View details at '/v2/deployments/<DEPLOYMENT_ID>'."
+}
+
+// proposal is an accepted update, ready to be deployed.
+type proposal struct {
+	version    string
+	services   Change // including those that overridden deployments have not finished
+	groups     GroupChange
+	steps      []Step
+	overridden []*Deployment
+}
+
+// Plan returns the steps that Deploy would take for an update, or the error that it would return. It changes nothing.
+func (s *Scheduler) Plan(now time.Time, u Update) ([]Step, error) {
+	p, err := s.propose(now, u)
+	return p.steps, err
+}
+
+// propose validates and plans an update. It leaves the Scheduler as it was.
+func (s *Scheduler) propose(now time.Time, u Update) (proposal, error) {
+	groups, err := s.groupChanges(u)
+	if err != nil {
+		return proposal{}, err
+	}
+	defer s.swapGroups(s.swapGroups(groups))
+	last := s.last
+	version := s.version(now)
+	s.last = last
+
+	c, err := s.complete(u.Services, version)
+	if err != nil {
+		return proposal{}, err
+	}
+	if err := s.checkGroupCycles(c, groups); err != nil {
+		return proposal{}, err
+	}
+	if err := s.admit(c); err != nil {
+		return proposal{}, err
+	}
+	if err := s.mayChange(c, u.Force); err != nil {
+		return proposal{}, err
+	}
+	p := proposal{version: version, services: c, groups: groups, overridden: s.locking(c)}
+	if u.reverts != nil && !slices.Contains(p.overridden, u.reverts) { // it has no service left to revert
+		p.overridden = append(p.overridden, u.reverts)
+	}
+	unfinished := s.unfinished(now, p.overridden)
+	for id := range unfinished {
+		if _, requested := c[id]; !requested {
+			c[id] = s.App(id)
+		}
+	}
+	p.steps = s.planSteps(c, unfinished)
+	acted := actedOn(p.steps)
+	maps.DeleteFunc(c, func(id string, next *app.App) bool { return next == s.App(id) && !acted[id] })
+	return p, nil
+}
+
+// complete returns the requested definitions with their roles, service ports and versions.
+func (s *Scheduler) complete(requested Change, version string) (Change, error) {
+	c := Change{}
+	maps.Copy(c, requested)
 	if err := s.resolve(c); err != nil {
 		return nil, err
+	}
+	for _, id := range slices.Sorted(maps.Keys(c)) {
+		var err error
+		if c[id] != nil {
+			c[id], err = s.withGroupRole(c[id])
+		} else if s.App(id) == nil {
+			err = fmt.Errorf("app '%s' %w", id, ErrUnknown)
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
 	if err := s.assignServicePorts(c); err != nil {
 		return nil, err
 	}
-	return s.plan(s.stamped(c, ""), nil), nil
-}
-
-// stamped returns a change with all that definitions get here.
-func (s *Scheduler) stamped(c Change, version string) Change {
-	out := Change{}
 	for id, next := range c {
-		if out[id] = stamped(s.App(id), next, version); next == nil || out[id].VersionInfo.LastConfigChange != version {
-			continue
-		}
-		if had := s.running(id, next); had != "" && next.VersionInfo.LastConfigChange != restartNow {
-			out[id].VersionInfo.LastConfigChange = had
+		if next != nil {
+			c[id] = s.withVersion(s.App(id), next, version)
 		}
 	}
-	return out
+	return c, nil
 }
 
-// running is the configuration of instances that do for a definition though the present one is another: who goes
-// back to it keeps them.
-func (s *Scheduler) running(id string, next *app.App) string {
-	sv := s.services[id]
+// withVersion returns next with its version, or before if nothing has changed. The configuration version stays the
+// same unless the instances need new tasks.
+func (s *Scheduler) withVersion(before, next *app.App, version string) *app.App {
+	a := *next
+	a.Version, a.VersionInfo = version, app.VersionInfo{LastScaling: version, LastConfigChange: version}
+	switch {
+	case next.VersionInfo.LastConfigChange == restartNow:
+	case before != nil && before.Equal(next):
+		return before
+	case before != nil && before.Same(next):
+		a.VersionInfo.LastConfigChange = before.VersionInfo.LastConfigChange
+		if before.Instances == a.Instances {
+			a.VersionInfo.LastScaling = before.VersionInfo.LastScaling
+		}
+	default:
+		a.VersionInfo.LastConfigChange = cmp.Or(s.runningConfig(next), version)
+	}
+	return &a
+}
+
+// runningConfig returns the configuration version of live instances whose tasks match a definition, or "" if there
+// are none. A rollback keeps those instances.
+func (s *Scheduler) runningConfig(next *app.App) string {
+	sv := s.services[next.ID]
 	if sv == nil {
 		return ""
 	}
@@ -53,87 +154,101 @@ func (s *Scheduler) running(id string, next *app.App) string {
 	return ""
 }
 
-// stamped returns a definition with its version. Instances of the one before stay where their tasks would be the same.
-func stamped(before, next *app.App, version string) *app.App {
-	if next == nil || before == next {
-		return next
-	}
-	a := *next
-	forced := a.VersionInfo.LastConfigChange == restartNow
-	if before != nil && !forced && before.Equal(next) {
-		return before
-	}
-	a.Version, a.VersionInfo = version, app.VersionInfo{LastScaling: version, LastConfigChange: version}
-	if before != nil && !forced && before.Same(&a) {
-		a.VersionInfo.LastConfigChange = before.VersionInfo.LastConfigChange
-		if before.Instances == a.Instances {
-			a.VersionInfo.LastScaling = before.VersionInfo.LastScaling
-		}
-	}
-	return &a
-}
-
-// restartNow marks a definition of which all instances are to be started anew.
+// restartNow is the configuration version of a definition that asks for a restart.
 const restartNow = "restart"
 
-// Restarted returns a definition that starts all instances anew.
+// Restarted returns a copy of a definition that restarts all instances when it is deployed.
 func Restarted(a *app.App) *app.App {
 	next := *a
 	next.Version, next.VersionInfo.LastConfigChange = "", restartNow
 	return &next
 }
 
-// plan lists what is to be done: what goes, what is new, and the rest by what it depends on.
-func (s *Scheduler) plan(c Change, unfinished []string) []Step {
-	depths := s.depths(c)
-	levels := make([]Step, len(c)+2)
-	add := func(level int, action, id string) {
-		of := cmp.Or(c[id], s.App(id))
-		levels[level].Actions = append(levels[level].Actions, Action{action, id, of != nil && of.Pod != nil})
+// locking returns the deployments that are changing a service of c, oldest first.
+func (s *Scheduler) locking(c Change) []*Deployment {
+	found := map[*Deployment]bool{}
+	for id := range c {
+		if sv := s.services[id]; sv != nil && sv.deployment != nil {
+			found[sv.deployment] = true
+		}
 	}
+	return slices.SortedFunc(maps.Keys(found), byVersion)
+}
+
+// mayChange returns a LockedError if a change needs force.
+func (s *Scheduler) mayChange(c Change, force bool) error {
+	if force {
+		return nil
+	}
+	var ids []string
+	for _, d := range s.locking(c) {
+		ids = append(ids, d.ID)
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	return &LockedError{ids}
+}
+
+// unfinished returns the services that the deployments have not yet brought to their definitions.
+func (s *Scheduler) unfinished(now time.Time, list []*Deployment) map[string]bool {
+	out := map[string]bool{}
+	for _, d := range list {
+		for id := range d.Previous {
+			if sv := s.services[id]; !sv.deleted() && (sv.App != sv.Active || !sv.settled(now)) {
+				out[id] = true
+			}
+		}
+	}
+	return out
+}
+
+// planSteps orders a change: first the deletions, then the creations, then one step for each level of dependencies.
+func (s *Scheduler) planSteps(c Change, unfinished map[string]bool) []Step {
+	steps := make([]Step, len(c)+2)
+	add := func(step int, action, id string) {
+		a := c[id]
+		if sv := s.services[id]; a == nil {
+			a = cmp.Or(sv.App, sv.Active)
+		}
+		steps[step].Actions = append(steps[step].Actions, Action{action, id, a != nil && a.Pod != nil})
+	}
+	var ordered []string
+	actions := map[string]string{}
 	for _, id := range slices.Sorted(maps.Keys(c)) {
-		next, active := c[id], (*app.App)(nil)
-		if sv := s.services[id]; sv != nil {
+		var active *app.App
+		if sv := s.services[id]; sv != nil && !sv.deleted() {
 			active = sv.Active
 		}
-		switch {
+		switch next := c[id]; {
 		case next == nil:
 			add(0, stop, id)
 		case active == nil:
 			add(1, start, id)
-			add(2+depths[id], scale, id)
+			actions[id] = scale
 		case next.VersionInfo.LastConfigChange != active.VersionInfo.LastConfigChange && next.Instances > 0:
-			add(2+depths[id], restart, id)
-		case next.Instances != active.Instances || slices.Contains(unfinished, id):
-			add(2+depths[id], scale, id)
+			actions[id] = restart
+		case next.Instances != active.Instances || unfinished[id]:
+			actions[id] = scale
+		}
+		if actions[id] != "" {
+			ordered = append(ordered, id)
 		}
 	}
-	return slices.DeleteFunc(levels, func(st Step) bool { return len(st.Actions) == 0 })
+	levels := s.dependencyGraph(c).levels(ordered)
+	for _, id := range ordered {
+		add(2+levels[id], actions[id], id)
+	}
+	return slices.Clone(slices.DeleteFunc(steps, func(st Step) bool { return len(st.Actions) == 0 }))
 }
 
-// depths says how many of the services stand one upon the other below each.
-func (s *Scheduler) depths(c Change) map[string]int {
-	out := map[string]int{}
-	var of func(id string, above []string) int
-	of = func(id string, above []string) int {
-		if d, known := out[id]; known || c[id] == nil || slices.Contains(above, id) {
-			return d
+// actedOn returns the services that have an action in one of the steps.
+func actedOn(steps []Step) map[string]bool {
+	out := map[string]bool{}
+	for _, st := range steps {
+		for _, a := range st.Actions {
+			out[a.App] = true
 		}
-		deepest, needs := 0, s.dependencies(c[id])
-		if len(needs) == 0 {
-			out[id] = 0
-			return 0
-		}
-		for other := range c {
-			if other != id && slices.ContainsFunc(needs, func(d string) bool { return Within(other, d) }) {
-				deepest = max(deepest, 1+of(other, append(above, id)))
-			}
-		}
-		out[id] = deepest
-		return deepest
-	}
-	for id := range c {
-		of(id, nil)
 	}
 	return out
 }

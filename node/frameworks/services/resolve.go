@@ -2,7 +2,6 @@ package services
 
 import (
 	"maps"
-	"path"
 	"slices"
 
 	"muster/node/frameworks/app"
@@ -10,12 +9,10 @@ import (
 
 // resolve fills in the defaults of a change's definitions that depend on the cluster. It modifies c.
 func (s *Scheduler) resolve(c Change) error {
-	var ids map[string]bool // built on demand, because only relative dependencies need it
+	added := s.addedBy(c)
 	exists := func(id string) bool {
-		if ids == nil {
-			ids = s.idsAfter(c)
-		}
-		return ids[id]
+		_, isGroup := s.Group(id)
+		return isGroup || s.defined(c, id) || added.children[id] != nil
 	}
 	for _, id := range slices.Sorted(maps.Keys(c)) {
 		if c[id] == nil {
@@ -28,23 +25,4 @@ func (s *Scheduler) resolve(c Change) error {
 		c[id] = resolved
 	}
 	return nil
-}
-
-// idsAfter returns the IDs of the services that exist after a change, and of the groups that contain them.
-func (s *Scheduler) idsAfter(c Change) map[string]bool {
-	ids := map[string]bool{}
-	add := func(id string, a *app.App) {
-		for ; a != nil && id != "/" && !ids[id]; id = path.Dir(id) {
-			ids[id] = true
-		}
-	}
-	for id, a := range c {
-		add(id, a)
-	}
-	for id, sv := range s.services {
-		if _, changed := c[id]; !changed {
-			add(id, sv.App)
-		}
-	}
-	return ids
 }

@@ -198,7 +198,7 @@ func (w *world) do(line string) {
 			w.take()
 		}
 	case "cancel": // ends the oldest deployment where it is
-		if _, err := w.s.Cancel(w.s.deployments[0].ID, false); err != nil {
+		if err := w.s.Cancel(w.now, w.s.deployments[0].ID); err != nil {
 			w.say("%v", err)
 		}
 	case "stored": // how many entries there are, without what is remembered for going back

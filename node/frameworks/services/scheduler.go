@@ -24,6 +24,7 @@ type Scheduler struct {
 	deployments  []*Deployment        // oldest first
 	stirred      map[*Deployment]bool // whose steps may be done
 	groups       map[string]Group     // that have properties
+	tree         idTree               // the IDs of all services and groups
 	past         []past               // oldest first
 	releases     releases
 	demand       demand

@@ -1,7 +1,6 @@
 package services
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -226,15 +225,4 @@ func (p *portAssigner) assignFreePorts(before, next *app.App) error {
 			FirstServicePort, LastServicePort, next.ID)
 	}
 	return nil
-}
-
-// invalid returns a validation error for one field.
-func invalid(path, format string, args ...any) error {
-	return app.Errors{{Path: path, Errors: []string{fmt.Sprintf(format, args...)}}}
-}
-
-// define sets the definition of a service; nil deletes it.
-func (s *Scheduler) define(sv *Service, a *app.App) {
-	s.servicePorts.replace(sv.id, sv.App, a)
-	sv.App = a
 }

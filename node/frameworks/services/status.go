@@ -15,6 +15,7 @@ type Failure struct {
 	State   string    `json:"state"`
 	Message string    `json:"message"`
 	Version string    `json:"version"`
+	Started time.Time `json:"started,omitzero"` // when the task was launched
 	Time    time.Time `json:"time"`
 }
 
@@ -178,6 +179,7 @@ func (s *Scheduler) handleTaskEnd(now time.Time, sv *Service, i *Instance, statu
 func (s *Scheduler) recordFailure(now time.Time, sv *Service, i *Instance, state, message string) {
 	sv.LastFailure = &Failure{
 		Task: i.Task, Agent: i.Agent, Host: i.Host, State: state, Message: message, Version: i.Version, Time: now,
+		Started: i.Staged,
 	}
 	s.storeService(sv)
 	sv.failures.Add(now, i.Agent)

@@ -113,7 +113,7 @@ func (s *Scheduler) load(entries map[string][]byte) error {
 			if err := json.Unmarshal(b, &g); err != nil {
 				return fmt.Errorf("stored %s: %w", key, err)
 			}
-			s.groups[key[len(groupKeys):]] = g
+			s.indexGroup(key[len(groupKeys):], &g)
 		case strings.HasPrefix(key, pastKeys):
 			var p past
 			if err := json.Unmarshal(b, &p); err != nil {
@@ -126,7 +126,9 @@ func (s *Scheduler) load(entries map[string][]byte) error {
 			if err := json.Unmarshal(b, d); err != nil {
 				return fmt.Errorf("stored %s: %w", key, err)
 			}
-			s.adopt(d)
+			if err := s.adopt(d, entries[progressKeys+d.ID]); err != nil {
+				return fmt.Errorf("stored progress of %s: %w", key, err)
+			}
 		}
 	}
 	return nil

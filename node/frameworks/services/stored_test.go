@@ -71,7 +71,7 @@ func TestServicesOfEarlierVersionsGoOn(t *testing.T) {
 					}}})
 				}
 				again := *sv.App
-				steps, err := s.Plan(Change{sv.App.ID: &again})
+				steps, err := s.Plan(now, Update{Services: Change{sv.App.ID: &again}, Force: true})
 				if err != nil {
 					t.Fatal(err)
 				}

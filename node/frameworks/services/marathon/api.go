@@ -1,14 +1,12 @@
 package marathon
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
@@ -18,16 +16,21 @@ import (
 	"muster/node/frameworks/services"
 )
 
-// Runner runs the services' scheduler where it leads.
+// Runner runs the services' scheduler while its node is the leader.
 type Runner = runner.Runner[*services.Scheduler, services.Event]
 
-// Info is what the API tells of the node that leads.
+// Info connects the API to the node that serves it. All functions are optional.
 type Info struct {
-	Leader string // host:port of its API
-	Port   int
-	// May says why who asks may not run tasks as a user; it is not asked for reading.
+	Leader  string // host:port of the node's API
+	Port    int
+	TLSOnly bool // other machines must use HTTPS
+	// May returns why the caller may not run tasks as a user. Reads do not call it.
 	May func(r *http.Request, user string) error
-	// Machines are the nodes that run tasks; nil: they are not known.
+	// MayManage returns why the caller may not manage the cluster.
+	MayManage func(r *http.Request) error
+	// TransferLeadership makes another node the leader.
+	TransferLeadership func(ctx context.Context) error
+	// Machines returns the nodes that run tasks, or nil if they are not known.
 	Machines func(ctx context.Context) []placement.Machine
 }
 
@@ -40,7 +43,7 @@ type API struct {
 	nodes  machines
 }
 
-// New returns the API of what run runs.
+// New returns the API of the scheduler that run runs.
 func New(run *Runner, info Info) *API {
 	a := &API{run: run, info: info, mux: http.NewServeMux(), events: newStream()}
 	a.handle("GET /ping", func(w http.ResponseWriter, _ *http.Request) error {
@@ -55,13 +58,14 @@ func New(run *Runner, info Info) *API {
 	a.handle("GET /v2/tasks", a.tasks)
 	a.handle("POST /v2/tasks/delete", a.killTasks)
 	a.handle("GET /v2/deployments", a.deployments)
-	a.handle("DELETE /v2/deployments/{id}", a.cancel)
+	a.handle("DELETE /v2/deployments/{id}", a.deleteDeployment)
 	a.handle("/v2/groups", a.groups)
 	a.handle("/v2/groups/{rest...}", a.groups)
 	a.handle("GET /v2/events", a.serveEvents)
 	a.handle("GET /v2/queue", a.queue)
 	a.handle("DELETE /v2/queue/{rest...}", a.undelay)
-	a.handle("GET /v2/info", a.tellInfo)
+	a.handle("GET /v2/info", a.serveInfo)
+	a.handle("DELETE /v2/leader", a.abdicate)
 	a.handle("GET /v2/leader", func(w http.ResponseWriter, _ *http.Request) error {
 		return write(w, http.StatusOK, map[string]string{"leader": a.info.Leader})
 	})
@@ -80,9 +84,16 @@ func New(run *Runner, info Info) *API {
 	return a
 }
 
-func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) { a.mux.ServeHTTP(w, r) }
+func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	scheme := "http://"
+	if a.info.TLSOnly {
+		scheme = "https://"
+	}
+	w.Header().Set("X-Marathon-Leader", scheme+a.info.Leader)
+	a.mux.ServeHTTP(w, r)
+}
 
-// refusal is an answer that is no success.
+// refusal is an error with its HTTP response.
 type refusal struct {
 	code int
 	body map[string]any
@@ -94,6 +105,11 @@ func refuse(code int, format string, args ...any) error {
 	return &refusal{code, map[string]any{"message": fmt.Sprintf(format, args...)}}
 }
 
+// invalid returns a validation error for one field.
+func invalid(path, format string, args ...any) app.Errors {
+	return app.Errors{{Path: path, Errors: []string{fmt.Sprintf(format, args...)}}}
+}
+
 func (a *API) handle(pattern string, h func(http.ResponseWriter, *http.Request) error) {
 	a.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 		if err := h(w, r); err != nil {
@@ -103,21 +119,21 @@ func (a *API) handle(pattern string, h func(http.ResponseWriter, *http.Request) 
 	})
 }
 
-// refusalOf chooses status and body for an error, in the words that clients look for.
+// refusalOf returns the response for an error, with the messages that Marathon's clients match.
 func refusalOf(err error) *refusal {
 	if no, ok := errors.AsType[*refusal](err); ok {
 		return no
 	}
 	body := map[string]any{"message": err.Error()}
 	code := http.StatusInternalServerError
-	fields, invalid := errors.AsType[app.Errors](err)
-	locked, held := errors.AsType[*services.LockedError](err)
+	fields, isInvalid := errors.AsType[app.Errors](err)
+	locked, isLocked := errors.AsType[*services.LockedError](err)
 	switch {
 	case errors.Is(err, app.ErrSyntax):
 		code, body["message"], body["details"] = http.StatusBadRequest, "Invalid JSON", err.Error()
-	case invalid:
+	case isInvalid:
 		code, body["message"], body["details"] = http.StatusUnprocessableEntity, "Object is not valid", fields
-	case held:
+	case isLocked:
 		ids := []map[string]string{}
 		for _, id := range locked.Deployments {
 			ids = append(ids, map[string]string{"id": id})
@@ -144,71 +160,15 @@ func write(w http.ResponseWriter, code int, v any) error {
 	return err
 }
 
-// patience is how long a change may take to be stored.
-const patience = 30 * time.Second
+// storeTimeout is how long a request waits for the scheduler and for its change to be stored.
+const storeTimeout = 30 * time.Second
 
-// do has f work with the scheduler.
+// do runs f on the scheduler's goroutine and waits until its changes are stored. After a timeout f may still run, so
+// it must not use the ResponseWriter.
 func (a *API) do(r *http.Request, f func(s *services.Scheduler, now time.Time) error) error {
-	ctx, cancel := context.WithTimeout(r.Context(), patience)
+	ctx, cancel := context.WithTimeout(r.Context(), storeTimeout)
 	defer cancel()
 	return a.run.Do(ctx, f)
-}
-
-// carryOut applies a change, if who asks may run and end such tasks.
-func (a *API) carryOut(r *http.Request, s *services.Scheduler, now time.Time, c services.Change, force bool) (*services.Deployment, error) {
-	for id, next := range c {
-		for _, d := range []*app.App{s.App(id), next} {
-			if err := a.may(r, d); err != nil {
-				return nil, err
-			}
-		}
-	}
-	d, err := s.Apply(now, c, force)
-	if err != nil {
-		return nil, err
-	}
-	if limit, err := strconv.ParseFloat(r.URL.Query().Get("undoAfterSeconds"), 64); err == nil && limit > 0 { // not Marathon's
-		s.UndoAfter(now, d, time.Duration(limit*float64(time.Second)))
-	}
-	for _, id := range d.Apps() {
-		a.posted(r, d.Previous[id], s.App(id))
-	}
-	return d, nil
-}
-
-func (a *API) may(r *http.Request, d *app.App) error {
-	if d == nil || a.info.May == nil {
-		return nil
-	}
-	if err := a.info.May(r, cmp.Or(d.User, "root")); err != nil {
-		return refuse(http.StatusForbidden, "%s: %v", d.ID, err)
-	}
-	return nil
-}
-
-const maxBody = 4 << 20
-
-func readBody(r *http.Request) ([]byte, error) {
-	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
-	if err == nil && len(body) > maxBody {
-		err = fmt.Errorf("more than %d bytes", maxBody)
-	}
-	if err != nil {
-		return nil, refuse(http.StatusBadRequest, "body: %v", err)
-	}
-	return body, nil
-}
-
-// flag reads a boolean of the query as clients write them: true, True, 1, or the name alone.
-func flag(r *http.Request, name string, unset bool) bool {
-	if !r.URL.Query().Has(name) {
-		return unset
-	}
-	switch strings.ToLower(r.URL.Query().Get(name)) {
-	case "", "true", "1", "yes":
-		return true
-	}
-	return false
 }
 
 func only(w http.ResponseWriter, methods ...string) error {

@@ -1,8 +1,6 @@
 package marathon
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -12,121 +10,143 @@ import (
 	"muster/node/frameworks/services"
 )
 
-// apps is /v2/apps.
+// apps serves /v2/apps.
 func (a *API) apps(w http.ResponseWriter, r *http.Request) error {
 	switch r.Method {
 	case http.MethodGet:
-		return a.list(w, r)
+		return a.listApps(w, r)
 	case http.MethodPost:
-		return a.create(w, r)
+		return a.createApp(w, r)
 	case http.MethodPut, http.MethodPatch:
-		return a.changeSeveral(w, r)
+		return a.updateApps(w, r)
+	case http.MethodDelete: // not in Marathon
+		return a.deleteApps(w, r, r.URL.Query()["id"])
 	}
-	return only(w, http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch)
+	return only(w, http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete)
 }
 
-// app is /v2/apps/{id} and what is below it.
+// app serves /v2/apps/{id} and its sub-resources.
 func (a *API) app(w http.ResponseWriter, r *http.Request) error {
-	rest := strings.Trim(r.PathValue("rest"), "/")
-	if rest == "" {
+	id := "/" + strings.Trim(r.PathValue("rest"), "/")
+	if id == "/" {
 		return a.apps(w, r)
 	}
-	parts := strings.Split(rest, "/")
-	for n, part := range parts {
-		id, below := "/"+strings.Join(parts[:n], "/"), parts[n+1:]
-		switch {
-		case n == 0:
-		case part == "restart" && len(below) == 0 && r.Method == http.MethodPost:
-			return a.restart(w, r, id)
-		case part == "tasks" && len(below) <= 1:
-			return a.appTasks(w, r, id, strings.Join(below, ""))
-		case part == "versions" && len(below) <= 1:
-			return a.versions(w, r, id, strings.Join(below, ""))
+	owner, resource, name := subResource(id, "tasks", "versions", "restart")
+	if name != "" { // earlier releases accepted IDs such as /x/tasks/worker
+		if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
+			if s.App(id) != nil || r.Method == http.MethodPut {
+				resource = ""
+			}
+			return nil
+		}); err != nil {
+			return err
 		}
 	}
-	id := "/" + rest
-	switch r.Method {
-	case http.MethodGet:
-		return a.show(w, r, id)
-	case http.MethodPut, http.MethodPatch:
-		return a.change(w, r, id)
-	case http.MethodDelete:
-		return a.apply(w, r, services.Change{id: nil}, flag(r, "force", true))
+	switch {
+	case resource == "tasks":
+		return a.appTasks(w, r, owner, name)
+	case resource == "versions":
+		return a.appVersions(w, r, owner, name)
+	case resource == "restart" && name == "" && r.Method == http.MethodPost:
+		return a.restartApp(w, r, owner)
+	case r.Method == http.MethodGet:
+		return a.showApp(w, r, id)
+	case r.Method == http.MethodPut || r.Method == http.MethodPatch:
+		return a.updateApp(w, r, id)
+	case r.Method == http.MethodDelete:
+		return a.deleteApps(w, r, []string{id})
 	}
 	return only(w, http.MethodGet, http.MethodPut, http.MethodPatch, http.MethodDelete)
 }
 
-// list is GET /v2/apps.
-func (a *API) list(w http.ResponseWriter, r *http.Request) error {
+// subResource splits a path of the form OWNER/RESOURCE or OWNER/RESOURCE/NAME. All results are empty if it is neither.
+func subResource(path string, resources ...string) (owner, resource, name string) {
+	at := strings.LastIndex(path, "/")
+	for _, resource := range resources {
+		if owner, ok := strings.CutSuffix(path, "/"+resource); ok && owner != "" {
+			return owner, resource, ""
+		}
+	}
+	for _, resource := range resources {
+		if owner, ok := strings.CutSuffix(path[:at], "/"+resource); ok && owner != "" {
+			return owner, resource, path[at+1:]
+		}
+	}
+	return "", "", ""
+}
+
+// listApps serves GET /v2/apps.
+func (a *API) listApps(w http.ResponseWriter, r *http.Request) error {
 	q := r.URL.Query()
 	selects, err := parseSelector(q.Get("label"))
 	if err != nil {
 		return refuse(http.StatusBadRequest, "label: %v", err)
 	}
-	wanted := func(d *app.App) bool {
-		return shown(r, d) && strings.Contains(d.ID, q.Get("id")) && strings.Contains(strings.ToLower(d.Cmd), strings.ToLower(q.Get("cmd"))) && selects(d.Labels)
-	}
+	visible, cmd := visibleAsApp(r), strings.ToLower(q.Get("cmd"))
 	var list []services.Status
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
-		list = s.Services(now, func(id string) bool { return wanted(s.App(id)) })
+		list = s.Services(now, func(id string) bool {
+			d := s.App(id)
+			return visible(d) && strings.Contains(id, q.Get("id")) && strings.Contains(strings.ToLower(d.Cmd), cmd) &&
+				selects(d.Labels)
+		})
 		return nil
 	}); err != nil {
 		return err
 	}
-	out := make([]App, 0, len(list))
-	for _, st := range list {
-		out = append(out, viewOf(st, embedsOf(r)))
-	}
-	return write(w, http.StatusOK, map[string]any{"apps": out})
+	return write(w, http.StatusOK, map[string]any{"apps": viewsOf(list, embedsOf(r))})
 }
 
-// status reads one service, or those below a group for {group}/*.
+// visibleAsApp returns a test for whether a definition appears under /v2/apps. Pods do with pods=true, which Marathon
+// does not have.
+func visibleAsApp(r *http.Request) func(*app.App) bool {
+	pods := flag(r, "pods", false)
+	return func(d *app.App) bool { return d != nil && (d.Pod == nil || pods) }
+}
+
+// status returns one app, or for an ID of the form GROUP/* all apps below the group.
 func (a *API) status(r *http.Request, id string) (list []services.Status, err error) {
-	group, several := strings.CutSuffix(id, "/*")
+	visible := visibleAsApp(r)
 	err = a.do(r, func(s *services.Scheduler, now time.Time) error {
-		list = s.Services(now, func(other string) bool {
-			return shown(r, s.App(other)) && (other == id || several && strings.HasPrefix(other, group+"/"))
-		})
-		if len(list) == 0 && !several {
+		ids := []string{id}
+		if group, ok := strings.CutSuffix(id, "/*"); ok {
+			ids, _ = s.Members(app.Path(group, "/"))
+		} else if !visible(s.App(id)) {
 			return unknown(id)
+		}
+		for _, id := range ids {
+			if st, _, _ := s.Service(now, id); visible(st.App) {
+				list = append(list, st)
+			}
 		}
 		return nil
 	})
 	return list, err
 }
 
-// shown: a service is there for who asks for apps. Pods are if the query says pods=true, as Marathon's does not.
-func shown(r *http.Request, d *app.App) bool {
-	return d != nil && (d.Pod == nil || flag(r, "pods", false))
-}
-
 func unknown(id string) error {
 	return refuse(http.StatusNotFound, "App '%s' does not exist", id)
 }
 
-func (a *API) show(w http.ResponseWriter, r *http.Request, id string) error {
+func (a *API) showApp(w http.ResponseWriter, r *http.Request, id string) error {
 	list, err := a.status(r, id)
 	if err != nil {
 		return err
 	}
-	all := embeds{tasks: true, failure: true, readiness: true}
-	if !strings.HasSuffix(id, "/*") {
-		return write(w, http.StatusOK, map[string]any{"app": viewOf(list[0], all)})
+	views := viewsOf(list, embeds{tasks: true, failure: true, readiness: true, stats: embedsOf(r).stats})
+	if strings.HasSuffix(id, "/*") {
+		return write(w, http.StatusOK, map[string]any{"*": views})
 	}
-	out := []App{}
-	for _, st := range list {
-		out = append(out, viewOf(st, all))
-	}
-	return write(w, http.StatusOK, map[string]any{"*": out})
+	return write(w, http.StatusOK, map[string]any{"app": views[0]})
 }
 
-// create is POST /v2/apps.
-func (a *API) create(w http.ResponseWriter, r *http.Request) error {
-	body, err := readBody(r)
+// createApp serves POST /v2/apps.
+func (a *API) createApp(w http.ResponseWriter, r *http.Request) error {
+	raw, err := readDefinition(w, r)
 	if err != nil {
 		return err
 	}
-	f, err := app.Parse(body)
+	f, err := app.FieldsOf(raw)
 	if err != nil {
 		return err
 	}
@@ -134,223 +154,181 @@ func (a *API) create(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	var view App
-	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
+	return a.submit(w, r, func(s *services.Scheduler, _ time.Time) (services.Update, error) {
 		if s.App(next.ID) != nil {
-			return refuse(http.StatusConflict, "An app with id [%s] already exists.", next.ID)
+			return services.Update{}, refuse(http.StatusConflict, "An app with id [%s] already exists.", next.ID)
 		}
-		d, err := a.carryOut(r, s, now, services.Change{next.ID: next}, flag(r, "force", false))
-		if err != nil {
-			return err
-		}
-		w.Header().Set("Marathon-Deployment-Id", d.ID)
-		view = viewOf(services.Status{App: s.App(next.ID), Deployment: d.ID}, embeds{tasks: true})
-		return nil
-	}); err != nil {
-		return err
-	}
-	w.Header().Set("Location", "/v2/apps"+next.ID)
-	return write(w, http.StatusCreated, view)
-}
-
-// change is PUT or PATCH of one app.
-func (a *API) change(w http.ResponseWriter, r *http.Request, id string) error {
-	body, err := readBody(r)
-	if err != nil {
-		return err
-	}
-	merge := r.Method == http.MethodPatch || flag(r, "partialUpdate", true)
-	created := false
-	var d *services.Deployment
-	err = a.do(r, func(s *services.Scheduler, now time.Time) error {
-		created = s.App(id) == nil
-		if created && r.Method == http.MethodPatch {
-			return unknown(id)
-		}
-		if !created && !shown(r, s.App(id)) {
-			return refuse(http.StatusConflict, "'%s' is a pod: use /v2/pods", id)
-		}
-		next, err := definition(s, id, body, merge)
-		if err != nil {
-			return err
-		}
-		d, err = a.carryOut(r, s, now, services.Change{id: next}, flag(r, "force", false))
-		return err
+		return updateOf(next.ID, next), nil
+	}, func(done accepted) error {
+		w.Header().Set("Location", "/v2/apps"+next.ID)
+		st := services.Status{App: done.after[next.ID], Deployment: done.deployment.ID}
+		return write(w, http.StatusCreated, viewOf(st, embeds{tasks: true}))
 	})
+}
+
+// updateApp serves PUT and PATCH of one app.
+func (a *API) updateApp(w http.ResponseWriter, r *http.Request, id string) error {
+	raw, err := readDefinition(w, r)
 	if err != nil {
 		return err
 	}
-	if created {
+	return a.submit(w, r, func(s *services.Scheduler, _ time.Time) (services.Update, error) {
+		old := s.App(id)
+		if old == nil && r.Method == http.MethodPatch {
+			return services.Update{}, unknown(id)
+		}
+		if old != nil && !visibleAsApp(r)(old) {
+			return services.Update{}, refuse(http.StatusConflict, "'%s' is a pod: use /v2/pods", id)
+		}
+		next, err := definition(s, id, raw, merges(r))
+		return updateOf(id, next), err
+	}, func(done accepted) error {
+		if done.before[id] != nil {
+			return writeDeployment(w, http.StatusOK, done.deployment)
+		}
 		w.Header().Set("Location", "/v2/apps"+id)
-		return deployed(w, http.StatusCreated, d)
-	}
-	return deployed(w, http.StatusOK, d)
+		return writeDeployment(w, http.StatusCreated, done.deployment)
+	})
 }
 
-// definition is what a body makes of an app: it may name an earlier version, or only some fields.
-func definition(s *services.Scheduler, id string, body []byte, merge bool) (*app.App, error) {
-	var raw map[string]any
-	if err := json.Unmarshal(body, &raw); err != nil {
-		return nil, fmt.Errorf("%w: %w", app.ErrSyntax, err)
-	}
-	if version, ok := raw["version"].(string); ok && len(raw) == 1 {
-		return earlier(s, id, version)
-	}
-	if old := s.App(id); app.IsPod(raw) || old != nil && old.Pod != nil {
+// merges reports whether a request holds only the fields to change, instead of complete definitions.
+func merges(r *http.Request) bool {
+	return r.Method == http.MethodPatch || flag(r, "partialUpdate", true)
+}
+
+// definition returns the service that raw defines: an earlier version, a complete definition, or with merge the
+// current definition with some fields replaced.
+func definition(s *services.Scheduler, id string, raw map[string]any, merge bool) (*app.App, error) {
+	old := s.App(id)
+	version, rollsBack := raw["version"].(string)
+	rollsBack = rollsBack && hasOnly(raw, "id", "version")
+	if !rollsBack && (app.IsPod(raw) || old != nil && old.Pod != nil) {
 		return podDefinition(old, id, raw)
+	}
+	if other, ok := raw["id"].(string); ok && app.Path(other, "/") != id && app.Path(other, services.Parent(id)+"/") != id {
+		return nil, invalid("/id", "%.300q does not match the ID in the URL, %s", other, id)
+	}
+	if rollsBack {
+		return earlier(s, id, version)
 	}
 	f, err := app.FieldsOf(raw)
 	if err != nil {
 		return nil, err
 	}
-	if other, ok := f["id"].(string); ok && app.Path(other, id[:strings.LastIndex(id, "/")+1]) != id {
-		return nil, app.Errors{{Path: "/id", Errors: []string{fmt.Sprintf("%s is not %s", other, id)}}}
-	}
 	f["id"] = id
-	if old := s.App(id); old != nil && merge {
+	if old != nil && merge {
 		return f.Merge(old)
 	}
 	return f.New()
 }
 
-// earlier is a definition that an app had.
+// earlier returns a definition that a service had.
 func earlier(s *services.Scheduler, id, version string) (*app.App, error) {
 	for _, old := range s.Versions(id) {
-		if sameTime(old.Version, version) {
+		if old.Version == canonicalVersion(version) {
 			return old, nil
 		}
 	}
 	if s.App(id) == nil {
 		return nil, unknown(id)
 	}
-	return nil, refuse(http.StatusNotFound, "App '%s' has no version %s", id, version)
+	return nil, refuse(http.StatusNotFound, "App '%s' does not exist in version %s", id, version)
 }
 
-func sameTime(a, b string) bool {
-	x, errA := time.Parse(time.RFC3339Nano, a)
-	y, errB := time.Parse(time.RFC3339Nano, b)
-	return a == b || errA == nil && errB == nil && x.Equal(y)
+// canonicalVersion returns a timestamp as versions are written. Clients may use another zone or precision.
+func canonicalVersion(version string) string {
+	if t, err := time.Parse(time.RFC3339Nano, version); err == nil {
+		return app.Timestamp(t)
+	}
+	return version
 }
 
-// changeSeveral is PUT or PATCH /v2/apps: an array, changed by one deployment. Unlike Marathon's it may hold pods and groups.
-func (a *API) changeSeveral(w http.ResponseWriter, r *http.Request) error {
-	body, err := readBody(r)
+// updateApps serves PUT and PATCH /v2/apps: an array that one deployment changes. Unlike Marathon's, it may hold pods
+// and groups.
+func (a *API) updateApps(w http.ResponseWriter, r *http.Request) error {
+	list, err := readDefinitions(w, r)
 	if err != nil {
 		return err
 	}
-	var list []json.RawMessage
-	if err := json.Unmarshal(body, &list); err != nil {
-		return fmt.Errorf("%w: %w", app.ErrSyntax, err)
-	}
-	var d *services.Deployment
-	var steps []Step
-	dry := flag(r, "dryRun", false)
-	err = a.do(r, func(s *services.Scheduler, now time.Time) error {
-		g := groupChange{s: s, now: now, apps: services.Change{}, groups: map[string]services.Group{}}
-		c := g.apps
-		for _, one := range list {
-			var raw map[string]any
-			if err := json.Unmarshal(one, &raw); err != nil {
-				return fmt.Errorf("%w: %w", app.ErrSyntax, err)
-			}
+	merge := merges(r)
+	return a.deploy(w, r, func(s *services.Scheduler, _ time.Time) (services.Update, error) {
+		b := newUpdateBuilder(s)
+		for n, raw := range list {
 			name, _ := raw["id"].(string)
-			if name == "" {
-				return app.Errors{{Path: "/id", Errors: []string{"must not be empty"}}}
-			}
 			id := app.Path(name, "/")
-			if isGroup(raw) {
-				if err := g.read(id, raw); err != nil {
-					return err
+			switch {
+			case name == "":
+				b.fail("/id", "must not be empty")
+			case isGroup(raw):
+				b.addGroup("", id, raw)
+			case s.App(id) == nil && r.Method == http.MethodPatch:
+				return services.Update{}, unknown(id)
+			default:
+				next, err := definition(s, id, raw, merge)
+				if err != nil {
+					return services.Update{}, err
 				}
-				continue
+				b.setService(fmt.Sprintf("/(%d)", n), id, next)
 			}
-			if s.App(id) == nil && r.Method == http.MethodPatch {
-				return unknown(id)
-			}
-			next, err := definition(s, id, one, r.Method == http.MethodPatch || flag(r, "partialUpdate", true))
-			if err != nil {
-				return err
-			}
-			c[id] = next
 		}
-		if dry {
-			steps, err = g.plan()
-			return err
-		}
-		d, err = a.carryOutGroups(r, s, now, g)
-		return err
+		return b.update()
 	})
-	if err != nil {
-		return err
-	}
-	if dry {
-		return write(w, http.StatusOK, map[string]any{"steps": steps})
-	}
-	return deployed(w, http.StatusOK, d)
 }
 
-// apply carries out a change that needs no definition.
-func (a *API) apply(w http.ResponseWriter, r *http.Request, c services.Change, force bool) error {
-	var d *services.Deployment
-	err := a.do(r, func(s *services.Scheduler, now time.Time) (err error) {
-		for id := range c {
-			if !shown(r, s.App(id)) {
-				return unknown(id)
+// deleteApps deletes services in one deployment. As in Marathon, it is forced unless the request says otherwise.
+func (a *API) deleteApps(w http.ResponseWriter, r *http.Request, ids []string) error {
+	if len(ids) == 0 {
+		return refuse(http.StatusBadRequest, "name the apps to delete, as in ?id=/a&id=/b")
+	}
+	visible := visibleAsApp(r)
+	return a.deploy(w, r, func(s *services.Scheduler, _ time.Time) (services.Update, error) {
+		u := services.Update{Services: services.Change{}, Force: flag(r, "force", true)}
+		for _, id := range ids {
+			if id = app.Path(id, "/"); !visible(s.App(id)) {
+				return u, unknown(id)
 			}
+			u.Services[id] = nil
 		}
-		d, err = a.carryOut(r, s, now, c, force)
-		return err
+		return u, nil
 	})
-	if err != nil {
-		return err
-	}
-	return deployed(w, http.StatusOK, d)
 }
 
-func (a *API) restart(w http.ResponseWriter, r *http.Request, id string) error {
-	var d *services.Deployment
-	err := a.do(r, func(s *services.Scheduler, now time.Time) (err error) {
-		old := s.App(id)
-		if !shown(r, old) {
-			return unknown(id)
+func (a *API) restartApp(w http.ResponseWriter, r *http.Request, id string) error {
+	return a.deploy(w, r, func(s *services.Scheduler, _ time.Time) (services.Update, error) {
+		if !visibleAsApp(r)(s.App(id)) {
+			return services.Update{}, unknown(id)
 		}
-		d, err = a.carryOut(r, s, now, services.Change{id: services.Restarted(old)}, flag(r, "force", false))
-		return err
+		return updateOf(id, services.Restarted(s.App(id))), nil
 	})
-	if err != nil {
-		return err
-	}
-	return deployed(w, http.StatusOK, d)
 }
 
-// versions are the definitions that an app had, or one of them.
-func (a *API) versions(w http.ResponseWriter, r *http.Request, id, version string) error {
+// appVersions serves the list of an app's versions, or one of them.
+func (a *API) appVersions(w http.ResponseWriter, r *http.Request, id, version string) error {
 	if r.Method != http.MethodGet {
 		return only(w, http.MethodGet)
 	}
-	var list []*app.App
-	err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
-		if list = s.Versions(id); !shown(r, s.App(id)) {
+	var response any
+	if err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
+		switch {
+		case !visibleAsApp(r)(s.App(id)):
 			return unknown(id)
+		case version == "":
+			response = map[string]any{"versions": versionsOf(s, id)}
+		default:
+			response, err = earlier(s, id, version)
 		}
-		if version == "" {
-			return nil
-		}
-		one, err := earlier(s, id, version)
-		list = []*app.App{one}
 		return err
-	})
-	if err != nil {
+	}); err != nil {
 		return err
 	}
-	if version != "" {
-		return write(w, http.StatusOK, list[0])
-	}
-	var stamps []string
-	for _, old := range list {
-		stamps = append(stamps, old.Version)
-	}
-	return write(w, http.StatusOK, map[string]any{"versions": stamps})
+	return write(w, http.StatusOK, response)
 }
 
-var errSelector = errors.New("expecting a, a==b, a!=b, a in (x,y) or a notin (x,y), with commas between")
+// versionsOf returns the versions of a service, newest first.
+func versionsOf(s *services.Scheduler, id string) []string {
+	out := []string{}
+	for _, old := range s.Versions(id) {
+		out = append(out, old.Version)
+	}
+	return out
+}

@@ -2,20 +2,99 @@ package marathon
 
 import (
 	"net/http"
+	"strings"
 	"time"
 
 	"muster/node/frameworks/services"
 )
 
-// deployments is GET /v2/deployments.
+// Deployment is a running deployment.
+type Deployment struct {
+	ID             string          `json:"id"`
+	Version        string          `json:"version"`
+	AffectedApps   []string        `json:"affectedApps"`
+	AffectedPods   []string        `json:"affectedPods"`
+	Steps          []Step          `json:"steps"`
+	CurrentActions []CurrentAction `json:"currentActions"`
+	CurrentStep    int             `json:"currentStep"` // from 1
+	TotalSteps     int             `json:"totalSteps"`
+	UndoError      string          `json:"undoError,omitempty"` // why undoAfterSeconds had no effect; not in Marathon
+}
+
+// Step is a set of actions that run concurrently.
+type Step struct {
+	Actions []Action `json:"actions"`
+}
+
+// Action changes one app or pod.
+type Action struct {
+	Action string `json:"action"`
+	App    string `json:"app,omitempty"`
+	Pod    string `json:"pod,omitempty"`
+}
+
+// CurrentAction is an action of a deployment's current step.
+type CurrentAction struct {
+	Action
+	Readiness []Ready `json:"readinessCheckResults"`
+}
+
+func actionOf(a services.Action) Action {
+	if a.Pod {
+		return Action{Action: strings.TrimSuffix(a.Action, "Application") + "Pod", Pod: a.App}
+	}
+	return Action{Action: a.Action, App: a.App}
+}
+
+func stepsOf(list []services.Step) []Step {
+	out := []Step{}
+	for _, st := range list {
+		step := Step{[]Action{}}
+		for _, a := range st.Actions {
+			step.Actions = append(step.Actions, actionOf(a))
+		}
+		out = append(out, step)
+	}
+	return out
+}
+
+func currentActionsOf(steps []services.Step, current int) []CurrentAction {
+	out := []CurrentAction{}
+	if current < len(steps) {
+		for _, a := range steps[current].Actions {
+			out = append(out, CurrentAction{actionOf(a), []Ready{}})
+		}
+	}
+	return out
+}
+
+func deploymentOf(d services.Deployment) Deployment {
+	v := Deployment{
+		ID: d.ID, Version: d.Version, AffectedApps: []string{}, AffectedPods: []string{},
+		Steps: stepsOf(d.Steps), CurrentActions: currentActionsOf(d.Steps, d.Current),
+		CurrentStep: min(d.Current+1, len(d.Steps)), TotalSteps: len(d.Steps), UndoError: d.UndoError,
+	}
+	pods := d.Pods()
+	for _, id := range d.Apps() {
+		if pods[id] {
+			v.AffectedPods = append(v.AffectedPods, id)
+		} else {
+			v.AffectedApps = append(v.AffectedApps, id)
+		}
+	}
+	return v
+}
+
+// deployments serves GET /v2/deployments.
 func (a *API) deployments(w http.ResponseWriter, r *http.Request) error {
 	out := []Deployment{}
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
 		for _, d := range s.Deployments() {
 			v := deploymentOf(d)
 			for n, action := range v.CurrentActions {
-				if app := s.App(action.App); app != nil && len(app.ReadinessChecks) > 0 {
-					v.CurrentActions[n].Readiness = readinessOf(s.Services(now, func(id string) bool { return id == action.App })[0])
+				if def := s.App(action.App); def != nil && len(def.ReadinessChecks) > 0 {
+					st, _, _ := s.Service(now, action.App)
+					v.CurrentActions[n].Readiness = readinessOf(st)
 				}
 			}
 			out = append(out, v)
@@ -27,25 +106,27 @@ func (a *API) deployments(w http.ResponseWriter, r *http.Request) error {
 	return write(w, http.StatusOK, out)
 }
 
-// cancel is DELETE /v2/deployments/{id}: it goes back to what was, or stops where it is with force.
-func (a *API) cancel(w http.ResponseWriter, r *http.Request) error {
-	id, force := r.PathValue("id"), flag(r, "force", false)
-	var d *services.Deployment
-	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
-		c, err := s.Cancel(id, !force)
-		if err != nil {
-			return refuse(http.StatusNotFound, "DeploymentPlan %s does not exist", id)
-		}
-		if !force {
-			d, err = a.carryOut(r, s, now, c, true)
-		}
+// deleteDeployment serves DELETE /v2/deployments/{id}. It rolls the deployment back, or with force only cancels it.
+func (a *API) deleteDeployment(w http.ResponseWriter, r *http.Request) error {
+	id := r.PathValue("id")
+	if !flag(r, "force", false) {
+		return a.deploy(w, r, func(s *services.Scheduler, _ time.Time) (services.Update, error) { return s.Undo(id) })
+	}
+	if err := rejectDryRun(r); err != nil {
 		return err
+	}
+	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
+		u, err := s.Undo(id) // a cancellation reverts a part of this
+		if err != nil {
+			return err
+		}
+		if err := a.authorizeUpdate(r, s, u); err != nil {
+			return err
+		}
+		return s.Cancel(now, id)
 	}); err != nil {
 		return err
 	}
-	if force {
-		w.WriteHeader(http.StatusAccepted)
-		return nil
-	}
-	return deployed(w, http.StatusOK, d)
+	w.WriteHeader(http.StatusAccepted)
+	return nil
 }

@@ -3,7 +3,8 @@ package marathon
 import (
 	"encoding/json"
 	"fmt"
-	"io"
+	"maps"
+	"net"
 	"net/http"
 	"slices"
 	"strconv"
@@ -16,36 +17,41 @@ import (
 )
 
 const (
-	keptEvents = 4096             // at least
-	beatEvery  = 10 * time.Second // a blank line, so that silence means loss
-	eventWrite = 30 * time.Second // for a reader to take what there is
+	keptEvents        = 4096             // at least this many events can be replayed
+	heartbeatInterval = 10 * time.Second // an empty line lets clients detect a lost connection
+	writeTimeout      = 30 * time.Second // for one event
 )
 
-// stream holds the last events for all readers. An event's ID is its time, which no other has: a reader
-// that comes from another leader goes on by it, too.
+// stream holds the latest events for all clients. An event's ID is its time in nanoseconds, made unique, so a client
+// can also resume at a new leader.
 type stream struct {
 	mu      sync.Mutex
 	events  []event
-	dropped int64         // the ID of the last one that is not held any more
+	dropped int64         // the ID of the newest event that was evicted
 	changed chan struct{} // closed at the next event
 }
 
 type event struct {
 	id   int64
 	kind string
-	data []byte
+	data func() ([]byte, error) // encodes the event when the first client needs it
 }
 
 func newStream() *stream { return &stream{changed: make(chan struct{})} }
 
-// add holds an event, with its type and time among the fields.
+// add appends an event. The fields must not be modified afterwards.
 func (s *stream) add(kind string, fields map[string]any) {
+	s.addLazily(kind, func() map[string]any { return fields })
+}
+
+// addLazily appends an event whose fields are only computed if a client wants it.
+func (s *stream) addLazily(kind string, compute func() map[string]any) {
 	now := time.Now()
-	fields["eventType"], fields["timestamp"] = kind, app.Timestamp(now)
-	data, err := json.Marshal(fields)
-	if err != nil {
-		return // of this package's own types
-	}
+	data := sync.OnceValues(func() ([]byte, error) {
+		fields := compute()
+		fields["eventType"], fields["timestamp"] = kind, app.Timestamp(now)
+		return json.Marshal(fields)
+	})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	id := now.UnixNano()
@@ -53,7 +59,7 @@ func (s *stream) add(kind string, fields map[string]any) {
 		id = max(id, s.events[n-1].id+1)
 	}
 	s.events = append(s.events, event{id, kind, data})
-	if extra := len(s.events) - keptEvents; extra >= keptEvents/4 { // rarely: each time all others move
+	if extra := len(s.events) - keptEvents; extra >= keptEvents/4 { // in batches, because eviction moves all other events
 		s.dropped = s.events[extra-1].id
 		s.events = slices.Delete(s.events, 0, extra)
 	}
@@ -61,8 +67,8 @@ func (s *stream) add(kind string, fields map[string]any) {
 	s.changed = make(chan struct{})
 }
 
-// after returns the events after one, and what is closed when there are more. ok is false if some of them are
-// not held any more.
+// after returns the events after an ID, and a channel that is closed when there are more. ok is false if some of
+// those events were evicted.
 func (s *stream) after(id int64) (list []event, more <-chan struct{}, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -70,7 +76,17 @@ func (s *stream) after(id int64) (list []event, more <-chan struct{}, ok bool) {
 	return slices.Clone(s.events[at:]), s.changed, id >= s.dropped
 }
 
-// Publish tells the readers of /v2/events what the scheduler did.
+// newest returns the ID of the latest event, or 0 if there is none.
+func (s *stream) newest() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.events) == 0 {
+		return 0
+	}
+	return s.events[len(s.events)-1].id
+}
+
+// Publish sends the scheduler's events to the clients of /v2/events.
 func (a *API) Publish(list []services.Event) {
 	for _, e := range list {
 		switch {
@@ -78,6 +94,12 @@ func (a *API) Publish(list []services.Event) {
 			a.publishDeployment(e)
 		case e.Instance != nil:
 			a.publishInstance(e)
+		case e.Type == "add_health_check_event":
+			for _, h := range e.App.HealthChecks {
+				a.events.add(e.Type, map[string]any{"appId": e.Service, "version": e.App.Version, "healthCheck": h})
+			}
+		default:
+			a.events.add(e.Type, map[string]any{"appId": e.Service})
 		}
 	}
 }
@@ -109,7 +131,7 @@ func (a *API) publishInstance(e services.Event) {
 	})
 }
 
-// condition is a task's state in Marathon's words.
+// condition returns Marathon's name for a task state.
 func condition(state string) string {
 	state = strings.ToLower(strings.TrimPrefix(state, "TASK_"))
 	if state == "gone_by_operator" {
@@ -119,22 +141,63 @@ func condition(state string) string {
 }
 
 func (a *API) publishDeployment(e services.Event) {
-	d := deploymentOf(*e.Deployment)
-	plan := map[string]any{"id": d.ID, "version": d.Version, "steps": d.Steps, "original": map[string]any{"id": "/"}, "target": map[string]any{"id": "/"}}
-	fields := map[string]any{"id": d.ID, "plan": plan, "currentStep": map[string]any{"actions": d.CurrentActions}}
-	if e.Message != "" {
-		fields["reason"] = e.Message
+	d := e.Deployment
+	if e.Type == "group_change_success" {
+		a.events.add(e.Type, map[string]any{"groupId": commonGroup(d.Previous, d.PreviousGroups), "version": d.Version})
+		return
 	}
-	a.events.add(e.Type, fields)
-	if e.Type == "deployment_info" {
-		a.events.add("group_change_success", map[string]any{"groupId": "/", "version": d.Version})
-	}
+	// Every step has events that hold the whole plan, so they are costly for a deployment of many steps.
+	id, version, steps, current, reason := d.ID, d.Version, d.Steps, d.Current, e.Message
+	a.events.addLazily(e.Type, func() map[string]any {
+		root := map[string]any{"id": "/"}
+		fields := map[string]any{
+			"id":          id,
+			"plan":        map[string]any{"id": id, "version": version, "steps": stepsOf(steps), "original": root, "target": root},
+			"currentStep": map[string]any{"actions": currentActionsOf(steps, current)},
+		}
+		if reason != "" {
+			fields["reason"] = reason
+		}
+		return fields
+	})
 }
 
-// posted tells of a change of an app or pod by the API.
-func (a *API) posted(r *http.Request, before, next *app.App) {
-	host, _, _ := strings.Cut(r.RemoteAddr, ":")
-	fields := map[string]any{"clientIp": host, "uri": r.URL.Path}
+// publishRejection reports an update that the scheduler rejected.
+func (a *API) publishRejection(u services.Update, now time.Time, err error) {
+	a.events.add("group_change_failed", map[string]any{
+		"groupId": commonGroup(u.Services, u.Groups), "version": app.Timestamp(now), "reason": err.Error(),
+	})
+}
+
+// commonGroup returns the deepest group that contains all changed services, or if there are none, all changed groups.
+func commonGroup(c services.Change, groups services.GroupChange) string {
+	ids := slices.Collect(maps.Keys(c))
+	if len(ids) == 0 {
+		ids = slices.Collect(maps.Keys(groups))
+	}
+	if len(ids) == 0 {
+		return "/"
+	}
+	group := services.Parent(ids[0])
+	for _, id := range ids {
+		for !services.Within(services.Parent(id), group) {
+			group = services.Parent(group)
+		}
+	}
+	return group
+}
+
+// clientIP returns the address of a request's sender, without the port.
+func clientIP(r *http.Request) string {
+	if host, _, err := net.SplitHostPort(r.RemoteAddr); err == nil {
+		return host
+	}
+	return r.RemoteAddr
+}
+
+// publishPost reports that a request changed an app or pod.
+func (a *API) publishPost(r *http.Request, before, next *app.App) {
+	fields := map[string]any{"clientIp": clientIP(r), "uri": r.URL.Path}
 	switch {
 	case next == nil && before != nil && before.Pod != nil:
 		a.events.add("pod_deleted_event", fields)
@@ -149,50 +212,59 @@ func (a *API) posted(r *http.Request, before, next *app.App) {
 	}
 }
 
-// serveEvents is GET /v2/events.
+// serveEvents serves GET /v2/events.
 func (a *API) serveEvents(w http.ResponseWriter, r *http.Request) error {
 	if !strings.Contains(r.Header.Get("Accept"), "text/event-stream") {
 		return refuse(http.StatusMethodNotAllowed, "Accept: text/event-stream is missing")
 	}
-	kinds := r.URL.Query()["event_type"]
 	last, err := strconv.ParseInt(r.Header.Get("Last-Event-ID"), 10, 64)
 	if err != nil {
-		last = time.Now().UnixNano()
+		last = a.events.newest()
 	}
-	rc := http.NewResponseController(w)
-	_ = rc.SetReadDeadline(time.Time{}) // a writer without deadlines has none that could end it
+	a.events.add("event_stream_attached", map[string]any{"remoteAddress": clientIP(r)})
+	defer a.events.add("event_stream_detached", map[string]any{"remoteAddress": clientIP(r)})
+	_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // fails only if there are no deadlines
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-cache")
 	w.WriteHeader(http.StatusOK)
-	beat := time.NewTicker(beatEvery)
-	defer beat.Stop()
-	text := "\r\n"
-	for first := true; ; first = false {
-		list, more, ok := a.events.after(last)
-		if !ok && !first {
-			return nil // it is too slow, and is to come again
+	a.streamEvents(w, r, last)
+	return nil
+}
+
+// streamEvents sends the events after last. It returns when the client has gone or fallen too far behind, or when
+// this node is no longer the leader. The client then reconnects.
+func (a *API) streamEvents(w http.ResponseWriter, r *http.Request, last int64) {
+	rc, kinds := http.NewResponseController(w), r.URL.Query()["event_type"]
+	send := func(format string, args ...any) bool {
+		_ = rc.SetWriteDeadline(time.Now().Add(writeTimeout)) // fails only if there are no deadlines
+		_, err := fmt.Fprintf(w, format, args...)
+		return err == nil
+	}
+	heartbeat := time.NewTicker(heartbeatInterval)
+	defer heartbeat.Stop()
+	for first := send("\r\n"); ; first = false {
+		list, more, complete := a.events.after(last)
+		if !complete && !first {
+			return
 		}
 		for _, e := range list {
-			last = e.id
-			if len(kinds) == 0 || slices.Contains(kinds, e.kind) {
-				text += fmt.Sprintf("id: %d\r\nevent: %s\r\ndata: %s\r\n\r\n", e.id, e.kind, e.data)
+			if last = e.id; len(kinds) > 0 && !slices.Contains(kinds, e.kind) {
+				continue
+			}
+			if data, err := e.data(); err != nil || !send("id: %d\r\nevent: %s\r\ndata: %s\r\n\r\n", e.id, e.kind, data) {
+				return
 			}
 		}
-		if text != "" {
-			_ = rc.SetWriteDeadline(time.Now().Add(eventWrite)) // as above
-			if _, err := io.WriteString(w, text); err != nil || rc.Flush() != nil {
-				return nil // the client has gone
-			}
+		if rc.Flush() != nil {
+			return
 		}
-		text = ""
 		select {
 		case <-r.Context().Done():
-			return nil
+			return
 		case <-more:
-		case <-beat.C:
-			text = "\r\n"
-			if !a.run.Leading() {
-				return nil
+		case <-heartbeat.C:
+			if !a.run.Leading() || !send("\r\n") {
+				return
 			}
 		}
 	}

@@ -1,9 +1,6 @@
 package marathon
 
 import (
-	"encoding/json"
-	"fmt"
-	"math"
 	"net/http"
 	"strings"
 	"time"
@@ -12,7 +9,7 @@ import (
 	"muster/node/frameworks/services"
 )
 
-// pods is /v2/pods and what is below it: {id}::status, {id}::versions and {id}::instances are of a pod.
+// pods serves /v2/pods and its sub-resources {id}::status, {id}::versions and {id}::instances.
 func (a *API) pods(w http.ResponseWriter, r *http.Request) error {
 	id, part, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/v2/pods"), "::")
 	id = app.Path(strings.Trim(id, "/"), "/")
@@ -44,10 +41,15 @@ func (a *API) pods(w http.ResponseWriter, r *http.Request) error {
 // podsOf reads one pod, or all for "/".
 func (a *API) podsOf(r *http.Request, id string) (list []services.Status, err error) {
 	err = a.do(r, func(s *services.Scheduler, now time.Time) error {
-		list = s.Services(now, func(other string) bool { return s.App(other).Pod != nil && (id == "/" || other == id) })
-		if len(list) == 0 && id != "/" {
+		if id == "/" {
+			list = s.Services(now, func(id string) bool { return isPod(s.App(id)) })
+			return nil
+		}
+		st, _, _ := s.Service(now, id)
+		if !isPod(st.App) {
 			return unknownPod(id)
 		}
+		list = append(list, st)
 		return nil
 	})
 	return list, err
@@ -72,15 +74,11 @@ func (a *API) listPods(w http.ResponseWriter, r *http.Request, id string) error 
 	return write(w, http.StatusOK, out)
 }
 
-// podDefinition is what a body makes of a pod: a whole definition, or one field that `muster service scale` sends.
+// podDefinition returns the pod that raw defines: a complete definition, or only the number of instances, as
+// `muster service scale` sends it.
 func podDefinition(old *app.App, id string, raw map[string]any) (*app.App, error) {
 	if n, ok := raw["instances"].(float64); ok && old != nil && len(raw) == 1 {
-		if n < 0 || n > math.MaxInt32 || n != math.Trunc(n) {
-			return nil, app.Errors{{Path: "/instances", Errors: []string{fmt.Sprintf("got %v, expected a whole number from 0 on", n)}}}
-		}
-		next := *old
-		next.Instances = int(n)
-		return &next, nil
+		return old.Scaled(n)
 	}
 	if !app.IsPod(raw) {
 		return nil, refuse(http.StatusConflict, "'%s' is a pod: its definition has containers", id)
@@ -92,13 +90,13 @@ func podDefinition(old *app.App, id string, raw map[string]any) (*app.App, error
 	return app.PodOf(raw)
 }
 
-// changePod is POST /v2/pods, and PUT of one.
+// changePod serves POST /v2/pods and PUT of one pod.
 func (a *API) changePod(w http.ResponseWriter, r *http.Request, id string) error {
-	body, err := readBody(r)
+	raw, err := readDefinition(w, r)
 	if err != nil {
 		return err
 	}
-	next, err := app.ParsePod(body)
+	next, err := app.PodOf(raw)
 	if err != nil {
 		return err
 	}
@@ -108,79 +106,72 @@ func (a *API) changePod(w http.ResponseWriter, r *http.Request, id string) error
 	} else if next.ID != id {
 		return refuse(http.StatusBadRequest, "the id %s is not %s", next.ID, id)
 	}
-	var d *services.Deployment
-	if err := a.do(r, func(s *services.Scheduler, now time.Time) (err error) {
+	return a.submit(w, r, func(s *services.Scheduler, _ time.Time) (services.Update, error) {
 		if old := s.App(id); old != nil && (r.Method == http.MethodPost || old.Pod == nil) {
-			return refuse(http.StatusConflict, "A pod or app with id [%s] already exists.", id)
+			return services.Update{}, refuse(http.StatusConflict, "A pod or app with id [%s] already exists.", id)
 		}
-		d, err = a.carryOut(r, s, now, services.Change{id: next}, flag(r, "force", false))
-		next = s.App(id)
-		return err
-	}); err != nil {
-		return err
-	}
-	w.Header().Set("Marathon-Deployment-Id", d.ID)
-	w.Header().Set("Location", "/v2/pods"+id)
-	return write(w, code, next.PodForm())
+		return updateOf(id, next), nil
+	}, func(done accepted) error {
+		w.Header().Set("Location", "/v2/pods"+id)
+		return write(w, code, done.after[id].PodForm())
+	})
 }
 
 func (a *API) deletePod(w http.ResponseWriter, r *http.Request, id string) error {
-	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
-		if old := s.App(id); old == nil || old.Pod == nil {
-			return unknownPod(id)
+	return a.submit(w, r, func(s *services.Scheduler, _ time.Time) (services.Update, error) {
+		if !isPod(s.App(id)) {
+			return services.Update{}, unknownPod(id)
 		}
-		d, err := a.carryOut(r, s, now, services.Change{id: nil}, flag(r, "force", false))
-		if err == nil {
-			w.Header().Set("Marathon-Deployment-Id", d.ID)
-		}
-		return err
-	}); err != nil {
-		return err
-	}
-	w.WriteHeader(http.StatusAccepted)
-	return nil
+		return updateOf(id, nil), nil
+	}, func(accepted) error {
+		w.WriteHeader(http.StatusAccepted)
+		return nil
+	})
 }
 
-// podVersions are the times at which a pod was changed, or what it was then.
+func isPod(a *app.App) bool { return a != nil && a.Pod != nil }
+
+// podVersions serves the list of a pod's versions, or one of them.
 func (a *API) podVersions(w http.ResponseWriter, r *http.Request, id, version string) error {
-	stamps := []string{}
-	var one *app.App
-	if err := a.do(r, func(s *services.Scheduler, _ time.Time) (err error) {
-		if now := s.App(id); now == nil || now.Pod == nil {
+	var response any
+	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
+		if !isPod(s.App(id)) {
 			return unknownPod(id)
 		}
-		for _, old := range s.Versions(id) {
-			stamps = append(stamps, old.Version)
+		if version == "" {
+			response = versionsOf(s, id)
+			return nil
 		}
-		if version != "" {
-			one, err = earlier(s, id, version)
-		}
-		return err
-	}); err != nil {
-		return err
-	}
-	if one != nil {
-		return write(w, http.StatusOK, one.PodForm())
-	}
-	return write(w, http.StatusOK, stamps)
-}
-
-// killPods ends an instance, or those that the body names.
-func (a *API) killPods(w http.ResponseWriter, r *http.Request, id, instance string) error {
-	ids := []string{instance}
-	if instance == "" {
-		body, err := readBody(r)
+		old, err := earlier(s, id, version)
 		if err != nil {
 			return err
 		}
-		if err := json.Unmarshal(body, &ids); err != nil {
-			return fmt.Errorf("%w: %w", app.ErrSyntax, err)
+		if !isPod(old) {
+			return refuse(http.StatusNotFound, "'%s' was not a pod in version %s", id, version)
+		}
+		response = old.PodForm()
+		return nil
+	}); err != nil {
+		return err
+	}
+	return write(w, http.StatusOK, response)
+}
+
+// killPods kills one instance, or those that the body lists.
+func (a *API) killPods(w http.ResponseWriter, r *http.Request, id, instance string) error {
+	if err := rejectDryRun(r); err != nil {
+		return err
+	}
+	ids := []string{instance}
+	if instance == "" {
+		if err := readJSON(r, &ids); err != nil {
+			return err
 		}
 	}
 	killed := []PodInstance{}
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
 		pod := s.App(id)
-		if pod == nil || pod.Pod == nil {
+		if !isPod(pod) {
 			return unknownPod(id)
 		}
 		if err := a.may(r, pod); err != nil {

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 
@@ -8,7 +9,7 @@ import (
 	"muster/node/frameworks/services"
 )
 
-// PodStatus is what is so of a pod.
+// PodStatus is a pod's definition with its status.
 type PodStatus struct {
 	ID           string        `json:"id"`
 	Spec         app.PodForm   `json:"spec"`
@@ -21,20 +22,24 @@ type PodStatus struct {
 	LastChanged  string        `json:"lastChanged"`
 }
 
-// Termination is how an instance has ended by itself.
+// Termination describes an instance that failed.
 type Termination struct {
 	Instance   string `json:"instanceID"`
+	Started    string `json:"startedAt"`
 	Terminated string `json:"terminatedAt"`
 	Message    string `json:"message"`
 }
 
-// PodInstance is one of a pod.
+// PodInstance is the status of one instance of a pod.
 type PodInstance struct {
 	ID          string         `json:"id"`
 	Status      string         `json:"status"` // PENDING, STAGING and those of the pod
 	StatusSince string         `json:"statusSince"`
 	Hostname    string         `json:"agentHostname"`
 	AgentID     string         `json:"agentId"`
+	Region      string         `json:"agentRegion,omitempty"`
+	Zone        string         `json:"agentZone,omitempty"`
+	Role        string         `json:"role"`
 	Resources   app.Amounts    `json:"resources"`
 	Networks    []PodNetwork   `json:"networks"`
 	Spec        string         `json:"specReference"`
@@ -43,13 +48,13 @@ type PodInstance struct {
 	LastChanged string         `json:"lastChanged"`
 }
 
-// PodNetwork is one that an instance is in.
+// PodNetwork is a network that an instance has joined.
 type PodNetwork struct {
 	Name      string   `json:"name,omitempty"`
 	Addresses []string `json:"addresses"`
 }
 
-// PodContainer is one of an instance.
+// PodContainer is the status of one container of an instance.
 type PodContainer struct {
 	Name        string           `json:"name"`
 	Status      string           `json:"status"`
@@ -69,7 +74,7 @@ type EndpointStatus struct {
 	Healthy  *bool  `json:"healthy,omitempty"`
 }
 
-// Condition is a fact of a container: "healthy".
+// Condition is a named state of a container. The only one is "healthy".
 type Condition struct {
 	Name        string `json:"name"`
 	Value       string `json:"value"`
@@ -78,7 +83,7 @@ type Condition struct {
 	LastUpdated string `json:"lastUpdated"`
 }
 
-// Ended is how a container has.
+// Ended describes how a container exited.
 type Ended struct {
 	ExitCode *int   `json:"exitCode,omitempty"`
 	Message  string `json:"message,omitempty"`
@@ -108,16 +113,17 @@ func podStatusOf(st services.Status) PodStatus {
 		v.Message = fmt.Sprintf("%d to start", st.Waiting)
 	}
 	if f := st.LastFailure; f != nil {
-		instance := services.Instance{Task: f.Task}
-		v.Terminations = append(v.Terminations, Termination{instance.ID(), app.Timestamp(f.Time), f.Message})
+		started := cmp.Or(f.Started, f.Time) // earlier releases did not store it
+		v.Terminations = []Termination{{instanceID(f.Task), app.Timestamp(started), app.Timestamp(f.Time), f.Message}}
 	}
 	return v
 }
 
 func podInstanceOf(a *app.App, i services.Instance) PodInstance {
 	v := PodInstance{
-		ID: i.ID(), Status: "STABLE", Hostname: i.Host, AgentID: i.Agent, Resources: app.Amounts{CPUs: a.CPUs, Mem: a.Mem, Disk: a.Disk, GPUs: a.GPUs},
-		Networks: []PodNetwork{}, Spec: "/v2/pods" + i.Service + "::versions/" + i.Version, Containers: []PodContainer{},
+		ID: i.ID(), Status: "STABLE", Hostname: i.Host, AgentID: i.Agent, Region: i.Region, Zone: i.Zone, Role: i.Role,
+		Resources: app.Amounts{CPUs: a.CPUs, Mem: a.Mem, Disk: a.Disk, GPUs: a.GPUs},
+		Networks:  []PodNetwork{}, Spec: "/v2/pods" + i.Service + "::versions/" + i.Version, Containers: []PodContainer{},
 	}
 	for _, n := range a.Networks {
 		v.Networks = append(v.Networks, PodNetwork{n.Name, append([]string{}, i.Addresses...)})

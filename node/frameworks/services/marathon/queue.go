@@ -16,7 +16,7 @@ type QueueItem struct {
 	App   *App         `json:"app,omitempty"`
 	Pod   *app.PodForm `json:"pod,omitempty"`
 	Count int          `json:"count"`
-	Role  string       `json:"role,omitempty"` // marathon-python knows no such field
+	Role  string       `json:"role,omitempty"` // only omitted for marathon-python
 	Since string       `json:"since"`
 	Delay struct {
 		TimeLeft int  `json:"timeLeftSeconds"`
@@ -85,13 +85,17 @@ func (a *API) queue(w http.ResponseWriter, r *http.Request) error {
 	out := []QueueItem{}
 	for _, st := range list {
 		st.Explain(machines)
-		out = append(out, queueItemOf(st, now, unused))
+		q := queueItemOf(st, now, unused)
+		if fromMarathonPython(r) {
+			q.Role = ""
+		}
+		out = append(out, q)
 	}
 	return write(w, http.StatusOK, map[string]any{"queue": out})
 }
 
 func queueItemOf(st services.Status, now time.Time, unused bool) QueueItem {
-	q := QueueItem{Count: st.Waiting, Role: strings.TrimPrefix(st.App.Role, "*"), Since: app.Timestamp(st.Since)}
+	q := QueueItem{Count: st.Waiting, Role: st.App.Role, Since: app.Timestamp(st.Since)}
 	if st.App.Pod != nil {
 		pod := st.App.PodForm()
 		q.Pod = &pod
@@ -136,6 +140,9 @@ func (a *API) undelay(w http.ResponseWriter, r *http.Request) error {
 		return refuse(http.StatusNotFound, "there is no such endpoint")
 	}
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
+		if err := a.may(r, s.App(id)); err != nil {
+			return err
+		}
 		if !s.Undelay(now, id) {
 			return refuse(http.StatusNotFound, "App '%s' is not in the queue", id)
 		}

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"errors"
 	"regexp"
 	"slices"
 	"strings"
@@ -71,3 +72,5 @@ func unescape(s string) string {
 	}
 	return b.String()
 }
+
+var errSelector = errors.New("expecting a, a==b, a!=b, a in (x,y) or a notin (x,y), separated by commas")

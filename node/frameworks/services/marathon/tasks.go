@@ -1,7 +1,6 @@
 package marathon
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -11,17 +10,18 @@ import (
 	"muster/node/frameworks/services"
 )
 
-// tasks is GET /v2/tasks.
+// tasks serves GET /v2/tasks.
 func (a *API) tasks(w http.ResponseWriter, r *http.Request) error {
 	states := append(r.URL.Query()["status"], r.URL.Query()["status[]"]...)
+	visible := visibleAsApp(r)
 	var list []services.Status
 	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
-		list = s.Services(now, func(id string) bool { return shown(r, s.App(id)) })
+		list = s.Services(now, func(id string) bool { return visible(s.App(id)) })
 		return nil
 	}); err != nil {
 		return err
 	}
-	if accept := r.Header.Get("Accept"); strings.HasPrefix(accept, "text/plain") {
+	if wantsText(r) {
 		return taskTable(w, list)
 	}
 	out := []Task{}
@@ -44,7 +44,7 @@ func wantedState(state string, wanted []string) bool {
 	return false
 }
 
-// taskTable is what scripts for HAProxy read: app, service port, and where its tasks are.
+// taskTable writes the format that HAProxy scripts read: app, service port, and the addresses of its tasks.
 func taskTable(w http.ResponseWriter, list []services.Status) error {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	for _, st := range list {
@@ -54,13 +54,13 @@ func taskTable(w http.ResponseWriter, list []services.Status) error {
 			ports = []int{0}
 		}
 		for n, p := range ports {
-			line := fmt.Sprintf("%s\t%d\t", name, p)
+			line := fmt.Appendf(nil, "%s\t%d\t", name, p)
 			for _, i := range st.Instances {
-				if i.State == "TASK_RUNNING" && n < len(i.Ports) {
-					line += fmt.Sprintf("%s:%d\t", i.Host, i.Ports[n])
+				if i.State == "TASK_RUNNING" && i.Killed.IsZero() && n < len(i.Ports) && i.Ports[n] != 0 {
+					line = fmt.Appendf(line, "%s:%d\t", i.Host, i.Ports[n])
 				}
 			}
-			if _, err := fmt.Fprintln(w, line); err != nil {
+			if _, err := w.Write(append(line, '\n')); err != nil {
 				return err
 			}
 		}
@@ -68,30 +68,25 @@ func taskTable(w http.ResponseWriter, list []services.Status) error {
 	return nil
 }
 
-// appTasks is /v2/apps/{id}/tasks[/{task}].
+// appTasks serves /v2/apps/{id}/tasks[/{task}].
 func (a *API) appTasks(w http.ResponseWriter, r *http.Request, id, task string) error {
 	if r.Method != http.MethodGet && r.Method != http.MethodDelete {
 		return only(w, http.MethodGet, http.MethodDelete)
 	}
-	if _, ok := strings.CutSuffix(id, "/*"); task != "" && !ok { // go-marathon makes the app's ID of the task's, and errs
-		if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
-			if owner := s.ServiceOf(task); owner != "" {
-				id = owner
-			}
-			return nil
-		}); err != nil {
-			return err
-		}
-	}
+	id = goMarathonAppID(id, task)
 	list, err := a.status(r, id)
 	if err != nil {
 		return err
 	}
+	if r.Method == http.MethodGet && task == "" && wantsText(r) {
+		return taskTable(w, list)
+	}
 	host := r.URL.Query().Get("host")
+	anyHost := r.Method == http.MethodGet || host == "" || host == "*"
 	ids, out := []string{}, []Task{}
 	for _, st := range list {
 		for _, t := range tasksOf(st) {
-			if (task == "" || t.ID == task || strings.HasPrefix(t.ID, task+".")) && (r.Method == http.MethodGet || host == "" || host == t.Host) {
+			if (task == "" || instanceID(t.ID) == task || t.ID == task) && (anyHost || host == t.Host) {
 				ids, out = append(ids, t.ID), append(out, t)
 			}
 		}
@@ -110,25 +105,38 @@ func (a *API) appTasks(w http.ResponseWriter, r *http.Request, id, task string) 
 	})
 }
 
-// killTasks is POST /v2/tasks/delete.
-func (a *API) killTasks(w http.ResponseWriter, r *http.Request) error {
-	body, err := readBody(r)
-	if err != nil {
-		return err
+// goMarathonAppID corrects the app ID in go-marathon's requests for one task. That client derives the ID from the
+// task's by cutting at the last dot and replacing underscores, which was right for the task IDs before Marathon 1.8.
+// For shop_web.instance-UUID._app.1 it sends /shop/web.instance-UUID./app. Other IDs are returned unchanged.
+func goMarathonAppID(id, task string) string {
+	toPath := func(end int) string { return app.Path(strings.ReplaceAll(task[:end], "_", "/"), "/") }
+	if at := strings.LastIndex(task, ".instance-"); at > 0 && id == toPath(strings.LastIndex(task, ".")) {
+		return toPath(at)
 	}
+	return id
+}
+
+// instanceID returns the ID of the instance that a task belongs to.
+func instanceID(task string) string { return (&services.Instance{Task: task}).ID() }
+
+// killTasks serves POST /v2/tasks/delete.
+func (a *API) killTasks(w http.ResponseWriter, r *http.Request) error {
 	var named struct{ IDs []string }
-	if err := json.Unmarshal(body, &named); err != nil {
-		return fmt.Errorf("%w: %w", app.ErrSyntax, err)
+	if err := readJSON(r, &named); err != nil {
+		return err
 	}
 	for _, id := range named.IDs {
 		if !strings.Contains(id, ".") {
-			return refuse(http.StatusBadRequest, "'%s' is no task's ID", id)
+			return refuse(http.StatusBadRequest, "Invalid task id '%s'.", id)
 		}
 	}
 	return a.kill(w, r, named.IDs, func(killed []Task) any { return map[string]any{"tasks": killed} })
 }
 
 func (a *API) kill(w http.ResponseWriter, r *http.Request, ids []string, answer func([]Task) any) error {
+	if err := rejectDryRun(r); err != nil {
+		return err
+	}
 	shrink := flag(r, "scale", false)
 	if shrink && flag(r, "wipe", false) {
 		return refuse(http.StatusBadRequest, "You cannot use scale and wipe at the same time.")
@@ -152,7 +160,7 @@ func (a *API) kill(w http.ResponseWriter, r *http.Request, ids []string, answer 
 	case err != nil:
 		return err
 	case d != nil:
-		return deployed(w, http.StatusOK, d)
+		return writeDeployment(w, http.StatusOK, d)
 	}
 	return write(w, http.StatusOK, answer(killed))
 }

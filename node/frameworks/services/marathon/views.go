@@ -2,18 +2,20 @@ package marathon
 
 import (
 	"net/http"
+	"slices"
 	"strings"
+	"time"
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
 )
 
-// Ident names a deployment.
+// Ident identifies a deployment.
 type Ident struct {
 	ID string `json:"id"`
 }
 
-// App is an app with what is so of it.
+// App is an app's definition with its status.
 type App struct {
 	*app.App
 	Staged      int      `json:"tasksStaged"`
@@ -24,9 +26,11 @@ type App struct {
 	Tasks       *[]Task  `json:"tasks,omitempty"`
 	Readiness   *[]Ready `json:"readinessCheckResults,omitempty"`
 	LastFailure *Failure `json:"lastTaskFailure,omitempty"`
+
+	Stats map[string]TaskStats `json:"taskStats,omitzero"`
 }
 
-// Task is an instance.
+// Task is an instance of an app or pod.
 type Task struct {
 	ID           string        `json:"id"`
 	AppID        string        `json:"appId"`
@@ -45,10 +49,10 @@ type Task struct {
 	Region       string        `json:"region,omitempty"`
 	Zone         string        `json:"zone,omitempty"`
 	Role         string        `json:"role"`
-	Containers   []Container   `json:"containers,omitempty"` // of a pod, whose instance it is; not Marathon's
+	Containers   []Container   `json:"containers,omitempty"` // of a pod; not in Marathon
 }
 
-// Container is one of a pod's instance.
+// Container is one container of a pod's instance.
 type Container struct {
 	Name  string `json:"name"`
 	Task  string `json:"taskId"`
@@ -61,55 +65,13 @@ type LocalVolume struct {
 	ID   string `json:"persistenceId"`
 }
 
-// Address is one of an instance.
+// Address is an IP address of an instance.
 type Address struct {
 	IP       string `json:"ipAddress"`
 	Protocol string `json:"protocol"`
 }
 
-// Health is what the check of an instance saw last.
-type Health struct {
-	Alive            bool   `json:"alive"`
-	Failures         int    `json:"consecutiveFailures"`
-	FirstSuccess     string `json:"firstSuccess,omitempty"`
-	LastSuccess      string `json:"lastSuccess,omitempty"`
-	LastFailure      string `json:"lastFailure,omitempty"`
-	LastFailureCause string `json:"lastFailureCause,omitempty"`
-	InstanceID       string `json:"instanceId"`
-}
-
-// Ready is what an instance's readiness check has said during a deployment.
-type Ready struct {
-	Name   string `json:"name"`
-	TaskID string `json:"taskId"`
-	Ready  bool   `json:"ready"`
-	Last   *struct {
-		Status int `json:"status"`
-	} `json:"lastResponse,omitempty"`
-}
-
-func readinessOf(st services.Status) []Ready {
-	out := []Ready{}
-	if st.Deployment == "" || len(st.App.ReadinessChecks) == 0 {
-		return out
-	}
-	c := st.App.ReadinessChecks[0]
-	for _, i := range st.Instances {
-		if i.Answered == 0 {
-			continue
-		}
-		r := Ready{Name: c.Name, TaskID: i.Task, Ready: i.Ready}
-		if c.PreserveLast {
-			r.Last = &struct {
-				Status int `json:"status"`
-			}{i.Answered}
-		}
-		out = append(out, r)
-	}
-	return out
-}
-
-// checkResult is what a task's check saw last, in Marathon's form.
+// checkResult returns the last result of a task's check in Marathon's format.
 func checkResult(c services.CheckResult) any {
 	switch c.Kind {
 	case "http":
@@ -122,7 +84,7 @@ func checkResult(c services.CheckResult) any {
 	return nil
 }
 
-// Failure is how an instance of an app ended last by itself.
+// Failure describes the last instance of an app that failed.
 type Failure struct {
 	AppID     string `json:"appId"`
 	Host      string `json:"host"`
@@ -134,44 +96,52 @@ type Failure struct {
 	Version   string `json:"version"`
 }
 
-// embeds says what of an app is asked for.
-type embeds struct{ tasks, failure, readiness bool }
+// embeds selects the optional parts of an app's view.
+type embeds struct{ tasks, failure, readiness, stats bool }
 
+// embedsOf reads the embed parameters, with or without a prefix such as "apps.". It ignores unknown ones.
+// Marathon: api/v2/InfoEmbedResolver.scala.
 func embedsOf(r *http.Request) (e embeds) {
 	for _, name := range r.URL.Query()["embed"] {
-		_, last, _ := strings.Cut(strings.TrimPrefix(name, "group."), ".")
-		switch last {
+		switch name[strings.LastIndex(name, ".")+1:] {
 		case "tasks":
 			e.tasks = true
-		case "lastTaskFailure", "failures":
+		case "failures":
+			e.tasks, e.failure = true, true
+		case "lastTaskFailure":
 			e.failure = true
 		case "readiness":
 			e.readiness = true
+		case "taskStats":
+			e.stats = true
 		}
 	}
 	return e
 }
 
+func viewsOf(list []services.Status, e embeds) []App {
+	out := make([]App, 0, len(list))
+	for _, st := range list {
+		out = append(out, viewOf(st, e))
+	}
+	return out
+}
+
 func viewOf(st services.Status, e embeds) App {
-	v := App{App: st.App, Deployments: []Ident{}}
+	var counts TaskCounts
+	now := time.Now()
+	for n := range st.Instances {
+		counts.add(st.App, &st.Instances[n], now)
+	}
+	v := App{
+		App: st.App, Deployments: []Ident{},
+		Staged: counts.Staged, Running: counts.Running, Healthy: counts.Healthy, Unhealthy: counts.Unhealthy,
+	}
 	if st.Deployment != "" {
 		v.Deployments = append(v.Deployments, Ident{st.Deployment})
 	}
-	for _, i := range st.Instances {
-		if !i.Killed.IsZero() || !i.Unreachable.IsZero() {
-			continue
-		}
-		switch i.State {
-		case "TASK_STAGING", "TASK_STARTING":
-			v.Staged++
-		case "TASK_RUNNING":
-			v.Running++
-		}
-		if i.Healthy != nil && *i.Healthy {
-			v.Healthy++
-		} else if i.Healthy != nil {
-			v.Unhealthy++
-		}
+	if e.stats {
+		v.Stats = taskStatsOf(st, now)
 	}
 	if e.tasks {
 		tasks := tasksOf(st)
@@ -189,12 +159,17 @@ func viewOf(st services.Status, e embeds) App {
 	return v
 }
 
+// hostPorts returns an instance's ports without the zeros that stand for mappings without a host port.
+func hostPorts(ports []uint64) []uint64 {
+	return slices.DeleteFunc(append([]uint64{}, ports...), func(p uint64) bool { return p == 0 })
+}
+
 func tasksOf(st services.Status) []Task {
 	out := make([]Task, 0, len(st.Instances))
-	ports := services.ServicePorts(st.App)
+	ports, now := services.ServicePorts(st.App), time.Now()
 	for _, i := range st.Instances {
 		t := Task{
-			ID: i.Task, AppID: i.Service, Host: i.Host, Ports: i.Ports, ServicePorts: ports, SlaveID: i.Agent, State: i.State,
+			ID: i.Task, AppID: i.Service, Host: i.Host, Ports: hostPorts(i.Ports), ServicePorts: ports, SlaveID: i.Agent, State: i.State,
 			StagedAt: app.Timestamp(i.Staged), Version: i.Version, IPAddresses: []Address{}, LocalVolumes: []LocalVolume{}, Region: i.Region, Zone: i.Zone, Role: i.Role,
 		}
 		if !i.Unreachable.IsZero() {
@@ -214,9 +189,6 @@ func tasksOf(st services.Status) []Task {
 		for _, v := range i.Volumes {
 			t.LocalVolumes = append(t.LocalVolumes, LocalVolume{v.Path, v.ID})
 		}
-		if t.Ports == nil {
-			t.Ports = []uint64{}
-		}
 		if !i.Started.IsZero() {
 			t.StartedAt = app.Timestamp(i.Started)
 		}
@@ -227,108 +199,8 @@ func tasksOf(st services.Status) []Task {
 			}
 			t.IPAddresses = append(t.IPAddresses, Address{ip, protocol})
 		}
-		if h := i.Healthy; h != nil {
-			result := Health{Alive: *h, InstanceID: i.ID()}
-			if *h {
-				result.FirstSuccess, result.LastSuccess = app.Timestamp(i.Since), app.Timestamp(i.Since)
-			} else {
-				result.Failures, result.LastFailure, result.LastFailureCause = max(i.Failures, 1), app.Timestamp(i.Since), i.Cause
-			}
-			t.Health = []Health{result}
-			for n := 1; st.App != nil && n < len(st.App.HealthChecks); n++ { // one for each check
-				t.Health = append(t.Health, result)
-			}
-		}
+		t.Health = healthOf(st.App, &i, now)
 		out = append(out, t)
 	}
 	return out
-}
-
-// Deployment is one under way.
-type Deployment struct {
-	ID             string          `json:"id"`
-	Version        string          `json:"version"`
-	AffectedApps   []string        `json:"affectedApps"`
-	AffectedPods   []string        `json:"affectedPods"`
-	Steps          []Step          `json:"steps"`
-	CurrentActions []CurrentAction `json:"currentActions"`
-	CurrentStep    int             `json:"currentStep"`
-	TotalSteps     int             `json:"totalSteps"`
-}
-
-// Step is what is done at the same time.
-type Step struct {
-	Actions []Action `json:"actions"`
-}
-
-// Action is about an app or a pod.
-type Action struct {
-	Action string `json:"action"`
-	App    string `json:"app,omitempty"`
-	Pod    string `json:"pod,omitempty"`
-}
-
-func actionOf(a services.Action) Action {
-	if a.Pod {
-		return Action{Action: strings.TrimSuffix(a.Action, "Application") + "Pod", Pod: a.App}
-	}
-	return Action{Action: a.Action, App: a.App}
-}
-
-func stepsOf(list []services.Step) []Step {
-	out := []Step{}
-	for _, st := range list {
-		step := Step{[]Action{}}
-		for _, a := range st.Actions {
-			step.Actions = append(step.Actions, actionOf(a))
-		}
-		out = append(out, step)
-	}
-	return out
-}
-
-// CurrentAction is part of its present step.
-type CurrentAction struct {
-	Action
-	Readiness []Ready `json:"readinessCheckResults"`
-}
-
-func deploymentOf(d services.Deployment) Deployment {
-	v := Deployment{
-		ID: d.ID, Version: d.Version, AffectedApps: []string{}, AffectedPods: []string{}, Steps: stepsOf(d.Steps), CurrentActions: []CurrentAction{},
-		CurrentStep: min(d.Current+1, len(d.Steps)), TotalSteps: len(d.Steps),
-	}
-	for _, id := range d.Apps() {
-		if d.OfPod(id) {
-			v.AffectedPods = append(v.AffectedPods, id)
-		} else {
-			v.AffectedApps = append(v.AffectedApps, id)
-		}
-	}
-	if d.Current < len(d.Steps) {
-		for _, a := range v.Steps[d.Current].Actions {
-			v.CurrentActions = append(v.CurrentActions, CurrentAction{a, []Ready{}})
-		}
-	}
-	return v
-}
-
-// deployed answers with the deployment that carries out a change.
-func deployed(w http.ResponseWriter, code int, d *services.Deployment) error {
-	w.Header().Set("Marathon-Deployment-Id", d.ID)
-	return write(w, code, map[string]string{"version": d.Version, "deploymentId": d.ID})
-}
-
-// tellInfo is GET /v2/info.
-func (a *API) tellInfo(w http.ResponseWriter, _ *http.Request) error {
-	return write(w, http.StatusOK, map[string]any{
-		"name": "marathon", "version": "1.11.24", "buildref": "muster", "elected": true, "leader": a.info.Leader, "frameworkId": a.run.FrameworkID(),
-		"marathon_config":  map[string]any{"master": a.info.Leader, "framework_name": "marathon", "hostname": strings.Split(a.info.Leader, ":")[0], "checkpoint": true, "ha": true},
-		"zookeeper_config": map[string]any{}, "http_config": map[string]any{"http_port": a.info.Port, "https_port": 0},
-	})
-}
-
-// Ready: the instance counts as one that the app has to have.
-func (t Task) Ready(a *app.App) bool {
-	return t.State == "TASK_RUNNING" && (!services.Checked(a) || len(t.Health) > 0 && t.Health[0].Alive)
 }

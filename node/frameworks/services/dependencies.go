@@ -1,0 +1,160 @@
+package services
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// dependencyGraph is the dependency graph as it would be after a change. Groups have vertices of their own, so a
+// dependency between two groups is one edge and not one for each pair of their members. Edges are computed on
+// demand, which makes a search cost only as much as the part of the graph that it reaches.
+type dependencyGraph struct {
+	s      *Scheduler
+	change Change
+	added  idTree // the services that the change creates
+}
+
+type vertex struct {
+	id   string
+	kind vertexKind
+}
+
+type vertexKind int
+
+const (
+	serviceVertex   vertexKind = iota // leads to the service's dependencies and to those that it inherits
+	inheritedVertex                   // leads to a group's dependencies and to those that it inherits
+	membersVertex                     // leads to the service with this ID and to all below the ID
+)
+
+func (s *Scheduler) dependencyGraph(c Change) *dependencyGraph {
+	return &dependencyGraph{s: s, change: c, added: s.addedBy(c)}
+}
+
+// successors returns the vertices that v depends on, in a deterministic order.
+func (g *dependencyGraph) successors(v vertex) (out []vertex) {
+	var targets []string
+	switch v.kind {
+	case serviceVertex:
+		a, changed := g.change[v.id]
+		if !changed {
+			a = g.s.App(v.id)
+		}
+		targets, out = a.Dependencies, []vertex{{Parent(v.id), inheritedVertex}}
+	case inheritedVertex:
+		if targets = g.s.groups[v.id].Dependencies; v.id != "/" {
+			out = []vertex{{Parent(v.id), inheritedVertex}}
+		}
+	case membersVertex:
+		if g.s.defined(g.change, v.id) {
+			out = []vertex{{v.id, serviceVertex}}
+		}
+		targets = slices.AppendSeq(g.s.Children(v.id), slices.Values(slices.Sorted(maps.Keys(g.added.children[v.id]))))
+	}
+	for _, id := range targets {
+		out = append(out, vertex{id, membersVertex})
+	}
+	return out
+}
+
+// checkCycles returns a validation error if a cycle can be reached from one of the vertices.
+func (g *dependencyGraph) checkCycles(from []vertex) error {
+	var path []vertex
+	onPath := map[vertex]bool{} // false for vertices that were searched completely
+	var visit func(v vertex) error
+	visit = func(v vertex) error {
+		if open, seen := onPath[v]; open {
+			return cycleError(path[slices.Index(path, v):])
+		} else if seen {
+			return nil
+		}
+		onPath[v], path = true, append(path, v)
+		for _, next := range g.successors(v) {
+			if err := visit(next); err != nil {
+				return err
+			}
+		}
+		onPath[v], path = false, path[:len(path)-1]
+		return nil
+	}
+	for _, v := range from {
+		if err := visit(v); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// cycleError names the services on a cycle. There is at least one, because only services lead out of a group.
+func cycleError(cycle []vertex) error {
+	const maxNames = 20
+	var names []string
+	for _, v := range cycle {
+		if v.kind == serviceVertex {
+			names = append(names, v.id)
+		}
+	}
+	if len(names) > maxNames {
+		names = append(names[:maxNames], "…")
+	}
+	return invalid("/dependencies", "cyclic dependencies: the services depend on each other: %s → %s",
+		strings.Join(names, " → "), names[0])
+}
+
+// checkServiceCycles rejects a change in which a new service or a new dependency leads to a cycle.
+func (s *Scheduler) checkServiceCycles(c Change) error {
+	var from []vertex
+	for _, id := range slices.Sorted(maps.Keys(c)) {
+		before, next := s.App(id), c[id]
+		if next != nil && (before == nil || !slices.Equal(before.Dependencies, next.Dependencies)) {
+			from = append(from, vertex{id, serviceVertex})
+		}
+	}
+	return s.dependencyGraph(c).checkCycles(from)
+}
+
+// checkGroupCycles rejects an update in which the dependencies of a changed group lead to a cycle.
+func (s *Scheduler) checkGroupCycles(c Change, groups GroupChange) error {
+	var from []vertex
+	for _, id := range slices.Sorted(maps.Keys(groups)) {
+		if groups[id] != nil && len(groups[id].Dependencies) > 0 {
+			from = append(from, vertex{id, inheritedVertex})
+		}
+	}
+	return s.dependencyGraph(c).checkCycles(from)
+}
+
+// levels returns, for each of the given services, the length of the longest chain of the others that it depends on.
+// Dependencies through services that are not given count too.
+func (g *dependencyGraph) levels(ids []string) map[string]int {
+	out := make(map[string]int, len(ids))
+	for _, id := range ids {
+		out[id] = 0
+	}
+	if len(ids) < 2 {
+		return out
+	}
+	heights := map[vertex]int{}
+	var height func(v vertex) int
+	height = func(v vertex) int {
+		h, seen := heights[v]
+		if seen {
+			return h
+		}
+		heights[v] = 0 // ends the search on a cycle, which earlier releases could store
+		for _, next := range g.successors(v) {
+			h = max(h, height(next))
+		}
+		if _, given := out[v.id]; given && v.kind == serviceVertex {
+			out[v.id] = h
+			h++
+		}
+		heights[v] = h
+		return h
+	}
+	for _, id := range ids {
+		height(vertex{id, serviceVertex})
+	}
+	return out
+}

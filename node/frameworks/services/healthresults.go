@@ -1,0 +1,80 @@
+package services
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/offers/mesos"
+)
+
+// HealthResult is the history of one health check of an instance. Agents report every failure that counts, but only
+// the first of consecutive successes.
+type HealthResult struct {
+	FirstSuccess time.Time `json:"firstSuccess,omitzero"`
+	LastSuccess  time.Time `json:"lastSuccess,omitzero"` // the last that was reported
+	LastFailure  time.Time `json:"lastFailure,omitzero"`
+	Failures     int       `json:"failures,omitempty"` // consecutive ones
+	Cause        string    `json:"-"`                  // of the last failure
+}
+
+// noResult stands for the number of failures of a check that has no result yet.
+const noResult = -1
+
+// recordHealth updates the results of an instance's health checks from a status that has the field Healthy.
+func (i *Instance) recordHealth(now time.Time, status *mesos.TaskStatus, checks int) {
+	if !status.GetHealthy() && status.Labels == nil && slices.ContainsFunc(i.Health, HealthResult.failing) {
+		return // a reconciliation repeats what is known, with less detail
+	}
+	failures := failuresByCheck(status)
+	if failures == nil {
+		failures = slices.Repeat([]int{jointFailures(status)}, checks)
+	}
+	results := make([]HealthResult, len(failures)) // readers may hold the previous slice
+	copy(results, i.Health)
+	for n, count := range failures {
+		switch r := &results[n]; {
+		case count == 0 && (r.FirstSuccess.IsZero() || r.failing()):
+			if r.LastSuccess, r.Failures = now, 0; r.FirstSuccess.IsZero() {
+				r.FirstSuccess = now
+			}
+		case count > 0 && count != r.Failures:
+			r.LastFailure, r.Failures, r.Cause = now, count, status.GetMessage()
+		}
+	}
+	i.Health = results
+}
+
+func (r HealthResult) failing() bool { return r.Failures > 0 }
+
+// failuresByCheck returns the consecutive failures of each health check. It returns nil if the status does not list
+// them, which agents do only for an unhealthy task with several checks.
+func failuresByCheck(status *mesos.TaskStatus) (out []int) {
+	for _, l := range status.GetLabels().GetLabels() {
+		if l.GetKey() != "failures_by_check" {
+			continue
+		}
+		for text := range strings.SplitSeq(l.GetValue(), ",") {
+			count, err := strconv.Atoi(text)
+			if err != nil {
+				count = noResult
+			}
+			out = append(out, count)
+		}
+	}
+	return out
+}
+
+// jointFailures returns the consecutive failures that a status reports for the task as a whole.
+func jointFailures(status *mesos.TaskStatus) int {
+	if status.GetHealthy() {
+		return 0
+	}
+	for _, l := range status.GetLabels().GetLabels() {
+		if count, err := strconv.Atoi(l.GetValue()); err == nil && l.GetKey() == "consecutive_failures" {
+			return max(count, 1)
+		}
+	}
+	return 1
+}

@@ -1,0 +1,120 @@
+package services
+
+import (
+	"maps"
+	"slices"
+
+	"muster/node/frameworks/app"
+)
+
+// past records what a deployment replaced, so that a group can be rolled back to an earlier version.
+type past struct {
+	Version  string              `json:"version"`
+	Previous map[string]*app.App `json:"previous"`
+	Groups   GroupChange         `json:"groups,omitempty"`
+}
+
+// maxPast is how many deployments the history holds.
+const maxPast = 100
+
+func (s *Scheduler) recordHistory(d *Deployment) {
+	p := past{d.Version, d.Previous, d.PreviousGroups}
+	s.past = append(s.past, p)
+	s.write(pastKeys+p.Version, p)
+	for len(s.past) > maxPast {
+		s.write(pastKeys+s.past[0].Version, nil)
+		s.past = slices.Delete(s.past, 0, 1)
+	}
+}
+
+func anyWithin[V any](m map[string]V, group string) bool {
+	for id := range m {
+		if Within(id, group) {
+			return true
+		}
+	}
+	return false
+}
+
+// GroupVersions returns the versions to which a group can be rolled back, newest first.
+func (s *Scheduler) GroupVersions(group string) (out []string) {
+	for _, p := range slices.Backward(s.past) {
+		if group == "/" || anyWithin(p.Previous, group) || anyWithin(p.Groups, group) {
+			out = append(out, p.Version)
+		}
+	}
+	if g, _ := s.Group(group); len(out) == 0 && g.Version != "" { // it has not changed for a long time
+		return []string{g.Version}
+	}
+	return out
+}
+
+// changesSince returns the previous state of everything in a group that changed after a version. It returns false
+// if the history does not hold that version.
+func (s *Scheduler) changesSince(group, version string) (Update, bool) {
+	known := slices.ContainsFunc(s.past, func(p past) bool { return p.Version == version })
+	if g, _ := s.Group(group); !known && (version == "" || version != g.Version) {
+		return Update{}, false
+	}
+	u := Update{Services: Change{}, Groups: GroupChange{}}
+	for _, p := range slices.Backward(s.past) {
+		if p.Version <= version {
+			break
+		}
+		for id, before := range p.Previous {
+			if id != group && Within(id, group) {
+				u.Services[id] = before
+			}
+		}
+		for id, before := range p.Groups {
+			if Within(id, group) {
+				u.Groups[id] = before
+			}
+		}
+	}
+	maps.DeleteFunc(u.Services, func(id string, before *app.App) bool { return before == nil && s.App(id) == nil })
+	return u, true
+}
+
+// GroupAt returns the definitions that a group held at a version. It returns false if the history does not hold that
+// version, or if the group did not exist then.
+func (s *Scheduler) GroupAt(group, version string) (GroupStatus, bool) {
+	u, known := s.changesSince(group, version)
+	if !known {
+		return GroupStatus{}, false
+	}
+	out := GroupStatus{Groups: map[string]Group{}}
+	for _, id := range append(s.tree.below(group), group) {
+		if _, changed := u.Services[id]; !changed && id != group {
+			u.Services[id] = s.App(id)
+		}
+		_, changed := u.Groups[id]
+		if g, stored := s.groups[id]; stored && !changed {
+			u.Groups[id] = &g
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
+		if a := u.Services[id]; a != nil {
+			out.Services = append(out.Services, Status{App: a})
+		}
+	}
+	for id, g := range u.Groups {
+		if g != nil {
+			out.Groups[id] = Group{g.Dependencies, g.EnforceRole, min(g.Version, version)}
+		}
+	}
+	existed := group == "/" || len(out.Services)+len(out.Groups) > 0
+	g := out.Groups[group]
+	g.Version = version
+	out.Groups[group] = g
+	return out, existed
+}
+
+// Back returns the update that rolls a group back to a version. It returns false where GroupAt does, so a version
+// from before the group's creation cannot delete it.
+func (s *Scheduler) Back(group, version string) (Update, bool) {
+	if _, existed := s.GroupAt(group, version); !existed {
+		return Update{}, false
+	}
+	return s.changesSince(group, version)
+}

@@ -1,0 +1,227 @@
+package marathon
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/services"
+)
+
+// maxFieldErrors limits how many invalid fields one response reports.
+const maxFieldErrors = 100
+
+// updateBuilder turns definitions of groups and services into one update. What a group's definition omits stays as it
+// is. Its lists of apps and of groups are complete, so members that they omit are deleted. Its list of pods is not,
+// because Marathon ignores that list. Marathon: raml/GroupConversion.scala.
+type updateBuilder struct {
+	s        *services.Scheduler
+	services services.Change
+	groups   services.GroupChange
+	errs     app.Errors
+
+	// Candidates for deletion. They remain if the request defines them, or for a group anything below it.
+	obsoleteApps, obsoleteGroups []string
+}
+
+func newUpdateBuilder(s *services.Scheduler) *updateBuilder {
+	return &updateBuilder{s: s, services: services.Change{}, groups: services.GroupChange{}}
+}
+
+// isGroup reports whether a definition describes a group.
+func isGroup(raw map[string]any) bool {
+	return raw["apps"] != nil || raw["groups"] != nil || raw["pods"] != nil
+}
+
+// update returns the result, or the errors of all definitions.
+func (b *updateBuilder) update() (services.Update, error) {
+	if len(b.errs) > 0 {
+		return services.Update{}, b.errs
+	}
+	defined := map[string]bool{}
+	mark := func(id string) {
+		for ; !defined[id]; id = services.Parent(id) {
+			defined[id] = true
+		}
+	}
+	for id := range b.services {
+		mark(services.Parent(id))
+	}
+	for id := range b.groups {
+		mark(id)
+	}
+	for _, id := range b.obsoleteApps {
+		if b.services[id] == nil {
+			b.services[id] = nil
+		}
+	}
+	for _, id := range b.obsoleteGroups {
+		if defined[id] {
+			continue
+		}
+		members, subgroups := b.s.Members(id)
+		for _, member := range members {
+			b.services[member] = nil
+		}
+		for _, group := range append(subgroups, id) {
+			b.groups[group] = nil
+		}
+	}
+	return services.Update{Services: b.services, Groups: b.groups}, nil
+}
+
+// scaleGroup multiplies the instances of all services below a group, rounding up.
+func (b *updateBuilder) scaleGroup(id string, scaleBy any) {
+	factor, ok := scaleBy.(float64)
+	if !ok || factor < 0 {
+		b.fail("/scaleBy", "got %.40s, expected a number from 0", fmt.Sprint(scaleBy))
+		return
+	}
+	members, _ := b.s.Members(id)
+	for _, member := range members {
+		old := b.s.App(member)
+		next, err := old.Scaled(math.Ceil(float64(old.Instances) * factor))
+		if err != nil {
+			b.fail("/scaleBy", "cannot scale %s by %v: %v", member, factor, err)
+			continue
+		}
+		b.services[member] = next
+	}
+}
+
+// addGroup adds a group with all its members. path is its position in the request, for error messages.
+func (b *updateBuilder) addGroup(path, id string, raw map[string]any) {
+	if _, exists := b.s.Group(id); !exists {
+		if reason := app.CheckGroupID(id); reason != "" {
+			b.fail(path+"/id", "%s", reason)
+			return
+		}
+	}
+	if b.groups[id] != nil {
+		b.fail(path+"/id", "the group %s is defined twice", id)
+		return
+	}
+	if raw["scaleBy"] != nil {
+		b.fail(path+"/scaleBy", "can only be combined with the id, in a request for that group")
+	}
+	b.groups[id] = b.properties(path, id, raw)
+	for _, child := range b.s.Children(id) {
+		if old := b.s.App(child); raw["apps"] != nil && old != nil && old.Pod == nil {
+			b.obsoleteApps = append(b.obsoleteApps, child)
+		}
+		if _, exists := b.s.Group(child); raw["groups"] != nil && exists {
+			b.obsoleteGroups = append(b.obsoleteGroups, child)
+		}
+	}
+	for _, kind := range []string{"apps", "pods", "groups"} {
+		for n, member := range b.list(path, raw, kind) {
+			b.addMember(fmt.Sprintf("%s/%s(%d)", path, kind, n), id, kind, member)
+		}
+	}
+}
+
+// properties returns the current properties of a group with those that raw sets.
+func (b *updateBuilder) properties(path, id string, raw map[string]any) *services.Group {
+	g, _ := b.s.Group(id)
+	if raw["dependencies"] != nil {
+		g.Dependencies = nil
+	}
+	for n, value := range b.list(path, raw, "dependencies") {
+		name, _ := value.(string)
+		if name == "" {
+			b.fail(fmt.Sprintf("%s/dependencies(%d)", path, n), "expecting the ID of a service or group")
+		}
+		g.Dependencies = append(g.Dependencies, app.Path(name, id+"/"))
+	}
+	switch enforce, ok := raw["enforceRole"].(bool); {
+	case raw["enforceRole"] == nil:
+	case !ok:
+		b.fail(path+"/enforceRole", "expecting true or false")
+	case enforce && !isTopLevel(id):
+		b.fail(path+"/enforceRole", "enforceRole can only be set for top-level groups, and %s is not top-level", id)
+	default:
+		g.EnforceRole = enforce
+	}
+	return &g
+}
+
+// list returns a field that must be an array if it is present.
+func (b *updateBuilder) list(path string, raw map[string]any, field string) []any {
+	list, ok := raw[field].([]any)
+	if !ok && raw[field] != nil {
+		b.fail(path+"/"+field, "expecting an array")
+	}
+	return list
+}
+
+// addMember adds one entry of a group's apps, pods or groups.
+func (b *updateBuilder) addMember(path, group, kind string, member any) {
+	raw, ok := member.(map[string]any)
+	if !ok {
+		b.fail(path, "expecting an object")
+		return
+	}
+	if spec, ok := raw["spec"].(map[string]any); ok && kind == "pods" { // the status that GET returned
+		raw = spec
+	}
+	name, _ := raw["id"].(string)
+	id := app.Path(name, group+"/")
+	switch {
+	case name == "":
+		b.fail(path+"/id", "must be a string that is not empty")
+	case id == group || !services.Within(id, group):
+		b.fail(path+"/id", "Identifier is not child of '%s': %.300q", group, name)
+	case kind == "groups":
+		b.addGroup(path, id, raw)
+	default:
+		raw["id"] = id
+		b.addService(path, id, raw, kind == "pods" || app.IsPod(raw))
+	}
+}
+
+func (b *updateBuilder) addService(path, id string, raw map[string]any, pod bool) {
+	if isPod(b.s.App(id)) && !pod {
+		b.fail(path+"/id", "Applications and Pods may not share the same id: %s is a pod", id)
+		return
+	}
+	next, err := parseService(raw, pod)
+	if err == nil {
+		b.setService(path, id, next)
+		return
+	}
+	fields, ok := errors.AsType[app.Errors](err)
+	if !ok {
+		b.fail(path, "%v", err)
+	}
+	for _, f := range fields {
+		if len(b.errs) < maxFieldErrors {
+			b.errs = append(b.errs, app.FieldError{Path: path + strings.TrimSuffix(f.Path, "/"), Errors: f.Errors})
+		}
+	}
+}
+
+func parseService(raw map[string]any, pod bool) (*app.App, error) {
+	if pod {
+		return app.PodOf(raw)
+	}
+	f, err := app.FieldsOf(raw)
+	if err != nil {
+		return nil, err
+	}
+	return f.New()
+}
+
+func (b *updateBuilder) setService(path, id string, next *app.App) {
+	if b.services[id] != nil {
+		b.fail(path+"/id", "the service %s is defined twice", id)
+	}
+	b.services[id] = next
+}
+
+func (b *updateBuilder) fail(path, format string, args ...any) {
+	if len(b.errs) < maxFieldErrors {
+		b.errs = append(b.errs, invalid(path, format, args...)...)
+	}
+}

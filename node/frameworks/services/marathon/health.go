@@ -1,0 +1,145 @@
+package marathon
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/services"
+)
+
+// Health is the result of one health check of an instance.
+type Health struct {
+	Alive            bool   `json:"alive"`
+	Failures         int    `json:"consecutiveFailures"` // 0 if not alive: there was no success yet in the grace period
+	FirstSuccess     string `json:"firstSuccess,omitempty"`
+	LastSuccess      string `json:"lastSuccess,omitempty"`
+	LastFailure      string `json:"lastFailure,omitempty"`
+	LastFailureCause string `json:"lastFailureCause,omitempty"`
+	InstanceID       string `json:"instanceId"`
+}
+
+// Healthy reports whether the task has results, and all its health checks pass.
+func (t Task) Healthy() bool {
+	return len(t.Health) > 0 && !slices.ContainsFunc(t.Health, func(h Health) bool { return !h.Alive })
+}
+
+// FailingCheck returns the first health check whose failures count, or nil if there is none.
+func (t Task) FailingCheck() *Health {
+	if at := slices.IndexFunc(t.Health, func(h Health) bool { return h.Failures > 0 }); at >= 0 {
+		return &t.Health[at]
+	}
+	return nil
+}
+
+// Ready reports whether the task is running and, if the app has health checks, healthy.
+func (t Task) Ready(a *app.App) bool {
+	return t.State == "TASK_RUNNING" && (!services.Checked(a) || t.Healthy())
+}
+
+// healthOf returns the results of an instance's health checks. a may be nil.
+func healthOf(a *app.App, i *services.Instance, now time.Time) (out []Health) {
+	var checks []app.HealthCheck
+	if a != nil {
+		checks = a.HealthChecks
+	}
+	if i.Healthy == nil {
+		if failsInGracePeriod(a, i, now) {
+			return []Health{{InstanceID: i.ID()}}
+		}
+		return nil
+	}
+	results := i.Health
+	if len(results) == 0 { // a pod, or stored by an earlier release
+		joint := services.HealthResult{FirstSuccess: i.Since, LastSuccess: i.Since}
+		if !*i.Healthy {
+			joint = services.HealthResult{LastFailure: i.Since, Failures: max(i.Failures, 1), Cause: i.Cause}
+		}
+		results = slices.Repeat([]services.HealthResult{joint}, max(len(checks), 1))
+	}
+	for n, r := range results {
+		alive := r.Failures == 0 && !r.FirstSuccess.IsZero()
+		if n < len(checks) && i.Killed.IsZero() {
+			r.LastSuccess = lastSuccess(r, app.Duration(checks[n].Interval), i.Unreachable, now)
+		}
+		out = append(out, Health{
+			Alive: alive, Failures: r.Failures, InstanceID: i.ID(), FirstSuccess: timestamp(r.FirstSuccess),
+			LastSuccess: timestamp(r.LastSuccess), LastFailure: timestamp(r.LastFailure), LastFailureCause: r.Cause,
+		})
+	}
+	return out
+}
+
+// lastSuccess estimates when a check last passed. Agents report every failure but no repeated success, so the check
+// has passed once per interval until its run of failures began or its agent became unreachable.
+func lastSuccess(r services.HealthResult, interval time.Duration, unreachable, now time.Time) time.Time {
+	until := now
+	if !unreachable.IsZero() {
+		until = unreachable
+	}
+	if r.Failures > 0 {
+		until = r.LastFailure.Add(-app.Duration(interval.Seconds() * float64(r.Failures)))
+	}
+	if r.LastSuccess.IsZero() || until.Before(r.LastSuccess) {
+		return r.LastSuccess
+	}
+	return r.LastSuccess.Add(until.Sub(r.LastSuccess).Truncate(max(interval, time.Millisecond)))
+}
+
+// failsInGracePeriod reports whether an instance has not passed an HTTP, HTTPS or TCP check that must have run by now.
+// Marathon shows such an instance as unhealthy even while its failures do not count, unlike one whose checks are
+// MESOS_* or COMMAND. It runs the first check within 5 seconds. Marathon: core/health/impl/HealthCheckActor.scala.
+func failsInGracePeriod(a *app.App, i *services.Instance, now time.Time) bool {
+	if a == nil || i.Healthy != nil || i.State != "TASK_RUNNING" || i.Config != a.VersionInfo.LastConfigChange {
+		return false
+	}
+	return slices.ContainsFunc(a.HealthChecks, func(h app.HealthCheck) bool {
+		return h.Protocol != "COMMAND" && !strings.HasPrefix(h.Protocol, "MESOS_") &&
+			now.Sub(i.Started) >= min(app.Duration(h.Interval), 5*time.Second)
+	})
+}
+
+// timestamp formats a time as Marathon does, and the zero time as "".
+func timestamp(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return app.Timestamp(t)
+}
+
+// Ready is the result of an instance's readiness check during a deployment.
+type Ready struct {
+	Name   string         `json:"name"`
+	TaskID string         `json:"taskId"`
+	Ready  bool           `json:"ready"`
+	Last   *ReadyResponse `json:"lastResponse,omitempty"`
+}
+
+// ReadyResponse is the last response to a readiness check. Agents report only its status, so the other fields, which
+// Marathon's types require, are empty.
+type ReadyResponse struct {
+	Status      int    `json:"status"`
+	ContentType string `json:"contentType"`
+	Body        string `json:"body"`
+}
+
+// readinessOf returns a result for each running instance of the current configuration.
+func readinessOf(st services.Status) []Ready {
+	out := []Ready{}
+	if st.Deployment == "" || len(st.App.ReadinessChecks) == 0 {
+		return out
+	}
+	c := st.App.ReadinessChecks[0]
+	for _, i := range st.Instances {
+		if i.State != "TASK_RUNNING" || i.Config != st.App.VersionInfo.LastConfigChange {
+			continue
+		}
+		r := Ready{Name: c.Name, TaskID: i.Task, Ready: i.Ready}
+		if c.PreserveLast && i.Answered != 0 {
+			r.Last = &ReadyResponse{Status: i.Answered}
+		}
+		out = append(out, r)
+	}
+	return out
+}

@@ -1,0 +1,55 @@
+package marathon
+
+import (
+	"net"
+	"net/http"
+
+	"muster/node/frameworks/services"
+)
+
+// serveInfo serves GET /v2/info. Marathon's types require the settings for ZooKeeper and for lost tasks; muster has
+// no such settings and reports zero values.
+func (a *API) serveInfo(w http.ResponseWriter, _ *http.Request) error {
+	host, _, err := net.SplitHostPort(a.info.Leader)
+	if err != nil {
+		return err
+	}
+	return write(w, http.StatusOK, map[string]any{
+		"name": "marathon", "version": "1.11.24", "buildref": "muster", "elected": true, "leader": a.info.Leader,
+		"frameworkId": a.run.FrameworkID(),
+		"marathon_config": map[string]any{
+			"master": a.info.Leader, "framework_name": "marathon", "hostname": host, "checkpoint": true, "ha": true,
+			"features":       []string{"external_volumes", "gpu_resources", "secrets", "task_killing"},
+			"local_port_min": services.FirstServicePort, "local_port_max": services.LastServicePort,
+			"task_lost_expunge_initial_delay": 0, "task_lost_expunge_interval": 0,
+		},
+		"zookeeper_config": map[string]any{
+			"zk": "", "zk_connection_timeout": 0, "zk_session_timeout": 0, "zk_timeout": 0, "zk_max_versions": 0,
+		},
+		"http_config": map[string]any{"http_port": a.info.Port, "https_port": 0},
+	})
+}
+
+// abdicate serves DELETE /v2/leader. Unlike Marathon, it responds after the leadership has moved.
+func (a *API) abdicate(w http.ResponseWriter, r *http.Request) error {
+	if err := rejectDryRun(r); err != nil {
+		return err
+	}
+	for _, name := range []string{"backup", "restore"} {
+		if r.URL.Query().Has(name) {
+			return invalid("/"+name, "is not supported")
+		}
+	}
+	if a.info.MayManage != nil {
+		if err := a.info.MayManage(r); err != nil {
+			return refuse(http.StatusForbidden, "%v", err)
+		}
+	}
+	if a.info.TransferLeadership == nil {
+		return refuse(http.StatusConflict, "failed to transfer leadership: there is no other node")
+	}
+	if err := a.info.TransferLeadership(r.Context()); err != nil {
+		return refuse(http.StatusConflict, "failed to transfer leadership: %v", err)
+	}
+	return write(w, http.StatusOK, map[string]string{"message": "Leadership abdicated"})
+}

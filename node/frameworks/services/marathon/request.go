@@ -1,0 +1,104 @@
+package marathon
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"muster/node/frameworks/app"
+)
+
+const maxBody = 4 << 20 // bytes
+
+func readBody(r *http.Request) ([]byte, error) {
+	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
+	if err == nil && len(body) > maxBody {
+		err = fmt.Errorf("more than %d bytes", maxBody)
+	}
+	if err != nil {
+		return nil, refuse(http.StatusBadRequest, "body: %v", err)
+	}
+	return body, nil
+}
+
+// readJSON decodes the request body into v.
+func readJSON(r *http.Request, v any) error {
+	body, err := readBody(r)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(body, v); err != nil {
+		return fmt.Errorf("%w: %w", app.ErrSyntax, err)
+	}
+	return nil
+}
+
+// readObject decodes a request body that holds one definition.
+func readObject(r *http.Request) (map[string]any, error) {
+	body, err := readBody(r)
+	if err != nil {
+		return nil, err
+	}
+	return app.Decode(body)
+}
+
+// readDefinition decodes the definition of an app or a pod, and warns about its unknown fields.
+func readDefinition(w http.ResponseWriter, r *http.Request) (map[string]any, error) {
+	raw, err := readObject(r)
+	if err == nil {
+		warn(w, ignoredFields("", raw))
+	}
+	return raw, err
+}
+
+// readDefinitions decodes an array of definitions, and warns about their unknown fields.
+func readDefinitions(w http.ResponseWriter, r *http.Request) ([]map[string]any, error) {
+	var bodies []json.RawMessage
+	if err := readJSON(r, &bodies); err != nil {
+		return nil, err
+	}
+	var list []map[string]any
+	var warnings []string
+	for n, body := range bodies {
+		raw, err := app.Decode(body)
+		if err != nil {
+			return nil, err
+		}
+		if list = append(list, raw); len(warnings) <= maxWarnings {
+			warnings = append(warnings, ignoredFields(fmt.Sprintf("[%d].", n), raw)...)
+		}
+	}
+	warn(w, warnings)
+	return list, nil
+}
+
+// hasOnly reports whether all fields of an object that are not null are among the given ones.
+func hasOnly(raw map[string]any, fields ...string) bool {
+	for key, value := range raw {
+		if value != nil && !slices.Contains(fields, key) {
+			return false
+		}
+	}
+	return true
+}
+
+// flag reads a boolean query parameter as clients write it: true, True, 1, yes, or only the name.
+func flag(r *http.Request, name string, unset bool) bool {
+	q := r.URL.Query()
+	if !q.Has(name) {
+		return unset
+	}
+	return slices.Contains([]string{"", "true", "1", "yes"}, strings.ToLower(q.Get(name)))
+}
+
+// wantsText reports whether a client prefers plain text to JSON.
+func wantsText(r *http.Request) bool { return strings.HasPrefix(r.Header.Get("Accept"), "text/plain") }
+
+// fromMarathonPython recognizes marathon-python, which fails on response fields that Marathon added after 1.8. It has
+// no User-Agent of its own, but unlike other users of its HTTP library it sends a Content-Type with GET.
+func fromMarathonPython(r *http.Request) bool {
+	return strings.HasPrefix(r.UserAgent(), "python-requests/") && r.Header.Get("Content-Type") != ""
+}

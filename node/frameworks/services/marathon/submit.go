@@ -1,0 +1,145 @@
+package marathon
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+)
+
+// builder makes the update that a request asks for. It runs on the scheduler's goroutine and changes nothing.
+type builder func(s *services.Scheduler, now time.Time) (services.Update, error)
+
+// accepted describes an update that was deployed and stored.
+type accepted struct {
+	deployment    *services.Deployment // only ID and Version may be read
+	before, after services.Change      // the requested services
+}
+
+// submit is the path of every request that changes definitions. It authorizes and deploys the update, then calls
+// respond. With dryRun it takes the same path, but only plans the update and responds with the steps.
+func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, respond func(accepted) error) error {
+	undoAfter, err := undoLimit(r)
+	if err != nil {
+		return err
+	}
+	dryRun, force := flag(r, "dryRun", false), flag(r, "force", false)
+	done := accepted{before: services.Change{}, after: services.Change{}}
+	var steps []services.Step
+	var warnings []string
+	err = a.do(r, func(s *services.Scheduler, now time.Time) error {
+		u, err := build(s, now)
+		if err != nil {
+			return err
+		}
+		if err := a.authorizeUpdate(r, s, u); err != nil {
+			return err
+		}
+		if u.Force = u.Force || force; dryRun {
+			steps, err = s.Plan(now, u)
+			return err
+		}
+		for id := range u.Services {
+			done.before[id] = s.App(id)
+		}
+		if done.deployment, err = s.Deploy(now, u); err != nil {
+			a.publishRejection(u, now, err)
+			return err
+		}
+		if undoAfter > 0 {
+			s.UndoAfter(now, done.deployment, undoAfter)
+		}
+		for id := range u.Services {
+			done.after[id] = s.App(id)
+		}
+		warnings = sharedServicePorts(s, done.after)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if dryRun {
+		return write(w, http.StatusOK, map[string]any{"steps": stepsOf(steps)})
+	}
+	for _, id := range slices.Sorted(maps.Keys(done.after)) {
+		a.publishPost(r, done.before[id], done.after[id])
+	}
+	warn(w, warnings)
+	w.Header().Set("Marathon-Deployment-Id", done.deployment.ID)
+	return respond(done)
+}
+
+// deploy submits an update and responds with its deployment.
+func (a *API) deploy(w http.ResponseWriter, r *http.Request, build builder) error {
+	return a.submit(w, r, build, func(done accepted) error { return writeDeployment(w, http.StatusOK, done.deployment) })
+}
+
+func writeDeployment(w http.ResponseWriter, code int, d *services.Deployment) error {
+	w.Header().Set("Marathon-Deployment-Id", d.ID)
+	return write(w, code, map[string]string{"version": d.Version, "deploymentId": d.ID})
+}
+
+// updateOf returns the update of one service.
+func updateOf(id string, next *app.App) services.Update {
+	return services.Update{Services: services.Change{id: next}}
+}
+
+// undoLimit reads undoAfterSeconds, which Marathon does not have. Zero means no limit.
+func undoLimit(r *http.Request) (time.Duration, error) {
+	text := r.URL.Query().Get("undoAfterSeconds")
+	seconds, err := strconv.ParseFloat(cmp.Or(text, "0"), 64)
+	if valid := seconds >= 0 && seconds <= app.MaxSeconds; err != nil || !valid {
+		return 0, refuse(http.StatusBadRequest, "undoAfterSeconds: %.40q is not a number from 0 to %v", text, app.MaxSeconds)
+	}
+	return app.Duration(seconds), nil
+}
+
+// rejectDryRun is for requests that cannot be planned. They must not be carried out in spite of dryRun.
+func rejectDryRun(r *http.Request) error {
+	if flag(r, "dryRun", false) {
+		return refuse(http.StatusBadRequest, "this request does not support dryRun")
+	}
+	return nil
+}
+
+// authorizeUpdate checks that the caller may run tasks as the users of all services that an update affects. The
+// properties of a group affect all its members.
+func (a *API) authorizeUpdate(r *http.Request, s *services.Scheduler, u services.Update) error {
+	if a.info.May == nil {
+		return nil
+	}
+	var affected []*app.App
+	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
+		affected = append(affected, s.App(id), u.Services[id])
+	}
+	for _, id := range slices.Sorted(maps.Keys(u.Groups)) {
+		if old, _ := s.Group(id); !old.Equal(*cmp.Or(u.Groups[id], &services.Group{})) {
+			members, _ := s.Members(id)
+			for _, member := range members {
+				affected = append(affected, s.App(member))
+			}
+		}
+	}
+	return a.may(r, affected...)
+}
+
+// may checks that the caller may run tasks as the users of the definitions. It skips nil definitions.
+func (a *API) may(r *http.Request, definitions ...*app.App) error {
+	for _, d := range definitions {
+		if d == nil || a.info.May == nil {
+			continue
+		}
+		for _, user := range placement.Users(d) {
+			if err := a.info.May(r, user); err != nil {
+				return refuse(http.StatusForbidden, "%s: %v", d.ID, err)
+			}
+		}
+	}
+	return nil
+}

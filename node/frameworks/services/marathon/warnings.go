@@ -1,0 +1,76 @@
+package marathon
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/services"
+)
+
+// These limits keep the headers of a response below the 4 KiB that proxies such as nginx accept by default.
+const (
+	maxWarnings      = 8   // of one kind
+	maxWarningLength = 180 // bytes, after quoting
+)
+
+// warn adds a Warning header with code 299 ("miscellaneous persistent warning", RFC 7234, 5.5) for each text.
+func warn(w http.ResponseWriter, texts []string) {
+	if more := len(texts) - maxWarnings; more > 0 {
+		texts = append(texts[:maxWarnings:maxWarnings], fmt.Sprintf("and at least %d more", more))
+	}
+	for _, text := range texts {
+		w.Header().Add("Warning", "299 muster "+quoteWarning(text))
+	}
+}
+
+// quoteWarning returns an HTTP quoted-string of printable ASCII.
+func quoteWarning(text string) string {
+	var b strings.Builder
+	for _, c := range text {
+		if b.Len() >= maxWarningLength {
+			b.WriteString("...")
+			break
+		}
+		switch {
+		case c == '"' || c == '\\':
+			b.WriteByte('\\')
+		case c < ' ' || c > '~':
+			c = '?'
+		}
+		b.WriteRune(c)
+	}
+	return `"` + b.String() + `"`
+}
+
+// ignoredFields returns a warning for each unknown field of a definition. prefix precedes their paths.
+func ignoredFields(prefix string, raw map[string]any) (texts []string) {
+	for _, f := range app.UnknownFields(raw) {
+		text := "ignored unknown field " + prefix + f.Path
+		if f.Suggestion != "" {
+			text += " (did you mean " + f.Suggestion + "?)"
+		}
+		texts = append(texts, text)
+	}
+	return texts
+}
+
+// sharedServicePorts returns a warning for each service of c that shares a service port with another service.
+// Load balancers would mix their traffic.
+func sharedServicePorts(s *services.Scheduler, c services.Change) (texts []string) {
+	for _, id := range slices.Sorted(maps.Keys(c)) {
+		if c[id] == nil || c[id].RequirePorts && c[id].Mode() == app.HostNetwork { // those are ports of different hosts
+			continue
+		}
+		for _, port := range services.ServicePorts(c[id]) {
+			if peer := s.ServicePortPeer(id, port); port != 0 && peer != "" {
+				texts = append(texts, fmt.Sprintf("service port %d of %s is also used by %s", port, id, peer))
+				break
+			}
+		}
+	}
+	return texts
+}

@@ -1,0 +1,113 @@
+package services
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Deployment returns a copy of a running deployment, or ErrUnknown.
+func (s *Scheduler) Deployment(id string) (Deployment, error) {
+	d, err := s.findDeployment(id)
+	if err != nil {
+		return Deployment{}, err
+	}
+	return *d, nil
+}
+
+func (s *Scheduler) findDeployment(id string) (*Deployment, error) {
+	at := slices.IndexFunc(s.deployments, func(d *Deployment) bool { return d.ID == id })
+	if at < 0 {
+		return nil, fmt.Errorf("DeploymentPlan %s %w", id, ErrUnknown)
+	}
+	return s.deployments[at], nil
+}
+
+// Undo returns the update that reverts a running deployment. It changes nothing.
+func (s *Scheduler) Undo(id string) (Update, error) {
+	d, err := s.findDeployment(id)
+	if err != nil {
+		return Update{}, err
+	}
+	return s.revert(d, "rolled back"), nil
+}
+
+func (s *Scheduler) revert(d *Deployment, reason string) Update {
+	u := Update{Services: Change{}, Groups: d.PreviousGroups, Force: true, reason: reason, reverts: d}
+	for id, before := range d.Previous {
+		if before != nil || s.App(id) != nil {
+			u.Services[id] = before
+		}
+	}
+	return u
+}
+
+// Cancel ends a deployment without reverting it. Services of the current and earlier steps keep their new
+// definitions. Services of later steps return to the definitions that they are running; new ones among them remain,
+// scaled to 0.
+func (s *Scheduler) Cancel(now time.Time, id string) error {
+	d, err := s.findDeployment(id)
+	if err != nil {
+		return err
+	}
+	c := Change{}
+	for id, before := range d.Previous {
+		switch sv := s.services[id]; {
+		case sv.App == nil || sv.App == sv.Active:
+		case sv.Active == nil || before == nil:
+			idle := *sv.App
+			idle.Instances = 0
+			c[id] = &idle
+		default:
+			c[id] = sv.Active
+		}
+	}
+	if err := s.assignServicePorts(c); err != nil { // it also copies the definitions
+		return err
+	}
+	if len(c) > 0 {
+		change := &Deployment{Version: s.version(now), Previous: Change{}}
+		for _, id := range d.Apps() {
+			if sv, a := s.services[id], c[id]; a != nil {
+				a.Version, change.Previous[id] = change.Version, sv.App
+				s.redefine(sv, a)
+				sv.Active = a
+				s.storeService(sv)
+			}
+		}
+		s.storeGroups(change)
+		s.recordHistory(change)
+	}
+	s.endDeployment(d, deploymentFailed, "cancelled")
+	s.Tick(now)
+	return nil
+}
+
+// UndoAfter rolls a deployment back unless it finishes within limit.
+func (s *Scheduler) UndoAfter(now time.Time, d *Deployment, limit time.Duration) {
+	if _, running := slices.BinarySearchFunc(s.deployments, d, byVersion); running {
+		d.Undo = now.Add(limit)
+		s.write(deploymentKeys+d.ID, d)
+		s.armUndo(d)
+	}
+}
+
+func (s *Scheduler) armUndo(d *Deployment) {
+	if s.timers.Stop(d.timer); !d.Undo.IsZero() {
+		d.timer = s.timers.Set(d.Undo, func() { s.stir(d) })
+	}
+}
+
+// undoOverdue rolls back a deployment that has missed its deadline. The rollback can be rejected, for example because
+// it would remove a volume or close a dependency cycle. The deployment then continues and reports the reason.
+func (s *Scheduler) undoOverdue(now time.Time, d *Deployment) {
+	u := s.revert(d, "not finished in time, rolled back")
+	p, err := s.propose(now, u)
+	if err != nil {
+		d.Undo, d.UndoError = time.Time{}, err.Error()
+		s.write(deploymentKeys+d.ID, d)
+		s.emitDeployment("deployment_step_failure", d, "not finished in time, and the rollback was rejected: "+d.UndoError)
+		return
+	}
+	s.startDeployment(p, u.reason)
+}
