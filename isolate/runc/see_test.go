@@ -368,3 +368,17 @@ func TestNoContainerTakesAllTerminals(t *testing.T) {
 		t.Errorf("it has %s", out)
 	}
 }
+
+// Language runtimes read their limits from /sys/fs/cgroup.
+func TestContainerReadsButCannotRaiseItsMemoryLimit(t *testing.T) {
+	b := newBench(t)
+	file := "/sys/fs/cgroup/memory/memory.limit_in_bytes"
+	if state.Unified() {
+		file = "/sys/fs/cgroup/memory.max"
+	}
+	spec := b.shell("{ echo 419430400 > " + file + "; } 2>/dev/null || echo denied; cat " + file)
+	spec.Limits = map[string]float64{"mem": 200}
+	if _, out := b.run(spec); out != "denied\n209715200\n" {
+		t.Errorf("output %q, want the write denied and a limit of 200 MiB", out)
+	}
+}

@@ -21,6 +21,7 @@ func TestContainersWithTheirOwnUsers(t *testing.T) {
 		"user": TestCommandRunsAsTheUser, "nested": TestNestedContainerSharesNetworkIPCAndHostName, "terminal": TestTerminalIsTheCommandsAndCanBeResized,
 		"volumes": TestVolumesComeAndGoWhileAContainerRuns, "memory": TestVolumesInMemory, "secrets": TestSecretIsForItsUserAloneAndInMemory,
 		"twice":    TestAVolumeOfTheSandboxIsSeenElsewhereToo,
+		"cgroups":  TestContainerReadsButCannotRaiseItsMemoryLimit,
 		"attempts": TestAttemptsAreRefused, "debug": TestDebugContainerHoldsItsOutputForItsReader,
 	} {
 		t.Run(name, test)

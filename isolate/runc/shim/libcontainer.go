@@ -98,7 +98,13 @@ func mounts(task *state.Task, root string) []*configs.Mount {
 	}
 	if state.Unified() {
 		all = append(all, &configs.Mount{
-			Device: "cgroup", Source: "cgroup", Destination: "/sys/fs/cgroup", Flags: cgroups,
+			Device: "cgroup", Source: "cgroup", Destination: cgroupDir, Flags: cgroups,
+		})
+	}
+	for _, h := range visibleHierarchies() {
+		dir := filepath.Join(cgroupDir, h.dir)
+		all = append(all, &configs.Mount{
+			Device: "bind", Source: filepath.Join(dir, task.Cgroup), Destination: dir, Flags: unix.MS_BIND | cgroups,
 		})
 	}
 	return all

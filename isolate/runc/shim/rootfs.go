@@ -45,6 +45,7 @@ func stage(task *state.Task, users *os.File) (root string, err error) {
 	}
 	s.devices(task)
 	s.sysfs(task)
+	s.makeCgroupMountPoints()
 	s.openPorts(task.Netns)
 	masked := task.Masked
 	if !task.Rights.Privileged {

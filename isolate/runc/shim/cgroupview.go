@@ -1,0 +1,77 @@
+//go:build cgo
+
+package shim
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"golang.org/x/sys/unix"
+
+	"muster/isolate/runc/state"
+)
+
+const cgroupDir = "/sys/fs/cgroup"
+
+// A hierarchy is a cgroup v1 hierarchy of the host. Controllers that are mounted together, usually "cpu,cpuacct",
+// share one directory and have a symbolic link each.
+type hierarchy struct {
+	dir   string   // name in cgroupDir
+	links []string // names in cgroupDir that lead to dir
+}
+
+// visibleHierarchies returns the cgroup v1 hierarchies in which a container can read its own cgroup, and none on a
+// host with cgroup v2. Language runtimes size their heaps and thread pools from these; the JVM needs all four
+// controllers. The others are left out because each mount adds to the cost of starting a container.
+var visibleHierarchies = sync.OnceValue(func() []hierarchy {
+	if state.Unified() {
+		return nil
+	}
+	return findHierarchies(cgroupDir, "cpu", "cpuacct", "cpuset", "memory")
+})
+
+// findHierarchies returns the hierarchies in root that hold the given controllers.
+func findHierarchies(root string, controllers ...string) []hierarchy {
+	var found []hierarchy
+	for _, name := range controllers {
+		if _, err := os.Stat(filepath.Join(root, name, "cgroup.procs")); err != nil {
+			continue // the host has not mounted this controller
+		}
+		target, err := os.Readlink(filepath.Join(root, name))
+		if err != nil { // not a link
+			found = append(found, hierarchy{dir: name})
+			continue
+		}
+		dir := filepath.Base(target)
+		if i := slices.IndexFunc(found, func(h hierarchy) bool { return h.dir == dir }); i >= 0 {
+			found[i].links = append(found[i].links, name)
+		} else {
+			found = append(found, hierarchy{dir: dir, links: []string{name}})
+		}
+	}
+	return found
+}
+
+// makeCgroupMountPoints prepares a read-only /sys/fs/cgroup for visibleHierarchies. libcontainer mounts the
+// container's cgroups there, because they do not exist yet.
+func (s *stager) makeCgroupMountPoints() {
+	hierarchies := visibleHierarchies()
+	if len(hierarchies) == 0 {
+		return
+	}
+	const flags = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
+	target := s.mkdir(cgroupDir)
+	s.mount("tmpfs", target, flags, "mode=755,size=4k")
+	if s.err != nil {
+		return
+	}
+	for _, h := range hierarchies {
+		s.failed(os.Mkdir(filepath.Join(target, h.dir), 0o755), "mount point of cgroup hierarchy %s", h.dir)
+		for _, name := range h.links {
+			s.failed(os.Symlink(h.dir, filepath.Join(target, name)), "link to cgroup hierarchy %s", h.dir)
+		}
+	}
+	s.mount("", target, flags|unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY, "")
+}
