@@ -118,7 +118,8 @@ func (f *Fetcher) Prepare(ctx context.Context, spec *isolate.Spec) error {
 	if ctx.Err() != nil {
 		return err
 	}
-	return fmt.Errorf("%w: %w", isolate.ErrStart, err)
+	// Clients of Mesos recognize a failed fetch by this text. Mesos: src/slave/containerizer/fetcher.cpp.
+	return fmt.Errorf("%w: Failed to fetch all URIs for container '%s': %w", isolate.ErrStart, spec.ID, err)
 }
 
 func (f *Fetcher) fetch(ctx context.Context, spec *isolate.Spec) (err error) {

@@ -163,6 +163,9 @@ func TestWhatCannotBeFetchedIsNamed(t *testing.T) {
 	} {
 		f, s := newFetcher(t, 1<<20), spec(t, c.uri)
 		err := f.Prepare(t.Context(), s)
+		if err != nil && !strings.Contains(err.Error(), "Failed to fetch all URIs for container") {
+			t.Errorf("%v lacks the text that Mesos reports", err)
+		}
 		if !errors.Is(err, isolate.ErrStart) || !strings.Contains(err.Error(), c.says) || !strings.Contains(err.Error(), c.uri.GetValue()) {
 			t.Errorf("%s: %v, want %q", c.uri, err, c.says)
 		}

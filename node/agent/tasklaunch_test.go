@@ -178,7 +178,7 @@ func TestUnknownUserFailsTheTask(t *testing.T) {
 		mine.Command.User = proto.String("me")
 		r.launch(frameworkInfo(), command("t1"), mine)
 		r.wantStates("t1", begins, failed)
-		if m := r.last("t1").GetMessage(); !strings.Contains(m, `user "nobody" is not known`) {
+		if m := r.last("t1").GetMessage(); !strings.Contains(m, "No such user 'nobody'") {
 			t.Errorf("message %q", m)
 		}
 		r.wantStates("t2", begins, runs)

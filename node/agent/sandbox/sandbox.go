@@ -160,7 +160,8 @@ func (s *Sandboxes) give(root *os.Root, user string, paths ...string) error {
 	}
 	uid, gid, err := s.lookup(user)
 	if err != nil {
-		return fmt.Errorf("user %q is not known on this machine: %w", user, err)
+		// Clients of Mesos recognize this failure by the text "No such user 'NAME'".
+		return fmt.Errorf("prepare sandbox: No such user '%s' on this node: %w", user, err)
 	}
 	for _, p := range paths {
 		if err := root.Lchown(p, uid, gid); err != nil {
