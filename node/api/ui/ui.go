@@ -61,12 +61,18 @@ var files = sync.OnceValue(func() map[string]file {
 // whoever is to log in by them may have them.
 func Public(r *http.Request) bool {
 	_, known := files()[r.URL.Path]
-	return known && (r.Method == http.MethodGet || r.Method == http.MethodHead)
+	return (known || r.URL.Path == folder) && (r.Method == http.MethodGet || r.Method == http.MethodHead)
 }
 
 // Handler serves the pages: one document, whose views have addresses behind its #.
 func Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == folder {
+			// Marathon's UI is here. The location is relative, so that it also works behind a proxy's path prefix.
+			w.Header().Set("Location", "../")
+			w.WriteHeader(http.StatusFound)
+			return
+		}
 		f, known := files()[r.URL.Path]
 		if !known {
 			http.NotFound(w, r)
