@@ -2,6 +2,7 @@ package placement
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 
@@ -87,14 +88,32 @@ func pickPorts(free []resource.Range, want []int, previous []uint64, random *ran
 			out[i], used[port] = port, true
 		}
 	}
+	pool, poolSize := dynamicPorts(free)
 	for i, p := range want {
 		for p == anyPort && out[i] == 0 {
-			if port := nthPort(free, random.Uint64N(available)); !used[port] {
+			port := nthPort(free, random.Uint64N(available))
+			if poolSize >= needed && !containsPort(pool, port) {
+				port = nthPort(pool, random.Uint64N(poolSize))
+			}
+			if !used[port] {
 				out[i], used[port] = port, true
 			}
 		}
 	}
 	return out, ""
+}
+
+// dynamicPorts returns the free ports that are preferred for random assignment, and their number. It leaves out ports
+// below 10000 and the first 100 of the default range, so that services with fixed ports find them free.
+func dynamicPorts(free []resource.Range) (pool []resource.Range, size uint64) {
+	for _, r := range free {
+		for _, allowed := range []resource.Range{{Begin: 10000, End: 30999}, {Begin: 31100, End: math.MaxUint16}} {
+			if begin, end := max(r.Begin, allowed.Begin), min(r.End, allowed.End); begin <= end {
+				pool, size = append(pool, resource.Range{Begin: begin, End: end}), size+end-begin+1
+			}
+		}
+	}
+	return pool, size
 }
 
 func nthPort(free []resource.Range, n uint64) uint64 {
