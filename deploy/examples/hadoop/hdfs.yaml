@@ -1,6 +1,6 @@
 # HDFS on three machines that have Java and Hadoop's jars in /opt/hadoop/libs:
 #   muster service run hdfs.yaml
-# Its files, for what runs in the cluster: hdfs://namenode.marathon.mesos:31820/
+# Its files, for what runs in the cluster: hdfs://namenode.marathon.mesos:31020/
 - id: /namenode
   env: {CLASSPATH: ".:/opt/hadoop/libs/*"}
   cmd: |
@@ -19,7 +19,7 @@
     exec java -Xmx512m org.apache.hadoop.hdfs.server.namenode.NameNode "$@"
   cpus: 0.5
   mem: 1024
-  portDefinitions: [{name: files, port: 31820}, {name: pages, port: 31870}]
+  portDefinitions: [{name: files, port: 31020}, {name: pages, port: 31070}]
   requirePorts: true
   healthChecks: [{protocol: TCP, gracePeriodSeconds: 300, intervalSeconds: 10}]
   container:
@@ -37,7 +37,7 @@
     log4j.appender.out.layout.ConversionPattern=%d %p %m (%c)%n
     PROPERTIES
     mkdir -p webapps/datanode
-    exec java -Xmx512m org.apache.hadoop.hdfs.server.datanode.DataNode -Dfs.defaultFS=hdfs://namenode.marathon.mesos:31820 \
+    exec java -Xmx512m org.apache.hadoop.hdfs.server.datanode.DataNode -Dfs.defaultFS=hdfs://namenode.marathon.mesos:31020 \
       -Ddfs.datanode.data.dir=file://$PWD/data/blocks -Ddfs.datanode.address=0.0.0.0:$PORT_BLOCKS \
       -Ddfs.datanode.ipc.address=0.0.0.0:$PORT_CALLS -Ddfs.datanode.http.address=0.0.0.0:$PORT_PAGES
   cpus: 0.5

@@ -4,7 +4,7 @@ id: wordcount
 run:
   env: {CLASSPATH: ".:/opt/hadoop/libs/*"}
   cmd: |
-    echo '<configuration><property><name>fs.defaultFS</name><value>hdfs://namenode.marathon.mesos:31820</value></property></configuration>' >core-site.xml
+    echo '<configuration><property><name>fs.defaultFS</name><value>hdfs://namenode.marathon.mesos:31020</value></property></configuration>' >core-site.xml
     java org.apache.hadoop.fs.FsShell -rm -r -f /words && # what was cut off
       exec java -Xmx512m org.apache.hadoop.examples.ExampleDriver wordcount /texts /words
   cpus: 1

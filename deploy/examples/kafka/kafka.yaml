@@ -20,18 +20,26 @@
     transaction.state.log.replication.factor=3
     transaction.state.log.min.isr=2
     PROPERTIES
-    cat >log4j.properties <<PROPERTIES
+    cat >log4j.properties <<PROPERTIES # Kafka 3
     log4j.rootLogger=INFO,out
     log4j.appender.out=org.apache.log4j.ConsoleAppender
     log4j.appender.out.layout=org.apache.log4j.PatternLayout
     log4j.appender.out.layout.ConversionPattern=%d %p %m (%c)%n
+    PROPERTIES
+    cat >log4j2.properties <<PROPERTIES # Kafka 4
+    rootLogger.level=INFO
+    rootLogger.appenderRef.out.ref=out
+    appender.out.type=Console
+    appender.out.name=out
+    appender.out.layout.type=PatternLayout
+    appender.out.layout.pattern=%d %p %m (%c)%n
     PROPERTIES
     export CLASSPATH='.:/opt/kafka/libs/*'
     java kafka.tools.StorageTool format --ignore-formatted --cluster-id MkU3OEVBNTcwNTJENDM2Qg --config server.properties &&
       exec java -Xmx512m kafka.Kafka server.properties
   cpus: 0.5
   mem: 1024
-  # Fixed ports put each broker on a machine of its own.
+  # Fixed ports put each broker on a machine of its own. Random ports avoid 31000-31099.
   portDefinitions: [{name: clients, port: 31092}, {name: controller, port: 31093}]
   requirePorts: true
   taskKillGracePeriodSeconds: 60

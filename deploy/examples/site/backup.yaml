@@ -3,7 +3,7 @@
 #   muster job logs backup >shop.sql
 id: backup
 run:
-  cmd: pg_dump -h db.marathon.mesos -p 31432 -U shop shop   # … | aws s3 cp - s3://backups/shop.sql has them elsewhere, too
+  cmd: pg_dump -h db.marathon.mesos -p 31032 -U shop shop   # … | aws s3 cp - s3://backups/shop.sql has them elsewhere, too
   env: {PGPASSWORD: change-me}
   cpus: 0.2
   mem: 128

@@ -1,6 +1,6 @@
 # PostgreSQL of Debian (apt install postgresql), whose data stay when it ends:
 #   muster service run db.yaml
-#   psql -h db.marathon.mesos -p 31432 -U shop shop
+#   psql -h db.marathon.mesos -p 31032 -U shop shop
 id: /db
 user: postgres
 env: {PGPASSWORD: change-me}
@@ -15,7 +15,7 @@ cmd: |
   exec postgres -D data/db -h '*' -p $PORT_SQL -k ''
 cpus: 0.5
 mem: 512
-portDefinitions: [{name: sql, port: 31432}]
+portDefinitions: [{name: sql, port: 31032}]
 requirePorts: true
 taskKillGracePeriodSeconds: 30
 healthChecks: [{protocol: TCP, intervalSeconds: 5}]

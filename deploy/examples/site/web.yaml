@@ -11,7 +11,7 @@ cmd: |
       def do_GET(self):
           text, status = "", 200
           if self.path != "/health":
-              db = subprocess.run(["psql", "-qAt", "-h", "db.marathon.mesos", "-p", "31432", "-U", "shop", "-c", SQL, "shop"], capture_output=True, text=True)
+              db = subprocess.run(["psql", "-qAt", "-h", "db.marathon.mesos", "-p", "31032", "-U", "shop", "-c", SQL, "shop"], capture_output=True, text=True)
               text, status = f"{os.environ['GREETING']}, visitor {db.stdout}" if db.returncode == 0 else db.stderr, 503 if db.returncode else 200
           self.send_response(status)
           self.end_headers()

@@ -15,7 +15,7 @@ import (
 // prints whether it did. What fails while something is killed is done again.
 const count = `
 export CLASSPATH='.:/opt/hadoop/libs/*'
-echo '<configuration><property><name>fs.defaultFS</name><value>hdfs://namenode.marathon.mesos:31820</value></property></configuration>' >core-site.xml
+echo '<configuration><property><name>fs.defaultFS</name><value>hdfs://namenode.marathon.mesos:31020</value></property></configuration>' >core-site.xml
 trap 'ended=1' TERM
 seq -f word%05g 20000 >text
 tries=0
@@ -66,7 +66,7 @@ func hadoop(ctx context.Context, s *site, duration time.Duration) error {
 	if _, err := s.end(ctx, "wordcount"); err != nil {
 		return err
 	}
-	found, err := s.work(ctx, "check", `exec java -Xmx96m -cp '/opt/hadoop/libs/*' org.apache.hadoop.hdfs.tools.DFSck -fs hdfs://namenode.marathon.mesos:31820 -Ddfs.namenode.http-address=namenode.marathon.mesos:31870 /`)
+	found, err := s.work(ctx, "check", `exec java -Xmx96m -cp '/opt/hadoop/libs/*' org.apache.hadoop.hdfs.tools.DFSck -fs hdfs://namenode.marathon.mesos:31020 -Ddfs.namenode.http-address=namenode.marathon.mesos:31070 /`)
 	if err != nil {
 		return err
 	}
