@@ -120,7 +120,8 @@ func (s *Scheduler) applyHealth(now time.Time, i *Instance, status *mesos.TaskSt
 			if n, err := strconv.Atoi(l.GetValue()); err == nil && n != i.Failures {
 				i.Failures = n
 				c := *i
-				s.emit(Event{Type: "failed_health_check_event", Instance: &c, Message: i.Cause})
+				a := s.services[i.Service].definitionOf(i)
+				s.emit(Event{Type: "failed_health_check_event", Instance: &c, Message: i.Cause, App: a})
 			}
 		}
 	}

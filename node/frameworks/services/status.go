@@ -31,6 +31,8 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 	if i == nil {
 		if s.handleReleasedStatus(status); alive(status.GetState()) { // it was replaced while its agent was unreachable, or its service is gone
 			s.driver.Kill(task, status.GetAgentId().GetValue())
+		} else if status.GetState().Terminal() {
+			s.emit(Event{Type: "unknown_instance_terminated_event", Instance: &Instance{Task: task, State: status.GetState().String()}})
 		}
 		return
 	}

@@ -72,6 +72,8 @@ func New(run *Runner, info Info) *API {
 	a.handle("GET /muster/v1/browse/services", a.summaries)
 	a.handle("GET /muster/v1/browse/service", a.overview)
 	a.handle("GET /muster/v1/browse/instances", a.instances)
+	a.handle("GET /v2/schemas", serveSchemas)
+	a.handle("GET /v2/schemas/{kind...}", serveSchemas)
 	a.handle("GET /v2/plugins", func(w http.ResponseWriter, _ *http.Request) error {
 		return write(w, http.StatusOK, map[string]any{"plugins": []any{}})
 	})

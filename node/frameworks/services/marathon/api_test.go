@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"muster/node/client"
+	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner"
 	"muster/node/frameworks/services"
@@ -19,6 +21,31 @@ import (
 
 // newAPI returns the API of a scheduler that leads and receives no offers.
 func newAPI(t testing.TB) *API {
+	api, _ := startAPI(t, nil)
+	return api
+}
+
+// newAPIWithStoredApp is newAPI with an app that an earlier release accepted.
+func newAPIWithStoredApp(t testing.TB, id string) *API {
+	f, err := app.Parse([]byte(idle("/model")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, err := f.New()
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.ID = id
+	record, err := json.Marshal(map[string]any{"app": a, "same": true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	api, _ := startAPI(t, map[string][]byte{"service" + id: record})
+	return api
+}
+
+// startAPI starts a scheduler that loads the given entries. It runs until stop is called or the test ends.
+func startAPI(t testing.TB, initial map[string][]byte) (api *API, stop func()) {
 	leads := make(chan struct{})
 	var mu sync.Mutex
 	stored := registry.NewState()
@@ -27,12 +54,11 @@ func newAPI(t testing.TB) *API {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var api *API
 	run := runner.New(runner.Config[*services.Scheduler, services.Event]{
 		Store: services.Store, Node: node, Publish: func(list []services.Event) { api.Publish(list) },
-		New: func(entries map[string][]byte) (*services.Scheduler, error) {
+		New: func(map[string][]byte) (*services.Scheduler, error) {
 			close(leads)
-			return services.New([32]byte{}, entries, placement.Policy{})
+			return services.New([32]byte{}, initial, placement.Policy{})
 		},
 		Entries: func() map[string][]byte {
 			mu.Lock()
@@ -47,10 +73,15 @@ func newAPI(t testing.TB) *API {
 	})
 	api = New(run, Info{Leader: "127.0.0.1:5050", Port: 5050})
 	var running sync.WaitGroup
-	running.Go(func() { run.Lead(t.Context()) })
-	t.Cleanup(running.Wait) // the context ends before
+	ctx, cancel := context.WithCancel(t.Context())
+	running.Go(func() { run.Lead(ctx) })
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
+	t.Cleanup(running.Wait) // t.Context is cancelled first
 	<-leads
-	return api
+	return api, stop
 }
 
 // send passes a request such as "GET /v2/apps" to the API. headers are pairs of name and value.
@@ -158,6 +189,12 @@ func TestResponses(t *testing.T) {
 		{"GET /v2/leader", "", 200, `{"leader":"127.0.0.1:5050"}`},
 		{"DELETE /v2/groups/shop?force=true", "", 200, `"deploymentId"`},
 		{"GET /v2/apps", "", 200, `{"apps":[]}`},
+		{"GET /v2/info", "", 200, `"mesos_role":"*"`},
+		{"GET /v2/schemas", "", 200, `["app","group","pod"]`},
+		{"GET /v2/schemas/app", "", 200, `"args":{"items":{"type":["string"]},"type":["array"]}`},
+		{"GET /v2/schemas/none", "", 404, ``},
+		{"POST /v2/apps", `{"id":"db","cmd":"x","container":{"volumes":[{"containerPath":"d","persistent":{"size":1}}]}}`,
+			201, `"residency":{"relaunchEscalationTimeoutSeconds":3600,"taskLostBehavior":"WAIT_FOREVER"}`},
 		{"GET /v2/none", "", 404, `"message"`},
 	}...)
 }

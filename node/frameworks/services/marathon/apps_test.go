@@ -20,10 +20,10 @@ import (
 )
 
 // launch sends one large offer and returns the ID of the first task of an app.
-func launch(t *testing.T, api *API, id string) (task string) {
+func launch(t testing.TB, api *API, id string) (task string) {
 	t.Helper()
 	inScheduler(t, api, func(s *services.Scheduler, now time.Time) error {
-		set, err := resource.Parse("cpus:64;mem:65536;ports:[31000-32000]")
+		set, err := resource.Parse("cpus:64;mem:65536;ports:[31000-40000]")
 		if err != nil {
 			return err
 		}
@@ -45,7 +45,7 @@ func launch(t *testing.T, api *API, id string) (task string) {
 }
 
 // reportRunning sends TASK_RUNNING with a time in the past. labels are pairs of key and value.
-func reportRunning(t *testing.T, api *API, task string, ago time.Duration, healthy *bool, labels ...string) {
+func reportRunning(t testing.TB, api *API, task string, ago time.Duration, healthy *bool, labels ...string) {
 	t.Helper()
 	status := &mesos.TaskStatus{
 		TaskId: &mesos.TaskID{Value: &task}, AgentId: &mesos.AgentID{Value: proto.String("agent")},
@@ -105,15 +105,7 @@ func TestDeleteSeveralApps(t *testing.T) {
 }
 
 func TestStoredAppBelowReservedSegmentIsReachable(t *testing.T) {
-	api := newAPI(t)
-	expect(t, api, exchange{"POST /v2/apps", idle("/model"), 201, ""})
-	inScheduler(t, api, func(s *services.Scheduler, now time.Time) error {
-		old := *s.App("/model")
-		old.ID = "/x/tasks/worker"
-		_, err := s.Apply(now, services.Change{old.ID: &old}, false)
-		return err
-	})
-	expect(t, api, []exchange{
+	expect(t, newAPIWithStoredApp(t, "/x/tasks/worker"), []exchange{
 		{"GET /v2/apps/x/tasks/worker", "", 200, `"id":"/x/tasks/worker"`},
 		{"GET /v2/apps/x/tasks/worker/tasks", "", 200, `{"tasks":[]}`},
 		{"DELETE /v2/apps/x/tasks/worker", "", 200, "deploymentId"},
@@ -271,6 +263,15 @@ func TestEventStream(t *testing.T) {
 	expect(t, api, exchange{"PUT /v2/apps/g/a", `{"cmd":"y"}`, 409, ""},
 		exchange{"DELETE /v2/deployments/" + id, "", 200, ""})
 
+	inScheduler(t, api, func(s *services.Scheduler, now time.Time) error {
+		s.Handle(now, &scheduler.Event{Type: scheduler.Event_UPDATE.Enum(), Update: &scheduler.Event_Update{
+			Status: &mesos.TaskStatus{
+				TaskId: &mesos.TaskID{Value: proto.String("g_b.instance-1._app.1")}, State: mesos.TaskState_TASK_KILLED.Enum(),
+			},
+		}})
+		return nil
+	})
+
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // the handler replays the events and returns
 	r, w := httptest.NewRequestWithContext(ctx, "GET", "/v2/events", nil), httptest.NewRecorder()
@@ -282,7 +283,7 @@ func TestEventStream(t *testing.T) {
 		"add_health_check_event", `"group_change_success","groupId":"/g"`, "deployment_info", "api_post_event",
 		`"group_change_failed","groupId":"/g","reason":"App is locked`, `"deployment_failed","id":"` + id,
 		"remove_health_check_event", `"appId":"/g/a","eventType":"app_terminated_event"`, "deployment_success",
-		"event_stream_attached",
+		`"unknown_instance_terminated_event","instanceId":"g_b.instance-1","runSpecId":"/g/b"`, "event_stream_attached",
 	} {
 		var found bool
 		if _, rest, found = strings.Cut(rest, want); !found {

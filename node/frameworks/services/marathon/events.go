@@ -106,29 +106,51 @@ func (a *API) Publish(list []services.Event) {
 
 func (a *API) publishInstance(e services.Event) {
 	i := e.Instance
-	t := tasksOf(services.Status{Instances: []services.Instance{*i}})[0]
 	switch e.Type {
 	case "failed_health_check_event":
-		a.events.add(e.Type, map[string]any{"appId": i.Service, "taskId": i.ID(), "instanceId": i.ID(), "healthCheck": map[string]any{}, "message": e.Message})
-		return
+		a.events.add(e.Type, map[string]any{
+			"appId": i.Service, "taskId": i.ID(), "instanceId": i.ID(), "healthCheck": failedCheck(e), "message": e.Message,
+		})
 	case "unhealthy_instance_kill_event":
 		a.events.add(e.Type, map[string]any{
-			"appId": i.Service, "taskId": i.Task, "instanceId": i.ID(), "version": i.Version, "reason": e.Message, "host": i.Host, "slaveId": i.Agent,
+			"appId": i.Service, "taskId": i.Task, "instanceId": i.ID(), "version": i.Version, "reason": e.Message,
+			"host": i.Host, "slaveId": i.Agent,
 		})
-		return
+	case "unknown_instance_terminated_event":
+		a.events.add(e.Type, map[string]any{
+			"instanceId": i.ID(), "runSpecId": serviceOfTask(i.Task), "condition": condition(i.State),
+		})
 	case "health_status_changed_event":
 		alive := i.Healthy != nil && *i.Healthy
-		a.events.add(e.Type, map[string]any{"appId": i.Service, "instanceId": i.ID(), "taskId": i.Task, "version": i.Version, "alive": alive})
-		a.events.add("instance_health_changed_event", map[string]any{"instanceId": i.ID(), "runSpecId": i.Service, "runSpecVersion": i.Version, "healthy": alive})
-		return
+		a.events.add(e.Type, map[string]any{
+			"appId": i.Service, "instanceId": i.ID(), "taskId": i.Task, "version": i.Version, "alive": alive,
+		})
+		a.events.add("instance_health_changed_event", map[string]any{
+			"instanceId": i.ID(), "runSpecId": i.Service, "runSpecVersion": i.Version, "healthy": alive,
+		})
+	default:
+		t := tasksOf(services.Status{Instances: []services.Instance{*i}})[0]
+		a.events.add(e.Type, map[string]any{
+			"slaveId": i.Agent, "taskId": i.Task, "taskStatus": i.State, "message": e.Message, "appId": i.Service,
+			"host": i.Host, "ipAddresses": t.IPAddresses, "ports": t.Ports, "version": i.Version,
+		})
+		a.events.add("instance_changed_event", map[string]any{
+			"instanceId": i.ID(), "condition": condition(i.State), "runSpecId": i.Service, "agentId": i.Agent,
+			"host": i.Host, "runSpecVersion": i.Version,
+		})
 	}
-	a.events.add(e.Type, map[string]any{
-		"slaveId": i.Agent, "taskId": i.Task, "taskStatus": i.State, "message": e.Message, "appId": i.Service, "host": i.Host,
-		"ipAddresses": t.IPAddresses, "ports": t.Ports, "version": i.Version,
-	})
-	a.events.add("instance_changed_event", map[string]any{
-		"instanceId": i.ID(), "condition": condition(i.State), "runSpecId": i.Service, "agentId": i.Agent, "host": i.Host, "runSpecVersion": i.Version,
-	})
+}
+
+// failedCheck returns the definition of the health check that failed last, or an empty object for a pod.
+func failedCheck(e services.Event) (check any) {
+	check = struct{}{}
+	var latest time.Time
+	for n, r := range e.Instance.Health {
+		if r.LastFailure.After(latest) && e.App != nil && n < len(e.App.HealthChecks) {
+			check, latest = e.App.HealthChecks[n], r.LastFailure
+		}
+	}
+	return check
 }
 
 // condition returns Marathon's name for a task state.

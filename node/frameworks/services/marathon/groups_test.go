@@ -22,18 +22,13 @@ func TestOverlongGroupIDsAreRejected(t *testing.T) {
 }
 
 func TestDeepIDOfEarlierReleaseIsListedAndDeleted(t *testing.T) {
-	api, id := newAPI(t), strings.Repeat("/g", 50000)
-	expect(t, api, exchange{"POST /v2/apps", `{"id":"/model","cmd":"x","instances":0,"ports":[]}`, 201, ""})
-	inScheduler(t, api, func(s *services.Scheduler, now time.Time) error {
-		deep := *s.App("/model")
-		deep.ID = id
-		_, err := s.Apply(now, services.Change{id: &deep}, false)
-		return err
-	})
+	id := strings.Repeat("/g", 50000)
+	api := newAPIWithStoredApp(t, id)
 	if got := expect(t, api, exchange{"GET /v2/groups", "", 200, `"id":"` + id + `"`}); len(got) > 2*len(id) {
 		t.Errorf("the response has %d bytes", len(got))
 	}
-	expect(t, api, exchange{"DELETE /v2/apps" + id, "", 200, "deploymentId"})
+	expect(t, api, exchange{"DELETE /v2/apps" + id, "", 200, "deploymentId"},
+		exchange{"GET /v2/groups", "", 200, `"apps":[],"pods":[],"groups":[]}`})
 }
 
 // idle returns the definition of an app whose deployments finish immediately.
@@ -70,6 +65,7 @@ func TestGroupUpdateChangesOnlyWhatItNames(t *testing.T) {
 		{"PUT /v2/groups/g", `{"groups":[{"id":"."}]}`, 422, `"/groups(0)/id"`},
 		{"PUT /v2/groups/g", `{"apps":{}}`, 422, `expecting an array`},
 
+		{"PUT /v2/groups/g", `{"enforceRole":true,"groups":[{"id":"sub","apps":[]}]}`, 422, "in separate requests"},
 		{"PATCH /v2/groups/g", `{"enforceRole":true}`, 200, ""},
 		{"GET /v2/groups/g", "", 200, `"dependencies":["/other"]`},
 		{"PUT /v2/groups/g", `{"id":"g","dependencies":[],"pods":[],"apps":[` + idle("c") + `]}`, 200, ""},

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"muster/node/frameworks/app"
@@ -124,7 +125,7 @@ func (b *updateBuilder) addGroup(path, id string, raw map[string]any) {
 
 // properties returns the current properties of a group with those that raw sets.
 func (b *updateBuilder) properties(path, id string, raw map[string]any) *services.Group {
-	g, _ := b.s.Group(id)
+	g, exists := b.s.Group(id)
 	if raw["dependencies"] != nil {
 		g.Dependencies = nil
 	}
@@ -141,10 +142,22 @@ func (b *updateBuilder) properties(path, id string, raw map[string]any) *service
 		b.fail(path+"/enforceRole", "expecting true or false")
 	case enforce && !isTopLevel(id):
 		b.fail(path+"/enforceRole", "enforceRole can only be set for top-level groups, and %s is not top-level", id)
+	case exists && enforce != g.EnforceRole && changesServices(raw):
+		b.fail(path+"/enforceRole", "enforceRole cannot be modified in a request that adds, removes or modifies "+
+			"services; please make these changes in separate requests.")
 	default:
 		g.EnforceRole = enforce
 	}
 	return &g
+}
+
+// changesServices reports whether the definition of a group or of one of its subgroups lists apps.
+func changesServices(raw map[string]any) bool {
+	subgroups, _ := raw["groups"].([]any)
+	return raw["apps"] != nil || slices.ContainsFunc(subgroups, func(g any) bool {
+		subgroup, _ := g.(map[string]any)
+		return changesServices(subgroup)
+	})
 }
 
 // list returns a field that must be an array if it is present.

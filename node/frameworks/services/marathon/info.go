@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/http"
 
+	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
 )
 
@@ -19,6 +20,7 @@ func (a *API) serveInfo(w http.ResponseWriter, _ *http.Request) error {
 		"frameworkId": a.run.FrameworkID(),
 		"marathon_config": map[string]any{
 			"master": a.info.Leader, "framework_name": "marathon", "hostname": host, "checkpoint": true, "ha": true,
+			"mesos_role":     "*",
 			"features":       []string{"external_volumes", "gpu_resources", "secrets", "task_killing"},
 			"local_port_min": services.FirstServicePort, "local_port_max": services.LastServicePort,
 			"task_lost_expunge_initial_delay": 0, "task_lost_expunge_interval": 0,
@@ -28,6 +30,18 @@ func (a *API) serveInfo(w http.ResponseWriter, _ *http.Request) error {
 		},
 		"http_config": map[string]any{"http_port": a.info.Port, "https_port": 0},
 	})
+}
+
+// serveSchemas serves GET /v2/schemas and the JSON Schema of each kind of definition.
+func serveSchemas(w http.ResponseWriter, r *http.Request) error {
+	kind := r.PathValue("kind")
+	if kind == "" {
+		return write(w, http.StatusOK, []string{"app", "group", "pod"})
+	}
+	if schema := app.JSONSchema(kind); schema != nil {
+		return write(w, http.StatusOK, schema)
+	}
+	return refuse(http.StatusNotFound, "Schema '%s' does not exist", kind)
 }
 
 // abdicate serves DELETE /v2/leader. Unlike Marathon, it responds after the leadership has moved.

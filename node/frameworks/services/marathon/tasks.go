@@ -109,11 +109,19 @@ func (a *API) appTasks(w http.ResponseWriter, r *http.Request, id, task string) 
 // task's by cutting at the last dot and replacing underscores, which was right for the task IDs before Marathon 1.8.
 // For shop_web.instance-UUID._app.1 it sends /shop/web.instance-UUID./app. Other IDs are returned unchanged.
 func goMarathonAppID(id, task string) string {
-	toPath := func(end int) string { return app.Path(strings.ReplaceAll(task[:end], "_", "/"), "/") }
-	if at := strings.LastIndex(task, ".instance-"); at > 0 && id == toPath(strings.LastIndex(task, ".")) {
-		return toPath(at)
+	at := strings.LastIndex(task, ".")
+	if at > 0 && id == app.Path(strings.ReplaceAll(task[:at], "_", "/"), "/") {
+		return serviceOfTask(task)
 	}
 	return id
+}
+
+// serviceOfTask returns the service ID that a task or instance ID begins with.
+func serviceOfTask(task string) string {
+	if at := strings.LastIndex(task, ".instance-"); at > 0 {
+		task = task[:at]
+	}
+	return "/" + strings.ReplaceAll(task, "_", "/")
 }
 
 // instanceID returns the ID of the instance that a task belongs to.

@@ -27,7 +27,14 @@ type App struct {
 	Readiness   *[]Ready `json:"readinessCheckResults,omitempty"`
 	LastFailure *Failure `json:"lastTaskFailure,omitempty"`
 
-	Stats map[string]TaskStats `json:"taskStats,omitzero"`
+	Stats     map[string]TaskStats `json:"taskStats,omitzero"`
+	Residency *Residency           `json:"residency,omitempty"`
+}
+
+// Residency is a deprecated setting that Marathon still returns, with fixed values, for apps with persistent volumes.
+type Residency struct {
+	RelaunchTimeout  int    `json:"relaunchEscalationTimeoutSeconds"`
+	TaskLostBehavior string `json:"taskLostBehavior"`
 }
 
 // Task is an instance of an app or pod.
@@ -139,6 +146,9 @@ func viewOf(st services.Status, e embeds) App {
 	}
 	if st.Deployment != "" {
 		v.Deployments = append(v.Deployments, Ident{st.Deployment})
+	}
+	if st.App.Resident() {
+		v.Residency = &Residency{3600, "WAIT_FOREVER"}
 	}
 	if e.stats {
 		v.Stats = taskStatsOf(st, now)
