@@ -23,6 +23,9 @@ var built embed.FS
 // folder is where the page finds what belongs to it.
 const folder = "/ui/"
 
+// marathonPath is the address of Marathon's UI, after the API has removed the trailing slash.
+const marathonPath = "/ui"
+
 // policy has browsers load nothing from elsewhere. Charts and terminals style their parts.
 const policy = "default-src 'none'; connect-src 'self'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
@@ -61,16 +64,14 @@ var files = sync.OnceValue(func() map[string]file {
 // whoever is to log in by them may have them.
 func Public(r *http.Request) bool {
 	_, known := files()[r.URL.Path]
-	return (known || r.URL.Path == folder) && (r.Method == http.MethodGet || r.Method == http.MethodHead)
+	return (known || r.URL.Path == marathonPath) && (r.Method == http.MethodGet || r.Method == http.MethodHead)
 }
 
 // Handler serves the pages: one document, whose views have addresses behind its #.
 func Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == folder {
-			// Marathon's UI is here. The location is relative, so that it also works behind a proxy's path prefix.
-			w.Header().Set("Location", "../")
-			w.WriteHeader(http.StatusFound)
+		if r.URL.Path == marathonPath {
+			http.Redirect(w, r, "/", http.StatusFound)
 			return
 		}
 		f, known := files()[r.URL.Path]

@@ -46,7 +46,7 @@ func TestPageNeedsNothingFromElsewhere(t *testing.T) {
 }
 
 func TestUnknownPathsAreNotThePage(t *testing.T) {
-	for _, path := range []string{"/no/such", "/ui/../ui.go", "/ui/index.html"} {
+	for _, path := range []string{"/no/such", "/ui/", "/ui/../ui.go", "/ui/index.html"} {
 		if rec := get(path); rec.Code != http.StatusNotFound {
 			t.Errorf("%s: %d", path, rec.Code)
 		}
@@ -54,7 +54,7 @@ func TestUnknownPathsAreNotThePage(t *testing.T) {
 }
 
 func TestMarathonsUIAddressRedirectsToThePage(t *testing.T) {
-	if rec := get("/ui/"); rec.Code != http.StatusFound || rec.Header().Get("Location") != "../" {
-		t.Errorf("got %d to %q, want 302 to ../", rec.Code, rec.Header().Get("Location"))
+	if rec := get("/ui"); rec.Code != http.StatusFound || rec.Header().Get("Location") != "/" {
+		t.Errorf("got %d to %q, want 302 to /", rec.Code, rec.Header().Get("Location"))
 	}
 }
