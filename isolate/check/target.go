@@ -24,7 +24,8 @@ func (t Target) Check(c *mesos.CheckInfo) Probe {
 	case mesos.CheckInfo_COMMAND:
 		return t.command(c.GetCommand().GetCommand())
 	case mesos.CheckInfo_HTTP:
-		return NetworkOf(t.PID).HTTP("http", c.GetHttp().GetPort(), c.GetHttp().GetPath(), mesos.NetworkInfo_IPv4)
+		http := c.GetHttp()
+		return NetworkOf(t.PID).HTTP(http.GetScheme(), http.GetPort(), http.GetPath(), mesos.NetworkInfo_IPv4)
 	case mesos.CheckInfo_TCP:
 		return NetworkOf(t.PID).TCP(c.GetTcp().GetPort(), mesos.NetworkInfo_IPv4)
 	}

@@ -191,8 +191,10 @@ func unsupported(t *workload.Task) *refusal {
 			return invalid(mesos.TaskStatus_REASON_TASK_INVALID, "health check: %s", why)
 		}
 	}
-	if why := spec.Unusable(info.GetCheck().GetCommand().GetCommand()); why != "" {
-		return invalid(mesos.TaskStatus_REASON_TASK_INVALID, "check: %s", why)
+	for _, c := range checks.Plain(info) {
+		if why := spec.Unusable(c.GetCommand().GetCommand()); why != "" {
+			return invalid(mesos.TaskStatus_REASON_TASK_INVALID, "check: %s", why)
+		}
 	}
 	return nil
 }

@@ -130,6 +130,9 @@ func (c *custom) attached(s isolate.Status, measured bool, patience time.Duratio
 	if !c.session.mayCall() {
 		c.expect(patience, late)
 	}
+	for _, t := range e.Sorted() {
+		c.updateChecks(t, true)
+	}
 	c.deliver() // it may have subscribed before this daemon knew that it runs
 }
 
@@ -251,7 +254,7 @@ func (c *custom) launchTasks(tasks []*workload.Task, group bool) {
 	var infos []*mesos.TaskInfo
 	for _, t := range tasks {
 		t.Enter(workload.Running)
-		infos = append(infos, t.Info())
+		infos = append(infos, infoForExecutor(t))
 		c.a.published.PutTask(t.Key, c.a.work.View(t))
 	}
 	if group {

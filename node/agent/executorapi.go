@@ -260,6 +260,7 @@ func (c *custom) update(s *mesos.TaskStatus) error {
 		a.release(t.Claim)
 	}
 	a.reportThen(t, s, func() { c.events.Acknowledge(s) })
+	c.updateChecks(t, false)
 	if t.Phase == workload.Ended {
 		a.published.PutTask(t.Key, a.work.View(t))
 		a.admitWaiting()
@@ -293,6 +294,9 @@ func (c *custom) complete(t *workload.Task, s *mesos.TaskStatus) *mesos.TaskStat
 	}
 	own := c.a.work.Status(t, s.GetState(), mesos.TaskStatus_SOURCE_EXECUTOR)
 	s.Source, s.AgentId, s.ExecutorId = own.Source, own.AgentId, own.ExecutorId
+	if t.Info().GetAgentRunsChecks() {
+		t.Checks.Describe(t.Info(), s)
+	}
 	if s.Timestamp == nil {
 		s.Timestamp = own.Timestamp
 	}

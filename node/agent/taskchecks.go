@@ -15,8 +15,12 @@ const maxUntold = 16
 
 // beginChecks has t's container probed until it ends or is killed, and kills it if its health checks say so.
 func (a *Agent) beginChecks(t *workload.Task, resumed bool) {
-	target := check.Target{ID: t.ContainerID(), PID: t.Container.PID, Driver: a.driver}
-	a.prober.Begin(&t.Checks, t.Key.Framework, t.Info(), target, t.Container.Started, resumed, func(about mesos.TaskStatus_Reason) {
+	id, container := t.ContainerID(), t.Container
+	if !t.Executor.AgentManaged() {
+		id, container = t.Executor.ContainerID(), t.Executor.Container
+	}
+	target := check.Target{ID: id, PID: container.PID, Driver: a.driver}
+	a.prober.Begin(&t.Checks, t.Key.Framework, t.Info(), target, container.Started, resumed, func(about mesos.TaskStatus_Reason) {
 		healths := about == mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED
 		if healths && t.Checks.Why != "" {
 			a.log.Info("task is not healthy", "framework_id", t.Key.Framework, "task_id", t.Key.Task, "why", t.Checks.Why)
@@ -28,6 +32,31 @@ func (a *Agent) beginChecks(t *workload.Task, resumed bool) {
 	})
 }
 
+// updateChecks starts or stops the checks that the agent runs on behalf of a custom executor, according to the state
+// that the executor reported last.
+func (c *custom) updateChecks(t *workload.Task, resumed bool) {
+	if !t.Info().GetAgentRunsChecks() || len(t.Updates) == 0 {
+		return
+	}
+	switch state := t.Updates[len(t.Updates)-1].Status.GetState(); {
+	case state.Terminal() || state == mesos.TaskState_TASK_KILLING:
+		t.Checks.End()
+		t.Checks.Owed = nil
+	case state == mesos.TaskState_TASK_RUNNING && t.Kill == nil && c.e.Running():
+		c.a.beginChecks(t, resumed)
+	}
+}
+
+// infoForExecutor returns a task without the checks that the agent runs.
+func infoForExecutor(t *workload.Task) *mesos.TaskInfo {
+	info := t.Info()
+	if info.GetAgentRunsChecks() {
+		info = proto.CloneOf(info)
+		info.HealthCheck, info.Check, info.AgentRunsChecks = nil, nil, nil
+	}
+	return info
+}
+
 // tellChecks sends what is known from t's checks, or keeps it for later.
 func (a *Agent) tellChecks(t *workload.Task, reason mesos.TaskStatus_Reason) {
 	if len(t.Updates)-t.Acked >= maxUntold {
@@ -36,7 +65,10 @@ func (a *Agent) tellChecks(t *workload.Task, reason mesos.TaskStatus_Reason) {
 	}
 	t.Checks.Owed = nil
 	s := a.work.Status(t, mesos.TaskState_TASK_RUNNING, mesos.TaskStatus_SOURCE_EXECUTOR)
-	s.Reason, s.Labels = reason.Enum(), t.Checks.Failures(t.Info())
+	s.Reason = reason.Enum()
+	if failures := t.Checks.Failures(t.Info()); failures != nil {
+		s.Labels = &mesos.Labels{Labels: append(failures.Labels, s.GetLabels().GetLabels()...)}
+	}
 	if t.Checks.Why != "" {
 		s.Message = proto.String(t.Checks.Why)
 	}

@@ -370,3 +370,50 @@ func TestAFrozenTaskFailsNoHealthCheck(t *testing.T) {
 		}
 	})
 }
+
+func TestSecondCheckIsReportedInALabel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, func(s isolate.Spec) isolatetest.Behaviour {
+			if !s.Debug {
+				return isolatetest.Behaviour{}
+			}
+			return isolatetest.Behaviour{Exit: &isolate.Exit{Code: len(s.Command.GetValue())}}
+		}).ready()
+		defer r.end()
+		info := withCheck(command("t1"))
+		info.Check.Second = proto.CloneOf(info.Check)
+		info.Check.Second.Command.Command.Value = proto.String("second")
+		r.launch(frameworkInfo(), info)
+		r.pass(2 * time.Second)
+		s := r.last("t1")
+		if s.GetCheckStatus().GetCommand().GetExitCode() != 4 || s.SecondCheck().GetCommand().GetExitCode() != 6 {
+			t.Errorf("got %v, want the exit codes 4 and 6", s)
+		}
+	})
+}
+
+func TestAgentRunsChecksForACustomExecutorOnRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var code atomic.Int32
+		r := checked(t, &code).ready()
+		defer r.end()
+		e, info := executorInfo("e"), withHealthCheck("t1", func(h *mesos.HealthCheck) { h.LeaveRunning = proto.Bool(true) })
+		info.AgentRunsChecks = proto.Bool(true)
+		r.runOn(frameworkInfo(), true, of(e, info))
+		p := r.program("e").subscribe(nil)
+		if given := waitingEvents(p.events)[1].GetLaunch().GetTask(); given == nil || given.HealthCheck != nil {
+			t.Errorf("the executor received %v", given)
+		}
+		r.runOn(frameworkInfo(), false, of(e, withHealthCheck("t2", nil)))
+		p.says("t1", runs)
+		p.says("t2", runs)
+		r.pass(2 * time.Second)
+		p.says("t1", runs)
+		code.Store(1)
+		r.pass(time.Second)
+		p.says("t1", finished)
+		r.pass(3 * time.Second)
+		r.wantSeen("t1", "RUNNING", "RUNNING health +", "RUNNING +", "RUNNING health -", "FINISHED")
+		r.wantSeen("t2", "RUNNING")
+	})
+}

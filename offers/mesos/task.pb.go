@@ -652,9 +652,12 @@ type TaskInfo struct {
 	Discovery         *DiscoveryInfo `protobuf:"bytes,11,opt,name=discovery" json:"discovery,omitempty"`
 	MaxCompletionTime *DurationInfo  `protobuf:"bytes,14,opt,name=max_completion_time,json=maxCompletionTime" json:"max_completion_time,omitempty"`
 	// By resource name, cpus and mem; what a task may burst to above its resources. Infinity is no limit.
-	Limits        map[string]*Value_Scalar `protobuf:"bytes,15,rep,name=limits" json:"limits,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Limits map[string]*Value_Scalar `protobuf:"bytes,15,rep,name=limits" json:"limits,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The agent runs health_check and check although the task has a custom executor, which then does not receive them.
+	// Not in Mesos.
+	AgentRunsChecks *bool `protobuf:"varint,1000,opt,name=agent_runs_checks,json=agentRunsChecks" json:"agent_runs_checks,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *TaskInfo) Reset() {
@@ -790,6 +793,13 @@ func (x *TaskInfo) GetLimits() map[string]*Value_Scalar {
 		return x.Limits
 	}
 	return nil
+}
+
+func (x *TaskInfo) GetAgentRunsChecks() bool {
+	if x != nil && x.AgentRunsChecks != nil {
+		return *x.AgentRunsChecks
+	}
+	return false
 }
 
 type TaskGroupInfo struct {
@@ -1301,8 +1311,10 @@ type CheckInfo struct {
 	DelaySeconds    *float64               `protobuf:"fixed64,4,opt,name=delay_seconds,json=delaySeconds,def=15" json:"delay_seconds,omitempty"`
 	IntervalSeconds *float64               `protobuf:"fixed64,5,opt,name=interval_seconds,json=intervalSeconds,def=10" json:"interval_seconds,omitempty"`
 	TimeoutSeconds  *float64               `protobuf:"fixed64,6,opt,name=timeout_seconds,json=timeoutSeconds,def=20" json:"timeout_seconds,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// A second, independent check. Its result is in the status label second_check. Not in Mesos.
+	Second        *CheckInfo `protobuf:"bytes,1000,opt,name=second" json:"second,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 // Default values for CheckInfo fields.
@@ -1389,6 +1401,13 @@ func (x *CheckInfo) GetTimeoutSeconds() float64 {
 		return *x.TimeoutSeconds
 	}
 	return Default_CheckInfo_TimeoutSeconds
+}
+
+func (x *CheckInfo) GetSecond() *CheckInfo {
+	if x != nil {
+		return x.Second
+	}
+	return nil
 }
 
 // A check that has the task killed when it fails too often.
@@ -2202,12 +2221,19 @@ func (x *CheckInfo_Command) GetCommand() *CommandInfo {
 }
 
 type CheckInfo_Http struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Port          *uint32                `protobuf:"varint,1,req,name=port" json:"port,omitempty"`
-	Path          *string                `protobuf:"bytes,2,opt,name=path" json:"path,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Port  *uint32                `protobuf:"varint,1,req,name=port" json:"port,omitempty"`
+	Path  *string                `protobuf:"bytes,2,opt,name=path" json:"path,omitempty"`
+	// "http" or "https". Not in Mesos.
+	Scheme        *string `protobuf:"bytes,1000,opt,name=scheme,def=http" json:"scheme,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
+
+// Default values for CheckInfo_Http fields.
+const (
+	Default_CheckInfo_Http_Scheme = string("http")
+)
 
 func (x *CheckInfo_Http) Reset() {
 	*x = CheckInfo_Http{}
@@ -2251,6 +2277,13 @@ func (x *CheckInfo_Http) GetPath() string {
 		return *x.Path
 	}
 	return ""
+}
+
+func (x *CheckInfo_Http) GetScheme() string {
+	if x != nil && x.Scheme != nil {
+		return *x.Scheme
+	}
+	return Default_CheckInfo_Http_Scheme
 }
 
 type CheckInfo_Tcp struct {
@@ -2521,7 +2554,7 @@ var File_mesos_task_proto protoreflect.FileDescriptor
 
 const file_mesos_task_proto_rawDesc = "" +
 	"\n" +
-	"\x10mesos/task.proto\x12\bmesos.v1\x1a\x15mesos/container.proto\x1a\x0fmesos/ids.proto\x1a\x11mesos/label.proto\x1a\x14mesos/resource.proto\"\xa9\x06\n" +
+	"\x10mesos/task.proto\x12\bmesos.v1\x1a\x15mesos/container.proto\x1a\x0fmesos/ids.proto\x1a\x11mesos/label.proto\x1a\x14mesos/resource.proto\"\xd6\x06\n" +
 	"\bTaskInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x02(\tR\x04name\x12)\n" +
 	"\atask_id\x18\x02 \x02(\v2\x10.mesos.v1.TaskIDR\x06taskId\x12,\n" +
@@ -2539,7 +2572,8 @@ const file_mesos_task_proto_rawDesc = "" +
 	" \x01(\v2\x10.mesos.v1.LabelsR\x06labels\x125\n" +
 	"\tdiscovery\x18\v \x01(\v2\x17.mesos.v1.DiscoveryInfoR\tdiscovery\x12F\n" +
 	"\x13max_completion_time\x18\x0e \x01(\v2\x16.mesos.v1.DurationInfoR\x11maxCompletionTime\x126\n" +
-	"\x06limits\x18\x0f \x03(\v2\x1e.mesos.v1.TaskInfo.LimitsEntryR\x06limits\x1aQ\n" +
+	"\x06limits\x18\x0f \x03(\v2\x1e.mesos.v1.TaskInfo.LimitsEntryR\x06limits\x12+\n" +
+	"\x11agent_runs_checks\x18\xe8\a \x01(\bR\x0fagentRunsChecks\x1aQ\n" +
 	"\vLimitsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
 	"\x05value\x18\x02 \x01(\v2\x16.mesos.v1.Value.ScalarR\x05value:\x028\x01\"9\n" +
@@ -2645,7 +2679,7 @@ const file_mesos_task_proto_rawDesc = "" +
 	"\vstatus_code\x18\x01 \x01(\rR\n" +
 	"statusCode\x1a#\n" +
 	"\x03Tcp\x12\x1c\n" +
-	"\tsucceeded\x18\x01 \x01(\bR\tsucceeded\"\x8a\x04\n" +
+	"\tsucceeded\x18\x01 \x01(\bR\tsucceeded\"\xd7\x04\n" +
 	"\tCheckInfo\x12,\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x18.mesos.v1.CheckInfo.TypeR\x04type\x125\n" +
 	"\acommand\x18\x02 \x01(\v2\x1b.mesos.v1.CheckInfo.CommandR\acommand\x12,\n" +
@@ -2653,12 +2687,14 @@ const file_mesos_task_proto_rawDesc = "" +
 	"\x03tcp\x18\a \x01(\v2\x17.mesos.v1.CheckInfo.TcpR\x03tcp\x12'\n" +
 	"\rdelay_seconds\x18\x04 \x01(\x01:\x0215R\fdelaySeconds\x12-\n" +
 	"\x10interval_seconds\x18\x05 \x01(\x01:\x0210R\x0fintervalSeconds\x12+\n" +
-	"\x0ftimeout_seconds\x18\x06 \x01(\x01:\x0220R\x0etimeoutSeconds\x1a:\n" +
+	"\x0ftimeout_seconds\x18\x06 \x01(\x01:\x0220R\x0etimeoutSeconds\x12,\n" +
+	"\x06second\x18\xe8\a \x01(\v2\x13.mesos.v1.CheckInfoR\x06second\x1a:\n" +
 	"\aCommand\x12/\n" +
-	"\acommand\x18\x01 \x02(\v2\x15.mesos.v1.CommandInfoR\acommand\x1a.\n" +
+	"\acommand\x18\x01 \x02(\v2\x15.mesos.v1.CommandInfoR\acommand\x1aM\n" +
 	"\x04Http\x12\x12\n" +
 	"\x04port\x18\x01 \x02(\rR\x04port\x12\x12\n" +
-	"\x04path\x18\x02 \x01(\tR\x04path\x1a\x19\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +
+	"\x06scheme\x18\xe8\a \x01(\t:\x04httpR\x06scheme\x1a\x19\n" +
 	"\x03Tcp\x12\x12\n" +
 	"\x04port\x18\x01 \x02(\rR\x04port\"3\n" +
 	"\x04Type\x12\v\n" +
@@ -2891,40 +2927,41 @@ var file_mesos_task_proto_depIdxs = []int32{
 	27, // 45: mesos.v1.CheckInfo.command:type_name -> mesos.v1.CheckInfo.Command
 	28, // 46: mesos.v1.CheckInfo.http:type_name -> mesos.v1.CheckInfo.Http
 	29, // 47: mesos.v1.CheckInfo.tcp:type_name -> mesos.v1.CheckInfo.Tcp
-	5,  // 48: mesos.v1.HealthCheck.type:type_name -> mesos.v1.HealthCheck.Type
-	17, // 49: mesos.v1.HealthCheck.command:type_name -> mesos.v1.CommandInfo
-	30, // 50: mesos.v1.HealthCheck.http:type_name -> mesos.v1.HealthCheck.HTTPCheckInfo
-	31, // 51: mesos.v1.HealthCheck.tcp:type_name -> mesos.v1.HealthCheck.TCPCheckInfo
-	15, // 52: mesos.v1.HealthCheck.further:type_name -> mesos.v1.HealthCheck
-	38, // 53: mesos.v1.KillPolicy.grace_period:type_name -> mesos.v1.DurationInfo
-	38, // 54: mesos.v1.KillPolicy.shutdown_delay:type_name -> mesos.v1.DurationInfo
-	32, // 55: mesos.v1.CommandInfo.uris:type_name -> mesos.v1.CommandInfo.URI
-	43, // 56: mesos.v1.CommandInfo.environment:type_name -> mesos.v1.Environment
-	6,  // 57: mesos.v1.ExecutorInfo.type:type_name -> mesos.v1.ExecutorInfo.Type
-	40, // 58: mesos.v1.ExecutorInfo.executor_id:type_name -> mesos.v1.ExecutorID
-	39, // 59: mesos.v1.ExecutorInfo.framework_id:type_name -> mesos.v1.FrameworkID
-	17, // 60: mesos.v1.ExecutorInfo.command:type_name -> mesos.v1.CommandInfo
-	36, // 61: mesos.v1.ExecutorInfo.container:type_name -> mesos.v1.ContainerInfo
-	35, // 62: mesos.v1.ExecutorInfo.resources:type_name -> mesos.v1.Resource
-	21, // 63: mesos.v1.ExecutorInfo.discovery:type_name -> mesos.v1.DiscoveryInfo
-	38, // 64: mesos.v1.ExecutorInfo.shutdown_grace_period:type_name -> mesos.v1.DurationInfo
-	37, // 65: mesos.v1.ExecutorInfo.labels:type_name -> mesos.v1.Labels
-	7,  // 66: mesos.v1.Port.visibility:type_name -> mesos.v1.DiscoveryInfo.Visibility
-	37, // 67: mesos.v1.Port.labels:type_name -> mesos.v1.Labels
-	19, // 68: mesos.v1.Ports.ports:type_name -> mesos.v1.Port
-	7,  // 69: mesos.v1.DiscoveryInfo.visibility:type_name -> mesos.v1.DiscoveryInfo.Visibility
-	20, // 70: mesos.v1.DiscoveryInfo.ports:type_name -> mesos.v1.Ports
-	37, // 71: mesos.v1.DiscoveryInfo.labels:type_name -> mesos.v1.Labels
-	44, // 72: mesos.v1.TaskInfo.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
-	44, // 73: mesos.v1.Task.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
-	17, // 74: mesos.v1.CheckInfo.Command.command:type_name -> mesos.v1.CommandInfo
-	45, // 75: mesos.v1.HealthCheck.HTTPCheckInfo.protocol:type_name -> mesos.v1.NetworkInfo.Protocol
-	45, // 76: mesos.v1.HealthCheck.TCPCheckInfo.protocol:type_name -> mesos.v1.NetworkInfo.Protocol
-	77, // [77:77] is the sub-list for method output_type
-	77, // [77:77] is the sub-list for method input_type
-	77, // [77:77] is the sub-list for extension type_name
-	77, // [77:77] is the sub-list for extension extendee
-	0,  // [0:77] is the sub-list for field type_name
+	14, // 48: mesos.v1.CheckInfo.second:type_name -> mesos.v1.CheckInfo
+	5,  // 49: mesos.v1.HealthCheck.type:type_name -> mesos.v1.HealthCheck.Type
+	17, // 50: mesos.v1.HealthCheck.command:type_name -> mesos.v1.CommandInfo
+	30, // 51: mesos.v1.HealthCheck.http:type_name -> mesos.v1.HealthCheck.HTTPCheckInfo
+	31, // 52: mesos.v1.HealthCheck.tcp:type_name -> mesos.v1.HealthCheck.TCPCheckInfo
+	15, // 53: mesos.v1.HealthCheck.further:type_name -> mesos.v1.HealthCheck
+	38, // 54: mesos.v1.KillPolicy.grace_period:type_name -> mesos.v1.DurationInfo
+	38, // 55: mesos.v1.KillPolicy.shutdown_delay:type_name -> mesos.v1.DurationInfo
+	32, // 56: mesos.v1.CommandInfo.uris:type_name -> mesos.v1.CommandInfo.URI
+	43, // 57: mesos.v1.CommandInfo.environment:type_name -> mesos.v1.Environment
+	6,  // 58: mesos.v1.ExecutorInfo.type:type_name -> mesos.v1.ExecutorInfo.Type
+	40, // 59: mesos.v1.ExecutorInfo.executor_id:type_name -> mesos.v1.ExecutorID
+	39, // 60: mesos.v1.ExecutorInfo.framework_id:type_name -> mesos.v1.FrameworkID
+	17, // 61: mesos.v1.ExecutorInfo.command:type_name -> mesos.v1.CommandInfo
+	36, // 62: mesos.v1.ExecutorInfo.container:type_name -> mesos.v1.ContainerInfo
+	35, // 63: mesos.v1.ExecutorInfo.resources:type_name -> mesos.v1.Resource
+	21, // 64: mesos.v1.ExecutorInfo.discovery:type_name -> mesos.v1.DiscoveryInfo
+	38, // 65: mesos.v1.ExecutorInfo.shutdown_grace_period:type_name -> mesos.v1.DurationInfo
+	37, // 66: mesos.v1.ExecutorInfo.labels:type_name -> mesos.v1.Labels
+	7,  // 67: mesos.v1.Port.visibility:type_name -> mesos.v1.DiscoveryInfo.Visibility
+	37, // 68: mesos.v1.Port.labels:type_name -> mesos.v1.Labels
+	19, // 69: mesos.v1.Ports.ports:type_name -> mesos.v1.Port
+	7,  // 70: mesos.v1.DiscoveryInfo.visibility:type_name -> mesos.v1.DiscoveryInfo.Visibility
+	20, // 71: mesos.v1.DiscoveryInfo.ports:type_name -> mesos.v1.Ports
+	37, // 72: mesos.v1.DiscoveryInfo.labels:type_name -> mesos.v1.Labels
+	44, // 73: mesos.v1.TaskInfo.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
+	44, // 74: mesos.v1.Task.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
+	17, // 75: mesos.v1.CheckInfo.Command.command:type_name -> mesos.v1.CommandInfo
+	45, // 76: mesos.v1.HealthCheck.HTTPCheckInfo.protocol:type_name -> mesos.v1.NetworkInfo.Protocol
+	45, // 77: mesos.v1.HealthCheck.TCPCheckInfo.protocol:type_name -> mesos.v1.NetworkInfo.Protocol
+	78, // [78:78] is the sub-list for method output_type
+	78, // [78:78] is the sub-list for method input_type
+	78, // [78:78] is the sub-list for extension type_name
+	78, // [78:78] is the sub-list for extension extendee
+	0,  // [0:78] is the sub-list for field type_name
 }
 
 func init() { file_mesos_task_proto_init() }

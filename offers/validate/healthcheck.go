@@ -86,10 +86,14 @@ func validateCheck(c *mesos.CheckInfo) error {
 		return mesos.Errorf("Expecting '%s' to be set for %s check", field, c.GetType())
 	case c.GetType() == mesos.CheckInfo_HTTP && c.GetHttp().Path != nil && !strings.HasPrefix(path, "/"):
 		return mesos.Errorf("The path '%s' of HTTP check must start with '/'", path)
+	case c.GetHttp().GetScheme() != "http" && c.GetHttp().GetScheme() != "https":
+		return mesos.Errorf("Unsupported HTTP check scheme: '%s'", c.GetHttp().GetScheme())
+	case c.GetSecond().GetSecond() != nil:
+		return mesos.Error("A task can have at most two checks")
 	case c.GetType() == mesos.CheckInfo_COMMAND:
 		if err := validateProbe(c.GetCommand().GetCommand(), "Check"); err != nil {
 			return err
 		}
 	}
-	return validateTiming(c)
+	return cmp.Or(validateTiming(c), validateCheck(c.GetSecond()))
 }

@@ -19,12 +19,12 @@ type Checks struct {
 	Why  string                   // the task is not healthy
 	Owed *mesos.TaskStatus_Reason // what has changed and was not told yet
 
-	healthy *bool                   // as told last; nil if nothing was
-	passed  []bool                  // of each health check: its last result that counts
-	failed  map[int]uint32          // consecutive failures, by the index of the health check
-	verdict check.Verdict           // that was told last
-	status  *mesos.CheckStatusInfo  // of the check, as told last; nil if nothing was
-	stop    context.CancelCauseFunc // nil: the container is not probed
+	healthy *bool                     // as told last; nil if nothing was
+	passed  []bool                    // of each health check: its last result that counts
+	failed  map[int]uint32            // consecutive failures, by the index of the health check
+	verdict check.Verdict             // that was told last
+	status  [2]*mesos.CheckStatusInfo // the last reported result of the check and of the second check, or nil
+	stop    context.CancelCauseFunc   // nil: the container is not probed
 }
 
 // End has the container not probed any more: what it answers while it is being
@@ -38,7 +38,7 @@ func (c *Checks) End() {
 // Restore takes over what an earlier agent told.
 func (c *Checks) Restore(s *mesos.TaskStatus) {
 	if s.GetState() == mesos.TaskState_TASK_RUNNING {
-		c.healthy, c.status = s.Healthy, s.CheckStatus
+		c.healthy, c.status[0] = s.Healthy, s.CheckStatus // the second check reports its result again
 	}
 }
 
@@ -48,13 +48,22 @@ func (c *Checks) Restore(s *mesos.TaskStatus) {
 func (c *Checks) Describe(task *mesos.TaskInfo, s *mesos.TaskStatus) {
 	runs := s.GetState() == mesos.TaskState_TASK_RUNNING
 	if asked := task.GetCheck(); asked != nil {
-		if s.CheckStatus = c.status; s.CheckStatus == nil || !runs {
+		if s.CheckStatus = c.status[0]; s.CheckStatus == nil || !runs {
 			s.CheckStatus = check.Empty(asked.GetType())
 		}
 	}
 	if runs {
 		s.Healthy = c.healthy
 	}
+	if runs && c.status[1] != nil {
+		s.SetSecondCheck(c.status[1])
+	}
+}
+
+// Plain returns the checks of a task that are not health checks. There are at most two.
+func Plain(task *mesos.TaskInfo) []*mesos.CheckInfo {
+	both := []*mesos.CheckInfo{task.GetCheck(), task.GetCheck().GetSecond()}
+	return slices.DeleteFunc(both, func(c *mesos.CheckInfo) bool { return c == nil })
 }
 
 // Health are all health checks of a task.

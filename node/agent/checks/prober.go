@@ -70,12 +70,12 @@ func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target
 			}
 		})
 	}
-	if asked := task.GetCheck(); asked != nil {
-		news := check.NewCheck(asked, c.status)
+	for n, asked := range Plain(task) {
+		news := check.NewCheck(asked, c.status[n])
 		p.probe(ctx, plan(check.PlanOf(asked)), turn(asked.GetCommand() != nil), target, target.Check(asked), func(s *mesos.CheckStatusInfo, err error) {
 			if s := news.Observe(s, err); s != nil {
 				post(func() {
-					c.status = s
+					c.status[n] = s
 					tell(mesos.TaskStatus_REASON_TASK_CHECK_STATUS_UPDATED)
 				})
 			}

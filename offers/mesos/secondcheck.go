@@ -1,0 +1,30 @@
+package mesos
+
+import "google.golang.org/protobuf/proto"
+
+// secondCheckLabel carries the result of CheckInfo.second, as a CheckStatusInfo in JSON. It is a label because some
+// clients reject statuses with fields that Mesos does not have.
+const secondCheckLabel = "second_check"
+
+// SetSecondCheck adds the result of the task's second check to a status.
+func (s *TaskStatus) SetSecondCheck(result *CheckStatusInfo) {
+	text, err := MarshalJSON(result)
+	if err != nil {
+		panic(err) // a CheckStatusInfo has neither required fields nor strings
+	}
+	label := &Label{Key: proto.String(secondCheckLabel), Value: proto.String(string(text))}
+	s.Labels = &Labels{Labels: append(s.GetLabels().GetLabels(), label)}
+}
+
+// SecondCheck returns the result of the task's second check, or nil if the status has no valid one.
+func (s *TaskStatus) SecondCheck() *CheckStatusInfo {
+	for _, l := range s.GetLabels().GetLabels() {
+		if l.GetKey() != secondCheckLabel {
+			continue
+		}
+		if result := new(CheckStatusInfo); UnmarshalJSON([]byte(l.GetValue()), result) == nil {
+			return result
+		}
+	}
+	return nil
+}
