@@ -41,9 +41,6 @@ func (a *App) validatePod(v *violations) {
 	if p.LinuxInfo != nil && p.LinuxInfo.Seccomp != nil {
 		v.add("/linuxInfo/seccomp", "is not supported for the pod as a whole: set it for each container")
 	}
-	if total := max(a.CPUs, a.Mem, a.Disk, a.GPUs); total > maxAmount {
-		v.add("/containers", "request %g of one resource in total; the limit is %g", total, maxAmount)
-	}
 	names := map[string]bool{}
 	for i, c := range p.Containers {
 		v.name(item("/containers", i)+"/name", c.Name)

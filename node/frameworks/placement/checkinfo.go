@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -11,11 +12,15 @@ import (
 	"muster/offers/mesos"
 )
 
-// healthCheck has the agent do what Marathon's leader did over the network. The first check holds the others.
-func healthCheck(a *app.App, i *Instance) *mesos.HealthCheck {
+// seconds limits a time to what the agent can convert to a duration. Earlier releases stored any number.
+func seconds(s float64) *float64 { return proto.Float64(min(s, app.MaxSeconds)) }
+
+// healthChecks returns the first health check of an app, which contains the others. The agent runs all of them,
+// including those that Marathon's leader would run, but leaves it to the scheduler to kill an unhealthy task.
+func healthChecks(a *app.App, ports []taskPort) *mesos.HealthCheck {
 	var all []*mesos.HealthCheck
 	for _, h := range a.HealthChecks {
-		all = append(all, oneHealthCheck(a, i, h))
+		all = append(all, healthCheck(h, ports))
 	}
 	if len(all) == 0 {
 		return nil
@@ -24,89 +29,148 @@ func healthCheck(a *app.App, i *Instance) *mesos.HealthCheck {
 	return all[0]
 }
 
-func oneHealthCheck(a *app.App, i *Instance, h app.HealthCheck) *mesos.HealthCheck {
+func healthCheck(h app.HealthCheck, ports []taskPort) *mesos.HealthCheck {
 	c := &mesos.HealthCheck{
-		IntervalSeconds: &h.Interval, TimeoutSeconds: &h.Timeout, GracePeriodSeconds: &h.GracePeriod, DelaySeconds: &h.Delay,
-		ConsecutiveFailures: proto.Uint32(uint32(h.MaxFailures) + 1),
+		IntervalSeconds: seconds(h.Interval), TimeoutSeconds: seconds(h.Timeout),
+		GracePeriodSeconds: seconds(h.GracePeriod), DelaySeconds: seconds(h.Delay),
 	}
-	if h.MaxFailures == 0 {
-		c.ConsecutiveFailures = proto.Uint32(math.MaxUint32)
+	protocol, mesosSide := strings.CutPrefix(h.Protocol, "MESOS_")
+	failures := uint32(min(h.MaxFailures, math.MaxInt32))
+	switch {
+	case mesosSide || protocol == "COMMAND":
+		failures = max(failures, 1)
+	case failures == 0: // never fatal
+		failures, c.DelaySeconds = math.MaxUint32, seconds(0)
+	default: // Marathon's leader has no delay, and kills at the first failure beyond the maximum
+		failures, c.DelaySeconds = failures+1, seconds(0)
 	}
-	protocol, byAgent := strings.CutPrefix(h.Protocol, "MESOS_")
-	if byAgent || protocol == "COMMAND" {
-		c.ConsecutiveFailures = proto.Uint32(max(uint32(h.MaxFailures), 1))
-	} else {
-		c.DelaySeconds = proto.Float64(0)
+	c.ConsecutiveFailures = &failures
+	if protocol == "COMMAND" {
+		c.Type, c.Command = mesos.HealthCheck_COMMAND.Enum(), &mesos.CommandInfo{Value: &h.Command.Value}
+		return c
 	}
 	var family *mesos.NetworkInfo_Protocol
 	if h.IPProtocol == "IPv6" {
 		family = mesos.NetworkInfo_IPv6.Enum()
 	}
-	port := checkedPort(a, i, h, !byAgent)
-	switch protocol {
-	case "COMMAND":
-		c.Type, c.Command = mesos.HealthCheck_COMMAND.Enum(), &mesos.CommandInfo{Value: &h.Command.Value}
-	case "TCP":
+	port := healthCheckPort(h, ports, mesosSide)
+	if protocol == "TCP" {
 		c.Type, c.Tcp = mesos.HealthCheck_TCP.Enum(), &mesos.HealthCheck_TCPCheckInfo{Port: &port, Protocol: family}
+		return c
+	}
+	c.Type, c.Http = mesos.HealthCheck_HTTP.Enum(), httpHealthCheck(protocol, port, h.Path)
+	c.Http.Protocol = family
+	return c
+}
+
+// healthCheckPort returns the port to probe in the task's network. Marathon's leader connects from outside, so the
+// port of a check that it would run may be a host port that is mapped to another.
+func healthCheckPort(h app.HealthCheck, ports []taskPort, mesosSide bool) uint32 {
+	if h.Port == nil {
+		return ports[*h.PortIndex].listen
+	}
+	if n := slices.IndexFunc(ports, func(p taskPort) bool { return int(p.host) == *h.Port }); n >= 0 && !mesosSide {
+		return ports[n].listen
+	}
+	return uint32(*h.Port)
+}
+
+func httpHealthCheck(scheme string, port uint32, path string) *mesos.HealthCheck_HTTPCheckInfo {
+	return &mesos.HealthCheck_HTTPCheckInfo{
+		Scheme: proto.String(strings.ToLower(cmp.Or(scheme, "http"))), Port: &port, Path: proto.String(app.RequestPath(path)),
+	}
+}
+
+// checks returns the readiness check of an app with its check as the second one, or whichever of the two it has.
+func checks(a *app.App, ports []taskPort) *mesos.CheckInfo {
+	plain := taskCheck(a, ports)
+	if len(a.ReadinessChecks) == 0 {
+		return plain
+	}
+	r := a.ReadinessChecks[0]
+	c := newCheck(r.Interval, r.Timeout, 0)
+	c.Type, c.Http = mesos.CheckInfo_HTTP.Enum(), httpCheck(r.Protocol, listenPort(ports, r.PortName), r.Path)
+	c.Second = plain
+	return c
+}
+
+func taskCheck(a *app.App, ports []taskPort) *mesos.CheckInfo {
+	check, err := a.TaskCheck()
+	if check == nil || err != nil { // the parser has verified that it decodes
+		return nil
+	}
+	port := func() uint32 {
+		number, index := check.Where()
+		if number != nil {
+			return uint32(*number)
+		}
+		return ports[index].listen
+	}
+	c := newCheck(check.Interval, check.Timeout, check.Delay)
+	switch {
+	case check.Exec != nil:
+		c.Type, c.Command = mesos.CheckInfo_COMMAND.Enum(), &mesos.CheckInfo_Command{Command: execCommand(check.Exec, false)}
+	case check.TCP != nil:
+		c.Type, c.Tcp = mesos.CheckInfo_TCP.Enum(), &mesos.CheckInfo_Tcp{Port: proto.Uint32(port())}
 	default:
-		c.Type = mesos.HealthCheck_HTTP.Enum()
-		c.Http = &mesos.HealthCheck_HTTPCheckInfo{Port: &port, Path: &h.Path, Scheme: proto.String(strings.ToLower(protocol)), Protocol: family}
+		c.Type, c.Http = mesos.CheckInfo_HTTP.Enum(), httpCheck(check.HTTP.Scheme, port(), check.HTTP.Path)
 	}
 	return c
 }
 
-// checkedPort is the one on which an instance is asked, in its own network. Marathon's leader asked over the host's:
-// a port that is named for it may be one of the host that leads to another.
-func checkedPort(a *app.App, i *Instance, h app.HealthCheck, byLeader bool) uint32 {
-	switch {
-	case h.Port != nil:
-		if n := slices.Index(i.Ports, uint64(*h.Port)); byLeader && n >= 0 {
-			return uint32(innerPort(a, i, n))
-		}
-		return uint32(*h.Port)
-	case h.PortIndex != nil:
-		return uint32(innerPort(a, i, *h.PortIndex))
-	}
-	return 0
+func newCheck(interval, timeout, delay float64) *mesos.CheckInfo {
+	return &mesos.CheckInfo{IntervalSeconds: seconds(interval), TimeoutSeconds: seconds(timeout), DelaySeconds: seconds(delay)}
 }
 
-// check is the one besides its health checks that a task may have.
-func check(a *app.App, i *Instance) *mesos.CheckInfo {
-	if c := readinessCheck(a, i); c != nil {
-		return c
+func httpCheck(scheme string, port uint32, path string) *mesos.CheckInfo_Http {
+	c := &mesos.CheckInfo_Http{Port: &port, Path: proto.String(app.RequestPath(path))}
+	if strings.EqualFold(scheme, "https") {
+		c.Scheme = proto.String("https")
 	}
-	c, err := a.TaskCheck()
-	if c == nil || err != nil { // it was valid when it was defined
+	return c
+}
+
+// listenPort returns the number of a named port in the task's network. The parser has verified that it exists.
+func listenPort(ports []taskPort, name string) uint32 {
+	return ports[slices.IndexFunc(ports, func(p taskPort) bool { return p.name == name })].listen
+}
+
+func memberHealthCheck(h *app.PodHealthCheck, ports []taskPort) *mesos.HealthCheck {
+	if h == nil {
 		return nil
 	}
-	out := &mesos.CheckInfo{DelaySeconds: &c.Delay, IntervalSeconds: &c.Interval, TimeoutSeconds: &c.Timeout}
-	given, index := c.Where()
-	port := func() *uint32 {
-		if given != nil {
-			return proto.Uint32(uint32(*given))
-		}
-		return proto.Uint32(uint32(innerPort(a, i, index)))
+	c := &mesos.HealthCheck{
+		IntervalSeconds: seconds(h.Interval), TimeoutSeconds: seconds(h.Timeout),
+		GracePeriodSeconds: seconds(h.GracePeriod), DelaySeconds: seconds(h.Delay), LeaveRunning: proto.Bool(true),
+		ConsecutiveFailures: proto.Uint32(cmp.Or(uint32(min(h.MaxFailures, math.MaxInt32)), math.MaxUint32)), // 0: never
 	}
 	switch {
-	case c.Exec != nil:
-		out.Type, out.Command = mesos.CheckInfo_COMMAND.Enum(), &mesos.CheckInfo_Command{Command: execCommand(c.Exec, false)}
-	case c.TCP != nil:
-		out.Type, out.Tcp = mesos.CheckInfo_TCP.Enum(), &mesos.CheckInfo_Tcp{Port: port()}
+	case h.Exec != nil:
+		c.Type, c.Command = mesos.HealthCheck_COMMAND.Enum(), execCommand(h.Exec, false)
+	case h.TCP != nil:
+		c.Type = mesos.HealthCheck_TCP.Enum()
+		c.Tcp = &mesos.HealthCheck_TCPCheckInfo{Port: proto.Uint32(listenPort(ports, h.TCP.Endpoint))}
 	default:
-		out.Type, out.Http = mesos.CheckInfo_HTTP.Enum(), &mesos.CheckInfo_Http{Port: port(), Path: &c.HTTP.Path}
+		c.Type = mesos.HealthCheck_HTTP.Enum()
+		c.Http = httpHealthCheck(h.HTTP.Scheme, listenPort(ports, h.HTTP.Endpoint), h.HTTP.Path)
 	}
-	return out
+	return c
 }
 
-// readinessCheck has the agent ask, and tell what is answered.
-func readinessCheck(a *app.App, i *Instance) *mesos.CheckInfo {
-	if len(a.ReadinessChecks) == 0 {
+func memberCheck(check *app.PodCheck, ports []taskPort) *mesos.CheckInfo {
+	if check == nil {
 		return nil
 	}
-	r := a.ReadinessChecks[0]
-	n := slices.IndexFunc(declaredPorts(a), func(d declared) bool { return d.name == r.PortName })
-	return &mesos.CheckInfo{
-		Type: mesos.CheckInfo_HTTP.Enum(), DelaySeconds: proto.Float64(0), IntervalSeconds: &r.Interval, TimeoutSeconds: &r.Timeout,
-		Http: &mesos.CheckInfo_Http{Port: proto.Uint32(uint32(innerPort(a, i, n))), Path: &r.Path},
+	c := newCheck(check.Interval, check.Timeout, check.Delay)
+	switch {
+	case check.Exec != nil:
+		c.Type, c.Command = mesos.CheckInfo_COMMAND.Enum(), &mesos.CheckInfo_Command{Command: execCommand(check.Exec, false)}
+	case check.TCP != nil:
+		c.Type = mesos.CheckInfo_TCP.Enum()
+		c.Tcp = &mesos.CheckInfo_Tcp{Port: proto.Uint32(listenPort(ports, check.TCP.Endpoint))}
+	default:
+		c.Type = mesos.CheckInfo_HTTP.Enum()
+		c.Http = httpCheck(check.HTTP.Scheme, listenPort(ports, check.HTTP.Endpoint), check.HTTP.Path)
 	}
+	return c
 }

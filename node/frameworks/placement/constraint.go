@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -131,9 +130,32 @@ func (r *Request) violation(c app.Constraint, value string) string {
 			return "it is not " + want
 		}
 	case "LIKE", "UNLIKE":
-		if like, err := regexp.MatchString("^(?:"+want+")$", value); err != nil || like != (c[1] == "LIKE") {
-			return "it is not " + c[1] + " " + want
+		return r.patterns.mismatch(c, value)
+	}
+	return ""
+}
+
+// patterns caches compiled regular expressions. The zero value is empty.
+type patterns map[string]*app.Pattern
+
+// mismatch describes how a value violates a LIKE or UNLIKE constraint, or returns "" if it does not.
+func (p *patterns) mismatch(c app.Constraint, value string) string {
+	if *p == nil {
+		*p = patterns{}
+	}
+	pattern := (*p)[c.Value()]
+	if pattern == nil {
+		var err error
+		if pattern, err = app.CompilePattern(c.Value()); err != nil {
+			return err.Error()
 		}
+		(*p)[c.Value()] = pattern
+	}
+	switch like, err := pattern.Match(value); {
+	case err != nil:
+		return err.Error()
+	case like != (c[1] == "LIKE"):
+		return "it is not " + c[1] + " " + c.Value()
 	}
 	return ""
 }

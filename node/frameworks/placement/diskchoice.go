@@ -3,7 +3,6 @@ package placement
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -75,12 +74,13 @@ func disks(free resource.Set, a *app.App) (chosen []*mesos.Resource, used resour
 
 // disk chooses one of the agent's additional disks: a whole MOUNT disk, or the required part of a PATH disk.
 func (v volume) disk(free resource.Set, a *app.App) *mesos.Resource {
+	var compiled patterns
 	for _, part := range usable(free, a) {
 		for _, r := range part.Named("disk").Proto() {
 			source, size := r.GetDisk().GetSource(), r.GetScalar().GetValue()
 			mount := v.Type == "mount" && source.GetType() == mesos.Resource_DiskInfo_Source_MOUNT && (v.MaxSize == 0 || size <= v.MaxSize)
 			path := v.Type == "path" && source.GetType() == mesos.Resource_DiskInfo_Source_PATH
-			if source == nil || r.GetDisk().GetPersistence() != nil || size < v.Size || !mount && !path || !v.allows(source) {
+			if source == nil || r.GetDisk().GetPersistence() != nil || size < v.Size || !mount && !path || !v.allows(source, &compiled) {
 				continue
 			}
 			if path {
@@ -93,13 +93,7 @@ func (v volume) disk(free resource.Set, a *app.App) *mesos.Resource {
 }
 
 // allows reports whether the disk's path satisfies the volume's constraints.
-func (v volume) allows(source *mesos.Resource_DiskInfo_Source) bool {
+func (v volume) allows(source *mesos.Resource_DiskInfo_Source, compiled *patterns) bool {
 	root := cmp.Or(source.GetMount().GetRoot(), source.GetPath().GetRoot())
-	for _, c := range v.Constraints {
-		like, err := regexp.MatchString("^(?:"+c.Value()+")$", root)
-		if err != nil || like != (c[1] == "LIKE") {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(v.Constraints, func(c app.Constraint) bool { return compiled.mismatch(c, root) != "" })
 }

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -14,54 +15,64 @@ import (
 	"muster/offers/mesos"
 )
 
-var (
-	noVariable = regexp.MustCompile(`[^A-Z0-9_]`)
-	longLabel  = 512
-)
+// maxLabelVariable is the length from which a label's name or value is left out of the environment, as in Marathon.
+const maxLabelVariable = 512
 
-func variableName(s string) string { return noVariable.ReplaceAllString(strings.ToUpper(s), "_") }
+var notInVariableName = regexp.MustCompile(`[^A-Z0-9_]`)
 
-// environment is what Marathon gives to tasks; the App's own variables win.
-func environment(a *app.App, i *Instance) []*mesos.Environment_Variable {
-	env := labelVariables(a)
-	maps.Copy(env, map[string]string{
-		"HOST": i.Host, "MESOS_TASK_ID": i.Task, "MARATHON_APP_ID": a.ID, "MARATHON_APP_VERSION": a.Version,
-		"MARATHON_APP_RESOURCE_CPUS": amount(a.CPUs), "MARATHON_APP_RESOURCE_MEM": amount(a.Mem),
-		"MARATHON_APP_RESOURCE_DISK": amount(a.Disk), "MARATHON_APP_RESOURCE_GPUS": strconv.Itoa(int(a.GPUs)),
-	})
-	if a.Container != nil && a.Container.Type == app.DockerContainer {
-		env["MARATHON_APP_DOCKER_IMAGE"] = image(a)
-	}
-	var ports []string
-	for n, d := range declaredPorts(a) {
-		port := i.Ports[n]
-		if port == 0 {
-			port = innerPort(a, i, n)
-		}
-		text := strconv.FormatUint(port, 10)
-		number := d.number
-		if number == 0 {
-			number = int(port)
-		}
-		env[fmt.Sprintf("PORT%d", n)], env[fmt.Sprintf("PORT_%d", number)] = text, text
-		if d.name != "" {
-			env["PORT_"+variableName(d.name)] = text
-		}
-		ports = append(ports, text)
-	}
-	if len(ports) > 0 {
-		env["PORT"], env["PORTS"] = ports[0], strings.Join(ports, ",")
-	}
-	maps.Copy(env, i.Env)
-	return variables(a, env, a.Env)
+func variableName(s string) string {
+	return notInVariableName.ReplaceAllString(strings.ToUpper(s), "_")
 }
 
-// labelVariables are the labels as variables, but for long ones.
-func labelVariables(a *app.App) map[string]string {
-	env := map[string]string{}
+// environment returns the variables of an app's task.
+func environment(a *app.App, i *Instance, ports []taskPort) *mesos.Environment {
+	env := commonVariables(a, i, i.Task)
+	addResourceVariables(env, "MARATHON_APP_RESOURCE_", app.Amounts{CPUs: a.CPUs, Mem: a.Mem, Disk: a.Disk, GPUs: a.GPUs})
+	if a.Container != nil && a.Container.Type == app.DockerContainer {
+		env["MARATHON_APP_DOCKER_IMAGE"] = a.Image()
+	}
+	var all []string
+	for n, p := range ports {
+		number := fmt.Sprint(p.published())
+		env[fmt.Sprint("PORT", n)] = number
+		env[fmt.Sprint("PORT_", cmp.Or(uint32(p.declared), p.published()))] = number
+		if p.name != "" {
+			env["PORT_"+variableName(p.name)] = number
+		}
+		all = append(all, number)
+	}
+	if len(all) > 0 {
+		env["PORT"], env["PORTS"] = all[0], strings.Join(all, ",")
+	}
+	maps.Copy(env, i.Env)
+	return withUserVariables(a, env, a.Env)
+}
+
+// memberEnvironment returns the variables of a pod's n-th container.
+func memberEnvironment(a *app.App, i *Instance, n int, ports []taskPort) *mesos.Environment {
+	c := a.Pod.Containers[n]
+	env := commonVariables(a, i, i.Members[n])
+	env["MARATHON_CONTAINER_ID"] = c.Name
+	addResourceVariables(env, "MARATHON_CONTAINER_RESOURCE_", c.Resources)
+	for _, p := range ports {
+		name, listen := variableName(p.name), fmt.Sprint(p.listen)
+		env["ENDPOINT_"+name], env["EP_CONTAINER_"+name] = listen, listen
+		if p.host != 0 {
+			env["EP_HOST_"+name] = fmt.Sprint(p.host)
+		}
+	}
+	maps.Copy(env, i.Env)
+	return withUserVariables(a, env, a.Env, c.Environment)
+}
+
+// commonVariables returns the variables that Marathon sets for both apps and pods.
+func commonVariables(a *app.App, i *Instance, task string) map[string]string {
+	env := map[string]string{
+		"HOST": i.Host, "MESOS_TASK_ID": task, "MARATHON_APP_ID": a.ID, "MARATHON_APP_VERSION": a.Version,
+	}
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(a.Labels)) {
-		if value := a.Labels[name]; len(name) < longLabel && len(value) < longLabel {
+		if value := a.Labels[name]; len(name) < maxLabelVariable && len(value) < maxLabelVariable {
 			env["MARATHON_APP_LABEL_"+variableName(name)] = value
 			names = append(names, variableName(name))
 		}
@@ -70,42 +81,46 @@ func labelVariables(a *app.App) map[string]string {
 	return env
 }
 
-// variables are those of env, and an App's own, which win over it and the ones before them.
-func variables(a *app.App, env map[string]string, own ...map[string]app.Variable) []*mesos.Environment_Variable {
-	secrets := map[string]*mesos.Secret{}
-	for _, list := range own {
-		for name, v := range list {
-			delete(secrets, name)
-			if env[name] = v.Value; v.Secret != "" {
-				secrets[name] = secret(a, v.Secret)
-			}
-		}
-	}
-	out := make([]*mesos.Environment_Variable, 0, len(env))
-	for _, name := range slices.Sorted(maps.Keys(env)) {
-		if secrets[name] != nil {
-			out = append(out, &mesos.Environment_Variable{Name: &name, Type: mesos.Environment_Variable_SECRET.Enum(), Secret: secrets[name]})
-			continue
-		}
-		out = append(out, &mesos.Environment_Variable{Name: &name, Value: proto.String(env[name])})
-	}
-	return out
+func addResourceVariables(env map[string]string, prefix string, r app.Amounts) {
+	env[prefix+"CPUS"], env[prefix+"MEM"], env[prefix+"DISK"] = decimal(r.CPUs), decimal(r.Mem), decimal(r.Disk)
+	env[prefix+"GPUS"] = strconv.Itoa(int(r.GPUs))
 }
 
-// secret refers to one of the nodes' secrets: NAME or NAME/KEY.
-func secret(a *app.App, name string) *mesos.Secret {
-	ref := &mesos.Secret_Reference{Name: proto.String(a.Secrets[name].Source)}
-	if file, key, ok := strings.Cut(ref.GetName(), "/"); ok {
-		ref.Name, ref.Key = &file, &key
-	}
-	return &mesos.Secret{Type: mesos.Secret_REFERENCE.Enum(), Reference: ref}
-}
-
-// amount has a point always, as Marathon writes them.
-func amount(v float64) string {
+// decimal formats a number with a decimal point, as Marathon does: 128.0.
+func decimal(v float64) string {
 	text := strconv.FormatFloat(v, 'f', -1, 64)
 	if !strings.Contains(text, ".") {
 		text += ".0"
 	}
 	return text
+}
+
+// withUserVariables returns env overridden by each of the user's sets of variables in turn, sorted by name.
+func withUserVariables(a *app.App, env map[string]string, overrides ...map[string]app.Variable) *mesos.Environment {
+	all := make(map[string]app.Variable, len(env))
+	for name, value := range env {
+		all[name] = app.Variable{Value: value}
+	}
+	for _, variables := range overrides {
+		maps.Copy(all, variables)
+	}
+	out := &mesos.Environment{Variables: make([]*mesos.Environment_Variable, 0, len(all))}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		v := &mesos.Environment_Variable{Name: &name}
+		if all[name].Secret != "" {
+			v.Type, v.Secret = mesos.Environment_Variable_SECRET.Enum(), secret(a, all[name].Secret)
+		} else {
+			v.Value = proto.String(all[name].Value)
+		}
+		out.Variables = append(out.Variables, v)
+	}
+	return out
+}
+
+// secret refers to a secret on the agent. Its source is NAME or NAME/KEY; DC/OS definitions add a leading slash.
+func secret(a *app.App, name string) *mesos.Secret {
+	file, key, _ := strings.Cut(strings.TrimPrefix(a.Secrets[name].Source, "/"), "/")
+	return &mesos.Secret{
+		Type: mesos.Secret_REFERENCE.Enum(), Reference: &mesos.Secret_Reference{Name: &file, Key: optional(key)},
+	}
 }

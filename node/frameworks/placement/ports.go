@@ -66,13 +66,13 @@ func pickPorts(free []resource.Range, want []int, previous []uint64, random *ran
 		available += r.End - r.Begin + 1
 	}
 	for i, p := range want {
-		if p != noPort {
+		if p == anyPort || p != noPort && !used[uint64(p)] { // TCP and UDP mappings can share a port
 			needed++
 		}
 		if p <= anyPort {
 			continue
 		}
-		if used[uint64(p)] || !containsPort(free, uint64(p)) {
+		if !containsPort(free, uint64(p)) {
 			return nil, fmt.Sprintf("port %d is not free", p)
 		}
 		out[i], used[uint64(p)] = uint64(p), true
@@ -135,7 +135,7 @@ func portsOf(from resource.Set, ports []uint64) (out resource.Set) {
 	for _, r := range from.Named("ports").Proto() {
 		offered := r.GetRanges().GetRange()
 		r.Ranges = &mesos.Value_Ranges{}
-		for _, p := range ports {
+		for _, p := range slices.Compact(slices.Sorted(slices.Values(ports))) {
 			contains := func(v *mesos.Value_Range) bool { return v.GetBegin() <= p && p <= v.GetEnd() }
 			if p != 0 && slices.ContainsFunc(offered, contains) {
 				r.Ranges.Range = append(r.Ranges.Range, &mesos.Value_Range{Begin: &p, End: &p})

@@ -22,7 +22,8 @@ type Request struct {
 	perAgent     map[string]int            // instances by agent ID
 	perValue     map[string]map[string]int // instances by constraint field and value
 	smallest     map[string]int            // cached results of smallestGroup
-	bestPossible rank                      // no suitable offer ranks better
+	patterns     patterns
+	bestPossible rank // no suitable offer ranks better
 }
 
 // Add counts an instance on an agent. values are the agent's values for the constraint fields; pass nil for an

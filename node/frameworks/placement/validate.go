@@ -23,6 +23,11 @@ type Policy struct {
 	Roles      []string // the setting roles; empty allows all
 	NoRoot     bool     // the setting no_root_submissions
 	NamedUsers bool     // ACLs restrict run_tasks, so a numeric user ID cannot be authorized
+
+	DefaultNetwork string // the setting default_network_name; see app.Context
+	// CheckTask reports why every agent would fail to start a task, such as for an unsupported Docker parameter. It
+	// must do no I/O. It may be nil.
+	CheckTask func(*mesos.TaskInfo) error
 }
 
 // Validate checks that the cluster's settings allow a definition, and that it can be launched. The error is an
@@ -39,7 +44,7 @@ func (p Policy) Validate(a *app.App) error {
 			return invalid("/user", "%q must be a user name, not a number, because ACLs restrict run_tasks", user)
 		}
 	}
-	return Validate(a)
+	return validateLaunch(a, p.CheckTask)
 }
 
 // CheckRole checks that a framework may subscribe to a role.
@@ -66,14 +71,41 @@ func Users(a *app.App) (users []string) {
 
 // Validate checks that a definition can be launched. It plans an instance on an offer that has everything the
 // definition needs, and runs the leader's validation on the resulting operations. The error is an app.Errors.
-func Validate(a *app.App) (err error) {
+func Validate(a *app.App) error { return validateLaunch(a, nil) }
+
+func validateLaunch(a *app.App, checkTask func(*mesos.TaskInfo) error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = invalid("/", "cannot be launched: failed to build the task: %v", p)
 		}
 	}()
-	if err := tryLaunch(a); err != nil {
+	for n, network := range a.Networks {
+		if network.Mode == app.ContainerNetwork && network.Name == "" {
+			return invalid(fmt.Sprintf("/networks(%d)/name", n), "is required, because the cluster has no default network")
+		}
+	}
+	operations, err := tryLaunch(a)
+	if err == nil && checkTask != nil {
+		err = checkTasks(operations, checkTask)
+	}
+	if err != nil {
 		return invalid("/", "cannot be launched: %v", err)
+	}
+	return nil
+}
+
+func checkTasks(operations []*mesos.Offer_Operation, check func(*mesos.TaskInfo) error) error {
+	for _, op := range operations {
+		for _, t := range op.GetLaunch().GetTaskInfos() {
+			if err := check(t); err != nil {
+				return err
+			}
+		}
+		for _, t := range op.GetLaunchGroup().GetTaskGroup().GetTasks() {
+			if err := check(t); err != nil {
+				return fmt.Errorf("container %s: %w", t.GetName(), err)
+			}
+		}
 	}
 	return nil
 }
@@ -82,24 +114,26 @@ func invalid(path, format string, args ...any) error {
 	return app.Errors{{Path: path, Errors: []string{fmt.Sprintf(format, args...)}}}
 }
 
-func tryLaunch(a *app.App) error {
+// tryLaunch returns the operations that launch one instance, if the leader would accept them.
+func tryLaunch(a *app.App) ([]*mesos.Offer_Operation, error) {
 	if err := resource.ValidateRole(a.Role); err != nil {
-		return err
+		return nil, err
 	}
 	total, err := idealResources(a)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	o := &Offer{Node: &Node{Agent: "agent", Host: "host"}, Role: a.Role, free: total.Allocate(a.Role)}
 	if _, short := pickPorts(availablePorts(o.free, a), hostPorts(a), nil, nil); short != "" {
-		return fmt.Errorf("even on an empty node, %s", short)
+		return nil, fmt.Errorf("even on an empty node, %s", short)
 	}
 	id := InstanceID(a.ID, "00000000-0000-4000-8000-000000000000")
 	i := NewInstance(a, id, 1_000_000) // a high incarnation makes the longest task IDs
 	if err := o.launch(withoutDiskConstraints(a), i, rand.New(rand.NewPCG(0, 0))); err != nil {
-		return err
+		return nil, err
 	}
-	return validateOperations(o.allOperations(), total, a.Role)
+	operations := o.allOperations()
+	return operations, validateOperations(operations, total, a.Role)
 }
 
 // idealResources returns the resources of an agent that fits one instance exactly, and has all ports.

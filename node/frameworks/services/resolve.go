@@ -18,7 +18,8 @@ func (s *Scheduler) resolve(c Change) error {
 		if c[id] == nil {
 			continue
 		}
-		resolved, err := c[id].Resolve(app.Context{Previous: s.App(id), Exists: exists})
+		cluster := app.Context{Previous: s.App(id), Exists: exists, DefaultNetwork: s.policy.DefaultNetwork}
+		resolved, err := c[id].Resolve(cluster)
 		if err != nil {
 			return err
 		}

@@ -1,0 +1,128 @@
+package placement
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"muster/node/frameworks/app"
+	"muster/offers/mesos"
+)
+
+// launchSample returns the definition with the given ID from testdata, and the operation that launches it.
+func launchSample(t *testing.T, id string) (*app.App, *mesos.Offer_Operation) {
+	t.Helper()
+	for _, body := range sampleDefinitions(t) {
+		a, err := acceptDefinition(body, nil)
+		if err != nil || a.ID != id {
+			continue
+		}
+		operations, err := tryLaunch(a)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return a, operations[len(operations)-1]
+	}
+	t.Fatalf("there is no valid definition %s", id)
+	return nil, nil
+}
+
+func sampleTask(t *testing.T, id string) *mesos.TaskInfo {
+	t.Helper()
+	_, op := launchSample(t, id)
+	return op.GetLaunch().GetTaskInfos()[0]
+}
+
+func TestReadinessCheckAndCheckRunTogether(t *testing.T) {
+	task := sampleTask(t, "/shop/web")
+	readiness, second := task.GetCheck().GetHttp(), task.GetCheck().GetSecond().GetHttp()
+	if readiness.GetScheme() != "https" || readiness.GetPath() != "/up" || second.GetPort() != 80 {
+		t.Errorf("got %v", task.GetCheck())
+	}
+	if path := task.GetHealthCheck().GetHttp().GetPath(); path != "/health" {
+		t.Errorf("the health check requests %q", path)
+	}
+}
+
+func TestAgentChecksTheTaskOfACustomExecutor(t *testing.T) {
+	task := sampleTask(t, "/db")
+	if !task.GetAgentRunsChecks() || task.GetHealthCheck().GetHttp().GetPort() != firstAssignedContainerPort {
+		t.Errorf("got %v", task)
+	}
+}
+
+func TestTCPAndUDPMappingsShareAHostPort(t *testing.T) {
+	task := sampleTask(t, "/dns")
+	var got []string
+	for _, m := range task.GetContainer().GetDocker().GetPortMappings() {
+		got = append(got, fmt.Sprint(m.GetHostPort(), "/", m.GetProtocol()))
+	}
+	if !slices.Equal(got, []string{"53/tcp", "53/udp"}) || task.GetHealthCheck().GetTcp().GetPort() != 5353 {
+		t.Errorf("got the mappings %v and the health check %v", got, task.GetHealthCheck())
+	}
+}
+
+func TestBridgeWithoutPortsIsNotTheHostNetwork(t *testing.T) {
+	if n := sampleTask(t, "/quiet").GetContainer().GetNetworkInfos(); len(n) != 1 || n[0].GetName() != bridgeName {
+		t.Errorf("got %v", n)
+	}
+}
+
+func TestPodFieldsReachTheTasks(t *testing.T) {
+	_, op := launchSample(t, "/pair")
+	executor, tasks := op.GetLaunchGroup().GetExecutor().GetContainer(), op.GetLaunchGroup().GetTaskGroup().GetTasks()
+	if mappings := executor.GetNetworkInfos()[0].GetPortMappings(); len(mappings) != 1 || mappings[0].GetProtocol() != "tcp" {
+		t.Errorf("got the mappings %v", mappings)
+	}
+	if executor.GetLinuxInfo().GetShmSize() != 8 || !tasks[0].GetContainer().GetLinuxInfo().GetSeccomp().GetUnconfined() {
+		t.Errorf("linuxInfo is missing in %v", op)
+	}
+	if tasks[0].GetCheck().GetTcp().GetPort() != 81 || tasks[1].GetCheck().GetHttp().GetPort() != 80 {
+		t.Errorf("got the checks %v and %v", tasks[0].GetCheck(), tasks[1].GetCheck())
+	}
+}
+
+func TestPodContainersHaveTheirOwnLimits(t *testing.T) {
+	for _, c := range []struct {
+		id             string
+		legacy, shared bool // legacy: stored by an earlier release
+	}{{"/pair", false, false}, {"/pair", true, false}, {"/single", false, false}, {"/single", true, true}} {
+		a, _ := launchSample(t, c.id)
+		if c.legacy {
+			a.Pod.LegacySharedCgroups = nil
+		}
+		operations, err := tryLaunch(a)
+		if err != nil {
+			t.Fatalf("%+v: %v", c, err)
+		}
+		for _, task := range operations[len(operations)-1].GetLaunchGroup().GetTaskGroup().GetTasks() {
+			if l := task.GetContainer().GetLinuxInfo(); (l == nil || l.ShareCgroups == nil || *l.ShareCgroups) != c.shared {
+				t.Errorf("%+v: container %s has %v", c, task.GetName(), l)
+			}
+		}
+	}
+}
+
+func TestStoredDurationsSaturate(t *testing.T) {
+	a, _ := launchSample(t, "/shop/web")
+	a.KillGracePeriod, a.HealthChecks[0].Interval = new(1e30), 1e30
+	operations, err := tryLaunch(a)
+	if err != nil {
+		t.Fatal(err)
+	}
+	task := operations[0].GetLaunch().GetTaskInfos()[0]
+	if task.GetKillPolicy().GetGracePeriod().GetNanoseconds() != app.MaxSeconds*1e9 ||
+		task.GetHealthCheck().GetIntervalSeconds() != app.MaxSeconds {
+		t.Errorf("got %v and %v", task.GetKillPolicy(), task.GetHealthCheck())
+	}
+}
+
+func TestLikeConstraintSupportsLookahead(t *testing.T) {
+	r := &Request{App: &app.App{Constraints: []app.Constraint{{"hostname", "LIKE", "(?!gpu).*"}}}}
+	if why := r.unmetConstraint(&Node{Host: "web1"}); why != "" {
+		t.Errorf("web1: %s", why)
+	}
+	if r.unmetConstraint(&Node{Host: "gpu1"}) == "" {
+		t.Error("gpu1 satisfies the constraint")
+	}
+}

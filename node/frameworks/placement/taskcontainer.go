@@ -1,0 +1,126 @@
+package placement
+
+import (
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/node/frameworks/app"
+	"muster/offers/mesos"
+)
+
+// container returns the ContainerInfo of an app's task, or nil if it needs none. Persistent volumes are not in it:
+// they are part of the task's resources. The parser has verified that the raw JSON fields decode.
+func container(a *app.App, ports []taskPort) *mesos.ContainerInfo {
+	if a.Container == nil && !a.TTY {
+		return nil
+	}
+	c := &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum()}
+	if a.TTY {
+		c.TtyInfo = &mesos.TTYInfo{}
+	}
+	if a.Container == nil {
+		return c
+	}
+	if d := a.Container.Docker; a.Container.Type == app.DockerContainer {
+		setDockerInfo(c, a, ports)
+	} else if c.NetworkInfos = networkInfos(a, ports); a.Image() != "" {
+		c.Mesos = mesosImage(a, d.Image, d.ForcePull, d.PullConfig)
+	}
+	if l, err := a.Container.Linux(); err == nil {
+		c.LinuxInfo = linuxInfo(l)
+	}
+	for _, v := range a.Container.Volumes {
+		mode := volumeMode(v.Mode == "RO")
+		switch x, err := v.AsExternal(); {
+		case x != nil && err == nil:
+			c.Volumes = append(c.Volumes, &mesos.Volume{ContainerPath: &v.ContainerPath, Mode: mode, Source: dockerVolume(x)})
+		case v.Secret != "":
+			c.Volumes = append(c.Volumes, secretVolume(a, v.Secret, v.ContainerPath))
+		case v.HostPath != "":
+			c.Volumes = append(c.Volumes, &mesos.Volume{ContainerPath: &v.ContainerPath, Mode: mode, HostPath: &v.HostPath})
+		}
+	}
+	return c
+}
+
+func setDockerInfo(c *mesos.ContainerInfo, a *app.App, ports []taskPort) {
+	d := a.Container.Docker
+	c.Type = mesos.ContainerInfo_DOCKER.Enum()
+	c.Docker = &mesos.ContainerInfo_DockerInfo{Image: &d.Image, Privileged: &d.Privileged, ForcePullImage: &d.ForcePull}
+	for _, p := range d.Parameters {
+		c.Docker.Parameters = append(c.Docker.Parameters, &mesos.Parameter{Key: &p.Key, Value: &p.Value})
+	}
+	switch n := a.Networks[0]; n.Mode {
+	case app.HostNetwork:
+		c.Docker.Network = mesos.ContainerInfo_DockerInfo_HOST.Enum()
+		return
+	case app.BridgeNetwork:
+		c.Docker.Network = mesos.ContainerInfo_DockerInfo_BRIDGE.Enum()
+	default:
+		c.Docker.Network = mesos.ContainerInfo_DockerInfo_USER.Enum()
+		c.NetworkInfos = []*mesos.NetworkInfo{{Name: &n.Name, Labels: labels(n.Labels)}}
+	}
+	for _, m := range portMappings(ports, "") {
+		c.Docker.PortMappings = append(c.Docker.PortMappings, &mesos.ContainerInfo_DockerInfo_PortMapping{
+			HostPort: m.HostPort, ContainerPort: m.ContainerPort, Protocol: m.Protocol,
+		})
+	}
+}
+
+func mesosImage(a *app.App, name string, forcePull bool, config *app.PullConfig) *mesos.ContainerInfo_MesosInfo {
+	image := &mesos.Image{
+		Type: mesos.Image_DOCKER.Enum(), Docker: &mesos.Image_Docker{Name: &name}, Cached: proto.Bool(!forcePull),
+	}
+	if config != nil {
+		image.Docker.Config = secret(a, config.Secret)
+	}
+	return &mesos.ContainerInfo_MesosInfo{Image: image}
+}
+
+func linuxInfo(l *app.LinuxInfo) *mesos.LinuxInfo {
+	if l == nil {
+		return nil
+	}
+	out := &mesos.LinuxInfo{}
+	if s := l.Seccomp; s != nil && s.ProfileName != "" {
+		out.Seccomp = &mesos.SeccompInfo{ProfileName: &s.ProfileName}
+	} else if s != nil {
+		out.Seccomp = &mesos.SeccompInfo{Unconfined: &s.Unconfined}
+	}
+	if ipc := l.IPC; ipc != nil {
+		out.IpcMode = mesos.LinuxInfo_PRIVATE.Enum()
+		if ipc.Mode == "SHARE_PARENT" {
+			out.IpcMode = mesos.LinuxInfo_SHARE_PARENT.Enum()
+		}
+		if ipc.ShmSize > 0 {
+			out.ShmSize = proto.Uint32(uint32(ipc.ShmSize))
+		}
+	}
+	return out
+}
+
+func volumeMode(readOnly bool) *mesos.Volume_Mode {
+	if readOnly {
+		return mesos.Volume_RO.Enum()
+	}
+	return mesos.Volume_RW.Enum()
+}
+
+func secretVolume(a *app.App, name, containerPath string) *mesos.Volume {
+	return &mesos.Volume{
+		ContainerPath: &containerPath, Mode: mesos.Volume_RO.Enum(),
+		Source: &mesos.Volume_Source{Type: mesos.Volume_Source_SECRET.Enum(), Secret: secret(a, name)},
+	}
+}
+
+func dockerVolume(x *app.External) *mesos.Volume_Source {
+	driver, options := x.Driver()
+	d := &mesos.Volume_Source_DockerVolume{Driver: &driver, Name: &x.Name}
+	for _, key := range slices.Sorted(maps.Keys(options)) {
+		option := &mesos.Parameter{Key: &key, Value: proto.String(options[key])}
+		d.DriverOptions = &mesos.Parameters{Parameter: append(d.DriverOptions.GetParameter(), option)}
+	}
+	return &mesos.Volume_Source{Type: mesos.Volume_Source_DOCKER_VOLUME.Enum(), DockerVolume: d}
+}
