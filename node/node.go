@@ -19,6 +19,7 @@ import (
 	"muster/consensus/elect"
 	"muster/node/agent"
 	"muster/node/agent/oversubscribe"
+	"muster/node/agent/precheck"
 	"muster/node/announce"
 	"muster/node/api"
 	"muster/node/api/agentapi"
@@ -130,6 +131,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	policy.Cluster, n.acls = n.mesh.ClusterName(), policy.ACLs
 	n.taskPolicy = placement.Policy{
 		Roles: policy.Roles, NoRoot: policy.NoRootSubmissions, NamedUsers: policy.ACLs.Restricts(acl.RunTasks),
+		DefaultNetwork: cfg.DefaultNetworkName, CheckTask: precheck.Task,
 	}
 	n.registrar = &registrar{Registry: n.quorum, took: n.metrics.Timer("registrar/state_store"), slow: n.metrics.Counter("registrar/state_store_slow"), written: n.noteWritten}
 	if cfg.Announce != "" {

@@ -17,14 +17,21 @@ var volumeName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]+$`)
 
 const maxName = 255
 
+func checkVolumeName(name string) error {
+	if len(name) > maxName || !volumeName.MatchString(name) {
+		return fmt.Errorf("%q is no name of a volume", name)
+	}
+	return nil
+}
+
 // named is a volume of Docker's local driver: a directory of this node, made when it is
 // first asked for, that stays. mesos-compose, mesos-m3s and Airflow's provider ask for some.
 func (s *Step) named(name string) (isolate.Volume, error) {
-	switch {
-	case s.local == "":
+	if s.local == "" {
 		return isolate.Volume{}, fmt.Errorf("volume %q of Docker's driver local: this node keeps none: its operator has not set local_volumes", name)
-	case len(name) > maxName || !volumeName.MatchString(name):
-		return isolate.Volume{}, fmt.Errorf("%q is no name of a volume", name)
+	}
+	if err := checkVolumeName(name); err != nil {
+		return isolate.Volume{}, err
 	}
 	dir := filepath.Join(s.local, name)
 	err := os.MkdirAll(s.local, 0o700)

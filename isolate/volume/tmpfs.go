@@ -14,6 +14,21 @@ import (
 // dockerVolume is a file system in memory or a named volume: Docker's local driver makes
 // the former, too, if it is told type=tmpfs. Other drivers are programs that are not there.
 func (s *Step) dockerVolume(d *mesos.Volume_Source_DockerVolume, mode mesos.Volume_Mode) (isolate.Volume, error) {
+	options, err := tmpfsOptions(d)
+	switch {
+	case err != nil:
+		return isolate.Volume{}, err
+	case options != nil:
+		return Memory(*options)
+	case path.IsAbs(d.GetName()): // mesos-compose names host paths this way, as Docker allows
+		return s.hostPath(d.GetName(), mode)
+	}
+	return s.named(d.GetName())
+}
+
+// tmpfsOptions returns the mount options of a volume in memory, nil for a volume on disk, or an error for an
+// unsupported driver.
+func tmpfsOptions(d *mesos.Volume_Source_DockerVolume) (*string, error) {
 	options := make(map[string]string)
 	for _, p := range d.GetDriverOptions().GetParameter() {
 		options[p.GetKey()] = p.GetValue()
@@ -22,12 +37,10 @@ func (s *Step) dockerVolume(d *mesos.Volume_Source_DockerVolume, mode mesos.Volu
 	local := driver == "local" || driver == ""
 	switch {
 	case driver == "tmpfs", local && options["type"] == "tmpfs":
-	case local && path.IsAbs(d.GetName()): // mesos-compose names paths of the host so, as Docker lets it
-		return s.hostPath(d.GetName(), mode)
-	case local && len(options) == 0:
-		return s.named(d.GetName())
+	case local && (path.IsAbs(d.GetName()) || len(options) == 0):
+		return nil, nil
 	default:
-		return isolate.Volume{}, fmt.Errorf("DOCKER_VOLUME of driver %q is not supported, but of tmpfs, and of local without options or with type=tmpfs", driver)
+		return nil, fmt.Errorf("DOCKER_VOLUME of driver %q is not supported, but of tmpfs, and of local without options or with type=tmpfs", driver)
 	}
 	list := strings.Split(options["o"], ",")
 	for _, p := range d.GetDriverOptions().GetParameter() {
@@ -37,7 +50,7 @@ func (s *Step) dockerVolume(d *mesos.Volume_Source_DockerVolume, mode mesos.Volu
 			list = append(list, p.GetKey()+"="+p.GetValue())
 		}
 	}
-	return Memory(strings.Join(list, ","))
+	return new(strings.Join(list, ",")), nil
 }
 
 // memoryOptions are those of tmpfs that a task may choose, and what their values look like.

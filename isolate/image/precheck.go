@@ -1,0 +1,32 @@
+package image
+
+import (
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/offers/mesos"
+)
+
+// Precheck reports why this step would reject a container on any node, whatever its settings. It does no I/O. It
+// returns the container with the volumes that its Docker parameters add.
+func Precheck(c *mesos.ContainerInfo) (*mesos.ContainerInfo, error) {
+	name := c.GetMesos().GetImage().GetDocker().GetName()
+	if c.GetDocker() != nil && c.GetType() == mesos.ContainerInfo_DOCKER {
+		c, name = proto.CloneOf(c), c.GetDocker().GetImage()
+		permissive := &Config{Privileged: true}
+		for _, p := range c.GetDocker().GetParameters() {
+			if device, _, _ := strings.Cut(p.GetValue(), ":"); p.GetKey() == "device" {
+				permissive.Devices = append(permissive.Devices, device)
+			}
+		}
+		if _, err := docker(c, permissive); err != nil {
+			return nil, err
+		}
+	}
+	if name == "" {
+		return c, nil
+	}
+	_, err := origin{}.parse(name, nil)
+	return c, err
+}

@@ -1,0 +1,54 @@
+package volume
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"path/filepath"
+
+	"muster/isolate"
+	"muster/offers/mesos"
+)
+
+// Precheck reports why this step would reject a container's volumes on any node, whatever its settings. It does no
+// I/O.
+func Precheck(c *mesos.ContainerInfo) error {
+	mounted, err := dockerTmpfs(c.GetDocker())
+	if err != nil {
+		return err
+	}
+	for _, v := range c.GetVolumes() {
+		to, err := target(v.GetContainerPath())
+		if err == nil {
+			err = errors.Join(apart(to, mounted), precheckSource(v))
+		}
+		if err != nil {
+			return fmt.Errorf("volume at %q: %w", v.GetContainerPath(), err)
+		}
+		mounted = append(mounted, isolate.Volume{Target: to})
+	}
+	return nil
+}
+
+func precheckSource(v *mesos.Volume) error {
+	if p := v.GetHostPath(); p != "" && !path.IsAbs(p) {
+		if !filepath.IsLocal(p) || !path.IsAbs(v.GetContainerPath()) {
+			return fmt.Errorf("the relative host path %q must stay in the sandbox and needs an absolute container path", p)
+		}
+	}
+	d := v.GetSource().GetDockerVolume()
+	if d == nil {
+		return nil
+	}
+	options, err := tmpfsOptions(d)
+	switch {
+	case err != nil:
+		return err
+	case options != nil:
+		_, err = Memory(*options)
+		return err
+	case path.IsAbs(d.GetName()):
+		return nil
+	}
+	return checkVolumeName(d.GetName())
+}

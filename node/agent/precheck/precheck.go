@@ -1,0 +1,38 @@
+package precheck
+
+import (
+	"errors"
+	"strings"
+
+	"muster/isolate"
+	"muster/isolate/fetch"
+	"muster/isolate/image"
+	"muster/isolate/network"
+	"muster/isolate/volume"
+	"muster/node/agent/spec"
+	"muster/offers/mesos"
+)
+
+// Task reports why no agent could start a task or its custom executor.
+func Task(t *mesos.TaskInfo) error {
+	command, container := t.GetCommand(), t.GetContainer()
+	if e := t.GetExecutor(); e.GetCommand() != nil {
+		command, container = e.GetCommand(), e.GetContainer()
+	}
+	if reason := spec.Unusable(command); reason != "" {
+		return errors.New(reason)
+	}
+	for _, uri := range command.GetUris() {
+		if err := fetch.Precheck(uri); err != nil {
+			return err
+		}
+	}
+	container, err := image.Precheck(container)
+	if err != nil { // nothing has failed to start yet
+		return errors.New(strings.TrimPrefix(err.Error(), isolate.ErrStart.Error()+": "))
+	}
+	if err := network.Precheck(container); err != nil {
+		return err
+	}
+	return volume.Precheck(container)
+}
