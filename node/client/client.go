@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -49,6 +50,8 @@ type Config struct {
 	// CA is a PEM file with the CAs that sign the nodes' certificates [the system's CAs].
 	// Setting it implies TLS: host:port means https, and an http:// address is an error.
 	CA string
+
+	OnWarning func(text string) // called for each Warning header of a successful response; may be nil
 }
 
 // Client speaks to one node. It is safe for concurrent use.
@@ -269,7 +272,20 @@ func (c *Client) do(ctx context.Context, method, path string, body io.Reader, he
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, maxText))
 		return nil, fmt.Errorf("%s %s: %w", method, target, &StatusError{resp.StatusCode, strings.TrimSpace(string(text))})
 	}
+	if c.cfg.OnWarning != nil {
+		for _, warning := range resp.Header.Values("Warning") {
+			c.cfg.OnWarning(warningText(warning))
+		}
+	}
 	return resp, nil
+}
+
+// warningText returns the text of a header such as `299 muster "text"` (RFC 7234, 5.5).
+func warningText(header string) string {
+	if text, err := strconv.Unquote(header[max(0, strings.IndexByte(header, '"')):]); err == nil {
+		return text
+	}
+	return header
 }
 
 // callHeader asks for the format that is sent.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/peers"
 	"muster/offers/mesos"
@@ -108,7 +109,15 @@ func ConnectTo(c *cobra.Command, address string) (*client.Client, error) {
 	if f := c.Flags().Lookup("ca"); f != nil && f.Changed {
 		ca = f.Value.String()
 	}
-	return client.New(client.Config{Address: address, Principal: principal, Secret: os.Getenv("MUSTER_SECRET"), CA: ca, Patience: patience})
+	return client.New(client.Config{
+		Address: address, Principal: principal, Secret: os.Getenv("MUSTER_SECRET"), CA: ca, Patience: patience,
+		OnWarning: func(text string) {
+			// With that flag, deffile has already reported each unknown field with its line.
+			if !c.Flags().Changed("allow-unknown-fields") || !strings.HasPrefix(text, "ignored unknown field") {
+				output.Notef(c, "muster: warning: %s", text)
+			}
+		},
+	})
 }
 
 func FlagOrEnv(c *cobra.Command, flag, env, unset string) (string, error) {

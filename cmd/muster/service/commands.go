@@ -114,27 +114,6 @@ func rollbackCommand() *cobra.Command {
 	return r
 }
 
-func stopCommand() *cobra.Command {
-	var wipe bool
-	r := changing(command("stop SERVICE…", "End services and forget them", ask.Some("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
-		for _, id := range args {
-			a, err := getApp(c, nodes, id)
-			if err == nil && a.Resident() && !wipe {
-				err = errors.New("it has data in volumes: --wipe deletes that, too; `muster service scale` to 0 ends the service and keeps it")
-			}
-			if err == nil {
-				err = change(c, nodes, http.MethodDelete, appPath(id), nil)
-			}
-			if err != nil {
-				return fmt.Errorf("%s: %w", id, explained(err))
-			}
-		}
-		return nil
-	}))
-	r.Flags().BoolVar(&wipe, "wipe", false, "delete the data of persistent volumes as well")
-	return r
-}
-
 // changing adds the flags of commands that change services.
 func changing(c *cobra.Command) *cobra.Command {
 	c.Flags().BoolP("detach", "d", false, "do not wait until the change is carried out")
@@ -145,6 +124,12 @@ func changing(c *cobra.Command) *cobra.Command {
 type deployed struct {
 	DeploymentID string `json:"deploymentId"`
 	Version      string `json:"version"`
+
+	deleted []string // if set, only the deletion of these services is followed
+}
+
+func (d deployed) printDetached(out *output.Printer) {
+	out.Line("deployment %s is under way: `muster service list` shows how far", d.DeploymentID)
 }
 
 // change asks for a change, which takes the place of what is under way for the service, and follows it.
@@ -172,7 +157,7 @@ func carryOut(c *cobra.Command, nodes *client.Client, method, path string, body 
 	}
 	return output.Show(c, d, func(out *output.Printer) {
 		if detach {
-			out.Line("deployment %s is under way: `muster service list` shows how far", d.DeploymentID)
+			d.printDetached(out)
 		}
 	})
 }

@@ -42,7 +42,12 @@ func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
 			return fmt.Errorf("the change did not finish in time and continues, because it cannot be rolled back: %s",
 				list[at].UndoError)
 		}
-		if err == nil {
+		if err == nil && change.deleted != nil {
+			progress(c, nodes, change.deleted, told, false)
+			if at < 0 || !stillDeletes(list[at]) {
+				return outcome(c, nodes, change, change.deleted)
+			}
+		} else if err == nil {
 			apps := appsOf(list, at)
 			if at < 0 {
 				apps = nil

@@ -4,16 +4,13 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/ask"
 	"muster/cmd/muster/deffile"
-	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/services/marathon"
 )
 
 func runCommand() *cobra.Command {
@@ -49,32 +46,6 @@ Unknown fields are rejected unless --allow-unknown-fields is given.`
 	c.Example = `  muster service run web.yaml
   muster service run --in-turn brokers.yaml
   muster service run - <<< '{"id": "/web", "cmd": "python3 -m http.server $PORT", "instances": 3}'`
-	return c
-}
-
-func planCommand() *cobra.Command {
-	c := command("plan FILE…", "Show what `muster service run` would do", ask.Some("FILE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
-		list, err := readDefinitions(c, args)
-		if err != nil {
-			return err
-		}
-		var plan struct{ Steps []marathon.Step }
-		if err := nodes.SendJSON(c.Context(), http.MethodPut, "/v2/apps?dryRun=true&force=true&partialUpdate=false", list, &plan); err != nil {
-			return err
-		}
-		return output.Show(c, plan, func(out *output.Printer) {
-			if len(plan.Steps) == 0 {
-				out.Line("no instance has to be started or ended")
-			}
-			for n, step := range plan.Steps {
-				for _, a := range step.Actions {
-					action := strings.TrimSuffix(strings.TrimSuffix(a.Action, "Application"), "Pod")
-					out.Line("%d. %s %s", n+1, strings.ToLower(action), a.App+a.Pod)
-				}
-			}
-		})
-	})
-	deffile.AddFlags(c)
 	return c
 }
 

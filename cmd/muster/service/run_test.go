@@ -90,3 +90,13 @@ func TestExampleServicesHaveNoUnknownFields(t *testing.T) {
 		}
 	}
 }
+
+func TestRunPrintsTheWarningsOfTheAPI(t *testing.T) {
+	out, err := execute(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Warning", `299 muster "port \"80\" is shared"`)
+		acceptAll(w, r)
+	}, "id: a", "run", "-d", "-")
+	if err != nil || !strings.HasPrefix(out, "muster: warning: port \"80\" is shared\n") {
+		t.Errorf("got %q, %v", out, err)
+	}
+}

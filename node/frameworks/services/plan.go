@@ -46,6 +46,12 @@ func (s *Scheduler) Plan(now time.Time, u Update) ([]Step, error) {
 	return p.steps, err
 }
 
+// Preview returns the definitions that Deploy would store for an update. It changes nothing.
+func (s *Scheduler) Preview(now time.Time, u Update) (Change, error) {
+	p, err := s.propose(now, u)
+	return p.services, err
+}
+
 // propose validates and plans an update. It leaves the Scheduler as it was.
 func (s *Scheduler) propose(now time.Time, u Update) (proposal, error) {
 	groups, err := s.groupChanges(u)

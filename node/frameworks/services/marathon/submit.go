@@ -31,7 +31,7 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, resp
 	}
 	dryRun, force := flag(r, "dryRun", false), flag(r, "force", false)
 	done := accepted{before: services.Change{}, after: services.Change{}}
-	var steps []services.Step
+	plan := map[string]any{}
 	var warnings []string
 	err = a.do(r, func(s *services.Scheduler, now time.Time) error {
 		u, err := build(s, now)
@@ -42,7 +42,10 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, resp
 			return err
 		}
 		if u.Force = u.Force || force; dryRun {
-			steps, err = s.Plan(now, u)
+			steps, err := s.Plan(now, u)
+			if plan["steps"] = stepsOf(steps); err == nil && slices.Contains(r.URL.Query()["embed"], "changes") {
+				plan["changes"], err = changesOf(s, now, u)
+			}
 			return err
 		}
 		for id := range u.Services {
@@ -65,7 +68,7 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request, build builder, resp
 		return err
 	}
 	if dryRun {
-		return write(w, http.StatusOK, map[string]any{"steps": stepsOf(steps)})
+		return write(w, http.StatusOK, plan)
 	}
 	for _, id := range slices.Sorted(maps.Keys(done.after)) {
 		a.publishPost(r, done.before[id], done.after[id])

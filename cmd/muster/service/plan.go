@@ -1,0 +1,106 @@
+package service
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/ask"
+	"muster/cmd/muster/deffile"
+	"muster/cmd/muster/output"
+	"muster/node/client"
+	"muster/node/frameworks/services/marathon"
+)
+
+// plan is the response to a dry run. Nodes of older releases send no changes.
+type plan struct {
+	Steps   []marathon.Step
+	Changes []marathon.DefinitionChange
+}
+
+func planCommand() *cobra.Command {
+	const path = "/v2/apps?dryRun=true&force=true&partialUpdate=false&embed=changes"
+	run := func(c *cobra.Command, nodes *client.Client, args []string) error {
+		list, err := readDefinitions(c, args)
+		if err != nil {
+			return err
+		}
+		var p plan
+		if err := nodes.SendJSON(c.Context(), http.MethodPut, path, list, &p); err != nil {
+			return err
+		}
+		return output.Show(c, p, p.print)
+	}
+	c := command("plan FILE…", "Show what `muster service run` would change", ask.Some("FILE"), run)
+	deffile.AddFlags(c)
+	return c
+}
+
+func (p plan) print(out *output.Printer) {
+	for _, change := range p.Changes {
+		switch {
+		case change.Before == nil:
+			out.Line("+ %s (new)", change.ID)
+		case change.After == nil:
+			out.Line("- %s (deleted)", change.ID)
+		default:
+			out.Line("~ %s", change.ID)
+			printDiff(out, "", change.Before, change.After)
+		}
+	}
+	if len(p.Changes) > 0 {
+		out.Line("")
+	}
+	if len(p.Steps) == 0 {
+		out.Line("no instance has to be started or stopped")
+	}
+	for n, step := range p.Steps {
+		for _, a := range step.Actions {
+			action := strings.TrimSuffix(strings.TrimSuffix(a.Action, "Application"), "Pod")
+			out.Line("%d. %s %s", n+1, strings.ToLower(action), a.App+a.Pod)
+		}
+	}
+}
+
+// printDiff prints a line for each field that differs between two JSON values. Nil is an absent field.
+func printDiff(out *output.Printer, path string, before, after any) {
+	oldFields, wasObject := before.(map[string]any)
+	newFields, isObject := after.(map[string]any)
+	oldItems, _ := before.([]any)
+	newItems, _ := after.([]any)
+	switch {
+	case reflect.DeepEqual(before, after):
+	case (wasObject || before == nil) && (isObject || after == nil) && len(oldFields)+len(newFields) > 0:
+		keys := slices.AppendSeq(slices.Collect(maps.Keys(oldFields)), maps.Keys(newFields))
+		slices.Sort(keys)
+		for _, key := range slices.Compact(keys) {
+			printDiff(out, strings.TrimPrefix(path+"."+key, "."), oldFields[key], newFields[key])
+		}
+	case len(oldItems) > 0 && len(oldItems) == len(newItems):
+		for i := range oldItems {
+			printDiff(out, fmt.Sprintf("%s[%d]", path, i), oldItems[i], newItems[i])
+		}
+	case before == nil:
+		out.Line("    + %s: %s", path, formatValue(after))
+	case after == nil:
+		out.Line("    - %s: %s", path, formatValue(before))
+	default:
+		out.Line("    ~ %s: %s => %s", path, formatValue(before), formatValue(after))
+	}
+}
+
+func formatValue(v any) string {
+	var text strings.Builder
+	e := json.NewEncoder(&text)
+	e.SetEscapeHTML(false) // commands contain > and &
+	if err := e.Encode(v); err != nil {
+		return fmt.Sprint(v)
+	}
+	return strings.TrimSuffix(text.String(), "\n")
+}

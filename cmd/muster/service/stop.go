@@ -1,0 +1,97 @@
+package service
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/ask"
+	"muster/cmd/muster/output"
+	"muster/node/client"
+	"muster/node/frameworks/services/marathon"
+)
+
+func stopCommand() *cobra.Command {
+	c := changing(command("stop SERVICE…", "Stop and delete services", ask.Some("SERVICE"), stop))
+	c.Long = `Stops and deletes services in one deployment. If one of them cannot be deleted, none is.`
+	c.Flags().Bool("wipe", false, "also delete the data in persistent volumes")
+	return c
+}
+
+func stop(c *cobra.Command, nodes *client.Client, args []string) error {
+	wipe, err := c.Flags().GetBool("wipe")
+	if err != nil {
+		return err
+	}
+	detach, err := c.Flags().GetBool("detach")
+	if err != nil {
+		return err
+	}
+	var ids []string
+	for _, id := range args {
+		a, err := getApp(c, nodes, id)
+		if err != nil {
+			return fmt.Errorf("%s: %w", id, explained(err))
+		}
+		if a.Resident() && !wipe {
+			return fmt.Errorf("%s: it has data in volumes: --wipe deletes that, too; "+
+				"`muster service scale` to 0 stops the service and keeps the data", id)
+		}
+		if !slices.Contains(ids, a.ID) {
+			ids = append(ids, a.ID)
+		}
+	}
+	started, err := deleteServices(c, nodes, ids)
+	if err != nil {
+		return err
+	}
+	for _, d := range started {
+		if d.deleted = ids; !detach {
+			if err := follow(c, nodes, d); err != nil {
+				return err
+			}
+		}
+	}
+	last := started[len(started)-1]
+	return output.Show(c, last, func(out *output.Printer) {
+		if detach {
+			last.printDetached(out)
+		}
+	})
+}
+
+// deleteServices starts one deployment for all services, or one each on a node of an older release.
+func deleteServices(c *cobra.Command, nodes *client.Client, ids []string) ([]deployed, error) {
+	const query = "?force=true&pods=true"
+	var d deployed
+	if len(ids) > 1 {
+		err := nodes.SendJSON(c.Context(), http.MethodDelete, "/v2/apps"+query+"&"+url.Values{"id": ids}.Encode(), nil, &d)
+		if status, ok := errors.AsType[*client.StatusError](err); !ok || status.Code != http.StatusMethodNotAllowed {
+			return []deployed{d}, err
+		}
+	}
+	var started []deployed
+	for _, id := range ids {
+		if err := nodes.SendJSON(c.Context(), http.MethodDelete, appPath(id)+query, nil, &d); err != nil {
+			return nil, fmt.Errorf("%s: %w", id, explained(err))
+		}
+		started = append(started, d)
+	}
+	return started, nil
+}
+
+// stillDeletes reports whether a deployment has yet to finish stopping services. Afterwards it may continue with
+// other services of a deployment that it has overridden.
+func stillDeletes(d marathon.Deployment) bool {
+	for _, step := range d.Steps[min(max(d.CurrentStep-1, 0), len(d.Steps)):] {
+		if slices.ContainsFunc(step.Actions, func(a marathon.Action) bool { return strings.HasPrefix(a.Action, "Stop") }) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,45 @@
+package service
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestStopDeletesAllServicesInOneDeployment(t *testing.T) {
+	for _, c := range []struct {
+		args    string
+		oldNode bool
+		want    []string
+	}{
+		{"a b /a", false, []string{"/v2/apps[/a /b]"}},
+		{"a b", true, []string{"/v2/apps[/a /b]", "/v2/apps/a[]", "/v2/apps/b[]"}},
+		{"a missing", false, nil},
+	} {
+		var deletes []string
+		_, err := execute(t, func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.Method == http.MethodDelete:
+				deletes = append(deletes, fmt.Sprint(r.URL.Path, r.URL.Query()["id"]))
+				if c.oldNode && r.URL.Path == "/v2/apps" {
+					w.WriteHeader(http.StatusMethodNotAllowed)
+				}
+				io.WriteString(w, `{"deploymentId": "d"}`)
+			case r.URL.Path == "/v2/deployments": // it continues for ever with a service of an overridden deployment
+				io.WriteString(w, `[{"id": "d", "currentStep": 2, "steps": [{"actions": [{"action": "StopApplication"}]},
+					{"actions": [{"action": "ScaleApplication", "app": "/c"}]}]}]`)
+			case deletes != nil || strings.HasSuffix(r.URL.Path, "missing"):
+				http.Error(w, `{"message": "does not exist"}`, http.StatusNotFound)
+			default:
+				fmt.Fprintf(w, `{"app": {"id": "/%s"}}`, path.Base(r.URL.Path))
+			}
+		}, "", strings.Fields("stop "+c.args)...)
+		if (err != nil) != (c.want == nil) || !slices.Equal(deletes, c.want) {
+			t.Errorf("stop %s: got %q, %v, want %q", c.args, deletes, err, c.want)
+		}
+	}
+}

@@ -1,0 +1,44 @@
+package marathon
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/services"
+)
+
+// DefinitionChange is a definition before and after a planned update. A dry run with embed=changes lists them;
+// Marathon has no such list.
+type DefinitionChange struct {
+	ID     string `json:"id"`
+	Before any    `json:"before"` // null for a new service
+	After  any    `json:"after"`  // null for a deleted service
+}
+
+// changesOf returns the definitions that an update would change, with all defaults filled in.
+func changesOf(s *services.Scheduler, now time.Time, u services.Update) ([]DefinitionChange, error) {
+	planned, err := s.Preview(now, u)
+	changes := []DefinitionChange{}
+	for _, id := range slices.Sorted(maps.Keys(planned)) {
+		before, after := s.App(id), planned[id]
+		if before != after && (before == nil || after == nil || !before.Equal(after)) {
+			changes = append(changes, DefinitionChange{id, unversioned(before), unversioned(after)})
+		}
+	}
+	return changes, err
+}
+
+// unversioned returns a definition in the form that users write.
+func unversioned(a *app.App) any {
+	if a == nil {
+		return nil
+	}
+	plain := *a
+	plain.Version, plain.VersionInfo = "", app.VersionInfo{}
+	if a.Pod != nil {
+		return plain.PodForm()
+	}
+	return &plain
+}
