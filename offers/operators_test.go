@@ -2,10 +2,11 @@ package offers
 
 import (
 	"fmt"
-	"muster/offers/cluster"
 	"strconv"
 	"strings"
 	"time"
+
+	"muster/offers/cluster"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -26,10 +27,13 @@ func (s *scenario) operator(a args) bool {
 	switch a.word(0) {
 	case "operate": // operate LINK :: master.Call
 		s.text(a.rest, call)
-	case "drain": // drain LINK AGENT [grace=DURATION] [gone=yes]
+	case "drain": // drain LINK AGENT [grace=DURATION] [deadline=DURATION] [gone=yes]
 		call.Type, call.DrainAgent = master.Call_DRAIN_AGENT.Enum(), &master.Call_DrainAgent{AgentId: id}
 		if text := a.named["grace"]; text != "" {
 			call.DrainAgent.MaxGracePeriod = durationpb.New(s.duration(text))
+		}
+		if text := a.named["deadline"]; text != "" {
+			call.DrainAgent.Deadline = durationpb.New(s.duration(text))
 		}
 		if a.named["gone"] != "" {
 			call.DrainAgent.MarkGone = proto.Bool(true)

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -16,6 +17,13 @@ import (
 type drain struct {
 	config *mesos.DrainConfig
 	began  time.Time
+}
+
+// spares reports whether a task may keep running for now, because its framework is moving it.
+func (d *drain) spares(t *workload.Task) bool {
+	return slices.ContainsFunc(d.config.GetSparedFrameworks(), func(id *mesos.FrameworkID) bool {
+		return id.GetValue() == t.Framework.Info.GetId().GetValue()
+	})
 }
 
 // drain ends all tasks and takes up no more until they are gone. Told again, it goes
@@ -51,6 +59,9 @@ func (a *Agent) setDrain(d *drain) {
 // that have none.
 func (a *Agent) endTasks() {
 	for _, t := range a.work.Sorted() {
+		if a.draining.spares(t) {
+			continue
+		}
 		k := workload.Kill{Grace: a.drainGrace(t)}
 		if a.draining.config.GetMaxGracePeriod() != nil {
 			k.Policy = &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: proto.Int64(int64(k.Grace))}}

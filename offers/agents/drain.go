@@ -6,7 +6,6 @@ import (
 	"muster/offers/cluster"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
-	"muster/offers/protocol"
 	"muster/offers/registry"
 )
 
@@ -54,11 +53,18 @@ func (m *Lifecycle) DrainAgent(l cluster.Link, id uint64, call *master.Call_Drai
 		}
 		config.MaxGracePeriod = &mesos.DurationInfo{Nanoseconds: proto.Int64(int64(g.AsDuration()))}
 	}
+	if d := call.GetDeadline(); d != nil {
+		if !d.IsValid() || d.AsDuration() < 0 {
+			m.Reply(l, id, cluster.StatusBadRequest, "Failed to validate master::Call: 'drain_agent.deadline' must be a non-negative duration")
+			return
+		}
+		config.Deadline = &mesos.DurationInfo{Nanoseconds: proto.Int64(int64(d.AsDuration()))}
+	}
 	m.steer(l, id, target, &registry.Op{Op: &registry.Op_DrainAgent{DrainAgent: &registry.DrainAgent{
 		AgentId: cluster.AgentID(target), Config: config, Time: proto.Int64(m.Now.UnixNano()),
 	}}}, func(a *cluster.Agent) {
 		m.withdraw(a)
-		m.tellDraining(a)
+		m.sendDrain(a)
 		m.checkDrained(a)
 	})
 }
@@ -131,14 +137,6 @@ func (m *Lifecycle) decide(l cluster.Link, id uint64, op *registry.Op, then func
 			m.Reply(l, id, cluster.StatusUnavailable, err.Error())
 		}
 	})
-}
-
-// tellDraining tells an agent to end its tasks, if it is draining: also when it
-// registers, for it may not have heard.
-func (m *Lifecycle) tellDraining(a *cluster.Agent) {
-	if info := m.Registry.Agent(a.ID).GetDrainInfo(); info != nil {
-		m.ToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Drain{Drain: &protocol.Drain{Config: info.GetConfig()}}})
-	}
 }
 
 // checkDrained notes that an agent is drained once no task and no operation of it

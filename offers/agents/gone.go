@@ -81,5 +81,10 @@ func (m *Lifecycle) agentGone(agent string) {
 			mesos.TaskStatus_REASON_AGENT_REMOVED_BY_OPERATOR, "Agent has been marked gone")
 	})
 	m.publishRemoved(agent, false)
+	for _, f := range cluster.Sorted(m.Frameworks) {
+		if f.BuiltIn() { // it may wait for volumes there, and have no task to be notified about
+			m.Event(f, agentFailure(agent))
+		}
+	}
 	m.AgentSettled(agent)
 }

@@ -193,7 +193,7 @@ func (m *Lifecycle) reregister(l *cluster.Connection, a *cluster.Agent, reg *pro
 	m.EndedBefore(a, reg)
 	m.mergeExecutors(a, reg)
 	m.mergeTasks(a, reg)
-	m.tellDraining(a)
+	m.sendDrain(a)
 	m.uses = a.UsedBy(m.uses[:0])
 	m.Allocator.CorrectUse(m.Now, a.ID, m.uses)
 	m.shutdownRemoved(a, reg)
@@ -230,7 +230,7 @@ func (m *Lifecycle) addAgent(l *cluster.Connection, id string, reg *protocol.Reg
 	m.EndedBefore(a, reg)
 	m.mergeExecutors(a, reg)
 	found := m.mergeTasks(a, reg)
-	m.tellDraining(a)
+	m.sendDrain(a)
 	if returning {
 		m.welcomeBack(a, found)
 	}

@@ -61,11 +61,15 @@ func (m *Lifecycle) detach(a *cluster.Agent, reason string) {
 
 // agentLost tells every framework that an agent is lost.
 func (m *Lifecycle) agentLost(id string) {
-	failure := &scheduler.Event{
-		Type: scheduler.Event_FAILURE.Enum(), Failure: &scheduler.Event_Failure{AgentId: cluster.AgentID(id)},
-	}
+	failure := agentFailure(id)
 	for _, f := range cluster.Sorted(m.Frameworks) {
 		m.Event(f, failure)
+	}
+}
+
+func agentFailure(id string) *scheduler.Event {
+	return &scheduler.Event{
+		Type: scheduler.Event_FAILURE.Enum(), Failure: &scheduler.Event_Failure{AgentId: cluster.AgentID(id)},
 	}
 }
 

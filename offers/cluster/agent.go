@@ -31,6 +31,7 @@ type Agent struct {
 	Link        *Connection // nil while it is disconnected
 	Silence     *timers.Timer
 	Absence     *timers.Timer // armed while it is disconnected
+	Evacuation  *timers.Timer // armed while a drain spares the built-in schedulers' tasks
 	Heard       time.Time
 	Maintenance *AgentMaintenance // nil: no maintenance of its machine is planned
 	Stale       staleness

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/offers/acl"
 	"muster/offers/capability"
 	"muster/offers/constraints"
 	"muster/offers/mesos"
@@ -138,3 +139,6 @@ func (f *Framework) FirstRole() string {
 	}
 	return f.Roles[0]
 }
+
+// BuiltIn reports whether the framework is one of muster's own schedulers.
+func (f *Framework) BuiltIn() bool { return f.Info.GetPrincipal() == acl.Services }

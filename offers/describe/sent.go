@@ -60,6 +60,12 @@ func Drain(c *mesos.DrainConfig) string {
 	if c.GetMarkGone() {
 		out += ", then gone"
 	}
+	if c.Deadline != nil {
+		out += ", deadline " + time.Duration(c.GetDeadline().GetNanoseconds()).String()
+	}
+	for _, id := range c.GetSparedFrameworks() {
+		out += ", sparing " + id.GetValue()
+	}
 	return out
 }
 

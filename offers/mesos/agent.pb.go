@@ -9,11 +9,12 @@
 package mesos
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -434,9 +435,14 @@ type DrainConfig struct {
 	// Bounds the kill policy of every task on the agent.
 	MaxGracePeriod *DurationInfo `protobuf:"bytes,1,opt,name=max_grace_period,json=maxGracePeriod" json:"max_grace_period,omitempty"`
 	// Mark the agent gone when it is drained; it cannot come back.
-	MarkGone      *bool `protobuf:"varint,2,opt,name=mark_gone,json=markGone,def=0" json:"mark_gone,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	MarkGone *bool `protobuf:"varint,2,opt,name=mark_gone,json=markGone,def=0" json:"mark_gone,omitempty"`
+	// How long the tasks of muster's built-in schedulers may keep running, so that services can be replaced first and
+	// jobs can finish. The default is 10 minutes, or max_grace_period if that is shorter. Mesos has no such field.
+	Deadline *DurationInfo `protobuf:"bytes,1000,opt,name=deadline" json:"deadline,omitempty"`
+	// Frameworks whose tasks the agent must not kill yet. Set only in the leader's message to the agent.
+	SparedFrameworks []*FrameworkID `protobuf:"bytes,1001,rep,name=spared_frameworks,json=sparedFrameworks" json:"spared_frameworks,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 // Default values for DrainConfig fields.
@@ -486,6 +492,20 @@ func (x *DrainConfig) GetMarkGone() bool {
 		return *x.MarkGone
 	}
 	return Default_DrainConfig_MarkGone
+}
+
+func (x *DrainConfig) GetDeadline() *DurationInfo {
+	if x != nil {
+		return x.Deadline
+	}
+	return nil
+}
+
+func (x *DrainConfig) GetSparedFrameworks() []*FrameworkID {
+	if x != nil {
+		return x.SparedFrameworks
+	}
+	return nil
 }
 
 type DrainInfo struct {
@@ -768,10 +788,12 @@ const file_mesos_agent_proto_rawDesc = "" +
 	"\rRESIZE_VOLUME\x10\x05\x12\x1c\n" +
 	"\x18AGENT_OPERATION_FEEDBACK\x10\x06\x12\x12\n" +
 	"\x0eAGENT_DRAINING\x10\a\x12\x18\n" +
-	"\x14TASK_RESOURCE_LIMITS\x10\b\"s\n" +
+	"\x14TASK_RESOURCE_LIMITS\x10\b\"\xed\x01\n" +
 	"\vDrainConfig\x12@\n" +
 	"\x10max_grace_period\x18\x01 \x01(\v2\x16.mesos.v1.DurationInfoR\x0emaxGracePeriod\x12\"\n" +
-	"\tmark_gone\x18\x02 \x01(\b:\x05falseR\bmarkGone\"f\n" +
+	"\tmark_gone\x18\x02 \x01(\b:\x05falseR\bmarkGone\x123\n" +
+	"\bdeadline\x18\xe8\a \x01(\v2\x16.mesos.v1.DurationInfoR\bdeadline\x12C\n" +
+	"\x11spared_frameworks\x18\xe9\a \x03(\v2\x15.mesos.v1.FrameworkIDR\x10sparedFrameworks\"f\n" +
 	"\tDrainInfo\x12*\n" +
 	"\x05state\x18\x01 \x02(\x0e2\x14.mesos.v1.DrainStateR\x05state\x12-\n" +
 	"\x06config\x18\x02 \x02(\v2\x15.mesos.v1.DrainConfigR\x06config\"\xd5\x01\n" +
@@ -824,6 +846,7 @@ var file_mesos_agent_proto_goTypes = []any{
 	(*Attribute)(nil),               // 13: mesos.v1.Attribute
 	(*AgentID)(nil),                 // 14: mesos.v1.AgentID
 	(*DurationInfo)(nil),            // 15: mesos.v1.DurationInfo
+	(*FrameworkID)(nil),             // 16: mesos.v1.FrameworkID
 }
 var file_mesos_agent_proto_depIdxs = []int32{
 	10, // 0: mesos.v1.MasterInfo.address:type_name -> mesos.v1.Address
@@ -834,15 +857,17 @@ var file_mesos_agent_proto_depIdxs = []int32{
 	14, // 5: mesos.v1.AgentInfo.id:type_name -> mesos.v1.AgentID
 	11, // 6: mesos.v1.AgentInfo.domain:type_name -> mesos.v1.DomainInfo
 	15, // 7: mesos.v1.DrainConfig.max_grace_period:type_name -> mesos.v1.DurationInfo
-	0,  // 8: mesos.v1.DrainInfo.state:type_name -> mesos.v1.DrainState
-	5,  // 9: mesos.v1.DrainInfo.config:type_name -> mesos.v1.DrainConfig
-	1,  // 10: mesos.v1.MasterInfo.Capability.type:type_name -> mesos.v1.MasterInfo.Capability.Type
-	2,  // 11: mesos.v1.AgentInfo.Capability.type:type_name -> mesos.v1.AgentInfo.Capability.Type
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	15, // 8: mesos.v1.DrainConfig.deadline:type_name -> mesos.v1.DurationInfo
+	16, // 9: mesos.v1.DrainConfig.spared_frameworks:type_name -> mesos.v1.FrameworkID
+	0,  // 10: mesos.v1.DrainInfo.state:type_name -> mesos.v1.DrainState
+	5,  // 11: mesos.v1.DrainInfo.config:type_name -> mesos.v1.DrainConfig
+	1,  // 12: mesos.v1.MasterInfo.Capability.type:type_name -> mesos.v1.MasterInfo.Capability.Type
+	2,  // 13: mesos.v1.AgentInfo.Capability.type:type_name -> mesos.v1.AgentInfo.Capability.Type
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_mesos_agent_proto_init() }

@@ -218,6 +218,17 @@ func (w *world) do(line string) {
 		}
 		clear(w.uses)
 		w.handle(&scheduler.Event{Type: scheduler.Event_SUBSCRIBED.Enum()})
+	case "drain", "maintain": // drain|maintain HOST: the leader sends an inverse offer
+		o := &mesos.InverseOffer{
+			AgentId:        &mesos.AgentID{Value: proto.String("agent-" + words[1])},
+			Unavailability: &mesos.Unavailability{Start: &mesos.TimeInfo{Nanoseconds: new(w.now.Add(time.Minute).UnixNano())}},
+		}
+		if words[0] == "drain" {
+			o.Resources = []*mesos.Resource{{Name: new("cpus")}}
+		}
+		w.handle(&scheduler.Event{
+			Type: scheduler.Event_INVERSE_OFFERS.Enum(), InverseOffers: &scheduler.Event_InverseOffers{InverseOffers: []*mesos.InverseOffer{o}},
+		})
 	case "lead": // another node leads
 		w.lead()
 	case "show":

@@ -135,6 +135,7 @@ func (s *Scheduler) Take() ([]*registry.Entry, []*scheduler.Call, []Event) {
 // settle leads all services that have changed to what they are to be, and deployments on.
 func (s *Scheduler) settle(now time.Time) {
 	s.timers.Due(now)
+	s.applyEvacuations(now)
 	for len(s.changed)+len(s.stirred) > 0 {
 		for _, id := range slices.Sorted(maps.Keys(s.changed)) {
 			delete(s.changed, id)
@@ -144,6 +145,19 @@ func (s *Scheduler) settle(now time.Time) {
 			}
 		}
 		s.advance(now)
+	}
+}
+
+// applyEvacuations marks the instances on agents whose drain or maintenance has begun or ended.
+func (s *Scheduler) applyEvacuations(now time.Time) {
+	agents := s.driver.EvacuationChanges(now)
+	if len(agents) == 0 {
+		return
+	}
+	for _, i := range s.tasks {
+		if agents[i.Agent] {
+			i.evacuation, s.changed[i.Service] = s.driver.Evacuation(i.Agent), true
+		}
 	}
 }
 

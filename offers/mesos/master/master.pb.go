@@ -9,16 +9,18 @@
 package master
 
 import (
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
+
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
+
 	mesos "muster/offers/mesos"
 	maintenance "muster/offers/mesos/maintenance"
 	quota "muster/offers/mesos/quota"
 	scheduler "muster/offers/mesos/scheduler"
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
 )
 
 const (
@@ -1641,8 +1643,10 @@ type Call_DrainAgent struct {
 	AgentId        *mesos.AgentID         `protobuf:"bytes,1,req,name=agent_id,json=agentId" json:"agent_id,omitempty"`
 	MaxGracePeriod *durationpb.Duration   `protobuf:"bytes,2,opt,name=max_grace_period,json=maxGracePeriod" json:"max_grace_period,omitempty"`
 	MarkGone       *bool                  `protobuf:"varint,3,opt,name=mark_gone,json=markGone,def=0" json:"mark_gone,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// See DrainConfig.deadline. Mesos has no such field.
+	Deadline      *durationpb.Duration `protobuf:"bytes,1000,opt,name=deadline" json:"deadline,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 // Default values for Call_DrainAgent fields.
@@ -1699,6 +1703,13 @@ func (x *Call_DrainAgent) GetMarkGone() bool {
 		return *x.MarkGone
 	}
 	return Default_Call_DrainAgent_MarkGone
+}
+
+func (x *Call_DrainAgent) GetDeadline() *durationpb.Duration {
+	if x != nil {
+		return x.Deadline
+	}
+	return nil
 }
 
 // Makes no more offers of an agent; its tasks run on.
@@ -3754,7 +3765,7 @@ var File_mesos_master_master_proto protoreflect.FileDescriptor
 
 const file_mesos_master_master_proto_rawDesc = "" +
 	"\n" +
-	"\x19mesos/master/master.proto\x12\x0fmesos.v1.master\x1a\x1egoogle/protobuf/duration.proto\x1a\x11mesos/agent.proto\x1a\x15mesos/framework.proto\x1a\x0fmesos/ids.proto\x1a#mesos/maintenance/maintenance.proto\x1a\x11mesos/offer.proto\x1a\x14mesos/operator.proto\x1a\x17mesos/quota/quota.proto\x1a\x14mesos/resource.proto\x1a\x1fmesos/scheduler/scheduler.proto\x1a\x13mesos/storage.proto\x1a\x10mesos/task.proto\"\xbe#\n" +
+	"\x19mesos/master/master.proto\x12\x0fmesos.v1.master\x1a\x1egoogle/protobuf/duration.proto\x1a\x11mesos/agent.proto\x1a\x15mesos/framework.proto\x1a\x0fmesos/ids.proto\x1a#mesos/maintenance/maintenance.proto\x1a\x11mesos/offer.proto\x1a\x14mesos/operator.proto\x1a\x17mesos/quota/quota.proto\x1a\x14mesos/resource.proto\x1a\x1fmesos/scheduler/scheduler.proto\x1a\x13mesos/storage.proto\x1a\x10mesos/task.proto\"\xf6#\n" +
 	"\x04Call\x12.\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x1a.mesos.v1.master.Call.TypeR\x04type\x12A\n" +
 	"\vget_metrics\x18\x02 \x01(\v2 .mesos.v1.master.Call.GetMetricsR\n" +
@@ -3825,12 +3836,13 @@ const file_mesos_master_master_proto_rawDesc = "" +
 	"\x10StartMaintenance\x12/\n" +
 	"\bmachines\x18\x01 \x03(\v2\x13.mesos.v1.MachineIDR\bmachines\x1aB\n" +
 	"\x0fStopMaintenance\x12/\n" +
-	"\bmachines\x18\x01 \x03(\v2\x13.mesos.v1.MachineIDR\bmachines\x1a\xa3\x01\n" +
+	"\bmachines\x18\x01 \x03(\v2\x13.mesos.v1.MachineIDR\bmachines\x1a\xdb\x01\n" +
 	"\n" +
 	"DrainAgent\x12,\n" +
 	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x12C\n" +
 	"\x10max_grace_period\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x0emaxGracePeriod\x12\"\n" +
-	"\tmark_gone\x18\x03 \x01(\b:\x05falseR\bmarkGone\x1a?\n" +
+	"\tmark_gone\x18\x03 \x01(\b:\x05falseR\bmarkGone\x126\n" +
+	"\bdeadline\x18\xe8\a \x01(\v2\x19.google.protobuf.DurationR\bdeadline\x1a?\n" +
 	"\x0fDeactivateAgent\x12,\n" +
 	"\bagent_id\x18\x01 \x02(\v2\x11.mesos.v1.AgentIDR\aagentId\x1a?\n" +
 	"\x0fReactivateAgent\x12,\n" +
@@ -4282,77 +4294,78 @@ var file_mesos_master_master_proto_depIdxs = []int32{
 	65,  // 72: mesos.v1.master.Call.StopMaintenance.machines:type_name -> mesos.v1.MachineID
 	61,  // 73: mesos.v1.master.Call.DrainAgent.agent_id:type_name -> mesos.v1.AgentID
 	66,  // 74: mesos.v1.master.Call.DrainAgent.max_grace_period:type_name -> google.protobuf.Duration
-	61,  // 75: mesos.v1.master.Call.DeactivateAgent.agent_id:type_name -> mesos.v1.AgentID
-	61,  // 76: mesos.v1.master.Call.ReactivateAgent.agent_id:type_name -> mesos.v1.AgentID
-	67,  // 77: mesos.v1.master.Call.UpdateQuota.quota_configs:type_name -> mesos.v1.quota.QuotaConfig
-	68,  // 78: mesos.v1.master.Call.SetQuota.quota_request:type_name -> mesos.v1.quota.QuotaRequest
-	69,  // 79: mesos.v1.master.Call.Teardown.framework_id:type_name -> mesos.v1.FrameworkID
-	61,  // 80: mesos.v1.master.Call.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
-	70,  // 81: mesos.v1.master.Response.GetFlags.flags:type_name -> mesos.v1.Flag
-	71,  // 82: mesos.v1.master.Response.GetVersion.version_info:type_name -> mesos.v1.VersionInfo
-	72,  // 83: mesos.v1.master.Response.GetMetrics.metrics:type_name -> mesos.v1.Metric
-	73,  // 84: mesos.v1.master.Response.ListFiles.file_infos:type_name -> mesos.v1.FileInfo
-	40,  // 85: mesos.v1.master.Response.GetState.get_tasks:type_name -> mesos.v1.master.Response.GetTasks
-	38,  // 86: mesos.v1.master.Response.GetState.get_executors:type_name -> mesos.v1.master.Response.GetExecutors
-	37,  // 87: mesos.v1.master.Response.GetState.get_frameworks:type_name -> mesos.v1.master.Response.GetFrameworks
-	36,  // 88: mesos.v1.master.Response.GetState.get_agents:type_name -> mesos.v1.master.Response.GetAgents
-	47,  // 89: mesos.v1.master.Response.GetAgents.agents:type_name -> mesos.v1.master.Response.GetAgents.Agent
-	74,  // 90: mesos.v1.master.Response.GetAgents.recovered_agents:type_name -> mesos.v1.AgentInfo
-	49,  // 91: mesos.v1.master.Response.GetFrameworks.frameworks:type_name -> mesos.v1.master.Response.GetFrameworks.Framework
-	49,  // 92: mesos.v1.master.Response.GetFrameworks.completed_frameworks:type_name -> mesos.v1.master.Response.GetFrameworks.Framework
-	75,  // 93: mesos.v1.master.Response.GetFrameworks.recovered_frameworks:type_name -> mesos.v1.FrameworkInfo
-	50,  // 94: mesos.v1.master.Response.GetExecutors.executors:type_name -> mesos.v1.master.Response.GetExecutors.Executor
-	50,  // 95: mesos.v1.master.Response.GetExecutors.orphan_executors:type_name -> mesos.v1.master.Response.GetExecutors.Executor
-	76,  // 96: mesos.v1.master.Response.GetOperations.operations:type_name -> mesos.v1.Operation
-	77,  // 97: mesos.v1.master.Response.GetTasks.pending_tasks:type_name -> mesos.v1.Task
-	77,  // 98: mesos.v1.master.Response.GetTasks.tasks:type_name -> mesos.v1.Task
-	77,  // 99: mesos.v1.master.Response.GetTasks.unreachable_tasks:type_name -> mesos.v1.Task
-	77,  // 100: mesos.v1.master.Response.GetTasks.completed_tasks:type_name -> mesos.v1.Task
-	77,  // 101: mesos.v1.master.Response.GetTasks.orphan_tasks:type_name -> mesos.v1.Task
-	78,  // 102: mesos.v1.master.Response.GetRoles.roles:type_name -> mesos.v1.Role
-	60,  // 103: mesos.v1.master.Response.GetWeights.weight_infos:type_name -> mesos.v1.WeightInfo
-	79,  // 104: mesos.v1.master.Response.GetMaster.master_info:type_name -> mesos.v1.MasterInfo
-	80,  // 105: mesos.v1.master.Response.GetMaintenanceStatus.status:type_name -> mesos.v1.maintenance.ClusterStatus
-	64,  // 106: mesos.v1.master.Response.GetMaintenanceSchedule.schedule:type_name -> mesos.v1.maintenance.Schedule
-	81,  // 107: mesos.v1.master.Response.GetQuota.status:type_name -> mesos.v1.quota.QuotaStatus
-	74,  // 108: mesos.v1.master.Response.GetAgents.Agent.agent_info:type_name -> mesos.v1.AgentInfo
-	82,  // 109: mesos.v1.master.Response.GetAgents.Agent.registered_time:type_name -> mesos.v1.TimeInfo
-	82,  // 110: mesos.v1.master.Response.GetAgents.Agent.reregistered_time:type_name -> mesos.v1.TimeInfo
-	62,  // 111: mesos.v1.master.Response.GetAgents.Agent.total_resources:type_name -> mesos.v1.Resource
-	62,  // 112: mesos.v1.master.Response.GetAgents.Agent.allocated_resources:type_name -> mesos.v1.Resource
-	62,  // 113: mesos.v1.master.Response.GetAgents.Agent.offered_resources:type_name -> mesos.v1.Resource
-	83,  // 114: mesos.v1.master.Response.GetAgents.Agent.capabilities:type_name -> mesos.v1.AgentInfo.Capability
-	48,  // 115: mesos.v1.master.Response.GetAgents.Agent.resource_providers:type_name -> mesos.v1.master.Response.GetAgents.Agent.ResourceProvider
-	84,  // 116: mesos.v1.master.Response.GetAgents.Agent.drain_info:type_name -> mesos.v1.DrainInfo
-	82,  // 117: mesos.v1.master.Response.GetAgents.Agent.estimated_drain_start_time:type_name -> mesos.v1.TimeInfo
-	85,  // 118: mesos.v1.master.Response.GetAgents.Agent.ResourceProvider.resource_provider_info:type_name -> mesos.v1.ResourceProviderInfo
-	62,  // 119: mesos.v1.master.Response.GetAgents.Agent.ResourceProvider.total_resources:type_name -> mesos.v1.Resource
-	75,  // 120: mesos.v1.master.Response.GetFrameworks.Framework.framework_info:type_name -> mesos.v1.FrameworkInfo
-	82,  // 121: mesos.v1.master.Response.GetFrameworks.Framework.registered_time:type_name -> mesos.v1.TimeInfo
-	82,  // 122: mesos.v1.master.Response.GetFrameworks.Framework.reregistered_time:type_name -> mesos.v1.TimeInfo
-	82,  // 123: mesos.v1.master.Response.GetFrameworks.Framework.unregistered_time:type_name -> mesos.v1.TimeInfo
-	86,  // 124: mesos.v1.master.Response.GetFrameworks.Framework.offers:type_name -> mesos.v1.Offer
-	87,  // 125: mesos.v1.master.Response.GetFrameworks.Framework.inverse_offers:type_name -> mesos.v1.InverseOffer
-	62,  // 126: mesos.v1.master.Response.GetFrameworks.Framework.allocated_resources:type_name -> mesos.v1.Resource
-	62,  // 127: mesos.v1.master.Response.GetFrameworks.Framework.offered_resources:type_name -> mesos.v1.Resource
-	88,  // 128: mesos.v1.master.Response.GetFrameworks.Framework.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
-	89,  // 129: mesos.v1.master.Response.GetExecutors.Executor.executor_info:type_name -> mesos.v1.ExecutorInfo
-	61,  // 130: mesos.v1.master.Response.GetExecutors.Executor.agent_id:type_name -> mesos.v1.AgentID
-	35,  // 131: mesos.v1.master.Event.Subscribed.get_state:type_name -> mesos.v1.master.Response.GetState
-	77,  // 132: mesos.v1.master.Event.TaskAdded.task:type_name -> mesos.v1.Task
-	69,  // 133: mesos.v1.master.Event.TaskUpdated.framework_id:type_name -> mesos.v1.FrameworkID
-	90,  // 134: mesos.v1.master.Event.TaskUpdated.status:type_name -> mesos.v1.TaskStatus
-	91,  // 135: mesos.v1.master.Event.TaskUpdated.state:type_name -> mesos.v1.TaskState
-	49,  // 136: mesos.v1.master.Event.FrameworkAdded.framework:type_name -> mesos.v1.master.Response.GetFrameworks.Framework
-	49,  // 137: mesos.v1.master.Event.FrameworkUpdated.framework:type_name -> mesos.v1.master.Response.GetFrameworks.Framework
-	75,  // 138: mesos.v1.master.Event.FrameworkRemoved.framework_info:type_name -> mesos.v1.FrameworkInfo
-	47,  // 139: mesos.v1.master.Event.AgentAdded.agent:type_name -> mesos.v1.master.Response.GetAgents.Agent
-	61,  // 140: mesos.v1.master.Event.AgentRemoved.agent_id:type_name -> mesos.v1.AgentID
-	141, // [141:141] is the sub-list for method output_type
-	141, // [141:141] is the sub-list for method input_type
-	141, // [141:141] is the sub-list for extension type_name
-	141, // [141:141] is the sub-list for extension extendee
-	0,   // [0:141] is the sub-list for field type_name
+	66,  // 75: mesos.v1.master.Call.DrainAgent.deadline:type_name -> google.protobuf.Duration
+	61,  // 76: mesos.v1.master.Call.DeactivateAgent.agent_id:type_name -> mesos.v1.AgentID
+	61,  // 77: mesos.v1.master.Call.ReactivateAgent.agent_id:type_name -> mesos.v1.AgentID
+	67,  // 78: mesos.v1.master.Call.UpdateQuota.quota_configs:type_name -> mesos.v1.quota.QuotaConfig
+	68,  // 79: mesos.v1.master.Call.SetQuota.quota_request:type_name -> mesos.v1.quota.QuotaRequest
+	69,  // 80: mesos.v1.master.Call.Teardown.framework_id:type_name -> mesos.v1.FrameworkID
+	61,  // 81: mesos.v1.master.Call.MarkAgentGone.agent_id:type_name -> mesos.v1.AgentID
+	70,  // 82: mesos.v1.master.Response.GetFlags.flags:type_name -> mesos.v1.Flag
+	71,  // 83: mesos.v1.master.Response.GetVersion.version_info:type_name -> mesos.v1.VersionInfo
+	72,  // 84: mesos.v1.master.Response.GetMetrics.metrics:type_name -> mesos.v1.Metric
+	73,  // 85: mesos.v1.master.Response.ListFiles.file_infos:type_name -> mesos.v1.FileInfo
+	40,  // 86: mesos.v1.master.Response.GetState.get_tasks:type_name -> mesos.v1.master.Response.GetTasks
+	38,  // 87: mesos.v1.master.Response.GetState.get_executors:type_name -> mesos.v1.master.Response.GetExecutors
+	37,  // 88: mesos.v1.master.Response.GetState.get_frameworks:type_name -> mesos.v1.master.Response.GetFrameworks
+	36,  // 89: mesos.v1.master.Response.GetState.get_agents:type_name -> mesos.v1.master.Response.GetAgents
+	47,  // 90: mesos.v1.master.Response.GetAgents.agents:type_name -> mesos.v1.master.Response.GetAgents.Agent
+	74,  // 91: mesos.v1.master.Response.GetAgents.recovered_agents:type_name -> mesos.v1.AgentInfo
+	49,  // 92: mesos.v1.master.Response.GetFrameworks.frameworks:type_name -> mesos.v1.master.Response.GetFrameworks.Framework
+	49,  // 93: mesos.v1.master.Response.GetFrameworks.completed_frameworks:type_name -> mesos.v1.master.Response.GetFrameworks.Framework
+	75,  // 94: mesos.v1.master.Response.GetFrameworks.recovered_frameworks:type_name -> mesos.v1.FrameworkInfo
+	50,  // 95: mesos.v1.master.Response.GetExecutors.executors:type_name -> mesos.v1.master.Response.GetExecutors.Executor
+	50,  // 96: mesos.v1.master.Response.GetExecutors.orphan_executors:type_name -> mesos.v1.master.Response.GetExecutors.Executor
+	76,  // 97: mesos.v1.master.Response.GetOperations.operations:type_name -> mesos.v1.Operation
+	77,  // 98: mesos.v1.master.Response.GetTasks.pending_tasks:type_name -> mesos.v1.Task
+	77,  // 99: mesos.v1.master.Response.GetTasks.tasks:type_name -> mesos.v1.Task
+	77,  // 100: mesos.v1.master.Response.GetTasks.unreachable_tasks:type_name -> mesos.v1.Task
+	77,  // 101: mesos.v1.master.Response.GetTasks.completed_tasks:type_name -> mesos.v1.Task
+	77,  // 102: mesos.v1.master.Response.GetTasks.orphan_tasks:type_name -> mesos.v1.Task
+	78,  // 103: mesos.v1.master.Response.GetRoles.roles:type_name -> mesos.v1.Role
+	60,  // 104: mesos.v1.master.Response.GetWeights.weight_infos:type_name -> mesos.v1.WeightInfo
+	79,  // 105: mesos.v1.master.Response.GetMaster.master_info:type_name -> mesos.v1.MasterInfo
+	80,  // 106: mesos.v1.master.Response.GetMaintenanceStatus.status:type_name -> mesos.v1.maintenance.ClusterStatus
+	64,  // 107: mesos.v1.master.Response.GetMaintenanceSchedule.schedule:type_name -> mesos.v1.maintenance.Schedule
+	81,  // 108: mesos.v1.master.Response.GetQuota.status:type_name -> mesos.v1.quota.QuotaStatus
+	74,  // 109: mesos.v1.master.Response.GetAgents.Agent.agent_info:type_name -> mesos.v1.AgentInfo
+	82,  // 110: mesos.v1.master.Response.GetAgents.Agent.registered_time:type_name -> mesos.v1.TimeInfo
+	82,  // 111: mesos.v1.master.Response.GetAgents.Agent.reregistered_time:type_name -> mesos.v1.TimeInfo
+	62,  // 112: mesos.v1.master.Response.GetAgents.Agent.total_resources:type_name -> mesos.v1.Resource
+	62,  // 113: mesos.v1.master.Response.GetAgents.Agent.allocated_resources:type_name -> mesos.v1.Resource
+	62,  // 114: mesos.v1.master.Response.GetAgents.Agent.offered_resources:type_name -> mesos.v1.Resource
+	83,  // 115: mesos.v1.master.Response.GetAgents.Agent.capabilities:type_name -> mesos.v1.AgentInfo.Capability
+	48,  // 116: mesos.v1.master.Response.GetAgents.Agent.resource_providers:type_name -> mesos.v1.master.Response.GetAgents.Agent.ResourceProvider
+	84,  // 117: mesos.v1.master.Response.GetAgents.Agent.drain_info:type_name -> mesos.v1.DrainInfo
+	82,  // 118: mesos.v1.master.Response.GetAgents.Agent.estimated_drain_start_time:type_name -> mesos.v1.TimeInfo
+	85,  // 119: mesos.v1.master.Response.GetAgents.Agent.ResourceProvider.resource_provider_info:type_name -> mesos.v1.ResourceProviderInfo
+	62,  // 120: mesos.v1.master.Response.GetAgents.Agent.ResourceProvider.total_resources:type_name -> mesos.v1.Resource
+	75,  // 121: mesos.v1.master.Response.GetFrameworks.Framework.framework_info:type_name -> mesos.v1.FrameworkInfo
+	82,  // 122: mesos.v1.master.Response.GetFrameworks.Framework.registered_time:type_name -> mesos.v1.TimeInfo
+	82,  // 123: mesos.v1.master.Response.GetFrameworks.Framework.reregistered_time:type_name -> mesos.v1.TimeInfo
+	82,  // 124: mesos.v1.master.Response.GetFrameworks.Framework.unregistered_time:type_name -> mesos.v1.TimeInfo
+	86,  // 125: mesos.v1.master.Response.GetFrameworks.Framework.offers:type_name -> mesos.v1.Offer
+	87,  // 126: mesos.v1.master.Response.GetFrameworks.Framework.inverse_offers:type_name -> mesos.v1.InverseOffer
+	62,  // 127: mesos.v1.master.Response.GetFrameworks.Framework.allocated_resources:type_name -> mesos.v1.Resource
+	62,  // 128: mesos.v1.master.Response.GetFrameworks.Framework.offered_resources:type_name -> mesos.v1.Resource
+	88,  // 129: mesos.v1.master.Response.GetFrameworks.Framework.offer_constraints:type_name -> mesos.v1.scheduler.OfferConstraints
+	89,  // 130: mesos.v1.master.Response.GetExecutors.Executor.executor_info:type_name -> mesos.v1.ExecutorInfo
+	61,  // 131: mesos.v1.master.Response.GetExecutors.Executor.agent_id:type_name -> mesos.v1.AgentID
+	35,  // 132: mesos.v1.master.Event.Subscribed.get_state:type_name -> mesos.v1.master.Response.GetState
+	77,  // 133: mesos.v1.master.Event.TaskAdded.task:type_name -> mesos.v1.Task
+	69,  // 134: mesos.v1.master.Event.TaskUpdated.framework_id:type_name -> mesos.v1.FrameworkID
+	90,  // 135: mesos.v1.master.Event.TaskUpdated.status:type_name -> mesos.v1.TaskStatus
+	91,  // 136: mesos.v1.master.Event.TaskUpdated.state:type_name -> mesos.v1.TaskState
+	49,  // 137: mesos.v1.master.Event.FrameworkAdded.framework:type_name -> mesos.v1.master.Response.GetFrameworks.Framework
+	49,  // 138: mesos.v1.master.Event.FrameworkUpdated.framework:type_name -> mesos.v1.master.Response.GetFrameworks.Framework
+	75,  // 139: mesos.v1.master.Event.FrameworkRemoved.framework_info:type_name -> mesos.v1.FrameworkInfo
+	47,  // 140: mesos.v1.master.Event.AgentAdded.agent:type_name -> mesos.v1.master.Response.GetAgents.Agent
+	61,  // 141: mesos.v1.master.Event.AgentRemoved.agent_id:type_name -> mesos.v1.AgentID
+	142, // [142:142] is the sub-list for method output_type
+	142, // [142:142] is the sub-list for method input_type
+	142, // [142:142] is the sub-list for extension type_name
+	142, // [142:142] is the sub-list for extension extendee
+	0,   // [0:142] is the sub-list for field type_name
 }
 
 func init() { file_mesos_master_master_proto_init() }

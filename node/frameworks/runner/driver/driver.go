@@ -48,7 +48,7 @@ func New(name, store string, seed [32]byte) *Driver {
 	return &Driver{
 		name: name, store: store, source: rand.NewChaCha8(seed),
 		tasks:      taskSet{agents: map[string]string{}, unconfirmed: map[string]bool{}},
-		evacuation: evacuations{byAgent: map[string]evacuation{}},
+		evacuation: evacuations{byAgent: map[string]evacuation{}, changed: map[string]bool{}},
 		writes:     map[string]*registry.Entry{},
 	}
 }
@@ -91,6 +91,9 @@ func (d *Driver) Handle(now time.Time, e *scheduler.Event) {
 	case scheduler.Event_OFFERS:
 		for _, o := range e.GetOffers().GetOffers() {
 			d.roles.recordOffer(o.GetAllocationInfo().GetRole())
+			if !MaintenanceWindow(o.GetUnavailability()).Contains(now) { // the agent is in service again
+				d.evacuation.cancel(o.GetAgentId().GetValue())
+			}
 		}
 	case scheduler.Event_INVERSE_OFFERS:
 		for _, o := range e.GetInverseOffers().GetInverseOffers() {
@@ -107,7 +110,7 @@ func (d *Driver) Handle(now time.Time, e *scheduler.Event) {
 
 // Tick reconciles tasks if that is due, requests offers for the wanted roles, and suppresses offers for all others.
 func (d *Driver) Tick(now time.Time, wantedRoles []string) {
-	if d.subscribed {
+	if d.evacuation.expire(now); d.subscribed {
 		d.reconcileTasks(now)
 		d.updateRoles(now, wantedRoles)
 	}
@@ -118,7 +121,7 @@ func (d *Driver) Deadline() time.Time {
 	if !d.subscribed {
 		return time.Time{}
 	}
-	return Earliest(d.tasks.deadline(), d.roles.nextCheck, d.evacuation.deadline())
+	return Earliest(d.tasks.deadline(), d.roles.nextCheck, d.evacuation.nextExpiry)
 }
 
 // Earliest returns the earliest of the non-zero times, or the zero time if there is none.

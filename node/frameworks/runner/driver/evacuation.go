@@ -35,20 +35,20 @@ type evacuation struct {
 
 type evacuations struct {
 	byAgent    map[string]evacuation
-	nextExpiry time.Time // no evacuation expires before this
-	changed    []string  // agent IDs
+	nextExpiry time.Time       // no evacuation expires before this
+	changed    map[string]bool // by agent ID
 }
-
-func (e *evacuations) deadline() time.Time { return e.nextExpiry }
 
 // Evacuation returns why tasks should leave an agent, or Stay.
 func (d *Driver) Evacuation(agent string) Evacuation { return d.evacuation.byAgent[agent].reason }
 
-// EvacuationChanges expires evacuations, and returns the agents whose Evacuation has changed since the last call.
-func (d *Driver) EvacuationChanges(now time.Time) []string {
-	d.evacuation.expire(now)
+// EvacuationChanges returns the set of agents whose Evacuation has changed since the last call.
+func (d *Driver) EvacuationChanges(now time.Time) map[string]bool {
+	if d.evacuation.expire(now); len(d.evacuation.changed) == 0 {
+		return nil
+	}
 	changed := d.evacuation.changed
-	d.evacuation.changed = nil
+	d.evacuation.changed = map[string]bool{}
 	return changed
 }
 
@@ -59,8 +59,7 @@ func (e *evacuations) expire(now time.Time) {
 	e.nextExpiry = time.Time{}
 	for _, agent := range slices.Sorted(maps.Keys(e.byAgent)) {
 		if expires := e.byAgent[agent].expires; due(now, expires, evacuationTimeout) {
-			delete(e.byAgent, agent)
-			e.changed = append(e.changed, agent)
+			e.cancel(agent)
 		} else {
 			e.nextExpiry = Earliest(e.nextExpiry, expires)
 		}
@@ -70,11 +69,9 @@ func (e *evacuations) expire(now time.Time) {
 // handleInverseOffer accepts an inverse offer. One that lists resources is a drain: the resources must be returned.
 func (d *Driver) handleInverseOffer(now time.Time, o *mesos.InverseOffer) {
 	agent, repeatAfter := o.GetAgentId().GetValue(), renewInterval
-	if len(o.GetResources()) > 0 {
-		d.evacuation.renew(now, agent, Drain)
-		return // the leader repeats it without a response
-	}
 	switch window := MaintenanceWindow(o.GetUnavailability()); {
+	case len(o.GetResources()) > 0:
+		d.evacuation.renew(now, agent, Drain)
 	case window.Contains(now):
 		d.evacuation.renew(now, agent, Maintenance)
 	case now.Before(window.Start):
@@ -91,9 +88,16 @@ func (d *Driver) handleInverseOffer(now time.Time, o *mesos.InverseOffer) {
 	})
 }
 
+func (e *evacuations) cancel(agent string) {
+	if e.byAgent[agent].reason != Stay {
+		delete(e.byAgent, agent)
+		e.changed[agent] = true
+	}
+}
+
 func (e *evacuations) renew(now time.Time, agent string, reason Evacuation) {
 	if e.byAgent[agent].reason != reason {
-		e.changed = append(e.changed, agent)
+		e.changed[agent] = true
 	}
 	expires := now.Add(evacuationTimeout)
 	e.byAgent[agent] = evacuation{reason, expires}
