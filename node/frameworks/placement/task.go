@@ -77,12 +77,14 @@ func limits(l *app.Limits) map[string]*mesos.Value_Scalar {
 }
 
 func command(a *app.App) *mesos.CommandInfo {
-	c := &mesos.CommandInfo{Shell: proto.Bool(a.Cmd != ""), User: optional(a.User), Uris: uris(a.Fetch)}
+	c := &mesos.CommandInfo{
+		Shell: proto.Bool(a.Cmd != "" && len(a.Args) == 0), User: optional(a.User), Uris: uris(a.Fetch),
+	}
 	switch {
-	case a.Cmd != "":
-		c.Value = &a.Cmd
 	case len(a.Args) > 0 && a.Image() == "":
 		c.Value, c.Arguments = &a.Args[0], a.Args
+	case a.Cmd != "": // only a job can have args as well
+		c.Value, c.Arguments = &a.Cmd, a.Args
 	default: // the arguments of the image's entrypoint
 		c.Arguments = a.Args
 	}

@@ -32,7 +32,10 @@ type Policy struct {
 
 // Validate checks that the cluster's settings allow a definition, and that it can be launched. The error is an
 // app.Errors.
-func (p Policy) Validate(a *app.App) error {
+func (p Policy) Validate(a *app.App) error { return p.ValidateInstance(a, sampleInstance(a)) }
+
+// ValidateInstance is like Validate, for a scheduler whose task IDs and variables differ from those of services.
+func (p Policy) ValidateInstance(a *app.App, i *Instance) error {
 	if err := p.CheckRole(a.Role); err != nil {
 		return invalid("/role", "%v", err)
 	}
@@ -44,7 +47,7 @@ func (p Policy) Validate(a *app.App) error {
 			return invalid("/user", "%q must be a user name, not a number, because ACLs restrict run_tasks", user)
 		}
 	}
-	return validateLaunch(a, p.CheckTask)
+	return validateLaunch(a, i, p.CheckTask)
 }
 
 // CheckRole checks that a framework may subscribe to a role.
@@ -71,9 +74,14 @@ func Users(a *app.App) (users []string) {
 
 // Validate checks that a definition can be launched. It plans an instance on an offer that has everything the
 // definition needs, and runs the leader's validation on the resulting operations. The error is an app.Errors.
-func Validate(a *app.App) error { return validateLaunch(a, nil) }
+func Validate(a *app.App) error { return validateLaunch(a, sampleInstance(a), nil) }
 
-func validateLaunch(a *app.App, checkTask func(*mesos.TaskInfo) error) (err error) {
+// sampleInstance returns an instance of a service. Its incarnation is high, which makes the longest task IDs.
+func sampleInstance(a *app.App) *Instance {
+	return NewInstance(a, InstanceID(a.ID, "00000000-0000-4000-8000-000000000000"), 1_000_000)
+}
+
+func validateLaunch(a *app.App, i *Instance, checkTask func(*mesos.TaskInfo) error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = invalid("/", "cannot be launched: failed to build the task: %v", p)
@@ -84,7 +92,7 @@ func validateLaunch(a *app.App, checkTask func(*mesos.TaskInfo) error) (err erro
 			return invalid(fmt.Sprintf("/networks(%d)/name", n), "is required, because the cluster has no default network")
 		}
 	}
-	operations, err := tryLaunch(a)
+	operations, err := tryLaunch(a, i)
 	if err == nil && checkTask != nil {
 		err = checkTasks(operations, checkTask)
 	}
@@ -115,7 +123,7 @@ func invalid(path, format string, args ...any) error {
 }
 
 // tryLaunch returns the operations that launch one instance, if the leader would accept them.
-func tryLaunch(a *app.App) ([]*mesos.Offer_Operation, error) {
+func tryLaunch(a *app.App, i *Instance) ([]*mesos.Offer_Operation, error) {
 	if err := resource.ValidateRole(a.Role); err != nil {
 		return nil, err
 	}
@@ -127,8 +135,6 @@ func tryLaunch(a *app.App) ([]*mesos.Offer_Operation, error) {
 	if _, short := pickPorts(availablePorts(o.free, a), hostPorts(a), nil, nil); short != "" {
 		return nil, fmt.Errorf("even on an empty node, %s", short)
 	}
-	id := InstanceID(a.ID, "00000000-0000-4000-8000-000000000000")
-	i := NewInstance(a, id, 1_000_000) // a high incarnation makes the longest task IDs
 	if err := o.launch(withoutDiskConstraints(a), i, rand.New(rand.NewPCG(0, 0))); err != nil {
 		return nil, err
 	}

@@ -28,6 +28,12 @@ func (d *Driver) Track(task, agent string) {
 	d.tasks.agents[task], d.tasks.unconfirmed[task] = agent, true
 }
 
+// Poll is like Track, but has the next Tick request the task's state.
+func (d *Driver) Poll(now time.Time, task, agent string) {
+	d.Track(task, agent)
+	d.tasks.nextPoll = now
+}
+
 // Untrack stops reconciling a task.
 func (d *Driver) Untrack(task string) {
 	delete(d.tasks.agents, task)

@@ -1,0 +1,47 @@
+package app
+
+// Schema describes another kind of definition, such as a job, so that its files and requests are checked in the same
+// way as those of services.
+type Schema struct{ root *schema }
+
+// SchemaFor derives a Schema from the JSON fields of a struct. The readOnly fields are accepted at the top level but
+// never suggested.
+func SchemaFor[T any](readOnly ...string) Schema { return Schema{schemaFor[T]().ignore(readOnly...)} }
+
+// UnknownFields is like the function of the same name, for this schema.
+func (s Schema) UnknownFields(raw map[string]any) []UnknownField {
+	var f unknownFinder
+	f.value(raw, s.root, s.root, nil)
+	return f.found
+}
+
+// ExpectsString is like the function of the same name, for this schema.
+func (s Schema) ExpectsString(path []string) bool {
+	field := s.root.lookup(path)
+	return field != nil && field.types&jsonString != 0 && field.types != jsonAny
+}
+
+// DeleteUnknownFields removes all fields from raw that the schema does not define.
+func (s Schema) DeleteUnknownFields(raw map[string]any) { s.root.deleteUnknown(raw) }
+
+func (s *schema) deleteUnknown(v any) {
+	if list, ok := v.([]any); ok && s.types == jsonArray {
+		for _, item := range list {
+			s.elem.deleteUnknown(item)
+		}
+	}
+	object, _ := v.(map[string]any)
+	var unknown []string
+	for key, value := range object {
+		if s.fields == nil && s.elem != nil {
+			s.elem.deleteUnknown(value)
+		} else if name := s.fieldName(key, object); name != "" {
+			s.fields[name].deleteUnknown(value)
+		} else if s.fields != nil {
+			unknown = append(unknown, key)
+		}
+	}
+	for _, key := range unknown {
+		delete(object, key)
+	}
+}
