@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"strings"
 	"sync"
 	"time"
 
@@ -63,13 +62,13 @@ func (n *Node) newServices() (*serviceCalls, error) {
 		return nil, err
 	}
 	s.run = runnerOf(n, nodes, services.Store, services.New, services.Newer, func(list []services.Event) { s.api.Publish(list) })
-	s.jobs = runnerOf(n, nodes, jobs.Store, jobs.New, nil, func([]struct{}) {})
+	s.jobs = runnerOf(n, nodes, jobs.Store, jobs.New, nil, n.jobEventReporter())
 	may := func(r *http.Request, user string) error {
 		name, _ := acl.UserName(user)
 		return n.acls.Authorize(r.Header.Get(principalHeader), acl.RunTasks, name)
 	}
-	s.cron = metronome.New(s.jobs, may)
 	address := n.cfg.AdvertisedAPI()
+	s.cron = metronome.New(s.jobs, metronome.Config{Leader: address, Authorize: may})
 	_, port := config.HostPort(address)
 	s.api = marathon.New(s.run, marathon.Info{
 		Leader: address, Port: port, TLSOnly: n.cfg.TLSOnly, May: may, Machines: n.machines,
@@ -129,7 +128,7 @@ func (s *serviceCalls) lead(ctx context.Context) {
 
 // ServeHTTP answers where the schedulers run.
 func (s *serviceCalls) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if strings.HasPrefix(r.URL.Path, "/v1/") || strings.HasPrefix(r.URL.Path, "/v0/") || r.URL.Path == browse.Path+"jobs" {
+	if isJobsPath(r.URL.Path) {
 		s.cron.ServeHTTP(w, r)
 		return
 	}
@@ -152,6 +151,7 @@ func (n *Node) serveServices(ctx context.Context) error {
 func (n *Node) serviceHandlers() map[string]http.Handler {
 	h := http.HandlerFunc(n.serviceCall)
 	out := map[string]http.Handler{"/v2/": h, "/ping": h, "/v1/jobs": h, "/v1/jobs/": h, "/v1/queue": h, "/v0/scheduled-jobs": h, "/v0/scheduled-jobs/": h}
+	out["GET /info"], out["GET /leader"], out["GET /v1/metrics"] = h, h, h
 	for _, list := range []string{"services", "service", "instances", "jobs"} { // which only the leader knows
 		out["GET "+browse.Path+list] = h
 	}

@@ -152,7 +152,7 @@ var pureFolders = []string{
 var pure = []string{
 	"bytes", "cmp", "container/heap", "container/list", "embed", "encoding", "encoding/base64", "encoding/binary", "encoding/hex", "encoding/json", "errors", "fmt",
 	"hash/crc32", "hash/fnv", "hash/maphash", "iter", "maps", "math", "math/bits", "math/rand/v2", "net/netip", "net/url", "path", "reflect", "regexp", "regexp/syntax", "slices",
-	"sort", "strconv", "strings", "time", "unicode", "unicode/utf8", "unicode/utf16", "crypto/sha256", "crypto/subtle",
+	"sort", "strconv", "strings", "time", "time/tzdata", "unicode", "unicode/utf8", "unicode/utf16", "crypto/sha256", "crypto/subtle",
 }
 
 type source struct {

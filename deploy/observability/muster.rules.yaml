@@ -72,6 +72,13 @@ groups:
           summary: "{{ $value }} persistent volumes or disks of {{ $labels.instance }} are unavailable"
           description: "A disk is not mounted, or a directory was deleted or replaced. `muster doctor` names it."
 
+      - alert: MusterJobRunsSkipped
+        expr: increase(muster_jobs_runs_skipped_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "scheduled job runs were skipped in {{ $labels.job }}"
+          description: "An earlier run is still in progress, or the cluster had no leader. `muster job list` names the jobs. Set maxRunTimeSeconds to stop runs that hang."
+
       - alert: MusterRegistrySlow
         expr: increase(muster_registrar_state_store_slow_total[10m]) > 0
         for: 5m

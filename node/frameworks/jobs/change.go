@@ -1,32 +1,38 @@
 package jobs
 
 import (
+	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"time"
-
-	"muster/node/frameworks/app"
 )
+
+// Errors of requests. An invalid definition is reported as app.Errors.
+var (
+	ErrUnknown = errors.New("not found")
+	ErrExists  = errors.New("already exists")
+	ErrInUse   = errors.New("is in use")
+)
+
+func unknown(kind, id string) error { return fmt.Errorf("%s %.255q %w", kind, id, ErrUnknown) }
 
 // Create adds a job with its schedules.
 func (s *Scheduler) Create(now time.Time, def *Job, schedules ...Schedule) error {
+	s.advanceTo(now)
+	defer s.settle()
 	if s.jobs[def.ID] != nil {
-		return fmt.Errorf("job %s: %w", def.ID, ErrExists)
+		return fmt.Errorf("job %s %w", def.ID, ErrExists)
 	}
-	if err := s.check(def, schedules); err != nil {
-		return err
-	}
-	j := &job{Job: def, schedules: schedules, clock: clock{Due: now}}
-	s.jobs[def.ID] = j
-	s.storeJob(j)
-	s.write(clockKeys+j.ID, j.clock)
-	return nil
+	return s.apply(newJob(), def, schedules)
 }
 
-// Replace gives a job another definition, and other schedules if they are not nil. Runs go on as
-// they began.
+// Replace changes the definition of a job, and its schedules unless they are nil. Existing runs keep the definition
+// that they were created with.
 func (s *Scheduler) Replace(now time.Time, def *Job, schedules []Schedule) error {
+	s.advanceTo(now)
+	defer s.settle()
 	j := s.jobs[def.ID]
 	if j == nil {
 		return unknown("job", def.ID)
@@ -34,147 +40,130 @@ func (s *Scheduler) Replace(now time.Time, def *Job, schedules []Schedule) error
 	if schedules == nil {
 		schedules = j.schedules
 	}
-	if err := s.check(def, schedules); err != nil {
-		return err
-	}
-	if !slices.Equal(schedules, j.schedules) {
-		j.clock.Due = now
-		s.write(clockKeys+j.ID, j.clock)
-	}
-	j.Job, j.schedules = def, schedules
-	s.storeJob(j)
-	return nil
+	return s.apply(j, def, schedules)
 }
 
-// check refuses what does not fit with other jobs.
-func (s *Scheduler) check(def *Job, schedules []Schedule) error {
-	if len(schedules) > 1 {
-		return fmt.Errorf("job %s has a schedule, and can have only one: %w", def.ID, ErrExists)
+// apply validates a definition and, if it is valid, gives it to a new or existing job.
+func (s *Scheduler) apply(j *job, def *Job, schedules []Schedule) error {
+	t, err := s.newTemplate(def)
+	if err != nil {
+		return err
+	}
+	trigger, err := compileSchedules(schedules)
+	if err != nil {
+		return err
+	}
+	rescheduled := j.Job == nil || !slices.Equal(schedules, j.schedules)
+	if rescheduled && trigger != nil && trigger.next(s.now).IsZero() {
+		return invalid("/schedules(0)/cron", "%q matches no date in the future", trigger.Cron)
 	}
 	if len(def.Dependencies) > 0 && len(schedules) > 0 {
 		return invalid("/dependencies", "cannot be used together with a schedule")
 	}
-	seen := map[string]bool{}
-	var circle func(id string) bool
-	circle = func(id string) bool {
-		if id == def.ID {
-			return true
-		}
-		if seen[id] || s.jobs[id] == nil {
-			return false
-		}
-		seen[id] = true
-		return slices.ContainsFunc(s.jobs[id].Dependencies, func(d Dependency) bool { return circle(d.ID) })
+	if err := s.checkDependencies(def); err != nil {
+		return err
 	}
-	for i, d := range def.Dependencies {
-		if s.jobs[d.ID] == nil && d.ID != def.ID {
-			return app.Errors{{Path: fmt.Sprintf("/dependencies(%d)", i), Errors: []string{"there is no job " + d.ID}}}
-		}
-		if circle(d.ID) {
-			return app.Errors{{Path: fmt.Sprintf("/dependencies(%d)", i), Errors: []string{d.ID + " depends on " + def.ID + " itself"}}}
+	if j.Job != nil {
+		s.unlinkDependencies(j.Job)
+		if !reflect.DeepEqual(j.Job, def) {
+			s.pinDefinition(j)
 		}
 	}
+	s.jobs[def.ID] = j
+	s.define(j, t, slices.Clone(schedules), trigger)
+	s.storeJob(j)
+	if rescheduled {
+		// A due time that was already evaluated stays evaluated, even if the clock has been set back a little.
+		if j.clock.Due.Before(s.now) {
+			j.clock.Due = s.now
+		}
+		s.storeClock(j)
+	}
+	s.armSchedule(j)
 	return nil
 }
 
-// Delete removes a job with its history; its runs only if stop is set.
+// define sets a job's definition, and quarantines the job if its template has a problem.
+func (s *Scheduler) define(j *job, t *template, schedules []Schedule, trigger *trigger) {
+	j.Job, j.template, j.schedules, j.trigger = t.def, t, schedules, trigger
+	s.linkDependencies(j.Job)
+	if delete(s.quarantined, j.ID); t.problem != "" {
+		s.quarantined[j.ID] = j
+		s.events = append(s.events, Event{Kind: JobQuarantined, Job: j.ID, Reason: t.problem})
+	}
+}
+
+// pinDefinition stores a job's current definition with its runs, so that the next leader uses it for them too.
+func (s *Scheduler) pinDefinition(j *job) {
+	for _, r := range slices.Concat(sortedRuns(j.active), sortedRuns(j.finished)) {
+		if r.Definition == nil {
+			r.Definition = j.Job
+			s.markChanged(r)
+		}
+	}
+}
+
+// Delete removes a job and its history. If the job has active runs, it stops them if stop is set, and fails otherwise.
 func (s *Scheduler) Delete(now time.Time, id string, stop bool) (*Job, error) {
+	s.advanceTo(now)
+	defer s.settle()
 	j := s.jobs[id]
 	if j == nil {
 		return nil, unknown("job", id)
 	}
-	for _, other := range s.jobs {
-		if slices.Contains(other.Dependencies, Dependency{id}) {
-			return nil, fmt.Errorf("job %s: %w: %s depends on it", id, ErrInUse, other.ID)
-		}
+	if dependents := slices.Collect(maps.Keys(s.dependents[id])); len(dependents) > 0 {
+		return nil, fmt.Errorf("job %s %w: job %s depends on it", id, ErrInUse, slices.Min(dependents))
 	}
-	if len(s.runsOf(id)) > 0 && !stop {
-		return nil, fmt.Errorf("job %s: %w: it runs; stop its runs, or ask for that by stopCurrentJobRuns=true", id, ErrInUse)
+	if len(j.active) > 0 && !stop {
+		return nil, fmt.Errorf("job %s %w: it has active runs; stop them first, or set stopCurrentJobRuns=true",
+			id, ErrInUse)
 	}
-	delete(s.jobs, id)
+	for _, r := range sortedRuns(j.active) {
+		s.abortRun(r, "the job was deleted")
+	}
+	for _, r := range sortedRuns(j.finished) {
+		r.job, r.Stopped = nil, true // a new job with the same ID must not adopt it
+		s.markChanged(r)
+	}
 	for _, r := range j.history.Runs {
-		s.write(pastKeys+id+"/"+r.ID, nil)
+		s.driver.Write(pastKey(id, r.ID), nil)
 	}
-	for _, key := range []string{jobKeys, clockKeys, countKeys} {
-		s.write(key+id, nil)
+	for _, prefix := range []string{jobPrefix, clockPrefix, countPrefix} {
+		s.driver.Write(prefix+id, nil)
 	}
-	s.Tick(now)
+	s.timers.Stop(j.timer)
+	s.unlinkDependencies(j.Job)
+	delete(s.quarantined, id)
+	delete(s.jobs, id)
 	return j.Job, nil
 }
 
-// Start creates a run now.
+// Start creates a run of a job, regardless of its schedule and dependencies.
 func (s *Scheduler) Start(now time.Time, id string) (Run, error) {
+	s.advanceTo(now)
+	defer s.settle()
 	j := s.jobs[id]
 	if j == nil {
 		return Run{}, unknown("job", id)
 	}
-	r := s.begin(now, j, now, time.Time{})
-	s.Tick(now)
-	return r.copy(), nil
+	r := s.createRun(j, s.now)
+	s.advanceDirtyRuns()
+	return s.viewRun(r), nil
 }
 
-// Stop ends a run, which has failed then.
+// Stop fails an active run immediately and kills its tasks. Repeating it while they are being killed has no effect.
 func (s *Scheduler) Stop(now time.Time, id, run string) error {
+	s.advanceTo(now)
+	defer s.settle()
 	r := s.runs[run]
-	if r == nil || r.Job != id {
-		return unknown("run", run)
+	switch {
+	case r == nil || r.Job != id:
+		return unknown("active run", run)
+	case r.Result == "":
+		s.abortRun(r, "stopped by request")
+	default:
+		r.Stopped = true // a lost task that returns must not reopen it
+		s.markChanged(r)
 	}
-	r.Stopped = true
-	s.write(runKeys+run, r)
-	s.Tick(now)
 	return nil
-}
-
-// View is a job as it is now. It shares nothing that changes.
-type View struct {
-	*Job
-	Schedules []Schedule
-	Next      []time.Time // of the schedules
-	Runs      []Run       // that are not over, oldest first
-	History   History
-}
-
-// Jobs returns all, by ID.
-func (s *Scheduler) Jobs() (out []View) {
-	runs := map[string][]Run{}
-	for _, r := range s.sorted() {
-		runs[r.Job] = append(runs[r.Job], r.copy())
-	}
-	for _, id := range slices.Sorted(maps.Keys(s.jobs)) {
-		out = append(out, s.view(s.jobs[id], runs[id]))
-	}
-	return out
-}
-
-// Job returns one.
-func (s *Scheduler) Job(id string) (View, error) {
-	if j := s.jobs[id]; j != nil {
-		return s.view(j, s.runsOf(id)), nil
-	}
-	return View{}, unknown("job", id)
-}
-
-func (s *Scheduler) view(j *job, runs []Run) View {
-	v := View{Job: j.Job, Schedules: slices.Clone(j.schedules), Runs: runs, History: j.history}
-	v.History.Runs = slices.Clone(j.history.Runs) // which change no more
-	for _, c := range j.schedules {
-		v.Next = append(v.Next, j.next(c))
-	}
-	return v
-}
-
-func (s *Scheduler) runsOf(id string) []Run {
-	out := []Run{}
-	for _, r := range s.sorted() {
-		if r.Job == id {
-			out = append(out, r.copy())
-		}
-	}
-	return out
-}
-
-func (r *Run) copy() Run {
-	c := *r
-	c.Tasks = slices.Clone(r.Tasks)
-	return c
 }

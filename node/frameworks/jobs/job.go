@@ -1,17 +1,19 @@
 package jobs
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"slices"
+	"reflect"
+	"regexp"
 	"strings"
-	"time"
 
 	"muster/node/frameworks/app"
-	"muster/node/frameworks/jobs/cron"
 )
 
-// Job is what has an end, as Metronome defines it. It is never modified, only replaced.
+// Job is the definition of a job, in Metronome's format. It is never modified, only replaced.
 type Job struct {
 	ID           string            `json:"id"`
 	Description  string            `json:"description,omitempty"`
@@ -20,12 +22,12 @@ type Job struct {
 	Run          Spec              `json:"run"`
 }
 
-// Dependency is a job that must have succeeded.
+// Dependency names a job that must have succeeded first.
 type Dependency struct {
 	ID string `json:"id"`
 }
 
-// Spec says what a run does. Memory and disk are in MiB, times in seconds.
+// Spec describes the tasks of a run. Memory and disk are in MiB, times in seconds.
 type Spec struct {
 	CPUs           float64                 `json:"cpus"`
 	Mem            float64                 `json:"mem"`
@@ -45,10 +47,21 @@ type Spec struct {
 	MaxLaunchDelay float64                 `json:"maxLaunchDelay"`
 	Restart        Restart                 `json:"restart"`
 	KillGrace      *float64                `json:"taskKillGracePeriodSeconds,omitempty"`
-	Count          int                     `json:"count,omitempty"` // tasks of a run, side by side; each knows its number [1]
+
+	// Metronome does not have these fields.
+	Count      int     `json:"count,omitempty"`             // parallel tasks per run [1]
+	MaxRunTime float64 `json:"maxRunTimeSeconds,omitempty"` // from the launch of the first task [unlimited]
 }
 
-// UCR is an image that Mesos's own containerizer runs.
+func (r Spec) count() int { return min(max(r.Count, 1), maxCount) }
+
+// IgnoresCmd reports whether Args replaces Cmd. Metronome requires cmd for a job without an image, but runs args if
+// the job has both.
+func (r Spec) IgnoresCmd() bool {
+	return r.Cmd != "" && len(r.Args) > 0 && r.Docker == nil && r.UCR == nil
+}
+
+// UCR selects an image for the Mesos containerizer (the "universal container runtime").
 type UCR struct {
 	Image struct {
 		ID        string `json:"id"`
@@ -58,22 +71,22 @@ type UCR struct {
 	Privileged bool `json:"privileged,omitempty"`
 }
 
-// Placement says on which agents.
+// Placement restricts the agents that run the tasks.
 type Placement struct {
 	Constraints []Constraint `json:"constraints"`
 }
 
-// Constraint is about an attribute of an agent.
+// Constraint is a condition on an attribute of an agent.
 type Constraint struct {
 	Attribute string `json:"attribute"`
 	Operator  string `json:"operator"`
 	Value     string `json:"value,omitempty"`
 }
 
-// Restart says what follows a failure.
+// Restart defines what happens after a task has failed.
 type Restart struct {
 	Policy         string  `json:"policy"`
-	ActiveDeadline float64 `json:"activeDeadlineSeconds,omitempty"` // from the run's creation; 0: none
+	ActiveDeadline float64 `json:"activeDeadlineSeconds,omitempty"` // from the run's creation [unlimited]
 }
 
 // Restart policies.
@@ -82,159 +95,147 @@ const (
 	OnFailure = "ON_FAILURE"
 )
 
-// Schedule says when a job is due.
-type Schedule struct {
-	ID               string  `json:"id"`
-	Cron             string  `json:"cron"`
-	Timezone         string  `json:"timezone"`
-	StartingDeadline float64 `json:"startingDeadlineSeconds"`
-	Concurrency      string  `json:"concurrencyPolicy"`
-	Enabled          bool    `json:"enabled"`
-}
-
-// Concurrency policies: Forbid skips what is due while the job runs.
-const (
-	Allow  = "ALLOW"
-	Forbid = "FORBID"
-)
-
-// ParseJob reads a definition. Unknown fields are errors, as in Metronome.
+// ParseJob parses and validates a definition. Unknown fields are errors, as in Metronome. The error is an app.Errors.
 func ParseJob(body []byte) (*Job, error) {
-	j := &Job{Labels: map[string]string{}, Run: Spec{MaxLaunchDelay: 3600, Restart: Restart{Policy: Never}}}
+	j := &Job{Run: Spec{MaxLaunchDelay: 3600, Restart: Restart{Policy: Never}}}
+	if err := rejectUnknownFields(body); err != nil {
+		return nil, err
+	}
 	if err := decode(body, j); err != nil {
 		return nil, err
 	}
 	if j.Labels == nil {
 		j.Labels = map[string]string{}
 	}
-	_, err := j.app()
-	return j, err
+	if err := j.Run.checkNew(); err != nil {
+		return nil, err
+	}
+	if _, err := j.app(app.Fields.New); err != nil {
+		return nil, err
+	}
+	return j, nil
 }
 
-// ParseSchedule reads when a job is due.
-func ParseSchedule(body []byte) (Schedule, error) {
-	s := Schedule{Timezone: "UTC", StartingDeadline: 900, Concurrency: Allow, Enabled: true}
-	var sent struct {
-		Schedule
-		NextRunAt json.RawMessage `json:"nextRunAt"` // people send back what they were answered
-	}
-	sent.Schedule = s
-	if err := decode(body, &sent); err != nil {
-		return s, err
-	}
-	s = sent.Schedule
-	return s, s.check()
-}
+var jobSchema = app.SchemaFor[Job]()
 
-func decode(body []byte, into any) error {
-	d := json.NewDecoder(strings.NewReader(string(body)))
-	d.DisallowUnknownFields()
-	if err := d.Decode(into); err != nil {
-		return invalid("/", "%s", strings.TrimPrefix(err.Error(), "json: "))
+func rejectUnknownFields(body []byte) error {
+	var fields map[string]any
+	if err := decode(body, &fields); err != nil {
+		return err
+	}
+	var errs app.Errors
+	for _, f := range jobSchema.UnknownFields(fields) {
+		text := "unknown field"
+		if f.Suggestion != "" {
+			text += "; did you mean " + f.Suggestion + "?"
+		}
+		path := "/" + strings.NewReplacer(".", "/", "[", "(", "]", ")").Replace(f.Path)
+		errs = append(errs, app.FieldError{Path: path, Errors: []string{text}})
+	}
+	if errs != nil {
+		return errs
 	}
 	return nil
+}
+
+// decode unmarshals JSON, and names the field of a value that has the wrong type.
+func decode(body []byte, into any) error {
+	if !bytes.HasPrefix(bytes.TrimSpace(body), []byte("{")) {
+		return invalid("/", "expected a JSON object")
+	}
+	err := json.Unmarshal(body, into)
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return invalid("/"+strings.ReplaceAll(wrong.Field, ".", "/"), "got %.80s, expected %s", wrong.Value, typeName(wrong))
+	}
+	if err != nil {
+		return invalid("/", "%v", err)
+	}
+	return nil
+}
+
+func typeName(err *json.UnmarshalTypeError) string {
+	names := map[reflect.Kind]string{
+		reflect.Float64: "a number", reflect.Int: "an integer", reflect.Bool: "true or false",
+		reflect.String: "a string", reflect.Slice: "an array",
+	}
+	return cmp.Or(names[err.Type.Kind()], "an object")
 }
 
 func invalid(path, format string, args ...any) error {
 	return app.Errors{{Path: path, Errors: []string{fmt.Sprintf(format, args...)}}}
 }
 
-func (s Schedule) check() error {
-	if s.ID == "" || app.CheckID("/"+s.ID) != "" {
-		return invalid("/id", "%q must consist of lower case letters, digits and hyphens", s.ID)
+// prefixPaths moves the fields that an app.Errors names below a prefix. It returns other errors unchanged.
+func prefixPaths(prefix string, err error) error {
+	errs, _ := errors.AsType[app.Errors](err)
+	for i := range errs {
+		errs[i].Path = strings.TrimSuffix(prefix+errs[i].Path, "/")
 	}
-	if _, err := cron.Parse(s.Cron); err != nil {
-		return invalid("/cron", "%v", err)
+	return err
+}
+
+const (
+	runIDLayout  = "20060102150405"
+	runIDLetters = 5
+	// maxIDLength keeps task IDs, which have the form JOB_RUN.UUID, within the 255 bytes that Mesos allows.
+	maxIDLength = 255 - len("_") - len(runIDLayout) - runIDLetters - len(".") - 32
+	maxCount    = 1000
+)
+
+var idPattern = regexp.MustCompile(`^[a-z0-9]+(-+[a-z0-9]+)*(\.[a-z0-9]+(-+[a-z0-9]+)*)*$`)
+
+func checkID(id string) error {
+	if len(id) > maxIDLength {
+		return invalid("/id", "%.40q... has %d characters; the limit is %d", id, len(id), maxIDLength)
 	}
-	if _, err := time.LoadLocation(s.Timezone); err != nil || s.Timezone == "" || s.Timezone == "Local" {
-		return invalid("/timezone", "%q is no time zone such as Europe/Berlin", s.Timezone)
-	}
-	if s.Concurrency != Allow && s.Concurrency != Forbid {
-		return invalid("/concurrencyPolicy", "%q is neither ALLOW nor FORBID", s.Concurrency)
-	}
-	if s.StartingDeadline < 1 {
-		return invalid("/startingDeadlineSeconds", "%g is not 1 or more", s.StartingDeadline)
+	if !idPattern.MatchString(id) {
+		return invalid("/id", "%q must consist of lower case letters, digits and hyphens, with dots between", id)
 	}
 	return nil
 }
 
-const maxCount = 1000
-
-// app is a service with what a run does: placing and describing tasks is the same for both.
-func (j *Job) app() (*app.App, error) {
-	r := j.Run
+// check validates the fields that a service definition does not have in this form.
+func (r Spec) check() error {
 	switch {
-	case j.ID == "" || strings.Contains(j.ID, "/") || app.CheckID("/"+j.ID) != "":
-		return nil, invalid("/id", "%q must consist of lower case letters, digits and hyphens, with dots between", j.ID)
 	case r.CPUs < 0.01:
-		return nil, invalid("/run/cpus", "%g is not 0.01 or more", r.CPUs)
+		return invalid("/run/cpus", "got %g, expected 0.01 or more", r.CPUs)
 	case r.Mem < 32:
-		return nil, invalid("/run/mem", "%g is not 32 or more", r.Mem)
+		return invalid("/run/mem", "got %g, expected 32 or more", r.Mem)
 	case r.Docker != nil && r.UCR != nil:
-		return nil, invalid("/run/docker", "cannot be used together with ucr")
+		return invalid("/run/docker", "cannot be used together with ucr")
+	case r.Cmd == "" && len(r.Args) == 0 && r.Docker == nil && r.UCR == nil:
+		return invalid("/run", "needs cmd, args, docker or ucr")
 	case r.Restart.Policy != Never && r.Restart.Policy != OnFailure:
-		return nil, invalid("/run/restart/policy", "%q is neither NEVER nor ON_FAILURE", r.Restart.Policy)
+		return invalid("/run/restart/policy", "%.80q is neither NEVER nor ON_FAILURE", r.Restart.Policy)
 	case r.Count < 0 || r.Count > maxCount:
-		return nil, invalid("/run/count", "%d is not 1 to %d", r.Count, maxCount)
+		return invalid("/run/count", "got %d, expected 1 to %d", r.Count, maxCount)
 	case r.MaxLaunchDelay < 1:
-		return nil, invalid("/run/maxLaunchDelay", "%g is not 1 or more", r.MaxLaunchDelay)
+		return invalid("/run/maxLaunchDelay", "got %g, expected 1 or more", r.MaxLaunchDelay)
+	case r.MaxRunTime < 0:
+		return invalid("/run/maxRunTimeSeconds", "got %g, expected 0 or more", r.MaxRunTime)
 	}
-	fields := app.Fields{
-		"id": "/" + j.ID, "instances": 1, "cpus": r.CPUs, "mem": r.Mem, "disk": r.Disk, "gpus": r.GPUs, "labels": j.Labels,
-		"portDefinitions": []any{}, "maxLaunchDelaySeconds": r.MaxLaunchDelay,
-	}
-	for name, v := range map[string]any{"cmd": r.Cmd, "user": r.User} {
-		if v != "" {
-			fields[name] = v
+	for i, n := range r.Networks {
+		if n.Mode == app.ContainerNetwork && n.Name == "" {
+			return invalid(fmt.Sprintf("/run/networks(%d)/name", i), "is required for the mode container")
 		}
 	}
-	if len(r.Args) > 0 {
-		fields["args"] = r.Args
-	}
-	if r.KillGrace != nil {
-		fields["taskKillGracePeriodSeconds"] = *r.KillGrace
-	}
-	fields["env"], fields["secrets"], fields["fetch"] = r.Env, r.Secrets, r.Artifacts
-	if len(r.Networks) > 0 {
-		fields["networks"] = r.Networks
-	}
-	if c := r.container(); c != nil {
-		fields["container"] = c
-	}
-	if r.Placement != nil {
-		var all []any
-		for _, c := range r.Placement.Constraints {
-			if c.Operator == "EQ" {
-				c.Operator = "IS"
-			}
-			all = append(all, []string{c.Attribute, c.Operator, c.Value})
-		}
-		fields["constraints"] = all
-	}
-	a, err := fields.New()
-	if wrong, ok := err.(app.Errors); ok { //nolint:errorlint // it returns no other
-		for i := range wrong {
-			wrong[i].Path = "/run" + wrong[i].Path
+	for i, v := range r.Volumes {
+		if v.Persistent != nil {
+			return invalid(fmt.Sprintf("/run/volumes(%d)/persistent", i), "jobs cannot have persistent volumes")
 		}
 	}
-	return a, err
+	return nil
 }
 
-// container returns the container of a run's tasks, or nil if they need none.
-func (r Spec) container() *app.Container {
-	// A job has no ports. The list is empty rather than nil, because nil selects Marathon's default port.
-	c := &app.Container{Type: app.MesosContainer, Volumes: r.Volumes, PortMappings: []app.PortMapping{}}
-	ownNetwork := slices.ContainsFunc(r.Networks, func(n app.Network) bool { return n.Mode != app.HostNetwork })
+// checkNew rejects mistakes that earlier releases accepted. Stored jobs that have them continue to run.
+func (r Spec) checkNew() error {
 	switch {
-	case r.Docker != nil:
-		c.Type, c.Docker = app.DockerContainer, r.Docker
-	case r.UCR != nil:
-		c.Docker = &app.Docker{Image: r.UCR.Image.ID, ForcePull: r.UCR.Image.ForcePull, Privileged: r.UCR.Privileged}
-	case len(r.Volumes) == 0 && !ownNetwork:
-		return nil
+	case r.Restart.ActiveDeadline < 0:
+		return invalid("/run/restart/activeDeadlineSeconds", "got %g, expected 0 or more", r.Restart.ActiveDeadline)
+	case r.UCR != nil && r.UCR.Image.ID == "":
+		return invalid("/run/ucr/image/id", "must not be empty")
+	case r.UCR != nil && r.UCR.Image.Kind != "" && !strings.EqualFold(r.UCR.Image.Kind, "docker"):
+		return invalid("/run/ucr/image/kind", "%.80q is not supported: only docker", r.UCR.Image.Kind)
 	}
-	return c
+	return nil
 }
-
-// count is how many tasks a run has.
-func (r Spec) count() int { return max(r.Count, 1) }

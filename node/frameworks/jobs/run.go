@@ -1,19 +1,19 @@
 package jobs
 
 import (
+	"container/list"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
-	"muster/node/frameworks/placement"
-	"muster/offers/mesos"
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/runner/driver"
+	"muster/offers/timers"
 )
 
 // States of runs and tasks, as Metronome names them.
 const (
-	Initial  = "INITIAL" // it waits for an offer
+	Initial  = "INITIAL" // waiting for an offer
 	Starting = "STARTING"
 	Active   = "ACTIVE"
 	Success  = "SUCCESS"
@@ -22,38 +22,32 @@ const (
 
 // Run is one execution of a job, as it is stored. Readers get copies.
 type Run struct {
-	ID         string    `json:"id"`
-	Job        string    `json:"job"`
-	Created    time.Time `json:"created"`
-	Completed  time.Time `json:"completed,omitzero"`
-	StartUntil time.Time `json:"startUntil,omitzero"` // else it has failed
-	Tasks      []Task    `json:"tasks"`               // all that it has had
-	Until      time.Time `json:"until,omitzero"`      // the next may start, after a failure
-	Delay      float64   `json:"delay,omitempty"`     // seconds
-	Stopped    bool      `json:"stopped,omitempty"`
-	Result     string    `json:"result,omitempty"` // Success or Failed, once it is over
-}
-
-// Task is one of a run.
-type Task struct {
 	ID        string    `json:"id"`
-	Number    int       `json:"number"` // among those side by side
-	Agent     string    `json:"agent"`
-	Host      string    `json:"host"`
-	Status    string    `json:"status"`
-	Message   string    `json:"message,omitempty"`
-	Staged    time.Time `json:"staged"`
-	Started   time.Time `json:"started,omitzero"`
+	Job       string    `json:"job"`
+	Created   time.Time `json:"created"`
 	Completed time.Time `json:"completed,omitzero"`
-	Killed    time.Time `json:"killed,omitzero"` // it was told to end
+	Tasks     []Task    `json:"tasks"` // in launch order; see maxReplacedTasks
+
+	StartUntil   time.Time `json:"startUntil,omitzero"`   // the run fails if it has no task by then
+	RestartUntil time.Time `json:"restartUntil,omitzero"` // failed tasks are not restarted after this
+	RunUntil     time.Time `json:"runUntil,omitzero"`     // the run is stopped at this time
+	Until        time.Time `json:"until,omitzero"`        // the end of the backoff after a failure
+	Delay        float64   `json:"delay,omitempty"`       // the length of the last backoff, in seconds
+
+	// Definition is the job as it was when the run was created. It is set only if the job has been replaced since.
+	Definition *Job `json:"definition,omitempty"`
+
+	Stopped bool   `json:"stopped,omitempty"` // aborted, regardless of what its tasks report
+	Result  string `json:"result,omitempty"`  // Success or Failed, once the run has finished
+	Message string `json:"message,omitempty"` // why it failed; in a View, also why it is waiting
+	Order   int64  `json:"order,omitempty"`   // of its finishing; see Scheduler.nextOrder
 }
 
-const retry = 30 * time.Second // until what was not answered is said again
-
-func (t *Task) active() bool { return t.Status == Starting || t.Status == Active }
-
-// Status of the run, by its tasks.
+// Status returns the result of a finished run, and otherwise the state of its most advanced task.
 func (r *Run) Status() string {
+	if r.Result != "" {
+		return r.Result
+	}
 	status := Initial
 	for i := range r.Tasks {
 		switch r.Tasks[i].Status {
@@ -63,206 +57,219 @@ func (r *Run) Status() string {
 			status = Starting
 		}
 	}
-	if r.Result != "" {
-		return r.Result
-	}
 	return status
 }
 
-// due is when the passing of time changes something, zero for never.
-func (r *Run) due() (next time.Time) {
-	sooner := func(t time.Time) {
-		if !t.IsZero() && (next.IsZero() || t.Before(next)) {
-			next = t
-		}
-	}
-	if len(r.Tasks) == 0 {
-		sooner(r.StartUntil)
-	}
-	sooner(r.Until)
-	for i := range r.Tasks {
-		if t := &r.Tasks[i]; t.active() && !t.Killed.IsZero() {
-			sooner(t.Killed.Add(retry))
-		}
-	}
-	return next
+func (r *Run) snapshot() *Run {
+	c := *r
+	c.Tasks = slices.Clone(r.Tasks)
+	return &c
 }
 
-// latest is the last task with a number, nil if there was none.
-func (r *Run) latest(number int) *Task {
-	for i := len(r.Tasks) - 1; i >= 0; i-- {
-		if r.Tasks[i].Number == number {
-			return &r.Tasks[i]
-		}
-	}
-	return nil
+func (r *Run) hasActiveTasks() bool {
+	return slices.ContainsFunc(r.Tasks, func(t Task) bool { return t.active() })
 }
 
-// again says whether a failed task is started once more.
-func (j *job) again(now time.Time, r *Run) bool {
-	restart := j.Run.Restart
-	return !r.Stopped && restart.Policy == OnFailure && (restart.ActiveDeadline == 0 || now.Before(r.Created.Add(seconds(restart.ActiveDeadline))))
+// run is a Run that can still change: it is active, or it has finished and has tasks that are being killed or lost.
+type run struct {
+	Run
+	job      *job // nil after the job was deleted
+	template *template
+	timer    *timers.Timer
+
+	queue      *queue // the one it waits in, or nil
+	position   *list.Element
+	ticket     int64     // its place among all waiting runs
+	since      time.Time // when it began to wait
+	avoidUntil time.Time // until then it may wait for an agent on which the job has not failed
+	awaitUntil time.Time // until then it waits for the status of lost tasks; zero if it has not asked yet
+
+	dirty   bool // in Scheduler.dirty
+	unsaved bool // in Scheduler.unsaved
 }
 
-// missing are the numbers of tasks that are to be started now.
-func (s *Scheduler) missing(now time.Time, r *Run) (out []int) {
-	j := s.jobs[r.Job]
-	if j == nil || r.Stopped || now.Before(r.Until) {
-		return nil
-	}
-	for n := range j.Run.count() {
-		if t := r.latest(n); t == nil || t.Status == Failed && j.again(now, r) {
-			out = append(out, n)
+// createRun adds a run of a job. Its ID begins with the time at which it was due.
+func (s *Scheduler) createRun(j *job, due time.Time) *run {
+	const alphabet = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+	var id string
+	for id == "" || s.runs[id] != nil {
+		text := []byte(due.UTC().Format(runIDLayout))
+		for range runIDLetters {
+			text = append(text, alphabet[s.driver.Rand().IntN(len(alphabet))])
 		}
+		id = string(text)
 	}
-	return out
+	r := &run{Run: Run{ID: id, Job: j.ID, Created: s.now, Tasks: []Task{}}, job: j, template: j.template}
+	r.setRestartDeadline()
+	s.runs[id], j.active[id] = r, r
+	j.clock.Last, j.clock.Order = s.now, s.nextOrder()
+	s.storeClock(j)
+	s.markChanged(r)
+	s.stats.Started++
+	s.stats.ActiveRuns++
+	return r
 }
 
-// place starts the missing tasks on offers, the oldest run first.
-func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
-	b := placement.NewBatch(now, offers, s.driver.Rand())
-	for _, r := range s.sorted() {
-		missing := s.missing(now, r)
-		if len(missing) == 0 {
-			continue
-		}
-		a, err := s.jobs[r.Job].app()
-		if err != nil {
-			continue // it was checked
-		}
-		request := &placement.Request{App: a}
-		for _, n := range missing {
-			o := b.Choose(request)
-			launch := &placement.Instance{
-				Task: fmt.Sprintf("%s_%s.%s", r.Job, r.ID, strings.ReplaceAll(s.driver.UUID(), "-", "")),
-				Env:  map[string]string{"METRONOME_JOB_ID": r.Job, "METRONOME_RUN_ID": r.ID, "MUSTER_TASK_NUMBER": strconv.Itoa(n)},
-			}
-			if o == nil || b.Launch(request, o, launch) != nil {
-				break
-			}
-			r.Tasks = append(r.Tasks, Task{ID: launch.Task, Number: n, Agent: launch.Agent, Host: launch.Host, Status: Starting, Staged: now})
-			s.tasks[launch.Task] = r
-			s.driver.Track(launch.Task, launch.Agent)
-			s.write(runKeys+r.ID, r)
-		}
+func (r *run) setRestartDeadline() {
+	if limit := r.template.def.Run.Restart.ActiveDeadline; limit != 0 && r.RestartUntil.IsZero() {
+		r.RestartUntil = r.Created.Add(app.Duration(limit))
 	}
-	s.driver.Call(b.Calls()...)
 }
 
-// update takes the status of a task.
-func (s *Scheduler) update(now time.Time, status *mesos.TaskStatus) {
-	id, state := status.GetTaskId().GetValue(), status.GetState()
-	r := s.tasks[id]
-	if r == nil {
-		if !state.Terminal() && state != mesos.TaskState_TASK_UNREACHABLE && state != mesos.TaskState_TASK_UNKNOWN {
-			s.driver.Kill(id, status.GetAgentId().GetValue()) // of a run that is over, or given up with its node
+// progress describes the newest task of each number in a run.
+type progress struct {
+	missing   []int // numbers that need a task
+	failed    *Task // one that failed and is not restarted
+	succeeded bool  // all have succeeded
+}
+
+func (r *run) progress(now time.Time) progress {
+	restarts := r.template.def.Run.Restart.Policy == OnFailure && !reached(now, r.RestartUntil)
+	p := progress{succeeded: true}
+	for number, t := range r.newestTasks() {
+		p.succeeded = p.succeeded && t != nil && t.Status == Success
+		switch {
+		case t != nil && t.Status != Failed:
+		case t != nil && t.Lost && now.Before(r.awaitUntil):
+		case t == nil || restarts:
+			p.missing = append(p.missing, number)
+		case p.failed == nil:
+			p.failed = t
 		}
+	}
+	return p
+}
+
+// reached reports whether a deadline is set and has passed.
+func reached(now, deadline time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
+
+// advanceRun takes the next step of a run after its tasks or the time have changed.
+func (s *Scheduler) advanceRun(r *run) {
+	s.timers.Stop(r.timer)
+	if r.Result == "" {
+		s.advanceActiveRun(r)
+	}
+	if r.Result != "" {
+		s.cleanUpRun(r)
+	}
+}
+
+func (s *Scheduler) advanceActiveRun(r *run) {
+	if r.Stopped { // stored by an earlier release, or its job is gone
+		s.abortRun(r, "stopped")
 		return
 	}
-	t := &r.Tasks[slices.IndexFunc(r.Tasks, func(t Task) bool { return t.ID == id })]
-	switch {
-	case state == mesos.TaskState_TASK_FINISHED:
-		s.end(now, r, t, Success, "")
-		return
-	case state == mesos.TaskState_TASK_DROPPED && t.Started.IsZero(): // the offer was gone: nothing has failed
-		delete(s.tasks, id)
-		s.driver.Untrack(id)
-		r.Tasks = slices.DeleteFunc(r.Tasks, func(t Task) bool { return t.ID == id })
-		s.driver.Revive()
-	case state.Terminal(), state == mesos.TaskState_TASK_UNKNOWN:
-		s.end(now, r, t, Failed, status.GetMessage())
-		return
-	case state == mesos.TaskState_TASK_UNREACHABLE:
-		s.end(now, r, t, Failed, "its node is silent")
-		return
-	case state == mesos.TaskState_TASK_RUNNING && t.Status != Active:
-		t.Status = Active
-		if t.Started.IsZero() {
-			t.Started = now
-		}
+	spec := r.template.def.Run
+	// The leader that set these deadlines may have had a clock that was ahead.
+	if limit := s.now.Add(app.Duration(r.Delay)); r.Until.After(limit) {
+		r.Until = limit
+	}
+	if limit := s.now.Add(app.Duration(spec.MaxRunTime)); r.RunUntil.After(limit) {
+		r.RunUntil = limit
+	}
+	switch p := r.progress(s.now); {
+	case p.succeeded:
+		s.finishRun(r, Success, "")
+	case p.failed != nil:
+		s.finishRun(r, Failed, fmt.Sprintf("task failed on %s: %s", p.failed.Host, p.failed.Message))
+	case reached(s.now, r.RunUntil):
+		s.abortRun(r, fmt.Sprintf("exceeded the maximum run time of %v", app.Duration(spec.MaxRunTime)))
+	case len(p.missing) > 0 && r.template.problem != "":
+		s.abortRun(r, "the job is quarantined: "+r.template.problem)
+	case len(r.Tasks) == 0 && reached(s.now, r.StartUntil):
+		s.abortRun(r, "did not start within its starting deadline: "+r.waitReason(s.now))
 	default:
-		return
+		s.setWaiting(r, len(p.missing) > 0 && !s.now.Before(r.Until))
+		s.armRunTimer(r)
 	}
-	s.write(runKeys+r.ID, r)
 }
 
-// end notes that a task is over. A failure delays the next start.
-func (s *Scheduler) end(now time.Time, r *Run, t *Task, status, message string) {
-	t.Status, t.Message, t.Completed = status, message, now
-	delete(s.tasks, t.ID)
-	s.driver.Untrack(t.ID)
-	if status == Failed && s.jobs[r.Job] != nil {
-		r.Delay = min(max(1, r.Delay*1.15), s.jobs[r.Job].Run.MaxLaunchDelay)
-		r.Until = now.Add(seconds(r.Delay))
-		s.driver.Revive()
-	}
-	s.write(runKeys+r.ID, r)
-}
-
-// lead takes a run on: to its end, if nothing of it is to start or to be waited for.
-func (s *Scheduler) lead(now time.Time, r *Run) {
-	j := s.jobs[r.Job]
-	if !now.Before(r.Until) {
-		r.Until = time.Time{}
-	}
-	failed := j == nil || r.Stopped || len(r.Tasks) == 0 && !r.StartUntil.IsZero() && !now.Before(r.StartUntil)
-	done := !failed
-	for n := 0; j != nil && n < j.Run.count(); n++ {
-		t := r.latest(n)
-		if t != nil && t.Status == Failed && !j.again(now, r) {
-			failed = true
+func (s *Scheduler) armRunTimer(r *run) {
+	var next time.Time
+	for _, t := range r.deadlines() {
+		if t.After(s.now) {
+			next = driver.Earliest(next, *t)
 		}
-		done = done && t != nil && t.Status == Success
 	}
-	running := false
+	if !next.IsZero() {
+		r.timer = s.timers.Set(next, func() { s.advanceRun(r) })
+	}
+}
+
+func (r *run) deadlines() []*time.Time {
+	return []*time.Time{&r.StartUntil, &r.RestartUntil, &r.RunUntil, &r.Until, &r.avoidUntil, &r.awaitUntil}
+}
+
+// abortRun fails a run for good: nothing that its tasks report later changes the result.
+func (s *Scheduler) abortRun(r *run, reason string) {
+	r.Stopped = true
+	s.finishRun(r, Failed, reason)
+}
+
+// finishRun records the result of a run, and starts the jobs that were waiting for it.
+func (s *Scheduler) finishRun(r *run, result, reason string) {
+	s.setWaiting(r, false)
+	r.Result, r.Message, r.Completed, r.Order, r.Until = result, reason, s.now, s.nextOrder(), time.Time{}
+	s.markChanged(r)
+	s.stats.ActiveRuns--
+	if result == Success {
+		s.stats.Succeeded++
+		s.events = append(s.events, Event{Kind: RunSucceeded, Job: r.Job, Run: r.ID})
+	} else {
+		s.stats.Failed++
+		s.events = append(s.events, Event{Kind: RunFailed, Job: r.Job, Run: r.ID, Reason: reason})
+	}
+	if j := r.job; j != nil {
+		delete(j.active, r.ID)
+		j.finished[r.ID] = r
+		s.addToHistory(r)
+		if result == Success {
+			s.triggerDependents(j)
+		}
+	}
+}
+
+// cleanUpRun kills the remaining tasks of a finished run, and releases the run once it can no longer change.
+func (s *Scheduler) cleanUpRun(r *run) {
+	keep, inHistory := false, r.historyIndex() >= 0
 	for i := range r.Tasks {
 		t := &r.Tasks[i]
-		if !t.active() {
-			continue
+		if t.active() && t.Killed.IsZero() {
+			t.Killed = s.now
+			s.killTask(t.ID, t.Agent)
+			s.markUnsaved(r)
 		}
-		running = true
-		if failed && !now.Before(t.Killed.Add(retry)) {
-			t.Killed = now
-			s.driver.Kill(t.ID, t.Agent)
-			s.write(runKeys+r.ID, r)
+		keep = keep || t.active() || t.Lost && inHistory
+	}
+	if !keep {
+		for _, t := range r.Tasks {
+			s.untrackTask(t.ID)
+			if t.Lost && r.job == nil {
+				s.driver.Write(strayKey, true)
+			}
+		}
+		r.Definition = nil
+		delete(s.runs, r.ID)
+		if r.job != nil {
+			delete(r.job.finished, r.ID)
 		}
 	}
-	switch {
-	case running:
-	case failed:
-		s.finish(now, r, Failed)
-	case done:
-		s.finish(now, r, Success)
-	}
+	r.updateHistory()
 }
 
-// finish ends a run, and begins those that waited for it.
-func (s *Scheduler) finish(now time.Time, r *Run, result string) {
-	r.Completed, r.Result, r.Until = now, result, time.Time{}
-	delete(s.runs, r.ID)
-	s.write(runKeys+r.ID, nil)
-	j := s.jobs[r.Job]
-	if j == nil {
+// reopenRun makes a run active again that failed only because tasks were lost, if it can still succeed.
+func (s *Scheduler) reopenRun(r *run) {
+	beyondRecovery := func(t *Task) bool {
+		return t != nil && t.Status != Success && (!t.Killed.IsZero() || t.Status == Failed && !t.Lost)
+	}
+	if r.Result != Failed || r.Stopped || r.historyIndex() < 0 || slices.ContainsFunc(r.newestTasks(), beyondRecovery) {
 		return
 	}
-	s.remember(j, r)
-	if result != Success {
-		return
-	}
-	for _, child := range s.jobs {
-		if slices.Contains(child.Dependencies, Dependency{r.Job}) && s.ready(child) {
-			s.begin(now, child, now, time.Time{})
-		}
-	}
-}
-
-// ready: the last run of every job that this one depends on has succeeded since this one ran.
-func (s *Scheduler) ready(j *job) bool {
-	for _, d := range j.Dependencies {
-		p := s.jobs[d.ID]
-		if p == nil || !p.history.LastSuccess.After(j.clock.Last) || p.history.LastFailure.After(p.history.LastSuccess) {
-			return false
-		}
-	}
-	return true
+	s.retractFailure(r)
+	r.Result, r.Message, r.Completed, r.Order = "", "", time.Time{}, 0
+	delete(r.job.finished, r.ID)
+	r.job.active[r.ID] = r
+	s.stats.ActiveRuns++
+	s.events = append(s.events, Event{Kind: RunReopened, Job: r.Job, Run: r.ID})
+	s.awaitLostTasks(r) // others may be on the same node
 }

@@ -2,229 +2,238 @@ package jobs
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
-	"muster/node/frameworks/jobs/cron"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner/driver"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/registry"
+	"muster/offers/timers"
 )
 
-// Store is the registry's store that jobs are in.
+// Store is the name of the registry store that holds the jobs.
 const Store = "jobs"
 
-// Errors of changes.
-var (
-	ErrUnknown = errors.New("there is no such job, schedule or run")
-	ErrExists  = errors.New("it exists already")
-	ErrInUse   = errors.New("it is in use")
-)
-
-// Scheduler holds all jobs and their runs.
+// Scheduler holds all jobs and their runs. The cost of an input does not depend on their number: due work comes from
+// timers, and changed runs from a dirty list.
 type Scheduler struct {
 	driver *driver.Driver
 	policy placement.Policy
-	jobs   map[string]*job
-	runs   map[string]*Run // that are not over, by ID
-	tasks  map[string]*Run // by their tasks' IDs
+	timers timers.Queue
+
+	jobs        map[string]*job
+	dependents  map[string]map[string]bool // IDs of the jobs that depend on a job, by its ID
+	quarantined map[string]*job
+	runs        map[string]*run
+	tasks       map[string]*run // by the IDs of active and lost tasks
+	waiting     waitingRuns
+
+	now   time.Time // of the current input, without a monotonic reading
+	last  time.Time // of the previous input, with its monotonic reading
+	order int64     // the last result of nextOrder
+
+	dirty         []*run // to be advanced before the current input returns
+	unsaved       []*run
+	events        []Event
+	stats         Stats
+	mayHaveStrays bool // tasks that are not in any run may still be running
 }
 
-// job is a Job with what has become of it.
+// job is a Job with its state.
 type job struct {
 	*Job
+	template  *template
 	schedules []Schedule
+	trigger   *trigger // nil without an enabled, usable schedule
+	next      time.Time
+	timer     *timers.Timer
 	clock     clock
 	history   History
-	upcoming  map[string]upcoming // by schedules: whoever asks for all jobs asks for all times
+
+	active       map[string]*run
+	finished     map[string]*run // with tasks that are being killed or lost
+	failedAgents []string        // the agent of each recent task failure, oldest first
 }
 
-// upcoming is when a schedule is due first after a time.
-type upcoming struct{ after, due time.Time }
+func newJob() *job { return &job{active: map[string]*run{}, finished: map[string]*run{}} }
 
-// clock is what is written whenever a job is due.
-type clock struct {
-	Due  time.Time `json:"due"`           // schedules have been looked at until then
-	Last time.Time `json:"last,omitzero"` // a run was created
-}
-
-// New returns the Scheduler that the entries describe. seed makes IDs unlike those of any other.
-func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Scheduler, error) {
-	s := &Scheduler{driver: driver.New("metronome", Store, seed), policy: policy, jobs: map[string]*job{}, runs: map[string]*Run{}, tasks: map[string]*Run{}}
-	return s, s.load(entries)
-}
-
-// Framework is what the Scheduler subscribes as.
-func (s *Scheduler) Framework() *mesos.FrameworkInfo { return s.driver.Framework() }
-
-// Idle: no run needs a framework, and none has failed, whose task may come back.
-func (s *Scheduler) Idle() bool {
-	if s.driver.Subscribed() || len(s.runs) > 0 {
-		return false
+// runInProgress returns the oldest run that is active or still has tasks to kill, or nil.
+func (j *job) runInProgress() *run {
+	if len(j.active) > 0 {
+		return sortedRuns(j.active)[0]
 	}
-	for _, j := range s.jobs {
-		if j.history.Failures > 0 {
-			return false
+	for _, r := range sortedRuns(j.finished) {
+		if r.hasActiveTasks() {
+			return r
 		}
 	}
-	return true
+	return nil
 }
 
-// Handle takes an event of the framework's subscription.
+// sortedRuns returns runs, oldest first.
+func sortedRuns(runs map[string]*run) []*run {
+	return slices.SortedFunc(maps.Values(runs), func(a, b *run) int {
+		return cmp.Or(a.Created.Compare(b.Created), cmp.Compare(a.ID, b.ID))
+	})
+}
+
+// New returns the Scheduler that the stored entries describe. The seed must be unique, because IDs are generated from
+// it. Unusable entries are reported by Problems and as events, so the error is always nil.
+func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Scheduler, error) {
+	s := &Scheduler{
+		driver: driver.New("metronome", Store, seed), policy: policy,
+		jobs: map[string]*job{}, dependents: map[string]map[string]bool{}, quarantined: map[string]*job{},
+		runs: map[string]*run{}, tasks: map[string]*run{},
+		waiting: waitingRuns{queues: map[string]*queue{}, nodes: map[string]*placement.Node{}},
+	}
+	s.load(entries)
+	return s, nil
+}
+
+// Framework returns the FrameworkInfo to subscribe with.
+func (s *Scheduler) Framework() *mesos.FrameworkInfo { return s.driver.Framework() }
+
+// Idle reports whether the Scheduler needs no subscription yet.
+func (s *Scheduler) Idle() bool {
+	return !s.driver.Subscribed() && len(s.runs) == 0 && !s.mayHaveStrays
+}
+
+// Handle processes an event of the framework's subscription.
 func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
-	s.driver.Handle(now, e)
+	s.advanceTo(now)
+	s.driver.Handle(s.now, e)
 	switch e.GetType() {
 	case scheduler.Event_OFFERS:
-		s.Tick(now) // what is due may use them
-		s.place(now, e.GetOffers().GetOffers())
+		s.handleOffers(e.GetOffers().GetOffers())
 	case scheduler.Event_UPDATE:
-		s.update(now, e.GetUpdate().GetStatus())
+		s.handleStatus(e.GetUpdate().GetStatus())
+	case scheduler.Event_FAILURE:
+		if f := e.GetFailure(); f.GetExecutorId() == nil {
+			delete(s.waiting.nodes, f.GetAgentId().GetValue())
+		}
 	}
-	s.Tick(now)
+	s.settle()
 }
 
-// Lost is told when the framework is no more, and with it its tasks.
+// Lost fails all active tasks, because the framework was removed together with them.
 func (s *Scheduler) Lost(now time.Time) {
-	for _, r := range s.sorted() {
+	s.advanceTo(now)
+	s.driver.Lost()
+	for _, r := range sortedRuns(s.runs) {
 		for i := range r.Tasks {
 			if t := &r.Tasks[i]; t.active() {
-				s.end(now, r, t, Failed, "the framework was torn down")
+				s.endTask(r, t, Failed, "the framework was torn down")
+			} else if t.Lost {
+				t.Lost = false
+				s.untrackTask(t.ID)
+				s.markChanged(r)
 			}
 		}
 	}
-	s.driver.Lost()
-	s.Tick(now)
+	s.settle()
 }
 
-// Tick does what is due.
+// Tick does the work that is due.
 func (s *Scheduler) Tick(now time.Time) {
-	for _, id := range slices.Sorted(maps.Keys(s.jobs)) {
-		s.strike(now, s.jobs[id])
-	}
-	for _, r := range s.sorted() {
-		s.lead(now, r)
-	}
-	var roles []string
-	if slices.ContainsFunc(s.sorted(), func(r *Run) bool { return len(s.missing(now, r)) > 0 }) {
-		roles = []string{"*"}
-	}
-	s.driver.Tick(now, roles)
+	s.advanceTo(now)
+	s.settle()
 }
 
-// Deadline is when Tick is due next; zero: it is not.
-func (s *Scheduler) Deadline() (next time.Time) {
-	sooner := func(t time.Time) {
-		if !t.IsZero() && (next.IsZero() || t.Before(next)) {
-			next = t
-		}
-	}
-	for _, j := range s.jobs {
-		for _, c := range j.schedules {
-			sooner(j.next(c))
-		}
-	}
-	for _, r := range s.runs {
-		sooner(r.due())
-	}
-	sooner(s.driver.Deadline())
-	return next
+// Deadline returns when Tick is next due, or the zero time if it is not.
+func (s *Scheduler) Deadline() time.Time {
+	return driver.Earliest(s.timers.Next(), s.driver.Deadline())
 }
 
-// Take returns what is to be done: the entries are written before the calls are made.
-func (s *Scheduler) Take() ([]*registry.Entry, []*scheduler.Call, []struct{}) {
+// Take returns and clears the pending effects. The entries must be committed before the calls are sent.
+func (s *Scheduler) Take() ([]*registry.Entry, []*scheduler.Call, []Event) {
+	s.storeRuns()
 	writes, calls := s.driver.Take()
-	return writes, calls, nil
+	events := s.events
+	s.events = nil
+	return writes, calls, events
 }
 
-// sorted are the runs that are not over, oldest first.
-func (s *Scheduler) sorted() []*Run {
-	return slices.SortedFunc(maps.Values(s.runs), func(a, b *Run) int { return cmp.Or(a.Created.Compare(b.Created), cmp.Compare(a.ID, b.ID)) })
+// minClockStep is the smallest change of the wall clock that counts as a step.
+const minClockStep = 2 * time.Second
+
+// advanceTo begins every input: it sets the time and does the work that is due by then.
+func (s *Scheduler) advanceTo(now time.Time) {
+	// Schedules follow the wall clock. With a monotonic reading, Go would compare times by that reading and hide a step.
+	first, wall := s.last.IsZero(), now.Round(0)
+	step := wall.Sub(s.now) - max(now.Sub(s.last), 0)
+	s.now, s.last = wall, now
+	switch {
+	case first:
+		s.resetTimers(0)
+	case step.Abs() >= minClockStep:
+		s.resetTimers(step)
+	}
+	s.timers.Due(s.now)
+	s.advanceDirtyRuns()
 }
 
-// next is when a schedule is due next, zero for never.
-func (j *job) next(c Schedule) time.Time {
-	if !c.Enabled {
-		return time.Time{}
-	}
-	key := c.Cron + " " + c.Timezone
-	if known, ok := j.upcoming[key]; ok && known.after.Equal(j.clock.Due) {
-		return known.due
-	}
-	when, err := cron.Parse(c.Cron)
-	in, errToo := time.LoadLocation(c.Timezone)
-	if err != nil || errToo != nil {
-		return time.Time{} // it was checked
-	}
-	due := when.Next(j.clock.Due, in)
-	if j.upcoming == nil || len(j.upcoming) > len(j.schedules) { // some are schedules of before
-		j.upcoming = map[string]upcoming{}
-	}
-	j.upcoming[key] = upcoming{j.clock.Due, due}
-	return due
-}
-
-// clockWasWrong: a clock that was ahead by more is taken to have been corrected, and schedules go by the new time at once;
-// when it is set back by less nothing runs twice. So do Debian's cron and others.
-const clockWasWrong = 3 * time.Hour
-
-// strike begins what a job's schedule wants by now. What was missed, as while there was no
-// leader, is made up for once, if it may still start.
-func (s *Scheduler) strike(now time.Time, j *job) {
-	if j.clock.Due.Sub(now) > clockWasWrong {
-		j.clock.Due = now
-		s.write(clockKeys+j.ID, j.clock)
-	}
-	for _, c := range j.schedules {
-		due := j.next(c)
-		if due.IsZero() || due.After(now) {
-			continue
+// resetTimers sets all timers, after loading or after a step of the wall clock. The deadlines of runs measure elapsed
+// time, so they move with the step.
+func (s *Scheduler) resetTimers(step time.Duration) {
+	for _, r := range sortedRuns(s.runs) {
+		if step != 0 {
+			for _, t := range r.deadlines() {
+				if !t.IsZero() {
+					*t = t.Add(step)
+				}
+			}
+			s.markUnsaved(r)
 		}
-		patience := seconds(c.StartingDeadline)
-		if early := now.Add(-patience); j.clock.Due.Before(early) {
-			j.clock.Due = early
-			due = j.next(c)
-		}
-		for !due.IsZero() && !due.After(now) {
-			j.clock.Due = due
-			due = j.next(c)
-		}
-		last := j.clock.Due
-		j.clock.Due = now
-		// A leader whose clock was far behind has made it look missed.
-		ran := !j.clock.Last.Before(last) && now.Sub(j.clock.Last) > time.Minute
-		if !ran && now.Sub(last) < patience && (c.Concurrency != Forbid || len(s.runsOf(j.ID)) == 0) {
-			s.begin(now, j, last, last.Add(patience))
-		}
-		s.write(clockKeys+j.ID, j.clock)
+		s.markDirty(r)
+	}
+	s.advanceDirtyRuns()
+	for _, id := range slices.Sorted(maps.Keys(s.jobs)) {
+		s.armSchedule(s.jobs[id])
 	}
 }
 
-// begin creates a run of a job that is due, and has to start until a deadline if there is one.
-func (s *Scheduler) begin(now time.Time, j *job, due, deadline time.Time) *Run {
-	r := &Run{ID: due.UTC().Format("20060102150405") + s.letters(5), Job: j.ID, Created: now, StartUntil: deadline, Tasks: []Task{}}
-	s.runs[r.ID] = r
-	j.clock.Last = now
-	s.write(clockKeys+j.ID, j.clock)
-	s.write(runKeys+r.ID, r)
-	s.driver.Revive()
-	return r
-}
-
-// letters are random ones.
-func (s *Scheduler) letters(n int) string {
-	const all = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
-	out := make([]byte, n)
-	for i := range out {
-		out[i] = all[s.driver.Rand().IntN(len(all))]
+// settle ends every input: it advances the runs that have changed, and requests or suppresses offers.
+func (s *Scheduler) settle() {
+	s.advanceDirtyRuns()
+	var roles []string
+	if len(s.waiting.queues) > 0 {
+		roles = []string{role}
 	}
-	return string(out)
+	s.driver.EvacuationChanges(s.now) // only expires them: runs stay on a draining node until they end or are killed
+	s.driver.Tick(s.now, roles)
 }
 
-func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
+func (s *Scheduler) markDirty(r *run) {
+	if !r.dirty {
+		r.dirty = true
+		s.dirty = append(s.dirty, r)
+	}
+}
 
-func unknown(what, id string) error { return fmt.Errorf("%s %s: %w", what, id, ErrUnknown) }
+// markChanged has a run advanced and stored.
+func (s *Scheduler) markChanged(r *run) {
+	s.markDirty(r)
+	s.markUnsaved(r)
+}
+
+func (s *Scheduler) advanceDirtyRuns() {
+	for len(s.dirty) > 0 {
+		batch := s.dirty
+		s.dirty = nil
+		for _, r := range batch {
+			r.dirty = false
+			s.advanceRun(r)
+		}
+	}
+}
+
+// nextOrder returns a number that is larger than all earlier ones, even if the clock stands still or is set back.
+// Dependencies compare these numbers instead of times. They are close to Unix nanoseconds, so they can be compared
+// with the times that earlier releases stored.
+func (s *Scheduler) nextOrder() int64 {
+	s.order = max(s.order+1, s.now.UnixNano())
+	return s.order
+}

@@ -1,25 +1,29 @@
 package jobs
 
 import (
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"time"
 )
 
-// What is stored, by the beginnings of keys. Fields are only ever added.
+// Key prefixes of the stored entries. Fields of entries are only ever added.
 const (
-	jobKeys   = "job/"   // then the ID
-	clockKeys = "clock/" // then the job's ID
-	runKeys   = "run/"   // then the run's ID
-	pastKeys  = "past/"  // then the job's ID, a slash and the run's: it is over
-	countKeys = "count/" // then the job's ID: its History without runs
+	jobPrefix   = "job/"   // + job ID: a record
+	clockPrefix = "clock/" // + job ID: its clock
+	countPrefix = "count/" // + job ID: its History without the runs
+	runPrefix   = "run/"   // + run ID: a Run that is active, or has tasks that are being killed
+	pastPrefix  = "past/"  // + job ID, slash, run ID: a finished Run
+
+	// strayKey exists once a job with lost tasks has been deleted. Every leader must then subscribe, in order to kill
+	// those tasks if they return.
+	strayKey = "stray"
 )
 
-// kept are so many successful and so many failed runs of each job.
-const kept = 50
+func pastKey(job, run string) string { return pastPrefix + job + "/" + run }
 
 // record is a job as it is stored.
 type record struct {
@@ -27,92 +31,188 @@ type record struct {
 	Schedules []Schedule `json:"schedules,omitempty"`
 }
 
-// History is what became of a job's runs.
-type History struct {
-	Successes   int       `json:"successes"`
-	Failures    int       `json:"failures"`
-	LastSuccess time.Time `json:"lastSuccess,omitzero"`
-	LastFailure time.Time `json:"lastFailure,omitzero"`
-	Runs        []*Run    `json:"-"` // those that are kept, oldest first
-}
+func (s *Scheduler) storeJob(j *job)    { s.driver.Write(jobPrefix+j.ID, record{j.Job, j.schedules}) }
+func (s *Scheduler) storeClock(j *job)  { s.driver.Write(clockPrefix+j.ID, j.clock) }
+func (s *Scheduler) storeCounts(j *job) { s.driver.Write(countPrefix+j.ID, j.history) }
 
-func (s *Scheduler) write(key string, v any) { s.driver.Write(key, v) }
-
-func (s *Scheduler) storeJob(j *job) { s.write(jobKeys+j.ID, record{j.Job, j.schedules}) }
-
-// remember keeps a run that is over, and forgets the oldest of too many that ended like it.
-func (s *Scheduler) remember(j *job, r *Run) {
-	h := &j.history
-	if r.Result == Success {
-		h.Successes, h.LastSuccess = h.Successes+1, r.Completed
-	} else {
-		h.Failures, h.LastFailure = h.Failures+1, r.Completed
-	}
-	h.Runs = append(h.Runs, r)
-	s.write(pastKeys+j.ID+"/"+r.ID, r)
-	s.write(countKeys+j.ID, h)
-	like := 0
-	for i := len(h.Runs) - 1; i >= 0; i-- {
-		if h.Runs[i].Result != r.Result {
-			continue
-		}
-		if like++; like > kept {
-			s.write(pastKeys+j.ID+"/"+h.Runs[i].ID, nil)
-			h.Runs = slices.Delete(slices.Clone(h.Runs), i, i+1) // readers may hold the old list
-		}
+// markUnsaved has a run stored by the next Take. A run can be large, so it is encoded once per batch of inputs.
+func (s *Scheduler) markUnsaved(r *run) {
+	if !r.unsaved {
+		r.unsaved = true
+		s.unsaved = append(s.unsaved, r)
 	}
 }
 
-// load reads what an earlier Scheduler stored.
-func (s *Scheduler) load(entries map[string][]byte) error {
-	read := func(key string, into any) error {
-		if err := json.Unmarshal(entries[key], into); err != nil {
-			return fmt.Errorf("stored %s: %w", key, err)
+func (s *Scheduler) storeRuns() {
+	for _, r := range s.unsaved {
+		r.unsaved = false
+		if r.Result == "" || r.hasActiveTasks() {
+			s.driver.Write(runPrefix+r.ID, &r.Run)
+		} else {
+			s.driver.Write(runPrefix+r.ID, nil)
 		}
+		if r.historyIndex() >= 0 {
+			s.driver.Write(pastKey(r.Job, r.ID), &r.Run)
+		}
+	}
+	s.unsaved = nil
+}
+
+// load restores the state that an earlier Scheduler stored. No entry makes it fail: an unusable job is quarantined,
+// and any other unreadable entry is reported and discarded.
+func (s *Scheduler) load(entries map[string][]byte) {
+	keys := slices.Sorted(maps.Keys(entries))
+	for _, kind := range []struct {
+		prefix string
+		load   func(id string, value []byte) error
+	}{
+		{jobPrefix, s.loadJob}, {clockPrefix, s.loadClock}, {countPrefix, s.loadCounts},
+		{runPrefix, s.loadRun}, {pastPrefix, s.loadPastRun},
+	} {
+		for _, key := range keys {
+			id, ok := strings.CutPrefix(key, kind.prefix)
+			if !ok {
+				continue
+			}
+			if err := kind.load(id, entries[key]); err != nil {
+				s.driver.Write(key, nil)
+				s.events = append(s.events, Event{Kind: EntryDiscarded, Reason: fmt.Sprintf("%s: %v", key, err)})
+			}
+		}
+	}
+	_, s.mayHaveStrays = entries[strayKey]
+	for _, id := range slices.Sorted(maps.Keys(s.jobs)) {
+		j := s.jobs[id]
+		s.armSchedule(j)
+		slices.SortStableFunc(j.history.Runs, func(a, b *Run) int { return cmp.Compare(a.Order, b.Order) })
+		for _, r := range j.history.Runs {
+			for i := range r.Tasks {
+				j.recordOutcome(&r.Tasks[i])
+			}
+		}
+		s.mayHaveStrays = s.mayHaveStrays || j.history.Failures > 0 // earlier releases did not mark lost tasks
+	}
+	for _, r := range sortedRuns(s.runs) {
+		for i := range r.Tasks {
+			t := &r.Tasks[i]
+			if t.active() || t.Lost {
+				s.trackTask(r, t)
+			}
+			if r.Result == "" && !t.active() {
+				r.job.recordOutcome(t)
+			}
+		}
+	}
+}
+
+func (s *Scheduler) loadJob(id string, value []byte) error {
+	var stored record
+	err := json.Unmarshal(value, &stored)
+	if err == nil && (stored.Job == nil || stored.Job.ID != id) {
+		err = errors.New("it has no job with this ID")
+	}
+	j := newJob()
+	s.jobs[id] = j
+	if err != nil {
+		def := &Job{ID: id, Labels: map[string]string{}}
+		s.define(j, &template{def: def, problem: "the stored definition cannot be decoded: " + err.Error()}, nil, nil)
 		return nil
 	}
-	keys := slices.Sorted(maps.Keys(entries))
-	for _, key := range keys {
-		if strings.HasPrefix(key, jobKeys) {
-			var r record
-			if err := read(key, &r); err != nil {
-				return err
-			}
-			s.jobs[r.Job.ID] = &job{Job: r.Job, schedules: r.Schedules}
+	t := s.loadTemplate(stored.Job)
+	trigger, err := compileSchedules(stored.Schedules)
+	if err != nil {
+		t.problem = cmp.Or(t.problem, "the schedule cannot be evaluated: "+err.Error())
+	}
+	s.define(j, t, stored.Schedules, trigger)
+	return nil
+}
+
+var errNoJob = errors.New("its job does not exist")
+
+func (s *Scheduler) loadClock(id string, value []byte) error {
+	j := s.jobs[id]
+	if j == nil {
+		return errNoJob
+	}
+	if err := json.Unmarshal(value, &j.clock); err != nil {
+		return err
+	}
+	if j.clock.Order == 0 && !j.clock.Last.IsZero() { // stored by an earlier release
+		j.clock.Order = j.clock.Last.UnixNano()
+	}
+	s.order = max(s.order, j.clock.Order)
+	return nil
+}
+
+func (s *Scheduler) loadCounts(id string, value []byte) error {
+	if s.jobs[id] == nil {
+		return errNoJob
+	}
+	return json.Unmarshal(value, &s.jobs[id].history)
+}
+
+func (s *Scheduler) loadRun(id string, value []byte) error {
+	stored, err := decodeRun(id, value)
+	if err == nil {
+		s.restoreRun(stored)
+	}
+	return err
+}
+
+func decodeRun(id string, value []byte) (*Run, error) {
+	r := &Run{}
+	if err := json.Unmarshal(value, r); err != nil {
+		return nil, err
+	}
+	r.ID = id
+	for _, t := range r.Tasks {
+		if t.Number < 0 || t.Number >= maxCount {
+			return nil, fmt.Errorf("task %s has the invalid number %d", t.ID, t.Number)
 		}
 	}
-	for _, key := range keys {
-		kind, id, _ := strings.Cut(key, "/")
-		id, _, _ = strings.Cut(id, "/")
-		j, err := s.jobs[id], error(nil)
-		switch kind + "/" {
-		case clockKeys:
-			if j != nil {
-				err = read(key, &j.clock)
-			}
-		case countKeys:
-			if j != nil {
-				err = read(key, &j.history)
-			}
-		case pastKeys:
-			if r := (&Run{}); j != nil {
-				err = read(key, r)
-				j.history.Runs = append(j.history.Runs, r)
-			}
-		case runKeys:
-			r := &Run{}
-			err = read(key, r)
-			s.runs[r.ID] = r
-			for _, t := range r.Tasks {
-				if t.active() {
-					s.tasks[t.ID] = r
-					s.driver.Track(t.ID, t.Agent)
-				}
-			}
-		}
-		if err != nil {
-			return err
-		}
+	return r, nil
+}
+
+func (s *Scheduler) loadPastRun(path string, value []byte) error {
+	jobID, id, _ := strings.Cut(path, "/")
+	j := s.jobs[jobID]
+	if j == nil {
+		return errNoJob
+	}
+	stored, err := decodeRun(id, value)
+	if err != nil {
+		return err
+	}
+	if stored.Result == "" || stored.Job != jobID {
+		return errors.New("it is not a finished run of this job")
+	}
+	stored.Order = cmp.Or(stored.Order, stored.Completed.UnixNano()) // earlier releases stored none
+	s.order = max(s.order, stored.Order)
+	j.history.Runs = append(j.history.Runs, stored)
+	if s.runs[id] == nil && slices.ContainsFunc(stored.Tasks, func(t Task) bool { return t.Lost }) {
+		s.restoreRun(stored.snapshot())
 	}
 	return nil
+}
+
+func (s *Scheduler) restoreRun(stored *Run) {
+	r := &run{Run: *stored, job: s.jobs[stored.Job]}
+	s.runs[r.ID] = r
+	switch {
+	case r.job == nil:
+		r.template, r.Stopped = &template{def: &Job{ID: r.Job}}, true
+	case r.Definition != nil:
+		r.template = s.loadTemplate(r.Definition)
+	default:
+		r.template = r.job.template
+	}
+	r.setRestartDeadline()
+	if r.Result == "" {
+		s.stats.ActiveRuns++
+	}
+	if r.job != nil && r.Result == "" {
+		r.job.active[r.ID] = r
+	} else if r.job != nil {
+		r.job.finished[r.ID] = r
+	}
 }

@@ -1,9 +1,12 @@
 package metronome
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,36 +14,129 @@ import (
 	"muster/node/frameworks/placement"
 )
 
-func TestWhoMayRunTasksAsAUserMayRunJobsAsHim(t *testing.T) {
-	s, err := jobs.New([32]byte{}, nil, placement.Policy{})
+// fixture serves the API from a scheduler without a cluster.
+type fixture struct {
+	t         *testing.T
+	scheduler *jobs.Scheduler
+	api       http.Handler
+	onlyUser  string // if set, callers may run tasks only as this user
+}
+
+func newFixture(t *testing.T, entries map[string][]byte) *fixture {
+	s, err := jobs.New([32]byte{}, entries, placement.Policy{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	root, err := jobs.ParseJob([]byte(`{"id":"a","run":{"cmd":"x","cpus":1,"mem":32,"disk":0}}`))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Create(time.Now(), root); err != nil {
-		t.Fatal(err)
-	}
-	nobody := func(_ *http.Request, user string) error {
-		if user != "nobody" {
+	f := &fixture{t: t, scheduler: s}
+	f.api = New(f, Config{Leader: "leader:5050", Authorize: func(_ *http.Request, user string) error {
+		if f.onlyUser != "" && user != f.onlyUser {
 			return errors.New("as " + user)
 		}
 		return nil
+	}})
+	return f
+}
+
+func (f *fixture) Do(_ context.Context, do func(*jobs.Scheduler, time.Time) error) error {
+	return do(f.scheduler, time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC))
+}
+
+// expect sends a request such as "GET /info", and checks the status code and a part of the response.
+func (f *fixture) expect(request, body string, code int, part string) *httptest.ResponseRecorder {
+	f.t.Helper()
+	method, path, _ := strings.Cut(request, " ")
+	w := httptest.NewRecorder()
+	f.api.ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader(body)))
+	if w.Code != code || !strings.Contains(w.Body.String(), part) {
+		f.t.Errorf("%s %s: got %d %s, want %d with %s", request, body, w.Code, w.Body, code, part)
 	}
-	for _, c := range []struct {
-		method, id, body string
-		may              bool
-	}{
-		{"GET", "a", "", true}, {"POST", "a", "", false}, {"DELETE", "a", "", false}, // its runs are root's
-		{"PUT", "a", `{"run":{"user":"nobody"}}`, false},
-		{"POST", "", `{"id":"b","run":{"user":"nobody"}}`, true}, {"POST", "", `{"id":"b","run":{}}`, false},
-	} {
-		r := httptest.NewRequest(c.method, "/", nil)
-		r.SetPathValue("id", c.id)
-		if err := permitted(s, nobody, r, []byte(c.body)); (err == nil) != c.may {
-			t.Errorf("%+v: %v", c, err)
-		}
+	return w
+}
+
+const (
+	run      = `"run":{"cmd":"x","cpus":1,"mem":32,"disk":0}`
+	asNobody = `"run":{"cmd":"x","cpus":1,"mem":32,"disk":0,"user":"nobody"}`
+	daily    = `{"id":"s","cron":"@daily"}`
+)
+
+func TestChangesRequireTheRightToRunAsTheJobsUser(t *testing.T) {
+	f := newFixture(t, nil)
+	f.expect("POST /v1/jobs", `{"id":"a",`+run+`}`, 201, "")
+	f.onlyUser = "nobody"
+	f.expect("GET /v1/jobs/a", "", 200, "")
+	f.expect("POST /v1/jobs/a/runs", "", 403, "as root")
+	f.expect("POST /v1/jobs/a/schedules", daily, 403, "as root")
+	f.expect("DELETE /v1/jobs/a", "", 403, "as root")
+	f.expect("PUT /v1/jobs/a", `{`+asNobody+`}`, 403, "as root")
+	f.expect("POST /v1/jobs", `{"id":"b",`+run+`}`, 403, "as root")
+	f.expect("POST /v1/jobs", `{"id":"b",`+asNobody+`,`+run+`}`, 403, "as root") // the last key counts
+	f.expect("POST /v1/jobs", `{"id":"b",`+asNobody+`}`, 201, "")
+	f.expect("PUT /v1/jobs/b", `{`+run+`}`, 403, "as root")
+}
+
+func TestOnlyScheduledJobsRouteRemovesAMissingSchedule(t *testing.T) {
+	f := newFixture(t, nil)
+	f.expect("POST /v1/jobs", `{"id":"parent",`+run+`}`, 201, "")
+	f.expect("POST /v0/scheduled-jobs", `{"id":"a",`+run+`,"schedules":[`+daily+`]}`, 201, `"nextRunAt":"2026-01-02T`)
+	f.expect("PUT /v1/jobs/a", `{`+run+`}`, 200, "@daily")
+	f.expect("PUT /v0/scheduled-jobs/a", `{`+run+`,"dependencies":[{"id":"parent"}]}`, 200, `"schedules":[]`)
+}
+
+func TestSecondScheduleIsRejectedWithTheReason(t *testing.T) {
+	f := newFixture(t, nil)
+	f.expect("POST /v0/scheduled-jobs", `{"id":"a",`+run+`,"schedules":[`+daily+`,`+daily+`]}`, 422, "only one schedule")
+	f.expect("POST /v0/scheduled-jobs", `{"id":"a",`+run+`,"schedules":[{"id":"s"}]}`, 422, "/schedules(0)/cron")
+	f.expect("POST /v0/scheduled-jobs", `{"id":"a",`+run+`,"schedules":[`+daily+`]}`, 201, "")
+	f.expect("POST /v1/jobs/a/schedules", daily, 409, "only one schedule")
+	f.expect("PUT /v1/jobs/a/schedules/other", daily, 404, "other")
+	f.expect("PUT /v1/jobs/a/schedules/s", `{"id":"s","cron":"@hourly"}`, 200, "@hourly")
+	f.expect("DELETE /v1/jobs/a/schedules/s", "", 200, "")
+	f.expect("GET /v1/jobs/a/schedules", "", 200, "[]")
+}
+
+func TestUnknownScheduleFieldsAreNamedInAWarning(t *testing.T) {
+	f := newFixture(t, nil)
+	f.expect("POST /v1/jobs", `{"id":"a",`+run+`}`, 201, "")
+	w := f.expect("POST /v1/jobs/a/schedules", `{"id":"s","cron":"@daily","time_zone":"x","nextRunAt":null}`, 201, "")
+	const want = `299 muster "ignored unknown schedule field time_zone; did you mean timezone?"`
+	if got := w.Header().Values("Warning"); len(got) != 1 || got[0] != want {
+		t.Errorf("warnings: %q", got)
 	}
+}
+
+func TestResponseCanBeSentBack(t *testing.T) {
+	f := newFixture(t, nil)
+	f.expect("POST /v1/jobs", `{"id":"a",`+run+`,"schedules":[`+daily+`]}`, 201, "")
+	const get = "GET /v1/jobs/a?embed=activeRuns,history&embed=historySummary"
+	before := f.expect(get, "", 200, `"skippedCount":0`).Body.String()
+	f.expect("PUT /v0/scheduled-jobs/a", before, 200, "")
+	f.expect(get, "", 200, before)
+	f.expect("PUT /v1/jobs/a", "null", 422, "expected a JSON object")
+}
+
+func TestStoppedRunIsNoLongerListed(t *testing.T) {
+	f := newFixture(t, nil)
+	f.expect("POST /v1/jobs", `{"id":"a",`+run+`}`, 201, "")
+	id := regexp.MustCompile(`2026\w{15}`).FindString(f.expect("POST /v1/jobs/a/runs", "", 201, "INITIAL").Body.String())
+	f.expect("GET /v1/queue", "", 200, id)
+	f.expect("GET /v1/metrics", "", 200, `"metronome.jobs.active.gauge":{"value":1}`)
+	f.expect("POST /v1/jobs/a/runs/"+id+"/actions/stop", "", 200, "")
+	f.expect("GET /v1/jobs/a/runs", "", 200, "[]")
+	f.expect("GET /v1/jobs/a/runs/"+id, "", 200, "stopped by request")
+	f.expect("GET /v1/metrics", "", 200, `"metronome.jobs.failed.counter":{"count":1}`)
+}
+
+func TestInfoAndLeader(t *testing.T) {
+	f := newFixture(t, nil)
+	f.expect("GET /info", "", 200, `"libVersion"`)
+	f.expect("GET /leader", "", 200, `{"leader":"leader:5050"}`)
+}
+
+func TestQuarantinedJobShowsItsProblem(t *testing.T) {
+	f := newFixture(t, map[string][]byte{"job/a": []byte("{")})
+	const problem = `"problem":"the stored definition cannot be decoded`
+	f.expect("GET /v1/jobs", "", 200, problem)
+	f.expect("GET /muster/v1/browse/jobs", "", 200, problem)
+	f.expect("POST /v1/jobs/a/runs", "", 201, "the job is quarantined")
+	f.expect("PUT /v1/jobs/a", `{`+run+`}`, 200, `"schedules":[]}`)
 }

@@ -1,2 +1,2 @@
-// Package metronome is the HTTP API of jobs, as Metronome's clients know it.
+// Package metronome serves the HTTP API for jobs. It is compatible with Metronome, the job scheduler of DC/OS.
 package metronome

@@ -8,10 +8,12 @@ import (
 	"muster/node/frameworks/jobs"
 )
 
-// summary is a job in the lists of muster's own pages. Times are seconds since 1970.
+// summary is a job in the list of the web UI. Times are Unix seconds.
 type summary struct {
 	ID        string  `json:"id"`
 	State     string  `json:"state"` // runs, succeeded, failed, has not run
+	Problem   string  `json:"problem,omitempty"`
+	Skipped   int     `json:"skipped"`
 	Ended     float64 `json:"ended,omitempty"`
 	Succeeded int     `json:"succeeded"`
 	Failed    int     `json:"failed"`
@@ -19,7 +21,7 @@ type summary struct {
 	Zone      string  `json:"zone,omitempty"` // of the schedule by which it is due
 }
 
-func seconds(t time.Time) float64 {
+func unixSeconds(t time.Time) float64 {
 	if t.IsZero() {
 		return 0
 	}
@@ -28,41 +30,42 @@ func seconds(t time.Time) float64 {
 
 func summaryOf(v jobs.View) summary {
 	h := v.History
-	out := summary{ID: v.ID, State: "has not run", Succeeded: h.Successes, Failed: h.Failures, Ended: seconds(h.LastSuccess)}
-	switch {
-	case len(v.Runs) > 0:
-		out.State = "runs"
-	case h.LastFailure.After(h.LastSuccess):
-		out.State = "failed"
-	case !h.LastSuccess.IsZero():
-		out.State = "succeeded"
+	out := summary{
+		ID: v.ID, State: "has not run", Problem: v.Problem, Succeeded: h.Successes, Failed: h.Failures, Skipped: h.Skipped,
 	}
-	if h.LastFailure.After(h.LastSuccess) {
-		out.Ended = seconds(h.LastFailure)
+	if last := h.Last(); last != nil {
+		if out.State, out.Ended = "failed", unixSeconds(last.Completed); last.Result == jobs.Success {
+			out.State = "succeeded"
+		}
+	}
+	if len(v.Runs) > 0 {
+		out.State = "runs"
 	}
 	for i, s := range v.Schedules {
-		if due := seconds(v.Next[i]); s.Enabled && due > 0 && (out.Due == 0 || due < out.Due) {
+		if due := unixSeconds(v.Next[i]); s.Enabled && due > 0 && (out.Due == 0 || due < out.Due) {
 			out.Due, out.Zone = due, s.Timezone
 		}
 	}
 	return out
 }
 
-// summaries is the list of the pages.
-func summaries(s *jobs.Scheduler, _ time.Time, r *http.Request, _ []byte) (int, any, error) {
+// listSummaries serves the job list of the web UI.
+func listSummaries(r *request) (int, any, error) {
 	q, err := listing.Parse(r.URL.Query())
 	if err != nil {
 		return 0, nil, err
 	}
 	chosen, err := listing.Choose(q, map[string]listing.Sorter[summary]{
-		"id": {Text: func(j summary) string { return j.ID }}, "state": {Text: func(j summary) string { return j.State }},
-		"ended": {Number: func(j summary) float64 { return j.Ended }}, "due": {Number: func(j summary) float64 { return j.Due }},
+		"id":    {Text: func(j summary) string { return j.ID }},
+		"state": {Text: func(j summary) string { return j.State }},
+		"ended": {Number: func(j summary) float64 { return j.Ended }},
+		"due":   {Number: func(j summary) float64 { return j.Due }},
 	}, "id")
 	if err != nil {
 		return 0, nil, err
 	}
 	l, states := &listing.List{States: map[string]int{}}, q.Filter("state")
-	for _, v := range s.Jobs() {
+	for _, v := range r.scheduler.Jobs() {
 		l.Total++
 		if !q.Finds(v.ID) {
 			continue

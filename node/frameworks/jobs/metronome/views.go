@@ -1,16 +1,16 @@
 package metronome
 
 import (
-	"net/http"
+	"slices"
 	"time"
 
 	"muster/node/frameworks/jobs"
 )
 
-// stamp is a time as Metronome writes them.
+// stamp is a time in Metronome's format.
 type stamp time.Time
 
-// MarshalJSON writes null for no time.
+// MarshalJSON writes null for the zero time.
 func (t stamp) MarshalJSON() ([]byte, error) {
 	if time.Time(t).IsZero() {
 		return []byte("null"), nil
@@ -20,10 +20,11 @@ func (t stamp) MarshalJSON() ([]byte, error) {
 
 type jobView struct {
 	*jobs.Job
-	ActiveRuns *[]runView      `json:"activeRuns,omitempty"`
-	Schedules  *[]scheduleView `json:"schedules,omitempty"`
-	History    *historyView    `json:"history,omitempty"`
-	Summary    *summaryView    `json:"historySummary,omitempty"`
+	ActiveRuns *[]runView     `json:"activeRuns,omitempty"`
+	Schedules  []scheduleView `json:"schedules"`
+	Problem    string         `json:"problem,omitempty"` // why the job is quarantined
+	History    *historyView   `json:"history,omitempty"`
+	Summary    *summaryView   `json:"historySummary,omitempty"`
 }
 
 type scheduleView struct {
@@ -36,6 +37,11 @@ type summaryView struct {
 	Failures    int   `json:"failureCount"`
 	LastSuccess stamp `json:"lastSuccessAt"`
 	LastFailure stamp `json:"lastFailureAt"`
+
+	// Metronome does not have these fields.
+	Skipped    int    `json:"skippedCount"`
+	LastSkip   stamp  `json:"lastSkippedAt"`
+	SkipReason string `json:"lastSkipReason,omitempty"`
 }
 
 type historyView struct {
@@ -49,6 +55,7 @@ type finishedView struct {
 	Created  stamp    `json:"createdAt"`
 	Finished stamp    `json:"finishedAt"`
 	Tasks    []string `json:"tasks"`
+	Message  string   `json:"message,omitempty"` // why it failed
 }
 
 type runView struct {
@@ -58,6 +65,7 @@ type runView struct {
 	Created   stamp      `json:"createdAt"`
 	Completed stamp      `json:"completedAt"`
 	Tasks     []taskView `json:"tasks"`
+	Message   string     `json:"message,omitempty"` // why it is waiting, or why it failed
 }
 
 type taskView struct {
@@ -69,33 +77,31 @@ type taskView struct {
 	Message   string `json:"message,omitempty"`
 }
 
-func embedded(v jobs.View, r *http.Request) jobView {
-	out := jobView{Job: v.Job}
-	if embeds(r, "activeRuns") {
-		all := runViews(v.Runs)
+func newJobView(v jobs.View, embeds []string) jobView {
+	out := jobView{Job: v.Job, Schedules: newScheduleViews(v), Problem: v.Problem}
+	if slices.Contains(embeds, "activeRuns") {
+		all := newRunViews(v.Runs)
 		out.ActiveRuns = &all
 	}
-	if embeds(r, "schedules") {
-		all := scheduleViews(v)
-		out.Schedules = &all
-	}
 	h := v.History
-	summary := summaryView{h.Successes, h.Failures, stamp(h.LastSuccess), stamp(h.LastFailure)}
-	if embeds(r, "historySummary") {
+	summary := summaryView{
+		h.Successes, h.Failures, stamp(h.LastSuccess), stamp(h.LastFailure), h.Skipped, stamp(h.LastSkip), h.SkipReason,
+	}
+	if slices.Contains(embeds, "historySummary") {
 		out.Summary = &summary
 	}
-	if embeds(r, "history") {
-		out.History = &historyView{summary, finished(h.Runs, jobs.Success), finished(h.Runs, jobs.Failed)}
+	if slices.Contains(embeds, "history") {
+		out.History = &historyView{summary, newFinishedViews(h.Runs, jobs.Success), newFinishedViews(h.Runs, jobs.Failed)}
 	}
 	return out
 }
 
-// finished are the runs that ended so, newest first.
-func finished(all []*jobs.Run, result string) []finishedView {
+// newFinishedViews returns the runs with a result, newest first.
+func newFinishedViews(all []*jobs.Run, result string) []finishedView {
 	out := []finishedView{}
 	for i := len(all) - 1; i >= 0; i-- {
 		if r := all[i]; r.Result == result {
-			v := finishedView{r.ID, stamp(r.Created), stamp(r.Completed), []string{}}
+			v := finishedView{r.ID, stamp(r.Created), stamp(r.Completed), []string{}, r.Message}
 			for _, t := range r.Tasks {
 				v.Tasks = append(v.Tasks, t.ID)
 			}
@@ -105,7 +111,7 @@ func finished(all []*jobs.Run, result string) []finishedView {
 	return out
 }
 
-func scheduleViews(v jobs.View) []scheduleView {
+func newScheduleViews(v jobs.View) []scheduleView {
 	out := []scheduleView{}
 	for i, s := range v.Schedules {
 		out = append(out, scheduleView{s, stamp(v.Next[i])})
@@ -113,16 +119,16 @@ func scheduleViews(v jobs.View) []scheduleView {
 	return out
 }
 
-func runViews(all []jobs.Run) []runView {
+func newRunViews(all []jobs.Run) []runView {
 	out := []runView{}
 	for _, r := range all {
-		out = append(out, viewOf(r))
+		out = append(out, newRunView(r))
 	}
 	return out
 }
 
-func viewOf(r jobs.Run) runView {
-	v := runView{r.ID, r.Job, r.Status(), stamp(r.Created), stamp(r.Completed), []taskView{}}
+func newRunView(r jobs.Run) runView {
+	v := runView{r.ID, r.Job, r.Status(), stamp(r.Created), stamp(r.Completed), []taskView{}, r.Message}
 	for _, t := range r.Tasks {
 		v.Tasks = append(v.Tasks, taskView{t.ID, t.Status, stamp(t.Started), stamp(t.Completed), t.Host, t.Message})
 	}

@@ -1,0 +1,70 @@
+package jobs
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+// BenchmarkScaling measures whole workloads at sizes a factor of ten apart. Their times should differ by at most a
+// factor of fifteen.
+func BenchmarkScaling(b *testing.B) {
+	for _, workload := range []struct {
+		name string
+		run  func(w *world, n int)
+	}{
+		{"scheduled", runScheduledJobs}, {"backlog", runBacklog}, {"chain", runChain},
+	} {
+		for _, n := range []int{100, 1000, 10_000} {
+			b.Run(fmt.Sprintf("%s/%d", workload.name, n), func(b *testing.B) {
+				for b.Loop() {
+					w := newWorld(b)
+					w.agents = nil
+					workload.run(w, n)
+					if len(w.launched) != n || w.s.Stats().ActiveRuns != 0 {
+						b.Fatalf("launched %d tasks, stats %+v", len(w.launched), w.s.Stats())
+					}
+				}
+			})
+		}
+	}
+}
+
+// drain runs all waiting tasks on one CPU, so that each task needs an offer of its own.
+func (w *world) drain() {
+	for offer := offerOf(w.t, "a", 1); ; {
+		w.sendOffers(offer)
+		if w.applyEffects(); len(w.end("", finished)) == 0 {
+			return
+		}
+	}
+}
+
+// runScheduledJobs creates n jobs, loads them on a new leader, and runs each once.
+func runScheduledJobs(w *world, n int) {
+	for i := range n {
+		w.create(definition(fmt.Sprint("job-", i), "") + `|{"id":"s","cron":"0 14 * * *","timezone":"Europe/Berlin"}`)
+	}
+	w.failOver()
+	w.pass(time.Hour)
+	w.drain()
+}
+
+// runBacklog starts n runs of one job.
+func runBacklog(w *world, n int) {
+	w.create(definition("a", ""))
+	for range n {
+		w.start("a")
+	}
+	w.drain()
+}
+
+// runChain runs n jobs that each depend on the previous one.
+func runChain(w *world, n int) {
+	w.create(definition("job-0", ""))
+	for i := 1; i < n; i++ {
+		w.create(dependent(fmt.Sprint("job-", i), fmt.Sprint("job-", i-1)))
+	}
+	w.start("job-0")
+	w.drain()
+}

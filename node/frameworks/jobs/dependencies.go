@@ -1,0 +1,116 @@
+package jobs
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// checkDependencies rejects dependencies on unknown jobs, and cycles.
+func (s *Scheduler) checkDependencies(def *Job) error {
+	if old := s.jobs[def.ID]; old != nil && slices.Equal(old.Dependencies, def.Dependencies) {
+		return nil
+	}
+	upstream := map[string]bool{}
+	for i, d := range def.Dependencies {
+		path := fmt.Sprintf("/dependencies(%d)", i)
+		if d.ID == def.ID {
+			return invalid(path, "a job cannot depend on itself")
+		}
+		if s.jobs[d.ID] == nil {
+			return invalid(path, "there is no job %.80q", d.ID)
+		}
+		if len(s.dependents[def.ID]) == 0 {
+			continue // a cycle needs a job that depends on this one
+		}
+		if s.collectUpstream(d.ID, upstream); upstream[def.ID] {
+			return invalid(path, "would form a cycle: %s depends on %s", d.ID, def.ID)
+		}
+	}
+	return nil
+}
+
+// collectUpstream adds a job to the set, with all jobs that it depends on directly or indirectly.
+func (s *Scheduler) collectUpstream(id string, set map[string]bool) {
+	if j := s.jobs[id]; j != nil && !set[id] {
+		set[id] = true
+		for _, d := range j.Dependencies {
+			s.collectUpstream(d.ID, set)
+		}
+	}
+}
+
+func (s *Scheduler) linkDependencies(def *Job) {
+	for _, d := range def.Dependencies {
+		if s.dependents[d.ID] == nil {
+			s.dependents[d.ID] = map[string]bool{}
+		}
+		s.dependents[d.ID][def.ID] = true
+	}
+}
+
+func (s *Scheduler) unlinkDependencies(def *Job) {
+	for _, d := range def.Dependencies {
+		if delete(s.dependents[d.ID], def.ID); len(s.dependents[d.ID]) == 0 {
+			delete(s.dependents, d.ID)
+		}
+	}
+}
+
+// triggerDependents creates runs of the jobs that were waiting for a job that has just succeeded.
+func (s *Scheduler) triggerDependents(parent *job) {
+	ready := map[string]bool{}
+	for id := range s.dependents[parent.ID] {
+		if s.dependenciesMet(s.jobs[id]) {
+			ready[id] = true
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(ready)) {
+		if j := s.jobs[id]; !s.awaitsOtherBranch(j, parent, ready) {
+			s.createRun(j, s.now)
+		}
+	}
+}
+
+// dependenciesMet reports whether each job that j depends on has no active run, and its last run has succeeded since
+// j's last run was created.
+func (s *Scheduler) dependenciesMet(j *job) bool {
+	for _, d := range j.Dependencies {
+		parent := s.jobs[d.ID]
+		if parent == nil || len(parent.active) > 0 {
+			return false
+		}
+		if last := parent.history.Last(); last == nil || last.Result != Success || last.Order <= j.clock.Order {
+			return false
+		}
+	}
+	return true
+}
+
+// awaitsOtherBranch reports whether j joins branches that start at a common job, and a job on a branch other than
+// that of the finished parent is running or starting. That branch's last success then belongs to an earlier round.
+func (s *Scheduler) awaitsOtherBranch(j, finished *job, starting map[string]bool) (busy bool) {
+	if len(j.Dependencies) < 2 {
+		return false
+	}
+	onBranch := map[string]bool{} // the finished job, the jobs upstream of it, and visited jobs downstream of those
+	s.collectUpstream(finished.ID, onBranch)
+	var visit func(id string) bool
+	visit = func(id string) bool {
+		if known, visited := onBranch[id]; visited || s.jobs[id] == nil {
+			return known
+		}
+		onBranch[id] = false
+		for _, d := range s.jobs[id].Dependencies {
+			if visit(d.ID) {
+				onBranch[id] = true
+			}
+		}
+		busy = busy || onBranch[id] && (len(s.jobs[id].active) > 0 || starting[id])
+		return onBranch[id]
+	}
+	for _, d := range j.Dependencies {
+		visit(d.ID)
+	}
+	return busy
+}

@@ -1,0 +1,91 @@
+package jobs
+
+import (
+	"slices"
+	"time"
+)
+
+// historyLimit is the number of successful runs, and of failed runs, that are kept for each job.
+const historyLimit = 50
+
+// History summarizes the finished and skipped runs of a job.
+type History struct {
+	Successes   int       `json:"successes"`
+	Failures    int       `json:"failures"`
+	Skipped     int       `json:"skipped,omitempty"` // scheduled runs that were not created
+	LastSuccess time.Time `json:"lastSuccess,omitzero"`
+	LastFailure time.Time `json:"lastFailure,omitzero"`
+	LastSkip    time.Time `json:"lastSkip,omitzero"`
+	SkipReason  string    `json:"skipReason,omitempty"` // of the last skipped run
+	Runs        []*Run    `json:"-"`                    // in the order of finishing; replaced, never modified
+}
+
+// Last returns the run that finished last, or nil if there is none.
+func (h *History) Last() *Run {
+	if len(h.Runs) == 0 {
+		return nil
+	}
+	return h.Runs[len(h.Runs)-1]
+}
+
+func (h *History) index(run string) int {
+	return slices.IndexFunc(h.Runs, func(r *Run) bool { return r.ID == run })
+}
+
+// addToHistory records a finished run, and evicts the oldest run with the same result if there are too many.
+func (s *Scheduler) addToHistory(r *run) {
+	j, h := r.job, &r.job.history
+	if r.Result == Success {
+		h.Successes, h.LastSuccess = h.Successes+1, r.Completed
+	} else {
+		h.Failures, h.LastFailure = h.Failures+1, r.Completed
+	}
+	s.storeCounts(j)
+	h.Runs = append(h.Runs, r.snapshot())
+	count := 0
+	for i := len(h.Runs) - 1; i >= 0; i-- {
+		if h.Runs[i].Result != r.Result {
+			continue
+		}
+		if count++; count > historyLimit {
+			s.evictFromHistory(j, i)
+		}
+	}
+}
+
+// updateHistory refreshes the record of a finished run whose tasks have changed.
+func (r *run) updateHistory() {
+	if i := r.historyIndex(); i >= 0 {
+		r.job.history.Runs[i] = r.snapshot()
+	}
+}
+
+// historyIndex returns the position of a run in its job's history, or -1.
+func (r *run) historyIndex() int {
+	if r.job == nil {
+		return -1
+	}
+	return r.job.history.index(r.ID)
+}
+
+func (s *Scheduler) evictFromHistory(j *job, i int) {
+	id := j.history.Runs[i].ID
+	j.history.Runs = slices.Delete(j.history.Runs, i, i+1)
+	s.driver.Write(pastKey(j.ID, id), nil)
+	if r := s.runs[id]; r != nil {
+		s.markDirty(r) // its lost tasks may no longer be of interest
+	}
+}
+
+// retractFailure removes a failed run from the history and from its counts.
+func (s *Scheduler) retractFailure(r *run) {
+	h := &r.job.history
+	s.evictFromHistory(r.job, r.historyIndex())
+	h.Failures, h.LastFailure = h.Failures-1, time.Time{}
+	for _, past := range h.Runs {
+		if past.Result == Failed {
+			h.LastFailure = past.Completed
+		}
+	}
+	s.storeCounts(r.job)
+}

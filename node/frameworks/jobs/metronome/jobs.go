@@ -1,0 +1,158 @@
+package metronome
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/jobs"
+)
+
+// parseJob parses the job in the request's body and authorizes its user. The schedules are nil if the body has none.
+func (r *request) parseJob() (*jobs.Job, []jobs.Schedule, error) {
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(r.body, &fields); err != nil {
+		return nil, nil, invalid("/", "expected a JSON object: "+err.Error())
+	}
+	if fields == nil {
+		return nil, nil, invalid("/", "expected a JSON object, got null")
+	}
+	var sent []json.RawMessage
+	if text, ok := fields["schedules"]; ok && json.Unmarshal(text, &sent) != nil {
+		return nil, nil, invalid("/schedules", "expected an array")
+	}
+	delete(fields, "schedules")
+	for _, name := range jobs.ResponseFields {
+		delete(fields, name)
+	}
+	if id := r.jobID(); id != "" {
+		fields["id"], _ = json.Marshal(id) // a string always encodes
+	}
+	text, err := json.Marshal(fields)
+	if err != nil {
+		return nil, nil, err
+	}
+	job, err := jobs.ParseJob(text)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := r.authorize(job); err != nil {
+		return nil, nil, err
+	}
+	if job.Run.IgnoresCmd() {
+		r.warnings = append(r.warnings, "run.cmd is ignored: without an image, run.args takes precedence")
+	}
+	if sent == nil {
+		return job, nil, nil
+	}
+	schedules := make([]jobs.Schedule, len(sent))
+	for i, text := range sent {
+		if schedules[i], err = r.parseSchedule(text); err != nil {
+			errs, _ := errors.AsType[app.Errors](err)
+			for k := range errs {
+				errs[k].Path = strings.TrimSuffix(fmt.Sprintf("/schedules(%d)%s", i, errs[k].Path), "/")
+			}
+			return nil, nil, err
+		}
+	}
+	return job, schedules, nil
+}
+
+// respondWithJob returns the job with the parts that the request's embed parameter asks for.
+func (r *request) respondWithJob(code int, id string) (int, any, error) {
+	v, err := r.scheduler.Job(id)
+	if err != nil {
+		return 0, nil, err
+	}
+	return code, newJobView(v, r.embeds()), nil
+}
+
+// embeds returns the values of the embed parameter, which may be repeated or separated by commas.
+func (r *request) embeds() []string {
+	return strings.Split(strings.Join(r.URL.Query()["embed"], ","), ",")
+}
+
+func createJob(r *request) (int, any, error) {
+	job, schedules, err := r.parseJob()
+	if err != nil {
+		return 0, nil, err
+	}
+	if err := r.scheduler.Create(r.now, job, schedules...); err != nil {
+		return 0, nil, err
+	}
+	return r.respondWithJob(http.StatusCreated, job.ID)
+}
+
+// updateJob keeps the job's schedules if the body has none.
+func updateJob(r *request) (int, any, error) { return r.replaceJob(nil) }
+
+// updateScheduledJob removes the job's schedules if the body has none.
+func updateScheduledJob(r *request) (int, any, error) { return r.replaceJob([]jobs.Schedule{}) }
+
+func (r *request) replaceJob(defaultSchedules []jobs.Schedule) (int, any, error) {
+	job, schedules, err := r.parseJob()
+	if err != nil {
+		return 0, nil, err
+	}
+	if schedules == nil {
+		schedules = defaultSchedules
+	}
+	if err := r.scheduler.Replace(r.now, job, schedules); err != nil {
+		return 0, nil, err
+	}
+	return r.respondWithJob(http.StatusOK, job.ID)
+}
+
+func deleteJob(r *request) (int, any, error) {
+	job, err := r.scheduler.Delete(r.now, r.jobID(), r.URL.Query().Get("stopCurrentJobRuns") == "true")
+	return http.StatusOK, job, err
+}
+
+func listJobs(r *request) (int, any, error) {
+	views, embeds := []jobView{}, r.embeds()
+	for _, v := range r.scheduler.Jobs() {
+		views = append(views, newJobView(v, embeds))
+	}
+	return http.StatusOK, views, nil
+}
+
+func showJob(r *request) (int, any, error) { return r.respondWithJob(http.StatusOK, r.jobID()) }
+
+func listRuns(r *request) (int, any, error) {
+	v, err := r.scheduler.Job(r.jobID())
+	return http.StatusOK, newRunViews(v.Runs), err
+}
+
+func startRun(r *request) (int, any, error) {
+	run, err := r.scheduler.Start(r.now, r.jobID())
+	return http.StatusCreated, newRunView(run), err
+}
+
+func showRun(r *request) (int, any, error) {
+	run, err := r.scheduler.Run(r.jobID(), r.PathValue("run"))
+	return http.StatusOK, newRunView(run), err
+}
+
+func stopRun(r *request) (int, any, error) {
+	return http.StatusOK, struct{}{}, r.scheduler.Stop(r.now, r.jobID(), r.PathValue("run"))
+}
+
+// listQueue lists the runs that are waiting for offers.
+func listQueue(r *request) (int, any, error) {
+	queue := []any{}
+	for _, v := range r.scheduler.Jobs() {
+		var waiting []any
+		for _, run := range v.Runs {
+			if run.Status() == jobs.Initial {
+				waiting = append(waiting, map[string]string{"runId": run.ID})
+			}
+		}
+		if len(waiting) > 0 {
+			queue = append(queue, map[string]any{"jobId": v.ID, "runs": waiting})
+		}
+	}
+	return http.StatusOK, queue, nil
+}

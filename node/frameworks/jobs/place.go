@@ -1,0 +1,221 @@
+package jobs
+
+import (
+	"cmp"
+	"container/heap"
+	"container/list"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/offers/mesos"
+)
+
+// waitingRuns holds the runs that need offers.
+type waitingRuns struct {
+	queues  map[string]*queue          // by key; none is empty
+	tickets int64                      // the last one issued
+	nodes   map[string]*placement.Node // all agents that have been offered, by ID
+}
+
+// queue holds waiting runs that fit the same offers, in the order in which they began to wait. If the first one does
+// not fit, the others are not tried, so a long backlog does not make offers expensive.
+type queue struct {
+	key     string
+	runs    list.List // of *run
+	refusal string    // why the last offers were unsuitable
+}
+
+func (q *queue) first() *run { return q.runs.Front().Value.(*run) }
+
+// queueHeap orders queues by their longest-waiting run.
+type queueHeap []*queue
+
+func (h queueHeap) Len() int           { return len(h) }
+func (h queueHeap) Less(i, j int) bool { return h[i].first().ticket < h[j].first().ticket }
+func (h queueHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *queueHeap) Push(q any)        { *h = append(*h, q.(*queue)) }
+
+func (h *queueHeap) Pop() any {
+	q := (*h)[len(*h)-1]
+	*h = (*h)[:len(*h)-1]
+	return q
+}
+
+const (
+	// maxFailedAgents is how many task failures a job remembers.
+	maxFailedAgents = 32
+	// avoidPeriod is how long a run may pass up agents on which its job has failed, at most.
+	avoidPeriod = 10 * time.Second
+)
+
+// recordOutcome remembers where a job's tasks have failed, until one succeeds there. Failures do not expire, because
+// the next run may be a day or a month later. j may be nil.
+func (j *job) recordOutcome(t *Task) {
+	switch {
+	case j == nil:
+	case t.Status == Success:
+		j.failedAgents = slices.DeleteFunc(j.failedAgents, func(agent string) bool { return agent == t.Agent })
+	case t.Status == Failed && t.Killed.IsZero() && !t.Lost:
+		j.failedAgents = append(j.failedAgents[max(0, len(j.failedAgents)+1-maxFailedAgents):], t.Agent)
+	}
+}
+
+// setWaiting adds a run to the queue that it belongs in, or removes it.
+func (s *Scheduler) setWaiting(r *run, waiting bool) {
+	if !waiting {
+		s.dequeue(r)
+		r.avoidUntil = time.Time{}
+		return
+	}
+	if r.queue == nil {
+		if r.since = s.now; len(r.job.failedAgents) > 0 {
+			r.avoidUntil = s.now.Add(avoidPeriod)
+		}
+	}
+	// A run that may reject offers for reasons of its own must not hold up other runs.
+	key := r.template.shape
+	if r.template.spreads {
+		key += " run " + r.ID
+	} else if s.now.Before(r.avoidUntil) {
+		key += " job " + r.Job
+	}
+	if r.queue != nil && r.queue.key == key {
+		return
+	}
+	s.dequeue(r)
+	if s.waiting.queues[key] == nil {
+		s.waiting.queues[key] = &queue{key: key}
+		s.driver.Revive() // otherwise the offers that were declined do not fit this run either
+	}
+	s.waiting.tickets++
+	r.queue, r.ticket = s.waiting.queues[key], s.waiting.tickets
+	r.position = r.queue.runs.PushBack(r)
+}
+
+func (s *Scheduler) dequeue(r *run) {
+	if q := r.queue; q != nil {
+		if q.runs.Remove(r.position); q.runs.Len() == 0 {
+			delete(s.waiting.queues, q.key)
+		}
+		r.queue, r.position = nil, nil
+	}
+}
+
+// waitReason explains why a run's missing tasks have not been launched, or returns "" if none are missing.
+func (r *run) waitReason(now time.Time) string {
+	switch {
+	case r.queue != nil && r.queue.refusal != "":
+		return "waiting for a suitable node; " + r.queue.refusal
+	case r.queue != nil || len(r.Tasks) == 0:
+		return "waiting for an offer"
+	case now.Before(r.Until):
+		return "waiting to restart after a failure"
+	}
+	return ""
+}
+
+// handleOffers launches the tasks of waiting runs, longest-waiting first, and declines the rest of the offers.
+func (s *Scheduler) handleOffers(offers []*mesos.Offer) {
+	batch := placement.NewBatch(s.now, offers, s.driver.Rand())
+	offered := make(map[string]bool, len(offers))
+	for _, o := range batch.Offers() {
+		s.waiting.nodes[o.Node.Agent], offered[o.Node.Agent] = o.Node, true
+	}
+	queues := make(queueHeap, 0, len(s.waiting.queues))
+	for _, q := range s.waiting.queues {
+		queues = append(queues, q) // tickets are unique, so the map's order has no effect
+	}
+	for heap.Init(&queues); len(queues) > 0; {
+		q := heap.Pop(&queues).(*queue)
+		r := q.first()
+		if r.lostTaskMayReport(offered) {
+			s.awaitLostTasks(r)
+		}
+		if !s.launchMissingTasks(r, batch) {
+			continue
+		}
+		if s.setWaiting(r, false); q.runs.Len() > 0 {
+			heap.Push(&queues, q)
+		}
+	}
+	s.driver.Call(batch.Calls()...)
+}
+
+// lostTaskMayReport reports whether the agent of a lost task is back. Its offers can arrive before its status updates,
+// and the task may well have succeeded.
+func (r *run) lostTaskMayReport(offered map[string]bool) bool {
+	return r.awaitUntil.IsZero() &&
+		slices.ContainsFunc(r.newestTasks(), func(t *Task) bool { return t != nil && t.Lost && offered[t.Agent] })
+}
+
+// launchMissingTasks reports whether the run needs no more offers.
+func (s *Scheduler) launchMissingTasks(r *run, batch *placement.Batch) bool {
+	defer s.trimTasks(r)
+	request := s.newRequest(r)
+	for _, number := range r.progress(s.now).missing {
+		offer := batch.Choose(request)
+		if offer == nil {
+			r.queue.recordRefusal(request.Refusals)
+			return false
+		}
+		instance := newInstance(r.Job, r.ID, number, s.driver.UUID())
+		if err := batch.Launch(request, offer, instance); err != nil {
+			s.quarantine(r, err)
+			return true
+		}
+		t := Task{
+			ID: instance.Task, Number: number, Agent: instance.Agent, Host: instance.Host, Status: Starting, Staged: s.now,
+		}
+		if r.template.spreads {
+			t.Attributes = offer.Node.Values(r.template.app.Constraints)
+		}
+		if limit := r.template.def.Run.MaxRunTime; limit > 0 && r.RunUntil.IsZero() {
+			r.RunUntil = s.now.Add(app.Duration(limit))
+		}
+		r.Tasks = append(r.Tasks, t)
+		s.trackTask(r, &t)
+		s.markChanged(r)
+	}
+	return true
+}
+
+func (s *Scheduler) newRequest(r *run) *placement.Request {
+	request := &placement.Request{
+		App: r.template.app, Nodes: s.waiting.nodes, Refusals: map[string]placement.Refusal{}, MaxRefusals: 1,
+	}
+	if s.now.Before(r.avoidUntil) {
+		request.Since = r.since
+	}
+	for _, agent := range r.job.failedAgents {
+		request.Failures.Add(s.now, agent)
+	}
+	for _, t := range r.Tasks {
+		if t.active() {
+			request.Add(t.Agent, t.Attributes)
+		}
+	}
+	return request
+}
+
+func (q *queue) recordRefusal(refusals map[string]placement.Refusal) {
+	if len(refusals) > 0 {
+		r := refusals[slices.Min(slices.Collect(maps.Keys(refusals)))]
+		q.refusal = fmt.Sprintf("%s: %s", cmp.Or(r.Host, r.Agent), r.Text)
+	}
+}
+
+// quarantine marks the definition of a run whose task cannot be built after all. The run then fails with the reason.
+func (s *Scheduler) quarantine(r *run, err error) {
+	t := r.template
+	if t.problem == "" {
+		t.problem = err.Error()
+		if j := r.job; j.template == t {
+			s.define(j, t, j.schedules, j.trigger)
+		}
+	}
+	s.markDirty(r)
+}

@@ -1,0 +1,123 @@
+package jobs
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func storedJob(id, run, schedules string) []byte {
+	return []byte(`{"job":` + definition(id, `"maxLaunchDelay":3600,"restart":{"policy":"NEVER"}`+run) +
+		`,"schedules":[` + schedules + `]}`)
+}
+
+func storedSchedule(cron, zone string) string {
+	return `{"id":"s","cron":"` + cron + `","timezone":"` + zone +
+		`","startingDeadlineSeconds":900,"concurrencyPolicy":"ALLOW","enabled":true}`
+}
+
+func TestUnusableJobIsQuarantinedAlone(t *testing.T) {
+	long := strings.Repeat("x", 300)
+	for _, c := range []struct {
+		id     string
+		stored []byte
+		reason string
+	}{
+		{"bad", []byte(`{"job":`), "cannot be decoded"},
+		{"bad", []byte(`{}`), "cannot be decoded"},
+		{"bad", []byte(`{"job":{"id":"bad","run":{"cpus":"1"}}}`), "cannot be decoded"},
+		{"bad", storedJob("bad", "", storedSchedule("* * * * *", "Mars/Olympus")), `unknown time zone "Mars/Olympus"`},
+		{"bad", storedJob("bad", "", storedSchedule("0 0 30 2 * 2028", "UTC")), "matches no date"},
+		{"bad", storedJob("bad", `,"volumes":[{"containerPath":"d","persistent":{"size":1}}]`, ""), "persistent"},
+		{"bad", storedJob("bad", `,"docker":{"image":"x","parameters":[{"key":"name","value":"n"}]}`, ""), "cannot be launched"},
+		{long, storedJob(long, "", ""), "the limit is 202"},
+	} {
+		w := newWorld(t, minutely)
+		w.entries[jobPrefix+c.id] = c.stored
+		w.failOver()
+		problems := w.s.Problems()
+		if len(problems) != 1 || problems[0].ID != c.id || !strings.Contains(problems[0].Reason, c.reason) ||
+			w.view(c.id).Problem != problems[0].Reason {
+			t.Errorf("%s: problems are %+v, want %q", c.stored, problems, c.reason)
+			continue
+		}
+		if r := w.start(c.id); r.Status() != Failed || !strings.Contains(r.Message, c.reason) {
+			t.Errorf("%s: the run is %+v", c.stored, r)
+		}
+		w.pass(time.Minute)
+		w.expect("a", counts{runs: 1, tasks: 1})
+
+		if c.id == long {
+			_, err := w.s.Delete(w.now, c.id, false)
+			w.check(err)
+		} else {
+			w.replace(definition(c.id, ""))
+			w.start(c.id)
+			w.expect(c.id, counts{runs: 1, tasks: 1, failed: 1})
+		}
+		if problems := w.s.Problems(); len(problems) > 0 {
+			t.Errorf("%s: problems remain: %+v", c.stored, problems)
+		}
+	}
+}
+
+func TestQuarantineLeavesRunningTasksAlone(t *testing.T) {
+	w := newWorld(t, minutely)
+	w.pass(time.Minute)
+	w.policy.NoRoot = true
+	w.failOver()
+	w.pass(time.Minute)
+	w.expect("a", counts{runs: 1, tasks: 1, failed: 1})
+	w.expectMessage("a", "no_root_submissions")
+	w.end("a", finished)
+	w.expect("a", counts{succeeded: 1, failed: 1})
+}
+
+func TestUnreadableEntriesAreReportedAndDiscarded(t *testing.T) {
+	w := newWorld(t, minutely)
+	for _, key := range []string{"clock/a", "count/a", "run/x", "past/a/x", "past/none/x"} {
+		w.entries[key] = []byte("[")
+	}
+	w.entries["run/y"] = []byte(`{"job":"a","tasks":[{"number":-1}]}`)
+	if w.failOver(); len(w.events) != 6 {
+		t.Errorf("events: %+v", w.events)
+	}
+	w.pass(time.Minute)
+	w.expect("a", counts{runs: 1, tasks: 1})
+	if w.failOver(); len(w.events) != 6 {
+		t.Errorf("events after another change of leader: %+v", w.events)
+	}
+}
+
+// The entries have the fields that the first release with jobs stored.
+func TestStateOfEarlierReleasesIsLoaded(t *testing.T) {
+	w := newWorld(t)
+	const task = `{"number":0,"agent":"a","host":"a","status":"ACTIVE","staged":"2026-01-01T11:00:00Z","id":`
+	w.entries = map[string][]byte{
+		"job/a":    storedJob("a", `,"volumes":[{"containerPath":"/no-source"}]`, storedSchedule("30 2 * * *", "UTC")),
+		"clock/a":  []byte(`{"due":"2026-01-01T02:30:00Z","last":"2026-01-01T11:00:00Z"}`),
+		"run/1":    []byte(`{"id":"1","job":"a","created":"2026-01-01T11:00:00Z","tasks":[` + task + `"a_1.x"}]}`),
+		"job/b":    storedJob("b", "", ""),
+		"count/b":  []byte(`{"successes":7,"failures":0,"lastSuccess":"2026-01-01T10:00:00Z"}`),
+		"past/b/2": []byte(`{"id":"2","job":"b","completed":"2026-01-01T10:00:00Z","tasks":[],"result":"SUCCESS"}`),
+		"job/c":    []byte(strings.Replace(string(storedJob("c", "", "")), `"run"`, `"dependencies":[{"id":"a"},{"id":"b"}],"run"`, 1)),
+		"clock/c":  []byte(`{"due":"2026-01-01T00:00:00Z","last":"2026-01-01T09:00:00Z"}`),
+		"run/3":    []byte(`{"id":"3","job":"c","stopped":true,"tasks":[` + task + `"c_3.x"}]}`),
+		"run/4":    []byte(`{"id":"4","job":"deleted","tasks":[` + task + `"deleted_4.x"}]}`),
+	}
+	w.running = []string{"a_1.x", "c_3.x", "deleted_4.x"}
+	for _, task := range w.running {
+		w.states[task] = running
+	}
+	w.failOver()
+	if problems := w.s.Problems(); len(problems) > 0 || slices.Contains(w.killed, "a_1.x") ||
+		!slices.Contains(w.killed, "c_3.x") || !slices.Contains(w.killed, "deleted_4.x") {
+		t.Errorf("problems: %+v, killed: %q", problems, w.killed)
+	}
+	w.expect("b", counts{succeeded: 7})
+	w.end("a", finished)
+	w.expect("c", counts{runs: 1, tasks: 1, failed: 1})
+	w.pass(15 * time.Hour)
+	w.expect("a", counts{runs: 1, tasks: 1, succeeded: 1})
+}

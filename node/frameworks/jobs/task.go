@@ -1,0 +1,224 @@
+package jobs
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/runner/driver"
+	"muster/offers/mesos"
+)
+
+// Task is one attempt to execute a run, or one of its parallel parts.
+type Task struct {
+	ID        string    `json:"id"`
+	Number    int       `json:"number"` // from 0 to the job's count minus 1
+	Agent     string    `json:"agent"`
+	Host      string    `json:"host"`
+	Status    string    `json:"status"`
+	Message   string    `json:"message,omitempty"`
+	Lost      bool      `json:"lost,omitempty"` // counted as Failed, but its node may return with another outcome
+	Staged    time.Time `json:"staged"`
+	Started   time.Time `json:"started,omitzero"`
+	Completed time.Time `json:"completed,omitzero"`
+	Killed    time.Time `json:"killed,omitzero"` // when the scheduler first sent KILL
+
+	// Attributes holds the agent's values for constraints that spread the tasks of a run. It is never modified.
+	Attributes map[string]string `json:"attributes,omitempty"`
+}
+
+const (
+	// maxReplacedTasks is how many tasks a run keeps in addition to the newest of each number.
+	maxReplacedTasks = 20
+	// maxMessage limits a task's stored message, in bytes.
+	maxMessage = 1024
+	// backoffFactor is the growth of the delay between restarts, which begins at one second.
+	backoffFactor = 1.15
+)
+
+func (t *Task) active() bool { return t.Status == Starting || t.Status == Active }
+
+// newestTasks returns the newest task of each number, with nil for numbers that have none.
+func (r *run) newestTasks() []*Task {
+	newest := make([]*Task, r.template.def.Run.count())
+	for i := range r.Tasks {
+		t := &r.Tasks[i]
+		for t.Number >= len(newest) { // the definition that the run began with is unknown
+			newest = append(newest, nil)
+		}
+		newest[t.Number] = t
+	}
+	return newest
+}
+
+// trimTasks drops the oldest tasks that have been replaced, so that a run that restarts forever stays small.
+func (s *Scheduler) trimTasks(r *run) {
+	newest := r.newestTasks()
+	excess := len(r.Tasks) - len(newest) - maxReplacedTasks
+	if excess <= 0 {
+		return
+	}
+	kept := make([]Task, 0, len(r.Tasks)-excess)
+	for i := range r.Tasks {
+		if t := &r.Tasks[i]; excess > 0 && !t.active() && newest[t.Number] != t {
+			excess--
+			s.untrackTask(t.ID)
+		} else {
+			kept = append(kept, *t)
+		}
+	}
+	r.Tasks = kept
+}
+
+func (s *Scheduler) trackTask(r *run, t *Task) {
+	s.tasks[t.ID] = r
+	s.driver.Track(t.ID, t.Agent)
+}
+
+func (s *Scheduler) untrackTask(id string) {
+	delete(s.tasks, id)
+	s.driver.Untrack(id)
+}
+
+// killTask kills a task and polls its state. If the call is lost, the poll's answer leads to another KILL.
+func (s *Scheduler) killTask(id, agent string) {
+	s.driver.Kill(id, agent)
+	s.driver.Track(id, agent)
+}
+
+// isLost reports whether a state means that the cluster has no contact with the task's node.
+func isLost(state mesos.TaskState) bool {
+	return state == mesos.TaskState_TASK_UNREACHABLE || state == mesos.TaskState_TASK_UNKNOWN
+}
+
+// neverLaunched reports whether a status shows that a task that has not reported running never reached its agent:
+// the offer was gone, or the ACCEPT call was lost. An agent retains a task that it has received until the task's final
+// status is acknowledged, which happens only after that status is stored here.
+func neverLaunched(status *mesos.TaskStatus) bool {
+	return status.GetState() == mesos.TaskState_TASK_DROPPED ||
+		status.GetState() == mesos.TaskState_TASK_GONE && status.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION
+}
+
+// handleStatus applies a status update.
+func (s *Scheduler) handleStatus(status *mesos.TaskStatus) {
+	id, state := status.GetTaskId().GetValue(), status.GetState()
+	r := s.tasks[id]
+	if r == nil { // no run wants this task
+		if state.Terminal() || isLost(state) {
+			s.driver.Untrack(id)
+		} else {
+			s.killTask(id, status.GetAgentId().GetValue())
+		}
+		return
+	}
+	i := slices.IndexFunc(r.Tasks, func(t Task) bool { return t.ID == id })
+	switch t := &r.Tasks[i]; {
+	case t.Lost:
+		s.handleLostTaskStatus(r, t, status)
+	case t.Started.IsZero() && neverLaunched(status): // not a failure, so it does not use up the only attempt
+		s.untrackTask(id)
+		if r.Tasks = slices.Delete(r.Tasks, i, i+1); len(r.Tasks) == 0 {
+			r.RunUntil = time.Time{}
+		}
+		s.markChanged(r)
+		s.driver.Revive()
+	case state == mesos.TaskState_TASK_FINISHED:
+		s.endTask(r, t, Success, "")
+	case isLost(state):
+		t.Lost, t.Killed, r.awaitUntil = true, time.Time{}, time.Time{} // a KILL cannot have reached it
+		s.endTask(r, t, Failed, "its node is unreachable")
+	case state.Terminal():
+		s.endTask(r, t, Failed, failureMessage(status))
+	case r.Result != "":
+		s.killTask(id, t.Agent)
+	case state == mesos.TaskState_TASK_RUNNING && t.Status != Active:
+		t.Status, t.Started = Active, cmp.Or(t.Started, s.now)
+		s.markChanged(r)
+	}
+}
+
+// handleLostTaskStatus applies the status of a task whose node was unreachable. The task counts again unless another
+// one has been launched in its place.
+func (s *Scheduler) handleLostTaskStatus(r *run, t *Task, status *mesos.TaskStatus) {
+	state, replaced := status.GetState(), r.newestTasks()[t.Number] != t
+	switch {
+	case isLost(state):
+		if !replaced && s.now.Before(r.awaitUntil) {
+			r.awaitUntil = s.now
+			s.markDirty(r)
+		}
+		return
+	case state == mesos.TaskState_TASK_FINISHED:
+		t.Status, t.Message, t.Completed, t.Lost = Success, "", s.now, false
+		s.untrackTask(t.ID)
+		r.job.recordOutcome(t)
+		if !replaced {
+			s.reopenRun(r)
+		}
+	case state.Terminal():
+		t.Message, t.Lost = failureMessage(status), false
+		s.untrackTask(t.ID)
+	default:
+		if !replaced && !r.wouldViolateForbid() {
+			s.reopenRun(r)
+		}
+		if replaced || r.Result != "" {
+			t.Killed = cmp.Or(t.Killed, s.now)
+			s.killTask(t.ID, t.Agent)
+			break
+		}
+		t.Status, t.Message, t.Completed, t.Lost = Starting, "", time.Time{}, false
+		if state == mesos.TaskState_TASK_RUNNING || !t.Started.IsZero() {
+			t.Status, t.Started = Active, cmp.Or(t.Started, s.now)
+		}
+		r.job.recordOutcome(t)
+	}
+	s.markChanged(r)
+}
+
+// wouldViolateForbid reports whether reopening a finished run would make it overlap with another, against the
+// concurrency policy.
+func (r *run) wouldViolateForbid() bool {
+	j := r.job
+	return j != nil && j.trigger != nil && j.trigger.Concurrency == Forbid && len(j.active) > 0
+}
+
+// awaitLostTasks requests the state of a run's lost tasks, and gives them time to report before they are replaced or
+// fail the run.
+func (s *Scheduler) awaitLostTasks(r *run) {
+	r.awaitUntil = s.now.Add(driver.RetryInterval)
+	for _, t := range r.newestTasks() {
+		if t != nil && t.Lost {
+			s.driver.Poll(s.now, t.ID, t.Agent)
+		}
+	}
+	s.markDirty(r)
+}
+
+// endTask records the outcome of an active task. A failure delays the next launch.
+func (s *Scheduler) endTask(r *run, t *Task, status, message string) {
+	t.Status, t.Message, t.Completed = status, message, s.now
+	if !t.Lost {
+		s.untrackTask(t.ID)
+	}
+	r.job.recordOutcome(t)
+	// Parallel tasks that fail together lengthen the delay only once.
+	if status == Failed && r.Result == "" && !s.now.Before(r.Until) {
+		r.Delay = min(max(1, r.Delay*backoffFactor), r.template.def.Run.MaxLaunchDelay)
+		r.Until = s.now.Add(app.Duration(r.Delay))
+	}
+	s.markChanged(r)
+}
+
+func failureMessage(status *mesos.TaskStatus) string {
+	if status.GetReason() == mesos.TaskStatus_REASON_AGENT_DRAINING {
+		return "killed because its node was drained"
+	}
+	message := cmp.Or(status.GetMessage(), status.GetState().String())
+	if len(message) > maxMessage {
+		message = strings.ToValidUTF8(message[:maxMessage], "") + "..."
+	}
+	return message
+}

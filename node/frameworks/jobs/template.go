@@ -1,0 +1,154 @@
+package jobs
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+)
+
+// role is the resource role of all job tasks.
+const role = "*"
+
+// template is a definition that is prepared for launching tasks.
+type template struct {
+	def     *Job
+	app     *app.App // nil if it cannot be built
+	problem string   // why no task can be launched, or ""
+	shape   string   // equal for templates that fit the same offers
+	spreads bool     // a constraint depends on where the run's other tasks are
+}
+
+// newTemplate prepares a definition. It fails unless the task builder and the leader's validation accept its task.
+func (s *Scheduler) newTemplate(def *Job) (*template, error) {
+	a, err := def.app(app.Fields.Stored) // ParseJob applies stricter rules, which a stored job may predate
+	if err != nil {
+		return nil, err
+	}
+	sample := newInstance(def.ID, runIDLayout+strings.Repeat("x", runIDLetters), 0, strings.Repeat("0", 32))
+	if err := s.policy.ValidateInstance(a, sample); err != nil {
+		return nil, jobPaths(err, def.Run)
+	}
+	return &template{
+		def: def, app: a,
+		shape:   fmt.Sprintf("%g %g %g %g %q", a.CPUs, a.Mem, a.Disk, a.GPUs, a.Constraints),
+		spreads: slices.ContainsFunc(a.Constraints, func(c app.Constraint) bool { return !comparesValue(c[1]) }),
+	}, nil
+}
+
+// loadTemplate prepares a stored definition. If that fails, the template has a problem.
+func (s *Scheduler) loadTemplate(def *Job) *template {
+	t, err := s.newTemplate(def)
+	if err != nil {
+		return &template{def: def, problem: "the definition is invalid: " + err.Error()}
+	}
+	return t
+}
+
+// newInstance returns the ID and environment of one of a run's tasks.
+func newInstance(job, run string, number int, uuid string) *placement.Instance {
+	return &placement.Instance{
+		Task: job + "_" + run + "." + strings.ReplaceAll(uuid, "-", ""),
+		Env: map[string]string{
+			"METRONOME_JOB_ID": job, "METRONOME_RUN_ID": run, "MUSTER_TASK_NUMBER": strconv.Itoa(number),
+		},
+	}
+}
+
+// app converts a job to a service definition, because tasks are placed and built in the same way for both.
+func (j *Job) app(build func(app.Fields) (*app.App, error)) (*app.App, error) {
+	r := j.Run
+	if err := checkID(j.ID); err != nil {
+		return nil, err
+	}
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	// The job's ID is set afterwards: the rules for service IDs, such as reserved words, do not apply to it.
+	fields := app.Fields{
+		"id": "/job", "instances": 1, "cpus": r.CPUs, "mem": r.Mem, "disk": r.Disk, "gpus": r.GPUs, "user": r.User,
+		"labels": j.Labels, "env": r.Env, "secrets": r.Secrets, "fetch": r.Artifacts, "networks": r.Networks,
+		"portDefinitions": []any{}, "container": r.container(), "constraints": r.Placement.constraints(),
+	}
+	if r.Cmd != "" {
+		fields["cmd"] = r.Cmd
+	} else {
+		fields["args"] = r.Args
+	}
+	if r.KillGrace != nil {
+		fields["taskKillGracePeriodSeconds"] = *r.KillGrace
+	}
+	a, err := build(fields)
+	if err != nil {
+		return nil, jobPaths(err, r)
+	}
+	a.ID, a.Args = "/"+j.ID, r.Args // unlike a service, a job may have both cmd and args
+	return a, nil
+}
+
+// jobPaths renames the fields in an error about a service definition to those of a job.
+func jobPaths(err error, r Spec) error {
+	image := "/run/docker"
+	if r.UCR != nil {
+		image = "/run/ucr"
+	}
+	renames := [][2]string{
+		{"/container/volumes", "/run/volumes"}, {"/container/docker", image}, {"/container", "/run"},
+		{"/fetch", "/run/artifacts"}, {"/constraints", "/run/placement/constraints"}, {"/labels", "/labels"},
+		{"", "/run"},
+	}
+	errs, _ := errors.AsType[app.Errors](err)
+	for i := range errs {
+		for _, rename := range renames {
+			if rest, ok := strings.CutPrefix(errs[i].Path, rename[0]); ok {
+				errs[i].Path = strings.TrimSuffix(rename[1]+rest, "/")
+				break
+			}
+		}
+	}
+	return err
+}
+
+// comparesValue reports whether a constraint's operator only compares an agent's attribute with a value.
+func comparesValue(operator string) bool {
+	return operator == "IS" || operator == "LIKE" || operator == "UNLIKE"
+}
+
+func (p *Placement) constraints() (all [][]string) {
+	if p == nil {
+		return nil
+	}
+	for _, c := range p.Constraints {
+		operator := strings.ToUpper(c.Operator)
+		if operator == "EQ" {
+			operator = "IS"
+		}
+		switch {
+		case c.Value != "":
+			all = append(all, []string{c.Attribute, operator, c.Value})
+		case !comparesValue(operator): // as in Metronome, a comparison without a value has no effect
+			all = append(all, []string{c.Attribute, operator})
+		}
+	}
+	return all
+}
+
+// container returns the container of a run's tasks, or nil if they need none.
+func (r Spec) container() *app.Container {
+	// A job has no ports. The list is empty rather than nil, because nil selects Marathon's default port.
+	c := &app.Container{Type: app.MesosContainer, Volumes: r.Volumes, PortMappings: []app.PortMapping{}}
+	ownNetwork := slices.ContainsFunc(r.Networks, func(n app.Network) bool { return n.Mode != app.HostNetwork })
+	switch {
+	case r.Docker != nil:
+		c.Type, c.Docker = app.DockerContainer, r.Docker
+	case r.UCR != nil:
+		c.Docker = &app.Docker{Image: r.UCR.Image.ID, ForcePull: r.UCR.Image.ForcePull, Privileged: r.UCR.Privileged}
+	case len(r.Volumes) == 0 && !ownNetwork:
+		return nil
+	}
+	return c
+}

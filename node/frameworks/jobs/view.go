@@ -1,0 +1,122 @@
+package jobs
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/runner/driver"
+)
+
+// View is a snapshot of a job. It shares nothing that the Scheduler modifies.
+type View struct {
+	*Job
+	Schedules []Schedule
+	Next      []time.Time // when each schedule is next due; zero for never
+	Runs      []Run       // the active ones, oldest first
+	History   History
+	Problem   string // why the job is quarantined, or ""
+}
+
+// Jobs returns all jobs, sorted by ID.
+func (s *Scheduler) Jobs() []View {
+	views := make([]View, 0, len(s.jobs))
+	for _, id := range slices.Sorted(maps.Keys(s.jobs)) {
+		views = append(views, s.view(s.jobs[id]))
+	}
+	return views
+}
+
+// Job returns one job.
+func (s *Scheduler) Job(id string) (View, error) {
+	if j := s.jobs[id]; j != nil {
+		return s.view(j), nil
+	}
+	return View{}, unknown("job", id)
+}
+
+// Definition returns a job's definition, or nil if there is no such job. Unlike Job, it copies no runs.
+func (s *Scheduler) Definition(id string) *Job {
+	if j := s.jobs[id]; j != nil {
+		return j.Job
+	}
+	return nil
+}
+
+// Run returns an active or finished run of a job.
+func (s *Scheduler) Run(job, id string) (Run, error) {
+	j := s.jobs[job]
+	if j == nil {
+		return Run{}, unknown("job", job)
+	}
+	if r := j.active[id]; r != nil {
+		return s.viewRun(r), nil
+	}
+	if i := j.history.index(id); i >= 0 {
+		return *j.history.Runs[i], nil
+	}
+	return Run{}, unknown("run", id)
+}
+
+func (s *Scheduler) view(j *job) View {
+	v := View{Job: j.Job, Schedules: slices.Clone(j.schedules), History: j.history, Problem: j.template.problem}
+	v.History.Runs = slices.Clone(j.history.Runs)
+	if v.Next = make([]time.Time, len(j.schedules)); j.trigger != nil {
+		v.Next[0] = j.next
+	}
+	for _, r := range sortedRuns(j.active) {
+		v.Runs = append(v.Runs, s.viewRun(r))
+	}
+	return v
+}
+
+func (s *Scheduler) viewRun(r *run) Run {
+	v := *r.snapshot()
+	if r.Result == "" {
+		v.Message = r.waitReason(s.now)
+	}
+	return v
+}
+
+// Problems returns the quarantined jobs, sorted by ID.
+func (s *Scheduler) Problems() []driver.Problem {
+	var problems []driver.Problem
+	for _, id := range slices.Sorted(maps.Keys(s.quarantined)) {
+		problems = append(problems, driver.Problem{ID: id, Reason: s.quarantined[id].template.problem})
+	}
+	return problems
+}
+
+// Stats are the Scheduler's metrics.
+type Stats struct {
+	Jobs, Quarantined, ActiveRuns       int
+	Started, Succeeded, Failed, Skipped int // runs since the Scheduler was created
+}
+
+// Stats returns the current metrics.
+func (s *Scheduler) Stats() Stats {
+	stats := s.stats
+	stats.Jobs, stats.Quarantined = len(s.jobs), len(s.quarantined)
+	return stats
+}
+
+// Event reports something that an operator may want to know.
+type Event struct {
+	Kind     EventKind
+	Job, Run string // IDs, where they apply
+	Count    int    // of skipped runs
+	Reason   string
+}
+
+// EventKind identifies the kind of an Event. Its value is suitable as a log message.
+type EventKind string
+
+// Kinds of events.
+const (
+	RunSucceeded   EventKind = "job run succeeded"
+	RunFailed      EventKind = "job run failed"
+	RunReopened    EventKind = "job run reopened because its node returned"
+	RunsSkipped    EventKind = "scheduled job run skipped"
+	JobQuarantined EventKind = "job quarantined"
+	EntryDiscarded EventKind = "discarded an unreadable entry of the job store"
+)
