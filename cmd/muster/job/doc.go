@@ -1,2 +1,2 @@
-// Package job has the commands about jobs: what has an end, and runs by hand, by the clock or after others.
+// Package job implements the "muster job" commands.
 package job

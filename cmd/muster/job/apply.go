@@ -1,0 +1,122 @@
+package job
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/ask"
+	"muster/cmd/muster/deffile"
+	"muster/cmd/muster/output"
+	"muster/cmd/muster/service"
+	"muster/node/client"
+	"muster/node/frameworks/jobs"
+)
+
+func runCommand() *cobra.Command {
+	c := service.Command("run FILE…", "Create or update jobs from files", ask.Some("FILE"), applyFiles)
+	deffile.AddFlags(c)
+	c.Long = `Creates the jobs that the files define, or updates them to match the files. A schedule that is no longer in a job's
+file is removed. This command starts no run: a job runs when its schedule is due, after its dependencies, or with
+"muster job start".
+
+A file contains one job or a list of jobs, in JSON or YAML; - is standard input.
+Unknown fields are rejected unless --allow-unknown-fields is given.`
+	c.Example = `  muster job run - <<< '{"id": "backup", "run": {"cmd": "sh backup.sh", "cpus": 1, "mem": 128, "disk": 0},
+    "schedules": [{"id": "nightly", "cron": "30 2 * * *", "timezone": "Europe/Berlin"}]}'`
+	return c
+}
+
+var schema = deffile.Schema{
+	ExpectsString: jobs.FileSchema.ExpectsString,
+	UnknownFields: func(fields map[string]any) (unknown []deffile.UnknownField) {
+		for _, f := range jobs.FileSchema.UnknownFields(fields) {
+			unknown = append(unknown, deffile.UnknownField(f))
+		}
+		return unknown
+	},
+}
+
+// readDefinitions returns the jobs in files, ready to be sent.
+func readDefinitions(c *cobra.Command, files []string) ([]deffile.Definition, error) {
+	defs, err := deffile.Read(c, files, schema)
+	if err != nil {
+		return nil, err
+	}
+	positions := map[string]string{}
+	for _, def := range defs {
+		id, _ := def.Fields["id"].(string)
+		if id == "" {
+			return nil, fmt.Errorf("%s: the job has no id", def.Position())
+		}
+		if first, ok := positions[id]; ok {
+			return nil, fmt.Errorf("%s: job %.255q is already defined at %s", def.Position("id"), id, first)
+		}
+		positions[id] = def.Position("id")
+		jobs.FileSchema.DeleteUnknownFields(def.Fields) // allowed by the flag, but the API would reject them
+		if def.Fields["schedules"] == nil {
+			def.Fields["schedules"] = []any{} // earlier releases keep the schedule if the field is missing
+		}
+	}
+	return defs, nil
+}
+
+// appliedJob is the response to creating or updating a job.
+type appliedJob struct {
+	*jobs.Job
+	Schedules []schedule `json:"schedules"`
+	verb      string
+}
+
+func applyFiles(c *cobra.Command, nodes *client.Client, files []string) error {
+	defs, err := readDefinitions(c, files)
+	if err != nil {
+		return err
+	}
+	var applied []appliedJob
+	for _, def := range defs {
+		j, err := applyJob(c, nodes, def)
+		if err != nil {
+			output.Notef(c, "%s: failed to apply job %s; %d of %d jobs were applied",
+				def.Position(), def.Fields["id"], len(applied), len(defs))
+			return err
+		}
+		if j.Run.IgnoresCmd() {
+			output.Notef(c, "muster: warning: %s: run.cmd is ignored: without an image, run.args takes precedence",
+				def.Position("run", "cmd"))
+		}
+		applied = append(applied, j)
+	}
+	return output.Show(c, applied, func(p *output.Printer) {
+		for _, j := range applied {
+			if next := (job{Schedules: j.Schedules}).nextRun(); next != "-" {
+				p.Line("job %s %s; next run: %s", j.ID, j.verb, next)
+			} else {
+				p.Line("job %s %s; `muster job start %s` runs it now", j.ID, j.verb, j.ID)
+			}
+		}
+	})
+}
+
+func applyJob(c *cobra.Command, nodes *client.Client, def deffile.Definition) (appliedJob, error) {
+	const path = "/v0/scheduled-jobs"
+	j := appliedJob{Job: &jobs.Job{}, verb: "created"}
+	conflict := nodes.SendJSON(c.Context(), http.MethodPost, path, def.Fields, &j)
+	if !hasStatus(conflict, http.StatusConflict) {
+		return j, conflict
+	}
+	j.verb = "updated"
+	err := nodes.SendJSON(c.Context(), http.MethodPut, path+"/"+url.PathEscape(def.Fields["id"].(string)), def.Fields, &j)
+	if hasStatus(err, http.StatusNotFound) {
+		return j, conflict // the conflict was not about the job's ID
+	}
+	return j, err
+}
+
+func hasStatus(err error, code int) bool {
+	status, ok := errors.AsType[*client.StatusError](err)
+	return ok && status.Code == code
+}

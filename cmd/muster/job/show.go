@@ -1,0 +1,137 @@
+package job
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/output"
+	"muster/node/client"
+	"muster/node/frameworks/jobs"
+)
+
+func listJobs(c *cobra.Command, nodes *client.Client, _ []string) error {
+	var list []job
+	if err := nodes.GetJSON(c.Context(), "/v1/jobs"+embedAll, &list); err != nil {
+		return err
+	}
+	return output.Show(c, list, func(out *output.Printer) {
+		var rows [][]string
+		for _, j := range list {
+			h := j.History
+			rows = append(rows, []string{
+				j.ID, fmt.Sprint(len(j.ActiveRuns)), h.lastResult(), fmt.Sprintf("%d/%d", h.Successes, h.Failures),
+				fmt.Sprint(h.Skipped), j.nextRun(),
+			})
+		}
+		out.Table([]string{"JOB", "RUNS", "LAST", "OK/FAILED", "SKIPPED", "NEXT"}, rows)
+		for _, j := range list {
+			if j.Problem != "" {
+				out.Line("\njob %s is quarantined: %s", j.ID, j.Problem)
+			}
+		}
+	})
+}
+
+func (h history) lastResult() string {
+	switch {
+	case h.LastFailure.After(h.LastSuccess.Time):
+		return "failed " + output.Since(h.LastFailure.Time) + " ago"
+	case h.Successes > 0:
+		return "succeeded " + output.Since(h.LastSuccess.Time) + " ago"
+	}
+	return "-"
+}
+
+func showJob(c *cobra.Command, nodes *client.Client, args []string) error {
+	j, err := getJob(c, nodes, args[0])
+	if err != nil {
+		return err
+	}
+	return output.Show(c, j, func(out *output.Printer) {
+		out.Columns(j.facts())
+		out.Line("")
+		rows, notes := j.runRows()
+		out.Table([]string{"RUN", "STATUS", "AGE", "TOOK", "TASKS"}, rows)
+		if len(notes) > 0 {
+			out.Line("")
+			out.Columns(notes[:min(len(notes), maxNotes)])
+		}
+	})
+}
+
+// maxNotes is the number of runs whose message "job show" prints.
+const maxNotes = 10
+
+func (j job) facts() [][]string {
+	facts := [][]string{{"job", j.ID}}
+	add := func(name, value string) {
+		if value != "" {
+			facts = append(facts, []string{name, value})
+		}
+	}
+	add("quarantined", j.Problem)
+	if j.Run.IgnoresCmd() {
+		j.Run.Cmd = ""
+	}
+	add("command", strings.TrimSpace(j.Run.Cmd+" "+strings.Join(j.Run.Args, " ")))
+	if j.Run.Docker != nil {
+		add("image", j.Run.Docker.Image)
+	} else if j.Run.UCR != nil {
+		add("image", j.Run.UCR.Image.ID)
+	}
+	for _, s := range j.Schedules {
+		state := s.Timezone
+		if !s.Enabled {
+			state += ", disabled"
+		}
+		add("schedule", fmt.Sprintf("%s (%s)", s.Cron, state))
+	}
+	for _, d := range j.Dependencies {
+		add("after", d.ID)
+	}
+	add("next", j.nextRun())
+	if h := j.History; h.Skipped > 0 {
+		add("skipped", fmt.Sprintf("%d, last %s ago: %s", h.Skipped, output.Since(h.LastSkip.Time), h.SkipReason))
+	}
+	return facts
+}
+
+// runRows returns the table of runs and the messages of those that have one, both newest first.
+func (j job) runRows() (rows, notes [][]string) {
+	note := func(run, message string) {
+		if message != "" {
+			notes = append(notes, []string{run, message})
+		}
+	}
+	for _, r := range j.ActiveRuns {
+		age := output.Since(r.Created.Time)
+		for _, t := range r.Tasks {
+			rows = append(rows, []string{r.ID, t.Status, age, "-", t.ID})
+		}
+		if len(r.Tasks) == 0 {
+			rows = append(rows, []string{r.ID, r.Status, age, "-", "-"})
+		} else if last := r.Tasks[len(r.Tasks)-1]; last.Message != "" {
+			note(r.ID, fmt.Sprintf("task failed on %s: %s", last.Host, last.Message))
+		}
+		note(r.ID, r.Message)
+	}
+	addFinished := func(status string, runs []finishedRun) {
+		for _, r := range runs {
+			took := r.Finished.Sub(r.Created.Time).Round(time.Second).String()
+			tasks := cmp.Or(strings.Join(r.Tasks, " "), "-")
+			rows = append(rows, []string{r.ID, status, output.Since(r.Created.Time), took, tasks})
+			note(r.ID, r.Message)
+		}
+	}
+	addFinished(jobs.Success, j.History.Successful)
+	addFinished(jobs.Failed, j.History.Failed)
+	newestFirst := func(a, b []string) int { return strings.Compare(b[0], a[0]) } // a run's ID begins with its time
+	slices.SortStableFunc(rows, newestFirst)
+	slices.SortStableFunc(notes, newestFirst)
+	return rows, notes
+}
