@@ -206,6 +206,9 @@ func (b *Bridge) Connect(id, namespace, device string) error {
 	if err := plug(bridge, id, lease, namespace, device, b.gateway()); err != nil {
 		return fmt.Errorf("connect to bridge %s: %w", b.cfg.Name, err)
 	}
+	if err := deleteUDPFlows(lease); err != nil {
+		b.log.Warn("UDP clients that are already sending may not reach the container", "container_id", id, "err", err)
+	}
 	b.warn()
 	return nil
 }

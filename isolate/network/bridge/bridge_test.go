@@ -189,6 +189,32 @@ func (h *host) ask(ns, network, at string) (answer string, err error) {
 	return answer, netns.Do(ns, do)
 }
 
+func TestUDPClientReachesAPortThatIsMappedLater(t *testing.T) {
+	h := newHost(t)
+	h.container("first") // its rules make the kernel track connections
+	var client net.Conn
+	h.must(netns.Do(h.other, func() (err error) {
+		client, err = net.Dial("udp4", "10.9.0.1:31000")
+		return err
+	}))
+	defer client.Close()
+	exchange := func() (string, error) {
+		h.must(client.SetDeadline(time.Now().Add(5 * time.Second)))
+		_, err := client.Write([]byte("?"))
+		h.must(err)
+		buf := make([]byte, 128)
+		n, err := client.Read(buf)
+		return string(buf[:n]), err
+	}
+	if _, err := exchange(); !errors.Is(err, unix.ECONNREFUSED) {
+		t.Fatalf("before the port is mapped: %v", err)
+	}
+	h.serve(h.container("web", bridge.Port{Protocol: "udp", Host: 31000, Container: 80}), "web", 80)
+	if got, err := exchange(); err != nil || got != "web to 10.9.0.2" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
 func TestAMappedPortIsReachedFromEverywhere(t *testing.T) {
 	h := newHost(t)
 	h.must(os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("0"), 0)) // a new namespace has it from the machine's first

@@ -104,7 +104,7 @@ func (b *Bridge) unmap(l Lease) error {
 			failed = errors.Join(failed, fmt.Errorf("unmap port of container: %w", err))
 		}
 	}
-	return errors.Join(failed, forget(l))
+	return errors.Join(failed, deleteUDPFlows(l))
 }
 
 // toThisHost matches what is addressed to any address of the host.
@@ -125,9 +125,9 @@ func mapped(set *nftables.Set) []expr.Any {
 	}
 }
 
-// forget ends the connections that the kernel remembers over mapped UDP ports: as
-// long as a client goes on sending, they would lead to an address that is not there.
-func forget(l Lease) error {
+// deleteUDPFlows deletes the conntrack entries of a lease's UDP host ports, after they were mapped or unmapped. NAT
+// rules apply only to a flow's first packet, and the entry lasts for as long as the client keeps sending.
+func deleteUDPFlows(l Lease) error {
 	for _, p := range l.Ports {
 		if p.Protocol != "udp" {
 			continue
@@ -141,7 +141,7 @@ func forget(l Lease) error {
 			_, err = netlink.ConntrackDeleteFilters(netlink.ConntrackTable, unix.AF_INET, filter)
 		}
 		if err != nil {
-			return fmt.Errorf("forget connections to port %s: %w", p, err)
+			return fmt.Errorf("delete conntrack entries of port %s: %w", p, err)
 		}
 	}
 	return nil
