@@ -63,7 +63,8 @@ func NewAuthority(cluster string, number uint64, key []byte) (*Authority, error)
 		Subject: pkix.Name{CommonName: name}, NotBefore: rootFrom, NotAfter: rootUntil,
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
 	}
-	raw, err := x509.CreateCertificate(rand.Reader, root, root, &a.key.PublicKey, a.key)
+	// Without a random source the signature is deterministic (RFC 6979), so every leader makes the same bytes.
+	raw, err := x509.CreateCertificate(nil, root, root, &a.key.PublicKey, a.key)
 	if err != nil {
 		return nil, err
 	}

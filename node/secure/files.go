@@ -2,10 +2,12 @@ package secure
 
 import (
 	"crypto/tls"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
+	"strings"
 	"sync"
 	"time"
 )
@@ -37,7 +39,7 @@ func (f *Files) Certificate() (*tls.Certificate, error) {
 	defer f.mu.Unlock()
 	if now := time.Now(); now.Sub(f.looked) >= lookEvery {
 		if err := f.read(now); err != nil {
-			f.log.Error("the new TLS certificate cannot be used: the old one is shown on", "err", err)
+			f.log.Error("failed to load the new TLS certificate; still serving the old one", "err", err)
 		}
 	}
 	return f.now, nil
@@ -56,13 +58,43 @@ func (f *Files) read(now time.Time) error {
 	if f.now != nil && age == f.age {
 		return nil
 	}
-	pair, err := tls.LoadX509KeyPair(f.certificate, f.key)
+	pair, err := loadKeyPair(f.certificate, f.key)
 	if err != nil {
 		return fmt.Errorf("%s with %s: %w", f.certificate, f.key, err)
 	}
 	if left := pair.Leaf.NotAfter.Sub(now); left <= 0 {
-		f.log.Warn("the TLS certificate has ended", "file", f.certificate, "ended", pair.Leaf.NotAfter)
+		f.log.Warn("TLS certificate has expired", "file", f.certificate, "expired", pair.Leaf.NotAfter)
 	}
 	f.now, f.age = &pair, age
 	return nil
+}
+
+// loadKeyPair is tls.LoadX509KeyPair with errors that name the common mistakes.
+func loadKeyPair(certificateFile, keyFile string) (tls.Certificate, error) {
+	chain, err := os.ReadFile(certificateFile)
+	key, keyErr := os.ReadFile(keyFile)
+	if err := errors.Join(err, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	pair, err := tls.X509KeyPair(chain, key)
+	if err == nil {
+		return pair, nil
+	}
+	for block, rest := pem.Decode(key); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "ENCRYPTED PRIVATE KEY" || strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED") {
+			return pair, errors.New("the key is encrypted: remove its passphrase with `openssl pkey -in KEY -out NEW`")
+		}
+	}
+	position := 0
+	for block, rest := pem.Decode(chain); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type != "CERTIFICATE" {
+			continue
+		}
+		position++
+		if _, err := tls.X509KeyPair(pem.EncodeToMemory(block), key); err == nil {
+			return pair, fmt.Errorf("the chain is in the wrong order: the key belongs to certificate %d, "+
+				"but the server's certificate must come first, followed by its issuers", position)
+		}
+	}
+	return pair, err
 }

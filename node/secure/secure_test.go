@@ -16,6 +16,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -194,5 +195,41 @@ func TestNewFilesCountWithoutARestart(t *testing.T) {
 	is("new")
 	if _, err := Open(certificate, key, slog.New(slog.DiscardHandler)); err == nil {
 		t.Error("a damaged key was taken at the start")
+	}
+}
+
+func TestRootCertificateIsReproducible(t *testing.T) {
+	if first, second := authority(t, 0).PEM(), authority(t, 0).PEM(); !bytes.Equal(first, second) {
+		t.Errorf("the same key gave two roots:\n%s%s", first, second)
+	}
+}
+
+func TestKeyPairErrorsNameTheCause(t *testing.T) {
+	dir, a := t.TempDir(), authority(t, 0)
+	issued(t, dir, a)
+	own, err := os.ReadFile(filepath.Join(dir, ownFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	pkcs8 := pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: seed})
+	legacy := pem.EncodeToMemory(&pem.Block{
+		Type: "RSA PRIVATE KEY", Headers: map[string]string{"Proc-Type": "4,ENCRYPTED"}, Bytes: seed,
+	})
+	for _, c := range []struct {
+		chain, key []byte
+		want       string
+	}{
+		{own, pkcs8, "the key is encrypted"},
+		{own, legacy, "the key is encrypted"},
+		{append(a.PEM(), own...), own, "wrong order: the key belongs to certificate 2"},
+		{a.PEM(), own, "does not match"},
+	} {
+		chain, key := filepath.Join(dir, "chain"), filepath.Join(dir, "key")
+		if err := errors.Join(os.WriteFile(chain, c.chain, 0o600), os.WriteFile(key, c.key, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Open(chain, key, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("got %v, want %q", err, c.want)
+		}
 	}
 }
