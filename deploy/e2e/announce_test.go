@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -53,6 +54,15 @@ func TestLeaderIsAnnouncedInZooKeeper(t *testing.T) {
 	for _, label := range []string{"json.info_", "info_"} {
 		await(t, "the leader's "+label, func() bool { return strings.Contains(found(label), "master@"+leader.API()) })
 	}
+	records, _, err := conn.Children("/site/mesos")
+	if err != nil {
+		t.Fatal(err)
+	}
+	deleted := slices.Max(records) // json.info_…
+	if err := conn.Delete("/site/mesos/"+deleted, -1); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "the deleted record to be created again", func() bool { return found("json.info_") != "" })
 	leader.Kill()
 	next := c.settled()
 	await(t, "the next leader alone", func() bool { return strings.Contains(found("json.info_"), `"pid":"master@`+next.API()) })

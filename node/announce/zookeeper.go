@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -20,10 +21,13 @@ import (
 const (
 	sessionTimeout = 10 * time.Second // after which the record of a leader that died is gone, as Mesos's
 	retryAfter     = 5 * time.Second
+	recreateAfter  = time.Second // when a record was deleted
+	lookupTimeout  = 3 * time.Second
 )
 
 var (
 	errExpired = errors.New("the session has expired")
+	errDeleted = errors.New("its record in ZooKeeper was deleted or changed")
 	errSilent  = errors.New("no server answers")
 )
 
@@ -68,10 +72,14 @@ func (a *Announcer) Run(ctx context.Context, info *mesos.MasterInfo) {
 			return
 		}
 		a.note(false, err)
+		wait := retryAfter
+		if errors.Is(err, errDeleted) {
+			wait = recreateAfter
+		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(retryAfter):
+		case <-time.After(wait):
 		}
 	}
 }
@@ -106,8 +114,12 @@ func (a *Announcer) hold(ctx context.Context, info *mesos.MasterInfo) error {
 		default:
 		}
 	}
+	servers, err := resolve(ctx, a.place.Servers, net.DefaultResolver.LookupHost)
+	if err != nil {
+		return err
+	}
 	var line line
-	conn, events, err := zk.Connect(a.place.Servers, sessionTimeout, zk.WithLogInfo(false), zk.WithLogger(silent{}), zk.WithDialer(line.dial))
+	conn, events, err := zk.Connect(servers, sessionTimeout, zk.WithLogInfo(false), zk.WithLogger(silent{}), zk.WithDialer(line.dial))
 	if err != nil {
 		return err
 	}
@@ -136,7 +148,8 @@ func (a *Announcer) hold(ctx context.Context, info *mesos.MasterInfo) error {
 	defer heard.Wait()
 	defer hangUp()
 	defer context.AfterFunc(ctx, hangUp)() // a call that waits for a server ends, too
-	if err := a.write(conn, info); err != nil {
+	watches, err := a.write(conn, info)
+	if err != nil {
 		select {
 		case why := <-lost:
 			return why
@@ -145,12 +158,44 @@ func (a *Announcer) hold(ctx context.Context, info *mesos.MasterInfo) error {
 		}
 	}
 	a.note(true, nil)
+	var event zk.Event
 	select {
 	case <-ctx.Done():
 		return nil
 	case err := <-lost:
 		return err
+	case event = <-watches[0]:
+	case event = <-watches[1]:
 	}
+	if event.Type == zk.EventNotWatching {
+		return fmt.Errorf("the session has ended: %w", event.Err)
+	}
+	return errDeleted
+}
+
+// resolve returns the ip:port addresses of those servers whose names resolve. The ZooKeeper client itself would fail
+// if one name did not.
+func resolve(
+	ctx context.Context, servers []string, lookup func(context.Context, string) ([]string, error),
+) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	found, errs := make([][]string, len(servers)), make([]error, len(servers))
+	var lookups sync.WaitGroup
+	for i, server := range servers {
+		lookups.Go(func() {
+			host, port, _ := net.SplitHostPort(server) // Parse has checked it
+			found[i], errs[i] = lookup(ctx, host)
+			for j, ip := range found[i] {
+				found[i][j] = net.JoinHostPort(ip, port)
+			}
+		})
+	}
+	lookups.Wait()
+	if all := slices.Concat(found...); len(all) > 0 {
+		return all, nil
+	}
+	return nil, fmt.Errorf("no server's name resolves: %w", errors.Join(errs...))
 }
 
 // line is the connection to a server. The client would wait for one that is silent for more than a minute.
@@ -187,21 +232,21 @@ type silent struct{}
 
 func (silent) Printf(string, ...any) {}
 
-// write makes both records that Mesos's masters have had: JSON for its newer clients, the message itself for older ones.
+// write creates and watches both records of Mesos's masters: JSON for newer clients, protobuf for older ones.
 // Mesos: src/master/contender/zookeeper.cpp, and src/zookeeper/group.cpp, GroupProcess::doJoin.
-func (a *Announcer) write(conn *zk.Conn, info *mesos.MasterInfo) error {
+func (a *Announcer) write(conn *zk.Conn, info *mesos.MasterInfo) (watches [2]<-chan zk.Event, err error) {
 	text, err := mesos.MarshalJSON(info)
 	if err != nil {
-		return fmt.Errorf("encode the record: %w", err)
+		return watches, fmt.Errorf("encode the record: %w", err)
 	}
 	message, err := proto.Marshal(info)
 	if err != nil {
-		return fmt.Errorf("encode the record: %w", err)
+		return watches, fmt.Errorf("encode the record: %w", err)
 	}
 	acl := zk.WorldACL(zk.PermAll)
 	if a.place.auth != "" {
 		if err := conn.AddAuth("digest", []byte(a.place.auth)); err != nil {
-			return fmt.Errorf("authenticate: %w", err)
+			return watches, fmt.Errorf("authenticate: %w", err)
 		}
 		acl = append(zk.WorldACL(zk.PermRead), zk.ACL{Perms: zk.PermAll, Scheme: "auth"})
 	}
@@ -212,16 +257,20 @@ func (a *Announcer) write(conn *zk.Conn, info *mesos.MasterInfo) error {
 			continue
 		}
 		if _, err := conn.Create(below, nil, 0, acl); err != nil && !errors.Is(err, zk.ErrNodeExists) {
-			return fmt.Errorf("make %s: %w", below, err)
+			return watches, fmt.Errorf("make %s: %w", below, err)
 		}
 	}
-	for _, record := range []struct {
+	for i, record := range []struct {
 		label string
 		data  []byte
 	}{{"json.info_", text}, {"info_", message}} {
-		if _, err := conn.Create(path.Join(a.place.Path, record.label), record.data, zk.FlagEphemeral|zk.FlagSequence, acl); err != nil {
-			return fmt.Errorf("make a record in %s: %w", a.place.Path, err)
+		created, err := conn.Create(path.Join(a.place.Path, record.label), record.data, zk.FlagEphemeral|zk.FlagSequence, acl)
+		if err != nil {
+			return watches, fmt.Errorf("create a record in %s: %w", a.place.Path, err)
+		}
+		if _, _, watches[i], err = conn.GetW(created); err != nil {
+			return watches, fmt.Errorf("watch %s: %w", created, err)
 		}
 	}
-	return nil
+	return watches, nil
 }

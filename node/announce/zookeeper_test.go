@@ -82,3 +82,19 @@ func TestSilentServersHoldUpNobody(t *testing.T) {
 	}
 	_ = l.Close() // the test is over
 }
+
+func TestServersThatDoNotResolveAreSkipped(t *testing.T) {
+	lookup := func(_ context.Context, host string) ([]string, error) {
+		if host == "good" {
+			return []string{"10.0.0.1", "fd00::1"}, nil
+		}
+		return nil, &net.DNSError{Name: host, Err: "no such host"}
+	}
+	got, err := resolve(t.Context(), []string{"gone:1", "good:2"}, lookup)
+	if err != nil || !slices.Equal(got, []string{"10.0.0.1:2", "[fd00::1]:2"}) {
+		t.Errorf("got %v, %v", got, err)
+	}
+	if _, err := resolve(t.Context(), []string{"gone:1"}, lookup); err == nil || !strings.Contains(err.Error(), "gone") {
+		t.Errorf("when none resolves: %v", err)
+	}
+}
