@@ -100,5 +100,17 @@ func libmesosAnswer(answer C.uintptr_t, wait C.int64_t, size *C.size_t) *C.char 
 	return block(b, size)
 }
 
+// libmesosCancel cancels an operation of a state. It returns false if the operation had already finished.
+//
+//export libmesosCancel
+func libmesosCancel(answer C.uintptr_t) bool {
+	return cgo.Handle(answer).Value().(*driver.Answer).Cancel()
+}
+
+//export libmesosCancelled
+func libmesosCancelled(answer C.uintptr_t) bool {
+	return cgo.Handle(answer).Value().(*driver.Answer).Cancelled()
+}
+
 //export libmesosForget
 func libmesosForget(answer C.uintptr_t) { cgo.Handle(answer).Delete() }

@@ -29,7 +29,9 @@ STATES(ZooKeeperState_initialize__Ljava_lang_String_2JLjava_util_concurrent_Time
 }
 STATES(ZooKeeperState_initialize__Ljava_lang_String_2JLjava_util_concurrent_TimeUnit_2Ljava_lang_String_2Ljava_lang_String_2_3B)
 (JNIEnv *env, jobject self, jobject servers, jlong timeout, jobject unit, jobject path, jobject scheme, jobject credentials) {
-	initialize(env, self, "ZooKeeperState", 3, (jobject[]){servers, path, scheme}, credentials);
+	int authenticates = scheme && credentials; // as in Mesos, null for either means no authentication
+	initialize(env, self, "ZooKeeperState", authenticates ? 3 : 2, (jobject[]){servers, path, scheme},
+		   authenticates ? credentials : NULL);
 }
 STATES(LogState_initialize)
 (JNIEnv *env, jobject self, jobject servers, jlong timeout, jobject unit, jobject path, jlong quorum, jobject log, jint diffs) {
@@ -133,7 +135,7 @@ static jobject new_boolean(JNIEnv *env, int value) {
 }
 
 // What was asked for, from a block of Go's: v a variable, whose items follow; 0 null; z a boolean; l a
-// list, whose strings follow; x why there is nothing.
+// list, whose strings follow; x why there is nothing; c it was cancelled.
 static jobject answer(JNIEnv *env, const char *data, size_t size) {
 	struct item item;
 	size_t at = 0;
@@ -143,6 +145,9 @@ static jobject answer(JNIEnv *env, const char *data, size_t size) {
 	switch (item.kind) {
 	case 'x':
 		java_throw(env, "java/util/concurrent/ExecutionException", item.data);
+		return NULL;
+	case 'c':
+		java_throw(env, "java/util/concurrent/CancellationException", "the operation was cancelled");
 		return NULL;
 	case 'v':
 		return new_variable(env, data + at, size - at);
@@ -187,8 +192,10 @@ static void forget(jlong future) {
 // Jars before 0.22 give futures back to their state; those of 0.13 know ZooKeeperState alone.
 
 #define EARLIER(class, method)                                                                                            \
-	TRUTH(class##__1_1##method##_1cancel)(JNIEnv *env, jobject self, jlong future) { return 0; }                      \
-	TRUTH(class##__1_1##method##_1is_1cancelled)(JNIEnv *env, jobject self, jlong future) { return 0; }               \
+	TRUTH(class##__1_1##method##_1cancel)(JNIEnv *env, jobject self, jlong future) { return libmesosCancel(future); } \
+	TRUTH(class##__1_1##method##_1is_1cancelled)(JNIEnv *env, jobject self, jlong future) {                           \
+		return libmesosCancelled(future);                                                                         \
+	}                                                                                                                 \
 	TRUTH(class##__1_1##method##_1is_1done)(JNIEnv *env, jobject self, jlong future) { return is_done(future); }      \
 	OBJECT(class##__1_1##method##_1get)(JNIEnv *env, jobject self, jlong future) { return await(env, future, -1); }   \
 	OBJECT(class##__1_1##method##_1get_1timeout)(JNIEnv *env, jobject self, jlong future, jlong time, jobject unit) { \
@@ -214,8 +221,12 @@ ASKING(ZooKeeperState)
 static jlong future_of(JNIEnv *env, jobject self) { return (*env)->GetLongField(env, self, java_handle(env, self, "future")); }
 
 #define LATER(class)                                                                                                                 \
-	TRUTH(AbstractState_00024##class##Future_cancel)(JNIEnv *env, jobject self, jboolean interrupt) { return 0; }                \
-	TRUTH(AbstractState_00024##class##Future_isCancelled)(JNIEnv *env, jobject self) { return 0; }                               \
+	TRUTH(AbstractState_00024##class##Future_cancel)(JNIEnv *env, jobject self, jboolean interrupt) {                            \
+		return libmesosCancel(future_of(env, self));                                                                         \
+	}                                                                                                                            \
+	TRUTH(AbstractState_00024##class##Future_isCancelled)(JNIEnv *env, jobject self) {                                           \
+		return libmesosCancelled(future_of(env, self));                                                                      \
+	}                                                                                                                            \
 	TRUTH(AbstractState_00024##class##Future_isDone)(JNIEnv *env, jobject self) { return is_done(future_of(env, self)); }        \
 	OBJECT(AbstractState_00024##class##Future_get__)(JNIEnv *env, jobject self) { return await(env, future_of(env, self), -1); } \
 	OBJECT(AbstractState_00024##class##Future_get__JLjava_util_concurrent_TimeUnit_2)                                            \

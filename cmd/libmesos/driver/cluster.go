@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/node/client"
@@ -20,6 +21,9 @@ type clusterStore struct {
 	space string
 	log   *slog.Logger
 	given []*client.Client
+
+	legacySpace string // space without the chroot; "" if there is no chroot
+	warned      atomic.Bool
 
 	mu    sync.Mutex
 	nodes []*client.Client // the one in use first
@@ -44,7 +48,25 @@ func newClusterStore(servers, path, scheme, credentials string) (*clusterStore, 
 	if err != nil {
 		return nil, err
 	}
-	return &clusterStore{space: path, log: logger(slog.LevelWarn), nodes: nodes, given: nodes}, nil
+	s := &clusterStore{space: path, log: logger(slog.LevelWarn), nodes: nodes, given: nodes}
+	// ZooKeeper's connect string may end in a chroot, below which all paths lie.
+	scheme, rest, _ := strings.Cut(servers, "://")
+	if _, chroot, _ := strings.Cut(rest, "/"); scheme == "zk" && strings.Trim(chroot, "/") != "" {
+		s.space, s.legacySpace = "/"+strings.Trim(chroot, "/")+"/"+strings.Trim(path, "/"), "/"+strings.Trim(path, "/")
+	}
+	return s, nil
+}
+
+// warnOfLegacyVariable warns, once, if a variable that is missing below the chroot exists without it, where earlier
+// releases stored it. It is not used, because it may be another tenant's.
+func (s *clusterStore) warnOfLegacyVariable(ctx context.Context, node *client.Client, name string) {
+	if s.legacySpace == "" || s.warned.Load() {
+		return
+	}
+	if v, err := node.Variable(ctx, s.legacySpace, name); err == nil && v.Version != "" && !s.warned.Swap(true) {
+		s.log.Warn("a variable exists only outside the chroot; if it is this framework's, remove the chroot from its servers",
+			"name", name, "space", s.space, "found_in", s.legacySpace)
+	}
 }
 
 func (s *clusterStore) close() error {
@@ -75,7 +97,8 @@ func (s *clusterStore) call(ctx context.Context, do func(context.Context, *clien
 			return again, err
 		}
 		again = again || !client.Untaken(err)
-		s.log.Warn("the state is not reached", "node", node.Address(), "err", err)
+		s.log.Warn("failed to reach the state; if ZooKeeper's hosts are not muster nodes, set "+nodesVariable,
+			"node", node.Address(), "err", err)
 		s.pass(node)
 		select {
 		case <-ctx.Done():
@@ -120,7 +143,9 @@ func (s *clusterStore) pass(failed *client.Client) {
 
 func (s *clusterStore) get(ctx context.Context, name string) (v client.Variable, err error) {
 	_, err = s.call(ctx, func(ctx context.Context, c *client.Client) error {
-		v, err = c.Variable(ctx, s.space, name)
+		if v, err = c.Variable(ctx, s.space, name); err == nil && v.Version == "" {
+			s.warnOfLegacyVariable(ctx, c, name)
+		}
 		return err
 	})
 	return v, err

@@ -13,11 +13,15 @@ import (
 	"muster/offers/mesos"
 )
 
+// nodesVariable is the environment variable that names the nodes when a setting names ZooKeeper. Frameworks such as
+// Chronos have one setting for both their state and a real ZooKeeper.
+const nodesVariable = "MUSTER_NODES"
+
 // masters are the addresses of the nodes that a framework's setting for Mesos's masters names, in
 // each form that Mesos and Spark take: host:port, several with commas between, mesos://…,
 // master@host:port, zk://host:port,…/path, file:///path of a file that holds one of these. Where
 // ZooKeeper is named its hosts stand for nodes, by their usual port: those are the machines that
-// were the masters.
+// were the masters. nodesVariable overrides that.
 func masters(setting string) ([]string, error) {
 	text := strings.TrimSpace(setting)
 	if path, ok := strings.CutPrefix(text, "file://"); ok {
@@ -28,6 +32,9 @@ func masters(setting string) ([]string, error) {
 		text = strings.TrimSpace(string(content))
 	}
 	text = strings.TrimPrefix(text, "mesos://")
+	if nodes := strings.TrimSpace(os.Getenv(nodesVariable)); nodes != "" && strings.HasPrefix(text, "zk://") {
+		setting, text = nodesVariable+"="+nodes, nodes
+	}
 	scheme := ""
 	if on := os.Getenv("LIBPROCESS_SSL_ENABLED"); on == "1" || on == "true" { // as Mesos's library is told
 		scheme = "https://"

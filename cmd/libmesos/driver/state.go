@@ -57,26 +57,51 @@ func (s *State) Close() {
 	}()
 }
 
-// Answer is what a state was asked for, once it is there.
+// Answer is the result of an operation on a state: Java's Future.
 type Answer struct {
-	there chan struct{}
-	block []byte
+	stop      context.CancelFunc
+	complete  sync.Once
+	there     chan struct{} // closed once block and cancelled are set
+	block     []byte
+	cancelled bool
 }
 
-// Ask begins to do what a native method is named for.
+// Ask starts the operation that a native method is named for.
 func (s *State) Ask(method string, p Parameters) *Answer {
-	a := &Answer{there: make(chan struct{})}
+	ctx, stop := context.WithCancel(s.ctx)
+	a := &Answer{stop: stop, there: make(chan struct{})}
 	s.asked.Go(func() {
-		defer close(a.there)
-		var out callback // its items alone
-		if err := s.do(method, p, &out); err != nil {
+		defer stop()
+		var out callback // only its items are used
+		if err := s.do(ctx, method, p, &out); err != nil {
 			out = callback{}
 			out.add('x', []byte(err.Error()+"\x00"))
 		}
-		a.block = out.items
+		a.set(out.items, false)
 	})
 	return a
 }
+
+// set completes the answer unless it is complete, and reports whether it did.
+func (a *Answer) set(block []byte, cancelled bool) (first bool) {
+	a.complete.Do(func() {
+		a.block, a.cancelled, first = block, cancelled, true
+		close(a.there)
+	})
+	return first
+}
+
+// Cancel stops further attempts and completes the answer. It returns false if that was already complete. A change
+// that has been sent may still take effect.
+func (a *Answer) Cancel() bool {
+	defer a.stop()
+	var out callback
+	out.add('c', nil)
+	return a.set(out.items, true)
+}
+
+// Cancelled reports whether Cancel has succeeded.
+func (a *Answer) Cancelled() bool { return a.Wait(0) != nil && a.cancelled }
 
 // Wait returns the answer as the C half reads it, nil if it is not there in time; for ever if that is negative.
 func (a *Answer) Wait(wait time.Duration) []byte {
@@ -99,17 +124,17 @@ func (a *Answer) Wait(wait time.Duration) []byte {
 	}
 }
 
-func (s *State) do(method string, p Parameters, out *callback) error {
+func (s *State) do(ctx context.Context, method string, p Parameters, out *callback) error {
 	switch method {
 	case "fetch":
-		v, err := s.store.get(s.ctx, p.string(0))
+		v, err := s.store.get(ctx, p.string(0))
 		out.variable(v)
 		return err
 	case "store":
 		v := variable(p)
 		read := v.Version
 		v.Version = uuid.NewString()
-		stored, err := s.store.set(s.ctx, v, read)
+		stored, err := s.store.set(ctx, v, read)
 		if stored {
 			out.variable(v)
 		} else {
@@ -117,11 +142,11 @@ func (s *State) do(method string, p Parameters, out *callback) error {
 		}
 		return err
 	case "expunge":
-		removed, err := s.store.remove(s.ctx, variable(p))
+		removed, err := s.store.remove(ctx, variable(p))
 		out.add('z', map[bool][]byte{false: {0}, true: {1}}[removed])
 		return err
 	case "names":
-		names, err := s.store.names(s.ctx)
+		names, err := s.store.names(ctx)
 		out.add('l', nil)
 		for _, name := range names {
 			out.string(name)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -101,5 +102,47 @@ func TestALargeVariableGetsTheTimeThatItTakes(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
+	})
+}
+
+func TestChrootSeparatesStates(t *testing.T) {
+	for servers, want := range map[string]string{
+		"h:2181": "/state", "h:2181/": "/state", "g:2181,h:2181/tenant1": "/tenant1/state", "zk://h/a/b/": "/a/b/state",
+	} {
+		if s, err := newClusterStore(servers, "/state", "", ""); err != nil || s.space != want {
+			t.Errorf("%s: got %+v, %v; want %s", servers, s, err, want)
+		}
+	}
+}
+
+func TestNodesCanBeNamedSeparatelyFromZooKeeper(t *testing.T) {
+	t.Setenv(nodesVariable, "n1:5050,n2:5055")
+	for setting, want := range map[string]string{"zk://zk1:2181/mesos": "n1:5050 n2:5055", "h:5050": "h:5050"} {
+		if got, err := masters(setting); err != nil || strings.Join(got, " ") != want {
+			t.Errorf("%s: got %v, %v; want %s", setting, got, err, want)
+		}
+	}
+}
+
+// stalledStore never finishes a get.
+type stalledStore struct{ broken }
+
+func (stalledStore) get(ctx context.Context, _ string) (client.Variable, error) {
+	<-ctx.Done()
+	return client.Variable{}, ctx.Err()
+}
+
+func TestCancelCompletesAndStopsAnOperation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &State{store: stalledStore{}, ctx: context.Background()}
+		pending, finished := s.Ask("fetch", nil), s.Ask("names", nil)
+		synctest.Wait()
+		if pending.Cancelled() || !pending.Cancel() || !pending.Cancelled() || pending.Wait(0) == nil || pending.Cancel() {
+			t.Error("a pending operation must be cancelled once, and be done immediately")
+		}
+		if finished.Cancel() || finished.Cancelled() {
+			t.Error("a finished operation was cancelled")
+		}
+		s.asked.Wait() // deadlocks if the fetch is still running
 	})
 }

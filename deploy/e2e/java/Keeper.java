@@ -1,4 +1,5 @@
 import java.io.File;
+import java.net.*;
 import java.util.*;
 import java.util.concurrent.*;
 import org.apache.mesos.state.*;
@@ -15,8 +16,25 @@ public class Keeper {
   public static void main(String[] args) throws Exception {
     State state = args[0].startsWith("/")
         ? (State) Class.forName("org.apache.mesos.state.LevelDBState").getConstructor(String.class).newInstance(args[0]) // later jars have it
+        : args[0].startsWith("zk://")
+        ? new ZooKeeperState(args[0], 10, TimeUnit.SECONDS, args[1], null, null) // as Chronos does
         : new ZooKeeperState(args[0], 10, TimeUnit.SECONDS, args[1]);
+    if (args.length > 1) cancel();
     new Keeper(state).keep();
+  }
+
+  /** Cancels a fetch from a node that never responds. */
+  static void cancel() throws Exception {
+    ServerSocket node = new ServerSocket(0, 1, InetAddress.getByName("127.0.0.1"));
+    State state = new ZooKeeperState("http://127.0.0.1:" + node.getLocalPort(), 10, TimeUnit.SECONDS, "/");
+    Future<Variable> f = state.fetch("x");
+    if (f.isCancelled() || !f.cancel(true) || !f.isCancelled() || !f.isDone()) throw new AssertionError("not cancelled");
+    try {
+      f.get();
+      throw new AssertionError("a cancelled fetch has a result");
+    } catch (CancellationException expected) {
+      node.close();
+    }
   }
 
   int read(String name) throws Exception {
