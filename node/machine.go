@@ -51,7 +51,8 @@ func (n *Node) agentConfig() agent.Config {
 	if n.signed != nil {
 		c.Tokens = n.signed
 	}
-	c.TaskIP = n.taskIP
+	c.TaskIP, c.TLSOnly = n.taskIP, n.cfg.TLSOnly
+	c.NativeLibrary = findNativeLibrary()
 	c.CPUs = len(n.cpus())
 	c.Variables, _ = n.cfg.ContainerEnvironment() // checked by Defaults
 	c.Disk, _ = n.cfg.DiskRules()                 // likewise

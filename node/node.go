@@ -184,7 +184,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 // readCredentials finds out who may call the APIs.
 func (n *Node) readCredentials() (err error) {
 	if n.cfg.JWTKey != "" {
-		if n.signed, err = auth.TokensFromFile(n.cfg.JWTKey); err != nil {
+		if n.signed, err = auth.TokensFromFile(n.cfg.JWTKey, n.cfg.JWTAudience); err != nil {
 			return fmt.Errorf("%w: jwt_secret_key: %w", config.ErrConfig, err)
 		}
 	}

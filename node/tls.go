@@ -8,7 +8,9 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/node/config"
@@ -91,7 +93,7 @@ func (n *Node) keepCertified(ctx context.Context) error {
 	if n.issued == nil {
 		return nil
 	}
-	step, warned := "", false
+	step, fullName, warned := "", "", false
 	var asked []string // the names of the last certificate
 	for wait := certifyRetry / 4; ; {
 		select {
@@ -100,7 +102,10 @@ func (n *Node) keepCertified(ctx context.Context) error {
 		case <-time.After(wait):
 		}
 		l, _ := n.mesh.Directory().Leadership()
-		names, now := n.calledByClients(), authorityStep(l)
+		if fullName == "" {
+			fullName = fullHostname(ctx)
+		}
+		names, now := n.certificateNames(fullName), authorityStep(l)
 		wait = certifyLook/2 + rand.N(certifyLook) // not all members at once
 		if l.Leader != "" && step == now && slices.Equal(names, asked) && !n.issued.Due(time.Now()) {
 			continue
@@ -136,9 +141,27 @@ func (n *Node) haveCertified(ctx context.Context, names []string) error {
 	return n.issued.Take(certificate, roots)
 }
 
-// calledByClients are the names and addresses by which clients may call this node's APIs.
-func (n *Node) calledByClients() []string {
-	names := []string{n.cfg.Hostname, n.cfg.Name, "localhost", "127.0.0.1", "::1", n.cfg.AdvertiseIP}
+// fullHostname returns the machine's canonical name, as `hostname -f` does, or "" if it cannot be resolved now.
+func fullHostname(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	name, err := os.Hostname()
+	if err == nil {
+		name, err = net.DefaultResolver.LookupCNAME(ctx, name)
+	}
+	if err != nil {
+		return ""
+	}
+	return strings.TrimSuffix(name, ".")
+}
+
+// certificateNames returns the names and addresses by which clients may call this node's APIs. The leader removes
+// those that the node's role does not entitle it to.
+func (n *Node) certificateNames(fullName string) []string {
+	names := append([]string{
+		n.cfg.Hostname, n.cfg.Name, fullName, "localhost", "127.0.0.1", "::1", n.cfg.AdvertiseIP,
+		"leader.mesos", "master.mesos", "marathon.mesos", "metronome.mesos",
+	}, n.cfg.ExtraTLSNames()...)
 	for _, listen := range []string{n.cfg.API, n.cfg.AgentAPI, n.cfg.AdvertiseAPI, n.cfg.AdvertiseAgentAPI} {
 		if ap, err := netip.ParseAddrPort(listen); err == nil && !ap.Addr().IsUnspecified() {
 			names = append(names, ap.Addr().String())

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"muster/isolate/isolatetest"
+	"muster/node/client"
 )
 
 // TestOtherMachinesCallOverTLS: who has one file trusts each node's API, and where the operator wants it so nothing
@@ -23,7 +24,7 @@ func TestOtherMachinesCallOverTLS(t *testing.T) {
 	if err := os.WriteFile(secrets, []byte("ops sesame\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	all := machines(t, []string{"--api", "0.0.0.0:5050", "--secrets", secrets, "--tls-only"}, "koeln", "bonn")
+	all := machines(t, []string{"--api", "0.0.0.0:5050", "--secrets", secrets, "--tls-only", "--tls-names", "mesos.example.org"}, "koeln", "bonn")
 	for _, m := range all { // one has its certificate of itself, one of the leader
 		await(t, "the certificate of "+m.name, func() bool {
 			text := m.types("", "ca", "export")
@@ -47,12 +48,18 @@ func TestOtherMachinesCallOverTLS(t *testing.T) {
 		if got := from.types("", "nodes", "--api", to); !strings.Contains(got, "use https://"+to) {
 			t.Errorf("in the clear: %s", got)
 		}
-		var out []byte
-		if err := from.Do(func() (err error) {
-			out, err = exec.Command("curl", "-sS", "--cacert", ca, "-u", "ops:sesame", "https://"+to+"/version").CombinedOutput()
-			return err
-		}); err != nil || !strings.Contains(string(out), `"version"`) {
-			t.Errorf("curl: %v %s", err, out)
+		for _, name := range []string{to, "leader.mesos", "master.mesos", "mesos.example.org"} {
+			var out []byte
+			if err := from.Do(func() (err error) {
+				out, err = exec.Command("curl", "-sS", "--noproxy", "*", "--cacert", ca, "-u", "ops:sesame",
+					"--connect-to", "::"+to, "https://"+name+"/version").CombinedOutput()
+				return err
+			}); err != nil || !strings.Contains(string(out), `"version"`) {
+				t.Errorf("curl %s: %v %s", name, err, out)
+			}
 		}
+	}
+	if url := subscribe(t, all[0].daemon, client.Protobuf, nil).offer("bonn").GetUrl(); url.GetScheme() != "https" {
+		t.Errorf("the agent's URL in an offer: %v", url)
 	}
 }

@@ -90,7 +90,7 @@ var mayImport = map[string][]string{
 	"node/agent/volume":         {"isolate", "offers/mesos", "offers/resource"},
 
 	"node/snapshot":  {"isolate/durable", "offers/mesos"},
-	"node/config":    {"node/setting", "node/snapshot", "node/agent", "p2p/hostaddr", "isolate", "telemetry", "offers"},
+	"node/config":    {"node/setting", "node/snapshot", "node/secure", "node/agent", "p2p/hostaddr", "isolate", "telemetry", "offers"},
 	"node/peers":     {"node/api", "node/gateway", "node/config", "consensus", "p2p", "offers/registry"},
 	"node/leader":    {"node/peers", "node/api", "node/auth", "node/master", "node/secure", "node/variables", "consensus", "p2p", "offers/acl", "offers/registry"},
 	"node/master":    {"offers", "node/link", "node/pages", "node/recording"},

@@ -166,7 +166,11 @@ func (a *Agent) load(own resource.Set) error {
 		Containers: excesses{a}, Loop: a.loop, Log: a.log,
 	}
 	a.work = workload.New(workload.Config{
-		Host: spec.Host{Endpoint: a.cfg.Local, SwitchUser: *a.cfg.SwitchUser, Variables: a.cfg.Variables}, IP: a.cfg.TaskIP, Hidden: volume.Disks(a.cfg.Dir, own),
+		Host: spec.Host{
+			Endpoint: a.cfg.Local, NativeLibrary: a.cfg.NativeLibrary,
+			SwitchUser: *a.cfg.SwitchUser, Variables: a.cfg.Variables,
+		},
+		IP: a.cfg.TaskIP, Hidden: volume.Disks(a.cfg.Dir, own),
 		ShutdownGrace: a.cfg.ShutdownGrace, Recovery: a.cfg.Recovery, Reregistration: a.cfg.Reregistration,
 	})
 	a.work.AgentID = saved.Agent.GetAgentId().GetValue()

@@ -27,6 +27,7 @@ type Config struct {
 	IP         string            // of the agent's HTTP API [127.0.0.1]
 	TaskIP     func() string     // returns the current address of tasks in the host's network; must not block [IP]
 	Port       int               // of the agent's HTTP API [5051]
+	TLSOnly    bool              // that API rejects plain HTTP from other machines
 	Local      string            // ip:port of that API as this machine's executors find it [IP and Port]
 	Resources  string            // as "cpus:4;mem:8192" or JSON; what it does not name is detected [""]
 	CPUs       int               // that tasks run on [all of the machine]
@@ -53,6 +54,9 @@ type Config struct {
 	Recovery       time.Duration // executors wait for a daemon that is away [15m]
 	Authenticate   bool          // executors must show the token that they are given
 	Tokens         Tokens        // makes these, and knows others that name an executor [made up, and no others]
+
+	// NativeLibrary is the path of libmesos.so, for executors in Java [none].
+	NativeLibrary string
 
 	// Wrap stands between the checkpoints and their file, for tests that kill agents [nothing].
 	Wrap func(checkpoint.File) checkpoint.File

@@ -50,6 +50,9 @@ func (a *Agent) register() {
 		Withheld:       a.withheld(),
 		DiskFull:       &full,
 	}
+	if a.cfg.TLSOnly {
+		m.TlsOnly = proto.Bool(true)
+	}
 	m.Operations = a.operations.Messages()
 	told := make(map[string]bool)
 	tell := func(f *workload.Framework) {

@@ -2,9 +2,11 @@ package auth
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -16,9 +18,10 @@ var ErrToken = errors.New("the token is not accepted")
 // Tokens makes and reads JSON Web Tokens of those who share a key with this node, as Mesos's agents do.
 // Mesos: 3rdparty/libprocess/src/jwt.cpp.
 type Tokens struct {
-	key    []byte
-	keys   jwt.VerificationKeySet
-	parser *jwt.Parser
+	key      []byte
+	keys     jwt.VerificationKeySet
+	parser   *jwt.Parser
+	audience string
 }
 
 // Claims are what a token says of who shows it: a principal, or an executor.
@@ -27,15 +30,40 @@ type Claims struct {
 	Framework string `json:"fid,omitempty"`
 	Executor  string `json:"eid,omitempty"`
 	Container string `json:"cid,omitempty"`
+
+	hasAudience bool // the claim aud is present, even if it is empty
 }
 
-// minKey is what HS256 wants at least, in bytes (RFC 7518, 3.2). Executors see tokens of this key, and
-// would else find it by trying.
+// UnmarshalJSON matches claim names exactly (RFC 7519, 7.3); encoding/json alone would read SUB as sub.
+func (c *Claims) UnmarshalJSON(data []byte) error {
+	var raw map[string]json.RawMessage
+	if err := json.Unmarshal(data, &raw); err != nil {
+		return err
+	}
+	for name, field := range map[string]any{
+		"sub": &c.Subject, "aud": &c.Audience, "exp": &c.ExpiresAt, "nbf": &c.NotBefore,
+		"fid": &c.Framework, "eid": &c.Executor, "cid": &c.Container,
+	} {
+		if value, present := raw[name]; present {
+			if err := json.Unmarshal(value, field); err != nil {
+				return fmt.Errorf("claim %s: %w", name, err)
+			}
+		}
+	}
+	_, c.hasAudience = raw["aud"]
+	return nil
+}
+
+// clockSkew is how far the issuer's clock may be ahead of this node's. It does not extend a token's expiry.
+const clockSkew = time.Minute
+
+// minKey is the minimum key length for HS256, in bytes (RFC 7518, 3.2). Executors see tokens signed with the key and
+// could find a shorter one by brute force.
 const minKey = 32
 
-// TokensFromFile reads the key, which is all that the file holds. Tokens are also believed that were made
-// without the end of its last line.
-func TokensFromFile(name string) (*Tokens, error) {
+// TokensFromFile reads the key, which is the whole file. Tokens signed without its final newline are accepted too.
+// A token that has the claim aud must list audience there.
+func TokensFromFile(name, audience string) (*Tokens, error) {
 	key, err := os.ReadFile(name)
 	if err != nil {
 		return nil, err
@@ -46,7 +74,8 @@ func TokensFromFile(name string) (*Tokens, error) {
 	}
 	return &Tokens{
 		key: key, keys: jwt.VerificationKeySet{Keys: []jwt.VerificationKey{key, bare}},
-		parser: jwt.NewParser(jwt.WithValidMethods([]string{jwt.SigningMethodHS256.Alg()})),
+		parser:   jwt.NewParser(jwt.WithValidMethods([]string{jwt.SigningMethodHS256.Alg()}), jwt.WithLeeway(clockSkew)),
+		audience: audience,
 	}, nil
 }
 
@@ -57,7 +86,7 @@ func (t *Tokens) Make(framework, executor, container string) (string, error) {
 	return token.SignedString(t.key)
 }
 
-// Read returns what a token claims that is signed by the key and valid now.
+// Read returns the claims of a token that is signed with the key, valid now and meant for this cluster.
 func (t *Tokens) Read(token string) (Claims, error) {
 	var c Claims
 	_, err := t.parser.ParseWithClaims(token, &c, func(token *jwt.Token) (any, error) {
@@ -66,6 +95,13 @@ func (t *Tokens) Read(token string) (Claims, error) {
 		}
 		return t.keys, nil
 	})
+	switch {
+	case err != nil:
+	case c.ExpiresAt != nil && !time.Now().Before(c.ExpiresAt.Time): // the parser's leeway also applies to exp
+		err = jwt.ErrTokenExpired
+	case c.hasAudience && !slices.Contains(c.Audience, t.audience): // RFC 7519, 4.1.3
+		err = fmt.Errorf("its claim 'aud' is %.64q and does not include %q (jwt_audience)", c.Audience, t.audience)
+	}
 	if err != nil {
 		return Claims{}, fmt.Errorf("%w: %w", ErrToken, reason(err, c))
 	}

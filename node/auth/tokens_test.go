@@ -21,7 +21,7 @@ func tokens(t *testing.T, file string) *Tokens {
 	if err := os.WriteFile(name, []byte(file), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, err := TokensFromFile(name)
+	out, err := TokensFromFile(name, "muster")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +47,16 @@ func TestTokensAreBelievedThatTheKeySigned(t *testing.T) {
 	good := sign(t, jwt.SigningMethodHS256, []byte(key), "", ops)
 	parts := strings.Split(good, ".")
 	forged := parts[0] + "." + base64.RawURLEncoding.EncodeToString([]byte(`{"sub":"root"}`)) + "." + parts[2]
+	with := func(name string, value any) string {
+		return sign(t, jwt.SigningMethodHS256, []byte(key), "", jwt.MapClaims{"sub": "ops", name: value})
+	}
 	for name, c := range map[string]struct{ token, who, wrong string }{
+		"our audience":               {with("aud", []string{"billing", "muster"}), "ops", ""},
+		"another audience":           {with("aud", "billing"), "", `is ["billing"] and does not include "muster"`},
+		"empty audience":             {with("aud", []string{}), "", "does not include"},
+		"upper-case claim":           {sign(t, jwt.SigningMethodHS256, []byte(key), "", jwt.MapClaims{"SUB": "ops"}), "", "no principal"},
+		"issuer's clock ahead":       {with("nbf", time.Now().Add(30*time.Second).Unix()), "ops", ""},
+		"just expired":               {with("exp", time.Now().Add(-2*time.Second).Unix()), "", "it expired"},
 		"right":                      {good, "ops", ""},
 		"of the file as it is":       {sign(t, jwt.SigningMethodHS256, []byte(key+"\n"), "", ops), "ops", ""},
 		"without an end":             {sign(t, jwt.SigningMethodHS256, []byte(key), "", jwt.MapClaims{"sub": "ops"}), "ops", ""},
@@ -103,7 +112,7 @@ func TestAKeyIsToBeLong(t *testing.T) {
 	if err := os.WriteFile(name, []byte("secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := TokensFromFile(name); err == nil || !strings.Contains(err.Error(), "this has 6") {
+	if _, err := TokensFromFile(name, "muster"); err == nil || !strings.Contains(err.Error(), "this has 6") {
 		t.Error(err)
 	}
 }

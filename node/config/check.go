@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/isolate/volume"
+	"muster/node/secure"
 	"muster/node/setting"
 	"muster/offers/registry"
 	"muster/offers/resource"
@@ -122,5 +123,25 @@ func (c Config) checkTLS() error {
 	if (c.TLSCert == "") != (c.TLSKey == "") {
 		return fmt.Errorf("%w: tls_cert and tls_key: one is useless without the other", ErrConfig)
 	}
+	names := c.ExtraTLSNames()
+	switch {
+	case len(names) > 0 && c.TLSCert != "":
+		return fmt.Errorf("%w: tls_names: it has no effect on the certificate in tls_cert", ErrConfig)
+	case len(names) > maxTLSNames:
+		return fmt.Errorf("%w: tls_names: %d names, at most %d are allowed", ErrConfig, len(names), maxTLSNames)
+	}
+	for _, name := range names {
+		if len(secure.Names([]string{name})) == 0 {
+			return fmt.Errorf("%w: tls_names: %q is neither a host name nor an IP address", ErrConfig, name)
+		}
+	}
 	return nil
+}
+
+// maxTLSNames leaves room in a certificate for the node's own names and addresses.
+const maxTLSNames = 32
+
+// ExtraTLSNames returns the entries of tls_names.
+func (c Config) ExtraTLSNames() []string {
+	return strings.FieldsFunc(c.TLSNames, func(r rune) bool { return r == ',' || r == ' ' })
 }

@@ -49,9 +49,11 @@ type Config struct {
 	Announce          string   `key:"announce" unset:"nowhere" example:"zk://zk1:2181,zk2:2181/mesos" help:"ZooKeeper in which the leader keeps its address, for clients that look for Mesos there, as {}"`
 	Secrets           string   `key:"secrets" kind:"file" unset:"everybody on this machine may, but its tasks" help:"file of principals and secrets that may call the API, a pair a line or Mesos's JSON"`
 	JWTKey            string   `key:"jwt_secret_key" kind:"file" unset:"no tokens" help:"file of the key by which callers may sign tokens, where there are secrets: JWTs by HS256, whose claim sub is the principal; the same on all nodes"`
+	JWTAudience       string   `key:"jwt_audience" default:"muster" help:"value that a token's claim aud must include, if it has that claim"`
 	ACLs              string   `key:"acls" kind:"json" unset:"everybody everything" help:"who of them may do what: Mesos's JSON, or a file of it; the same on all nodes"`
 	TLSCert           string   `key:"tls_cert" kind:"file" unset:"one that the cluster makes" help:"certificate that both APIs show, as PEM with those between it and its root; a newer one counts without a restart"`
 	TLSKey            string   `key:"tls_key" kind:"file" unset:"one that the node makes" help:"key of tls_cert, as PEM"`
+	TLSNames          string   `key:"tls_names" unset:"none" example:"mesos.example.org,203.0.113.5" help:"additional host names and IP addresses for the certificate that the cluster issues to this node, as {}"`
 	TLSOnly           bool     `key:"tls_only" help:"other machines may call the APIs over TLS alone"`
 	AuthenticateReads string   `key:"authenticate_http_readonly" kind:"switch" default:"on" help:"whether Mesos's endpoints want credentials for mere reading, by GET, where there are secrets: on or off; /health, /version and /redirect never do"`
 	TaskCalls         bool     `key:"allow_calls_of_tasks" help:"without secrets: tasks in the host's network may call the APIs as everybody on this machine may"`

@@ -49,6 +49,7 @@ func TestDefaultsRefuseWhatCannotWork(t *testing.T) {
 		"CPUs by another name":                {Resources: "cpu:1"},
 		"memory by another name":              {Resources: "cpus:1;Memory:512"},
 		"ports that are none":                 {Resources: "ports:[0-70000]"},
+		"a TLS name that is none":             {TLSNames: "a.example.org,*.example.org"},
 		"a limit of no removals":              {RemovalRateLimit: "0/10m"},
 	} {
 		if _, err := c.Defaults(); !errors.Is(err, ErrConfig) {

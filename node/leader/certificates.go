@@ -74,10 +74,13 @@ func (l *Leader) certify(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// notOf leaves out the names and addresses of other members: one that may not vote is not trusted
+// notOf leaves out leader.mesos and the names and addresses of other members: one that may not vote is not trusted
 // to stand for them. One that may can get the authority's key anyhow.
 func notOf(members []directory.Node, peer identity.PeerID, names []string) []string {
 	return slices.DeleteFunc(names, func(name string) bool {
+		if strings.EqualFold(name, "leader.mesos") {
+			return true
+		}
 		ip, err := netip.ParseAddr(name)
 		return (err != nil || !ip.IsLoopback()) && slices.ContainsFunc(members, func(d directory.Node) bool {
 			c := peers.CalledAs(d)

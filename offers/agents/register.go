@@ -267,7 +267,7 @@ func (m *Lifecycle) describe(a *cluster.Agent, l *cluster.Connection, reg *proto
 	a.Peer, a.Incarnation = l.Peer, reg.GetIncarnation()
 	a.Version, a.Address, a.Caps = reg.GetVersion(), reg.GetHttpAddress(), reg.GetCapabilities()
 	a.Withheld, a.DiskFull = reg.GetWithheld(), reg.GetDiskFull()
-	a.URL = nil
+	a.TLSOnly, a.URL = reg.GetTlsOnly(), nil
 	if l.Peer != "" {
 		m.peers[l.Peer] = a.ID
 	}

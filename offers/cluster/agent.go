@@ -22,6 +22,7 @@ type Agent struct {
 	Incarnation string // names the start of its daemon
 	Version     string
 	Address     string     // ip:port of its API
+	TLSOnly     bool       // its API requires TLS
 	URL         *mesos.URL // of address; nil until an offer carries it
 	Caps        mesos.AgentCapabilities
 	Withheld    []string // why it has less than its settings say

@@ -65,13 +65,13 @@ func (o *Offer) Message() *mesos.Offer {
 // apiURL returns agentURL of the agent, made once.
 func (a *Agent) apiURL() *mesos.URL {
 	if a.URL == nil {
-		a.URL = agentURL(a.Info.GetHostname(), a.Address)
+		a.URL = agentURL(a.Info.GetHostname(), a.Address, a.TLSOnly)
 	}
 	return a.URL
 }
 
 // agentURL returns the address of an agent's API in the form offers carry.
-func agentURL(hostname, address string) *mesos.URL {
+func agentURL(hostname, address string, tlsOnly bool) *mesos.URL {
 	colon := strings.LastIndexByte(address, ':')
 	if colon < 0 {
 		return nil
@@ -81,8 +81,12 @@ func agentURL(hostname, address string) *mesos.URL {
 		return nil
 	}
 	host := strings.Trim(address[:colon], "[]")
+	scheme := "http"
+	if tlsOnly {
+		scheme = "https"
+	}
 	return &mesos.URL{
-		Scheme:  proto.String("http"),
+		Scheme:  &scheme,
 		Address: &mesos.Address{Hostname: proto.String(hostname), Ip: proto.String(host), Port: proto.Int32(int32(n))},
 		Path:    proto.String("/slave(1)"),
 	}

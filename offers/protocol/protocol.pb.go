@@ -556,7 +556,9 @@ type Register struct {
 	// give it back.
 	Withheld []string `protobuf:"bytes,12,rep,name=withheld" json:"withheld,omitempty"`
 	// The agent's disk is full, and no task can start: it registers anew when there is room.
-	DiskFull      *bool `protobuf:"varint,13,opt,name=disk_full,json=diskFull" json:"disk_full,omitempty"`
+	DiskFull *bool `protobuf:"varint,13,opt,name=disk_full,json=diskFull" json:"disk_full,omitempty"`
+	// The agent's HTTP API rejects plain HTTP from other machines.
+	TlsOnly       *bool `protobuf:"varint,14,opt,name=tls_only,json=tlsOnly" json:"tls_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -678,6 +680,13 @@ func (x *Register) GetWithheld() []string {
 func (x *Register) GetDiskFull() bool {
 	if x != nil && x.DiskFull != nil {
 		return *x.DiskFull
+	}
+	return false
+}
+
+func (x *Register) GetTlsOnly() bool {
+	if x != nil && x.TlsOnly != nil {
+		return *x.TlsOnly
 	}
 	return false
 }
@@ -4782,7 +4791,7 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"\x15acknowledge_operation\x18\x0e \x01(\v2(.muster.protocol.v1.AcknowledgeOperationH\x00R\x14acknowledgeOperation\x12\\\n" +
 	"\x14reconcile_operations\x18\x0f \x01(\v2'.muster.protocol.v1.ReconcileOperationsH\x00R\x13reconcileOperations\x121\n" +
 	"\x05drain\x18\x10 \x01(\v2\x19.muster.protocol.v1.DrainH\x00R\x05drainB\t\n" +
-	"\amessage\"\xd1\x04\n" +
+	"\amessage\"\xec\x04\n" +
 	"\bRegister\x12)\n" +
 	"\x05agent\x18\x01 \x01(\v2\x13.mesos.v1.AgentInfoR\x05agent\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12B\n" +
@@ -4801,7 +4810,8 @@ const file_protocol_protocol_proto_rawDesc = "" +
 	"operations\x12:\n" +
 	"\x0eoversubscribed\x18\v \x03(\v2\x12.mesos.v1.ResourceR\x0eoversubscribed\x12\x1a\n" +
 	"\bwithheld\x18\f \x03(\tR\bwithheld\x12\x1b\n" +
-	"\tdisk_full\x18\r \x01(\bR\bdiskFull\"\x92\x01\n" +
+	"\tdisk_full\x18\r \x01(\bR\bdiskFull\x12\x19\n" +
+	"\btls_only\x18\x0e \x01(\bR\atlsOnly\"\x92\x01\n" +
 	"\n" +
 	"Registered\x12,\n" +
 	"\bagent_id\x18\x01 \x01(\v2\x11.mesos.v1.AgentIDR\aagentId\x12<\n" +

@@ -18,8 +18,9 @@ const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bi
 
 // Host is what containers are told of the machine that they run on.
 type Host struct {
-	Endpoint   string // where they find the agent's API
-	SwitchUser bool   // they run as their user
+	Endpoint      string // where they find the agent's API
+	NativeLibrary string // path of libmesos.so on this machine; "" if there is none
+	SwitchUser    bool   // they run as their user
 
 	Variables map[string]string // that the operator gives to all; what tells of the machine, images and commands win
 }

@@ -7,6 +7,7 @@ import (
 
 	"muster/isolate"
 	"muster/node/agent/spec"
+	"muster/node/agent/supervise"
 	"muster/offers/mesos"
 )
 
@@ -78,6 +79,14 @@ func (w *Workload) executorEnvironment(e *Executor, roles []string) []string {
 	}
 	nameContainer(env, e.Info().GetContainer(), e.Launch)
 	env["MESOS_HTTP_COMMAND_EXECUTOR"] = "0"
+	// An image does not contain the machine's library, and the variable would keep Java from finding the image's own.
+	if w.Host.NativeLibrary != "" && !supervise.HasImage(e.Info().GetContainer()) {
+		for _, name := range []string{"MESOS_NATIVE_JAVA_LIBRARY", "MESOS_NATIVE_LIBRARY"} {
+			if _, set := env[name]; !set {
+				env[name] = w.Host.NativeLibrary
+			}
+		}
+	}
 	env["LIBPROCESS_PORT"] = "0"
 	env["LIBPROCESS_IP"], _, _ = net.SplitHostPort(w.Host.Endpoint) // withDefaults has seen to it
 	// Also where nobody asks for it: that may change while the executor runs.
