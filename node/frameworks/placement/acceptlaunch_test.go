@@ -65,7 +65,7 @@ func checkLaunchable(t *testing.T, a *app.App, body []byte) {
 	if again, err := acceptDefinition([]byte("{}"), loaded); err != nil || !again.Equal(a) {
 		t.Fatalf("%s\nchanges in an empty update: %v", body, err)
 	}
-	operations, err := tryLaunch(loaded)
+	operations, err := tryLaunch(loaded, sampleInstance(loaded))
 	if err != nil {
 		t.Fatalf("%s\nis accepted but cannot be launched: %v", body, err)
 	}

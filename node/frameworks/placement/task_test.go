@@ -17,7 +17,7 @@ func launchSample(t *testing.T, id string) (*app.App, *mesos.Offer_Operation) {
 		if err != nil || a.ID != id {
 			continue
 		}
-		operations, err := tryLaunch(a)
+		operations, err := tryLaunch(a, sampleInstance(a))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -91,7 +91,7 @@ func TestPodContainersHaveTheirOwnLimits(t *testing.T) {
 		if c.legacy {
 			a.Pod.LegacySharedCgroups = nil
 		}
-		operations, err := tryLaunch(a)
+		operations, err := tryLaunch(a, sampleInstance(a))
 		if err != nil {
 			t.Fatalf("%+v: %v", c, err)
 		}
@@ -106,7 +106,7 @@ func TestPodContainersHaveTheirOwnLimits(t *testing.T) {
 func TestStoredDurationsSaturate(t *testing.T) {
 	a, _ := launchSample(t, "/shop/web")
 	a.KillGracePeriod, a.HealthChecks[0].Interval = new(1e30), 1e30
-	operations, err := tryLaunch(a)
+	operations, err := tryLaunch(a, sampleInstance(a))
 	if err != nil {
 		t.Fatal(err)
 	}
