@@ -1,6 +1,9 @@
 package services
 
-import "muster/offers/mesos"
+import (
+	"muster/node/frameworks/app"
+	"muster/offers/mesos"
+)
 
 // CheckResult is what an instance's check saw last.
 type CheckResult struct {
@@ -8,7 +11,12 @@ type CheckResult struct {
 	Value int    `json:"value"`
 }
 
-func resultOf(c *mesos.CheckStatusInfo) CheckResult {
+// checkResultOf returns the result of the definition's check from a task status. a may be nil.
+func checkResultOf(a *app.App, status *mesos.TaskStatus) CheckResult {
+	c := status.GetCheckStatus()
+	if a != nil && len(a.ReadinessChecks) > 0 { // the task's first check is the readiness check
+		c = status.SecondCheck()
+	}
 	switch {
 	case c.GetHttp().GetStatusCode() != 0:
 		return CheckResult{"http", int(c.GetHttp().GetStatusCode())}

@@ -108,8 +108,8 @@ func (s *Scheduler) applyStatus(now time.Time, sv *Service, i *Instance, status 
 		i.Started = now
 	}
 	s.applyHealth(now, i, status)
-	i.Addresses, i.Checked = addresses(status), resultOf(status.GetCheckStatus())
 	code, a := int(status.GetCheckStatus().GetHttp().GetStatusCode()), sv.definitionOf(i)
+	i.Addresses, i.Checked = addresses(status), checkResultOf(a, status)
 	if code != 0 && a != nil && len(a.ReadinessChecks) > 0 {
 		i.Answered = code
 		i.Ready = i.Ready || slices.Contains(a.ReadinessChecks[0].Statuses, code)

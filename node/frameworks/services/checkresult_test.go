@@ -1,0 +1,22 @@
+package services
+
+import (
+	"testing"
+
+	"muster/node/frameworks/app"
+	"muster/offers/mesos"
+)
+
+func TestCheckResultIsNotTheReadinessResult(t *testing.T) {
+	a := &app.App{ReadinessChecks: make([]app.ReadinessCheck, 1)}
+	status := &mesos.TaskStatus{
+		CheckStatus: &mesos.CheckStatusInfo{Http: &mesos.CheckStatusInfo_Http{StatusCode: new(uint32(200))}},
+	}
+	if got := checkResultOf(a, status); got != (CheckResult{}) {
+		t.Errorf("before the check has run: got %v", got)
+	}
+	status.SetSecondCheck(&mesos.CheckStatusInfo{Command: &mesos.CheckStatusInfo_Command{ExitCode: new(int32(3))}})
+	if got := checkResultOf(a, status); got != (CheckResult{"command", 3}) {
+		t.Errorf("got %v", got)
+	}
+}
