@@ -38,7 +38,7 @@ func (a *App) complete() {
 	a.ID = Path(a.ID, "/")
 	a.completeDependencies()
 	a.completeRole()
-	upperCaseOperators(a.Constraints)
+	normalizeConstraints(a.Constraints)
 	if a.Labels == nil {
 		a.Labels = map[string]string{}
 	}
@@ -74,10 +74,14 @@ func (a *App) completeRole() {
 	}
 }
 
-func upperCaseOperators(constraints []Constraint) {
-	for _, c := range constraints {
+// normalizeConstraints accepts operators in any case, and an empty string in place of an omitted value.
+func normalizeConstraints(constraints []Constraint) {
+	for i, c := range constraints {
 		if len(c) > 1 {
 			c[1] = strings.ToUpper(c[1])
+		}
+		if len(c) == 3 && c[2] == "" && (c[1] == "UNIQUE" || c[1] == "GROUP_BY") {
+			constraints[i] = c[:2]
 		}
 	}
 }
@@ -100,7 +104,7 @@ func (a *App) completeContainer() {
 			c.Volumes[i].Mode = "RW"
 		}
 		if v.Persistent != nil {
-			upperCaseOperators(v.Persistent.Constraints)
+			normalizeConstraints(v.Persistent.Constraints)
 		}
 	}
 	if c.Docker != nil && c.Docker.Parameters == nil {
@@ -183,7 +187,7 @@ func (a *App) completePod() {
 	}
 	for _, v := range a.Pod.Volumes {
 		if v.Persistent != nil {
-			upperCaseOperators(v.Persistent.Constraints)
+			normalizeConstraints(v.Persistent.Constraints)
 		}
 	}
 	round := func(v float64) float64 { return math.Round(v*1000) / 1000 } // or 0.1 + 0.2 would not be 0.3

@@ -16,7 +16,7 @@ func TestMarathonFormsAreAccepted(t *testing.T) {
 			bridge + `,"container":{` + image + `,"portMappings":[{}]}`},
 		{volumes(`{"containerPath":"d","mode":"rw","persistent":{"type":"ROOT","size":1}}`),
 			volumes(`{"containerPath":"d","persistent":{"type":"root","size":1}}`)},
-		{`"constraints":[["hostname","unique"],["a","like","(?!b).*"]]`,
+		{`"constraints":[["hostname","unique",""],["a","like","(?!b).*"]]`,
 			`"constraints":[["hostname","UNIQUE"],["a","LIKE","(?!b).*"]]`},
 		{`"container":{"portMappings":[{"containerPort":80}]}`, `"container":{}`},
 		{`"networks":[{"name":"n"}]`, `"networks":[{"mode":"container","name":"n"}]`},
@@ -29,7 +29,8 @@ func TestMarathonFormsAreAccepted(t *testing.T) {
 		{`"ports":[0],"portDefinitions":[{"name":"p"}]`, `"portDefinitions":[{"name":"p"}]`},
 		{`"readinessChecks":[{"protocol":"https","portName":"default"}],"check":{"tcp":{}}`,
 			`"readinessChecks":[{"protocol":"HTTPS","portName":"default"}],"check":{"tcp":{}}`},
-		{`"executor":"/e","executorResources":{"cpus":0.1},"healthChecks":[{"port":0}]`, `"executor":"/e","healthChecks":[{}]`},
+		{`"executor":"/e","executorResources":{"cpus":0.1},"healthChecks":[{"port":0}]`,
+			`"executor":"/e","healthChecks":[{}]`},
 		{`"env":{"A":1.10,"B":12345678901234567},"CPUs":2`, `"env":{"A":"1.10","B":"12345678901234567"},"cpus":2`},
 	} {
 		got, want := mustParse(t, appWith(c[0])), mustParse(t, appWith(c[1]))

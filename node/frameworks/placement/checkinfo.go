@@ -77,7 +77,8 @@ func healthCheckPort(h app.HealthCheck, ports []taskPort, mesosSide bool) uint32
 
 func httpHealthCheck(scheme string, port uint32, path string) *mesos.HealthCheck_HTTPCheckInfo {
 	return &mesos.HealthCheck_HTTPCheckInfo{
-		Scheme: proto.String(strings.ToLower(cmp.Or(scheme, "http"))), Port: &port, Path: proto.String(app.RequestPath(path)),
+		Scheme: proto.String(strings.ToLower(cmp.Or(scheme, "http"))), Port: &port,
+		Path: proto.String(app.RequestPath(path)),
 	}
 }
 
@@ -109,7 +110,8 @@ func taskCheck(a *app.App, ports []taskPort) *mesos.CheckInfo {
 	c := newCheck(check.Interval, check.Timeout, check.Delay)
 	switch {
 	case check.Exec != nil:
-		c.Type, c.Command = mesos.CheckInfo_COMMAND.Enum(), &mesos.CheckInfo_Command{Command: execCommand(check.Exec, false)}
+		c.Type = mesos.CheckInfo_COMMAND.Enum()
+		c.Command = &mesos.CheckInfo_Command{Command: execCommand(check.Exec, false)}
 	case check.TCP != nil:
 		c.Type, c.Tcp = mesos.CheckInfo_TCP.Enum(), &mesos.CheckInfo_Tcp{Port: proto.Uint32(port())}
 	default:
@@ -119,7 +121,9 @@ func taskCheck(a *app.App, ports []taskPort) *mesos.CheckInfo {
 }
 
 func newCheck(interval, timeout, delay float64) *mesos.CheckInfo {
-	return &mesos.CheckInfo{IntervalSeconds: seconds(interval), TimeoutSeconds: seconds(timeout), DelaySeconds: seconds(delay)}
+	return &mesos.CheckInfo{
+		IntervalSeconds: seconds(interval), TimeoutSeconds: seconds(timeout), DelaySeconds: seconds(delay),
+	}
 }
 
 func httpCheck(scheme string, port uint32, path string) *mesos.CheckInfo_Http {
@@ -164,7 +168,8 @@ func memberCheck(check *app.PodCheck, ports []taskPort) *mesos.CheckInfo {
 	c := newCheck(check.Interval, check.Timeout, check.Delay)
 	switch {
 	case check.Exec != nil:
-		c.Type, c.Command = mesos.CheckInfo_COMMAND.Enum(), &mesos.CheckInfo_Command{Command: execCommand(check.Exec, false)}
+		c.Type = mesos.CheckInfo_COMMAND.Enum()
+		c.Command = &mesos.CheckInfo_Command{Command: execCommand(check.Exec, false)}
 	case check.TCP != nil:
 		c.Type = mesos.CheckInfo_TCP.Enum()
 		c.Tcp = &mesos.CheckInfo_Tcp{Port: proto.Uint32(listenPort(ports, check.TCP.Endpoint))}

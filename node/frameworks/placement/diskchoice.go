@@ -80,7 +80,8 @@ func (v volume) disk(free resource.Set, a *app.App) *mesos.Resource {
 			source, size := r.GetDisk().GetSource(), r.GetScalar().GetValue()
 			mount := v.Type == "mount" && source.GetType() == mesos.Resource_DiskInfo_Source_MOUNT && (v.MaxSize == 0 || size <= v.MaxSize)
 			path := v.Type == "path" && source.GetType() == mesos.Resource_DiskInfo_Source_PATH
-			if source == nil || r.GetDisk().GetPersistence() != nil || size < v.Size || !mount && !path || !v.allows(source, &compiled) {
+			if source == nil || r.GetDisk().GetPersistence() != nil || size < v.Size || !mount && !path ||
+				!v.allows(source, &compiled) {
 				continue
 			}
 			if path {

@@ -28,7 +28,8 @@ func podLaunch(a *app.App, i *Instance, held []*mesos.Resource, hostPorts resour
 	}
 	if a.Mode() != app.HostNetwork || a.Pod.LinuxInfo != nil {
 		e.Container = &mesos.ContainerInfo{
-			Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: networkInfos(a, ports), LinuxInfo: linuxInfo(a.Pod.LinuxInfo),
+			Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: networkInfos(a, ports),
+			LinuxInfo: linuxInfo(a.Pod.LinuxInfo),
 		}
 	}
 	return &mesos.Offer_Operation{

@@ -71,7 +71,8 @@ func TestBridgeWithoutPortsIsNotTheHostNetwork(t *testing.T) {
 func TestPodFieldsReachTheTasks(t *testing.T) {
 	_, op := launchSample(t, "/pair")
 	executor, tasks := op.GetLaunchGroup().GetExecutor().GetContainer(), op.GetLaunchGroup().GetTaskGroup().GetTasks()
-	if mappings := executor.GetNetworkInfos()[0].GetPortMappings(); len(mappings) != 1 || mappings[0].GetProtocol() != "tcp" {
+	mappings := executor.GetNetworkInfos()[0].GetPortMappings()
+	if len(mappings) != 1 || mappings[0].GetProtocol() != "tcp" {
 		t.Errorf("got the mappings %v", mappings)
 	}
 	if executor.GetLinuxInfo().GetShmSize() != 8 || !tasks[0].GetContainer().GetLinuxInfo().GetSeccomp().GetUnconfined() {

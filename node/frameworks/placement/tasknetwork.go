@@ -106,7 +106,9 @@ func portMappings(ports []taskPort, network string) (out []*mesos.NetworkInfo_Po
 			continue
 		}
 		for _, protocol := range p.transports() {
-			out = append(out, &mesos.NetworkInfo_PortMapping{HostPort: &p.host, ContainerPort: &p.listen, Protocol: &protocol})
+			out = append(out, &mesos.NetworkInfo_PortMapping{
+				HostPort: &p.host, ContainerPort: &p.listen, Protocol: &protocol,
+			})
 		}
 	}
 	return out
@@ -118,7 +120,9 @@ func networkInfos(a *app.App, ports []taskPort) (out []*mesos.NetworkInfo) {
 		return nil
 	}
 	for _, n := range a.Networks {
-		info := &mesos.NetworkInfo{Name: optional(n.Name), Labels: labels(n.Labels), PortMappings: portMappings(ports, n.Name)}
+		info := &mesos.NetworkInfo{
+			Name: optional(n.Name), Labels: labels(n.Labels), PortMappings: portMappings(ports, n.Name),
+		}
 		if info.Name == nil && len(info.PortMappings) == 0 { // the agent would take that for the host network
 			info.Name = proto.String(bridgeName)
 		}

@@ -1,0 +1,64 @@
+package app
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+const referencePage = "../../../deploy/docs/service-fields.md"
+
+// documentedFields returns the paths that the reference describes. A line "Fields of `a` and `b`:" or "Fields at the
+// top level" precedes each table, whose first column has paths relative to those objects.
+func documentedFields(t *testing.T) map[string]bool {
+	page, err := os.ReadFile(referencePage)
+	if err != nil {
+		t.Fatal(err)
+	}
+	code := regexp.MustCompile("`([^`]+)`")
+	paths, prefixes := map[string]bool{}, []string(nil)
+	for line := range strings.Lines(strings.ReplaceAll(string(page), "[]", "")) {
+		switch {
+		case strings.HasPrefix(line, "Fields at the top level"):
+			prefixes = []string{""}
+		case strings.HasPrefix(line, "Fields of "):
+			prefixes = nil
+			for _, object := range code.FindAllStringSubmatch(line, -1) {
+				prefixes = append(prefixes, object[1]+".")
+			}
+		case strings.HasPrefix(line, "| `"):
+			for _, name := range code.FindAllStringSubmatch(strings.Split(line, "|")[1], -1) {
+				for _, prefix := range prefixes {
+					paths[prefix+name[1]] = true
+				}
+			}
+		}
+	}
+	return paths
+}
+
+func TestReferenceListsEveryField(t *testing.T) {
+	documented, existing := documentedFields(t), map[string]bool{}
+	var collect func(s *schema, prefix string)
+	collect = func(s *schema, prefix string) {
+		for name, field := range s.lookup(nil).fields {
+			if existing[prefix+name] = true; !field.hidden {
+				collect(field, prefix+name+".")
+			}
+		}
+	}
+	for _, root := range []*schema{appSchema, podSchema, schemaFor[Pod]()} {
+		collect(root, "")
+	}
+	for path := range existing {
+		if !documented[path] {
+			t.Errorf("%s does not describe %s", referencePage, path)
+		}
+	}
+	for path := range documented {
+		if !existing[path] {
+			t.Errorf("%s describes %s, which does not exist", referencePage, path)
+		}
+	}
+}
