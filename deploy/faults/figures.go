@@ -45,6 +45,22 @@ func figures(records []history.Record) string {
 		list(faults), died, list(ops), launched, ran, list(ends), sessions, len(terms), sights, loads, leaderships(records))
 }
 
+// builtinFigures summarizes what the services and jobs did.
+func builtinFigures(records []history.Record) string {
+	requests, notes := map[string]int{}, map[string]int{}
+	for _, r := range records {
+		switch {
+		case r.Request != nil && r.Request.Err != "":
+			requests["failed"]++
+		case r.Request != nil:
+			requests["accepted"]++
+		case r.Note != nil:
+			notes[r.Note.Event]++
+		}
+	}
+	return fmt.Sprintf("requests to services and jobs: %s; their notes: %s", list(requests), list(notes))
+}
+
 func kind(op *history.Op) string {
 	verb := "reads"
 	if op.Write {

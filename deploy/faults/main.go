@@ -35,6 +35,7 @@ type options struct {
 	far           bool
 	line          int
 	frameworks    int
+	builtin       bool
 	kinds         []schedule.Kind
 	muster, other string
 	dir           string
@@ -51,6 +52,7 @@ func parse(args []string, out io.Writer) (o options, err error) {
 	set.BoolVar(&o.far, "far", false, "nodes are on sites 50 to 400 ms apart, there and back, and 1 % of packets get lost; none has a NAT")
 	set.IntVar(&o.line, "line", 0, "KB a second that a line between far sites carries (default any)")
 	set.IntVar(&o.frameworks, "frameworks", 3, "that use it")
+	set.BoolVar(&o.builtin, "builtin", true, "also run services with volumes, and jobs; both versions must support them")
 	kinds := set.String("kinds", "", "of faults, as kill,cut (default all)")
 	set.StringVar(&o.muster, "muster", "bin/muster", "the program under test")
 	set.StringVar(&o.other, "other", "", "another version of it, for upgrades (default: they are restarts)")
@@ -120,6 +122,7 @@ func recheck(file string, out io.Writer) error {
 // verdict prints figures of a history and what was broken.
 func verdict(out io.Writer, records []history.Record) error {
 	fmt.Fprintln(out, figures(records))
+	fmt.Fprintln(out, builtinFigures(records))
 	broken := check.All(records)
 	for _, v := range broken {
 		fmt.Fprintln(out, "BROKEN", v)

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -45,6 +46,8 @@ type trial struct {
 	world      *world.World
 	frameworks []*workload.Framework
 	operators  []*workload.Operator
+	builtin    *workload.Builtin // nil with --builtin=false
+	requests   sync.WaitGroup    // waits for builtin.Run
 }
 
 // run makes the cluster, has it used and broken, and checks what it did.
@@ -92,6 +95,7 @@ func (t *trial) play(ctx context.Context) error {
 	defer stop()
 	users, ctx := errgroup.WithContext(ctx)
 	writing, stopWriting := context.WithCancel(ctx)
+	defer t.requests.Wait()
 	defer stopWriting()
 	if err := t.use(ctx, writing, users); err != nil {
 		return err
@@ -138,6 +142,15 @@ func (t *trial) use(ctx, writing context.Context, users *errgroup.Group) error {
 		users.Go(func() error { return o.Run(ctx) })
 	}
 	users.Go(func() error { return t.tend(ctx) })
+	if !t.options.builtin {
+		return nil
+	}
+	journal, err := workload.NewJournal(filepath.Join(t.world.Side, "builtin"))
+	if err != nil {
+		return err
+	}
+	t.builtin = &workload.Builtin{Journal: journal, Log: t.log, Seed: t.seed, Nodes: nodes}
+	t.requests.Go(func() { t.builtin.Run(writing) })
 	return nil
 }
 
@@ -205,6 +218,9 @@ func (t *trial) do(ctx context.Context, s schedule.Step, f *history.Fault) error
 		for _, w := range t.frameworks {
 			w.Lost()
 		}
+		if t.builtin != nil {
+			err = errors.Join(err, t.builtin.Journal.MachinesLost())
+		}
 	}
 	return err
 }
@@ -227,11 +243,44 @@ func (t *trial) mend(ctx context.Context, stopWriting func()) error {
 		return err
 	}
 	t.operators[0].ReadAll(ctx)
+	if err := t.finishBuiltin(ctx); err != nil {
+		return err
+	}
 	t.awaitEnds(ctx)
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	return t.countRuns()
+}
+
+// finishBuiltin waits for the services and jobs to converge, deletes them, and records their journal.
+func (t *trial) finishBuiltin(ctx context.Context) error {
+	if t.builtin == nil {
+		return nil
+	}
+	t.requests.Wait()
+	var succeeded []history.Note
+	t.await(ctx, "services and jobs do not converge", func() (err error) {
+		succeeded, err = t.builtin.Converged(ctx)
+		return err
+	})
+	t.await(ctx, "services and jobs are not deleted", func() error { return t.builtin.Delete(ctx) })
+	notes, err := t.builtin.Journal.Read()
+	for _, n := range slices.Concat(notes, succeeded) {
+		t.log.Add(history.Record{Note: &n})
+	}
+	return err
+}
+
+// await repeats try until it succeeds, and records its last error if that takes too long.
+func (t *trial) await(ctx context.Context, failure string, try func() error) {
+	err := try()
+	for end := time.Now().Add(settle); err != nil && time.Now().Before(end) && cluster.Pause(ctx, watch) == nil; {
+		err = try()
+	}
+	if err != nil {
+		t.stuck(failure + ": " + err.Error())
+	}
 }
 
 func (t *trial) stuck(what string) { t.log.Add(history.Record{Stuck: &history.Stuck{What: what}}) }
@@ -264,6 +313,9 @@ func (t *trial) countRuns() error {
 		return err
 	}
 	for _, f := range files {
+		if f.IsDir() { // the journal of services and jobs
+			continue
+		}
 		text, err := os.ReadFile(filepath.Join(t.world.Side, f.Name()))
 		if err != nil {
 			return err

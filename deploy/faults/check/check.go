@@ -8,7 +8,7 @@ import (
 	"muster/deploy/faults/history"
 )
 
-// Violation is a promise that was not kept. Invariants are those of the design, I1 to I9.
+// Violation is a promise that was not kept. Invariants are those of the design, I1 to I10.
 type Violation struct {
 	Invariant string
 	What      string
@@ -20,7 +20,7 @@ func (v Violation) String() string { return v.Invariant + ": " + v.What }
 // ended, how often each ran noted.
 func All(records []history.Record) []Violation {
 	var out []Violation
-	for _, check := range []func([]history.Record) []Violation{tasks, Registry, leaders, loads, ends} {
+	for _, check := range []func([]history.Record) []Violation{tasks, Registry, leaders, loads, ends, volumes, jobRuns} {
 		out = append(out, check(records)...)
 	}
 	return out

@@ -26,6 +26,8 @@ type Record struct {
 	Died       *Died       `json:"died,omitempty"`
 	Run        *Run        `json:"run,omitempty"`
 	Stuck      *Stuck      `json:"stuck,omitempty"`
+	Request    *Request    `json:"request,omitempty"`
+	Note       *Note       `json:"note,omitempty"`
 }
 
 // Fault begins or ends.

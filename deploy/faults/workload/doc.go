@@ -1,4 +1,4 @@
-// Package workload is what users do to a cluster while it fails: frameworks launch, kill
-// and reconcile tasks, operators change the registry and read it, and an observer looks.
-// All is noted in a history.
+// Package workload uses a cluster while it has faults. Frameworks launch, kill and reconcile tasks, a user changes
+// services and runs jobs, operators write and read the registry, and observers poll the nodes. All of them record
+// what they do and see in a history.
 package workload
