@@ -201,6 +201,9 @@ func runWorkload(name string) error {
 		do = growthWorkloads()[name]
 	}
 	if do == nil {
+		do = tenfoldWorkload(name)
+	}
+	if do == nil {
 		return fmt.Errorf("no workload is named %q", name)
 	}
 	runtime.LockOSThread()

@@ -35,6 +35,10 @@ func growRows() []row {
 	return []row{
 		{name: "grow/events", unit: "×", goal: 4, better: lower, worst: true, measure: growEvents},
 		{name: "grow/cycle", unit: "×", goal: 3, better: lower, measure: growCycle},
+		tenfoldRow("services", 500),
+		tenfoldRow("instances", 1000),
+		tenfoldRow("jobs", 500),
+		{name: "grow/dns-records", unit: "×", goal: tenfoldGoal, better: lower, measure: growDNSRecords},
 	}
 }
 

@@ -1,8 +1,10 @@
 package sim
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -73,7 +75,7 @@ func (h hears) Send(m *protocol.MasterToAgent) error {
 // come has all agents register, with the tasks that they run.
 func (f *fleet) come(ctx context.Context, running *sync.WaitGroup, w Services, leader link.Port[*protocol.AgentToMaster, *protocol.MasterToAgent]) error {
 	if f.each == nil {
-		tasks := (w.Services*w.Instances + w.Agents - 1) / w.Agents
+		tasks := (w.Services*w.Instances+w.Agents-1)/w.Agents + w.SpareTasks
 		total, err := resource.Parse(fmt.Sprintf("cpus:%d;mem:%d;disk:100000;ports:[31000-32000]", tasks/10+2, 32*tasks+64))
 		if err != nil {
 			return err
@@ -119,10 +121,20 @@ func (f *fleet) come(ctx context.Context, running *sync.WaitGroup, w Services, l
 	return nil
 }
 
-// steps are what is told of a task, one after the other as they are acknowledged.
+// steps are the status updates of tasks. An acknowledgement triggers the next one, until an empty one ends the series.
 var steps = []mesos.TaskStatus{
-	{State: mesos.TaskState_TASK_STARTING.Enum()}, {State: mesos.TaskState_TASK_RUNNING.Enum()}, {State: mesos.TaskState_TASK_RUNNING.Enum(), Healthy: proto.Bool(true)},
+	serviceSteps: {State: mesos.TaskState_TASK_STARTING.Enum()},
+	{State: mesos.TaskState_TASK_RUNNING.Enum()},
+	{State: mesos.TaskState_TASK_RUNNING.Enum(), Healthy: proto.Bool(true)},
+	{},
+	jobSteps: {State: mesos.TaskState_TASK_RUNNING.Enum()},
+	{State: mesos.TaskState_TASK_FINISHED.Enum()},
+	{},
+	killSteps: {State: mesos.TaskState_TASK_KILLED.Enum()},
+	{},
 }
+
+const serviceSteps, jobSteps, killSteps = 0, 4, 7
 
 func (a *obedient) obey(m *protocol.MasterToAgent) {
 	switch m := m.GetMessage().(type) {
@@ -131,16 +143,27 @@ func (a *obedient) obey(m *protocol.MasterToAgent) {
 		a.fleet.registered.Add(1)
 	case *protocol.MasterToAgent_RunTask:
 		for _, t := range m.RunTask.GetTasks() {
+			if m.RunTask.GetFramework().GetName() == "metronome" {
+				a.tell(m.RunTask.GetFramework().GetId(), t.TaskId, jobSteps)
+				continue
+			}
 			encoded, _ := proto.Marshal(&mesos.Task{ // it was decoded
 				Name: t.Name, TaskId: t.TaskId, FrameworkId: m.RunTask.GetFramework().GetId(), AgentId: a.id, Resources: t.Resources, Discovery: t.Discovery, Labels: t.Labels,
 				State: mesos.TaskState_TASK_RUNNING.Enum(), HealthCheck: t.HealthCheck,
 			})
 			a.tasks = append(a.tasks, encoded)
 			a.fleet.kept.Add(int64(len(encoded)))
-			a.tell(m.RunTask.GetFramework().GetId(), t.TaskId, 0)
+			a.tell(m.RunTask.GetFramework().GetId(), t.TaskId, serviceSteps)
+		}
+	case *protocol.MasterToAgent_KillTask:
+		id := []byte(m.KillTask.GetTaskId().GetValue())
+		if at := slices.IndexFunc(a.tasks, func(t []byte) bool { return bytes.Contains(t, id) }); at >= 0 {
+			a.fleet.kept.Add(-int64(len(a.tasks[at])))
+			a.tasks = slices.Delete(a.tasks, at, at+1)
+			a.tell(m.KillTask.GetFrameworkId(), m.KillTask.GetTaskId(), killSteps)
 		}
 	case *protocol.MasterToAgent_Acknowledge:
-		if next := int(m.Acknowledge.GetUuid()[0]) + 1; next < len(steps) {
+		if next := int(m.Acknowledge.GetUuid()[0]) + 1; steps[next].State != nil {
 			a.tell(m.Acknowledge.GetFrameworkId(), m.Acknowledge.GetTaskId(), next)
 		}
 	}

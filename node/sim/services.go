@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -19,6 +19,8 @@ import (
 	"muster/node/api"
 	"muster/node/api/masterapi"
 	"muster/node/client"
+	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/jobs/metronome"
 	"muster/node/frameworks/placement"
 	"muster/node/frameworks/runner"
 	"muster/node/frameworks/services"
@@ -37,6 +39,7 @@ import (
 type Services struct {
 	Services, Instances int // instances of each
 	Agents              int // which are just large enough
+	SpareTasks          int // more tasks for which each agent has room, for updates and jobs
 	Dir                 string
 }
 
@@ -110,6 +113,8 @@ type serviceLeader struct {
 	end     context.CancelFunc
 	run     *marathon.Runner
 	api     http.Handler
+	jobs    *metronome.Runner
+	jobAPI  http.Handler
 }
 
 func (r *ServicesRun) depose() {
@@ -142,16 +147,9 @@ func (r *ServicesRun) Lead() error {
 		return errors.Join(err, listener.Close())
 	}
 	var events *marathon.API
-	l.run = runner.New(runner.Config[*services.Scheduler, services.Event]{
-		Store: services.Store, Node: node, Propose: r.quorum.Propose, Publish: func(list []services.Event) { events.Publish(list) },
-		Entries: func() (out map[string][]byte) {
-			r.quorum.Read(func(s *registry.State) { out = s.Entries(services.Store) })
-			return out
-		},
-		New: func(entries map[string][]byte) (*services.Scheduler, error) {
-			return services.New([32]byte{byte(r.term)}, entries, placement.Policy{})
-		},
-	})
+	l.run = newRunner(r, node, services.Store, services.New, func(list []services.Event) { events.Publish(list) })
+	l.jobs = newRunner(r, node, jobs.Store, jobs.New, nil)
+	l.jobAPI = metronome.New(l.jobs, func(*http.Request, string) error { return nil })
 	events = marathon.New(l.run, marathon.Info{Leader: "n:5050", Port: 5050})
 	l.api = events
 	l.running.Go(func() { m.Lead(ctx, r.term, r.quorum.State()) })
@@ -166,59 +164,139 @@ func (r *ServicesRun) Lead() error {
 		_ = api.Serve(ctx, listener, masterapi.Local(gateway, acl.Services), 100, nil, nil) // likewise
 	})
 	l.running.Go(func() { l.run.Lead(ctx) })
+	l.running.Go(func() { l.jobs.Lead(ctx) })
 	if err := r.agents.come(ctx, &l.running, r.workload, m.Agents()); err != nil {
 		return err
 	}
-	return r.await(func(s *services.Scheduler) bool {
+	if err := await(r.ctx, l.jobs, func(*jobs.Scheduler) bool { return true }); err != nil {
+		return err
+	}
+	return await(r.ctx, l.run, func(s *services.Scheduler) bool {
 		return s.Unheard() == 0 && int(r.agents.registered.Load()) == r.workload.Agents
 	})
 }
 
-// await looks at the scheduler until it says yes.
-func (r *ServicesRun) await(ok func(s *services.Scheduler) bool) error {
-	for done := false; !done; {
-		if err := r.leader.run.Do(r.ctx, func(s *services.Scheduler, _ time.Time) error { done = ok(s); return nil }); err != nil && !errors.Is(err, runner.ErrAway) {
+// newRunner returns a runner that stores a scheduler's state in the quorum. publish may be nil.
+func newRunner[C runner.Core[E], E any](
+	r *ServicesRun, node *client.Client, store string,
+	load func([32]byte, map[string][]byte, placement.Policy) (C, error), publish func([]E),
+) *runner.Runner[C, E] {
+	if publish == nil {
+		publish = func([]E) {}
+	}
+	seed := [32]byte{byte(r.term)}
+	return runner.New(runner.Config[C, E]{
+		Store: store, Node: node, Propose: r.quorum.Propose, Publish: publish,
+		Entries: func() (out map[string][]byte) {
+			r.quorum.Read(func(s *registry.State) { out = s.Entries(store) })
+			return out
+		},
+		New: func(entries map[string][]byte) (C, error) { return load(seed, entries, placement.Policy{}) },
+	})
+}
+
+// await polls a scheduler until ok returns true.
+func await[C runner.Core[E], E any](ctx context.Context, run *runner.Runner[C, E], ok func(C) bool) error {
+	for done := false; ; {
+		err := run.Do(ctx, func(s C, _ time.Time) error { done = ok(s); return nil })
+		if done || err != nil && !errors.Is(err, runner.ErrAway) {
 			return err
 		}
 		select {
-		case <-r.ctx.Done():
-			return context.Cause(r.ctx)
+		case <-ctx.Done():
+			return context.Cause(ctx)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
-	return nil
 }
 
-// Deploy gives the leader all services, each by a call of its API, and returns when all instances are healthy.
-func (r *ServicesRun) Deploy() error {
-	const callers = 16
-	errs := make([]error, callers)
+// concurrently calls do for 0 to n-1, as several clients would.
+func concurrently(n int, do func(i int) error) error {
+	const clients = 16
+	errs := make([]error, clients)
 	var calls sync.WaitGroup
-	for c := range callers {
+	for c := range clients {
 		calls.Go(func() {
-			for i := c; i < r.workload.Services && errs[c] == nil; i += callers {
-				errs[c] = r.post(fmt.Sprintf(`{"id": "/team%d/web%d", "cmd": "exec sleep 1000", "cpus": 0.1, "mem": 32, "instances": %d, "labels": {"owner": "team%[1]d"},
-					"portDefinitions": [{"port": 0, "name": "http"}], "healthChecks": [{"protocol": "MESOS_HTTP", "portIndex": 0, "path": "/health"}]}`, i%100, i, r.workload.Instances))
+			for i := c; i < n && errs[c] == nil; i += clients {
+				errs[c] = do(i)
 			}
 		})
 	}
 	calls.Wait()
-	if err := errors.Join(errs...); err != nil {
-		return err
-	}
-	return r.await(func(s *services.Scheduler) bool { return len(s.Deployments()) == 0 })
+	return errors.Join(errs...)
 }
 
-func (r *ServicesRun) post(definition string) error {
+func (r *ServicesRun) definition(i int) string {
+	return fmt.Sprintf(`{"id": "/team%d/web%d", "cmd": "exec sleep 1000", "cpus": 0.1, "mem": 32, "instances": %d,
+		"labels": {"owner": "team%[1]d"}, "portDefinitions": [{"port": 0, "name": "http"}],
+		"healthChecks": [{"protocol": "MESOS_HTTP", "portIndex": 0, "path": "/health"}]}`, i%100, i, r.workload.Instances)
+}
+
+// Deploy creates each service with a request of its own, and returns when all instances are healthy.
+func (r *ServicesRun) Deploy() error {
+	if err := concurrently(r.workload.Services, func(i int) error {
+		return request(r.leader.api, http.MethodPost, "/v2/apps", r.definition(i))
+	}); err != nil {
+		return err
+	}
+	return r.awaitDeployments()
+}
+
+// Update changes the command of all services in one deployment, and returns when all instances are replaced.
+func (r *ServicesRun) Update() error {
+	list := make([]string, r.workload.Services)
+	for i := range list {
+		list[i] = strings.Replace(r.definition(i), "sleep 1000", "sleep 2000", 1)
+	}
+	if err := request(r.leader.api, http.MethodPut, "/v2/apps", "["+strings.Join(list, ",")+"]"); err != nil {
+		return err
+	}
+	return r.awaitDeployments()
+}
+
+func (r *ServicesRun) awaitDeployments() error {
+	return await(r.ctx, r.leader.run, func(s *services.Scheduler) bool { return len(s.Deployments()) == 0 })
+}
+
+// RunJobs creates jobs with schedules that are never due, runs each once, and returns when all runs have succeeded.
+func (r *ServicesRun) RunJobs(count int) error {
+	if err := concurrently(count, func(i int) error {
+		return request(r.leader.jobAPI, http.MethodPost, "/v0/scheduled-jobs", fmt.Sprintf(`{"id": "job%d",
+			"run": {"cmd": "true", "cpus": 0.1, "mem": 32},
+			"schedules": [{"id": "leap", "cron": "%d 3 29 2 *", "startingDeadlineSeconds": 60}]}`, i, i%60))
+	}); err != nil {
+		return err
+	}
+	if err := concurrently(count, func(i int) error {
+		return request(r.leader.jobAPI, http.MethodPost, fmt.Sprintf("/v1/jobs/job%d/runs", i), "")
+	}); err != nil {
+		return err
+	}
+	succeeded := 0
+	return await(r.ctx, r.leader.jobs, func(s *jobs.Scheduler) bool {
+		for ; succeeded < count; succeeded++ {
+			if v, err := s.Job(fmt.Sprint("job", succeeded)); err != nil || v.History.Successes == 0 {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+func request(api http.Handler, method, path, body string) error {
 	w := &sink{header: http.Header{}, code: http.StatusOK}
-	r.leader.api.ServeHTTP(w, httptest.NewRequest("POST", "/v2/apps", bytes.NewReader([]byte(definition))))
-	if w.code != http.StatusCreated {
-		return fmt.Errorf("POST /v2/apps: %d %s", w.code, w.text.String())
+	api.ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader(body)))
+	if w.code >= http.StatusMultipleChoices {
+		return fmt.Errorf("%s %s: %d %s", method, path, w.code, w.text.String())
 	}
 	return nil
 }
 
-// Read answers a GET of the scheduler's API, and returns the size of the answer.
+// Read requests a path of the Marathon or Metronome API, and returns the size of the response.
 func (r *ServicesRun) Read(path string) (int, error) {
-	return Read{Name: path, Method: "GET", Path: path}.Do(r.leader.api)
+	api := r.leader.api
+	if strings.HasPrefix(path, "/v1/") {
+		api = r.leader.jobAPI
+	}
+	return Read{Name: path, Method: "GET", Path: path}.Do(api)
 }

@@ -1,0 +1,148 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"runtime"
+	"slices"
+
+	"muster/node/sim"
+)
+
+// tenfoldGoal is how many times more CPU time ten times the services, instances, jobs or DNS records may take.
+const tenfoldGoal = 15
+
+// tenfoldRuns is the number of runs at each size. Other processes can only add CPU time, so the cheapest run counts.
+const tenfoldRuns = 3
+
+// tenfoldRow compares each phase of a workload at a size and at ten times that size.
+func tenfoldRow(kind string, size int) row {
+	measure := func(ctx context.Context, _ *machine) (out outcome, err error) {
+		small, err := cheapestPhases(ctx, kind, size)
+		if err != nil {
+			return out, err
+		}
+		large, err := cheapestPhases(ctx, kind, 10*size)
+		if err != nil {
+			return out, err
+		}
+		for i, phase := range small {
+			a, b := phase.Samples[0], large[i].Samples[0]
+			out.samples = append(out.samples, b/a)
+			out.notes = append(out.notes, fmt.Sprintf("%s: %s ms for %d, %s ms for %d (%s×)",
+				phase.Name, number(a), size, number(b), 10*size, number(b/a)))
+		}
+		return out, nil
+	}
+	return row{name: "grow/" + kind, unit: "×", goal: tenfoldGoal, better: lower, worst: true, measure: measure}
+}
+
+func cheapestPhases(ctx context.Context, kind string, size int) (phases []figure, err error) {
+	for range tenfoldRuns {
+		t, err := startWorkload(ctx, fmt.Sprintf("tenfold %s %d", kind, size))
+		if err != nil {
+			return nil, err
+		}
+		if phases == nil {
+			phases = t.Also
+		}
+		for i, phase := range t.Also {
+			phases[i].Samples[0] = min(phases[i].Samples[0], phase.Samples[0])
+		}
+	}
+	return phases, nil
+}
+
+// tenfoldWorkload returns the workload with a name such as "tenfold jobs 500", or nil.
+func tenfoldWorkload(name string) func() (taken, error) {
+	var kind string
+	var size int
+	if _, err := fmt.Sscanf(name, "tenfold %s %d", &kind, &size); err != nil {
+		return nil
+	}
+	const tasksPerAgent = 10
+	w := sim.Services{Agents: max(size/tasksPerAgent, 1), SpareTasks: tasksPerAgent}
+	switch kind {
+	case "services":
+		w.Services, w.Instances = size, 1
+		return func() (taken, error) { return measurePhases(w, servicePhases) }
+	case "instances":
+		w.Services, w.Instances = 1, size
+		return func() (taken, error) { return measurePhases(w, servicePhases) }
+	case "jobs":
+		return func() (taken, error) {
+			return measurePhases(w, func(r *sim.ServicesRun) []phase {
+				return []phase{
+					{"create and run", func() error { return r.RunJobs(size) }},
+					{"new leader", r.Lead},
+					{"list", readPaths(r, "/v1/jobs?embed=history&embed=schedules&embed=activeRuns")},
+				}
+			})
+		}
+	}
+	return nil
+}
+
+type phase struct {
+	name string
+	run  func() error
+}
+
+func servicePhases(r *sim.ServicesRun) []phase {
+	return []phase{
+		{"create", r.Deploy}, {"update", r.Update}, {"new leader", r.Lead},
+		{"list", readPaths(r, "/v2/apps?embed=apps.tasks", "/v2/groups", "/v2/tasks", "/v2/queue")},
+	}
+}
+
+// readPaths reads several times, because one read at the small size is too short to measure.
+func readPaths(r *sim.ServicesRun, paths ...string) func() error {
+	return func() error {
+		for i := range 5 * len(paths) {
+			if _, err := r.Read(paths[i%len(paths)]); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// measurePhases returns the CPU time of each phase in ms, including that of the simulated agents.
+func measurePhases(w sim.Services, phases func(*sim.ServicesRun) []phase) (out taken, err error) {
+	if w.Dir, err = os.MkdirTemp("", "muster-bench-tenfold-"); err != nil {
+		return out, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(w.Dir)) }()
+	r, err := w.Start(context.Background())
+	if err != nil {
+		return out, err
+	}
+	defer r.Close()
+	for _, p := range phases(r) {
+		runtime.GC() // the garbage of the previous phase
+		_, cpu, err := costs(p.run)
+		if err != nil {
+			return out, fmt.Errorf("%s: %w", p.name, err)
+		}
+		out.Also = append(out.Also, figure{p.name, []float64{cpu}})
+	}
+	return out, nil
+}
+
+func growDNSRecords(ctx context.Context, m *machine) (outcome, error) {
+	var cpu [2]float64
+	for i, instances := range []int{1000, 10_000} {
+		o, err := benchmark{
+			dir: "./node/names", name: fmt.Sprint("BenchmarkBuild/instances=", instances),
+			unit: "cpu-ns/op", scale: 1e-6, count: tenfoldRuns, oneCore: true,
+		}.measure(ctx, m)
+		if err != nil {
+			return outcome{}, err
+		}
+		cpu[i] = slices.Min(o.samples)
+	}
+	note := fmt.Sprintf("%s ms for 1000 instances, %s ms for 10000", number(cpu[0]), number(cpu[1]))
+	return outcome{samples: []float64{cpu[1] / cpu[0]}, notes: []string{note}}, nil
+}
