@@ -173,7 +173,7 @@ func (o *Offer) relaunch(a *app.App, i *Instance, random *rand.Rand) (_ Refusal,
 	for _, n := range needs(a, false) {
 		part, missing := takeFrom(parts, n.name, n.milli)
 		if missing > 0 {
-			text := fmt.Sprintf("%s: its volume is on this node, which has %g too little free", n.name, units(missing))
+			text := fmt.Sprintf("%s: %g more must be free on the node that has its volume", n.name, units(missing))
 			return Refusal{Reason: n.reason, Text: text}, nil
 		}
 		used = used.Add(part)

@@ -1,6 +1,7 @@
 package services
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,16 +13,38 @@ import (
 // admit returns why a change must be rejected, or nil. Deploy and Plan both call it. c holds the requested services
 // with their versions and service ports; an unchanged one is the current definition itself. The groups are as they
 // will be after the change. admit must not modify the Scheduler.
-func (s *Scheduler) admit(c Change) error {
+func (s *Scheduler) admit(c Change, force bool) error {
 	if err := s.checkServiceCycles(c); err != nil {
 		return err
 	}
 	for _, id := range slices.Sorted(maps.Keys(c)) {
-		if err := checkResident(s.App(id), c[id]); err != nil {
+		if err := s.admitService(s.services[id], c[id], force); err != nil {
+			if fields, ok := errors.AsType[app.Errors](err); ok && len(c) > 1 {
+				return invalid(fields[0].Path, "%s: %s", id, strings.Join(fields[0].Errors, ", "))
+			}
 			return err
 		}
 	}
 	return nil
+}
+
+// admitService checks one new definition. sv is nil for a new service. An existing service can always be left as it
+// is, scaled down or deleted, even if its definition would no longer be accepted.
+func (s *Scheduler) admitService(sv *Service, next *app.App, force bool) error {
+	if next == nil {
+		return nil
+	}
+	if sv != nil && sv.App != nil && sv.App != sv.placeholder {
+		scaled := *sv.App
+		if scaled.Instances = min(scaled.Instances, next.Instances); scaled.Equal(next) &&
+			scaled.VersionInfo.LastConfigChange == next.VersionInfo.LastConfigChange {
+			return nil
+		}
+	}
+	if err := s.policy.Validate(next); err != nil || sv == nil {
+		return err
+	}
+	return sv.checkVolumeChange(next, force)
 }
 
 // invalid returns a validation error for one field.

@@ -14,11 +14,19 @@ import (
 // converge takes a service one step towards its active definition: it kills the instances that can go now, and
 // determines which slots need a new task. It keeps no record of progress, so it continues correctly after any event.
 func (s *Scheduler) converge(now time.Time, sv *Service) {
+	defer s.quarantineOnPanic(sv)
 	sv.open, sv.missing, sv.steady = nil, 0, false
+	s.checkDefinition(sv)
 	if s.releaseIfDeleted(sv); sv.App == nil && len(sv.Instances) == 0 {
 		s.updateWaiting(now, sv)
 		s.removeEnded(sv)
 		return
+	}
+	if sv.App == nil && sv.Active == nil { // its definition was unreadable
+		for _, i := range sv.sortedInstances() {
+			s.retire(now, sv, i)
+		}
+		delete(s.changed, sv.id)
 	}
 	if sv.Active != nil {
 		s.expire(now, sv)
@@ -27,10 +35,12 @@ func (s *Scheduler) converge(now time.Time, sv *Service) {
 			s.changed[sv.id] = true // settle calls converge again
 			return
 		}
-		if s.killReplaced(now, sv, c) {
-			c = sv.takeCensus(now)
+		if sv.problem == "" {
+			if s.killReplaced(now, sv, c) {
+				c = sv.takeCensus(now)
+			}
+			sv.open, sv.missing = c.openSlots(sv)
 		}
-		sv.open, sv.missing = c.openSlots(sv)
 		sv.steady = len(c.outdated)+len(c.failing)+len(c.leaving)+len(c.stopping) == 0
 		sv.unready = sv.Active.Instances - sv.countReady(c.current)
 	}
@@ -164,6 +174,11 @@ func (s *Scheduler) updateWaiting(now time.Time, sv *Service) {
 		s.driver.Revive()
 	}
 	s.updateDemand(sv)
+	for _, sl := range sv.open {
+		if i := sl.dormant; i != nil && i.resident() && sv.refusals != nil {
+			sv.refuseVolume(now, i, placement.Refusal{})
+		}
+	}
 }
 
 // armTimer schedules the next converge that no event would trigger.

@@ -202,7 +202,13 @@ func (s *Scheduler) stepDone(now time.Time, d *Deployment) bool {
 	for range actions {
 		a := actions[d.waiting]
 		sv := s.services[a.App]
-		if a.Action == stop && !sv.deleted() || a.Action != stop && a.Action != start && !sv.settled(now) {
+		switch {
+		case a.Action == start:
+		case a.Action == stop:
+			if !sv.deleted() {
+				return false
+			}
+		case !sv.settled(now) && !s.maySkip(d, sv):
 			return false
 		}
 		d.waiting = (d.waiting + 1) % len(actions)
@@ -242,6 +248,7 @@ func (s *Scheduler) removeEnded(sv *Service) bool {
 	delete(s.services, sv.id)
 	delete(s.starting, sv.id)
 	s.updateDemand(sv)
+	s.liftQuarantine(sv)
 	s.write(serviceKeys+sv.id, nil)
 	for _, a := range sv.versions {
 		s.write(versionKey(a), nil)

@@ -6,56 +6,79 @@ import (
 	"time"
 )
 
-// Kill ends instances by the IDs of their tasks or their own. Others take their places, unless the services
-// shrink by as many: that is a deployment. With wipe their volumes go with them. What is not there is passed over.
-func (s *Scheduler) Kill(now time.Time, ids []string, shrink, wipe, force bool) (killed []Instance, d *Deployment, err error) {
-	chosen, named := []*Instance{}, map[string]*Instance{}
+// Kill kills instances by their instance IDs or task IDs, and returns them. Unknown IDs are ignored.
+//
+// Each instance restarts with its index and volumes. With shrink, their services are scaled down by these instances
+// instead, in a deployment. With wipe, their volumes are destroyed and new instances take their indexes immediately.
+func (s *Scheduler) Kill(now time.Time, ids []string, shrink, wipe, force bool) ([]Instance, *Deployment, error) {
+	byTask := map[string]*Instance{}
 	for _, id := range ids {
-		if i := s.instance(id); i != nil {
-			named[i.Task] = i
+		if i := s.instance(id); i != nil && (wipe || !i.Dormant || shrink && !i.Spare) {
+			byTask[i.Task] = i
 		}
 	}
-	c := Change{}
-	for _, task := range slices.Sorted(maps.Keys(named)) {
-		i := named[task]
-		if killed = append(killed, *i); !i.Killed.IsZero() && !wipe || i.Spare && !wipe {
-			continue
-		}
-		chosen = append(chosen, i)
-		if a := s.services[i.Service].App; shrink && a != nil {
-			if c[i.Service] != nil {
-				a = c[i.Service]
-			}
-			less := *a
-			less.Instances = max(less.Instances-1, 0)
-			c[i.Service] = &less
-		}
+	var named []*Instance
+	var killed []Instance
+	for _, task := range slices.Sorted(maps.Keys(byTask)) {
+		named, killed = append(named, byTask[task]), append(killed, *byTask[task])
 	}
-	if len(c) > 0 {
-		if err := s.mayChange(c, force); err != nil {
+	if shrink {
+		d, err := s.shrink(now, named, force)
+		if err != nil {
 			return nil, nil, err
 		}
+		return killed, d, nil
 	}
-	for _, i := range chosen {
-		if !i.Dormant {
-			i.Restart = !shrink
+	for _, i := range named {
+		if !i.Dormant && i.Killed.IsZero() {
+			i.Restart = true
 			s.kill(now, i)
 		}
-		if sv := s.services[i.Service]; wipe {
-			s.wipe(sv, i)
-		} else if shrink {
-			s.retire(now, sv, i)
+		if s.changed[i.Service] = true; wipe {
+			s.wipe(s.services[i.Service], i)
 		}
-		s.changed[i.Service] = true
-	}
-	if len(c) > 0 {
-		d, err = s.Apply(now, c, force)
 	}
 	s.Tick(now)
-	return killed, d, err
+	return killed, nil, nil
 }
 
-// Undelay has a service start instances at once, whatever has failed before. It says whether it was to wait.
+// shrink scales services down by the slots of the given instances.
+func (s *Scheduler) shrink(now time.Time, named []*Instance, force bool) (*Deployment, error) {
+	indexes := map[string]map[int]bool{} // by service
+	for _, i := range named {
+		if s.App(i.Service) == nil || i.Spare {
+			continue
+		}
+		if indexes[i.Service] == nil {
+			indexes[i.Service] = map[int]bool{}
+		}
+		indexes[i.Service][i.Index] = true
+	}
+	if len(indexes) == 0 {
+		return nil, nil
+	}
+	u := Update{Services: Change{}, Force: force}
+	for id, removed := range indexes {
+		smaller := *s.App(id)
+		smaller.Instances = max(smaller.Instances-len(removed), 0)
+		u.Services[id] = &smaller
+	}
+	if _, err := s.Plan(now, u); err != nil {
+		return nil, err
+	}
+	for _, id := range slices.Sorted(maps.Keys(indexes)) {
+		sv := s.services[id]
+		for _, i := range sv.sortedInstances() {
+			if indexes[id][i.Index] {
+				s.retire(now, sv, i)
+			}
+		}
+	}
+	return s.Deploy(now, u)
+}
+
+// Undelay resets a service's backoff, so that it starts instances immediately. It reports whether the service was
+// waiting to start any.
 func (s *Scheduler) Undelay(now time.Time, id string) bool {
 	sv := s.services[id]
 	if sv == nil || sv.App == nil || !now.Before(sv.Until) && sv.starts() == 0 {

@@ -28,7 +28,10 @@ func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
 		return cmp.Or(a.since.Compare(b.since), cmp.Compare(a.id, b.id))
 	})
 	for _, sv := range waiting {
-		_ = s.placeService(now, sv, b, max(minRefusalsPerService, maxRefusals/len(waiting)))
+		if err := s.placeService(now, sv, b, max(minRefusalsPerService, maxRefusals/len(waiting))); err != nil {
+			s.quarantine(sv, err)
+			s.changed[sv.id] = true
+		}
 	}
 	s.releaseReservations(now, b)
 	s.driver.Call(b.Calls()...)
@@ -37,6 +40,7 @@ func (s *Scheduler) place(now time.Time, offers []*mesos.Offer) {
 // placeService starts as many of a service's tasks as the offers allow. An error means that no task can be built from
 // its definition.
 func (s *Scheduler) placeService(now time.Time, sv *Service, b *placement.Batch, maxRefusals int) error {
+	defer s.quarantineOnPanic(sv)
 	var empty, occupied []*slot
 	for _, sl := range sv.open {
 		switch {
@@ -110,23 +114,21 @@ func (s *Scheduler) constraintValues(sv *Service, i *Instance) map[string]string
 
 // relaunch starts the next task of a dormant instance if its volumes are offered, and records the reason otherwise.
 func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placement.Batch) error {
-	refusal := placement.Refusal{Reason: placement.NoReservation, Text: i.waitReason()}
-	if o := b.Holding(i.ID(), i.Agent); o != nil {
-		launch := s.nextLaunch(sv, i.Index, i)
-		var err error
-		if refusal, err = b.Relaunch(sv.Active, o, launch); err != nil {
-			return err
-		}
-		if refusal.Reason == "" {
-			delete(sv.refusals, i.Agent)
-			s.addInstance(now, sv, i.Index, i, o, launch)
-			return nil
-		}
-	} else if known := sv.refusals[i.Agent].Reason; known != "" && known != placement.NoReservation {
-		return nil // keep the more specific reason from its own agent's last offer
+	o := b.Holding(i.ID(), i.Agent)
+	if o == nil {
+		return nil
 	}
-	refusal.Agent, refusal.Host, refusal.Time = i.Agent, i.Host, now
-	sv.refusals[i.Agent] = refusal
+	launch := s.nextLaunch(sv, i.Index, i)
+	refusal, err := b.Relaunch(sv.Active, o, launch)
+	switch {
+	case err != nil:
+		return err
+	case refusal.Reason != "":
+		sv.refuseVolume(now, i, refusal)
+	default:
+		delete(sv.refusals, i.Agent)
+		s.addInstance(now, sv, i.Index, i, o, launch)
+	}
 	return nil
 }
 

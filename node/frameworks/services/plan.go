@@ -70,7 +70,7 @@ func (s *Scheduler) propose(now time.Time, u Update) (proposal, error) {
 	if err := s.checkGroupCycles(c, groups); err != nil {
 		return proposal{}, err
 	}
-	if err := s.admit(c); err != nil {
+	if err := s.admit(c, u.Force); err != nil {
 		return proposal{}, err
 	}
 	if err := s.mayChange(c, u.Force); err != nil {

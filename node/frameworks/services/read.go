@@ -11,7 +11,7 @@ import (
 	"muster/node/frameworks/placement"
 )
 
-// App is the definition of a service, nil if there is none.
+// App returns a service's latest definition, or nil.
 func (s *Scheduler) App(id string) *app.App {
 	if sv := s.services[id]; sv != nil {
 		return sv.App
@@ -19,7 +19,7 @@ func (s *Scheduler) App(id string) *app.App {
 	return nil
 }
 
-// Versions are the definitions that a service had, newest first.
+// Versions returns a service's stored definitions, newest first.
 func (s *Scheduler) Versions(id string) []*app.App {
 	sv := s.services[id]
 	if sv == nil || sv.App == nil {
@@ -30,7 +30,7 @@ func (s *Scheduler) Versions(id string) []*app.App {
 	return out
 }
 
-// ServiceOf is the service that a task or instance is of, "" if there is no such.
+// ServiceOf returns the ID of the service that a task or instance belongs to, or "".
 func (s *Scheduler) ServiceOf(id string) string {
 	if i := s.instance(id); i != nil {
 		return i.Service
@@ -58,21 +58,22 @@ func (s *Scheduler) instance(id string) *Instance {
 	return nil
 }
 
-// Status is a service as it is now. It shares nothing that changes.
+// Status is a snapshot of a service. It stays valid when the Scheduler changes.
 type Status struct {
 	App         *app.App
 	Instances   []Instance // oldest first
 	Suspended   []Instance // have volumes but no task, by index
-	Deployment  string     // that changes it, "" for none
-	Ready       int        // instances that count: they run, and are healthy if that is checked
+	Deployment  string     // ID of the deployment that is changing it, or ""
+	Ready       int        // instances that run and have passed their checks
+	Problem     string     // why it is quarantined, or ""
 	LastFailure *Failure
-	Waiting     int                 // instances that wait for an offer, or for the end of a delay
-	Since       time.Time           // they do
-	Until       time.Time           // new instances are delayed, zero if they are not
-	Refusals    []placement.Refusal // by the agents that were offered, newest first
+	Waiting     int                 // instances that wait for an offer, or for the end of the backoff
+	Since       time.Time           // when they began to wait for offers
+	Until       time.Time           // the end of the backoff, or the zero time
+	Refusals    []placement.Refusal // one for each agent that was offered, newest first
 }
 
-// Services returns those that keep wants, by ID.
+// Services returns the services whose IDs satisfy keep, sorted by ID.
 func (s *Scheduler) Services(now time.Time, keep func(id string) bool) []Status {
 	var out []Status
 	for _, id := range slices.Sorted(maps.Keys(s.services)) {
@@ -83,7 +84,7 @@ func (s *Scheduler) Services(now time.Time, keep func(id string) bool) []Status 
 	return out
 }
 
-// Service returns one, twice; false if there is none.
+// Service returns a service's status and summary, and whether it exists.
 func (s *Scheduler) Service(now time.Time, id string) (Status, Summary, bool) {
 	sv := s.services[id]
 	if sv == nil || sv.App == nil {
@@ -93,7 +94,10 @@ func (s *Scheduler) Service(now time.Time, id string) (Status, Summary, bool) {
 }
 
 func (sv *Service) status(now time.Time) Status {
-	out := Status{App: sv.App, LastFailure: sv.LastFailure, Instances: make([]Instance, 0, len(sv.Instances)), Waiting: sv.starts(), Since: sv.since}
+	out := Status{
+		App: sv.App, Problem: sv.problem, LastFailure: sv.LastFailure, Waiting: sv.starts(), Since: sv.since,
+		Instances: make([]Instance, 0, len(sv.Instances)),
+	}
 	for _, i := range sv.Instances {
 		if i.Dormant {
 			if i.resident() {
@@ -116,11 +120,13 @@ func (sv *Service) status(now time.Time) Status {
 	if sv.Active != nil && now.Before(sv.Until) {
 		out.Until = sv.Until
 	}
-	out.Refusals = slices.SortedFunc(maps.Values(sv.refusals), func(a, b placement.Refusal) int { return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(a.Host, b.Host)) })
+	out.Refusals = slices.SortedFunc(maps.Values(sv.refusals), func(a, b placement.Refusal) int {
+		return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(a.Host, b.Host))
+	})
 	return out
 }
 
-// Deployments returns those under way, oldest first.
+// Deployments returns the running deployments, oldest first.
 func (s *Scheduler) Deployments() []Deployment {
 	out := make([]Deployment, 0, len(s.deployments))
 	for _, d := range s.deployments {
@@ -129,7 +135,7 @@ func (s *Scheduler) Deployments() []Deployment {
 	return out
 }
 
-// Unheard is how many instances this Scheduler knows only from what an earlier one has stored.
+// Unheard returns how many instances have had no status update since they were launched or loaded.
 func (s *Scheduler) Unheard() (n int) {
 	for _, i := range s.tasks {
 		if !i.Dormant && slices.ContainsFunc(i.live(), s.driver.Unconfirmed) {
@@ -139,21 +145,22 @@ func (s *Scheduler) Unheard() (n int) {
 	return n
 }
 
-// Summary is a service in a few figures. Its refusals are the Scheduler's own.
+// Summary holds a service's counts. Refusals is the Scheduler's own map and must not be kept.
 type Summary struct {
 	App         *app.App
-	Ready       int    // instances that count, of any version
-	Fresh, Old  int    // of these, the ones of the present version; and all of earlier ones
-	Ill         int    // that fail their health checks
-	Cause       string // why one of them does
-	Waiting     bool   // for an offer, or for the end of a delay
+	Ready       int    // ready instances of any version
+	Fresh, Old  int    // ready instances of the latest version; all instances of earlier ones
+	Ill         int    // instances that fail their health checks
+	Cause       string // why one of them fails
+	Waiting     bool   // for an offer, or for the end of the backoff
 	Delayed     bool
-	Changing    bool // by a deployment
+	Changing    bool   // by a deployment
+	Problem     string // why it is quarantined, or ""
 	LastFailure *Failure
 	Refusals    map[string]placement.Refusal
 }
 
-// Summaries are of all services, by ID. They are to be used before the Scheduler changes.
+// Summaries iterates over all services by ID. The values must be used before the Scheduler changes.
 func (s *Scheduler) Summaries(now time.Time) iter.Seq[Summary] {
 	return func(yield func(Summary) bool) {
 		for _, id := range slices.Sorted(maps.Keys(s.services)) {
@@ -165,7 +172,10 @@ func (s *Scheduler) Summaries(now time.Time) iter.Seq[Summary] {
 }
 
 func (sv *Service) summary(now time.Time) Summary {
-	out := Summary{App: sv.App, LastFailure: sv.LastFailure, Changing: sv.deployment != nil, Waiting: sv.starts() > 0, Refusals: sv.refusals}
+	out := Summary{
+		App: sv.App, Problem: sv.problem, LastFailure: sv.LastFailure, Changing: sv.deployment != nil,
+		Waiting: sv.starts() > 0, Refusals: sv.refusals,
+	}
 	for _, i := range sv.Instances {
 		old, ready := i.Config != sv.App.VersionInfo.LastConfigChange, sv.ready(i)
 		switch {
@@ -181,7 +191,7 @@ func (sv *Service) summary(now time.Time) Summary {
 		}
 		if i.Healthy != nil && !*i.Healthy {
 			out.Ill++
-			out.Cause = max(out.Cause, i.Cause) // always the same one
+			out.Cause = max(out.Cause, i.Cause) // the same one on every call
 		}
 	}
 	if sv.Active != nil && now.Before(sv.Until) {

@@ -1,6 +1,8 @@
 package services
 
 import (
+	"bytes"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"maps"
@@ -62,6 +64,7 @@ type world struct {
 	offerAgents map[string]string       // agent ID by offer ID
 	offers      int
 	launches    int
+	policy      placement.Policy
 	volumes     []string // persistence IDs
 	machines    []placement.Machine
 	infos       map[string]proto.Message // of tasks, and of pods' executors
@@ -76,7 +79,7 @@ func newWorld(t *testing.T) *world {
 
 // lead begins a new leadership with what the registry holds.
 func (w *world) lead() {
-	s, err := New([32]byte{byte(len(w.names))}, w.entries, placement.Policy{})
+	s, err := New([32]byte{byte(len(w.names))}, w.entries, w.policy)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -229,6 +232,21 @@ func (w *world) do(line string) {
 		w.handle(&scheduler.Event{
 			Type: scheduler.Event_INVERSE_OFFERS.Enum(), InverseOffers: &scheduler.Event_InverseOffers{InverseOffers: []*mesos.InverseOffer{o}},
 		})
+	case "rewrite": // rewrite KEY :: OLD => NEW: edits a stored entry, as if an earlier release had written it
+		old, edited, _ := strings.Cut(rest, " => ")
+		if !bytes.Contains(w.entries[words[1]], []byte(old)) {
+			w.t.Fatalf("%s does not contain %s: %s", words[1], old, w.entries[words[1]])
+		}
+		w.entries[words[1]] = bytes.ReplaceAll(w.entries[words[1]], []byte(old), []byte(edited))
+	case "policy": // policy :: JSON: the settings of the next leader
+		w.policy = placement.Policy{}
+		if err := json.Unmarshal([]byte(rest), &w.policy); err != nil {
+			w.t.Fatal(err)
+		}
+	case "problems":
+		for _, p := range w.s.Problems() {
+			w.say("%s: %s", p.ID, p.Reason)
+		}
 	case "lead": // another node leads
 		w.lead()
 	case "show":
@@ -454,6 +472,9 @@ func (w *world) show() {
 		}
 		if !sv.Until.IsZero() {
 			line += fmt.Sprintf(" for %v", sv.Until.Sub(w.now))
+		}
+		if sv.Problem != "" {
+			line += ", quarantined: " + sv.Problem
 		}
 		if sv.LastFailure != nil {
 			line += ", last failure: " + sv.LastFailure.Message

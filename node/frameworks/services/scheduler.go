@@ -14,82 +14,93 @@ import (
 	"muster/offers/timers"
 )
 
-// Scheduler holds all services, their instances and the deployments under way.
-type Scheduler struct {
-	driver       *driver.Driver
-	policy       placement.Policy
-	services     map[string]*Service // by ID
-	tasks        map[string]*Instance
-	members      map[string]*Instance // pods' instances, by the tasks of their containers
-	deployments  []*Deployment        // oldest first
-	stirred      map[*Deployment]bool // whose steps may be done
-	groups       map[string]Group     // that have properties
-	tree         idTree               // the IDs of all services and groups
-	past         []past               // oldest first
-	releases     releases
-	demand       demand
-	servicePorts portUsers           // which services use each
-	changed      map[string]bool     // services to be looked at
-	starting     map[string]*Service // that want to start instances
-	timers       timers.Queue
-	agents       map[string]*placement.Node // that were offered since this Scheduler began, by agent ID
-	last         time.Time                  // of the last version, which are all different
-	events       []Event
-}
-
-// Service is one app with its instances. Readers get copies.
-type Service struct {
-	App         *app.App             // what is wanted; nil: the service is to go
-	Active      *app.App             // what its instances are led to: App, once its deployment has come to it; nil: nothing yet
-	Instances   map[string]*Instance // by task ID
-	Delay       time.Duration        // that the next failure makes longer
-	Until       time.Time            // when the next instance may start, after a failure
-	LastFailure *Failure
-
-	id         string
-	versions   []*app.App  // oldest first, the present one last
-	deployment *Deployment // that changes it; nil: none
-	timer      *timers.Timer
-	open       []*slot  // existing slots in which a task may start
-	missing    int      // new slots in which a task may start
-	steady     bool     // no instance is being replaced or stopped
-	unready    int      // slots without a ready instance; valid while steady
-	roles      []string // its part of the demand
-	failures   placement.Failures
-	since      time.Time                    // when it began to want some
-	madeRoom   time.Time                    // when one has ended for its health last
-	refusals   map[string]placement.Refusal // why it did not start any on an offer since then, by agent ID
-}
-
-// Store is the registry's store that services are in.
+// Store is the name of the registry store that holds the services.
 const Store = "services"
 
-// New returns the Scheduler that the entries describe. seed makes IDs unlike those of any other.
+// Scheduler holds all services, their instances and the running deployments. It is not safe for concurrent use.
+type Scheduler struct {
+	driver      *driver.Driver
+	policy      placement.Policy
+	timers      timers.Queue
+	events      []Event
+	lastSettled time.Time
+
+	services     map[string]*Service // by ID
+	groups       map[string]Group
+	tree         idTree // the IDs of all services and groups
+	servicePorts portUsers
+	problems     map[string]string // quarantine reasons by service ID, and read errors by entry key
+
+	deployments []*Deployment        // oldest first
+	stirred     map[*Deployment]bool // deployments whose current step may have finished
+	past        []past               // oldest first
+	last        time.Time            // of the latest version
+
+	tasks    map[string]*Instance // by Instance.Task
+	members  map[string]*Instance // pods' instances, by the task IDs of their containers
+	releases releases
+
+	changed  map[string]bool     // services that need to converge, by ID
+	starting map[string]*Service // services that wait for offers, by ID
+	demand   demand
+	agents   map[string]*placement.Node // offered since this Scheduler was created, by agent ID
+}
+
+// Service is an app or pod with its instances.
+type Service struct {
+	App         *app.App             // the latest definition; nil if the service is being deleted
+	Active      *app.App             // what the instances converge to: App, once its deployment has reached it; or nil
+	Instances   map[string]*Instance // by Instance.Task
+	Delay       time.Duration        // the current backoff
+	Until       time.Time            // no task starts before this
+	LastFailure *Failure
+
+	id          string
+	versions    []*app.App  // oldest first
+	deployment  *Deployment // the one that is changing it, or nil
+	failures    placement.Failures
+	problem     string   // why it is quarantined, or ""
+	checked     *app.App // the definition that problem refers to
+	placeholder *app.App // stands in for a stored definition that cannot be read
+	convergence
+}
+
+// convergence is what converge last determined about a service. None of it is stored.
+type convergence struct {
+	open    []*slot // existing slots in which a task may start
+	missing int     // new slots in which a task may start
+	steady  bool    // no instance is being replaced or stopped
+	unready int     // slots without a ready instance; valid while steady
+	timer   *timers.Timer
+
+	since    time.Time                    // when it began to wait for offers
+	roles    []string                     // whose offers it waits for
+	refusals map[string]placement.Refusal // why the offers since then were unsuitable, by agent ID
+	madeRoom time.Time                    // when an unhealthy instance was last killed
+}
+
+// New restores a Scheduler from its stored entries. The seed must be unique, because IDs are generated from it.
+// Entries that cannot be read are reported by Problems, so the error is always nil.
 func New(seed [32]byte, entries map[string][]byte, policy placement.Policy) (*Scheduler, error) {
 	s := &Scheduler{
 		driver: driver.New("marathon", Store, seed), policy: policy,
-		services: map[string]*Service{}, tasks: map[string]*Instance{}, members: map[string]*Instance{},
-		groups: map[string]Group{}, demand: demand{},
+		services: map[string]*Service{}, groups: map[string]Group{}, problems: map[string]string{},
+		stirred: map[*Deployment]bool{}, tasks: map[string]*Instance{}, members: map[string]*Instance{},
 		releases: releases{map[string]*release{}, map[string]*release{}, map[string]map[*release]bool{}},
-		changed:  map[string]bool{}, stirred: map[*Deployment]bool{}, starting: map[string]*Service{}, agents: map[string]*placement.Node{},
+		changed:  map[string]bool{}, starting: map[string]*Service{}, demand: demand{},
+		agents: map[string]*placement.Node{},
 	}
-	if err := s.load(entries); err != nil {
-		return nil, err
-	}
-	for id, sv := range s.services {
-		s.assignIndexes(sv)
-		s.changed[id] = true
-	}
+	s.load(entries)
 	return s, nil
 }
 
-// Framework is what the Scheduler subscribes as. Mesos-DNS makes names of the framework's.
+// Framework returns the FrameworkInfo to subscribe with. DNS names are derived from the framework's name.
 func (s *Scheduler) Framework() *mesos.FrameworkInfo { return s.driver.Framework() }
 
-// Idle: there is nothing that a framework would be needed for.
+// Idle reports whether the scheduler has no need for a framework.
 func (s *Scheduler) Idle() bool { return len(s.services)+len(s.releases.byID) == 0 }
 
-// Handle takes an event of the framework's subscription. What follows from several is done by the next Tick.
+// Handle applies an event of the framework's subscription. The next Tick acts on all events together.
 func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 	s.driver.Handle(now, e)
 	switch e.GetType() {
@@ -113,7 +124,7 @@ func (s *Scheduler) Lost(now time.Time) {
 	s.driver.Lost()
 }
 
-// Tick does what is due.
+// Tick acts on the events since the last Tick, and on the deadlines that have passed.
 func (s *Scheduler) Tick(now time.Time) {
 	s.settle(now)
 	s.driver.Tick(now, s.wantedRoles())
@@ -132,13 +143,20 @@ func (s *Scheduler) Take() ([]*registry.Entry, []*scheduler.Call, []Event) {
 	return writes, calls, events
 }
 
-// settle leads all services that have changed to what they are to be, and deployments on.
+// settle converges the changed services and advances their deployments, until nothing changes any more.
 func (s *Scheduler) settle(now time.Time) {
+	if now.Before(s.lastSettled) { // the clock was set back, so the timers are too far ahead
+		for id := range s.services {
+			s.changed[id] = true
+		}
+	}
+	s.lastSettled = now
 	s.timers.Due(now)
 	s.applyEvacuations(now)
 	for len(s.changed)+len(s.stirred) > 0 {
-		for _, id := range slices.Sorted(maps.Keys(s.changed)) {
-			delete(s.changed, id)
+		ids := slices.Sorted(maps.Keys(s.changed))
+		s.changed = map[string]bool{} // a cleared map would keep its size, and cost that much to iterate
+		for _, id := range ids {
 			if sv := s.services[id]; sv != nil {
 				s.converge(now, sv)
 				s.stir(sv.deployment)
@@ -161,7 +179,7 @@ func (s *Scheduler) applyEvacuations(now time.Time) {
 	}
 }
 
-// version returns a timestamp that no version had before.
+// version returns a timestamp that is later than all earlier versions.
 func (s *Scheduler) version(now time.Time) string {
 	if now = now.Truncate(time.Millisecond); !now.After(s.last) {
 		now = s.last.Add(time.Millisecond)

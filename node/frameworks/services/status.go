@@ -87,7 +87,10 @@ func (s *Scheduler) handleDormantStatus(sv *Service, i *Instance, status *mesos.
 	case state == mesos.TaskState_TASK_GONE_BY_OPERATOR:
 		s.abandon(sv, i)
 	default:
-		i.agentMissing = state == mesos.TaskState_TASK_UNREACHABLE || state == mesos.TaskState_TASK_UNKNOWN
+		missing := state == mesos.TaskState_TASK_UNREACHABLE || state == mesos.TaskState_TASK_UNKNOWN
+		if missing != i.agentMissing {
+			i.agentMissing, s.changed[sv.id] = missing, true
+		}
 		if i.agentMissing || !i.Spare {
 			s.driver.Track(status.GetTaskId().GetValue(), i.Agent) // keep polling
 		}

@@ -2,9 +2,6 @@ package services
 
 import (
 	"bytes"
-	"encoding/json"
-	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -13,8 +10,8 @@ import (
 	"muster/offers/registry"
 )
 
-// What is stored, by the beginnings of keys: each service, instance and deployment is an entry of its
-// own, so that a change writes little. Fields are only ever added.
+// Key prefixes of the stored entries. Each service, instance and deployment has its own entry, so that a change
+// writes little. Fields are only ever added.
 const (
 	serviceKeys    = "service"   // then the ID, which begins with a slash
 	instanceKeys   = "instance/" // then the task's ID
@@ -25,21 +22,22 @@ const (
 	pastKeys       = "past/"    // then the version of a deployment
 )
 
-// serviceRecord is a Service without what has entries of its own.
+// serviceRecord is a stored Service, without its instances and versions.
 type serviceRecord struct {
 	App         *app.App  `json:"app,omitempty"`
-	Active      *app.App  `json:"active,omitempty"` // if it is another
+	Active      *app.App  `json:"active,omitempty"` // if it differs from App
 	Same        bool      `json:"same,omitempty"`   // Active is App
 	Delay       float64   `json:"delay,omitempty"`  // in seconds
 	Until       time.Time `json:"until,omitzero"`
 	LastFailure *Failure  `json:"lastFailure,omitempty"`
 }
 
-// Newer reports whether an entry is a service that the first version with services would run as something else: a pod, one
-// with a custom executor, or with an external volume. What follows from it is stored with it or later.
+// Newer reports whether an entry is a service that the first release with services would misread: a pod, or one with
+// a custom executor or an external volume. The entries that depend on it are stored with it or later.
 func Newer(e *registry.Entry) bool {
-	return strings.HasPrefix(e.GetKey(), serviceKeys+"/") && slices.ContainsFunc([]string{`"pod":{`, `"executorResources":{`, `"external":{`}, func(field string) bool {
-		return bytes.Contains(e.GetValue(), []byte(field)) // no text: there the quotes are escaped
+	fields := []string{`"pod":{`, `"executorResources":{`, `"external":{`}
+	return strings.HasPrefix(e.GetKey(), serviceKeys+"/") && slices.ContainsFunc(fields, func(field string) bool {
+		return bytes.Contains(e.GetValue(), []byte(field)) // cannot match inside a string, where quotes are escaped
 	})
 }
 
@@ -57,6 +55,9 @@ func (s *Scheduler) write(key string, v any) { s.driver.Write(key, v) }
 func (s *Scheduler) storeInstance(i *Instance) { s.write(instanceKey(i), i) }
 
 func (s *Scheduler) storeService(sv *Service) {
+	if sv.placeholder != nil && sv.App == sv.placeholder {
+		return // keep the unreadable entry until a user replaces or deletes the service
+	}
 	r := serviceRecord{App: sv.App, Active: sv.Active, Delay: sv.Delay.Seconds(), Until: sv.Until, LastFailure: sv.LastFailure}
 	if r.Same = sv.Active != nil && sv.Active == sv.App; r.Same {
 		r.Active = nil
@@ -64,89 +65,19 @@ func (s *Scheduler) storeService(sv *Service) {
 	s.write(serviceKeys+sv.id, r)
 }
 
-// load reads what an earlier Scheduler stored.
-func (s *Scheduler) load(entries map[string][]byte) error {
-	for key, b := range entries {
-		if id, ok := strings.CutPrefix(key, serviceKeys); ok && strings.HasPrefix(id, "/") {
-			var r serviceRecord
-			if err := json.Unmarshal(b, &r); err != nil {
-				return fmt.Errorf("stored %s: %w", key, err)
-			}
-			if r.Same {
-				r.Active = r.App
-			}
-			sv := &Service{
-				id: id, Active: r.Active, Delay: seconds(r.Delay), Until: r.Until, LastFailure: r.LastFailure, Instances: map[string]*Instance{},
-			}
-			s.services[id] = sv
-			s.define(sv, r.App)
-			if r.App != nil {
-				s.noteVersion(r.App.Version)
-			}
-		}
-	}
-	for _, key := range slices.Sorted(maps.Keys(entries)) { // versions by their time
-		b := entries[key]
-		switch {
-		case strings.HasPrefix(key, versionKeys):
-			a := &app.App{}
-			if err := json.Unmarshal(b, a); err != nil {
-				return fmt.Errorf("stored %s: %w", key, err)
-			}
-			if sv := s.services[a.ID]; sv != nil {
-				sv.versions = append(sv.versions, a)
-			}
-		case strings.HasPrefix(key, instanceKeys), strings.HasPrefix(key, vacancyKeys):
-			i := Instance{Index: noIndex}
-			if err := json.Unmarshal(b, &i); err != nil {
-				return fmt.Errorf("stored %s: %w", key, err)
-			}
-			if i.Dormant && i.Wipe {
-				s.addRelease(&i)
-			} else if sv := s.services[i.Service]; sv != nil {
-				s.index(sv, &i)
-			} else if i.vacant() {
-				s.write(key, nil)
-			}
-		case strings.HasPrefix(key, groupKeys+"/"):
-			var g Group
-			if err := json.Unmarshal(b, &g); err != nil {
-				return fmt.Errorf("stored %s: %w", key, err)
-			}
-			s.indexGroup(key[len(groupKeys):], &g)
-		case strings.HasPrefix(key, pastKeys):
-			var p past
-			if err := json.Unmarshal(b, &p); err != nil {
-				return fmt.Errorf("stored %s: %w", key, err)
-			}
-			s.past = append(s.past, p)
-			s.noteVersion(p.Version)
-		case strings.HasPrefix(key, deploymentKeys):
-			d := &Deployment{}
-			if err := json.Unmarshal(b, d); err != nil {
-				return fmt.Errorf("stored %s: %w", key, err)
-			}
-			if err := s.adopt(d, entries[progressKeys+d.ID]); err != nil {
-				return fmt.Errorf("stored progress of %s: %w", key, err)
-			}
-		}
-	}
-	return nil
-}
-
-// noteVersion keeps later versions apart from one that exists.
+// noteVersion makes all future versions later than the given one.
 func (s *Scheduler) noteVersion(version string) {
 	if t, err := time.Parse(time.RFC3339Nano, version); err == nil && t.After(s.last) {
 		s.last = t
 	}
 }
 
-// maxVersions are kept of each service.
+// maxVersions is how many definitions are kept for each service.
 const maxVersions = 50
 
 func versionKey(a *app.App) string { return versionKeys + a.Version + a.ID }
 
-// storeVersion keeps a definition, so that one can go back to it.
+// storeVersion adds a service's definition to those that it can be rolled back to.
 func (s *Scheduler) storeVersion(sv *Service) {
 	if sv.App == nil {
 		return

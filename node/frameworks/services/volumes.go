@@ -1,35 +1,58 @@
 package services
 
 import (
+	"cmp"
 	"fmt"
-	"reflect"
+	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/placement"
 	"muster/offers/mesos"
 )
 
-// CheckResident says what may not change of a service while it has volumes.
-func checkResident(before, next *app.App) error {
-	if before == nil || next == nil || !before.Resident() {
+// checkVolumeChange rejects a new definition that the service's existing volumes cannot follow.
+func (sv *Service) checkVolumeChange(next *app.App, force bool) error {
+	before := cmp.Or(sv.App, sv.Active) // a service that is being deleted still has its volumes
+	if before == nil || !before.Resident() {
 		return nil
 	}
-	var errs app.Errors
-	for path, same := range map[string]bool{
-		"/cpus": before.CPUs == next.CPUs, "/mem": before.Mem == next.Mem, "/disk": before.Disk == next.Disk, "/gpus": before.GPUs == next.GPUs,
-		"/container/volumes": reflect.DeepEqual(placement.DeclaredVolumes(before), placement.DeclaredVolumes(next)),
-	} {
-		if !same {
-			errs = append(errs, app.FieldError{Path: path, Errors: []string{"cannot be changed while the service has persistent volumes: they are reserved together"}})
+	field := "/container/volumes"
+	if before.Pod != nil {
+		field = "/volumes"
+	}
+	had, wants := placement.DeclaredVolumes(before), placement.DeclaredVolumes(next)
+	paths := slices.Sorted(maps.Keys(had))
+	if !slices.Equal(paths, slices.Sorted(maps.Keys(wants))) {
+		return invalid(field, "persistent volumes cannot be added, removed or moved: %s must keep %s",
+			sv.id, strings.Join(paths, ", "))
+	}
+	for _, path := range paths {
+		switch old, v := had[path], wants[path]; {
+		case cmp.Or(old.Type, "root") != cmp.Or(v.Type, "root"):
+			return invalid(field, "the type of the persistent volume %s cannot change from %q to %q",
+				path, cmp.Or(old.Type, "root"), v.Type)
+		case v.Type == "mount" && v.Size > old.Size:
+			return invalid(field, "the persistent volume %s is a whole disk and cannot grow to %g MiB", path, v.Size)
+		case v.Size < old.Size && !sv.hadVolumeSize(path, v.Size):
+			return invalid(field, "the persistent volume %s cannot shrink from %g to %g MiB", path, old.Size, v.Size)
 		}
 	}
-	if len(errs) == 0 {
-		return nil
+	if next.Role != before.Role && !force {
+		return invalid("/role", "It is not possible to change the role for existing reservations. If you proceed with "+
+			"this change, all existing instances will continue to be under the previous role, %s. Only new instances "+
+			"will be allocated with the new role, %s. In order to continue, retry your request with force=true",
+			before.Role, next.Role)
 	}
-	slices.SortFunc(errs, func(a, b app.FieldError) int { return strings.Compare(a.Path, b.Path) })
-	return errs
+	return nil
+}
+
+// hadVolumeSize reports whether an earlier version declared this size. A rollback to it is allowed; volumes that have
+// already grown keep their size.
+func (sv *Service) hadVolumeSize(path string, size float64) bool {
+	return slices.ContainsFunc(sv.versions, func(a *app.App) bool { return placement.DeclaredVolumes(a)[path].Size == size })
 }
 
 // confirmVolumes clears Provisional once a status shows that the task may have run. From then on, the volumes may
@@ -67,10 +90,20 @@ func (s *Scheduler) abandon(sv *Service, i *Instance) {
 	s.keepIndex(sv, i)
 }
 
-// waitReason explains why a dormant instance's volumes have not been offered.
-func (i *Instance) waitReason() string {
-	if i.agentMissing {
-		return fmt.Sprintf("the volume of instance %d is on this node, which is unreachable", i.Index)
+// refuseVolume records why a dormant instance has not started on its agent. A zero refusal means that its volumes
+// have not been offered; that does not replace a more specific reason, unless the agent is missing.
+func (sv *Service) refuseVolume(now time.Time, i *Instance, r placement.Refusal) {
+	if r.Reason == "" {
+		if known := sv.refusals[i.Agent].Reason; known != "" && known != placement.NoReservation && !i.agentMissing {
+			return
+		}
+		r.Reason, r.Text = placement.NoReservation, fmt.Sprintf("instance %d has its volume there, ", i.Index)
+		if i.agentMissing {
+			r.Text += "and the node is unreachable"
+		} else {
+			r.Text += "and the node has not offered it"
+		}
 	}
-	return fmt.Sprintf("the volume of instance %d is on this node, which has not offered it yet", i.Index)
+	r.Agent, r.Host, r.Time = i.Agent, i.Host, now
+	sv.refusals[i.Agent] = r
 }

@@ -1,0 +1,112 @@
+package services
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+)
+
+// load restores the state from the stored entries. An entry that cannot be read is left in the store and reported by
+// Problems; it does not affect the others.
+func (s *Scheduler) load(entries map[string][]byte) {
+	keys := slices.Sorted(maps.Keys(entries)) // this also sorts versions by time
+	for _, key := range keys {
+		if id, ok := strings.CutPrefix(key, serviceKeys); ok && strings.HasPrefix(id, "/") {
+			s.loadService(id, entries[key])
+		}
+	}
+	for _, key := range keys {
+		if err := s.loadEntry(key, entries); err != nil {
+			s.problems[key] = "failed to read the stored entry: " + err.Error()
+		}
+	}
+	for id, sv := range s.services {
+		s.assignIndexes(sv)
+		s.changed[id] = true
+	}
+}
+
+func (s *Scheduler) loadService(id string, value []byte) {
+	var r serviceRecord
+	err := json.Unmarshal(value, &r)
+	if r.Same {
+		r.Active = r.App
+	}
+	if err == nil && (r.App != nil && r.App.ID != id || r.Active != nil && r.Active.ID != id) {
+		err = errors.New("it has another ID")
+	}
+	sv := &Service{id: id, Instances: map[string]*Instance{}}
+	s.services[id] = sv
+	if err != nil {
+		// With a placeholder and no active definition, the service is listed and its instances are left alone.
+		sv.placeholder = &app.App{ID: id, Role: "*", Labels: map[string]string{}}
+		s.define(sv, sv.placeholder)
+		s.quarantine(sv, fmt.Errorf("failed to read the stored definition: %w", err))
+		return
+	}
+	sv.Active, sv.Delay, sv.Until, sv.LastFailure = r.Active, seconds(r.Delay), r.Until, r.LastFailure
+	if s.define(sv, r.App); r.App != nil {
+		s.noteVersion(r.App.Version)
+	}
+}
+
+func (s *Scheduler) loadEntry(key string, entries map[string][]byte) error {
+	switch value := entries[key]; {
+	case strings.HasPrefix(key, versionKeys):
+		a := &app.App{}
+		if err := json.Unmarshal(value, a); err != nil {
+			return err
+		}
+		if sv := s.services[a.ID]; sv != nil {
+			sv.versions = append(sv.versions, a)
+		}
+	case strings.HasPrefix(key, instanceKeys), strings.HasPrefix(key, vacancyKeys):
+		return s.loadInstance(key, value)
+	case strings.HasPrefix(key, groupKeys+"/"):
+		var g Group
+		if err := json.Unmarshal(value, &g); err != nil {
+			return err
+		}
+		s.indexGroup(key[len(groupKeys):], &g)
+	case strings.HasPrefix(key, pastKeys):
+		var p past
+		if err := json.Unmarshal(value, &p); err != nil {
+			return err
+		}
+		s.past = append(s.past, p)
+		s.noteVersion(p.Version)
+	case strings.HasPrefix(key, deploymentKeys):
+		d := &Deployment{}
+		if err := json.Unmarshal(value, d); err != nil {
+			return err
+		}
+		return s.adopt(d, entries[progressKeys+d.ID])
+	}
+	return nil
+}
+
+func (s *Scheduler) loadInstance(key string, value []byte) error {
+	i := &Instance{Index: noIndex}
+	if err := json.Unmarshal(value, i); err != nil {
+		// Its replacement could come up on an empty volume, so its service must not start anything.
+		if sv := s.services[placement.ServiceOf(key[strings.Index(key, "/")+1:])]; sv != nil && sv.App != nil && sv.App.Resident() {
+			s.quarantine(sv, fmt.Errorf("failed to read the stored instance %s: %w", key, err))
+		}
+		return err
+	}
+	switch sv := s.services[i.Service]; {
+	case i.Dormant && i.Wipe:
+		s.addRelease(i)
+	case sv != nil:
+		s.index(sv, i)
+	case i.vacant(): // an earlier release has deleted its service
+		s.write(key, nil)
+	}
+	return nil
+}

@@ -1,0 +1,79 @@
+package services
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"muster/node/frameworks/runner/driver"
+)
+
+// A stored definition can be unusable: an earlier release accepted it, or the cluster's settings have changed. Its
+// service is then quarantined. It starts nothing and replaces nothing, but its running instances stay, and it can be
+// scaled down, corrected or deleted. Other services are not affected.
+
+// checkDefinition validates a service's active definition if it has changed, and updates its quarantine.
+func (s *Scheduler) checkDefinition(sv *Service) {
+	if sv.App != nil && sv.Active == sv.checked {
+		return
+	}
+	sv.checked = sv.Active
+	s.liftQuarantine(sv)
+	if sv.App != nil && sv.Active != nil {
+		if err := s.policy.Validate(sv.Active); err != nil {
+			s.quarantine(sv, err)
+		}
+	}
+}
+
+// quarantine stops a service from starting tasks until its definition changes.
+func (s *Scheduler) quarantine(sv *Service, reason error) {
+	sv.problem, sv.checked = reason.Error(), sv.Active
+	s.problems[sv.id] = sv.problem
+}
+
+func (s *Scheduler) liftQuarantine(sv *Service) {
+	sv.problem = ""
+	delete(s.problems, sv.id)
+}
+
+// quarantineOnPanic is deferred by the functions that process one service. It confines a bug that this service's data
+// triggers to this service.
+func (s *Scheduler) quarantineOnPanic(sv *Service) {
+	if p := recover(); p != nil {
+		s.quarantine(sv, fmt.Errorf("internal error: %v", p))
+		sv.open, sv.missing = nil, 0
+		delete(s.starting, sv.id)
+		s.updateDemand(sv)
+	}
+}
+
+// maySkip reports whether a deployment may continue without a service, because the service is quarantined and nothing
+// in the later steps depends on it.
+func (s *Scheduler) maySkip(d *Deployment, sv *Service) bool {
+	if sv.problem == "" || sv.checked != sv.Active {
+		return false
+	}
+	var pending []vertex
+	for _, step := range d.Steps[d.Current+1:] {
+		for _, a := range step.Actions {
+			pending = append(pending, vertex{a.App, serviceVertex})
+		}
+	}
+	graph, visited := s.dependencyGraph(nil), map[vertex]bool{}
+	for len(pending) > 0 {
+		v := pending[len(pending)-1]
+		if pending = pending[:len(pending)-1]; !visited[v] {
+			visited[v], pending = true, append(pending, graph.successors(v)...)
+		}
+	}
+	return !visited[vertex{sv.id, serviceVertex}]
+}
+
+// Problems returns the quarantined services and the stored entries that cannot be read, sorted by ID.
+func (s *Scheduler) Problems() (out []driver.Problem) {
+	for _, id := range slices.Sorted(maps.Keys(s.problems)) {
+		out = append(out, driver.Problem{ID: id, Reason: s.problems[id]})
+	}
+	return out
+}
