@@ -21,7 +21,10 @@ func (n *Node) newOversubscriber() (*oversubscribe.Oversubscriber, error) {
 	}
 	cfg.File = filepath.Join(n.cfg.AgentDir(), "usage")
 	cpus := n.cpus()
-	machine := func() (telemetry.Machine, error) { return telemetry.ReadMachine(cpus) }
+	machine := func() (telemetry.Machine, error) {
+		m, err := telemetry.ReadMachine(cpus)
+		return m.WithinCgroup(n.cfg.CgroupRoot), err
+	}
 	return oversubscribe.New(cfg, n.agent, n.monitor, n.machine.Control, machine, n.log)
 }
 

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -124,6 +125,7 @@ func (d *daemon) tell(f *framework, task string) {
 // lending is /muster/v1/oversubscription.
 type lending struct {
 	Now struct {
+		Machine       amounts
 		Used          amounts
 		Allocated     amounts
 		Lent          amounts `json:"revocable"`
@@ -338,30 +340,24 @@ func scalarOf(o *mesos.Offer, name string, revocable bool) (sum float64) {
 	return sum
 }
 
-// Memory that is lent cannot be taken away from who uses it: when its owner wants it
-// and the machine runs short, those who borrowed are evicted, the youngest first.
+// Oversubscribed memory cannot be taken from a running task. When its owner uses it and memory runs short, the
+// revocable tasks are evicted, the youngest first. A limit on the tasks' cgroup defines "short" here, so what other
+// processes allocate or free in the meantime does not count.
 func TestLentMemoryEndsWithItsBorrowers(t *testing.T) {
-	total, available := memory(t)
-	unit := min(available/6, 600<<20) // all is in proportion to what is free
-	if unit < 200<<20 {
-		if total > 4<<30 {
-			t.Fatalf("needs 1200 MB of free memory: this machine has %d, of which others have left %d", total>>20, available>>20)
-		}
-		t.Skipf("needs 1200 MB of free memory, not %d", available>>20)
-	}
-	headroom, wanted, held, mb := 2*unit, 3*unit, unit/10, float64(unit>>20)
-	high := float64(total-available+headroom) / float64(total)
-	d := lender(t, unit>>20, "--qos-memory-high", strconv.FormatFloat(high, 'f', 4, 64), "--qos-correction-interval-min", "2s")
-	hold := func(bytes uint64) string { // dd keeps what nobody reads
+	const (
+		unit, mb            = 200 << 20, 200.
+		limit, wanted, held = 4 * unit, 3 * unit, unit / 10
+	)
+	d := lender(t, mb, "--qos-memory-high", "0.5", "--qos-correction-interval-min", "2s")
+	hold := func(bytes uint64) string { // dd keeps its buffer while nothing reads the pipe
 		return fmt.Sprintf("dd if=/dev/zero bs=%d count=1 | sleep 100000", bytes)
 	}
-	// It takes what is left of the machine's memory, whatever others took or gave back meanwhile.
-	taken := fmt.Sprintf("while read -r name kb unit; do test $name != MemAvailable: || test $kb -lt %d || exit 1; done </proc/meminfo", (available-wanted)>>10)
-	server := fmt.Sprintf("until (%s); do { %s; } & sleep 0.1; done; wait", taken, hold(unit/4))
 	web := owner(t, d)
 	o := web.wants(1, 5*mb, false)
-	web.run(o, job(o, "server", waiting+server, part(o, "cpus", 1, false), part(o, "mem", 5*mb, false)))
+	web.run(o, job(o, "server", waiting+hold(wanted), part(o, "cpus", 1, false), part(o, "mem", 5*mb, false)))
 	outweigh(t)
+	limitMemory(t, limit)
+	await(t, "the node to notice the memory limit", func() bool { return d.lending().Now.Machine.Mem == limit })
 
 	b := batch(t, d)
 	o = b.wants(0.2, .4*mb, true)
@@ -388,21 +384,19 @@ func TestLentMemoryEndsWithItsBorrowers(t *testing.T) {
 	web.unhurt("server")
 }
 
-// memory is the machine's, and what of it could be had, in bytes.
-func memory(t *testing.T) (total, available uint64) {
+// limitMemory limits the cgroup of this test's tasks, which exists while one of them runs.
+func limitMemory(t *testing.T, bytes int) {
 	t.Helper()
-	text, err := os.ReadFile("/proc/meminfo")
-	if err != nil {
+	file, unlimited := filepath.Join("/sys/fs/cgroup/memory", borrowers, "memory.limit_in_bytes"), "-1"
+	if _, err := os.Stat("/sys/fs/cgroup/cgroup.controllers"); err == nil {
+		file, unlimited = filepath.Join("/sys/fs/cgroup", borrowers, "memory.max"), "max"
+	}
+	if err := os.WriteFile(file, []byte(strconv.Itoa(bytes)), 0); err != nil {
 		t.Fatal(err)
 	}
-	for line := range strings.Lines(string(text)) {
-		var kb uint64
-		if _, err := fmt.Sscanf(line, "MemTotal: %d", &kb); err == nil {
-			total = kb << 10
+	t.Cleanup(func() {
+		if err := os.WriteFile(file, []byte(unlimited), 0); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			t.Error(err)
 		}
-		if _, err := fmt.Sscanf(line, "MemAvailable: %d", &kb); err == nil {
-			available = kb << 10
-		}
-	}
-	return total, available
+	})
 }
