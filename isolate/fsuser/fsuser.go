@@ -6,7 +6,6 @@ import (
 	"runtime"
 	"unsafe"
 
-	"github.com/moby/sys/user"
 	"golang.org/x/sys/unix"
 )
 
@@ -18,22 +17,6 @@ type User struct {
 
 // Nobody may read what everybody may.
 var Nobody = User{UID: 65534, GID: 65534}
-
-// Lookup finds a user by name or number in the machine's database; "" is root,
-// as in an isolate.Spec.
-func Lookup(name string) (User, error) {
-	u, err := user.GetExecUserPath(name, &user.ExecUser{}, "/etc/passwd", "/etc/group")
-	if err != nil {
-		return User{}, fmt.Errorf("user %q: %w", name, err)
-	}
-	return User{UID: u.Uid, GID: u.Gid, Groups: u.Sgids}, nil
-}
-
-// Known tells whether the machine has a user of that name: a number is none.
-func Known(name string) bool {
-	found, err := user.ParsePasswdFileFilter("/etc/passwd", func(u user.User) bool { return u.Name == name })
-	return err == nil && len(found) > 0
-}
 
 // Do calls f on a thread of its own that has the file rights of u, and returns what f
 // does. It does not change to the daemon's own user. What f starts in other goroutines

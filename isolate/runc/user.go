@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"muster/isolate"
+	"muster/isolate/fsuser"
 	"muster/isolate/runc/state"
 )
 
@@ -41,11 +42,11 @@ func identity(spec isolate.Spec) (*user.ExecUser, error) {
 
 // lookup finds a user by name or number in the host's database.
 func lookup(name string) (*user.ExecUser, error) {
-	who, err := user.GetExecUserPath(name, &user.ExecUser{}, "/etc/passwd", "/etc/group")
+	who, err := fsuser.Lookup(name)
 	if err != nil {
-		return nil, fmt.Errorf("%w: user %q: %w", isolate.ErrStart, name, err)
+		return nil, fmt.Errorf("%w: %w", isolate.ErrStart, err)
 	}
-	return who, nil
+	return &user.ExecUser{Uid: who.UID, Gid: who.GID, Sgids: who.Groups}, nil
 }
 
 // giveSandbox gives the sandbox to the user.

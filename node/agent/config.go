@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/user"
 	"path/filepath"
 	"runtime"
 	"strconv"
 	"time"
 
+	"muster/isolate/fsuser"
 	"muster/node/agent/checkpoint"
 	"muster/node/agent/limitation"
 	"muster/node/agent/machine"
@@ -111,16 +111,11 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
+// lookupUser resolves a user's name. It rejects numbers, because ACLs allow users by name.
 func lookupUser(name string) (uid, gid int, err error) {
-	u, err := user.Lookup(name)
-	if err != nil {
-		return 0, 0, err
+	u, err := fsuser.Lookup(name)
+	if err == nil && !fsuser.Known(name) {
+		err = fmt.Errorf("unknown user %s", name)
 	}
-	if uid, err = strconv.Atoi(u.Uid); err != nil {
-		return 0, 0, fmt.Errorf("user %s: %w", name, err)
-	}
-	if gid, err = strconv.Atoi(u.Gid); err != nil {
-		return 0, 0, fmt.Errorf("user %s: %w", name, err)
-	}
-	return uid, gid, nil
+	return u.UID, u.GID, err
 }

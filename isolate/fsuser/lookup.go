@@ -1,0 +1,157 @@
+package fsuser
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/moby/sys/user"
+)
+
+// Lookup resolves "user" or "user:group", by names or numbers, as the machine does. "" is root, as in an isolate.Spec.
+func Lookup(spec string) (User, error) { return machine.lookup(spec) }
+
+// Known reports whether the machine has a user with this name. A number is not a name.
+func Known(name string) bool { return machine.known(name) }
+
+var machine = &accounts{etc: "/etc", getent: "getent"}
+
+const (
+	getentTimeout = 5 * time.Second
+	// getentTTL is how long a result of getent is reused. One task's start needs several lookups.
+	getentTTL = 10 * time.Second
+)
+
+// accounts resolves users and groups. The binary is static and cannot load NSS modules, so it reads the files itself
+// and runs getent(1) for the other sources that nsswitch.conf lists, such as LDAP.
+type accounts struct {
+	etc, getent string
+
+	mu      sync.Mutex
+	cache   map[[2]string]func() (string, error) // by database and key
+	expires time.Time                            // of the whole cache
+}
+
+func (a *accounts) known(name string) bool {
+	passwd, _ := a.entries("passwd", name) // a source that fails knows no user; Lookup reports the failure
+	_, found := findUser(passwd, func(u user.User) bool { return u.Name == name })
+	return found
+}
+
+func (a *accounts) lookup(spec string) (User, error) {
+	name, group, _ := strings.Cut(spec, ":")
+	passwd, passwdErr := a.entries("passwd", name)
+	groups, groupErr := a.entries("group", group)
+	found, err := user.GetExecUser(spec, &user.ExecUser{}, strings.NewReader(passwd), strings.NewReader(groups))
+	if err != nil {
+		return User{}, fmt.Errorf("user %q: %w", spec, errors.Join(err, passwdErr, groupErr))
+	}
+	u := User{UID: found.Uid, GID: found.Gid, Groups: found.Sgids}
+	entry, named := findUser(passwd, func(e user.User) bool { return e.Name == name || strconv.Itoa(e.Uid) == name })
+	if named && group == "" && u.UID != 0 {
+		u.Groups = a.addGroups(u.Groups, entry.Name)
+	}
+	return u, nil
+}
+
+func findUser(passwd string, matches func(user.User) bool) (user.User, bool) {
+	found, err := user.ParsePasswdFilter(strings.NewReader(passwd), matches)
+	if err != nil || len(found) == 0 {
+		return user.User{}, false
+	}
+	return found[0], true
+}
+
+// addGroups adds the groups that other sources give a user. If they are unreachable, the user keeps the local groups,
+// as at a login.
+func (a *accounts) addGroups(groups []int, name string) []int {
+	if !a.hasOtherSources("group") && !a.hasOtherSources("initgroups") {
+		return groups
+	}
+	line, _ := a.query("initgroups", name)
+	for _, field := range strings.Fields(strings.TrimPrefix(line, name)) {
+		if gid, err := strconv.Atoi(field); err == nil && !slices.Contains(groups, gid) {
+			groups = append(groups, gid)
+		}
+	}
+	return groups
+}
+
+// entries returns the file of a database (passwd or group), plus the entry for key from other sources if the file has
+// none. The text is usable even if the error is not nil.
+func (a *accounts) entries(database, key string) (string, error) {
+	file, err := os.ReadFile(a.etc + "/" + database)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", err
+	}
+	text := string(file)
+	if key == "" || hasEntry(text, key) || !a.hasOtherSources(database) {
+		return text, nil
+	}
+	entry, err := a.query(database, key)
+	return text + "\n" + entry, err
+}
+
+// hasEntry reports whether the text of a passwd or group file has an entry with key as its name or number.
+func hasEntry(text, key string) bool {
+	for line := range strings.Lines(text) {
+		if f := strings.Split(strings.TrimSpace(line), ":"); len(f) > 2 && (f[0] == key || f[2] == key) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasOtherSources reports whether nsswitch.conf lists more than the file for a database.
+func (a *accounts) hasOtherSources(database string) bool {
+	text, err := os.ReadFile(a.etc + "/nsswitch.conf")
+	if err != nil {
+		return false // the C library then uses only the files, too
+	}
+	for line := range strings.Lines(string(text)) {
+		line, _, _ = strings.Cut(line, "#")
+		if name, sources, _ := strings.Cut(line, ":"); strings.TrimSpace(name) == database {
+			return slices.ContainsFunc(strings.Fields(sources), func(s string) bool { return s != "files" })
+		}
+	}
+	return false
+}
+
+// query returns getent's output, or "" if it has no entry for key. Concurrent callers share one process.
+func (a *accounts) query(database, key string) (string, error) {
+	a.mu.Lock()
+	if now := time.Now(); now.After(a.expires) {
+		a.cache, a.expires = map[[2]string]func() (string, error){}, now.Add(getentTTL)
+	}
+	result := a.cache[[2]string{database, key}]
+	if result == nil {
+		result = sync.OnceValues(func() (string, error) { return a.runGetent(database, key) })
+		a.cache[[2]string{database, key}] = result
+	}
+	a.mu.Unlock()
+	return result()
+}
+
+func (a *accounts) runGetent(database, key string) (string, error) {
+	if strings.HasPrefix(key, "-") {
+		return "", nil // getent would take it for an option
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), getentTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, a.getent, database, key)
+	cmd.WaitDelay = time.Second
+	out, err := cmd.Output()
+	const notFound = 2 // getent's exit status
+	if exit := (*exec.ExitError)(nil); err == nil || errors.As(err, &exit) && exit.ExitCode() == notFound {
+		return string(out), nil
+	}
+	return "", fmt.Errorf("getent %s: %w", database, errors.Join(err, ctx.Err()))
+}

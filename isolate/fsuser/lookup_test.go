@@ -1,0 +1,68 @@
+package fsuser
+
+import (
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+const fakeGetent = `#!/bin/sh
+echo "$*" >>"$0.log"
+case "$*" in
+"passwd ann" | "passwd 5001" | "passwd ANN") echo 'ann:*:5001:5000::/home/ann:/bin/sh' ;;
+"group staff") echo 'staff:*:5100:' ;;
+"initgroups ann") echo 'ann                   20 5100' ;;
+"initgroups bob") echo 'bob                   5100' ;;
+"passwd broken") exit 1 ;;
+*) exit 2 ;;
+esac
+`
+
+func fakeAccounts(t *testing.T, nsswitch string) *accounts {
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"passwd": "root:x:0:0::/root:/bin/sh\nbob:x:1000:1000::/:/bin/sh", "group": "root:x:0:\nlocal:x:20:ann\n",
+		"nsswitch.conf": nsswitch, "getent": fakeGetent,
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return &accounts{etc: dir, getent: filepath.Join(dir, "getent")}
+}
+
+func TestLookupFollowsNsswitch(t *testing.T) {
+	a := fakeAccounts(t, "passwd: files sss\ngroup:  files sss\n")
+	for spec, want := range map[string]User{
+		"ann":       {5001, 5000, []int{20, 5100}},
+		"5001":      {5001, 5000, []int{20, 5100}},
+		"bob":       {1000, 1000, []int{5100}},
+		"bob:staff": {1000, 5100, []int{}},
+		"777":       {777, 0, []int{}},
+	} {
+		if got, err := a.lookup(spec); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("lookup(%q) = %v, %v, want %v", spec, got, err, want)
+		}
+	}
+	// ACLs allow users by name, so another spelling must not pass for the same user.
+	for name, want := range map[string]bool{"ann": true, "bob": true, "ANN": false, "5001": false, "eve": false} {
+		if got := a.known(name); got != want {
+			t.Errorf("known(%q) = %t", name, got)
+		}
+	}
+	if _, err := a.lookup("broken"); err == nil || !strings.Contains(err.Error(), "getent passwd: exit status 1") {
+		t.Errorf("lookup with a failing source: %v", err)
+	}
+}
+
+func TestLookupRunsNoProgramForLocalFiles(t *testing.T) {
+	a := fakeAccounts(t, "passwd: files # sss\ngroup: files\n")
+	if _, err := a.lookup("bob"); err != nil || a.known("ann") {
+		t.Errorf("lookup(bob): %v; ann is known: %t", err, a.known("ann"))
+	}
+	if calls, err := os.ReadFile(a.getent + ".log"); err == nil {
+		t.Errorf("getent was run: %s", calls)
+	}
+}
