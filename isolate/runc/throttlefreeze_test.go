@@ -71,6 +71,32 @@ func TestCPULimitChangesWhileItRuns(t *testing.T) {
 	}
 }
 
+// On cgroup v1, the memory limit cannot be raised above the limit on memory plus swap.
+func TestResizeLiftsAndRestoresMemoryLimit(t *testing.T) {
+	b := newBench(t)
+	spec := b.shell("exec sleep 1000")
+	spec.Resources = resources(t, "cpus:0.5;mem:32")
+	s, err := b.Start(t.Context(), spec)
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(s.Cgroups[""], "memory.max")
+	if dir, v1 := s.Cgroups["memory"]; v1 {
+		file = filepath.Join(dir, "memory.limit_in_bytes")
+	}
+	for _, mb := range []float64{math.Inf(1), 64, math.Inf(1)} {
+		if err := b.Resize(spec.ID, spec.Resources, map[string]float64{"mem": mb}); err != nil {
+			t.Fatalf("resize to %v MB: %v", mb, err)
+		}
+		text, err := os.ReadFile(file)
+		limit := strings.TrimSpace(string(text))
+		unlimited := limit == "max" || len(limit) > 18
+		if err != nil || unlimited != math.IsInf(mb, 1) || !unlimited && limit != "67108864" {
+			t.Errorf("after a resize to %v MB the limit is %s (%v)", mb, limit, err)
+		}
+	}
+}
+
 // A pod on revocable CPUs that gets another task may use what that may, too, but not while it is
 // held back.
 func TestResizedContainerKeepsNoOldCPULimit(t *testing.T) {

@@ -73,15 +73,21 @@ func setMemoryV1(dir string, l Limits) error {
 	if err := writeCgroup(dir, "memory.soft_limit_in_bytes", amount(l.MemorySet, "-1")); err != nil {
 		return err
 	}
+	const withSwap = "memory.memsw.limit_in_bytes"
 	files := []string{"memory.limit_in_bytes"}
 	if l.NoSwap {
-		files = []string{"memory.limit_in_bytes", "memory.memsw.limit_in_bytes"}
+		files = append(files, withSwap)
 		now, err := readAmount(dir, "memory.limit_in_bytes")
 		if err != nil {
 			return err
 		}
 		if l.Memory < 0 || l.Memory > now {
 			files[0], files[1] = files[1], files[0]
+		}
+	} else if _, err := readAmount(dir, withSwap); err == nil { // the kernel accounts for swap
+		// The previous limits may have included swap.
+		if err := writeCgroup(dir, withSwap, "-1"); err != nil {
+			return err
 		}
 	}
 	for _, file := range files {
