@@ -40,6 +40,7 @@ func NewHealth(h *mesos.HealthCheck, began time.Time, told *bool) *Health {
 
 // Observe takes in a result. Tell is false if there is nothing new to say: every
 // failure that counts is told, but only the first success, and the first after a failure.
+// A failure during the grace period does not count: its verdict has only Why.
 func (h *Health) Observe(now time.Time, status *mesos.CheckStatusInfo, err error) (v Verdict, tell bool) {
 	if err == nil {
 		err = unhealthy(status)
@@ -50,7 +51,7 @@ func (h *Health) Observe(now time.Time, status *mesos.CheckStatusInfo, err error
 		return Verdict{Healthy: true}, tell
 	}
 	if h.told == nil && !now.After(h.grace) {
-		return Verdict{}, false
+		return Verdict{Why: err.Error()}, false
 	}
 	h.failures++
 	h.told = proto.Bool(false)

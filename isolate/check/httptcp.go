@@ -22,7 +22,7 @@ const (
 	maxBody      = 1 << 20 // bytes of an answer that are waited for
 )
 
-// loopback is where probes connect to: a task must listen there.
+// loopback returns the address that probes try first.
 func loopback(p mesos.NetworkInfo_Protocol) netip.Addr {
 	if p == mesos.NetworkInfo_IPv6 {
 		return netip.IPv6Loopback()
@@ -30,23 +30,41 @@ func loopback(p mesos.NetworkInfo_Protocol) netip.Addr {
 	return netip.AddrFrom4([4]byte{127, 0, 0, 1})
 }
 
-// TCP connects to a port. That it cannot is a result, that it does not come to an
-// end is an error.
+// TCP returns the probe of a general check. A failed connection is a result; a timeout is an error.
 func (n Network) TCP(port uint32, protocol mesos.NetworkInfo_Protocol) Probe {
+	connect := n.tcpHealth(port, protocol)
+	return func(ctx context.Context) (*mesos.CheckStatusInfo, error) {
+		status, err := connect(ctx)
+		if errors.Is(err, errConnect) {
+			return tcpStatus(false), nil
+		}
+		return status, err
+	}
+}
+
+var errConnect = errors.New("TCP connection failed")
+
+// tcpHealth returns the probe of a health check. A failed connection is an error that names the addresses.
+func (n Network) tcpHealth(port uint32, protocol mesos.NetworkInfo_Protocol) Probe {
 	return func(ctx context.Context) (*mesos.CheckStatusInfo, error) {
 		if port > 65535 {
 			return nil, fmt.Errorf("port %d does not exist", port)
 		}
-		conn, err := n.dial(ctx, netip.AddrPortFrom(loopback(protocol), uint16(port)))
+		conn, err := n.dialTask(ctx, netip.AddrPortFrom(loopback(protocol), uint16(port)))
 		switch {
-		case errors.Is(err, ErrUnavailable) || ctx.Err() != nil:
-			return nil, err
 		case err == nil:
 			conn.Close()
+			return tcpStatus(true), nil
+		case errors.Is(err, ErrUnavailable) || ctx.Err() != nil:
+			return nil, err
 		}
-		return &mesos.CheckStatusInfo{
-			Type: mesos.CheckInfo_TCP.Enum(), Tcp: &mesos.CheckStatusInfo_Tcp{Succeeded: proto.Bool(err == nil)},
-		}, nil
+		return nil, fmt.Errorf("%w: %w", errConnect, err)
+	}
+}
+
+func tcpStatus(succeeded bool) *mesos.CheckStatusInfo {
+	return &mesos.CheckStatusInfo{
+		Type: mesos.CheckInfo_TCP.Enum(), Tcp: &mesos.CheckStatusInfo_Tcp{Succeeded: &succeeded},
 	}
 }
 
@@ -116,7 +134,7 @@ func (n Network) dialName(ctx context.Context, _, to string) (net.Conn, error) {
 	}
 	var failed error
 	for _, a := range addresses {
-		conn, err := n.dial(ctx, netip.AddrPortFrom(a.Unmap(), uint16(port)))
+		conn, err := n.dialTask(ctx, netip.AddrPortFrom(a.Unmap(), uint16(port)))
 		if err == nil {
 			return conn, nil
 		}

@@ -142,6 +142,35 @@ func TestTCPProbe(t *testing.T) {
 	}
 }
 
+func TestProbesReachAdvertisedAddress(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.7:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &http.Server{Handler: http.NotFoundHandler()}
+	go server.Serve(l)
+	defer server.Close()
+	at := l.Addr().(*net.TCPAddr).AddrPort()
+	port := uint32(at.Port())
+	n := here()
+	n.advertised = func() []netip.Addr { return []netip.Addr{at.Addr().Unmap()} }
+	if s, err := n.TCP(port, v4)(t.Context()); err != nil || !s.GetTcp().GetSucceeded() {
+		t.Errorf("TCP: %v, %v", s, err)
+	}
+	if s, err := n.HTTP("http", port, "/", v4)(t.Context()); err != nil || s.GetHttp().GetStatusCode() != 404 {
+		t.Errorf("HTTP: %v, %v", s, err)
+	}
+	server.Close()
+	for _, probe := range []Probe{n.tcpHealth(port, v4), n.HTTP("http", port, "/", v4)} {
+		_, err := probe(t.Context())
+		for _, address := range []string{"127.0.0.1:", "127.0.0.7:"} {
+			if err == nil || !strings.Contains(err.Error(), "connect to "+address) {
+				t.Errorf("error %v does not name %s", err, address)
+			}
+		}
+	}
+}
+
 func TestTCPProbeThatGetsNoAnswerTimesOut(t *testing.T) {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

@@ -20,11 +20,32 @@ const own = "/proc/thread-self/ns/net"
 
 // Network reaches what listens in a network namespace, without a process in it.
 type Network struct {
-	path string // of the namespace
+	path       string              // of the namespace
+	advertised func() []netip.Addr // tried when the loopback address refuses; may be nil
 }
 
 // NetworkOf is the network of the process.
 func NetworkOf(pid int) Network { return Network{path: "/proc/" + strconv.Itoa(pid) + "/ns/net"} }
+
+// dialTask is like dial. If to is a loopback address that refuses the connection, it tries the same port at the task's
+// advertised addresses, because some servers listen only there.
+func (n Network) dialTask(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+	conn, failed := n.dial(ctx, to)
+	if !to.Addr().IsLoopback() || n.advertised == nil || !errors.Is(failed, unix.ECONNREFUSED) {
+		return conn, failed
+	}
+	for _, address := range n.advertised() {
+		if address == to.Addr() {
+			continue
+		}
+		conn, err := n.dial(ctx, netip.AddrPortFrom(address, to.Port()))
+		if err == nil {
+			return conn, nil
+		}
+		failed = fmt.Errorf("%w; %s", failed, err.Error()) // not wrapped: ErrUnavailable would hide the refusal
+	}
+	return nil, failed
+}
 
 // dial connects to an address in the namespace. A namespace that is gone is ErrUnavailable.
 func (n Network) dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {

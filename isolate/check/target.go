@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
 
 	"muster/isolate"
 	"muster/isolate/secret"
@@ -15,6 +16,15 @@ type Target struct {
 	ID     isolate.ID
 	PID    int            // of its first process, on the host
 	Driver isolate.Driver // runs commands in it
+
+	// Addresses returns the addresses under which the task is advertised. It may be nil.
+	Addresses func() []netip.Addr
+}
+
+func (t Target) network() Network {
+	n := NetworkOf(t.PID)
+	n.advertised = t.Addresses
+	return n
 }
 
 // Check returns the probe that c asks for. What is wrong with c is for who took it
@@ -25,9 +35,9 @@ func (t Target) Check(c *mesos.CheckInfo) Probe {
 		return t.command(c.GetCommand().GetCommand())
 	case mesos.CheckInfo_HTTP:
 		http := c.GetHttp()
-		return NetworkOf(t.PID).HTTP(http.GetScheme(), http.GetPort(), http.GetPath(), mesos.NetworkInfo_IPv4)
+		return t.network().HTTP(http.GetScheme(), http.GetPort(), http.GetPath(), mesos.NetworkInfo_IPv4)
 	case mesos.CheckInfo_TCP:
-		return NetworkOf(t.PID).TCP(c.GetTcp().GetPort(), mesos.NetworkInfo_IPv4)
+		return t.network().TCP(c.GetTcp().GetPort(), mesos.NetworkInfo_IPv4)
 	}
 	return unknown
 }
@@ -39,9 +49,9 @@ func (t Target) Health(h *mesos.HealthCheck) Probe {
 		return t.command(h.GetCommand())
 	case mesos.HealthCheck_HTTP:
 		http := h.GetHttp()
-		return NetworkOf(t.PID).HTTP(cmp.Or(http.GetScheme(), "http"), http.GetPort(), http.GetPath(), http.GetProtocol())
+		return t.network().HTTP(cmp.Or(http.GetScheme(), "http"), http.GetPort(), http.GetPath(), http.GetProtocol())
 	case mesos.HealthCheck_TCP:
-		return NetworkOf(t.PID).TCP(h.GetTcp().GetPort(), h.GetTcp().GetProtocol())
+		return t.network().tcpHealth(h.GetTcp().GetPort(), h.GetTcp().GetProtocol())
 	}
 	return unknown
 }

@@ -19,7 +19,7 @@ func (a *Agent) beginChecks(t *workload.Task, resumed bool) {
 	if !t.Executor.AgentManaged() {
 		id, container = t.Executor.ContainerID(), t.Executor.Container
 	}
-	target := check.Target{ID: id, PID: container.PID, Driver: a.driver}
+	target := check.Target{ID: id, PID: container.PID, Driver: a.driver, Addresses: a.work.Addresses(t)}
 	a.prober.Begin(&t.Checks, t.Key.Framework, t.Info(), target, container.Started, resumed, func(about mesos.TaskStatus_Reason) {
 		healths := about == mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED
 		if healths && t.Checks.Why != "" {

@@ -208,6 +208,30 @@ func TestFailuresInTheGracePeriodAreNotTold(t *testing.T) {
 	})
 }
 
+func TestGracePeriodReportsEachReasonOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var code atomic.Int32
+		code.Store(7)
+		r := checked(t, &code).ready()
+		defer r.end()
+		r.launch(frameworkInfo(), withHealthCheck("t1", func(h *mesos.HealthCheck) {
+			h.GracePeriodSeconds, h.LeaveRunning = proto.Float64(60), proto.Bool(true)
+		}))
+		r.pass(5 * time.Second)
+		r.wantSeen("t1", "STARTING", "RUNNING", "RUNNING health")
+		const want = "COMMAND health check has not passed yet: command exited with status 7"
+		if got := r.last("t1").GetMessage(); got != want {
+			t.Errorf("message = %q, want %q", got, want)
+		}
+		code.Store(0)
+		r.pass(2 * time.Second)
+		r.wantSeen("t1", "STARTING", "RUNNING", "RUNNING health", "RUNNING health +")
+		if got := r.last("t1").GetMessage(); got != "" {
+			t.Errorf("message of the healthy task = %q", got)
+		}
+	})
+}
+
 func TestCheckTellsWhatItSees(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var code atomic.Int32

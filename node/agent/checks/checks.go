@@ -16,7 +16,7 @@ import (
 // Checks are the check and the health checks of a task, as the agent's goroutine knows them. RUNNING is told
 // again with what they see, each keeping what the other said.
 type Checks struct {
-	Why  string                   // the task is not healthy
+	Why  string                   // the task is not healthy, or not yet
 	Owed *mesos.TaskStatus_Reason // what has changed and was not told yet
 
 	healthy *bool                     // as told last; nil if nothing was
@@ -25,6 +25,8 @@ type Checks struct {
 	verdict check.Verdict             // that was told last
 	status  [2]*mesos.CheckStatusInfo // the last reported result of the check and of the second check, or nil
 	stop    context.CancelCauseFunc   // nil: the container is not probed
+
+	graceReasons []string // reported during the grace period
 }
 
 // End has the container not probed any more: what it answers while it is being
@@ -88,6 +90,19 @@ func (c *Checks) observe(task *mesos.TaskInfo, n int, v check.Verdict) bool {
 	if !v.Healthy {
 		c.Why = fmt.Sprintf("%s health check failed %d times in a row: %s", Health(task)[n].GetType(), v.Failures, v.Why)
 	}
+	return true
+}
+
+// maxGraceReasons limits the updates of a task whose failures have a different text each time.
+const maxGraceReasons = 5
+
+// observeGrace records why the n-th health check failed during its grace period, and reports whether that is new.
+func (c *Checks) observeGrace(task *mesos.TaskInfo, n int, why string) bool {
+	why = fmt.Sprintf("%s health check has not passed yet: %s", Health(task)[n].GetType(), why)
+	if c.healthy != nil || len(c.graceReasons) == maxGraceReasons || slices.Contains(c.graceReasons, why) {
+		return false
+	}
+	c.Why, c.graceReasons = why, append(c.graceReasons, why)
 	return true
 }
 

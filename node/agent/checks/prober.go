@@ -61,11 +61,26 @@ func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target
 		c.passed = append(c.passed, c.healthy != nil && *c.healthy)
 		health := check.NewHealth(h, began, c.healthy)
 		p.probe(ctx, plan(check.PlanOf(h)), turn(h.GetCommand() != nil), target, target.Health(h), func(s *mesos.CheckStatusInfo, err error) {
-			if v, news := health.Observe(time.Now(), s, err); news {
+			v, news := health.Observe(time.Now(), s, err)
+			switch {
+			case news:
 				post(func() {
 					if c.observe(task, n, v) {
 						tell(mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED)
 					}
+				})
+			case v.Why != "":
+				post(func() {
+					if !c.observeGrace(task, n, v.Why) {
+						return
+					}
+					if task.GetHealthCheck().GetLeaveRunning() { // frameworks written for Mesos expect no update
+						tell(mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED)
+						return
+					}
+					p.log.Info("task is not healthy", "framework_id", framework, "task_id", task.GetTaskId().GetValue(),
+						"why", c.Why)
+					c.Why = "" // keep it out of the updates of a general check
 				})
 			}
 		})

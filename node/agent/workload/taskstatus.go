@@ -3,6 +3,7 @@ package workload
 import (
 	"cmp"
 	"net"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -46,6 +47,25 @@ func (w *Workload) containerStatus(t *Task) *mesos.ContainerStatus {
 		c.ExecutorPid = proto.Uint32(uint32(pid))
 	}
 	return c
+}
+
+// Addresses returns a function, safe for any goroutine, that returns the addresses of a running task.
+func (w *Workload) Addresses(t *Task) func() []netip.Addr {
+	networks := t.Container.Networks
+	if len(networks) == 0 && !t.Executor.IsCommandTask() {
+		networks = t.Executor.Container.Networks
+	}
+	return func() (addresses []netip.Addr) {
+		// The machine's address can change while the task runs.
+		for _, n := range w.networks(nil, isolate.Status{Networks: networks}) {
+			for _, ip := range n.GetIpAddresses() {
+				if address, err := netip.ParseAddr(ip.GetIpAddress()); err == nil {
+					addresses = append(addresses, address)
+				}
+			}
+		}
+		return addresses
+	}
 }
 
 // networksOf are those of t: its own container's, or its executor's.
