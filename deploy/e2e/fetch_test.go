@@ -122,3 +122,21 @@ func TestProgramIsFetchedOnce(t *testing.T) {
 	}
 	f.in(mesos.TaskState_TASK_KILLED, "stuck")
 }
+
+// A volume with a relative host path mounts the fetched file of that name. This is how Marathon's users get a
+// configuration file into an image.
+func TestFetchedFileCanBeMounted(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write([]byte("fetched"))
+	}))
+	defer server.Close()
+	f := subscribe(t, newCluster(t, 1).nodes[0], client.Protobuf, nil)
+	f.launchOne("mounts", `test "$(cat /tmp/app.conf)" = fetched`, func(info *mesos.TaskInfo) {
+		info.Command.Uris = []*mesos.CommandInfo_URI{{Value: proto.String(server.URL + "/app.conf")}}
+		info.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: []*mesos.Volume{{
+			HostPath: proto.String("app.conf"), ContainerPath: proto.String("/tmp/app.conf"), Mode: mesos.Volume_RO.Enum(),
+		}}}
+	})
+	f.in(mesos.TaskState_TASK_FINISHED, "mounts")
+}

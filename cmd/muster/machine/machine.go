@@ -123,7 +123,9 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 			log.Warn("not closed well", "err", err)
 		}
 	}
-	steps = slices.Concat([]isolate.Step{secret.Step{Dir: secret.Dir(cfg.SecretDir)}, images.Step(), gpu.Step{Driver: gpus}}, steps, []isolate.Step{fetcher})
+	// Fetching comes before volumes: a volume may name a fetched file, and creates a directory if its path is missing.
+	first := []isolate.Step{secret.Step{Dir: secret.Dir(cfg.SecretDir)}, images.Step(), gpu.Step{Driver: gpus}, fetcher}
+	steps = slices.Concat(first, steps)
 	spare := func(ctx context.Context, all bool) error {
 		fetcher.Forget()
 		if all {
