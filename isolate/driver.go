@@ -48,6 +48,9 @@ type Spec struct {
 	Terminal bool // has a terminal as its input and output
 	Streams  bool // its input and output can be attached to while it runs
 
+	// Workload names the service or job that will need this container's images again; "" if there is none.
+	Workload string
+
 	// BeforeStart, if set, is called by Stepwise after the last step. An error prevents the start.
 	BeforeStart func() error
 

@@ -28,6 +28,8 @@ type Machine struct {
 
 	// Spare removes what is kept in case tasks ask for it again: all that none uses, or as much as the disk needs; nil: nothing is.
 	Spare func(ctx context.Context, all bool) error
+	// SpareRetained evicts the images of services and jobs, which Spare keeps, as far as the disk needs it. May be nil.
+	SpareRetained func(ctx context.Context) error
 }
 
 // ImageStore keeps images.
@@ -59,7 +61,7 @@ func (n *Node) agentConfig() agent.Config {
 	c.GC, _ = n.cfg.Collection()                  // likewise
 	c.Logs, _ = n.cfg.LogRules()                  // likewise
 	c.Ports, _ = n.cfg.PortRules()                // likewise
-	c.Disk.Spare = n.machine.Spare
+	c.Disk.Spare, c.Disk.SpareRetained = n.machine.Spare, n.machine.SpareRetained
 	return c
 }
 

@@ -69,6 +69,13 @@ func (s *Store) List() []Listed {
 // in the settings, and all layers that no image has.
 // Mesos: src/slave/containerizer/mesos/provisioner/docker/store.cpp, prune.
 func (s *Store) Prune(ctx context.Context, excluded []string) error {
+	return s.prune(ctx, excluded, true)
+}
+
+// PruneUnretained is like Prune, but keeps the images that services and jobs used last.
+func (s *Store) PruneUnretained(ctx context.Context) error { return s.prune(ctx, nil, false) }
+
+func (s *Store) prune(ctx context.Context, excluded []string, alsoRetained bool) error {
 	stay, err := s.names(append(slices.Clone(excluded), s.cfg.GC.Excluded...))
 	if err != nil {
 		return err
@@ -78,7 +85,7 @@ func (s *Store) Prune(ctx context.Context, excluded []string) error {
 		return err
 	}
 	defer unlock()
-	return s.remove(ctx, s.unused(stay))
+	return s.remove(ctx, s.unused(stay, alsoRetained))
 }
 
 // names are the references of names, as the catalog has them.
@@ -94,8 +101,9 @@ func (s *Store) names(texts []string) ([]string, error) {
 	return out, nil
 }
 
-// unused are the images that no container uses, the longest unused first.
-func (s *Store) unused(stay []string) []*Image {
+// unused returns the images that no container uses, in eviction order: the least recently used first, and retained
+// images last or not at all.
+func (s *Store) unused(stay []string, alsoRetained bool) []*Image {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	busy := s.busy()
@@ -104,13 +112,19 @@ func (s *Store) unused(stay []string) []*Image {
 			busy[n.Image] = true
 		}
 	}
+	retained := map[string]int{} // 1 sorts last
+	for _, ids := range s.catalog.Retained {
+		for _, id := range ids {
+			retained[id] = 1
+		}
+	}
 	var out []*Image
 	for id, img := range s.catalog.Images {
-		if !busy[id] {
+		if !busy[id] && (alsoRetained || retained[id] == 0) {
 			out = append(out, img)
 		}
 	}
-	slices.SortFunc(out, func(a, b *Image) int { return a.Used.Compare(b.Used) })
+	slices.SortFunc(out, func(a, b *Image) int { return cmp.Or(retained[a.ID]-retained[b.ID], a.Used.Compare(b.Used)) })
 	return out
 }
 
@@ -202,25 +216,36 @@ func (s *Store) setAside(dir string) (string, error) {
 	return aside, os.Rename(s.path("layers", dir), aside)
 }
 
-// Run removes unused images by age and by need of room, until ctx ends.
+// Run periodically removes unused images that are too old, or while the disk is too full, until ctx is done. Retained
+// images are evicted for space only if the disk was still too full after the previous round.
 func (s *Store) Run(ctx context.Context) error {
 	tick := time.NewTicker(s.cfg.GC.Interval)
 	defer tick.Stop()
+	stillFull := false
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
-			if err := s.Collect(ctx); err != nil && ctx.Err() == nil {
-				s.log.Warn("unused images are not removed", "err", err)
+			err := s.collect(ctx, stillFull)
+			if err == nil {
+				stillFull, err = s.full()
+			}
+			if err != nil && ctx.Err() == nil {
+				s.log.Warn("failed to remove unused images", "err", err)
 			}
 		}
 	}
 }
 
-// Collect removes what is too old, and then, while the disk is too full, what was
-// not used for longest.
-func (s *Store) Collect(ctx context.Context) error {
+// Collect removes images that are too old, and then the least recently used ones while the disk is too full. It does
+// not evict the images that services and jobs used last for space.
+func (s *Store) Collect(ctx context.Context) error { return s.collect(ctx, false) }
+
+// CollectRetained is like Collect, but evicts the images of services and jobs too, last.
+func (s *Store) CollectRetained(ctx context.Context) error { return s.collect(ctx, true) }
+
+func (s *Store) collect(ctx context.Context, alsoRetained bool) error {
 	stay, err := s.names(s.cfg.GC.Excluded)
 	if err != nil {
 		return err
@@ -230,18 +255,13 @@ func (s *Store) Collect(ctx context.Context) error {
 		return err
 	}
 	defer unlock()
-	unused := s.unused(stay)
 	if age := s.cfg.GC.Age; age > 0 {
-		n := 0
-		for n < len(unused) && time.Since(unused[n].Used) > age {
-			n++
-		}
-		if err := s.remove(ctx, unused[:n]); err != nil {
+		old := slices.DeleteFunc(s.unused(stay, true), func(img *Image) bool { return time.Since(img.Used) <= age })
+		if err := s.remove(ctx, old); err != nil {
 			return err
 		}
-		unused = unused[n:]
 	}
-	for _, img := range unused {
+	for _, img := range s.unused(stay, alsoRetained) {
 		full, err := s.full()
 		if err != nil || !full {
 			return err
@@ -272,7 +292,7 @@ func (s *Store) makeRoom(ctx context.Context, size int64) (room, error) {
 	if left, err = s.room(); err != nil || left.has(size) {
 		return left, err
 	}
-	unused, most := s.unused(stay), left.bytes
+	unused, most := s.unused(stay, true), left.bytes
 	for _, img := range unused {
 		for _, n := range img.Sizes {
 			most += n
@@ -304,7 +324,7 @@ func (s *Store) full() (bool, error) {
 }
 
 // take notes that a container uses images, which are pinned meanwhile.
-func (s *Store) take(id isolate.ID, images []string) error {
+func (s *Store) take(id isolate.ID, workload string, images []string) error {
 	dir := s.path("containers", string(id))
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -316,6 +336,9 @@ func (s *Store) take(id isolate.ID, images []string) error {
 	s.uses[id] = use{Images: images}
 	s.mu.Unlock()
 	return s.change(func(c *catalog) {
+		if workload != "" {
+			c.Retained[workload] = images
+		}
 		for _, image := range images {
 			img := *c.Images[image] // readers have the old one
 			img.Used = time.Now()

@@ -46,7 +46,7 @@ func TestPruneKeepsWhatIsUsedOrExcluded(t *testing.T) {
 		return s.pulled(t, Request{Name: r.Push(name, registry.Image(t, v1.Config{User: name}, base, text(t, "b", name)))})
 	}
 	used, excluded, unused := image("used:1"), image("excluded:1"), image("unused:1")
-	if err := s.take("c1", []string{used.ID}); err != nil {
+	if err := s.take("c1", "", []string{used.ID}); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Prune(t.Context(), []string{r.Host + "/excluded:1"}); err != nil {
@@ -167,6 +167,32 @@ func TestOldImagesAndThoseOfAFullDiskGo(t *testing.T) {
 	}
 }
 
+func TestImagesOfServicesAndJobsAreEvictedLast(t *testing.T) {
+	r, cfg := registry.New(t), Config{Dir: t.TempDir(), GC: GC{Headroom: 0.999999}} // the disk is always too full
+	s := open(t, cfg)
+	run := func(name, workload string) *Image {
+		img := s.pulled(t, Request{Name: r.Push(name, registry.Image(t, v1.Config{User: name}, text(t, "b", name)))})
+		if err := errors.Join(s.take("c", workload, ids(img)), s.leave("c")); err != nil {
+			t.Fatal(err)
+		}
+		return img
+	}
+	previous, current, other := run("job:1", "backup"), run("job:2", "backup"), run("other:1", "")
+	s.Close()
+	s = open(t, cfg)
+	order := s.unused(nil, true)
+	if len(order) != 3 || order[0].ID != previous.ID || order[1].ID != other.ID {
+		t.Errorf("eviction order: %v", order)
+	}
+	err := errors.Join(s.Collect(t.Context()), s.PruneUnretained(t.Context()))
+	if err != nil || !slices.Equal(s.ids(t), ids(current)) {
+		t.Errorf("left %v (%v), want only the job's current image", s.ids(t), err)
+	}
+	if err := s.CollectRetained(t.Context()); err != nil || len(s.ids(t))+len(s.catalog.Retained) != 0 {
+		t.Errorf("left %v and %v (%v), want nothing", s.ids(t), s.catalog.Retained, err)
+	}
+}
+
 // On a disk that holds two of them, what is unused gives way, as long as that helps.
 func TestUnusedImagesMakeRoom(t *testing.T) {
 	dir := t.TempDir()
@@ -180,7 +206,7 @@ func TestUnusedImagesMakeRoom(t *testing.T) {
 	if !slices.Equal(s.ids(t), ids(first, second)) {
 		t.Errorf("what no room could be made for cost others: %v", s.ids(t))
 	}
-	if err := s.take("c", ids(first)); err != nil {
+	if err := s.take("c", "", ids(first)); err != nil {
 		t.Fatal(err)
 	}
 	third := s.pulled(t, image("third:1", 3<<20))
@@ -309,7 +335,7 @@ func TestWhatFilledTheDiskWithFilesGoes(t *testing.T) {
 	dir := t.TempDir()
 	isolatetest.SmallDisk(t, dir, "size=64m,nr_inodes=200")
 	s := open(t, Config{Dir: filepath.Join(dir, "images")})
-	if err := s.take("c", nil); err != nil {
+	if err := s.take("c", "", nil); err != nil {
 		t.Fatal(err)
 	}
 	var err error

@@ -166,7 +166,7 @@ func (p *Step) obtain(ctx context.Context, spec *isolate.Spec, requests []Reques
 		defer unpin()
 		images, ids = append(images, img), append(ids, img.ID)
 	}
-	return images, p.store.take(spec.ID, ids)
+	return images, p.store.take(spec.ID, spec.Workload, ids)
 }
 
 // mount says how the shim is to mount an image. What is written over it is of the container's disk.

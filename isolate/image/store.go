@@ -48,6 +48,9 @@ type named struct {
 type catalog struct {
 	Images map[string]*Image
 	Names  map[string]named
+	// Retained holds the IDs of the images that each service or job used last, by isolate.Spec.Workload. They are
+	// evicted last: the next start needs them, and their registry may be unreachable then.
+	Retained map[string][]string `json:",omitempty"`
 }
 
 // use is what a container has of the store.
@@ -93,7 +96,7 @@ func Open(cfg Config, log *slog.Logger) (*Store, error) {
 	}
 	cfg.Stall = cmp.Or(cfg.Stall, time.Minute)
 	s := &Store{cfg: cfg, log: log, uses: map[isolate.ID]use{}, pinned: map[string]int{},
-		catalog: catalog{Images: map[string]*Image{}, Names: map[string]named{}}}
+		catalog: catalog{Images: map[string]*Image{}, Names: map[string]named{}, Retained: map[string][]string{}}}
 	var err error
 	if s.cfg.GC, err = cfg.GC.withDefaults(); err != nil {
 		return nil, err
@@ -184,6 +187,9 @@ func (s *Store) containers() ([]isolate.ID, error) {
 func (s *Store) forget(id string) {
 	delete(s.catalog.Images, id)
 	maps.DeleteFunc(s.catalog.Names, func(_ string, n named) bool { return n.Image == id })
+	maps.DeleteFunc(s.catalog.Retained, func(_ string, ids []string) bool {
+		return !slices.ContainsFunc(ids, func(id string) bool { return s.catalog.Images[id] != nil })
+	})
 }
 
 // change changes the catalog and writes it. What cannot be written is not changed.
@@ -191,6 +197,7 @@ func (s *Store) change(how func(*catalog)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	old := catalog{Images: maps.Clone(s.catalog.Images), Names: maps.Clone(s.catalog.Names)}
+	old.Retained = maps.Clone(s.catalog.Retained)
 	how(&s.catalog)
 	err := writeJSON(s.path("catalog.json"), s.catalog)
 	if err != nil {

@@ -165,6 +165,33 @@ func TestTheDisksReserveIsKept(t *testing.T) {
 	})
 }
 
+func TestRetainedImagesAreEvictedOnlyInLastingShortage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, nil)
+		var free, evictions atomic.Int64
+		r.cfg.Disk = limitation.DiskRules{
+			SpareRetained: func(context.Context) error { evictions.Add(1); return nil },
+			Room: func(string) (limitation.Room, error) {
+				return limitation.Room{Free: free.Load(), Size: 200 << 20}, nil
+			},
+		}
+		r.ready()
+		defer r.end()
+		for range 3 {
+			r.pass(40 * time.Second)
+			free.Store(100 << 20)
+			r.pass(10 * time.Second)
+			free.Store(0)
+		}
+		if evictions.Load() > 0 {
+			t.Error("short shortages evicted retained images")
+		}
+		if r.pass(90 * time.Second); evictions.Load() == 0 {
+			t.Error("a lasting shortage did not evict retained images")
+		}
+	})
+}
+
 // No container is ended as long as something can go that nobody needs.
 func TestWhatNobodyNeedsGoesFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

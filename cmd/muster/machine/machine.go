@@ -129,12 +129,13 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 	spare := func(ctx context.Context, all bool) error {
 		fetcher.Forget()
 		if all {
-			return images.Prune(ctx, nil)
+			return images.PruneUnretained(ctx)
 		}
 		return images.Collect(ctx)
 	}
 	return node.Machine{
 		Driver: isolate.WithSteps(driver, steps...), Control: driver, Attacher: driver, Source: source, Fetched: fetcher.Stats, Images: images, Names: server, Spare: spare,
+		SpareRetained: images.CollectRetained,
 	}, done, nil
 }
 

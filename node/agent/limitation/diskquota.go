@@ -30,6 +30,8 @@ type DiskRules struct {
 	Scratch func(isolate.ID) []string
 	// Spare removes what is only kept in case somebody asks for it again: all of it, or as much as the disk needs [nothing]
 	Spare func(ctx context.Context, all bool) error
+	// SpareRetained evicts the images of services and jobs, which Spare keeps, as far as the disk needs it [nothing]
+	SpareRetained func(ctx context.Context) error
 
 	Room func(dir string) (Room, error) // on the disk of dir; for tests [RoomOf]
 }
@@ -42,6 +44,9 @@ func (r DiskRules) WithDefaults() DiskRules {
 	}
 	if r.Spare == nil {
 		r.Spare = func(context.Context, bool) error { return nil }
+	}
+	if r.SpareRetained == nil {
+		r.SpareRetained = func(context.Context) error { return nil }
 	}
 	if r.Room == nil {
 		r.Room = RoomOf

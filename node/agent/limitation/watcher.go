@@ -34,6 +34,8 @@ type Watcher struct {
 	Log        *slog.Logger
 
 	uses atomic.Pointer[map[string]DiskUse]
+
+	evictRetainedAt time.Time // see retainedGrace; zero while the disk has its reserve
 }
 
 // Run begins to watch; it is called by the agent's goroutine and returns at once.
@@ -134,21 +136,31 @@ func (w *Watcher) judgePorts(found map[string][]uint16, before map[string][]reso
 // reserveInterval is between looks at how full the disk is.
 const reserveInterval = 5 * time.Second
 
+// retainedGrace is how long the disk must stay below its reserve before the images of services and jobs are evicted.
+// A shorter shortage, or one that killing a container resolves, must not cost a job the image for its next run.
+const retainedGrace = time.Minute
+
 // watchReserve keeps the work directory's disk from being filled by what nobody was
 // allocated: the node's own journal is on it, and whatever else runs there. What nobody
 // needs goes first: old sandboxes, and what Spare knows. No container is ended before next.
 func (w *Watcher) watchReserve(next time.Time) {
 	w.Loop.After(reserveInterval, func() {
+		lasting := !w.evictRetainedAt.IsZero() && time.Now().After(w.evictRetainedAt)
 		w.Loop.Spawn(func() {
 			disk, err := w.Disk.Room(w.Dir)
 			if err != nil || !disk.Below(*w.Disk.Reserve) {
 				w.Loop.Post(func() {
+					w.evictRetainedAt = time.Time{}
 					w.Containers.SetDiskFull(false)
 					w.watchReserve(next)
 				})
 				return
 			}
-			if err := w.Disk.Spare(w.Loop.Context(), false); err != nil && w.Loop.Context().Err() == nil {
+			err = w.Disk.Spare(w.Loop.Context(), false)
+			if err == nil && lasting {
+				err = w.Disk.SpareRetained(w.Loop.Context())
+			}
+			if err != nil && w.Loop.Context().Err() == nil {
 				w.Log.Warn("disk is nearly full, and what nobody needs remains", "err", err)
 			}
 			w.Loop.Post(func() { w.Containers.Sweep(func() { w.relieve(next) }) })
@@ -168,6 +180,9 @@ func (w *Watcher) relieve(next time.Time) {
 		}
 		w.Loop.Post(func() {
 			w.Containers.SetDiskFull(err == nil && disk.Full())
+			if w.evictRetainedAt.IsZero() {
+				w.evictRetainedAt = time.Now().Add(retainedGrace)
+			}
 			if measured {
 				Grow(all, w.Containers.Allotments())
 				next = time.Now().Add(w.endLargest(Largest(all, disk, fileShare)))
@@ -185,6 +200,7 @@ func (w *Watcher) endLargest(x *Excess) time.Duration {
 	}
 	w.Log.Warn("disk is nearly full: the container with the most on it that it was not allocated is ended", "container_id", x.Container, "reason", x.Message)
 	w.Containers.End(*x)
+	w.evictRetainedAt = time.Now().Add(w.Patience + retainedGrace)
 	return w.Patience
 }
 

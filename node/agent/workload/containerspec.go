@@ -23,6 +23,7 @@ func (w *Workload) Spec(t *Task) isolate.Spec {
 		Volumes:   volume.Mounts(t.Claim.Volumes),
 		Hidden:    w.Hidden,
 		Revocable: t.revocable(),
+		Workload:  t.workloadName(),
 	}
 	if w.Host.SwitchUser {
 		s.User = t.Launch.GetUser()
@@ -36,6 +37,17 @@ func (w *Workload) Spec(t *Task) isolate.Spec {
 		sandbox.Share(&s, e.Launch.GetDirectory(), e.Claim.Volumes)
 	}
 	return s
+}
+
+// workloadName identifies t's service or job across its tasks and versions. It is "" for other frameworks, whose task
+// names need not be stable.
+func (t *Task) workloadName() string {
+	framework := t.Framework.Info.GetName()
+	if framework != "marathon" && framework != "metronome" {
+		return ""
+	}
+	// In a pod, the discovery name is the pod's and the task's name is the container's.
+	return framework + "/" + t.Info().GetDiscovery().GetName() + "/" + t.Info().GetName()
 }
 
 // ExecutorSpec says how e's container is run.
