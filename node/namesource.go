@@ -65,22 +65,7 @@ func (s *nameSource) Cluster(ctx context.Context) (names.Cluster, error) {
 func (n *Node) storedInstanceIndexes() map[string]int {
 	var entries map[string][]byte
 	n.quorum.Read(func(s *registry.State) { entries = s.Entries(services.Store) })
-	indexes := map[string]int{}
-	for key, value := range entries {
-		var instance struct {
-			Task    string
-			Index   *int
-			Members []struct{ Task string }
-		}
-		if !strings.HasPrefix(key, "instance/") || json.Unmarshal(value, &instance) != nil || instance.Index == nil {
-			continue // the scheduler reports records that it cannot read
-		}
-		indexes[instance.Task] = *instance.Index
-		for _, m := range instance.Members {
-			indexes[m.Task] = *instance.Index
-		}
-	}
-	return indexes
+	return services.InstanceIndexes(entries)
 }
 
 // fetchInstanceIndexes returns the leader's storedInstanceIndexes. Workers have no replicated state.

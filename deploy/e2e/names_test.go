@@ -73,3 +73,32 @@ func TestNamesResolveToTheLANAddressDespiteBridges(t *testing.T) {
 		t.Errorf("the task in the host's network does not report %s: %s", bonn.address, tasks)
 	}
 }
+
+// Each instance looks up its own name, as a member of a replicated database does.
+func TestInstancesResolveTheirOwnNames(t *testing.T) {
+	t.Parallel()
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	all := machines(t, nil, "koeln", "bonn")
+	settle(t, all)
+	for _, definition := range []string{
+		`{"id": "/shop/db", "instances": 2, "cpus": 0.01, "mem": 32, "constraints": [["hostname", "UNIQUE"]],
+			"cmd": "until getent hosts $MUSTER_INSTANCE.db-shop.marathon.mesos; do sleep 0.1; done; exec sleep 1000"}`,
+		`{"id": "/shop/pod", "containers": [{"name": "main", "resources": {"cpus": 0.01, "mem": 32}, "exec": {"command":
+			{"shell": "until getent hosts $MUSTER_INSTANCE.pod.shop.marathon.mesos; do sleep 0.1; done; exec sleep 1000"}}}]}`,
+	} {
+		t.Log(all[0].types(definition, "service", "run", "-"))
+	}
+	for service, names := range map[string][]string{"/shop/db": {"0.db-shop", "1.db-shop"}, "/shop/pod": {"0.pod.shop"}} {
+		for _, name := range names {
+			await(t, name+" to resolve in its task", func() bool {
+				return strings.Contains(all[0].types("", "service", "logs", service), name+".marathon.mesos")
+			})
+		}
+	}
+	await(t, "each instance to have its own address", func() bool {
+		both := all[1].reads("/v1/hosts/0.db-shop.marathon.mesos") + all[1].reads("/v1/hosts/1.db-shop.marathon.mesos")
+		return strings.Count(both, all[0].address) == 1 && strings.Count(both, all[1].address) == 1
+	})
+}

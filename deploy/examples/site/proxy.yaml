@@ -13,7 +13,7 @@ cmd: |
     retries 3
     option redispatch 1
   resolvers muster
-    nameserver node 127.0.0.1:53
+    nameserver node 127.0.0.153:53
     accepted_payload_size 8192
     hold valid 1s
   listen web
