@@ -36,7 +36,7 @@ func newRules() []rule {
 		`master/(?:steps|dropped_messages|messages_\w+|recovery_slave_removals)`,
 		`master/slave_(?:registrations|reregistrations|removals.*|shutdowns_\w+|unreachable_\w+)`,
 		`slave/(?:container_launch_errors|executors_terminated|executors_preempted|recovery_errors)`,
-		`slave/oversubscription/corrections_\w+`,
+		`slave/oversubscription/(?:corrections_\w+|violations|predictions_missed)`,
 		`containerizer/(?:mesos/container_destroy_errors|fetcher/task_fetches_\w+)`,
 		`gateway/(?:calls|calls_throttled|leaders_lost|slow_clients)`,
 		`gc/path_removals_(?:succeeded|failed)`,
