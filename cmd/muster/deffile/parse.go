@@ -64,14 +64,15 @@ func readText(name string, r io.Reader) ([]byte, error) {
 // parse returns the root node of each document in a JSON or YAML text.
 func parse(name string, text []byte) ([]*yaml.Node, error) {
 	var jsonErr error
-	if start := bytes.TrimSpace(text); bytes.HasPrefix(start, []byte("{")) || bytes.HasPrefix(start, []byte("[")) {
+	start, named := bytes.TrimSpace(text), strings.EqualFold(filepath.Ext(name), ".json")
+	if named || bytes.HasPrefix(start, []byte("{")) || bytes.HasPrefix(start, []byte("[")) {
 		var roots []*yaml.Node
 		if roots, jsonErr = parseJSON(name, text); jsonErr == nil {
 			return roots, nil
 		}
 	}
 	roots, err := parseYAML(name, text) // its flow style looks like JSON
-	if err != nil && jsonErr != nil && strings.EqualFold(filepath.Ext(name), ".json") {
+	if err != nil && named {
 		return nil, jsonErr
 	}
 	return roots, err
@@ -92,7 +93,7 @@ func parseYAML(name string, text []byte) ([]*yaml.Node, error) {
 
 var yamlPosition = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
 
-// yamlError rewrites a syntax error as file:line, and names tabs, which the parser often does not.
+// yamlError rewrites a syntax error as file:line, and names invisible causes that the parser does not.
 func yamlError(name string, text []byte, err error) error {
 	problem, line := err.Error(), 0
 	if m := yamlPosition.FindStringSubmatch(problem); m != nil {
@@ -105,6 +106,9 @@ func yamlError(name string, text []byte, err error) error {
 	for content := range bytes.Lines(text) {
 		number++
 		tabbed := bytes.HasPrefix(bytes.TrimLeft(content, " -"), []byte("\t"))
+		if (number == line || number == line-1) && bytes.Contains(content, []byte(":\u00a0")) {
+			return fmt.Errorf("%s:%d: a no-break space follows the colon; YAML requires a normal space", name, number)
+		}
 		if tabbed && (namesTab && number >= line || badToken && number == max(line, 1)) {
 			return fmt.Errorf("%s:%d: the line is indented with a tab; YAML requires spaces", name, number)
 		}

@@ -89,6 +89,7 @@ func TestReadErrorsNameTheLine(t *testing.T) {
 		"id: a\nenv:\n\tA: b\n":            "<stdin>:3: the line is indented with a tab",
 		"id: a\nenv:\n  A: b\n\tB: c\n":    "<stdin>:4: the line is indented with a tab",
 		"id: a\ncmd: caf\xe9":              "<stdin>:2: invalid character encoding",
+		"id:\u00a0a\ncmd: b":               "<stdin>:1: a no-break space",
 		"id: a\ncmd: a: b":                 "<stdin>:2: invalid YAML",
 		"id: a\ncmd: {{ name }}":           "<stdin>:2: a key must be a string",
 		"id: a\ncmd: !run x":               `<stdin>:2: unknown YAML tag "!run"`,

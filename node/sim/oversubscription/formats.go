@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/runes"
 	"golang.org/x/text/transform"
 
 	"muster/telemetry/estimate"
@@ -131,6 +132,15 @@ func read(r io.Reader) (*Trace, error) {
 	first, err := b.Peek(4 << 10)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
+	}
+	if bytes.Contains(first, []byte("\r")) && !bytes.Contains(first, []byte("\n")) { // Excel's "CSV (Macintosh)"
+		first = bytes.ReplaceAll(first, []byte("\r"), []byte("\n"))
+		b = bufio.NewReader(transform.NewReader(b, runes.Map(func(r rune) rune {
+			if r == '\r' {
+				return '\n'
+			}
+			return r
+		})))
 	}
 	above := 0
 	for line := range strings.Lines(string(first)) {
