@@ -217,6 +217,6 @@ func TestEventsAreReplayed(t *testing.T) {
 	}
 	<-more
 	if _, _, ok := s.after(all[0].id); ok {
-		t.Error("it is not told that events are lost")
+		t.Error("the loss of events is not reported")
 	}
 }

@@ -205,7 +205,7 @@ func definition(s *services.Scheduler, id string, raw map[string]any, merge bool
 	if !rollsBack && (app.IsPod(raw) || old != nil && old.Pod != nil) {
 		return podDefinition(old, id, raw)
 	}
-	if other, ok := raw["id"].(string); ok && app.Path(other, "/") != id && app.Path(other, services.Parent(id)+"/") != id {
+	if other, ok := raw["id"].(string); ok && !refersTo(other, id) {
 		return nil, invalid("/id", "%.300q does not match the ID in the URL, %s", other, id)
 	}
 	if rollsBack {
@@ -220,6 +220,11 @@ func definition(s *services.Scheduler, id string, raw map[string]any, merge bool
 		return f.Merge(old)
 	}
 	return f.New()
+}
+
+// refersTo reports whether the ID in a body names the ID in the URL, relative to the root or to the latter's group.
+func refersTo(name, id string) bool {
+	return app.Path(name, "/") == id || app.Path(name, services.Parent(id)+"/") == id
 }
 
 // earlier returns a definition that a service had.

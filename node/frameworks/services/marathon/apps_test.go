@@ -23,7 +23,7 @@ import (
 func launch(t testing.TB, api *API, id string) (task string) {
 	t.Helper()
 	inScheduler(t, api, func(s *services.Scheduler, now time.Time) error {
-		set, err := resource.Parse("cpus:64;mem:65536;ports:[31000-40000]")
+		set, err := resource.Parse("cpus:64;mem:65536;ports:[31000-32000]")
 		if err != nil {
 			return err
 		}
@@ -259,7 +259,8 @@ func TestDeleteLeaderTransfersLeadership(t *testing.T) {
 
 func TestEventStream(t *testing.T) {
 	api := newAPI(t)
-	id := field(t, expect(t, api, exchange{"PUT /v2/apps/g/a", `{"cmd":"x","healthChecks":[{}]}`, 201, ""}), "deploymentId")
+	created := expect(t, api, exchange{"PUT /v2/apps/g/a", `{"cmd":"x","healthChecks":[{}]}`, 201, ""})
+	id := field(t, created, "deploymentId")
 	expect(t, api, exchange{"PUT /v2/apps/g/a", `{"cmd":"y"}`, 409, ""},
 		exchange{"DELETE /v2/deployments/" + id, "", 200, ""})
 

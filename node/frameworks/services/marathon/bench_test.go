@@ -37,7 +37,8 @@ func BenchmarkScaling(b *testing.B) {
 	// nested has two halves of n/2 groups, each with one app. One half depends on the other.
 	nested := func(n int) exchange {
 		half := joined(n/2, `{"id":"s%[1]d","apps":[{"id":"a",`+small+`}]}`)
-		return put(`{"groups":[{"id":"x","groups":[` + half + `]},{"id":"y","dependencies":["/g/x"],"groups":[` + half + `]}]}`)
+		return put(`{"groups":[{"id":"x","groups":[` + half + `]},
+			{"id":"y","dependencies":["/g/x"],"groups":[` + half + `]}]}`)
 	}
 	// chain has n steps, which all finish immediately.
 	chain := func(n int) exchange {
@@ -78,7 +79,9 @@ func BenchmarkScaling(b *testing.B) {
 					exchange{"GET " + path, "", 200, ""})
 			}
 		}},
-		{"rollout", flat, rollOut},
+		{"rollout", func(n int) exchange { // without ports, which would measure one agent's fragmented port range
+			return put(`{"apps":[` + joined(n, `{"id":"a%[1]d","ports":[],`+small+`}`) + `]}`)
+		}, rollOut},
 	} {
 		for _, n := range []int{500, 5000} {
 			b.Run(fmt.Sprintf("%s/n=%d", c.name, n), func(b *testing.B) {

@@ -1,3 +1,3 @@
-// Package marathon is the HTTP API of the services, in the form of Marathon's: what its clients
-// send and read. It decides nothing.
+// Package marathon serves the services scheduler through Marathon's HTTP API. It translates requests and responses,
+// and leaves all decisions to package services.
 package marathon

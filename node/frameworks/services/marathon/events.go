@@ -173,8 +173,11 @@ func (a *API) publishDeployment(e services.Event) {
 	a.events.addLazily(e.Type, func() map[string]any {
 		root := map[string]any{"id": "/"}
 		fields := map[string]any{
-			"id":          id,
-			"plan":        map[string]any{"id": id, "version": version, "steps": stepsOf(steps), "original": root, "target": root},
+			"id": id,
+			"plan": map[string]any{
+				"id": id, "version": version, "steps": stepsOf(steps),
+				"original": root, "target": root, // Marathon has dropped these, but marathon-python fails without them
+			},
 			"currentStep": map[string]any{"actions": currentActionsOf(steps, current)},
 		}
 		if reason != "" {

@@ -133,7 +133,7 @@ func targetGroup(r *http.Request, urlID string, raw map[string]any) (string, err
 	id := app.Path(name, urlID+"/")
 	switch {
 	case r.Method == http.MethodPost:
-	case app.Path(name, "/") == urlID || app.Path(name, services.Parent(urlID)+"/") == urlID:
+	case refersTo(name, urlID):
 		return urlID, nil // Marathon would create /g/g for PUT /v2/groups/g with the id "g"
 	case !services.Within(id, urlID):
 		return "", invalid("/id", "%.300q is outside the group in the URL, %s", name, urlID)

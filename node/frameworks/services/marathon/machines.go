@@ -8,7 +8,7 @@ import (
 	"muster/node/frameworks/placement"
 )
 
-// machinesFor is how long the nodes that are known are taken for those that there are: pages ask every few seconds.
+// machinesFor is how long the list of nodes is cached. The web UI polls every few seconds.
 const machinesFor = 10 * time.Second
 
 // machines holds the nodes that run tasks.
@@ -32,7 +32,7 @@ func (a *API) machines(r *http.Request) []placement.Machine {
 	return list
 }
 
-// known are those asked for not long ago, nil for none.
+// known returns the cached list, or nil if it has expired.
 func (m *machines) known() []placement.Machine {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -91,7 +91,8 @@ type Ended struct {
 
 func podStatusOf(st services.Status) PodStatus {
 	v := PodStatus{
-		ID: st.App.ID, Spec: st.App.PodForm(), Status: "DEGRADED", StatusSince: st.App.Version, Instances: []PodInstance{}, Terminations: []Termination{},
+		ID: st.App.ID, Spec: st.App.PodForm(), Status: "DEGRADED", StatusSince: st.App.Version,
+		Instances: []PodInstance{}, Terminations: []Termination{},
 		LastUpdated: st.App.Version, LastChanged: st.App.VersionInfo.LastConfigChange,
 	}
 	for _, i := range st.Instances {
@@ -169,7 +170,8 @@ func podContainerOf(m services.Member, i services.Instance, endpoints []app.Endp
 	}
 	stamp := app.Timestamp(since)
 	v := PodContainer{
-		Name: m.Name, Status: m.State, StatusSince: stamp, ContainerID: m.Task, Endpoints: []EndpointStatus{}, Conditions: []Condition{}, LastUpdated: stamp, LastChanged: stamp,
+		Name: m.Name, Status: m.State, StatusSince: stamp, ContainerID: m.Task,
+		Endpoints: []EndpointStatus{}, Conditions: []Condition{}, LastUpdated: stamp, LastChanged: stamp,
 	}
 	for n, e := range endpoints {
 		one := EndpointStatus{Name: e.Name, Healthy: m.Healthy}

@@ -11,7 +11,7 @@ import (
 	"muster/node/frameworks/services"
 )
 
-// QueueItem is a service that waits to start instances.
+// QueueItem is a service that is waiting to start instances.
 type QueueItem struct {
 	App   *App         `json:"app,omitempty"`
 	Pod   *app.PodForm `json:"pod,omitempty"`
@@ -26,7 +26,7 @@ type QueueItem struct {
 	Unused  []UnusedOffer `json:"lastUnusedOffers,omitempty"`
 }
 
-// ID is that of the app or pod.
+// ID returns the ID of the app or pod.
 func (q QueueItem) ID() string {
 	if q.Pod != nil {
 		return q.Pod.ID
@@ -34,7 +34,7 @@ func (q QueueItem) ID() string {
 	return q.App.ID
 }
 
-// OffersSummary says what has become of the offers since it waits.
+// OffersSummary counts the offers that a service has seen since it began to wait.
 type OffersSummary struct {
 	Processed     int            `json:"processedOffersCount"`
 	Unused        int            `json:"unusedOffersCount"`
@@ -43,14 +43,14 @@ type OffersSummary struct {
 	RejectAttempt []RejectReason `json:"rejectSummaryLaunchAttempt"`
 }
 
-// RejectReason: of those that earlier reasons left over, so many were declined.
+// RejectReason counts the offers declined for one reason, among those that passed the earlier reasons.
 type RejectReason struct {
 	Reason    string `json:"reason"`
 	Declined  int    `json:"declined"`
 	Processed int    `json:"processed"`
 }
 
-// UnusedOffer is one that did not do.
+// UnusedOffer is an offer that did not fit.
 type UnusedOffer struct {
 	Offer struct {
 		ID         string `json:"id"`
@@ -60,12 +60,12 @@ type UnusedOffer struct {
 		Attributes []any  `json:"attributes"`
 	} `json:"offer"`
 	Reason    []string `json:"reason"`
-	Message   string   `json:"message"`         // not Marathon's: what the node lacks, in words
-	Never     bool     `json:"never,omitempty"` // nor is it: no node could run it, were they empty
+	Message   string   `json:"message"`         // what the node lacks; not in Marathon
+	Never     bool     `json:"never,omitempty"` // it would fit on no node, even an empty one; not in Marathon
 	Timestamp string   `json:"timestamp"`
 }
 
-// queue is GET /v2/queue: what waits, and why.
+// queue serves GET /v2/queue: the services that are waiting, and the reasons.
 func (a *API) queue(w http.ResponseWriter, r *http.Request) error {
 	var list []services.Status
 	var now time.Time
@@ -133,7 +133,7 @@ func queueItemOf(st services.Status, now time.Time, unused bool) QueueItem {
 	return q
 }
 
-// undelay is DELETE /v2/queue/{app}/delay.
+// undelay serves DELETE /v2/queue/{app}/delay.
 func (a *API) undelay(w http.ResponseWriter, r *http.Request) error {
 	id, ok := strings.CutSuffix("/"+strings.Trim(r.PathValue("rest"), "/"), "/delay")
 	if !ok {

@@ -37,7 +37,8 @@ func (a *API) tasks(w http.ResponseWriter, r *http.Request) error {
 
 func wantedState(state string, wanted []string) bool {
 	for _, s := range wanted {
-		if s == "running" && state == "TASK_RUNNING" || s == "staging" && (state == "TASK_STAGING" || state == "TASK_STARTING") {
+		if s == "running" && state == "TASK_RUNNING" ||
+			s == "staging" && (state == "TASK_STAGING" || state == "TASK_STARTING") {
 			return true
 		}
 	}

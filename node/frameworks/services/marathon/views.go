@@ -163,7 +163,8 @@ func viewOf(st services.Status, e embeds) App {
 	}
 	if f := st.LastFailure; f != nil && e.failure {
 		v.LastFailure = &Failure{
-			AppID: st.App.ID, Host: f.Host, Message: f.Message, State: f.State, TaskID: f.Task, SlaveID: f.Agent, Timestamp: app.Timestamp(f.Time), Version: f.Version,
+			AppID: st.App.ID, Host: f.Host, Message: f.Message, State: f.State, TaskID: f.Task, SlaveID: f.Agent,
+			Timestamp: app.Timestamp(f.Time), Version: f.Version,
 		}
 	}
 	return v
@@ -179,8 +180,9 @@ func tasksOf(st services.Status) []Task {
 	ports, now := services.ServicePorts(st.App), time.Now()
 	for _, i := range st.Instances {
 		t := Task{
-			ID: i.Task, AppID: i.Service, Host: i.Host, Ports: hostPorts(i.Ports), ServicePorts: ports, SlaveID: i.Agent, State: i.State,
-			StagedAt: app.Timestamp(i.Staged), Version: i.Version, IPAddresses: []Address{}, LocalVolumes: []LocalVolume{}, Region: i.Region, Zone: i.Zone, Role: i.Role,
+			ID: i.Task, AppID: i.Service, Host: i.Host, Ports: hostPorts(i.Ports), ServicePorts: ports,
+			SlaveID: i.Agent, State: i.State, StagedAt: app.Timestamp(i.Staged), Version: i.Version,
+			IPAddresses: []Address{}, LocalVolumes: []LocalVolume{}, Region: i.Region, Zone: i.Zone, Role: i.Role,
 		}
 		if !i.Unreachable.IsZero() {
 			t.State = "TASK_UNREACHABLE"
