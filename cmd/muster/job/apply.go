@@ -84,10 +84,6 @@ func applyFiles(c *cobra.Command, nodes *client.Client, files []string) error {
 				def.Position(), def.Fields["id"], len(applied), len(defs))
 			return err
 		}
-		if j.Run.IgnoresCmd() {
-			output.Notef(c, "muster: warning: %s: run.cmd is ignored: without an image, run.args takes precedence",
-				def.Position("run", "cmd"))
-		}
 		applied = append(applied, j)
 	}
 	return output.Show(c, applied, func(p *output.Printer) {

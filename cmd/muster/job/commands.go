@@ -124,7 +124,8 @@ func logsCommand() *cobra.Command {
 		}
 		return nil
 	}
-	c := service.Command("logs JOB [RUN]", "Print the output of a run (default: the newest)", cobra.RangeArgs(1, 2), printLogs)
+	const short = "Print the output of a run (default: the newest)"
+	c := service.Command("logs JOB [RUN]", short, cobra.RangeArgs(1, 2), printLogs)
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing until the run ends")
 	c.Flags().BoolVar(&stderr, "stderr", false, "print standard error instead")
 	return c

@@ -110,13 +110,14 @@ func (j job) runRows() (rows, notes [][]string) {
 	}
 	for _, r := range j.ActiveRuns {
 		age := output.Since(r.Created.Time)
+		if r.Status == jobs.Initial {
+			rows = append(rows, []string{r.ID, r.Status, age, "-", "-"})
+		}
 		for _, t := range r.Tasks {
 			rows = append(rows, []string{r.ID, t.Status, age, "-", t.ID})
 		}
-		if len(r.Tasks) == 0 {
-			rows = append(rows, []string{r.ID, r.Status, age, "-", "-"})
-		} else if last := r.Tasks[len(r.Tasks)-1]; last.Message != "" {
-			note(r.ID, fmt.Sprintf("task failed on %s: %s", last.Host, last.Message))
+		if n := len(r.Tasks); n > 0 && r.Tasks[n-1].Message != "" {
+			note(r.ID, fmt.Sprintf("task failed on %s: %s", r.Tasks[n-1].Host, r.Tasks[n-1].Message))
 		}
 		note(r.ID, r.Message)
 	}
