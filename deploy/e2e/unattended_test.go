@@ -71,7 +71,7 @@ func TestOneClockGivesASilentAgentUp(t *testing.T) {
 		t.Errorf("%v voters are silent, %v", n, err)
 	}
 	dies.begin()
-	await(t, "the job's task to be ended when it is back", says("KILLED", "tasks", "--all"))
+	await(t, "the job's run to be reopened when its task is back", says("ACTIVE", "job", "show", "there"))
 }
 
 func TestABurstHoldsUpNobodyElse(t *testing.T) {

@@ -238,6 +238,19 @@ func TestReturningTaskDoesNotOverlapAForbiddenRun(t *testing.T) {
 	w.expect("a", counts{runs: 1, failed: 1})
 }
 
+func TestReturningTaskIsKilledIfItsJobWasStartedAgain(t *testing.T) {
+	w := newWorld(t, definition("a", ""))
+	w.start("a")
+	first := w.partition()[0]
+	w.start("a")
+	w.report(first, running)
+	if w.settle(); !slices.Equal(w.killed, []string{first}) {
+		t.Errorf("killed %q, want %s", w.killed, first)
+	}
+	w.report(first, killed)
+	w.expect("a", counts{runs: 1, failed: 1})
+}
+
 func TestNewLeaderSubscribesForLostTasks(t *testing.T) {
 	w := newWorld(t, nightly)
 	if !w.load().Idle() {

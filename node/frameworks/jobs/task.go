@@ -161,7 +161,7 @@ func (s *Scheduler) handleLostTaskStatus(r *run, t *Task, status *mesos.TaskStat
 		t.Message, t.Lost = failureMessage(status), false
 		s.untrackTask(t.ID)
 	default:
-		if !replaced && !r.wouldViolateForbid() {
+		if !replaced && !r.hasSuccessor() {
 			s.reopenRun(r)
 		}
 		if replaced || r.Result != "" {
@@ -178,11 +178,12 @@ func (s *Scheduler) handleLostTaskStatus(r *run, t *Task, status *mesos.TaskStat
 	s.markChanged(r)
 }
 
-// wouldViolateForbid reports whether reopening a finished run would make it overlap with another, against the
-// concurrency policy.
-func (r *run) wouldViolateForbid() bool {
+// hasSuccessor reports whether another run has taken the place of a failed one: it was created after the failure, or
+// it is active and the concurrency policy allows only one.
+func (r *run) hasSuccessor() bool {
 	j := r.job
-	return j != nil && j.trigger != nil && j.trigger.Concurrency == Forbid && len(j.active) > 0
+	return j != nil && r.Result != "" &&
+		(j.clock.Order > r.Order || j.trigger != nil && j.trigger.Concurrency == Forbid && len(j.active) > 0)
 }
 
 // awaitLostTasks requests the state of a run's lost tasks, and gives them time to report before they are replaced or
