@@ -19,13 +19,14 @@ import (
 func runCommand() *cobra.Command {
 	c := service.Command("run FILE…", "Create or update jobs from files", ask.Some("FILE"), applyFiles)
 	deffile.AddFlags(c)
-	c.Long = `Creates the jobs that the files define, or updates them to match the files. A schedule that is no longer in a job's
-file is removed. This command starts no run: a job runs when its schedule is due, after its dependencies, or with
-"muster job start".
+	c.Long = `Creates the jobs that the files define, or updates them to match the files. A schedule that is no
+longer in a job's file is removed. This command starts no run: a job runs when its schedule is due,
+after its dependencies, or with "muster job start".
 
 A file contains one job or a list of jobs, in JSON or YAML; - is standard input.
 Unknown fields are rejected unless --allow-unknown-fields is given.`
-	c.Example = `  muster job run - <<< '{"id": "backup", "run": {"cmd": "sh backup.sh", "cpus": 1, "mem": 128, "disk": 0},
+	c.Example = `  muster job run - <<< '{"id": "backup",
+    "run": {"cmd": "sh backup.sh", "cpus": 1, "mem": 128, "disk": 0},
     "schedules": [{"id": "nightly", "cron": "30 2 * * *", "timezone": "Europe/Berlin"}]}'`
 	return c
 }
@@ -105,7 +106,8 @@ func applyJob(c *cobra.Command, nodes *client.Client, def deffile.Definition) (a
 		return j, conflict
 	}
 	j.verb = "updated"
-	err := nodes.SendJSON(c.Context(), http.MethodPut, path+"/"+url.PathEscape(def.Fields["id"].(string)), def.Fields, &j)
+	id := def.Fields["id"].(string) // checked by readDefinitions
+	err := nodes.SendJSON(c.Context(), http.MethodPut, path+"/"+url.PathEscape(id), def.Fields, &j)
 	if hasStatus(err, http.StatusNotFound) {
 		return j, conflict // the conflict was not about the job's ID
 	}

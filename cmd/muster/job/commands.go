@@ -18,8 +18,8 @@ import (
 func Commands() []*cobra.Command {
 	c := &cobra.Command{
 		Use: "job", Short: "Run batch jobs on request, on a schedule or after other jobs", GroupID: "use",
-		Long: `A job is a command or an image that runs to completion. It is defined in a JSON or YAML file that has the fields of
-a Metronome job.`,
+		Long: `A job is a command or an image that runs to completion. It is defined in a JSON or YAML file
+that has the fields of a Metronome job.`,
 	}
 	c.AddCommand(
 		runCommand(),

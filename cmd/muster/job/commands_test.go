@@ -33,7 +33,8 @@ func newServer(t *testing.T, entries map[string][]byte) *server {
 		t.Fatal(err)
 	}
 	s := &server{t: t, scheduler: scheduler, now: time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)}
-	h := httptest.NewServer(metronome.New(s, metronome.Config{Authorize: func(*http.Request, string) error { return nil }}))
+	allow := func(*http.Request, string) error { return nil }
+	h := httptest.NewServer(metronome.New(s, metronome.Config{Authorize: allow}))
 	t.Cleanup(h.Close)
 	s.url = h.URL
 	return s
@@ -74,7 +75,8 @@ func TestRunMakesTheJobMatchItsFile(t *testing.T) {
 	s.expect("run -", file+"schedules: [{id: s, cron: '@daily'}]", "job a created; next run: Fri 2026-01-02 00:00 UTC")
 	s.expect("run -", file, "job a updated; `muster job start a` runs it now")
 	s.expect("show a -o json", "", `"schedules": []`)
-	s.expect("run -", strings.Replace(file, "a", "b", 1)+"schedules: [{id: s, cron: '@daily'}, {id: t, cron: '@daily'}]",
+	s.expect("run -", strings.Replace(file, "a", "b", 1)+
+		"schedules: [{id: s, cron: '@daily'}, {id: t, cron: '@daily'}]",
 		"a job can have only one schedule")
 	s.expect("run -", file+"---\n"+file, `<stdin>:4: job "a" is already defined at <stdin>:1`)
 }
@@ -97,7 +99,8 @@ run:
 
 func TestUnknownFieldsAreRejectedUnlessAllowed(t *testing.T) {
 	s := newServer(t, nil)
-	const text = "id: a\nrun: {cmd: x, cpus: 1, mem: 32, memory: 64}\nschedules: [{id: s, cron: '@daily', timezon: UTC}]\nenv: {}"
+	const text = "id: a\nrun: {cmd: x, cpus: 1, mem: 32, memory: 64}\n" +
+		"schedules: [{id: s, cron: '@daily', timezon: UTC}]\nenv: {}"
 	s.expect("run -", text, `<stdin>:2: unknown field "run.memory"; did you mean "run.mem"?`,
 		`did you mean "schedules.timezone"?`, `did you mean "run.env"?`, "--allow-unknown-fields")
 	s.expect("show a", "", `job "a" not found`)

@@ -145,7 +145,8 @@ func decode(body []byte, into any) error {
 	}
 	err := json.Unmarshal(body, into)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return invalid("/"+strings.ReplaceAll(wrong.Field, ".", "/"), "got %.80s, expected %s", wrong.Value, typeName(wrong))
+		path := "/" + strings.ReplaceAll(wrong.Field, ".", "/")
+		return invalid(path, "got %.80s, expected %s", wrong.Value, typeName(wrong))
 	}
 	if err != nil {
 		return invalid("/", "%v", err)
@@ -213,11 +214,6 @@ func (r Spec) check() error {
 		return invalid("/run/maxLaunchDelay", "got %g, expected 1 or more", r.MaxLaunchDelay)
 	case r.MaxRunTime < 0:
 		return invalid("/run/maxRunTimeSeconds", "got %g, expected 0 or more", r.MaxRunTime)
-	}
-	for i, n := range r.Networks {
-		if n.Mode == app.ContainerNetwork && n.Name == "" {
-			return invalid(fmt.Sprintf("/run/networks(%d)/name", i), "is required for the mode container")
-		}
 	}
 	for i, v := range r.Volumes {
 		if v.Persistent != nil {

@@ -81,6 +81,17 @@ func TestClusterPolicyAppliesWhenAJobIsAccepted(t *testing.T) {
 	w.create(definition("a", `"user":"nobody"`))
 }
 
+func TestUnnamedContainerNetworkIsTheDefaultNetwork(t *testing.T) {
+	w := newWorld(t)
+	w.policy.DefaultNetwork = "backend"
+	w.failOver()
+	w.create(definition("a", `"networks":[{"mode":"container"}]`))
+	w.start("a")
+	if got := w.launched[0].GetContainer().GetNetworkInfos(); len(got) != 1 || got[0].GetName() != "backend" {
+		t.Errorf("networks: %v", got)
+	}
+}
+
 func TestJobIDsAreNotRestrictedLikeServiceIDs(t *testing.T) {
 	for _, id := range []string{"restart", "tasks", "versions", strings.Repeat("x", maxIDLength)} {
 		w := newWorld(t, definition(id, "")+`|{"id":"restart","cron":"@daily"}`)

@@ -168,7 +168,8 @@ func (s *Scheduler) launchMissingTasks(r *run, batch *placement.Batch) bool {
 			return true
 		}
 		t := Task{
-			ID: instance.Task, Number: number, Agent: instance.Agent, Host: instance.Host, Status: Starting, Staged: s.now,
+			ID: instance.Task, Number: number, Agent: instance.Agent, Host: instance.Host,
+			Status: Starting, Staged: s.now,
 		}
 		if r.template.spreads {
 			t.Attributes = offer.Node.Values(r.template.app.Constraints)

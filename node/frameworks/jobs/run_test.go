@@ -148,7 +148,8 @@ func TestDrainedTaskFollowsTheRestartPolicy(t *testing.T) {
 		w := newWorld(t, definition("a", policy))
 		w.start("a")
 		w.send(&mesos.TaskStatus{
-			TaskId: w.launched[0].GetTaskId(), State: killed.Enum(), Reason: mesos.TaskStatus_REASON_AGENT_DRAINING.Enum(),
+			TaskId: w.launched[0].GetTaskId(), State: killed.Enum(),
+			Reason: mesos.TaskStatus_REASON_AGENT_DRAINING.Enum(),
 		})
 		w.pass(time.Second)
 		if w.expect("a", want); policy == "" {
@@ -351,7 +352,8 @@ func TestSameInputsGiveSameEffects(t *testing.T) {
 	}
 	entries, tasks := history()
 	for range 10 {
-		if otherEntries, otherTasks := history(); !reflect.DeepEqual(entries, otherEntries) || !slices.Equal(tasks, otherTasks) {
+		otherEntries, otherTasks := history()
+		if !reflect.DeepEqual(entries, otherEntries) || !slices.Equal(tasks, otherTasks) {
 			t.Fatalf("one run launched %q, another %q", tasks, otherTasks)
 		}
 	}

@@ -141,7 +141,8 @@ func TestMaxRunTimeStopsAHungRun(t *testing.T) {
 }
 
 func TestHugeDurationsDoNotOverflow(t *testing.T) {
-	run := `"maxRunTimeSeconds":1e300,"maxLaunchDelay":1e19,"restart":{"policy":"ON_FAILURE","activeDeadlineSeconds":1e10}`
+	run := `"maxRunTimeSeconds":1e300,"maxLaunchDelay":1e19,` +
+		`"restart":{"policy":"ON_FAILURE","activeDeadlineSeconds":1e10}`
 	w := newWorld(t, scheduled("30 2 * * *", run, `,"startingDeadlineSeconds":9999999999`))
 	w.pass(15 * time.Hour)
 	w.end("a", failed)

@@ -161,7 +161,7 @@ const minClockStep = 2 * time.Second
 
 // advanceTo begins every input: it sets the time and does the work that is due by then.
 func (s *Scheduler) advanceTo(now time.Time) {
-	// Schedules follow the wall clock. With a monotonic reading, Go would compare times by that reading and hide a step.
+	// Schedules follow the wall clock. Comparing monotonic readings instead would hide a step.
 	first, wall := s.last.IsZero(), now.Round(0)
 	step := wall.Sub(s.now) - max(now.Sub(s.last), 0)
 	s.now, s.last = wall, now

@@ -30,7 +30,8 @@ func TestUnusableJobIsQuarantinedAlone(t *testing.T) {
 		{"bad", storedJob("bad", "", storedSchedule("* * * * *", "Mars/Olympus")), `unknown time zone "Mars/Olympus"`},
 		{"bad", storedJob("bad", "", storedSchedule("0 0 30 2 * 2028", "UTC")), "matches no date"},
 		{"bad", storedJob("bad", `,"volumes":[{"containerPath":"d","persistent":{"size":1}}]`, ""), "persistent"},
-		{"bad", storedJob("bad", `,"docker":{"image":"x","parameters":[{"key":"name","value":"n"}]}`, ""), "cannot be launched"},
+		{"bad", storedJob("bad", `,"docker":{"image":"x","parameters":[{"key":"name","value":"n"}]}`, ""),
+			"cannot be launched"},
 		{long, storedJob(long, "", ""), "the limit is 202"},
 	} {
 		w := newWorld(t, minutely)
@@ -101,10 +102,11 @@ func TestStateOfEarlierReleasesIsLoaded(t *testing.T) {
 		"job/b":    storedJob("b", "", ""),
 		"count/b":  []byte(`{"successes":7,"failures":0,"lastSuccess":"2026-01-01T10:00:00Z"}`),
 		"past/b/2": []byte(`{"id":"2","job":"b","completed":"2026-01-01T10:00:00Z","tasks":[],"result":"SUCCESS"}`),
-		"job/c":    []byte(strings.Replace(string(storedJob("c", "", "")), `"run"`, `"dependencies":[{"id":"a"},{"id":"b"}],"run"`, 1)),
-		"clock/c":  []byte(`{"due":"2026-01-01T00:00:00Z","last":"2026-01-01T09:00:00Z"}`),
-		"run/3":    []byte(`{"id":"3","job":"c","stopped":true,"tasks":[` + task + `"c_3.x"}]}`),
-		"run/4":    []byte(`{"id":"4","job":"deleted","tasks":[` + task + `"deleted_4.x"}]}`),
+		"job/c": []byte(strings.Replace(string(storedJob("c", "", "")), `"run"`,
+			`"dependencies":[{"id":"a"},{"id":"b"}],"run"`, 1)),
+		"clock/c": []byte(`{"due":"2026-01-01T00:00:00Z","last":"2026-01-01T09:00:00Z"}`),
+		"run/3":   []byte(`{"id":"3","job":"c","stopped":true,"tasks":[` + task + `"c_3.x"}]}`),
+		"run/4":   []byte(`{"id":"4","job":"deleted","tasks":[` + task + `"deleted_4.x"}]}`),
 	}
 	w.running = []string{"a_1.x", "c_3.x", "deleted_4.x"}
 	for _, task := range w.running {

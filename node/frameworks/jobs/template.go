@@ -29,6 +29,9 @@ func (s *Scheduler) newTemplate(def *Job) (*template, error) {
 	if err != nil {
 		return nil, err
 	}
+	if a, err = a.Resolve(app.Context{DefaultNetwork: s.policy.DefaultNetwork}); err != nil {
+		return nil, jobPaths(err, def.Run)
+	}
 	sample := newInstance(def.ID, runIDLayout+strings.Repeat("x", runIDLetters), 0, strings.Repeat("0", 32))
 	if err := s.policy.ValidateInstance(a, sample); err != nil {
 		return nil, jobPaths(err, def.Run)

@@ -208,16 +208,22 @@ func (w *world) offer(agents ...string) {
 }
 
 func (w *world) sendOffers(offers ...*mesos.Offer) {
-	w.s.Handle(w.now, &scheduler.Event{Type: scheduler.Event_OFFERS.Enum(), Offers: &scheduler.Event_Offers{Offers: offers}})
+	w.s.Handle(w.now, &scheduler.Event{
+		Type: scheduler.Event_OFFERS.Enum(), Offers: &scheduler.Event_Offers{Offers: offers},
+	})
 }
 
 func (w *world) send(status *mesos.TaskStatus) {
-	w.s.Handle(w.now, &scheduler.Event{Type: scheduler.Event_UPDATE.Enum(), Update: &scheduler.Event_Update{Status: status}})
+	w.s.Handle(w.now, &scheduler.Event{
+		Type: scheduler.Event_UPDATE.Enum(), Update: &scheduler.Event_Update{Status: status},
+	})
 }
 
 func (w *world) report(task string, state mesos.TaskState) {
 	w.states[task] = state
-	w.send(&mesos.TaskStatus{TaskId: &mesos.TaskID{Value: &task}, AgentId: &mesos.AgentID{Value: proto.String("a")}, State: &state})
+	w.send(&mesos.TaskStatus{
+		TaskId: &mesos.TaskID{Value: &task}, AgentId: &mesos.AgentID{Value: proto.String("a")}, State: &state,
+	})
 }
 
 // end reports a state for the running tasks of a job, or of all jobs for "", and returns their IDs.

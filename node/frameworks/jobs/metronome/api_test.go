@@ -84,7 +84,8 @@ func TestOnlyScheduledJobsRouteRemovesAMissingSchedule(t *testing.T) {
 
 func TestSecondScheduleIsRejectedWithTheReason(t *testing.T) {
 	f := newFixture(t, nil)
-	f.expect("POST /v0/scheduled-jobs", `{"id":"a",`+run+`,"schedules":[`+daily+`,`+daily+`]}`, 422, "only one schedule")
+	f.expect("POST /v0/scheduled-jobs", `{"id":"a",`+run+`,"schedules":[`+daily+`,`+daily+`]}`,
+		422, "only one schedule")
 	f.expect("POST /v0/scheduled-jobs", `{"id":"a",`+run+`,"schedules":[{"id":"s"}]}`, 422, "/schedules(0)/cron")
 	f.expect("POST /v0/scheduled-jobs", `{"id":"a",`+run+`,"schedules":[`+daily+`]}`, 201, "")
 	f.expect("POST /v1/jobs/a/schedules", daily, 409, "only one schedule")
@@ -117,7 +118,8 @@ func TestResponseCanBeSentBack(t *testing.T) {
 func TestStoppedRunIsNoLongerListed(t *testing.T) {
 	f := newFixture(t, nil)
 	f.expect("POST /v1/jobs", `{"id":"a",`+run+`}`, 201, "")
-	id := regexp.MustCompile(`2026\w{15}`).FindString(f.expect("POST /v1/jobs/a/runs", "", 201, "INITIAL").Body.String())
+	started := f.expect("POST /v1/jobs/a/runs", "", 201, "INITIAL")
+	id := regexp.MustCompile(`2026\w{15}`).FindString(started.Body.String())
 	f.expect("GET /v1/queue", "", 200, id)
 	f.expect("GET /v1/metrics", "", 200, `"metronome.jobs.active.gauge":{"value":1}`)
 	f.expect("POST /v1/jobs/a/runs/"+id+"/actions/stop", "", 200, "")

@@ -31,7 +31,8 @@ func unixSeconds(t time.Time) float64 {
 func summaryOf(v jobs.View) summary {
 	h := v.History
 	out := summary{
-		ID: v.ID, State: "has not run", Problem: v.Problem, Succeeded: h.Successes, Failed: h.Failures, Skipped: h.Skipped,
+		ID: v.ID, State: "has not run", Problem: v.Problem,
+		Succeeded: h.Successes, Failed: h.Failures, Skipped: h.Skipped,
 	}
 	if last := h.Last(); last != nil {
 		if out.State, out.Ended = "failed", unixSeconds(last.Completed); last.Result == jobs.Success {

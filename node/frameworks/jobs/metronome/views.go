@@ -91,7 +91,8 @@ func newJobView(v jobs.View, embeds []string) jobView {
 		out.Summary = &summary
 	}
 	if slices.Contains(embeds, "history") {
-		out.History = &historyView{summary, newFinishedViews(h.Runs, jobs.Success), newFinishedViews(h.Runs, jobs.Failed)}
+		succeeded, failed := newFinishedViews(h.Runs, jobs.Success), newFinishedViews(h.Runs, jobs.Failed)
+		out.History = &historyView{summary, succeeded, failed}
 	}
 	return out
 }
