@@ -2,7 +2,9 @@ package marathon
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -276,8 +278,24 @@ func (a *API) updateApps(w http.ResponseWriter, r *http.Request) error {
 				b.setService(fmt.Sprintf("/(%d)", n), id, next)
 			}
 		}
-		return b.update()
+		u, err := b.update()
+		if err != nil {
+			return u, err
+		}
+		return u, rejectImplicitWipe(s, u)
 	})
+}
+
+// rejectImplicitWipe rejects an update that deletes a service with persistent volumes. `muster service run` sends its
+// files to /v2/apps, and a member that is missing from a group's file must not lose its data.
+func rejectImplicitWipe(s *services.Scheduler, u services.Update) error {
+	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
+		if u.Services[id] == nil && s.App(id).Resident() {
+			return invalid("/apps", "%s has persistent volumes and is missing from its group: add it, or delete it "+
+				"and its data first with `muster service stop --wipe %[1]s`", id)
+		}
+	}
+	return nil
 }
 
 // deleteApps deletes services in one deployment. As in Marathon, it is forced unless the request says otherwise.
