@@ -3,7 +3,7 @@ package fetch
 import (
 	"archive/tar"
 	"archive/zip"
-	"compress/bzip2"
+	"bufio"
 	"compress/gzip"
 	"context"
 	"errors"
@@ -15,19 +15,18 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
-
-	"github.com/xi2/xz"
 )
 
-// kinds are the endings by which archives are known, longer ones before those that
-// they end with. Mesos: src/launcher/fetcher.cpp, extract.
+// kinds maps the file name extensions that cause unpacking to the format that they suggest. Longer extensions come
+// before their suffixes. Mesos: src/launcher/fetcher.cpp, extract.
 var kinds = []struct{ ending, kind string }{
-	{".tar", "tar"}, {".tar.gz", "tar.gz"}, {".tgz", "tar.gz"}, {".tar.bz2", "tar.bz2"}, {".tbz2", "tar.bz2"},
-	{".tar.xz", "tar.xz"}, {".txz", "tar.xz"}, {".zip", "zip"}, {".gz", "gz"},
+	{".tar", "tar"}, {".tar.gz", "tar"}, {".tgz", "tar"}, {".tar.bz2", "tar"}, {".tbz2", "tar"},
+	{".tar.xz", "tar"}, {".txz", "tar"}, {".zip", "zip"}, {".gz", "gz"},
 }
 
-// archiveKind is how it is unpacked, "" if it is not.
+// archiveKind returns the format that the item's name suggests, or "" if the item is not to be unpacked.
 func archiveKind(it item) string {
 	if it.uri.GetExecutable() || !it.uri.GetExtract() {
 		return ""
@@ -40,25 +39,30 @@ func archiveKind(it item) string {
 	return ""
 }
 
-// largeAtOnce is how many archives are unpacked at a time that take much memory for it.
+// largeAtOnce limits how many archives with a memory-hungry format are unpacked concurrently.
 const largeAtOnce = 4
 
-// unpack unpacks an archive into the sandbox. Runs as the task's user.
+// unpack unpacks an archive into the sandbox. It runs as the task's user.
 func (j *job) unpack(ctx context.Context, it item, file *os.File) error {
-	if kind := archiveKind(it); kind == "zip" || kind == "tar.xz" {
-		release, err := j.fetcher.large.Acquire(ctx, j.spec.Owner)
-		if err != nil {
-			return err
-		}
-		defer release()
-	}
 	x := &unpacker{ctx: ctx, root: j.sandbox, room: j.room}
+	release := func() {}
+	defer func() { release() }()
+	x.reserveMemory = sync.OnceValue(func() error {
+		held, err := j.fetcher.large.Acquire(ctx, j.spec.Owner)
+		if err == nil {
+			release = held
+		}
+		return err
+	})
 	err := x.unpack(it, file)
 	if err == nil {
 		err = x.finish()
 	}
 	if err != nil {
 		return fmt.Errorf("unpack: %w", err)
+	}
+	if x.skipped > 0 {
+		j.say("Skipped %d devices, FIFOs or sockets in '%s'", x.skipped, it.shown)
 	}
 	j.say("Unpacked '%s' into the sandbox directory", it.shown)
 	return nil
@@ -71,6 +75,9 @@ type unpacker struct {
 	root   *os.Root
 	room   *room
 	closed []closedDir
+
+	reserveMemory func() error // waits for one of the largeAtOnce slots; idempotent
+	skipped       int          // members that are neither files, directories nor links
 }
 
 // closedDir is a directory that its owner may not write to, once all is in it.
@@ -79,36 +86,39 @@ type closedDir struct {
 	mode fs.FileMode
 }
 
+// unpack detects an archive's format from its content, as Mesos does with libarchive. The name decides only whether a
+// file is unpacked, and the format of content without a signature.
 func (x *unpacker) unpack(it item, file *os.File) error {
-	from := reading{x.ctx, file}
-	switch kind := archiveKind(it); kind {
-	case "zip":
-		return x.zip(file)
-	case "gz":
+	from, kind := bufio.NewReader(reading{x.ctx, file}), archiveKind(it)
+	if kind == "gz" { // a single file, even if it is an archive
 		z, err := gzip.NewReader(from)
 		if err != nil {
 			return err
 		}
 		return x.file(strings.TrimSuffix(path.Base(it.name), ".gz"), plainMode, time.Time{}, z)
-	default:
-		z, err := decompressed(kind, from)
+	}
+	found := detectFormat(from)
+	if found == "zip" || found == "" && kind == "zip" { // a zip archive may have any prefix
+		return x.zip(file)
+	}
+	// A web server may have compressed a compressed archive again.
+	for range 2 {
+		z, err := x.decompress(found, from)
 		if err != nil {
 			return err
 		}
-		return x.tar(&headed{z, x.room, maxEntries * 4096})
+		defer z.Close()
+		from = bufio.NewReader(z)
+		found = detectFormat(from)
 	}
-}
-
-func decompressed(kind string, r io.Reader) (io.Reader, error) {
-	switch kind {
-	case "tar.gz":
-		return gzip.NewReader(r)
-	case "tar.bz2":
-		return bzip2.NewReader(r), nil
-	case "tar.xz":
-		return xz.NewReader(r, xz.DefaultDictMax) // more memory is not given for one
+	if _, err := from.Peek(1); err != nil {
+		return fmt.Errorf("the archive has no content: %w", err)
 	}
-	return r, nil
+	err := x.tar(&headed{from, x.room, maxEntries * 4096})
+	if found != "tar" && (errors.Is(err, tar.ErrHeader) || errors.Is(err, io.ErrUnexpectedEOF)) {
+		return fmt.Errorf("it is neither a tar nor a zip archive (extract: false keeps the file as it is): %w", err)
+	}
+	return err
 }
 
 // tail is how much behind the end of a tar archive is read, so that the checksum of
@@ -149,11 +159,17 @@ func (x *unpacker) member(h *tar.Header, r io.Reader) error {
 		return x.symlink(h.Name, h.Linkname)
 	case tar.TypeLink:
 		return x.link(h.Name, h.Linkname)
+	case tar.TypeFifo, tar.TypeChar, tar.TypeBlock:
+		x.skipped++
+		return x.room.entry()
 	}
 	return fmt.Errorf("it is neither a file, directory nor link, and so not unpacked")
 }
 
 func (x *unpacker) zip(file *os.File) error {
+	if err := x.reserveMemory(); err != nil {
+		return err
+	}
 	info, err := file.Stat()
 	if err != nil {
 		return err
@@ -164,6 +180,15 @@ func (x *unpacker) zip(file *os.File) error {
 		return err
 	}
 	from.left = math.MaxInt64
+	for method, format := range zipMethods {
+		archive.RegisterDecompressor(method, func(r io.Reader) io.ReadCloser {
+			z, err := x.decompress(format, r)
+			if err != nil {
+				return failedReader{err}
+			}
+			return z
+		})
+	}
 	for _, f := range archive.File {
 		if err := x.zipped(f); err != nil {
 			return fmt.Errorf("%q: %w", f.Name, err)
@@ -194,7 +219,7 @@ const longestTarget = 4096
 
 func (x *unpacker) zipped(f *zip.File) (err error) {
 	if f.Mode().IsDir() {
-		return x.dir(f.Name, f.Mode().Perm())
+		return x.dir(f.Name, zipPermissions(f, 0o755))
 	}
 	r, err := f.Open()
 	if err != nil {
@@ -210,13 +235,20 @@ func (x *unpacker) zipped(f *zip.File) (err error) {
 		}
 		return x.symlink(f.Name, string(target))
 	case !f.Mode().IsRegular():
-		return fmt.Errorf("it is neither a file, directory nor link, and so not unpacked")
+		x.skipped++
+		return nil
 	}
-	mode := f.Mode().Perm()
-	if mode == 0 { // made where files have none
-		mode = plainMode
+	return x.file(f.Name, zipPermissions(f, plainMode), f.Modified, from)
+}
+
+// zipPermissions returns a member's Unix permissions, or fallback if it has none, as in archives made by Java or on
+// Windows. archive/zip reports 0666 for those.
+func zipPermissions(f *zip.File, fallback fs.FileMode) fs.FileMode {
+	const madeOnUnix, madeOnMacOS = 3, 19 // APPNOTE.TXT, 4.4.2
+	if system := f.CreatorVersion >> 8; system != madeOnUnix && system != madeOnMacOS || f.Mode().Perm() == 0 {
+		return fallback
 	}
-	return x.file(f.Name, mode, f.Modified, from)
+	return f.Mode().Perm()
 }
 
 // local is a member's name below the root.
@@ -298,6 +330,10 @@ func (x *unpacker) link(name, target string) error {
 	old, err := local(target)
 	if err != nil {
 		return fmt.Errorf("link to %q: %w", target, err)
+	}
+	if same, err := local(name); err == nil && same == old { // GNU tar writes this for a file that is named twice
+		_, err := x.root.Lstat(old)
+		return err
 	}
 	clean, err := x.place(name)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"encoding/base64"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -20,6 +21,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/isolate"
 	"muster/isolate/isolatetest"
 	"muster/offers/mesos"
 )
@@ -173,8 +175,6 @@ func TestNoArchiveReachesOutOfTheSandbox(t *testing.T) {
 		"directory linked": {link(tar.TypeSymlink, "l", outside), {Typeflag: tar.TypeDir, Name: "l", Mode: 0o777}, file("l/target", "evil")},
 		"hard link":        {link(tar.TypeLink, "h", target), file("h", "evil")},
 		"hard link dots":   {link(tar.TypeLink, "h", rel+"/target"), file("h", "evil")},
-		"device":           {{Typeflag: tar.TypeChar, Name: "null", Devmajor: 1, Devminor: 3}},
-		"FIFO":             {{Typeflag: tar.TypeFifo, Name: "fifo"}},
 	} {
 		site := newSite(t, map[string][]byte{"/a.tar": tarball(t, members...)})
 		if err := newFetcher(t, 0).Prepare(t.Context(), spec(t, uri(site.URL+"/a.tar"))); err == nil {
@@ -255,5 +255,84 @@ func TestFewLargeArchivesAreUnpackedAtATime(t *testing.T) {
 	defer cancel()
 	if err := f.Prepare(ctx, spec(t, uri(site.URL+"/a.zip"))); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("one more: %v", err)
+	}
+}
+
+func unpacked(t *testing.T, name string, archive []byte) *isolate.Spec {
+	t.Helper()
+	s := spec(t, uri(newSite(t, map[string][]byte{"/" + name: archive}).URL+"/"+name))
+	prepare(t, newFetcher(t, 0), s)
+	return s
+}
+
+// zipOf returns a zip archive in which each member has no Unix mode, as Java writes them.
+func zipOf(t *testing.T, names ...string) []byte {
+	t.Helper()
+	var out bytes.Buffer
+	z := zip.NewWriter(&out)
+	for _, name := range names {
+		w, err := z.Create(name)
+		if err == nil && !strings.HasSuffix(name, "/") {
+			_, err = io.WriteString(w, "content")
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := z.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return out.Bytes()
+}
+
+func TestZipMembersWithoutUnixModeAreAccessible(t *testing.T) {
+	s := unpacked(t, "a.zip", zipOf(t, "d/", "d/f"))
+	for name, want := range map[string]fs.FileMode{"d": fs.ModeDir | 0o755, "d/f": 0o644} {
+		if info, err := os.Stat(filepath.Join(s.Sandbox, name)); err != nil || info.Mode() != want {
+			t.Errorf("%s: %v, %v, want mode %v", name, info, err, want)
+		}
+	}
+}
+
+// Written by Python: zipfile with ZIP_BZIP2, and lzma with a dict_size of 96 MB. Both hold the file f.
+const (
+	zipWithBzip2 = "UEsDBC4AAAAMAPJjml2pMMX+KwAAAAcAAAABAAAAZkJaaDkxQVkmU1kjDcr9AAAAAYAKAYQAIAAhg0GaAVML" +
+		"i7kinChIEYblfoBQSwECLgMuAAAADADyY5pdqTDF/isAAAAHAAAAAQAAAAAAAAAAAAAAgAEAAAAAZlBLBQYA" +
+		"AAAAAQABAC8AAABKAAAAAAA="
+	tarWithLargeDictionary = "/Td6WFoAAATm1rRGAgAhAR0AAAB1qOR04Cf/AFtdADMAM1AYaImDAdzibiEFX+y+Q1pTw5Ws0GXNe6xtgtmN" +
+		"51QpqcP1uF7d9YuWpTBW2q2KO2yLl8TWLIL+lgsShiRzwxuJsv8Whq87Ny3K6d3EIP/+Gx0w5r90AAAAAKpx" +
+		"5MeoYkOEAAF3gFAAAACUVpmvscRn+wIAAAAABFla"
+)
+
+func TestArchiveFormatIsDetectedFromContent(t *testing.T) {
+	decoded := func(text string) []byte {
+		b, err := base64.StdEncoding.DecodeString(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return b
+	}
+	plain := tarball(t, file("BZh", ""), file("f", "content"))
+	for name, archive := range map[string][]byte{
+		"plain.tar.gz": plain, "gzip.tar": gzipped(t, plain), "twice.tgz": gzipped(t, gzipped(t, plain)),
+		"tar.zip": gzipped(t, plain), "zip.tar.xz": zipOf(t, "f"),
+		"bzip2.zip": decoded(zipWithBzip2), "large.txz": decoded(tarWithLargeDictionary),
+	} {
+		t.Run(name, func(t *testing.T) { want(t, unpacked(t, name, archive), "f", "content") })
+	}
+}
+
+func TestSpecialMembersDoNotFailTheTask(t *testing.T) {
+	s := unpacked(t, "a.tar", tarball(t, file("f", "content"), link(tar.TypeLink, "./f", "f"),
+		&tar.Header{Typeflag: tar.TypeFifo, Name: "fifo"},
+		&tar.Header{Typeflag: tar.TypeChar, Name: "null", Devmajor: 1, Devminor: 3}))
+	want(t, s, "f", "content")
+	for _, name := range []string{"fifo", "null"} {
+		if _, err := os.Lstat(filepath.Join(s.Sandbox, name)); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("%s was created: %v", name, err)
+		}
+	}
+	if log, err := os.ReadFile(filepath.Join(s.Sandbox, "stderr")); !bytes.Contains(log, []byte("Skipped 2 ")) {
+		t.Errorf("stderr = %q, %v", log, err)
 	}
 }

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -44,23 +46,64 @@ func (j *job) open(ctx context.Context, it item) (content, error) {
 	return openLocal(it.local, j.reader, j.hidden)
 }
 
-// openRemote asks whoever has it, by its scheme.
+// openRemote starts a download with the protocol that the URI's scheme names.
 func (j *job) openRemote(ctx context.Context, it item) (content, error) {
 	switch scheme := it.remote.Scheme; {
 	case isObject(it.remote):
-		return j.fetcher.getObject(ctx, it.remote, j.objectStore(it.remote))
+		return j.getObject(ctx, it.remote)
 	case scheme == "ftp", scheme == "ftps":
 		return j.fetcher.retrieve(ctx, it.remote)
-	case scheme == "hdfs", scheme == "webhdfs":
-		return j.readHDFS(ctx, it.remote)
+	case scheme == "http", scheme == "https":
+		return j.fetcher.get(ctx, it.remote.String(), nil)
 	}
-	return j.fetcher.get(ctx, it.remote.String(), nil)
+	return j.readHDFS(ctx, it.remote)
 }
 
-// refused is an answer other than 200.
-type refused struct{ *http.Response }
+// statusError is an HTTP response other than 200.
+type statusError struct {
+	*http.Response
+	code string // of S3's error document, such as SignatureDoesNotMatch; "" if there is none
+}
 
-func (r refused) Error() string { return "the server answered " + r.Status }
+// s3ErrorCode finds the code in an error document. The rest is not reported, because it can quote the request.
+var s3ErrorCode = regexp.MustCompile(`<Code>([\w.]{1,64})</Code>`)
+
+func newStatusError(r *http.Response) statusError {
+	e := statusError{Response: r}
+	if strings.Contains(r.Header.Get("Content-Type"), "html") {
+		return e
+	}
+	body, _ := io.ReadAll(io.LimitReader(r.Body, 4<<10)) // without a body, the status must do
+	if match := s3ErrorCode.FindSubmatch(body); match != nil {
+		e.code = string(match[1])
+	}
+	return e
+}
+
+func (e statusError) Error() string {
+	if e.code != "" {
+		return fmt.Sprintf("the server answered %s (%s)", e.Status, e.code)
+	}
+	return "the server answered " + e.Status
+}
+
+// maxRedirects is the default limit of curl.
+const maxRedirects = 50
+
+// checkRedirect keeps credentials from the target of a redirect. net/http would send the previous URL, with any
+// signature in its query, as the Referer, and it does not know S3's headers.
+func checkRedirect(next *http.Request, via []*http.Request) error {
+	if len(via) > maxRedirects {
+		return fmt.Errorf("redirected more than %d times", maxRedirects)
+	}
+	next.Header.Del("Referer")
+	if first := via[0].URL; next.URL.Scheme != first.Scheme || next.URL.Host != first.Host {
+		maps.DeleteFunc(next.Header, func(name string, _ []string) bool {
+			return name == "Authorization" || strings.HasPrefix(name, "X-Amz-")
+		})
+	}
+	return nil
+}
 
 // get asks a server for the content; sign, if not nil, completes the request.
 func (f *Fetcher) get(ctx context.Context, url string, sign func(*http.Request)) (content, error) {
@@ -78,7 +121,7 @@ func (f *Fetcher) get(ctx context.Context, url string, sign func(*http.Request))
 			return content{}, err
 		}
 		if response.StatusCode != http.StatusOK {
-			return content{}, errors.Join(refused{response}, response.Body.Close())
+			return content{}, errors.Join(newStatusError(response), response.Body.Close())
 		}
 		return content{ReadCloser: response.Body, size: response.ContentLength, mode: plainMode}, nil
 	})

@@ -29,7 +29,8 @@ type Config struct {
 	Hidden    []string      // host directories and files that tasks must not see
 	Quota     bool          // what is fetched may not exceed the disk that the task was given
 
-	progress time.Duration // a download that takes longer is told of, and again as often [10s]
+	progress   time.Duration // a download that takes longer is told of, and again as often [10s]
+	retryPause time.Duration // before the first retry of a request to S3 [250ms]
 }
 
 // Fetcher is the step that fetches the URIs of a command. It is safe for
@@ -49,6 +50,7 @@ var _ isolate.Step = (*Fetcher)(nil)
 func New(cfg Config) (*Fetcher, error) {
 	cfg.Stall = cmp.Or(cfg.Stall, time.Minute)
 	cfg.progress = cmp.Or(cfg.progress, 10*time.Second)
+	cfg.retryPause = cmp.Or(cfg.retryPause, 250*time.Millisecond)
 	f := &Fetcher{cfg: cfg, large: fair.NewSemaphore(largeAtOnce)}
 	var err error
 	if cfg.CacheSize > 0 {
@@ -65,7 +67,7 @@ func New(cfg Config) (*Fetcher, error) {
 		DisableCompression:    true, // a file is fetched as it is
 		DisableKeepAlives:     true, // a connection kept for a server that is asked once is kept for nothing
 	}
-	f.client = &http.Client{Transport: transport}
+	f.client = &http.Client{Transport: transport, CheckRedirect: checkRedirect}
 	return f, nil
 }
 
@@ -252,9 +254,9 @@ func (j *job) throughCache(ctx context.Context, it item) (done bool, err error) 
 		j.say("Not cached: this agent has no cache")
 		return false, nil
 	}
-	if it.remote != nil && isObject(it.remote) { // not for who has not the same rights
+	if it.remote != nil && isObject(it.remote) { // only callers with the same credentials share an entry
 		s := j.objectStore(it.remote)
-		it.key += "\x00" + s.endpoint + "\x00" + s.key
+		it.key += fmt.Sprintf("\x00%q", []string{s.endpoint, s.key, s.secret, s.session})
 	}
 	download := func(ctx context.Context) (content, error) { return j.open(ctx, it) }
 	file, hit, release, err := c.open(ctx, c.name(j.spec.User, it), download, it.sum)

@@ -5,8 +5,11 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"io"
 	"net"
+	"net/textproto"
 	"net/url"
+	"strings"
 
 	"github.com/jlaffaye/ftp"
 )
@@ -26,6 +29,8 @@ func (f *Fetcher) retrieve(ctx context.Context, u *url.URL) (content, error) {
 		user = u.User.Username()
 		password, _ = u.User.Password()
 	}
+	// The path starts in the login directory. A second slash, or %2F, makes it absolute (RFC 1738, 3.2.2).
+	path := strings.TrimPrefix(u.Path, "/")
 	return f.watched(ctx, func(ctx context.Context) (content, error) {
 		server, err := ftp.Dial(address, append(options, ftp.DialWithDialFunc(f.dialer(ctx, u.Hostname(), encrypt)))...)
 		if err != nil {
@@ -34,11 +39,11 @@ func (f *Fetcher) retrieve(ctx context.Context, u *url.URL) (content, error) {
 		if err := server.Login(user, password); err != nil {
 			return content{}, errors.Join(err, server.Quit())
 		}
-		size, err := server.FileSize(u.Path)
+		size, err := server.FileSize(path)
 		if err != nil {
 			size = -1 // some do not tell
 		}
-		body, err := server.Retr(u.Path)
+		body, err := server.Retr(path)
 		if err != nil {
 			return content{}, errors.Join(err, server.Quit())
 		}
@@ -60,18 +65,42 @@ func (f *Fetcher) dialer(ctx context.Context, host string, encrypt *tls.Config) 
 		}
 		context.AfterFunc(ctx, func() { _ = c.Close() }) // whoever reads it is told why ctx ended
 		if encrypt != nil {
-			return tls.Client(c, encrypt), nil
+			return tlsConn{tls.Client(c, encrypt)}, nil
 		}
 		return c, nil
 	}
 }
 
+// tlsConn ignores errors of Close, so that they are not taken for a failed transfer: a server may close the connection
+// without waiting for close_notify.
+type tlsConn struct{ *tls.Conn }
+
+func (c tlsConn) Close() error {
+	_ = c.Conn.Close()
+	return nil
+}
+
+// retrieved is a file that an FTP server is sending.
 type retrieved struct {
 	*ftp.Response
 	server *ftp.ServerConn
 }
 
-// Close does without the server's farewell: its end may have come before.
+// Read returns io.EOF only if the server confirms the transfer. An aborted transfer closes the data connection, too.
+func (r retrieved) Read(b []byte) (int, error) {
+	n, err := r.Response.Read(b)
+	if !errors.Is(err, io.EOF) {
+		return n, err
+	}
+	var reply *textproto.Error
+	if err := r.Response.Close(); err != nil && (!errors.As(err, &reply) || reply.Code != ftp.StatusRequestedFileActionOK) {
+		// Not wrapped: the cause may be io.EOF on the control connection.
+		return n, errors.New("the FTP server did not complete the transfer: " + err.Error())
+	}
+	return n, io.EOF
+}
+
+// Close ignores errors: Read has reported the outcome, and the server may have hung up.
 func (r retrieved) Close() error {
 	_ = errors.Join(r.Response.Close(), r.server.Quit())
 	return nil

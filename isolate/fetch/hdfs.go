@@ -15,29 +15,51 @@ import (
 	"syscall"
 )
 
-// readHDFS reads by the hadoop client where one is installed, as Mesos does, for it knows the cluster's
-// settings. Without it the namenode is asked over HTTP, at its usual port.
+func isWebHDFS(scheme string) bool { return scheme == "webhdfs" || scheme == "swebhdfs" }
+
+// readHDFS reads a file with the hadoop client if one is installed, as Mesos does, because the client knows the
+// cluster's configuration. Without a client, or if the URI asks for it, readHDFS uses WebHDFS.
 func (j *job) readHDFS(ctx context.Context, u *url.URL) (content, error) {
 	client, err := hadoop()
-	if err == nil && u.Scheme == "hdfs" {
+	switch {
+	case isWebHDFS(u.Scheme):
+	case err == nil:
 		return j.fetcher.watched(ctx, func(ctx context.Context) (content, error) { return j.runHadoop(ctx, client, u) })
-	}
-	if u.Host == "" {
+	case u.Scheme != "hdfs":
+		return content{}, unsupportedScheme(u.Scheme)
+	case u.Host == "":
 		return content{}, fmt.Errorf("it names no host, and there is no hadoop client that would know one: %w", err)
 	}
-	port := u.Port()
-	if port == "" || u.Scheme == "hdfs" { // whose port speaks another protocol
-		port = "9870"
-	}
-	web := url.URL{
-		Scheme: "http", Host: net.JoinHostPort(u.Hostname(), port), Path: "/webhdfs/v1" + u.Path,
-		RawQuery: url.Values{"op": {"OPEN"}, "user.name": {j.nameInHDFS(u)}}.Encode(),
-	}
-	return j.fetcher.get(ctx, web.String(), nil)
+	return j.fetcher.get(ctx, j.webHDFSAddress(u), nil)
 }
 
-// nameInHDFS is as whom it is read.
-func (j *job) nameInHDFS(u *url.URL) string { return cmp.Or(u.User.Username(), j.spec.User, "root") }
+func (j *job) webHDFSAddress(u *url.URL) string {
+	scheme, port := "http", cmp.Or(u.Port(), "9870")
+	switch u.Scheme {
+	case "hdfs": // its port speaks another protocol
+		port = "9870"
+	case "swebhdfs":
+		scheme, port = "https", cmp.Or(u.Port(), "9871")
+	}
+	query := u.Query()
+	query.Set("op", "OPEN")
+	if !query.Has("delegation") && !query.Has("user.name") { // a token names its user
+		query.Set("user.name", j.nameInHDFS(u))
+	}
+	web := url.URL{
+		Scheme: scheme, Host: net.JoinHostPort(u.Hostname(), port), Path: "/webhdfs/v1" + u.Path, RawQuery: query.Encode(),
+	}
+	return web.String()
+}
+
+// nameInHDFS returns the user who reads the file. In other schemes, the text before @ has other meanings, such as the
+// container in abfs://container@account.
+func (j *job) nameInHDFS(u *url.URL) string {
+	if name := u.User.Username(); name != "" && (u.Scheme == "hdfs" || isWebHDFS(u.Scheme)) {
+		return name
+	}
+	return cmp.Or(j.spec.User, "root")
+}
 
 // hadoop finds the client where the daemon's environment says, or on its path.
 func hadoop() (string, error) {
@@ -47,18 +69,35 @@ func hadoop() (string, error) {
 	return exec.LookPath("hadoop")
 }
 
-// runHadoop has the client write the file to a pipe. It runs as the task's user, and sees of the daemon's
-// environment what is for it.
-func (j *job) runHadoop(ctx context.Context, client string, u *url.URL) (content, error) {
-	file := *u
-	file.User = nil
-	cmd := exec.CommandContext(ctx, client, "fs", "-cat", file.String())
-	cmd.Env = []string{"HADOOP_USER_NAME=" + j.nameInHDFS(u)}
+// hadoopEnvironment returns the client's environment. Of the daemon's variables it has only those of Hadoop, Java and
+// Kerberos.
+func (j *job) hadoopEnvironment(u *url.URL) []string {
+	home := j.spec.Sandbox // another user cannot read the daemon's home directory
+	if j.reader.UID == os.Geteuid() {
+		home = cmp.Or(os.Getenv("HOME"), home)
+	}
+	var env []string
 	for _, v := range os.Environ() {
-		if name, _, _ := strings.Cut(v, "="); name == "PATH" || name == "JAVA_HOME" || strings.HasPrefix(name, "HADOOP_") && name != "HADOOP_USER_NAME" {
-			cmd.Env = append(cmd.Env, v)
+		for _, prefix := range []string{"PATH=", "JAVA_HOME=", "LANG=", "LC_ALL=", "LC_CTYPE=", "HADOOP_", "KRB5"} {
+			if strings.HasPrefix(v, prefix) {
+				env = append(env, v)
+			}
 		}
 	}
+	if os.Getenv("LANG") == "" {
+		env = append(env, "LANG=C.UTF-8") // in the C locale, Java garbles arguments that are not ASCII
+	}
+	return append(env, "HOME="+home, "HADOOP_USER_NAME="+j.nameInHDFS(u)) // exec.Cmd uses the last duplicate
+}
+
+// runHadoop makes the client write the file to a pipe. The client runs as the task's user.
+func (j *job) runHadoop(ctx context.Context, client string, u *url.URL) (content, error) {
+	authority := u.Host
+	if u.User != nil && u.Scheme != "hdfs" {
+		authority = u.User.String() + "@" + authority
+	}
+	cmd := exec.CommandContext(ctx, client, "fs", "-cat", u.Scheme+"://"+authority+u.Path) // Hadoop decodes no %XX
+	cmd.Env = j.hadoopEnvironment(u)
 	cmd.Dir = "/"
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if os.Geteuid() == 0 {

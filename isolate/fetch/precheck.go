@@ -2,14 +2,35 @@ package fetch
 
 import (
 	"fmt"
+	"slices"
 
 	"muster/offers/mesos"
 )
 
-// Precheck reports why no node could fetch a URI, whatever its settings. It does no I/O.
+// Precheck reports why no node could fetch a URI, whatever its settings. It contacts no server.
 func Precheck(uri *mesos.CommandInfo_URI) error {
-	if it, err := parse(uri, "/"); err != nil {
+	it, err := parse(uri, "/")
+	if err == nil && it.remote != nil && !plausibleScheme(it.remote.Scheme) {
+		err = unsupportedScheme(it.remote.Scheme)
+	}
+	if err != nil {
 		return fmt.Errorf("fetch %q: %w", it.shown, err)
 	}
 	return nil
+}
+
+// hadoopSchemes are the schemes of common Hadoop file systems, other than those that the fetcher handles itself.
+var hadoopSchemes = []string{
+	"abfs", "abfss", "adl", "alluxio", "cosn", "gs", "har", "hftp", "hsftp", "maprfs", "o3fs", "obs", "ofs", "oss",
+	"sftp", "swift", "viewfs", "wasb", "wasbs",
+}
+
+// plausibleScheme reports whether some agent may be able to fetch from a scheme. Other nodes may have a hadoop client
+// although this one has none, but a scheme that no common file system uses is then more likely a typo.
+func plausibleScheme(scheme string) bool {
+	if slices.Contains(schemes, scheme) || slices.Contains(hadoopSchemes, scheme) {
+		return true
+	}
+	_, err := hadoop()
+	return err == nil
 }

@@ -6,14 +6,17 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/isolate"
 	"muster/offers/mesos"
 )
 
@@ -25,7 +28,7 @@ func TestRequestsAreSignedAsAmazonDoes(t *testing.T) {
 		"session": "8fadf7548fc6e674151bb800aca955c043e1fe31472f188a7295cf7ad2931176",
 	} {
 		s := objectStore{endpoint: "http://127.0.0.1:9000/", region: "eu-central-1", key: "AKID", secret: "se/cr+et", session: session}
-		it, err := parse(uri("s3://bucket/dir/a%20b+c"), "")
+		it, err := parse(uri("s3://bucket/dir/a b+c"), "")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -88,6 +91,11 @@ func TestHDFSIsReadByHadoopOrOverHTTP(t *testing.T) {
 	s := spec(t, uri("hdfs://ann@nn:8020/dir/file"))
 	prepare(t, f, s)
 	want(t, s, "file", "ann: fs -cat hdfs://nn:8020/dir/file\n")
+	for _, literal := range []string{"hdfs://nn/a ü 100%", "viewfs:///a%20b", "abfs://container@account/a#1"} {
+		s := spec(t, uri(literal))
+		prepare(t, f, s)
+		want(t, s, filepath.Base(literal), s.User+": fs -cat "+literal+"\n")
+	}
 	if err := f.Prepare(t.Context(), spec(t, uri("hdfs://nn:8020/none"))); err == nil || !strings.Contains(err.Error(), "exit status 1: cat: no such file") {
 		t.Errorf("%v", err)
 	}
@@ -104,6 +112,27 @@ func TestHDFSIsReadByHadoopOrOverHTTP(t *testing.T) {
 	want(t, s, "file", "OPEN as ann")
 }
 
+func TestHadoopGetsKerberosVariablesAndHome(t *testing.T) {
+	t.Setenv("KRB5CCNAME", "FILE:/tmp/cache")
+	j := &job{spec: &isolate.Spec{Sandbox: "/sandbox"}}
+	j.reader.UID = os.Geteuid() + 1
+	env := j.hadoopEnvironment(&url.URL{Scheme: "hdfs"})
+	if !slices.Contains(env, "KRB5CCNAME=FILE:/tmp/cache") || !slices.Contains(env, "HOME=/sandbox") {
+		t.Errorf("environment = %q", env)
+	}
+}
+
+func TestWebHDFSKeepsDelegationTokenOutOfNames(t *testing.T) {
+	it, err := parse(uri("swebhdfs://nn/dir/f?delegation=token"), "")
+	if err != nil || it.name != "f" || strings.Contains(it.shown, "token") {
+		t.Fatalf("name %q, shown as %q, %v", it.name, it.shown, err)
+	}
+	const want = "https://nn:9871/webhdfs/v1/dir/f?delegation=token&op=OPEN"
+	if got := new(job).webHDFSAddress(it.remote); got != want {
+		t.Errorf("address = %s, want %s", got, want)
+	}
+}
+
 // A server of FTP that names another host for its data, and says little.
 func TestFilesAreFetchedByFTP(t *testing.T) {
 	control, err := net.Listen("tcp", "127.0.0.1:0")
@@ -112,17 +141,37 @@ func TestFilesAreFetchedByFTP(t *testing.T) {
 	}
 	defer control.Close()
 	said := make(chan []string, 1)
-	go func() { said <- serveFTP(control) }()
+	go func() { said <- serveFTP(control, "226 done\r\n") }()
 	s := spec(t, uri("ftp://joe:pass@"+control.Addr().String()+"/dir/a%20file"))
 	s.Command.Uris[0].OutputFile = proto.String("f")
 	prepare(t, newFetcher(t, 0), s)
 	want(t, s, "f", "by ftp")
-	if all := strings.Join(<-said, " "); !strings.Contains(all, "USER joe PASS pass") || !strings.Contains(all, "RETR /dir/a file") {
+	if all := strings.Join(<-said, " "); !strings.Contains(all, "USER joe PASS pass") || !strings.Contains(all, "RETR dir/a file") {
 		t.Errorf("it was told %q", all)
 	}
 }
 
-func serveFTP(control net.Listener) (said []string) {
+func TestFTPTransferNeedsConfirmation(t *testing.T) {
+	for reply, complete := range map[string]bool{"250 done\r\n": true, "451 local error\r\n": false, "": false} {
+		control, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		said := make(chan []string, 1)
+		go func() { said <- serveFTP(control, reply) }()
+		err = newFetcher(t, 0).Prepare(t.Context(), spec(t, uri("ftp://"+control.Addr().String()+"/%2Fabs/f")))
+		if complete != (err == nil) {
+			t.Errorf("final reply %q: got error %v", reply, err)
+		}
+		if commands := <-said; !slices.Contains(commands, "RETR /abs/f") {
+			t.Errorf("commands = %q", commands)
+		}
+		control.Close()
+	}
+}
+
+// serveFTP serves one client, and returns its commands. It ends a transfer with final, or hangs up if that is "".
+func serveFTP(control net.Listener, final string) (said []string) {
 	c, err := control.Accept()
 	if err != nil {
 		return nil
@@ -152,7 +201,10 @@ func serveFTP(control net.Listener) (said []string) {
 				fmt.Fprint(d, "by ftp")
 				d.Close()
 			}
-			fmt.Fprint(c, "226 done\r\n")
+			if final == "" {
+				return said
+			}
+			fmt.Fprint(c, final)
 		case "QUIT":
 			fmt.Fprint(c, "221 bye\r\n")
 			return said

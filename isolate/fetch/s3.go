@@ -8,12 +8,15 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"os"
 	"slices"
 	"strings"
 	"time"
+
+	"muster/offers/mesos"
 )
 
 // objectStore is where a bucket is, and with which credentials it is read; without a key, as anybody.
@@ -32,6 +35,13 @@ func (j *job) objectStore(u *url.URL) objectStore {
 	own := map[string]string{}
 	for _, v := range j.spec.Command.GetEnvironment().GetVariables() {
 		own[v.GetName()] = v.GetValue()
+		if v.GetType() == mesos.Environment_Variable_SECRET { // its value is only in the container's environment
+			for _, resolved := range j.spec.Env {
+				if value, ok := strings.CutPrefix(resolved, v.GetName()+"="); ok {
+					own[v.GetName()] = value
+				}
+			}
+		}
 	}
 	get := os.Getenv
 	if slices.ContainsFunc([]string{"AWS_ACCESS_KEY_ID", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"}, func(name string) bool { return own[name] != "" }) || u.User != nil {
@@ -48,26 +58,62 @@ func (j *job) objectStore(u *url.URL) objectStore {
 	return s
 }
 
-// getObject reads s3://bucket/key. A bucket of another region says so, and is asked there.
-func (f *Fetcher) getObject(ctx context.Context, u *url.URL, s objectStore) (content, error) {
-	from, err := f.get(ctx, s.address(u), s.sign)
-	if r := (refused{}); errors.As(err, &r) && s.endpoint == "" {
-		if region := r.Header.Get("X-Amz-Bucket-Region"); region != "" && region != s.region {
+// getObject reads s3://bucket/key. The key is literal, as in Amazon's tools. Earlier releases decoded %XX in it, so
+// the decoded key is tried if the literal one does not exist. S3 reports a missing key as AccessDenied to callers that
+// may not list the bucket.
+func (j *job) getObject(ctx context.Context, u *url.URL) (content, error) {
+	s := j.objectStore(u)
+	from, err := j.fetcher.getKey(ctx, u, &s)
+	decoded, invalid := url.PathUnescape(u.Path)
+	var status statusError
+	if invalid != nil || decoded == u.Path || !errors.As(err, &status) ||
+		status.StatusCode != http.StatusNotFound && status.code != "AccessDenied" {
+		return from, err
+	}
+	j.say("No object has the key %q; trying %q", u.Path[1:], decoded[1:])
+	return j.fetcher.getKey(ctx, &url.URL{Host: u.Host, Path: decoded}, &s)
+}
+
+// s3Retries is how often a request is repeated after a server error, such as 503 SlowDown.
+const s3Retries = 5
+
+// getKey reads one object. It retries server errors with backoff, and moves s to the bucket's region if Amazon names
+// another one.
+func (f *Fetcher) getKey(ctx context.Context, u *url.URL, s *objectStore) (content, error) {
+	for attempt, pause := 0, f.cfg.retryPause; ; attempt++ {
+		from, err := f.get(ctx, s.address(u), s.sign)
+		var status statusError
+		if !errors.As(err, &status) || attempt == s3Retries {
+			return from, err
+		}
+		if region := status.Header.Get("X-Amz-Bucket-Region"); s.endpoint == "" && region != "" && region != s.region {
 			s.region = region
-			return f.get(ctx, s.address(u), s.sign)
+			continue
+		}
+		if status.StatusCode < 500 || status.StatusCode == http.StatusNotImplemented {
+			return from, err
+		}
+		select {
+		case <-ctx.Done():
+			return content{}, context.Cause(ctx)
+		case <-time.After(pause + rand.N(pause)): // with jitter, because a service's instances start together
+			pause *= 2
 		}
 	}
-	return from, err
 }
 
 func (s objectStore) address(u *url.URL) string {
 	if s.endpoint != "" {
 		return strings.TrimRight(s.endpoint, "/") + "/" + u.Host + escape(u.Path)
 	}
-	if strings.Contains(u.Host, ".") { // the certificate is for one label
-		return fmt.Sprintf("https://s3.%s.amazonaws.com/%s%s", s.region, u.Host, escape(u.Path))
+	host := "s3." + s.region + ".amazonaws.com"
+	if strings.HasPrefix(s.region, "cn-") {
+		host += ".cn"
 	}
-	return fmt.Sprintf("https://%s.s3.%s.amazonaws.com%s", u.Host, s.region, escape(u.Path))
+	if strings.Contains(u.Host, ".") { // the wildcard certificate covers only one label
+		return "https://" + host + "/" + u.Host + escape(u.Path)
+	}
+	return "https://" + u.Host + "." + host + escape(u.Path)
 }
 
 // escape writes a path as it is signed: all but letters, digits and -._~/ by their codes.

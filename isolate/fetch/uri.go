@@ -2,10 +2,12 @@ package fetch
 
 import (
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"net/url"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -35,16 +37,21 @@ var digits = map[string]int{"sha256": 64, "sha512": 128}
 // parse takes a URI apart. home is where relative paths begin, "" if nowhere.
 // Mesos: src/slave/containerizer/fetcher.cpp, Fetcher::basename and uriToLocalPath.
 func parse(uri *mesos.CommandInfo_URI, home string) (item, error) {
-	it := item{uri: uri, shown: uri.GetValue()}
 	text := strings.TrimLeft(uri.GetValue(), " \t\r\n")
-	if u, err := url.Parse(text); err == nil && u.User != nil {
-		it.shown = u.Redacted()
+	it := item{uri: uri, shown: redact(text)}
+	if brokenUserinfo(text) {
+		return it, errors.New("it is not a valid URL: in a user name or password, write / as %2F, ? as %3F, " +
+			"# as %23 and % as %25")
 	}
 	var err error
 	if it.key, it.sum, err = cutChecksum(text); err != nil {
 		return it, err
 	}
-	base, err := basename(it.key)
+	named := it.key
+	if scheme, _, _ := strings.Cut(strings.ToLower(named), "://"); isWebHDFS(scheme) {
+		named, _, _ = strings.Cut(named, "?") // the query may hold a delegation token
+	}
+	base, err := basename(named)
 	if err != nil {
 		return it, err
 	}
@@ -52,6 +59,45 @@ func parse(uri *mesos.CommandInfo_URI, home string) (item, error) {
 		return it, err
 	}
 	return it, it.locate(home)
+}
+
+// splitAuthority splits "scheme://authority/rest" at the first slash after the authority, which rest keeps.
+func splitAuthority(text string) (origin, rest string) {
+	scheme, after, _ := strings.Cut(text, "://")
+	authority, _, _ := strings.Cut(after, "/")
+	return scheme + "://" + authority, after[len(authority):]
+}
+
+// brokenUserinfo reports whether a URL appears to have a password with characters that must be escaped. A slash ends
+// the authority early, which leaves the start of the password where the port belongs.
+func brokenUserinfo(text string) bool {
+	if _, rest, isURL := strings.Cut(text, "://"); !isURL || !strings.Contains(rest, "@") {
+		return false
+	}
+	origin, _ := splitAuthority(text)
+	u, err := url.Parse(origin)
+	if err != nil {
+		return true
+	}
+	cutShort := strings.ContainsAny(origin, "?#")
+	return cutShort || strings.HasSuffix(u.Host, ":") || isObject(u) && u.Port() != ""
+}
+
+var delegationToken = regexp.MustCompile(`([?&]delegation=)[^&#]*`)
+
+// redact returns a URI without its password or delegation token, even if the URI is not valid.
+func redact(text string) string {
+	scheme, rest, isURL := strings.Cut(text, "://")
+	if !isURL {
+		return text
+	}
+	origin, path := splitAuthority(text)
+	if brokenUserinfo(text) {
+		text = scheme + "://xxxxx" + rest[strings.LastIndex(rest, "@"):]
+	} else if u, err := url.Parse(origin); err == nil && u.User != nil {
+		text = u.Redacted() + path
+	}
+	return delegationToken.ReplaceAllString(text, "${1}xxxxx")
 }
 
 // cutChecksum splits off a fragment such as #sha256=<64 hex digits>. Any other
@@ -128,17 +174,37 @@ func (it *item) locate(home string) error {
 			return fmt.Errorf("a file URI has an absolute path of this machine, as file:///path")
 		}
 		it.local = path.Clean(file)
-	case slices.Contains(schemes, strings.ToLower(scheme)):
-		u, err := url.Parse(it.key)
-		if err != nil || u.Host == "" && u.Scheme != "hdfs" { // whose client knows the usual one
-			return fmt.Errorf("it is not a valid URL")
-		}
-		it.remote = u
 	default:
-		return fmt.Errorf("this agent does not fetch from %s: it takes %s, file and plain paths", scheme, strings.Join(schemes, ", "))
+		return it.locateRemote(strings.ToLower(scheme))
 	}
 	return nil
 }
 
-// schemes are those of servers.
-var schemes = []string{"http", "https", "ftp", "ftps", "hdfs", "webhdfs", "s3", "s3a", "s3n"}
+// schemes are those that the fetcher handles without a hadoop client.
+var schemes = []string{"http", "https", "ftp", "ftps", "hdfs", "webhdfs", "swebhdfs", "s3", "s3a", "s3n"}
+
+// unsupportedScheme is the error for a scheme that needs the hadoop client where there is none.
+func unsupportedScheme(scheme string) error {
+	return fmt.Errorf("this agent does not fetch from %s: without a hadoop client it supports %s, file and plain paths",
+		scheme, strings.Join(schemes, ", "))
+}
+
+// locateRemote parses the URI of a server. Like Mesos, the fetcher leaves unknown schemes to the hadoop client.
+func (it *item) locateRemote(scheme string) error {
+	builtIn := slices.Contains(schemes, scheme)
+	origin, rest := splitAuthority(it.key)
+	u, err := url.Parse(origin)
+	switch {
+	case err != nil:
+	case !builtIn || scheme == "hdfs" || isObject(u):
+		u.Path = rest // S3 keys and Hadoop paths are literal: they have no escapes, query or fragment
+	default:
+		u, err = url.Parse(it.key)
+	}
+	needsHost := builtIn && scheme != "hdfs" // the hadoop client has a default
+	if err != nil || u.Scheme != scheme || needsHost && u.Host == "" {
+		return errors.New("it is not a valid URL")
+	}
+	it.remote = u
+	return nil
+}

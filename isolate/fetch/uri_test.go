@@ -20,6 +20,35 @@ func TestChecksumsAreTakenOutOfTheName(t *testing.T) {
 	}
 }
 
+func TestPasswordsOfInvalidURLsStayHidden(t *testing.T) {
+	for _, text := range []string{
+		"s3://id:hush/hush@bucket/k", "s3://id:/hush@bucket/k", "s3://id:12/hush@bucket/k", "ftp://u:hush%zz@h/f",
+		"https://u:hush?hush@h/f", "https://u:12#hush@h/f", "https://u:hush/a@hush@h/f",
+	} {
+		it, err := parse(uri(text), "")
+		if err == nil || !strings.Contains(err.Error(), "%2F") || strings.Contains(it.shown+err.Error(), "hush") {
+			t.Errorf("%s is shown as %s, with error %v", text, it.shown, err)
+		}
+	}
+	for text, shown := range map[string]string{
+		"https://u:hush@h/100%": "https://u:xxxxx@h/100%", "http://h:80/@scope/f": "http://h:80/@scope/f",
+	} {
+		if got := redact(text); got != shown {
+			t.Errorf("%s is shown as %s, want %s", text, got, shown)
+		}
+	}
+}
+
+func TestPrecheckAcceptsHadoopSchemesWithoutLocalClient(t *testing.T) {
+	t.Setenv("HADOOP_HOME", t.TempDir())
+	if err := Precheck(uri("gs://bucket/f")); err != nil {
+		t.Error(err)
+	}
+	if err := Precheck(uri("htp://host/f")); err == nil {
+		t.Error("a mistyped scheme was accepted")
+	}
+}
+
 func FuzzParse(f *testing.F) {
 	for _, s := range []string{"http://h/f", "file:///f", "/f", "f", "http://u:p@h/f?x#sha256=00", "file://", "\\", "a://b/../.."} {
 		f.Add(s, "out")
