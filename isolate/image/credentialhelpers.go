@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -55,6 +56,9 @@ func (s *Store) accountsFor(ctx context.Context, registry string) credentials {
 		return accounts
 	}
 	server, program := registry, by.Store
+	if dockerHub[registry] {
+		server = "https://index.docker.io/v1/" // the key under which `docker login` stores Docker Hub's account
+	}
 	for host, helper := range by.Of {
 		if registryKey(host) == registryKey(registry) {
 			server, program = host, helper
@@ -68,10 +72,9 @@ func (s *Store) accountsFor(ctx context.Context, registry string) credentials {
 		s.log.Warn("a credential helper has no account", "registry", registry, "helper", program, "err", err)
 		return accounts
 	}
-	with := credentials{registryKey(registry): a}
-	for host, account := range accounts {
-		with[host] = account
-	}
+	// As in Docker, the helper wins over an entry in auths, which may be left from before it was set up.
+	with := maps.Clone(accounts)
+	with[registryKey(registry)] = a
 	return with
 }
 

@@ -42,6 +42,16 @@ func TestAccountsAreThoseOfNow(t *testing.T) {
 			t.Errorf("%s: an account of %q that is not the one of now", registry, got.Username)
 		}
 	}
+
+	// A helper wins over auths, and is asked for Docker Hub by the key that docker login uses.
+	write(file, `{"auths":{"a.example":{"username":"ann","password":"old"}},"credsStore":"made-up"}`, 0o600)
+	for registry, want := range map[string]string{
+		"a.example": "of a.example", "index.docker.io": "of https://index.docker.io/v1/",
+	} {
+		if got, _ := s.accountsFor(t.Context(), registry).of(registry + "/x"); got.Password != want {
+			t.Errorf("%s: password %q, want %q", registry, got.Password, want)
+		}
+	}
 }
 
 func TestARegistryIsAskedAgainWhenItSays(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"compress/gzip"
 	"context"
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -89,8 +90,7 @@ func (s *Store) unpack(ctx context.Context, chain string, diff v1.Hash, below []
 	}
 	sum := sha256.New()
 	all := io.TeeReader(tar, sum)
-	size, err := archive.Apply(ctx, root, all, archive.WithConvertWhiteout(archive.OverlayConvertWhiteout),
-		archive.WithParents(s.dirs(below)), archive.WithFilter(s.fitting(ctx)))
+	size, err := applyLayer(ctx, root, s.dirs(below), all, s.fitting(ctx))
 	if err == nil {
 		err = drain(all)
 	}
@@ -210,12 +210,22 @@ func decompress(r io.Reader) (io.ReadCloser, error) {
 	switch {
 	case bytes.HasPrefix(head, []byte{0x1f, 0x8b}):
 		return gzip.NewReader(b)
-	case bytes.HasPrefix(head, []byte{0x28, 0xb5, 0x2f, 0xfd}):
-		z, err := zstd.NewReader(b, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(128<<20))
+	case isZstd(head):
+		z, err := zstd.NewReader(b, zstd.WithDecoderConcurrency(1)) // the library limits the window to 512 MB
 		if err != nil {
 			return nil, err
 		}
 		return z.IOReadCloser(), nil
 	}
 	return io.NopCloser(b), nil
+}
+
+// isZstd reports whether a stream starts with a zstd frame, or with a skippable frame such as pzstd writes
+// (RFC 8878, 3.1.1 and 3.1.2).
+func isZstd(head []byte) bool {
+	if len(head) < 4 {
+		return false
+	}
+	magic := binary.LittleEndian.Uint32(head)
+	return magic == 0xFD2FB528 || magic&^0xF == 0x184D2A50
 }

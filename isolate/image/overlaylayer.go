@@ -1,0 +1,194 @@
+package image
+
+import (
+	"archive/tar"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/containerd/containerd/v2/pkg/archive"
+	"golang.org/x/sys/unix"
+)
+
+const (
+	whiteoutPrefix = ".wh."
+	opaqueMarker   = ".wh..wh..opq"
+	opaqueXattr    = "trusted.overlay.opaque"
+	maxSymlinks    = 40 // followed in one path, as in Linux
+)
+
+// overlayLayer is a layer that is being unpacked. The OCI image specification defines a layer as changes to the merged
+// layers below it, but containerd's unpacker for overlayfs sees only the layer's own directory. overlayLayer supplies
+// the difference: whiteouts that share a name with an entry of the same layer, and links into lower layers.
+type overlayLayer struct {
+	layers    []string        // host directories, uppermost first; the first is this layer
+	whiteouts map[string]bool // the host paths that they hide; written after all other entries
+}
+
+// applyLayer unpacks a tar stream into root, on top of the layers below (uppermost first), and returns its size.
+func applyLayer(ctx context.Context, root string, below []string, r io.Reader, admit archive.Filter) (int64, error) {
+	l := &overlayLayer{layers: append([]string{filepath.Clean(root)}, below...), whiteouts: map[string]bool{}}
+	filter := func(h *tar.Header) (bool, error) {
+		if err := l.redirect(h); err != nil {
+			return false, err
+		}
+		return admit(h)
+	}
+	size, err := archive.Apply(ctx, root, r,
+		archive.WithConvertWhiteout(l.intercept), archive.WithParents(below), archive.WithFilter(filter))
+	if err != nil {
+		return 0, err
+	}
+	for _, hidden := range slices.Sorted(maps.Keys(l.whiteouts)) {
+		if err := l.writeWhiteout(hidden); err != nil {
+			return 0, fmt.Errorf("whiteout of %q: %w", strings.TrimPrefix(hidden, l.layers[0]), err)
+		}
+	}
+	return size, nil
+}
+
+// redirect renames an entry whose directory is reached through a symbolic link in a lower layer. Creating that
+// directory in this layer would hide the link.
+func (l *overlayLayer) redirect(h *tar.Header) error {
+	dir, base := path.Split(path.Join("/", h.Name))
+	if info, err := os.Lstat(filepath.Join(l.layers[0], dir)); err == nil && info.IsDir() {
+		return nil // the usual case
+	}
+	resolved, _, err := l.resolveDir(dir)
+	if err == nil && resolved != path.Clean(dir) {
+		h.Name = path.Join(".", resolved, base)
+	}
+	return err
+}
+
+// intercept handles the entries that containerd's unpacker must not write. at is the entry's host path.
+func (l *overlayLayer) intercept(h *tar.Header, at string) (write bool, err error) {
+	dir, base := filepath.Split(at)
+	if name, ok := strings.CutPrefix(base, whiteoutPrefix); ok && base != opaqueMarker {
+		l.whiteouts[filepath.Join(dir, name)] = true
+		return false, nil
+	}
+	if h.Typeflag != tar.TypeLink || base == opaqueMarker {
+		return archive.OverlayConvertWhiteout(h, at)
+	}
+	targetDir, targetBase := path.Split(path.Join("/", h.Linkname))
+	resolved, dirs, err := l.resolveDir(targetDir)
+	if err != nil {
+		return false, err
+	}
+	found := l.lookup(dirs, targetBase)
+	switch {
+	case len(found) == 0:
+		return true, nil // the unpacker reports the missing target
+	case strings.HasPrefix(found[0], l.layers[0]+"/"):
+		h.Linkname = path.Join(".", resolved, targetBase)
+		return true, nil
+	}
+	// The target is in a lower layer, which other images share: link to it, but leave its attributes alone.
+	if err := os.RemoveAll(at); err != nil {
+		return false, err
+	}
+	return false, os.Link(found[0], at)
+}
+
+// resolveDir follows the symbolic links in a directory's path as a container would. It returns the resolved absolute
+// path and the host directories that are merged there, none if it does not exist yet. No link leads out of the image.
+func (l *overlayLayer) resolveDir(dir string) (resolved string, merged []string, err error) {
+	resolved, stack := "/", [][]string{l.layers}
+	for rest, links := strings.Split(dir, "/"), 0; len(rest) > 0; {
+		name := rest[0]
+		rest = rest[1:]
+		switch name {
+		case "", ".":
+			continue
+		case "..":
+			resolved, stack = path.Dir(resolved), stack[:max(1, len(stack)-1)]
+			continue
+		}
+		found := l.lookup(stack[len(stack)-1], name)
+		target := ""
+		if len(found) > 0 {
+			target, _ = os.Readlink(found[0]) // fails for anything but a link
+		}
+		if target == "" {
+			resolved, stack = path.Join(resolved, name), append(stack, found)
+			continue
+		}
+		if links++; links > maxSymlinks {
+			return "", nil, fmt.Errorf("%q: %w", dir, unix.ELOOP)
+		}
+		if path.IsAbs(target) {
+			resolved, stack = "/", stack[:1]
+		}
+		rest = append(strings.Split(target, "/"), rest...)
+	}
+	return resolved, stack[len(stack)-1], nil
+}
+
+// lookup returns the host paths that are visible under name in a merged directory: one file or link, or the
+// directories that are merged.
+func (l *overlayLayer) lookup(dirs []string, name string) (found []string) {
+	for _, dir := range dirs {
+		at := filepath.Join(dir, name)
+		var st unix.Stat_t
+		exists := unix.Lstat(at, &st) == nil
+		switch kind := st.Mode & unix.S_IFMT; {
+		case !exists:
+		case kind == unix.S_IFDIR:
+			found = append(found, at)
+			if n, err := unix.Lgetxattr(at, opaqueXattr, nil); err == nil && n > 0 {
+				return found
+			}
+		case len(found) > 0 || kind == unix.S_IFCHR && st.Rdev == 0: // below a directory, or a whiteout
+			return found
+		default:
+			return []string{at}
+		}
+		if l.whiteouts[at] {
+			return found
+		}
+	}
+	return found
+}
+
+// writeWhiteout hides what lower layers have at a host path, but nothing that this layer has there.
+func (l *overlayLayer) writeWhiteout(hidden string) error {
+	dir, name := filepath.Split(hidden)
+	root, err := os.Open(l.layers[0])
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	parent, err := unix.Openat2(int(root.Fd()), "."+strings.TrimPrefix(dir, l.layers[0]), &unix.OpenHow{
+		Flags: unix.O_DIRECTORY | unix.O_CLOEXEC, Resolve: unix.RESOLVE_BENEATH | unix.RESOLVE_NO_SYMLINKS,
+	})
+	if errors.Is(err, unix.ELOOP) || errors.Is(err, unix.ENOTDIR) || errors.Is(err, fs.ErrNotExist) {
+		return nil // a later entry replaced the directory, which hides its contents anyway
+	}
+	if err != nil {
+		return err
+	}
+	defer unix.Close(parent)
+	var st unix.Stat_t
+	if err := unix.Fstatat(parent, name, &st, unix.AT_SYMLINK_NOFOLLOW); err == nil {
+		if st.Mode&unix.S_IFMT == unix.S_IFDIR {
+			return unix.Lsetxattr(hidden, opaqueXattr, []byte{'y'}, 0)
+		}
+		return nil
+	}
+	if err := unix.Fstat(parent, &st); err != nil {
+		return err
+	}
+	if err := unix.Mknodat(parent, name, unix.S_IFCHR, 0); err != nil {
+		return err
+	}
+	return unix.UtimesNanoAt(parent, ".", []unix.Timespec{st.Atim, st.Mtim}, 0) // as the archive set them
+}
