@@ -3,122 +3,167 @@ package gpu
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 	cdi "tags.cncf.io/container-device-interface/specs-go"
+
+	"muster/isolate"
 )
 
-// specified finds the GPUs that specifications of the container device interface tell of, whoever's they are. Of
-// two of one kind that in /run counts.
-func specified(t tree) (*Driver, error) {
-	kinds := map[string]*cdi.Spec{}
+// cdiDevice is a device of a Container Device Interface specification.
+type cdiDevice struct {
+	kind, name string
+	own        []string // host paths of its device files, without those that all devices of the specification get
+	edits      *Edits
+}
+
+// specified finds the GPUs of any vendor that CDI specifications describe.
+func specified(t tree) *Driver {
+	d := &Driver{}
+	devices := distinct(d.readCDI(t))
+	users := map[string]int{}
+	for _, device := range devices {
+		for _, file := range device.own {
+			users[file]++
+		}
+	}
+	for _, device := range devices {
+		// The container driver identifies a GPU by a device file that no other GPU has.
+		i := slices.IndexFunc(device.own, func(file string) bool { return users[file] == 1 })
+		if i < 0 {
+			d.Skipped = append(d.Skipped, fmt.Errorf("%s=%s has no device file of its own", device.kind, device.name))
+			continue
+		}
+		g := GPU{File: device.own[i], Edits: device.edits}
+		for _, n := range device.edits.Nodes {
+			if n.HostPath != g.File && !slices.Contains(g.More, n.HostPath) {
+				g.More = append(g.More, n.HostPath)
+			}
+		}
+		d.GPUs = append(d.GPUs, g)
+	}
+	return d
+}
+
+// readCDI returns the devices of all specifications of a kind VENDOR/gpu. A device in /run overrides one with the same
+// name in /etc. A file that cannot be used is skipped, because it may describe something else.
+func (d *Driver) readCDI(t tree) []cdiDevice {
+	devices := map[[2]string]cdiDevice{}
 	for _, pattern := range []string{"/etc/cdi/*.yaml", "/etc/cdi/*.json", "/run/cdi/*.yaml", "/run/cdi/*.json"} {
 		for _, file := range t.glob(pattern) {
-			text, err := os.ReadFile(t.path(file))
+			found, err := readSpec(t.path(file))
 			if err != nil {
-				return nil, err
+				d.Skipped = append(d.Skipped, fmt.Errorf("%s: %w", file, err))
 			}
-			s := &cdi.Spec{}
-			if err := yaml.Unmarshal(text, s); err != nil { // JSON is YAML
-				return nil, fmt.Errorf("%s: %w", file, err)
-			}
-			if strings.HasSuffix(s.Kind, "/gpu") {
-				kinds[s.Kind] = s
+			for _, device := range found {
+				devices[[2]string{device.kind, device.name}] = device
 			}
 		}
 	}
-	d := &Driver{}
-	for _, kind := range sorted(kinds) {
-		d.add(kinds[kind])
-	}
-	return d, nil
+	return slices.SortedFunc(maps.Values(devices), func(a, b cdiDevice) int {
+		// Plain numbers come first, and card2 comes before card10.
+		stem := func(name string) string { return strings.TrimRight(name, "0123456789") }
+		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(stem(a.name), stem(b.name)),
+			cmp.Compare(len(a.name), len(b.name)), cmp.Compare(a.name, b.name))
+	})
 }
 
-func sorted(kinds map[string]*cdi.Spec) []string {
-	names := make([]string, 0, len(kinds))
-	for kind := range kinds {
-		names = append(names, kind)
+func readSpec(file string) ([]cdiDevice, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
 	}
-	slices.Sort(names)
-	return names
-}
-
-// add adds the GPUs of a specification: those with a number, or the only one.
-func (d *Driver) add(s *cdi.Spec) {
-	numbered := map[int]cdi.Device{}
+	var s cdi.Spec
+	if err := yaml.Unmarshal(text, &s); err != nil || !strings.HasSuffix(s.Kind, "/gpu") { // JSON is YAML
+		return nil, err
+	}
+	var devices []cdiDevice
 	for _, device := range s.Devices {
-		if n, err := strconv.Atoi(device.Name); err == nil || len(s.Devices) == 1 {
-			numbered[n] = device
+		if device.Name == "all" && len(s.Devices) > 1 {
+			continue
 		}
-	}
-	var numbers []int
-	for n := range numbered {
-		numbers = append(numbers, n)
-	}
-	slices.Sort(numbers)
-	for _, n := range numbers {
-		edits := numbered[n].ContainerEdits
-		if files := nodes(edits); len(files) > 0 {
-			d.GPUs = append(d.GPUs, GPU{File: files[0], More: files[1:]})
-			d.edit(edits)
+		found := cdiDevice{kind: s.Kind, name: device.Name, edits: &Edits{}}
+		found.edits.add(s.ContainerEdits)
+		common := len(found.edits.Nodes)
+		found.edits.add(device.ContainerEdits)
+		for i, n := range found.edits.Nodes {
+			if !strings.HasPrefix(n.Path, "/dev/") {
+				return nil, fmt.Errorf("device %q: path %q is not below /dev", device.Name, n.Path)
+			}
+			if i >= common && !slices.Contains(found.own, n.HostPath) {
+				found.own = append(found.own, n.HostPath)
+			}
 		}
+		devices = append(devices, found)
 	}
-	d.Common = append(d.Common, nodes(s.ContainerEdits)...)
-	d.edit(s.ContainerEdits)
+	return devices, nil
 }
 
-func nodes(edits cdi.ContainerEdits) []string {
-	var out []string
+// distinct drops further names of a device: vendors list each GPU by its index and by its UUID.
+func distinct(devices []cdiDevice) []cdiDevice {
+	seen := map[string]bool{}
+	return slices.DeleteFunc(devices, func(device cdiDevice) bool {
+		files := strings.Join(slices.Sorted(slices.Values(device.own)), "\x00")
+		again := seen[files]
+		seen[files] = true
+		return again
+	})
+}
+
+// add adds device files, mounts, variables and groups. Hooks are not run, but the links that they would make are
+// mounted. The lists of a specification may contain null.
+func (e *Edits) add(edits cdi.ContainerEdits) {
+	e.Env = append(e.Env, edits.Env...)
+	for _, gid := range edits.AdditionalGIDs {
+		if gid != 0 { // the specification says to ignore 0
+			e.Groups = append(e.Groups, int(gid))
+		}
+	}
 	for _, n := range edits.DeviceNodes {
-		if n != nil && cmp.Or(n.HostPath, n.Path) != "" { // a list may hold nothing, as for hooks and mounts
-			out = append(out, cmp.Or(n.HostPath, n.Path))
-		}
-	}
-	return out
-}
-
-// edit takes mounts, variables, and of the hooks the links that they make; what else hooks do, as
-// to tell the linker of libraries, LD_LIBRARY_PATH does.
-func (d *Driver) edit(edits cdi.ContainerEdits) {
-	d.Env = append(d.Env, edits.Env...)
-	sources := map[string]string{}
-	add := func(f File) {
-		if !slices.Contains(d.Files, f) {
-			d.Files = append(d.Files, f)
+		if n != nil {
+			e.Nodes = append(e.Nodes, Node{
+				HostPath: filepath.Clean(cmp.Or(n.HostPath, n.Path)), Path: filepath.Clean(cmp.Or(n.Path, n.HostPath)),
+				Access: n.Permissions, Mode: n.FileMode, UID: n.UID, GID: n.GID,
+			})
 		}
 	}
 	for _, m := range edits.Mounts {
-		if m == nil {
-			continue
+		if m != nil {
+			e.Mounts = append(e.Mounts, isolate.Volume{
+				Source: m.HostPath, Target: m.ContainerPath, ReadOnly: !slices.Contains(m.Options, "rw"),
+			})
 		}
-		sources[m.ContainerPath] = m.HostPath
-		add(File{Source: m.HostPath, Target: m.ContainerPath})
 	}
 	for _, h := range edits.Hooks {
-		if h == nil {
+		if h != nil {
+			e.addLinks(h.Args)
+		}
+	}
+}
+
+// addLinks mounts a file again for each "--link TARGET::LINK" among a hook's arguments whose target is mounted.
+func (e *Edits) addLinks(args []string) {
+	for i, arg := range args {
+		link, joined := strings.CutPrefix(arg, "--link=")
+		if !joined && arg == "--link" && i+1 < len(args) {
+			link = args[i+1]
+		}
+		target, name, ok := strings.Cut(link, "::")
+		if !ok {
 			continue
 		}
-		for i, arg := range h.Args {
-			link, is := strings.CutPrefix(arg, "--link=")
-			if !is && arg == "--link" && i+1 < len(h.Args) {
-				link = h.Args[i+1]
-			}
-			to, from, ok := strings.Cut(link, "::")
-			if !ok {
-				continue
-			}
-			if !filepath.IsAbs(to) {
-				to = filepath.Join(filepath.Dir(from), to)
-			}
-			if source := sources[to]; source != "" {
-				sources[from] = source // others may lead there
-				add(File{Source: source, Target: from})
-			}
+		if !filepath.IsAbs(target) {
+			target = filepath.Join(filepath.Dir(name), target)
+		}
+		if at := slices.IndexFunc(e.Mounts, func(m isolate.Volume) bool { return m.Target == target }); at >= 0 {
+			again := e.Mounts[at]
+			again.Target = name
+			e.Mounts = append(e.Mounts, again)
 		}
 	}
 }

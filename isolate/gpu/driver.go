@@ -18,13 +18,15 @@ type Driver struct {
 	GPUs   []GPU    // in the order of their numbers, which for NVIDIA's are those of nvidia-smi
 	Common []string // device files that go with any of them
 	Files  []File   // libraries and programs
-	Env    []string // NAME=value
+
+	Skipped []error // CDI files and devices that cannot be used
 }
 
 // GPU is one GPU.
 type GPU struct {
-	File string   // device file
-	More []string // others that go with it
+	File  string   // device file
+	More  []string // others that go with it
+	Edits *Edits   // what else its container gets; nil for NVIDIA's own driver
 }
 
 // File is a file or a directory of the driver.
@@ -42,7 +44,7 @@ func Find(root string) (*Driver, error) {
 	if err != nil || len(d.GPUs) > 0 {
 		return d, err
 	}
-	return specified(tree(root))
+	return specified(tree(root)), nil
 }
 
 // Select leaves the GPUs with these numbers.

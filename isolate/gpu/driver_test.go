@@ -97,33 +97,55 @@ func TestWhatIsNotLoadedIs(t *testing.T) {
 
 func TestOtherGPUsAreThoseOfCDI(t *testing.T) {
 	got, err := Find(machine(t, map[string]string{
-		"etc/cdi/nic.json": `{"cdiVersion":"0.6.0","kind":"x.com/nic","devices":[{"name":"0","containerEdits":{"deviceNodes":[{"path":"/dev/nic"}]}}]}`,
-		"etc/cdi/old.json": `{"cdiVersion":"0.6.0","kind":"amd.com/gpu","devices":[]}`,
+		"etc/cdi/nic.json": `{"kind":"x.com/nic","devices":[{"name":"0","containerEdits":{"deviceNodes":[{"path":"/dev/n"}]}}]}`,
+		"etc/cdi/old.json": `{"kind":"amd.com/gpu","devices":[{"name":"card2","containerEdits":{"deviceNodes":[{"path":"/dev/o"}]}}]}`,
+		"etc/cdi/bad.yaml": "kind: [x",
 		"run/cdi/amd.yaml": `
-cdiVersion: 0.6.0
+cdiVersion: 0.7.0
 kind: amd.com/gpu
 devices:
-- name: "1"
-  containerEdits: {deviceNodes: [{path: /dev/dri/card1}]}
-- name: "0"
-  containerEdits: {deviceNodes: [{path: /dev/dri/card0}, {path: /dev/dri/renderD128}]}
+- name: card10
+  containerEdits: {deviceNodes: [{path: /dev/ctl}, {path: /dev/gpu, hostPath: /dev/card10}], env: [GPU=10]}
+- name: card2
+  containerEdits:
+    deviceNodes: [{path: /dev/ctl}, {path: /dev/card2}]
+    additionalGids: [0, 44]
+    mounts: [{hostPath: /run/two, containerPath: /two, options: [rw, bind]}]
+- name: uuid-of-card2
+  containerEdits: {deviceNodes: [{path: /dev/card2}, {path: /dev/ctl}]}
 - name: all
-  containerEdits: {deviceNodes: [{path: /dev/dri/card0}, {path: /dev/dri/card1}]}
+  containerEdits: {deviceNodes: [{path: /dev/card2}, {path: /dev/card10}]}
 containerEdits:
-  env: [GPU=yes]
-  deviceNodes: [{path: /dev/kfd, hostPath: /dev/kfd0}]
-  mounts: [{hostPath: /opt/rocm/lib.so.5, containerPath: /usr/lib/lib.so.5, options: [ro, bind]}]
-  hooks: [{hookName: createContainer, path: /usr/bin/ctk, args: [ctk, hook, create-symlinks, --link, "lib.so.5::/usr/lib/lib.so.1", --link, "lib.so.1::/usr/lib/lib.so"]}]
+  env: [GPU=any, OWN=cdi]
+  deviceNodes: [{path: /dev/kfd}]
+  mounts: [{hostPath: /opt/lib.so.5, containerPath: /usr/lib/lib.so.5, options: [ro, bind]}]
+  hooks: [{args: [hook, --link, "lib.so.5::/usr/lib/lib.so.1", "--link=lib.so.1::/usr/lib/lib.so"]}]
 `}))
-	want := &Driver{
-		GPUs: []GPU{{File: "/dev/dri/card0", More: []string{"/dev/dri/renderD128"}}, {File: "/dev/dri/card1", More: []string{}}}, Common: []string{"/dev/kfd0"}, Env: []string{"GPU=yes"},
-		Files: []File{{Source: "/opt/rocm/lib.so.5", Target: "/usr/lib/lib.so.5"}, {Source: "/opt/rocm/lib.so.5", Target: "/usr/lib/lib.so.1"}, {Source: "/opt/rocm/lib.so.5", Target: "/usr/lib/lib.so"}},
+	if err != nil || len(got.GPUs) != 2 || got.GPUs[0].File != "/dev/card2" || got.GPUs[1].File != "/dev/card10" {
+		t.Fatalf("found %+v, %v", got, err)
 	}
-	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("%+v, %v, want\n%+v", got, err, want)
+	if len(got.Skipped) != 1 || !strings.Contains(got.Skipped[0].Error(), "/etc/cdi/bad.yaml") {
+		t.Errorf("skipped %v", got.Skipped)
 	}
-	if _, err := Find(machine(t, map[string]string{"etc/cdi/bad.yaml": "kind: [x"})); err == nil || !strings.Contains(err.Error(), "/etc/cdi/bad.yaml") {
-		t.Errorf("a specification that cannot be read: %v", err)
+	two, ten := got.GPUs[0], got.GPUs[1]
+	if !slices.Equal(two.More, []string{"/dev/kfd", "/dev/ctl"}) || !slices.Equal(two.Edits.Groups, []int{44}) ||
+		!slices.Contains(ten.Edits.Nodes, Node{HostPath: "/dev/card10", Path: "/dev/gpu"}) {
+		t.Errorf("more files %v, edits %+v and %+v", two.More, two.Edits, ten.Edits)
+	}
+	const libraries = "/usr/lib/lib.so.5:ro /usr/lib/lib.so.1:ro /usr/lib/lib.so:ro "
+	for edits, want := range map[*Edits]string{
+		two.Edits: libraries + "/two:rw OWN=task GPU=any LD_LIBRARY_PATH=/usr/lib",
+		ten.Edits: libraries + "OWN=task GPU=10 LD_LIBRARY_PATH=/usr/lib",
+	} {
+		spec := &isolate.Spec{Root: &isolate.Root{}, Env: []string{"OWN=task"}}
+		Apply(spec, []*Edits{edits})
+		var has []string
+		for _, v := range spec.Volumes {
+			has = append(has, v.Target+map[bool]string{true: ":ro", false: ":rw"}[v.ReadOnly])
+		}
+		if got := strings.Join(append(has, spec.Env...), " "); got != want {
+			t.Errorf("the container has\n%s, want\n%s", got, want)
+		}
 	}
 }
 

@@ -58,12 +58,6 @@ func (s Step) Prepare(_ context.Context, spec *isolate.Spec) error {
 	if dirs[home+"/bin"] {
 		spec.Env = extended(spec.Env, "PATH", home+"/bin")
 	}
-	for _, v := range s.Driver.Env {
-		name, _, _ := strings.Cut(v, "=")
-		if _, set := lookup(spec.Env, name); !set {
-			spec.Env = append(slices.Clip(spec.Env), v)
-		}
-	}
 	spec.Volumes = volumes
 	return nil
 }

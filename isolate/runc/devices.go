@@ -1,6 +1,7 @@
 package runc
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"muster/isolate"
+	"muster/isolate/gpu"
 	"muster/isolate/runc/state"
 	"muster/offers/mesos"
 	"muster/offers/resource"
@@ -103,13 +105,14 @@ type gpus struct {
 	all    []state.Device
 	common []state.Device            // that go with any of them
 	more   map[string][]state.Device // that go with one, by its path
+	edits  map[string]*gpu.Edits     // likewise
 }
 
 // whole are GPUs with all that goes with them.
 func (g *gpus) whole(some []state.Device) []state.Device {
 	out := slices.Concat(g.common, some)
-	for _, gpu := range some {
-		out = append(out, g.more[gpu.Path]...)
+	for _, device := range some {
+		out = append(out, g.more[device.Path]...)
 	}
 	return out
 }
@@ -161,9 +164,11 @@ func (d *Driver) giveGPUs(task *state.Task, spec isolate.Spec) (written func(), 
 		if err != nil {
 			return nil, err
 		}
-		shared := slices.DeleteFunc(slices.Clone(parent.Rights.Devices), func(dev state.Device) bool { return !slices.Contains(parent.Rights.GPUs, dev.Path) })
+		shared := slices.DeleteFunc(slices.Clone(g.all), func(dev state.Device) bool {
+			return !slices.Contains(parent.Rights.GPUs, dev.Path)
+		})
 		if len(shared) > 0 {
-			task.Rights.Devices = slices.Concat(task.Rights.Devices, g.whole(shared))
+			return func() {}, d.equip(task, spec, shared)
 		}
 	}
 	if n == 0 {
@@ -185,11 +190,64 @@ func (d *Driver) giveGPUs(task *state.Task, spec isolate.Spec) (written func(), 
 	if len(free) < n {
 		return nil, fmt.Errorf("%w: %w: %d gpus are wanted, and only %d of %d are free", isolate.ErrStart, errGPUsTaken, n, len(free), len(g.all))
 	}
-	task.Rights.Devices = slices.Concat(task.Rights.Devices, g.whole(free[:n]))
-	for _, gpu := range free[:n] {
-		task.Rights.GPUs = append(task.Rights.GPUs, gpu.Path)
+	if err := d.equip(task, spec, free[:n]); err != nil {
+		return nil, err
+	}
+	for _, device := range free[:n] {
+		task.Rights.GPUs = append(task.Rights.GPUs, device.Path)
 	}
 	return g.mu.Unlock, nil
+}
+
+// equip gives task the device files of the chosen GPUs, and applies their CDI edits.
+func (d *Driver) equip(task *state.Task, spec isolate.Spec, chosen []state.Device) error {
+	g := &d.rights.gpus
+	devices := g.whole(chosen)
+	var edits []*gpu.Edits
+	for _, device := range chosen {
+		if e := g.edits[device.Path]; e != nil {
+			edits = append(edits, e)
+		}
+	}
+	if len(edits) > 0 {
+		gpu.Apply(&spec, edits)
+		edited, err := d.resolve(spec) // again: choosing the GPUs needed the task
+		if err != nil {
+			return err
+		}
+		*task, devices = *edited, editedDevices(devices, edits)
+		for _, e := range edits {
+			task.Groups = slices.Concat(task.Groups, e.Groups)
+		}
+	}
+	task.Rights.Devices = slices.Concat(task.Rights.Devices, devices)
+	return nil
+}
+
+// editedDevices returns the host's devices as edits describe them.
+func editedDevices(host []state.Device, edits []*gpu.Edits) []state.Device {
+	var out []state.Device
+	for _, e := range edits {
+		for _, n := range e.Nodes {
+			i := slices.IndexFunc(host, func(d state.Device) bool { return d.Path == n.HostPath })
+			if i < 0 {
+				continue // not configured as a file of this GPU
+			}
+			d := host[i]
+			d.Path, d.Access = n.Path, cmp.Or(n.Access, d.Access)
+			if n.Mode != nil {
+				d.Mode = uint32(n.Mode.Perm())
+			}
+			if n.UID != nil {
+				d.UID = int(*n.UID)
+			}
+			if n.GID != nil {
+				d.GID = int(*n.GID)
+			}
+			out = append(out, d)
+		}
+	}
+	return out
 }
 
 // freeGPUs are those that the container of task may be given.

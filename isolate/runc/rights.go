@@ -6,6 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"muster/isolate"
+	"muster/isolate/gpu"
 	"muster/isolate/runc/state"
 	"muster/offers/mesos"
 )
@@ -27,9 +28,10 @@ type Rights struct {
 
 	Shm int64 // bytes of a container's /dev/shm, unless it asks for others [64 MB]
 
-	Devices *mesos.DeviceWhitelist // every container has these, too
-	GPUs    [][]string             // device files of each GPU, which are given out together, to containers with gpus; the first names it
-	GPUAll  []string               // device files that every container with gpus has, too; those that exist
+	Devices  *mesos.DeviceWhitelist // every container has these, too
+	GPUs     [][]string             // device files of each GPU, which are given out together, to containers with gpus; the first names it
+	GPUAll   []string               // device files that every container with gpus has, too; those that exist
+	GPUEdits map[string]*gpu.Edits  // what else the container of a GPU gets, by the GPU's first device file
 }
 
 // rights are Rights, checked.
@@ -73,7 +75,7 @@ func newRights(cfg Rights) (*rights, error) {
 	if r.devices, err = allowedDevices(cfg.Devices); err != nil {
 		return nil, err
 	}
-	r.gpus.more = map[string][]state.Device{}
+	r.gpus.more, r.gpus.edits = map[string][]state.Device{}, cfg.GPUEdits
 	for _, files := range cfg.GPUs {
 		devices, err := gpuDevices(files, true)
 		if err != nil {

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/isolate"
+	"muster/isolate/gpu"
 	"muster/isolate/isolatetest"
 	"muster/isolate/runc"
 	"muster/isolate/runc/seccomp"
@@ -356,6 +357,30 @@ func TestGPUsAreGivenToOneContainerAtATime(t *testing.T) {
 	}
 	if _, out := b.run(b.shell(pattern)); out != "" {
 		t.Errorf("a container without gpus has %q", out)
+	}
+}
+
+func TestContainerGetsTheEditsOfItsOwnGPU(t *testing.T) {
+	b := newBench(t)
+	b.cfg.Rights.GPUEdits = map[string]*gpu.Edits{}
+	for i := range 2 {
+		file := node(t, fmt.Sprint("gpu", i), uint32(i))
+		b.cfg.Rights.GPUs = append(b.cfg.Rights.GPUs, []string{file})
+		b.cfg.Rights.GPUEdits[file] = &gpu.Edits{
+			Nodes: []gpu.Node{{HostPath: file, Path: "/dev/accel/gpu"}}, Env: []string{fmt.Sprint("GPU=", i)}, Groups: []int{40 + i},
+		}
+	}
+	b.Driver = b.open()
+	for i := range 2 {
+		spec := b.shell("echo $GPU $(stat -c %Lr /dev/accel/gpu) $(id -G); exec sleep 1000")
+		spec.Resources = resources(t, "cpus:0.1;mem:32;gpus:1")
+		if _, err := b.Start(t.Context(), spec); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "its output", func() bool { return b.output(spec) != "" })
+		if got, want := b.output(spec), fmt.Sprintf("%d %d 0 %d\n", i, i, 40+i); got != want {
+			t.Errorf("variable, minor number and groups are %q, want %q", got, want)
+		}
 	}
 }
 

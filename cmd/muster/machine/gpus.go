@@ -37,6 +37,9 @@ func findGPUs(cfg config.Config, log *slog.Logger) (*gpu.Driver, error) {
 	if err != nil {
 		return nil, fmt.Errorf("GPUs: %w", err)
 	}
+	for _, err := range d.Skipped {
+		log.Warn("skipped a CDI specification or device", "err", err)
+	}
 	return d, choose(d, cfg.GPUs, offered)
 }
 

@@ -37,9 +37,10 @@ func openDriver(cfg config.Config, gpus *gpu.Driver, log *slog.Logger) (*runc.Dr
 	if err != nil {
 		return nil, err
 	}
-	c.Rights.GPUAll = gpus.Common
+	c.Rights.GPUAll, c.Rights.GPUEdits = gpus.Common, map[string]*gpu.Edits{}
 	for _, g := range gpus.GPUs {
 		c.Rights.GPUs = append(c.Rights.GPUs, append([]string{g.File}, g.More...))
+		c.Rights.GPUEdits[g.File] = g.Edits
 	}
 	return runc.New(c, log)
 }

@@ -1,0 +1,56 @@
+package gpu
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"muster/isolate"
+)
+
+// Edits are the changes that a CDI specification makes to the container of one GPU. The container driver applies them,
+// because it chooses the GPUs.
+type Edits struct {
+	Nodes  []Node
+	Mounts []isolate.Volume
+	Env    []string // NAME=value
+	Groups []int    // supplementary
+}
+
+// Node is a device file as a container sees it.
+type Node struct {
+	HostPath string
+	Path     string // in the container, below /dev
+	Access   string // some of r, w and m; "" is rw
+	// These override the host file's attributes, unless they are nil.
+	Mode     *os.FileMode
+	UID, GID *uint32
+}
+
+// Apply adds the variables and mounts of some GPUs to spec. What spec already has wins, and of two variables the last.
+// A container without an image gets no mounts: it sees the machine's files.
+func Apply(spec *isolate.Spec, edits []*Edits) {
+	for _, e := range slices.Backward(edits) {
+		for _, v := range slices.Backward(e.Env) {
+			name, _, _ := strings.Cut(v, "=")
+			if _, set := lookup(spec.Env, name); !set {
+				spec.Env = append(slices.Clip(spec.Env), v)
+			}
+		}
+	}
+	if spec.Root == nil {
+		return
+	}
+	for _, e := range edits {
+		for _, m := range e.Mounts {
+			if slices.ContainsFunc(spec.Volumes, func(v isolate.Volume) bool { return v.Target == m.Target }) {
+				continue
+			}
+			spec.Volumes = append(slices.Clip(spec.Volumes), m)
+			if strings.Contains(filepath.Base(m.Target), ".so") { // instead of the hook that runs ldconfig
+				spec.Env = extended(spec.Env, "LD_LIBRARY_PATH", filepath.Dir(m.Target))
+			}
+		}
+	}
+}
