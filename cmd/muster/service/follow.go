@@ -115,12 +115,15 @@ func progress(c *cobra.Command, nodes *client.Client, apps []string, told map[st
 func state(a *marathon.App) string {
 	ready, old, unhealthy, cause := 0, 0, 0, ""
 	var silent []string
+	starting := "" // why an instance in its grace period is not healthy yet
 	for _, t := range *a.Tasks {
 		if t.State == mesos.TaskState_TASK_UNREACHABLE.String() && !slices.Contains(silent, t.Host) {
 			silent = append(silent, t.Host)
 		}
 		if check := t.FailingCheck(); check != nil {
 			unhealthy, cause = unhealthy+1, check.LastFailureCause
+		} else if len(t.Health) > 0 && !t.Healthy() {
+			starting = max(starting, t.Health[0].LastFailureCause)
 		}
 		switch {
 		case t.Version < a.VersionInfo.LastConfigChange:
@@ -138,6 +141,9 @@ func state(a *marathon.App) string {
 	}
 	if why := services.Unhealthy(unhealthy, a.Instances, cause); why != "" {
 		return text + "; " + why
+	}
+	if starting != "" {
+		text += "; " + starting
 	}
 	if f := a.LastFailure; f != nil && ready < a.Instances && f.Version >= a.VersionInfo.LastConfigChange {
 		text += "; the last failure, on " + f.Host + ": " + f.Message

@@ -96,6 +96,9 @@ func (s *Scheduler) killUnhealthy(now time.Time, sv *Service, i *Instance) {
 func (s *Scheduler) applyHealth(now time.Time, i *Instance, status *mesos.TaskStatus) {
 	h := status.Healthy
 	if h == nil {
+		if i.Healthy == nil && status.GetReason() == mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED {
+			i.Cause = status.GetMessage() // a failure during the grace period
+		}
 		return
 	}
 	if a := s.services[i.Service].definitionOf(i); a != nil && a.Pod == nil {

@@ -45,8 +45,8 @@ func healthOf(a *app.App, i *services.Instance, now time.Time) (out []Health) {
 		checks = a.HealthChecks
 	}
 	if i.Healthy == nil {
-		if failsInGracePeriod(a, i, now) {
-			return []Health{{InstanceID: i.ID()}}
+		if i.Cause != "" || failsInGracePeriod(a, i, now) {
+			return []Health{{InstanceID: i.ID(), LastFailureCause: i.Cause}}
 		}
 		return nil
 	}
