@@ -32,6 +32,19 @@ func TestJobWithNetworksRunsWithoutPorts(t *testing.T) {
 	}
 }
 
+func TestJobJoinsTheDefaultNetwork(t *testing.T) {
+	w := newWorld(t)
+	job, _ := w.parse(definition("a", `"networks":[{"mode":"container"}]`))
+	s := w.load()
+	if _, err := s.newTemplate(job); err == nil {
+		t.Error("an unnamed network was accepted without a default")
+	}
+	s.policy.DefaultNetwork = "backend"
+	if got, err := s.newTemplate(job); err != nil || got.app.Networks[0].Name != "backend" {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
 func TestInvalidJobsNameTheField(t *testing.T) {
 	w := newWorld(t)
 	for text, path := range map[string]string{
