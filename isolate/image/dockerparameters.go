@@ -70,7 +70,7 @@ func docker(c *mesos.ContainerInfo, cfg *Config) (*options, error) {
 			return nil, fmt.Errorf("%w: docker.parameters: %s: %w", isolate.ErrStart, p.GetKey(), err)
 		}
 		if why := elsewhere[p.GetKey()]; why != "" {
-			return nil, fmt.Errorf("%w: docker.parameters: %s: %s", isolate.ErrStart, p.GetKey(), why)
+			return nil, fmt.Errorf("%w: docker.parameters: %s: not supported: %s", isolate.ErrStart, p.GetKey(), why)
 		}
 		if !known {
 			return nil, fmt.Errorf("%w: docker.parameters: %q is not supported; these are: %s", isolate.ErrStart, p.GetKey(),
@@ -173,21 +173,22 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 
 func nothing(*options, string, *capabilities) error { return nil }
 
-// elsewhere are parameters for what a task says in other ways.
+// elsewhere has advice for unsupported parameters that have an alternative. Users of frameworks, services and jobs
+// all read it, so it avoids field names.
 var elsewhere = map[string]string{
 	"cpu-shares": ofResources, "memory": ofResources, "memory-reservation": ofResources,
 	"gpus":         ofResources,
-	"stop-timeout": "the task's kill_policy says how long it has",
-	"health-cmd":   "the task's health_check says how it is looked after",
-	"pids-limit":   "the node's operator sets it for all, by pids_limit",
-	"publish":      "docker.port_mappings name the ports",
-	"privileged":   "docker.privileged asks for that",
-	"ipc":          "linux_info.ipc_mode says whose IPC it shares",
-	"pid":          "linux_info.share_pid_namespace says whose processes it sees",
-	"restart":      "a task that has ended is for its framework to start again",
+	"stop-timeout": "set the task's kill grace period",
+	"health-cmd":   "give the task a health check",
+	"pids-limit":   "the node setting pids_limit applies to all containers",
+	"publish":      "use port mappings",
+	"privileged":   "set docker.privileged",
+	"ipc":          "set the IPC mode in the container's Linux settings",
+	"pid":          "only frameworks can share a PID namespace, with linux_info.share_pid_namespace",
+	"restart":      "the scheduler restarts tasks",
 }
 
-const ofResources = "the task's resources and limits say how much it gets"
+const ofResources = "set the task's resources and limits"
 
 // sameNetwork takes a network only if docker.network and network_infos say the same: it is
 // by those that others know where the container is.
