@@ -18,6 +18,9 @@ func Precheck(c *mesos.ContainerInfo) error {
 		return err
 	}
 	for _, v := range c.GetVolumes() {
+		if v.GetSource().GetSandboxPath() != nil { // the agent mounts a pod's own volumes without this step
+			continue
+		}
 		to, err := target(v.GetContainerPath())
 		if err == nil {
 			err = errors.Join(apart(to, mounted), precheckSource(v))
