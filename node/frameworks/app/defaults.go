@@ -165,10 +165,9 @@ func (a *App) completeChecks() {
 
 // completePod also sets the App's resources to the pod's totals.
 func (a *App) completePod() {
-	sum := a.Pod.Executor
+	sum := Amounts{}.plus(a.Pod.Executor)
 	for _, c := range a.Pod.Containers {
-		r := c.Resources
-		sum = Amounts{sum.CPUs + r.CPUs, sum.Mem + r.Mem, sum.Disk + r.Disk, sum.GPUs + r.GPUs}
+		sum = sum.plus(c.Resources)
 		if c.Image != nil {
 			c.Image.Kind = cmp.Or(c.Image.Kind, "DOCKER")
 		}
@@ -190,6 +189,12 @@ func (a *App) completePod() {
 			normalizeConstraints(v.Persistent.Constraints)
 		}
 	}
-	round := func(v float64) float64 { return math.Round(v*1000) / 1000 } // or 0.1 + 0.2 would not be 0.3
-	a.CPUs, a.Mem, a.Disk, a.GPUs = round(sum.CPUs), round(sum.Mem), round(sum.Disk), sum.GPUs
+	a.CPUs, a.Mem, a.Disk, a.GPUs = sum.CPUs, sum.Mem, sum.Disk, sum.GPUs
+}
+
+// plus adds in thousandths, as the master counts resources. Each term is rounded, so that the sum can be split into
+// the terms again.
+func (a Amounts) plus(b Amounts) Amounts {
+	add := func(x, y float64) float64 { return (math.Round(x*1000) + math.Round(y*1000)) / 1000 }
+	return Amounts{add(a.CPUs, b.CPUs), add(a.Mem, b.Mem), add(a.Disk, b.Disk), add(a.GPUs, b.GPUs)}
 }

@@ -132,6 +132,9 @@ func (f Fields) Merge(old *App) (*App, error) {
 	if err != nil {
 		return nil, err
 	}
+	if n, ok := f["instances"].(float64); ok && (len(f) == 1 || len(f) == 2 && f["id"] == old.ID) {
+		return old.Scaled(n) // changes nothing else, not even the defaults of later releases
+	}
 	var merged Fields
 	if err := convert(old, &merged); err != nil {
 		return nil, err

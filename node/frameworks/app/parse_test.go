@@ -66,6 +66,14 @@ func TestPodFieldsAreKept(t *testing.T) {
 	}
 }
 
+func TestPodTotalsAreTheSumOfRoundedAmounts(t *testing.T) {
+	const container = `"exec":{"command":{"shell":"x"}},"resources":{"cpus":0.1,"mem":1.0006}}`
+	a := mustParse(t, `{"id":"p","containers":[{"name":"a",`+container+`,{"name":"b",`+container+`]}`)
+	if a.CPUs != 0.3 || a.Mem != 34.002 {
+		t.Errorf("got %v CPUs and %v MiB", a.CPUs, a.Mem)
+	}
+}
+
 func mustMerge(t *testing.T, old *App, change string) *App {
 	t.Helper()
 	a, err := merge(old, change)
@@ -129,11 +137,11 @@ func TestStoredDefinitionsStayScalable(t *testing.T) {
 		stored(t, bridged, `"id":"/x/tasks/y","role":"my team","maxLaunchDelaySeconds":1e30,"dependencies":["/x/A"]`),
 		stored(t, bridged, `"check":{"extra":1,"tcp":{}},"healthChecks":[{"path":"/","port":70000,"ipProtocol":"4"}]`),
 	} {
-		if a := mustMerge(t, old, `{"instances":3}`); a.Instances != 3 || !a.Same(old) {
-			t.Errorf("scaling changed the tasks of\n%s to\n%s", encoded(old), encoded(a))
+		if a := mustMerge(t, old, `{"instances":3,"backoffSeconds":2}`); a.Instances != 3 || !a.Same(old) {
+			t.Errorf("the update changed the tasks of\n%s to\n%s", encoded(old), encoded(a))
 		}
-		if _, err := old.Scaled(3); err != nil {
-			t.Errorf("%s: %v", encoded(old), err)
+		if back := mustMerge(t, mustMerge(t, old, `{"instances":0}`), `{"instances":1}`); !back.Equal(old) {
+			t.Errorf("scaling changed\n%s to\n%s", encoded(old), encoded(back))
 		}
 		if _, err := merge(old, `{"role":"other team"}`); err == nil {
 			t.Errorf("%s: a new violation was accepted", encoded(old))

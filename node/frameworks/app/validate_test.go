@@ -103,6 +103,7 @@ func TestInvalidAppsAreRejected(t *testing.T) {
 		{volumes(`{"containerPath":"data","host_path":"/srv/data"}`), volume},
 		{volumes(`{"containerPath":"data","hostPath":"/srv","persistent":{"size":5}}`), volume},
 		{volumes(`{"containerPath":"../d","persistent":{"size":5}}`), volume + "/containerPath"},
+		{volumes(`{"containerPath":"d\n","persistent":{"size":5}}`), volume + "/containerPath"},
 		{volumes(`{"containerPath":"d","mode":"RO","persistent":{"size":5}}`), volume + "/mode"},
 		{volumes(`{"containerPath":"d","persistent":{"size":1e30}}`), volume + "/persistent/size"},
 		{volumes(`{"containerPath":"d","external":{"provider":"csi","options":{"a":{}}}}`), volume + "/external/provider"},

@@ -85,6 +85,9 @@ func (a *App) validateVolumes(v *violations) {
 		case volume.Persistent != nil:
 			v.persistent(field+"/persistent", volume.Persistent)
 			v.unique(field+"/containerPath", strings.ReplaceAll(volume.ContainerPath, "/", "_"), volumeIDs)
+			if strings.ContainsFunc(volume.ContainerPath, func(r rune) bool { return r == '\\' || r < ' ' || r == 0x7f }) {
+				v.add(field+"/containerPath", "is part of the volume's ID, which cannot have backslashes or control characters")
+			}
 			if path.IsAbs(volume.ContainerPath) && a.Image() == "" { // for images, see validateNewVolumes
 				v.absolutePersistentPath(field, volume)
 			}

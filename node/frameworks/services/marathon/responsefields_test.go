@@ -1,0 +1,26 @@
+package marathon
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+
+	"muster/node/frameworks/app"
+)
+
+// TestResponseFieldsAreKnown ensures that a response can be used as a definition file. A new field must be added to
+// the schema in package app.
+func TestResponseFieldsAreKnown(t *testing.T) {
+	responses := []reflect.Type{reflect.TypeFor[App](), reflect.TypeFor[PodStatus](), reflect.TypeFor[Group]()}
+	for _, response := range responses {
+		raw := map[string]any{}
+		for _, f := range reflect.VisibleFields(response) {
+			if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" {
+				raw[name] = true
+			}
+		}
+		if unknown := app.UnknownFields(raw); len(unknown) > 0 {
+			t.Errorf("%v has unknown fields: %v", response, unknown)
+		}
+	}
+}
