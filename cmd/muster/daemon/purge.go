@@ -24,23 +24,25 @@ func purgeCommand() *cobra.Command {
 not to be started again, purge ends them. It refuses to while the daemon runs.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			// Package removal and shutdown run this command, so mistakes in other settings must not stop it.
-			minimal, err := settings.ReadSubset(c, "dir")
+			cfg, err := settings.ReadSubset(c, cleanupSettings...)
 			if err != nil {
-				return err
+				first := err
+				if cfg, err = settings.ReadSubset(c, "dir"); err != nil {
+					return err
+				}
+				output.Notef(c, "muster: warning: %v; using only the setting dir", first)
 			}
-			unlock, err := lock.Dir(minimal.Dir)
+			unlock, err := lock.Dir(cfg.Dir)
 			if err != nil {
 				return err
 			}
 			defer unlock()
-			n := 0
-			cfg, err := settings.ReadSubset(c, cleanupSettings...)
-			if err == nil {
-				n, err = machine.EndTasks(c.Context(), cfg, grace)
-			}
-			if err != nil && n == 0 {
-				output.Notef(c, "muster: warning: %v; retrying with default settings", err)
-				n, err = machine.EndTasks(c.Context(), minimal, grace)
+			n, err := machine.EndTasks(c.Context(), cfg, grace)
+			if err != nil && n == 0 { // it failed before it found any container
+				output.Notef(c, "muster: warning: %v; retrying with only the setting dir", err)
+				if cfg, err = settings.ReadSubset(c, "dir"); err == nil {
+					n, err = machine.EndTasks(c.Context(), cfg, grace)
+				}
 			}
 			if err != nil {
 				return err
