@@ -9,6 +9,7 @@ import (
 	"muster/offers/constraints"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
+	"muster/offers/registry"
 	"muster/offers/resource"
 	"muster/offers/validate"
 )
@@ -21,11 +22,12 @@ func (m *Master) validateFramework(info *mesos.FrameworkInfo) error {
 	if strange := resource.RolesWithout(capability.Roles(info), append(m.Config.Roles, "*")); len(m.Config.Roles) > 0 && len(strange) > 0 {
 		return mesos.Errorf("Roles %s are not present in the master's --roles", braces(strange))
 	}
-	if user, _ := acl.UserName(info.GetUser()); m.Config.NoRootSubmissions && user == "root" {
+	builtIn := info.GetPrincipal() == acl.Services // it checks the user of each definition itself
+	if user, _ := acl.UserName(info.GetUser()); m.Config.NoRootSubmissions && user == "root" && !builtIn {
 		return mesos.Error("User 'root' is not allowed to run frameworks without --root_submissions set")
 	}
 	if id := info.GetId().GetValue(); id != "" && m.WasRemoved(id) {
-		return mesos.Error("Framework has been removed")
+		return registry.ErrFrameworkRemoved
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"muster/offers/cluster"
 	"muster/offers/protocol"
+	"muster/offers/registry"
 )
 
 // Not every stream can go on as if nothing had happened, for some of what its framework should have
@@ -29,7 +30,7 @@ func (m *Master) resume(l *cluster.Connection, msg *protocol.Subscribe) {
 	f := m.Frameworks[id]
 	switch {
 	case m.WasRemoved(id):
-		m.RefuseStream(l, msg.GetSessionId(), "Framework has been removed")
+		m.RefuseStream(l, msg.GetSessionId(), registry.ErrFrameworkRemoved.Error())
 		return
 	case f == nil:
 		m.readmit(l, msg, id)

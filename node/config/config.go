@@ -73,7 +73,7 @@ type Config struct {
 
 	_                      struct{} `section:"Frameworks"`
 	Roles                  string   `key:"roles" list:"," unset:"any" example:"web,db" help:"roles to which frameworks may subscribe, as {}, besides *"`
-	NoRootSubmissions      bool     `key:"no_root_submissions" help:"refuse frameworks whose user is root"`
+	NoRootSubmissions      bool     `key:"no_root_submissions" help:"reject frameworks, services and jobs whose user is root"`
 	DefaultNetworkName     string   `key:"default_network_name" unset:"none" help:"network of services and jobs that ask for a container network without naming one"`
 	MaxCompletedFrameworks int      `key:"max_completed_frameworks" default:"50" zero:"-1" help:"frameworks remembered after they ended; negative: none"`
 	MaxCompletedTasks      int      `key:"max_completed_tasks_per_framework" default:"1000" zero:"-1" help:"tasks of each framework remembered after they ended; negative: none"`

@@ -29,6 +29,10 @@ var (
 	ErrRemoved = errors.New("was removed")
 )
 
+// ErrFrameworkRemoved is the message of the ERROR event that a removed framework receives when it subscribes. Mesos
+// defines the text, and schedulers compare it.
+const ErrFrameworkRemoved = mesos.Error("Framework has been removed")
+
 // State is what the applied operations add up to. Messages in it are never
 // modified, only replaced, so clones share them. One goroutine may use a State
 // at a time.
