@@ -1,4 +1,4 @@
-// Package runner runs a scheduler of the cluster's own where the leader is: it subscribes it as a
-// framework, keeps what it must not forget in the registry, and does what it decides. The
-// scheduler itself, a Core, has no I/O and no clock.
+// Package runner runs a built-in scheduler on the leader. It subscribes the scheduler as a framework, persists its
+// state in the registry, sends its calls, and reports its health. The scheduler itself, a Core, does no I/O and
+// reads no clock; the driver package holds the protocol logic that all Cores share.
 package runner

@@ -3,7 +3,6 @@ package runner
 import (
 	"context"
 	"errors"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,7 +15,7 @@ import (
 	"muster/offers/registry"
 )
 
-// framework is the Core's subscription, from when it first needs one.
+// framework is the Core's subscription. It starts when the Core first needs one.
 type framework[C Core[E], E any] struct {
 	r       *Runner[C, E]
 	id      string
@@ -32,7 +31,7 @@ func newFramework[C Core[E], E any](r *Runner[C, E], id string) *framework[C, E]
 
 func (f *framework[C, E]) wait() { f.running.Wait() }
 
-// begin subscribes, and stays subscribed until ctx ends.
+// begin subscribes unless it has already, and keeps the subscription until ctx is cancelled.
 func (f *framework[C, E]) begin(ctx context.Context, info *mesos.FrameworkInfo) {
 	if f.begun {
 		return
@@ -48,7 +47,8 @@ func (f *framework[C, E]) begin(ctx context.Context, info *mesos.FrameworkInfo) 
 			if ctx.Err() != nil {
 				return
 			}
-			f.r.cfg.Log.Warn("scheduler not subscribed", "store", f.r.cfg.Store, "err", err)
+			f.r.cfg.Log.Warn("scheduler failed to subscribe", "store", f.r.cfg.Store, "err", err)
+			f.r.updateHealth(func(h *Health) { h.SubscribeError = err.Error() })
 			if removed(err) {
 				f.id = ""
 				f.r.put(job[C]{func(core C, now time.Time) error { core.Lost(now); return nil }, func(error) {}})
@@ -61,33 +61,35 @@ func (f *framework[C, E]) begin(ctx context.Context, info *mesos.FrameworkInfo) 
 	})
 }
 
-// removed: an operator has torn the framework down, or it was away for longer than its timeout.
+// removed reports whether an operator has torn the framework down, or its failover timeout has expired. The ERROR
+// event has no code, so the whole message is compared with the one that Mesos defines.
 func removed(err error) bool {
 	refusal, ok := errors.AsType[*client.Refusal](err)
-	return ok && strings.Contains(refusal.Message, "removed")
+	return ok && mesos.Error(refusal.Message) == registry.ErrFrameworkRemoved
 }
 
-// handle hands events to the Core. A status is acknowledged when what came of it is stored.
+// handle passes an event to the Core. A status update is acknowledged after the resulting writes are committed.
 func (f *framework[C, E]) handle(ctx context.Context, s *client.Session, e *scheduler.Event) error {
 	do, done := func(core C, now time.Time) error { core.Handle(now, e); return nil }, func(error) {}
 	switch e.GetType() {
 	case scheduler.Event_SUBSCRIBED:
 		f.session.Store(s)
+		f.r.updateHealth(func(h *Health) { h.SubscribeError = "" })
 		if id := s.FrameworkID().GetValue(); id != f.id {
 			f.id = id
-			// Before it launches anything.
+			// The ID must be stored before any task is launched.
 			if err := f.r.store(ctx, []*registry.Entry{{Store: &f.r.cfg.Store, Key: proto.String(frameworkKey), Value: []byte(id)}}); err != nil {
 				return err
 			}
 			f.r.id.Store(id)
-		} else { // a task that the Core has given up may have come back while nobody listened
+		} else { // a task that the Core no longer tracks may have returned while there was no subscription
 			f.call(ctx, &scheduler.Call{Type: scheduler.Call_RECONCILE.Enum(), Reconcile: &scheduler.Call_Reconcile{}})
 		}
 	case scheduler.Event_UPDATE:
 		status := e.GetUpdate().GetStatus()
 		f.r.put(job[C]{do, func(err error) {
 			if err == nil {
-				_ = s.Acknowledge(ctx, status) // it fails only with the session, and then the status comes again
+				_ = s.Acknowledge(ctx, status) // fails only if the session is lost; the update is then sent again
 			}
 		}})
 		return client.ErrUnacknowledged
@@ -96,17 +98,17 @@ func (f *framework[C, E]) handle(ctx context.Context, s *client.Session, e *sche
 	return nil
 }
 
-// call makes a call of the Core. One that fails is not made again: the Core hears of its tasks, and of offers, anew
-// when there is another session.
+// call sends one of the Core's calls. A failed call is not retried here: the driver reconciles tasks and repeats its
+// requests for offers.
 func (f *framework[C, E]) call(ctx context.Context, c *scheduler.Call) {
 	s := f.session.Load()
 	if s == nil {
-		return // there were no offers and no tasks
+		return // without a session there were no offers and no tasks
 	}
 	if c.GetUpdateFramework() != nil {
 		c.UpdateFramework.FrameworkInfo.Id = s.FrameworkID()
 	}
 	if err := s.Call(ctx, c); err != nil && ctx.Err() == nil {
-		f.r.cfg.Log.Info("call not taken", "store", f.r.cfg.Store, "call", c.GetType().String(), "err", err)
+		f.r.cfg.Log.Info("scheduler call failed", "store", f.r.cfg.Store, "call", c.GetType().String(), "err", err)
 	}
 }

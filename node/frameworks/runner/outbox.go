@@ -10,7 +10,7 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// outbox holds the calls of a Core until they are made, in order.
+// outbox queues a Core's calls and sends them in order.
 type outbox struct {
 	mu    sync.Mutex
 	calls []*scheduler.Call
@@ -36,13 +36,13 @@ func (o *outbox) take() (calls []*scheduler.Call) {
 	return calls
 }
 
-// headStart is how long the next call waits for one that an agent has to answer. The leader, which is this node,
-// has taken that one by then; the agent may be far, silent, or busy deleting a volume.
+// headStart is how long the next call waits for one whose response depends on an agent. The leader, which is this
+// node, has received that call by then; the agent may be distant, unresponsive, or busy deleting a volume.
 const headStart = 100 * time.Millisecond
 
-// deliver makes the calls until ctx ends.
+// deliver sends the calls until ctx is cancelled.
 func (o *outbox) deliver(ctx context.Context, call func(context.Context, *scheduler.Call)) {
-	var unanswered, launching sync.WaitGroup // calls that the others do not wait for, without tasks and with
+	var unanswered, launching sync.WaitGroup // concurrent calls, without and with task launches
 	defer unanswered.Wait()
 	defer launching.Wait()
 	for {
@@ -53,9 +53,9 @@ func (o *outbox) deliver(ctx context.Context, call func(context.Context, *schedu
 		}
 		calls := o.take()
 		for n, c := range calls {
-			calls[n] = nil // thousands may wait, with all that their tasks are told
+			calls[n] = nil // release its memory early; thousands of launches may be queued
 			if c.GetKill() != nil || c.GetReconcile() != nil {
-				launching.Wait() // or the leader might not know their tasks yet
+				launching.Wait() // otherwise the leader might not know their tasks yet
 			}
 			operations, group := c.GetAccept().GetOperations(), &unanswered
 			if !slices.ContainsFunc(operations, converts) {
@@ -75,7 +75,7 @@ func (o *outbox) deliver(ctx context.Context, call func(context.Context, *schedu
 	}
 }
 
-// converts says whether an operation changes its agent's resources, so that its call is answered when the agent has it.
+// converts reports whether an operation changes its agent's resources. The response to its call waits for the agent.
 func converts(op *mesos.Offer_Operation) bool { return !launches(op) }
 
 func launches(op *mesos.Offer_Operation) bool {

@@ -6,73 +6,74 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime/debug"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/node/client"
+	"muster/node/frameworks/runner/driver"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/registry"
 )
 
-// Core decides. What it wants done, and what has happened in its own words, E, is taken after
-// each input; the entries are stored before the calls are made, so whoever leads next knows of them.
+// Core is a scheduler without I/O. After each batch of inputs, the runner takes its registry writes, its calls and its
+// events of type E. The writes are committed before the calls are sent, so the next leader knows about every task.
 type Core[E any] interface {
-	Framework() *mesos.FrameworkInfo // as which it subscribes
+	Framework() *mesos.FrameworkInfo // to subscribe with
 	Idle() bool                      // it needs no framework yet
 	Handle(now time.Time, e *scheduler.Event)
 	Lost(now time.Time)  // its framework was removed, and all tasks with it
-	Tick(now time.Time)  // does what is due, and what follows from all that came before
-	Deadline() time.Time // of the next Tick; zero: none is due
+	Tick(now time.Time)  // acts on the preceding inputs and on passed deadlines
+	Deadline() time.Time // of the next Tick; zero if none is due
 	Take() ([]*registry.Entry, []*scheduler.Call, []E)
+	Problems() []driver.Problem // its quarantined definitions
 }
 
-// Config of a Runner. All but Newer and Log is required.
+// Config configures a Runner. All fields except Newer and Log are required.
 type Config[C Core[E], E any] struct {
-	Store   string                                      // of the registry, where the Core's entries are
-	New     func(entries map[string][]byte) (C, error)  // makes the Core of what is stored
-	Entries func() map[string][]byte                    // what is stored
-	Propose func(op *registry.Op, done func(err error)) // stores more
-	Newer   func(e *registry.Entry) bool                // earlier versions would take it for something else [none is]
-	Node    *client.Client                              // to subscribe at
-	Publish func([]E)                                   // told what has happened; it does not wait
+	Store   string                                      // the registry store that holds the Core's entries
+	New     func(entries map[string][]byte) (C, error)  // restores the Core
+	Entries func() map[string][]byte                    // reads the stored entries
+	Propose func(op *registry.Op, done func(err error)) // commits an operation
+	Newer   func(e *registry.Entry) bool                // whether an earlier release would misread an entry [never]
+	Node    *client.Client                              // the node to subscribe at
+	Publish func([]E)                                   // receives the Core's events; must not block
 	Log     *slog.Logger
 }
 
-// frameworkKey is where the framework's ID is among the Core's entries.
+// frameworkKey is the key of the framework ID among the Core's entries.
 const frameworkKey = "framework"
 
-// clockMaySet is how long a deadline is waited for at most before it is compared with the clock again: a machine that
-// starts without the time is told it later, and what is due at night would be late by hours.
-const clockMaySet = time.Minute
+// maxSleep limits how long the runner waits before it compares a deadline with the clock again. A machine can boot
+// with a wrong clock that is corrected later.
+const maxSleep = time.Minute
 
-// ErrAway: this node does not lead, or not any more. What was asked for has not been done.
+// ErrAway means that this node is not the leader. The request had no effect.
 var ErrAway = errors.New("the scheduler does not run here")
 
-// ErrNotStored: what was asked for could not be stored, and is not done unless the cause says that this is not known.
+// ErrNotStored means that a request could not be committed. It had no effect, unless the error says that this is
+// unknown.
 var ErrNotStored = errors.New("not stored")
 
-// errUnanswered: the leadership ended first.
-var errUnanswered = fmt.Errorf("%w, or not known to be: what was asked for may or may not be done", ErrNotStored)
+// errOutcomeUnknown means that the leadership ended before the commit was confirmed.
+var errOutcomeUnknown = fmt.Errorf("%w, or not known to be: the request may or may not have been applied", ErrNotStored)
 
 // Runner runs a Core while its node leads.
 type Runner[C Core[E], E any] struct {
 	cfg Config[C, E]
-	id  atomic.Value // a string: its framework's ID, as it is stored
+	id  atomic.Value // the stored framework ID, a string
 
-	storing chan struct{} // held while something is stored: any other write would discard the parts that are staged
+	storing chan struct{} // held during a commit, because another write would discard the staged parts
 
-	mu    sync.Mutex
-	open  bool // Lead runs
-	queue []job[C]
-	wake  chan struct{}
+	mu     sync.Mutex
+	open   bool // Lead is running
+	health Health
+	queue  []job[C]
+	wake   chan struct{}
 }
 
-// job is something that is done with the Core. done is called when what came of it is stored.
+// job is a function to run on the Core. done is called after its writes are committed.
 type job[C any] struct {
 	do   func(core C, now time.Time) error
 	done func(error)
@@ -86,8 +87,8 @@ func New[C Core[E], E any](cfg Config[C, E]) *Runner[C, E] {
 	return &Runner[C, E]{cfg: cfg, storing: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
 }
 
-// Lead runs the Core until ctx ends. One that fails, or decides what cannot be stored, is made anew of
-// what is stored.
+// Lead runs the Core until ctx is cancelled. If the Core panics or its writes cannot be committed, it is restored from
+// the stored entries.
 func (r *Runner[C, E]) Lead(ctx context.Context) {
 	r.setOpen(true)
 	defer r.setOpen(false)
@@ -96,7 +97,10 @@ func (r *Runner[C, E]) Lead(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		r.cfg.Log.Warn("scheduler begins anew", "store", r.cfg.Store, "err", err)
+		if errors.Is(err, errCrashed) {
+			r.recordCrash(err)
+		}
+		r.cfg.Log.Warn("restarting scheduler", "store", r.cfg.Store, "err", err)
 		select {
 		case <-ctx.Done():
 		case <-time.After(time.Second):
@@ -104,7 +108,7 @@ func (r *Runner[C, E]) Lead(ctx context.Context) {
 	}
 }
 
-// FrameworkID is that of the Core's framework, "" before it has one.
+// FrameworkID returns the ID of the Core's framework, or "" before it has one.
 func (r *Runner[C, E]) FrameworkID() string {
 	id, _ := r.id.Load().(string)
 	return id
@@ -113,21 +117,21 @@ func (r *Runner[C, E]) FrameworkID() string {
 func (r *Runner[C, E]) setOpen(open bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.open = open
+	r.open, r.health = open, Health{}
 	if !open {
-		r.refuse(ErrAway)
+		r.failQueued(ErrAway)
 	}
 }
 
-// Leading: Lead runs.
+// Leading reports whether Lead is running.
 func (r *Runner[C, E]) Leading() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.open
 }
 
-// refuse ends what waits.
-func (r *Runner[C, E]) refuse(err error) {
+// failQueued fails all queued jobs. r.mu must be held.
+func (r *Runner[C, E]) failQueued(err error) {
 	for _, j := range r.queue {
 		go j.done(err)
 	}
@@ -156,8 +160,8 @@ func (r *Runner[C, E]) take() []job[C] {
 	return jobs
 }
 
-// Do has f look at the Core or change it, apart from all else that is done with it, and returns when
-// the change is stored. f must be quick, and keep nothing that the Core changes.
+// Do runs f with exclusive access to the Core, and returns after its changes are committed. f must be quick, and must
+// not keep anything that the Core modifies later.
 func (r *Runner[C, E]) Do(ctx context.Context, f func(core C, now time.Time) error) error {
 	done := make(chan error, 1)
 	r.put(job[C]{f, func(err error) { done <- err }})
@@ -169,13 +173,13 @@ func (r *Runner[C, E]) Do(ctx context.Context, f func(core C, now time.Time) err
 	}
 }
 
-// run is one life of the Core.
+// run restores the Core and runs it until it fails or ctx is cancelled.
 func (r *Runner[C, E]) run(ctx context.Context) error {
 	stored := r.cfg.Entries()
 	id := string(stored[frameworkKey])
 	r.id.Store(id)
 	delete(stored, frameworkKey)
-	core, err := r.cfg.New(stored)
+	core, err := r.restore(stored)
 	if err != nil {
 		return err
 	}
@@ -186,7 +190,7 @@ func (r *Runner[C, E]) run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
-		if !core.Idle() {
+		if id != "" || !core.Idle() { // an existing framework may have tasks left to kill
 			f.begin(ctx, core.Framework())
 		}
 		select {
@@ -200,19 +204,41 @@ func (r *Runner[C, E]) run(ctx context.Context) error {
 		}
 		timer.Stop()
 		if next := core.Deadline(); !next.IsZero() {
-			timer.Reset(min(max(time.Until(next), 0), clockMaySet))
+			timer.Reset(min(max(time.Until(next), 0), maxSleep))
 		}
 	}
 }
 
-// step does all that waits, stores what came of it, and then does what the Core wants.
+// restore creates the Core. Queued requests fail if that is impossible, instead of waiting for their timeout.
+func (r *Runner[C, E]) restore(stored map[string][]byte) (core C, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = r.logPanic(p)
+		}
+		if err != nil {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.failQueued(err)
+		}
+	}()
+	if core, err = r.cfg.New(stored); err != nil {
+		return core, crashed(err)
+	}
+	return core, nil
+}
+
+func (r *Runner[C, E]) logPanic(p any) error {
+	r.cfg.Log.Error("scheduler panicked", "store", r.cfg.Store, "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
+	return crashed(p)
+}
+
+// step runs the queued jobs, commits their writes, and then sends the Core's calls.
 func (r *Runner[C, E]) step(ctx context.Context, core C, f *framework[C, E]) (err error) {
 	jobs := append(r.take(), job[C]{func(core C, now time.Time) error { core.Tick(now); return nil }, func(error) {}})
 	results := make([]error, len(jobs))
 	defer func() {
 		if p := recover(); p != nil {
-			r.cfg.Log.Error("the scheduler failed", "store", r.cfg.Store, "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
-			err = fmt.Errorf("the scheduler failed: %v", p)
+			err = r.logPanic(p)
 		}
 		for i, j := range jobs {
 			if err != nil {
@@ -232,72 +258,6 @@ func (r *Runner[C, E]) step(ctx context.Context, core C, f *framework[C, E]) (er
 		r.cfg.Publish(events)
 	}
 	f.outbox.put(calls)
+	r.recordProblems(core.Problems())
 	return nil
-}
-
-// maxStored bounds what is stored by one operation, in bytes. The log keeps a buffer as large as the largest
-// that it has written, for each of its files.
-const maxStored = 1 << 19
-
-// store has the registry take in all writes or none.
-func (r *Runner[C, E]) store(ctx context.Context, writes []*registry.Entry) error {
-	r.storing <- struct{}{} // its holder ends with the leadership, too
-	defer func() { <-r.storing }()
-	parts := split(writes)
-	if len(parts) > 1 {
-		for i, part := range parts {
-			err := r.propose(ctx, &registry.Op{Op: &registry.Op_StageEntries{StageEntries: &registry.StageEntries{
-				Store: &r.cfg.Store, Entries: part, Part: proto.Uint32(uint32(i)), Last: proto.Bool(i == len(parts)-1),
-			}}})
-			if errors.Is(err, registry.ErrTooNew) {
-				break // parts that were staged count for nothing without the last
-			}
-			if err != nil || i == len(parts)-1 {
-				return err
-			}
-		}
-	}
-	for _, part := range parts {
-		if err := r.propose(ctx, r.update(part)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// split makes parts that one operation may store.
-func split(writes []*registry.Entry) (parts [][]*registry.Entry) {
-	for len(writes) > 0 {
-		n, size := 0, 0
-		for n < len(writes) && (n == 0 || size+proto.Size(writes[n]) <= maxStored) {
-			size += proto.Size(writes[n])
-			n++
-		}
-		parts, writes = append(parts, writes[:n]), writes[n:]
-	}
-	return parts
-}
-
-func (r *Runner[C, E]) propose(ctx context.Context, op *registry.Op) error {
-	done := make(chan error, 1)
-	r.cfg.Propose(op, func(err error) { done <- err })
-	select {
-	case err := <-done:
-		if err != nil {
-			return fmt.Errorf("%w: %w", ErrNotStored, err)
-		}
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("%w: %w", errUnanswered, context.Cause(ctx))
-	}
-}
-
-// update is of a kind that the quorum takes only when all its members know what the entries mean: an earlier version
-// that leads next would do something else.
-func (r *Runner[C, E]) update(writes []*registry.Entry) *registry.Op {
-	update := &registry.UpdateEntries{Entries: writes}
-	if r.cfg.Newer != nil && slices.ContainsFunc(writes, r.cfg.Newer) {
-		return &registry.Op{Op: &registry.Op_UpdateNewerEntries{UpdateNewerEntries: update}}
-	}
-	return &registry.Op{Op: &registry.Op_UpdateEntries{UpdateEntries: update}}
 }

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"muster/node/frameworks/runner/driver"
 	"muster/offers/mesos"
 	"muster/offers/mesos/scheduler"
 	"muster/offers/registry"
@@ -24,6 +25,7 @@ func (c *counter) Handle(time.Time, *scheduler.Event) {}
 func (c *counter) Lost(time.Time)                     {}
 func (c *counter) Tick(time.Time)                     {}
 func (c *counter) Deadline() time.Time                { return time.Time{} }
+func (c *counter) Problems() []driver.Problem         { return nil }
 func (c *counter) Take() ([]*registry.Entry, []*scheduler.Call, []string) {
 	if c.n == c.written {
 		return nil, nil, nil

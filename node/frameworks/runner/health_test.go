@@ -1,0 +1,108 @@
+package runner
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/node/client"
+	"muster/node/frameworks/runner/driver"
+	"muster/node/recordio"
+	"muster/offers/mesos"
+	"muster/offers/mesos/scheduler"
+	"muster/offers/registry"
+)
+
+// busy is a Core that needs a framework and has a quarantined definition.
+type busy struct {
+	counter
+	lost int
+}
+
+func (c *busy) Idle() bool     { return false }
+func (c *busy) Lost(time.Time) { c.lost++ }
+func (c *busy) Framework() *mesos.FrameworkInfo {
+	return driver.New("busy", "busy", [32]byte{}).Framework()
+}
+func (c *busy) Problems() []driver.Problem {
+	return []driver.Problem{{ID: "/bad", Reason: "invalid role"}}
+}
+
+// rejecter is a node that rejects every subscription with this message.
+type rejecter string
+
+func (message rejecter) RoundTrip(*http.Request) (*http.Response, error) {
+	event, err := proto.Marshal(&scheduler.Event{
+		Type: scheduler.Event_ERROR.Enum(), Error: &scheduler.Event_Error{Message: new(string(message))},
+	})
+	return &http.Response{
+		StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(recordio.Append(nil, event))),
+		Header: http.Header{"Content-Type": {string(client.Protobuf)}, client.StreamHeader: {"stream"}},
+	}, err
+}
+
+// leadRejected runs test while a Runner leads whose subscriptions are rejected.
+func leadRejected(t *testing.T, message string, test func(*testing.T, *Runner[*busy, string])) {
+	synctest.Test(t, func(t *testing.T) {
+		node, err := client.New(client.Config{Address: "127.0.0.1", Format: client.Protobuf, Transport: rejecter(message)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := New(Config[*busy, string]{
+			Store: "busy", Node: node, Entries: func() map[string][]byte { return nil },
+			New: func(map[string][]byte) (*busy, error) { return &busy{}, nil },
+		})
+		ctx, stop := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		running.Go(func() { r.Lead(ctx) })
+		synctest.Wait()
+		test(t, r)
+		stop()
+		running.Wait()
+		if h := r.Health(); h.Failing || len(h.Quarantined) > 0 {
+			t.Errorf("a node that no longer leads reports %+v", h)
+		}
+	})
+}
+
+func TestOnlyARemovedFrameworkLosesItsTasks(t *testing.T) {
+	for message, want := range map[string]int{
+		registry.ErrFrameworkRemoved.Error():                        1,
+		"Roles { removed } are not present in the master's --roles": 0,
+	} {
+		leadRejected(t, message, func(t *testing.T, r *Runner[*busy, string]) {
+			if err := r.Do(t.Context(), func(c *busy, _ time.Time) error {
+				if c.lost != want {
+					t.Errorf("%q: Lost was called %d times, want %d", message, c.lost, want)
+				}
+				return nil
+			}); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+func TestHealthReportsRejectionsQuarantineAndPanics(t *testing.T) {
+	leadRejected(t, "not allowed", func(t *testing.T, r *Runner[*busy, string]) {
+		if h := r.Health(); !h.Failing || !strings.Contains(h.SubscribeError, "not allowed") || len(h.Quarantined) != 1 {
+			t.Errorf("after a rejection: %+v", h)
+		}
+		if err := r.Do(t.Context(), func(*busy, time.Time) error { panic("boom") }); !errors.Is(err, errCrashed) {
+			t.Errorf("a panic returns %v", err)
+		}
+		synctest.Wait()
+		if h := r.Health(); h.Crashes != 1 || !strings.Contains(h.LastCrash, "boom") {
+			t.Errorf("after a panic: %+v", h)
+		}
+	})
+}

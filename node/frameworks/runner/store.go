@@ -1,0 +1,79 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/offers/registry"
+)
+
+// maxStored limits the bytes of one registry operation. For each of its files, the Raft log keeps a buffer as large as
+// the largest entry that it has written.
+const maxStored = 1 << 19
+
+// store commits all writes or none. Large ones are staged in parts.
+func (r *Runner[C, E]) store(ctx context.Context, writes []*registry.Entry) error {
+	r.storing <- struct{}{} // the current holder also returns when the leadership ends
+	defer func() { <-r.storing }()
+	parts := split(writes)
+	if len(parts) > 1 {
+		for i, part := range parts {
+			err := r.propose(ctx, &registry.Op{Op: &registry.Op_StageEntries{StageEntries: &registry.StageEntries{
+				Store: &r.cfg.Store, Entries: part, Part: proto.Uint32(uint32(i)), Last: proto.Bool(i == len(parts)-1),
+			}}})
+			if errors.Is(err, registry.ErrTooNew) {
+				break // a voter cannot stage; the parts staged so far have no effect without the last
+			}
+			if err != nil || i == len(parts)-1 {
+				return err
+			}
+		}
+	}
+	for _, part := range parts {
+		if err := r.propose(ctx, r.update(part)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// split divides writes into parts of at most maxStored bytes.
+func split(writes []*registry.Entry) (parts [][]*registry.Entry) {
+	for len(writes) > 0 {
+		n, size := 0, 0
+		for n < len(writes) && (n == 0 || size+proto.Size(writes[n]) <= maxStored) {
+			size += proto.Size(writes[n])
+			n++
+		}
+		parts, writes = append(parts, writes[:n]), writes[n:]
+	}
+	return parts
+}
+
+func (r *Runner[C, E]) propose(ctx context.Context, op *registry.Op) error {
+	done := make(chan error, 1)
+	r.cfg.Propose(op, func(err error) { done <- err })
+	select {
+	case err := <-done:
+		if err != nil {
+			return fmt.Errorf("%w: %w", ErrNotStored, err)
+		}
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("%w: %w", errOutcomeUnknown, context.Cause(ctx))
+	}
+}
+
+// update returns the operation for some writes. If an earlier release would misread one of them, the quorum accepts
+// the operation only after all its members have been upgraded.
+func (r *Runner[C, E]) update(writes []*registry.Entry) *registry.Op {
+	update := &registry.UpdateEntries{Entries: writes}
+	if r.cfg.Newer != nil && slices.ContainsFunc(writes, r.cfg.Newer) {
+		return &registry.Op{Op: &registry.Op_UpdateNewerEntries{UpdateNewerEntries: update}}
+	}
+	return &registry.Op{Op: &registry.Op_UpdateEntries{UpdateEntries: update}}
+}
