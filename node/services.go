@@ -97,7 +97,7 @@ func (n *Node) machines(ctx context.Context) (out []placement.Machine) {
 		return nil // they come with the first offers
 	}
 	for _, a := range v.Agents() {
-		out = append(out, placement.MachineOf(a.GetAgentInfo()))
+		out = append(out, placement.MachineOf(a.GetAgentInfo(), a.GetTotalResources()...))
 	}
 	return out
 }
@@ -128,6 +128,10 @@ func (s *serviceCalls) lead(ctx context.Context) {
 
 // ServeHTTP answers where the schedulers run.
 func (s *serviceCalls) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == SchedulersPath {
+		peers.WriteJSON(w, s.health())
+		return
+	}
 	if isJobsPath(r.URL.Path) {
 		s.cron.ServeHTTP(w, r)
 		return
@@ -152,6 +156,7 @@ func (n *Node) serviceHandlers() map[string]http.Handler {
 	h := http.HandlerFunc(n.serviceCall)
 	out := map[string]http.Handler{"/v2/": h, "/ping": h, "/v1/jobs": h, "/v1/jobs/": h, "/v1/queue": h, "/v0/scheduled-jobs": h, "/v0/scheduled-jobs/": h}
 	out["GET /info"], out["GET /leader"], out["GET /v1/metrics"] = h, h, h
+	out["GET "+SchedulersPath] = h
 	for _, list := range []string{"services", "service", "instances", "jobs"} { // which only the leader knows
 		out["GET "+browse.Path+list] = h
 	}

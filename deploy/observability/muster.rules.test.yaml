@@ -46,6 +46,10 @@ tests:
       - {series: 'muster_snapshots_overdue_secs{job="muster", instance="a"}', values: 300+15x40}
       - {series: 'muster_slave_disk_unusable{job="muster", instance="a"}', values: 1x40}
       - {series: 'muster_slave_volumes_unavailable{job="muster", instance="a"}', values: 1x40}
+      - {series: 'muster_services_scheduler_failing{job="muster", instance="a"}', values: 0x40}
+      - {series: 'muster_jobs_scheduler_failing{job="muster", instance="a"}', values: 1x40}
+      - {series: 'muster_services_quarantined{job="muster", instance="a"}', values: 1x40}
+      - {series: 'muster_jobs_quarantined{job="muster", instance="a"}', values: 0x40}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 10m
@@ -59,6 +63,8 @@ tests:
           - {labels: '{alertname="MusterAgentsUnreachable"}', value: 1}
           - {labels: '{alertname="MusterDiskUnusable"}', value: 1}
           - {labels: '{alertname="MusterVolumeUnavailable"}', value: 1}
+          - {labels: '{alertname="MusterSchedulerFailing"}', value: 1}
+          - {labels: '{alertname="MusterDefinitionQuarantined"}', value: 1}
           - {labels: '{alertname="MusterJobRunsSkipped"}', value: 1}
           - {labels: '{alertname="MusterRegistrySlow"}', value: 1}
           - {labels: '{alertname="MusterRegistryStalled"}', value: 1}

@@ -72,6 +72,22 @@ groups:
           summary: "{{ $value }} persistent volumes or disks of {{ $labels.instance }} are unavailable"
           description: "A disk is not mounted, or a directory was deleted or replaced. `muster doctor` names it."
 
+      - alert: MusterSchedulerFailing
+        expr: muster_services_scheduler_failing + muster_jobs_scheduler_failing > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "a built-in scheduler on {{ $labels.instance }} cannot subscribe or has crashed"
+          description: "Services or jobs may not start. `muster doctor` shows the reason, and the leader's log has the details."
+
+      - alert: MusterDefinitionQuarantined
+        expr: muster_services_quarantined + muster_jobs_quarantined > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} stored services or jobs cannot be launched"
+          description: "`muster doctor` names each with the reason. Submit a corrected definition, or delete it."
+
       - alert: MusterJobRunsSkipped
         expr: increase(muster_jobs_runs_skipped_total[15m]) > 0
         labels: {severity: warning}

@@ -54,7 +54,11 @@ func agentCommand(use, short, state string, call func(*mesos.AgentID) *master.Ca
 		if err != nil {
 			return err
 		}
-		if _, err := nodes.Master(c.Context(), call(&mesos.AgentID{Value: proto.String(t.ID)})); err != nil {
+		request := call(&mesos.AgentID{Value: proto.String(t.ID)})
+		if request.GetType() == master.Call_MARK_AGENT_GONE {
+			warnAboutVolumes(c, nodes, t, true)
+		}
+		if _, err := nodes.Master(c.Context(), request); err != nil {
 			return err
 		}
 		return showSteered(c, steeredTo(state, t))
@@ -80,9 +84,9 @@ func goneCommand() *cobra.Command {
 }
 
 func drainCommand() *cobra.Command {
-	var grace time.Duration
+	var grace, deadline time.Duration
 	var gone, wait bool
-	c := ask.Change("drain NODE", "End all tasks of a node and offer its agent no more", ask.One("NODE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := ask.Change("drain NODE", "Move services off a node, stop its other tasks, and place nothing new on it", ask.One("NODE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		t, err := resolve.Agent(c.Context(), nodes, args[0])
 		if err != nil {
 			return err
@@ -91,6 +95,10 @@ func drainCommand() *cobra.Command {
 		if c.Flags().Changed("max-grace") {
 			call.MaxGracePeriod = durationpb.New(grace)
 		}
+		if c.Flags().Changed("deadline") {
+			call.Deadline = durationpb.New(deadline)
+		}
+		warnAboutVolumes(c, nodes, t, gone)
 		if _, err := nodes.Master(c.Context(), &master.Call{Type: master.Call_DRAIN_AGENT.Enum(), DrainAgent: call}); err != nil {
 			return err
 		}
@@ -104,14 +112,21 @@ func drainCommand() *cobra.Command {
 		return showSteered(c, s)
 	})
 	c.Flags().Var((*setting.Span)(&grace), "max-grace", "the most that a task may take to end (default: what each asks for)")
+	c.Long = `Drains a node. Services start a replacement on another node first, and keep their minimumHealthCapacity.
+Job runs may finish. Tasks of other frameworks are killed immediately. Whatever is left at the deadline is killed.
+An instance with persistent volumes cannot move: it is down until the node is reactivated.`
+	c.Flags().Var((*setting.Span)(&deadline), "deadline", "how long services and jobs may stay (default: 10m, or --max-grace if that is shorter)")
 	c.Flags().BoolVar(&gone, "mark-gone", false, "shut the agent out for good once it is drained")
 	c.Flags().BoolVar(&wait, "wait", false, "wait until it is drained")
 	return c
 }
 
+// drainHintAfter is how long a drain may take before the command explains what it may be waiting for.
+const drainHintAfter = 15 * time.Second
+
 // waitDrained returns when the agent is drained, or gone. It tells of progress.
 func waitDrained(c *cobra.Command, nodes *client.Client, t resolve.Target, gone bool) (steered, error) {
-	last := ""
+	last, began, hinted := "", time.Now(), false
 	for {
 		s, err := drainState(c.Context(), nodes, t, gone)
 		if err != nil {
@@ -123,6 +138,11 @@ func waitDrained(c *cobra.Command, nodes *client.Client, t resolve.Target, gone 
 		if text := fmt.Sprintf("%s, %d tasks left", s.State, s.Tasks); text != last {
 			output.Notef(c, "%s %s%s", t.ID, text, after(": ", t.Machine()))
 			last = text
+		}
+		if !hinted && s.Tasks > 0 && time.Since(began) > drainHintAfter {
+			output.Notef(c, "still draining: services wait for their replacements (see `muster service list`), and job runs "+
+				"may finish. To stop them now: muster drain %s --deadline 0s", t.ID)
+			hinted = true
 		}
 		select {
 		case <-c.Context().Done():

@@ -89,6 +89,7 @@ func drainSelf(c *cobra.Command, nodes *client.Client, self peers.NodeView) (dra
 		output.Notef(c, "not drained: %v", err)
 		return false, nil
 	}
+	warnAboutVolumes(c, nodes, t, true)
 	call := &master.Call_DrainAgent{AgentId: &mesos.AgentID{Value: proto.String(t.ID)}}
 	if _, err := nodes.Master(c.Context(), &master.Call{Type: master.Call_DRAIN_AGENT.Enum(), DrainAgent: call}); err != nil {
 		return false, err

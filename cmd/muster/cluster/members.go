@@ -12,6 +12,7 @@ import (
 
 	"muster/cmd/muster/ask"
 	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
 	"muster/node/client"
 	"muster/node/peers"
 )
@@ -52,6 +53,9 @@ func nodeRemoveCommand() *cobra.Command {
 		m, err := removable(list, args[0], force)
 		if err != nil {
 			return err
+		}
+		if t, err := resolve.Agent(c.Context(), nodes, m.Peer); err == nil { // a member need not have an agent
+			warnAboutVolumes(c, nodes, t, true)
 		}
 		path := membersPath + "/" + url.PathEscape(m.Peer)
 		if force {

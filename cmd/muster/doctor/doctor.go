@@ -180,6 +180,9 @@ func askDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 	}
 	quorum := examineQuorum(c, nodes, view)
 	found = append(found, examineMembers(view), examineClocks(c, nodes, view), quorum, examineAgent(c, nodes, view, quorum.Verdict != trouble))
+	if quorum.Verdict != trouble {
+		found = append(found, examineSchedulers(c, nodes)...)
+	}
 	found = append(found, examineVolumes(c, nodes)...)
 	found = append(found, examineSnapshots(c, nodes, cfg)...)
 	found = append(found, checkDuplicateNames(view.Nodes)...)

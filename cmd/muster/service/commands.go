@@ -27,7 +27,8 @@ func Commands() []*cobra.Command {
 checks their health, replaces what is lost, and rolls out changes. Its definition is a file in JSON or YAML, with the fields of
 Marathon's apps.`,
 	}
-	c.AddCommand(runCommand(), planCommand(), listCommand(), showCommand(), scaleCommand(), restartCommand(), rollbackCommand(), stopCommand(), logsCommand())
+	c.AddCommand(runCommand(), planCommand(), listCommand(), showCommand(), scaleCommand(), restartCommand(), rollbackCommand(), stopCommand(), logsCommand(),
+		volumesCommand(), attachCommand(), wipeCommand())
 	return []*cobra.Command{c}
 }
 

@@ -28,6 +28,9 @@ var identity = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}|; the next start is
 // noNode is said of what can never run as it is defined.
 const noNode = "no node can run it, now or later: "
 
+// delayed is the reason why a service waits during its backoff.
+const delayed = "the next start is delayed after failures"
+
 // follow tells how far a deployment is until it is done.
 func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
 	told, began := map[string]string{}, time.Now()
@@ -71,8 +74,12 @@ func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
 // outcome says whether a deployment that is over has come about: another may have taken its place.
 func outcome(c *cobra.Command, nodes *client.Client, change deployed, apps []string) error {
 	for _, id := range apps {
-		if a, err := getApp(c, nodes, id); err == nil && a.Version > change.Version {
+		switch a, err := getApp(c, nodes, id); {
+		case err != nil: // it was deleted
+		case a.Version > change.Version:
 			return fmt.Errorf("%s: the change did not come about: another has taken its place, or it was undone", id)
+		case a.Quarantine != "" && a.Version == change.Version && a.Running < a.Instances:
+			return fmt.Errorf("%s is quarantined: %s", id, a.Quarantine)
 		}
 	}
 	return nil
@@ -136,6 +143,9 @@ func state(a *marathon.App) string {
 	if old > 0 {
 		text += fmt.Sprintf(", %d of the version before", old)
 	}
+	if a.Quarantine != "" {
+		return text + "; quarantined: " + a.Quarantine
+	}
 	if len(silent) > 0 {
 		text += "; unreachable on " + strings.Join(silent, ", ")
 	}
@@ -166,7 +176,7 @@ func waiting(c *cobra.Command, nodes *client.Client) map[string]string {
 
 func whyWaiting(q marathon.QueueItem) string {
 	if q.Delay.TimeLeft > 0 {
-		return "the next start is delayed after failures"
+		return delayed
 	}
 	if len(q.Unused) == 0 {
 		return "no node has been offered yet: `muster explain` may tell why"

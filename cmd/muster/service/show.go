@@ -2,6 +2,7 @@ package service
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -14,6 +15,7 @@ import (
 	"muster/cmd/muster/output"
 	"muster/node/client"
 	"muster/node/frameworks/services/marathon"
+	"muster/node/names"
 )
 
 func listCommand() *cobra.Command {
@@ -36,8 +38,13 @@ func listCommand() *cobra.Command {
 				}
 				status := "runs"
 				switch text, waits := why[a.ID]; {
+				case a.Quarantine != "":
+					status = "quarantined: " + a.Quarantine
 				case waits:
 					status = "waits: " + strings.TrimPrefix(text, "; ")
+					if f := a.LastFailure; f != nil && text == "; "+delayed {
+						status += "; the last one, on " + f.Host + ": " + f.Message
+					}
 				case len(a.Deployments) > 0:
 					status = "is changed: " + state(&a)
 				case a.Instances == 0:
@@ -60,7 +67,7 @@ func parse(stamp string) time.Time {
 }
 
 func showCommand() *cobra.Command {
-	return command("show SERVICE", "Show a service, its instances and versions", ask.One("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	return command("show SERVICE", "Show a service with its instances, volumes and versions", ask.One("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		a, err := getApp(c, nodes, args[0])
 		if err != nil {
 			return err
@@ -69,34 +76,57 @@ func showCommand() *cobra.Command {
 		if err := nodes.GetJSON(c.Context(), appPath(args[0])+"/versions"+withPods, &known); err != nil {
 			return err
 		}
+		volumes, err := getVolumes(c, nodes, a.ID)
+		if err != nil && !errors.Is(err, errNoVolumeAPI) {
+			return err
+		}
 		why := waiting(c, nodes)[a.ID]
-		return output.Show(c, a, func(out *output.Printer) {
-			image := ""
-			if a.Container != nil && a.Container.Docker != nil {
-				image = a.Container.Docker.Image
-			}
+		shown := struct {
+			*marathon.App
+			Volumes []marathon.VolumeSet `json:"persistentVolumes,omitempty"`
+		}{a, volumes}
+		return output.Show(c, shown, func(out *output.Printer) {
 			out.Columns([][]string{
-				{"service", a.ID}, {"runs", cmp.Or(a.Cmd, strings.Join(a.Args, " "), image, containers(a))}, {"state", state(a) + why},
-				{"needs", fmt.Sprintf("cpus:%g mem:%g", a.CPUs, a.Mem)}, {"versions", strings.Join(known.Versions[:min(5, len(known.Versions))], " ")},
+				{"service", a.ID}, {"runs", cmp.Or(a.Cmd, strings.Join(a.Args, " "), a.Image(), containers(a))},
+				{"state", state(a) + why}, {"dns", dnsNames(a)}, {"needs", fmt.Sprintf("cpus:%g mem:%g", a.CPUs, a.Mem)},
+				{"versions", strings.Join(known.Versions[:min(5, len(known.Versions))], " ")},
 			})
-			var rows [][]string
-			for _, t := range *a.Tasks {
-				var at []string
-				for _, p := range t.Ports {
-					at = append(at, t.Host+":"+strconv.FormatUint(p, 10))
-				}
-				health := "-"
-				if t.Healthy() {
-					health = "healthy"
-				} else if t.FailingCheck() != nil {
-					health = "unhealthy"
-				}
-				rows = append(rows, []string{t.ID, strings.TrimPrefix(t.State, "TASK_"), health, output.Since(parse(t.StagedAt)), cmp.Or(strings.Join(at, " "), t.Host)})
-			}
 			out.Line("")
-			out.Table([]string{"TASK", "STATE", "HEALTH", "AGE", "AT"}, rows)
+			printTasks(out, *a.Tasks)
+			if len(volumes) > 0 {
+				out.Line("")
+				printVolumes(out, volumes)
+			}
 		})
 	})
+}
+
+func dnsNames(a *marathon.App) string {
+	return fmt.Sprintf("%s (instance 0: %s)", names.ServiceName(a.ID), names.InstanceName(a.ID, 0))
+}
+
+func printTasks(out *output.Printer, tasks []marathon.Task) {
+	var rows [][]string
+	for _, t := range tasks {
+		var at []string
+		for _, p := range t.Ports {
+			at = append(at, t.Host+":"+strconv.FormatUint(p, 10))
+		}
+		health, index := "-", "-"
+		if t.Healthy() {
+			health = "healthy"
+		} else if t.FailingCheck() != nil {
+			health = "unhealthy"
+		}
+		if t.Index != nil {
+			index = strconv.Itoa(*t.Index)
+		}
+		rows = append(rows, []string{
+			t.ID, strings.TrimPrefix(t.State, "TASK_"), health, output.Since(parse(t.StagedAt)),
+			cmp.Or(strings.Join(at, " "), t.Host), index,
+		})
+	}
+	out.Table([]string{"TASK", "STATE", "HEALTH", "AGE", "AT", "INDEX"}, rows)
 }
 
 // containers are the names of a pod's.

@@ -63,7 +63,7 @@ func newAppSchema() *schema {
 	s.fields["check"] = schemaFor[TaskCheck]()
 	// Status fields in responses. Users send back what they received.
 	s.ignore("versionInfo", "tasksStaged", "tasksRunning", "tasksHealthy", "tasksUnhealthy", "deployments", "tasks",
-		"readinessCheckResults", "lastTaskFailure", "taskStats", "tasksStats")
+		"readinessCheckResults", "lastTaskFailure", "taskStats", "tasksStats", "quarantine", "persistentVolumes")
 	// Fields that Marathon has dropped.
 	s.ignore("residency", "storeUrls")
 

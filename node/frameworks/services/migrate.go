@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+
+	"muster/node/frameworks/app"
 )
 
 // noIndex marks a stored instance from a release that had no indexes, until assignIndexes gives it one.
@@ -64,6 +66,10 @@ func (s *Scheduler) assignIndexes(sv *Service) {
 			if !used[key{false, beyond}] && !used[key{true, beyond}] {
 				i.Index = beyond
 			}
+		}
+		// Earlier releases did not restart instances when a readiness check was added, so they never report one.
+		if at := slices.IndexFunc(sv.versions, func(a *app.App) bool { return a.Version == i.Version }); at >= 0 {
+			i.Ready = i.Ready || len(sv.versions[at].ReadinessChecks) == 0
 		}
 		s.storeInstance(i)
 	}

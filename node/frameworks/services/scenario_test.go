@@ -247,6 +247,26 @@ func (w *world) do(line string) {
 		for _, p := range w.s.Problems() {
 			w.say("%s: %s", p.ID, p.Reason)
 		}
+	case "volumes":
+		for _, v := range w.s.Volumes(w.reservations()) {
+			w.say("%s of %s on %s: index %d, %s", w.volumeName(v.Volumes[0].ID), v.Service, v.Host, v.Index, v.State)
+		}
+	case "attach", "destroy": // attach TASK INDEX, destroy TASK: the volumes that a task had
+		id, _ := placement.SplitTaskID(w.ids[words[1]])
+		var err error
+		if words[0] == "destroy" {
+			err = w.s.WipeVolumes(w.now, id, w.reservations())
+		} else if index, notNumber := strconv.Atoi(words[2]); notNumber != nil {
+			w.t.Fatal(notNumber)
+		} else {
+			err = w.s.Attach(w.now, id, index, w.reservations())
+		}
+		if err != nil {
+			w.say("%v", err)
+		}
+	case "orphan": // orphan TASK: its instance is deleted from the store, as earlier releases did
+		delete(w.entries, instanceKeys+w.ids[words[1]])
+		w.lead()
 	case "lead": // another node leads
 		w.lead()
 	case "show":
@@ -447,6 +467,15 @@ func (w *world) use(t *mesos.TaskInfo, resources []*mesos.Resource) {
 		w.t.Fatalf("task %s uses %s, but only %s is reserved", id, used, w.reserved[agent])
 	}
 	w.reserved[agent], w.uses[id] = w.reserved[agent].Sub(used), w.uses[id].Add(used)
+}
+
+// reservations returns the agents with their unused reserved resources.
+func (w *world) reservations() (out []placement.Machine) {
+	for _, agent := range slices.Sorted(maps.Keys(w.reserved)) {
+		info := &mesos.AgentInfo{Id: &mesos.AgentID{Value: &agent}, Hostname: new(strings.TrimPrefix(agent, "agent-"))}
+		out = append(out, placement.MachineOf(info, w.reserved[agent].Unallocate().Proto()...))
+	}
+	return out
 }
 
 // convert applies an operation to an agent's reserved resources.

@@ -104,6 +104,8 @@ func podStatusOf(st services.Status) PodStatus {
 	switch {
 	case st.App.Instances == 0 && len(st.Instances) == 0:
 		v.Status = "TERMINAL"
+	case st.Problem != "":
+		v.Message = "quarantined: " + st.Problem
 	case st.Ready >= st.App.Instances:
 		v.Status = "STABLE"
 	case st.Until.After(st.Since) && st.LastFailure != nil:

@@ -18,7 +18,7 @@ import (
 // summary is a service in the lists of muster's own pages: of thousands they need few, and little of each.
 type summary struct {
 	ID        string  `json:"id"`
-	State     string  `json:"state"` // waits, is changed, scaled to 0, not all ready, runs
+	State     string  `json:"state"` // quarantined, waits, is changed, scaled to 0, not all ready, runs
 	Why       string  `json:"why,omitempty"`
 	Ready     int     `json:"ready"`
 	Instances int     `json:"instances"`
@@ -133,6 +133,8 @@ func (a *API) instances(w http.ResponseWriter, r *http.Request) error {
 // standing is how a service does, in a word or two.
 func standing(s services.Summary) string {
 	switch {
+	case s.Problem != "":
+		return "quarantined"
 	case s.Waiting:
 		return "waits"
 	case s.Changing:
@@ -149,6 +151,8 @@ func summaryOf(s services.Summary, machines []placement.Machine) summary {
 	changed, _ := time.Parse(time.RFC3339Nano, s.App.VersionInfo.LastConfigChange) // the scheduler's own
 	out := summary{ID: s.App.ID, State: standing(s), Ready: s.Ready, Instances: s.App.Instances, Changed: float64(changed.UnixMilli()) / 1e3}
 	switch out.State {
+	case "quarantined":
+		out.Why = s.Problem
 	case "waits":
 		out.Why = whyWaiting(s, machines)
 	case "is changed", "not all ready":
@@ -175,7 +179,9 @@ func progress(s services.Summary) string {
 // whyWaiting names the nodes that refused it last.
 func whyWaiting(s services.Summary, machines []placement.Machine) string {
 	const named = 5
-	if s.Delayed {
+	if f := s.LastFailure; s.Delayed && f != nil {
+		return "the next start is delayed after failures; the last one, on " + f.Host + ": " + f.Message
+	} else if s.Delayed {
 		return "the next start is delayed after failures"
 	}
 	all := placement.Explain(s.App, slices.Collect(maps.Values(s.Refusals)), machines, time.Time{})

@@ -27,8 +27,9 @@ type App struct {
 	Readiness   *[]Ready `json:"readinessCheckResults,omitempty"`
 	LastFailure *Failure `json:"lastTaskFailure,omitempty"`
 
-	Stats     map[string]TaskStats `json:"taskStats,omitzero"`
-	Residency *Residency           `json:"residency,omitempty"`
+	Stats      map[string]TaskStats `json:"taskStats,omitzero"`
+	Quarantine string               `json:"quarantine,omitempty"` // why its definition cannot be launched; not in Marathon
+	Residency  *Residency           `json:"residency,omitempty"`
 }
 
 // Residency is a deprecated setting that Marathon still returns, with fixed values, for apps with persistent volumes.
@@ -56,6 +57,7 @@ type Task struct {
 	Region       string        `json:"region,omitempty"`
 	Zone         string        `json:"zone,omitempty"`
 	Role         string        `json:"role"`
+	Index        *int          `json:"index,omitempty"`      // of the instance; not in Marathon, nor in earlier releases
 	Containers   []Container   `json:"containers,omitempty"` // of a pod; not in Marathon
 }
 
@@ -64,12 +66,6 @@ type Container struct {
 	Name  string `json:"name"`
 	Task  string `json:"taskId"`
 	State string `json:"state"`
-}
-
-// LocalVolume is a persistent one of an instance.
-type LocalVolume struct {
-	Path string `json:"containerPath"`
-	ID   string `json:"persistenceId"`
 }
 
 // Address is an IP address of an instance.
@@ -141,7 +137,7 @@ func viewOf(st services.Status, e embeds) App {
 		counts.add(st.App, &st.Instances[n], now)
 	}
 	v := App{
-		App: st.App, Deployments: []Ident{},
+		App: st.App, Deployments: []Ident{}, Quarantine: st.Problem,
 		Staged: counts.Staged, Running: counts.Running, Healthy: counts.Healthy, Unhealthy: counts.Unhealthy,
 	}
 	if st.Deployment != "" {
@@ -182,7 +178,8 @@ func tasksOf(st services.Status) []Task {
 		t := Task{
 			ID: i.Task, AppID: i.Service, Host: i.Host, Ports: hostPorts(i.Ports), ServicePorts: ports,
 			SlaveID: i.Agent, State: i.State, StagedAt: app.Timestamp(i.Staged), Version: i.Version,
-			IPAddresses: []Address{}, LocalVolumes: []LocalVolume{}, Region: i.Region, Zone: i.Zone, Role: i.Role,
+			IPAddresses: []Address{}, LocalVolumes: localVolumes(i.Service, i.Volumes), Index: &i.Index,
+			Region: i.Region, Zone: i.Zone, Role: i.Role,
 		}
 		if !i.Unreachable.IsZero() {
 			t.State = "TASK_UNREACHABLE"
@@ -197,9 +194,6 @@ func tasksOf(st services.Status) []Task {
 		}
 		for _, m := range i.Members {
 			t.Containers = append(t.Containers, Container{m.Name, m.Task, m.State})
-		}
-		for _, v := range i.Volumes {
-			t.LocalVolumes = append(t.LocalVolumes, LocalVolume{v.Path, v.ID})
 		}
 		if !i.Started.IsZero() {
 			t.StartedAt = app.Timestamp(i.Started)

@@ -1,0 +1,42 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/output"
+	"muster/cmd/muster/resolve"
+	"muster/node/client"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/marathon"
+)
+
+// warnAboutVolumes warns about each service instance that has its persistent volumes on an agent that is about to be
+// drained or, if permanent is set, removed. A failure to find out does not stop the operation.
+func warnAboutVolumes(c *cobra.Command, nodes *client.Client, t resolve.Target, permanent bool) {
+	var response struct{ Volumes []marathon.VolumeSet }
+	err := nodes.GetJSON(c.Context(), "/v2/volumes", &response)
+	status, _ := errors.AsType[*client.StatusError](err)
+	if err != nil && (status == nil || status.Code != http.StatusNotFound) { // an earlier release has no such route
+		output.Notef(c, "warning: failed to check for services with volumes on this node: %v", err)
+	}
+	for _, v := range response.Volumes {
+		if text := volumeWarning(v, permanent); text != "" && v.AgentID == t.ID {
+			output.Notef(c, "warning: %s", text)
+		}
+	}
+}
+
+func volumeWarning(v marathon.VolumeSet, permanent bool) string {
+	if v.Index == nil || v.State == services.Spare && !permanent {
+		return ""
+	}
+	text := fmt.Sprintf("instance %d of %s has a persistent volume on %s", *v.Index, v.ServiceID, v.Host)
+	if permanent {
+		return text + ": its data stays behind, and the instance starts on an empty volume elsewhere"
+	}
+	return text + " and cannot move: it will be down until the node is reactivated"
+}

@@ -1,0 +1,66 @@
+package doctor
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"muster/node"
+	"muster/node/client"
+	"muster/node/frameworks/runner"
+)
+
+// maxQuarantined is how many quarantined definitions of one scheduler are listed.
+const maxQuarantined = 10
+
+// examineSchedulers reports built-in schedulers that do not work, and their quarantined definitions.
+func examineSchedulers(c *cobra.Command, nodes *client.Client) (found []finding) {
+	var view node.SchedulersView
+	err := nodes.GetJSON(c.Context(), node.SchedulersPath, &view)
+	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusNotFound {
+		return nil // this node or the leader runs an earlier release
+	}
+	if err != nil {
+		return []finding{{Check: "schedulers", Verdict: warning, What: "not checked: " + err.Error()}}
+	}
+	for _, h := range view.Schedulers {
+		found = append(found, judgeScheduler(h)...)
+	}
+	return found
+}
+
+func judgeScheduler(h runner.Health) (found []finding) {
+	if h.SubscribeError != "" {
+		found = append(found, finding{
+			Check: h.Name, Verdict: trouble, What: "the scheduler cannot subscribe, so nothing starts: " + h.SubscribeError,
+			Do: "see the leader's log, and check its settings",
+		})
+	}
+	if h.Crashes > 0 {
+		f := finding{Check: h.Name, Verdict: warning, Do: "this is a bug: report it with the stack trace in the leader's log"}
+		f.What = fmt.Sprintf("%s (crashes under this leader: %d, the last at %s)",
+			h.LastCrash, h.Crashes, h.LastCrashAt.Local().Format(time.DateTime))
+		if h.Failing {
+			f.Verdict = trouble
+		}
+		found = append(found, f)
+	}
+	for n, p := range h.Quarantined {
+		if n == maxQuarantined {
+			return append(found, finding{
+				Check: h.Name, Verdict: trouble, What: fmt.Sprintf("%d more are quarantined", len(h.Quarantined)-n),
+			})
+		}
+		found = append(found, finding{
+			Check: h.Name, Verdict: trouble, What: fmt.Sprintf("%.200s is quarantined: %s", p.ID, p.Reason),
+			Do: "submit a corrected definition, or delete it; the others are not affected",
+		})
+	}
+	if len(found) == 0 {
+		return []finding{{Check: h.Name, Verdict: fine, What: "the scheduler works, and nothing is quarantined"}}
+	}
+	return found
+}

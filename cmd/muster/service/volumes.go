@@ -1,0 +1,142 @@
+package service
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/ask"
+	"muster/cmd/muster/output"
+	"muster/node/client"
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/services"
+	"muster/node/frameworks/services/marathon"
+)
+
+// shortIDLength is how much of its UUID identifies a volume in tables and arguments.
+const shortIDLength = 8
+
+// getVolumes returns the volumes of a service, or of all services if id is empty.
+func getVolumes(c *cobra.Command, nodes *client.Client, id string) ([]marathon.VolumeSet, error) {
+	var response struct{ Volumes []marathon.VolumeSet }
+	err := nodes.GetJSON(c.Context(), "/v2/volumes?"+url.Values{"service": {id}}.Encode(), &response)
+	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusNotFound {
+		return nil, errNoVolumeAPI
+	}
+	return response.Volumes, err
+}
+
+var errNoVolumeAPI = errors.New("the leader runs an earlier release, which cannot list the volumes of services")
+
+func uuidOf(v marathon.VolumeSet) string {
+	const infix = ".instance-"
+	return v.InstanceID[strings.LastIndex(v.InstanceID, infix)+len(infix):]
+}
+
+func shortID(v marathon.VolumeSet) string { return fmt.Sprintf("%.*s", shortIDLength, uuidOf(v)) }
+
+func printVolumes(out *output.Printer, list []marathon.VolumeSet) {
+	var rows [][]string
+	orphans := false
+	for _, v := range list {
+		index := "-"
+		if v.Index != nil {
+			index = strconv.Itoa(*v.Index)
+		}
+		var paths []string
+		for _, one := range v.Volumes {
+			if one.Size > 0 {
+				one.Path += fmt.Sprintf(" (%g MiB)", one.Size)
+			}
+			paths = append(paths, one.Path)
+		}
+		rows = append(rows, []string{shortID(v), v.ServiceID, index, v.State, v.Host, strings.Join(paths, ", ")})
+		orphans = orphans || v.State == services.Orphaned
+	}
+	out.Table([]string{"VOLUME", "SERVICE", "INDEX", "STATE", "HOST", "PATH"}, rows)
+	if orphans {
+		out.Line("")
+		out.Line("No instance owns an orphaned volume. Use it again with `muster service attach`, or delete it with `muster service wipe`.")
+	}
+}
+
+func volumesCommand() *cobra.Command {
+	return command("volumes [SERVICE]", "List the persistent volumes of services, including spare and orphaned ones",
+		cobra.MaximumNArgs(1), func(c *cobra.Command, nodes *client.Client, args []string) error {
+			list, err := getVolumes(c, nodes, strings.Join(args, ""))
+			if err != nil {
+				return err
+			}
+			return output.Show(c, list, func(out *output.Printer) { printVolumes(out, list) })
+		})
+}
+
+// findVolume returns the volume of a service that name identifies: an index, the ID from `service volumes`, or an
+// instance ID.
+func findVolume(list []marathon.VolumeSet, service, name string) (marathon.VolumeSet, error) {
+	var found []marathon.VolumeSet
+	for _, v := range list {
+		hasIndex := v.Index != nil && strconv.Itoa(*v.Index) == name
+		if hasIndex || v.InstanceID == name || len(name) >= shortIDLength && strings.HasPrefix(uuidOf(v), name) {
+			found = append(found, v)
+		}
+	}
+	if service = app.Path(service, "/"); len(found) == 0 {
+		return marathon.VolumeSet{}, fmt.Errorf("%s has no volume %q: `muster service volumes %[1]s` lists them", service, name)
+	}
+	if len(found) > 1 {
+		return marathon.VolumeSet{}, fmt.Errorf("%q matches %d volumes of %s: use the instance ID", name, len(found), service)
+	}
+	return found[0], nil
+}
+
+// changeVolume sends a request about the volume that args name, and prints what done returns.
+func changeVolume(c *cobra.Command, nodes *client.Client, args []string, method, suffix, done string) error {
+	if app.Path(args[0], "/") == "/" {
+		return fmt.Errorf("%q is not the ID of a service", args[0])
+	}
+	list, err := getVolumes(c, nodes, args[0])
+	if err != nil {
+		return err
+	}
+	v, err := findVolume(list, args[0], args[1])
+	if err != nil {
+		return err
+	}
+	var response map[string]string
+	if err := nodes.SendJSON(c.Context(), method, "/v2/volumes/"+url.PathEscape(v.InstanceID)+suffix, nil, &response); err != nil {
+		return err
+	}
+	return output.Show(c, response, func(out *output.Printer) {
+		out.Line("volume %s of %s on %s %s", shortID(v), v.ServiceID, v.Host, done)
+	})
+}
+
+func attachCommand() *cobra.Command {
+	c := command("attach SERVICE VOLUME INDEX", "Give an instance a spare or orphaned volume",
+		ask.Words("SERVICE", "VOLUME", "INDEX"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+			return changeVolume(c, nodes, args, http.MethodPost, "/attach?index="+url.QueryEscape(args[2]),
+				"now belongs to instance "+args[2])
+		})
+	c.Long = `Gives the instance with this INDEX a spare or orphaned volume of the same service, as listed by ` + "`muster service volumes`" + `.
+The instance restarts on the node that has the volume. The volume that it used before is kept as a spare.`
+	c.Example = "  muster service attach db 4f1c09ab 0"
+	return c
+}
+
+func wipeCommand() *cobra.Command {
+	c := command("wipe SERVICE VOLUME", "Delete the persistent volumes of one instance, with their data",
+		ask.Words("SERVICE", "VOLUME"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+			return changeVolume(c, nodes, args, http.MethodDelete, "", "is being deleted")
+		})
+	c.Long = `Deletes the persistent volumes of one instance. The data cannot be recovered.
+VOLUME is an ID from ` + "`muster service volumes`" + `, or an instance's index.
+If the service needs the instance, it starts immediately on a new, empty volume, even while the old node is unreachable.`
+	c.Example = "  muster service wipe db 4f1c09ab"
+	return c
+}

@@ -1,0 +1,189 @@
+package services
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/placement"
+	"muster/offers/mesos"
+)
+
+// States of a VolumeSet.
+const (
+	InUse    = "in use"   // its instance has a task
+	Waiting  = "waiting"  // its instance waits to start
+	Spare    = "spare"    // its instance was scaled away
+	Wiping   = "wiping"   // it is destroyed when its agent offers it
+	Orphaned = "orphaned" // it exists on an agent, and no instance owns it
+)
+
+// VolumeSet is the persistent volumes of one instance, with its reservation.
+type VolumeSet struct {
+	placement.Reservation
+	Service string
+	Index   int // -1 if it is being wiped or orphaned
+	State   string
+}
+
+func volumeSetOf(i *Instance) VolumeSet {
+	v := VolumeSet{Service: i.Service, Index: i.Index, State: InUse, Reservation: placement.Reservation{
+		Instance: i.ID(), Role: i.Role, Agent: i.Agent, Host: i.Host, Ports: i.Ports, Volumes: i.Volumes,
+	}}
+	switch {
+	case i.Wipe:
+		v.State, v.Index = Wiping, noIndex
+	case i.Spare:
+		v.State = Spare
+	case i.Dormant:
+		v.State = Waiting
+	}
+	return v
+}
+
+// Volumes returns all persistent volumes of services, sorted by service and index. Orphaned ones are found among the
+// reservations of the given machines.
+func (s *Scheduler) Volumes(machines []placement.Machine) (out []VolumeSet) {
+	owned := map[string]int{} // position in out, by instance ID
+	add := func(i *Instance) {
+		owned[i.ID()], out = len(out), append(out, volumeSetOf(i))
+	}
+	for _, i := range s.tasks {
+		if i.resident() {
+			add(i)
+		}
+	}
+	for _, r := range s.releases.byID {
+		add(r.Instance)
+	}
+	for _, m := range machines {
+		for _, r := range m.Reservations() {
+			if at, known := owned[r.Instance]; !known {
+				out = append(out, VolumeSet{r, placement.ServiceOf(r.Instance), noIndex, Orphaned})
+			} else if len(r.Volumes) > 0 {
+				out[at].Volumes = r.Volumes // with their current sizes
+			}
+		}
+	}
+	slices.SortFunc(out, func(a, b VolumeSet) int {
+		return cmp.Or(
+			cmp.Compare(a.Service, b.Service), cmp.Compare(uint(a.Index), uint(b.Index)), // noIndex sorts last
+			cmp.Compare(a.Instance, b.Instance),
+		)
+	})
+	return out
+}
+
+// findVolumes returns the instance that owns a volume set. For an orphaned one, it returns a new dormant instance
+// that belongs to no service yet.
+func (s *Scheduler) findVolumes(id string, machines []placement.Machine) (i *Instance, orphaned bool, err error) {
+	if i := s.instance(id); i != nil && i.resident() {
+		return i, false, nil
+	}
+	if s.releases.byID[id] != nil {
+		return nil, false, invalid("/", "the volumes of %s are being wiped", id)
+	}
+	for _, m := range machines {
+		for _, r := range m.Reservations() {
+			if r.Instance != id {
+				continue
+			}
+			const unusedIncarnation = 1000 // the real one is unknown, and task IDs should not repeat
+			return &Instance{
+				Service: placement.ServiceOf(id), Task: placement.TaskID(id, unusedIncarnation), Dormant: true,
+				Agent: r.Agent, Host: r.Host, Role: r.Role, Ports: r.Ports, Volumes: r.Volumes,
+				State: mesos.TaskState_TASK_KILLED.String(),
+			}, true, nil
+		}
+	}
+	return nil, false, fmt.Errorf("volume '%s' %w", id, ErrUnknown)
+}
+
+// Attach gives an index of a service the spare or orphaned volumes of one of its former instances, named by the
+// instance ID. The instance that has the index is stopped, and its volumes become spare.
+func (s *Scheduler) Attach(now time.Time, id string, index int, machines []placement.Machine) error {
+	i, orphaned, err := s.findVolumes(id, machines)
+	if err != nil {
+		return err
+	}
+	if !orphaned && i.Index == index {
+		return nil
+	}
+	sv := s.services[i.Service]
+	if err := checkAttach(sv, i, orphaned, index); err != nil {
+		return err
+	}
+	s.settle(now)
+	spare, displacedTo := true, i.Index
+	if orphaned {
+		displacedTo = sv.highestIndex(max(index, sv.App.Instances-1)) + 1
+	}
+	for _, other := range sv.sortedInstances() {
+		if other.Index == index {
+			spare, other.Index = spare && other.Spare, displacedTo
+			s.retire(now, sv, other)
+		}
+	}
+	if i.Index, i.Spare = index, spare; orphaned {
+		s.index(sv, i)
+	}
+	s.storeInstance(i)
+	s.changed[sv.id] = true
+	s.driver.Revive()
+	s.Tick(now)
+	return nil
+}
+
+func checkAttach(sv *Service, i *Instance, orphaned bool, index int) error {
+	if sv == nil || sv.App == nil {
+		return invalid("/", "the service %s does not exist: create it with instances: 0, and attach the volume then", i.Service)
+	}
+	if !orphaned && !i.Spare {
+		return invalid("/", "%s is the volume of instance %d: only a spare or orphaned one can be attached", i.ID(), i.Index)
+	}
+	if limit := sv.highestIndex(sv.App.Instances-1) + 1; index < 0 || index > limit {
+		return invalid("/index", "%d is not between 0 and %d", index, limit)
+	}
+	declared := placement.DeclaredVolumes(sv.App)
+	matches := len(declared) == len(i.Volumes) && i.resident()
+	var paths []string
+	for _, v := range i.Volumes {
+		_, ok := declared[v.Path]
+		matches, paths = matches && ok, append(paths, v.Path)
+	}
+	if !matches {
+		return invalid("/", "%s has the volumes %q, which are not those that %s declares", i.ID(), paths, sv.id)
+	}
+	return nil
+}
+
+// highestIndex returns the highest index among a service's instances, or atLeast if that is higher.
+func (sv *Service) highestIndex(atLeast int) int {
+	for _, i := range sv.Instances {
+		atLeast = max(atLeast, i.Index)
+	}
+	return atLeast
+}
+
+// WipeVolumes destroys the volumes of an instance, which may be orphaned. An instance that is in use is killed and
+// replaced.
+func (s *Scheduler) WipeVolumes(now time.Time, id string, machines []placement.Machine) error {
+	if s.releases.byID[id] != nil {
+		return nil
+	}
+	i, orphaned, err := s.findVolumes(id, machines)
+	if err != nil {
+		return err
+	}
+	if !orphaned {
+		_, _, err = s.Kill(now, []string{i.Task}, false, true, false)
+		return err
+	}
+	if !i.resident() { // only its resources are reserved; a stored release needs at least one volume
+		i.Volumes = []placement.Volume{{}}
+	}
+	s.startRelease(i)
+	s.Tick(now)
+	return nil
+}

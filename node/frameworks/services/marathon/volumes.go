@@ -1,0 +1,121 @@
+package marathon
+
+import (
+	"cmp"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+)
+
+// The routes below /v2/volumes are not Marathon's.
+
+// VolumeSet is the persistent volumes of one instance.
+type VolumeSet struct {
+	InstanceID string        `json:"instanceId"`
+	ServiceID  string        `json:"serviceId"`
+	Index      *int          `json:"index,omitempty"` // absent if it is orphaned or being wiped
+	State      string        `json:"state"`
+	Host       string        `json:"host"`
+	AgentID    string        `json:"agentId"`
+	Role       string        `json:"role"`
+	Ports      []uint64      `json:"ports"`
+	Volumes    []LocalVolume `json:"volumes"`
+}
+
+// LocalVolume is one persistent volume of an instance.
+type LocalVolume struct {
+	Path      string  `json:"containerPath"`
+	ID        string  `json:"persistenceId"`
+	ServiceID string  `json:"runSpecId"`
+	UUID      string  `json:"uuid"`
+	Size      float64 `json:"size,omitempty"` // in MiB; not in Marathon
+}
+
+func localVolumes(service string, volumes []placement.Volume) []LocalVolume {
+	out := []LocalVolume{}
+	for _, v := range volumes {
+		if v.ID != "" {
+			out = append(out, LocalVolume{v.Path, v.ID, service, v.ID[strings.LastIndex(v.ID, "#")+1:], v.Size})
+		}
+	}
+	return out
+}
+
+// currentMachines returns the agents without the cache that the lists use, because a reservation that was released a
+// moment ago would look orphaned.
+func (a *API) currentMachines(r *http.Request) []placement.Machine {
+	if a.info.Machines == nil {
+		return nil
+	}
+	return a.info.Machines(r.Context())
+}
+
+// listVolumes serves GET /v2/volumes[?service=ID].
+func (a *API) listVolumes(w http.ResponseWriter, r *http.Request) error {
+	machines, service := a.currentMachines(r), r.URL.Query().Get("service")
+	var all []services.VolumeSet
+	if err := a.do(r, func(s *services.Scheduler, _ time.Time) error {
+		all = s.Volumes(machines)
+		return nil
+	}); err != nil {
+		return err
+	}
+	out := []VolumeSet{}
+	for _, v := range all {
+		if service != "" && app.Path(service, "/") != v.Service {
+			continue
+		}
+		set := VolumeSet{
+			InstanceID: v.Instance, ServiceID: v.Service, State: v.State, Host: v.Host, AgentID: v.Agent, Role: v.Role,
+			Ports: hostPorts(v.Ports), Volumes: localVolumes(v.Service, v.Volumes),
+		}
+		if v.Index >= 0 {
+			set.Index = &v.Index
+		}
+		out = append(out, set)
+	}
+	return write(w, http.StatusOK, map[string]any{"volumes": out})
+}
+
+// attachVolumes serves POST /v2/volumes/{instance}/attach?index=N.
+func (a *API) attachVolumes(w http.ResponseWriter, r *http.Request) error {
+	index, err := strconv.Atoi(r.URL.Query().Get("index"))
+	if err != nil {
+		return invalid("/index", "%q is not an instance index", r.URL.Query().Get("index"))
+	}
+	return a.changeVolumes(w, r, func(s *services.Scheduler, now time.Time, machines []placement.Machine) error {
+		return s.Attach(now, r.PathValue("instance"), index, machines)
+	})
+}
+
+// wipeVolumes serves DELETE /v2/volumes/{instance}.
+func (a *API) wipeVolumes(w http.ResponseWriter, r *http.Request) error {
+	return a.changeVolumes(w, r, func(s *services.Scheduler, now time.Time, machines []placement.Machine) error {
+		return s.WipeVolumes(now, r.PathValue("instance"), machines)
+	})
+}
+
+// changeVolumes authorizes and applies a change. The volumes of a deleted service need the right to run as root.
+func (a *API) changeVolumes(
+	w http.ResponseWriter, r *http.Request, change func(*services.Scheduler, time.Time, []placement.Machine) error,
+) error {
+	if err := rejectDryRun(r); err != nil {
+		return err
+	}
+	machines, id := a.currentMachines(r), r.PathValue("instance")
+	if err := a.do(r, func(s *services.Scheduler, now time.Time) error {
+		service := placement.ServiceOf(id)
+		if err := a.may(r, cmp.Or(s.App(service), &app.App{ID: service})); err != nil {
+			return err
+		}
+		return change(s, now, machines)
+	}); err != nil {
+		return err
+	}
+	return write(w, http.StatusOK, map[string]string{"instanceId": id})
+}

@@ -1,0 +1,30 @@
+package node
+
+import (
+	"muster/node/frameworks/runner"
+	"muster/telemetry/metrics"
+)
+
+// SchedulersPath is where any node reports the health of the built-in schedulers, as a SchedulersView.
+const SchedulersPath = "/muster/v1/schedulers"
+
+// SchedulersView is the health of the built-in schedulers on the leader.
+type SchedulersView struct {
+	Schedulers []runner.Health `json:"schedulers"`
+}
+
+func (s *serviceCalls) health() SchedulersView {
+	return SchedulersView{[]runner.Health{s.run.Health(), s.jobs.Health()}}
+}
+
+// schedulerGauges reports the health of the built-in schedulers. The values are 0 on all nodes but the leader.
+func (n *Node) schedulerGauges(emit metrics.Emit) {
+	for _, h := range n.services.health().Schedulers {
+		failing := 0.0
+		if h.Failing {
+			failing = 1
+		}
+		emit(h.Name+"/scheduler_failing", failing)
+		emit(h.Name+"/quarantined", float64(len(h.Quarantined)))
+	}
+}
