@@ -87,7 +87,7 @@ func (d *Driver) Handle(now time.Time, e *scheduler.Event) {
 	case scheduler.Event_SUBSCRIBED:
 		d.subscribed = true
 		d.roles.reset()
-		d.tasks.nextFull = now
+		d.tasks.nextFull = time.Time{}
 	case scheduler.Event_OFFERS:
 		for _, o := range e.GetOffers().GetOffers() {
 			d.roles.recordOffer(o.GetAllocationInfo().GetRole())
@@ -145,6 +145,7 @@ func (d *Driver) Call(calls ...*scheduler.Call) { d.calls = append(d.calls, call
 
 // Kill queues a KILL call.
 func (d *Driver) Kill(task, agent string) {
+	d.tasks.mayHaveStrays = true
 	d.Call(&scheduler.Call{Type: scheduler.Call_KILL.Enum(), Kill: &scheduler.Call_Kill{
 		TaskId: &mesos.TaskID{Value: &task}, AgentId: &mesos.AgentID{Value: &agent},
 	}})

@@ -18,8 +18,12 @@ const (
 type taskSet struct {
 	agents      map[string]string // agent ID by task ID
 	unconfirmed map[string]bool   // tasks without a status update since Track
-	nextFull    time.Time
-	nextPoll    time.Time // zero if not scheduled
+	nextFull    time.Time         // zero from a new subscription until the next Tick
+	nextPoll    time.Time         // zero if not scheduled
+
+	// mayHaveStrays makes the next full reconciliation also list the tasks that are not tracked, so that the scheduler
+	// can kill them. They exist if a KILL was lost, here or with the previous leader.
+	mayHaveStrays bool
 }
 
 // Track has a task reconciled: frequently until its next status update arrives, and occasionally after that. This
@@ -54,7 +58,7 @@ func (t *taskSet) handleAgentFailure(now time.Time, agent string) {
 }
 
 func (t *taskSet) deadline() time.Time {
-	if len(t.agents) == 0 {
+	if len(t.agents) == 0 && !t.mayHaveStrays {
 		return time.Time{}
 	}
 	return Earliest(t.nextFull, t.nextPoll)
@@ -66,6 +70,10 @@ func (d *Driver) reconcileTasks(now time.Time) {
 	switch {
 	case due(now, t.nextFull, fullReconcileInterval):
 		ids = slices.Sorted(maps.Keys(t.agents))
+		if t.mayHaveStrays && !t.nextFull.IsZero() {
+			d.Call(&scheduler.Call{Type: scheduler.Call_RECONCILE.Enum(), Reconcile: &scheduler.Call_Reconcile{}})
+		}
+		t.mayHaveStrays = t.nextFull.IsZero() // after a new subscription, agents have yet to register
 		t.nextFull, t.nextPoll = now.Add(fullReconcileInterval), time.Time{}
 	case !t.nextPoll.IsZero() && due(now, t.nextPoll, pollInterval):
 		ids = slices.Sorted(maps.Keys(t.unconfirmed))
