@@ -54,6 +54,8 @@ type Instance struct {
 	Restart bool `json:"restart,omitempty"` // killed by a user; its next task starts after this one has ended
 	Wipe    bool `json:"wipe,omitempty"`    // its volumes are to be destroyed
 
+	KillPending bool `json:"killPending,omitempty"` // dormant, but its task is still to be killed if its agent returns
+
 	// Provisional is set from the request that creates its volumes until a task may have run on them.
 	Provisional bool `json:"provisional,omitempty"`
 
@@ -186,6 +188,7 @@ func (s *Scheduler) suspend(sv *Service, i *Instance) {
 		s.track(i, i.taskIDs())
 	}
 	i.agentMissing = i.State == mesos.TaskState_TASK_UNREACHABLE.String() || i.State == mesos.TaskState_TASK_UNKNOWN.String()
+	i.KillPending = i.agentMissing && !i.Killed.IsZero()
 	i.Dormant, i.Restart, i.Failing = true, false, false
 	i.Killed, i.Unreachable, i.Healthy = time.Time{}, time.Time{}, nil
 	s.storeInstance(i)

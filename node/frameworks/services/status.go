@@ -43,7 +43,7 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 		return
 	}
 	if i.Dormant {
-		s.resume(sv, i)
+		s.resume(now, sv, i)
 	}
 	if len(i.Members) > 0 {
 		status = s.mergeMemberStatus(now, sv, i, status)
@@ -65,7 +65,7 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 
 // resume makes a dormant instance active again, because its task turns out to be running. The leader reports a task
 // as unknown or gone when it has lost track of the agent, and the agent can still return.
-func (s *Scheduler) resume(sv *Service, i *Instance) {
+func (s *Scheduler) resume(now time.Time, sv *Service, i *Instance) {
 	s.deleteInstance(sv, i) // the key of a vacant instance is different
 	i.Dormant, i.agentMissing, i.Members = false, false, slices.Clone(i.Members)
 	i.State = mesos.TaskState_TASK_STAGING.String()
@@ -74,6 +74,10 @@ func (s *Scheduler) resume(sv *Service, i *Instance) {
 	}
 	s.index(sv, i)
 	s.storeInstance(i)
+	if i.KillPending { // the leader is about to kill it, so it must not count towards the floor
+		i.KillPending = false
+		s.kill(now, i)
+	}
 }
 
 // handleDormantStatus applies a reconciliation result for the last task of a dormant instance, which shows what has
