@@ -41,6 +41,9 @@ type Offer struct {
 	tasks       []*mesos.TaskInfo
 }
 
+// ID returns the ID of the offer.
+func (o *Offer) ID() *mesos.OfferID { return o.id }
+
 func newOffer(o *mesos.Offer) *Offer {
 	free, reserved := splitReserved(o.GetResources())
 	set, err := resource.FromProto(free)

@@ -1,6 +1,9 @@
 package services
 
 import (
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"muster/node/frameworks/placement"
@@ -9,7 +12,8 @@ import (
 )
 
 // absenceProof is how long an agent must be offered without a reservation before it counts as nonexistent. One offer
-// proves nothing, because an executor holds its resources for a moment after its tasks have ended.
+// proves nothing: a pod's tasks and its executor free their parts separately, the reservation may be in another offer,
+// and the leader applies DESTROY before the agent has confirmed it.
 const absenceProof = time.Minute
 
 // release is a wiped instance whose volumes have yet to be destroyed. It is stored as a dormant instance with Wipe.
@@ -17,9 +21,10 @@ type release struct {
 	*Instance
 	unended     map[string]bool // its tasks that are not known to have ended
 	wantsOffers bool
-	attempted   time.Time // when its release was last requested
-	destroyed   bool      // a request has included its volumes
-	absentSince time.Time // first offer of its agent without the reservation
+	attempted   time.Time      // when its release was last requested
+	destroyed   bool           // a request has included its volumes
+	offer       *mesos.OfferID // of that request, until it is declined
+	absentSince time.Time      // first offer of its agent without the reservation
 }
 
 // releases holds the pending releases.
@@ -136,23 +141,37 @@ func (s *Scheduler) releaseReservations(now time.Time, b *placement.Batch) {
 				r = s.releases.byID[id]
 				offered[r] = true
 			}
-			if !r.destroyed || now.Sub(r.attempted).Abs() >= driver.RetryInterval { // DESTROY fails on a missing disk
-				r.attempted, r.destroyed = now, o.Release(id) || r.destroyed
+			// DESTROY fails on a missing disk, so volumes are not retried immediately.
+			if !r.destroyed || now.Sub(r.attempted).Abs() >= driver.RetryInterval {
+				r.attempted, r.offer, r.destroyed = now, o.ID(), o.Release(id) || r.destroyed
 			}
 		}
-		for r := range s.releases.byAgent[o.Node.Agent] {
-			if !offered[r] && r.Role == o.Role && r.confirmAbsence(now) {
+		for _, r := range s.releasesOn(o.Node.Agent) {
+			if offered[r] || r.Role != o.Role {
+				continue
+			}
+			if r.offer != nil && now.Sub(r.attempted).Abs() >= driver.RetryInterval {
+				s.driver.Decline(r.offer) // if the request was lost, that offer still holds the reservation
+				r.offer = nil
+			}
+			if r.confirmAbsence(now) {
 				s.finishRelease(r)
 			}
 		}
 	}
 }
 
+func (s *Scheduler) releasesOn(agent string) []*release {
+	return slices.SortedFunc(maps.Keys(s.releases.byAgent[agent]), func(a, b *release) int {
+		return strings.Compare(a.Task, b.Task)
+	})
+}
+
 // confirmAbsence records that the agent was offered without the reservation, and reports whether that proves that
 // the reservation is gone.
 func (r *release) confirmAbsence(now time.Time) bool {
-	if r.absentSince.IsZero() || r.absentSince.After(now) || len(r.unended) > 0 {
+	if r.absentSince.IsZero() || r.absentSince.After(now) || len(r.unended) > 0 && !r.destroyed {
 		r.absentSince = now
 	}
-	return r.destroyed || now.Sub(r.absentSince) >= absenceProof
+	return now.Sub(r.absentSince) >= absenceProof
 }

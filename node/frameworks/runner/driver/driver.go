@@ -151,6 +151,13 @@ func (d *Driver) Kill(task, agent string) {
 	}})
 }
 
+// Decline queues a DECLINE call. The leader ignores it if the offer was already used.
+func (d *Driver) Decline(offer *mesos.OfferID) {
+	d.Call(&scheduler.Call{Type: scheduler.Call_DECLINE.Enum(), Decline: &scheduler.Call_Decline{
+		OfferIds: []*mesos.OfferID{offer},
+	}})
+}
+
 // Write queues a registry write of v as JSON. A nil v deletes the entry.
 func (d *Driver) Write(key string, v any) {
 	e := &registry.Entry{Store: &d.store, Key: &key}
