@@ -3,9 +3,9 @@ SHIM    := cmd/muster/embedded/muster-shim
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 LDFLAGS := -s -w -X main.version=$(VERSION)
 # What starts no goroutine: the race detector has nothing to find, and takes ten times as long.
-ALONE   := ./offers ./offers/allocator ./offers/mesos ./telemetry/estimate ./node/sim/oversubscription
+ALONE   := ./offers ./offers/allocator ./offers/mesos ./telemetry/estimate ./node/sim/oversubscription ./node/frameworks/simulation
 
-.PHONY: all build package package-arm64 clients java test test-vm test-service faults faults-data lint demo up down bench generate deps clean
+.PHONY: all build package package-arm64 clients java test test-vm test-service faults simulate faults-data lint demo up down bench generate deps clean
 
 all: build
 
@@ -49,6 +49,10 @@ test-service:
 # A cluster under kills, partitions, full disks and upgrades: make faults FAULTS='--seed 7 --duration 10m'.
 faults: build
 	go run ./deploy/faults $(FAULTS)
+
+# The built-in schedulers under 100,000 random histories, in about ten minutes: make simulate SIMULATE='-histories 5000'.
+simulate:
+	CGO_ENABLED=0 go test -trimpath -count=1 -timeout 0 -v ./node/frameworks/simulation -run RandomHistories -histories 100000 $(SIMULATE)
 
 # Kafka or Hadoop as services, while they are killed: make faults-data DATA='--duration 10m kafka'.
 faults-data: build

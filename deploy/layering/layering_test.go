@@ -119,6 +119,7 @@ var mayImport = map[string][]string{
 	"node/frameworks/services":          {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/acl", "offers/mesos", "offers/registry", "offers/resource", "offers/timers"},
 	"node/frameworks/services/marathon": {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/services", "node/client", "node/api/listing", "offers/registry", "offers/resource", "offers/mesos"},
 	"node/frameworks/jobs":              {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver", "offers/mesos", "offers/registry", "offers/resource", "offers/timers"},
+	"node/frameworks/simulation":        {"node/frameworks", "offers"},
 	"node/frameworks/jobs/cron":         {},
 	"node/frameworks/jobs/metronome":    {"node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner", "node/frameworks/jobs", "node/api/listing"},
 

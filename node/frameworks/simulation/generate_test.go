@@ -1,0 +1,264 @@
+package simulation
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+)
+
+// A generator writes a random scenario. It does not look at a running world, so a scenario is plain data that can be
+// shrunk and replayed.
+type generator struct {
+	*rand.Rand
+	steps    []step
+	services []string        // IDs defined so far
+	jobs     []string        // IDs defined so far
+	base     map[string]body // the first definition of each service, which later ones vary
+	rarely   int             // optional fields appear in one definition out of this many
+	node     string          // most node faults hit this node, so that they combine
+}
+
+// A move appends a few steps.
+type move struct {
+	weight int
+	do     func(*generator)
+}
+
+// template returns a move that appends lines, separated by ";". Each placeholder has one value in all lines.
+func template(weight int, lines string) move {
+	return move{weight, func(g *generator) { g.expand(lines) }}
+}
+
+var serviceMoves = []move{
+	{6, (*generator).defineService},
+	{2, (*generator).defineGroup},
+	{5, (*generator).updateService},
+	template(6, "scale $service $count"),
+	template(4, "restart $service"),
+	template(2, "restart $service; wait $short; rollback $service"),
+	template(2, "scale $service 0; wait $short"),
+	template(2, "rollback $service"),
+	template(2, "cancel $service"),
+	template(1, "revert / $n"),
+	template(1, "delete $service"),
+	template(2, "kill $service $n"),
+	template(1, "kill-scale $service $n"),
+	template(2, "wipe $service $n"),
+	template(1, "undelay $service"),
+	template(3, "crash $service $n"),
+	template(2, "sicken $service $n"),
+	{1, (*generator).injectService},
+}
+
+var jobMoves = []move{
+	{5, (*generator).defineJob},
+	template(8, "start-job $job"),
+	template(3, "start-job $job; wait 1s; partition $node; wait $long; heal $node"),
+	template(1, "stop-job $job"),
+	template(1, "delete-job $job"),
+	template(2, "crash $job $n"),
+	{1, (*generator).injectJob},
+}
+
+var faultMoves = []move{
+	template(3, "slow $start"),
+	template(3, "fail-next $phase"),
+	template(1, "break $node"),
+	template(1, "unmount $node"),
+	template(1, "lag $node $short"),
+	template(2, "partition $node"),
+	template(2, "partition $node; wait $long; heal $node"),
+	template(1, "partition $node; wait 2m; elect; wait $short; heal $node"),
+	template(2, "heal $node"),
+	template(1, "reboot $node"),
+	template(1, "replace $node"),
+	template(1, "replace $node; wait $short; gone $node"),
+	template(1, "gone $node"),
+	template(3, "drain $node"),
+	template(1, "drain-gone $node"),
+	template(1, "reactivate $node"),
+	template(1, "maintenance $node $long"),
+	template(1, "maintenance $node $short; wait $long; down $node"),
+	template(1, "up"),
+	template(1, "teardown $scheduler"),
+	template(3, "elect"),
+	template(2, "elect-at $scheduler after-store"),
+	template(1, "elect-at $scheduler before-store"),
+	template(2, "stall $scheduler $short"),
+	template(2, "break-session $scheduler $calls"),
+	template(2, "lose-call $scheduler $calls"),
+	template(2, "clock $step"),
+}
+
+// generate returns the scenario of a seed. Each scenario uses a random subset of the moves: bugs that need several
+// steps of the same few kinds are far more likely then than with all moves enabled (swarm testing).
+func generate(seed uint64) scenario {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), base: map[string]body{}}
+	g.rarely, g.node = pick(g, 4, 12, 40), pick(g, nodeNames...)
+	sc := scenario{seed: seed}
+	if g.oneIn(3) {
+		sc.settings = append(sc.settings, pick(g, "acl", "acl", "acl", "acl", "roles", "roles", "roles", "roles"))
+	}
+	var moves []move
+	focus := g.IntN(10)
+	if focus < 8 {
+		moves = append(moves, serviceMoves...)
+		pick(g, (*generator).defineService, (*generator).defineService, (*generator).defineGroup)(g)
+	}
+	if focus > 6 {
+		moves = append(moves, jobMoves...)
+		for range 1 + g.IntN(3) {
+			g.defineJob()
+		}
+	}
+	moves = slices.DeleteFunc(moves, func(move) bool { return g.oneIn(3) })
+	for _, m := range faultMoves {
+		if g.oneIn(3) {
+			moves = append(moves, m)
+		}
+	}
+	moves = append(moves, template(1, "wait $long"))
+	total := 0
+	for _, m := range moves {
+		total += m.weight
+	}
+	for range 3 + g.IntN(10) {
+		if !g.oneIn(6) {
+			g.expand("wait $short")
+		}
+		n := g.IntN(total)
+		moves[slices.IndexFunc(moves, func(m move) bool { n -= m.weight; return n < 0 })].do(g)
+	}
+	sc.steps = g.steps
+	return sc
+}
+
+func (g *generator) oneIn(n int) bool { return g.IntN(n) == 0 }
+
+func pick[T any](g *generator, from ...T) T { return from[g.IntN(len(from))] }
+
+// pickID prefers the first ID, so that requests accumulate on one service or job.
+func (g *generator) pickID(ids []string) string {
+	if len(ids) == 0 {
+		return "none"
+	}
+	return pick(g, ids[0], pick(g, ids...))
+}
+
+func (g *generator) placeholder(name string) string {
+	switch name {
+	case "$service":
+		return g.pickID(g.services)
+	case "$job":
+		return g.pickID(g.jobs)
+	case "$node":
+		return pick(g, g.node, pick(g, nodeNames...))
+	case "$scheduler":
+		if len(g.services) == 0 || len(g.jobs) > 0 && g.oneIn(2) {
+			return "jobs"
+		}
+		return "services"
+	}
+	return pick(g, placeholders[name]...)
+}
+
+var placeholders = map[string][]string{
+	"$n":     {"0", "1", "2"},
+	"$count": {"0", "1", "1", "2", "2", "3"},
+	"$calls": {"0", "0", "1", "2", "3", "5"},
+	"$short": {"0s", "200ms", "500ms", "1s", "2s", "3s", "3s", "6s", "12s"},
+	"$long":  {"15s", "30s", "30s", "70s", "2m"},
+	"$start": {"0s", "5s", "20s", "90s"},
+	"$phase": {"create", "staging", "starting", "running", "killing"},
+	"$step":  {"-12h", "-1h", "-90s", "-2s", "45s", "10m", "12h", "8760h"},
+}
+
+func (g *generator) expand(lines string) {
+	values := map[string]string{}
+	for line := range strings.SplitSeq(lines, ";") {
+		words := strings.Fields(line)
+		for i, word := range words {
+			if word[0] == '$' {
+				if values[word] == "" {
+					values[word] = g.placeholder(word)
+				}
+				words[i] = values[word]
+			}
+		}
+		g.steps = append(g.steps, step{op: words[0], args: words[1:]})
+	}
+}
+
+// add appends a line with a JSON body.
+func (g *generator) add(line string, value any) {
+	g.expand(line)
+	g.steps[len(g.steps)-1].body = string(must(json.Marshal(value)))
+}
+
+func (g *generator) defineService() {
+	id := pick(g, "/db", "/web", "/shop/api")
+	g.add(pick(g, "run", "run", "run", "try", "run-undo $short"), g.service(id))
+}
+
+// defineGroup deploys two or three services together, with dependencies among them.
+func (g *generator) defineGroup() {
+	ids := []string{"/db", "/shop/api", "/shop/ui"}[g.IntN(2):]
+	var apps []body
+	for i, id := range ids {
+		b := g.service(id)
+		if i > 0 && b["containers"] == nil && !g.oneIn(3) {
+			b["dependencies"] = raw(`[%q]`, ids[i-1])
+		}
+		apps = append(apps, b)
+	}
+	if g.oneIn(2) {
+		g.add(pick(g, "run", "run-undo $short"), apps)
+		return
+	}
+	group := object{"apps": apps}
+	if g.oneIn(2) {
+		group["dependencies"] = []string{pick(g, "/db", "/db", "/web", "/shop/api")}
+	}
+	if g.oneIn(4) {
+		group["enforceRole"] = true
+	}
+	g.add("group /shop", group)
+}
+
+// updateService changes one or two fields.
+func (g *generator) updateService() {
+	b := body{}
+	if !g.oneIn(3) {
+		b["cmd"] = raw(`"serve %d"`, g.IntN(3))
+	}
+	if len(b) == 0 || g.oneIn(2) {
+		b.merge(pick(g, pick(g, pick(g, appOptions, updateOptions)...)...))
+	}
+	g.add("update $service", b)
+}
+
+func (g *generator) defineJob() {
+	id := fmt.Sprint("job", min(len(g.jobs), g.IntN(8), 3))
+	g.add("job", g.job(id))
+	if !slices.Contains(g.jobs, id) {
+		g.jobs = append(g.jobs, id)
+	}
+}
+
+func (g *generator) injectService() {
+	b := body{"id": raw(`"/old"`)}
+	b.merge(pick(g, storedServices...))
+	g.add("stored-service", b)
+	if !slices.Contains(g.services, "/old") {
+		g.services = append(g.services, "/old")
+	}
+}
+
+func (g *generator) injectJob() {
+	b := body{"id": raw(`"old"`)}
+	b.merge(pick(g, storedJobs...))
+	g.add("stored-job", b)
+	g.expand("start-job old")
+}

@@ -1,0 +1,235 @@
+package simulation
+
+import (
+	"encoding/json"
+	"slices"
+	"time"
+
+	"muster/node/frameworks/jobs"
+	"muster/offers/mesos"
+)
+
+// The times in jobModel and runModel are batch numbers, which clock steps cannot reorder.
+type jobModel struct {
+	definition *jobs.Job // after the last stored batch
+	definedAt  uint64    // when the definition last changed
+	lastRun    uint64    // when a run was last created
+	lastAuto   uint64    // when a run was last created without a user's request
+	succeeded  uint64    // when a run last succeeded
+	failed     uint64    // when a run last failed
+	successes  int
+	due        map[string]bool // the times for which the schedule has created a run
+	injected   bool            // an earlier release stored the definition, which may be invalid
+	mayHang    bool            // with one of its definitions, a run may never end
+}
+
+type runModel struct {
+	job     string
+	manual  bool
+	created uint64 // 0 until the run is stored
+	result  string
+}
+
+func (w *world) jobScheduler() *jobs.Scheduler { return w.jobs.core.(*jobs.Scheduler) }
+
+func (w *world) jobModel(id string) *jobModel {
+	if w.jobModels[id] == nil {
+		w.jobModels[id] = &jobModel{due: map[string]bool{}}
+	}
+	return w.jobModels[id]
+}
+
+func (w *world) jobRequest(do func(s *jobs.Scheduler, now time.Time) error) {
+	w.jobs.enqueue(func(b *batch) {
+		if err := do(w.jobScheduler(), b.now); err != nil {
+			w.logf("rejected: %v", err)
+		}
+	})
+}
+
+// defineJob creates or replaces a job. The body is a job definition with an optional list of "schedules".
+func (w *world) defineJob(st step) {
+	var fields map[string]json.RawMessage
+	var list []json.RawMessage
+	if mustDecode(st.body, &fields); fields["schedules"] != nil {
+		mustDecode(string(fields["schedules"]), &list)
+		delete(fields, "schedules")
+	}
+	w.jobRequest(func(s *jobs.Scheduler, now time.Time) error {
+		job, err := jobs.ParseJob(must(json.Marshal(fields)))
+		if err != nil {
+			return err
+		}
+		schedules := make([]jobs.Schedule, len(list))
+		for i, body := range list {
+			if schedules[i], err = jobs.ParseSchedule(body); err != nil {
+				return err
+			}
+		}
+		m := w.jobModel(job.ID)
+		m.mayHang = m.mayHang || !alwaysEnds(job.Run)
+		if _, err := s.Job(job.ID); err != nil {
+			return s.Create(now, job, schedules...)
+		}
+		return s.Replace(now, job, schedules)
+	})
+}
+
+func (w *world) startJob(st step) {
+	w.jobRequest(func(s *jobs.Scheduler, now time.Time) error {
+		r, err := s.Start(now, st.args[0])
+		if err == nil {
+			w.runs[r.ID] = &runModel{job: r.Job, manual: true}
+		}
+		return err
+	})
+}
+
+func (w *world) stopJob(st step) {
+	w.jobRequest(func(s *jobs.Scheduler, now time.Time) error {
+		v, err := s.Job(st.args[0])
+		if err != nil || len(v.Runs) == 0 {
+			return err
+		}
+		return s.Stop(now, v.ID, v.Runs[0].ID)
+	})
+}
+
+func (w *world) deleteJob(st step) {
+	w.jobRequest(func(s *jobs.Scheduler, now time.Time) error {
+		_, err := s.Delete(now, st.args[0], true)
+		if err == nil {
+			clear(w.jobModel(st.args[0]).due)
+		}
+		return err
+	})
+}
+
+// clockStepped allows schedules to repeat a time after a correction of more than three hours, as the manual says.
+func (w *world) clockStepped(by time.Duration) {
+	if w.setBack -= min(by, 0); w.setBack > 2*time.Hour {
+		for _, m := range w.jobModels {
+			m.due = nil
+		}
+	}
+}
+
+// observeJobs checks a stored batch of the jobs scheduler.
+func (w *world) observeJobs(b *batch) {
+	finished := map[*attempt]bool{} // in this batch, possibly after the scheduler had launched a successor
+	w.recordUpdates(b, func(a *attempt) {
+		finished[a] = finished[a] || !a.finished && a.reports[0].state == mesos.TaskState_TASK_FINISHED
+		a.finished = a.finished || finished[a]
+	})
+	w.recordLaunches(b, "METRONOME_JOB_ID", func(a *attempt) { w.checkRetry(a, finished) })
+	if len(b.writes) == 0 {
+		return
+	}
+	now, views := w.nextSerial(), w.jobScheduler().Jobs()
+	var created []jobs.Run
+	note := func(r *jobs.Run) *runModel {
+		if w.runs[r.ID] == nil {
+			w.runs[r.ID] = &runModel{job: r.Job}
+		}
+		m := w.runs[r.ID]
+		if m.created == 0 {
+			m.created, created = now, append(created, *r)
+		}
+		return m
+	}
+	for _, v := range views {
+		m := w.jobModel(v.ID)
+		if m.definition == nil || !slices.Equal(m.definition.Dependencies, v.Dependencies) {
+			m.definedAt = now
+		}
+		m.definition = v.Job
+		for i := range v.Runs {
+			note(&v.Runs[i])
+		}
+		for _, r := range v.History.Runs {
+			w.recordResult(now, r, note(r))
+		}
+		if v.History.Successes > m.successes {
+			w.fail("job-once", "job %s counts %d successes, but only %d runs succeeded", v.ID, v.History.Successes, m.successes)
+		}
+	}
+	for _, r := range created {
+		w.checkTrigger(now, r, views)
+	}
+	for id, m := range w.jobModels {
+		if !slices.ContainsFunc(views, func(v jobs.View) bool { return v.ID == id }) {
+			m.definition = nil
+		}
+	}
+}
+
+func (a *attempt) run() string { return a.env["METRONOME_RUN_ID"] }
+
+// checkRetry requires that a task of a run starts again only after the scheduler was told that it failed or is lost.
+func (w *world) checkRetry(next *attempt, justFinished map[*attempt]bool) {
+	for _, a := range w.byOwner[next.owner] {
+		if a.run() != next.run() || a.env["MUSTER_TASK_NUMBER"] != next.env["MUSTER_TASK_NUMBER"] {
+			continue
+		}
+		switch {
+		case a.finished && !a.superseded && !(a.wasLost && justFinished[a]):
+			w.fail("job-once", "run %s of %s starts again although task %s has succeeded", a.run(), a.owner, a.id)
+		case !a.wasLost && !a.reports[0].state.Terminal():
+			w.fail("job-once", "run %s of %s starts again although task %s may be running", a.run(), a.owner, a.id)
+		}
+		a.superseded = true
+	}
+}
+
+// recordResult requires that a successful run has really succeeded, and stays successful.
+func (w *world) recordResult(now uint64, r *jobs.Run, m *runModel) {
+	if m.result == r.Result {
+		return
+	}
+	if m.result == jobs.Success {
+		w.fail("job-once", "run %s of %s had succeeded and is now %s", r.ID, r.Job, r.Result)
+	}
+	job := w.jobModel(r.Job)
+	if m.result = r.Result; r.Result != jobs.Success {
+		job.failed = now
+		return
+	}
+	job.succeeded = now
+	job.successes++
+	if !slices.ContainsFunc(w.byOwner[r.Job], func(a *attempt) bool {
+		return a.run() == r.ID && a.process != nil && a.process.state == mesos.TaskState_TASK_FINISHED
+	}) {
+		w.fail("job-once", "run %s of %s counts as successful, but none of its tasks has succeeded", r.ID, r.Job)
+	}
+}
+
+// checkTrigger requires a reason for a new run: a request, a new time of the schedule, or the parents' success.
+func (w *world) checkTrigger(now uint64, r jobs.Run, views []jobs.View) {
+	m := w.jobModel(r.Job)
+	previous := m.lastAuto
+	if m.lastRun = now; w.runs[r.ID].manual {
+		return
+	}
+	if m.lastAuto = now; m.definedAt == now {
+		return // it is unknown which definition created the run
+	}
+	if len(m.definition.Dependencies) == 0 {
+		due := r.ID[:len("20060102150405")]
+		if m.due[due] {
+			w.fail("job-once", "job %s runs twice for %s", r.Job, due)
+		}
+		if m.due != nil {
+			m.due[due] = true
+		}
+	}
+	for _, d := range m.definition.Dependencies {
+		if p := w.jobModel(d.ID); p.succeeded == 0 || p.succeeded <= previous && p.succeeded != now {
+			w.fail("dependency", "job %s runs although %s has not succeeded since its last run", r.Job, d.ID)
+		}
+		parent := views[slices.IndexFunc(views, func(v jobs.View) bool { return v.ID == d.ID })]
+		if len(m.definition.Dependencies) > 1 && w.jobModel(d.ID).succeeded != now &&
+			slices.ContainsFunc(parent.Runs, func(r jobs.Run) bool { return w.runs[r.ID].created < now }) {
+			w.fail("dependency", "job %s runs while its parent %s is running", r.Job, d.ID)
+		}
+	}
+}

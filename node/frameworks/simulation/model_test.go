@@ -1,0 +1,168 @@
+package simulation
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"muster/offers/mesos"
+)
+
+// The model is what the invariants know: what users asked for, what the schedulers were told, and what they launched.
+// It is independent of the schedulers' state and survives leader changes.
+type model struct {
+	attempts map[string]*attempt   // by the ID of each task
+	byOwner  map[string][]*attempt // oldest first
+
+	serviceModels map[string]*serviceModel
+	serviceIDs    []string // keys of serviceModels, in order of creation
+	gates         []*gate
+
+	claims     map[string]*claim // by persistence ID
+	data       map[slot]*volume  // the volume that holds each slot's data
+	deadAgents map[string]bool   // agents whose machines were replaced
+	goneAgents map[string]bool   // agents that an operator has declared gone
+
+	jobModels map[string]*jobModel
+	runs      map[string]*runModel
+	setBack   time.Duration // sum of the backward clock steps
+}
+
+func newModel() model {
+	return model{
+		attempts: map[string]*attempt{}, byOwner: map[string][]*attempt{}, serviceModels: map[string]*serviceModel{},
+		claims: map[string]*claim{}, data: map[slot]*volume{}, deadAgents: map[string]bool{},
+		goneAgents: map[string]bool{}, jobModels: map[string]*jobModel{}, runs: map[string]*runModel{},
+	}
+}
+
+// An attempt is a launch that a scheduler has stored: a task, or a pod's task group. It may never reach an agent.
+type attempt struct {
+	id     string // of the first task
+	serial uint64 // orders attempts
+	owner  string // service ID or job ID
+	agent  string
+	env    map[string]string // of the first task
+	does   string            // see process
+	mounts []*mesos.Resource // persistent volumes
+
+	hasHealthCheck    bool
+	hasReadinessCheck bool
+
+	process *process // nil until an agent has received it
+
+	reports     []report // what the scheduler was last told of each task
+	wasLost     bool     // the scheduler was once told that it is unreachable or unknown
+	killed      bool     // the scheduler has decided to kill it
+	killAllowed bool     // a user has asked for that
+	finished    bool     // the scheduler was told that it has succeeded
+	superseded  bool     // the scheduler has launched another attempt in its place
+}
+
+type report struct {
+	task           string
+	state          mesos.TaskState
+	healthy, ready bool // true also if the task has no such check
+}
+
+func (a *attempt) index() string { return a.env["MUSTER_INSTANCE"] }
+
+func (a *attempt) version() string { return a.env["MARATHON_APP_VERSION"] }
+
+// reportedReady reports whether the scheduler has reason to believe that the attempt is ready.
+func (a *attempt) reportedReady() bool {
+	return !slices.ContainsFunc(a.reports, func(r report) bool {
+		return r.state != mesos.TaskState_TASK_RUNNING || !r.healthy || !r.ready
+	})
+}
+
+// recordUpdates notes the status updates of a stored batch.
+func (w *world) recordUpdates(b *batch, each func(*attempt)) {
+	for _, s := range b.updates {
+		id := s.GetTaskId().GetValue()
+		a := w.attempts[id]
+		if a == nil {
+			continue
+		}
+		r := &a.reports[slices.IndexFunc(a.reports, func(r report) bool { return r.task == id })]
+		if !r.state.Terminal() {
+			r.state = s.GetState()
+		}
+		if s.Healthy != nil {
+			r.healthy = s.GetHealthy()
+		}
+		r.ready = r.ready || s.GetCheckStatus().GetHttp().GetStatusCode() != 0
+		a.wasLost = a.wasLost || r.state == mesos.TaskState_TASK_UNREACHABLE || r.state == mesos.TaskState_TASK_UNKNOWN
+		each(a)
+	}
+}
+
+// recordLaunches notes the attempts of a stored batch. ownerVariable is the environment variable that names the owner.
+func (w *world) recordLaunches(b *batch, ownerVariable string, each func(*attempt)) {
+	add := func(executor *mesos.ExecutorInfo, tasks ...*mesos.TaskInfo) {
+		a := newAttempt(executor, tasks)
+		a.serial, a.owner = w.nextSerial(), a.env[ownerVariable]
+		each(a)
+		for _, r := range a.reports {
+			if w.attempts[r.task] != nil {
+				w.fail("duplicate-task", "task ID %s is used again", r.task)
+			}
+			w.attempts[r.task] = a
+		}
+		w.byOwner[a.owner] = append(w.byOwner[a.owner], a)
+	}
+	for _, c := range b.calls {
+		for _, op := range c.GetAccept().GetOperations() {
+			for _, t := range op.GetLaunch().GetTaskInfos() {
+				add(t.GetExecutor(), t)
+			}
+			if g := op.GetLaunchGroup(); g != nil {
+				add(g.GetExecutor(), g.GetTaskGroup().GetTasks()...)
+			}
+		}
+	}
+}
+
+// readinessPath is the path of every generated readiness check. It tells them from general checks.
+const readinessPath = "/ready"
+
+func newAttempt(executor *mesos.ExecutorInfo, tasks []*mesos.TaskInfo) *attempt {
+	variables := cmp.Or(tasks[0].GetCommand(), executor.GetCommand()).GetEnvironment().GetVariables()
+	a := &attempt{
+		id: tasks[0].GetTaskId().GetValue(), agent: tasks[0].GetAgentId().GetValue(),
+		env: make(map[string]string, len(variables)), mounts: persistent(executor.GetResources()),
+	}
+	for _, v := range variables {
+		a.env[v.GetName()] = v.GetValue()
+	}
+	a.does = a.env["DOES"]
+	for _, t := range tasks {
+		health, readiness := t.HealthCheck != nil, t.GetCheck().GetHttp().GetPath() == readinessPath
+		a.hasHealthCheck, a.hasReadinessCheck = a.hasHealthCheck || health, a.hasReadinessCheck || readiness
+		a.reports = append(a.reports, report{t.GetTaskId().GetValue(), mesos.TaskState_TASK_STAGING, !health, !readiness})
+		a.mounts = append(a.mounts, persistent(t.GetResources())...)
+	}
+	return a
+}
+
+// reloaded checks that a new leader has the definitions that the last one stored.
+func (w *world) reloaded(f *framework) {
+	if f != w.services {
+		return
+	}
+	for _, id := range w.serviceIDs {
+		stored, loaded := w.serviceModels[id].stored, w.scheduler().App(id)
+		if stored != nil && (loaded == nil || loaded.Version != stored.Version || !loaded.Equal(stored)) {
+			w.fail("reload", "a new leader does not have version %s of %s", stored.Version, id)
+		}
+	}
+}
+
+// frameworkLost notes that a scheduler was told that all its tasks are gone.
+func (w *world) frameworkLost(f *framework) {
+	for _, a := range w.attempts {
+		if isJob := w.jobModels[a.owner] != nil; isJob == (f == w.jobs) {
+			a.wasLost = true
+		}
+	}
+}

@@ -1,0 +1,98 @@
+package simulation
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/offers/mesos"
+	"muster/offers/mesos/maintenance"
+	"muster/offers/mesos/master"
+	"muster/offers/protocol"
+)
+
+// operate sends an operator call. The master may reject it.
+func (w *world) operate(c *master.Call) {
+	w.fromGateway(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Operate{
+		Operate: &protocol.Operate{CallId: w.expectReply(nil), Call: c},
+	}})
+}
+
+func (n *node) drain(s step) {
+	if n.id != "" {
+		n.w.operate(&master.Call{Type: master.Call_DRAIN_AGENT.Enum(), DrainAgent: &master.Call_DrainAgent{
+			AgentId: n.agentID(), MarkGone: proto.Bool(s.op == "drain-gone"),
+		}})
+	}
+}
+
+func (n *node) reactivate() {
+	if n.w.registry.Agent(n.id).GetDeactivated() {
+		n.w.operate(&master.Call{
+			Type: master.Call_REACTIVATE_AGENT.Enum(), ReactivateAgent: &master.Call_ReactivateAgent{AgentId: n.agentID()},
+		})
+	}
+}
+
+// markGone marks the agents of replaced machines gone if there are any, and otherwise the current agent.
+func (n *node) markGone() {
+	n.replaced = slices.DeleteFunc(n.replaced, func(id string) bool { return !n.w.master.Remembers(id) })
+	ids := n.replaced
+	if len(ids) == 0 && n.id != "" {
+		ids = []string{n.id}
+	}
+	for _, id := range ids {
+		n.w.operate(&master.Call{Type: master.Call_MARK_AGENT_GONE.Enum(), MarkAgentGone: &master.Call_MarkAgentGone{
+			AgentId: &mesos.AgentID{Value: &id},
+		}})
+	}
+}
+
+func (n *node) machineID() []*mesos.MachineID { return []*mesos.MachineID{{Hostname: &n.name}} }
+
+func (n *node) scheduleMaintenance(s step) {
+	n.w.setSchedule(&maintenance.Window{MachineIds: n.machineID(), Unavailability: &mesos.Unavailability{
+		Start: &mesos.TimeInfo{Nanoseconds: proto.Int64(n.w.now.Add(s.duration(1)).UnixNano())},
+	}})
+}
+
+func (w *world) setSchedule(windows ...*maintenance.Window) {
+	w.operate(&master.Call{
+		Type: master.Call_UPDATE_MAINTENANCE_SCHEDULE.Enum(),
+		UpdateMaintenanceSchedule: &master.Call_UpdateMaintenanceSchedule{
+			Schedule: &maintenance.Schedule{Windows: windows},
+		},
+	})
+}
+
+func (n *node) startMaintenance() {
+	n.w.operate(&master.Call{
+		Type: master.Call_START_MAINTENANCE.Enum(), StartMaintenance: &master.Call_StartMaintenance{Machines: n.machineID()},
+	})
+}
+
+// endMaintenance brings the machines up that are down. If none is, it clears the schedule.
+func (w *world) endMaintenance() {
+	if down := w.registry.MachinesDown(); len(down) > 0 {
+		w.operate(&master.Call{
+			Type: master.Call_STOP_MAINTENANCE.Enum(), StopMaintenance: &master.Call_StopMaintenance{Machines: down},
+		})
+	} else if len(w.registry.MaintenanceSchedule().GetWindows()) > 0 {
+		w.setSchedule()
+	}
+}
+
+// leaving reports whether an operator has asked for the node to be emptied.
+func (n *node) leaving() bool {
+	return n.w.registry.Agent(n.id).GetDrainInfo() != nil || n.w.registry.ScheduledAt(n.name, "") != nil
+}
+
+// restore undoes the operator's requests for a node as far as is possible now, and reports whether it is in service.
+func (n *node) restore() bool {
+	n.reactivate()
+	if slices.ContainsFunc(n.replaced, n.w.master.Remembers) {
+		n.markGone()
+		return false
+	}
+	return n.registered && !n.leaving()
+}

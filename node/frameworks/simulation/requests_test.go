@@ -1,0 +1,239 @@
+package simulation
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/services"
+)
+
+// request queues a user request for the services scheduler. The scheduler may reject it.
+func (w *world) request(do func(s *services.Scheduler, now time.Time) error) {
+	w.services.enqueue(func(b *batch) {
+		if err := do(w.scheduler(), b.now); err != nil {
+			w.logf("rejected: %v", err)
+		}
+		w.recordDefinitions()
+	})
+}
+
+func (w *world) apply(now time.Time, u services.Update) (*services.Deployment, error) {
+	for _, id := range slices.Sorted(maps.Keys(u.Services)) {
+		w.serviceModel(id)
+	}
+	d, err := w.scheduler().Deploy(now, u)
+	if err == nil {
+		w.recordGates(d)
+	}
+	return d, err
+}
+
+// define parses a list of apps and pods and deploys them together.
+func (w *world) define(now time.Time, definitions []json.RawMessage, u services.Update) (*services.Deployment, error) {
+	u.Services = services.Change{}
+	for _, body := range definitions {
+		a, err := parseService(body)
+		if err != nil {
+			return nil, err
+		}
+		u.Services[a.ID] = a
+		m := w.serviceModel(a.ID)
+		m.askedPorts = append(m.askedPorts, services.ServicePorts(a)...)
+	}
+	return w.apply(now, u)
+}
+
+func parseService(body []byte) (*app.App, error) {
+	if strings.Contains(string(body), `"containers":`) {
+		return app.ParsePod(body)
+	}
+	fields, err := app.Parse(body)
+	if err != nil {
+		return nil, err
+	}
+	return fields.New()
+}
+
+// definitions returns the body of a step, which is one definition or a list of them.
+func (s step) definitions() (list []json.RawMessage) {
+	if s.body[0] == '{' {
+		return []json.RawMessage{[]byte(s.body)}
+	}
+	mustDecode(s.body, &list)
+	return list
+}
+
+func mustDecode(body string, into any) { must(into, json.Unmarshal([]byte(body), into)) }
+
+func (w *world) runServices(st step) {
+	w.request(func(_ *services.Scheduler, now time.Time) error {
+		_, err := w.define(now, st.definitions(), services.Update{Force: true})
+		return err
+	})
+}
+
+// tryServices deploys without force, which fails while another deployment changes one of the services.
+func (w *world) tryServices(st step) {
+	w.request(func(_ *services.Scheduler, now time.Time) error {
+		_, err := w.define(now, st.definitions(), services.Update{})
+		return err
+	})
+}
+
+func (w *world) runServicesWithUndo(st step) {
+	w.request(func(s *services.Scheduler, now time.Time) error {
+		d, err := w.define(now, st.definitions(), services.Update{Force: true})
+		if err == nil {
+			s.UndoAfter(now, d, st.duration(0))
+		}
+		return err
+	})
+}
+
+// runGroup sets the properties of a group and deploys the services listed in "apps".
+func (w *world) runGroup(st step) {
+	var body struct {
+		services.Group
+		Apps []json.RawMessage `json:"apps"`
+	}
+	mustDecode(st.body, &body)
+	w.request(func(_ *services.Scheduler, now time.Time) error {
+		_, err := w.define(now, body.Apps, services.Update{Groups: services.GroupChange{st.args[0]: &body.Group}, Force: true})
+		return err
+	})
+}
+
+// change deploys a modified copy of a service's definition.
+func (w *world) change(id string, modify func(*app.App) (*app.App, error)) {
+	w.request(func(s *services.Scheduler, now time.Time) error {
+		if s.App(id) == nil {
+			return services.ErrUnknown
+		}
+		next, err := modify(s.App(id))
+		if err == nil {
+			_, err = w.apply(now, services.Update{Services: services.Change{id: next}, Force: true})
+		}
+		return err
+	})
+}
+
+// updateService merges fields into an app's definition, as a partial update does.
+func (w *world) updateService(st step) {
+	w.change(st.args[0], func(a *app.App) (*app.App, error) {
+		fields, err := app.Parse([]byte(st.body))
+		if err != nil || a.Pod != nil {
+			return a, err
+		}
+		return fields.Merge(a)
+	})
+}
+
+func (w *world) scaleService(st step) {
+	w.change(st.args[0], func(a *app.App) (*app.App, error) {
+		return a.Scaled(float64(st.number(1)))
+	})
+}
+
+func (w *world) restartService(st step) {
+	w.change(st.args[0], func(a *app.App) (*app.App, error) { return services.Restarted(a), nil })
+}
+
+func (w *world) rollBackDeployment(st step) { w.stopDeployment(st.args[0], true) }
+
+func (w *world) cancelDeployment(st step) { w.stopDeployment(st.args[0], false) }
+
+func (w *world) stopDeployment(service string, undo bool) {
+	w.request(func(s *services.Scheduler, now time.Time) error {
+		for _, d := range s.Deployments() {
+			if !slices.Contains(d.Apps(), service) {
+				continue
+			}
+			if !undo {
+				return s.Cancel(now, d.ID)
+			}
+			u, err := s.Undo(d.ID)
+			if err == nil {
+				_, err = w.apply(now, u)
+			}
+			return err
+		}
+		return services.ErrUnknown
+	})
+}
+
+// revertGroup returns a group to the state of some versions ago.
+func (w *world) revertGroup(st step) {
+	w.request(func(s *services.Scheduler, now time.Time) error {
+		versions := s.GroupVersions(st.args[0])
+		if st.number(1) >= len(versions) {
+			return services.ErrUnknown
+		}
+		u, _ := s.Back(st.args[0], versions[st.number(1)])
+		u.Force = true
+		_, err := w.apply(now, u)
+		return err
+	})
+}
+
+func (w *world) deleteServices(st step) {
+	w.request(func(s *services.Scheduler, now time.Time) error {
+		c := services.Change{}
+		for _, id := range w.serviceIDs {
+			if s.App(id) != nil && services.Within(id, st.args[0]) {
+				c[id] = nil
+			}
+		}
+		if len(c) == 0 {
+			return services.ErrUnknown
+		}
+		_, err := w.apply(now, services.Update{Services: c, Force: true})
+		return err
+	})
+}
+
+// killInstance kills the instance that was launched Nth last, counting each instance once.
+func (w *world) killInstance(st step) {
+	w.request(func(s *services.Scheduler, now time.Time) error {
+		var instances []string
+		for _, a := range slices.Backward(w.byOwner[st.args[0]]) {
+			if id := a.instance(); s.ServiceOf(id) != "" && !slices.Contains(instances, id) {
+				instances = append(instances, id)
+			}
+		}
+		if len(instances) == 0 {
+			return services.ErrUnknown
+		}
+		return w.kill(now, instances[st.number(1)%len(instances)], st.op == "kill-scale", st.op == "wipe")
+	})
+}
+
+func (w *world) kill(now time.Time, instance string, scale, wipe bool) error {
+	attempts := w.byOwner[w.scheduler().ServiceOf(instance)]
+	if at := slices.IndexFunc(attempts, func(a *attempt) bool { return a.instance() == instance }); at >= 0 {
+		for _, a := range attempts { // scaling down removes the index, also while it has an old and a new instance
+			a.killAllowed = a.killAllowed || a.instance() == instance || scale && a.index() == attempts[at].index()
+		}
+	}
+	if wipe {
+		w.release(func(c *claim) bool { return c.instance == instance })
+	}
+	_, _, err := w.scheduler().Kill(now, []string{instance}, scale, wipe, true)
+	return err
+}
+
+// instance returns the ID of the service instance, which is the task ID up to the end of its UUID.
+func (a *attempt) instance() string {
+	const marker, uuidLength = ".instance-", 36
+	return a.id[:strings.Index(a.id, marker)+len(marker)+uuidLength]
+}
+
+func (w *world) resetBackoff(st step) {
+	w.request(func(s *services.Scheduler, now time.Time) error {
+		s.Undelay(now, st.args[0])
+		return nil
+	})
+}

@@ -1,0 +1,169 @@
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A scenario is one history: a cluster and the steps that happen to it.
+type scenario struct {
+	seed     uint64   // seeds the IDs, ports and offer order
+	settings []string // any of "acl", "roles" and "no-root"
+	steps    []step
+}
+
+// A step is one line of a scenario: an operation, its arguments, and an optional JSON body.
+type step struct {
+	op   string
+	args []string
+	body string
+}
+
+func (s step) String() string {
+	return strings.TrimSpace(s.op + " " + strings.TrimSpace(strings.Join(s.args, " ")+" "+s.body))
+}
+
+func (s scenario) String() string {
+	var b strings.Builder
+	fmt.Fprintln(&b, step{op: "cluster", args: append([]string{strconv.FormatUint(s.seed, 10)}, s.settings...)})
+	for _, st := range s.steps {
+		fmt.Fprintln(&b, st)
+	}
+	return b.String()
+}
+
+func parseStep(line string) step {
+	var s step
+	if at := strings.IndexAny(line, "{["); at >= 0 {
+		line, s.body = line[:at], line[at:]
+	}
+	if words := strings.Fields(line); len(words) > 0 {
+		s.op, s.args = words[0], words[1:]
+	}
+	return s
+}
+
+// parseScenario reads the format that scenario.String writes. It skips empty lines and lines that start with "#".
+func parseScenario(text string) (scenario, error) {
+	var sc scenario
+	for n, line := range strings.Split(text, "\n") {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		s := parseStep(line)
+		op, known := operations[s.op]
+		switch {
+		case s.op == "cluster" && len(s.args) > 0:
+			seed, err := strconv.ParseUint(s.args[0], 10, 64)
+			if err != nil {
+				return sc, fmt.Errorf("line %d: seed: %w", n+1, err)
+			}
+			sc.seed, sc.settings = seed, s.args[1:]
+		case !known:
+			return sc, fmt.Errorf("line %d: unknown operation %q", n+1, s.op)
+		case len(s.args) != len(strings.Fields(op.args)):
+			return sc, fmt.Errorf("line %d: usage: %s %s", n+1, s.op, op.args)
+		default:
+			sc.steps = append(sc.steps, s)
+		}
+	}
+	return sc, nil
+}
+
+func (s scenario) has(setting string) bool { return slices.Contains(s.settings, setting) }
+
+func (s step) number(arg int) int { return must(strconv.Atoi(s.args[arg])) }
+
+func (s step) duration(arg int) time.Duration { return must(time.ParseDuration(s.args[arg])) }
+
+// must panics on errors that only a mistake in the simulation or in a scenario file can cause.
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// An operation is a kind of step. An operation on something that does not exist does nothing, so every subsequence
+// of a scenario is a valid scenario.
+type operation struct {
+	args string // names of the arguments
+	do   func(*world, step)
+}
+
+var operations = map[string]operation{
+	"wait": {"DURATION", func(w *world, s step) { w.advance(s.duration(0)) }},
+
+	// Requests to the services scheduler.
+	"run":        {"", (*world).runServices},
+	"try":        {"", (*world).tryServices},
+	"run-undo":   {"DURATION", (*world).runServicesWithUndo},
+	"group":      {"GROUP", (*world).runGroup},
+	"update":     {"SERVICE", (*world).updateService},
+	"scale":      {"SERVICE COUNT", (*world).scaleService},
+	"restart":    {"SERVICE", (*world).restartService},
+	"rollback":   {"SERVICE", (*world).rollBackDeployment},
+	"cancel":     {"SERVICE", (*world).cancelDeployment},
+	"revert":     {"GROUP VERSIONS", (*world).revertGroup},
+	"delete":     {"SERVICE-OR-GROUP", (*world).deleteServices},
+	"kill":       {"SERVICE N", (*world).killInstance},
+	"kill-scale": {"SERVICE N", (*world).killInstance},
+	"wipe":       {"SERVICE N", (*world).killInstance},
+	"undelay":    {"SERVICE", (*world).resetBackoff},
+
+	// Requests to the jobs scheduler.
+	"job":        {"", (*world).defineJob},
+	"start-job":  {"JOB", (*world).startJob},
+	"stop-job":   {"JOB", (*world).stopJob},
+	"delete-job": {"JOB", (*world).deleteJob},
+
+	// Definitions that an earlier release stored.
+	"stored-service": {"", (*world).injectService},
+	"stored-job":     {"", (*world).injectJob},
+
+	// Task faults.
+	"crash":     {"SERVICE-OR-JOB N", (*world).crashProcess},
+	"sicken":    {"SERVICE N", (*world).sickenProcess},
+	"fail-next": {"PHASE", func(w *world, s step) { w.failNext = s.args[0] }},
+	"slow":      {"DURATION", func(w *world, s step) { w.startDelay = s.duration(0) }},
+
+	// Node faults.
+	"break":     {"NODE", onNode(func(n *node, _ step) { n.broken = true })},
+	"unmount":   {"NODE", onNode(func(n *node, _ step) { n.unmounted = true })},
+	"lag":       {"NODE DURATION", onNode(func(n *node, s step) { n.lag = s.duration(1) })},
+	"partition": {"NODE", onNode(func(n *node, _ step) { n.partition() })},
+	"reboot":    {"NODE", onNode(func(n *node, _ step) { n.reboot() })},
+	"replace":   {"NODE", onNode(func(n *node, _ step) { n.replace() })},
+	"heal":      {"NODE", onNode(func(n *node, _ step) { n.heal() })},
+
+	// Operator requests.
+	"drain":       {"NODE", onNode((*node).drain)},
+	"drain-gone":  {"NODE", onNode((*node).drain)},
+	"reactivate":  {"NODE", onNode(func(n *node, _ step) { n.reactivate() })},
+	"gone":        {"NODE", onNode(func(n *node, _ step) { n.markGone() })},
+	"maintenance": {"NODE START", onNode((*node).scheduleMaintenance)},
+	"down":        {"NODE", onNode(func(n *node, _ step) { n.startMaintenance() })},
+	"up":          {"", func(w *world, _ step) { w.endMaintenance() }},
+	"teardown":    {"SCHEDULER", onFramework(func(f *framework, _ step) { f.tearDown() })},
+
+	// Control plane faults.
+	"elect":         {"", func(w *world, _ step) { w.elect() }},
+	"elect-at":      {"SCHEDULER POINT", onFramework(func(f *framework, s step) { f.electAt = s.args[1] })},
+	"stall":         {"SCHEDULER DURATION", onFramework(func(f *framework, s step) { f.stall = s.duration(1) })},
+	"break-session": {"SCHEDULER CALLS", onFramework(func(f *framework, s step) { f.breakAt = s.number(1) + 1 })},
+	"lose-call":     {"SCHEDULER CALLS", onFramework(func(f *framework, s step) { f.loseAt = s.number(1) + 1 })},
+	"clock":         {"STEP", func(w *world, s step) { w.stepClock(s.duration(0)) }},
+}
+
+func onNode(do func(*node, step)) func(*world, step) {
+	return func(w *world, s step) { do(w.nodes[slices.Index(nodeNames, s.args[0])], s) }
+}
+
+func onFramework(do func(*framework, step)) func(*world, step) {
+	return func(w *world, s step) {
+		do(w.frameworks[slices.IndexFunc(w.frameworks, func(f *framework) bool { return f.store == s.args[0] })], s)
+	}
+}

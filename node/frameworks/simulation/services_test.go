@@ -1,0 +1,278 @@
+package simulation
+
+import (
+	"math"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/services"
+	"muster/offers/resource"
+)
+
+type serviceModel struct {
+	stored     *app.App   // the definition after the last stored batch
+	inForce    []*app.App // the definitions that the scheduler may currently be converging to
+	versions   map[string]*app.App
+	askedPorts []int // service ports that a user has named
+	injected   bool  // an earlier release stored a definition, which may be invalid
+}
+
+func (w *world) scheduler() *services.Scheduler { return w.services.core.(*services.Scheduler) }
+
+func (w *world) serviceModel(id string) *serviceModel {
+	if w.serviceModels[id] == nil {
+		w.serviceModels[id] = &serviceModel{versions: map[string]*app.App{}}
+		w.serviceIDs = append(w.serviceIDs, id)
+	}
+	return w.serviceModels[id]
+}
+
+// runsConfiguration reports whether an attempt needs no restart to comply with a definition.
+func (w *world) runsConfiguration(a *attempt, definition *app.App) bool {
+	own := w.serviceModels[a.owner].versions[a.version()]
+	return own != nil && own.VersionInfo.LastConfigChange == definition.VersionInfo.LastConfigChange
+}
+
+// recordDefinitions notes the current definitions. It runs after each request, because a batch may hold several.
+func (w *world) recordDefinitions() {
+	for _, id := range w.serviceIDs {
+		m, a := w.serviceModels[id], w.scheduler().App(id)
+		if !slices.Contains(m.inForce, a) {
+			m.inForce = append(m.inForce, a)
+		}
+		if a == nil {
+			w.serviceDeleted(id)
+		} else {
+			m.versions[a.Version] = a
+		}
+	}
+}
+
+// observeServices checks a stored batch of the services scheduler.
+func (w *world) observeServices(b *batch) {
+	if len(b.writes)+len(b.updates)+len(b.calls) == 0 {
+		return
+	}
+	w.recordDefinitions()
+	var victims []*attempt
+	for _, c := range b.calls {
+		if a := w.attempts[c.GetKill().GetTaskId().GetValue()]; a != nil && a.reportedReady() {
+			victims = append(victims, a)
+		}
+	}
+	// The scheduler may have decided before it handled the updates of this batch, or between them.
+	wereReady := map[*attempt]bool{}
+	for _, s := range b.updates {
+		if a := w.attempts[s.GetTaskId().GetValue()]; a != nil && a.reportedReady() {
+			wereReady[a] = true
+		}
+	}
+	w.recordUpdates(b, func(a *attempt) { wereReady[a] = wereReady[a] || a.reportedReady() })
+	deployments := w.scheduler().Deployments()
+	w.openGates(deployments, wereReady)
+	w.recordLaunches(b, "MARATHON_APP_ID", func(a *attempt) {
+		w.recordClaims(a)
+		w.checkGates(a)
+	})
+	for _, a := range victims {
+		w.checkFloor(a, wereReady)
+		a.killed = true
+	}
+	for _, c := range b.calls {
+		if a := w.attempts[c.GetKill().GetTaskId().GetValue()]; a != nil {
+			a.killed = true
+		}
+	}
+	changed := false
+	for _, id := range w.serviceIDs {
+		m, a := w.serviceModels[id], w.scheduler().App(id)
+		changed = changed || m.stored != a
+		if m.stored = a; !awaitsStep(deployments, id) {
+			m.inForce = append(m.inForce[:0], a)
+		}
+	}
+	if changed {
+		w.checkServicePorts()
+	}
+}
+
+// awaitsStep reports whether a deployment has yet to reach a step that changes a service.
+func awaitsStep(deployments []services.Deployment, id string) bool {
+	return slices.ContainsFunc(deployments, func(d services.Deployment) bool {
+		return d.Current < len(d.Steps) && hasAction(d.Steps[d.Current+1:], id)
+	})
+}
+
+func hasAction(steps []services.Step, id string) bool {
+	return slices.ContainsFunc(steps, func(s services.Step) bool {
+		return slices.ContainsFunc(s.Actions, func(a services.Action) bool { return a.App == id })
+	})
+}
+
+// floor is the number of instances that must stay ready while a service is updated or moved.
+func floor(a *app.App) int {
+	if a == nil {
+		return 0
+	}
+	n := int(math.Ceil(float64(a.Instances)*a.UpgradeStrategy.MinimumHealthCapacity - 1e-9))
+	if a.Resident() { // an instance with volumes cannot start before its predecessor has stopped
+		n = min(n, a.Instances-1)
+	}
+	return n
+}
+
+// countReady counts the matching instances of a service that are ready or that the scheduler may believe to be.
+func (w *world) countReady(service string, wereReady map[*attempt]bool, match func(*attempt) bool) (n int) {
+	for _, a := range w.byOwner[service] {
+		if (a.process.ready() || a.reportedReady() || wereReady[a]) && match(a) {
+			n++
+		}
+	}
+	return n
+}
+
+// checkFloor runs when a scheduler or a draining agent decides to kill an instance.
+func (w *world) checkFloor(victim *attempt, wereReady map[*attempt]bool) {
+	m := w.serviceModels[victim.owner]
+	if m == nil || victim.killed || victim.killAllowed || victim.wasLost || !victim.process.ready() ||
+		!victim.reportedReady() {
+		return
+	}
+	if len(victim.mounts) > 0 && victim.process.node.leaving() {
+		return // it cannot move
+	}
+	least := math.MaxInt
+	for _, a := range m.inForce {
+		least = min(least, floor(a))
+	}
+	left := w.countReady(victim.owner, wereReady, func(a *attempt) bool { return a != victim && !a.killed })
+	if left < least {
+		w.fail("floor", "killing %s leaves %d ready instances of %s; the floor is %d", victim.id, left, victim.owner, least)
+	}
+}
+
+// drainDeadline is how long a drain waits for the built-in schedulers.
+const drainDeadline = 10 * time.Minute
+
+// checkDrainKill applies the floor to a draining agent. At the deadline it may break the floor, but only if a fault or
+// the definition has prevented a replacement.
+func (w *world) checkDrainKill(p *process) {
+	deadline := time.Unix(0, w.registry.Agent(p.node.id).GetDrainStart()).Add(drainDeadline)
+	if !w.now.Before(deadline) {
+		a := w.scheduler().App(p.owner)
+		if a == nil || len(a.Constraints) > 0 || slices.ContainsFunc(w.serviceIDs, w.mayBeStuck) ||
+			w.healedAt.IsZero() || deadline.Sub(w.healedAt) < drainDeadline*3/4 ||
+			!slices.ContainsFunc(w.nodes, func(n *node) bool { return !n.leaving() }) {
+			return
+		}
+	}
+	w.checkFloor(p.attempt, nil)
+}
+
+// checkQuarantine requires that the schedulers never quarantine a definition that they have accepted.
+func (w *world) checkQuarantine() {
+	for _, p := range w.scheduler().Problems() {
+		if m := w.serviceModels[p.ID]; m == nil || !m.injected {
+			w.fail("quarantine", "service %s: %s", p.ID, p.Reason)
+		}
+	}
+	for _, p := range w.jobScheduler().Problems() {
+		if m := w.jobModels[p.ID]; m == nil || !m.injected {
+			w.fail("quarantine", "job %s: %s", p.ID, p.Reason)
+		}
+	}
+}
+
+// A gate holds back a new version of a service until a dependency in the same deployment is ready.
+type gate struct {
+	deployment string
+	service    *app.App
+	dependency *app.App
+}
+
+// recordGates notes the dependencies among the services that a new deployment changes.
+func (w *world) recordGates(d *services.Deployment) {
+	s := w.scheduler()
+	for _, id := range d.Apps() {
+		a := s.App(id)
+		if a == nil || a.Version != d.Version || !hasAction(d.Steps, id) {
+			continue
+		}
+		needs := slices.Clone(a.Dependencies)
+		for group := id; group != "/"; {
+			group = path.Dir(group)
+			properties, _ := s.Group(group)
+			needs = append(needs, properties.Dependencies...)
+		}
+		for _, other := range d.Apps() {
+			needed := slices.ContainsFunc(needs, func(n string) bool { return services.Within(other, n) })
+			if needed && other != id && s.App(other) != nil && hasAction(d.Steps, other) {
+				w.gates = append(w.gates, &gate{d.ID, a, s.App(other)})
+			}
+		}
+	}
+}
+
+func (w *world) openGates(deployments []services.Deployment, wereReady map[*attempt]bool) {
+	w.gates = slices.DeleteFunc(w.gates, func(g *gate) bool {
+		if !slices.ContainsFunc(deployments, func(d services.Deployment) bool { return d.ID == g.deployment }) {
+			return true
+		}
+		return g.dependency.Instances <= w.countReady(g.dependency.ID, wereReady, func(a *attempt) bool {
+			return w.runsConfiguration(a, g.dependency)
+		})
+	})
+}
+
+func (w *world) checkGates(a *attempt) {
+	for _, g := range w.gates {
+		if a.owner == g.service.ID && a.version() == g.service.Version {
+			w.fail("dependency", "%s starts before its dependency %s is ready", a.owner, g.dependency.ID)
+		}
+	}
+}
+
+// checkServicePorts requires that every service port is assigned, and is unique unless a user asked for a duplicate.
+func (w *world) checkServicePorts() {
+	holders := map[int]string{}
+	for _, id := range w.serviceIDs {
+		m := w.serviceModels[id]
+		if m.injected {
+			continue
+		}
+		for n, port := range services.ServicePorts(m.stored) {
+			switch {
+			case port == 0 && n >= len(m.stored.PortDefinitions) || port == 0 && !m.stored.RequirePorts:
+				w.fail("service-port", "port %d of %s has no service port", n, id)
+			case port == 0 || slices.Contains(m.askedPorts, port):
+			case holders[port] != "":
+				w.fail("service-port", "%s and %s were both assigned service port %d", holders[port], id, port)
+			default:
+				holders[port] = id
+			}
+		}
+	}
+}
+
+// checkHostPorts requires that a new process holds the host ports that it is told to use, and that no other does.
+func (w *world) checkHostPorts(p *process) {
+	for _, other := range p.node.processes {
+		if other != p && other.alive() && !p.ports.Sub(other.ports).Equal(p.ports) {
+			w.fail("host-port", "%s and %s share ports on %s: %v, %v", p.id, other.id, p.node.name, p.ports, other.ports)
+		}
+	}
+	var seen []string
+	for port := range strings.SplitSeq(p.env["PORTS"], ",") {
+		if n, _ := strconv.Atoi(port); n < 31000 {
+			continue // a container port
+		}
+		if slices.Contains(seen, port) || !p.ports.Contains(must(resource.Parse("ports:["+port+"-"+port+"]"))) {
+			w.fail("host-port", "%s is told to use ports %s but holds %v", p.id, p.env["PORTS"], p.ports)
+		}
+		seen = append(seen, port)
+	}
+}

@@ -1,0 +1,182 @@
+package simulation
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"reflect"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"testing"
+
+	"muster/node/frameworks/app"
+	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/services"
+)
+
+var (
+	histories = flag.Int("histories", 1000, "number of random histories")
+	firstSeed = flag.Uint64("first-seed", 0, "seed of the first history")
+	keepGoing = flag.Int("keep-going", 0, "do not stop at a failure, and shrink this many failures of each kind")
+	skipOps   = flag.String("skip-ops", "", "comma-separated operations to leave out of the histories")
+	saveTo    = flag.String("save", "", "directory in which to save shrunk scenarios")
+	traced    = flag.Bool("trace-scenarios", false, "print every message and stored entry of the replayed scenarios")
+)
+
+func TestMain(m *testing.M) {
+	// A history allocates a few megabytes and keeps none, so the default pacing would collect almost continuously.
+	debug.SetGCPercent(1600)
+	os.Exit(m.Run())
+}
+
+func TestRandomHistories(t *testing.T) {
+	counts := map[string]int{}
+	for i := range uint64(*histories) {
+		sc := history(*firstSeed + i)
+		found := play(sc, nil)
+		if found == nil {
+			continue
+		}
+		if counts[found.kind()]++; counts[found.kind()] <= max(*keepGoing, 1) {
+			reportFailure(t, sc, found)
+		}
+		if *keepGoing == 0 {
+			return
+		}
+	}
+	t.Logf("%d histories from seed %d", *histories, *firstSeed)
+	for _, kind := range slices.Sorted(maps.Keys(counts)) {
+		t.Logf("%5d histories: %s", counts[kind], kind)
+	}
+}
+
+func history(seed uint64) scenario {
+	sc, skipped := generate(seed), strings.Split(*skipOps, ",")
+	sc.steps = slices.DeleteFunc(sc.steps, func(s step) bool { return slices.Contains(skipped, s.op) })
+	return sc
+}
+
+// reportFailure shrinks a failing scenario and prints it.
+func reportFailure(t *testing.T, sc scenario, found *violation) {
+	sc = shrink(sc, func(smaller scenario) bool {
+		v := play(smaller, nil)
+		if v == nil || v.invariant != found.invariant {
+			return false
+		}
+		found = v
+		return true
+	})
+	summary, _, _ := strings.Cut(found.Error(), "\n")
+	text := fmt.Sprintf("# %s\n%v", summary, sc)
+	t.Errorf("seed %d: %v\nSave this scenario in testdata to replay it:\n%s", sc.seed, found, text)
+	if *saveTo != "" {
+		name := filepath.Join(*saveTo, fmt.Sprintf("%s-%d.txt", found.invariant, sc.seed))
+		if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// TestScenarios replays the histories that once failed.
+func TestScenarios(t *testing.T) {
+	for _, name := range must(filepath.Glob("testdata/*.txt")) {
+		t.Run(strings.TrimSuffix(filepath.Base(name), ".txt"), func(t *testing.T) {
+			sc, err := parseScenario(string(must(os.ReadFile(name))))
+			if err != nil {
+				t.Fatal(err)
+			}
+			var trace io.Writer
+			if *traced {
+				trace = os.Stdout
+			}
+			if v := play(sc, trace); v != nil {
+				t.Error(v)
+			}
+		})
+	}
+}
+
+// TestSameSeedGivesSameHistory also checks the schedulers: no map order may reach their calls or entries.
+func TestSameSeedGivesSameHistory(t *testing.T) {
+	for i := range uint64(*histories / 20) {
+		seed := *firstSeed + i
+		var first, second strings.Builder
+		play(history(seed), &first)
+		play(must(parseScenario(history(seed).String())), &second)
+		a, b := strings.Split(first.String(), "\n"), strings.Split(second.String(), "\n")
+		for n := range min(len(a), len(b)) {
+			if a[n] != b[n] {
+				t.Fatalf("seed %d: the traces differ at line %d:\n%s\n%s", seed, n+1, a[n], b[n])
+			}
+		}
+	}
+}
+
+func TestShrinkKeepsOnlyWhatFails(t *testing.T) {
+	sc := must(parseScenario(`cluster 7 no-root
+		wait 1s
+		try {"id":"/a","instances":3,"labels":{"a":"b","c":"d"},"cmd":"serve"}
+		elect
+		restart /a
+		wait 2s`))
+	got := shrink(sc, func(sc scenario) bool {
+		return strings.Contains(sc.String(), `"c":"d"`) &&
+			slices.ContainsFunc(sc.steps, func(s step) bool { return s.op == "restart" })
+	})
+	if want := "cluster 7\nrun {\"labels\":{\"c\":\"d\"}}\nrestart /a\n"; got.String() != want {
+		t.Errorf("got\n%vwant\n%s", got, want)
+	}
+}
+
+func TestEveryFieldIsGenerated(t *testing.T) {
+	generated := map[string]bool{}
+	var collect func(any)
+	collect = func(value any) {
+		switch value := value.(type) {
+		case object:
+			for key, v := range value {
+				generated[key] = true
+				collect(v)
+			}
+		case []any:
+			for _, v := range value {
+				collect(v)
+			}
+		}
+	}
+	for seed := range uint64(3000) {
+		for _, s := range generate(seed).steps {
+			if s.body != "" {
+				var value any
+				mustDecode(s.body, &value)
+				collect(value)
+			}
+		}
+	}
+	setByScheduler := []string{"version", "versionInfo"}
+	var visit func(path string, of reflect.Type)
+	visit = func(path string, of reflect.Type) {
+		switch of.Kind() {
+		case reflect.Pointer, reflect.Slice, reflect.Map:
+			visit(path, of.Elem())
+		case reflect.Struct:
+			for field := range of.Fields() {
+				name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+				if name == "" || name == "-" || slices.Contains(setByScheduler, name) {
+					continue
+				}
+				if !generated[name] {
+					t.Errorf("no history sets %s.%s: add it to fields_test.go", path, name)
+				}
+				visit(path+"."+name, field.Type)
+			}
+		}
+	}
+	for _, v := range []any{app.App{}, app.PodForm{}, services.Group{}, jobs.Job{}, jobs.Schedule{}} {
+		visit(reflect.TypeOf(v).String(), reflect.TypeOf(v))
+	}
+}

@@ -1,0 +1,348 @@
+package simulation
+
+import (
+	"container/heap"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"regexp"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/node/frameworks/jobs"
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
+	"muster/offers"
+	"muster/offers/acl"
+	"muster/offers/describe"
+	"muster/offers/protocol"
+	"muster/offers/registry"
+)
+
+var epoch = time.Date(2026, time.March, 28, 23, 58, 0, 0, time.UTC) // an hour before Europe changes to summer time
+
+// The master's timeouts are shorter than the defaults, so that short histories reach them.
+const (
+	unreachableAfter = 20 * time.Second // a disconnected agent is marked unreachable
+	prunedAfter      = time.Minute      // an unreachable or gone agent is removed from the registry
+	never            = 1000 * time.Hour // disables heartbeats: the simulation reports broken links itself
+)
+
+// maxEvents is far more than any history needs. Reaching it means that something is in a busy loop.
+const maxEvents = 200_000
+
+// A world is a simulated cluster: the leader, the nodes, and the event loop that drives them.
+type world struct {
+	scenario scenario
+	random   *rand.Rand
+	trace    io.Writer // nil: no trace
+	model
+
+	now    time.Time     // the master's and the agents' time; never runs backwards
+	skew   time.Duration // added to now for the schedulers
+	events eventQueue
+	serial uint64 // source of event sequence numbers, link IDs, call IDs and status UUIDs
+
+	registry   *registry.State
+	master     *offers.Master
+	term       uint64
+	gateway    offers.Link
+	replies    map[uint64]func(*protocol.Reply) // by call ID
+	frameworks []*framework
+	services   *framework
+	jobs       *framework
+	nodes      []*node
+
+	healedAt   time.Time     // when the faults stopped
+	startDelay time.Duration // how long new tasks stay in TASK_STARTING
+	failNext   string        // the next task or operation that reaches this phase fails
+}
+
+// A violation is a broken invariant.
+type violation struct {
+	invariant string
+	detail    string
+}
+
+func (v *violation) Error() string { return v.invariant + ": " + v.detail }
+
+var variableWord = regexp.MustCompile(`\S*[0-9/]\S*`)
+
+// kind groups similar violations: it is the start of the message without IDs and numbers.
+func (v *violation) kind() string {
+	line, _, _ := strings.Cut(v.Error(), "\n")
+	words := strings.Fields(variableWord.ReplaceAllString(line, ""))
+	return strings.Join(words[:min(len(words), 14)], " ")
+}
+
+// fail stops the history.
+func (w *world) fail(invariant, format string, args ...any) {
+	panic(&violation{invariant, fmt.Sprintf("at %v: ", w.now.Sub(epoch)) + fmt.Sprintf(format, args...)})
+}
+
+// play runs a scenario, stops all faults, and waits for convergence. It returns the first violation, or nil.
+func play(sc scenario, trace io.Writer) (found *violation) {
+	defer func() {
+		switch p := recover().(type) {
+		case nil:
+		case *violation:
+			found = p
+		default:
+			found = &violation{"panic", fmt.Sprintf("%v\n%s", p, debug.Stack())}
+		}
+	}()
+	w := newWorld(sc, trace)
+	for _, s := range sc.steps {
+		w.logf("> %v", s)
+		operations[s.op].do(w, s)
+	}
+	w.advance(0)
+	w.finish()
+	return nil
+}
+
+func newWorld(sc scenario, trace io.Writer) *world {
+	w := &world{
+		scenario: sc, random: rand.New(rand.NewPCG(sc.seed, 1)), trace: trace,
+		now: epoch, registry: registry.NewState(), model: newModel(),
+	}
+	w.services = &framework{w: w, store: services.Store, load: loader(services.New), observe: w.observeServices}
+	w.jobs = &framework{w: w, store: jobs.Store, load: loader(jobs.New), observe: w.observeJobs}
+	w.frameworks = []*framework{w.services, w.jobs}
+	for i := range nodeNames {
+		w.nodes = append(w.nodes, newNode(w, i))
+	}
+	w.elect()
+	w.advance(time.Second)
+	return w
+}
+
+func (w *world) logf(format string, args ...any) {
+	if w.trace != nil {
+		fmt.Fprintf(w.trace, "%9.3f "+format+"\n", append([]any{w.now.Sub(epoch).Seconds()}, args...)...)
+	}
+}
+
+func (w *world) nextSerial() uint64 {
+	w.serial++
+	return w.serial
+}
+
+// wallClock is the time that the schedulers read.
+func (w *world) wallClock() time.Time { return w.now.Add(w.skew) }
+
+func (w *world) stepClock(by time.Duration) {
+	w.skew += by
+	w.clockStepped(by)
+}
+
+// runTasksACL lets everyone run tasks as any named user.
+var runTasksACL = must(acl.Parse([]byte(`{"run_tasks":[{"principals":{"type":"ANY"},"users":{"type":"ANY"}}]}`)))
+
+// settings returns the part of the master's configuration that a scenario can choose.
+func (w *world) settings() (cfg offers.Config) {
+	cfg.NoRootSubmissions = w.scenario.has("no-root")
+	if w.scenario.has("roles") {
+		cfg.Roles = []string{"services", "team", "shop"}
+	}
+	if w.scenario.has("acl") {
+		cfg.ACLs = runTasksACL
+	}
+	return cfg
+}
+
+// policy derives the schedulers' policy from the settings, as package node does.
+func (w *world) policy() placement.Policy {
+	cfg := w.settings()
+	return placement.Policy{Roles: cfg.Roles, NoRoot: cfg.NoRootSubmissions, NamedUsers: cfg.ACLs.Restricts(acl.RunTasks)}
+}
+
+// elect replaces the leader. Only the registry survives.
+func (w *world) elect() {
+	w.term++
+	w.logf("leader %d is elected", w.term)
+	cfg := w.settings()
+	w.master = offers.New(offers.Config{
+		MasterID: fmt.Sprint("m", w.term), Term: w.term, Elected: w.now, Seed: w.random.Uint64(),
+		AllocationInterval: 10 * time.Second, OfferTimeout: time.Minute, HeartbeatInterval: never,
+		AgentTimeout: never, ReregisterTimeout: unreachableAfter, ResubscribeTimeout: never,
+		AgentAge: prunedAfter, RegistryGCInterval: prunedAfter / 2,
+		NoRootSubmissions: cfg.NoRootSubmissions, Roles: cfg.Roles, ACLs: cfg.ACLs,
+	}, w.registry.Clone())
+	w.replies = map[uint64]func(*protocol.Reply){}
+	w.gateway = offers.Link(w.nextSerial())
+	w.input(offers.Start{})
+	w.input(offers.GatewayConnected{Link: w.gateway})
+	for _, n := range w.nodes {
+		n.disconnected()
+	}
+	for _, f := range w.frameworks {
+		f.restart()
+	}
+	w.checkQuarantine()
+}
+
+// input steps the master and dispatches its effects. Their consequences are later events, so input is never reentered.
+func (w *world) input(in offers.Input) {
+	if w.trace != nil {
+		w.traceInput(in)
+	}
+	for _, e := range w.master.Step(w.now, in) {
+		if w.trace != nil {
+			w.traceEffect(e)
+		}
+		switch e := e.(type) {
+		case offers.ToAgent:
+			if n := w.nodeOnLink(e.Link); n != nil {
+				if id := e.Message.GetRegistered().GetAgentId().GetValue(); id != "" && !slices.Contains(n.ids, id) {
+					n.ids = append(n.ids, id)
+				}
+				n.transmit(func() { n.receive(e.Message) })
+			}
+		case offers.Disconnect:
+			if n := w.nodeOnLink(e.Link); n != nil {
+				n.transmit(n.disconnected)
+			}
+		case offers.ToGateway:
+			w.inTerm(0, func() { w.receive(e.Message) })
+		case offers.Propose:
+			w.inTerm(0, func() {
+				err := w.registry.Apply(e.Op)
+				if gone := e.Op.GetMarkAgentGone(); gone != nil && err == nil {
+					w.releaseAgent(gone.GetAgentId().GetValue())
+				}
+				w.input(offers.Committed{Op: e.Op, Err: err})
+			})
+		}
+	}
+}
+
+func (w *world) nodeOnLink(link offers.Link) *node {
+	for _, n := range w.nodes {
+		if n.link == link {
+			return n
+		}
+	}
+	return nil
+}
+
+// receive routes a message for the leader's own gateway.
+func (w *world) receive(m *protocol.MasterToGateway) {
+	if r := m.GetReply(); r != nil {
+		if done := w.replies[r.GetCallId()]; done != nil {
+			delete(w.replies, r.GetCallId())
+			done(r)
+		}
+	}
+	for _, f := range w.frameworks {
+		if e := m.GetEvent(); e != nil && e.GetSessionId() == f.session {
+			f.receive(e.GetEvent())
+		}
+		if c := m.GetClosed(); c != nil && c.GetSessionId() == f.session {
+			f.sessionEnded()
+		}
+	}
+}
+
+func (w *world) fromGateway(m *protocol.GatewayToMaster) {
+	w.input(offers.FromGateway{Link: w.gateway, Message: m})
+}
+
+// expectReply returns a new call ID. done may be nil.
+func (w *world) expectReply(done func(*protocol.Reply)) *uint64 {
+	id := w.nextSerial()
+	if done != nil {
+		w.replies[id] = done
+	}
+	return &id
+}
+
+var messages = describe.Messages{Since: epoch}
+
+func (w *world) traceInput(in offers.Input) {
+	switch in := in.(type) {
+	case offers.FromAgent:
+		w.logf("%s", messages.FromAgent(uint64(in.Link), in.Message))
+	case offers.FromGateway:
+		w.logf("%s", messages.FromGateway(uint64(in.Link), in.Message))
+	}
+}
+
+func (w *world) traceEffect(e offers.Effect) {
+	switch e := e.(type) {
+	case offers.ToAgent:
+		w.logf("%s", messages.ToAgent(uint64(e.Link), e.Message))
+	case offers.ToGateway:
+		w.logf("%s", messages.ToGateway(uint64(e.Link), e.Message))
+	case offers.Propose:
+		w.logf("%s", messages.Propose(e.Op))
+	}
+}
+
+// after schedules an event. Events at the same time run in the order in which they were scheduled.
+func (w *world) after(d time.Duration, do func()) {
+	heap.Push(&w.events, &event{w.now.Sub(epoch) + d, w.nextSerial(), do})
+}
+
+// inTerm schedules an event that is dropped if the leader changes first.
+func (w *world) inTerm(d time.Duration, do func()) {
+	term := w.term
+	w.after(d, func() {
+		if w.term == term {
+			do()
+		}
+	})
+}
+
+// advance runs all events and master ticks of the next d.
+func (w *world) advance(d time.Duration) {
+	end := w.now.Add(d)
+	for range maxEvents {
+		next, tick := end.Add(1), false
+		if len(w.events) > 0 {
+			next = epoch.Add(w.events[0].at)
+		}
+		if next.After(w.now) { // the master ticks after the other events of an instant
+			if due := w.master.Deadline(); !due.IsZero() && due.Before(next) {
+				next, tick = due, true
+			}
+		}
+		if next.After(end) {
+			w.now = end
+			return
+		}
+		if next.After(w.now) {
+			w.now = next
+		}
+		if tick {
+			w.input(offers.Tick{})
+		} else {
+			heap.Pop(&w.events).(*event).do()
+		}
+	}
+	w.fail("busy-loop", "%d events did not advance the time to %v", maxEvents, end.Sub(epoch))
+}
+
+type event struct {
+	at     time.Duration // since epoch
+	serial uint64
+	do     func()
+}
+
+type eventQueue []*event
+
+func (q eventQueue) Len() int      { return len(q) }
+func (q eventQueue) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
+func (q *eventQueue) Push(e any)   { *q = append(*q, e.(*event)) }
+
+func (q eventQueue) Less(i, j int) bool {
+	return q[i].at < q[j].at || q[i].at == q[j].at && q[i].serial < q[j].serial
+}
+
+func (q *eventQueue) Pop() any {
+	last := (*q)[len(*q)-1]
+	*q = (*q)[:len(*q)-1]
+	return last
+}
