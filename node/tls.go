@@ -15,6 +15,7 @@ import (
 
 	"muster/node/config"
 	"muster/node/secure"
+	"muster/offers/registry"
 	"muster/p2p/directory"
 	"muster/telemetry/metrics"
 )
@@ -160,8 +161,11 @@ func fullHostname(ctx context.Context) string {
 func (n *Node) certificateNames(fullName string) []string {
 	names := append([]string{
 		n.cfg.Hostname, n.cfg.Name, fullName, "localhost", "127.0.0.1", "::1", n.cfg.AdvertiseIP,
-		"leader.mesos", "master.mesos", "marathon.mesos", "metronome.mesos",
+		"master.mesos", "marathon.mesos", "metronome.mesos",
 	}, n.cfg.ExtraTLSNames()...)
+	if registry.MayVote(n.role()) {
+		names = append(names, "leader.mesos")
+	}
 	for _, listen := range []string{n.cfg.API, n.cfg.AgentAPI, n.cfg.AdvertiseAPI, n.cfg.AdvertiseAgentAPI} {
 		if ap, err := netip.ParseAddrPort(listen); err == nil && !ap.Addr().IsUnspecified() {
 			names = append(names, ap.Addr().String())
