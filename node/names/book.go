@@ -9,7 +9,7 @@ import (
 
 const (
 	freshFor       = time.Second
-	buildShare     = 20               // building records takes at most one part in so many of the time
+	buildShare     = 20               // records stay fresh for at least this many times their build time
 	refreshTimeout = 10 * time.Second // for one attempt to get the cluster's state
 
 	// A query waits for a refresh only this long after it began. A node that was queried within warmFor still has the

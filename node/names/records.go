@@ -84,9 +84,14 @@ type builder struct {
 // Build returns the records of a cluster, in time proportional to their number.
 // Mesos-DNS: records/generator.go.
 func Build(c Cluster) *Records {
+	// Growing the map is a large part of the cost. An instance of a service in a group has six names of its own.
+	expected := 0
+	for run := range c.View.TaskRuns() {
+		expected += 6 * len(run)
+	}
 	b := builder{
 		Records: &Records{
-			hosts: map[string][]netip.Addr{}, services: map[string][]Service{},
+			hosts: make(map[string][]netip.Addr, expected), services: map[string][]Service{},
 			ancestors: map[string]bool{Zone: true}, frameworks: []Framework{},
 		},
 		cluster: c, agents: map[string]Machine{},

@@ -111,7 +111,7 @@ func (b *builder) addTasks(tasks []*mesos.Task, domain string) []*Task {
 	}
 	listed := []*Task{}
 	for _, t := range tasks {
-		out := &Task{Name: t.GetName(), ID: t.GetTaskId().GetValue()}
+		out := &Task{Name: t.GetName(), ID: t.GetTaskId().GetValue(), Records: make([]Record, 0, 16)}
 		service, instance := b.groupsOf(t, domain)
 		fit := fitnessOf(t)
 		for _, name := range taskNames(t) {
