@@ -127,8 +127,8 @@ func (w *Writer) Part(of any, fill func(*Writer)) {
 func appended(dst []byte, last *sums, fill func(*Writer)) []byte {
 	p := Writer{b: dst[len(dst):], due: true, last: last}
 	fill(&p)
-	for _, b := range p.full {
-		dst = append(dst, b...)
+	if len(p.full) > 0 { // some chunks lie in the spare capacity of dst, where appending another would overwrite them
+		return append(dst, slices.Concat(p.Chunks()...)...)
 	}
 	return append(dst, p.b...)
 }

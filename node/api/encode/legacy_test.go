@@ -64,3 +64,16 @@ func TestReservationsAreToldInTheirOlderForm(t *testing.T) {
 		t.Errorf("told %v of %v", told, made)
 	}
 }
+
+func TestCommandInAPartWithSpareCapacityIsValidJSON(t *testing.T) {
+	fill := func(w *Writer) {
+		w.Array(func() {
+			w.Command(&mesos.CommandInfo{Value: proto.String("./executor")})
+			w.Str("after")
+		})
+	}
+	want := appended(nil, nil, fill)
+	if got := appended(make([]byte, 0, 1024), nil, fill); string(got) != string(want) || !json.Valid(got[len(","):]) {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
