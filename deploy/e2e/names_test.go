@@ -22,7 +22,9 @@ func TestTasksFindEachOtherByName(t *testing.T) {
 	}
 	all := machines(t, nil, "koeln", "bonn")
 	settle(t, all)
-	f := subscribe(t, all[0].daemon, client.Protobuf, func(info *mesos.FrameworkInfo) { info.Name = proto.String("shop") })
+	f := subscribe(t, all[0].daemon, client.Protobuf, func(info *mesos.FrameworkInfo) {
+		info.Name = proto.String("shop")
+	})
 	f.launchAt("bonn", "web", "exec sleep 1000")
 	f.in(mesos.TaskState_TASK_RUNNING, "web")
 	const look = "until getent ahostsv4 web.shop.mesos; do sleep 0.1; done; exec sleep 1000"
@@ -48,7 +50,9 @@ func TestNamesResolveToTheLANAddressDespiteBridges(t *testing.T) {
 	}
 	foundCluster(t, all)
 	settle(t, all)
-	f := subscribe(t, all[0].daemon, client.Protobuf, func(info *mesos.FrameworkInfo) { info.Name = proto.String("shop") })
+	f := subscribe(t, all[0].daemon, client.Protobuf, func(info *mesos.FrameworkInfo) {
+		info.Name = proto.String("shop")
+	})
 	f.launchAt("bonn", "web", "exec sleep 1000")
 	f.launchAt("bonn", "bridged", "exec sleep 1000", in(&mesos.NetworkInfo{Name: proto.String("muster")}))
 	f.in(mesos.TaskState_TASK_RUNNING, "web", "bridged")
@@ -64,7 +68,9 @@ func TestNamesResolveToTheLANAddressDespiteBridges(t *testing.T) {
 	settle(t, all)
 	for _, m := range all {
 		want := fmt.Sprintf(`[{"host":"web.shop.mesos.","ip":%q}]`, bonn.address)
-		await(t, m.name+" to resolve web", func() bool { return strings.TrimSpace(m.reads("/v1/hosts/web.shop.mesos")) == want })
+		await(t, m.name+" to resolve web", func() bool {
+			return strings.TrimSpace(m.reads("/v1/hosts/web.shop.mesos")) == want
+		})
 		if nodes := m.reads("/muster/v1/nodes"); strings.Contains(nodes, "/ip4/172.") {
 			t.Errorf("a bridge is announced to %s: %s", m.name, nodes)
 		}
@@ -86,11 +92,14 @@ func TestInstancesResolveTheirOwnNames(t *testing.T) {
 		`{"id": "/shop/db", "instances": 2, "cpus": 0.01, "mem": 32, "constraints": [["hostname", "UNIQUE"]],
 			"cmd": "until getent hosts $MUSTER_INSTANCE.db-shop.marathon.mesos; do sleep 0.1; done; exec sleep 1000"}`,
 		`{"id": "/shop/pod", "containers": [{"name": "main", "resources": {"cpus": 0.01, "mem": 32}, "exec": {"command":
-			{"shell": "until getent hosts $MUSTER_INSTANCE.pod.shop.marathon.mesos; do sleep 0.1; done; exec sleep 1000"}}}]}`,
+			{"shell":
+			"until getent hosts $MUSTER_INSTANCE.pod.shop.marathon.mesos; do sleep 0.1; done; exec sleep 1000"}}}]}`,
 	} {
 		t.Log(all[0].types(definition, "service", "run", "-"))
 	}
-	for service, names := range map[string][]string{"/shop/db": {"0.db-shop", "1.db-shop"}, "/shop/pod": {"0.pod.shop"}} {
+	for service, names := range map[string][]string{
+		"/shop/db": {"0.db-shop", "1.db-shop"}, "/shop/pod": {"0.pod.shop"},
+	} {
 		for _, name := range names {
 			await(t, name+" to resolve in its task", func() bool {
 				return strings.Contains(all[0].types("", "service", "logs", service), name+".marathon.mesos")

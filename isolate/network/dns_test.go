@@ -62,11 +62,13 @@ func TestClusterDNSIsTheOnlyNameServer(t *testing.T) {
 	}{
 		{"host", "", `type: MESOS`, "127.0.0.153\nsearch a"},
 		{"host.nested", "host", `type: MESOS`, "127.0.0.153\nsearch a"},
-		{"search", "", `type: DOCKER docker { image: "x" parameters { key: "dns-search" value: "b" } }`, "127.0.0.153\nsearch b"},
+		{"search", "", `type: DOCKER docker { image: "x" parameters { key: "dns-search" value: "b" } }`,
+			"127.0.0.153\nsearch b"},
 		{"bridged", "", `type: MESOS network_infos { name: "muster" }`, "172.30.0.1\nsearch a"},
 	} {
 		spec := &isolate.Spec{ID: c.id, Parent: c.parent, Container: &mesos.ContainerInfo{}}
-		if err := errors.Join(prototext.Unmarshal([]byte(c.container), spec.Container), s.Prepare(t.Context(), spec)); err != nil {
+		err := errors.Join(prototext.Unmarshal([]byte(c.container), spec.Container), s.Prepare(t.Context(), spec))
+		if err != nil {
 			t.Fatal(err)
 		}
 		got, err := os.ReadFile(spec.Network.Files["resolv.conf"])

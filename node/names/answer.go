@@ -94,7 +94,8 @@ func (r *Records) answer(q *dns.Msg) *dns.Msg {
 	if wants(dns.TypeSRV) {
 		added := map[string]bool{}
 		for _, at := range r.services[name] {
-			m.Answer = append(m.Answer, &dns.SRV{Hdr: header(asked, dns.TypeSRV), Target: at.Host, Port: at.Port, Weight: 1})
+			srv := &dns.SRV{Hdr: header(asked, dns.TypeSRV), Target: at.Host, Port: at.Port, Weight: 1}
+			m.Answer = append(m.Answer, srv)
 			if !added[at.Host] {
 				added[at.Host] = true
 				m.Extra = append(m.Extra, r.addressRecords(at.Host, at.Host, dns.TypeANY)...)

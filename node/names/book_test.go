@@ -121,11 +121,12 @@ func TestHTTPAPIMatchesMesosDNS(t *testing.T) {
 	}
 	const srv = "_http._api-shop._tcp.marathon.mesos."
 	target := "api-shop-" + hash("api.1") + "-s2.marathon.mesos."
+	found := `[{"service":"` + srv + `","host":"` + target + `","ip":"192.168.7.7","port":"80"}]`
 	for path, want := range map[string]string{
 		"/v1/hosts/web.marathon.mesos":     `[{"host":"web.marathon.mesos.","ip":"10.0.0.1"}]`,
 		"/v1/hosts/web.*.marathon.mesos":   `[{"host":"web.marathon.mesos.","ip":"10.0.0.1"}]`,
 		"/v1/hosts/nobody.mesos.":          `[{"host":"","ip":""}]`,
-		"/v1/services/" + srv:              `[{"service":"` + srv + `","host":"` + target + `","ip":"192.168.7.7","port":"80"}]`,
+		"/v1/services/" + srv:              found,
 		"/v1/services/_nobody._tcp.mesos.": `[{"service":"","host":"","ip":"","port":""}]`,
 	} {
 		if got := get(path); got != want {

@@ -79,7 +79,8 @@ func example(t testing.TB) Cluster {
 		framework("f", "marathon", ""),
 		framework("g", "Spark", `hostname: "driver" webui_url: "http://driver:4040/"`),
 		framework("h", "leader", `hostname: "driver"`),
-		task("web.1", "Web", 1, "RUNNING", `resources { name: "ports" type: RANGES ranges { range { begin: 7 end: 8 } } }`),
+		task("web.1", "Web", 1, "RUNNING",
+			`resources { name: "ports" type: RANGES ranges { range { begin: 7 end: 8 } } }`),
 		task("web.2", "Web", 2, "STAGING", ""),
 		task("api.1", "api.shop", 2, "RUNNING", discovered("api.shop")+attached("flat", "192.168.7.7", "")),
 		task("mapped", "mapped", 1, "RUNNING", attached("muster", "172.30.0.2", "port_mappings { host_port: 9 }")),
@@ -92,7 +93,8 @@ func example(t testing.TB) Cluster {
 		task("db.0.next", "db.shop", 2, "RUNNING", discovered("db.shop")+indexed("0")+checked+status("")),
 		task("db.1", "db.shop", 2, "RUNNING", discovered("db.shop")+indexed("1")+checked+status("healthy: false")),
 		task("db.2", "db.shop", 2, "STARTING", discovered("db.shop")+indexed("2")),
-		task("db.3", "db.shop", 2, "STARTING", discovered("db.shop")+indexed("3")+`container { network_infos { name: "x" } }`),
+		task("db.3", "db.shop", 2, "STARTING", discovered("db.shop")+indexed("3")+
+			`container { network_infos { name: "x" } }`),
 		task("db.old", "db.shop", 2, "RUNNING", discovered("db.shop")+checked+status("")),
 		task("db.5", "db.shop", 2, "KILLING", discovered("db.shop")+indexed("5")+status("")),
 	)
@@ -196,13 +198,15 @@ func TestServiceNameResolves(t *testing.T) {
 }
 
 func FuzzRecordsCanBeEncoded(f *testing.F) {
-	for _, text := range []string{"web", "-a.B_c-", "Käse", "λ", strings.Repeat("x-", 60), strings.Repeat("ab.", 80), ""} {
+	for _, text := range []string{"web", "-a.B_c-", "Käse", "λ", "",
+		strings.Repeat("x-", 60), strings.Repeat("ab.", 80)} {
 		f.Add(text, "marathon")
 		f.Add("web", text)
 	}
 	f.Fuzz(func(t *testing.T, name, domain string) {
 		name, domain = strings.ToValidUTF8(name, "?"), strings.ToValidUTF8(domain, "?")
-		r := Build(clusterOf(t, framework("f", domain, ""), task("t", name, 1, "RUNNING", discovered(name)+indexed("0"))))
+		r := Build(clusterOf(t, framework("f", domain, ""),
+			task("t", name, 1, "RUNNING", discovered(name)+indexed("0"))))
 		for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(r.hosts)), maps.Keys(r.services)) {
 			packed, err := r.answer(new(dns.Msg).SetQuestion(name, dns.TypeANY)).Pack()
 			if err == nil {

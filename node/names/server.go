@@ -134,7 +134,8 @@ func (s *Server) listen(at netip.Addr) error {
 	if s.closed || s.open[at] != nil {
 		return nil
 	}
-	packets, err := listenConfig(shared).ListenPacket(context.Background(), "udp", netip.AddrPortFrom(at, port).String())
+	address := netip.AddrPortFrom(at, port).String()
+	packets, err := listenConfig(shared).ListenPacket(context.Background(), "udp", address)
 	if err != nil {
 		return fmt.Errorf("dns: %w", err)
 	}

@@ -71,15 +71,18 @@ func TestServerFollowsTheProtocol(t *testing.T) {
 			}
 		}
 	}
-	if m := send(t, "udp", localhost, question(srv, dns.TypeSRV)); m.Truncated || len(m.Answer) != 7 || len(m.Extra) == 7 {
+	m := send(t, "udp", localhost, question(srv, dns.TypeSRV))
+	if m.Truncated || len(m.Answer) != 7 || len(m.Extra) == 7 {
 		t.Errorf("only additional records should be omitted, without TC: %v", m)
 	}
-	if m := send(t, "udp", localhost, question(srv, dns.TypeSRV).SetEdns0(4096, false)); m.IsEdns0() == nil || len(m.Extra) != 8 {
+	m = send(t, "udp", localhost, question(srv, dns.TypeSRV).SetEdns0(4096, false))
+	if m.IsEdns0() == nil || len(m.Extra) != 8 {
 		t.Errorf("with EDNS: %v", m)
 	}
 	q := question(srv, dns.TypeSRV).SetEdns0(4096, false)
 	q.IsEdns0().SetVersion(1)
-	if m := send(t, "udp", localhost, q); m.Rcode != dns.RcodeBadVers || m.IsEdns0().Version() != 0 || len(m.Answer) > 0 {
+	m = send(t, "udp", localhost, q)
+	if m.Rcode != dns.RcodeBadVers || m.IsEdns0().Version() != 0 || len(m.Answer) > 0 {
 		t.Errorf("with EDNS version 1: %v", m)
 	}
 	q = question(srv, dns.TypeSRV)
@@ -87,7 +90,7 @@ func TestServerFollowsTheProtocol(t *testing.T) {
 	if m := send(t, "udp", localhost, q); m.Rcode != dns.RcodeRefused {
 		t.Errorf("class CH: %v", m)
 	}
-	m := send(t, "udp", localhost, question("example.org.", dns.TypeA))
+	m = send(t, "udp", localhost, question("example.org.", dns.TypeA))
 	if servers, failing := s.Forwarding(); m.Rcode != dns.RcodeServerFailure || servers != 0 || !failing {
 		t.Errorf("with only itself to forward to: %d servers, failing %v, %v", servers, failing, m)
 	}
@@ -114,11 +117,12 @@ func TestMachineResolverCanStartLater(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer streams.Close()
-			resolver := dns.Server{PacketConn: packets, Handler: dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
+			resolver := dns.Server{PacketConn: packets}
+			resolver.Handler = dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
 				if err := w.WriteMsg(failure(q, dns.RcodeNameError)); err != nil {
 					t.Error(err)
 				}
-			})}
+			})
 			go func() { _ = resolver.ActivateAndServe() }() // until packets is closed
 
 			s.mu.Lock()
@@ -130,7 +134,8 @@ func TestMachineResolverCanStartLater(t *testing.T) {
 				}
 			}
 			if bind == "127.0.0.1:53" {
-				if got := summary(send(t, "tcp", defaultAddress, question("leader.mesos.", dns.TypeA))); got != "10.0.0.1" {
+				got := summary(send(t, "tcp", defaultAddress, question("leader.mesos.", dns.TypeA)))
+				if got != "10.0.0.1" {
 					t.Errorf("over TCP: %s", got)
 				}
 			}
@@ -176,8 +181,10 @@ func TestForwarderSkipsFailingServers(t *testing.T) {
 			t.Helper()
 			rcodes[first] = ofFirst
 			began := time.Now()
-			if m := f.forward("udp", question("example.org.", dns.TypeA)); m.Rcode != want || time.Since(began) != wait {
-				t.Errorf("first server %d: got %d after %v, want %d after %v", ofFirst, m.Rcode, time.Since(began), want, wait)
+			m := f.forward("udp", question("example.org.", dns.TypeA))
+			if m.Rcode != want || time.Since(began) != wait {
+				t.Errorf("first server %d: got %d after %v, want %d after %v",
+					ofFirst, m.Rcode, time.Since(began), want, wait)
 			}
 		}
 		for _, rcode := range []int{dns.RcodeRefused, dns.RcodeServerFailure, dns.RcodeNotImplemented} {

@@ -25,7 +25,7 @@ func TestMachineAddressIsNotAContainerBridge(t *testing.T) {
 		"loopback only":              {announced: "127.0.0.1", agentAPI: "127.0.0.2:1", want: "127.0.0.1"},
 		"none":                       {},
 	} {
-		d := directory.Node{Addresses: []string{"/ip4/10.0.0.7/tcp/1/p2p/x/p2p-circuit", "/dns4/example.org/tcp/1", "", "/"}}
+		d := directory.Node{Addresses: []string{"/ip4/10.0.0.7/tcp/1/p2p/x/p2p-circuit", "/dns4/h/tcp/1", "", "/"}}
 		d.AgentAPI = c.agentAPI
 		if c.ranked {
 			d.Labels = map[string]string{RankedLabel: "yes"}

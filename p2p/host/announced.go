@@ -31,7 +31,8 @@ type ranking struct {
 // announced returns the listening addresses that other machines can reach, best first.
 func (r *addressRanker) announced(listening []ma.Multiaddr) []ma.Multiaddr {
 	last := r.last.Load()
-	if last != nil && time.Now().Before(last.expires) && slices.EqualFunc(listening, last.listening, ma.Multiaddr.Equal) {
+	if last != nil && time.Now().Before(last.expires) &&
+		slices.EqualFunc(listening, last.listening, ma.Multiaddr.Equal) {
 		return slices.Clone(last.announced)
 	}
 	ranked, err := r.rank()

@@ -19,7 +19,8 @@ func TestAnnouncedAddressesFollowTheRanking(t *testing.T) {
 		}
 		lan, other := netip.MustParseAddr("192.168.1.10"), netip.MustParseAddr("10.0.0.5")
 		ranked := []netip.Addr{lan, other}
-		r := addressRanker{rank: func() ([]netip.Addr, error) { return ranked, err }, log: slog.New(slog.DiscardHandler)}
+		r := addressRanker{log: slog.New(slog.DiscardHandler)}
+		r.rank = func() ([]netip.Addr, error) { return ranked, err }
 		expect := func(situation, want string) {
 			t.Helper()
 			if got := fmt.Sprint(r.announced(listening)); got != want {

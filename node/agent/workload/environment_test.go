@@ -13,10 +13,11 @@ import (
 
 func TestExecutorsFindTheNativeLibrary(t *testing.T) {
 	const name = "MESOS_NATIVE_JAVA_LIBRARY"
+	const own = `command { environment { variables { name: "` + name + `" value: "own" } } }`
 	for what, c := range map[string]struct{ executor, operator, want string }{
 		"by default":      {want: "/usr/lib/libmesos.so"},
 		"operator's path": {operator: "/opt/libmesos.so", want: "/opt/libmesos.so"},
-		"executor's path": {executor: `command { environment { variables { name: "` + name + `" value: "own" } } }`, want: "own"},
+		"executor's path": {executor: own, want: "own"},
 		"with an image":   {executor: `container { type: DOCKER docker { image: "x" } }`},
 	} {
 		info := &mesos.ExecutorInfo{}
@@ -27,9 +28,11 @@ func TestExecutorsFindTheNativeLibrary(t *testing.T) {
 		if c.operator != "" {
 			host.Variables = map[string]string{name: c.operator}
 		}
-		e := &Executor{Framework: NewFramework("f", &mesos.FrameworkInfo{}), Launch: &checkpoint.ExecutorLaunch{Info: info}}
+		e := &Executor{Framework: NewFramework("f", &mesos.FrameworkInfo{})}
+		e.Launch = &checkpoint.ExecutorLaunch{Info: info}
 		env := New(Config{Host: host}).executorEnvironment(e, nil)
-		if c.want == "" && slices.Contains(env, name+"="+host.NativeLibrary) || c.want != "" && !slices.Contains(env, name+"="+c.want) {
+		if c.want == "" && slices.Contains(env, name+"="+host.NativeLibrary) ||
+			c.want != "" && !slices.Contains(env, name+"="+c.want) {
 			t.Errorf("%s: want %q in %q", what, c.want, env)
 		}
 	}
