@@ -160,6 +160,10 @@ func (b *builder) addBuiltInScheduler(domain string) {
 	if b.hosts[name] != nil {
 		return
 	}
+	// Clients of Mesos-DNS take the first address from /v1/hosts for the scheduler's leader.
+	if at := slices.IndexFunc(b.cluster.Machines, func(m Machine) bool { return m.Leads }); at >= 0 {
+		b.addHost(nil, name, b.cluster.Machines[at].Address)
+	}
 	for _, m := range b.cluster.Machines {
 		b.addHost(nil, name, m.Address)
 		b.addService(nil, "_framework._tcp."+name, Service{name, m.API})

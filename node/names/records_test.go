@@ -261,3 +261,11 @@ func cpuTime(b *testing.B) time.Duration {
 	}
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
+
+func TestBuiltInSchedulersListTheLeaderFirst(t *testing.T) {
+	c := clusterOf(t)
+	c.Machines[0].Leads, c.Machines[1].Leads = false, true
+	if got := fmt.Sprint(Build(c).hosts["marathon."+Zone]); got != "[10.0.0.2 10.0.0.1]" {
+		t.Errorf("got %s, want the leader 10.0.0.2 and then 10.0.0.1", got)
+	}
+}
