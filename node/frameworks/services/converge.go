@@ -58,6 +58,7 @@ func (s *Scheduler) expire(now time.Time, sv *Service) {
 		if i.Unreachable.After(now) {
 			i.Unreachable = now
 		}
+		s.reportInactive(now, sv, i)
 		switch expunge := i.Unreachable.Add(seconds(sv.Active.UnreachableStrategy.ExpungeAfter)); {
 		case i.Dormant:
 		case !i.Killed.IsZero() && !i.Unreachable.IsZero():

@@ -2,6 +2,7 @@ package services
 
 import (
 	"reflect"
+	"time"
 
 	"muster/node/frameworks/app"
 	"muster/offers/mesos"
@@ -46,5 +47,18 @@ func (s *Scheduler) emitHealthChecks(before, next *app.App) {
 	}
 	if next != nil && len(next.HealthChecks) > 0 {
 		s.emit(Event{Type: "add_health_check_event", Service: next.ID, App: next})
+	}
+}
+
+// InstanceInactive is the type of the event for an unreachable instance that is now to be replaced. Marathon sends it
+// as an instance_changed_event with the condition UnreachableInactive.
+const InstanceInactive = "instance_inactive"
+
+// reportInactive emits InstanceInactive when an instance has become inactive. A new leader emits it again.
+func (s *Scheduler) reportInactive(now time.Time, sv *Service, i *Instance) {
+	was := i.inactive
+	if i.inactive = i.Inactive(now, sv.Active); i.inactive && !was {
+		c := *i
+		s.emit(Event{Type: InstanceInactive, Instance: &c})
 	}
 }

@@ -120,6 +120,8 @@ func (a *API) publishInstance(e services.Event) {
 		a.events.add(e.Type, map[string]any{
 			"instanceId": i.ID(), "runSpecId": serviceOfTask(i.Task), "condition": condition(i.State),
 		})
+	case services.InstanceInactive:
+		a.publishCondition(i, "UnreachableInactive")
 	case "health_status_changed_event":
 		alive := i.Healthy != nil && *i.Healthy
 		a.events.add(e.Type, map[string]any{
@@ -134,11 +136,15 @@ func (a *API) publishInstance(e services.Event) {
 			"slaveId": i.Agent, "taskId": i.Task, "taskStatus": i.State, "message": e.Message, "appId": i.Service,
 			"host": i.Host, "ipAddresses": t.IPAddresses, "ports": t.Ports, "version": i.Version,
 		})
-		a.events.add("instance_changed_event", map[string]any{
-			"instanceId": i.ID(), "condition": condition(i.State), "runSpecId": i.Service, "agentId": i.Agent,
-			"host": i.Host, "runSpecVersion": i.Version,
-		})
+		a.publishCondition(i, condition(i.State))
 	}
+}
+
+func (a *API) publishCondition(i *services.Instance, condition string) {
+	a.events.add("instance_changed_event", map[string]any{
+		"instanceId": i.ID(), "condition": condition, "runSpecId": i.Service, "agentId": i.Agent,
+		"host": i.Host, "runSpecVersion": i.Version,
+	})
 }
 
 // failedCheck returns the definition of the health check that failed last, or an empty object for a pod.
