@@ -131,7 +131,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	policy.Cluster, n.acls = n.mesh.ClusterName(), policy.ACLs
 	n.taskPolicy = placement.Policy{
 		Roles: policy.Roles, NoRoot: policy.NoRootSubmissions, NamedUsers: policy.ACLs.Restricts(acl.RunTasks),
-		DefaultNetwork: cfg.DefaultNetworkName, CheckTask: precheck.Task,
+		DefaultNetwork: cfg.DefaultNetworkName, HomeRegion: policy.HomeRegion, CheckTask: precheck.Task,
 	}
 	n.registrar = &registrar{Registry: n.quorum, took: n.metrics.Timer("registrar/state_store"), slow: n.metrics.Counter("registrar/state_store_slow"), written: n.noteWritten}
 	if cfg.Announce != "" {

@@ -113,7 +113,11 @@ func runnerOf[C runner.Core[E], E any](n *Node, nodes *client.Client, store stri
 		New: func(entries map[string][]byte) (C, error) {
 			var seed [32]byte
 			_, _ = rand.Read(seed[:]) // it never fails
-			return begin(seed, entries, n.taskPolicy)
+			policy := n.taskPolicy
+			n.quorum.Read(func(s *registry.State) {
+				policy.HomeRegion = cmp.Or(policy.HomeRegion, s.Cluster().GetHomeRegion())
+			})
+			return begin(seed, entries, policy)
 		},
 	})
 }

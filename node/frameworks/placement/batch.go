@@ -47,8 +47,8 @@ func compareRoom(o, p *Offer) int {
 }
 
 // Choose returns the best offer for one more instance, or nil if none is suitable. It prefers the agent with the
-// fewest recent failures, then the one with the fewest instances of the definition, then the one with the most free
-// CPUs.
+// fewest recent failures, then the one with the fewest instances of the definition, then one in the home region,
+// then the one with the most free CPUs.
 func (b *Batch) Choose(r *Request) *Offer {
 	needed := needs(r.App, true)
 	cpus, mem := needed[0].milli, needed[1].milli
@@ -59,7 +59,7 @@ func (b *Batch) Choose(r *Request) *Offer {
 		if budget <= 0 && o.free.Scalar("cpus") < cpus {
 			break // the remaining offers have even less
 		}
-		rank := r.rank(b.now, o.Node.Agent)
+		rank := r.rank(b.now, o.Node)
 		if best != nil && rank.compare(bestRank) >= 0 || budget <= 0 && o.free.Scalar("mem") < mem {
 			continue
 		}

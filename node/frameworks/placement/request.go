@@ -16,6 +16,8 @@ type Request struct {
 	Failures Failures         // of this definition's tasks
 	Since    time.Time        // when the definition began to wait for offers
 
+	HomeRegion string // preferred among otherwise equal agents; "" for none
+
 	Refusals    map[string]Refusal // receives the reasons for skipping offers, by agent ID
 	MaxRefusals int                // how many one Choose may add
 
@@ -54,18 +56,29 @@ func (r *Request) refuse(now time.Time, n *Node, refusal Refusal) bool {
 }
 
 // rank orders suitable agents; lower is better.
-type rank struct{ failures, instances int }
-
-func (a rank) compare(b rank) int {
-	return cmp.Or(cmp.Compare(a.failures, b.failures), cmp.Compare(a.instances, b.instances))
+type rank struct {
+	failures, instances int
+	remote              int // 1 outside the home region
 }
 
-func (r *Request) rank(now time.Time, agent string) rank {
-	failures := r.Failures.count(now, agent)
+func (a rank) compare(b rank) int {
+	return cmp.Or(
+		cmp.Compare(a.failures, b.failures), cmp.Compare(a.instances, b.instances), cmp.Compare(a.remote, b.remote),
+	)
+}
+
+func (r *Request) rank(now time.Time, n *Node) rank {
+	failures := r.Failures.count(now, n.Agent)
 	if failures == 1 {
 		failures = 0 // a single crash says little about the node
 	}
-	return rank{failures, r.perAgent[agent]}
+	out := rank{failures: failures, instances: r.perAgent[n.Agent]}
+	// Marathon excludes remote agents unless a constraint names a region or zone. Here they only come last, so that a
+	// cluster that spans regions can replace the instances of a lost region.
+	if r.HomeRegion != "" && n.Region != "" && n.Region != r.HomeRegion {
+		out.remote = 1
+	}
+	return out
 }
 
 // betterAgentWait is how long placement waits for an agent with fewer failures. It is longer than declineSeconds, so

@@ -25,6 +25,7 @@ type Policy struct {
 	NamedUsers bool     // ACLs restrict run_tasks, so a numeric user ID cannot be authorized
 
 	DefaultNetwork string // the setting default_network_name; see app.Context
+	HomeRegion     string // the cluster's home region; see Request
 	// CheckTask reports why every agent would fail to start a task, such as for an unsupported Docker parameter. It
 	// must do no I/O. It may be nil.
 	CheckTask func(*mesos.TaskInfo) error

@@ -86,7 +86,7 @@ func (s *Scheduler) placeService(now time.Time, sv *Service, b *placement.Batch,
 func (s *Scheduler) request(now time.Time, sv *Service, maxRefusals int) *placement.Request {
 	r := &placement.Request{
 		App: sv.Active, Nodes: s.agents, Failures: sv.failures, Since: sv.since,
-		Refusals: sv.refusals, MaxRefusals: maxRefusals,
+		Refusals: sv.refusals, MaxRefusals: maxRefusals, HomeRegion: s.policy.HomeRegion,
 	}
 	for _, i := range sv.Instances {
 		switch {
