@@ -135,7 +135,8 @@ func TestFetchedFileCanBeMounted(t *testing.T) {
 	f.launchOne("mounts", `test "$(cat /tmp/app.conf)" = fetched`, func(info *mesos.TaskInfo) {
 		info.Command.Uris = []*mesos.CommandInfo_URI{{Value: proto.String(server.URL + "/app.conf")}}
 		info.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: []*mesos.Volume{{
-			HostPath: proto.String("app.conf"), ContainerPath: proto.String("/tmp/app.conf"), Mode: mesos.Volume_RO.Enum(),
+			HostPath: proto.String("app.conf"), ContainerPath: proto.String("/tmp/app.conf"),
+			Mode: mesos.Volume_RO.Enum(),
 		}}}
 	})
 	f.in(mesos.TaskState_TASK_FINISHED, "mounts")

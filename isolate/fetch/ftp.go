@@ -93,7 +93,8 @@ func (r retrieved) Read(b []byte) (int, error) {
 		return n, err
 	}
 	var reply *textproto.Error
-	if err := r.Response.Close(); err != nil && (!errors.As(err, &reply) || reply.Code != ftp.StatusRequestedFileActionOK) {
+	err = r.Response.Close()
+	if err != nil && (!errors.As(err, &reply) || reply.Code != ftp.StatusRequestedFileActionOK) {
 		// Not wrapped: the cause may be io.EOF on the control connection.
 		return n, errors.New("the FTP server did not complete the transfer: " + err.Error())
 	}

@@ -47,7 +47,8 @@ func (j *job) webHDFSAddress(u *url.URL) string {
 		query.Set("user.name", j.nameInHDFS(u))
 	}
 	web := url.URL{
-		Scheme: scheme, Host: net.JoinHostPort(u.Hostname(), port), Path: "/webhdfs/v1" + u.Path, RawQuery: query.Encode(),
+		Scheme: scheme, Host: net.JoinHostPort(u.Hostname(), port), Path: "/webhdfs/v1" + u.Path,
+		RawQuery: query.Encode(),
 	}
 	return web.String()
 }

@@ -146,7 +146,8 @@ func TestFilesAreFetchedByFTP(t *testing.T) {
 	s.Command.Uris[0].OutputFile = proto.String("f")
 	prepare(t, newFetcher(t, 0), s)
 	want(t, s, "f", "by ftp")
-	if all := strings.Join(<-said, " "); !strings.Contains(all, "USER joe PASS pass") || !strings.Contains(all, "RETR dir/a file") {
+	all := strings.Join(<-said, " ")
+	if !strings.Contains(all, "USER joe PASS pass") || !strings.Contains(all, "RETR dir/a file") {
 		t.Errorf("it was told %q", all)
 	}
 }

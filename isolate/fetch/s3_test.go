@@ -89,7 +89,8 @@ func TestS3ServerErrorsAreRetriedAndCodesReported(t *testing.T) {
 		key, err string
 		requests int32
 	}{
-		{"busy", "<nil>", 3}, {"down", "(SlowDown)", 1 + s3Retries}, {"denied", "403 Forbidden (SignatureDoesNotMatch)", 1},
+		{"busy", "<nil>", 3}, {"down", "(SlowDown)", 1 + s3Retries},
+		{"denied", "403 Forbidden (SignatureDoesNotMatch)", 1},
 	} {
 		requests.Store(0)
 		err := f.Prepare(t.Context(), spec(t, uri("s3://b/"+c.key)))

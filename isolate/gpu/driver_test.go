@@ -97,8 +97,10 @@ func TestWhatIsNotLoadedIs(t *testing.T) {
 
 func TestOtherGPUsAreThoseOfCDI(t *testing.T) {
 	got, err := Find(machine(t, map[string]string{
-		"etc/cdi/nic.json": `{"kind":"x.com/nic","devices":[{"name":"0","containerEdits":{"deviceNodes":[{"path":"/dev/n"}]}}]}`,
-		"etc/cdi/old.json": `{"kind":"amd.com/gpu","devices":[{"name":"card2","containerEdits":{"deviceNodes":[{"path":"/dev/o"}]}}]}`,
+		"etc/cdi/nic.json": `{"kind":"x.com/nic",
+            "devices":[{"name":"0","containerEdits":{"deviceNodes":[{"path":"/dev/n"}]}}]}`,
+		"etc/cdi/old.json": `{"kind":"amd.com/gpu",
+            "devices":[{"name":"card2","containerEdits":{"deviceNodes":[{"path":"/dev/o"}]}}]}`,
 		"etc/cdi/bad.yaml": "kind: [x",
 		"run/cdi/amd.yaml": `
 cdiVersion: 0.7.0

@@ -28,7 +28,8 @@ type Node struct {
 	UID, GID *uint32
 }
 
-// Apply adds the variables and mounts of some GPUs to spec. What spec already has wins, and of two variables the last.
+// Apply adds the variables and mounts of some GPUs to spec. It overrides nothing that spec already sets. If two edits
+// set the same variable, the last one wins.
 // A container without an image gets no mounts: it sees the machine's files.
 func Apply(spec *isolate.Spec, edits []*Edits) {
 	for _, e := range slices.Backward(edits) {

@@ -24,14 +24,17 @@ func TestLayersApplyToTheMergedLayersBelow(t *testing.T) {
 	lower := registry.Layer(t,
 		file{Name: "a/old"}, file{Name: "b/old"}, file{Name: "c/old"}, file{Name: "f", Body: "old"}, file{Name: "gone"},
 		file{Name: "target", Body: "shared"}, file{Name: "usr/lib/old", Body: "lib"}, file{Name: "usr/lib/gone"},
-		file{Name: "lib", Type: tar.TypeSymlink, Link: "usr/lib"}, file{Name: "was", Type: tar.TypeSymlink, Link: "usr"},
+		file{Name: "lib", Type: tar.TypeSymlink, Link: "usr/lib"},
+		file{Name: "was", Type: tar.TypeSymlink, Link: "usr"},
 		file{Name: "out", Type: tar.TypeSymlink, Link: "../../../../../../.." + outside})
 	upper := registry.Layer(t,
 		file{Name: ".wh.a"}, file{Name: "a/", Type: tar.TypeDir, Mode: 0o755}, file{Name: "a/new", Body: "new"},
 		file{Name: "b/new", Body: "new"}, file{Name: ".wh.b"},
 		file{Name: "f", Body: "new"}, file{Name: ".wh.f"}, file{Name: ".wh.gone"},
-		file{Name: "hard", Type: tar.TypeLink, Link: "target"}, file{Name: "hard2", Type: tar.TypeLink, Link: "lib/old"},
-		file{Name: "lib/x", Body: "new"}, file{Name: "lib/.wh.gone"}, file{Name: "hard3", Type: tar.TypeLink, Link: "lib/x"},
+		file{Name: "hard", Type: tar.TypeLink, Link: "target"},
+		file{Name: "hard2", Type: tar.TypeLink, Link: "lib/old"},
+		file{Name: "lib/x", Body: "new"}, file{Name: "lib/.wh.gone"},
+		file{Name: "hard3", Type: tar.TypeLink, Link: "lib/x"},
 		file{Name: ".wh.was"}, file{Name: "was/y", Body: "new"},
 		file{Name: "out/z"}, file{Name: "c/.wh.old"}, file{Name: "c", Type: tar.TypeSymlink, Link: outside})
 	s := open(t, Config{})

@@ -29,7 +29,7 @@ type Rights struct {
 	Shm int64 // bytes of a container's /dev/shm, unless it asks for others [64 MB]
 
 	Devices  *mesos.DeviceWhitelist // every container has these, too
-	GPUs     [][]string             // device files of each GPU, which are given out together, to containers with gpus; the first names it
+	GPUs     [][]string             // device files of each GPU, assigned together; the first identifies it
 	GPUAll   []string               // device files that every container with gpus has, too; those that exist
 	GPUEdits map[string]*gpu.Edits  // what else the container of a GPU gets, by the GPU's first device file
 }

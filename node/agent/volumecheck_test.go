@@ -100,7 +100,8 @@ func TestDestroyOfReplacedVolumeFailsAlone(t *testing.T) {
 		r.apply("d", destroyOp(volumeResource(t, "v1")))
 		r.apply("e", reserveOp(reserved(t, "cpus:1")...))
 		r.settle()
-		if s := r.operationState("d"); s != mesos.OperationState_OPERATION_FAILED || !strings.Contains(r.total(), "v1") {
+		s := r.operationState("d")
+		if s != mesos.OperationState_OPERATION_FAILED || !strings.Contains(r.total(), "v1") {
 			t.Errorf("DESTROY is %v, and the agent has %s", s, r.total())
 		}
 		if s := r.operationState("e"); s != mesos.OperationState_OPERATION_FINISHED {

@@ -18,7 +18,8 @@ func examineVolumes(c *cobra.Command, nodes *client.Client) []finding {
 	var found []finding
 	for _, n := range all.Nodes {
 		for _, p := range n.Problems {
-			found = append(found, finding{Check: "volumes", Verdict: trouble, What: n.Node + ": " + p.What, Do: p.Advice})
+			what := n.Node + ": " + p.What
+			found = append(found, finding{Check: "volumes", Verdict: trouble, What: what, Do: p.Advice})
 		}
 	}
 	return found

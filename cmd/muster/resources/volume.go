@@ -22,7 +22,9 @@ func volumeCommand() *cobra.Command {
 		Long: `A volume is made of disk that is reserved to a role, on one node, and is offered
 to the frameworks of that role until it is destroyed. See ` + "`muster resources`" + ` for those there are.`,
 	}
-	commands := []*cobra.Command{volumeCreateCommand(), volumeDestroyCommand(), volumeResizeCommand(), volumeAcceptCommand()}
+	commands := []*cobra.Command{
+		volumeCreateCommand(), volumeDestroyCommand(), volumeResizeCommand(), volumeAcceptCommand(),
+	}
 	for _, sub := range commands {
 		sub.GroupID = ""
 	}

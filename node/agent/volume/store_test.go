@@ -68,7 +68,9 @@ func newMachine(t *testing.T, sources ...*mesos.Resource_DiskInfo_Source) *machi
 func (m *machine) volume(id string, source *mesos.Resource_DiskInfo_Source) Volume {
 	return Of(m.cfg.Work, &mesos.Resource{
 		Reservations: []*mesos.Resource_ReservationInfo{{Role: proto.String("db")}},
-		Disk:         &mesos.Resource_DiskInfo{Source: source, Persistence: &mesos.Resource_DiskInfo_Persistence{Id: &id}},
+		Disk: &mesos.Resource_DiskInfo{
+			Source: source, Persistence: &mesos.Resource_DiskInfo_Persistence{Id: &id},
+		},
 	})
 }
 

@@ -1,0 +1,20 @@
+package services
+
+import (
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/offers/mesos"
+)
+
+func TestFailureInGracePeriodRecordsOnlyItsCause(t *testing.T) {
+	var i Instance
+	new(Scheduler).applyHealth(time.Time{}, &i, &mesos.TaskStatus{
+		Reason: mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED.Enum(), Message: proto.String("refused"),
+	})
+	if i.Cause != "refused" || i.Healthy != nil || i.Failures != 0 {
+		t.Errorf("instance = %+v", i)
+	}
+}
