@@ -195,7 +195,9 @@ func tasksOf(st services.Status) []Task {
 		for _, m := range i.Members {
 			t.Containers = append(t.Containers, Container{m.Name, m.Task, m.State})
 		}
-		if !i.Started.IsZero() {
+		if i.Dormant { // load balancers must not route to it; Marathon: raml/TaskConversion.scala
+			t.Ports = []uint64{}
+		} else if !i.Started.IsZero() {
 			t.StartedAt = app.Timestamp(i.Started)
 		}
 		for _, ip := range i.Addresses {
