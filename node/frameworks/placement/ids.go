@@ -12,6 +12,7 @@ import (
 const (
 	instanceInfix = ".instance-"
 	taskInfix     = "._app."
+	uuidLength    = 36
 )
 
 // InstanceID returns the ID of a service's instance.
@@ -21,13 +22,30 @@ func InstanceID(service, uuid string) string {
 
 // ServiceOf returns the service that an instance or task ID belongs to, or "" if the ID has another form.
 func ServiceOf(id string) string {
-	const uuidLength = 36
+	at := findInstanceInfix(id)
+	if at < 0 {
+		return ""
+	}
+	return "/" + strings.ReplaceAll(id[:at], "_", "/")
+}
+
+// InstanceOfTask returns the ID of the instance that a task of an app, or of a pod's container, belongs to.
+func InstanceOfTask(task string) string {
+	if instance, _, found := strings.Cut(task, taskInfix); found {
+		return instance
+	}
+	if at := findInstanceInfix(task); at >= 0 {
+		return task[:at+len(instanceInfix)+uuidLength]
+	}
+	return task
+}
+
+// findInstanceInfix returns the position of the instanceInfix that precedes an ID's UUID, or -1.
+func findInstanceInfix(id string) int {
 	for end := len(id); ; {
-		if end = strings.LastIndex(id[:end], instanceInfix); end < 0 {
-			return ""
-		}
-		if len(id)-end >= len(instanceInfix)+uuidLength { // a container's name can contain the infix too
-			return "/" + strings.ReplaceAll(id[:end], "_", "/")
+		end = strings.LastIndex(id[:end], instanceInfix)
+		if end < 0 || len(id)-end >= len(instanceInfix)+uuidLength { // a container's name can contain the infix too
+			return end
 		}
 	}
 }

@@ -29,3 +29,23 @@ func TestInactiveInstanceIsReportedOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestEventsOfAPodsContainerNameItsInstance(t *testing.T) {
+	const id = "shop_web.instance-f76712f1-293a-4a9a-9f23-92c798ddf1e0"
+	for _, task := range []string{id, id + "._app.2", id + ".server.1", id + ".instance-a.1"} {
+		if got := (&Instance{Task: task}).ID(); got != id {
+			t.Errorf("task %s has instance %s", task, got)
+		}
+	}
+}
+
+func TestDeclaringANodeGoneDoesNotDelayTheReplacement(t *testing.T) {
+	w := newWorld(t)
+	w.play(`> run :: {"id":"/web","cmd":"x","backoffSeconds":300}
+> offer a cpus:4;mem:4096;ports:[31000-32000]
+> is web#1 RUNNING
+> is web#1 GONE_BY_OPERATOR`)
+	if st, _, _ := w.s.Service(w.now, "/web"); st.Waiting != 1 || !st.Until.IsZero() {
+		t.Errorf("%d instances wait until %v, want 1 without a delay", st.Waiting, st.Until)
+	}
+}

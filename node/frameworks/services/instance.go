@@ -65,10 +65,7 @@ type Instance struct {
 }
 
 // ID returns the instance ID, which is a prefix of the task ID.
-func (i *Instance) ID() string {
-	id, _ := placement.SplitTaskID(i.Task)
-	return id
-}
+func (i *Instance) ID() string { return placement.InstanceOfTask(i.Task) }
 
 func (i *Instance) resident() bool { return len(i.Volumes) > 0 }
 

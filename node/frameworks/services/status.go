@@ -168,7 +168,8 @@ func (s *Scheduler) handleTaskEnd(now time.Time, sv *Service, i *Instance, statu
 	offerWasGone := state == mesos.TaskState_TASK_DROPPED && status.GetReason() == mesos.TaskStatus_REASON_INVALID_OFFERS
 	if !intended && !offerWasGone && sv.Active != nil {
 		s.recordFailure(now, sv, i, i.State, status.GetMessage())
-		if !unhealthy && i.Config == sv.Active.VersionInfo.LastConfigChange {
+		declaredGone := state == mesos.TaskState_TASK_GONE_BY_OPERATOR // the operator is waiting for a replacement
+		if !unhealthy && !declaredGone && i.Config == sv.Active.VersionInfo.LastConfigChange {
 			sv.backOff(now)
 			s.storeService(sv)
 		}
