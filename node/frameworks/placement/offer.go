@@ -35,6 +35,7 @@ type Offer struct {
 	id          *mesos.OfferID
 	position    int // in its OFFERS event
 	maintenance driver.Window
+	lastPort uint64 // the dynamic port that was assigned last; 0 if none was
 	free        resource.Set                 // unused, and not reserved for an instance
 	reserved    map[string][]*mesos.Resource // by instance ID
 	operations  []*mesos.Offer_Operation     // applied before the tasks are launched
@@ -92,7 +93,13 @@ func (o *Offer) launch(a *app.App, i *Instance, random *rand.Rand) (err error) {
 		part, _ := take(o.free, a, n.name, n.milli)
 		used = used.Add(part)
 	}
-	i.Ports, _ = pickPorts(availablePorts(o.free, a), hostPorts(a), nil, random)
+	want := hostPorts(a)
+	i.Ports, _ = pickPorts(availablePorts(o.free, a), want, portsAfter(o.lastPort, len(want)), random)
+	for n, port := range i.Ports {
+		if want[n] == anyPort {
+			o.lastPort = port
+		}
+	}
 	ports := portsOf(o.free, i.Ports)
 	o.free = o.free.Sub(used).Sub(ports)
 	if !a.Resident() {

@@ -116,6 +116,19 @@ func dynamicPorts(free []resource.Range) (pool []resource.Range, size uint64) {
 	return pool, size
 }
 
+// portsAfter returns up to n dynamic ports that follow last, or none if last is 0. The tasks on one offer get
+// consecutive ports. Random ones would fragment the free ranges, and each launch would cost more than the previous one.
+func portsAfter(last uint64, n int) (out []uint64) {
+	if last == 0 || n == 0 {
+		return nil
+	}
+	pool, size := dynamicPorts([]resource.Range{{Begin: last + 1, End: last + uint64(n)}})
+	for i := range size {
+		out = append(out, nthPort(pool, i))
+	}
+	return out
+}
+
 func nthPort(free []resource.Range, n uint64) uint64 {
 	for _, r := range free {
 		size := r.End - r.Begin + 1

@@ -79,8 +79,8 @@ func BenchmarkScaling(b *testing.B) {
 					exchange{"GET " + path, "", 200, ""})
 			}
 		}},
-		{"rollout", func(n int) exchange { // without ports, which would measure one agent's fragmented port range
-			return put(`{"apps":[` + joined(n, `{"id":"a%[1]d","ports":[],`+small+`}`) + `]}`)
+		{"rollout", func(n int) exchange {
+			return put(`{"apps":[` + joined(n, `{"id":"a%[1]d",`+small+`}`) + `]}`)
 		}, rollOut},
 	} {
 		for _, n := range []int{500, 5000} {
