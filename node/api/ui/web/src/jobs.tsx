@@ -16,7 +16,7 @@ function lastOf({ history: h }: Job): { state: string; at: number } | undefined 
   return good || bad ? { state: bad > good ? "failed" : "succeeded", at: Math.max(good, bad) } : undefined;
 }
 
-const stateOf = (j: Job) => (j.activeRuns.length > 0 ? "runs" : (lastOf(j)?.state ?? "has not run"));
+const stateOf = (j: Job) => (j.problem ? "quarantined" : j.activeRuns.length > 0 ? "runs" : (lastOf(j)?.state ?? "has not run"));
 
 /** Next is when a job is due, by the clock of its schedule. */
 function Next({ of: j }: { of: Job }) {
@@ -41,10 +41,12 @@ function inZone(time: Date, timeZone: string): string {
 
 const columns: Column<JobRow>[] = [
   { title: "Job", sort: "id", cell: j => <JobLink id={j.id} /> },
-  { title: "State", sort: "state", cell: j => <State of={j.state} /> },
+  { title: "State", sort: "state", cell: j => <State of={j.problem ? "quarantined" : j.state} /> },
   { title: "Last ended", sort: "ended", figures: true, cell: j => <Ago at={j.ended} /> },
   { title: "Succeeded", figures: true, cell: j => number(j.succeeded) },
   { title: "Failed", figures: true, cell: j => number(j.failed) },
+  { title: "Skipped", figures: true, has: j => j.skipped, cell: j => number(j.skipped ?? 0) },
+  { title: "Why", has: j => j.problem, cell: j => <span class="why">{j.problem}</span> },
   { title: "Due next", sort: "due", has: j => j.due, cell: j => j.due && <Due at={j.due} zone={j.zone ?? "UTC"} /> },
 ];
 
@@ -77,6 +79,7 @@ export function OneJob({ id }: { id: string }) {
       <Problem failure={failure} />
       {j.description && <p class="intro">{j.description}</p>}
       <Facts>
+        <Fact name="Quarantined">{j.problem}</Fact>
         <Fact name="Runs">{(r.cmd || r.args?.length) && <code>{r.cmd || r.args?.join(" ")}</code>}</Fact>
         <Fact name="Image">{r.docker?.image ?? r.ucr?.image.id}</Fact>
         <Fact name="Needs">

@@ -7,7 +7,7 @@ import { to } from "./route";
 import type { Amounts } from "./things";
 
 const good = ["running", "up", "connected", "healthy", "runs", "succeeded"];
-const bad = ["failed", "lost", "error", "dropped", "gone", "gone by operator", "unreachable", "unhealthy", "silent", "disconnected", "unknown"];
+const bad = ["failed", "lost", "error", "dropped", "gone", "gone by operator", "unreachable", "unhealthy", "silent", "disconnected", "unknown", "quarantined"];
 const busy = ["staging", "starting", "killing", "awaited", "draining", "limited", "tightened", "freezing", "waits", "is changed", "not all ready"];
 
 export const tone = (state: string) => (good.includes(state) ? "good" : bad.includes(state) ? "bad" : busy.includes(state) ? "warn" : "");

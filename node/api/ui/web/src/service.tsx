@@ -87,6 +87,7 @@ const instances = (framework: string): Column<Instance>[] => [
   { title: "Health", has: i => i.healthCheckResults, cell: ({ healthCheckResults: [h] = [] }) => h && <State of={h.alive ? "healthy" : "unhealthy"} /> },
   { title: "Since", sort: "since", figures: true, cell: i => <Ago at={secondsOf(i.stagedAt)} /> },
   { title: "Node", sort: "host", cell: i => <NodeLink id={i.slaveId} name={i.host} /> },
+  { title: "Index", figures: true, cell: i => i.index },
   { title: "Ports", has: i => i.ports.length, cell: i => i.ports.map(p => <a href={`http://${i.host.includes(":") ? `[${i.host}]` : i.host}:${p}/`}>{p}</a>) },
   { title: "Version", has: i => i.old, cell: i => i.old && <span class="dim">the one before</span> },
 ];

@@ -222,6 +222,8 @@ export interface JobRow {
   failed: number;
   due?: number;
   zone?: string;
+  problem?: string; // why it is quarantined
+  skipped?: number;
 }
 
 // What the services' API tells, which is Marathon's: see node/frameworks/services/marathon/views.go.
@@ -255,6 +257,7 @@ export interface Instance {
   slaveId: string;
   state: string;
   stagedAt: string;
+  index?: number;
   old?: boolean; // it runs an earlier version
   healthCheckResults?: { alive: boolean }[];
   containers?: { name: string; taskId: string; state: string }[]; // of a pod
@@ -271,6 +274,7 @@ export interface Deployment {
 // What the jobs' API tells, which is Metronome's: see node/frameworks/jobs/metronome/views.go.
 export interface Job {
   id: string;
+  problem?: string; // why it is quarantined
   description?: string;
   labels?: Record<string, string>;
   dependencies?: { id: string }[];
