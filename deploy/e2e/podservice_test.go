@@ -68,9 +68,10 @@ volumes: [{name: between}]
 	if err := unix.Kill(tasksOf(t, d, writer)[writer].PID, unix.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "another instance", func() bool {
+	await(t, "the instance to restart with new containers", func() bool {
 		now := d.pod("shop/pod")
-		return now.Status == "STABLE" && len(now.Instances) == 1 && now.Instances[0].ID != before.Instances[0].ID
+		return now.Status == "STABLE" && len(now.Instances) == 1 && now.Instances[0].ID == before.Instances[0].ID &&
+			now.Instances[0].Containers[0].ContainerID != writer
 	})
 	d.muster("service", "scale", "shop/pod", "2", "--api", d.API())
 	if now := d.pod("shop/pod"); now.Status != "STABLE" || len(now.Instances) != 2 {

@@ -55,11 +55,15 @@ func (s *Scheduler) Volumes(machines []placement.Machine) (out []VolumeSet) {
 		}
 	}
 	for _, r := range s.releases.byID {
-		add(r.Instance)
+		if !r.destroyed {
+			add(r.Instance)
+		}
 	}
 	for _, m := range machines {
 		for _, r := range m.Reservations() {
-			if at, known := owned[r.Instance]; !known {
+			if at, known := owned[r.Instance]; !known && s.releases.byID[r.Instance] != nil {
+				add(s.releases.byID[r.Instance].Instance) // the attempt to destroy it has failed
+			} else if !known {
 				out = append(out, VolumeSet{r, placement.ServiceOf(r.Instance), noIndex, Orphaned})
 			} else if len(r.Volumes) > 0 {
 				out[at].Volumes = r.Volumes // with their current sizes

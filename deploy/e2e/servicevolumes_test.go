@@ -1,0 +1,164 @@
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// markedDatabase prints its index and a random mark that it keeps in its volume.
+const markedDatabase = `
+id: /db
+cmd: test -f data/mark || cp /proc/sys/kernel/random/uuid data/mark; echo $MUSTER_INSTANCE $(cat data/mark); exec sleep 9999
+cpus: 0.1
+mem: 32
+container: {volumes: [{containerPath: data, mode: RW, persistent: {size: 16}}]}
+`
+
+// runService creates or updates a service from a definition, and waits for the deployment.
+func (d *daemon) runService(definition string) {
+	d.t.Helper()
+	file := filepath.Join(d.t.TempDir(), "service.yaml")
+	if err := os.WriteFile(file, []byte(definition), 0o644); err != nil {
+		d.t.Fatal(err)
+	}
+	d.muster("service", "run", file, "--api", d.API())
+}
+
+// databaseOutput returns what the only running instance of markedDatabase has printed.
+func (d *daemon) databaseOutput() (line string) {
+	d.t.Helper()
+	await(d.t, "the database's output", func() bool {
+		s := d.service("db")
+		if len(s.Tasks) != 1 || s.Tasks[0].State != "TASK_RUNNING" || len(s.Deployments) > 0 {
+			return false
+		}
+		out, err := command("logs", s.Tasks[0].ID, "--api", d.API())
+		line = string(out)
+		return err == nil && strings.HasSuffix(line, "\n")
+	})
+	return line
+}
+
+type serviceVolume struct {
+	InstanceID, State, Host string
+	Ports                   []int
+}
+
+func (d *daemon) serviceVolumes() (list []serviceVolume) {
+	d.t.Helper()
+	parse(d.t, d.muster("service", "volumes", "-o", "json", "--api", d.API()), &list)
+	return list
+}
+
+func TestVolumeStaysWithItsInstance(t *testing.T) {
+	t.Parallel()
+	d := newCluster(t, 3).settled()
+	run := func(args ...string) []byte { return d.muster(append(args, "--api", d.API())...) }
+	d.runService(markedDatabase)
+	first, port := d.databaseOutput(), d.serviceVolumes()[0].Ports
+	if !strings.HasPrefix(first, "0 ") || len(port) != 1 {
+		t.Fatalf("the first instance prints %q and has the ports %v", first, port)
+	}
+	expectFirst := func(after string) {
+		t.Helper()
+		if got := d.databaseOutput(); got != first {
+			t.Fatalf("after %s the database prints %q, want %q", after, got, first)
+		}
+		if got := d.serviceVolumes()[0].Ports; !slices.Equal(got, port) {
+			t.Errorf("after %s its ports are %v, want %v", after, got, port)
+		}
+	}
+
+	run("service", "scale", "db", "2")
+	run("service", "scale", "db", "1")
+	run("service", "restart", "db")
+	expectFirst("scaling up and down and a restart")
+	if shown := string(run("service", "show", "db")); !strings.Contains(shown, "spare") {
+		t.Errorf("service show omits the spare volume:\n%s", shown)
+	}
+
+	d.runService(strings.NewReplacer("mem: 32", "mem: 64", "size: 16", "size: 32").Replace(markedDatabase))
+	expectFirst("growing")
+
+	host := d.serviceVolumes()[0].Host
+	warning, err := exec.Command(binary, "drain", host, "--wait", "--api", d.API()).CombinedOutput()
+	if err != nil || !strings.Contains(string(warning), "warning: instance 0 of /db") {
+		t.Errorf("drain does not warn: %v\n%s", err, warning)
+	}
+	run("reactivate", host)
+	expectFirst("a drain")
+
+	run("service", "attach", "db", "1", "0")
+	await(t, "the spare volume to be in use", func() bool { return d.databaseOutput() != first })
+	run("service", "attach", "db", "1", "0")
+	await(t, "the first volume to be in use again", func() bool { return d.databaseOutput() == first })
+	run("service", "wipe", "db", "1")
+	await(t, "the spare volume to be destroyed", func() bool { return len(d.serviceVolumes()) == 1 })
+	expectFirst("wiping the spare")
+}
+
+func TestDrainReplacesServiceFirstAndLetsJobFinish(t *testing.T) {
+	t.Parallel()
+	d := newCluster(t, 3).settled()
+	run := func(args ...string) []byte { return d.muster(append(args, "--api", d.API())...) }
+	dir := t.TempDir()
+	gate := filepath.Join(dir, "gate")
+	open := func() {
+		if err := os.WriteFile(gate, nil, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	open()
+	d.runService(`
+id: /web
+cmd: until test -e shared/gate; do sleep 0.1; done; touch up; exec sleep 9999
+cpus: 0.1
+mem: 32
+container: {volumes: [{containerPath: shared, hostPath: ` + dir + `, mode: RO}]}
+healthChecks: [{protocol: COMMAND, command: {value: test -e up}, delaySeconds: 0, intervalSeconds: 0.2}]
+`)
+	old := d.service("web").Tasks[0]
+	if err := os.Remove(gate); err != nil {
+		t.Fatal(err)
+	}
+	job := filepath.Join(dir, "job.yaml")
+	if err := os.WriteFile(job, []byte(`
+id: report
+run:
+  cmd: until test -e shared/gate; do sleep 0.1; done
+  cpus: 0.1
+  mem: 32
+  volumes: [{containerPath: shared, hostPath: `+dir+`, mode: RO}]
+  placement: {constraints: [{attribute: hostname, operator: IS, value: "`+old.Host+`"}]}
+`), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	run("job", "run", job)
+	run("job", "start", "report", "--detach")
+	await(t, "the job to run", func() bool {
+		var runs []struct{ Status string }
+		return d.JSON(t.Context(), "/v1/jobs/report/runs", &runs) == nil && len(runs) == 1 && runs[0].Status == "ACTIVE"
+	})
+
+	run("drain", old.Host)
+	await(t, "the replacement to run", func() bool {
+		tasks := d.service("web").Tasks
+		return len(tasks) == 2 && tasks[1].State == "TASK_RUNNING"
+	})
+	if s := d.service("web"); s.Tasks[0] != old || s.Healthy != 1 {
+		t.Errorf("the old instance must serve until its replacement is healthy: %+v", s)
+	}
+	open()
+	run("drain", old.Host, "--wait")
+	if s := d.service("web"); len(s.Tasks) != 1 || s.Tasks[0].Host == old.Host || s.Healthy != 1 {
+		t.Errorf("after the drain: %+v", s)
+	}
+	var report struct{ History struct{ SuccessCount int } }
+	if err := d.JSON(t.Context(), "/v1/jobs/report?embed=history", &report); err != nil || report.History.SuccessCount != 1 {
+		t.Errorf("the job's run did not succeed: %+v, %v", report, err)
+	}
+}
