@@ -1,5 +1,4 @@
-// Package services decides what runs for the services that users have defined: which tasks
-// are launched on which offers, which are killed, and in what order a change is carried out.
-// It does no I/O, starts no goroutine and reads no clock; its facts are entries of the
-// registry, and what it wants done are calls of the Mesos scheduler API.
+// Package services is the scheduler for long-running services. It decides which tasks to launch on which offers,
+// which to kill, and in what order to deploy a change. It does no I/O, starts no goroutine and reads no clock: its
+// state is a set of registry entries, and its output is calls of the Mesos scheduler API.
 package services
