@@ -18,16 +18,24 @@ func (s *Scheduler) scale(now time.Time, sv *Service, c *census) (changed bool) 
 		}
 		return true
 	}
-	reused := map[int]bool{}
-	for _, i := range c.spare { // lowest index first
-		if reused[i.Index] || len(reused) < -extra && c.byIndex[i.Index] == nil {
-			reused[i.Index], i.Spare = true, false
+	if len(c.spare) == 0 {
+		return false
+	}
+	limit := 0 // a service grows by its lowest free indexes, whether or not they have spare volumes
+	for ; extra < 0; limit++ {
+		if c.byIndex[limit] == nil {
+			extra++
+		}
+	}
+	for _, i := range c.spare {
+		if i.Index < limit && c.byIndex[i.Index] == nil {
+			changed, i.Spare = true, false
 			if s.storeInstance(i); i.Dormant && i.resident() {
 				s.track(i, i.taskIDs())
 			}
 		}
 	}
-	return len(reused) > 0
+	return changed
 }
 
 // leastValuable orders slots for scaling down. A service with volumes loses its highest index. Any other service
