@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -183,6 +184,8 @@ func (w *world) compareInstances(id string) string {
 			return "has a process with an outdated configuration: " + p.id
 		case !slices.ContainsFunc(status.Instances, func(i services.Instance) bool { return i.ID() == p.instance() }):
 			return "does not list its process " + p.id
+		case !w.serviceModels[id].sparse && must(strconv.Atoi(p.index())) >= wanted:
+			return "has volumes, and did not scale down by its highest index: it runs index " + p.index()
 		case slices.Contains(indexes, p.index()):
 			return "has two processes with index " + p.index()
 		}
@@ -236,6 +239,12 @@ func (w *world) pendingJob(faultsStopped uint64) string {
 				return fmt.Sprintf("task %s outlives its run", p.id)
 			}
 		}
+		for _, r := range v.History.Runs {
+			if len(r.Tasks) == 1 && r.Result != jobs.Success && !r.Stopped && !m.hadParallelTasks &&
+				w.attempts[r.Tasks[0].ID].finished {
+				return fmt.Sprintf("run %s of %s counts as failed although its task has succeeded", r.ID, v.ID)
+			}
+		}
 		if len(v.Dependencies) > 0 && !active[v.ID] && !slices.ContainsFunc(v.Dependencies, func(d jobs.Dependency) bool {
 			p := w.jobModel(d.ID)
 			return active[d.ID] || p.succeeded <= max(p.failed, m.lastRun, m.definedAt)
@@ -281,5 +290,6 @@ func (w *world) deleteEverything() string {
 			return fmt.Sprintf("%s still has task %s in state %v", n.name, p.id, p.state)
 		}
 	}
+	w.wipeOrphans()
 	return w.leakedReservation()
 }

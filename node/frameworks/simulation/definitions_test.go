@@ -126,7 +126,7 @@ func (g *generator) job(id string) body {
 	g.addOptions(run, runOptions, runMistakes)
 	b := body{"id": raw("%q", id), "run": must(json.Marshal(run))}
 	parents := slices.DeleteFunc(slices.Clone(g.jobs), func(other string) bool { return other == id || g.oneIn(3) })
-	if len(parents) > 0 {
+	if len(parents) > 0 && (id != "job1" || g.oneIn(2)) {
 		b["dependencies"] = raw(`[{"id":"%s"}]`, strings.Join(parents, `"},{"id":"`))
 	} else if g.oneIn(3) {
 		schedule := body{"id": raw(`"s"`), "cron": raw(`"* * * * *"`)}

@@ -73,6 +73,7 @@ type batch struct {
 	updates []*mesos.TaskStatus
 	writes  []*registry.Entry
 	calls   []*scheduler.Call
+	stored  []func() // updates the model once the batch is stored
 }
 
 // restart loads the scheduler from the registry, as a new leader does.
@@ -126,6 +127,9 @@ func (f *framework) commit(b *batch) {
 	}
 	f.write(b.writes...)
 	f.observe(b)
+	for _, do := range b.stored {
+		do()
+	}
 	if len(b.calls) > 0 && f.leaderDies(b, "after-store") {
 		return
 	}

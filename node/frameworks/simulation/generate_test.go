@@ -17,7 +17,6 @@ type generator struct {
 	jobs     []string        // IDs defined so far
 	base     map[string]body // the first definition of each service, which later ones vary
 	rarely   int             // optional fields appear in one definition out of this many
-	node     string          // most node faults hit this node, so that they combine
 }
 
 // A move appends a few steps.
@@ -38,7 +37,10 @@ var serviceMoves = []move{
 	template(6, "scale $service $count"),
 	template(4, "restart $service"),
 	template(2, "restart $service; wait $short; rollback $service"),
+	template(2, "wait 3s; slow $start; restart $service; wait $short; rollback $service"),
 	template(2, "scale $service 0; wait $short"),
+	template(1, "wait 3s; partition $service; wait 2m; elect; wait $short; heal $service"),
+	template(1, "wait 3s; partition $service; restart $service; wait $long; heal $service"),
 	template(2, "rollback $service"),
 	template(2, "cancel $service"),
 	template(1, "revert / $n"),
@@ -46,6 +48,9 @@ var serviceMoves = []move{
 	template(2, "kill $service $n"),
 	template(1, "kill-scale $service $n"),
 	template(2, "wipe $service $n"),
+	template(1, "attach $service $n $count"),
+	template(1, "scale $service 2; wait 3s; scale $service 1; wait $short; attach $service 0 0"),
+	template(1, "wait 3s; heal $service; scale $service 0; wait 3s; replace $service; scale $service 2; gone $service"),
 	template(1, "undelay $service"),
 	template(3, "crash $service $n"),
 	template(2, "sicken $service $n"),
@@ -55,7 +60,8 @@ var serviceMoves = []move{
 var jobMoves = []move{
 	{5, (*generator).defineJob},
 	template(8, "start-job $job"),
-	template(3, "start-job $job; wait 1s; partition $node; wait $long; heal $node"),
+	template(3, "start-job $job; wait 1s; partition $job; wait $long; heal $job"),
+	{3, (*generator).startRound},
 	template(1, "stop-job $job"),
 	template(1, "delete-job $job"),
 	template(2, "crash $job $n"),
@@ -96,10 +102,10 @@ var faultMoves = []move{
 // steps of the same few kinds are far more likely then than with all moves enabled (swarm testing).
 func generate(seed uint64) scenario {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), base: map[string]body{}}
-	g.rarely, g.node = pick(g, 4, 12, 40), pick(g, nodeNames...)
+	g.rarely = pick(g, 4, 12, 40)
 	sc := scenario{seed: seed}
 	if g.oneIn(3) {
-		sc.settings = append(sc.settings, pick(g, "acl", "acl", "acl", "acl", "roles", "roles", "roles", "roles"))
+		sc.settings = append(sc.settings, pick(g, "acl", "acl", "acl", "acl", "roles", "roles", "roles", "no-root"))
 	}
 	var moves []move
 	focus := g.IntN(10)
@@ -124,7 +130,7 @@ func generate(seed uint64) scenario {
 	for _, m := range moves {
 		total += m.weight
 	}
-	for range 3 + g.IntN(10) {
+	for range 3 + g.IntN(*length) {
 		if !g.oneIn(6) {
 			g.expand("wait $short")
 		}
@@ -154,7 +160,10 @@ func (g *generator) placeholder(name string) string {
 	case "$job":
 		return g.pickID(g.jobs)
 	case "$node":
-		return pick(g, g.node, pick(g, nodeNames...))
+		if g.oneIn(3) {
+			return pick(g, nodeNames...)
+		}
+		return g.pickID(slices.Concat(g.services, g.jobs))
 	case "$scheduler":
 		if len(g.services) == 0 || len(g.jobs) > 0 && g.oneIn(2) {
 			return "jobs"
@@ -240,10 +249,22 @@ func (g *generator) updateService() {
 }
 
 func (g *generator) defineJob() {
-	id := fmt.Sprint("job", min(len(g.jobs), g.IntN(8), 3))
+	id := fmt.Sprint("job", min(len(g.jobs), g.IntN(12), 3))
 	g.add("job", g.job(id))
 	if !slices.Contains(g.jobs, id) {
 		g.jobs = append(g.jobs, id)
+	}
+}
+
+// startRound starts the first two jobs, which are the usual parents, twice. It sometimes skips one.
+func (g *generator) startRound() {
+	for range 2 {
+		for _, id := range g.jobs[:min(len(g.jobs), 2)] {
+			if !g.oneIn(4) {
+				g.expand("start-job " + id)
+			}
+		}
+		g.expand(pick(g, "wait $short", "wait $long"))
 	}
 }
 

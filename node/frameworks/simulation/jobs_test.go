@@ -11,16 +11,17 @@ import (
 
 // The times in jobModel and runModel are batch numbers, which clock steps cannot reorder.
 type jobModel struct {
-	definition *jobs.Job // after the last stored batch
-	definedAt  uint64    // when the definition last changed
-	lastRun    uint64    // when a run was last created
-	lastAuto   uint64    // when a run was last created without a user's request
-	succeeded  uint64    // when a run last succeeded
-	failed     uint64    // when a run last failed
-	successes  int
-	due        map[string]bool // the times for which the schedule has created a run
-	injected   bool            // an earlier release stored the definition, which may be invalid
-	mayHang    bool            // with one of its definitions, a run may never end
+	definition       *jobs.Job // after the last stored batch
+	definedAt        uint64    // when the definition last changed
+	lastRun          uint64    // when a run was last created
+	lastAuto         uint64    // when a run was last created without a user's request
+	succeeded        uint64    // when a run last succeeded
+	failed           uint64    // when a run last failed
+	successes        int
+	due              map[string]bool // the times for which the schedule has created a run
+	injected         bool            // an earlier release stored the definition, which may be invalid
+	hadParallelTasks bool
+	mayHang          bool // with one of its definitions, a run may never end
 }
 
 type runModel struct {
@@ -41,9 +42,7 @@ func (w *world) jobModel(id string) *jobModel {
 
 func (w *world) jobRequest(do func(s *jobs.Scheduler, now time.Time) error) {
 	w.jobs.enqueue(func(b *batch) {
-		if err := do(w.jobScheduler(), b.now); err != nil {
-			w.logf("rejected: %v", err)
-		}
+		w.checkRejection(do(w.jobScheduler(), b.now))
 	})
 }
 
@@ -67,6 +66,7 @@ func (w *world) defineJob(st step) {
 			}
 		}
 		m := w.jobModel(job.ID)
+		m.hadParallelTasks = m.hadParallelTasks || job.Run.Count > 1
 		m.mayHang = m.mayHang || !alwaysEnds(job.Run)
 		if _, err := s.Job(job.ID); err != nil {
 			return s.Create(now, job, schedules...)

@@ -168,7 +168,7 @@ func (p *process) exit(state mesos.TaskState) {
 	}
 	if state == mesos.TaskState_TASK_KILLED && p.node.draining.GetMarkGone() {
 		state = mesos.TaskState_TASK_GONE_BY_OPERATOR
-		p.node.w.releaseAgent(p.node.id)
+		p.node.w.agentGone(p.node.id)
 	}
 	p.enter(state)
 	p.exitExecutor()

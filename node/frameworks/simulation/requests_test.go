@@ -14,11 +14,22 @@ import (
 // request queues a user request for the services scheduler. The scheduler may reject it.
 func (w *world) request(do func(s *services.Scheduler, now time.Time) error) {
 	w.services.enqueue(func(b *batch) {
-		if err := do(w.scheduler(), b.now); err != nil {
-			w.logf("rejected: %v", err)
-		}
+		w.checkRejection(do(w.scheduler(), b.now))
 		w.recordDefinitions()
 	})
+}
+
+// checkRejection requires that a request is not rejected because the task builder panics. The schedulers recover from
+// that, but it means that a valid definition cannot run, or that a mistake gets no proper error message.
+func (w *world) checkRejection(err error) {
+	if err == nil {
+		return
+	}
+	w.logf("rejected: %v", err)
+	injected := slices.ContainsFunc(w.serviceIDs, func(id string) bool { return w.serviceModels[id].injected })
+	if !injected && strings.Contains(err.Error(), "runtime error") { // a request may repeat a stored mistake
+		w.fail("panic", "%v", err)
+	}
 }
 
 func (w *world) apply(now time.Time, u services.Update) (*services.Deployment, error) {
@@ -218,8 +229,11 @@ func (w *world) kill(now time.Time, instance string, scale, wipe bool) error {
 			a.killAllowed = a.killAllowed || a.instance() == instance || scale && a.index() == attempts[at].index()
 		}
 	}
+	if id := w.scheduler().ServiceOf(instance); scale && id != "" {
+		w.serviceModels[id].sparse = true
+	}
 	if wipe {
-		w.release(func(c *claim) bool { return c.instance == instance })
+		w.instanceWiped(instance)
 	}
 	_, _, err := w.scheduler().Kill(now, []string{instance}, scale, wipe, true)
 	return err

@@ -112,6 +112,7 @@ var operations = map[string]operation{
 	"kill":       {"SERVICE N", (*world).killInstance},
 	"kill-scale": {"SERVICE N", (*world).killInstance},
 	"wipe":       {"SERVICE N", (*world).killInstance},
+	"attach":     {"SERVICE N INDEX", (*world).attachVolumes},
 	"undelay":    {"SERVICE", (*world).resetBackoff},
 
 	// Requests to the jobs scheduler.
@@ -159,7 +160,22 @@ var operations = map[string]operation{
 }
 
 func onNode(do func(*node, step)) func(*world, step) {
-	return func(w *world, s step) { do(w.nodes[slices.Index(nodeNames, s.args[0])], s) }
+	return func(w *world, s step) { do(w.node(s.args[0]), s) }
+}
+
+// node returns a node by its name, or by the ID of a service or job. The ID stands for the node that has its oldest
+// process when a scenario first uses it.
+func (w *world) node(name string) *node {
+	if at := slices.Index(nodeNames, name); at >= 0 {
+		return w.nodes[at]
+	}
+	if w.hosts[name] == nil {
+		w.hosts[name] = w.nodes[0]
+		if list := w.processesOf(name); len(list) > 0 {
+			w.hosts[name] = list[0].node
+		}
+	}
+	return w.hosts[name]
 }
 
 func onFramework(do func(*framework, step)) func(*world, step) {

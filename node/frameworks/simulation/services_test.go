@@ -18,6 +18,7 @@ type serviceModel struct {
 	inForce    []*app.App // the definitions that the scheduler may currently be converging to
 	versions   map[string]*app.App
 	askedPorts []int // service ports that a user has named
+	sparse     bool  // its indexes may have gaps
 	injected   bool  // an earlier release stored a definition, which may be invalid
 }
 
@@ -48,6 +49,7 @@ func (w *world) recordDefinitions() {
 			w.serviceDeleted(id)
 		} else {
 			m.versions[a.Version] = a
+			m.sparse = m.sparse || !a.Resident()
 		}
 	}
 }

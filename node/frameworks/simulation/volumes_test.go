@@ -3,10 +3,13 @@ package simulation
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
+	"strconv"
+	"time"
 
+	"muster/node/frameworks/placement"
+	"muster/node/frameworks/services"
 	"muster/offers/mesos"
 )
 
@@ -26,15 +29,19 @@ type volume struct {
 
 // A claim is a volume that a scheduler has launched a task on, whether or not the agent has created it.
 type claim struct {
-	service  string
-	instance string // as the reservation's label names it
-	agent    string // of the latest launch
-	latest   *attempt
-	released bool // a user has wiped it or declared its node gone
-	deleted  bool // its service was deleted, and has not used it since
+	service   string
+	instance  string   // as the reservation's label names it
+	agent     string   // of the latest launch
+	latest    *attempt // nil after the volume was attached to an index
+	directory *volume  // nil until a process has marked it
+	movedAt   uint64   // when a user last attached it to an index
+
+	wiped     bool
+	abandoned bool // an operator has declared its node gone
+	deleted   bool // its service was deleted, and has not used it since
 }
 
-func (c *claim) mayBeLost() bool { return c.released || c.deleted }
+func (c *claim) mayBeLost() bool { return c.wiped || c.abandoned || c.deleted }
 
 func persistent(list []*mesos.Resource) (out []*mesos.Resource) {
 	for _, r := range list {
@@ -75,7 +82,7 @@ func (w *world) recordClaims(a *attempt) {
 		}
 		w.checkReservedPorts(c.latest, a)
 		c.agent, c.latest = a.agent, a
-		c.released, c.deleted = c.released || w.goneAgents[a.agent], w.scheduler().App(a.owner) == nil
+		c.abandoned, c.deleted = c.abandoned || w.goneAgents[a.agent], w.scheduler().App(a.owner) == nil
 	}
 }
 
@@ -92,9 +99,9 @@ func (w *world) checkReservedPorts(previous, next *attempt) {
 	}
 }
 
-func (w *world) release(match func(*claim) bool) {
+func (w *world) instanceWiped(id string) {
 	for _, c := range w.claims {
-		c.released = c.released || match(c)
+		c.wiped = c.wiped || c.instance == id
 	}
 }
 
@@ -104,15 +111,18 @@ func (w *world) serviceDeleted(id string) {
 	}
 }
 
-// releaseAgent notes that an operator has declared an agent gone, and with it the volumes of its machine.
-func (w *world) releaseAgent(id string) {
+// agentGone notes that an operator has declared an agent gone, and with it the volumes of its machine.
+func (w *world) agentGone(id string) {
 	w.goneAgents[id] = true
+	ids := []string{id}
 	for _, n := range w.nodes {
 		if slices.Contains(n.ids, id) {
-			w.release(func(c *claim) bool { return slices.Contains(n.ids, c.agent) })
+			ids = n.ids
 		}
 	}
-	w.release(func(c *claim) bool { return c.agent == id })
+	for _, c := range w.claims {
+		c.abandoned = c.abandoned || slices.Contains(ids, c.agent)
+	}
 }
 
 // mountVolumes checks that a starting process finds its own data, and marks the volumes that are still empty.
@@ -122,8 +132,12 @@ func (w *world) mountVolumes(p *process) {
 		if v == nil {
 			w.fail("volume-lost", "%v was destroyed while task %s was starting", s, p.id)
 		}
+		c := w.claims[v.id]
+		if p.serial < c.movedAt {
+			continue // it was launched for the volume's previous index, and is being killed
+		}
 		if v.mark == (slot{}) {
-			v.mark, v.markedBy = s, p.serial
+			v.mark, v.markedBy, c.directory = s, p.serial, v
 		}
 		if v.mark != s {
 			w.fail("volume-swapped", "%v has the data of %v", s, v.mark)
@@ -132,7 +146,7 @@ func (w *world) mountVolumes(p *process) {
 		case have == v:
 		case have == nil || w.claims[have.id].mayBeLost():
 			w.data[s] = v
-		case w.claims[v.id].mayBeLost() && p.serial < have.markedBy: // a launch from before the release arrived late
+		case c.mayBeLost() && p.serial < have.markedBy: // a launch from before the release arrived late
 		default:
 			w.fail("volume-lost", "%v starts on volume %s on %s, but its data is in %s", s, v.id, p.node.name, have.id)
 		}
@@ -157,18 +171,91 @@ func (w *world) strandedInstances() (out []string) {
 	return slices.Compact(out)
 }
 
-// leakedReservation describes a reservation that remains after all services were deleted, or returns "". The volumes
-// of a machine that was declared gone and came back are exempt: they stay until an operator decides about them.
-func (w *world) leakedReservation() string {
-	claims := slices.Collect(maps.Values(w.claims))
+// machines returns the agents as the API reads them from the leader's view.
+func (w *world) machines() (out []placement.Machine) {
 	for _, n := range w.nodes {
-		wasGone := slices.ContainsFunc(n.ids, func(id string) bool { return w.goneAgents[id] })
-		for _, r := range n.total.Reserved().Proto() {
-			instance := reservedFor(r)
-			orphan := wasGone && slices.ContainsFunc(claims, func(c *claim) bool {
-				return c.instance == instance && (c.agent != n.id || w.goneAgents[n.id])
+		if a := w.master.Agents[n.id]; a != nil {
+			out = append(out, placement.MachineOf(a.Info, a.Total.Proto()...))
+		}
+	}
+	return out
+}
+
+// attachVolumes gives an index the Nth of a service's spare or orphaned volume sets.
+func (w *world) attachVolumes(st step) {
+	w.services.enqueue(func(b *batch) {
+		s, service := w.scheduler(), st.args[0]
+		before := s.Volumes(w.machines())
+		free := slices.DeleteFunc(slices.Clone(before), func(v services.VolumeSet) bool {
+			return v.Service != service || v.State != services.Spare && v.State != services.Orphaned
+		})
+		if len(free) == 0 {
+			return
+		}
+		chosen, index := free[st.number(1)%len(free)], st.number(2)
+		if err := s.Attach(b.now, chosen.Instance, index, w.machines()); err != nil {
+			w.checkRejection(err)
+			return
+		}
+		for _, a := range w.byOwner[service] {
+			a.killAllowed = a.killAllowed || a.index() == st.args[2]
+		}
+		moved := slices.DeleteFunc(s.Volumes(nil), func(v services.VolumeSet) bool {
+			return v.Instance != chosen.Instance && !slices.ContainsFunc(before, func(old services.VolumeSet) bool {
+				return old.Instance == v.Instance && old.Service == service && old.Index == index
 			})
-			if instance != "" && !orphan {
+		})
+		if chosen.State == services.Orphaned {
+			w.serviceModels[service].sparse = true
+		}
+		b.stored = append(b.stored, func() { w.moveData(moved) })
+	})
+}
+
+// moveData notes that a user has given volumes to other indexes.
+func (w *world) moveData(sets []services.VolumeSet) {
+	var moved []*volume
+	for _, set := range sets {
+		for _, named := range set.Volumes {
+			c := w.claims[named.ID]
+			if c == nil {
+				continue
+			}
+			c.agent, c.movedAt, c.latest = set.Agent, w.nextSerial(), nil
+			if v := c.directory; v != nil {
+				if w.data[v.mark] == v {
+					delete(w.data, v.mark)
+				}
+				v.mark.index = strconv.Itoa(set.Index)
+				moved = append(moved, v)
+			}
+		}
+	}
+	for _, v := range moved {
+		w.data[v.mark] = v
+	}
+}
+
+// wipeOrphans wipes the volumes of machines that were declared gone and came back, as an operator would. No other
+// volumes may be orphaned.
+func (w *world) wipeOrphans() {
+	for _, v := range w.scheduler().Volumes(w.machines()) {
+		for _, c := range w.claims {
+			if v.State == services.Orphaned && c.instance == v.Instance && c.abandoned {
+				w.request(func(s *services.Scheduler, now time.Time) error {
+					return s.WipeVolumes(now, v.Instance, w.machines())
+				})
+				break
+			}
+		}
+	}
+}
+
+// leakedReservation describes a reservation that is left on a node, or returns "".
+func (w *world) leakedReservation() string {
+	for _, n := range w.nodes {
+		for _, r := range n.total.Reserved().Proto() {
+			if instance := reservedFor(r); instance != "" {
 				return fmt.Sprintf("%s still has %s reserved for %s", n.name, cmp.Or(volumeID(r), r.GetName()), instance)
 			}
 		}

@@ -54,6 +54,7 @@ type world struct {
 	services   *framework
 	jobs       *framework
 	nodes      []*node
+	hosts      map[string]*node // see node
 
 	healedAt   time.Time     // when the faults stopped
 	startDelay time.Duration // how long new tasks stay in TASK_STARTING
@@ -106,7 +107,7 @@ func play(sc scenario, trace io.Writer) (found *violation) {
 func newWorld(sc scenario, trace io.Writer) *world {
 	w := &world{
 		scenario: sc, random: rand.New(rand.NewPCG(sc.seed, 1)), trace: trace,
-		now: epoch, registry: registry.NewState(), model: newModel(),
+		now: epoch, registry: registry.NewState(), model: newModel(), hosts: map[string]*node{},
 	}
 	w.services = &framework{w: w, store: services.Store, load: loader(services.New), observe: w.observeServices}
 	w.jobs = &framework{w: w, store: jobs.Store, load: loader(jobs.New), observe: w.observeJobs}
@@ -211,7 +212,7 @@ func (w *world) input(in offers.Input) {
 			w.inTerm(0, func() {
 				err := w.registry.Apply(e.Op)
 				if gone := e.Op.GetMarkAgentGone(); gone != nil && err == nil {
-					w.releaseAgent(gone.GetAgentId().GetValue())
+					w.agentGone(gone.GetAgentId().GetValue())
 				}
 				w.input(offers.Committed{Op: e.Op, Err: err})
 			})
