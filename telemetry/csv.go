@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// CSVHeader is the first line of what WriteCSV's lines belong below: the format
-// that `muster simulate oversubscription` reads.
+// CSVHeader is the header row that WriteCSV writes. `muster simulate oversubscription` reads this format.
 var CSVHeader = []string{"task", "node", "time", "cpu_used", "cpu_limit", "mem_used", "mem_limit"}
 
-// WriteCSV writes what the tasks of a node used in each step, and the one under
-// way: seconds since the epoch, CPUs and bytes. Revocable tasks are left out: what
-// they were allocated is what others did not use; and nested ones, which others tell of.
-// Writing does not hold up Observe.
+// WriteCSV writes one row per task and step, including the current step. Times are in seconds since the Unix epoch, and
+// amounts are in CPUs and bytes.
+//
+// Revocable tasks are omitted because their allocation is capacity that other tasks left unused. Nested tasks are
+// omitted because their parent's usage includes theirs. A slow writer does not block Observe.
 func (h *History) WriteCSV(w io.Writer, node string) error {
 	out := csv.NewWriter(w)
 	if err := out.Write(CSVHeader); err != nil {
@@ -41,7 +41,7 @@ func (h *History) WriteCSV(w io.Writer, node string) error {
 	return out.Error()
 }
 
-// cell keeps a spreadsheet from taking a name that a framework chose for a formula.
+// escapeCell prevents a spreadsheet from interpreting a name chosen by a framework as a formula.
 func cell(name string) string {
 	if strings.ContainsAny(name[:min(1, len(name))], "=+-@\t\r") {
 		return "'" + name

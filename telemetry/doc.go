@@ -1,4 +1,4 @@
-// Package telemetry measures what containers really use. A Source reads the
-// kernel's counters by container; a Monitor keeps a short window of samples and
-// turns them into usage. It decides nothing and owns no container.
+// Package telemetry measures the actual resource usage of containers. A Source reads the kernel's counters for each
+// container. A Monitor keeps a short window of samples and derives usage rates from them. The package only measures: it
+// makes no scheduling decisions and does not manage containers.
 package telemetry

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// The grain of a History. A task takes at most 5 kB: 30 means of two seconds and
-// 288 steps of five minutes, of CPU and memory.
+// A History stores CPU and memory usage at two resolutions: 30 means of two seconds (Grain), which cover the last
+// minute, and 288 steps of five minutes (StepLen), which cover the last day.
 const (
 	Grain   = 2 * time.Second
 	Recent  = time.Minute
@@ -21,16 +21,16 @@ const (
 	steps  = int(Day / StepLen)
 )
 
-// Use is what a task used, and what it was allocated. Mem is in bytes.
+// Use holds a task's resource usage and its allocation. Memory is in bytes.
 type Use struct {
 	CPUs, Mem             float64
 	CPUsLimit, MemLimit   float64
-	Framework, Task, Role string // for people: who it is
+	Framework, Task, Role string // identify the task in output for users
 	Revocable             bool
-	Nested                bool `json:",omitempty"` // in another task, of whose use its own is part
+	Nested                bool `json:",omitempty"` // runs inside another task, whose usage includes this one's
 }
 
-// clean makes 0 of what is no amount.
+// sanitize replaces negative, infinite and NaN amounts with 0.
 func (u *Use) clean() {
 	for _, v := range []*float64{&u.CPUs, &u.Mem, &u.CPUsLimit, &u.MemLimit} {
 		if !(*v >= 0) || math.IsInf(*v, 1) {
@@ -39,54 +39,54 @@ func (u *Use) clean() {
 	}
 }
 
-// Step is what a task used in one step of a History; all are 0 in a step in
-// which nobody looked, with Seen false.
+// Step is a task's usage during one step of a History. If the task was not sampled during the step, Seen is false and
+// all amounts are 0.
 type Step struct {
 	CPUs, CPUsMax, Mem, MemMax float32
 	Seen                       bool
 }
 
-// Spread of a figure over a window.
+// Spread summarizes the distribution of a measurement over a time window.
 type Spread struct{ Mean, Max, P50, P90, P99 float64 }
 
-// History remembers what tasks used over two seconds, a minute and a day, in
-// bounded memory, by container. Safe for concurrent use.
+// History stores the usage of each task over the last two seconds, minute and day, keyed by container ID. Its memory
+// use is bounded. It is safe for concurrent use.
 type History struct {
 	max int
 	log *slog.Logger
 
 	mu    sync.Mutex
 	tasks map[string]*past
-	full  bool    // no room for a task: said once
-	ended []ended // their days, the one that ended first in front
-	kept  int     // steps of these
+	full  bool    // the warning that the task limit was reached has been logged
+	ended []ended // histories of terminated tasks, oldest first
+	kept  int     // total number of steps stored in ended
 }
 
-// ended is a task that is gone, for those who ask what was used.
+// endedTask is the history of a terminated task, retained for usage reports.
 type ended struct {
 	id string
 	*past
 }
 
-// Bounds of what is remembered of tasks that ended; a step takes 20 bytes, so all
-// of them 2.6 MB.
+// These constants limit the history retained for terminated tasks. A step takes 20 bytes, so the steps total at most
+// 2.6 MB.
 const (
 	endedTasks = 4096
 	endedSteps = 1 << 17
 )
 
-// past of one task.
+// taskHistory is the usage history of one task.
 type past struct {
-	use    Use // the latest
+	use    Use // latest reading
 	at     time.Time
 	grain  sums
 	recent ring[[2]float32]
-	step   int64 // number of the one under way, since the epoch
+	step   int64 // index of the current step, counted from the Unix epoch
 	sums   sums
 	day    ring[Step]
 }
 
-// sums of the readings of a grain or step.
+// sums accumulates the readings of one grain or step.
 type sums struct {
 	number int64
 	n      int
@@ -102,7 +102,7 @@ func (s *sums) add(u Use) {
 	s.cpuMax, s.memMax = max(s.cpuMax, u.CPUs), max(s.memMax, u.Mem)
 }
 
-// step is what a step would be that ended now.
+// step returns the Step for the readings accumulated so far.
 func (s *sums) step() Step {
 	if s.n == 0 {
 		return Step{}
@@ -118,7 +118,7 @@ func (s *sums) mean() (cpu, mem float64) {
 	return s.cpu / float64(s.n), s.mem / float64(s.n)
 }
 
-// NewHistory has room for so many tasks [16384]. log may be nil.
+// NewHistory returns a History that tracks at most the given number of tasks [16384]. log may be nil.
 func NewHistory(tasks int, log *slog.Logger) *History {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -126,8 +126,8 @@ func NewHistory(tasks int, log *slog.Logger) *History {
 	return &History{max: cmp.Or(tasks, 16384), log: log, tasks: map[string]*past{}}
 }
 
-// Observe takes a reading of one task. A moment before the latest counts as it; whose
-// clock is set calls Move.
+// Observe records one reading of a task. A timestamp earlier than the task's latest reading is treated as equal to it,
+// so the caller must call Move when the wall clock is stepped.
 func (h *History) Observe(at time.Time, id string, u Use) {
 	u.clean()
 	h.mu.Lock()
@@ -169,7 +169,7 @@ func (p *past) closeGrain(next int64) {
 		p.recent.push([2]float32{float32(cpu), float32(mem)}, grains)
 	}
 	if next-p.grain.number > int64(grains) {
-		p.recent = ring[[2]float32]{} // all of it is older than a minute
+		p.recent = ring[[2]float32]{} // every entry is more than a minute old
 	}
 	p.grain = sums{number: next}
 }
@@ -185,8 +185,8 @@ func (p *past) closeStep(next int64) {
 	p.step, p.sums = next, sums{}
 }
 
-// Keep ends all tasks but these. Their days are kept while there is room; nothing
-// but Save and WriteCSV tells of them. Those of nested ones are not.
+// Keep marks every task that is not in ids as terminated. The daily history of a terminated task is retained while
+// there is space, and is available only through Save and WriteCSV. The history of a nested task is discarded.
 func (h *History) Keep(ids map[string]bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -206,7 +206,7 @@ func (h *History) Keep(ids map[string]bool) {
 	h.full = h.full && len(h.tasks) >= h.max
 }
 
-// end puts a task with those that are gone, of which the first give way.
+// addEnded appends a task to the terminated tasks and evicts the oldest ones if a limit is exceeded.
 func (h *History) end(e ended) {
 	if e.sums.n > 0 {
 		e.closeStep(e.step + 1)
@@ -221,8 +221,7 @@ func (h *History) end(e ended) {
 	h.ended = slices.Delete(h.ended, 0, drop)
 }
 
-// Move is for a clock that was set: all that is remembered moves along with it, by
-// whole steps.
+// Move shifts all stored timestamps after the wall clock was stepped. The shift is truncated to whole steps.
 func (h *History) Move(by time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -238,11 +237,11 @@ func (h *History) Move(by time.Duration) {
 		h.tasks[id] = move(*p)
 	}
 	for i := range h.ended {
-		h.ended[i].past = move(*h.ended[i].past) // who reads has the one that was
+		h.ended[i].past = move(*h.ended[i].past) // replace with a copy, because readers use the old value without the lock
 	}
 }
 
-// End is the end of the latest whole step that is remembered.
+// End returns the end time of the latest complete step in the history.
 func (h *History) End() time.Time {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -256,7 +255,7 @@ func (h *History) End() time.Time {
 	return stepTime(last)
 }
 
-// IDs are the containers of which something is known, in their order.
+// IDs returns the sorted container IDs of the tasks that have not terminated.
 func (h *History) IDs() []string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -268,7 +267,7 @@ func (h *History) IDs() []string {
 	return ids
 }
 
-// Latest is what a task used when it was last read.
+// Latest returns a task's most recent reading.
 func (h *History) Latest(id string) (Use, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -278,8 +277,7 @@ func (h *History) Latest(id string) (Use, bool) {
 	return Use{}, false
 }
 
-// Steps returns a task's day: one entry a step, the latest complete one last,
-// and when that began.
+// Steps returns a task's complete steps of the last day, oldest first, and the start time of the last one.
 func (h *History) Steps(id string) (last time.Time, day []Step) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -290,10 +288,10 @@ func (h *History) Steps(id string) (last time.Time, day []Step) {
 	return stepTime(p.step - 1), p.day.list()
 }
 
-// stepTime is when a step begins.
+// stepTime returns the start time of the step with the given index.
 func stepTime(number int64) time.Time { return time.Unix(0, number*int64(StepLen)) }
 
-// Recent is what a task used over the last minute, by means of two seconds.
+// Recent summarizes a task's usage over the last minute, based on two-second means.
 func (h *History) Recent(id string) (cpus, mem Spread) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -313,8 +311,8 @@ func (h *History) Recent(id string) (cpus, mem Spread) {
 	return spread(c, c), spread(m, m)
 }
 
-// Day is what a task used over the last day: percentiles are of means of five
-// minutes, the highest is that of single readings.
+// Day summarizes a task's usage over the last day. The percentiles are computed from five-minute means, and the maximum
+// from individual readings.
 func (h *History) Day(id string) (cpus, mem Spread) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -353,7 +351,7 @@ func spread(values, tops []float64) Spread {
 	return s
 }
 
-// ring holds the last values, in slices that grow to the size and no further.
+// ring is a ring buffer of the most recent values. Its slice grows on demand, but never beyond the ring's size.
 type ring[T any] struct {
 	values []T
 	next   int
@@ -361,7 +359,7 @@ type ring[T any] struct {
 
 func (r *ring[T]) push(v T, size int) {
 	if n := len(r.values); n < size {
-		if n == cap(r.values) { // append alone would make room for more than size
+		if n == cap(r.values) { // grow by hand, because append could allocate more than size
 			r.values = append(make([]T, 0, min(max(2*n, 4), size)), r.values...)
 		}
 		r.values = append(r.values, v)

@@ -15,8 +15,8 @@ import (
 	"muster/isolate/durable"
 )
 
-// saved is the first line of a file that holds a History; a savedTask follows on
-// each. Fields are only added; a later version is not read.
+// fileHeader is the first line of a history file. Each following line is a savedTask. Fields may be added but not
+// changed or removed. A file with a newer version is rejected.
 type saved struct {
 	Version int               `json:"muster_usage_history"`
 	Learned map[string][]byte `json:"learned,omitempty"`
@@ -24,22 +24,21 @@ type saved struct {
 
 const historyVersion = 1
 
-// savedTask is one task's day: steps as numbers, oldest first, in the units of
-// Step; null where nobody looked.
+// savedTask is the stored form of one task's daily history. Steps are arrays of numbers in the units of Step, oldest
+// first. A step in which the task was not sampled is null.
 type savedTask struct {
 	ID    string        `json:"id"`
-	Last  time.Time     `json:"last"` // when the last step began
+	Last  time.Time     `json:"last"` // start time of the last step
 	Use   Use           `json:"use"`
 	Steps []*[4]float32 `json:"steps"`
-	Ended bool          `json:"ended,omitempty"` // those that are come last, the one that ended first in front
+	Ended bool          `json:"ended,omitempty"` // terminated tasks come last in the file, oldest first
 }
 
-// ErrHistoryVersion: the file was written by a later version.
+// ErrHistoryVersion is returned when the history file was written by a newer version.
 var ErrHistoryVersion = errors.New("usage history of a later version")
 
-// Save writes the days of all tasks to a file, whole or not at all, and beside them what
-// others learned from the same samples. What came after the last complete step of the days
-// is not in it.
+// Save atomically writes the daily history of all tasks to a file. It also stores learned, the state that other
+// components derived from the same samples. Readings after the last complete step are not saved.
 func (h *History) Save(path string, learned map[string][]byte) error {
 	err := durable.Write(path, 0o600, func(f *os.File) error {
 		out := bufio.NewWriter(f)
@@ -58,18 +57,18 @@ func (h *History) Save(path string, learned map[string][]byte) error {
 	return nil
 }
 
-// record is a task's day as it was when it was asked for.
+// record is a snapshot of one task's daily history.
 type record struct {
 	id    string
 	use   Use
-	last  time.Time // when the last step began
+	last  time.Time // start time of the last complete step
 	day   []Step
-	now   Step // the step under way
+	now   Step // current, incomplete step
 	ended bool
 }
 
-// all are the days of all tasks: those that run, by ID, then those that ended. The
-// lock is held for one at a time.
+// all iterates over the daily histories of all tasks: running tasks in ID order, then terminated tasks. It releases the
+// lock between tasks.
 func (h *History) all() iter.Seq[record] {
 	return func(yield func(record) bool) {
 		for _, id := range h.IDs() {
@@ -87,7 +86,7 @@ func (h *History) all() iter.Seq[record] {
 		h.mu.Lock()
 		gone := slices.Clone(h.ended)
 		h.mu.Unlock()
-		for _, e := range gone { // which do not change any more
+		for _, e := range gone { // terminated tasks are immutable, so no lock is needed
 			r := e.record(e.id)
 			r.ended = true
 			if !yield(r) {
@@ -113,8 +112,8 @@ func (r record) saved() savedTask {
 	return t
 }
 
-// Load takes up what a file holds, and returns what others learned. A file that does not
-// exist holds nothing; a damaged line and what follows it is left out, with the error.
+// Load restores the history from a file and returns the learned state that was passed to Save. A missing file is
+// treated as empty. If a line is corrupt, Load keeps the lines before it and returns an error.
 func (h *History) Load(path string) (learned map[string][]byte, err error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -16,18 +16,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Machine is what a whole machine has and uses, tasks and all else.
+// Machine holds the capacity and usage of the whole machine, including processes that are not tasks.
 type Machine struct {
 	At           time.Time
-	CPUs         int           // online, whether this process may run on them or not
-	Busy         time.Duration // summed over the CPUs since it was started; what a hypervisor took is not ours
+	CPUs         int           // online CPUs, regardless of this process's CPU affinity
+	Busy         time.Duration // busy time since boot, summed over the CPUs; excludes hypervisor steal time
 	MemTotal     uint64        // bytes
-	MemAvailable uint64        // that could be had without swapping
+	MemAvailable uint64        // bytes available without swapping
 }
 
-// CPUs are those that containers may run on: all that are online, or those of the daemon's
-// cpuset, as in a container. What the daemon alone is bound to does not count: whoever asks
-// for all CPUs gets what there is.
+// CPUs returns the CPUs that containers may run on: all online CPUs, or those of the daemon's cpuset, for example when
+// the daemon itself runs in a container. The daemon's own CPU affinity is ignored. To find the set, CPUs requests
+// affinity for every CPU and reads back the subset that the kernel granted.
 func CPUs() ([]int, error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -50,8 +50,8 @@ func CPUs() ([]int, error) {
 	return cpus, nil
 }
 
-// ReadMachine reads /proc. CPU time is what the kernel found at its clock ticks. Of a
-// machine whose tasks run on some CPUs alone, these are all that counts; none are all.
+// ReadMachine reads the machine's usage from /proc. The kernel samples CPU time at clock ticks. If cpus is not empty,
+// only those CPUs are counted, which suits a machine whose tasks are confined to some of its CPUs.
 func ReadMachine(cpus []int) (Machine, error) { return readMachine("/proc", cpus) }
 
 func readMachine(proc string, cpus []int) (Machine, error) {
@@ -88,8 +88,7 @@ func readMachine(proc string, cpus []int) (Machine, error) {
 	return m, nil
 }
 
-// readCPUs reads the lines with which /proc/stat begins: "cpu" for all, then "cpu0" and so on
-// for each that is online.
+// readCPUs parses the first lines of /proc/stat: "cpu" for the total, then "cpu0" and so on for each online CPU.
 func (m *Machine) readCPUs(stat string, of []int) error {
 	for line := range strings.Lines(stat) {
 		name, _, _ := strings.Cut(line, " ")
@@ -119,8 +118,8 @@ func (m *Machine) readCPUs(stat string, of []int) error {
 	return nil
 }
 
-// busy sums the line "cpu user nice system idle iowait irq softirq steal …", in
-// hundredths of a second; guests are part of user.
+// parseBusyTime returns the busy time in a line of the form "cpu user nice system idle iowait irq softirq steal …". The
+// fields are in hundredths of a second. Guest time is already included in user time.
 func busy(line string) (time.Duration, error) {
 	f := strings.Fields(line)
 	if len(f) < 8 {

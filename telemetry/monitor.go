@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// Config of a Monitor.
+// Config configures a Monitor.
 type Config struct {
-	Interval time.Duration // between two readings of all containers [1s]
-	Window   time.Duration // over which rates are taken [10s]
-	Kept     int           // removed containers whose final usage is remembered [1000]
+	Interval time.Duration // time between polls of all containers [1s]
+	Window   time.Duration // period over which rates are computed [10s]
+	Kept     int           // number of removed containers whose final usage is retained [1000]
 }
 
 func (c Config) withDefaults() Config {
@@ -27,22 +27,22 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Monitor polls a Source and keeps a short window of samples per container.
-// Its methods may be called by many goroutines, also while it does not run.
+// Monitor polls a Source and keeps a short window of samples per container. Its methods are safe for concurrent use,
+// whether or not Run is running.
 type Monitor struct {
 	cfg   Config
 	src   Source
 	log   *slog.Logger
 	added chan struct{} // wakes Run
 
-	mu      sync.Mutex // held for memory only, never over a reading
+	mu      sync.Mutex // guards the fields below; never held while the source is sampled
 	live    map[string]*window
 	gone    map[string]Usage
-	order   []string // of gone, oldest first
-	failing bool     // the last reading failed: say so once
+	order   []string // keys of gone, oldest first
+	failing bool     // the last poll failed and the error has been logged
 }
 
-// NewMonitor reads through src, which stays the caller's to close.
+// NewMonitor returns a Monitor that reads from src. The caller remains responsible for closing src.
 func NewMonitor(cfg Config, src Source, log *slog.Logger) *Monitor {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -51,10 +51,10 @@ func NewMonitor(cfg Config, src Source, log *slog.Logger) *Monitor {
 		live: map[string]*window{}, gone: map[string]Usage{}}
 }
 
-// Source names where the figures come from: "ebpf" or "cgroup".
+// Source returns the name of the measurement source: "ebpf" or "cgroup".
 func (m *Monitor) Source() string { return m.src.Name() }
 
-// Run polls until ctx ends, and rests while there is no container.
+// Run polls the source until ctx is canceled. Polling pauses while there are no containers.
 func (m *Monitor) Run(ctx context.Context) error {
 	tick := time.NewTicker(m.cfg.Interval)
 	defer tick.Stop()
@@ -82,7 +82,7 @@ func (m *Monitor) empty() bool {
 	return len(m.live) == 0
 }
 
-// Add starts measuring c; adding an ID again starts it anew.
+// Add starts measuring c. Adding the same ID again discards its previous samples.
 func (m *Monitor) Add(c Container) error {
 	if err := m.src.Add(c); err != nil {
 		return err
@@ -102,8 +102,8 @@ func (m *Monitor) Add(c Container) error {
 	return nil
 }
 
-// Remove takes a final reading and stops measuring. Usage keeps answering for
-// the ID, with Final set, until many others were removed after it.
+// Remove takes a final sample and stops measuring the container. Usage continues to return that sample, with Final set,
+// until Config.Kept more containers have been removed.
 func (m *Monitor) Remove(id string) {
 	last, ok := m.readOne(id)
 	m.src.Remove(id)
@@ -126,7 +126,7 @@ func (m *Monitor) Remove(id string) {
 	m.keep(id, u)
 }
 
-// Usage of a container that is measured, or was recently.
+// Usage returns the usage of a container that is being measured or was removed recently.
 func (m *Monitor) Usage(id string) (Usage, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -139,7 +139,7 @@ func (m *Monitor) Usage(id string) (Usage, bool) {
 	return u, ok
 }
 
-// All tells the usage of every container that is measured now.
+// All returns the usage of every container that is currently being measured.
 func (m *Monitor) All() map[string]Usage {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -153,8 +153,8 @@ func (m *Monitor) All() map[string]Usage {
 	return all
 }
 
-// Pulse reads the counters of some containers now, past the window. Those that
-// have vanished are left out.
+// Pulse reads the current counters of the given containers directly from the source, bypassing the sample window.
+// Containers whose cgroup no longer exists are omitted.
 func (m *Monitor) Pulse(ids []string) (map[string]Pulse, error) {
 	if p, ok := m.src.(Pulser); ok {
 		return p.Pulse(ids)
@@ -181,7 +181,7 @@ func (m *Monitor) poll() {
 	}
 	m.failing = false
 	for id, s := range samples {
-		// A reading that began before the container was added again is not its own.
+		// Ignore a sample taken before the container was re-added, because it belongs to the previous container.
 		if w := m.live[id]; w != nil && !s.At.Before(w.added) {
 			w.push(s, m.cfg.Window)
 		}
@@ -200,8 +200,8 @@ func (m *Monitor) readOne(id string) (Sample, bool) {
 	return s, ok
 }
 
-// keep remembers a final usage and forgets the oldest beyond the bound.
-// An ID that is removed again may be forgotten early.
+// retainFinal stores a container's final usage and evicts the oldest entry if the limit is exceeded. An ID that is
+// removed more than once may be evicted early.
 func (m *Monitor) keep(id string, u Usage) {
 	m.gone[id] = u
 	m.order = append(m.order, id)
@@ -217,8 +217,8 @@ type window struct {
 	samples []Sample
 }
 
-// push drops what is older than keep, except for one sample at or beyond it,
-// so that the window stays full.
+// push appends s and drops samples older than keep. It retains the newest sample that is at least that old, so that the
+// window always spans the full period.
 func (w *window) push(s Sample, keep time.Duration) {
 	if n := len(w.samples); n > 0 && !s.At.After(w.samples[n-1].At) {
 		return

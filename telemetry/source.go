@@ -5,67 +5,66 @@ import (
 	"time"
 )
 
-// ErrVanished: the container's cgroup does not exist, or no longer.
+// ErrVanished is returned when a container's cgroup does not exist or has been removed.
 var ErrVanished = errors.New("cgroup has vanished")
 
-// Container is what a Source must know to measure one.
+// Container identifies a container that a Source should measure.
 type Container struct {
 	ID      string
 	Cgroups map[string]string // absolute directory by v1 controller; "" is the unified hierarchy
-	Nested  bool              // in another container, of whose figures its own are part
+	Nested  bool              // runs inside another container, whose measurements include this one's
 }
 
-// Sample holds a container's counters since it was added, and gauges, at one moment.
+// Sample is a snapshot of a container's gauges and of its counters since it was added.
 type Sample struct {
 	At                               time.Time
-	CPU                              time.Duration // on a CPU, user and system
-	CPUUser                          time.Duration // 0 where the source cannot tell
+	CPU                              time.Duration // total CPU time, user and system
+	CPUUser                          time.Duration // 0 if the source cannot distinguish user from system time
 	CPUSys                           time.Duration
-	RunQueue                         time.Duration // runnable and waiting for a CPU
-	Preempted                        time.Duration // of RunQueue, while others had the CPU; not for its own quota
-	Delays                           [24]uint64    // run-queue waits by log2 of microseconds
-	Switches                         uint64        // context switches away
+	RunQueue                         time.Duration // time spent runnable and waiting for a CPU
+	Preempted                        time.Duration // part of RunQueue during which other containers had the CPU; excludes throttling
+	Delays                           [24]uint64    // histogram of run-queue waits, bucketed by log2 of microseconds
+	Switches                         uint64        // number of times a thread was switched off a CPU
 	MinorFlt                         uint64
 	MajorFlt                         uint64
-	ReadBytes, WriteBytes            uint64 // block IO as the tasks asked for it
+	ReadBytes, WriteBytes            uint64 // block I/O requested by the container's processes
 	RxBytes, TxBytes                 uint64
 	RxPackets, TxPackets             uint64
 	OOMKills                         uint64
-	Throttled                        time.Duration // by the container's own CPU quota
+	Throttled                        time.Duration // time throttled by the container's own CPU quota
 	Periods, ThrottledPeriods        uint64
 	MemTotal, MemRSS, MemCache       uint64 // bytes, from cgroup files
 	MemWorkingSet, MemLimit, MemSwap uint64
-	MemMapped, MemUnevictable        uint64 // files that are mapped; what cannot be reclaimed
+	MemMapped, MemUnevictable        uint64 // bytes of memory-mapped files; bytes that cannot be reclaimed
 	Processes                        uint64
 }
 
-// Source reads counters by container. Safe for concurrent use.
+// Source reads the resource counters of containers. Implementations are safe for concurrent use.
 type Source interface {
-	// Name tells where the figures come from: "ebpf" or "cgroup".
+	// Name identifies the implementation: "ebpf" or "cgroup".
 	Name() string
-	// Add starts measuring c. Adding an ID again replaces it. ErrVanished if
-	// its cgroup is already gone.
+	// Add starts measuring c, replacing any container with the same ID. It returns ErrVanished if the container's
+	// cgroup does not exist.
 	Add(c Container) error
 	Remove(id string)
-	// Read returns one sample per container. A container whose cgroup has
-	// vanished is left out; that is not an error.
+	// Read returns one sample per container. Containers whose cgroup no longer exists are omitted without an error.
 	Read() (map[string]Sample, error)
 	Close() error
 }
 
-// Final is a Source that can tell one container's sample alone and cheaply,
-// and still can when its cgroup has vanished, as long as it was not removed.
+// Final is an optional interface for a Source that can sample a single container cheaply. The Source may return a
+// sample even after the cgroup is gone, until Remove is called.
 type Final interface {
 	ReadOne(id string) (Sample, bool)
 }
 
-// Pulse is what a fast look at one container tells: counters as in Sample.
+// Pulse is a lightweight sample of one container, for high-frequency polling. Its counters mean the same as in Sample.
 type Pulse struct {
 	At             time.Time
 	CPU, Preempted time.Duration
 }
 
-// Pulser is a Source of which some containers can be read many times a second.
+// Pulser is an optional interface for a Source that can sample selected containers many times per second.
 type Pulser interface {
 	Pulse(ids []string) (map[string]Pulse, error)
 }

@@ -5,19 +5,19 @@ import (
 	"time"
 )
 
-// Usage is what one container uses: its latest sample, and rates over the
-// window that ends there.
+// Usage is the resource usage of one container: its latest sample, and the rates over the window that ends with that
+// sample.
 type Usage struct {
 	Sample
 	Rate   Rates
 	Source string // name of the source that measured it
-	Final  bool   // the container was removed; nothing will follow
+	Final  bool   // the container was removed, so this is its last sample
 }
 
-// Rates are averages per second over a window. All are 0 while it is empty.
+// Rates holds per-second averages over a window. All fields are 0 until the window has two samples.
 type Rates struct {
-	Window     time.Duration // what they cover; 0: there is only one sample yet
-	CPUs       float64       // CPUs kept busy
+	Window     time.Duration // period that the rates cover; 0 if there is only one sample
+	CPUs       float64       // average number of busy CPUs
 	RunQueue   float64       // seconds waited for a CPU, summed over the container's threads
 	Throttled  float64       // seconds throttled by the container's own quota
 	Switches   float64
@@ -28,12 +28,12 @@ type Rates struct {
 	RxBytes    float64
 	TxBytes    float64
 
-	// Waits for a CPU in the window, as upper bounds of their log2 bucket;
-	// 0 where none were seen.
+	// WaitP50 and WaitP99 are percentiles of the run-queue waits in the window, rounded up to the upper bound of their
+	// log2 bucket. They are 0 if no waits were recorded.
 	WaitP50, WaitP99 time.Duration
 }
 
-// ratesOf compares the first and the last sample of a window.
+// ratesOf computes the rates between the first and last samples of a window.
 func ratesOf(first, last Sample) Rates {
 	span := last.At.Sub(first.At)
 	if span <= 0 {
@@ -64,7 +64,7 @@ func ratesOf(first, last Sample) Rates {
 	}
 }
 
-// since is to − from of a counter, 0 if it was reset in between.
+// counterDelta returns the increase of a counter, or 0 if the counter was reset in between.
 func since(from, to uint64) uint64 {
 	if to < from {
 		return 0
@@ -72,13 +72,13 @@ func since(from, to uint64) uint64 {
 	return to - from
 }
 
-// DelayBucket tells where a wait is counted in Sample.Delays: bucket 0 holds
-// waits below 1 µs, bucket i those in [2^(i-1), 2^i) µs, the last all longer ones.
+// DelayBucket returns the index of the Sample.Delays bucket for a wait. Bucket 0 holds waits below 1 µs, bucket i holds
+// waits in [2^(i-1), 2^i) µs, and the last bucket also holds all longer waits.
 func DelayBucket(wait time.Duration) int {
 	return min(bits.Len64(uint64(max(wait, 0)/time.Microsecond)), len(Sample{}.Delays)-1)
 }
 
-// quantile is the upper bound of the bucket in which the q-quantile lies.
+// quantile returns the upper bound of the bucket that contains the q-quantile.
 func quantile(buckets []uint64, q float64) time.Duration {
 	var total uint64
 	for _, n := range buckets {

@@ -13,22 +13,21 @@ import (
 	"github.com/cilium/ebpf"
 )
 
-// maxLevels is LEVELS of usage.bpf.c.
+// maxLevels must match LEVELS in usage.bpf.c.
 const maxLevels = 4
 
-// ErrLevels: containers would lie at more different depths of the cgroup tree
-// than the programs look at.
+// ErrLevels is returned when containers would be at more distinct depths of the cgroup tree than the programs check.
 var ErrLevels = errors.New("containers at too many depths of the cgroup tree")
 
-// hierarchy is the cgroup2 tree as this process sees it.
+// hierarchy describes the cgroup2 tree as this process sees it.
 type hierarchy struct {
-	mount string // where it is mounted
-	root  string // which part of it, as a path in this cgroup namespace
-	above int    // levels above the root of the namespace
+	mount string // mount point
+	root  string // root of the mounted subtree, as a path in this cgroup namespace
+	above int    // number of levels above the root of the cgroup namespace
 }
 
-// findHierarchy reads the mount table. The level above is known only once a
-// program has told how deep in the tree we really are: see locate.
+// findHierarchy finds the cgroup2 mount in the mount table. It leaves the above field unset, because computing that
+// requires a loaded eBPF program; see detectNamespaceDepth.
 func findHierarchy() (hierarchy, error) {
 	text, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
@@ -37,8 +36,8 @@ func findHierarchy() (hierarchy, error) {
 	return parseMounts(string(text))
 }
 
-// parseMounts wants the mount that shows most of the tree.
-// A line: "36 35 0:30 /root /mount options … - cgroup2 device options".
+// parseMounts returns the cgroup2 mount that exposes the largest part of the tree. A mountinfo line has the form "36 35
+// 0:30 /root /mount options … - cgroup2 device options".
 func parseMounts(text string) (hierarchy, error) {
 	best := hierarchy{}
 	for scan := bufio.NewScanner(strings.NewReader(text)); scan.Scan(); {
@@ -57,8 +56,8 @@ func parseMounts(text string) (hierarchy, error) {
 	return best, nil
 }
 
-// locate asks the kernel how deep this thread's cgroup is, compares that with
-// what its path says, and so learns what the namespace hides.
+// detectNamespaceDepth determines how many levels of the tree the cgroup namespace hides. It runs an eBPF program that
+// returns the true depth of this thread's cgroup, and subtracts the depth of the cgroup's visible path.
 func (h *hierarchy) locate(level *ebpf.Program) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -79,7 +78,7 @@ func (h *hierarchy) locate(level *ebpf.Program) error {
 	return errors.New("own cgroup2 path is unknown")
 }
 
-// level of a directory below the mount.
+// level returns the depth in the host's cgroup tree of a directory under the mount point.
 func (h *hierarchy) level(dir string) (int, error) {
 	rel, err := filepath.Rel(h.mount, dir)
 	if err != nil || rel == ".." || strings.HasPrefix(rel, "../") {
@@ -92,7 +91,7 @@ func (h *hierarchy) level(dir string) (int, error) {
 	return l, nil
 }
 
-// depth of a path; one that leads out of the namespace has a negative one.
+// depth returns the number of levels in a path. It is negative if the path leads out of the namespace.
 func depth(path string) int {
 	n := 0
 	for part := range strings.SplitSeq(path, "/") {
@@ -110,8 +109,8 @@ func depth(path string) int {
 // levels counts containers by their depth in the tree.
 type levels map[int]int
 
-// deepestFirst is what the programs look at: a nested container that is measured
-// itself comes before the one around it.
+// deepestFirst returns the depths at which the programs look up a thread's container. The deepest comes first, so that
+// a measured inner cgroup takes precedence over the one that contains it.
 func (l levels) deepestFirst() (list [maxLevels]uint32, err error) {
 	var all []uint32
 	for level := range l {

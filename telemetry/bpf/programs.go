@@ -11,31 +11,31 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// programs are what this daemon has in the kernel. They end with it: nothing is
-// pinned, and other daemons on the machine have their own.
+// programs holds the eBPF programs and maps that this daemon has loaded. Nothing is pinned, so the kernel releases them
+// when the daemon exits. Other daemons on the machine load their own copies.
 type programs struct {
 	usages, places, threads, globals *ebpf.Map
 	flush, level                     *ebpf.Program
-	cpus                             int // that count
+	cpus                             int // number of CPUs that have counters
 	links                            []link.Link
-	network, oom                     bool // whether these are counted
+	network, oom                     bool // whether network traffic and OOM kills are counted
 
-	refused string // for tests
+	refused string // for tests: name of a program that fails to load
 
 	spec  *ebpf.CollectionSpec
 	cache *btf.Cache
 }
 
-const mapGlobals = ".bss" // the section that holds the variables
+const mapGlobals = ".bss" // section that holds the programs' global variables
 
-// globals are those variables.
+// globals mirrors the global variables of usage.bpf.c.
 type globals struct {
 	Levels  [maxLevels]uint32
 	Version uint32
 }
 
-// load brings the programs into the kernel one by one. Without the first there
-// is nothing to measure; each of the others costs one metric.
+// load loads the programs into the kernel one at a time. The sched_switch and level programs are required. If another
+// program fails to load, only its metric is affected.
 func load(cgroupRoot string, o options, log *slog.Logger) (_ *programs, err error) {
 	p := &programs{cache: btf.NewCache()}
 	defer func() {
@@ -46,7 +46,7 @@ func load(cgroupRoot string, o options, log *slog.Logger) (_ *programs, err erro
 	if p.spec, err = loadUsage(); err != nil {
 		return nil, err
 	}
-	usages := p.spec.Maps[usageMapUsages] // has the places of one CPU
+	usages := p.spec.Maps[usageMapUsages] // the spec is sized for one CPU
 	if p.cpus, err = presentCPUs(); err != nil {
 		return nil, err
 	}
@@ -77,12 +77,12 @@ func load(cgroupRoot string, o options, log *slog.Logger) (_ *programs, err erro
 	} else {
 		p.network = true
 	}
-	p.spec, p.cache = nil, nil // the kernel's types take megabytes
+	p.spec, p.cache = nil, nil // release the kernel's BTF types, which take several megabytes
 	return p, nil
 }
 
 func (p *programs) makeMaps() error {
-	p.spec.Maps[mapGlobals].Flags |= unix.BPF_F_MMAPABLE // as cilium/ebpf has all data sections
+	p.spec.Maps[mapGlobals].Flags |= unix.BPF_F_MMAPABLE // cilium/ebpf sets this flag on all data sections
 	for name, m := range p.maps() {
 		made, err := ebpf.NewMap(p.spec.Maps[name])
 		if err != nil {
@@ -93,14 +93,14 @@ func (p *programs) makeMaps() error {
 	return nil
 }
 
-// maps that all programs share, by name.
+// maps returns the maps that all programs share, keyed by name.
 func (p *programs) maps() map[string]**ebpf.Map {
 	return map[string]**ebpf.Map{
 		usageMapUsages: &p.usages, usageMapPlaces: &p.places, usageMapThreads: &p.threads, mapGlobals: &p.globals,
 	}
 }
 
-// program loads one program, bound to the maps that all share.
+// program loads one program and binds it to the shared maps.
 func (p *programs) program(name string) (*ebpf.Program, error) {
 	if name == p.refused {
 		return nil, fmt.Errorf("load program %s: %w", name, unix.EPERM)
@@ -128,7 +128,7 @@ func (p *programs) attach(name string, to func(*ebpf.Program) (link.Link, error)
 	if err != nil {
 		return err
 	}
-	defer prog.Close() // the link holds it
+	defer prog.Close() // the link keeps the program loaded
 	l, err := to(prog)
 	if err != nil {
 		return fmt.Errorf("attach program %s: %w", name, err)

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// usage is what CPUs counted for a container.
+// usage holds the counters that the programs maintain for a container.
 type usage = usageUsage
 
 func (u *usageUsage) add(o *usage) {
@@ -34,11 +34,12 @@ func (u *usageUsage) add(o *usage) {
 	}
 }
 
-// counters are the memory in which the programs count, by CPU and a container's place.
+// counters gives access to the shared memory in which the programs count. The memory is indexed by CPU and place. A
+// place is the array index assigned to a container.
 type counters struct {
-	cpus, places int // places of each CPU, of which no container has the first
+	cpus, places int // places is the number per CPU; place 0 is never assigned to a container
 	mem          *ebpf.Memory
-	flusher      *ebpf.Program // may be missing
+	flusher      *ebpf.Program // nil if the flush program could not be loaded
 }
 
 func (p *programs) counters() (*counters, error) {
@@ -49,8 +50,8 @@ func (p *programs) counters() (*counters, error) {
 	return &counters{p.cpus, int(p.usages.MaxEntries()) / p.cpus, mem, p.flush}, nil
 }
 
-// presentCPUs is one more than the highest number of a CPU that the machine has. How many it could have is no
-// measure: virtual machines say some hundred, for CPUs that nobody ever adds, and each takes 0.3 MB.
+// presentCPUs returns the highest present CPU number plus one. The number of possible CPUs is only a fallback: virtual
+// machines report hundreds of hot-pluggable CPUs that are never added, and each CPU's counters take 0.3 MB.
 func presentCPUs() (int, error) {
 	text, err := os.ReadFile("/sys/devices/system/cpu/present")
 	if n := highest(string(text)); err == nil && n >= 0 {
@@ -59,7 +60,7 @@ func presentCPUs() (int, error) {
 	return ebpf.PossibleCPU()
 }
 
-// highest is the last number of a set as the kernel writes it, "0-3,8"; -1 if it is none.
+// highestCPU returns the last number in a kernel CPU list such as "0-3,8", or -1 if the list is invalid.
 func highest(set string) int {
 	set = strings.TrimSpace(set)
 	n, err := strconv.Atoi(set[strings.LastIndexAny(set, ",-")+1:])
@@ -69,7 +70,7 @@ func highest(set string) int {
 	return n
 }
 
-// raw is the memory of a value, which lies there as the programs have it.
+// rawBytes returns the memory of v as a byte slice. Its layout matches that of the eBPF programs.
 func raw[T usage | uint64](v *T) []byte {
 	return unsafe.Slice((*byte)(unsafe.Pointer(v)), unsafe.Sizeof(*v))
 }
@@ -78,7 +79,7 @@ func (c *counters) at(cpu, place int) int64 {
 	return int64(cpu*c.places+place) * int64(unsafe.Sizeof(usage{}))
 }
 
-// of sums what all CPUs counted in a place.
+// sum returns the counters of a place, summed over all CPUs.
 func (c *counters) of(place int) (total usage, err error) {
 	var u usage
 	for cpu := range c.cpus {
@@ -90,7 +91,7 @@ func (c *counters) of(place int) (total usage, err error) {
 	return total, nil
 }
 
-// begin has all CPUs count from there on.
+// reset sets the counters of a place to from on every CPU.
 func (c *counters) begin(place int, from usage) error {
 	for cpu := range c.cpus {
 		if _, err := c.mem.WriteAt(raw(&from), c.at(cpu, place)); err != nil {
@@ -100,7 +101,7 @@ func (c *counters) begin(place int, from usage) error {
 	return nil
 }
 
-// flush has every busy CPU charge its current task for what it used until now.
+// flush makes every busy CPU charge its current task for the usage up to now.
 func (c *counters) flush() error {
 	if c.flusher == nil {
 		return nil

@@ -20,56 +20,55 @@ import (
 	"muster/telemetry/cgroup"
 )
 
-// filesBudget bounds what one Read spends on cgroup files: with all else a hundredth of a CPU
-// at one reading per second. Who was read longest ago comes first.
+// filesBudget limits the time that one Read spends on cgroup files. At one Read per second, this keeps the total cost
+// of measuring at about 1 % of a CPU. The least recently read containers are read first.
 const filesBudget = 8 * time.Millisecond
 
-// Why the programs cannot count for a container.
+// These errors are reasons why the programs cannot measure a container.
 var (
 	errFull    = errors.New("more containers than the programs have room for")
 	errOutside = errors.New("not in the tree of cgroup2")
 )
 
-// Source measures containers with eBPF programs. Safe for concurrent use.
+// Source measures containers with eBPF programs. It is safe for concurrent use.
 type Source struct {
 	log  *slog.Logger
 	tree hierarchy
 
-	mu       sync.Mutex // one change or reading at a time; the kernel answers at once
+	mu       sync.Mutex // serializes changes and reads; the kernel calls made under it return quickly
 	p        *programs
 	counters *counters
 	all      map[string]*container
-	places   []*container // those that are counted, by the place of their counters; the first is nobody's
+	places   []*container // containers that have counters, indexed by place; index 0 is unused
 	levels   levels
-	version  uint32         // of places and levels, as told to the programs
-	crowded  bool           // no program can count a container: said once
-	outgrown bool           // the machine has more CPUs than count: said once
-	rest     *cgroup.Source // tells how those wait that have no counters
+	version  uint32         // version of places and levels that was last published to the programs
+	crowded  bool           // the warning about falling back to cgroup files has been logged
+	outgrown bool           // the warning about added CPUs has been logged
+	rest     *cgroup.Source // measures the waits of containers that have no counters
 }
 
 type container struct {
 	id    string
-	key   uint64 // inode of its cgroup2 directory
-	place int    // of its counters, if it has some of its own; else files tell all
+	key   uint64 // inode of the cgroup2 directory
+	place int    // index of the container's counters, or 0 if it is measured only from cgroup files
 	level int
 	group *cgroup.Group
-	spent time.Duration // CPU time before it was added
+	spent time.Duration // CPU time used before the container was added
 
-	files  telemetry.Sample // latest figures from files
-	readAt time.Time        // of files
+	files  telemetry.Sample // latest values from the cgroup files
+	readAt time.Time        // when the cgroup files were last read
 	gone   bool
-	blind  bool // its files could not be read the last time: what they tell is not known
+	blind  bool // the last attempt to read the cgroup files failed, so their values are unknown
 }
 
-// Open loads the programs, which takes root or CAP_BPF, CAP_PERFMON and
-// CAP_NET_ADMIN, and a kernel with BTF. A caller that gets an error can still
-// measure with telemetry/cgroup. log may be nil.
+// Open loads the eBPF programs. It requires a kernel with BTF, and either root or CAP_BPF, CAP_PERFMON and
+// CAP_NET_ADMIN. If it fails, the caller can fall back to telemetry/cgroup. log may be nil.
 func Open(log *slog.Logger) (*Source, error) { return open(log, options{}) }
 
-// options are for tests: what a kernel may refuse.
+// options lets tests simulate kernel limits and failures.
 type options struct {
-	places  int    // for containers, and one [all]
-	refused string // program that cannot be loaded
+	places  int    // maximum number of containers plus one [the size of the map]
+	refused string // name of a program that fails to load
 }
 
 func open(log *slog.Logger, o options) (*Source, error) {
@@ -95,20 +94,22 @@ func open(log *slog.Logger, o options) (*Source, error) {
 	return s, nil
 }
 
-// Name is "ebpf".
+// Name returns "ebpf".
 func (*Source) Name() string { return "ebpf" }
 
-// Close takes the programs out of the kernel.
+// Close unloads the programs from the kernel.
 func (s *Source) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.p.close()
 }
 
-// Add starts counting for c. A nested container is counted as part of its outermost one,
-// so that processes of one do not seem to wait for others when they wait for each other;
-// what it uses itself is read from its files. CPU time that its cgroup already has is added to
-// what is counted from now on, so that it is complete also after a restart.
+// Add starts measuring c. The CPU time that its cgroup has already used is added to the counters, so the total stays
+// correct after a daemon restart.
+//
+// The programs count a nested container as part of its outermost container. Otherwise, processes that wait for each
+// other would appear to be preempted by other containers. The nested container's own usage is read from its cgroup
+// files.
 func (s *Source) Add(c telemetry.Container) error {
 	group, err := cgroup.Open(c)
 	if err != nil {
@@ -136,7 +137,7 @@ func (s *Source) Add(c telemetry.Container) error {
 	return nil
 }
 
-// fromFiles takes up a container that has no counters.
+// addWithoutCounters registers a container that is measured only from its cgroup files.
 func (s *Source) fromFiles(n *container, c telemetry.Container) error {
 	if err := s.rest.Add(c); err != nil {
 		return fmt.Errorf("measure %s: %w", n.id, err)
@@ -146,7 +147,7 @@ func (s *Source) fromFiles(n *container, c telemetry.Container) error {
 	return nil
 }
 
-// identify finds out by what the programs know a container.
+// identify finds the cgroup inode and depth by which the programs recognize a container.
 func (s *Source) identify(n *container) error {
 	dir := n.group.Unified()
 	if dir == "" {
@@ -166,7 +167,7 @@ func (s *Source) identify(n *container) error {
 	return nil
 }
 
-// insert gives n counters of its own, and finds out what CPU time it had before.
+// insert allocates counters for n and records the CPU time that it has already used.
 func (s *Source) insert(n *container) error {
 	if err := s.identify(n); err != nil {
 		return err
@@ -187,7 +188,7 @@ func (s *Source) insert(n *container) error {
 	return nil
 }
 
-// takePlace gives n the first free place, with counters of zero.
+// allocatePlace assigns the first free place to n and zeroes its counters.
 func (s *Source) takePlace(n *container) error {
 	place := 1
 	for place < len(s.places) && s.places[place] != nil {
@@ -210,9 +211,10 @@ func (s *Source) takePlace(n *container) error {
 	return nil
 }
 
-// findSpent compares what the kernel accounts with what was counted at the same
-// moment. The container may be running and so may others that keep us from it:
-// of some attempts the one counts during which least was used. Without any it continues no count.
+// measurePriorCPU computes the CPU time that n used before counting started, by comparing the kernel's cgroup
+// accounting with the eBPF counters. The two cannot be read atomically: the container may be running, and this thread
+// may be preempted. It therefore tries several times and uses the attempt during which the container used the least
+// CPU. If the cgroup's CPU time cannot be read, counting starts from zero.
 func (s *Source) findSpent(n *container) error {
 	least := time.Duration(math.MaxInt64)
 	for range 5 {
@@ -242,8 +244,9 @@ func (s *Source) findSpent(n *container) error {
 	return nil
 }
 
-// publish has the programs look anew for every thread's container. The version comes
-// after what it is of: who has seen it has seen all.
+// publish writes the container depths to the programs and increments the version, which makes them look up each
+// thread's container again. The version is written last, so a program that sees the new version also sees the new
+// depths.
 func (s *Source) publish() error {
 	list, err := s.levels.deepestFirst()
 	if err != nil {
@@ -258,7 +261,7 @@ func (s *Source) publish() error {
 	return nil
 }
 
-// Remove stops counting.
+// Remove stops measuring a container.
 func (s *Source) Remove(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -277,7 +280,7 @@ func (s *Source) remove(id string) {
 	}
 }
 
-// drop takes n's counters from the programs.
+// releasePlace removes n from the programs' maps and frees its counters.
 func (s *Source) drop(n *container) {
 	s.levels.remove(n.level)
 	if err := errors.Join(s.p.places.Delete(n.key), s.counters.begin(n.place, usage{}), s.publish()); err != nil {
@@ -287,8 +290,8 @@ func (s *Source) drop(n *container) {
 	n.place = 0
 }
 
-// Read samples every container whose cgroup exists. Counters are of now; the
-// figures from files may be older if there are very many containers.
+// Read samples every container whose cgroup exists. The eBPF counters are current. Values from cgroup files may be
+// stale if there are too many containers to read within filesBudget.
 func (s *Source) Read() (map[string]telemetry.Sample, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -318,7 +321,8 @@ func (s *Source) Read() (map[string]telemetry.Sample, error) {
 	return samples, nil
 }
 
-// Pulse reads only what the programs count, of some containers.
+// Pulse returns the CPU time and preemption time of the given containers. It reads cgroup files only for containers
+// that have no eBPF counters.
 func (s *Source) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -347,8 +351,8 @@ func (s *Source) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
 	return pulses, err
 }
 
-// ReadOne samples one container; if its cgroup has vanished, with the last
-// figures that its files gave.
+// ReadOne samples one container. If its cgroup no longer exists, the sample contains the last values read from the
+// cgroup files.
 func (s *Source) ReadOne(id string) (telemetry.Sample, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -372,10 +376,10 @@ func (s *Source) ReadOne(id string) (telemetry.Sample, bool) {
 	return s.sample(n, &counted, at), n.known()
 }
 
-// known tells whether its files have ever been read.
+// hasFileSample reports whether the container's cgroup files have ever been read successfully.
 func (n *container) known() bool { return !n.files.At.IsZero() }
 
-// refresh reads files, of those first that were read longest ago.
+// refreshFiles reads the containers' cgroup files, least recently read first, until filesBudget is used up.
 func (s *Source) refresh() {
 	queue := slices.SortedFunc(maps.Values(s.all), func(a, b *container) int { return a.readAt.Compare(b.readAt) })
 	began := time.Now()
@@ -401,7 +405,7 @@ func (s *Source) readFiles(n *container) {
 	n.readAt = time.Now()
 }
 
-// sample joins what was counted with what the files told.
+// sample merges the eBPF counters with the values from the cgroup files.
 func (s *Source) sample(n *container, u *usage, at time.Time) telemetry.Sample {
 	out := n.files
 	out.At = at
@@ -418,7 +422,7 @@ func (s *Source) sample(n *container, u *usage, at time.Time) telemetry.Sample {
 	return out
 }
 
-// split divides CPU time as the kernel's last division into user and system.
+// splitCPUTime divides cpu into user and system time, in the ratio that the kernel last reported.
 func split(cpu, user, sys time.Duration) (time.Duration, time.Duration) {
 	if user+sys <= 0 {
 		return 0, 0

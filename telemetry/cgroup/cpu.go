@@ -6,7 +6,7 @@ import (
 	"muster/telemetry"
 )
 
-// CPU is the CPU time since the cgroup was made, as the kernel accounts it.
+// CPU returns the CPU time that the kernel has accounted to the cgroup since its creation.
 func (g *Group) CPU() (time.Duration, error) {
 	var s telemetry.Sample
 	var f files
@@ -14,8 +14,8 @@ func (g *Group) CPU() (time.Duration, error) {
 	return s.CPU, g.whole(&f)
 }
 
-// readCPU returns also what it read in cpu.stat of cgroup2, which has the CPU
-// time even where no controller is enabled.
+// readCPU sets the CPU times in s and returns the parsed cgroup2 cpu.stat file. That file reports CPU time even if no
+// controller is enabled.
 func (g *Group) readCPU(f *files, s *telemetry.Sample) map[string]uint64 {
 	stat := f.keyed(g.unified, "cpu.stat")
 	if _, ok := stat["usage_usec"]; ok {

@@ -1,5 +1,5 @@
-// Package cgroup reads what the kernel keeps in a container's cgroup files, on
-// cgroup v2, on v1 and on the hybrid of both. Alone it is the fallback Source,
-// for hosts where eBPF programs cannot be loaded; telemetry/bpf takes from it
-// what only files tell: memory, throttling, the number of processes.
+// Package cgroup reads resource usage from a container's cgroup files. It supports cgroup v2, v1 and hybrid hosts.
+//
+// Its Source is the fallback for hosts that cannot load eBPF programs. telemetry/bpf also uses this package for the
+// metrics that only cgroup files provide: memory, throttling and the number of processes.
 package cgroup

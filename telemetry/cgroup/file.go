@@ -10,15 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// buffers are as long as the longest of these files: memory.stat.
+// buffers holds read buffers that are large enough for the largest cgroup file, memory.stat.
 var buffers = sync.Pool{New: func() any { b := make([]byte, 8<<10); return &b }}
 
-// files reads files and remembers if one could not be read: what it would have told is
-// then unknown, not 0.
+// fileReader reads files and records whether a read failed, so that the caller can distinguish an unknown value from 0.
 type files struct{ err error }
 
-// failed notes an error that says nothing about the file: the daemon, or the machine, can
-// open no more, or has no memory.
+// recordError records err if it means that the daemon or the machine is out of file descriptors or memory. Other errors
+// concern the file itself and are ignored.
 func (f *files) failed(err error) {
 	for _, e := range []error{unix.EMFILE, unix.ENFILE, unix.ENOMEM} {
 		if errors.Is(err, e) {
@@ -27,9 +26,9 @@ func (f *files) failed(err error) {
 	}
 }
 
-// read returns "" for a file that is not there: its controller is not enabled,
-// or the cgroup has vanished, which Group.Read finds out by itself. It does not
-// use package os, which would have the runtime poll each file.
+// read returns the contents of a file, or "" if it does not exist. A file is missing if its controller is disabled or
+// if the cgroup was removed, which Group.Read detects separately. read avoids package os, which would register each
+// file with the runtime's poller.
 func (f *files) read(dir, file string) string {
 	if dir == "" {
 		return ""
@@ -54,20 +53,20 @@ func (f *files) read(dir, file string) string {
 		}
 		text.Write((*buf)[:n])
 		if n < 2<<10 {
-			return text.String() // the kernel gives a page if there is more
+			return text.String() // end of file: the kernel returns about a page if there is more data
 		}
 	}
 }
 
-// below reads lists of IDs: the file in dir, and in all cgroups nested in it.
+// readIDsRecursive returns the IDs listed in the named file in dir and in all of its descendant cgroups.
 func (f *files) below(dir, file string) []string {
 	ids := strings.Fields(f.read(dir, file))
 	var st unix.Stat_t
 	if dir == "" || unix.Stat(dir, &st) != nil || st.Nlink <= 2 {
-		return ids // the kernel counts a link for each cgroup in it
+		return ids // no children: the link count is 2 plus the number of child cgroups
 	}
 	entries, err := os.ReadDir(dir)
-	f.failed(err) // vanished: so have its processes
+	f.failed(err) // a removed cgroup has no processes, so that error is ignored
 	for _, e := range entries {
 		if e.IsDir() {
 			ids = append(ids, f.below(dir+"/"+e.Name(), file)...)
@@ -85,13 +84,13 @@ func open(path string) (int, error) {
 	}
 }
 
-// number reads a file that holds one number.
+// number parses a file that contains a single number.
 func (f *files) number(dir, file string) (uint64, bool) {
 	n, err := strconv.ParseUint(strings.TrimSpace(f.read(dir, file)), 10, 64)
 	return n, err == nil
 }
 
-// keyed reads a file of lines "key number".
+// keyed parses a file whose lines have the form "key number".
 func (f *files) keyed(dir, file string) map[string]uint64 {
 	kv := make(map[string]uint64, 64)
 	for line := range f.lines(dir, file) {

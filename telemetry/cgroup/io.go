@@ -7,14 +7,14 @@ import (
 	"muster/telemetry"
 )
 
-// readIO2 sums io.stat: "8:0 rbytes=1 wbytes=2 rios=3 …", one line per device.
+// readIO2 sums the cgroup v2 file io.stat, which has one line per device: "8:0 rbytes=1 wbytes=2 rios=3 …".
 func (g *Group) readIO2(f *files, s *telemetry.Sample) {
 	for line := range f.lines(g.io, "io.stat") {
 		for field := range strings.FieldsSeq(line) {
 			key, value, _ := strings.Cut(field, "=")
 			n, err := strconv.ParseUint(value, 10, 64)
 			if err != nil {
-				continue // the device's name
+				continue // skip the device number
 			}
 			switch key {
 			case "rbytes":
@@ -26,13 +26,13 @@ func (g *Group) readIO2(f *files, s *telemetry.Sample) {
 	}
 }
 
-// readIO1 sums "8:0 Read 1" and "8:0 Write 2". The throttle files count all
-// block IO whether it is throttled or not.
+// readIO1 sums cgroup v1 lines such as "8:0 Read 1" and "8:0 Write 2". The blkio.throttle files count all block I/O,
+// whether or not it is throttled.
 func (g *Group) readIO1(f *files, s *telemetry.Sample) {
 	for line := range f.lines(g.io, "blkio.throttle.io_service_bytes_recursive") {
 		field := strings.Fields(line)
 		if len(field) != 3 {
-			continue // the total of all devices
+			continue // skip the total over all devices
 		}
 		n, err := strconv.ParseUint(field[2], 10, 64)
 		if err != nil {

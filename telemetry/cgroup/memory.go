@@ -2,8 +2,7 @@ package cgroup
 
 import "muster/telemetry"
 
-// The working set is what could not be freed at once: usage without the file
-// cache that was not used lately.
+// The working set is the memory that cannot be reclaimed immediately: total usage minus the inactive file cache.
 
 func (g *Group) readMemory2(f *files, s *telemetry.Sample) {
 	total, ok := f.number(g.memory, "memory.current")
@@ -15,7 +14,7 @@ func (g *Group) readMemory2(f *files, s *telemetry.Sample) {
 	s.MemMapped, s.MemUnevictable = kv["file_mapped"], kv["unevictable"]
 	s.MemWorkingSet = less(total, kv["inactive_file"])
 	s.MemSwap, _ = f.number(g.memory, "memory.swap.current")
-	s.MemLimit, _ = f.number(g.memory, "memory.max") // "max" reads as 0: no limit
+	s.MemLimit, _ = f.number(g.memory, "memory.max") // "max" parses as 0, which means no limit
 	s.MajorFlt, s.MinorFlt = kv["pgmajfault"], less(kv["pgfault"], kv["pgmajfault"])
 	s.OOMKills = f.keyed(g.memory, "memory.events")["oom_kill"]
 }
@@ -37,8 +36,8 @@ func (g *Group) readMemory1(f *files, s *telemetry.Sample) {
 	s.OOMKills = f.keyed(g.memory, "memory.oom_control")["oom_kill"]
 }
 
-// unlimited1 is below what v1 shows for no limit: the largest multiple of the
-// page size, whatever that is.
+// unlimited1 is the threshold above which a cgroup v1 memory limit means "no limit". The kernel reports no limit as the
+// largest multiple of the page size, so the exact value depends on the page size.
 const unlimited1 = 1 << 62
 
 func less(a, b uint64) uint64 {

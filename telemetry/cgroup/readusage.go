@@ -9,18 +9,18 @@ import (
 	"muster/telemetry"
 )
 
-// Group is the cgroup of one container in every hierarchy it belongs to.
+// Group holds the cgroup directories of one container, in every hierarchy that it belongs to.
 type Group struct {
-	unified string // directory on cgroup2; holds controllers only if v2
-	cpu     string // throttling: v1 cpu, or unified
+	unified string // cgroup2 directory; has controllers only if v2 is true
+	cpu     string // directory with the throttling statistics: v1 cpu, or unified
 	cpuacct string // v1 only
 	memory  string
 	io      string // v1 blkio, or unified
 	pids    string
-	v2      bool // the controllers are those of cgroup v2
+	v2      bool // the controllers are on cgroup v2
 }
 
-// Open finds the files of c. ErrVanished if none of its directories exist.
+// Open locates the cgroup directories of c. It returns ErrVanished if none of them exist.
 func Open(c telemetry.Container) (*Group, error) {
 	there := map[string]string{}
 	for controller, dir := range c.Cgroups {
@@ -42,12 +42,12 @@ func Open(c telemetry.Container) (*Group, error) {
 	return g, nil
 }
 
-// Unified is the container's directory on cgroup2, "" if there is none.
+// Unified returns the container's cgroup2 directory, or "" if it has none.
 func (g *Group) Unified() string { return g.unified }
 
-// Read fills in what the files tell and leaves the rest of s alone. A missing
-// controller leaves its figures at 0. ErrVanished if the container is gone; any other
-// error passes, and s is worth nothing.
+// Read sets the fields of s that cgroup files provide and leaves the others unchanged. The metrics of a missing
+// controller stay 0. Read returns ErrVanished if the container is gone. Any other error is transient and leaves s
+// invalid.
 func (g *Group) Read(s *telemetry.Sample) error {
 	var f files
 	g.readUse(&f, s)
@@ -66,7 +66,8 @@ func (g *Group) Read(s *telemetry.Sample) error {
 	return g.whole(&f)
 }
 
-// whole tells whether what was read is all that there was to read.
+// checkComplete returns an error if the values read through f may be incomplete, because a read failed or the cgroup
+// was removed.
 func (g *Group) whole(f *files) error {
 	if f.err != nil {
 		return fmt.Errorf("read cgroup files: %w", f.err)

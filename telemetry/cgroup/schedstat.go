@@ -8,19 +8,19 @@ import (
 	"time"
 )
 
-// threads adds up what the kernel keeps per thread only: run-queue delay and
-// times on a CPU. What a thread did after the reading before its end is lost.
+// threads accumulates the statistics that the kernel keeps only per thread: run-queue delay and the number of times the
+// thread was scheduled. Activity between the last reading and a thread's exit is lost.
 type threads struct {
 	group *Group
 
-	mu       sync.Mutex // one update at a time
+	mu       sync.Mutex // serializes updates
 	seen     map[string]schedstat
 	waited   time.Duration
 	switches uint64
 
-	// Of forOthers.
-	counted, throttled time.Duration // by now
-	own                time.Duration // throttled lately, and not yet seen to be waited
+	// The following fields are the state of estimatePreempted.
+	counted, throttled time.Duration // totals processed so far
+	own                time.Duration // recent throttled time that has not yet appeared as wait time
 	others             time.Duration
 }
 
@@ -29,7 +29,8 @@ type schedstat struct {
 	switches uint64
 }
 
-// update adds what was waited since the last one. If it fails nothing is added: the next does.
+// update adds the threads' waits and switches since the previous call and returns the totals. If it fails, it adds
+// nothing and the next call catches up.
 func (t *threads) update() (waited time.Duration, switches uint64, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -46,7 +47,7 @@ func (t *threads) update() (waited time.Duration, switches uint64, err error) {
 	for tid, st := range now {
 		before := t.seen[tid]
 		if st.waited < before.waited || st.switches < before.switches {
-			before = schedstat{} // the thread ID was used again
+			before = schedstat{} // the thread ID was reused
 		}
 		t.waited += st.waited - before.waited
 		t.switches += st.switches - before.switches
@@ -55,10 +56,12 @@ func (t *threads) update() (waited time.Duration, switches uint64, err error) {
 	return t.waited, t.switches, nil
 }
 
-// forOthers is what of all waiting was for CPUs that others held, as far as files
-// tell: what was not for the container's own quota. It waits for its own threads,
-// too, which they do not tell. It never falls. Who is throttled is seen to have waited
-// when it goes on: by the next reading, or it has ended.
+// estimatePreempted estimates how much of the total wait time was caused by other containers, by subtracting the time
+// throttled by the container's own quota. The result never decreases. It includes time spent waiting for the
+// container's own threads, which the files cannot distinguish.
+//
+// Throttled time appears as wait time only when the thread runs again, so it is carried over to the next reading. If it
+// has not appeared by then, the thread is assumed to have exited.
 func (t *threads) forOthers(waited, throttled time.Duration) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -70,7 +73,7 @@ func (t *threads) forOthers(waited, throttled time.Duration) time.Duration {
 	return t.others
 }
 
-// tids lists the container's threads, with those of nested cgroups.
+// tids lists the container's thread IDs, including those in nested cgroups.
 func (g *Group) tids(f *files) []string {
 	for _, at := range [][2]string{{g.unified, "cgroup.threads"}, {g.cpu, "tasks"}, {g.memory, "tasks"}} {
 		if tids := f.below(at[0], at[1]); len(tids) > 0 {
@@ -80,7 +83,8 @@ func (g *Group) tids(f *files) []string {
 	return nil
 }
 
-// schedstat reads "time on a CPU, time waiting, times on a CPU", in ns.
+// schedstat parses /proc/TID/schedstat, whose fields are CPU time (ns), run-queue wait time (ns) and the number of
+// times the thread was scheduled.
 func (f *files) schedstat(tid string) (schedstat, bool) {
 	word := strings.Fields(f.read("/proc/"+tid, "schedstat"))
 	if len(word) != 3 {

@@ -8,18 +8,17 @@ import (
 	"muster/telemetry"
 )
 
-// Source measures containers from their cgroup files alone. It knows no network
-// traffic and no run-queue waits by size. Its counters are those since the
-// cgroup was made.
+// Source measures containers without eBPF, from their cgroup files. It does not report network traffic or a histogram
+// of run-queue waits. Its counters start at the creation of the cgroup.
 type Source struct {
-	mu     sync.Mutex // never held over a reading
+	mu     sync.Mutex // guards groups; never held while reading files
 	groups map[string]*threads
 }
 
 // New returns a Source that works without privileges.
 func New() *Source { return &Source{groups: map[string]*threads{}} }
 
-// Name is "cgroup".
+// Name returns "cgroup".
 func (*Source) Name() string { return "cgroup" }
 
 // Add starts measuring c.
@@ -34,7 +33,7 @@ func (s *Source) Add(c telemetry.Container) error {
 	return nil
 }
 
-// Remove stops measuring.
+// Remove stops measuring a container.
 func (s *Source) Remove(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,7 +56,7 @@ func (s *Source) Read() (map[string]telemetry.Sample, error) {
 			continue
 		}
 		if err != nil {
-			return nil, err // nor could the others be read
+			return nil, err // out of descriptors or memory, so the other containers would fail too
 		}
 		samples[id] = sample
 	}
@@ -76,7 +75,7 @@ func (s *Source) ReadOne(id string) (telemetry.Sample, bool) {
 	return sample, err == nil
 }
 
-// Close has nothing to free.
+// Close does nothing, because a Source holds no resources.
 func (*Source) Close() error { return nil }
 
 func (t *threads) sample() (telemetry.Sample, error) {
@@ -90,8 +89,7 @@ func (t *threads) sample() (telemetry.Sample, error) {
 	return s, err
 }
 
-// Pulse reads what of some containers may be read many times a second: what they
-// used and how their threads waited.
+// Pulse reads the CPU time and thread waits of the given containers. It is cheap enough to call many times per second.
 func (s *Source) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
 	pulses := make(map[string]telemetry.Pulse, len(ids))
 	for _, id := range ids {

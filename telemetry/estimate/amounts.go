@@ -2,30 +2,30 @@ package estimate
 
 import "math"
 
-// Kind is a resource that is predicted.
+// Kind identifies a resource whose usage is predicted.
 type Kind int
 
 const (
-	CPU   Kind = iota // CPUs
-	Mem               // bytes
-	Kinds             // how many there are
+	CPU   Kind = iota // measured in CPUs
+	Mem               // measured in bytes
+	Kinds             // number of kinds
 )
 
-// Amounts of each resource.
+// Amounts holds one value per resource kind.
 type Amounts [Kinds]float64
 
-// Sample is what one task uses at one moment.
+// Sample is the usage of one task at one point in time.
 type Sample struct {
 	Task  string
-	Used  Amounts // NaN, infinite or negative: was not measured
-	Limit Amounts // what the task was allocated
+	Used  Amounts // a NaN, infinite or negative value means "not measured"
+	Limit Amounts // the task's allocation
 }
 
 func measured(v float64) bool { return v >= 0 && !math.IsInf(v, 1) }
 
-// clip holds v between low and high; where they contradict, high counts.
+// clamp limits v to the range [low, high]. If low is greater than high, it returns high.
 func clip(v, low, high float64) float64 {
-	if !(v >= low) { // NaN too
+	if !(v >= low) { // also true for NaN
 		v = low
 	}
 	return min(v, high)

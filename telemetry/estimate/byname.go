@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// Names of the estimators that Named knows; the first is the default.
+// Names lists the estimator names that Named accepts. The first is the default.
 var Names = []string{"learned", "max", "noop", "share", "sigma", "percentiles", "fixed"}
 
-// Named returns an estimator for one node by its name; "" is the default. The
-// classical ones have parameters that on the whole kept 1 % on real traces.
+// Named returns a new estimator for one node. An empty name selects the default. The parameters of the classical
+// estimators are tuned so that, overall, about 1 % of predictions are too low on real traces.
 func Named(name string, cfg Config) (Estimator, error) {
 	if name == "" {
 		name = Names[0]
@@ -39,16 +39,15 @@ func Named(name string, cfg Config) (Estimator, error) {
 	return nil, fmt.Errorf("estimator: %q is none of %s", name, strings.Join(known, ", "))
 }
 
-// An Estimator predicts from what a Node remembers. One that learns belongs to
-// one node and is asked once after each step.
+// An Estimator predicts peak usage from a Node's history. An estimator that learns must be used for only one node and
+// must be called once after each step.
 type Estimator interface {
-	// Predict returns what the tasks that are on the node now will use at most,
-	// all together, within the horizon. It is at least what they use now and at
-	// most what they were allocated.
+	// Predict returns the predicted peak of the combined usage of the node's current tasks within the horizon. The
+	// result is at least their current usage and at most their allocation.
 	Predict(n *Node) Amounts
 }
 
-// each predicts every resource by itself and holds it to the bounds.
+// predictEach calls predict for each resource and clamps the result between current usage and allocation.
 func (n *Node) each(predict func(k Kind) float64) Amounts {
 	var out Amounts
 	for k := range Kinds {

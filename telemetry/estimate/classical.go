@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// Noop frees nothing: every task may use all that it was allocated.
+// Noop predicts that every task uses its full allocation, so nothing is oversubscribed.
 // Mesos: src/slave/resource_estimators/noop.cpp.
 type Noop struct{}
 
 func (Noop) Predict(n *Node) Amounts { return n.each(n.Limit) }
 
-// Fixed frees the same amount at all times, as far as it is allocated.
+// Fixed always reports the same amount as unused, up to the total allocation.
 // Mesos: src/resource_estimators/fixed.cpp.
 type Fixed struct{ Free Amounts }
 
@@ -19,19 +19,19 @@ func (f Fixed) Predict(n *Node) Amounts {
 	return n.each(func(k Kind) float64 { return n.Limit(k) - f.Free[k] })
 }
 
-// Share predicts the same share of what was allocated at all times: Borg's
-// default before it learned to predict.
+// Share predicts that tasks use a constant fraction of their allocation. This was Borg's default before it predicted
+// usage.
 type Share struct{ Of float64 }
 
 func (s Share) Predict(n *Node) Amounts {
 	return n.each(func(k Kind) float64 { return s.Of * n.Limit(k) })
 }
 
-// Sigma predicts the mean and N standard deviations of what the tasks used
-// together. Cold tasks count with their limits.
+// Sigma predicts the mean of the tasks' combined usage plus N standard deviations. Cold tasks (see Node.Cold) are
+// counted at their limits.
 type Sigma struct {
 	N    float64
-	Over time.Duration // [10h]
+	Over time.Duration // period of history to consider [10h]
 }
 
 func (s Sigma) Predict(n *Node) Amounts {
@@ -46,10 +46,10 @@ func (s Sigma) Predict(n *Node) Amounts {
 	})
 }
 
-// Percentiles predicts the sum of a percentile of each task's use, as Resource
-// Central does. Cold tasks count with their limits.
+// Percentiles predicts the sum over all tasks of a percentile of each task's usage, as Resource Central does. Cold
+// tasks (see Node.Cold) are counted at their limits.
 type Percentiles struct {
-	Of float64 // share of its steps in which a task uses no more: 0.99
+	Of float64 // percentile as a fraction, such as 0.99
 }
 
 func (p Percentiles) Predict(n *Node) Amounts {
@@ -62,7 +62,7 @@ func (p Percentiles) Predict(n *Node) Amounts {
 	})
 }
 
-// Max predicts the highest of what others do.
+// Max returns the highest prediction of several estimators.
 type Max []Estimator
 
 func (m Max) Predict(n *Node) Amounts {

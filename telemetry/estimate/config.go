@@ -2,20 +2,19 @@ package estimate
 
 import "time"
 
-// Config of a Node and of the estimators that read it. Times are rounded to
-// whole steps.
+// Config configures a Node and the estimators that read it. Durations are rounded up to whole steps.
 type Config struct {
-	Step    time.Duration // samples within one are averaged [5m]
+	Step    time.Duration // interval over which samples are averaged [5m]
 	Horizon time.Duration // how far ahead the peak is predicted [1h]
-	Target  float64       // share of predictions that the real peak may exceed [0.01]
-	Warm    time.Duration // a task measured for less counts with its limit [30m]
-	Fixed   Amounts       // what the estimator fixed frees at all times
+	Target  float64       // fraction of predictions that the actual peak may exceed [0.01]
+	Warm    time.Duration // a task measured for less than this is counted at its limit [30m]
+	Fixed   Amounts       // amount that the "fixed" estimator reports as unused
 }
 
-// History is how far back a Node remembers step by step.
+// History is how long a Node retains the mean usage of each step.
 const History = 24 * time.Hour
 
-// Week is how far back a Node remembers peaks.
+// Week is how long a Node retains peak usage.
 const Week = 7 * 24 * time.Hour
 
 func (c Config) withDefaults() Config {
@@ -35,7 +34,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// steps rounds a time up to whole steps, at least one.
+// steps converts d to a number of steps, rounding up. The result is at least 1.
 func (c Config) steps(d time.Duration) int {
 	return max(1, int((d+c.Step-1)/c.Step))
 }

@@ -5,32 +5,33 @@ import (
 	"slices"
 )
 
-// Learned predicts what is used now and a part of what each task's highest use of a
-// week lies above it; how large a part it learns from its own errors. It belongs to one
-// node and may be asked at any time: the first prediction in a step is the one it learns from.
+// Learned predicts current usage plus a fraction of the distance between each task's current usage and its weekly peak.
+// It learns that fraction, the margin, from its own prediction errors.
+//
+// A Learned serves one node. Predict may be called at any time, but only the first prediction in each step is used for
+// learning.
 type Learned struct {
-	target float64 // share of predictions that is to fall short
-	step   int64   // of the latest prediction
+	target float64 // desired fraction of predictions that are too low
+	step   int64   // step of the latest prediction
 	kinds  [Kinds]correction
 	peers  Offsets
 }
 
-// What the formula is made of. DESIGN.md tells on which traces the constants were chosen.
+// These are the constants of the formula. DESIGN.md describes how they were evaluated.
 const (
-	// scale of the margin; the rarer a miss is to be, the wider the margin, by the fourth root.
+	// The base margin is marginScale * target^-marginExponent, so a lower target miss rate gives a wider margin.
 	scale, rarity = 0.18, 0.25
-	// together is how much of the tasks' highest common use of a day counts beside what each
-	// does by itself.
+	// combinedPeakWeight is the weight of the tasks' combined daily peak, relative to their individual peaks.
 	together = 0.5
-	// halfKnown is after how many horizons a task is taken to have shown half of what it
-	// may still do.
+	// halfLifeHorizons is the age of a task, in horizons, at which its assumed peak is halfway between its observed
+	// peak and its limit.
 	halfKnown = 8
-	// aim is which share of the target is aimed at. The target is the most that may fall short,
-	// and much less would be paid for with what could be lent.
+	// targetFraction is the fraction of the configured miss rate that the estimator aims for. The configured rate is an
+	// upper limit, but aiming far below it would reduce the resources available for oversubscription.
 	aim = 0.9
 )
 
-// NewLearned has not learned anything of its node yet. The target is that of the node's Config.
+// NewLearned returns an untrained estimator. cfg should be the Config of the node that it will predict for.
 func NewLearned(cfg Config) *Learned { return &Learned{target: aim * cfg.withDefaults().Target} }
 
 func (l *Learned) Predict(n *Node) Amounts {
@@ -53,14 +54,14 @@ func (l *Learned) Predict(n *Node) Amounts {
 	return predicted
 }
 
-// margin is the part of the rise that is predicted.
+// margin returns the fraction of the potential rise that is included in the prediction.
 func (l *Learned) margin(k Kind) float64 {
 	return scale * math.Pow(l.target, -rarity) * math.Exp(l.offset(k))
 }
 
-// rise is what the warm tasks use now, and by how much more they have used. Tasks seldom
-// rise at once, so their rises add up as independent ones do, by their squares; what they
-// did at once within a day counts besides.
+// potentialRise returns the current usage of the warm tasks and an estimate of how far it could rise, based on their
+// past peaks. Tasks rarely peak simultaneously, so their individual rises are combined as independent variables (root
+// sum of squares). A second term accounts for their combined peak during the last day.
 func (n *Node) rise(k Kind) (now, rise float64) {
 	known := halfKnown * float64(n.cfg.steps(n.cfg.Horizon))
 	squares := 0.0
@@ -76,9 +77,9 @@ func (n *Node) rise(k Kind) (now, rise float64) {
 	return now, rise + math.Sqrt(squares)
 }
 
-// highest is the most that a task is taken to use. What it has not done in n horizons it may
-// do in the next one by a chance of 1/(n+1): the younger it is, the nearer its highest use
-// is taken to lie to its limit, half way after so many known steps.
+// assumedPeak returns the highest usage that a task is expected to reach. A peak that has not occurred in n horizons
+// occurs in the next one with probability 1/(n+1), so the assumed peak of a young task is close to its limit. At an age
+// of known steps, it is halfway between the observed peak and the limit.
 func (u *usage) highest(known float64) float64 {
 	seen := u.week.highest()
 	return seen + max(0, u.limit-seen)*known/(known+float64(u.age))

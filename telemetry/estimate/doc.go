@@ -1,6 +1,6 @@
-// Package estimate predicts what the tasks of a node will use at most within
-// the next hour, so that what they were allocated beyond it can be offered again
-// as revocable resources. A Node remembers what its tasks used, in bounded
-// memory; an Estimator predicts from that. The package is pure: it does no I/O,
-// starts no goroutine and reads no clock; the same samples give the same figures.
+// Package estimate predicts the peak usage of a node's tasks during the next hour, so that the rest of their allocation
+// can be offered as revocable resources. A Node stores the tasks' usage history in bounded memory, and an Estimator
+// predicts from that history.
+//
+// The package is deterministic: it does no I/O, starts no goroutines and reads no clock.
 package estimate

@@ -2,29 +2,29 @@ package estimate
 
 import "math"
 
-// correction is what a node learned of one resource from its own errors.
+// correction is the margin adjustment that a node has learned for one resource from its prediction errors.
 type correction struct {
-	offset  float64 // on the logarithm of the margin
+	offset  float64 // added to the logarithm of the margin
 	pending forecasts
 }
 
-// Offsets are those of other nodes.
+// Offsets aggregates the margin offsets that other nodes have learned.
 type Offsets struct {
 	Nodes int
-	Sum   Amounts // over the nodes
+	Sum   Amounts // sum of the nodes' offsets
 }
 
 const (
-	// pace is by how much one miss moves the offset. It is slow, since each miss is paid for
-	// with what could be lent.
+	// learningRate is how far one miss moves the offset. It is small because every increase of the margin reduces the
+	// resources available for oversubscription.
 	pace = 0.0075
-	// widest bounds offsets, up and down.
+	// maxOffset is the largest absolute value of an offset.
 	widest = 2.5
 )
 
-// learn moves the offset once for each prediction that is decided: up by a lot if
-// it fell short, down by a little if not, so that in the long run the target is met
-// whatever the tasks do (adaptive conformal inference).
+// learn adjusts the offset once for each prediction whose outcome is now known. A prediction that was too low raises
+// the offset by a large step, and any other lowers it by a small step. In the long run, the miss rate therefore matches
+// the target for any workload (adaptive conformal inference).
 func (l *Learned) learn(n *Node, k Kind) {
 	c := &l.kinds[k]
 	c.pending.decide(n, k, func(short bool) {
@@ -38,9 +38,9 @@ func (l *Learned) learn(n *Node, k Kind) {
 	})
 }
 
-// offset is the node's own, and that of all nodes together. Chance makes the sum of many
-// grow by the root of their number only, so it is divided by that: the more nodes, the
-// sooner they follow what is true of all.
+// offset returns the node's own offset plus a cluster-wide term: the sum of all nodes' offsets divided by the square
+// root of their number. Random noise in the sum grows only with that square root, so a larger cluster adapts faster to
+// an error that all nodes share.
 func (l *Learned) offset(k Kind) float64 {
 	own := l.kinds[k].offset
 	all := (own + l.peers.Sum[k]) / math.Sqrt(float64(1+l.peers.Nodes))
@@ -49,7 +49,7 @@ func (l *Learned) offset(k Kind) float64 {
 
 func bounded(offset float64) float64 { return min(max(offset, -widest), widest) }
 
-// Offset is this node's own, for others to know.
+// Offset returns this node's own offsets, to be shared with other nodes.
 func (l *Learned) Offset() Amounts {
 	var out Amounts
 	for k := range out {
@@ -58,8 +58,8 @@ func (l *Learned) Offset() Amounts {
 	return out
 }
 
-// SetPeers takes the offsets of all other nodes as they are by now. What cannot be a sum
-// of offsets changes nothing.
+// SetPeers sets the current offsets of all other nodes. The call is ignored if a sum is impossible for the given number
+// of nodes.
 func (l *Learned) SetPeers(peers Offsets) {
 	for _, sum := range peers.Sum {
 		if !(math.Abs(sum) <= widest*float64(peers.Nodes)) {
@@ -69,7 +69,7 @@ func (l *Learned) SetPeers(peers Offsets) {
 	l.peers = peers
 }
 
-// ShareOffsets lets nodes know of each other.
+// ShareOffsets gives each estimator the offsets of all the others.
 func ShareOffsets(nodes []*Learned) {
 	var sum Amounts
 	for _, l := range nodes {

@@ -9,20 +9,20 @@ import (
 	"strings"
 )
 
-// What a Node and a Learned remember can be stored and read by the next version:
-// fields are only added, at the end of what they belong to, and the version rises.
+// These are the versions of the stored state of Node and Learned. To keep the state readable by the next release, only
+// append fields to the end of their record, and increment the version.
 const (
 	nodeVersion    = 1
-	learnedVersion = 2 // what version 1 learned corrects another formula
+	learnedVersion = 2 // version 1 offsets apply to a different formula
 )
 
-// ErrState is why a stored state cannot be read.
+// ErrState is wrapped by the errors returned for state that cannot be stored or decoded.
 var ErrState = errors.New("stored state of the estimator")
 
-// maxTasks and maxID bound what is read.
+// maxTasks and maxID limit the number of tasks and the length of a task ID in stored state.
 const maxTasks, maxID = 1 << 16, 1 << 12
 
-// MarshalBinary stores what the node remembers.
+// MarshalBinary encodes the node's usage history.
 func (n *Node) MarshalBinary() ([]byte, error) {
 	w := writer{'N', nodeVersion}
 	w.uint(uint64(n.cfg.Step))
@@ -44,8 +44,8 @@ func (n *Node) MarshalBinary() ([]byte, error) {
 	return w, nil
 }
 
-// UnmarshalBinary reads what MarshalBinary stored, into a node that was made with
-// the same step. The node is unchanged if it fails.
+// UnmarshalBinary decodes the output of MarshalBinary. The node must be configured with the same step length as the one
+// that was encoded. On error, the node is unchanged.
 func (n *Node) UnmarshalBinary(text []byte) error {
 	r := reader{rest: text}
 	r.header('N', nodeVersion)
@@ -111,8 +111,7 @@ func (u *usage) read(r *reader) {
 	}
 }
 
-// MarshalBinary stores what was learned of the node. Predictions that are not decided are
-// left out.
+// MarshalBinary encodes the learned offsets. Predictions whose outcome is not yet known are omitted.
 func (l *Learned) MarshalBinary() ([]byte, error) {
 	w := writer{'L', learnedVersion}
 	w.uint(uint64(l.peers.Nodes))
@@ -123,8 +122,7 @@ func (l *Learned) MarshalBinary() ([]byte, error) {
 	return w, nil
 }
 
-// UnmarshalBinary reads what MarshalBinary stored. The estimator is unchanged if
-// it fails.
+// UnmarshalBinary decodes the output of MarshalBinary. On error, the estimator is unchanged.
 func (l *Learned) UnmarshalBinary(text []byte) error {
 	r := reader{rest: text}
 	r.header('L', learnedVersion)
@@ -154,7 +152,7 @@ func (w *writer) bool(v bool) {
 	*w = append(*w, n)
 }
 
-// reader keeps the first error and then gives zeros.
+// reader decodes stored state. After the first error, which it retains, all reads return zero values.
 type reader struct {
 	rest []byte
 	err  error
@@ -202,7 +200,8 @@ func (r *reader) uint() uint64 {
 	return v
 }
 
-// count is a number of things to follow, each of at least one byte.
+// count reads the length of a list. It fails if the length exceeds most or the number of remaining bytes, because every
+// element takes at least one byte.
 func (r *reader) count(most int) int {
 	n := r.uint()
 	if n > uint64(most) || n > uint64(len(r.rest)) {
@@ -212,7 +211,7 @@ func (r *reader) count(most int) int {
 	return int(n)
 }
 
-// float gives what is not a number as 0.
+// float reads a float64. It returns 0 for NaN and infinities.
 func (r *reader) float() float64 {
 	b := r.bytes(8)
 	if b == nil {

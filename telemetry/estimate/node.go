@@ -6,24 +6,23 @@ import (
 	"time"
 )
 
-// A Node remembers what the tasks of one machine used. It is not safe for
-// concurrent use.
+// A Node stores the usage history of the tasks on one machine. It is not safe for concurrent use.
 type Node struct {
 	cfg     Config
 	started bool
-	step    int64            // number of the step under way, from 1
-	epoch   int64            // number of step 0 since 1970: it alone changes when a clock is set
-	tasks   []*task          // by ID
-	totals  [Kinds][]float64 // what past reckoned since the latest samples
+	step    int64            // index of the current step, starting at 1
+	epoch   int64            // index of step 0, counted from the Unix epoch; the only field that Move changes
+	tasks   []*task          // sorted by ID
+	totals  [Kinds][]float64 // cached result of combinedHistory; cleared by Observe and Close
 }
 
-// NewNode knows no task yet.
+// NewNode returns a Node with no tasks.
 func NewNode(cfg Config) *Node { return &Node{cfg: cfg.withDefaults()} }
 
 func (n *Node) stepOf(at time.Time) int64 { return at.UnixNano()/int64(n.cfg.Step) - n.epoch }
 
-// Close ends the steps that are over at a moment, and tells whether any was. Then, before
-// what is used in the next is observed, is the time to predict: from whole steps.
+// Close completes all steps that ended by the given time and reports whether there were any. If so, the caller should
+// predict before it calls Observe again, so that the prediction is based on complete steps.
 func (n *Node) Close(at time.Time) bool {
 	steps := n.stepOf(at) - n.step
 	if !n.started || steps <= 0 {
@@ -31,7 +30,7 @@ func (n *Node) Close(at time.Time) bool {
 	}
 	n.step += steps
 	warm := n.cfg.steps(n.cfg.Warm)
-	for range min(steps, int64(warm)+2) { // more make no difference
+	for range min(steps, int64(warm)+2) { // further empty steps would not change the state
 		for _, t := range n.tasks {
 			for k := range t.kinds {
 				t.kinds[k].close(warm)
@@ -42,13 +41,12 @@ func (n *Node) Close(at time.Time) bool {
 	return true
 }
 
-// Move is for a clock that was set: all that is remembered moves along with it, by
-// whole steps.
+// Move shifts the history after the wall clock was stepped. The shift is truncated to whole steps.
 func (n *Node) Move(by time.Duration) { n.epoch += int64(by / n.cfg.Step) }
 
-// Observe takes what all tasks of the node use at one moment. A task that is not
-// among them has ended and is forgotten. Of two samples of one task the latter
-// counts; a moment before the latest step counts as in it.
+// Observe records the usage of all of the node's tasks at one point in time. A task that is missing from samples has
+// terminated, and its history is deleted. If a task appears twice, the later sample wins. A timestamp before the
+// current step is treated as part of the current step.
 func (n *Node) Observe(at time.Time, samples []Sample) {
 	if !n.started {
 		n.started, n.step, n.epoch = true, 1, at.UnixNano()/int64(n.cfg.Step)-1
@@ -87,7 +85,7 @@ func (n *Node) newTask(id string) *task {
 	return t
 }
 
-// Limit is what the tasks were allocated.
+// Limit returns the total allocation of the tasks.
 func (n *Node) Limit(k Kind) float64 {
 	sum := 0.0
 	for _, t := range n.tasks {
@@ -96,8 +94,8 @@ func (n *Node) Limit(k Kind) float64 {
 	return sum
 }
 
-// Used is what the tasks used when they were last measured. A task that never
-// was counts with its limit.
+// Used returns the total of the tasks' latest measured usage. A task that has never been measured is counted at its
+// limit.
 func (n *Node) Used(k Kind) float64 {
 	sum := 0.0
 	for _, t := range n.tasks {
@@ -114,8 +112,8 @@ func (n *Node) Used(k Kind) float64 {
 	return sum
 }
 
-// New is what those tasks were allocated that came in the step under way: after the
-// latest prediction.
+// New returns the total allocation of the tasks that arrived during the current step, that is, after the latest
+// prediction.
 func (n *Node) New(k Kind) float64 {
 	sum := 0.0
 	for _, t := range n.tasks {
@@ -126,7 +124,7 @@ func (n *Node) New(k Kind) float64 {
 	return sum
 }
 
-// Cold is what those tasks were allocated of which too little is known.
+// Cold returns the total allocation of the cold tasks: those that have been measured for less than Config.Warm.
 func (n *Node) Cold(k Kind) float64 {
 	sum := 0.0
 	for u := range n.usages(k) {
@@ -137,7 +135,7 @@ func (n *Node) Cold(k Kind) float64 {
 	return sum
 }
 
-// lastOf is what those tasks used in the latest whole step that were there before a step.
+// lastStepUsage returns the total usage, in the latest complete step, of the tasks that arrived before the given step.
 func (n *Node) lastOf(k Kind, step int64) float64 {
 	sum := 0.0
 	for _, t := range n.tasks {
@@ -148,7 +146,7 @@ func (n *Node) lastOf(k Kind, step int64) float64 {
 	return sum
 }
 
-// usages ranges over one resource of all tasks.
+// usages iterates over every task's history for resource k.
 func (n *Node) usages(k Kind) func(yield func(*usage) bool) {
 	return func(yield func(*usage) bool) {
 		for _, t := range n.tasks {
@@ -159,7 +157,7 @@ func (n *Node) usages(k Kind) func(yield func(*usage) bool) {
 	}
 }
 
-// warm ranges over one resource of those tasks that are known well enough.
+// warm iterates over the histories for resource k of the tasks that are not cold.
 func (n *Node) warm(k Kind) func(yield func(*usage) bool) {
 	steps := n.cfg.steps(n.cfg.Warm)
 	return func(yield func(*usage) bool) {
@@ -171,8 +169,8 @@ func (n *Node) warm(k Kind) func(yield func(*usage) bool) {
 	}
 }
 
-// past is what the warm tasks that are there now used together, latest step
-// first. Before its first step a task counts with its mean.
+// combinedHistory returns the combined usage of the current warm tasks for each step, newest first. For steps before a
+// task's first, the task's mean usage is substituted.
 func (n *Node) past(k Kind) []float64 {
 	if n.totals[k] != nil {
 		return n.totals[k]

@@ -2,15 +2,15 @@ package estimate
 
 import "math"
 
-// Score counts how often the tasks of a node used more than was predicted, whoever
-// predicts. Each resource counts by itself.
+// Score counts how often a node's tasks used more than an estimator predicted. It works with any estimator and counts
+// each resource separately.
 type Score struct {
-	Decided uint64 // predictions that fell short, or whose time is over
-	Short   uint64 // of these
+	Decided uint64 // predictions that were exceeded or whose horizon has passed
+	Short   uint64 // predictions that were exceeded
 	pending [Kinds]forecasts
 }
 
-// Note takes what was predicted when a step had ended.
+// Note records the prediction made at the end of a step, and scores earlier predictions whose outcome is now known.
 func (s *Score) Note(n *Node, predicted Amounts) {
 	for k := range Kinds {
 		s.pending[k].decide(n, k, func(short bool) {
@@ -23,16 +23,16 @@ func (s *Score) Note(n *Node, predicted Amounts) {
 	}
 }
 
-// forecast is a prediction that is not decided yet.
+// forecast is a prediction whose outcome is not yet known.
 type forecast struct {
-	step      int64   // the first that it is about
-	predicted float64 // for the tasks that were there then
+	step      int64   // first step that the prediction covers
+	predicted float64 // predicted peak of the tasks that existed at the time
 }
 
 type forecasts []forecast
 
-// add takes a prediction of the step that has begun. One of all that was allocated frees
-// nothing, so it cannot fall short, even where tasks may use more than that.
+// add records a prediction that starts at the current step. A prediction of the full allocation frees no resources, so
+// it never counts as too low, even if tasks can exceed their allocation.
 func (f *forecasts) add(n *Node, k Kind, predicted float64) {
 	if predicted >= n.Limit(k) {
 		predicted = math.Inf(1)
@@ -40,8 +40,8 @@ func (f *forecasts) add(n *Node, k Kind, predicted float64) {
 	*f = append(*f, forecast{n.step, predicted})
 }
 
-// decide compares with what the tasks used since, and tells of each prediction once
-// whether it fell short: at once if so, else when its time is over.
+// resolve compares the pending predictions with actual usage and calls report once for each outcome. It reports a
+// prediction as short as soon as usage exceeds it, and as not short when its horizon has passed.
 func (f *forecasts) decide(n *Node, k Kind, tell func(short bool)) {
 	latest, horizon := n.step-1, int64(n.cfg.steps(n.cfg.Horizon))
 	kept := (*f)[:0]
@@ -58,6 +58,5 @@ func (f *forecasts) decide(n *Node, k Kind, tell func(short bool)) {
 	*f = kept
 }
 
-// exceeds tells whether a peak is above what was predicted by more than the
-// rounding of what is remembered.
+// exceeds reports whether peak is above predicted by more than the rounding error of the stored values.
 func exceeds(peak, predicted float64) bool { return peak > predicted*(1+1e-6)+1e-9 }

@@ -1,29 +1,29 @@
 package estimate
 
-// task is what a Node remembers of one task.
+// task is the usage history of one task.
 type task struct {
 	id    string
-	born  int64 // number of the step in which it was first seen, or allocated more
+	born  int64 // step in which the task first appeared or its allocation last grew
 	kinds [Kinds]usage
-	seen  bool // in the latest samples
+	seen  bool // the task was in the latest call to Observe
 }
 
-// usage is one resource of a task.
+// usage is a task's history for one resource.
 type usage struct {
 	limit float64
-	past  window // one value a step
-	week  peaks  // the highest of every few steps
-	age   int    // steps in which it was measured, since it was last lost sight of
+	past  window // mean usage of each step
+	week  peaks  // peak usage of each group of stepsPerPeak steps
+	age   int    // steps with measurements since the task last became cold
 	blind int    // steps since the latest measurement
 
-	// The step under way.
+	// The following fields describe the current step.
 	sum   float64
 	count int
 	now   float64 // the latest measurement
 }
 
-// observe tells whether the task was allocated more than before. Who has new tasks inside is
-// as little known as they are.
+// observe records a measurement and reports whether the task's allocation grew. If it grew, the task becomes cold
+// again, because it may now contain new tasks whose usage is unknown.
 func (u *usage) observe(used, limit float64) (grown bool) {
 	if !measured(limit) {
 		limit = 0
@@ -40,8 +40,8 @@ func (u *usage) observe(used, limit float64) (grown bool) {
 	return grown
 }
 
-// close ends a step. What was not measured in it is taken to be as before, but not for
-// longer than a task needs to warm up: then it begins anew, beside what is remembered.
+// closeStep completes the current step. A step without measurements repeats the previous value, for at most warm steps.
+// After that, the task becomes cold again but keeps its history.
 func (u *usage) close(warm int) {
 	switch {
 	case u.count > 0:
@@ -63,7 +63,7 @@ func (u *usage) push(v float64) {
 	u.week.push(v)
 }
 
-// level is the mean of the step under way, as far as it is known.
+// level returns the mean usage so far in the current step, or that of the previous step if there is no measurement yet.
 func (u *usage) level() float64 {
 	switch {
 	case u.count > 0:
@@ -74,5 +74,5 @@ func (u *usage) level() float64 {
 	return 0
 }
 
-// cold tells whether too little is known of the task to predict from.
+// cold reports whether the task has too little history to predict from.
 func (u *usage) cold(warm int) bool { return u.age < warm }

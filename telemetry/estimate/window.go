@@ -5,8 +5,7 @@ import (
 	"slices"
 )
 
-// window holds the latest values of a series, in the order of time and in that
-// of size.
+// window holds the latest values of a series, both in time order and sorted by value.
 type window struct {
 	size   int
 	ring   []float32 // grows to size, then wraps at next
@@ -41,7 +40,7 @@ func (w *window) at(lag int) float64 {
 
 func (w *window) last() float64 { return w.at(0) }
 
-// quantile is the smallest value that at least the share q of all do not exceed.
+// quantile returns the smallest stored value v such that at least the fraction q of the values are at most v.
 func (w *window) quantile(q float64) float64 {
 	i := int(math.Ceil(q*float64(len(w.sorted)))) - 1
 	return float64(w.sorted[min(max(i, 0), len(w.sorted)-1)])
@@ -55,15 +54,15 @@ func (w *window) mean() float64 {
 	return sum / float64(len(w.ring))
 }
 
-// coarse is how many steps share one value of peaks.
+// stepsPerPeak is the number of steps that one entry of peaks covers.
 const coarse = 3
 
-// peaks holds the highest of each coarse steps of a series, the latest under way.
+// peaks holds the maximum of each group of stepsPerPeak steps in a series. The latest group may be incomplete.
 type peaks struct {
 	size  int
 	ring  []float32 // grows to size, then wraps at next
 	next  int
-	steps int // in the value under way
+	steps int // number of steps in the latest group
 }
 
 func (p *peaks) push(v float64) {
@@ -93,7 +92,7 @@ func (p *peaks) at(lag int) float64 {
 	return float64(p.ring[i])
 }
 
-// highest is 0 where there is none.
+// highest returns the largest stored value, or 0 if there is none.
 func (p *peaks) highest() float64 {
 	highest := float32(0)
 	for _, v := range p.ring {

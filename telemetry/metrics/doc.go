@@ -1,5 +1,4 @@
-// Package metrics holds the daemon's own counters. What a package measures of
-// itself it declares once in a Set, under the name Mesos uses; the Set answers
-// both views of it: Mesos's flat snapshot and the Prometheus exposition.
-// Nothing registers itself: a Set is made by the caller and handed in.
+// Package metrics holds the daemon's own metrics. A package declares each metric once in a Set, under the name that
+// Mesos uses. The Set serves them in two formats: Mesos's flat snapshot and the Prometheus exposition format. There is
+// no global registry: the caller creates a Set and passes it to each package.
 package metrics

@@ -26,7 +26,7 @@ func (s *Set) Handler() http.Handler {
 	})
 }
 
-// promName turns a path into a Prometheus name.
+// promName converts a Mesos metric path to a Prometheus name.
 func promName(path string) string {
 	return "muster_" + strings.Map(func(r rune) rune {
 		switch {
@@ -37,14 +37,14 @@ func promName(path string) string {
 	}, path)
 }
 
-// setCollector shows a Set to Prometheus. It is "unchecked", as a group's names
-// are only known when it is read.
+// setCollector exports a Set to Prometheus. It is an unchecked collector, because the names in a gauge group are not
+// known until the group is read.
 type setCollector struct {
 	set    *Set
 	legacy bool
 }
 
-// Describe sends nothing, which is how a collector says that it is unchecked.
+// Describe sends no descriptors, which marks the collector as unchecked.
 func (setCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect sends each series once, and each name with one type and help text. Different paths can map to

@@ -11,9 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 )
 
-// Set is a collection of named metrics. Names are paths as in Mesos:
-// "master/tasks_running". Safe for concurrent use; a name may be declared once,
-// and declaring it twice is a mistake of the program: it panics.
+// Set is a collection of named metrics. Names are paths as in Mesos, such as "master/tasks_running". A Set is safe for
+// concurrent use. Declaring the same name twice is a programming error and panics.
 //
 //	set.Gauge("slave/tasks_running", func() float64 { … })
 //	failed := set.Counter("slave/tasks_failed")
@@ -31,8 +30,7 @@ type Set struct {
 // Emit reports the value of one metric of a group.
 type Emit func(name string, value float64)
 
-// New returns an empty Set whose Prometheus view also tells of the Go runtime
-// and of this process.
+// New returns an empty Set. Its Prometheus output also includes the Go runtime and process metrics.
 func New() *Set {
 	s := &Set{
 		gauges:   map[string]func() float64{},
@@ -45,36 +43,36 @@ func New() *Set {
 	return s
 }
 
-// Gauge declares a value that is asked for when somebody reads. read is called
-// by any goroutine and must not block.
+// Gauge declares a gauge whose value is computed by read whenever the metrics are requested. read may be called from
+// any goroutine and must not block.
 func (s *Set) Gauge(name string, read func() float64) {
 	s.declare(name, func() { s.gauges[name] = read })
 }
 
-// Gauges declares values that are read together, from one consistent state,
-// or whose names are not known beforehand, such as those per role.
+// Gauges declares a group of gauges. Use it for values that must come from one consistent state, or whose names are not
+// known in advance, such as per-role metrics.
 func (s *Set) Gauges(read func(emit Emit)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.groups = append(s.groups, read)
 }
 
-// Counter declares a number of events, which only grows.
+// Counter declares a monotonically increasing event counter.
 func (s *Set) Counter(name string) *Counter {
 	c := &Counter{}
 	s.declare(name, func() { s.counters[name] = c })
 	return c
 }
 
-// Timer declares how long something takes.
+// Timer declares a metric that records the durations of an operation.
 func (s *Set) Timer(name string) *Timer {
 	t := &Timer{}
 	s.declare(name, func() { s.timers[name] = t })
 	return t
 }
 
-// Register adds a collector with labels of its own to the Prometheus view
-// alone. Its metrics should be named muster_…
+// Register adds a Prometheus collector, which can define its own labels. Its metrics do not appear in Snapshot. Their
+// names should start with "muster_".
 func (s *Set) Register(c prometheus.Collector) error {
 	if err := s.prom.Register(c); err != nil {
 		return fmt.Errorf("register metrics: %w", err)
@@ -82,8 +80,8 @@ func (s *Set) Register(c prometheus.Collector) error {
 	return nil
 }
 
-// Snapshot is Mesos's view: every metric under its name. A timer t gives t_ms,
-// its latest duration, and t_ms/count, min, max, p50 … p9999, all in milliseconds.
+// Snapshot returns all metrics by name, in Mesos's format. A timer t yields t_ms (its latest duration) and t_ms/count,
+// min, max and p50 to p9999. Durations are in milliseconds.
 func (s *Set) Snapshot() map[string]float64 {
 	values := map[string]float64{}
 	v := s.view()
@@ -107,7 +105,7 @@ func (s *Set) declare(name string, put func()) {
 	put()
 }
 
-// view is a copy of what is declared, so that no lock is held while values are read.
+// view is a copy of a Set's declarations, so that values can be read without holding the lock.
 type view struct {
 	gauges   map[string]func() float64
 	counters map[string]*Counter
@@ -130,7 +128,7 @@ func (v view) emitGauges(emit Emit) {
 	}
 }
 
-// Counter counts events. Safe for concurrent use.
+// Counter counts events. It is safe for concurrent use.
 type Counter struct{ n atomic.Uint64 }
 
 // Inc counts one event.
@@ -139,23 +137,24 @@ func (c *Counter) Inc() { c.n.Add(1) }
 // Add counts n events.
 func (c *Counter) Add(n uint64) { c.n.Add(n) }
 
-// Value is the number of events so far.
+// Value returns the number of events so far.
 func (c *Counter) Value() uint64 { return c.n.Load() }
 
-// Timer keeps the latest durations of something. Safe for concurrent use.
+// Timer records the recent durations of an operation. It is safe for concurrent use.
 type Timer struct {
 	mu     sync.Mutex
 	count  uint64
 	sum    time.Duration
 	last   time.Duration
-	recent []time.Duration // ring of the latest kept durations
+	recent []time.Duration // ring buffer of the last timerSamples durations
 	next   int
 }
 
-// kept durations give a 99.9th percentile some meaning, in 8 kB.
+// timerSamples is the number of durations that a Timer retains. It is enough for a meaningful 99.9th percentile and
+// takes 8 kB.
 const kept = 1024
 
-// Observe records that it took d.
+// Observe records one duration.
 func (t *Timer) Observe(d time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -170,7 +169,7 @@ func (t *Timer) Observe(d time.Duration) {
 	t.next = (t.next + 1) % kept
 }
 
-// Start begins a measurement, which the returned function ends and records.
+// Start begins a measurement. The returned function stops it and records the duration.
 func (t *Timer) Start() (stop func()) {
 	began := time.Now()
 	return func() { t.Observe(time.Since(began)) }

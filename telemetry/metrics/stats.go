@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// stats of a timer at one moment. count and sum are of all time, the
-// percentiles of the latest durations.
+// stats is a snapshot of a Timer. count and sum cover all observations, while the percentiles cover only the recent
+// ones.
 type stats struct {
 	count  uint64
 	sum    time.Duration
@@ -27,7 +27,7 @@ var percentiles = []struct {
 	q    float64
 }{{"p50", .5}, {"p90", .9}, {"p95", .95}, {"p99", .99}, {"p999", .999}, {"p9999", .9999}}
 
-// snapshot writes the keys Mesos gives a timer. Those of an unused one are left out.
+// snapshot adds the keys that Mesos reports for a timer to values. It adds nothing for an unused timer.
 // Mesos: 3rdparty/libprocess/include/process/metrics/timer.hpp.
 func (st stats) snapshot(name string, values map[string]float64) {
 	if st.count == 0 {
@@ -42,7 +42,7 @@ func (st stats) snapshot(name string, values map[string]float64) {
 	}
 }
 
-// quantile interpolates between the two durations nearest to q.
+// quantile returns the q-quantile, interpolating between the two nearest durations.
 func (st stats) quantile(q float64) time.Duration {
 	if len(st.sorted) == 0 {
 		return 0

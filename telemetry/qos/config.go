@@ -2,22 +2,22 @@ package qos
 
 import "time"
 
-// Config of a Controller. The zero value is the default.
+// Config configures a Controller. Zero fields take the defaults shown in brackets.
 type Config struct {
-	Floor   time.Duration // a firm task may wait so long in 100 ms for CPUs that others hold [2ms]
-	Factor  float64       // or so many times what it waits when no revocable task runs [3]
-	Of, Bad int           // so many bad windows of so many are a violation [5, 3]
+	Floor   time.Duration // CPU wait per 100 ms that is always acceptable for a non-revocable task [2ms]
+	Factor  float64       // acceptable CPU wait as a multiple of the task's wait when no revocable task runs [3]
+	Of, Bad int           // a violation is Bad bad windows among the last Of windows [Of 5, Bad 3]
 
-	Share        float64       // of all CPUs is what may be busy under pressure [.65]
-	TightenAfter time.Duration // from the first action to the second, if the violation goes on [1s]
-	FreezeAfter  time.Duration // from the first action until tasks are frozen [3s]
-	EvictAfter   time.Duration // from the first action until frozen tasks that have no room are evicted [10s]
-	Cooldown     time.Duration // between two evictions [20s]
+	Share        float64       // fraction of all CPUs that may be busy during a violation [.65]
+	TightenAfter time.Duration // time from the first action to the second, if the violation persists [1s]
+	FreezeAfter  time.Duration // time from the first action until tasks are frozen [3s]
+	EvictAfter   time.Duration // time from the first action until frozen tasks that do not fit are evicted [10s]
+	Cooldown     time.Duration // minimum time between evictions [20s]
 
-	RecoverAfter time.Duration // without a violation until the first action is undone; half of it between two steps [5s]
-	RecoverMax   time.Duration // to which that grows when undoing it brings the violation back [2m]
+	RecoverAfter time.Duration // time without a violation before recovery starts; steps are half this apart [5s]
+	RecoverMax   time.Duration // limit of the recovery delay, which grows when recovery causes a new violation [2m]
 
-	MemoryHigh float64 // share of the machine's memory above which those are evicted who borrow some [.70]
+	MemoryHigh float64 // fraction of machine memory in use above which revocable tasks are evicted [.70]
 }
 
 func (c Config) withDefaults() Config {

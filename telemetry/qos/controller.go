@@ -8,13 +8,14 @@ import (
 	"time"
 )
 
-// step is how long an action is given to show its effect before more of its kind is done.
+// actionInterval is the time that an action is given to take effect before the controller repeats or escalates it.
 const step = time.Second
 
-// leastQuota of one task keeps it from being starved by rounding: freezing is a decision of its own.
+// minTaskQuota is the smallest CPU quota of a task. It prevents rounding from starving the task, because only an
+// explicit freeze should stop it.
 const leastQuota = .01
 
-// Controller decides. One goroutine at a time may use it.
+// Controller decides how to restrict revocable tasks. It is not safe for concurrent use.
 type Controller struct {
 	cfg    Config
 	signal signal
@@ -25,28 +26,28 @@ type Controller struct {
 	quota    float64
 	limits   map[string]float64
 	frozen   map[string]bool
-	evicted  map[string]bool // until they have gone
+	evicted  map[string]bool // tasks that were evicted but are still present
 
-	began    time.Duration // of the violation that is being dealt with; tasks that it froze keep it
-	acted    time.Duration // last action against it
-	tuned    time.Duration // last time the quota followed the use of others
-	violated time.Duration // last violation
-	bad      time.Duration // last window in which a task suffered, be it noise
-	guarded  time.Duration // last window in which there was a firm task
-	undone   time.Duration // last action of recovery
+	began    time.Duration // start of the current violation; not reset while tasks are frozen
+	acted    time.Duration // time of the last action against a violation
+	tuned    time.Duration // last time the quota was lowered because non-revocable usage rose
+	violated time.Duration // time of the last violation
+	bad      time.Duration // time of the last bad window, even if it did not amount to a violation
+	guarded  time.Duration // time of the last window that had a non-revocable task
+	undone   time.Duration // time of the last recovery action
 	eviction time.Duration
-	cause    string        // the task that suffered last
-	raised   bool          // the last action of recovery raised the quota
-	granted  float64       // use when the first violation since all was calm began
-	ceiling  float64       // use at which the quota was too high, a little below which recovery rests
-	patience time.Duration // without a violation before something is undone
-	use      float64       // of the revocable tasks, smoothed
-	firm     float64       // of all others, smoothed
+	cause    string        // ID of the non-revocable task that most recently had a violation
+	raised   bool          // the last recovery action raised the quota
+	granted  float64       // revocable CPU usage at the first violation since the level was Calm
+	ceiling  float64       // revocable CPU usage that caused a violation; recovery pauses just below it
+	patience time.Duration // time without a violation that is required before a recovery action
+	use      float64       // smoothed CPU usage of the revocable tasks
+	firm     float64       // smoothed CPU usage of everything else
 	last     time.Duration
 	started  bool
 }
 
-// New returns a controller that has seen nothing.
+// New returns a Controller with no history.
 func New(cfg Config) *Controller {
 	cfg = cfg.withDefaults()
 	return &Controller{
@@ -56,8 +57,8 @@ func New(cfg Config) *Controller {
 	}
 }
 
-// Step takes in a window and says what is to be. Looks come in the order of
-// their time; one that does not is taken as if no time had passed.
+// Step processes the measurements of one window and returns the desired state of the revocable tasks. Windows should
+// arrive in time order. An out-of-order window is treated as if no time had passed since the previous one.
 func (c *Controller) Step(l Look) Decision {
 	c.admit(&l)
 	var d Decision
@@ -82,7 +83,7 @@ func (c *Controller) Step(l Look) Decision {
 	return d
 }
 
-// admit makes the look one that could be, and smooths what it says of use.
+// ingest replaces impossible values in l and updates the smoothed CPU usage.
 func (c *Controller) admit(l *Look) {
 	if c.started {
 		l.At = max(l.At, c.last)
@@ -95,7 +96,7 @@ func (c *Controller) admit(l *Look) {
 	for i := range l.Revocable {
 		l.Revocable[i].CPUs, l.Revocable[i].Request = clean(l.Revocable[i].CPUs), clean(l.Revocable[i].Request)
 	}
-	const rate = .3 // some three windows
+	const rate = .3 // smooths over about three windows
 	if !c.started {
 		c.use, c.firm, c.started = l.revocableUse(), l.firmUse(), true
 		c.violated, c.bad, c.guarded = l.At, l.At, l.At
@@ -108,7 +109,7 @@ func (c *Controller) admit(l *Look) {
 	c.last = l.At
 }
 
-// prune forgets the tasks that have gone.
+// prune deletes the state of tasks that no longer exist.
 func (c *Controller) prune(l *Look) {
 	there := make(map[string]bool, len(l.Revocable))
 	for _, r := range l.Revocable {
@@ -131,12 +132,12 @@ func (c *Controller) prune(l *Look) {
 	}
 }
 
-// press does the next thing against a violation, once the last had time to show its effect.
+// escalate takes the next action against a violation, once the previous action has had time to take effect.
 func (c *Controller) press(l *Look, why *complaint, d *Decision) {
 	since := l.At - c.began
 	c.cause = why.task
 	switch {
-	case c.level == Freezing && c.undone > c.acted: // thawed too early
+	case c.level == Freezing && c.undone > c.acted: // a task was thawed too early
 		c.begin(l)
 		c.freezeMore(l, d, why)
 	case c.level == Calm || c.undone > c.acted:
@@ -153,9 +154,9 @@ func (c *Controller) press(l *Look, why *complaint, d *Decision) {
 	}
 }
 
-// begin starts to deal with a violation. One that comes with what was undone last
-// makes the next recovery slower. Only one that a higher quota brought back tells
-// that this quota is too high: the use of who is held back tells nothing.
+// beginViolation records the start of a violation. If it follows soon after a recovery action, the recovery delay
+// doubles. The ceiling is updated only by the first violation and by one that follows a quota increase, because the
+// usage of tasks that are still restricted does not show which quota is too high.
 func (c *Controller) begin(l *Look) {
 	if c.undone > 0 && l.At-c.undone < 3*c.patience {
 		c.patience = min(2*c.patience, c.cfg.RecoverMax)
@@ -173,9 +174,9 @@ func (c *Controller) begin(l *Look) {
 	c.level = max(c.level, Limited)
 }
 
-// settle shares the quota out and says what each task may do.
+// assignTargets divides the quota among the revocable tasks in proportion to their requests and fills in d.
 func (c *Controller) settle(l *Look, d *Decision) {
-	// What others use has changed while the share of all CPUs is enforced.
+	// Once the limit on total CPU usage is enforced, lower the quota if non-revocable usage has risen.
 	if room := max(c.room(l), leastQuota*float64(len(l.Revocable))); c.level >= Tightened && room < .9*c.quota && l.At-c.tuned >= step {
 		c.quota, c.tuned = room, l.At
 		d.act(Action{Kind: Limit, CPUs: room, Reason: fmt.Sprintf("all else keeps %.2f CPUs busy now; revocable tasks may keep %.2f", c.firm, room)})
@@ -187,14 +188,14 @@ func (c *Controller) settle(l *Look, d *Decision) {
 	for _, r := range l.Revocable {
 		t := Target{ID: r.ID, CPUs: math.Inf(1), Frozen: c.frozen[r.ID], Evict: c.evicted[r.ID]}
 		if r.MemOnly && !t.Evict {
-			continue // there is nothing to do to it
+			continue // memory-only tasks are never throttled or frozen
 		}
 		if !math.IsInf(c.quota, 1) && sum > 0 {
 			t.CPUs = max(c.quota*max(r.Request, leastQuota)/sum, leastQuota)
 		}
-		// One that is frozen keeps its limit: its framework's SIGTERM lets it go on.
+		// A frozen task keeps its limit, because it resumes when its framework sends it SIGTERM.
 		if was, ok := c.limits[r.ID]; ok && (t.Frozen || math.Abs(was-t.CPUs) < .05*was) {
-			t.CPUs = was // not worth a change
+			t.CPUs = was // a change below 5 % is not worth applying
 		}
 		c.limits[r.ID] = t.CPUs
 		d.Targets = append(d.Targets, t)
@@ -202,7 +203,7 @@ func (c *Controller) settle(l *Look, d *Decision) {
 	d.Level, d.Quota, d.Withhold = c.level, c.quota, c.withhold
 }
 
-// staying are the tasks that are not being evicted, oldest first.
+// notEvicted returns the revocable tasks that are not being evicted, oldest first.
 func (c *Controller) staying(l *Look) []Revocable {
 	var out []Revocable
 	for _, r := range l.Revocable {
@@ -214,7 +215,7 @@ func (c *Controller) staying(l *Look) []Revocable {
 	return out
 }
 
-// running are those of them that run on CPUs of others, and are not frozen.
+// running returns the tasks that use revocable CPUs and are neither frozen nor being evicted, oldest first.
 func (c *Controller) running(l *Look) []Revocable {
 	return slices.DeleteFunc(c.staying(l), func(r Revocable) bool { return c.frozen[r.ID] || r.MemOnly })
 }

@@ -1,6 +1,7 @@
-// Package qos decides what becomes of revocable tasks while the tasks beside
-// them suffer. A Controller is told of every short window what each task felt
-// and used, and says what each revocable task may do from now on, and why. It
-// is pure: no clock, no goroutine, no I/O; the same looks give the same
-// decisions. Measuring and acting are its caller's.
+// Package qos decides how to throttle, freeze or evict revocable tasks when they degrade the non-revocable ("firm")
+// tasks on the same machine. For each short time window, a Controller receives every task's usage and CPU wait time. It
+// returns the limits for each revocable task and the reasons for any change.
+//
+// The package is deterministic: it reads no clock, starts no goroutines and does no I/O. The caller takes the
+// measurements and applies the decisions.
 package qos

@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// evictFrozen ends the youngest frozen tasks when there is no room for what they
-// ask: elsewhere they could run. One violation after which all can run again ends
-// none, and so does one that went on while they stood still.
+// evictFrozen evicts the youngest frozen tasks while the tasks' requests exceed the available CPUs, because they could
+// run on another machine. It evicts nothing if all tasks would fit again, or if the non-revocable task kept waiting
+// while they were frozen.
 func (c *Controller) evictFrozen(l *Look, d *Decision) {
 	if c.level != Freezing || len(l.Firm) == 0 || l.At-c.began < c.cfg.EvictAfter || l.At-c.eviction < c.cfg.Cooldown || c.signal.unmoved(c.cause) {
 		return

@@ -1,6 +1,7 @@
 package qos
 
-// freezeMore freezes the youngest: one, then two more, then four more.
+// freezeMore freezes the youngest running tasks. Successive calls freeze one task, then two more, then four more, and
+// so on.
 func (c *Controller) freezeMore(l *Look, d *Decision, why *complaint) {
 	c.acted = l.At
 	for n := len(c.frozen) + 1; n > 0; n-- {

@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// memory tells from looks whether too much of it is in use.
+// memoryDetector detects sustained high memory usage on the machine.
 type memory struct {
 	cfg     Config
-	count   int // looks above the mark in a row
+	count   int // consecutive windows above the MemoryHigh threshold
 	evicted time.Duration
 	acted   bool
 }
 
-// look returns by how many bytes the mark is passed, for some looks in a row,
-// and whether there is no time to lose.
+// observe returns the number of bytes by which usage exceeds the threshold, once it has done so for Config.Bad
+// consecutive windows. critical is true if usage is more than halfway from the threshold to the total memory.
 func (m *memory) look(l *Look) (excess uint64, critical bool) {
 	if l.MemTotal == 0 {
 		return 0, false
@@ -31,12 +31,12 @@ func (m *memory) look(l *Look) (excess uint64, critical bool) {
 	return l.MemUsed - uint64(m.cfg.MemoryHigh*float64(l.MemTotal)), used > (1+m.cfg.MemoryHigh)/2
 }
 
-// memoryPressure evicts whoever is youngest: freezing frees no memory.
+// memoryPressure evicts the youngest revocable tasks if memory usage is too high. Freezing them would not free memory.
 func (c *Controller) memoryPressure(l *Look, d *Decision) {
 	excess, critical := c.memory.look(l)
 	cooldown := c.cfg.Cooldown
 	if critical {
-		cooldown = 2 * time.Second // for the kernel to take the memory back
+		cooldown = 2 * time.Second // long enough for the kernel to reclaim the memory
 	}
 	if excess == 0 || l.At-c.memory.evicted < cooldown && c.memory.acted {
 		return
@@ -48,7 +48,7 @@ func (c *Controller) memoryPressure(l *Look, d *Decision) {
 			break
 		}
 		if r.Mem < 1<<20 {
-			continue // its end would free nothing
+			continue // evicting this task would free almost nothing
 		}
 		freed += r.Mem
 		c.memory.evicted, c.memory.acted = l.At, true

@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// growth is by how much the quota grows at each step of recovery, and grown the
-// part of what was granted that it grows by at least: from any depth the way up is short.
+// Each recovery step multiplies the quota by growthFactor. It adds at least the fraction minGrowth of the usage before
+// the violation, so that even a very low quota recovers in a few steps.
 const growth, grown = 1.25, 1. / 8
 
-// leastCeiling is the least part of what was granted at which recovery rests.
+// minCeiling is the lowest ceiling, as a fraction of the usage before the violation.
 const leastCeiling = 1. / 4
 
-// rests is how many times patience recovery waits below a quota that was too high.
+// ceilingPause is how long recovery pauses below the ceiling, as a multiple of the recovery delay.
 const rests = 4
 
-// recover undoes one thing after the other, the last done first, slowly.
+// recover gradually undoes the controller's actions, one at a time and in reverse order.
 func (c *Controller) recover(l *Look, d *Decision) {
 	if c.level == Calm && !c.withhold {
 		return
@@ -50,7 +50,7 @@ func (c *Controller) resume(d *Decision, why string) {
 	d.act(Action{Kind: Resume, Reason: why + "; revocable resources are offered again"})
 }
 
-// release undoes all at once: nobody is left for whose sake it was done.
+// releaseAll lifts all restrictions immediately. It is called when no non-revocable task is left to protect.
 func (c *Controller) release(l *Look, d *Decision) {
 	const why = "there is no firm task any more"
 	for _, r := range c.staying(l) {
@@ -67,9 +67,9 @@ func (c *Controller) release(l *Look, d *Decision) {
 	c.undone, c.raised = l.At, true
 }
 
-// thaw lets the oldest frozen tasks go on, one more than run already, as far as there is room
-// for half of what they and those that run ask for. If not, they wait, or are evicted; unless
-// their standing still was of no use.
+// thaw resumes the oldest frozen tasks, at most one more than the number already running. It stops when the available
+// CPUs would cover less than half of the requests of the running and resumed tasks. The remaining tasks stay frozen and
+// may be evicted. The capacity check is skipped if freezing did not help the non-revocable task.
 func (c *Controller) thaw(l *Look, d *Decision, why string) {
 	running := c.running(l)
 	asked, room := 0., 2*c.room(l)
@@ -94,8 +94,8 @@ func (c *Controller) thaw(l *Look, d *Decision, why string) {
 	c.level = Tightened
 }
 
-// relax raises the quota. Just below where the violation began it rests for as
-// long as patience bids, then it tries beyond.
+// relax raises the quota. It pauses just below the ceiling, the usage that caused the violation, for ceilingPause times
+// the recovery delay before it tries a higher quota.
 func (c *Controller) relax(l *Look, d *Decision, why string) {
 	to, rest := max(c.quota*growth, c.quota+max(grown*c.granted, .05)), .9*c.ceiling
 	switch {

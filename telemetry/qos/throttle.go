@@ -5,7 +5,7 @@ import (
 	"math"
 )
 
-// restrain lowers the quota of all, and stops offers.
+// throttle lowers the combined quota of the revocable tasks and stops revocable offers.
 func (c *Controller) restrain(to float64, l *Look, d *Decision, why *complaint) {
 	if !c.withhold {
 		c.withhold = true
@@ -26,5 +26,6 @@ func ofBefore(quota float64) string {
 	return fmt.Sprintf(", %.2f before", quota)
 }
 
-// room is what the share of all CPUs leaves to revocable tasks.
+// availableCPUs returns the CPUs left for revocable tasks after subtracting all other usage from Config.Share of the
+// machine.
 func (c *Controller) room(l *Look) float64 { return max(c.cfg.Share*l.Capacity-c.firm, 0) }

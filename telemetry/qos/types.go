@@ -5,74 +5,74 @@ import (
 	"time"
 )
 
-// Look is what one window showed.
+// Look holds the measurements of one time window.
 type Look struct {
-	At        time.Duration // of its end, on a clock that is never set
-	Window    time.Duration // that it covers
-	Capacity  float64       // CPUs of the machine
-	System    float64       // CPUs that were kept busy by what is no task
-	MemTotal  uint64        // bytes of the machine
-	MemUsed   uint64        // that could not be freed at once
+	At        time.Duration // end of the window, on a monotonic clock
+	Window    time.Duration // length of the window
+	Capacity  float64       // number of CPUs in the machine
+	System    float64       // CPUs used by processes that are not tasks
+	MemTotal  uint64        // total memory of the machine, in bytes
+	MemUsed   uint64        // bytes that cannot be reclaimed immediately
 	Firm      []Firm
 	Revocable []Revocable
 }
 
-// Firm is a task that was promised what it has.
+// Firm holds the measurements of a non-revocable task, whose resources are guaranteed.
 type Firm struct {
 	ID     string
-	Name   string        // for people [ID]
-	CPUs   float64       // kept busy
-	Waited time.Duration // for CPUs that others held, summed over its threads; its own quota is no other
+	Name   string        // display name [ID]
+	CPUs   float64       // CPUs used during the window
+	Waited time.Duration // time that its threads waited for CPUs held by others; excludes throttling by its own quota
 }
 
-// Revocable is a task that runs on what others leave.
+// Revocable holds the measurements of a task that runs on resources that other tasks leave unused.
 type Revocable struct {
 	ID      string
-	Order   uint64  // of its start: the youngest has the highest
-	Request float64 // CPUs that it was launched with
-	CPUs    float64 // kept busy
-	Mem     uint64  // bytes that it uses and was not promised
-	MemOnly bool    // its CPUs are its own: it is neither limited nor frozen
+	Order   uint64  // start order; the youngest task has the highest value
+	Request float64 // CPUs requested at launch
+	CPUs    float64 // CPUs used during the window
+	Mem     uint64  // bytes in use that are not guaranteed to the task
+	MemOnly bool    // only its memory is revocable, so it is never throttled or frozen
 }
 
-// Level is how far the controller has gone.
+// Level is the controller's escalation level.
 type Level int
 
-// The levels, each with all that comes before it. Revocable tasks have the idle
-// weight at all levels: that is the first and cheapest measure.
+// Each level includes the measures of the levels before it. At every level, revocable tasks run with the idle CPU
+// weight, which is the first and cheapest measure.
 const (
 	Calm      Level = iota
-	Limited         // nothing more is offered, and what they use was halved
-	Tightened       // they have what is left of the share of all CPUs
-	Freezing        // the youngest stand still
+	Limited         // revocable offers are stopped and revocable CPU usage is halved
+	Tightened       // revocable tasks get at most the part of Config.Share that other usage leaves
+	Freezing        // the youngest revocable tasks are frozen
 )
 
 func (l Level) String() string {
 	return [...]string{"calm", "limited", "tightened", "freezing"}[l]
 }
 
-// Decision is what is to be from now on.
+// Decision is the desired state of the revocable tasks after a window.
 type Decision struct {
 	Level    Level
-	Withhold bool     // offer nothing revocable beyond what is in use, for the sake of CPUs
-	Quota    float64  // CPUs that all revocable tasks together may keep busy; +Inf is no limit
-	Targets  []Target // one for each revocable task, in the order of the look; those of memory alone only if they must go
-	Actions  []Action // what has just changed
-	Violated bool     // a firm task suffers, whoever is to blame
+	Withhold bool     // because of CPU contention, offer no revocable resources beyond those in use
+	Quota    float64  // combined CPU limit of all revocable tasks; +Inf means no limit
+	Targets  []Target // one per revocable task, in the order of the Look; MemOnly tasks appear only if evicted
+	Actions  []Action // changes made in this step
+	Violated bool     // a non-revocable task is waiting too long for CPUs, whatever the cause
 }
 
-// Target is what one revocable task may do.
+// Target is the desired state of one revocable task.
 type Target struct {
 	ID     string
-	CPUs   float64 // +Inf is no limit
+	CPUs   float64 // CPU limit; +Inf means no limit
 	Frozen bool
 	Evict  bool
 }
 
-// Kind of an Action.
+// Kind is the type of an Action.
 type Kind string
 
-// The kinds of action, and of undoing it.
+// The first four kinds restrict revocable tasks, and the others lift restrictions.
 const (
 	Withhold Kind = "withhold"
 	Limit    Kind = "limit"
@@ -84,16 +84,16 @@ const (
 	Resume   Kind = "resume"
 )
 
-// Action is a change, for people to read.
+// Action describes a change made by the controller, for display to operators.
 type Action struct {
 	Kind   Kind
-	Task   string  // the revocable task; "" is all
-	CPUs   float64 // for limit and relax: of all revocable tasks
-	Cause  string  // the firm task that suffers; "" is none in particular
+	Task   string  // affected revocable task, or "" for all of them
+	CPUs   float64 // new combined quota, for Limit and Relax
+	Cause  string  // non-revocable task that had the violation, or "" if there is no specific one
 	Reason string
 }
 
-// firmUse is what is kept busy by all that is not revocable.
+// nonRevocableUse returns the CPUs used by non-revocable tasks and by the system.
 func (l *Look) firmUse() float64 {
 	sum := l.System
 	for _, f := range l.Firm {
@@ -118,7 +118,7 @@ func (l *Look) per100(d time.Duration) time.Duration {
 	return time.Duration(float64(d) * float64(100*time.Millisecond) / float64(l.Window))
 }
 
-// clean replaces what no machine can have, so that a bad reading moves nothing.
+// sanitize replaces negative, infinite and NaN values with 0, so that a bad reading has no effect.
 func clean(v float64) float64 {
 	if math.IsNaN(v) || math.IsInf(v, 0) || v < 0 {
 		return 0

@@ -7,33 +7,33 @@ import (
 	"time"
 )
 
-// idleUse is the share of all CPUs below which revocable tasks are to blame for nothing.
+// idleUse is the fraction of all CPUs below which revocable tasks count as idle and cannot cause a violation.
 const idleUse = .02
 
-// gap is how much time without a look makes what was seen before worthless.
+// maxWindowGap is the longest gap between windows after which earlier windows still count toward a violation.
 const gap = time.Second
 
-// longWait in 100 ms is what a task may wait that waits a third of it anyway. Who
-// waits longer than that anyway may wait half as long again.
+// longWait caps the acceptable wait per 100 ms that is derived from Config.Factor. With the default factor, the cap
+// applies from a baseline of 20 ms. A task may always wait 1.5 times its baseline, even if that exceeds the cap.
 const longWait = 60 * time.Millisecond
 
-// signal tells from windows whether firm tasks suffer through revocable ones.
+// violationDetector detects when revocable tasks make non-revocable tasks wait too long for CPUs.
 type signal struct {
 	cfg   Config
 	tasks map[string]*felt
 	last  time.Duration
 }
 
-// felt is what one firm task has felt lately.
+// taskWaits holds the recent CPU waits of one non-revocable task. All waits are per 100 ms.
 type felt struct {
-	baseline time.Duration // what it waits in 100 ms while no revocable task runs
-	windows  []bool        // the last ones, oldest first: was it bad?
-	waited   time.Duration // in 100 ms, in the last bad window
-	still    time.Duration // in 100 ms, since then while no revocable task ran; smoothed
+	baseline time.Duration // usual wait while revocable tasks are idle
+	windows  []bool        // whether each recent window was bad, oldest first
+	waited   time.Duration // wait in the last bad window
+	still    time.Duration // smoothed wait since the last bad window, measured while revocable tasks were idle
 	seen     time.Duration
 }
 
-// complaint is the worst of what is wrong.
+// violation describes a non-revocable task that waited longer than allowed.
 type complaint struct {
 	task, name      string
 	waited, allowed time.Duration
@@ -45,8 +45,7 @@ func (c *complaint) String() string {
 		cmp.Or(c.name, c.task), ms(c.waited), ms(c.allowed), ms(c.baseline))
 }
 
-// look takes in a window. It returns the worst violation, if there is one, and
-// whether a window was bad at all.
+// observe processes one window. It returns the worst violation, if any, and whether the window was bad for any task.
 func (s *signal) look(l *Look) (worst *complaint, bad bool) {
 	if l.At-s.last > gap {
 		for _, f := range s.tasks {
@@ -84,9 +83,9 @@ func (s *signal) look(l *Look) (worst *complaint, bad bool) {
 	return worst, bad
 }
 
-// learn moves the baseline, up faster than down: a task that waits without any
-// revocable task's doing must not be blamed on them for long. Beside them it waits
-// no less than alone, so a short wait is learned from at any time.
+// updateBaseline moves the baseline toward the observed wait. It rises faster than it falls, so that revocable tasks
+// are not blamed for long for waits that they did not cause. It rises only while revocable tasks are idle. It can fall
+// at any time, because revocable tasks never shorten a wait.
 func (f *felt) learn(waited time.Duration, idle bool) {
 	switch {
 	case idle && waited > f.baseline:
@@ -103,8 +102,8 @@ func (f *felt) allowed(c Config) time.Duration {
 	return max(min(time.Duration(c.Factor*float64(f.baseline)), longWait), f.baseline*3/2, c.Floor)
 }
 
-// unmoved tells whether a task that suffered has waited at least half as long while
-// all revocable tasks stood still: then others are to blame.
+// waitsWhileIdle reports whether a task still waited more than half as long as in its last bad window while all
+// revocable tasks were idle or frozen. If so, they are not the cause.
 func (s *signal) unmoved(task string) bool {
 	f := s.tasks[task]
 	return f != nil && f.still > f.waited/2
@@ -120,7 +119,7 @@ func (f *felt) violated(c Config) bool {
 	return n >= c.Bad
 }
 
-// forget starts the count anew: what was seen came before something was done about it.
+// resetWindows discards the recent windows, because they predate the controller's latest action.
 func (s *signal) forget() {
 	for _, f := range s.tasks {
 		f.windows = f.windows[:0]
