@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// lived has a task use cpus for d, every second, under a limit of 2 CPUs and 4 GB.
+// observeConstant records the usage u once per second for d, with limits of 2 CPUs and 4 GB.
 func lived(h *History, id string, from time.Time, d time.Duration, u Use) {
 	u.Task, u.CPUsLimit, u.MemLimit = "task-"+id, 2, 4e9
 	for s := range int(d / time.Second) {
@@ -53,7 +53,7 @@ task-short/short,n1,1767268800,1,2,2000000000,4000000000
 	if _, err := again.Load(path); err != nil {
 		t.Fatal(err)
 	}
-	running := "task-a/a,n1,1767269400" // the step under way is not saved
+	running := "task-a/a,n1,1767269400" // the current step is not saved
 	if got, want := exported(t, again), strings.Replace(want, running+",0.25,2,1000000000,4000000000\n", "", 1); got != want {
 		t.Errorf("after a restart:\n%swant:\n%s", got, want)
 	}
@@ -83,7 +83,7 @@ func TestExportEndsWhereNobodyReads(t *testing.T) {
 	}
 }
 
-// The first that ended give way, by number and by how much there is of them.
+// The oldest terminated tasks are evicted when either the task limit or the step limit is exceeded.
 func TestEndedTasksAreBounded(t *testing.T) {
 	h := NewHistory(0, nil)
 	for i := range 3 * endedTasks {
@@ -104,7 +104,7 @@ func TestEndedTasksAreBounded(t *testing.T) {
 	}
 }
 
-// What 1,000 tasks take once they have run for a day, as the runtime counts it.
+// The test measures the heap size of 1,000 tasks that have run for a day.
 func TestAThousandTasksOfADayTakeUnderSevenKilobytesEach(t *testing.T) {
 	const tasks, most = 1000, 7000
 	heap := func() uint64 {
@@ -147,7 +147,7 @@ func FuzzLoadHistory(f *testing.F) {
 			t.Fatal(err)
 		}
 		h := NewHistory(0, nil)
-		_, _ = h.Load(path) // whatever it says, the rest must work
+		_, _ = h.Load(path) // the history must remain usable even if Load fails
 		for _, id := range h.IDs() {
 			h.Observe(noon, id, Use{CPUs: 1, CPUsLimit: 1})
 			h.Observe(noon.Add(Day), id, Use{CPUs: 1, CPUsLimit: 1})

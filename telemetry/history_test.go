@@ -15,7 +15,7 @@ import (
 
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
-// watch has a task use what use says, every second.
+// observeSeries records one reading per second for d. use returns the CPU usage for each second.
 func watch(h *History, id string, from time.Time, d time.Duration, use func(s int) float64) {
 	for s := range int(d / time.Second) {
 		h.Observe(from.Add(time.Duration(s)*time.Second), id, Use{CPUs: use(s), Mem: 100 * use(s), CPUsLimit: 2})
@@ -73,7 +73,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	}
 }
 
-// A wall clock that is set moves no reading into the past and loses no day.
+// Stepping the wall clock must not move readings into the past or discard the daily history.
 func TestHistorySurvivesAJumpOfTheClock(t *testing.T) {
 	h := NewHistory(0, nil)
 	watch(h, "a", noon, 20*time.Minute, func(int) float64 { return 1 })
@@ -137,7 +137,7 @@ func TestHistoryIsKeptOverARestart(t *testing.T) {
 	}
 }
 
-// I9: what this version writes, later ones read; what they write is not misread.
+// Invariant I9: newer versions can read the files of this version, and this version does not misread theirs.
 func TestHistoryFileOfVersion1(t *testing.T) {
 	h := NewHistory(0, nil)
 	if _, err := h.Load("testdata/history-1.jsonl"); err != nil {

@@ -45,7 +45,7 @@ func TestMachineIsReadFromProc(t *testing.T) {
 }
 
 func TestCPUsAreThoseOfContainersNotOfTheDaemon(t *testing.T) {
-	runtime.LockOSThread() // and not unlocked: the thread ends with the test
+	runtime.LockOSThread() // never unlocked, so the thread exits with the test
 	var one, after unix.CPUSet
 	all, err := CPUs()
 	machine, merr := ReadMachine(nil)

@@ -16,7 +16,7 @@ import (
 	"muster/telemetry"
 )
 
-// many makes n empty cgroups in the cgroup2 tree alone and measures them.
+// addEmptyContainers creates n empty cgroups in the cgroup2 tree and adds them to s.
 func many(b *testing.B, s *Source, n int) {
 	b.Helper()
 	parent := filepath.Join(s.tree.mount, "muster", fmt.Sprintf("bench-bpf-%d", os.Getpid()))
@@ -27,7 +27,7 @@ func many(b *testing.B, s *Source, n int) {
 		if err := os.Remove(parent); err != nil {
 			b.Error(err)
 		}
-		_ = os.Remove(filepath.Dir(parent)) // works for the last user of it
+		_ = os.Remove(filepath.Dir(parent)) // succeeds only if no other test is using it
 	})
 	for i := range n {
 		id := strconv.Itoa(i)
@@ -40,7 +40,7 @@ func many(b *testing.B, s *Source, n int) {
 	}
 }
 
-// BenchmarkCounters reads what the programs counted for all containers.
+// BenchmarkCounters measures reading the eBPF counters of all containers.
 func BenchmarkCounters(b *testing.B) {
 	for _, n := range []int{100, 1000} {
 		b.Run(strconv.Itoa(n), func(b *testing.B) {
@@ -61,8 +61,8 @@ func BenchmarkCounters(b *testing.B) {
 	}
 }
 
-// BenchmarkRead is a whole reading, with as many files as the budget allows, also in
-// CPU time, which neighbours do not change.
+// BenchmarkRead measures a complete Read, including as many cgroup files as the budget allows. It also reports CPU
+// time, which other load on the machine does not affect.
 func BenchmarkRead(b *testing.B) {
 	for _, n := range []int{10, 100, 1000} {
 		b.Run(strconv.Itoa(n), func(b *testing.B) {
@@ -88,9 +88,9 @@ func cpuTime(b *testing.B) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// BenchmarkSwitch tells what the program adds to a context switch of two threads
-// that pass a byte to and fro on one CPU. The machine's own pace changes all the time:
-// it is the median of what two short runs differ by, one right after the other.
+// BenchmarkSwitch measures the overhead that the program adds to a context switch, using two threads that pass a byte
+// back and forth on one CPU. The machine's speed varies, so the result is the median difference between consecutive
+// short runs with and without the program.
 func BenchmarkSwitch(b *testing.B) {
 	s := opened(b)
 	box := newBox(b, "switch")

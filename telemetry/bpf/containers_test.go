@@ -77,7 +77,7 @@ func TestNestedContainerIsPartOfItsOutermost(t *testing.T) {
 	t.Cleanup(func() { os.Remove(dir) })
 	inner := telemetry.Container{ID: "inner", Cgroups: map[string]string{"": dir}, Nested: true}
 	p := b.start("spin 300", dir)
-	add(t, s, inner) // in the order in which a restarted daemon may find them
+	add(t, s, inner) // a restarted daemon may find the nested container first
 	add(t, s, b.Container)
 	before := one(t, s, "outer")
 	p.begin().line()
@@ -103,8 +103,7 @@ func TestNestedContainerIsPartOfItsOutermost(t *testing.T) {
 	}
 }
 
-// Where cgroup2 is mounted for others alone, as beside the old layout, containers are in none
-// of its cgroups.
+// On a hybrid host, cgroup2 may be mounted only for other software, so that containers have no cgroup2 directory.
 func TestContainerOutsideCgroup2IsMeasuredFromItsFiles(t *testing.T) {
 	s := opened(t)
 	b := newBox(t, "old")
@@ -124,7 +123,7 @@ func TestContainerOutsideCgroup2IsMeasuredFromItsFiles(t *testing.T) {
 }
 
 func TestAProgramThatCannotRunCostsOneMetric(t *testing.T) {
-	opened(t) // or skip
+	opened(t) // skips the test if eBPF is unavailable
 	var text bytes.Buffer
 	p, err := load("/nowhere", options{}, slog.New(slog.NewTextHandler(&text, nil)))
 	if err != nil {

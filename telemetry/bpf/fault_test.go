@@ -14,13 +14,13 @@ import (
 	"muster/telemetry"
 )
 
-// With each program refused in turn, the others do their work; only the first
-// cannot be done without, and its refusal leaves nothing behind.
+// Each program fails to load in turn. The others must keep working, except that Open fails if a required program is
+// missing.
 func TestOneRefusedProgramCostsOneMetric(t *testing.T) {
-	opened(t) // or skip
+	opened(t) // skips the test if eBPF is unavailable
 	for _, c := range []struct{ program, warns string }{
 		{usageProgFlush, "usage of running tasks shows late"},
-		{usageProgMarkVictim, ""}, // files tell
+		{usageProgMarkVictim, ""}, // no warning, because cgroup files report OOM kills
 		{usageProgIngress, "network traffic is not measured"},
 		{usageProgEgress, "network traffic is not measured"},
 	} {
@@ -52,10 +52,10 @@ func TestOneRefusedProgramCostsOneMetric(t *testing.T) {
 	}
 }
 
-// A container for which the map has no room is measured from its files. One warning
-// for all of them.
+// Containers that do not fit in the map are measured from their cgroup files. Only one warning is logged for all of
+// them.
 func TestFullMapMeasuresFromFiles(t *testing.T) {
-	opened(t) // or skip
+	opened(t) // skips the test if eBPF is unavailable
 	var log bytes.Buffer
 	s, err := open(slog.New(slog.NewTextHandler(&log, nil)), options{places: 2})
 	if err != nil {
@@ -94,13 +94,13 @@ func TestFullMapMeasuresFromFiles(t *testing.T) {
 	for _, b := range boxes {
 		s.Remove(b.ID)
 	}
-	add(t, s, boxes[2].Container) // there is room again
+	add(t, s, boxes[2].Container) // a place is free again
 	if s.all["full-2"].place == 0 {
 		t.Error("a freed place was not taken")
 	}
 }
 
-// A cgroup that vanishes between two readings, or under one, is left out.
+// A container is omitted if its cgroup is removed before or during a read.
 func TestVanishedCgroupIsLeftOutOfEveryReading(t *testing.T) {
 	s := opened(t)
 	stays, goes := newBox(t, "stays"), newBox(t, "goes")
@@ -124,7 +124,8 @@ func TestVanishedCgroupIsLeftOutOfEveryReading(t *testing.T) {
 	}
 }
 
-// While no file can be opened, a container is not said to use no memory; then it is measured again.
+// While file descriptors are exhausted, a container must be omitted instead of reported with zero memory usage.
+// Measuring resumes afterwards.
 func TestNoFilesLeftIsNoUseOfNothing(t *testing.T) {
 	s := opened(t)
 	early, late := newBox(t, "early"), newBox(t, "late")

@@ -20,7 +20,7 @@ import (
 	"muster/telemetry"
 )
 
-// The test binary is also what runs inside the cgroups: see worker_test.go.
+// TestMain also lets the test binary act as the worker process that runs inside the cgroups; see worker_test.go.
 func TestMain(m *testing.M) {
 	if job := os.Getenv("MUSTER_WORKER"); job != "" {
 		os.Exit(work(strings.Fields(job)))
@@ -28,7 +28,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// opened loads the programs, which must work where the machine has what they take.
+// openOrSkip loads the programs. It skips the test if the machine lacks the required capabilities or BTF, and fails it
+// on any other error.
 func opened(t testing.TB) *Source {
 	t.Helper()
 	isolatetest.Need(t, unix.CAP_SYS_ADMIN, unix.CAP_BPF, unix.CAP_PERFMON, unix.CAP_NET_ADMIN)
@@ -47,7 +48,7 @@ func opened(t testing.TB) *Source {
 	return s
 }
 
-// box is a cgroup in every hierarchy of this machine, without a container.
+// testCgroup is a cgroup in every hierarchy of this machine, created without a container runtime.
 type box struct {
 	telemetry.Container
 	t testing.TB
@@ -81,7 +82,7 @@ func (b *box) mkdir(controller, dir string) {
 	parent := filepath.Dir(dir)
 	err := os.MkdirAll(dir, 0o755)
 	for tries := 0; errors.Is(err, fs.ErrNotExist) && tries < 10; tries++ {
-		err = os.MkdirAll(dir, 0o755) // another test removed the parent under us
+		err = os.MkdirAll(dir, 0o755) // another test removed the parent concurrently
 	}
 	if err != nil {
 		b.t.Fatal(err)
@@ -89,7 +90,7 @@ func (b *box) mkdir(controller, dir string) {
 	if controller == "" {
 		for _, p := range []string{filepath.Dir(parent), parent} {
 			for _, c := range []string{"cpu", "memory", "io", "pids"} {
-				// Not there on a hybrid machine, where v1 has the controllers.
+				// This fails on a hybrid machine, where the controllers are on cgroup v1.
 				_ = os.WriteFile(filepath.Join(p, "cgroup.subtree_control"), []byte("+"+c), 0)
 			}
 		}
@@ -99,11 +100,11 @@ func (b *box) mkdir(controller, dir string) {
 		if err := os.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			b.t.Errorf("cgroup remains: %v", err)
 		}
-		_ = os.Remove(parent) // works for the last user of it
+		_ = os.Remove(parent) // succeeds only if no other test is using it
 	})
 }
 
-// process is a worker that waits inside a box to be told to begin.
+// process is a worker that runs in a testCgroup. It waits until begin is called.
 type process struct {
 	t    testing.TB
 	cmd  *exec.Cmd
@@ -112,7 +113,7 @@ type process struct {
 	from *os.File
 }
 
-// start puts a worker into the box, or into the cgroup2 directory nested in it.
+// start starts a worker in the cgroup, or in the given nested cgroup2 directory.
 func (b *box) start(job string, nested ...string) *process {
 	b.t.Helper()
 	cmd := exec.Command("/proc/self/exe")
@@ -145,7 +146,7 @@ func (b *box) start(job string, nested ...string) *process {
 	return p
 }
 
-// begin lets the worker work.
+// begin signals the worker to start its job.
 func (p *process) begin() *process {
 	if _, err := p.in.WriteString("go\n"); err != nil {
 		p.t.Fatal(err)
@@ -153,8 +154,8 @@ func (p *process) begin() *process {
 	return p
 }
 
-// line waits for what the worker says next, and until it sleeps: then all that
-// it used is accounted, everywhere.
+// line returns the worker's next line of output. It then waits until the worker sleeps, so that all of its usage has
+// been accounted.
 func (p *process) line() string {
 	p.t.Helper()
 	if !p.out.Scan() {
@@ -179,8 +180,8 @@ func (p *process) busy() bool {
 	return false
 }
 
-// schedstat sums what the kernel keeps of the worker's threads, which sleep now:
-// how long they have waited for a CPU, and how often they have got one.
+// schedstat returns the total run-queue wait of the worker's threads and the number of times they were scheduled. The
+// threads must be asleep.
 func (p *process) schedstat() (waited time.Duration, times uint64) {
 	p.t.Helper()
 	files, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", p.cmd.Process.Pid))
@@ -201,7 +202,7 @@ func (p *process) schedstat() (waited time.Duration, times uint64) {
 	return waited, times
 }
 
-// end waits until the worker has gone, and tells how.
+// wait closes the worker's input, waits for it to exit and returns its status.
 func (p *process) end() syscall.WaitStatus {
 	p.in.Close()
 	p.cmd.Wait()
@@ -209,7 +210,7 @@ func (p *process) end() syscall.WaitStatus {
 	return p.cmd.ProcessState.Sys().(syscall.WaitStatus)
 }
 
-// done ends a worker that must have succeeded.
+// done stops the worker and fails the test unless it exited successfully.
 func (p *process) done() {
 	p.t.Helper()
 	if st := p.end(); st.ExitStatus() != 0 {

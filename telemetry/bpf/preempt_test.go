@@ -11,8 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pin has a worker run on the first CPU alone. It has not begun and has no more
-// threads than it will have.
+// pin binds all of the worker's threads to the first CPU. Call it before begin.
 func (p *process) pin() *process {
 	p.t.Helper()
 	var first unix.CPUSet
@@ -33,8 +32,8 @@ func (p *process) pin() *process {
 	return p
 }
 
-// contended runs workers on one CPU and returns which share of its waits the
-// container waited for others, and which share of the CPU it had meanwhile.
+// contended runs workers on one CPU. It returns the fraction of the container's waits that was attributed to other
+// containers, and the container's share of the CPU during the run.
 func contended(t *testing.T, s *Source, id string, starts ...func() *process) (others, had float64) {
 	t.Helper()
 	var ps []*process
@@ -56,8 +55,8 @@ func contended(t *testing.T, s *Source, id string, starts ...func() *process) (o
 		(after.CPU - before.CPU).Seconds() / after.At.Sub(before.At).Seconds()
 }
 
-// light has a container give way to others of its size. Which of two equals has the
-// CPU first is the scheduler's affair, and one may end before it had to wait.
+// lowerWeight gives the cgroup a low CPU weight, so that it yields to others. With equal weights, the scheduler could
+// run it first, and it might finish without ever waiting.
 func (b *box) light() {
 	b.t.Helper()
 	file, text := filepath.Join(b.Cgroups["cpu"], "cpu.shares"), "16"
@@ -69,8 +68,9 @@ func (b *box) light() {
 	}
 }
 
-// tellApart wants waits for others to be seen, and its own not to be: as far as
-// the rest of the machine leaves it the CPU, for it has its part in both.
+// checkPreemptedShares checks that waits for other containers count as preemption and that waits for the container's
+// own threads do not. The second check is relaxed if unrelated load took much of the CPU, because that load causes real
+// preemption.
 func tellApart(t *testing.T, own, had, foreign float64) {
 	t.Helper()
 	t.Logf("waits for others: %.2f of all beside its own, with %.2f of the CPU; %.2f beside another container", own, had, foreign)
@@ -79,9 +79,8 @@ func tellApart(t *testing.T, own, had, foreign float64) {
 	}
 }
 
-// TestWaitingForOthersIsToldFromWaitingForOnesOwn: beside whatever else the
-// machine does, most waits of threads that share a container are its own doing,
-// and all waits of two containers on one CPU are the other's.
+// Apart from unrelated load on the machine, threads that share a container mostly wait for each other, while two
+// containers on one CPU preempt each other.
 func TestWaitingForOthersIsToldFromWaitingForOnesOwn(t *testing.T) {
 	s := opened(t)
 	a, b := newBox(t, "a"), newBox(t, "b")
@@ -94,8 +93,7 @@ func TestWaitingForOthersIsToldFromWaitingForOnesOwn(t *testing.T) {
 	tellApart(t, own, had, foreign)
 }
 
-// TestNestedCgroupIsNoOther: a container's threads in a cgroup below its own
-// take the CPU from its other threads.
+// Threads in a cgroup below the container's own belong to the container, so waiting for them is not preemption.
 func TestNestedCgroupIsNoOther(t *testing.T) {
 	s := opened(t)
 	a, b := newBox(t, "outer"), newBox(t, "beside")
@@ -122,7 +120,7 @@ func TestNestedCgroupIsNoOther(t *testing.T) {
 	tellApart(t, own, had, foreign)
 }
 
-// TestOwnQuotaIsNoOther: a container that its quota stops waits for nobody else.
+// Time throttled by the container's own quota does not count as preemption.
 func TestOwnQuotaIsNoOther(t *testing.T) {
 	s := opened(t)
 	b := newBox(t, "quota")
@@ -147,9 +145,9 @@ func TestOwnQuotaIsNoOther(t *testing.T) {
 	}
 }
 
-// A container that is measured from its files is seen to wait as well.
+// Preemption is also reported for a container that is measured only from its cgroup files.
 func TestWaitingShowsWhereThereIsNoRoomToCount(t *testing.T) {
-	opened(t) // or skip
+	opened(t) // skips the test if eBPF is unavailable
 	s, err := open(nil, options{places: 2})
 	if err != nil {
 		t.Fatal(err)

@@ -33,7 +33,7 @@ func one(t testing.TB, s telemetry.Final, id string) telemetry.Sample {
 	return sample
 }
 
-// kernelCPU is the kernel's own account of a cgroup, in ns.
+// kernelCPU returns the CPU time that the kernel has accounted to the cgroup.
 func (b *box) kernelCPU() time.Duration {
 	b.t.Helper()
 	if dir := b.Cgroups["cpuacct"]; dir != "" {
@@ -67,8 +67,8 @@ func near(t testing.TB, what string, got, want, tolerance float64) {
 	}
 }
 
-// sameCPU compares with what account tells before and after: a worker that
-// sleeps may still wake for a moment.
+// sameCPU checks the measured CPU time against account. It calls account before and after the measurement, because a
+// sleeping worker may still wake up briefly.
 func sameCPU(t testing.TB, s *Source, id string, account func() time.Duration) {
 	t.Helper()
 	before := account()
@@ -98,7 +98,7 @@ func TestCPUTimeIsWhatTheKernelAccounts(t *testing.T) {
 			for _, p := range ps {
 				p.done()
 			}
-			// No tick may have found a spinning worker in the kernel: its system time may be 0.
+			// The system time may be 0 if no clock tick found the spinning worker in the kernel.
 			if got.CPUUser+got.CPUSys != got.CPU || got.CPUUser <= 0 || got.CPUSys < 0 {
 				t.Errorf("user %v and system %v of %v", got.CPUUser, got.CPUSys, got.CPU)
 			}
@@ -116,7 +116,7 @@ func TestCPUTimeOfARunningTaskIsNotLate(t *testing.T) {
 	defer p.cmd.Process.Kill()
 	for b.kernelCPU() < 200*time.Millisecond {
 	}
-	// Both are up to date as of the last tick of the clock.
+	// Both values are current as of the last clock tick.
 	before := b.kernelCPU()
 	got := one(t, s, "running").CPU
 	after := b.kernelCPU()
@@ -221,7 +221,7 @@ func TestBlockIOIsCounted(t *testing.T) {
 	read, written := p.io()
 	p.done()
 	got := one(t, s, "disk")
-	// The kernel's own account is what counts: it takes a page for written again that changes while it is on its way.
+	// Compare with the kernel's accounting, which counts a page twice if it is modified during writeback.
 	near(t, "written", float64(got.WriteBytes), written-writtenBefore, .02)
 	near(t, "read", float64(got.ReadBytes), read-readBefore, .02)
 	if min(got.WriteBytes, got.ReadBytes) < 15<<20 {
@@ -229,7 +229,7 @@ func TestBlockIOIsCounted(t *testing.T) {
 	}
 }
 
-// io is what the kernel says that the process has read from disks and written to them.
+// io returns the bytes that the process has read from and written to disks, according to the kernel.
 func (p *process) io() (read, written float64) {
 	p.t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", p.cmd.Process.Pid))
@@ -251,7 +251,7 @@ func (p *process) io() (read, written float64) {
 	return read, written
 }
 
-// needDisk skips where dir lies in memory.
+// needDisk skips the test if dir is on an in-memory file system.
 func needDisk(t *testing.T, dir string) {
 	t.Helper()
 	var fs unix.Statfs_t
@@ -290,7 +290,7 @@ func TestOOMKillIsCounted(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, limit), []byte("33554432"), 0); err != nil {
 		t.Fatal(err)
 	}
-	_ = os.WriteFile(filepath.Join(dir, swap), []byte("33554432"), 0) // where there is swap
+	_ = os.WriteFile(filepath.Join(dir, swap), []byte("33554432"), 0) // fails if the machine has no swap accounting
 	p := b.start("touch 256")
 	add(t, s, b.Container)
 	p.begin()

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// work does one job inside a cgroup: it says that it is ready, waits for a line, works, says what it
-// did, and ends when its standard input is closed.
+// work runs one job inside a cgroup. It prints "ready", waits for a line of input, runs the job and prints the result.
+// It returns when its standard input is closed.
 func work(job []string) int {
 	fmt.Println("ready")
 	in := bufio.NewReader(os.Stdin)
@@ -34,7 +34,7 @@ func work(job []string) int {
 		err = pingpong(n)
 		fmt.Println("done")
 	case "time":
-		for err == nil { // again for each line, until there is none
+		for err == nil { // repeat for each input line until EOF
 			var each time.Duration
 			if each, err = timePingpong(n); err == nil {
 				fmt.Println(int64(each))
@@ -111,8 +111,8 @@ func pass(from, to, n int) error {
 	return nil
 }
 
-// timePingpong tells the time per context switch on one CPU, the best of
-// some rounds that are short enough to escape whatever else runs.
+// timePingpong returns the time per context switch on one CPU. It takes the best of many rounds, each short enough to
+// avoid interference from other processes.
 func timePingpong(n int) (time.Duration, error) {
 	var one unix.CPUSet
 	one.Set(0)
@@ -149,7 +149,7 @@ func touch(size int) error {
 	return nil
 }
 
-// disk writes a file through to the device, forgets its pages and reads it again.
+// disk writes and syncs a file, drops it from the page cache and reads it back.
 func disk(path string, size int) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -172,7 +172,7 @@ func disk(path string, size int) error {
 	return err
 }
 
-// loopback sends size bytes over TCP to ourselves.
+// loopback sends size bytes over a TCP connection on the loopback interface.
 func loopback(size int) error {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -20,8 +20,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// tree writes files below a fresh directory; the first part of a name is the
-// controller, "" for cgroup2.
+// tree creates fake cgroup files in a temporary directory. The first element of each name is the controller, or "" for
+// cgroup2.
 func tree(t *testing.T, files map[string]string) telemetry.Container {
 	t.Helper()
 	root := t.TempDir()
@@ -165,7 +165,7 @@ func TestContainersComeGoAndVanish(t *testing.T) {
 	}
 }
 
-// The shell spins until it is killed; the files must tell what the process has used.
+// A shell spins until it is killed, and the cgroup files must report its usage.
 func TestRealCgroupTellsCPUTimeAndRunQueue(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	root := "/sys/fs/cgroup/unified"
@@ -175,7 +175,7 @@ func TestRealCgroupTellsCPUTimeAndRunQueue(t *testing.T) {
 	dir := filepath.Join(root, "muster", "test-cgroup-"+strconv.Itoa(os.Getpid()))
 	err := os.MkdirAll(dir, 0o755)
 	for tries := 0; errors.Is(err, fs.ErrNotExist) && tries < 10; tries++ {
-		err = os.MkdirAll(dir, 0o755) // another test removed the parent under us
+		err = os.MkdirAll(dir, 0o755) // another test removed the parent concurrently
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -184,7 +184,7 @@ func TestRealCgroupTellsCPUTimeAndRunQueue(t *testing.T) {
 		if err := os.Remove(dir); err != nil {
 			t.Error(err)
 		}
-		_ = os.Remove(filepath.Dir(dir)) // works for the last user of it
+		_ = os.Remove(filepath.Dir(dir)) // succeeds only if no other test is using it
 	})
 	cmd := exec.Command("sh", "-c", "while :; do :; done")
 	if err := cmd.Start(); err != nil {
@@ -192,7 +192,7 @@ func TestRealCgroupTellsCPUTimeAndRunQueue(t *testing.T) {
 	}
 	defer cmd.Wait()
 	defer cmd.Process.Kill()
-	nested := filepath.Join(dir, "nested") // whose threads are the container's, too
+	nested := filepath.Join(dir, "nested") // its threads also belong to the container
 	if err := os.Mkdir(nested, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -221,8 +221,8 @@ func TestRealCgroupTellsCPUTimeAndRunQueue(t *testing.T) {
 	cmd.Wait()
 }
 
-// Of threads that have ended nobody knows what they waited, but how long the container was
-// throttled then: that hides nothing that others wait now.
+// The waits of exited threads are lost, but the container's throttled time from that period is not. That old throttled
+// time must not cancel out current waits.
 func TestOldThrottlingHidesNoWaits(t *testing.T) {
 	c := &threads{}
 	const old = 10 * time.Hour
@@ -231,10 +231,10 @@ func TestOldThrottlingHidesNoWaits(t *testing.T) {
 	for _, step := range []struct{ waited, throttled, want time.Duration }{
 		{2 * time.Second, 0, 2 * time.Second},
 		{3 * time.Second, time.Second, 2 * time.Second},
-		{3 * time.Second, 2 * time.Second, 2 * time.Second}, // its threads go on after that
+		{3 * time.Second, 2 * time.Second, 2 * time.Second}, // its threads resume after this reading
 		{4 * time.Second, 2 * time.Second, 2 * time.Second},
 		{5 * time.Second, 2 * time.Second, 3 * time.Second},
-		{4 * time.Second, time.Second, 3 * time.Second}, // read earlier, by another goroutine
+		{4 * time.Second, time.Second, 3 * time.Second}, // a stale reading from another goroutine
 	} {
 		if got := c.forOthers(time.Minute+step.waited, old+step.throttled) - before; got != step.want {
 			t.Errorf("after a wait of %v, throttled for %v: %v for others, want %v", step.waited, step.throttled, got, step.want)
@@ -242,7 +242,8 @@ func TestOldThrottlingHidesNoWaits(t *testing.T) {
 	}
 }
 
-// Who cannot open a file has not read that nothing is used, and counts no wait twice later.
+// Running out of file descriptors must produce an error instead of zero usage, and must not cause waits to be counted
+// twice later.
 func TestNoFilesLeftIsNoUseOfNothing(t *testing.T) {
 	s := New()
 	c := tree(t, unifiedFiles)

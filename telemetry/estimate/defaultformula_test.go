@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// steady is a node whose tasks each use so many CPUs of 10 for so many steps, and then half
-// of it; memory alike.
+// steady returns a node whose tasks have a limit of 10 and use the given amounts for the given number of steps,
+// followed by one step at half of that. CPU and memory have the same values.
 func steady(cfg Config, steps int, used ...float64) *Node {
 	n := NewNode(cfg)
 	for i := range steps + 1 {
@@ -36,7 +36,7 @@ func TestLearnedPredictsByItsFormula(t *testing.T) {
 		node *Node
 		want float64
 	}{
-		// 95 steps of 8 hours: half of what lies above 4 up to the limit of 10 may still come.
+		// After 8 hours (95 steps), the assumed peak is halfway between the observed peak of 4 and the limit of 10.
 		"one task": {steady(Config{}, 95, 4), 2 + margin*(5+.5*2)},
 		"two":      {steady(Config{}, 95, 4, 4), 4 + margin*(5*math.Sqrt2+.5*4)},
 		"cold":     {steady(Config{}, 4, 4), 10},
@@ -48,7 +48,7 @@ func TestLearnedPredictsByItsFormula(t *testing.T) {
 	}
 }
 
-// What a task has not done yet is expected of it less and less; what it did counts for a week.
+// The allowance for unobserved peaks shrinks as a task gets older, while an observed peak counts for a week.
 func TestATaskIsTrustedMoreTheLongerItIsKnown(t *testing.T) {
 	const burst = 100
 	n := NewNode(Config{})
@@ -71,8 +71,7 @@ func TestATaskIsTrustedMoreTheLongerItIsKnown(t *testing.T) {
 	}
 }
 
-// TestWhatMakesPredictionsRise holds what the formula promises of any tasks: more tasks and more
-// surprises never lower it, and it is the same in any unit.
+// For any workload, more tasks or more misses never lower the prediction, and the prediction scales with the unit.
 func TestWhatMakesPredictionsRise(t *testing.T) {
 	r := rand.New(rand.NewPCG(11, 12))
 	cfg := Config{Warm: 10 * time.Minute}
@@ -122,8 +121,7 @@ func TestPredictionsFallWhileTheTargetRises(t *testing.T) {
 	}
 }
 
-// TestTheTargetIsMetWhateverTheTasksDo lets tasks jump at random, by far more
-// and more often than the model knows.
+// The task's usage jumps at random, much further and more often than the formula assumes.
 func TestTheTargetIsMetWhateverTheTasksDo(t *testing.T) {
 	for _, target := range []float64{.01, .05} {
 		r := rand.New(rand.NewPCG(7, 8))
@@ -172,8 +170,7 @@ func TestOnlyThoseWhoWereThereCountAgainstAPrediction(t *testing.T) {
 	}
 }
 
-// Tasks without a quota may use more than they were allocated. Where nothing was freed,
-// that is no surprise to learn from.
+// Tasks without a quota can exceed their allocation. That is not a miss if the prediction freed no resources.
 func TestWhatFreesNothingCannotFallShort(t *testing.T) {
 	n, l := NewNode(Config{}), NewLearned(Config{})
 	var score Score
@@ -186,8 +183,7 @@ func TestWhatFreesNothingCannotFallShort(t *testing.T) {
 	}
 }
 
-// TestNodesLearnFromEachOther: a model that is too careful is found out by many nodes in less
-// time than by one.
+// TestNodesLearnFromEachOther checks that many nodes correct an overly cautious margin faster than one node does.
 func TestNodesLearnFromEachOther(t *testing.T) {
 	shift := func(count int) float64 {
 		nodes, all := make([]*Node, count), make([]*Learned, count)
@@ -219,8 +215,8 @@ func TestNonsenseIsNotHeard(t *testing.T) {
 	}
 }
 
-// Where all together have learned as much as counts, a node learns no more: it would have to
-// unlearn it before it counts again.
+// Once the combined offset has reached its limit, a node's own offset stops moving in that direction. Otherwise the
+// excess would have to be unlearned before the offset had any effect again.
 func TestNothingIsLearnedInVain(t *testing.T) {
 	n, l := NewNode(Config{}), NewLearned(Config{})
 	l.SetPeers(Offsets{Nodes: 99, Sum: Amounts{-30, 0}})
@@ -295,8 +291,8 @@ func restore(t *testing.T, from, to storable) {
 	}
 }
 
-// The files of testdata were written by the version whose estimator was made of two forests. What tasks used
-// means the same; what their margin lacked does not.
+// The files in testdata were written by the release that used the two-forest estimator. Its usage history is still
+// valid, but its margin offsets are not.
 func TestHistoryOutlivesTheEstimatorBefore(t *testing.T) {
 	text, err := os.ReadFile("testdata/node.v1")
 	if err != nil {

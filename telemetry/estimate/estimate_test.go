@@ -14,8 +14,8 @@ var missing = math.NaN()
 // start is a whole number of steps after the epoch.
 var start = time.Unix(1_700_000_100, 0)
 
-// replay observes one sample a step: rows of use by task, in CPUs; memory is the
-// same in GB. The last row is of the step under way.
+// replay returns a node that has observed one row per step. A row holds each task's usage in CPUs, and memory usage is
+// the same number in GB. The last row belongs to the current step.
 func replay(cfg Config, limits []float64, rows ...[]float64) *Node {
 	n := NewNode(cfg)
 	for i, row := range rows {
@@ -30,14 +30,14 @@ func replay(cfg Config, limits []float64, rows ...[]float64) *Node {
 	return n
 }
 
-// known is a node of two tasks that are warm after four steps: of 4 and 6 CPUs.
+// warmNode returns a node with two tasks, limited to 4 and 6 CPUs, that have become warm after four steps.
 func known() *Node {
 	return replay(Config{Warm: 20 * time.Minute}, []float64{4, 6},
 		[]float64{1, 2}, []float64{2, 2}, []float64{1, 4}, []float64{2, 0}, []float64{1, 1})
 }
 
 func TestClassicalEstimators(t *testing.T) {
-	// Together: 3 4 5 2, so mean 3.5 and variance 1.25.
+	// The combined usage is 3, 4, 5, 2, so the mean is 3.5 and the variance is 1.25.
 	sigma := 3.5 + 2*math.Sqrt(1.25)
 	for name, c := range map[string]struct {
 		of   Estimator
@@ -107,14 +107,14 @@ func TestATaskThatIsNotMeasuredBecomesCold(t *testing.T) {
 	}
 }
 
-// A task of which nothing was seen for longer than it needs to warm up begins anew, and
-// what it did before is not written over by what is not known.
+// A task that is not measured for longer than the warm-up period becomes cold. The gap must not overwrite its earlier
+// history.
 func TestALongGapMakesTasksCold(t *testing.T) {
 	cfg := Config{Warm: 15 * time.Minute}
 	row := []Sample{{Task: "a", Used: Amounts{1}, Limit: Amounts{4}}}
 	for _, c := range []struct {
 		known, gap int  // steps
-		cold       bool // after another step
+		cold       bool // expected state one step after the gap
 	}{{1, 0, true}, {1, 3, true}, {3, 0, false}, {8, 3, false}, {8, 4, true}, {8, 100_000, true}} {
 		n := NewNode(cfg)
 		for i := range c.known {
@@ -198,13 +198,13 @@ func TestNamed(t *testing.T) {
 	}
 }
 
-// all are the estimators that hold the properties below.
+// all returns the estimators that the property tests below cover.
 func all() []Estimator {
 	return []Estimator{NewLearned(Config{}), Noop{}, Fixed{Amounts{1, 1e9}}, Share{Of: .5}, Sigma{N: 3}, Percentiles{Of: .99}, Max{Sigma{N: 1}, Percentiles{Of: .9}}}
 }
 
-// wild makes samples of the kinds that go wrong: not measured, without a limit,
-// above the limit, tasks that come and go, and no task at all.
+// randomSamples generates samples with edge cases: missing measurements, missing limits, usage above the limit, tasks
+// that come and go, and steps without tasks.
 func wild(r *rand.Rand, steps int) [][]Sample {
 	odd := []float64{0, missing, math.Inf(1), -1, 1e-300, 1e18}
 	value := func() float64 {

@@ -16,7 +16,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite what the scenarios expect")
 
-// TestScenarios plays testdata/*.txt: see its README.
+// TestScenarios runs the scenarios in testdata/*.txt. See testdata/README.md for the format.
 func TestScenarios(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -40,10 +40,10 @@ func TestScenarios(t *testing.T) {
 	}
 }
 
-// machine is what a scenario has described.
+// machine is the simulated machine of a scenario.
 type machine struct {
 	look    Look
-	demand  map[string]float64 // CPUs that a revocable task would keep busy
+	demand  map[string]float64 // CPUs that each revocable task would use without a limit
 	c       *Controller
 	targets map[string]Target
 	out     strings.Builder
@@ -66,7 +66,7 @@ func play(t *testing.T, text string) string {
 	return m.out.String()
 }
 
-// do one command.
+// do executes one scenario command.
 func (m *machine) do(f []string) error {
 	args := map[string]float64{}
 	rest := f[1:]
@@ -150,7 +150,7 @@ func (m *machine) remove(name string) {
 	m.look.Firm = slices.DeleteFunc(m.look.Firm, func(r Firm) bool { return r.ID == name })
 }
 
-// window passes one window, in which the revocable tasks do what they were told.
+// window simulates one window, in which the revocable tasks follow the previous decision.
 func (m *machine) window() {
 	m.look.At += m.look.Window
 	for i := range m.look.Revocable {

@@ -8,17 +8,17 @@ import (
 	"time"
 )
 
-// plant is a machine on which what revocable tasks use delays a server, with
-// noise, and with the answer to an order one window late.
+// plant simulates a machine on which revocable tasks delay a server. Measurements are noisy, and decisions take effect
+// one window late.
 type plant struct {
 	rand     *rand.Rand
 	capacity float64
-	load     func(at time.Duration) float64 // CPUs of the server
-	harm     float64                        // ms in 100 ms for each CPU beyond what is free
+	load     func(at time.Duration) float64 // CPUs that the server uses
+	harm     float64                        // added wait, in ms per 100 ms, for each CPU of overload
 	tasks    []Revocable
 	wants    map[string]float64
-	orders   map[string]Target // in force
-	late     map[string]Target // from the next window on
+	orders   map[string]Target // targets in effect now
+	late     map[string]Target // targets that take effect in the next window
 	at       time.Duration
 }
 
@@ -44,12 +44,12 @@ func (p *plant) window() Look {
 	}
 	p.tasks = left
 	firm := p.load(p.at) * (.85 + .3*p.rand.Float64())
-	wait := .3 * p.rand.ExpFloat64() // its own noise
+	wait := .3 * p.rand.ExpFloat64() // background noise
 	if over := firm + used + l.System - .75*p.capacity; over > 0 {
 		wait += p.harm * over * (.5 + p.rand.ExpFloat64()/2)
 	}
 	if p.rand.Float64() < .02 {
-		wait += 10 * p.rand.Float64() // a burst that is nobody's doing
+		wait += 10 * p.rand.Float64() // a burst unrelated to revocable tasks
 	}
 	l.Firm = []Firm{{ID: "web", CPUs: firm, Waited: time.Duration(wait * float64(time.Millisecond))}}
 	l.Revocable = append(l.Revocable, p.tasks...)
@@ -64,8 +64,8 @@ func (p *plant) obey(d Decision) {
 	}
 }
 
-// TestNoisyPlantSettles: whatever the noise, the controller finds a quota at
-// which the server is well, stays near it, and does not swing.
+// TestNoisyPlantSettles checks that, despite noise, the controller finds a quota that protects the server and stays
+// near it without oscillating.
 func TestNoisyPlantSettles(t *testing.T) {
 	const run, settled = 30 * time.Minute, 5 * time.Minute
 	for seed := range uint64(8) {
@@ -105,7 +105,8 @@ func TestNoisyPlantSettles(t *testing.T) {
 				if share := float64(bad) / float64(windows); share > .04 {
 					t.Errorf("the server suffered in %.1f %% of all windows, 2 %% of which are noise", 100*share)
 				}
-				// A turn down and a turn up for every probe beyond the ceiling: they get rarer.
+				// Each probe above the ceiling reverses the quota's direction twice. Probes should become less
+				// frequent.
 				if turns > 12 {
 					t.Errorf("the quota turned %d times in 25 minutes", turns)
 				}
@@ -121,8 +122,8 @@ func TestNoisyPlantSettles(t *testing.T) {
 	}
 }
 
-// TestSwingingLoadIsFollowed: a server whose load comes and goes every few
-// minutes gets its CPUs within seconds, and nothing runs away.
+// TestSwingingLoadIsFollowed checks that a server whose load rises and falls every few minutes gets its CPUs within
+// seconds, and that the controller remains stable.
 func TestSwingingLoadIsFollowed(t *testing.T) {
 	p := newPlant(1, 4, 4, 8, func(at time.Duration) float64 {
 		return 1 + .8*math.Sin(2*math.Pi*at.Seconds()/300)
@@ -142,7 +143,7 @@ func TestSwingingLoadIsFollowed(t *testing.T) {
 	}
 }
 
-// TestSameLooksSameDecisions, also when tasks come and go.
+// The same inputs must produce the same decisions, even when tasks come and go.
 func TestSameLooksSameDecisions(t *testing.T) {
 	record := func() string {
 		p := newPlant(5, 4, 8, 12, func(at time.Duration) float64 { return 1 + at.Seconds()/60 })
@@ -170,8 +171,8 @@ func newPlant(seed uint64, capacity float64, tasks int, harm float64, load func(
 	return p
 }
 
-// TestRecoveryIsBounded: whatever went before, once nobody suffers any more all
-// is as it was within a time that is known from patience.
+// TestRecoveryIsBounded checks that, after any history of violations, all restrictions are lifted within a time that
+// depends on the recovery delay.
 func TestRecoveryIsBounded(t *testing.T) {
 	for seed := range uint64(50) {
 		p := newPlant(seed, 4, 6, 0, func(time.Duration) float64 { return .5 })
@@ -187,7 +188,7 @@ func TestRecoveryIsBounded(t *testing.T) {
 				step(wait)
 			}
 		}
-		for range 5 { // what was seen is still counted
+		for range 5 { // earlier bad windows still count toward a violation
 			step(0)
 		}
 		gone := p.at
@@ -201,7 +202,7 @@ func TestRecoveryIsBounded(t *testing.T) {
 	}
 }
 
-// TestManyFrozenTasksAreBackSoon: it takes as many steps to let them go as to freeze them.
+// Thawing the tasks should take as many steps as freezing them did.
 func TestManyFrozenTasksAreBackSoon(t *testing.T) {
 	p := newPlant(1, 4, 200, 0, func(time.Duration) float64 { return .5 })
 	for i := range p.tasks {
