@@ -25,13 +25,13 @@ func (h *History) WriteCSV(w io.Writer, node string) error {
 		if r.use.Revocable || r.use.Nested || r.use.CPUsLimit == 0 && r.use.MemLimit == 0 {
 			continue
 		}
-		line := []string{cell(r.use.Task + "/" + r.id), node, "", "", amount(r.use.CPUsLimit), "", whole(r.use.MemLimit)}
+		line := []string{escapeCell(r.use.Task + "/" + r.id), node, "", "", formatCPUs(r.use.CPUsLimit), "", formatBytes(r.use.MemLimit)}
 		for i, s := range append(r.day, r.now) {
 			if !s.Seen {
 				continue
 			}
 			at := r.last.Add(time.Duration(i-len(r.day)+1) * StepLen)
-			line[2], line[3], line[5] = strconv.FormatInt(at.Unix(), 10), amount(float64(s.CPUs)), whole(float64(s.Mem))
+			line[2], line[3], line[5] = strconv.FormatInt(at.Unix(), 10), formatCPUs(float64(s.CPUs)), formatBytes(float64(s.Mem))
 			if err := out.Write(line); err != nil {
 				return err
 			}
@@ -42,13 +42,13 @@ func (h *History) WriteCSV(w io.Writer, node string) error {
 }
 
 // escapeCell prevents a spreadsheet from interpreting a name chosen by a framework as a formula.
-func cell(name string) string {
+func escapeCell(name string) string {
 	if strings.ContainsAny(name[:min(1, len(name))], "=+-@\t\r") {
 		return "'" + name
 	}
 	return name
 }
 
-func amount(v float64) string { return strconv.FormatFloat(v, 'g', 6, 64) }
+func formatCPUs(v float64) string { return strconv.FormatFloat(v, 'g', 6, 64) }
 
-func whole(v float64) string { return strconv.FormatFloat(v, 'f', 0, 64) }
+func formatBytes(v float64) string { return strconv.FormatFloat(v, 'f', 0, 64) }

@@ -12,14 +12,14 @@ import (
 )
 
 // observeConstant records the usage u once per second for d, with limits of 2 CPUs and 4 GB.
-func lived(h *History, id string, from time.Time, d time.Duration, u Use) {
+func observeConstant(h *History, id string, from time.Time, d time.Duration, u Use) {
 	u.Task, u.CPUsLimit, u.MemLimit = "task-"+id, 2, 4e9
 	for s := range int(d / time.Second) {
 		h.Observe(from.Add(time.Duration(s)*time.Second), id, u)
 	}
 }
 
-func exported(t *testing.T, h *History) string {
+func exportCSV(t *testing.T, h *History) string {
 	t.Helper()
 	var out strings.Builder
 	if err := h.WriteCSV(&out, "n1"); err != nil {
@@ -28,13 +28,13 @@ func exported(t *testing.T, h *History) string {
 	return out.String()
 }
 
-func TestExportTellsOfRunningAndEndedTasks(t *testing.T) {
+func TestWriteCSVIncludesRunningAndTerminatedTasks(t *testing.T) {
 	h := NewHistory(0, nil)
-	lived(h, "a", noon, 11*time.Minute, Use{CPUs: .25, Mem: 1e9})
-	lived(h, "short", noon.Add(time.Minute), 20*time.Second, Use{CPUs: 1, Mem: 2e9})
-	lived(h, "lent", noon, 11*time.Minute, Use{CPUs: 1, Revocable: true})
-	lived(h, "a.inner", noon, 11*time.Minute, Use{CPUs: .1, Nested: true})
-	lived(h, "a.gone", noon, 11*time.Minute, Use{CPUs: .1, Nested: true})
+	observeConstant(h, "a", noon, 11*time.Minute, Use{CPUs: .25, Mem: 1e9})
+	observeConstant(h, "short", noon.Add(time.Minute), 20*time.Second, Use{CPUs: 1, Mem: 2e9})
+	observeConstant(h, "lent", noon, 11*time.Minute, Use{CPUs: 1, Revocable: true})
+	observeConstant(h, "a.inner", noon, 11*time.Minute, Use{CPUs: .1, Nested: true})
+	observeConstant(h, "a.gone", noon, 11*time.Minute, Use{CPUs: .1, Nested: true})
 	h.Keep(map[string]bool{"a": true, "a.inner": true})
 	want := `task,node,time,cpu_used,cpu_limit,mem_used,mem_limit
 task-a/a,n1,1767268800,0.25,2,1000000000,4000000000
@@ -42,7 +42,7 @@ task-a/a,n1,1767269100,0.25,2,1000000000,4000000000
 task-a/a,n1,1767269400,0.25,2,1000000000,4000000000
 task-short/short,n1,1767268800,1,2,2000000000,4000000000
 `
-	if got := exported(t, h); got != want {
+	if got := exportCSV(t, h); got != want {
 		t.Errorf("exported:\n%swant:\n%s", got, want)
 	}
 	path := filepath.Join(t.TempDir(), "usage")
@@ -54,7 +54,7 @@ task-short/short,n1,1767268800,1,2,2000000000,4000000000
 		t.Fatal(err)
 	}
 	running := "task-a/a,n1,1767269400" // the current step is not saved
-	if got, want := exported(t, again), strings.Replace(want, running+",0.25,2,1000000000,4000000000\n", "", 1); got != want {
+	if got, want := exportCSV(t, again), strings.Replace(want, running+",0.25,2,1000000000,4000000000\n", "", 1); got != want {
 		t.Errorf("after a restart:\n%swant:\n%s", got, want)
 	}
 	if got := fmt.Sprint(again.IDs()); got != "[a a.inner]" {
@@ -62,23 +62,23 @@ task-short/short,n1,1767268800,1,2,2000000000,4000000000
 	}
 }
 
-type full struct{ room int }
+type limitedWriter struct{ room int }
 
 var errFull = errors.New("full")
 
-func (f *full) Write(b []byte) (int, error) {
+func (f *limitedWriter) Write(b []byte) (int, error) {
 	if f.room -= len(b); f.room < 0 {
 		return 0, errFull
 	}
 	return len(b), nil
 }
 
-func TestExportEndsWhereNobodyReads(t *testing.T) {
+func TestWriteCSVReturnsWriteError(t *testing.T) {
 	h := NewHistory(0, nil)
 	for i := range 1000 {
-		lived(h, fmt.Sprint(i), noon, time.Second, Use{CPUs: 1})
+		observeConstant(h, fmt.Sprint(i), noon, time.Second, Use{CPUs: 1})
 	}
-	if err := h.WriteCSV(&full{10_000}, "n1"); !errors.Is(err, errFull) {
+	if err := h.WriteCSV(&limitedWriter{10_000}, "n1"); !errors.Is(err, errFull) {
 		t.Errorf("%v", err)
 	}
 }
@@ -86,12 +86,12 @@ func TestExportEndsWhereNobodyReads(t *testing.T) {
 // The oldest terminated tasks are evicted when either the task limit or the step limit is exceeded.
 func TestEndedTasksAreBounded(t *testing.T) {
 	h := NewHistory(0, nil)
-	for i := range 3 * endedTasks {
+	for i := range 3 * maxEndedTasks {
 		h.Observe(noon.Add(time.Duration(i)*time.Second), fmt.Sprint(i), Use{CPUs: 1, CPUsLimit: 1})
 		h.Keep(nil)
 	}
-	if len(h.ended) != endedTasks || h.ended[0].id != fmt.Sprint(2*endedTasks) || h.kept != endedTasks {
-		t.Errorf("%d short ones, the first is %s, %d steps", len(h.ended), h.ended[0].id, h.kept)
+	if len(h.ended) != maxEndedTasks || h.ended[0].id != fmt.Sprint(2*maxEndedTasks) || h.endedStepCount != maxEndedTasks {
+		t.Errorf("%d short ones, the first is %s, %d steps", len(h.ended), h.ended[0].id, h.endedStepCount)
 	}
 	for i := range 1000 {
 		for s := range steps + 1 {
@@ -99,13 +99,13 @@ func TestEndedTasksAreBounded(t *testing.T) {
 		}
 		h.Keep(nil)
 	}
-	if h.kept > endedSteps || h.kept < endedSteps-steps || h.ended[len(h.ended)-1].id != "long999" {
-		t.Errorf("%d steps of %d long ones", h.kept, len(h.ended))
+	if h.endedStepCount > maxEndedSteps || h.endedStepCount < maxEndedSteps-steps || h.ended[len(h.ended)-1].id != "long999" {
+		t.Errorf("%d steps of %d long ones", h.endedStepCount, len(h.ended))
 	}
 }
 
 // The test measures the heap size of 1,000 tasks that have run for a day.
-func TestAThousandTasksOfADayTakeUnderSevenKilobytesEach(t *testing.T) {
+func TestHistoryUsesUnder7KBPerTask(t *testing.T) {
 	const tasks, most = 1000, 7000
 	heap := func() uint64 {
 		runtime.GC()

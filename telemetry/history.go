@@ -31,7 +31,7 @@ type Use struct {
 }
 
 // sanitize replaces negative, infinite and NaN amounts with 0.
-func (u *Use) clean() {
+func (u *Use) sanitize() {
 	for _, v := range []*float64{&u.CPUs, &u.Mem, &u.CPUsLimit, &u.MemLimit} {
 		if !(*v >= 0) || math.IsInf(*v, 1) {
 			*v = 0
@@ -55,28 +55,28 @@ type History struct {
 	max int
 	log *slog.Logger
 
-	mu    sync.Mutex
-	tasks map[string]*past
-	full  bool    // the warning that the task limit was reached has been logged
-	ended []ended // histories of terminated tasks, oldest first
-	kept  int     // total number of steps stored in ended
+	mu             sync.Mutex
+	tasks          map[string]*taskHistory
+	warnedFull     bool        // the warning that the task limit was reached has been logged
+	ended          []endedTask // histories of terminated tasks, oldest first
+	endedStepCount int         // total number of steps stored in ended
 }
 
 // endedTask is the history of a terminated task, retained for usage reports.
-type ended struct {
+type endedTask struct {
 	id string
-	*past
+	*taskHistory
 }
 
 // These constants limit the history retained for terminated tasks. A step takes 20 bytes, so the steps total at most
 // 2.6 MB.
 const (
-	endedTasks = 4096
-	endedSteps = 1 << 17
+	maxEndedTasks = 4096
+	maxEndedSteps = 1 << 17
 )
 
 // taskHistory is the usage history of one task.
-type past struct {
+type taskHistory struct {
 	use    Use // latest reading
 	at     time.Time
 	grain  sums
@@ -123,25 +123,25 @@ func NewHistory(tasks int, log *slog.Logger) *History {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &History{max: cmp.Or(tasks, 16384), log: log, tasks: map[string]*past{}}
+	return &History{max: cmp.Or(tasks, 16384), log: log, tasks: map[string]*taskHistory{}}
 }
 
 // Observe records one reading of a task. A timestamp earlier than the task's latest reading is treated as equal to it,
 // so the caller must call Move when the wall clock is stepped.
 func (h *History) Observe(at time.Time, id string, u Use) {
-	u.clean()
+	u.sanitize()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	p := h.tasks[id]
 	if p == nil {
 		if len(h.tasks) >= h.max {
-			if !h.full {
+			if !h.warnedFull {
 				h.log.Warn("usage of more tasks is not remembered", "tasks", h.max)
 			}
-			h.full = true
+			h.warnedFull = true
 			return
 		}
-		p = &past{step: at.UnixNano() / int64(StepLen)}
+		p = &taskHistory{step: at.UnixNano() / int64(StepLen)}
 		p.grain.number = at.UnixNano() / int64(Grain)
 		h.tasks[id] = p
 	}
@@ -151,7 +151,7 @@ func (h *History) Observe(at time.Time, id string, u Use) {
 	p.observe(at, u)
 }
 
-func (p *past) observe(at time.Time, u Use) {
+func (p *taskHistory) observe(at time.Time, u Use) {
 	if grain := at.UnixNano() / int64(Grain); grain != p.grain.number {
 		p.closeGrain(grain)
 	}
@@ -163,7 +163,7 @@ func (p *past) observe(at time.Time, u Use) {
 	p.sums.add(u)
 }
 
-func (p *past) closeGrain(next int64) {
+func (p *taskHistory) closeGrain(next int64) {
 	if p.grain.n > 0 {
 		cpu, mem := p.grain.mean()
 		p.recent.push([2]float32{float32(cpu), float32(mem)}, grains)
@@ -174,7 +174,7 @@ func (p *past) closeGrain(next int64) {
 	p.grain = sums{number: next}
 }
 
-func (p *past) closeStep(next int64) {
+func (p *taskHistory) closeStep(next int64) {
 	if p.sums.n > 0 {
 		p.day.push(p.sums.step(), steps)
 		p.step++
@@ -190,32 +190,32 @@ func (p *past) closeStep(next int64) {
 func (h *History) Keep(ids map[string]bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var gone []ended
+	var gone []endedTask
 	for id, p := range h.tasks {
 		if !ids[id] {
 			delete(h.tasks, id)
 			if !p.use.Nested {
-				gone = append(gone, ended{id, p})
+				gone = append(gone, endedTask{id, p})
 			}
 		}
 	}
-	slices.SortFunc(gone, func(a, b ended) int { return cmp.Or(a.at.Compare(b.at), cmp.Compare(a.id, b.id)) })
+	slices.SortFunc(gone, func(a, b endedTask) int { return cmp.Or(a.at.Compare(b.at), cmp.Compare(a.id, b.id)) })
 	for _, e := range gone {
-		h.end(e)
+		h.addEnded(e)
 	}
-	h.full = h.full && len(h.tasks) >= h.max
+	h.warnedFull = h.warnedFull && len(h.tasks) >= h.max
 }
 
 // addEnded appends a task to the terminated tasks and evicts the oldest ones if a limit is exceeded.
-func (h *History) end(e ended) {
+func (h *History) addEnded(e endedTask) {
 	if e.sums.n > 0 {
 		e.closeStep(e.step + 1)
 	}
 	e.recent = ring[[2]float32]{}
-	h.ended, h.kept = append(h.ended, e), h.kept+len(e.day.values)
+	h.ended, h.endedStepCount = append(h.ended, e), h.endedStepCount+len(e.day.values)
 	drop := 0
-	for len(h.ended)-drop > endedTasks || h.kept > endedSteps {
-		h.kept -= len(h.ended[drop].day.values)
+	for len(h.ended)-drop > maxEndedTasks || h.endedStepCount > maxEndedSteps {
+		h.endedStepCount -= len(h.ended[drop].day.values)
 		drop++
 	}
 	h.ended = slices.Delete(h.ended, 0, drop)
@@ -227,7 +227,7 @@ func (h *History) Move(by time.Duration) {
 	defer h.mu.Unlock()
 	n := int64(by / StepLen)
 	by = time.Duration(n) * StepLen
-	move := func(p past) *past {
+	move := func(p taskHistory) *taskHistory {
 		p.step += n
 		p.grain.number += int64(by / Grain)
 		p.at = p.at.Add(by)
@@ -237,7 +237,7 @@ func (h *History) Move(by time.Duration) {
 		h.tasks[id] = move(*p)
 	}
 	for i := range h.ended {
-		h.ended[i].past = move(*h.ended[i].past) // replace with a copy, because readers use the old value without the lock
+		h.ended[i].taskHistory = move(*h.ended[i].taskHistory) // replace with a copy, because readers use the old value without the lock
 	}
 }
 

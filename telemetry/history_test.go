@@ -16,15 +16,15 @@ import (
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
 // observeSeries records one reading per second for d. use returns the CPU usage for each second.
-func watch(h *History, id string, from time.Time, d time.Duration, use func(s int) float64) {
+func observeSeries(h *History, id string, from time.Time, d time.Duration, use func(s int) float64) {
 	for s := range int(d / time.Second) {
 		h.Observe(from.Add(time.Duration(s)*time.Second), id, Use{CPUs: use(s), Mem: 100 * use(s), CPUsLimit: 2})
 	}
 }
 
-func TestHistoryTellsTheLatestTheMinuteAndTheDay(t *testing.T) {
+func TestHistoryReportsLatestMinuteAndDay(t *testing.T) {
 	h := NewHistory(0, nil)
-	watch(h, "a", noon, time.Hour, func(s int) float64 {
+	observeSeries(h, "a", noon, time.Hour, func(s int) float64 {
 		if s == 1000 {
 			return 5 // one reading
 		}
@@ -63,7 +63,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	if _, day := h.Steps("a"); len(day) != steps {
 		t.Errorf("%d steps", len(day))
 	}
-	if size := reflect.TypeFor[Step]().Size()*uintptr(steps) + reflect.TypeFor[[2]float32]().Size()*uintptr(grains) + reflect.TypeFor[past]().Size(); size > 6500 {
+	if size := reflect.TypeFor[Step]().Size()*uintptr(steps) + reflect.TypeFor[[2]float32]().Size()*uintptr(grains) + reflect.TypeFor[taskHistory]().Size(); size > 6500 {
 		t.Errorf("a task takes %d bytes", size)
 	}
 	h.Keep(map[string]bool{"b": true})
@@ -74,15 +74,15 @@ func TestHistoryIsBounded(t *testing.T) {
 }
 
 // Stepping the wall clock must not move readings into the past or discard the daily history.
-func TestHistorySurvivesAJumpOfTheClock(t *testing.T) {
+func TestHistorySurvivesClockStep(t *testing.T) {
 	h := NewHistory(0, nil)
-	watch(h, "a", noon, 20*time.Minute, func(int) float64 { return 1 })
+	observeSeries(h, "a", noon, 20*time.Minute, func(int) float64 { return 1 })
 	_, before := h.Steps("a")
-	watch(h, "a", noon.Add(-6*time.Hour), 10*time.Minute, func(int) float64 { return 3 })
+	observeSeries(h, "a", noon.Add(-6*time.Hour), 10*time.Minute, func(int) float64 { return 3 })
 	if _, day := h.Steps("a"); len(day) != len(before) {
 		t.Errorf("set back: %d steps, were %d", len(day), len(before))
 	}
-	watch(h, "a", noon.Add(2*time.Hour), 6*time.Minute, func(int) float64 { return 1 })
+	observeSeries(h, "a", noon.Add(2*time.Hour), 6*time.Minute, func(int) float64 { return 1 })
 	_, day := h.Steps("a")
 	seen := 0
 	for _, s := range day {
@@ -93,7 +93,7 @@ func TestHistorySurvivesAJumpOfTheClock(t *testing.T) {
 	if len(day) != 25 || seen != 5 {
 		t.Errorf("set forward two hours: %d steps, %d seen", len(day), seen)
 	}
-	watch(h, "a", noon.AddDate(30, 0, 0), 6*time.Minute, func(int) float64 { return 1 })
+	observeSeries(h, "a", noon.AddDate(30, 0, 0), 6*time.Minute, func(int) float64 { return 1 })
 	if _, day := h.Steps("a"); len(day) != steps {
 		t.Errorf("set forward 30 years: %d steps", len(day))
 	}
@@ -102,12 +102,12 @@ func TestHistorySurvivesAJumpOfTheClock(t *testing.T) {
 	}
 }
 
-func TestHistoryIsKeptOverARestart(t *testing.T) {
+func TestHistorySurvivesRestart(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "usage")
 	h := NewHistory(0, nil)
-	watch(h, "a", noon, 31*time.Minute, func(s int) float64 { return float64(s) })
-	watch(h, "b", noon, 6*time.Minute, func(s int) float64 { return 1 })
-	watch(h, "b", noon.Add(12*time.Minute), 6*time.Minute, func(s int) float64 { return 1 }) // a gap
+	observeSeries(h, "a", noon, 31*time.Minute, func(s int) float64 { return float64(s) })
+	observeSeries(h, "b", noon, 6*time.Minute, func(s int) float64 { return 1 })
+	observeSeries(h, "b", noon.Add(12*time.Minute), 6*time.Minute, func(s int) float64 { return 1 }) // a gap
 	if err := h.Save(path, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -122,7 +122,7 @@ func TestHistoryIsKeptOverARestart(t *testing.T) {
 			t.Errorf("%s: %v %+v, want %v %+v", id, last, got, wantLast, want)
 		}
 	}
-	watch(again, "a", noon.Add(40*time.Minute), 6*time.Minute, func(s int) float64 { return 7 })
+	observeSeries(again, "a", noon.Add(40*time.Minute), 6*time.Minute, func(s int) float64 { return 7 })
 	if last, day := again.Steps("a"); len(day) != 9 || day[7].Seen || day[8].CPUs != 7 || !last.Equal(noon.Add(40*time.Minute)) {
 		t.Errorf("it goes on with %d steps at %v: %+v", len(day), last, day)
 	}

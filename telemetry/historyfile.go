@@ -17,7 +17,7 @@ import (
 
 // fileHeader is the first line of a history file. Each following line is a savedTask. Fields may be added but not
 // changed or removed. A file with a newer version is rejected.
-type saved struct {
+type fileHeader struct {
 	Version int               `json:"muster_usage_history"`
 	Learned map[string][]byte `json:"learned,omitempty"`
 }
@@ -43,10 +43,10 @@ func (h *History) Save(path string, learned map[string][]byte) error {
 	err := durable.Write(path, 0o600, func(f *os.File) error {
 		out := bufio.NewWriter(f)
 		lines := json.NewEncoder(out)
-		err := lines.Encode(saved{historyVersion, learned})
+		err := lines.Encode(fileHeader{historyVersion, learned})
 		for t := range h.all() {
 			if err == nil {
-				err = lines.Encode(t.saved())
+				err = lines.Encode(t.toSaved())
 			}
 		}
 		return errors.Join(err, out.Flush())
@@ -96,11 +96,11 @@ func (h *History) all() iter.Seq[record] {
 	}
 }
 
-func (p *past) record(id string) record {
+func (p *taskHistory) record(id string) record {
 	return record{id: id, use: p.use, last: stepTime(p.step - 1), day: p.day.list(), now: p.sums.step()}
 }
 
-func (r record) saved() savedTask {
+func (r record) toSaved() savedTask {
 	t := savedTask{ID: r.id, Use: r.use, Last: r.last.UTC(), Ended: r.ended}
 	for _, s := range r.day {
 		if !s.Seen {
@@ -124,7 +124,7 @@ func (h *History) Load(path string) (learned map[string][]byte, err error) {
 	}
 	defer f.Close()
 	in := json.NewDecoder(bufio.NewReader(f))
-	var head saved
+	var head fileHeader
 	if err := in.Decode(&head); err != nil {
 		return nil, fmt.Errorf("load usage history: %w", err)
 	}
@@ -139,15 +139,15 @@ func (h *History) Load(path string) (learned map[string][]byte, err error) {
 		case err != nil:
 			return head.Learned, fmt.Errorf("load usage history: %w", err)
 		}
-		h.take(t)
+		h.restoreTask(t)
 	}
 }
 
-func (h *History) take(t savedTask) {
+func (h *History) restoreTask(t savedTask) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	t.Use.clean()
-	p := &past{use: t.Use, step: t.Last.UnixNano()/int64(StepLen) + 1}
+	t.Use.sanitize()
+	p := &taskHistory{use: t.Use, step: t.Last.UnixNano()/int64(StepLen) + 1}
 	for _, s := range t.Steps[max(0, len(t.Steps)-steps):] {
 		if s == nil || slices.Min(s[:]) < 0 {
 			p.day.push(Step{}, steps)
@@ -158,7 +158,7 @@ func (h *History) take(t savedTask) {
 	switch {
 	case t.ID == "":
 	case t.Ended:
-		h.end(ended{t.ID, p})
+		h.addEnded(endedTask{t.ID, p})
 	case h.tasks[t.ID] == nil && len(h.tasks) < h.max:
 		h.tasks[t.ID] = p
 	}

@@ -105,7 +105,7 @@ func (m *Machine) readCPUs(stat string, of []int) error {
 			m.CPUs++
 		}
 		if one == (len(of) > 0) {
-			used, err := busy(line)
+			used, err := parseBusyTime(line)
 			if err != nil {
 				return err
 			}
@@ -120,7 +120,7 @@ func (m *Machine) readCPUs(stat string, of []int) error {
 
 // parseBusyTime returns the busy time in a line of the form "cpu user nice system idle iowait irq softirq steal …". The
 // fields are in hundredths of a second. Guest time is already included in user time.
-func busy(line string) (time.Duration, error) {
+func parseBusyTime(line string) (time.Duration, error) {
 	f := strings.Fields(line)
 	if len(f) < 8 {
 		return 0, fmt.Errorf("%q is no line of CPU times", line)

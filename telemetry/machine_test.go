@@ -44,7 +44,7 @@ func TestMachineIsReadFromProc(t *testing.T) {
 	}
 }
 
-func TestCPUsAreThoseOfContainersNotOfTheDaemon(t *testing.T) {
+func TestCPUsIgnoresDaemonAffinity(t *testing.T) {
 	runtime.LockOSThread() // never unlocked, so the thread exits with the test
 	var one, after unix.CPUSet
 	all, err := CPUs()

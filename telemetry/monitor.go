@@ -123,7 +123,7 @@ func (m *Monitor) Remove(id string) {
 		return
 	}
 	u.Source, u.Final = m.src.Name(), true
-	m.keep(id, u)
+	m.retainFinal(id, u)
 }
 
 // Usage returns the usage of a container that is being measured or was removed recently.
@@ -202,7 +202,7 @@ func (m *Monitor) readOne(id string) (Sample, bool) {
 
 // retainFinal stores a container's final usage and evicts the oldest entry if the limit is exceeded. An ID that is
 // removed more than once may be evicted early.
-func (m *Monitor) keep(id string, u Usage) {
+func (m *Monitor) retainFinal(id string, u Usage) {
 	m.gone[id] = u
 	m.order = append(m.order, id)
 	if len(m.order) > m.cfg.Kept {

@@ -17,18 +17,18 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// steady is a Source whose containers use half a CPU and 1 kB/s, forever.
-type steady struct {
+// steadySource is a Source whose containers use half a CPU and 1 kB/s, forever.
+type steadySource struct {
 	mu    sync.Mutex
 	added map[string]time.Time
 	err   error
 	reads int
 }
 
-func (s *steady) Name() string { return "steady" }
-func (s *steady) Close() error { return nil }
+func (s *steadySource) Name() string { return "steady" }
+func (s *steadySource) Close() error { return nil }
 
-func (s *steady) Add(c Container) error {
+func (s *steadySource) Add(c Container) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(c.Cgroups) == 0 {
@@ -38,13 +38,13 @@ func (s *steady) Add(c Container) error {
 	return nil
 }
 
-func (s *steady) Remove(id string) {
+func (s *steadySource) Remove(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.added, id)
 }
 
-func (s *steady) Read() (map[string]Sample, error) {
+func (s *steadySource) Read() (map[string]Sample, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.reads++
@@ -55,7 +55,7 @@ func (s *steady) Read() (map[string]Sample, error) {
 	return all, s.err
 }
 
-func (s *steady) ReadOne(id string) (Sample, bool) {
+func (s *steadySource) ReadOne(id string) (Sample, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	at, ok := s.added[id]
@@ -69,7 +69,7 @@ func sampleAfter(d time.Duration) Sample {
 	return s
 }
 
-func running(t *testing.T, src Source, log *slog.Logger) *Monitor {
+func startMonitor(t *testing.T, src Source, log *slog.Logger) *Monitor {
 	m := NewMonitor(Config{}, src, log)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
@@ -87,7 +87,7 @@ var someCgroup = map[string]string{"": "/somewhere"}
 
 func TestUsageHasRatesOverTheWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := running(t, &steady{added: map[string]time.Time{}}, nil)
+		m := startMonitor(t, &steadySource{added: map[string]time.Time{}}, nil)
 		if err := m.Add(Container{ID: "a", Cgroups: someCgroup}); err != nil {
 			t.Fatal(err)
 		}
@@ -111,9 +111,9 @@ func TestUsageHasRatesOverTheWindow(t *testing.T) {
 	})
 }
 
-func TestShortContainerHasFinalFigures(t *testing.T) {
+func TestShortLivedContainerHasFinalUsage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := running(t, &steady{added: map[string]time.Time{}}, nil)
+		m := startMonitor(t, &steadySource{added: map[string]time.Time{}}, nil)
 		if err := m.Add(Container{ID: "short", Cgroups: someCgroup}); err != nil {
 			t.Fatal(err)
 		}
@@ -130,9 +130,9 @@ func TestShortContainerHasFinalFigures(t *testing.T) {
 	})
 }
 
-func TestRemovedContainersAreForgottenInOrder(t *testing.T) {
+func TestFinalUsageIsEvictedOldestFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := NewMonitor(Config{Kept: 2}, &steady{added: map[string]time.Time{}}, nil)
+		m := NewMonitor(Config{Kept: 2}, &steadySource{added: map[string]time.Time{}}, nil)
 		for i := range 3 {
 			id := fmt.Sprint(i)
 			if err := m.Add(Container{ID: id, Cgroups: someCgroup}); err != nil {
@@ -150,7 +150,7 @@ func TestRemovedContainersAreForgottenInOrder(t *testing.T) {
 
 func TestAddAgainStartsANewWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := running(t, &steady{added: map[string]time.Time{}}, nil)
+		m := startMonitor(t, &steadySource{added: map[string]time.Time{}}, nil)
 		c := Container{ID: "a", Cgroups: someCgroup}
 		for range 2 {
 			if err := m.Add(c); err != nil {
@@ -167,8 +167,8 @@ func TestAddAgainStartsANewWindow(t *testing.T) {
 	})
 }
 
-func TestVanishedContainerIsRefused(t *testing.T) {
-	m := NewMonitor(Config{}, &steady{added: map[string]time.Time{}}, nil)
+func TestAddRejectsVanishedContainer(t *testing.T) {
+	m := NewMonitor(Config{}, &steadySource{added: map[string]time.Time{}}, nil)
 	if err := m.Add(Container{ID: "gone"}); !errors.Is(err, ErrVanished) {
 		t.Errorf("got %v", err)
 	}
@@ -180,8 +180,8 @@ func TestVanishedContainerIsRefused(t *testing.T) {
 func TestFailingSourceIsReportedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var text bytes.Buffer
-		src := &steady{added: map[string]time.Time{}, err: errors.New("no counters")}
-		m := running(t, src, slog.New(slog.NewTextHandler(&text, nil)))
+		src := &steadySource{added: map[string]time.Time{}, err: errors.New("no counters")}
+		m := startMonitor(t, src, slog.New(slog.NewTextHandler(&text, nil)))
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
 		if src.reads > 0 {

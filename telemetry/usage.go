@@ -40,12 +40,12 @@ func ratesOf(first, last Sample) Rates {
 		return Rates{}
 	}
 	secs := span.Seconds()
-	count := func(from, to uint64) float64 { return float64(since(from, to)) / secs }
+	count := func(from, to uint64) float64 { return float64(counterDelta(from, to)) / secs }
 	spent := func(from, to time.Duration) float64 { return max(to-from, 0).Seconds() / secs }
 
 	var waits [len(last.Delays)]uint64
 	for i := range waits {
-		waits[i] = since(first.Delays[i], last.Delays[i])
+		waits[i] = counterDelta(first.Delays[i], last.Delays[i])
 	}
 	return Rates{
 		Window:     span,
@@ -65,7 +65,7 @@ func ratesOf(first, last Sample) Rates {
 }
 
 // counterDelta returns the increase of a counter, or 0 if the counter was reset in between.
-func since(from, to uint64) uint64 {
+func counterDelta(from, to uint64) uint64 {
 	if to < from {
 		return 0
 	}

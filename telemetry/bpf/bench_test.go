@@ -17,7 +17,7 @@ import (
 )
 
 // addEmptyContainers creates n empty cgroups in the cgroup2 tree and adds them to s.
-func many(b *testing.B, s *Source, n int) {
+func addEmptyContainers(b *testing.B, s *Source, n int) {
 	b.Helper()
 	parent := filepath.Join(s.tree.mount, "muster", fmt.Sprintf("bench-bpf-%d", os.Getpid()))
 	if err := os.MkdirAll(parent, 0o755); err != nil {
@@ -44,15 +44,15 @@ func many(b *testing.B, s *Source, n int) {
 func BenchmarkCounters(b *testing.B) {
 	for _, n := range []int{100, 1000} {
 		b.Run(strconv.Itoa(n), func(b *testing.B) {
-			s := opened(b)
-			many(b, s, n)
+			s := openOrSkip(b)
+			addEmptyContainers(b, s, n)
 			b.ReportAllocs()
 			for b.Loop() {
 				if err := s.counters.flush(); err != nil {
 					b.Fatal(err)
 				}
 				for _, c := range s.all {
-					if _, err := s.counters.of(c.place); err != nil || c.place == 0 {
+					if _, err := s.counters.sum(c.place); err != nil || c.place == 0 {
 						b.Fatal(c.place, err)
 					}
 				}
@@ -66,8 +66,8 @@ func BenchmarkCounters(b *testing.B) {
 func BenchmarkRead(b *testing.B) {
 	for _, n := range []int{10, 100, 1000} {
 		b.Run(strconv.Itoa(n), func(b *testing.B) {
-			s := opened(b)
-			many(b, s, n)
+			s := openOrSkip(b)
+			addEmptyContainers(b, s, n)
 			began := cpuTime(b)
 			for b.Loop() {
 				if got, err := s.Read(); err != nil || len(got) != n {
@@ -92,8 +92,8 @@ func cpuTime(b *testing.B) time.Duration {
 // back and forth on one CPU. The machine's speed varies, so the result is the median difference between consecutive
 // short runs with and without the program.
 func BenchmarkSwitch(b *testing.B) {
-	s := opened(b)
-	box := newBox(b, "switch")
+	s := openOrSkip(b)
+	box := newTestCgroup(b, "switch")
 	add(b, s, box.Container)
 	program, err := programOf(s.p.links[0])
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 )
 
 func TestRemovedAndVanishedContainersAreLeftOut(t *testing.T) {
-	s := opened(t)
-	b, c := newBox(t, "stays"), newBox(t, "goes")
+	s := openOrSkip(t)
+	b, c := newTestCgroup(t, "stays"), newTestCgroup(t, "goes")
 	add(t, s, b.Container)
 	add(t, s, c.Container)
 	p := c.start("spin 50")
@@ -35,7 +35,7 @@ func TestRemovedAndVanishedContainersAreLeftOut(t *testing.T) {
 	if _, ok := got["stays"]; !ok || len(got) != 1 {
 		t.Errorf("read %v", got)
 	}
-	if last := one(t, s, "goes"); last.CPU < 50*time.Millisecond {
+	if last := mustReadOne(t, s, "goes"); last.CPU < 50*time.Millisecond {
 		t.Errorf("cpu time of a vanished container: %v", last.CPU)
 	}
 	s.Remove("goes")
@@ -48,18 +48,18 @@ func TestRemovedAndVanishedContainersAreLeftOut(t *testing.T) {
 	s.Remove("never added")
 }
 
-func TestAddAgainStartsAnew(t *testing.T) {
-	s := opened(t)
-	b := newBox(t, "again")
+func TestAddAgainResetsCounters(t *testing.T) {
+	s := openOrSkip(t)
+	b := newTestCgroup(t, "again")
 	add(t, s, b.Container)
 	p := b.start("net 1")
 	p.begin().line()
 	p.done()
-	if one(t, s, "again").TxBytes == 0 {
+	if mustReadOne(t, s, "again").TxBytes == 0 {
 		t.Fatal("nothing was counted")
 	}
 	add(t, s, b.Container)
-	if n := one(t, s, "again").TxBytes; n != 0 {
+	if n := mustReadOne(t, s, "again").TxBytes; n != 0 {
 		t.Errorf("%d bytes remain", n)
 	}
 	if err := s.Add(telemetry.Container{ID: "thief", Cgroups: b.Cgroups}); err == nil {
@@ -68,8 +68,8 @@ func TestAddAgainStartsAnew(t *testing.T) {
 }
 
 func TestNestedContainerIsPartOfItsOutermost(t *testing.T) {
-	s := opened(t)
-	b := newBox(t, "outer")
+	s := openOrSkip(t)
+	b := newTestCgroup(t, "outer")
 	dir := filepath.Join(b.Cgroups[""], "inner")
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		t.Fatal(err)
@@ -79,10 +79,10 @@ func TestNestedContainerIsPartOfItsOutermost(t *testing.T) {
 	p := b.start("spin 300", dir)
 	add(t, s, inner) // a restarted daemon may find the nested container first
 	add(t, s, b.Container)
-	before := one(t, s, "outer")
+	before := mustReadOne(t, s, "outer")
 	p.begin().line()
 	p.done()
-	outer, within := one(t, s, "outer"), one(t, s, "inner")
+	outer, within := mustReadOne(t, s, "outer"), mustReadOne(t, s, "inner")
 	if outer.CPU-before.CPU < 300*time.Millisecond || outer.Switches == before.Switches {
 		t.Errorf("the outer used %v in %d turns", outer.CPU-before.CPU, outer.Switches-before.Switches)
 	}
@@ -105,8 +105,8 @@ func TestNestedContainerIsPartOfItsOutermost(t *testing.T) {
 
 // On a hybrid host, cgroup2 may be mounted only for other software, so that containers have no cgroup2 directory.
 func TestContainerOutsideCgroup2IsMeasuredFromItsFiles(t *testing.T) {
-	s := opened(t)
-	b := newBox(t, "old")
+	s := openOrSkip(t)
+	b := newTestCgroup(t, "old")
 	if b.v2() {
 		t.Skip("needs controllers of version 1")
 	}
@@ -122,8 +122,8 @@ func TestContainerOutsideCgroup2IsMeasuredFromItsFiles(t *testing.T) {
 	}
 }
 
-func TestAProgramThatCannotRunCostsOneMetric(t *testing.T) {
-	opened(t) // skips the test if eBPF is unavailable
+func TestAttachFailureDisablesOnlyItsMetric(t *testing.T) {
+	openOrSkip(t) // skips the test if eBPF is unavailable
 	var text bytes.Buffer
 	p, err := load("/nowhere", options{}, slog.New(slog.NewTextHandler(&text, nil)))
 	if err != nil {
@@ -140,11 +140,11 @@ func TestAProgramThatCannotRunCostsOneMetric(t *testing.T) {
 	}
 }
 
-func TestManyCallersAtOnce(t *testing.T) {
-	s := opened(t)
-	var all []*box
+func TestSourceIsSafeForConcurrentUse(t *testing.T) {
+	s := openOrSkip(t)
+	var all []*testCgroup
 	for i := range 8 {
-		all = append(all, newBox(t, fmt.Sprint("many", i)))
+		all = append(all, newTestCgroup(t, fmt.Sprint("many", i)))
 	}
 	var callers sync.WaitGroup
 	for _, b := range all {

@@ -16,8 +16,8 @@ import (
 
 // Each program fails to load in turn. The others must keep working, except that Open fails if a required program is
 // missing.
-func TestOneRefusedProgramCostsOneMetric(t *testing.T) {
-	opened(t) // skips the test if eBPF is unavailable
+func TestLoadFailureDisablesOnlyItsMetric(t *testing.T) {
+	openOrSkip(t) // skips the test if eBPF is unavailable
 	for _, c := range []struct{ program, warns string }{
 		{usageProgFlush, "usage of running tasks shows late"},
 		{usageProgMarkVictim, ""}, // no warning, because cgroup files report OOM kills
@@ -26,16 +26,16 @@ func TestOneRefusedProgramCostsOneMetric(t *testing.T) {
 	} {
 		t.Run(c.program, func(t *testing.T) {
 			var log bytes.Buffer
-			s, err := open(slog.New(slog.NewTextHandler(&log, nil)), options{refused: c.program})
+			s, err := open(slog.New(slog.NewTextHandler(&log, nil)), options{failProgram: c.program})
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer s.Close()
-			b := newBox(t, "refused-"+c.program)
+			b := newTestCgroup(t, "refused-"+c.program)
 			add(t, s, b.Container)
 			p := b.start("spin 50")
 			p.begin().line()
-			got := one(t, s, b.ID)
+			got := mustReadOne(t, s, b.ID)
 			p.done()
 			if got.CPU < 50*time.Millisecond || got.Switches == 0 {
 				t.Errorf("cpu time %v, %d switches", got.CPU, got.Switches)
@@ -46,7 +46,7 @@ func TestOneRefusedProgramCostsOneMetric(t *testing.T) {
 		})
 	}
 	for _, program := range []string{usageProgSchedSwitch, usageProgLevel} {
-		if s, err := open(nil, options{refused: program}); !errors.Is(err, syscall.EPERM) || !strings.Contains(err.Error(), program) {
+		if s, err := open(nil, options{failProgram: program}); !errors.Is(err, syscall.EPERM) || !strings.Contains(err.Error(), program) {
 			t.Errorf("without %s: %v, %v", program, s, err)
 		}
 	}
@@ -55,16 +55,16 @@ func TestOneRefusedProgramCostsOneMetric(t *testing.T) {
 // Containers that do not fit in the map are measured from their cgroup files. Only one warning is logged for all of
 // them.
 func TestFullMapMeasuresFromFiles(t *testing.T) {
-	opened(t) // skips the test if eBPF is unavailable
+	openOrSkip(t) // skips the test if eBPF is unavailable
 	var log bytes.Buffer
 	s, err := open(slog.New(slog.NewTextHandler(&log, nil)), options{places: 2})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	var boxes []*box
+	var boxes []*testCgroup
 	for i := range 3 {
-		b := newBox(t, fmt.Sprintf("full-%d", i))
+		b := newTestCgroup(t, fmt.Sprintf("full-%d", i))
 		boxes = append(boxes, b)
 		add(t, s, b.Container)
 		p := b.start("spin 50")
@@ -80,7 +80,7 @@ func TestFullMapMeasuresFromFiles(t *testing.T) {
 		t.Fatalf("%d pulses, %v", len(pulses), err)
 	}
 	for i, b := range boxes {
-		got := one(t, s, b.ID)
+		got := mustReadOne(t, s, b.ID)
 		if all[b.ID].CPU < 50*time.Millisecond || got.CPU < 50*time.Millisecond || pulses[b.ID].CPU < 50*time.Millisecond {
 			t.Errorf("container %d: cpu time %v, %v, %v", i, all[b.ID].CPU, got.CPU, pulses[b.ID].CPU)
 		}
@@ -102,8 +102,8 @@ func TestFullMapMeasuresFromFiles(t *testing.T) {
 
 // A container is omitted if its cgroup is removed before or during a read.
 func TestVanishedCgroupIsLeftOutOfEveryReading(t *testing.T) {
-	s := opened(t)
-	stays, goes := newBox(t, "stays"), newBox(t, "goes")
+	s := openOrSkip(t)
+	stays, goes := newTestCgroup(t, "stays"), newTestCgroup(t, "goes")
 	add(t, s, stays.Container)
 	add(t, s, goes.Container)
 	for _, dir := range goes.Cgroups {
@@ -126,9 +126,9 @@ func TestVanishedCgroupIsLeftOutOfEveryReading(t *testing.T) {
 
 // While file descriptors are exhausted, a container must be omitted instead of reported with zero memory usage.
 // Measuring resumes afterwards.
-func TestNoFilesLeftIsNoUseOfNothing(t *testing.T) {
-	s := opened(t)
-	early, late := newBox(t, "early"), newBox(t, "late")
+func TestDescriptorExhaustionIsNotZeroUsage(t *testing.T) {
+	s := openOrSkip(t)
+	early, late := newTestCgroup(t, "early"), newTestCgroup(t, "late")
 	add(t, s, early.Container)
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {

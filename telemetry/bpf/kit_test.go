@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 
 // openOrSkip loads the programs. It skips the test if the machine lacks the required capabilities or BTF, and fails it
 // on any other error.
-func opened(t testing.TB) *Source {
+func openOrSkip(t testing.TB) *Source {
 	t.Helper()
 	isolatetest.Need(t, unix.CAP_SYS_ADMIN, unix.CAP_BPF, unix.CAP_PERFMON, unix.CAP_NET_ADMIN)
 	if _, err := os.Stat("/sys/kernel/btf/vmlinux"); errors.Is(err, fs.ErrNotExist) {
@@ -49,21 +49,21 @@ func opened(t testing.TB) *Source {
 }
 
 // testCgroup is a cgroup in every hierarchy of this machine, created without a container runtime.
-type box struct {
+type testCgroup struct {
 	telemetry.Container
 	t testing.TB
 }
 
 var controllers = []string{"cpu", "cpuacct", "memory", "blkio", "pids"}
 
-func newBox(t testing.TB, name string) *box {
+func newTestCgroup(t testing.TB, name string) *testCgroup {
 	t.Helper()
 	isolatetest.NeedRoot(t)
 	tree, err := findHierarchy()
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &box{t: t, Container: telemetry.Container{ID: name, Cgroups: map[string]string{}}}
+	b := &testCgroup{t: t, Container: telemetry.Container{ID: name, Cgroups: map[string]string{}}}
 	path := filepath.Join("muster", fmt.Sprintf("test-bpf-%d-%s", os.Getpid(), name))
 	b.mkdir("", filepath.Join(tree.mount, path))
 	for _, c := range controllers {
@@ -75,9 +75,9 @@ func newBox(t testing.TB, name string) *box {
 	return b
 }
 
-func (b *box) v2() bool { return len(b.Cgroups) == 1 }
+func (b *testCgroup) v2() bool { return len(b.Cgroups) == 1 }
 
-func (b *box) mkdir(controller, dir string) {
+func (b *testCgroup) mkdir(controller, dir string) {
 	b.t.Helper()
 	parent := filepath.Dir(dir)
 	err := os.MkdirAll(dir, 0o755)
@@ -114,7 +114,7 @@ type process struct {
 }
 
 // start starts a worker in the cgroup, or in the given nested cgroup2 directory.
-func (b *box) start(job string, nested ...string) *process {
+func (b *testCgroup) start(job string, nested ...string) *process {
 	b.t.Helper()
 	cmd := exec.Command("/proc/self/exe")
 	cmd.Env = append(os.Environ(), "MUSTER_WORKER="+job, "GOMAXPROCS=2")
@@ -203,7 +203,7 @@ func (p *process) schedstat() (waited time.Duration, times uint64) {
 }
 
 // wait closes the worker's input, waits for it to exit and returns its status.
-func (p *process) end() syscall.WaitStatus {
+func (p *process) wait() syscall.WaitStatus {
 	p.in.Close()
 	p.cmd.Wait()
 	p.from.Close()
@@ -213,7 +213,7 @@ func (p *process) end() syscall.WaitStatus {
 // done stops the worker and fails the test unless it exited successfully.
 func (p *process) done() {
 	p.t.Helper()
-	if st := p.end(); st.ExitStatus() != 0 {
+	if st := p.wait(); st.ExitStatus() != 0 {
 		p.t.Fatalf("worker failed: %v", p.cmd.ProcessState)
 	}
 }

@@ -58,7 +58,7 @@ func parseMounts(text string) (hierarchy, error) {
 
 // detectNamespaceDepth determines how many levels of the tree the cgroup namespace hides. It runs an eBPF program that
 // returns the true depth of this thread's cgroup, and subtracts the depth of the cgroup's visible path.
-func (h *hierarchy) locate(level *ebpf.Program) error {
+func (h *hierarchy) detectNamespaceDepth(level *ebpf.Program) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	text, err := os.ReadFile("/proc/thread-self/cgroup")

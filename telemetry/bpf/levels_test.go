@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestMountThatShowsMostIsTaken(t *testing.T) {
+func TestParseMountsPrefersWidestMount(t *testing.T) {
 	for name, c := range map[string]struct {
 		text        string
 		mount, root string
@@ -29,7 +29,7 @@ func TestMountThatShowsMostIsTaken(t *testing.T) {
 
 func TestHighestCPU(t *testing.T) {
 	for set, want := range map[string]int{"0\n": 0, "0-3\n": 3, "0-3,8": 8, "0,2-127\n": 127, "": -1, "\n": -1} {
-		if got := highest(set); got != want {
+		if got := highestCPU(set); got != want {
 			t.Errorf("%q: %d, want %d", set, got, want)
 		}
 	}

@@ -40,14 +40,14 @@ func contended(t *testing.T, s *Source, id string, starts ...func() *process) (o
 	for _, start := range starts {
 		ps = append(ps, start().pin())
 	}
-	before := one(t, s, id)
+	before := mustReadOne(t, s, id)
 	for _, p := range ps {
 		p.begin()
 	}
 	for _, p := range ps {
 		p.line()
 	}
-	after := one(t, s, id)
+	after := mustReadOne(t, s, id)
 	for _, p := range ps {
 		p.done()
 	}
@@ -57,7 +57,7 @@ func contended(t *testing.T, s *Source, id string, starts ...func() *process) (o
 
 // lowerWeight gives the cgroup a low CPU weight, so that it yields to others. With equal weights, the scheduler could
 // run it first, and it might finish without ever waiting.
-func (b *box) light() {
+func (b *testCgroup) lowerWeight() {
 	b.t.Helper()
 	file, text := filepath.Join(b.Cgroups["cpu"], "cpu.shares"), "16"
 	if b.v2() {
@@ -71,7 +71,7 @@ func (b *box) light() {
 // checkPreemptedShares checks that waits for other containers count as preemption and that waits for the container's
 // own threads do not. The second check is relaxed if unrelated load took much of the CPU, because that load causes real
 // preemption.
-func tellApart(t *testing.T, own, had, foreign float64) {
+func checkPreemptedShares(t *testing.T, own, had, foreign float64) {
 	t.Helper()
 	t.Logf("waits for others: %.2f of all beside its own, with %.2f of the CPU; %.2f beside another container", own, had, foreign)
 	if foreign < .75 || own >= foreign || had > .8 && own > .4 {
@@ -81,22 +81,22 @@ func tellApart(t *testing.T, own, had, foreign float64) {
 
 // Apart from unrelated load on the machine, threads that share a container mostly wait for each other, while two
 // containers on one CPU preempt each other.
-func TestWaitingForOthersIsToldFromWaitingForOnesOwn(t *testing.T) {
-	s := opened(t)
-	a, b := newBox(t, "a"), newBox(t, "b")
+func TestPreemptedExcludesOwnThreads(t *testing.T) {
+	s := openOrSkip(t)
+	a, b := newTestCgroup(t, "a"), newTestCgroup(t, "b")
 	add(t, s, a.Container)
 	add(t, s, b.Container)
 	ours, theirs := func() *process { return a.start("spin 300") }, func() *process { return b.start("spin 300") }
 	own, had := contended(t, s, "a", ours, ours, ours, ours, ours, ours)
-	a.light()
+	a.lowerWeight()
 	foreign, _ := contended(t, s, "a", theirs, theirs, ours)
-	tellApart(t, own, had, foreign)
+	checkPreemptedShares(t, own, had, foreign)
 }
 
 // Threads in a cgroup below the container's own belong to the container, so waiting for them is not preemption.
-func TestNestedCgroupIsNoOther(t *testing.T) {
-	s := opened(t)
-	a, b := newBox(t, "outer"), newBox(t, "beside")
+func TestPreemptedExcludesNestedCgroups(t *testing.T) {
+	s := openOrSkip(t)
+	a, b := newTestCgroup(t, "outer"), newTestCgroup(t, "beside")
 	nested := filepath.Join(a.Cgroups[""], "inner", "most")
 	if err := os.MkdirAll(nested, 0o755); err != nil {
 		t.Fatal(err)
@@ -115,15 +115,15 @@ func TestNestedCgroupIsNoOther(t *testing.T) {
 	outer := func() *process { return a.start("spin 200") }
 	beside := func() *process { return b.start("spin 200") }
 	own, had := contended(t, s, "outer", outer, inner, outer, inner, inner, outer)
-	a.light()
+	a.lowerWeight()
 	foreign, _ := contended(t, s, "outer", beside, beside, inner)
-	tellApart(t, own, had, foreign)
+	checkPreemptedShares(t, own, had, foreign)
 }
 
 // Time throttled by the container's own quota does not count as preemption.
-func TestOwnQuotaIsNoOther(t *testing.T) {
-	s := opened(t)
-	b := newBox(t, "quota")
+func TestPreemptedExcludesThrottling(t *testing.T) {
+	s := openOrSkip(t)
+	b := newTestCgroup(t, "quota")
 	file, text := filepath.Join(b.Cgroups["cpu"], "cpu.cfs_quota_us"), "2000"
 	if b.v2() {
 		file, text = filepath.Join(b.Cgroups[""], "cpu.max"), "2000 100000"
@@ -134,7 +134,7 @@ func TestOwnQuotaIsNoOther(t *testing.T) {
 	add(t, s, b.Container)
 	p := b.start("spin 40").pin()
 	p.begin().line()
-	got := one(t, s, "quota")
+	got := mustReadOne(t, s, "quota")
 	p.done()
 	t.Logf("throttled %v, waited %v, for others %v", got.Throttled, got.RunQueue, got.Preempted)
 	if got.Throttled < 500*time.Millisecond {
@@ -146,14 +146,14 @@ func TestOwnQuotaIsNoOther(t *testing.T) {
 }
 
 // Preemption is also reported for a container that is measured only from its cgroup files.
-func TestWaitingShowsWhereThereIsNoRoomToCount(t *testing.T) {
-	opened(t) // skips the test if eBPF is unavailable
+func TestPreemptedIsReportedWithoutCounters(t *testing.T) {
+	openOrSkip(t) // skips the test if eBPF is unavailable
 	s, err := open(nil, options{places: 2})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	first, late := newBox(t, "first"), newBox(t, "late")
+	first, late := newTestCgroup(t, "first"), newTestCgroup(t, "late")
 	add(t, s, first.Container)
 	add(t, s, late.Container)
 	ps := []*process{first.start("spin 300").pin(), late.start("spin 300").pin()}

@@ -20,7 +20,7 @@ type programs struct {
 	links                            []link.Link
 	network, oom                     bool // whether network traffic and OOM kills are counted
 
-	refused string // for tests: name of a program that fails to load
+	failProgram string // for tests: name of a program that fails to load
 
 	spec  *ebpf.CollectionSpec
 	cache *btf.Cache
@@ -51,7 +51,7 @@ func load(cgroupRoot string, o options, log *slog.Logger) (_ *programs, err erro
 		return nil, err
 	}
 	usages.MaxEntries *= uint32(p.cpus)
-	p.refused = o.refused
+	p.failProgram = o.failProgram
 	if err := p.makeMaps(); err != nil {
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func (p *programs) maps() map[string]**ebpf.Map {
 
 // program loads one program and binds it to the shared maps.
 func (p *programs) program(name string) (*ebpf.Program, error) {
-	if name == p.refused {
+	if name == p.failProgram {
 		return nil, fmt.Errorf("load program %s: %w", name, unix.EPERM)
 	}
 	one := p.spec.Copy()

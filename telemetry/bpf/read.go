@@ -54,14 +54,14 @@ func (p *programs) counters() (*counters, error) {
 // machines report hundreds of hot-pluggable CPUs that are never added, and each CPU's counters take 0.3 MB.
 func presentCPUs() (int, error) {
 	text, err := os.ReadFile("/sys/devices/system/cpu/present")
-	if n := highest(string(text)); err == nil && n >= 0 {
+	if n := highestCPU(string(text)); err == nil && n >= 0 {
 		return n + 1, nil
 	}
 	return ebpf.PossibleCPU()
 }
 
 // highestCPU returns the last number in a kernel CPU list such as "0-3,8", or -1 if the list is invalid.
-func highest(set string) int {
+func highestCPU(set string) int {
 	set = strings.TrimSpace(set)
 	n, err := strconv.Atoi(set[strings.LastIndexAny(set, ",-")+1:])
 	if err != nil {
@@ -71,19 +71,19 @@ func highest(set string) int {
 }
 
 // rawBytes returns the memory of v as a byte slice. Its layout matches that of the eBPF programs.
-func raw[T usage | uint64](v *T) []byte {
+func rawBytes[T usage | uint64](v *T) []byte {
 	return unsafe.Slice((*byte)(unsafe.Pointer(v)), unsafe.Sizeof(*v))
 }
 
-func (c *counters) at(cpu, place int) int64 {
+func (c *counters) offset(cpu, place int) int64 {
 	return int64(cpu*c.places+place) * int64(unsafe.Sizeof(usage{}))
 }
 
 // sum returns the counters of a place, summed over all CPUs.
-func (c *counters) of(place int) (total usage, err error) {
+func (c *counters) sum(place int) (total usage, err error) {
 	var u usage
 	for cpu := range c.cpus {
-		if _, err := c.mem.ReadAt(raw(&u), c.at(cpu, place)); err != nil {
+		if _, err := c.mem.ReadAt(rawBytes(&u), c.offset(cpu, place)); err != nil {
 			return total, fmt.Errorf("read counters: %w", err)
 		}
 		total.add(&u)
@@ -92,9 +92,9 @@ func (c *counters) of(place int) (total usage, err error) {
 }
 
 // reset sets the counters of a place to from on every CPU.
-func (c *counters) begin(place int, from usage) error {
+func (c *counters) reset(place int, from usage) error {
 	for cpu := range c.cpus {
-		if _, err := c.mem.WriteAt(raw(&from), c.at(cpu, place)); err != nil {
+		if _, err := c.mem.WriteAt(rawBytes(&from), c.offset(cpu, place)); err != nil {
 			return fmt.Errorf("begin counters: %w", err)
 		}
 	}
@@ -108,7 +108,7 @@ func (c *counters) flush() error {
 	}
 	var task uint64 // the first field of struct slot
 	for cpu := range c.cpus {
-		if _, err := c.mem.ReadAt(raw(&task), c.at(cpu, 0)); err != nil {
+		if _, err := c.mem.ReadAt(rawBytes(&task), c.offset(cpu, 0)); err != nil {
 			return fmt.Errorf("read current tasks: %w", err)
 		}
 		if task == 0 {

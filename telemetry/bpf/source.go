@@ -35,30 +35,30 @@ type Source struct {
 	log  *slog.Logger
 	tree hierarchy
 
-	mu       sync.Mutex // serializes changes and reads; the kernel calls made under it return quickly
-	p        *programs
-	counters *counters
-	all      map[string]*container
-	places   []*container // containers that have counters, indexed by place; index 0 is unused
-	levels   levels
-	version  uint32         // version of places and levels that was last published to the programs
-	crowded  bool           // the warning about falling back to cgroup files has been logged
-	outgrown bool           // the warning about added CPUs has been logged
-	rest     *cgroup.Source // measures the waits of containers that have no counters
+	mu              sync.Mutex // serializes changes and reads; the kernel calls made under it return quickly
+	p               *programs
+	counters        *counters
+	all             map[string]*container
+	places          []*container // containers that have counters, indexed by place; index 0 is unused
+	levels          levels
+	version         uint32         // version of places and levels that was last published to the programs
+	warnedFallback  bool           // the warning about falling back to cgroup files has been logged
+	warnedAddedCPUs bool           // the warning about added CPUs has been logged
+	fallback        *cgroup.Source // measures the waits of containers that have no counters
 }
 
 type container struct {
-	id    string
-	key   uint64 // inode of the cgroup2 directory
-	place int    // index of the container's counters, or 0 if it is measured only from cgroup files
-	level int
-	group *cgroup.Group
-	spent time.Duration // CPU time used before the container was added
+	id       string
+	key      uint64 // inode of the cgroup2 directory
+	place    int    // index of the container's counters, or 0 if it is measured only from cgroup files
+	level    int
+	group    *cgroup.Group
+	priorCPU time.Duration // CPU time used before the container was added
 
-	files  telemetry.Sample // latest values from the cgroup files
-	readAt time.Time        // when the cgroup files were last read
-	gone   bool
-	blind  bool // the last attempt to read the cgroup files failed, so their values are unknown
+	files      telemetry.Sample // latest values from the cgroup files
+	readAt     time.Time        // when the cgroup files were last read
+	gone       bool
+	unreadable bool // the last attempt to read the cgroup files failed, so their values are unknown
 }
 
 // Open loads the eBPF programs. It requires a kernel with BTF, and either root or CAP_BPF, CAP_PERFMON and
@@ -67,8 +67,8 @@ func Open(log *slog.Logger) (*Source, error) { return open(log, options{}) }
 
 // options lets tests simulate kernel limits and failures.
 type options struct {
-	places  int    // maximum number of containers plus one [the size of the map]
-	refused string // name of a program that fails to load
+	places      int    // maximum number of containers plus one [the size of the map]
+	failProgram string // name of a program that fails to load
 }
 
 func open(log *slog.Logger, o options) (*Source, error) {
@@ -83,10 +83,10 @@ func open(log *slog.Logger, o options) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Source{log: log, tree: tree, p: p, all: map[string]*container{}, levels: levels{}, rest: cgroup.New()}
+	s := &Source{log: log, tree: tree, p: p, all: map[string]*container{}, levels: levels{}, fallback: cgroup.New()}
 	if s.counters, err = p.counters(); err == nil {
 		s.places = make([]*container, cmp.Or(o.places, s.counters.places))
-		err = s.tree.locate(p.level)
+		err = s.tree.detectNamespaceDepth(p.level)
 	}
 	if err != nil {
 		return nil, errors.Join(err, p.close())
@@ -120,15 +120,15 @@ func (s *Source) Add(c telemetry.Container) error {
 	defer s.mu.Unlock()
 	s.remove(c.ID)
 	if c.Nested {
-		return s.fromFiles(n, c)
+		return s.addWithoutCounters(n, c)
 	}
 	err = s.insert(n)
 	if errors.Is(err, errFull) || errors.Is(err, ErrLevels) || errors.Is(err, errOutside) {
-		if !s.crowded {
+		if !s.warnedFallback {
 			s.log.Warn("some containers are measured from their cgroup files: no program can count them", "container_id", n.id, "err", err)
 		}
-		s.crowded = true
-		return s.fromFiles(n, c)
+		s.warnedFallback = true
+		return s.addWithoutCounters(n, c)
 	}
 	if err != nil {
 		return fmt.Errorf("measure %s: %w", n.id, err)
@@ -138,8 +138,8 @@ func (s *Source) Add(c telemetry.Container) error {
 }
 
 // addWithoutCounters registers a container that is measured only from its cgroup files.
-func (s *Source) fromFiles(n *container, c telemetry.Container) error {
-	if err := s.rest.Add(c); err != nil {
+func (s *Source) addWithoutCounters(n *container, c telemetry.Container) error {
+	if err := s.fallback.Add(c); err != nil {
 		return fmt.Errorf("measure %s: %w", n.id, err)
 	}
 	s.readFiles(n)
@@ -172,16 +172,16 @@ func (s *Source) insert(n *container) error {
 	if err := s.identify(n); err != nil {
 		return err
 	}
-	if err := s.takePlace(n); err != nil {
+	if err := s.allocatePlace(n); err != nil {
 		return err
 	}
 	s.levels[n.level]++
 	err := s.publish()
 	if err == nil {
-		err = s.findSpent(n)
+		err = s.measurePriorCPU(n)
 	}
 	if err != nil {
-		s.drop(n)
+		s.releasePlace(n)
 		return err
 	}
 	s.readFiles(n)
@@ -189,7 +189,7 @@ func (s *Source) insert(n *container) error {
 }
 
 // allocatePlace assigns the first free place to n and zeroes its counters.
-func (s *Source) takePlace(n *container) error {
+func (s *Source) allocatePlace(n *container) error {
 	place := 1
 	for place < len(s.places) && s.places[place] != nil {
 		place++
@@ -197,7 +197,7 @@ func (s *Source) takePlace(n *container) error {
 	if place == len(s.places) {
 		return errFull
 	}
-	if err := s.counters.begin(place, usage{Version: uint64(s.version + 1), Id: n.key, Level: uint64(n.level)}); err != nil {
+	if err := s.counters.reset(place, usage{Version: uint64(s.version + 1), Id: n.key, Level: uint64(n.level)}); err != nil {
 		return err
 	}
 	err := s.p.places.Update(n.key, uint32(place), ebpf.UpdateNoExist)
@@ -215,7 +215,7 @@ func (s *Source) takePlace(n *container) error {
 // accounting with the eBPF counters. The two cannot be read atomically: the container may be running, and this thread
 // may be preempted. It therefore tries several times and uses the attempt during which the container used the least
 // CPU. If the cgroup's CPU time cannot be read, counting starts from zero.
-func (s *Source) findSpent(n *container) error {
+func (s *Source) measurePriorCPU(n *container) error {
 	least := time.Duration(math.MaxInt64)
 	for range 5 {
 		before, err := n.group.CPU()
@@ -225,7 +225,7 @@ func (s *Source) findSpent(n *container) error {
 		if err := s.counters.flush(); err != nil {
 			return err
 		}
-		counted, err := s.counters.of(n.place)
+		counted, err := s.counters.sum(n.place)
 		if err != nil {
 			return err
 		}
@@ -235,7 +235,7 @@ func (s *Source) findSpent(n *container) error {
 		}
 		used := after - before
 		if used < least {
-			least, n.spent = used, max(0, before+used/2-time.Duration(counted.Cpu))
+			least, n.priorCPU = used, max(0, before+used/2-time.Duration(counted.Cpu))
 		}
 		if used == 0 {
 			return nil
@@ -274,16 +274,16 @@ func (s *Source) remove(id string) {
 		return
 	}
 	delete(s.all, id)
-	s.rest.Remove(id)
+	s.fallback.Remove(id)
 	if n.place != 0 {
-		s.drop(n)
+		s.releasePlace(n)
 	}
 }
 
 // releasePlace removes n from the programs' maps and frees its counters.
-func (s *Source) drop(n *container) {
+func (s *Source) releasePlace(n *container) {
 	s.levels.remove(n.level)
-	if err := errors.Join(s.p.places.Delete(n.key), s.counters.begin(n.place, usage{}), s.publish()); err != nil {
+	if err := errors.Join(s.p.places.Delete(n.key), s.counters.reset(n.place, usage{}), s.publish()); err != nil {
 		s.log.Warn("a removed container is still counted", "container_id", n.id, "err", err)
 	}
 	s.places[n.place] = nil
@@ -295,9 +295,9 @@ func (s *Source) drop(n *container) {
 func (s *Source) Read() (map[string]telemetry.Sample, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.refresh()
-	if cpus, err := presentCPUs(); !s.outgrown && err == nil && cpus > s.counters.cpus {
-		s.outgrown = true
+	s.refreshFiles()
+	if cpus, err := presentCPUs(); !s.warnedAddedCPUs && err == nil && cpus > s.counters.cpus {
+		s.warnedAddedCPUs = true
 		s.log.Warn("CPUs were added, and what tasks do there is not measured until this daemon is started again")
 	}
 	if err := s.counters.flush(); err != nil {
@@ -307,11 +307,11 @@ func (s *Source) Read() (map[string]telemetry.Sample, error) {
 	samples := make(map[string]telemetry.Sample, len(s.all))
 	for id, n := range s.all {
 		switch {
-		case n.gone || n.blind:
+		case n.gone || n.unreadable:
 		case n.place == 0:
 			samples[id] = n.files
 		default:
-			counted, err := s.counters.of(n.place)
+			counted, err := s.counters.sum(n.place)
 			if err != nil {
 				return nil, err
 			}
@@ -339,14 +339,14 @@ func (s *Source) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
 		case n.place == 0:
 			rest = append(rest, id)
 		default:
-			counted, err := s.counters.of(n.place)
+			counted, err := s.counters.sum(n.place)
 			if err != nil {
 				return nil, err
 			}
-			pulses[id] = telemetry.Pulse{At: at, CPU: n.spent + time.Duration(counted.Cpu), Preempted: time.Duration(counted.Preempted)}
+			pulses[id] = telemetry.Pulse{At: at, CPU: n.priorCPU + time.Duration(counted.Cpu), Preempted: time.Duration(counted.Preempted)}
 		}
 	}
-	others, err := s.rest.Pulse(rest)
+	others, err := s.fallback.Pulse(rest)
 	maps.Copy(pulses, others)
 	return pulses, err
 }
@@ -362,25 +362,25 @@ func (s *Source) ReadOne(id string) (telemetry.Sample, bool) {
 	}
 	if n.place == 0 {
 		s.readFiles(n)
-		return n.files, n.known()
+		return n.files, n.hasFileSample()
 	}
 	if err := s.counters.flush(); err != nil {
 		return telemetry.Sample{}, false
 	}
-	counted, err := s.counters.of(n.place)
+	counted, err := s.counters.sum(n.place)
 	if err != nil {
 		return telemetry.Sample{}, false
 	}
 	at := time.Now()
 	s.readFiles(n)
-	return s.sample(n, &counted, at), n.known()
+	return s.sample(n, &counted, at), n.hasFileSample()
 }
 
 // hasFileSample reports whether the container's cgroup files have ever been read successfully.
-func (n *container) known() bool { return !n.files.At.IsZero() }
+func (n *container) hasFileSample() bool { return !n.files.At.IsZero() }
 
 // refreshFiles reads the containers' cgroup files, least recently read first, until filesBudget is used up.
-func (s *Source) refresh() {
+func (s *Source) refreshFiles() {
 	queue := slices.SortedFunc(maps.Values(s.all), func(a, b *container) int { return a.readAt.Compare(b.readAt) })
 	began := time.Now()
 	for _, n := range queue {
@@ -398,7 +398,7 @@ func (s *Source) readFiles(n *container) {
 	fresh := telemetry.Sample{At: time.Now()}
 	err := n.group.Read(&fresh)
 	n.gone = errors.Is(err, telemetry.ErrVanished)
-	n.blind = err != nil && !n.gone
+	n.unreadable = err != nil && !n.gone
 	if err == nil {
 		n.files = fresh
 	}
@@ -409,8 +409,8 @@ func (s *Source) readFiles(n *container) {
 func (s *Source) sample(n *container, u *usage, at time.Time) telemetry.Sample {
 	out := n.files
 	out.At = at
-	out.CPU = n.spent + time.Duration(u.Cpu)
-	out.CPUUser, out.CPUSys = split(out.CPU, n.files.CPUUser, n.files.CPUSys)
+	out.CPU = n.priorCPU + time.Duration(u.Cpu)
+	out.CPUUser, out.CPUSys = splitCPUTime(out.CPU, n.files.CPUUser, n.files.CPUSys)
 	out.RunQueue, out.Preempted = time.Duration(u.RunDelay), time.Duration(u.Preempted)
 	out.Delays = u.Delays
 	out.Switches = u.Switches
@@ -423,7 +423,7 @@ func (s *Source) sample(n *container, u *usage, at time.Time) telemetry.Sample {
 }
 
 // splitCPUTime divides cpu into user and system time, in the ratio that the kernel last reported.
-func split(cpu, user, sys time.Duration) (time.Duration, time.Duration) {
+func splitCPUTime(cpu, user, sys time.Duration) (time.Duration, time.Duration) {
 	if user+sys <= 0 {
 		return 0, 0
 	}

@@ -24,7 +24,7 @@ func add(t testing.TB, s telemetry.Source, c telemetry.Container) {
 	t.Cleanup(func() { s.Remove(c.ID) })
 }
 
-func one(t testing.TB, s telemetry.Final, id string) telemetry.Sample {
+func mustReadOne(t testing.TB, s telemetry.Final, id string) telemetry.Sample {
 	t.Helper()
 	sample, ok := s.ReadOne(id)
 	if !ok {
@@ -34,7 +34,7 @@ func one(t testing.TB, s telemetry.Final, id string) telemetry.Sample {
 }
 
 // kernelCPU returns the CPU time that the kernel has accounted to the cgroup.
-func (b *box) kernelCPU() time.Duration {
+func (b *testCgroup) kernelCPU() time.Duration {
 	b.t.Helper()
 	if dir := b.Cgroups["cpuacct"]; dir != "" {
 		text, err := os.ReadFile(filepath.Join(dir, "cpuacct.usage"))
@@ -72,16 +72,16 @@ func near(t testing.TB, what string, got, want, tolerance float64) {
 func sameCPU(t testing.TB, s *Source, id string, account func() time.Duration) {
 	t.Helper()
 	before := account()
-	got := one(t, s, id).CPU
+	got := mustReadOne(t, s, id).CPU
 	after := account()
 	near(t, "cpu time", got.Seconds(), max(before, min(got, after)).Seconds(), .005)
 }
 
-func TestCPUTimeIsWhatTheKernelAccounts(t *testing.T) {
-	s := opened(t)
+func TestCPUTimeMatchesKernelAccounting(t *testing.T) {
+	s := openOrSkip(t)
 	for _, workers := range []int{1, 2, 6} {
 		t.Run(fmt.Sprint(workers, " workers"), func(t *testing.T) {
-			b := newBox(t, "cpu")
+			b := newTestCgroup(t, "cpu")
 			var ps []*process
 			for range workers {
 				ps = append(ps, b.start("spin 300"))
@@ -94,7 +94,7 @@ func TestCPUTimeIsWhatTheKernelAccounts(t *testing.T) {
 				p.line()
 			}
 			sameCPU(t, s, "cpu", b.kernelCPU)
-			got := one(t, s, "cpu")
+			got := mustReadOne(t, s, "cpu")
 			for _, p := range ps {
 				p.done()
 			}
@@ -106,19 +106,19 @@ func TestCPUTimeIsWhatTheKernelAccounts(t *testing.T) {
 	}
 }
 
-func TestCPUTimeOfARunningTaskIsNotLate(t *testing.T) {
-	s := opened(t)
-	b := newBox(t, "running")
+func TestCPUTimeOfRunningTaskIsCurrent(t *testing.T) {
+	s := openOrSkip(t)
+	b := newTestCgroup(t, "running")
 	p := b.start("spin 60000")
 	add(t, s, b.Container)
 	p.begin()
-	defer p.end()
+	defer p.wait()
 	defer p.cmd.Process.Kill()
 	for b.kernelCPU() < 200*time.Millisecond {
 	}
 	// Both values are current as of the last clock tick.
 	before := b.kernelCPU()
-	got := one(t, s, "running").CPU
+	got := mustReadOne(t, s, "running").CPU
 	after := b.kernelCPU()
 	if slack := 10 * time.Millisecond; got < before-slack || got > after+slack {
 		t.Errorf("cpu time %v, the kernel says %v to %v", got, before, after)
@@ -126,8 +126,8 @@ func TestCPUTimeOfARunningTaskIsNotLate(t *testing.T) {
 }
 
 func TestCPUTimeBeforeAddCounts(t *testing.T) {
-	s := opened(t)
-	b := newBox(t, "before")
+	s := openOrSkip(t)
+	b := newTestCgroup(t, "before")
 	p, q := b.start("spin 200"), b.start("spin 200")
 	p.begin().line()
 	q.begin()
@@ -139,8 +139,8 @@ func TestCPUTimeBeforeAddCounts(t *testing.T) {
 }
 
 func TestRunQueueShowsContention(t *testing.T) {
-	s := opened(t)
-	b := newBox(t, "contended")
+	s := openOrSkip(t)
+	b := newTestCgroup(t, "contended")
 	var ps []*process
 	for range 3 {
 		ps = append(ps, b.start("spin 200"))
@@ -155,7 +155,7 @@ func TestRunQueueShowsContention(t *testing.T) {
 	for _, p := range ps {
 		p.line()
 	}
-	got := one(t, s, "contended")
+	got := mustReadOne(t, s, "contended")
 	for _, p := range ps {
 		waited, _ := p.schedstat()
 		want += waited
@@ -173,25 +173,25 @@ func TestRunQueueShowsContention(t *testing.T) {
 }
 
 func TestSwitchesAreCounted(t *testing.T) {
-	s := opened(t)
-	b := newBox(t, "switches")
+	s := openOrSkip(t)
+	b := newTestCgroup(t, "switches")
 	p := b.start("pingpong 5000")
 	add(t, s, b.Container)
 	_, before := p.schedstat()
 	p.begin().line()
-	got := one(t, s, "switches")
+	got := mustReadOne(t, s, "switches")
 	_, after := p.schedstat()
 	p.done()
 	near(t, "switches", float64(got.Switches), float64(after-before), .02)
 }
 
-func TestFaultsAndMemoryShow(t *testing.T) {
-	s := opened(t)
-	b := newBox(t, "faults")
+func TestFaultsAndMemoryAreReported(t *testing.T) {
+	s := openOrSkip(t)
+	b := newTestCgroup(t, "faults")
 	p := b.start("touch 64")
 	add(t, s, b.Container)
 	p.begin().line()
-	got := one(t, s, "faults")
+	got := mustReadOne(t, s, "faults")
 	pages := uint64(64<<20) / uint64(os.Getpagesize())
 	if got.MinorFlt < pages || got.MinorFlt > pages+pages/4 {
 		t.Errorf("%d faults, touched %d pages", got.MinorFlt, pages)
@@ -206,8 +206,8 @@ func TestFaultsAndMemoryShow(t *testing.T) {
 }
 
 func TestBlockIOIsCounted(t *testing.T) {
-	s := opened(t)
-	b := newBox(t, "disk")
+	s := openOrSkip(t)
+	b := newTestCgroup(t, "disk")
 	needDisk(t, "/var/tmp")
 	dir, err := os.MkdirTemp("/var/tmp", "muster-disk-")
 	if err != nil {
@@ -220,7 +220,7 @@ func TestBlockIOIsCounted(t *testing.T) {
 	p.begin().line()
 	read, written := p.io()
 	p.done()
-	got := one(t, s, "disk")
+	got := mustReadOne(t, s, "disk")
 	// Compare with the kernel's accounting, which counts a page twice if it is modified during writeback.
 	near(t, "written", float64(got.WriteBytes), written-writtenBefore, .02)
 	near(t, "read", float64(got.ReadBytes), read-readBefore, .02)
@@ -264,13 +264,13 @@ func needDisk(t *testing.T, dir string) {
 }
 
 func TestNetworkTrafficIsCounted(t *testing.T) {
-	s := opened(t)
-	b := newBox(t, "net")
+	s := openOrSkip(t)
+	b := newTestCgroup(t, "net")
 	p := b.start("net 16")
 	add(t, s, b.Container)
 	p.begin().line()
 	p.done()
-	got := one(t, s, "net")
+	got := mustReadOne(t, s, "net")
 	t.Logf("sent %d in %d packets, received %d in %d", got.TxBytes, got.TxPackets, got.RxBytes, got.RxPackets)
 	near(t, "sent", float64(got.TxBytes), 16<<20, .05)
 	near(t, "received", float64(got.RxBytes), 16<<20, .05)
@@ -280,8 +280,8 @@ func TestNetworkTrafficIsCounted(t *testing.T) {
 }
 
 func TestOOMKillIsCounted(t *testing.T) {
-	s := opened(t)
-	b := newBox(t, "oom")
+	s := openOrSkip(t)
+	b := newTestCgroup(t, "oom")
 	limit, swap := "memory.limit_in_bytes", "memory.memsw.limit_in_bytes"
 	dir := b.Cgroups["memory"]
 	if b.v2() {
@@ -294,16 +294,16 @@ func TestOOMKillIsCounted(t *testing.T) {
 	p := b.start("touch 256")
 	add(t, s, b.Container)
 	p.begin()
-	if st := p.end(); !st.Signaled() {
+	if st := p.wait(); !st.Signaled() {
 		t.Fatalf("the worker was not killed: %v", p.cmd.ProcessState)
 	}
-	got := one(t, s, "oom")
+	got := mustReadOne(t, s, "oom")
 	if got.OOMKills != 1 || got.MemLimit != 32<<20 {
 		t.Errorf("%d oom kills at a limit of %d", got.OOMKills, got.MemLimit)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	counted, err := s.counters.of(s.all["oom"].place)
+	counted, err := s.counters.sum(s.all["oom"].place)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -313,8 +313,8 @@ func TestOOMKillIsCounted(t *testing.T) {
 }
 
 func TestNestedCgroupsCountForTheirContainer(t *testing.T) {
-	s := opened(t)
-	b := newBox(t, "nested")
+	s := openOrSkip(t)
+	b := newTestCgroup(t, "nested")
 	inner := filepath.Join(b.Cgroups[""], "a", "b")
 	if err := os.MkdirAll(inner, 0o755); err != nil {
 		t.Fatal(err)
@@ -325,14 +325,14 @@ func TestNestedCgroupsCountForTheirContainer(t *testing.T) {
 	p.begin().line()
 	q.begin().line()
 	sameCPU(t, s, "nested", b.kernelCPU)
-	near(t, "sent", float64(one(t, s, "nested").TxBytes), 4<<20, .05)
+	near(t, "sent", float64(mustReadOne(t, s, "nested").TxBytes), 4<<20, .05)
 	p.done()
 	q.done()
 }
 
 func TestSourcesDoNotDisturbEachOther(t *testing.T) {
-	s1, s2 := opened(t), opened(t)
-	b1, b2 := newBox(t, "first"), newBox(t, "second")
+	s1, s2 := openOrSkip(t), openOrSkip(t)
+	b1, b2 := newTestCgroup(t, "first"), newTestCgroup(t, "second")
 	p1, p2 := b1.start("spin 150"), b2.start("spin 300")
 	add(t, s1, b1.Container)
 	add(t, s2, b2.Container)
@@ -350,13 +350,13 @@ func TestSourcesDoNotDisturbEachOther(t *testing.T) {
 	}
 }
 
-func TestFilesTellTheSameCPUTime(t *testing.T) {
-	s, files := opened(t), cgroup.New()
-	b := newBox(t, "both")
+func TestCPUTimeMatchesCgroupSource(t *testing.T) {
+	s, files := openOrSkip(t), cgroup.New()
+	b := newTestCgroup(t, "both")
 	p := b.start("spin 300")
 	add(t, s, b.Container)
 	add(t, files, b.Container)
 	p.begin().line()
-	sameCPU(t, s, "both", func() time.Duration { return one(t, files, "both").CPU })
+	sameCPU(t, s, "both", func() time.Duration { return mustReadOne(t, files, "both").CPU })
 	p.done()
 }

@@ -65,7 +65,7 @@ var hybridFiles = map[string]string{
 	"pids/pids.current":                               "4\n",
 }
 
-func TestBothLayoutsTellTheSame(t *testing.T) {
+func TestUnifiedAndHybridGiveSameSample(t *testing.T) {
 	want := telemetry.Sample{
 		CPU: 3 * time.Second, CPUUser: 2 * time.Second, CPUSys: time.Second,
 		Throttled: 700 * time.Microsecond, Periods: 50, ThrottledPeriods: 5,
@@ -90,7 +90,7 @@ func TestBothLayoutsTellTheSame(t *testing.T) {
 	}
 }
 
-func TestOldLayoutWithoutCgroup2(t *testing.T) {
+func TestReadV1WithoutCgroup2(t *testing.T) {
 	g, err := Open(tree(t, map[string]string{
 		"cpuacct/cpuacct.usage":        "3000000000\n",
 		"cpuacct/cpuacct.usage_user":   "2000000000\n",
@@ -113,7 +113,7 @@ func TestOldLayoutWithoutCgroup2(t *testing.T) {
 	}
 }
 
-func TestOddFilesDoNoHarm(t *testing.T) {
+func TestMalformedFilesReadAsZero(t *testing.T) {
 	files := map[string]string{}
 	for name := range unifiedFiles {
 		files[name] = "\x00 -1 99999999999999999999\n\nrbytes= wbytes=x\n"
@@ -131,7 +131,7 @@ func TestOddFilesDoNoHarm(t *testing.T) {
 	}
 }
 
-func TestContainersComeGoAndVanish(t *testing.T) {
+func TestSourceOmitsRemovedAndVanishedContainers(t *testing.T) {
 	s := New()
 	a, b := tree(t, unifiedFiles), tree(t, hybridFiles)
 	a.ID, b.ID = "a", "b"
@@ -166,7 +166,7 @@ func TestContainersComeGoAndVanish(t *testing.T) {
 }
 
 // A shell spins until it is killed, and the cgroup files must report its usage.
-func TestRealCgroupTellsCPUTimeAndRunQueue(t *testing.T) {
+func TestRealCgroupReportsCPUTimeAndRunQueue(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	root := "/sys/fs/cgroup/unified"
 	if _, err := os.Stat(root); err != nil {
@@ -226,8 +226,8 @@ func TestRealCgroupTellsCPUTimeAndRunQueue(t *testing.T) {
 func TestOldThrottlingHidesNoWaits(t *testing.T) {
 	c := &threads{}
 	const old = 10 * time.Hour
-	c.forOthers(time.Minute, old)
-	before := c.forOthers(time.Minute, old)
+	c.estimatePreempted(time.Minute, old)
+	before := c.estimatePreempted(time.Minute, old)
 	for _, step := range []struct{ waited, throttled, want time.Duration }{
 		{2 * time.Second, 0, 2 * time.Second},
 		{3 * time.Second, time.Second, 2 * time.Second},
@@ -236,7 +236,7 @@ func TestOldThrottlingHidesNoWaits(t *testing.T) {
 		{5 * time.Second, 2 * time.Second, 3 * time.Second},
 		{4 * time.Second, time.Second, 3 * time.Second}, // a stale reading from another goroutine
 	} {
-		if got := c.forOthers(time.Minute+step.waited, old+step.throttled) - before; got != step.want {
+		if got := c.estimatePreempted(time.Minute+step.waited, old+step.throttled) - before; got != step.want {
 			t.Errorf("after a wait of %v, throttled for %v: %v for others, want %v", step.waited, step.throttled, got, step.want)
 		}
 	}
@@ -244,7 +244,7 @@ func TestOldThrottlingHidesNoWaits(t *testing.T) {
 
 // Running out of file descriptors must produce an error instead of zero usage, and must not cause waits to be counted
 // twice later.
-func TestNoFilesLeftIsNoUseOfNothing(t *testing.T) {
+func TestDescriptorExhaustionIsNotZeroUsage(t *testing.T) {
 	s := New()
 	c := tree(t, unifiedFiles)
 	if err := os.WriteFile(filepath.Join(c.Cgroups[""], "cgroup.threads"), []byte(strconv.Itoa(os.Getpid())), 0o644); err != nil {

@@ -9,14 +9,14 @@ import (
 // CPU returns the CPU time that the kernel has accounted to the cgroup since its creation.
 func (g *Group) CPU() (time.Duration, error) {
 	var s telemetry.Sample
-	var f files
+	var f fileReader
 	g.readCPU(&f, &s)
-	return s.CPU, g.whole(&f)
+	return s.CPU, g.checkComplete(&f)
 }
 
 // readCPU sets the CPU times in s and returns the parsed cgroup2 cpu.stat file. That file reports CPU time even if no
 // controller is enabled.
-func (g *Group) readCPU(f *files, s *telemetry.Sample) map[string]uint64 {
+func (g *Group) readCPU(f *fileReader, s *telemetry.Sample) map[string]uint64 {
 	stat := f.keyed(g.unified, "cpu.stat")
 	if _, ok := stat["usage_usec"]; ok {
 		s.CPU, s.CPUUser, s.CPUSys = micros(stat["usage_usec"]), micros(stat["user_usec"]), micros(stat["system_usec"])

@@ -14,11 +14,11 @@ import (
 var buffers = sync.Pool{New: func() any { b := make([]byte, 8<<10); return &b }}
 
 // fileReader reads files and records whether a read failed, so that the caller can distinguish an unknown value from 0.
-type files struct{ err error }
+type fileReader struct{ err error }
 
 // recordError records err if it means that the daemon or the machine is out of file descriptors or memory. Other errors
 // concern the file itself and are ignored.
-func (f *files) failed(err error) {
+func (f *fileReader) recordError(err error) {
 	for _, e := range []error{unix.EMFILE, unix.ENFILE, unix.ENOMEM} {
 		if errors.Is(err, e) {
 			f.err = err
@@ -29,13 +29,13 @@ func (f *files) failed(err error) {
 // read returns the contents of a file, or "" if it does not exist. A file is missing if its controller is disabled or
 // if the cgroup was removed, which Group.Read detects separately. read avoids package os, which would register each
 // file with the runtime's poller.
-func (f *files) read(dir, file string) string {
+func (f *fileReader) read(dir, file string) string {
 	if dir == "" {
 		return ""
 	}
 	fd, err := open(dir + "/" + file)
 	if err != nil {
-		f.failed(err)
+		f.recordError(err)
 		return ""
 	}
 	defer unix.Close(fd)
@@ -48,7 +48,7 @@ func (f *files) read(dir, file string) string {
 			continue
 		}
 		if n <= 0 || err != nil {
-			f.failed(err)
+			f.recordError(err)
 			return text.String()
 		}
 		text.Write((*buf)[:n])
@@ -59,17 +59,17 @@ func (f *files) read(dir, file string) string {
 }
 
 // readIDsRecursive returns the IDs listed in the named file in dir and in all of its descendant cgroups.
-func (f *files) below(dir, file string) []string {
+func (f *fileReader) readIDsRecursive(dir, file string) []string {
 	ids := strings.Fields(f.read(dir, file))
 	var st unix.Stat_t
 	if dir == "" || unix.Stat(dir, &st) != nil || st.Nlink <= 2 {
 		return ids // no children: the link count is 2 plus the number of child cgroups
 	}
 	entries, err := os.ReadDir(dir)
-	f.failed(err) // a removed cgroup has no processes, so that error is ignored
+	f.recordError(err) // a removed cgroup has no processes, so that error is ignored
 	for _, e := range entries {
 		if e.IsDir() {
-			ids = append(ids, f.below(dir+"/"+e.Name(), file)...)
+			ids = append(ids, f.readIDsRecursive(dir+"/"+e.Name(), file)...)
 		}
 	}
 	return ids
@@ -85,13 +85,13 @@ func open(path string) (int, error) {
 }
 
 // number parses a file that contains a single number.
-func (f *files) number(dir, file string) (uint64, bool) {
+func (f *fileReader) number(dir, file string) (uint64, bool) {
 	n, err := strconv.ParseUint(strings.TrimSpace(f.read(dir, file)), 10, 64)
 	return n, err == nil
 }
 
 // keyed parses a file whose lines have the form "key number".
-func (f *files) keyed(dir, file string) map[string]uint64 {
+func (f *fileReader) keyed(dir, file string) map[string]uint64 {
 	kv := make(map[string]uint64, 64)
 	for line := range f.lines(dir, file) {
 		key, value, _ := strings.Cut(line, " ")
@@ -102,7 +102,7 @@ func (f *files) keyed(dir, file string) map[string]uint64 {
 	return kv
 }
 
-func (f *files) lines(dir, file string) func(func(string) bool) {
+func (f *fileReader) lines(dir, file string) func(func(string) bool) {
 	text := f.read(dir, file)
 	return func(yield func(string) bool) {
 		for line := range strings.Lines(text) {

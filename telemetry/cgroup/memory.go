@@ -4,7 +4,7 @@ import "muster/telemetry"
 
 // The working set is the memory that cannot be reclaimed immediately: total usage minus the inactive file cache.
 
-func (g *Group) readMemory2(f *files, s *telemetry.Sample) {
+func (g *Group) readMemory2(f *fileReader, s *telemetry.Sample) {
 	total, ok := f.number(g.memory, "memory.current")
 	if !ok {
 		return
@@ -12,14 +12,14 @@ func (g *Group) readMemory2(f *files, s *telemetry.Sample) {
 	kv := f.keyed(g.memory, "memory.stat")
 	s.MemTotal, s.MemRSS, s.MemCache = total, kv["anon"], kv["file"]
 	s.MemMapped, s.MemUnevictable = kv["file_mapped"], kv["unevictable"]
-	s.MemWorkingSet = less(total, kv["inactive_file"])
+	s.MemWorkingSet = saturatingSub(total, kv["inactive_file"])
 	s.MemSwap, _ = f.number(g.memory, "memory.swap.current")
 	s.MemLimit, _ = f.number(g.memory, "memory.max") // "max" parses as 0, which means no limit
-	s.MajorFlt, s.MinorFlt = kv["pgmajfault"], less(kv["pgfault"], kv["pgmajfault"])
+	s.MajorFlt, s.MinorFlt = kv["pgmajfault"], saturatingSub(kv["pgfault"], kv["pgmajfault"])
 	s.OOMKills = f.keyed(g.memory, "memory.events")["oom_kill"]
 }
 
-func (g *Group) readMemory1(f *files, s *telemetry.Sample) {
+func (g *Group) readMemory1(f *fileReader, s *telemetry.Sample) {
 	total, ok := f.number(g.memory, "memory.usage_in_bytes")
 	if !ok {
 		return
@@ -27,12 +27,12 @@ func (g *Group) readMemory1(f *files, s *telemetry.Sample) {
 	kv := f.keyed(g.memory, "memory.stat")
 	s.MemTotal, s.MemRSS, s.MemCache = total, kv["total_rss"], kv["total_cache"]
 	s.MemMapped, s.MemUnevictable = kv["total_mapped_file"], kv["total_unevictable"]
-	s.MemWorkingSet = less(total, kv["total_inactive_file"])
+	s.MemWorkingSet = saturatingSub(total, kv["total_inactive_file"])
 	s.MemSwap = kv["total_swap"]
 	if limit, ok := f.number(g.memory, "memory.limit_in_bytes"); ok && limit < unlimited1 {
 		s.MemLimit = limit
 	}
-	s.MajorFlt, s.MinorFlt = kv["total_pgmajfault"], less(kv["total_pgfault"], kv["total_pgmajfault"])
+	s.MajorFlt, s.MinorFlt = kv["total_pgmajfault"], saturatingSub(kv["total_pgfault"], kv["total_pgmajfault"])
 	s.OOMKills = f.keyed(g.memory, "memory.oom_control")["oom_kill"]
 }
 
@@ -40,7 +40,7 @@ func (g *Group) readMemory1(f *files, s *telemetry.Sample) {
 // largest multiple of the page size, so the exact value depends on the page size.
 const unlimited1 = 1 << 62
 
-func less(a, b uint64) uint64 {
+func saturatingSub(a, b uint64) uint64 {
 	if b > a {
 		return 0
 	}

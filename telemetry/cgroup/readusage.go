@@ -49,8 +49,8 @@ func (g *Group) Unified() string { return g.unified }
 // controller stay 0. Read returns ErrVanished if the container is gone. Any other error is transient and leaves s
 // invalid.
 func (g *Group) Read(s *telemetry.Sample) error {
-	var f files
-	g.readUse(&f, s)
+	var f fileReader
+	g.readCPUAndThrottling(&f, s)
 	if g.v2 {
 		g.readMemory2(&f, s)
 		g.readIO2(&f, s)
@@ -63,20 +63,20 @@ func (g *Group) Read(s *telemetry.Sample) error {
 	} else {
 		s.Processes = g.countProcesses(&f)
 	}
-	return g.whole(&f)
+	return g.checkComplete(&f)
 }
 
 // checkComplete returns an error if the values read through f may be incomplete, because a read failed or the cgroup
 // was removed.
-func (g *Group) whole(f *files) error {
+func (g *Group) checkComplete(f *fileReader) error {
 	if f.err != nil {
 		return fmt.Errorf("read cgroup files: %w", f.err)
 	}
-	return g.alive()
+	return g.checkExists()
 }
 
-// readUse fills in CPU time and throttling.
-func (g *Group) readUse(f *files, s *telemetry.Sample) {
+// readCPUAndThrottling fills in CPU time and throttling.
+func (g *Group) readCPUAndThrottling(f *fileReader, s *telemetry.Sample) {
 	stat := g.readCPU(f, s)
 	if g.cpu != g.unified {
 		stat = f.keyed(g.cpu, "cpu.stat")
@@ -84,7 +84,7 @@ func (g *Group) readUse(f *files, s *telemetry.Sample) {
 	g.readThrottling(stat, s)
 }
 
-func (g *Group) alive() error {
+func (g *Group) checkExists() error {
 	for _, dir := range []string{g.unified, g.cpu, g.cpuacct, g.memory, g.pids, g.io} {
 		if dir == "" {
 			continue
@@ -97,9 +97,9 @@ func (g *Group) alive() error {
 	return telemetry.ErrVanished
 }
 
-func (g *Group) countProcesses(f *files) uint64 {
+func (g *Group) countProcesses(f *fileReader) uint64 {
 	for _, dir := range []string{g.unified, g.memory, g.cpu} {
-		if pids := f.below(dir, "cgroup.procs"); len(pids) > 0 {
+		if pids := f.readIDsRecursive(dir, "cgroup.procs"); len(pids) > 0 {
 			return uint64(len(pids))
 		}
 	}

@@ -20,8 +20,8 @@ type threads struct {
 
 	// The following fields are the state of estimatePreempted.
 	counted, throttled time.Duration // totals processed so far
-	own                time.Duration // recent throttled time that has not yet appeared as wait time
-	others             time.Duration
+	pendingThrottled   time.Duration // recent throttled time that has not yet appeared as wait time
+	preempted          time.Duration
 }
 
 type schedstat struct {
@@ -34,7 +34,7 @@ type schedstat struct {
 func (t *threads) update() (waited time.Duration, switches uint64, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var f files
+	var f fileReader
 	now := map[string]schedstat{}
 	for _, tid := range t.group.tids(&f) {
 		if st, ok := f.schedstat(tid); ok {
@@ -62,21 +62,21 @@ func (t *threads) update() (waited time.Duration, switches uint64, err error) {
 //
 // Throttled time appears as wait time only when the thread runs again, so it is carried over to the next reading. If it
 // has not appeared by then, the thread is assumed to have exited.
-func (t *threads) forOthers(waited, throttled time.Duration) time.Duration {
+func (t *threads) estimatePreempted(waited, throttled time.Duration) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	wait, lately := max(0, waited-t.counted), max(0, throttled-t.throttled)
 	t.counted, t.throttled = t.counted+wait, t.throttled+lately
-	t.own += lately
-	t.others += max(0, wait-t.own)
-	t.own = min(max(0, t.own-wait), lately)
-	return t.others
+	t.pendingThrottled += lately
+	t.preempted += max(0, wait-t.pendingThrottled)
+	t.pendingThrottled = min(max(0, t.pendingThrottled-wait), lately)
+	return t.preempted
 }
 
 // tids lists the container's thread IDs, including those in nested cgroups.
-func (g *Group) tids(f *files) []string {
+func (g *Group) tids(f *fileReader) []string {
 	for _, at := range [][2]string{{g.unified, "cgroup.threads"}, {g.cpu, "tasks"}, {g.memory, "tasks"}} {
-		if tids := f.below(at[0], at[1]); len(tids) > 0 {
+		if tids := f.readIDsRecursive(at[0], at[1]); len(tids) > 0 {
 			return tids
 		}
 	}
@@ -85,7 +85,7 @@ func (g *Group) tids(f *files) []string {
 
 // schedstat parses /proc/TID/schedstat, whose fields are CPU time (ns), run-queue wait time (ns) and the number of
 // times the thread was scheduled.
-func (f *files) schedstat(tid string) (schedstat, bool) {
+func (f *fileReader) schedstat(tid string) (schedstat, bool) {
 	word := strings.Fields(f.read("/proc/"+tid, "schedstat"))
 	if len(word) != 3 {
 		return schedstat{}, false

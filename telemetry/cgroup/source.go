@@ -85,7 +85,7 @@ func (t *threads) sample() (telemetry.Sample, error) {
 	}
 	var err error
 	s.RunQueue, s.Switches, err = t.update()
-	s.Preempted = t.forOthers(s.RunQueue, s.Throttled)
+	s.Preempted = t.estimatePreempted(s.RunQueue, s.Throttled)
 	return s, err
 }
 
@@ -99,17 +99,17 @@ func (s *Source) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
 		if t == nil {
 			continue
 		}
-		var f files
+		var f fileReader
 		sample := telemetry.Sample{At: time.Now()}
-		t.group.readUse(&f, &sample)
+		t.group.readCPUAndThrottling(&f, &sample)
 		waited, _, err := t.update()
-		if err = errors.Join(err, t.group.whole(&f)); errors.Is(err, telemetry.ErrVanished) {
+		if err = errors.Join(err, t.group.checkComplete(&f)); errors.Is(err, telemetry.ErrVanished) {
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		pulses[id] = telemetry.Pulse{At: sample.At, CPU: sample.CPU, Preempted: t.forOthers(waited, sample.Throttled)}
+		pulses[id] = telemetry.Pulse{At: sample.At, CPU: sample.CPU, Preempted: t.estimatePreempted(waited, sample.Throttled)}
 	}
 	return pulses, nil
 }

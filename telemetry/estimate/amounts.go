@@ -24,7 +24,7 @@ type Sample struct {
 func measured(v float64) bool { return v >= 0 && !math.IsInf(v, 1) }
 
 // clamp limits v to the range [low, high]. If low is greater than high, it returns high.
-func clip(v, low, high float64) float64 {
+func clamp(v, low, high float64) float64 {
 	if !(v >= low) { // also true for NaN
 		v = low
 	}

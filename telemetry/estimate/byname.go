@@ -48,11 +48,11 @@ type Estimator interface {
 }
 
 // predictEach calls predict for each resource and clamps the result between current usage and allocation.
-func (n *Node) each(predict func(k Kind) float64) Amounts {
+func (n *Node) predictEach(predict func(k Kind) float64) Amounts {
 	var out Amounts
 	for k := range Kinds {
 		limit := n.Limit(k)
-		out[k] = clip(predict(k), min(n.Used(k), limit), limit)
+		out[k] = clamp(predict(k), min(n.Used(k), limit), limit)
 	}
 	return out
 }

@@ -9,14 +9,14 @@ import (
 // Mesos: src/slave/resource_estimators/noop.cpp.
 type Noop struct{}
 
-func (Noop) Predict(n *Node) Amounts { return n.each(n.Limit) }
+func (Noop) Predict(n *Node) Amounts { return n.predictEach(n.Limit) }
 
 // Fixed always reports the same amount as unused, up to the total allocation.
 // Mesos: src/resource_estimators/fixed.cpp.
 type Fixed struct{ Free Amounts }
 
 func (f Fixed) Predict(n *Node) Amounts {
-	return n.each(func(k Kind) float64 { return n.Limit(k) - f.Free[k] })
+	return n.predictEach(func(k Kind) float64 { return n.Limit(k) - f.Free[k] })
 }
 
 // Share predicts that tasks use a constant fraction of their allocation. This was Borg's default before it predicted
@@ -24,7 +24,7 @@ func (f Fixed) Predict(n *Node) Amounts {
 type Share struct{ Of float64 }
 
 func (s Share) Predict(n *Node) Amounts {
-	return n.each(func(k Kind) float64 { return s.Of * n.Limit(k) })
+	return n.predictEach(func(k Kind) float64 { return s.Of * n.Limit(k) })
 }
 
 // Sigma predicts the mean of the tasks' combined usage plus N standard deviations. Cold tasks (see Node.Cold) are
@@ -39,8 +39,8 @@ func (s Sigma) Predict(n *Node) Amounts {
 	if over <= 0 {
 		over = 10 * time.Hour
 	}
-	return n.each(func(k Kind) float64 {
-		past := n.past(k)
+	return n.predictEach(func(k Kind) float64 {
+		past := n.combinedHistory(k)
 		mean, sd := moments(past[:min(len(past), n.cfg.steps(over))])
 		return n.Cold(k) + mean + s.N*sd
 	})
@@ -53,7 +53,7 @@ type Percentiles struct {
 }
 
 func (p Percentiles) Predict(n *Node) Amounts {
-	return n.each(func(k Kind) float64 {
+	return n.predictEach(func(k Kind) float64 {
 		sum := n.Cold(k)
 		for u := range n.warm(k) {
 			sum += u.past.quantile(p.Of)
@@ -72,7 +72,7 @@ func (m Max) Predict(n *Node) Amounts {
 			highest[k] = max(highest[k], v)
 		}
 	}
-	return n.each(func(k Kind) float64 { return highest[k] })
+	return n.predictEach(func(k Kind) float64 { return highest[k] })
 }
 
 func moments(values []float64) (mean, sd float64) {

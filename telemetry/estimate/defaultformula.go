@@ -20,19 +20,21 @@ type Learned struct {
 // These are the constants of the formula. DESIGN.md describes how they were evaluated.
 const (
 	// The base margin is marginScale * target^-marginExponent, so a lower target miss rate gives a wider margin.
-	scale, rarity = 0.18, 0.25
+	marginScale, marginExponent = 0.18, 0.25
 	// combinedPeakWeight is the weight of the tasks' combined daily peak, relative to their individual peaks.
-	together = 0.5
+	combinedPeakWeight = 0.5
 	// halfLifeHorizons is the age of a task, in horizons, at which its assumed peak is halfway between its observed
 	// peak and its limit.
-	halfKnown = 8
+	halfLifeHorizons = 8
 	// targetFraction is the fraction of the configured miss rate that the estimator aims for. The configured rate is an
 	// upper limit, but aiming far below it would reduce the resources available for oversubscription.
-	aim = 0.9
+	targetFraction = 0.9
 )
 
 // NewLearned returns an untrained estimator. cfg should be the Config of the node that it will predict for.
-func NewLearned(cfg Config) *Learned { return &Learned{target: aim * cfg.withDefaults().Target} }
+func NewLearned(cfg Config) *Learned {
+	return &Learned{target: targetFraction * cfg.withDefaults().Target}
+}
 
 func (l *Learned) Predict(n *Node) Amounts {
 	fresh := n.step != l.step
@@ -42,8 +44,8 @@ func (l *Learned) Predict(n *Node) Amounts {
 			l.learn(n, k)
 		}
 	}
-	predicted := n.each(func(k Kind) float64 {
-		now, rise := n.rise(k)
+	predicted := n.predictEach(func(k Kind) float64 {
+		now, rise := n.potentialRise(k)
 		return n.Cold(k) + now + l.margin(k)*rise
 	})
 	if fresh {
@@ -56,23 +58,23 @@ func (l *Learned) Predict(n *Node) Amounts {
 
 // margin returns the fraction of the potential rise that is included in the prediction.
 func (l *Learned) margin(k Kind) float64 {
-	return scale * math.Pow(l.target, -rarity) * math.Exp(l.offset(k))
+	return marginScale * math.Pow(l.target, -marginExponent) * math.Exp(l.offset(k))
 }
 
 // potentialRise returns the current usage of the warm tasks and an estimate of how far it could rise, based on their
 // past peaks. Tasks rarely peak simultaneously, so their individual rises are combined as independent variables (root
 // sum of squares). A second term accounts for their combined peak during the last day.
-func (n *Node) rise(k Kind) (now, rise float64) {
-	known := halfKnown * float64(n.cfg.steps(n.cfg.Horizon))
+func (n *Node) potentialRise(k Kind) (now, rise float64) {
+	known := halfLifeHorizons * float64(n.cfg.steps(n.cfg.Horizon))
 	squares := 0.0
 	for u := range n.warm(k) {
 		level := u.level()
 		now += level
-		more := max(0, u.highest(known)-level)
+		more := max(0, u.assumedPeak(known)-level)
 		squares += more * more
 	}
-	if past := n.past(k); len(past) > 0 {
-		rise = together * max(0, slices.Max(past)-now)
+	if past := n.combinedHistory(k); len(past) > 0 {
+		rise = combinedPeakWeight * max(0, slices.Max(past)-now)
 	}
 	return now, rise + math.Sqrt(squares)
 }
@@ -80,7 +82,7 @@ func (n *Node) rise(k Kind) (now, rise float64) {
 // assumedPeak returns the highest usage that a task is expected to reach. A peak that has not occurred in n horizons
 // occurs in the next one with probability 1/(n+1), so the assumed peak of a young task is close to its limit. At an age
 // of known steps, it is halfway between the observed peak and the limit.
-func (u *usage) highest(known float64) float64 {
+func (u *usage) assumedPeak(known float64) float64 {
 	seen := u.week.highest()
 	return seen + max(0, u.limit-seen)*known/(known+float64(u.age))
 }

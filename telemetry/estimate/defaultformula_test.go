@@ -49,7 +49,7 @@ func TestLearnedPredictsByItsFormula(t *testing.T) {
 }
 
 // The allowance for unobserved peaks shrinks as a task gets older, while an observed peak counts for a week.
-func TestATaskIsTrustedMoreTheLongerItIsKnown(t *testing.T) {
+func TestPredictionFallsAsTaskAges(t *testing.T) {
 	const burst = 100
 	n := NewNode(Config{})
 	before := math.Inf(1)
@@ -72,13 +72,13 @@ func TestATaskIsTrustedMoreTheLongerItIsKnown(t *testing.T) {
 }
 
 // For any workload, more tasks or more misses never lower the prediction, and the prediction scales with the unit.
-func TestWhatMakesPredictionsRise(t *testing.T) {
+func TestPredictionIsMonotonicAndScaleInvariant(t *testing.T) {
 	r := rand.New(rand.NewPCG(11, 12))
 	cfg := Config{Warm: 10 * time.Minute}
 	all, fewer, doubled := NewNode(cfg), NewNode(cfg), NewNode(cfg)
 	surprised := NewLearned(cfg)
 	surprised.SetPeers(Offsets{Nodes: 3, Sum: Amounts{1, 1}})
-	for i, row := range wild(r, 1000) {
+	for i, row := range randomSamples(r, 1000) {
 		var twice, some []Sample
 		for _, s := range row {
 			if s.Task != "3" {
@@ -107,7 +107,7 @@ func TestWhatMakesPredictionsRise(t *testing.T) {
 func TestPredictionsFallWhileTheTargetRises(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	n := NewNode(Config{})
-	for i, row := range wild(r, 400) {
+	for i, row := range randomSamples(r, 400) {
 		n.Observe(start.Add(time.Duration(i)*5*time.Minute), row)
 		const ulps = 1 + 1e-12
 		before := Amounts{math.Inf(1), math.Inf(1)}
@@ -122,7 +122,7 @@ func TestPredictionsFallWhileTheTargetRises(t *testing.T) {
 }
 
 // The task's usage jumps at random, much further and more often than the formula assumes.
-func TestTheTargetIsMetWhateverTheTasksDo(t *testing.T) {
+func TestMissRateMeetsTargetForRandomUsage(t *testing.T) {
 	for _, target := range []float64{.01, .05} {
 		r := rand.New(rand.NewPCG(7, 8))
 		n, l := NewNode(Config{}), NewLearned(Config{Target: target})
@@ -154,7 +154,7 @@ func TestTheTargetIsMetWhateverTheTasksDo(t *testing.T) {
 	}
 }
 
-func TestOnlyThoseWhoWereThereCountAgainstAPrediction(t *testing.T) {
+func TestLaterTasksDoNotCauseMisses(t *testing.T) {
 	n, l := NewNode(Config{}), NewLearned(Config{})
 	old := Sample{Task: "old", Used: Amounts{1}, Limit: Amounts{10}}
 	for i := range 60 {
@@ -171,7 +171,7 @@ func TestOnlyThoseWhoWereThereCountAgainstAPrediction(t *testing.T) {
 }
 
 // Tasks without a quota can exceed their allocation. That is not a miss if the prediction freed no resources.
-func TestWhatFreesNothingCannotFallShort(t *testing.T) {
+func TestFullAllocationPredictionNeverMisses(t *testing.T) {
 	n, l := NewNode(Config{}), NewLearned(Config{})
 	var score Score
 	for i := range 100 {
@@ -204,7 +204,7 @@ func TestNodesLearnFromEachOther(t *testing.T) {
 	}
 }
 
-func TestNonsenseIsNotHeard(t *testing.T) {
+func TestSetPeersIgnoresImpossibleOffsets(t *testing.T) {
 	l := NewLearned(Config{})
 	good := Offsets{Nodes: 3, Sum: Amounts{1, -1}}
 	l.SetPeers(good)
@@ -217,7 +217,7 @@ func TestNonsenseIsNotHeard(t *testing.T) {
 
 // Once the combined offset has reached its limit, a node's own offset stops moving in that direction. Otherwise the
 // excess would have to be unlearned before the offset had any effect again.
-func TestNothingIsLearnedInVain(t *testing.T) {
+func TestOffsetStopsAtLimit(t *testing.T) {
 	n, l := NewNode(Config{}), NewLearned(Config{})
 	l.SetPeers(Offsets{Nodes: 99, Sum: Amounts{-30, 0}})
 	for i := range 100 {
@@ -229,7 +229,7 @@ func TestNothingIsLearnedInVain(t *testing.T) {
 	}
 }
 
-func TestAskingTwiceInAStepTeachesNothing(t *testing.T) {
+func TestSecondPredictionInStepDoesNotLearn(t *testing.T) {
 	once, twice := NewLearned(Config{}), NewLearned(Config{})
 	n := NewNode(Config{})
 	for i := range 100 {
@@ -245,10 +245,10 @@ func TestAskingTwiceInAStepTeachesNothing(t *testing.T) {
 	}
 }
 
-func TestStateOutlivesARestart(t *testing.T) {
+func TestStateSurvivesRestart(t *testing.T) {
 	r := rand.New(rand.NewPCG(9, 10))
 	n, l := NewNode(Config{}), NewLearned(Config{})
-	rows := wild(r, 500)
+	rows := randomSamples(r, 500)
 	for i, row := range rows {
 		at := start.Add(time.Duration(i) * 5 * time.Minute)
 		n.Observe(at, row)
@@ -293,7 +293,7 @@ func restore(t *testing.T, from, to storable) {
 
 // The files in testdata were written by the release that used the two-forest estimator. Its usage history is still
 // valid, but its margin offsets are not.
-func TestHistoryOutlivesTheEstimatorBefore(t *testing.T) {
+func TestVersion1StateKeepsHistoryButNotOffsets(t *testing.T) {
 	text, err := os.ReadFile("testdata/node.v1")
 	if err != nil {
 		t.Fatal(err)
@@ -302,7 +302,7 @@ func TestHistoryOutlivesTheEstimatorBefore(t *testing.T) {
 	if err := n.UnmarshalBinary(text); err != nil {
 		t.Fatal(err)
 	}
-	if past := n.past(CPU); len(past) != 39 || past[0] != 3 || n.Cold(CPU) != 2 || n.Used(CPU) != 1.5 || n.tasks[0].kinds[CPU].highest(0) != 3 {
+	if past := n.combinedHistory(CPU); len(past) != 39 || past[0] != 3 || n.Cold(CPU) != 2 || n.Used(CPU) != 1.5 || n.tasks[0].kinds[CPU].assumedPeak(0) != 3 {
 		t.Errorf("remembers %v, cold %g, used %g", past, n.Cold(CPU), n.Used(CPU))
 	}
 	if text, err = os.ReadFile("testdata/learned.v1"); err != nil {
@@ -318,8 +318,8 @@ func TestHistoryOutlivesTheEstimatorBefore(t *testing.T) {
 	}
 }
 
-func TestStateOfOtherStepsIsRefused(t *testing.T) {
-	text, err := known().MarshalBinary()
+func TestUnmarshalRejectsOtherStepOrVersion(t *testing.T) {
+	text, err := warmNode().MarshalBinary()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -31,7 +31,7 @@ func replay(cfg Config, limits []float64, rows ...[]float64) *Node {
 }
 
 // warmNode returns a node with two tasks, limited to 4 and 6 CPUs, that have become warm after four steps.
-func known() *Node {
+func warmNode() *Node {
 	return replay(Config{Warm: 20 * time.Minute}, []float64{4, 6},
 		[]float64{1, 2}, []float64{2, 2}, []float64{1, 4}, []float64{2, 0}, []float64{1, 1})
 }
@@ -57,7 +57,7 @@ func TestClassicalEstimators(t *testing.T) {
 		"max":                   {Max{Share{Of: .4}, Percentiles{Of: 1}, Sigma{N: 0}}, 6},
 		"max of none":           {Max{}, 2},
 	} {
-		got := c.of.Predict(known())
+		got := c.of.Predict(warmNode())
 		if math.Abs(got[CPU]-c.want) > 1e-6 || math.Abs(got[Mem]-c.want*1e9) > 1e3 {
 			t.Errorf("%s: predicts %v, not %g", name, got, c.want)
 		}
@@ -75,7 +75,7 @@ func TestSamplesWithinAStepAreAveraged(t *testing.T) {
 		}
 		n.Observe(at, []Sample{{Task: "a", Used: Amounts{used}, Limit: Amounts{10}}})
 	}
-	if got := n.past(CPU); !slices.Equal(got, []float64{2}) || n.Used(CPU) != 8 {
+	if got := n.combinedHistory(CPU); !slices.Equal(got, []float64{2}) || n.Used(CPU) != 8 {
 		t.Errorf("past %v, now %g", got, n.Used(CPU))
 	}
 }
@@ -132,8 +132,8 @@ func TestALongGapMakesTasksCold(t *testing.T) {
 	}
 }
 
-func TestAClockThatIsSetTakesAllAlong(t *testing.T) {
-	n, moved := known(), known()
+func TestMoveShiftsHistoryWithClock(t *testing.T) {
+	n, moved := warmNode(), warmNode()
 	at := start.Add(25 * time.Minute)
 	for _, by := range []time.Duration{3 * time.Hour, -50 * 365 * 24 * time.Hour, 50 * 365 * 24 * time.Hour, -3 * time.Hour} {
 		at = at.Add(by)
@@ -150,18 +150,18 @@ func TestAClockThatIsSetTakesAllAlong(t *testing.T) {
 	}
 }
 
-func TestWhoeverEndsIsForgotten(t *testing.T) {
-	n := known()
+func TestTerminatedTaskIsDeleted(t *testing.T) {
+	n := warmNode()
 	n.Observe(start.Add(25*time.Minute), []Sample{{Task: "task1", Used: Amounts{1, 1e9}, Limit: Amounts{6, 6e9}}})
 	if got := (Percentiles{Of: 1}).Predict(n); got != (Amounts{4, 4e9}) || len(n.tasks) != 1 {
 		t.Errorf("predicts %v of %d tasks", got, len(n.tasks))
 	}
 }
 
-func TestStepsThatNobodySawRepeatTheLast(t *testing.T) {
-	n := known()
+func TestUnobservedStepsRepeatLastValue(t *testing.T) {
+	n := warmNode()
 	n.Observe(start.Add(35*time.Minute), []Sample{{Task: "task0", Used: Amounts{2}, Limit: Amounts{4}}})
-	if got := n.past(CPU); !slices.Equal(got, []float64{1, 1, 1, 2, 1, 2, 1}) {
+	if got := n.combinedHistory(CPU); !slices.Equal(got, []float64{1, 1, 1, 2, 1, 2, 1}) {
 		t.Errorf("past %v", got)
 	}
 }
@@ -186,7 +186,7 @@ func TestNamed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := e.Predict(known()); got[CPU] < 2 || got[CPU] > 10 {
+		if got := e.Predict(warmNode()); got[CPU] < 2 || got[CPU] > 10 {
 			t.Errorf("%q predicts %v", name, got)
 		}
 	}
@@ -205,7 +205,7 @@ func all() []Estimator {
 
 // randomSamples generates samples with edge cases: missing measurements, missing limits, usage above the limit, tasks
 // that come and go, and steps without tasks.
-func wild(r *rand.Rand, steps int) [][]Sample {
+func randomSamples(r *rand.Rand, steps int) [][]Sample {
 	odd := []float64{0, missing, math.Inf(1), -1, 1e-300, 1e18}
 	value := func() float64 {
 		if r.IntN(4) == 0 {
@@ -233,7 +233,7 @@ func TestPredictionsStayWithinUseAndLimit(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 20 {
 		n, list := NewNode(Config{Warm: 10 * time.Minute}), all()
-		for i, row := range wild(r, 60) {
+		for i, row := range randomSamples(r, 60) {
 			n.Observe(start.Add(time.Duration(i)*2*time.Minute), row)
 			for _, e := range list {
 				for k, p := range e.Predict(n) {
@@ -251,7 +251,7 @@ func TestTheOrderOfSamplesDoesNotMatter(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	one, other := NewNode(Config{Warm: 10 * time.Minute}), NewNode(Config{Warm: 10 * time.Minute})
 	these, those := all(), all()
-	for i, row := range wild(r, 300) {
+	for i, row := range randomSamples(r, 300) {
 		at := start.Add(time.Duration(i) * 5 * time.Minute)
 		one.Observe(at, row)
 		r.Shuffle(len(row), func(i, j int) { row[i], row[j] = row[j], row[i] })

@@ -17,9 +17,9 @@ type Offsets struct {
 const (
 	// learningRate is how far one miss moves the offset. It is small because every increase of the margin reduces the
 	// resources available for oversubscription.
-	pace = 0.0075
+	learningRate = 0.0075
 	// maxOffset is the largest absolute value of an offset.
-	widest = 2.5
+	maxOffset = 2.5
 )
 
 // learn adjusts the offset once for each prediction whose outcome is now known. A prediction that was too low raises
@@ -27,13 +27,13 @@ const (
 // the target for any workload (adaptive conformal inference).
 func (l *Learned) learn(n *Node, k Kind) {
 	c := &l.kinds[k]
-	c.pending.decide(n, k, func(short bool) {
+	c.pending.resolve(n, k, func(short bool) {
 		move := -l.target
 		if short {
 			move++
 		}
-		if offset := l.offset(k); short && offset < widest || !short && offset > -widest {
-			c.offset = bounded(c.offset + pace*move)
+		if offset := l.offset(k); short && offset < maxOffset || !short && offset > -maxOffset {
+			c.offset = clampOffset(c.offset + learningRate*move)
 		}
 	})
 }
@@ -44,10 +44,10 @@ func (l *Learned) learn(n *Node, k Kind) {
 func (l *Learned) offset(k Kind) float64 {
 	own := l.kinds[k].offset
 	all := (own + l.peers.Sum[k]) / math.Sqrt(float64(1+l.peers.Nodes))
-	return bounded(own + all)
+	return clampOffset(own + all)
 }
 
-func bounded(offset float64) float64 { return min(max(offset, -widest), widest) }
+func clampOffset(offset float64) float64 { return min(max(offset, -maxOffset), maxOffset) }
 
 // Offset returns this node's own offsets, to be shared with other nodes.
 func (l *Learned) Offset() Amounts {
@@ -62,7 +62,7 @@ func (l *Learned) Offset() Amounts {
 // of nodes.
 func (l *Learned) SetPeers(peers Offsets) {
 	for _, sum := range peers.Sum {
-		if !(math.Abs(sum) <= widest*float64(peers.Nodes)) {
+		if !(math.Abs(sum) <= maxOffset*float64(peers.Nodes)) {
 			return
 		}
 	}

@@ -36,7 +36,7 @@ func (n *Node) MarshalBinary() ([]byte, error) {
 		}
 		w.uint(uint64(len(t.id)))
 		w = append(w, t.id...)
-		w.uint(uint64(t.born))
+		w.uint(uint64(t.firstStep))
 		for k := range t.kinds {
 			t.kinds[k].write(&w)
 		}
@@ -55,7 +55,7 @@ func (n *Node) UnmarshalBinary(text []byte) error {
 	next := &Node{cfg: n.cfg, step: int64(r.uint()), epoch: int64(r.uint()), started: r.bool()}
 	for range r.count(maxTasks) {
 		t := n.newTask(string(r.bytes(r.count(maxID))))
-		t.born = int64(r.uint())
+		t.firstStep = int64(r.uint())
 		for k := range t.kinds {
 			t.kinds[k].read(&r)
 		}
@@ -73,7 +73,7 @@ func (n *Node) UnmarshalBinary(text []byte) error {
 func (u *usage) write(w *writer) {
 	w.float(u.limit)
 	w.uint(uint64(u.age))
-	w.uint(uint64(u.blind))
+	w.uint(uint64(u.unmeasured))
 	w.float(u.sum)
 	w.uint(uint64(u.count))
 	w.float(u.now)
@@ -90,9 +90,9 @@ func (u *usage) write(w *writer) {
 
 func (u *usage) read(r *reader) {
 	u.limit = r.float()
-	u.age, u.blind = int(r.uint()), int(r.uint())
+	u.age, u.unmeasured = int(r.uint()), int(r.uint())
 	u.sum, u.count, u.now = r.float(), int(r.uint()), r.float()
-	if u.age < 0 || u.blind < 0 || u.count < 0 {
+	if u.age < 0 || u.unmeasured < 0 || u.count < 0 {
 		r.fail("it counts below 0")
 	}
 	for range r.count(u.past.size) {
@@ -102,7 +102,7 @@ func (u *usage) read(r *reader) {
 	for range r.count(u.week.size) {
 		u.week.append(r.float32())
 	}
-	if steps > coarse || steps > 0 && len(u.week.ring) == 0 {
+	if steps > stepsPerPeak || steps > 0 && len(u.week.ring) == 0 {
 		r.fail("a value covers too many steps")
 	}
 	u.week.steps = int(steps)
@@ -129,7 +129,7 @@ func (l *Learned) UnmarshalBinary(text []byte) error {
 	next := *l
 	peers := Offsets{Nodes: int(r.uint())}
 	for k := range next.kinds {
-		next.kinds[k] = correction{offset: bounded(r.float())}
+		next.kinds[k] = correction{offset: clampOffset(r.float())}
 		peers.Sum[k] = r.float()
 	}
 	if r.err == nil {

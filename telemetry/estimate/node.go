@@ -33,7 +33,7 @@ func (n *Node) Close(at time.Time) bool {
 	for range min(steps, int64(warm)+2) { // further empty steps would not change the state
 		for _, t := range n.tasks {
 			for k := range t.kinds {
-				t.kinds[k].close(warm)
+				t.kinds[k].closeStep(warm)
 			}
 		}
 	}
@@ -60,7 +60,7 @@ func (n *Node) Observe(at time.Time, samples []Sample) {
 		t.seen = true
 		for k := range t.kinds {
 			if t.kinds[k].observe(s.Used[k], s.Limit[k]) {
-				t.born = n.step
+				t.firstStep = n.step
 			}
 		}
 	}
@@ -77,10 +77,10 @@ func (n *Node) task(id string) *task {
 }
 
 func (n *Node) newTask(id string) *task {
-	t := &task{id: id, born: n.step}
+	t := &task{id: id, firstStep: n.step}
 	for k := range t.kinds {
 		t.kinds[k].past.size = n.cfg.steps(History)
-		t.kinds[k].week.size = n.cfg.steps(Week) / coarse
+		t.kinds[k].week.size = n.cfg.steps(Week) / stepsPerPeak
 	}
 	return t
 }
@@ -117,7 +117,7 @@ func (n *Node) Used(k Kind) float64 {
 func (n *Node) New(k Kind) float64 {
 	sum := 0.0
 	for _, t := range n.tasks {
-		if t.born == n.step {
+		if t.firstStep == n.step {
 			sum += t.kinds[k].limit
 		}
 	}
@@ -136,10 +136,10 @@ func (n *Node) Cold(k Kind) float64 {
 }
 
 // lastStepUsage returns the total usage, in the latest complete step, of the tasks that arrived before the given step.
-func (n *Node) lastOf(k Kind, step int64) float64 {
+func (n *Node) lastStepUsage(k Kind, step int64) float64 {
 	sum := 0.0
 	for _, t := range n.tasks {
-		if u := &t.kinds[k]; t.born < step && u.past.len() > 0 {
+		if u := &t.kinds[k]; t.firstStep < step && u.past.len() > 0 {
 			sum += u.past.last()
 		}
 	}
@@ -171,7 +171,7 @@ func (n *Node) warm(k Kind) func(yield func(*usage) bool) {
 
 // combinedHistory returns the combined usage of the current warm tasks for each step, newest first. For steps before a
 // task's first, the task's mean usage is substituted.
-func (n *Node) past(k Kind) []float64 {
+func (n *Node) combinedHistory(k Kind) []float64 {
 	if n.totals[k] != nil {
 		return n.totals[k]
 	}

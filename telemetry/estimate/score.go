@@ -13,7 +13,7 @@ type Score struct {
 // Note records the prediction made at the end of a step, and scores earlier predictions whose outcome is now known.
 func (s *Score) Note(n *Node, predicted Amounts) {
 	for k := range Kinds {
-		s.pending[k].decide(n, k, func(short bool) {
+		s.pending[k].resolve(n, k, func(short bool) {
 			s.Decided++
 			if short {
 				s.Short++
@@ -42,15 +42,15 @@ func (f *forecasts) add(n *Node, k Kind, predicted float64) {
 
 // resolve compares the pending predictions with actual usage and calls report once for each outcome. It reports a
 // prediction as short as soon as usage exceeds it, and as not short when its horizon has passed.
-func (f *forecasts) decide(n *Node, k Kind, tell func(short bool)) {
+func (f *forecasts) resolve(n *Node, k Kind, report func(short bool)) {
 	latest, horizon := n.step-1, int64(n.cfg.steps(n.cfg.Horizon))
 	kept := (*f)[:0]
 	for _, p := range *f {
 		switch {
-		case latest >= p.step && exceeds(n.lastOf(k, p.step), p.predicted):
-			tell(true)
+		case latest >= p.step && exceeds(n.lastStepUsage(k, p.step), p.predicted):
+			report(true)
 		case latest >= p.step+horizon-1:
-			tell(false)
+			report(false)
 		default:
 			kept = append(kept, p)
 		}

@@ -2,19 +2,19 @@ package estimate
 
 // task is the usage history of one task.
 type task struct {
-	id    string
-	born  int64 // step in which the task first appeared or its allocation last grew
-	kinds [Kinds]usage
-	seen  bool // the task was in the latest call to Observe
+	id        string
+	firstStep int64 // step in which the task first appeared or its allocation last grew
+	kinds     [Kinds]usage
+	seen      bool // the task was in the latest call to Observe
 }
 
 // usage is a task's history for one resource.
 type usage struct {
-	limit float64
-	past  window // mean usage of each step
-	week  peaks  // peak usage of each group of stepsPerPeak steps
-	age   int    // steps with measurements since the task last became cold
-	blind int    // steps since the latest measurement
+	limit      float64
+	past       window // mean usage of each step
+	week       peaks  // peak usage of each group of stepsPerPeak steps
+	age        int    // steps with measurements since the task last became cold
+	unmeasured int    // steps since the latest measurement
 
 	// The following fields describe the current step.
 	sum   float64
@@ -42,16 +42,16 @@ func (u *usage) observe(used, limit float64) (grown bool) {
 
 // closeStep completes the current step. A step without measurements repeats the previous value, for at most warm steps.
 // After that, the task becomes cold again but keeps its history.
-func (u *usage) close(warm int) {
+func (u *usage) closeStep(warm int) {
 	switch {
 	case u.count > 0:
 		u.push(u.sum / float64(u.count))
 		u.age++
-		u.blind = 0
+		u.unmeasured = 0
 	case u.past.len() == 0:
-	case u.blind < warm:
+	case u.unmeasured < warm:
 		u.push(u.past.last())
-		u.blind++
+		u.unmeasured++
 	default:
 		u.age = 0
 	}

@@ -55,7 +55,7 @@ func (w *window) mean() float64 {
 }
 
 // stepsPerPeak is the number of steps that one entry of peaks covers.
-const coarse = 3
+const stepsPerPeak = 3
 
 // peaks holds the maximum of each group of stepsPerPeak steps in a series. The latest group may be incomplete.
 type peaks struct {
@@ -66,7 +66,7 @@ type peaks struct {
 }
 
 func (p *peaks) push(v float64) {
-	if p.steps == 0 || p.steps == coarse {
+	if p.steps == 0 || p.steps == stepsPerPeak {
 		p.append(0)
 		p.steps = 0
 	}

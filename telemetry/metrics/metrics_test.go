@@ -70,7 +70,7 @@ func exposition(t *testing.T, s *Set) string {
 	return string(text)
 }
 
-func TestPrometheusShowsTheSame(t *testing.T) {
+func TestPrometheusExportsDeclaredMetrics(t *testing.T) {
 	s := declared()
 	tasks := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "muster_task_cpus"}, []string{"task_id"})
 	tasks.WithLabelValues("t1").Set(2)
@@ -99,7 +99,7 @@ func TestPrometheusShowsTheSame(t *testing.T) {
 	}
 }
 
-func TestNamesThatPrometheusCannotTellApartShowOnce(t *testing.T) {
+func TestCollidingPrometheusNamesAreExportedOnce(t *testing.T) {
 	s := New()
 	s.Gauges(func(emit Emit) {
 		emit("roles/a-b", 1)
@@ -120,21 +120,21 @@ func TestDeclaringTwicePanics(t *testing.T) {
 	s.Counter("master/cpus_total")
 }
 
-func TestTimerKeepsTheLatest(t *testing.T) {
+func TestTimerRetainsLatestDurations(t *testing.T) {
 	s := New()
 	timer := s.Timer("t")
 	timer.Observe(time.Hour)
-	for range kept {
+	for range timerSamples {
 		timer.Observe(time.Millisecond)
 	}
 	timer.Start()()
 	got := s.Snapshot()
-	if got["t_ms/count"] != kept+2 || got["t_ms/max"] != 1 {
+	if got["t_ms/count"] != timerSamples+2 || got["t_ms/max"] != 1 {
 		t.Errorf("%v", got)
 	}
 }
 
-func TestReadersAndWritersDoNotDisturbEachOther(t *testing.T) {
+func TestSetIsSafeForConcurrentUse(t *testing.T) {
 	s := declared()
 	c, timer := s.Counter("c"), s.Timer("t")
 	var wg sync.WaitGroup

@@ -152,7 +152,7 @@ type Timer struct {
 
 // timerSamples is the number of durations that a Timer retains. It is enough for a meaningful 99.9th percentile and
 // takes 8 kB.
-const kept = 1024
+const timerSamples = 1024
 
 // Observe records one duration.
 func (t *Timer) Observe(d time.Duration) {
@@ -161,12 +161,12 @@ func (t *Timer) Observe(d time.Duration) {
 	t.count++
 	t.sum += d
 	t.last = d
-	if len(t.recent) < kept {
+	if len(t.recent) < timerSamples {
 		t.recent = append(t.recent, d)
 		return
 	}
 	t.recent[t.next] = d
-	t.next = (t.next + 1) % kept
+	t.next = (t.next + 1) % timerSamples
 }
 
 // Start begins a measurement. The returned function stops it and records the duration.

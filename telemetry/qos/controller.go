@@ -9,17 +9,17 @@ import (
 )
 
 // actionInterval is the time that an action is given to take effect before the controller repeats or escalates it.
-const step = time.Second
+const actionInterval = time.Second
 
 // minTaskQuota is the smallest CPU quota of a task. It prevents rounding from starving the task, because only an
 // explicit freeze should stop it.
-const leastQuota = .01
+const minTaskQuota = .01
 
 // Controller decides how to restrict revocable tasks. It is not safe for concurrent use.
 type Controller struct {
-	cfg    Config
-	signal signal
-	memory memory
+	cfg      Config
+	detector violationDetector
+	memory   memoryDetector
 
 	level    Level
 	withhold bool
@@ -28,31 +28,31 @@ type Controller struct {
 	frozen   map[string]bool
 	evicted  map[string]bool // tasks that were evicted but are still present
 
-	began    time.Duration // start of the current violation; not reset while tasks are frozen
-	acted    time.Duration // time of the last action against a violation
-	tuned    time.Duration // last time the quota was lowered because non-revocable usage rose
-	violated time.Duration // time of the last violation
-	bad      time.Duration // time of the last bad window, even if it did not amount to a violation
-	guarded  time.Duration // time of the last window that had a non-revocable task
-	undone   time.Duration // time of the last recovery action
-	eviction time.Duration
-	cause    string        // ID of the non-revocable task that most recently had a violation
-	raised   bool          // the last recovery action raised the quota
-	granted  float64       // revocable CPU usage at the first violation since the level was Calm
-	ceiling  float64       // revocable CPU usage that caused a violation; recovery pauses just below it
-	patience time.Duration // time without a violation that is required before a recovery action
-	use      float64       // smoothed CPU usage of the revocable tasks
-	firm     float64       // smoothed CPU usage of everything else
-	last     time.Duration
-	started  bool
+	violationStart   time.Duration // start of the current violation; not reset while tasks are frozen
+	lastAction       time.Duration // time of the last action against a violation
+	lastAdjustment   time.Duration // last time the quota was lowered because non-revocable usage rose
+	lastViolation    time.Duration // time of the last violation
+	lastBadWindow    time.Duration // time of the last bad window, even if it did not amount to a violation
+	lastNonRevocable time.Duration // time of the last window that had a non-revocable task
+	lastRecovery     time.Duration // time of the last recovery action
+	lastEviction     time.Duration
+	cause            string        // ID of the non-revocable task that most recently had a violation
+	raised           bool          // the last recovery action raised the quota
+	initialUse       float64       // revocable CPU usage at the first violation since the level was Calm
+	ceiling          float64       // revocable CPU usage that caused a violation; recovery pauses just below it
+	recoveryDelay    time.Duration // time without a violation that is required before a recovery action
+	use              float64       // smoothed CPU usage of the revocable tasks
+	nonRevocableUse  float64       // smoothed CPU usage of everything else
+	last             time.Duration
+	started          bool
 }
 
 // New returns a Controller with no history.
 func New(cfg Config) *Controller {
 	cfg = cfg.withDefaults()
 	return &Controller{
-		cfg: cfg, signal: signal{cfg: cfg, tasks: map[string]*felt{}}, memory: memory{cfg: cfg},
-		quota: math.Inf(1), ceiling: math.Inf(1), patience: cfg.RecoverAfter, eviction: -cfg.Cooldown,
+		cfg: cfg, detector: violationDetector{cfg: cfg, tasks: map[string]*taskWaits{}}, memory: memoryDetector{cfg: cfg},
+		quota: math.Inf(1), ceiling: math.Inf(1), recoveryDelay: cfg.RecoverAfter, lastEviction: -cfg.Cooldown,
 		limits: map[string]float64{}, frozen: map[string]bool{}, evicted: map[string]bool{},
 	}
 }
@@ -60,52 +60,52 @@ func New(cfg Config) *Controller {
 // Step processes the measurements of one window and returns the desired state of the revocable tasks. Windows should
 // arrive in time order. An out-of-order window is treated as if no time had passed since the previous one.
 func (c *Controller) Step(l Look) Decision {
-	c.admit(&l)
+	c.ingest(&l)
 	var d Decision
 	c.prune(&l)
-	worst, bad := c.signal.look(&l)
+	worst, bad := c.detector.observe(&l)
 	d.Violated = worst != nil
 	if bad {
-		c.bad = l.At
+		c.lastBadWindow = l.At
 	}
 	if worst != nil {
-		c.violated = l.At
+		c.lastViolation = l.At
 	}
 	switch {
 	case worst != nil && len(c.running(&l)) > 0:
-		c.press(&l, worst, &d)
+		c.escalate(&l, worst, &d)
 	case worst == nil:
 		c.recover(&l, &d)
 	}
 	c.evictFrozen(&l, &d)
 	c.memoryPressure(&l, &d)
-	c.settle(&l, &d)
+	c.assignTargets(&l, &d)
 	return d
 }
 
 // ingest replaces impossible values in l and updates the smoothed CPU usage.
-func (c *Controller) admit(l *Look) {
+func (c *Controller) ingest(l *Look) {
 	if c.started {
 		l.At = max(l.At, c.last)
 	}
-	l.Capacity, l.System = clean(l.Capacity), clean(l.System)
+	l.Capacity, l.System = sanitize(l.Capacity), sanitize(l.System)
 	l.Firm, l.Revocable = slices.Clone(l.Firm), slices.Clone(l.Revocable)
 	for i := range l.Firm {
-		l.Firm[i].CPUs = clean(l.Firm[i].CPUs)
+		l.Firm[i].CPUs = sanitize(l.Firm[i].CPUs)
 	}
 	for i := range l.Revocable {
-		l.Revocable[i].CPUs, l.Revocable[i].Request = clean(l.Revocable[i].CPUs), clean(l.Revocable[i].Request)
+		l.Revocable[i].CPUs, l.Revocable[i].Request = sanitize(l.Revocable[i].CPUs), sanitize(l.Revocable[i].Request)
 	}
 	const rate = .3 // smooths over about three windows
 	if !c.started {
-		c.use, c.firm, c.started = l.revocableUse(), l.firmUse(), true
-		c.violated, c.bad, c.guarded = l.At, l.At, l.At
+		c.use, c.nonRevocableUse, c.started = l.revocableUse(), l.nonRevocableUse(), true
+		c.lastViolation, c.lastBadWindow, c.lastNonRevocable = l.At, l.At, l.At
 	}
 	if len(l.Firm) > 0 {
-		c.guarded = l.At
+		c.lastNonRevocable = l.At
 	}
 	c.use += rate * (l.revocableUse() - c.use)
-	c.firm += rate * (l.firmUse() - c.firm)
+	c.nonRevocableUse += rate * (l.nonRevocableUse() - c.nonRevocableUse)
 	c.last = l.At
 }
 
@@ -133,21 +133,21 @@ func (c *Controller) prune(l *Look) {
 }
 
 // escalate takes the next action against a violation, once the previous action has had time to take effect.
-func (c *Controller) press(l *Look, why *complaint, d *Decision) {
-	since := l.At - c.began
+func (c *Controller) escalate(l *Look, why *violation, d *Decision) {
+	since := l.At - c.violationStart
 	c.cause = why.task
 	switch {
-	case c.level == Freezing && c.undone > c.acted: // a task was thawed too early
-		c.begin(l)
+	case c.level == Freezing && c.lastRecovery > c.lastAction: // a task was thawed too early
+		c.beginViolation(l)
 		c.freezeMore(l, d, why)
-	case c.level == Calm || c.undone > c.acted:
-		c.begin(l)
-		c.restrain(min(c.quota, c.use/2), l, d, why)
-	case l.At-c.acted < min(step, c.cfg.TightenAfter):
+	case c.level == Calm || c.lastRecovery > c.lastAction:
+		c.beginViolation(l)
+		c.throttle(min(c.quota, c.use/2), l, d, why)
+	case l.At-c.lastAction < min(actionInterval, c.cfg.TightenAfter):
 	case since < c.cfg.TightenAfter:
 	case since < c.cfg.FreezeAfter || c.level == Limited:
 		c.level = max(c.level, Tightened)
-		c.restrain(min(c.quota/2, c.room(l)), l, d, why)
+		c.throttle(min(c.quota/2, c.availableCPUs(l)), l, d, why)
 	default:
 		c.level = Freezing
 		c.freezeMore(l, d, why)
@@ -157,33 +157,33 @@ func (c *Controller) press(l *Look, why *complaint, d *Decision) {
 // beginViolation records the start of a violation. If it follows soon after a recovery action, the recovery delay
 // doubles. The ceiling is updated only by the first violation and by one that follows a quota increase, because the
 // usage of tasks that are still restricted does not show which quota is too high.
-func (c *Controller) begin(l *Look) {
-	if c.undone > 0 && l.At-c.undone < 3*c.patience {
-		c.patience = min(2*c.patience, c.cfg.RecoverMax)
+func (c *Controller) beginViolation(l *Look) {
+	if c.lastRecovery > 0 && l.At-c.lastRecovery < 3*c.recoveryDelay {
+		c.recoveryDelay = min(2*c.recoveryDelay, c.cfg.RecoverMax)
 	}
 	if len(c.frozen) == 0 {
-		c.began = l.At
+		c.violationStart = l.At
 	}
 	switch {
 	case c.level == Calm:
-		c.granted, c.ceiling = c.use, c.use
+		c.initialUse, c.ceiling = c.use, c.use
 	case c.raised:
-		c.granted = max(c.granted, c.use)
-		c.ceiling = max(c.use, leastCeiling*c.granted)
+		c.initialUse = max(c.initialUse, c.use)
+		c.ceiling = max(c.use, minCeiling*c.initialUse)
 	}
 	c.level = max(c.level, Limited)
 }
 
 // assignTargets divides the quota among the revocable tasks in proportion to their requests and fills in d.
-func (c *Controller) settle(l *Look, d *Decision) {
+func (c *Controller) assignTargets(l *Look, d *Decision) {
 	// Once the limit on total CPU usage is enforced, lower the quota if non-revocable usage has risen.
-	if room := max(c.room(l), leastQuota*float64(len(l.Revocable))); c.level >= Tightened && room < .9*c.quota && l.At-c.tuned >= step {
-		c.quota, c.tuned = room, l.At
-		d.act(Action{Kind: Limit, CPUs: room, Reason: fmt.Sprintf("all else keeps %.2f CPUs busy now; revocable tasks may keep %.2f", c.firm, room)})
+	if room := max(c.availableCPUs(l), minTaskQuota*float64(len(l.Revocable))); c.level >= Tightened && room < .9*c.quota && l.At-c.lastAdjustment >= actionInterval {
+		c.quota, c.lastAdjustment = room, l.At
+		d.addAction(Action{Kind: Limit, CPUs: room, Reason: fmt.Sprintf("all else keeps %.2f CPUs busy now; revocable tasks may keep %.2f", c.nonRevocableUse, room)})
 	}
 	sum := 0.
 	for _, r := range c.running(l) {
-		sum += max(r.Request, leastQuota)
+		sum += max(r.Request, minTaskQuota)
 	}
 	for _, r := range l.Revocable {
 		t := Target{ID: r.ID, CPUs: math.Inf(1), Frozen: c.frozen[r.ID], Evict: c.evicted[r.ID]}
@@ -191,7 +191,7 @@ func (c *Controller) settle(l *Look, d *Decision) {
 			continue // memory-only tasks are never throttled or frozen
 		}
 		if !math.IsInf(c.quota, 1) && sum > 0 {
-			t.CPUs = max(c.quota*max(r.Request, leastQuota)/sum, leastQuota)
+			t.CPUs = max(c.quota*max(r.Request, minTaskQuota)/sum, minTaskQuota)
 		}
 		// A frozen task keeps its limit, because it resumes when its framework sends it SIGTERM.
 		if was, ok := c.limits[r.ID]; ok && (t.Frozen || math.Abs(was-t.CPUs) < .05*was) {
@@ -204,7 +204,7 @@ func (c *Controller) settle(l *Look, d *Decision) {
 }
 
 // notEvicted returns the revocable tasks that are not being evicted, oldest first.
-func (c *Controller) staying(l *Look) []Revocable {
+func (c *Controller) notEvicted(l *Look) []Revocable {
 	var out []Revocable
 	for _, r := range l.Revocable {
 		if !c.evicted[r.ID] {
@@ -217,7 +217,7 @@ func (c *Controller) staying(l *Look) []Revocable {
 
 // running returns the tasks that use revocable CPUs and are neither frozen nor being evicted, oldest first.
 func (c *Controller) running(l *Look) []Revocable {
-	return slices.DeleteFunc(c.staying(l), func(r Revocable) bool { return c.frozen[r.ID] || r.MemOnly })
+	return slices.DeleteFunc(c.notEvicted(l), func(r Revocable) bool { return c.frozen[r.ID] || r.MemOnly })
 }
 
-func (d *Decision) act(a Action) { d.Actions = append(d.Actions, a) }
+func (d *Decision) addAction(a Action) { d.Actions = append(d.Actions, a) }

@@ -9,14 +9,14 @@ import (
 // run on another machine. It evicts nothing if all tasks would fit again, or if the non-revocable task kept waiting
 // while they were frozen.
 func (c *Controller) evictFrozen(l *Look, d *Decision) {
-	if c.level != Freezing || len(l.Firm) == 0 || l.At-c.began < c.cfg.EvictAfter || l.At-c.eviction < c.cfg.Cooldown || c.signal.unmoved(c.cause) {
+	if c.level != Freezing || len(l.Firm) == 0 || l.At-c.violationStart < c.cfg.EvictAfter || l.At-c.lastEviction < c.cfg.Cooldown || c.detector.waitsWhileIdle(c.cause) {
 		return
 	}
-	deficit := -c.room(l)
-	for _, r := range c.staying(l) {
+	deficit := -c.availableCPUs(l)
+	for _, r := range c.notEvicted(l) {
 		deficit += r.Request
 	}
-	for _, r := range slices.Backward(c.staying(l)) {
+	for _, r := range slices.Backward(c.notEvicted(l)) {
 		if deficit <= 0 {
 			return
 		}
@@ -24,13 +24,13 @@ func (c *Controller) evictFrozen(l *Look, d *Decision) {
 			continue
 		}
 		c.evict(r, l, d, Action{Reason: fmt.Sprintf("frozen, and of %.2f CPUs that revocable tasks ask for %.2f find no room beside the %.2f that all else keeps busy",
-			deficit+c.room(l), deficit, c.firm)})
+			deficit+c.availableCPUs(l), deficit, c.nonRevocableUse)})
 		deficit -= r.Request
 	}
 }
 
 func (c *Controller) evict(r Revocable, l *Look, d *Decision, a Action) {
-	c.evicted[r.ID], c.eviction = true, l.At
+	c.evicted[r.ID], c.lastEviction = true, l.At
 	a.Kind, a.Task = Evict, r.ID
-	d.act(a)
+	d.addAction(a)
 }

@@ -2,8 +2,8 @@ package qos
 
 // freezeMore freezes the youngest running tasks. Successive calls freeze one task, then two more, then four more, and
 // so on.
-func (c *Controller) freezeMore(l *Look, d *Decision, why *complaint) {
-	c.acted = l.At
+func (c *Controller) freezeMore(l *Look, d *Decision, why *violation) {
+	c.lastAction = l.At
 	for n := len(c.frozen) + 1; n > 0; n-- {
 		running := c.running(l)
 		if len(running) == 0 {
@@ -11,7 +11,7 @@ func (c *Controller) freezeMore(l *Look, d *Decision, why *complaint) {
 		}
 		youngest := running[len(running)-1]
 		c.frozen[youngest.ID] = true
-		d.act(Action{Kind: Freeze, Task: youngest.ID, Cause: why.task, Reason: why.String() + "; a lower quota did not help"})
+		d.addAction(Action{Kind: Freeze, Task: youngest.ID, Cause: why.task, Reason: why.String() + "; a lower quota did not help"})
 	}
-	c.signal.forget()
+	c.detector.resetWindows()
 }

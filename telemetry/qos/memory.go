@@ -7,7 +7,7 @@ import (
 )
 
 // memoryDetector detects sustained high memory usage on the machine.
-type memory struct {
+type memoryDetector struct {
 	cfg     Config
 	count   int // consecutive windows above the MemoryHigh threshold
 	evicted time.Duration
@@ -16,7 +16,7 @@ type memory struct {
 
 // observe returns the number of bytes by which usage exceeds the threshold, once it has done so for Config.Bad
 // consecutive windows. critical is true if usage is more than halfway from the threshold to the total memory.
-func (m *memory) look(l *Look) (excess uint64, critical bool) {
+func (m *memoryDetector) observe(l *Look) (excess uint64, critical bool) {
 	if l.MemTotal == 0 {
 		return 0, false
 	}
@@ -33,7 +33,7 @@ func (m *memory) look(l *Look) (excess uint64, critical bool) {
 
 // memoryPressure evicts the youngest revocable tasks if memory usage is too high. Freezing them would not free memory.
 func (c *Controller) memoryPressure(l *Look, d *Decision) {
-	excess, critical := c.memory.look(l)
+	excess, critical := c.memory.observe(l)
 	cooldown := c.cfg.Cooldown
 	if critical {
 		cooldown = 2 * time.Second // long enough for the kernel to reclaim the memory
@@ -43,7 +43,7 @@ func (c *Controller) memoryPressure(l *Look, d *Decision) {
 	}
 	reason := fmt.Sprintf("%d of the machine's %d MB are in use, more than %.0f %%", l.MemUsed>>20, l.MemTotal>>20, 100*c.cfg.MemoryHigh)
 	freed := uint64(0)
-	for _, r := range slices.Backward(c.staying(l)) {
+	for _, r := range slices.Backward(c.notEvicted(l)) {
 		if freed >= excess {
 			break
 		}

@@ -8,25 +8,25 @@ import (
 
 // Each recovery step multiplies the quota by growthFactor. It adds at least the fraction minGrowth of the usage before
 // the violation, so that even a very low quota recovers in a few steps.
-const growth, grown = 1.25, 1. / 8
+const growthFactor, minGrowth = 1.25, 1. / 8
 
 // minCeiling is the lowest ceiling, as a fraction of the usage before the violation.
-const leastCeiling = 1. / 4
+const minCeiling = 1. / 4
 
 // ceilingPause is how long recovery pauses below the ceiling, as a multiple of the recovery delay.
-const rests = 4
+const ceilingPause = 4
 
 // recover gradually undoes the controller's actions, one at a time and in reverse order.
 func (c *Controller) recover(l *Look, d *Decision) {
 	if c.level == Calm && !c.withhold {
 		return
 	}
-	if l.At-c.guarded >= c.cfg.RecoverAfter {
-		c.release(l, d)
+	if l.At-c.lastNonRevocable >= c.cfg.RecoverAfter {
+		c.releaseAll(l, d)
 		return
 	}
-	quiet, wait := l.At-c.violated, max(c.cfg.RecoverAfter/2, step)
-	if quiet < c.patience || l.At-c.bad < min(wait, c.patience) || l.At-c.undone < wait && c.undone > c.acted {
+	quiet, wait := l.At-c.lastViolation, max(c.cfg.RecoverAfter/2, actionInterval)
+	if quiet < c.recoveryDelay || l.At-c.lastBadWindow < min(wait, c.recoveryDelay) || l.At-c.lastRecovery < wait && c.lastRecovery > c.lastAction {
 		return
 	}
 	before := len(d.Actions)
@@ -40,31 +40,31 @@ func (c *Controller) recover(l *Look, d *Decision) {
 		c.resume(d, why)
 	}
 	if len(d.Actions) > before {
-		c.undone, c.raised = l.At, d.Actions[before].Kind != Thaw
+		c.lastRecovery, c.raised = l.At, d.Actions[before].Kind != Thaw
 	}
 }
 
 func (c *Controller) resume(d *Decision, why string) {
 	c.withhold, c.level = false, Calm
-	c.patience = max(c.patience/2, c.cfg.RecoverAfter)
-	d.act(Action{Kind: Resume, Reason: why + "; revocable resources are offered again"})
+	c.recoveryDelay = max(c.recoveryDelay/2, c.cfg.RecoverAfter)
+	d.addAction(Action{Kind: Resume, Reason: why + "; revocable resources are offered again"})
 }
 
 // releaseAll lifts all restrictions immediately. It is called when no non-revocable task is left to protect.
-func (c *Controller) release(l *Look, d *Decision) {
+func (c *Controller) releaseAll(l *Look, d *Decision) {
 	const why = "there is no firm task any more"
-	for _, r := range c.staying(l) {
+	for _, r := range c.notEvicted(l) {
 		if c.frozen[r.ID] {
-			d.act(Action{Kind: Thaw, Task: r.ID, Reason: why})
+			d.addAction(Action{Kind: Thaw, Task: r.ID, Reason: why})
 		}
 	}
 	clear(c.frozen)
 	if !math.IsInf(c.quota, 1) {
 		c.quota = math.Inf(1)
-		d.act(Action{Kind: Unlimit, Reason: why})
+		d.addAction(Action{Kind: Unlimit, Reason: why})
 	}
 	c.resume(d, why)
-	c.undone, c.raised = l.At, true
+	c.lastRecovery, c.raised = l.At, true
 }
 
 // thaw resumes the oldest frozen tasks, at most one more than the number already running. It stops when the available
@@ -72,15 +72,15 @@ func (c *Controller) release(l *Look, d *Decision) {
 // may be evicted. The capacity check is skipped if freezing did not help the non-revocable task.
 func (c *Controller) thaw(l *Look, d *Decision, why string) {
 	running := c.running(l)
-	asked, room := 0., 2*c.room(l)
+	asked, room := 0., 2*c.availableCPUs(l)
 	for _, r := range running {
 		asked += r.Request
 	}
-	if c.signal.unmoved(c.cause) {
+	if c.detector.waitsWhileIdle(c.cause) {
 		why, room = "its standing still was of no use to who waited", math.Inf(1)
 	}
 	more := len(running) + 1
-	for _, r := range c.staying(l) {
+	for _, r := range c.notEvicted(l) {
 		if !c.frozen[r.ID] {
 			continue
 		}
@@ -89,7 +89,7 @@ func (c *Controller) thaw(l *Look, d *Decision, why string) {
 		}
 		more--
 		delete(c.frozen, r.ID)
-		d.act(Action{Kind: Thaw, Task: r.ID, Reason: why})
+		d.addAction(Action{Kind: Thaw, Task: r.ID, Reason: why})
 	}
 	c.level = Tightened
 }
@@ -97,19 +97,19 @@ func (c *Controller) thaw(l *Look, d *Decision, why string) {
 // relax raises the quota. It pauses just below the ceiling, the usage that caused the violation, for ceilingPause times
 // the recovery delay before it tries a higher quota.
 func (c *Controller) relax(l *Look, d *Decision, why string) {
-	to, rest := max(c.quota*growth, c.quota+max(grown*c.granted, .05)), .9*c.ceiling
+	to, rest := max(c.quota*growthFactor, c.quota+max(minGrowth*c.initialUse, .05)), .9*c.ceiling
 	switch {
 	case to > rest && c.quota < rest:
 		to = rest
-	case to > rest && l.At-c.violated < rests*c.patience:
+	case to > rest && l.At-c.lastViolation < ceilingPause*c.recoveryDelay:
 		return
 	}
 	c.level = Limited
-	if to >= l.Capacity || to > 1.5*c.granted || len(c.staying(l)) == 0 {
+	if to >= l.Capacity || to > 1.5*c.initialUse || len(c.notEvicted(l)) == 0 {
 		c.quota = math.Inf(1)
-		d.act(Action{Kind: Unlimit, Reason: why})
+		d.addAction(Action{Kind: Unlimit, Reason: why})
 		return
 	}
 	c.quota = to
-	d.act(Action{Kind: Relax, CPUs: to, Reason: fmt.Sprintf("%s; revocable tasks may keep %.2f CPUs busy", why, to)})
+	d.addAction(Action{Kind: Relax, CPUs: to, Reason: fmt.Sprintf("%s; revocable tasks may keep %.2f CPUs busy", why, to)})
 }

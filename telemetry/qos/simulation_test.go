@@ -11,15 +11,15 @@ import (
 // plant simulates a machine on which revocable tasks delay a server. Measurements are noisy, and decisions take effect
 // one window late.
 type plant struct {
-	rand     *rand.Rand
-	capacity float64
-	load     func(at time.Duration) float64 // CPUs that the server uses
-	harm     float64                        // added wait, in ms per 100 ms, for each CPU of overload
-	tasks    []Revocable
-	wants    map[string]float64
-	orders   map[string]Target // targets in effect now
-	late     map[string]Target // targets that take effect in the next window
-	at       time.Duration
+	rand        *rand.Rand
+	capacity    float64
+	load        func(at time.Duration) float64 // CPUs that the server uses
+	harm        float64                        // added wait, in ms per 100 ms, for each CPU of overload
+	tasks       []Revocable
+	wants       map[string]float64
+	targets     map[string]Target // targets in effect now
+	nextTargets map[string]Target // targets that take effect in the next window
+	at          time.Duration
 }
 
 func (p *plant) window() Look {
@@ -28,7 +28,7 @@ func (p *plant) window() Look {
 	used := 0.
 	var left []Revocable
 	for _, r := range p.tasks {
-		t, ok := p.orders[r.ID]
+		t, ok := p.targets[r.ID]
 		if ok && t.Evict {
 			continue
 		}
@@ -56,11 +56,11 @@ func (p *plant) window() Look {
 	return l
 }
 
-func (p *plant) obey(d Decision) {
-	p.orders = p.late
-	p.late = map[string]Target{}
+func (p *plant) apply(d Decision) {
+	p.targets = p.nextTargets
+	p.nextTargets = map[string]Target{}
 	for _, t := range d.Targets {
-		p.late[t.ID] = t
+		p.nextTargets[t.ID] = t
 	}
 }
 
@@ -79,7 +79,7 @@ func TestNoisyPlantSettles(t *testing.T) {
 				for p.at < run {
 					l := p.window()
 					d := c.Step(l)
-					p.obey(d)
+					p.apply(d)
 					for _, a := range d.Actions {
 						if a.Kind == Evict {
 							evicted++
@@ -132,7 +132,7 @@ func TestSwingingLoadIsFollowed(t *testing.T) {
 	var bad, windows int
 	for p.at < time.Hour {
 		l := p.window()
-		p.obey(c.Step(l))
+		p.apply(c.Step(l))
 		windows++
 		if l.Firm[0].Waited > 2*time.Millisecond {
 			bad++
@@ -144,14 +144,14 @@ func TestSwingingLoadIsFollowed(t *testing.T) {
 }
 
 // The same inputs must produce the same decisions, even when tasks come and go.
-func TestSameLooksSameDecisions(t *testing.T) {
+func TestControllerIsDeterministic(t *testing.T) {
 	record := func() string {
 		p := newPlant(5, 4, 8, 12, func(at time.Duration) float64 { return 1 + at.Seconds()/60 })
 		c := New(Config{})
 		out := ""
 		for p.at < 3*time.Minute {
 			d := c.Step(p.window())
-			p.obey(d)
+			p.apply(d)
 			out += fmt.Sprintln(d)
 		}
 		return out
@@ -180,7 +180,7 @@ func TestRecoveryIsBounded(t *testing.T) {
 		step := func(waited time.Duration) {
 			l := p.window()
 			l.Firm[0].Waited = waited
-			p.obey(c.Step(l))
+			p.apply(c.Step(l))
 		}
 		for p.at < 10*time.Minute {
 			wait := []time.Duration{0, 10 * time.Millisecond}[p.rand.IntN(2)]
@@ -192,7 +192,7 @@ func TestRecoveryIsBounded(t *testing.T) {
 			step(0)
 		}
 		gone := p.at
-		within := rests*c.patience + time.Duration(len(c.frozen)+20)*2500*time.Millisecond
+		within := ceilingPause*c.recoveryDelay + time.Duration(len(c.frozen)+20)*2500*time.Millisecond
 		for c.level != Calm && p.at < gone+time.Hour {
 			step(0)
 		}
@@ -203,7 +203,7 @@ func TestRecoveryIsBounded(t *testing.T) {
 }
 
 // Thawing the tasks should take as many steps as freezing them did.
-func TestManyFrozenTasksAreBackSoon(t *testing.T) {
+func TestManyFrozenTasksAreThawedQuickly(t *testing.T) {
 	p := newPlant(1, 4, 200, 0, func(time.Duration) float64 { return .5 })
 	for i := range p.tasks {
 		p.tasks[i].Request = .01
@@ -212,7 +212,7 @@ func TestManyFrozenTasksAreBackSoon(t *testing.T) {
 	step := func(waited time.Duration) {
 		l := p.window()
 		l.Firm[0].Waited = waited
-		p.obey(c.Step(l))
+		p.apply(c.Step(l))
 	}
 	for len(c.frozen) < len(p.tasks) && p.at < time.Minute {
 		step(50 * time.Millisecond)

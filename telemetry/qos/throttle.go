@@ -6,20 +6,20 @@ import (
 )
 
 // throttle lowers the combined quota of the revocable tasks and stops revocable offers.
-func (c *Controller) restrain(to float64, l *Look, d *Decision, why *complaint) {
+func (c *Controller) throttle(to float64, l *Look, d *Decision, why *violation) {
 	if !c.withhold {
 		c.withhold = true
-		d.act(Action{Kind: Withhold, Cause: why.task, Reason: why.String() + "; nothing revocable is offered meanwhile"})
+		d.addAction(Action{Kind: Withhold, Cause: why.task, Reason: why.String() + "; nothing revocable is offered meanwhile"})
 	}
-	to = max(to, leastQuota*float64(len(c.running(l))))
+	to = max(to, minTaskQuota*float64(len(c.running(l))))
 	before := c.quota
-	c.quota, c.acted = to, l.At
-	d.act(Action{Kind: Limit, CPUs: to, Cause: why.task, Reason: fmt.Sprintf("%s; revocable tasks kept %.2f CPUs busy and may keep %.2f%s",
-		why, c.use, to, ofBefore(before))})
-	c.signal.forget()
+	c.quota, c.lastAction = to, l.At
+	d.addAction(Action{Kind: Limit, CPUs: to, Cause: why.task, Reason: fmt.Sprintf("%s; revocable tasks kept %.2f CPUs busy and may keep %.2f%s",
+		why, c.use, to, formatPreviousQuota(before))})
+	c.detector.resetWindows()
 }
 
-func ofBefore(quota float64) string {
+func formatPreviousQuota(quota float64) string {
 	if math.IsInf(quota, 1) {
 		return ""
 	}
@@ -28,4 +28,6 @@ func ofBefore(quota float64) string {
 
 // availableCPUs returns the CPUs left for revocable tasks after subtracting all other usage from Config.Share of the
 // machine.
-func (c *Controller) room(l *Look) float64 { return max(c.cfg.Share*l.Capacity-c.firm, 0) }
+func (c *Controller) availableCPUs(l *Look) float64 {
+	return max(c.cfg.Share*l.Capacity-c.nonRevocableUse, 0)
+}

@@ -94,7 +94,7 @@ type Action struct {
 }
 
 // nonRevocableUse returns the CPUs used by non-revocable tasks and by the system.
-func (l *Look) firmUse() float64 {
+func (l *Look) nonRevocableUse() float64 {
 	sum := l.System
 	for _, f := range l.Firm {
 		sum += f.CPUs
@@ -119,7 +119,7 @@ func (l *Look) per100(d time.Duration) time.Duration {
 }
 
 // sanitize replaces negative, infinite and NaN values with 0, so that a bad reading has no effect.
-func clean(v float64) float64 {
+func sanitize(v float64) float64 {
 	if math.IsNaN(v) || math.IsInf(v, 0) || v < 0 {
 		return 0
 	}

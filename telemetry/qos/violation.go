@@ -11,43 +11,43 @@ import (
 const idleUse = .02
 
 // maxWindowGap is the longest gap between windows after which earlier windows still count toward a violation.
-const gap = time.Second
+const maxWindowGap = time.Second
 
 // longWait caps the acceptable wait per 100 ms that is derived from Config.Factor. With the default factor, the cap
 // applies from a baseline of 20 ms. A task may always wait 1.5 times its baseline, even if that exceeds the cap.
 const longWait = 60 * time.Millisecond
 
 // violationDetector detects when revocable tasks make non-revocable tasks wait too long for CPUs.
-type signal struct {
+type violationDetector struct {
 	cfg   Config
-	tasks map[string]*felt
+	tasks map[string]*taskWaits
 	last  time.Duration
 }
 
 // taskWaits holds the recent CPU waits of one non-revocable task. All waits are per 100 ms.
-type felt struct {
+type taskWaits struct {
 	baseline time.Duration // usual wait while revocable tasks are idle
 	windows  []bool        // whether each recent window was bad, oldest first
 	waited   time.Duration // wait in the last bad window
-	still    time.Duration // smoothed wait since the last bad window, measured while revocable tasks were idle
+	idleWait time.Duration // smoothed wait since the last bad window, measured while revocable tasks were idle
 	seen     time.Duration
 }
 
 // violation describes a non-revocable task that waited longer than allowed.
-type complaint struct {
+type violation struct {
 	task, name      string
 	waited, allowed time.Duration
 	baseline        time.Duration
 }
 
-func (c *complaint) String() string {
+func (c *violation) String() string {
 	return fmt.Sprintf("task %s waited %s of 100 ms for CPUs that others held (allowed %s, alone %s)",
 		cmp.Or(c.name, c.task), ms(c.waited), ms(c.allowed), ms(c.baseline))
 }
 
 // observe processes one window. It returns the worst violation, if any, and whether the window was bad for any task.
-func (s *signal) look(l *Look) (worst *complaint, bad bool) {
-	if l.At-s.last > gap {
+func (s *violationDetector) observe(l *Look) (worst *violation, bad bool) {
+	if l.At-s.last > maxWindowGap {
 		for _, f := range s.tasks {
 			f.windows = f.windows[:0]
 		}
@@ -57,22 +57,22 @@ func (s *signal) look(l *Look) (worst *complaint, bad bool) {
 	for _, firm := range l.Firm {
 		f := s.tasks[firm.ID]
 		if f == nil {
-			f = &felt{}
+			f = &taskWaits{}
 			s.tasks[firm.ID] = f
 		}
 		f.seen = l.At
 		waited := l.per100(max(firm.Waited, 0))
-		f.learn(waited, idle)
+		f.updateBaseline(waited, idle)
 		allowed := f.allowed(s.cfg)
 		over := waited > allowed && !idle
 		if f.windows = append(f.windows, over); len(f.windows) > s.cfg.Of {
 			f.windows = slices.Delete(f.windows, 0, len(f.windows)-s.cfg.Of)
 		}
 		if over {
-			bad, f.waited, f.still = true, waited, 0
+			bad, f.waited, f.idleWait = true, waited, 0
 		}
 		if f.violated(s.cfg) && (worst == nil || f.waited-allowed > worst.waited-worst.allowed) {
-			worst = &complaint{task: firm.ID, name: firm.Name, waited: f.waited, allowed: allowed, baseline: f.baseline}
+			worst = &violation{task: firm.ID, name: firm.Name, waited: f.waited, allowed: allowed, baseline: f.baseline}
 		}
 	}
 	for id, f := range s.tasks {
@@ -86,7 +86,7 @@ func (s *signal) look(l *Look) (worst *complaint, bad bool) {
 // updateBaseline moves the baseline toward the observed wait. It rises faster than it falls, so that revocable tasks
 // are not blamed for long for waits that they did not cause. It rises only while revocable tasks are idle. It can fall
 // at any time, because revocable tasks never shorten a wait.
-func (f *felt) learn(waited time.Duration, idle bool) {
+func (f *taskWaits) updateBaseline(waited time.Duration, idle bool) {
 	switch {
 	case idle && waited > f.baseline:
 		f.baseline += (waited - f.baseline) / 10
@@ -94,22 +94,22 @@ func (f *felt) learn(waited time.Duration, idle bool) {
 		f.baseline -= (f.baseline - waited) / 50
 	}
 	if idle {
-		f.still += (waited - f.still) / 10
+		f.idleWait += (waited - f.idleWait) / 10
 	}
 }
 
-func (f *felt) allowed(c Config) time.Duration {
+func (f *taskWaits) allowed(c Config) time.Duration {
 	return max(min(time.Duration(c.Factor*float64(f.baseline)), longWait), f.baseline*3/2, c.Floor)
 }
 
 // waitsWhileIdle reports whether a task still waited more than half as long as in its last bad window while all
 // revocable tasks were idle or frozen. If so, they are not the cause.
-func (s *signal) unmoved(task string) bool {
+func (s *violationDetector) waitsWhileIdle(task string) bool {
 	f := s.tasks[task]
-	return f != nil && f.still > f.waited/2
+	return f != nil && f.idleWait > f.waited/2
 }
 
-func (f *felt) violated(c Config) bool {
+func (f *taskWaits) violated(c Config) bool {
 	n := 0
 	for _, bad := range f.windows {
 		if bad {
@@ -120,7 +120,7 @@ func (f *felt) violated(c Config) bool {
 }
 
 // resetWindows discards the recent windows, because they predate the controller's latest action.
-func (s *signal) forget() {
+func (s *violationDetector) resetWindows() {
 	for _, f := range s.tasks {
 		f.windows = f.windows[:0]
 	}
