@@ -8,10 +8,10 @@ import (
 	"muster/offers/registry"
 )
 
-// A saved registry is savedMagic, a checksum of the rest, and the encoded State.
+// savedMagic starts a backup file. It is followed by a version byte, a checksum and the encoded State.
 var savedMagic = []byte("muster registry 1\n")
 
-// Save writes a registry so that Load reads it again.
+// Save writes a backup of the replicated state in the format that Load reads.
 func Save(w io.Writer, state *registry.State) error {
 	body, err := state.Encode()
 	if err != nil {
@@ -22,7 +22,7 @@ func Save(w io.Writer, state *registry.State) error {
 	return err
 }
 
-// Load reads what Save wrote. The error says what is wrong with it.
+// Load reads a backup that was written by Save. If the backup is invalid, the error describes the problem.
 func Load(r io.Reader) (*registry.State, error) {
 	raw, err := io.ReadAll(r)
 	if err != nil {

@@ -9,9 +9,8 @@ import (
 	"muster/offers/registry"
 )
 
-// Bootstrap makes a cluster of this node alone, with ops as its first
-// operations. Only the node that founds a cluster calls it, once, before Run;
-// a second time it gives ErrBootstrapped.
+// Bootstrap creates a single-node cluster with ops as its first operations. Only the node that creates the cluster
+// calls it, once, before Run. A second call returns ErrBootstrapped.
 func (q *Quorum) Bootstrap(ops ...*registry.Op) error {
 	if q.started.Load() {
 		return errors.New("bootstrap: the quorum is running already")
@@ -36,8 +35,8 @@ func (q *Quorum) Bootstrap(ops ...*registry.Op) error {
 	return nil
 }
 
-// bootstrap writes the first two entries: this node as the only voter, and the
-// first operations. A crash between the two is made good by the next call.
+// bootstrap writes the first two log entries: a configuration with this node as the only voter, and the first
+// operations. If the process crashes between the two writes, the next call completes the bootstrap.
 func (s *store) bootstrap(cfg *raft.Config, first []byte) error {
 	server := raft.Server{ID: cfg.LocalID, Address: raft.ServerAddress(cfg.LocalID)}
 	err := raft.BootstrapCluster(cfg, s.log, s.log, s.snaps, nil, raft.Configuration{Servers: []raft.Server{server}})

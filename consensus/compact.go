@@ -8,12 +8,12 @@ import (
 )
 
 const (
-	largeLog     = 32 << 20 // bytes of entries, after which the next snapshot does not wait for their number
-	trailingLogs = 1024     // entries kept behind a snapshot, for followers that are a little late
-	trailingFew  = 64       // the same where they are large
+	largeLog     = 32 << 20 // bytes of applied entries that trigger a snapshot, regardless of the entry count
+	trailingLogs = 1024     // entries retained after a snapshot, for followers that lag slightly
+	trailingFew  = 64       // replaces trailingLogs when the snapshot was triggered by largeLog
 )
 
-// reload changes a part of raft's configuration.
+// reloadConfig applies change to Raft's reloadable configuration.
 func (q *Quorum) reload(r *raft.Raft, change func(*raft.ReloadableConfig)) error {
 	q.reloads.Lock()
 	defer q.reloads.Unlock()
@@ -22,8 +22,8 @@ func (q *Quorum) reload(r *raft.Raft, change func(*raft.ReloadableConfig)) error
 	return r.ReloadConfig(rc)
 }
 
-// compact has a log of large entries cut: raft counts entries, and a framework may replace a
-// variable of a megabyte all the time.
+// compactLoop takes a snapshot and truncates the log after every largeLog bytes. Raft's own threshold only counts
+// entries, which is not enough when a framework keeps overwriting a 1 MB variable.
 func (q *Quorum) compact(ctx context.Context, r *raft.Raft) {
 	for {
 		select {

@@ -14,59 +14,61 @@ import (
 )
 
 var (
-	// ErrNotLeader: the operation was not taken; another node leads, or none.
+	// ErrNotLeader means that the operation was rejected because this node is not the leader.
 	ErrNotLeader = errors.New("not the leader")
-	// ErrBusy: the operation was not taken; too many are pending.
+	// ErrBusy means that the operation was rejected because too many operations are pending.
 	ErrBusy = errors.New("too many operations are pending")
-	// ErrUncertain: leadership was lost while the operation was under way. It
-	// may be committed, now or by the next leader.
+	// ErrUncertain means that leadership was lost while the operation was in flight. The operation may already be
+	// committed, or the next leader may still commit it.
 	ErrUncertain = errors.New("leadership lost before the operation's fate was known")
-	// ErrDeposed is the cause that ends OnLead's context when this node no longer leads.
+	// ErrDeposed is the cancellation cause of OnLead's context when this node loses leadership.
 	ErrDeposed = errors.New("no longer the leader")
-	// ErrStopped is the cause that ends OnLead's context when Run ends.
+	// ErrStopped is the cancellation cause of OnLead's context when Run shuts down.
 	ErrStopped = errors.New("quorum stopped")
-	// ErrBootstrapped: the folder already holds the log of a cluster.
+	// ErrBootstrapped means that the data directory already contains a cluster's log.
 	ErrBootstrapped = errors.New("already bootstrapped")
-	// ErrInUse: another process works in the folder.
+	// ErrInUse means that another process has locked the data directory.
 	ErrInUse = errors.New("in use by another process")
-	// ErrDamaged: what the folder holds cannot be read.
+	// ErrDamaged means that the stored log or snapshot is corrupt.
 	ErrDamaged = errors.New("stored log or snapshot is damaged")
 )
 
-// Config says where and how a Quorum runs.
+// Config configures a Quorum. Defaults are shown in brackets.
 type Config struct {
 	Node      string        // this node's peer ID
-	Dir       string        // holds the log and the snapshots; made if absent
-	Heartbeat time.Duration // a leader that is silent for longer is replaced [500ms]
-	DeadAfter time.Duration // a member that is silent for longer can be replaced [4 × Heartbeat]
-	CalmAfter time.Duration // the members are the same and answer for so long, and voters may be exchanged for better ones [60 × Heartbeat]
-	Voters    int           // how many nodes vote once there are enough; odd [3]
-	Standbys  int           // how many more keep the log; below 0 none [2]
-	Pending   int           // operations that may wait for their commit [8192]
-	Log       *slog.Logger  // [discard]
+	Dir       string        // directory for the log and snapshots; created if missing
+	Heartbeat time.Duration // heartbeat timeout after which the leader is replaced [500ms]
+	DeadAfter time.Duration // time after which an unresponsive member may be replaced [4 × Heartbeat]
+	CalmAfter time.Duration // how long membership must be stable before voters are rebalanced [60 × Heartbeat]
+	Voters    int           // target number of voters; must be odd [3]
+	Standbys  int           // number of non-voters that replicate the log; negative for none [2]
+	Pending   int           // maximum number of operations queued for commit [8192]
+	Log       *slog.Logger  // destination of log messages [discard]
 
-	// Nodes is the live view of the directory. The leader asks a few times a
-	// second; without it the quorum stays as it is.
+	// Nodes returns the cluster's current nodes from the peer directory. The leader calls it a few times per second. If
+	// Nodes is nil, the leader never changes the Raft membership.
 	Nodes func() []elect.Node
 
-	// Knows tells the newest kind of operation that a member's version knows, 0 if nobody can tell. Newer ones than
-	// Common are proposed only when all members know them [all know all].
+	// Knows returns the newest operation kind that a member's version supports, or 0 if that is unknown. Kinds newer
+	// than Common are proposed only if all members support them. If Knows is nil, every member is assumed to support
+	// every kind.
 	Knows  func(node string) int
-	Common int // kinds up to it are known by every version [registry.CommonKind]
+	Common int // newest operation kind that every version supports [registry.CommonKind]
 
-	// OnLead runs in a goroutine of its own each time this node leads and has
-	// applied everything committed before. state is its own copy. ctx ends, with
-	// ErrDeposed or ErrStopped as its cause, when the node no longer leads; the
-	// next OnLead waits until this one has returned. If it returns while the node
-	// still leads, the node gives the leadership away, or, alone, runs it again.
+	// OnLead runs in its own goroutine each time this node becomes the leader, after all previously committed entries
+	// have been applied. state is a private copy. ctx is canceled with cause ErrDeposed or ErrStopped when the node
+	// stops leading, and the next OnLead does not start until this one has returned. If OnLead returns while the node
+	// is still the leader, the node transfers leadership or, if it is the only voter, calls OnLead again.
 	OnLead func(ctx context.Context, term uint64, state *registry.State)
 }
 
-// Transport carries raft's streams between members. Closing a stream must
-// unblock both its ends. RemoteAddr of one that Listener accepts is the peer that
-// opened it, proven: no other is let speak on it. The Quorum closes Listener when Run ends.
-// Ended, which may be nil, says whether a peer's process has ended for sure: then nobody waits for it to answer.
-// DialSide, which may be nil too, opens a stream that does not wait behind those of Dial, nor behind others.
+// Transport carries Raft's streams between members. Closing a stream must unblock both of its ends.
+//
+// The RemoteAddr of a stream accepted by Listener must be the authenticated ID of the peer that opened it; requests
+// that name another sender are rejected. The Quorum closes Listener when Run returns.
+//
+// Ended is optional. It reports whether a peer's process has definitely exited, which lets followers skip the heartbeat
+// timeout. DialSide is also optional. It opens a stream that is not delayed by traffic on other streams.
 type Transport struct {
 	Dial     func(ctx context.Context, peer string) (net.Conn, error)
 	DialSide func(ctx context.Context, peer string) (net.Conn, error)
@@ -98,7 +100,7 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
-// slower has all timeouts so many times as long, but for those of whoever waits for an answer.
+// scaled returns a copy of c with Heartbeat, DeadAfter and CalmAfter multiplied by times.
 func (c Config) slower(times float64) Config {
 	for _, d := range []*time.Duration{&c.Heartbeat, &c.DeadAfter, &c.CalmAfter} {
 		*d = time.Duration(float64(*d) * times)
@@ -106,29 +108,30 @@ func (c Config) slower(times float64) Config {
 	return c
 }
 
-// fit is how many times as long timeouts have to be where answers take so long: within a lease a heartbeat
-// goes out and is answered, though a packet was lost and sent again, and all takes half as long again on a busy machine.
+// latencyFactor returns the factor by which timeouts must grow for the given round-trip time. The lease must be long
+// enough to send a heartbeat and receive its response despite one retransmitted packet, plus a 50% margin for busy
+// machines.
 func (c Config) fit(roundTrip time.Duration) float64 {
 	if roundTrip == 0 {
 		return 1
 	}
-	const resent = 200 * time.Millisecond // and a round trip: the least time after which TCP does so
+	const resent = 200 * time.Millisecond // TCP retransmits after at least this long plus one round trip
 	answered := c.beat() + 2*roundTrip + min(resent, 10*(roundTrip-nearby))
 	return max(1, float64(answered)*margin/float64(c.lease()))
 }
 
 const margin = 1.5
 
-// lease is how long a leader goes on without hearing from a quorum.
+// lease returns how long a leader keeps leading without contact with a majority.
 func (c Config) lease() time.Duration { return c.Heartbeat * 17 / 20 }
 
-// beat is how long a peer is left without a heartbeat. What is left of a lease is how late one may be.
+// heartbeatInterval returns the time between heartbeats to a peer. A heartbeat may be late by the rest of the lease.
 func (c Config) beat() time.Duration { return c.Heartbeat / 2 }
 
-// hurry is how soon a follower gives up a leader that is probably gone: later
-// than the lease, so that a leader that is not gone has ended by then. Raft takes
-// no shorter timeout than the lease, so neither can be set without the other.
+// shortTimeout returns the heartbeat timeout that a follower uses when the leader has probably died. It is longer than
+// the lease, so a leader that is still alive has stepped down by then. Raft also rejects a timeout that is shorter than
+// the lease, so the two must be changed together.
 func (c Config) hurry() time.Duration { return c.lease() + c.Heartbeat/10 }
 
-// rpcTimeout bounds one exchange with a peer.
+// rpcTimeout returns the timeout for one RPC to a peer.
 func (c Config) rpcTimeout() time.Duration { return max(5*c.Heartbeat, time.Second) }

@@ -12,20 +12,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// lostFile is there while a node does not know what it has voted for.
+// lostFile is a marker file that exists while the node has no record of its earlier votes.
 const lostFile = "lost"
 
-// asideDir holds what was damaged.
+// asideDir is the subdirectory to which PutAside moves a corrupt log and its snapshots.
 const asideDir = "damaged"
 
-// errLost: raft asks to store a vote.
+// errLost is returned when Raft tries to store a vote while lostFile exists.
 var errLost = errors.New("this node's log was lost: it does not vote before the leader has taken its vote and given it back")
 
-// PutAside moves what a stopped node keeps, which is damaged, to a folder below
-// dir, which it returns; what was there before is removed. With what is left the
-// node takes part again, and a leader fills it. Of what it has voted for and
-// acknowledged it knows nothing any more, so it does not vote before a leader has
-// made it a standby. Done again after a crash it goes on.
+// PutAside moves the corrupt log and snapshots of a stopped node to a subdirectory of dir, replacing earlier ones, and
+// returns its path. The node can then rejoin with an empty log, which the leader fills. Because the node no longer
+// knows which votes it cast and which entries it acknowledged, it does not vote until a leader has demoted it to a
+// standby. If PutAside is interrupted by a crash, calling it again completes the move.
 func PutAside(dir string) (aside string, err error) {
 	aside = filepath.Join(dir, asideDir)
 	if err := errors.Join(markLost(dir), os.MkdirAll(aside, 0o700)); err != nil {
@@ -60,7 +59,7 @@ func (s *store) readLost() error {
 	return err
 }
 
-// remember lets the node vote again.
+// clearLost removes the lost-log marker, which allows the node to vote again.
 func (s *store) remember() error {
 	err := os.Remove(filepath.Join(s.dir, lostFile))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -73,9 +72,9 @@ func (s *store) remember() error {
 	return nil
 }
 
-// listen has first note how far the log was committed when a leader was first
-// heard, which is by the first replication: heartbeats do not say. It is called
-// before raft is started; stop ends it after.
+// watchFirstCommit intercepts incoming requests to record the leader's commit index in c.firstCommit. The index comes
+// from the first replication request, because heartbeats do not carry it. Call watchFirstCommit before starting Raft,
+// and call stop after Raft has shut down.
 func (c *contacts) listen() (stop func()) {
 	passed, done := make(chan raft.RPC), make(chan struct{})
 	in := c.incoming.calls
@@ -101,5 +100,5 @@ func (c *contacts) listen() (stop func()) {
 	return func() { close(done); wg.Wait() }
 }
 
-// Consumer is where raft takes what peers ask.
+// Consumer returns the channel from which Raft receives incoming RPCs.
 func (c *contacts) Consumer() <-chan raft.RPC { return c.consumed }

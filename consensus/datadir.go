@@ -15,25 +15,25 @@ import (
 )
 
 const (
-	segmentSize   = 8 << 20 // a segment is allocated whole; the log is small
+	segmentSize   = 8 << 20 // kept small because segments are preallocated and the log is short
 	keptSnapshots = 2
 )
 
-// store is what a Quorum keeps on disk: Dir/lock, Dir/log, Dir/snapshots.
+// store is a Quorum's on-disk state: Dir/lock, Dir/log and Dir/snapshots.
 type store struct {
 	lock  *os.File
 	meta  *metadb.BoltMetaDB
 	log   *ledger
 	snaps *snapshots
-	lost  *atomic.Bool // the log was: see PutAside
+	lost  *atomic.Bool // true while the node may not vote because its log was lost; see PutAside
 	dir   string
 }
 
-// openStore opens the folder, and makes it if it is not there.
+// openStore locks, opens and verifies the data directory, creating it if necessary.
 func openStore(dir string, log hclog.Logger) (s *store, err error) {
 	s = &store{meta: &metadb.BoltMetaDB{}, lost: &atomic.Bool{}, dir: dir}
 	defer func() {
-		// The libraries panic on some kinds of damage.
+		// The storage libraries panic on some kinds of corruption.
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%w: %v", ErrDamaged, p)
 		}
@@ -52,7 +52,7 @@ func openStore(dir string, log hclog.Logger) (s *store, err error) {
 	if s.lock, err = lockFile(filepath.Join(dir, "lock")); err != nil {
 		return s, err
 	}
-	if err := checkSegments(logDir); err != nil { // before raft-wal changes anything
+	if err := checkSegments(logDir); err != nil { // must run before raft-wal modifies any file
 		return s, err
 	}
 	w, err := wal.Open(logDir, wal.WithMetaStore(s.meta), wal.WithSegmentSize(segmentSize), wal.WithLogger(log))
@@ -67,7 +67,7 @@ func openStore(dir string, log hclog.Logger) (s *store, err error) {
 		return s, err
 	}
 	files, err := raft.NewFileSnapshotStoreWithLogger(dir, keptSnapshots, log)
-	if err != nil { // it has only tried to write
+	if err != nil { // the constructor only tests write access, so this is not corruption
 		return s, fmt.Errorf("%w: snapshots: %w", ErrStorage, err)
 	}
 	s.snaps = &snapshots{FileSnapshotStore: files, opened: func(*raft.SnapshotMeta) {}}
@@ -77,7 +77,7 @@ func openStore(dir string, log hclog.Logger) (s *store, err error) {
 	return s, s.verify()
 }
 
-// verify reads the whole log, which is short.
+// verify reads and checks every log entry. This is cheap because the log is short.
 func (s *store) verify() error {
 	first, err := s.log.FirstIndex()
 	last, err2 := s.log.LastIndex()
@@ -99,10 +99,10 @@ func (s *store) verify() error {
 	return nil
 }
 
-// verify checks what can be checked of an entry.
+// verify checks an entry's type and, depending on the type, its checksum or its encoded configuration.
 func verify(e *raft.Log) (err error) {
 	defer func() {
-		if p := recover(); p != nil { // raft's way to say that it cannot be decoded
+		if p := recover(); p != nil { // raft.DecodeConfiguration panics on invalid data
 			err = fmt.Errorf("%w: entry %d: %v", ErrDamaged, e.Index, p)
 		}
 	}()
@@ -121,12 +121,12 @@ func verify(e *raft.Log) (err error) {
 	return err
 }
 
-// heldKey is where the store notes an index that it has held, committed. A log
-// that ends before it was damaged: the libraries take what they cannot read at a
-// log's end for a write that was cut short.
+// highWaterKey is the key under which the store records a committed index that its log has reached. A log that ends
+// before this index is corrupt. The record is needed because the storage libraries treat unreadable data at the end of
+// the log as a torn write and discard it.
 var heldKey = []byte("muster.held")
 
-// noteHeld notes that all up to a committed entry is held.
+// recordHighWater records that the store contains all entries up to the given committed index.
 func (s *store) noteHeld(index uint64) error {
 	held, err := s.held()
 	if err != nil || index <= held {
@@ -165,8 +165,8 @@ func (s *store) checkHeld() error {
 	return nil
 }
 
-// lockFile takes the lock that keeps a second process out: without it that one
-// would wait for the first for ever.
+// lockFile takes an exclusive lock on path, or returns ErrInUse. Without this lock, a second process would block
+// forever waiting for the first.
 func lockFile(path string) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -188,13 +188,13 @@ func (s *store) close() error {
 	}
 	errs = append(errs, s.meta.Close())
 	if s.lock != nil {
-		// Closing alone is not enough: a child that is being forked just now has the file too.
+		// Unlock explicitly, because a child process that is being forked right now also has the file open.
 		errs = append(errs, unix.Flock(int(s.lock.Fd()), unix.LOCK_UN), s.lock.Close())
 	}
 	return errors.Join(errs...)
 }
 
-// lastCommand returns the index of the last operations in the log up to an entry, 0 if none are behind the snapshot.
+// lastCommand returns the index of the last command entry at or before upTo, or 0 if the log contains none.
 func (s *store) lastCommand(upTo uint64) (uint64, error) {
 	first, err := s.log.FirstIndex()
 	for i := upTo; err == nil && i >= first && i > 0; i-- {

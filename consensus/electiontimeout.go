@@ -7,17 +7,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// quietFor is how seldom a node that was voted out while it was away asks for
-// votes that it will not get.
+// excludedTimeout is the election timeout of a node that lost its voter status while it was offline. It is long so that
+// the node rarely requests votes that it cannot get.
 const quietFor = 30 * time.Second
 
-// pace sets how soon this node gives its leader up. Normally that is Heartbeat.
-// When a stream that the leader had opened breaks, the leader's process is
-// probably gone, and the node waits little more than the lease, or, where it finds that the process has ended,
-// not at all (succession): one voter after the other, for elections that are held together are won by nobody. When it has heard
-// that it votes no more, it keeps quiet. A leader that is heard makes all normal.
-// What normal is changes with the distance between voters (roundTrips), and where no leader
-// lasts all the same (elect.Tempo): then retime is closed.
+// timeoutLoop adjusts this node's heartbeat and election timeouts. The normal timeout is Config.Heartbeat.
+//
+// When a stream opened by the leader breaks, the leader's process has probably died, and the timeout drops to just over
+// the lease. If fastFailover confirms that the process has exited, the node skips the timeout. Voters start their
+// elections one after another to avoid split votes. A node that learns that it is no longer a voter uses
+// excludedTimeout until it sees a leader again.
+//
+// The normal timeout itself depends on the latency between voters (roundTrips) and on leader churn (elect.Tempo). When
+// it has to change, timeoutLoop closes retime and returns.
 func (q *Quorum) pace(ctx context.Context, r *raft.Raft, c *contacts, retime chan<- struct{}) {
 	leaders := make(chan raft.Observation, 16)
 	watch := raft.NewObserver(leaders, false, func(o *raft.Observation) bool {
@@ -39,7 +41,8 @@ func (q *Quorum) pace(ctx context.Context, r *raft.Raft, c *contacts, retime cha
 		if d == current {
 			return
 		}
-		// Two questions go to all voters in an election, also when those nearby are gone.
+		// An election takes two round trips (pre-vote and vote), possibly to the farthest voter if the nearby ones are
+		// down.
 		election := d + 3*q.trips.span(raft.ServerID(q.cfg.Node), votersOf(r))
 		if err := q.reload(r, func(rc *raft.ReloadableConfig) { rc.HeartbeatTimeout, rc.ElectionTimeout = d, election }); err != nil {
 			q.cfg.Log.Warn("election timeout not set", "err", err)
@@ -79,7 +82,7 @@ func (q *Quorum) pace(ctx context.Context, r *raft.Raft, c *contacts, retime cha
 			succession.stand()
 		case <-turn.C:
 			if r.State() == raft.Follower && current <= cfg.hurry() {
-				set(current - time.Millisecond) // raft looks at once whether it is over
+				set(current - time.Millisecond) // shortening the timeout makes Raft check it immediately
 			}
 		case <-calm.C:
 			if current < cfg.Heartbeat {
@@ -89,7 +92,7 @@ func (q *Quorum) pace(ctx context.Context, r *raft.Raft, c *contacts, retime cha
 			_, leader := r.LeaderWithID()
 			switch {
 			case h.term > r.CurrentTerm() && r.State() == raft.Leader:
-				r.VerifyLeader() // raft steps down if it finds it so
+				r.VerifyLeader() // Raft steps down if it has been deposed
 			case h.excluded && h.term >= r.CurrentTerm() && leader == "":
 				set(quietFor)
 			}
@@ -97,8 +100,8 @@ func (q *Quorum) pace(ctx context.Context, r *raft.Raft, c *contacts, retime cha
 	}
 }
 
-// turn is how much later than others this voter stands for election: by as long as each of those
-// before it, in the order of their names, would take to win one.
+// electionDelay returns how long this voter delays its election to avoid a split vote. Voters go in the order of their
+// IDs, and each one allows enough time for every earlier voter to win an election.
 func (q *Quorum) turn(r *raft.Raft) time.Duration {
 	_, leader := r.LeaderWithID()
 	all := votersOf(r)

@@ -9,20 +9,21 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// succession has a voter follow a leader whose process has ended, without waiting until its lease is over: that is
-// the most of the time without a leader, and the more the farther voters are from each other. pace owns it.
+// fastFailover lets a voter replace a leader whose process has exited without waiting for the leader's lease to expire.
+// That wait makes up most of the failover time, and it grows with the latency between voters. Only timeoutLoop uses a
+// fastFailover.
 type succession struct {
 	q     *Quorum
 	raft  *raft.Raft
 	trans *contacts
-	ctx   context.Context // of the asking, which follows
+	ctx   context.Context // parent context of the probes
 
 	asking sync.WaitGroup
 	busy   bool
-	ended  chan raft.ServerID // one leader that was asked about: "" if it may live
-	dead   raft.ServerID      // whom this node is to follow when it is its turn
-	term   uint64             // in which that one led
-	next   bool               // whose turn it was lacks entries that this node has
+	ended  chan raft.ServerID // result of a probe: the leader's ID if it has exited, otherwise ""
+	dead   raft.ServerID      // leader that is confirmed to have exited
+	term   uint64             // term of the leader that was probed
+	next   bool               // the current candidate's log is behind this node's, so this node goes next
 	due    *time.Timer
 }
 
@@ -37,7 +38,7 @@ func (s *succession) end() {
 	s.asking.Wait()
 }
 
-// ask finds out whether the leader's process has ended. The answer comes as ended.
+// probeLeader checks in the background whether the leader's process has exited, and sends the result on s.ended.
 func (s *succession) ask() {
 	_, leader := s.raft.LeaderWithID()
 	if s.busy || leader == "" || s.q.tr.Ended == nil {
@@ -54,7 +55,7 @@ func (s *succession) ask() {
 	})
 }
 
-// prepare waits for this voter's turn.
+// scheduleElection handles the result of a probe. If the leader has exited, it schedules this voter's election.
 func (s *succession) prepare(dead raft.ServerID) {
 	s.busy = false
 	if s.dead = dead; dead != "" && s.next {
@@ -64,22 +65,23 @@ func (s *succession) prepare(dead raft.ServerID) {
 	}
 }
 
-// noteBid takes in that another voter stands for election, which this node may know to be in vain: then it is its turn.
+// observeCandidate handles a vote request from another voter. If the candidate's log is behind this node's, this node
+// will reject it, and so starts its own election next.
 func (s *succession) noteBid(lastIndex uint64) {
 	if s.next = lastIndex < s.raft.LastIndex(); s.next && s.dead != "" {
-		s.due.Reset(s.q.cfg.Heartbeat / 50) // when raft has refused the other
+		s.due.Reset(s.q.cfg.Heartbeat / 50) // give Raft time to reject the candidate first
 	}
 }
 
-// stand has this voter stand for election if nobody else leads by now. The others need not have missed the
-// leader: raft takes this for a leadership that was handed over.
+// startElection starts an election unless a new leader has already been elected. Raft treats the election as a
+// leadership transfer, so other voters grant their votes even if the old leader has not timed out for them.
 func (s *succession) stand() {
 	_, leader := s.raft.LeaderWithID()
 	votes := slices.Contains(votersOf(s.raft), raft.ServerID(s.q.cfg.Node))
 	if s.raft.State() != raft.Follower || leader != "" && leader != s.dead || !votes || s.q.running.Load().store.lost.Load() {
 		return
 	}
-	if s.raft.CurrentTerm() > s.term && !s.next { // it has voted for another, whose first heartbeat is on its way
+	if s.raft.CurrentTerm() > s.term && !s.next { // this node has voted for another; wait for its first heartbeat
 		return
 	}
 	s.q.cfg.Log.Debug("the leader's process has ended", "peer", string(s.dead))

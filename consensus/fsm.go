@@ -11,24 +11,23 @@ import (
 	"muster/offers/registry"
 )
 
-// replica is the state machine under raft: the registry, and the committed
-// membership with the index that guards changes to it. Raft's goroutine writes,
-// anyone reads.
+// replica is the Raft state machine. It holds the replicated state and the committed membership, whose index guards
+// membership changes. Only Raft's goroutine writes to it; any goroutine may read.
 type replica struct {
-	configured func(index uint64) // a membership was committed
-	failed     chan error         // 1: why it can apply no more
-	large      chan struct{}      // 1: the entries since the last snapshot are
+	configured func(index uint64) // called when a membership change is committed
+	failed     chan error         // receives the error that stopped the replica; capacity 1
+	large      chan struct{}      // signaled after every largeLog bytes of applied entries; capacity 1
 
 	mu       sync.Mutex
 	state    *registry.State
-	index    uint64          // of the last entry in state
-	snapshot uint64          // the same of the snapshot that was opened last
-	former   *registry.State // what readers see until raft, started again, has come to formerAt: nil: state
+	index    uint64          // index of the last entry applied to state
+	snapshot uint64          // index of the most recently opened snapshot
+	former   *registry.State // if not nil, served to readers until a restarted Raft has replayed up to formerAt
 	formerAt uint64
 	config   raft.Configuration
-	configs  uint64 // index of config
+	configs  uint64 // log index of config
 	broken   error
-	applied  int // bytes of entries, since a snapshot was asked for
+	applied  int // bytes applied since a snapshot was last requested
 }
 
 func newReplica(configured func(uint64)) *replica {
@@ -37,9 +36,8 @@ func newReplica(configured func(uint64)) *replica {
 
 var _ raft.ConfigurationStore = (*replica)(nil)
 
-// Apply applies one entry, and returns one error (or nil) per operation. After
-// an entry that it cannot read it applies nothing more: it would not be equal to
-// the other replicas.
+// Apply applies one log entry and returns one error (or nil) per operation. After an entry that cannot be decoded, it
+// rejects all further entries, because the state would diverge from the other replicas.
 func (f *replica) Apply(l *raft.Log) any {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -67,21 +65,21 @@ func (f *replica) Apply(l *raft.Log) any {
 	return errs
 }
 
-// reached notes how far state is.
+// setIndex records that state includes all entries up to index.
 func (f *replica) reached(index uint64) {
 	if f.index = index; index >= f.formerAt {
 		f.former = nil
 	}
 }
 
-// holds tells whether state has all up to the operations of an index.
+// hasApplied reports whether state includes all operations up to index.
 func (f *replica) holds(index uint64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.index >= index
 }
 
-// shown is what readers see.
+// visibleState returns the state to serve to readers. The caller must hold f.mu.
 func (f *replica) shown() *registry.State {
 	if f.former != nil {
 		return f.former
@@ -89,7 +87,7 @@ func (f *replica) shown() *registry.State {
 	return f.state
 }
 
-// fail tells, once, why what this node holds is of no use.
+// fail reports an error that makes this node's data unusable. It drops err if an error is already pending.
 func (f *replica) fail(err error) {
 	select {
 	case f.failed <- err:
@@ -97,8 +95,9 @@ func (f *replica) fail(err error) {
 	}
 }
 
-// reset begins anew, before raft is started on what the folder holds. It applies that once the leader has said what is
-// committed; until then readers see what there was, or they would take members for strangers.
+// reset clears the state before Raft is started on the data directory. Raft replays the log only after it has learned
+// the commit index from the leader. Until then readers see the previous state, because an empty state would make them
+// treat cluster members as unknown peers.
 func (f *replica) reset() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -108,7 +107,7 @@ func (f *replica) reset() {
 	f.state, f.index, f.broken = registry.NewState(), 0, nil
 }
 
-// members are those of the committed membership.
+// members returns the IDs of all servers in the committed membership.
 func (f *replica) members() (ids []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -118,14 +117,14 @@ func (f *replica) members() (ids []string) {
 	return ids
 }
 
-// member tells whether a node votes or stands by, by the committed membership.
+// member reports whether a node is a voter or standby in the committed membership.
 func (f *replica) member(node string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.ContainsFunc(f.config.Servers, func(s raft.Server) bool { return string(s.ID) == node })
 }
 
-// standby tells whether a node is a standby by the committed membership.
+// standby reports whether a node is a standby in the committed membership.
 func (f *replica) standby(node string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -137,7 +136,7 @@ func (f *replica) standby(node string) bool {
 	return false
 }
 
-// StoreConfiguration notes the committed membership.
+// StoreConfiguration records the committed membership.
 func (f *replica) StoreConfiguration(index uint64, c raft.Configuration) {
 	f.mu.Lock()
 	if index > f.configs {
@@ -153,7 +152,7 @@ func (f *replica) clone() *registry.State {
 	return f.shown().Clone()
 }
 
-// removed returns those of the members that were shut out of the cluster.
+// removed returns the IDs of the given members that have been removed from the cluster.
 func (f *replica) removed(members []elect.Member) map[string]bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"muster/offers/registry"
 )
 
-// A log entry is groupVersion, a checksum of the rest, and the operations, each
-// after its length.
+// A log entry holds a group of operations. It consists of groupVersion, a checksum of the remaining bytes, and the
+// length-prefixed operations.
 const (
 	groupVersion = 1
 	groupHeader  = 1 + crc32.Size
@@ -29,7 +29,7 @@ func appendOp(group, op []byte) []byte {
 	return append(group, op...)
 }
 
-// seal completes a group by its checksum.
+// seal writes the checksum into the header of an encoded group and returns the group.
 func seal(group []byte) []byte {
 	if len(group) >= groupHeader {
 		binary.LittleEndian.PutUint32(group[1:], crc32.Checksum(group[groupHeader:], castagnoli))
@@ -37,7 +37,7 @@ func seal(group []byte) []byte {
 	return group
 }
 
-// decodeGroup returns the operations of an entry.
+// decodeGroup decodes the operations in a log entry.
 func decodeGroup(b []byte) ([]*registry.Op, error) {
 	b, err := openGroup(b)
 	if err != nil {
@@ -59,7 +59,7 @@ func decodeGroup(b []byte) ([]*registry.Op, error) {
 	return ops, nil
 }
 
-// openGroup checks an entry and returns what follows its header.
+// openGroup verifies an entry's version and checksum and returns the bytes after the header.
 func openGroup(b []byte) ([]byte, error) {
 	if len(b) < groupHeader || b[0] != groupVersion {
 		return nil, fmt.Errorf("%w: unknown version", errMalformed)

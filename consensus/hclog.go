@@ -10,12 +10,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// raftLog hands raft's log to slog. What raft calls an error is mostly a peer
-// that does not answer, so all goes down a level, and a message that repeats is
-// told once in a while.
+// raftLog forwards Raft's hclog output to slog. It lowers every message by one level, because most of Raft's errors
+// only mean that a peer is not responding, and it rate-limits repeated messages.
 type raftLog struct {
 	log  *slog.Logger
-	last map[string]time.Time // when each message was told; they are constants, so there are few
+	last map[string]time.Time // when each message was last logged; stays small because messages are constants
 }
 
 const repeatAfter = 10 * time.Second
@@ -26,7 +25,7 @@ func newRaftLog(log *slog.Logger) hclog.Logger {
 	return l
 }
 
-// Accept is called for one message at a time.
+// Accept implements hclog.SinkAdapter. hclog never calls it concurrently.
 func (l *raftLog) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	to := slog.LevelDebug
 	switch level {
@@ -53,7 +52,7 @@ func (l *raftLog) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	l.log.Log(context.Background(), to, msg, attrs...)
 }
 
-// plain makes hclog's own value types readable.
+// plain converts hclog's format values, errors and Stringers to strings.
 func plain(v any) any {
 	switch v := v.(type) {
 	case hclog.Format:

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// heartbeat sends one when it is time.
+// heartbeat waits until the next heartbeat to the peer is due, and then sends it.
 func (c *contacts) heartbeat(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (err error) {
 	time.Sleep(c.rest(id))
 	if *resp, err = c.timed(context.Background(), id, to, *req); err == nil {
@@ -16,7 +16,7 @@ func (c *contacts) heartbeat(id raft.ServerID, to raft.ServerAddress, req *raft.
 	return err
 }
 
-// timed sends a heartbeat at once, and notes how long its answer takes.
+// sendHeartbeat sends a heartbeat immediately and records its round-trip time.
 func (c *contacts) timed(ctx context.Context, id raft.ServerID, to raft.ServerAddress, req raft.AppendEntriesRequest) (resp raft.AppendEntriesResponse, err error) {
 	began := time.Now()
 	if c.side == nil {
@@ -30,9 +30,9 @@ func (c *contacts) timed(ctx context.Context, id raft.ServerID, to raft.ServerAd
 	return resp, err
 }
 
-// rest is how long a heartbeat to a peer may wait. Raft would send ten to twenty of them in the time after
-// which a silent leader is replaced, and an idle leader does little else. They go to all peers
-// together, so that the process wakes once for all.
+// heartbeatDelay returns how long to delay the next heartbeat to a peer. Raft would send 10 to 20 heartbeats per
+// heartbeat timeout, which would be most of an idle leader's work. Heartbeats to all peers are aligned, so that the
+// process wakes up only once for all of them.
 func (c *contacts) rest(id raft.ServerID) time.Duration {
 	c.mu.Lock()
 	heard := c.peers[id].at
@@ -40,16 +40,17 @@ func (c *contacts) rest(id raft.ServerID) time.Duration {
 	return min(c.beat-time.Since(heard), c.untilBeat())
 }
 
-// untilBeat is how long it is until the next heartbeats go out.
+// untilNextHeartbeat returns the time until the next round of heartbeats.
 func (c *contacts) untilBeat() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.beat - time.Since(c.since)%c.beat
 }
 
-// bothWays sends a heartbeat on the main and on the side connection, and the first answer counts. The
-// main one stalls under a burst, either one when a packet is lost twice, and seldom both at once.
-// Once the main one has timed out it alone counts: a leader that cannot replicate must step down.
+// sendOnBoth sends a heartbeat on both the main and the side connection and returns the first response. The main
+// connection stalls during a burst of traffic, and either one stalls when a packet is lost twice, but they rarely stall
+// together. After a heartbeat has timed out on the main connection, responses on the side connection are ignored,
+// because a leader that cannot replicate must step down.
 func (c *contacts) bothWays(ctx context.Context, to raft.ServerAddress, req raft.AppendEntriesRequest) (raft.AppendEntriesResponse, error) {
 	type answer struct {
 		resp raft.AppendEntriesResponse
@@ -89,11 +90,11 @@ func (c *contacts) bothWays(ctx context.Context, to raft.ServerAddress, req raft
 	}
 }
 
-// ping notes how long a peer takes to answer a heartbeat of a term that has passed. So the
-// side connection stands, too, before this node comes to lead and needs it.
+// ping measures the round-trip time to a peer by sending a heartbeat with a stale term. This also establishes the side
+// connection before this node becomes the leader and needs it.
 func (c *contacts) ping(ctx context.Context, id raft.ServerID, term uint64) {
 	req := raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.self), Addr: []byte(c.self)}, Term: term,
 	}
-	_, _ = c.timed(ctx, id, raft.ServerAddress(id), req) // of a peer that is away nothing is known
+	_, _ = c.timed(ctx, id, raft.ServerAddress(id), req) // an unreachable peer simply yields no sample
 }

@@ -13,39 +13,39 @@ import (
 	"muster/isolate/durable"
 )
 
-// Event is a change of leadership or membership.
+// Event records a change of leadership, membership or this node's availability.
 type Event struct {
 	Time   time.Time
 	Term   uint64
-	What   string // an elect.Action, or one of those below
-	Node   string // whom it concerns, if another
+	What   string // an elect.Action or one of the constants below
+	Node   string // affected node, if it is not this one
 	Reason string
-	Err    string // why it failed, if it did
+	Err    string // error message if the change failed
 }
 
-// What an Event tells besides changes of the members.
+// Values of Event.What other than membership changes.
 const (
 	Leads        = "leads"
 	LeadsNoMore  = "leads no more"
-	OutOfService = "out of service" // the folder cannot be written to
+	OutOfService = "out of service" // the data directory is not writable
 	BackAgain    = "back in service"
-	WholeAgain   = "may vote again" // the log that was lost is held again
+	WholeAgain   = "may vote again" // the node has recovered from the loss of its log
 )
 
-// keptEvents bounds the history.
+// keptEvents is the maximum number of events in the history.
 const keptEvents = 64
 
 const historyFile = "history.json"
 
-// history is what this node has done and suffered. It is kept in a file, for
-// people: nothing depends on it, and nobody waits for it, since the disk may hang.
+// history is the list of this node's recent events. It is saved to a file for operators only. No logic depends on the
+// file, and it is written asynchronously because the disk may hang.
 type history struct {
 	mu     sync.Mutex
 	events []Event
-	added  chan struct{} // wakes keepHistory
+	added  chan struct{} // wakes saveHistoryLoop
 }
 
-// open reads what earlier runs left.
+// open loads the events saved by earlier runs.
 func (h *history) open(dir string) error {
 	b, err := os.ReadFile(filepath.Join(dir, historyFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -78,13 +78,14 @@ func (h *history) list() []Event {
 	return append([]Event(nil), h.events...)
 }
 
-// note keeps an event.
+// recordEvent timestamps e and adds it to the history.
 func (q *Quorum) note(e Event) {
 	e.Time = time.Now()
 	q.history.add(e)
 }
 
-// keepHistory writes the file after each event, until ctx has ended and the last one is in it.
+// saveHistoryLoop writes the history file after each event. It returns when ctx is done and the last event has been
+// written.
 func (q *Quorum) keepHistory(ctx context.Context) {
 	for ctx.Err() == nil || len(q.history.added) > 0 {
 		select {

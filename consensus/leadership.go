@@ -8,19 +8,20 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// leading turns raft's leadership into contexts. Its watch goroutine owns now.
+// leaderMonitor watches Raft's leadership state and creates a leadership for each term in which this node leads. Only
+// the watch goroutine accesses the current field.
 type leading struct {
 	q        *Quorum
 	raft     *raft.Raft
 	contacts *contacts
 	store    *store
-	now      *leadership    // the one under way
-	bars     map[string]bar // of nodes that were silent; its manage's, one leadership after the other
-	calls    sync.WaitGroup // the goroutines of all leaderships
-	last     chan struct{}  // closed when the last OnLead has returned
+	now      *leadership    // nil while this node is not the leader
+	bars     map[string]bar // nodes removed as unresponsive; used only by manageMembers, across terms
+	calls    sync.WaitGroup // tracks the goroutines of all leaderships
+	last     chan struct{}  // closed when the most recent OnLead has returned
 }
 
-// leadership is one term of this node as the leader.
+// leadership represents one term in which this node is the leader.
 type leadership struct {
 	term   uint64
 	ctx    context.Context
@@ -28,11 +29,12 @@ type leadership struct {
 
 	mu    sync.Mutex
 	over  bool
-	users sync.WaitGroup // those that wait for answers from raft
+	users sync.WaitGroup // callers that are waiting on a Raft future
 }
 
-// enter lets a caller wait for raft's answers until it calls users.Done. Raft
-// may not be shut down meanwhile: then it forgets to answer.
+// enter registers a caller that is about to wait on a Raft future, or returns false if the leadership is over. The
+// caller must call users.Done afterward. Raft must not be shut down before then, because it would never complete the
+// future.
 func (n *leadership) enter() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -43,7 +45,7 @@ func (n *leadership) enter() bool {
 	return true
 }
 
-// finish ends the leadership and waits for its users.
+// finish cancels the leadership and waits for all callers registered by enter.
 func (n *leadership) finish(cause error) {
 	n.cancel(cause)
 	n.mu.Lock()
@@ -52,9 +54,8 @@ func (n *leadership) finish(cause error) {
 	n.users.Wait()
 }
 
-// watch compares what raft says with the leadership under way, whenever raft
-// tells of a change, until ctx ends. It looks at the state, not at the message,
-// so that losing and regaining leadership in one breath is seen as two terms.
+// watch starts and stops leaderships as Raft's state changes, until ctx is done. It reads Raft's current state and term
+// instead of the notification's value, so that losing and quickly regaining leadership is seen as two terms.
 func (l *leading) watch(ctx context.Context) {
 	defer l.end(ErrStopped)
 	for {
@@ -75,8 +76,8 @@ func (l *leading) watch(ctx context.Context) {
 	}
 }
 
-// suspend tells whether this node's disk hangs, and has the others go on without it then. Raft itself waits for
-// the disk, and may take itself for the leader until that answers.
+// suspendIfDiskHangs reports whether this node's disk is hanging and, if so, suspends the node so that the other voters
+// continue without it. Raft itself blocks on the disk and may consider itself the leader until the write returns.
 func (l *leading) suspend() bool {
 	hangs := l.store.log.hangs() && !l.q.alone(l.raft)
 	if hangs == l.contacts.hangs.Swap(hangs) {
@@ -95,8 +96,8 @@ func (l *leading) suspend() bool {
 	return true
 }
 
-// term returns raft's term if this node leads in it. Raft stops leading before
-// it raises its term, so a term that is the same before and after was led.
+// term returns Raft's current term and whether this node is the leader in it. Raft steps down before it increments the
+// term, so the two results are consistent if the term is the same before and after reading the state.
 func (l *leading) term() (uint64, bool) {
 	for {
 		term := l.raft.CurrentTerm()
@@ -130,8 +131,8 @@ func (l *leading) begin(term uint64) {
 	}
 }
 
-// end tells the leadership under way that it is over. It returns when nothing
-// of it uses raft any more; its OnLead may still be winding down.
+// stopLeading cancels the current leadership, if any. It returns when the leadership no longer uses Raft; its OnLead
+// may still be shutting down.
 func (l *leading) end(cause error) {
 	n := l.now
 	if n == nil {
@@ -144,10 +145,10 @@ func (l *leading) end(cause error) {
 	l.q.signal()
 }
 
-// wait returns when every OnLead has.
+// wait blocks until every OnLead call has returned.
 func (l *leading) wait() { l.calls.Wait() }
 
-// run calls OnLead once all that was committed before is applied here.
+// run calls OnLead after all previously committed entries have been applied on this node.
 func (l *leading) run(n *leadership) {
 	log := l.q.cfg.Log.With("term", n.term)
 	for n.ctx.Err() == nil {
@@ -167,8 +168,9 @@ func (l *leading) run(n *leadership) {
 	}
 }
 
-// catchUp returns when all that was committed before n is applied here. That is all of this node's log at most, and often
-// applied when it is elected; else the barrier tells, which takes far voters two round trips.
+// catchUp waits until all entries committed before term n have been applied on this node. Those entries are all in the
+// local log, which is often fully applied by the time of the election. catchUp therefore returns as soon as the whole
+// log is applied or a Raft barrier completes. The barrier takes two round trips between distant voters.
 func (l *leading) catchUp(n *leadership) error {
 	passed := make(chan error, 1)
 	l.calls.Go(func() { passed <- n.ask(l.raft.Barrier, 0) })
@@ -188,7 +190,7 @@ func (l *leading) catchUp(n *leadership) error {
 	return context.Cause(n.ctx)
 }
 
-// ask waits for raft's answer to one request.
+// await issues a Raft request and waits for its result.
 func (n *leadership) ask(request func(time.Duration) raft.Future, timeout time.Duration) error {
 	if !n.enter() {
 		return context.Cause(n.ctx)
@@ -197,7 +199,7 @@ func (n *leadership) ask(request func(time.Duration) raft.Future, timeout time.D
 	return request(timeout).Error()
 }
 
-// call runs OnLead with a queue for proposals open.
+// runOnLead runs OnLead and accepts proposals until it returns.
 func (l *leading) call(n *leadership) {
 	if !n.enter() {
 		return

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// front accepts a node's streams for as long as Run does, and hands them to the
-// raft that runs. While none does they are reset, so that peers need not wait.
+// sharedListener accepts incoming streams for the lifetime of Run and passes them to the current Raft instance. While
+// no instance is running, it resets new streams so that peers do not wait for a timeout.
 type front struct {
 	l    net.Listener
-	over chan struct{} // closed when the accepting goroutine is gone
+	over chan struct{} // closed when the accept goroutine has exited
 
 	mu  sync.Mutex
 	now *door
@@ -31,7 +31,7 @@ func (f *front) accept() {
 			return
 		}
 		if err != nil {
-			time.Sleep(10 * time.Millisecond) // it is short of something, for a moment
+			time.Sleep(10 * time.Millisecond) // back off after a temporary resource shortage
 			continue
 		}
 		f.mu.Lock()
@@ -49,7 +49,7 @@ func (f *front) accept() {
 	}
 }
 
-// open returns a listener for one raft; the one before must be closed.
+// open returns a listener for a new Raft instance. The previous listener must already be closed.
 func (f *front) open() net.Listener {
 	d := &door{front: f, in: make(chan net.Conn), done: make(chan struct{})}
 	f.mu.Lock()
@@ -67,7 +67,7 @@ func (f *front) close() error {
 	return err
 }
 
-// door is the listener of one raft.
+// raftListener is the net.Listener of one Raft instance.
 type door struct {
 	front *front
 	in    chan net.Conn

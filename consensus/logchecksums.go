@@ -8,10 +8,9 @@ import (
 	"path/filepath"
 )
 
-// A segment of raft-wal is a header and frames: eight bytes that say of what kind
-// and how long, and as many bytes, padded to a multiple of eight. A commit frame
-// has instead of a length the checksum of all since the commit before, of the
-// header too. Source: raft-wal, segment/format.go.
+// A raft-wal segment is a header followed by frames. Each frame has an 8-byte header with its type and length, and a
+// payload padded to a multiple of 8 bytes. In place of the length, a commit frame holds the checksum of all bytes since
+// the previous commit; the first commit also covers the segment header. Source: raft-wal, segment/format.go.
 const (
 	segmentHeader = 32
 	frameHeader   = 8
@@ -20,8 +19,8 @@ const (
 	frameCommit   = 3
 )
 
-// checkSegments verifies what raft-wal does not: all commits but the last. That
-// one may have been cut short when the machine stopped.
+// checkSegments verifies the checksums of all commits except the last, which raft-wal does not do. The last commit may
+// legitimately be a torn write from a crash.
 func checkSegments(logDir string) error {
 	files, err := os.ReadDir(logDir)
 	if err != nil {
@@ -43,8 +42,8 @@ func checkSegments(logDir string) error {
 	return nil
 }
 
-// damagedCommit returns where a commit frame is that does not fit what is before
-// it, though a later one fits; below 0 if there is none.
+// damagedCommit returns the offset of the first commit frame that has a wrong checksum and is followed by a valid
+// commit, or -1 if there is none.
 func damagedCommit(b []byte) int {
 	begin, bad := 0, -1
 	for at := segmentHeader; at+frameHeader <= len(b); {
@@ -63,7 +62,7 @@ func damagedCommit(b []byte) int {
 			at += frameHeader
 			begin = at
 		default:
-			return -1 // the end, or something that raft-wal refuses
+			return -1 // end of the data, or a frame type that raft-wal rejects itself
 		}
 	}
 	return -1

@@ -7,16 +7,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// notesEvery is how often it is noted how far the log has reached: of what was
-// damaged at the log's end since, nobody can tell that it was ever written.
+// highWaterInterval is how often the log's high-water mark is recorded. If entries written since the last record are
+// corrupted, their loss cannot be detected.
 const notesEvery = time.Second
 
-// keepNotes notes how far the log has reached, and when a node that has lost its
-// log may vote again.
+// highWaterLoop periodically records the log's high-water mark. On a node that has lost its log, it also re-enables
+// voting once that is safe.
 func (q *Quorum) keepNotes(ctx context.Context, r *raft.Raft, s *store) {
 	tick := time.NewTicker(notesEvery)
 	defer tick.Stop()
-	longest := q.cfg.slower(slowest).lease() // that anybody goes on who was deposed
+	longest := q.cfg.slower(slowest).lease() // longest time for which a deposed leader can keep leading
 	var since time.Time
 	for {
 		select {
@@ -41,10 +41,9 @@ func (q *Quorum) keepNotes(ctx context.Context, r *raft.Raft, s *store) {
 	}
 }
 
-// mayRemember tells whether this node has lost its vote since it lost its log: it
-// holds all that was committed when it first heard the leader, and is no voter
-// by that. A leader that was deposed does not know it for as long as its lease, so
-// this has to hold for longer.
+// caughtUpAsStandby reports whether this node has been demoted since it lost its log: it has applied all entries that
+// were committed when it first had contact with the leader, and they make it a standby. A deposed leader may be unaware
+// that it was deposed for up to one lease, so the condition must hold for longer than that before the node votes again.
 func (q *Quorum) mayRemember(r *raft.Raft) bool {
 	run := q.running.Load()
 	if run == nil || time.Since(r.LastContact()) > q.timing().Heartbeat {

@@ -16,19 +16,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrStorage: the folder's file system takes no writes, or lacks the room for
-// them. What it holds is in order.
+// ErrStorage means that the data directory's file system rejects writes or is full. The stored data is intact.
 var ErrStorage = errors.New("cannot be written to")
 
-// ledger is raft's log and store of votes. After the first write that fails it
-// takes no more, for nobody knows what the disk holds of that one: raft is then
-// ended, and started anew on what is there.
+// logStore implements Raft's log store and stable store on top of raft-wal. After a failed write it rejects all further
+// writes, because the state of the disk is unknown. Raft is then shut down and restarted from the data on disk.
 type ledger struct {
 	*wal.WAL
-	broken chan error    // 1: the first write that failed
-	lost   *atomic.Bool  // no votes are stored
-	late   atomic.Int32  // writes under way that take longer than patience
-	stuck  chan struct{} // 1: holds a token when late has changed
+	broken chan error    // receives the first write error; capacity 1
+	lost   *atomic.Bool  // while true, attempts to store a vote fail
+	late   atomic.Int32  // number of in-flight writes that have exceeded diskHangTimeout
+	stuck  chan struct{} // signaled when late changes; capacity 1
 
 	mu  sync.Mutex
 	why error
@@ -38,7 +36,7 @@ func newLedger(w *wal.WAL, lost *atomic.Bool) *ledger {
 	return &ledger{WAL: w, broken: make(chan error, 1), lost: lost, stuck: make(chan struct{}, 1)}
 }
 
-// write does one write, unless an earlier one failed.
+// write performs one write, unless an earlier write has failed.
 func (l *ledger) write(what string, do func() error) error {
 	l.mu.Lock()
 	why := l.why
@@ -60,14 +58,15 @@ func (l *ledger) write(what string, do func() error) error {
 	return err
 }
 
-// ErrHangs: the folder's disk answers neither yes nor no, as a dead mount.
+// ErrHangs means that writes to the data directory neither succeed nor fail, as on a dead mount.
 var ErrHangs = errors.New("its disk hangs")
 
-// patience is how long a write may take. A leader whose disk hangs decides nothing, and raft would have it go on
-// for ever: its heartbeats need no disk. So they end then, and others elect another.
+// diskHangTimeout is how long a write may take before the disk is considered hung. A leader with a hung disk cannot
+// commit anything, but Raft would keep it as the leader forever, because heartbeats do not touch the disk. The leader
+// therefore stops sending heartbeats after this timeout, and the other voters elect a new one.
 const patience = 10 * time.Second
 
-// timed notes while do takes longer than patience.
+// watchForHang calls do, and counts the call in l.late for as long as it runs past diskHangTimeout.
 func (l *ledger) timed(do func() error) error {
 	alarm := time.AfterFunc(patience, func() { l.count(1) })
 	defer func() {
@@ -86,7 +85,7 @@ func (l *ledger) count(more int32) {
 	}
 }
 
-// hangs tells whether the disk does.
+// hangs reports whether any in-flight write has exceeded diskHangTimeout.
 func (l *ledger) hangs() bool { return l.late.Load() > 0 }
 
 func (l *ledger) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
@@ -103,9 +102,9 @@ func (l *ledger) Set(key, value []byte) error {
 	return l.write("store "+string(key), func() error { return l.WAL.Set(key, value) })
 }
 
-// SetUint64 says that a term was stored even if it was not: raft would end the
-// process. It does no harm, for a vote in that term cannot be stored either, and
-// so none is given, nor an entry of it acknowledged, before raft is ended.
+// SetUint64 stores a value. It hides a failure to store the current term, because Raft would panic on that error. This
+// is safe because all later writes fail too, so the node can neither vote in that term nor acknowledge an entry before
+// Raft is shut down.
 func (l *ledger) SetUint64(key []byte, value uint64) error {
 	if l.lost.Load() && string(key) == lastVoteTermKey {
 		return errLost
@@ -117,15 +116,14 @@ func (l *ledger) SetUint64(key []byte, value uint64) error {
 	return err
 }
 
-// Raft's own keys. It stores the term of a vote before anything else of it, and
-// votes neither for another nor for itself if that fails.
+// Keys that Raft uses in the stable store. Raft stores a vote's term before the rest of the vote. If that write fails,
+// it votes neither for another node nor for itself.
 const (
 	currentTermKey  = "CurrentTerm"
 	lastVoteTermKey = "LastVoteTerm"
 )
 
-// isStorage tells errors of the file system, and of a process that has no more files, from
-// what the folder holds.
+// isStorage reports whether err is caused by the file system or by resource exhaustion, as opposed to corrupt data.
 func isStorage(err error) bool {
 	for _, e := range []error{unix.ENOSPC, unix.EDQUOT, unix.EROFS, unix.EIO, unix.EFBIG, unix.EMFILE, unix.ENFILE, unix.ENOMEM} {
 		if errors.Is(err, e) {
@@ -136,14 +134,14 @@ func isStorage(err error) bool {
 }
 
 const (
-	// roomWanted is what a folder must have room for before raft is started on it
-	// again: a segment, and some for votes and snapshots.
+	// minFreeSpace is the free space required before Raft is restarted after a storage error: one segment, plus some
+	// space for votes and snapshots.
 	roomWanted = segmentSize + 1<<20
-	// roomAsked is how often that is tried.
+	// spaceCheckInterval is how often the free space is checked.
 	roomAsked = 2 * time.Second
 )
 
-// awaitRoom returns nil when the folder takes writes again, or ctx's cause.
+// waitUntilWritable blocks until dir is writable again. If ctx is done first, it returns the context's cause.
 func awaitRoom(ctx context.Context, dir string) error {
 	for tryRoom(dir) != nil {
 		pause(ctx, roomAsked)
@@ -154,7 +152,7 @@ func awaitRoom(ctx context.Context, dir string) error {
 	return nil
 }
 
-// tryRoom allocates what is wanted, and gives it back.
+// probeFreeSpace allocates a temporary file of minFreeSpace bytes in dir and then deletes it.
 func tryRoom(dir string) (err error) {
 	path := filepath.Join(dir, "room")
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|os.O_TRUNC, 0o600)

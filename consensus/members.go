@@ -14,26 +14,26 @@ import (
 )
 
 const (
-	// lagAllowed is how many entries a standby may be behind and still count as
-	// caught up: what is under way while the leader is busy.
+	// lagAllowed is how many entries a member may lag behind and still count as caught up. It allows for the entries
+	// that are in flight on a busy leader.
 	lagAllowed = 256
-	// barredFor is how long a node that was removed because it did not answer is
-	// not added again, though the directory may call it alive; twice as long each time
-	// that this happens again, up to longestBar, until it has gone well for forgiven.
+	// minReaddDelay is how long a node that was removed as unresponsive must wait before it is added again, even if the
+	// directory reports it as alive. The delay doubles with each removal, up to maxReaddDelay, and is reset after
+	// readdResetAfter without a removal.
 	barredFor  = 10 * time.Second
 	longestBar = 10 * time.Minute
 	forgiven   = time.Hour
-	// changeTimeout is how long a change waits for the one before it.
+	// changeTimeout is how long a membership change waits for the previous one to complete.
 	changeTimeout = time.Second
 )
 
-// manage keeps the right nodes voting while this node leads: every tick at most
-// one change.
+// manageMembers adjusts the Raft membership while this node is the leader. It makes at most one change per tick.
 func (l *leading) manage(n *leadership) {
 	if l.q.cfg.Nodes == nil {
 		return
 	}
-	// What the registry says of the nodes is not all there before: who was admitted last would lose its vote.
+	// Wait until the replicated state is up to date. Otherwise the most recently admitted node would be missing from it
+	// and would be demoted.
 	for n.ask(l.raft.Barrier, 0) != nil {
 		if pause(n.ctx, l.q.cfg.Heartbeat/10); n.ctx.Err() != nil {
 			return
@@ -45,14 +45,14 @@ func (l *leading) manage(n *leadership) {
 		v.Calm = calm.lasts(v.Members, time.Now()) > l.q.timing().CalmAfter
 		if c := elect.Next(v); c.Do != elect.None {
 			l.change(n, c, v)
-		} else if time.Since(calm.since) > l.q.cfg.DeadAfter { // as a rule, and every other beat will do
+		} else if time.Since(calm.since) > l.q.cfg.DeadAfter { // in the steady state, check only on every other heartbeat
 			pause(n.ctx, l.contacts.untilBeat())
 		}
-		pause(n.ctx, l.contacts.untilBeat()) // the process wakes then anyway
+		pause(n.ctx, l.contacts.untilBeat()) // align with the heartbeats to avoid an extra wakeup
 	}
 }
 
-// calm is since when the members have been the same, and alike.
+// stability tracks how long the members and their states have been unchanged.
 type calm struct {
 	since   time.Time
 	members []elect.Member
@@ -65,13 +65,13 @@ func (c *calm) lasts(members []elect.Member, now time.Time) time.Duration {
 	return now.Sub(c.since)
 }
 
-// bar keeps a node out that was removed because it was silent.
+// readdBackoff delays adding back a node that was removed because it was unresponsive.
 type bar struct {
-	times int // in a row
+	times int // number of consecutive removals
 	until time.Time
 }
 
-// again is the bar after another removal.
+// next returns the backoff that applies after another removal.
 func (b bar) again(now time.Time) bar {
 	if now.Sub(b.until) > forgiven {
 		b.times = 0
@@ -79,7 +79,7 @@ func (b bar) again(now time.Time) bar {
 	return bar{b.times + 1, now.Add(min(barredFor<<min(b.times, 16), longestBar))}
 }
 
-// membersOf is how the members answer their leader.
+// membersOf returns the Raft members, with their liveness and replication progress as seen by the leader.
 func membersOf(r *raft.Raft, contacts *contacts, cfg Config) (out []elect.Member) {
 	last, now := r.LastIndex(), time.Now()
 	for _, s := range r.GetConfiguration().Configuration().Servers {
@@ -94,7 +94,7 @@ func membersOf(r *raft.Raft, contacts *contacts, cfg Config) (out []elect.Member
 	return out
 }
 
-// view is what the leader knows of its members and of the nodes there are.
+// view builds the input to elect.Next from the Raft membership and the peer directory.
 func (l *leading) view() elect.View {
 	cfg := l.q.timing()
 	v := elect.View{Self: cfg.Node, Voters: cfg.Voters, Standbys: cfg.Standbys, Members: membersOf(l.raft, l.contacts, cfg)}
@@ -107,7 +107,7 @@ func (l *leading) view() elect.View {
 		if b, ok := l.bars[node.ID]; ok && now.Sub(b.until) < forgiven {
 			node.Alive = node.Alive && now.After(b.until)
 			if b.until.After(node.Since) {
-				node.Since = b.until // it ran without a break, but not its network
+				node.Since = b.until // the process stayed up, but a network outage also resets its uptime
 			}
 		}
 		node.Eligible = node.Eligible && !out[node.ID] && (cfg.Knows == nil || cfg.Knows(node.ID) >= least)
@@ -121,8 +121,8 @@ func (l *leading) view() elect.View {
 	return v
 }
 
-// leastKnown is the newest kind of operation that all members know, and may have been
-// proposed: a node of an older version would pass over it, and is not added.
+// newestCommonKind returns the newest operation kind that all members support, and that may therefore be in the log. A
+// node whose version does not support this kind would skip such operations, so it is not added.
 func (q *Quorum) leastKnown(members []elect.Member) int {
 	least := registry.NewestKind()
 	for _, m := range members {
@@ -133,7 +133,7 @@ func (q *Quorum) leastKnown(members []elect.Member) int {
 	return least
 }
 
-// excluded are those of the members that were shut out of the cluster, or are about to be.
+// excluded returns the IDs of the nodes that have been removed from the cluster or are about to be.
 func (q *Quorum) excluded(members []elect.Member, now time.Time) map[string]bool {
 	out := q.replica.removed(members)
 	q.mu.Lock()
@@ -148,14 +148,18 @@ func (q *Quorum) excluded(members []elect.Member, now time.Time) map[string]bool
 	return out
 }
 
-// ErrNeeded: without the node the voters that answer would be no quorum.
+// ErrNeeded means that the responsive voters would not be a majority without the node.
 var ErrNeeded = errors.New("the quorum cannot do without it")
 
-// Release has the quorum, which this node leads, let go of a member that is to be shut
-// out of the cluster. It returns when that neither votes nor stands by any more, and is
-// not to for barredFor. A voter that were shut out first would count on: the others
-// might be too few to take its vote. Told to let go of this node, it has another lead, which is
-// to be asked again: ErrNotLeader.
+// Release takes a node out of the Raft membership before it is removed from the cluster. It must be called on the
+// leader. It returns once the node is neither a voter nor a standby, and keeps the node from being added again for
+// minReaddDelay.
+//
+// The order matters: a voter that was removed from the cluster first would still count toward the quorum size, and the
+// remaining voters might be too few to commit its removal.
+//
+// If node is the leader itself, Release transfers leadership and returns ErrNotLeader. The caller must then retry on
+// the new leader.
 func (q *Quorum) Release(ctx context.Context, node string) error {
 	run := q.running.Load()
 	if run == nil || run.raft.State() != raft.Leader {
@@ -194,7 +198,7 @@ func (q *Quorum) TransferLeadership(ctx context.Context) error {
 		return errors.New("this node is the only voter")
 	}
 	done := make(chan error, 1)
-	go func() { done <- run.raft.LeadershipTransfer().Error() }() // raft may not respond if it is being shut down
+	go func() { done <- run.raft.LeadershipTransfer().Error() }() // Raft may not respond during shutdown
 	select {
 	case err := <-done:
 		return err
@@ -203,8 +207,8 @@ func (q *Quorum) TransferLeadership(ctx context.Context) error {
 	}
 }
 
-// agree says whether the members are as enough wants them when only who answers from now on
-// counts as alive: one that died a moment ago still looks it.
+// confirmLive reports whether enough returns true within one heartbeat timeout when only members that respond after
+// this call count as alive. The check is needed because a member that died a moment ago still appears to be alive.
 func (q *Quorum) agree(ctx context.Context, r *raft.Raft, contacts *contacts, enough func([]elect.Member) bool) bool {
 	began, cfg := time.Now(), q.timing()
 	for {
@@ -228,11 +232,11 @@ func (q *Quorum) release(node string, until time.Time) {
 	q.released[node] = until
 }
 
-// errHasty: what a change is made for may have ended a moment ago.
+// errUnconfirmed means that a change was skipped because fresh responses from the members did not confirm it.
 var errHasty = errors.New("not all that it counts on answer")
 
-// change carries one change out, if this node still leads, nothing has changed
-// meanwhile, and those who answer now give the same reason for it.
+// change applies a membership change, provided that this node is still the leader, the membership has not changed in
+// the meantime, and fresh responses from the members lead to the same decision.
 func (l *leading) change(n *leadership, c elect.Change, v elect.View) {
 	index := l.q.replica.configIndex()
 	same := func(members []elect.Member) bool {
@@ -241,7 +245,8 @@ func (l *leading) change(n *leadership, c elect.Change, v elect.View) {
 		next := elect.Next(now)
 		return next.Do == c.Do && next.Node == c.Node
 	}
-	// Who has answered lately may not be dropped as dead, who does not answer now may not be counted on.
+	// A member that responded recently must not be removed as dead, and a member that does not respond now must not be
+	// relied on.
 	still := func(answering []elect.Member) bool {
 		return same(answering) && same(membersOf(l.raft, l.contacts, l.q.cfg))
 	}

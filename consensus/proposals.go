@@ -12,18 +12,18 @@ import (
 )
 
 const (
-	groupOps   = 1024    // operations in one log entry at most
-	groupBytes = 1 << 20 // and their size, unless one alone is larger
+	groupOps   = 1024    // maximum number of operations in one log entry
+	groupBytes = 1 << 20 // maximum size of a log entry, unless a single operation is larger
 )
 
 type proposal struct {
 	op   *registry.Op
-	data []byte // the encoded op, once it is
+	data []byte // encoded op; nil until it has been encoded
 	done func(error)
 }
 
-// proposals is the queue of one leadership. While one log entry is being
-// committed the next operations gather, and go together in the next entry.
+// proposals is the queue of pending operations for one leadership term. Operations that arrive while a log entry is
+// being committed are batched into the next entry.
 type proposals struct {
 	limit int
 	wake  chan struct{}
@@ -54,7 +54,7 @@ func (p *proposals) add(op *registry.Op, done func(error)) error {
 	return nil
 }
 
-// take removes the operations of the next entry from the queue.
+// dequeue removes up to n operations from the front of the queue and returns them.
 func (p *proposals) take(n int) []proposal {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -64,14 +64,14 @@ func (p *proposals) take(n int) []proposal {
 	return group
 }
 
-// untake puts back what did not fit into the entry.
+// requeue puts operations that did not fit into an entry back at the front of the queue.
 func (p *proposals) untake(rest []proposal) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.queue = append(rest, p.queue...)
 }
 
-// close refuses what is queued and all that comes.
+// close fails all queued and future proposals with ErrNotLeader.
 func (p *proposals) close() {
 	p.mu.Lock()
 	p.closed = true
@@ -83,8 +83,7 @@ func (p *proposals) close() {
 	}
 }
 
-// commit is the goroutine that turns the queue into log entries, one at a time,
-// until ctx ends.
+// commit batches queued operations into log entries and commits one entry at a time, until ctx is done.
 func (p *proposals) commit(ctx context.Context, r *raft.Raft) {
 	defer p.close()
 	for ctx.Err() == nil {
@@ -102,7 +101,7 @@ func (p *proposals) commit(ctx context.Context, r *raft.Raft) {
 	}
 }
 
-// encode makes an entry of as many operations as fit; the others go back.
+// encode builds a log entry from as many operations as fit, and requeues the rest.
 func (p *proposals) encode(taken []proposal) (group []proposal, entry []byte) {
 	for i, t := range taken {
 		if t.data == nil {
@@ -122,7 +121,7 @@ func (p *proposals) encode(taken []proposal) (group []proposal, entry []byte) {
 	return group, entry
 }
 
-// settle waits for an entry and tells each operation's proposer.
+// reportResults waits for an entry to be applied and calls each operation's done callback with its result.
 func settle(group []proposal, f raft.ApplyFuture) {
 	err := applyError(f.Error())
 	var each []error
@@ -146,7 +145,7 @@ func settle(group []proposal, f raft.ApplyFuture) {
 	}
 }
 
-// applyError tells what raft's error means to a proposer.
+// applyError translates an error from raft.Apply into ErrNotLeader or ErrUncertain.
 func applyError(err error) error {
 	switch {
 	case err == nil:
@@ -160,12 +159,12 @@ func applyError(err error) error {
 	}
 }
 
-// Propose has an operation replicated and applied, together with others that
-// wait. It never blocks. done is called once, from another goroutine, and must
-// not block: with nil when the operation is committed and applied; with the
-// registry's error when every replica refused it alike; with ErrNotLeader, ErrBusy or
-// registry.ErrTooNew when it was not taken; or with ErrUncertain. Operations are applied
-// in the order they were proposed. op may not be changed afterwards.
+// Propose queues an operation to be replicated and applied, batched with other pending operations. It never blocks.
+// Operations are applied in the order in which they were proposed. The caller must not modify op afterward.
+//
+// done is called exactly once, from another goroutine, and must not block. It receives nil if the operation was
+// committed and applied; the registry's error if all replicas rejected it; ErrNotLeader, ErrBusy or registry.ErrTooNew
+// if it was not added to the log; or ErrUncertain.
 func (q *Quorum) Propose(op *registry.Op, done func(error)) {
 	q.mu.Lock()
 	open := q.open
@@ -182,9 +181,9 @@ func (q *Quorum) Propose(op *registry.Op, done func(error)) {
 	}
 }
 
-// known refuses an operation that a member would pass over: it would lack that fact for good
-// once it has made a snapshot. A voter that is taken back to an earlier version after such an
-// operation is not noticed: it has to leave the quorum first (role: worker).
+// checkSupported rejects an operation that some member's version would skip. That member would lose the operation
+// permanently with its next snapshot. Downgrading a voter after such an operation is not detected, so the voter has to
+// leave the quorum first (role: worker).
 func (q *Quorum) known(op *registry.Op) error {
 	if q.cfg.Knows == nil || op.Kind() <= q.cfg.Common {
 		return nil
@@ -197,8 +196,9 @@ func (q *Quorum) known(op *registry.Op) error {
 	return nil
 }
 
-// knows is the newest kind of operation that a member's version knows. One that nobody has met since it ended, as after
-// a power failure, knows what the registry holds: else it could not have become a member, or nobody could have proposed it.
+// newestKindOf returns the newest operation kind that a member's version supports. The version is unknown if the member
+// has not been seen since it stopped, for example after a power failure. It must then support every kind in the
+// replicated state: otherwise it could not have become a member, or the operation could not have been proposed.
 func (q *Quorum) knows(member string) int {
 	kind := q.cfg.Knows(member)
 	if kind == 0 {

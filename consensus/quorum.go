@@ -12,7 +12,7 @@ import (
 	"muster/offers/registry"
 )
 
-// Quorum is this node's part in the replication of the registry.
+// Quorum is this node's Raft server, which replicates the cluster state.
 type Quorum struct {
 	cfg     Config
 	tr      Transport
@@ -20,38 +20,38 @@ type Quorum struct {
 	replica *replica
 	history history
 	started atomic.Bool
-	pacing  atomic.Pointer[pacing] // nil: all timeouts are as configured
+	pacing  atomic.Pointer[pacing] // nil means that the configured timeouts apply unscaled
 	trips   *roundTrips
 	running atomic.Pointer[running]
-	reloads sync.Mutex    // of raft's configuration: each changes a part of it
-	cut     chan struct{} // 1: a stream of a leader or candidate broke
-	news    chan heard    // 1: the last announcement heard
-	bids    chan uint64   // 1: how far the log of a voter goes that stands for election, see succession
-	tempo   tempo         // pace's
+	reloads sync.Mutex    // serializes read-modify-write updates of Raft's configuration
+	cut     chan struct{} // signaled when a stream from a leader or candidate breaks; capacity 1
+	news    chan heard    // most recent leader announcement; capacity 1
+	bids    chan uint64   // last log index of a candidate, for fastFailover; capacity 1
+	tempo   tempo         // owned by timeoutLoop
 
 	mu      sync.Mutex
-	open    *proposals    // of the leadership under way
+	open    *proposals    // proposal queue of the current term; nil unless OnLead is running
 	changed chan struct{} // closed at the next change
-	fault   error         // why it takes no part, though it runs
+	fault   error         // why the running node is not participating in Raft; nil if it is
 
-	released map[string]time.Time // nodes that are to be no members until then
+	released map[string]time.Time // nodes passed to Release, and until when they are excluded
 }
 
-// running is what exists only while Run does.
+// running holds the objects that exist only while Raft is running.
 type running struct {
 	raft     *raft.Raft
 	contacts *contacts
 	store    *store
 }
 
-// heard is what an announcement says.
+// announcement summarizes a leader announcement that was passed to Heard.
 type heard struct {
 	term     uint64
 	leader   string
 	excluded bool // this node is not among the voters
 }
 
-// New returns a Quorum that Run will start. It touches no file.
+// New returns a Quorum that is ready to be started with Run. It does not access the disk.
 func New(cfg Config, tr Transport) (*Quorum, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -69,7 +69,7 @@ func New(cfg Config, tr Transport) (*Quorum, error) {
 	return q, nil
 }
 
-// timing is the configuration with the timeouts as they are now.
+// timing returns the configuration with the current timeout scale applied.
 func (q *Quorum) timing() Config { return q.cfg.slower(q.stretched().times()) }
 
 func (q *Quorum) raftConfig() *raft.Config {
@@ -79,10 +79,10 @@ func (q *Quorum) raftConfig() *raft.Config {
 	c.HeartbeatTimeout = now.Heartbeat
 	c.ElectionTimeout = now.Heartbeat
 	c.LeaderLeaseTimeout = now.lease()
-	// New entries are sent at once; this only bounds how long an idle follower waits,
-	// at most twice so long, to learn that the last one is committed.
+	// New entries are sent immediately. CommitTimeout only determines when an idle follower learns that the last entry
+	// is committed, which takes at most twice this long.
 	c.CommitTimeout = now.Heartbeat * 4 / 5
-	c.ShutdownOnRemove = false // it must come back without a restart
+	c.ShutdownOnRemove = false // a removed node must be able to rejoin without a restart
 	c.SnapshotInterval = time.Minute
 	c.SnapshotThreshold = 4096
 	c.TrailingLogs = trailingLogs
@@ -90,27 +90,26 @@ func (q *Quorum) raftConfig() *raft.Config {
 	return c
 }
 
-// State returns a copy of what this node has applied. On a node that does not
-// lead it may be a moment behind.
+// State returns a copy of the state that this node has applied. On a follower it may be slightly stale.
 func (q *Quorum) State() *registry.State { return q.replica.clone() }
 
-// Read lets f look at what this node has applied, without a copy. f must be quick
-// and keep nothing but messages, which are never modified.
+// Read calls f with the applied state, without copying it. f must return quickly. It may retain only protobuf messages,
+// which are never modified.
 func (q *Quorum) Read(f func(*registry.State)) {
 	q.replica.mu.Lock()
 	defer q.replica.mu.Unlock()
 	f(q.replica.shown())
 }
 
-// Changed is closed at the next change of leader, term or members.
+// Changed returns a channel that is closed at the next change of leader, term or membership.
 func (q *Quorum) Changed() <-chan struct{} {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.changed
 }
 
-// configured notes a committed membership. It comes from raft's goroutine, or,
-// before raft runs, from a snapshot.
+// onConfiguration handles a committed membership. It is called from Raft's goroutine, or while a snapshot is restored
+// before Raft starts.
 func (q *Quorum) configured(index uint64) {
 	if run := q.running.Load(); run != nil {
 		if err := run.store.noteHeld(index); err != nil {
@@ -127,9 +126,8 @@ func (q *Quorum) signal() {
 	q.changed = make(chan struct{})
 }
 
-// Heard tells the quorum of a verified announcement: who leads in which term,
-// with which voters. A node that still takes itself for the leader or a voter
-// learns from it that it is not; nothing depends on it being told.
+// Heard passes a verified leader announcement to the quorum. A node that still considers itself the leader or a voter
+// learns from it that it no longer is. Correctness does not depend on these calls.
 func (q *Quorum) Heard(term uint64, leader string, voters []string) {
 	if leader == q.cfg.Node {
 		return
@@ -138,7 +136,7 @@ func (q *Quorum) Heard(term uint64, leader string, voters []string) {
 	for _, v := range voters {
 		h.excluded = h.excluded && v != q.cfg.Node
 	}
-	// Only the last counts.
+	// Replace any unread announcement, because only the latest one matters.
 	for {
 		select {
 		case q.news <- h:
@@ -152,7 +150,7 @@ func (q *Quorum) Heard(term uint64, leader string, voters []string) {
 	}
 }
 
-// alone reports whether this node is the only voter.
+// isOnlyVoter reports whether this node is the only voter.
 func (q *Quorum) alone(r *raft.Raft) bool {
 	voters := 0
 	self := false
@@ -165,8 +163,8 @@ func (q *Quorum) alone(r *raft.Raft) bool {
 	return self && voters == 1
 }
 
-// standForElection has this node hold an election at once. The only voter has
-// nobody to wait for.
+// standForElection makes this node start an election immediately. A single voter, for example, has no reason to wait
+// for the election timeout.
 func (q *Quorum) standForElection(r *raft.Raft, trans *contacts) {
 	id, addr := raft.ServerID(q.cfg.Node), raft.ServerAddress(q.cfg.Node)
 	req := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
@@ -177,8 +175,8 @@ func (q *Quorum) standForElection(r *raft.Raft, trans *contacts) {
 	}
 }
 
-// noteCut notes that a stream broke which a peer had opened. Others than the leader open some too, to ask how far this node
-// is: their ends say nothing of the leader.
+// onStreamBroken is called when a stream opened by peer breaks. Followers also open streams, to measure latency, so the
+// event is ignored if another node is known to be the leader.
 func (q *Quorum) noteCut(peer string) {
 	if run := q.running.Load(); run != nil {
 		if _, leader := run.raft.LeaderWithID(); leader != "" && string(leader) != peer {

@@ -10,25 +10,24 @@ import (
 	"muster/offers/registry"
 )
 
-// termsApart is how far the terms of a recovered quorum are from those before: the old
-// voters may have held elections that this node never heard of, and agents refuse
-// lower terms than they have seen. A newer epoch has higher terms, too, than one of which
-// this node never heard.
+// termsApart is the granularity by which a recovery advances the Raft term. The old voters may have held elections that
+// this node never saw, and agents reject terms lower than the highest they have seen. The term also grows with the
+// recovery epoch, so a newer epoch has higher terms than an older one that this node never saw.
 const termsApart = 1_000_000
 
-// ErrNoLog: the folder holds no log of a quorum.
+// ErrNoLog means that the data directory contains no Raft log.
 var ErrNoLog = errors.New("this node keeps no log of the quorum")
 
-// Kept is what the folder of a stopped node holds.
+// Kept describes the Raft data stored on a stopped node.
 type Kept struct {
-	Term     uint64 // of the last entry
-	Index    uint64 // of the last entry
+	Term     uint64 // term of the last entry
+	Index    uint64 // index of the last entry
 	Voters   []string
 	Standbys []string
-	State    *registry.State // with all entries applied, those too of which nobody knows whether they were committed
+	State    *registry.State // result of applying all entries, including those that may not have been committed
 }
 
-// Read reads what a stopped node keeps, and changes nothing. ErrNoLog if that is nothing.
+// Read loads the Raft data of a stopped node without modifying it. It returns ErrNoLog if there is none.
 func Read(dir string) (*Kept, error) {
 	s, err := openStore(dir, newRaftLog(slog.New(slog.DiscardHandler)))
 	if err != nil {
@@ -46,7 +45,7 @@ func (s *store) read() (*Kept, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, meta := range snaps { // the newest that can be read
+	for _, meta := range snaps { // use the newest readable snapshot
 		_, r, err := s.snaps.Open(meta.ID)
 		if err != nil {
 			continue
@@ -92,16 +91,15 @@ func (f *replica) replay(l *raft.Log) error {
 	case raft.LogConfiguration:
 		f.StoreConfiguration(l.Index, raft.DecodeConfiguration(l.Data))
 	case raft.LogCommand:
-		f.Apply(l) // what the registry refuses, every replica has refused
+		f.Apply(l) // ignore rejected operations: every replica rejected them too
 		return f.broken
 	}
 	return nil
 }
 
-// Recover makes the node the only voter of a new quorum, whose registry is state: what
-// Read found, with the recovery noted in it, or that of a saved snapshot. The node must
-// be stopped. What was in the folder is replaced; nothing is lost before the new
-// snapshot is on disk.
+// Recover makes a stopped node the only voter of a new quorum with the given state. The state comes either from Read,
+// with the recovery recorded in it, or from a backup. Recover replaces the contents of the data directory, but deletes
+// nothing until the new snapshot is on disk.
 func Recover(cfg Config, state *registry.State) error {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -121,7 +119,7 @@ func (s *store) recover(cfg *raft.Config, state *registry.State) error {
 	if err != nil {
 		return err
 	}
-	if !has { // a node that has voted nowhere can be given a saved registry
+	if !has { // a backup can be restored on a node that was never a member
 		if err := s.bootstrap(cfg, nil); err != nil {
 			return err
 		}
@@ -131,18 +129,19 @@ func (s *store) recover(cfg *raft.Config, state *registry.State) error {
 		return err
 	}
 	self := raft.Configuration{Servers: []raft.Server{{ID: cfg.LocalID, Address: raft.ServerAddress(cfg.LocalID)}}}
-	_, trans := raft.NewInmemTransport(raft.ServerAddress(cfg.LocalID)) // nothing is sent
+	_, trans := raft.NewInmemTransport(raft.ServerAddress(cfg.LocalID)) // required by the API, but never used
 	defer trans.Close()
 	if err := raft.RecoverCluster(cfg, recovered{newReplica(func(uint64) {}), state}, s.log, s.log, s.snaps, trans, self); err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}
-	if err := s.remember(); err != nil { // the operator has decided that this log counts
+	if err := s.remember(); err != nil { // the operator has declared this log authoritative
 		return err
 	}
 	return s.log.SetUint64([]byte(currentTermKey), max(term/termsApart+1, state.Recovery().GetEpoch())*termsApart)
 }
 
-// recovered is a replica that reads what there is and is found to hold what is wanted.
+// recovered is a state machine for raft.RecoverCluster. It replays the existing log, but its snapshot contains the
+// given state instead.
 type recovered struct {
 	*replica
 	state *registry.State

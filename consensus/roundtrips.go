@@ -9,31 +9,31 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// roundTrips remembers how long other members take to answer, and so how far they are.
+// roundTrips records recent round-trip times to the other members.
 type roundTrips struct {
 	mu   sync.Mutex
 	last map[raft.ServerID]*trips
 }
 
-// trips are the latest to one member.
+// rttSamples is a ring buffer of the latest round-trip times to one member.
 type trips struct {
 	took [9]time.Duration
-	n    int // so many were noted
+	n    int // total number of samples recorded
 	at   time.Time
 }
 
 const (
-	tripEvery = 5 * time.Second        // a member's answers are noted so often
-	firstTrip = 100 * time.Millisecond // and at first, until some are known
-	fewTrips  = 3                      // the first one may have waited for a stream to be made
+	tripEvery = 5 * time.Second        // normal time between samples of one member
+	firstTrip = 100 * time.Millisecond // time between samples until there are minSamples
+	fewTrips  = 3                      // more than one, because the first may include stream setup
 
-	nearby   = 10 * time.Millisecond // round trips up to it are a site's own
-	farthest = time.Second           // whoever takes longer is not waited for
+	nearby   = 10 * time.Millisecond // round-trip times up to this value count as the same site
+	farthest = time.Second           // longer round-trip times are capped to this value
 )
 
 func newRoundTrips() *roundTrips { return &roundTrips{last: map[raft.ServerID]*trips{}} }
 
-// due says whether the next answer of a member should be noted.
+// due reports whether it is time to take another sample for a member.
 func (r *roundTrips) due(id raft.ServerID, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -55,8 +55,8 @@ func (r *roundTrips) note(id raft.ServerID, took time.Duration, now time.Time) {
 	t.n, t.at = t.n+1, now
 }
 
-// unsettled says whether the first answers of a voter are all that is known of it, or a few more. They wait behind all else
-// that a new connection carries, and take twice the round trip or more.
+// unsettled reports whether any voter has only a few samples so far. Early samples are queued behind the initial
+// traffic on a new connection, and can be twice the real round-trip time or more.
 func (r *roundTrips) unsettled(voters []raft.ServerID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -66,18 +66,19 @@ func (r *roundTrips) unsettled(voters []raft.ServerID) bool {
 	})
 }
 
-// reach is the round trip that a leader's timeouts have to bear: none where a majority is nearby, also when one
-// of it dies; else that of the farthest voter, so that a lost packet on one way does no harm.
+// quorumRTT returns the round-trip time that a leader's timeouts must allow for. It is 0 if a majority is nearby and
+// would remain so after one failure. Otherwise it is the round-trip time to the farthest voter, so that a lost packet
+// on one path does no harm.
 func (r *roundTrips) reach(self raft.ServerID, voters []raft.ServerID) time.Duration {
 	all := r.shortest(self, voters)
-	needed := len(voters) / 2 // besides this node
+	needed := len(voters) / 2 // votes needed in addition to this node's
 	if needed == 0 || len(all) < needed || all[min(needed, len(all)-1)] <= nearby {
 		return 0
 	}
 	return all[len(all)-1]
 }
 
-// span is the round trip to the farthest voter.
+// maxRTT returns the round-trip time to the farthest voter.
 func (r *roundTrips) span(self raft.ServerID, voters []raft.ServerID) time.Duration {
 	if all := r.shortest(self, voters); len(all) > 0 {
 		return all[len(all)-1]
@@ -85,7 +86,8 @@ func (r *roundTrips) span(self raft.ServerID, voters []raft.ServerID) time.Durat
 	return 0
 }
 
-// shortest are the shortest round trips to each of the others, in order: what goes beyond them is the machines' doing.
+// shortest returns the minimum round-trip time to each other voter that has enough samples, in ascending order. It uses
+// the minimum because any time above that is caused by load, not by distance.
 func (r *roundTrips) shortest(self raft.ServerID, voters []raft.ServerID) (all []time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -98,11 +100,10 @@ func (r *roundTrips) shortest(self raft.ServerID, voters []raft.ServerID) (all [
 	return all
 }
 
-// measure asks the other voters for a sign of life now and then, unless this node leads and
-// hears from them anyway. What it sends is a heartbeat of a term that has passed, which
-// raft answers and heeds no further.
+// measureLoop periodically pings the other voters, except on the leader, which gets samples from its heartbeats. A ping
+// is a heartbeat with a stale term, which Raft responds to but otherwise ignores.
 func (q *Quorum) measure(ctx context.Context, r *raft.Raft, c *contacts) {
-	const passed = 1 // the founding's, before any election
+	const passed = 1 // the bootstrap term, which precedes every election
 	var known []raft.ServerID
 	for rounds := 0; ctx.Err() == nil; rounds++ {
 		now := votersOf(r)

@@ -11,12 +11,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// What goes over a stream is as raft's own NetworkTransport has it, which earlier versions use: a byte
-// for the kind of request, and the request; back come an error's text and a response. All is MessagePack,
-// but for the body of a snapshot, which follows its request. NetworkTransport itself has buffers of
-// 256 KB for each stream, which are half of what a leader at rest has on its heap.
+// The wire format is that of raft.NetworkTransport, which earlier versions use. A request is one type byte followed by
+// the request message, and a reply is an error string followed by the response message. Everything is encoded as
+// MessagePack, except for the body of a snapshot, which follows its request. NetworkTransport itself is not used
+// because its buffers of 256 KB per stream make up half of an idle leader's heap.
 
-// Kinds of requests.
+// Request types.
 const (
 	appendEntries byte = iota
 	requestVote
@@ -27,7 +27,7 @@ const (
 
 var encoding, decoding = withOldTimes(), &codec.MsgpackHandle{}
 
-// withOldTimes is how raft writes: times have an older format than it reads.
+// withOldTimes returns a codec handle that encodes like Raft, which writes times in an older format than it can read.
 func withOldTimes() *codec.MsgpackHandle {
 	h := &codec.MsgpackHandle{}
 	h.TimeNotBuiltin = true
@@ -44,18 +44,18 @@ type rpcConn struct {
 }
 
 func newRPCConn(conn net.Conn) *rpcConn {
-	const size = 8 << 10 // whatever is larger, as entries may be, is not copied
+	const size = 8 << 10 // larger payloads, such as big entries, bypass the buffer
 	r, w := bufio.NewReaderSize(conn, size), bufio.NewWriterSize(conn, size)
 	return &rpcConn{conn, r, w, codec.NewEncoder(w, encoding), codec.NewDecoder(r, decoding)}
 }
 
-// remoteError is what a peer answered instead of a response.
+// remoteError is an error that the peer returned in its reply.
 type remoteError string
 
 func (e remoteError) Error() string { return string(e) }
 
-// call sends a request, and the body of a snapshot if there is one, and reads the response. After
-// any error but a remoteError the stream is of no more use.
+// call sends a request, followed by the snapshot body if there is one, and reads the response. After any error other
+// than a remoteError, the stream is unusable.
 func (c *rpcConn) call(kind byte, request any, body io.Reader, response any) error {
 	if err := c.w.WriteByte(kind); err != nil {
 		return err
@@ -84,7 +84,7 @@ func (c *rpcConn) call(kind byte, request any, body io.Reader, response any) err
 	return nil
 }
 
-// request reads the next one. Nobody has checked it.
+// request reads the next request. The caller must validate it.
 func (c *rpcConn) request() (rpc raft.RPC, err error) {
 	kind, err := c.r.ReadByte()
 	if err != nil {
@@ -113,7 +113,7 @@ func (c *rpcConn) request() (rpc raft.RPC, err error) {
 	return rpc, nil
 }
 
-// respond answers the last request.
+// respond sends the response to the last request.
 func (c *rpcConn) respond(to raft.RPCResponse) error {
 	refused := ""
 	if to.Error != nil {

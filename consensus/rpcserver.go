@@ -13,42 +13,43 @@ import (
 	"muster/offers/registry"
 )
 
-// What peers ask of this node's raft. Raft believes what a request says of its sender,
-// and panics at an entry that it cannot decode. So nothing passes that is not its peer's or not whole.
+// This file validates incoming RPCs before Raft sees them. Raft trusts the sender ID in a request and panics on an
+// entry that it cannot decode, so requests with a false sender or malformed contents are rejected here.
 
 const (
-	// maxRequest is how many bytes one request may have: 64 entries of 1 MB, and more.
+	// maxRequest is the maximum size of a request in bytes. It leaves ample space for a batch of 64 entries of 1 MB.
 	maxRequest = 128 << 20
-	// maxSnapshot is the same for a registry.
+	// maxSnapshot is the maximum size of a snapshot in bytes.
 	maxSnapshot = 1 << 30
-	// maxLeap is how far a request may raise the term. Elections do it by one and a recovery
-	// by up to a thousand million, and a new node begins at 0; a term that cannot grow any
-	// more would end the quorum.
+	// maxTermIncrease is the most by which one request may raise the term. An election raises it by one, a recovery by
+	// up to a billion, and a new node starts at 0. Without a limit, a request could raise the term to its maximum and
+	// make further elections impossible.
 	maxLeap = 1 << 44
 )
 
 var errPoses = errors.New("it claims to be another")
 
-// incoming passes on what peers ask, once it is checked.
+// rpcServer validates incoming RPCs and passes them to Raft.
 type incoming struct {
 	streams *streams
 	log     hclog.Logger
-	term    func() uint64 // of this node
+	term    func() uint64 // returns this node's current term
 	calls   chan raft.RPC
 
-	beating sync.RWMutex   // read-locked while beat runs
-	beat    func(raft.RPC) // nil while raft does not run
+	beating sync.RWMutex   // read-locked while onHeartbeat runs
+	beat    func(raft.RPC) // Raft's heartbeat handler; nil while Raft is not running
 }
 
-// setBeat returns when the handler before has ended. It runs on a stream's goroutine, for which raft's Shutdown
-// does not wait, and panics if it stores a term when the log is closed.
+// setHeartbeatHandler replaces the heartbeat handler and waits for running calls of the previous one. The handler runs
+// on a stream's goroutine, which Raft's Shutdown does not wait for, and it panics if it stores a term after the log has
+// been closed.
 func (in *incoming) setBeat(f func(raft.RPC)) {
 	in.beating.Lock()
 	defer in.beating.Unlock()
 	in.beat = f
 }
 
-// passBeat says whether raft runs.
+// dispatchHeartbeat passes a heartbeat to Raft. It returns false if Raft is not running.
 func (in *incoming) passBeat(rpc raft.RPC) bool {
 	in.beating.RLock()
 	defer in.beating.RUnlock()
@@ -58,7 +59,7 @@ func (in *incoming) passBeat(rpc raft.RPC) bool {
 	return in.beat != nil
 }
 
-// serve reads the streams that peers open until there are no more.
+// serve handles incoming streams until in.streams is closed.
 func (in *incoming) serve() {
 	for {
 		conn, err := in.streams.next()
@@ -69,7 +70,7 @@ func (in *incoming) serve() {
 	}
 }
 
-// serveOne responds to what a peer asks on one stream, until it ends or something is asked that may not be.
+// serveOne handles the requests on one stream until the stream is closed or a request is invalid.
 func (in *incoming) serveOne(s *stream) {
 	defer s.Close()
 	from := &bounded{stream: s}
@@ -94,7 +95,7 @@ func (in *incoming) serveOne(s *stream) {
 	}
 }
 
-// pass has raft respond to a request; false if this node stops.
+// dispatch passes a request to Raft and waits for the response. It returns false if this node is shutting down.
 func (in *incoming) pass(rpc raft.RPC) (response raft.RPCResponse, ok bool) {
 	responses := make(chan raft.RPCResponse, 1)
 	rpc.RespChan = responses
@@ -120,12 +121,12 @@ func (in *incoming) pass(rpc raft.RPC) (response raft.RPCResponse, ok bool) {
 	}
 }
 
-// isHeartbeat: as raft tells them from replication.
+// isHeartbeat distinguishes heartbeats from replication requests, using the same test as Raft.
 func isHeartbeat(r *raft.AppendEntriesRequest) bool {
 	return r.Term != 0 && r.PrevLogEntry == 0 && r.PrevLogTerm == 0 && len(r.Entries) == 0 && r.LeaderCommitIndex == 0
 }
 
-// check holds a request to who sent it and to what raft can read.
+// check verifies that a request names the stream's peer as its sender and that Raft can process it safely.
 func (s *bounded) check(rpc *raft.RPC, now uint64) error {
 	request, ok := rpc.Command.(raft.WithRPCHeader)
 	if !ok {
@@ -153,7 +154,7 @@ func (s *bounded) check(rpc *raft.RPC, now uint64) error {
 	return err
 }
 
-// checkEntries: they follow one another, and can be applied.
+// checkEntries verifies that the entries in a request are consecutive and can be decoded.
 func checkEntries(r *raft.AppendEntriesRequest) error {
 	for i, e := range r.Entries {
 		if e == nil || e.Index != r.PrevLogEntry+1+uint64(i) || e.Term > r.Term {
@@ -172,7 +173,8 @@ func checkEntries(r *raft.AppendEntriesRequest) error {
 	return nil
 }
 
-// checkSnapshot reads the whole, for raft keeps what it is sent before it tries it.
+// checkSnapshot reads and decodes the whole snapshot, because Raft stores a received snapshot before it tries to
+// restore it.
 func (s *bounded) checkSnapshot(r *raft.InstallSnapshotRequest, from io.Reader) (io.Reader, error) {
 	if r.SnapshotVersion != raft.SnapshotVersionMax || r.Size < 0 || r.Size > maxSnapshot {
 		return nil, fmt.Errorf("%w: snapshot of version %d with %d bytes", errMalformed, r.SnapshotVersion, r.Size)
@@ -189,7 +191,7 @@ func (s *bounded) checkSnapshot(r *raft.InstallSnapshotRequest, from io.Reader) 
 	return bytes.NewReader(b), err
 }
 
-// readSnapshot decodes what Persist has written.
+// readSnapshot decodes a snapshot that was written by Persist.
 func readSnapshot(b []byte) (*registry.State, error) {
 	if len(b) == 0 || b[0] != snapshotVersion {
 		return nil, errors.New("read snapshot: unknown version")
@@ -201,10 +203,10 @@ func readSnapshot(b []byte) (*registry.State, error) {
 	return s, nil
 }
 
-// bounded is a peer's stream, of which no request is read for ever.
+// limitedStream wraps an incoming stream to limit the size of each request.
 type bounded struct {
 	*stream
-	left int64 // bytes that the request under way may still have
+	left int64 // remaining byte allowance of the current request
 }
 
 func (s *bounded) Read(b []byte) (int, error) {

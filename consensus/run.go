@@ -9,9 +9,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Run takes part in the quorum until ctx ends. It may be called once. While the
-// folder cannot be written to it takes no part, as if the node were dead, and
-// Status says why; when it can be again, it goes on from what is there.
+// Run participates in Raft until ctx is done. It may be called only once. While the data directory is not writable, the
+// node stops participating as if it were dead, and Status reports the reason. When the directory becomes writable
+// again, the node resumes from the data on disk.
 func (q *Quorum) Run(ctx context.Context) error {
 	if q.started.Swap(true) {
 		return errors.New("consensus: run was called before")
@@ -20,7 +20,7 @@ func (q *Quorum) Run(ctx context.Context) error {
 		q.cfg.Log.Warn("earlier events not read", "err", err)
 	}
 	var keeper sync.WaitGroup
-	noting, noted := context.WithCancel(context.WithoutCancel(ctx)) // the end of a leadership is an event, too
+	noting, noted := context.WithCancel(context.WithoutCancel(ctx)) // outlives ctx to record the loss of leadership
 	keeper.Go(func() { q.keepHistory(noting) })
 	defer keeper.Wait()
 	defer noted()
@@ -47,10 +47,11 @@ func (q *Quorum) Run(ctx context.Context) error {
 	return nil
 }
 
-// errTempo ends an attempt: raft's lease is set when it starts, and never after.
+// errRescale stops a Raft instance so that it can be restarted with new timeouts. Raft reads its lease timeout only at
+// startup.
 var errTempo = errors.New("the quorum's timeouts change")
 
-// retimed is attempt, again each time that the tempo changes.
+// runWithRestarts calls runRaft, and calls it again each time the timeouts change.
 func (q *Quorum) retimed(ctx context.Context, front *front) (err error) {
 	for again := true; again && err == nil && ctx.Err() == nil; {
 		again, err = q.attempt(ctx, front)
@@ -58,8 +59,8 @@ func (q *Quorum) retimed(ctx context.Context, front *front) (err error) {
 	return err
 }
 
-// attempt runs raft on what the folder holds, until ctx ends or that fails, or it is to be
-// run again with other timeouts.
+// runRaft runs one Raft instance on the data directory until ctx is done or an error occurs. It returns again = true if
+// Raft must be restarted with different timeouts.
 func (q *Quorum) attempt(ctx context.Context, front *front) (again bool, err error) {
 	store, err := openStore(q.cfg.Dir, q.raftLog)
 	if err != nil {
@@ -84,7 +85,7 @@ func (q *Quorum) attempt(ctx context.Context, front *front) (again bool, err err
 		}
 		applied := r.AppliedIndex()
 		stopped := r.Shutdown()
-		// A peer that hangs must not delay the end: cut all streams first.
+		// Close all streams before waiting, so that a hung peer cannot delay the shutdown.
 		err = errors.Join(err, streams.Close(), stopped.Error())
 		trans.SetHeartbeatHandler(nil)
 		if !errors.Is(err, ErrStorage) {
@@ -96,7 +97,7 @@ func (q *Quorum) attempt(ctx context.Context, front *front) (again bool, err err
 	return again, errors.Join(err, streams.Close(), store.close())
 }
 
-// term is that of this node's raft, 0 while none runs.
+// term returns the current Raft term, or 0 if Raft is not running.
 func (q *Quorum) term() uint64 {
 	if run := q.running.Load(); run != nil {
 		return run.raft.CurrentTerm()
@@ -104,7 +105,7 @@ func (q *Quorum) term() uint64 {
 	return 0
 }
 
-// setFault notes why this node takes no part; nil if it does.
+// setFault records why this node is not participating in Raft. A nil error clears the fault.
 func (q *Quorum) setFault(err error) {
 	q.mu.Lock()
 	changed := q.fault != nil || err != nil
@@ -115,8 +116,7 @@ func (q *Quorum) setFault(err error) {
 	}
 }
 
-// startRaft starts raft on what the folder holds. Damage that it meets only
-// then is told as such.
+// startRaft starts Raft on the given store. Corruption that is found during startup is reported as ErrDamaged.
 func (q *Quorum) startRaft(s *store, trans *contacts) (r *raft.Raft, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -134,8 +134,8 @@ func (q *Quorum) startRaft(s *store, trans *contacts) (r *raft.Raft, err error) 
 	return r, nil
 }
 
-// serve runs the goroutines around raft until ctx ends, or the replica fails,
-// and nothing but OnLead is left of a leadership.
+// serve runs the background goroutines of a Raft instance until ctx is done, the replica or the log fails, or the
+// timeouts change. When it returns, only OnLead may still be running.
 func (q *Quorum) serve(ctx context.Context, lead *leading, store *store) (err error) {
 	r := lead.raft
 	ctx, stop := context.WithCancel(ctx)
@@ -160,7 +160,7 @@ func (q *Quorum) serve(ctx context.Context, lead *leading, store *store) (err er
 	}
 	lead.watch(ctx)
 	if r.State() == raft.Leader && !q.alone(r) {
-		// Orderly: the next leader need not first find out that this one is gone.
+		// Transfer leadership, so that the other voters do not have to wait for a timeout.
 		if err := r.LeadershipTransfer().Error(); err != nil {
 			q.cfg.Log.Info("leadership not handed over", "err", err)
 		}

@@ -10,17 +10,17 @@ import (
 	"muster/offers/registry"
 )
 
-// snapshotVersion is the first byte of a snapshot; the encoded State follows.
+// snapshotVersion is the first byte of a snapshot. It is followed by the encoded State.
 const snapshotVersion = 1
 
-// Snapshot copies the state; Persist encodes it while entries go on.
+// Snapshot copies the state, so that Persist can encode it while further entries are applied.
 func (f *replica) Snapshot() (raft.FSMSnapshot, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return snapshot{f.state.Clone()}, nil
 }
 
-// Restore replaces the state by a snapshot's.
+// Restore replaces the state with the contents of a snapshot.
 func (f *replica) Restore(r io.ReadCloser) error {
 	b, err := io.ReadAll(r)
 	if err != nil {
@@ -37,7 +37,7 @@ func (f *replica) Restore(r io.ReadCloser) error {
 	return nil
 }
 
-// opened notes which snapshot comes next.
+// opened records the index and membership of the snapshot that is about to be restored.
 func (f *replica) opened(m *raft.SnapshotMeta) {
 	f.mu.Lock()
 	f.snapshot = m.Index
@@ -60,8 +60,8 @@ func (s snapshot) Persist(sink raft.SnapshotSink) error {
 
 func (s snapshot) Release() {}
 
-// snapshots tells of the membership a snapshot carries, which raft does not
-// hand to the state machine.
+// snapshots wraps the snapshot store to report the membership in each opened snapshot, which Raft does not pass to the
+// state machine.
 type snapshots struct {
 	*raft.FileSnapshotStore
 	opened func(*raft.SnapshotMeta)

@@ -6,43 +6,43 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Role is what a node is in the quorum.
+// Role is a node's role in Raft.
 type Role string
 
 const (
 	Leader    Role = "leader"
 	Voter     Role = "voter"
-	Candidate Role = "candidate" // a voter that holds an election
-	Standby   Role = "standby"   // holds the log, does not vote
-	Outsider  Role = "outsider"  // no member
-	Stopped   Role = "stopped"   // Run has not begun, or has ended
+	Candidate Role = "candidate" // a voter that has started an election
+	Standby   Role = "standby"   // replicates the log, but does not vote
+	Outsider  Role = "outsider"  // not a Raft member
+	Stopped   Role = "stopped"   // Raft is not running
 )
 
-// Status is a moment's view of the quorum from this node.
+// Status is this node's view of the quorum at one point in time.
 type Status struct {
 	Node        string
 	Role        Role
 	Term        uint64
-	Leader      string // "" when none is known
+	Leader      string // ID of the leader, or "" if unknown
 	Voters      []Member
 	Standbys    []Member
-	LastIndex   uint64    // of the log
-	Committed   uint64    // as far as this node knows
-	Applied     uint64    // to State
-	LastContact time.Time // with the leader; zero on the leader, and if there was none
-	Fault       error     // why this node takes no part, though it runs; ErrStorage
-	Lost        bool      // its log was damaged and put aside: it does not vote before a leader has taken its vote
-	Events      []Event   // what this node did as a leader, and what befell it, oldest first; also before it was restarted
+	LastIndex   uint64    // index of the last log entry
+	Committed   uint64    // highest index that this node knows to be committed
+	Applied     uint64    // index of the last entry applied to the state
+	LastContact time.Time // last contact with the leader; zero on the leader and before the first contact
+	Fault       error     // why the running node is not participating, such as ErrStorage
+	Lost        bool      // the log was corrupt and moved aside; the node does not vote until it has been demoted
+	Events      []Event   // recent events on this node, oldest first, including those before a restart
 }
 
-// Member is a voter or standby. Only the leader knows LastContact and Lag.
+// Member describes a voter or standby. LastContact and Lag are set only on the leader.
 type Member struct {
 	ID          string
 	LastContact time.Time
-	Lag         uint64 // entries that it is behind
+	Lag         uint64 // number of entries by which the member is behind the leader
 }
 
-// Status returns what this node knows of the quorum.
+// Status returns this node's current view of the quorum.
 func (q *Quorum) Status() Status {
 	st := Status{Node: q.cfg.Node, Role: Stopped, Events: q.history.list()}
 	q.mu.Lock()

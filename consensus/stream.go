@@ -11,17 +11,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// streams are those of raft, over a Transport: addresses are peer IDs. It
-// knows every open one, so that close leaves no reader behind.
+// streams opens and accepts Raft's streams over a Transport, using peer IDs as addresses. It tracks all open streams so
+// that Close can unblock every reader.
 type streams struct {
 	self string
 	tr   Transport
-	ctx  context.Context // ends dials
+	ctx  context.Context // canceled by Close to abort dials
 	stop context.CancelFunc
 	in   chan accepted
-	pump chan struct{} // closed when the accepting goroutine is gone
-	cut  func(string)  // a stream that this peer had opened broke
-	bid  func(uint64)  // somebody stands for election without having missed the leader, with a log that goes so far; may be nil
+	pump chan struct{} // closed when the accept goroutine has exited
+	cut  func(string)  // called with the peer's ID when a stream opened by that peer breaks
+	bid  func(uint64)  // optional; called with the last log index of a leadership-transfer candidate
 
 	mu   sync.Mutex
 	open map[*stream]struct{}
@@ -29,7 +29,7 @@ type streams struct {
 
 type accepted struct {
 	conn net.Conn
-	from string // who opened it
+	from string // ID of the peer that opened the stream
 }
 
 func newStreams(self string, tr Transport, cut func(string), bid func(uint64)) *streams {
@@ -42,7 +42,7 @@ func newStreams(self string, tr Transport, cut func(string), bid func(uint64)) *
 	return s
 }
 
-// accept passes on what the listener accepts, until it is closed.
+// accept forwards accepted streams to s.in until the listener is closed.
 func (s *streams) accept() {
 	defer close(s.pump)
 	for {
@@ -59,7 +59,7 @@ func (s *streams) accept() {
 	}
 }
 
-// next returns the next stream a peer, or this node itself, opened.
+// next returns the next incoming stream, which was opened by a peer or by this node itself.
 func (s *streams) next() (*stream, error) {
 	select {
 	case a := <-s.in:
@@ -69,8 +69,8 @@ func (s *streams) next() (*stream, error) {
 	}
 }
 
-// Dial opens a stream to a peer. One to this node itself is a pipe: that is how
-// it tells its own raft to hold an election.
+// Dial opens a stream to a peer. Dialing this node itself returns an in-memory pipe, which the node uses to make its
+// own Raft instance start an election.
 func (s *streams) Dial(peer raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
@@ -101,7 +101,7 @@ func (s *streams) dial(ctx context.Context, by func(context.Context, string) (ne
 	return s.track(conn, string(peer), nil)
 }
 
-// Close ends all dials, streams and the listener, and waits for the acceptor.
+// Close aborts all dials, closes all streams and the listener, and waits for the accept goroutine.
 func (s *streams) Close() error {
 	s.stop()
 	err := s.tr.Listener.Close()
@@ -133,7 +133,7 @@ func (s *streams) track(conn net.Conn, peer string, cut func()) (*stream, error)
 
 type stream struct {
 	net.Conn
-	peer  string // at the other end, as the transport has proven it
+	peer  string // ID of the remote peer, as authenticated by the transport
 	owner *streams
 	cut   func()
 	once  sync.Once
@@ -158,8 +158,8 @@ func (c *stream) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// errBroken says that the peer, or its daemon, ended the stream. To raft that is
-// the same as its orderly end.
+// errBroken means that the peer or its daemon closed or reset the stream. It is io.EOF so that Raft treats it like an
+// orderly close.
 var errBroken = io.EOF
 
 func isTimeout(err error) bool {
@@ -167,7 +167,7 @@ func isTimeout(err error) bool {
 	return errors.As(err, &t) && t.Timeout()
 }
 
-// Close resets the stream: a polite close would wait for a peer that is gone.
+// Close resets the stream, because a graceful close would block if the peer is gone.
 func (c *stream) Close() error {
 	c.once.Do(func() {
 		c.owner.mu.Lock()
@@ -178,7 +178,7 @@ func (c *stream) Close() error {
 	return nil
 }
 
-// reset ends a stream at once. What a dead stream answers is of no use.
+// reset closes a stream immediately. It ignores errors, because the stream is being discarded.
 func reset(c net.Conn) {
 	if r, ok := c.(interface{ Reset() error }); ok {
 		_ = r.Reset()

@@ -10,13 +10,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// pooled is how many idle streams are kept to each peer.
+// pooled is the maximum number of idle streams per peer.
 const pooled = 3
 
-// pool sends requests over the streams of one kind of connection, and keeps those for the next.
+// pool sends requests over one kind of connection (main or side) and reuses idle streams.
 type pool struct {
 	dial    func(raft.ServerAddress, time.Duration) (net.Conn, error)
-	timeout time.Duration // for the response to a small request
+	timeout time.Duration // response timeout for a small request
 
 	mu    sync.Mutex
 	idle  map[raft.ServerAddress][]*rpcConn
@@ -27,9 +27,9 @@ func newPool(dial func(raft.ServerAddress, time.Duration) (net.Conn, error), tim
 	return &pool{dial: dial, timeout: timeout, idle: map[raft.ServerAddress][]*rpcConn{}, lanes: map[raft.ServerAddress]*lane{}}
 }
 
-// call sends a request to a peer and reads the response. A stream may turn out to be broken: when
-// a peer has restarted, all that are kept to it are, and an election or a handover may not be lost
-// to that. All of raft's requests can be repeated.
+// call sends a request to a peer and reads the response, retrying if the stream is broken. After a peer restarts, all
+// pooled streams to it are broken, which must not cause an election or a leadership transfer to fail. All Raft requests
+// are safe to retry.
 func (p *pool) call(peer raft.ServerAddress, kind byte, request, response any) error {
 	err := p.callOnce(peer, kind, request, response)
 	for i := 0; i < pooled && errors.Is(err, errBroken); i++ {
@@ -43,7 +43,7 @@ func (p *pool) callOnce(peer raft.ServerAddress, kind byte, request, response an
 	if err != nil {
 		return err
 	}
-	_ = conn.SetDeadline(p.deadline(request)) // fails on a stream that is broken, as the call then does
+	_ = conn.SetDeadline(p.deadline(request)) // fails only on a broken stream, which the call then reports
 	err = conn.call(kind, request, nil, response)
 	var refused remoteError
 	if err == nil || errors.As(err, &refused) {
@@ -54,15 +54,16 @@ func (p *pool) callOnce(peer raft.ServerAddress, kind byte, request, response an
 	return err
 }
 
-// slowestLine is how many bytes a second are counted on: one TCP connection carries some 20 KB over 700 ms
-// with 1 % of its packets lost, and others share it.
+// minBandwidth is the lowest throughput that timeouts allow for, in bytes per second. One TCP connection carries about
+// 20 KB/s with a 700 ms round trip and 1% packet loss, and other streams share the connection.
 const slowestLine = 8 << 10
 
-// TransferTime is how long so many bytes may take from one node to another.
+// TransferTime returns the time to allow for sending size bytes from one node to another.
 func TransferTime(size int64) time.Duration { return time.Duration(size) * (time.Second / slowestLine) }
 
-// deadline is when a request that is sent now has to be answered. Raft sends again, and whole, what was not: without
-// time for its bytes a large one would never arrive. A peer that falls silent meanwhile loses its connection.
+// deadline returns the response deadline for a request that is sent now. It grows with the request's size, because Raft
+// resends a timed-out request from the start, so a large one would otherwise never arrive. A peer that becomes
+// unresponsive in the meantime is still detected, because its connection is closed.
 func (p *pool) deadline(request any) time.Time {
 	var size int64
 	switch r := request.(type) {
@@ -76,7 +77,7 @@ func (p *pool) deadline(request any) time.Time {
 	return time.Now().Add(p.timeout + TransferTime(size))
 }
 
-// take returns an idle stream to a peer, or opens one.
+// acquire returns an idle stream to a peer, or opens a new one.
 func (p *pool) take(peer raft.ServerAddress) (*rpcConn, error) {
 	p.mu.Lock()
 	if idle := p.idle[peer]; len(idle) > 0 {
@@ -103,10 +104,10 @@ func (p *pool) release(peer raft.ServerAddress, conn *rpcConn) {
 	}
 }
 
-// lane is how heartbeats to one peer fare on one connection.
+// lane tracks the heartbeats to one peer on one connection.
 type lane struct {
-	turn     chan struct{} // full while one is under way: more would only wait behind it
-	timedOut atomic.Bool   // the last one did
+	turn     chan struct{} // semaphore for one heartbeat in flight; more would only queue behind it
+	timedOut atomic.Bool   // whether the last heartbeat timed out
 }
 
 func (p *pool) lane(peer raft.ServerAddress) *lane {

@@ -14,19 +14,19 @@ import (
 	"muster/isolate/durable"
 )
 
-// pacing is by how much all timeouts are stretched: to fit the distance between voters, and
-// doubled where machines answer too late all the same.
+// timeoutScale is the factor that is applied to all timeouts. It combines a factor for the latency between voters (fit)
+// with the number of doublings for overloaded machines (see elect.Tempo).
 type pacing struct {
 	fit     float64
 	doubled int
 }
 
-// slowest is how many times as long timeouts are at most.
+// maxTimeoutScale is the largest factor by which timeouts are scaled.
 const slowest = 1 << elect.MostDoubled
 
 func (p pacing) times() float64 { return min(p.fit*float64(int(1)<<p.doubled), slowest) }
 
-// stretched is the pacing in force.
+// currentScale returns the timeout scale that is in effect.
 func (q *Quorum) stretched() pacing {
 	if p := q.pacing.Load(); p != nil {
 		return *p
@@ -34,40 +34,41 @@ func (q *Quorum) stretched() pacing {
 	return pacing{fit: 1}
 }
 
-// enoughChange is by how much a fit differs from the one in force before it is worth a restart of raft.
+// rescaleThreshold is the ratio by which the latency factor must change to justify restarting Raft.
 const enoughChange = 1.3
 
-// patientLeader is how long a leader sees the same distance before it gives the leadership
-// away for it: its followers, who need not, have changed by then.
+// rescaleTransferDelay is how long a leader's timeouts must be wrong before it transfers leadership in order to change
+// them. Its followers change theirs without this delay, so they are done by then.
 const patientLeader = 3 * time.Second
 
-// A leader's timeouts may be up to slack times as long as they have to be: how soon it is replaced is up to the others.
-// With longer ones it would go on beside the next leader, and send heartbeats more rarely than its followers expect them.
-// It bears those for slackFor, since after a start on a busy machine answers come late for a while.
+// A leader's timeouts may be up to slack times longer than necessary, because the followers' timeouts determine how
+// soon it is replaced. With even longer ones, it would overlap with the next leader and send heartbeats less often than
+// its followers expect. It tolerates that for slackFor, because responses are slow for a while after startup on a busy
+// machine.
 const (
 	slack    = 2
 	slackFor = time.Minute
 )
 
-// A large transfer fills a thin line's buffers, and for so long its voters seem farther. A far leader whose timeouts
-// are too short by no more than their margin bears that for busyFor.
+// busyFor is how long a leader with distant voters tolerates timeouts that are too short, but within their margin. A
+// large transfer fills the buffers of a slow link, which makes the voters seem farther away until it completes.
 const busyFor = 5 * time.Minute
 
-// tempo is what pace knows of the terms, from one attempt to the next.
+// scaleState is the state of timeoutLoop that is preserved across Raft restarts.
 type tempo struct {
 	elect.Tempo
 	term   uint64
-	died   bool      // a stream broke that another had opened, since this term began
-	misfit time.Time // since when a leader's timeouts are too short, or far too long
-	began  time.Time // this attempt
-	far    bool      // the distance was known before this start
+	died   bool      // whether a stream from the leader has broken during this term
+	misfit time.Time // since when this leader's timeouts have been too short or far too long
+	began  time.Time // when the current Raft instance started
+	far    bool      // whether a latency factor above 1 was loaded from disk
 }
 
-// allMeasured is how long it takes at most to know how far those are that answer.
+// measurementPeriod is the longest time that it takes to measure the latency to all responsive voters.
 const allMeasured = 3 * time.Second
 
-// fit is by how much the distance stretches timeouts. Of a voter that has not answered yet nothing is known: for its
-// sake they get no shorter.
+// latencyFactor returns the factor by which timeouts must be scaled for the measured latency. While some voter has not
+// been measured, the result is never lower than the previous factor.
 func (q *Quorum) fit(r *raft.Raft, before float64, now time.Time) float64 {
 	self, voters := raft.ServerID(q.cfg.Node), votersOf(r)
 	fit := q.cfg.fit(q.trips.reach(self, voters))
@@ -83,8 +84,8 @@ func (q *Quorum) fit(r *raft.Raft, before float64, now time.Time) float64 {
 	return max(fit, before)
 }
 
-// fitFile keeps the fit for the next start: a node that had to learn it anew would, if it came to lead meanwhile,
-// soon lose or give away its leadership.
+// fitFile stores the latency factor across restarts. A node that became the leader before it had measured the latency
+// again would soon lose or transfer its leadership.
 const fitFile = "distance.json"
 
 func (q *Quorum) loadFit() error {
@@ -113,9 +114,9 @@ func (q *Quorum) saveFit(fit float64) {
 	}
 }
 
-// keepTempo says whether raft is to start again with other timeouts. A leader gives the leadership
-// away first; it need not where it would only become slower for machines that are late, nor where it is
-// a little more patient than it has to be.
+// updateTimeoutScale recomputes the timeout scale and reports whether Raft must be restarted to apply it. A leader that
+// is not the only voter transfers leadership first. It keeps its timeouts if they would only be doubled for overloaded
+// machines, or if they are only slightly longer than necessary.
 func (q *Quorum) keepTempo(r *raft.Raft, now time.Time) bool {
 	t := &q.tempo
 	if term := r.CurrentTerm(); term != t.term {
@@ -151,7 +152,7 @@ func (q *Quorum) keepTempo(r *raft.Raft, now time.Time) bool {
 			t.misfit = now
 		}
 		if now.Sub(t.misfit) >= borne {
-			r.LeadershipTransfer() // where that fails it is tried again
+			r.LeadershipTransfer() // retried on the next tick if it fails
 		}
 		return false
 	}

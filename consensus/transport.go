@@ -10,30 +10,29 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// contacts is raft's transport, which takes requests that incoming has checked, and notes what each peer answers:
-// when it was last heard, and how much of the log it holds. It replicates
-// without pipelining, which the group commit makes needless, so that every
-// answer passes through here.
+// raftTransport implements raft.Transport. It delivers the requests that rpcServer has validated, and records when each
+// peer last responded and how much of the log it has. Pipelining is disabled so that every response passes through
+// here; group commit makes it unnecessary anyway.
 type contacts struct {
 	main     *pool
-	side     *pool // of heartbeats between far sites; nil elsewhere
+	side     *pool // for heartbeats between distant sites; nil if the voters are close
 	self     raft.ServerID
 	trips    *roundTrips
-	beat     time.Duration // who has answered is not sent a heartbeat for so long
-	damaged  func(error)   // told that an entry of this node's log is
-	first    atomic.Uint64 // see listen
-	hangs    atomic.Bool   // this node's disk: it may not go on as the leader
+	beat     time.Duration // interval between heartbeats to a responsive peer
+	damaged  func(error)   // called when an entry in the local log is found to be corrupt
+	first    atomic.Uint64 // first commit index received from a leader; see watchFirstCommit
+	hangs    atomic.Bool   // the local disk is hanging, so this node must stop acting as the leader
 	incoming *incoming
-	consumed <-chan raft.RPC // see Consumer
+	consumed <-chan raft.RPC // channel returned by Consumer
 
 	mu    sync.Mutex
-	since time.Time // peers are judged by what they did after
+	since time.Time // time of the last reset; only later responses count
 	peers map[raft.ServerID]contact
 }
 
 type contact struct {
 	at    time.Time
-	match uint64 // the peer's log equals the leader's up to here
+	match uint64 // highest index at which the peer's log matches the leader's
 }
 
 func newContacts(s *streams, log hclog.Logger, timeout time.Duration, trips *roundTrips, beat time.Duration, term func() uint64, damaged func(error)) *contacts {
@@ -45,22 +44,22 @@ func newContacts(s *streams, log hclog.Logger, timeout time.Duration, trips *rou
 	}
 }
 
-// An address is a peer's ID.
+// LocalAddr returns this node's peer ID, which serves as its Raft address.
 func (c *contacts) LocalAddr() raft.ServerAddress { return raft.ServerAddress(c.self) }
 func (c *contacts) EncodePeer(_ raft.ServerID, address raft.ServerAddress) []byte {
 	return []byte(address)
 }
 func (c *contacts) DecodePeer(address []byte) raft.ServerAddress { return raft.ServerAddress(address) }
 
-// AppendEntriesPipeline has raft wait for each answer.
+// AppendEntriesPipeline reports that pipelining is unsupported, so Raft waits for each response.
 func (c *contacts) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
-// SetHeartbeatHandler is told heartbeats past the queue of the other requests.
+// SetHeartbeatHandler sets the handler for heartbeats, which bypass the queue of other requests.
 func (c *contacts) SetHeartbeatHandler(f func(raft.RPC)) { c.incoming.setBeat(f) }
 
-// reset forgets all: a new leader gives every member the full time to answer.
+// reset clears all recorded contacts, so that a new leader gives every member the full timeout to respond.
 func (c *contacts) reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -68,14 +67,14 @@ func (c *contacts) reset() {
 	clear(c.peers)
 }
 
-// last returns when the peer was last heard, zero if not since the last reset.
+// last returns the last contact with a peer, or the zero value if there has been none since the last reset.
 func (c *contacts) last(id raft.ServerID) contact {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.peers[id]
 }
 
-// of returns when the peer was last heard, at the earliest at the last reset.
+// lastOrReset is like last, but returns the time of the last reset if the peer has not responded since.
 func (c *contacts) of(id raft.ServerID) contact {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -92,7 +91,7 @@ func (c *contacts) heard(id raft.ServerID, match uint64) {
 	c.peers[id] = contact{time.Now(), max(match, c.peers[id].match)}
 }
 
-// forget drops what is known of a peer that is no member any more.
+// removePeer deletes the contact record of a peer that is no longer a member.
 func (c *contacts) forget(id raft.ServerID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -111,7 +110,7 @@ func (c *contacts) TimeoutNow(_ raft.ServerID, to raft.ServerAddress, req *raft.
 	return c.main.call(to, timeoutNow, req, resp)
 }
 
-// AppendEntries replicates entries, or is a heartbeat, which has no previous entry.
+// AppendEntries sends log entries or a heartbeat. A heartbeat is a request with no entries and no previous index.
 func (c *contacts) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if c.hangs.Load() {
 		return ErrHangs
@@ -119,7 +118,7 @@ func (c *contacts) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *r
 	if len(req.Entries) == 0 && req.PrevLogEntry == 0 {
 		return c.heartbeat(id, to, req, resp)
 	}
-	for _, e := range req.Entries { // damage here may not become damage there
+	for _, e := range req.Entries { // do not replicate local corruption to the peer
 		if err := verify(e); err != nil {
 			c.damaged(err)
 			return err
@@ -142,7 +141,7 @@ func (c *contacts) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req 
 		return err
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(c.main.deadline(req)) // fails on a stream that is broken, as the call then does
+	_ = conn.SetDeadline(c.main.deadline(req)) // fails only on a broken stream, which the call then reports
 	err = conn.call(installSnapshot, req, data, resp)
 	if err == nil && resp.Success {
 		c.heard(id, req.LastLogIndex)

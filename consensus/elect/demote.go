@@ -2,9 +2,8 @@ package elect
 
 import "fmt"
 
-// dropVoter takes the vote of one that is dead or barred, or has lost its log. A dead one stays
-// until another can take its place: it may come back, and removing it would not
-// let the rest survive one failure more.
+// dropVoter removes or demotes a voter that is dead, is ineligible or has lost its log. A dead voter that is still
+// needed stays until a standby can replace it: it may come back, and removing it would not improve fault tolerance.
 func (t *tally) dropVoter() Change {
 	replaceable := len(t.promotable()) > 0
 	for _, dead := range []bool{true, false} {
@@ -29,8 +28,9 @@ func (t *tally) dropVoter() Change {
 	return Change{}
 }
 
-// shrink takes the vote of a live voter that is one too many, but not of one that had
-// better lead: alone, a leader that few hear would stay.
+// shrink demotes a live voter when there are more voters than the target. It never demotes a voter that is much better
+// connected than the leader, because a poorly connected leader could otherwise end up as the only voter and keep the
+// leadership.
 func (t *tally) shrink() Change {
 	if t.voters <= t.target {
 		return Change{}

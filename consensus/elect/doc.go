@@ -1,5 +1,5 @@
-// Package elect says which nodes should vote. Next looks at the members of the
-// quorum and at the nodes there are, and gives the single next change that
-// brings the quorum closer to what it should be, with its reason. It is pure:
-// the caller finds out who is alive, carries the change out and asks again.
+// Package elect decides which nodes should be Raft voters and which should be standbys (non-voters that replicate the
+// log). Next compares the Raft membership with the cluster's nodes and returns the next single change toward the
+// desired membership, with a reason. Next is a pure function: the caller determines which nodes are alive, applies the
+// change and calls Next again.
 package elect

@@ -6,61 +6,61 @@ import (
 	"time"
 )
 
-// Node is a node of the cluster as the directory sees it.
+// Node describes a cluster node as reported by the peer directory.
 type Node struct {
 	ID       string
 	Alive    bool
-	Eligible bool      // may belong to the quorum: neither removed, nor leaving, nor barred by policy
-	Draining bool      // is about to be out of service: votes only where nobody else can
-	Since    time.Time // running without a break since
-	Zone     string    // failure domain; nodes without one share it
-	Relayed  bool      // some nodes reach it by others alone
-	Lost     bool      // has lost its log, and with it what it voted for: its vote is worth nothing before it was taken
-	Reaches  int       // at least so many members answer it; 0: it does not tell
-	Voters   int       // how many are to vote, as its settings say; odd; 0: it does not tell
+	Eligible bool      // may be a Raft member: not removed, not leaving and not excluded by policy
+	Draining bool      // about to go out of service, so it votes only if no other node can
+	Since    time.Time // start of the node's current uninterrupted uptime
+	Zone     string    // failure domain; all nodes without a zone count as one domain
+	Relayed  bool      // some nodes can reach it only through a relay
+	Lost     bool      // has lost its log and its record of votes, so it must be demoted before it votes again
+	Reaches  int       // lower bound on the number of members it can reach; 0 if not reported
+	Voters   int       // number of voters in the node's settings (odd); 0 if not reported
 
-	RoundTrip time.Duration // from the leader; 0: not measured
+	RoundTrip time.Duration // round-trip time from the leader; 0 if not measured
 }
 
-// Member is a voter or standby as its leader sees it.
+// Member describes a voter or standby from the leader's point of view.
 type Member struct {
 	ID       string
 	Voter    bool
-	Alive    bool // answers the leader
-	CaughtUp bool // holds (nearly) all of the leader's log
+	Alive    bool // responds to the leader
+	CaughtUp bool // has replicated all or nearly all of the leader's log
 }
 
-// View is all that Next looks at.
+// View is the input to Next.
 type View struct {
-	Self     string // the leader, who asks
+	Self     string // ID of the calling node, which is the leader
 	Members  []Member
 	Nodes    []Node
-	Voters   int  // how many vote once there are nodes enough; odd
-	Standbys int  // how many more keep the log
-	Calm     bool // the quorum has been whole and unchanged for a while: there is time for what is merely better
+	Voters   int  // target number of voters (odd), used if no node reports one
+	Standbys int  // target number of standbys
+	Calm     bool // membership has been stable for a while, so optional improvements are allowed
 }
 
-// Action is what a Change does to its node.
+// Action is the kind of a membership change.
 type Action string
 
 const (
 	None       Action = ""
 	AddStandby Action = "add standby"
-	Promote    Action = "promote" // standby to voter
-	Demote     Action = "demote"  // voter to standby
+	Promote    Action = "promote" // make a standby a voter
+	Demote     Action = "demote"  // make a voter a standby
 	Remove     Action = "remove"
-	Transfer   Action = "transfer" // leadership, to a voter
+	Transfer   Action = "transfer" // transfer leadership to a voter
 )
 
-// Change is one step. The zero Change is none.
+// Change is a single membership change or leadership transfer. The zero value means that nothing needs to change.
 type Change struct {
 	Do     Action
 	Node   string
 	Reason string
 }
 
-// Next returns the next single change, or none. No change it gives leaves fewer
-// live voters than a quorum of the new voters.
+// Next returns the next change to make, or the zero Change if there is none. After any change that it returns, the live
+// voters are still a majority of the voters.
 func Next(v View) Change {
 	t := newTally(v)
 	self, ok := t.member(v.Self)
@@ -78,16 +78,15 @@ func Next(v View) Change {
 	return Change{}
 }
 
-// Target returns how many of n usable nodes should vote, when at most `voters`
-// do: an odd number, for an even one tolerates no more failures than the odd
-// one below it.
+// Target returns how many of n usable nodes should vote, given the configured maximum number of voters. The result is
+// odd, because an even number of voters tolerates no more failures than the odd number below it.
 func Target(n, voters int) int {
 	n = max(1, min(n, voters))
 	return n - (n+1)%2
 }
 
-// Spares says whether the members can do without a node: whether the voters that
-// answer would be a quorum of those that are left.
+// Spares reports whether the node can be removed safely, that is, whether the remaining live voters would be a majority
+// of the remaining voters.
 func Spares(members []Member, id string) bool {
 	t := newTally(View{Members: members})
 	m, ok := t.member(id)
@@ -96,25 +95,25 @@ func Spares(members []Member, id string) bool {
 
 func quorum(voters int) int { return voters/2 + 1 }
 
-// tally is a View with its counts.
+// planner extends a View with the counts that the rules need.
 type tally struct {
 	View
 	nodes  map[string]Node
-	voters int // voters, dead ones too
-	live   int // voters that are alive
+	voters int // number of voters, including dead ones
+	live   int // number of live voters
 	target int
 }
 
 func newTally(v View) *tally {
 	t := &tally{View: v, nodes: map[string]Node{}}
-	// The order of the caller's slices must not matter.
+	// Sort a copy, so that the result does not depend on the order of the caller's slices.
 	t.Members = slices.Clone(v.Members)
 	slices.SortFunc(t.Members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
 	for _, n := range v.Nodes {
 		t.nodes[n.ID] = n
 	}
-	// Dead voters count, so that two of three that live do not shrink to one:
-	// the third is more useful when it comes back than when it was removed.
+	// Dead voters count as usable, so that a three-node cluster with one dead node does not shrink to one voter. If the
+	// dead node comes back, it is more useful as a voter.
 	usable := map[string]bool{}
 	for _, m := range t.Members {
 		if m.Voter {
@@ -134,8 +133,8 @@ func newTally(v View) *tally {
 	return t
 }
 
-// policy is how many are to vote: what the nodes in the middle say, not what the leader does,
-// or the next one would change it.
+// configuredVoters returns the median of the voter counts configured on the eligible nodes. If the leader used its own
+// setting, every change of leader could resize the quorum.
 func (t *tally) policy() int {
 	var said []int
 	for _, n := range t.Nodes {
@@ -158,14 +157,14 @@ func (t *tally) member(id string) (Member, bool) {
 	return t.Members[i], true
 }
 
-// eligible: a member the directory has not heard of yet is in order. Only what
-// it says of a node can bar it.
+// eligible reports whether a node may be a Raft member. A member that is not in the directory yet is eligible; only a
+// directory record can exclude a node.
 func (t *tally) eligible(id string) bool {
 	n, ok := t.nodes[id]
 	return !ok || n.Eligible
 }
 
-// candidates are the nodes that could become standbys.
+// candidates returns the nodes that could be added as standbys.
 func (t *tally) candidates() []Node {
 	var out []Node
 	for _, n := range t.nodes {
@@ -176,7 +175,7 @@ func (t *tally) candidates() []Node {
 	return out
 }
 
-// promotable are the standbys that could vote at once.
+// promotable returns the standbys that are ready to become voters.
 func (t *tally) promotable() []Node {
 	return t.pick(func(m Member) bool {
 		return !m.Voter && m.Alive && m.CaughtUp && t.eligible(m.ID) && !t.nodes[m.ID].Lost
@@ -201,8 +200,7 @@ func (t *tally) node(id string) Node {
 	return n
 }
 
-// safeWithout reports whether the live voters, less this one, are a quorum of
-// the voters that would be left.
+// safeWithout reports whether the live voters would still be a majority if voter m were removed.
 func (t *tally) safeWithout(m Member) bool {
 	live := t.live
 	if m.Alive {

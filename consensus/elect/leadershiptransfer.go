@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// handOver moves the leadership away from a node that may not vote, for a leader never
-// removes itself; from one that is draining; and from one that does not reach most of
-// the members that another one reaches: their agents would get no work.
+// transferLeadership moves leadership to another node in three cases: the leader is ineligible (a leader never removes
+// itself), it is draining, or another node reaches at least twice as many members. In the last case, agents that the
+// leader cannot reach would get no work.
 func (t *tally) handOver() Change {
 	self := t.node(t.Self)
 	barred := !t.eligible(t.Self)
@@ -30,7 +30,7 @@ func (t *tally) handOver() Change {
 	if len(heirs) > 0 {
 		return Change{Transfer, t.heir(heirs).ID, reason}
 	}
-	// A standby gets a vote, and then the lead.
+	// No other voter can lead. Promote a standby, so that a later call can transfer leadership to it.
 	ready := slices.DeleteFunc(t.promotable(), func(n Node) bool { return !fits(n) })
 	if len(ready) == 0 {
 		return Change{}
@@ -38,14 +38,15 @@ func (t *tally) handOver() Change {
 	return Change{Promote, t.heir(ready).ID, reason + ", and no other voter can lead"}
 }
 
-// outreaches says whether a node had better lead: it stays, and reaches twice as many
-// members as the leader, or more.
+// betterConnected reports whether n would be a better leader: it is not draining, and it reaches at least twice as many
+// members as the current leader.
 func (t *tally) outreaches(n Node) bool {
 	mine := t.nodes[t.Self].Reaches
 	return mine > 0 && n.Reaches >= 2*mine && !n.Draining
 }
 
-// heir is the best to lead: of those that outreach the leader, who reaches most.
+// successor returns the best next leader among nodes. If any are better connected than the current leader, it returns
+// the one that reaches the most members.
 func (t *tally) heir(nodes []Node) Node {
 	return slices.MaxFunc(t.best(nodes), func(a, b Node) int {
 		if !t.outreaches(a) && !t.outreaches(b) {

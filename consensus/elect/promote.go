@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// promote gives a vote to the best standby. The quorum never rests at an even
-// number: it leaves an odd one only when two standbys are ready.
+// promote makes the best standby a voter when there are fewer voters than the target. To avoid staying at an even
+// number of voters, it grows from an odd number only when two standbys are ready.
 func (t *tally) promote() Change {
 	ready := t.promotable()
 	if t.voters >= t.target || len(ready) == 0 || t.voters%2 == 1 && len(ready) < 2 {
@@ -16,9 +16,8 @@ func (t *tally) promote() Change {
 	return Change{Promote, t.best(ready)[0].ID, fmt.Sprintf("there were %d of %d voters", t.voters, t.target)}
 }
 
-// improve has a node vote that would do so better than one of the voters, which is then
-// one too many. The new vote comes first: four voters of which three are needed stand a
-// failure, two of which two are needed do not.
+// improve promotes a node that would be a better voter than a current one, after which shrink demotes the surplus
+// voter. Promotion comes first because four voters tolerate a failure and two do not.
 func (t *tally) improve() Change {
 	if t.voters != t.target || t.live != t.voters {
 		return Change{}
@@ -29,7 +28,7 @@ func (t *tally) improve() Change {
 		}
 	}
 	if t.heirApparent() {
-		return Change{} // it is not ready yet
+		return Change{} // wait for that standby to become ready
 	}
 	for _, n := range t.best(t.candidates()) {
 		if why, now := t.gain(n); now {
@@ -39,13 +38,14 @@ func (t *tally) improve() Change {
 	return Change{}
 }
 
-// gain says why a node would be a better voter than another, "" if it would not. now:
-// it is to be one at once, for a voter that is draining may be gone soon.
+// improvement returns the reason why n would be a better voter than a current one, or "" if it would not. now reports
+// whether to act on it yet: a draining voter is replaced immediately because it may stop soon, and other improvements
+// wait until the membership is stable.
 func (t *tally) gain(n Node) (why string, now bool) {
 	zones := t.zones()
 	for _, v := range t.pick(func(m Member) bool { return m.Voter && m.Alive && m.ID != t.Self }) {
 		switch {
-		case t.outreaches(v): // it is about to lead
+		case t.outreaches(v): // keep v, which is about to become the leader
 		case v.Draining && !n.Draining:
 			return "a voter is draining", true
 		case v.Draining != n.Draining:
@@ -60,13 +60,13 @@ func (t *tally) gain(n Node) (why string, now bool) {
 	return why, t.Calm && why != ""
 }
 
-// mayMove says whether a vote may go from one failure domain to another for the sake of distance: the voters stay
-// as spread as they were, and no domain gains a majority by it.
+// mayMove reports whether a voter in one failure domain may be replaced by a closer node in another. The voters must
+// stay as evenly spread as before, and no domain may gain a majority.
 func (t *tally) mayMove(zones map[string]int, from, to string) bool {
 	return from == to || zones[from] > zones[to] && zones[to]+1 < quorum(t.voters)
 }
 
-// heirApparent says whether there is a standby that will improve the voters.
+// hasBetterStandby reports whether a live standby would be a better voter than a current one.
 func (t *tally) heirApparent() bool {
 	return slices.ContainsFunc(t.pick(func(m Member) bool { return !m.Voter && m.Alive && t.eligible(m.ID) }), func(n Node) bool {
 		why, _ := t.gain(n)

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// zones are how many live voters each has.
+// zones returns the number of live voters in each zone.
 func (t *tally) zones() map[string]int {
 	zones := map[string]int{}
 	for _, m := range t.Members {
@@ -18,9 +18,9 @@ func (t *tally) zones() map[string]int {
 	return zones
 }
 
-// best orders nodes by how much they are wanted beside the voters: those that stay
-// first; then those that all nodes can dial, for voters speak to each other all the time; then
-// those from a zone with fewer live voters, then those near the leader, then those that have run longest.
+// best sorts nodes in place, best voter candidate first, and returns them. In order of priority, it prefers nodes that
+// are not draining, that all nodes can dial directly (voters communicate constantly), whose zone has fewer live voters,
+// that are close to the leader, and that have the longest uptime.
 func (t *tally) best(nodes []Node) []Node {
 	zones := t.zones()
 	slices.SortFunc(nodes, func(a, b Node) int {
@@ -36,16 +36,16 @@ func (t *tally) best(nodes []Node) []Node {
 	return nodes
 }
 
-// oneSite is the round trip below which all nodes are equally near.
+// oneSite is the round-trip time below which all nodes count as equally close.
 const oneSite = 20 * time.Millisecond
 
-// distance is how often the round trip to a node doubles beyond that of one site.
+// distance returns the node's round-trip time on a logarithmic scale: 0 below oneSite, plus 1 for each doubling.
 func (n Node) distance() int { return bits.Len64(uint64(n.RoundTrip / oneSite)) }
 
-// farNearer says whether a node is known to be so much nearer than another that no jitter explains it.
+// muchCloser reports whether n is closer to the leader than the other node by more than jitter can explain.
 func (n Node) farNearer(than Node) bool { return n.RoundTrip > 0 && n.distance()+2 <= than.distance() }
 
-// compareBool puts false first.
+// compareBool orders false before true.
 func compareBool(a, b bool) int {
 	switch {
 	case a == b:
@@ -56,7 +56,7 @@ func compareBool(a, b bool) int {
 	return 1
 }
 
-// worst is the node that is missed least.
+// worst returns the lowest-ranked of the nodes.
 func (t *tally) worst(nodes []Node) Node {
 	return t.best(nodes)[len(nodes)-1]
 }

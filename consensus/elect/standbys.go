@@ -2,8 +2,7 @@ package elect
 
 import "fmt"
 
-// dropStandby removes standbys that may not stay, and dead ones that can be
-// replaced.
+// dropStandby removes a standby that is ineligible, or that is dead and can be replaced.
 func (t *tally) dropStandby() Change {
 	replaceable := len(t.candidates()) > 0
 	for _, m := range t.Members {
@@ -18,7 +17,7 @@ func (t *tally) dropStandby() Change {
 	return Change{}
 }
 
-// wantedStandbys: those that are about to be promoted come on top.
+// wantedStandbys returns the configured number of standbys plus one for each missing voter.
 func (t *tally) wantedStandbys() int {
 	return t.Standbys + max(0, t.target-t.voters)
 }

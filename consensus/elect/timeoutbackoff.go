@@ -2,28 +2,28 @@ package elect
 
 import "time"
 
-// Tempo is how patient the quorum is with a leader. Where machines have too little CPU, each
-// leader is given up before it has done anything, and elections take what CPU there is. So when
-// terms follow each other without a leader having died, all timeouts are doubled, and again if
-// that did not help; and halved when one leader has led for long. Every voter sees the
-// same terms, so all come to the same, and what is between them for a moment, a factor of
-// two, they bear.
+// Tempo implements exponential backoff for Raft's timeouts.
+//
+// On CPU-starved machines, each leader times out before it makes progress, and elections consume the remaining CPU.
+// Tempo therefore doubles all timeouts whenever several terms start in quick succession although no leader has died,
+// and halves them again after one leader has lasted for a while. All voters observe the same terms and so reach the
+// same result. A temporary difference of a factor of two between voters is harmless.
 type Tempo struct {
-	Doubled int         // so often
-	terms   []time.Time // that were too many, as they began
-	since   time.Time   // of the last term, or change of tempo
+	Doubled int         // number of times the timeouts are currently doubled
+	terms   []time.Time // start times of recent terms that were not caused by a leader's death
+	since   time.Time   // time of the last such term, or of the last change to Doubled
 }
 
 const (
-	restless    = 5 // terms within restlessFor
+	restless    = 5 // number of terms within churnWindow that doubles the timeouts
 	restlessFor = time.Minute
 	calmFor     = 5 * time.Minute
 
-	// MostDoubled is how often timeouts are doubled at most.
+	// MostDoubled is the maximum value of Tempo.Doubled.
 	MostDoubled = 3
 )
 
-// Term notes that a term began though nothing tells that the leader before it had died.
+// Term records that a new term started without any sign that the previous leader had died.
 func (t *Tempo) Term(now time.Time) {
 	for len(t.terms) > 0 && now.Sub(t.terms[0]) > restlessFor {
 		t.terms = t.terms[1:]
@@ -34,7 +34,7 @@ func (t *Tempo) Term(now time.Time) {
 	}
 }
 
-// Pass lets time pass.
+// Pass halves the timeouts if they are doubled and nothing has changed for stablePeriod. Call it periodically.
 func (t *Tempo) Pass(now time.Time) {
 	if t.Doubled > 0 && now.Sub(t.since) >= calmFor {
 		t.Doubled, t.since = t.Doubled-1, now
