@@ -54,7 +54,7 @@ func (s *store) bootstrap(cfg *raft.Config, first []byte) error {
 	if err := s.log.StoreLog(&raft.Log{Index: 2, Term: 1, Type: raft.LogCommand, Data: first}); err != nil {
 		return err
 	}
-	return s.noteHeld(2)
+	return s.recordHighWater(2)
 }
 
 func (s *store) halfBootstrapped() bool {

@@ -14,7 +14,7 @@ const (
 )
 
 // reloadConfig applies change to Raft's reloadable configuration.
-func (q *Quorum) reload(r *raft.Raft, change func(*raft.ReloadableConfig)) error {
+func (q *Quorum) reloadConfig(r *raft.Raft, change func(*raft.ReloadableConfig)) error {
 	q.reloads.Lock()
 	defer q.reloads.Unlock()
 	rc := r.ReloadableConfig()
@@ -24,18 +24,18 @@ func (q *Quorum) reload(r *raft.Raft, change func(*raft.ReloadableConfig)) error
 
 // compactLoop takes a snapshot and truncates the log after every largeLog bytes. Raft's own threshold only counts
 // entries, which is not enough when a framework keeps overwriting a 1 MB variable.
-func (q *Quorum) compact(ctx context.Context, r *raft.Raft) {
+func (q *Quorum) compactLoop(ctx context.Context, r *raft.Raft) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-q.replica.large:
 		}
-		err := q.reload(r, func(rc *raft.ReloadableConfig) { rc.TrailingLogs = trailingFew })
+		err := q.reloadConfig(r, func(rc *raft.ReloadableConfig) { rc.TrailingLogs = trailingFew })
 		if err == nil {
 			err = r.Snapshot().Error()
 		}
-		err = errors.Join(err, q.reload(r, func(rc *raft.ReloadableConfig) { rc.TrailingLogs = trailingLogs }))
+		err = errors.Join(err, q.reloadConfig(r, func(rc *raft.ReloadableConfig) { rc.TrailingLogs = trailingLogs }))
 		if err != nil && ctx.Err() == nil {
 			q.cfg.Log.Warn("the quorum's log is not cut", "err", err)
 		}

@@ -101,7 +101,7 @@ func (c Config) withDefaults() (Config, error) {
 }
 
 // scaled returns a copy of c with Heartbeat, DeadAfter and CalmAfter multiplied by times.
-func (c Config) slower(times float64) Config {
+func (c Config) scaled(times float64) Config {
 	for _, d := range []*time.Duration{&c.Heartbeat, &c.DeadAfter, &c.CalmAfter} {
 		*d = time.Duration(float64(*d) * times)
 	}
@@ -111,12 +111,12 @@ func (c Config) slower(times float64) Config {
 // latencyFactor returns the factor by which timeouts must grow for the given round-trip time. The lease must be long
 // enough to send a heartbeat and receive its response despite one retransmitted packet, plus a 50% margin for busy
 // machines.
-func (c Config) fit(roundTrip time.Duration) float64 {
+func (c Config) latencyFactor(roundTrip time.Duration) float64 {
 	if roundTrip == 0 {
 		return 1
 	}
 	const resent = 200 * time.Millisecond // TCP retransmits after at least this long plus one round trip
-	answered := c.beat() + 2*roundTrip + min(resent, 10*(roundTrip-nearby))
+	answered := c.heartbeatInterval() + 2*roundTrip + min(resent, 10*(roundTrip-nearby))
 	return max(1, float64(answered)*margin/float64(c.lease()))
 }
 
@@ -126,12 +126,12 @@ const margin = 1.5
 func (c Config) lease() time.Duration { return c.Heartbeat * 17 / 20 }
 
 // heartbeatInterval returns the time between heartbeats to a peer. A heartbeat may be late by the rest of the lease.
-func (c Config) beat() time.Duration { return c.Heartbeat / 2 }
+func (c Config) heartbeatInterval() time.Duration { return c.Heartbeat / 2 }
 
 // shortTimeout returns the heartbeat timeout that a follower uses when the leader has probably died. It is longer than
 // the lease, so a leader that is still alive has stepped down by then. Raft also rejects a timeout that is shorter than
 // the lease, so the two must be changed together.
-func (c Config) hurry() time.Duration { return c.lease() + c.Heartbeat/10 }
+func (c Config) shortTimeout() time.Duration { return c.lease() + c.Heartbeat/10 }
 
 // rpcTimeout returns the timeout for one RPC to a peer.
 func (c Config) rpcTimeout() time.Duration { return max(5*c.Heartbeat, time.Second) }

@@ -60,7 +60,7 @@ func (s *store) readLost() error {
 }
 
 // clearLost removes the lost-log marker, which allows the node to vote again.
-func (s *store) remember() error {
+func (s *store) clearLost() error {
 	err := os.Remove(filepath.Join(s.dir, lostFile))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -75,7 +75,7 @@ func (s *store) remember() error {
 // watchFirstCommit intercepts incoming requests to record the leader's commit index in c.firstCommit. The index comes
 // from the first replication request, because heartbeats do not carry it. Call watchFirstCommit before starting Raft,
 // and call stop after Raft has shut down.
-func (c *contacts) listen() (stop func()) {
+func (c *raftTransport) watchFirstCommit() (stop func()) {
 	passed, done := make(chan raft.RPC), make(chan struct{})
 	in := c.incoming.calls
 	c.consumed = passed
@@ -85,7 +85,7 @@ func (c *contacts) listen() (stop func()) {
 			select {
 			case rpc := <-in:
 				if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
-					c.first.CompareAndSwap(0, req.LeaderCommitIndex)
+					c.firstCommit.CompareAndSwap(0, req.LeaderCommitIndex)
 				}
 				select {
 				case passed <- rpc:
@@ -101,4 +101,4 @@ func (c *contacts) listen() (stop func()) {
 }
 
 // Consumer returns the channel from which Raft receives incoming RPCs.
-func (c *contacts) Consumer() <-chan raft.RPC { return c.consumed }
+func (c *raftTransport) Consumer() <-chan raft.RPC { return c.consumed }

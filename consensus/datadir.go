@@ -23,7 +23,7 @@ const (
 type store struct {
 	lock  *os.File
 	meta  *metadb.BoltMetaDB
-	log   *ledger
+	log   *logStore
 	snaps *snapshots
 	lost  *atomic.Bool // true while the node may not vote because its log was lost; see PutAside
 	dir   string
@@ -62,7 +62,7 @@ func openStore(dir string, log hclog.Logger) (s *store, err error) {
 	case err != nil:
 		return s, fmt.Errorf("%w: log: %w", ErrDamaged, err)
 	}
-	s.log = newLedger(w, s.lost)
+	s.log = newLogStore(w, s.lost)
 	if err := s.readLost(); err != nil {
 		return s, err
 	}
@@ -71,7 +71,7 @@ func openStore(dir string, log hclog.Logger) (s *store, err error) {
 		return s, fmt.Errorf("%w: snapshots: %w", ErrStorage, err)
 	}
 	s.snaps = &snapshots{FileSnapshotStore: files, opened: func(*raft.SnapshotMeta) {}}
-	if err := s.checkHeld(); err != nil {
+	if err := s.checkHighWater(); err != nil {
 		return s, err
 	}
 	return s, s.verify()
@@ -124,27 +124,27 @@ func verify(e *raft.Log) (err error) {
 // highWaterKey is the key under which the store records a committed index that its log has reached. A log that ends
 // before this index is corrupt. The record is needed because the storage libraries treat unreadable data at the end of
 // the log as a torn write and discard it.
-var heldKey = []byte("muster.held")
+var highWaterKey = []byte("muster.held")
 
 // recordHighWater records that the store contains all entries up to the given committed index.
-func (s *store) noteHeld(index uint64) error {
-	held, err := s.held()
+func (s *store) recordHighWater(index uint64) error {
+	held, err := s.highWater()
 	if err != nil || index <= held {
 		return err
 	}
-	return s.log.SetUint64(heldKey, index)
+	return s.log.SetUint64(highWaterKey, index)
 }
 
-func (s *store) held() (uint64, error) {
-	held, err := s.log.GetUint64(heldKey)
+func (s *store) highWater() (uint64, error) {
+	held, err := s.log.GetUint64(highWaterKey)
 	if err != nil && err.Error() == "not found" {
 		return 0, nil
 	}
 	return held, err
 }
 
-func (s *store) checkHeld() error {
-	held, err := s.held()
+func (s *store) checkHighWater() error {
+	held, err := s.highWater()
 	if err != nil || held == 0 {
 		return err
 	}

@@ -168,7 +168,7 @@ func TestAFlippedByteIsNoticedOrHarmless(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		time.Sleep(2 * notesEvery)
+		time.Sleep(2 * highWaterInterval)
 		c.kill("n1")
 	})
 	random, written := rand.New(rand.NewPCG(1, 2)), used(t, filepath.Join(whole, "n1"))
@@ -337,7 +337,7 @@ func TestALeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 		go func() {
 			written <- hung.running.Load().store.log.write("what hangs", func() error { <-answers; return nil })
 		}()
-		next := c.leader(2*patience, hung.Status().Node)
+		next := c.leader(2*diskHangTimeout, hung.Status().Node)
 		if err := hung.Status().Fault; !errors.Is(err, ErrHangs) {
 			t.Errorf("its fault: %v", err)
 		}

@@ -9,7 +9,7 @@ import (
 
 // excludedTimeout is the election timeout of a node that lost its voter status while it was offline. It is long so that
 // the node rarely requests votes that it cannot get.
-const quietFor = 30 * time.Second
+const excludedTimeout = 30 * time.Second
 
 // timeoutLoop adjusts this node's heartbeat and election timeouts. The normal timeout is Config.Heartbeat.
 //
@@ -20,7 +20,7 @@ const quietFor = 30 * time.Second
 //
 // The normal timeout itself depends on the latency between voters (roundTrips) and on leader churn (elect.Tempo). When
 // it has to change, timeoutLoop closes retime and returns.
-func (q *Quorum) pace(ctx context.Context, r *raft.Raft, c *contacts, retime chan<- struct{}) {
+func (q *Quorum) timeoutLoop(ctx context.Context, r *raft.Raft, c *raftTransport, retime chan<- struct{}) {
 	leaders := make(chan raft.Observation, 16)
 	watch := raft.NewObserver(leaders, false, func(o *raft.Observation) bool {
 		_, ok := o.Data.(raft.LeaderObservation)
@@ -29,12 +29,12 @@ func (q *Quorum) pace(ctx context.Context, r *raft.Raft, c *contacts, retime cha
 	r.RegisterObserver(watch)
 	defer r.DeregisterObserver(watch)
 
-	calm, turn := time.NewTimer(0), time.NewTimer(0)
-	defer calm.Stop()
+	restore, turn := time.NewTimer(0), time.NewTimer(0)
+	defer restore.Stop()
 	defer turn.Stop()
-	q.tempo.began = time.Now()
-	succession := q.newSuccession(ctx, r, c)
-	defer succession.end()
+	q.scaling.began = time.Now()
+	failover := q.newFastFailover(ctx, r, c)
+	defer failover.stop()
 	cfg := q.timing()
 	current := cfg.Heartbeat
 	set := func(d time.Duration) {
@@ -43,8 +43,8 @@ func (q *Quorum) pace(ctx context.Context, r *raft.Raft, c *contacts, retime cha
 		}
 		// An election takes two round trips (pre-vote and vote), possibly to the farthest voter if the nearby ones are
 		// down.
-		election := d + 3*q.trips.span(raft.ServerID(q.cfg.Node), votersOf(r))
-		if err := q.reload(r, func(rc *raft.ReloadableConfig) { rc.HeartbeatTimeout, rc.ElectionTimeout = d, election }); err != nil {
+		election := d + 3*q.trips.maxRTT(raft.ServerID(q.cfg.Node), votersOf(r))
+		if err := q.reloadConfig(r, func(rc *raft.ReloadableConfig) { rc.HeartbeatTimeout, rc.ElectionTimeout = d, election }); err != nil {
 			q.cfg.Log.Warn("election timeout not set", "err", err)
 			return
 		}
@@ -57,7 +57,7 @@ func (q *Quorum) pace(ctx context.Context, r *raft.Raft, c *contacts, retime cha
 		case <-ctx.Done():
 			return
 		case now := <-tick.C:
-			if q.keepTempo(r, now) {
+			if q.updateTimeoutScale(r, now) {
 				close(retime)
 				return
 			}
@@ -66,35 +66,35 @@ func (q *Quorum) pace(ctx context.Context, r *raft.Raft, c *contacts, retime cha
 				set(cfg.Heartbeat)
 			}
 			q.signal()
-		case <-q.cut:
-			q.tempo.died = true
+		case <-q.streamBroken:
+			q.scaling.died = true
 			if r.State() == raft.Follower && current <= cfg.Heartbeat {
-				set(cfg.hurry())
-				calm.Reset(4 * cfg.Heartbeat)
-				turn.Reset(time.Until(r.LastContact().Add(cfg.hurry() + q.turn(r))))
-				succession.ask()
+				set(cfg.shortTimeout())
+				restore.Reset(4 * cfg.Heartbeat)
+				turn.Reset(time.Until(r.LastContact().Add(cfg.shortTimeout() + q.electionDelay(r))))
+				failover.probeLeader()
 			}
-		case dead := <-succession.ended:
-			succession.prepare(dead)
-		case last := <-q.bids:
-			succession.noteBid(last)
-		case <-succession.due.C:
-			succession.stand()
+		case dead := <-failover.ended:
+			failover.scheduleElection(dead)
+		case last := <-q.candidateLastIndex:
+			failover.observeCandidate(last)
+		case <-failover.due.C:
+			failover.startElection()
 		case <-turn.C:
-			if r.State() == raft.Follower && current <= cfg.hurry() {
+			if r.State() == raft.Follower && current <= cfg.shortTimeout() {
 				set(current - time.Millisecond) // shortening the timeout makes Raft check it immediately
 			}
-		case <-calm.C:
+		case <-restore.C:
 			if current < cfg.Heartbeat {
 				set(cfg.Heartbeat)
 			}
-		case h := <-q.news:
+		case h := <-q.announcements:
 			_, leader := r.LeaderWithID()
 			switch {
 			case h.term > r.CurrentTerm() && r.State() == raft.Leader:
 				r.VerifyLeader() // Raft steps down if it has been deposed
 			case h.excluded && h.term >= r.CurrentTerm() && leader == "":
-				set(quietFor)
+				set(excludedTimeout)
 			}
 		}
 	}
@@ -102,7 +102,7 @@ func (q *Quorum) pace(ctx context.Context, r *raft.Raft, c *contacts, retime cha
 
 // electionDelay returns how long this voter delays its election to avoid a split vote. Voters go in the order of their
 // IDs, and each one allows enough time for every earlier voter to win an election.
-func (q *Quorum) turn(r *raft.Raft) time.Duration {
+func (q *Quorum) electionDelay(r *raft.Raft) time.Duration {
 	_, leader := r.LeaderWithID()
 	all := votersOf(r)
 	before := 0
@@ -111,5 +111,5 @@ func (q *Quorum) turn(r *raft.Raft) time.Duration {
 			before++
 		}
 	}
-	return time.Duration(before) * (q.cfg.Heartbeat/10 + 3*q.trips.reach(raft.ServerID(q.cfg.Node), all))
+	return time.Duration(before) * (q.cfg.Heartbeat/10 + 3*q.trips.quorumRTT(raft.ServerID(q.cfg.Node), all))
 }

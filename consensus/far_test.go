@@ -133,14 +133,14 @@ func TestTheRegistryIsThereWhileTimeoutsChange(t *testing.T) {
 		}
 		t.Logf("raft was away for %d ms", changed)
 		for id, n := range cl.nodes {
-			fit := n.stretched().fit
+			fit := n.currentScale().fit
 			if fit <= 2 {
 				continue // it has not led, and so asked nobody
 			}
 			cl.kill(id)
 			again := cl.run(id)
 			time.Sleep(100 * time.Millisecond)
-			if now := again.stretched().fit; now != fit {
+			if now := again.currentScale().fit; now != fit {
 				t.Errorf("timeouts of %s were %v times as long, and are %v after a restart", id, fit, now)
 			}
 			changed = -1
@@ -208,7 +208,7 @@ func TestAFarNodeThatStartsAgainIsNotMisledByItsFirstAnswers(t *testing.T) {
 		if cl.leader(time.Second).Status().Node == id {
 			id = "n2"
 		}
-		before := cl.nodes[id].stretched().fit
+		before := cl.nodes[id].currentScale().fit
 		cl.kill(id)
 		again := cl.run(id)
 		cl.net.isolate(id, true)
@@ -220,7 +220,7 @@ func TestAFarNodeThatStartsAgainIsNotMisledByItsFirstAnswers(t *testing.T) {
 				cl.net.delay(100 * time.Millisecond)
 			}
 			time.Sleep(time.Second)
-			if now := again.stretched().fit; before == 1 || now != before {
+			if now := again.currentScale().fit; before == 1 || now != before {
 				t.Fatalf("its timeouts were %v times as long, and are %v after %d s", before, now, i+1)
 			}
 		}

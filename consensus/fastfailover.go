@@ -12,13 +12,13 @@ import (
 // fastFailover lets a voter replace a leader whose process has exited without waiting for the leader's lease to expire.
 // That wait makes up most of the failover time, and it grows with the latency between voters. Only timeoutLoop uses a
 // fastFailover.
-type succession struct {
+type fastFailover struct {
 	q     *Quorum
 	raft  *raft.Raft
-	trans *contacts
+	trans *raftTransport
 	ctx   context.Context // parent context of the probes
 
-	asking sync.WaitGroup
+	probes sync.WaitGroup
 	busy   bool
 	ended  chan raft.ServerID // result of a probe: the leader's ID if it has exited, otherwise ""
 	dead   raft.ServerID      // leader that is confirmed to have exited
@@ -27,25 +27,25 @@ type succession struct {
 	due    *time.Timer
 }
 
-func (q *Quorum) newSuccession(ctx context.Context, r *raft.Raft, trans *contacts) *succession {
-	s := &succession{q: q, raft: r, trans: trans, ctx: ctx, ended: make(chan raft.ServerID, 1), due: time.NewTimer(0)}
+func (q *Quorum) newFastFailover(ctx context.Context, r *raft.Raft, trans *raftTransport) *fastFailover {
+	s := &fastFailover{q: q, raft: r, trans: trans, ctx: ctx, ended: make(chan raft.ServerID, 1), due: time.NewTimer(0)}
 	s.due.Stop()
 	return s
 }
 
-func (s *succession) end() {
+func (s *fastFailover) stop() {
 	s.due.Stop()
-	s.asking.Wait()
+	s.probes.Wait()
 }
 
 // probeLeader checks in the background whether the leader's process has exited, and sends the result on s.ended.
-func (s *succession) ask() {
+func (s *fastFailover) probeLeader() {
 	_, leader := s.raft.LeaderWithID()
 	if s.busy || leader == "" || s.q.tr.Ended == nil {
 		return
 	}
 	s.busy, s.term = true, s.raft.CurrentTerm()
-	s.asking.Go(func() {
+	s.probes.Go(func() {
 		ctx, cancel := context.WithTimeout(s.ctx, s.q.timing().Heartbeat)
 		defer cancel()
 		if !s.q.tr.Ended(ctx, string(leader)) {
@@ -56,18 +56,18 @@ func (s *succession) ask() {
 }
 
 // scheduleElection handles the result of a probe. If the leader has exited, it schedules this voter's election.
-func (s *succession) prepare(dead raft.ServerID) {
+func (s *fastFailover) scheduleElection(dead raft.ServerID) {
 	s.busy = false
 	if s.dead = dead; dead != "" && s.next {
-		s.stand()
+		s.startElection()
 	} else if dead != "" {
-		s.due.Reset(s.q.turn(s.raft))
+		s.due.Reset(s.q.electionDelay(s.raft))
 	}
 }
 
 // observeCandidate handles a vote request from another voter. If the candidate's log is behind this node's, this node
 // will reject it, and so starts its own election next.
-func (s *succession) noteBid(lastIndex uint64) {
+func (s *fastFailover) observeCandidate(lastIndex uint64) {
 	if s.next = lastIndex < s.raft.LastIndex(); s.next && s.dead != "" {
 		s.due.Reset(s.q.cfg.Heartbeat / 50) // give Raft time to reject the candidate first
 	}
@@ -75,7 +75,7 @@ func (s *succession) noteBid(lastIndex uint64) {
 
 // startElection starts an election unless a new leader has already been elected. Raft treats the election as a
 // leadership transfer, so other voters grant their votes even if the old leader has not timed out for them.
-func (s *succession) stand() {
+func (s *fastFailover) startElection() {
 	_, leader := s.raft.LeaderWithID()
 	votes := slices.Contains(votersOf(s.raft), raft.ServerID(s.q.cfg.Node))
 	if s.raft.State() != raft.Follower || leader != "" && leader != s.dead || !votes || s.q.running.Load().store.lost.Load() {

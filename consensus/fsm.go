@@ -61,26 +61,26 @@ func (f *replica) Apply(l *raft.Log) any {
 	for i, op := range ops {
 		errs[i] = f.state.Apply(op)
 	}
-	f.reached(l.Index)
+	f.setIndex(l.Index)
 	return errs
 }
 
 // setIndex records that state includes all entries up to index.
-func (f *replica) reached(index uint64) {
+func (f *replica) setIndex(index uint64) {
 	if f.index = index; index >= f.formerAt {
 		f.former = nil
 	}
 }
 
 // hasApplied reports whether state includes all operations up to index.
-func (f *replica) holds(index uint64) bool {
+func (f *replica) hasApplied(index uint64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.index >= index
 }
 
 // visibleState returns the state to serve to readers. The caller must hold f.mu.
-func (f *replica) shown() *registry.State {
+func (f *replica) visibleState() *registry.State {
 	if f.former != nil {
 		return f.former
 	}
@@ -149,7 +149,7 @@ func (f *replica) StoreConfiguration(index uint64, c raft.Configuration) {
 func (f *replica) clone() *registry.State {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.shown().Clone()
+	return f.visibleState().Clone()
 }
 
 // removed returns the IDs of the given members that have been removed from the cluster.
@@ -158,7 +158,7 @@ func (f *replica) removed(members []elect.Member) map[string]bool {
 	defer f.mu.Unlock()
 	out := map[string]bool{}
 	for _, m := range members {
-		if f.shown().MemberRemoved(m.ID) {
+		if f.visibleState().MemberRemoved(m.ID) {
 			out[m.ID] = true
 		}
 	}

@@ -8,24 +8,24 @@ import (
 )
 
 // heartbeat waits until the next heartbeat to the peer is due, and then sends it.
-func (c *contacts) heartbeat(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (err error) {
-	time.Sleep(c.rest(id))
-	if *resp, err = c.timed(context.Background(), id, to, *req); err == nil {
-		c.heard(id, 0)
+func (c *raftTransport) heartbeat(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (err error) {
+	time.Sleep(c.heartbeatDelay(id))
+	if *resp, err = c.sendHeartbeat(context.Background(), id, to, *req); err == nil {
+		c.recordContact(id, 0)
 	}
 	return err
 }
 
 // sendHeartbeat sends a heartbeat immediately and records its round-trip time.
-func (c *contacts) timed(ctx context.Context, id raft.ServerID, to raft.ServerAddress, req raft.AppendEntriesRequest) (resp raft.AppendEntriesResponse, err error) {
+func (c *raftTransport) sendHeartbeat(ctx context.Context, id raft.ServerID, to raft.ServerAddress, req raft.AppendEntriesRequest) (resp raft.AppendEntriesResponse, err error) {
 	began := time.Now()
 	if c.side == nil {
 		err = c.main.call(to, appendEntries, &req, &resp)
 	} else {
-		resp, err = c.bothWays(ctx, to, req)
+		resp, err = c.sendOnBoth(ctx, to, req)
 	}
 	if err == nil {
-		c.trips.note(id, time.Since(began), time.Now())
+		c.trips.record(id, time.Since(began), time.Now())
 	}
 	return resp, err
 }
@@ -33,15 +33,15 @@ func (c *contacts) timed(ctx context.Context, id raft.ServerID, to raft.ServerAd
 // heartbeatDelay returns how long to delay the next heartbeat to a peer. Raft would send 10 to 20 heartbeats per
 // heartbeat timeout, which would be most of an idle leader's work. Heartbeats to all peers are aligned, so that the
 // process wakes up only once for all of them.
-func (c *contacts) rest(id raft.ServerID) time.Duration {
+func (c *raftTransport) heartbeatDelay(id raft.ServerID) time.Duration {
 	c.mu.Lock()
 	heard := c.peers[id].at
 	c.mu.Unlock()
-	return min(c.beat-time.Since(heard), c.untilBeat())
+	return min(c.beat-time.Since(heard), c.untilNextHeartbeat())
 }
 
 // untilNextHeartbeat returns the time until the next round of heartbeats.
-func (c *contacts) untilBeat() time.Duration {
+func (c *raftTransport) untilNextHeartbeat() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.beat - time.Since(c.since)%c.beat
@@ -51,7 +51,7 @@ func (c *contacts) untilBeat() time.Duration {
 // connection stalls during a burst of traffic, and either one stalls when a packet is lost twice, but they rarely stall
 // together. After a heartbeat has timed out on the main connection, responses on the side connection are ignored,
 // because a leader that cannot replicate must step down.
-func (c *contacts) bothWays(ctx context.Context, to raft.ServerAddress, req raft.AppendEntriesRequest) (raft.AppendEntriesResponse, error) {
+func (c *raftTransport) sendOnBoth(ctx context.Context, to raft.ServerAddress, req raft.AppendEntriesRequest) (raft.AppendEntriesResponse, error) {
 	type answer struct {
 		resp raft.AppendEntriesResponse
 		err  error
@@ -92,9 +92,9 @@ func (c *contacts) bothWays(ctx context.Context, to raft.ServerAddress, req raft
 
 // ping measures the round-trip time to a peer by sending a heartbeat with a stale term. This also establishes the side
 // connection before this node becomes the leader and needs it.
-func (c *contacts) ping(ctx context.Context, id raft.ServerID, term uint64) {
+func (c *raftTransport) ping(ctx context.Context, id raft.ServerID, term uint64) {
 	req := raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.self), Addr: []byte(c.self)}, Term: term,
 	}
-	_, _ = c.timed(ctx, id, raft.ServerAddress(id), req) // an unreachable peer simply yields no sample
+	_, _ = c.sendHeartbeat(ctx, id, raft.ServerAddress(id), req) // an unreachable peer simply yields no sample
 }

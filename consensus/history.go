@@ -79,14 +79,14 @@ func (h *history) list() []Event {
 }
 
 // recordEvent timestamps e and adds it to the history.
-func (q *Quorum) note(e Event) {
+func (q *Quorum) recordEvent(e Event) {
 	e.Time = time.Now()
 	q.history.add(e)
 }
 
 // saveHistoryLoop writes the history file after each event. It returns when ctx is done and the last event has been
 // written.
-func (q *Quorum) keepHistory(ctx context.Context) {
+func (q *Quorum) saveHistoryLoop(ctx context.Context) {
 	for ctx.Err() == nil || len(q.history.added) > 0 {
 		select {
 		case <-ctx.Done():

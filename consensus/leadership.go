@@ -10,15 +10,15 @@ import (
 
 // leaderMonitor watches Raft's leadership state and creates a leadership for each term in which this node leads. Only
 // the watch goroutine accesses the current field.
-type leading struct {
+type leaderMonitor struct {
 	q        *Quorum
 	raft     *raft.Raft
-	contacts *contacts
+	contacts *raftTransport
 	store    *store
-	now      *leadership    // nil while this node is not the leader
-	bars     map[string]bar // nodes removed as unresponsive; used only by manageMembers, across terms
-	calls    sync.WaitGroup // tracks the goroutines of all leaderships
-	last     chan struct{}  // closed when the most recent OnLead has returned
+	current  *leadership             // nil while this node is not the leader
+	backoffs map[string]readdBackoff // nodes removed as unresponsive; used only by manageMembers, across terms
+	calls    sync.WaitGroup          // tracks the goroutines of all leaderships
+	last     chan struct{}           // closed when the most recent OnLead has returned
 }
 
 // leadership represents one term in which this node is the leader.
@@ -56,16 +56,16 @@ func (n *leadership) finish(cause error) {
 
 // watch starts and stops leaderships as Raft's state changes, until ctx is done. It reads Raft's current state and term
 // instead of the notification's value, so that losing and quickly regaining leadership is seen as two terms.
-func (l *leading) watch(ctx context.Context) {
-	defer l.end(ErrStopped)
+func (l *leaderMonitor) watch(ctx context.Context) {
+	defer l.stopLeading(ErrStopped)
 	for {
-		hangs := l.suspend()
+		hangs := l.suspendIfDiskHangs()
 		term, leads := l.term()
-		if l.now != nil && (!leads || l.now.term != term || l.now.ctx.Err() != nil && !hangs) {
-			l.end(ErrDeposed)
+		if l.current != nil && (!leads || l.current.term != term || l.current.ctx.Err() != nil && !hangs) {
+			l.stopLeading(ErrDeposed)
 		}
-		if l.now == nil && leads && !hangs {
-			l.begin(term)
+		if l.current == nil && leads && !hangs {
+			l.startLeading(term)
 		}
 		select {
 		case <-l.raft.LeaderCh():
@@ -78,8 +78,8 @@ func (l *leading) watch(ctx context.Context) {
 
 // suspendIfDiskHangs reports whether this node's disk is hanging and, if so, suspends the node so that the other voters
 // continue without it. Raft itself blocks on the disk and may consider itself the leader until the write returns.
-func (l *leading) suspend() bool {
-	hangs := l.store.log.hangs() && !l.q.alone(l.raft)
+func (l *leaderMonitor) suspendIfDiskHangs() bool {
+	hangs := l.store.log.hangs() && !l.q.isOnlyVoter(l.raft)
 	if hangs == l.contacts.hangs.Swap(hangs) {
 		return hangs
 	}
@@ -90,15 +90,15 @@ func (l *leading) suspend() bool {
 	}
 	l.q.cfg.Log.Error("the disk hangs: the quorum goes on without this node until it answers", "dir", l.q.cfg.Dir)
 	l.q.setFault(ErrHangs)
-	if l.now != nil {
-		l.now.cancel(ErrDeposed)
+	if l.current != nil {
+		l.current.cancel(ErrDeposed)
 	}
 	return true
 }
 
 // term returns Raft's current term and whether this node is the leader in it. Raft steps down before it increments the
 // term, so the two results are consistent if the term is the same before and after reading the state.
-func (l *leading) term() (uint64, bool) {
+func (l *leaderMonitor) term() (uint64, bool) {
 	for {
 		term := l.raft.CurrentTerm()
 		leads := l.raft.State() == raft.Leader
@@ -108,13 +108,13 @@ func (l *leading) term() (uint64, bool) {
 	}
 }
 
-func (l *leading) begin(term uint64) {
+func (l *leaderMonitor) startLeading(term uint64) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	n := &leadership{term: term, ctx: ctx, cancel: cancel}
 	before, done := l.last, make(chan struct{})
-	l.now, l.last = n, done
+	l.current, l.last = n, done
 	l.contacts.reset()
-	l.q.note(Event{Term: term, What: Leads})
+	l.q.recordEvent(Event{Term: term, What: Leads})
 	l.q.cfg.Log.Info("elected", "term", term)
 	l.calls.Go(func() {
 		defer close(done)
@@ -126,30 +126,30 @@ func (l *leading) begin(term uint64) {
 	if n.enter() {
 		l.calls.Go(func() {
 			defer n.users.Done()
-			l.manage(n)
+			l.manageMembers(n)
 		})
 	}
 }
 
 // stopLeading cancels the current leadership, if any. It returns when the leadership no longer uses Raft; its OnLead
 // may still be shutting down.
-func (l *leading) end(cause error) {
-	n := l.now
+func (l *leaderMonitor) stopLeading(cause error) {
+	n := l.current
 	if n == nil {
 		return
 	}
-	l.now = nil
+	l.current = nil
 	n.finish(cause)
-	l.q.note(Event{Term: n.term, What: LeadsNoMore, Reason: cause.Error()})
+	l.q.recordEvent(Event{Term: n.term, What: LeadsNoMore, Reason: cause.Error()})
 	l.q.cfg.Log.Debug("leading no more", "term", n.term, "err", cause)
 	l.q.signal()
 }
 
 // wait blocks until every OnLead call has returned.
-func (l *leading) wait() { l.calls.Wait() }
+func (l *leaderMonitor) wait() { l.calls.Wait() }
 
 // run calls OnLead after all previously committed entries have been applied on this node.
-func (l *leading) run(n *leadership) {
+func (l *leaderMonitor) run(n *leadership) {
 	log := l.q.cfg.Log.With("term", n.term)
 	for n.ctx.Err() == nil {
 		if err := l.catchUp(n); err != nil {
@@ -157,10 +157,10 @@ func (l *leading) run(n *leadership) {
 			pause(n.ctx, l.q.cfg.Heartbeat/10)
 			continue
 		}
-		l.call(n)
+		l.runOnLead(n)
 		if n.ctx.Err() == nil {
 			log.Warn("the leader's work ended early: giving leadership away")
-			if err := n.ask(func(time.Duration) raft.Future { return l.raft.LeadershipTransfer() }, 0); err != nil {
+			if err := n.await(func(time.Duration) raft.Future { return l.raft.LeadershipTransfer() }, 0); err != nil {
 				log.Info("leadership not handed over", "err", err)
 			}
 			pause(n.ctx, time.Second)
@@ -171,16 +171,16 @@ func (l *leading) run(n *leadership) {
 // catchUp waits until all entries committed before term n have been applied on this node. Those entries are all in the
 // local log, which is often fully applied by the time of the election. catchUp therefore returns as soon as the whole
 // log is applied or a Raft barrier completes. The barrier takes two round trips between distant voters.
-func (l *leading) catchUp(n *leadership) error {
+func (l *leaderMonitor) catchUp(n *leadership) error {
 	passed := make(chan error, 1)
-	l.calls.Go(func() { passed <- n.ask(l.raft.Barrier, 0) })
+	l.calls.Go(func() { passed <- n.await(l.raft.Barrier, 0) })
 	last, err := l.store.lastCommand(l.raft.LastIndex())
 	if err != nil {
 		return <-passed
 	}
 	look := time.NewTicker(5 * time.Millisecond)
 	defer look.Stop()
-	for !l.q.replica.holds(last) {
+	for !l.q.replica.hasApplied(last) {
 		select {
 		case err := <-passed:
 			return err
@@ -191,7 +191,7 @@ func (l *leading) catchUp(n *leadership) error {
 }
 
 // await issues a Raft request and waits for its result.
-func (n *leadership) ask(request func(time.Duration) raft.Future, timeout time.Duration) error {
+func (n *leadership) await(request func(time.Duration) raft.Future, timeout time.Duration) error {
 	if !n.enter() {
 		return context.Cause(n.ctx)
 	}
@@ -200,7 +200,7 @@ func (n *leadership) ask(request func(time.Duration) raft.Future, timeout time.D
 }
 
 // runOnLead runs OnLead and accepts proposals until it returns.
-func (l *leading) call(n *leadership) {
+func (l *leaderMonitor) runOnLead(n *leadership) {
 	if !n.enter() {
 		return
 	}

@@ -9,21 +9,21 @@ import (
 
 // sharedListener accepts incoming streams for the lifetime of Run and passes them to the current Raft instance. While
 // no instance is running, it resets new streams so that peers do not wait for a timeout.
-type front struct {
+type sharedListener struct {
 	l    net.Listener
 	over chan struct{} // closed when the accept goroutine has exited
 
-	mu  sync.Mutex
-	now *door
+	mu      sync.Mutex
+	current *raftListener
 }
 
-func newFront(l net.Listener) *front {
-	f := &front{l: l, over: make(chan struct{})}
+func newSharedListener(l net.Listener) *sharedListener {
+	f := &sharedListener{l: l, over: make(chan struct{})}
 	go f.accept()
 	return f
 }
 
-func (f *front) accept() {
+func (f *sharedListener) accept() {
 	defer close(f.over)
 	for {
 		conn, err := f.l.Accept()
@@ -35,7 +35,7 @@ func (f *front) accept() {
 			continue
 		}
 		f.mu.Lock()
-		d := f.now
+		d := f.current
 		f.mu.Unlock()
 		if d == nil {
 			reset(conn)
@@ -50,15 +50,15 @@ func (f *front) accept() {
 }
 
 // open returns a listener for a new Raft instance. The previous listener must already be closed.
-func (f *front) open() net.Listener {
-	d := &door{front: f, in: make(chan net.Conn), done: make(chan struct{})}
+func (f *sharedListener) open() net.Listener {
+	d := &raftListener{front: f, in: make(chan net.Conn), done: make(chan struct{})}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.now = d
+	f.current = d
 	return d
 }
 
-func (f *front) close() error {
+func (f *sharedListener) close() error {
 	err := f.l.Close()
 	<-f.over
 	if errors.Is(err, net.ErrClosed) {
@@ -68,14 +68,14 @@ func (f *front) close() error {
 }
 
 // raftListener is the net.Listener of one Raft instance.
-type door struct {
-	front *front
+type raftListener struct {
+	front *sharedListener
 	in    chan net.Conn
 	done  chan struct{}
 	once  sync.Once
 }
 
-func (d *door) Accept() (net.Conn, error) {
+func (d *raftListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-d.in:
 		return c, nil
@@ -85,11 +85,11 @@ func (d *door) Accept() (net.Conn, error) {
 	return nil, net.ErrClosed
 }
 
-func (d *door) Close() error {
+func (d *raftListener) Close() error {
 	d.once.Do(func() {
 		d.front.mu.Lock()
-		if d.front.now == d {
-			d.front.now = nil
+		if d.front.current == d {
+			d.front.current = nil
 		}
 		d.front.mu.Unlock()
 		close(d.done)
@@ -97,4 +97,4 @@ func (d *door) Close() error {
 	return nil
 }
 
-func (d *door) Addr() net.Addr { return d.front.l.Addr() }
+func (d *raftListener) Addr() net.Addr { return d.front.l.Addr() }

@@ -9,14 +9,14 @@ import (
 
 // highWaterInterval is how often the log's high-water mark is recorded. If entries written since the last record are
 // corrupted, their loss cannot be detected.
-const notesEvery = time.Second
+const highWaterInterval = time.Second
 
 // highWaterLoop periodically records the log's high-water mark. On a node that has lost its log, it also re-enables
 // voting once that is safe.
-func (q *Quorum) keepNotes(ctx context.Context, r *raft.Raft, s *store) {
-	tick := time.NewTicker(notesEvery)
+func (q *Quorum) highWaterLoop(ctx context.Context, r *raft.Raft, s *store) {
+	tick := time.NewTicker(highWaterInterval)
 	defer tick.Stop()
-	longest := q.cfg.slower(slowest).lease() // longest time for which a deposed leader can keep leading
+	longest := q.cfg.scaled(maxTimeoutScale).lease() // longest time for which a deposed leader can keep leading
 	var since time.Time
 	for {
 		select {
@@ -24,19 +24,19 @@ func (q *Quorum) keepNotes(ctx context.Context, r *raft.Raft, s *store) {
 			return
 		case <-tick.C:
 		}
-		if err := s.noteHeld(r.AppliedIndex()); err != nil {
+		if err := s.recordHighWater(r.AppliedIndex()); err != nil {
 			q.cfg.Log.Warn("the log's reach was not noted", "err", err)
 		}
 		if !s.lost.Load() {
 			continue
 		}
 		switch {
-		case !q.mayRemember(r):
+		case !q.caughtUpAsStandby(r):
 			since = time.Time{}
 		case since.IsZero():
 			since = time.Now()
 		case time.Since(since) > max(q.cfg.DeadAfter, longest*5/4):
-			q.remember(s)
+			q.allowVoting(s)
 		}
 	}
 }
@@ -44,21 +44,21 @@ func (q *Quorum) keepNotes(ctx context.Context, r *raft.Raft, s *store) {
 // caughtUpAsStandby reports whether this node has been demoted since it lost its log: it has applied all entries that
 // were committed when it first had contact with the leader, and they make it a standby. A deposed leader may be unaware
 // that it was deposed for up to one lease, so the condition must hold for longer than that before the node votes again.
-func (q *Quorum) mayRemember(r *raft.Raft) bool {
+func (q *Quorum) caughtUpAsStandby(r *raft.Raft) bool {
 	run := q.running.Load()
 	if run == nil || time.Since(r.LastContact()) > q.timing().Heartbeat {
 		return false
 	}
-	first := run.contacts.first.Load()
+	first := run.contacts.firstCommit.Load()
 	return first > 0 && r.AppliedIndex() >= first && q.replica.standby(q.cfg.Node)
 }
 
-func (q *Quorum) remember(s *store) {
-	if err := s.remember(); err != nil {
+func (q *Quorum) allowVoting(s *store) {
+	if err := s.clearLost(); err != nil {
 		q.cfg.Log.Warn("that the log is whole again was not noted", "err", err)
 		return
 	}
 	q.cfg.Log.Info("the lost log is whole again, and this node may vote")
-	q.note(Event{What: WholeAgain})
+	q.recordEvent(Event{What: WholeAgain})
 	q.signal()
 }

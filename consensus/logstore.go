@@ -21,38 +21,38 @@ var ErrStorage = errors.New("cannot be written to")
 
 // logStore implements Raft's log store and stable store on top of raft-wal. After a failed write it rejects all further
 // writes, because the state of the disk is unknown. Raft is then shut down and restarted from the data on disk.
-type ledger struct {
+type logStore struct {
 	*wal.WAL
 	broken chan error    // receives the first write error; capacity 1
 	lost   *atomic.Bool  // while true, attempts to store a vote fail
 	late   atomic.Int32  // number of in-flight writes that have exceeded diskHangTimeout
 	stuck  chan struct{} // signaled when late changes; capacity 1
 
-	mu  sync.Mutex
-	why error
+	mu       sync.Mutex
+	writeErr error
 }
 
-func newLedger(w *wal.WAL, lost *atomic.Bool) *ledger {
-	return &ledger{WAL: w, broken: make(chan error, 1), lost: lost, stuck: make(chan struct{}, 1)}
+func newLogStore(w *wal.WAL, lost *atomic.Bool) *logStore {
+	return &logStore{WAL: w, broken: make(chan error, 1), lost: lost, stuck: make(chan struct{}, 1)}
 }
 
 // write performs one write, unless an earlier write has failed.
-func (l *ledger) write(what string, do func() error) error {
+func (l *logStore) write(what string, do func() error) error {
 	l.mu.Lock()
-	why := l.why
+	why := l.writeErr
 	l.mu.Unlock()
 	if why != nil {
 		return why
 	}
-	err := l.timed(do)
+	err := l.watchForHang(do)
 	if err == nil || errors.Is(err, wal.ErrClosed) {
 		return err
 	}
 	err = fmt.Errorf("%w: %s: %w", ErrStorage, what, err)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.why == nil {
-		l.why = err
+	if l.writeErr == nil {
+		l.writeErr = err
 		l.broken <- err
 	}
 	return err
@@ -64,20 +64,20 @@ var ErrHangs = errors.New("its disk hangs")
 // diskHangTimeout is how long a write may take before the disk is considered hung. A leader with a hung disk cannot
 // commit anything, but Raft would keep it as the leader forever, because heartbeats do not touch the disk. The leader
 // therefore stops sending heartbeats after this timeout, and the other voters elect a new one.
-const patience = 10 * time.Second
+const diskHangTimeout = 10 * time.Second
 
 // watchForHang calls do, and counts the call in l.late for as long as it runs past diskHangTimeout.
-func (l *ledger) timed(do func() error) error {
-	alarm := time.AfterFunc(patience, func() { l.count(1) })
+func (l *logStore) watchForHang(do func() error) error {
+	alarm := time.AfterFunc(diskHangTimeout, func() { l.addLate(1) })
 	defer func() {
 		if !alarm.Stop() {
-			l.count(-1)
+			l.addLate(-1)
 		}
 	}()
 	return do()
 }
 
-func (l *ledger) count(more int32) {
+func (l *logStore) addLate(more int32) {
 	l.late.Add(more)
 	select {
 	case l.stuck <- struct{}{}:
@@ -86,26 +86,26 @@ func (l *ledger) count(more int32) {
 }
 
 // hangs reports whether any in-flight write has exceeded diskHangTimeout.
-func (l *ledger) hangs() bool { return l.late.Load() > 0 }
+func (l *logStore) hangs() bool { return l.late.Load() > 0 }
 
-func (l *ledger) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
+func (l *logStore) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
 
-func (l *ledger) StoreLogs(es []*raft.Log) error {
+func (l *logStore) StoreLogs(es []*raft.Log) error {
 	return l.write("store entries", func() error { return l.WAL.StoreLogs(es) })
 }
 
-func (l *ledger) DeleteRange(first, last uint64) error {
+func (l *logStore) DeleteRange(first, last uint64) error {
 	return l.write("drop entries", func() error { return l.WAL.DeleteRange(first, last) })
 }
 
-func (l *ledger) Set(key, value []byte) error {
+func (l *logStore) Set(key, value []byte) error {
 	return l.write("store "+string(key), func() error { return l.WAL.Set(key, value) })
 }
 
 // SetUint64 stores a value. It hides a failure to store the current term, because Raft would panic on that error. This
 // is safe because all later writes fail too, so the node can neither vote in that term nor acknowledge an entry before
 // Raft is shut down.
-func (l *ledger) SetUint64(key []byte, value uint64) error {
+func (l *logStore) SetUint64(key []byte, value uint64) error {
 	if l.lost.Load() && string(key) == lastVoteTermKey {
 		return errLost
 	}
@@ -136,15 +136,15 @@ func isStorage(err error) bool {
 const (
 	// minFreeSpace is the free space required before Raft is restarted after a storage error: one segment, plus some
 	// space for votes and snapshots.
-	roomWanted = segmentSize + 1<<20
+	minFreeSpace = segmentSize + 1<<20
 	// spaceCheckInterval is how often the free space is checked.
-	roomAsked = 2 * time.Second
+	spaceCheckInterval = 2 * time.Second
 )
 
 // waitUntilWritable blocks until dir is writable again. If ctx is done first, it returns the context's cause.
-func awaitRoom(ctx context.Context, dir string) error {
-	for tryRoom(dir) != nil {
-		pause(ctx, roomAsked)
+func waitUntilWritable(ctx context.Context, dir string) error {
+	for probeFreeSpace(dir) != nil {
+		pause(ctx, spaceCheckInterval)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -153,16 +153,16 @@ func awaitRoom(ctx context.Context, dir string) error {
 }
 
 // probeFreeSpace allocates a temporary file of minFreeSpace bytes in dir and then deletes it.
-func tryRoom(dir string) (err error) {
+func probeFreeSpace(dir string) (err error) {
 	path := filepath.Join(dir, "room")
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close(), os.Remove(path)) }()
-	err = unix.Fallocate(int(f.Fd()), 0, 0, roomWanted)
+	err = unix.Fallocate(int(f.Fd()), 0, 0, minFreeSpace)
 	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOSYS) {
-		_, err = io.CopyN(f, zeros{}, roomWanted)
+		_, err = io.CopyN(f, zeros{}, minFreeSpace)
 	}
 	return errors.Join(err, f.Sync())
 }

@@ -20,45 +20,45 @@ const (
 	// minReaddDelay is how long a node that was removed as unresponsive must wait before it is added again, even if the
 	// directory reports it as alive. The delay doubles with each removal, up to maxReaddDelay, and is reset after
 	// readdResetAfter without a removal.
-	barredFor  = 10 * time.Second
-	longestBar = 10 * time.Minute
-	forgiven   = time.Hour
+	minReaddDelay   = 10 * time.Second
+	maxReaddDelay   = 10 * time.Minute
+	readdResetAfter = time.Hour
 	// changeTimeout is how long a membership change waits for the previous one to complete.
 	changeTimeout = time.Second
 )
 
 // manageMembers adjusts the Raft membership while this node is the leader. It makes at most one change per tick.
-func (l *leading) manage(n *leadership) {
+func (l *leaderMonitor) manageMembers(n *leadership) {
 	if l.q.cfg.Nodes == nil {
 		return
 	}
 	// Wait until the replicated state is up to date. Otherwise the most recently admitted node would be missing from it
 	// and would be demoted.
-	for n.ask(l.raft.Barrier, 0) != nil {
+	for n.await(l.raft.Barrier, 0) != nil {
 		if pause(n.ctx, l.q.cfg.Heartbeat/10); n.ctx.Err() != nil {
 			return
 		}
 	}
-	calm := calm{since: time.Now()}
+	calm := stability{since: time.Now()}
 	for n.ctx.Err() == nil {
 		v := l.view()
-		v.Calm = calm.lasts(v.Members, time.Now()) > l.q.timing().CalmAfter
+		v.Calm = calm.stableFor(v.Members, time.Now()) > l.q.timing().CalmAfter
 		if c := elect.Next(v); c.Do != elect.None {
 			l.change(n, c, v)
 		} else if time.Since(calm.since) > l.q.cfg.DeadAfter { // in the steady state, check only on every other heartbeat
-			pause(n.ctx, l.contacts.untilBeat())
+			pause(n.ctx, l.contacts.untilNextHeartbeat())
 		}
-		pause(n.ctx, l.contacts.untilBeat()) // align with the heartbeats to avoid an extra wakeup
+		pause(n.ctx, l.contacts.untilNextHeartbeat()) // align with the heartbeats to avoid an extra wakeup
 	}
 }
 
 // stability tracks how long the members and their states have been unchanged.
-type calm struct {
+type stability struct {
 	since   time.Time
 	members []elect.Member
 }
 
-func (c *calm) lasts(members []elect.Member, now time.Time) time.Duration {
+func (c *stability) stableFor(members []elect.Member, now time.Time) time.Duration {
 	if !slices.Equal(members, c.members) {
 		c.since, c.members = now, members
 	}
@@ -66,26 +66,26 @@ func (c *calm) lasts(members []elect.Member, now time.Time) time.Duration {
 }
 
 // readdBackoff delays adding back a node that was removed because it was unresponsive.
-type bar struct {
+type readdBackoff struct {
 	times int // number of consecutive removals
 	until time.Time
 }
 
 // next returns the backoff that applies after another removal.
-func (b bar) again(now time.Time) bar {
-	if now.Sub(b.until) > forgiven {
+func (b readdBackoff) next(now time.Time) readdBackoff {
+	if now.Sub(b.until) > readdResetAfter {
 		b.times = 0
 	}
-	return bar{b.times + 1, now.Add(min(barredFor<<min(b.times, 16), longestBar))}
+	return readdBackoff{b.times + 1, now.Add(min(minReaddDelay<<min(b.times, 16), maxReaddDelay))}
 }
 
 // membersOf returns the Raft members, with their liveness and replication progress as seen by the leader.
-func membersOf(r *raft.Raft, contacts *contacts, cfg Config) (out []elect.Member) {
+func membersOf(r *raft.Raft, contacts *raftTransport, cfg Config) (out []elect.Member) {
 	last, now := r.LastIndex(), time.Now()
 	for _, s := range r.GetConfiguration().Configuration().Servers {
 		m := elect.Member{ID: string(s.ID), Voter: s.Suffrage == raft.Voter, Alive: true, CaughtUp: true}
 		if m.ID != cfg.Node {
-			c := contacts.of(s.ID)
+			c := contacts.lastOrReset(s.ID)
 			m.Alive = now.Sub(c.at) <= cfg.DeadAfter
 			m.CaughtUp = c.match > 0 && c.match+lagAllowed >= last
 		}
@@ -95,16 +95,16 @@ func membersOf(r *raft.Raft, contacts *contacts, cfg Config) (out []elect.Member
 }
 
 // view builds the input to elect.Next from the Raft membership and the peer directory.
-func (l *leading) view() elect.View {
+func (l *leaderMonitor) view() elect.View {
 	cfg := l.q.timing()
 	v := elect.View{Self: cfg.Node, Voters: cfg.Voters, Standbys: cfg.Standbys, Members: membersOf(l.raft, l.contacts, cfg)}
 	now := time.Now()
 	out := l.q.excluded(v.Members, now)
-	least := l.q.leastKnown(v.Members)
+	least := l.q.newestCommonKind(v.Members)
 	listed := map[string]bool{}
 	for _, node := range cfg.Nodes() {
 		listed[node.ID] = true
-		if b, ok := l.bars[node.ID]; ok && now.Sub(b.until) < forgiven {
+		if b, ok := l.backoffs[node.ID]; ok && now.Sub(b.until) < readdResetAfter {
 			node.Alive = node.Alive && now.After(b.until)
 			if b.until.After(node.Since) {
 				node.Since = b.until // the process stayed up, but a network outage also resets its uptime
@@ -123,11 +123,11 @@ func (l *leading) view() elect.View {
 
 // newestCommonKind returns the newest operation kind that all members support, and that may therefore be in the log. A
 // node whose version does not support this kind would skip such operations, so it is not added.
-func (q *Quorum) leastKnown(members []elect.Member) int {
+func (q *Quorum) newestCommonKind(members []elect.Member) int {
 	least := registry.NewestKind()
 	for _, m := range members {
 		if q.cfg.Knows != nil {
-			least = min(least, q.knows(m.ID))
+			least = min(least, q.newestKindOf(m.ID))
 		}
 	}
 	return least
@@ -166,10 +166,10 @@ func (q *Quorum) Release(ctx context.Context, node string) error {
 		return ErrNotLeader
 	}
 	spared := func(members []elect.Member) bool { return elect.Spares(members, node) }
-	if node != q.cfg.Node && !q.agree(ctx, run.raft, run.contacts, spared) {
+	if node != q.cfg.Node && !q.confirmLive(ctx, run.raft, run.contacts, spared) {
 		return ErrNeeded
 	}
-	q.release(node, time.Now().Add(barredFor))
+	q.release(node, time.Now().Add(minReaddDelay))
 	for {
 		changed := q.Changed()
 		if !q.replica.member(node) {
@@ -194,7 +194,7 @@ func (q *Quorum) TransferLeadership(ctx context.Context) error {
 	if run == nil || run.raft.State() != raft.Leader {
 		return ErrNotLeader
 	}
-	if q.alone(run.raft) {
+	if q.isOnlyVoter(run.raft) {
 		return errors.New("this node is the only voter")
 	}
 	done := make(chan error, 1)
@@ -209,12 +209,12 @@ func (q *Quorum) TransferLeadership(ctx context.Context) error {
 
 // confirmLive reports whether enough returns true within one heartbeat timeout when only members that respond after
 // this call count as alive. The check is needed because a member that died a moment ago still appears to be alive.
-func (q *Quorum) agree(ctx context.Context, r *raft.Raft, contacts *contacts, enough func([]elect.Member) bool) bool {
+func (q *Quorum) confirmLive(ctx context.Context, r *raft.Raft, contacts *raftTransport, enough func([]elect.Member) bool) bool {
 	began, cfg := time.Now(), q.timing()
 	for {
 		members := membersOf(r, contacts, cfg)
 		for i, m := range members {
-			members[i].Alive = m.ID == q.cfg.Node || contacts.of(raft.ServerID(m.ID)).at.After(began)
+			members[i].Alive = m.ID == q.cfg.Node || contacts.lastOrReset(raft.ServerID(m.ID)).at.After(began)
 		}
 		switch {
 		case enough(members):
@@ -233,11 +233,11 @@ func (q *Quorum) release(node string, until time.Time) {
 }
 
 // errUnconfirmed means that a change was skipped because fresh responses from the members did not confirm it.
-var errHasty = errors.New("not all that it counts on answer")
+var errUnconfirmed = errors.New("not all that it counts on answer")
 
 // change applies a membership change, provided that this node is still the leader, the membership has not changed in
 // the meantime, and fresh responses from the members lead to the same decision.
-func (l *leading) change(n *leadership, c elect.Change, v elect.View) {
+func (l *leaderMonitor) change(n *leadership, c elect.Change, v elect.View) {
 	index := l.q.replica.configIndex()
 	same := func(members []elect.Member) bool {
 		now := v
@@ -251,16 +251,16 @@ func (l *leading) change(n *leadership, c elect.Change, v elect.View) {
 		return same(answering) && same(membersOf(l.raft, l.contacts, l.q.cfg))
 	}
 	err := l.raft.VerifyLeader().Error()
-	if err == nil && !l.q.agree(n.ctx, l.raft, l.contacts, still) {
-		err = errHasty
+	if err == nil && !l.q.confirmLive(n.ctx, l.raft, l.contacts, still) {
+		err = errUnconfirmed
 	}
 	if err == nil {
 		err = l.apply(c, index)
 	}
 	if err == nil && c.Do == elect.Remove {
-		l.contacts.forget(raft.ServerID(c.Node))
+		l.contacts.removePeer(raft.ServerID(c.Node))
 		if slices.ContainsFunc(v.Members, func(m elect.Member) bool { return m.ID == c.Node && !m.Alive }) {
-			l.bars[c.Node] = l.bars[c.Node].again(time.Now())
+			l.backoffs[c.Node] = l.backoffs[c.Node].next(time.Now())
 		}
 	}
 	e := Event{Term: n.term, What: string(c.Do), Node: c.Node, Reason: c.Reason}
@@ -274,11 +274,11 @@ func (l *leading) change(n *leadership, c elect.Change, v elect.View) {
 		e.Err = err.Error()
 		log.Warn("quorum not changed", "err", err)
 	}
-	l.q.note(e)
+	l.q.recordEvent(e)
 	l.q.signal()
 }
 
-func (l *leading) apply(c elect.Change, index uint64) error {
+func (l *leaderMonitor) apply(c elect.Change, index uint64) error {
 	id, addr := raft.ServerID(c.Node), raft.ServerAddress(c.Node)
 	switch c.Do {
 	case elect.AddStandby:

@@ -196,14 +196,14 @@ func TestVotersSpreadWhenThereIsTime(t *testing.T) {
 
 func TestTheBarGrowsWithEachRemoval(t *testing.T) {
 	now := time.Unix(0, 0).Add(1000 * time.Hour)
-	var b bar
+	var b readdBackoff
 	for i, want := range []time.Duration{10 * time.Second, 20 * time.Second, 40 * time.Second, 80 * time.Second, 160 * time.Second, 320 * time.Second, 10 * time.Minute, 10 * time.Minute} {
-		if b = b.again(now); b.until.Sub(now) != want {
+		if b = b.next(now); b.until.Sub(now) != want {
 			t.Errorf("removal %d bars it for %s, want %s", i+1, b.until.Sub(now), want)
 		}
 		now = b.until.Add(time.Minute)
 	}
-	if b = b.again(now.Add(2 * forgiven)); b.times != 1 {
+	if b = b.next(now.Add(2 * readdResetAfter)); b.times != 1 {
 		t.Errorf("after two hours without another it counts as removal %d", b.times)
 	}
 }

@@ -55,7 +55,7 @@ func (p *proposals) add(op *registry.Op, done func(error)) error {
 }
 
 // dequeue removes up to n operations from the front of the queue and returns them.
-func (p *proposals) take(n int) []proposal {
+func (p *proposals) dequeue(n int) []proposal {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n = min(n, len(p.queue))
@@ -65,7 +65,7 @@ func (p *proposals) take(n int) []proposal {
 }
 
 // requeue puts operations that did not fit into an entry back at the front of the queue.
-func (p *proposals) untake(rest []proposal) {
+func (p *proposals) requeue(rest []proposal) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.queue = append(rest, p.queue...)
@@ -87,7 +87,7 @@ func (p *proposals) close() {
 func (p *proposals) commit(ctx context.Context, r *raft.Raft) {
 	defer p.close()
 	for ctx.Err() == nil {
-		taken := p.take(groupOps)
+		taken := p.dequeue(groupOps)
 		if len(taken) == 0 {
 			select {
 			case <-p.wake:
@@ -96,7 +96,7 @@ func (p *proposals) commit(ctx context.Context, r *raft.Raft) {
 			continue
 		}
 		if group, entry := p.encode(taken); len(group) > 0 {
-			settle(group, r.Apply(seal(entry), 0))
+			reportResults(group, r.Apply(seal(entry), 0))
 		}
 	}
 }
@@ -112,7 +112,7 @@ func (p *proposals) encode(taken []proposal) (group []proposal, entry []byte) {
 			}
 		}
 		if len(group) > 0 && len(entry)+len(t.data) > groupBytes {
-			p.untake(taken[i:])
+			p.requeue(taken[i:])
 			break
 		}
 		entry = appendOp(entry, t.data)
@@ -122,7 +122,7 @@ func (p *proposals) encode(taken []proposal) (group []proposal, entry []byte) {
 }
 
 // reportResults waits for an entry to be applied and calls each operation's done callback with its result.
-func settle(group []proposal, f raft.ApplyFuture) {
+func reportResults(group []proposal, f raft.ApplyFuture) {
 	err := applyError(f.Error())
 	var each []error
 	if err == nil {
@@ -171,7 +171,7 @@ func (q *Quorum) Propose(op *registry.Op, done func(error)) {
 	q.mu.Unlock()
 	err := ErrNotLeader
 	if open != nil {
-		err = q.known(op)
+		err = q.checkSupported(op)
 	}
 	if err == nil {
 		err = open.add(op, done)
@@ -184,12 +184,12 @@ func (q *Quorum) Propose(op *registry.Op, done func(error)) {
 // checkSupported rejects an operation that some member's version would skip. That member would lose the operation
 // permanently with its next snapshot. Downgrading a voter after such an operation is not detected, so the voter has to
 // leave the quorum first (role: worker).
-func (q *Quorum) known(op *registry.Op) error {
+func (q *Quorum) checkSupported(op *registry.Op) error {
 	if q.cfg.Knows == nil || op.Kind() <= q.cfg.Common {
 		return nil
 	}
 	for _, member := range q.replica.members() {
-		if q.knows(member) < op.Kind() {
+		if q.newestKindOf(member) < op.Kind() {
 			return fmt.Errorf("%w: %s", registry.ErrTooNew, member)
 		}
 	}
@@ -199,7 +199,7 @@ func (q *Quorum) known(op *registry.Op) error {
 // newestKindOf returns the newest operation kind that a member's version supports. The version is unknown if the member
 // has not been seen since it stopped, for example after a power failure. It must then support every kind in the
 // replicated state: otherwise it could not have become a member, or the operation could not have been proposed.
-func (q *Quorum) knows(member string) int {
+func (q *Quorum) newestKindOf(member string) int {
 	kind := q.cfg.Knows(member)
 	if kind == 0 {
 		q.Read(func(s *registry.State) { kind = max(q.cfg.Common, s.Newest()) })

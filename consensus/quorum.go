@@ -14,20 +14,20 @@ import (
 
 // Quorum is this node's Raft server, which replicates the cluster state.
 type Quorum struct {
-	cfg     Config
-	tr      Transport
-	raftLog hclog.Logger
-	replica *replica
-	history history
-	started atomic.Bool
-	pacing  atomic.Pointer[pacing] // nil means that the configured timeouts apply unscaled
-	trips   *roundTrips
-	running atomic.Pointer[running]
-	reloads sync.Mutex    // serializes read-modify-write updates of Raft's configuration
-	cut     chan struct{} // signaled when a stream from a leader or candidate breaks; capacity 1
-	news    chan heard    // most recent leader announcement; capacity 1
-	bids    chan uint64   // last log index of a candidate, for fastFailover; capacity 1
-	tempo   tempo         // owned by timeoutLoop
+	cfg                Config
+	tr                 Transport
+	raftLog            hclog.Logger
+	replica            *replica
+	history            history
+	started            atomic.Bool
+	scale              atomic.Pointer[timeoutScale] // nil means that the configured timeouts apply unscaled
+	trips              *roundTrips
+	running            atomic.Pointer[running]
+	reloads            sync.Mutex        // serializes read-modify-write updates of Raft's configuration
+	streamBroken       chan struct{}     // signaled when a stream from a leader or candidate breaks; capacity 1
+	announcements      chan announcement // most recent leader announcement; capacity 1
+	candidateLastIndex chan uint64       // last log index of a candidate, for fastFailover; capacity 1
+	scaling            scaleState        // owned by timeoutLoop
 
 	mu      sync.Mutex
 	open    *proposals    // proposal queue of the current term; nil unless OnLead is running
@@ -40,12 +40,12 @@ type Quorum struct {
 // running holds the objects that exist only while Raft is running.
 type running struct {
 	raft     *raft.Raft
-	contacts *contacts
+	contacts *raftTransport
 	store    *store
 }
 
 // announcement summarizes a leader announcement that was passed to Heard.
-type heard struct {
+type announcement struct {
 	term     uint64
 	leader   string
 	excluded bool // this node is not among the voters
@@ -62,15 +62,15 @@ func New(cfg Config, tr Transport) (*Quorum, error) {
 	}
 	q := &Quorum{
 		cfg: cfg, tr: tr, raftLog: newRaftLog(cfg.Log),
-		cut: make(chan struct{}, 1), news: make(chan heard, 1), bids: make(chan uint64, 1), changed: make(chan struct{}),
+		streamBroken: make(chan struct{}, 1), announcements: make(chan announcement, 1), candidateLastIndex: make(chan uint64, 1), changed: make(chan struct{}),
 		released: map[string]time.Time{}, trips: newRoundTrips(), history: history{added: make(chan struct{}, 1)},
 	}
-	q.replica = newReplica(q.configured)
+	q.replica = newReplica(q.onConfiguration)
 	return q, nil
 }
 
 // timing returns the configuration with the current timeout scale applied.
-func (q *Quorum) timing() Config { return q.cfg.slower(q.stretched().times()) }
+func (q *Quorum) timing() Config { return q.cfg.scaled(q.currentScale().times()) }
 
 func (q *Quorum) raftConfig() *raft.Config {
 	now, c := q.timing(), raft.DefaultConfig()
@@ -98,7 +98,7 @@ func (q *Quorum) State() *registry.State { return q.replica.clone() }
 func (q *Quorum) Read(f func(*registry.State)) {
 	q.replica.mu.Lock()
 	defer q.replica.mu.Unlock()
-	f(q.replica.shown())
+	f(q.replica.visibleState())
 }
 
 // Changed returns a channel that is closed at the next change of leader, term or membership.
@@ -110,9 +110,9 @@ func (q *Quorum) Changed() <-chan struct{} {
 
 // onConfiguration handles a committed membership. It is called from Raft's goroutine, or while a snapshot is restored
 // before Raft starts.
-func (q *Quorum) configured(index uint64) {
+func (q *Quorum) onConfiguration(index uint64) {
 	if run := q.running.Load(); run != nil {
-		if err := run.store.noteHeld(index); err != nil {
+		if err := run.store.recordHighWater(index); err != nil {
 			q.cfg.Log.Warn("the log's reach was not noted", "err", err)
 		}
 	}
@@ -132,26 +132,26 @@ func (q *Quorum) Heard(term uint64, leader string, voters []string) {
 	if leader == q.cfg.Node {
 		return
 	}
-	h := heard{term: term, leader: leader, excluded: true}
+	h := announcement{term: term, leader: leader, excluded: true}
 	for _, v := range voters {
 		h.excluded = h.excluded && v != q.cfg.Node
 	}
 	// Replace any unread announcement, because only the latest one matters.
 	for {
 		select {
-		case q.news <- h:
+		case q.announcements <- h:
 			return
 		default:
 		}
 		select {
-		case <-q.news:
+		case <-q.announcements:
 		default:
 		}
 	}
 }
 
 // isOnlyVoter reports whether this node is the only voter.
-func (q *Quorum) alone(r *raft.Raft) bool {
+func (q *Quorum) isOnlyVoter(r *raft.Raft) bool {
 	voters := 0
 	self := false
 	for _, s := range r.GetConfiguration().Configuration().Servers {
@@ -165,7 +165,7 @@ func (q *Quorum) alone(r *raft.Raft) bool {
 
 // standForElection makes this node start an election immediately. A single voter, for example, has no reason to wait
 // for the election timeout.
-func (q *Quorum) standForElection(r *raft.Raft, trans *contacts) {
+func (q *Quorum) standForElection(r *raft.Raft, trans *raftTransport) {
 	id, addr := raft.ServerID(q.cfg.Node), raft.ServerAddress(q.cfg.Node)
 	req := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
 		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(addr),
@@ -177,21 +177,21 @@ func (q *Quorum) standForElection(r *raft.Raft, trans *contacts) {
 
 // onStreamBroken is called when a stream opened by peer breaks. Followers also open streams, to measure latency, so the
 // event is ignored if another node is known to be the leader.
-func (q *Quorum) noteCut(peer string) {
+func (q *Quorum) onStreamBroken(peer string) {
 	if run := q.running.Load(); run != nil {
 		if _, leader := run.raft.LeaderWithID(); leader != "" && string(leader) != peer {
 			return
 		}
 	}
 	select {
-	case q.cut <- struct{}{}:
+	case q.streamBroken <- struct{}{}:
 	default:
 	}
 }
 
-func (q *Quorum) noteBid(lastIndex uint64) {
+func (q *Quorum) onCandidate(lastIndex uint64) {
 	select {
-	case q.bids <- lastIndex:
+	case q.candidateLastIndex <- lastIndex:
 	default:
 	}
 }

@@ -195,7 +195,7 @@ func TestALeaderReplacedWhileItWasAwayComesBackAsAStandby(t *testing.T) {
 		st := c.leader(time.Second, id).Status()
 		old.Heard(st.Term, st.Node, []string{st.Voters[0].ID, st.Voters[1].ID, st.Voters[2].ID})
 		time.Sleep(time.Second)
-		if d := old.running.Load().raft.ReloadableConfig().HeartbeatTimeout; d != quietFor {
+		if d := old.running.Load().raft.ReloadableConfig().HeartbeatTimeout; d != excludedTimeout {
 			t.Errorf("asks for votes every %s", d)
 		}
 

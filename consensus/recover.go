@@ -134,7 +134,7 @@ func (s *store) recover(cfg *raft.Config, state *registry.State) error {
 	if err := raft.RecoverCluster(cfg, recovered{newReplica(func(uint64) {}), state}, s.log, s.log, s.snaps, trans, self); err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}
-	if err := s.remember(); err != nil { // the operator has declared this log authoritative
+	if err := s.clearLost(); err != nil { // the operator has declared this log authoritative
 		return err
 	}
 	return s.log.SetUint64([]byte(currentTermKey), max(term/termsApart+1, state.Recovery().GetEpoch())*termsApart)

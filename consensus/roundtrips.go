@@ -12,43 +12,43 @@ import (
 // roundTrips records recent round-trip times to the other members.
 type roundTrips struct {
 	mu   sync.Mutex
-	last map[raft.ServerID]*trips
+	last map[raft.ServerID]*rttSamples
 }
 
 // rttSamples is a ring buffer of the latest round-trip times to one member.
-type trips struct {
+type rttSamples struct {
 	took [9]time.Duration
 	n    int // total number of samples recorded
 	at   time.Time
 }
 
 const (
-	tripEvery = 5 * time.Second        // normal time between samples of one member
-	firstTrip = 100 * time.Millisecond // time between samples until there are minSamples
-	fewTrips  = 3                      // more than one, because the first may include stream setup
+	sampleInterval        = 5 * time.Second        // normal time between samples of one member
+	initialSampleInterval = 100 * time.Millisecond // time between samples until there are minSamples
+	minSamples            = 3                      // more than one, because the first may include stream setup
 
 	nearby   = 10 * time.Millisecond // round-trip times up to this value count as the same site
 	farthest = time.Second           // longer round-trip times are capped to this value
 )
 
-func newRoundTrips() *roundTrips { return &roundTrips{last: map[raft.ServerID]*trips{}} }
+func newRoundTrips() *roundTrips { return &roundTrips{last: map[raft.ServerID]*rttSamples{}} }
 
 // due reports whether it is time to take another sample for a member.
 func (r *roundTrips) due(id raft.ServerID, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t := r.last[id]
-	return t == nil || now.Sub(t.at) >= tripEvery || t.n < fewTrips && now.Sub(t.at) >= firstTrip
+	return t == nil || now.Sub(t.at) >= sampleInterval || t.n < minSamples && now.Sub(t.at) >= initialSampleInterval
 }
 
-func (r *roundTrips) note(id raft.ServerID, took time.Duration, now time.Time) {
+func (r *roundTrips) record(id raft.ServerID, took time.Duration, now time.Time) {
 	if !r.due(id, now) {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.last[id] == nil {
-		r.last[id] = new(trips)
+		r.last[id] = new(rttSamples)
 	}
 	t := r.last[id]
 	t.took[t.n%len(t.took)] = took
@@ -62,14 +62,14 @@ func (r *roundTrips) unsettled(voters []raft.ServerID) bool {
 	defer r.mu.Unlock()
 	return slices.ContainsFunc(voters, func(id raft.ServerID) bool {
 		t := r.last[id]
-		return t != nil && t.n >= fewTrips && t.n < 2*fewTrips
+		return t != nil && t.n >= minSamples && t.n < 2*minSamples
 	})
 }
 
 // quorumRTT returns the round-trip time that a leader's timeouts must allow for. It is 0 if a majority is nearby and
 // would remain so after one failure. Otherwise it is the round-trip time to the farthest voter, so that a lost packet
 // on one path does no harm.
-func (r *roundTrips) reach(self raft.ServerID, voters []raft.ServerID) time.Duration {
+func (r *roundTrips) quorumRTT(self raft.ServerID, voters []raft.ServerID) time.Duration {
 	all := r.shortest(self, voters)
 	needed := len(voters) / 2 // votes needed in addition to this node's
 	if needed == 0 || len(all) < needed || all[min(needed, len(all)-1)] <= nearby {
@@ -79,7 +79,7 @@ func (r *roundTrips) reach(self raft.ServerID, voters []raft.ServerID) time.Dura
 }
 
 // maxRTT returns the round-trip time to the farthest voter.
-func (r *roundTrips) span(self raft.ServerID, voters []raft.ServerID) time.Duration {
+func (r *roundTrips) maxRTT(self raft.ServerID, voters []raft.ServerID) time.Duration {
 	if all := r.shortest(self, voters); len(all) > 0 {
 		return all[len(all)-1]
 	}
@@ -92,7 +92,7 @@ func (r *roundTrips) shortest(self raft.ServerID, voters []raft.ServerID) (all [
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, id := range voters {
-		if t := r.last[id]; id != self && t != nil && t.n >= fewTrips {
+		if t := r.last[id]; id != self && t != nil && t.n >= minSamples {
 			all = append(all, min(slices.Min(t.took[:min(t.n, len(t.took))]), farthest))
 		}
 	}
@@ -102,7 +102,7 @@ func (r *roundTrips) shortest(self raft.ServerID, voters []raft.ServerID) (all [
 
 // measureLoop periodically pings the other voters, except on the leader, which gets samples from its heartbeats. A ping
 // is a heartbeat with a stale term, which Raft responds to but otherwise ignores.
-func (q *Quorum) measure(ctx context.Context, r *raft.Raft, c *contacts) {
+func (q *Quorum) measureLoop(ctx context.Context, r *raft.Raft, c *raftTransport) {
 	const passed = 1 // the bootstrap term, which precedes every election
 	var known []raft.ServerID
 	for rounds := 0; ctx.Err() == nil; rounds++ {
@@ -117,10 +117,10 @@ func (q *Quorum) measure(ctx context.Context, r *raft.Raft, c *contacts) {
 				}
 			}
 		}
-		if rounds < fewTrips {
-			pause(ctx, firstTrip)
+		if rounds < minSamples {
+			pause(ctx, initialSampleInterval)
 		} else {
-			pause(ctx, tripEvery)
+			pause(ctx, sampleInterval)
 		}
 	}
 }

@@ -24,43 +24,43 @@ const (
 	// maxTermIncrease is the most by which one request may raise the term. An election raises it by one, a recovery by
 	// up to a billion, and a new node starts at 0. Without a limit, a request could raise the term to its maximum and
 	// make further elections impossible.
-	maxLeap = 1 << 44
+	maxTermIncrease = 1 << 44
 )
 
-var errPoses = errors.New("it claims to be another")
+var errWrongSender = errors.New("it claims to be another")
 
 // rpcServer validates incoming RPCs and passes them to Raft.
-type incoming struct {
+type rpcServer struct {
 	streams *streams
 	log     hclog.Logger
 	term    func() uint64 // returns this node's current term
 	calls   chan raft.RPC
 
-	beating sync.RWMutex   // read-locked while onHeartbeat runs
-	beat    func(raft.RPC) // Raft's heartbeat handler; nil while Raft is not running
+	heartbeatMu sync.RWMutex   // read-locked while onHeartbeat runs
+	onHeartbeat func(raft.RPC) // Raft's heartbeat handler; nil while Raft is not running
 }
 
 // setHeartbeatHandler replaces the heartbeat handler and waits for running calls of the previous one. The handler runs
 // on a stream's goroutine, which Raft's Shutdown does not wait for, and it panics if it stores a term after the log has
 // been closed.
-func (in *incoming) setBeat(f func(raft.RPC)) {
-	in.beating.Lock()
-	defer in.beating.Unlock()
-	in.beat = f
+func (in *rpcServer) setHeartbeatHandler(f func(raft.RPC)) {
+	in.heartbeatMu.Lock()
+	defer in.heartbeatMu.Unlock()
+	in.onHeartbeat = f
 }
 
 // dispatchHeartbeat passes a heartbeat to Raft. It returns false if Raft is not running.
-func (in *incoming) passBeat(rpc raft.RPC) bool {
-	in.beating.RLock()
-	defer in.beating.RUnlock()
-	if in.beat != nil {
-		in.beat(rpc)
+func (in *rpcServer) dispatchHeartbeat(rpc raft.RPC) bool {
+	in.heartbeatMu.RLock()
+	defer in.heartbeatMu.RUnlock()
+	if in.onHeartbeat != nil {
+		in.onHeartbeat(rpc)
 	}
-	return in.beat != nil
+	return in.onHeartbeat != nil
 }
 
 // serve handles incoming streams until in.streams is closed.
-func (in *incoming) serve() {
+func (in *rpcServer) serve() {
 	for {
 		conn, err := in.streams.next()
 		if err != nil {
@@ -71,9 +71,9 @@ func (in *incoming) serve() {
 }
 
 // serveOne handles the requests on one stream until the stream is closed or a request is invalid.
-func (in *incoming) serveOne(s *stream) {
+func (in *rpcServer) serveOne(s *stream) {
 	defer s.Close()
-	from := &bounded{stream: s}
+	from := &limitedStream{stream: s}
 	conn := newRPCConn(from)
 	for {
 		from.left = maxRequest
@@ -88,7 +88,7 @@ func (in *incoming) serveOne(s *stream) {
 			in.log.Error("request refused", "peer", from.peer, "err", err)
 			return
 		}
-		response, ok := in.pass(rpc)
+		response, ok := in.dispatch(rpc)
 		if !ok || conn.respond(response) != nil {
 			return
 		}
@@ -96,16 +96,16 @@ func (in *incoming) serveOne(s *stream) {
 }
 
 // dispatch passes a request to Raft and waits for the response. It returns false if this node is shutting down.
-func (in *incoming) pass(rpc raft.RPC) (response raft.RPCResponse, ok bool) {
+func (in *rpcServer) dispatch(rpc raft.RPC) (response raft.RPCResponse, ok bool) {
 	responses := make(chan raft.RPCResponse, 1)
 	rpc.RespChan = responses
 	if entries, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && isHeartbeat(entries) {
-		if !in.passBeat(rpc) {
+		if !in.dispatchHeartbeat(rpc) {
 			return raft.RPCResponse{Error: errors.New("raft does not run")}, true
 		}
 	} else {
-		if bid, ok := rpc.Command.(*raft.RequestVoteRequest); ok && bid.LeadershipTransfer && in.streams.bid != nil {
-			in.streams.bid(bid.LastLogIndex)
+		if bid, ok := rpc.Command.(*raft.RequestVoteRequest); ok && bid.LeadershipTransfer && in.streams.onCandidate != nil {
+			in.streams.onCandidate(bid.LastLogIndex)
 		}
 		select {
 		case in.calls <- rpc:
@@ -127,13 +127,13 @@ func isHeartbeat(r *raft.AppendEntriesRequest) bool {
 }
 
 // check verifies that a request names the stream's peer as its sender and that Raft can process it safely.
-func (s *bounded) check(rpc *raft.RPC, now uint64) error {
+func (s *limitedStream) check(rpc *raft.RPC, now uint64) error {
 	request, ok := rpc.Command.(raft.WithRPCHeader)
 	if !ok {
 		return fmt.Errorf("%w: %T", errMalformed, rpc.Command)
 	}
 	if h := request.GetRPCHeader(); string(h.ID) != s.peer || string(h.Addr) != s.peer {
-		return fmt.Errorf("%w: %.64q at %.64q", errPoses, h.ID, h.Addr)
+		return fmt.Errorf("%w: %.64q at %.64q", errWrongSender, h.ID, h.Addr)
 	}
 	var term uint64
 	var err error
@@ -148,7 +148,7 @@ func (s *bounded) check(rpc *raft.RPC, now uint64) error {
 		term = r.Term
 		rpc.Reader, err = s.checkSnapshot(r, rpc.Reader)
 	}
-	if err == nil && term > now && term-now > maxLeap {
+	if err == nil && term > now && term-now > maxTermIncrease {
 		err = fmt.Errorf("%w: term %d after %d", errMalformed, term, now)
 	}
 	return err
@@ -175,7 +175,7 @@ func checkEntries(r *raft.AppendEntriesRequest) error {
 
 // checkSnapshot reads and decodes the whole snapshot, because Raft stores a received snapshot before it tries to
 // restore it.
-func (s *bounded) checkSnapshot(r *raft.InstallSnapshotRequest, from io.Reader) (io.Reader, error) {
+func (s *limitedStream) checkSnapshot(r *raft.InstallSnapshotRequest, from io.Reader) (io.Reader, error) {
 	if r.SnapshotVersion != raft.SnapshotVersionMax || r.Size < 0 || r.Size > maxSnapshot {
 		return nil, fmt.Errorf("%w: snapshot of version %d with %d bytes", errMalformed, r.SnapshotVersion, r.Size)
 	}
@@ -204,12 +204,12 @@ func readSnapshot(b []byte) (*registry.State, error) {
 }
 
 // limitedStream wraps an incoming stream to limit the size of each request.
-type bounded struct {
+type limitedStream struct {
 	*stream
 	left int64 // remaining byte allowance of the current request
 }
 
-func (s *bounded) Read(b []byte) (int, error) {
+func (s *limitedStream) Read(b []byte) (int, error) {
 	if s.left <= 0 {
 		return 0, fmt.Errorf("%w: more than %d bytes", errMalformed, maxRequest)
 	}

@@ -137,7 +137,7 @@ func FuzzRequest(f *testing.F) {
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		near, far := net.Pipe()
 		s := newStreams("self", newNetwork().transport("self"), func(string) {}, nil)
-		in := &incoming{streams: s, log: newRaftLog(slog.New(slog.DiscardHandler)), term: func() uint64 { return 0 }, calls: make(chan raft.RPC)}
+		in := &rpcServer{streams: s, log: newRaftLog(slog.New(slog.DiscardHandler)), term: func() uint64 { return 0 }, calls: make(chan raft.RPC)}
 		conn, err := s.track(far, "a", func() {})
 		if err != nil {
 			t.Fatal(err)
@@ -171,9 +171,9 @@ func FuzzRequest(f *testing.F) {
 
 // The log is closed next, and a heartbeat of a new term writes to it.
 func TestRaftsEndWaitsForAHeartbeatUnderWay(t *testing.T) {
-	in, entered, goOn := new(incoming), make(chan struct{}), make(chan struct{})
+	in, entered, goOn := new(rpcServer), make(chan struct{}), make(chan struct{})
 	var closed atomic.Bool
-	in.setBeat(func(raft.RPC) {
+	in.setHeartbeatHandler(func(raft.RPC) {
 		close(entered)
 		<-goOn
 		if closed.Load() {
@@ -181,18 +181,18 @@ func TestRaftsEndWaitsForAHeartbeatUnderWay(t *testing.T) {
 		}
 	})
 	var both sync.WaitGroup
-	both.Go(func() { in.passBeat(raft.RPC{}) })
+	both.Go(func() { in.dispatchHeartbeat(raft.RPC{}) })
 	<-entered
 	both.Go(func() {
-		in.setBeat(nil)
+		in.setHeartbeatHandler(nil)
 		closed.Store(true)
 	})
-	for !closed.Load() && in.beating.TryRLock() { // until the end waits, or has not
-		in.beating.RUnlock()
+	for !closed.Load() && in.heartbeatMu.TryRLock() { // until the end waits, or has not
+		in.heartbeatMu.RUnlock()
 		runtime.Gosched()
 	}
 	close(goOn)
-	if both.Wait(); in.passBeat(raft.RPC{}) {
+	if both.Wait(); in.dispatchHeartbeat(raft.RPC{}) {
 		t.Error("a heartbeat is taken after the end")
 	}
 }

@@ -21,25 +21,25 @@ func (q *Quorum) Run(ctx context.Context) error {
 	}
 	var keeper sync.WaitGroup
 	noting, noted := context.WithCancel(context.WithoutCancel(ctx)) // outlives ctx to record the loss of leadership
-	keeper.Go(func() { q.keepHistory(noting) })
+	keeper.Go(func() { q.saveHistoryLoop(noting) })
 	defer keeper.Wait()
 	defer noted()
 	if err := q.loadFit(); err != nil {
 		q.cfg.Log.Warn("the distance of voters not read", "err", err)
 	}
-	front := newFront(q.tr.Listener)
-	err := q.retimed(ctx, front)
+	front := newSharedListener(q.tr.Listener)
+	err := q.runWithRestarts(ctx, front)
 	for errors.Is(err, ErrStorage) && ctx.Err() == nil {
 		q.cfg.Log.Error("the quorum goes on without this node until its folder can be written to", "dir", q.cfg.Dir, "err", err)
-		q.note(Event{What: OutOfService, Err: err.Error()})
+		q.recordEvent(Event{What: OutOfService, Err: err.Error()})
 		q.setFault(err)
-		if awaitRoom(ctx, q.cfg.Dir) != nil {
+		if waitUntilWritable(ctx, q.cfg.Dir) != nil {
 			err = nil
 			break
 		}
 		q.cfg.Log.Info("the folder can be written to again", "dir", q.cfg.Dir)
-		q.note(Event{What: BackAgain})
-		err = q.retimed(ctx, front)
+		q.recordEvent(Event{What: BackAgain})
+		err = q.runWithRestarts(ctx, front)
 	}
 	if err = errors.Join(err, front.close()); err != nil {
 		return fmt.Errorf("consensus: %w", err)
@@ -49,38 +49,38 @@ func (q *Quorum) Run(ctx context.Context) error {
 
 // errRescale stops a Raft instance so that it can be restarted with new timeouts. Raft reads its lease timeout only at
 // startup.
-var errTempo = errors.New("the quorum's timeouts change")
+var errRescale = errors.New("the quorum's timeouts change")
 
 // runWithRestarts calls runRaft, and calls it again each time the timeouts change.
-func (q *Quorum) retimed(ctx context.Context, front *front) (err error) {
+func (q *Quorum) runWithRestarts(ctx context.Context, front *sharedListener) (err error) {
 	for again := true; again && err == nil && ctx.Err() == nil; {
-		again, err = q.attempt(ctx, front)
+		again, err = q.runRaft(ctx, front)
 	}
 	return err
 }
 
 // runRaft runs one Raft instance on the data directory until ctx is done or an error occurs. It returns again = true if
 // Raft must be restarted with different timeouts.
-func (q *Quorum) attempt(ctx context.Context, front *front) (again bool, err error) {
+func (q *Quorum) runRaft(ctx context.Context, front *sharedListener) (again bool, err error) {
 	store, err := openStore(q.cfg.Dir, q.raftLog)
 	if err != nil {
 		return false, err
 	}
 	q.replica.reset()
-	streams := newStreams(q.cfg.Node, Transport{Dial: q.tr.Dial, DialSide: q.tr.DialSide, Listener: front.open()}, q.noteCut, q.noteBid)
-	trans := newContacts(streams, q.raftLog, q.timing().rpcTimeout(), q.trips, q.cfg.beat(), q.term, q.replica.fail)
-	if q.stretched().fit > 1 && q.tr.DialSide != nil {
+	streams := newStreams(q.cfg.Node, Transport{Dial: q.tr.Dial, DialSide: q.tr.DialSide, Listener: front.open()}, q.onStreamBroken, q.onCandidate)
+	trans := newRaftTransport(streams, q.raftLog, q.timing().rpcTimeout(), q.trips, q.cfg.heartbeatInterval(), q.term, q.replica.fail)
+	if q.currentScale().fit > 1 && q.tr.DialSide != nil {
 		trans.side = newPool(streams.DialSide, trans.main.timeout)
 	}
 	if store.lost.Load() {
-		defer trans.listen()()
+		defer trans.watchFirstCommit()()
 	}
 	r, err := q.startRaft(store, trans)
 	if err == nil {
 		q.running.Store(&running{r, trans, store})
 		q.setFault(nil)
-		lead := &leading{q: q, raft: r, contacts: trans, store: store, bars: map[string]bar{}}
-		if err = q.serve(ctx, lead, store); err == errTempo {
+		lead := &leaderMonitor{q: q, raft: r, contacts: trans, store: store, backoffs: map[string]readdBackoff{}}
+		if err = q.serve(ctx, lead, store); err == errRescale {
 			again, err = true, nil
 		}
 		applied := r.AppliedIndex()
@@ -89,7 +89,7 @@ func (q *Quorum) attempt(ctx context.Context, front *front) (again bool, err err
 		err = errors.Join(err, streams.Close(), stopped.Error())
 		trans.SetHeartbeatHandler(nil)
 		if !errors.Is(err, ErrStorage) {
-			err = errors.Join(err, store.noteHeld(applied))
+			err = errors.Join(err, store.recordHighWater(applied))
 		}
 		lead.wait()
 		q.running.Store(nil)
@@ -117,7 +117,7 @@ func (q *Quorum) setFault(err error) {
 }
 
 // startRaft starts Raft on the given store. Corruption that is found during startup is reported as ErrDamaged.
-func (q *Quorum) startRaft(s *store, trans *contacts) (r *raft.Raft, err error) {
+func (q *Quorum) startRaft(s *store, trans *raftTransport) (r *raft.Raft, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("start on %s: %w: %v", q.cfg.Dir, ErrDamaged, p)
@@ -136,30 +136,30 @@ func (q *Quorum) startRaft(s *store, trans *contacts) (r *raft.Raft, err error) 
 
 // serve runs the background goroutines of a Raft instance until ctx is done, the replica or the log fails, or the
 // timeouts change. When it returns, only OnLead may still be running.
-func (q *Quorum) serve(ctx context.Context, lead *leading, store *store) (err error) {
+func (q *Quorum) serve(ctx context.Context, lead *leaderMonitor, store *store) (err error) {
 	r := lead.raft
 	ctx, stop := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	retime := make(chan struct{})
-	wg.Go(func() { q.pace(ctx, r, lead.contacts, retime) })
+	wg.Go(func() { q.timeoutLoop(ctx, r, lead.contacts, retime) })
 	wg.Go(func() {
 		defer stop()
 		select {
 		case <-retime:
-			err = errTempo
+			err = errRescale
 		case err = <-q.replica.failed:
 		case err = <-store.log.broken:
 		case <-ctx.Done():
 		}
 	})
-	wg.Go(func() { q.keepNotes(ctx, r, store) })
-	wg.Go(func() { q.compact(ctx, r) })
-	wg.Go(func() { q.measure(ctx, r, lead.contacts) })
-	if q.alone(r) {
+	wg.Go(func() { q.highWaterLoop(ctx, r, store) })
+	wg.Go(func() { q.compactLoop(ctx, r) })
+	wg.Go(func() { q.measureLoop(ctx, r, lead.contacts) })
+	if q.isOnlyVoter(r) {
 		q.standForElection(r, lead.contacts)
 	}
 	lead.watch(ctx)
-	if r.State() == raft.Leader && !q.alone(r) {
+	if r.State() == raft.Leader && !q.isOnlyVoter(r) {
 		// Transfer leadership, so that the other voters do not have to wait for a timeout.
 		if err := r.LeadershipTransfer().Error(); err != nil {
 			q.cfg.Log.Info("leadership not handed over", "err", err)

@@ -14,14 +14,14 @@ import (
 // streams opens and accepts Raft's streams over a Transport, using peer IDs as addresses. It tracks all open streams so
 // that Close can unblock every reader.
 type streams struct {
-	self string
-	tr   Transport
-	ctx  context.Context // canceled by Close to abort dials
-	stop context.CancelFunc
-	in   chan accepted
-	pump chan struct{} // closed when the accept goroutine has exited
-	cut  func(string)  // called with the peer's ID when a stream opened by that peer breaks
-	bid  func(uint64)  // optional; called with the last log index of a leadership-transfer candidate
+	self        string
+	tr          Transport
+	ctx         context.Context // canceled by Close to abort dials
+	stop        context.CancelFunc
+	in          chan accepted
+	acceptDone  chan struct{} // closed when the accept goroutine has exited
+	onBroken    func(string)  // called with the peer's ID when a stream opened by that peer breaks
+	onCandidate func(uint64)  // optional; called with the last log index of a leadership-transfer candidate
 
 	mu   sync.Mutex
 	open map[*stream]struct{}
@@ -35,8 +35,8 @@ type accepted struct {
 func newStreams(self string, tr Transport, cut func(string), bid func(uint64)) *streams {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &streams{
-		self: self, tr: tr, ctx: ctx, stop: stop, cut: cut, bid: bid,
-		in: make(chan accepted), pump: make(chan struct{}), open: map[*stream]struct{}{},
+		self: self, tr: tr, ctx: ctx, stop: stop, onBroken: cut, onCandidate: bid,
+		in: make(chan accepted), acceptDone: make(chan struct{}), open: map[*stream]struct{}{},
 	}
 	go s.accept()
 	return s
@@ -44,7 +44,7 @@ func newStreams(self string, tr Transport, cut func(string), bid func(uint64)) *
 
 // accept forwards accepted streams to s.in until the listener is closed.
 func (s *streams) accept() {
-	defer close(s.pump)
+	defer close(s.acceptDone)
 	for {
 		conn, err := s.tr.Listener.Accept()
 		if err != nil {
@@ -63,7 +63,7 @@ func (s *streams) accept() {
 func (s *streams) next() (*stream, error) {
 	select {
 	case a := <-s.in:
-		return s.track(a.conn, a.from, func() { s.cut(a.from) })
+		return s.track(a.conn, a.from, func() { s.onBroken(a.from) })
 	case <-s.ctx.Done():
 		return nil, net.ErrClosed
 	}
@@ -112,7 +112,7 @@ func (s *streams) Close() error {
 	for c := range open {
 		c.Close()
 	}
-	<-s.pump
+	<-s.acceptDone
 	if errors.Is(err, net.ErrClosed) {
 		err = nil
 	}
@@ -120,7 +120,7 @@ func (s *streams) Close() error {
 }
 
 func (s *streams) track(conn net.Conn, peer string, cut func()) (*stream, error) {
-	c := &stream{Conn: conn, peer: peer, owner: s, cut: cut}
+	c := &stream{Conn: conn, peer: peer, owner: s, onBroken: cut}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx.Err() != nil {
@@ -133,10 +133,10 @@ func (s *streams) track(conn net.Conn, peer string, cut func()) (*stream, error)
 
 type stream struct {
 	net.Conn
-	peer  string // ID of the remote peer, as authenticated by the transport
-	owner *streams
-	cut   func()
-	once  sync.Once
+	peer     string // ID of the remote peer, as authenticated by the transport
+	owner    *streams
+	onBroken func()
+	once     sync.Once
 }
 
 func (c *stream) Read(b []byte) (int, error) {
@@ -144,8 +144,8 @@ func (c *stream) Read(b []byte) (int, error) {
 	if err == nil || isTimeout(err) {
 		return n, err
 	}
-	if c.cut != nil && c.owner.ctx.Err() == nil {
-		c.cut()
+	if c.onBroken != nil && c.owner.ctx.Err() == nil {
+		c.onBroken()
 	}
 	return n, errBroken
 }

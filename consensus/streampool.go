@@ -39,7 +39,7 @@ func (p *pool) call(peer raft.ServerAddress, kind byte, request, response any) e
 }
 
 func (p *pool) callOnce(peer raft.ServerAddress, kind byte, request, response any) error {
-	conn, err := p.take(peer)
+	conn, err := p.acquire(peer)
 	if err != nil {
 		return err
 	}
@@ -56,10 +56,12 @@ func (p *pool) callOnce(peer raft.ServerAddress, kind byte, request, response an
 
 // minBandwidth is the lowest throughput that timeouts allow for, in bytes per second. One TCP connection carries about
 // 20 KB/s with a 700 ms round trip and 1% packet loss, and other streams share the connection.
-const slowestLine = 8 << 10
+const minBandwidth = 8 << 10
 
 // TransferTime returns the time to allow for sending size bytes from one node to another.
-func TransferTime(size int64) time.Duration { return time.Duration(size) * (time.Second / slowestLine) }
+func TransferTime(size int64) time.Duration {
+	return time.Duration(size) * (time.Second / minBandwidth)
+}
 
 // deadline returns the response deadline for a request that is sent now. It grows with the request's size, because Raft
 // resends a timed-out request from the start, so a large one would otherwise never arrive. A peer that becomes
@@ -78,7 +80,7 @@ func (p *pool) deadline(request any) time.Time {
 }
 
 // acquire returns an idle stream to a peer, or opens a new one.
-func (p *pool) take(peer raft.ServerAddress) (*rpcConn, error) {
+func (p *pool) acquire(peer raft.ServerAddress) (*rpcConn, error) {
 	p.mu.Lock()
 	if idle := p.idle[peer]; len(idle) > 0 {
 		conn := idle[len(idle)-1]

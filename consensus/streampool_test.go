@@ -38,7 +38,7 @@ func TestWhatIsLargeArrivesOverAThinLine(t *testing.T) {
 			}()
 			return near, nil
 		}
-		c := &contacts{main: newPool(dial, 2500*time.Millisecond), peers: map[raft.ServerID]contact{}}
+		c := &raftTransport{main: newPool(dial, 2500*time.Millisecond), peers: map[raft.ServerID]contact{}}
 		large := make([]byte, 1<<20)
 		entries := &raft.AppendEntriesRequest{Entries: []*raft.Log{{Data: large}}}
 		if err := c.main.call("far", appendEntries, entries, &raft.AppendEntriesResponse{}); err != nil {

@@ -16,30 +16,30 @@ import (
 
 // timeoutScale is the factor that is applied to all timeouts. It combines a factor for the latency between voters (fit)
 // with the number of doublings for overloaded machines (see elect.Tempo).
-type pacing struct {
+type timeoutScale struct {
 	fit     float64
 	doubled int
 }
 
 // maxTimeoutScale is the largest factor by which timeouts are scaled.
-const slowest = 1 << elect.MostDoubled
+const maxTimeoutScale = 1 << elect.MostDoubled
 
-func (p pacing) times() float64 { return min(p.fit*float64(int(1)<<p.doubled), slowest) }
+func (p timeoutScale) times() float64 { return min(p.fit*float64(int(1)<<p.doubled), maxTimeoutScale) }
 
 // currentScale returns the timeout scale that is in effect.
-func (q *Quorum) stretched() pacing {
-	if p := q.pacing.Load(); p != nil {
+func (q *Quorum) currentScale() timeoutScale {
+	if p := q.scale.Load(); p != nil {
 		return *p
 	}
-	return pacing{fit: 1}
+	return timeoutScale{fit: 1}
 }
 
 // rescaleThreshold is the ratio by which the latency factor must change to justify restarting Raft.
-const enoughChange = 1.3
+const rescaleThreshold = 1.3
 
 // rescaleTransferDelay is how long a leader's timeouts must be wrong before it transfers leadership in order to change
 // them. Its followers change theirs without this delay, so they are done by then.
-const patientLeader = 3 * time.Second
+const rescaleTransferDelay = 3 * time.Second
 
 // A leader's timeouts may be up to slack times longer than necessary, because the followers' timeouts determine how
 // soon it is replaced. With even longer ones, it would overlap with the next leader and send heartbeats less often than
@@ -55,7 +55,7 @@ const (
 const busyFor = 5 * time.Minute
 
 // scaleState is the state of timeoutLoop that is preserved across Raft restarts.
-type tempo struct {
+type scaleState struct {
 	elect.Tempo
 	term   uint64
 	died   bool      // whether a stream from the leader has broken during this term
@@ -65,20 +65,20 @@ type tempo struct {
 }
 
 // measurementPeriod is the longest time that it takes to measure the latency to all responsive voters.
-const allMeasured = 3 * time.Second
+const measurementPeriod = 3 * time.Second
 
 // latencyFactor returns the factor by which timeouts must be scaled for the measured latency. While some voter has not
 // been measured, the result is never lower than the previous factor.
-func (q *Quorum) fit(r *raft.Raft, before float64, now time.Time) float64 {
+func (q *Quorum) latencyFactor(r *raft.Raft, before float64, now time.Time) float64 {
 	self, voters := raft.ServerID(q.cfg.Node), votersOf(r)
-	fit := q.cfg.fit(q.trips.reach(self, voters))
-	if q.tempo.far && q.trips.unsettled(voters) {
+	fit := q.cfg.latencyFactor(q.trips.quorumRTT(self, voters))
+	if q.scaling.far && q.trips.unsettled(voters) {
 		fit = min(fit, before)
 	}
 	if len(q.trips.shortest(self, voters)) >= len(voters)-1 {
 		return fit
 	}
-	if now.Sub(q.tempo.began) < allMeasured {
+	if now.Sub(q.scaling.began) < measurementPeriod {
 		return before
 	}
 	return max(fit, before)
@@ -98,8 +98,8 @@ func (q *Quorum) loadFit() error {
 		err = json.Unmarshal(b, &fit)
 	}
 	if err == nil && fit >= 1 {
-		q.pacing.Store(&pacing{fit: min(fit, slowest)})
-		q.tempo.far = fit > 1
+		q.scale.Store(&timeoutScale{fit: min(fit, maxTimeoutScale)})
+		q.scaling.far = fit > 1
 	}
 	return err
 }
@@ -117,8 +117,8 @@ func (q *Quorum) saveFit(fit float64) {
 // updateTimeoutScale recomputes the timeout scale and reports whether Raft must be restarted to apply it. A leader that
 // is not the only voter transfers leadership first. It keeps its timeouts if they would only be doubled for overloaded
 // machines, or if they are only slightly longer than necessary.
-func (q *Quorum) keepTempo(r *raft.Raft, now time.Time) bool {
-	t := &q.tempo
+func (q *Quorum) updateTimeoutScale(r *raft.Raft, now time.Time) bool {
+	t := &q.scaling
 	if term := r.CurrentTerm(); term != t.term {
 		if t.term > 0 && !t.died {
 			t.Term(now)
@@ -127,37 +127,37 @@ func (q *Quorum) keepTempo(r *raft.Raft, now time.Time) bool {
 	}
 	t.Pass(now)
 
-	before, leads := q.stretched(), r.State() == raft.Leader
-	next := pacing{fit: q.fit(r, before.fit, now), doubled: t.Doubled}
-	if next.fit < before.fit*enoughChange && before.fit < next.fit*enoughChange {
+	before, leads := q.currentScale(), r.State() == raft.Leader
+	next := timeoutScale{fit: q.latencyFactor(r, before.fit, now), doubled: t.Doubled}
+	if next.fit < before.fit*rescaleThreshold && before.fit < next.fit*rescaleThreshold {
 		next.fit = before.fit
 	}
-	borne := patientLeader
+	tolerateFor := rescaleTransferDelay
 	if leads {
 		next.doubled = min(next.doubled, before.doubled)
-		if !q.alone(r) && next.times() < before.times() {
-			if borne = slackFor; before.times() <= slack*next.times() {
+		if !q.isOnlyVoter(r) && next.times() < before.times() {
+			if tolerateFor = slackFor; before.times() <= slack*next.times() {
 				next = before
 			}
 		} else if before.fit > 1 && next.times() <= margin*before.times() {
-			borne = busyFor
+			tolerateFor = busyFor
 		}
 	}
 	switch {
 	case next == before:
 		t.misfit = time.Time{}
 		return false
-	case leads && !q.alone(r):
+	case leads && !q.isOnlyVoter(r):
 		if t.misfit.IsZero() {
 			t.misfit = now
 		}
-		if now.Sub(t.misfit) >= borne {
+		if now.Sub(t.misfit) >= tolerateFor {
 			r.LeadershipTransfer() // retried on the next tick if it fails
 		}
 		return false
 	}
 	t.misfit = time.Time{}
-	q.pacing.Store(&next)
+	q.scale.Store(&next)
 	if next.fit != before.fit {
 		q.saveFit(next.fit)
 	}

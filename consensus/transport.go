@@ -13,17 +13,17 @@ import (
 // raftTransport implements raft.Transport. It delivers the requests that rpcServer has validated, and records when each
 // peer last responded and how much of the log it has. Pipelining is disabled so that every response passes through
 // here; group commit makes it unnecessary anyway.
-type contacts struct {
-	main     *pool
-	side     *pool // for heartbeats between distant sites; nil if the voters are close
-	self     raft.ServerID
-	trips    *roundTrips
-	beat     time.Duration // interval between heartbeats to a responsive peer
-	damaged  func(error)   // called when an entry in the local log is found to be corrupt
-	first    atomic.Uint64 // first commit index received from a leader; see watchFirstCommit
-	hangs    atomic.Bool   // the local disk is hanging, so this node must stop acting as the leader
-	incoming *incoming
-	consumed <-chan raft.RPC // channel returned by Consumer
+type raftTransport struct {
+	main        *pool
+	side        *pool // for heartbeats between distant sites; nil if the voters are close
+	self        raft.ServerID
+	trips       *roundTrips
+	beat        time.Duration // interval between heartbeats to a responsive peer
+	damaged     func(error)   // called when an entry in the local log is found to be corrupt
+	firstCommit atomic.Uint64 // first commit index received from a leader; see watchFirstCommit
+	hangs       atomic.Bool   // the local disk is hanging, so this node must stop acting as the leader
+	incoming    *rpcServer
+	consumed    <-chan raft.RPC // channel returned by Consumer
 
 	mu    sync.Mutex
 	since time.Time // time of the last reset; only later responses count
@@ -35,32 +35,34 @@ type contact struct {
 	match uint64 // highest index at which the peer's log matches the leader's
 }
 
-func newContacts(s *streams, log hclog.Logger, timeout time.Duration, trips *roundTrips, beat time.Duration, term func() uint64, damaged func(error)) *contacts {
-	in := &incoming{streams: s, log: log, term: term, calls: make(chan raft.RPC)}
+func newRaftTransport(s *streams, log hclog.Logger, timeout time.Duration, trips *roundTrips, beat time.Duration, term func() uint64, damaged func(error)) *raftTransport {
+	in := &rpcServer{streams: s, log: log, term: term, calls: make(chan raft.RPC)}
 	go in.serve()
-	return &contacts{
+	return &raftTransport{
 		main: newPool(s.Dial, timeout), self: raft.ServerID(s.self), trips: trips, beat: beat, damaged: damaged, incoming: in, consumed: in.calls,
 		since: time.Now(), peers: map[raft.ServerID]contact{},
 	}
 }
 
 // LocalAddr returns this node's peer ID, which serves as its Raft address.
-func (c *contacts) LocalAddr() raft.ServerAddress { return raft.ServerAddress(c.self) }
-func (c *contacts) EncodePeer(_ raft.ServerID, address raft.ServerAddress) []byte {
+func (c *raftTransport) LocalAddr() raft.ServerAddress { return raft.ServerAddress(c.self) }
+func (c *raftTransport) EncodePeer(_ raft.ServerID, address raft.ServerAddress) []byte {
 	return []byte(address)
 }
-func (c *contacts) DecodePeer(address []byte) raft.ServerAddress { return raft.ServerAddress(address) }
+func (c *raftTransport) DecodePeer(address []byte) raft.ServerAddress {
+	return raft.ServerAddress(address)
+}
 
 // AppendEntriesPipeline reports that pipelining is unsupported, so Raft waits for each response.
-func (c *contacts) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
+func (c *raftTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
 // SetHeartbeatHandler sets the handler for heartbeats, which bypass the queue of other requests.
-func (c *contacts) SetHeartbeatHandler(f func(raft.RPC)) { c.incoming.setBeat(f) }
+func (c *raftTransport) SetHeartbeatHandler(f func(raft.RPC)) { c.incoming.setHeartbeatHandler(f) }
 
 // reset clears all recorded contacts, so that a new leader gives every member the full timeout to respond.
-func (c *contacts) reset() {
+func (c *raftTransport) reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.since = time.Now()
@@ -68,14 +70,14 @@ func (c *contacts) reset() {
 }
 
 // last returns the last contact with a peer, or the zero value if there has been none since the last reset.
-func (c *contacts) last(id raft.ServerID) contact {
+func (c *raftTransport) last(id raft.ServerID) contact {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.peers[id]
 }
 
 // lastOrReset is like last, but returns the time of the last reset if the peer has not responded since.
-func (c *contacts) of(id raft.ServerID) contact {
+func (c *raftTransport) lastOrReset(id raft.ServerID) contact {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.peers[id]
@@ -85,33 +87,33 @@ func (c *contacts) of(id raft.ServerID) contact {
 	return p
 }
 
-func (c *contacts) heard(id raft.ServerID, match uint64) {
+func (c *raftTransport) recordContact(id raft.ServerID, match uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.peers[id] = contact{time.Now(), max(match, c.peers[id].match)}
 }
 
 // removePeer deletes the contact record of a peer that is no longer a member.
-func (c *contacts) forget(id raft.ServerID) {
+func (c *raftTransport) removePeer(id raft.ServerID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.peers, id)
 }
 
-func (c *contacts) RequestVote(_ raft.ServerID, to raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+func (c *raftTransport) RequestVote(_ raft.ServerID, to raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	return c.main.call(to, requestVote, req, resp)
 }
 
-func (c *contacts) RequestPreVote(_ raft.ServerID, to raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (c *raftTransport) RequestPreVote(_ raft.ServerID, to raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	return c.main.call(to, requestPreVote, req, resp)
 }
 
-func (c *contacts) TimeoutNow(_ raft.ServerID, to raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+func (c *raftTransport) TimeoutNow(_ raft.ServerID, to raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
 	return c.main.call(to, timeoutNow, req, resp)
 }
 
 // AppendEntries sends log entries or a heartbeat. A heartbeat is a request with no entries and no previous index.
-func (c *contacts) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (c *raftTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if c.hangs.Load() {
 		return ErrHangs
 	}
@@ -131,12 +133,12 @@ func (c *contacts) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *r
 	if resp.Success {
 		match = req.PrevLogEntry + uint64(len(req.Entries))
 	}
-	c.heard(id, match)
+	c.recordContact(id, match)
 	return nil
 }
 
-func (c *contacts) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	conn, err := c.main.take(to)
+func (c *raftTransport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	conn, err := c.main.acquire(to)
 	if err != nil {
 		return err
 	}
@@ -144,7 +146,7 @@ func (c *contacts) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req 
 	_ = conn.SetDeadline(c.main.deadline(req)) // fails only on a broken stream, which the call then reports
 	err = conn.call(installSnapshot, req, data, resp)
 	if err == nil && resp.Success {
-		c.heard(id, req.LastLogIndex)
+		c.recordContact(id, req.LastLogIndex)
 	}
 	return err
 }

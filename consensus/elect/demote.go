@@ -4,7 +4,7 @@ import "fmt"
 
 // dropVoter removes or demotes a voter that is dead, is ineligible or has lost its log. A dead voter that is still
 // needed stays until a standby can replace it: it may come back, and removing it would not improve fault tolerance.
-func (t *tally) dropVoter() Change {
+func (t *planner) dropVoter() Change {
 	replaceable := len(t.promotable()) > 0
 	for _, dead := range []bool{true, false} {
 		for _, m := range t.Members {
@@ -31,12 +31,12 @@ func (t *tally) dropVoter() Change {
 // shrink demotes a live voter when there are more voters than the target. It never demotes a voter that is much better
 // connected than the leader, because a poorly connected leader could otherwise end up as the only voter and keep the
 // leadership.
-func (t *tally) shrink() Change {
+func (t *planner) shrink() Change {
 	if t.voters <= t.target {
 		return Change{}
 	}
 	surplus := t.pick(func(m Member) bool {
-		return m.Voter && m.Alive && m.ID != t.Self && t.safeWithout(m) && !t.outreaches(t.nodes[m.ID])
+		return m.Voter && m.Alive && m.ID != t.Self && t.safeWithout(m) && !t.betterConnected(t.nodes[m.ID])
 	})
 	if len(surplus) == 0 {
 		return Change{}

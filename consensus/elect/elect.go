@@ -62,13 +62,13 @@ type Change struct {
 // Next returns the next change to make, or the zero Change if there is none. After any change that it returns, the live
 // voters are still a majority of the voters.
 func Next(v View) Change {
-	t := newTally(v)
+	t := newPlanner(v)
 	self, ok := t.member(v.Self)
 	if !ok || !self.Voter || t.live < quorum(t.voters) {
 		return Change{}
 	}
 	steps := []func() Change{
-		t.handOver, t.dropVoter, t.shrink, t.dropStandby, t.promote, t.improve, t.trimStandbys, t.addStandby,
+		t.transferLeadership, t.dropVoter, t.shrink, t.dropStandby, t.promote, t.improve, t.trimStandbys, t.addStandby,
 	}
 	for _, step := range steps {
 		if c := step(); c.Do != None {
@@ -88,7 +88,7 @@ func Target(n, voters int) int {
 // Spares reports whether the node can be removed safely, that is, whether the remaining live voters would be a majority
 // of the remaining voters.
 func Spares(members []Member, id string) bool {
-	t := newTally(View{Members: members})
+	t := newPlanner(View{Members: members})
 	m, ok := t.member(id)
 	return !ok || !m.Voter || t.safeWithout(m)
 }
@@ -96,7 +96,7 @@ func Spares(members []Member, id string) bool {
 func quorum(voters int) int { return voters/2 + 1 }
 
 // planner extends a View with the counts that the rules need.
-type tally struct {
+type planner struct {
 	View
 	nodes  map[string]Node
 	voters int // number of voters, including dead ones
@@ -104,8 +104,8 @@ type tally struct {
 	target int
 }
 
-func newTally(v View) *tally {
-	t := &tally{View: v, nodes: map[string]Node{}}
+func newPlanner(v View) *planner {
+	t := &planner{View: v, nodes: map[string]Node{}}
 	// Sort a copy, so that the result does not depend on the order of the caller's slices.
 	t.Members = slices.Clone(v.Members)
 	slices.SortFunc(t.Members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
@@ -129,27 +129,27 @@ func newTally(v View) *tally {
 	for _, n := range t.candidates() {
 		usable[n.ID] = true
 	}
-	t.target = Target(len(usable), t.policy())
+	t.target = Target(len(usable), t.configuredVoters())
 	return t
 }
 
 // configuredVoters returns the median of the voter counts configured on the eligible nodes. If the leader used its own
 // setting, every change of leader could resize the quorum.
-func (t *tally) policy() int {
-	var said []int
+func (t *planner) configuredVoters() int {
+	var counts []int
 	for _, n := range t.Nodes {
 		if n.Eligible && n.Voters > 0 {
-			said = append(said, n.Voters)
+			counts = append(counts, n.Voters)
 		}
 	}
-	if len(said) == 0 {
+	if len(counts) == 0 {
 		return t.Voters
 	}
-	slices.Sort(said)
-	return said[(len(said)-1)/2]
+	slices.Sort(counts)
+	return counts[(len(counts)-1)/2]
 }
 
-func (t *tally) member(id string) (Member, bool) {
+func (t *planner) member(id string) (Member, bool) {
 	i := slices.IndexFunc(t.Members, func(m Member) bool { return m.ID == id })
 	if i < 0 {
 		return Member{}, false
@@ -159,13 +159,13 @@ func (t *tally) member(id string) (Member, bool) {
 
 // eligible reports whether a node may be a Raft member. A member that is not in the directory yet is eligible; only a
 // directory record can exclude a node.
-func (t *tally) eligible(id string) bool {
+func (t *planner) eligible(id string) bool {
 	n, ok := t.nodes[id]
 	return !ok || n.Eligible
 }
 
 // candidates returns the nodes that could be added as standbys.
-func (t *tally) candidates() []Node {
+func (t *planner) candidates() []Node {
 	var out []Node
 	for _, n := range t.nodes {
 		if _, member := t.member(n.ID); !member && n.Alive && n.Eligible {
@@ -176,13 +176,13 @@ func (t *tally) candidates() []Node {
 }
 
 // promotable returns the standbys that are ready to become voters.
-func (t *tally) promotable() []Node {
+func (t *planner) promotable() []Node {
 	return t.pick(func(m Member) bool {
 		return !m.Voter && m.Alive && m.CaughtUp && t.eligible(m.ID) && !t.nodes[m.ID].Lost
 	})
 }
 
-func (t *tally) pick(ok func(Member) bool) []Node {
+func (t *planner) pick(ok func(Member) bool) []Node {
 	var out []Node
 	for _, m := range t.Members {
 		if ok(m) {
@@ -192,7 +192,7 @@ func (t *tally) pick(ok func(Member) bool) []Node {
 	return out
 }
 
-func (t *tally) node(id string) Node {
+func (t *planner) node(id string) Node {
 	n, ok := t.nodes[id]
 	if !ok {
 		n = Node{ID: id}
@@ -201,7 +201,7 @@ func (t *tally) node(id string) Node {
 }
 
 // safeWithout reports whether the live voters would still be a majority if voter m were removed.
-func (t *tally) safeWithout(m Member) bool {
+func (t *planner) safeWithout(m Member) bool {
 	live := t.live
 	if m.Alive {
 		live--

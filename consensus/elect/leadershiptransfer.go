@@ -9,7 +9,7 @@ import (
 // transferLeadership moves leadership to another node in three cases: the leader is ineligible (a leader never removes
 // itself), it is draining, or another node reaches at least twice as many members. In the last case, agents that the
 // leader cannot reach would get no work.
-func (t *tally) handOver() Change {
+func (t *planner) transferLeadership() Change {
 	self := t.node(t.Self)
 	barred := !t.eligible(t.Self)
 	fits := func(n Node) bool { return barred || !n.Draining }
@@ -19,37 +19,37 @@ func (t *tally) handOver() Change {
 		reason = "the leader may not vote any more"
 	case self.Draining:
 	case t.Calm:
-		fits = t.outreaches
+		fits = t.betterConnected
 		reason = fmt.Sprintf("the leader reaches %d members, and this one twice as many or more", self.Reaches)
 	default:
 		return Change{}
 	}
-	heirs := t.pick(func(m Member) bool {
+	successors := t.pick(func(m Member) bool {
 		return m.Voter && m.Alive && m.CaughtUp && m.ID != t.Self && t.eligible(m.ID) && !t.nodes[m.ID].Lost && fits(t.nodes[m.ID])
 	})
-	if len(heirs) > 0 {
-		return Change{Transfer, t.heir(heirs).ID, reason}
+	if len(successors) > 0 {
+		return Change{Transfer, t.successor(successors).ID, reason}
 	}
 	// No other voter can lead. Promote a standby, so that a later call can transfer leadership to it.
 	ready := slices.DeleteFunc(t.promotable(), func(n Node) bool { return !fits(n) })
 	if len(ready) == 0 {
 		return Change{}
 	}
-	return Change{Promote, t.heir(ready).ID, reason + ", and no other voter can lead"}
+	return Change{Promote, t.successor(ready).ID, reason + ", and no other voter can lead"}
 }
 
 // betterConnected reports whether n would be a better leader: it is not draining, and it reaches at least twice as many
 // members as the current leader.
-func (t *tally) outreaches(n Node) bool {
+func (t *planner) betterConnected(n Node) bool {
 	mine := t.nodes[t.Self].Reaches
 	return mine > 0 && n.Reaches >= 2*mine && !n.Draining
 }
 
 // successor returns the best next leader among nodes. If any are better connected than the current leader, it returns
 // the one that reaches the most members.
-func (t *tally) heir(nodes []Node) Node {
+func (t *planner) successor(nodes []Node) Node {
 	return slices.MaxFunc(t.best(nodes), func(a, b Node) int {
-		if !t.outreaches(a) && !t.outreaches(b) {
+		if !t.betterConnected(a) && !t.betterConnected(b) {
 			return 0
 		}
 		return cmp.Compare(a.Reaches, b.Reaches)

@@ -8,7 +8,7 @@ import (
 
 // promote makes the best standby a voter when there are fewer voters than the target. To avoid staying at an even
 // number of voters, it grows from an odd number only when two standbys are ready.
-func (t *tally) promote() Change {
+func (t *planner) promote() Change {
 	ready := t.promotable()
 	if t.voters >= t.target || len(ready) == 0 || t.voters%2 == 1 && len(ready) < 2 {
 		return Change{}
@@ -18,20 +18,20 @@ func (t *tally) promote() Change {
 
 // improve promotes a node that would be a better voter than a current one, after which shrink demotes the surplus
 // voter. Promotion comes first because four voters tolerate a failure and two do not.
-func (t *tally) improve() Change {
+func (t *planner) improve() Change {
 	if t.voters != t.target || t.live != t.voters {
 		return Change{}
 	}
 	for _, n := range t.best(t.promotable()) {
-		if why, now := t.gain(n); now {
+		if why, now := t.improvement(n); now {
 			return Change{Promote, n.ID, why}
 		}
 	}
-	if t.heirApparent() {
+	if t.hasBetterStandby() {
 		return Change{} // wait for that standby to become ready
 	}
 	for _, n := range t.best(t.candidates()) {
-		if why, now := t.gain(n); now {
+		if why, now := t.improvement(n); now {
 			return Change{AddStandby, n.ID, why}
 		}
 	}
@@ -41,11 +41,11 @@ func (t *tally) improve() Change {
 // improvement returns the reason why n would be a better voter than a current one, or "" if it would not. now reports
 // whether to act on it yet: a draining voter is replaced immediately because it may stop soon, and other improvements
 // wait until the membership is stable.
-func (t *tally) gain(n Node) (why string, now bool) {
+func (t *planner) improvement(n Node) (why string, now bool) {
 	zones := t.zones()
 	for _, v := range t.pick(func(m Member) bool { return m.Voter && m.Alive && m.ID != t.Self }) {
 		switch {
-		case t.outreaches(v): // keep v, which is about to become the leader
+		case t.betterConnected(v): // keep v, which is about to become the leader
 		case v.Draining && !n.Draining:
 			return "a voter is draining", true
 		case v.Draining != n.Draining:
@@ -53,7 +53,7 @@ func (t *tally) gain(n Node) (why string, now bool) {
 			why = "all can dial it, which is not so of every voter"
 		case v.Relayed == n.Relayed && zones[v.Zone] > zones[n.Zone]+1:
 			why = fmt.Sprintf("%d voters share a failure domain", zones[v.Zone])
-		case v.Relayed == n.Relayed && n.farNearer(v) && t.mayMove(zones, v.Zone, n.Zone):
+		case v.Relayed == n.Relayed && n.muchCloser(v) && t.mayMove(zones, v.Zone, n.Zone):
 			why = fmt.Sprintf("it is %v from the leader, and a voter %v", n.RoundTrip.Round(time.Millisecond), v.RoundTrip.Round(time.Millisecond))
 		}
 	}
@@ -62,14 +62,14 @@ func (t *tally) gain(n Node) (why string, now bool) {
 
 // mayMove reports whether a voter in one failure domain may be replaced by a closer node in another. The voters must
 // stay as evenly spread as before, and no domain may gain a majority.
-func (t *tally) mayMove(zones map[string]int, from, to string) bool {
+func (t *planner) mayMove(zones map[string]int, from, to string) bool {
 	return from == to || zones[from] > zones[to] && zones[to]+1 < quorum(t.voters)
 }
 
 // hasBetterStandby reports whether a live standby would be a better voter than a current one.
-func (t *tally) heirApparent() bool {
+func (t *planner) hasBetterStandby() bool {
 	return slices.ContainsFunc(t.pick(func(m Member) bool { return !m.Voter && m.Alive && t.eligible(m.ID) }), func(n Node) bool {
-		why, _ := t.gain(n)
+		why, _ := t.improvement(n)
 		return why != ""
 	})
 }

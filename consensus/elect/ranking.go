@@ -8,7 +8,7 @@ import (
 )
 
 // zones returns the number of live voters in each zone.
-func (t *tally) zones() map[string]int {
+func (t *planner) zones() map[string]int {
 	zones := map[string]int{}
 	for _, m := range t.Members {
 		if m.Voter && m.Alive {
@@ -21,7 +21,7 @@ func (t *tally) zones() map[string]int {
 // best sorts nodes in place, best voter candidate first, and returns them. In order of priority, it prefers nodes that
 // are not draining, that all nodes can dial directly (voters communicate constantly), whose zone has fewer live voters,
 // that are close to the leader, and that have the longest uptime.
-func (t *tally) best(nodes []Node) []Node {
+func (t *planner) best(nodes []Node) []Node {
 	zones := t.zones()
 	slices.SortFunc(nodes, func(a, b Node) int {
 		return cmp.Or(
@@ -43,7 +43,7 @@ const oneSite = 20 * time.Millisecond
 func (n Node) distance() int { return bits.Len64(uint64(n.RoundTrip / oneSite)) }
 
 // muchCloser reports whether n is closer to the leader than the other node by more than jitter can explain.
-func (n Node) farNearer(than Node) bool { return n.RoundTrip > 0 && n.distance()+2 <= than.distance() }
+func (n Node) muchCloser(than Node) bool { return n.RoundTrip > 0 && n.distance()+2 <= than.distance() }
 
 // compareBool orders false before true.
 func compareBool(a, b bool) int {
@@ -57,6 +57,6 @@ func compareBool(a, b bool) int {
 }
 
 // worst returns the lowest-ranked of the nodes.
-func (t *tally) worst(nodes []Node) Node {
+func (t *planner) worst(nodes []Node) Node {
 	return t.best(nodes)[len(nodes)-1]
 }

@@ -3,7 +3,7 @@ package elect
 import "fmt"
 
 // dropStandby removes a standby that is ineligible, or that is dead and can be replaced.
-func (t *tally) dropStandby() Change {
+func (t *planner) dropStandby() Change {
 	replaceable := len(t.candidates()) > 0
 	for _, m := range t.Members {
 		switch {
@@ -18,13 +18,13 @@ func (t *tally) dropStandby() Change {
 }
 
 // wantedStandbys returns the configured number of standbys plus one for each missing voter.
-func (t *tally) wantedStandbys() int {
+func (t *planner) wantedStandbys() int {
 	return t.Standbys + max(0, t.target-t.voters)
 }
 
-func (t *tally) trimStandbys() Change {
+func (t *planner) trimStandbys() Change {
 	standbys, most := t.pick(func(m Member) bool { return !m.Voter }), t.wantedStandbys()
-	if t.heirApparent() {
+	if t.hasBetterStandby() {
 		most++
 	}
 	if len(standbys) <= most {
@@ -37,7 +37,7 @@ func (t *tally) trimStandbys() Change {
 	return Change{Remove, t.worst(standbys).ID, reason}
 }
 
-func (t *tally) addStandby() Change {
+func (t *planner) addStandby() Change {
 	have := t.pick(func(m Member) bool { return !m.Voter && m.Alive })
 	candidates := t.candidates()
 	if len(have) >= t.wantedStandbys() || len(candidates) == 0 {

@@ -15,9 +15,9 @@ type Tempo struct {
 }
 
 const (
-	restless    = 5 // number of terms within churnWindow that doubles the timeouts
-	restlessFor = time.Minute
-	calmFor     = 5 * time.Minute
+	churnTerms   = 5 // number of terms within churnWindow that doubles the timeouts
+	churnWindow  = time.Minute
+	stablePeriod = 5 * time.Minute
 
 	// MostDoubled is the maximum value of Tempo.Doubled.
 	MostDoubled = 3
@@ -25,18 +25,18 @@ const (
 
 // Term records that a new term started without any sign that the previous leader had died.
 func (t *Tempo) Term(now time.Time) {
-	for len(t.terms) > 0 && now.Sub(t.terms[0]) > restlessFor {
+	for len(t.terms) > 0 && now.Sub(t.terms[0]) > churnWindow {
 		t.terms = t.terms[1:]
 	}
 	t.terms, t.since = append(t.terms, now), now
-	if len(t.terms) >= restless && t.Doubled < MostDoubled {
+	if len(t.terms) >= churnTerms && t.Doubled < MostDoubled {
 		t.Doubled, t.terms = t.Doubled+1, nil
 	}
 }
 
 // Pass halves the timeouts if they are doubled and nothing has changed for stablePeriod. Call it periodically.
 func (t *Tempo) Pass(now time.Time) {
-	if t.Doubled > 0 && now.Sub(t.since) >= calmFor {
+	if t.Doubled > 0 && now.Sub(t.since) >= stablePeriod {
 		t.Doubled, t.since = t.Doubled-1, now
 	}
 }
