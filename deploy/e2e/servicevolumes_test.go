@@ -19,13 +19,13 @@ container: {volumes: [{containerPath: data, mode: RW, persistent: {size: 16}}]}
 `
 
 // runService creates or updates a service from a definition, and waits for the deployment.
-func (d *daemon) runService(definition string) {
+func (d *daemon) runService(definition string, flags ...string) {
 	d.t.Helper()
 	file := filepath.Join(d.t.TempDir(), "service.yaml")
 	if err := os.WriteFile(file, []byte(definition), 0o644); err != nil {
 		d.t.Fatal(err)
 	}
-	d.muster("service", "run", file, "--api", d.API())
+	d.muster(append([]string{"service", "run", file, "--api", d.API()}, flags...)...)
 }
 
 // databaseOutput returns what the only running instance of markedDatabase has printed.
@@ -105,42 +105,42 @@ func TestDrainReplacesServiceFirstAndLetsJobFinish(t *testing.T) {
 	t.Parallel()
 	d := newCluster(t, 3).settled()
 	run := func(args ...string) []byte { return d.muster(append(args, "--api", d.API())...) }
-	dir := t.TempDir()
-	gate := filepath.Join(dir, "gate")
-	open := func() {
-		if err := os.WriteFile(gate, nil, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	open()
+	const waitForGate = "until test -e gate; do sleep 0.1; done"
+	openGate := func(task string) { d.muster("exec", "--api", d.API(), task, "--", "touch", "gate") }
 	d.runService(`
 id: /web
-cmd: until test -e shared/gate; do sleep 0.1; done; touch up; exec sleep 9999
+cmd: exec sleep 9999
 cpus: 0.1
 mem: 32
-container: {volumes: [{containerPath: shared, hostPath: ` + dir + `, mode: RO}]}
-healthChecks: [{protocol: COMMAND, command: {value: test -e up}, delaySeconds: 0, intervalSeconds: 0.2}]
-`)
-	old := d.service("web").Tasks[0]
-	if err := os.Remove(gate); err != nil {
-		t.Fatal(err)
-	}
-	job := filepath.Join(dir, "job.yaml")
+healthChecks: [{protocol: COMMAND, command: {value: test -e gate}, delaySeconds: 0, intervalSeconds: 0.2}]
+`, "--detach")
+	var old instance
+	await(t, "the first instance to run", func() bool {
+		if tasks := d.service("web").Tasks; len(tasks) == 1 {
+			old = tasks[0]
+		}
+		return old.State == "TASK_RUNNING"
+	})
+	openGate(old.ID)
+	await(t, "the first instance to be healthy", func() bool { return d.service("web").Healthy == 1 })
+	job := filepath.Join(t.TempDir(), "job.yaml")
 	if err := os.WriteFile(job, []byte(`
 id: report
 run:
-  cmd: until test -e shared/gate; do sleep 0.1; done
+  cmd: `+waitForGate+`
   cpus: 0.1
   mem: 32
-  volumes: [{containerPath: shared, hostPath: `+dir+`, mode: RO}]
   placement: {constraints: [{attribute: hostname, operator: IS, value: "`+old.Host+`"}]}
 `), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	run("job", "run", job)
-	run("job", "start", "report", "--detach")
+	run("job", "start", "report")
+	var runs []struct {
+		Status string
+		Tasks  []struct{ ID string }
+	}
 	await(t, "the job to run", func() bool {
-		var runs []struct{ Status string }
 		return d.JSON(t.Context(), "/v1/jobs/report/runs", &runs) == nil && len(runs) == 1 && runs[0].Status == "ACTIVE"
 	})
 
@@ -152,7 +152,8 @@ run:
 	if s := d.service("web"); s.Tasks[0] != old || s.Healthy != 1 {
 		t.Errorf("the old instance must serve until its replacement is healthy: %+v", s)
 	}
-	open()
+	openGate(d.service("web").Tasks[1].ID)
+	openGate(runs[0].Tasks[0].ID)
 	run("drain", old.Host, "--wait")
 	if s := d.service("web"); len(s.Tasks) != 1 || s.Tasks[0].Host == old.Host || s.Healthy != 1 {
 		t.Errorf("after the drain: %+v", s)

@@ -165,7 +165,8 @@ func (s *Scheduler) handleTaskEnd(now time.Time, sv *Service, i *Instance, statu
 	}
 	unhealthy := status.Healthy != nil && !status.GetHealthy()
 	intended := !i.Killed.IsZero() || state == mesos.TaskState_TASK_KILLED && !unhealthy
-	offerWasGone := state == mesos.TaskState_TASK_DROPPED && status.GetReason() == mesos.TaskStatus_REASON_INVALID_OFFERS
+	offerWasGone := status.GetReason() == mesos.TaskStatus_REASON_INVALID_OFFERS &&
+		status.GetSource() != mesos.TaskStatus_SOURCE_AGENT // an agent drops a task whose volume it failed to create
 	if !intended && !offerWasGone && sv.Active != nil {
 		s.recordFailure(now, sv, i, i.State, status.GetMessage())
 		declaredGone := state == mesos.TaskState_TASK_GONE_BY_OPERATOR // the operator is waiting for a replacement

@@ -23,7 +23,7 @@ import (
 func launch(t testing.TB, api *API, id string) (task string) {
 	t.Helper()
 	inScheduler(t, api, func(s *services.Scheduler, now time.Time) error {
-		set, err := resource.Parse("cpus:64;mem:65536;ports:[31000-32000]")
+		set, err := resource.Parse("cpus:64;mem:65536;ports:[31000-40000]")
 		if err != nil {
 			return err
 		}
