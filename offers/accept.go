@@ -16,8 +16,9 @@ import (
 	"muster/offers/validate"
 )
 
-// acceptCall answers an ACCEPT. One that only launches tasks is answered first, for its framework is to hear of them
-// later; one that converts resources when that is on disk.
+// acceptCall handles an ACCEPT call and replies to it. If the call only launches tasks, the reply is sent first, so
+// that it precedes their status updates. If it converts resources, the reply waits until the agent has written the
+// operations to disk.
 func (m *Master) acceptCall(l cluster.Link, id uint64, f *cluster.Framework, call *scheduler.Call_Accept) {
 	reply := &cluster.OperationReply{Link: l, Call: id}
 	if !slices.ContainsFunc(call.GetOperations(), func(op *mesos.Offer_Operation) bool { return !op.Launches() }) {
@@ -29,9 +30,9 @@ func (m *Master) acceptCall(l cluster.Link, id uint64, f *cluster.Framework, cal
 	m.Operations.ReplyWhenWritten(reply)
 }
 
-// accept uses offers: one operation after the other converts what they hold or
-// launches tasks on it, and the rest is declined. Every task it names gets a status,
-// now or from its agent. What it converts is added to reply.
+// accept applies the operations of an ACCEPT to its offers in order, and declines the remaining resources. Every task
+// in the call gets a status, either immediately or from its agent. Operations that convert resources are added to
+// reply.
 // Mesos: src/master/master.cpp, Master::accept and Master::_accept.
 func (m *Master) accept(f *cluster.Framework, call *scheduler.Call_Accept, reply *cluster.OperationReply) {
 	offers, err := m.usable(f, call.GetOfferIds())
@@ -53,12 +54,12 @@ func (m *Master) accept(f *cluster.Framework, call *scheduler.Call_Accept, reply
 		x.apply(op)
 	}
 	made, declined := x.left.Left()
-	m.Recover(f.ID, x.agent.ID, made, nil) // offered again at once
+	m.Recover(f.ID, x.agent.ID, made, nil) // converted resources are not filtered, so they can be offered again immediately
 	m.Recover(f.ID, x.agent.ID, declined, cluster.Refusal(call.GetFilters()))
 }
 
-// usable returns the offers of an ACCEPT, which must all be the framework's, of one
-// agent and of one role.
+// validateOffers looks up the offers of an ACCEPT. They must all belong to the framework, and have the same agent and
+// role.
 // Mesos: src/master/validation.cpp, offer::validate.
 func (m *Master) usable(f *cluster.Framework, ids []*mesos.OfferID) ([]*cluster.Offer, error) {
 	if len(ids) == 0 {
@@ -100,8 +101,8 @@ func (m *Master) usable(f *cluster.Framework, ids []*mesos.OfferID) ([]*cluster.
 	return out, nil
 }
 
-// acceptFailed answers an ACCEPT whose offers cannot be used: those of them that
-// are the framework's are given up, and no task is launched.
+// acceptFailed handles an ACCEPT with invalid offers. It discards those offers that belong to the framework, and fails
+// every task and operation in the call.
 func (m *Master) acceptFailed(f *cluster.Framework, call *scheduler.Call_Accept, why error) {
 	for _, id := range call.GetOfferIds() {
 		if o := f.Offers[id.GetValue()]; o != nil {
@@ -120,16 +121,16 @@ func (m *Master) acceptFailed(f *cluster.Framework, call *scheduler.Call_Accept,
 	}
 }
 
-// acceptance is one ACCEPT being carried out.
+// acceptance holds the state of an ACCEPT call while it is processed.
 type acceptance struct {
 	m         *Master
 	reply     *cluster.OperationReply
 	framework *cluster.Framework
 	agent     *cluster.Agent
 	role      string
-	left      *operation.Offered // allocated to role
-	converted int                // see maxConverted
-	on        validate.Place     // see place
+	left      *operation.Offered // the remaining offered resources, allocated to role
+	converted int                // conversion cost so far; see maxConverted
+	on        validate.Place     // reused by launchTarget
 }
 
 func (x *acceptance) apply(op *mesos.Offer_Operation) {
@@ -149,24 +150,24 @@ func (x *acceptance) apply(op *mesos.Offer_Operation) {
 	case mesos.Offer_Operation_LAUNCH_GROUP:
 		x.applyGroup(op)
 	case mesos.Offer_Operation_UNKNOWN:
-		// As in Mesos: an operation of a later version.
+		// Ignore operations from later API versions, as Mesos does.
 	default:
 		x.convert(op)
 	}
 }
 
-// reject tells the framework that a task was not launched for what it says.
+// reject sends the framework TASK_ERROR for a task that is invalid or unauthorized.
 func (x *acceptance) reject(t *mesos.TaskInfo, r mesos.TaskStatus_Reason, text string) {
 	x.m.Tell(x.framework, x.m.Status(t.GetTaskId().GetValue(), t.GetAgentId().GetValue(), "",
 		mesos.TaskState_TASK_ERROR, r, text))
 }
 
-// tasks fills in what tasks of the call leave out.
+// preparer returns a Preparer that fills in defaults for the call's tasks.
 func (x *acceptance) tasks() task.Preparer {
 	return task.Preparer{Framework: x.framework.Info.GetId(), Role: x.role}
 }
 
-// place is where the next task goes: what is there changes with each.
+// launchTarget returns the state against which the next task is validated. It changes with every launch.
 func (x *acceptance) place() *validate.Place {
 	f, a := x.framework, x.agent
 	x.on = validate.Place{
@@ -176,7 +177,7 @@ func (x *acceptance) place() *validate.Place {
 	return &x.on
 }
 
-// launch starts one task on what remains of the offers.
+// launch validates a task and launches it on the remaining offered resources.
 func (x *acceptance) launch(info *mesos.TaskInfo) {
 	w := x.tasks().Task(info)
 	if err := x.place().Task(w); err != nil {
@@ -191,7 +192,7 @@ func (x *acceptance) launch(info *mesos.TaskInfo) {
 	x.m.ToAgent(x.agent, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: run}})
 }
 
-// applyGroup starts all tasks of a group on one executor, or none of them.
+// applyGroup launches all tasks of a group on one executor, or none of them if any is rejected.
 func (x *acceptance) applyGroup(op *mesos.Offer_Operation) {
 	group := op.GetLaunchGroup().GetTaskGroup().GetTasks()
 	fail := func(why mesos.TaskStatus_Reason, text string) {
@@ -226,7 +227,7 @@ func (x *acceptance) applyGroup(op *mesos.Offer_Operation) {
 	x.m.ToAgent(x.agent, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: run}})
 }
 
-// startExecutor counts an executor if it is not there yet, and tells whether it was not.
+// startExecutor adds an executor to the agent unless it already exists, and reports whether it was added.
 func (x *acceptance) startExecutor(info *mesos.ExecutorInfo, res resource.Set) bool {
 	if x.agent.Executors[x.framework.ID][info.GetExecutorId().GetValue()] != nil {
 		return false
@@ -238,14 +239,14 @@ func (x *acceptance) startExecutor(info *mesos.ExecutorInfo, res resource.Set) b
 
 func (x *acceptance) start(w *task.Prepared) {
 	x.spend(w.Resources)
-	w.Info.AgentId = x.agent.Info.GetId() // the same, once for all tasks
+	w.Info.AgentId = x.agent.Info.GetId() // an equal value, shared by all tasks to save memory
 	t := task.Launched(x.framework.Info, w, &x.framework.TaskUse)
 	x.framework.Ends.Launched(t)
 	x.m.AddTask(x.agent, t)
 }
 
-// spend takes what is used off what is left. More uses of a shared volume than were
-// offered are allocated, too.
+// consume subtracts used from the remaining offered resources. If a shared volume is used more often than it was
+// offered, the additional copies are allocated to the framework.
 func (x *acceptance) spend(used resource.Set) {
 	if more := x.left.Use(used); !more.Empty() {
 		x.m.Allocator.UpdateAllocation(x.framework.ID, x.agent.ID, resource.Set{}, more)

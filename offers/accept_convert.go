@@ -8,12 +8,11 @@ import (
 	"muster/offers/validate"
 )
 
-// maxConverted bounds what one ACCEPT converts: reservations and volumes of the agent that
-// differ, counted anew for each resource that is converted.
+// maxConverted limits the work in one ACCEPT. Each converted resource costs the number of distinct reservations and
+// volumes on the agent.
 const maxConverted = 20_000
 
-// convert carries out an operation of an ACCEPT that converts resources, on what
-// remains of the offers.
+// convert applies a resource-converting operation of an ACCEPT to the remaining offered resources.
 // Mesos: src/master/master.cpp, Master::accept and Master::_accept.
 func (x *acceptance) convert(op *mesos.Offer_Operation) {
 	if err := x.tryConvert(op); err != nil {
@@ -59,7 +58,7 @@ func (x *acceptance) tryConvert(op *mesos.Offer_Operation) error {
 	return nil
 }
 
-// validateFeedback checks the ID of an operation whose framework wants to be told of it.
+// validateFeedback checks that an operation ID is valid and unused, and that the agent supports operation feedback.
 func (x *acceptance) validateFeedback(id string) error {
 	if err := validate.ID(id); err != nil {
 		return mesos.Errorf("Invalid operation ID: %v", err)
@@ -74,8 +73,8 @@ func (x *acceptance) validateFeedback(id string) error {
 	return nil
 }
 
-// rescindVolumes takes back every offer that has one of the volumes, whoever has
-// it: of a shared volume there may be many.
+// rescindVolumes rescinds every offer that contains one of the volumes. A shared volume can be in offers to several
+// frameworks.
 func (m *Master) rescindVolumes(a *cluster.Agent, volumes resource.Set) {
 	for _, o := range a.SortedOffers() {
 		for _, v := range volumes.Unallocate().Proto() {

@@ -2,14 +2,14 @@ package offers
 
 import "slices"
 
-// Allocation is what the allocator alone knows, for those who watch it.
+// Allocation is a snapshot of allocator state for metrics.
 type Allocation struct {
 	Runs       uint64
-	Filters    map[string]int      // that are in force, by role
-	Suppressed map[string][]string // roles, by framework
+	Filters    map[string]int      // number of active offer filters, by role
+	Suppressed map[string][]string // suppressed roles, by framework ID
 }
 
-// Allocation tells how the allocator stands.
+// Allocation returns the current allocator metrics.
 func (m *Master) Allocation() Allocation {
 	out := Allocation{Runs: m.Allocator.Runs(), Filters: m.Allocator.Filters(), Suppressed: map[string][]string{}}
 	for id, f := range m.Frameworks {
@@ -20,5 +20,5 @@ func (m *Master) Allocation() Allocation {
 	return out
 }
 
-// AllocationRuns returns how often the allocator has run.
+// AllocationRuns returns the number of allocation runs so far.
 func (m *Master) AllocationRuns() uint64 { return m.Allocator.Runs() }

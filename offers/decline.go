@@ -5,7 +5,7 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// decline takes in that a framework does not want its offers. Unknown ones are ignored.
+// decline handles a DECLINE call. It ignores unknown offer IDs.
 func (m *Master) decline(f *cluster.Framework, call *scheduler.Call_Decline) {
 	refuse := cluster.Refusal(call.GetFilters())
 	for _, id := range call.GetOfferIds() {

@@ -6,7 +6,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// frameworkMessage passes a message to an executor, and says whether its agent is there.
+// frameworkMessage forwards a framework's message to an executor, and reports whether the executor's agent is
+// connected.
 func (m *Master) frameworkMessage(f *cluster.Framework, call *scheduler.Call_Message) bool {
 	a := m.Agents[call.GetAgentId().GetValue()]
 	there := a != nil && a.Link != nil
@@ -20,7 +21,7 @@ func (m *Master) frameworkMessage(f *cluster.Framework, call *scheduler.Call_Mes
 	return there
 }
 
-// executorMessage passes a message to a framework, if it is there.
+// executorMessage forwards an executor's message to its framework, if the framework is connected.
 func (m *Master) executorMessage(a *cluster.Agent, msg *protocol.ExecutorMessage) {
 	f := m.Frameworks[msg.GetFrameworkId().GetValue()]
 	if f == nil {

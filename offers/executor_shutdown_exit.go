@@ -8,12 +8,12 @@ import (
 	"muster/offers/protocol"
 )
 
-// executorExited takes in the end of an executor and tells its framework, also of one
-// that was forgotten with its last task.
+// executorExited handles an executor's exit. It notifies the framework even if the executor was already removed
+// together with its last task.
 func (m *Master) executorExited(a *cluster.Agent, msg *protocol.ExecutorExited) {
 	fid, id := msg.GetFrameworkId().GetValue(), msg.GetExecutorId().GetValue()
 	if e := a.Executors[fid][id]; e != nil && !e.Started {
-		m.ReleaseExecutor(a, fid, id) // if it has a task it is a new one, and the one before it has exited
+		m.ReleaseExecutor(a, fid, id) // if it has a task, it is a new executor and the exit refers to its predecessor
 	} else {
 		m.RemoveExecutor(a, fid, id)
 	}
@@ -28,7 +28,8 @@ func (m *Master) executorExited(a *cluster.Agent, msg *protocol.ExecutorExited) 
 	}
 }
 
-// shutdownExecutor asks an agent to end an executor, now and whenever it registers with it.
+// shutdownExecutor handles a SHUTDOWN call. The request is resent whenever the agent registers with the executor still
+// running.
 func (m *Master) shutdownExecutor(f *cluster.Framework, call *scheduler.Call_Shutdown) {
 	on := cluster.ExecutorOn{Agent: call.GetAgentId().GetValue(), ID: call.GetExecutorId().GetValue()}
 	f.Ends.Executors.Add(on, cluster.EndsKept)

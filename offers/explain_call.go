@@ -17,10 +17,11 @@ import (
 	"muster/offers/resource"
 )
 
-// explain answers why a framework is not offered more. It changes nothing. What concerns the
-// framework is known here, what concerns agents by the allocator. From the view any node could
-// answer, but by a second implementation of the allocator's checks, without filters and order, and
-// wrong where it matters.
+// explain replies with the reasons why a framework does not get more offers. It does not change the cluster's state.
+// The Master supplies the reasons that concern the framework, and the allocator those that concern agents.
+//
+// Only the leader can answer. Answering from the view on any node would need a second implementation of the allocator's
+// checks, and would give wrong results because the view lacks the filters and the allocation order.
 func (m *Master) explain(l cluster.Link, msg *protocol.Explain) {
 	refuse := func(code uint32, text string) { m.Reply(l, msg.GetCallId(), code, text) }
 	out := &protocol.Explanation{Agents: proto.Uint32(uint32(len(m.Agents))), AwaitedAgents: proto.Uint32(uint32(len(m.Recovered)))}
@@ -71,8 +72,8 @@ func (m *Master) explain(l cluster.Link, msg *protocol.Explain) {
 	answer()
 }
 
-// findFramework returns the framework of that ID, else the only one whose ID
-// begins so or that has the name.
+// findFramework returns the framework whose ID is name. Failing that, it returns the only framework with that name or
+// ID prefix.
 func (m *Master) findFramework(name string) (*cluster.Framework, error) {
 	if f := m.Frameworks[name]; f != nil {
 		return f, nil
@@ -90,8 +91,8 @@ func (m *Master) findFramework(name string) (*cluster.Framework, error) {
 	return m.Frameworks[id], err
 }
 
-// findAgent returns the ID of a registered agent: of that ID or host name, else
-// of the only one whose ID begins so.
+// findAgent returns the ID of the registered agent whose ID is name. Failing that, it returns the ID of the only agent
+// with that host name or ID prefix.
 func (m *Master) findAgent(name string) (string, error) {
 	if m.Agents[name] != nil {
 		return name, nil
@@ -113,7 +114,7 @@ func (m *Master) findAgent(name string) (string, error) {
 	return only(found, name, "agent", "no registered agent has the ID or the host name")
 }
 
-// only returns what a name stands for, if that is one.
+// uniqueMatch returns the only element of found, or an error if name matched nothing or is ambiguous.
 func only(found []string, name, what, none string) (string, error) {
 	switch len(found) {
 	case 0:
@@ -124,7 +125,7 @@ func only(found []string, name, what, none string) (string, error) {
 	return "", mesos.Errorf("%s: '%s' may be any of %s", what, name, few(found))
 }
 
-// few writes the first of many.
+// formatTruncatedSet is like formatSet, but shows at most five names.
 func few(names []string) string {
 	if len(names) > 5 {
 		return braces(append(slices.Clone(names[:5]), "…"))
@@ -153,14 +154,14 @@ func standing(f *cluster.Framework) explain.Standing {
 	return explain.Disconnected
 }
 
-// explanation is why a framework is not offered more.
+// explanation holds the state for explaining why a framework does not get more offers.
 type explanation struct {
 	*Master
 	framework *cluster.Framework
-	agent     string // the only one that is asked about, if any
+	agent     string // if set, the explanation covers only this agent
 }
 
-// idle says why nothing of an agent is offered.
+// inactiveReason returns the reason why none of an agent's resources are offered.
 func (e *explanation) idle(id string) string {
 	a := e.Agents[id]
 	was := e.Registry.Agent(id)
@@ -200,7 +201,7 @@ func (e *explanation) role(role string) *protocol.Explanation_Role {
 	return out
 }
 
-// frameworkName is nil for a framework of which only agents have spoken.
+// frameworkName returns a framework's name, or nil if the framework is known only from agents' reports.
 func (e *explanation) frameworkName(id string) *string {
 	if f := e.Frameworks[id]; f != nil {
 		return proto.String(f.Info.GetName())
@@ -208,7 +209,7 @@ func (e *explanation) frameworkName(id string) *string {
 	return nil
 }
 
-// outstanding is what the framework was offered and has not answered.
+// outstanding summarizes the framework's outstanding offers for a role. It returns nil if there are none.
 func (e *explanation) outstanding(role string) *protocol.Explanation_Outstanding {
 	var sum resource.Set
 	n, oldest := 0, e.Now

@@ -8,9 +8,9 @@ import (
 	"muster/offers/mesos"
 )
 
-// evictIdleFrameworks finds room in the registry for what a framework says of itself, which may be
-// new: each node keeps all of it, and anybody may subscribe. Those longest away that run
-// nothing are removed for it, if that is enough.
+// evictIdleFrameworks frees space in the replicated state for a new or updated FrameworkInfo. The space is limited
+// because every node stores all FrameworkInfos and any client may subscribe. Idle frameworks are removed, longest
+// disconnected first. If removing all of them would not be enough, it removes none and returns an error.
 func (m *Master) evictIdleFrameworks(info *mesos.FrameworkInfo) error {
 	need := cluster.WeightOf(info) - m.Config.FrameworkMemory
 	if f := m.Frameworks[info.GetId().GetValue()]; f != nil && cluster.WeightOf(info) <= f.Weight {
@@ -45,8 +45,8 @@ func (m *Master) evictIdleFrameworks(info *mesos.FrameworkInfo) error {
 	return nil
 }
 
-// evictable reports whether a framework is away and has nothing, also on agents that have
-// yet to come to this leader.
+// evictable reports whether a framework is disconnected and has no tasks, executors or operations, and cannot have any
+// on agents that have yet to re-register.
 func (m *Master) evictable(f *cluster.Framework) bool {
 	return f.Admitted() && f.Session == nil && f.State != cluster.FrameworkAwaited && f.Tasks.Len() == 0 && len(f.Unreachable) == 0 &&
 		len(m.Executing[f.ID]) == 0 && len(m.Operations.ByFramework[f.ID]) == 0 && !(f.Recovered() && len(m.Recovered) > 0)

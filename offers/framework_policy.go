@@ -14,7 +14,7 @@ import (
 	"muster/offers/validate"
 )
 
-// validateFramework checks what a framework says of itself, and whether this cluster is for it.
+// validateFramework checks that a FrameworkInfo is valid and that the cluster's configuration allows it.
 func (m *Master) validateFramework(info *mesos.FrameworkInfo) error {
 	if err := validate.Framework(info); err != nil {
 		return err
@@ -22,7 +22,7 @@ func (m *Master) validateFramework(info *mesos.FrameworkInfo) error {
 	if strange := resource.RolesWithout(capability.Roles(info), append(m.Config.Roles, "*")); len(m.Config.Roles) > 0 && len(strange) > 0 {
 		return mesos.Errorf("Roles %s are not present in the master's --roles", braces(strange))
 	}
-	builtIn := info.GetPrincipal() == acl.Services // it checks the user of each definition itself
+	builtIn := info.GetPrincipal() == acl.Services // built-in schedulers check the user of each definition themselves
 	if user, _ := acl.UserName(info.GetUser()); m.Config.NoRootSubmissions && user == "root" && !builtIn {
 		return mesos.Error("User 'root' is not allowed to run frameworks without --root_submissions set")
 	}
@@ -32,7 +32,7 @@ func (m *Master) validateFramework(info *mesos.FrameworkInfo) error {
 	return nil
 }
 
-// preferencesOf takes in what comes along with a FrameworkInfo.
+// preferencesOf validates and compiles the suppressed roles and offer constraints that accompany a FrameworkInfo.
 func (m *Master) preferencesOf(info *mesos.FrameworkInfo, suppressed []string, c *scheduler.OfferConstraints) (cluster.OfferPreferences, error) {
 	if err := validate.Subscription(info, suppressed, c); err != nil {
 		return cluster.OfferPreferences{}, err
@@ -40,10 +40,10 @@ func (m *Master) preferencesOf(info *mesos.FrameworkInfo, suppressed []string, c
 	return m.compilePreferences(suppressed, c)
 }
 
-// braces writes a set of names.
+// formatSet formats names as "{ a, b }".
 func braces(names []string) string { return "{ " + strings.Join(names, ", ") + " }" }
 
-// compilePreferences takes in what a framework wants, its constraints made fast.
+// compilePreferences compiles a framework's offer constraints and returns them together with its suppressed roles.
 func (m *Master) compilePreferences(suppressed []string, c *scheduler.OfferConstraints) (cluster.OfferPreferences, error) {
 	compiled, err := constraints.Compile(m.Config.ConstraintPatterns, c)
 	if err != nil {

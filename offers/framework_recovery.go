@@ -12,13 +12,16 @@ import (
 	"muster/offers/view"
 )
 
-// leastLeft is how long any new leader waits for a framework that is away.
+// minRecoveryWait is the minimum time that a new leader waits for a disconnected framework.
 const leastLeft = time.Minute
 
-// recoverFramework brings in a framework that an earlier leader admitted. It may
-// come back until its failover timeout is over. No task ends because a leader does: who was
-// to come back may have found none, and has ten minutes from now. That is given once, or leaders that
-// follow each other would keep a framework for ever; and again where they ended long ago, so that none was there.
+// recoverFramework loads a framework that an earlier leader admitted. The framework may resubscribe until its failover
+// timeout expires.
+//
+// A leader change must not kill tasks, and a framework may have failed to resubscribe only because there was no leader.
+// Its deadline is therefore extended to ResubscribeTimeout (10 minutes by default) from now. The extension is granted
+// once, or frequent leader changes would keep the framework forever. It is granted again if the deadline passed long
+// ago, which means that the cluster had no leader for a long time.
 func (m *Master) recoverFramework(r *registry.Framework) {
 	f := m.AddFramework(r.GetInfo())
 	f.FromEarlierLeader = true
@@ -42,12 +45,12 @@ func (m *Master) recoverFramework(r *registry.Framework) {
 	f.Deadline = m.After(max(left, min(leastLeft, m.Config.ResubscribeTimeout)), func() { m.RemoveFramework(f) })
 }
 
-// recoverEndedFrameworks tells the view of the frameworks that the registry remembers.
+// recoverEndedFrameworks publishes the completed frameworks in the replicated state to the view.
 func (m *Master) recoverEndedFrameworks() {
 	for _, f := range m.Registry.EndedFrameworks() {
 		fact := &master.Response_GetFrameworks_Framework{
 			FrameworkInfo: f.GetInfo(), Active: proto.Bool(false), Connected: proto.Bool(false), Recovered: proto.Bool(false),
-			UnregisteredTime: &mesos.TimeInfo{Nanoseconds: proto.Int64(f.GetTime())}, // always set: it says that the framework has ended
+			UnregisteredTime: &mesos.TimeInfo{Nanoseconds: proto.Int64(f.GetTime())}, // must be set, because it marks the framework as completed
 		}
 		m.Publish(view.FrameworkEvent(fact))
 		m.Publish(view.FrameworkRemovedEvent(f.GetInfo().GetId().GetValue()))

@@ -2,12 +2,12 @@ package offers
 
 import "muster/offers/cluster"
 
-// tearDown removes a framework as somebody asks, and then calls done. The registry comes first: should the leader
-// die before it has that, the framework is there with all its tasks.
+// tearDown removes a framework on request, and then calls done. It commits the removal before it kills any tasks, so if
+// the leader fails first, the framework survives with all its tasks.
 func (m *Master) tearDown(f *cluster.Framework, done func()) {
 	m.ProposeSurely(m.Removal(f), func() {
 		m.EndFramework(f)
-		if !m.Registry.FrameworkRemoved(f.ID) { // it was known by agents alone
+		if !m.Registry.FrameworkRemoved(f.ID) { // the framework was known only from agents
 			m.Removed[f.ID] = true
 		}
 		done()

@@ -14,7 +14,7 @@ import (
 	"muster/offers/validate"
 )
 
-// updateCall carries out UPDATE_FRAMEWORK: the reply says whether it is in the registry.
+// updateCall handles UPDATE_FRAMEWORK. It replies after the update has been committed or has failed.
 // Mesos: src/master/master.cpp, Master::updateFramework.
 func (m *Master) updateCall(l cluster.Link, id uint64, f *cluster.Framework, call *scheduler.Call) {
 	update := call.GetUpdateFramework()
@@ -50,7 +50,7 @@ func (m *Master) updateCall(l cluster.Link, id uint64, f *cluster.Framework, cal
 			m.Reply(l, id, cluster.StatusConflict, "Framework was removed while this call was being processed")
 			return
 		}
-		if f.Streams != streams { // what it said last counts
+		if f.Streams != streams { // the framework has resubscribed, and that newer FrameworkInfo takes precedence
 			m.remember(f)
 			m.Reply(l, id, cluster.StatusConflict, "Framework failed over while this call was being processed")
 			return
@@ -73,7 +73,7 @@ func updateFramework(info *mesos.FrameworkInfo) *registry.Op {
 	return &registry.Op{Op: &registry.Op_UpdateFramework{UpdateFramework: &registry.UpdateFramework{Framework: info}}}
 }
 
-// remember has the registry note what a framework says of itself, if it has changed.
+// storeFrameworkInfo writes a framework's current FrameworkInfo to the replicated state, if it has changed.
 func (m *Master) remember(f *cluster.Framework) {
 	if !proto.Equal(m.Registry.Framework(f.ID).GetInfo(), f.Info) {
 		info := f.Info
@@ -81,9 +81,9 @@ func (m *Master) remember(f *cluster.Framework) {
 	}
 }
 
-// tellAgents gives the agents that run something of a framework, or have operations of
-// which it is to be told, its info. They send what it has not acknowledged again. Who subscribes
-// in a loop has that done as often as infoRate allows.
+// sendFrameworkInfo sends a framework's FrameworkInfo to the agents that have its tasks, its executors or its
+// operations with feedback. The agents respond by resending unacknowledged updates. infoRate limits the traffic that a
+// framework can cause by subscribing in a loop.
 func (m *Master) tellAgents(f *cluster.Framework) {
 	if m.Now.Before(f.NextInfoUpdate) {
 		if f.InfoUpdateTimer == nil {
@@ -112,11 +112,11 @@ func (m *Master) tellAgents(f *cluster.Framework) {
 	f.NextInfoUpdate = m.Now.Add(time.Duration(len(have)*proto.Size(f.Info)/infoRate) * time.Millisecond)
 }
 
-// infoRate is how many bytes of one framework's info agents are sent in a millisecond.
+// infoRate limits the rate at which one framework's FrameworkInfo is sent to agents, in bytes per millisecond.
 const infoRate = 64 << 10
 
-// updateFramework changes what a framework says of itself. Offers of roles it
-// leaves are taken back.
+// updateFramework applies a new FrameworkInfo and offer preferences. It rescinds the offers for roles that the
+// framework no longer has.
 func (m *Master) updateFramework(f *cluster.Framework, info *mesos.FrameworkInfo, w cluster.OfferPreferences) {
 	f.Asked = m.Now
 	f.Set(info)
@@ -135,7 +135,7 @@ func (m *Master) updateFramework(f *cluster.Framework, info *mesos.FrameworkInfo
 	m.Dirty.Framework(f)
 }
 
-// preserveImmutable returns info with what cannot change as it was.
+// preserveImmutable returns info with the immutable fields, user and checkpoint, taken from old.
 // Mesos: src/master/validation.cpp, preserveImmutableFields.
 func preserveImmutable(old, info *mesos.FrameworkInfo) *mesos.FrameworkInfo {
 	if info.GetUser() == old.GetUser() && info.GetCheckpoint() == old.GetCheckpoint() {

@@ -5,18 +5,18 @@ import (
 	"muster/offers/protocol"
 )
 
-// pending takes in tasks that an earlier leader said it would launch. Each gets a
-// status: from its agent, or, when the agent does not know it, from here. Agent and gateway may come in
-// any order. A RunTask of the old leader cannot come later: the agent has seen the new term.
+// addPendingTasks handles a gateway's list of tasks that an earlier leader accepted. Each task gets a status from its
+// agent, or from this leader if the agent does not know it. The agent and the gateway may connect in either order. A
+// RunTask from the old leader cannot take effect later, because the agent has seen the new term.
 func (m *Master) pending(msg *protocol.Pending) {
 	f := m.Frameworks[msg.GetFrameworkId().GetValue()]
 	if f == nil {
-		return // its gateway announces the framework first; there is nobody to tell
+		return // the gateway announces the framework first, so an unknown framework has no stream to notify
 	}
 	for _, p := range msg.GetTasks() {
 		t := &cluster.PendingTask{Task: p.GetTaskId().GetValue(), Agent: p.GetAgentId().GetValue(), Executor: p.GetExecutorId().GetValue()}
 		if t.Task == "" || f.Done.Has(t.Task) {
-			continue // a gateway without the framework's stream does not see how a task ends
+			continue // a gateway that does not serve the framework's stream cannot see that the task has finished
 		}
 		if f.Unanswered[t.Agent] == nil {
 			f.Unanswered[t.Agent] = map[string]*cluster.PendingTask{}
@@ -27,7 +27,7 @@ func (m *Master) pending(msg *protocol.Pending) {
 	m.answerPending(f)
 }
 
-// answerPending answers what can be said of a framework's unheard-of tasks by now.
+// resolvePendingTasks sends statuses for those of a framework's pending tasks whose outcome is now known.
 func (m *Master) answerPending(f *cluster.Framework) {
 	for _, agent := range cluster.SortedKeys(f.Unanswered) {
 		m.AnswerPendingOn(f, agent)

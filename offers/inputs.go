@@ -6,18 +6,18 @@ import (
 	"muster/offers/registry"
 )
 
-// Input is something that happened. Messages in it must not be modified afterwards.
+// Input is an event for Master.Step. The caller must not modify its messages after passing it in.
 type Input interface{ input() }
 
 type (
-	// Start is the first input of a Master: from then on the clock runs for what
-	// the registry says was there before.
+	// Start must be the first input of a Master. It loads the agents and frameworks from the replicated state and
+	// starts their timeouts.
 	Start struct{}
 
-	// AgentConnected opens a link on which an agent will register.
+	// AgentConnected reports a new link on which an agent will register.
 	AgentConnected struct {
 		Link cluster.Link
-		Peer string // the node it comes from; empty when unknown
+		Peer string // peer ID of the agent's node; empty if unknown
 	}
 	FromAgent struct {
 		Link    cluster.Link
@@ -25,7 +25,7 @@ type (
 	}
 	AgentDisconnected struct{ Link cluster.Link }
 
-	// GatewayConnected opens a link of a node's HTTP gateway.
+	// GatewayConnected reports a new link from a node's HTTP gateway.
 	GatewayConnected struct {
 		Link cluster.Link
 		Peer string
@@ -36,13 +36,13 @@ type (
 	}
 	GatewayDisconnected struct{ Link cluster.Link }
 
-	// Committed answers a Propose: the operation is in the registry, or Err says why not.
+	// Committed is the result of a Propose effect. Err is nil if the operation was committed.
 	Committed struct {
 		Op  *registry.Op
 		Err error
 	}
 
-	// Tick says that the time Deadline named has come. More of them do no harm.
+	// Tick reports that the time returned by Deadline has been reached. Extra Ticks are harmless.
 	Tick struct{}
 )
 

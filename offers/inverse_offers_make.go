@@ -7,8 +7,8 @@ import (
 	"muster/offers/view"
 )
 
-// makeInverseOffers asks every active framework that holds something of an agent
-// under coming maintenance, is not being asked, and has not refused lately.
+// makeInverseOffers sends an inverse offer to each active framework that holds resources on an agent with upcoming
+// maintenance. It skips frameworks that have an outstanding inverse offer or a filter for the agent.
 // Mesos: src/master/allocator/mesos/hierarchical.cpp, generateInverseOffers.
 func (m *Master) makeInverseOffers() {
 	if len(m.Inverse.Due) == 0 {

@@ -17,19 +17,19 @@ import (
 	"muster/offers/view"
 )
 
-// Master decides for one leadership. It owns every agent, framework, task and
-// offer the leader knows. One goroutine may use it at a time.
+// Master is the state machine for one leader's term. It holds all agents, frameworks, tasks and offers. It is not safe
+// for concurrent use.
 type Master struct {
 	*agents.Lifecycle
 	started  bool
 	roles    *roles
-	rates    *ratelimit.Limiter // of calls
+	rates    *ratelimit.Limiter // rate limits for scheduler calls
 	explains explain.Limit
-	hoarding *timers.Timer // armed while there are offers: see expireHoarded
+	hoarding *timers.Timer // runs while offers are outstanding; see expireHoarded
 }
 
-// New returns a core that knows what the registry holds. It takes the state over:
-// the caller uses it no longer. Its first input is Start.
+// New returns a Master that starts from the given replicated state. It takes ownership of state, so the caller must not
+// use it afterwards. The first input must be Start.
 func New(cfg Config, state *registry.State) *Master {
 	cfg = cfg.WithDefaults()
 	cfg.Elected = cfg.Elected.Round(0)
@@ -48,25 +48,25 @@ func New(cfg Config, state *registry.State) *Master {
 	return m
 }
 
-// stallThreshold is how late a Tick is when this process was frozen, or its machine. Nobody could
-// reach it then, so that time counts for nobody's timeout: all agents would be unreachable,
-// and frameworks removed with their tasks that could not come back.
+// stallThreshold is the delay after which an overdue Tick indicates that this process or its machine was frozen. The
+// frozen time does not count towards any timeout, because no peer could reach the leader. Otherwise all agents would
+// become unreachable, and disconnected frameworks would be removed together with their tasks.
 const stallThreshold = 5 * time.Second
 
-// maxSpare is how much room for effects is kept from one Step to the next.
+// maxEffectBuffer is the largest capacity of the effect buffer that is reused between Steps.
 const maxSpare = 4096
 
-// Step takes one input at a time that never runs backwards and returns what is
-// to be done, in order. No input makes it panic.
+// Step processes one input and returns the effects that the caller must perform, in order. If now is earlier than in a
+// previous Step, the later time is used. No input causes a panic.
 func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
-	now = now.Round(0) // the wall clock's reading alone: a recording holds no other
+	now = now.Round(0) // strip the monotonic clock reading, which recordings do not contain
 	if due := m.Deadline(); !due.IsZero() && now.Sub(due) > stallThreshold {
 		m.Timers.Postpone(now.Sub(m.Now))
 	}
 	if now.After(m.Now) {
 		m.Now = now
 	}
-	m.Out = m.Out[:0] // a Step that panicked may have left some
+	m.Out = m.Out[:0] // a Step that panicked may have left effects behind
 	if _, tick := in.(Tick); !tick {
 		m.Dirty.Idle = false
 	}
@@ -85,7 +85,7 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 		m.Unlinked(in.Link)
 	case GatewayDisconnected:
 		m.Unlinked(in.Link)
-	case Committed: // also what nobody here asked for, of which it concerns the core who is no member any more
+	case Committed: // includes operations proposed elsewhere; of those, only member removals are relevant
 		if o := in.Op.GetRemoveMember(); o != nil && in.Err == nil {
 			m.MemberRemoved(o.GetPeerId())
 		} else {
@@ -103,9 +103,8 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 	return out
 }
 
-// Deadline returns when a Tick is due at the latest, zero when none is. It may
-// lie in the past. Offers are made at a Tick, so that what many inputs in a row
-// set free is offered at once.
+// Deadline returns the time at which the next Tick is due, which may be in the past, or zero if none is needed. Offers
+// are made only at a Tick, so that the resources freed by a burst of inputs are offered together.
 func (m *Master) Deadline() time.Time {
 	at := m.Timers.Next()
 	if a := m.Allocator.Next(); !a.IsZero() && (at.IsZero() || a.Before(at)) {
@@ -117,7 +116,7 @@ func (m *Master) Deadline() time.Time {
 	return at
 }
 
-// tick does what is due.
+// tick fires due timers, makes offers and inverse offers, and requests a flush of changes to the view.
 func (m *Master) tick() {
 	m.Timers.Due(m.Now)
 	m.makeOffers()
@@ -125,7 +124,7 @@ func (m *Master) tick() {
 	m.Dirty.Flush = true
 }
 
-// start brings in what the registry remembers.
+// start recovers the roles, frameworks and agents from the replicated state.
 func (m *Master) start() {
 	if m.started {
 		return
@@ -148,7 +147,7 @@ func (m *Master) start() {
 	for _, a := range known {
 		m.RecoverAgent(a)
 	}
-	for _, a := range known { // of which the last leader may have ended before it heard, or told anybody
+	for _, a := range known { // the previous leader may have failed before it handled a removal or notified frameworks
 		if m.Registry.MemberRemoved(a.GetPeerId()) {
 			m.ShutOut(a.GetInfo().GetId().GetValue())
 		}
@@ -161,7 +160,7 @@ func (m *Master) start() {
 	m.ScheduleAging()
 }
 
-// What a core is told and what it wants done is the cluster's language.
+// Aliases for the configuration and effect types of package cluster.
 type (
 	Config     = cluster.Config
 	Disconnect = cluster.Disconnect

@@ -15,7 +15,7 @@ func (m *Master) fromAgent(id cluster.Link, msg *protocol.AgentToMaster) {
 		return
 	}
 	if l.Registration != nil {
-		return // it registers anew, and what it says before belongs to what it was
+		return // a registration is pending, so this message belongs to the agent's previous one
 	}
 	a := l.Agent
 	if a == nil {

@@ -8,25 +8,28 @@ import (
 	"muster/offers/resource"
 )
 
-// expire takes back an offer that was not answered in time. Who holds offers and uses
-// nothing has the smallest share, so the others come first until he answers one, or for
-// some time: he may only have been slow, and another be silent for longer. Alone he would have all of
-// the cluster again: so he is offered one agent at a time until he answers, and who comes finds the rest
-// free. To keep from him what he let expire was considered: an idle scheduler alone in its cluster would
-// have no offer when it needs one. Less than an agent might never be enough for what he wants to run.
+// expireOffer rescinds an offer that has timed out, and marks its framework as unresponsive.
+//
+// A framework that holds offers but uses nothing has the smallest share, and would be served first again. It is
+// therefore ranked last until it responds or a penalty period has passed. The period is limited because the framework
+// may only have been slow, while another is unresponsive for longer. It is also offered only one agent at a time until
+// it responds. Otherwise, as the only framework, it would hold the whole cluster when a new framework arrives.
+//
+// Two alternatives were rejected. Filtering the expired resources would leave an idle scheduler without an offer when
+// it needs one, even with no competitor. Offering less than a whole agent might never be enough for its tasks.
 func (m *Master) expire(o *cluster.Offer) {
 	f := o.Framework
 	m.BeginSilence(f)
 	if m.Rescind(o, nil); len(f.Offers) == 0 {
-		f.Ignoring = time.Time{} // it has its time with the next one
+		f.Ignoring = time.Time{} // the next offer starts a new period
 	}
 }
 
-// While a framework that has asked for offers has none, one that answers nothing may hold its own for a tenth of the
-// timeout only, but for leastHold at least.
+// While another framework is waiting for offers, a framework that does not respond may hold its offers for only a tenth
+// of the offer timeout, but at least minOfferHold.
 const (
 	leastHold     = 30 * time.Second
-	hoardingEvery = 5 * time.Second // that is looked at
+	hoardingEvery = 5 * time.Second // interval between calls to expireHoarded
 )
 
 func (m *Master) watchHoarding() {
@@ -39,8 +42,9 @@ func (m *Master) watchHoarding() {
 	}
 }
 
-// expireHoarded has all offers of silent frameworks expire early if another waits. One that is rationed loses its
-// agent too, which may be the only one that fits: unless who waits has passed it over.
+// expireHoarded expires all offers of non-responding frameworks early if another framework is waiting. A framework that
+// is already limited to one agent loses that offer too, because that agent may be the only suitable one. The exception
+// is an offer made after the waiting framework asked, because that framework has passed over the agent.
 func (m *Master) expireHoarded() {
 	asked := m.lastAskedInVain()
 	if asked.IsZero() {
@@ -49,7 +53,7 @@ func (m *Master) expireHoarded() {
 	since := m.Now.Add(-max(leastHold, m.Config.OfferTimeout/10))
 	hoarded := map[string]*cluster.Offer{}
 	for _, f := range m.Frameworks {
-		silent := !f.Ignoring.After(since) && holdsSince(f, m.Now.Add(-hoardingEvery)) // a scheduler that is new has a moment
+		silent := !f.Ignoring.After(since) && holdsSince(f, m.Now.Add(-hoardingEvery)) // give a newly subscribed scheduler time to respond
 		if silent && (f.Silence.Lasts == 0 || holdsSince(f, asked)) {
 			maps.Copy(hoarded, f.Offers)
 		}
@@ -59,8 +63,9 @@ func (m *Master) expireHoarded() {
 	}
 }
 
-// lastAskedInVain is when the last framework asked for offers that has none, and has had none that it could use; zero
-// if none waits. Who has waited for a whole timeout lacks offers for another reason, such as its quota.
+// lastUnmetDemand returns the latest time at which a waiting framework asked for offers, or zero if none is waiting. A
+// framework is waiting if it has no offers and has not used any since it asked. One that has waited for a whole offer
+// timeout is ignored, because it lacks offers for another reason, such as its quota.
 func (m *Master) lastAskedInVain() (last time.Time) {
 	for _, f := range m.Frameworks {
 		if f.Asked.After(last) && m.Now.Sub(f.Asked) < m.Config.OfferTimeout && len(f.Offers) == 0 &&

@@ -10,11 +10,11 @@ import (
 	"muster/offers/view"
 )
 
-// offersPerEvent keeps an event within what a link carries: an offer takes one or two
-// kilobytes, and what an agent has attributes and reservations for.
+// offersPerEvent keeps an OFFERS event below the link's message size limit. An offer takes 1 to 2 KB, plus the agent's
+// attributes and reservations.
 const offersPerEvent = 1000
 
-// makeOffers asks the allocator who is offered what and tells each framework.
+// makeOffers runs the allocator, if a run is due, and sends the resulting offers to the frameworks.
 func (m *Master) makeOffers() {
 	if next := m.Allocator.Next(); next.IsZero() || next.After(m.Now) {
 		return
@@ -50,7 +50,7 @@ func (m *Master) addOffer(f *cluster.Framework, a *cluster.Agent, role string, r
 	o := &cluster.Offer{Framework: f, Agent: a, Role: role, Resources: res, Made: m.Now}
 	o.ID, o.Number = m.IDs.Offer()
 	m.Offers[o.ID] = o
-	if f.Ignoring.IsZero() || len(f.Offers) == 0 && m.Now.Sub(f.LastHeld) > leastHold { // what it left unanswered long ago is forgotten
+	if f.Ignoring.IsZero() || len(f.Offers) == 0 && m.Now.Sub(f.LastHeld) > leastHold { // offers that were ignored long ago do not count
 		f.Ignoring = m.Now
 	}
 	f.Offers[o.ID] = o

@@ -9,7 +9,7 @@ import (
 	"muster/offers/task"
 )
 
-// operate carries out what an operator wants changed.
+// handleOperatorCall authorizes and dispatches an operator API call that changes the cluster.
 func (m *Master) operate(l cluster.Link, msg *protocol.Operate) {
 	if msg.GetKill() != nil {
 		m.killForOperator(l, msg)
@@ -69,8 +69,8 @@ func (m *Master) teardown(l cluster.Link, id uint64, call *master.Call_Teardown)
 	m.tearDown(f, func() { m.Reply(l, id, cluster.StatusOK, "") })
 }
 
-// killForOperator ends a task, as if its framework had asked for it: that hears of the end by
-// the task's status. It is for whoever may end the whole framework.
+// killForOperator kills a task on an operator's request. The framework learns about it from the task's status update.
+// The operator needs permission to tear down the framework.
 func (m *Master) killForOperator(l cluster.Link, msg *protocol.Operate) {
 	k, id := msg.GetKill(), msg.GetCallId()
 	named := k.GetFrameworkId().GetValue()
@@ -91,7 +91,7 @@ func (m *Master) killForOperator(l cluster.Link, msg *protocol.Operate) {
 		m.Reply(l, id, cluster.StatusNotFound, "No task '"+k.GetTaskId().GetValue()+"' of framework "+named+" is known, or its agent is still awaited")
 		return
 	}
-	if s := f.Session; s != nil && s.Link != nil { // it sees to it that the next leader hears of this
+	if s := f.Session; s != nil && s.Link != nil { // the gateway repeats the kill to the next leader
 		m.NotifyGateway(s, &scheduler.Call{Type: scheduler.Call_KILL.Enum(), Kill: &scheduler.Call_Kill{
 			TaskId: k.GetTaskId(), AgentId: cluster.AgentID(t.Agent), KillPolicy: k.GetKillPolicy(),
 		}})

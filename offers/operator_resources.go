@@ -11,20 +11,20 @@ import (
 	"muster/offers/validate"
 )
 
-// operatorRefusal is for how long those whose offers an operator needed are not
-// offered the same again: he would lose the race against the next offers.
+// operatorRefusal is the filter duration for offers that are rescinded for an operator's operation. Without a filter,
+// the operator would lose the race against the next allocation run.
 const operatorRefusal = cluster.DefaultRefusal
 
-// operateResources carries out an operator's call that converts resources.
-// Other than in Mesos, a RESERVE that changes reservations leaves the static ones as they are, and what cannot
-// be done even without the offers takes none back.
+// operateResources handles an operator call that converts resources. Unlike in Mesos, a RESERVE that updates
+// reservations leaves static reservations unchanged, and no offers are rescinded for an operation that would fail
+// anyway.
 // Mesos: src/master/http.cpp, Master::Http::_operation.
 func (m *Master) operateResources(l cluster.Link, id uint64, principal string, call *master.Call) {
 	on, op := operation.FromCall(call)
 	target := on.GetValue()
 	a := m.Agents[target]
 	switch {
-	case on == nil: // it is optional where an operation may be a resource provider's
+	case on == nil: // the field is optional in calls that can also target a resource provider
 		m.Reply(l, id, cluster.StatusBadRequest, "Failed to validate master::Call: Expecting '"+strings.ToLower(call.GetType().String())+".agent_id' to be present")
 		return
 	case a == nil && !m.Remembers(target):
@@ -60,8 +60,8 @@ func (m *Master) operateResources(l cluster.Link, id uint64, principal string, c
 	m.Operations.ReplyWhenWritten(&cluster.OperationReply{Link: l, Call: id, Operator: true, Operations: []string{m.Operations.Apply(a, nil, op, conversions)}})
 }
 
-// clear takes back the offers that are in the way of an operation: one after the
-// other until what it takes is free, and all that have a volume which is to go.
+// rescindConflictingOffers rescinds offers that hold resources needed by the conversions, oldest first, until those
+// resources are free.
 func (m *Master) clear(a *cluster.Agent, conversions []resource.Conversion) {
 	refuse := time.Duration(operatorRefusal)
 	need := resource.Consumed(conversions)

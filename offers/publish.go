@@ -9,7 +9,7 @@ import (
 	"muster/offers/view"
 )
 
-// publishChanges tells the view what has changed in this Step.
+// publishChanges publishes the changes of the current Step to the view.
 func (m *Master) publishChanges() {
 	d := &m.Dirty
 	if d.Flush {
@@ -47,7 +47,7 @@ func (m *Master) publishChanges() {
 	d.Agents, d.Frameworks = emptied(d.Agents), emptied(d.Frameworks)
 }
 
-// emptied returns a list for the next Step, without what it held.
+// emptied clears list and returns it with length zero, so that the next Step can reuse it.
 func emptied[T any](list []T) []T {
 	clear(list)
 	return list[:0]

@@ -14,25 +14,29 @@ import (
 	"muster/offers/view"
 )
 
-// Quotas are checked (offers/validate), then in the registry, then the allocator's: a new leader gives it them before any
-// agent comes, and with a quota waits for most agents before it offers. A role's quota is for all below it
-// together: guarantees of children lie within their parent's, so the parent's is set first, and their sum at
-// the top within the cluster unless forced. A changed quota takes back, oldest first, the offers that are
-// beyond a limit or hold what a guarantee lacks; running tasks stay. Other than in Mesos, UPDATE_QUOTA takes
-// roles below roles, a role named twice in one call is refused, and revocable resources are not consumed.
+// A quota change is validated (offers/validate), committed, and then applied to the allocator. A new leader applies
+// quotas before any agent registers. If quotas exist, it waits for most agents before it makes offers.
+//
+// A role's quota covers its whole subtree. The guarantees of the children must fit within the parent's, so the parent's
+// quota must be set first. The top-level guarantees must fit in the cluster, unless the call is forced. After a change,
+// offers that exceed a limit or hold resources needed for a guarantee are rescinded, oldest first. Running tasks are
+// not affected.
+//
+// Unlike in Mesos, UPDATE_QUOTA accepts nested roles, a call that lists a role twice is rejected, and revocable
+// resources do not count towards quota.
 
-// roles are the quotas and weights of roles.
+// roles manages the quotas and weights of roles.
 type roles struct {
 	*Master
-	waiting  []func() // changes of quotas that wait for their turn
-	underWay bool     // one is on its way into the registry
+	waiting  []func() // queued quota changes
+	underWay bool     // a quota change is being committed
 }
 
-// maxQuotaCalls bounds the changes of quotas that wait for one under way.
+// maxQuotaCalls limits the number of queued quota changes.
 const maxQuotaCalls = 64
 
-// quotaCall carries out a call that changes quotas. One is looked at when those
-// before it are in the registry, for it is judged by what they left.
+// quotaCall handles a call that changes quotas. Such calls are processed one at a time, because each is validated
+// against the committed result of the earlier ones.
 func (r *roles) quotaCall(l cluster.Link, id uint64, call *master.Call) {
 	if len(r.waiting) >= maxQuotaCalls {
 		r.Reply(l, id, cluster.StatusUnavailable, "Too many changes of quotas wait: try again")
@@ -52,7 +56,7 @@ func (r *roles) quotaCall(l cluster.Link, id uint64, call *master.Call) {
 	r.nextQuotaCalls()
 }
 
-// nextQuotaCalls carries out what waits until one is on its way into the registry.
+// nextQuotaCalls processes queued quota changes until one of them has to wait for a commit.
 func (r *roles) nextQuotaCalls() {
 	for len(r.waiting) > 0 && !r.underWay {
 		next := r.waiting[0]
@@ -61,7 +65,7 @@ func (r *roles) nextQuotaCalls() {
 	}
 }
 
-// proposeQuota has the registry take quotas in; then they hold.
+// proposeQuota commits quota configurations, applies them and replies to the call.
 func (r *roles) proposeQuota(l cluster.Link, id uint64, configs []*quota.QuotaConfig) {
 	if len(configs) == 0 {
 		r.Reply(l, id, cluster.StatusOK, "")
@@ -83,7 +87,7 @@ func (r *roles) proposeQuota(l cluster.Link, id uint64, configs []*quota.QuotaCo
 	})
 }
 
-// applyQuota tells the allocator and the view of a role's quota as the registry has it.
+// applyQuota passes a role's committed quota to the allocator and the view.
 func (r *roles) applyQuota(role string) {
 	c := r.Registry.Quota(role)
 	if c == nil {
@@ -93,8 +97,7 @@ func (r *roles) applyQuota(role string) {
 	r.Publish(view.QuotaEvent(c))
 }
 
-// rescindExcess takes back, oldest first, the offers that are beyond a limit or
-// hold what is missing for a guarantee.
+// rescindExcess rescinds, oldest first, the offers that exceed a quota limit or hold resources needed for a guarantee.
 func (r *roles) rescindExcess() {
 	for _, o := range cluster.ByNumber(r.Offers) {
 		if !r.Allocator.Excess(o.Role, o.Resources).Empty() {
@@ -103,7 +106,7 @@ func (r *roles) rescindExcess() {
 	}
 }
 
-// capacity is what all agents have that are registered, be they linked or not.
+// capacity returns the total non-revocable resources of all registered agents, including disconnected ones.
 func (r *roles) capacity() (sum resource.Quantities) {
 	for _, a := range r.Agents {
 		sum = sum.Add(a.Total.NonRevocable().Quantities())
@@ -111,7 +114,7 @@ func (r *roles) capacity() (sum resource.Quantities) {
 	return sum
 }
 
-// consumed tells what counts against a role's quota without what is only offered.
+// consumed returns a function that computes a role's quota consumption, excluding resources that are only offered.
 func (r *roles) consumed() func(role string) resource.Quantities {
 	offered := map[string]resource.Quantities{}
 	for _, o := range r.Offers {

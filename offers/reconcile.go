@@ -9,8 +9,8 @@ import (
 	"muster/offers/task"
 )
 
-// reconcile tells a framework the state of its tasks: of those it names, or of all.
-// Other than in Mesos, one that it names without an agent is found on unreachable agents, too.
+// reconcile sends a framework the status of the listed tasks, or of all its tasks if the list is empty. Unlike in
+// Mesos, a task that is listed without an agent ID is also looked up on unreachable agents.
 // Mesos: src/master/master.cpp, Master::reconcile.
 func (m *Master) reconcile(f *cluster.Framework, tasks []*scheduler.Call_Reconcile_Task) {
 	if f.Session == nil {
@@ -27,8 +27,7 @@ func (m *Master) reconcile(f *cluster.Framework, tasks []*scheduler.Call_Reconci
 	}
 }
 
-// reconciliation returns what a framework that reconciles is told of a task now;
-// nil for nothing.
+// reconciliationStatus returns the status to send for a queued reconciliation item, or nil if there is none.
 func (m *Master) reconciliation(f *cluster.Framework, i outbox.Item) *mesos.TaskStatus {
 	s := m.stateNow(f, i)
 	if s != nil {
@@ -40,7 +39,7 @@ func (m *Master) reconciliation(f *cluster.Framework, i outbox.Item) *mesos.Task
 func (m *Master) stateNow(f *cluster.Framework, i outbox.Item) *mesos.TaskStatus {
 	if i.Task != nil {
 		if f.Tasks.Get(i.Task.ID) != i.Task {
-			return nil // it ended, and the framework knows
+			return nil // the task has finished since it was queued, and the framework was notified
 		}
 		return m.latest(i.Task)
 	}
@@ -54,8 +53,8 @@ func (m *Master) stateNow(f *cluster.Framework, i outbox.Item) *mesos.TaskStatus
 	return m.fate(id, agent)
 }
 
-// latest returns the last state of a task that its framework was told, with what
-// is known of its health, checks and container.
+// latestStatus returns a status with the last state that was sent to the task's framework, and the task's health, check
+// and container status.
 func (m *Master) latest(t *task.Task) *mesos.TaskStatus {
 	s := m.Status(t.ID, t.Agent, t.ExecutorID, t.Told(), mesos.TaskStatus_REASON_RECONCILIATION,
 		"Reconciliation: Latest task state")
@@ -63,9 +62,9 @@ func (m *Master) latest(t *task.Task) *mesos.TaskStatus {
 	return s
 }
 
-// fate returns what can be said of a task that is not known, by the agent it is
-// said to be on; nil while that agent, or any when none is named, may still come
-// back with it.
+// unknownTaskStatus returns the status to report for an unknown task, based on the agent that the framework specified.
+// It returns nil while that agent may still re-register with the task. If no agent is specified, it returns nil while
+// any agent may.
 func (m *Master) fate(task, agent string) *mesos.TaskStatus {
 	say := func(s mesos.TaskState, text string) *mesos.TaskStatus {
 		return m.Status(task, agent, "", s, mesos.TaskStatus_REASON_RECONCILIATION, "Reconciliation: "+text)
@@ -91,7 +90,7 @@ func (m *Master) fate(task, agent string) *mesos.TaskStatus {
 	return say(mesos.TaskState_TASK_UNKNOWN, "Task is unknown")
 }
 
-// reconciled takes in which of the tasks it was asked for an agent does not know.
+// handleReconciled handles an agent's response to task reconciliation, which lists the tasks that it does not know.
 func (m *Master) reconciled(a *cluster.Agent, msg *protocol.Reconciled) {
 	for _, u := range msg.GetUnknown() {
 		t := a.Tasks.Get(task.Key{Framework: u.GetFrameworkId().GetValue(), Task: u.GetTaskId().GetValue()})
@@ -102,8 +101,8 @@ func (m *Master) reconciled(a *cluster.Agent, msg *protocol.Reconciled) {
 	}
 }
 
-// unknownToAgent ends a task that its agent says it does not have: it never got
-// there, or it is no more.
+// removeUnknownTask removes a task that its agent does not have. The task is TASK_DROPPED if it was still staging, and
+// TASK_GONE otherwise.
 func (m *Master) unknownToAgent(t *task.Task) {
 	state := mesos.TaskState_TASK_GONE
 	if t.Msg.GetState() == mesos.TaskState_TASK_STAGING {

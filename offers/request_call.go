@@ -8,10 +8,10 @@ import (
 	"muster/offers/validate"
 )
 
-// demand replaces what a framework asked for by requests that are valid.
+// setRequests replaces a framework's resource requests. It ignores an invalid list.
 func (m *Master) demand(f *cluster.Framework, list []*mesos.Request) {
 	if validate.Requests(list) != nil {
-		return // a gateway announces what an earlier leader took and this one does not
+		return // a gateway can announce requests that an earlier leader accepted but this one rejects
 	}
 	requests := make([]allocator.Request, len(list))
 	for i, r := range list {
@@ -21,8 +21,8 @@ func (m *Master) demand(f *cluster.Framework, list []*mesos.Request) {
 	m.Allocator.Request(m.Now, f.ID, requests)
 }
 
-// demandAgain holds what a framework asked for against roles that it has come to, or
-// wants offers of again, since.
+// reapplyRequests passes a framework's requests to the allocator again, so that they cover roles that were added or
+// revived since.
 func (m *Master) demandAgain(f *cluster.Framework) {
 	if len(f.Requests) > 0 {
 		m.demand(f, f.Requests)

@@ -10,7 +10,7 @@ import (
 	"muster/offers/validate"
 )
 
-// call answers any scheduler call but SUBSCRIBE, with exactly one reply.
+// handleSchedulerCall checks and handles any scheduler call except SUBSCRIBE. Every call gets exactly one reply.
 // Mesos: src/master/http.cpp, Master::Http::scheduler.
 func (m *Master) call(l cluster.Link, msg *protocol.Call) {
 	refuse := func(code uint32, text string) { m.Reply(l, msg.GetCallId(), code, text) }
@@ -58,9 +58,9 @@ func (m *Master) call(l cluster.Link, msg *protocol.Call) {
 	m.serve(l, msg.GetCallId(), f, call)
 }
 
-// serve carries out a call that has passed all checks of who may make it.
+// dispatchCall executes a scheduler call that has passed the validation, session and rate limit checks.
 func (m *Master) serve(l cluster.Link, id uint64, f *cluster.Framework, call *scheduler.Call) {
-	if call.GetType() != scheduler.Call_UPDATE_FRAMEWORK { // which may yet fail
+	if call.GetType() != scheduler.Call_UPDATE_FRAMEWORK { // an update can still fail, so updateCall reports it after the commit
 		m.callApplied(l, f, call)
 	}
 	switch call.GetType() {

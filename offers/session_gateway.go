@@ -12,10 +12,10 @@ import (
 	"muster/offers/protocol"
 )
 
-// A stream's gateway announces it to the next leader, with what its framework wants. It
-// knows what the framework said over it; the rest it is told here.
+// After a leader change, a stream's gateway announces the stream and its framework's preferences to the new leader. The
+// gateway sees the calls that pass through it. The code in this file informs it about all other calls.
 
-// callApplied tells a session's gateway of a call that came over another link.
+// callApplied notifies a session's gateway of a call that arrived on another link.
 func (m *Master) callApplied(l cluster.Link, f *cluster.Framework, call *scheduler.Call) {
 	s := f.Session
 	if s == nil || s.Link == nil || s.Link.ID == l {
@@ -34,7 +34,8 @@ func (m *Master) callApplied(l cluster.Link, f *cluster.Framework, call *schedul
 	m.NotifyGateway(s, call)
 }
 
-// namesOfLaunched leaves of operations which tasks they begin, and by which executors: no more matters to the gateway.
+// namesOfLaunched reduces operations to the task, agent and executor IDs of their launches, which is all that the
+// gateway needs.
 func namesOfLaunched(operations []*mesos.Offer_Operation) (out []*mesos.Offer_Operation) {
 	for _, op := range operations {
 		launch := &mesos.Offer_Operation_Launch{}
@@ -51,8 +52,8 @@ func namesOfLaunched(operations []*mesos.Offer_Operation) (out []*mesos.Offer_Op
 	return out
 }
 
-// reconcileSession looks at what a gateway says that a framework wants, when it announces a
-// session that this leader knows, and puts right what it has not heard.
+// reconcileSession compares a gateway's announcement of a known session with the leader's state, and sends the gateway
+// any updates that it missed.
 func (m *Master) reconcileSession(s *cluster.Session, msg *protocol.Subscribe) {
 	f, said := s.Framework, msg.GetCall().GetSubscribe()
 	same := proto.Equal(said.GetFrameworkInfo(), f.Info) && proto.Equal(said.GetOfferConstraints(), f.Constraints) &&
@@ -62,7 +63,7 @@ func (m *Master) reconcileSession(s *cluster.Session, msg *protocol.Subscribe) {
 			FrameworkInfo: f.Info, SuppressedRoles: f.Suppressed, OfferConstraints: f.Constraints,
 		}})
 	}
-	if f.Requests == nil { // forgotten while the gateway was away, and not made anew
+	if f.Requests == nil { // cleared while the gateway was disconnected, and not set again since
 		m.demand(f, msg.GetRequests())
 	} else if !slices.EqualFunc(f.Requests, msg.GetRequests(), func(a, b *mesos.Request) bool { return proto.Equal(a, b) }) {
 		m.NotifyGateway(s, &scheduler.Call{Type: scheduler.Call_REQUEST.Enum(), Request: &scheduler.Call_Request{Requests: f.Requests}})

@@ -14,9 +14,8 @@ import (
 	"muster/offers/validate"
 )
 
-// subscribe takes in a SUBSCRIBE call or a session announced again. What is wrong
-// with a call is told as an ERROR event that ends its stream: its HTTP answer is
-// already on the way.
+// subscribe handles a SUBSCRIBE call, or a gateway's announcement of an existing session. It reports an invalid call
+// with an ERROR event and closes the stream, because the HTTP response has already started.
 func (m *Master) subscribe(l *cluster.Connection, msg *protocol.Subscribe) {
 	id := msg.GetSessionId()
 	if id == "" {
@@ -48,7 +47,7 @@ func (m *Master) subscribe(l *cluster.Connection, msg *protocol.Subscribe) {
 		return
 	}
 	if info.GetId().GetValue() == "" {
-		if f := m.expected(id); f != nil { // admitted by a leader that could not say so any more
+		if f := m.expected(id); f != nil { // an earlier leader admitted the framework, but failed before it sent SUBSCRIBED
 			m.resubscribe(l, msg, f, withID(info, f.ID), wanted)
 			return
 		}
@@ -62,7 +61,7 @@ func (m *Master) subscribe(l *cluster.Connection, msg *protocol.Subscribe) {
 	m.admit(l, msg, info, wanted)
 }
 
-// subscription checks what a framework says of itself and wants.
+// validateSubscription validates and authorizes a SUBSCRIBE call, and returns its FrameworkInfo and offer preferences.
 func (m *Master) subscription(msg *protocol.Subscribe, call *scheduler.Call_Subscribe) (*mesos.FrameworkInfo, cluster.OfferPreferences, error) {
 	info := call.GetFrameworkInfo()
 	if p := msg.GetPrincipal(); p != "" {
@@ -84,9 +83,9 @@ func (m *Master) subscription(msg *protocol.Subscribe, call *scheduler.Call_Subs
 	return info, w, err
 }
 
-// expected returns the framework that the registry says has this session.
+// frameworkForSession returns the recovered framework whose stored session has the given ID, or nil.
 func (m *Master) expected(session string) *cluster.Framework {
-	var first *cluster.Framework // two may have had one, one after the other
+	var first *cluster.Framework // two frameworks may have used the same session ID at different times
 	for f := range m.ResumableSessions[session] {
 		if f.Session == nil && f.Recovered() && (first == nil || f.ID < first.ID) {
 			first = f
@@ -95,7 +94,8 @@ func (m *Master) expected(session string) *cluster.Framework {
 	return first
 }
 
-// newFrameworkID returns an ID that nobody has: frameworks may bring IDs of their own.
+// newFrameworkID returns an unused framework ID. It checks for collisions because frameworks may subscribe with their
+// own IDs.
 func (m *Master) newFrameworkID() string {
 	for {
 		id := m.IDs.Framework()
@@ -105,8 +105,7 @@ func (m *Master) newFrameworkID() string {
 	}
 }
 
-// admit brings in a framework that is not known. It hears SUBSCRIBED when the
-// registry has it.
+// admit adds a new framework. The framework receives SUBSCRIBED after it is committed to the replicated state.
 func (m *Master) admit(l *cluster.Connection, msg *protocol.Subscribe, info *mesos.FrameworkInfo, w cluster.OfferPreferences) {
 	if err := m.evictIdleFrameworks(info); err != nil {
 		m.RefuseStream(l, msg.GetSessionId(), err.Error())
@@ -118,16 +117,16 @@ func (m *Master) admit(l *cluster.Connection, msg *protocol.Subscribe, info *mes
 	m.proposeAdmission(f, s.ID, true)
 }
 
-// proposeAdmission has the registry take in a framework; then its session begins,
-// with SUBSCRIBED unless its stream had that from an earlier leader.
+// proposeAdmission commits a framework to the replicated state and then establishes its session. greet is false if an
+// earlier leader has already sent SUBSCRIBED on the stream.
 func (m *Master) proposeAdmission(f *cluster.Framework, session string, greet bool) {
 	m.Propose(cluster.AdmitFramework(f.Info, session), func(err error) {
-		if err != nil && !cluster.Final(err) && len(m.AgentsOf(f)) > 0 { // which have named it meanwhile
+		if err != nil && !cluster.Final(err) && len(m.AgentsOf(f)) > 0 { // agents have since reported tasks or executors of the framework, so keep it
 			m.After(cluster.RetryProposal, func() { m.proposeAdmission(f, session, greet) })
 			return
 		}
 		if err != nil {
-			// The stream ends without an ERROR: the framework may try again.
+			// Close the stream without an ERROR event, so that the framework can retry.
 			delete(m.Frameworks, f.ID)
 			m.QueuedCalls.Refuse(f)
 			if f.Session != nil {
@@ -143,7 +142,7 @@ func (m *Master) proposeAdmission(f *cluster.Framework, session string, greet bo
 			m.Disconnected(f)
 			return
 		}
-		if f.Session.ID != session { // failed over while it was admitted
+		if f.Session.ID != session { // the framework failed over during the admission
 			m.remember(f)
 			m.proposeConnected(f, f.Session, true)
 			return
@@ -152,8 +151,8 @@ func (m *Master) proposeAdmission(f *cluster.Framework, session string, greet bo
 	})
 }
 
-// resubscribe connects a known framework to a new stream. The old one, if any,
-// ends; offers are taken back without a word.
+// resubscribe connects a known framework to a new stream. It closes the old stream, if any, and discards outstanding
+// offers without sending RESCIND.
 func (m *Master) resubscribe(l *cluster.Connection, msg *protocol.Subscribe, f *cluster.Framework, info *mesos.FrameworkInfo, w cluster.OfferPreferences) {
 	session := msg.GetSessionId()
 	info = preserveImmutable(f.Info, info)
@@ -174,14 +173,14 @@ func (m *Master) resubscribe(l *cluster.Connection, msg *protocol.Subscribe, f *
 	}
 	m.Timers.Stop(f.Deadline)
 	f.Deadline = nil
-	m.EndSilence(f) // it was the other scheduler's
+	m.EndSilence(f) // the penalty applied to the previous scheduler instance
 	for _, o := range f.SortedOffers() {
 		m.Discard(o, nil)
 	}
 	for _, o := range m.Inverse.To(f) {
 		m.Inverse.Take(o)
 	}
-	if !f.Admitted() { // still on its way into the registry: the new stream waits with it
+	if !f.Admitted() { // the admission is not yet committed, so the new stream waits for it
 		f.Set(info)
 		f.OfferPreferences = w
 		m.Sessions.Add(l, msg, f)
@@ -194,8 +193,7 @@ func (m *Master) resubscribe(l *cluster.Connection, msg *protocol.Subscribe, f *
 	m.proposeConnected(f, s, true)
 }
 
-// proposeConnected has the registry note which stream a framework has; then the
-// session begins.
+// proposeConnected commits a framework's session ID to the replicated state and then establishes the session.
 func (m *Master) proposeConnected(f *cluster.Framework, s *cluster.Session, greet bool) {
 	op := &registry.Op{Op: &registry.Op_FrameworkConnected{FrameworkConnected: &registry.FrameworkConnected{
 		FrameworkId: f.Info.GetId(), SessionId: proto.String(s.ID),
@@ -216,7 +214,7 @@ func (m *Master) proposeConnected(f *cluster.Framework, s *cluster.Session, gree
 	})
 }
 
-// begin starts a session that the registry knows of.
+// establishSession starts serving a framework's committed session. If greet is true, it first sends SUBSCRIBED.
 func (m *Master) begin(f *cluster.Framework, greet bool) {
 	s := f.Session
 	m.ResumableSessions.Remove(f.ResumableSession, f)
@@ -242,7 +240,7 @@ func (m *Master) begin(f *cluster.Framework, greet bool) {
 	m.tellAgents(f)
 }
 
-// withID returns info with its ID set, as a copy when it was not.
+// withID returns info with the given framework ID. It copies info if the ID has to change.
 func withID(info *mesos.FrameworkInfo, id string) *mesos.FrameworkInfo {
 	if info.GetId().GetValue() == id {
 		return info
@@ -252,7 +250,7 @@ func withID(info *mesos.FrameworkInfo, id string) *mesos.FrameworkInfo {
 	return c
 }
 
-// activate lets a framework be made offers, once it has a stream that is served.
+// activate starts making offers to a framework, if its session is established and its gateway is connected.
 func (m *Master) activate(f *cluster.Framework) {
 	if f.Active() || !f.Subscribed() || f.Session.Link == nil {
 		return

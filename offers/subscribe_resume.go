@@ -8,18 +8,18 @@ import (
 	"muster/offers/registry"
 )
 
-// Not every stream can go on as if nothing had happened, for some of what its framework should have
-// heard nobody can tell any more. Then it ends, and the framework subscribes anew and reconciles, as
-// in Mesos all do whenever the leader changes:
-//   - It was to hear something while its gateway was away for too long.
-//   - An agent that an earlier leader knew did not come back to this one, which knows tasks by their
-//     agents alone: see closeInheritedStreams. That gateways remember which tasks run where was considered; it
-//     takes 100 bytes for each task of the cluster, for the sake of one reconciliation.
-//   - An agent was marked unreachable or gone just before this leader began: the one before may have
-//     ended before it told of that. Of agents that were removed the registry keeps no trace to go by.
+// A stream cannot resume if its framework may have missed events that cannot be reconstructed. The stream is then
+// closed, and the framework subscribes again and reconciles, as all frameworks do after a leader change in Mesos.
+// This happens in three cases:
+//   - The framework missed an event because its gateway was disconnected for too long.
+//   - An agent that an earlier leader knew did not re-register. This leader learns about tasks only from their agents;
+//     see closeInheritedStreams. Gateways could track where tasks run, but that would cost 100 bytes per task in the
+//     cluster to save one reconciliation.
+//   - An agent was marked unreachable or gone just before this leader was elected, so the previous leader may have
+//     failed before it reported that. Deleted agents leave no record in the replicated state and are not detected.
 
-// resume connects a framework to a stream that an earlier leader, or this one
-// before a link broke, has answered.
+// resume reconnects a framework to an open stream. The stream was accepted by an earlier leader, or by this leader
+// before a link failure.
 func (m *Master) resume(l *cluster.Connection, msg *protocol.Subscribe) {
 	call := msg.GetCall().GetSubscribe()
 	info := call.GetFrameworkInfo()
@@ -36,14 +36,14 @@ func (m *Master) resume(l *cluster.Connection, msg *protocol.Subscribe) {
 		m.readmit(l, msg, id)
 		return
 	case f.BrokenSession == msg.GetSessionId():
-		m.CloseStream(l.ID, f.BrokenSession) // without an ERROR, which would end the framework
+		m.CloseStream(l.ID, f.BrokenSession) // send no ERROR event, which would terminate the framework
 		return
 	case f.Session != nil || f.ResumableSession != "" && f.ResumableSession != msg.GetSessionId():
 		m.RefuseStream(l, msg.GetSessionId(), "Framework failed over")
 		return
 	}
 	w, err := m.compilePreferences(call.GetSuppressedRoles(), call.GetOfferConstraints())
-	if err != nil { // this leader allows less than the one before
+	if err != nil { // this leader has stricter limits than the previous one
 		m.RefuseStream(l, msg.GetSessionId(), err.Error())
 		return
 	}
@@ -64,8 +64,7 @@ func (m *Master) resume(l *cluster.Connection, msg *protocol.Subscribe) {
 	m.proposeConnected(f, s, false)
 }
 
-// readmit takes in a framework whose stream is open although the registry does
-// not know it.
+// readmit admits a framework that has an open stream but is missing from the replicated state.
 func (m *Master) readmit(l *cluster.Connection, msg *protocol.Subscribe, id string) {
 	call := msg.GetCall().GetSubscribe()
 	info := call.GetFrameworkInfo()
@@ -89,7 +88,7 @@ func (m *Master) readmit(l *cluster.Connection, msg *protocol.Subscribe, id stri
 	m.proposeAdmission(f, msg.GetSessionId(), false)
 }
 
-// resumed lets what waited for a framework's stream go on.
+// processDeferredWork handles the queued calls and pending tasks that were waiting for a framework's stream.
 func (m *Master) resumed(f *cluster.Framework) {
 	if !f.Subscribed() {
 		return
@@ -100,10 +99,10 @@ func (m *Master) resumed(f *cluster.Framework) {
 	m.answerPending(f)
 }
 
-// sessionBack takes a session up again over a link, and tells it what it missed.
+// reattachSession attaches an existing session to link l and sends its queued events.
 func (m *Master) sessionBack(s *cluster.Session, l *cluster.Connection, paced bool) {
 	if s.Link != nil && s.Link != l {
-		m.SessionAway(s) // its gateway knows that the old link has ended
+		m.SessionAway(s) // the gateway already considers the old link closed
 	}
 	m.Timers.Stop(s.Grace)
 	s.Grace = nil
@@ -114,11 +113,11 @@ func (m *Master) sessionBack(s *cluster.Session, l *cluster.Connection, paced bo
 	m.activate(s.Framework)
 }
 
-// maxLeaderGap is for how long there may be no leader while most voters are there.
+// maxLeaderGap is the longest expected time without a leader while a quorum of voters is available.
 const maxLeaderGap = 15 * time.Second
 
-// loseStreams lets no stream of an earlier leader go on, where that one may not have told of a
-// loss. Frameworks subscribe anew and reconcile.
+// invalidateInheritedStreams prevents all streams of earlier leaders from resuming. It is used when the previous leader
+// may have failed before it reported a lost agent. The frameworks then subscribe again and reconcile.
 func (m *Master) loseStreams() {
 	for _, f := range m.Frameworks {
 		f.BrokenSession = f.ResumableSession

@@ -7,7 +7,7 @@ import (
 	"muster/offers/resource"
 )
 
-// revive and suppress drop the whole call when a role is not one the framework has.
+// revive handles a REVIVE call. Like suppress, it ignores the whole call if the framework lacks one of the roles.
 func (m *Master) revive(f *cluster.Framework, roles []string) {
 	if !f.HasRoles(roles) {
 		return

@@ -6,8 +6,8 @@ import (
 	"muster/offers/task"
 )
 
-// kill asks the task's agent to kill it, now and whenever the agent comes back
-// with the task still running. An unknown task is reconciled, and killed if an agent comes with it.
+// kill handles a KILL call. The request is resent whenever the agent re-registers with the task still running. An
+// unknown task is reconciled, and is killed if an agent reports it later.
 // Mesos: src/master/master.cpp, Master::kill.
 func (m *Master) kill(f *cluster.Framework, call *scheduler.Call_Kill) {
 	id := call.GetTaskId().GetValue()

@@ -11,9 +11,8 @@ import (
 	"muster/offers/validate"
 )
 
-// update takes in a status update of an agent: it goes to the framework, which
-// acknowledges it, and the task is as its latest state says. An update that finds
-// no stream is dropped: its agent repeats it.
+// handleStatusUpdate forwards an agent's status update to the framework, which acknowledges it, and sets the task to
+// its latest state. If the framework is not subscribed, the update is not forwarded, and the agent retries it.
 // Mesos: src/master/master.cpp, Master::statusUpdate.
 func (m *Master) update(a *cluster.Agent, msg *protocol.Update) {
 	s := msg.GetStatus()
@@ -49,9 +48,9 @@ func (m *Master) update(a *cluster.Agent, msg *protocol.Update) {
 	}
 }
 
-// updateUntold takes in what its framework is not told. It hears only of one of two agents
-// that run a task of the same ID, and no second end of a task that it knows to be lost:
-// frameworks such as Spark would count that as one more failure of the agent.
+// applyWithheldUpdate applies and acknowledges a status update without forwarding it to the framework. This is done for
+// the duplicate copy of a task that exists on two agents, and for a task that was already reported as lost. Frameworks
+// such as Spark would count a second terminal update as another failure of the agent.
 func (m *Master) updateUntold(a *cluster.Agent, t *task.Task, s *mesos.TaskStatus, latest mesos.TaskState) {
 	m.SetState(t, s, latest)
 	if len(s.GetUuid()) > 0 {
@@ -65,7 +64,7 @@ func (m *Master) updateUntold(a *cluster.Agent, t *task.Task, s *mesos.TaskStatu
 	}
 }
 
-// complete fills in what a status has to say and its agent has left out.
+// completeStatus returns s with any required fields that the agent omitted filled in, and without an invalid UUID.
 func (m *Master) complete(s *mesos.TaskStatus, a *cluster.Agent, t *task.Task) *mesos.TaskStatus {
 	needExecutor := s.ExecutorId == nil && t != nil && t.ExecutorID != ""
 	badUUID := s.Uuid != nil && validate.UUID(s.Uuid) != nil
@@ -74,7 +73,7 @@ func (m *Master) complete(s *mesos.TaskStatus, a *cluster.Agent, t *task.Task) *
 	}
 	s = task.CopyStatus(s)
 	if badUUID {
-		s.Uuid = nil // a framework acknowledges what has one, and it could not be passed on
+		s.Uuid = nil // otherwise the framework would send an acknowledgement that cannot be forwarded
 	}
 	if s.State == nil {
 		s.State = mesos.TaskState_TASK_UNKNOWN.Enum()
@@ -91,8 +90,8 @@ func (m *Master) complete(s *mesos.TaskStatus, a *cluster.Agent, t *task.Task) *
 	return s
 }
 
-// acknowledge passes on that a framework has taken in a status. A terminal one
-// acknowledged is the end of its task.
+// acknowledge forwards a framework's acknowledgement of a status update to the agent. If the update is terminal, it
+// removes the task.
 // Mesos: src/master/master.cpp, Master::acknowledge.
 func (m *Master) acknowledge(f *cluster.Framework, call *scheduler.Call_Acknowledge) {
 	a := m.Agents[call.GetAgentId().GetValue()]
@@ -102,7 +101,7 @@ func (m *Master) acknowledge(f *cluster.Framework, call *scheduler.Call_Acknowle
 	id := call.GetTaskId().GetValue()
 	if t := a.Tasks.Get(task.Key{Framework: f.ID, Task: id}); t != nil {
 		if t.Msg.StatusUpdateState == nil {
-			return // this leader has sent no update of it
+			return // this leader has not sent an update for the task
 		}
 		if t.Msg.GetStatusUpdateState().Terminal() && string(t.Msg.GetStatusUpdateUuid()) == string(call.GetUuid()) {
 			m.RemoveTask(t)

@@ -12,8 +12,8 @@ import (
 	"muster/offers/view"
 )
 
-// updateWeights sets the weights of some roles. All offers are taken back when
-// one of the roles has frameworks: they were made by other shares.
+// updateWeights handles UPDATE_WEIGHTS. If any of the roles is in use, all offers are rescinded, because they were
+// based on the old shares.
 // Mesos: src/master/weights_handler.cpp, WeightsHandler::_updateWeights.
 func (r *roles) updateWeights(l cluster.Link, id uint64, call *master.Call_UpdateWeights) {
 	weights, err := validate.Weights(call.GetWeightInfos())
@@ -39,7 +39,7 @@ func updateWeights(weights []*mesos.WeightInfo) *registry.Op {
 	return &registry.Op{Op: &registry.Op_UpdateWeights{UpdateWeights: &registry.UpdateWeights{Weights: weights}}}
 }
 
-// applyWeights makes weights that are in the registry count.
+// applyWeights applies committed weights, and rescinds all offers if any of their roles is in use.
 func (r *roles) applyWeights(weights []*mesos.WeightInfo) {
 	active, inUse := false, r.rolesInUse()
 	for _, w := range weights {
@@ -59,8 +59,7 @@ func (r *roles) tellWeight(w *mesos.WeightInfo) {
 	r.Publish(view.WeightEvent(w))
 }
 
-// rolesInUse are those that a framework is subscribed to or holds something under,
-// and all above them.
+// rolesInUse returns the roles that frameworks subscribe to or hold resources in, and all their ancestors.
 func (r *roles) rolesInUse() map[string]bool {
 	inUse := map[string]bool{}
 	for _, f := range r.Frameworks {
@@ -75,8 +74,8 @@ func (r *roles) rolesInUse() map[string]bool {
 	return inUse
 }
 
-// recoverRoles brings in the quotas and weights that the registry remembers. The
-// weights of the configuration are for a cluster that has none yet.
+// recoverRoles loads the quotas and weights from the replicated state. If it has no weights, recoverRoles commits those
+// from the configuration.
 func (r *roles) recoverRoles() {
 	for _, w := range r.Registry.Weights() {
 		r.tellWeight(w)

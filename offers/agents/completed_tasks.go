@@ -8,13 +8,12 @@ import (
 	"muster/offers/view"
 )
 
-// historyWanted is how many tasks that ended before it led a leader wants to hear of, those of all
-// agents together: of up to 500 agents all that these remember. In larger clusters the history of a
-// failover is bounded by that, and not by what has ever ended.
+// maxHistoryTasks limits how many previously completed tasks a new leader requests from all agents together. With up to
+// 500 agents, this covers every task that the agents store. In larger clusters it caps the cost of a failover.
 const historyWanted = 100_000
 
-// historyShare is how many of these an agent is asked for; none if it has told already, or nobody
-// keeps them.
+// historyShare returns the number of completed tasks to request from an agent. It returns nil if the agent has already
+// sent them, or if completed tasks are not stored.
 func (m *Lifecycle) historyShare(a *cluster.Agent) *uint32 {
 	if a.HistoryTold || m.Config.MaxCompletedTasks <= 0 {
 		return nil
@@ -23,7 +22,7 @@ func (m *Lifecycle) historyShare(a *cluster.Agent) *uint32 {
 	return proto.Uint32(uint32((historyWanted + agents - 1) / agents))
 }
 
-// History takes in what ended on an agent before this leader led. It concerns nobody but those who read.
+// History handles an agent's list of tasks that completed before this leader was elected. Only the view uses it.
 func (m *Lifecycle) History(a *cluster.Agent, h *protocol.History) {
 	a.HistoryTold = true
 	if len(h.GetTasks()) > 0 {

@@ -1,3 +1,3 @@
-// Package agents follows agents from their registration to their end: who comes back with what, who fell silent, who
-// is drained, in maintenance or shut out, and what becomes of the tasks there.
+// Package agents manages the lifecycle of agents on the leader: registration and re-registration, heartbeat timeouts,
+// draining, maintenance and removal. It also updates the tasks that these events affect.
 package agents

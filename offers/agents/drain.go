@@ -9,10 +9,10 @@ import (
 	"muster/offers/registry"
 )
 
-// An operator drains, deactivates and reactivates agents. The registry has it, so
-// it outlasts leaders and the agent's absence; here is what follows from it.
+// Operators can drain, deactivate and reactivate agents. These settings are in the replicated state, so they survive
+// leader changes and agent disconnections. This file applies their effects.
 
-// Active reports whether an agent is there and no operator has deactivated it.
+// Active reports whether an agent is connected and has not been deactivated by an operator.
 func (m *Lifecycle) Active(a *cluster.Agent) bool {
 	return a.Link != nil && !m.Registry.Agent(a.ID).GetDeactivated()
 }
@@ -20,7 +20,7 @@ func (m *Lifecycle) Active(a *cluster.Agent) bool {
 // Offerable reports whether an agent's resources may be offered.
 func (m *Lifecycle) Offerable(a *cluster.Agent) bool { return m.Active(a) && !a.DiskFull }
 
-// withdraw takes back what was offered of an agent, and offers it no more.
+// stopOffers rescinds an agent's offers and inverse offers, and deactivates the agent in the allocator.
 func (m *Lifecycle) withdraw(a *cluster.Agent) {
 	for _, o := range a.SortedOffers() {
 		m.Rescind(o, nil)
@@ -30,8 +30,8 @@ func (m *Lifecycle) withdraw(a *cluster.Agent) {
 	m.Dirty.Agent(a)
 }
 
-// DrainAgent ends all that runs on an agent and offers it no more. Drained again it
-// begins anew with the new config.
+// DrainAgent handles DRAIN_AGENT: it stops offering the agent's resources and kills its tasks. A repeated call restarts
+// the drain with the new configuration.
 // Mesos: src/master/http.cpp, Master::Http::_DrainAgent.
 func (m *Lifecycle) DrainAgent(l cluster.Link, id uint64, call *master.Call_DrainAgent) {
 	target := call.GetAgentId().GetValue()
@@ -69,7 +69,7 @@ func (m *Lifecycle) DrainAgent(l cluster.Link, id uint64, call *master.Call_Drai
 	})
 }
 
-// DeactivateAgent stops offers of an agent; what runs on it runs on.
+// DeactivateAgent handles DEACTIVATE_AGENT: it stops offering the agent's resources. Running tasks are not affected.
 func (m *Lifecycle) DeactivateAgent(l cluster.Link, id uint64, call *master.Call_DeactivateAgent) {
 	target := call.GetAgentId().GetValue()
 	m.steer(l, id, target, &registry.Op{Op: &registry.Op_DeactivateAgent{DeactivateAgent: &registry.DeactivateAgent{
@@ -77,8 +77,8 @@ func (m *Lifecycle) DeactivateAgent(l cluster.Link, id uint64, call *master.Call
 	}}}, m.withdraw)
 }
 
-// ReactivateAgent lets an agent that was deactivated or drained be offered again.
-// One that is away is reactivated when it is back, and the answer is 200, other than in Mesos.
+// ReactivateAgent handles REACTIVATE_AGENT: it resumes offers for a deactivated or drained agent. Unlike in Mesos, the
+// call also succeeds for a disconnected agent, and takes effect when the agent reconnects.
 func (m *Lifecycle) ReactivateAgent(l cluster.Link, id uint64, call *master.Call_ReactivateAgent) {
 	target := call.GetAgentId().GetValue()
 	switch was := m.Registry.Agent(target); {
@@ -100,14 +100,14 @@ func (m *Lifecycle) ReactivateAgent(l cluster.Link, id uint64, call *master.Call
 	})
 }
 
-// Remembers reports whether an agent is registered or may come back.
+// Remembers reports whether an agent is in the replicated state and not marked gone, so that it may still register.
 func (m *Lifecycle) Remembers(agent string) bool {
 	was := m.Registry.Agent(agent)
 	return was != nil && was.GetStatus() != registry.Agent_GONE
 }
 
-// steer has the registry take in what an operator wants of an agent and answers.
-// then is for an agent that is registered.
+// commitAgentChange proposes an operator's change to the agent target and replies to the call. After the commit it
+// calls then, if the agent is registered.
 func (m *Lifecycle) steer(l cluster.Link, id uint64, target string, op *registry.Op, then func(*cluster.Agent)) {
 	switch {
 	case !m.Remembers(target):
@@ -124,14 +124,14 @@ func (m *Lifecycle) steer(l cluster.Link, id uint64, target string, op *registry
 	})
 }
 
-// decide has the registry take in what an operator wants, does what follows, and answers.
+// commitAndReply proposes an operator's change, calls then if the change is committed, and replies to the call.
 func (m *Lifecycle) decide(l cluster.Link, id uint64, op *registry.Op, then func()) {
 	m.Propose(op, func(err error) {
 		switch {
 		case err == nil:
 			then()
 			m.Reply(l, id, cluster.StatusOK, "")
-		case cluster.Final(err): // it fitted when it was asked for
+		case cluster.Final(err): // the change was valid when requested, but conflicts with one committed since
 			m.Reply(l, id, cluster.StatusConflict, err.Error())
 		default:
 			m.Reply(l, id, cluster.StatusUnavailable, err.Error())
@@ -139,8 +139,8 @@ func (m *Lifecycle) decide(l cluster.Link, id uint64, op *registry.Op, then func
 	})
 }
 
-// checkDrained notes that an agent is drained once no task and no operation of it
-// is left: none runs, and the end of each was acknowledged.
+// checkDrained marks a draining agent as drained, or as gone if the drain requested that, once it has no tasks or
+// operations left. Terminal tasks and operations count until they are acknowledged.
 // Mesos: src/master/master.cpp, Master::checkAndTransitionDrainingAgent.
 func (m *Lifecycle) checkDrained(a *cluster.Agent) {
 	info := m.Registry.Agent(a.ID).GetDrainInfo()
@@ -163,7 +163,7 @@ func (m *Lifecycle) checkDrained(a *cluster.Agent) {
 		}
 		if m.Agents[a.ID] == a {
 			m.Dirty.Agent(a)
-			m.checkDrained(a) // it may have been drained anew meanwhile
+			m.checkDrained(a) // a new drain may have started during the commit
 		}
 	})
 }

@@ -16,7 +16,7 @@ import (
 // are ready.
 const (
 	defaultDrainDeadline = 10 * time.Minute
-	evacuationReminder   = 2 * time.Second // between inverse offers; a scheduler may subscribe late
+	evacuationReminder   = 2 * time.Second // interval between inverse offers; repeated because a scheduler may subscribe late
 )
 
 // sendDrain tells an agent to kill its tasks, if it is draining. It is called again whenever the agent registers,

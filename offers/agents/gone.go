@@ -8,7 +8,8 @@ import (
 	"muster/offers/task"
 )
 
-// MarkAgentGone shuts an agent out for good: its tasks are gone, whatever becomes of it.
+// MarkAgentGone handles MARK_AGENT_GONE: it removes an agent permanently. Its tasks are reported as gone even if they
+// are still running.
 func (m *Lifecycle) MarkAgentGone(l cluster.Link, id uint64, call *master.Call_MarkAgentGone) {
 	if call == nil {
 		m.Reply(l, id, cluster.StatusBadRequest, "Failed to validate master::Call: Expecting 'mark_agent_gone' to be present")
@@ -39,9 +40,9 @@ func (m *Lifecycle) MarkAgentGone(l cluster.Link, id uint64, call *master.Call_M
 	})
 }
 
-// MemberRemoved gives up the agents of a node that was shut out: it cannot come back.
+// MemberRemoved marks the agents of a removed node as gone, because the node cannot rejoin.
 func (m *Lifecycle) MemberRemoved(peer string) {
-	m.removedPeers[peer] = true // its agent may be on its way into the registry
+	m.removedPeers[peer] = true // the admission of its agent may still be in flight
 	for _, a := range m.Registry.Agents() {
 		if a.GetPeerId() == peer {
 			m.ShutOut(a.GetInfo().GetId().GetValue())
@@ -49,7 +50,7 @@ func (m *Lifecycle) MemberRemoved(peer string) {
 	}
 }
 
-// ShutOut marks an agent gone, as soon as nothing else becomes of it.
+// ShutOut marks an agent as gone. If the agent is being admitted or removed, ShutOut retries until that has finished.
 func (m *Lifecycle) ShutOut(agent string) {
 	if m.Busy(agent) {
 		m.After(cluster.RetryProposal, func() { m.ShutOut(agent) })
@@ -61,7 +62,7 @@ func (m *Lifecycle) ShutOut(agent string) {
 	m.letGo(agent, markGone(agent, m.Now), func() { m.agentGone(agent) })
 }
 
-// AgentGone ends an agent that the registry has shut out.
+// agentGone removes an agent and its tasks after it has been marked gone in the replicated state.
 func (m *Lifecycle) agentGone(agent string) {
 	if a := m.Agents[agent]; a != nil {
 		if a.Link != nil {
@@ -82,7 +83,7 @@ func (m *Lifecycle) agentGone(agent string) {
 	})
 	m.publishRemoved(agent, false)
 	for _, f := range cluster.Sorted(m.Frameworks) {
-		if f.BuiltIn() { // it may wait for volumes there, and have no task to be notified about
+		if f.BuiltIn() { // it may be waiting for a volume on the agent, without a task that would trigger an update
 			m.Event(f, agentFailure(agent))
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"muster/offers/cluster"
 )
 
-// Heard notes that an agent is alive.
+// Heard records that a message from the agent has just arrived.
 func (m *Lifecycle) Heard(a *cluster.Agent) {
 	a.Heard = m.Now
 	if a.Silence == nil {
@@ -14,15 +14,15 @@ func (m *Lifecycle) Heard(a *cluster.Agent) {
 	}
 }
 
-// listen arms an agent's silence timer. It is moved on when it fires, not at every
-// message.
+// startHeartbeatTimer starts an agent's heartbeat timeout. The timer is not reset on every message; it is rescheduled
+// when it fires.
 func (m *Lifecycle) listen(a *cluster.Agent) {
 	m.whenSilent(a, a.Heard.Add(m.Config.AgentTimeout), func() {
 		m.whenSilent(a, m.removals.turn(m.Now), func() { m.markUnreachable(a, "health check timed out") })
 	})
 }
 
-// whenSilent does something at a time, unless the agent is gone or was heard by then.
+// runIfUnresponsive calls do at the given time, unless by then the agent has sent a message or is being removed.
 func (m *Lifecycle) whenSilent(a *cluster.Agent, at time.Time, do func()) {
 	a.Silence = m.Timers.Set(at, func() {
 		a.Silence = nil
@@ -36,8 +36,8 @@ func (m *Lifecycle) whenSilent(a *cluster.Agent, at time.Time, do func()) {
 	})
 }
 
-// agentUnlinked takes in that an agent's link ended: nothing of it is offered until
-// it is back.
+// agentUnlinked handles the loss of an agent's link. It stops offers for the agent, and marks it unreachable unless it
+// re-registers in time.
 func (m *Lifecycle) agentUnlinked(a *cluster.Agent) {
 	a.Link = nil
 	m.withdraw(a)

@@ -10,20 +10,20 @@ import (
 	"muster/offers/registry"
 )
 
-// Lifecycle keeps track of a cluster's agents. One goroutine may use it at a time.
+// Lifecycle manages the agents of a cluster. It is not safe for concurrent use.
 type Lifecycle struct {
 	*cluster.Cluster
 	Links         map[cluster.Link]*cluster.Connection
-	peers         map[string]string              // the agent of each node
-	waiting       map[string]*cluster.Connection // registrations that wait for an agent's way into or out of it
-	removedPeers  map[string]bool                // nodes shut out under this leader
-	Windows       registry.Windows               // of the maintenance schedule
+	peers         map[string]string              // agent IDs by peer ID
+	waiting       map[string]*cluster.Connection // registrations that wait for an admission or removal to commit, by agent ID
+	removedPeers  map[string]bool                // nodes removed from the cluster during this leader's term
+	Windows       registry.Windows               // the windows of the maintenance schedule
 	removals      removalLimiter
-	MarginOffsets cluster.MarginOffsets // of all agents
-	uses          []allocator.Use       // memory that is used again
+	MarginOffsets cluster.MarginOffsets // sum over all agents
+	uses          []allocator.Use       // reusable buffer for Agent.UsedBy
 }
 
-// New returns what keeps track of a cluster's agents.
+// New returns a Lifecycle for the agents of c.
 func New(c *cluster.Cluster) *Lifecycle {
 	m := &Lifecycle{
 		Cluster:      c,
@@ -38,7 +38,7 @@ func New(c *cluster.Cluster) *Lifecycle {
 	return m
 }
 
-// dropAgent forgets an agent and all it has. What became of its tasks has been told.
+// dropAgent removes an agent with its offers, executors and operations. The caller must already have handled its tasks.
 func (m *Lifecycle) dropAgent(a *cluster.Agent, unreachable bool) {
 	for _, o := range a.SortedOffers() {
 		m.Rescind(o, nil)
@@ -61,7 +61,7 @@ func (m *Lifecycle) dropAgent(a *cluster.Agent, unreachable bool) {
 	m.publishRemoved(a.ID, unreachable)
 }
 
-// AgentFact returns an agent as the view shows it.
+// AgentFact returns the agent's representation in the view.
 func (m *Lifecycle) AgentFact(a *cluster.Agent) *master.Response_GetAgents_Agent {
 	was := m.Registry.Agent(a.ID)
 	fact := &master.Response_GetAgents_Agent{

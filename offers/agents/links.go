@@ -13,7 +13,7 @@ func (m *Lifecycle) Linked(id cluster.Link, peer string, gateway bool) {
 	m.Links[id] = l
 }
 
-// Unlinked forgets a link that has ended.
+// Unlinked cleans up after a link to an agent or gateway has closed.
 func (m *Lifecycle) Unlinked(id cluster.Link) {
 	l := m.Links[id]
 	if l == nil {
@@ -34,7 +34,7 @@ func (m *Lifecycle) Unlinked(id cluster.Link) {
 	m.QueuedCalls.Drop(id)
 }
 
-// Disconnect ends a link from this side.
+// Disconnect closes a link from the leader's side.
 func (m *Lifecycle) Disconnect(id cluster.Link, reason string) {
 	if m.Links[id] == nil {
 		return

@@ -15,10 +15,11 @@ import (
 	"muster/offers/registry"
 )
 
-// Machines are what operators schedule maintenance of; an agent is on each machine
-// whose host name and IP, as far as the schedule names them, are the agent's. So one machine may have
-// several agents, and one agent be on several machines, other than in Mesos; and a change of the
-// schedule takes back only the offers of agents whose unavailability changes.
+// machineDown is the reason for rejecting an agent whose machine is down for maintenance.
+//
+// Operators schedule maintenance for machines. An agent belongs to every machine whose host name and IP address, where
+// specified, match its own. Unlike in Mesos, a machine may therefore have several agents, and an agent may belong to
+// several machines. A schedule change rescinds offers only for agents whose unavailability changes.
 // Mesos: src/master/http.cpp and src/master/maintenance.cpp.
 
 const machineDown = "Machine is `DOWN`"
@@ -31,7 +32,7 @@ func (m *Lifecycle) UpdateSchedule(l cluster.Link, id uint64, call *master.Call_
 		return
 	}
 	for i, w := range schedule.GetWindows() {
-		// Seconds of this century, or thousandths of them, would be in 1970.
+		// Reject timestamps in seconds or milliseconds. Read as nanoseconds, they fall in 1970.
 		if at := w.GetUnavailability().GetStart().GetNanoseconds(); at >= 1e9 && at < int64(365*24*time.Hour) {
 			m.Reply(l, id, cluster.StatusBadRequest, fmt.Sprintf("windows[%d].unavailability.start.nanoseconds: %d is in 1970: expecting nanoseconds since then, as 1798093889000000000", i, at))
 			return
@@ -46,7 +47,7 @@ func (m *Lifecycle) UpdateSchedule(l cluster.Link, id uint64, call *master.Call_
 	}}, m.rescheduled)
 }
 
-// StartMaintenance takes machines down: their agents are removed, and none may register.
+// StartMaintenance marks machines as down. Their agents are removed, and no agent on them may register.
 func (m *Lifecycle) StartMaintenance(l cluster.Link, id uint64, machines []*mesos.MachineID) {
 	if err := m.Registry.CheckDown(machines); err != nil {
 		m.Reply(l, id, cluster.StatusBadRequest, err.Error())
@@ -62,7 +63,7 @@ func (m *Lifecycle) StartMaintenance(l cluster.Link, id uint64, machines []*meso
 	})
 }
 
-// StopMaintenance brings machines up again: they leave the schedule.
+// StopMaintenance marks machines as up again and removes them from the schedule.
 func (m *Lifecycle) StopMaintenance(l cluster.Link, id uint64, machines []*mesos.MachineID) {
 	if err := m.Registry.CheckUp(machines); err != nil {
 		m.Reply(l, id, cluster.StatusBadRequest, err.Error())
@@ -73,11 +74,11 @@ func (m *Lifecycle) StopMaintenance(l cluster.Link, id uint64, machines []*mesos
 	}}, m.rescheduled)
 }
 
-// takeDown removes an agent if its machine is down: its tasks are lost, and what
-// comes back later is a new agent.
+// removeIfMachineDown removes an agent if its machine is down. Its tasks are lost, and the node later registers as a
+// new agent.
 func (m *Lifecycle) takeDown(a *cluster.Agent) {
 	if m.Busy(a.ID) || !m.onDownMachine(a.Info, a.Address) {
-		return // one that leaves is refused if it returns, or looked at again if it stays
+		return // if the pending removal commits, a later registration is rejected; otherwise cancelRemoval checks again
 	}
 	m.leave(a.ID)
 	if a.Link != nil {
@@ -86,12 +87,12 @@ func (m *Lifecycle) takeDown(a *cluster.Agent) {
 	m.letGo(a.ID, forgetAgent(a.ID), func() { m.agentRemoved(a, "Operator initiated 'Machine DOWN'") })
 }
 
-// onDownMachine reports whether an agent may not be here now.
+// onDownMachine reports whether an agent belongs to a machine that is down for maintenance.
 func (m *Lifecycle) onDownMachine(info *mesos.AgentInfo, address string) bool {
 	return m.Registry.DownAt(info.GetHostname(), hostOf(address))
 }
 
-// rescheduled takes in what the registry has of the schedule now.
+// applySchedule applies the committed maintenance schedule to all agents.
 func (m *Lifecycle) rescheduled() {
 	m.Windows = registry.WindowsOf(m.Registry.MaintenanceSchedule())
 	for _, a := range cluster.Sorted(m.Agents) {
@@ -100,8 +101,8 @@ func (m *Lifecycle) rescheduled() {
 	m.Dirty.Maintenance = true
 }
 
-// plan takes in when an agent's machine will be out of service. A change is told by
-// new offers and new inverse offers; what was answered to the old ones counts no more.
+// updateUnavailability updates an agent's next maintenance window from the schedule. If the window changed, frameworks
+// receive new offers and inverse offers, and their responses to the old inverse offers are discarded.
 func (m *Lifecycle) plan(a *cluster.Agent) {
 	next := m.Windows.At(a.Info.GetHostname(), hostOf(a.Address))
 	if proto.Equal(next, a.Maintenance.When()) {
@@ -119,7 +120,7 @@ func (m *Lifecycle) plan(a *cluster.Agent) {
 	m.Dirty.MaintenanceStatus = true
 }
 
-// hostOf returns the host of an ip:port.
+// hostOf returns the host part of an ip:port address.
 func hostOf(address string) string {
 	colon := strings.LastIndexByte(address, ':')
 	if colon < 0 {
@@ -128,7 +129,7 @@ func hostOf(address string) string {
 	return strings.Trim(address[:colon], "[]")
 }
 
-// MaintenanceFact returns the schedule and its status as the view shows them.
+// MaintenanceFact returns the maintenance schedule and its status for the view.
 func (m *Lifecycle) MaintenanceFact() *protocol.ViewEvent_Maintenance {
 	on := map[registry.MachineKey][]*cluster.Agent{}
 	for _, a := range cluster.Sorted(m.Inverse.Agents) {

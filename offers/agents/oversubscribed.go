@@ -9,33 +9,33 @@ import (
 	"muster/offers/resource"
 )
 
-// Oversubscribed takes in what an agent lends.
+// Oversubscribed handles an agent's report of its total revocable resources.
 func (m *Lifecycle) Oversubscribed(a *cluster.Agent, msg *protocol.Oversubscribed) {
 	total, err := lent(msg.GetTotal())
 	if err != nil || total.Equal(a.Revocable) {
-		return // an agent that computes nonsense lends nothing new
+		return // ignore an invalid or unchanged estimate
 	}
 	m.lend(a, total)
 }
 
-// lent is the revocable part of what an agent says that it lends.
+// parseRevocable parses the resources that an agent reports as oversubscribed, and returns the revocable ones.
 func lent(rs []*mesos.Resource) (resource.Set, error) {
 	total, err := resource.FromProto(rs)
 	return total.Unallocate().Revocable(), err
 }
 
-// lend makes total what is offered of an agent as revocable. If it lends less than
-// tasks and offers have of it, offers are taken back, the newest first, until the
-// rest fits; offers without revocable resources stay.
-// Mesos takes back all that hold some, also when the agent lends more:
-// src/master/master.cpp, Master::updateSlave.
+// setRevocable sets an agent's total revocable resources. If tasks and offers hold more than the new total, it rescinds
+// offers, newest first, until the rest fits. Offers without revocable resources are not rescinded.
+//
+// Mesos rescinds all offers with revocable resources, even if the total grows: src/master/master.cpp,
+// Master::updateSlave.
 func (m *Lifecycle) lend(a *cluster.Agent, total resource.Set) {
 	a.Revocable = total
 	excess := m.Allocator.UpdateRevocable(m.Now, a.ID, total)
 	for _, o := range slices.Backward(a.SortedOffers()) {
 		rest := excess.Sub(o.Resources.Unallocate().Revocable())
 		if rest.Equal(excess) {
-			continue // nothing of what is too much is in it
+			continue // this offer holds none of the excess
 		}
 		m.Rescind(o, nil)
 		excess = rest

@@ -12,8 +12,8 @@ import (
 	"muster/offers/validate"
 )
 
-// Register takes in an agent that announces itself, new or returning, with all it
-// holds.
+// Register handles the registration of a new or returning agent, including the tasks, executors and operations that it
+// reports.
 func (m *Lifecycle) Register(l *cluster.Connection, reg *protocol.Register) {
 	info := reg.GetAgent()
 	if info == nil {
@@ -25,18 +25,18 @@ func (m *Lifecycle) Register(l *cluster.Connection, reg *protocol.Register) {
 		return
 	}
 	id := info.GetId().GetValue()
-	if m.removedPeers[l.Peer] { // a leader that was shut out itself still has its own agent's link
+	if m.removedPeers[l.Peer] { // a leader whose own node was removed still has a link to its local agent
 		m.refuse(l, "Node was shut out of the cluster", id != "")
 		return
 	}
 	if m.onDownMachine(info, reg.GetHttpAddress()) && !m.Remembers(id) {
 		if was := m.peers[l.Peer]; id == "" && m.Recovered[was] != nil && !m.Busy(was) {
-			m.replaceAgent(was) // it was told to go by a leader that ended then
+			m.replaceAgent(was) // the previous leader told the agent to shut down, but failed before it committed the removal
 		}
-		m.refuse(l, machineDown, id != "") // it comes back as a new agent
+		m.refuse(l, machineDown, id != "") // the node will later register as a new agent
 		return
 	}
-	if l.Registration != nil { // said again while the registry is asked: this is what counts
+	if l.Registration != nil { // a repeated registration replaces the one that is waiting for a commit
 		l.Registration.Reg = reg
 		return
 	}
@@ -50,11 +50,11 @@ func (m *Lifecycle) Register(l *cluster.Connection, reg *protocol.Register) {
 	}
 	m.registerKnown(l, id, reg)
 	if l.Agent != nil {
-		m.takeDown(l.Agent) // now it is known whose tasks end with it
+		m.takeDown(l.Agent) // done after registering, so that the agent's tasks are known and can be reported as lost
 	}
 }
 
-// refuse ends an agent's link for good.
+// rejectAgent sends an agent a Refused message and closes its link.
 func (m *Lifecycle) refuse(l *cluster.Connection, message string, gone bool) {
 	m.ToLink(l.ID, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Refused{
 		Refused: &protocol.Refused{Message: proto.String(message), Gone: proto.Bool(gone)},
@@ -62,9 +62,8 @@ func (m *Lifecycle) refuse(l *cluster.Connection, message string, gone bool) {
 	m.Disconnect(l.ID, message)
 }
 
-// registerNew admits an agent that has no ID. One that has lost the answer to its
-// registration gets it again; one that has lost its memory takes the place of what
-// it was.
+// registerNew admits an agent that has no ID. If the agent only missed the response to an earlier registration, it gets
+// the same ID again. If it lost its state, it replaces the node's previous agent.
 func (m *Lifecycle) registerNew(l *cluster.Connection, reg *protocol.Register) {
 	if id := m.peers[l.Peer]; l.Peer != "" && id != "" {
 		if m.Busy(id) {
@@ -87,7 +86,7 @@ func (m *Lifecycle) registerNew(l *cluster.Connection, reg *protocol.Register) {
 	}}})
 }
 
-// newAgentID returns an ID that nobody has: agents may bring IDs of their own.
+// newAgentID returns an unused agent ID. It checks for collisions because agents may register with their own IDs.
 func (m *Lifecycle) newAgentID() string {
 	for {
 		id := m.IDs.Agent()
@@ -97,7 +96,7 @@ func (m *Lifecycle) newAgentID() string {
 	}
 }
 
-// registerKnown takes in an agent under the ID it has.
+// registerKnown registers an agent that already has an ID.
 func (m *Lifecycle) registerKnown(l *cluster.Connection, id string, reg *protocol.Register) {
 	was := m.Registry.Agent(id)
 	switch {
@@ -122,7 +121,7 @@ func (m *Lifecycle) registerKnown(l *cluster.Connection, id string, reg *protoco
 	}
 }
 
-// admitAgent has the registry take an agent in; then it is registered.
+// admitAgent proposes op to add an agent to the replicated state, and registers the agent after the commit.
 func (m *Lifecycle) admitAgent(l *cluster.Connection, id string, reg *protocol.Register, op *registry.Op) {
 	c := &cluster.PendingRegistration{Reg: reg, On: id}
 	l.Registration = c
@@ -145,7 +144,7 @@ func (m *Lifecycle) admitAgent(l *cluster.Connection, id string, reg *protocol.R
 		case present:
 			m.addAgent(l, id, c.Reg, returning)
 			if a := m.Agents[id]; a != nil {
-				m.takeDown(a) // it was let in when its machine went down
+				m.takeDown(a) // its machine may have gone down during the admission
 			}
 		default:
 			m.expectAgent(m.Registry.Agent(id))
@@ -157,7 +156,7 @@ func (m *Lifecycle) admitAgent(l *cluster.Connection, id string, reg *protocol.R
 	})
 }
 
-// replaceAgent removes an agent whose node runs a new one: it was wiped.
+// replaceAgent removes an agent whose node has lost its state and is registering a new agent.
 func (m *Lifecycle) replaceAgent(id string) {
 	if a := m.Agents[id]; a != nil {
 		m.leave(id)
@@ -168,8 +167,8 @@ func (m *Lifecycle) replaceAgent(id string) {
 	}
 }
 
-// reregister takes in an agent that this leader knows, over a new link or anew over
-// the one it has. Both tell each other what the other does not know.
+// reregister handles a registration from an agent that is already registered with this leader, on a new link or on its
+// current one. It reconciles the leader's and the agent's state in both directions.
 func (m *Lifecycle) reregister(l *cluster.Connection, a *cluster.Agent, reg *protocol.Register) {
 	if a.Link == l {
 		l.Agent = nil
@@ -206,8 +205,8 @@ func (m *Lifecycle) reregister(l *cluster.Connection, a *cluster.Agent, reg *pro
 	m.checkDrained(a)
 }
 
-// addAgent registers an agent that the registry has and this leader has not heard
-// of yet. With returning it was unreachable, and its tasks' frameworks hear of them.
+// addAgent registers an agent that is in the replicated state but not yet registered with this leader. If returning is
+// true, the agent was unreachable, and frameworks are sent the status of its tasks.
 func (m *Lifecycle) addAgent(l *cluster.Connection, id string, reg *protocol.Register, returning bool) {
 	if m.Agents[id] != nil {
 		m.reregister(l, m.Agents[id], reg)
@@ -222,7 +221,7 @@ func (m *Lifecycle) addAgent(l *cluster.Connection, id string, reg *protocol.Reg
 	if changed {
 		m.rememberAgent(a)
 	}
-	m.Operations.Merge(a, reg) // none was known
+	m.Operations.Merge(a, reg) // no operations were known, so none can be missing
 	m.attach(l, a)
 	m.greet(a)
 	m.plan(a)
@@ -245,20 +244,20 @@ func (m *Lifecycle) addAgent(l *cluster.Connection, id string, reg *protocol.Reg
 	m.checkDrained(a)
 }
 
-// rememberAgent has the registry note what an agent says of itself.
+// storeAgentInfo writes an agent's current AgentInfo to the replicated state.
 func (m *Lifecycle) rememberAgent(a *cluster.Agent) {
 	info := a.Info
 	m.ProposeWhile(func() bool { return m.Agents[a.ID] == a && a.Info == info },
 		&registry.Op{Op: &registry.Op_UpdateAgent{UpdateAgent: &registry.UpdateAgent{Agent: info}}})
 }
 
-// describe takes in what an agent says of itself and reports whether the registry
-// knows it otherwise.
+// applyAgentInfo copies the agent's description from reg into a. It reports whether the AgentInfo differs from the one
+// in the replicated state.
 func (m *Lifecycle) describe(a *cluster.Agent, l *cluster.Connection, reg *protocol.Register) bool {
 	info := withAgentID(reg.GetAgent(), a.ID)
 	total, err := resource.FromProto(info.GetResources())
 	if err != nil {
-		total = a.Total // register has checked it
+		total = a.Total // not expected, because Register has validated the resources
 	}
 	a.Info, a.Total = info, total.Unallocate()
 	if revocable, err := lent(reg.GetOversubscribed()); err == nil {
@@ -274,8 +273,8 @@ func (m *Lifecycle) describe(a *cluster.Agent, l *cluster.Connection, reg *proto
 	return !sameAgent(m.Registry.Agent(a.ID).GetInfo(), info, a.Total)
 }
 
-// sameAgent reports whether two infos are equal; total is the resources of the second.
-// Of most agents that come back there is nothing to compare that takes reflection.
+// sameAgent reports whether x and y are equal. total must be the resources of y. A fast path avoids the reflection in
+// proto.Equal for most re-registering agents.
 func sameAgent(x, y *mesos.AgentInfo, total resource.Set) bool {
 	if x == nil || x.Domain != nil || y.Domain != nil || len(x.Attributes)+len(y.Attributes) > 0 ||
 		len(x.ProtoReflect().GetUnknown())+len(y.ProtoReflect().GetUnknown()) > 0 ||
@@ -287,20 +286,20 @@ func sameAgent(x, y *mesos.AgentInfo, total resource.Set) bool {
 		(x.Id == nil) == (y.Id == nil) && x.GetId().GetValue() == y.GetId().GetValue()
 }
 
-// attach makes a link an agent's.
+// attach makes l the agent's current link.
 func (m *Lifecycle) attach(l *cluster.Connection, a *cluster.Agent) {
 	l.Agent, a.Link = a, l
 	m.Heard(a)
 }
 
-// endLink ends an agent's link, if it has one.
+// closeLink closes an agent's link, if it has one.
 func (m *Lifecycle) endLink(a *cluster.Agent, reason string) {
 	if a.Link != nil {
 		m.Disconnect(a.Link.ID, reason)
 	}
 }
 
-// greet answers a registration.
+// sendRegistered confirms an agent's registration.
 func (m *Lifecycle) greet(a *cluster.Agent) {
 	m.ToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Registered{Registered: &protocol.Registered{
 		AgentId: cluster.AgentID(a.ID), HeartbeatIntervalSeconds: proto.Float64(m.Config.AgentHeartbeat.Seconds()), History: m.historyShare(a),

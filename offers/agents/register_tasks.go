@@ -10,15 +10,15 @@ import (
 	"muster/offers/view"
 )
 
-// adoptFrameworks brings in the frameworks of an agent's tasks that are not known,
-// and gives the agent the info of those that are.
+// adoptFrameworks adds the unknown frameworks that a registering agent reports. For known frameworks, it sends the
+// agent the current FrameworkInfo if the agent's copy is out of date.
 func (m *Lifecycle) adoptFrameworks(a *cluster.Agent, reg *protocol.Register) {
 	for _, info := range reg.GetFrameworks() {
 		m.adoptOrTell(a, info)
 	}
 	for _, t := range reg.GetTasks() {
-		// An agent ought to name the framework of every task; a task it forgot one
-		// for is not lost because of that.
+		// An agent should list the framework of every task. If it omits one, use a placeholder so that the task is not
+		// lost.
 		if id := t.GetFrameworkId().GetValue(); id != "" && m.Frameworks[id] == nil {
 			m.adoptOrTell(a, &mesos.FrameworkInfo{User: proto.String(t.GetUser()), Name: proto.String(id), Id: t.GetFrameworkId()})
 		}
@@ -36,7 +36,7 @@ func (m *Lifecycle) adoptOrTell(a *cluster.Agent, info *mesos.FrameworkInfo) {
 	}
 }
 
-// shutdownRemoved tells an agent which of its frameworks have ended.
+// shutdownRemoved tells a registering agent to shut down those of its frameworks that have been removed.
 func (m *Lifecycle) shutdownRemoved(a *cluster.Agent, reg *protocol.Register) {
 	gone := map[string]bool{}
 	note := func(id *mesos.FrameworkID) {
@@ -55,7 +55,7 @@ func (m *Lifecycle) shutdownRemoved(a *cluster.Agent, reg *protocol.Register) {
 	}
 }
 
-// mergeExecutors makes an agent's executors those it says it has.
+// mergeExecutors updates an agent's executors to match its registration.
 func (m *Lifecycle) mergeExecutors(a *cluster.Agent, reg *protocol.Register) {
 	if len(reg.GetExecutors())+len(a.Executors) == 0 {
 		return
@@ -72,9 +72,9 @@ func (m *Lifecycle) mergeExecutors(a *cluster.Agent, reg *protocol.Register) {
 			res, _ := task.Used(info.GetResources(), f.FirstRole())
 			m.AddExecutor(a, f, info, res)
 		}
-		a.Executors[f.ID][id].Started = true // and its agent will say when it exits
+		a.Executors[f.ID][id].Started = true // the agent will report when the executor exits
 	}
-	for _, t := range reg.GetTasks() { // what still has a task is there, named or not
+	for _, t := range reg.GetTasks() { // an executor with a non-terminal task exists even if the agent did not list it
 		if !t.GetState().Terminal() {
 			have[[2]string{t.GetFrameworkId().GetValue(), t.GetExecutorId().GetValue()}] = true
 		}
@@ -88,8 +88,8 @@ func (m *Lifecycle) mergeExecutors(a *cluster.Agent, reg *protocol.Register) {
 	}
 }
 
-// mergeTasks makes an agent's tasks those it says it has, and returns them. It is
-// asked for those it does not name, and told again to kill what is to be killed.
+// mergeTasks updates an agent's tasks from its registration, and returns the tasks that it listed. It also asks the
+// agent to reconcile the tasks that it did not list, and resends pending kills and executor shutdowns.
 func (m *Lifecycle) mergeTasks(a *cluster.Agent, reg *protocol.Register) []*task.Task {
 	found := make([]*task.Task, 0, len(reg.GetTasks()))
 	for _, msg := range reg.GetTasks() {
@@ -118,7 +118,7 @@ func (m *Lifecycle) mergeTasks(a *cluster.Agent, reg *protocol.Register) []*task
 	return found
 }
 
-// askForUnnamed asks an agent for the tasks that it did not name.
+// reconcileUnlistedTasks asks an agent about the tasks that the leader knows but the registration did not list.
 func (m *Lifecycle) askForUnnamed(a *cluster.Agent) {
 	var ask *protocol.Reconcile
 	for _, t := range a.Tasks {
@@ -135,12 +135,12 @@ func (m *Lifecycle) askForUnnamed(a *cluster.Agent) {
 	}
 }
 
-// adoptTask brings in a task that an agent runs and this leader does not know.
+// adoptTask adds a task that an agent reports and this leader does not know.
 func (m *Lifecycle) adoptTask(a *cluster.Agent, f *cluster.Framework, msg *mesos.Task) *task.Task {
 	t := task.Found(msg, f.Info.GetId(), a.Info.GetId(), f.FirstRole(), &f.TaskUse)
 	if other := f.Tasks.Get(t.ID); other != nil && other.Agent != a.ID {
 		if other.Msg.GetState().Terminal() && !msg.GetState().Terminal() {
-			other.Duplicate = true // its framework knows that it ended, or it could not have used the ID again
+			other.Duplicate = true // the framework could only reuse the ID after it learned that the other task had terminated
 		} else {
 			t.Duplicate = true
 		}
@@ -157,7 +157,7 @@ func (m *Lifecycle) adoptTask(a *cluster.Agent, f *cluster.Framework, msg *mesos
 	return t
 }
 
-// refresh takes in how an agent's task has gone on while the agent was away.
+// refreshTask applies any state change that a task went through while its agent was disconnected.
 func (m *Lifecycle) refresh(a *cluster.Agent, t *task.Task, msg *mesos.Task) {
 	if !t.Refresh(msg) {
 		return

@@ -8,8 +8,8 @@ import (
 	"muster/offers/registry"
 )
 
-// ScheduleAging forgets agents that departed long ago, now and then, and the oldest
-// of too many. The first time is soon: no leader may last for a whole interval.
+// ScheduleAging starts periodic garbage collection of unreachable and gone agents in the replicated state. The first
+// run is within a minute, because leaders may change more often than once per interval.
 func (m *Lifecycle) ScheduleAging() { m.ageAfter(min(time.Minute, m.Config.RegistryGCInterval)) }
 
 func (m *Lifecycle) ageAfter(wait time.Duration) {
@@ -17,7 +17,7 @@ func (m *Lifecycle) ageAfter(wait time.Duration) {
 		for _, id := range m.aged() {
 			m.Propose(forgetAgent(id),
 				func(err error) {
-					if err == nil { // what stays is looked at again the next time
+					if err == nil { // after a failure, the next run tries again
 						m.publishRemoved(id, false)
 					}
 				})
@@ -26,7 +26,8 @@ func (m *Lifecycle) ageAfter(wait time.Duration) {
 	})
 }
 
-// aged returns the departed agents that are to be forgotten by now.
+// expiredAgents returns the unreachable and gone agents to delete: those older than AgentAge, and the oldest ones in
+// excess of AgentCount.
 func (m *Lifecycle) aged() []string {
 	var departed []*registry.Agent
 	for _, a := range m.Registry.Agents() {

@@ -12,7 +12,7 @@ import (
 	"muster/offers/view"
 )
 
-// publishRemoved tells readers that an agent is no longer registered.
+// publishRemoved notifies the view that an agent is no longer registered.
 func (m *Lifecycle) publishRemoved(agent string, unreachable bool) {
 	var since *mesos.TimeInfo
 	if unreachable {
@@ -21,14 +21,16 @@ func (m *Lifecycle) publishRemoved(agent string, unreachable bool) {
 	m.Publish(view.AgentRemovedEvent(agent, since))
 }
 
-// leave notes that the registry is about to let go of an agent, if it is here or awaited.
+// markLeaving records that an agent's removal is being committed, if the agent is registered or expected to
+// re-register.
 func (m *Lifecycle) leave(id string) {
 	if m.Agents[id] != nil || m.Recovered[id] != nil {
 		m.Changing[id] = cluster.AgentLeaving
 	}
 }
 
-// letGo has the registry note the end of an agent. Then it ends here, and may register again.
+// commitRemoval proposes op, which removes an agent, and retries until it is decided. It then calls end and resumes any
+// registration that was waiting for the removal.
 func (m *Lifecycle) letGo(id string, op *registry.Op, end func()) {
 	m.leave(id)
 	m.ProposeSurely(op, func() {
@@ -37,7 +39,7 @@ func (m *Lifecycle) letGo(id string, op *registry.Op, end func()) {
 	})
 }
 
-// stay undoes that an agent is leaving, and does what was left undone for that.
+// cancelRemoval reverts markLeaving after a failed proposal, and repeats the checks that were skipped in the meantime.
 func (m *Lifecycle) stay(id string) {
 	delete(m.Changing, id)
 	if a := m.Agents[id]; a != nil {
@@ -49,8 +51,8 @@ func (m *Lifecycle) stay(id string) {
 	}
 }
 
-// wait keeps a registration until the agent's way into or out of the registry is
-// over. The last link that claims to be an agent is right.
+// deferRegistration holds a registration until the agent's pending admission or removal is committed. If several links
+// claim the same agent, the newest one wins.
 func (m *Lifecycle) wait(l *cluster.Connection, id string, reg *protocol.Register) {
 	if old := m.waiting[id]; old != nil && old != l {
 		m.Disconnect(old.ID, "replaced by a newer link of the same agent")

@@ -2,15 +2,15 @@ package agents
 
 import "time"
 
-// removalLimiter spaces the agents that are given up, so that a fault which silences many at
-// once does not end them all before somebody has looked.
+// removalLimiter limits the rate at which agents are marked unreachable. When a fault disconnects many agents together,
+// this gives an operator time to react before all of them are removed.
 // Mesos: src/master/master.cpp, SlaveObserver::markUnreachable.
 type removalLimiter struct {
-	every time.Duration // 0: none has to wait
+	every time.Duration // minimum time between two removals; 0 disables the limit
 	next  time.Time
 }
 
-// turn returns when the next agent may be given up, and takes that place.
+// reserve returns the earliest time at which another agent may be marked unreachable, and reserves that slot.
 func (r *removalLimiter) turn(now time.Time) time.Time {
 	at := now
 	if r.every > 0 && r.next.After(now) {

@@ -6,7 +6,7 @@ import (
 	"muster/offers/view"
 )
 
-// RecoverAgent brings in an agent that an earlier leader admitted.
+// RecoverAgent loads an agent that an earlier leader admitted from the replicated state.
 func (m *Lifecycle) RecoverAgent(r *registry.Agent) {
 	id := r.GetInfo().GetId().GetValue()
 	if r.GetStatus() != registry.Agent_ADMITTED {
@@ -16,7 +16,7 @@ func (m *Lifecycle) RecoverAgent(r *registry.Agent) {
 	m.expectAgent(r)
 }
 
-// expectAgent waits for an admitted agent to come, and gives it up in the end.
+// expectAgent records that an admitted agent is expected to register, and starts its timeout.
 func (m *Lifecycle) expectAgent(r *registry.Agent) {
 	id := r.GetInfo().GetId().GetValue()
 	rec := &cluster.Recovered{Info: r.GetInfo(), Peer: r.GetPeerId()}
@@ -28,8 +28,8 @@ func (m *Lifecycle) expectAgent(r *registry.Agent) {
 	m.Publish(view.RecoveredAgentEvent(rec.Info))
 }
 
-// awaitReturn gives a recovered agent up if it does not come in time: as soon as any other
-// silent one, whoever led when it was heard last.
+// startReregisterTimer marks a recovered agent unreachable unless it re-registers in time. The timeout starts at the
+// node's last contact, even if that was under an earlier leader.
 func (m *Lifecycle) awaitReturn(id string, r *cluster.Recovered) {
 	since := m.Now
 	if heard, missed := m.Config.LastHeard[r.Peer]; missed && heard.Before(since) {
@@ -37,7 +37,7 @@ func (m *Lifecycle) awaitReturn(id string, r *cluster.Recovered) {
 	}
 	at := since.Add(m.Config.ReregisterTimeout)
 	if soon := m.Now.Add(m.Config.GatewayGrace); at.Before(soon) {
-		at = soon // it may be on its way
+		at = soon // give an agent that is already reconnecting time to finish
 	}
 	r.Absence = m.Timers.Set(at, func() {
 		r.Absence = m.Timers.Set(m.removals.turn(m.Now), func() { m.recoveredLost(id, r) })

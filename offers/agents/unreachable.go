@@ -11,14 +11,14 @@ import (
 	"muster/offers/view"
 )
 
-// markUnreachable has the registry note that an agent fell silent; then it is.
+// markUnreachable commits that an agent is unreachable, and then calls agentUnreachable.
 func (m *Lifecycle) markUnreachable(a *cluster.Agent, why string) {
 	since := m.Now
 	m.letGo(a.ID, markUnreachable(a.ID, since), func() { m.agentUnreachable(a, since, why) })
 }
 
-// AgentUnreachable tells the frameworks of an agent's tasks, takes its offers back
-// and forgets it until it returns. Its tasks are remembered.
+// agentUnreachable removes an agent that was marked unreachable, rescinds its offers and sends status updates for its
+// tasks. The tasks are stored as unreachable in case the agent returns.
 // Mesos: src/master/master.cpp, Master::__removeSlave.
 func (m *Lifecycle) agentUnreachable(a *cluster.Agent, since time.Time, why string) {
 	if m.Agents[a.ID] != a {
@@ -51,7 +51,7 @@ func (m *Lifecycle) agentUnreachable(a *cluster.Agent, since time.Time, why stri
 	m.AgentSettled(a.ID)
 }
 
-// detach takes an agent's link away for good.
+// detach closes an agent's link without starting the re-registration timeout.
 func (m *Lifecycle) detach(a *cluster.Agent, reason string) {
 	if l := a.Link; l != nil {
 		a.Link, l.Agent = nil, nil
@@ -59,7 +59,7 @@ func (m *Lifecycle) detach(a *cluster.Agent, reason string) {
 	}
 }
 
-// agentLost tells every framework that an agent is lost.
+// broadcastAgentFailure sends a FAILURE event for an agent to every framework.
 func (m *Lifecycle) agentLost(id string) {
 	failure := agentFailure(id)
 	for _, f := range cluster.Sorted(m.Frameworks) {
@@ -73,8 +73,8 @@ func agentFailure(id string) *scheduler.Event {
 	}
 }
 
-// welcomeBack tells the frameworks of the tasks that a returning agent still runs,
-// and of those that it has not any more. How the others ended the agent tells itself.
+// reportReturnedTasks sends status updates after an unreachable agent has re-registered: for the tasks that it still
+// runs, and for those that it no longer has. The agent sends the updates for terminal tasks itself.
 func (m *Lifecycle) welcomeBack(a *cluster.Agent, found []*task.Task) {
 	for _, t := range found {
 		f := m.Frameworks[t.Framework]
@@ -86,15 +86,15 @@ func (m *Lifecycle) welcomeBack(a *cluster.Agent, found []*task.Task) {
 		t.AddHealth(s)
 		m.Tell(f, s)
 	}
-	m.endLost(a.ID, func(f *cluster.Framework) bool { return f.Caps.PartitionAware }, // to the others they were lost before
+	m.endLost(a.ID, func(f *cluster.Framework) bool { return f.Caps.PartitionAware }, // other frameworks have already received TASK_LOST
 		func(t *task.Task) *mesos.TaskStatus {
 			return m.Status(t.ID, a.ID, t.ExecutorID, mesos.TaskState_TASK_GONE, mesos.TaskStatus_REASON_RECONCILIATION,
 				"Unreachable agent reregistered without the task")
 		})
 }
 
-// endLost ends the tasks of an agent that was unreachable: it is back without them, or
-// never comes. Of the frameworks those are told that care.
+// removeUnreachableTasks completes the unreachable tasks of an agent that has returned without them or is gone. end
+// builds each task's final status, which is sent only to frameworks for which cares returns true.
 func (m *Lifecycle) endLost(agent string, cares func(*cluster.Framework) bool, end func(*task.Task) *mesos.TaskStatus) {
 	affected := map[string]*cluster.Framework{}
 	for t := range m.Lost.On[agent] {
@@ -121,8 +121,8 @@ func (m *Lifecycle) endLost(agent string, cares func(*cluster.Framework) bool, e
 	}
 }
 
-// recoveredLost gives up an agent that an earlier leader admitted and that did not
-// come to this one.
+// markRecoveredUnreachable marks an agent unreachable that an earlier leader admitted and that did not re-register with
+// this leader in time.
 func (m *Lifecycle) recoveredLost(id string, r *cluster.Recovered) {
 	if m.Busy(id) || m.Recovered[id] != r {
 		return
@@ -146,14 +146,14 @@ func (m *Lifecycle) forgetRecovered(id string, r *cluster.Recovered, unreachable
 	m.publishRemoved(id, unreachable)
 }
 
-// agentRemoved ends an agent that the registry has forgotten.
+// agentRemoved removes an agent that was deleted from the replicated state, and reports its tasks as lost.
 // Mesos: src/master/master.cpp, Master::_removeSlave.
 func (m *Lifecycle) agentRemoved(a *cluster.Agent, why string) {
 	m.agentEnded(a, mesos.TaskState_TASK_LOST, mesos.TaskStatus_REASON_AGENT_REMOVED,
 		"Agent "+a.Info.GetHostname()+" removed: "+why)
 }
 
-// agentEnded forgets an agent for good and tells of the end of its tasks.
+// removeAgentAndTasks removes an agent permanently, and reports the given terminal state for each of its tasks.
 func (m *Lifecycle) agentEnded(a *cluster.Agent, state mesos.TaskState, r mesos.TaskStatus_Reason, text string) {
 	if m.Agents[a.ID] != a {
 		return

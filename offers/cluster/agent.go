@@ -14,38 +14,38 @@ import (
 	"muster/offers/validate"
 )
 
-// Agent is one agent that has registered in this leadership and is not unreachable.
+// Agent is an agent that has registered with this leader and is not unreachable.
 type Agent struct {
 	ID          string
-	Info        *mesos.AgentInfo // with its ID
+	Info        *mesos.AgentInfo // includes the agent ID
 	Peer        string
-	Incarnation string // names the start of its daemon
+	Incarnation string // identifies the current run of the agent's daemon
 	Version     string
-	Address     string     // ip:port of its API
-	TLSOnly     bool       // its API requires TLS
-	URL         *mesos.URL // of address; nil until an offer carries it
+	Address     string     // ip:port of the agent's API
+	TLSOnly     bool       // the agent's API requires TLS
+	URL         *mesos.URL // Address as a URL; nil until an offer needs it
 	Caps        mesos.AgentCapabilities
-	Withheld    []string // why it has less than its settings say
-	DiskFull    bool     // it can start no task
-	HistoryTold bool     // what ended on it before this leader led
+	Withheld    []string // reasons why the agent has fewer resources than configured
+	DiskFull    bool     // the agent cannot start tasks because its disk is full
+	HistoryTold bool     // the agent has sent the tasks that completed before this leader was elected
 
-	Link        *Connection // nil while it is disconnected
+	Link        *Connection // nil while the agent is disconnected
 	Silence     *timers.Timer
-	Absence     *timers.Timer // armed while it is disconnected
-	Evacuation  *timers.Timer // armed while a drain spares the built-in schedulers' tasks
+	Absence     *timers.Timer // re-registration timeout; runs while the agent is disconnected
+	Evacuation  *timers.Timer // runs while a drain spares the built-in schedulers' tasks
 	Heard       time.Time
-	Maintenance *AgentMaintenance // nil: no maintenance of its machine is planned
+	Maintenance *AgentMaintenance // nil if no maintenance is scheduled for the agent's machine
 	Stale       staleness
 
-	Total         resource.Set  // what is its own, as operations have converted it
-	Revocable     resource.Set  // what it lends
-	MarginOffsets MarginOffsets // what it learned of its predictions
-	Allocated     resource.Set  // to tasks and executors
+	Total         resource.Set  // non-revocable resources, after the conversions by operations
+	Revocable     resource.Set  // oversubscribed resources
+	MarginOffsets MarginOffsets // the agent's corrections to its usage predictions
+	Allocated     resource.Set  // resources used by tasks and executors
 	Offered       resource.Set
 
 	Tasks      task.List
-	ended      []uint64                             // hashes of tasks, see EndedBefore
-	Executors  map[string]map[string]*task.Executor // by framework and ID; like the others nil until there is one
+	ended      []uint64                             // tasks that were complete at registration; see EndedBefore
+	Executors  map[string]map[string]*task.Executor // by framework ID and executor ID; all three maps are created on first use
 	Offers     map[string]*Offer
 	Operations map[string]*operation.Operation // by UUID
 
@@ -53,22 +53,22 @@ type Agent struct {
 	Reregistered time.Time
 }
 
-// Recovered is an agent known from the registry that has not come back.
+// Recovered is an agent from the replicated state that has not yet re-registered with this leader.
 type Recovered struct {
 	Info    *mesos.AgentInfo
 	Peer    string
 	Absence *timers.Timer
 }
 
-// Capacity is all that can be offered of an agent.
+// Capacity returns the agent's total resources, including revocable ones.
 func (a *Agent) Capacity() resource.Set { return a.Total.Add(a.Revocable) }
 
-// Can reports whether an agent has a capability.
+// Can reports whether the agent has capability t.
 func (a *Agent) Can(t mesos.AgentInfo_Capability_Type) bool { return a.Caps.Has(t) }
 
 func (a *Agent) SortedOffers() []*Offer { return ByNumber(a.Offers) }
 
-// use counts resources of a task or an executor; f may be nil.
+// addUsage accounts for the resources of a task or executor on an agent. f may be nil.
 func (c *Cluster) use(a *Agent, f *Framework, r resource.Set) {
 	a.Allocated = a.Allocated.Add(r)
 	c.Inverse.Schedule(a)
@@ -78,7 +78,7 @@ func (c *Cluster) use(a *Agent, f *Framework, r resource.Set) {
 	c.Dirty.Usage(f, a)
 }
 
-// free is the end of use.
+// subtractUsage reverses addUsage.
 func (c *Cluster) free(a *Agent, f *Framework, r resource.Set) {
 	a.Allocated = a.Allocated.Sub(r)
 	if f != nil {
@@ -87,10 +87,10 @@ func (c *Cluster) free(a *Agent, f *Framework, r resource.Set) {
 	c.Dirty.Usage(f, a)
 }
 
-// UsedBy appends to used, which is empty, what each framework uses of an agent, by
-// framework.
+// UsedBy returns the resources that each framework uses on the agent, sorted by framework ID. It appends them to used,
+// which must be empty.
 func (a *Agent) UsedBy(used []allocator.Use) []allocator.Use {
-	for _, t := range a.Tasks { // which come by framework
+	for _, t := range a.Tasks { // sorted by framework ID
 		if t.Freed {
 			continue
 		}
@@ -112,12 +112,12 @@ func (a *Agent) UsedBy(used []allocator.Use) []allocator.Use {
 	return used
 }
 
-// ForOperations is what operations have to fit of an agent.
+// ForOperations returns the agent state that is needed to validate an operation.
 func (a *Agent) ForOperations() *validate.Agent {
 	return &validate.Agent{ID: a.ID, Capabilities: a.Caps, Total: a.Total, Allocated: a.Allocated}
 }
 
-// Left is what of an agent is neither used nor offered.
+// Left returns the agent's resources that are neither used nor offered.
 func (a *Agent) Left() resource.Set {
 	return a.Capacity().Sub(a.Allocated.Unallocate()).Sub(a.Offered.Unallocate())
 }

@@ -9,7 +9,7 @@ import (
 	"muster/offers/task"
 )
 
-// ToAgent sends a message to an agent, if it is linked. The message is the core's own.
+// ToAgent sends msg to an agent, if it is connected. It sets the term in msg, so the caller must own the message.
 func (c *Cluster) ToAgent(a *Agent, msg *protocol.MasterToAgent) {
 	if a.Link != nil {
 		c.ToLink(a.Link.ID, msg)
@@ -27,7 +27,7 @@ func (c *Cluster) TellAgent(a *Agent, f *Framework) {
 	}})
 }
 
-// ShutdownFramework tells an agent to end everything of a framework.
+// ShutdownFramework tells an agent to kill all tasks and executors of a framework.
 func (c *Cluster) ShutdownFramework(a *Agent, framework string) {
 	c.ToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownFramework{
 		ShutdownFramework: &protocol.ShutdownFramework{FrameworkId: FrameworkID(framework)},
@@ -48,7 +48,7 @@ func (c *Cluster) SendAcknowledgement(a *Agent, framework, task string, uuid []b
 	}}})
 }
 
-// acknowledgeOperation tells an agent that a status needs not be told again.
+// acknowledgeOperation acknowledges an operation status, so that the agent stops resending it.
 func (c *Cluster) acknowledgeOperation(a *Agent, operation []byte, s *mesos.OperationStatus) {
 	if s.Uuid == nil {
 		return
@@ -58,7 +58,7 @@ func (c *Cluster) acknowledgeOperation(a *Agent, operation []byte, s *mesos.Oper
 	}})
 }
 
-// AskForOperations asks an agent for the operations that it did not name.
+// AskForOperations asks an agent to reconcile the operations that were missing from its registration.
 func (c *Cluster) AskForOperations(a *Agent, missing []*operation.Operation) {
 	if len(missing) == 0 {
 		return

@@ -7,15 +7,15 @@ import (
 	"muster/offers/registry"
 )
 
-// AgentState is where an agent is in its life, as this leader knows it.
+// agentState is the lifecycle state of an agent on this leader.
 type agentState uint8
 
 const (
 	agentUnknown     agentState = iota
-	AgentAwaited                // known from the registry, not back yet
-	AgentRegistered             // linked or away for a moment
-	AgentUnreachable            // fell silent
-	AgentGone                   // shut out
+	AgentAwaited                // in the replicated state, but not yet re-registered
+	AgentRegistered             // connected, or disconnected and not yet timed out
+	AgentUnreachable            // timed out
+	AgentGone                   // permanently removed
 )
 
 func (c *Cluster) AgentState(id string) agentState {
@@ -38,18 +38,18 @@ func (c *Cluster) UnreachableSince(agent string) *mesos.TimeInfo {
 	return &mesos.TimeInfo{Nanoseconds: proto.Int64(c.Registry.Agent(agent).GetSince())}
 }
 
-// agentChange is what of an agent is on its way into the registry.
+// agentChange is a change to an agent that has been proposed but not yet committed.
 type agentChange uint8
 
 const (
 	NoChange       agentChange = iota
-	AgentAdmitting             // it is taken in
-	AgentDrained               // nothing is left on it
-	AgentLeaving               // it is unreachable, gone or forgotten
+	AgentAdmitting             // the agent is being admitted
+	AgentDrained               // the agent is being marked drained
+	AgentLeaving               // the agent is being marked unreachable or gone, or deleted
 )
 
-// Busy reports whether the registry is just taking an agent in, or letting it go: a
-// registration of it waits, and so does whoever wants something else of it.
+// Busy reports whether an agent's admission or removal is being committed. Registrations and other changes to the agent
+// must wait until that has finished.
 func (c *Cluster) Busy(id string) bool {
 	return c.Changing[id] == AgentAdmitting || c.Changing[id] == AgentLeaving
 }

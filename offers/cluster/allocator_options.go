@@ -6,7 +6,7 @@ import (
 	"muster/offers/resource"
 )
 
-// Options is what the allocator has to know of a framework.
+// Options returns the framework's settings for the allocator.
 func (f *Framework) Options() allocator.FrameworkOptions {
 	return allocator.FrameworkOptions{
 		Roles:          f.Roles,
@@ -18,7 +18,7 @@ func (f *Framework) Options() allocator.FrameworkOptions {
 	}
 }
 
-// minAllocatable returns the least that a framework wants to be offered, by role.
+// minAllocatable returns the framework's minimum offer sizes, by role.
 func minAllocatable(info *mesos.FrameworkInfo) map[string][]resource.Quantities {
 	var out map[string][]resource.Quantities
 	for role, filter := range info.GetOfferFilters() {
@@ -39,7 +39,7 @@ func minAllocatable(info *mesos.FrameworkInfo) map[string][]resource.Quantities 
 	return out
 }
 
-// Options is what the allocator has to know of an agent.
+// Options returns the agent's settings for the allocator.
 func (a *Agent) Options() allocator.AgentOptions {
 	return allocator.AgentOptions{
 		Hostname: a.Info.GetHostname(), Total: a.Capacity(),

@@ -16,38 +16,38 @@ import (
 	"muster/offers/timers"
 )
 
-// Cluster is what one leadership knows. One goroutine may use it at a time.
+// Cluster is the leader's in-memory state for one term. It is not safe for concurrent use.
 type Cluster struct {
 	Config              Config
-	Now                 time.Time // as the last input said
+	Now                 time.Time // time of the latest input
 	Timers              timers.Queue
-	Out                 []Effect                 // what is to be done, of this Step
-	Registry            *registry.State          // what is committed, as far as this core knows
-	callbacks           map[string][]func(error) // who waits for the answer to a proposal, by the operation's subject
+	Out                 []Effect                 // effects produced by the current Step
+	Registry            *registry.State          // this leader's copy of the committed replicated state
+	callbacks           map[string][]func(error) // callbacks of pending proposals, by the operation's subject
 	IDs                 ids
-	seed                maphash.Seed           // of hashes that no order comes of
-	Agents              map[string]*Agent      // registered in this leadership, linked or not
-	Recovered           map[string]*Recovered  // known from the registry and not back yet
-	RecoveredAgentsLost bool                   // some of these were given up: see closeInheritedStreams
-	Changing            map[string]agentChange // what of agents is on its way into the registry
+	seed                maphash.Seed           // random; only for hashes that do not affect any ordering
+	Agents              map[string]*Agent      // agents registered with this leader, whether connected or not
+	Recovered           map[string]*Recovered  // agents in the replicated state that have not yet re-registered
+	RecoveredAgentsLost bool                   // a recovered agent was removed before it re-registered; see closeInheritedStreams
+	Changing            map[string]agentChange // uncommitted changes, by agent ID
 	Frameworks          map[string]*Framework
 	Sessions            *sessions
-	Removed             map[string]bool // frameworks torn down here, maybe not yet so in the registry
+	Removed             map[string]bool // frameworks removed by this leader whose removal may not be committed yet
 	Offers              map[string]*Offer
 	Inverse             *inverseOffers
 	QueuedCalls         callQueue
 	Operations          *operations
 	Lost                lostTasks
-	Executing           Index[string, *Agent]      // agents with executors, by framework
-	ResumableSessions   Index[string, *Framework]  // those that may be resumed, by session, as the registry had them at the start
-	AwaitingTaskStatus  Index[string, string]      // frameworks with tasks that pending_tasks.go is about, by the agent of these
-	LessOn              func(*Agent)               // hears that an agent has a task or an operation less
-	CutLink             func(a *Agent, why string) // ends an agent's link, if it has one
+	Executing           Index[string, *Agent]      // agents that have executors, by framework ID
+	ResumableSessions   Index[string, *Framework]  // frameworks by the session ID that the replicated state held at election
+	AwaitingTaskStatus  Index[string, string]      // IDs of frameworks that have a PendingTask, by agent ID
+	LessOn              func(*Agent)               // called after a task or operation is removed from an agent
+	CutLink             func(a *Agent, why string) // closes an agent's link, if it has one
 	Allocator           *allocator.Allocator
 	Dirty               dirty
 }
 
-// New returns a cluster of which nothing is known but what the registry holds. cfg has its defaults.
+// New returns a Cluster that contains only the given replicated state. Defaults must already be applied to cfg.
 func New(cfg Config, state *registry.State) *Cluster {
 	c := &Cluster{
 		Config:             cfg,
@@ -78,7 +78,7 @@ func New(cfg Config, state *registry.State) *Cluster {
 	return c
 }
 
-// Seconds returns t as Mesos writes points in time: seconds since the Unix epoch.
+// Seconds returns t as seconds since the Unix epoch, the timestamp format of Mesos.
 func Seconds(t time.Time) float64 {
 	if t.IsZero() {
 		return 0
@@ -103,13 +103,13 @@ func ExecutorID(id string) *mesos.ExecutorID { return &mesos.ExecutorID{Value: p
 
 func OfferID(id string) *mesos.OfferID { return &mesos.OfferID{Value: proto.String(id)} }
 
-// After arms a timer that fires when d has passed.
+// After schedules fire to run after d.
 func (c *Cluster) After(d time.Duration, fire func()) *timers.Timer {
 	return c.Timers.Set(c.Now.Add(d), fire)
 }
 
-// Recover gives back what a framework was offered or used on an agent; refuse is
-// for how long the framework does not want it again.
+// Recover returns resources that a framework was offered or used on an agent to the allocator. If refuse is not nil,
+// they are not offered to that framework again for that long.
 func (c *Cluster) Recover(framework, agent string, r resource.Set, refuse *time.Duration) {
 	if !r.Empty() {
 		c.Allocator.Recover(c.Now, framework, agent, r, refuse)

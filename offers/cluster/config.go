@@ -12,77 +12,75 @@ import (
 	"muster/offers/resource"
 )
 
-// Config is what one leadership decides by. The zero value of a field is the
-// default in brackets.
+// Config holds the settings for one leader's term. A zero field selects the default that is shown in brackets.
 type Config struct {
-	MasterID string            // UUID of this leadership; the prefix of the IDs it gives
-	Info     *mesos.MasterInfo // as frameworks see this master [ID only]
-	Term     uint64            // goes with every message, so that a deposed leader is refused
+	MasterID string            // UUID of this leader's term; the prefix of all IDs that it generates
+	Info     *mesos.MasterInfo // the MasterInfo sent to frameworks [ID only]
+	Term     uint64            // sent with every message, so that receivers can reject a deposed leader
 	Cluster  string            // name of the cluster
-	Elected  time.Time         // when the leadership began
-	Seed     uint64            // of the allocator's shuffles
+	Elected  time.Time         // when this leader was elected
+	Seed     uint64            // random seed for the allocator's shuffles
 
-	MinAllocatable     []resource.Quantities     // an offer has all of one of these, unless its framework asks for others; empty, not nil: anything [cpus:0.01 or mem:32]
-	Split              resource.Quantities       // the least part of an agent that is split among frameworks without anything [none is split]
-	UnfairNames        []string                  // scalars that no share counts, such as gpus [none]
-	GPUsForAll         bool                      // agents with GPUs are offered to frameworks without the capability too
-	RecoveryFactor     float64                   // after a leader change with quotas: which part of the agents has to be back before offers are made [0.8]
-	RecoveryTimeout    time.Duration             // how long offers wait for that at the most [10m]
-	ConstraintPatterns constraints.PatternLimits // what regular expressions in offer constraints may cost
+	MinAllocatable     []resource.Quantities     // an offer must contain one of these, unless the framework overrides them; an empty non-nil slice allows any offer [cpus:0.01 or mem:32]
+	Split              resource.Quantities       // minimum part size when an agent is split among frameworks that have no resources [no splitting]
+	UnfairNames        []string                  // scalar resources excluded from fair sharing, such as gpus [none]
+	GPUsForAll         bool                      // also offer agents with GPUs to frameworks that lack the GPU capability
+	RecoveryFactor     float64                   // if quotas are set, the fraction of agents that must re-register with a new leader before it makes offers [0.8]
+	RecoveryTimeout    time.Duration             // maximum time to wait for RecoveryFactor to be reached [10m]
+	ConstraintPatterns constraints.PatternLimits // limits on the regular expressions in offer constraints
 
-	AllocationInterval time.Duration // how often all agents are offered, besides the events that cause an offer [1s]
-	OfferTimeout       time.Duration // how long an offer may be held; negative: for ever [5m]
-	HeartbeatInterval  time.Duration // of a framework's stream, as SUBSCRIBED announces it [15s]
+	AllocationInterval time.Duration // interval between allocation runs over all agents; events trigger additional runs [1s]
+	OfferTimeout       time.Duration // how long a framework may hold an offer; negative means no limit [5m]
+	HeartbeatInterval  time.Duration // heartbeat interval of framework streams, announced in SUBSCRIBED [15s]
 
-	AgentHeartbeat     time.Duration // how often an agent is to send one [15s]
-	AgentTimeout       time.Duration // silence after which an agent is unreachable [75s]
-	ReregisterTimeout  time.Duration // how long an agent may take to come back after its link broke or the leader changed [AgentTimeout]
-	ResubscribeTimeout time.Duration // how long a framework may whose stream ended with a node [ReregisterTimeout, if that is given, or 10m]
+	AgentHeartbeat     time.Duration // interval at which agents send heartbeats [15s]
+	AgentTimeout       time.Duration // time without messages after which an agent is marked unreachable [75s]
+	ReregisterTimeout  time.Duration // time that an agent has to re-register after a link failure or leader change [AgentTimeout]
+	ResubscribeTimeout time.Duration // minimum time that a framework has to resubscribe after losing its gateway or leader [ReregisterTimeout if set, otherwise 10m]
 
-	// LastHeard tells of nodes that the new leader's mesh misses since when: an agent that fell
-	// silent under an earlier leader is not awaited anew by each one.
+	// LastHeard holds the time of the last contact with each node that the new leader's mesh cannot reach. It prevents
+	// an unresponsive agent's timeout from restarting at every leader change.
 	LastHeard map[string]time.Time
 
-	// GatewayGrace is how long sessions of a broken gateway link are kept, and awaited
-	// after a leader change: the gateway announces them again within seconds. [10s]
+	// GatewayGrace is how long the leader waits for a gateway to announce its sessions again after a link failure or
+	// leader change. Gateways normally do so within seconds. [10s]
 	GatewayGrace time.Duration
 
-	// AgentRemovalInterval is how long at least passes between two agents that are
-	// given up because they are silent or away; an agent that is heard meanwhile is
-	// not. [no time]
+	// AgentRemovalInterval is the minimum time between marking two agents unreachable. An agent that responds while it
+	// waits for its turn is not marked. [no limit]
 	AgentRemovalInterval time.Duration
 
-	// FrameworkRate is that of each framework whose principal has no rate of its own. [ratelimit.Default]
+	// FrameworkRate is the call rate limit for each framework whose principal has no limit of its own.
+	// [ratelimit.Default]
 	FrameworkRate ratelimit.Rate
-	// PrincipalRates are those of all frameworks of a principal together.
+	// PrincipalRates holds call rate limits by principal. All frameworks of a principal share its limit.
 	PrincipalRates map[string]ratelimit.Rate
-	// OthersRate is that of all frameworks together whose principal has none. [no limit]
+	// OthersRate is a call rate limit shared by all frameworks whose principal is not in PrincipalRates. [no limit]
 	OthersRate ratelimit.Rate
 
-	RegistryGCInterval time.Duration // how often agents that departed long ago are forgotten [15m]
-	AgentCount         int           // unreachable and gone agents remembered after that, together [102400]
+	RegistryGCInterval time.Duration // interval between garbage collections of unreachable and gone agents [15m]
+	AgentCount         int           // maximum number of unreachable and gone agents left after a collection [102400]
 
-	// Weights of roles in a cluster that has been given none: the registry keeps what
-	// is set later.
+	// Weights holds the initial role weights. It applies only if the replicated state has no weights yet.
 	Weights map[string]float64
 
-	AgentAge  time.Duration // after which an unreachable or gone agent is forgotten [2 weeks]
-	MaxOutbox int           // events kept for a session whose gateway is away [1000]
+	AgentAge  time.Duration // age at which an unreachable or gone agent is deleted [2 weeks]
+	MaxOutbox int           // maximum number of events queued for a session whose gateway is disconnected [1000]
 
-	FrameworkMemory int // bytes that the registry keeps of what frameworks say of themselves, each counted as 4 KB at least, and 512 bytes for each level of its roles [64 MB]
+	FrameworkMemory int // limit in bytes on all FrameworkInfos in the replicated state; each counts 512 extra bytes per role level, and at least 4 KB [64 MB]
 
-	// How much history is remembered; negative: none.
+	// Limits on stored history. A negative value stores none.
 	MaxCompletedFrameworks int // [50]
-	MaxCompletedTasks      int // of each framework [1000]
-	MaxUnreachableTasks    int // of each framework [1000]
+	MaxCompletedTasks      int // per framework [1000]
+	MaxUnreachableTasks    int // per framework [1000]
 
-	Roles             []string   // to which frameworks may subscribe, besides "*" [any]
-	ACLs              *acl.Rules // who may do what [anybody anything]
-	NoRootSubmissions bool       // frameworks whose user is root are refused
+	Roles             []string   // roles that frameworks may subscribe to, in addition to "*" [any]
+	ACLs              *acl.Rules // access control rules [allow everything]
+	NoRootSubmissions bool       // reject frameworks whose user is root
 
-	// HomeRegion: agents of other regions are for region-aware frameworks. In Mesos home is the master's
-	// region. Leaders come and go here, and with them all other frameworks would lose one half of the
-	// agents and be offered the other. [where the cluster was founded, or else this master's]
+	// HomeRegion is the cluster's local region. Agents in other regions are offered only to region-aware frameworks.
+	// Mesos uses the master's region. Here the leader can move between regions, which would switch all other frameworks
+	// to a different set of agents. [the region where the cluster was founded, otherwise this leader's region]
 	HomeRegion string
 }
 

@@ -2,22 +2,21 @@ package cluster
 
 import "muster/offers/protocol"
 
-// Connection is one live connection, of an agent or of a gateway.
+// Connection is an open link to an agent or a gateway.
 type Connection struct {
 	ID           Link
 	Peer         string
 	Gateway      bool
-	Agent        *Agent               // registered over it
-	Registration *PendingRegistration // a registration that waits for the registry
-	Sessions     map[string]*Session  // open through it
+	Agent        *Agent               // the agent that is registered on this link, if any
+	Registration *PendingRegistration // a registration that is waiting for a commit, if any
+	Sessions     map[string]*Session  // a gateway's open sessions, by ID
 }
 
-// PendingRegistration is a registration that cannot be answered before the registry has.
+// PendingRegistration is an agent registration that must wait for a change to the replicated state.
 type PendingRegistration struct {
 	Reg *protocol.Register
-	On  string // the agent whose way into or out of the registry it waits for
+	On  string // ID of the agent whose admission or removal must commit first
 }
 
-// Link names one connection for as long as it lasts. The caller never gives a
-// number twice.
+// Link identifies a connection. The caller must never reuse a number.
 type Link uint64

@@ -1,4 +1,4 @@
-// Package cluster is what the leader knows: agents, frameworks and their event streams, tasks, executors, operations
-// and offers, with the sums that are kept of them. Whoever changes something here has the allocator, readers and
-// frameworks told of it in the same step. It decides nothing.
+// Package cluster holds the leader's in-memory state: agents, frameworks and their event streams, tasks, executors,
+// operations and offers, together with their resource totals. Each change updates the allocator, the view and the
+// affected frameworks in the same step. Policy decisions are left to the packages that use it.
 package cluster

@@ -5,34 +5,34 @@ import (
 	"muster/offers/registry"
 )
 
-// Effect is something to be done, in the order given. The core never waits for
-// one, and never modifies a message it has handed out.
+// Effect is an action that the caller of Step must perform, in the order returned. The core never waits for an effect,
+// and never modifies a message after returning it.
 type Effect interface{ effect() }
 
 type (
-	// ToAgent sends a message down an agent's link.
+	// ToAgent sends a message on an agent's link.
 	ToAgent struct {
 		Link    Link
 		Message *protocol.MasterToAgent
 	}
 
-	// ToGateway sends a message down a gateway's link.
+	// ToGateway sends a message on a gateway's link.
 	ToGateway struct {
 		Link    Link
 		Message *protocol.MasterToGateway
 	}
 
-	// Disconnect ends a link of either kind. The core has forgotten it already; a
-	// Disconnected input for it is not needed but does no harm.
+	// Disconnect closes the link of an agent or gateway. The core has already removed the link, so a Disconnected input
+	// for it is unnecessary but harmless.
 	Disconnect struct {
 		Link   Link
 		Reason string
 	}
 
-	// Propose asks for an operation to be replicated. Its answer is a Committed input.
+	// Propose submits an operation to the replicated state. The result comes back as a Committed input.
 	Propose struct{ Op *registry.Op }
 
-	// Publish tells the view.
+	// Publish sends an event to the view.
 	Publish struct{ Event *protocol.ViewEvent }
 )
 

@@ -8,7 +8,7 @@ import (
 	"muster/offers/view"
 )
 
-// AddExecutor brings in an executor of an agent and counts what it uses.
+// AddExecutor adds an executor to an agent and accounts for its resources.
 func (c *Cluster) AddExecutor(a *Agent, f *Framework, info *mesos.ExecutorInfo, res resource.Set) {
 	id := info.GetExecutorId().GetValue()
 	if a.Executors[f.ID] == nil {
@@ -39,15 +39,15 @@ func (c *Cluster) RemoveExecutor(a *Agent, framework, id string) bool {
 	return true
 }
 
-// RemoveExecutors forgets all executors of a framework on an agent.
+// RemoveExecutors removes all of a framework's executors from an agent.
 func (c *Cluster) RemoveExecutors(a *Agent, framework string) {
 	for _, id := range SortedKeys(a.Executors[framework]) {
 		c.RemoveExecutor(a, framework, id)
 	}
 }
 
-// ReleaseExecutor forgets the executor of a task that is over when it was the last one of
-// a pod, which ends with it, or of an executor that may never have been started.
+// ReleaseExecutor removes an executor that has no active tasks left in two cases: it is a pod's default executor, which
+// exits with its last task, or it may never have started.
 func (c *Cluster) ReleaseExecutor(a *Agent, framework, id string) {
 	e := a.Executors[framework][id]
 	if e == nil || e.Started && e.Info.GetType() != mesos.ExecutorInfo_DEFAULT {

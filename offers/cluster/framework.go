@@ -20,64 +20,64 @@ import (
 	"muster/offers/timers"
 )
 
-// Framework is one framework that is not removed: subscribed, away, or known from
-// the registry or an agent alone.
+// Framework is a framework that has not been removed. It may be subscribed, disconnected, or known only from the
+// replicated state or from an agent.
 type Framework struct {
 	ID                string
-	Info              *mesos.FrameworkInfo // with its ID
+	Info              *mesos.FrameworkInfo // includes the framework ID
 	Caps              capability.Set
 	Roles             []string
-	State             frameworkState // changed by enter alone
-	Session           *Session       // nil while not connected
-	ResumableSession  string         // as the registry has it; empty: any
-	BrokenSession     string         // the one that lost events and may not be resumed
-	FromEarlierLeader bool           // which may have served it
-	closedByClient    bool           // its last stream, and by no node or leader that was lost
-	Deadline          *timers.Timer  // armed while not connected: what happens if it stays away
-	DisconnectedAt    time.Time      // zero if an earlier leader saw it go
-	Weight            int            // see WeightOf
-	NextInfoUpdate    time.Time      // before then its agents are not told of it again, see tellAgents
-	InfoUpdateTimer   *timers.Timer  // armed when they are to be
+	State             frameworkState // changed only by Enter
+	Session           *Session       // nil while the framework is not connected
+	ResumableSession  string         // ID of the session in the replicated state; if empty, any session may resume
+	BrokenSession     string         // ID of a session that missed events and must not resume
+	FromEarlierLeader bool           // an earlier leader may have served this framework
+	closedByClient    bool           // the client closed the last stream, as opposed to a node or leader failure
+	Deadline          *timers.Timer  // grace period or failover timeout; runs while the framework is not connected
+	DisconnectedAt    time.Time      // zero if the framework disconnected under an earlier leader
+	Weight            int            // estimated memory use in bytes; see WeightOf
+	NextInfoUpdate    time.Time      // earliest time to send Info to agents again; see sendFrameworkInfo in package offers
+	InfoUpdateTimer   *timers.Timer  // set while a send of Info is waiting for NextInfoUpdate
 
 	OfferPreferences
-	Streams        int              // how often it was taken up by a new one
-	Requests       []*mesos.Request // what it asked for
+	Streams        int              // number of times the framework has resubscribed with a new stream
+	Requests       []*mesos.Request // from the framework's latest REQUEST call
 	Tasks          task.Table
-	DuplicateTasks []*task.Task          // found on two agents, see duplicates
-	TaskUse        task.Interner         // what its tasks use
-	Unreachable    map[string]*task.Task // of agents that are unreachable
-	Lost           []string              // the unreachable ones, those lost first first
+	DuplicateTasks []*task.Task          // tasks whose ID was found on two agents; see duplicateTasks
+	TaskUse        task.Interner         // deduplicates the resources of the framework's tasks
+	Unreachable    map[string]*task.Task // tasks on unreachable agents, by task ID
+	Lost           []string              // keys of Unreachable, oldest first
 	Offers         map[string]*Offer
 	Silence        silence
-	Ignoring       time.Time                         // since when it was made offers and has answered none, whatever else it said and by whichever stream
-	LastHeld       time.Time                         // when an offer of its ended last
-	Asked          time.Time                         // for offers, by SUBSCRIBE, REVIVE or UPDATE_FRAMEWORK; zero once it has used one
-	Operations     map[string][]*operation.Operation // by the ID it gave them; see addOperation
+	Ignoring       time.Time                         // start of the period in which the framework has accepted or declined no offer; other calls and new streams do not reset it
+	LastHeld       time.Time                         // when one of the framework's offers was last removed
+	Asked          time.Time                         // when the framework last asked for offers (SUBSCRIBE, REVIVE, UPDATE_FRAMEWORK); zero once it uses one
+	Operations     map[string][]*operation.Operation // by framework-assigned ID, which may not be unique; see operations.add
 	Ends           awaitedEnds
-	Done           recent.Set[string]                 // tasks whose end it has acknowledged
-	ended          recent.Set[string]                 // operations, the same
-	Calls          ratelimit.Bucket                   // of those it may make
-	QueuedCalls    []queuedCall                       // calls that wait for its session to be announced again
-	Unanswered     map[string]map[string]*PendingTask // by agent and task: see pending_tasks.go
-	Used           resource.Set                       // scalars of tasks and executors
-	Offered        resource.Set                       // scalars of offers
+	Done           recent.Set[string]                 // IDs of tasks whose terminal status the framework has acknowledged
+	ended          recent.Set[string]                 // IDs of operations whose terminal status the framework has acknowledged
+	Calls          ratelimit.Bucket                   // rate limiter for this framework's calls
+	QueuedCalls    []queuedCall                       // calls that wait for the framework's session to resume
+	Unanswered     map[string]map[string]*PendingTask // by agent ID and task ID
+	Used           resource.Set                       // scalar resources used by tasks and executors
+	Offered        resource.Set                       // scalar resources in outstanding offers
 	Stale          staleness
 	Registered     time.Time
 	Reregistered   time.Time
 }
 
-// OfferPreferences are what a framework says with its subscription of the offers it wants.
+// OfferPreferences holds the parts of a subscription that restrict which offers a framework receives.
 type OfferPreferences struct {
-	Suppressed  []string // roles
+	Suppressed  []string // roles for which offers are suppressed
 	Constraints *scheduler.OfferConstraints
 	Compiled    constraints.ByRole
 }
 
-// EndsKept is how many tasks, and how many operations, of a framework are remembered at least
-// whose end it has acknowledged.
+// EndsKept is the minimum number of acknowledged terminal tasks, and of such operations, whose IDs are stored for each
+// framework. The same limit applies to pending kills.
 const EndsKept = 2000
 
-// AddFramework brings in a framework; the allocator is told once it is admitted.
+// AddFramework adds a framework to the cluster. The caller adds it to the allocator once it is admitted.
 func (c *Cluster) AddFramework(info *mesos.FrameworkInfo) *Framework {
 	f := &Framework{
 		ID:          info.GetId().GetValue(),
@@ -98,11 +98,11 @@ func (f *Framework) Set(info *mesos.FrameworkInfo) {
 	f.Roles = capability.Roles(info)
 }
 
-// Subscribed reports whether the framework has an event stream that the registry knows of, be its
-// gateway away or not: its calls are served.
+// Subscribed reports whether the framework has an event stream that is recorded in the replicated state. Its calls are
+// then served, even while the stream's gateway is disconnected.
 func (f *Framework) Subscribed() bool { return f.Session != nil && f.Session.Established }
 
-// Fact returns the framework as the view shows it; ended is when it was removed.
+// Fact returns the framework's representation in the view. ended is the time of its removal, or zero.
 func (f *Framework) Fact(ended time.Time) *master.Response_GetFrameworks_Framework {
 	return &master.Response_GetFrameworks_Framework{
 		FrameworkInfo:      f.Info,
@@ -118,10 +118,10 @@ func (f *Framework) Fact(ended time.Time) *master.Response_GetFrameworks_Framewo
 	}
 }
 
-// More is kept of a framework than its info. In bytes:
+// Estimates, in bytes, of the memory that a framework needs in addition to its FrameworkInfo.
 const (
-	leastFramework = 4 << 10 // what it counts for at least
-	eachLevel      = 512     // what each level of each of its roles counts for, be its name a letter
+	leastFramework = 4 << 10 // lower limit for a framework's weight
+	eachLevel      = 512     // added for each level of each role, however short its name is
 )
 
 func WeightOf(info *mesos.FrameworkInfo) int {
@@ -132,7 +132,7 @@ func WeightOf(info *mesos.FrameworkInfo) int {
 	return max(leastFramework, proto.Size(info)+levels*eachLevel)
 }
 
-// FirstRole is that of what a framework uses where nobody says of which role it is.
+// FirstRole returns the role to assume for the framework's resources that have no allocation info.
 func (f *Framework) FirstRole() string {
 	if len(f.Roles) == 0 {
 		return "*"

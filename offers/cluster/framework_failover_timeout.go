@@ -10,9 +10,9 @@ import (
 	"muster/offers/registry"
 )
 
-// Disconnected starts a framework's failover timeout: when it is over the framework is
-// removed. One that did not leave, but lost its gateway or its leader, has as long as an
-// agent to come back: in Mesos a master that restarts ends no framework at all.
+// Disconnected starts a framework's failover timeout, after which the framework is removed. A framework that lost its
+// gateway or leader, instead of closing its own stream, gets at least ResubscribeTimeout. The reason is that a master
+// restart in Mesos never removes a framework.
 func (c *Cluster) Disconnected(f *Framework) {
 	c.deactivate(f)
 	c.Timers.Stop(f.Deadline)
@@ -36,12 +36,12 @@ func (c *Cluster) Disconnected(f *Framework) {
 	c.removeAfter(f, timeout, op)
 }
 
-// ExtendDeadline gives a framework that was away when this leader began as long as one that lost its leader.
+// ExtendDeadline grants ResubscribeTimeout to a framework that was already disconnected when this leader was elected.
 func (c *Cluster) ExtendDeadline(f *Framework) {
 	c.removeAfter(f, c.Config.ResubscribeTimeout, &registry.FrameworkDisconnected{Extended: proto.Bool(true)})
 }
 
-// removeAfter sets a framework's deadline, here and by op in the registry.
+// removeAfter schedules a framework's removal, and records the deadline in the replicated state by proposing op.
 func (c *Cluster) removeAfter(f *Framework, timeout time.Duration, op *registry.FrameworkDisconnected) {
 	at := c.Now.Add(timeout)
 	f.Deadline = c.Timers.Set(at, func() { c.RemoveFramework(f) })
@@ -52,14 +52,14 @@ func (c *Cluster) removeAfter(f *Framework, timeout time.Duration, op *registry.
 	c.Dirty.Framework(f)
 }
 
-// maxDuration bounds what frameworks ask for, so that times can be added to it.
+// maxDuration caps durations that frameworks specify, so that adding them to a time cannot overflow.
 const maxDuration = 365 * 24 * time.Hour
 
 func failoverTimeout(info *mesos.FrameworkInfo) time.Duration {
 	return duration(info.GetFailoverTimeout())
 }
 
-// duration returns seconds as a Duration between 0 and a year.
+// duration converts seconds to a Duration, clamped to between 0 and maxDuration.
 func duration(s float64) time.Duration {
 	switch {
 	case math.IsNaN(s) || s <= 0:

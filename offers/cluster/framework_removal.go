@@ -11,7 +11,8 @@ import (
 	"muster/offers/view"
 )
 
-// RemoveFramework ends a framework that has been away for too long, or has to give way: its ID may not return.
+// RemoveFramework removes a framework whose failover timeout has expired or that is being evicted. Its ID cannot be
+// used again.
 func (c *Cluster) RemoveFramework(f *Framework) {
 	c.EndFramework(f)
 	c.Removed[f.ID] = true
@@ -28,7 +29,7 @@ func (c *Cluster) Removal(f *Framework) *registry.Op {
 	}}}
 }
 
-// EndFramework forgets a framework, and has its tasks killed everywhere.
+// EndFramework deletes a framework from the leader's memory and tells all agents to kill its tasks.
 func (c *Cluster) EndFramework(f *Framework) {
 	if c.Frameworks[f.ID] != f {
 		return
@@ -69,7 +70,7 @@ func (c *Cluster) EndFramework(f *Framework) {
 	c.Publish(view.FrameworkRemovedEvent(f.ID))
 }
 
-// AgentsOf returns the agents that have tasks or executors of a framework, by ID.
+// AgentsOf returns the agents that have tasks or executors of a framework, sorted by ID.
 func (c *Cluster) AgentsOf(f *Framework) []*Agent {
 	have := map[string]*Agent{}
 	for t := range f.Tasks.All {
@@ -86,9 +87,9 @@ func (c *Cluster) AgentsOf(f *Framework) []*Agent {
 	return Sorted(have)
 }
 
-// duplicates returns the tasks of a framework that agents have besides those it hears of. Two agents have
-// one task when its first agent was cut off and a new leader did not know: it is killed where it was
-// found last, and its framework hears only of the other.
+// duplicateTasks returns a framework's tasks that are marked Duplicate and still exist on an agent. Two agents can have
+// the same task ID if the first was partitioned and a new leader did not know about its task. The copy that is found
+// last is killed, and the framework receives updates only for the other one.
 func (c *Cluster) duplicates(f *Framework) []*task.Task {
 	var out []*task.Task
 	for _, t := range f.DuplicateTasks {
@@ -100,7 +101,7 @@ func (c *Cluster) duplicates(f *Framework) []*task.Task {
 	return slices.Clone(out)
 }
 
-// WasRemoved reports whether a framework's ID may not return.
+// WasRemoved reports whether the framework with this ID was removed and must not subscribe again.
 func (c *Cluster) WasRemoved(id string) bool {
 	return c.Removed[id] || c.Registry.FrameworkRemoved(id)
 }

@@ -9,21 +9,22 @@ import (
 	"muster/offers/timers"
 )
 
-// How long others come before a framework that does not answer: at first so many times as
-// long as it may hold an offer, for as many may do the same; then twice as long each time.
+// A framework that lets an offer expire is ranked behind all others for a penalty period. The first period is
+// initialPenaltyFactor times the offer timeout, because that many frameworks may be unresponsive together. Each further
+// period is twice as long, up to maxPenalty.
 const (
 	firstSilence = 16
 	maxSilence   = 24 * time.Hour
 )
 
-// silence is that a framework has let an offer expire: the others come first, and until
-// it answers it is offered one agent at a time.
+// unresponsiveness is the state of a framework that has let an offer expire. Other frameworks are served first, and it
+// is offered only one agent at a time until it responds.
 type silence struct {
-	Lasts time.Duration // this one or the last, if no offer was answered since
-	Over  *timers.Timer // armed while others come first
+	Lasts time.Duration // length of the current or last penalty period; zero once the framework responds
+	Over  *timers.Timer // runs during the penalty period
 }
 
-// BeginSilence takes in that a framework has let an offer expire.
+// BeginSilence marks a framework as unresponsive after it has let an offer expire.
 func (c *Cluster) BeginSilence(f *Framework) {
 	s := &f.Silence
 	if s.Lasts == 0 {
@@ -40,11 +41,11 @@ func (c *Cluster) BeginSilence(f *Framework) {
 	}
 }
 
-// InheritSilence goes on with what the registry says of a framework's stream.
+// InheritSilence marks a framework as unresponsive if an earlier leader recorded that for its current session.
 func (c *Cluster) InheritSilence(f *Framework) {
 	if c.recordedSilent(f) && c.Config.OfferTimeout > 0 {
 		c.BeginSilence(f)
-		f.Ignoring, f.LastHeld = c.Now.Add(-c.Config.OfferTimeout), c.Now // it has had its time
+		f.Ignoring, f.LastHeld = c.Now.Add(-c.Config.OfferTimeout), c.Now // it has already had a full offer timeout
 	}
 }
 
@@ -52,7 +53,7 @@ func (c *Cluster) recordedSilent(f *Framework) bool {
 	return f.Session != nil && c.Registry.Framework(f.ID).GetSilentSessionId() == f.Session.ID
 }
 
-// OfferAnswered takes in that a framework has accepted or declined an offer, which it holds no more.
+// OfferAnswered records that a framework has accepted or declined an offer. The offer must already be removed.
 func (c *Cluster) OfferAnswered(f *Framework) {
 	c.EndSilence(f)
 	if f.Ignoring = (time.Time{}); len(f.Offers) > 0 {
@@ -60,7 +61,7 @@ func (c *Cluster) OfferAnswered(f *Framework) {
 	}
 }
 
-// EndSilence gives a framework the place again that its share gives it.
+// EndSilence clears a framework's unresponsive state, so that it is ranked by its fair share again.
 func (c *Cluster) EndSilence(f *Framework) {
 	if f.Silence.Lasts > 0 || c.recordedSilent(f) {
 		c.recordSilence(f, nil)
@@ -71,10 +72,10 @@ func (c *Cluster) EndSilence(f *Framework) {
 	c.Allocator.Ration(f.ID, false)
 }
 
-// recordSilence tells the next leader, which would offer all of the cluster to who is silent. Nothing waits
-// for it: where it is lost, that leader finds out by itself.
+// storeUnresponsive records in the replicated state whether a framework is unresponsive, so that the next leader does
+// not offer it the whole cluster. The write is best-effort: if it fails, the next leader detects the condition itself.
 func (c *Cluster) recordSilence(f *Framework, silent *bool) {
-	if !f.Active() || f.Session == nil || f.Session.Link == nil { // it would count as connected
+	if !f.Active() || f.Session == nil || f.Session.Link == nil { // the operation would also mark the framework as connected
 		return
 	}
 	c.Propose(&registry.Op{Op: &registry.Op_FrameworkConnected{FrameworkConnected: &registry.FrameworkConnected{

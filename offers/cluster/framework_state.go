@@ -8,25 +8,24 @@ import (
 	"muster/offers/validate"
 )
 
-// frameworkState is how a framework stands with this leader. How far its event stream is, its
-// session knows.
+// frameworkState is the lifecycle state of a framework on this leader. Session tracks the state of its event stream.
 type frameworkState uint8
 
 const (
-	frameworkAdmitting frameworkState = iota // on its way into the registry
-	FrameworkAwaited                         // served by an earlier leader: its gateway should announce its session any moment
-	FrameworkRecovered                       // known from the registry or from agents, and not heard of by this leader
-	FrameworkInactive                        // heard of, and made no offers: its stream is away, or closed, or begins
-	FrameworkActive                          // made offers
+	frameworkAdmitting frameworkState = iota // being added to the replicated state
+	FrameworkAwaited                         // connected under an earlier leader; its gateway is expected to announce the session soon
+	FrameworkRecovered                       // known from the replicated state or an agent, but has not contacted this leader
+	FrameworkInactive                        // gets no offers because its stream is starting, disconnected or closed
+	FrameworkActive                          // gets offers
 )
 
-// Enter is the one place where a framework's state changes:
+// Enter sets a framework's state. All transitions go through it:
 //
 //	admitting ────────────────────→ inactive ←→ active
 //	awaited ──→ recovered ─────────────↑
 //	    └──────────────────────────────┘
 //
-// From any of them it may be removed.
+// A framework can be removed in any state.
 func (c *Cluster) Enter(f *Framework, s frameworkState) {
 	f.State = s
 	c.Dirty.Framework(f)
@@ -40,8 +39,8 @@ func (f *Framework) Recovered() bool {
 
 func (f *Framework) Active() bool { return f.State == FrameworkActive }
 
-// AdoptFramework brings in a framework that only an agent remembers. Nobody has checked
-// what the agent says: roles that cannot be are left out.
+// AdoptFramework adds a framework that is known only from an agent's registration. That FrameworkInfo has not been
+// validated, so invalid roles are removed from it.
 func (c *Cluster) AdoptFramework(info *mesos.FrameworkInfo) *Framework {
 	info = validate.WithPossibleRoles(info)
 	f := c.AddFramework(info)
@@ -60,7 +59,7 @@ func AdmitFramework(info *mesos.FrameworkInfo, session string) *registry.Op {
 	}}}
 }
 
-// deactivate takes all offers back from a framework and makes it none.
+// deactivate rescinds all of a framework's offers and inverse offers, and stops making new ones.
 func (c *Cluster) deactivate(f *Framework) {
 	if !f.Active() {
 		return

@@ -24,7 +24,7 @@ func (c *Cluster) Reply(l Link, id uint64, code uint32, message string) {
 	c.ToGateway(l, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Reply{Reply: r}})
 }
 
-// HTTP statuses of replies.
+// HTTP status codes for replies.
 const (
 	StatusOK             = 200
 	StatusAccepted       = 202
@@ -37,7 +37,7 @@ const (
 	StatusUnavailable    = 503
 )
 
-// RefuseNow says that a call may succeed after a while, in whole seconds.
+// RefuseNow rejects a call with status 429 and a retry delay of wait, rounded up to whole seconds.
 func (c *Cluster) RefuseNow(l Link, id uint64, why string, wait time.Duration) {
 	seconds := uint32(math.Ceil(wait.Seconds()))
 	c.ToGateway(l, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Reply{Reply: &protocol.Reply{
@@ -58,7 +58,7 @@ func (c *Cluster) CloseStream(l Link, session string) {
 	}})
 }
 
-// RefuseStream ends a stream that is no session, with the reason as its last event.
+// RefuseStream rejects a subscription: it sends reason in an ERROR event and closes the stream.
 func (c *Cluster) RefuseStream(l *Connection, session, reason string) {
 	c.ToSession(l.ID, session, ErrorEvent(reason))
 	c.CloseStream(l.ID, session)

@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// ids are what this leadership has named so far.
+// idGenerator generates the framework, agent, offer and operation IDs of one leader's term.
 type ids struct {
-	master                                 string // the prefix of all
+	master                                 string // prefix of all IDs
 	frameworks, agents, Offers, operations int
 }
 
@@ -21,17 +21,17 @@ func (i *ids) Agent() string {
 	return fmt.Sprintf("%s-S%d", i.master, i.agents-1)
 }
 
-// Offer returns the number of an offer, too: the older ones have the smaller.
+// Offer returns a new offer ID and its sequence number. Older offers have smaller numbers.
 func (i *ids) Offer() (id string, number int) {
 	i.Offers++
 	return fmt.Sprintf("%s-O%d", i.master, i.Offers-1), i.Offers - 1
 }
 
-// operation returns the raw form of a UUID that no other leadership gives.
+// operation returns a new 16-byte operation UUID that is unique across leaders.
 func (i *ids) operation() []byte {
 	i.operations++
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d", i.master, i.operations))
 	b := sum[:16]
-	b[6], b[8] = b[6]&0x0f|0x80, b[8]&0x3f|0x80 // version 8: of our own making
+	b[6], b[8] = b[6]&0x0f|0x80, b[8]&0x3f|0x80 // UUID version 8 (custom format)
 	return b
 }

@@ -1,7 +1,7 @@
 package cluster
 
-// Index finds what has a key in common. It stands where an event would else have
-// to look at every agent or framework there is to find the few that it concerns.
+// Index maps each key to a set of values. It lets an event find the agents or frameworks that it affects without
+// scanning all of them.
 type Index[K, V comparable] map[K]map[V]bool
 
 func (x Index[K, V]) Add(key K, v V) {

@@ -12,9 +12,9 @@ import (
 	"muster/offers/view"
 )
 
-// inverseOffer asks a framework to give up what it holds of an agent whose machine
-// will be out of service. The answer binds nobody: operators read it. They are made here and not by
-// the allocator, for who holds something of an agent is known here, and they share nothing out.
+// inverseOffer asks a framework to release its resources on an agent that is scheduled for maintenance. The response is
+// only information for operators. Inverse offers are made outside the allocator because they allocate nothing, and the
+// Cluster already knows which frameworks use each agent.
 type inverseOffer struct {
 	ID        string
 	number    int
@@ -23,29 +23,29 @@ type inverseOffer struct {
 	expiry    *timers.Timer
 }
 
-// AgentMaintenance is the coming maintenance of an agent's machine.
+// AgentMaintenance is the upcoming maintenance of an agent's machine.
 type AgentMaintenance struct {
 	Unavailability *mesos.Unavailability
-	Frameworks     map[string]*FrameworkMaintenance // by framework, of those that were found to hold something
+	Frameworks     map[string]*FrameworkMaintenance // by framework ID, for frameworks that were seen holding resources on the agent
 }
 
-// FrameworkMaintenance is what a framework was asked of one agent's maintenance, and what it said.
+// FrameworkMaintenance is the inverse offer state of one framework for one agent's maintenance.
 type FrameworkMaintenance struct {
-	Asked   *inverseOffer               // outstanding
-	Answer  *answers.InverseOfferStatus // the last one
-	Refused *timers.Timer               // it is not asked again until then
+	Asked   *inverseOffer               // the outstanding inverse offer, if any
+	Answer  *answers.InverseOfferStatus // the framework's latest response
+	Refused *timers.Timer               // no new inverse offer is made until this timer fires
 }
 
-// inverseOffers are those that are out, and whom they concern.
+// inverseOffers tracks outstanding inverse offers and the agents that are scheduled for maintenance.
 type inverseOffers struct {
 	*Cluster
 	Open        map[string]*inverseOffer
-	Due         map[string]*Agent     // see schedule
-	Agents      map[string]*Agent     // those with maintenance ahead
-	ByFramework Index[string, *Agent] // of these, by framework, those whose maintenance is its concern: see of
+	Due         map[string]*Agent     // agents to check for new inverse offers at the next Tick
+	Agents      map[string]*Agent     // agents with upcoming maintenance
+	ByFramework Index[string, *Agent] // agents that have a FrameworkMaintenance, by framework ID
 }
 
-// Of returns a framework's part of an agent's maintenance, made if need be.
+// Of returns a framework's state for an agent's maintenance, and creates it if necessary.
 func (i *inverseOffers) Of(f *Framework, a *Agent) *FrameworkMaintenance {
 	n := a.Maintenance.Frameworks[f.ID]
 	if n == nil {
@@ -64,14 +64,14 @@ func (u *AgentMaintenance) When() *mesos.Unavailability {
 	return u.Unavailability
 }
 
-// Schedule has the next Tick see who is to be asked to leave an agent.
+// Schedule makes the next Tick check whether inverse offers are needed for an agent.
 func (i *inverseOffers) Schedule(a *Agent) {
 	if a.Maintenance != nil {
 		i.Due[a.ID] = a
 	}
 }
 
-// Holders returns the frameworks that are offered or use something of an agent.
+// Holders returns the sorted IDs of the frameworks that have offers, active tasks or executors on the agent.
 func (a *Agent) Holders() []string {
 	ids := map[string]bool{}
 	for _, o := range a.Offers {
@@ -106,7 +106,7 @@ func (o *inverseOffer) Message() *mesos.InverseOffer {
 	}
 }
 
-// Take ends an inverse offer. If nothing else is said the framework is asked again.
+// Take removes an inverse offer. The framework gets a new one at the next Tick unless the caller prevents that.
 func (i *inverseOffers) Take(o *inverseOffer) {
 	i.Timers.Stop(o.expiry)
 	delete(i.Open, o.ID)
@@ -115,7 +115,7 @@ func (i *inverseOffers) Take(o *inverseOffer) {
 	i.Schedule(o.agent)
 }
 
-// rescind takes an inverse offer back and tells its framework.
+// rescind removes an inverse offer and notifies its framework.
 func (i *inverseOffers) rescind(o *inverseOffer) {
 	i.Take(o)
 	i.Event(o.Framework, &scheduler.Event{
@@ -124,7 +124,7 @@ func (i *inverseOffers) rescind(o *inverseOffer) {
 	})
 }
 
-// To returns a framework's outstanding inverse offers, the oldest first.
+// To returns a framework's outstanding inverse offers, oldest first.
 func (i *inverseOffers) To(f *Framework) []*inverseOffer {
 	var out []*inverseOffer
 	for a := range i.ByFramework[f.ID] {
@@ -147,7 +147,7 @@ func (i *inverseOffers) RescindOn(a *Agent) {
 	}
 }
 
-// Drop forgets an agent's maintenance.
+// Drop rescinds an agent's inverse offers and deletes its maintenance state.
 func (i *inverseOffers) Drop(a *Agent) {
 	if a.Maintenance == nil {
 		return
@@ -163,7 +163,7 @@ func (i *inverseOffers) Drop(a *Agent) {
 	i.Dirty.MaintenanceStatus = true
 }
 
-// Forgive ends what a framework has refused; it is asked again.
+// Forgive clears a framework's inverse offer filters, so that it receives inverse offers again.
 func (i *inverseOffers) Forgive(f *Framework) {
 	for a := range i.ByFramework[f.ID] {
 		n := a.Maintenance.Frameworks[f.ID]
@@ -173,7 +173,7 @@ func (i *inverseOffers) Forgive(f *Framework) {
 	}
 }
 
-// forget forgets what a framework that ends was asked and has answered.
+// removeFramework deletes the inverse offer state of a removed framework.
 func (i *inverseOffers) forget(f *Framework) {
 	i.Forgive(f)
 	for a := range i.ByFramework[f.ID] {
@@ -183,9 +183,9 @@ func (i *inverseOffers) forget(f *Framework) {
 	delete(i.ByFramework, f.ID)
 }
 
-// Answer takes in a framework's answer to inverse offers; unknown ones are
-// ignored. It is asked again when what it refuses by its filters is over, at the next batch of offers
-// at the earliest: else who refuses for no time would be asked for ever.
+// Answer records a framework's response to inverse offers, and ignores unknown IDs. The framework gets new inverse
+// offers when its filter expires, but not before one allocation interval has passed. Otherwise a filter of zero seconds
+// would cause a busy loop.
 // Mesos: src/master/master.cpp, Master::acceptInverseOffers.
 func (i *inverseOffers) Answer(f *Framework, named []*mesos.OfferID, filters *mesos.Filters, s answers.InverseOfferStatus_Status) {
 	wait := max(*Refusal(filters), i.Config.AllocationInterval)

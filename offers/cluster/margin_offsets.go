@@ -8,17 +8,18 @@ import (
 	"muster/offers/protocol"
 )
 
-// MarginOffsets are what agents learned of how far their predictions are off. Each is told what
-// all others did: a cluster sees in an hour what a node alone sees in days.
+// MarginOffsets is the sum of the corrections that one or more agents have learned for their usage predictions. Each
+// agent receives the sum over all other agents, because a cluster collects in an hour the samples that take one node
+// days.
 type MarginOffsets struct {
 	nodes     int
 	cpus, mem float64
 }
 
-// maxMarginOffset bounds what one agent can say, and with it what it can do to the others.
+// maxMarginOffset limits the offsets that an agent may report, and so its influence on other agents.
 const maxMarginOffset = 2.5
 
-// Record takes what an agent learned in the place of what it said before; nil: nothing.
+// Record replaces an agent's offsets in the sum with those in msg. A nil or invalid msg removes them.
 func (l *MarginOffsets) Record(a *Agent, msg *protocol.Lessons) {
 	l.add(a.MarginOffsets, -1)
 	a.MarginOffsets = MarginOffsets{}
@@ -34,8 +35,8 @@ func (l *MarginOffsets) add(o MarginOffsets, times int) {
 	l.mem += float64(times) * o.mem
 }
 
-// Without is what an agent is told: what it said itself is not in it. It is nil for those who
-// do not learn.
+// Without returns the sum minus an agent's own offsets, for sending to that agent. It returns nil if the agent does not
+// report offsets.
 func (l MarginOffsets) Without(own MarginOffsets) *protocol.Lessons {
 	if own.nodes == 0 {
 		return nil

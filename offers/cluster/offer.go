@@ -12,19 +12,19 @@ import (
 	"muster/offers/timers"
 )
 
-// Offer is one outstanding offer. Its resources count as used while it is out.
+// Offer is an outstanding offer. Its resources count as allocated until the offer is removed.
 type Offer struct {
 	ID        string
 	Number    int
 	Framework *Framework
 	Agent     *Agent
 	Role      string
-	Resources resource.Set // allocated to role
+	Resources resource.Set // allocated to Role
 	Made      time.Time
 	Expiry    *timers.Timer
 }
 
-// SortedOffers returns a framework's offers, the oldest first.
+// SortedOffers returns the framework's offers, oldest first.
 func (f *Framework) SortedOffers() []*Offer { return ByNumber(f.Offers) }
 
 func (f *Framework) OrAll(roles []string) []string {
@@ -38,7 +38,7 @@ func (f *Framework) HasRoles(roles []string) bool {
 	return len(resource.RolesWithout(roles, f.Roles)) == 0
 }
 
-// Message returns the offer with everything that can be said of it.
+// Message returns the complete protobuf form of the offer.
 func (o *Offer) Message() *mesos.Offer {
 	a := o.Agent
 	msg := &mesos.Offer{
@@ -62,7 +62,7 @@ func (o *Offer) Message() *mesos.Offer {
 	return msg
 }
 
-// apiURL returns agentURL of the agent, made once.
+// apiURL returns the URL of the agent's API, which it computes on first use.
 func (a *Agent) apiURL() *mesos.URL {
 	if a.URL == nil {
 		a.URL = agentURL(a.Info.GetHostname(), a.Address, a.TLSOnly)
@@ -70,7 +70,7 @@ func (a *Agent) apiURL() *mesos.URL {
 	return a.URL
 }
 
-// agentURL returns the address of an agent's API in the form offers carry.
+// agentURL returns the URL of an agent's API for use in offers, or nil if address is invalid.
 func agentURL(hostname, address string, tlsOnly bool) *mesos.URL {
 	colon := strings.LastIndexByte(address, ':')
 	if colon < 0 {

@@ -7,7 +7,7 @@ import (
 	"muster/offers/view"
 )
 
-// TakeOffer ends an offer; what becomes of its resources is the caller's to say.
+// TakeOffer removes an offer. The caller must use its resources or return them to the allocator.
 func (c *Cluster) TakeOffer(o *Offer) {
 	c.Timers.Stop(o.Expiry)
 	delete(c.Offers, o.ID)
@@ -23,13 +23,13 @@ func (c *Cluster) TakeOffer(o *Offer) {
 	c.Publish(view.OfferRemovedEvent(o.ID))
 }
 
-// Discard ends an offer without a word to its framework.
+// Discard removes an offer and returns its resources to the allocator, without notifying the framework.
 func (c *Cluster) Discard(o *Offer, refuse *time.Duration) {
 	c.TakeOffer(o)
 	c.Recover(o.Framework.ID, o.Agent.ID, o.Resources, refuse)
 }
 
-// Rescind takes an offer back and tells its framework.
+// Rescind discards an offer and sends its framework a RESCIND event.
 func (c *Cluster) Rescind(o *Offer, refuse *time.Duration) {
 	c.Discard(o, refuse)
 	c.Event(o.Framework, &scheduler.Event{

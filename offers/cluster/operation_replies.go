@@ -8,27 +8,28 @@ import (
 	"muster/offers/timers"
 )
 
-// A call that converts resources is answered when the agents have its operations on disk, as one that changes the
-// registry is when that has the change: what was answered 202 outlives the leader. Of what was not, an agent has done
-// all or nothing, and says so when it registers with the next leader.
+// The leader replies to a call that converts resources only after the agent has written its operations to disk, just as
+// it replies to other changes only after they are committed. A 202 response therefore survives a leader change. Without
+// that response, the agent has applied an operation either completely or not at all, and reports which when it
+// registers with the next leader.
 
-// writtenWithin is how long an agent may take. Of one that falls silent nobody knows; and a client that makes its calls
-// one after the other would wait as long as it stays away.
+// operationWriteTimeout is how long a reply waits for the agent to write the operations. Without it, an unresponsive
+// agent would block a client that makes its calls sequentially.
 const writtenWithin = 5 * time.Second
 
-// OperationReply answers a call that has agents carry out operations.
+// OperationReply is the pending reply to a call that sent operations to an agent.
 type OperationReply struct {
 	Link       Link
 	Call       uint64
-	Operator   bool     // nobody else tells him that an operation failed
-	Operations []string // by UUID
-	open       int      // so many of them are not decided
+	Operator   bool     // the caller is an operator, who learns of a failed operation only from this reply
+	Operations []string // operation UUIDs
+	open       int      // number of operations whose outcome is not yet known
 	code       uint32
 	message    string
 	timeout    *timers.Timer
 }
 
-// ReplyWhenWritten answers a call when all its operations are on disk.
+// ReplyWhenWritten sends the reply r once the agent has written all of its operations to disk, or after a timeout.
 func (p *operations) ReplyWhenWritten(r *OperationReply) {
 	if r.code, r.open = StatusAccepted, len(r.Operations); r.open == 0 {
 		p.Reply(r.Link, r.Call, r.code, "")
@@ -46,7 +47,8 @@ func (p *operations) ReplyWhenWritten(r *OperationReply) {
 	})
 }
 
-// decided takes in that an operation is on its agent's disk, or what else became of it.
+// recordOutcome records the result of writing an operation, and sends the reply once all results are known. The first
+// failure determines the reply's status.
 func (p *operations) decided(uuid string, code uint32, message string) {
 	r := p.unwritten[uuid]
 	if r == nil {
@@ -62,7 +64,8 @@ func (p *operations) decided(uuid string, code uint32, message string) {
 	}
 }
 
-// ended takes in how an operation has ended. As in Mesos, a framework hears only by a status that one has failed.
+// recordTerminalStatus derives the outcome for a pending reply from a terminal status. As in Mesos, a framework learns
+// about a failed operation from a status update and not from the reply.
 func (p *operations) ended(uuid string, s *mesos.OperationStatus) {
 	r := p.unwritten[uuid]
 	switch state := s.GetState(); {

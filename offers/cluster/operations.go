@@ -15,16 +15,16 @@ import (
 	"muster/offers/view"
 )
 
-// operations are those that have not both ended and been acknowledged, of all agents.
+// operations tracks the operations on all agents until their terminal status is acknowledged.
 type operations struct {
 	*Cluster
-	ByFramework Index[string, *operation.Operation] // known or not
-	unwritten   map[string]*OperationReply          // who waits for an operation to be on its agent's disk, by UUID
+	ByFramework Index[string, *operation.Operation] // includes frameworks that this leader does not know
+	unwritten   map[string]*OperationReply          // replies that wait for the agent to write an operation, by UUID
 }
 
-// Apply has an agent carry out an operation that fits. It counts as done
-// at once: what follows on the agent's link is used on its result. f is nil for an
-// operator. It returns the operation's UUID. Mesos: src/master/master.cpp, Master::_apply.
+// Apply sends a validated operation to an agent and returns its UUID. The conversion takes effect on the leader
+// immediately, because later messages on the agent's link operate on its result. f is nil for an operator's operation.
+// Mesos: src/master/master.cpp, Master::_apply.
 func (p *operations) Apply(a *Agent, f *Framework, info *mesos.Offer_Operation, conversions []resource.Conversion) string {
 	uuid := p.IDs.operation()
 	apply := &protocol.ApplyOperation{Info: info, OperationUuid: uuid}
@@ -47,13 +47,13 @@ func (p *operations) Apply(a *Agent, f *Framework, info *mesos.Offer_Operation, 
 	return o.UUID
 }
 
-// add notes an operation. Its framework may know several by one ID: a leader
-// that had not heard of the first accepted another.
+// add starts tracking an operation. A framework can have several operations with the same ID, if a leader accepted the
+// second before it learned about the first.
 func (p *operations) add(a *Agent, o *operation.Operation) {
 	if a.Operations == nil {
 		a.Operations = map[string]*operation.Operation{}
 	}
-	if claimed := a.Operations[o.UUID]; claimed != nil { // by the agent, before it was given
+	if claimed := a.Operations[o.UUID]; claimed != nil { // the agent reported this UUID before the leader generated it
 		p.remove(a, claimed)
 	}
 	a.Operations[o.UUID] = o
@@ -64,7 +64,7 @@ func (p *operations) add(a *Agent, o *operation.Operation) {
 	p.Publish(view.OperationEvent(o.Msg))
 }
 
-// adopt gives a framework those that agents had of it before it was known.
+// attachToFramework links a newly added framework to the operations that agents reported for it earlier.
 func (p *operations) adopt(f *Framework) {
 	for _, o := range p.of(f) {
 		if o.ID() != "" {
@@ -73,7 +73,7 @@ func (p *operations) adopt(f *Framework) {
 	}
 }
 
-// of returns a framework's operations, by agent and UUID.
+// ofFramework returns a framework's operations, sorted by agent and UUID.
 func (p *operations) of(f *Framework) []*operation.Operation {
 	return slices.SortedFunc(maps.Keys(p.ByFramework[f.ID]), func(x, y *operation.Operation) int {
 		return cmp.Or(cmp.Compare(x.Agent, y.Agent), cmp.Compare(x.UUID, y.UUID))
@@ -95,7 +95,7 @@ func (p *operations) remove(a *Agent, o *operation.Operation) {
 	p.LessOn(a)
 }
 
-// Fail tells a framework that an operation was not begun, if it gave it an ID.
+// Fail sends OPERATION_ERROR for a rejected operation, if the framework gave it an ID.
 // Mesos: src/master/master.cpp, Master::drop.
 func (p *operations) Fail(f *Framework, op *mesos.Offer_Operation, text string) {
 	if op.GetId().GetValue() == "" {
@@ -113,8 +113,8 @@ func (p *operations) status(f *Framework, s *mesos.OperationStatus) {
 	})
 }
 
-// Updated takes in a status of an operation from its agent. The framework
-// that gave it an ID acknowledges it; the others are acknowledged here.
+// Updated handles an operation status update from an agent. If a framework gave the operation an ID, that framework
+// acknowledges the update. Otherwise the leader does.
 // Mesos: src/master/master.cpp, Master::updateOperationStatus.
 func (p *operations) Updated(a *Agent, msg *protocol.UpdateOperation) {
 	o := a.Operations[string(msg.GetOperationUuid())]
@@ -125,7 +125,7 @@ func (p *operations) Updated(a *Agent, msg *protocol.UpdateOperation) {
 	if s == nil || s.State == nil {
 		return
 	}
-	if o == nil { // it is over, and the agent has not heard of that
+	if o == nil { // the operation is already removed, but the agent missed the acknowledgement
 		p.acknowledgeOperation(a, msg.GetOperationUuid(), s)
 		return
 	}
@@ -142,7 +142,7 @@ func (p *operations) Updated(a *Agent, msg *protocol.UpdateOperation) {
 		if f.Subscribed() {
 			p.status(f, s)
 		}
-		if s.GetState().Terminal() && s.Uuid == nil { // it is said once, and nobody acknowledges it
+		if s.GetState().Terminal() && s.Uuid == nil { // a status without a UUID is sent once and never acknowledged
 			p.remove(a, o)
 		}
 	default:
@@ -152,13 +152,13 @@ func (p *operations) Updated(a *Agent, msg *protocol.UpdateOperation) {
 		}
 	}
 	if o.State().Terminal() && o.Counted != (o.State() == mesos.OperationState_OPERATION_FINISHED) {
-		// The agent has not what it was taken to have: let it say what it has.
+		// The outcome differs from what the leader assumed. Make the agent re-register and report its resources.
 		p.CutLink(a, "operation ended as "+o.State().String()+": register again")
 	}
 }
 
-// Acknowledged passes on that a framework has taken in a status. A terminal
-// one acknowledged is the end of its operation.
+// Acknowledged forwards a framework's acknowledgement of an operation status to the agent. If the status is terminal,
+// it removes the operation.
 // Mesos: src/master/master.cpp, Master::acknowledgeOperationStatus.
 func (p *operations) Acknowledged(f *Framework, call *scheduler.Call_AcknowledgeOperationStatus) {
 	a := p.Agents[call.GetAgentId().GetValue()]
@@ -177,8 +177,8 @@ func (p *operations) Acknowledged(f *Framework, call *scheduler.Call_Acknowledge
 	}
 }
 
-// Merge makes an agent's operations those it says it has. What it has not
-// ended yet is counted as done on top of its total. It returns those that it does not name.
+// Merge updates an agent's operations from its registration, and applies the pending ones to the agent's total. It
+// returns the operations that the leader knows but the registration does not list.
 func (p *operations) Merge(a *Agent, reg *protocol.Register) (missing []*operation.Operation) {
 	named := map[string]bool{}
 	for _, msg := range reg.GetOperations() {
@@ -216,8 +216,8 @@ func (p *operations) Merge(a *Agent, reg *protocol.Register) (missing []*operati
 	return missing
 }
 
-// Lose forgets an agent's operations and tells their frameworks what has
-// become of them. Mesos: src/master/master.cpp, Master::sendBulkOperationFeedback.
+// Lose removes all of an agent's operations, and reports the given state for those that requested feedback.
+// Mesos: src/master/master.cpp, Master::sendBulkOperationFeedback.
 func (p *operations) Lose(a *Agent, state mesos.OperationState, text string) {
 	for _, uuid := range SortedKeys(a.Operations) {
 		o := a.Operations[uuid]
@@ -230,8 +230,8 @@ func (p *operations) Lose(a *Agent, state mesos.OperationState, text string) {
 	}
 }
 
-// orphan lets go of a framework's operations: nobody will acknowledge
-// what their agents say of them, so it is done here.
+// releaseFramework acknowledges and removes the terminal operations of a removed framework, which can no longer
+// acknowledge them itself.
 func (p *operations) orphan(f *Framework) {
 	for _, o := range p.of(f) {
 		a := p.Agents[o.Agent]

@@ -8,8 +8,7 @@ import (
 	"muster/offers/operation"
 )
 
-// Reconcile tells a framework the state of its operations: of those it
-// names, or of all that have an ID.
+// Reconcile sends a framework the status of the listed operations, or of all its operations with an ID if ops is empty.
 // Mesos: src/master/master.cpp, Master::reconcileOperations.
 func (p *operations) Reconcile(f *Framework, ops []*scheduler.Call_ReconcileOperations_Operation) {
 	if len(ops) == 0 {
@@ -30,18 +29,20 @@ func (p *operations) Reconcile(f *Framework, ops []*scheduler.Call_ReconcileOper
 	}
 }
 
-// tellAll answers with all that have one ID: each status names its agent.
+// sendLatestStatuses sends a status for each of the operations that share an ID. The agent ID distinguishes them.
 func (p *operations) tellAll(f *Framework, same []*operation.Operation) {
 	for _, o := range same {
 		p.status(f, o.Told())
 	}
 }
 
-// fate is what can be said of an operation that is not known, by the
-// agent that it is said to be of. A registered agent has said which it has: what it has
-// not was lost on its way, or its end was acknowledged. An acknowledgement to an earlier
-// leader is remembered by nobody, and to call such an operation dropped would have it done twice.
-// What was lost on its way is OPERATION_DROPPED; in Mesos it is OPERATION_UNKNOWN.
+// unknownOperationState returns the state and message to report for an unknown operation, based on the agent that the
+// framework specified.
+//
+// A registered agent has listed all its operations, so an unknown one either never reached the agent, or completed and
+// was acknowledged. The first case is OPERATION_DROPPED (OPERATION_UNKNOWN in Mesos). Acknowledgements to an earlier
+// leader are not recorded, so for a framework that an earlier leader served the result is OPERATION_UNKNOWN. Reporting
+// a completed operation as dropped would cause it to be applied twice.
 func (p *operations) fate(f *Framework, op *scheduler.Call_ReconcileOperations_Operation) (mesos.OperationState, string) {
 	agent := op.GetAgentId().GetValue()
 	if agent == "" {

@@ -7,23 +7,24 @@ import (
 	"muster/offers/task"
 )
 
-// awaitedEnds are what a framework wants to end, and agents may not have heard of: tasks that no agent has named
-// yet to this leader, and executors, whose agent may lose its link before the message arrives. An agent is told when it registers.
-// Who starts something anew under the same ID does not want it to end any more.
+// pendingKills holds a framework's kill and shutdown requests that may not have reached an agent. These are kills of
+// tasks that no agent has reported to this leader yet, and executor shutdowns, which are lost if the agent's link fails
+// first. The requests are sent when the agent registers. Launching a task or executor with the same ID cancels the
+// request.
 type awaitedEnds struct {
 	Tasks     recent.Map[string, AwaitedKill]
 	Executors recent.Set[ExecutorOn]
 }
 
 type AwaitedKill struct {
-	Agent *mesos.AgentID // on which the task is; nil: on any
+	Agent *mesos.AgentID // the task's agent; nil matches any agent
 	Kill  *task.Kill
 }
 
-// ExecutorOn is an executor, or the task that has none of its own, and its agent.
+// ExecutorOn identifies an executor on an agent. For a command task, ID is the task ID.
 type ExecutorOn struct{ Agent, ID string }
 
-// Adopted returns whether the task that an agent names is to end.
+// Adopted removes and returns the pending kill for a task that an agent has reported. It returns nil if there is none.
 func (e *awaitedEnds) Adopted(t *task.Task) *task.Kill {
 	k, ok := e.Tasks.Get(t.ID)
 	if !ok || !Matches(t.Agent, k.Agent) {
@@ -33,7 +34,7 @@ func (e *awaitedEnds) Adopted(t *task.Task) *task.Kill {
 	return k.Kill
 }
 
-// Launched forgets what was to end and is begun anew.
+// Launched cancels any pending kill or shutdown for the IDs of a newly launched task and its executor.
 func (e *awaitedEnds) Launched(t *task.Task) {
 	e.Tasks.Remove(t.ID)
 	e.Executors.Remove(executorOf(t))
@@ -52,9 +53,9 @@ func (c *Cluster) SendShutdown(a *Agent, f *Framework, executor string) {
 	}})
 }
 
-// ShutdownAgain tells an agent that registers which of its executors are to end.
+// ShutdownAgain resends pending executor shutdowns to an agent that has registered.
 func (c *Cluster) ShutdownAgain(a *Agent) {
-	told := map[[2]string]bool{} // by framework and executor
+	told := map[[2]string]bool{} // keyed by framework ID and executor ID
 	tell := func(f *Framework, on ExecutorOn) {
 		if f != nil && !told[[2]string{f.ID, on.ID}] && f.Ends.Executors.Has(on) {
 			told[[2]string{f.ID, on.ID}] = true

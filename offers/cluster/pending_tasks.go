@@ -8,11 +8,10 @@ import (
 	"muster/offers/protocol"
 )
 
-// PendingTask was accepted by an earlier leader, and its framework has heard
-// nothing of it since.
+// PendingTask is a task that an earlier leader accepted and for which the framework has not received any status.
 type PendingTask struct{ Task, Agent, Executor string }
 
-// AgentSettled goes on with the unheard-of tasks of an agent of which more is known now.
+// AgentSettled resolves the pending tasks of an agent that has just registered or been removed.
 func (c *Cluster) AgentSettled(agent string) {
 	for _, id := range SortedKeys(c.AwaitingTaskStatus[agent]) {
 		if f := c.Frameworks[id]; f != nil {
@@ -31,11 +30,11 @@ func (c *Cluster) AnswerPendingOn(f *Framework, agent string) {
 	a := c.Agents[agent]
 	where := c.AgentState(agent)
 	if where == AgentAwaited || a != nil && a.Link == nil {
-		return // what it says when it is back decides
+		return // wait for the agent to re-register and report its tasks
 	}
 	for _, p := range Sorted(f.Unanswered[agent]) {
 		if f.Tasks.Get(p.Task) != nil || f.Unreachable[p.Task] != nil || f.Done.Has(p.Task) || a != nil && a.hadEnded(c.seed, f.ID, p.Task) {
-			continue // its agent knows it: its updates come, or have come
+			continue // the agent knows the task, so it has sent or will send its updates
 		}
 		s := c.Status(p.Task, p.Agent, p.Executor, mesos.TaskState_TASK_DROPPED, mesos.TaskStatus_REASON_RECONCILIATION,
 			"The task was lost when the leading master failed over")
@@ -52,7 +51,7 @@ func (c *Cluster) AnswerPendingOn(f *Framework, agent string) {
 	c.AwaitingTaskStatus.Remove(agent, f.ID)
 }
 
-// Answered notes that a framework has heard of a task.
+// Answered records that a framework was sent a status for a task, so the task is no longer pending.
 func (c *Cluster) Answered(f *Framework, task string) {
 	if f.Session == nil {
 		return
@@ -65,8 +64,8 @@ func (c *Cluster) Answered(f *Framework, task string) {
 	}
 }
 
-// EndedBefore notes the tasks of which an agent says that they ended, and that
-// their frameworks know it. Of millions few are ever asked about, so there are but their hashes.
+// EndedBefore records the tasks that a registering agent reports as terminal and acknowledged. It stores only their
+// hashes, because a cluster can have millions of such tasks and few are ever looked up.
 func (c *Cluster) EndedBefore(a *Agent, reg *protocol.Register) {
 	a.ended = nil
 	if n := len(reg.GetEnded()); n > 0 {
@@ -77,7 +76,7 @@ func (c *Cluster) EndedBefore(a *Agent, reg *protocol.Register) {
 	}
 }
 
-// hadEnded reports whether an agent said so of a task.
+// hasCompletedTask reports whether the agent listed a task as terminal and acknowledged when it registered.
 func (a *Agent) hadEnded(seed maphash.Seed, framework, task string) bool {
 	return slices.Contains(a.ended, hashOf(seed, framework, task))
 }

@@ -7,23 +7,22 @@ import (
 	"muster/offers/registry"
 )
 
-// RetryProposal is how long a proposal that must succeed waits after the quorum
-// could not take it.
+// RetryProposal is the delay before a failed proposal is retried.
 const RetryProposal = time.Second
 
-// A proposal that someone waits for is answered with its failure: a stream closes, without an ERROR,
-// for that would end its framework; an agent's link ends; a call gets 503. Those that must succeed,
-// whoever waits, are made again: see ProposeSurely and ProposeWhile.
+// If a client is waiting for a proposal, a failure is reported to it. A framework's stream is closed (without an ERROR
+// event, which would terminate the framework), an agent's link is closed, and a call gets status 503. Proposals that
+// must succeed are retried; see ProposeSurely and ProposeWhile.
 
-// Propose asks for op to be replicated and remembers what is to happen then.
-// Operations of one subject are answered in the order they were proposed.
+// Propose submits op to the replicated state and calls done with the result. Operations with the same subject complete
+// in the order in which they were proposed.
 func (c *Cluster) Propose(op *registry.Op, done func(error)) {
 	key := op.Subject()
 	c.callbacks[key] = append(c.callbacks[key], done)
 	c.Effect(Propose{Op: op})
 }
 
-// ProposeSurely proposes op again until it is in the registry or does not fit there.
+// ProposeSurely proposes op until it is committed or permanently rejected, and then calls done.
 func (c *Cluster) ProposeSurely(op *registry.Op, done func()) {
 	c.Propose(op, func(err error) {
 		if err == nil || Final(err) {
@@ -34,8 +33,8 @@ func (c *Cluster) ProposeSurely(op *registry.Op, done func()) {
 	})
 }
 
-// ProposeWhile proposes op again until it is in the registry or does not fit there, as long
-// as things are so: what was said since must not be undone.
+// ProposeWhile proposes op until it is committed or permanently rejected. It stops retrying when so returns false, so
+// that a stale operation does not overwrite a newer change.
 func (c *Cluster) ProposeWhile(so func() bool, op *registry.Op) {
 	c.Propose(op, func(err error) {
 		if err == nil || Final(err) {
@@ -49,14 +48,14 @@ func (c *Cluster) ProposeWhile(so func() bool, op *registry.Op) {
 	})
 }
 
-// Final reports whether an operation was refused for what it says: another try
-// would not help.
+// Final reports whether err is a permanent rejection of an operation, so that a retry would not help.
 func Final(err error) bool {
 	return errors.Is(err, registry.ErrInvalid) || errors.Is(err, registry.ErrExists) ||
 		errors.Is(err, registry.ErrUnknown) || errors.Is(err, registry.ErrRemoved)
 }
 
-// Settle takes in the answer to a proposal, if it was made here.
+// Settle handles the result of a proposal: it applies a committed op and calls the proposal's callback. It ignores
+// operations that this Cluster did not propose.
 func (c *Cluster) Settle(op *registry.Op, err error) {
 	key := op.Subject()
 	waiting := c.callbacks[key]

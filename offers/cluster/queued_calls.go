@@ -6,24 +6,24 @@ import (
 	"muster/offers/protocol"
 )
 
-// MaxQueuedCalls bounds the calls that wait for one framework's stream.
+// MaxQueuedCalls limits the number of calls that may wait for one framework's stream.
 const MaxQueuedCalls = 256
 
-// queuedCall waits until its framework's stream is announced again.
+// queuedCall is a call that waits for its framework's stream to resume.
 type queuedCall struct {
 	Link Link
 	Msg  *protocol.Call
 }
 
-// callQueue finds the calls that wait, which their frameworks keep.
+// callQueue indexes the queued calls, which are stored in their frameworks.
 type callQueue struct {
 	*Cluster
-	Over Index[Link, *Framework] // those with calls that wait, by the link of these
+	Over Index[Link, *Framework] // frameworks with queued calls, by the link on which the calls arrived
 }
 
-// Add keeps a call whose stream an earlier leader had answered, and which has not
-// begun here: its gateway has not announced it yet, for calls and streams may come
-// by different gateways; or it has, and the registry has still to hear of it.
+// Add queues a call whose stream is not yet established on this leader, and reports whether it handled the call. This
+// happens in two cases. The stream's gateway may not have announced the stream yet, because calls and streams can use
+// different gateways. Or the stream may be announced but not yet committed.
 func (q *callQueue) Add(f *Framework, l Link, msg *protocol.Call) bool {
 	if msg.SessionId == nil {
 		return false
@@ -42,7 +42,7 @@ func (q *callQueue) Add(f *Framework, l Link, msg *protocol.Call) bool {
 	return true
 }
 
-// Refuse ends the wait of calls whose stream is not coming back.
+// Refuse rejects the queued calls of a framework whose stream will not resume.
 func (q *callQueue) Refuse(f *Framework) {
 	for _, h := range q.Take(f) {
 		q.Reply(h.Link, h.Msg.GetCallId(), StatusForbidden, "Framework is not subscribed")
@@ -58,7 +58,7 @@ func (q *callQueue) Take(f *Framework) []queuedCall {
 	return held
 }
 
-// Drop forgets calls whose gateway is gone: there is nobody to answer.
+// Drop discards the queued calls that arrived on a closed link, because no reply can be sent for them.
 func (q *callQueue) Drop(l Link) {
 	for f := range q.Over[l] {
 		var rest []queuedCall

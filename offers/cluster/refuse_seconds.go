@@ -7,11 +7,10 @@ import (
 	"muster/offers/mesos"
 )
 
-// DefaultRefusal is how long a framework is not offered again what it declined
-// without saying how long.
+// DefaultRefusal is the duration of the offer filter when a framework does not specify refuse_seconds.
 const DefaultRefusal = 5 * time.Second
 
-// Refusal returns for how long declined resources are not to be offered again.
+// Refusal returns how long declined resources must not be offered to the framework again.
 func Refusal(f *mesos.Filters) *time.Duration {
 	d := DefaultRefusal
 	if s := f.GetRefuseSeconds(); !math.IsNaN(s) && s >= 0 {

@@ -11,31 +11,32 @@ import (
 	"muster/offers/timers"
 )
 
-// Session is one framework's event stream, named by its Mesos-Stream-Id and carried by a gateway.
-// It outlives its gateway's link: for GatewayGrace its framework counts as subscribed, is offered
-// nothing, and what it is to hear is kept; the gateway announces it again, and it goes on.
+// Session is a framework's event stream. It is identified by its Mesos-Stream-Id and served through a gateway.
+//
+// A session survives the failure of the gateway's link for GatewayGrace. During that time the framework counts as
+// subscribed but gets no offers, and its events are queued. The session resumes when the gateway announces it again.
 type Session struct {
 	ID                string
 	Framework         *Framework
-	Link              *Connection   // nil while its gateway is away
-	Grace             *timers.Timer // armed while its gateway is away
-	Established       bool          // the registry has it: its calls are served
-	FromEarlierLeader bool          // which answered it
+	Link              *Connection   // nil while the gateway is disconnected
+	Grace             *timers.Timer // runs while the gateway is disconnected
+	Established       bool          // the session is in the replicated state, so its calls are served
+	FromEarlierLeader bool          // an earlier leader sent the SUBSCRIBED event
 	Outbox            outbox.Outbox
 }
 
-// sessions are all that frameworks have.
+// sessions tracks the sessions of all frameworks.
 type sessions struct {
 	*Cluster
 	Open    map[string]*Session
-	backlog outbox.Sum                                      // of all
-	Status  func(*Framework, outbox.Item) *mesos.TaskStatus // what is told now to a framework that reconciles; nil: nothing
+	backlog outbox.Sum                                      // total queued weight of all sessions
+	Status  func(*Framework, outbox.Item) *mesos.TaskStatus // computes the status for a queued reconciliation item; a nil result sends nothing
 }
 
-// ready reports whether a session can be sent events.
+// ready reports whether events can be sent to the session.
 func (s *Session) ready() bool { return s.Link != nil && s.Established }
 
-// Add gives a framework a session that comes in over a link.
+// Add creates a session for a framework that subscribes on link l.
 func (x *sessions) Add(l *Connection, msg *protocol.Subscribe, f *Framework) *Session {
 	f.closedByClient = false
 	s := &Session{ID: msg.GetSessionId(), Framework: f, Link: l, Outbox: outbox.New(&x.backlog, msg.GetPaced())}
@@ -46,8 +47,8 @@ func (x *sessions) Add(l *Connection, msg *protocol.Subscribe, f *Framework) *Se
 	return s
 }
 
-// send gives an event to a session, or keeps it until the session is established, its
-// gateway is there and its client has read what was sent before.
+// send sends an event to a session. The event is queued until the session is established, its gateway is connected and
+// its client has caught up.
 func (x *sessions) send(s *Session, e *scheduler.Event) { x.Enqueue(s, outbox.Item{Event: e}) }
 
 func (x *sessions) Enqueue(s *Session, i outbox.Item) {
@@ -67,7 +68,7 @@ func (x *sessions) largestBacklog() *Session {
 	return slices.MaxFunc(Sorted(x.Open), func(a, b *Session) int { return cmp.Compare(a.Outbox.Weight(), b.Outbox.Weight()) })
 }
 
-// deliver tells a session what waited for its turn, if there is still something to be told.
+// deliver sends an item to a session. For a reconciliation item it computes the status now, and may send nothing.
 func (x *sessions) deliver(s *Session, i outbox.Item) {
 	e := i.Event
 	if e == nil {
@@ -81,18 +82,19 @@ func (x *sessions) deliver(s *Session, i outbox.Item) {
 	x.ToSession(s.Link.ID, s.ID, e)
 }
 
-// Progress takes in how many of the events sent to a session its client has read.
+// Progress handles a gateway's report of how many events a session's client has read.
 func (x *sessions) Progress(l *Connection, msg *protocol.Progress) {
 	if s := l.Sessions[msg.GetSessionId()]; s != nil && s.Outbox.Read(msg.GetRead()) {
 		x.Flush(s)
 	}
 }
 
-// overflow ends a session that cannot be told everything (I6): its framework
-// subscribes anew and reconciles, instead of waiting for what is not coming. It ends
-// at the next Tick, for whoever sends may be in the midst of its framework's tasks; without an
-// ERROR, which would end the framework. The registry notes with the failover deadline that it may
-// not be resumed, so that no later leader takes it up as if nothing had been lost.
+// overflow closes a session that cannot receive all of its events (invariant I6). The framework then subscribes again
+// and reconciles, instead of waiting for events that will never arrive.
+//
+// The session closes at the next Tick, because the caller may be iterating over the framework's tasks. No ERROR event
+// is sent, because that would terminate the framework. The replicated state records, together with the failover
+// deadline, that the session must not resume, so that a later leader does not continue it.
 func (x *sessions) overflow(s *Session) {
 	s.Outbox.Break()
 	x.Timers.Set(x.Now, func() {
@@ -102,7 +104,7 @@ func (x *sessions) overflow(s *Session) {
 	})
 }
 
-// giveUp ends a session that has missed something, or is going to: nobody may resume it.
+// abandon closes a session that has missed or will miss events, and prevents it from resuming.
 func (x *sessions) giveUp(s *Session) {
 	s.Framework.BrokenSession = s.ID
 	if s.Link != nil {
@@ -111,7 +113,7 @@ func (x *sessions) giveUp(s *Session) {
 	x.end(s)
 }
 
-// Close forgets a session and tells its gateway that the stream ends.
+// Close removes a session and tells its gateway to close the stream.
 func (x *sessions) Close(s *Session) {
 	if s.Link != nil {
 		x.CloseStream(s.Link.ID, s.ID)
@@ -136,8 +138,8 @@ func (x *sessions) forget(s *Session) {
 	}
 }
 
-// SessionAway keeps a session whose gateway's link broke: its framework is offered
-// nothing, and has no stream any more if the gateway does not come back in time.
+// SessionAway suspends a session whose gateway link has failed. The framework gets no offers, and the session is closed
+// unless the gateway reconnects within GatewayGrace.
 func (c *Cluster) SessionAway(s *Session) {
 	c.Timers.Stop(s.Grace)
 	if s.Link != nil {
@@ -149,9 +151,9 @@ func (c *Cluster) SessionAway(s *Session) {
 	c.deactivate(s.Framework)
 }
 
-// voidOffers ends a session's offers with its gateway's link, and what it is asked of maintenance.
-// The gateway tells its client so by itself, as when a leader ends; those that it has not been sent it
-// never hears of.
+// discardSessionOffers removes a session's offers and inverse offers after its gateway's link has failed. The gateway
+// itself rescinds the ones that it has delivered, as it does after a leader change. Offers that are still queued are
+// dropped, so the client never sees them.
 func (c *Cluster) voidOffers(s *Session) {
 	for _, o := range s.Framework.SortedOffers() {
 		c.Discard(o, nil)
@@ -162,14 +164,14 @@ func (c *Cluster) voidOffers(s *Session) {
 	s.Outbox.VoidOffers()
 }
 
-// Flush sends what a session could not be sent before, as far as it now can be.
+// Flush sends as many of a session's queued items as flow control allows.
 func (x *sessions) Flush(s *Session) {
 	for i, ok := s.Outbox.Next(s.ready()); ok; i, ok = s.Outbox.Next(s.ready()) {
 		x.deliver(s, i)
 	}
 }
 
-// Closed takes in that a stream has ended at its gateway.
+// Closed handles a gateway's report that a stream has closed.
 func (x *sessions) Closed(msg *protocol.Closed) {
 	if s := x.Open[msg.GetSessionId()]; s != nil {
 		s.Framework.closedByClient = !msg.GetCutOff()
@@ -177,7 +179,7 @@ func (x *sessions) Closed(msg *protocol.Closed) {
 	}
 }
 
-// end forgets a session; its framework may come back for a while.
+// disconnect removes a session and starts its framework's failover timeout.
 func (x *sessions) end(s *Session) {
 	f := s.Framework
 	x.forget(s)
@@ -186,9 +188,9 @@ func (x *sessions) end(s *Session) {
 	}
 }
 
-// Event sends an event to a framework that has a stream. One that has none now may not take up
-// the last again, as if nothing had happened; but messages of executors may get lost, and news of
-// their ends, for their tasks' statuses do not.
+// Event sends an event to a framework. If the framework has no session, the event is lost, so its previous session is
+// prevented from resuming. Executor messages and executor exits are exempt: they are best-effort, and the statuses of
+// the executor's tasks are delivered reliably.
 func (c *Cluster) Event(f *Framework, e *scheduler.Event) {
 	switch {
 	case f.Session != nil:

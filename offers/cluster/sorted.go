@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Sorted returns the values of a map in the order of its keys, in a slice of its
-// own: what is called for one may change the map.
+// Sorted returns the values of m, ordered by key. The result is a new slice, so the caller may modify m while iterating
+// over it.
 func Sorted[K cmp.Ordered, V any](m map[K]V) []V {
 	if len(m) == 0 {
 		return nil
@@ -28,7 +28,7 @@ func SortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
 	return slices.Sorted(maps.Keys(m))
 }
 
-// ByNumber returns offers in the order they were made.
+// ByNumber returns the offers in the order in which they were made.
 func ByNumber(offers map[string]*Offer) []*Offer {
 	if len(offers) == 0 {
 		return nil

@@ -6,7 +6,7 @@ import (
 	"muster/offers/view"
 )
 
-// AddTask brings in a task of an agent and counts what it uses.
+// AddTask adds a task to an agent and, unless the task is terminal, accounts for its resources.
 func (c *Cluster) AddTask(a *Agent, t *task.Task) {
 	a.Tasks.Put(t)
 	f := c.Frameworks[t.Framework]
@@ -23,7 +23,7 @@ func (c *Cluster) AddTask(a *Agent, t *task.Task) {
 	}
 }
 
-// RemoveTask forgets a task that is over.
+// RemoveTask removes a finished task and releases its resources.
 func (c *Cluster) RemoveTask(t *task.Task) {
 	a, f := c.Agents[t.Agent], c.Frameworks[t.Framework]
 	if a != nil {
@@ -39,7 +39,7 @@ func (c *Cluster) RemoveTask(t *task.Task) {
 	}
 }
 
-// Release gives back what a task uses, once.
+// Release returns a task's resources to the allocator. It is idempotent.
 func (c *Cluster) Release(a *Agent, t *task.Task) {
 	if t.Freed {
 		return
@@ -50,8 +50,8 @@ func (c *Cluster) Release(a *Agent, t *task.Task) {
 	c.ReleaseExecutor(a, t.Framework, t.ExecutorID)
 }
 
-// SetState takes in a status of a task, and the latest state, which may be ahead of it.
-// What a terminal task used is free.
+// SetState records a task's status s and its latest state, which may be newer than s. It releases the resources of a
+// terminal task.
 // Mesos: src/master/master.cpp, Master::updateTask.
 func (c *Cluster) SetState(t *task.Task, s *mesos.TaskStatus, latest mesos.TaskState) {
 	kept := t.Update(s, latest)
@@ -68,12 +68,13 @@ func (c *Cluster) SetState(t *task.Task, s *mesos.TaskStatus, latest mesos.TaskS
 	}
 }
 
-// Matches reports whether a call that may name an agent means this one.
+// Matches reports whether a call's optional agent ID, named, is unset or equal to agent.
 func Matches(agent string, named *mesos.AgentID) bool {
 	return named == nil || named.GetValue() == agent
 }
 
-// End ends a task with a status of the master's own, which nobody acknowledges.
+// End removes a task and sends its framework the terminal status s, which the leader generated and which needs no
+// acknowledgement.
 func (c *Cluster) End(t *task.Task, s *mesos.TaskStatus) {
 	f := c.Frameworks[t.Framework]
 	if f != nil {

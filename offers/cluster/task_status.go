@@ -9,8 +9,8 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// Status makes a status of the master's own: it has no UUID, for nobody repeats it
-// until it is acknowledged. An empty agent or executor stays unset.
+// Status returns a task status with SOURCE_MASTER. It has no UUID because it is not retried and needs no
+// acknowledgement. An empty agent or executor ID leaves that field unset.
 func (c *Cluster) Status(task, agent, executor string, s mesos.TaskState, r mesos.TaskStatus_Reason, text string) *mesos.TaskStatus {
 	st := &mesos.TaskStatus{
 		TaskId:    TaskID(task),
@@ -29,8 +29,8 @@ func (c *Cluster) Status(task, agent, executor string, s mesos.TaskState, r meso
 	return st
 }
 
-// MaxText bounds what is said of one task or operation, in bytes: a text may quote what
-// a framework sent, and be that of each of thousands of tasks.
+// MaxText limits the message of a task or operation status, in bytes. A message may quote a framework's input, and may
+// be repeated for thousands of tasks.
 const MaxText = 4096
 
 func Clip(text string) string {
@@ -40,7 +40,7 @@ func Clip(text string) string {
 	return strings.ToValidUTF8(text[:MaxText], "") + "..."
 }
 
-// Tell sends a framework a status.
+// Tell sends a task status update to a framework.
 func (c *Cluster) Tell(f *Framework, s *mesos.TaskStatus) {
 	c.Event(f, updateEvent(f, s))
 	c.Answered(f, s.GetTaskId().GetValue())

@@ -7,13 +7,13 @@ import (
 	"muster/offers/view"
 )
 
-// lostTasks finds the tasks of unreachable agents, which their frameworks remember.
+// unreachableTasks indexes the tasks of unreachable agents, which are stored in their frameworks.
 type lostTasks struct {
 	*Cluster
-	On Index[string, *task.Task] // by agent
+	On Index[string, *task.Task] // by agent ID
 }
 
-// Add keeps a task of an unreachable agent, and forgets the oldest of too many.
+// Add stores a task of an unreachable agent, and evicts the framework's oldest ones beyond MaxUnreachableTasks.
 func (l *lostTasks) Add(f *Framework, t *task.Task) {
 	if was := f.Unreachable[t.ID]; was == nil {
 		f.Lost = append(f.Lost, t.ID)
@@ -28,7 +28,7 @@ func (l *lostTasks) Add(f *Framework, t *task.Task) {
 	}
 }
 
-// Remove forgets that a task's agent is unreachable.
+// Remove deletes a task from a framework's unreachable tasks.
 func (l *lostTasks) Remove(f *Framework, id string) {
 	l.On.Remove(f.Unreachable[id].Agent, f.Unreachable[id])
 	delete(f.Unreachable, id)
@@ -37,9 +37,10 @@ func (l *lostTasks) Remove(f *Framework, id string) {
 	}
 }
 
-// closeInheritedStreams ends the streams that earlier leaders answered, once all agents of these are back or
-// given up, and some are: nobody knows here which tasks were lost with them. Their frameworks
-// subscribe anew, as in Mesos all do when the leader changes, and reconcile.
+// closeInheritedStreams closes the streams that were resumed from an earlier leader, if a recovered agent was removed
+// without re-registering. This leader cannot know which tasks were lost with that agent. It first waits until no
+// recovered agents are left. The frameworks then subscribe again and reconcile, as all frameworks do after a leader
+// change in Mesos.
 func (c *Cluster) closeInheritedStreams() {
 	if !c.RecoveredAgentsLost || len(c.Recovered) > 0 {
 		return

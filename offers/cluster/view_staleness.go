@@ -2,28 +2,28 @@ package cluster
 
 import "time"
 
-// staleness is how far the view is behind what is true of an agent or a framework.
+// staleness is a set of flags for the changes to an agent or framework that are not yet published to the view.
 type staleness uint8
 
 const (
-	StaleUsage staleness = 1 << iota // its resources have changed
-	staleFact                        // anything else has
+	StaleUsage staleness = 1 << iota // the used or offered resources have changed
+	staleFact                        // another field has changed
 )
 
-// dirty is what the view has to be told of at the end of a Step. Changes of
-// resources alone wait for the next Tick, so that a burst of inputs is told once.
-// What is in a list and no longer stale has been told, or is gone.
+// dirty collects the changes to publish to the view at the end of a Step. Changes that only affect resources wait for
+// the next Tick, so that a burst of inputs is published once. A list entry that is no longer stale has already been
+// published or removed.
 type dirty struct {
 	Frameworks, Used []*Framework
 	Agents, UsedOn   []*Agent
-	Waiting          int       // agents and frameworks whose resources have changed
-	Flush            bool      // this Step is a Tick
-	Idle             bool      // no input came since the last Tick
-	Summed           time.Time // when frameworks were last told of their resources
+	Waiting          int       // number of agents and frameworks with unpublished resource changes
+	Flush            bool      // the current Step is a Tick
+	Idle             bool      // no input has arrived since the last Tick
+	Summed           time.Time // when the frameworks' resource totals were last published
 
-	Maintenance       bool      // the schedule
-	MaintenanceStatus bool      // who is on its machines, or what was answered to it: all of it is told at once
-	Planned           time.Time // when it was last told for that
+	Maintenance       bool      // the maintenance schedule has changed
+	MaintenanceStatus bool      // the affected agents or inverse offer responses have changed; the status is published as a whole
+	Planned           time.Time // when a MaintenanceStatus change was last published
 }
 
 func (d *dirty) Framework(f *Framework) {
@@ -40,7 +40,7 @@ func (d *dirty) Agent(a *Agent) {
 	}
 }
 
-// Usage notes that a framework, which may be nil, uses more or less of an agent.
+// Usage records that the resources used or offered on an agent have changed. f is the affected framework, or nil.
 func (d *dirty) Usage(f *Framework, a *Agent) {
 	if f != nil && f.Stale&StaleUsage == 0 {
 		f.Stale |= StaleUsage
@@ -65,16 +65,15 @@ func (d *dirty) Told(s *staleness) {
 	*s = 0
 }
 
-// FewFrameworks is how many are told of their resources at any Tick.
+// FewFrameworks is the largest number of changed frameworks whose resource totals are published at every Tick.
 const FewFrameworks = 32
 
-// Worthwhile reports whether frameworks are told of their resources now. Agents that
-// come back in thousands change those of all frameworks between two Ticks: then they are
-// told once a second, or as soon as there is nothing else to do. At each Tick it was a tenth of all
-// memory that a failover took.
+// Worthwhile reports whether to publish the frameworks' resource totals now. When thousands of agents re-register, the
+// totals of all frameworks change between any two Ticks. They are then published once a second, or as soon as the
+// leader is idle. Publishing at every Tick accounted for a tenth of the memory that a failover used.
 func (d *dirty) Worthwhile(now time.Time) bool {
 	return d.Idle || len(d.Used) <= FewFrameworks || now.Sub(d.Summed) >= time.Second
 }
 
-// Resources reports whether changes wait for a Tick.
+// Resources reports whether any changes are waiting for the next Tick.
 func (d *dirty) Resources() bool { return d.Waiting > 0 || d.MaintenanceStatus }

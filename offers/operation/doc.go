@@ -1,15 +1,18 @@
-// Package operation follows an operation that converts resources of an agent, from
-// what a client asks for to the acknowledgement of its end. It decides nothing and
-// tells nobody.
+// Package operation tracks an offer operation that converts an agent's resources, from the client's request until its
+// terminal status is acknowledged. The package makes no decisions and sends no messages.
 //
-// RESERVE, UNRESERVE, CREATE, DESTROY, GROW_VOLUME and SHRINK_VOLUME count as done when they are
-// accepted: the agent's total, the allocator and what remains of the offers are converted at once, and
-// what follows on the agent's link is used on the result. Who asked for them is answered when they are on the agent's
-// disk. The agent owns the truth: it says when each
-// has ended, again until that is acknowledged, and its total at a registration replaces ours, with what
-// it has not ended yet on top. One that it ended otherwise than was counted costs its link: it registers
-// anew and says what it has. What it does not name it is asked for, and drops. So no step needs the
-// registry, and a new leader knows by registrations alone. Until all agents are back it may accept an
-// operation ID that one of them still has: both operations are kept under the ID, told of and
-// acknowledged, each by its agent and UUID; no third is begun meanwhile.
+// RESERVE, UNRESERVE, CREATE, DESTROY, GROW_VOLUME and SHRINK_VOLUME are applied speculatively. As soon as one is
+// accepted, the leader converts the agent's total, the allocator's state and the remaining offered resources. Later
+// messages on the agent's link operate on the result. The client gets its response once the agent has written the
+// operation to disk.
+//
+// The agent is the source of truth. It resends each terminal status until it is acknowledged. When it registers, its
+// total replaces the leader's, and its pending operations are applied on top. If an operation's outcome differs from
+// what the leader assumed, the leader closes the link, so that the agent registers again and reports its resources. If
+// a registration omits an operation, the leader asks for it, and the agent reports it as dropped. Operations therefore
+// never need the replicated state: a new leader learns about them from registrations.
+//
+// Until all agents have re-registered, a new leader may accept an operation ID that is still in use on one of them. It
+// then stores both operations under that ID. Each is reported and acknowledged separately, by agent and UUID, and a
+// third operation with the ID is rejected.
 package operation

@@ -5,32 +5,30 @@ import (
 	"muster/offers/resource"
 )
 
-// Offered is what the offers of an ACCEPT hold, as one operation after the other
-// converts and uses it.
+// Offered tracks the resources of the offers in an ACCEPT call while its operations convert and consume them in order.
 type Offered struct {
-	first     resource.Set // as it was offered
+	first     resource.Set // the resources as originally offered
 	remaining resource.Set
-	shared    resource.Set // volumes that tasks may use as often as they like
-	resized   resource.Set // volumes that no later operation of the call may use
+	shared    resource.Set // shared volumes, which any number of tasks may use
+	resized   resource.Set // resized volumes, which later operations in the same call may not use
 }
 
-// Offer returns what offers hold before anything is done with it.
+// Offer returns an Offered that starts with the resources r.
 func Offer(r resource.Set) *Offered { return &Offered{first: r, remaining: r, shared: r.Shared()} }
 
-// Available is what a task may use: shared volumes as often as it likes, for they
-// stay in the offer when they are used.
+// Available returns the resources that the next task may use. Shared volumes remain available after they are used.
 func (o *Offered) Available() resource.Set { return o.remaining.NonShared().Add(o.shared) }
 
-// Use takes off what a task or an executor uses. It returns the uses of shared volumes
-// beyond those that were offered.
+// Use subtracts the resources of a task or executor. It returns the copies of shared volumes that are used in addition
+// to those that were offered.
 func (o *Offered) Use(used resource.Set) (more resource.Set) {
 	more = used.Shared().Sub(o.remaining.Shared())
 	o.remaining = o.remaining.Sub(used)
 	return more
 }
 
-// Convert carries out an operation that converts resources. A volume that was resized is
-// offered again only after the call, as in Mesos.
+// Convert applies the conversions of op to the remaining resources. As in Mesos, a resized volume is not available
+// again until the call has finished.
 func (o *Offered) Convert(op *mesos.Offer_Operation, conversions []resource.Conversion) error {
 	switch op.GetType() {
 	case mesos.Offer_Operation_GROW_VOLUME, mesos.Offer_Operation_SHRINK_VOLUME:
@@ -53,7 +51,8 @@ func (o *Offered) Convert(op *mesos.Offer_Operation, conversions []resource.Conv
 	return nil
 }
 
-// Left returns what nobody has used: what operations have made, and what is as it was offered.
+// Left returns the unused resources in two parts: those that operations produced, and those that are unchanged from the
+// offers.
 func (o *Offered) Left() (made, declined resource.Set) {
 	left := o.remaining.Add(o.resized)
 	made = left.Sub(o.first)

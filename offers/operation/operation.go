@@ -10,20 +10,20 @@ import (
 
 const uuidSize = 16 // bytes
 
-// maxStatuses bounds the history that an operation carries, whatever its agent says.
+// maxStatuses limits an operation's status history, regardless of how many updates its agent sends.
 const maxStatuses = 32
 
-// Operation is one that converts resources of an agent, from when the agent was
-// told until its end was acknowledged.
+// Operation is a conversion of an agent's resources. The leader tracks it from when it is sent to the agent until its
+// terminal status is acknowledged.
 type Operation struct {
-	UUID      string // 16 raw bytes; names it between master and agent
+	UUID      string // 16 raw bytes that identify the operation between leader and agent
 	Agent     string
-	Framework string // "": an operator's
+	Framework string // empty for an operator's operation
 	Msg       *mesos.Operation
-	Counted   bool // its conversion is in the agent's total
+	Counted   bool // the conversion is included in the agent's total
 }
 
-// New returns an operation that its agent is about to be told of; f is nil for an operator's.
+// New returns a pending operation that is about to be sent to an agent. f is nil for an operator's operation.
 func New(uuid []byte, agent *mesos.AgentID, f *mesos.FrameworkID, info *mesos.Offer_Operation) *Operation {
 	return &Operation{UUID: string(uuid), Agent: agent.GetValue(), Framework: f.GetValue(), Counted: true, Msg: &mesos.Operation{
 		FrameworkId: f, AgentId: agent, Info: info, Uuid: &mesos.UUID{Value: uuid},
@@ -33,7 +33,7 @@ func New(uuid []byte, agent *mesos.AgentID, f *mesos.FrameworkID, info *mesos.Of
 	}}
 }
 
-// Found returns the operation that an agent says it has, nil if it does not say enough.
+// Found returns an operation that an agent reported when it registered, or nil if msg lacks a required field.
 func Found(msg *mesos.Operation, agent *mesos.AgentID) *Operation {
 	uuid := msg.GetUuid().GetValue()
 	if len(uuid) != uuidSize || msg.GetInfo() == nil || msg.GetLatestStatus() == nil || msg.GetLatestStatus().State == nil {
@@ -44,25 +44,25 @@ func Found(msg *mesos.Operation, agent *mesos.AgentID) *Operation {
 	return &Operation{UUID: string(uuid), Agent: agent.GetValue(), Framework: msg.GetFrameworkId().GetValue(), Msg: own}
 }
 
-// ID is the name that its framework gave it, "" if it does not want to be told.
+// ID returns the ID that the framework gave the operation, or "" if the framework did not request feedback.
 func (o *Operation) ID() string { return o.Msg.GetInfo().GetId().GetValue() }
 
-// State is the latest that is known.
+// State returns the operation's latest known state.
 func (o *Operation) State() mesos.OperationState { return o.Msg.GetLatestStatus().GetState() }
 
-// Complete fills in what the agent cannot know of a status, or has left out.
+// Complete returns a copy of s with the operation ID and agent ID filled in. It removes an invalid UUID.
 func (o *Operation) Complete(s *mesos.OperationStatus) *mesos.OperationStatus {
 	c := &mesos.OperationStatus{
 		OperationId: o.Msg.GetInfo().GetId(), State: s.State, Message: s.Message, ConvertedResources: s.ConvertedResources,
 		Uuid: s.Uuid, AgentId: o.Msg.GetAgentId(), ResourceProviderId: s.ResourceProviderId,
 	}
 	if len(s.GetUuid().GetValue()) != uuidSize {
-		c.Uuid = nil // a framework acknowledges what has one, and it could not be passed on
+		c.Uuid = nil // otherwise the framework would send an acknowledgement that cannot be forwarded
 	}
 	return c
 }
 
-// Update notes a status, and the one that the agent has come to by now.
+// Update adds s to the status history. It also stores the agent's latest status, unless the operation is terminal.
 func (o *Operation) Update(s, latest *mesos.OperationStatus) {
 	msg := copyMessage(o.Msg)
 	if !o.State().Terminal() {
@@ -75,8 +75,8 @@ func (o *Operation) Update(s, latest *mesos.OperationStatus) {
 	o.Msg = msg
 }
 
-// Refresh takes in that an operation has ended while its agent was away, and reports
-// whether it has.
+// Refresh applies a terminal status that the operation reached while its agent was disconnected. It reports whether the
+// operation changed.
 func (o *Operation) Refresh(now *Operation) bool {
 	if o.State().Terminal() || !now.State().Terminal() {
 		return false
@@ -86,14 +86,14 @@ func (o *Operation) Refresh(now *Operation) bool {
 	return true
 }
 
-// copyMessage returns an operation that may be changed; what it refers to is shared.
+// copyMessage returns a shallow copy of o.
 func copyMessage(o *mesos.Operation) *mesos.Operation {
 	return &mesos.Operation{
 		FrameworkId: o.FrameworkId, AgentId: o.AgentId, Info: o.Info, LatestStatus: o.LatestStatus, Statuses: o.Statuses, Uuid: o.Uuid,
 	}
 }
 
-// Status returns the one with a UUID.
+// Status returns the status with the given UUID, or nil.
 func (o *Operation) Status(uuid []byte) *mesos.OperationStatus {
 	for _, s := range o.Msg.GetStatuses() {
 		if s.Uuid != nil && bytes.Equal(s.GetUuid().GetValue(), uuid) {
@@ -103,8 +103,8 @@ func (o *Operation) Status(uuid []byte) *mesos.OperationStatus {
 	return nil
 }
 
-// Told returns the last status that the framework was told, or else the first one.
-// It has no UUID: nobody repeats it until it is acknowledged.
+// Told returns the last status that was sent to the framework, or the initial status if none was. The result has no
+// UUID because it is not retried and needs no acknowledgement.
 func (o *Operation) Told() *mesos.OperationStatus {
 	last := o.Msg.GetLatestStatus()
 	if n := len(o.Msg.GetStatuses()); n > 0 {

@@ -10,8 +10,8 @@ import (
 	"muster/offers/resource"
 )
 
-// FromCall returns the operation that an operator's call asks for, and of which
-// agent; nil for other calls.
+// FromCall returns the agent and the operation that an operator call specifies. It returns nil for calls that do not
+// convert resources.
 func FromCall(call *master.Call) (agent *mesos.AgentID, op *mesos.Offer_Operation) {
 	switch call.GetType() {
 	case master.Call_RESERVE_RESOURCES:
@@ -42,7 +42,7 @@ func FromCall(call *master.Call) (agent *mesos.AgentID, op *mesos.Offer_Operatio
 	return nil, nil
 }
 
-// Resources returns the lists of resources that an operation names.
+// Resources returns the resource lists that op contains.
 func Resources(op *mesos.Offer_Operation) [][]*mesos.Resource {
 	switch op.GetType() {
 	case mesos.Offer_Operation_RESERVE:
@@ -65,9 +65,8 @@ func Resources(op *mesos.Offer_Operation) [][]*mesos.Resource {
 	return nil
 }
 
-// Upgrade returns an operation with its resources in the form that is used inside,
-// allocated to role where it is not said to whom, and volumes as
-// the agent, which has total, knows them.
+// Upgrade validates the resources of op and returns a copy that has them in the internal format. Resources without
+// allocation info are allocated to role. Existing volumes get their persistence info from total, the agent's resources.
 // Mesos: src/common/resources_utils.cpp, validateAndUpgradeResources.
 func Upgrade(op *mesos.Offer_Operation, total resource.Set, role string) (*mesos.Offer_Operation, error) {
 	empty := true
@@ -95,13 +94,13 @@ func Upgrade(op *mesos.Offer_Operation, total resource.Set, role string) (*mesos
 	return op, nil
 }
 
-// VolumeKey names a volume on its agent: the last role it is reserved to, and its ID.
+// VolumeKey identifies a volume on its agent by the role of its last reservation and its persistence ID.
 func VolumeKey(r *mesos.Resource) [2]string {
 	return [2]string{r.LastReservation().GetRole(), r.GetDisk().GetPersistence().GetId()}
 }
 
-// nameCreators has volumes that an agent has say who made them: that is not for the
-// caller to say, for ACLs go by it and volumes are compared without it.
+// setVolumeCreators replaces the persistence info of existing volumes with the agent's, which names the creator's
+// principal. The caller's value cannot be trusted: ACLs depend on that principal, and volume comparison ignores it.
 func nameCreators(total resource.Set, volumes []*mesos.Resource) {
 	known := map[[2]string]*mesos.Resource_DiskInfo_Persistence{}
 	for _, r := range total.PersistentVolumes().Proto() {

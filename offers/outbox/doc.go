@@ -1,14 +1,14 @@
-// Package outbox keeps what event streams are still to be told, in bounded memory: while a
-// stream's gateway is away, while the registry has yet to hear of it, and while its client has
-// not read what was sent before.
+// Package outbox queues the events of a framework's event stream in limited memory. Events are queued while the
+// stream's gateway is disconnected, while the stream is not yet in the replicated state, and while the client is behind
+// in reading.
 //
-// A burst goes as fast as its client reads. A framework that reconciles 400,000 tasks would else
-// fill every queue on the way to it, and the link of its gateway, which others share, would end as
-// too slow; at the next try again. So gateways tell how many events each client has read, and no
-// more than Window are sent ahead of that. What reconciling leaves waiting is the question, not
-// its answer: small, and true when it is told. A gateway of an older version tells nothing and is
-// sent everything at once.
+// Flow control limits a burst to the speed at which the client reads. Without it, a framework that reconciles 400,000
+// tasks would fill every queue on the path. The gateway's link, which other frameworks share, would then be closed as
+// too slow, and the same would happen on every retry. Gateways therefore report how many events each client has read,
+// and the leader sends at most Window events beyond that. For reconciliation, the outbox queues the query and not the
+// resulting status: the query is smaller, and the status is up to date when it is sent. Gateways of older versions do
+// not report progress and receive all events immediately.
 //
-// A stream that would miss an event ends instead: its framework subscribes anew and reconciles.
-// Dropping the oldest event was considered, of which nobody would hear.
+// If a stream would miss an event, it is closed, and its framework subscribes again and reconciles. Dropping the oldest
+// event instead was rejected because the framework would not notice the loss.
 package outbox

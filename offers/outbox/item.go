@@ -5,14 +5,14 @@ import (
 	"muster/offers/task"
 )
 
-// Item is one thing to be told: an event, or what is known of a task when its turn comes.
+// Item is an entry in an outbox. It is either an event, or a task whose status is looked up when the item is sent.
 type Item struct {
 	Event *scheduler.Event
-	Task  *task.Task                     // of a framework that reconciles all
-	Asked *scheduler.Call_Reconcile_Task // of one that names tasks
+	Task  *task.Task                     // set for implicit reconciliation (all tasks)
+	Asked *scheduler.Call_Reconcile_Task // set for explicit reconciliation (listed tasks)
 }
 
-// weight is what keeping it takes, in hundreds of bytes or so.
+// weight estimates the memory that the item uses, in units of about 100 bytes.
 func (i Item) weight() int {
 	if i.Event != nil {
 		return 8 + len(i.Event.GetMessage().GetData())/100
@@ -20,7 +20,7 @@ func (i Item) weight() int {
 	return 1
 }
 
-// ofOffers reports whether it is about offers, which end with the link of a stream's gateway.
+// isOfferEvent reports whether the item concerns offers. Offers become invalid when the gateway's link closes.
 func (i Item) ofOffers() bool {
 	switch i.Event.GetType() {
 	case scheduler.Event_OFFERS, scheduler.Event_RESCIND, scheduler.Event_INVERSE_OFFERS, scheduler.Event_RESCIND_INVERSE_OFFER:

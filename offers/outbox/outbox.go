@@ -3,47 +3,48 @@ package outbox
 import "slices"
 
 const (
-	// Window is how many events are sent ahead of what a client has read.
+	// Window is the maximum number of events that have been sent but not yet read by the client.
 	Window = 4096
 
-	// What may wait, by weight, for a client that reads, and for all; beyond that, if more
-	// than the fair part waits for a stream, the one is given up for which most does.
+	// MaxWeight limits the queued weight of one stream whose client is reading, and MaxSum limits that of all streams
+	// together. If MaxSum is reached and an item arrives for a stream that has at least FairWeight queued, the stream
+	// with the largest backlog is closed.
 	MaxWeight  = 1 << 19
 	MaxSum     = 1 << 19
 	FairWeight = 1 << 14
 )
 
-// Sum is the weight of what waits in the outboxes that share it.
+// Sum is the total queued weight of all outboxes that share it.
 type Sum struct{ weight int }
 
-// Outbox is that of one stream. Whoever uses it says whether the stream is ready: its gateway
-// is there, and the registry knows of it.
+// Outbox is the queue of one stream. Its methods take a ready argument, which is true if the stream's gateway is
+// connected and the stream is in the replicated state.
 type Outbox struct {
 	sum    *Sum
 	items  []Item
 	weight int
 	broken bool
 
-	// Of a gateway that says how far its client has read; counted anew over each link.
+	// paced is true if the gateway reports how many events its client has read. The counters restart on each new link.
 	paced      bool
 	sent, read uint64
 }
 
-// New returns an empty outbox. paced says whether the stream's gateway tells what was read.
+// New returns an empty outbox. paced specifies whether the stream's gateway reports its client's read progress.
 func New(sum *Sum, paced bool) Outbox { return Outbox{sum: sum, paced: paced} }
 
-// Fate is what becomes of an item.
+// Fate is the result of Put.
 type Fate int
 
 const (
-	Send Fate = iota // it is to be sent now
-	Kept             // it waits
-	Lost             // nobody hears of it, and need not
-	Full             // it would be missed: the stream has to end
+	Send Fate = iota // the caller should send the item now
+	Kept             // the item was queued
+	Lost             // the item was dropped, and no further action is needed
+	Full             // the outbox is full, so the caller must close the stream
 )
 
-// Put takes in an item, unless it can be sent at once. limit is how many may wait for a stream that
-// is not ready, or not paced.
+// Put queues an item, unless it can be sent immediately. limit is the maximum queue length for a stream that is not
+// ready or not paced.
 func (o *Outbox) Put(i Item, ready bool, limit int) Fate {
 	switch {
 	case o.broken:
@@ -51,7 +52,7 @@ func (o *Outbox) Put(i Item, ready bool, limit int) Fate {
 	case len(o.items) == 0 && o.open(ready):
 		return Send
 	case i.Event.GetMessage() != nil && o.weight+i.weight() > FairWeight:
-		return Lost // an executor's message, which may get lost, and have megabytes
+		return Lost // executor messages are best-effort, and can be megabytes in size
 	case ready && o.paced && o.weight >= MaxWeight, !(ready && o.paced) && len(o.items) >= limit:
 		return Full
 	}
@@ -60,13 +61,13 @@ func (o *Outbox) Put(i Item, ready bool, limit int) Fate {
 	return Kept
 }
 
-// PutFirst takes in an item that is to be sent before all others.
+// PutFirst inserts an item at the front of the queue.
 func (o *Outbox) PutFirst(i Item) {
 	o.items = slices.Insert(o.items, 0, i)
 	o.weigh(i.weight())
 }
 
-// Next returns the next item that can be sent by now, and removes it.
+// Next removes and returns the first item, if it can be sent now.
 func (o *Outbox) Next(ready bool) (i Item, ok bool) {
 	if len(o.items) == 0 || !o.open(ready) {
 		return Item{}, false
@@ -81,11 +82,10 @@ func (o *Outbox) Next(ready bool) (i Item, ok bool) {
 
 func (o *Outbox) open(ready bool) bool { return ready && (!o.paced || o.sent-o.read < Window) }
 
-// Sent notes that an event was sent.
+// Sent records that an event was sent.
 func (o *Outbox) Sent() { o.sent++ }
 
-// Read notes how many of the events sent over this link the client has read, and reports
-// whether these are more than before.
+// Read records how many events the client has read on the current link, and reports whether that number increased.
 func (o *Outbox) Read(events uint64) bool {
 	if events <= o.read {
 		return false
@@ -94,10 +94,10 @@ func (o *Outbox) Read(events uint64) bool {
 	return true
 }
 
-// Relink begins to count anew what was sent and read.
+// Relink resets the sent and read counters for a new link.
 func (o *Outbox) Relink(paced bool) { o.paced, o.sent, o.read = paced, 0, 0 }
 
-// VoidOffers forgets all that is about offers.
+// VoidOffers removes all queued events that concern offers.
 func (o *Outbox) VoidOffers() {
 	o.items = slices.DeleteFunc(o.items, func(i Item) bool {
 		if i.ofOffers() {
@@ -108,25 +108,25 @@ func (o *Outbox) VoidOffers() {
 	})
 }
 
-// Clear forgets what waits.
+// Clear removes all queued items.
 func (o *Outbox) Clear() {
 	o.weigh(-o.weight)
 	o.items = nil
 }
 
-// Break forgets what waits and takes in nothing more.
+// Break clears the outbox and makes Put drop all further items.
 func (o *Outbox) Break() {
 	o.Clear()
 	o.broken = true
 }
 
-// Crowded reports whether too much waits for all and more than the fair part of it for this one.
+// Crowded reports whether all outboxes together have reached MaxSum and this one holds at least FairWeight.
 func (o *Outbox) Crowded() bool { return o.sum.weight >= MaxSum && o.weight >= FairWeight }
 
-// Weight is that of what waits.
+// Weight returns the total weight of the queued items.
 func (o *Outbox) Weight() int { return o.weight }
 
-// Len is how many items wait.
+// Len returns the number of queued items.
 func (o *Outbox) Len() int { return len(o.items) }
 
 func (o *Outbox) weigh(w int) {

@@ -1,2 +1,2 @@
-// Package recent remembers what was added last, in bounded memory.
+// Package recent provides a set and a map that hold only the most recently added keys, which limits their memory use.
 package recent

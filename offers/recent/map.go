@@ -2,15 +2,14 @@ package recent
 
 import "iter"
 
-// Map is a Set whose keys have values.
+// Map holds the most recently added keys and their values. It evicts old keys in the same way as Set.
 type Map[K comparable, V any] struct{ current, previous map[K]V }
 
-// Put puts a key among the last ones, of which keep are remembered at least, and twice as many
-// at the most.
+// Put stores a value under key. The map retains at least the keep most recent keys, and at most twice that number.
 func (m *Map[K, V]) Put(key K, value V, keep int) {
 	if len(m.current) >= keep {
 		m.previous, m.current = m.current, m.previous
-		clear(m.current) // which has room for as many already
+		clear(m.current) // reuse the old map, which already has enough capacity
 	}
 	if m.current == nil {
 		m.current = map[K]V{}
@@ -18,7 +17,7 @@ func (m *Map[K, V]) Put(key K, value V, keep int) {
 	m.current[key] = value
 }
 
-// Get returns the value of a key that is remembered.
+// Get returns the value stored under key, and whether the key is present.
 func (m *Map[K, V]) Get(key K) (V, bool) {
 	v, ok := m.current[key]
 	if !ok {
@@ -27,13 +26,13 @@ func (m *Map[K, V]) Get(key K) (V, bool) {
 	return v, ok
 }
 
-// Remove forgets a key.
+// Remove deletes key from the map.
 func (m *Map[K, V]) Remove(key K) {
 	delete(m.current, key)
 	delete(m.previous, key)
 }
 
-// All yields what is remembered in any order, each key once.
+// All iterates over the entries in no particular order. It yields each key once.
 func (m *Map[K, V]) All() iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		for k, v := range m.current {

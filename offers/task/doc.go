@@ -1,4 +1,4 @@
-// Package task follows a task from the call that launches it to the acknowledgement
-// of its end: what its agent is told to run, what it uses, its state and what its
-// framework has heard of that. It decides nothing and tells nobody.
+// Package task tracks a task from the call that launches it until its terminal status is acknowledged. It holds the
+// TaskInfo for the agent, the task's resources, its current state and the last state sent to its framework. The package
+// makes no scheduling decisions and sends no messages.
 package task

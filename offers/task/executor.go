@@ -5,9 +5,9 @@ import (
 	"muster/offers/resource"
 )
 
-// Executor is one that is more than the inside of a command task.
+// Executor is an executor that a framework specified. The implicit executor of a command task is not tracked.
 type Executor struct {
-	Info      *mesos.ExecutorInfo // with its framework's ID
+	Info      *mesos.ExecutorInfo // includes the framework ID
 	Resources resource.Set
-	Started   bool // a task of it has got beyond staging, or its agent has named it
+	Started   bool // one of its tasks has left TASK_STAGING, or its agent reported it when registering
 }

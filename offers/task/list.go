@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Key names a task on an agent.
+// Key identifies a task on an agent.
 type Key struct{ Framework, Task string }
 
 func (k Key) compare(o Key) int {
@@ -15,15 +15,15 @@ func (k Key) compare(o Key) int {
 	return strings.Compare(k.Task, o.Task)
 }
 
-// List is the tasks of an agent, sorted by their keys: a map for each of many
-// agents would take ten times the memory.
+// List holds the tasks of an agent, sorted by key. It is a slice because a map per agent would use ten times the
+// memory.
 type List []*Task
 
 func (l List) find(k Key) (int, bool) {
 	return slices.BinarySearchFunc(l, k, func(t *Task, k Key) int { return t.Key().compare(k) })
 }
 
-// Get returns the task with the key, or nil.
+// Get returns the task with key k, or nil.
 func (l List) Get(k Key) *Task {
 	if i, found := l.find(k); found {
 		return l[i]
@@ -31,7 +31,7 @@ func (l List) Get(k Key) *Task {
 	return nil
 }
 
-// Put adds a task, in the place of one with its key.
+// Put adds a task, replacing any task with the same key.
 func (l *List) Put(t *Task) {
 	i, found := l.find(t.Key())
 	if found {
@@ -41,7 +41,7 @@ func (l *List) Put(t *Task) {
 	*l = slices.Insert(*l, i, t)
 }
 
-// Remove takes out the task with the key, if there is one.
+// Remove deletes the task with key k, if there is one.
 func (l *List) Remove(k Key) {
 	if i, found := l.find(k); found {
 		*l = slices.Delete(*l, i, i+1)

@@ -5,32 +5,32 @@ import (
 	"muster/offers/resource"
 )
 
-// Prepared is a task about to be launched, in the form its agent gets it. Resources that
-// are no resources are empty here; why is told when what is checked before them is right.
+// Prepared is a task that is about to be launched, in the form that is sent to its agent. Invalid resources are left
+// empty, and their error is stored so that validation can report it after the checks that come earlier.
 type Prepared struct {
 	Info         *mesos.TaskInfo
-	Resources    resource.Set // allocated
+	Resources    resource.Set // the task's resources, allocated to a role
 	ResourcesErr error
-	Executor     resource.Set // of its executor, allocated
+	Executor     resource.Set // the executor's resources, allocated to a role
 	ExecutorErr  error
 }
 
 // Group is a task group about to be launched.
 type Group struct {
 	Executor     *mesos.ExecutorInfo
-	Resources    resource.Set // of the executor, allocated
+	Resources    resource.Set // the executor's resources, allocated to a role
 	ResourcesErr error
 	Tasks        []*Prepared
 }
 
-// Preparer fills in what the tasks of an ACCEPT may leave out.
+// Preparer fills in the optional fields of the tasks in an ACCEPT call.
 type Preparer struct {
-	Framework *mesos.FrameworkID // whose tasks they are
-	Role      string             // to which their offers are allocated
+	Framework *mesos.FrameworkID // the framework that launches the tasks
+	Role      string             // the role to which the accepted offers are allocated
 }
 
-// Task fills in whom a task's resources are allocated to, its executor's framework and
-// the type of its health check.
+// Task returns a copy of info with defaults for the resources' allocation role, the executor's framework ID and the
+// health check's type.
 func (p Preparer) Task(info *mesos.TaskInfo) *Prepared {
 	if info == nil {
 		info = &mesos.TaskInfo{}
@@ -48,7 +48,7 @@ func (p Preparer) Task(info *mesos.TaskInfo) *Prepared {
 	return t
 }
 
-// Group is Task for a group. A task without an executor has the group's.
+// Group prepares each task of a task group. Tasks without an executor get the group's executor.
 func (p Preparer) Group(op *mesos.Offer_Operation_LaunchGroup) *Group {
 	e := op.GetExecutor()
 	if e == nil {
@@ -67,8 +67,7 @@ func (p Preparer) Group(op *mesos.Offer_Operation_LaunchGroup) *Group {
 	return g
 }
 
-// allocated returns resources a call names; those that are not said to be allocated
-// are allocated to the offers' role.
+// parseAllocated parses rs, and allocates any resources without allocation info to the offers' role.
 func (p Preparer) allocated(rs []*mesos.Resource) (resource.Set, error) {
 	set, err := resource.FromProto(rs)
 	if err != nil {
@@ -95,7 +94,8 @@ func (p Preparer) executor(e *mesos.ExecutorInfo, res resource.Set) *mesos.Execu
 	return c
 }
 
-// guessType returns a health check with the type its fields suggest, if they do.
+// inferHealthCheckType returns a copy of h with its type inferred from the fields that are set, if they are
+// unambiguous.
 func guessType(h *mesos.HealthCheck) *mesos.HealthCheck {
 	c := &mesos.HealthCheck{
 		DelaySeconds: h.DelaySeconds, IntervalSeconds: h.IntervalSeconds, TimeoutSeconds: h.TimeoutSeconds,
@@ -111,7 +111,7 @@ func guessType(h *mesos.HealthCheck) *mesos.HealthCheck {
 	return c
 }
 
-// copyInfo returns a task that may be changed; what it refers to is shared.
+// copyInfo returns a shallow copy of t.
 func copyInfo(t *mesos.TaskInfo) *mesos.TaskInfo {
 	return &mesos.TaskInfo{
 		Name: t.Name, TaskId: t.TaskId, AgentId: t.AgentId, Resources: t.Resources, Executor: t.Executor,

@@ -7,18 +7,18 @@ import (
 	"muster/offers/resource"
 )
 
-// Interner keeps the resources of a framework's tasks, and how they were written, once
-// for all tasks that use the same, as most do: both are larger than all else that is kept
-// of a task. Those that differ in some, as in ports, share the others. The zero value is empty.
+// Interner deduplicates the resources of a framework's tasks, both as a resource.Set and in protobuf form. Most tasks
+// of a framework use identical resources, and either form is larger than the rest of a Task. Tasks that differ in some
+// resources, such as ports, still share the other ones. The zero value is ready to use.
 type Interner struct {
 	set     *resource.Set
 	written []*mesos.Resource
 }
 
-// Intern returns resources of a task as ones that others may have, too.
+// Intern returns values equal to r and its protobuf form written, which may be shared with other tasks.
 func (x *Interner) Intern(r resource.Set, written []*mesos.Resource) (*resource.Set, []*mesos.Resource) {
 	last := x.written
-	if x.set == nil || !x.set.Plain() || !r.Plain() || !x.set.Equal(r) { // equal ones that are not plain may differ in principals
+	if x.set == nil || !x.set.Plain() || !r.Plain() || !x.set.Equal(r) { // equal sets that are not plain may have different principals
 		own := r
 		x.set, x.written = &own, nil
 	}
@@ -31,8 +31,9 @@ func (x *Interner) Intern(r resource.Set, written []*mesos.Resource) (*resource.
 	return x.set, written
 }
 
-// sharing returns resources with those scalars of others that are the same. Both are written as plain sets are, and
-// so have nothing but a name, a value and whom they are allocated to.
+// shareScalars returns rs with each scalar replaced by the equal scalar at the same position in others, if there is
+// one. Both lists must be the protobuf form of plain sets, so their entries have only a name, a value and an allocation
+// role.
 func sharing(rs, others []*mesos.Resource) []*mesos.Resource {
 	out := rs
 	for i := range min(len(rs), len(others)) {
@@ -42,16 +43,16 @@ func sharing(rs, others []*mesos.Resource) []*mesos.Resource {
 			continue
 		}
 		if &out[0] == &rs[0] {
-			out = slices.Clone(rs) // the list is its writer's
+			out = slices.Clone(rs) // copy on write, because the caller owns rs
 		}
 		out[i] = o
 	}
 	return out
 }
 
-// read is Intern of what an agent says that a task uses.
+// internReported parses and interns the resources that an agent reports for a task.
 func (x *Interner) read(written []*mesos.Resource, role string) (*resource.Set, []*mesos.Resource) {
-	if x.written != nil && x.set.WrittenAs(written) { // the same as the last one's, which saves reading them
+	if x.written != nil && x.set.WrittenAs(written) { // same as the previous task, so skip parsing
 		return x.set, x.written
 	}
 	res, said := Used(written, role)
@@ -61,9 +62,9 @@ func (x *Interner) read(written []*mesos.Resource, role string) (*resource.Set, 
 	return x.Intern(res, written)
 }
 
-// Used returns what an agent says that something uses, allocated to a role where it does
-// not say to whom, and whether it said so of all. What makes no sense counts nothing: the
-// agent is the one to mind.
+// Used parses the resources that an agent reports for a task or executor. Resources without allocation info are
+// allocated to role; said is true if there were none of those. Invalid resources yield an empty set, because enforcing
+// their use is the agent's responsibility.
 func Used(rs []*mesos.Resource, role string) (set resource.Set, said bool) {
 	set, err := resource.FromProto(rs)
 	if err != nil {

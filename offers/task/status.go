@@ -2,7 +2,7 @@ package task
 
 import "muster/offers/mesos"
 
-// CopyStatus returns a status that may be changed; what it refers to is shared.
+// CopyStatus returns a shallow copy of s.
 func CopyStatus(s *mesos.TaskStatus) *mesos.TaskStatus {
 	return &mesos.TaskStatus{
 		TaskId: s.TaskId, State: s.State, Message: s.Message, Source: s.Source, Reason: s.Reason, Data: s.Data,
@@ -12,8 +12,7 @@ func CopyStatus(s *mesos.TaskStatus) *mesos.TaskStatus {
 	}
 }
 
-// AddHealth adds to a status what the last one from the agent said of the task's health,
-// checks and container.
+// AddHealth copies the health, check status and container status from the task's most recent status into s.
 func (t *Task) AddHealth(s *mesos.TaskStatus) {
 	if n := len(t.Msg.GetStatuses()); n > 0 {
 		last := t.Msg.GetStatuses()[n-1]

@@ -6,19 +6,19 @@ import (
 	"strings"
 )
 
-// Table finds the tasks of a framework by their IDs. A new leader fills it with
-// all the tasks of the cluster: a map takes 100 bytes for each while it grows, this 30,
-// for the IDs are in the tasks. The zero value is empty.
+// Table is an open-addressing hash table of a framework's tasks, keyed by task ID. A new leader inserts every task in
+// the cluster. A growing Go map needs 100 bytes per task; Table needs 30 because it does not store the IDs separately.
+// The zero value is an empty table.
 type Table struct {
-	seed  maphash.Seed // no order comes of it: what is told of all is sorted
-	slots []*Task      // a power of two, at most three quarters full; a task is at its hash or behind, without a gap
+	seed  maphash.Seed // random, so callers must sort the tasks when the order is observable
+	slots []*Task      // linear probing; the length is a power of two, and at most 3/4 of the slots are used
 	n     int
 }
 
-// Len is how many tasks there are.
+// Len returns the number of tasks.
 func (x *Table) Len() int { return x.n }
 
-// Get returns the task with the ID, or nil.
+// Get returns the task with the given ID, or nil.
 func (x *Table) Get(id string) *Task {
 	if x.n == 0 {
 		return nil
@@ -32,7 +32,7 @@ func (x *Table) Get(id string) *Task {
 	return nil
 }
 
-// Put adds a task, in the place of one with its ID.
+// Put adds a task, replacing any task with the same ID.
 func (x *Table) Put(t *Task) {
 	if 4*(x.n+1) > 3*len(x.slots) {
 		x.grow()
@@ -49,7 +49,7 @@ func (x *Table) Put(t *Task) {
 	x.n++
 }
 
-// Remove takes a task out, if it is the one with its ID.
+// Remove deletes t. It does nothing if the table holds a different task with the same ID.
 func (x *Table) Remove(t *Task) {
 	if x.Get(t.ID) != t {
 		return
@@ -58,7 +58,7 @@ func (x *Table) Remove(t *Task) {
 	for x.slots[i] != t {
 		i = x.next(i)
 	}
-	for j := x.next(i); x.slots[j] != nil; j = x.next(j) { // what is behind moves up, unless it is nearer to its home
+	for j := x.next(i); x.slots[j] != nil; j = x.next(j) { // shift later entries into the gap, but not before their home slot
 		if home := x.home(x.slots[j].hash); (j-home)&x.mask() >= (j-i)&x.mask() {
 			x.slots[i], i = x.slots[j], j
 		}
@@ -67,7 +67,7 @@ func (x *Table) Remove(t *Task) {
 	x.n--
 }
 
-// All yields the tasks in no order.
+// All iterates over the tasks in no particular order.
 func (x *Table) All(yield func(*Task) bool) {
 	for _, t := range x.slots {
 		if t != nil && !yield(t) {
@@ -76,7 +76,7 @@ func (x *Table) All(yield func(*Task) bool) {
 	}
 }
 
-// Sorted returns the tasks by ID, in a slice of its own.
+// Sorted returns a new slice of the tasks, sorted by ID.
 func (x *Table) Sorted() []*Task {
 	return slices.SortedFunc(x.All, func(a, b *Task) int { return strings.Compare(a.ID, b.ID) })
 }

@@ -7,33 +7,33 @@ import (
 	"muster/offers/resource"
 )
 
-// maxStatuses bounds the history that a task carries, whatever its agent says.
+// maxStatuses limits a task's status history, regardless of how many updates its agent sends.
 const maxStatuses = 32
 
-// Kill is the wish that a task ends.
+// Kill is a request to kill a task.
 type Kill struct {
 	Policy   *mesos.KillPolicy
-	Operator *string // whose it is, if not the framework's
+	Operator *string // principal of the operator who requested the kill; nil if the framework did
 }
 
-// Task is one task that is not both terminal and acknowledged.
+// Task is a task that the leader tracks until its terminal status has been acknowledged.
 type Task struct {
 	ID, Framework, Agent, ExecutorID string
 
-	Msg       *mesos.Task   // replaced, never modified, when the task changes
-	Resources *resource.Set // never modified; shared by tasks that use the same
-	Kill      *Kill         // nil: it is not to end
-	hash      uint32        // of its ID, see Table
-	Freed     bool          // its resources are no longer in use
-	Duplicate bool          // another agent runs a task of the same ID: this one is being killed
-	ToldLost  bool          // its framework heard that it is lost, and is not partition-aware: how it ended then is no news
-	Named     bool          // its agent has named it in the registration that is being looked at
+	Msg       *mesos.Task   // immutable; replaced when the task changes
+	Resources *resource.Set // immutable; shared between tasks with identical resources
+	Kill      *Kill         // nil unless a kill was requested
+	hash      uint32        // hash of ID, cached for Table
+	Freed     bool          // the task's resources have been released
+	Duplicate bool          // another agent has a task with the same ID, and this copy is being killed
+	ToldLost  bool          // TASK_LOST was sent to a non-partition-aware framework, so the real terminal status is withheld
+	Named     bool          // the agent listed the task in the registration that is being processed
 }
 
-// Key names the task on its agent.
+// Key returns the key that identifies the task on its agent.
 func (t *Task) Key() Key { return Key{t.Framework, t.ID} }
 
-// Launched returns the task that a launch makes.
+// Launched returns a new task in TASK_STAGING for a launch by framework f.
 func Launched(f *mesos.FrameworkInfo, p *Prepared, used *Interner) *Task {
 	info := p.Info
 	resources, written := used.Intern(p.Resources, info.GetResources())
@@ -60,8 +60,8 @@ func Launched(f *mesos.FrameworkInfo, p *Prepared, used *Interner) *Task {
 	}
 }
 
-// Found returns the task that an agent says it has; role is for resources of which it
-// does not say to whom they are allocated.
+// Found returns a task that an agent reported when it registered. Resources without allocation info are allocated to
+// role.
 func Found(msg *mesos.Task, framework *mesos.FrameworkID, agent *mesos.AgentID, role string, used *Interner) *Task {
 	resources, written := used.read(msg.GetResources(), role)
 	msg = copyMessage(msg)
@@ -78,7 +78,7 @@ func Found(msg *mesos.Task, framework *mesos.FrameworkID, agent *mesos.AgentID, 
 	}
 }
 
-// Told returns the state that the framework has been told last.
+// Told returns the last state that was sent to the framework.
 func (t *Task) Told() mesos.TaskState {
 	if t.Msg.StatusUpdateState != nil {
 		return t.Msg.GetStatusUpdateState()
@@ -86,7 +86,7 @@ func (t *Task) Told() mesos.TaskState {
 	return t.Msg.GetState()
 }
 
-// SetTold notes what the framework has been told with an update it must acknowledge.
+// SetTold records a status update that was sent to the framework and must be acknowledged.
 func (t *Task) SetTold(s *mesos.TaskStatus) {
 	msg := copyMessage(t.Msg)
 	msg.StatusUpdateState = s.GetState().Enum()
@@ -94,8 +94,8 @@ func (t *Task) SetTold(s *mesos.TaskStatus) {
 	t.Msg = msg
 }
 
-// Update takes in a status, and the latest state, which may be ahead of it. What has
-// ended stays as it ended. It returns the status as it is kept.
+// Update adds s to the status history and sets the task's state to latest, which may be newer than s. A terminal state
+// never changes. Update returns the stored status, which omits the data field.
 func (t *Task) Update(s *mesos.TaskStatus, latest mesos.TaskState) *mesos.TaskStatus {
 	msg := copyMessage(t.Msg)
 	if !msg.GetState().Terminal() {
@@ -119,8 +119,8 @@ func (t *Task) Update(s *mesos.TaskStatus, latest mesos.TaskState) *mesos.TaskSt
 	return kept
 }
 
-// Refresh takes in how a task has gone on while its agent was away, and reports
-// whether it has.
+// Refresh applies the state that an agent reports for the task when it re-registers. It reports whether the state
+// changed.
 func (t *Task) Refresh(now *mesos.Task) bool {
 	if t.Msg.GetState().Terminal() || now.State == nil || now.GetState() == t.Msg.GetState() {
 		return false
@@ -134,7 +134,7 @@ func (t *Task) Refresh(now *mesos.Task) bool {
 	return true
 }
 
-// Lose notes that the task's agent is unreachable, unless the task had ended.
+// Lose applies the status s, which marks the task's agent as unreachable. It does nothing if the task is terminal.
 func (t *Task) Lose(s *mesos.TaskStatus) {
 	if t.Msg.GetState().Terminal() {
 		return
@@ -145,14 +145,14 @@ func (t *Task) Lose(s *mesos.TaskStatus) {
 	t.Msg = msg
 }
 
-// As returns the task's message with another state.
+// As returns a copy of the task's message with the given state.
 func (t *Task) As(state mesos.TaskState) *mesos.Task {
 	msg := copyMessage(t.Msg)
 	msg.State = state.Enum()
 	return msg
 }
 
-// copyMessage returns a task that may be changed; what it refers to is shared.
+// copyMessage returns a shallow copy of t.
 func copyMessage(t *mesos.Task) *mesos.Task {
 	return &mesos.Task{
 		Name: t.Name, TaskId: t.TaskId, FrameworkId: t.FrameworkId, ExecutorId: t.ExecutorId, AgentId: t.AgentId,

@@ -1,2 +1,2 @@
-// Package timers keeps what is due when, for a core that has no clock: it is told the time.
+// Package timers provides a timer queue for code that does not read a clock. The caller passes in the current time.
 package timers

@@ -5,21 +5,21 @@ import (
 	"time"
 )
 
-// Timer is one thing that will happen at a time unless it is stopped.
+// Timer is a function that is scheduled to run at a given time, unless it is stopped first.
 type Timer struct {
 	at    time.Time
-	seq   uint64 // those of one time fire in the order they were set
-	index int    // in the heap; -1 when not set
+	seq   uint64 // timers with the same time fire in the order in which they were set
+	index int    // position in the heap; -1 after the timer has fired or was stopped
 	fire  func()
 }
 
-// Queue is what is due, soonest first. The zero value is empty.
+// Queue holds timers, ordered by due time. The zero value is an empty queue.
 type Queue struct {
 	heap queue
 	seq  uint64
 }
 
-// Set arms a timer.
+// Set schedules fire to run at the given time.
 func (q *Queue) Set(at time.Time, fire func()) *Timer {
 	q.seq++
 	t := &Timer{at: at, seq: q.seq, fire: fire}
@@ -27,28 +27,28 @@ func (q *Queue) Set(at time.Time, fire func()) *Timer {
 	return t
 }
 
-// Stop disarms a timer, if it is armed. nil is allowed.
+// Stop cancels t. It does nothing if t is nil, has fired or is already stopped.
 func (q *Queue) Stop(t *Timer) {
 	if t != nil && t.index >= 0 {
 		heap.Remove(&q.heap, t.index)
 	}
 }
 
-// Postpone gives all timers so much more time.
+// Postpone delays all timers by the given duration.
 func (q *Queue) Postpone(by time.Duration) {
 	for _, t := range q.heap {
 		t.at = t.at.Add(by)
 	}
 }
 
-// Due fires what is due, and what that makes due.
+// Due fires all timers that are due at now, including any that their callbacks set.
 func (q *Queue) Due(now time.Time) {
 	for len(q.heap) > 0 && !q.heap[0].at.After(now) {
 		heap.Pop(&q.heap).(*Timer).fire()
 	}
 }
 
-// Next returns when the next timer fires, zero when none is set.
+// Next returns the time of the earliest timer, or the zero time if the queue is empty.
 func (q *Queue) Next() time.Time {
 	if len(q.heap) == 0 {
 		return time.Time{}
