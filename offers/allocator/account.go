@@ -7,10 +7,11 @@ import (
 	"muster/offers/resource"
 )
 
-// Recover takes back what was offered or allocated, all of it allocated to
-// roles. With a refusal the framework is not offered it, nor a part of it, for
-// that long: 0 is until the next batch, negative the default. What the
-// framework does not have is ignored.
+// Recover takes back resources that a framework was offered or used. All of r must be allocated to roles. Resources
+// that the framework does not hold are ignored.
+//
+// If refuse is not nil, the framework is not offered r or any subset of it for that long. Zero means until the next
+// batch, and a negative value selects the default.
 func (a *Allocator) Recover(now time.Time, frameworkID, agentID string, r resource.Set, refuse *time.Duration) {
 	a.observe(now)
 	f, ag := a.frameworks[frameworkID], a.agents[agentID]
@@ -31,9 +32,8 @@ func (a *Allocator) Recover(now time.Time, frameworkID, agentID string, r resour
 	a.touch(ag)
 }
 
-// UpdateAllocation replaces old by new in what a framework has of an agent, and
-// in what the agent has: an operation has converted it. Nothing happens when the
-// framework does not have old.
+// UpdateAllocation applies an operation's conversion: it replaces old with new in the framework's allocation and in the
+// agent's total. It does nothing if the framework does not hold old.
 func (a *Allocator) UpdateAllocation(frameworkID, agentID string, old, new resource.Set) {
 	f, ag := a.frameworks[frameworkID], a.agents[agentID]
 	if f == nil || ag == nil || !ag.heldBy(f).Contains(old) {
@@ -53,14 +53,15 @@ func (a *Allocator) UpdateAllocation(frameworkID, agentID string, old, new resou
 	a.touch(ag)
 }
 
-// convertShared returns the shared volumes of an agent after an operation:
-// each once, however many use it.
+// convertShared returns an agent's shared volumes after an operation. Each volume appears once, regardless of how many
+// tasks use it.
 func convertShared(have, gone, come resource.Set) resource.Set {
 	have = have.Sub(gone.Sub(come))
 	return have.Add(come.Sub(gone).Sub(have))
 }
 
-// use accounts r, allocated to roles, as held by the framework.
+// addUsage records that f holds r on the agent, and updates the agent's available resources. r must be allocated to
+// roles.
 func (a *Allocator) use(f *framework, ag *agent, r resource.Set) {
 	if r.Empty() {
 		return
@@ -70,7 +71,7 @@ func (a *Allocator) use(f *framework, ag *agent, r resource.Set) {
 	a.setOpen(ag)
 }
 
-// hold accounts for r without a look at what is available.
+// recordHoldings records that f holds r, without updating the agent's available resources.
 func (a *Allocator) hold(f *framework, ag *agent, r resource.Set) {
 	for _, role := range r.AllocatedRoles() {
 		c := f.client(a, role)
@@ -79,7 +80,7 @@ func (a *Allocator) hold(f *framework, ag *agent, r resource.Set) {
 	}
 }
 
-// free takes r from the framework.
+// freeResources removes r from f's holdings on the agent.
 func (a *Allocator) free(f *framework, ag *agent, r resource.Set) {
 	for _, role := range r.AllocatedRoles() {
 		if c := f.find(role); c != nil {
@@ -90,7 +91,7 @@ func (a *Allocator) free(f *framework, ag *agent, r resource.Set) {
 	a.touch(ag)
 }
 
-// grant accounts for r as held by the client.
+// grant adds r to the client's holding on the agent.
 func (a *Allocator) grant(c *client, ag *agent, r resource.Set) {
 	i := ag.holding(c)
 	if i < 0 {
@@ -102,7 +103,7 @@ func (a *Allocator) grant(c *client, ag *agent, r resource.Set) {
 	a.replace(ag, h, h.set.Add(r), r, resource.Set{})
 }
 
-// chosen counts an allocation that was made to the client.
+// countAllocation increments the allocation counts of the client and its roles, which break ties between equal shares.
 func (c *client) chosen() {
 	c.count++
 	c.role.self.count++
@@ -111,8 +112,7 @@ func (c *client) chosen() {
 	}
 }
 
-// reclaim takes from the client what it has of r and makes it available. It
-// returns what it was.
+// reclaim removes the part of r that the client holds, makes it available again, and returns it.
 func (a *Allocator) reclaim(c *client, ag *agent, r resource.Set) resource.Set {
 	i := ag.holding(c)
 	if i < 0 {
@@ -138,8 +138,8 @@ func (a *Allocator) reclaim(c *client, ag *agent, r resource.Set) resource.Set {
 	return r
 }
 
-// replace puts next in the place of a holding and accounts for what came and
-// went. Shared volumes count once in each item, however many below have them.
+// updateHolding sets a holding to next, and updates shares and quota charges by the added (came) and removed (went)
+// resources. A shared volume counts once per item, even if several clients below that item hold it.
 func (a *Allocator) replace(ag *agent, h *holding, next, came, went resource.Set) {
 	c := h.client
 	if came.Plain() && went.Plain() || came.Shared().Empty() && went.Shared().Empty() {
@@ -174,7 +174,7 @@ func (a *Allocator) replace(ag *agent, h *holding, next, came, went resource.Set
 	}
 }
 
-// adjust changes what the item has.
+// adjust updates the item's allocated quantities.
 func (it *item) adjust(plus, minus resource.Quantities) {
 	if !plus.Empty() {
 		it.allocated = it.allocated.Add(plus)
@@ -185,8 +185,7 @@ func (it *item) adjust(plus, minus resource.Quantities) {
 	it.touch()
 }
 
-// sharedBelow is the size of the shared volumes of the agent that the clients
-// that it stands for have.
+// sharedBelow returns the total size of the agent's shared volumes that are held by the clients below the given item.
 func (ag *agent) sharedBelow(it *item) resource.Quantities {
 	sum := resource.Set{}
 	for _, h := range ag.holdings {
@@ -197,7 +196,7 @@ func (ag *agent) sharedBelow(it *item) resource.Quantities {
 	return sum.Quantities()
 }
 
-// counts reports whether it is the client's item or one of its roles'.
+// contributesTo reports whether the given item is the client's own, or that of its role or an ancestor role.
 func (c *client) counts(it *item) bool {
 	if it == &c.item || it == &c.role.self {
 		return true
@@ -210,7 +209,7 @@ func (c *client) counts(it *item) bool {
 	return false
 }
 
-// recompute finds what is available from what is held.
+// recompute recalculates an agent's available resources from its total and its holdings.
 func (a *Allocator) recompute(ag *agent) {
 	total := ag.options.Total
 	a.held = a.held[:0]
@@ -231,7 +230,7 @@ func (ag *agent) holding(c *client) int {
 	return -1
 }
 
-// heldBy is all that a framework has of the agent.
+// heldBy returns all resources that a framework holds on the agent.
 func (ag *agent) heldBy(f *framework) resource.Set {
 	sum := resource.Set{}
 	for i := range ag.holdings {

@@ -10,45 +10,44 @@ import (
 	"muster/offers/resource"
 )
 
-// agent is what one agent has, who has it, and what is left. What a run looks
-// at comes first: a run over all agents is as fast as they come out of memory.
+// agent holds an agent's total, allocated and available resources. The fields that a run reads come first, because a
+// run over all agents is limited by memory access.
 type agent struct {
-	available resource.Set // neither offered nor allocated; shared volumes always
+	available resource.Set // neither offered nor used; always includes shared volumes
 	holdings  []holding
 	refusals  []*refusal
-	open      int  // 1 + index in the list of those open, 0: not there
-	active    bool // may be offered
-	quiet     bool // every entitled client was asked and wants nothing of this
-	late      bool // the last run did not come to it
-	kept      bool // of something of it, for guarantees, when it was visited
-	special   bool // not for everyone: see unsuited
-	excess    bool // more is held than there is
-	touched   bool // is in the list of those touched
+	open      int  // index in Allocator.open plus 1, or 0 if the agent is not in that list
+	active    bool // the agent's resources may be offered
+	quiet     bool // all entitled clients have been checked, and none takes the available resources
+	late      bool // the last run stopped before it reached this agent
+	kept      bool // resources were withheld for quota guarantees at the last visit
+	special   bool // some frameworks cannot use this agent; see incompatibility
+	excess    bool // the holdings exceed the total
+	touched   bool // the agent is in Allocator.touched
 	id        string
-	loose     resource.Quantities // what of it is in the headroom
-	screened  []uint64            // what is known of constraints: see screen
+	loose     resource.Quantities // this agent's contribution to Allocator.headroom
+	screened  []uint64            // cached results of offer constraints; see constraintSet
 
-	index   int // in the list of all
+	index   int // index in Allocator.list
 	gpu     bool
-	remote  bool // in another region than the cluster
+	remote  bool // the agent is outside the cluster's home region
 	options AgentOptions
 }
 
-// holding is what a client has of an agent, offered or in use, allocated to
-// its role.
+// holding is the resources that one client is offered or uses on an agent. They are allocated to the client's role.
 type holding struct {
 	client *client
 	set    resource.Set
 }
 
-// Use is what a framework uses of an agent, allocated to roles.
+// Use is the resources that a framework uses on an agent. They must be allocated to roles.
 type Use struct {
 	Framework string
 	Resources resource.Set
 }
 
-// AddAgent adds an active agent, with what frameworks use of it, each named once.
-// They need not have been added.
+// AddAgent adds an active agent and the resources that frameworks use on it. Each framework may appear in used only
+// once, and need not have been added yet.
 func (a *Allocator) AddAgent(now time.Time, id string, o AgentOptions, used []Use) {
 	a.observe(now)
 	if a.agents[id] != nil {
@@ -69,8 +68,7 @@ func (a *Allocator) AddAgent(now time.Time, id string, o AgentOptions, used []Us
 	a.touch(ag)
 }
 
-// CorrectUse accounts for what frameworks were found to use of an agent and do not
-// hold by this account.
+// CorrectUse adds the resources in used that are missing from the frameworks' holdings on an agent.
 func (a *Allocator) CorrectUse(now time.Time, id string, used []Use) {
 	a.observe(now)
 	ag := a.agents[id]
@@ -84,8 +82,8 @@ func (a *Allocator) CorrectUse(now time.Time, id string, used []Use) {
 	}
 }
 
-// UpdateAgent replaces what is known of an agent. Filters end when its
-// attributes change: who refused it did not know them.
+// UpdateAgent replaces an agent's options. If its attributes have changed, all filters on the agent are removed,
+// because frameworks declined it based on the old attributes.
 // Mesos: src/master/allocator/mesos/hierarchical.cpp, updateSlave.
 func (a *Allocator) UpdateAgent(now time.Time, id string, o AgentOptions) {
 	a.observe(now)
@@ -111,7 +109,7 @@ func (a *Allocator) UpdateAgent(now time.Time, id string, o AgentOptions) {
 	a.touch(ag)
 }
 
-// RemoveAgent forgets an agent and all that is allocated on it.
+// RemoveAgent removes an agent and all allocations on it.
 func (a *Allocator) RemoveAgent(now time.Time, id string) {
 	a.observe(now)
 	ag := a.agents[id]
@@ -136,8 +134,8 @@ func (a *Allocator) RemoveAgent(now time.Time, id string) {
 	a.chargeReservations(ag.options.Total, resource.Set{})
 }
 
-// UpdateRevocable replaces what is revocable of an agent's total. It returns
-// what is held of it beyond that: offers of it are to be taken back.
+// UpdateRevocable replaces the revocable part of an agent's total. It returns the revocable resources that are held in
+// excess of the new total. The caller should rescind offers that contain them.
 func (a *Allocator) UpdateRevocable(now time.Time, id string, revocable resource.Set) resource.Set {
 	ag := a.agents[id]
 	if ag == nil {
@@ -153,7 +151,7 @@ func (a *Allocator) UpdateRevocable(now time.Time, id string, revocable resource
 	return held.Sub(o.Total)
 }
 
-// ActivateAgent lets the agent be offered.
+// ActivateAgent allows an agent's resources to be offered.
 func (a *Allocator) ActivateAgent(now time.Time, id string) {
 	a.observe(now)
 	if ag := a.agents[id]; ag != nil && !ag.active {
@@ -163,7 +161,7 @@ func (a *Allocator) ActivateAgent(now time.Time, id string) {
 	}
 }
 
-// DeactivateAgent stops offers of the agent; what is allocated stays so.
+// DeactivateAgent stops offering an agent's resources. Existing allocations are not affected.
 func (a *Allocator) DeactivateAgent(now time.Time, id string) {
 	a.observe(now)
 	if ag := a.agents[id]; ag != nil {
@@ -184,8 +182,7 @@ func (a *Allocator) describe(ag *agent, o AgentOptions) {
 	ag.special = ag.gpu && !a.cfg.GPUsForAll || ag.remote || o.NoMultiRole || o.NoHierarchicalRoles
 }
 
-// unsuited says what the client does not understand of the agent, or the agent of the client;
-// "" if there is nothing.
+// incompatibility describes a capability mismatch between the client and the agent. It returns "" if there is none.
 // Mesos: src/master/allocator/mesos/hierarchical.cpp, isCapableOfReceivingAgent, isFiltered.
 func (ag *agent) unsuited(c *client, cfg *Config) string {
 	caps := &c.framework.caps
@@ -212,7 +209,7 @@ func (a *Allocator) touch(ag *agent) {
 	}
 }
 
-// setOpen keeps the list of agents with something to offer, and the headroom.
+// setOpen updates the headroom, and the agent's membership in the list of agents that have resources to offer.
 func (a *Allocator) setOpen(ag *agent) {
 	a.countHeadroom(ag)
 	open := ag.active && !ag.available.Empty()
@@ -229,7 +226,7 @@ func (a *Allocator) setOpen(ag *agent) {
 	}
 }
 
-// sameAttributes compares them without order.
+// sameAttributes reports whether a and b contain the same attributes, in any order.
 func sameAttributes(a, b []*mesos.Attribute) bool {
 	return slices.Equal(attributeKeys(a), attributeKeys(b))
 }

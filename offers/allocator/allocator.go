@@ -11,100 +11,100 @@ import (
 	"muster/offers/resource"
 )
 
-// Config is the policy. The zero value is the default.
+// Config is the allocation policy. A zero field selects the default that is shown in brackets.
 type Config struct {
-	MinAllocatable      []resource.Quantities // an offer has all of one of these [cpus:0.01 or mem:32]; empty, not nil: anything
-	AllocationInterval  time.Duration         // how often all agents are considered [1s]
-	Seed                uint64                // of the order in which agents are considered
-	ExcludeFromFairness []string              // names of scalars that no share counts, such as gpus
-	GPUsForAll          bool                  // agents with GPUs are offered to frameworks without the capability too
-	Split               resource.Quantities   // the least part into which a large agent is split for those who have nothing [none is split]
-	Region              string                // of the cluster; agents elsewhere are for the region-aware [no region is remote]
-	RecoveryFactor      float64               // of the agents that Await expects: how many are enough [0.8]
-	RecoveryTimeout     time.Duration         // how long Await holds offers back at the most [10m]
+	MinAllocatable      []resource.Quantities // an offer must contain one of these; an empty non-nil slice allows any offer [cpus:0.01 or mem:32]
+	AllocationInterval  time.Duration         // interval between batch runs, which consider all agents [1s]
+	Seed                uint64                // random seed for the order in which agents are visited
+	ExcludeFromFairness []string              // scalar resources that do not count towards shares, such as gpus
+	GPUsForAll          bool                  // also offer agents with GPUs to frameworks that lack the GPU capability
+	Split               resource.Quantities   // minimum part size when an agent is split among frameworks that have no resources [no splitting]
+	Region              string                // home region; agents in other regions are offered only to region-aware frameworks [no region is remote]
+	RecoveryFactor      float64               // fraction of the agents that Await waits for [0.8]
+	RecoveryTimeout     time.Duration         // maximum time for which Await delays offers [10m]
 }
 
-// FrameworkOptions is what is known of a framework.
+// FrameworkOptions describes a framework to the allocator.
 type FrameworkOptions struct {
 	Roles          []string
-	Suppressed     []string // those of Roles that want no offers now
+	Suppressed     []string // the subset of Roles for which offers are suppressed
 	Capabilities   capability.Set
-	MinAllocatable map[string][]resource.Quantities // by role, instead of Config's
-	Constraints    constraints.ByRole               // on agents, by role
-	Active         bool                             // connected
+	MinAllocatable map[string][]resource.Quantities // overrides Config.MinAllocatable, by role
+	Constraints    constraints.ByRole               // offer constraints, by role
+	Active         bool                             // the framework is connected
 }
 
-// AgentOptions is what is known of an agent.
+// AgentOptions describes an agent to the allocator.
 type AgentOptions struct {
 	Hostname   string
 	Total      resource.Set
 	Attributes []*mesos.Attribute
 	Domain     *mesos.DomainInfo
 
-	NoMultiRole         bool // an old one, which does not know frameworks of several roles
-	NoHierarchicalRoles bool // an old one, which does not know roles below roles
+	NoMultiRole         bool // an old agent without the MULTI_ROLE capability
+	NoHierarchicalRoles bool // an old agent without the HIERARCHICAL_ROLE capability
 }
 
-// Offer is resources of one agent for one framework under one role. They count
-// as allocated from when Allocate returns it until they are recovered.
+// Offer is a set of resources on one agent for one framework and role. The resources count as allocated from when
+// Allocate returns the offer until they are passed to Recover.
 type Offer struct {
 	Framework, Role, Agent string
 	Resources              resource.Set // allocated to Role
 }
 
-// Allocator holds the account. Make it with New.
+// Allocator tracks allocations and decides which resources to offer. Use New to create one.
 type Allocator struct {
 	cfg  Config
 	rand *rand.Rand
 
 	frameworks map[string]*framework
 	agents     map[string]*agent
-	list       []*agent // every agent, in no order that matters
-	open       []*agent // active and something available
-	touched    []*agent // to consider at the next Allocate
+	list       []*agent // all agents, in arbitrary order
+	open       []*agent // active agents that have available resources
+	touched    []*agent // agents to consider in the next run
 	fresh      []*client
-	all        bool // consider every open agent that is not quiet
-	anew       bool // and those that are: there are fresh clients
-	tired      bool // the last run left agents to the next one
+	all        bool // the next run considers all open agents that are not quiet
+	anew       bool // the next run also considers quiet agents, because there are fresh clients
+	tired      bool // the last run stopped early and postponed some agents
 	runs       uint64
-	maxAsked   int // enoughAsked, or less in tests
+	maxAsked   int // maxChecksPerRun, or less in tests
 	root       *role
 	roles      map[string]*role
 	slots      slots
-	mutes      int // frameworks that are mute
+	mutes      int // number of muted frameworks
 	screens    screens
 
-	demanding []*client      // that asked for something in particular
-	sought    map[string]int // agents that were asked for by name: by how many
-	revision  uint64         // of what decides which demands could be met
-	looks     int            // left until the next batch: see maxLooks
-	turn      int            // whose demand is looked at next
-	viewed    uint64         // views that were looked at so far
+	demanding []*client      // clients that have resource requests
+	sought    map[string]int // number of requests that name each agent, by agent ID
+	revision  uint64         // incremented by every change that affects which demands can be satisfied
+	looks     int            // request comparisons left until the next batch; see maxSearchBudget
+	turn      int            // index in demanding of the next demand to check
+	viewed    uint64         // number of views computed so far; used to identify them
 
-	total   resource.Quantities // of all agents
-	measure resource.Quantities // total, when shares were last renewed
-	shares  resource.Quantities // measure, without what fairness excludes
-	version uint64              // of shares
+	total   resource.Quantities // sum of the resources of all agents
+	measure resource.Quantities // value of total when the shares were last recomputed
+	shares  resource.Quantities // shareBase without ExcludeFromFairness; the denominator of all shares
+	version uint64              // incremented when shares changes
 
-	quotas   int                 // roles that have one
-	headroom resource.Quantities // unreserved firm scalars that are available on active agents
-	slack    resource.Limits     // the least surplus at which an agent was visited of which something was kept
-	eased    []*role             // whose quota was bound and has more room now
+	quotas   int                 // number of roles that have a quota
+	headroom resource.Quantities // available unreserved non-revocable scalars on active agents
+	slack    resource.Limits     // the smallest surplus at any visit that withheld resources for guarantees
+	eased    []*role             // roles that were constrained by their quota and now have more capacity
 	requota  bool                // a quota has changed since the last run
 
-	origin    time.Time // of the clock below: the first time seen
+	origin    time.Time // time of the first event; moments are relative to it
 	now       moment
 	lastBatch moment
-	awaited   int    // agents, for most of which offers wait; 0: none
-	patience  moment // until when
+	awaited   int    // number of agents passed to Await; 0 if offers are not delayed
+	patience  moment // when Await stops delaying offers
 	expiries  expiries
-	filters   int // that are in force
-	forgiven  int // that are not any more, and still there
+	filters   int // number of active filters
+	forgiven  int // number of cleared filters that are still stored; see clearFilters
 	scratch   scratch
-	held      []resource.Set // memory that recompute uses again
+	held      []resource.Set // reusable buffer for recompute
 }
 
-// moment is the time since the first event.
+// moment is a point in time, in nanoseconds since Allocator.origin.
 type moment int64
 
 // New returns an allocator without agents and frameworks.
@@ -136,7 +136,7 @@ func defaultMinimum() []resource.Quantities {
 	return []resource.Quantities{least("cpus", 0.01), least("mem", 32)}
 }
 
-// observe moves the clock on.
+// advanceClock moves the allocator's clock forward to now.
 func (a *Allocator) observe(now time.Time) {
 	if a.origin.IsZero() {
 		a.origin = now
@@ -144,9 +144,9 @@ func (a *Allocator) observe(now time.Time) {
 	a.now = max(a.now, moment(now.Sub(a.origin)))
 }
 
-// Await holds all offers back until enough of so many agents are there, or it has
-// taken too long: quotas decided by what part of a cluster has would starve
-// those who have none. Without quotas it does nothing: set them first.
+// Await delays all offers until RecoveryFactor of the given number of agents have been added, or RecoveryTimeout has
+// passed. Enforcing quotas against a part of the cluster would starve the roles that have no quota. Await does nothing
+// if there are no quotas, so call SetQuota first.
 // Mesos: src/master/allocator/mesos/hierarchical.cpp, recover.
 func (a *Allocator) Await(now time.Time, agents int) {
 	a.observe(now)
@@ -156,15 +156,15 @@ func (a *Allocator) Await(now time.Time, agents int) {
 	}
 }
 
-// AwaitOneLess takes in that one of those agents is given up.
+// AwaitOneLess reduces the number of agents that Await expects by one, after an agent has been removed.
 func (a *Allocator) AwaitOneLess() { a.awaited = max(0, a.awaited-1) }
 
-// missing is for how many more agents offers are held back.
+// missingAgents returns how many more agents must be added before offers resume.
 func (a *Allocator) missing() int {
 	return int(float64(a.awaited)*a.cfg.RecoveryFactor) - len(a.list)
 }
 
-// awaiting reports whether offers are held back.
+// awaiting reports whether Await is still delaying offers.
 func (a *Allocator) awaiting() bool {
 	if a.missing() <= 0 || a.now >= a.patience {
 		a.awaited = 0
@@ -172,12 +172,11 @@ func (a *Allocator) awaiting() bool {
 	return a.awaited > 0
 }
 
-// Runs returns how often Allocate has decided.
+// Runs returns the number of allocation runs so far.
 func (a *Allocator) Runs() uint64 { return a.runs }
 
-// Next says when Allocate should be called again at the latest: at once after
-// an event, else for a filter that ends or the next batch. Zero: only after an
-// event.
+// Next returns the time at which Allocate should be called again: immediately after an event, and otherwise at the next
+// filter expiry or batch. It returns the zero time if no run is needed until another event occurs.
 func (a *Allocator) Next() time.Time {
 	if a.awaiting() {
 		return a.origin.Add(time.Duration(a.patience))
@@ -195,10 +194,9 @@ func (a *Allocator) Next() time.Time {
 	return a.origin.Add(time.Duration(max(next, a.now)))
 }
 
-// setTotal takes in what all agents have together. Shares are measured against
-// the total as it was, unless it has changed by more than an eighth, until the
-// next batch: or each of ten thousand agents that come back would have every
-// share computed and sorted again.
+// setTotal updates the sum of all agents' resources. Shares continue to use the old sum until the next batch, unless it
+// has changed by more than an eighth. Otherwise each of 10,000 re-registering agents would cause all shares to be
+// recomputed and sorted.
 func (a *Allocator) setTotal(total resource.Quantities) {
 	a.total = total
 	if !near(a.measure, total) {
@@ -206,7 +204,7 @@ func (a *Allocator) setTotal(total resource.Quantities) {
 	}
 }
 
-// renewShares makes every share be computed again when it is needed.
+// renewShares invalidates all shares if the total has changed. They are recomputed when they are next needed.
 func (a *Allocator) renewShares() {
 	if a.measure.Equal(a.total) {
 		return
@@ -218,7 +216,7 @@ func (a *Allocator) renewShares() {
 	a.version++
 }
 
-// near reports whether b is what a is, give or take an eighth.
+// withinEighth reports whether every quantity in b is within an eighth of its value in a.
 func near(a, b resource.Quantities) bool {
 	for name, v := range a.All {
 		if w := b.Get(name); w < v-v/8 || w > v+v/8 {

@@ -9,28 +9,28 @@ import (
 	"muster/offers/mesos"
 )
 
-// screen is an expression in force. Clients with equal ones share it, and each
-// agent remembers what it comes to, in two bits, until the agent changes.
+// constraintSet is an offer constraint expression that is in use. Clients with equal expressions share one. Each agent
+// caches the result in two bits until the agent changes.
 type screen struct {
 	*constraints.Expression
-	number int // of its bits
+	number int // index of its two bits in agent.constraintCache
 	users  int
 }
 
-// screens are those in force.
+// constraintSets holds all constraint expressions that are in use.
 type screens struct {
-	by   map[string]*screen // by key
+	by   map[string]*screen // by Expression.Key
 	next int
 	free []int // numbers below next that are not in use
 }
 
-// What two bits of an agent say of a screen; 0 is that it was not asked.
+// Values of an entry in agent.constraintCache. Zero means that the expression has not been evaluated.
 const (
 	passes   = 1
 	excluded = 2
 )
 
-// setConstraints puts constraints in force for a client, nil for none.
+// setConstraints replaces a client's offer constraints. A nil expression removes them.
 func (a *Allocator) setConstraints(c *client, e *constraints.Expression) {
 	if old := c.screen; old != nil {
 		if e != nil && old.Key == e.Key {
@@ -66,7 +66,7 @@ func (s *screens) add(e *constraints.Expression) *screen {
 	return n
 }
 
-// withdraw forgets a screen that nobody has any more.
+// removeConstraintSet deletes an expression that no client uses, and clears its cached results.
 func (a *Allocator) withdraw(s *screen) {
 	delete(a.screens.by, s.Key)
 	a.screens.free = append(a.screens.free, s.number)
@@ -80,8 +80,8 @@ func (a *Allocator) withdraw(s *screen) {
 
 func (s *screen) bits() (word int, shift uint) { return s.number / 32, uint(s.number%32) * 2 }
 
-// excludes reports whether the screen keeps offers of the agent back, and how much work
-// it was to find out.
+// excludes reports whether the constraints exclude the agent. work is the cost of the evaluation, which is zero for a
+// cached result.
 func (s *screen) excludes(ag *agent) (excludes bool, work int) {
 	word, shift := s.bits()
 	if word >= len(ag.screened) {
@@ -98,12 +98,12 @@ func (s *screen) excludes(ag *agent) (excludes bool, work int) {
 	return known == excluded, work
 }
 
-// traits is what constraints ask of the agent.
+// traits returns the agent properties that constraints can refer to.
 func (o *AgentOptions) traits() *constraints.Agent {
 	return &constraints.Agent{Hostname: o.Hostname, Attributes: o.Attributes, Domain: o.Domain}
 }
 
-// sameTraits reports whether constraints see no difference.
+// sameTraits reports whether a and b are equal in all properties that constraints can refer to.
 func sameTraits(a, b *AgentOptions) bool {
 	return a.Hostname == b.Hostname && proto.Equal(a.Domain, b.Domain) &&
 		slices.EqualFunc(a.Attributes, b.Attributes, func(x, y *mesos.Attribute) bool { return proto.Equal(x, y) })

@@ -1,9 +1,8 @@
-// Package allocator decides who is offered what: dominant resource fairness
-// over the tree of roles and over the frameworks of each role, less what they
-// refused, suppressed or cannot understand.
+// Package allocator decides which resources are offered to which framework. It applies dominant resource fairness (DRF)
+// to the role tree and to the frameworks in each role. It respects quotas, offer filters, suppressed roles and
+// framework capabilities.
 //
-// An Allocator owns its account of agents, frameworks and what is allocated. It
-// is told of events and gathers them; Allocate then offers the resources of the
-// agents they touched. It does no I/O, starts no goroutine and reads no clock:
-// the same events give the same offers. It is for one goroutine.
+// An Allocator keeps its own record of agents, frameworks and allocations. The caller reports events to it, and
+// Allocate then offers the resources of the agents that those events affected. It performs no I/O, starts no goroutines
+// and reads no clock, so the same events always produce the same offers. It is not safe for concurrent use.
 package allocator

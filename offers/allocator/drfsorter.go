@@ -8,26 +8,24 @@ import (
 	"muster/offers/resource"
 )
 
-// item is what competes with its siblings for a fair share: a framework within
-// a role, a role within the role above.
+// item is an entry in a DRF ordering: a framework within a role, or a role within its parent role.
 type item struct {
 	name      string
 	allocated resource.Quantities
-	count     uint64  // allocations ever made
-	weight    float64 // by which its share is divided
+	count     uint64  // total number of allocations made to the item
+	weight    float64 // the item's share is divided by this
 
-	in      *order // where it competes, nil while it wants nothing
-	key     key    // its place there
+	in      *order // the order that contains the item; nil while it does not compete for offers
+	key     key    // the item's sort key in that order
 	pending bool   // the key is out of date
 
-	client *client // what it stands for: this, or
-	role   *role   // the subtree of this, or, if self,
-	self   bool    // the frameworks of the role itself
+	client *client // set if the item is a client
+	role   *role   // set if the item is a role
+	self   bool    // the item stands for the role's own frameworks, not for its whole subtree
 }
 
-// key is the order of fairness: the smaller share first, then whoever was
-// chosen less often, then by name. Ranks part it, so that those of one can be
-// found at once.
+// key is the DRF sort key. Items are sorted by share, then by allocation count, then by name. They are first grouped by
+// rank, so that the items of one rank can be found without a scan.
 // Mesos: src/master/allocator/mesos/sorter/drf/sorter.hpp, compareDRF.
 type key struct {
 	rank  rank
@@ -38,13 +36,13 @@ type key struct {
 type rank int8
 
 const (
-	owed     rank = iota - 1 // something is kept for it
-	ordinary                 // the only one where there are no quotas
-	barred                   // its limit leaves too little to offer
+	owed     rank = iota - 1 // the role has an unmet quota guarantee
+	ordinary                 // the only rank if there are no quotas
+	barred                   // the role's quota limit leaves too little for an offer
 	ranks    = 3
 )
 
-// compareFairness compares two items without their ranks.
+// compareFairness compares two keys, ignoring their ranks. The items' names break ties.
 func (k *key) compareFairness(o *key, name, other string) int {
 	switch {
 	case k.share != o.share:
@@ -62,12 +60,12 @@ func compareItems(a, b *item) int {
 	return a.key.compareFairness(&b.key, a.name, b.name)
 }
 
-// order keeps items sorted by their keys. Changes wait until refresh: who walks the order is
-// not disturbed by the allocations he makes, as Mesos walks a copy.
+// order keeps items sorted by key. Key changes take effect only at refresh, so a caller can allocate to items while
+// iterating over them. Mesos iterates over a copy for the same reason.
 type order struct {
 	items   []*item
 	pending []*item
-	version uint64 // of the total that the shares were computed with
+	version uint64 // the Allocator.version with which the shares were computed
 }
 
 func (o *order) insert(it *item) {
@@ -85,7 +83,7 @@ func (o *order) remove(it *item) {
 	}
 }
 
-// touch notes that what the key is made of has changed.
+// touch marks the item's key as out of date.
 func (it *item) touch() {
 	if it.in != nil && !it.pending {
 		it.pending = true
@@ -93,7 +91,8 @@ func (it *item) touch() {
 	}
 }
 
-// refresh puts every item where it belongs: one after the other, or all when many have moved.
+// refresh recomputes outdated keys and restores the order. It moves items one by one, or sorts all of them if many have
+// changed.
 func (o *order) refresh(a *Allocator) {
 	if o.version != a.version || len(o.pending) > 16 && len(o.pending)*4 > len(o.items) {
 		for _, it := range o.items {
@@ -124,8 +123,8 @@ func (o *order) place(it *item) {
 	o.items = slices.Insert(o.items, i, it)
 }
 
-// take removes the item, which is there. The first is whoever was just offered something:
-// where there are many, the others stay where they are.
+// unlink removes an item that must be in the order. The first item is usually the one that just got an offer, so in a
+// long list it is removed without shifting the others.
 func (o *order) take(it *item) {
 	if o.items[0] == it && len(o.items) > 64 {
 		o.items[0] = nil
@@ -136,17 +135,16 @@ func (o *order) take(it *item) {
 	o.items = slices.Delete(o.items, i, i+1)
 }
 
-// upTo calls yield with the items of the ranks from first to last, the most
-// entitled first. The order must be fresh and must not be inserted into or
-// removed from meanwhile.
+// walkRanks calls yield for the items with a rank between first and last, in DRF order. The order must have been
+// refreshed, and yield must not insert or remove items.
 func (o *order) upTo(first, last rank, yield func(*item) bool) {
-	if n := len(o.items); n > 0 && o.items[0].key.rank == o.items[n-1].key.rank { // as mostly
+	if n := len(o.items); n > 0 && o.items[0].key.rank == o.items[n-1].key.rank { // common case: all items have the same rank
 		if r := o.items[0].key.rank; r >= first && r <= last {
 			o.all(yield)
 		}
 		return
 	}
-	var heads [ranks][]*item // what is left of each
+	var heads [ranks][]*item // the unvisited items of each rank
 	for rest := o.items; len(rest) > 0; {
 		r := rest[0].key.rank
 		end := sort.Search(len(rest), func(i int) bool { return rest[i].key.rank > r })

@@ -11,23 +11,23 @@ import (
 	"muster/offers/resource"
 )
 
-// Explanation is why a framework is not offered more under a role, by agents.
+// Explanation lists the reasons why a framework is not offered more resources for a role, with the affected agents.
 type Explanation struct {
-	Awaiting int // agents that must come back before anybody is offered anything
+	Awaiting int // number of agents that must re-register before any offers are made
 	Findings []Finding
-	Holders  []Holder // of what is not free, the largest first
+	Holders  []Holder // the frameworks that hold the unavailable resources, largest share first
 }
 
-// Finding is the agents that one reason keeps back.
+// Finding summarizes the agents that are not offered for the same reason.
 type Finding struct {
 	Reason   Reason
 	Detail   string
 	Agents   int
-	Ends     time.Duration // after which the first of them may be offered again; 0: it does not end by itself
-	Examples []string      // agents, a few
+	Ends     time.Duration // time until the first of the agents can be offered again; 0 if the reason does not expire
+	Examples []string      // IDs of a few of the agents
 }
 
-// Holder is a framework that has something under a role, offered or in use.
+// Holder is a framework that is offered or uses resources under a role.
 type Holder struct {
 	Framework, Role string
 	Agents          int
@@ -39,18 +39,18 @@ const (
 	fewHolders  = 5
 )
 
-// cause tells findings apart.
+// cause is the key by which agents are grouped into findings.
 type cause struct {
 	reason    Reason
-	condition *constraints.Condition // that does not hold
-	others    int                    // alternatives to it, none of which hold
+	condition *constraints.Condition // an offer constraint that the agent does not satisfy
+	others    int                    // number of alternative constraint groups, which are also unsatisfied
 	text      string
 }
 
-// Explain says of every agent, or of one, why the framework is not offered what
-// it has under a role. It asks what Allocate asks, and changes nothing. idle says
-// why an agent is not offered to anybody. It reports false when the framework is
-// not known or does not subscribe to the role.
+// Explain reports why a framework is not offered each agent's resources for a role. If agentID is set, it covers only
+// that agent. It runs the same checks as Allocate, but does not change any allocation. idle must return the reason why
+// an inactive agent is not offered. The second result is false if the framework is unknown or not subscribed to the
+// role.
 func (a *Allocator) Explain(now time.Time, frameworkID, roleName, agentID string, idle func(agent string) string) (Explanation, bool) {
 	f := a.known(frameworkID)
 	if f == nil {
@@ -85,8 +85,8 @@ func (a *Allocator) Explain(now time.Time, frameworkID, roleName, agentID string
 	return out, true
 }
 
-// keepMarks returns what puts back the marks that a look at what the quotas leave
-// sets.
+// saveQuotaFlags returns a function that restores the quota.bound flags of r and its ancestors, which applyQuota sets
+// as a side effect.
 func (r *role) keepMarks() (restore func()) {
 	var bound []bool
 	for o := r; o.parent != nil; o = o.parent {
@@ -99,17 +99,17 @@ func (r *role) keepMarks() (restore func()) {
 	}
 }
 
-// explaining is a look at all agents for one client.
+// explainer holds the state of one Explain call.
 type explaining struct {
 	run
 	client   *client
 	at       moment
 	findings map[cause]*Finding
 	holders  map[*client]*Holder
-	details  int // work of finding out which conditions do not hold
+	details  int // work spent on finding unsatisfied constraints
 }
 
-// why says what keeps the agent from the client, and until when.
+// findCause returns the reason why the agent is not offered to the client, and when that reason expires.
 func (e *explaining) why(ag *agent, idle func(string) string) (cause, moment) {
 	switch {
 	case !ag.active:
@@ -118,7 +118,7 @@ func (e *explaining) why(ag *agent, idle func(string) string) (cause, moment) {
 		return cause{reason: Taken}, 0
 	case e.client.framework.sated:
 		return cause{reason: Sated}, 0
-	case e.asked > e.maxAsked: // its constraints are new: the next runs look at the rest, too
+	case e.asked > e.maxAsked: // out of budget for uncached constraints; later runs evaluate the remaining agents
 		return cause{reason: Due}, 0
 	}
 	e.arrive(ag)
@@ -141,7 +141,7 @@ func (e *explaining) why(ag *agent, idle func(string) string) (cause, moment) {
 	return cause{reason: why}, 0
 }
 
-// whyTooLittle says what takes so much away that too little is left.
+// whyTooLittle determines why the resources that the client may have are below the minimum offer size.
 func (e *explaining) whyTooLittle() cause {
 	minimum := e.minimum(e.client)
 	class := classOf(e.client.framework.caps)
@@ -165,7 +165,7 @@ func (e *explaining) whyTooLittle() cause {
 	return cause{reason: Kept}
 }
 
-// missing names the capabilities without which there is too little.
+// missingCapabilities lists the capabilities that the framework needs to reach the minimum offer size.
 func missing(class int, all resource.Set, minimum []resource.Quantities) string {
 	var names []string
 	for i, name := range []string{"SHARED_RESOURCES", "REVOCABLE_RESOURCES", "RESERVATION_REFINEMENT"} {
@@ -179,7 +179,7 @@ func missing(class int, all resource.Set, minimum []resource.Quantities) string 
 	return strings.Join(names, ", ")
 }
 
-// refusedUntil is when the client's refusals of what it would be offered end.
+// refusedUntil returns when the last of the client's filters that match the view expires.
 func (e *explaining) refusedUntil(v *view) moment {
 	until := moment(0)
 	for _, r := range v.refusals {
@@ -228,7 +228,7 @@ func (w cause) detail() string {
 	return w.text
 }
 
-// result puts the most frequent findings and the largest holders first.
+// result returns the explanation, with the most frequent findings and the largest holders first.
 func (e *explaining) result() Explanation {
 	var out Explanation
 	for _, f := range e.findings {

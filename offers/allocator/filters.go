@@ -12,18 +12,18 @@ const (
 	defaultRefusal = 5 * time.Second
 	maxRefusal     = 365 * 24 * time.Hour
 
-	// maxRefused is how many different sets of one agent a client refuses at a time. Who
-	// launches tasks of ever other sizes leaves as many others, and may not want them for days.
+	// maxRefused limits the number of filters that one client has on one agent. A framework that launches tasks of
+	// varying sizes declines a different remainder each time, and its filters may last for days.
 	maxRefused = 100
 )
 
-// refusal is resources of one agent and the clients that do not want them, nor
-// any part of them. Frameworks refuse the same offer one after the other, so
-// one set stands for many filters, and one look at a bit for each client.
+// refusal is a set of resources on one agent, with the clients that have declined it. Those clients are not offered the
+// set or any subset of it. Frameworks tend to decline the same offer in turn, so one refusal represents many Mesos
+// offer filters, and checking a client takes one bit test.
 type refusal struct {
 	agent   *agent
-	refused resource.Set // unallocated
-	bits    []uint64     // by slot
+	refused resource.Set // without allocation info
+	bits    []uint64     // bitset of the members, indexed by slot
 	members []member     // sorted by slot
 }
 
@@ -41,9 +41,8 @@ func (r *refusal) find(slot uint32) (int, bool) {
 	return slices.BinarySearchFunc(r.members, slot, func(m member, slot uint32) int { return cmp.Compare(m.slot, slot) })
 }
 
-// lifetime is how long a refusal holds from now. It outlasts the next batch,
-// as Mesos has it; and to refuse for no time is to refuse until then, or what
-// is offered again at once would be refused again at once, for ever.
+// lifetime returns how long a new filter lasts. As in Mesos, it lasts at least one allocation interval. A duration of
+// zero lasts until the next batch, because the resources would otherwise be offered and declined in a busy loop.
 func (a *Allocator) lifetime(refuse time.Duration) moment {
 	interval := a.cfg.AllocationInterval
 	switch {
@@ -55,7 +54,7 @@ func (a *Allocator) lifetime(refuse time.Duration) moment {
 	return moment(max(interval, min(refuse, maxRefusal)))
 }
 
-// refuse installs a filter. refused is not allocated.
+// refuse installs an offer filter. refused must not have allocation info.
 // Mesos: src/master/allocator/mesos/hierarchical.cpp, recoverResources.
 func (a *Allocator) refuse(c *client, ag *agent, refused resource.Set, refuse time.Duration) {
 	lifetime := a.lifetime(refuse)
@@ -88,8 +87,8 @@ func (a *Allocator) refuse(c *client, ag *agent, refused resource.Set, refuse ti
 	}
 }
 
-// dropFirst ends the filter of a client that would end first on the agent of its latest, if it
-// has too many besides that.
+// dropFirst enforces maxRefused after the client has added the filter latest. If the client has too many other filters
+// on that agent, it removes the one that expires first.
 func (a *Allocator) dropFirst(c *client, latest *refusal) {
 	n, first, ends := 0, (*refusal)(nil), moment(0)
 	for _, r := range latest.agent.refusals {
@@ -115,7 +114,7 @@ func (ag *agent) refusal(refused resource.Set) *refusal {
 	return r
 }
 
-// drop ends a client's filter, if there is one.
+// drop removes a slot's filter from r, if it has one.
 func (a *Allocator) drop(r *refusal, slot uint32) {
 	i, found := r.find(slot)
 	if !found {
@@ -134,9 +133,9 @@ func (a *Allocator) drop(r *refusal, slot uint32) {
 	}
 }
 
-// forgive ends all filters of a client: by another slot, for these may be on every
-// agent there is. Those of the old one mean nothing any more. They are dropped when
-// they end, or all together once there are more of them than of those in force.
+// clearFilters cancels all of a client's filters. They may be spread over every agent, so it moves the client to a new
+// slot instead of removing them. The stale filters of the old slot are removed when they expire, or all together once
+// they outnumber the active ones.
 func (a *Allocator) forgive(c *client) {
 	n := a.slots.filters[c.slot]
 	if n == 0 {
@@ -151,7 +150,8 @@ func (a *Allocator) forgive(c *client) {
 	}
 }
 
-// sweep drops all filters that were forgiven: each has its end among the expiries.
+// dropStaleFilters removes all filters of retired slots. It finds them through the expiry heap, which has an entry for
+// each filter.
 func (a *Allocator) sweep() {
 	for _, e := range a.expiries {
 		if a.slots.clients[e.slot] == nil {
@@ -161,7 +161,7 @@ func (a *Allocator) sweep() {
 	a.expiries.compact()
 }
 
-// forget ends all filters on an agent.
+// clearAgentFilters removes all filters on an agent.
 func (a *Allocator) forget(ag *agent) {
 	for _, r := range slices.Backward(ag.refusals) {
 		for _, m := range slices.Backward(r.members) {
@@ -170,7 +170,7 @@ func (a *Allocator) forget(ag *agent) {
 	}
 }
 
-// expire ends the filters whose time has come; their agents are considered.
+// expireFilters removes expired filters, and makes the next run consider their agents.
 func (a *Allocator) expire() {
 	for len(a.expiries) > 0 && a.expiries[0].until <= a.now {
 		e := a.expiries.pop()
@@ -184,7 +184,7 @@ func (a *Allocator) expire() {
 	}
 }
 
-// expiry is the end of a filter, unless it was renewed or dropped meanwhile.
+// expiry is a heap entry for a filter's expiration. It is obsolete if the filter has since been renewed or removed.
 type expiry struct {
 	until   moment
 	refusal *refusal
@@ -196,7 +196,7 @@ func (e expiry) current() bool {
 	return found && e.refusal.members[i].until == e.until
 }
 
-// expiries is a heap, the first to end on top.
+// expiries is a min-heap ordered by expiration time.
 type expiries []expiry
 
 func (h expiries) first() (moment, bool) {
@@ -228,7 +228,7 @@ func (h *expiries) pop() expiry {
 	return top
 }
 
-// sink puts e at i or below.
+// sink stores e at position i, or further down if the heap order requires it.
 func (h expiries) sink(i int, e expiry) {
 	for {
 		child := 2*i + 1
@@ -247,7 +247,7 @@ func (h expiries) sink(i int, e expiry) {
 	h[i] = e
 }
 
-// compact forgets the expiries of filters that are no more.
+// compact removes obsolete entries.
 func (h *expiries) compact() {
 	*h = slices.DeleteFunc(*h, func(e expiry) bool { return !e.current() })
 	for i := len(*h)/2 - 1; i >= 0; i-- {
@@ -255,7 +255,7 @@ func (h *expiries) compact() {
 	}
 }
 
-// Filters returns how many are in force, by role.
+// Filters returns the number of active filters by role.
 func (a *Allocator) Filters() map[string]int {
 	out := map[string]int{}
 	for slot, c := range a.slots.clients {

@@ -9,46 +9,46 @@ import (
 	"muster/offers/resource"
 )
 
-// framework is one that was added, or one that agents have named as a user of
-// theirs before it was added: known is false until it is.
+// framework is the allocator's state for a framework. It may be created before AddFramework is called, if an agent
+// reports resources that it uses. known is false until then.
 type framework struct {
 	id      string
 	known   bool
 	active  bool
-	mute    bool // is offered only what nobody else takes
-	rations bool // is offered one agent at a time
-	sated   bool // has had its ration
+	mute    bool // is offered only resources that no other framework takes
+	rations bool // is offered only one agent at a time
+	sated   bool // is rationed and has received its offer
 	caps    capability.Set
 	clients []*client // sorted by role
-	offers  int       // scratch of a run: see byFramework
+	offers  int       // temporary counter for run.byFramework
 }
 
-// client is a framework under one role: it exists while the framework is
-// subscribed to the role or has something allocated under it.
+// client is a framework under one role. It exists while the framework is subscribed to the role or holds resources in
+// it.
 type client struct {
 	item
 	framework  *framework
 	role       *role
-	slot       uint32 // its bit in refusals; another one once these are forgiven
+	slot       uint32 // the client's bit index in refusals; clearFilters assigns a new one
 	subscribed bool
 	suppressed bool
-	fresh      bool                  // may have become entitled since the last run
-	minimum    []resource.Quantities // nil: the general one
-	screen     *screen               // its constraints, nil: none
-	demand     *demand               // what it asked for, nil: anything
-	holds      int                   // agents on which it has something
+	fresh      bool                  // may have become eligible for more resources since the last run
+	minimum    []resource.Quantities // minimum offer size; nil selects Config.MinAllocatable
+	screen     *screen               // offer constraints; nil if there are none
+	demand     *demand               // resource requests; nil if the client accepts any offer
+	holds      int                   // number of agents on which the client holds resources
 }
 
-// slots numbers clients densely. The slot of a client that is gone, or has another
-// one now, is given anew when the last of its filters is dropped.
+// slots assigns dense numbers to clients. When a client is removed or moves to a new slot, its old slot is reused only
+// after all of that slot's filters have been removed.
 type slots struct {
-	clients []*client // nil: free, or given up
-	filters []int     // of each slot
+	clients []*client // by slot; nil if the slot is free or retired
+	filters []int     // number of filters, by slot
 	free    []uint32
-	retired int // neither free nor a client's
+	retired int // number of slots that have no client but still have filters
 }
 
-// taken is how many are a client's.
+// taken returns the number of slots that belong to a client.
 func (s *slots) taken() int { return len(s.clients) - len(s.free) - s.retired }
 
 func (s *slots) add(c *client) {
@@ -70,7 +70,7 @@ func (s *slots) remove(c *client) {
 	}
 }
 
-// drop counts a filter of a slot that is no more.
+// drop records the removal of one of a slot's filters, and frees a retired slot after its last one.
 func (s *slots) drop(slot uint32) {
 	if s.filters[slot]--; s.filters[slot] == 0 && s.clients[slot] == nil {
 		s.free = append(s.free, slot)
@@ -78,7 +78,7 @@ func (s *slots) drop(slot uint32) {
 	}
 }
 
-// AddFramework adds a framework. What agents have already said of it is its.
+// AddFramework adds a framework. It keeps any resource usage that agents have already reported for it.
 func (a *Allocator) AddFramework(now time.Time, id string, o FrameworkOptions) {
 	a.observe(now)
 	f := a.framework(id)
@@ -86,8 +86,8 @@ func (a *Allocator) AddFramework(now time.Time, id string, o FrameworkOptions) {
 	a.configure(f, o)
 }
 
-// UpdateFramework replaces what is known of it. Filters of roles it left are
-// dropped; the others stay.
+// UpdateFramework replaces a framework's options. It removes the filters of roles that the framework has left, and
+// keeps the others.
 func (a *Allocator) UpdateFramework(now time.Time, id string, o FrameworkOptions) {
 	a.observe(now)
 	if f := a.known(id); f != nil {
@@ -95,7 +95,7 @@ func (a *Allocator) UpdateFramework(now time.Time, id string, o FrameworkOptions
 	}
 }
 
-// RemoveFramework forgets it and frees all it has.
+// RemoveFramework removes a framework and frees all its resources.
 func (a *Allocator) RemoveFramework(id string) {
 	f := a.frameworks[id]
 	if f == nil {
@@ -105,7 +105,7 @@ func (a *Allocator) RemoveFramework(id string) {
 	f.known, f.active = false, false
 	for _, ag := range a.list {
 		if !f.holds() {
-			break // as always, once its master has taken all back
+			break // usual case: the master has already recovered all resources
 		}
 		if held := ag.heldBy(f); !held.Empty() {
 			a.free(f, ag, held)
@@ -115,22 +115,21 @@ func (a *Allocator) RemoveFramework(id string) {
 		c.subscribed = false
 		a.settle(c)
 	}
-	delete(a.frameworks, id) // it may have had no role
+	delete(a.frameworks, id) // needed if the framework had no roles
 }
 
-// holds reports whether the framework has something of any agent.
+// holds reports whether the framework holds resources on any agent.
 func (f *framework) holds() bool {
 	return slices.ContainsFunc(f.clients, func(c *client) bool { return c.holds > 0 })
 }
 
-// ActivateFramework lets a connected framework have offers.
+// ActivateFramework allows offers to a framework that has connected.
 func (a *Allocator) ActivateFramework(now time.Time, id string) {
 	a.observe(now)
 	a.setActive(id, true)
 }
 
-// DeactivateFramework stops offers to it and drops its filters. What it has
-// stays allocated.
+// DeactivateFramework stops offers to a framework and clears its filters. Its allocations are not affected.
 func (a *Allocator) DeactivateFramework(now time.Time, id string) {
 	a.observe(now)
 	a.setActive(id, false)
@@ -153,7 +152,7 @@ func (a *Allocator) setActive(id string, active bool) {
 	}
 }
 
-// Mute has a framework that does not answer come after all others, or no more.
+// Mute sets whether a framework is served only after all others. It is used for unresponsive frameworks.
 func (a *Allocator) Mute(id string, mute bool) {
 	f := a.known(id)
 	if f == nil || f.mute == mute {
@@ -166,8 +165,8 @@ func (a *Allocator) Mute(id string, mute bool) {
 	}
 }
 
-// Ration has a framework offered one agent, and then nothing until it is called again; or
-// as much as there is again.
+// Ration sets whether a framework is limited to one offer at a time. After that offer, the framework gets no more until
+// Ration is called again.
 func (a *Allocator) Ration(id string, rations bool) {
 	f := a.known(id)
 	if f == nil {
@@ -179,11 +178,11 @@ func (a *Allocator) Ration(id string, rations bool) {
 	}
 	f.sated = false
 	for _, c := range f.clients {
-		a.freshen(c) // nobody asked it meanwhile
+		a.freshen(c) // runs have skipped this client since its last offer
 	}
 }
 
-// Suppress stops offers under the roles; none named is all.
+// Suppress stops offers for the given roles of a framework, or for all its roles if the list is empty.
 func (a *Allocator) Suppress(id string, roles []string) {
 	for _, c := range a.named(id, roles) {
 		c.suppressed = true
@@ -192,7 +191,7 @@ func (a *Allocator) Suppress(id string, roles []string) {
 	}
 }
 
-// Revive undoes Suppress and drops the filters of the roles; none named is all.
+// Revive reverses Suppress and clears the filters of the given roles, or of all roles if the list is empty.
 func (a *Allocator) Revive(now time.Time, id string, roles []string) {
 	a.observe(now)
 	for _, c := range a.named(id, roles) {
@@ -203,7 +202,8 @@ func (a *Allocator) Revive(now time.Time, id string, roles []string) {
 	}
 }
 
-// named returns the subscribed clients of the roles, or all when none is named.
+// subscribedClients returns a framework's subscribed clients for the given roles, or for all roles if the list is
+// empty.
 func (a *Allocator) named(id string, roles []string) []*client {
 	f := a.known(id)
 	if f == nil {
@@ -267,7 +267,8 @@ func (a *Allocator) setMinimum(c *client, minimum map[string][]resource.Quantiti
 	}
 }
 
-// settle lets the client compete, or not, and forgets it when nothing is left.
+// updateClient adds the client to its role's DRF order or removes it, depending on whether it is entitled to offers. It
+// deletes a client that is not subscribed and holds no resources.
 func (a *Allocator) settle(c *client) {
 	entitled := c.framework.active && c.subscribed && !c.suppressed
 	switch {
@@ -290,14 +291,14 @@ func (a *Allocator) settle(c *client) {
 	a.abandon(c.framework)
 }
 
-// abandon forgets a framework that was never added when it uses nothing.
+// removeIfUnused deletes a framework that was never added and has no clients left.
 func (a *Allocator) abandon(f *framework) {
 	if !f.known && len(f.clients) == 0 {
 		delete(a.frameworks, f.id)
 	}
 }
 
-// freshen makes the next run consider every open agent for the client.
+// markFresh makes the next run consider every open agent for the client.
 func (a *Allocator) freshen(c *client) {
 	if c.in == nil {
 		return
@@ -308,7 +309,7 @@ func (a *Allocator) freshen(c *client) {
 	}
 }
 
-// framework returns the one of that ID, made if need be.
+// framework returns the framework with the given ID, and creates it if necessary.
 func (a *Allocator) framework(id string) *framework {
 	f := a.frameworks[id]
 	if f == nil {
@@ -325,12 +326,12 @@ func (a *Allocator) known(id string) *framework {
 	return nil
 }
 
-// place returns where the framework's client under the role is or belongs.
+// place returns the position of the role in f.clients, and whether a client for it exists.
 func (f *framework) place(role string) (int, bool) {
 	return slices.BinarySearchFunc(f.clients, role, func(c *client, role string) int { return strings.Compare(c.role.name, role) })
 }
 
-// find returns the framework's client under the role, or nil.
+// find returns the framework's client for the role, or nil.
 func (f *framework) find(role string) *client {
 	if i, found := f.place(role); found {
 		return f.clients[i]
@@ -338,7 +339,7 @@ func (f *framework) find(role string) *client {
 	return nil
 }
 
-// client returns the framework's client under the role, made if need be.
+// client returns the framework's client for the role, and creates it if necessary.
 func (f *framework) client(a *Allocator, role string) *client {
 	i, found := f.place(role)
 	if found {

@@ -2,20 +2,20 @@ package allocator
 
 import "slices"
 
-// grove is the part of the tree of roles in which clients are fresh. A quiet agent
-// is shown to these alone: the others would say what they said.
+// freshTree is the part of the role tree that contains fresh clients. A quiet agent is checked only against these
+// clients, because the result for all others cannot have changed.
 type grove struct {
 	root  branch
 	of    map[*item]*branch
-	moved []*client // that were offered something since it was in order
+	moved []*client // clients that got an offer since the last refresh
 }
 
-// branch is an item and what stands below it.
+// freshNode is a node of a freshTree.
 type branch struct {
 	key
 	item   *item
 	parent *branch
-	below  []*branch // in the order of fairness
+	below  []*branch // children, in DRF order
 }
 
 func (a *Allocator) plant(clients []*client) *grove {
@@ -47,7 +47,7 @@ func (b *branch) sort() {
 	}
 }
 
-// refresh puts those that were offered something where they belong now.
+// refresh restores the DRF order for the clients that got an offer since the last call.
 func (g *grove) refresh(a *Allocator) {
 	for _, c := range g.moved {
 		for _, it := range c.path() {
@@ -67,7 +67,7 @@ func (b *branch) move(to key) {
 	b.parent.below = slices.Insert(others, i, b)
 }
 
-// visitFresh asks the fresh clients, the most entitled first.
+// visitFresh considers the fresh clients for the current agent, in DRF order.
 func (r *run) visitFresh() {
 	if r.grove == nil {
 		r.grove = r.plant(r.fresh)
@@ -76,7 +76,7 @@ func (r *run) visitFresh() {
 	r.visitBranch(&r.grove.root)
 }
 
-// visitBranch asks those below; false ends the visit to the agent.
+// visitFreshNode considers the clients below b. It returns false if the agent has no resources left.
 func (r *run) visitBranch(b *branch) bool {
 	last := r.lastRank()
 	for _, x := range b.below {
@@ -85,7 +85,7 @@ func (r *run) visitBranch(b *branch) bool {
 		}
 		c := x.item.client
 		switch {
-		case x.rank > last || r.guarantees && b == &r.grove.root && x.rank != owed: // as in walk and walkOwed
+		case x.rank > last || r.guarantees && b == &r.grove.root && x.rank != owed: // skip the same ranks as walk and walkOwed
 		case c == nil:
 			if !r.visitBranch(x) {
 				return false

@@ -5,36 +5,36 @@ import (
 	"muster/offers/resource"
 )
 
-// sight is what is seen of the agent being visited, under a role.
+// agentVisit holds a run's state for the agent and role that it is currently considering.
 type sight struct {
 	agent   *agent
 	under   *role
-	loose   resource.Quantities // unreserved firm scalars of it that are available
-	spare   resource.Limits     // what the cluster has beyond what is kept for guarantees
-	room    resource.Limits     // what the role may have of loose
-	cut     bool                // that is less than loose
-	views   [8]view             // by what the client understands
-	plain   bool                // every role and every client sees the same, if not cut
-	general bool                // every role sees the same, if not cut
+	loose   resource.Quantities // the agent's available unreserved non-revocable scalars
+	spare   resource.Limits     // the cluster's headroom in excess of what guarantees require
+	room    resource.Limits     // the most that quotas allow the role to take from unreserved
+	cut     bool                // room is smaller than unreserved, so offers must be trimmed
+	views   [8]view             // cached views, by capability class; see classOf
+	plain   bool                // unless cut is set, the view is the same for all roles and capabilities
+	general bool                // unless cut is set, the views are the same for all roles
 }
 
-// view is what of the agent a client of a role and with certain capabilities
-// may be offered, and who refuses that.
+// view is the part of an agent that can be offered to clients with a given role and capability class, together with the
+// refusals that cover it.
 type view struct {
 	ready    bool
-	enough   bool // by the general minimum
+	enough   bool // set reaches Config.MinAllocatable
 	number   uint64
 	set      resource.Set
 	refusals []*refusal
 }
 
-// arrive turns to an agent.
+// beginAgent makes ag the current agent.
 func (r *run) arrive(ag *agent) {
 	r.agent, r.under, r.cut, r.parts = ag, nil, false, 0
 	r.changed()
 }
 
-// enter makes the views those of the role.
+// selectRole makes role the current role, and invalidates the views if they depend on it.
 func (r *run) enter(role *role) {
 	if r.under == role {
 		return
@@ -46,7 +46,7 @@ func (r *run) enter(role *role) {
 	r.measure()
 }
 
-// changed notes that what is available is not what it was.
+// availableChanged updates the visit's state after the agent's available resources have changed.
 func (r *run) changed() {
 	r.plain = r.agent.available.Plain()
 	r.general = r.plain || r.agent.available.Reserved().Empty()
@@ -60,8 +60,8 @@ func (r *run) changed() {
 	}
 }
 
-// lastRank is the last of those who may have something of the agent: whoever is
-// at its limit may have only what is reserved or revocable.
+// lastRank returns the last rank that can be offered any of the agent's resources. Roles at their quota limit can only
+// get reserved or revocable resources.
 func (r *run) lastRank() rank {
 	if r.plain {
 		return ordinary
@@ -69,7 +69,7 @@ func (r *run) lastRank() rank {
 	return barred
 }
 
-// lend notes that shared volumes of the agent were offered in this run.
+// recordSharedOffer records that shared volumes of the current agent were offered in this run.
 func (r *run) lend(shared resource.Set) {
 	if r.lent == nil {
 		r.lent = make(map[*agent]resource.Set)
@@ -94,10 +94,10 @@ func (r *run) view(class int) *view {
 	return v
 }
 
-// everything is the class of a framework that understands all resources.
+// allCapabilities is the class of a framework that supports all kinds of resources.
 const everything = 7
 
-// classOf numbers what a framework understands of resources.
+// classOf returns a bit mask of a framework's capabilities for shared, revocable and refined resources.
 func classOf(c capability.Set) int {
 	class := 0
 	for i, has := range [...]bool{c.Shared, c.Revocable, c.Refinement} {
@@ -128,7 +128,7 @@ func (r *run) look(v *view, class int) {
 	}
 }
 
-// readableBy is what a framework of a class understands.
+// readableBy returns the resources in set that a framework of the given capability class supports.
 func readableBy(set resource.Set, class int) resource.Set {
 	if class&1 == 0 {
 		set = set.NonShared()
@@ -142,12 +142,12 @@ func readableBy(set resource.Set, class int) resource.Set {
 	return set
 }
 
-// enough reports whether there is what makes an offer worth while.
+// enough reports whether set is large enough to be offered.
 func enough(set resource.Set, minimum []resource.Quantities) bool {
 	return !set.Empty() && (len(minimum) == 0 || reaches(set.Quantities(), minimum))
 }
 
-// minimum is the least that the client is offered.
+// minimum returns the minimum offer sizes that apply to the client.
 func (a *Allocator) minimum(c *client) []resource.Quantities {
 	if c.minimum != nil {
 		return c.minimum
@@ -155,7 +155,7 @@ func (a *Allocator) minimum(c *client) []resource.Quantities {
 	return a.cfg.MinAllocatable
 }
 
-// reaches reports whether there is as much as one of the minimums.
+// reaches reports whether q contains at least one of the minimums.
 func reaches(q resource.Quantities, minimum []resource.Quantities) bool {
 	for i := range minimum {
 		if q.Contains(minimum[i]) {

@@ -8,9 +8,9 @@ import (
 	"muster/offers/resource"
 )
 
-// Overlooked names someone who may have something, wants it and was not offered
-// it, though nothing is left to be looked at in this run or the next batch. It
-// looks at every agent, client and refusal, from the definitions: it is for tests.
+// Overlooked returns an error if a client should have been offered resources but was not. It returns nil while a run or
+// batch still has work to do. It is for tests: it checks every agent, client and refusal directly, without the
+// allocator's optimizations.
 func (a *Allocator) Overlooked() error {
 	if a.unsettled() {
 		return nil
@@ -21,7 +21,7 @@ func (a *Allocator) Overlooked() error {
 func (a *Allocator) overlooked() error {
 	for _, ag := range a.list {
 		if !ag.active || !ag.available.Shared().Empty() || ag.open > 0 && !ag.quiet && !a.cfg.Split.Empty() {
-			continue // what was offered without the volume, or in parts, may be offered again in the next batch
+			continue // agents with shared volumes, and split agents, may have more to offer in the next batch
 		}
 		for _, f := range a.frameworks {
 			for _, c := range f.clients {
@@ -34,15 +34,14 @@ func (a *Allocator) overlooked() error {
 	return nil
 }
 
-// unsettled reports whether a run would look at something: now, or in a batch
-// since quotas leave more than when it was last looked at.
+// unsettled reports whether work is pending: a run is due, or quotas now allow more than they did at the last batch.
 func (a *Allocator) unsettled() bool {
 	next := a.Next()
 	return a.awaiting() || !next.IsZero() && !next.After(a.origin.Add(time.Duration(a.now))) ||
 		len(a.eased) > 0 || a.requota || a.moreSurplus()
 }
 
-// entitlement is what of the agent the client should be offered now.
+// entitlement returns the resources on the agent that the client should be offered now.
 func (a *Allocator) entitlement(c *client, ag *agent) resource.Set {
 	f := c.framework
 	if !f.active || f.sated || !c.subscribed || c.suppressed || ag.unsuited(c, &a.cfg) != "" || c.screen != nil && c.screen.Excludes(ag.options.traits()) {
@@ -59,8 +58,8 @@ func (a *Allocator) entitlement(c *client, ag *agent) resource.Set {
 	return set
 }
 
-// covers reports whether a refused set has all of another, but for which ports these are: where
-// limits divide an agent, they depend on who took his before, and nobody is asked again for that.
+// covers reports whether refused contains set, comparing ports only by their number. When quota limits divide an agent,
+// the specific ports depend on the order of allocation, and a client is not reconsidered just because they differ.
 func covers(refused, set resource.Set) bool {
 	ports := func(s resource.Set) (n uint64) {
 		for _, r := range s.Ranges("ports") {
@@ -71,8 +70,7 @@ func covers(refused, set resource.Set) bool {
 	return refused.Contains(set.Without("ports")) && ports(set) <= ports(refused)
 }
 
-// allowance is what a role may have more: the room of its limits, and what is not
-// kept for the guarantees of others.
+// allowance returns how much more a role may be allocated, given its limits and the guarantees of other roles.
 func (a *Allocator) allowance(role *role) resource.Limits {
 	most := resource.Limits{}
 	for r := role; r.parent != nil; r = r.parent {

@@ -7,31 +7,30 @@ import (
 	"muster/offers/resource"
 )
 
-// quota is what a role with all below it is promised and may have at most, and
-// what counts against that. The zero value is a role without quota.
+// quota holds the guarantees and limits of a role's subtree, and the resources that count against them. The zero value
+// is a role without a quota.
 //
-// Charged are all reservations in the tree of the role, whether they are used
-// or not, and what the tree has, offered or in use, of unreserved firm scalars.
+// charged includes all reservations in the subtree, whether used or not, and the unreserved non-revocable scalars that
+// the subtree is offered or uses.
 // Mesos: src/master/allocator/mesos/hierarchical.hpp, Role::quotaOfferedOrConsumed.
 type quota struct {
 	guarantees resource.Quantities
 	limits     resource.Limits
 
 	charged resource.Quantities
-	need    resource.Quantities // what must be kept for the tree: max(guarantees - charged, owed)
-	owed    resource.Quantities // the needs of the children
+	need    resource.Quantities // headroom that the subtree requires: max(guarantees - charged, owed)
+	owed    resource.Quantities // sum of the children's needs
 
-	bound bool // somebody below was given less because of the quota
-	eased bool // is in the list of those where that may have ended
+	bound bool // this quota has reduced an offer to a client in the subtree
+	eased bool // the role is in Allocator.eased
 }
 
-// SetQuota replaces the quota of a role, which holds for all below it together.
-// A role without guarantees and limits has none. What the role has already
-// stays; Excess tells which offers are to be taken back.
+// SetQuota replaces a role's quota, which applies to its whole subtree. Empty guarantees and limits remove the quota.
+// Existing allocations are not affected; use Excess to find the offers to rescind.
 func (a *Allocator) SetQuota(now time.Time, name string, guarantees resource.Quantities, limits resource.Limits) {
 	a.observe(now)
 	r := a.role(name)
-	r.users++ // for the length of this function
+	r.users++ // keep the role alive until this function returns
 	had := r.quota.set()
 	r.quota.guarantees, r.quota.limits = guarantees, limits
 	a.charge(r, resource.Quantities{}, resource.Quantities{})
@@ -48,15 +47,15 @@ func (a *Allocator) SetQuota(now time.Time, name string, guarantees resource.Qua
 	a.release(r)
 }
 
-// set reports whether the role has a quota of its own.
+// set reports whether the role has its own quota.
 func (q *quota) set() bool { return !q.guarantees.Empty() || !q.limits.Empty() }
 
-// claims reports whether the role may have of what is kept for guarantees, not
-// counting what roles above it may.
+// claims reports whether the role's own guarantee, ignoring those of its ancestors, lets it use the headroom that is
+// withheld for guarantees.
 func (q *quota) claims() bool { return !q.need.Sub(q.owed).Empty() }
 
-// Charged is what counts against the quota of a role: the reservations of its
-// tree, and the unreserved firm scalars that the tree was offered or uses.
+// Charged returns the resources that count against a role's quota: its subtree's reservations, and the unreserved
+// non-revocable scalars that the subtree is offered or uses.
 func (a *Allocator) Charged(name string) resource.Quantities {
 	if r := a.roles[name]; r != nil {
 		return r.quota.charged
@@ -64,10 +63,9 @@ func (a *Allocator) Charged(name string) resource.Quantities {
 	return resource.Quantities{}
 }
 
-// Excess is what of an offer to the role should be taken back: so much of it is
-// beyond a limit of the role or of one above it, or is missing for the
-// guarantees of others. Who asks about offer after offer, and takes back those
-// of which something is excess before he asks on, takes back what is needed.
+// Excess returns how much of an offer to a role exceeds a limit of that role or an ancestor, or is needed for other
+// roles' guarantees. To restore the quotas, check one offer at a time, and rescind each offer with an excess before
+// checking the next.
 func (a *Allocator) Excess(name string, offered resource.Set) resource.Quantities {
 	role := a.roles[name]
 	if role == nil || a.quotas == 0 {
@@ -84,17 +82,16 @@ func (a *Allocator) Excess(name string, offered resource.Set) resource.Quantitie
 	return excess.Max(common(q.Sub(back), missing))
 }
 
-// common is what both have.
+// intersection returns the element-wise minimum of a and b.
 func common(a, b resource.Quantities) resource.Quantities { return a.Sub(a.Sub(b)) }
 
-// needAfter is what would have to be kept for the tree if it gave q back and its
-// children then needed that much more.
+// needAfter returns the subtree's need if it released freed and its children's needs grew by more.
 func (q *quota) needAfter(freed, more resource.Quantities) resource.Quantities {
 	return q.guarantees.Sub(q.charged.Sub(freed)).Max(q.owed.Add(more))
 }
 
-// chargeable is what of the set counts against quotas unless it is only there:
-// unreserved firm scalars.
+// chargeable returns the unreserved non-revocable scalars of s. These count against a quota when they are allocated,
+// whereas reservations always count.
 func chargeable(s *resource.Set) resource.Quantities {
 	if s.Plain() {
 		return s.Quantities()
@@ -102,7 +99,7 @@ func chargeable(s *resource.Set) resource.Quantities {
 	return s.Unreserved().NonRevocable().Quantities()
 }
 
-// charge accounts for what came to the role and went, and keeps the needs.
+// charge adds plus to and subtracts minus from the charges of a role and its ancestors, and updates their needs.
 func (a *Allocator) charge(r *role, plus, minus resource.Quantities) {
 	for ; r.parent != nil; r = r.parent {
 		q := &r.quota
@@ -120,11 +117,10 @@ func (a *Allocator) charge(r *role, plus, minus resource.Quantities) {
 	}
 }
 
-// renewNeed finds what must be kept for the tree now, and tells the parent. It
-// reports whether that is more of anything.
+// renewNeed recomputes the subtree's need and updates the parent's sum. It reports whether any quantity increased.
 func (q *quota) renewNeed(parent *role) bool {
 	if q.guarantees.Empty() && q.owed.Empty() && q.need.Empty() {
-		return false // as everywhere where nothing is promised
+		return false // fast path for subtrees without guarantees
 	}
 	need, was := q.needAfter(resource.Quantities{}, resource.Quantities{}), q.need
 	q.need = need
@@ -132,17 +128,15 @@ func (q *quota) renewNeed(parent *role) bool {
 	return !was.Contains(need)
 }
 
-// ease lets those try again who were given less because of quotas that have
-// more room now or are owed more, and offers again what was kept for guarantees
-// if less is. It is
-// done once in a batch: or whatever a role at its limit gives back would have
-// all that is left in the cluster looked at again.
+// reconsiderQuotas makes the run reconsider clients whose quota now allows or guarantees more, and agents whose
+// withheld resources may no longer be needed. It runs once per batch. Otherwise every release by a role at its limit
+// would cause all open agents to be checked again.
 func (a *Allocator) ease() {
 	for _, r := range a.eased {
 		r.quota.eased, r.quota.bound = false, false
 		r.each(a.freshen)
 	}
-	all := a.requota // everybody is asked anew
+	all := a.requota // after a quota change, reconsider all agents for all clients
 	a.eased, a.requota = nil, false
 	if !a.moreSurplus() && !all {
 		return
@@ -155,15 +149,13 @@ func (a *Allocator) ease() {
 	}
 }
 
-// surplus is how much can be given to who has no claim: what is available
-// beyond what is kept for guarantees.
+// surplus returns the headroom in excess of what guarantees require. Roles without a claim may take only this much.
 func (a *Allocator) surplus() resource.Limits {
 	owed := a.root.quota.owed
 	return owed.Bound(a.headroom.Sub(owed))
 }
 
-// moreSurplus reports whether there is more of anything than when agents of
-// which something was kept were visited.
+// moreSurplus reports whether the surplus of any resource has grown since resources were withheld on an agent.
 func (a *Allocator) moreSurplus() bool {
 	surplus := a.surplus()
 	for name, was := range a.slack.All {
@@ -174,7 +166,7 @@ func (a *Allocator) moreSurplus() bool {
 	return false
 }
 
-// rank is the place of a role's tree among its siblings apart from fairness.
+// rank classifies a role's subtree by its quota state.
 func (a *Allocator) rank(r *role) rank {
 	switch {
 	case a.quotas == 0:
@@ -186,14 +178,13 @@ func (a *Allocator) rank(r *role) rank {
 	return ordinary
 }
 
-// worthwhile reports whether an offer within the limits can have one of the
-// minimums.
+// worthwhile reports whether the limits in room allow an offer of at least one of the minimum sizes.
 func worthwhile(room resource.Limits, minimum []resource.Quantities) bool {
 	return len(minimum) == 0 || slices.ContainsFunc(minimum, room.Contains)
 }
 
-// claim is how much the role may take of what is kept for guarantees: what it
-// is owed, or a role above it is and does not owe to another below.
+// claim returns how much of the headroom withheld for guarantees the role may use. It is the sum, over the role and its
+// ancestors, of the unmet guarantees that are not needed for their children.
 func (r *role) claim() resource.Quantities {
 	claim := resource.Quantities{}
 	for ; r.parent != nil; r = r.parent {
@@ -202,7 +193,7 @@ func (r *role) claim() resource.Quantities {
 	return claim
 }
 
-// room is how much more the role may have by its limits and those above.
+// room returns how much more the role may be allocated under its own limits and those of its ancestors.
 func (r *role) room() resource.Limits {
 	room := resource.Limits{}
 	for ; r.parent != nil; r = r.parent {
@@ -213,8 +204,7 @@ func (r *role) room() resource.Limits {
 	return room
 }
 
-// countHeadroom keeps the sum of what is neither held nor reserved of the
-// agents that may be offered.
+// countHeadroom updates the agent's contribution to the cluster's headroom.
 func (a *Allocator) countHeadroom(ag *agent) {
 	loose := resource.Quantities{}
 	if ag.active {
@@ -226,8 +216,8 @@ func (a *Allocator) countHeadroom(ag *agent) {
 	}
 }
 
-// chargeReservations accounts for the reservations on an agent, used or not:
-// they are there instead of those of old.
+// chargeReservations updates quota charges when an agent's resources change from old to now. Reservations count whether
+// or not they are used.
 func (a *Allocator) chargeReservations(old, now resource.Set) {
 	for _, name := range now.ReservedRoles() {
 		r := a.role(name)

@@ -1,7 +1,7 @@
 package allocator
 
-// measure finds what the role may have by the quotas, and notes that somebody
-// gets less for them.
+// applyQuota computes how much of the current agent the quotas allow the current role to take. If that is less than is
+// available, it marks the agent and the quotas, so that reconsiderQuotas can revisit them.
 func (r *run) measure() {
 	r.cut = false
 	if r.quotas == 0 {
@@ -25,14 +25,14 @@ func (r *run) measure() {
 	}
 }
 
-// progress reports whether the role gets nearer to a guarantee by what it may
-// have of the agent.
+// advancesGuarantee reports whether the resources that the current role may take from the agent count towards an unmet
+// guarantee.
 func (r *run) progress() bool {
 	return !common(r.room.Cap(r.loose), r.under.claim()).Empty()
 }
 
-// allKept reports whether nobody may have enough of the agent, as its scalars
-// are kept for guarantees, and those it helps towards one do not want it.
+// allWithheld reports whether so many of the agent's scalars are withheld for guarantees that the rest is too small to
+// offer. The roles with those guarantees have already passed over the agent in the first stage.
 func (r *run) allKept() bool {
 	if r.spare.Empty() || !r.plain || r.root.overrides > 0 || len(r.cfg.MinAllocatable) == 0 ||
 		reaches(r.spare.Cap(r.loose), r.cfg.MinAllocatable) {

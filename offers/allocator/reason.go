@@ -1,25 +1,25 @@
 package allocator
 
-// Reason is why a framework is not offered what an agent has.
+// Reason explains why an agent's resources are not offered to a framework.
 type Reason int
 
 const (
-	Due         Reason = iota // it is, at the next Allocate, unless others come first
-	Taken                     // nothing is free that the role may have
-	Inactive                  // the agent is not offered to anybody
-	Reserved                  // all that the agent has is reserved to other roles
-	Unsuited                  // the framework does not understand the agent, or the agent it
-	Unread                    // the framework does not understand what is free
-	Limited                   // the role, or one above it, is at its limit
-	Kept                      // what is free is kept for the guarantees of others
-	TooLittle                 // less is free than makes an offer
-	Refused                   // the framework does not want it for now
-	Constrained               // its offer constraints exclude the agent
-	Unasked                   // it asked for something else
-	Sated                     // it lets offers expire, and has one
+	Due         Reason = iota // they will be offered in the next run, unless another framework comes first
+	Taken                     // all resources that the role may use are allocated
+	Inactive                  // the agent is not offered to any framework
+	Reserved                  // all of the agent's resources are reserved for other roles
+	Unsuited                  // the framework or the agent lacks a capability that the other requires
+	Unread                    // the framework lacks a capability that the available resources require
+	Limited                   // the role or an ancestor is at its quota limit
+	Kept                      // the available resources are withheld for other roles' guarantees
+	TooLittle                 // the available resources are below the minimum offer size
+	Refused                   // the framework has declined the resources, and its filter is still active
+	Constrained               // the framework's offer constraints exclude the agent
+	Unasked                   // the resources match none of the framework's requests
+	Sated                     // the framework has let offers expire, and already has its one allowed offer
 )
 
-// String is the reason's name in muster's own API.
+// String returns the reason's name in muster's API.
 func (r Reason) String() string {
 	return [...]string{
 		"due", "taken", "inactive", "reserved_to_others", "unsuited", "capability_missing", "quota_limit", "kept_for_guarantees",

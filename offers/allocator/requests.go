@@ -6,49 +6,46 @@ import (
 	"muster/offers/resource"
 )
 
-// Request is what a framework would like to be offered together: of the agent it
-// names, or of any. One that names an agent and nothing else wants anything of it.
+// Request describes resources that a framework wants in a single offer, from the given agent or from any agent if Agent
+// is empty. A request with an agent and no resources matches any offer from that agent.
 type Request struct {
 	Agent     string
-	Resources resource.Set // however they are reserved
+	Resources resource.Set // reservations are ignored
 }
 
-// wish is what a framework asked for, the same under each of its roles.
+// requestList holds a framework's requests. It is shared by the demands of all the framework's roles.
 type wish struct {
 	requests []request
-	users    int    // demands that have it
-	met      *agent // that met the last of them for which one was found
-	seen     uint64 // view that was held against it last
-	fits     bool   // what that came to
+	users    int    // number of demands that share the list
+	met      *agent // the agent that most recently satisfied one of those demands
+	seen     uint64 // number of the view that was last compared with the requests
+	fits     bool   // result of that comparison
 }
 
-// demand is what a client asked for. It is offered nothing else, as long as
-// an agent is known that could meet one of the requests if all of it were free and
-// the client had nothing yet.
+// demand is a client's requests. The client gets only matching offers, provided that some agent could satisfy a request
+// if it were empty and the client had used none of its quota.
 type demand struct {
 	*wish
-	place    int    // in the list of those demanding
-	met      *agent // one that could, nil: none is known, and the demand does not hold
-	revision uint64 // when that was so
-	next     int    // of all agents, the one with which the search for one goes on
-	began    uint64 // revision when it began
+	place    int    // index in Allocator.demanding
+	met      *agent // an agent that could satisfy a request; if nil, the demand does not restrict offers
+	revision uint64 // the Allocator.revision for which met is valid
+	next     int    // index in Allocator.list at which an interrupted search continues
+	began    uint64 // the Allocator.revision at which that search began
 }
 
-// maxLooks is how many requests are held against agents from one batch to the next: about
-// as many as there are agents in the largest clusters. What is left to look at
-// waits: a demand that is known to be met for a second too long, or too late, does
-// little harm, and thousands of them cannot keep others from their offers.
+// maxSearchBudget limits the comparisons of requests with agents per batch. It is about the number of agents in the
+// largest clusters. Remaining work waits for the next batch. A result that is a second out of date does little harm,
+// and the limit prevents thousands of demands from delaying other frameworks' offers.
 const maxLooks = 1 << 16
 
 type request struct {
 	agent string
-	least resource.Quantities // of scalars
-	rest  resource.Set        // other than scalars
+	least resource.Quantities // the requested scalars
+	rest  resource.Set        // the requested non-scalar resources
 }
 
-// Request replaces what a framework asked for, under all roles that it
-// subscribes to now; no requests are none to heed. It never gets anything by it
-// that it was not entitled to: it leaves to others what it does not ask for.
+// Request replaces a framework's requests for all the roles that it currently subscribes to. An empty list removes
+// them. Requests never increase a framework's entitlement. They only leave non-matching resources to other frameworks.
 func (a *Allocator) Request(now time.Time, id string, requests []Request) {
 	a.observe(now)
 	compiled := make([]request, len(requests))
@@ -76,7 +73,7 @@ func (a *Allocator) Request(now time.Time, id string, requests []Request) {
 	}
 }
 
-// forgo ends a client's demand.
+// clearDemand removes a client's demand.
 func (a *Allocator) forgo(c *client) {
 	d := c.demand
 	if d == nil {
@@ -93,7 +90,7 @@ func (a *Allocator) forgo(c *client) {
 	a.freshen(c)
 }
 
-// countNamed keeps by how many wishes each agent is asked for by name.
+// countNamed adds by to the request count of each agent that w names.
 func (a *Allocator) countNamed(w *wish, by int) {
 	for i := range w.requests {
 		name := w.requests[i].agent
@@ -106,9 +103,8 @@ func (a *Allocator) countNamed(w *wish, by int) {
 	}
 }
 
-// reweigh looks which demands can be met, after something has changed: in turn, as
-// far as that may go until the next batch. Who asked for what nobody has any more
-// takes again what there is.
+// recheckDemands updates which demands can be satisfied after a change. It checks them round-robin until the search
+// budget is used up. A client whose demand can no longer be satisfied gets all offers again.
 func (a *Allocator) reweigh(batch bool) {
 	if batch {
 		a.looks = maxLooks
@@ -120,14 +116,14 @@ func (a *Allocator) reweigh(batch bool) {
 		a.turn %= len(a.demanding)
 		c := a.demanding[a.turn]
 		if c.demand.revision != a.revision && !a.meet(c) {
-			return // its search goes on here
+			return // out of budget; the search continues with this client in the next batch
 		}
 		a.turn++
 	}
 }
 
-// meet finds an agent that could meet a client's demand, the last one if it still
-// can. It reports whether it came to an end.
+// recheckDemand looks for an agent that could satisfy a client's demand, starting with the previous match. It reports
+// whether the search finished.
 func (a *Allocator) meet(c *client) bool {
 	held := c.demand.met != nil
 	done := a.search(c)
@@ -157,11 +153,11 @@ func (a *Allocator) search(c *client) (done bool) {
 		}
 		d.next++
 	}
-	d.next, d.revision = 0, d.began // if something has changed since, it begins anew
+	d.next, d.revision = 0, d.began // if the revision changed during the search, it will be repeated
 	return true
 }
 
-// could reports whether an agent that is still there could meet the client's demand.
+// canSatisfy reports whether an agent is active and its total resources could satisfy the client's demand.
 func (a *Allocator) could(c *client, ag *agent) bool {
 	a.looks -= len(c.demand.requests)
 	if !ag.active || ag.unsuited(c, &a.cfg) != "" {
@@ -180,13 +176,12 @@ func (a *Allocator) could(c *client, ag *agent) bool {
 	return c.demand.fit(ag.id, &total)
 }
 
-// leaves reports whether the client asked for something else than what it would
-// be offered of an agent.
+// excludes reports whether the demand prevents set from being offered on the given agent.
 func (d *demand) leaves(agent string, set *resource.Set) bool {
 	return d.met != nil && !d.fit(agent, set)
 }
 
-// leavesView is leaves for a view, which clients of one framework often share.
+// excludesView is like excludes, but caches the result, because the clients of one framework often share a view.
 func (d *demand) leavesView(agent string, v *view) bool {
 	if d.met == nil {
 		return false
@@ -197,7 +192,7 @@ func (d *demand) leavesView(agent string, v *view) bool {
 	return !d.fits
 }
 
-// fit reports whether one of the requests is met.
+// fit reports whether set, on the given agent, satisfies any of the requests.
 func (w *wish) fit(agent string, set *resource.Set) bool {
 	have := set.Quantities()
 	for i := range w.requests {
@@ -210,8 +205,8 @@ func (w *wish) fit(agent string, set *resource.Set) bool {
 	return false
 }
 
-// namedFirst moves the agents that were asked for by name to the front: who
-// asked for one and is entitled to something gets that, not another.
+// namedFirst moves the agents that requests name to the front, so that a framework spends its entitlement on the agent
+// that it asked for.
 func (a *Allocator) namedFirst(agents []*agent) {
 	if len(a.sought) == 0 || len(agents) < 2 {
 		return

@@ -5,20 +5,19 @@ import (
 	"time"
 )
 
-// role is a node of the tree of roles. Below the root stand the roles without
-// a slash. A role competes with its siblings for all of its subtree; within it,
-// its own frameworks compete, together, with its children.
+// role is a node of the role tree. The root's children are the roles without a slash in their name. A role's whole
+// subtree competes with its siblings. Within the role, its own frameworks compete as one group with its child roles.
 type role struct {
-	name     string // the whole path
+	name     string // full path of the role
 	parent   *role  // nil for the root
-	below    item   // the subtree among the siblings
-	self     item   // its own frameworks among the children
-	children order  // of self and of the children's below
-	clients  order  // of its own frameworks
+	below    item   // represents the subtree in the parent's children
+	self     item   // represents the role's own frameworks in children
+	children order  // contains self and the below items of the child roles
+	clients  order  // contains the role's own frameworks
 	quota    quota
 
-	overrides int // clients in the tree with a minimum of their own
-	users     int // clients, children, reservations, a quota or a weight that keep it
+	overrides int // number of clients in the subtree that have their own minimum offer size
+	users     int // reference count: clients, child roles, reservations, a quota and a weight
 }
 
 func newRole(name string, parent *role) *role {
@@ -28,7 +27,7 @@ func newRole(name string, parent *role) *role {
 	return r
 }
 
-// role returns the node of a name, made with those above it if need be.
+// role returns the role with the given name, and creates it and its ancestors if necessary.
 func (a *Allocator) role(name string) *role {
 	if r := a.roles[name]; r != nil {
 		return r
@@ -43,7 +42,7 @@ func (a *Allocator) role(name string) *role {
 	return r
 }
 
-// release forgets the role, and those above it, when nobody uses it.
+// releaseRole drops a reference to r, and deletes r and its ancestors if they are no longer referenced.
 func (a *Allocator) release(r *role) {
 	for r.users--; r.users == 0 && r.parent != nil; r.users-- {
 		delete(a.roles, r.name)
@@ -51,7 +50,8 @@ func (a *Allocator) release(r *role) {
 	}
 }
 
-// admit lets a client compete, and the roles it is the first of.
+// addCompetitor inserts a client into the role's DRF order, and inserts the role and its ancestors into theirs if they
+// were not competing yet.
 func (r *role) admit(c *client) {
 	r.clients.insert(&c.item)
 	if len(r.clients.items) > 1 {
@@ -63,7 +63,7 @@ func (r *role) admit(c *client) {
 	}
 }
 
-// dismiss is the reverse of admit.
+// removeCompetitor reverses addCompetitor.
 func (r *role) dismiss(c *client) {
 	r.clients.remove(&c.item)
 	if len(r.clients.items) > 0 {
@@ -75,8 +75,8 @@ func (r *role) dismiss(c *client) {
 	}
 }
 
-// walk visits the roles with clients in the order of fairness until visit
-// returns false, which walk then returns too. It leaves out ranks after last.
+// walk calls visit for each role that has competing clients, in DRF order, and skips ranks after last. If visit returns
+// false, walk stops and returns false.
 func (r *role) walk(a *Allocator, last rank, visit func(*role) bool) bool {
 	r.children.refresh(a)
 	on := true
@@ -91,8 +91,7 @@ func (r *role) walk(a *Allocator, last rank, visit func(*role) bool) bool {
 	return on
 }
 
-// walkOwed visits those roles only which may have of what is kept for
-// guarantees: for their own, or for that of a role above.
+// walkOwed is like walk, but visits only roles that have an unmet guarantee or an ancestor with one.
 func (r *role) walkOwed(a *Allocator, visit func(*role) bool) bool {
 	if r.quota.claims() {
 		return r.walk(a, ordinary, visit)
@@ -106,7 +105,7 @@ func (r *role) walkOwed(a *Allocator, visit func(*role) bool) bool {
 	return on
 }
 
-// each calls do with the clients in the tree that compete.
+// each calls do for every competing client in the subtree.
 func (r *role) each(do func(*client)) {
 	for it := range r.children.all {
 		if !it.self {
@@ -119,7 +118,7 @@ func (r *role) each(do func(*client)) {
 	}
 }
 
-// path is the items from below the root to the client.
+// path returns the items from the top-level role down to the client.
 func (c *client) path() []*item {
 	depth := 2
 	for r := c.role; r.parent != nil; r = r.parent {
@@ -133,15 +132,15 @@ func (c *client) path() []*item {
 	return path
 }
 
-// SetWeight makes a role's share count as that of weight roles among its
-// siblings; 1 is the default. What is not above zero is ignored.
+// SetWeight sets a role's weight, by which its share is divided when it is compared with its siblings. The default is
+// 1. Weights that are not positive are ignored.
 func (a *Allocator) SetWeight(now time.Time, name string, weight float64) {
 	a.observe(now)
 	if !(weight > 0) {
 		return
 	}
 	r := a.role(name)
-	r.users++ // for the length of this function
+	r.users++ // keep the role alive until this function returns
 	if had, has := r.below.weight != 1, weight != 1; has && !had {
 		r.users++
 	} else if had && !has {

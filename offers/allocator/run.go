@@ -7,9 +7,8 @@ import (
 	"muster/offers/resource"
 )
 
-// Allocate offers what the events since the last time have touched, and all
-// there is once in every interval. The offers count as allocated. They come by
-// framework; one that is offered nothing does not appear.
+// Allocate makes offers for the agents that events have affected since the last call, and for all agents once per
+// AllocationInterval. The offers are grouped by framework, and their resources count as allocated.
 func (a *Allocator) Allocate(now time.Time) []Offer {
 	a.observe(now)
 	a.expire()
@@ -48,19 +47,18 @@ func (a *Allocator) Allocate(now time.Time) []Offer {
 	return r.out
 }
 
-// scratch is memory that a run has used and the next one uses again: a run over a
-// cluster makes an offer of every agent, and new memory costs more than the
-// decision.
+// scratch holds buffers that are reused between runs. A run can make an offer for every agent, and allocating the
+// memory for that costs more than deciding on the offers.
 type scratch struct {
 	offers     []Offer
 	candidates []*agent
 }
 
-// maxScratch is how many offers of a run leave their memory to the next one.
+// maxScratch is the largest capacity of the offer buffer that is reused.
 const maxScratch = 1 << 16
 
-// candidates returns the agents to consider: those touched, or all that have
-// something for anyone who was not asked yet.
+// candidates returns the agents to consider in this run: the touched ones or, in a full run, all open agents that some
+// client has not been checked against.
 func (a *Allocator) candidates() []*agent {
 	from, out := a.touched, a.scratch.candidates
 	if a.all {
@@ -79,8 +77,7 @@ func (a *Allocator) candidates() []*agent {
 	return out
 }
 
-// takeFresh returns the clients that may have become entitled to what others
-// refused, those that still compete.
+// takeFresh clears the list of fresh clients, and returns those that still compete for offers.
 func (a *Allocator) takeFresh() []*client {
 	out := a.fresh[:0]
 	for _, c := range a.fresh {
@@ -93,30 +90,30 @@ func (a *Allocator) takeFresh() []*client {
 	return out
 }
 
-// run is one allocation. Where guarantees are not met it has two stages: the
-// first is for those only who get nearer to one, wherever that is.
+// run is one allocation run. If there are unmet guarantees, it has two stages. The first visits all candidates, but
+// makes only offers that count towards a guarantee.
 // Mesos: src/master/allocator/mesos/hierarchical.cpp, __generateOffers.
 type run struct {
 	*Allocator
 	fresh      []*client
-	grove      *grove  // of these, once it is needed
-	out        []Offer // as they are made
+	grove      *grove  // built from fresh on first use
+	out        []Offer // offers, in the order in which they were made
 	to         []*framework
-	guarantees bool                    // this is the first stage
+	guarantees bool                    // the run is in its first stage
 	lent       map[*agent]resource.Set // shared volumes offered in this run
 	warmed     int
-	forMute    bool // this agent was shown to all others
-	asked      int  // how often whether a client takes an agent
+	forMute    bool // the current pass is for muted frameworks; all others have been considered for this agent
+	asked      int  // work so far, in checks of a client against an agent
 	sight
 	split
 }
 
-// enoughAsked is after how many questions whether somebody takes an agent a run is over:
-// some 40 ms. The usual one asks a few about each agent. But there may be thousands who
-// can take none, or one who revives a thousand roles, and others wait for the next run.
+// maxChecksPerRun stops a run after about 40 ms. A typical run needs a few checks per agent. The limit applies when
+// thousands of clients can take none of the agents, or when a framework revives a thousand roles. The remaining agents
+// wait for the next run.
 const enoughAsked = 1 << 20
 
-// visitAll visits the agents in an order that favours none.
+// visitAll visits the agents in random order.
 func (r *run) visitAll(agents []*agent) {
 	r.rand.Shuffle(len(agents), func(i, j int) { agents[i], agents[j] = agents[j], agents[i] })
 	r.namedFirst(agents)
@@ -139,14 +136,14 @@ func (r *run) visitAll(agents []*agent) {
 	}
 }
 
-// leave lets the next run, which is due at once, go on with some agents. It begins with those
-// that something has happened to meanwhile.
+// postpone leaves agents to the next run, which is due immediately. That run first visits the agents that new events
+// have touched.
 func (r *run) leave(agents []*agent) {
 	for _, ag := range agents {
 		if ag.open > 0 {
 			ag.late = true
 		}
-		if ag.open > 0 && !ag.touched { // the stage before may have left it, too
+		if ag.open > 0 && !ag.touched { // the first stage may already have postponed it
 			ag.touched = true
 			r.touched = append(r.touched, ag)
 		}
@@ -157,7 +154,7 @@ func (r *run) leave(agents []*agent) {
 	r.Allocator.fresh, r.tired = r.fresh, true
 }
 
-// first moves the agents that are to the front; the order is otherwise as it was.
+// moveToFront moves the agents for which are returns true to the front, and otherwise preserves the order.
 func first(agents []*agent, are func(*agent) bool) {
 	var others []*agent
 	n := 0
@@ -172,12 +169,12 @@ func first(agents []*agent, are func(*agent) bool) {
 	copy(agents[n:], others)
 }
 
-// ahead is how many agents are read together before they are visited.
+// prefetchBatch is the number of agents that are prefetched together.
 const ahead = 16
 
-// warm reads what visits to the agents will look at first. They are all over the
-// memory, which answers many questions asked together as fast as one: asked in each
-// visit they would be half of a cycle. What it returns only keeps the reads.
+// prefetch loads the fields that visits read first into the CPU cache. The agents are scattered in memory, and
+// independent loads overlap, whereas one cache miss per visit would take half of a run's time. The result only stops
+// the compiler from removing the loads.
 func warm(agents []*agent) (n int) {
 	if len(agents) == 1 {
 		return 0
@@ -199,10 +196,10 @@ func warm(agents []*agent) (n int) {
 	return n
 }
 
-// visit offers what the agent has to the most entitled clients that want it.
+// visit offers an agent's available resources to the clients that accept them, in DRF order.
 func (r *run) visit(ag *agent) {
 	r.arrive(ag)
-	asked := ag.quiet // all but the fresh clients
+	asked := ag.quiet // if so, only fresh clients need to be checked
 	if !asked {
 		ag.kept = false
 	}
@@ -221,16 +218,16 @@ func (r *run) visit(ag *agent) {
 		return
 	}
 	ag.late = false
-	// Whoever was asked and did not take it wants no part of it either, until
-	// something changes. But a shared volume that was offered may be offered
-	// again, to another; and who has a part was not asked about the rest.
+	// Clients that did not take the agent will not take a subset of it either, until something changes. There are two
+	// exceptions. A shared volume can be offered again to another client, and a client that got a part of a split agent
+	// was not considered for the rest.
 	ag.quiet = ag.available.Shared().Empty() && !divided
 	if ag.kept {
 		r.slack = r.slack.Min(r.spare)
 	}
 }
 
-// ask shows the agent to the fresh clients or to all, in the order of fairness.
+// offerInOrder considers the fresh clients, or all clients, for the current agent in DRF order.
 func (r *run) ask(fresh bool) {
 	switch {
 	case fresh:
@@ -242,7 +239,7 @@ func (r *run) ask(fresh bool) {
 	}
 }
 
-// visitRole asks the clients of a role; false ends the visit to the agent.
+// visitRole considers the clients of a role. It returns false if the agent has no resources left.
 func (r *run) visitRole(role *role) bool {
 	if r.agent.available.Empty() {
 		return false
@@ -269,8 +266,7 @@ func (r *run) visitRole(role *role) bool {
 	return true
 }
 
-// consider offers the client all it may have of the agent, and reports whether
-// it did.
+// consider offers the client all resources on the current agent that it may have, and reports whether it made an offer.
 func (r *run) consider(c *client) bool {
 	if c.framework.sated || r.mutes > 0 && c.framework.mute != r.forMute {
 		return false
@@ -290,8 +286,7 @@ func (r *run) consider(c *client) bool {
 	return true
 }
 
-// judge says what the client may have of the agent, and why it is not offered it
-// if it is not.
+// evaluate returns the client's view of the current agent. The reason is Due if that view can be offered.
 func (r *run) judge(c *client) (*view, Reason) {
 	if r.agent.special && r.agent.unsuited(c, &r.cfg) != "" {
 		return nil, Unsuited
@@ -335,14 +330,13 @@ func (r *run) offer(c *client, set resource.Set) {
 			r.lend(shared)
 		}
 	}
-	if r.quotas > 0 { // else it is time enough at the end of the visit
+	if r.quotas > 0 { // without quotas, the update at the end of the visit is sufficient
 		r.countHeadroom(ag)
 	}
 	r.changed()
 }
 
-// byFramework puts the offers of each framework together, the frameworks in the
-// order in which they came to their first.
+// byFramework groups the offers by framework, in the order in which the frameworks got their first offer.
 func (r *run) byFramework() {
 	var frameworks []*framework
 	for _, f := range r.to {
@@ -352,7 +346,7 @@ func (r *run) byFramework() {
 	}
 	next := 0
 	for _, f := range frameworks {
-		f.offers, next = next, next+f.offers // where its next one belongs
+		f.offers, next = next, next+f.offers // f.offers becomes the position of the framework's next offer
 	}
 	places := make([]int, len(r.to))
 	for i, f := range r.to {

@@ -5,16 +5,16 @@ import (
 	"slices"
 )
 
-// split divides agents among those who have nothing, in a run in which there
-// are more of them than agents.
+// split holds a run's state for dividing agents among starving frameworks. Agents are divided only if there are more
+// starving frameworks than agents to visit.
 type split struct {
-	hungry int          // frameworks that compete and have nothing
-	left   int          // agents to visit, with this one
-	parts  int          // into which what is left of this agent is divided; 0: it is not
-	got    []*framework // those who have a part of it
+	hungry int          // number of frameworks that compete for offers and hold no resources
+	left   int          // number of agents left to visit, including the current one
+	parts  int          // number of parts into which the rest of the current agent is divided; 0 if it is not divided
+	got    []*framework // frameworks that have received a part of the current agent
 }
 
-// splitting counts who has nothing, where agents may be split.
+// splitting returns the initial split state for a run. It counts starving frameworks only if Config.Split is set.
 func (a *Allocator) splitting() split {
 	s := split{}
 	if a.cfg.Split.Empty() {
@@ -28,7 +28,7 @@ func (a *Allocator) splitting() split {
 	return s
 }
 
-// starves reports whether the framework competes for offers and has nothing.
+// isStarving reports whether the framework competes for offers and holds no resources.
 func (f *framework) starves() bool {
 	competes := false
 	for _, c := range f.clients {
@@ -40,9 +40,8 @@ func (f *framework) starves() bool {
 	return competes
 }
 
-// divide finds into how many parts the agent goes: so many that each framework
-// without anything gets one from some agent, no more than there are frameworks
-// that take a part of this one, and none smaller than it is worth.
+// divide chooses the number of parts for the current agent. It aims to give every starving framework a part of some
+// agent. It makes no more parts than there are frameworks that would accept one, and no part smaller than Config.Split.
 func (r *run) divide() {
 	r.got = r.got[:0]
 	most := (r.hungry + r.left - 1) / r.left
@@ -73,7 +72,7 @@ func (r *run) divide() {
 	}
 }
 
-// takes reports whether a part is something that the client wants.
+// acceptsPart reports whether part meets the client's minimum size, matches its requests and is not filtered.
 func (r *run) takes(c *client, part resource.Set) bool {
 	if !enough(part, r.minimum(c)) || c.demand != nil && c.demand.leaves(r.agent.id, &part) {
 		return false
@@ -86,13 +85,11 @@ func (r *run) takes(c *client, part resource.Set) bool {
 	return true
 }
 
-// served reports whether the client's framework has a part of this agent: the
-// others are for the others.
+// hasPart reports whether the client's framework has already received a part of the current agent.
 func (r *run) served(c *client) bool { return slices.Contains(r.got, c.framework) }
 
-// part is what of set the client is offered: of a divided agent, its part.
-// Whoever has something already and is more entitled all the same, and whoever
-// has no use for a part, gets all that is left.
+// part returns the portion of set to offer to the client. A starving framework gets its part of a divided agent. A
+// framework that holds resources but still comes first in DRF order, or that would not accept a part, gets all of set.
 func (r *run) part(c *client, set resource.Set) resource.Set {
 	if !c.framework.starves() {
 		return set

@@ -9,9 +9,8 @@ import (
 	"muster/offers/resource"
 )
 
-// Verify counts from scratch what the allocator keeps up to date, and returns the
-// first difference. It costs what the cluster holds: it is for tests, those of
-// whoever has an allocator among them.
+// Verify recomputes the allocator's incrementally maintained state from scratch, and returns the first difference. Its
+// cost grows with the cluster, so it is only for tests, including those of other packages.
 func (a *Allocator) Verify() error {
 	for _, check := range []func() error{a.verifyAgents, a.verifyTree, a.verifyCharges, a.verifyFilters} {
 		if err := check(); err != nil {
@@ -21,7 +20,7 @@ func (a *Allocator) Verify() error {
 	return nil
 }
 
-// Held is what a framework has of an agent, offered or in use.
+// Held returns the resources that a framework is offered or uses on an agent.
 func (a *Allocator) Held(frameworkID, agentID string) resource.Set {
 	f, ag := a.frameworks[frameworkID], a.agents[agentID]
 	if f == nil || ag == nil {
@@ -30,8 +29,8 @@ func (a *Allocator) Held(frameworkID, agentID string) resource.Set {
 	return ag.heldBy(f)
 }
 
-// verifyAgents holds that what is available is what is not held, however much more
-// is held than there is.
+// verifyAgents checks that each agent's available resources are its total minus its holdings, even if the holdings
+// exceed the total.
 func (a *Allocator) verifyAgents() error {
 	sum := resource.Quantities{}
 	for i, ag := range a.list {
@@ -57,8 +56,8 @@ func (a *Allocator) verifyAgents() error {
 	return nil
 }
 
-// verifyTree holds that roles and clients have what the holdings say, and the
-// entitled compete, in order.
+// verifyTree checks that the allocations of roles and clients match the holdings, and that exactly the entitled clients
+// are in the DRF orders, correctly sorted.
 func (a *Allocator) verifyTree() error {
 	want := map[*item]resource.Quantities{}
 	for _, ag := range a.list {
@@ -116,8 +115,7 @@ func (o *order) verify(a *Allocator) error {
 	return nil
 }
 
-// verifyCharges holds that what counts against quotas is what agents and holdings
-// say, and that the needs are what the charges say.
+// verifyCharges checks that quota charges match the reservations and holdings, and that the needs match the charges.
 func (a *Allocator) verifyCharges() error {
 	charged, headroom := map[*role]resource.Quantities{}, resource.Quantities{}
 	charge := func(r *role, q resource.Quantities) {
@@ -160,7 +158,7 @@ func (a *Allocator) verifyCharges() error {
 	return nil
 }
 
-// verifyFilters holds that refusals, their bits and counters agree, and all end.
+// verifyFilters checks that refusals, their bitsets and the counters agree, and that every filter has an expiry.
 func (a *Allocator) verifyFilters() error {
 	filters, forgiven, bySlot := 0, 0, map[uint32]int{}
 	for _, ag := range a.list {

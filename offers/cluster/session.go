@@ -63,7 +63,7 @@ func (x *sessions) Enqueue(s *Session, i outbox.Item) {
 	}
 }
 
-// largestBacklog returns the session for which most waits.
+// largestBacklog returns the session with the largest queued weight.
 func (x *sessions) largestBacklog() *Session {
 	return slices.MaxFunc(Sorted(x.Open), func(a, b *Session) int { return cmp.Compare(a.Outbox.Weight(), b.Outbox.Weight()) })
 }
@@ -89,7 +89,7 @@ func (x *sessions) Progress(l *Connection, msg *protocol.Progress) {
 	}
 }
 
-// overflow closes a session that cannot receive all of its events (invariant I6). The framework then subscribes again
+// overflow closes a session that cannot receive all of its events (I6). The framework then subscribes again
 // and reconciles, instead of waiting for events that will never arrive.
 //
 // The session closes at the next Tick, because the caller may be iterating over the framework's tasks. No ERROR event
