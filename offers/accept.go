@@ -35,7 +35,7 @@ func (m *Master) acceptCall(l cluster.Link, id uint64, f *cluster.Framework, cal
 // reply.
 // Mesos: src/master/master.cpp, Master::accept and Master::_accept.
 func (m *Master) accept(f *cluster.Framework, call *scheduler.Call_Accept, reply *cluster.OperationReply) {
-	offers, err := m.usable(f, call.GetOfferIds())
+	offers, err := m.validateOffers(f, call.GetOfferIds())
 	if err != nil {
 		m.acceptFailed(f, call, err)
 		return
@@ -61,7 +61,7 @@ func (m *Master) accept(f *cluster.Framework, call *scheduler.Call_Accept, reply
 // validateOffers looks up the offers of an ACCEPT. They must all belong to the framework, and have the same agent and
 // role.
 // Mesos: src/master/validation.cpp, offer::validate.
-func (m *Master) usable(f *cluster.Framework, ids []*mesos.OfferID) ([]*cluster.Offer, error) {
+func (m *Master) validateOffers(f *cluster.Framework, ids []*mesos.OfferID) ([]*cluster.Offer, error) {
 	if len(ids) == 0 {
 		return nil, mesos.Error("No offers specified: 'accept.offer_ids' is empty")
 	}
@@ -163,12 +163,12 @@ func (x *acceptance) reject(t *mesos.TaskInfo, r mesos.TaskStatus_Reason, text s
 }
 
 // preparer returns a Preparer that fills in defaults for the call's tasks.
-func (x *acceptance) tasks() task.Preparer {
+func (x *acceptance) preparer() task.Preparer {
 	return task.Preparer{Framework: x.framework.Info.GetId(), Role: x.role}
 }
 
 // launchTarget returns the state against which the next task is validated. It changes with every launch.
-func (x *acceptance) place() *validate.Place {
+func (x *acceptance) launchTarget() *validate.Place {
 	f, a := x.framework, x.agent
 	x.on = validate.Place{
 		Framework: f.ID, Tasks: &f.Tasks, Unreachable: f.Unreachable,
@@ -179,8 +179,8 @@ func (x *acceptance) place() *validate.Place {
 
 // launch validates a task and launches it on the remaining offered resources.
 func (x *acceptance) launch(info *mesos.TaskInfo) {
-	w := x.tasks().Task(info)
-	if err := x.place().Task(w); err != nil {
+	w := x.preparer().Task(info)
+	if err := x.launchTarget().Task(w); err != nil {
 		x.reject(info, mesos.TaskStatus_REASON_TASK_INVALID, err.Error())
 		return
 	}
@@ -213,8 +213,8 @@ func (x *acceptance) applyGroup(op *mesos.Offer_Operation) {
 	if len(group) == 0 {
 		return
 	}
-	g := x.tasks().Group(op.GetLaunchGroup())
-	if err := x.place().Group(g); err != nil {
+	g := x.preparer().Group(op.GetLaunchGroup())
+	if err := x.launchTarget().Group(g); err != nil {
 		fail(mesos.TaskStatus_REASON_TASK_GROUP_INVALID, err.Error())
 		return
 	}
@@ -232,13 +232,13 @@ func (x *acceptance) startExecutor(info *mesos.ExecutorInfo, res resource.Set) b
 	if x.agent.Executors[x.framework.ID][info.GetExecutorId().GetValue()] != nil {
 		return false
 	}
-	x.spend(res)
+	x.consume(res)
 	x.m.AddExecutor(x.agent, x.framework, info, res)
 	return true
 }
 
 func (x *acceptance) start(w *task.Prepared) {
-	x.spend(w.Resources)
+	x.consume(w.Resources)
 	w.Info.AgentId = x.agent.Info.GetId() // an equal value, shared by all tasks to save memory
 	t := task.Launched(x.framework.Info, w, &x.framework.TaskUse)
 	x.framework.Ends.Launched(t)
@@ -247,7 +247,7 @@ func (x *acceptance) start(w *task.Prepared) {
 
 // consume subtracts used from the remaining offered resources. If a shared volume is used more often than it was
 // offered, the additional copies are allocated to the framework.
-func (x *acceptance) spend(used resource.Set) {
+func (x *acceptance) consume(used resource.Set) {
 	if more := x.left.Use(used); !more.Empty() {
 		x.m.Allocator.UpdateAllocation(x.framework.ID, x.agent.ID, resource.Set{}, more)
 	}

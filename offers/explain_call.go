@@ -46,7 +46,7 @@ func (m *Master) explain(l cluster.Link, msg *protocol.Explain) {
 	roles := f.Roles
 	if msg.Role != nil {
 		if roles = []string{msg.GetRole()}; !f.HasRoles(roles) {
-			refuse(cluster.StatusBadRequest, fmt.Sprintf("role: framework %s does not subscribe to '%s', but to %s", f.ID, msg.GetRole(), braces(f.Roles)))
+			refuse(cluster.StatusBadRequest, fmt.Sprintf("role: framework %s does not subscribe to '%s', but to %s", f.ID, msg.GetRole(), formatSet(f.Roles)))
 			return
 		}
 	}
@@ -87,7 +87,7 @@ func (m *Master) findFramework(name string) (*cluster.Framework, error) {
 			found = append(found, f.ID)
 		}
 	}
-	id, err := only(found, name, "framework", "no framework has the ID or the name")
+	id, err := uniqueMatch(found, name, "framework", "no framework has the ID or the name")
 	return m.Frameworks[id], err
 }
 
@@ -111,26 +111,26 @@ func (m *Master) findAgent(name string) (string, error) {
 			found = append(found, a.ID)
 		}
 	}
-	return only(found, name, "agent", "no registered agent has the ID or the host name")
+	return uniqueMatch(found, name, "agent", "no registered agent has the ID or the host name")
 }
 
 // uniqueMatch returns the only element of found, or an error if name matched nothing or is ambiguous.
-func only(found []string, name, what, none string) (string, error) {
+func uniqueMatch(found []string, name, what, none string) (string, error) {
 	switch len(found) {
 	case 0:
 		return "", mesos.Errorf("%s: %s '%s'", what, none, name)
 	case 1:
 		return found[0], nil
 	}
-	return "", mesos.Errorf("%s: '%s' may be any of %s", what, name, few(found))
+	return "", mesos.Errorf("%s: '%s' may be any of %s", what, name, formatTruncatedSet(found))
 }
 
 // formatTruncatedSet is like formatSet, but shows at most five names.
-func few(names []string) string {
+func formatTruncatedSet(names []string) string {
 	if len(names) > 5 {
-		return braces(append(slices.Clone(names[:5]), "…"))
+		return formatSet(append(slices.Clone(names[:5]), "…"))
 	}
-	return braces(names)
+	return formatSet(names)
 }
 
 func explained(f *cluster.Framework) *protocol.Explanation_Framework {
@@ -162,7 +162,7 @@ type explanation struct {
 }
 
 // inactiveReason returns the reason why none of an agent's resources are offered.
-func (e *explanation) idle(id string) string {
+func (e *explanation) inactiveReason(id string) string {
 	a := e.Agents[id]
 	was := e.Registry.Agent(id)
 	switch {
@@ -181,7 +181,7 @@ func (e *explanation) idle(id string) string {
 func (e *explanation) role(role string) *protocol.Explanation_Role {
 	out := &protocol.Explanation_Role{Role: proto.String(role), Outstanding: e.outstanding(role)}
 	f := e.framework
-	why, known := e.Allocator.Explain(e.Now, f.ID, role, e.agent, e.idle)
+	why, known := e.Allocator.Explain(e.Now, f.ID, role, e.agent, e.inactiveReason)
 	if known {
 		for _, finding := range why.Findings {
 			out.Findings = append(out.Findings, e.finding(finding))

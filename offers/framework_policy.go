@@ -19,8 +19,8 @@ func (m *Master) validateFramework(info *mesos.FrameworkInfo) error {
 	if err := validate.Framework(info); err != nil {
 		return err
 	}
-	if strange := resource.RolesWithout(capability.Roles(info), append(m.Config.Roles, "*")); len(m.Config.Roles) > 0 && len(strange) > 0 {
-		return mesos.Errorf("Roles %s are not present in the master's --roles", braces(strange))
+	if unknown := resource.RolesWithout(capability.Roles(info), append(m.Config.Roles, "*")); len(m.Config.Roles) > 0 && len(unknown) > 0 {
+		return mesos.Errorf("Roles %s are not present in the master's --roles", formatSet(unknown))
 	}
 	builtIn := info.GetPrincipal() == acl.Services // built-in schedulers check the user of each definition themselves
 	if user, _ := acl.UserName(info.GetUser()); m.Config.NoRootSubmissions && user == "root" && !builtIn {
@@ -41,7 +41,7 @@ func (m *Master) preferencesOf(info *mesos.FrameworkInfo, suppressed []string, c
 }
 
 // formatSet formats names as "{ a, b }".
-func braces(names []string) string { return "{ " + strings.Join(names, ", ") + " }" }
+func formatSet(names []string) string { return "{ " + strings.Join(names, ", ") + " }" }
 
 // compilePreferences compiles a framework's offer constraints and returns them together with its suppressed roles.
 func (m *Master) compilePreferences(suppressed []string, c *scheduler.OfferConstraints) (cluster.OfferPreferences, error) {

@@ -13,7 +13,7 @@ import (
 )
 
 // minRecoveryWait is the minimum time that a new leader waits for a disconnected framework.
-const leastLeft = time.Minute
+const minRecoveryWait = time.Minute
 
 // recoverFramework loads a framework that an earlier leader admitted. The framework may resubscribe until its failover
 // timeout expires.
@@ -38,11 +38,11 @@ func (m *Master) recoverFramework(r *registry.Framework) {
 	}
 	m.Enter(f, cluster.FrameworkRecovered)
 	left := time.Unix(0, r.GetDeadline()).Sub(m.Now)
-	if left < m.Config.ResubscribeTimeout && !r.GetExtended() || left < -leastLeft-maxLeaderGap {
+	if left < m.Config.ResubscribeTimeout && !r.GetExtended() || left < -minRecoveryWait-maxLeaderGap {
 		m.ExtendDeadline(f)
 		return
 	}
-	f.Deadline = m.After(max(left, min(leastLeft, m.Config.ResubscribeTimeout)), func() { m.RemoveFramework(f) })
+	f.Deadline = m.After(max(left, min(minRecoveryWait, m.Config.ResubscribeTimeout)), func() { m.RemoveFramework(f) })
 }
 
 // recoverEndedFrameworks publishes the completed frameworks in the replicated state to the view.

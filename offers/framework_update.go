@@ -51,7 +51,7 @@ func (m *Master) updateCall(l cluster.Link, id uint64, f *cluster.Framework, cal
 			return
 		}
 		if f.Streams != streams { // the framework has resubscribed, and that newer FrameworkInfo takes precedence
-			m.remember(f)
+			m.storeFrameworkInfo(f)
 			m.Reply(l, id, cluster.StatusConflict, "Framework failed over while this call was being processed")
 			return
 		}
@@ -62,7 +62,7 @@ func (m *Master) updateCall(l cluster.Link, id uint64, f *cluster.Framework, cal
 		changed := !proto.Equal(f.Info, info)
 		m.updateFramework(f, info, wanted)
 		if changed {
-			m.tellAgents(f)
+			m.sendFrameworkInfo(f)
 		}
 		m.callApplied(l, f, call)
 		m.Reply(l, id, cluster.StatusOK, "")
@@ -74,7 +74,7 @@ func updateFramework(info *mesos.FrameworkInfo) *registry.Op {
 }
 
 // storeFrameworkInfo writes a framework's current FrameworkInfo to the replicated state, if it has changed.
-func (m *Master) remember(f *cluster.Framework) {
+func (m *Master) storeFrameworkInfo(f *cluster.Framework) {
 	if !proto.Equal(m.Registry.Framework(f.ID).GetInfo(), f.Info) {
 		info := f.Info
 		m.ProposeWhile(func() bool { return m.Frameworks[f.ID] == f && f.Info == info }, updateFramework(info))
@@ -84,12 +84,12 @@ func (m *Master) remember(f *cluster.Framework) {
 // sendFrameworkInfo sends a framework's FrameworkInfo to the agents that have its tasks, its executors or its
 // operations with feedback. The agents respond by resending unacknowledged updates. infoRate limits the traffic that a
 // framework can cause by subscribing in a loop.
-func (m *Master) tellAgents(f *cluster.Framework) {
+func (m *Master) sendFrameworkInfo(f *cluster.Framework) {
 	if m.Now.Before(f.NextInfoUpdate) {
 		if f.InfoUpdateTimer == nil {
 			f.InfoUpdateTimer = m.Timers.Set(f.NextInfoUpdate, func() {
 				if f.InfoUpdateTimer = nil; m.Frameworks[f.ID] == f {
-					m.tellAgents(f)
+					m.sendFrameworkInfo(f)
 				}
 			})
 		}
@@ -131,7 +131,7 @@ func (m *Master) updateFramework(f *cluster.Framework, info *mesos.FrameworkInfo
 		}
 	}
 	m.Allocator.UpdateFramework(m.Now, f.ID, f.Options())
-	m.demandAgain(f)
+	m.reapplyRequests(f)
 	m.Dirty.Framework(f)
 }
 

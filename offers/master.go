@@ -43,7 +43,7 @@ func New(cfg Config, state *registry.State) *Master {
 		Lifecycle: agents.New(cluster.New(cfg, state)),
 		rates:     ratelimit.New(cfg.FrameworkRate, cfg.PrincipalRates, cfg.OthersRate),
 	}
-	m.Sessions.Status = m.reconciliation
+	m.Sessions.Status = m.reconciliationStatus
 	m.roles = &roles{Master: m}
 	return m
 }
@@ -54,7 +54,7 @@ func New(cfg Config, state *registry.State) *Master {
 const stallThreshold = 5 * time.Second
 
 // maxEffectBuffer is the largest capacity of the effect buffer that is reused between Steps.
-const maxSpare = 4096
+const maxEffectBuffer = 4096
 
 // Step processes one input and returns the effects that the caller must perform, in order. If now is earlier than in a
 // previous Step, the later time is used. No input causes a panic.
@@ -97,7 +97,7 @@ func (m *Master) Step(now time.Time, in Input) []cluster.Effect {
 	m.publishChanges()
 	out := slices.Clone(m.Out)
 	clear(m.Out)
-	if m.Out = m.Out[:0]; cap(m.Out) > maxSpare {
+	if m.Out = m.Out[:0]; cap(m.Out) > maxEffectBuffer {
 		m.Out = nil
 	}
 	return out
@@ -152,7 +152,7 @@ func (m *Master) start() {
 			m.ShutOut(a.GetInfo().GetId().GetValue())
 		}
 		if a.GetStatus() != registry.Agent_ADMITTED && m.Now.Sub(time.Unix(0, a.GetSince())) < maxLeaderGap {
-			m.loseStreams()
+			m.invalidateInheritedStreams()
 		}
 	}
 	m.Dirty.Maintenance = len(m.Windows) > 0

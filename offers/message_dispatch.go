@@ -25,7 +25,7 @@ func (m *Master) fromAgent(id cluster.Link, msg *protocol.AgentToMaster) {
 	m.Heard(a)
 	switch msg := msg.GetMessage().(type) {
 	case *protocol.AgentToMaster_Update:
-		m.update(a, msg.Update)
+		m.handleStatusUpdate(a, msg.Update)
 	case *protocol.AgentToMaster_Heartbeat:
 		m.MarginOffsets.Record(a, msg.Heartbeat.GetMarginOffsets())
 		m.ToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Heartbeat{Heartbeat: &protocol.Heartbeat{MarginOffsets: m.MarginOffsets.Without(a.MarginOffsets)}}})
@@ -38,7 +38,7 @@ func (m *Master) fromAgent(id cluster.Link, msg *protocol.AgentToMaster) {
 	case *protocol.AgentToMaster_Oversubscribed:
 		m.Oversubscribed(a, msg.Oversubscribed)
 	case *protocol.AgentToMaster_Reconciled:
-		m.reconciled(a, msg.Reconciled)
+		m.handleReconciled(a, msg.Reconciled)
 	case *protocol.AgentToMaster_History:
 		m.History(a, msg.History)
 	}
@@ -53,9 +53,9 @@ func (m *Master) fromGateway(id cluster.Link, msg *protocol.GatewayToMaster) {
 	case *protocol.GatewayToMaster_Subscribe:
 		m.subscribe(l, msg.Subscribe)
 	case *protocol.GatewayToMaster_Call:
-		m.call(id, msg.Call)
+		m.handleSchedulerCall(id, msg.Call)
 	case *protocol.GatewayToMaster_Operate:
-		m.operate(id, msg.Operate)
+		m.handleOperatorCall(id, msg.Operate)
 	case *protocol.GatewayToMaster_Explain:
 		m.explain(id, msg.Explain)
 	case *protocol.GatewayToMaster_Closed:
@@ -63,7 +63,7 @@ func (m *Master) fromGateway(id cluster.Link, msg *protocol.GatewayToMaster) {
 	case *protocol.GatewayToMaster_Heartbeat:
 		m.ToGateway(id, &protocol.MasterToGateway{Message: &protocol.MasterToGateway_Heartbeat{Heartbeat: &protocol.Heartbeat{}}})
 	case *protocol.GatewayToMaster_Pending:
-		m.pending(msg.Pending)
+		m.addPendingTasks(msg.Pending)
 	case *protocol.GatewayToMaster_Progress:
 		m.Sessions.Progress(l, msg.Progress)
 	}

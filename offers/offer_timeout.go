@@ -17,7 +17,7 @@ import (
 //
 // Two alternatives were rejected. Filtering the expired resources would leave an idle scheduler without an offer when
 // it needs one, even with no competitor. Offering less than a whole agent might never be enough for its tasks.
-func (m *Master) expire(o *cluster.Offer) {
+func (m *Master) expireOffer(o *cluster.Offer) {
 	f := o.Framework
 	m.BeginSilence(f)
 	if m.Rescind(o, nil); len(f.Offers) == 0 {
@@ -28,13 +28,13 @@ func (m *Master) expire(o *cluster.Offer) {
 // While another framework is waiting for offers, a framework that does not respond may hold its offers for only a tenth
 // of the offer timeout, but at least minOfferHold.
 const (
-	leastHold     = 30 * time.Second
-	hoardingEvery = 5 * time.Second // interval between calls to expireHoarded
+	minOfferHold          = 30 * time.Second
+	hoardingCheckInterval = 5 * time.Second // interval between calls to expireHoarded
 )
 
 func (m *Master) watchHoarding() {
-	if m.hoarding == nil && len(m.Offers) > 0 && m.Config.OfferTimeout > leastHold {
-		m.hoarding = m.After(hoardingEvery, func() {
+	if m.hoarding == nil && len(m.Offers) > 0 && m.Config.OfferTimeout > minOfferHold {
+		m.hoarding = m.After(hoardingCheckInterval, func() {
 			m.hoarding = nil
 			m.expireHoarded()
 			m.watchHoarding()
@@ -46,27 +46,27 @@ func (m *Master) watchHoarding() {
 // is already limited to one agent loses that offer too, because that agent may be the only suitable one. The exception
 // is an offer made after the waiting framework asked, because that framework has passed over the agent.
 func (m *Master) expireHoarded() {
-	asked := m.lastAskedInVain()
+	asked := m.lastUnmetDemand()
 	if asked.IsZero() {
 		return
 	}
-	since := m.Now.Add(-max(leastHold, m.Config.OfferTimeout/10))
+	since := m.Now.Add(-max(minOfferHold, m.Config.OfferTimeout/10))
 	hoarded := map[string]*cluster.Offer{}
 	for _, f := range m.Frameworks {
-		silent := !f.Ignoring.After(since) && holdsSince(f, m.Now.Add(-hoardingEvery)) // give a newly subscribed scheduler time to respond
+		silent := !f.Ignoring.After(since) && holdsSince(f, m.Now.Add(-hoardingCheckInterval)) // give a newly subscribed scheduler time to respond
 		if silent && (f.Silence.Lasts == 0 || holdsSince(f, asked)) {
 			maps.Copy(hoarded, f.Offers)
 		}
 	}
 	for _, o := range cluster.ByNumber(hoarded) {
-		m.expire(o)
+		m.expireOffer(o)
 	}
 }
 
 // lastUnmetDemand returns the latest time at which a waiting framework asked for offers, or zero if none is waiting. A
 // framework is waiting if it has no offers and has not used any since it asked. One that has waited for a whole offer
 // timeout is ignored, because it lacks offers for another reason, such as its quota.
-func (m *Master) lastAskedInVain() (last time.Time) {
+func (m *Master) lastUnmetDemand() (last time.Time) {
 	for _, f := range m.Frameworks {
 		if f.Asked.After(last) && m.Now.Sub(f.Asked) < m.Config.OfferTimeout && len(f.Offers) == 0 &&
 			f.Active() && f.Silence.Lasts == 0 && len(resource.RolesWithout(f.Roles, f.Suppressed)) > 0 {

@@ -50,7 +50,7 @@ func (m *Master) addOffer(f *cluster.Framework, a *cluster.Agent, role string, r
 	o := &cluster.Offer{Framework: f, Agent: a, Role: role, Resources: res, Made: m.Now}
 	o.ID, o.Number = m.IDs.Offer()
 	m.Offers[o.ID] = o
-	if f.Ignoring.IsZero() || len(f.Offers) == 0 && m.Now.Sub(f.LastHeld) > leastHold { // offers that were ignored long ago do not count
+	if f.Ignoring.IsZero() || len(f.Offers) == 0 && m.Now.Sub(f.LastHeld) > minOfferHold { // offers that were ignored long ago do not count
 		f.Ignoring = m.Now
 	}
 	f.Offers[o.ID] = o
@@ -63,7 +63,7 @@ func (m *Master) addOffer(f *cluster.Framework, a *cluster.Agent, role string, r
 	m.Dirty.Usage(f, a)
 	m.Inverse.Schedule(a)
 	if m.Config.OfferTimeout > 0 {
-		o.Expiry = m.After(m.Config.OfferTimeout, func() { m.expire(o) })
+		o.Expiry = m.After(m.Config.OfferTimeout, func() { m.expireOffer(o) })
 		m.watchHoarding()
 	}
 	return o

@@ -10,7 +10,7 @@ import (
 )
 
 // handleOperatorCall authorizes and dispatches an operator API call that changes the cluster.
-func (m *Master) operate(l cluster.Link, msg *protocol.Operate) {
+func (m *Master) handleOperatorCall(l cluster.Link, msg *protocol.Operate) {
 	if msg.GetKill() != nil {
 		m.killForOperator(l, msg)
 		return

@@ -56,13 +56,13 @@ func (m *Master) operateResources(l cluster.Link, id uint64, principal string, c
 		m.Reply(l, id, cluster.StatusConflict, "Not available on agent "+a.ID+": "+err.Error())
 		return
 	}
-	m.clear(a, conversions)
+	m.rescindConflictingOffers(a, conversions)
 	m.Operations.ReplyWhenWritten(&cluster.OperationReply{Link: l, Call: id, Operator: true, Operations: []string{m.Operations.Apply(a, nil, op, conversions)}})
 }
 
 // rescindConflictingOffers rescinds offers that hold resources needed by the conversions, oldest first, until those
 // resources are free.
-func (m *Master) clear(a *cluster.Agent, conversions []resource.Conversion) {
+func (m *Master) rescindConflictingOffers(a *cluster.Agent, conversions []resource.Conversion) {
 	refuse := time.Duration(operatorRefusal)
 	need := resource.Consumed(conversions)
 	for _, o := range a.SortedOffers() {

@@ -28,8 +28,8 @@ import (
 // roles manages the quotas and weights of roles.
 type roles struct {
 	*Master
-	waiting  []func() // queued quota changes
-	underWay bool     // a quota change is being committed
+	waiting    []func() // queued quota changes
+	committing bool     // a quota change is being committed
 }
 
 // maxQuotaCalls limits the number of queued quota changes.
@@ -58,7 +58,7 @@ func (r *roles) quotaCall(l cluster.Link, id uint64, call *master.Call) {
 
 // nextQuotaCalls processes queued quota changes until one of them has to wait for a commit.
 func (r *roles) nextQuotaCalls() {
-	for len(r.waiting) > 0 && !r.underWay {
+	for len(r.waiting) > 0 && !r.committing {
 		next := r.waiting[0]
 		r.waiting = r.waiting[1:]
 		next()
@@ -71,9 +71,9 @@ func (r *roles) proposeQuota(l cluster.Link, id uint64, configs []*quota.QuotaCo
 		r.Reply(l, id, cluster.StatusOK, "")
 		return
 	}
-	r.underWay = true
+	r.committing = true
 	r.Propose(&registry.Op{Op: &registry.Op_UpdateQuota{UpdateQuota: &registry.UpdateQuota{Configs: configs}}}, func(err error) {
-		r.underWay = false
+		r.committing = false
 		if err != nil {
 			r.Reply(l, id, cluster.StatusUnavailable, "update quota: "+err.Error())
 		} else {

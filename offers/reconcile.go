@@ -28,7 +28,7 @@ func (m *Master) reconcile(f *cluster.Framework, tasks []*scheduler.Call_Reconci
 }
 
 // reconciliationStatus returns the status to send for a queued reconciliation item, or nil if there is none.
-func (m *Master) reconciliation(f *cluster.Framework, i outbox.Item) *mesos.TaskStatus {
+func (m *Master) reconciliationStatus(f *cluster.Framework, i outbox.Item) *mesos.TaskStatus {
 	s := m.stateNow(f, i)
 	if s != nil {
 		m.Answered(f, s.GetTaskId().GetValue())
@@ -41,21 +41,21 @@ func (m *Master) stateNow(f *cluster.Framework, i outbox.Item) *mesos.TaskStatus
 		if f.Tasks.Get(i.Task.ID) != i.Task {
 			return nil // the task has finished since it was queued, and the framework was notified
 		}
-		return m.latest(i.Task)
+		return m.latestStatus(i.Task)
 	}
 	id, agent := i.Asked.GetTaskId().GetValue(), i.Asked.GetAgentId().GetValue()
 	if known := f.Tasks.Get(id); known != nil {
-		return m.latest(known)
+		return m.latestStatus(known)
 	}
 	if lost := f.Unreachable[id]; lost != nil && agent == "" {
 		agent = lost.Agent
 	}
-	return m.fate(id, agent)
+	return m.unknownTaskStatus(id, agent)
 }
 
 // latestStatus returns a status with the last state that was sent to the task's framework, and the task's health, check
 // and container status.
-func (m *Master) latest(t *task.Task) *mesos.TaskStatus {
+func (m *Master) latestStatus(t *task.Task) *mesos.TaskStatus {
 	s := m.Status(t.ID, t.Agent, t.ExecutorID, t.Told(), mesos.TaskStatus_REASON_RECONCILIATION,
 		"Reconciliation: Latest task state")
 	t.AddHealth(s)
@@ -65,7 +65,7 @@ func (m *Master) latest(t *task.Task) *mesos.TaskStatus {
 // unknownTaskStatus returns the status to report for an unknown task, based on the agent that the framework specified.
 // It returns nil while that agent may still re-register with the task. If no agent is specified, it returns nil while
 // any agent may.
-func (m *Master) fate(task, agent string) *mesos.TaskStatus {
+func (m *Master) unknownTaskStatus(task, agent string) *mesos.TaskStatus {
 	say := func(s mesos.TaskState, text string) *mesos.TaskStatus {
 		return m.Status(task, agent, "", s, mesos.TaskStatus_REASON_RECONCILIATION, "Reconciliation: "+text)
 	}
@@ -91,19 +91,19 @@ func (m *Master) fate(task, agent string) *mesos.TaskStatus {
 }
 
 // handleReconciled handles an agent's response to task reconciliation, which lists the tasks that it does not know.
-func (m *Master) reconciled(a *cluster.Agent, msg *protocol.Reconciled) {
+func (m *Master) handleReconciled(a *cluster.Agent, msg *protocol.Reconciled) {
 	for _, u := range msg.GetUnknown() {
 		t := a.Tasks.Get(task.Key{Framework: u.GetFrameworkId().GetValue(), Task: u.GetTaskId().GetValue()})
 		if t == nil {
 			continue
 		}
-		m.unknownToAgent(t)
+		m.removeUnknownTask(t)
 	}
 }
 
 // removeUnknownTask removes a task that its agent does not have. The task is TASK_DROPPED if it was still staging, and
 // TASK_GONE otherwise.
-func (m *Master) unknownToAgent(t *task.Task) {
+func (m *Master) removeUnknownTask(t *task.Task) {
 	state := mesos.TaskState_TASK_GONE
 	if t.Msg.GetState() == mesos.TaskState_TASK_STAGING {
 		state = mesos.TaskState_TASK_DROPPED

@@ -9,7 +9,7 @@ import (
 )
 
 // setRequests replaces a framework's resource requests. It ignores an invalid list.
-func (m *Master) demand(f *cluster.Framework, list []*mesos.Request) {
+func (m *Master) setRequests(f *cluster.Framework, list []*mesos.Request) {
 	if validate.Requests(list) != nil {
 		return // a gateway can announce requests that an earlier leader accepted but this one rejects
 	}
@@ -23,8 +23,8 @@ func (m *Master) demand(f *cluster.Framework, list []*mesos.Request) {
 
 // reapplyRequests passes a framework's requests to the allocator again, so that they cover roles that were added or
 // revived since.
-func (m *Master) demandAgain(f *cluster.Framework) {
+func (m *Master) reapplyRequests(f *cluster.Framework) {
 	if len(f.Requests) > 0 {
-		m.demand(f, f.Requests)
+		m.setRequests(f, f.Requests)
 	}
 }

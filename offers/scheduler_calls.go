@@ -12,7 +12,7 @@ import (
 
 // handleSchedulerCall checks and handles any scheduler call except SUBSCRIBE. Every call gets exactly one reply.
 // Mesos: src/master/http.cpp, Master::Http::scheduler.
-func (m *Master) call(l cluster.Link, msg *protocol.Call) {
+func (m *Master) handleSchedulerCall(l cluster.Link, msg *protocol.Call) {
 	refuse := func(code uint32, text string) { m.Reply(l, msg.GetCallId(), code, text) }
 	call := msg.GetCall()
 	if err := validate.Call(call); err != nil {
@@ -55,11 +55,11 @@ func (m *Master) call(l cluster.Link, msg *protocol.Call) {
 			return
 		}
 	}
-	m.serve(l, msg.GetCallId(), f, call)
+	m.dispatchCall(l, msg.GetCallId(), f, call)
 }
 
 // dispatchCall executes a scheduler call that has passed the validation, session and rate limit checks.
-func (m *Master) serve(l cluster.Link, id uint64, f *cluster.Framework, call *scheduler.Call) {
+func (m *Master) dispatchCall(l cluster.Link, id uint64, f *cluster.Framework, call *scheduler.Call) {
 	if call.GetType() != scheduler.Call_UPDATE_FRAMEWORK { // an update can still fail, so updateCall reports it after the commit
 		m.callApplied(l, f, call)
 	}
@@ -100,7 +100,7 @@ func (m *Master) serve(l cluster.Link, id uint64, f *cluster.Framework, call *sc
 			return
 		}
 	case scheduler.Call_REQUEST:
-		m.demand(f, call.GetRequest().GetRequests())
+		m.setRequests(f, call.GetRequest().GetRequests())
 	case scheduler.Call_UPDATE_FRAMEWORK:
 		m.updateCall(l, id, f, call)
 		return

@@ -64,7 +64,7 @@ func (m *Master) reconcileSession(s *cluster.Session, msg *protocol.Subscribe) {
 		}})
 	}
 	if f.Requests == nil { // cleared while the gateway was disconnected, and not set again since
-		m.demand(f, msg.GetRequests())
+		m.setRequests(f, msg.GetRequests())
 	} else if !slices.EqualFunc(f.Requests, msg.GetRequests(), func(a, b *mesos.Request) bool { return proto.Equal(a, b) }) {
 		m.NotifyGateway(s, &scheduler.Call{Type: scheduler.Call_REQUEST.Enum(), Request: &scheduler.Call_Request{Requests: f.Requests}})
 	}

@@ -23,9 +23,9 @@ func (m *Master) subscribe(l *cluster.Connection, msg *protocol.Subscribe) {
 		return
 	}
 	if s := m.Sessions.Open[id]; s != nil {
-		m.sessionBack(s, l, msg.GetPaced())
+		m.reattachSession(s, l, msg.GetPaced())
 		m.reconcileSession(s, msg)
-		m.resumed(s.Framework)
+		m.processDeferredWork(s.Framework)
 		return
 	}
 	if msg.GetResume() {
@@ -41,13 +41,13 @@ func (m *Master) subscribe(l *cluster.Connection, msg *protocol.Subscribe) {
 		return
 	}
 	call := msg.GetCall().GetSubscribe()
-	info, wanted, err := m.subscription(msg, call)
+	info, wanted, err := m.validateSubscription(msg, call)
 	if err != nil {
 		m.RefuseStream(l, id, err.Error())
 		return
 	}
 	if info.GetId().GetValue() == "" {
-		if f := m.expected(id); f != nil { // an earlier leader admitted the framework, but failed before it sent SUBSCRIBED
+		if f := m.frameworkForSession(id); f != nil { // an earlier leader admitted the framework, but failed before it sent SUBSCRIBED
 			m.resubscribe(l, msg, f, withID(info, f.ID), wanted)
 			return
 		}
@@ -62,7 +62,7 @@ func (m *Master) subscribe(l *cluster.Connection, msg *protocol.Subscribe) {
 }
 
 // validateSubscription validates and authorizes a SUBSCRIBE call, and returns its FrameworkInfo and offer preferences.
-func (m *Master) subscription(msg *protocol.Subscribe, call *scheduler.Call_Subscribe) (*mesos.FrameworkInfo, cluster.OfferPreferences, error) {
+func (m *Master) validateSubscription(msg *protocol.Subscribe, call *scheduler.Call_Subscribe) (*mesos.FrameworkInfo, cluster.OfferPreferences, error) {
 	info := call.GetFrameworkInfo()
 	if p := msg.GetPrincipal(); p != "" {
 		if info.Principal == nil {
@@ -84,7 +84,7 @@ func (m *Master) subscription(msg *protocol.Subscribe, call *scheduler.Call_Subs
 }
 
 // frameworkForSession returns the recovered framework whose stored session has the given ID, or nil.
-func (m *Master) expected(session string) *cluster.Framework {
+func (m *Master) frameworkForSession(session string) *cluster.Framework {
 	var first *cluster.Framework // two frameworks may have used the same session ID at different times
 	for f := range m.ResumableSessions[session] {
 		if f.Session == nil && f.Recovered() && (first == nil || f.ID < first.ID) {
@@ -137,17 +137,17 @@ func (m *Master) proposeAdmission(f *cluster.Framework, session string, greet bo
 		m.Enter(f, cluster.FrameworkInactive)
 		f.Registered = m.Now
 		m.Allocator.AddFramework(m.Now, f.ID, f.Options())
-		m.demand(f, f.Requests)
+		m.setRequests(f, f.Requests)
 		if f.Session == nil {
 			m.Disconnected(f)
 			return
 		}
 		if f.Session.ID != session { // the framework failed over during the admission
-			m.remember(f)
+			m.storeFrameworkInfo(f)
 			m.proposeConnected(f, f.Session, true)
 			return
 		}
-		m.begin(f, greet)
+		m.establishSession(f, greet)
 	})
 }
 
@@ -187,8 +187,8 @@ func (m *Master) resubscribe(l *cluster.Connection, msg *protocol.Subscribe, f *
 		return
 	}
 	m.updateFramework(f, info, w)
-	m.demand(f, nil)
-	m.remember(f)
+	m.setRequests(f, nil)
+	m.storeFrameworkInfo(f)
 	s := m.Sessions.Add(l, msg, f)
 	m.proposeConnected(f, s, true)
 }
@@ -210,12 +210,12 @@ func (m *Master) proposeConnected(f *cluster.Framework, s *cluster.Session, gree
 		if !f.Recovered() {
 			f.Reregistered = m.Now
 		}
-		m.begin(f, greet)
+		m.establishSession(f, greet)
 	})
 }
 
 // establishSession starts serving a framework's committed session. If greet is true, it first sends SUBSCRIBED.
-func (m *Master) begin(f *cluster.Framework, greet bool) {
+func (m *Master) establishSession(f *cluster.Framework, greet bool) {
 	s := f.Session
 	m.ResumableSessions.Remove(f.ResumableSession, f)
 	f.ResumableSession = s.ID
@@ -236,8 +236,8 @@ func (m *Master) begin(f *cluster.Framework, greet bool) {
 	m.Dirty.Framework(f)
 	m.activate(f)
 	m.InheritSilence(f)
-	m.resumed(f)
-	m.tellAgents(f)
+	m.processDeferredWork(f)
+	m.sendFrameworkInfo(f)
 }
 
 // withID returns info with the given framework ID. It copies info if the ID has to change.

@@ -55,10 +55,10 @@ func (m *Master) resume(l *cluster.Connection, msg *protocol.Subscribe) {
 	}
 	f.OfferPreferences = w
 	m.Allocator.UpdateFramework(m.Now, f.ID, f.Options())
-	m.demand(f, msg.GetRequests())
+	m.setRequests(f, msg.GetRequests())
 	stored := m.Registry.Framework(f.ID)
 	if stored.GetSessionId() == s.ID && stored.Deadline == nil {
-		m.begin(f, false)
+		m.establishSession(f, false)
 		return
 	}
 	m.proposeConnected(f, s, false)
@@ -89,18 +89,18 @@ func (m *Master) readmit(l *cluster.Connection, msg *protocol.Subscribe, id stri
 }
 
 // processDeferredWork handles the queued calls and pending tasks that were waiting for a framework's stream.
-func (m *Master) resumed(f *cluster.Framework) {
+func (m *Master) processDeferredWork(f *cluster.Framework) {
 	if !f.Subscribed() {
 		return
 	}
 	for _, c := range m.QueuedCalls.Take(f) {
-		m.call(c.Link, c.Msg)
+		m.handleSchedulerCall(c.Link, c.Msg)
 	}
-	m.answerPending(f)
+	m.resolvePendingTasks(f)
 }
 
 // reattachSession attaches an existing session to link l and sends its queued events.
-func (m *Master) sessionBack(s *cluster.Session, l *cluster.Connection, paced bool) {
+func (m *Master) reattachSession(s *cluster.Session, l *cluster.Connection, paced bool) {
 	if s.Link != nil && s.Link != l {
 		m.SessionAway(s) // the gateway already considers the old link closed
 	}
@@ -118,7 +118,7 @@ const maxLeaderGap = 15 * time.Second
 
 // invalidateInheritedStreams prevents all streams of earlier leaders from resuming. It is used when the previous leader
 // may have failed before it reported a lost agent. The frameworks then subscribe again and reconcile.
-func (m *Master) loseStreams() {
+func (m *Master) invalidateInheritedStreams() {
 	for _, f := range m.Frameworks {
 		f.BrokenSession = f.ResumableSession
 	}

@@ -16,7 +16,7 @@ func (m *Master) revive(f *cluster.Framework, roles []string) {
 	m.EndSilence(f)
 	f.Asked = m.Now
 	m.Allocator.Revive(m.Now, f.ID, f.OrAll(roles))
-	m.demandAgain(f)
+	m.reapplyRequests(f)
 	m.Inverse.Forgive(f)
 }
 

@@ -14,7 +14,7 @@ import (
 // handleStatusUpdate forwards an agent's status update to the framework, which acknowledges it, and sets the task to
 // its latest state. If the framework is not subscribed, the update is not forwarded, and the agent retries it.
 // Mesos: src/master/master.cpp, Master::statusUpdate.
-func (m *Master) update(a *cluster.Agent, msg *protocol.Update) {
+func (m *Master) handleStatusUpdate(a *cluster.Agent, msg *protocol.Update) {
 	s := msg.GetStatus()
 	if s.GetTaskId().GetValue() == "" {
 		return
@@ -28,13 +28,13 @@ func (m *Master) update(a *cluster.Agent, msg *protocol.Update) {
 		}
 		return
 	}
-	s = m.complete(s, a, t)
+	s = m.completeStatus(s, a, t)
 	latest := s.GetState()
 	if msg.LatestState != nil {
 		latest = msg.GetLatestState()
 	}
 	if t != nil && (t.Duplicate || t.ToldLost) {
-		m.updateUntold(a, t, s, latest)
+		m.applyWithheldUpdate(a, t, s, latest)
 		return
 	}
 	if f.Subscribed() {
@@ -51,7 +51,7 @@ func (m *Master) update(a *cluster.Agent, msg *protocol.Update) {
 // applyWithheldUpdate applies and acknowledges a status update without forwarding it to the framework. This is done for
 // the duplicate copy of a task that exists on two agents, and for a task that was already reported as lost. Frameworks
 // such as Spark would count a second terminal update as another failure of the agent.
-func (m *Master) updateUntold(a *cluster.Agent, t *task.Task, s *mesos.TaskStatus, latest mesos.TaskState) {
+func (m *Master) applyWithheldUpdate(a *cluster.Agent, t *task.Task, s *mesos.TaskStatus, latest mesos.TaskState) {
 	m.SetState(t, s, latest)
 	if len(s.GetUuid()) > 0 {
 		m.SendAcknowledgement(a, t.Framework, t.ID, s.GetUuid())
@@ -65,7 +65,7 @@ func (m *Master) updateUntold(a *cluster.Agent, t *task.Task, s *mesos.TaskStatu
 }
 
 // completeStatus returns s with any required fields that the agent omitted filled in, and without an invalid UUID.
-func (m *Master) complete(s *mesos.TaskStatus, a *cluster.Agent, t *task.Task) *mesos.TaskStatus {
+func (m *Master) completeStatus(s *mesos.TaskStatus, a *cluster.Agent, t *task.Task) *mesos.TaskStatus {
 	needExecutor := s.ExecutorId == nil && t != nil && t.ExecutorID != ""
 	badUUID := s.Uuid != nil && validate.UUID(s.Uuid) != nil
 	if s.AgentId != nil && s.Timestamp != nil && s.State != nil && !needExecutor && !badUUID {

@@ -43,7 +43,7 @@ func updateWeights(weights []*mesos.WeightInfo) *registry.Op {
 func (r *roles) applyWeights(weights []*mesos.WeightInfo) {
 	active, inUse := false, r.rolesInUse()
 	for _, w := range weights {
-		r.tellWeight(w)
+		r.applyWeight(w)
 		active = active || inUse[w.GetRole()]
 	}
 	if !active {
@@ -54,7 +54,7 @@ func (r *roles) applyWeights(weights []*mesos.WeightInfo) {
 	}
 }
 
-func (r *roles) tellWeight(w *mesos.WeightInfo) {
+func (r *roles) applyWeight(w *mesos.WeightInfo) {
 	r.Allocator.SetWeight(r.Now, w.GetRole(), w.GetWeight())
 	r.Publish(view.WeightEvent(w))
 }
@@ -78,7 +78,7 @@ func (r *roles) rolesInUse() map[string]bool {
 // from the configuration.
 func (r *roles) recoverRoles() {
 	for _, w := range r.Registry.Weights() {
-		r.tellWeight(w)
+		r.applyWeight(w)
 	}
 	for _, c := range r.Registry.Quotas() {
 		r.applyQuota(c.GetRole())

@@ -10,7 +10,7 @@ import (
 
 // maxHistoryTasks limits how many previously completed tasks a new leader requests from all agents together. With up to
 // 500 agents, this covers every task that the agents store. In larger clusters it caps the cost of a failover.
-const historyWanted = 100_000
+const maxHistoryTasks = 100_000
 
 // historyShare returns the number of completed tasks to request from an agent. It returns nil if the agent has already
 // sent them, or if completed tasks are not stored.
@@ -19,7 +19,7 @@ func (m *Lifecycle) historyShare(a *cluster.Agent) *uint32 {
 		return nil
 	}
 	agents := max(1, len(m.Agents)+len(m.Recovered))
-	return proto.Uint32(uint32((historyWanted + agents - 1) / agents))
+	return proto.Uint32(uint32((maxHistoryTasks + agents - 1) / agents))
 }
 
 // History handles an agent's list of tasks that completed before this leader was elected. Only the view uses it.

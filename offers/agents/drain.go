@@ -21,7 +21,7 @@ func (m *Lifecycle) Active(a *cluster.Agent) bool {
 func (m *Lifecycle) Offerable(a *cluster.Agent) bool { return m.Active(a) && !a.DiskFull }
 
 // stopOffers rescinds an agent's offers and inverse offers, and deactivates the agent in the allocator.
-func (m *Lifecycle) withdraw(a *cluster.Agent) {
+func (m *Lifecycle) stopOffers(a *cluster.Agent) {
 	for _, o := range a.SortedOffers() {
 		m.Rescind(o, nil)
 	}
@@ -60,10 +60,10 @@ func (m *Lifecycle) DrainAgent(l cluster.Link, id uint64, call *master.Call_Drai
 		}
 		config.Deadline = &mesos.DurationInfo{Nanoseconds: proto.Int64(int64(d.AsDuration()))}
 	}
-	m.steer(l, id, target, &registry.Op{Op: &registry.Op_DrainAgent{DrainAgent: &registry.DrainAgent{
+	m.commitAgentChange(l, id, target, &registry.Op{Op: &registry.Op_DrainAgent{DrainAgent: &registry.DrainAgent{
 		AgentId: cluster.AgentID(target), Config: config, Time: proto.Int64(m.Now.UnixNano()),
 	}}}, func(a *cluster.Agent) {
-		m.withdraw(a)
+		m.stopOffers(a)
 		m.sendDrain(a)
 		m.checkDrained(a)
 	})
@@ -72,9 +72,9 @@ func (m *Lifecycle) DrainAgent(l cluster.Link, id uint64, call *master.Call_Drai
 // DeactivateAgent handles DEACTIVATE_AGENT: it stops offering the agent's resources. Running tasks are not affected.
 func (m *Lifecycle) DeactivateAgent(l cluster.Link, id uint64, call *master.Call_DeactivateAgent) {
 	target := call.GetAgentId().GetValue()
-	m.steer(l, id, target, &registry.Op{Op: &registry.Op_DeactivateAgent{DeactivateAgent: &registry.DeactivateAgent{
+	m.commitAgentChange(l, id, target, &registry.Op{Op: &registry.Op_DeactivateAgent{DeactivateAgent: &registry.DeactivateAgent{
 		AgentId: cluster.AgentID(target),
-	}}}, m.withdraw)
+	}}}, m.stopOffers)
 }
 
 // ReactivateAgent handles REACTIVATE_AGENT: it resumes offers for a deactivated or drained agent. Unlike in Mesos, the
@@ -89,7 +89,7 @@ func (m *Lifecycle) ReactivateAgent(l cluster.Link, id uint64, call *master.Call
 		m.Reply(l, id, cluster.StatusBadRequest, "Agent '"+target+"' is still in the DRAINING state")
 		return
 	}
-	m.steer(l, id, target, &registry.Op{Op: &registry.Op_ReactivateAgent{ReactivateAgent: &registry.ReactivateAgent{
+	m.commitAgentChange(l, id, target, &registry.Op{Op: &registry.Op_ReactivateAgent{ReactivateAgent: &registry.ReactivateAgent{
 		AgentId: cluster.AgentID(target),
 	}}}, func(a *cluster.Agent) {
 		if m.Offerable(a) {
@@ -108,7 +108,7 @@ func (m *Lifecycle) Remembers(agent string) bool {
 
 // commitAgentChange proposes an operator's change to the agent target and replies to the call. After the commit it
 // calls then, if the agent is registered.
-func (m *Lifecycle) steer(l cluster.Link, id uint64, target string, op *registry.Op, then func(*cluster.Agent)) {
+func (m *Lifecycle) commitAgentChange(l cluster.Link, id uint64, target string, op *registry.Op, then func(*cluster.Agent)) {
 	switch {
 	case !m.Remembers(target):
 		m.Reply(l, id, cluster.StatusBadRequest, "Unknown agent '"+target+"'")
@@ -117,7 +117,7 @@ func (m *Lifecycle) steer(l cluster.Link, id uint64, target string, op *registry
 		m.Reply(l, id, cluster.StatusConflict, "Agent "+target+" is just being admitted, removed or marked gone")
 		return
 	}
-	m.decide(l, id, op, func() {
+	m.commitAndReply(l, id, op, func() {
 		if a := m.Agents[target]; a != nil {
 			then(a)
 		}
@@ -125,7 +125,7 @@ func (m *Lifecycle) steer(l cluster.Link, id uint64, target string, op *registry
 }
 
 // commitAndReply proposes an operator's change, calls then if the change is committed, and replies to the call.
-func (m *Lifecycle) decide(l cluster.Link, id uint64, op *registry.Op, then func()) {
+func (m *Lifecycle) commitAndReply(l cluster.Link, id uint64, op *registry.Op, then func()) {
 	m.Propose(op, func(err error) {
 		switch {
 		case err == nil:
@@ -148,7 +148,7 @@ func (m *Lifecycle) checkDrained(a *cluster.Agent) {
 		return
 	}
 	if info.GetConfig().GetMarkGone() {
-		m.letGo(a.ID, markGone(a.ID, m.Now), func() { m.agentGone(a.ID) })
+		m.commitRemoval(a.ID, markGone(a.ID, m.Now), func() { m.agentGone(a.ID) })
 		return
 	}
 	if info.GetState() != mesos.DrainState_DRAINING {

@@ -27,10 +27,10 @@ func (m *Lifecycle) MarkAgentGone(l cluster.Link, id uint64, call *master.Call_M
 		m.Reply(l, id, cluster.StatusUnavailable, "Agent "+agent+" is just being admitted or removed")
 		return
 	}
-	m.leave(agent)
+	m.markLeaving(agent)
 	m.Propose(markGone(agent, m.Now), func(err error) {
 		if err != nil {
-			m.stay(agent)
+			m.cancelRemoval(agent)
 			m.Reply(l, id, cluster.StatusUnavailable, "mark agent gone: "+err.Error())
 		} else {
 			m.agentGone(agent)
@@ -59,17 +59,17 @@ func (m *Lifecycle) ShutOut(agent string) {
 	if was := m.Registry.Agent(agent); was == nil || was.GetStatus() == registry.Agent_GONE {
 		return
 	}
-	m.letGo(agent, markGone(agent, m.Now), func() { m.agentGone(agent) })
+	m.commitRemoval(agent, markGone(agent, m.Now), func() { m.agentGone(agent) })
 }
 
 // agentGone removes an agent and its tasks after it has been marked gone in the replicated state.
 func (m *Lifecycle) agentGone(agent string) {
 	if a := m.Agents[agent]; a != nil {
 		if a.Link != nil {
-			m.refuse(a.Link, "Agent has been marked gone", true)
+			m.rejectAgent(a.Link, "Agent has been marked gone", true)
 		}
 		m.Operations.Lose(a, mesos.OperationState_OPERATION_GONE_BY_OPERATOR, "Agent has been marked gone")
-		m.agentEnded(a, mesos.TaskState_TASK_GONE_BY_OPERATOR, mesos.TaskStatus_REASON_AGENT_REMOVED_BY_OPERATOR,
+		m.removeAgentAndTasks(a, mesos.TaskState_TASK_GONE_BY_OPERATOR, mesos.TaskStatus_REASON_AGENT_REMOVED_BY_OPERATOR,
 			"Agent has been marked gone")
 		return
 	}
@@ -77,7 +77,7 @@ func (m *Lifecycle) agentGone(agent string) {
 		m.recoveredReplaced(agent, r)
 		return
 	}
-	m.endLost(agent, func(*cluster.Framework) bool { return true }, func(t *task.Task) *mesos.TaskStatus {
+	m.removeUnreachableTasks(agent, func(*cluster.Framework) bool { return true }, func(t *task.Task) *mesos.TaskStatus {
 		return m.Status(t.ID, agent, t.ExecutorID, mesos.TaskState_TASK_GONE_BY_OPERATOR,
 			mesos.TaskStatus_REASON_AGENT_REMOVED_BY_OPERATOR, "Agent has been marked gone")
 	})

@@ -10,26 +10,26 @@ import (
 func (m *Lifecycle) Heard(a *cluster.Agent) {
 	a.Heard = m.Now
 	if a.Silence == nil {
-		m.listen(a)
+		m.startHeartbeatTimer(a)
 	}
 }
 
 // startHeartbeatTimer starts an agent's heartbeat timeout. The timer is not reset on every message; it is rescheduled
 // when it fires.
-func (m *Lifecycle) listen(a *cluster.Agent) {
-	m.whenSilent(a, a.Heard.Add(m.Config.AgentTimeout), func() {
-		m.whenSilent(a, m.removals.turn(m.Now), func() { m.markUnreachable(a, "health check timed out") })
+func (m *Lifecycle) startHeartbeatTimer(a *cluster.Agent) {
+	m.runIfUnresponsive(a, a.Heard.Add(m.Config.AgentTimeout), func() {
+		m.runIfUnresponsive(a, m.removals.reserve(m.Now), func() { m.markUnreachable(a, "health check timed out") })
 	})
 }
 
 // runIfUnresponsive calls do at the given time, unless by then the agent has sent a message or is being removed.
-func (m *Lifecycle) whenSilent(a *cluster.Agent, at time.Time, do func()) {
+func (m *Lifecycle) runIfUnresponsive(a *cluster.Agent, at time.Time, do func()) {
 	a.Silence = m.Timers.Set(at, func() {
 		a.Silence = nil
 		switch {
 		case m.Busy(a.ID) || m.Agents[a.ID] != a:
 		case m.Now.Sub(a.Heard) < m.Config.AgentTimeout:
-			m.listen(a)
+			m.startHeartbeatTimer(a)
 		default:
 			do()
 		}
@@ -40,10 +40,10 @@ func (m *Lifecycle) whenSilent(a *cluster.Agent, at time.Time, do func()) {
 // re-registers in time.
 func (m *Lifecycle) agentUnlinked(a *cluster.Agent) {
 	a.Link = nil
-	m.withdraw(a)
+	m.stopOffers(a)
 	m.Timers.Stop(a.Absence)
 	a.Absence = m.After(m.Config.ReregisterTimeout, func() {
-		a.Absence = m.Timers.Set(m.removals.turn(m.Now), func() {
+		a.Absence = m.Timers.Set(m.removals.reserve(m.Now), func() {
 			if !m.Busy(a.ID) && m.Agents[a.ID] == a {
 				m.markUnreachable(a, "agent did not reregister within "+m.Config.ReregisterTimeout.String())
 			}

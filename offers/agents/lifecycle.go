@@ -34,7 +34,7 @@ func New(c *cluster.Cluster) *Lifecycle {
 		Windows:      registry.WindowsOf(c.Registry.MaintenanceSchedule()),
 		removals:     removalLimiter{every: c.Config.AgentRemovalInterval},
 	}
-	c.LessOn, c.CutLink = m.checkDrained, m.endLink
+	c.LessOn, c.CutLink = m.checkDrained, m.closeLink
 	return m
 }
 

@@ -42,9 +42,9 @@ func (m *Lifecycle) UpdateSchedule(l cluster.Link, id uint64, call *master.Call_
 		m.Reply(l, id, cluster.StatusBadRequest, err.Error())
 		return
 	}
-	m.decide(l, id, &registry.Op{Op: &registry.Op_UpdateMaintenanceSchedule{
+	m.commitAndReply(l, id, &registry.Op{Op: &registry.Op_UpdateMaintenanceSchedule{
 		UpdateMaintenanceSchedule: &registry.UpdateMaintenanceSchedule{Schedule: schedule},
-	}}, m.rescheduled)
+	}}, m.applySchedule)
 }
 
 // StartMaintenance marks machines as down. Their agents are removed, and no agent on them may register.
@@ -53,11 +53,11 @@ func (m *Lifecycle) StartMaintenance(l cluster.Link, id uint64, machines []*meso
 		m.Reply(l, id, cluster.StatusBadRequest, err.Error())
 		return
 	}
-	m.decide(l, id, &registry.Op{Op: &registry.Op_StartMaintenance{
+	m.commitAndReply(l, id, &registry.Op{Op: &registry.Op_StartMaintenance{
 		StartMaintenance: &registry.StartMaintenance{Machines: machines},
 	}}, func() {
 		for _, a := range cluster.Sorted(m.Agents) {
-			m.takeDown(a)
+			m.removeIfMachineDown(a)
 		}
 		m.Dirty.Maintenance = true
 	})
@@ -69,22 +69,22 @@ func (m *Lifecycle) StopMaintenance(l cluster.Link, id uint64, machines []*mesos
 		m.Reply(l, id, cluster.StatusBadRequest, err.Error())
 		return
 	}
-	m.decide(l, id, &registry.Op{Op: &registry.Op_StopMaintenance{
+	m.commitAndReply(l, id, &registry.Op{Op: &registry.Op_StopMaintenance{
 		StopMaintenance: &registry.StopMaintenance{Machines: machines},
-	}}, m.rescheduled)
+	}}, m.applySchedule)
 }
 
 // removeIfMachineDown removes an agent if its machine is down. Its tasks are lost, and the node later registers as a
 // new agent.
-func (m *Lifecycle) takeDown(a *cluster.Agent) {
+func (m *Lifecycle) removeIfMachineDown(a *cluster.Agent) {
 	if m.Busy(a.ID) || !m.onDownMachine(a.Info, a.Address) {
 		return // if the pending removal commits, a later registration is rejected; otherwise cancelRemoval checks again
 	}
-	m.leave(a.ID)
+	m.markLeaving(a.ID)
 	if a.Link != nil {
-		m.refuse(a.Link, "Operator initiated 'Machine DOWN'", true)
+		m.rejectAgent(a.Link, "Operator initiated 'Machine DOWN'", true)
 	}
-	m.letGo(a.ID, forgetAgent(a.ID), func() { m.agentRemoved(a, "Operator initiated 'Machine DOWN'") })
+	m.commitRemoval(a.ID, removeAgentOp(a.ID), func() { m.agentRemoved(a, "Operator initiated 'Machine DOWN'") })
 }
 
 // onDownMachine reports whether an agent belongs to a machine that is down for maintenance.
@@ -93,17 +93,17 @@ func (m *Lifecycle) onDownMachine(info *mesos.AgentInfo, address string) bool {
 }
 
 // applySchedule applies the committed maintenance schedule to all agents.
-func (m *Lifecycle) rescheduled() {
+func (m *Lifecycle) applySchedule() {
 	m.Windows = registry.WindowsOf(m.Registry.MaintenanceSchedule())
 	for _, a := range cluster.Sorted(m.Agents) {
-		m.plan(a)
+		m.updateUnavailability(a)
 	}
 	m.Dirty.Maintenance = true
 }
 
 // updateUnavailability updates an agent's next maintenance window from the schedule. If the window changed, frameworks
 // receive new offers and inverse offers, and their responses to the old inverse offers are discarded.
-func (m *Lifecycle) plan(a *cluster.Agent) {
+func (m *Lifecycle) updateUnavailability(a *cluster.Agent) {
 	next := m.Windows.At(a.Info.GetHostname(), hostOf(a.Address))
 	if proto.Equal(next, a.Maintenance.When()) {
 		return

@@ -11,15 +11,15 @@ import (
 
 // Oversubscribed handles an agent's report of its total revocable resources.
 func (m *Lifecycle) Oversubscribed(a *cluster.Agent, msg *protocol.Oversubscribed) {
-	total, err := lent(msg.GetTotal())
+	total, err := parseRevocable(msg.GetTotal())
 	if err != nil || total.Equal(a.Revocable) {
 		return // ignore an invalid or unchanged estimate
 	}
-	m.lend(a, total)
+	m.setRevocable(a, total)
 }
 
 // parseRevocable parses the resources that an agent reports as oversubscribed, and returns the revocable ones.
-func lent(rs []*mesos.Resource) (resource.Set, error) {
+func parseRevocable(rs []*mesos.Resource) (resource.Set, error) {
 	total, err := resource.FromProto(rs)
 	return total.Unallocate().Revocable(), err
 }
@@ -29,7 +29,7 @@ func lent(rs []*mesos.Resource) (resource.Set, error) {
 //
 // Mesos rescinds all offers with revocable resources, even if the total grows: src/master/master.cpp,
 // Master::updateSlave.
-func (m *Lifecycle) lend(a *cluster.Agent, total resource.Set) {
+func (m *Lifecycle) setRevocable(a *cluster.Agent, total resource.Set) {
 	a.Revocable = total
 	excess := m.Allocator.UpdateRevocable(m.Now, a.ID, total)
 	for _, o := range slices.Backward(a.SortedOffers()) {

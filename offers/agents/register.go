@@ -17,23 +17,23 @@ import (
 func (m *Lifecycle) Register(l *cluster.Connection, reg *protocol.Register) {
 	info := reg.GetAgent()
 	if info == nil {
-		m.refuse(l, "register: 'agent' is missing", false)
+		m.rejectAgent(l, "register: 'agent' is missing", false)
 		return
 	}
 	if _, err := resource.FromProto(info.GetResources()); err != nil {
-		m.refuse(l, "register: 'agent.resources': "+err.Error(), false)
+		m.rejectAgent(l, "register: 'agent.resources': "+err.Error(), false)
 		return
 	}
 	id := info.GetId().GetValue()
 	if m.removedPeers[l.Peer] { // a leader whose own node was removed still has a link to its local agent
-		m.refuse(l, "Node was shut out of the cluster", id != "")
+		m.rejectAgent(l, "Node was shut out of the cluster", id != "")
 		return
 	}
 	if m.onDownMachine(info, reg.GetHttpAddress()) && !m.Remembers(id) {
 		if was := m.peers[l.Peer]; id == "" && m.Recovered[was] != nil && !m.Busy(was) {
 			m.replaceAgent(was) // the previous leader told the agent to shut down, but failed before it committed the removal
 		}
-		m.refuse(l, machineDown, id != "") // the node will later register as a new agent
+		m.rejectAgent(l, machineDown, id != "") // the node will later register as a new agent
 		return
 	}
 	if l.Registration != nil { // a repeated registration replaces the one that is waiting for a commit
@@ -50,12 +50,12 @@ func (m *Lifecycle) Register(l *cluster.Connection, reg *protocol.Register) {
 	}
 	m.registerKnown(l, id, reg)
 	if l.Agent != nil {
-		m.takeDown(l.Agent) // done after registering, so that the agent's tasks are known and can be reported as lost
+		m.removeIfMachineDown(l.Agent) // done after registering, so that the agent's tasks are known and can be reported as lost
 	}
 }
 
 // rejectAgent sends an agent a Refused message and closes its link.
-func (m *Lifecycle) refuse(l *cluster.Connection, message string, gone bool) {
+func (m *Lifecycle) rejectAgent(l *cluster.Connection, message string, gone bool) {
 	m.ToLink(l.ID, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Refused{
 		Refused: &protocol.Refused{Message: proto.String(message), Gone: proto.Bool(gone)},
 	}})
@@ -67,7 +67,7 @@ func (m *Lifecycle) refuse(l *cluster.Connection, message string, gone bool) {
 func (m *Lifecycle) registerNew(l *cluster.Connection, reg *protocol.Register) {
 	if id := m.peers[l.Peer]; l.Peer != "" && id != "" {
 		if m.Busy(id) {
-			m.wait(l, id, reg)
+			m.deferRegistration(l, id, reg)
 			return
 		}
 		if was := m.Registry.Agent(id); reg.GetIncarnation() != "" && was.GetIncarnation() == reg.GetIncarnation() {
@@ -101,9 +101,9 @@ func (m *Lifecycle) registerKnown(l *cluster.Connection, id string, reg *protoco
 	was := m.Registry.Agent(id)
 	switch {
 	case was.GetStatus() == registry.Agent_GONE:
-		m.refuse(l, "Agent has been marked gone", true)
+		m.rejectAgent(l, "Agent has been marked gone", true)
 	case m.Busy(id):
-		m.wait(l, id, reg)
+		m.deferRegistration(l, id, reg)
 	case m.Agents[id] != nil:
 		m.reregister(l, m.Agents[id], reg)
 	case m.Recovered[id] != nil:
@@ -112,7 +112,7 @@ func (m *Lifecycle) registerKnown(l *cluster.Connection, id string, reg *protoco
 		m.addAgent(l, id, reg, false)
 	default:
 		if err := validate.ID(id); err != nil {
-			m.refuse(l, "register: 'agent.id': "+err.Error(), false)
+			m.rejectAgent(l, "register: 'agent.id': "+err.Error(), false)
 			return
 		}
 		m.admitAgent(l, id, reg, &registry.Op{Op: &registry.Op_MarkAgentReachable{MarkAgentReachable: &registry.MarkAgentReachable{
@@ -144,7 +144,7 @@ func (m *Lifecycle) admitAgent(l *cluster.Connection, id string, reg *protocol.R
 		case present:
 			m.addAgent(l, id, c.Reg, returning)
 			if a := m.Agents[id]; a != nil {
-				m.takeDown(a) // its machine may have gone down during the admission
+				m.removeIfMachineDown(a) // its machine may have gone down during the admission
 			}
 		default:
 			m.expectAgent(m.Registry.Agent(id))
@@ -159,11 +159,11 @@ func (m *Lifecycle) admitAgent(l *cluster.Connection, id string, reg *protocol.R
 // replaceAgent removes an agent whose node has lost its state and is registering a new agent.
 func (m *Lifecycle) replaceAgent(id string) {
 	if a := m.Agents[id]; a != nil {
-		m.leave(id)
-		m.endLink(a, "replaced by a new agent of the same node")
-		m.letGo(id, forgetAgent(id), func() { m.agentRemoved(a, "a new agent registered at the same address") })
+		m.markLeaving(id)
+		m.closeLink(a, "replaced by a new agent of the same node")
+		m.commitRemoval(id, removeAgentOp(id), func() { m.agentRemoved(a, "a new agent registered at the same address") })
 	} else if r := m.Recovered[id]; r != nil {
-		m.letGo(id, forgetAgent(id), func() { m.recoveredReplaced(id, r) })
+		m.commitRemoval(id, removeAgentOp(id), func() { m.recoveredReplaced(id, r) })
 	}
 }
 
@@ -174,20 +174,20 @@ func (m *Lifecycle) reregister(l *cluster.Connection, a *cluster.Agent, reg *pro
 		l.Agent = nil
 		m.agentUnlinked(a)
 	} else {
-		m.endLink(a, "replaced by a newer link of the same agent")
+		m.closeLink(a, "replaced by a newer link of the same agent")
 	}
 	m.Timers.Stop(a.Absence)
-	if m.describe(a, l, reg) {
-		m.rememberAgent(a)
+	if m.applyAgentInfo(a, l, reg) {
+		m.storeAgentInfo(a)
 	}
 	missing := m.Operations.Merge(a, reg)
 	m.Allocator.UpdateAgent(m.Now, a.ID, a.Options())
-	m.lend(a, a.Revocable)
+	m.setRevocable(a, a.Revocable)
 	a.Reregistered = m.Now
 	m.attach(l, a)
-	m.greet(a)
+	m.sendRegistered(a)
 	m.AskForOperations(a, missing)
-	m.plan(a)
+	m.updateUnavailability(a)
 	m.adoptFrameworks(a, reg)
 	m.EndedBefore(a, reg)
 	m.mergeExecutors(a, reg)
@@ -216,22 +216,22 @@ func (m *Lifecycle) addAgent(l *cluster.Connection, id string, reg *protocol.Reg
 		ID: id, Registered: m.Now,
 		Tasks: make(task.List, 0, len(reg.GetTasks())),
 	}
-	changed := m.describe(a, l, reg)
+	changed := m.applyAgentInfo(a, l, reg)
 	m.Agents[id] = a
 	if changed {
-		m.rememberAgent(a)
+		m.storeAgentInfo(a)
 	}
 	m.Operations.Merge(a, reg) // no operations were known, so none can be missing
 	m.attach(l, a)
-	m.greet(a)
-	m.plan(a)
+	m.sendRegistered(a)
+	m.updateUnavailability(a)
 	m.adoptFrameworks(a, reg)
 	m.EndedBefore(a, reg)
 	m.mergeExecutors(a, reg)
 	found := m.mergeTasks(a, reg)
 	m.sendDrain(a)
 	if returning {
-		m.welcomeBack(a, found)
+		m.reportReturnedTasks(a, found)
 	}
 	m.uses = a.UsedBy(m.uses[:0])
 	m.Allocator.AddAgent(m.Now, id, a.Options(), m.uses)
@@ -245,7 +245,7 @@ func (m *Lifecycle) addAgent(l *cluster.Connection, id string, reg *protocol.Reg
 }
 
 // storeAgentInfo writes an agent's current AgentInfo to the replicated state.
-func (m *Lifecycle) rememberAgent(a *cluster.Agent) {
+func (m *Lifecycle) storeAgentInfo(a *cluster.Agent) {
 	info := a.Info
 	m.ProposeWhile(func() bool { return m.Agents[a.ID] == a && a.Info == info },
 		&registry.Op{Op: &registry.Op_UpdateAgent{UpdateAgent: &registry.UpdateAgent{Agent: info}}})
@@ -253,14 +253,14 @@ func (m *Lifecycle) rememberAgent(a *cluster.Agent) {
 
 // applyAgentInfo copies the agent's description from reg into a. It reports whether the AgentInfo differs from the one
 // in the replicated state.
-func (m *Lifecycle) describe(a *cluster.Agent, l *cluster.Connection, reg *protocol.Register) bool {
+func (m *Lifecycle) applyAgentInfo(a *cluster.Agent, l *cluster.Connection, reg *protocol.Register) bool {
 	info := withAgentID(reg.GetAgent(), a.ID)
 	total, err := resource.FromProto(info.GetResources())
 	if err != nil {
 		total = a.Total // not expected, because Register has validated the resources
 	}
 	a.Info, a.Total = info, total.Unallocate()
-	if revocable, err := lent(reg.GetOversubscribed()); err == nil {
+	if revocable, err := parseRevocable(reg.GetOversubscribed()); err == nil {
 		a.Revocable = revocable
 	}
 	a.Peer, a.Incarnation = l.Peer, reg.GetIncarnation()
@@ -293,14 +293,14 @@ func (m *Lifecycle) attach(l *cluster.Connection, a *cluster.Agent) {
 }
 
 // closeLink closes an agent's link, if it has one.
-func (m *Lifecycle) endLink(a *cluster.Agent, reason string) {
+func (m *Lifecycle) closeLink(a *cluster.Agent, reason string) {
 	if a.Link != nil {
 		m.Disconnect(a.Link.ID, reason)
 	}
 }
 
 // sendRegistered confirms an agent's registration.
-func (m *Lifecycle) greet(a *cluster.Agent) {
+func (m *Lifecycle) sendRegistered(a *cluster.Agent) {
 	m.ToAgent(a, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Registered{Registered: &protocol.Registered{
 		AgentId: cluster.AgentID(a.ID), HeartbeatIntervalSeconds: proto.Float64(m.Config.AgentHeartbeat.Seconds()), History: m.historyShare(a),
 	}}})

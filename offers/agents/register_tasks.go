@@ -14,18 +14,18 @@ import (
 // agent the current FrameworkInfo if the agent's copy is out of date.
 func (m *Lifecycle) adoptFrameworks(a *cluster.Agent, reg *protocol.Register) {
 	for _, info := range reg.GetFrameworks() {
-		m.adoptOrTell(a, info)
+		m.adoptOrUpdateFramework(a, info)
 	}
 	for _, t := range reg.GetTasks() {
 		// An agent should list the framework of every task. If it omits one, use a placeholder so that the task is not
 		// lost.
 		if id := t.GetFrameworkId().GetValue(); id != "" && m.Frameworks[id] == nil {
-			m.adoptOrTell(a, &mesos.FrameworkInfo{User: proto.String(t.GetUser()), Name: proto.String(id), Id: t.GetFrameworkId()})
+			m.adoptOrUpdateFramework(a, &mesos.FrameworkInfo{User: proto.String(t.GetUser()), Name: proto.String(id), Id: t.GetFrameworkId()})
 		}
 	}
 }
 
-func (m *Lifecycle) adoptOrTell(a *cluster.Agent, info *mesos.FrameworkInfo) {
+func (m *Lifecycle) adoptOrUpdateFramework(a *cluster.Agent, info *mesos.FrameworkInfo) {
 	id := info.GetId().GetValue()
 	switch f := m.Frameworks[id]; {
 	case id == "" || m.WasRemoved(id):
@@ -105,7 +105,7 @@ func (m *Lifecycle) mergeTasks(a *cluster.Agent, reg *protocol.Register) []*task
 		case t.Named:
 			continue
 		default:
-			m.refresh(a, t, msg)
+			m.refreshTask(a, t, msg)
 		}
 		t.Named = true
 		found = append(found, t)
@@ -113,13 +113,13 @@ func (m *Lifecycle) mergeTasks(a *cluster.Agent, reg *protocol.Register) []*task
 			m.SendKill(a, t)
 		}
 	}
-	m.askForUnnamed(a)
+	m.reconcileUnlistedTasks(a)
 	m.ShutdownAgain(a)
 	return found
 }
 
 // reconcileUnlistedTasks asks an agent about the tasks that the leader knows but the registration did not list.
-func (m *Lifecycle) askForUnnamed(a *cluster.Agent) {
+func (m *Lifecycle) reconcileUnlistedTasks(a *cluster.Agent) {
 	var ask *protocol.Reconcile
 	for _, t := range a.Tasks {
 		if !t.Named {
@@ -158,7 +158,7 @@ func (m *Lifecycle) adoptTask(a *cluster.Agent, f *cluster.Framework, msg *mesos
 }
 
 // refreshTask applies any state change that a task went through while its agent was disconnected.
-func (m *Lifecycle) refresh(a *cluster.Agent, t *task.Task, msg *mesos.Task) {
+func (m *Lifecycle) refreshTask(a *cluster.Agent, t *task.Task, msg *mesos.Task) {
 	if !t.Refresh(msg) {
 		return
 	}

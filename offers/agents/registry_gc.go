@@ -10,25 +10,27 @@ import (
 
 // ScheduleAging starts periodic garbage collection of unreachable and gone agents in the replicated state. The first
 // run is within a minute, because leaders may change more often than once per interval.
-func (m *Lifecycle) ScheduleAging() { m.ageAfter(min(time.Minute, m.Config.RegistryGCInterval)) }
+func (m *Lifecycle) ScheduleAging() {
+	m.scheduleRegistryGC(min(time.Minute, m.Config.RegistryGCInterval))
+}
 
-func (m *Lifecycle) ageAfter(wait time.Duration) {
+func (m *Lifecycle) scheduleRegistryGC(wait time.Duration) {
 	m.After(wait, func() {
-		for _, id := range m.aged() {
-			m.Propose(forgetAgent(id),
+		for _, id := range m.expiredAgents() {
+			m.Propose(removeAgentOp(id),
 				func(err error) {
 					if err == nil { // after a failure, the next run tries again
 						m.publishRemoved(id, false)
 					}
 				})
 		}
-		m.ageAfter(m.Config.RegistryGCInterval)
+		m.scheduleRegistryGC(m.Config.RegistryGCInterval)
 	})
 }
 
 // expiredAgents returns the unreachable and gone agents to delete: those older than AgentAge, and the oldest ones in
 // excess of AgentCount.
-func (m *Lifecycle) aged() []string {
+func (m *Lifecycle) expiredAgents() []string {
 	var departed []*registry.Agent
 	for _, a := range m.Registry.Agents() {
 		if a.GetStatus() != registry.Agent_ADMITTED {

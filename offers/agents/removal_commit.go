@@ -23,7 +23,7 @@ func (m *Lifecycle) publishRemoved(agent string, unreachable bool) {
 
 // markLeaving records that an agent's removal is being committed, if the agent is registered or expected to
 // re-register.
-func (m *Lifecycle) leave(id string) {
+func (m *Lifecycle) markLeaving(id string) {
 	if m.Agents[id] != nil || m.Recovered[id] != nil {
 		m.Changing[id] = cluster.AgentLeaving
 	}
@@ -31,8 +31,8 @@ func (m *Lifecycle) leave(id string) {
 
 // commitRemoval proposes op, which removes an agent, and retries until it is decided. It then calls end and resumes any
 // registration that was waiting for the removal.
-func (m *Lifecycle) letGo(id string, op *registry.Op, end func()) {
-	m.leave(id)
+func (m *Lifecycle) commitRemoval(id string, op *registry.Op, end func()) {
+	m.markLeaving(id)
 	m.ProposeSurely(op, func() {
 		end()
 		m.resumeWaiting(id)
@@ -40,20 +40,20 @@ func (m *Lifecycle) letGo(id string, op *registry.Op, end func()) {
 }
 
 // cancelRemoval reverts markLeaving after a failed proposal, and repeats the checks that were skipped in the meantime.
-func (m *Lifecycle) stay(id string) {
+func (m *Lifecycle) cancelRemoval(id string) {
 	delete(m.Changing, id)
 	if a := m.Agents[id]; a != nil {
 		m.Heard(a)
-		m.takeDown(a)
+		m.removeIfMachineDown(a)
 		m.checkDrained(a)
 	} else if r := m.Recovered[id]; r != nil {
-		m.awaitReturn(id, r)
+		m.startReregisterTimer(id, r)
 	}
 }
 
 // deferRegistration holds a registration until the agent's pending admission or removal is committed. If several links
 // claim the same agent, the newest one wins.
-func (m *Lifecycle) wait(l *cluster.Connection, id string, reg *protocol.Register) {
+func (m *Lifecycle) deferRegistration(l *cluster.Connection, id string, reg *protocol.Register) {
 	if old := m.waiting[id]; old != nil && old != l {
 		m.Disconnect(old.ID, "replaced by a newer link of the same agent")
 	}
@@ -87,6 +87,6 @@ func markGone(id string, at time.Time) *registry.Op {
 	}}}
 }
 
-func forgetAgent(id string) *registry.Op {
+func removeAgentOp(id string) *registry.Op {
 	return &registry.Op{Op: &registry.Op_RemoveAgent{RemoveAgent: &registry.RemoveAgent{AgentId: cluster.AgentID(id)}}}
 }

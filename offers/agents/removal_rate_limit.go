@@ -11,7 +11,7 @@ type removalLimiter struct {
 }
 
 // reserve returns the earliest time at which another agent may be marked unreachable, and reserves that slot.
-func (r *removalLimiter) turn(now time.Time) time.Time {
+func (r *removalLimiter) reserve(now time.Time) time.Time {
 	at := now
 	if r.every > 0 && r.next.After(now) {
 		at = r.next

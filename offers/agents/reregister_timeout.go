@@ -24,13 +24,13 @@ func (m *Lifecycle) expectAgent(r *registry.Agent) {
 	if rec.Peer != "" {
 		m.peers[rec.Peer] = id
 	}
-	m.awaitReturn(id, rec)
+	m.startReregisterTimer(id, rec)
 	m.Publish(view.RecoveredAgentEvent(rec.Info))
 }
 
 // startReregisterTimer marks a recovered agent unreachable unless it re-registers in time. The timeout starts at the
 // node's last contact, even if that was under an earlier leader.
-func (m *Lifecycle) awaitReturn(id string, r *cluster.Recovered) {
+func (m *Lifecycle) startReregisterTimer(id string, r *cluster.Recovered) {
 	since := m.Now
 	if heard, missed := m.Config.LastHeard[r.Peer]; missed && heard.Before(since) {
 		since = heard
@@ -40,6 +40,6 @@ func (m *Lifecycle) awaitReturn(id string, r *cluster.Recovered) {
 		at = soon // give an agent that is already reconnecting time to finish
 	}
 	r.Absence = m.Timers.Set(at, func() {
-		r.Absence = m.Timers.Set(m.removals.turn(m.Now), func() { m.recoveredLost(id, r) })
+		r.Absence = m.Timers.Set(m.removals.reserve(m.Now), func() { m.markRecoveredUnreachable(id, r) })
 	})
 }

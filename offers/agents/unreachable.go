@@ -14,7 +14,7 @@ import (
 // markUnreachable commits that an agent is unreachable, and then calls agentUnreachable.
 func (m *Lifecycle) markUnreachable(a *cluster.Agent, why string) {
 	since := m.Now
-	m.letGo(a.ID, markUnreachable(a.ID, since), func() { m.agentUnreachable(a, since, why) })
+	m.commitRemoval(a.ID, markUnreachable(a.ID, since), func() { m.agentUnreachable(a, since, why) })
 }
 
 // agentUnreachable removes an agent that was marked unreachable, rescinds its offers and sends status updates for its
@@ -47,7 +47,7 @@ func (m *Lifecycle) agentUnreachable(a *cluster.Agent, since time.Time, why stri
 	a.Tasks = nil
 	m.Operations.Lose(a, mesos.OperationState_OPERATION_UNREACHABLE, "Agent was marked unreachable")
 	m.dropAgent(a, true)
-	m.agentLost(a.ID)
+	m.broadcastAgentFailure(a.ID)
 	m.AgentSettled(a.ID)
 }
 
@@ -60,7 +60,7 @@ func (m *Lifecycle) detach(a *cluster.Agent, reason string) {
 }
 
 // broadcastAgentFailure sends a FAILURE event for an agent to every framework.
-func (m *Lifecycle) agentLost(id string) {
+func (m *Lifecycle) broadcastAgentFailure(id string) {
 	failure := agentFailure(id)
 	for _, f := range cluster.Sorted(m.Frameworks) {
 		m.Event(f, failure)
@@ -75,7 +75,7 @@ func agentFailure(id string) *scheduler.Event {
 
 // reportReturnedTasks sends status updates after an unreachable agent has re-registered: for the tasks that it still
 // runs, and for those that it no longer has. The agent sends the updates for terminal tasks itself.
-func (m *Lifecycle) welcomeBack(a *cluster.Agent, found []*task.Task) {
+func (m *Lifecycle) reportReturnedTasks(a *cluster.Agent, found []*task.Task) {
 	for _, t := range found {
 		f := m.Frameworks[t.Framework]
 		if f == nil || t.Duplicate || t.Msg.GetState().Terminal() {
@@ -86,7 +86,7 @@ func (m *Lifecycle) welcomeBack(a *cluster.Agent, found []*task.Task) {
 		t.AddHealth(s)
 		m.Tell(f, s)
 	}
-	m.endLost(a.ID, func(f *cluster.Framework) bool { return f.Caps.PartitionAware }, // other frameworks have already received TASK_LOST
+	m.removeUnreachableTasks(a.ID, func(f *cluster.Framework) bool { return f.Caps.PartitionAware }, // other frameworks have already received TASK_LOST
 		func(t *task.Task) *mesos.TaskStatus {
 			return m.Status(t.ID, a.ID, t.ExecutorID, mesos.TaskState_TASK_GONE, mesos.TaskStatus_REASON_RECONCILIATION,
 				"Unreachable agent reregistered without the task")
@@ -95,7 +95,7 @@ func (m *Lifecycle) welcomeBack(a *cluster.Agent, found []*task.Task) {
 
 // removeUnreachableTasks completes the unreachable tasks of an agent that has returned without them or is gone. end
 // builds each task's final status, which is sent only to frameworks for which cares returns true.
-func (m *Lifecycle) endLost(agent string, cares func(*cluster.Framework) bool, end func(*task.Task) *mesos.TaskStatus) {
+func (m *Lifecycle) removeUnreachableTasks(agent string, cares func(*cluster.Framework) bool, end func(*task.Task) *mesos.TaskStatus) {
 	affected := map[string]*cluster.Framework{}
 	for t := range m.Lost.On[agent] {
 		affected[t.Framework] = m.Frameworks[t.Framework]
@@ -123,18 +123,18 @@ func (m *Lifecycle) endLost(agent string, cares func(*cluster.Framework) bool, e
 
 // markRecoveredUnreachable marks an agent unreachable that an earlier leader admitted and that did not re-register with
 // this leader in time.
-func (m *Lifecycle) recoveredLost(id string, r *cluster.Recovered) {
+func (m *Lifecycle) markRecoveredUnreachable(id string, r *cluster.Recovered) {
 	if m.Busy(id) || m.Recovered[id] != r {
 		return
 	}
-	m.letGo(id, markUnreachable(id, m.Now), func() {
-		m.forgetRecovered(id, r, true)
-		m.agentLost(id)
+	m.commitRemoval(id, markUnreachable(id, m.Now), func() {
+		m.dropRecovered(id, r, true)
+		m.broadcastAgentFailure(id)
 		m.AgentSettled(id)
 	})
 }
 
-func (m *Lifecycle) forgetRecovered(id string, r *cluster.Recovered, unreachable bool) {
+func (m *Lifecycle) dropRecovered(id string, r *cluster.Recovered, unreachable bool) {
 	m.Timers.Stop(r.Absence)
 	delete(m.Recovered, id)
 	m.Allocator.AwaitOneLess()
@@ -149,12 +149,12 @@ func (m *Lifecycle) forgetRecovered(id string, r *cluster.Recovered, unreachable
 // agentRemoved removes an agent that was deleted from the replicated state, and reports its tasks as lost.
 // Mesos: src/master/master.cpp, Master::_removeSlave.
 func (m *Lifecycle) agentRemoved(a *cluster.Agent, why string) {
-	m.agentEnded(a, mesos.TaskState_TASK_LOST, mesos.TaskStatus_REASON_AGENT_REMOVED,
+	m.removeAgentAndTasks(a, mesos.TaskState_TASK_LOST, mesos.TaskStatus_REASON_AGENT_REMOVED,
 		"Agent "+a.Info.GetHostname()+" removed: "+why)
 }
 
 // removeAgentAndTasks removes an agent permanently, and reports the given terminal state for each of its tasks.
-func (m *Lifecycle) agentEnded(a *cluster.Agent, state mesos.TaskState, r mesos.TaskStatus_Reason, text string) {
+func (m *Lifecycle) removeAgentAndTasks(a *cluster.Agent, state mesos.TaskState, r mesos.TaskStatus_Reason, text string) {
 	if m.Agents[a.ID] != a {
 		return
 	}
@@ -163,7 +163,7 @@ func (m *Lifecycle) agentEnded(a *cluster.Agent, state mesos.TaskState, r mesos.
 		m.End(t, m.Status(t.ID, a.ID, t.ExecutorID, state, r, text))
 	}
 	m.dropAgent(a, false)
-	m.agentLost(a.ID)
+	m.broadcastAgentFailure(a.ID)
 	m.AgentSettled(a.ID)
 }
 
@@ -171,7 +171,7 @@ func (m *Lifecycle) recoveredReplaced(id string, r *cluster.Recovered) {
 	if m.Recovered[id] != r {
 		return
 	}
-	m.forgetRecovered(id, r, false)
-	m.agentLost(id)
+	m.dropRecovered(id, r, false)
+	m.broadcastAgentFailure(id)
 	m.AgentSettled(id)
 }

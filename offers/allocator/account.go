@@ -13,7 +13,7 @@ import (
 // If refuse is not nil, the framework is not offered r or any subset of it for that long. Zero means until the next
 // batch, and a negative value selects the default.
 func (a *Allocator) Recover(now time.Time, frameworkID, agentID string, r resource.Set, refuse *time.Duration) {
-	a.observe(now)
+	a.advanceClock(now)
 	f, ag := a.frameworks[frameworkID], a.agents[agentID]
 	if f == nil || ag == nil {
 		return
@@ -27,7 +27,7 @@ func (a *Allocator) Recover(now time.Time, frameworkID, agentID string, r resour
 		if refuse != nil && f.known && f.active && c.subscribed && !freed.Empty() {
 			a.refuse(c, ag, freed.Unallocate(), *refuse)
 		}
-		a.settle(c)
+		a.updateClient(c)
 	}
 	a.touch(ag)
 }
@@ -43,12 +43,12 @@ func (a *Allocator) UpdateAllocation(frameworkID, agentID string, old, new resou
 	options, before := ag.options, ag.options.Total
 	options.Total = before.NonShared().Sub(gone.NonShared()).Add(come.NonShared()).
 		Add(convertShared(before.Shared(), gone.Shared(), come.Shared()))
-	a.describe(ag, options)
+	a.setAgentOptions(ag, options)
 	a.setTotal(a.total.Sub(before.Quantities()).Add(ag.options.Total.Quantities()))
 	for _, role := range new.AllocatedRoles() {
 		a.grant(f.client(a, role), ag, new.AllocatedTo(role))
 	}
-	a.free(f, ag, old)
+	a.freeResources(f, ag, old)
 	a.recompute(ag)
 	a.touch(ag)
 }
@@ -62,30 +62,30 @@ func convertShared(have, gone, come resource.Set) resource.Set {
 
 // addUsage records that f holds r on the agent, and updates the agent's available resources. r must be allocated to
 // roles.
-func (a *Allocator) use(f *framework, ag *agent, r resource.Set) {
+func (a *Allocator) addUsage(f *framework, ag *agent, r resource.Set) {
 	if r.Empty() {
 		return
 	}
-	a.hold(f, ag, r)
+	a.recordHoldings(f, ag, r)
 	a.recompute(ag)
 	a.setOpen(ag)
 }
 
 // recordHoldings records that f holds r, without updating the agent's available resources.
-func (a *Allocator) hold(f *framework, ag *agent, r resource.Set) {
+func (a *Allocator) recordHoldings(f *framework, ag *agent, r resource.Set) {
 	for _, role := range r.AllocatedRoles() {
 		c := f.client(a, role)
 		a.grant(c, ag, r.AllocatedTo(role))
-		c.chosen()
+		c.countAllocation()
 	}
 }
 
 // freeResources removes r from f's holdings on the agent.
-func (a *Allocator) free(f *framework, ag *agent, r resource.Set) {
+func (a *Allocator) freeResources(f *framework, ag *agent, r resource.Set) {
 	for _, role := range r.AllocatedRoles() {
 		if c := f.find(role); c != nil {
 			a.reclaim(c, ag, r.AllocatedTo(role))
-			a.settle(c)
+			a.updateClient(c)
 		}
 	}
 	a.touch(ag)
@@ -93,18 +93,18 @@ func (a *Allocator) free(f *framework, ag *agent, r resource.Set) {
 
 // grant adds r to the client's holding on the agent.
 func (a *Allocator) grant(c *client, ag *agent, r resource.Set) {
-	i := ag.holding(c)
+	i := ag.holdingIndex(c)
 	if i < 0 {
 		ag.holdings = append(ag.holdings, holding{client: c})
 		i = len(ag.holdings) - 1
 		c.holds++
 	}
 	h := &ag.holdings[i]
-	a.replace(ag, h, h.set.Add(r), r, resource.Set{})
+	a.updateHolding(ag, h, h.set.Add(r), r, resource.Set{})
 }
 
 // countAllocation increments the allocation counts of the client and its roles, which break ties between equal shares.
-func (c *client) chosen() {
+func (c *client) countAllocation() {
 	c.count++
 	c.role.self.count++
 	for r := c.role; r.parent != nil; r = r.parent {
@@ -114,7 +114,7 @@ func (c *client) chosen() {
 
 // reclaim removes the part of r that the client holds, makes it available again, and returns it.
 func (a *Allocator) reclaim(c *client, ag *agent, r resource.Set) resource.Set {
-	i := ag.holding(c)
+	i := ag.holdingIndex(c)
 	if i < 0 {
 		return resource.Set{}
 	}
@@ -125,12 +125,12 @@ func (a *Allocator) reclaim(c *client, ag *agent, r resource.Set) resource.Set {
 	if r.Empty() {
 		return r
 	}
-	a.replace(ag, h, h.set.Sub(r), resource.Set{}, r)
+	a.updateHolding(ag, h, h.set.Sub(r), resource.Set{}, r)
 	if h.set.Empty() {
 		ag.holdings = slices.Delete(ag.holdings, i, i+1)
 		c.holds--
 	}
-	if ag.excess {
+	if ag.overcommitted {
 		a.recompute(ag)
 	} else {
 		ag.available = ag.available.Add(r.Unallocate().NonShared())
@@ -140,7 +140,7 @@ func (a *Allocator) reclaim(c *client, ag *agent, r resource.Set) resource.Set {
 
 // updateHolding sets a holding to next, and updates shares and quota charges by the added (came) and removed (went)
 // resources. A shared volume counts once per item, even if several clients below that item hold it.
-func (a *Allocator) replace(ag *agent, h *holding, next, came, went resource.Set) {
+func (a *Allocator) updateHolding(ag *agent, h *holding, next, came, went resource.Set) {
 	c := h.client
 	if came.Plain() && went.Plain() || came.Shared().Empty() && went.Shared().Empty() {
 		plus, minus := came.Quantities(), went.Quantities()
@@ -189,7 +189,7 @@ func (it *item) adjust(plus, minus resource.Quantities) {
 func (ag *agent) sharedBelow(it *item) resource.Quantities {
 	sum := resource.Set{}
 	for _, h := range ag.holdings {
-		if h.client.counts(it) {
+		if h.client.contributesTo(it) {
 			sum = sum.Add(h.set.Shared().Unallocate())
 		}
 	}
@@ -197,7 +197,7 @@ func (ag *agent) sharedBelow(it *item) resource.Quantities {
 }
 
 // contributesTo reports whether the given item is the client's own, or that of its role or an ancestor role.
-func (c *client) counts(it *item) bool {
+func (c *client) contributesTo(it *item) bool {
 	if it == &c.item || it == &c.role.self {
 		return true
 	}
@@ -217,11 +217,11 @@ func (a *Allocator) recompute(ag *agent) {
 		a.held = append(a.held, ag.holdings[i].set.Unallocate().NonShared())
 	}
 	used := resource.Sum(a.held...)
-	ag.excess = !total.Contains(used)
+	ag.overcommitted = !total.Contains(used)
 	ag.available = total.NonShared().Sub(used).Add(total.Shared())
 }
 
-func (ag *agent) holding(c *client) int {
+func (ag *agent) holdingIndex(c *client) int {
 	for i := range ag.holdings {
 		if ag.holdings[i].client == c {
 			return i

@@ -13,20 +13,20 @@ import (
 // agent holds an agent's total, allocated and available resources. The fields that a run reads come first, because a
 // run over all agents is limited by memory access.
 type agent struct {
-	available resource.Set // neither offered nor used; always includes shared volumes
-	holdings  []holding
-	refusals  []*refusal
-	open      int  // index in Allocator.open plus 1, or 0 if the agent is not in that list
-	active    bool // the agent's resources may be offered
-	quiet     bool // all entitled clients have been checked, and none takes the available resources
-	late      bool // the last run stopped before it reached this agent
-	kept      bool // resources were withheld for quota guarantees at the last visit
-	special   bool // some frameworks cannot use this agent; see incompatibility
-	excess    bool // the holdings exceed the total
-	touched   bool // the agent is in Allocator.touched
-	id        string
-	loose     resource.Quantities // this agent's contribution to Allocator.headroom
-	screened  []uint64            // cached results of offer constraints; see constraintSet
+	available       resource.Set // neither offered nor used; always includes shared volumes
+	holdings        []holding
+	refusals        []*refusal
+	open            int  // index in Allocator.open plus 1, or 0 if the agent is not in that list
+	active          bool // the agent's resources may be offered
+	quiet           bool // all entitled clients have been checked, and none takes the available resources
+	postponed       bool // the last run stopped before it reached this agent
+	withheld        bool // resources were withheld for quota guarantees at the last visit
+	restricted      bool // some frameworks cannot use this agent; see incompatibility
+	overcommitted   bool // the holdings exceed the total
+	touched         bool // the agent is in Allocator.touched
+	id              string
+	headroom        resource.Quantities // this agent's contribution to Allocator.headroom
+	constraintCache []uint64            // cached results of offer constraints; see constraintSet
 
 	index   int // index in Allocator.list
 	gpu     bool
@@ -49,18 +49,18 @@ type Use struct {
 // AddAgent adds an active agent and the resources that frameworks use on it. Each framework may appear in used only
 // once, and need not have been added yet.
 func (a *Allocator) AddAgent(now time.Time, id string, o AgentOptions, used []Use) {
-	a.observe(now)
+	a.advanceClock(now)
 	if a.agents[id] != nil {
 		a.RemoveAgent(now, id)
 	}
 	ag := &agent{id: id, active: true, index: len(a.list)}
 	a.agents[id] = ag
 	a.list = append(a.list, ag)
-	a.describe(ag, o)
+	a.setAgentOptions(ag, o)
 	ag.holdings = make([]holding, 0, len(used))
 	for i := range used {
 		if !used[i].Resources.Empty() {
-			a.hold(a.framework(used[i].Framework), ag, used[i].Resources)
+			a.recordHoldings(a.framework(used[i].Framework), ag, used[i].Resources)
 		}
 	}
 	a.setTotal(a.total.Add(o.Total.Quantities()))
@@ -70,15 +70,15 @@ func (a *Allocator) AddAgent(now time.Time, id string, o AgentOptions, used []Us
 
 // CorrectUse adds the resources in used that are missing from the frameworks' holdings on an agent.
 func (a *Allocator) CorrectUse(now time.Time, id string, used []Use) {
-	a.observe(now)
+	a.advanceClock(now)
 	ag := a.agents[id]
 	if ag == nil {
 		return
 	}
 	for i := range used {
 		f := a.framework(used[i].Framework)
-		a.use(f, ag, used[i].Resources.Sub(ag.heldBy(f)))
-		a.abandon(f)
+		a.addUsage(f, ag, used[i].Resources.Sub(ag.heldBy(f)))
+		a.removeIfUnused(f)
 	}
 }
 
@@ -86,7 +86,7 @@ func (a *Allocator) CorrectUse(now time.Time, id string, used []Use) {
 // because frameworks declined it based on the old attributes.
 // Mesos: src/master/allocator/mesos/hierarchical.cpp, updateSlave.
 func (a *Allocator) UpdateAgent(now time.Time, id string, o AgentOptions) {
-	a.observe(now)
+	a.advanceClock(now)
 	ag := a.agents[id]
 	if ag == nil {
 		return
@@ -94,12 +94,12 @@ func (a *Allocator) UpdateAgent(now time.Time, id string, o AgentOptions) {
 	old := ag.options
 	same := sameAttributes(old.Attributes, o.Attributes)
 	if !same {
-		a.forget(ag)
+		a.clearAgentFilters(ag)
 	}
 	if !sameTraits(&old, &o) {
-		ag.screened = nil
+		ag.constraintCache = nil
 	}
-	a.describe(ag, o)
+	a.setAgentOptions(ag, o)
 	if same && old.Total.Equal(o.Total) && old.Hostname == o.Hostname && proto.Equal(old.Domain, o.Domain) &&
 		old.NoMultiRole == o.NoMultiRole && old.NoHierarchicalRoles == o.NoHierarchicalRoles {
 		return
@@ -111,7 +111,7 @@ func (a *Allocator) UpdateAgent(now time.Time, id string, o AgentOptions) {
 
 // RemoveAgent removes an agent and all allocations on it.
 func (a *Allocator) RemoveAgent(now time.Time, id string) {
-	a.observe(now)
+	a.advanceClock(now)
 	ag := a.agents[id]
 	if ag == nil {
 		return
@@ -119,9 +119,9 @@ func (a *Allocator) RemoveAgent(now time.Time, id string) {
 	for len(ag.holdings) > 0 {
 		h := ag.holdings[len(ag.holdings)-1]
 		a.reclaim(h.client, ag, h.set)
-		a.settle(h.client)
+		a.updateClient(h.client)
 	}
-	a.forget(ag)
+	a.clearAgentFilters(ag)
 	ag.active = false
 	a.revision++
 	a.setOpen(ag)
@@ -153,7 +153,7 @@ func (a *Allocator) UpdateRevocable(now time.Time, id string, revocable resource
 
 // ActivateAgent allows an agent's resources to be offered.
 func (a *Allocator) ActivateAgent(now time.Time, id string) {
-	a.observe(now)
+	a.advanceClock(now)
 	if ag := a.agents[id]; ag != nil && !ag.active {
 		ag.active = true
 		a.revision++
@@ -163,7 +163,7 @@ func (a *Allocator) ActivateAgent(now time.Time, id string) {
 
 // DeactivateAgent stops offering an agent's resources. Existing allocations are not affected.
 func (a *Allocator) DeactivateAgent(now time.Time, id string) {
-	a.observe(now)
+	a.advanceClock(now)
 	if ag := a.agents[id]; ag != nil {
 		ag.active = false
 		a.revision++
@@ -171,7 +171,7 @@ func (a *Allocator) DeactivateAgent(now time.Time, id string) {
 	}
 }
 
-func (a *Allocator) describe(ag *agent, o AgentOptions) {
+func (a *Allocator) setAgentOptions(ag *agent, o AgentOptions) {
 	o.Total = o.Total.Unallocate()
 	a.chargeReservations(ag.options.Total, o.Total)
 	ag.options = o
@@ -179,12 +179,12 @@ func (a *Allocator) describe(ag *agent, o AgentOptions) {
 	ag.gpu = o.Total.Scalar("gpus") > 0
 	region := o.Domain.GetFaultDomain().GetRegion().GetName()
 	ag.remote = a.cfg.Region != "" && region != "" && region != a.cfg.Region
-	ag.special = ag.gpu && !a.cfg.GPUsForAll || ag.remote || o.NoMultiRole || o.NoHierarchicalRoles
+	ag.restricted = ag.gpu && !a.cfg.GPUsForAll || ag.remote || o.NoMultiRole || o.NoHierarchicalRoles
 }
 
 // incompatibility describes a capability mismatch between the client and the agent. It returns "" if there is none.
 // Mesos: src/master/allocator/mesos/hierarchical.cpp, isCapableOfReceivingAgent, isFiltered.
-func (ag *agent) unsuited(c *client, cfg *Config) string {
+func (ag *agent) incompatibility(c *client, cfg *Config) string {
 	caps := &c.framework.caps
 	switch {
 	case ag.gpu && !caps.GPU && !cfg.GPUsForAll:

@@ -57,51 +57,51 @@ type Allocator struct {
 	cfg  Config
 	rand *rand.Rand
 
-	frameworks map[string]*framework
-	agents     map[string]*agent
-	list       []*agent // all agents, in arbitrary order
-	open       []*agent // active agents that have available resources
-	touched    []*agent // agents to consider in the next run
-	fresh      []*client
-	all        bool // the next run considers all open agents that are not quiet
-	anew       bool // the next run also considers quiet agents, because there are fresh clients
-	tired      bool // the last run stopped early and postponed some agents
-	runs       uint64
-	maxAsked   int // maxChecksPerRun, or less in tests
-	root       *role
-	roles      map[string]*role
-	slots      slots
-	mutes      int // number of muted frameworks
-	screens    screens
+	frameworks     map[string]*framework
+	agents         map[string]*agent
+	list           []*agent // all agents, in arbitrary order
+	open           []*agent // active agents that have available resources
+	touched        []*agent // agents to consider in the next run
+	fresh          []*client
+	all            bool // the next run considers all open agents that are not quiet
+	includeQuiet   bool // the next run also considers quiet agents, because there are fresh clients
+	resuming       bool // the last run stopped early and postponed some agents
+	runs           uint64
+	maxChecks      int // maxChecksPerRun, or less in tests
+	root           *role
+	roles          map[string]*role
+	slots          slots
+	mutedCount     int // number of muted frameworks
+	constraintSets constraintSets
 
-	demanding []*client      // clients that have resource requests
-	sought    map[string]int // number of requests that name each agent, by agent ID
-	revision  uint64         // incremented by every change that affects which demands can be satisfied
-	looks     int            // request comparisons left until the next batch; see maxSearchBudget
-	turn      int            // index in demanding of the next demand to check
-	viewed    uint64         // number of views computed so far; used to identify them
+	demanding       []*client      // clients that have resource requests
+	requestedAgents map[string]int // number of requests that name each agent, by agent ID
+	revision        uint64         // incremented by every change that affects which demands can be satisfied
+	searchBudget    int            // request comparisons left until the next batch; see maxSearchBudget
+	nextDemand      int            // index in demanding of the next demand to check
+	viewCount       uint64         // number of views computed so far; used to identify them
 
-	total   resource.Quantities // sum of the resources of all agents
-	measure resource.Quantities // value of total when the shares were last recomputed
-	shares  resource.Quantities // shareBase without ExcludeFromFairness; the denominator of all shares
-	version uint64              // incremented when shares changes
+	total     resource.Quantities // sum of the resources of all agents
+	shareBase resource.Quantities // value of total when the shares were last recomputed
+	shares    resource.Quantities // shareBase without ExcludeFromFairness; the denominator of all shares
+	version   uint64              // incremented when shares changes
 
-	quotas   int                 // number of roles that have a quota
-	headroom resource.Quantities // available unreserved non-revocable scalars on active agents
-	slack    resource.Limits     // the smallest surplus at any visit that withheld resources for guarantees
-	eased    []*role             // roles that were constrained by their quota and now have more capacity
-	requota  bool                // a quota has changed since the last run
+	quotas       int                 // number of roles that have a quota
+	headroom     resource.Quantities // available unreserved non-revocable scalars on active agents
+	minSurplus   resource.Limits     // the smallest surplus at any visit that withheld resources for guarantees
+	eased        []*role             // roles that were constrained by their quota and now have more capacity
+	quotaChanged bool                // a quota has changed since the last run
 
-	origin    time.Time // time of the first event; moments are relative to it
-	now       moment
-	lastBatch moment
-	awaited   int    // number of agents passed to Await; 0 if offers are not delayed
-	patience  moment // when Await stops delaying offers
-	expiries  expiries
-	filters   int // number of active filters
-	forgiven  int // number of cleared filters that are still stored; see clearFilters
-	scratch   scratch
-	held      []resource.Set // reusable buffer for recompute
+	origin        time.Time // time of the first event; moments are relative to it
+	now           moment
+	lastBatch     moment
+	awaited       int    // number of agents passed to Await; 0 if offers are not delayed
+	awaitDeadline moment // when Await stops delaying offers
+	expiries      expiries
+	filters       int // number of active filters
+	staleFilters  int // number of cleared filters that are still stored; see clearFilters
+	scratch       scratch
+	held          []resource.Set // reusable buffer for recompute
 }
 
 // moment is a point in time, in nanoseconds since Allocator.origin.
@@ -116,14 +116,14 @@ func New(cfg Config) *Allocator {
 	cfg.RecoveryFactor = cmp.Or(cfg.RecoveryFactor, 0.8)
 	cfg.RecoveryTimeout = cmp.Or(cfg.RecoveryTimeout, 10*time.Minute)
 	a := &Allocator{
-		cfg:        cfg,
-		rand:       rand.New(rand.NewPCG(cfg.Seed, 0)),
-		frameworks: make(map[string]*framework),
-		agents:     make(map[string]*agent),
-		roles:      make(map[string]*role),
-		sought:     make(map[string]int),
-		looks:      maxLooks,
-		maxAsked:   enoughAsked,
+		cfg:             cfg,
+		rand:            rand.New(rand.NewPCG(cfg.Seed, 0)),
+		frameworks:      make(map[string]*framework),
+		agents:          make(map[string]*agent),
+		roles:           make(map[string]*role),
+		requestedAgents: make(map[string]int),
+		searchBudget:    maxSearchBudget,
+		maxChecks:       maxChecksPerRun,
 	}
 	a.root = newRole("", nil)
 	return a
@@ -137,7 +137,7 @@ func defaultMinimum() []resource.Quantities {
 }
 
 // advanceClock moves the allocator's clock forward to now.
-func (a *Allocator) observe(now time.Time) {
+func (a *Allocator) advanceClock(now time.Time) {
 	if a.origin.IsZero() {
 		a.origin = now
 	}
@@ -149,10 +149,10 @@ func (a *Allocator) observe(now time.Time) {
 // if there are no quotas, so call SetQuota first.
 // Mesos: src/master/allocator/mesos/hierarchical.cpp, recover.
 func (a *Allocator) Await(now time.Time, agents int) {
-	a.observe(now)
+	a.advanceClock(now)
 	if a.quotas > 0 {
 		a.awaited = agents
-		a.patience = a.now + moment(a.cfg.RecoveryTimeout)
+		a.awaitDeadline = a.now + moment(a.cfg.RecoveryTimeout)
 	}
 }
 
@@ -160,13 +160,13 @@ func (a *Allocator) Await(now time.Time, agents int) {
 func (a *Allocator) AwaitOneLess() { a.awaited = max(0, a.awaited-1) }
 
 // missingAgents returns how many more agents must be added before offers resume.
-func (a *Allocator) missing() int {
+func (a *Allocator) missingAgents() int {
 	return int(float64(a.awaited)*a.cfg.RecoveryFactor) - len(a.list)
 }
 
 // awaiting reports whether Await is still delaying offers.
 func (a *Allocator) awaiting() bool {
-	if a.missing() <= 0 || a.now >= a.patience {
+	if a.missingAgents() <= 0 || a.now >= a.awaitDeadline {
 		a.awaited = 0
 	}
 	return a.awaited > 0
@@ -179,7 +179,7 @@ func (a *Allocator) Runs() uint64 { return a.runs }
 // filter expiry or batch. It returns the zero time if no run is needed until another event occurs.
 func (a *Allocator) Next() time.Time {
 	if a.awaiting() {
-		return a.origin.Add(time.Duration(a.patience))
+		return a.origin.Add(time.Duration(a.awaitDeadline))
 	}
 	if len(a.touched) > 0 || a.all {
 		return a.origin.Add(time.Duration(a.now))
@@ -199,17 +199,17 @@ func (a *Allocator) Next() time.Time {
 // recomputed and sorted.
 func (a *Allocator) setTotal(total resource.Quantities) {
 	a.total = total
-	if !near(a.measure, total) {
+	if !withinEighth(a.shareBase, total) {
 		a.renewShares()
 	}
 }
 
 // renewShares invalidates all shares if the total has changed. They are recomputed when they are next needed.
 func (a *Allocator) renewShares() {
-	if a.measure.Equal(a.total) {
+	if a.shareBase.Equal(a.total) {
 		return
 	}
-	a.measure, a.shares = a.total, a.total
+	a.shareBase, a.shares = a.total, a.total
 	if len(a.cfg.ExcludeFromFairness) > 0 {
 		a.shares = a.total.Without(a.cfg.ExcludeFromFairness...)
 	}
@@ -217,7 +217,7 @@ func (a *Allocator) renewShares() {
 }
 
 // withinEighth reports whether every quantity in b is within an eighth of its value in a.
-func near(a, b resource.Quantities) bool {
+func withinEighth(a, b resource.Quantities) bool {
 	for name, v := range a.All {
 		if w := b.Get(name); w < v-v/8 || w > v+v/8 {
 			return false

@@ -11,15 +11,15 @@ import (
 
 // constraintSet is an offer constraint expression that is in use. Clients with equal expressions share one. Each agent
 // caches the result in two bits until the agent changes.
-type screen struct {
+type constraintSet struct {
 	*constraints.Expression
 	number int // index of its two bits in agent.constraintCache
 	users  int
 }
 
 // constraintSets holds all constraint expressions that are in use.
-type screens struct {
-	by   map[string]*screen // by Expression.Key
+type constraintSets struct {
+	by   map[string]*constraintSet // by Expression.Key
 	next int
 	free []int // numbers below next that are not in use
 }
@@ -32,68 +32,68 @@ const (
 
 // setConstraints replaces a client's offer constraints. A nil expression removes them.
 func (a *Allocator) setConstraints(c *client, e *constraints.Expression) {
-	if old := c.screen; old != nil {
+	if old := c.constraintSet; old != nil {
 		if e != nil && old.Key == e.Key {
 			return
 		}
-		c.screen = nil
+		c.constraintSet = nil
 		if old.users--; old.users == 0 {
-			a.withdraw(old)
+			a.removeConstraintSet(old)
 		}
 	}
 	if e == nil {
 		return
 	}
-	s := a.screens.by[e.Key]
+	s := a.constraintSets.by[e.Key]
 	if s == nil {
-		s = a.screens.add(e)
+		s = a.constraintSets.add(e)
 	}
 	s.users++
-	c.screen = s
+	c.constraintSet = s
 }
 
-func (s *screens) add(e *constraints.Expression) *screen {
-	n := &screen{Expression: e, number: s.next}
+func (s *constraintSets) add(e *constraints.Expression) *constraintSet {
+	n := &constraintSet{Expression: e, number: s.next}
 	if last := len(s.free) - 1; last >= 0 {
 		n.number, s.free = s.free[last], s.free[:last]
 	} else {
 		s.next++
 	}
 	if s.by == nil {
-		s.by = map[string]*screen{}
+		s.by = map[string]*constraintSet{}
 	}
 	s.by[e.Key] = n
 	return n
 }
 
 // removeConstraintSet deletes an expression that no client uses, and clears its cached results.
-func (a *Allocator) withdraw(s *screen) {
-	delete(a.screens.by, s.Key)
-	a.screens.free = append(a.screens.free, s.number)
+func (a *Allocator) removeConstraintSet(s *constraintSet) {
+	delete(a.constraintSets.by, s.Key)
+	a.constraintSets.free = append(a.constraintSets.free, s.number)
 	word, shift := s.bits()
 	for _, ag := range a.list {
-		if word < len(ag.screened) {
-			ag.screened[word] &^= 3 << shift
+		if word < len(ag.constraintCache) {
+			ag.constraintCache[word] &^= 3 << shift
 		}
 	}
 }
 
-func (s *screen) bits() (word int, shift uint) { return s.number / 32, uint(s.number%32) * 2 }
+func (s *constraintSet) bits() (word int, shift uint) { return s.number / 32, uint(s.number%32) * 2 }
 
 // excludes reports whether the constraints exclude the agent. work is the cost of the evaluation, which is zero for a
 // cached result.
-func (s *screen) excludes(ag *agent) (excludes bool, work int) {
+func (s *constraintSet) excludes(ag *agent) (excludes bool, work int) {
 	word, shift := s.bits()
-	if word >= len(ag.screened) {
-		ag.screened = append(ag.screened, make([]uint64, word+1-len(ag.screened))...)
+	if word >= len(ag.constraintCache) {
+		ag.constraintCache = append(ag.constraintCache, make([]uint64, word+1-len(ag.constraintCache))...)
 	}
-	known := ag.screened[word] >> shift & 3
+	known := ag.constraintCache[word] >> shift & 3
 	if known == 0 {
 		known, work = passes, s.Work
 		if s.Excludes(ag.options.traits()) {
 			known = excluded
 		}
-		ag.screened[word] |= known << shift
+		ag.constraintCache[word] |= known << shift
 	}
 	return known == excluded, work
 }

@@ -124,21 +124,21 @@ func TestScreensAgree(t *testing.T) {
 				users := map[string]int{}
 				for _, f := range a.frameworks {
 					for _, c := range f.clients {
-						if c.screen == nil {
+						if c.constraintSet == nil {
 							continue
 						}
-						users[c.screen.Key]++
+						users[c.constraintSet.Key]++
 						for _, ag := range a.list {
-							if excludes, _ := c.screen.excludes(ag); excludes != c.screen.Excludes(ag.options.traits()) {
+							if excludes, _ := c.constraintSet.excludes(ag); excludes != c.constraintSet.Excludes(ag.options.traits()) {
 								rt.Fatalf("%s remembers wrongly of %s", ag.id, f.id)
 							}
 						}
 					}
 				}
-				if len(users) != len(a.screens.by) || len(a.screens.by)+len(a.screens.free) != a.screens.next {
-					rt.Fatalf("%d expressions, %d screens, %d free of %d", len(users), len(a.screens.by), len(a.screens.free), a.screens.next)
+				if len(users) != len(a.constraintSets.by) || len(a.constraintSets.by)+len(a.constraintSets.free) != a.constraintSets.next {
+					rt.Fatalf("%d expressions, %d screens, %d free of %d", len(users), len(a.constraintSets.by), len(a.constraintSets.free), a.constraintSets.next)
 				}
-				for key, s := range a.screens.by {
+				for key, s := range a.constraintSets.by {
 					if s.users != users[key] {
 						rt.Fatalf("%d users, counted %d", s.users, users[key])
 					}

@@ -36,10 +36,10 @@ type key struct {
 type rank int8
 
 const (
-	owed     rank = iota - 1 // the role has an unmet quota guarantee
-	ordinary                 // the only rank if there are no quotas
-	barred                   // the role's quota limit leaves too little for an offer
-	ranks    = 3
+	rankOwed     rank = iota - 1 // the role has an unmet quota guarantee
+	rankOrdinary                 // the only rank if there are no quotas
+	rankAtLimit                  // the role's quota limit leaves too little for an offer
+	ranks        = 3
 )
 
 // compareFairness compares two keys, ignoring their ranks. The items' names break ties.
@@ -70,12 +70,12 @@ type order struct {
 
 func (o *order) insert(it *item) {
 	it.in = o
-	o.place(it)
+	o.insertSorted(it)
 	it.touch()
 }
 
 func (o *order) remove(it *item) {
-	o.take(it)
+	o.unlink(it)
 	it.in = nil
 	if it.pending {
 		it.pending = false
@@ -103,9 +103,9 @@ func (o *order) refresh(a *Allocator) {
 		return
 	}
 	for _, it := range o.pending {
-		o.take(it)
+		o.unlink(it)
 		it.key, it.pending = it.fairness(a), false
-		o.place(it)
+		o.insertSorted(it)
 	}
 	o.pending = o.pending[:0]
 }
@@ -118,14 +118,14 @@ func (it *item) fairness(a *Allocator) key {
 	return k
 }
 
-func (o *order) place(it *item) {
+func (o *order) insertSorted(it *item) {
 	i, _ := slices.BinarySearchFunc(o.items, it, compareItems)
 	o.items = slices.Insert(o.items, i, it)
 }
 
 // unlink removes an item that must be in the order. The first item is usually the one that just got an offer, so in a
 // long list it is removed without shifting the others.
-func (o *order) take(it *item) {
+func (o *order) unlink(it *item) {
 	if o.items[0] == it && len(o.items) > 64 {
 		o.items[0] = nil
 		o.items = o.items[1:]
@@ -137,7 +137,7 @@ func (o *order) take(it *item) {
 
 // walkRanks calls yield for the items with a rank between first and last, in DRF order. The order must have been
 // refreshed, and yield must not insert or remove items.
-func (o *order) upTo(first, last rank, yield func(*item) bool) {
+func (o *order) walkRanks(first, last rank, yield func(*item) bool) {
 	if n := len(o.items); n > 0 && o.items[0].key.rank == o.items[n-1].key.rank { // common case: all items have the same rank
 		if r := o.items[0].key.rank; r >= first && r <= last {
 			o.all(yield)
@@ -149,7 +149,7 @@ func (o *order) upTo(first, last rank, yield func(*item) bool) {
 		r := rest[0].key.rank
 		end := sort.Search(len(rest), func(i int) bool { return rest[i].key.rank > r })
 		if r >= first && r <= last {
-			heads[r-owed] = rest[:end]
+			heads[r-rankOwed] = rest[:end]
 		}
 		rest = rest[end:]
 	}

@@ -60,8 +60,8 @@ func (a *Allocator) Explain(now time.Time, frameworkID, roleName, agentID string
 	if c == nil || !c.subscribed {
 		return Explanation{}, false
 	}
-	defer c.role.keepMarks()()
-	e := explaining{
+	defer c.role.saveQuotaFlags()()
+	e := explainer{
 		run: run{Allocator: a}, client: c, at: max(a.now, moment(now.Sub(a.origin))),
 		findings: map[cause]*Finding{}, holders: map[*client]*Holder{},
 	}
@@ -73,21 +73,21 @@ func (a *Allocator) Explain(now time.Time, frameworkID, roleName, agentID string
 		}
 	}
 	for _, ag := range agents {
-		kept := ag.kept
-		why, until := e.why(ag, idle)
-		ag.kept = kept
-		e.note(ag, why, until)
+		kept := ag.withheld
+		why, until := e.findCause(ag, idle)
+		ag.withheld = kept
+		e.addFinding(ag, why, until)
 	}
 	out := e.result()
 	if a.awaiting() {
-		out.Awaiting = a.missing()
+		out.Awaiting = a.missingAgents()
 	}
 	return out, true
 }
 
 // saveQuotaFlags returns a function that restores the quota.bound flags of r and its ancestors, which applyQuota sets
 // as a side effect.
-func (r *role) keepMarks() (restore func()) {
+func (r *role) saveQuotaFlags() (restore func()) {
 	var bound []bool
 	for o := r; o.parent != nil; o = o.parent {
 		bound = append(bound, o.quota.bound)
@@ -100,7 +100,7 @@ func (r *role) keepMarks() (restore func()) {
 }
 
 // explainer holds the state of one Explain call.
-type explaining struct {
+type explainer struct {
 	run
 	client   *client
 	at       moment
@@ -110,30 +110,30 @@ type explaining struct {
 }
 
 // findCause returns the reason why the agent is not offered to the client, and when that reason expires.
-func (e *explaining) why(ag *agent, idle func(string) string) (cause, moment) {
+func (e *explainer) findCause(ag *agent, idle func(string) string) (cause, moment) {
 	switch {
 	case !ag.active:
 		return cause{reason: Inactive, text: idle(ag.id)}, 0
 	case ag.available.Empty():
 		return cause{reason: Taken}, 0
-	case e.client.framework.sated:
+	case e.client.framework.rationUsed:
 		return cause{reason: Sated}, 0
-	case e.asked > e.maxAsked: // out of budget for uncached constraints; later runs evaluate the remaining agents
+	case e.checks > e.maxChecks: // out of budget for uncached constraints; later runs evaluate the remaining agents
 		return cause{reason: Due}, 0
 	}
-	e.arrive(ag)
-	e.enter(e.client.role)
-	v, why := e.judge(e.client)
+	e.beginAgent(ag)
+	e.selectRole(e.client.role)
+	v, why := e.evaluate(e.client)
 	switch why {
 	case Unsuited:
-		return cause{reason: why, text: ag.unsuited(e.client, &e.cfg)}, 0
+		return cause{reason: why, text: ag.incompatibility(e.client, &e.cfg)}, 0
 	case TooLittle:
 		return e.whyTooLittle(), 0
 	case Refused:
 		return cause{reason: why}, e.refusedUntil(v)
 	case Constrained:
-		groups := e.client.screen.Groups
-		if e.details += len(groups[0]) * constraints.PatternWork; e.details > e.maxAsked {
+		groups := e.client.constraintSet.Groups
+		if e.details += len(groups[0]) * constraints.PatternWork; e.details > e.maxChecks {
 			return cause{reason: why}, 0
 		}
 		return cause{reason: why, condition: groups[0].Unmet(ag.options.traits()), others: len(groups) - 1}, 0
@@ -142,7 +142,7 @@ func (e *explaining) why(ag *agent, idle func(string) string) (cause, moment) {
 }
 
 // whyTooLittle determines why the resources that the client may have are below the minimum offer size.
-func (e *explaining) whyTooLittle() cause {
+func (e *explainer) whyTooLittle() cause {
 	minimum := e.minimum(e.client)
 	class := classOf(e.client.framework.caps)
 	all := e.agent.available.AllocatableTo(e.client.role.name)
@@ -153,7 +153,7 @@ func (e *explaining) whyTooLittle() cause {
 	case all.Empty():
 		return cause{reason: Reserved}
 	case !enough(readable, minimum) && enough(all, minimum):
-		return cause{reason: Unread, text: missing(class, all, minimum)}
+		return cause{reason: Unread, text: missingCapabilities(class, all, minimum)}
 	case !enough(readable, minimum):
 		return cause{reason: TooLittle}
 	}
@@ -166,7 +166,7 @@ func (e *explaining) whyTooLittle() cause {
 }
 
 // missingCapabilities lists the capabilities that the framework needs to reach the minimum offer size.
-func missing(class int, all resource.Set, minimum []resource.Quantities) string {
+func missingCapabilities(class int, all resource.Set, minimum []resource.Quantities) string {
 	var names []string
 	for i, name := range []string{"SHARED_RESOURCES", "REVOCABLE_RESOURCES", "RESERVATION_REFINEMENT"} {
 		if bit := 1 << i; class&bit == 0 {
@@ -180,7 +180,7 @@ func missing(class int, all resource.Set, minimum []resource.Quantities) string 
 }
 
 // refusedUntil returns when the last of the client's filters that match the view expires.
-func (e *explaining) refusedUntil(v *view) moment {
+func (e *explainer) refusedUntil(v *view) moment {
 	until := moment(0)
 	for _, r := range v.refusals {
 		if i, found := r.find(e.client.slot); found {
@@ -190,7 +190,7 @@ func (e *explaining) refusedUntil(v *view) moment {
 	return until
 }
 
-func (e *explaining) note(ag *agent, why cause, until moment) {
+func (e *explainer) addFinding(ag *agent, why cause, until moment) {
 	f := e.findings[why]
 	if f == nil {
 		f = &Finding{Reason: why.reason, Detail: why.detail()}
@@ -229,7 +229,7 @@ func (w cause) detail() string {
 }
 
 // result returns the explanation, with the most frequent findings and the largest holders first.
-func (e *explaining) result() Explanation {
+func (e *explainer) result() Explanation {
 	var out Explanation
 	for _, f := range e.findings {
 		out.Findings = append(out.Findings, *f)

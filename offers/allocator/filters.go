@@ -82,7 +82,7 @@ func (a *Allocator) refuse(c *client, ag *agent, refused resource.Set, refuse ti
 		}
 	}
 	a.expiries.push(expiry{until, r, c.slot})
-	if len(a.expiries) > 2*(a.filters+a.forgiven)+1024 {
+	if len(a.expiries) > 2*(a.filters+a.staleFilters)+1024 {
 		a.expiries.compact()
 	}
 }
@@ -125,7 +125,7 @@ func (a *Allocator) drop(r *refusal, slot uint32) {
 	if a.slots.clients[slot] != nil {
 		a.filters--
 	} else {
-		a.forgiven--
+		a.staleFilters--
 	}
 	a.slots.drop(slot)
 	if len(r.members) == 0 {
@@ -136,7 +136,7 @@ func (a *Allocator) drop(r *refusal, slot uint32) {
 // clearFilters cancels all of a client's filters. They may be spread over every agent, so it moves the client to a new
 // slot instead of removing them. The stale filters of the old slot are removed when they expire, or all together once
 // they outnumber the active ones.
-func (a *Allocator) forgive(c *client) {
+func (a *Allocator) clearFilters(c *client) {
 	n := a.slots.filters[c.slot]
 	if n == 0 {
 		return
@@ -144,15 +144,15 @@ func (a *Allocator) forgive(c *client) {
 	a.slots.remove(c)
 	a.slots.add(c)
 	a.filters -= n
-	a.forgiven += n
-	if a.forgiven > a.filters+512 || a.slots.retired > a.slots.taken()+64 {
-		a.sweep()
+	a.staleFilters += n
+	if a.staleFilters > a.filters+512 || a.slots.retired > a.slots.taken()+64 {
+		a.dropStaleFilters()
 	}
 }
 
 // dropStaleFilters removes all filters of retired slots. It finds them through the expiry heap, which has an entry for
 // each filter.
-func (a *Allocator) sweep() {
+func (a *Allocator) dropStaleFilters() {
 	for _, e := range a.expiries {
 		if a.slots.clients[e.slot] == nil {
 			a.drop(e.refusal, e.slot)
@@ -162,7 +162,7 @@ func (a *Allocator) sweep() {
 }
 
 // clearAgentFilters removes all filters on an agent.
-func (a *Allocator) forget(ag *agent) {
+func (a *Allocator) clearAgentFilters(ag *agent) {
 	for _, r := range slices.Backward(ag.refusals) {
 		for _, m := range slices.Backward(r.members) {
 			a.drop(r, m.slot)
@@ -171,7 +171,7 @@ func (a *Allocator) forget(ag *agent) {
 }
 
 // expireFilters removes expired filters, and makes the next run consider their agents.
-func (a *Allocator) expire() {
+func (a *Allocator) expireFilters() {
 	for len(a.expiries) > 0 && a.expiries[0].until <= a.now {
 		e := a.expiries.pop()
 		if !e.current() {

@@ -12,31 +12,31 @@ import (
 // framework is the allocator's state for a framework. It may be created before AddFramework is called, if an agent
 // reports resources that it uses. known is false until then.
 type framework struct {
-	id      string
-	known   bool
-	active  bool
-	mute    bool // is offered only resources that no other framework takes
-	rations bool // is offered only one agent at a time
-	sated   bool // is rationed and has received its offer
-	caps    capability.Set
-	clients []*client // sorted by role
-	offers  int       // temporary counter for run.byFramework
+	id         string
+	known      bool
+	active     bool
+	mute       bool // is offered only resources that no other framework takes
+	rationed   bool // is offered only one agent at a time
+	rationUsed bool // is rationed and has received its offer
+	caps       capability.Set
+	clients    []*client // sorted by role
+	offers     int       // temporary counter for run.byFramework
 }
 
 // client is a framework under one role. It exists while the framework is subscribed to the role or holds resources in
 // it.
 type client struct {
 	item
-	framework  *framework
-	role       *role
-	slot       uint32 // the client's bit index in refusals; clearFilters assigns a new one
-	subscribed bool
-	suppressed bool
-	fresh      bool                  // may have become eligible for more resources since the last run
-	minimum    []resource.Quantities // minimum offer size; nil selects Config.MinAllocatable
-	screen     *screen               // offer constraints; nil if there are none
-	demand     *demand               // resource requests; nil if the client accepts any offer
-	holds      int                   // number of agents on which the client holds resources
+	framework     *framework
+	role          *role
+	slot          uint32 // the client's bit index in refusals; clearFilters assigns a new one
+	subscribed    bool
+	suppressed    bool
+	fresh         bool                  // may have become eligible for more resources since the last run
+	minimum       []resource.Quantities // minimum offer size; nil selects Config.MinAllocatable
+	constraintSet *constraintSet        // offer constraints; nil if there are none
+	demand        *demand               // resource requests; nil if the client accepts any offer
+	holds         int                   // number of agents on which the client holds resources
 }
 
 // slots assigns dense numbers to clients. When a client is removed or moves to a new slot, its old slot is reused only
@@ -80,7 +80,7 @@ func (s *slots) drop(slot uint32) {
 
 // AddFramework adds a framework. It keeps any resource usage that agents have already reported for it.
 func (a *Allocator) AddFramework(now time.Time, id string, o FrameworkOptions) {
-	a.observe(now)
+	a.advanceClock(now)
 	f := a.framework(id)
 	f.known = true
 	a.configure(f, o)
@@ -89,7 +89,7 @@ func (a *Allocator) AddFramework(now time.Time, id string, o FrameworkOptions) {
 // UpdateFramework replaces a framework's options. It removes the filters of roles that the framework has left, and
 // keeps the others.
 func (a *Allocator) UpdateFramework(now time.Time, id string, o FrameworkOptions) {
-	a.observe(now)
+	a.advanceClock(now)
 	if f := a.known(id); f != nil {
 		a.configure(f, o)
 	}
@@ -108,12 +108,12 @@ func (a *Allocator) RemoveFramework(id string) {
 			break // usual case: the master has already recovered all resources
 		}
 		if held := ag.heldBy(f); !held.Empty() {
-			a.free(f, ag, held)
+			a.freeResources(f, ag, held)
 		}
 	}
 	for _, c := range slices.Clone(f.clients) {
 		c.subscribed = false
-		a.settle(c)
+		a.updateClient(c)
 	}
 	delete(a.frameworks, id) // needed if the framework had no roles
 }
@@ -125,13 +125,13 @@ func (f *framework) holds() bool {
 
 // ActivateFramework allows offers to a framework that has connected.
 func (a *Allocator) ActivateFramework(now time.Time, id string) {
-	a.observe(now)
+	a.advanceClock(now)
 	a.setActive(id, true)
 }
 
 // DeactivateFramework stops offers to a framework and clears its filters. Its allocations are not affected.
 func (a *Allocator) DeactivateFramework(now time.Time, id string) {
-	a.observe(now)
+	a.advanceClock(now)
 	a.setActive(id, false)
 }
 
@@ -145,10 +145,10 @@ func (a *Allocator) setActive(id string, active bool) {
 	a.Ration(id, false)
 	for _, c := range f.clients {
 		if !active {
-			a.forgive(c)
-			a.forgo(c)
+			a.clearFilters(c)
+			a.clearDemand(c)
 		}
-		a.settle(c)
+		a.updateClient(c)
 	}
 }
 
@@ -159,9 +159,9 @@ func (a *Allocator) Mute(id string, mute bool) {
 		return
 	}
 	if f.mute = mute; mute {
-		a.mutes++
+		a.mutedCount++
 	} else {
-		a.mutes--
+		a.mutedCount--
 	}
 }
 
@@ -172,39 +172,39 @@ func (a *Allocator) Ration(id string, rations bool) {
 	if f == nil {
 		return
 	}
-	f.rations = rations
-	if !f.sated {
+	f.rationed = rations
+	if !f.rationUsed {
 		return
 	}
-	f.sated = false
+	f.rationUsed = false
 	for _, c := range f.clients {
-		a.freshen(c) // runs have skipped this client since its last offer
+		a.markFresh(c) // runs have skipped this client since its last offer
 	}
 }
 
 // Suppress stops offers for the given roles of a framework, or for all its roles if the list is empty.
 func (a *Allocator) Suppress(id string, roles []string) {
-	for _, c := range a.named(id, roles) {
+	for _, c := range a.subscribedClients(id, roles) {
 		c.suppressed = true
-		a.forgo(c)
-		a.settle(c)
+		a.clearDemand(c)
+		a.updateClient(c)
 	}
 }
 
 // Revive reverses Suppress and clears the filters of the given roles, or of all roles if the list is empty.
 func (a *Allocator) Revive(now time.Time, id string, roles []string) {
-	a.observe(now)
-	for _, c := range a.named(id, roles) {
+	a.advanceClock(now)
+	for _, c := range a.subscribedClients(id, roles) {
 		c.suppressed = false
-		a.forgive(c)
-		a.settle(c)
-		a.freshen(c)
+		a.clearFilters(c)
+		a.updateClient(c)
+		a.markFresh(c)
 	}
 }
 
 // subscribedClients returns a framework's subscribed clients for the given roles, or for all roles if the list is
 // empty.
-func (a *Allocator) named(id string, roles []string) []*client {
+func (a *Allocator) subscribedClients(id string, roles []string) []*client {
 	f := a.known(id)
 	if f == nil {
 		return nil
@@ -237,13 +237,13 @@ func (a *Allocator) configure(f *framework, o FrameworkOptions) {
 	}
 	for _, c := range slices.Clone(f.clients) {
 		if !c.subscribed || !f.active {
-			a.forgive(c)
-			a.forgo(c)
+			a.clearFilters(c)
+			a.clearDemand(c)
 		}
 		a.setMinimum(c, o.MinAllocatable)
 		a.setConstraints(c, o.Constraints[c.role.name])
-		a.settle(c)
-		a.freshen(c)
+		a.updateClient(c)
+		a.markFresh(c)
 	}
 }
 
@@ -269,41 +269,41 @@ func (a *Allocator) setMinimum(c *client, minimum map[string][]resource.Quantiti
 
 // updateClient adds the client to its role's DRF order or removes it, depending on whether it is entitled to offers. It
 // deletes a client that is not subscribed and holds no resources.
-func (a *Allocator) settle(c *client) {
+func (a *Allocator) updateClient(c *client) {
 	entitled := c.framework.active && c.subscribed && !c.suppressed
 	switch {
 	case entitled && c.in == nil:
-		c.role.admit(c)
-		a.freshen(c)
+		c.role.addCompetitor(c)
+		a.markFresh(c)
 	case !entitled && c.in != nil:
-		c.role.dismiss(c)
+		c.role.removeCompetitor(c)
 	}
 	if c.subscribed || c.holds > 0 {
 		return
 	}
-	a.forgive(c)
+	a.clearFilters(c)
 	a.setMinimum(c, nil)
 	a.setConstraints(c, nil)
-	a.forgo(c)
+	a.clearDemand(c)
 	a.slots.remove(c)
 	c.framework.clients = slices.DeleteFunc(c.framework.clients, func(o *client) bool { return o == c })
-	a.release(c.role)
-	a.abandon(c.framework)
+	a.releaseRole(c.role)
+	a.removeIfUnused(c.framework)
 }
 
 // removeIfUnused deletes a framework that was never added and has no clients left.
-func (a *Allocator) abandon(f *framework) {
+func (a *Allocator) removeIfUnused(f *framework) {
 	if !f.known && len(f.clients) == 0 {
 		delete(a.frameworks, f.id)
 	}
 }
 
 // markFresh makes the next run consider every open agent for the client.
-func (a *Allocator) freshen(c *client) {
+func (a *Allocator) markFresh(c *client) {
 	if c.in == nil {
 		return
 	}
-	if a.all, a.anew = true, true; !c.fresh {
+	if a.all, a.includeQuiet = true, true; !c.fresh {
 		c.fresh = true
 		a.fresh = append(a.fresh, c)
 	}

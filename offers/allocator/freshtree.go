@@ -4,28 +4,28 @@ import "slices"
 
 // freshTree is the part of the role tree that contains fresh clients. A quiet agent is checked only against these
 // clients, because the result for all others cannot have changed.
-type grove struct {
-	root  branch
-	of    map[*item]*branch
+type freshTree struct {
+	root  freshNode
+	of    map[*item]*freshNode
 	moved []*client // clients that got an offer since the last refresh
 }
 
 // freshNode is a node of a freshTree.
-type branch struct {
+type freshNode struct {
 	key
 	item   *item
-	parent *branch
-	below  []*branch // children, in DRF order
+	parent *freshNode
+	below  []*freshNode // children, in DRF order
 }
 
-func (a *Allocator) plant(clients []*client) *grove {
-	g := &grove{of: make(map[*item]*branch, 3*len(clients))}
+func (a *Allocator) buildFreshTree(clients []*client) *freshTree {
+	g := &freshTree{of: make(map[*item]*freshNode, 3*len(clients))}
 	for _, c := range clients {
 		at := &g.root
 		for _, it := range c.path() {
 			b := g.of[it]
 			if b == nil {
-				b = &branch{key: it.fairness(a), item: it, parent: at}
+				b = &freshNode{key: it.fairness(a), item: it, parent: at}
 				g.of[it] = b
 				at.below = append(at.below, b)
 			}
@@ -36,19 +36,19 @@ func (a *Allocator) plant(clients []*client) *grove {
 	return g
 }
 
-func (b *branch) compare(o *branch) int {
+func (b *freshNode) compare(o *freshNode) int {
 	return b.compareFairness(&o.key, b.item.name, o.item.name)
 }
 
-func (b *branch) sort() {
-	slices.SortFunc(b.below, (*branch).compare)
+func (b *freshNode) sort() {
+	slices.SortFunc(b.below, (*freshNode).compare)
 	for _, x := range b.below {
 		x.sort()
 	}
 }
 
 // refresh restores the DRF order for the clients that got an offer since the last call.
-func (g *grove) refresh(a *Allocator) {
+func (g *freshTree) refresh(a *Allocator) {
 	for _, c := range g.moved {
 		for _, it := range c.path() {
 			if b := g.of[it]; b != nil {
@@ -59,25 +59,25 @@ func (g *grove) refresh(a *Allocator) {
 	g.moved = g.moved[:0]
 }
 
-func (b *branch) move(to key) {
-	i, _ := slices.BinarySearchFunc(b.parent.below, b, (*branch).compare)
+func (b *freshNode) move(to key) {
+	i, _ := slices.BinarySearchFunc(b.parent.below, b, (*freshNode).compare)
 	others := slices.Delete(b.parent.below, i, i+1)
 	b.key = to
-	i, _ = slices.BinarySearchFunc(others, b, (*branch).compare)
+	i, _ = slices.BinarySearchFunc(others, b, (*freshNode).compare)
 	b.parent.below = slices.Insert(others, i, b)
 }
 
 // visitFresh considers the fresh clients for the current agent, in DRF order.
 func (r *run) visitFresh() {
-	if r.grove == nil {
-		r.grove = r.plant(r.fresh)
+	if r.freshTree == nil {
+		r.freshTree = r.buildFreshTree(r.fresh)
 	}
-	r.grove.refresh(r.Allocator)
-	r.visitBranch(&r.grove.root)
+	r.freshTree.refresh(r.Allocator)
+	r.visitFreshNode(&r.freshTree.root)
 }
 
 // visitFreshNode considers the clients below b. It returns false if the agent has no resources left.
-func (r *run) visitBranch(b *branch) bool {
+func (r *run) visitFreshNode(b *freshNode) bool {
 	last := r.lastRank()
 	for _, x := range b.below {
 		if r.agent.available.Empty() {
@@ -85,13 +85,13 @@ func (r *run) visitBranch(b *branch) bool {
 		}
 		c := x.item.client
 		switch {
-		case x.rank > last || r.guarantees && b == &r.grove.root && x.rank != owed: // skip the same ranks as walk and walkOwed
+		case x.rank > last || r.guarantees && b == &r.freshTree.root && x.rank != rankOwed: // skip the same ranks as walk and walkOwed
 		case c == nil:
-			if !r.visitBranch(x) {
+			if !r.visitFreshNode(x) {
 				return false
 			}
 		default:
-			if r.enter(c.role); !r.guarantees || r.progress() {
+			if r.selectRole(c.role); !r.guarantees || r.advancesGuarantee() {
 				r.consider(c)
 			}
 		}

@@ -6,16 +6,16 @@ import (
 )
 
 // agentVisit holds a run's state for the agent and role that it is currently considering.
-type sight struct {
-	agent   *agent
-	under   *role
-	loose   resource.Quantities // the agent's available unreserved non-revocable scalars
-	spare   resource.Limits     // the cluster's headroom in excess of what guarantees require
-	room    resource.Limits     // the most that quotas allow the role to take from unreserved
-	cut     bool                // room is smaller than unreserved, so offers must be trimmed
-	views   [8]view             // cached views, by capability class; see classOf
-	plain   bool                // unless cut is set, the view is the same for all roles and capabilities
-	general bool                // unless cut is set, the views are the same for all roles
+type agentVisit struct {
+	agent      *agent
+	under      *role
+	unreserved resource.Quantities // the agent's available unreserved non-revocable scalars
+	spare      resource.Limits     // the cluster's headroom in excess of what guarantees require
+	room       resource.Limits     // the most that quotas allow the role to take from unreserved
+	cut        bool                // room is smaller than unreserved, so offers must be trimmed
+	views      [8]view             // cached views, by capability class; see classOf
+	plain      bool                // unless cut is set, the view is the same for all roles and capabilities
+	general    bool                // unless cut is set, the views are the same for all roles
 }
 
 // view is the part of an agent that can be offered to clients with a given role and capability class, together with the
@@ -29,34 +29,34 @@ type view struct {
 }
 
 // beginAgent makes ag the current agent.
-func (r *run) arrive(ag *agent) {
+func (r *run) beginAgent(ag *agent) {
 	r.agent, r.under, r.cut, r.parts = ag, nil, false, 0
-	r.changed()
+	r.availableChanged()
 }
 
 // selectRole makes role the current role, and invalidates the views if they depend on it.
-func (r *run) enter(role *role) {
+func (r *run) selectRole(role *role) {
 	if r.under == role {
 		return
 	}
 	if !r.general || r.cut {
-		r.forgetViews()
+		r.invalidateViews()
 	}
 	r.under = role
-	r.measure()
+	r.applyQuota()
 }
 
 // availableChanged updates the visit's state after the agent's available resources have changed.
-func (r *run) changed() {
+func (r *run) availableChanged() {
 	r.plain = r.agent.available.Plain()
 	r.general = r.plain || r.agent.available.Reserved().Empty()
-	r.forgetViews()
+	r.invalidateViews()
 	if r.quotas == 0 {
 		return
 	}
-	r.loose, r.spare = chargeable(&r.agent.available), r.surplus()
+	r.unreserved, r.spare = chargeable(&r.agent.available), r.surplus()
 	if r.under != nil {
-		r.measure()
+		r.applyQuota()
 	}
 }
 
@@ -64,20 +64,20 @@ func (r *run) changed() {
 // get reserved or revocable resources.
 func (r *run) lastRank() rank {
 	if r.plain {
-		return ordinary
+		return rankOrdinary
 	}
-	return barred
+	return rankAtLimit
 }
 
 // recordSharedOffer records that shared volumes of the current agent were offered in this run.
-func (r *run) lend(shared resource.Set) {
-	if r.lent == nil {
-		r.lent = make(map[*agent]resource.Set)
+func (r *run) recordSharedOffer(shared resource.Set) {
+	if r.offeredShared == nil {
+		r.offeredShared = make(map[*agent]resource.Set)
 	}
-	r.lent[r.agent] = r.lent[r.agent].Add(shared)
+	r.offeredShared[r.agent] = r.offeredShared[r.agent].Add(shared)
 }
 
-func (r *run) forgetViews() {
+func (r *run) invalidateViews() {
 	for i := range r.views {
 		r.views[i].ready = false
 	}
@@ -85,17 +85,17 @@ func (r *run) forgetViews() {
 
 func (r *run) view(class int) *view {
 	if r.plain {
-		class = everything
+		class = allCapabilities
 	}
 	v := &r.views[class]
 	if !v.ready {
-		r.look(v, class)
+		r.computeView(v, class)
 	}
 	return v
 }
 
 // allCapabilities is the class of a framework that supports all kinds of resources.
-const everything = 7
+const allCapabilities = 7
 
 // classOf returns a bit mask of a framework's capabilities for shared, revocable and refined resources.
 func classOf(c capability.Set) int {
@@ -108,17 +108,17 @@ func classOf(c capability.Set) int {
 	return class
 }
 
-func (r *run) look(v *view, class int) {
+func (r *run) computeView(v *view, class int) {
 	set := r.agent.available
 	if !r.plain {
-		set = set.AllocatableTo(r.under.name).Sub(r.lent[r.agent])
+		set = set.AllocatableTo(r.under.name).Sub(r.offeredShared[r.agent])
 	}
 	if r.cut {
 		set = set.Chop(r.room)
 	}
 	set = readableBy(set, class)
-	r.viewed++
-	v.ready, v.set, v.number = true, set, r.viewed
+	r.viewCount++
+	v.ready, v.set, v.number = true, set, r.viewCount
 	v.enough = enough(set, r.cfg.MinAllocatable)
 	v.refusals = v.refusals[:0]
 	for _, refusal := range r.agent.refusals {

@@ -38,13 +38,13 @@ func (a *Allocator) overlooked() error {
 func (a *Allocator) unsettled() bool {
 	next := a.Next()
 	return a.awaiting() || !next.IsZero() && !next.After(a.origin.Add(time.Duration(a.now))) ||
-		len(a.eased) > 0 || a.requota || a.moreSurplus()
+		len(a.eased) > 0 || a.quotaChanged || a.moreSurplus()
 }
 
 // entitlement returns the resources on the agent that the client should be offered now.
 func (a *Allocator) entitlement(c *client, ag *agent) resource.Set {
 	f := c.framework
-	if !f.active || f.sated || !c.subscribed || c.suppressed || ag.unsuited(c, &a.cfg) != "" || c.screen != nil && c.screen.Excludes(ag.options.traits()) {
+	if !f.active || f.rationUsed || !c.subscribed || c.suppressed || ag.incompatibility(c, &a.cfg) != "" || c.constraintSet != nil && c.constraintSet.Excludes(ag.options.traits()) {
 		return resource.Set{}
 	}
 	set := readableBy(ag.available.AllocatableTo(c.role.name), classOf(f.caps)).Chop(a.allowance(c.role))
@@ -52,7 +52,7 @@ func (a *Allocator) entitlement(c *client, ag *agent) resource.Set {
 		_, member := r.find(c.slot)
 		return member && covers(r.refused, set)
 	})
-	if !enough(set, a.minimum(c)) || refused || c.demand != nil && c.demand.leaves(ag.id, &set) {
+	if !enough(set, a.minimum(c)) || refused || c.demand != nil && c.demand.excludes(ag.id, &set) {
 		return resource.Set{}
 	}
 	return set

@@ -290,7 +290,7 @@ func (s *simulation) allocate(t *rapid.T) {
 	lastBatch := s.a.lastBatch
 	s.run(t)
 	due := func() bool { next := s.a.Next(); return !next.IsZero() && !next.After(s.now) }
-	for n := 0; n < 100 && s.a.tired && due(); n++ { // more than it was allowed to ask
+	for n := 0; n < 100 && s.a.resuming && due(); n++ { // more than it was allowed to ask
 		s.run(t)
 	}
 	if due() {
@@ -343,7 +343,7 @@ func TestRandomSimulation(t *testing.T) {
 			have: map[[2]string]resource.Set{}, total: map[string]resource.Set{},
 		}
 		if rapid.Bool().Draw(t, "short runs") {
-			s.a.maxAsked, s.twin.maxAsked = 5, 5
+			s.a.maxChecks, s.twin.maxChecks = 5, 5
 		}
 		for range 3 {
 			s.addFramework(t)

@@ -28,7 +28,7 @@ type quota struct {
 // SetQuota replaces a role's quota, which applies to its whole subtree. Empty guarantees and limits remove the quota.
 // Existing allocations are not affected; use Excess to find the offers to rescind.
 func (a *Allocator) SetQuota(now time.Time, name string, guarantees resource.Quantities, limits resource.Limits) {
-	a.observe(now)
+	a.advanceClock(now)
 	r := a.role(name)
 	r.users++ // keep the role alive until this function returns
 	had := r.quota.set()
@@ -39,12 +39,12 @@ func (a *Allocator) SetQuota(now time.Time, name string, guarantees resource.Qua
 		r.users++
 		a.quotas++
 	case had && !has:
-		a.release(r)
+		a.releaseRole(r)
 		a.quotas--
 	}
-	a.all, a.requota = true, true
+	a.all, a.quotaChanged = true, true
 	a.revision++
-	a.release(r)
+	a.releaseRole(r)
 }
 
 // set reports whether the role has its own quota.
@@ -75,15 +75,15 @@ func (a *Allocator) Excess(name string, offered resource.Set) resource.Quantitie
 	excess, back := resource.Quantities{}, resource.Quantities{}
 	for r := role; r.parent != nil; r = r.parent {
 		beyond := r.quota.charged.Sub(r.quota.limits.Cap(r.quota.charged))
-		excess = excess.Max(common(q, beyond))
+		excess = excess.Max(intersection(q, beyond))
 		back = r.quota.needAfter(q, back).Sub(r.quota.need)
 	}
 	missing := a.root.quota.owed.Sub(a.headroom)
-	return excess.Max(common(q.Sub(back), missing))
+	return excess.Max(intersection(q.Sub(back), missing))
 }
 
 // intersection returns the element-wise minimum of a and b.
-func common(a, b resource.Quantities) resource.Quantities { return a.Sub(a.Sub(b)) }
+func intersection(a, b resource.Quantities) resource.Quantities { return a.Sub(a.Sub(b)) }
 
 // needAfter returns the subtree's need if it released freed and its children's needs grew by more.
 func (q *quota) needAfter(freed, more resource.Quantities) resource.Quantities {
@@ -103,7 +103,7 @@ func chargeable(s *resource.Set) resource.Quantities {
 func (a *Allocator) charge(r *role, plus, minus resource.Quantities) {
 	for ; r.parent != nil; r = r.parent {
 		q := &r.quota
-		held := !minus.Empty() && (q.bound || a.rank(r) == barred)
+		held := !minus.Empty() && (q.bound || a.rank(r) == rankAtLimit)
 		q.charged = q.charged.Add(plus)
 		if !minus.Empty() {
 			q.charged = q.charged.Sub(minus)
@@ -131,20 +131,20 @@ func (q *quota) renewNeed(parent *role) bool {
 // reconsiderQuotas makes the run reconsider clients whose quota now allows or guarantees more, and agents whose
 // withheld resources may no longer be needed. It runs once per batch. Otherwise every release by a role at its limit
 // would cause all open agents to be checked again.
-func (a *Allocator) ease() {
+func (a *Allocator) reconsiderQuotas() {
 	for _, r := range a.eased {
 		r.quota.eased, r.quota.bound = false, false
-		r.each(a.freshen)
+		r.each(a.markFresh)
 	}
-	all := a.requota // after a quota change, reconsider all agents for all clients
-	a.eased, a.requota = nil, false
+	all := a.quotaChanged // after a quota change, reconsider all agents for all clients
+	a.eased, a.quotaChanged = nil, false
 	if !a.moreSurplus() && !all {
 		return
 	}
-	a.slack = resource.Limits{}
+	a.minSurplus = resource.Limits{}
 	for _, ag := range a.open {
-		if ag.kept || all {
-			ag.kept, ag.quiet = false, false
+		if ag.withheld || all {
+			ag.withheld, ag.quiet = false, false
 		}
 	}
 }
@@ -158,7 +158,7 @@ func (a *Allocator) surplus() resource.Limits {
 // moreSurplus reports whether the surplus of any resource has grown since resources were withheld on an agent.
 func (a *Allocator) moreSurplus() bool {
 	surplus := a.surplus()
-	for name, was := range a.slack.All {
+	for name, was := range a.minSurplus.All {
 		if now, bounded := surplus.Get(name); !bounded || now > was {
 			return true
 		}
@@ -171,11 +171,11 @@ func (a *Allocator) rank(r *role) rank {
 	switch {
 	case a.quotas == 0:
 	case r.overrides == 0 && !r.quota.limits.Empty() && !worthwhile(r.quota.limits.Sub(r.quota.charged), a.cfg.MinAllocatable):
-		return barred
+		return rankAtLimit
 	case !r.quota.need.Empty():
-		return owed
+		return rankOwed
 	}
-	return ordinary
+	return rankOrdinary
 }
 
 // worthwhile reports whether the limits in room allow an offer of at least one of the minimum sizes.
@@ -210,9 +210,9 @@ func (a *Allocator) countHeadroom(ag *agent) {
 	if ag.active {
 		loose = chargeable(&ag.available)
 	}
-	if !loose.Equal(ag.loose) {
-		a.headroom = a.headroom.Sub(ag.loose).Add(loose)
-		ag.loose = loose
+	if !loose.Equal(ag.headroom) {
+		a.headroom = a.headroom.Sub(ag.headroom).Add(loose)
+		ag.headroom = loose
 	}
 }
 
@@ -227,6 +227,6 @@ func (a *Allocator) chargeReservations(old, now resource.Set) {
 	for _, name := range old.ReservedRoles() {
 		r := a.roles[name]
 		a.charge(r, resource.Quantities{}, old.ReservedTo(name).Quantities())
-		a.release(r)
+		a.releaseRole(r)
 	}
 }

@@ -2,24 +2,24 @@ package allocator
 
 // applyQuota computes how much of the current agent the quotas allow the current role to take. If that is less than is
 // available, it marks the agent and the quotas, so that reconsiderQuotas can revisit them.
-func (r *run) measure() {
+func (r *run) applyQuota() {
 	r.cut = false
 	if r.quotas == 0 {
 		return
 	}
 	r.room = r.under.room()
-	limited := !r.room.Contains(r.loose)
+	limited := !r.room.Contains(r.unreserved)
 	if !r.spare.Empty() {
 		spare := r.spare.Add(r.under.claim())
-		if !spare.Contains(r.loose) {
-			r.agent.kept, r.cut = true, true
+		if !spare.Contains(r.unreserved) {
+			r.agent.withheld, r.cut = true, true
 		}
 		r.room = r.room.Min(spare)
 	}
 	if r.cut = r.cut || limited; !r.cut {
 		return
 	}
-	r.forgetViews()
+	r.invalidateViews()
 	for role := r.under; role.parent != nil; role = role.parent {
 		role.quota.bound = role.quota.set()
 	}
@@ -27,17 +27,17 @@ func (r *run) measure() {
 
 // advancesGuarantee reports whether the resources that the current role may take from the agent count towards an unmet
 // guarantee.
-func (r *run) progress() bool {
-	return !common(r.room.Cap(r.loose), r.under.claim()).Empty()
+func (r *run) advancesGuarantee() bool {
+	return !intersection(r.room.Cap(r.unreserved), r.under.claim()).Empty()
 }
 
 // allWithheld reports whether so many of the agent's scalars are withheld for guarantees that the rest is too small to
 // offer. The roles with those guarantees have already passed over the agent in the first stage.
-func (r *run) allKept() bool {
+func (r *run) allWithheld() bool {
 	if r.spare.Empty() || !r.plain || r.root.overrides > 0 || len(r.cfg.MinAllocatable) == 0 ||
-		reaches(r.spare.Cap(r.loose), r.cfg.MinAllocatable) {
+		reaches(r.spare.Cap(r.unreserved), r.cfg.MinAllocatable) {
 		return false
 	}
-	r.agent.kept = true
+	r.agent.withheld = true
 	return true
 }

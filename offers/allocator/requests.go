@@ -14,7 +14,7 @@ type Request struct {
 }
 
 // requestList holds a framework's requests. It is shared by the demands of all the framework's roles.
-type wish struct {
+type requestList struct {
 	requests []request
 	users    int    // number of demands that share the list
 	met      *agent // the agent that most recently satisfied one of those demands
@@ -25,7 +25,7 @@ type wish struct {
 // demand is a client's requests. The client gets only matching offers, provided that some agent could satisfy a request
 // if it were empty and the client had used none of its quota.
 type demand struct {
-	*wish
+	*requestList
 	place    int    // index in Allocator.demanding
 	met      *agent // an agent that could satisfy a request; if nil, the demand does not restrict offers
 	revision uint64 // the Allocator.revision for which met is valid
@@ -36,7 +36,7 @@ type demand struct {
 // maxSearchBudget limits the comparisons of requests with agents per batch. It is about the number of agents in the
 // largest clusters. Remaining work waits for the next batch. A result that is a second out of date does little harm,
 // and the limit prevents thousands of demands from delaying other frameworks' offers.
-const maxLooks = 1 << 16
+const maxSearchBudget = 1 << 16
 
 type request struct {
 	agent string
@@ -47,7 +47,7 @@ type request struct {
 // Request replaces a framework's requests for all the roles that it currently subscribes to. An empty list removes
 // them. Requests never increase a framework's entitlement. They only leave non-matching resources to other frameworks.
 func (a *Allocator) Request(now time.Time, id string, requests []Request) {
-	a.observe(now)
+	a.advanceClock(now)
 	compiled := make([]request, len(requests))
 	for i, r := range requests {
 		set := r.Resources.Unallocate().StripReservations()
@@ -58,23 +58,23 @@ func (a *Allocator) Request(now time.Time, id string, requests []Request) {
 		}
 		compiled[i].rest = set.Without(scalars...)
 	}
-	w := &wish{requests: compiled}
-	for _, c := range a.named(id, nil) {
-		a.forgo(c)
+	w := &requestList{requests: compiled}
+	for _, c := range a.subscribedClients(id, nil) {
+		a.clearDemand(c)
 		if len(compiled) == 0 {
 			continue
 		}
 		if w.users++; w.users == 1 {
 			a.countNamed(w, 1)
 		}
-		c.demand = &demand{wish: w, place: len(a.demanding)}
+		c.demand = &demand{requestList: w, place: len(a.demanding)}
 		a.demanding = append(a.demanding, c)
-		a.freshen(c)
+		a.markFresh(c)
 	}
 }
 
 // clearDemand removes a client's demand.
-func (a *Allocator) forgo(c *client) {
+func (a *Allocator) clearDemand(c *client) {
 	d := c.demand
 	if d == nil {
 		return
@@ -85,58 +85,58 @@ func (a *Allocator) forgo(c *client) {
 	a.demanding = a.demanding[:last]
 	c.demand = nil
 	if d.users--; d.users == 0 {
-		a.countNamed(d.wish, -1)
+		a.countNamed(d.requestList, -1)
 	}
-	a.freshen(c)
+	a.markFresh(c)
 }
 
 // countNamed adds by to the request count of each agent that w names.
-func (a *Allocator) countNamed(w *wish, by int) {
+func (a *Allocator) countNamed(w *requestList, by int) {
 	for i := range w.requests {
 		name := w.requests[i].agent
 		if name == "" {
 			continue
 		}
-		if a.sought[name] += by; a.sought[name] == 0 {
-			delete(a.sought, name)
+		if a.requestedAgents[name] += by; a.requestedAgents[name] == 0 {
+			delete(a.requestedAgents, name)
 		}
 	}
 }
 
 // recheckDemands updates which demands can be satisfied after a change. It checks them round-robin until the search
 // budget is used up. A client whose demand can no longer be satisfied gets all offers again.
-func (a *Allocator) reweigh(batch bool) {
+func (a *Allocator) recheckDemands(batch bool) {
 	if batch {
-		a.looks = maxLooks
+		a.searchBudget = maxSearchBudget
 	}
 	for range a.demanding {
-		if a.looks <= 0 {
+		if a.searchBudget <= 0 {
 			return
 		}
-		a.turn %= len(a.demanding)
-		c := a.demanding[a.turn]
-		if c.demand.revision != a.revision && !a.meet(c) {
+		a.nextDemand %= len(a.demanding)
+		c := a.demanding[a.nextDemand]
+		if c.demand.revision != a.revision && !a.recheckDemand(c) {
 			return // out of budget; the search continues with this client in the next batch
 		}
-		a.turn++
+		a.nextDemand++
 	}
 }
 
 // recheckDemand looks for an agent that could satisfy a client's demand, starting with the previous match. It reports
 // whether the search finished.
-func (a *Allocator) meet(c *client) bool {
+func (a *Allocator) recheckDemand(c *client) bool {
 	held := c.demand.met != nil
-	done := a.search(c)
+	done := a.findMatchingAgent(c)
 	if held && c.demand.met == nil {
-		a.freshen(c)
+		a.markFresh(c)
 	}
 	return done
 }
 
-func (a *Allocator) search(c *client) (done bool) {
+func (a *Allocator) findMatchingAgent(c *client) (done bool) {
 	d := c.demand
-	for _, last := range []*agent{d.met, d.wish.met} {
-		if last != nil && a.could(c, last) {
+	for _, last := range []*agent{d.met, d.requestList.met} {
+		if last != nil && a.canSatisfy(c, last) {
 			d.met, d.next, d.revision = last, 0, a.revision
 			return true
 		}
@@ -145,11 +145,11 @@ func (a *Allocator) search(c *client) (done bool) {
 		d.began = a.revision
 	}
 	for d.met == nil && d.next < len(a.list) {
-		if a.looks <= 0 {
+		if a.searchBudget <= 0 {
 			return false
 		}
-		if ag := a.list[d.next]; a.could(c, ag) {
-			d.met, d.wish.met = ag, ag
+		if ag := a.list[d.next]; a.canSatisfy(c, ag) {
+			d.met, d.requestList.met = ag, ag
 		}
 		d.next++
 	}
@@ -158,14 +158,14 @@ func (a *Allocator) search(c *client) (done bool) {
 }
 
 // canSatisfy reports whether an agent is active and its total resources could satisfy the client's demand.
-func (a *Allocator) could(c *client, ag *agent) bool {
-	a.looks -= len(c.demand.requests)
-	if !ag.active || ag.unsuited(c, &a.cfg) != "" {
+func (a *Allocator) canSatisfy(c *client, ag *agent) bool {
+	a.searchBudget -= len(c.demand.requests)
+	if !ag.active || ag.incompatibility(c, &a.cfg) != "" {
 		return false
 	}
-	if c.screen != nil {
-		excludes, work := c.screen.excludes(ag)
-		if a.looks -= work; excludes {
+	if c.constraintSet != nil {
+		excludes, work := c.constraintSet.excludes(ag)
+		if a.searchBudget -= work; excludes {
 			return false
 		}
 	}
@@ -177,12 +177,12 @@ func (a *Allocator) could(c *client, ag *agent) bool {
 }
 
 // excludes reports whether the demand prevents set from being offered on the given agent.
-func (d *demand) leaves(agent string, set *resource.Set) bool {
+func (d *demand) excludes(agent string, set *resource.Set) bool {
 	return d.met != nil && !d.fit(agent, set)
 }
 
 // excludesView is like excludes, but caches the result, because the clients of one framework often share a view.
-func (d *demand) leavesView(agent string, v *view) bool {
+func (d *demand) excludesView(agent string, v *view) bool {
 	if d.met == nil {
 		return false
 	}
@@ -193,7 +193,7 @@ func (d *demand) leavesView(agent string, v *view) bool {
 }
 
 // fit reports whether set, on the given agent, satisfies any of the requests.
-func (w *wish) fit(agent string, set *resource.Set) bool {
+func (w *requestList) fit(agent string, set *resource.Set) bool {
 	have := set.Quantities()
 	for i := range w.requests {
 		r := &w.requests[i]
@@ -208,8 +208,8 @@ func (w *wish) fit(agent string, set *resource.Set) bool {
 // namedFirst moves the agents that requests name to the front, so that a framework spends its entitlement on the agent
 // that it asked for.
 func (a *Allocator) namedFirst(agents []*agent) {
-	if len(a.sought) == 0 || len(agents) < 2 {
+	if len(a.requestedAgents) == 0 || len(agents) < 2 {
 		return
 	}
-	first(agents, func(ag *agent) bool { return a.sought[ag.id] > 0 })
+	moveToFront(agents, func(ag *agent) bool { return a.requestedAgents[ag.id] > 0 })
 }

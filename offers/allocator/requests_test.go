@@ -67,12 +67,12 @@ func TestDemandsTakeNothingFromOthers(t *testing.T) {
 // is asked for and without.
 func firstOf(a *Allocator, ag *agent) (taker, unasked *client) {
 	r := run{Allocator: a}
-	r.arrive(ag)
+	r.beginAgent(ag)
 	a.root.walk(a, r.lastRank(), func(role *role) bool {
-		r.enter(role)
+		r.selectRole(role)
 		role.clients.refresh(a)
 		for it := range role.clients.all {
-			_, why := r.judge(it.client)
+			_, why := r.evaluate(it.client)
 			if taker == nil && why == Due {
 				taker = it.client
 			}
@@ -111,10 +111,10 @@ func TestManyDemandsAreLookedAtInTurn(t *testing.T) {
 		a.AddFramework(now, id, FrameworkOptions{Active: true, Roles: names})
 		a.Request(now, id, []Request{{Resources: sets[wanted]}})
 	}
-	for range 1 + 2*roles*agents/maxLooks {
+	for range 1 + 2*roles*agents/maxSearchBudget {
 		a.Allocate(now)
-		if a.looks < -1 {
-			t.Fatalf("%d looks too many", -a.looks)
+		if a.searchBudget < -1 {
+			t.Fatalf("%d looks too many", -a.searchBudget)
 		}
 		now = now.Add(time.Second)
 	}

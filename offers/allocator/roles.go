@@ -43,7 +43,7 @@ func (a *Allocator) role(name string) *role {
 }
 
 // releaseRole drops a reference to r, and deletes r and its ancestors if they are no longer referenced.
-func (a *Allocator) release(r *role) {
+func (a *Allocator) releaseRole(r *role) {
 	for r.users--; r.users == 0 && r.parent != nil; r.users-- {
 		delete(a.roles, r.name)
 		r = r.parent
@@ -52,7 +52,7 @@ func (a *Allocator) release(r *role) {
 
 // addCompetitor inserts a client into the role's DRF order, and inserts the role and its ancestors into theirs if they
 // were not competing yet.
-func (r *role) admit(c *client) {
+func (r *role) addCompetitor(c *client) {
 	r.clients.insert(&c.item)
 	if len(r.clients.items) > 1 {
 		return
@@ -64,7 +64,7 @@ func (r *role) admit(c *client) {
 }
 
 // removeCompetitor reverses addCompetitor.
-func (r *role) dismiss(c *client) {
+func (r *role) removeCompetitor(c *client) {
 	r.clients.remove(&c.item)
 	if len(r.clients.items) > 0 {
 		return
@@ -80,7 +80,7 @@ func (r *role) dismiss(c *client) {
 func (r *role) walk(a *Allocator, last rank, visit func(*role) bool) bool {
 	r.children.refresh(a)
 	on := true
-	r.children.upTo(owed, last, func(it *item) bool {
+	r.children.walkRanks(rankOwed, last, func(it *item) bool {
 		if it.self {
 			on = visit(r)
 		} else {
@@ -94,11 +94,11 @@ func (r *role) walk(a *Allocator, last rank, visit func(*role) bool) bool {
 // walkOwed is like walk, but visits only roles that have an unmet guarantee or an ancestor with one.
 func (r *role) walkOwed(a *Allocator, visit func(*role) bool) bool {
 	if r.quota.claims() {
-		return r.walk(a, ordinary, visit)
+		return r.walk(a, rankOrdinary, visit)
 	}
 	r.children.refresh(a)
 	on := true
-	r.children.upTo(owed, owed, func(it *item) bool {
+	r.children.walkRanks(rankOwed, rankOwed, func(it *item) bool {
 		on = it.role.walkOwed(a, visit)
 		return on
 	})
@@ -135,7 +135,7 @@ func (c *client) path() []*item {
 // SetWeight sets a role's weight, by which its share is divided when it is compared with its siblings. The default is
 // 1. Weights that are not positive are ignored.
 func (a *Allocator) SetWeight(now time.Time, name string, weight float64) {
-	a.observe(now)
+	a.advanceClock(now)
 	if !(weight > 0) {
 		return
 	}
@@ -144,9 +144,9 @@ func (a *Allocator) SetWeight(now time.Time, name string, weight float64) {
 	if had, has := r.below.weight != 1, weight != 1; has && !had {
 		r.users++
 	} else if had && !has {
-		a.release(r)
+		a.releaseRole(r)
 	}
 	r.below.weight = weight
 	r.below.touch()
-	a.release(r)
+	a.releaseRole(r)
 }

@@ -10,8 +10,8 @@ import (
 // Allocate makes offers for the agents that events have affected since the last call, and for all agents once per
 // AllocationInterval. The offers are grouped by framework, and their resources count as allocated.
 func (a *Allocator) Allocate(now time.Time) []Offer {
-	a.observe(now)
-	a.expire()
+	a.advanceClock(now)
+	a.expireFilters()
 	if a.awaiting() {
 		return nil
 	}
@@ -22,10 +22,10 @@ func (a *Allocator) Allocate(now time.Time) []Offer {
 		a.all = true
 		a.renewShares()
 	}
-	if batch || a.requota {
-		a.ease()
+	if batch || a.quotaChanged {
+		a.reconsiderQuotas()
 	}
-	a.reweigh(batch)
+	a.recheckDemands(batch)
 	fresh := a.takeFresh()
 	candidates := a.candidates()
 	if len(candidates) == 0 {
@@ -65,7 +65,7 @@ func (a *Allocator) candidates() []*agent {
 		from = a.open
 	}
 	for _, ag := range from {
-		if a.anew || ag.touched || !ag.quiet {
+		if a.includeQuiet || ag.touched || !ag.quiet {
 			out = append(out, ag)
 		}
 	}
@@ -73,7 +73,7 @@ func (a *Allocator) candidates() []*agent {
 		ag.touched = false
 	}
 	clear(a.touched)
-	a.touched, a.all, a.anew = a.touched[:0], false, false
+	a.touched, a.all, a.includeQuiet = a.touched[:0], false, false
 	return out
 }
 
@@ -95,39 +95,39 @@ func (a *Allocator) takeFresh() []*client {
 // Mesos: src/master/allocator/mesos/hierarchical.cpp, __generateOffers.
 type run struct {
 	*Allocator
-	fresh      []*client
-	grove      *grove  // built from fresh on first use
-	out        []Offer // offers, in the order in which they were made
-	to         []*framework
-	guarantees bool                    // the run is in its first stage
-	lent       map[*agent]resource.Set // shared volumes offered in this run
-	warmed     int
-	forMute    bool // the current pass is for muted frameworks; all others have been considered for this agent
-	asked      int  // work so far, in checks of a client against an agent
-	sight
+	fresh         []*client
+	freshTree     *freshTree // built from fresh on first use
+	out           []Offer    // offers, in the order in which they were made
+	to            []*framework
+	guarantees    bool                    // the run is in its first stage
+	offeredShared map[*agent]resource.Set // shared volumes offered in this run
+	prefetchSink  int
+	forMute       bool // the current pass is for muted frameworks; all others have been considered for this agent
+	checks        int  // work so far, in checks of a client against an agent
+	agentVisit
 	split
 }
 
 // maxChecksPerRun stops a run after about 40 ms. A typical run needs a few checks per agent. The limit applies when
 // thousands of clients can take none of the agents, or when a framework revives a thousand roles. The remaining agents
 // wait for the next run.
-const enoughAsked = 1 << 20
+const maxChecksPerRun = 1 << 20
 
 // visitAll visits the agents in random order.
 func (r *run) visitAll(agents []*agent) {
 	r.rand.Shuffle(len(agents), func(i, j int) { agents[i], agents[j] = agents[j], agents[i] })
 	r.namedFirst(agents)
-	if r.tired {
-		r.tired = r.guarantees
-		first(agents, func(ag *agent) bool { return !ag.late })
+	if r.resuming {
+		r.resuming = r.guarantees
+		moveToFront(agents, func(ag *agent) bool { return !ag.postponed })
 	}
 	for i, ag := range agents {
-		if r.asked > r.maxAsked {
-			r.leave(agents[i:])
+		if r.checks > r.maxChecks {
+			r.postpone(agents[i:])
 			return
 		}
-		if i%ahead == 0 {
-			r.warmed += warm(agents[i:min(i+ahead, len(agents))])
+		if i%prefetchBatch == 0 {
+			r.prefetchSink += prefetch(agents[i:min(i+prefetchBatch, len(agents))])
 		}
 		if ag.open > 0 {
 			r.left = len(agents) - i
@@ -138,10 +138,10 @@ func (r *run) visitAll(agents []*agent) {
 
 // postpone leaves agents to the next run, which is due immediately. That run first visits the agents that new events
 // have touched.
-func (r *run) leave(agents []*agent) {
+func (r *run) postpone(agents []*agent) {
 	for _, ag := range agents {
 		if ag.open > 0 {
-			ag.late = true
+			ag.postponed = true
 		}
 		if ag.open > 0 && !ag.touched { // the first stage may already have postponed it
 			ag.touched = true
@@ -151,11 +151,11 @@ func (r *run) leave(agents []*agent) {
 	for _, c := range r.fresh {
 		c.fresh = true
 	}
-	r.Allocator.fresh, r.tired = r.fresh, true
+	r.Allocator.fresh, r.resuming = r.fresh, true
 }
 
 // moveToFront moves the agents for which are returns true to the front, and otherwise preserves the order.
-func first(agents []*agent, are func(*agent) bool) {
+func moveToFront(agents []*agent, are func(*agent) bool) {
 	var others []*agent
 	n := 0
 	for _, ag := range agents {
@@ -170,12 +170,12 @@ func first(agents []*agent, are func(*agent) bool) {
 }
 
 // prefetchBatch is the number of agents that are prefetched together.
-const ahead = 16
+const prefetchBatch = 16
 
 // prefetch loads the fields that visits read first into the CPU cache. The agents are scattered in memory, and
 // independent loads overlap, whereas one cache miss per visit would take half of a run's time. The result only stops
 // the compiler from removing the loads.
-func warm(agents []*agent) (n int) {
+func prefetch(agents []*agent) (n int) {
 	if len(agents) == 1 {
 		return 0
 	}
@@ -198,43 +198,43 @@ func warm(agents []*agent) (n int) {
 
 // visit offers an agent's available resources to the clients that accept them, in DRF order.
 func (r *run) visit(ag *agent) {
-	r.arrive(ag)
-	asked := ag.quiet // if so, only fresh clients need to be checked
-	if !asked {
-		ag.kept = false
+	r.beginAgent(ag)
+	wasQuiet := ag.quiet // if so, only fresh clients need to be checked
+	if !wasQuiet {
+		ag.withheld = false
 	}
-	if r.hungry > r.left && !r.guarantees {
+	if r.starving > r.left && !r.guarantees {
 		r.divide()
 	}
 	divided := r.parts > 0
-	r.ask(asked)
-	if r.mutes > 0 && !ag.available.Empty() {
+	r.offerInOrder(wasQuiet)
+	if r.mutedCount > 0 && !ag.available.Empty() {
 		r.forMute = true
-		r.ask(asked)
+		r.offerInOrder(wasQuiet)
 		r.forMute = false
 	}
 	r.setOpen(ag)
 	if r.guarantees {
 		return
 	}
-	ag.late = false
+	ag.postponed = false
 	// Clients that did not take the agent will not take a subset of it either, until something changes. There are two
 	// exceptions. A shared volume can be offered again to another client, and a client that got a part of a split agent
 	// was not considered for the rest.
 	ag.quiet = ag.available.Shared().Empty() && !divided
-	if ag.kept {
-		r.slack = r.slack.Min(r.spare)
+	if ag.withheld {
+		r.minSurplus = r.minSurplus.Min(r.spare)
 	}
 }
 
 // offerInOrder considers the fresh clients, or all clients, for the current agent in DRF order.
-func (r *run) ask(fresh bool) {
+func (r *run) offerInOrder(fresh bool) {
 	switch {
 	case fresh:
 		r.visitFresh()
 	case r.guarantees:
 		r.root.walkOwed(r.Allocator, r.visitRole)
-	case !r.allKept():
+	case !r.allWithheld():
 		r.root.walk(r.Allocator, r.lastRank(), r.visitRole)
 	}
 }
@@ -244,11 +244,11 @@ func (r *run) visitRole(role *role) bool {
 	if r.agent.available.Empty() {
 		return false
 	}
-	r.enter(role)
-	if r.guarantees && !r.progress() {
+	r.selectRole(role)
+	if r.guarantees && !r.advancesGuarantee() {
 		return true
 	}
-	if all := r.view(everything); all.set.Empty() || !all.enough && role.overrides == 0 {
+	if all := r.view(allCapabilities); all.set.Empty() || !all.enough && role.overrides == 0 {
 		return true
 	}
 	role.clients.refresh(r.Allocator)
@@ -259,7 +259,7 @@ func (r *run) visitRole(role *role) bool {
 		if r.agent.available.Empty() {
 			return false
 		}
-		if r.guarantees && !r.progress() {
+		if r.guarantees && !r.advancesGuarantee() {
 			return true
 		}
 	}
@@ -268,18 +268,18 @@ func (r *run) visitRole(role *role) bool {
 
 // consider offers the client all resources on the current agent that it may have, and reports whether it made an offer.
 func (r *run) consider(c *client) bool {
-	if c.framework.sated || r.mutes > 0 && c.framework.mute != r.forMute {
+	if c.framework.rationUsed || r.mutedCount > 0 && c.framework.mute != r.forMute {
 		return false
 	}
 	if !r.guarantees {
-		r.asked++
+		r.checks++
 	}
-	v, why := r.judge(c)
-	if why != Due || r.parts > 0 && r.served(c) {
+	v, why := r.evaluate(c)
+	if why != Due || r.parts > 0 && r.hasPart(c) {
 		return false
 	}
 	set := v.set
-	if r.hungry > 0 {
+	if r.starving > 0 {
 		set = r.part(c, set)
 	}
 	r.offer(c, set)
@@ -287,8 +287,8 @@ func (r *run) consider(c *client) bool {
 }
 
 // evaluate returns the client's view of the current agent. The reason is Due if that view can be offered.
-func (r *run) judge(c *client) (*view, Reason) {
-	if r.agent.special && r.agent.unsuited(c, &r.cfg) != "" {
+func (r *run) evaluate(c *client) (*view, Reason) {
+	if r.agent.restricted && r.agent.incompatibility(c, &r.cfg) != "" {
 		return nil, Unsuited
 	}
 	v := r.view(classOf(c.framework.caps))
@@ -300,13 +300,13 @@ func (r *run) judge(c *client) (*view, Reason) {
 			return v, Refused
 		}
 	}
-	if c.screen != nil {
-		excludes, work := c.screen.excludes(r.agent)
-		if r.asked += work; excludes {
+	if c.constraintSet != nil {
+		excludes, work := c.constraintSet.excludes(r.agent)
+		if r.checks += work; excludes {
 			return v, Constrained
 		}
 	}
-	if c.demand != nil && c.demand.leavesView(r.agent.id, v) {
+	if c.demand != nil && c.demand.excludesView(r.agent.id, v) {
 		return v, Unasked
 	}
 	return v, Due
@@ -317,23 +317,23 @@ func (r *run) offer(c *client, set resource.Set) {
 	allocated := set.Allocate(c.role.name)
 	r.out, r.to = append(r.out, Offer{c.framework.id, c.role.name, ag.id, allocated}), append(r.to, c.framework)
 	r.grant(c, ag, allocated)
-	c.framework.sated = c.framework.rations
-	c.chosen()
-	if r.grove != nil {
-		r.grove.moved = append(r.grove.moved, c)
+	c.framework.rationUsed = c.framework.rationed
+	c.countAllocation()
+	if r.freshTree != nil {
+		r.freshTree.moved = append(r.freshTree.moved, c)
 	}
 	if set.Plain() {
 		ag.available = ag.available.Sub(set)
 	} else {
 		ag.available = ag.available.Sub(set.NonShared())
 		if shared := set.Shared(); !shared.Empty() {
-			r.lend(shared)
+			r.recordSharedOffer(shared)
 		}
 	}
 	if r.quotas > 0 { // without quotas, the update at the end of the visit is sufficient
 		r.countHeadroom(ag)
 	}
-	r.changed()
+	r.availableChanged()
 }
 
 // byFramework groups the offers by framework, in the order in which the frameworks got their first offer.

@@ -8,10 +8,10 @@ import (
 // split holds a run's state for dividing agents among starving frameworks. Agents are divided only if there are more
 // starving frameworks than agents to visit.
 type split struct {
-	hungry int          // number of frameworks that compete for offers and hold no resources
-	left   int          // number of agents left to visit, including the current one
-	parts  int          // number of parts into which the rest of the current agent is divided; 0 if it is not divided
-	got    []*framework // frameworks that have received a part of the current agent
+	starving   int          // number of frameworks that compete for offers and hold no resources
+	left       int          // number of agents left to visit, including the current one
+	parts      int          // number of parts into which the rest of the current agent is divided; 0 if it is not divided
+	recipients []*framework // frameworks that have received a part of the current agent
 }
 
 // splitting returns the initial split state for a run. It counts starving frameworks only if Config.Split is set.
@@ -21,15 +21,15 @@ func (a *Allocator) splitting() split {
 		return s
 	}
 	for _, f := range a.frameworks {
-		if f.active && f.starves() {
-			s.hungry++
+		if f.active && f.isStarving() {
+			s.starving++
 		}
 	}
 	return s
 }
 
 // isStarving reports whether the framework competes for offers and holds no resources.
-func (f *framework) starves() bool {
+func (f *framework) isStarving() bool {
 	competes := false
 	for _, c := range f.clients {
 		if c.holds > 0 {
@@ -43,8 +43,8 @@ func (f *framework) starves() bool {
 // divide chooses the number of parts for the current agent. It aims to give every starving framework a part of some
 // agent. It makes no more parts than there are frameworks that would accept one, and no part smaller than Config.Split.
 func (r *run) divide() {
-	r.got = r.got[:0]
-	most := (r.hungry + r.left - 1) / r.left
+	r.recipients = r.recipients[:0]
+	most := (r.starving + r.left - 1) / r.left
 	whole := chargeable(&r.agent.available)
 	for name, least := range r.cfg.Split.All {
 		most = min(most, int(whole.Get(name)/least))
@@ -54,14 +54,14 @@ func (r *run) divide() {
 	}
 	size, takers := whole.Share(most), map[*framework]bool{}
 	r.root.walk(r.Allocator, r.lastRank(), func(role *role) bool {
-		r.enter(role)
+		r.selectRole(role)
 		role.clients.refresh(r.Allocator)
 		for it := range role.clients.all {
 			c := it.client
-			if !c.framework.starves() || takers[c.framework] {
+			if !c.framework.isStarving() || takers[c.framework] {
 				continue
 			}
-			if v, why := r.judge(c); why == Due && r.takes(c, v.set.Chop(whole.Bound(size))) {
+			if v, why := r.evaluate(c); why == Due && r.acceptsPart(c, v.set.Chop(whole.Bound(size))) {
 				takers[c.framework] = true
 			}
 		}
@@ -73,8 +73,8 @@ func (r *run) divide() {
 }
 
 // acceptsPart reports whether part meets the client's minimum size, matches its requests and is not filtered.
-func (r *run) takes(c *client, part resource.Set) bool {
-	if !enough(part, r.minimum(c)) || c.demand != nil && c.demand.leaves(r.agent.id, &part) {
+func (r *run) acceptsPart(c *client, part resource.Set) bool {
+	if !enough(part, r.minimum(c)) || c.demand != nil && c.demand.excludes(r.agent.id, &part) {
 		return false
 	}
 	for _, refusal := range r.agent.refusals {
@@ -86,15 +86,15 @@ func (r *run) takes(c *client, part resource.Set) bool {
 }
 
 // hasPart reports whether the client's framework has already received a part of the current agent.
-func (r *run) served(c *client) bool { return slices.Contains(r.got, c.framework) }
+func (r *run) hasPart(c *client) bool { return slices.Contains(r.recipients, c.framework) }
 
 // part returns the portion of set to offer to the client. A starving framework gets its part of a divided agent. A
 // framework that holds resources but still comes first in DRF order, or that would not accept a part, gets all of set.
 func (r *run) part(c *client, set resource.Set) resource.Set {
-	if !c.framework.starves() {
+	if !c.framework.isStarving() {
 		return set
 	}
-	r.hungry--
+	r.starving--
 	if r.parts == 0 {
 		return set
 	}
@@ -103,10 +103,10 @@ func (r *run) part(c *client, set resource.Set) resource.Set {
 		whole := chargeable(&r.agent.available)
 		part = set.Chop(whole.Bound(whole.Share(r.parts)))
 	}
-	if !r.takes(c, part) {
+	if !r.acceptsPart(c, part) {
 		return set
 	}
 	r.parts--
-	r.got = append(r.got, c.framework)
+	r.recipients = append(r.recipients, c.framework)
 	return part
 }

@@ -39,7 +39,7 @@ func (a *Allocator) verifyAgents() error {
 			held = held.Add(h.set.Unallocate())
 		}
 		available := total.NonShared().Sub(held.NonShared()).Add(total.Shared())
-		if !ag.available.Equal(available) || ag.excess == total.Contains(held.NonShared()) {
+		if !ag.available.Equal(available) || ag.overcommitted == total.Contains(held.NonShared()) {
 			return fmt.Errorf("agent %s: of %s %s is held, %s available", ag.id, total, held, ag.available)
 		}
 		if open := ag.active && !available.Empty(); open != (ag.open > 0) || open && a.open[ag.open-1] != ag {
@@ -196,9 +196,9 @@ func (a *Allocator) verifyFilters() error {
 			retired++
 		}
 	}
-	if filters != a.filters || forgiven != a.forgiven || retired != a.slots.retired {
+	if filters != a.filters || forgiven != a.staleFilters || retired != a.slots.retired {
 		return fmt.Errorf("%d filters, not %d; %d forgiven, not %d; %d slots retired, not %d",
-			filters, a.filters, forgiven, a.forgiven, retired, a.slots.retired)
+			filters, a.filters, forgiven, a.staleFilters, retired, a.slots.retired)
 	}
 	return nil
 }

@@ -43,11 +43,11 @@ type Agent struct {
 	Allocated     resource.Set  // resources used by tasks and executors
 	Offered       resource.Set
 
-	Tasks      task.List
-	ended      []uint64                             // tasks that were complete at registration; see EndedBefore
-	Executors  map[string]map[string]*task.Executor // by framework ID and executor ID; all three maps are created on first use
-	Offers     map[string]*Offer
-	Operations map[string]*operation.Operation // by UUID
+	Tasks               task.List
+	completedTaskHashes []uint64                             // tasks that were complete at registration; see EndedBefore
+	Executors           map[string]map[string]*task.Executor // by framework ID and executor ID; all three maps are created on first use
+	Offers              map[string]*Offer
+	Operations          map[string]*operation.Operation // by UUID
 
 	Registered   time.Time
 	Reregistered time.Time
@@ -69,7 +69,7 @@ func (a *Agent) Can(t mesos.AgentInfo_Capability_Type) bool { return a.Caps.Has(
 func (a *Agent) SortedOffers() []*Offer { return ByNumber(a.Offers) }
 
 // addUsage accounts for the resources of a task or executor on an agent. f may be nil.
-func (c *Cluster) use(a *Agent, f *Framework, r resource.Set) {
+func (c *Cluster) addUsage(a *Agent, f *Framework, r resource.Set) {
 	a.Allocated = a.Allocated.Add(r)
 	c.Inverse.Schedule(a)
 	if f != nil {
@@ -79,7 +79,7 @@ func (c *Cluster) use(a *Agent, f *Framework, r resource.Set) {
 }
 
 // subtractUsage reverses addUsage.
-func (c *Cluster) free(a *Agent, f *Framework, r resource.Set) {
+func (c *Cluster) subtractUsage(a *Agent, f *Framework, r resource.Set) {
 	a.Allocated = a.Allocated.Sub(r)
 	if f != nil {
 		f.Used = f.Used.Sub(r.Scalars())

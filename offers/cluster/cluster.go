@@ -24,7 +24,7 @@ type Cluster struct {
 	Out                 []Effect                 // effects produced by the current Step
 	Registry            *registry.State          // this leader's copy of the committed replicated state
 	callbacks           map[string][]func(error) // callbacks of pending proposals, by the operation's subject
-	IDs                 ids
+	IDs                 idGenerator
 	seed                maphash.Seed           // random; only for hashes that do not affect any ordering
 	Agents              map[string]*Agent      // agents registered with this leader, whether connected or not
 	Recovered           map[string]*Recovered  // agents in the replicated state that have not yet re-registered
@@ -37,7 +37,7 @@ type Cluster struct {
 	Inverse             *inverseOffers
 	QueuedCalls         callQueue
 	Operations          *operations
-	Lost                lostTasks
+	Lost                unreachableTasks
 	Executing           Index[string, *Agent]      // agents that have executors, by framework ID
 	ResumableSessions   Index[string, *Framework]  // frameworks by the session ID that the replicated state held at election
 	AwaitingTaskStatus  Index[string, string]      // IDs of frameworks that have a PendingTask, by agent ID
@@ -54,7 +54,7 @@ func New(cfg Config, state *registry.State) *Cluster {
 		Registry:           state,
 		callbacks:          map[string][]func(error){},
 		seed:               maphash.MakeSeed(),
-		IDs:                ids{master: cfg.MasterID},
+		IDs:                idGenerator{master: cfg.MasterID},
 		Agents:             map[string]*Agent{},
 		Recovered:          map[string]*Recovered{},
 		Changing:           map[string]agentChange{},
@@ -74,7 +74,7 @@ func New(cfg Config, state *registry.State) *Cluster {
 	c.Operations = &operations{Cluster: c, ByFramework: Index[string, *operation.Operation]{}, unwritten: map[string]*OperationReply{}}
 	c.Inverse = &inverseOffers{Cluster: c, Open: map[string]*inverseOffer{}, Due: map[string]*Agent{}, Agents: map[string]*Agent{}, ByFramework: Index[string, *Agent]{}}
 	c.Sessions = &sessions{Cluster: c, Open: map[string]*Session{}}
-	c.QueuedCalls, c.Lost = callQueue{c, Index[Link, *Framework]{}}, lostTasks{c, Index[string, *task.Task]{}}
+	c.QueuedCalls, c.Lost = callQueue{c, Index[Link, *Framework]{}}, unreachableTasks{c, Index[string, *task.Task]{}}
 	return c
 }
 

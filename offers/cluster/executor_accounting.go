@@ -19,7 +19,7 @@ func (c *Cluster) AddExecutor(a *Agent, f *Framework, info *mesos.ExecutorInfo, 
 		c.Executing.Add(f.ID, a)
 	}
 	a.Executors[f.ID][id] = &task.Executor{Info: info, Resources: res}
-	c.use(a, f, res)
+	c.addUsage(a, f, res)
 	c.Publish(view.ExecutorEvent(&master.Response_GetExecutors_Executor{ExecutorInfo: info.Told(), AgentId: a.Info.GetId()}))
 }
 
@@ -33,7 +33,7 @@ func (c *Cluster) RemoveExecutor(a *Agent, framework, id string) bool {
 		delete(a.Executors, framework)
 		c.Executing.Remove(framework, a)
 	}
-	c.free(a, c.Frameworks[framework], e.Resources)
+	c.subtractUsage(a, c.Frameworks[framework], e.Resources)
 	c.Recover(framework, a.ID, e.Resources, nil)
 	c.Publish(view.ExecutorRemovedEvent(framework, a.ID, id))
 	return true

@@ -40,30 +40,30 @@ type Framework struct {
 	InfoUpdateTimer   *timers.Timer  // set while a send of Info is waiting for NextInfoUpdate
 
 	OfferPreferences
-	Streams        int              // number of times the framework has resubscribed with a new stream
-	Requests       []*mesos.Request // from the framework's latest REQUEST call
-	Tasks          task.Table
-	DuplicateTasks []*task.Task          // tasks whose ID was found on two agents; see duplicateTasks
-	TaskUse        task.Interner         // deduplicates the resources of the framework's tasks
-	Unreachable    map[string]*task.Task // tasks on unreachable agents, by task ID
-	Lost           []string              // keys of Unreachable, oldest first
-	Offers         map[string]*Offer
-	Silence        silence
-	Ignoring       time.Time                         // start of the period in which the framework has accepted or declined no offer; other calls and new streams do not reset it
-	LastHeld       time.Time                         // when one of the framework's offers was last removed
-	Asked          time.Time                         // when the framework last asked for offers (SUBSCRIBE, REVIVE, UPDATE_FRAMEWORK); zero once it uses one
-	Operations     map[string][]*operation.Operation // by framework-assigned ID, which may not be unique; see operations.add
-	Ends           awaitedEnds
-	Done           recent.Set[string]                 // IDs of tasks whose terminal status the framework has acknowledged
-	ended          recent.Set[string]                 // IDs of operations whose terminal status the framework has acknowledged
-	Calls          ratelimit.Bucket                   // rate limiter for this framework's calls
-	QueuedCalls    []queuedCall                       // calls that wait for the framework's session to resume
-	Unanswered     map[string]map[string]*PendingTask // by agent ID and task ID
-	Used           resource.Set                       // scalar resources used by tasks and executors
-	Offered        resource.Set                       // scalar resources in outstanding offers
-	Stale          staleness
-	Registered     time.Time
-	Reregistered   time.Time
+	Streams                int              // number of times the framework has resubscribed with a new stream
+	Requests               []*mesos.Request // from the framework's latest REQUEST call
+	Tasks                  task.Table
+	DuplicateTasks         []*task.Task          // tasks whose ID was found on two agents; see duplicateTasks
+	TaskUse                task.Interner         // deduplicates the resources of the framework's tasks
+	Unreachable            map[string]*task.Task // tasks on unreachable agents, by task ID
+	Lost                   []string              // keys of Unreachable, oldest first
+	Offers                 map[string]*Offer
+	Silence                unresponsiveness
+	Ignoring               time.Time                         // start of the period in which the framework has accepted or declined no offer; other calls and new streams do not reset it
+	LastHeld               time.Time                         // when one of the framework's offers was last removed
+	Asked                  time.Time                         // when the framework last asked for offers (SUBSCRIBE, REVIVE, UPDATE_FRAMEWORK); zero once it uses one
+	Operations             map[string][]*operation.Operation // by framework-assigned ID, which may not be unique; see operations.add
+	Ends                   pendingKills
+	Done                   recent.Set[string]                 // IDs of tasks whose terminal status the framework has acknowledged
+	acknowledgedOperations recent.Set[string]                 // IDs of operations whose terminal status the framework has acknowledged
+	Calls                  ratelimit.Bucket                   // rate limiter for this framework's calls
+	QueuedCalls            []queuedCall                       // calls that wait for the framework's session to resume
+	Unanswered             map[string]map[string]*PendingTask // by agent ID and task ID
+	Used                   resource.Set                       // scalar resources used by tasks and executors
+	Offered                resource.Set                       // scalar resources in outstanding offers
+	Stale                  staleness
+	Registered             time.Time
+	Reregistered           time.Time
 }
 
 // OfferPreferences holds the parts of a subscription that restrict which offers a framework receives.
@@ -88,7 +88,7 @@ func (c *Cluster) AddFramework(info *mesos.FrameworkInfo) *Framework {
 	}
 	f.Set(info)
 	c.Frameworks[f.ID] = f
-	c.Operations.adopt(f)
+	c.Operations.attachToFramework(f)
 	return f
 }
 
@@ -120,8 +120,8 @@ func (f *Framework) Fact(ended time.Time) *master.Response_GetFrameworks_Framewo
 
 // Estimates, in bytes, of the memory that a framework needs in addition to its FrameworkInfo.
 const (
-	leastFramework = 4 << 10 // lower limit for a framework's weight
-	eachLevel      = 512     // added for each level of each role, however short its name is
+	minFrameworkWeight = 4 << 10 // lower limit for a framework's weight
+	roleLevelWeight    = 512     // added for each level of each role, however short its name is
 )
 
 func WeightOf(info *mesos.FrameworkInfo) int {
@@ -129,7 +129,7 @@ func WeightOf(info *mesos.FrameworkInfo) int {
 	for _, role := range capability.Roles(info) {
 		levels += 1 + strings.Count(role, "/")
 	}
-	return max(leastFramework, proto.Size(info)+levels*eachLevel)
+	return max(minFrameworkWeight, proto.Size(info)+levels*roleLevelWeight)
 }
 
 // FirstRole returns the role to assume for the framework's resources that have no allocation info.

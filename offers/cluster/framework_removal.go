@@ -41,7 +41,7 @@ func (c *Cluster) EndFramework(f *Framework) {
 	for _, a := range agents {
 		c.ShutdownFramework(a, f.ID)
 	}
-	for _, t := range c.duplicates(f) {
+	for _, t := range c.duplicateTasks(f) {
 		c.RemoveTask(t)
 	}
 	for _, t := range f.Tasks.Sorted() {
@@ -60,11 +60,11 @@ func (c *Cluster) EndFramework(f *Framework) {
 	if s := f.Session; s != nil {
 		c.Sessions.Close(s)
 	}
-	c.Operations.orphan(f)
+	c.Operations.releaseFramework(f)
 	delete(c.Frameworks, f.ID)
 	c.ResumableSessions.Remove(f.ResumableSession, f)
-	c.Dirty.forgetFramework(f)
-	c.Inverse.forget(f)
+	c.Dirty.removeFramework(f)
+	c.Inverse.removeFramework(f)
 	c.Allocator.RemoveFramework(f.ID)
 	c.Publish(view.FrameworkEvent(f.Fact(c.Now)))
 	c.Publish(view.FrameworkRemovedEvent(f.ID))
@@ -78,7 +78,7 @@ func (c *Cluster) AgentsOf(f *Framework) []*Agent {
 			have[a.ID] = a
 		}
 	}
-	for _, t := range c.duplicates(f) {
+	for _, t := range c.duplicateTasks(f) {
 		have[t.Agent] = c.Agents[t.Agent]
 	}
 	for a := range c.Executing[f.ID] {
@@ -90,7 +90,7 @@ func (c *Cluster) AgentsOf(f *Framework) []*Agent {
 // duplicateTasks returns a framework's tasks that are marked Duplicate and still exist on an agent. Two agents can have
 // the same task ID if the first was partitioned and a new leader did not know about its task. The copy that is found
 // last is killed, and the framework receives updates only for the other one.
-func (c *Cluster) duplicates(f *Framework) []*task.Task {
+func (c *Cluster) duplicateTasks(f *Framework) []*task.Task {
 	var out []*task.Task
 	for _, t := range f.DuplicateTasks {
 		if a := c.Agents[t.Agent]; t.Duplicate && a != nil && a.Tasks.Get(t.Key()) == t {

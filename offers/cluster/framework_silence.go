@@ -13,13 +13,13 @@ import (
 // initialPenaltyFactor times the offer timeout, because that many frameworks may be unresponsive together. Each further
 // period is twice as long, up to maxPenalty.
 const (
-	firstSilence = 16
-	maxSilence   = 24 * time.Hour
+	initialPenaltyFactor = 16
+	maxPenalty           = 24 * time.Hour
 )
 
 // unresponsiveness is the state of a framework that has let an offer expire. Other frameworks are served first, and it
 // is offered only one agent at a time until it responds.
-type silence struct {
+type unresponsiveness struct {
 	Lasts time.Duration // length of the current or last penalty period; zero once the framework responds
 	Over  *timers.Timer // runs during the penalty period
 }
@@ -29,10 +29,10 @@ func (c *Cluster) BeginSilence(f *Framework) {
 	s := &f.Silence
 	if s.Lasts == 0 {
 		c.Allocator.Ration(f.ID, true)
-		c.recordSilence(f, proto.Bool(true))
+		c.storeUnresponsive(f, proto.Bool(true))
 	}
 	if s.Over == nil {
-		s.Lasts = min(max(2*s.Lasts, firstSilence*c.Config.OfferTimeout), maxSilence)
+		s.Lasts = min(max(2*s.Lasts, initialPenaltyFactor*c.Config.OfferTimeout), maxPenalty)
 		c.Allocator.Mute(f.ID, true)
 		s.Over = c.After(s.Lasts, func() {
 			s.Over = nil
@@ -43,13 +43,13 @@ func (c *Cluster) BeginSilence(f *Framework) {
 
 // InheritSilence marks a framework as unresponsive if an earlier leader recorded that for its current session.
 func (c *Cluster) InheritSilence(f *Framework) {
-	if c.recordedSilent(f) && c.Config.OfferTimeout > 0 {
+	if c.storedAsUnresponsive(f) && c.Config.OfferTimeout > 0 {
 		c.BeginSilence(f)
 		f.Ignoring, f.LastHeld = c.Now.Add(-c.Config.OfferTimeout), c.Now // it has already had a full offer timeout
 	}
 }
 
-func (c *Cluster) recordedSilent(f *Framework) bool {
+func (c *Cluster) storedAsUnresponsive(f *Framework) bool {
 	return f.Session != nil && c.Registry.Framework(f.ID).GetSilentSessionId() == f.Session.ID
 }
 
@@ -63,18 +63,18 @@ func (c *Cluster) OfferAnswered(f *Framework) {
 
 // EndSilence clears a framework's unresponsive state, so that it is ranked by its fair share again.
 func (c *Cluster) EndSilence(f *Framework) {
-	if f.Silence.Lasts > 0 || c.recordedSilent(f) {
-		c.recordSilence(f, nil)
+	if f.Silence.Lasts > 0 || c.storedAsUnresponsive(f) {
+		c.storeUnresponsive(f, nil)
 	}
 	c.Timers.Stop(f.Silence.Over)
-	f.Silence = silence{}
+	f.Silence = unresponsiveness{}
 	c.Allocator.Mute(f.ID, false)
 	c.Allocator.Ration(f.ID, false)
 }
 
 // storeUnresponsive records in the replicated state whether a framework is unresponsive, so that the next leader does
 // not offer it the whole cluster. The write is best-effort: if it fails, the next leader detects the condition itself.
-func (c *Cluster) recordSilence(f *Framework, silent *bool) {
+func (c *Cluster) storeUnresponsive(f *Framework, silent *bool) {
 	if !f.Active() || f.Session == nil || f.Session.Link == nil { // the operation would also mark the framework as connected
 		return
 	}

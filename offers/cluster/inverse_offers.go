@@ -174,7 +174,7 @@ func (i *inverseOffers) Forgive(f *Framework) {
 }
 
 // removeFramework deletes the inverse offer state of a removed framework.
-func (i *inverseOffers) forget(f *Framework) {
+func (i *inverseOffers) removeFramework(f *Framework) {
 	i.Forgive(f)
 	for a := range i.ByFramework[f.ID] {
 		i.Dirty.MaintenanceStatus = i.Dirty.MaintenanceStatus || a.Maintenance.Frameworks[f.ID].Answer != nil

@@ -15,7 +15,7 @@ import (
 
 // operationWriteTimeout is how long a reply waits for the agent to write the operations. Without it, an unresponsive
 // agent would block a client that makes its calls sequentially.
-const writtenWithin = 5 * time.Second
+const operationWriteTimeout = 5 * time.Second
 
 // OperationReply is the pending reply to a call that sent operations to an agent.
 type OperationReply struct {
@@ -23,7 +23,7 @@ type OperationReply struct {
 	Call       uint64
 	Operator   bool     // the caller is an operator, who learns of a failed operation only from this reply
 	Operations []string // operation UUIDs
-	open       int      // number of operations whose outcome is not yet known
+	undecided  int      // number of operations whose outcome is not yet known
 	code       uint32
 	message    string
 	timeout    *timers.Timer
@@ -31,17 +31,17 @@ type OperationReply struct {
 
 // ReplyWhenWritten sends the reply r once the agent has written all of its operations to disk, or after a timeout.
 func (p *operations) ReplyWhenWritten(r *OperationReply) {
-	if r.code, r.open = StatusAccepted, len(r.Operations); r.open == 0 {
+	if r.code, r.undecided = StatusAccepted, len(r.Operations); r.undecided == 0 {
 		p.Reply(r.Link, r.Call, r.code, "")
 		return
 	}
 	for _, uuid := range r.Operations {
 		p.unwritten[uuid] = r
 	}
-	r.timeout = p.After(writtenWithin, func() {
+	r.timeout = p.After(operationWriteTimeout, func() {
 		for _, uuid := range r.Operations {
 			if p.unwritten[uuid] == r {
-				p.decided(uuid, StatusUnavailable, "The agent does not answer: the operation may or may not be carried out")
+				p.recordOutcome(uuid, StatusUnavailable, "The agent does not answer: the operation may or may not be carried out")
 			}
 		}
 	})
@@ -49,7 +49,7 @@ func (p *operations) ReplyWhenWritten(r *OperationReply) {
 
 // recordOutcome records the result of writing an operation, and sends the reply once all results are known. The first
 // failure determines the reply's status.
-func (p *operations) decided(uuid string, code uint32, message string) {
+func (p *operations) recordOutcome(uuid string, code uint32, message string) {
 	r := p.unwritten[uuid]
 	if r == nil {
 		return
@@ -58,7 +58,7 @@ func (p *operations) decided(uuid string, code uint32, message string) {
 	if r.code == StatusAccepted {
 		r.code, r.message = code, message
 	}
-	if r.open--; r.open == 0 {
+	if r.undecided--; r.undecided == 0 {
 		p.Timers.Stop(r.timeout)
 		p.Reply(r.Link, r.Call, r.code, r.message)
 	}
@@ -66,15 +66,15 @@ func (p *operations) decided(uuid string, code uint32, message string) {
 
 // recordTerminalStatus derives the outcome for a pending reply from a terminal status. As in Mesos, a framework learns
 // about a failed operation from a status update and not from the reply.
-func (p *operations) ended(uuid string, s *mesos.OperationStatus) {
+func (p *operations) recordTerminalStatus(uuid string, s *mesos.OperationStatus) {
 	r := p.unwritten[uuid]
 	switch state := s.GetState(); {
 	case r == nil || !state.Terminal():
 	case state == mesos.OperationState_OPERATION_FINISHED, state == mesos.OperationState_OPERATION_FAILED && !r.Operator:
-		p.decided(uuid, StatusAccepted, "")
+		p.recordOutcome(uuid, StatusAccepted, "")
 	case state == mesos.OperationState_OPERATION_FAILED:
-		p.decided(uuid, StatusConflict, "The operation failed on its agent: "+s.GetMessage())
+		p.recordOutcome(uuid, StatusConflict, "The operation failed on its agent: "+s.GetMessage())
 	default:
-		p.decided(uuid, StatusUnavailable, "The operation was not carried out: "+cmp.Or(s.GetMessage(), state.String()))
+		p.recordOutcome(uuid, StatusUnavailable, "The operation was not carried out: "+cmp.Or(s.GetMessage(), state.String()))
 	}
 }

@@ -65,8 +65,8 @@ func (p *operations) add(a *Agent, o *operation.Operation) {
 }
 
 // attachToFramework links a newly added framework to the operations that agents reported for it earlier.
-func (p *operations) adopt(f *Framework) {
-	for _, o := range p.of(f) {
+func (p *operations) attachToFramework(f *Framework) {
+	for _, o := range p.ofFramework(f) {
 		if o.ID() != "" {
 			f.Operations[o.ID()] = append(f.Operations[o.ID()], o)
 		}
@@ -74,7 +74,7 @@ func (p *operations) adopt(f *Framework) {
 }
 
 // ofFramework returns a framework's operations, sorted by agent and UUID.
-func (p *operations) of(f *Framework) []*operation.Operation {
+func (p *operations) ofFramework(f *Framework) []*operation.Operation {
 	return slices.SortedFunc(maps.Keys(p.ByFramework[f.ID]), func(x, y *operation.Operation) int {
 		return cmp.Or(cmp.Compare(x.Agent, y.Agent), cmp.Compare(x.UUID, y.UUID))
 	})
@@ -91,7 +91,7 @@ func (p *operations) remove(a *Agent, o *operation.Operation) {
 		}
 	}
 	p.Publish(view.OperationRemovedEvent(o.Agent, []byte(o.UUID)))
-	p.decided(o.UUID, StatusUnavailable, "The agent was lost: the operation may or may not be carried out")
+	p.recordOutcome(o.UUID, StatusUnavailable, "The agent was lost: the operation may or may not be carried out")
 	p.LessOn(a)
 }
 
@@ -101,12 +101,12 @@ func (p *operations) Fail(f *Framework, op *mesos.Offer_Operation, text string) 
 	if op.GetId().GetValue() == "" {
 		return
 	}
-	p.status(f, &mesos.OperationStatus{
+	p.sendStatus(f, &mesos.OperationStatus{
 		OperationId: op.GetId(), State: mesos.OperationState_OPERATION_ERROR.Enum(), Message: proto.String(Clip(text)),
 	})
 }
 
-func (p *operations) status(f *Framework, s *mesos.OperationStatus) {
+func (p *operations) sendStatus(f *Framework, s *mesos.OperationStatus) {
 	p.Event(f, &scheduler.Event{
 		Type:                  scheduler.Event_UPDATE_OPERATION_STATUS.Enum(),
 		UpdateOperationStatus: &scheduler.Event_UpdateOperationStatus{Status: f.Caps.OperationStatus(s)},
@@ -120,7 +120,7 @@ func (p *operations) Updated(a *Agent, msg *protocol.UpdateOperation) {
 	o := a.Operations[string(msg.GetOperationUuid())]
 	s := msg.GetStatus()
 	if s == nil {
-		p.decided(string(msg.GetOperationUuid()), StatusAccepted, "")
+		p.recordOutcome(string(msg.GetOperationUuid()), StatusAccepted, "")
 	}
 	if s == nil || s.State == nil {
 		return
@@ -135,12 +135,12 @@ func (p *operations) Updated(a *Agent, msg *protocol.UpdateOperation) {
 		latest = o.Complete(msg.GetLatestStatus())
 	}
 	o.Update(s, latest)
-	p.ended(o.UUID, latest)
+	p.recordTerminalStatus(o.UUID, latest)
 	p.Publish(view.OperationEvent(o.Msg))
 	switch f := p.Frameworks[o.Framework]; {
 	case f != nil && o.ID() != "":
 		if f.Subscribed() {
-			p.status(f, s)
+			p.sendStatus(f, s)
 		}
 		if s.GetState().Terminal() && s.Uuid == nil { // a status without a UUID is sent once and never acknowledged
 			p.remove(a, o)
@@ -170,7 +170,7 @@ func (p *operations) Acknowledged(f *Framework, call *scheduler.Call_Acknowledge
 			p.acknowledgeOperation(a, []byte(o.UUID), s)
 			if s.GetState().Terminal() {
 				p.remove(a, o)
-				f.ended.Add(o.ID(), EndsKept)
+				f.acknowledgedOperations.Add(o.ID(), EndsKept)
 			}
 			return
 		}
@@ -223,7 +223,7 @@ func (p *operations) Lose(a *Agent, state mesos.OperationState, text string) {
 		o := a.Operations[uuid]
 		p.remove(a, o)
 		if f := p.Frameworks[o.Framework]; f != nil && o.ID() != "" {
-			p.status(f, &mesos.OperationStatus{
+			p.sendStatus(f, &mesos.OperationStatus{
 				OperationId: o.Msg.GetInfo().GetId(), State: state.Enum(), Message: proto.String(text), AgentId: a.Info.GetId(),
 			})
 		}
@@ -232,8 +232,8 @@ func (p *operations) Lose(a *Agent, state mesos.OperationState, text string) {
 
 // releaseFramework acknowledges and removes the terminal operations of a removed framework, which can no longer
 // acknowledge them itself.
-func (p *operations) orphan(f *Framework) {
-	for _, o := range p.of(f) {
+func (p *operations) releaseFramework(f *Framework) {
+	for _, o := range p.ofFramework(f) {
 		a := p.Agents[o.Agent]
 		if n := len(o.Msg.GetStatuses()); a.Link != nil && n > 0 && o.State().Terminal() {
 			p.acknowledgeOperation(a, []byte(o.UUID), o.Msg.GetStatuses()[n-1])

@@ -13,16 +13,16 @@ import (
 func (p *operations) Reconcile(f *Framework, ops []*scheduler.Call_ReconcileOperations_Operation) {
 	if len(ops) == 0 {
 		for _, same := range Sorted(f.Operations) {
-			p.tellAll(f, same)
+			p.sendLatestStatuses(f, same)
 		}
 	}
 	for _, op := range ops {
 		if same := f.Operations[op.GetOperationId().GetValue()]; len(same) > 0 {
-			p.tellAll(f, same)
+			p.sendLatestStatuses(f, same)
 			continue
 		}
-		state, text := p.fate(f, op)
-		p.status(f, &mesos.OperationStatus{
+		state, text := p.unknownOperationState(f, op)
+		p.sendStatus(f, &mesos.OperationStatus{
 			OperationId: op.GetOperationId(), AgentId: op.GetAgentId(), ResourceProviderId: op.GetResourceProviderId(),
 			State: state.Enum(), Message: proto.String("Reconciliation: " + text),
 		})
@@ -30,9 +30,9 @@ func (p *operations) Reconcile(f *Framework, ops []*scheduler.Call_ReconcileOper
 }
 
 // sendLatestStatuses sends a status for each of the operations that share an ID. The agent ID distinguishes them.
-func (p *operations) tellAll(f *Framework, same []*operation.Operation) {
+func (p *operations) sendLatestStatuses(f *Framework, same []*operation.Operation) {
 	for _, o := range same {
-		p.status(f, o.Told())
+		p.sendStatus(f, o.Told())
 	}
 }
 
@@ -43,7 +43,7 @@ func (p *operations) tellAll(f *Framework, same []*operation.Operation) {
 // was acknowledged. The first case is OPERATION_DROPPED (OPERATION_UNKNOWN in Mesos). Acknowledgements to an earlier
 // leader are not recorded, so for a framework that an earlier leader served the result is OPERATION_UNKNOWN. Reporting
 // a completed operation as dropped would cause it to be applied twice.
-func (p *operations) fate(f *Framework, op *scheduler.Call_ReconcileOperations_Operation) (mesos.OperationState, string) {
+func (p *operations) unknownOperationState(f *Framework, op *scheduler.Call_ReconcileOperations_Operation) (mesos.OperationState, string) {
 	agent := op.GetAgentId().GetValue()
 	if agent == "" {
 		return mesos.OperationState_OPERATION_UNKNOWN, "Operation is unknown and no 'agent_id' was provided"
@@ -52,7 +52,7 @@ func (p *operations) fate(f *Framework, op *scheduler.Call_ReconcileOperations_O
 	case AgentAwaited:
 		return mesos.OperationState_OPERATION_RECOVERING, "Agent is recovered but has not re-registered"
 	case AgentRegistered:
-		if f.ended.Has(op.GetOperationId().GetValue()) {
+		if f.acknowledgedOperations.Has(op.GetOperationId().GetValue()) {
 			return mesos.OperationState_OPERATION_UNKNOWN, "Operation has ended, and that was acknowledged"
 		}
 		if f.FromEarlierLeader {

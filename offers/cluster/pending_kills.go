@@ -11,7 +11,7 @@ import (
 // tasks that no agent has reported to this leader yet, and executor shutdowns, which are lost if the agent's link fails
 // first. The requests are sent when the agent registers. Launching a task or executor with the same ID cancels the
 // request.
-type awaitedEnds struct {
+type pendingKills struct {
 	Tasks     recent.Map[string, AwaitedKill]
 	Executors recent.Set[ExecutorOn]
 }
@@ -25,7 +25,7 @@ type AwaitedKill struct {
 type ExecutorOn struct{ Agent, ID string }
 
 // Adopted removes and returns the pending kill for a task that an agent has reported. It returns nil if there is none.
-func (e *awaitedEnds) Adopted(t *task.Task) *task.Kill {
+func (e *pendingKills) Adopted(t *task.Task) *task.Kill {
 	k, ok := e.Tasks.Get(t.ID)
 	if !ok || !Matches(t.Agent, k.Agent) {
 		return nil
@@ -35,7 +35,7 @@ func (e *awaitedEnds) Adopted(t *task.Task) *task.Kill {
 }
 
 // Launched cancels any pending kill or shutdown for the IDs of a newly launched task and its executor.
-func (e *awaitedEnds) Launched(t *task.Task) {
+func (e *pendingKills) Launched(t *task.Task) {
 	e.Tasks.Remove(t.ID)
 	e.Executors.Remove(executorOf(t))
 }
@@ -55,21 +55,21 @@ func (c *Cluster) SendShutdown(a *Agent, f *Framework, executor string) {
 
 // ShutdownAgain resends pending executor shutdowns to an agent that has registered.
 func (c *Cluster) ShutdownAgain(a *Agent) {
-	told := map[[2]string]bool{} // keyed by framework ID and executor ID
-	tell := func(f *Framework, on ExecutorOn) {
-		if f != nil && !told[[2]string{f.ID, on.ID}] && f.Ends.Executors.Has(on) {
-			told[[2]string{f.ID, on.ID}] = true
+	sent := map[[2]string]bool{} // keyed by framework ID and executor ID
+	sendOnce := func(f *Framework, on ExecutorOn) {
+		if f != nil && !sent[[2]string{f.ID, on.ID}] && f.Ends.Executors.Has(on) {
+			sent[[2]string{f.ID, on.ID}] = true
 			c.SendShutdown(a, f, on.ID)
 		}
 	}
 	for _, id := range SortedKeys(a.Executors) {
 		for _, e := range SortedKeys(a.Executors[id]) {
-			tell(c.Frameworks[id], ExecutorOn{a.ID, e})
+			sendOnce(c.Frameworks[id], ExecutorOn{a.ID, e})
 		}
 	}
 	for _, t := range a.Tasks {
 		if !t.Freed {
-			tell(c.Frameworks[t.Framework], executorOf(t))
+			sendOnce(c.Frameworks[t.Framework], executorOf(t))
 		}
 	}
 }

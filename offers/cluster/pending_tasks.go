@@ -33,7 +33,7 @@ func (c *Cluster) AnswerPendingOn(f *Framework, agent string) {
 		return // wait for the agent to re-register and report its tasks
 	}
 	for _, p := range Sorted(f.Unanswered[agent]) {
-		if f.Tasks.Get(p.Task) != nil || f.Unreachable[p.Task] != nil || f.Done.Has(p.Task) || a != nil && a.hadEnded(c.seed, f.ID, p.Task) {
+		if f.Tasks.Get(p.Task) != nil || f.Unreachable[p.Task] != nil || f.Done.Has(p.Task) || a != nil && a.hasCompletedTask(c.seed, f.ID, p.Task) {
 			continue // the agent knows the task, so it has sent or will send its updates
 		}
 		s := c.Status(p.Task, p.Agent, p.Executor, mesos.TaskState_TASK_DROPPED, mesos.TaskStatus_REASON_RECONCILIATION,
@@ -67,18 +67,18 @@ func (c *Cluster) Answered(f *Framework, task string) {
 // EndedBefore records the tasks that a registering agent reports as terminal and acknowledged. It stores only their
 // hashes, because a cluster can have millions of such tasks and few are ever looked up.
 func (c *Cluster) EndedBefore(a *Agent, reg *protocol.Register) {
-	a.ended = nil
+	a.completedTaskHashes = nil
 	if n := len(reg.GetEnded()); n > 0 {
-		a.ended = make([]uint64, 0, n)
+		a.completedTaskHashes = make([]uint64, 0, n)
 	}
 	for _, t := range reg.GetEnded() {
-		a.ended = append(a.ended, hashOf(c.seed, t.GetFrameworkId().GetValue(), t.GetTaskId().GetValue()))
+		a.completedTaskHashes = append(a.completedTaskHashes, hashOf(c.seed, t.GetFrameworkId().GetValue(), t.GetTaskId().GetValue()))
 	}
 }
 
 // hasCompletedTask reports whether the agent listed a task as terminal and acknowledged when it registered.
-func (a *Agent) hadEnded(seed maphash.Seed, framework, task string) bool {
-	return slices.Contains(a.ended, hashOf(seed, framework, task))
+func (a *Agent) hasCompletedTask(seed maphash.Seed, framework, task string) bool {
+	return slices.Contains(a.completedTaskHashes, hashOf(seed, framework, task))
 }
 
 func hashOf(seed maphash.Seed, framework, task string) uint64 {

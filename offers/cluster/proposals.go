@@ -33,16 +33,16 @@ func (c *Cluster) ProposeSurely(op *registry.Op, done func()) {
 	})
 }
 
-// ProposeWhile proposes op until it is committed or permanently rejected. It stops retrying when so returns false, so
+// ProposeWhile proposes op until it is committed or permanently rejected. It stops retrying when stillValid returns false, so
 // that a stale operation does not overwrite a newer change.
-func (c *Cluster) ProposeWhile(so func() bool, op *registry.Op) {
+func (c *Cluster) ProposeWhile(stillValid func() bool, op *registry.Op) {
 	c.Propose(op, func(err error) {
 		if err == nil || Final(err) {
 			return
 		}
 		c.After(RetryProposal, func() {
-			if so() {
-				c.ProposeWhile(so, op)
+			if stillValid() {
+				c.ProposeWhile(stillValid, op)
 			}
 		})
 	})

@@ -99,18 +99,18 @@ func (x *sessions) overflow(s *Session) {
 	s.Outbox.Break()
 	x.Timers.Set(x.Now, func() {
 		if x.Open[s.ID] == s {
-			x.giveUp(s)
+			x.abandon(s)
 		}
 	})
 }
 
 // abandon closes a session that has missed or will miss events, and prevents it from resuming.
-func (x *sessions) giveUp(s *Session) {
+func (x *sessions) abandon(s *Session) {
 	s.Framework.BrokenSession = s.ID
 	if s.Link != nil {
 		x.CloseStream(s.Link.ID, s.ID)
 	}
-	x.end(s)
+	x.disconnect(s)
 }
 
 // Close removes a session and tells its gateway to close the stream.
@@ -118,10 +118,10 @@ func (x *sessions) Close(s *Session) {
 	if s.Link != nil {
 		x.CloseStream(s.Link.ID, s.ID)
 	}
-	x.forget(s)
+	x.remove(s)
 }
 
-func (x *sessions) forget(s *Session) {
+func (x *sessions) remove(s *Session) {
 	x.Timers.Stop(s.Grace)
 	s.Grace = nil
 	s.Outbox.Clear()
@@ -146,15 +146,15 @@ func (c *Cluster) SessionAway(s *Session) {
 		delete(s.Link.Sessions, s.ID)
 		s.Link = nil
 	}
-	s.Grace = c.After(c.Config.GatewayGrace, func() { c.Sessions.giveUp(s) })
-	c.voidOffers(s)
+	s.Grace = c.After(c.Config.GatewayGrace, func() { c.Sessions.abandon(s) })
+	c.discardSessionOffers(s)
 	c.deactivate(s.Framework)
 }
 
 // discardSessionOffers removes a session's offers and inverse offers after its gateway's link has failed. The gateway
 // itself rescinds the ones that it has delivered, as it does after a leader change. Offers that are still queued are
 // dropped, so the client never sees them.
-func (c *Cluster) voidOffers(s *Session) {
+func (c *Cluster) discardSessionOffers(s *Session) {
 	for _, o := range s.Framework.SortedOffers() {
 		c.Discard(o, nil)
 	}
@@ -175,14 +175,14 @@ func (x *sessions) Flush(s *Session) {
 func (x *sessions) Closed(msg *protocol.Closed) {
 	if s := x.Open[msg.GetSessionId()]; s != nil {
 		s.Framework.closedByClient = !msg.GetCutOff()
-		x.end(s)
+		x.disconnect(s)
 	}
 }
 
 // disconnect removes a session and starts its framework's failover timeout.
-func (x *sessions) end(s *Session) {
+func (x *sessions) disconnect(s *Session) {
 	f := s.Framework
-	x.forget(s)
+	x.remove(s)
 	if f.Admitted() {
 		x.Disconnected(f)
 	}

@@ -16,7 +16,7 @@ func (c *Cluster) AddTask(a *Agent, t *task.Task) {
 	if t.Msg.GetState().Terminal() {
 		t.Freed = true
 	} else {
-		c.use(a, f, *t.Resources)
+		c.addUsage(a, f, *t.Resources)
 	}
 	if !t.Duplicate {
 		c.Publish(view.TaskEvent(t.Msg, nil, false))
@@ -45,7 +45,7 @@ func (c *Cluster) Release(a *Agent, t *task.Task) {
 		return
 	}
 	t.Freed = true
-	c.free(a, c.Frameworks[t.Framework], *t.Resources)
+	c.subtractUsage(a, c.Frameworks[t.Framework], *t.Resources)
 	c.Recover(t.Framework, a.ID, *t.Resources, nil)
 	c.ReleaseExecutor(a, t.Framework, t.ExecutorID)
 }

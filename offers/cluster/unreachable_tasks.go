@@ -8,13 +8,13 @@ import (
 )
 
 // unreachableTasks indexes the tasks of unreachable agents, which are stored in their frameworks.
-type lostTasks struct {
+type unreachableTasks struct {
 	*Cluster
 	On Index[string, *task.Task] // by agent ID
 }
 
 // Add stores a task of an unreachable agent, and evicts the framework's oldest ones beyond MaxUnreachableTasks.
-func (l *lostTasks) Add(f *Framework, t *task.Task) {
+func (l *unreachableTasks) Add(f *Framework, t *task.Task) {
 	if was := f.Unreachable[t.ID]; was == nil {
 		f.Lost = append(f.Lost, t.ID)
 	} else {
@@ -29,7 +29,7 @@ func (l *lostTasks) Add(f *Framework, t *task.Task) {
 }
 
 // Remove deletes a task from a framework's unreachable tasks.
-func (l *lostTasks) Remove(f *Framework, id string) {
+func (l *unreachableTasks) Remove(f *Framework, id string) {
 	l.On.Remove(f.Unreachable[id].Agent, f.Unreachable[id])
 	delete(f.Unreachable, id)
 	if i := slices.Index(f.Lost, id); i >= 0 {

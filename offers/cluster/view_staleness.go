@@ -54,7 +54,7 @@ func (d *dirty) Usage(f *Framework, a *Agent) {
 	}
 }
 
-func (d *dirty) forgetFramework(f *Framework) { d.Told(&f.Stale) }
+func (d *dirty) removeFramework(f *Framework) { d.Told(&f.Stale) }
 
 func (d *dirty) ForgetAgent(a *Agent) { d.Told(&a.Stale) }
 

@@ -89,7 +89,7 @@ func Upgrade(op *mesos.Offer_Operation, total resource.Set, role string) (*mesos
 	}
 	switch op.GetType() {
 	case mesos.Offer_Operation_DESTROY, mesos.Offer_Operation_GROW_VOLUME, mesos.Offer_Operation_SHRINK_VOLUME:
-		nameCreators(total, Resources(op)[0])
+		setVolumeCreators(total, Resources(op)[0])
 	}
 	return op, nil
 }
@@ -101,7 +101,7 @@ func VolumeKey(r *mesos.Resource) [2]string {
 
 // setVolumeCreators replaces the persistence info of existing volumes with the agent's, which names the creator's
 // principal. The caller's value cannot be trusted: ACLs depend on that principal, and volume comparison ignores it.
-func nameCreators(total resource.Set, volumes []*mesos.Resource) {
+func setVolumeCreators(total resource.Set, volumes []*mesos.Resource) {
 	known := map[[2]string]*mesos.Resource_DiskInfo_Persistence{}
 	for _, r := range total.PersistentVolumes().Proto() {
 		known[VolumeKey(r)] = r.GetDisk().GetPersistence()

@@ -21,7 +21,7 @@ func (i Item) weight() int {
 }
 
 // isOfferEvent reports whether the item concerns offers. Offers become invalid when the gateway's link closes.
-func (i Item) ofOffers() bool {
+func (i Item) isOfferEvent() bool {
 	switch i.Event.GetType() {
 	case scheduler.Event_OFFERS, scheduler.Event_RESCIND, scheduler.Event_INVERSE_OFFERS, scheduler.Event_RESCIND_INVERSE_OFFER:
 		return true

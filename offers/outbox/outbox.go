@@ -49,7 +49,7 @@ func (o *Outbox) Put(i Item, ready bool, limit int) Fate {
 	switch {
 	case o.broken:
 		return Lost
-	case len(o.items) == 0 && o.open(ready):
+	case len(o.items) == 0 && o.canSend(ready):
 		return Send
 	case i.Event.GetMessage() != nil && o.weight+i.weight() > FairWeight:
 		return Lost // executor messages are best-effort, and can be megabytes in size
@@ -57,30 +57,30 @@ func (o *Outbox) Put(i Item, ready bool, limit int) Fate {
 		return Full
 	}
 	o.items = append(o.items, i)
-	o.weigh(i.weight())
+	o.addWeight(i.weight())
 	return Kept
 }
 
 // PutFirst inserts an item at the front of the queue.
 func (o *Outbox) PutFirst(i Item) {
 	o.items = slices.Insert(o.items, 0, i)
-	o.weigh(i.weight())
+	o.addWeight(i.weight())
 }
 
 // Next removes and returns the first item, if it can be sent now.
 func (o *Outbox) Next(ready bool) (i Item, ok bool) {
-	if len(o.items) == 0 || !o.open(ready) {
+	if len(o.items) == 0 || !o.canSend(ready) {
 		return Item{}, false
 	}
 	i, o.items[0] = o.items[0], Item{}
 	if o.items = o.items[1:]; len(o.items) == 0 {
 		o.items = nil
 	}
-	o.weigh(-i.weight())
+	o.addWeight(-i.weight())
 	return i, true
 }
 
-func (o *Outbox) open(ready bool) bool { return ready && (!o.paced || o.sent-o.read < Window) }
+func (o *Outbox) canSend(ready bool) bool { return ready && (!o.paced || o.sent-o.read < Window) }
 
 // Sent records that an event was sent.
 func (o *Outbox) Sent() { o.sent++ }
@@ -100,8 +100,8 @@ func (o *Outbox) Relink(paced bool) { o.paced, o.sent, o.read = paced, 0, 0 }
 // VoidOffers removes all queued events that concern offers.
 func (o *Outbox) VoidOffers() {
 	o.items = slices.DeleteFunc(o.items, func(i Item) bool {
-		if i.ofOffers() {
-			o.weigh(-i.weight())
+		if i.isOfferEvent() {
+			o.addWeight(-i.weight())
 			return true
 		}
 		return false
@@ -110,7 +110,7 @@ func (o *Outbox) VoidOffers() {
 
 // Clear removes all queued items.
 func (o *Outbox) Clear() {
-	o.weigh(-o.weight)
+	o.addWeight(-o.weight)
 	o.items = nil
 }
 
@@ -129,7 +129,7 @@ func (o *Outbox) Weight() int { return o.weight }
 // Len returns the number of queued items.
 func (o *Outbox) Len() int { return len(o.items) }
 
-func (o *Outbox) weigh(w int) {
+func (o *Outbox) addWeight(w int) {
 	o.weight += w
 	o.sum.weight += w
 }

@@ -38,7 +38,7 @@ func TestWhatBecomesOfAnItem(t *testing.T) {
 		o := New(&Sum{}, c.paced)
 		for range c.have {
 			o.items = append(o.items, asked("before"))
-			o.weigh(1)
+			o.addWeight(1)
 		}
 		if c.have > 100 {
 			o.sent = Window

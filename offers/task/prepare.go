@@ -36,14 +36,14 @@ func (p Preparer) Task(info *mesos.TaskInfo) *Prepared {
 		info = &mesos.TaskInfo{}
 	}
 	t := &Prepared{Info: copyInfo(info)}
-	t.Resources, t.ResourcesErr = p.allocated(info.GetResources())
+	t.Resources, t.ResourcesErr = p.parseAllocated(info.GetResources())
 	t.Info.Resources = t.Resources.Proto()
 	if e := info.GetExecutor(); e != nil {
-		t.Executor, t.ExecutorErr = p.allocated(e.GetResources())
+		t.Executor, t.ExecutorErr = p.parseAllocated(e.GetResources())
 		t.Info.Executor = p.executor(e, t.Executor)
 	}
 	if h := info.GetHealthCheck(); h != nil && h.Type == nil {
-		t.Info.HealthCheck = guessType(h)
+		t.Info.HealthCheck = inferHealthCheckType(h)
 	}
 	return t
 }
@@ -55,7 +55,7 @@ func (p Preparer) Group(op *mesos.Offer_Operation_LaunchGroup) *Group {
 		e = &mesos.ExecutorInfo{}
 	}
 	g := &Group{}
-	g.Resources, g.ResourcesErr = p.allocated(e.GetResources())
+	g.Resources, g.ResourcesErr = p.parseAllocated(e.GetResources())
 	g.Executor = p.executor(e, g.Resources)
 	for _, info := range op.GetTaskGroup().GetTasks() {
 		t := p.Task(info)
@@ -68,7 +68,7 @@ func (p Preparer) Group(op *mesos.Offer_Operation_LaunchGroup) *Group {
 }
 
 // parseAllocated parses rs, and allocates any resources without allocation info to the offers' role.
-func (p Preparer) allocated(rs []*mesos.Resource) (resource.Set, error) {
+func (p Preparer) parseAllocated(rs []*mesos.Resource) (resource.Set, error) {
 	set, err := resource.FromProto(rs)
 	if err != nil {
 		return resource.Set{}, err
@@ -96,7 +96,7 @@ func (p Preparer) executor(e *mesos.ExecutorInfo, res resource.Set) *mesos.Execu
 
 // inferHealthCheckType returns a copy of h with its type inferred from the fields that are set, if they are
 // unambiguous.
-func guessType(h *mesos.HealthCheck) *mesos.HealthCheck {
+func inferHealthCheckType(h *mesos.HealthCheck) *mesos.HealthCheck {
 	c := &mesos.HealthCheck{
 		DelaySeconds: h.DelaySeconds, IntervalSeconds: h.IntervalSeconds, TimeoutSeconds: h.TimeoutSeconds,
 		ConsecutiveFailures: h.ConsecutiveFailures, GracePeriodSeconds: h.GracePeriodSeconds,

@@ -24,7 +24,7 @@ func (x *Interner) Intern(r resource.Set, written []*mesos.Resource) (*resource.
 	}
 	if r.WrittenAs(written) {
 		if x.written == nil {
-			x.written = sharing(written, last)
+			x.written = shareScalars(written, last)
 		}
 		written = x.written
 	}
@@ -34,7 +34,7 @@ func (x *Interner) Intern(r resource.Set, written []*mesos.Resource) (*resource.
 // shareScalars returns rs with each scalar replaced by the equal scalar at the same position in others, if there is
 // one. Both lists must be the protobuf form of plain sets, so their entries have only a name, a value and an allocation
 // role.
-func sharing(rs, others []*mesos.Resource) []*mesos.Resource {
+func shareScalars(rs, others []*mesos.Resource) []*mesos.Resource {
 	out := rs
 	for i := range min(len(rs), len(others)) {
 		r, o := rs[i], others[i]
@@ -51,7 +51,7 @@ func sharing(rs, others []*mesos.Resource) []*mesos.Resource {
 }
 
 // internReported parses and interns the resources that an agent reports for a task.
-func (x *Interner) read(written []*mesos.Resource, role string) (*resource.Set, []*mesos.Resource) {
+func (x *Interner) internReported(written []*mesos.Resource, role string) (*resource.Set, []*mesos.Resource) {
 	if x.written != nil && x.set.WrittenAs(written) { // same as the previous task, so skip parsing
 		return x.set, x.written
 	}

@@ -63,7 +63,7 @@ func Launched(f *mesos.FrameworkInfo, p *Prepared, used *Interner) *Task {
 // Found returns a task that an agent reported when it registered. Resources without allocation info are allocated to
 // role.
 func Found(msg *mesos.Task, framework *mesos.FrameworkID, agent *mesos.AgentID, role string, used *Interner) *Task {
-	resources, written := used.read(msg.GetResources(), role)
+	resources, written := used.internReported(msg.GetResources(), role)
 	msg = copyMessage(msg)
 	msg.FrameworkId, msg.AgentId, msg.Resources = framework, agent, written
 	if msg.State == nil {
