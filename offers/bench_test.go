@@ -14,7 +14,7 @@ import (
 	"muster/offers/resource"
 )
 
-// BenchmarkPlacements launches tasks on offers as fast as they come.
+// BenchmarkPlacements measures how fast tasks can be launched on offers.
 func BenchmarkPlacements(b *testing.B) {
 	const agents = 80
 	m := New(cluster.Config{MasterID: "m", OfferTimeout: -1, FrameworkRate: Rate{QPS: -1}}, nil)

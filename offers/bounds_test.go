@@ -17,8 +17,8 @@ import (
 	"muster/offers/validate"
 )
 
-// bounded is a world with a framework that has an agent's offer.
-func bounded(t *testing.T) *scenario {
+// scenarioWithOffer returns a scenario with one agent, and one framework that holds an offer for it.
+func scenarioWithOffer(t *testing.T) *scenario {
 	s := &scenario{t: t, w: newWorld(t, cluster.Config{})}
 	for _, line := range []string{"gateway 1", "subscribe 1 s1 role=a failover=60", "agent 2", "register 2 res=cpus:4;mem:1000;ports:[1-9]"} {
 		s.run(line)
@@ -33,8 +33,8 @@ func acceptCall(ops []*mesos.Offer_Operation) *scheduler.Call {
 	return &scheduler.Call{Type: scheduler.Call_ACCEPT.Enum(), Accept: &scheduler.Call_Accept{OfferIds: []*mesos.OfferID{cluster.OfferID("m1-O0")}, Operations: ops}}
 }
 
-func TestSuppressedRolesAreKeptOnce(t *testing.T) {
-	s := bounded(t)
+func TestSuppressedRolesAreDeduplicated(t *testing.T) {
+	s := scenarioWithOffer(t)
 	for range 3 {
 		s.send(parse("call 1 s1 m1-0000"), &scheduler.Call{Type: scheduler.Call_SUPPRESS.Enum(), Suppress: &scheduler.Call_Suppress{Roles: repeat(1000, "a")}})
 	}
@@ -43,9 +43,9 @@ func TestSuppressedRolesAreKeptOnce(t *testing.T) {
 	}
 }
 
-// TestWhatIsSaidOfATaskIsBounded accepts an offer whose ID is a megabyte, with many tasks.
-func TestWhatIsSaidOfATaskIsBounded(t *testing.T) {
-	s := bounded(t)
+// TestStatusMessageSizeIsLimited launches many tasks on an invalid offer ID that is a megabyte long.
+func TestStatusMessageSizeIsLimited(t *testing.T) {
+	s := scenarioWithOffer(t)
 	var tasks []*mesos.TaskInfo
 	for i := range 100 {
 		tasks = append(tasks, &mesos.TaskInfo{Name: proto.String("t"), TaskId: cluster.TaskID(fmt.Sprint("t", i)), AgentId: cluster.AgentID("m1-S0")})
@@ -63,9 +63,9 @@ func TestWhatIsSaidOfATaskIsBounded(t *testing.T) {
 	}
 }
 
-// TestAnAgentIsNotDividedWithoutEnd reserves with ever other labels.
-func TestAnAgentIsNotDividedWithoutEnd(t *testing.T) {
-	s := bounded(t)
+// TestReservationsPerAgentAreLimited makes many reservations that differ only in their labels.
+func TestReservationsPerAgentAreLimited(t *testing.T) {
+	s := scenarioWithOffer(t)
 	op := &mesos.Offer_Operation{Type: mesos.Offer_Operation_RESERVE.Enum(), Id: &mesos.OperationID{Value: proto.String("o")}, Reserve: &mesos.Offer_Operation_Reserve{}}
 	for i := range validate.MaxParts {
 		op.Reserve.Resources = append(op.Reserve.Resources, &mesos.Resource{
@@ -86,7 +86,7 @@ func TestAnAgentIsNotDividedWithoutEnd(t *testing.T) {
 	if n := s.w.core.Agents["m1-S0"].Total.Parts(); n != validate.MaxParts {
 		t.Errorf("the agent has %d parts", n)
 	}
-	// Each part given back costs what all cost.
+	// Unreserving each part costs as much as the number of parts, so unreserving all of them exceeds maxConverted.
 	s.w.advance(10 * time.Second)
 	s.heartbeats()
 	s.w.log = nil
@@ -101,10 +101,10 @@ func TestAnAgentIsNotDividedWithoutEnd(t *testing.T) {
 	}
 }
 
-// TestCallsThatWaitAreBounded lets a framework call while the registry has yet to hear of
-// its stream. Beyond the bound it may try again, and is not told that it has no stream.
-func TestCallsThatWaitAreBounded(t *testing.T) {
-	s := bounded(t)
+// TestQueuedCallsAreLimited makes calls while the framework's stream is not yet committed. A call beyond the limit must
+// get a retryable 503, and not "Framework is not subscribed".
+func TestQueuedCallsAreLimited(t *testing.T) {
+	s := scenarioWithOffer(t)
 	s.w.hold = true
 	s.run("subscribe 1 s2 role=a failover=60 id=m1-0000")
 	for range cluster.MaxQueuedCalls {
@@ -112,12 +112,12 @@ func TestCallsThatWaitAreBounded(t *testing.T) {
 	}
 	s.w.log = nil
 	s.run("call 1 s2 m1-0000 :: type: REVIVE")
-	if got := s.w.look(); !strings.Contains(got, "reply 503") {
+	if got := s.w.takeLog(); !strings.Contains(got, "reply 503") {
 		t.Errorf("one more was answered %q", got)
 	}
 	s.w.hold = false
 	s.w.settle()
-	if got := s.w.look(); strings.Count(got, "reply 202") != cluster.MaxQueuedCalls {
+	if got := s.w.takeLog(); strings.Count(got, "reply 202") != cluster.MaxQueuedCalls {
 		t.Errorf("those that waited were answered\n%s", got)
 	}
 }
@@ -133,9 +133,9 @@ func taskOf(i int, rs ...*mesos.Resource) *mesos.TaskInfo {
 	return &mesos.TaskInfo{Name: proto.String("t"), TaskId: cluster.TaskID(fmt.Sprint("t", i)), AgentId: cluster.AgentID("m1-S0"), Resources: rs, Command: &mesos.CommandInfo{Value: proto.String("x")}}
 }
 
-// TestNoCallHoldsUpTheCore makes calls that are within all bounds and cannot be done. With the
-// square of what they name they took 16 seconds together, in which nobody else was served.
-func TestNoCallHoldsUpTheCore(t *testing.T) {
+// TestLargeInvalidCallsAreRejectedQuickly makes large calls that are within all limits but invalid. With quadratic
+// validation they block the leader for 16 seconds.
+func TestLargeInvalidCallsAreRejectedQuickly(t *testing.T) {
 	var ports, volumes []*mesos.TaskInfo
 	for i := range 40 {
 		r := &mesos.Resource{Name: proto.String("ports"), Type: mesos.Value_RANGES.Enum(), Ranges: &mesos.Value_Ranges{}}
@@ -162,7 +162,7 @@ func TestNoCallHoldsUpTheCore(t *testing.T) {
 	one := acceptCall([]*mesos.Offer_Operation{{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{TaskInfos: []*mesos.TaskInfo{taskOf(0, names...)}}}})
 	took := time.Duration(0)
 	for _, call := range []*scheduler.Call{groupOf(ports), groupOf(volumes), one} {
-		s := bounded(t)
+		s := scenarioWithOffer(t)
 		s.w.onEffect = func(cluster.Effect) {}
 		began := time.Now()
 		s.send(parse("call 1 s1 m1-0000"), call)
@@ -173,10 +173,10 @@ func TestNoCallHoldsUpTheCore(t *testing.T) {
 	}
 }
 
-// TestAgentsAreNotFloodedWithAFrameworksInfo: it may have a megabyte, goes to every agent with a
-// task of the framework, and SUBSCRIBE is never refused.
-func TestAgentsAreNotFloodedWithAFrameworksInfo(t *testing.T) {
-	s := bounded(t)
+// TestFrameworkInfoToAgentsIsRateLimited resubscribes in a loop with a large FrameworkInfo. The info can be a megabyte
+// and is sent to every agent with a task of the framework, and SUBSCRIBE itself is never rate limited.
+func TestFrameworkInfoToAgentsIsRateLimited(t *testing.T) {
+	s := scenarioWithOffer(t)
 	s.run("launch 1 s1 m1-0000 m1-O0 m1-S0 t1/cpus:1")
 	sent := 0
 	s.w.onEffect = func(e cluster.Effect) {

@@ -94,8 +94,8 @@ func (s *scenario) register(a args) {
 	s.w.do(FromAgent{a.link(), &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: r}}})
 }
 
-// attribute reads NAME:VALUE. What could be a resource's value is a number, ranges or
-// a set; all else is text.
+// attribute parses NAME:VALUE. A value that is valid for a resource becomes a scalar, ranges or a set. Any other value
+// is text.
 func attribute(text string) *mesos.Attribute {
 	if set, err := resource.Parse(text); err == nil {
 		r := set.Proto()[0]
@@ -159,7 +159,7 @@ func (s *scenario) subscribe(a args) {
 	s.w.do(FromGateway{a.link(), &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Subscribe{Subscribe: sub}}})
 }
 
-// send makes a call; a session of "-" is a missing header.
+// send makes a scheduler call. A session of "-" omits the Mesos-Stream-Id header.
 func (s *scenario) send(a args, call *scheduler.Call) {
 	if f := a.word(3); f != "-" {
 		call.FrameworkId = cluster.FrameworkID(f)
@@ -200,7 +200,7 @@ func (s *scenario) launch(a args) {
 	s.send(a, &scheduler.Call{Type: scheduler.Call_ACCEPT.Enum(), Accept: accept})
 }
 
-// uuid makes one of a digit or two.
+// uuid returns a 16-byte UUID whose first byte is the given hexadecimal number.
 func uuid(text string) []byte {
 	n, _ := strconv.ParseUint(text, 16, 8)
 	return append([]byte{byte(n)}, make([]byte, 15)...)
@@ -223,7 +223,7 @@ func (s *scenario) update(a args) {
 	s.w.do(FromAgent{a.link(), &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Update{Update: u}}})
 }
 
-// view writes what everybody sees.
+// view formats the contents of the view.
 func (s *scenario) view() string {
 	var b strings.Builder
 	v := s.w.view
@@ -235,7 +235,7 @@ func (s *scenario) view() string {
 		used, _ := resource.FromProto(a.GetAllocatedResources())
 		offered, _ := resource.FromProto(a.GetOfferedResources())
 		fmt.Fprintf(&b, "agent %s active=%t total=%s used=%s offered=%s%s\n", a.GetAgentInfo().GetId().GetValue(), a.GetActive(), total, used, offered,
-			steered(a.GetDeactivated(), a.GetDrainInfo(), a.GetEstimatedDrainStartTime().GetNanoseconds()))
+			formatOperatorState(a.GetDeactivated(), a.GetDrainInfo(), a.GetEstimatedDrainStartTime().GetNanoseconds()))
 	}
 	for _, id := range v.UnreachableAgents() {
 		fmt.Fprintf(&b, "unreachable agent %s\n", id)
@@ -263,11 +263,11 @@ func (s *scenario) view() string {
 	return b.String()
 }
 
-// registry writes what is committed.
+// registry formats the replicated state.
 func (s *scenario) registry() string {
 	var b strings.Builder
 	for _, a := range s.w.registry.Agents() {
-		fmt.Fprintf(&b, "agent %s %s%s\n", a.GetInfo().GetId().GetValue(), a.GetStatus(), steered(a.GetDeactivated(), a.GetDrainInfo(), a.GetDrainStart()))
+		fmt.Fprintf(&b, "agent %s %s%s\n", a.GetInfo().GetId().GetValue(), a.GetStatus(), formatOperatorState(a.GetDeactivated(), a.GetDrainInfo(), a.GetDrainStart()))
 	}
 	for _, f := range s.w.registry.Frameworks() {
 		fmt.Fprintf(&b, "framework %s session %s%s\n", f.GetInfo().GetId().GetValue(), f.GetSessionId(), deadline(f))
@@ -281,7 +281,7 @@ func (s *scenario) registry() string {
 	return b.String()
 }
 
-// roles writes what everybody sees of the roles; quantities that are zero are left out.
+// roles formats the roles in the view, omitting empty quantities.
 func (s *scenario) roles() string {
 	var b strings.Builder
 	for _, r := range s.w.view.Roles() {
@@ -305,8 +305,8 @@ func (s *scenario) roles() string {
 	return b.String()
 }
 
-// steered writes what operators want of an agent.
-func steered(deactivated bool, drain *mesos.DrainInfo, start int64) string {
+// formatOperatorState formats an agent's deactivation and drain state.
+func formatOperatorState(deactivated bool, drain *mesos.DrainInfo, start int64) string {
 	out := ""
 	if deactivated {
 		out += " deactivated"

@@ -17,11 +17,10 @@ import (
 	"muster/offers/resource"
 )
 
-// TestWhatOperatorsWantOfAllHoldsUpNobody plans maintenance of every machine, and the quotas and
-// weights of every role. With a look at all machines for each framework, and at all offers or
-// frameworks for each role, it took forty times as long as to bring all of them in; most of it in
-// one Step, when a gateway was lost.
-func TestWhatOperatorsWantOfAllHoldsUpNobody(t *testing.T) {
+// TestClusterWideOperatorCallsScale schedules maintenance for every machine, sets quotas and weights for thousands of
+// roles, and then disconnects the gateway. If the leader scans all machines per framework, or all offers or frameworks
+// per role, this takes 40 times as long as the setup, mostly in the Step for the disconnect.
+func TestClusterWideOperatorCallsScale(t *testing.T) {
 	const agents, frameworks = 3000, 3000
 	m := New(cluster.Config{MasterID: "m"}, nil)
 	do := func(in Input) {

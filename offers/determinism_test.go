@@ -21,10 +21,9 @@ import (
 	"muster/offers/replay"
 )
 
-// Whatever order a map has, whatever process runs it: the same inputs give the
-// same effects, to the byte.
+// The same inputs must produce byte-identical effects, regardless of map iteration order.
 func TestSameInputsGiveSameEffects(t *testing.T) {
-	p := recorded(t, 7, 60, &tape{t: t})
+	p := recorded(t, 7, 60, &recorder{t: t})
 	for range 4 {
 		replays(t, p)
 	}
@@ -32,7 +31,7 @@ func TestSameInputsGiveSameEffects(t *testing.T) {
 
 func TestSameSeedGivesSameEffects(t *testing.T) {
 	for seed := range uint64(2) {
-		a, b := recorded(t, seed, 40, &tape{t: t}), recorded(t, seed, 40, &tape{t: t})
+		a, b := recorded(t, seed, 40, &recorder{t: t}), recorded(t, seed, 40, &recorder{t: t})
 		if !bytes.Equal(a.effects, b.effects) {
 			t.Fatalf("seed %d: two lives of one seed differ", seed)
 		}
@@ -40,7 +39,7 @@ func TestSameSeedGivesSameEffects(t *testing.T) {
 	}
 }
 
-// toReplay names the folder of recordings that a child of this test replays.
+// toReplay is the environment variable that passes a directory of recordings to a child process.
 const toReplay = "MUSTER_TEST_REPLAY"
 
 func TestAnotherProcessReplaysTheSame(t *testing.T) {
@@ -48,7 +47,7 @@ func TestAnotherProcessReplaysTheSame(t *testing.T) {
 		fmt.Printf("effects %s\n", replayDir(t, dir))
 		return
 	}
-	p := recorded(t, 11, 60, &tape{t: t})
+	p := recorded(t, 11, 60, &recorder{t: t})
 	dir := t.TempDir()
 	for i, b := range p.leads {
 		if err := os.WriteFile(filepath.Join(dir, fmt.Sprintf("%03d", i)), b, 0o600); err != nil {
@@ -86,25 +85,25 @@ func replayDir(t *testing.T, dir string) string {
 	return hex.EncodeToString(sum.Sum(nil))
 }
 
-// The core decides the same on what is left without secrets.
-func TestWithoutItsSecretsARecordingReplays(t *testing.T) {
+// The Master must make the same decisions when the secrets in its inputs are redacted.
+func TestRedactedRecordingReplays(t *testing.T) {
 	for seed := range byte(6) {
-		p := &tape{t: t, redact: record.NewRedactor([]byte("salt"))}
+		p := &recorder{t: t, redact: record.NewRedactor([]byte("salt"))}
 		offers.Disturb(t, []byte{seed, 3, 1}, p)
 		replays(t, p)
 	}
 }
 
-// tape records every leadership of a world in memory, as a daemon does in a file.
-type tape struct {
+// recorder records every leader term of a world in memory, in the format that a daemon writes to a file.
+type recorder struct {
 	t       testing.TB
-	redact  *record.Redactor // nil keeps secrets
+	redact  *record.Redactor // nil disables redaction
 	leads   [][]byte
-	effects []byte // of all leaderships, redacted
+	effects []byte // encoded effects of all terms, after redaction
 	steps   uint64
 }
 
-func (p *tape) Lead(cfg offers.Config, facts *registry.State) {
+func (p *recorder) Lead(cfg offers.Config, facts *registry.State) {
 	h, err := replay.RecordHeader(cfg, facts)
 	if err != nil {
 		p.t.Fatal(err)
@@ -113,7 +112,7 @@ func (p *tape) Lead(cfg offers.Config, facts *registry.State) {
 	p.write(&record.Entry{Entry: &record.Entry_Header{Header: h}})
 }
 
-func (p *tape) Step(now time.Time, in offers.Input, effects []offers.Effect) {
+func (p *recorder) Step(now time.Time, in offers.Input, effects []offers.Effect) {
 	p.steps++
 	s := replay.RecordStep(now, in)
 	s.Number = proto.Uint64(p.steps)
@@ -132,7 +131,7 @@ func (p *tape) Step(now time.Time, in offers.Input, effects []offers.Effect) {
 	p.write(&record.Entry{Entry: &record.Entry_Step{Step: s}})
 }
 
-func (p *tape) write(e *record.Entry) {
+func (p *recorder) write(e *record.Entry) {
 	if p.redact != nil {
 		e = p.redact.Redact(e).(*record.Entry)
 	}
@@ -143,8 +142,8 @@ func (p *tape) write(e *record.Entry) {
 	}
 }
 
-// replay runs all leaderships again and returns the bytes of all effects.
-func (p *tape) replay() ([]byte, error) {
+// replay replays all terms and returns their encoded effects.
+func (p *recorder) replay() ([]byte, error) {
 	var all []byte
 	for _, b := range p.leads {
 		effects, err := replayed(b)
@@ -156,7 +155,7 @@ func (p *tape) replay() ([]byte, error) {
 	return all, nil
 }
 
-// replayed runs one recording again and checks every step of it.
+// replayed replays one recording and checks the effects of every step.
 func replayed(b []byte) (effects []byte, err error) {
 	e, n, err := record.Next(b)
 	if err != nil {
@@ -182,8 +181,8 @@ func replayed(b []byte) (effects []byte, err error) {
 	return effects, nil
 }
 
-// recorded is a life of a simulated cluster with failures of all kinds.
-func recorded(t *testing.T, seed uint64, rounds int, p *tape) *tape {
+// recorded records a simulated cluster that goes through all kinds of failures.
+func recorded(t *testing.T, seed uint64, rounds int, p *recorder) *recorder {
 	t.Helper()
 	offers.Simulate(t, seed, rounds, p)
 	if len(p.effects) < 10_000 {
@@ -192,7 +191,7 @@ func recorded(t *testing.T, seed uint64, rounds int, p *tape) *tape {
 	return p
 }
 
-func replays(t *testing.T, p *tape) {
+func replays(t *testing.T, p *recorder) {
 	t.Helper()
 	got, err := p.replay()
 	if err != nil {

@@ -8,19 +8,19 @@ import (
 	"muster/offers/registry"
 )
 
-// Witness is told of every leadership of a world, and of every step. Package offers_test has one
-// that records: what records imports this package, so the tests in it cannot.
+// Witness observes every leader term and every step of a world. The recording implementation is in package offers_test,
+// because package replay imports this package.
 type Witness interface {
 	Lead(cluster.Config, *registry.State)
 	Step(time.Time, Input, []cluster.Effect)
 }
 
-// Simulate is a life of a simulated cluster with failures of all kinds.
+// Simulate runs a simulated cluster that goes through all kinds of failures.
 func Simulate(t *testing.T, seed uint64, rounds int, w Witness) {
-	newSimulation(t, seed, w).live(rounds)
+	newSimulation(t, seed, w).runRounds(rounds)
 }
 
-// Disturb gives a core random messages and launches, as the choices say.
+// Disturb sends a Master random messages and launches, which are derived from choices.
 func Disturb(t *testing.T, choices []byte, witness Witness) {
 	w := newWitnessedWorld(t, cluster.Config{}, witness)
 	w.lenient = true

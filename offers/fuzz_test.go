@@ -15,7 +15,7 @@ import (
 	"muster/offers/protocol"
 )
 
-// chooser turns the fuzzer's bytes, and then a generator they seed, into choices.
+// chooser makes random choices from the fuzzer's bytes. When those run out, it uses a generator that they seed.
 type chooser struct {
 	data []byte
 	rand *rand.Rand
@@ -38,8 +38,7 @@ func (c *chooser) n(max int) int {
 	return c.rand.IntN(max)
 }
 
-// fill gives a message random fields; strings come from a pool, so that they meet
-// what exists.
+// fill sets random fields of a message. Strings come from pool, so that they often match existing IDs.
 func (c *chooser) fill(m protoreflect.Message, pool []string, depth int) {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
@@ -104,7 +103,7 @@ func (c *chooser) scalar(f protoreflect.FieldDescriptor, pool []string) protoref
 	}
 }
 
-// names returns strings that mean something by now, and some that do not.
+// names returns a pool of strings that includes current IDs and some unknown or invalid ones.
 func names(w *world) []string {
 	pool := []string{"", "*", "cpus", "mem", "t1", "t2", "s1", "s2", "e1", "nobody", "..", "a/b", "m1-0000", "m1-S0", "m1-O0"}
 	m := w.core
@@ -120,7 +119,7 @@ func names(w *world) []string {
 	return pool
 }
 
-// chaos makes one random input.
+// chaos returns a random input.
 func chaos(w *world, c *chooser) Input {
 	agent, gateway := cluster.Link(1+c.n(4)), cluster.Link(10+c.n(3))
 	switch c.n(12) {
@@ -155,7 +154,7 @@ func chaos(w *world, c *chooser) Input {
 	}
 }
 
-// launchAnything accepts all offers with a random launch of tasks that fit.
+// launchAnything accepts all offers with a random launch whose tasks fit the offered resources.
 func (s *scenario) launchAnything(c *chooser) {
 	call := &scheduler.Call{}
 	accept := &scheduler.Call_Accept{}
@@ -203,8 +202,8 @@ func FuzzLaunch(f *testing.F) {
 	})
 }
 
-// FuzzNoise gives the core whatever messages can say, most of which it refuses. FuzzStep gets further:
-// it spoils single fields of scenarios.
+// FuzzNoise sends the Master arbitrary messages, most of which it rejects. FuzzStep reaches deeper states by mutating
+// single fields in scenarios.
 func FuzzNoise(f *testing.F) {
 	for i := range 20 {
 		f.Add([]byte{byte(i), 1, 5, 4, 3, byte(i * 7)})

@@ -24,8 +24,8 @@ import (
 	"muster/offers/view"
 )
 
-// world is a core with everything around it: a registry that takes what is
-// proposed, a view, and a record of what was done.
+// world is a Master with its environment: a replicated state that applies its proposals, a view, and a log of its
+// effects.
 type world struct {
 	t        testing.TB
 	core     *Master
@@ -33,36 +33,36 @@ type world struct {
 	now      time.Time
 	registry *registry.State
 	view     *view.View
-	held     []*registry.Op // proposals not answered yet
-	hold     bool           // keep proposals until commit
-	log      []string       // effects since the last look
+	held     []*registry.Op // proposals that are waiting for a result
+	hold     bool           // hold proposals until commit is called
+	log      []string       // effects since the last takeLog
 	lenient  bool           // call IDs may repeat
 	onInput  func(Input)
 	onEffect func(cluster.Effect)
 	onLog    func(string)
-	onStep   func()   // after its effects
-	later    []Input  // what the effects of a Step lead to
-	applied  [][]byte // UUIDs of the operations that agents were told to apply, in order
+	onStep   func()   // called after a Step's effects have been handled
+	later    []Input  // queued inputs that result from a Step's effects
+	applied  [][]byte // UUIDs of the operations sent to agents, in order
 	told     map[string]*protocol.ApplyOperation
 	witness  Witness // may be nil
 	replies  map[uint64]int
 	asked    map[uint64]int
-	every    int // steps from one verification to the next [1]
+	every    int // number of steps between full verifications [1]
 	steps    int
-	verified int // how often
+	verified int // number of full verifications so far
 }
 
 var epoch = time.Unix(1_700_000_000, 0)
 
-// Rate is that of a scenario's config.
+// Rate is the type of the rate limits in a scenario's config.
 type Rate = ratelimit.Rate
 
-// ParseACLs reads the ACLs of a scenario's config.
+// ParseACLs parses the ACLs in a scenario's config.
 var ParseACLs = acl.Parse
 
 func newWorld(t testing.TB, cfg cluster.Config) *world { return newWitnessedWorld(t, cfg, nil) }
 
-// newWitnessedWorld tells somebody what its cores are given; nil is nobody.
+// newWitnessedWorld returns a world that reports its terms and steps to witness, which may be nil.
 func newWitnessedWorld(t testing.TB, cfg cluster.Config, witness Witness) *world {
 	if cfg.MasterID == "" {
 		cfg.MasterID = "m1"
@@ -71,13 +71,12 @@ func newWitnessedWorld(t testing.TB, cfg cluster.Config, witness Witness) *world
 		cfg.Term = 1
 	}
 	w := &world{t: t, cfg: cfg, now: epoch, registry: registry.NewState(), view: view.New(), told: map[string]*protocol.ApplyOperation{}, replies: map[uint64]int{}, asked: map[uint64]int{}, witness: witness}
-	w.lead()
+	w.startLeader()
 	return w
 }
 
-// lead begins a leadership with what the registry holds. What was proposed and not
-// committed is lost, and so are all links.
-func (w *world) lead() {
+// startLeader starts a new Master from the replicated state. Uncommitted proposals and all links are lost.
+func (w *world) startLeader() {
 	w.held = nil
 	w.cfg.Elected = w.now
 	w.core = New(w.cfg, w.registry.Clone())
@@ -92,16 +91,16 @@ func (w *world) lead() {
 func (w *world) failover() {
 	w.cfg.Term++
 	w.cfg.MasterID = fmt.Sprintf("m%d", w.cfg.Term)
-	w.lead()
+	w.startLeader()
 }
 
-// do gives the core one input and lets everything that follows at once happen.
+// do passes one input to the Master and processes all its immediate consequences.
 func (w *world) do(in Input) {
 	w.step(in)
 	w.settle()
 }
 
-// settle answers proposals, unless they are held, and ticks while it is due.
+// settle processes queued inputs, commits proposals unless they are held, and sends Ticks until none is due.
 func (w *world) settle() {
 	for range 1000 {
 		if len(w.later) > 0 {
@@ -122,7 +121,7 @@ func (w *world) settle() {
 	w.t.Fatal("the core never comes to rest: its deadline stays in the past")
 }
 
-// commit answers the oldest proposal.
+// commit commits the oldest proposal, or fails it if err is not nil.
 func (w *world) commit(err error) {
 	if len(w.held) == 0 {
 		return
@@ -135,7 +134,7 @@ func (w *world) commit(err error) {
 	w.step(Committed{Op: op, Err: err})
 }
 
-// advance lets time pass, with a Tick at each deadline.
+// advance moves the clock forward, with a Tick at each deadline.
 func (w *world) advance(d time.Duration) {
 	end := w.now.Add(d)
 	for range 100000 {
@@ -212,7 +211,7 @@ func (w *world) step(in Input) {
 	}
 }
 
-// line writes an effect as package replay does, which imports this one.
+// line formats an effect like package replay, which cannot be used here because it imports this package.
 func line(e cluster.Effect) string {
 	text := describe.Messages{Since: epoch}
 	switch e := e.(type) {
@@ -230,8 +229,8 @@ func line(e cluster.Effect) string {
 	return fmt.Sprintf("%T", e)
 }
 
-// look returns what was done since the last look.
-func (w *world) look() string {
+// takeLog returns and clears the log of effects.
+func (w *world) takeLog() string {
 	out := strings.Join(w.log, "\n")
 	w.log = nil
 	if out != "" {
@@ -240,7 +239,7 @@ func (w *world) look() string {
 	return out
 }
 
-// verify counts anew what the core knows.
+// verify checks the consistency of the Master, the allocator and the view.
 func (w *world) verify() error {
 	var errs []error
 	errs = append(errs, w.core.verify())
@@ -254,7 +253,7 @@ func (w *world) verify() error {
 	return errors.Join(append(errs, w.verifyView())...)
 }
 
-// verifyI2 checks that nothing is offered which is used or not there.
+// verifyI2 checks that no offered resources are in use or missing from their agent.
 func (m *Master) verifyI2() error {
 	for _, a := range cluster.Sorted(m.Agents) {
 		free := a.Total.NonRevocable().Sub(a.Allocated.Unallocate().NonRevocable())
@@ -271,7 +270,7 @@ func (m *Master) verifyI2() error {
 	return nil
 }
 
-// verify checks that the parts of the core agree.
+// verify checks that the Master's totals and cross-references are consistent.
 func (m *Master) verify() error {
 	var errs []error
 	fail := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
@@ -348,8 +347,7 @@ func (m *Master) verify() error {
 	return errors.Join(errs...)
 }
 
-// verifyIndexes checks that what is found by an index is what a look at everything
-// would find.
+// verifyIndexes rebuilds each index from a full scan and compares it with the Master's.
 func (m *Master) verifyIndexes() error {
 	executing, operating, lost := cluster.Index[string, *cluster.Agent]{}, cluster.Index[string, *operation.Operation]{}, cluster.Index[string, *task.Task]{}
 	queuedOver, resumable, inMaintenance, maintenanceByFramework := cluster.Index[cluster.Link, *cluster.Framework]{}, cluster.Index[string, *cluster.Framework]{}, map[string]*cluster.Agent{}, cluster.Index[string, *cluster.Agent]{}
@@ -391,8 +389,7 @@ func (m *Master) verifyIndexes() error {
 	return nil
 }
 
-// verifyAllocator checks that the allocator accounts for what the core knows, and
-// has overlooked nobody.
+// verifyAllocator checks that the allocator's holdings match the Master's state, and that it has not missed an offer.
 func (m *Master) verifyAllocator() error {
 	for _, a := range cluster.Sorted(m.Agents) {
 		held := map[string]resource.Set{}
@@ -411,7 +408,7 @@ func (m *Master) verifyAllocator() error {
 	return cmp.Or(m.Allocator.Verify(), m.Allocator.Overlooked())
 }
 
-// verifyView checks that the view shows what the core knows.
+// verifyView checks that the view matches the Master's state.
 func (w *world) verifyView() error {
 	m := w.core
 	var errs []error

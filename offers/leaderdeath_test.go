@@ -18,90 +18,92 @@ import (
 	"muster/offers/protocol"
 )
 
-// promised are the calls whose effect outlives the leader that answered them. What an earlier call has to prepare
-// stands before the one that is tried.
-var promised = map[string]func(s *lifetime) []Input{
-	"RESERVE":       func(s *lifetime) []Input { return s.convert("reserve#op|a|cpus:1") },
-	"several":       func(s *lifetime) []Input { return s.convert("reserve#op|a|cpus:1;disk:5", "create|a|vol:v:5") },
-	"UNRESERVE":     func(s *lifetime) []Input { return s.convertAfter("unreserve#op|a|cpus:1") },
-	"CREATE":        func(s *lifetime) []Input { return s.convertAfter("create#op|a|vol:w:5") },
-	"DESTROY":       func(s *lifetime) []Input { return s.convertAfter("destroy#op|a|vol:v:5") },
-	"GROW_VOLUME":   func(s *lifetime) []Input { return s.convertAfter("grow#op|a|vol:v:5|2") },
-	"SHRINK_VOLUME": func(s *lifetime) []Input { return s.convertAfter("shrink#op|a|vol:v:5|2") },
+// durableCalls are the calls whose effect must survive the leader that replied to them. Each function returns any setup
+// calls, followed by the call under test.
+var durableCalls = map[string]func(s *steppedCluster) []Input{
+	"RESERVE":       func(s *steppedCluster) []Input { return s.convert("reserve#op|a|cpus:1") },
+	"several":       func(s *steppedCluster) []Input { return s.convert("reserve#op|a|cpus:1;disk:5", "create|a|vol:v:5") },
+	"UNRESERVE":     func(s *steppedCluster) []Input { return s.convertAfter("unreserve#op|a|cpus:1") },
+	"CREATE":        func(s *steppedCluster) []Input { return s.convertAfter("create#op|a|vol:w:5") },
+	"DESTROY":       func(s *steppedCluster) []Input { return s.convertAfter("destroy#op|a|vol:v:5") },
+	"GROW_VOLUME":   func(s *steppedCluster) []Input { return s.convertAfter("grow#op|a|vol:v:5|2") },
+	"SHRINK_VOLUME": func(s *steppedCluster) []Input { return s.convertAfter("shrink#op|a|vol:v:5|2") },
 
-	"RESERVE_RESOURCES":   func(s *lifetime) []Input { return s.operated("reserve|a|cpus:1") },
-	"UNRESERVE_RESOURCES": func(s *lifetime) []Input { return s.operated("reserve|a|cpus:1", "unreserve|a|cpus:1") },
-	"CREATE_VOLUMES":      func(s *lifetime) []Input { return s.operated("reserve|a|disk:5", "create|a|vol:v:5") },
-	"DESTROY_VOLUMES": func(s *lifetime) []Input {
+	"RESERVE_RESOURCES":   func(s *steppedCluster) []Input { return s.operated("reserve|a|cpus:1") },
+	"UNRESERVE_RESOURCES": func(s *steppedCluster) []Input { return s.operated("reserve|a|cpus:1", "unreserve|a|cpus:1") },
+	"CREATE_VOLUMES":      func(s *steppedCluster) []Input { return s.operated("reserve|a|disk:5", "create|a|vol:v:5") },
+	"DESTROY_VOLUMES": func(s *steppedCluster) []Input {
 		return s.operated("reserve|a|disk:5", "create|a|vol:v:5", "destroy|a|vol:v:5")
 	},
 
-	"UPDATE_QUOTA": func(s *lifetime) []Input { return s.calls(quotaOf("a", "b")) },
-	"REMOVE_QUOTA": func(s *lifetime) []Input {
+	"UPDATE_QUOTA": func(s *steppedCluster) []Input { return s.calls(quotaOf("a", "b")) },
+	"REMOVE_QUOTA": func(s *steppedCluster) []Input {
 		return s.calls(quotaOf("a"), &master.Call{Type: master.Call_REMOVE_QUOTA.Enum(), RemoveQuota: &master.Call_RemoveQuota{Role: proto.String("a")}})
 	},
-	"UPDATE_WEIGHTS": func(s *lifetime) []Input {
+	"UPDATE_WEIGHTS": func(s *steppedCluster) []Input {
 		return s.calls(&master.Call{Type: master.Call_UPDATE_WEIGHTS.Enum(), UpdateWeights: &master.Call_UpdateWeights{WeightInfos: []*mesos.WeightInfo{
 			{Role: proto.String("a"), Weight: proto.Float64(2)}, {Role: proto.String("b"), Weight: proto.Float64(3)}}}})
 	},
-	"UPDATE_MAINTENANCE_SCHEDULE": func(s *lifetime) []Input { return s.calls(scheduleOf("p0")) },
-	"START_MAINTENANCE":           func(s *lifetime) []Input { return s.calls(scheduleOf("p0"), downCall("p0")) },
-	"STOP_MAINTENANCE": func(s *lifetime) []Input {
+	"UPDATE_MAINTENANCE_SCHEDULE": func(s *steppedCluster) []Input { return s.calls(scheduleOf("p0")) },
+	"START_MAINTENANCE":           func(s *steppedCluster) []Input { return s.calls(scheduleOf("p0"), downCall("p0")) },
+	"STOP_MAINTENANCE": func(s *steppedCluster) []Input {
 		return s.calls(scheduleOf("p1"), downCall("p1"), &master.Call{Type: master.Call_STOP_MAINTENANCE.Enum(), StopMaintenance: &master.Call_StopMaintenance{Machines: machinesOf("p1")}})
 	},
-	"DRAIN_AGENT": func(s *lifetime) []Input {
+	"DRAIN_AGENT": func(s *steppedCluster) []Input {
 		return s.calls(&master.Call{Type: master.Call_DRAIN_AGENT.Enum(), DrainAgent: &master.Call_DrainAgent{AgentId: s.agentOf(0)}})
 	},
-	"DRAIN_AGENT, gone": func(s *lifetime) []Input {
+	"DRAIN_AGENT, gone": func(s *steppedCluster) []Input {
 		return s.calls(&master.Call{Type: master.Call_DRAIN_AGENT.Enum(), DrainAgent: &master.Call_DrainAgent{AgentId: s.agentOf(0), MarkGone: proto.Bool(true)}})
 	},
-	"DEACTIVATE_AGENT": func(s *lifetime) []Input { return s.calls(s.deactivation()) },
-	"REACTIVATE_AGENT": func(s *lifetime) []Input {
+	"DEACTIVATE_AGENT": func(s *steppedCluster) []Input { return s.calls(s.deactivation()) },
+	"REACTIVATE_AGENT": func(s *steppedCluster) []Input {
 		return s.calls(s.deactivation(), &master.Call{Type: master.Call_REACTIVATE_AGENT.Enum(), ReactivateAgent: &master.Call_ReactivateAgent{AgentId: s.agentOf(0)}})
 	},
-	"MARK_AGENT_GONE": func(s *lifetime) []Input {
+	"MARK_AGENT_GONE": func(s *steppedCluster) []Input {
 		return s.calls(&master.Call{Type: master.Call_MARK_AGENT_GONE.Enum(), MarkAgentGone: &master.Call_MarkAgentGone{AgentId: s.agentOf(0)}})
 	},
-	"TEARDOWN by an operator": func(s *lifetime) []Input {
+	"TEARDOWN by an operator": func(s *steppedCluster) []Input {
 		return s.calls(&master.Call{Type: master.Call_TEARDOWN.Enum(), Teardown: &master.Call_Teardown{FrameworkId: cluster.FrameworkID(s.frameworks[0].id)}})
 	},
-	"TEARDOWN": func(s *lifetime) []Input {
+	"TEARDOWN": func(s *steppedCluster) []Input {
 		return []Input{s.callOf(s.frameworks[0], &scheduler.Call{Type: scheduler.Call_TEARDOWN.Enum()})}
 	},
 }
 
-// parts are what may be there of a call that was not answered, besides nothing and all: each operation is done by itself.
-var parts = map[string][]func(s *lifetime) []Input{
-	"several": {func(s *lifetime) []Input { return s.convert("reserve#op|a|cpus:1;disk:5") }},
+// partialResults lists the partial outcomes that are allowed for a call without a reply, because its operations are
+// applied individually.
+var partialResults = map[string][]func(s *steppedCluster) []Input{
+	"several": {func(s *steppedCluster) []Input { return s.convert("reserve#op|a|cpus:1;disk:5") }},
 }
 
-// death is what ends in the midst of a call, and what becomes of all that is on its way then.
-type death struct {
-	agent     bool // the agent's link ends, with what it had not been told; else the leader does
-	arrives   bool // what the leader had sent
-	committed bool // what it had proposed
+// failure describes what fails during a call, and what happens to the messages and proposals in flight.
+type failure struct {
+	agent     bool // if true, the agents' links fail and lose their messages; otherwise the leader fails
+	arrives   bool // messages that the leader had sent are still delivered
+	committed bool // operations that the leader had proposed are still committed
 }
 
-// TestWhatWasAnsweredIsDone has the leader or an agent die after each thing that follows from a call: a message that
-// arrives, an operation that is committed. In the end the call is done if it was answered, and else done or not begun.
-func TestWhatWasAnsweredIsDone(t *testing.T) {
-	for _, name := range cluster.SortedKeys(promised) {
+// TestSuccessfulCallsSurviveFailures fails the leader or the agent links after each step of a call, such as a message
+// delivery or a commit. A call that got a success reply must have taken effect. Any other call must be applied
+// completely or not at all, except as listed in partialResults.
+func TestSuccessfulCallsSurviveFailures(t *testing.T) {
+	for _, name := range cluster.SortedKeys(durableCalls) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			make := promised[name]
-			_, none, _ := live(t, make, -1, death{})
-			steps, done, s := live(t, make, 1000, death{})
+			make := durableCalls[name]
+			_, none, _ := runWithFailure(t, make, -1, failure{})
+			steps, done, s := runWithFailure(t, make, 1000, failure{})
 			if none == done || s.answer/100 != 2 {
 				t.Fatalf("answered %d, and there is\n%s", s.answer, done)
 			}
 			unanswered := []string{none, done}
-			for _, part := range parts[name] {
-				_, some, _ := live(t, part, 1000, death{})
+			for _, part := range partialResults[name] {
+				_, some, _ := runWithFailure(t, part, 1000, failure{})
 				unanswered = append(unanswered, some)
 			}
 			for at := range steps {
-				for _, how := range []death{{}, {arrives: true}, {committed: true}, {arrives: true, committed: true}, {agent: true}} {
-					_, got, s := live(t, make, at, how)
+				for _, how := range []failure{{}, {arrives: true}, {committed: true}, {arrives: true, committed: true}, {agent: true}} {
+					_, got, s := runWithFailure(t, make, at, how)
 					if got != done && (s.answer/100 == 2 || !slices.Contains(unanswered, got)) {
 						t.Errorf("died after step %d of %d: %+v; the call was answered %d, and there is\n%swhere that should be\n%sor without an answer\n%s",
 							at, steps, how, s.answer, got, done, none)
@@ -115,26 +117,27 @@ func TestWhatWasAnsweredIsDone(t *testing.T) {
 	}
 }
 
-// lifetime is a small cluster in which one thing happens after the other.
-type lifetime struct {
+// steppedCluster is a small simulated cluster that delivers one effect at a time.
+type steppedCluster struct {
 	*simulation
-	scenario *scenario // reads resources
-	flight   []following
+	scenario *scenario // used to parse resources and operations
+	flight   []pendingStep
 	call     uint64
 	answer   int
 	feedback bool                   // the framework gave its operation an ID
-	told     []mesos.OperationState // of that
+	told     []mesos.OperationState // states reported to the framework for that operation
 }
 
-// following is an effect on its way, or an agent that has something to tell.
-type following struct {
+// pendingStep is an effect in flight, or an agent that has updates to send.
+type pendingStep struct {
 	effect cluster.Effect
 	agent  *simAgent
 }
 
-// live makes the last of the calls and lets so many things follow; -1: it is not made. Then something dies, and all comes to rest.
-func live(t *testing.T, calls func(*lifetime) []Input, most int, how death) (steps int, found string, s *lifetime) {
-	s = &lifetime{simulation: newSimulation(t, 1, nil)}
+// runWithFailure makes the calls, and lets the last one proceed for at most the given number of steps, or skips it if
+// that is -1. It then injects the failure and lets the cluster settle.
+func runWithFailure(t *testing.T, calls func(*steppedCluster) []Input, most int, how failure) (steps int, found string, s *steppedCluster) {
+	s = &steppedCluster{simulation: newSimulation(t, 1, nil)}
 	s.reliable, s.scenario = true, &scenario{t: t, w: s.w}
 	s.frameworks, s.agents = s.frameworks[:1], s.agents[:2]
 	s.rounds(2)
@@ -149,14 +152,14 @@ func live(t *testing.T, calls func(*lifetime) []Input, most int, how death) (ste
 	if most >= 0 {
 		last := inputs[len(inputs)-1]
 		s.call = callIDOf(last)
-		s.w.hold, s.w.onEffect = true, func(e cluster.Effect) { s.flight = append(s.flight, following{effect: e}) }
+		s.w.hold, s.w.onEffect = true, func(e cluster.Effect) { s.flight = append(s.flight, pendingStep{effect: e}) }
 		s.w.do(last)
 		for ; steps < most && len(s.flight) > 0; steps++ {
 			next := s.flight[0]
 			s.flight = s.flight[1:]
-			s.happen(next)
+			s.deliver(next)
 		}
-		s.die(how)
+		s.injectFailure(how)
 	}
 	if !how.agent {
 		s.changeLeader()
@@ -165,12 +168,12 @@ func live(t *testing.T, calls func(*lifetime) []Input, most int, how death) (ste
 	for _, id := range cluster.SortedKeys(f.alive) {
 		s.w.do(s.callOf(f, &scheduler.Call{Type: scheduler.Call_RECONCILE.Enum(), Reconcile: &scheduler.Call_Reconcile{Tasks: []*scheduler.Call_Reconcile_Task{{TaskId: cluster.TaskID(id)}}}}))
 	}
-	s.askOperation()
-	return steps, s.found(), s
+	s.reconcileOperation()
+	return steps, s.finalState(), s
 }
 
-// die ends what is under way.
-func (s *lifetime) die(how death) {
+// injectFailure delivers or drops the effects in flight, as how specifies.
+func (s *steppedCluster) injectFailure(how failure) {
 	flight := s.flight
 	s.flight, s.w.onEffect = nil, s.receive
 	for _, e := range flight {
@@ -180,7 +183,7 @@ func (s *lifetime) die(how death) {
 			if how.agent {
 				s.w.commit(nil)
 			} else if how.committed {
-				_ = s.w.registry.Apply(to.Op) // it may not fit, as for the leader
+				_ = s.w.registry.Apply(to.Op) // the operation may be rejected, as it could be on a live leader
 			}
 		case cluster.ToAgent:
 			if how.arrives {
@@ -206,9 +209,9 @@ func callIDOf(in Input) uint64 {
 	return max(m.GetCall().GetCallId(), m.GetOperate().GetCallId())
 }
 
-func (s *lifetime) happen(e following) {
+func (s *steppedCluster) deliver(e pendingStep) {
 	if e.agent != nil {
-		s.tell(e.agent)
+		s.sendUpdates(e.agent)
 		return
 	}
 	if _, ok := e.effect.(cluster.Propose); ok {
@@ -219,14 +222,14 @@ func (s *lifetime) happen(e following) {
 	s.w.settle()
 }
 
-// receive has an effect arrive.
-func (s *lifetime) receive(e cluster.Effect) {
+// receive delivers an effect.
+func (s *steppedCluster) receive(e cluster.Effect) {
 	s.effect(e)
 	switch e := e.(type) {
 	case cluster.ToAgent:
 		for _, a := range s.agents {
 			if a.link == e.Link && s.w.hold && e.Message.GetHeartbeat() == nil {
-				s.flight = append(s.flight, following{agent: a})
+				s.flight = append(s.flight, pendingStep{agent: a})
 			}
 		}
 	case cluster.ToGateway:
@@ -239,8 +242,8 @@ func (s *lifetime) receive(e cluster.Effect) {
 	}
 }
 
-// tell has an agent say what is not acknowledged.
-func (s *lifetime) tell(a *simAgent) {
+// sendUpdates makes an agent send its unacknowledged updates.
+func (s *steppedCluster) sendUpdates(a *simAgent) {
 	if a.link == 0 || !a.registered {
 		return
 	}
@@ -248,31 +251,31 @@ func (s *lifetime) tell(a *simAgent) {
 	for _, key := range cluster.SortedKeys(a.tasks) {
 		t := a.tasks[key]
 		if t.state == mesos.TaskState_TASK_STAGING {
-			s.turn(a, t, mesos.TaskState_TASK_RUNNING)
+			s.setTaskState(a, t, mesos.TaskState_TASK_RUNNING)
 		}
 		if len(t.updates) > 0 && a.link != 0 {
 			s.w.do(FromAgent{a.link, &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Update{Update: &protocol.Update{
 				FrameworkId: t.framework.GetId(), Status: t.updates[0], LatestState: t.state.Enum()}}}})
 		}
 	}
-	s.sharing = true // what is lent does not change
-	s.tellOperations(a)
+	s.sharing = true // keep the revocable resources constant
+	s.sendOperationUpdates(a)
 }
 
-// rounds lets all that goes on by itself do so.
-func (s *lifetime) rounds(n int) {
+// rounds runs n rounds of reconnections and agent updates, five seconds apart.
+func (s *steppedCluster) rounds(n int) {
 	s.w.onEffect = s.receive
 	for range n {
 		s.connect()
 		for _, a := range s.agents {
-			s.tell(a)
+			s.sendUpdates(a)
 		}
 		s.w.advance(5 * time.Second)
 	}
 }
 
-// convert has the framework use an offer of the first agent.
-func (s *lifetime) convert(operations ...string) []Input {
+// convert returns an ACCEPT that applies operations to an offer for the first agent.
+func (s *steppedCluster) convert(operations ...string) []Input {
 	f := s.frameworks[0]
 	for _, id := range cluster.SortedKeys(f.offers) {
 		if o := f.offers[id]; o.GetAgentId().GetValue() == s.agents[0].id {
@@ -289,15 +292,15 @@ func (s *lifetime) convert(operations ...string) []Input {
 	return nil
 }
 
-// convertAfter does the same when there are a reservation and a volume.
-func (s *lifetime) convertAfter(operation string) []Input {
+// convertAfter is like convert, but first creates a reservation and a volume.
+func (s *steppedCluster) convertAfter(operation string) []Input {
 	s.w.do(s.convert("reserve|a|cpus:1;disk:12", "create|a|vol:v:5")[0])
 	s.rounds(2)
 	return s.convert(operation)
 }
 
-// operated has an operator convert resources of the first agent.
-func (s *lifetime) operated(operations ...string) []Input {
+// operated returns operator calls that apply operations to the first agent.
+func (s *steppedCluster) operated(operations ...string) []Input {
 	var calls []*master.Call
 	for _, text := range operations {
 		calls = append(calls, operatorCall(s.agentOf(0), s.scenario.operation(s.agents[0].id, text)))
@@ -305,7 +308,7 @@ func (s *lifetime) operated(operations ...string) []Input {
 	return s.calls(calls...)
 }
 
-func (s *lifetime) calls(calls ...*master.Call) (out []Input) {
+func (s *steppedCluster) calls(calls ...*master.Call) (out []Input) {
 	for _, c := range calls {
 		s.simulation.calls++
 		out = append(out, FromGateway{s.gateways[0].link, &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Operate{
@@ -314,9 +317,9 @@ func (s *lifetime) calls(calls ...*master.Call) (out []Input) {
 	return out
 }
 
-func (s *lifetime) agentOf(i int) *mesos.AgentID { return cluster.AgentID(s.agents[i].id) }
+func (s *steppedCluster) agentOf(i int) *mesos.AgentID { return cluster.AgentID(s.agents[i].id) }
 
-func (s *lifetime) deactivation() *master.Call {
+func (s *steppedCluster) deactivation() *master.Call {
 	return &master.Call{Type: master.Call_DEACTIVATE_AGENT.Enum(), DeactivateAgent: &master.Call_DeactivateAgent{AgentId: s.agentOf(0)}}
 }
 
@@ -344,8 +347,8 @@ func downCall(hosts ...string) *master.Call {
 	return &master.Call{Type: master.Call_START_MAINTENANCE.Enum(), StartMaintenance: &master.Call_StartMaintenance{Machines: machinesOf(hosts...)}}
 }
 
-// askOperation has the framework ask what became of its operation.
-func (s *lifetime) askOperation() {
+// reconcileOperation makes the framework reconcile its operation.
+func (s *steppedCluster) reconcileOperation() {
 	f, a := s.frameworks[0], s.agents[0]
 	if !s.feedback {
 		return
@@ -354,8 +357,8 @@ func (s *lifetime) askOperation() {
 		Operations: []*scheduler.Call_ReconcileOperations_Operation{{OperationId: &mesos.OperationID{Value: proto.String("op")}, AgentId: cluster.AgentID(a.id)}}}}))
 }
 
-// found is what there is in the end.
-func (s *lifetime) found() string {
+// finalState formats the state of the cluster for comparison.
+func (s *steppedCluster) finalState() string {
 	if s.t.Failed() {
 		s.t.FailNow()
 	}

@@ -13,9 +13,9 @@ import (
 	"muster/offers/registry"
 )
 
-// TestScheduledMachinesComeBackTogether has a leader take up agents all of whose machines are
-// scheduled for maintenance: who reads is told of the schedule now and then, not with each.
-func TestScheduledMachinesComeBackTogether(t *testing.T) {
+// TestMaintenanceStatusIsPublishedInBatches re-registers many agents that are all scheduled for maintenance. The
+// schedule must be published only a few times, and not once per agent.
+func TestMaintenanceStatusIsPublishedInBatches(t *testing.T) {
 	const n = 2000
 	facts := registry.NewState()
 	window := &maintenance.Window{Unavailability: &mesos.Unavailability{Start: &mesos.TimeInfo{Nanoseconds: proto.Int64(1)}}}

@@ -14,9 +14,8 @@ import (
 	"muster/offers/resource"
 )
 
-// reserved reads resources that are reserved at run time: role is ROLE[@PRINCIPAL],
-// several with > between them, or - for none. text is as usual, and has volumes as
-// vol:ID:SIZE[:shared][:ro].
+// reserved parses dynamically reserved resources. role is ROLE[@PRINCIPAL], a list of those separated by >, or - for no
+// reservation. text is ordinary resource text, in which a volume is vol:ID:SIZE[:shared][:ro].
 func (s *scenario) reserved(role, text string) []*mesos.Resource {
 	var out []*mesos.Resource
 	for one := range strings.SplitSeq(text, ";") {
@@ -59,8 +58,7 @@ func (s *scenario) reserved(role, text string) []*mesos.Resource {
 	return out
 }
 
-// operation reads VERB[#ID]|ROLE|RESOURCES[|AMOUNT], of LAUNCH
-// launch|TASK|ROLE|RESOURCES[|ROLE|RESOURCES].
+// operation parses VERB[#ID]|ROLE|RESOURCES[|AMOUNT], or launch|TASK|ROLE|RESOURCES[|ROLE|RESOURCES] for a LAUNCH.
 func (s *scenario) operation(agent, text string) *mesos.Offer_Operation {
 	f := strings.Split(text, "|")
 	verb, id, named := strings.Cut(f[0], "#")
@@ -87,7 +85,7 @@ func (s *scenario) operation(agent, text string) *mesos.Offer_Operation {
 		op.Type, op.Create = mesos.Offer_Operation_CREATE.Enum(), &mesos.Offer_Operation_Create{Volumes: rs}
 	case "destroy":
 		op.Type, op.Destroy = mesos.Offer_Operation_DESTROY.Enum(), &mesos.Offer_Operation_Destroy{Volumes: rs}
-	case "move": // from the first role to the second
+	case "move": // move a reservation from the first role to the second
 		op.Type = mesos.Offer_Operation_RESERVE.Enum()
 		op.Reserve = &mesos.Offer_Operation_Reserve{Source: rs, Resources: s.reserved(f[3], f[2])}
 	case "grow":
@@ -130,7 +128,7 @@ func (s *scenario) accept(a args) {
 	s.send(a, &scheduler.Call{Type: scheduler.Call_ACCEPT.Enum(), Accept: call})
 }
 
-// operatorCall is the call by which an operator asks for an operation.
+// operatorCall returns the operator API call that is equivalent to op.
 func operatorCall(id *mesos.AgentID, op *mesos.Offer_Operation) *master.Call {
 	call := &master.Call{}
 	switch op.GetType() {
@@ -165,8 +163,9 @@ func (s *scenario) convert(a args) {
 	s.w.do(FromGateway{a.link(), &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Operate{Operate: msg}}})
 }
 
-// ended LINK NUMBER [STATE] [uuid=] [converted=ROLE|RESOURCES]: the agent tells how the operation that was
-// applied as the NUMBERth, from 1, has ended.
+// ended LINK NUMBER [STATE] [uuid=] [converted=ROLE|RESOURCES]
+//
+// The agent reports the terminal status of an operation. NUMBER counts the applied operations from 1.
 func (s *scenario) ended(a args) {
 	n, err := strconv.Atoi(a.word(2))
 	if err != nil {
@@ -192,7 +191,7 @@ func (s *scenario) ended(a args) {
 	}}}})
 }
 
-// operations returns those that were applied as the NUMBERth, as an agent lists them.
+// operations parses NUMBER/STATE entries into the operations that an agent lists when it registers.
 func (s *scenario) operations(texts []string) []*mesos.Operation {
 	var out []*mesos.Operation
 	for _, text := range texts {

@@ -19,8 +19,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// operator runs the commands of a scenario by which operators steer agents. It
-// reports whether it was one.
+// operator runs a scenario command for an operator call on agents or machines. It reports whether it recognized the
+// command.
 func (s *scenario) operator(a args) bool {
 	id := cluster.AgentID(a.word(2))
 	call := &master.Call{}
@@ -49,7 +49,7 @@ func (s *scenario) operator(a args) bool {
 			&master.Call_UpdateMaintenanceSchedule{Schedule: s.schedule(a.words[2:])}
 	case "down": // down LINK MACHINE …
 		call.Type, call.StartMaintenance = master.Call_START_MAINTENANCE.Enum(), &master.Call_StartMaintenance{Machines: machines(a.words[2:])}
-	case "running": // running LINK MACHINE …: they are up again
+	case "running": // running LINK MACHINE …: the machines are up again
 		call.Type, call.StopMaintenance = master.Call_STOP_MAINTENANCE.Enum(), &master.Call_StopMaintenance{Machines: machines(a.words[2:])}
 	default:
 		return false
@@ -98,7 +98,7 @@ func (s *scenario) schedule(windows []string) *maintenance.Schedule {
 	return out
 }
 
-// domain reads REGION or REGION/ZONE.
+// domain parses REGION or REGION/ZONE.
 func domain(text string) *mesos.DomainInfo {
 	region, zone, _ := strings.Cut(text, "/")
 	return &mesos.DomainInfo{FaultDomain: &mesos.DomainInfo_FaultDomain{
@@ -107,7 +107,7 @@ func domain(text string) *mesos.DomainInfo {
 	}}
 }
 
-// maintenance writes the schedule and its status as everybody sees them.
+// maintenance formats the maintenance schedule and status in the view.
 func (s *scenario) maintenance() string {
 	var b strings.Builder
 	for _, w := range s.w.view.GetMaintenanceSchedule().GetSchedule().GetWindows() {

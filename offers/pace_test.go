@@ -12,19 +12,19 @@ import (
 	"muster/offers/protocol"
 )
 
-// reader is a client behind a gateway that says how far it has read.
+// reader is a client whose gateway reports its read progress.
 type reader struct {
-	s     *scenario
-	heard []string // task IDs, in the order of their updates
-	read  int
+	s        *scenario
+	received []string // task IDs of the updates received, in order
+	read     int
 }
 
 func paced(t *testing.T) *reader {
-	s := bounded(t)
+	s := scenarioWithOffer(t)
 	r := &reader{s: s}
 	s.w.onEffect = func(e cluster.Effect) {
 		if g, ok := e.(cluster.ToGateway); ok && g.Message.GetEvent().GetEvent().GetUpdate() != nil {
-			r.heard = append(r.heard, g.Message.GetEvent().GetEvent().GetUpdate().GetStatus().GetTaskId().GetValue())
+			r.received = append(r.received, g.Message.GetEvent().GetEvent().GetUpdate().GetStatus().GetTaskId().GetValue())
 		}
 	}
 	s.w.onLog = func(string) {}
@@ -33,7 +33,7 @@ func paced(t *testing.T) *reader {
 }
 
 func (r *reader) announce(link cluster.Link) {
-	r.heard, r.read = nil, 0
+	r.received, r.read = nil, 0
 	r.s.w.do(FromGateway{link, &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Subscribe{Subscribe: &protocol.Subscribe{
 		SessionId: proto.String("s1"), Paced: proto.Bool(true), Resume: proto.Bool(true),
 	}}}})
@@ -46,7 +46,7 @@ func (r *reader) call(c *scheduler.Call) {
 	}}}})
 }
 
-// reads takes n more events in.
+// reads reports that the client has read n more events.
 func (r *reader) reads(n int) {
 	r.read += n
 	r.s.w.do(FromGateway{1, &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Progress{Progress: &protocol.Progress{
@@ -62,37 +62,36 @@ func reconcileCall(n int) *scheduler.Call {
 	return c
 }
 
-func TestABurstIsSentAsFastAsItIsRead(t *testing.T) {
+func TestBurstIsPacedByClientReads(t *testing.T) {
 	const burst = 5*outbox.Window + 17
 	r := paced(t)
 	r.call(reconcileCall(burst))
-	for len(r.heard) < burst {
-		if ahead := len(r.heard) - r.read; ahead != outbox.Window {
+	for len(r.received) < burst {
+		if ahead := len(r.received) - r.read; ahead != outbox.Window {
 			t.Fatalf("%d events ahead of what was read, want %d", ahead, outbox.Window)
 		}
 		r.reads(1000)
 	}
-	for i, id := range r.heard {
+	for i, id := range r.received {
 		if id != fmt.Sprint("t", i) {
 			t.Fatalf("event %d is of %s", i, id)
 		}
 	}
 }
 
-// TestABurstGoesOnAtTheNextLink: what was on its way when the link broke is lost with
-// it, as ever; what waited is not.
-func TestABurstGoesOnAtTheNextLink(t *testing.T) {
+// TestBurstContinuesOnNewLink checks that queued events survive a link failure. Events that were in flight are lost.
+func TestBurstContinuesOnNewLink(t *testing.T) {
 	r := paced(t)
 	r.call(reconcileCall(outbox.Window + 500))
 	r.s.run("lost 1")
 	r.s.run("gateway 1")
 	r.announce(1)
-	if len(r.heard) != 500 {
-		t.Fatalf("%d events after the link was back, want 500", len(r.heard))
+	if len(r.received) != 500 {
+		t.Fatalf("%d events after the link was back, want 500", len(r.received))
 	}
 }
 
-func TestAClientThatNeverReadsIsGivenUp(t *testing.T) {
+func TestStreamIsClosedIfClientNeverReads(t *testing.T) {
 	r := paced(t)
 	for range outbox.MaxWeight/200_000 + 2 {
 		r.call(reconcileCall(200_000))
@@ -103,40 +102,39 @@ func TestAClientThatNeverReadsIsGivenUp(t *testing.T) {
 	}
 }
 
-func TestWhatWasReadCannotExceedWhatWasSent(t *testing.T) {
+func TestReadProgressIsCappedAtSentEvents(t *testing.T) {
 	r := paced(t)
 	r.reads(1 << 40)
-	r.heard = nil
+	r.received = nil
 	r.call(reconcileCall(3 * outbox.Window))
-	if len(r.heard) != outbox.Window {
-		t.Fatalf("%d events at once, want %d", len(r.heard), outbox.Window)
+	if len(r.received) != outbox.Window {
+		t.Fatalf("%d events at once, want %d", len(r.received), outbox.Window)
 	}
 }
 
-// TestTheStateOfATaskIsThatOfWhenItIsTold: what a framework reconciles waits with the
-// tasks, not with what is to be said of them.
-func TestTheStateOfATaskIsThatOfWhenItIsTold(t *testing.T) {
+// TestReconciliationUsesStateAtSendTime checks that the outbox queues the tasks to reconcile, and not their statuses.
+func TestReconciliationUsesStateAtSendTime(t *testing.T) {
 	r := paced(t)
 	for _, line := range []string{
 		"launch 1 s1 m1-0000 m1-O0 m1-S0 t1/cpus:1 t2/cpus:1", "update 2 m1-0000 t1 TASK_RUNNING uuid=01", "update 2 m1-0000 t2 TASK_RUNNING uuid=02",
 	} {
 		r.s.run(line)
 	}
-	r.heard = nil
+	r.received = nil
 	r.call(reconcileCall(2 * outbox.Window))
 	r.call(&scheduler.Call{Type: scheduler.Call_RECONCILE.Enum(), Reconcile: &scheduler.Call_Reconcile{}})
 	r.s.run("update 2 m1-0000 t2 TASK_FINISHED uuid=03")
 	r.s.run("ack 1 s1 m1-0000 m1-S0 t2 3")
 	r.reads(3 * outbox.Window)
 	r.reads(3 * outbox.Window)
-	if told := fmt.Sprint(r.heard[2*outbox.Window:]); told != "[t1 t2]" { // t1 reconciled; t2's end, and nothing of what it was
+	if told := fmt.Sprint(r.received[2*outbox.Window:]); told != "[t1 t2]" { // t1 is reconciled; t2 has only its terminal update
 		t.Fatalf("told of %v after the burst", told)
 	}
 }
 
-// TestWhoDoesNotReadIsGivenUpBeforeOthers: one client lets all wait that may wait for all, another
-// reconciles many tasks.
-func TestWhoDoesNotReadIsGivenUpBeforeOthers(t *testing.T) {
+// TestLargestBacklogIsClosedFirst lets one client fill the shared queue limit while another reconciles many tasks. Only
+// the first client's stream must be closed.
+func TestLargestBacklogIsClosedFirst(t *testing.T) {
 	r := paced(t)
 	r.call(reconcileCall(outbox.MaxSum + outbox.Window))
 	r.s.run("subscribe 1 s2 role=a failover=60")
@@ -149,8 +147,8 @@ func TestWhoDoesNotReadIsGivenUpBeforeOthers(t *testing.T) {
 	}
 }
 
-// TestMessagesThatWaitAreFew: executors send them while their framework's gateway is away.
-func TestMessagesThatWaitAreFew(t *testing.T) {
+// TestQueuedExecutorMessagesAreLimited sends large executor messages while the framework's gateway is disconnected.
+func TestQueuedExecutorMessagesAreLimited(t *testing.T) {
 	r := paced(t)
 	r.s.run("lost 1")
 	for range 100 {

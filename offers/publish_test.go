@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// TestManyFrameworksAreToldOfTheirResourcesTogether: of a few at any Tick, of many once
-// a second, or when nothing else comes.
-func TestManyFrameworksAreToldOfTheirResourcesTogether(t *testing.T) {
+// TestFrameworkTotalsArePublishedInBatches checks that the resource totals of a few frameworks are published at every
+// Tick, and those of many frameworks once a second or when the leader is idle.
+func TestFrameworkTotalsArePublishedInBatches(t *testing.T) {
 	for _, c := range []struct {
 		frameworks int
 		after      time.Duration
@@ -32,20 +32,20 @@ func TestManyFrameworksAreToldOfTheirResourcesTogether(t *testing.T) {
 			}
 			m.Dirty.Idle = c.idle
 			now := began.Add(c.after)
-			if got := toldFrameworks(m.Step(now, Tick{})); (got == c.frameworks) != c.told || got != 0 && !c.told {
+			if got := countFrameworkEvents(m.Step(now, Tick{})); (got == c.frameworks) != c.told || got != 0 && !c.told {
 				t.Fatalf("%d frameworks of %d were told", got, c.frameworks)
 			}
 			if m.Dirty.Resources() == c.told {
 				t.Fatalf("what waits: %v", m.Dirty.Waiting)
 			}
-			if got := toldFrameworks(m.Step(now, Tick{})); (got == c.frameworks) == c.told {
+			if got := countFrameworkEvents(m.Step(now, Tick{})); (got == c.frameworks) == c.told {
 				t.Fatalf("with nothing else to do %d frameworks were told", got)
 			}
 		})
 	}
 }
 
-func toldFrameworks(out []cluster.Effect) (n int) {
+func countFrameworkEvents(out []cluster.Effect) (n int) {
 	for _, e := range out {
 		if p, ok := e.(cluster.Publish); ok && p.Event.GetFramework() != nil {
 			n++

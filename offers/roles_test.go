@@ -11,9 +11,9 @@ import (
 	"muster/offers/mesos"
 )
 
-// TestWeightsOfTheConfigurationAreForAClusterThatHasNone: what an operator has set
-// outlives what a later leader is started with.
-func TestWeightsOfTheConfigurationAreForAClusterThatHasNone(t *testing.T) {
+// TestConfiguredWeightsApplyOnlyInitially checks that weights set by an operator take precedence over the configuration
+// of a later leader.
+func TestConfiguredWeightsApplyOnlyInitially(t *testing.T) {
 	w := newWorld(t, cluster.Config{Weights: map[string]float64{"a": 2, "b": 3}})
 	if got := w.registry.Weight("a"); got != 2 || w.registry.Weight("b") != 3 || len(w.view.Weights()) != 2 {
 		t.Errorf("the weight of a is %g; the view shows %v", got, w.view.Weights())
@@ -27,8 +27,7 @@ func TestWeightsOfTheConfigurationAreForAClusterThatHasNone(t *testing.T) {
 	}
 }
 
-// verifyRoles checks that the allocator and the view, which sum on their own, agree
-// on what counts against quotas.
+// verifyRoles checks that the allocator and the view, which compute quota consumption independently, agree.
 func (w *world) verifyRoles() error {
 	var errs []error
 	consumed := w.core.roles.consumed()

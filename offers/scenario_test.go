@@ -23,8 +23,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the outcomes in testdata")
 
-// TestScenarios runs every testdata/*.txt: lines that start with ">" are done, and
-// what the core does then stands below them.
+// TestScenarios runs testdata/*.txt. A line that starts with ">" is a command, and the lines below it are the Master's
+// expected effects.
 func TestScenarios(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -58,7 +58,7 @@ func runScenario(t *testing.T, text string) string {
 			s.w.log = nil
 			out.WriteString(line)
 			out.WriteString(s.run(strings.TrimSpace(line[1:])))
-			out.WriteString(s.w.look())
+			out.WriteString(s.w.takeLog())
 		case strings.HasPrefix(line, "#"), strings.TrimSpace(line) == "":
 			out.WriteString(line)
 		}
@@ -77,11 +77,11 @@ type scenario struct {
 	slow   map[cluster.Link]bool
 }
 
-// args are a command's words: bare ones by place, key=value ones by name.
+// args holds a command's arguments: positional words and named key=value pairs.
 type args struct {
 	words []string
 	named map[string]string
-	rest  string // behind " :: "
+	rest  string // the text after " :: "
 }
 
 func parse(line string) args {
@@ -120,19 +120,19 @@ func (s *scenario) run(line string) string {
 	a := parse(line)
 	w := s.w
 	switch a.word(0) {
-	case "config": // config [NAME=VALUE …] [:: ACLs]: before anything else
+	case "config": // config [NAME=VALUE …] [:: ACLs]: must be the first command
 		s.config(a)
 	case "agent": // agent LINK [peer=]
 		w.do(AgentConnected{Link: a.link(), Peer: a.named["peer"]})
 	case "gateway": // gateway LINK
 		w.do(GatewayConnected{Link: a.link(), Peer: "g" + a.word(1)})
-	case "lost": // lost LINK: the link ends
+	case "lost": // lost LINK: the link closes
 		if l := w.core.Links[a.link()]; l != nil && l.Gateway {
 			w.do(GatewayDisconnected{Link: a.link()})
 		} else {
 			w.do(AgentDisconnected{Link: a.link()})
 		}
-	case "removed": // removed PEER [told=no]: it is no member any more, and the leader ended before it heard
+	case "removed": // removed PEER [told=no]: the node is removed from the cluster; with told=no the leader is not notified
 		w.registry.KeepOut([]string{a.word(1)})
 		if a.named["told"] == "no" {
 			break
@@ -191,16 +191,16 @@ func (s *scenario) run(line string) string {
 			s.heartbeats()
 		}
 		w.advance(d)
-	case "stall": // stall DURATION: the core is given nothing, not even a Tick
+	case "stall": // stall DURATION: time passes without any input, not even a Tick
 		w.now = w.now.Add(s.duration(a.word(1)))
 		w.settle()
-	case "silence": // silence LINK: the agent sends no heartbeat any more
+	case "silence": // silence LINK: the agent stops sending heartbeats
 		s.silent[a.link()] = true
-	case "slow": // slow LINK: the agent writes down no operation any more
+	case "slow": // slow LINK: the agent stops confirming that it has written operations
 		s.slow[a.link()] = true
-	case "hold": // proposals wait from now on
+	case "hold": // hold all further proposals
 		w.hold = true
-	case "commit": // commit [fail|unheard]: the oldest proposal is committed, or fails, or the leader ends before it hears
+	case "commit": // commit [fail|unheard]: the oldest proposal is committed, fails, or is committed just before the leader fails
 		switch a.word(1) {
 		case "fail":
 			w.commit(fmt.Errorf("not the leader"))
@@ -214,11 +214,11 @@ func (s *scenario) run(line string) string {
 			w.commit(nil)
 		}
 		w.settle()
-	case "free": // proposals are committed at once again
+	case "free": // commit proposals immediately again
 		w.hold = false
 		w.settle()
-	case "failover": // failover [after=DURATION] [region=REGION/ZONE] [missed=PEER silent=DURATION]: another node leads, with what was committed, and has not heard of a peer for so long
-		if gap := a.named["after"]; gap != "" { // in which nobody led
+	case "failover": // failover [after=DURATION] [region=REGION/ZONE] [missed=PEER silent=DURATION]: a new leader starts from the committed state; it last had contact with PEER that long ago
+		if gap := a.named["after"]; gap != "" { // time without a leader
 			w.now = w.now.Add(s.duration(gap))
 		}
 		w.cfg.LastHeard = nil
@@ -247,10 +247,10 @@ func (s *scenario) run(line string) string {
 	return ""
 }
 
-// begin has a core whose agents write down at once what operations they are told of.
+// begin creates a world whose agents immediately confirm that they have written each operation.
 func (s *scenario) begin(cfg cluster.Config) {
 	s.w = newWorld(s.t, cfg)
-	s.w.onLog = func(string) {} // effects are logged, too
+	s.w.onLog = func(string) {} // log effects even though onEffect is set
 	s.w.onEffect = func(e cluster.Effect) {
 		if to, ok := e.(cluster.ToAgent); ok && to.Message.GetApplyOperation() != nil && !s.slow[to.Link] {
 			s.w.later = append(s.w.later, FromAgent{to.Link, &protocol.AgentToMaster{Message: &protocol.AgentToMaster_UpdateOperation{
@@ -283,7 +283,7 @@ func (s *scenario) config(a args) {
 		delete(a.named, name)
 	}
 	for name, text := range a.named {
-		if name, ok := strings.CutPrefix(name, "rate:"); ok { // of each framework, of a principal, or of all others
+		if name, ok := strings.CutPrefix(name, "rate:"); ok { // "framework", "others" or a principal
 			s.rate(&cfg, name, text)
 			continue
 		}
@@ -314,12 +314,12 @@ func (s *scenario) config(a args) {
 		}
 	}
 	s.begin(cfg)
-	if founded != "" { // in that region
+	if founded != "" { // the region in which the cluster was founded
 		op := &registry.Op{Op: &registry.Op_InitCluster{InitCluster: &registry.InitCluster{ClusterId: proto.String("c"), HomeRegion: proto.String(founded)}}}
 		if err := s.w.registry.Apply(op); err != nil {
 			s.t.Fatal(err)
 		}
-		s.w.lead()
+		s.w.startLeader()
 	}
 }
 
@@ -327,7 +327,7 @@ func masterIn(region string) *mesos.MasterInfo {
 	return &mesos.MasterInfo{Id: proto.String("m1"), Ip: proto.Uint32(0), Port: proto.Uint32(5050), Domain: domain(region)}
 }
 
-// rate reads "2/5": two calls a second, five at once.
+// rate parses a limit such as "2/5", which is two calls per second with a burst of five.
 func (s *scenario) rate(cfg *cluster.Config, of, text string) {
 	var r Rate
 	if _, err := fmt.Sscanf(text, "%g/%d", &r.QPS, &r.Capacity); err != nil {

@@ -16,13 +16,13 @@ import (
 	"muster/offers/resource"
 )
 
-// simOperation is one that an agent has carried out, or could not.
+// simOperation is an operation that has finished or failed on a simulated agent.
 type simOperation struct {
 	msg    *mesos.Operation
-	update *mesos.OperationStatus // told until it is acknowledged
+	update *mesos.OperationStatus // resent until it is acknowledged
 }
 
-// apply carries out an operation at once; some fail.
+// apply makes an agent apply an operation immediately. Some operations fail at random.
 func (s *simulation) apply(a *simAgent, m *protocol.ApplyOperation) {
 	key := string(m.GetOperationUuid())
 	if a.operations[key] != nil {
@@ -57,14 +57,14 @@ func (s *simulation) uuid() []byte {
 	return b
 }
 
-// acknowledged forgets an operation whose end is known.
+// acknowledged removes an operation whose terminal status has been acknowledged.
 func (a *simAgent) acknowledged(m *protocol.AcknowledgeOperation) {
 	if o := a.operations[string(m.GetOperationUuid())]; o != nil && bytes.Equal(o.update.GetUuid().GetValue(), m.GetStatusUuid()) {
 		delete(a.operations, string(m.GetOperationUuid()))
 	}
 }
 
-// drop answers for operations that an agent never heard of.
+// drop reports OPERATION_DROPPED for the operations that an agent never received.
 func (s *simulation) drop(a *simAgent, uuids [][]byte) {
 	for _, u := range uuids {
 		if a.operations[string(u)] == nil {
@@ -78,8 +78,8 @@ func (s *simulation) later(a *simAgent, m *protocol.AgentToMaster) {
 	s.w.later = append(s.w.later, FromAgent{a.link, m})
 }
 
-// tellOperations says how operations ended, and now and then what else is lent.
-func (s *simulation) tellOperations(a *simAgent) {
+// sendOperationUpdates sends an agent's operation statuses, and occasionally changes its revocable resources.
+func (s *simulation) sendOperationUpdates(a *simAgent) {
 	for _, key := range cluster.SortedKeys(a.operations) {
 		if o := a.operations[key]; o != nil && a.link != 0 && a.registered {
 			s.w.do(FromAgent{a.link, &protocol.AgentToMaster{Message: &protocol.AgentToMaster_UpdateOperation{UpdateOperation: &protocol.UpdateOperation{
@@ -87,9 +87,9 @@ func (s *simulation) tellOperations(a *simAgent) {
 		}
 	}
 	if a.link != 0 && a.registered && !s.sharing && s.r.IntN(8) == 0 {
-		a.lent = s.set([]string{"", "cpus{REV}:1", "cpus{REV}:3"}[s.r.IntN(3)])
+		a.revocable = s.set([]string{"", "cpus{REV}:1", "cpus{REV}:3"}[s.r.IntN(3)])
 		s.w.do(FromAgent{a.link, &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Oversubscribed{
-			Oversubscribed: &protocol.Oversubscribed{Total: a.lent.Proto()}}}})
+			Oversubscribed: &protocol.Oversubscribed{Total: a.revocable.Proto()}}}})
 	}
 }
 
@@ -101,7 +101,7 @@ func (s *simulation) set(text string) resource.Set {
 	return r
 }
 
-// conversion makes up an operation on some of what there is; nil if that cannot be.
+// conversion returns a random operation on one of the given resources, or nil if none applies.
 func (s *simulation) conversion(some []*mesos.Resource, role string) *mesos.Offer_Operation {
 	if len(some) == 0 {
 		return nil
@@ -149,8 +149,8 @@ func (s *simulation) conversion(some []*mesos.Resource, role string) *mesos.Offe
 	return &mesos.Offer_Operation{Type: mesos.Offer_Operation_UNRESERVE.Enum(), Unreserve: &mesos.Offer_Operation_Unreserve{Resources: list}}
 }
 
-// govern has an operator convert resources, or change what roles may have.
-func (s *simulation) govern() {
+// changeResourcePolicy makes a random operator call that converts resources or changes a quota or weight.
+func (s *simulation) changeResourcePolicy() {
 	role := simRoles[s.r.IntN(len(simRoles))]
 	switch s.r.IntN(4) {
 	case 0:
@@ -174,12 +174,12 @@ func (s *simulation) govern() {
 	}
 }
 
-// change has a framework want other things than before, or ask about what it has.
-func (s *simulation) change(f *simFramework) {
+// makeRandomCall makes a framework change its offer preferences, reconcile, or kill a task.
+func (s *simulation) makeRandomCall(f *simFramework) {
 	call := &scheduler.Call{}
 	switch s.r.IntN(7) {
 	case 0:
-		call = s.rewish(f)
+		call = s.changePreferences(f)
 	case 1:
 		call.Type, call.Suppress = scheduler.Call_SUPPRESS.Enum(), &scheduler.Call_Suppress{Roles: f.roles[:s.r.IntN(2)]}
 	case 2, 3:
@@ -201,12 +201,11 @@ func (s *simulation) change(f *simFramework) {
 	}
 }
 
-// checkRevived holds that nothing that a framework has refused is kept from it when it
-// has just said that it wants offers again.
+// checkRevived checks that a framework has no offer filters immediately after REVIVE.
 func (s *simulation) checkRevived(f *simFramework) {
 	known := s.w.core.Frameworks[f.id]
 	if known == nil || !known.Active() || known.Session == nil || known.Session.ID != f.session {
-		return // it was not heard
+		return // the call was not accepted
 	}
 	for _, role := range known.Roles {
 		why, _ := s.w.core.Allocator.Explain(s.w.now, f.id, role, "", func(string) string { return "" })
@@ -218,8 +217,8 @@ func (s *simulation) checkRevived(f *simFramework) {
 	}
 }
 
-// checkQuota holds that who was just offered unreserved resources is within the
-// limits of its role and of those above it, counted from what agents have.
+// checkQuota checks that an offer of unreserved resources keeps its role and that role's ancestors within their limits.
+// It computes consumption from the agents, independently of the allocator.
 func (s *simulation) checkQuota(o *cluster.Offer) {
 	mine := o.Resources.Unreserved().NonRevocable()
 	for _, role := range simRoles {
@@ -235,8 +234,8 @@ func (s *simulation) checkQuota(o *cluster.Offer) {
 	}
 }
 
-// charged is what counts against a role's quota: what is reserved to it and those
-// below, and what they have or are offered of the rest.
+// charged returns a role's quota consumption: the reservations of its subtree, and the unreserved resources that the
+// subtree uses or is offered.
 func (s *simulation) charged(role, kind string) (sum int64) {
 	for _, a := range s.w.core.Agents {
 		for _, name := range simRoles {
@@ -249,8 +248,8 @@ func (s *simulation) charged(role, kind string) (sum int64) {
 	return sum
 }
 
-// checkKept holds that conversions make and lose nothing.
-func (s *simulation) checkKept() {
+// checkTotalsConserved checks that conversions have not created or lost resources.
+func (s *simulation) checkTotalsConserved() {
 	for _, a := range cluster.Sorted(s.w.core.Agents) {
 		if got, want := a.Total.Original(), s.set(s.machine(a).resources); !got.Equal(want) {
 			s.t.Fatalf("agent %s has %s, that is %s and not %s", a.ID, a.Total, got, want)

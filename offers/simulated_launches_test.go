@@ -11,18 +11,17 @@ import (
 	"muster/offers/resource"
 )
 
-// accept has a framework convert some of an offer and launch tasks on what is left;
-// now and then some that cannot be.
+// accept makes a framework convert part of an offer and launch tasks on the rest. Some of the tasks are invalid.
 func (s *simulation) accept(f *simFramework, o *mesos.Offer) {
 	ops, left := s.convert(o)
 	launch := &mesos.Offer_Operation_Launch{}
 	for range 1 + s.r.IntN(3) {
 		s.tasks++
-		used := s.some(left)
+		used := s.pickResources(left)
 		t := &mesos.TaskInfo{Name: proto.String("n"), TaskId: cluster.TaskID(fmt.Sprintf("t%d", s.tasks)), AgentId: o.GetAgentId(),
 			Resources: used.Proto(), Command: &mesos.CommandInfo{Value: proto.String("true")}}
 		if s.r.IntN(8) == 0 {
-			s.spoil(t)
+			s.makeInvalid(t)
 		} else if used.Empty() {
 			continue
 		} else {
@@ -37,8 +36,8 @@ func (s *simulation) accept(f *simFramework, o *mesos.Offer) {
 	s.w.do(call)
 }
 
-// spoil makes a task one that cannot be launched.
-func (s *simulation) spoil(t *mesos.TaskInfo) {
+// makeInvalid changes a task so that it cannot be launched.
+func (s *simulation) makeInvalid(t *mesos.TaskInfo) {
 	switch s.r.IntN(4) {
 	case 0:
 		t.Resources = s.set("cpus:1000").Proto()
@@ -51,14 +50,14 @@ func (s *simulation) spoil(t *mesos.TaskInfo) {
 	}
 }
 
-// some is what a task uses of what is left, whatever that is: reserved, revocable, a volume.
-func (s *simulation) some(left resource.Set) resource.Set {
+// pickResources returns a random part of left for a task. It may include reserved and revocable resources and volumes.
+func (s *simulation) pickResources(left resource.Set) resource.Set {
 	revocable, seen := map[string]bool{}, map[string]bool{}
 	used := resource.Set{}
 	for _, r := range left.Proto() {
 		name := r.GetName()
 		if s.r.IntN(4) == 0 || seen[name] && revocable[name] != (r.Revocable != nil) {
-			continue // a task does not mix them
+			continue // a task cannot mix revocable and non-revocable resources of one name
 		}
 		seen[name], revocable[name] = true, r.Revocable != nil
 		switch {
@@ -74,8 +73,8 @@ func (s *simulation) some(left resource.Set) resource.Set {
 	return used
 }
 
-// convert has a framework make up operations, one on what the other made, with
-// feedback or without. It returns what the last one leaves.
+// convert returns a random chain of operations on an offer, some with feedback, and the resources that remain after
+// them.
 func (s *simulation) convert(o *mesos.Offer) (ops []*mesos.Offer_Operation, left resource.Set) {
 	left = resource.Of(o.GetResources()...)
 	if s.resting {
@@ -98,7 +97,7 @@ func (s *simulation) convert(o *mesos.Offer) (ops []*mesos.Offer_Operation, left
 		if after, no := left.Apply(conversions...); no == nil {
 			left = after
 		}
-		if op.GrowVolume != nil || op.ShrinkVolume != nil { // what is resized is for another call
+		if op.GrowVolume != nil || op.ShrinkVolume != nil { // a resized volume cannot be used in the same call
 			left = left.Sub(conversions[0].Converted)
 		}
 	}

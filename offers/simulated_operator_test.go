@@ -21,8 +21,8 @@ func (s *simulation) operate(call *master.Call) {
 		Operate: &protocol.Operate{CallId: proto.Uint64(s.calls), Call: call}}}})
 }
 
-// steer has an operator want something of an agent or of its machine, whether it can be or not.
-func (s *simulation) steer(a *simAgent) {
+// operateOnAgent makes a random operator call on an agent or its machine. The call may be invalid.
+func (s *simulation) operateOnAgent(a *simAgent) {
 	id, machine := cluster.AgentID(a.id), []*mesos.MachineID{{Hostname: proto.String(a.peer)}}
 	switch s.r.IntN(7) {
 	case 0:
@@ -33,7 +33,7 @@ func (s *simulation) steer(a *simAgent) {
 		s.operate(&master.Call{Type: master.Call_REACTIVATE_AGENT.Enum(), ReactivateAgent: &master.Call_ReactivateAgent{AgentId: id}})
 	case 3:
 		s.plan(machine, s.r.IntN(100))
-	case 4: // nothing is planned any more, unless something is down
+	case 4: // clear the schedule, which fails if a machine is down
 		s.plan(nil, 0)
 	case 5:
 		s.operate(&master.Call{Type: master.Call_START_MAINTENANCE.Enum(), StartMaintenance: &master.Call_StartMaintenance{Machines: machine}})
@@ -52,8 +52,8 @@ func (s *simulation) plan(machines []*mesos.MachineID, start int) {
 		UpdateMaintenanceSchedule: &master.Call_UpdateMaintenanceSchedule{Schedule: schedule}})
 }
 
-// release has operators undo all they did, as far as it can be yet.
-func (s *simulation) release() {
+// undoOperatorChanges brings machines back up and reactivates agents, where that is already possible.
+func (s *simulation) undoOperatorChanges() {
 	for _, id := range s.w.registry.MachinesDown() {
 		s.operate(&master.Call{Type: master.Call_STOP_MAINTENANCE.Enum(), StopMaintenance: &master.Call_StopMaintenance{Machines: []*mesos.MachineID{id}}})
 	}
@@ -64,7 +64,7 @@ func (s *simulation) release() {
 	}
 }
 
-// answer says something to inverse offers, or nothing.
+// answer randomly accepts, declines or ignores each inverse offer.
 func (s *simulation) answer(f *simFramework, offers []*mesos.InverseOffer) {
 	for _, o := range offers {
 		ids := []*mesos.OfferID{o.GetId()}

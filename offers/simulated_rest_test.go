@@ -15,17 +15,16 @@ import (
 	"muster/offers/resource"
 )
 
-// share has everything end and be undone: tasks, reservations, volumes, quotas and
-// wishes. Then all there is must be offered, a guarantee be met, and what each has
-// be fair, by weights.
-func (s *simulation) share() {
+// checkSharing removes all tasks, reservations, volumes, quotas and offer preferences. It then checks that all
+// resources are offered, that a guarantee is met, and that the weighted shares are fair.
+func (s *simulation) checkSharing() {
 	s.sharing = true
 	for i, f := range s.frameworks {
 		f.roles, f.wants, f.lacks = [][]string{{"a"}, {"b"}, {"a/b", "b"}}[i], 0, mesos.FrameworkInfo_Capability_UNKNOWN
 		s.w.do(s.callOf(f, f.updateFramework()))
 		s.w.do(s.callOf(f, &scheduler.Call{Type: scheduler.Call_REQUEST.Enum(), Request: &scheduler.Call_Request{}}))
 	}
-	for _, role := range slices.Backward(simRoles) { // a role keeps its quota while one below it is promised something
+	for _, role := range slices.Backward(simRoles) { // children first, because a quota cannot be removed while a child has a guarantee
 		s.setQuota(role, nil)
 	}
 	if left := s.w.core.Registry.Quotas(); len(left) > 0 {
@@ -62,15 +61,16 @@ func (s *simulation) share() {
 	s.checkFair(weights)
 }
 
-// undo ends what an agent has and does, as far as it can be ended yet.
+// undo finishes an agent's tasks and removes its revocable resources, volumes and dynamic reservations, where that is
+// already possible.
 func (s *simulation) undo(a *simAgent) {
 	for _, key := range cluster.SortedKeys(a.tasks) {
-		s.turn(a, a.tasks[key], mesos.TaskState_TASK_FINISHED)
+		s.setTaskState(a, a.tasks[key], mesos.TaskState_TASK_FINISHED)
 	}
 	if !a.registered {
 		return
 	}
-	if a.lent = (resource.Set{}); !s.w.core.Agents[a.id].Revocable.Empty() {
+	if a.revocable = (resource.Set{}); !s.w.core.Agents[a.id].Revocable.Empty() {
 		s.w.do(FromAgent{a.link, &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Oversubscribed{Oversubscribed: &protocol.Oversubscribed{}}}})
 	}
 	for _, r := range a.total.Proto() {
@@ -92,7 +92,7 @@ func (s *simulation) setQuota(role string, guarantees map[string]*mesos.Value_Sc
 		Force: proto.Bool(true), QuotaConfigs: []*quota.QuotaConfig{{Role: &role, Guarantees: guarantees}}}})
 }
 
-// reoffer has all offers taken back and made again, by other weights.
+// reoffer sets random weights, which causes all offers to be rescinded and made again.
 func (s *simulation) reoffer() (weights map[string]float64) {
 	weights = map[string]float64{}
 	call := &master.Call_UpdateWeights{}
@@ -106,9 +106,8 @@ func (s *simulation) reoffer() (weights map[string]float64) {
 	return weights
 }
 
-// checkFair holds the bound of dominant resource fairness at every level of the tree:
-// whoever got an agent was, before he got it, no better off than his siblings, each by
-// his weight.
+// checkFair checks the DRF bound at every level of the role tree. Before a competitor got its last agent, its weighted
+// share must not have exceeded that of a sibling.
 func (s *simulation) checkFair(weights map[string]float64) {
 	under := func(role string) func(*cluster.Offer) bool {
 		return func(o *cluster.Offer) bool { return o.Role == role }
@@ -124,7 +123,7 @@ func (s *simulation) checkFair(weights map[string]float64) {
 	s.fair(of(s.frameworks[1]), of(s.frameworks[2]), 1, 1)
 }
 
-// fair compares two competitors both ways.
+// fair checks the DRF bound between two competitors in both directions.
 func (s *simulation) fair(x, y func(*cluster.Offer) bool, xWeight, yWeight float64) {
 	xAll, xBefore := s.shares(x)
 	yAll, yBefore := s.shares(y)
@@ -133,21 +132,21 @@ func (s *simulation) fair(x, y func(*cluster.Offer) bool, xWeight, yWeight float
 	}
 }
 
-// shares returns the dominant share of what a competitor was offered, and what it was at
-// the least before the last offer for which others competed.
-func (s *simulation) shares(his func(*cluster.Offer) bool) (all, before float64) {
+// shares returns the dominant share of a competitor's offers, and a lower bound on that share before its last contested
+// offer.
+func (s *simulation) shares(matches func(*cluster.Offer) bool) (all, before float64) {
 	total, sum, last := resource.Quantities{}, resource.Quantities{}, 0.0
 	for _, a := range s.w.core.Agents {
 		total = total.Add(a.Total.Quantities())
 	}
-	alone := resource.Quantities{} // what is reserved: nobody else competed for it
+	reserved := resource.Quantities{} // reserved resources are not contested
 	for _, o := range s.w.core.Offers {
-		if his(o) {
+		if matches(o) {
 			q := o.Resources.Quantities()
-			sum, alone = sum.Add(q), alone.Add(o.Resources.Reserved().Quantities())
+			sum, reserved = sum.Add(q), reserved.Add(o.Resources.Reserved().Quantities())
 			last = max(last, q.DominantShare(&total))
 		}
 	}
 	all = sum.DominantShare(&total)
-	return all, max(0, all-last-alone.DominantShare(&total))
+	return all, max(0, all-last-reserved.DominantShare(&total))
 }

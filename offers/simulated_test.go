@@ -15,26 +15,26 @@ type simTask struct {
 	info      *mesos.TaskInfo
 	framework *mesos.FrameworkInfo
 	state     mesos.TaskState
-	updates   []*mesos.TaskStatus // not acknowledged, the oldest first
+	updates   []*mesos.TaskStatus // unacknowledged updates, oldest first
 }
 
 type simAgent struct {
-	link        cluster.Link // 0: not linked
-	id          string
-	incarnation string
-	peer        string
-	machine     simMachine
-	tasks       map[string]*simTask
-	operations  map[string]*simOperation
-	total, lent resource.Set
-	registered  bool
-	deaf        bool // what is sent to it is lost, for its link is breaking
-	failed      bool // an operation did, so what came after it on this link may not fit
+	link             cluster.Link // 0 while disconnected
+	id               string
+	incarnation      string
+	peer             string
+	machine          simMachine
+	tasks            map[string]*simTask
+	operations       map[string]*simOperation
+	total, revocable resource.Set
+	registered       bool
+	dropping         bool // the link is failing, so messages to the agent are lost
+	failed           bool // an operation failed, so later messages on this link may refer to missing resources
 }
 
 type simGateway struct {
-	link cluster.Link
-	deaf bool
+	link     cluster.Link
+	dropping bool
 }
 
 type simFramework struct {
@@ -43,16 +43,16 @@ type simFramework struct {
 	id       string
 	failover float64
 	offers   map[string]*mesos.Offer
-	accepted map[string]*mesos.TaskInfo // answered 202, no status seen
+	accepted map[string]*mesos.TaskInfo // tasks whose ACCEPT got a 202 but that have no status yet
 	calling  map[uint64][]*mesos.TaskInfo
-	alive    map[string]mesos.TaskState // last state seen
+	alive    map[string]mesos.TaskState // last state received, by task ID
 	sessions int
-	dead     bool // torn down: it may not come back
-	absent   int  // rounds until its client opens a stream again
+	dead     bool // the framework was removed and cannot resubscribe
+	absent   int  // number of rounds until its client resubscribes
 	roles    []string
 	lacks    mesos.FrameworkInfo_Capability_Type
-	wants    int             // of simConstraints
-	ended    map[string]bool // the operations whose end it was told
+	wants    int             // index in simConstraints
+	ended    map[string]bool // IDs of operations for which a terminal status was received
 }
 
 func (s *simulation) toAgent(a *simAgent, m *protocol.MasterToAgent) {
@@ -71,12 +71,12 @@ func (s *simulation) toAgent(a *simAgent, m *protocol.MasterToAgent) {
 				if !a.failed {
 					s.t.Fatalf("agent %s of %s is to run a task on %s", a.id, a.total, used)
 				}
-				s.turn(a, t, mesos.TaskState_TASK_DROPPED)
+				s.setTaskState(a, t, mesos.TaskState_TASK_DROPPED)
 			}
 		}
 	case *protocol.MasterToAgent_Drain:
 		for _, key := range cluster.SortedKeys(a.tasks) {
-			s.turn(a, a.tasks[key], mesos.TaskState_TASK_KILLED)
+			s.setTaskState(a, a.tasks[key], mesos.TaskState_TASK_KILLED)
 		}
 	case *protocol.MasterToAgent_Refused:
 		if m.Refused.GetGone() {
@@ -91,7 +91,7 @@ func (s *simulation) toAgent(a *simAgent, m *protocol.MasterToAgent) {
 		s.drop(a, m.ReconcileOperations.GetOperationUuids())
 	case *protocol.MasterToAgent_KillTask:
 		if t := a.tasks[m.KillTask.GetFrameworkId().GetValue()+"/"+m.KillTask.GetTaskId().GetValue()]; t != nil {
-			s.turn(a, t, mesos.TaskState_TASK_KILLED)
+			s.setTaskState(a, t, mesos.TaskState_TASK_KILLED)
 		}
 	case *protocol.MasterToAgent_Acknowledge:
 		key := m.Acknowledge.GetFrameworkId().GetValue() + "/" + m.Acknowledge.GetTaskId().GetValue()
@@ -120,8 +120,8 @@ func (s *simulation) toAgent(a *simAgent, m *protocol.MasterToAgent) {
 	}
 }
 
-// turn gives a task its next state.
-func (s *simulation) turn(a *simAgent, t *simTask, state mesos.TaskState) {
+// setTaskState changes a task's state and queues a status update.
+func (s *simulation) setTaskState(a *simAgent, t *simTask, state mesos.TaskState) {
 	if t.state.Terminal() {
 		return
 	}
@@ -216,10 +216,10 @@ func (f *simFramework) info() *mesos.FrameworkInfo {
 	return info
 }
 
-// wipe makes an agent one that knows nothing.
+// wipe resets an agent as if it had lost its disk.
 func (a *simAgent) wipe(s *simulation) {
 	a.incarnation += "1"
-	a.total, a.lent, a.failed = s.set(a.machine.resources), resource.Set{}, false
+	a.total, a.revocable, a.failed = s.set(a.machine.resources), resource.Set{}, false
 	clear(a.tasks)
 	clear(a.operations)
 }
@@ -243,7 +243,7 @@ func (s *simulation) announce(f *simFramework, resume bool) {
 
 func (s *simulation) register(a *simAgent) {
 	a.failed = false
-	r := &protocol.Register{Agent: a.machine.info(a.peer), Incarnation: proto.String(a.incarnation), Oversubscribed: a.lent.Proto()}
+	r := &protocol.Register{Agent: a.machine.info(a.peer), Incarnation: proto.String(a.incarnation), Oversubscribed: a.revocable.Proto()}
 	r.Agent.Resources = a.total.Proto()
 	for _, c := range []mesos.AgentInfo_Capability_Type{mesos.AgentInfo_Capability_AGENT_DRAINING, mesos.AgentInfo_Capability_MULTI_ROLE,
 		mesos.AgentInfo_Capability_HIERARCHICAL_ROLE, mesos.AgentInfo_Capability_RESERVATION_REFINEMENT, mesos.AgentInfo_Capability_RESOURCE_PROVIDER,

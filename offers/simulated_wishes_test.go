@@ -12,7 +12,7 @@ import (
 	"muster/offers/resource"
 )
 
-// simMachine is what the agent of a node is like.
+// simMachine describes the resources and attributes of a simulated agent.
 type simMachine struct{ resources, rack, domain string }
 
 // The leader's region is "near".
@@ -28,10 +28,10 @@ func (m simMachine) info(peer string) *mesos.AgentInfo {
 		{Name: proto.String("rack"), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: &m.rack}}}}
 }
 
-// The roles that may have something, and the quota of which is looked at.
+// simRoles are the roles that frameworks use and whose quotas are checked.
 var simRoles = []string{"a", "b", "a/b"}
 
-// simConstraints are wishes of agents, and what they mean.
+// simConstraints are offer constraints, each with an equivalent Go predicate.
 var simConstraints = []struct {
 	groups []*scheduler.OfferConstraints_RoleConstraints_Group
 	holds  func(peer string, m simMachine) bool
@@ -68,7 +68,7 @@ func fits(name, pattern string) *scheduler.AttributeConstraint {
 		Predicate: &scheduler.AttributeConstraint_Predicate_TextMatches_{TextMatches: &scheduler.AttributeConstraint_Predicate_TextMatches{Regex: &pattern}}}}
 }
 
-// offerConstraints is what a framework says with its subscription of the agents it wants.
+// offerConstraints returns the constraints that the framework subscribes with.
 func (f *simFramework) offerConstraints() *scheduler.OfferConstraints {
 	c := &scheduler.OfferConstraints{RoleConstraints: map[string]*scheduler.OfferConstraints_RoleConstraints{}}
 	for _, role := range f.roles {
@@ -79,12 +79,13 @@ func (f *simFramework) offerConstraints() *scheduler.OfferConstraints {
 	return c
 }
 
-// The capabilities that frameworks may lack.
+// simCapabilities are the capabilities that a framework may lack.
 var simCapabilities = []mesos.FrameworkInfo_Capability_Type{mesos.FrameworkInfo_Capability_SHARED_RESOURCES, mesos.FrameworkInfo_Capability_REVOCABLE_RESOURCES,
 	mesos.FrameworkInfo_Capability_GPU_RESOURCES, mesos.FrameworkInfo_Capability_REGION_AWARE}
 
-// rewish has a framework want offers of other roles and agents, or understand more or less of them.
-func (s *simulation) rewish(f *simFramework) *scheduler.Call {
+// changePreferences picks new roles, constraints and capabilities for a framework, and returns the UPDATE_FRAMEWORK
+// call.
+func (s *simulation) changePreferences(f *simFramework) *scheduler.Call {
 	f.roles = [][]string{{"a"}, {"b"}, {"a/b", "b"}, {"a", "b"}}[s.r.IntN(4)]
 	f.lacks = simCapabilities[s.r.IntN(len(simCapabilities))]
 	if f.wants = 0; s.r.IntN(2) == 0 {
@@ -98,7 +99,7 @@ func (f *simFramework) updateFramework() *scheduler.Call {
 		UpdateFramework: &scheduler.Call_UpdateFramework{FrameworkInfo: f.info(), OfferConstraints: f.offerConstraints()}}
 }
 
-// request has a framework say what it needs: of any agent, of one, what nobody has, or nothing.
+// request returns a random REQUEST call. It may be empty, name an agent, or ask for more than any agent has.
 func (s *simulation) request(f *simFramework) *scheduler.Call {
 	call := &scheduler.Call{Type: scheduler.Call_REQUEST.Enum(), Request: &scheduler.Call_Request{}}
 	for range s.r.IntN(3) {
@@ -111,8 +112,7 @@ func (s *simulation) request(f *simFramework) *scheduler.Call {
 	return call
 }
 
-// checkOffers holds that whoever was just offered something may have it, wants it and
-// understands it.
+// checkOffers checks each new offer against the framework's roles, constraints, capabilities, requests and quota.
 func (s *simulation) checkOffers() {
 	m := s.w.core
 	if s.leader != m {
@@ -121,7 +121,7 @@ func (s *simulation) checkOffers() {
 	for ; s.checked < m.IDs.Offers; s.checked++ {
 		o := s.w.core.Offers[offerName(m, s.checked)]
 		if o == nil {
-			continue // it was taken back in the same step
+			continue // rescinded in the same step
 		}
 		f, machine, peer := o.Framework, s.machine(o.Agent), o.Agent.Info.GetHostname()
 		constraints := f.Constraints.GetRoleConstraints()[o.Role].GetGroups()
@@ -133,7 +133,7 @@ func (s *simulation) checkOffers() {
 			s.t.Fatalf("framework %s (%v, %v) was offered agent %s (%v)", f.ID, f.Info.GetCapabilities(), constraints, peer, machine)
 		case !f.Caps.Revocable && !set.Revocable().Empty(), !f.Caps.Shared && !set.Shared().Empty():
 			s.t.Fatalf("framework %s (%v) was offered %s", f.ID, f.Info.GetCapabilities(), set)
-		case len(f.Requests) > 0 && !meets(f.Requests, o.Agent.ID, set) && s.heeded(f, o.Role):
+		case len(f.Requests) > 0 && !meets(f.Requests, o.Agent.ID, set) && s.requestsSatisfiable(f, o.Role):
 			s.t.Fatalf("framework %s asked for %v and was offered %s of %s", f.ID, f.Requests, set, peer)
 		}
 		s.checkQuota(o)
@@ -149,7 +149,7 @@ func (s *simulation) machine(a *cluster.Agent) simMachine {
 	return simMachines[i]
 }
 
-// suits tells whether a framework may be offered anything of a machine.
+// suits reports whether a framework's capabilities and constraints allow offers for a machine.
 func (s *simulation) suits(f *cluster.Framework, peer string, m simMachine, constraints []*scheduler.OfferConstraints_RoleConstraints_Group) bool {
 	if m.domain[:4] != "near" && !f.Caps.RegionAware || s.set(m.resources).Scalar("gpus") > 0 && !f.Caps.GPU {
 		return false
@@ -163,7 +163,7 @@ func (s *simulation) suits(f *cluster.Framework, peer string, m simMachine, cons
 	return false
 }
 
-// meets tells whether resources of an agent meet one of the requests.
+// meets reports whether set, on the given agent, satisfies one of the requests.
 func meets(requests []*mesos.Request, agent string, set resource.Set) bool {
 	return slices.ContainsFunc(requests, func(r *mesos.Request) bool {
 		return (r.GetAgentId().GetValue() == "" || r.GetAgentId().GetValue() == agent) &&
@@ -171,9 +171,9 @@ func meets(requests []*mesos.Request, agent string, set resource.Set) bool {
 	})
 }
 
-// heeded tells whether a framework's requests could be met under a role if everything
-// were free.
-func (s *simulation) heeded(f *cluster.Framework, role string) bool {
+// requestsSatisfiable reports whether one of a framework's requests could be satisfied under a role in an empty
+// cluster.
+func (s *simulation) requestsSatisfiable(f *cluster.Framework, role string) bool {
 	m := s.w.core
 	for _, a := range m.Agents {
 		set := a.Capacity().AllocatableTo(role)

@@ -14,17 +14,21 @@ import (
 	"muster/offers/protocol"
 )
 
-// simulation is a small cluster that behaves: agents that run what they are told
-// and repeat what is not acknowledged, gateways that announce their streams again,
-// frameworks that use offers; and a network and leaders that fail, and operators that interfere.
+// simulation is a small cluster with well-behaved components. Agents run their tasks and resend unacknowledged updates,
+// gateways announce their streams again, and frameworks use offers. The network and the leader fail at random, and
+// operators make random changes.
 //
-// One task in eight is wrong on purpose. Every offer is judged in the step that makes it: roles,
-// capabilities, region, constraints, requests, limits. Every eighth step the sums of the core, the
-// allocator and the view are counted anew. In the end all links heal: every accepted task was heard of,
-// agents and core agree. Then everything is undone: each agent has what it began with, all of it is
-// offered, a guarantee is met, and shares are fair at every level of the tree of roles.
+// One task in eight is deliberately invalid. Every offer is checked in the step that makes it, against roles,
+// capabilities, region, constraints, requests and limits. Every eighth step, the totals of the Master, the allocator
+// and the view are recomputed.
 //
-// To live through more of it: go test ./offers -run SimulatedCluster -seeds 500 -first-seed 1000
+// At the end, all links are restored. Every accepted task must then have a status, and the agents must agree with the
+// Master. Finally all changes are undone. Each agent must then have its original resources, all of them must be
+// offered, a guarantee must be met, and shares must be fair at every level of the role tree.
+//
+// To run more seeds:
+//
+//	go test ./offers -run SimulatedCluster -seeds 500 -first-seed 1000
 type simulation struct {
 	t          *testing.T
 	w          *world
@@ -36,12 +40,12 @@ type simulation struct {
 	tasks      int
 	operations int
 	volumes    int
-	resting    bool // nothing new is wanted of agents but tasks
-	sharing    bool // nor tasks
-	reliable   bool // no operation fails
+	resting    bool // frameworks launch tasks, but make no conversions or other changes
+	sharing    bool // frameworks hold their offers and launch nothing
+	reliable   bool // operations never fail
 	calls      uint64
-	leader     *Master // that was looked at last
-	checked    int     // how many of its offers
+	leader     *Master // the Master that checkOffers last saw
+	checked    int     // number of that Master's offers that have been checked
 }
 
 func newSimulation(t *testing.T, seed uint64, witness Witness) *simulation {
@@ -70,18 +74,18 @@ func (s *simulation) newLink() cluster.Link {
 	return s.link
 }
 
-// effect carries out what the core wants done.
+// effect performs one of the Master's effects.
 func (s *simulation) effect(e cluster.Effect) {
 	switch e := e.(type) {
 	case cluster.ToAgent:
 		for _, a := range s.agents {
-			if a.link == e.Link && !a.deaf {
+			if a.link == e.Link && !a.dropping {
 				s.toAgent(a, e.Message)
 			}
 		}
 	case cluster.ToGateway:
 		for _, g := range s.gateways {
-			if g.link == e.Link && !g.deaf {
+			if g.link == e.Link && !g.dropping {
 				s.toGateway(g, e.Message)
 			}
 		}
@@ -94,31 +98,31 @@ func (s *simulation) effect(e cluster.Effect) {
 	}
 }
 
-// breakLinks ends the links that lose what is sent over them.
+// breakLinks closes the links that have been dropping messages.
 func (s *simulation) breakLinks() {
 	for _, a := range s.agents {
-		if a.deaf {
-			a.deaf = false
+		if a.dropping {
+			a.dropping = false
 			s.w.do(AgentDisconnected{Link: a.link})
 			a.link, a.registered = 0, false
 		}
 	}
 	for _, g := range s.gateways {
-		if g.deaf {
-			g.deaf = false
+		if g.dropping {
+			g.dropping = false
 			s.w.do(GatewayDisconnected{Link: g.link})
 			g.link = 0
 			for _, f := range s.frameworks {
 				if f.gateway == g {
 					clear(f.calling)
-					clear(f.offers) // it rescinds them
+					clear(f.offers) // the gateway rescinds them
 				}
 			}
 		}
 	}
 }
 
-// connect links whatever is not linked, as the real parts do.
+// connect reconnects all disconnected gateways, agents and frameworks, as the real components do.
 func (s *simulation) connect() {
 	for _, g := range s.gateways {
 		if g.link == 0 {
@@ -151,7 +155,7 @@ func (s *simulation) connect() {
 	}
 }
 
-// work lets agents send what is not acknowledged and frameworks use their offers.
+// work makes agents send their unacknowledged updates and frameworks use their offers.
 func (s *simulation) work() {
 	for _, a := range s.agents {
 		if a.link == 0 || !a.registered {
@@ -168,26 +172,26 @@ func (s *simulation) work() {
 				if t.state == next {
 					next = mesos.TaskState_TASK_FINISHED
 				}
-				s.turn(a, t, next)
+				s.setTaskState(a, t, next)
 			}
 			if len(t.updates) > 0 {
 				s.w.do(FromAgent{a.link, &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Update{Update: &protocol.Update{
 					FrameworkId: t.framework.GetId(), Status: t.updates[0], LatestState: t.state.Enum()}}}})
 			}
 		}
-		s.tellOperations(a)
+		s.sendOperationUpdates(a)
 	}
 	for _, f := range s.frameworks {
 		if f.session == "" || f.id == "" || f.gateway.link == 0 {
 			continue
 		}
 		if s.r.IntN(12) == 0 && !s.resting {
-			s.change(f)
+			s.makeRandomCall(f)
 		}
 		for _, id := range cluster.SortedKeys(f.offers) {
 			o := f.offers[id]
 			if o == nil || s.sharing {
-				continue // rescinded meanwhile, or kept
+				continue // already rescinded, or deliberately held
 			}
 			delete(f.offers, id)
 			if s.r.IntN(3) == 0 {
@@ -199,26 +203,26 @@ func (s *simulation) work() {
 	}
 }
 
-// harm breaks something.
-func (s *simulation) harm() {
+// injectFault causes one random failure or operator action.
+func (s *simulation) injectFault() {
 	switch s.r.IntN(16) {
-	case 14, 15: // a client closes its stream, and may be away for a while
+	case 14, 15: // a client closes its stream, and may stay disconnected for some rounds
 		if f := s.frameworks[s.r.IntN(len(s.frameworks))]; f.gateway.link != 0 && f.id != "" && f.session != "" {
 			s.w.do(FromGateway{f.gateway.link, &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Closed{Closed: &protocol.Closed{SessionId: &f.session}}}})
 			f.session = ""
 			clear(f.offers)
-			clear(f.accepted) // nobody remembers these for it: it reconciles
+			clear(f.accepted) // pending tasks are not tracked across streams; the framework has to reconcile
 			clear(f.calling)
 			if s.r.IntN(2) == 0 {
 				f.absent = 1 + s.r.IntN(5)
 			}
 		}
-	case 12, 13: // operators steer
-		s.steer(s.agents[s.r.IntN(len(s.agents))])
+	case 12, 13: // an operator changes an agent
+		s.operateOnAgent(s.agents[s.r.IntN(len(s.agents))])
 	case 7, 8:
-		s.agents[s.r.IntN(len(s.agents))].deaf = true
+		s.agents[s.r.IntN(len(s.agents))].dropping = true
 	case 9:
-		s.gateways[s.r.IntN(len(s.gateways))].deaf = true
+		s.gateways[s.r.IntN(len(s.gateways))].dropping = true
 	case 0, 1:
 		a := s.agents[s.r.IntN(len(s.agents))]
 		s.w.do(AgentDisconnected{Link: a.link})
@@ -240,13 +244,13 @@ func (s *simulation) harm() {
 			f.session = fmt.Sprintf("s%d-%d", slices.Index(s.frameworks, f), f.sessions)
 			s.announce(f, false)
 		}
-	case 5: // an agent loses its memory, tasks and all
+	case 5: // an agent loses its state, including its tasks
 		if a := s.agents[s.r.IntN(len(s.agents))]; s.r.IntN(4) == 0 {
 			s.w.do(AgentDisconnected{Link: a.link})
 			a.link, a.registered, a.id = 0, false, ""
 			a.wipe(s)
 		}
-	case 6: // an agent is cut off for long
+	case 6: // an agent is disconnected for longer than its timeout
 		if s.r.IntN(3) == 0 {
 			a := s.agents[s.r.IntN(len(s.agents))]
 			s.w.do(AgentDisconnected{Link: a.link})
@@ -256,7 +260,7 @@ func (s *simulation) harm() {
 	}
 }
 
-// changeLeader has the leader die with what it was about to send.
+// changeLeader fails over to a new leader. Messages in flight are lost.
 func (s *simulation) changeLeader() {
 	for _, a := range s.agents {
 		a.link, a.registered = 0, false
@@ -272,17 +276,17 @@ func (s *simulation) changeLeader() {
 	s.w.failover()
 }
 
-// live lets so many rounds of work and harm pass.
-func (s *simulation) live(rounds int) {
+// runRounds runs the given number of rounds of work and faults.
+func (s *simulation) runRounds(rounds int) {
 	for range rounds {
 		s.connect()
 		s.work()
 		s.breakLinks()
-		s.harm()
+		s.injectFault()
 		if s.r.IntN(4) == 0 {
-			s.govern()
+			s.changeResourcePolicy()
 		}
-		s.checkKept()
+		s.checkTotalsConserved()
 		s.w.advance(time.Duration(s.r.IntN(3000)) * time.Millisecond)
 	}
 }
@@ -297,28 +301,28 @@ func TestSimulatedCluster(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			s := newSimulation(t, *firstSeed+uint64(seed), nil)
-			s.live(120)
-			s.rest()
+			s.runRounds(120)
+			s.healAndCheck()
 			if n := s.tally(); n[mesos.TaskState_TASK_FINISHED.String()] < s.tasks/2 {
 				t.Errorf("of %d tasks most did not finish: %v", s.tasks, n)
 			}
-			s.share()
+			s.checkSharing()
 		})
 	}
 }
 
-// rest lets everything heal and end, and checks that nothing was forgotten.
-func (s *simulation) rest() {
+// healAndCheck stops the faults, lets the cluster settle, and checks that no task or operation was lost.
+func (s *simulation) healAndCheck() {
 	s.resting = true
 	s.breakLinks()
 	for range 40 {
 		s.connect()
-		s.release()
+		s.undoOperatorChanges()
 		s.work()
 		s.w.advance(5 * time.Second)
 	}
 	for i, f := range s.frameworks {
-		// I8, but for those that only just were accepted.
+		// Every accepted task must have a status (I8), unless it has only just been launched.
 		for _, id := range cluster.SortedKeys(f.accepted) {
 			if !slices.ContainsFunc(s.agents, func(a *simAgent) bool { return a.tasks[f.id+"/"+id] != nil }) {
 				s.t.Errorf("framework %d: task %s was accepted and never heard of", i, id)
@@ -328,7 +332,7 @@ func (s *simulation) rest() {
 			s.t.Errorf("framework %d was removed although its failover timeout is an hour", i)
 		}
 	}
-	s.checkKept()
+	s.checkTotalsConserved()
 	for _, a := range s.agents {
 		known := s.w.core.Agents[a.id]
 		if known == nil {
@@ -346,8 +350,8 @@ func (s *simulation) rest() {
 		if len(known.Operations)+len(a.operations) > 0 {
 			s.t.Errorf("agent %s: %d operations are not acknowledged, the core knows %d", a.id, len(a.operations), len(known.Operations))
 		}
-		if !known.Total.Equal(a.total) || !known.Revocable.Equal(a.lent) {
-			s.t.Errorf("agent %s has %s and lends %s, the core knows %s and %s", a.id, a.total, a.lent, known.Total, known.Revocable)
+		if !known.Total.Equal(a.total) || !known.Revocable.Equal(a.revocable) {
+			s.t.Errorf("agent %s has %s and lends %s, the core knows %s and %s", a.id, a.total, a.revocable, known.Total, known.Revocable)
 		}
 		if used := known.Allocated.Unallocate().NonShared().NonRevocable(); !known.Capacity().Contains(used) {
 			s.t.Errorf("agent %s has %s, but %s is used", a.id, known.Capacity(), used)

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// life is what a scenario gives the core, with what it was configured by.
-type life struct {
+// scenarioTrace is the configuration and the inputs of one scenario.
+type scenarioTrace struct {
 	name   string
 	cfg    cluster.Config
 	events []event
@@ -21,23 +21,23 @@ type life struct {
 
 type event struct {
 	at time.Time
-	in Input // but answers of the registry and ticks, which follow by themselves
+	in Input // never Committed or Tick, which the world generates itself
 }
 
-// lives returns those of all scenarios: together they say everything that agents,
-// frameworks and operators say.
-func lives(t testing.TB) []*life {
+// loadTraces returns the traces of all scenarios. Together they contain every kind of message from agents, frameworks
+// and operators.
+func loadTraces(t testing.TB) []*scenarioTrace {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no scenarios: %v", err)
 	}
-	var out []*life
+	var out []*scenarioTrace
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		l := &life{name: filepath.Base(file)}
+		l := &scenarioTrace{name: filepath.Base(file)}
 		s := &scenario{t: t, w: newWorld(t, cluster.Config{}), silent: map[cluster.Link]bool{}, slow: map[cluster.Link]bool{}}
 		for line := range strings.Lines(string(text)) {
 			if !strings.HasPrefix(line, ">") {
@@ -60,8 +60,8 @@ func lives(t testing.TB) []*life {
 	return out
 }
 
-// spoil changes one field of a message, or of one in it.
-func (c *chooser) spoil(m protoreflect.Message, pool []string) {
+// mutate changes one field of m or of a nested message.
+func (c *chooser) mutate(m protoreflect.Message, pool []string) {
 	fields := m.Descriptor().Fields()
 	var has []protoreflect.FieldDescriptor
 	for i := range fields.Len() {
@@ -78,17 +78,17 @@ func (c *chooser) spoil(m protoreflect.Message, pool []string) {
 	f := has[c.n(len(has))]
 	if f.Message() != nil && !f.IsMap() && c.n(8) > 0 {
 		if !f.IsList() {
-			c.spoil(m.Mutable(f).Message(), pool)
+			c.mutate(m.Mutable(f).Message(), pool)
 			return
 		}
 		list := m.Mutable(f).List()
-		c.spoil(list.Get(c.n(list.Len())).Message(), pool)
+		c.mutate(list.Get(c.n(list.Len())).Message(), pool)
 		return
 	}
 	switch {
 	case c.n(4) == 0:
 		m.Clear(f)
-	case f.IsList() && c.n(2) == 0: // something twice
+	case f.IsList() && c.n(2) == 0: // duplicate a list element
 		list := m.Mutable(f).List()
 		list.Append(list.Get(c.n(list.Len())))
 	default:
@@ -96,33 +96,32 @@ func (c *chooser) spoil(m protoreflect.Message, pool []string) {
 	}
 }
 
-// spoiled returns an input of which one field is another one.
-func (c *chooser) spoiled(w *world, in Input) Input {
+// mutated returns a copy of an input with one field changed.
+func (c *chooser) mutated(w *world, in Input) Input {
 	switch in := in.(type) {
 	case FromAgent:
 		m := proto.CloneOf(in.Message)
-		c.spoil(m.ProtoReflect(), names(w))
+		c.mutate(m.ProtoReflect(), names(w))
 		return FromAgent{in.Link, m}
 	case FromGateway:
 		m := proto.CloneOf(in.Message)
-		c.spoil(m.ProtoReflect(), names(w))
+		c.mutate(m.ProtoReflect(), names(w))
 		return FromGateway{in.Link, m}
 	}
 	return in
 }
 
-// FuzzStep lives through a scenario in which some messages are valid but for one
-// field, come twice or not at all.
+// FuzzStep replays a scenario in which some messages have one field changed, are duplicated or are dropped.
 func FuzzStep(f *testing.F) {
-	lives := lives(f)
+	lives := loadTraces(f)
 	for i := range lives {
 		f.Add([]byte{byte(i), 1, 5, 4, 3, byte(i * 7)})
 	}
-	f.Fuzz(func(t *testing.T, data []byte) { liveThrough(t, lives, data) })
+	f.Fuzz(func(t *testing.T, data []byte) { replayMutated(t, lives, data) })
 }
 
-// liveThrough replays a scenario that data chooses and spoils.
-func liveThrough(t *testing.T, lives []*life, data []byte) {
+// replayMutated replays a scenario. data selects the scenario and the mutations.
+func replayMutated(t *testing.T, lives []*scenarioTrace, data []byte) {
 	c := newChooser(data)
 	life := lives[c.n(len(lives))]
 	w := newWorld(t, life.cfg)
@@ -137,9 +136,9 @@ func liveThrough(t *testing.T, lives []*life, data []byte) {
 		}
 		switch c.n(16) {
 		case 0, 1:
-			w.do(c.spoiled(w, e.in))
-		case 2: // the right one after the wrong one
-			w.do(c.spoiled(w, e.in))
+			w.do(c.mutated(w, e.in))
+		case 2: // the mutated message, followed by the original
+			w.do(c.mutated(w, e.in))
 			w.do(e.in)
 		case 3:
 			w.do(e.in)

@@ -17,10 +17,9 @@ import (
 	"muster/offers/resource"
 )
 
-// constraintsOf reads ROLE/CONDITION&CONDITION|CONDITION…: alternatives of
-// conditions. A condition is NAME? (exists), NAME!?, NAME==TEXT, NAME!=TEXT,
-// NAME~PATTERN or NAME!~PATTERN; the names @HOSTNAME, @REGION and @ZONE are the
-// pseudo-attributes.
+// constraintsOf parses ROLE/CONDITION&CONDITION|CONDITION…, where | separates alternative groups. A condition is NAME?
+// (exists), NAME!?, NAME==TEXT, NAME!=TEXT, NAME~PATTERN or NAME!~PATTERN. The names @HOSTNAME, @REGION and @ZONE
+// select pseudo-attributes.
 func constraintsOf(t testing.TB, text string) *scheduler.OfferConstraints {
 	role, rest, found := strings.Cut(text, "/")
 	if !found {
@@ -69,7 +68,7 @@ func conditionOf(t testing.TB, text string) *scheduler.AttributeConstraint {
 	return nil
 }
 
-// attributesOf reads NAME:VALUE,…; a value that begins with # is a scalar.
+// attributesOf parses NAME:VALUE,…. A value that starts with # is a scalar.
 func attributesOf(text string) []*mesos.Attribute {
 	var out []*mesos.Attribute
 	for _, one := range list(text) {
@@ -89,9 +88,9 @@ func domainOf(region, zone string) *mesos.DomainInfo {
 	}}
 }
 
-// TestScreensAgree holds that what agents remember is what the constraints say,
-// whatever comes, changes and goes, and that equal constraints are kept once.
-func TestScreensAgree(t *testing.T) {
+// TestConstraintCacheMatchesEvaluation checks that cached constraint results stay correct while agents and frameworks
+// are added, changed and removed, and that equal constraints are stored once.
+func TestConstraintCacheMatchesEvaluation(t *testing.T) {
 	expressions := []string{"", "a/x==1", "a/x!=1", "a/x?&@HOSTNAME==h1|y~[0-9]+", "a/@HOSTNAME!=h2", "a/y!?"}
 	agents := []AgentOptions{{Hostname: "h1"}, {Hostname: "h2", Attributes: attributesOf("x:1")},
 		{Hostname: "h1", Attributes: attributesOf("x:2,y:7")}, {Hostname: "h3", Attributes: attributesOf("y:z")}}
@@ -148,8 +147,9 @@ func TestScreensAgree(t *testing.T) {
 	})
 }
 
-// TestManyPatternsAreNotMatchedInOneRun: that would be 2 ms for each agent, while nobody else is heard.
-func TestManyPatternsAreNotMatchedInOneRun(t *testing.T) {
+// TestExpensivePatternsAreSpreadOverRuns checks that one run does not evaluate 1,000 patterns on all agents. That takes
+// 2 ms per agent, and the leader handles no other input during a run.
+func TestExpensivePatternsAreSpreadOverRuns(t *testing.T) {
 	var patterns []string
 	for i := range 1000 {
 		patterns = append(patterns, fmt.Sprintf("@HOSTNAME~(.*-)*[0-9]+x%d", i))
@@ -163,7 +163,7 @@ func TestManyPatternsAreNotMatchedInOneRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	now, a := time.Unix(0, 0), New(Config{})
-	a.SetQuota(now, "*", total.Quantities(), resource.Limits{}) // its guarantee has a stage of its own
+	a.SetQuota(now, "*", total.Quantities(), resource.Limits{}) // an unmet guarantee adds a stage to each run
 	for i := range 100 {
 		a.AddAgent(now, fmt.Sprint("agent", i), AgentOptions{Total: total, Hostname: "host"}, nil)
 	}
@@ -179,7 +179,7 @@ func TestManyPatternsAreNotMatchedInOneRun(t *testing.T) {
 			t.Errorf("explained of %v agents: %+v", got, why.Findings)
 		}
 	}
-	explained(68, 32) // not yet looked at; excluded
+	explained(68, 32) // 68 agents are not evaluated yet, and 32 are excluded
 	runs := 0
 	for ; runs == 0 || !a.Next().After(now); runs++ {
 		if offers := a.Allocate(now); len(offers) > 0 || len(a.touched) > 100 {

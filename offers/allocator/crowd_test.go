@@ -11,9 +11,9 @@ import (
 	"muster/offers/resource"
 )
 
-// BenchmarkCrowd is what one call costs where 50,000 agents have something that
-// none of 6,000 frameworks may have, as their constraints are: in all, and in the longest
-// run, during which nobody else is heard. It is CPU time of the thread.
+// BenchmarkCrowd measures the cost of one call with 50,000 free agents and 6,000 frameworks whose constraints exclude
+// all of them. It reports the thread's CPU time in total and for the longest run, during which the leader handles no
+// other input.
 func BenchmarkCrowd(b *testing.B) {
 	now := time.Unix(0, 0)
 	a := New(Config{})
@@ -73,7 +73,7 @@ func BenchmarkCrowd(b *testing.B) {
 	}
 }
 
-// cpuTime is what the thread has taken, whatever else the machine does.
+// cpuTime returns the CPU time of the current thread, which does not depend on other load on the machine.
 func cpuTime(b *testing.B) time.Duration {
 	const thread = 1 // RUSAGE_THREAD
 	var u syscall.Rusage

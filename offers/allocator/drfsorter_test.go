@@ -11,7 +11,7 @@ import (
 	"muster/offers/resource"
 )
 
-func TestOrderOfManyStaysSorted(t *testing.T) {
+func TestOrderStaysSortedUnderRandomChanges(t *testing.T) {
 	total := quantities(t, "cpus:1000;mem:1000")
 	rapid.Check(t, func(t *rapid.T) {
 		a := New(Config{})
@@ -60,7 +60,7 @@ func quantities(t testing.TB, text string) resource.Quantities {
 	return q
 }
 
-func TestDroppedRefusalsDoNotPileUp(t *testing.T) {
+func TestClearedFiltersAreCompacted(t *testing.T) {
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	total, err := resource.Parse("cpus:1;mem:64")
 	if err != nil {

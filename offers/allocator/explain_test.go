@@ -9,8 +9,8 @@ import (
 	"muster/offers/resource"
 )
 
-// BenchmarkExplain looks at 50,000 agents, a quarter each in use, refused,
-// excluded by constraints and about to be offered.
+// BenchmarkExplain explains 50,000 agents. A quarter each are in use, filtered, excluded by constraints and about to be
+// offered.
 func BenchmarkExplain(b *testing.B) {
 	now := time.Unix(0, 0)
 	a := New(Config{})

@@ -9,11 +9,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestSharesDifferByNoMoreThanAnAgent holds the bound of dominant resource
-// fairness after each of many steps, in which agents come, tasks end and weights change:
-// whoever got an agent was, before he got it, no better off than anybody else, each
-// measured by his weight.
-func TestSharesDifferByNoMoreThanAnAgent(t *testing.T) {
+// TestSharesDifferByAtMostOneAgent checks the DRF bound while agents are added, tasks finish and weights change. Before
+// a role gets an agent, its weighted share must not exceed that of any other role.
+func TestSharesDifferByAtMostOneAgent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 		a, total := New(Config{Seed: rapid.Uint64().Draw(t, "seed")}), parse(t, "cpus:2;mem:100;disk:7")

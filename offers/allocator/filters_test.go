@@ -8,9 +8,9 @@ import (
 	"muster/offers/resource"
 )
 
-// TestRefusedSetsDoNotPileUp has a framework that launches tasks of ever other sizes refuse what
-// is left for days. What it has refused last it is not offered again.
-func TestRefusedSetsDoNotPileUp(t *testing.T) {
+// TestFiltersPerAgentAreLimited launches tasks of varying sizes and declines each remainder for days. The number of
+// filters must stay limited, and the latest filter must still apply.
+func TestFiltersPerAgentAreLimited(t *testing.T) {
 	set := func(text string) resource.Set {
 		s, err := resource.Parse(text)
 		if err != nil {

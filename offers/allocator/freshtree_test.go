@@ -14,9 +14,9 @@ import (
 	"muster/offers/resource"
 )
 
-// TestFreshClientsShareAsIfAllWereAsked holds that what everybody had refused goes to
-// those who want it again in the same way, whether the others are asked once more or not.
-func TestFreshClientsShareAsIfAllWereAsked(t *testing.T) {
+// TestFreshTreeMatchesFullWalk revives some frameworks after all of them have declined every agent. The offers must be
+// the same whether the allocator considers only the fresh clients or all clients.
+func TestFreshTreeMatchesFullWalk(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		now := time.Unix(0, 0)
 		cfg := Config{Seed: rapid.Uint64().Draw(t, "seed"), AllocationInterval: 1000 * time.Hour}
@@ -61,7 +61,7 @@ func TestFreshClientsShareAsIfAllWereAsked(t *testing.T) {
 	})
 }
 
-// onHostOne keeps agents of other hosts away.
+// onHostOne is a constraint that accepts only agents with the host name "one".
 var onHostOne = func() *constraints.Expression {
 	one := &scheduler.AttributeConstraint{
 		Selector: &scheduler.AttributeConstraint_Selector{Selector: &scheduler.AttributeConstraint_Selector_PseudoattributeType_{
@@ -80,7 +80,7 @@ var onHostOne = func() *constraints.Expression {
 	return compiled["a"]
 }()
 
-func TestOneWithManyRolesDoesNotHoldUpARun(t *testing.T) {
+func TestRunStopsAtCheckLimitAndResumes(t *testing.T) {
 	now := time.Unix(0, 0)
 	a := New(Config{})
 	total, err := resource.Parse("cpus:4;mem:100")

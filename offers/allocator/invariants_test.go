@@ -6,8 +6,8 @@ import (
 	"muster/offers/resource"
 )
 
-// checkExplained asks the allocator, and not its twin, why everybody is offered
-// nothing more: it knows nothing that is due, and it makes no difference.
+// checkExplained calls Explain for every client and agent after a run, and checks that no offer is still due. It does
+// not call the twin, so a side effect of Explain would make the two allocators diverge.
 func (s *simulation) checkExplained(t *rapid.T) {
 	for _, f := range s.a.frameworks {
 		for _, c := range f.clients {
@@ -31,8 +31,7 @@ func (s *simulation) check(t *rapid.T) {
 	}
 }
 
-// checkHoldings holds that nothing is lost or made: agents have, and frameworks
-// hold, what the account of the simulation says.
+// checkHoldings checks that the agents' totals and the frameworks' holdings match the simulation's own records.
 func (s *simulation) checkHoldings(t *rapid.T) {
 	if len(s.total) != len(s.a.agents) {
 		t.Fatalf("%d agents of %d", len(s.a.agents), len(s.total))

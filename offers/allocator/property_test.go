@@ -14,12 +14,12 @@ import (
 	"muster/offers/resource"
 )
 
-// simulation does random things to an allocator and keeps an account of its
-// own: what each framework has of each agent.
+// simulation applies random events to an allocator, and keeps its own record of the resources that each framework holds
+// on each agent.
 type simulation struct {
 	now   time.Time
 	a     *Allocator
-	twin  *Allocator // is done the same to
+	twin  *Allocator // receives the same events, to check determinism
 	have  map[[2]string]resource.Set
 	total map[string]resource.Set
 }
@@ -35,7 +35,7 @@ var (
 	parts = []string{"cpus:1;mem:10", "cpus:0.5;ports:[3-4]", "mem:64;cpus(a):1", "cpus{REV}:1", "gpus:1", "cpus(a/b):1;x:2"}
 )
 
-// volume is a shared one, with other things.
+// volume is an agent total that includes a shared volume.
 const volume = `[{"name":"cpus","type":"SCALAR","scalar":{"value":3}},{"name":"mem","type":"SCALAR","scalar":{"value":100}},
 	{"name":"disk","type":"SCALAR","scalar":{"value":4},"reservations":[{"type":"STATIC","role":"a"}],
 	"disk":{"persistence":{"id":"v"},"volume":{"container_path":"v","mode":"RW"}},"shared":{}}]`
@@ -52,7 +52,7 @@ func parse(t *rapid.T, text string) resource.Set {
 	return s
 }
 
-// both does the same to the allocator and to its twin.
+// both calls do on the allocator and on its twin.
 func (s *simulation) both(do func(a *Allocator)) {
 	do(s.a)
 	do(s.twin)
@@ -212,13 +212,13 @@ func (s *simulation) toggleAgent(t *rapid.T) {
 
 func (s *simulation) giveBack(t *rapid.T) {
 	for range rapid.IntRange(1, 4).Draw(t, "times") {
-		key := s.someone(t)
+		key := s.drawHolding(t)
 		s.recover(t, key, s.have[key])
 	}
 }
 
-// someone draws a framework that has something of an agent, if there is one.
-func (s *simulation) someone(t *rapid.T) [2]string {
+// drawHolding draws a framework ID and the ID of an agent on which it holds resources, if there is such a pair.
+func (s *simulation) drawHolding(t *rapid.T) [2]string {
 	var keys [][2]string
 	for _, f := range frameworkIDs {
 		for _, ag := range agentIDs {
@@ -234,7 +234,7 @@ func (s *simulation) someone(t *rapid.T) [2]string {
 }
 
 func (s *simulation) giveBackPart(t *rapid.T) {
-	key := s.someone(t)
+	key := s.drawHolding(t)
 	s.recover(t, key, parse(t, draw(t, parts, "part")).Allocate(draw(t, roleNames, "role")))
 }
 
@@ -251,7 +251,7 @@ func (s *simulation) recover(t *rapid.T, key [2]string, r resource.Set) {
 }
 
 func (s *simulation) convert(t *rapid.T) {
-	key := s.someone(t)
+	key := s.drawHolding(t)
 	from, to := parse(t, "cpus:1").Allocate("a"), parse(t, "cpus(a):1").Allocate("a")
 	if rapid.Bool().Draw(t, "back") {
 		from, to = to, from
@@ -290,7 +290,7 @@ func (s *simulation) allocate(t *rapid.T) {
 	lastBatch := s.a.lastBatch
 	s.run(t)
 	due := func() bool { next := s.a.Next(); return !next.IsZero() && !next.After(s.now) }
-	for n := 0; n < 100 && s.a.resuming && due(); n++ { // more than it was allowed to ask
+	for n := 0; n < 100 && s.a.resuming && due(); n++ { // continue runs that stopped at maxChecks
 		s.run(t)
 	}
 	if due() {
@@ -299,7 +299,7 @@ func (s *simulation) allocate(t *rapid.T) {
 	if err := s.a.Overlooked(); err != nil {
 		t.Fatal(err)
 	}
-	if s.a.quotas == 0 || s.a.lastBatch > lastBatch { // what quotas held back is looked at again in the next batch
+	if s.a.quotas == 0 || s.a.lastBatch > lastBatch { // resources withheld for quotas are reconsidered only in the next batch
 		if err := s.a.overlooked(); err != nil {
 			t.Fatal(err)
 		}

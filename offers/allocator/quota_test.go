@@ -6,10 +6,10 @@ import (
 	"muster/offers/resource"
 )
 
-// quotaState is what a run may not make worse.
+// quotaState records the quota violations before a run. The run must not increase them.
 type quotaState struct {
 	charged map[string]resource.Quantities
-	missing resource.Quantities // for guarantees
+	missing resource.Quantities // headroom that is missing for guarantees
 }
 
 func (a *Allocator) quotaBefore() quotaState {
@@ -20,8 +20,7 @@ func (a *Allocator) quotaBefore() quotaState {
 	return s
 }
 
-// checkQuotas holds that a run let no role go beyond its limits, nor took what
-// is kept for guarantees.
+// checkQuotas checks that a run did not push a role beyond its limits or use headroom that guarantees require.
 func (s *simulation) checkQuotas(t *rapid.T, before quotaState) {
 	for name, r := range s.a.roles {
 		for kind, most := range r.quota.limits.All {

@@ -11,11 +11,9 @@ import (
 	"muster/offers/resource"
 )
 
-// TestDemandsTakeNothingFromOthers holds that whatever some frameworks ask for,
-// an agent goes to the most entitled of those who take it, and so to whoever got
-// it if nobody had asked for anything, unless that one itself asked for
-// something else.
-func TestDemandsTakeNothingFromOthers(t *testing.T) {
+// TestRequestsDoNotAffectOtherFrameworks checks that an agent always goes to the first client in DRF order that accepts
+// it. That must be the client that would get it without any requests, unless its own requests exclude the agent.
+func TestRequestsDoNotAffectOtherFrameworks(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		now := time.Unix(0, 0)
 		a := New(Config{AllocationInterval: 1000 * time.Hour})
@@ -35,7 +33,7 @@ func TestDemandsTakeNothingFromOthers(t *testing.T) {
 					Resources: parse(t, draw(t, []string{"cpus:3", "cpus:8", "mem:500", "cpus:9"}, "wanted")),
 				}}
 				a.Request(now, draw(t, frameworkIDs, "who"), requests)
-				offers = append(offers, a.Allocate(now)...) // to everybody what is left
+				offers = append(offers, a.Allocate(now)...) // offer the resources that are left
 			}
 			if len(offers) == 0 {
 				return
@@ -63,8 +61,7 @@ func TestDemandsTakeNothingFromOthers(t *testing.T) {
 	})
 }
 
-// firstOf returns who is the most entitled of those who take the agent, with what
-// is asked for and without.
+// firstOf returns the first client in DRF order that would take the agent, with and without regard to requests.
 func firstOf(a *Allocator, ag *agent) (taker, unasked *client) {
 	r := run{Allocator: a}
 	r.beginAgent(ag)
@@ -85,9 +82,9 @@ func firstOf(a *Allocator, ag *agent) (taker, unasked *client) {
 	return taker, unasked
 }
 
-// TestManyDemandsAreLookedAtInTurn holds that what thousands ask for is found in the
-// end, with a bounded part of each batch.
-func TestManyDemandsAreLookedAtInTurn(t *testing.T) {
+// TestDemandSearchIsSpreadOverBatches checks that hundreds of demands are all evaluated eventually, without exceeding
+// the search budget of any batch.
+func TestDemandSearchIsSpreadOverBatches(t *testing.T) {
 	now := time.Unix(0, 0)
 	a := New(Config{})
 	sets := map[string]resource.Set{}
@@ -125,8 +122,7 @@ func TestManyDemandsAreLookedAtInTurn(t *testing.T) {
 	}
 }
 
-// BenchmarkDemands is a cycle in which many frameworks ask for something, over
-// agents of which all is free.
+// BenchmarkDemands measures a run over free agents in which many frameworks have requests.
 func BenchmarkDemands(b *testing.B) {
 	now := time.Unix(0, 0)
 	a := New(Config{})

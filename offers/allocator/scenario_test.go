@@ -18,8 +18,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite what the scenarios expect")
 
-// TestScenarios runs testdata/*.txt. A block is commands, a line of dashes and
-// what they print, up to an empty line; testdata/README.md lists the commands.
+// TestScenarios runs testdata/*.txt. Each block has commands, a line of dashes and the expected output, and ends at an
+// empty line. testdata/README.md lists the commands.
 func TestScenarios(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -36,7 +36,7 @@ func TestScenarios(t *testing.T) {
 			for block := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n\n") {
 				commands, want, found := strings.Cut(block+"\n", "----\n")
 				if !found {
-					out = append(out, strings.TrimSpace(block)) // a comment
+					out = append(out, strings.TrimSpace(block)) // a block without dashes is a comment
 					continue
 				}
 				got := s.run(commands)
@@ -60,7 +60,7 @@ type scenario struct {
 	now     time.Time
 	a       *Allocator
 	names   map[string]resource.Set
-	offers  map[string]resource.Set // outstanding, by framework and agent
+	offers  map[string]resource.Set // outstanding offers, by framework and agent
 	options map[string]FrameworkOptions
 	output  strings.Builder
 }
@@ -131,7 +131,7 @@ func (s *scenario) command(name string, plain []string, args map[string]string) 
 		key := plain[0] + " " + plain[1]
 		s.a.Recover(s.now, plain[0], plain[1], s.offers[key], s.refusal(args))
 		delete(s.offers, key)
-	case "recover": // a part of what was offered
+	case "recover": // recover part of an offer
 		r := s.set(args["resources"]).Allocate(args["role"])
 		s.a.Recover(s.now, plain[0], plain[1], r, s.refusal(args))
 		s.offers[plain[0]+" "+plain[1]] = s.offers[plain[0]+" "+plain[1]].Sub(r)
@@ -277,8 +277,8 @@ func (s *scenario) agentOptions(args map[string]string) AgentOptions {
 	return o
 }
 
-// used reads "who/role/resources,...", who being a framework, or an agent where
-// a framework is added.
+// used parses "ID/role/resources,...". ID names a framework when an agent is added, and an agent when a framework is
+// added.
 func (s *scenario) used(text string) []Use {
 	used := map[string]resource.Set{}
 	for _, one := range list(text) {
@@ -292,7 +292,7 @@ func (s *scenario) used(text string) []Use {
 	return uses
 }
 
-// set adds what is named by define, or written as Parse reads it, between +.
+// set parses a sum of terms separated by +. Each term is a name from a define command or resource text.
 func (s *scenario) set(text string) resource.Set {
 	sum := resource.Set{}
 	for part := range strings.SplitSeq(text, "+") {

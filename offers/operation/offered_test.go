@@ -29,7 +29,7 @@ func volume(mb float64) *mesos.Resource {
 	}
 }
 
-func TestWhatIsUsedIsNotGivenBack(t *testing.T) {
+func TestLeftExcludesUsedResources(t *testing.T) {
 	o := Offer(parse(t, "cpus:4;mem:100"))
 	if more := o.Use(parse(t, "cpus:1;mem:100")); !more.Empty() {
 		t.Errorf("%s is used beyond the offer", more)
@@ -39,7 +39,7 @@ func TestWhatIsUsedIsNotGivenBack(t *testing.T) {
 	}
 }
 
-func TestSharedVolumesAreUsedAsOftenAsWanted(t *testing.T) {
+func TestSharedVolumeCanBeUsedRepeatedly(t *testing.T) {
 	shared := volume(10)
 	shared.Shared = &mesos.Resource_SharedInfo{}
 	v := resource.Of(shared)
@@ -55,7 +55,7 @@ func TestSharedVolumesAreUsedAsOftenAsWanted(t *testing.T) {
 	}
 }
 
-func TestAResizedVolumeIsOfferedAfterTheCall(t *testing.T) {
+func TestResizedVolumeIsUnavailableInSameCall(t *testing.T) {
 	op := &mesos.Offer_Operation{Type: mesos.Offer_Operation_SHRINK_VOLUME.Enum(), ShrinkVolume: &mesos.Offer_Operation_ShrinkVolume{
 		Volume: volume(10), Subtract: &mesos.Value_Scalar{Value: proto.Float64(4)}}}
 	conversions, err := resource.Convert(op)

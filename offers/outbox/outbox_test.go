@@ -17,13 +17,13 @@ func asked(task string) Item {
 	return Item{Asked: &scheduler.Call_Reconcile_Task{TaskId: &mesos.TaskID{Value: proto.String(task)}}}
 }
 
-func TestWhatBecomesOfAnItem(t *testing.T) {
+func TestPutSendsQueuesOrRejects(t *testing.T) {
 	message := Item{Event: &scheduler.Event{Type: scheduler.Event_MESSAGE.Enum(), Message: &scheduler.Event_Message{Data: make([]byte, 200*FairWeight)}}}
 	for _, c := range []struct {
 		name  string
 		paced bool
 		ready bool
-		have  int // items that wait
+		have  int // number of items already queued
 		item  Item
 		want  Fate
 	}{
@@ -49,7 +49,7 @@ func TestWhatBecomesOfAnItem(t *testing.T) {
 	}
 }
 
-func TestNoMoreThanAWindowAheadOfTheReader(t *testing.T) {
+func TestWindowLimitsUnreadEvents(t *testing.T) {
 	o := New(&Sum{}, true)
 	sent := 0
 	for range 3 * Window {
@@ -73,8 +73,8 @@ func TestNoMoreThanAWindowAheadOfTheReader(t *testing.T) {
 	}
 }
 
-// Whatever happens, items leave in their order and the sum is that of all outboxes.
-func TestOrderAndSum(t *testing.T) {
+// Under random operations, items leave in order, and Sum equals the total weight of all outboxes.
+func TestOutboxPreservesOrderAndTotalWeight(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	sum := &Sum{}
 	boxes := []Outbox{New(sum, true), New(sum, false), New(sum, true)}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestTheLastOnesAreRemembered(t *testing.T) {
+func TestSetRetainsMostRecentKeys(t *testing.T) {
 	const keep = 5
 	var s Set[int]
 	for i := range 100 {
@@ -22,7 +22,7 @@ func TestTheLastOnesAreRemembered(t *testing.T) {
 	}
 }
 
-func TestWhatIsAddedTwiceIsRemovedAtOnce(t *testing.T) {
+func TestRemoveDeletesKeyFromBothGenerations(t *testing.T) {
 	var s Set[string]
 	for range 2 { // once in each generation
 		s.Add("a", 1)

@@ -10,13 +10,13 @@ import (
 )
 
 // Tasks that differ in some resources share the others, and each keeps its own values.
-func TestInternSharesWhatIsTheSame(t *testing.T) {
+func TestInternSharesEqualResources(t *testing.T) {
 	var x Interner
 	var last []*mesos.Resource
 	for _, c := range []struct {
 		text   string
 		role   string
-		shared []bool // with the task before
+		shared []bool // whether each resource is shared with the previous task
 	}{
 		{"cpus:1;mem:32;ports:[31000-31000]", "", []bool{false, false, false}},
 		{"cpus:1;mem:32;ports:[31001-31001]", "", []bool{true, true, false}},

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestTaskTableIsAsAMap(t *testing.T) {
+func TestTableBehavesLikeMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var table Table
 		want := map[string]*Task{}

@@ -15,7 +15,7 @@ func TestTimersFireInOrder(t *testing.T) {
 	set("b", 2*time.Second)
 	set("a", time.Second)
 	stopped := set("x", time.Second)
-	set("c", 2*time.Second) // as b, and set after it
+	set("c", 2*time.Second) // same time as b, but set later
 	q.Set(start.Add(time.Second), func() { set("d", 0) })
 	q.Stop(stopped)
 	q.Stop(stopped)
@@ -23,7 +23,7 @@ func TestTimersFireInOrder(t *testing.T) {
 	if q.Due(start); fired != "" || !q.Next().Equal(start.Add(time.Second)) {
 		t.Errorf("fired %q, next %v", fired, q.Next())
 	}
-	q.Due(start.Add(time.Second)) // and what that makes due
+	q.Due(start.Add(time.Second)) // also fires d, which a callback sets
 	fired += "|"
 	q.Postpone(time.Hour)
 	q.Due(start.Add(time.Minute))
