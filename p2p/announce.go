@@ -10,7 +10,7 @@ import (
 	"muster/p2p/directory"
 )
 
-// Publish sets what this node tells about itself. An empty name stays what it was.
+// Publish sets the record that this node announces about itself. An empty name defaults to the configured name.
 func (m *Mesh) Publish(r directory.Record) error {
 	if r.Name == "" {
 		r.Name = m.cfg.Name
@@ -30,15 +30,14 @@ func (m *Mesh) Publish(r directory.Record) error {
 	return nil
 }
 
-// Announce tells everyone that this node leads, now and again until Resign or
-// until a newer leadership is known. Call it again when the voters change. It
-// needs the mesh to run.
+// Announce announces this node as the leader, and repeats the announcement until Resign is called or a newer leader is
+// known. Call it again when the voters change. The mesh must be running.
 func (m *Mesh) Announce(l directory.Leadership) error {
 	if !m.host.Up() {
 		return errors.New("announce: the mesh does not run yet")
 	}
 	l = l.Clone()
-	if m.believe(l.Handover, nil) { // the warrant may be of the authority that it introduces
+	if m.believe(l.Handover, nil) { // the warrant may be signed by the CA that this handover introduces
 		m.tellRecord()
 	}
 	if err := m.setRemoved(&l); err != nil {
@@ -54,8 +53,8 @@ func (m *Mesh) Announce(l directory.Leadership) error {
 	return nil
 }
 
-// Resign ends the announcements of this node's leadership. The others keep the
-// last one until they hear of a newer leader.
+// Resign stops announcing this node as the leader. Other nodes keep the last announcement until they learn of a newer
+// leader.
 func (m *Mesh) Resign() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -69,9 +68,9 @@ func (m *Mesh) nextSequence() uint64 {
 	return m.sequence
 }
 
-// announceRecord makes a new announcement of this node's record.
+// announceRecord signs a new announcement of this node's record and adds it to the local directory.
 func (m *Mesh) announceRecord() error {
-	m.announcing.Lock() // of two at once the later number could have the earlier record, and the other be refused
+	m.announcing.Lock() // concurrent calls could give an older record the higher sequence number
 	defer m.announcing.Unlock()
 	m.mu.Lock()
 	r := m.record
@@ -85,7 +84,7 @@ func (m *Mesh) announceRecord() error {
 	return err
 }
 
-// announceLeadership makes a new announcement of this node's leadership, if it leads.
+// announceLeadership creates a new leadership announcement if this node is the leader.
 func (m *Mesh) announceLeadership() error {
 	l, news, err := m.renewLeadership()
 	if l == nil || err != nil {
@@ -98,9 +97,10 @@ func (m *Mesh) announceLeadership() error {
 	return nil
 }
 
-// renewLeadership ends this node's announcements where someone leads in a newer term.
+// renewLeadership signs a new leadership announcement and adds it to the local directory. If the directory already
+// knows a newer leader, this node stops announcing itself.
 func (m *Mesh) renewLeadership() (a *directory.Announcement, news bool, err error) {
-	m.announcing.Lock() // of two at once the one with the earlier number would be refused, as if another node led
+	m.announcing.Lock() // otherwise the lower of two concurrent sequence numbers would look like a lost leadership
 	defer m.announcing.Unlock()
 	m.mu.Lock()
 	leading := m.leading
@@ -117,7 +117,7 @@ func (m *Mesh) renewLeadership() (a *directory.Announcement, news bool, err erro
 	news, err = m.directory.Apply(a, false, time.Now())
 	if errors.Is(err, directory.ErrStale) {
 		m.mu.Lock()
-		if m.leading == leading { // not one that was announced meanwhile
+		if m.leading == leading { // unless Announce has replaced it in the meantime
 			m.leading = nil
 		}
 		m.mu.Unlock()
@@ -125,14 +125,13 @@ func (m *Mesh) renewLeadership() (a *directory.Announcement, news bool, err erro
 	return a, news, err
 }
 
-// announceForever is the goroutine that gossips what this node announces, at
-// once when it changes and again from time to time.
+// announceLoop gossips this node's announcements whenever they change, and repeats them periodically.
 func (m *Mesh) announceForever(ctx context.Context, g *gossip) error {
 	lead, record := time.NewTicker(directory.LeadershipEvery), time.NewTimer(0)
 	defer lead.Stop()
 	defer record.Stop()
-	var soon []time.Duration // waits until the record is announced again, before the usual one
-	var sent [2]uint64       // sequences of the record and the leadership that were sent
+	var soon []time.Duration // delays of the next record announcements, before the normal interval applies again
+	var sent [2]uint64       // sequence numbers of the last record and the last leadership that were sent
 	for {
 		select {
 		case <-ctx.Done():
@@ -156,11 +155,10 @@ func (m *Mesh) announceForever(ctx context.Context, g *gossip) error {
 			}
 			record.Reset(every + rand.N(every/5))
 		case <-m.reannounce:
-			// Nodes that are not connected with this one yet, such as those that joined
-			// at the same moment, hear of it by gossip alone; what it sent before it
-			// knew anyone, or before gossip reached them, was lost.
-			// Where many meet, each has many such moments: all that come in a while are one,
-			// and longer in a larger cluster, or the gossip of all would keep all from meeting.
+			// Nodes that are not connected to this one yet, such as those that joined at the same time, learn about it
+			// only through gossip, and have missed everything it sent earlier. So repeat the record a few times. When
+			// many nodes connect at once this case fires often, so triggers are coalesced over a period that grows with
+			// the cluster size. Otherwise the gossip would starve the handshakes.
 			if len(soon) == 0 {
 				record.Reset(directory.FirstMeeting)
 			}
@@ -179,7 +177,7 @@ func (m *Mesh) announceForever(ctx context.Context, g *gossip) error {
 	}
 }
 
-// poke wakes a goroutine that waits on c, or will.
+// poke wakes the goroutine that waits on c, without blocking. The signal stays pending if nothing is waiting yet.
 func poke(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

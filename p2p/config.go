@@ -8,34 +8,35 @@ import (
 	"muster/p2p/identity"
 )
 
-// Config is what a mesh needs to run. Dir must hold an identity: see Init and Join.
+// Config configures a Mesh. Defaults are shown in brackets. Dir must contain an identity, as created by identity.Init
+// or join.Join.
 type Config struct {
-	Dir          string       // the identity
-	Listen       []string     // ip:port to listen on, TCP and UDP [0.0.0.0:5055]
-	Advertise    []string     // host:port that others dial [the listening addresses]
-	Bootstrap    []string     // host:port of members, besides those met before
-	Name         string       // this node's name [that of its certificate]
-	NoMDNS       bool         // neither announce nor look for members by multicast DNS
+	Dir          string       // directory that contains the node's identity
+	Listen       []string     // ip:port addresses to listen on, for both TCP and UDP [0.0.0.0:5055]
+	Advertise    []string     // host:port addresses that other nodes should dial [the listen addresses]
+	Bootstrap    []string     // host:port addresses of members to dial in addition to the saved peers
+	Name         string       // this node's name [the name in its certificate]
+	NoMDNS       bool         // disables advertising and discovery by multicast DNS
 	NoQUIC       bool         // TCP only
 	NoTCP        bool         // QUIC only
-	Reachability string       // auto: it is found out whether others can dial this node; or they all can: public; or cannot: private [auto]
-	MaxPeers     int          // members to stay connected with [64]; with fewer members: with all
-	Log          *slog.Logger // [discard]
+	Reachability string       // whether others can dial this node: public, private, or auto to detect it [auto]
+	MaxPeers     int          // cluster size up to which this node connects to every member [64]
+	Log          *slog.Logger // destination of log messages [discard]
 
-	AliveTimeout       time.Duration // a connected peer that is silent for about as long is not alive [2s]
-	NegotiationTimeout time.Duration // for a connected peer to answer a Dial [2s]
+	AliveTimeout       time.Duration // approximate time after which an unresponsive peer counts as dead [2s]
+	NegotiationTimeout time.Duration // time that a connected peer has to respond to a Dial [2s]
 
-	MayLead func(role string) bool // whether a member of a role can lead the cluster [any]
+	MayLead func(role string) bool // reports whether a member with this node role may be the leader [any role]
 
-	Allow       func(identity.PeerID) bool // which peers may be connected with, asked each time, for tests [all]
-	AllowDirect func(identity.PeerID) bool // which peers may be dialled other than by relays, for tests of NAT [all]
-	Clock       func() time.Time           // of announcements, for tests of clocks that differ [time.Now]
-	Transport   host.Transport             // in place of TCP, for simulations
-	Verify      identity.Verify            // of signatures, for simulations where many nodes check the same ones [ed25519.Verify]
+	Allow       func(identity.PeerID) bool // for tests: filters every connection [allow all]
+	AllowDirect func(identity.PeerID) bool // for NAT tests: filters dials that bypass relays [allow all]
+	Clock       func() time.Time           // for clock skew tests: time source of announcements [time.Now]
+	Transport   host.Transport             // for simulations: replaces TCP
+	Verify      identity.Verify            // for simulations: replaces the signature check [ed25519.Verify]
 }
 
 const (
-	dialTimeout       = 3 * time.Second // of one connection
+	dialTimeout       = 3 * time.Second // timeout for establishing one connection
 	defaultListen     = "0.0.0.0:5055"
 	defaultMaxPeers   = 64
 	defaultAlive      = 2 * time.Second

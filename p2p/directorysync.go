@@ -18,26 +18,25 @@ import (
 )
 
 const (
-	maxSwapsEach     = 4   // exchanges that one member may have answered at a time
-	maxSwaps         = 256 // and all members
+	maxSwapsEach     = 4   // concurrent exchanges served for one member
+	maxSwaps         = 256 // concurrent exchanges served for all members together
 	exchangeProtocol = "directory/2"
 	exchangeTimeout  = 10 * time.Second
 	exchangeBuffer   = 8 << 10
-	patience         = 300 * time.Millisecond // with another exchange
+	patience         = 300 * time.Millisecond // how long to wait for another outgoing exchange to finish
 )
 
-// An exchange gives each side the announcements of the other that it lacks. It is made on
-// connecting, so that a node that has just come knows the leader at once, and
-// when a pulse shows that the other side knows of a newer leadership.
+// A directory exchange sends each side the announcements that it lacks. It runs when two nodes connect, so that a new
+// node learns the leader immediately, and when a heartbeat shows that the peer knows a newer leadership.
 
-// firstExchange is what a node that has just started waits for: until then it knows few members, or none.
+// firstExchange tracks the first exchange after startup. Until it completes, the node knows few members or none.
 type firstExchange struct {
 	made <-chan struct{}
 	done func()
-	due  time.Time // where nobody has answered by then, nobody waits any longer
+	due  time.Time // callers stop waiting at this time even if no exchange has completed
 }
 
-// firstExchangeWithin is what connecting, greeting and exchanging take between far sites.
+// firstExchangeWithin is the time needed to connect, handshake and exchange directories between distant sites.
 const firstExchangeWithin = 3 * time.Second
 
 func newFirstExchange() firstExchange {
@@ -54,8 +53,9 @@ func (f firstExchange) pending() bool {
 	}
 }
 
-// AwaitDirectory returns when another member has told this node all that it knows, so that who is not in the directory
-// is really unknown. It waits only in the first seconds after a start, and not where this node has never met another.
+// AwaitDirectory blocks until this node has received another member's complete directory, so that a node missing from
+// the directory is really unknown. It blocks only during the first seconds after startup, and not at all if this node
+// has never known another member.
 func (m *Mesh) AwaitDirectory(ctx context.Context) {
 	if !m.first.pending() || !m.Met() {
 		return
@@ -67,7 +67,7 @@ func (m *Mesh) AwaitDirectory(ctx context.Context) {
 	}
 }
 
-// exchange says whether it has heard all that the other side knows.
+// exchange runs a directory exchange with a peer, and reports whether it received everything that the peer had to send.
 func (m *Mesh) exchange(ctx context.Context, with peer.ID) bool {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
@@ -76,7 +76,7 @@ func (m *Mesh) exchange(ctx context.Context, with peer.ID) bool {
 		m.log.Debug("directory not exchanged", "peer", identity.PeerOf(with), "err", err)
 		return false
 	}
-	select { // one after the other, or who has just come is told everything by all at once
+	select { // run one exchange at a time, or every peer would send a new node the whole directory
 	case m.learning <- struct{}{}:
 		defer func() { <-m.learning }()
 	case <-time.After(patience):
@@ -84,8 +84,8 @@ func (m *Mesh) exchange(ctx context.Context, with peer.ID) bool {
 	return m.ask(s)
 }
 
-// ask tells which announcements are held here and hears which are there. That spares both sides
-// what they have in common: in a large cluster nearly all.
+// requestExchange runs the initiating side of an exchange. The two sides first swap indexes, so that neither sends
+// announcements that both already have. In a large cluster, that is nearly all of them.
 func (m *Mesh) ask(s host.Stream) (whole bool) {
 	return m.swap(s, func() (theirs []byte, err error) {
 		if err = host.WriteRaw(s, directory.MaxIndex, m.directory.Index()); err == nil {
@@ -95,8 +95,8 @@ func (m *Mesh) ask(s host.Stream) (whole bool) {
 	})
 }
 
-// answerExchange tells what it holds when it is asked, not when the stream was opened: meanwhile
-// others have told it most of what it lacked.
+// answerExchange runs the responding side of an exchange. It builds its index when the request arrives and not when the
+// stream is opened, because other peers may have supplied most of the missing records in between.
 func (m *Mesh) answerExchange(_ context.Context, s host.Stream) {
 	m.swap(s, func() (theirs []byte, err error) {
 		if theirs, err = host.ReadRaw(s, directory.MaxIndex); err == nil {
@@ -106,7 +106,8 @@ func (m *Mesh) answerExchange(_ context.Context, s host.Stream) {
 	})
 }
 
-// swap gives all that is not in the other side's index, and takes what comes.
+// syncAnnouncements swaps indexes, sends the announcements that are missing from the peer's index, and applies those
+// that the peer sends.
 func (m *Mesh) swap(s host.Stream, indexes func() ([]byte, error)) (whole bool) {
 	defer s.Close()
 	err := s.SetDeadline(time.Now().Add(exchangeTimeout))
@@ -130,20 +131,20 @@ func (m *Mesh) swap(s host.Stream, indexes func() ([]byte, error)) (whole bool) 
 			_ = s.Reset()
 			return
 		}
-		_ = s.CloseWrite() // its failure shows as the reader's
+		_ = s.CloseWrite() // a failure here also makes the read fail
 	})
 	if whole = m.receive(s); whole {
 		m.first.done()
 	}
 	wg.Wait()
-	// A peer that knows others and has not heard of this node is not the only one.
+	// If the peer knew other nodes but not this one, other nodes probably lack this node's record too.
 	if mine != nil && len(index) != directory.IndexEach && slices.ContainsFunc(news, func(raw []byte) bool { return bytes.Equal(raw, mine.Raw) }) {
 		poke(m.reannounce)
 	}
 	return whole
 }
 
-// writeAll sends many announcements in few packets.
+// writeAll writes announcements through a buffer, so that they need few packets.
 func writeAll(w io.Writer, all [][]byte) error {
 	b := bufio.NewWriterSize(w, exchangeBuffer)
 	for _, raw := range all {
@@ -174,6 +175,6 @@ func (m *Mesh) receive(s host.Stream) (whole bool) {
 			return false
 		}
 	}
-	_ = s.Reset() // more than a directory holds
+	_ = s.Reset() // the peer sent more announcements than a directory can hold
 	return false
 }

@@ -1,7 +1,7 @@
-// Package p2p lets the nodes of one cluster, and nobody else, speak to each other. A Mesh chooses whom to
-// connect with, announces this node and, while it leads, its leadership, and takes in what others
-// announce. The packages below it do the rest: DESIGN.md has them in order.
+// Package p2p connects the nodes of one cluster in an authenticated mesh. A Mesh chooses which peers to connect to,
+// announces this node's record and (on the leader) its leadership, and applies the announcements of other nodes. The
+// subpackages implement the lower layers, which DESIGN.md describes.
 //
-// It knows nothing of Mesos, of Raft, or of what the streams carry, and it never
-// decides who leads: it tells.
+// The package knows nothing about Mesos, Raft or the contents of streams. It does not elect the leader; it only spreads
+// the result.
 package p2p

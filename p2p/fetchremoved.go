@@ -11,9 +11,8 @@ import (
 	"muster/p2p/identity"
 )
 
-// The members that were removed are many in time, and each node is to know all of them:
-// their certificates outlive their membership. So the leader's announcement carries but
-// the digest of their list, and who does not have that list asks others for it.
+// Every node must know all removed members, because their certificates remain valid after their removal. The list grows
+// over time, so the leader announces only its digest, and nodes that lack the list fetch it from their peers.
 
 const (
 	removedProtocol = "removed/1"
@@ -21,8 +20,7 @@ const (
 	removedPauseMax = 2 * time.Second
 )
 
-// setRemoved has this node, which leads, keep the list that a leadership comes with, and the
-// leadership carry its digest.
+// setRemoved stores l.Removed on this node, which is the leader, and replaces the list in l with its digest.
 func (m *Mesh) setRemoved(l *directory.Leadership) error {
 	if err := l.Check(m.id.Peer); err != nil {
 		return err
@@ -34,12 +32,11 @@ func (m *Mesh) setRemoved(l *directory.Leadership) error {
 	if l.RemovedSum = sum; news {
 		m.shutOut(l.Removed)
 	}
-	l.Removed = nil // its digest tells it
+	l.Removed = nil // only the digest is announced
 	return nil
 }
 
-// keepRemoved is the goroutine that asks for the list of removed members when the leader
-// has another than this node.
+// fetchRemovedLoop fetches the list of removed members whenever the leader announces a different digest.
 func (m *Mesh) keepRemoved(ctx context.Context) error {
 	pause := removedPause
 	for {
@@ -62,8 +59,8 @@ func (m *Mesh) keepRemoved(ctx context.Context) error {
 	}
 }
 
-// fetchRemoved says whether this node has the leader's list, which it asks everyone for
-// that it is connected with, for who leads may have many to answer.
+// fetchRemoved fetches the leader's list of removed members if necessary, and reports whether this node now has it. It
+// tries all connected peers in random order, to avoid overloading the leader.
 func (m *Mesh) fetchRemoved(ctx context.Context) bool {
 	l, known := m.directory.Leadership()
 	if _, have := m.directory.RemovedList(); !known || len(l.RemovedSum) == 0 || bytes.Equal(have, l.RemovedSum) {
@@ -95,7 +92,7 @@ func (m *Mesh) askRemoved(ctx context.Context, p identity.PeerID) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	defer s.Reset() // all that matters is read
+	defer s.Reset() // nothing else needs to be read
 	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
 	defer stop()
 	return host.ReadRaw(s, directory.MaxRemovedList)

@@ -9,10 +9,10 @@ import (
 	"muster/p2p/identity"
 )
 
-// The authority is changed in steps that the leader announces (identity/rotation.go): each
-// node takes them in, and tells in its record how far it has come.
+// The leader announces a CA rotation in steps (see identity/rotation.go). Each node applies the steps and reports its
+// progress in its record.
 
-// believe takes in what the authorities have signed of their change.
+// applyRotation applies a signed CA handover and retirement, and reports whether the set of trusted CAs changed.
 func (m *Mesh) believe(introduced, retired []byte) (news bool) {
 	news, err := m.id.Believe(introduced, retired)
 	switch {
@@ -20,7 +20,7 @@ func (m *Mesh) believe(introduced, retired []byte) (news bool) {
 		poke(m.renewing)
 	case errors.Is(err, identity.ErrRival) && m.rumours.Allow(m.id.Peer, time.Now()):
 		m.log.Error("two authorities claim to be the cluster's next: one was not made by its leader", "err", err)
-	case errors.Is(err, identity.ErrNotStored): // it is heard again: what is announced is repeated
+	case errors.Is(err, identity.ErrNotStored): // retried when the announcement is repeated
 		m.log.Error("the authority's change is not followed yet", "err", err)
 	}
 	if err != nil {
@@ -33,8 +33,8 @@ func (m *Mesh) believe(introduced, retired []byte) (news bool) {
 	return news
 }
 
-// followAuthority tells the others at once what this node believes, and asks for a new
-// certificate if the leader makes them with a newer authority.
+// followRotation applies the CA rotation state in a leadership announcement. It announces any change of trust
+// immediately, and requests a new certificate if the leader now issues them from a newer CA.
 func (m *Mesh) followAuthority(l *directory.Leadership) {
 	if m.believe(l.Handover, l.Retirement) {
 		m.tellRecord()
@@ -45,8 +45,8 @@ func (m *Mesh) followAuthority(l *directory.Leadership) {
 	}
 }
 
-// outdated says whether this node's certificate is of an earlier authority than those that
-// are made now.
+// certificateOutdated reports whether this node's certificate was signed by an older CA than the one that now issues
+// certificates.
 func (m *Mesh) outdated() bool {
 	_, signer := m.id.Certificate().Issued()
 	_, newest := m.id.Authorities()
@@ -61,7 +61,8 @@ func (m *Mesh) tellRecord() {
 	poke(m.announceNow)
 }
 
-// introducedBy learns of an authority from a leadership that it has signed itself.
+// learnCAFrom applies the CA handover in a leadership announcement that could not be verified, because the announcement
+// may depend on the CA that it introduces. It reports whether a new CA is now trusted.
 func (m *Mesh) introducedBy(raw []byte) bool {
 	var a struct {
 		Leadership *struct {

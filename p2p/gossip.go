@@ -19,20 +19,20 @@ import (
 
 const gossipProtocol = "gossip/1"
 
-// gossip carries announcements through the whole cluster.
+// gossip spreads announcements through the cluster.
 type gossip struct {
 	topic *pubsub.Topic
 }
 
-// newGossip joins the cluster's topic. Messages carry no author of gossipsub's
-// own: an announcement is signed by itself, so that it can also be handed on in
-// an exchange. The validator takes announcements in; relaying without
-// subscribing spares a second queue.
+// newGossip joins the cluster's GossipSub topic. Messages have no GossipSub author or signature, because each
+// announcement is signed on its own so that it can also be forwarded in a directory exchange. The validator applies the
+// announcements, so the node only relays the topic and avoids the extra queue of a subscription.
 func (m *Mesh) newGossip(ctx context.Context) (*gossip, error) {
 	params := pubsub.DefaultGossipSubParams()
 	params.HeartbeatInterval = time.Second
-	// Fewer copies than libp2p's 6 to 12, which were most of what an idle node of 25 sent: whoever announces sends to all it is connected with,
-	// and what is lost on the way is seen by a pulse and told again.
+	// Use a lower mesh degree than libp2p's default of 6 to 12, at which duplicates were most of an idle node's traffic
+	// in a cluster of 25. This is safe because the publisher sends to all its peers, and heartbeats detect and repair
+	// lost messages.
 	params.D, params.Dlo, params.Dhi, params.Dscore, params.Dout, params.Dlazy = 4, 3, 6, 2, 1, 4
 	proto := m.host.Protocol(gossipProtocol)
 	ps, err := pubsub.NewGossipSub(ctx, m.host.ForMembers(),
@@ -65,8 +65,8 @@ func (m *Mesh) newGossip(ctx context.Context) (*gossip, error) {
 	return &gossip{topic: topic}, nil
 }
 
-// validate takes an announcement in and says whether to pass it on: only what
-// a member sent, what is signed by a member, and what is news.
+// validate applies a gossiped announcement and decides whether to forward it. It forwards only announcements that come
+// from a member, are signed by a member and are not stale.
 func (m *Mesh) validate(_ context.Context, from peer.ID, msg *pubsub.Message) pubsub.ValidationResult {
 	if from == m.self {
 		return pubsub.ValidationAccept
@@ -88,10 +88,10 @@ func (m *Mesh) validate(_ context.Context, from peer.ID, msg *pubsub.Message) pu
 	return pubsub.ValidationReject
 }
 
-// take checks an announcement and puts it into the directory.
+// handleAnnouncement verifies an announcement and adds it to the directory.
 func (m *Mesh) take(raw []byte, gossiped bool, now time.Time) error {
 	if m.directory.Holds(raw) {
-		return directory.ErrStale // by the very bytes: most of what an exchange brings, and not worth two signatures' check
+		return directory.ErrStale // skip two signature checks for exact duplicates, which are common in an exchange
 	}
 	a, err := directory.Unseal(m.id, raw, now)
 	if errors.Is(err, identity.ErrNotMember) || errors.Is(err, identity.ErrUnknownSigner) {
@@ -125,7 +125,7 @@ func (m *Mesh) take(raw []byte, gossiped bool, now time.Time) error {
 	return err
 }
 
-// applied acts on an announcement that is news.
+// onAnnouncementChanged reacts to an announcement that changed the directory.
 func (m *Mesh) applied(a *directory.Announcement) {
 	if a.Leadership != nil {
 		poke(m.outdatedList)
@@ -141,9 +141,9 @@ func (m *Mesh) applied(a *directory.Announcement) {
 	}
 }
 
-// handleOwnAnnouncement: an announcement of this node's own comes back. If it is newer
-// than what this node has sent since it started, its clock was set back; it
-// goes on from there, or nobody would believe it.
+// handleOwnAnnouncement handles one of this node's own announcements that a peer sent back. If its sequence number is
+// higher than any that this process has used, the clock was set back. The node then continues from that number, because
+// its announcements would otherwise be rejected as stale.
 func (m *Mesh) handleOwnAnnouncement(a *directory.Announcement) error {
 	m.mu.Lock()
 	ahead := a.Sequence > m.sequence

@@ -13,25 +13,26 @@ import (
 	"muster/p2p/identity"
 )
 
-// A pulse is how two connected nodes know that the other one lives: a frozen
-// process keeps its connections, and so does a machine that lost its power, for
-// minutes. Of each pair the one with the smaller ID sends and the other answers.
-// Both learn their distance by it: the next pulse is sent an interval after the answer came.
+// Connected nodes exchange heartbeats (the "pulse" protocol) to detect failures. An open connection is no proof of
+// life: a frozen process keeps its connections, and those of a machine that lost power stay open for minutes.
+//
+// In each pair, the node with the smaller ID sends and the other responds. Both can measure the round-trip time,
+// because the next heartbeat is sent exactly one interval after the response arrives.
 
 const (
 	pulseProtocol   = "pulse/1"
-	pulseSize       = 32 // four numbers of 8 bytes, see pulseOf
+	pulseSize       = 32 // four 8-byte numbers; see encodeHeartbeat
 	pulseEvery      = time.Second
-	pulsePatience   = 500 * time.Millisecond // less than AliveTimeout, a pulse may be late
-	pulsesPerSecond = 16                     // at most, over all peers, for each costs its two nodes 0.4 ms of CPU; those between voters are never rarer
+	pulsePatience   = 500 * time.Millisecond // a heartbeat may be late by AliveTimeout minus this margin
+	pulsesPerSecond = 16                     // limit across all peers, except between voters; each costs its two nodes 0.4 ms of CPU
 
-	// Of those that are exchanged where there are more members than a node connects with.
-	pulseOfMany   = 2 * time.Second // at least
-	pulsesOfVoter = 200             // a second at most: all are connected with it
+	// Limits for overlay mode, in which the cluster is too large to be fully connected.
+	pulseOfMany   = 2 * time.Second // minimum interval
+	pulsesOfVoter = 200             // maximum rate; matters for voters, to which every node connects
 	pulseLatest   = 20 * time.Second
 )
 
-// pulseForever sends pulses as long as the greeting on this connection stands.
+// heartbeatLoop sends heartbeats to a peer for as long as the handshake on connection conn is valid.
 func (m *Mesh) pulseForever(ctx context.Context, p peer.ID, conn string) {
 	for m.host.HandshakeOn(p) == conn && ctx.Err() == nil {
 		if s, err := m.host.Open(ctx, p, pulseProtocol); err == nil {
@@ -45,7 +46,7 @@ func (m *Mesh) pulseForever(ctx context.Context, p peer.ID, conn string) {
 }
 
 func (m *Mesh) pulse(ctx context.Context, s host.Stream, p peer.ID, conn string) {
-	defer s.Reset() // nothing is ever in flight that matters
+	defer s.Reset() // no important data is ever in flight
 	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
 	defer stop()
 	var theirs [pulseSize]byte
@@ -62,7 +63,7 @@ func (m *Mesh) pulse(ctx context.Context, s host.Stream, p peer.ID, conn string)
 			return
 		}
 		m.directory.NoteRoundTrip(identity.PeerOf(p), time.Since(sent))
-		every := max(mine, intervalOf(theirs)) // the one with more peers says how often
+		every := max(mine, intervalOf(theirs)) // the node with more peers determines the interval
 		m.handlePulse(p, every, theirs)
 		select {
 		case <-ctx.Done():
@@ -79,7 +80,7 @@ func (m *Mesh) answerPulse(_ context.Context, s host.Stream) {
 		return
 	}
 	var theirs [pulseSize]byte
-	var due time.Time // the next pulse, were there no distance
+	var due time.Time // when the next heartbeat would arrive with zero latency
 	for {
 		if err := s.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 			return
@@ -103,7 +104,8 @@ func (m *Mesh) answerPulse(_ context.Context, s host.Stream) {
 	}
 }
 
-// pulseInterval keeps the number of pulses a second bounded, but for those between voters.
+// heartbeatInterval returns the heartbeat interval for a peer. Except between voters, the interval grows with the
+// number of peers to limit the total rate.
 func (m *Mesh) pulseInterval(p peer.ID) time.Duration {
 	n := time.Duration(len(m.host.Libp2p().Network().Peers())) * time.Second
 	switch many, voters := m.directory.Among(m.id.Peer, identity.PeerOf(p)); {
@@ -116,14 +118,13 @@ func (m *Mesh) pulseInterval(p peer.ID) time.Duration {
 	}
 }
 
-// holds is how long one pulse counts as a sign of life.
+// heartbeatTTL returns how long a peer counts as alive after one heartbeat.
 func (m *Mesh) holds(every time.Duration) time.Duration {
 	return max(m.cfg.AliveTimeout, every+m.cfg.AliveTimeout-pulsePatience)
 }
 
-// pulseOf is a pulse: its interval in milliseconds; of the leadership that this
-// node knows the term and the sequence it came with; and the sequence of this
-// node's own record.
+// encodeHeartbeat returns a heartbeat message. It contains the interval in milliseconds, the term and sequence number
+// of the leadership that this node knows, and the sequence number of this node's own record.
 func (m *Mesh) pulseOf(every time.Duration) []byte {
 	v := m.directory.Version()
 	b := make([]byte, 0, pulseSize)
@@ -133,15 +134,15 @@ func (m *Mesh) pulseOf(every time.Duration) []byte {
 	return b
 }
 
-// intervalOf is how long the sender of a pulse will be silent, as far as it is believed.
+// intervalOf returns the interval that a heartbeat announces, capped at maxHeartbeatInterval.
 func intervalOf(pulse [pulseSize]byte) time.Duration {
 	return min(time.Duration(binary.BigEndian.Uint64(pulse[:])%(1<<20))*time.Millisecond, pulseLatest)
 }
 
-// handlePulse notes a pulse. If its sender knows of a newer leadership or has a newer
-// record than what gossip has brought, the sender is asked: gossip may lose a
-// message, most of all when two nodes have only just met. So it is while no exchange has
-// succeeded: of two nodes that dial each other at once, both may leave it to the other.
+// handleHeartbeat records a heartbeat, and starts a directory exchange if the sender has a newer leadership or record
+// than this node. Gossip can lose messages, especially between nodes that have just connected. It also starts an
+// exchange as long as none has succeeded since startup, because two nodes that dial each other simultaneously may each
+// expect the other to start it.
 func (m *Mesh) handlePulse(p peer.ID, every time.Duration, pulse [pulseSize]byte) {
 	m.directory.Contact(identity.PeerOf(p), m.holds(every), time.Now())
 	theirs := directory.Version{
@@ -150,7 +151,7 @@ func (m *Mesh) handlePulse(p peer.ID, every time.Duration, pulse [pulseSize]byte
 		Record: binary.BigEndian.Uint64(pulse[24:]),
 	}
 	misses := m.first.pending() || m.directory.Misses(identity.PeerOf(p), theirs, time.Now())
-	if misses && m.asking.Enter(string(p)) { // once at a time, whatever its pulses claim
+	if misses && m.asking.Enter(string(p)) { // at most one exchange per peer, regardless of what its heartbeats claim
 		if !m.host.Go(func(ctx context.Context) {
 			defer m.asking.Leave(string(p))
 			if m.exchange(ctx, p) {

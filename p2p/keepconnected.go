@@ -19,27 +19,25 @@ const (
 	lastBackoff  = 10 * time.Second
 	dialsAtOnce  = 16
 	tag          = "muster"
-	chosenOf     = 5 // of MaxPeers one in so many is chosen where there are more members than that
+	chosenOf     = 5 // in clusters larger than MaxPeers, a node chooses MaxPeers divided by this many non-voters
 )
 
-// attempt is when to try a peer or an address next.
+// attempt holds the dial backoff for one peer or address.
 type attempt struct {
 	pause time.Duration
 	next  time.Time
 	busy  bool
 }
 
-// outcome is how a dial ended.
+// outcome is the result of a dial.
 type outcome struct {
 	key string
 	err error
 }
 
-// keepConnected is the goroutine that keeps this node connected: with every
-// member while there are few, else with the voters and a choice of the others,
-// and as long as there is nobody, with the bootstrap addresses. It owns the
-// attempts; each dial runs by itself, so that a peer that does not answer
-// delays no other.
+// connectLoop maintains this node's connections. In a small cluster it connects to every member, and in a large one to
+// the voters and a sample of the others. While no member is connected, it also dials the bootstrap addresses. The loop
+// owns the backoff state. Each dial runs in its own goroutine, so that an unresponsive peer does not delay the others.
 func (m *Mesh) keepConnected(ctx context.Context) error {
 	attempts, outcomes := map[string]*attempt{}, make(chan outcome)
 	saved := time.Now()
@@ -69,7 +67,7 @@ func (m *Mesh) keepConnected(ctx context.Context) error {
 	}
 }
 
-// dialWanted begins the dials that are due; it gives when the next one is.
+// dialWanted starts the dials that are due and returns when the next one is due.
 func (m *Mesh) dialWanted(attempts map[string]*attempt, outcomes chan<- outcome, now time.Time) time.Time {
 	next, busy := now.Add(lastBackoff), 0
 	wanted := m.wanted()
@@ -110,7 +108,7 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// wanted is whom to connect with that is not connected, and how.
+// wanted returns a dial function for each peer or address that this node should be connected to but is not.
 func (m *Mesh) wanted() map[string]func(context.Context) error {
 	all := m.directory.Addresses()
 	m.former.Note(all, time.Now())
@@ -146,8 +144,8 @@ func (m *Mesh) wanted() map[string]func(context.Context) error {
 	return want
 }
 
-// places are where one member was, and another may be now, as after a lost cluster was restored on a new machine:
-// those of one member after the other.
+// formerAddresses returns the addresses of one known member, cycling through the members over time. A different member
+// may be there now, for example after a lost cluster was restored on a new machine.
 func (m *Mesh) places(all map[identity.PeerID][]string, now time.Time) (places []string) {
 	for _, p := range directory.Turn(slices.Sorted(maps.Keys(all)), now) {
 		for _, a := range host.DirectAddrs(all[p]) {
@@ -161,9 +159,9 @@ func (m *Mesh) places(all map[identity.PeerID][]string, now time.Time) (places [
 
 var lots = maphash.MakeSeed()
 
-// choose is the members to stay connected with: all of them, or the voters and
-// some others, those first that are connected already. About as many choose this node.
-// The choice stays the same while those are dialled, or there would be more.
+// choosePeers returns the members to stay connected to. In a small cluster, that is all of them. Otherwise it is the
+// voters and a sample of the others, preferring those already connected; about as many nodes choose this one. The
+// sample is stable while its members are being dialed, because a changing sample would create extra connections.
 func (m *Mesh) choose(all []identity.PeerID, met map[identity.PeerID]bool, now time.Time) []identity.PeerID {
 	if len(all) <= m.cfg.MaxPeers {
 		return all
@@ -193,7 +191,7 @@ func (m *Mesh) choose(all []identity.PeerID, met map[identity.PeerID]bool, now t
 	return all[:min(len(all), len(l.Voters)+max(1, m.cfg.MaxPeers/chosenOf))]
 }
 
-// bootstrap connects with whoever is at an address.
+// bootstrap connects to the peer at an address, whose ID is not known in advance.
 func (m *Mesh) bootstrap(ctx context.Context, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, host.MeetTimeout)
 	defer cancel()
@@ -211,22 +209,21 @@ func (m *Mesh) bootstrap(ctx context.Context, addr string) error {
 	return m.host.Meet(ctx, info.ID)
 }
 
-// shutOut ends the connections of removed members and serves them no more.
+// evictRemoved deletes removed members from the directory, closes their connections and rejects them from then on.
 func (m *Mesh) shutOut(removed []identity.PeerID) {
 	m.directory.ForgetAll(removed)
 	m.former.Forget(removed)
 	m.host.Remove(removed)
 }
 
-// busyFor is how much longer a peer's pulses are waited for while it sends other things. On a thin line they
-// may wait seconds behind a large transfer, which would begin anew with the connection.
+// busyGrace is how much longer to wait for a peer's heartbeats while other data is arriving from it. On a slow link,
+// heartbeats can wait for seconds behind a large transfer, and closing the connection would restart that transfer.
 const busyFor = 15 * time.Second
 
-// watchLiveness is the goroutine that judges who is alive, and ends the
-// connections of peers that are silent for long, so that streams to them fail
-// and their users turn elsewhere.
+// watchLiveness periodically re-evaluates which peers are alive. It closes the connections of peers that stay
+// unresponsive, so that streams to them fail and callers can fail over.
 func (m *Mesh) watchLiveness(ctx context.Context) error {
-	var busy map[identity.PeerID]time.Time // since when they would be taken for silent
+	var busy map[identity.PeerID]time.Time // when each peer that is still sending data first missed its heartbeats
 	for {
 		now, before := time.Now(), busy
 		silent, next := m.directory.Expire(now)

@@ -13,9 +13,10 @@ import (
 	"muster/p2p/identity"
 )
 
-const lookAtAddresses = 5 * time.Second // for one that has changed
+const lookAtAddresses = 5 * time.Second // how often to check whether this node's addresses have changed
 
-// advertiseMDNS tells others where this node is, and again when that has changed while it runs.
+// advertiseMDNS advertises this node by multicast DNS. When the node's addresses change, it restarts the advertisement
+// and announces a new record.
 func (m *Mesh) advertiseMDNS(ctx context.Context) error {
 	for {
 		at, stop := host.Dialable(m.host.Libp2p().Addrs()), func() {}
@@ -32,7 +33,7 @@ func (m *Mesh) advertiseMDNS(ctx context.Context) error {
 	}
 }
 
-// moves returns when the node's addresses are others, or with false when ctx ends.
+// awaitAddressChange blocks until the node's addresses differ from at. It returns false if ctx is done first.
 func (m *Mesh) moves(ctx context.Context, at []string) bool {
 	tick := time.NewTicker(lookAtAddresses)
 	defer tick.Stop()
@@ -46,9 +47,8 @@ func (m *Mesh) moves(ctx context.Context, at []string) bool {
 	return true
 }
 
-// multicast announces this node, with the addresses that it has now, and notes the members
-// it finds, until it is stopped. Without multicast (a container, a strict network) the mesh
-// does without.
+// startMDNS advertises this node's current addresses and records the members that it discovers, until stop is called.
+// If multicast is unavailable, as in some containers and restricted networks, the mesh works without it.
 func (m *Mesh) multicast() (stop func()) {
 	s := mdns.NewMdnsService(m.host.Libp2p(), host.MDNSService(m.id.Cluster), found(func(info peer.AddrInfo) {
 		m.noteSeen(info)
@@ -78,5 +78,5 @@ func (m *Mesh) noteSeen(info peer.AddrInfo) {
 
 type found func(peer.AddrInfo)
 
-// HandlePeerFound is libp2p's callback.
+// HandlePeerFound implements mdns.Notifee.
 func (f found) HandlePeerFound(info peer.AddrInfo) { f(info) }

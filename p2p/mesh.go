@@ -23,8 +23,8 @@ import (
 	"muster/p2p/reach"
 )
 
-// Mesh is this node's place among the others. Its methods may be called by
-// anyone at any time; those that need the network wait until Run has begun.
+// Mesh connects this node to the other members of its cluster. It is safe for concurrent use. Methods that need the
+// network block until Run has started.
 type Mesh struct {
 	cfg       Config
 	log       *slog.Logger
@@ -35,32 +35,32 @@ type Mesh struct {
 	former    directory.FormerPeers
 	reach     *reach.Reach
 	admission *join.Server
-	wakers    // of its goroutines
+	wakers    // channels that wake the background goroutines
 
-	rumours  host.LogLimiter // of bad announcements
-	swaps    *host.Limit     // exchanges of the directory that are answered
-	asking   *host.Limit     // and those that are asked for
-	learning chan struct{}   // held during an exchange that is asked for
+	rumours  host.LogLimiter // rate-limits log messages about invalid announcements
+	swaps    *host.Limit     // limits incoming directory exchanges
+	asking   *host.Limit     // limits the outgoing exchanges that heartbeats trigger
+	learning chan struct{}   // semaphore held during an outgoing exchange
 	first    firstExchange
 
-	issuing        atomic.Uint64 // number of the authority that makes certificates now
-	fullyConnected atomic.Bool   // with all that it chose of many
+	issuing        atomic.Uint64 // number of the CA that currently issues certificates
+	fullyConnected atomic.Bool   // in overlay mode, whether all chosen peers are connected
 	started        atomic.Bool
-	announcing     sync.Mutex // held while this node's record or leadership is made and known here; taken before mu
+	announcing     sync.Mutex // held while creating and applying this node's own announcements; acquired before mu
 
 	mu       sync.Mutex
 	record   directory.Record
-	leading  *directory.Leadership // what this node announces, nil if it does not lead
-	sequence uint64                // of this node's last announcement
+	leading  *directory.Leadership // leadership that this node announces; nil if it is not the leader
+	sequence uint64                // sequence number of this node's last announcement
 }
 
-// wakers wake the goroutines of a mesh: each says to one that there is something to do.
+// wakers holds the channels that signal work to a Mesh's background goroutines.
 type wakers struct {
-	redial       chan struct{} // who keeps connected
-	announceNow  chan struct{} // who announces: there is something new
-	reannounce   chan struct{} // the same: there is someone new
-	renewing     chan struct{} // who keeps the certificate
-	outdatedList chan struct{} // who keeps the list of removed members
+	redial       chan struct{} // wakes connectLoop
+	announceNow  chan struct{} // wakes announceLoop to send a changed announcement
+	reannounce   chan struct{} // wakes announceLoop to repeat the record for new peers
+	renewing     chan struct{} // wakes renewCertificateLoop
+	outdatedList chan struct{} // wakes fetchRemovedLoop
 }
 
 func newWakers() wakers {
@@ -68,7 +68,7 @@ func newWakers() wakers {
 	return wakers{redial: one(), announceNow: one(), reannounce: one(), renewing: one(), outdatedList: one()}
 }
 
-// New reads the identity; nothing is listened on or dialled before Run.
+// New loads the node's identity and returns a Mesh. The Mesh neither listens nor dials until Run is called.
 func New(cfg Config) (*Mesh, error) {
 	cfg.defaults()
 	id, err := identity.Load(cfg.Dir)
@@ -96,7 +96,7 @@ func New(cfg Config) (*Mesh, error) {
 	if m.host, err = m.newHost(); err != nil {
 		return nil, fmt.Errorf("mesh: %w", err)
 	}
-	if removed, err := m.directory.Restore(cfg.Dir); err != nil { // it is heard anew
+	if removed, err := m.directory.Restore(cfg.Dir); err != nil { // not fatal: the leader announces it again
 		m.log.Warn("what was heard of the leadership is not read", "err", err)
 	} else {
 		m.host.Remove(removed)
@@ -131,14 +131,14 @@ func (m *Mesh) newHost() (*host.Host, error) {
 	}), nil
 }
 
-// serve answers what other nodes ask of a mesh.
+// registerHandlers registers the handlers of the mesh's own protocols.
 func (m *Mesh) serve() {
 	m.host.HandleLimited(exchangeProtocol, m.swaps, m.answerExchange)
 	m.host.HandleLimited(removedProtocol, m.swaps, m.answerRemoved)
 	m.host.Handle(pulseProtocol, m.answerPulse)
 }
 
-// happened acts on what happens to this node's connections.
+// handleHostEvent reacts to changes in this node's connections.
 func (m *Mesh) happened(e host.Event) {
 	switch e := e.(type) {
 	case host.Met:
@@ -153,7 +153,7 @@ func (m *Mesh) happened(e host.Event) {
 		m.reach.Wake()
 		poke(m.redial)
 	case host.Lost:
-		poke(m.reannounce) // it may live, and hear of this node by others
+		poke(m.reannounce) // the peer may be alive and can then learn about this node through gossip
 		m.reach.Forget(e.Peer)
 	case host.Introduced:
 		if m.believe(e.Handover, nil) {
@@ -162,8 +162,8 @@ func (m *Mesh) happened(e host.Event) {
 	}
 }
 
-// Run listens, connects and serves until ctx ends; then it ends every stream
-// and waits for the handlers.
+// Run listens, connects to peers and serves streams until ctx is done. It then closes all streams and waits for the
+// handlers to return.
 func (m *Mesh) Run(ctx context.Context) error {
 	if m.started.Swap(true) {
 		return errors.New("mesh: run twice")
@@ -179,10 +179,10 @@ func (m *Mesh) Run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("mesh: %w", err)
 	}
-	defer relays.Close() // it has nothing to fail at
+	defer relays.Close() // closing the relay cannot fail
 	gossip, err := m.start(ctx)
 	if errors.Is(err, context.Canceled) && ctx.Err() != nil {
-		return nil // it was told to end before it had begun
+		return nil // canceled during startup
 	}
 	if err != nil {
 		return fmt.Errorf("mesh: %w", err)
@@ -198,7 +198,7 @@ func (m *Mesh) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// start listens, once all that is spoken here is served.
+// start sets up gossip and starts listening. All other handlers must already be registered.
 func (m *Mesh) start(ctx context.Context) (*gossip, error) {
 	m.recall()
 	g, err := m.newGossip(ctx)
@@ -216,15 +216,16 @@ func (m *Mesh) start(ctx context.Context) (*gossip, error) {
 	return g, nil
 }
 
-// Ready is closed once the mesh listens.
+// Ready returns a channel that is closed once the mesh is listening.
 func (m *Mesh) Ready() <-chan struct{} { return m.host.Ready() }
 
-// Handle serves a protocol to members: see host.Host, as for the following.
+// Handle registers a handler for streams from members. This method and the following ones delegate to host.Host, which
+// documents them in detail.
 func (m *Mesh) Handle(protocol string, f func(ctx context.Context, s host.Stream)) {
 	m.host.Handle(protocol, f)
 }
 
-// Listener gives the incoming streams of a protocol.
+// Listener returns a net.Listener for the incoming streams of a protocol.
 func (m *Mesh) Listener(protocol string) net.Listener { return m.host.Listener(protocol) }
 
 // Dial opens a stream to a member.
@@ -232,48 +233,50 @@ func (m *Mesh) Dial(ctx context.Context, to identity.PeerID, protocol string) (h
 	return m.host.Dial(ctx, to, protocol)
 }
 
-// DialEarly is Dial for who speaks first, and does not wait for the member to accept.
+// DialEarly is like Dial, but does not wait for the member to accept the stream. Use it when the dialer writes first.
 func (m *Mesh) DialEarly(ctx context.Context, to identity.PeerID, protocol string) (host.Stream, error) {
 	return m.host.DialEarly(ctx, to, protocol)
 }
 
-// DialSide is DialEarly on a second connection, for a little that must not wait behind other streams.
+// DialSide is like DialEarly, but uses a separate connection for small messages that must not wait behind other
+// streams.
 func (m *Mesh) DialSide(ctx context.Context, to identity.PeerID, protocol string) (host.Stream, error) {
 	return m.host.DialSide(ctx, to, protocol)
 }
 
-// Ended says whether a peer's process has ended for sure. It takes as long as the peer's machine takes to answer.
+// Ended reports whether a peer's process has definitely exited. It blocks until the peer's machine responds or ctx is
+// done.
 func (m *Mesh) Ended(ctx context.Context, p identity.PeerID) bool { return m.host.Ended(ctx, p) }
 
-// Disconnect ends the connections with a peer; the mesh connects again if it may.
+// Disconnect closes all connections to a peer. The mesh reconnects if it is allowed to.
 func (m *Mesh) Disconnect(p identity.PeerID) { m.host.Disconnect(p) }
 
-// Via says how this node is connected with a peer: "" if it is not.
+// Via returns how this node is connected to a peer, or "" if it is not connected.
 func (m *Mesh) Via(p identity.PeerID) string { return m.host.Via(p) }
 
-// RefusedBy says why a member turns this node away, nil if it does not.
+// RefusedBy returns the reason why a member rejects this node, or nil if it does not.
 func (m *Mesh) RefusedBy(p identity.PeerID) error { return m.host.RefusedBy(p) }
 
-// CertificateOf is the certificate of a member that is connected, nil of who is none.
+// CertificateOf returns the certificate of a connected member, or nil if the peer is not a member.
 func (m *Mesh) CertificateOf(p identity.PeerID) *identity.Certificate { return m.host.CertificateOf(p) }
 
-// Traffic tells what streams have carried.
+// Traffic returns the traffic counters of each protocol.
 func (m *Mesh) Traffic() []host.Traffic { return m.host.Traffic() }
 
-// ID is this node.
+// ID returns this node's peer ID.
 func (m *Mesh) ID() identity.PeerID { return m.id.Peer }
 
-// ClusterID is the cluster this node is a member of.
+// ClusterID returns the ID of this node's cluster.
 func (m *Mesh) ClusterID() string { return m.id.Cluster }
 
-// ClusterName is what the cluster was called when it was founded.
+// ClusterName returns the name that the cluster was given when it was created.
 func (m *Mesh) ClusterName() string { return m.id.ClusterName() }
 
-// Certificate is this node's proof of membership.
+// Certificate returns this node's membership certificate.
 func (m *Mesh) Certificate() identity.Certificate { return *m.id.Certificate() }
 
-// ShutOut says whether most of the other voters that this node last heard of turn it away as
-// removed from the cluster: a single member's word is not believed.
+// ShutOut reports whether a majority of the other last known voters reject this node as removed from the cluster. It
+// requires a majority so that one faulty member cannot convince the node that it was removed.
 func (m *Mesh) ShutOut() bool {
 	others := slices.DeleteFunc(slices.Clone(m.directory.LastVoters()), func(p identity.PeerID) bool { return p == m.id.Peer })
 	refusals := 0
@@ -285,10 +288,10 @@ func (m *Mesh) ShutOut() bool {
 	return refusals > len(others)/2
 }
 
-// Directory is who is there and who leads.
+// Directory returns this node's view of the cluster's members and its leader.
 func (m *Mesh) Directory() *directory.Directory { return m.directory }
 
-// Addresses are the multiaddrs that others can dial this node at, once it is up.
+// Addresses returns the multiaddrs at which other nodes can dial this node, or nil if the mesh is not ready yet.
 func (m *Mesh) Addresses() []string {
 	select {
 	case <-m.host.Ready():
@@ -298,11 +301,11 @@ func (m *Mesh) Addresses() []string {
 	}
 }
 
-// Token composes the join token that this node joined with, which may have ended.
+// Token returns a join token with the secret that this node joined with. That secret may have expired.
 func (m *Mesh) Token() identity.Token { return m.TokenWith(m.id.Secret) }
 
-// TokenWith composes a join token from a secret and the addresses of the members
-// that are alive: this node first, and those that cannot be dialled by all last.
+// TokenWith builds a join token from a secret and the addresses of the live members. This node comes first, except that
+// nodes that need a relay come last.
 func (m *Mesh) TokenWith(secret []byte) identity.Token {
 	var addrs []string
 	add := func(texts []string) {
@@ -337,5 +340,5 @@ func (m *Mesh) TokenWith(secret []byte) identity.Token {
 	return m.id.Token(secret, addrs)
 }
 
-// SetAdmitter says who decides about joiners when this node leads.
+// SetAdmitter sets the Admitter that handles join requests while this node is the leader.
 func (m *Mesh) SetAdmitter(a join.Admitter) { m.admission.SetAdmitter(a) }

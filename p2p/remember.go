@@ -10,10 +10,11 @@ import (
 )
 
 const (
-	rememberEvery = 2 * time.Second // at most; nothing is written unless it changed
+	rememberEvery = 2 * time.Second // minimum time between saves; unchanged files are not rewritten
 )
 
-// recall reads the members met before; they are tried until the directory is known.
+// loadPeers loads the member addresses saved by an earlier run. They let the node connect before it has received the
+// directory.
 func (m *Mesh) recall() {
 	known, err := directory.LoadPeers(m.cfg.Dir)
 	if err != nil {
@@ -30,12 +31,13 @@ func (m *Mesh) recall() {
 	}
 }
 
-// Met tells whether this node knows of another member, or has met one before.
+// Met reports whether this node knows another member, or knew one before it restarted.
 func (m *Mesh) Met() bool {
 	return m.host.Sightings.Any() || len(m.directory.Nodes()) > 1
 }
 
-// remember writes them: the voters, others that are known now, and those that were, as they fit.
+// savePeers saves the known leadership and up to directory.MaxRemembered member addresses. Voters come first, then the
+// other current members, then members that have dropped out of the directory.
 func (m *Mesh) remember() {
 	if err := m.directory.Save(m.cfg.Dir); err != nil {
 		m.log.Warn("not remembered", "err", err)

@@ -11,31 +11,30 @@ import (
 const (
 	renewPause    = time.Minute
 	renewPauseMax = time.Hour
-	renewSoon     = 2 * time.Second // the same, of a certificate whose authority is changed
+	renewSoon     = 2 * time.Second // replaces renewPause during a CA rotation
 	renewSoonMax  = renewPause / 2
-	renewEach     = 20 * time.Millisecond // apart, if all members renew at once
+	renewEach     = 20 * time.Millisecond // average spacing between nodes when all members renew together
 )
 
-// renewDue is when a certificate is to be renewed: after a third of its time, and a
-// bit, so that nodes that joined together do not all come at once.
+// renewDue returns when to renew a certificate: after a third of its lifetime, plus jitter so that nodes that joined
+// together do not renew at the same time.
 func renewDue(c *identity.Certificate) time.Time {
 	third := c.NotAfter.Sub(c.NotBefore.Add(identity.Skew)) / 3
 	return c.NotAfter.Add(-2 * third).Add(rand.N(third/10 + 1))
 }
 
-// keepCertificate is the goroutine that renews this node's certificate, for as long
-// as the mesh runs.
+// renewCertificateLoop renews this node's certificate whenever that is due, until ctx is done.
 func (m *Mesh) keepCertificate(ctx context.Context) error {
 	pause := renewPause
 	for due := renewDue(m.id.Certificate()); ; {
-		t := time.NewTimer(max(0, min(time.Until(due), renewPauseMax))) // looked at now and then: clocks jump
+		t := time.NewTimer(max(0, min(time.Until(due), renewPauseMax))) // wake up periodically, because the clock can jump
 		select {
 		case <-ctx.Done():
 			t.Stop()
 			return nil
 		case <-m.renewing:
 			t.Stop()
-			if pause > renewSoonMax { // else it is being asked for already
+			if pause > renewSoonMax { // otherwise an urgent renewal is already scheduled
 				pause, due = renewSoon, time.Now().Add(m.renewSpread())
 			}
 			continue
@@ -52,7 +51,7 @@ func (m *Mesh) keepCertificate(ctx context.Context) error {
 			pause, due = renewPause, renewDue(m.id.Certificate())
 			_, by := m.id.Certificate().Issued()
 			m.log.Info("certificate renewed", "until", m.id.Certificate().NotAfter, "authority", by)
-			m.tellRecord() // with it
+			m.tellRecord() // announce the new certificate
 		default:
 			m.log.Warn("certificate not renewed yet", "until", m.id.Certificate().NotAfter, "err", err)
 			due = time.Now().Add(pause)
@@ -63,12 +62,12 @@ func (m *Mesh) keepCertificate(ctx context.Context) error {
 	}
 }
 
-// renewSpread is chance's share of the time that all members take who renew at once.
+// renewSpread returns a random delay that spreads the renewals of all members over time.
 func (m *Mesh) renewSpread() time.Duration {
 	return rand.N(time.Duration(1+len(m.directory.Nodes())) * renewEach)
 }
 
-// renew gets a new certificate from the leader and keeps it.
+// renew requests a new certificate from the leader and stores it.
 func (m *Mesh) renew(ctx context.Context) error {
 	raw, err := m.admission.Renewal(ctx)
 	if err != nil {

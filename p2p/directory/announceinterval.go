@@ -4,40 +4,39 @@ import (
 	"time"
 )
 
-// How often what is announced is repeated, so that nothing rests on one message's arrival.
+// Announcements are repeated at these intervals, so that a lost message does no lasting harm.
 const (
 	LeadershipEvery   = 4 * time.Second
 	recordEvery       = 30 * time.Second
-	recordsPerSecond  = 10 // at most, over all nodes: with more than 300 nodes each announces more rarely
+	recordsPerSecond  = 10 // cluster-wide limit; above 300 nodes, each node announces less often
 	meetingsPerSecond = 50
 
-	// FirstMeeting is how long after meeting someone a node announces its record again; with more
-	// than ten nodes it does so later, too.
+	// FirstMeeting is how soon a node repeats its record after connecting to a new peer. The delay returned by Meeting
+	// is longer in clusters of more than ten nodes.
 	FirstMeeting = 200 * time.Millisecond
 )
 
-// recordEvery is how often a node announces its record again: the more nodes,
-// the rarer, so that all records together stay at ten a second. Called with the
-// lock held.
+// recordEvery returns the interval at which a node repeats its record. The interval grows with the cluster, so that the
+// total rate stays within recordsPerSecond. The caller must hold d.mu.
 func (d *Directory) recordEvery() time.Duration {
 	return max(recordEvery, time.Duration(len(d.entries))*time.Second/recordsPerSecond)
 }
 
-// Interval is recordEvery for those who do not hold the lock.
+// Interval returns the interval at which a node repeats its record.
 func (d *Directory) Interval() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.recordEvery()
 }
 
-// Meeting is how long after meeting someone this node announces its record again.
+// Meeting returns the base delay for repeating this node's record after it connects to a new peer.
 func (d *Directory) Meeting() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return max(FirstMeeting, time.Duration(len(d.entries))*time.Second/meetingsPerSecond)
 }
 
-// Own are this node's latest announcements: its record and, if it leads, its leadership.
+// Own returns this node's latest announcements: its record and, if it is the leader, its leadership.
 func (d *Directory) Own() (own [2]*Announcement) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

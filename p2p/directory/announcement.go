@@ -12,44 +12,43 @@ import (
 )
 
 const (
-	MaxAnnouncement = 64 << 10 // bytes of one announcement, envelope and all
-	MaxAddresses    = 16       // of one node
-	maxLabels       = 32       // of one node
-	maxLabel        = 256      // bytes of a label's name or value, and of the other texts of a record
+	MaxAnnouncement = 64 << 10 // maximum size of an announcement in bytes, including its envelope
+	MaxAddresses    = 16       // maximum number of addresses per node
+	maxLabels       = 32       // maximum number of labels per node
+	maxLabel        = 256      // maximum length in bytes of a label's name or value, and of a record's other strings
 )
 
-// Record is what a node tells about itself.
+// Record is the information that a node publishes about itself.
 type Record struct {
 	Name     string            `json:"name"`
-	API      string            `json:"api,omitempty"`       // ip:port of its master API
-	AgentAPI string            `json:"agent_api,omitempty"` // ip:port of its agent API
+	API      string            `json:"api,omitempty"`       // ip:port of the node's master API
+	AgentAPI string            `json:"agent_api,omitempty"` // ip:port of the node's agent API
 	Version  string            `json:"version,omitempty"`
 	Started  time.Time         `json:"started,omitzero"`
-	Labels   map[string]string `json:"labels,omitempty"` // such as its failure domain
+	Labels   map[string]string `json:"labels,omitempty"` // node labels, such as the failure domain
 }
 
-// Announcement is one signed fact from one node: its record or its leadership.
-// It carries the signer's certificate, so that anyone can check it who has
-// never met the signer.
+// Announcement is a signed message from one node that contains either its record or its leadership. It includes the
+// signer's certificate, so that nodes that have never connected to the signer can verify it.
 type Announcement struct {
 	Cluster    string          `json:"cluster"`
 	Peer       identity.PeerID `json:"peer"`
-	Sequence   uint64          `json:"sequence"` // grows with each announcement of the peer; its clock in nanoseconds
+	Sequence   uint64          `json:"sequence"` // increases with each announcement; the peer's clock in nanoseconds
 	Record     *Record         `json:"record,omitempty"`
-	Addresses  []string        `json:"addresses,omitempty"` // multiaddrs, with Record
-	Reach      Reachability    `json:"reach,omitempty"`     // with Record
-	Trusts     uint64          `json:"trusts,omitempty"`    // with Record: number of the newest authority that the peer believes
-	Asks       bool            `json:"asks,omitempty"`      // with Record, always: to who does not ask for the list of removed members, leaders of the first release send all of it
+	Addresses  []string        `json:"addresses,omitempty"` // the peer's multiaddrs; set with Record
+	Reach      Reachability    `json:"reach,omitempty"`     // how the peer can be reached; set with Record
+	Trusts     uint64          `json:"trusts,omitempty"`    // number of the newest CA that the peer trusts; set with Record
+	Asks       bool            `json:"asks,omitempty"`      // always set with Record; without it, first-release leaders push the whole removed list
 	Leadership *Leadership     `json:"leadership,omitempty"`
 
-	Raw []byte                `json:"-"` // the envelope as it came
-	By  *identity.Certificate `json:"-"` // of the signer
+	Raw []byte                `json:"-"` // the signed envelope, exactly as received
+	By  *identity.Certificate `json:"-"` // the signer's certificate
 }
 
-// issued is when the signer made it, by its own clock.
+// issued returns when the announcement was created, according to the signer's clock.
 func (a *Announcement) issued() time.Time { return time.Unix(0, int64(a.Sequence)) }
 
-// signer is the number of the authority that the signer's certificate is of.
+// signer returns the number of the CA that issued the signer's certificate.
 func (a *Announcement) signer() uint64 {
 	if a.By == nil {
 		return 0
@@ -58,7 +57,7 @@ func (a *Announcement) signer() uint64 {
 	return by
 }
 
-// Seal signs an announcement of this node.
+// Seal signs the announcement with this node's identity and stores the result in a.Raw.
 func (a *Announcement) Seal(id *identity.Identity) error {
 	a.Cluster, a.Peer, a.By = id.Cluster, id.Peer, id.Certificate()
 	if err := a.check(id); err != nil {
@@ -75,8 +74,7 @@ func (a *Announcement) Seal(id *identity.Identity) error {
 	return err
 }
 
-// Unseal decodes an announcement and checks its signer's membership, its
-// signature and its bounds.
+// Unseal decodes an announcement and verifies the signer's membership, the signature and the size limits.
 func Unseal(id *identity.Identity, raw []byte, now time.Time) (*Announcement, error) {
 	if len(raw) > MaxAnnouncement {
 		return nil, fmt.Errorf("announcement of %d bytes, more than %d", len(raw), MaxAnnouncement)
@@ -98,7 +96,7 @@ func Unseal(id *identity.Identity, raw []byte, now time.Time) (*Announcement, er
 	return a, a.check(id)
 }
 
-// check holds an announcement to its bounds, before it is sent and when it came.
+// check validates an announcement. It is called both before sending and after receiving.
 func (a *Announcement) check(id *identity.Identity) error {
 	switch {
 	case (a.Record == nil) == (a.Leadership == nil):
@@ -117,7 +115,7 @@ func (a *Announcement) check(id *identity.Identity) error {
 	}
 }
 
-// CheckRecord holds a record to its bounds.
+// CheckRecord validates a record and its addresses, including their size limits.
 func CheckRecord(r *Record, addresses []string) error {
 	if err := identity.CheckName(r.Name); err != nil {
 		return fmt.Errorf("record: %w", err)
@@ -144,11 +142,11 @@ func CheckRecord(r *Record, addresses []string) error {
 	return nil
 }
 
-// Reachability is how others reach a node, as its record tells it.
+// Reachability describes how other nodes can reach a node. It is announced with the node's record.
 type Reachability string
 
 const (
-	ReachUnknown Reachability = ""        // nobody has tried
-	ReachDirect  Reachability = "direct"  // whoever tried could dial it
-	ReachRelayed Reachability = "relayed" // someone could not: it has reservations at relays
+	ReachUnknown Reachability = ""        // no peer has tried to dial the node yet
+	ReachDirect  Reachability = "direct"  // every peer that tried could dial the node
+	ReachRelayed Reachability = "relayed" // some peer could not dial the node, so it has reservations at relays
 )

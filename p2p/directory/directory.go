@@ -14,95 +14,94 @@ import (
 	"muster/p2p/identity"
 )
 
-// MaxNodes is how many a directory holds.
+// MaxNodes is the maximum number of nodes in a directory.
 const MaxNodes = 1 << 14
 
-// ErrStale: an announcement tells nothing new.
+// ErrStale means that an announcement is a duplicate or is older than the one in the directory.
 var ErrStale = errors.New("known already, or older than what is known")
 
-// Node is what this node knows of one member.
+// Node is this node's view of one cluster member.
 type Node struct {
 	Peer identity.PeerID
 	Record
 	Addresses []string // multiaddrs
 	Reach     Reachability
-	Trusts    uint64 // number of the newest authority that it believes
-	Signer    uint64 // number of the authority that its certificate is of
+	Trusts    uint64 // number of the newest CA that the node trusts
+	Signer    uint64 // number of the CA that issued the node's certificate
 	LastSeen  time.Time
-	Alive     bool          // it answers this node; of a node that is not connected: it has lately been heard of
-	RoundTrip time.Duration // from this node; 0: not measured
+	Alive     bool          // responds to this node or, if it is not connected, has announced itself recently
+	RoundTrip time.Duration // round-trip time from this node; 0 if not measured
 }
 
-// Directory is who is there and who leads, as far as this node knows. Its
-// methods may be called by anyone.
+// Directory is this node's view of the cluster's members and its leader. It is safe for concurrent use.
 type Directory struct {
 	self    identity.PeerID
-	alive   time.Duration // how long one sign of life holds
+	alive   time.Duration // how long a peer counts as alive after it connects
 	mu      sync.Mutex
 	entries map[identity.PeerID]*entry
-	held    map[[sha256.Size]byte]identity.PeerID // whose record has these bytes
-	leading *Announcement                         // the latest leadership
-	led     uint64                                // the sequence that brought it as it is
-	heard   time.Time                             // when it came
+	held    map[[sha256.Size]byte]identity.PeerID // maps the hash of each stored record to its peer
+	leading *Announcement                         // latest leadership announcement
+	led     uint64                                // sequence number of the announcement that last changed the leadership
+	heard   time.Time                             // when the latest leadership announcement arrived
 	changed chan struct{}
-	checked time.Time         // the last time expire ran
-	epoch   uint64            // of the cluster, as far as is known
-	voters  []identity.PeerID // of the latest leadership, also of before this process began
-	saved   savedLeadership   // as it is on disk; whoever saves owns it
+	checked time.Time         // when Expire last ran
+	epoch   uint64            // latest known epoch of the cluster
+	voters  []identity.PeerID // voters of the latest leadership, possibly restored from disk
+	saved   savedLeadership   // copy of the data on disk; owned by the caller of Save
 	removed removedMembers
-	overlay bool // there are more nodes than this one connects to
+	overlay bool // the cluster is too large for this node to connect to every member
 	silence silenceTimeout
 }
 
 type entry struct {
-	record    *Announcement // nil: connected, but its record has not come yet
-	since     uint64        // the sequence that brought the record as it is
+	record    *Announcement // nil if the peer is connected but its record has not arrived yet
+	since     uint64        // sequence number of the announcement that last changed the record
 	connected bool
-	until     time.Time // answers this node until then
-	heard     time.Time // when its record came, or was made if that is not known; zero: it is gone
+	until     time.Time // the peer counts as alive until this time
+	heard     time.Time // when the record arrived (or was issued, if unknown); zero after a disconnect
 	seen      time.Time
-	isAlive   bool        // as was last told
-	asked     Version     // what its pulse told when it was last asked for what this node misses
-	answered  time.Time   // when it had told all it knows
-	trips     *roundTrips // nil: it was never connected
+	isAlive   bool        // liveness as last reported to watchers
+	asked     Version     // version in the peer's heartbeat at the last completed sync
+	answered  time.Time   // time of the last completed sync with the peer
+	trips     *roundTrips // nil if the peer has never been connected
 
-	failed          bool      // it could not be dialled last, and is not connected
-	gossipSightings int       // how often it was heard of since, by gossip that others carry
-	lastSighting    time.Time // the last time
-	failedAlive     bool      // it could not be dialled after it was heard of, either
+	failed          bool      // the last dial failed and the peer is not connected
+	gossipSightings int       // announcements from the peer received through gossip since a dial failed
+	lastSighting    time.Time // time of the last such announcement
+	failedAlive     bool      // a dial failed even after gossip had shown that the peer is alive
 
-	missed  bool      // the leader says that it does not hear it
-	givenUp time.Time // when its connections were last closed because it was silent
+	missed  bool      // the leader reports the peer as unresponsive
+	givenUp time.Time // when the peer's connections were last closed because it was unresponsive
 }
 
-// New returns an empty directory of a node, for which one sign of life holds for so long.
+// New returns an empty directory for node self. A peer counts as alive for the duration alive after it connects.
 func New(self identity.PeerID, alive time.Duration) *Directory {
 	return &Directory{self: self, alive: alive, silence: silenceTimeout{least: alive}, entries: map[identity.PeerID]*entry{}, held: map[[sha256.Size]byte]identity.PeerID{}, changed: make(chan struct{})}
 }
 
-// SetEpoch has nothing heeded of an earlier one.
+// SetEpoch sets the cluster's epoch. Leadership announcements from earlier epochs are rejected.
 func (d *Directory) SetEpoch(epoch uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.epoch = epoch
 }
 
-// Epoch is the latest that this node has heard of.
+// Epoch returns the latest epoch that this node knows.
 func (d *Directory) Epoch() uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.epoch
 }
 
-// Changed is closed at the next change of leadership, of a record or of who is
-// alive. Take it first, look then, and wait last.
+// Changed returns a channel that is closed at the next change of the leadership, a record or a node's liveness. To
+// avoid missing a change, get the channel before reading the directory, and then wait on it.
 func (d *Directory) Changed() <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.changed
 }
 
-// Nodes lists the members whose records are known, this one too, by name.
+// Nodes returns the members whose records are known, including this node, sorted by name.
 func (d *Directory) Nodes() []Node {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -118,14 +117,14 @@ func (d *Directory) Nodes() []Node {
 	return nodes
 }
 
-// Len is how many members are known.
+// Len returns the number of known members.
 func (d *Directory) Len() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.entries)
 }
 
-// Node is one member; false if its record is not known.
+// Node returns one member, or false if its record is not known.
 func (d *Directory) Node(p identity.PeerID) (Node, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -136,7 +135,7 @@ func (d *Directory) Node(p identity.PeerID) (Node, bool) {
 	return d.node(p, e), true
 }
 
-// node is called with the lock held.
+// node converts an entry to a Node. The caller must hold d.mu.
 func (d *Directory) node(p identity.PeerID, e *entry) Node {
 	n := Node{Peer: p, Record: *e.record.Record, LastSeen: e.seen, Alive: e.isAlive, RoundTrip: e.trips.shortest()}
 	n.Labels = maps.Clone(n.Labels)
@@ -148,15 +147,15 @@ func (d *Directory) node(p identity.PeerID, e *entry) Node {
 	return n
 }
 
-// tell wakes those who wait for a change. Called with the lock held.
+// notifyChanged wakes all goroutines that are waiting on Changed. The caller must hold d.mu.
 func (d *Directory) tell() {
 	close(d.changed)
 	d.changed = make(chan struct{})
 }
 
-// Apply takes a verified announcement. It says whether that told anything new;
-// the error says why it was not even a newer word for what is known.
-// gossiped: it came as fresh gossip, not in an exchange of what is known.
+// Apply adds a verified announcement to the directory and reports whether it changed the record or the leadership. It
+// returns an error if the announcement is stale or is rejected. gossiped is true if the announcement has just arrived
+// through gossip, and false if it came from a directory sync and may be old.
 func (d *Directory) Apply(a *Announcement, gossiped bool, now time.Time) (news bool, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -171,12 +170,13 @@ func (d *Directory) Apply(a *Announcement, gossiped bool, now time.Time) (news b
 	return news, err
 }
 
-// echoesCount is how often a node has to be heard of: one word may have been under way
-// when it died.
+// minGossipSightings is how many announcements prove that an undialable node is alive. One is not enough, because it
+// may have been in flight when the node died.
 const echoesCount = 2
 
-// Apart are the nodes that live, for others pass on what they announce, and that this one cannot dial. One that
-// was down when it was dialled last, and is back, is not of them. In an overlay it may never be dialled again.
+// Apart returns the number of nodes that this node cannot dial although gossip shows that they are alive. A node that
+// was down during the last dial and has since come back is not counted, except in overlay mode, where it may never be
+// dialed again.
 func (d *Directory) Apart(now time.Time) (n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -190,8 +190,8 @@ func (d *Directory) Apart(now time.Time) (n int) {
 
 func (d *Directory) applyRecord(a *Announcement, gossiped bool, now time.Time) (bool, error) {
 	e := d.entries[a.Peer]
-	// An old record may be of a node that is long gone; but who is connected is here, and
-	// its clock is wrong, or this node's.
+	// Reject an old record, because its node may be long gone. If the node is connected, the record only looks old
+	// because one of the two clocks is wrong.
 	here := a.Peer == d.self || e != nil && e.connected
 	if !here && now.Sub(a.issued()) > forgetAfter {
 		return false, fmt.Errorf("record of %s: %w", a.Peer.Short(), ErrStale)
@@ -218,7 +218,7 @@ func (d *Directory) applyRecord(a *Announcement, gossiped bool, now time.Time) (
 	if gossiped || here || heard.After(now) {
 		heard = now
 	}
-	e.missed = e.missed && !gossiped // until the leader says so again, which hears the same
+	e.missed = e.missed && !gossiped // the leader receives the same gossip and can report the peer again
 	if heard.After(e.seen) {
 		e.seen = heard
 	}
@@ -229,8 +229,7 @@ func (d *Directory) applyRecord(a *Announcement, gossiped bool, now time.Time) (
 	return news, nil
 }
 
-// Holds says whether an announcement is, byte for byte, one that was verified and is
-// in the directory.
+// Holds reports whether the directory contains a verified announcement with exactly these bytes.
 func (d *Directory) Holds(raw []byte) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -238,7 +237,7 @@ func (d *Directory) Holds(raw []byte) bool {
 	return held || d.leading != nil && bytes.Equal(d.leading.Raw, raw)
 }
 
-// forget is called with the lock held.
+// deleteEntry removes a peer from the directory. The caller must hold d.mu.
 func (d *Directory) forget(p identity.PeerID) {
 	if e := d.entries[p]; e != nil && e.record != nil {
 		delete(d.held, sha256.Sum256(e.record.Raw))
@@ -253,7 +252,7 @@ func sameRecord(a, b *Announcement) bool {
 		a.Trusts == b.Trusts && a.signer() == b.signer()
 }
 
-// Addresses of every member that is known, for dialling.
+// Addresses returns the addresses of all other known members.
 func (d *Directory) Addresses() map[identity.PeerID][]string {
 	d.mu.Lock()
 	defer d.mu.Unlock()

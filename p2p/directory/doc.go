@@ -1,4 +1,4 @@
-// Package directory holds what a node knows of the others: the records that they announce, who leads,
-// who is alive, who was removed, and where members were that it met before. It checks what it is
-// told, judges by the times that it is given, and sends nothing.
+// Package directory stores a node's view of the cluster: the records that nodes announce, the current leader, which
+// nodes are alive, which have been removed, and the addresses of previously known members. It validates announcements,
+// takes the current time from its caller, and does no network I/O.
 package directory

@@ -11,19 +11,18 @@ import (
 )
 
 const (
-	rememberedFor = 30 * 24 * time.Hour // after the directory has forgotten a member
-	tryAnother    = 5 * time.Second     // each such member gets its turn to be dialled
+	rememberedFor = 30 * 24 * time.Hour // how long a member is retained after it has left the directory
+	tryAnother    = 5 * time.Second     // how often Turn moves on to the next member
 )
 
-// FormerPeers are the members that the directory has told of, for much longer than it
-// does: two sites that do not hear each other for a day, and whose nodes may all have been
-// started again meanwhile, are to find each other.
+// FormerPeers retains members' addresses for much longer than the directory does. This lets two sites find each other
+// again after a partition of a day, even if all their nodes have restarted in the meantime.
 type FormerPeers struct {
 	mu  sync.Mutex
 	met map[identity.PeerID]sighting
 }
 
-// Note takes in who is known now.
+// Note records the addresses of the currently known members.
 func (f *FormerPeers) Note(known map[identity.PeerID][]string, now time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -35,7 +34,7 @@ func (f *FormerPeers) Note(known map[identity.PeerID][]string, now time.Time) {
 	}
 }
 
-// Forget is for members that were removed.
+// Forget deletes members that have been removed from the cluster.
 func (f *FormerPeers) Forget(all []identity.PeerID) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -44,7 +43,7 @@ func (f *FormerPeers) Forget(all []identity.PeerID) {
 	}
 }
 
-// Except are those that are not known now, the latest first.
+// Except returns the retained members that are not in known, most recently seen first.
 func (f *FormerPeers) Except(known map[identity.PeerID][]string, now time.Time) []identity.PeerID {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -59,14 +58,14 @@ func (f *FormerPeers) Except(known map[identity.PeerID][]string, now time.Time) 
 	return out[:min(len(out), MaxRemembered)]
 }
 
-// Addresses are those that a member had last.
+// Addresses returns the last known addresses of a member.
 func (f *FormerPeers) Addresses(p identity.PeerID) []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.met[p].addrs
 }
 
-// Turn is the one of them to dial now.
+// Turn returns the one peer to dial now. It cycles through all as time passes.
 func Turn(all []identity.PeerID, now time.Time) []identity.PeerID {
 	if len(all) == 0 {
 		return nil

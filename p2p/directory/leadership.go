@@ -16,44 +16,45 @@ const (
 	maxSilent = 128
 	maxTerm   = 1 << 62
 
-	// MaxLeap is how far a term may be from the one that is known. Elections raise it by one,
-	// and a recovery to the next million.
+	// MaxLeap is the most by which an announced term may exceed the known one. An election raises the term by one, and
+	// a recovery raises it to the next million.
 	MaxLeap = 1 << 32
 
 	takeoverGrace = LeadershipEvery * 3 / 2
 )
 
-// Why a leadership is not believed.
+// Reasons for rejecting a leadership announcement.
 var (
 	ErrTakeover = errors.New("not a voter of the leadership that is known, whose leader is alive")
 	ErrLeap     = errors.New("its term is out of reach of the one that is known")
 )
 
-// Leadership is what the leader tells everyone.
+// Leadership is the information that the leader announces to all nodes.
 type Leadership struct {
 	Term    uint64            `json:"term"`
 	Leader  identity.PeerID   `json:"leader"`
-	Voters  []identity.PeerID `json:"voters"` // the leader among them
-	Removed []identity.PeerID `json:"-"`      // former members, whom nobody is to serve: given to Announce
-	// Silent are the members that the leader has lately ceased to hear, where not all are
-	// connected with each other. Announce fills it in.
+	Voters  []identity.PeerID `json:"voters"` // the Raft voters, including the leader
+	Removed []identity.PeerID `json:"-"`      // removed members, which all nodes must reject; input to Announce
+	// Silent lists the members that have recently stopped responding to the leader. It is used only in clusters that
+	// are not fully connected, and is filled in by Announce.
 	Silent []identity.PeerID `json:"silent,omitempty"`
-	// RemovedSum is the digest of the list of Removed, which those ask for who do not have it.
+	// RemovedSum is the digest of Removed. Nodes whose list has a different digest fetch the list from a peer.
 	RemovedSum []byte `json:"removed_sum,omitempty"`
 
-	// Warrant is for this leader in this term, by the cluster's authority: see Authority.Warrant.
+	// Warrant is the CA's signed statement that Leader leads in this term. See Authority.Warrant.
 	Warrant []byte `json:"warrant,omitempty"`
 
-	Epoch   uint64 `json:"epoch,omitempty"`   // grows with each recovery from the loss of a quorum
-	Mandate []byte `json:"mandate,omitempty"` // for that epoch, by the cluster's authority
+	Epoch   uint64 `json:"epoch,omitempty"`   // increases with each recovery from quorum loss
+	Mandate []byte `json:"mandate,omitempty"` // the CA's signed authorization of Epoch
 
-	// Of the change of the authority, see Authority.Succeed and Retire.
-	Handover   []byte `json:"handover,omitempty"`   // to the newest
-	Issuing    uint64 `json:"issuing,omitempty"`    // number of the one that makes certificates now
-	Retirement []byte `json:"retirement,omitempty"` // of those before the newest
+	// State of a CA rotation. See Authority.Succeed and Authority.Retire.
+	Handover   []byte `json:"handover,omitempty"`   // introduces the newest CA
+	Issuing    uint64 `json:"issuing,omitempty"`    // number of the CA that currently issues certificates
+	Retirement []byte `json:"retirement,omitempty"` // retires all CAs before the newest
 }
 
-// Check: only the leader speaks for a term, and it is one of its voters.
+// Check verifies that the leadership is signed by its leader, that the leader is one of the voters, and that all fields
+// are within their limits.
 func (l *Leadership) Check(signer identity.PeerID) error {
 	switch {
 	case l.Leader != signer:
@@ -73,7 +74,7 @@ func (l *Leadership) Check(signer identity.PeerID) error {
 	return nil
 }
 
-// Clone shares nothing that a caller may change.
+// Clone returns a copy with its own Voters and Silent slices.
 func (l Leadership) Clone() Leadership {
 	l.Voters, l.Silent = slices.Clone(l.Voters), slices.Clone(l.Silent)
 	return l
@@ -85,7 +86,7 @@ func (l Leadership) equal(o Leadership) bool {
 		l.Issuing == o.Issuing && bytes.Equal(l.Mandate, o.Mandate) && bytes.Equal(l.Handover, o.Handover) && bytes.Equal(l.Retirement, o.Retirement)
 }
 
-// Leadership is the latest that is known; false as long as none is.
+// Leadership returns the latest known leadership, or false if none is known yet.
 func (d *Directory) Leadership() (Leadership, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -95,10 +96,9 @@ func (d *Directory) Leadership() (Leadership, bool) {
 	return d.leading.Leadership.Clone(), true
 }
 
-// applyLeadership: the newer term wins, and within a term its leader's newer
-// word; a newer epoch before all.
-// A member that was no voter cannot depose a leader that is alive: a new
-// leader comes out of the voters that everyone knows, or the old one is gone.
+// applyLeadership accepts a leadership announcement if it is newer than the known one, comparing by epoch, then term,
+// then sequence number. A node that is not a known voter cannot replace a live leader: either the new leader is one of
+// the known voters, or the old leader must be gone.
 func (d *Directory) applyLeadership(a *Announcement, now time.Time) (bool, error) {
 	l, known := a.Leadership, d.leading
 	if l.Epoch < d.epoch {
@@ -142,7 +142,7 @@ func (d *Directory) aliveNow(p identity.PeerID, now time.Time) bool {
 	return p == d.self || e != nil && d.judged(e, now)
 }
 
-// LastVoters are those that this node last heard of, maybe before it was started.
+// LastVoters returns the last known voters, which may have been restored from before a restart.
 func (d *Directory) LastVoters() []identity.PeerID {
 	d.mu.Lock()
 	defer d.mu.Unlock()

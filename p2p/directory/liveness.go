@@ -8,15 +8,14 @@ import (
 	"muster/p2p/identity"
 )
 
-// The half of the Directory that judges who is alive.
+// This file contains the Directory's failure detector.
 
 const (
-	linger      = time.Second // a peer whose connection broke counts as alive this much longer, if it can be dialled
-	forgetAfter = time.Hour   // a node that has said nothing for this long is forgotten
+	linger      = time.Second // grace period for redialing a peer whose connection broke
+	forgetAfter = time.Hour   // a node that has been unresponsive for this long is deleted
 )
 
-// judge updates what is told of an entry; it says whether that changed. Called
-// with the lock held.
+// updateLiveness recomputes e.isAlive and reports whether watchers must be notified. The caller must hold d.mu.
 func (d *Directory) judge(e *entry, now time.Time) bool {
 	alive := d.judged(e, now)
 	changed := alive != e.isAlive
@@ -24,17 +23,20 @@ func (d *Directory) judge(e *entry, now time.Time) bool {
 	return changed && e.record != nil
 }
 
-// judged: a node that answers is alive; in an overlay, where most nodes are not
-// connected, so is one that has lately been heard of, unless the leader misses it.
+// entryAlive reports whether a node is alive. A node that responds to heartbeats is alive. In overlay mode, where most
+// nodes are not connected, so is a node that has announced itself recently, unless the leader reports it as
+// unresponsive.
 func (d *Directory) judged(e *entry, now time.Time) bool {
 	return e.until.After(now) || d.overlay && !e.connected && !e.missed && e.heard.Add(5*d.recordEvery()/2).After(now)
 }
 
-// Silent are those that this node, which leads and so is connected with all, has ceased to
-// hear, for as long as others may still take them for alive. So all know of a machine that lost its
-// power up to 4 s after the leader does. Of those beyond maxSilent they know after 2.5 announcements of
-// records: 75 s with up to 300 nodes, 250 s with 1,000. That others dial whom the leader misses, to see
-// for themselves, was left out: a thousand nodes would all do so at once.
+// Silent returns the members that have stopped responding but that other nodes may still consider alive. It is called
+// on the leader, which is connected to every member.
+//
+// Because the leader announces this list, all nodes learn of a machine's power loss at most 4 s after the leader does.
+// Members beyond the first maxSilent are detected only after 2.5 record intervals: 75 s with up to 300 nodes, and 250 s
+// with 1,000. Other nodes do not dial a listed member to check for themselves, because a thousand nodes would all do so
+// at the same time.
 func (d *Directory) Silent(now time.Time) (all []identity.PeerID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -52,8 +54,8 @@ func (d *Directory) Silent(now time.Time) (all []identity.PeerID) {
 	return all[:min(len(all), maxSilent)]
 }
 
-// miss notes whom the leader misses now, and no more whom it missed before. It says whether that
-// changed who is alive. Called with the lock held.
+// applySilentList replaces the leader's previous list of unresponsive members with the new one, and reports whether any
+// node's liveness changed. The caller must hold d.mu.
 func (d *Directory) miss(before, now []identity.PeerID, at time.Time) (changed bool) {
 	for i, p := range slices.Concat(before, now) {
 		if e := d.entries[p]; e != nil {
@@ -68,7 +70,7 @@ func (d *Directory) miss(before, now []identity.PeerID, at time.Time) (changed b
 	return changed
 }
 
-// Living says of each node whose record is known whether it is alive.
+// Living returns the liveness of every node whose record is known.
 func (d *Directory) Living(now time.Time) map[identity.PeerID]bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -90,7 +92,7 @@ func (d *Directory) entryOf(p identity.PeerID) *entry {
 	return e
 }
 
-// Contact notes a sign of life that holds for a time.
+// Contact records a sign of life from a peer, which then counts as alive for the duration holds.
 func (d *Directory) Contact(p identity.PeerID, holds time.Duration, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -103,7 +105,7 @@ func (d *Directory) Contact(p identity.PeerID, holds time.Duration, now time.Tim
 	}
 }
 
-// Connected notes that a member is connected.
+// Connected records that a member has connected.
 func (d *Directory) Connected(p identity.PeerID, now time.Time) {
 	d.mu.Lock()
 	e := d.entryOf(p)
@@ -116,12 +118,14 @@ func (d *Directory) Connected(p identity.PeerID, now time.Time) {
 	d.Contact(p, d.alive, now)
 }
 
-// Disconnected: the peer may be dialled again in a moment, so it is not dead yet.
+// Disconnected records that a peer's last connection has closed. The peer stays alive for a short grace period, because
+// it may be redialed.
 func (d *Directory) Disconnected(p identity.PeerID, now time.Time) {
 	d.end(p, now.Add(linger), now)
 }
 
-// Unreachable: it is not connected and could not be dialled. It says whether it could before.
+// Unreachable records that a disconnected peer could not be dialed. It reports whether this is the first failure since
+// the peer was last connected.
 func (d *Directory) Unreachable(p identity.PeerID, now time.Time) (news bool) {
 	d.end(p, now, now)
 	d.mu.Lock()
@@ -156,10 +160,10 @@ func (d *Directory) end(p identity.PeerID, until, now time.Time) {
 	}
 }
 
-const maxDoubtful = 16 // of those that are dialled to find out
+const maxDoubtful = 16 // maximum number of nodes that Doubtful returns
 
-// Doubtful are some nodes that spoke lately but do not answer: in an overlay a
-// connection that broke says little, so they are dialled to find out.
+// Doubtful returns some nodes that were seen recently but are not responding now. In overlay mode a broken connection
+// does not mean that the node has failed, so the caller dials these nodes to find out.
 func (d *Directory) Doubtful(now time.Time) (some []identity.PeerID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -177,8 +181,7 @@ func (d *Directory) Doubtful(now time.Time) (some []identity.PeerID) {
 	return some
 }
 
-// Among says whether there are more nodes than this one connects with, and whether two of
-// them are both voters.
+// Among reports whether the directory is in overlay mode (many), and whether a and b are both voters.
 func (d *Directory) Among(a, b identity.PeerID) (many, voters bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -189,17 +192,17 @@ func (d *Directory) Among(a, b identity.PeerID) (many, voters bool) {
 	return d.overlay, voters
 }
 
-// SetOverlay says whether nodes are judged by gossip where there is no connection.
+// SetOverlay turns overlay mode on or off. In overlay mode, the cluster is too large to be fully connected, and the
+// liveness of unconnected nodes is inferred from gossip.
 func (d *Directory) SetOverlay(on bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.overlay = on
 }
 
-// Expire judges everyone anew. It gives the connected peers that have been
-// silent for long, and when to call it next. If it is called much later than it
-// asked to be, this process itself stood still (SIGSTOP, a suspended machine):
-// that time counts against nobody.
+// Expire re-evaluates the liveness of all nodes. It returns the connected peers that have been unresponsive for too
+// long, and the time of the next call. If a call comes much later than requested, this process itself was paused (by
+// SIGSTOP or a suspended machine), and the lost time is not counted against any peer.
 func (d *Directory) Expire(now time.Time) (silent []identity.PeerID, next time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -239,6 +242,6 @@ func (d *Directory) Expire(now time.Time) (silent []identity.PeerID, next time.T
 }
 
 const (
-	MinPause = 50 * time.Millisecond // between two judgements
+	MinPause = 50 * time.Millisecond // minimum time between two calls of Expire
 	maxPause = time.Second
 )

@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	peersFile     = "peers.json" // addresses of members met before
+	peersFile     = "peers.json" // stores the addresses of known members across restarts
 	MaxRemembered = 256
 )
 
-// LoadPeers gives the members that the node in dir has met before.
+// LoadPeers returns the member addresses that the node in dir has saved.
 func LoadPeers(dir string) (map[identity.PeerID][]string, error) {
 	raw, err := os.ReadFile(filepath.Join(dir, peersFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -29,7 +29,7 @@ func LoadPeers(dir string) (map[identity.PeerID][]string, error) {
 	return readPeers(raw)
 }
 
-// readPeers keeps no more than was written.
+// readPeers decodes the peers file and enforces the limits that apply when it is written.
 func readPeers(raw []byte) (map[identity.PeerID][]string, error) {
 	var known map[identity.PeerID][]string
 	if err := json.Unmarshal(raw, &known); err != nil {
@@ -45,7 +45,7 @@ func readPeers(raw []byte) (map[identity.PeerID][]string, error) {
 	return known, nil
 }
 
-// SavePeers writes them, if they have changed.
+// SavePeers writes the member addresses to dir, unless they are unchanged.
 func SavePeers(dir string, known map[identity.PeerID][]string) error {
 	raw, err := json.Marshal(known)
 	if err != nil {

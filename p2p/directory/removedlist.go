@@ -12,18 +12,18 @@ import (
 	"muster/p2p/identity"
 )
 
-// MaxRemovedList is how many bytes a list of removed members may have.
+// MaxRemovedList is the maximum size in bytes of the encoded list of removed members.
 const MaxRemovedList = 8 << 20
 
-// removedMembers is their list, as the leader has it.
+// removedMembers is this node's copy of the leader's list of removed members.
 type removedMembers struct {
 	mu   sync.Mutex
 	list []identity.PeerID
-	raw  []byte // as JSON
-	sum  []byte // its digest
+	raw  []byte // list, encoded as JSON
+	sum  []byte // digest of raw
 }
 
-// SumOf is the digest of a list, as leaders tell it.
+// SumOf returns the digest of an encoded list of removed members, as announced by the leader.
 func SumOf(raw []byte) []byte {
 	sum := sha256.Sum256(raw)
 	return sum[:]
@@ -35,7 +35,7 @@ func (r *removedMembers) get() (raw, sum []byte) {
 	return r.raw, r.sum
 }
 
-// set takes a list whose digest this is, or says that it is another's.
+// set stores and decodes an encoded list. It returns an error if the list does not match the digest sum.
 func (r *removedMembers) set(raw, sum []byte) ([]identity.PeerID, error) {
 	if !bytes.Equal(SumOf(raw), sum) {
 		return nil, errors.New("another list of removed members than the leader's")
@@ -50,7 +50,7 @@ func (r *removedMembers) set(raw, sum []byte) ([]identity.PeerID, error) {
 	return list, nil
 }
 
-// replace takes the list of a node that leads, and gives its digest.
+// replace stores the leader's own list and returns its digest.
 func (r *removedMembers) replace(list []identity.PeerID) (sum []byte, news bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -68,7 +68,7 @@ func (r *removedMembers) replace(list []identity.PeerID) (sum []byte, news bool,
 	return r.sum, true, nil
 }
 
-// ForgetAll drops the records of removed members.
+// ForgetAll deletes the records of removed members.
 func (d *Directory) ForgetAll(removed []identity.PeerID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -84,16 +84,17 @@ func (d *Directory) ForgetAll(removed []identity.PeerID) {
 	}
 }
 
-// RemovedList is the list of removed members that this node has, as JSON, and its digest.
+// RemovedList returns this node's list of removed members as JSON, and its digest.
 func (d *Directory) RemovedList() (raw, sum []byte) { return d.removed.get() }
 
-// SetRemoved takes a list that another node has told, if it is the leader's, and gives its members.
+// SetRemoved stores a list received from a peer and returns its members. The list must match sum, which is the digest
+// announced by the leader.
 func (d *Directory) SetRemoved(raw, sum []byte) ([]identity.PeerID, error) {
 	return d.removed.set(raw, sum)
 }
 
-// ReplaceRemoved takes the list of this node, which leads. It gives its digest, and says whether
-// it is another one than before.
+// ReplaceRemoved sets the list of removed members on the leader. It returns the list's digest and whether the list
+// changed.
 func (d *Directory) ReplaceRemoved(list []identity.PeerID) (sum []byte, news bool, err error) {
 	return d.removed.replace(list)
 }

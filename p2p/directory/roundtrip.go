@@ -7,16 +7,18 @@ import (
 	"muster/p2p/identity"
 )
 
-// roundTrips are the latest to one member.
+// roundTrips is a ring buffer of the latest round-trip times to one member.
 type roundTrips struct {
 	took [12]time.Duration
-	n    int // so many were noted
+	n    int // total number of samples recorded
 }
 
-// fewTrips say nothing yet: a node that has just started is busy.
+// minSamples is the number of samples needed for an estimate. Early samples are unreliable, because a node is busy
+// right after it starts.
 const fewTrips = 3
 
-// shortest is the distance, 0 while it is not known. What goes beyond it is the machines' doing, or a lost packet's.
+// shortest returns the minimum round-trip time, or 0 if there are too few samples. Any time above the minimum is caused
+// by load or packet loss, not by distance.
 func (r *roundTrips) shortest() time.Duration {
 	if r == nil || r.n < fewTrips {
 		return 0
@@ -24,7 +26,7 @@ func (r *roundTrips) shortest() time.Duration {
 	return slices.Min(r.took[:min(r.n, len(r.took))])
 }
 
-// NoteRoundTrip takes in how long a member took to answer.
+// NoteRoundTrip records a round-trip time to a member.
 func (d *Directory) NoteRoundTrip(p identity.PeerID, took time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -16,15 +16,15 @@ import (
 
 const leadershipFile = "heard.json"
 
-// savedLeadership is what a node keeps of what leaders have announced, for when it starts again
-// and has heard of none yet.
+// savedLeadership is the part of the leader's announcement that is stored on disk. A restarted node uses it until it
+// receives a new announcement.
 type savedLeadership struct {
 	Voters  []identity.PeerID `json:"electors,omitempty"`
-	Removed json.RawMessage   `json:"removed,omitempty"` // the list of removed members, as its digest is of
-	sum     []byte            // that digest
+	Removed json.RawMessage   `json:"removed,omitempty"` // list of removed members, in the exact encoding that the digest covers
+	sum     []byte            // digest of Removed
 }
 
-// SaveVoters is for a node that has just joined, and was told who votes.
+// SaveVoters stores the list of voters that a node received when it joined.
 func SaveVoters(dir string, voters []identity.PeerID) error {
 	return savedLeadership{Voters: voters}.store(dir)
 }
@@ -55,13 +55,13 @@ func loadLeadership(dir string) (s savedLeadership, removed []identity.PeerID, e
 	return s, removed, err
 }
 
-// Removed are the members that were removed, as the node in dir heard of them last.
+// Removed returns the list of removed members that the node in dir last saved.
 func Removed(dir string) ([]identity.PeerID, error) {
 	_, removed, err := loadLeadership(dir)
 	return removed, err
 }
 
-// Restore takes up what was saved in dir, and gives the removed members.
+// Restore loads the state that Save stored in dir, and returns the removed members.
 func (d *Directory) Restore(dir string) (removed []identity.PeerID, err error) {
 	saved, removed, err := loadLeadership(dir)
 	if err != nil {
@@ -78,7 +78,7 @@ func (d *Directory) Restore(dir string) (removed []identity.PeerID, err error) {
 	return removed, nil
 }
 
-// Save keeps in dir what is to be restored, if it has changed. Its callers take turns.
+// Save stores the voters and the removed members in dir, if they have changed. It must not be called concurrently.
 func (d *Directory) Save(dir string) error {
 	now := savedLeadership{Voters: d.LastVoters()}
 	now.Removed, now.sum = d.removed.get()

@@ -10,20 +10,20 @@ import (
 
 const maxSeen = 1024
 
-// sighting is where a node was that may be a member.
+// sighting records the addresses at which a possible member was last seen.
 type sighting struct {
 	addrs []string
 	when  time.Time
 }
 
-// Sightings are those of nodes that were met before this process began, or announced by
-// multicast DNS. They are tried until the directory is known, and for an hour.
+// Sightings holds the addresses of possible members that were saved by an earlier run or discovered by multicast DNS.
+// They let a node connect before it has received the directory, and expire after an hour.
 type Sightings struct {
 	mu sync.Mutex
 	of map[identity.PeerID]sighting
 }
 
-// Note says whether the node is news.
+// Note records a sighting and reports whether the node was previously unknown.
 func (s *Sightings) Note(p identity.PeerID, addrs []string, now time.Time) (news bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -37,7 +37,7 @@ func (s *Sightings) Note(p identity.PeerID, addrs []string, now time.Time) (news
 	return !known
 }
 
-// Has says whether a node was seen.
+// Has reports whether a node has been seen.
 func (s *Sightings) Has(p identity.PeerID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -45,14 +45,14 @@ func (s *Sightings) Has(p identity.PeerID) bool {
 	return seen
 }
 
-// Any says whether any was.
+// Any reports whether any node has been seen.
 func (s *Sightings) Any() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.of) > 0
 }
 
-// AddTo adds where nodes were seen to what their records say, which may be of before they moved.
+// AddTo adds the sighted addresses to all. The addresses in a node's record may be outdated if the node has moved.
 func (s *Sightings) AddTo(all map[identity.PeerID][]string, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

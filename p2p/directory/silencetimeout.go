@@ -5,18 +5,18 @@ import (
 )
 
 const (
-	soonBack      = 10 * time.Second // who is connected again so soon after it was given up had only been late
+	soonBack      = 10 * time.Second // a timed-out peer that reconnects within this time was only slow
 	mostTolerated = 30 * time.Second
 	calmFor       = time.Minute
 )
 
-// silenceTimeout is how long a peer that counts as dead may be silent before its connections are
-// closed. On a machine that has too little CPU all are late, and connections that are closed and
-// made again take more of it than anything else (10 ms each), which kept 50 daemons on two cores from
-// ever finding each other: so each time that this was wrong it doubles.
+// silenceTimeout is how long a peer that counts as dead may stay unresponsive before its connections are closed. The
+// timeout doubles after each false alarm. On a CPU-starved machine every peer responds late, and reconnecting costs
+// more CPU than anything else (10 ms per connection). With a fixed timeout, 50 daemons on two cores never formed a
+// mesh.
 type silenceTimeout struct {
 	least, grown time.Duration
-	last         time.Time // that it was wrong
+	last         time.Time // time of the last false alarm
 }
 
 func (t *silenceTimeout) now(now time.Time) time.Duration {
@@ -26,7 +26,8 @@ func (t *silenceTimeout) now(now time.Time) time.Duration {
 	return max(t.least, t.grown)
 }
 
-// falseAlarm: a peer lived that was given up. Many that are late at the same time count once.
+// falseAlarm doubles the timeout because a peer that timed out was in fact alive. False alarms that occur together
+// count once.
 func (t *silenceTimeout) falseAlarm(now time.Time) {
 	if before := t.now(now); now.Sub(t.last) > before {
 		t.grown, t.last = min(2*before, mostTolerated), now

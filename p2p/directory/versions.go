@@ -7,11 +7,11 @@ import (
 )
 
 const (
-	IndexEach = 8 // bytes of an index for each record
+	IndexEach = 8 // size in bytes of one record's entry in an index
 	MaxIndex  = IndexEach * MaxNodes
 )
 
-// Index tells which records this directory holds: the first bytes of each one's digest.
+// Index returns a compact list of the records in this directory: the first IndexEach bytes of each record's digest.
 func (d *Directory) Index() []byte {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -22,7 +22,7 @@ func (d *Directory) Index() []byte {
 	return all
 }
 
-// Except is all announcements but the records in a peer's index: the leadership first.
+// Except returns the leadership announcement, followed by all records that are not in a peer's index.
 func (d *Directory) Except(index []byte) [][]byte {
 	theirs := make(map[[IndexEach]byte]bool, len(index)/IndexEach)
 	for ; len(index) >= IndexEach; index = index[IndexEach:] {
@@ -42,15 +42,15 @@ func (d *Directory) Except(index []byte) [][]byte {
 	return all
 }
 
-// Version is how new a directory is in what matters most: numbers of the
-// announcements that changed it, not of those that repeated it.
+// Version summarizes how up to date a directory is. It contains the sequence numbers of the announcements that last
+// changed the directory, and ignores announcements that only repeated it.
 type Version struct {
-	Term   uint64 // of the leadership
-	Led    uint64 // sequence that brought the leadership as it is
-	Record uint64 // sequence that brought the node's own record as it is
+	Term   uint64 // term of the known leadership
+	Led    uint64 // sequence number of the announcement that last changed the leadership
+	Record uint64 // sequence number of the announcement that last changed the node's own record
 }
 
-// Version is that of this directory.
+// Version returns the version of this directory.
 func (d *Directory) Version() Version {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -64,11 +64,11 @@ func (d *Directory) Version() Version {
 	return v
 }
 
-// askAgain is how long a peer that has told all it knows is not asked again, though
-// something of it was refused: it would tell the same.
+// resyncInterval is the minimum time between syncs with a peer whose version has not changed. Even if some of its
+// announcements were rejected, it would only send the same ones again.
 const askAgain = time.Minute
 
-// Misses says whether a peer of this version has something to tell that it has not told yet.
+// Misses reports whether this node should sync with a peer whose directory has the given version.
 func (d *Directory) Misses(p identity.PeerID, theirs Version, now time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -86,7 +86,7 @@ func (d *Directory) Misses(p identity.PeerID, theirs Version, now time.Time) boo
 	return theirs.Term > term || theirs.Term == term && theirs.Led > d.leading.Sequence
 }
 
-// Answered notes that a peer has told all that it knew when its pulse was of this version.
+// Answered records that a sync has completed with a peer whose heartbeat reported the given version.
 func (d *Directory) Answered(p identity.PeerID, theirs Version, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -20,10 +20,10 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// Transports are what connections are made over.
+// Transports selects the enabled transport protocols.
 type Transports struct{ TCP, QUIC bool }
 
-// HostPort turns host:port into the multiaddrs for it, TCP first.
+// HostPort converts host:port to one multiaddr per enabled transport, TCP first.
 func HostPort(a string, t Transports) ([]ma.Multiaddr, error) {
 	host, port, err := net.SplitHostPort(a)
 	if err != nil {
@@ -55,10 +55,10 @@ func HostPort(a string, t Transports) ([]ma.Multiaddr, error) {
 	return addrs, nil
 }
 
-// TextHostPort is the opposite, for a token: host:port of an address.
+// TextHostPort converts a multiaddr to host:port, as used in join tokens. It is the inverse of HostPort.
 func TextHostPort(a ma.Multiaddr) (string, bool) {
 	if IsRelayed(a) {
-		return "", false // it would be the relay's
+		return "", false // the host and port would be the relay's
 	}
 	port, err := a.ValueForProtocol(ma.P_TCP)
 	if err != nil {
@@ -75,13 +75,13 @@ func TextHostPort(a ma.Multiaddr) (string, bool) {
 	return "", false
 }
 
-// IsRelayed says whether an address leads over a relay.
+// IsRelayed reports whether an address goes through a relay.
 func IsRelayed(a ma.Multiaddr) bool {
 	_, err := a.ValueForProtocol(ma.P_CIRCUIT)
 	return err == nil
 }
 
-// DirectAddrs are the addresses that lead to the node itself.
+// DirectAddrs parses multiaddrs and returns those that do not go through a relay.
 func DirectAddrs(texts []string) (direct []ma.Multiaddr) {
 	for _, t := range texts {
 		if a, err := ma.NewMultiaddr(t); err == nil && !IsRelayed(a) {
@@ -91,7 +91,7 @@ func DirectAddrs(texts []string) (direct []ma.Multiaddr) {
 	return direct
 }
 
-// Dialable leaves out loopback addresses if there are others, and what is too much.
+// Dialable returns at most directory.MaxAddresses of addrs as strings. It omits loopback addresses if there are others.
 func Dialable(addrs []ma.Multiaddr) []string {
 	var all, global []string
 	for _, a := range addrs {
@@ -106,7 +106,7 @@ func Dialable(addrs []ma.Multiaddr) []string {
 	return all[:min(len(all), directory.MaxAddresses)]
 }
 
-// Multiaddrs turns host:port into the multiaddrs for them.
+// Multiaddrs applies HostPort to a list of addresses.
 func Multiaddrs(hostPorts []string, t Transports) (all []ma.Multiaddr, err error) {
 	for _, hp := range hostPorts {
 		addrs, err := HostPort(hp, t)
@@ -118,10 +118,9 @@ func Multiaddrs(hostPorts []string, t Transports) (all []ma.Multiaddr, err error
 	return all, nil
 }
 
-// WhoIsAt finds out which peer is at an address, so that tokens and people need
-// not write peer IDs down: it dials a peer that cannot exist, and the handshake
-// fails with the ID of the one that is there. What is there proves itself
-// afterwards like anyone.
+// WhoIsAt discovers the ID of the peer at an address, so that tokens and operators do not need to specify peer IDs. It
+// dials a random peer ID and reads the actual ID from the resulting mismatch error. The peer must still prove its
+// membership afterward.
 func WhoIsAt(ctx context.Context, h libp2p.Host, addr string, t Transports) (peer.AddrInfo, error) {
 	addrs, err := HostPort(addr, t)
 	if err != nil {

@@ -14,15 +14,16 @@ import (
 	"muster/p2p/identity"
 )
 
-const tag = "muster" // of members, for libp2p's connection manager
+const tag = "muster" // connection manager tag for members
 
-// DialTimeout is that of one connection.
+// DialTimeout is the timeout for establishing one connection.
 const DialTimeout = 3 * time.Second
 
-// MeetTimeout is that of meeting whoever is at an address: two connections and two greetings, some ten round trips.
+// MeetTimeout is the timeout for connecting to an unknown peer by address. That takes two connections and two
+// handshakes, or about ten round trips.
 const MeetTimeout = 4 * DialTimeout
 
-// onConnected: the side that dialled introduces itself.
+// onConnected handles a new connection. The side that dialed starts the handshake.
 func (h *Host) onConnected(n network.Network, c network.Conn) {
 	if n.Connectedness(c.RemotePeer()) == network.Connected {
 		h.waiters.note(c.RemotePeer())
@@ -49,21 +50,21 @@ func (h *Host) onDisconnected(n network.Network, c network.Conn) {
 	h.unproven.drop(c.ID())
 	h.noteEnded(c)
 	h.sides.drop(p)
-	// Of two that dialled each other at once, the connection of the greeting may end first.
+	// If both sides dialed simultaneously, the connection that carried the handshake may close before the other one.
 	if greeted := h.roster.dropHandshake(p, c.ID()); (greeted || h.IsMember(p)) && n.Connectedness(p) != network.Connected {
 		h.parted(p)
 	}
 	h.cfg.Notify(Parted{})
 }
 
-// parted: a member's last connection has ended.
+// onPeerDisconnected is called when a member's last connection has closed.
 func (h *Host) parted(p peer.ID) {
 	h.traffic.unwatch(p)
 	h.directory.Disconnected(identity.PeerOf(p), time.Now())
 	h.log.Debug("disconnected", "peer", identity.PeerOf(p))
 }
 
-// met: both sides know each other now.
+// onHandshakeDone is called when both sides have authenticated each other.
 func (h *Host) met(c network.Conn, dialled bool) {
 	p := c.RemotePeer()
 	h.libp2p.ConnManager().TagPeer(p, tag, 50)
@@ -72,7 +73,7 @@ func (h *Host) met(c network.Conn, dialled bool) {
 	h.directory.Connected(identity.PeerOf(p), time.Now())
 	h.log.Debug("connected", "peer", identity.PeerOf(p), "dialled", dialled)
 	h.cfg.Notify(Met{Peer: p, Conn: c.ID(), Dialled: dialled})
-	if c.IsClosed() { // perhaps before the greeting was noted: then nobody else forgets it
+	if c.IsClosed() { // if it closed before the handshake was recorded, onDisconnected did not clean up
 		h.roster.dropHandshake(p, c.ID())
 		if h.libp2p.Network().Connectedness(p) != network.Connected {
 			h.parted(p)
@@ -81,8 +82,8 @@ func (h *Host) met(c network.Conn, dialled bool) {
 	}
 }
 
-// connect makes sure that there is a connection. libp2p's own backoff is
-// cleared: the mesh has one, and a peer that someone dials is wanted now.
+// connect dials a peer unless it is already connected. It clears libp2p's dial backoff, because the mesh has its own
+// and the caller needs the peer now.
 func (h *Host) connect(ctx context.Context, p peer.ID) error {
 	if h.libp2p.Network().Connectedness(p) == network.Connected {
 		return nil
@@ -104,7 +105,7 @@ func (h *Host) connect(ctx context.Context, p peer.ID) error {
 	return nil
 }
 
-// NoteAddresses says where to dial a peer.
+// NoteAddresses records the addresses at which to dial a peer.
 func (h *Host) NoteAddresses(p peer.ID, texts []string) {
 	var addrs []ma.Multiaddr
 	for _, t := range texts {
@@ -122,7 +123,7 @@ func (h *Host) NoteAddresses(p peer.ID, texts []string) {
 	ps.AddAddrs(p, addrs, peerstore.PermanentAddrTTL)
 }
 
-// CloseStrangers ends connections that never brought a certificate.
+// CloseStrangers closes connections whose peers have not presented a valid certificate in time.
 func (h *Host) CloseStrangers() {
 	now := time.Now()
 	for _, c := range h.libp2p.Network().Conns() {
@@ -133,8 +134,8 @@ func (h *Host) CloseStrangers() {
 	}
 }
 
-// preferDirect ends a peer's connections by relays once there is a better one,
-// and greets again on that.
+// preferDirect closes the relayed connections to a peer once there is a direct one. The handshake is then repeated on
+// the direct connection.
 func (h *Host) preferDirect(p peer.ID) {
 	for _, c := range h.libp2p.Network().ConnsToPeer(p) {
 		if IsRelayed(c.RemoteMultiaddr()) {
@@ -144,13 +145,13 @@ func (h *Host) preferDirect(p peer.ID) {
 	}
 }
 
-// How this node is connected with a peer.
+// Kinds of connection, as returned by Via.
 const (
 	ViaDirect = "direct"
 	ViaRelay  = "relay"
 )
 
-// Via says how this node is connected with a peer: "" if it is not.
+// Via returns how this node is connected to a peer, or "" if it is not connected.
 func (h *Host) Via(p identity.PeerID) string {
 	id, err := p.Decode()
 	if err != nil || !h.Up() {
@@ -166,7 +167,7 @@ func (h *Host) Via(p identity.PeerID) string {
 	return via
 }
 
-// Disconnect ends the connections with a peer; the mesh connects again if it may.
+// Disconnect closes all connections to a peer. The mesh reconnects if it is allowed to.
 func (h *Host) Disconnect(p identity.PeerID) {
 	id, err := p.Decode()
 	if err != nil || !h.Up() {
@@ -177,7 +178,7 @@ func (h *Host) Disconnect(p identity.PeerID) {
 	}
 }
 
-// Protect keeps libp2p's connection manager away from some members.
+// Protect prevents libp2p's connection manager from closing the connections to the given members.
 func (h *Host) Protect(all []identity.PeerID) {
 	for _, p := range all {
 		if id, err := p.Decode(); err == nil {

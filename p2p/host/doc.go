@@ -1,8 +1,10 @@
-// Package host connects a node with others, and lets members alone open and serve streams. On each new
-// connection both sides introduce themselves and prove that they are members of one cluster; each
-// stream begins with a verdict on who opens it. Strangers may ask to join, and nothing else; what they
-// can take up is bounded. Members may have a side connection too, for small messages that must not wait.
+// Package host manages a node's connections and allows only cluster members to open and serve streams.
 //
-// It tells the directory who is connected, and its user what happens (Event). It does not choose whom
-// to connect with.
+// On each new connection, both sides exchange certificates to prove that they belong to the same cluster. Each stream
+// starts with a status byte that accepts or rejects the dialer. Unauthenticated peers can only request to join, and the
+// resources that they can use are limited. Members may also have a side connection, which is a second connection for
+// small, latency-sensitive messages.
+//
+// A Host reports connection state to the directory and sends Events to its user. It does not choose which peers to
+// connect to.
 package host

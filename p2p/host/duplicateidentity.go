@@ -26,7 +26,7 @@ const (
 	maxDuplicates = 64 // rejected processes remembered per peer
 )
 
-// processes are the processes that have used one identity, by Hello.Process.
+// processes tracks the processes that have used one identity. They are identified by Hello.Process.
 type processes struct {
 	current    int64
 	duplicates []int64 // rejected until they restart
@@ -107,7 +107,7 @@ func closeIfDuplicate(s network.Stream, verdict error) {
 	}
 }
 
-// judgeProcess is judge followed by the check for a duplicate identity.
+// verifyProcess calls verifyHello and then checks for a duplicate identity.
 func (h *Host) judgeProcess(conn network.Conn, theirs Hello) (*identity.Certificate, error) {
 	c, err := h.judge(conn.RemotePeer(), theirs)
 	if err != nil {

@@ -2,7 +2,7 @@ package host
 
 import "errors"
 
-// Conditions that callers act on, besides those of package identity.
+// Errors that callers can test for, in addition to those in package identity.
 var (
 	ErrSelf        = errors.New("the peer is this node itself")
 	ErrRemoved     = errors.New("was removed from the cluster")

@@ -7,9 +7,9 @@ import (
 	"io"
 )
 
-// A frame is a JSON document behind its length: four bytes, big-endian.
+// A frame is a 4-byte big-endian length followed by the payload, which is usually JSON.
 
-// WriteFrame writes one that is no longer than the limit.
+// WriteFrame encodes v as JSON and writes it as one frame. It fails if the payload is longer than limit.
 func WriteFrame(w io.Writer, limit int, v any) error {
 	raw, err := json.Marshal(v)
 	if err != nil {
@@ -18,7 +18,7 @@ func WriteFrame(w io.Writer, limit int, v any) error {
 	return WriteRaw(w, limit, raw)
 }
 
-// WriteRaw writes a frame of what is JSON already, or anything else.
+// WriteRaw writes raw as one frame. It fails if raw is longer than limit.
 func WriteRaw(w io.Writer, limit int, raw []byte) error {
 	if len(raw) > limit {
 		return fmt.Errorf("frame of %d bytes, more than %d", len(raw), limit)
@@ -28,7 +28,7 @@ func WriteRaw(w io.Writer, limit int, raw []byte) error {
 	return err
 }
 
-// ReadFrame reads one into v.
+// ReadFrame reads one frame and decodes its JSON payload into v.
 func ReadFrame(r io.Reader, limit int, v any) error {
 	raw, err := ReadRaw(r, limit)
 	if err != nil {
@@ -40,7 +40,7 @@ func ReadFrame(r io.Reader, limit int, v any) error {
 	return nil
 }
 
-// ReadRaw never allocates more than the limit, whatever the length says.
+// ReadRaw reads one frame. It rejects a length above limit before allocating any memory for the payload.
 func ReadRaw(r io.Reader, limit int) ([]byte, error) {
 	var head [4]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {

@@ -12,30 +12,30 @@ import (
 	"muster/p2p/identity"
 )
 
-// The hello is the one protocol whose ID is the same in all clusters: it tells
-// them apart, in words that both sides can log.
+// The hello protocol is the only one with the same ID in every cluster. This lets nodes of different clusters detect
+// the mismatch and log a clear error.
 const (
 	HelloProtocol = "/muster/hello/1"
 	MaxHello      = 16 << 10
 )
 
-// Hello is each side's introduction. Three are exchanged: the dialler's, the
-// answer with the verdict about the dialler, and the dialler's verdict.
+// Hello is a handshake message. A handshake has three: the dialer's introduction, the listener's introduction together
+// with its verdict on the dialer, and the dialer's verdict on the listener.
 type Hello struct {
 	identity.Introduction
-	Joining bool     `json:"joining,omitempty"` // the dialler has a token, not a certificate
-	Digest  []byte   `json:"digest,omitempty"`  // of the authority in the joiner's token
-	Process int64    `json:"process,omitempty"` // of the sender: when it began, in nanoseconds by its clock
-	Refusal *Refusal `json:"refusal,omitempty"` // why the receiver is turned away
+	Joining bool     `json:"joining,omitempty"` // the dialer has a join token instead of a certificate
+	Digest  []byte   `json:"digest,omitempty"`  // CA digest from the joining node's token
+	Process int64    `json:"process,omitempty"` // start time of the sender's process, in Unix nanoseconds
+	Refusal *Refusal `json:"refusal,omitempty"` // why the sender rejects the receiver
 
-	Uptime time.Duration `json:"uptime,omitempty"` // of the sender's process
+	Uptime time.Duration `json:"uptime,omitempty"` // uptime of the sender's process
 	// Duplicate means that the receiver has rejected the sender's process as a clone before. The receiver may have
 	// restarted since, and must not admit the clone just because it connects before the original.
 	Duplicate bool `json:"duplicate,omitempty"`
 }
 
-// verifyPeer says whether an incoming stream's peer is a member. Normally the peer
-// has introduced itself on connecting; if not, it is asked now.
+// verifyPeer returns an error unless the peer of an incoming stream is a member. Normally the handshake has already
+// taken place; otherwise verifyPeer performs it.
 func (h *Host) verifyPeer(ctx context.Context, p peer.ID) error {
 	if h.roster.member(p, time.Now()) {
 		return nil
@@ -43,7 +43,7 @@ func (h *Host) verifyPeer(ctx context.Context, p peer.ID) error {
 	return h.handshake(ctx, p)
 }
 
-// Meet makes sure that there is a connection on which both sides know each other.
+// Meet ensures that there is a connection to a peer with a completed handshake.
 func (h *Host) Meet(ctx context.Context, p peer.ID) error {
 	if h.roster.handshakeDone(p, time.Now()) && h.libp2p.Network().Connectedness(p) == network.Connected {
 		return nil
@@ -54,8 +54,8 @@ func (h *Host) Meet(ctx context.Context, p peer.ID) error {
 	return h.handshake(ctx, p)
 }
 
-// handshake exchanges certificates with a connected peer, once at a time however
-// many ask. It goes on when its caller gives up, for the next one.
+// handshake exchanges certificates with a connected peer. Concurrent callers share one handshake, which continues even
+// if a caller's context is canceled.
 func (h *Host) handshake(ctx context.Context, p peer.ID) error {
 	now := time.Now()
 	if h.roster.handshakeDone(p, now) {
@@ -99,7 +99,7 @@ func (r *roster) end(p peer.ID, g *greeting, err error) {
 	close(g.done)
 }
 
-// introduce is the dialler's half of a greeting.
+// sendHello runs the dialer's side of the handshake.
 func (h *Host) introduce(ctx context.Context, p peer.ID) error {
 	ctx = network.WithNoDial(ctx, "greeting")
 	s, err := h.libp2p.NewStream(ctx, p, HelloProtocol)
@@ -158,7 +158,7 @@ func (h *Host) introduction(to peer.ID) Hello {
 	}
 }
 
-// answerHello is the other half.
+// answerHello runs the listener's side of the handshake.
 func (h *Host) answerHello(s network.Stream) {
 	defer s.Close()
 	p := s.Conn().RemotePeer()
@@ -184,7 +184,7 @@ func (h *Host) answerHello(s network.Stream) {
 	if verdict != nil {
 		mine.Refusal = RefusalOf(verdict)
 	} else {
-		// Before the answer: the peer opens streams as soon as it has it.
+		// Admit the peer before responding, because it opens streams as soon as it has the response.
 		h.roster.admit(p, c)
 	}
 	err := WriteFrame(s, MaxHello, mine)
@@ -211,14 +211,12 @@ func (h *Host) answerHello(s network.Stream) {
 	}
 }
 
-// crossing is how far apart two nodes that dial each other at once may connect.
+// simultaneousDialWindow is the largest gap between the two connections of nodes that dial each other at the same time.
 const crossing = time.Second
 
-// supersede ends the connections that a peer had before the one on which it has
-// just greeted. It greets again only if they are gone for it: its process was
-// started anew. Over QUIC nothing else tells this side so before the idle timeout,
-// and streams would be opened on a connection that nobody answers. Those that are not
-// older by more than apart stay.
+// closeSuperseded closes the connections to a peer that are older than fresh by more than apart. A peer repeats the
+// handshake only if it has lost its earlier connections, typically by restarting. Over QUIC, this side would not notice
+// that until the idle timeout, and would keep opening streams on a dead connection.
 func (h *Host) supersede(fresh network.Conn, apart time.Duration) {
 	p := fresh.RemotePeer()
 	for _, c := range h.libp2p.Network().ConnsToPeer(p) {
@@ -230,7 +228,7 @@ func (h *Host) supersede(fresh network.Conn, apart time.Duration) {
 	}
 }
 
-// judge checks an introduction against the peer that the connection proved.
+// verifyHello checks that a Hello contains a valid certificate for the peer that libp2p authenticated.
 func (h *Host) judge(p peer.ID, theirs Hello) (*identity.Certificate, error) {
 	id := identity.PeerOf(p)
 	if theirs.Cluster != h.id.Cluster {
@@ -239,7 +237,7 @@ func (h *Host) judge(p peer.ID, theirs Hello) (*identity.Certificate, error) {
 	c, err := h.id.Verify(theirs.Certificate)
 	if errors.Is(err, identity.ErrNotMember) && len(theirs.Handover) > 0 {
 		h.cfg.Notify(Introduced{theirs.Handover})
-		c, err = h.id.Verify(theirs.Certificate) // also if another peer has told of it at the same time
+		c, err = h.id.Verify(theirs.Certificate) // verify again even if another peer supplied the handover first
 	}
 	if err == nil {
 		err = c.Check(id, time.Now())
@@ -253,7 +251,7 @@ func (h *Host) judge(p peer.ID, theirs Hello) (*identity.Certificate, error) {
 	return c, nil
 }
 
-// TurnAway notes a refused peer and logs it, once a minute each.
+// TurnAway records that this node rejected a peer. It logs at most once a minute per peer.
 func (h *Host) TurnAway(p peer.ID, err error) {
 	now := time.Now()
 	h.roster.refuse(p, err, now)
@@ -262,7 +260,7 @@ func (h *Host) TurnAway(p peer.ID, err error) {
 	}
 }
 
-// refusedBy notes that a peer refused this node, and logs it.
+// refusedBy records and logs that a peer rejected this node.
 func (h *Host) refusedBy(p peer.ID, err error) {
 	h.roster.refusedBy(p, err)
 	if h.refusals.Allow(identity.PeerOf(p), time.Now()) {

@@ -23,39 +23,39 @@ import (
 	"muster/p2p/identity"
 )
 
-// Config is what a host needs.
+// Config configures a Host. Defaults are shown in brackets.
 type Config struct {
 	Identity  *identity.Identity
-	Directory *directory.Directory // is told who is connected
+	Directory *directory.Directory // notified when peers connect and disconnect
 	Listen    []ma.Multiaddr
-	Advertise []ma.Multiaddr // told to others instead of those listened on
+	Advertise []ma.Multiaddr // addresses to announce instead of the listen addresses
 
 	Transports  Transports
-	Transport   Transport                  // in place of TCP
-	Negotiation time.Duration              // that a connected peer has to answer a Dial
-	Began       time.Time                  // of this process, by the node's clock
-	Allow       func(identity.PeerID) bool // which peers may be connected with [all]
-	AllowDirect func(identity.PeerID) bool // and without a relay [all]
+	Transport   Transport                  // optional replacement for TCP
+	Negotiation time.Duration              // time that a connected peer has to respond to a Dial
+	Began       time.Time                  // start time of this process, by the node's clock
+	Allow       func(identity.PeerID) bool // filters all connections [allow all]
+	AllowDirect func(identity.PeerID) bool // filters connections that bypass relays [allow all]
 
-	Notify func(Event) // of what happens; it does not wait
+	Notify func(Event) // called for each event; must not block
 	Log    *slog.Logger
 }
 
-// Event is what happens on a host that its user acts on.
+// Event is a notification from a Host to its user.
 type Event interface{ event() }
 
 type (
-	// Met: a peer and this node know each other now, on this connection.
+	// Met reports that a handshake with a peer has completed on connection Conn.
 	Met struct {
 		Peer    peer.ID
 		Conn    string
-		Dialled bool // by this node
+		Dialled bool // this node started the handshake
 	}
-	// Parted: a connection has ended.
+	// Parted reports that a connection has closed.
 	Parted struct{}
-	// Lost: a peer that could be dialled cannot be any more.
+	// Lost reports that a previously reachable peer can no longer be dialed.
 	Lost struct{ Peer identity.PeerID }
-	// Introduced: a peer with a certificate of an authority that is not believed shows a handover.
+	// Introduced reports that a peer with a certificate from an untrusted CA has presented a CA handover.
 	Introduced struct{ Handover []byte }
 )
 
@@ -64,37 +64,37 @@ func (Parted) event()     {}
 func (Lost) event()       {}
 func (Introduced) event() {}
 
-// Host is a node's connections. Its methods may be called by anyone at any time; those that need the
-// network wait until it is ready.
+// Host manages a node's connections. It is safe for concurrent use. Methods that need the network block until the host
+// is ready.
 type Host struct {
 	cfg       Config
 	log       *slog.Logger
 	id        *identity.Identity
 	directory *directory.Directory
-	created   time.Time // by the monotonic clock, unlike cfg.Began
+	created   time.Time // has a monotonic clock reading, unlike cfg.Began
 	roster    *roster
 	traffic   *traffic
-	limits    // of what others make it do
+	limits    // limits on the resources that peers can use
 	waiters   connectWaiters
 	sides     sides
 
-	Sightings directory.Sightings // of peers that may be members: they are no strangers
+	Sightings directory.Sightings // possible members, which are exempt from the limits for unknown peers
 
-	ready chan struct{} // closed once libp2p is set and listens
-	done  chan struct{} // closed once all has ended
+	ready chan struct{} // closed once libp2p is set up and listening
+	done  chan struct{} // closed once Close has finished
 
 	mu        sync.Mutex
 	libp2p    *libp2pHost
 	closing   bool
-	ctx       context.Context // for what it starts
+	ctx       context.Context // context for the goroutines that the host starts
 	tasks     sync.WaitGroup
 	handlers  map[string]network.StreamHandler
-	listeners map[string]*listener  // those of the handlers that side connections reach
-	metAt     map[peer.ID]net.IP    // see Ended
-	overTCP   map[peer.ID]time.Time // see byTCP
+	listeners map[string]*listener  // by protocol; only these protocols are served on side connections
+	metAt     map[peer.ID]net.IP    // IP address of each peer at its last handshake; see Ended
+	overTCP   map[peer.ID]time.Time // when each peer's last TCP connection closed; see recentlyOnTCP
 }
 
-// New returns a host that neither listens nor dials before Start.
+// New returns a host. It neither listens nor dials until it is started.
 func New(cfg Config) *Host {
 	return &Host{
 		cfg: cfg, log: cfg.Log, id: cfg.Identity, directory: cfg.Directory, roster: newRoster(cfg.Identity),
@@ -104,8 +104,8 @@ func New(cfg Config) *Host {
 	}
 }
 
-// Start makes the libp2p host and serves what has a handler; Listen comes next, once all has one,
-// for who connects learns at once which protocols are spoken here.
+// Start creates the libp2p host and installs the registered handlers. Call Listen only after all handlers are
+// registered, because a peer learns the list of supported protocols as soon as it connects.
 func (h *Host) Start(ctx context.Context) error {
 	var choose func([]ma.Multiaddr) []ma.Multiaddr
 	if slices.ContainsFunc(h.cfg.Listen, manet.IsIPUnspecified) {
@@ -130,7 +130,7 @@ func (h *Host) Start(ctx context.Context) error {
 	return nil
 }
 
-// Listen takes connections. A network without UDP is lived with, as long as there is TCP.
+// Listen starts accepting connections. A failure to listen on UDP is only logged if TCP is enabled.
 func (h *Host) Listen() error {
 	for _, a := range h.cfg.Listen {
 		err := h.libp2p.Network().Listen(a)
@@ -143,23 +143,24 @@ func (h *Host) Listen() error {
 	return nil
 }
 
-// SetReady lets those go on who wait for the host.
+// SetReady marks the host as ready and unblocks the callers that are waiting for it.
 func (h *Host) SetReady() { close(h.ready) }
 
-// Ready is closed once the host listens.
+// Ready returns a channel that is closed once the host is listening.
 func (h *Host) Ready() <-chan struct{} { return h.ready }
 
-// Up says whether it has started.
+// Up reports whether the host has been started.
 func (h *Host) Up() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.libp2p != nil
 }
 
-// Libp2p is the host below, once it has started.
+// Libp2p returns the underlying libp2p host. It may be called only after Start.
 func (h *Host) Libp2p() libp2p.Host { return h.libp2p }
 
-// Close ends every stream, and waits for what was started here. Started or not, it is called once.
+// Close closes all streams and waits for the host's goroutines. It must be called exactly once, even if the host was
+// never started.
 func (h *Host) Close() {
 	h.mu.Lock()
 	h.closing = true
@@ -174,7 +175,8 @@ func (h *Host) Close() {
 	close(h.done)
 }
 
-// Go runs f until the host closes; false if it does already.
+// Go runs f in a goroutine that Close waits for. It returns false, without running f, if the host is closing or has not
+// been started.
 func (h *Host) Go(f func(ctx context.Context)) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -190,7 +192,7 @@ func (h *Host) Go(f func(ctx context.Context)) bool {
 	return true
 }
 
-// tracked makes a stream handler that Close waits for.
+// tracked wraps a stream handler so that Close waits for it.
 func (h *Host) tracked(f func(network.Stream)) network.StreamHandler {
 	return func(s network.Stream) {
 		if !h.enter() {
@@ -212,24 +214,24 @@ func (h *Host) enter() bool {
 	return true
 }
 
-// Protocol puts the cluster into a protocol's ID, so that nodes of two clusters
-// have no protocol in common but the hello that tells them so.
+// Protocol returns the libp2p protocol ID for name. The ID includes the cluster ID, so nodes of different clusters
+// share only the hello protocol.
 func (h *Host) Protocol(name string) protocol.ID {
 	return protocol.ID("/muster/" + h.id.Cluster + "/" + name)
 }
 
-// Handle serves a protocol. The handler gets streams of members only, each in a
-// goroutine of its own; it closes the stream, and returns when ctx ends.
+// Handle registers a handler for a protocol. The handler receives only streams from members, each in its own goroutine.
+// It must close the stream, and must return when ctx is done.
 func (h *Host) Handle(protocol string, f func(ctx context.Context, s Stream)) {
 	h.handle(protocol, h.serve(f))
 }
 
-// HandleLimited is Handle for no more streams at a time than the limit allows.
+// HandleLimited is like Handle, but limits the number of concurrent streams with l.
 func (h *Host) HandleLimited(protocol string, l *Limit, f func(ctx context.Context, s Stream)) {
 	h.handle(protocol, bounded(perPeer(l), h.serve(f)))
 }
 
-// HandleStrangers serves a protocol to everyone.
+// HandleStrangers registers a handler that also receives streams from unauthenticated peers.
 func (h *Host) HandleStrangers(protocol string, f func(ctx context.Context, s network.Stream)) {
 	h.handle(protocol, bounded(perOrigin(h.joining), h.tracked(func(s network.Stream) { f(h.ctx, s) })))
 }
@@ -253,7 +255,7 @@ func (h *Host) unhandle(protocol string) {
 	}
 }
 
-// serve lets only members reach f, each with a bounded number of streams.
+// serve wraps f so that it receives only streams from members, with a limit on concurrent streams per member.
 func (h *Host) serve(f func(context.Context, Stream)) network.StreamHandler {
 	return bounded(perPeer(NewLimit(maxOfMember, maxStreams)), h.tracked(func(s network.Stream) {
 		if err := h.admitted(h.ctx, s); err != nil {
@@ -272,8 +274,8 @@ func (h *Host) Dial(ctx context.Context, to identity.PeerID, protocol string) (S
 	return h.dial(ctx, to, protocol, h.Open)
 }
 
-// DialEarly is Dial for who speaks first on the stream. It spares a round trip, for it does not wait for the member to
-// accept: Read waits, and has the errors that Dial would have then.
+// DialEarly is like Dial, but saves a round trip by not waiting for the member to accept the stream. Use it when the
+// dialer writes first. If the member rejects the stream, the first Read returns the error.
 func (h *Host) DialEarly(ctx context.Context, to identity.PeerID, protocol string) (Stream, error) {
 	return h.dial(ctx, to, protocol, func(ctx context.Context, to peer.ID, protocol string) (Stream, error) {
 		s, err := h.begin(ctx, to, h.Protocol(protocol))
@@ -298,13 +300,14 @@ func (h *Host) dial(ctx context.Context, to identity.PeerID, protocol string, op
 	connected := len(h.libp2p.Network().ConnsToPeer(id)) > 0
 	s, err := open(ctx, id, protocol)
 	if connected && errors.Is(err, ErrUnreachable) && !errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		// Its connection was ending, as when a relay died: that says nothing of the peer.
+		// Retry once. The existing connection was closing, for example because a relay died, and the peer may still be
+		// reachable.
 		s, err = open(ctx, id, protocol)
 	}
 	return s, err
 }
 
-// Open is Dial for who has the peer's ID in libp2p's form, once the host is ready.
+// Open is like Dial, but takes a libp2p peer ID and requires that the host is ready.
 func (h *Host) Open(ctx context.Context, to peer.ID, protocol string) (Stream, error) {
 	s, err := h.open(ctx, to, h.Protocol(protocol))
 	if err != nil {
@@ -313,7 +316,7 @@ func (h *Host) Open(ctx context.Context, to peer.ID, protocol string) (Stream, e
 	return stream{s}, nil
 }
 
-// wait returns once the host is ready.
+// wait blocks until the host is ready.
 func (h *Host) wait(ctx context.Context) error {
 	select {
 	case <-h.done:

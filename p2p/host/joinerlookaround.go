@@ -9,12 +9,12 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 )
 
-// MDNSService is what a cluster is called in multicast DNS. Each has a name of its own, so that neighbours of another
-// cluster are not even dialled. What is found there proves nothing: a peer is a
-// member when its certificate says so.
+// MDNSService returns a cluster's mDNS service name. Each cluster has its own, so that nearby nodes of other clusters
+// are not even dialed. Discovery is not authentication: a discovered peer must still present a certificate.
 func MDNSService(cluster string) string { return "_muster-" + cluster + "._udp" }
 
-// LookAround finds members of a cluster by multicast DNS, for a joiner, until ctx ends.
+// LookAround browses mDNS on behalf of a joining node, and calls f for each cluster member that it finds, until ctx is
+// done.
 func LookAround(ctx context.Context, cluster string, f func(peer.AddrInfo)) error {
 	entries := make(chan *zeroconf.ServiceEntry, 64)
 	ended, done := make(chan struct{}), make(chan struct{})
@@ -40,7 +40,7 @@ func LookAround(ctx context.Context, cluster string, f func(peer.AddrInfo)) erro
 	return err
 }
 
-// entryPeers reads the peers of an entry; it is empty if the entry is not one of ours.
+// entryPeers returns the peers in an mDNS entry, or nil if the entry contains no libp2p addresses.
 func entryPeers(e *zeroconf.ServiceEntry) []peer.AddrInfo {
 	var addrs []ma.Multiaddr
 	for _, text := range e.Text {

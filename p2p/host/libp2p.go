@@ -27,27 +27,27 @@ import (
 	"muster/p2p/identity"
 )
 
-// maxConns is when the connection manager begins to close connections, those of
-// voters last. A leader may be connected with every node, so it is high.
+// maxConns is the connection count at which the connection manager starts closing connections, sparing those to voters.
+// It is high because a leader may be connected to every node.
 const maxConns = 1 << 14
 
-// Libp2pConfig is what a libp2p host is made of here.
+// Libp2pConfig configures a libp2p host. Defaults are shown in brackets.
 type Libp2pConfig struct {
 	Key        []byte
-	Addrs      []ma.Multiaddr                      // announced instead of the listening ones
-	choose     func([]ma.Multiaddr) []ma.Multiaddr // which listening addresses are announced, if Addrs is empty [all]
+	Addrs      []ma.Multiaddr                      // addresses to announce instead of the listen addresses
+	choose     func([]ma.Multiaddr) []ma.Multiaddr // selects the listen addresses to announce if Addrs is empty [all]
 	Transports Transports
 	Gate       Gate
-	Relayed    bool                        // connections by relays, either way
-	traffic    *traffic                    // counts what streams carry [not counted]
-	Transport  Transport                   // in place of TCP
-	side       func(transport.CapableConn) // takes the side connections that peers make [there are none]
+	Relayed    bool                        // enables incoming and outgoing connections through relays
+	traffic    *traffic                    // counts the bytes on streams [not counted]
+	Transport  Transport                   // optional replacement for TCP
+	side       func(transport.CapableConn) // receives incoming side connections [none are accepted]
 }
 
-// NewLibp2p makes a libp2p host with what the mesh needs and nothing that reaches
-// out by itself: no hole punching, no NAT mapping, no address oracle. It is put together
-// here because libp2p's own constructor has WebRTC, WebTransport and a dependency
-// injector linked in, whatever it is asked for: a tenth of the program, in the memory of each node.
+// NewLibp2p creates a libp2p host with only the features that the mesh needs. It enables nothing that makes connections
+// on its own, such as hole punching, NAT port mapping or AutoNAT. The host is assembled by hand because libp2p.New
+// always links in WebRTC, WebTransport and a dependency injector, which would make up a tenth of the binary and use
+// memory on every node.
 func NewLibp2p(cfg Libp2pConfig) (host.Host, error) {
 	h, err := newLibp2p(cfg)
 	if err != nil {
@@ -76,14 +76,14 @@ func newLibp2p(cfg Libp2pConfig) (*libp2pHost, error) {
 	return h, nil
 }
 
-// libp2pHost is libp2p's host, and what it does not know of.
+// libp2pHost is libp2p's BasicHost plus the resources that BasicHost does not manage.
 type libp2pHost struct {
 	*basichost.BasicHost
-	quic *quicreuse.ConnManager // nil without QUIC
-	side transport.Transport    // dials side connections; nil without TCP
+	quic *quicreuse.ConnManager // nil if QUIC is disabled
+	side transport.Transport    // dials side connections; nil if TCP is disabled
 }
 
-// Close ends the connections before what they use.
+// Close closes the connections first, and then the resources that they use.
 func (h *libp2pHost) Close() error {
 	err := h.Network().Close()
 	if h.quic != nil {
@@ -92,7 +92,7 @@ func (h *libp2pHost) Close() error {
 	return errors.Join(err, h.BasicHost.Close())
 }
 
-// newBasicHost makes a host that can neither dial nor listen yet.
+// newBasicHost creates a host that has no transports yet.
 func newBasicHost(key crypto.PrivKey, limits network.ResourceManager, cfg Libp2pConfig) (*libp2pHost, error) {
 	id, err := peer.IDFromPrivateKey(key)
 	if err != nil {
@@ -134,12 +134,12 @@ func newBasicHost(key crypto.PrivKey, limits network.ResourceManager, cfg Libp2p
 	return &libp2pHost{BasicHost: h}, nil
 }
 
-// quicDelay is how long TCP is tried before QUIC too: four round trips to a far site.
+// quicDelay is the head start that TCP gets over QUIC. It equals four round trips to a distant site.
 const quicDelay = 1500 * time.Millisecond
 
-// Rank tries TCP first: the kernel tells at once when the other process dies,
-// where QUIC waits for its idle timeout, and it costs less CPU. QUIC follows for
-// networks that carry only UDP, and relays for peers that cannot be dialled.
+// Rank orders addresses for dialing. TCP comes first, because it uses less CPU and the kernel reports the death of the
+// remote process immediately, while QUIC waits for its idle timeout. QUIC is the fallback for networks that carry only
+// UDP, and relays for peers that cannot be dialed directly.
 func Rank(addrs []ma.Multiaddr) []network.AddrDelay {
 	ranked := make([]network.AddrDelay, 0, len(addrs))
 	direct := slices.ContainsFunc(addrs, func(a ma.Multiaddr) bool { return !IsRelayed(a) })
@@ -159,14 +159,14 @@ func Rank(addrs []ma.Multiaddr) []network.AddrDelay {
 	return ranked
 }
 
-// relayDelay is how long a peer's own addresses are tried before its relays' too.
+// relayDelay is the head start that a peer's direct addresses get over its relay addresses.
 const relayDelay = 300 * time.Millisecond
 
-// Gate lets a test cut connections, and be a NAT; membership is not decided here,
-// since all that a gater sees of a peer is its ID.
+// Gate is a libp2p connection gater that lets tests simulate partitions and NATs. It does not check membership, because
+// a gater sees only the peer's ID.
 type Gate struct {
 	Any, Direct func(identity.PeerID) bool
-	ByTCP       func(peer.ID) bool // who is not to be dialled by QUIC
+	ByTCP       func(peer.ID) bool // reports whether a peer must not be dialed over QUIC
 }
 
 func (g Gate) allow(p peer.ID) bool { return g.Any == nil || g.Any(identity.PeerOf(p)) }

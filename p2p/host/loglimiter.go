@@ -7,14 +7,13 @@ import (
 	"muster/p2p/identity"
 )
 
-// LogLimiter lets a repeated message through once a minute for each peer, and keeps
-// a bounded number of peers.
+// LogLimiter limits a repeated log message to once a minute per peer. It tracks a bounded number of peers.
 type LogLimiter struct {
 	mu   sync.Mutex
 	last map[identity.PeerID]time.Time
 }
 
-// Allow says whether to log what a peer has caused.
+// Allow reports whether a message about the peer may be logged now.
 func (q *LogLimiter) Allow(p identity.PeerID, now time.Time) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

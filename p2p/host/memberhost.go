@@ -13,18 +13,18 @@ import (
 	"muster/p2p/identity"
 )
 
-// memberHost is the host that gossipsub sees: its streams too begin with a
-// check of the peer's certificate, on both sides.
+// memberHost is the libp2p host that is passed to GossipSub. It checks the peer's membership on both incoming and
+// outgoing streams.
 type memberHost struct {
 	libp2p.Host
 	host *Host
 }
 
-// ForMembers is a libp2p host whose streams are those of members alone.
+// ForMembers returns a libp2p host that opens and accepts streams only with members.
 func (h *Host) ForMembers() libp2p.Host { return memberHost{h.libp2p, h} }
 
-// NewStream is asked for each peer once; so it tries for as long as the peer is
-// connected and does not refuse.
+// NewStream opens a stream to a member. GossipSub calls it only once per peer, so it retries until the peer disconnects
+// or either side rejects the other.
 func (h memberHost) NewStream(ctx context.Context, p peer.ID, protos ...protocol.ID) (network.Stream, error) {
 	for pause := 100 * time.Millisecond; ; pause = min(2*pause, 5*time.Second) {
 		s, err := h.host.open(ctx, p, protos[0])
@@ -44,7 +44,7 @@ func (h memberHost) NewStream(ctx context.Context, p peer.ID, protos ...protocol
 	}
 }
 
-// SetStreamHandler puts the check of the certificate before gossipsub's handler.
+// SetStreamHandler registers GossipSub's handler behind the membership check.
 func (h memberHost) SetStreamHandler(p protocol.ID, f network.StreamHandler) {
 	h.Host.SetStreamHandler(p, h.host.serve(func(_ context.Context, s Stream) { f(s.(stream).Stream) }))
 }

@@ -8,24 +8,25 @@ import (
 	"muster/p2p/identity"
 )
 
-// What a host knows of who is a member.
+// This file exposes the host's membership information.
 
-// IsMember says whether a peer has proven to be a member, and is one still.
+// IsMember reports whether a peer has presented a certificate that is still valid and has not been removed.
 func (h *Host) IsMember(p peer.ID) bool { return h.roster.member(p, time.Now()) }
 
-// HandshakeDone says whether a member and this node know each other on a connection that stands.
+// HandshakeDone reports whether a handshake with a member has completed on a connection that is still open.
 func (h *Host) HandshakeDone(p peer.ID) bool { return h.roster.handshakeDone(p, time.Now()) }
 
-// HandshakeOn is the connection of a handshake that stands, "" if none does.
+// HandshakeOn returns the ID of the open connection on which the handshake with a peer completed, or "" if there is
+// none.
 func (h *Host) HandshakeOn(p peer.ID) string { return h.roster.greetedOn(p) }
 
-// Connected are all members of which HandshakeDone holds.
+// Connected returns all members for which HandshakeDone is true.
 func (h *Host) Connected() map[identity.PeerID]bool { return h.roster.allMet(time.Now()) }
 
-// Renewed takes a member's newer certificate in the place of the one that it has shown.
+// Renewed replaces a member's cached certificate if c is newer.
 func (h *Host) Renewed(c *identity.Certificate) { h.roster.renewed(c) }
 
-// CertificateOf is the certificate of a member that is connected, nil of who is none.
+// CertificateOf returns the certificate of a connected member, or nil if the peer is not a member.
 func (h *Host) CertificateOf(p identity.PeerID) *identity.Certificate {
 	id, err := p.Decode()
 	if err != nil {
@@ -34,8 +35,8 @@ func (h *Host) CertificateOf(p identity.PeerID) *identity.Certificate {
 	return h.roster.certificate(id, time.Now())
 }
 
-// RefusedBy says why a member turns this node away, nil if it does not: ErrRemoved, ErrTwin,
-// ErrNotMember or ErrOtherCluster.
+// RefusedBy returns the reason why a member rejects this node, or nil if it does not. The error wraps ErrRemoved,
+// ErrTwin, ErrNotMember or ErrOtherCluster.
 func (h *Host) RefusedBy(p identity.PeerID) error {
 	id, err := p.Decode()
 	if err != nil {
@@ -44,10 +45,10 @@ func (h *Host) RefusedBy(p identity.PeerID) error {
 	return h.roster.refusal(id)
 }
 
-// IsRemoved says whether a member was removed from the cluster.
+// IsRemoved reports whether a member has been removed from the cluster.
 func (h *Host) IsRemoved(p identity.PeerID) bool { return h.roster.isRemoved(p) }
 
-// Remove ends the connections of removed members and serves them no more: of these and no others.
+// Remove replaces the set of removed members. The host closes its connections to them and rejects them from then on.
 func (h *Host) Remove(all []identity.PeerID) {
 	for _, p := range h.roster.remove(all) {
 		if id, err := p.Decode(); err == nil && p != h.id.Peer && h.Up() {

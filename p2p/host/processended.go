@@ -15,10 +15,10 @@ import (
 	"muster/p2p/identity"
 )
 
-// maxMetAt is of how many peers it is known where they were met: others ask about few of them.
+// maxTrackedPeers limits the maps Host.lastIP and Host.overTCP. Only a few peers are ever looked up in them.
 const maxMetAt = 1024
 
-// machineOf is where a connection's peer is; nil behind a relay.
+// machineOf returns the remote IP address of a connection, or nil if the connection is relayed.
 func machineOf(c network.Conn) net.IP {
 	ip, err := manet.ToIP(c.RemoteMultiaddr())
 	if err != nil || IsRelayed(c.RemoteMultiaddr()) {
@@ -27,7 +27,7 @@ func machineOf(c network.Conn) net.IP {
 	return ip
 }
 
-// noteMet keeps the machine where a peer was met.
+// recordPeerIP records the IP address of the peer on a connection.
 func (h *Host) noteMet(c network.Conn) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -37,10 +37,10 @@ func (h *Host) noteMet(c network.Conn) {
 	h.metAt[c.RemotePeer()] = machineOf(c)
 }
 
-// tcpReaches is how long a peer that was connected by TCP is dialled by nothing else.
+// tcpOnlyPeriod is how long after a TCP connection closes the peer is not dialed over QUIC.
 const tcpReaches = time.Minute
 
-// noteEnded keeps when a peer was connected by TCP last.
+// recordTCPClose records when a direct TCP connection to a peer closed.
 func (h *Host) noteEnded(c network.Conn) {
 	if _, err := c.RemoteMultiaddr().ValueForProtocol(ma.P_TCP); err != nil || IsRelayed(c.RemoteMultiaddr()) {
 		return
@@ -53,16 +53,17 @@ func (h *Host) noteEnded(c network.Conn) {
 	h.overTCP[c.RemotePeer()] = time.Now()
 }
 
-// byTCP says whether a peer was connected by TCP lately. While its daemon starts again TCP is refused, and QUIC, which waits,
-// would be there first: then nothing tells when the process ends the next time.
+// recentlyOnTCP reports whether a peer was recently connected over TCP, in which case it is not dialed over QUIC. While
+// the peer's daemon restarts, TCP dials are refused but a QUIC dial keeps waiting, so QUIC would win. The next exit of
+// the peer's process would then go unnoticed.
 func (h *Host) byTCP(p peer.ID) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return time.Since(h.overTCP[p]) < tcpReaches
 }
 
-// Ended says whether a peer's process has ended for sure: its machine answers that nobody listens any more where
-// the peer did. No answer says nothing, nor does one about a peer that was met through others.
+// Ended reports whether a peer's process has definitely exited, that is, whether its machine refuses connections to the
+// peer's ports. It returns false if the machine does not respond or the peer was connected through a relay.
 func (h *Host) Ended(ctx context.Context, p identity.PeerID) bool {
 	id, err := p.Decode()
 	if err != nil || h.cfg.Transport != nil || h.wait(ctx) != nil {
@@ -77,16 +78,16 @@ func (h *Host) Ended(ctx context.Context, p identity.PeerID) bool {
 	return ended
 }
 
-// nobodyListens says whether a machine answers so of an address.
+// connectionRefused reports whether a TCP connection to address is refused.
 func nobodyListens(ctx context.Context, address *net.TCPAddr) bool {
 	err := knock(ctx, address)
-	if errors.Is(err, syscall.ECONNRESET) { // the kernel was still closing the process's sockets, one by one
+	if errors.Is(err, syscall.ECONNRESET) { // the kernel was still closing the process's sockets
 		err = knock(ctx, address)
 	}
 	return errors.Is(err, syscall.ECONNREFUSED)
 }
 
-// knock connects, and waits for the first byte: who listens sends it unasked.
+// probeTCP connects to address and waits for the first byte, which a libp2p listener sends unprompted.
 func knock(ctx context.Context, address *net.TCPAddr) error {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address.String())
 	if err != nil {
@@ -98,7 +99,7 @@ func knock(ctx context.Context, address *net.TCPAddr) error {
 	return err
 }
 
-// listened are a peer's TCP addresses on the machine where it was met last, or is connected.
+// tcpAddrs returns a peer's TCP addresses on the machine from which it last connected or is now connected.
 func (h *Host) listened(id peer.ID) (found []*net.TCPAddr) {
 	h.mu.Lock()
 	ip := h.metAt[id]

@@ -10,11 +10,10 @@ import (
 	"github.com/libp2p/go-libp2p/x/rate"
 )
 
-// resourceManager sets the limits by hand. libp2p's own are for the open
-// internet: they refuse the 151st stream to one peer and the 9th connection
-// from one address, and a leader here has thousands of both from its own kind.
-// Strangers are bounded by what a connection may do before it is known
-// (Transient) and by being closed after strangerStays.
+// resourceManager returns a resource manager with custom limits. libp2p's defaults are meant for the public internet:
+// they reject the 151st stream to a peer and the 9th connection from one address, but a leader has thousands of both
+// from its own cluster. Unauthenticated peers are restricted by the Transient limits and are disconnected after
+// unauthenticatedTimeout.
 func resourceManager() (network.ResourceManager, error) {
 	many := rcmgr.ResourceLimits{
 		Streams: 1 << 17, StreamsInbound: 1 << 16, StreamsOutbound: 1 << 16,
@@ -37,7 +36,8 @@ func resourceManager() (network.ResourceManager, error) {
 		ServiceDefault: many, ServicePeerDefault: onePeer, ProtocolDefault: many, ProtocolPeerDefault: onePeer,
 		Conn: one, Stream: one, AllowlistedSystem: many, AllowlistedTransient: transient,
 	}.Build(rcmgr.InfiniteLimits)
-	// A whole site may be behind one address, and come at once after a change of leader. Strangers are counted apart.
+	// A whole site may share one address and reconnect at the same time after a leader change. Unauthenticated peers
+	// have separate limits.
 	const fromOneAddress, aSecond = maxConns / 2, 500
 	loopback4, loopback6 := netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")
 	return rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(limits),

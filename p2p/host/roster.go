@@ -11,24 +11,24 @@ import (
 )
 
 const (
-	maxStrangers  = 1024             // refused peers remembered at a time
-	strangerQuiet = time.Minute      // a refused peer is logged once in this time
-	refusalHolds  = 2 * time.Second  // a refusal is not asked for again in this time
-	maxMembers    = 1 << 16          // certificates kept
-	greetTimeout  = 3 * time.Second  // of one exchange of certificates
-	strangerStays = 30 * time.Second // a connection without certificate is closed after this
+	maxStrangers  = 1024             // maximum number of rejected peers that are tracked
+	strangerQuiet = time.Minute      // a rejected peer is logged at most once per interval
+	refusalHolds  = 2 * time.Second  // how long a rejection is cached before the handshake is retried
+	maxMembers    = 1 << 16          // maximum number of cached certificates
+	greetTimeout  = 3 * time.Second  // timeout for one exchange of certificates
+	strangerStays = 30 * time.Second // connections without a certificate are closed after this time
 )
 
-// roster remembers whose certificates were verified and who was refused.
+// roster tracks the peers whose certificates were verified and the peers that were rejected.
 type roster struct {
 	id        *identity.Identity
 	mu        sync.Mutex
 	members   map[peer.ID]*identity.Certificate
-	greeted   map[peer.ID]string    // the connection on which both sides know each other
-	greeting  map[peer.ID]*greeting // under way
+	greeted   map[peer.ID]string    // ID of the connection on which each peer's handshake completed
+	greeting  map[peer.ID]*greeting // handshakes in progress
 	strangers map[peer.ID]stranger
 	processes map[peer.ID]processes
-	refusing  map[peer.ID]error // what members said who turn this node away
+	refusing  map[peer.ID]error // errors returned by the members that reject this node
 	removed   map[identity.PeerID]bool
 
 	duplicateAt map[peer.ID]bool // peers that have rejected this process as a clone
@@ -53,7 +53,7 @@ func newRoster(id *identity.Identity) *roster {
 	}
 }
 
-// member says whether the peer's certificate is known and holds now.
+// member reports whether the peer has a known certificate that is valid now.
 func (r *roster) member(p peer.ID, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -66,7 +66,7 @@ func (r *roster) valid(p peer.ID, now time.Time) bool {
 	return c != nil && !r.removed[c.Peer] && c.Signer >= oldest && c.Check(c.Peer, now) == nil
 }
 
-// certificate is nil if it does not hold now.
+// certificate returns the peer's certificate, or nil if it has none that is valid now.
 func (r *roster) certificate(p peer.ID, now time.Time) *identity.Certificate {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -82,7 +82,7 @@ func (r *roster) handshakeDone(p peer.ID, now time.Time) bool {
 	return r.greeted[p] != "" && r.valid(p, now)
 }
 
-// allMet are the members that are met.
+// connectedMembers returns the members with a completed handshake.
 func (r *roster) allMet(now time.Time) map[identity.PeerID]bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -95,7 +95,7 @@ func (r *roster) allMet(now time.Time) map[identity.PeerID]bool {
 	return all
 }
 
-// admit notes a verified certificate.
+// admit stores a verified certificate.
 func (r *roster) admit(p peer.ID, c *identity.Certificate) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -111,7 +111,7 @@ func (r *roster) admit(p peer.ID, c *identity.Certificate) {
 	delete(r.strangers, p)
 }
 
-// renewed takes a member's newer certificate in the place of the one it greeted with.
+// renewed replaces the certificate from a member's handshake if c is newer.
 func (r *roster) renewed(c *identity.Certificate) {
 	p, err := c.Peer.Decode()
 	if err != nil {
@@ -124,7 +124,7 @@ func (r *roster) renewed(c *identity.Certificate) {
 	}
 }
 
-// completeHandshake notes that both sides know each other; it says whether that is news.
+// completeHandshake records a completed handshake. It returns false if the peer already had one.
 func (r *roster) completeHandshake(p peer.ID, conn string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -136,7 +136,7 @@ func (r *roster) completeHandshake(p peer.ID, conn string) bool {
 	return news
 }
 
-// dropHandshake forgets the greeting if it was made on the connection that ended.
+// dropHandshake deletes the peer's handshake if it was made on connection conn, and reports whether it was.
 func (r *roster) dropHandshake(p peer.ID, conn string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -147,14 +147,14 @@ func (r *roster) dropHandshake(p peer.ID, conn string) bool {
 	return true
 }
 
-// greetedOn is the connection of the greeting that stands, "" if none does.
+// handshakeConn returns the ID of the connection on which the peer's handshake completed, or "" if there is none.
 func (r *roster) greetedOn(p peer.ID) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.greeted[p]
 }
 
-// refuse notes a refused peer.
+// reject records that this node rejected a peer.
 func (r *roster) refuse(p peer.ID, err error, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -167,8 +167,8 @@ func (r *roster) refuse(p peer.ID, err error, now time.Time) {
 	r.strangers[p] = stranger{err: err, since: now}
 }
 
-// refusedLately gives the refusal that still holds, so that a peer that comes
-// again and again costs nothing.
+// recentRejection returns the cached reason for rejecting a peer, if any. The cache makes a peer that keeps retrying
+// cheap to handle.
 func (r *roster) refusedLately(p peer.ID, now time.Time) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -178,7 +178,7 @@ func (r *roster) refusedLately(p peer.ID, now time.Time) error {
 	return nil
 }
 
-// refusedBy notes that a peer turns this node away, until they have met.
+// refusedBy records that a peer rejects this node. The next completed handshake clears the record.
 func (r *roster) refusedBy(p peer.ID, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -190,14 +190,14 @@ func (r *roster) refusedBy(p peer.ID, err error) {
 	}
 }
 
-// refusal is what a peer said that turns this node away, nil if it does not.
+// refusal returns the error with which a peer rejected this node, or nil if it has not.
 func (r *roster) refusal(p peer.ID) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.refusing[p]
 }
 
-// remove replaces the set of removed members and gives those that are new in it.
+// remove replaces the set of removed members and returns those that were not in it before.
 func (r *roster) remove(all []identity.PeerID) (fresh []identity.PeerID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -17,35 +17,36 @@ import (
 	"muster/p2p/identity"
 )
 
-// All streams with a peer share one TCP connection, and on a far line a few bytes may wait seconds behind what
-// others have written. A side connection is a second one, for what is small and must not wait. libp2p's swarm never
-// learns of it, or it would put any stream there. It is made between members that are connected, and
-// ends when any other connection between them does.
+// All streams to a peer share one TCP connection, so on a high-latency link a small message can wait for seconds behind
+// other data. A side connection is a second TCP connection for small, latency-sensitive messages. It is hidden from
+// libp2p's swarm, which would otherwise use it for any stream. It exists only between connected members, and is closed
+// when any other connection between them closes.
 
-// ErrNoSideConnection: there is none with the peer, as when it is reached by a relay, or is of an earlier version.
+// ErrNoSideConnection means that no side connection to the peer is available, for example because the peer is behind a
+// relay or runs an earlier version.
 var ErrNoSideConnection = errors.New("no side connection")
 
 const (
-	// The pause between dials of a side connection doubles, and starts over with the main connection.
+	// The delay between dials of a side connection doubles, and is reset when the main connection closes.
 	firstSideRetry, lastSideRetry = 250 * time.Millisecond, 30 * time.Second
 
-	maxSideName = 256 // bytes of the protocol's name, with which each stream begins
+	maxSideName = 256 // maximum length in bytes of the protocol name that starts each stream
 )
 
-// sides are a host's side connections.
+// sides holds a host's side connections.
 type sides struct {
 	mu   sync.Mutex
 	with map[peer.ID]*side
 }
 
-// side holds the side connections with one peer. Either end may have dialled, or both at once.
+// side holds the side connections to one peer. Either end may have dialed, or both simultaneously.
 type side struct {
 	dialled, accepted transport.CapableConn
-	next              time.Time     // when another may be dialled
-	pause             time.Duration // between the last dial and next
+	next              time.Time     // earliest time of the next dial
+	pause             time.Duration // current backoff between dials
 }
 
-// of is called with the lock held.
+// of returns the entry for a peer, creating it if necessary. The caller must hold s.mu.
 func (s *sides) of(p peer.ID) *side {
 	if s.with == nil {
 		s.with = map[peer.ID]*side{}
@@ -56,7 +57,7 @@ func (s *sides) of(p peer.ID) *side {
 	return s.with[p]
 }
 
-// open returns one that stands, nil if none does.
+// open returns an open side connection to a peer, or nil if there is none.
 func (s *sides) open(p peer.ID) transport.CapableConn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -69,7 +70,7 @@ func (s *sides) open(p peer.ID) transport.CapableConn {
 	return nil
 }
 
-// mayDial says so to one caller, and to none for a while.
+// mayDial reports whether the caller may dial a side connection now. If so, it makes other callers back off.
 func (s *sides) mayDial(p peer.ID, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,7 +83,7 @@ func (s *sides) mayDial(p peer.ID, now time.Time) bool {
 	return true
 }
 
-// put keeps a new one, and returns the one whose place it takes.
+// put stores a new side connection and returns the one that it replaces.
 func (s *sides) put(c transport.CapableConn, dir network.Direction) (old transport.CapableConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,7 +96,7 @@ func (s *sides) put(c transport.CapableConn, dir network.Direction) (old transpo
 	return old
 }
 
-// drop ends those with a peer.
+// drop closes the side connections to a peer.
 func (s *sides) drop(p peer.ID) {
 	s.mu.Lock()
 	with := s.with[p]
@@ -109,12 +110,12 @@ func (s *sides) drop(p peer.ID) {
 
 func closeSide(c transport.CapableConn) {
 	if c != nil {
-		_ = c.Close() // nothing is on its way that anybody waits for
+		_ = c.Close() // no important data is in flight
 	}
 }
 
-// DialSide opens a stream on the side connection with a member, to a protocol that has a Listener there.
-// It does not wait for the member to accept: a stream that is refused breaks.
+// DialSide opens a stream on the side connection to a member, which must have a Listener for the protocol. It does not
+// wait for the member to accept the stream; a rejected stream is reset.
 func (h *Host) DialSide(ctx context.Context, to identity.PeerID, protocol string) (Stream, error) {
 	return h.dial(ctx, to, protocol, func(ctx context.Context, to peer.ID, protocol string) (Stream, error) {
 		if err := h.Meet(ctx, to); err != nil {
@@ -136,7 +137,7 @@ func (h *Host) DialSide(ctx context.Context, to identity.PeerID, protocol string
 	})
 }
 
-// sideConnection returns the one with a peer, and makes it if there is none.
+// sideConnection returns the side connection to a peer, dialing one if necessary.
 func (h *Host) sideConnection(ctx context.Context, p peer.ID) (transport.CapableConn, error) {
 	if c := h.sides.open(p); c != nil {
 		return c, nil
@@ -160,7 +161,7 @@ func (h *Host) sideConnection(ctx context.Context, p peer.ID) (transport.Capable
 	return nil, failed
 }
 
-// keepSide serves a new side connection, or ends it if its peer is no member that is connected.
+// addSideConnection starts serving a new side connection, or closes it if the peer is not a connected member.
 func (h *Host) keepSide(c transport.CapableConn, dir network.Direction) {
 	p := c.RemotePeer()
 	if !h.IsMember(p) {
@@ -173,7 +174,7 @@ func (h *Host) keepSide(c transport.CapableConn, dir network.Direction) {
 	}
 }
 
-// serveSide hands the streams that the peer opens to their listeners, until the connection ends.
+// serveSide passes incoming streams to their listeners until the connection closes.
 func (h *Host) serveSide(ctx context.Context, c transport.CapableConn) {
 	defer closeSide(c)
 	defer context.AfterFunc(ctx, func() { closeSide(c) })()
@@ -202,7 +203,7 @@ func readSideName(s network.MuxedStream) (string, error) {
 	return string(name), errors.Join(err, s.SetReadDeadline(time.Time{}))
 }
 
-// sideStream is a stream on a side connection. It counts its traffic, as the swarm does for all others.
+// sideStream is a stream on a side connection. It counts its own traffic, because the swarm does not see it.
 type sideStream struct {
 	network.MuxedStream
 	host     *Host

@@ -10,12 +10,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// segment is how many bytes a packet of TCP carries, both ways. Tunnels and cheap lines often let less through than the
-// 1,500 bytes of an Ethernet, and drop what is larger without a word: then heartbeats pass and all that matters hangs.
-// With the headers it fits into the 1,280 bytes that IPv6 has every path carry.
+// segment is the TCP maximum segment size, in both directions. Tunnels and cheap links often have an MTU below
+// Ethernet's 1,500 bytes and drop larger packets silently, so that heartbeats get through while real traffic hangs.
+// With headers, this size fits into IPv6's minimum MTU of 1,280 bytes.
 const segment = 1220
 
-// smallPackets returns what dials an address so.
+// smallPackets returns a dialer that limits TCP segments to the size given by segment.
 func smallPackets(ma.Multiaddr) (tcp.ContextDialer, error) {
 	return &net.Dialer{Control: func(_, _ string, c syscall.RawConn) error {
 		var err error

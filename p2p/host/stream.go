@@ -16,35 +16,33 @@ import (
 	"muster/p2p/identity"
 )
 
-// Stream is a connection to a member: a net.Conn whose other end is proven.
+// Stream is a net.Conn to an authenticated member.
 type Stream interface {
 	net.Conn
 	RemotePeer() identity.PeerID
-	CloseWrite() error // the other end reads EOF; reading goes on here
-	Reset() error      // ends both directions at once; what is in flight is lost
+	CloseWrite() error // half-closes the stream: the peer reads EOF, and this side can still read
+	Reset() error      // aborts both directions immediately and discards data in flight
 }
 
-// Addr is a stream's end as a net.Addr.
+// Addr is the net.Addr of one end of a stream.
 type Addr struct{ Peer identity.PeerID }
 
-// Network is "muster".
+// Network returns "muster".
 func (Addr) Network() string  { return "muster" }
 func (a Addr) String() string { return string(a.Peer) }
 
 type stream struct{ network.Stream }
 
-// AsStream is for streams that were opened without a Host.
+// AsStream wraps a libp2p stream that was opened without a Host.
 func AsStream(s network.Stream) Stream { return stream{s} }
 
 func (s stream) LocalAddr() net.Addr         { return Addr{identity.PeerOf(s.Conn().LocalPeer())} }
 func (s stream) RemoteAddr() net.Addr        { return Addr{identity.PeerOf(s.Conn().RemotePeer())} }
 func (s stream) RemotePeer() identity.PeerID { return identity.PeerOf(s.Conn().RemotePeer()) }
 
-// A member stream begins with one byte from the side that was dialled, once it
-// has checked the dialler: accepted, or refused and then a frame with the
-// reason. It costs a round trip and gives three things: a refusal is an error
-// of Dial, a peer that is frozen is noticed by Dial, and a protocol that the
-// peer lacks is an error of Dial although libp2p negotiates lazily.
+// A member stream starts with a status byte, which the accepting side sends after it has checked the dialer. A
+// rejection is followed by a frame with the reason. This costs a round trip, but lets Dial report three failures: a
+// rejection, a frozen peer, and an unsupported protocol, which libp2p's lazy negotiation would otherwise report later.
 const (
 	Accepted = 0
 	refused  = 1
@@ -52,7 +50,7 @@ const (
 	maxRefusal = 2 << 10
 )
 
-// authenticate checks the dialler of an incoming stream and answers it.
+// authenticate checks the dialer of an incoming stream and sends the status byte.
 func (h *Host) authenticate(ctx context.Context, s network.Stream) error {
 	remote := s.Conn().RemotePeer()
 	err := h.verifyPeer(ctx, remote)
@@ -61,7 +59,7 @@ func (h *Host) authenticate(ctx context.Context, s network.Stream) error {
 	}
 	if err != nil {
 		if _, werr := s.Write([]byte{refused}); werr == nil {
-			_ = WriteFrame(s, maxRefusal, RefusalOf(err)) // best effort: the peer is refused either way
+			_ = WriteFrame(s, maxRefusal, RefusalOf(err)) // best effort: the peer is rejected either way
 		}
 		return err
 	}
@@ -71,7 +69,8 @@ func (h *Host) authenticate(ctx context.Context, s network.Stream) error {
 	return s.SetWriteDeadline(time.Time{})
 }
 
-// begin connects, greets and negotiates, all within ctx and the negotiation timeout.
+// newStream connects to a peer, completes the handshake and opens a stream. Opening the stream is subject to the
+// negotiation timeout.
 func (h *Host) begin(ctx context.Context, to peer.ID, proto protocol.ID) (network.Stream, error) {
 	if err := h.Meet(ctx, to); err != nil {
 		return nil, err
@@ -85,7 +84,7 @@ func (h *Host) begin(ctx context.Context, to peer.ID, proto protocol.ID) (networ
 	return s, nil
 }
 
-// open dials a member stream and waits for the other side's welcome.
+// open opens a stream to a member and waits for the status byte.
 func (h *Host) open(ctx context.Context, to peer.ID, proto protocol.ID) (network.Stream, error) {
 	s, err := h.begin(ctx, to, proto)
 	if err != nil {
@@ -108,10 +107,11 @@ func (h *Host) open(ctx context.Context, to peer.ID, proto protocol.ID) (network
 	return nil, DialError(to, proto, err)
 }
 
-// early is a stream on which this side speaks before it is welcome: the verdict comes with the first answer.
+// earlyStream is a stream that can be written to before the peer has accepted it. The first Read consumes the status
+// byte.
 type early struct {
 	stream
-	welcome bool // its reader's
+	welcome bool // the status byte has been read; accessed only by the reader
 }
 
 func (s *early) Read(b []byte) (int, error) {
@@ -124,7 +124,7 @@ func (s *early) Read(b []byte) (int, error) {
 	return s.stream.Read(b)
 }
 
-// ReadWelcome reads the verdict on who has opened a stream.
+// ReadWelcome reads a stream's status byte, and returns an error if the peer rejected the stream.
 func ReadWelcome(s network.Stream) error {
 	var status [1]byte
 	if _, err := io.ReadFull(s, status[:]); err != nil {
@@ -140,8 +140,8 @@ func ReadWelcome(s network.Stream) error {
 	return r.Err()
 }
 
-// DialError names the sentinel of what went wrong: what is neither a refusal
-// nor a protocol the peer lacks is a peer that cannot be reached.
+// DialError wraps a dial failure in the matching sentinel error. Any failure other than a rejection or an unsupported
+// protocol becomes ErrUnreachable.
 func DialError(to peer.ID, proto protocol.ID, err error) error {
 	var no *RefusedError
 	switch {
@@ -154,21 +154,20 @@ func DialError(to peer.ID, proto protocol.ID, err error) error {
 	return fmt.Errorf("dial %s %s: %w", identity.PeerOf(to).Short(), proto, err)
 }
 
-// listener hands incoming streams of one protocol to Accept.
+// listener is a net.Listener for the incoming streams of one protocol.
 type listener struct {
 	host   *Host
 	name   string
 	queue  chan net.Conn
-	open   *Limit // from when they are accepted here until they are closed
+	open   *Limit // counts streams from when they are queued until they are closed
 	once   sync.Once
 	closed chan struct{}
 }
 
 const backlog = 64
 
-// Listener gives the incoming streams of a protocol as a net.Listener, for Raft
-// and HTTP servers. Streams beyond 64 that nobody has accepted yet are reset.
-// It is closed with the mesh.
+// Listener returns a net.Listener for the incoming streams of a protocol, for use by Raft and HTTP servers. New streams
+// are reset while 64 are waiting to be accepted. The listener is closed when the mesh shuts down.
 func (h *Host) Listener(protocol string) net.Listener {
 	l := &listener{host: h, name: protocol, queue: make(chan net.Conn, backlog), open: NewLimit(maxOfMember, maxStreams), closed: make(chan struct{})}
 	h.Handle(protocol, l.enqueue)
@@ -198,7 +197,7 @@ func (l *listener) enqueue(_ context.Context, s Stream) {
 	_ = s.Reset()
 }
 
-// counted is a stream that counts until it is closed.
+// counted is a stream that releases its slot in a Limit when it is closed.
 type counted struct {
 	Stream
 	end func()
@@ -236,7 +235,7 @@ func (l *listener) Close() error {
 
 func (l *listener) Addr() net.Addr { return Addr{l.host.id.Peer} }
 
-// Refusal is why a peer is turned away, on the wire.
+// Refusal is the wire format of the reason for rejecting a peer.
 type Refusal struct {
 	Code string `json:"code"`
 	Text string `json:"text"`
@@ -254,7 +253,7 @@ var refusals = []struct {
 	{"no-leader", ErrNoLeader},
 }
 
-// RefusalOf says why a peer is turned away.
+// RefusalOf converts an error to a Refusal.
 func RefusalOf(err error) *Refusal {
 	r := &Refusal{Code: "failed", Text: err.Error()}
 	for _, known := range refusals {
@@ -269,18 +268,18 @@ func RefusalOf(err error) *Refusal {
 	return r
 }
 
-// RefusedError is what another node said when it turned this one away.
+// RefusedError is the error with which another node rejected this one.
 type RefusedError struct {
-	Text string // in the other node's words
+	Text string // the other node's error message
 	is   error
 }
 
 func (e *RefusedError) Error() string { return fmt.Sprintf("refused: %q", e.Text) }
 
-// Unwrap gives the sentinel that the refusal stands for, if it is a known one.
+// Unwrap returns the sentinel error for the refusal's code, or nil if the code is unknown.
 func (e *RefusedError) Unwrap() error { return e.is }
 
-// Err is the refusal as the one who is refused hears it.
+// Err converts a received Refusal to a *RefusedError.
 func (r *Refusal) Err() error {
 	e := &RefusedError{Text: r.Text}
 	if len(e.Text) > 512 {

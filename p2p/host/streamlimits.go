@@ -13,29 +13,29 @@ import (
 	"muster/p2p/identity"
 )
 
-// Strangers are counted by address, for peer IDs cost nothing; and who is known, though it
-// has yet to prove on this connection that it is a member, has places of its own: a host that takes
-// all that strangers may have keeps no member from coming back. Their frames hold 12 MB at most.
+// Unknown peers are limited by IP address, because peer IDs are free to create. Their frames can use at most 12 MB.
+// Known peers that have not yet authenticated on a connection have a separate quota, so an attacker who exhausts the
+// quota for unknown peers cannot keep members from reconnecting.
 const (
-	maxWaiting      = 512  // streams of strangers, at a time
-	maxWaitingEach  = 128  // and from one address
-	maxJoining      = 256  // requests to be admitted
-	maxJoiningEach  = 32   // and from one address
-	maxReturning    = 4096 // streams of known peers that are yet to prove themselves
-	maxReturnEach   = 32   // and of one
-	maxUnproven     = 1024 // connections of strangers
+	maxWaiting      = 512  // concurrent streams from all unknown peers
+	maxWaitingEach  = 128  // concurrent streams from unknown peers at one address
+	maxJoining      = 256  // concurrent join requests
+	maxJoiningEach  = 32   // concurrent join requests from one address
+	maxReturning    = 4096 // concurrent streams from all known peers that have not authenticated yet
+	maxReturnEach   = 32   // concurrent streams from one such peer
+	maxUnproven     = 1024 // connections from all unknown peers
 	maxUnprovenEach = maxUnproven / 2
-	maxOfMember     = 1024    // streams of one protocol that one member may have served at a time
-	maxStreams      = 1 << 16 // and all members
+	maxOfMember     = 1024    // concurrent streams per protocol from one member
+	maxStreams      = 1 << 16 // concurrent streams per protocol from all members
 )
 
-// limits are those of a host.
+// limits holds a host's resource limiters.
 type limits struct {
-	waiting   *Limit     // streams of strangers
-	joining   *Limit     // their requests to be admitted
-	returning *Limit     // streams of known peers that are yet to prove themselves
-	unproven  unproven   // connections
-	refusals  LogLimiter // of peers
+	waiting   *Limit     // streams from unknown peers
+	joining   *Limit     // join requests
+	returning *Limit     // streams from known peers that have not authenticated yet
+	unproven  unproven   // connections from unknown peers
+	refusals  LogLimiter // log messages about rejections
 }
 
 func newLimits() limits {
@@ -44,7 +44,7 @@ func newLimits() limits {
 	}
 }
 
-// Limit bounds how much goes on at a time: for one peer or address, and in all.
+// Limit restricts the number of concurrent operations, both per key (a peer or an address) and in total.
 type Limit struct {
 	each, all int
 	mu        sync.Mutex
@@ -52,10 +52,11 @@ type Limit struct {
 	sum       int
 }
 
-// NewLimit allows so many at a time for each, and for all.
+// NewLimit returns a Limit that allows each concurrent operations per key and all in total.
 func NewLimit(each, all int) *Limit { return &Limit{each: each, all: all, of: map[string]int{}} }
 
-// Enter says whether one more may begin; if so, Leave is to be called at its end.
+// Enter takes a slot for the key who and reports whether one was free. If so, the caller must call Leave when it is
+// done.
 func (b *Limit) Enter(who string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -67,7 +68,7 @@ func (b *Limit) Enter(who string) bool {
 	return true
 }
 
-// Leave ends what Enter allowed.
+// Leave releases a slot that Enter took.
 func (b *Limit) Leave(who string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -77,20 +78,20 @@ func (b *Limit) Leave(who string) {
 	}
 }
 
-// limitFunc says where a stream counts, and as whose.
+// limitFunc returns the Limit and the key under which a stream is counted.
 type limitFunc func(s network.Stream) (b *Limit, who string)
 
-// perPeer counts the streams of members by peer.
+// perPeer counts streams by peer ID.
 func perPeer(b *Limit) limitFunc {
 	return func(s network.Stream) (*Limit, string) { return b, string(s.Conn().RemotePeer()) }
 }
 
-// perOrigin counts streams by the address that they come from.
+// perOrigin counts streams by source address.
 func perOrigin(b *Limit) limitFunc {
 	return func(s network.Stream) (*Limit, string) { return b, origin(s.Conn()) }
 }
 
-// handshakeLimit is where a peer waits that has proven nothing on this connection yet.
+// handshakeLimit is the limitFunc for peers that have not yet authenticated on this connection.
 func (h *Host) handshakeLimit(s network.Stream) (*Limit, string) {
 	if p := s.Conn().RemotePeer(); h.acquainted(p) {
 		return h.returning, string(p)
@@ -98,8 +99,8 @@ func (h *Host) handshakeLimit(s network.Stream) (*Limit, string) {
 	return h.waiting, origin(s.Conn())
 }
 
-// acquainted says whether a peer was a member when this node last heard of it. Nobody else
-// can come as that peer.
+// isKnownPeer reports whether a peer was a member according to this node's latest information. libp2p authenticates
+// peer IDs, so another host cannot pose as that peer.
 func (h *Host) acquainted(p peer.ID) bool {
 	id := identity.PeerOf(p)
 	if h.roster.isRemoved(id) {
@@ -112,8 +113,9 @@ func (h *Host) acquainted(p peer.ID) bool {
 	return known
 }
 
-// origin is the address that a connection comes from; of IPv6 the network, whose
-// addresses are as cheap as peer IDs. By relays only members come.
+// origin returns the key by which a connection's source is limited. That is the IP address or, for IPv6, the /64
+// network, because IPv6 addresses are as cheap as peer IDs. Relayed connections, which only members can make, are keyed
+// by peer ID.
 func origin(c network.Conn) string {
 	ip, err := manet.ToIP(c.RemoteMultiaddr())
 	addr, ok := netip.AddrFromSlice(ip)
@@ -126,7 +128,7 @@ func origin(c network.Conn) string {
 	return addr.String()
 }
 
-// bounded makes a handler of which nobody can have more going on than is allowed.
+// withLimit wraps a stream handler so that streams beyond the limit are reset.
 func bounded(at limitFunc, f network.StreamHandler) network.StreamHandler {
 	return func(s network.Stream) {
 		b, who := at(s)
@@ -139,7 +141,7 @@ func bounded(at limitFunc, f network.StreamHandler) network.StreamHandler {
 	}
 }
 
-// unproven are the incoming connections whose peers have not proven to be members.
+// unauthenticatedConns tracks incoming connections whose peers have not proven their membership.
 type unproven struct {
 	mu    sync.Mutex
 	conns map[string]caller
@@ -147,11 +149,11 @@ type unproven struct {
 
 type caller struct {
 	peer peer.ID
-	from string // its origin
+	from string // result of origin for the connection
 }
 
-// add notes a connection; it says whether there is room for it. known tells which peers
-// are no strangers, or are none any more.
+// add registers a connection and reports whether it is within the limits. Connections of peers for which known returns
+// true are not counted, even if the peer became known after it connected.
 func (u *unproven) add(conn string, v caller, known func(peer.ID) bool) bool {
 	if known(v.peer) {
 		return true
@@ -184,8 +186,7 @@ func (u *unproven) drop(conn string) {
 	delete(u.conns, conn)
 }
 
-// admitted is authenticate for a peer that may still have to prove itself; it waits where
-// only so many can.
+// authenticateLimited calls authenticate, and applies handshakeLimit if the peer is not a verified member yet.
 func (h *Host) admitted(ctx context.Context, s network.Stream) error {
 	p := s.Conn().RemotePeer()
 	if h.roster.member(p, time.Now()) {

@@ -13,19 +13,19 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 )
 
-// Traffic is what streams of one protocol have carried since the mesh began: what was
-// written and read, without what encryption and the network put around it.
+// Traffic counts the data on the streams of one protocol since the mesh started. It excludes encryption and network
+// overhead.
 type Traffic struct {
-	Protocol     string // such as gossip, without its version; libp2p: its own
-	Sent         uint64 // bytes
-	SentMessages uint64 // writes
-	Received     uint64 // bytes
+	Protocol     string // name without the version, such as "gossip"; "libp2p" for libp2p's own protocols
+	Sent         uint64 // bytes written
+	SentMessages uint64 // number of writes
+	Received     uint64 // bytes read
 }
 
-// Traffic tells of each protocol that was spoken, by name.
+// Traffic returns the counters of every protocol that has been used, sorted by name.
 func (h *Host) Traffic() []Traffic { return h.traffic.all() }
 
-// Heard is when a connected member last sent something, on any stream.
+// Heard returns when data was last received from a connected member, on any stream.
 func (h *Host) Heard(p peer.ID) time.Time {
 	if at, ok := h.traffic.heard.Load(p); ok {
 		return time.Unix(0, at.(*atomic.Int64).Load())
@@ -33,12 +33,13 @@ func (h *Host) Heard(p peer.ID) time.Time {
 	return time.Time{}
 }
 
-// traffic counts, and notes when members were heard. It is libp2p's Reporter, which is told of each read and write.
+// traffic counts bytes per protocol and records when data last arrived from each member. It implements libp2p's
+// metrics.Reporter, which is called for every read and write.
 type traffic struct {
-	cluster string // what the cluster's protocols begin with
+	cluster string // prefix of the cluster's protocol IDs
 	mu      sync.RWMutex
-	by      map[protocol.ID]*carried // as many as there are handlers
-	heard   sync.Map                 // peer.ID of each member that is connected → *atomic.Int64, in Unix nanoseconds
+	by      map[protocol.ID]*carried // bounded by the number of handlers
+	heard   sync.Map                 // maps each connected member's peer.ID to an *atomic.Int64 in Unix nanoseconds
 }
 
 type carried struct{ sent, messages, received atomic.Uint64 }
@@ -47,7 +48,7 @@ func newTraffic(cluster string) *traffic {
 	return &traffic{cluster: cluster, by: map[protocol.ID]*carried{}}
 }
 
-// watch begins to note when a peer is heard, and unwatch ends that.
+// watch starts recording when data arrives from a peer, and unwatch stops it.
 func (t *traffic) watch(p peer.ID)   { t.heard.LoadOrStore(p, new(atomic.Int64)) }
 func (t *traffic) unwatch(p peer.ID) { t.heard.Delete(p) }
 
@@ -101,7 +102,7 @@ func (t *traffic) all() []Traffic {
 	return out
 }
 
-// name is a protocol's without cluster and version.
+// name returns a protocol's name without the cluster prefix and the version.
 func (t *traffic) name(p protocol.ID) string {
 	name, ours := strings.CutPrefix(string(p), t.cluster)
 	switch {

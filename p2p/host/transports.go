@@ -24,10 +24,10 @@ import (
 	"muster/p2p/host/turns"
 )
 
-// Transport makes what libp2p connects by.
+// Transport is a constructor for a libp2p transport.
 type Transport = func(transport.Upgrader, network.ResourceManager) transport.Transport
 
-// addTransports gives the host what it connects by: TCP with Noise and yamux, QUIC, and relays.
+// addTransports adds the configured transports to the host: TCP with Noise and yamux, QUIC, and relays.
 func (h *libp2pHost) addTransports(key crypto.PrivKey, cfg Libp2pConfig) error {
 	connections, limits := h.Network().(transport.TransportNetwork), h.Network().ResourceManager()
 	muxers := []protocol.ID{yamux.ID}
@@ -77,10 +77,11 @@ func (h *libp2pHost) addTransports(key crypto.PrivKey, cfg Libp2pConfig) error {
 	return nil
 }
 
-// sideMuxer is yamux under another name, by which the end that accepts a connection knows a side connection.
+// sideMuxer is a second protocol ID for yamux. The accepting side recognizes a side connection by it.
 const sideMuxer = "/muster/side/1"
 
-// newUpgrader puts Noise on connections, and yamux under the first of the names that both ends have.
+// newUpgrader returns an upgrader that adds Noise and yamux to a connection. yamux is negotiated under the first of the
+// names that both sides support.
 func newUpgrader(key crypto.PrivKey, limits network.ResourceManager, gate Gate, names ...protocol.ID) (transport.Upgrader, error) {
 	var muxers []upgrader.StreamMuxer
 	for _, name := range names {
@@ -97,7 +98,7 @@ func newUpgrader(key crypto.PrivKey, limits network.ResourceManager, gate Gate, 
 	return u, nil
 }
 
-// newTCP shares no ports, or two daemons could have the same.
+// newTCP returns a TCP transport. It disables SO_REUSEPORT, which would let two daemons listen on the same port.
 func newTCP(u transport.Upgrader, limits network.ResourceManager) (*tcp.TcpTransport, error) {
 	t, err := tcp.NewTCPTransport(u, limits, nil, tcp.DisableReuseport(), tcp.WithDialerForAddr(smallPackets))
 	if err != nil {
@@ -106,7 +107,7 @@ func newTCP(u transport.Upgrader, limits network.ResourceManager) (*tcp.TcpTrans
 	return t, nil
 }
 
-// sortingTCP keeps the side connections that it accepts from the swarm.
+// sideFilterTCP is a TCP transport that diverts incoming side connections away from the swarm.
 type sortingTCP struct {
 	*tcp.TcpTransport
 	side func(transport.CapableConn)
@@ -135,8 +136,9 @@ func (l *sortingListener) Accept() (transport.CapableConn, error) {
 	}
 }
 
-// quicConnections is what QUIC connections share: sockets, and keys that outlive a restart, by which
-// peers learn at once that a connection ended with the last process. It follows libp2p's own constructor.
+// quicConnections returns the manager for the sockets and keys that QUIC connections share. The keys are derived from
+// the node key, so that after a restart, stateless resets immediately tell peers that their old connections are gone.
+// The code follows libp2p's own constructor.
 func quicConnections(key crypto.PrivKey, limits network.ResourceManager) (*quicreuse.ConnManager, error) {
 	secret, err := key.Raw()
 	if err != nil {
@@ -156,7 +158,7 @@ func quicConnections(key crypto.PrivKey, limits network.ResourceManager) (*quicr
 		quicreuse.ConnContext(func(ctx context.Context, peer *quic.ClientInfo) (context.Context, error) {
 			address, err := quicreuse.ToQuicMultiaddr(peer.RemoteAddr, quic.Version1)
 			if err != nil {
-				address = nil // then the limits decide without it
+				address = nil // apply the limits without an address
 			}
 			scope, err := limits.OpenConnection(network.DirInbound, false, address)
 			if err != nil {

@@ -6,9 +6,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// connectWaiters tells those who dial a peer when it is connected by other means. One that was
-// away has new addresses, or none that answered when the dial began: it comes by itself
-// long before that dial has been given up.
+// connectWaiters notifies pending dials when their peer connects some other way. A peer that was offline may have new
+// addresses, or may have been down when the dial started. It often connects to this node long before that dial times
+// out.
 type connectWaiters struct {
 	mu      sync.Mutex
 	waiting map[*waiter]struct{}
@@ -19,7 +19,7 @@ type waiter struct {
 	onConnect func()
 }
 
-// await has onConnect called when p is connected, until leave is called.
+// await registers onConnect to be called when p connects. Calling leave unregisters it.
 func (v *connectWaiters) await(p peer.ID, onConnect func()) (leave func()) {
 	w := &waiter{p, onConnect}
 	v.mu.Lock()

@@ -12,23 +12,23 @@ import (
 	"time"
 )
 
-// AdmitRequest is what a joiner asks for. Peer and PublicKey are proven by the
-// connection it came over, or vouched for by the member that relayed it.
+// AdmitRequest is a node's request to join the cluster. Peer and PublicKey are authenticated by the node's connection,
+// or vouched for by the member that forwarded the request.
 type AdmitRequest struct {
 	Peer      PeerID
 	PublicKey []byte // Ed25519, 32 bytes
-	Token     []byte // hash of the one that it has proven to hold, as HashSecret gives it
+	Token     []byte // hash of the join secret that the node has proven to know; see HashSecret
 	Name      string
-	Addresses []string // multiaddrs it will listen on, if it knows them
+	Addresses []string // multiaddrs on which the node will listen, if it knows them
 }
 
-// Authority is what the registry keeps for admitting members.
+// Authority holds the cluster's CA and join secret, which the replicated state stores for admitting members.
 type Authority struct {
 	CACertificate []byte
 	CAKey         []byte
 	SecretHash    []byte
-	Role          string        // of whoever has the secret
-	Validity      time.Duration // of certificates [DefaultValidity]
+	Role          string        // node role given to nodes that join with this secret
+	Validity      time.Duration // lifetime of issued certificates [DefaultValidity]
 }
 
 // Sign checks the request's token and name and signs a certificate for the peer.
@@ -47,20 +47,20 @@ func (a Authority) Certify(p PeerID, name, role string) ([]byte, error) {
 	return SignCertificate(a.CACertificate, a.CAKey, p, name, role, a.Validity)
 }
 
-// authority is the cluster's root of trust: a key that signed itself.
+// authority is a decoded CA certificate. It is self-signed and is the cluster's root of trust.
 type authority struct {
-	Name      string    `json:"name"` // of the cluster, for people
+	Name      string    `json:"name"` // human-readable cluster name
 	PublicKey []byte    `json:"public_key"`
 	Created   time.Time `json:"created"`
 
-	// Of those that followed the one of the founding; see rotation.go.
+	// These fields are set only on CAs that were created by a rotation. See rotation.go.
 	Cluster string `json:"cluster,omitempty"`
-	Number  uint64 `json:"number,omitempty"` // the founding one is 0
+	Number  uint64 `json:"number,omitempty"` // counts rotations; the cluster's first CA is 0
 
-	raw []byte // its certificate
+	raw []byte // the encoded certificate
 }
 
-// cluster is the ID of the cluster: the founding authority's digest.
+// cluster returns the cluster ID, which is derived from the digest of the cluster's first CA.
 func (a *authority) cluster() string {
 	if a.Number > 0 {
 		return a.Cluster
@@ -68,12 +68,12 @@ func (a *authority) cluster() string {
 	return clusterID(digest(a.raw))
 }
 
-// newAuthority mints a cluster's CA.
+// newAuthority creates the first CA of a new cluster.
 func newAuthority(name string, now time.Time) (certificate []byte, key ed25519.PrivateKey, err error) {
 	return mintAuthority(authority{Name: name, Created: now.UTC().Truncate(time.Second)})
 }
 
-// mintAuthority makes a key for an authority.
+// mintAuthority generates a key for a, and returns the self-signed certificate and the key.
 func mintAuthority(a authority) (certificate []byte, key ed25519.PrivateKey, err error) {
 	if a.PublicKey, key, err = ed25519.GenerateKey(rand.Reader); err != nil {
 		return nil, nil, fmt.Errorf("mint the authority: %w", err)
@@ -98,15 +98,15 @@ func parseAuthority(raw []byte) (*authority, error) {
 	return a, nil
 }
 
-// digest identifies an authority certificate; a join token carries it.
+// digest returns the hash that identifies a CA certificate. Join tokens contain it.
 func digest(caCertificate []byte) [sha256.Size]byte { return sha256.Sum256(caCertificate) }
 
-// clusterID derives the cluster's ID from its authority, so that whoever holds
-// a token knows the ID before it has spoken to anyone, and no one can claim it.
+// clusterID derives the cluster ID from the CA's digest. A token holder therefore knows the ID before it contacts any
+// node, and another cluster cannot claim the same ID.
 func clusterID(d [sha256.Size]byte) string {
 	return strings.ToLower(clusterText.EncodeToString(d[:clusterSize]))
 }
 
-const clusterSize = 10 // bytes of a cluster's ID
+const clusterSize = 10 // length of a cluster ID in bytes
 
 var clusterText = base32.StdEncoding.WithPadding(base32.NoPadding)

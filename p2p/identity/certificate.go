@@ -11,28 +11,27 @@ import (
 )
 
 const (
-	maxCertificate = 4 << 10 // bytes of one encoded certificate
-	MaxName        = 253     // bytes of a node's or cluster's name
+	maxCertificate = 4 << 10 // maximum size of an encoded certificate in bytes
+	MaxName        = 253     // maximum length of a node or cluster name in bytes
 
-	// Skew is how much earlier a certificate begins than it is signed, for clocks that are behind.
+	// Skew is how far a certificate's start time is backdated, to allow for slow clocks.
 	Skew = 24 * time.Hour
 
-	// DefaultValidity is how long a membership certificate lasts. It is renewed in
-	// the last two thirds of that, which is a bound on how long a node may be away.
-	// Members are shut out by removing them, not by waiting for this.
+	// DefaultValidity is the lifetime of a membership certificate. A node renews its certificate after a third of the
+	// lifetime, so it can be offline for up to the remaining two thirds. Access is revoked by removing the member, not
+	// by waiting for its certificate to expire.
 	DefaultValidity = 365 * 24 * time.Hour
 )
 
-// What a signature is for is part of what is signed, so that one kind of
-// document can never be passed off as another.
+// Each signature covers a context string for its document type, so that one type of document can never pass as another.
 const (
 	authorityContext    = "muster authority 1\x00"
 	membershipContext   = "muster membership 1\x00"
 	announcementContext = "muster announcement 1\x00"
 )
 
-// signed is a document and its signature. The signature covers the very bytes
-// of Body: nothing is encoded again to check it.
+// signed is a document with its signature. The signature covers the exact bytes of Body, so verification needs no
+// re-encoding.
 type signed struct {
 	Body      []byte `json:"body"`
 	Signature []byte `json:"signature"`
@@ -47,7 +46,7 @@ func sign(key ed25519.PrivateKey, context string, body any) ([]byte, error) {
 	return json.Marshal(signed{Body: raw, Signature: sig})
 }
 
-// Verify says whether a signature of a message is a key's.
+// Verify reports whether signature is a valid signature of message by key.
 type Verify = func(key ed25519.PublicKey, message, signature []byte) bool
 
 func (s signed) verify(key ed25519.PublicKey, context string) bool {
@@ -58,8 +57,8 @@ func (s signed) verifyBy(verify Verify, key ed25519.PublicKey, context string) b
 	return len(key) == ed25519.PublicKeySize && verify(key, append([]byte(context), s.Body...), s.Signature)
 }
 
-// decodeSigned decodes a document into body without checking who signed it: the
-// authority's own certificate carries the key that it is checked with.
+// decodeSigned decodes a signed document into body without verifying the signature. Decoding comes first because a CA
+// certificate contains the key that verifies it.
 func decodeSigned(raw []byte, limit int, body any) (signed, error) {
 	var s signed
 	if len(raw) > limit {
@@ -71,23 +70,24 @@ func decodeSigned(raw []byte, limit int, body any) (signed, error) {
 	return s, json.Unmarshal(s.Body, body)
 }
 
-// Certificate says that a peer is a member of a cluster.
+// Certificate states that a peer is a member of a cluster.
 type Certificate struct {
 	Cluster   string    `json:"cluster"`
 	Peer      PeerID    `json:"peer"`
 	Name      string    `json:"name"`
-	Role      string    `json:"role,omitempty"` // what the member may do, as the registry calls it; "" is anything
+	Role      string    `json:"role,omitempty"` // node role, as named in the replicated state; "" is unrestricted
 	NotBefore time.Time `json:"not_before"`
 	NotAfter  time.Time `json:"not_after"`
 
-	Signer uint64 `json:"-"` // number of the authority that signed
+	Signer uint64 `json:"-"` // number of the CA that signed the certificate
 }
 
-// Issued tells when it was signed, and the number of the authority that did.
+// Issued returns when the certificate was signed, and the number of the CA that signed it.
 func (c *Certificate) Issued() (at time.Time, by uint64) { return c.NotBefore.Add(Skew), c.Signer }
 
-// Check says whether the certificate is for this peer and holds now. One that is to begin later is as good as any: it
-// was signed, so this clock is behind, as where a machine without a battery for it has lost its power.
+// Check returns an error if the certificate is for another peer or has expired. It accepts a certificate whose start
+// time is in the future, because that only means that the local clock is behind, as on a machine without a clock
+// battery after a power loss.
 func (c *Certificate) Check(peer PeerID, now time.Time) error {
 	switch {
 	case c.Peer != peer:
@@ -98,8 +98,7 @@ func (c *Certificate) Check(peer PeerID, now time.Time) error {
 	return nil
 }
 
-// SignCertificate makes a membership certificate with the cluster's CA. It
-// begins a day early, for clocks that are behind.
+// SignCertificate issues a membership certificate with the cluster's CA. The start time is backdated by Skew.
 func SignCertificate(caCertificate, caKey []byte, peer PeerID, name, role string, validity time.Duration) ([]byte, error) {
 	if _, err := peer.PublicKey(); err != nil {
 		return nil, fmt.Errorf("sign certificate: %w", err)
@@ -119,7 +118,7 @@ func SignCertificate(caCertificate, caKey []byte, peer PeerID, name, role string
 	}
 	now := time.Now().UTC().Truncate(time.Second)
 	if now.Before(ca.Created) {
-		now = ca.Created // it is at least that late
+		now = ca.Created // the local clock is behind: the CA already exists
 	}
 	return sign(caKey, membershipContext, Certificate{
 		Cluster: ca.cluster(), Peer: peer, Name: name, Role: role,
@@ -127,7 +126,7 @@ func SignCertificate(caCertificate, caKey []byte, peer PeerID, name, role string
 	})
 }
 
-// CheckName says whether people can read a node's or cluster's name.
+// CheckName returns an error unless a node or cluster name is printable and has a valid length.
 func CheckName(name string) error {
 	if name == "" || len(name) > MaxName {
 		return fmt.Errorf("name of %d bytes: it must have 1 to %d", len(name), MaxName)

@@ -1,7 +1,6 @@
-// Package identity proves who is a member of a cluster, without any network: a node's key and
-// certificate, the authority that signs certificates and how it is changed, join tokens, and what
-// the authority signs of a leader.
+// Package identity implements the credentials that prove cluster membership: node keys and certificates, the cluster's
+// CA and its rotation, join tokens, and the CA-signed documents that authorize a leader. It does no network I/O.
 //
-//	join token ──digest──▶ authority ──key──▶ certificate ──peer ID──▶ libp2p's handshake
-//	    └──secret──▶ key ──▶ join proof           └──peer ID──▶ signature of an announcement
+//	join token ──digest──▶ CA ──key──▶ certificate ──peer ID──▶ libp2p's handshake
+//	    └──secret──▶ key ──▶ join proof     └──peer ID──▶ signature of an announcement
 package identity

@@ -8,18 +8,18 @@ import (
 	"time"
 )
 
-// envelope is a member's document with its certificate, so that anyone can check it who has
-// never met its signer, and hand it on.
+// envelope is a document signed by a member, together with the member's certificate. Any node can verify and forward it
+// without having connected to the signer.
 type envelope struct {
 	Certificate []byte `json:"certificate"`
 	Body        []byte `json:"body"`
 	Signature   []byte `json:"signature"`
 }
 
-// Seal signs a document of this node's.
+// Seal signs a document with this node's key and returns the encoded envelope.
 func (id *Identity) Seal(body []byte) ([]byte, error) { return SealAs(id.Key, id.Credential(), body) }
 
-// SealAs signs a document with the key of the peer that the certificate is for.
+// SealAs is like Seal, but uses the given key and its certificate.
 func SealAs(key ed25519.PrivateKey, certificate, body []byte) ([]byte, error) {
 	return json.Marshal(envelope{
 		Certificate: certificate, Body: body,
@@ -27,7 +27,7 @@ func SealAs(key ed25519.PrivateKey, certificate, body []byte) ([]byte, error) {
 	})
 }
 
-// Unseal gives a document and the certificate of the member that has signed it.
+// Unseal verifies an envelope, and returns the document and the certificate of the member that signed it.
 func (id *Identity) Unseal(raw []byte, now time.Time) ([]byte, *Certificate, error) {
 	var e envelope
 	if err := json.Unmarshal(raw, &e); err != nil {
@@ -51,7 +51,7 @@ func (id *Identity) Unseal(raw []byte, now time.Time) ([]byte, *Certificate, err
 	return e.Body, c, nil
 }
 
-// Unsealed gives a document of which nobody knows whose it is.
+// Unsealed returns the document in an envelope without verifying it.
 func Unsealed(raw []byte) ([]byte, error) {
 	var e envelope
 	err := json.Unmarshal(raw, &e)

@@ -13,25 +13,25 @@ import (
 	"muster/isolate/durable"
 )
 
-// An epoch begins when an operator recovers a cluster whose quorum is lost for good:
-// what the old voters say counts no more, should they come back. That is for nobody to
-// claim who was merely cut off, so the cluster's authority signs it, whose key the
-// registry holds: only who has the registry can go on from it.
+// A new epoch starts when an operator recovers a cluster that has permanently lost its quorum. If the old voters come
+// back, their announcements are ignored. A node that was merely partitioned must not be able to start an epoch, so the
+// CA signs it. The CA key is in the replicated state, so only a node with that state can recover the cluster.
 
 const (
 	mandateContext = "muster mandate 1\x00"
 	epochFile      = "epoch"
 )
 
-// mandate lets a peer, and the leaders elected after it, lead in an epoch.
+// mandate is the CA-signed document that starts an epoch. It authorizes a peer, and the leaders elected after it, to
+// lead in that epoch.
 type mandate struct {
 	Cluster string    `json:"cluster"`
 	Epoch   uint64    `json:"epoch"`
-	Peer    PeerID    `json:"peer"` // which recovered the cluster
+	Peer    PeerID    `json:"peer"` // node that recovered the cluster
 	At      time.Time `json:"at"`
 }
 
-// Mandate signs that an epoch has begun.
+// Mandate returns a signed mandate for a new epoch, started by peer p.
 func (a Authority) Mandate(epoch uint64, p PeerID) ([]byte, error) {
 	ca, err := parseAuthority(a.CACertificate)
 	if err != nil {
@@ -42,7 +42,7 @@ func (a Authority) Mandate(epoch uint64, p PeerID) ([]byte, error) {
 	})
 }
 
-// CheckMandate says whether a leadership may be of the epoch that it claims.
+// CheckMandate verifies that raw is a valid mandate for the given epoch. Epoch 0 needs none.
 func (id *Identity) CheckMandate(raw []byte, epoch uint64) error {
 	if epoch == 0 {
 		return nil
@@ -61,7 +61,7 @@ func (id *Identity) CheckMandate(raw []byte, epoch uint64) error {
 	return nil
 }
 
-// Epoch is the latest that the node in dir has taken part in; 0 before any recovery.
+// Epoch returns the latest epoch in which the node in dir has participated, or 0 if there has been no recovery.
 func Epoch(dir string) (uint64, error) {
 	raw, err := os.ReadFile(filepath.Join(dir, epochFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -77,7 +77,7 @@ func Epoch(dir string) (uint64, error) {
 	return n, nil
 }
 
-// SetEpoch has the node in dir heed no leadership of an earlier one.
+// SetEpoch stores the epoch of the node in dir. The node then ignores leaders of earlier epochs.
 func SetEpoch(dir string, epoch uint64) error {
 	return durable.WriteFile(filepath.Join(dir, epochFile), []byte(strconv.FormatUint(epoch, 10)+"\n"), 0o600)
 }

@@ -22,49 +22,48 @@ import (
 // Files in the identity directory, readable by their owner only.
 const (
 	keyFile        = "node.key"        // Ed25519 private key, 64 bytes
-	membershipFile = "membership.json" // Membership
+	membershipFile = "membership.json" // JSON-encoded Membership
 )
 
-// Membership is what makes a node a member: it is stored, whole or not at all,
-// once the node is admitted.
+// Membership holds the credentials that make a node a cluster member. It is written atomically when the node is
+// admitted.
 type Membership struct {
 	CACertificate []byte `json:"ca_certificate"`
-	Certificate   []byte `json:"certificate"` // this node's own
+	Certificate   []byte `json:"certificate"` // this node's certificate
 	Secret        []byte `json:"secret"`      // the join secret, so that any member can print a token
 
-	// What there is besides while the authority is changed, and of those before it.
-	Authorities [][]byte `json:"authorities,omitempty"` // certificates of others that are believed
-	Handover    []byte   `json:"handover,omitempty"`    // to the newest
-	Retired     []byte   `json:"retired,omitempty"`     // certificate of the last that is not believed any more
+	// The remaining fields are set during and after a CA rotation.
+	Authorities [][]byte `json:"authorities,omitempty"` // certificates of the other trusted CAs
+	Handover    []byte   `json:"handover,omitempty"`    // signed document that introduced the newest CA
+	Retired     []byte   `json:"retired,omitempty"`     // certificate of the most recently retired CA
 	Retirement  []byte   `json:"retirement,omitempty"`
 }
 
-// Identity is a node's key and membership, read from disk and checked.
+// Identity is a node's key and verified membership, as loaded from disk.
 type Identity struct {
 	dir        string
 	Secret     []byte
 	Key        ed25519.PrivateKey
 	Peer       PeerID
 	Cluster    string
-	mu         sync.Mutex // held while the two below are changed and stored
+	mu         sync.Mutex // serializes updates of trust and credential, and writing them to disk
 	trust      atomic.Pointer[Trust]
 	credential atomic.Pointer[credential]
 }
 
-// credential is a node's certificate, in its signed form and read. It is replaced as
-// a whole when it is renewed.
+// credential is a node's certificate in both encoded and decoded form. A renewal replaces it as a whole.
 type credential struct {
 	raw []byte
 	*Certificate
 }
 
-// Prepare makes sure that the directory holds a node key, and tells its peer ID.
+// Prepare creates a node key in dir if there is none, and returns its peer ID.
 func Prepare(dir string) (PeerID, error) {
 	_, p, err := EnsureKey(dir)
 	return p, err
 }
 
-// EnsureKey gives the node key in the directory, which it makes if there is none.
+// EnsureKey returns the node key in dir and its peer ID, creating the key if necessary.
 func EnsureKey(dir string) (ed25519.PrivateKey, PeerID, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, "", fmt.Errorf("identity directory: %w", err)
@@ -105,7 +104,7 @@ func keyPeer(raw []byte) (PeerID, error) {
 	return PeerOf(id), nil
 }
 
-// Install stores a membership for the key in the directory, after checking it.
+// Install verifies that a membership matches the key in dir, and stores it there.
 func Install(dir string, m Membership) error {
 	key, p, err := EnsureKey(dir)
 	if err != nil {
@@ -138,39 +137,40 @@ func newIdentity(dir string, key ed25519.PrivateKey, p PeerID, m Membership) (*I
 	return id, id.take(m.Certificate)
 }
 
-// Certificate is this node's.
+// Certificate returns this node's certificate.
 func (id *Identity) Certificate() *Certificate { return id.credential.Load().Certificate }
 
-// Credential is its certificate as it was signed.
+// Credential returns this node's certificate in its signed encoding.
 func (id *Identity) Credential() []byte { return id.credential.Load().raw }
 
-// Authorities are the numbers of the oldest and the newest that this node believes.
+// Authorities returns the numbers of the oldest and the newest CA that this node trusts.
 func (id *Identity) Authorities() (oldest, newest uint64) {
 	t := id.trust.Load()
 	return t.oldest().Number, t.newest().Number
 }
 
-// Verify checks who signed a certificate; Certificate.Check says whether it holds now.
+// Verify decodes a certificate and checks that a trusted CA signed it. Use Certificate.Check to check its peer and
+// expiry.
 func (id *Identity) Verify(certificate []byte) (*Certificate, error) {
 	return id.trust.Load().verify(certificate)
 }
 
-// VerifyWith has signatures checked by another function, for simulations.
+// VerifyWith replaces the function that verifies signatures. It is meant for simulations.
 func (id *Identity) VerifyWith(verify Verify) {
 	t := *id.trust.Load()
 	t.genuine = verify
 	id.trust.Store(&t)
 }
 
-// ClusterName is what the cluster was called when it was founded.
+// ClusterName returns the name that the cluster was given when it was created.
 func (id *Identity) ClusterName() string { return id.ca().Name }
 
-// Token composes a join token from a secret and the addresses of members.
+// Token builds a join token from a secret and the addresses of members.
 func (id *Identity) Token(secret []byte, addresses []string) Token {
 	return NewToken(id.ca().raw, secret, addresses)
 }
 
-// ca is the authority that signed this node's certificate.
+// ca returns the CA that signed this node's certificate.
 func (id *Identity) ca() *authority {
 	t := id.trust.Load()
 	if a := t.of(id.credential.Load().Signer); a != nil {
@@ -179,7 +179,7 @@ func (id *Identity) ca() *authority {
 	return t.newest()
 }
 
-// take makes certificate this node's, if it is one for it.
+// setCertificate verifies that certificate was issued to this node, and starts using it.
 func (id *Identity) take(certificate []byte) error {
 	c, err := id.trust.Load().verify(certificate)
 	if err != nil {
@@ -192,7 +192,7 @@ func (id *Identity) take(certificate []byte) error {
 	return nil
 }
 
-// Membership is what is stored of this node.
+// Membership returns this node's membership in the form that is stored on disk.
 func (id *Identity) Membership() Membership {
 	t, ca := id.trust.Load(), id.ca()
 	m := Membership{
@@ -209,7 +209,7 @@ func (id *Identity) Membership() Membership {
 	return m
 }
 
-// Load reads the identity in dir. It says ErrNoIdentity if the node is a member of no cluster.
+// Load reads the identity in dir. It returns ErrNoIdentity if the node has not joined a cluster.
 func Load(dir string) (*Identity, error) {
 	raw, err := os.ReadFile(filepath.Join(dir, membershipFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -233,22 +233,21 @@ func Load(dir string) (*Identity, error) {
 	return id, nil
 }
 
-// HasMembership says whether the node in dir is, or was, a member of a cluster.
+// HasMembership reports whether the node in dir is or was a member of a cluster.
 func HasMembership(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, membershipFile))
 	return err == nil
 }
 
-// Expired says whether the membership in dir has run out: the node was away for too
-// long, and joins again, as who it was.
+// Expired reports whether the certificate of the node in dir has expired. Such a node was offline for too long and must
+// join again, with the same key.
 func Expired(dir string, now time.Time) bool {
 	id, err := Load(dir)
 	return err == nil && now.After(id.credential.Load().NotAfter)
 }
 
-// Supersedes says whether a token is of the cluster that the node in dir is a member of,
-// and of an authority after that of its certificate: it was away while that was changed,
-// and joins again, as who it was.
+// Supersedes reports whether a token is for the cluster of the node in dir, but for a newer CA than the one that signed
+// the node's certificate. Such a node was offline during a CA rotation and must join again, with the same key.
 func Supersedes(dir string, t Token) bool {
 	id, err := Load(dir)
 	if err != nil || id.Cluster != t.Cluster() {
@@ -262,7 +261,7 @@ func Supersedes(dir string, t Token) bool {
 	return true
 }
 
-// LoadMembership is what is stored of the node in dir, whether it runs or not.
+// LoadMembership returns the stored membership of the node in dir, whether or not the node is running.
 func LoadMembership(dir string) (Membership, error) {
 	id, err := Load(dir)
 	if err != nil {
@@ -271,7 +270,7 @@ func LoadMembership(dir string) (Membership, error) {
 	return id.Membership(), nil
 }
 
-// LoadCertificate reads who the node in dir is.
+// LoadCertificate returns the certificate of the node in dir.
 func LoadCertificate(dir string) (Certificate, error) {
 	id, err := Load(dir)
 	if err != nil {

@@ -6,21 +6,21 @@ import (
 	"time"
 )
 
-// Introduction is how a member proves itself to whoever is at the other end of a connection.
+// Introduction holds the credentials that a member presents to the other end of a connection.
 type Introduction struct {
 	Cluster       string `json:"cluster,omitempty"`
 	Certificate   []byte `json:"certificate,omitempty"`
-	CACertificate []byte `json:"ca_certificate,omitempty"` // only for a joiner, who checks its digest
-	Handover      []byte `json:"handover,omitempty"`       // to the newest authority, for who has not heard of it
+	CACertificate []byte `json:"ca_certificate,omitempty"` // sent only to a joining node, which checks its digest
+	Handover      []byte `json:"handover,omitempty"`       // introduces the newest CA to peers that do not trust it yet
 }
 
-// Introduction is this node's.
+// Introduction returns this node's introduction.
 func (id *Identity) Introduction() Introduction {
 	return Introduction{Cluster: id.Cluster, Certificate: id.Credential(), Handover: id.trust.Load().handover}
 }
 
-// IntroductionFor is for a joiner whose token has the digest of an authority: it shows that one,
-// if it is believed, and else this node's own.
+// IntroductionFor returns the introduction for a joining node whose token contains the CA digest wanted. It includes
+// that CA's certificate if this node trusts the CA, and otherwise the certificate of this node's own CA.
 func (id *Identity) IntroductionFor(wanted []byte) Introduction {
 	i := id.Introduction()
 	i.CACertificate = id.ca().raw
@@ -32,9 +32,9 @@ func (id *Identity) IntroductionFor(wanted []byte) Introduction {
 	return i
 }
 
-// Prove checks that a peer, which the connection has proven, is a member of the token's cluster:
-// its authority is the token's, and has signed its certificate. Only then may it be asked to let a
-// node join, which believes what is returned.
+// Prove verifies that peer p, as authenticated by the connection, is a member of the token's cluster: the peer's CA
+// must match the token and must have signed the peer's certificate. Only then may the joining node send it a join
+// request. Prove returns the CAs that the joining node should trust.
 func (t Token) Prove(p PeerID, i Introduction) (*Trust, error) {
 	switch {
 	case digest(i.CACertificate) == t.Digest:
@@ -50,7 +50,7 @@ func (t Token) Prove(p PeerID, i Introduction) (*Trust, error) {
 	if err != nil {
 		return nil, fmt.Errorf("peer %s: %w", p, err)
 	}
-	if len(i.Handover) > 0 { // one that does not follow the token's tells nothing
+	if len(i.Handover) > 0 { // a handover that was not signed by the token's CA is ignored
 		believed, _ = believed.learn(i.Handover)
 	}
 	c, err := believed.verify(i.Certificate)
@@ -63,7 +63,7 @@ func (t Token) Prove(p PeerID, i Introduction) (*Trust, error) {
 	return believed, nil
 }
 
-// Membership is that of a node which joined with a secret and was given a certificate.
+// Membership returns the membership of a node that joined with secret and was issued certificate.
 func (t *Trust) Membership(p PeerID, secret, certificate []byte) (Membership, error) {
 	id := &Identity{Secret: secret, Peer: p, Cluster: t.cluster}
 	id.trust.Store(t)

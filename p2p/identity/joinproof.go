@@ -6,26 +6,26 @@ import (
 	"fmt"
 )
 
-// A joiner asks whichever member it reaches, and that one may be in anybody's hands. So it
-// does not show the token's secret, but signs its own peer ID with the key that is made of
-// it: what passes lets nobody in but the holder of that peer's key. There is no nonce, for
-// a proof that is sent again admits the same node again.
+// A joining node contacts whichever member it can reach, and that member may be compromised. The node therefore does
+// not reveal the token's secret. Instead it signs its own peer ID with a key derived from the secret, so the proof
+// admits only the holder of that peer's key. No nonce is needed, because replaying a proof only admits the same node
+// again.
 
 const (
 	proofContext = "muster claim 1\x00"
 	keyContext   = "muster join key 1\x00"
 )
 
-// joinProof is what a joiner signs.
+// joinProof is the document that a joining node signs.
 type joinProof struct {
 	Cluster string `json:"cluster"`
 	Peer    PeerID `json:"peer"`
 	Name    string `json:"name"`
-	Key     []byte `json:"key"` // the public half of the token's
+	Key     []byte `json:"key"` // public key derived from the token's secret
 }
 
-// HashSecret is what the registry keeps of a join secret: a hash of the public half of
-// the key that it makes.
+// HashSecret returns the form in which a join secret is stored in the replicated state: a hash of the public key that
+// is derived from the secret.
 func HashSecret(secret []byte) []byte {
 	return hashKey(ed25519.NewKeyFromSeed(secret).Public().(ed25519.PublicKey))
 }
@@ -35,13 +35,13 @@ func hashKey(key ed25519.PublicKey) []byte {
 	return h[:]
 }
 
-// Proof is what a joiner shows of its token.
+// Proof returns a signed proof that peer p, with the given node name, holds the token.
 func (t Token) Proof(p PeerID, name string) ([]byte, error) {
 	key := ed25519.NewKeyFromSeed(t.Secret)
 	return sign(key, proofContext, joinProof{Cluster: t.Cluster(), Peer: p, Name: name, Key: key.Public().(ed25519.PublicKey)})
 }
 
-// CheckProof gives the hash of the token that a joiner has shown to hold, as HashSecret does.
+// CheckProof verifies a join proof, and returns the HashSecret of the secret that was used to sign it.
 func CheckProof(raw []byte, cluster string, p PeerID, name string) ([]byte, error) {
 	var j joinProof
 	s, err := decodeSigned(raw, maxCertificate, &j)

@@ -9,24 +9,24 @@ import (
 
 // InitConfig names a new cluster and its first node.
 type InitConfig struct {
-	Cluster string // the cluster's name, for people [muster]
-	Name    string // this node's name [the host's name]
+	Cluster string // human-readable cluster name [muster]
+	Name    string // this node's name [the hostname]
 }
 
-// Founding is what Init minted, for the registry to keep. CAKey is nowhere else:
-// who holds it admits members.
+// Founding holds the credentials that Init created, which the caller must put in the replicated state. CAKey is not
+// stored anywhere else, and anyone who has it can admit members.
 type Founding struct {
 	ClusterID     string
-	Name          string // of the cluster
-	Peer          PeerID // this node
+	Name          string // cluster name
+	Peer          PeerID // this node's peer ID
 	CACertificate []byte
 	CAKey         []byte
 	Secret        []byte
 	SecretHash    []byte
 }
 
-// Init mints a cluster of which the node in dir is the first member. It says
-// ErrHasIdentity if the directory holds a membership already.
+// Init creates a new cluster with the node in dir as its first member. It returns ErrHasIdentity if dir already
+// contains a membership.
 func Init(dir string, cfg InitConfig) (*Founding, error) {
 	if HasMembership(dir) {
 		return nil, fmt.Errorf("init %s: %w", dir, ErrHasIdentity)
@@ -59,14 +59,14 @@ func Init(dir string, cfg InitConfig) (*Founding, error) {
 	return f, Install(dir, Membership{CACertificate: ca, Certificate: certificate, Secret: f.Secret})
 }
 
-// NewSecret mints the secret of a join token.
+// NewSecret generates a random secret for a join token.
 func NewSecret() []byte {
 	secret := make([]byte, secretSize)
-	_, _ = rand.Read(secret) // it never fails
+	_, _ = rand.Read(secret) // rand.Read never fails
 	return secret
 }
 
-// NodeName is what a node is called that was given this name, or none: then its host's.
+// NodeName validates and returns a node name. An empty name defaults to the hostname.
 func NodeName(name string) (string, error) {
 	if name == "" {
 		host, err := os.Hostname()

@@ -9,7 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// Conditions that callers act on.
+// Errors that callers can test for.
 var (
 	ErrNotMember    = errors.New("no valid membership certificate")
 	ErrOtherCluster = errors.New("belongs to another cluster")
@@ -19,11 +19,11 @@ var (
 	ErrHasIdentity  = errors.New("already a member of a cluster")
 )
 
-// PeerID names a node for all time: libp2p's text form of its public key.
+// PeerID is a node's permanent identifier: libp2p's text encoding of its public key.
 type PeerID string
 
-// Decode gives libp2p's form. Only Ed25519 peers exist here: their ID holds the
-// whole key, so that a signature can be checked with nothing but the ID.
+// Decode converts the ID to a libp2p peer.ID. All peers use Ed25519 keys, whose IDs embed the whole public key, so the
+// ID is enough to verify a signature.
 func (p PeerID) Decode() (peer.ID, error) {
 	id, err := peer.Decode(string(p))
 	if err != nil {
@@ -32,7 +32,7 @@ func (p PeerID) Decode() (peer.ID, error) {
 	return id, nil
 }
 
-// PublicKey extracts the Ed25519 key that the ID holds.
+// PublicKey extracts the Ed25519 public key from the ID.
 func (p PeerID) PublicKey() (ed25519.PublicKey, error) {
 	id, err := p.Decode()
 	if err != nil {
@@ -52,10 +52,10 @@ func (p PeerID) PublicKey() (ed25519.PublicKey, error) {
 	return ed25519.PublicKey(raw), nil
 }
 
-// PeerOf gives muster's form of a libp2p ID.
+// PeerOf converts a libp2p peer.ID to a PeerID.
 func PeerOf(id peer.ID) PeerID { return PeerID(id.String()) }
 
-// Short is the form for people: the tail of the ID, which differs between peers.
+// Short returns an abbreviation for display: the end of the ID, which is the part that differs between peers.
 func (p PeerID) Short() string {
 	if len(p) <= 8 {
 		return string(p)

@@ -13,44 +13,43 @@ import (
 	"muster/isolate/durable"
 )
 
-// An authority is changed in three steps, each told by the leader (Leadership): the next
-// one is introduced, and all members believe both; certificates are made by the next one;
-// the old one is retired. Each step is signed by an authority that members believe
-// already, so nobody who merely leads, or says so, can bring in one of its own.
+// A CA rotation has three steps, which the leader announces in its Leadership. First the next CA is introduced, and all
+// members trust both. Then the next CA starts issuing certificates. Finally the old CA is retired. Each step is signed
+// by a CA that members already trust, so being the leader, or claiming to be, is not enough to introduce a CA.
 //
-// The cluster's ID stays the digest of the founding authority. A later one names it in its
-// certificate, and tokens carry it beside that one's digest. Certificates that both authorities sign
-// would be twice as big for ever; a new cluster would end all tasks.
+// The cluster ID remains the digest of the first CA. Later CAs include the ID in their certificates, and tokens carry
+// it along with the current CA's digest. The alternatives are worse: cross-signed certificates would be twice as large
+// forever, and creating a new cluster would stop all tasks.
 
 const (
 	handoverContext   = "muster handover 1\x00"
 	retirementContext = "muster retirement 1\x00"
-	maxBelieved       = 4 // authorities at a time
+	maxBelieved       = 4 // maximum number of CAs that are trusted at the same time
 )
 
 var (
-	// ErrRival: two authorities claim to be the cluster's next.
+	// ErrRival means that two different CAs claim to be the cluster's next CA.
 	ErrRival = errors.New("there is another authority of the same number")
-	// ErrNotStored: what is new of the authority does not count, for it could not be kept.
+	// ErrNotStored means that a rotation step was not applied because it could not be written to disk.
 	ErrNotStored = errors.New("what is new of the authority is not stored")
-	// ErrRetired: a certificate is of an authority that is not believed any more.
+	// ErrRetired means that a certificate was signed by a CA that is no longer trusted.
 	ErrRetired = fmt.Errorf("%w: it is of an authority that this cluster has retired; with a new token the node can join again (muster token create, muster join)", ErrNotMember)
 )
 
-// handover introduces an authority; the one before it has signed.
+// handover is the document that introduces a new CA. It is signed by the previous CA.
 type handover struct {
 	Cluster string `json:"cluster"`
-	Next    []byte `json:"next"` // its certificate
+	Next    []byte `json:"next"` // certificate of the new CA
 }
 
-// retirement ends all authorities before the one that has signed it.
+// retirement is the document that retires all CAs older than the one that signed it.
 type retirement struct {
 	Cluster string `json:"cluster"`
-	Number  uint64 `json:"number"` // of the one that signed
+	Number  uint64 `json:"number"` // number of the signing CA
 }
 
-// learn believes the authority that a handover introduces as well. It returns t itself
-// where that is no news.
+// withHandover returns a Trust that also includes the CA that a handover introduces. It returns t itself if that CA is
+// already trusted.
 func (t *Trust) learn(raw []byte) (*Trust, error) {
 	var h handover
 	s, err := decodeSigned(raw, 2*maxCertificate, &h)
@@ -83,7 +82,7 @@ func (t *Trust) learn(raw []byte) (*Trust, error) {
 	return &u, nil
 }
 
-// retire believes no authority any more before the one that signed.
+// withRetirement returns a Trust without the CAs that are older than the one that signed the retirement.
 func (t *Trust) retire(raw []byte) (*Trust, error) {
 	var r retirement
 	s, err := decodeSigned(raw, maxCertificate, &r)
@@ -103,7 +102,7 @@ func (t *Trust) retire(raw []byte) (*Trust, error) {
 	return &u, nil
 }
 
-// Succeed mints the authority that is to follow this one, and the handover to it.
+// Succeed creates the CA that follows this one, and returns it with the signed handover that introduces it.
 func (a Authority) Succeed() (next Authority, introduced []byte, err error) {
 	ca, err := parseAuthority(a.CACertificate)
 	if err != nil {
@@ -119,7 +118,7 @@ func (a Authority) Succeed() (next Authority, introduced []byte, err error) {
 	return Authority{CACertificate: certificate, CAKey: key}, introduced, err
 }
 
-// Retire ends those before this authority.
+// Retire returns a signed document that retires all CAs older than this one.
 func (a Authority) Retire() ([]byte, error) {
 	ca, err := parseAuthority(a.CACertificate)
 	if err != nil {
@@ -128,7 +127,7 @@ func (a Authority) Retire() ([]byte, error) {
 	return sign(a.CAKey, retirementContext, retirement{Cluster: ca.cluster(), Number: ca.Number})
 }
 
-// Number is how many authorities the cluster had before this one.
+// Number returns how many CAs the cluster had before this one.
 func (a Authority) Number() uint64 {
 	ca, err := parseAuthority(a.CACertificate)
 	if err != nil {
@@ -137,14 +136,14 @@ func (a Authority) Number() uint64 {
 	return ca.Number
 }
 
-// Fingerprint is what people compare authorities by.
+// Fingerprint returns a short hash by which operators can compare CAs.
 func (a Authority) Fingerprint() string {
 	d := digest(a.CACertificate)
 	return hex.EncodeToString(d[:8])
 }
 
-// Teach has the node in dir, which does not run, believe the authority that a handover
-// introduces, if it believes the one that signed it.
+// Teach applies a handover to the stopped node in dir. The node then trusts the new CA, provided that it trusts the CA
+// that signed the handover.
 func Teach(dir string, introduced []byte) error {
 	id, err := Load(dir)
 	if err != nil {
@@ -154,7 +153,7 @@ func Teach(dir string, introduced []byte) error {
 	return err
 }
 
-// Believes says whether the node in dir believes an authority.
+// Believes reports whether the node in dir trusts a CA.
 func Believes(dir string, a Authority) (bool, error) {
 	id, err := Load(dir)
 	if err != nil {
@@ -164,9 +163,10 @@ func Believes(dir string, a Authority) (bool, error) {
 	return known != nil && bytes.Equal(known.raw, a.CACertificate), nil
 }
 
-// Believe takes in what the authorities have signed of their change, and says whether that is
-// news. Who passes it on does not matter. A retirement that would end this node's own membership
-// is not heeded (ErrRetired): it is to ask for a renewal, and else its operator has it join again.
+// Believe applies a signed handover and a signed retirement, either of which may be empty, and reports whether the set
+// of trusted CAs changed. The documents may come from any source. A retirement that would invalidate this node's own
+// certificate is not applied, and ErrRetired is returned. The node must then renew its certificate or, if that fails,
+// the operator must join it again.
 func (id *Identity) Believe(introduced, retired []byte) (news bool, err error) {
 	id.mu.Lock()
 	defer id.mu.Unlock()
@@ -192,14 +192,14 @@ func (id *Identity) Believe(introduced, retired []byte) (news bool, err error) {
 	return true, err
 }
 
-// Renew takes a new certificate for this node.
+// Renew verifies and stores a new certificate for this node.
 func (id *Identity) Renew(certificate []byte) error {
 	id.mu.Lock()
 	defer id.mu.Unlock()
 	return id.become(id.trust.Load(), certificate)
 }
 
-// become stores what this node believes and its certificate, and has them count then.
+// persistAndApply writes the trusted CAs and this node's certificate to disk, and then starts using them.
 func (id *Identity) become(t *Trust, certificate []byte) error {
 	next := &Identity{dir: id.dir, Secret: id.Secret, Key: id.Key, Peer: id.Peer, Cluster: id.Cluster}
 	next.trust.Store(t)

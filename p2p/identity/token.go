@@ -24,18 +24,18 @@ const (
 
 var tokenText = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
 
-// Token lets a node join: it holds what the cluster is recognized by, what the
-// cluster recognizes the joiner by, and where to ask. Its text form is
-// muster2-<base32 of digest, secret, addresses and a checksum>.
+// Token lets a node join a cluster. It contains a digest that authenticates the cluster, a secret that authenticates
+// the joining node, and the addresses to contact. Its text form is muster2-<base32 of digest, secret, addresses and a
+// checksum>.
 type Token struct {
-	Digest    [sha256.Size]byte // of the cluster's CA certificate
-	Secret    []byte            // 32 random bytes, of which a key is made that the joiner signs with
-	Addresses []string          // host:port of members
+	Digest    [sha256.Size]byte // hash of the cluster's CA certificate
+	Secret    []byte            // 32 random bytes; the seed of the key that signs the join proof
+	Addresses []string          // host:port addresses of members
 
-	cluster string // its ID, "" if the authority is that of the founding
+	cluster string // cluster ID; "" if the CA is the cluster's first, whose digest yields the ID
 }
 
-// Cluster is the ID of the cluster the token is for.
+// Cluster returns the ID of the token's cluster.
 func (t Token) Cluster() string {
 	if t.cluster != "" {
 		return t.cluster
@@ -43,8 +43,7 @@ func (t Token) Cluster() string {
 	return clusterID(t.Digest)
 }
 
-// NewToken composes a token for the cluster of this CA certificate. Addresses
-// beyond the sixteenth are left out.
+// NewToken builds a token for the cluster with the given CA certificate. It includes at most MaxTokenAddrs addresses.
 func NewToken(caCertificate, secret []byte, addresses []string) Token {
 	if len(addresses) > MaxTokenAddrs {
 		addresses = addresses[:MaxTokenAddrs]
@@ -56,7 +55,7 @@ func NewToken(caCertificate, secret []byte, addresses []string) Token {
 	return t
 }
 
-// String is the copyable form: letters and digits only after the prefix.
+// String returns the token's text form. After the prefix it has only letters and digits, so that it is easy to copy.
 func (t Token) String() string {
 	var b bytes.Buffer
 	b.Write(t.Digest[:])
@@ -73,7 +72,7 @@ func (t Token) String() string {
 	return tokenPrefix + tokenText.EncodeToString(b.Bytes())
 }
 
-// Kinds of what follows the secret in a token's binary form: addresses, and the cluster's ID.
+// Type tags of the fields that follow the secret in a token's binary form: addresses and the cluster ID.
 const (
 	kindCluster = 2
 
@@ -82,7 +81,8 @@ const (
 	kindName = 1
 )
 
-// writeTokenAddr leaves out an address that has no host:port form or is too long.
+// writeTokenAddr appends an address to a token's binary form. It skips addresses that are not host:port or are too
+// long.
 func writeTokenAddr(b *bytes.Buffer, a string) {
 	if ap, err := netip.ParseAddrPort(a); err == nil {
 		ip := ap.Addr().Unmap().WithZone("")
@@ -106,8 +106,7 @@ func writeTokenAddr(b *bytes.Buffer, a string) {
 	b.Write(binary.BigEndian.AppendUint16(nil, uint16(n)))
 }
 
-// ParseToken reads a token; white space and case do not matter, a token that was
-// cut or mistyped is recognized as such.
+// ParseToken parses a token, ignoring white space and case. The checksum detects truncated or mistyped tokens.
 func ParseToken(text string) (Token, error) {
 	var t Token
 	if len(text) > maxTokenText {

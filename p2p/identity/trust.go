@@ -9,23 +9,23 @@ import (
 	"sync/atomic"
 )
 
-// Trust is which authorities a node believes. It is replaced, never modified.
+// Trust is the set of CAs that a node trusts. It is immutable; changes create a new Trust.
 type Trust struct {
 	cluster    string
-	known      []*authority // oldest first, never empty
-	handover   []byte       // by which the newest came, for who has not heard of it
-	retired    *authority   // the last that was believed once, nil if none was
-	retirement []byte       // by which it went
-	checked    *checked     // certificates of those that are believed
-	genuine    Verify       // checks signatures
+	known      []*authority // trusted CAs, oldest first; never empty
+	handover   []byte       // document that introduced the newest CA; forwarded to peers that lack it
+	retired    *authority   // most recently retired CA, or nil
+	retirement []byte       // document that retired that CA
+	checked    *checked     // cache of signatures that were verified against the trusted CAs
+	genuine    Verify       // verifies signatures
 }
 
 const maxChecked = 1 << 14
 
-// checked are certificates whose signatures were found good: each announcement brings its
-// signer's again, and each of a leader its warrant.
+// verifiedCache caches certificates and a warrant whose signatures have been verified. Every announcement repeats its
+// signer's certificate, and every leadership announcement repeats its warrant.
 type checked struct {
-	warrant atomic.Pointer[[]byte] // the last
+	warrant atomic.Pointer[[]byte] // most recently verified warrant
 
 	mu  sync.Mutex
 	all map[[sha256.Size]byte]*Certificate
@@ -46,7 +46,7 @@ func (c *checked) add(sum [sha256.Size]byte, good *Certificate) {
 	c.all[sum] = good
 }
 
-// trustIn believes one authority.
+// trustIn returns a Trust with a single CA.
 func trustIn(caCertificate []byte) (*Trust, error) {
 	a, err := parseAuthority(caCertificate)
 	if err != nil {
@@ -55,7 +55,7 @@ func trustIn(caCertificate []byte) (*Trust, error) {
 	return &Trust{cluster: a.cluster(), known: []*authority{a}, checked: new(checked), genuine: ed25519.Verify}, nil
 }
 
-// trustOf is what a stored membership tells.
+// trustOf builds the Trust from a stored membership.
 func trustOf(m Membership) (*Trust, error) {
 	t, err := trustIn(m.CACertificate)
 	if err != nil {
@@ -84,7 +84,7 @@ func trustOf(m Membership) (*Trust, error) {
 func (t *Trust) newest() *authority { return t.known[len(t.known)-1] }
 func (t *Trust) oldest() *authority { return t.known[0] }
 
-// of is the authority of a number, nil if it is not believed.
+// byNumber returns the trusted CA with the given number, or nil.
 func (t *Trust) of(number uint64) *authority {
 	for _, a := range t.known {
 		if a.Number == number {
@@ -94,7 +94,7 @@ func (t *Trust) of(number uint64) *authority {
 	return nil
 }
 
-// signer is the authority that signed a document, the newest first.
+// signer returns the trusted CA that signed a document. It tries the newest CA first.
 func (t *Trust) signer(s signed, context string) (*authority, bool) {
 	for _, a := range slices.Backward(t.known) {
 		if s.verifyBy(t.genuine, a.PublicKey, context) {
@@ -104,7 +104,8 @@ func (t *Trust) signer(s signed, context string) (*authority, bool) {
 	return nil, false
 }
 
-// verify checks who signed a certificate; Certificate.Check says whether it holds now.
+// verify decodes a certificate and checks that a trusted CA signed it. Use Certificate.Check to check its peer and
+// expiry.
 func (t *Trust) verify(raw []byte) (*Certificate, error) {
 	if len(raw) == 0 {
 		return nil, ErrNotMember

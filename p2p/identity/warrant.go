@@ -6,16 +6,17 @@ import (
 	"fmt"
 )
 
-// Who leads shows a warrant: the authority's key has signed that this peer leads in this
-// term. Voters and standbys hold that key, for it is in the registry; no other member can
-// claim to lead, whatever it says of the term.
+// A warrant is a CA-signed statement that a peer is the leader in a term, and every leader must present one. Only
+// voters and standbys have the CA key, because it is in the replicated state. No other member can claim leadership,
+// regardless of the term that it announces.
 
 const warrantContext = "muster warrant 1\x00"
 
-// ErrNoWarrant: whoever announces it may not lead.
+// ErrNoWarrant means that the node that announced a leadership is not authorized to lead.
 var ErrNoWarrant = errors.New("no warrant of the cluster's authority")
 
-// ErrUnknownSigner: the authority that has signed may be one that this node has not heard of.
+// ErrUnknownSigner means that a document was not signed by a trusted CA. The signer may be a new CA that this node does
+// not know yet.
 var ErrUnknownSigner = errors.New("not signed by an authority that this node believes")
 
 type warrant struct {
@@ -25,7 +26,7 @@ type warrant struct {
 	Peer    PeerID `json:"peer"`
 }
 
-// Warrant signs that a peer leads in a term. The same arguments give the same bytes.
+// Warrant returns a signed statement that peer p is the leader in a term. The result is deterministic.
 func (a Authority) Warrant(epoch, term uint64, p PeerID) ([]byte, error) {
 	ca, err := parseAuthority(a.CACertificate)
 	if err != nil {
@@ -34,7 +35,7 @@ func (a Authority) Warrant(epoch, term uint64, p PeerID) ([]byte, error) {
 	return sign(a.CAKey, warrantContext, warrant{Cluster: ca.cluster(), Epoch: epoch, Term: term, Peer: p})
 }
 
-// CheckWarrant says whether the authority has signed that a peer leads in a term.
+// CheckWarrant verifies that raw is a CA-signed warrant for the given epoch, term and leader.
 func (id *Identity) CheckWarrant(raw []byte, epoch, term uint64, leader PeerID) error {
 	if len(raw) == 0 {
 		return fmt.Errorf("leadership of %.64q in term %d: %w", leader, term, ErrNoWarrant)

@@ -15,22 +15,21 @@ import (
 	"muster/p2p/identity"
 )
 
-// Admitter decides about joiners on the node that leads. Admit checks the
-// token, makes the member known to the registry and signs its certificate.
-// Errors that wrap ErrTokenRefused are final for the joiner; others it tries again.
+// Admitter handles join requests on the leader. Admit checks the token, adds the member to the replicated state and
+// signs its certificate. An error that wraps ErrTokenRefused is final; after any other error the joining node retries.
 type Admitter interface {
 	Admit(ctx context.Context, r identity.AdmitRequest) (certificate []byte, err error)
-	// Renew signs a member's certificate anew.
+	// Renew issues a new certificate to an existing member.
 	Renew(ctx context.Context, p identity.PeerID) (certificate []byte, err error)
 }
 
-// Server is where a member admits joiners and renews certificates: by itself while it leads, and else by
-// the leader.
+// Server handles join and certificate renewal requests on a member. The leader handles them itself, and other members
+// forward them to the leader.
 type Server struct {
 	id        *identity.Identity
 	host      *host.Host
 	directory *directory.Directory
-	addresses func() []string // of this node
+	addresses func() []string // returns this node's addresses
 	log       *slog.Logger
 	failures  *joinFailures
 
@@ -38,7 +37,7 @@ type Server struct {
 	admitter Admitter
 }
 
-// NewServer has a host answer joiners, and members that ask for them or for themselves.
+// NewServer registers the handlers for join requests, forwarded join requests and renewal requests on h.
 func NewServer(id *identity.Identity, h *host.Host, dir *directory.Directory, addresses func() []string, log *slog.Logger) *Server {
 	srv := &Server{id: id, host: h, directory: dir, addresses: addresses, log: log, failures: newJoinFailures()}
 	h.HandleStrangers(Protocol, srv.answerJoiner)
@@ -47,38 +46,38 @@ func NewServer(id *identity.Identity, h *host.Host, dir *directory.Directory, ad
 	return srv
 }
 
-// SetAdmitter says who decides about joiners when this node leads.
+// SetAdmitter sets the Admitter that handles requests while this node is the leader.
 func (srv *Server) SetAdmitter(a Admitter) {
 	srv.mu.Lock()
 	defer srv.mu.Unlock()
 	srv.admitter = a
 }
 
-// Protocol is what a joiner asks a member by.
+// Protocol is the protocol on which a joining node sends its request to a member.
 const Protocol = "admit/1"
 
 const (
-	relayProtocol  = "relay/1" // a member asks the leader
+	relayProtocol  = "relay/1" // forwards a join request from a member to the leader
 	maxJoinRequest = 16 << 10
 	maxAdmission   = 64 << 10
-	admitTimeout   = 15 * time.Second // of one request, the leader's commit included
-	leaderWait     = 5 * time.Second  // for a leader to be known
-	maxGuessers    = 1024             // addresses that are counted
-	maxGuesses     = 10               // wrong secrets from one address a minute
+	admitTimeout   = 15 * time.Second // timeout for one request, including the leader's commit
+	leaderWait     = 5 * time.Second  // how long to wait for a leader to be known
+	maxGuessers    = 1024             // maximum number of addresses whose failed attempts are tracked
+	maxGuesses     = 10               // failed attempts allowed per address and minute
 )
 
-// admitRequest is an AdmitRequest on the wire. Peer is set by the relaying
-// member alone: a joiner's own is the one that its connection proved.
+// admitRequest is the wire format of an identity.AdmitRequest. Only the forwarding member sets Peer, to the ID that it
+// authenticated on the joining node's connection.
 type admitRequest struct {
 	Peer      identity.PeerID `json:"peer,omitempty"`
-	Claim     []byte          `json:"claim,omitempty"` // signed with the token's key
+	Claim     []byte          `json:"claim,omitempty"` // join proof, signed with the token's key
 	Name      string          `json:"name"`
 	Addresses []string        `json:"addresses,omitempty"`
 }
 
 type admitResponse struct {
 	Certificate []byte                       `json:"certificate,omitempty"`
-	Peers       map[identity.PeerID][]string `json:"peers,omitempty"` // members and their multiaddrs
+	Peers       map[identity.PeerID][]string `json:"peers,omitempty"` // multiaddrs of some members
 	Electors    []identity.PeerID            `json:"electors,omitempty"`
 	Refusal     *host.Refusal                `json:"refusal,omitempty"`
 	Namesakes   []Namesake                   `json:"namesakes,omitempty"`
@@ -102,8 +101,8 @@ func (srv *Server) findNamesakes(r admitRequest) (found []Namesake) {
 	return found
 }
 
-// answerJoiner serves a stranger who holds a token, or says so. It is the only
-// protocol of the cluster that a stranger reaches.
+// handleJoin serves a join request from an unauthenticated peer. This is the only cluster protocol that such peers can
+// use.
 func (srv *Server) answerJoiner(ctx context.Context, s network.Stream) {
 	defer s.Close()
 	p := s.Conn().RemotePeer()
@@ -143,7 +142,7 @@ func (srv *Server) answerJoiner(ctx context.Context, s network.Stream) {
 	}
 }
 
-// answerRelay serves a member that passes a joiner's request on.
+// handleForwardedJoin serves a join request that another member has forwarded.
 func (srv *Server) answerRelay(ctx context.Context, s host.Stream) {
 	defer s.Close()
 	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
@@ -166,7 +165,7 @@ func (srv *Server) answerRelay(ctx context.Context, s host.Stream) {
 	}
 }
 
-// admit finds who decides: this node if it leads, else the leader.
+// admit handles a join request locally if this node is the leader, and otherwise forwards it to the leader.
 func (srv *Server) admit(ctx context.Context, r admitRequest) ([]byte, error) {
 	leader, err := srv.awaitLeader(ctx)
 	if err != nil {
@@ -178,7 +177,7 @@ func (srv *Server) admit(ctx context.Context, r admitRequest) ([]byte, error) {
 	return srv.askLeader(ctx, leader, relayProtocol, r)
 }
 
-// askLeader returns the certificate that the leader makes, who reads the request unless that is nil.
+// callLeader sends a request to the leader and returns the certificate that it issues. A nil request sends no message.
 func (srv *Server) askLeader(ctx context.Context, leader identity.PeerID, protocol string, request any) ([]byte, error) {
 	s, err := srv.host.Dial(ctx, leader, protocol)
 	if err != nil {
@@ -203,8 +202,8 @@ func (srv *Server) askLeader(ctx context.Context, leader identity.PeerID, protoc
 	return response.Certificate, nil
 }
 
-// admitHere asks this node's admitter. The certificate is checked before it
-// leaves: an admitter that signs nonsense would strand the joiner.
+// admitLocally passes a request to this node's Admitter. It verifies the resulting certificate, because an invalid one
+// would leave the joining node unable to connect.
 func (srv *Server) admitHere(ctx context.Context, r admitRequest) ([]byte, error) {
 	srv.mu.Lock()
 	admitter := srv.admitter
@@ -243,7 +242,7 @@ func (srv *Server) signedWell(certificate []byte, p identity.PeerID) error {
 	return nil
 }
 
-// awaitLeader is the leader, waiting a little if none is known.
+// awaitLeader returns the current leader. If none is known, it waits for up to leaderWait.
 func (srv *Server) awaitLeader(ctx context.Context) (identity.PeerID, error) {
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
@@ -262,7 +261,7 @@ func (srv *Server) awaitLeader(ctx context.Context) (identity.PeerID, error) {
 	}
 }
 
-// neighbours are members that a joiner can begin with.
+// seedPeers returns the addresses of some members for a joining node to connect to first.
 func (srv *Server) neighbours() map[identity.PeerID][]string {
 	peers := map[identity.PeerID][]string{srv.id.Peer: srv.addresses()}
 	for p, addrs := range srv.directory.Addresses() {
@@ -274,8 +273,8 @@ func (srv *Server) neighbours() map[identity.PeerID][]string {
 	return peers
 }
 
-// relayed is a refusal that the leader made and a relaying member passes on in
-// the leader's words.
+// forwardedRefusal converts the leader's refusal to an error that keeps the leader's message, so that the forwarding
+// member can pass it on unchanged.
 func relayed(r *host.Refusal) error {
 	err := r.Err()
 	if e := new(host.RefusedError); errors.As(err, &e) && e.Unwrap() != nil {

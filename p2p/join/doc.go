@@ -1,4 +1,5 @@
-// Package join admits nodes to a cluster. A joiner shows a member that it holds a token, once the member
-// has proven that it is of the token's cluster; the member has the leader decide. Members renew their
-// certificates in the same way, and one that has lost the others finds them by a token.
+// Package join admits nodes to a cluster. A joining node first verifies that the member it contacted belongs to the
+// token's cluster, and then proves that it holds the token. The member forwards the request to the leader, which
+// decides. Members renew their certificates through the leader in the same way. A member that has lost contact with the
+// cluster can also use a token to find the other members.
 package join

@@ -8,8 +8,8 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// joinFailures counts refused tokens by address, so that secrets cannot be tried out
-// at leisure, nor the leader be kept busy. Peer IDs cost nothing; addresses do.
+// joinFailures counts rejected tokens per IP address, so that an attacker can neither guess secrets quickly nor keep
+// the leader busy. It counts by address because peer IDs are free to create.
 type joinFailures struct {
 	mu   sync.Mutex
 	from map[string]*failureCount

@@ -18,14 +18,14 @@ import (
 	"muster/p2p/identity"
 )
 
-// Config says how to join.
+// Config configures joining. Defaults are shown in brackets.
 type Config struct {
-	Name    string        // this node's name [the host's name]
-	NoMDNS  bool          // ask only at the token's addresses
+	Name    string        // this node's name [the hostname]
+	NoMDNS  bool          // contact only the addresses in the token
 	NoQUIC  bool          // TCP only
 	NoTCP   bool          // QUIC only
-	Timeout time.Duration // to go on trying [30s]
-	Log     *slog.Logger  // [discard]
+	Timeout time.Duration // how long to keep retrying [30s]
+	Log     *slog.Logger  // destination of log messages [discard]
 
 	OnNamesake func(Namesake) // called after joining, for each other member with this name; may be nil
 }
@@ -36,13 +36,12 @@ func (c Config) transports() host.Transports {
 
 const joinTimeout = 30 * time.Second
 
-// Join makes the node in dir a member of the token's cluster. It asks at the
-// token's addresses and at those found by multicast DNS until one admits it; a
-// refused token ends it at once, as does a node that was removed from the cluster
-// (ErrRemoved). What it shows of the token is sent only to a node that has proven to be a
-// member of the token's cluster, and is of use to no other joiner.
-// Nothing but the node's key is stored unless it is admitted, so one that dies half-way comes again as
-// who it was.
+// Join makes the node in dir a member of the token's cluster. It tries the token's addresses and those found by
+// multicast DNS until a member admits the node. It fails immediately if the token is rejected or the node was removed
+// from the cluster (ErrRemoved).
+//
+// The proof of the token is sent only to verified members of the token's cluster, and cannot be used by another node.
+// Only the node's key is stored before admission, so a node that crashes while joining retries with the same identity.
 func Join(ctx context.Context, dir, token string, cfg Config) error {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -92,10 +91,10 @@ func Join(ctx context.Context, dir, token string, cfg Config) error {
 	return nil
 }
 
-// admission is what a joiner is given.
+// admission is the result of a successful join request.
 type admission struct {
 	identity.Membership
-	peers     map[identity.PeerID][]string // members and their addresses
+	peers     map[identity.PeerID][]string // addresses of some members
 	electors  []identity.PeerID
 	namesakes []Namesake
 }
@@ -109,8 +108,7 @@ type joiner struct {
 	log   *slog.Logger
 }
 
-// run asks one candidate after the other, round and round, until it is admitted
-// or refused for good.
+// run tries the candidate members in rounds, until the node is admitted, is permanently rejected, or times out.
 func (j *joiner) run(ctx context.Context) (admission, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, j.cfg.Timeout, fmt.Errorf("nobody admitted this node within %s: the daemon of a member must run, and its port be reached from here", j.cfg.Timeout))
 	defer cancel()
@@ -121,7 +119,7 @@ func (j *joiner) run(ctx context.Context) (admission, error) {
 		j.look(ctx, near)
 	}()
 	defer func() { cancel(); <-looked }()
-	var last error // of the last round that was not cut short
+	var last error // errors of the last round that was not interrupted by the timeout
 	for round, pause := 1, 200*time.Millisecond; ; round, pause = round+1, min(2*pause, 3*time.Second) {
 		var errs []error
 		for _, a := range j.token.Addresses {
@@ -151,7 +149,7 @@ func (j *joiner) run(ctx context.Context) (admission, error) {
 	}
 }
 
-// allOther: whoever was asked is of another cluster, so waiting changes nothing.
+// allOtherCluster reports whether every contacted node belongs to another cluster, in which case retrying is pointless.
 func allOther(errs []error) bool {
 	for _, err := range errs {
 		if !errors.Is(err, identity.ErrOtherCluster) {
@@ -161,7 +159,7 @@ func allOther(errs []error) bool {
 	return len(errs) > 0
 }
 
-// final: no other member would answer differently.
+// isPermanent reports whether every other member would return the same error.
 func final(err error) bool {
 	return errors.Is(err, identity.ErrTokenRefused) || errors.Is(err, host.ErrRemoved)
 }
@@ -173,7 +171,7 @@ func (j *joiner) look(ctx context.Context, near chan<- peer.AddrInfo) {
 	err := host.LookAround(ctx, j.token.Cluster(), func(info peer.AddrInfo) {
 		select {
 		case near <- info:
-		default: // the ones that wait come first; mDNS tells again
+		default: // drop the peer if the queue is full; mDNS reports it again
 		}
 	})
 	if err != nil {
@@ -189,7 +187,7 @@ func (j *joiner) askAt(ctx context.Context, addr string) (admission, error) {
 	return j.ask(ctx, info)
 }
 
-// ask lets one node prove that it is a member, and then asks it to be admitted.
+// requestAdmission verifies that a peer is a member, and then sends it the join request.
 func (j *joiner) ask(ctx context.Context, info peer.AddrInfo) (none admission, err error) {
 	ctx, cancel := context.WithTimeout(ctx, admitTimeout+host.DialTimeout)
 	defer cancel()
@@ -202,7 +200,7 @@ func (j *joiner) ask(ctx context.Context, info peer.AddrInfo) (none admission, e
 	if err := j.host.Connect(ctx, info); err != nil {
 		return none, fmt.Errorf("%w: %w", host.ErrUnreachable, err)
 	}
-	defer j.host.Network().ClosePeer(info.ID) // whatever came of it, the joining host is done with it
+	defer j.host.Network().ClosePeer(info.ID) // the connection is not needed afterward, regardless of the outcome
 	believed, err := j.prove(ctx, info.ID)
 	if err != nil {
 		return none, err
@@ -240,9 +238,8 @@ func (j *joiner) ask(ctx context.Context, info peer.AddrInfo) (none admission, e
 	return admission{membership, response.Peers, response.Electors, response.Namesakes}, nil
 }
 
-// prove checks that the node's authority is the token's, and that the authority
-// signed a certificate for the very peer that the connection proved. Only then
-// may it see the secret.
+// verifyMember checks that the peer's CA matches the token, and that the CA signed a certificate for the peer ID that
+// the connection authenticated. Only then may the peer see the join proof.
 func (j *joiner) prove(ctx context.Context, p peer.ID) (*identity.Trust, error) {
 	var theirs host.Hello
 	if err := j.call(ctx, p, host.HelloProtocol, host.MaxHello, host.Hello{Introduction: identity.Introduction{Cluster: j.token.Cluster()}, Joining: true, Digest: j.token.Digest[:]}, &theirs); err != nil {
@@ -251,7 +248,7 @@ func (j *joiner) prove(ctx context.Context, p peer.ID) (*identity.Trust, error) 
 	return j.token.Prove(identity.PeerOf(p), theirs.Introduction)
 }
 
-// call sends one frame and reads one.
+// call opens a stream, sends one frame and reads one frame.
 func (j *joiner) call(ctx context.Context, p peer.ID, proto protocol.ID, limit int, request, response any) error {
 	s, err := j.host.NewStream(ctx, p, proto)
 	if err != nil {

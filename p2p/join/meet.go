@@ -13,11 +13,12 @@ import (
 	"muster/p2p/identity"
 )
 
-// Meet tells the node in dir, a member that does not run, where others are: those at the
-// addresses of a token of its cluster, which may have ended, for nothing is sent but a
-// greeting. It returns how many were there; ErrOtherCluster if the token is not of the
-// node's cluster, ErrRemoved if they turn the node away for good. It is for a node whose
-// remembered members have all moved.
+// Meet updates the saved peer addresses of the stopped member in dir, which is needed when all the members that it knew
+// have moved. It contacts the addresses in a token and returns the number of members found. The token may have expired,
+// because Meet only performs handshakes.
+//
+// Meet returns ErrOtherCluster if the token is for another cluster, and ErrRemoved if the members report that the node
+// was removed.
 func Meet(ctx context.Context, dir, token string, cfg Config) (int, error) {
 	t, err := identity.ParseToken(token)
 	if err != nil {
@@ -41,7 +42,7 @@ func Meet(ctx context.Context, dir, token string, cfg Config) (int, error) {
 		return 0, fmt.Errorf("meet: no member is at the token's addresses: %w", err)
 	}
 	found := len(known)
-	before, _ := directory.LoadPeers(dir) // what cannot be read is replaced
+	before, _ := directory.LoadPeers(dir) // an unreadable file is overwritten
 	for p, addrs := range before {
 		if known[p] == nil && len(known) < directory.MaxRemembered {
 			known[p] = addrs
@@ -50,7 +51,7 @@ func Meet(ctx context.Context, dir, token string, cfg Config) (int, error) {
 	return found, directory.SavePeers(dir, known)
 }
 
-// meetAll finds out which members are at the token's addresses.
+// findMembers returns the members that respond at the token's addresses.
 func (j *joiner) meetAll(ctx context.Context, id *identity.Identity) (map[identity.PeerID][]string, error) {
 	known := map[identity.PeerID][]string{}
 	var errs []error

@@ -10,9 +10,9 @@ import (
 	"muster/p2p/identity"
 )
 
-const renewProtocol = "renew/1" // a member asks the leader
+const renewProtocol = "renew/1" // a member requests a new certificate from the leader
 
-// Renewal asks the leader for a new certificate of this node.
+// Renewal requests a new certificate for this node from the leader.
 func (srv *Server) Renewal(ctx context.Context) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
 	defer cancel()
@@ -34,7 +34,7 @@ func (srv *Server) askRenewal(ctx context.Context) ([]byte, error) {
 	return srv.askLeader(ctx, leader, renewProtocol, nil)
 }
 
-// answerRenewal serves a member whose certificate is to be renewed.
+// handleRenewal serves a member's request for a new certificate.
 func (srv *Server) answerRenewal(ctx context.Context, s host.Stream) {
 	defer s.Close()
 	ctx, cancel := context.WithTimeout(ctx, admitTimeout)

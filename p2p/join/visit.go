@@ -16,14 +16,14 @@ import (
 	"muster/p2p/identity"
 )
 
-// Visitor asks members for a node that does not run. It listens nowhere and announces nothing, so
-// that nobody takes the node for alive.
+// Visitor sends requests to members using the identity of a stopped node. It does not listen or announce anything, so
+// that other nodes do not consider the node alive.
 type Visitor struct {
 	joiner
 	id *identity.Identity
 }
 
-// Visit begins to ask for the node in dir, which must be a member.
+// Visit returns a Visitor for the node in dir, which must be a member.
 func Visit(dir string, cfg Config) (*Visitor, error) {
 	id, err := identity.Load(dir)
 	if err != nil {
@@ -36,11 +36,11 @@ func Visit(dir string, cfg Config) (*Visitor, error) {
 	return &Visitor{joiner{host: h, self: id.Peer, cfg: cfg, log: slog.New(slog.DiscardHandler)}, id}, nil
 }
 
-// Close ends the visits.
+// Close closes the Visitor's connections.
 func (v *Visitor) Close() error { return v.host.Close() }
 
-// Dial opens a stream of a protocol to a member at one of these addresses. host.ErrUnreachable if it is
-// at none; host.ErrRemoved and the like if it turns the node away.
+// Dial opens a stream for the named protocol to a member at one of addrs. It returns host.ErrUnreachable if the member
+// is at none of them, and an error such as host.ErrRemoved if the member rejects the node.
 func (v *Visitor) Dial(ctx context.Context, to identity.PeerID, addrs []string, name string) (host.Stream, error) {
 	p, err := to.Decode()
 	if err != nil {
@@ -77,8 +77,8 @@ func (v *Visitor) Dial(ctx context.Context, to identity.PeerID, addrs []string, 
 	return host.AsStream(s), nil
 }
 
-// NothingListens says whether the machines at all of these addresses answer that no daemon is there. A
-// machine that says nothing may be gone, or out of reach from here alone.
+// NothingListens reports whether TCP connections to all of addrs are refused, which proves that no daemon is running
+// there. A machine that does not respond proves nothing, because it may be unreachable only from here.
 func NothingListens(ctx context.Context, addrs []string) bool {
 	asked := 0
 	for _, a := range host.DirectAddrs(addrs) {

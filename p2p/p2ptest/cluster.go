@@ -16,11 +16,11 @@ import (
 	"muster/p2p/join"
 )
 
-// Patience is how long a condition may take on a loaded machine. A record that was lost there
-// comes again after 30 to 36 s, and that one may be lost as well.
+// Patience is the timeout for a test condition on a heavily loaded machine. A lost record is repeated after 30 to 36 s,
+// and the repetition may be lost too.
 const Patience = 90 * time.Second
 
-// Cluster is n nodes of one cluster. Its methods are for the test's goroutine.
+// Cluster is a test cluster of meshes. Its methods must be called from the test's goroutine.
 type Cluster struct {
 	Founding *identity.Founding
 	t        testing.TB
@@ -28,7 +28,7 @@ type Cluster struct {
 	edit     func(*p2p.Config)
 	nodes    []*node
 	mu       sync.Mutex
-	group    map[identity.PeerID]int // nodes of different groups cannot connect
+	group    map[identity.PeerID]int // partition of each node; nodes in different partitions cannot connect
 }
 
 type node struct {
@@ -38,8 +38,8 @@ type node struct {
 	ended  chan error
 }
 
-// New starts n nodes, connected with each other; edit, if not nil, changes each
-// one's configuration first. The test's end stops them.
+// New starts n nodes and waits until they are connected. If edit is not nil, it can modify each node's configuration.
+// The nodes are stopped when the test finishes.
 func New(t testing.TB, n int, edit func(*p2p.Config)) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t, dir: t.TempDir(), edit: edit, group: map[identity.PeerID]int{}}
@@ -55,13 +55,13 @@ func New(t testing.TB, n int, edit func(*p2p.Config)) *Cluster {
 	return c
 }
 
-// Len is how many nodes were added.
+// Len returns the number of nodes that have been added.
 func (c *Cluster) Len() int { return len(c.nodes) }
 
-// Mesh is the i-th node.
+// Mesh returns the mesh of node i.
 func (c *Cluster) Mesh(i int) *p2p.Mesh { return c.nodes[i].mesh }
 
-// Admitter admits whoever has the cluster's secret.
+// Admitter returns an Admitter that admits any node with the cluster's join secret.
 func (c *Cluster) Admitter() join.Admitter {
 	f := c.Founding
 	return admitter{identity.Authority{CACertificate: f.CACertificate, CAKey: f.CAKey, SecretHash: f.SecretHash}}
@@ -75,17 +75,16 @@ func (a admitter) Renew(_ context.Context, p identity.PeerID) ([]byte, error) {
 	return a.Certify(p, "renewed", "")
 }
 
-// AdmitterOf admits as Admitter does, with an authority that followed the founding one.
+// AdmitterOf is like Admitter, but signs certificates with a rotated CA.
 func (c *Cluster) AdmitterOf(a identity.Authority) join.Admitter {
 	a.SecretHash = c.Founding.SecretHash
 	return admitter{a}
 }
 
-// Dir is where the i-th node's identity is.
+// Dir returns the identity directory of node i.
 func (c *Cluster) Dir(i int) string { return c.nodes[i].dir }
 
-// Add makes one more node, certified without asking anyone, and starts it. Its
-// name is node-<i>.
+// Add creates and starts another node, named node-<i>. Its certificate is signed directly, without a join request.
 func (c *Cluster) Add() *p2p.Mesh {
 	c.t.Helper()
 	i := len(c.nodes)
@@ -108,13 +107,13 @@ func (c *Cluster) Add() *p2p.Mesh {
 	return n.mesh
 }
 
-// Start runs the i-th node's mesh, anew after Stop: with the same identity and
-// what it remembers, but on another port.
+// Start starts the mesh of node i. After Stop, the node restarts with the same identity and saved state, but on a new
+// port.
 func (c *Cluster) Start(i int) *p2p.Mesh {
 	c.t.Helper()
 	n := c.nodes[i]
 	cfg := p2p.Config{Dir: n.dir, Listen: []string{"127.0.0.1:0"}, NoMDNS: true, NoQUIC: true,
-		AliveTimeout: 5 * time.Second, NegotiationTimeout: 5 * time.Second, // a loaded machine is not a dead one
+		AliveTimeout: 5 * time.Second, NegotiationTimeout: 5 * time.Second, // generous, for loaded test machines
 		Log: slog.New(slog.DiscardHandler)}
 	for j, other := range c.nodes {
 		if j != i && other.mesh != nil {
@@ -142,7 +141,7 @@ func (c *Cluster) Start(i int) *p2p.Mesh {
 	return mesh
 }
 
-// Stop ends the i-th node's mesh and waits for it.
+// Stop stops the mesh of node i and waits for it to shut down.
 func (c *Cluster) Stop(i int) {
 	c.t.Helper()
 	n := c.nodes[i]
@@ -162,7 +161,7 @@ func (c *Cluster) Stop(i int) {
 	}
 }
 
-// Connected waits until every running node sees every other one alive.
+// Connected waits until every running node considers every other running node alive.
 func (c *Cluster) Connected() {
 	c.t.Helper()
 	var all []*p2p.Mesh
@@ -184,8 +183,8 @@ func (c *Cluster) Connected() {
 	}
 }
 
-// Partition lets only nodes of one group reach each other, and cuts the
-// connections between groups. Nodes that are in no group are in the first.
+// Partition splits the cluster into groups and closes the connections between them. Nodes that are not listed belong to
+// the first group.
 func (c *Cluster) Partition(groups ...[]int) {
 	c.mu.Lock()
 	clear(c.group)
@@ -209,7 +208,7 @@ func (c *Cluster) Partition(groups ...[]int) {
 	}
 }
 
-// Heal ends a partition.
+// Heal removes the partition.
 func (c *Cluster) Heal() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -229,7 +228,7 @@ func (c *Cluster) check(err error) {
 	}
 }
 
-// Lead lets the i-th node announce that it leads in a term, with these voters.
+// Lead makes node i announce itself as the leader in a term, with the given voters.
 func (c *Cluster) Lead(i int, term uint64, voters ...int) {
 	c.t.Helper()
 	l := directory.Leadership{Term: term, Leader: c.Mesh(i).ID()}
@@ -243,13 +242,13 @@ func (c *Cluster) Lead(i int, term uint64, voters ...int) {
 	c.Announce(i, l)
 }
 
-// Announce lets the i-th node announce a leadership, with the founding authority's warrant.
+// Announce makes node i announce a leadership, with a warrant from the cluster's first CA.
 func (c *Cluster) Announce(i int, l directory.Leadership) {
 	c.t.Helper()
 	c.check(c.Mesh(i).Announce(c.Warranted(l)))
 }
 
-// Warranted is a leadership with the founding authority's warrant.
+// Warranted returns l with a warrant from the cluster's first CA.
 func (c *Cluster) Warranted(l directory.Leadership) directory.Leadership {
 	c.t.Helper()
 	var err error
@@ -258,8 +257,7 @@ func (c *Cluster) Warranted(l directory.Leadership) directory.Leadership {
 	return l
 }
 
-// Eventually waits until the condition holds, looking again at each change of
-// the mesh's directory.
+// Eventually waits until the condition holds. It checks again each time the mesh's directory changes.
 func Eventually(t testing.TB, m *p2p.Mesh, condition func() bool) {
 	t.Helper()
 	deadline := time.After(Patience)

@@ -1,3 +1,3 @@
-// Package p2ptest makes clusters of real meshes inside one test: libp2p over
-// TCP on 127.0.0.1, with random ports, without multicast DNS.
+// Package p2ptest runs clusters of real meshes inside one test process. They use libp2p over TCP on 127.0.0.1, with
+// random ports and without multicast DNS.
 package p2ptest

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// Network is a network within this process: what is sent arrives after Delay. It does
-// nothing while all wait, so meshes on it run under virtual time (testing/synctest).
+// Network is an in-memory network that delivers data after Delay. It has no background activity, so meshes on it can
+// run in virtual time (testing/synctest).
 type Network struct {
 	Delay time.Duration
 
@@ -31,7 +31,7 @@ type Host struct {
 	listening map[uint16]*listener
 }
 
-// Host is the machine at an address.
+// Host returns the machine at an address, creating it if necessary.
 func (n *Network) Host(addr netip.Addr) *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -46,7 +46,7 @@ func (n *Network) Host(addr netip.Addr) *Host {
 	return h
 }
 
-// port is one that nobody else has a connection on.
+// port returns an unused local port for a new connection.
 func (n *Network) port() uint16 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -54,8 +54,7 @@ func (n *Network) port() uint16 {
 	return n.opened
 }
 
-// Vanish has the machine lose its power: nothing leaves or reaches it any more, and
-// nobody is told.
+// Vanish simulates a power loss: the machine stops sending and receiving data, and its peers are not notified.
 func (h *Host) Vanish() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -68,7 +67,7 @@ func (h *Host) vanished() bool {
 	return h.gone
 }
 
-// Listen is net.Listen of TCP.
+// Listen is like net.Listen for TCP.
 func (h *Host) Listen(address string) (net.Listener, error) {
 	at, err := netip.ParseAddrPort(address)
 	if err != nil || at.Addr() != h.addr {
@@ -84,9 +83,9 @@ func (h *Host) Listen(address string) (net.Listener, error) {
 	return l, nil
 }
 
-const backlog = 256 // connections that nobody has accepted yet
+const backlog = 256 // maximum number of connections waiting to be accepted
 
-// DialContext is net.Dialer's.
+// DialContext is like net.Dialer.DialContext for TCP.
 func (h *Host) DialContext(ctx context.Context, _, address string) (net.Conn, error) {
 	to, err := netip.ParseAddrPort(address)
 	if err != nil {
@@ -156,7 +155,7 @@ type conn struct {
 func (c *conn) Read(b []byte) (int, error)  { return c.in.read(b) }
 func (c *conn) Write(b []byte) (int, error) { return c.out.write(b) }
 
-// Close ends both directions: what the other end writes from now on is an error there.
+// Close closes both directions. Later writes on the other end fail.
 func (c *conn) Close() error {
 	c.in.end(net.ErrClosed, syscall.ECONNRESET)
 	c.out.end(io.EOF, net.ErrClosed)
@@ -166,18 +165,18 @@ func (c *conn) Close() error {
 func (c *conn) LocalAddr() net.Addr               { return net.TCPAddrFromAddrPort(c.local) }
 func (c *conn) RemoteAddr() net.Addr              { return net.TCPAddrFromAddrPort(c.remote) }
 func (c *conn) SetReadDeadline(t time.Time) error { c.in.until(t); return nil }
-func (c *conn) SetWriteDeadline(time.Time) error  { return nil } // writing never waits
+func (c *conn) SetWriteDeadline(time.Time) error  { return nil } // writes never block
 func (c *conn) SetDeadline(t time.Time) error     { return c.SetReadDeadline(t) }
 
 // wire is one direction of a connection.
 type wire struct {
 	from, to *Host
-	wake     chan struct{} // of the reader
+	wake     chan struct{} // wakes the reader
 
 	mu                    sync.Mutex
 	sent                  []packet
 	deadline              time.Time
-	readError, writeError error // once it has ended
+	readError, writeError error // set when the wire is closed
 }
 
 type packet struct {
@@ -219,7 +218,8 @@ func (w *wire) read(b []byte) (int, error) {
 	}
 }
 
-// take reads what has arrived, or says how long to wait; 0: until it is woken.
+// tryRead reads the data that has arrived. If there is none, it returns how long to wait, where 0 means until the
+// reader is woken.
 func (w *wire) take(b []byte) (n int, wait time.Duration, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -258,13 +258,12 @@ func (w *wire) until(t time.Time) {
 	w.poke()
 }
 
-// end is told to those who read and write from now on, unless its machine has vanished:
-// then the other one hears nothing.
+// shutdown sets the errors for future reads and writes. If either machine has vanished, the remote end is not notified.
 func (w *wire) end(reads, writes error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	silent := w.from.vanished() || w.to.vanished()
-	if reads == net.ErrClosed || w.readError == nil && !silent { // whoever closes may hold a lock, and must not have to wait for what is under way
+	if reads == net.ErrClosed || w.readError == nil && !silent { // a local close must not wait for data in flight, because the caller may hold a lock
 		w.readError = reads
 	}
 	if w.writeError == nil && (writes == net.ErrClosed || !silent) {

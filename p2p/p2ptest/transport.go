@@ -10,12 +10,12 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// Transport is the p2p.Config.Transport of a mesh on this machine.
+// Transport creates a libp2p transport on this simulated machine. Use it as p2p.Config.Transport.
 func (h *Host) Transport(u transport.Upgrader, r network.ResourceManager) transport.Transport {
 	return simulated{u, r, h}
 }
 
-// simulated does over a Host what libp2p's transport does over TCP.
+// simulated is the equivalent of libp2p's TCP transport for a simulated Host.
 type simulated struct {
 	upgrader transport.Upgrader
 	limits   network.ResourceManager

@@ -1,4 +1,4 @@
-// Package reach finds out whether the other members can dial this node. If one cannot, it keeps
-// reservations at members that relay to it, and tries to make direct connections through NATs. It
-// relays for others, too.
+// Package reach detects whether the other members can dial this node. If any cannot, it maintains reservations at
+// members that act as relays, and tries to establish direct connections through NATs by hole punching. It also relays
+// connections for other members.
 package reach

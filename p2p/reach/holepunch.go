@@ -20,28 +20,29 @@ import (
 	"muster/p2p/identity"
 )
 
-// Two nodes behind NATs that have only a relay's connection try to make one of their own
-// (hole punching): each learns from its relay which address and port its QUIC socket
-// has outside; they tell each other over the relay, and send at the same moment, so that
-// each NAT takes what comes for an answer. A NAT that gives each destination another
-// port (symmetric) does not; then they stay with the relay. libp2p's own protocol (DCUtR) is open to
-// everyone, and learns addresses from what is observed at public ones, over TCP.
+// Two nodes behind NATs that are connected only through a relay try to connect directly by hole punching. Each learns
+// the external address and port of its QUIC socket from its relay. They exchange these addresses over the relayed
+// connection and then dial simultaneously, so that each NAT treats the incoming packets as replies. This fails with a
+// symmetric NAT, which uses a different port for each destination, and the nodes then keep using the relay.
+//
+// libp2p's own protocol (DCUtR) is not used because it is open to any peer, and because it learns addresses from
+// observations at public addresses, over TCP.
 
 const (
-	maxPunching     = 64          // appointments at a time, and one of a member
-	observeProtocol = "observe/1" // a relay tells where it sees a node's QUIC socket
-	punchProtocol   = "punch/1"   // two relayed nodes make an appointment
+	maxPunching     = 64          // concurrent incoming attempts in total; each member is limited to one
+	observeProtocol = "observe/1" // a relay reports the external address of a node's QUIC socket
+	punchProtocol   = "punch/1"   // two relayed nodes coordinate a simultaneous dial
 	maxPunchFrame   = 4 << 10
 	punchTimeout    = 10 * time.Second
 	punchDial       = 4 * time.Second
-	punchFirst      = 2 * time.Second  // until a pair tries for the first time
-	punchLast       = 10 * time.Minute // the most, doubling, until it tries again
+	punchFirst      = 2 * time.Second  // delay before a pair's first attempt
+	punchLast       = 10 * time.Minute // upper limit of the exponential backoff between attempts
 	observeTries    = 10
 	observePause    = 50 * time.Millisecond
-	maxPunches      = 4 // addresses
+	maxPunches      = 4 // maximum number of addresses to try
 )
 
-// observed are the addresses that a QUIC socket has outside.
+// observed lists the external addresses of a QUIC socket.
 type observed struct {
 	Addresses []string `json:"addresses"`
 }
@@ -60,16 +61,16 @@ func isQUIC(a ma.Multiaddr) bool {
 	return err == nil
 }
 
-// attempt is when to try a peer next.
+// attempt holds the hole punching backoff for one peer.
 type attempt struct {
 	pause time.Duration
 	next  time.Time
 }
 
-// punching is when to try with which peer. The goroutine that keeps reachable owns it.
+// punchSchedule holds the backoff for each peer. It is owned by the goroutine that calls Run.
 type punching map[peer.ID]*attempt
 
-// punchAround begins the attempts that are due: of each pair the smaller ID begins.
+// startDuePunches starts the hole punching attempts that are due. In each pair, the node with the smaller ID initiates.
 func (r *Reach) punchAround(p punching, now time.Time) {
 	if r.Verdict() != directory.ReachRelayed || r.noQUIC {
 		clear(p)
@@ -105,7 +106,7 @@ func (r *Reach) punchAround(p punching, now time.Time) {
 	}
 }
 
-// punch makes the appointment and keeps it.
+// punch runs the initiating side of hole punching: it exchanges addresses with the peer and then dials it.
 func (r *Reach) punch(ctx context.Context, p peer.ID) error {
 	ctx, cancel := context.WithTimeout(ctx, punchTimeout)
 	defer cancel()
@@ -131,14 +132,14 @@ func (r *Reach) punch(ctx context.Context, p peer.ID) error {
 	if _, err := s.Write([]byte{host.Accepted}); err != nil {
 		return err
 	}
-	if _, err := io.ReadFull(s, make([]byte, 1)); err != nil { // it dials now, since half of this
+	if _, err := io.ReadFull(s, make([]byte, 1)); err != nil { // the peer started dialing half a round trip ago
 		return err
 	}
 	r.log.Debug("hole punching", "peer", identity.PeerOf(p), "at", theirs.Addresses, "rtt", time.Since(asked))
 	return r.meetOutside(ctx, p, theirs, false)
 }
 
-// answerPunch is the other half.
+// answerPunch runs the responding side of hole punching.
 func (r *Reach) answerPunch(ctx context.Context, s host.Stream) {
 	defer s.Close()
 	ctx, cancel := context.WithTimeout(ctx, punchTimeout)
@@ -177,7 +178,7 @@ func (r *Reach) answerAppointment(ctx context.Context, s host.Stream, p peer.ID)
 	return r.meetOutside(ctx, p, theirs, true)
 }
 
-// meetOutside dials where the peer is seen outside, at the moment when it does the same.
+// dialSimultaneously dials the peer's external addresses while the peer dials this node's.
 func (r *Reach) meetOutside(ctx context.Context, p peer.ID, at observed, asClient bool) error {
 	addrs := at.quic()
 	if len(addrs) == 0 {
@@ -197,8 +198,8 @@ func (r *Reach) meetOutside(ctx context.Context, p peer.ID, at observed, asClien
 	return nil
 }
 
-// observe asks a relay where it sees this node's QUIC socket: by a connection that is
-// made for that, from the socket that listens.
+// observe requests the external address of this node's QUIC socket from a relay. For this it makes a temporary
+// connection from the listening socket.
 func (r *Reach) observe(ctx context.Context) (observed, error) {
 	sw, ok := r.host.Libp2p().Network().(*swarm.Swarm)
 	if !ok {
@@ -233,7 +234,7 @@ func (r *Reach) observeAt(ctx context.Context, sw *swarm.Swarm, relay peer.ID, a
 	if err != nil {
 		return o, err
 	}
-	defer c.Close() // it has shown its address
+	defer c.Close() // needed only to show the relay this node's address
 	for range observeTries {
 		s, err := r.host.Open(dctx, relay, observeProtocol)
 		if err != nil {
@@ -245,7 +246,7 @@ func (r *Reach) observeAt(ctx context.Context, sw *swarm.Swarm, relay peer.ID, a
 		if err != nil || len(o.Addresses) > 0 {
 			return o, err
 		}
-		select { // the relay has not noticed the connection yet
+		select { // the relay has not registered the connection yet
 		case <-time.After(observePause):
 		case <-dctx.Done():
 			return o, context.Cause(dctx)
@@ -254,7 +255,7 @@ func (r *Reach) observeAt(ctx context.Context, sw *swarm.Swarm, relay peer.ID, a
 	return o, nil
 }
 
-// answerObserve tells a member where its QUIC connections come from.
+// answerObserve sends a member the source addresses of its QUIC connections.
 func (r *Reach) answerObserve(_ context.Context, s host.Stream) {
 	defer s.Close()
 	p, err := s.RemotePeer().Decode()

@@ -21,7 +21,7 @@ import (
 	"muster/p2p/identity"
 )
 
-// Settings of Config.Reachability.
+// Values of Config.Setting.
 const (
 	reachAuto    = "auto"
 	reachPublic  = "public"
@@ -32,29 +32,29 @@ const (
 	reachProtocol = "reach/1"
 	reachTimeout  = host.DialTimeout + 2*time.Second
 	reachTick     = time.Second
-	reachSoon     = time.Second      // until a peer is asked again that could not tell, or said no for the first time
-	reachRetry    = 2 * time.Minute  // the most, doubling, until one is asked again that could not dial this node
-	reachAgain    = 10 * time.Minute // and of one that could
-	refusalsCount = 2                // a peer has to fail so often in a row: one failure may be a busy machine's
+	reachSoon     = time.Second      // retry delay after an inconclusive result or a first failure
+	reachRetry    = 2 * time.Minute  // upper limit of the exponential backoff after failures
+	reachAgain    = 10 * time.Minute // delay before rechecking with a peer that could dial this node
+	refusalsCount = 2                // consecutive failures required, because a single one may be caused by load
 	asksAtOnce    = 8
-	maxDialBack   = 8 // addresses
+	maxDialBack   = 8 // maximum number of addresses to dial back
 )
 
-// Verdicts of a peer that was asked to dial back, a byte each.
+// One-byte responses to a dial-back request.
 const (
 	canDial    = 'y'
 	cannotDial = 'n'
-	cannotTell = '?' // it does not know this node's record yet
+	cannotTell = '?' // the peer does not have this node's record yet
 )
 
-// Config is what is known of how this node is reached.
+// Config configures reachability detection.
 type Config struct {
 	Setting string // auto, public or private [auto]
-	NoQUIC  bool   // so no holes are punched
+	NoQUIC  bool   // QUIC is disabled, which also disables hole punching
 	Log     *slog.Logger
 }
 
-// Reach is what this node has learnt of how others reach it, and what it does about it.
+// Reach tracks how other nodes can reach this node, and manages its relay reservations and hole punching.
 type Reach struct {
 	host      *host.Host
 	directory *directory.Directory
@@ -65,22 +65,22 @@ type Reach struct {
 	changed   chan struct{}
 
 	mu     sync.Mutex
-	forced directory.Reachability // by configuration; unknown: it is found out
+	forced directory.Reachability // configured reachability; ReachUnknown means that it is detected
 	last   directory.Reachability
 	asked  map[identity.PeerID]*inquiry
 	relays map[peer.ID]reservation
-	failed map[peer.ID]time.Time // relays that refused, and when to ask them again
+	failed map[peer.ID]time.Time // relays that rejected a reservation, and when to retry them
 }
 
-// inquiry is what one peer says of how it reaches this node.
+// dialBackState holds the results of the dial-back requests to one peer.
 type inquiry struct {
 	busy     bool
-	next     time.Time // when it is asked again
+	next     time.Time // time of the next request
 	yes      bool
-	refusals int // in a row
+	refusals int // number of consecutive failures
 }
 
-// New has a host answer what others ask of how they are reached. Run does the rest.
+// New returns a Reach and registers its dial-back and hole punching handlers on h. Call Run to start detection.
 func New(cfg Config, self peer.ID, h *host.Host, d *directory.Directory) (*Reach, error) {
 	forced, ok := map[string]directory.Reachability{
 		"": directory.ReachUnknown, reachAuto: directory.ReachUnknown, reachPublic: directory.ReachDirect, reachPrivate: directory.ReachRelayed,
@@ -98,10 +98,10 @@ func New(cfg Config, self peer.ID, h *host.Host, d *directory.Directory) (*Reach
 	return r, nil
 }
 
-// Changed gives a value when Addresses or Verdict are others than before.
+// Changed returns a channel that receives a value when the result of Addresses or Verdict changes.
 func (r *Reach) Changed() <-chan struct{} { return r.changed }
 
-// Wake has it look again at once: a connection was made or has ended.
+// Wake makes Run re-evaluate immediately. Call it when a connection opens or closes.
 func (r *Reach) Wake() { poke(r.wake) }
 
 func poke(c chan struct{}) {
@@ -111,8 +111,8 @@ func poke(c chan struct{}) {
 	}
 }
 
-// Run finds out whether others can dial this node, and if not, keeps reservations at relays. Its
-// goroutine owns the reservations.
+// Run detects whether other nodes can dial this node and, if they cannot, maintains reservations at relays. Only its
+// goroutine modifies the reservations.
 func (r *Reach) Run(ctx context.Context) error {
 	punches := punching{}
 	for {
@@ -133,7 +133,7 @@ func (r *Reach) Run(ctx context.Context) error {
 	}
 }
 
-// askAround begins the inquiries that are due.
+// startDueDialBacks sends the dial-back requests that are due.
 func (r *Reach) askAround(now time.Time) {
 	busy := 0
 	for _, id := range r.host.Libp2p().Network().Peers() {
@@ -151,7 +151,7 @@ func (r *Reach) askAround(now time.Time) {
 	}
 }
 
-// due says whether a peer is to be asked, and notes that it is.
+// due reports whether a dial-back request to a peer is due and, if so, marks it as in progress.
 func (r *Reach) due(p identity.PeerID, now time.Time) (before inquiry, due bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -165,7 +165,7 @@ func (r *Reach) due(p identity.PeerID, now time.Time) (before inquiry, due bool)
 	return before, due
 }
 
-// Forget has a peer asked anew when it comes again.
+// Forget discards a peer's results, so that it gets a new dial-back request when it reconnects.
 func (r *Reach) Forget(p identity.PeerID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -179,7 +179,7 @@ func (r *Reach) answered(p identity.PeerID, verdict byte, now time.Time) {
 	defer r.mu.Unlock()
 	q := r.asked[p]
 	if q == nil {
-		return // it is forgotten
+		return // the peer's entry has been deleted
 	}
 	q.busy = false
 	switch verdict {
@@ -195,14 +195,13 @@ func (r *Reach) answered(p identity.PeerID, verdict byte, now time.Time) {
 	poke(r.wake)
 }
 
-// settle judges what the peers that are alive have said: one who cannot dial
-// this node is enough, for every node is to reach every other. So is one that lives and
-// cannot be dialled: it cannot be asked, and will not reach this node either. It says
-// whether that changed how this node is reached.
+// updateVerdict recomputes this node's reachability from the results of the live peers, and reports whether it changed.
+// A single peer that cannot dial this node makes it relayed, because every node must be able to reach every other. The
+// same goes for a live peer that this node cannot dial: it cannot be queried, and will not reach this node either.
 //
-// Where fewer than two members can be dialled by all, a member that can dial nobody cannot be told
-// from one whose neighbours are behind NATs. They count as relayed then, which costs them reservations
-// and a place further back in tokens and elections.
+// If fewer than two members can be dialed by all, a member that cannot dial out is indistinguishable from one whose
+// peers are behind NATs. Those peers then count as relayed, so they make reservations and rank lower in tokens and in
+// the choice of voters.
 func (r *Reach) settle() bool {
 	now := time.Now()
 	living, apart := r.directory.Living(now), r.directory.Apart(now)
@@ -236,14 +235,14 @@ func (r *Reach) settle() bool {
 	return verdict != before
 }
 
-// Verdict is how others reach this node.
+// Verdict returns this node's current reachability.
 func (r *Reach) Verdict() directory.Reachability {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.last
 }
 
-// inquire asks a peer to dial this node.
+// requestDialBack requests that a peer dial this node, and returns the peer's response.
 func (r *Reach) inquire(ctx context.Context, p peer.ID) byte {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
@@ -262,7 +261,7 @@ func (r *Reach) inquire(ctx context.Context, p peer.ID) byte {
 	return verdict[0]
 }
 
-// answerReach dials back the peer that asks.
+// answerReach handles a dial-back request.
 func (r *Reach) answerReach(ctx context.Context, s host.Stream) {
 	defer s.Close()
 	p, err := s.RemotePeer().Decode()
@@ -278,9 +277,8 @@ func (r *Reach) answerReach(ctx context.Context, s host.Stream) {
 	}
 }
 
-// dialBack says whether this node can dial a peer at an address that the peer's
-// record tells; where it could so far only be reached by a relay, the new
-// connection stays and replaces that one.
+// dialBack tests whether this node can dial a peer at an address in the peer's record. If the peer was connected only
+// through a relay, the new direct connection stays open and replaces the relayed one.
 func (r *Reach) dialBack(ctx context.Context, p peer.ID) byte {
 	conns := r.host.Libp2p().Network().ConnsToPeer(p)
 	if slices.ContainsFunc(conns, func(c network.Conn) bool {
@@ -302,7 +300,7 @@ func (r *Reach) dialBack(ctx context.Context, p peer.ID) byte {
 	return r.tryToDial(ctx, p, addrs)
 }
 
-// dialDirectly makes a connection without a relay, which is kept.
+// dialDirectly opens a direct connection to a peer and leaves it open.
 func (r *Reach) dialDirectly(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) byte {
 	if sw, ok := r.host.Libp2p().Network().(*swarm.Swarm); ok {
 		sw.Backoff().Clear(p)
@@ -314,9 +312,9 @@ func (r *Reach) dialDirectly(ctx context.Context, p peer.ID, addrs []ma.Multiadd
 	return canDial
 }
 
-// tryToDial makes a connection besides the one there is and closes it: that somebody is
-// there does not do, it has to be the peer. The addresses have their turns as in any dial, for
-// most peers answer at the first, and each handshake costs both sides.
+// tryToDial opens an additional connection to a peer and closes it again. It completes the libp2p handshake, because an
+// open port does not prove that the right peer is there. Addresses are staggered as in a normal dial, because most
+// peers respond at the first one and each handshake costs both sides CPU.
 func (r *Reach) tryToDial(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) byte {
 	sw, ok := r.host.Libp2p().Network().(*swarm.Swarm)
 	if !ok {
@@ -339,7 +337,7 @@ func (r *Reach) tryToDial(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) 
 			}
 			if c, err := t.Dial(ctx, at.Addr, p); err == nil {
 				reached <- struct{}{}
-				_ = c.Close() // it was only tried
+				_ = c.Close() // the connection was only a test
 				cancel()      // one address is enough
 			}
 		})

@@ -19,23 +19,24 @@ import (
 )
 
 const (
-	wantedRelays   = 2                // that a node keeps reservations at
-	circuitsEach   = 2                // addresses told of each
-	reservedFor    = 10 * time.Minute // and renewed half-way
+	wantedRelays   = 2                // number of relays at which a node holds reservations
+	circuitsEach   = 2                // number of addresses announced per relay
+	reservedFor    = 10 * time.Minute // lifetime of a reservation, which is renewed halfway through
 	reserveTimeout = 3 * time.Second
-	relayRetry     = 10 * time.Second // until one that refused is asked again
+	relayRetry     = 10 * time.Second // delay before retrying a relay that rejected a reservation
 
-	maxReservations = 1024     // at one relay
-	maxCircuits     = 512      // of one peer at one relay
-	circuitBuffer   = 16 << 10 // bytes, for each direction of a circuit
+	maxReservations = 1024     // maximum number of reservations at one relay
+	maxCircuits     = 512      // maximum number of circuits per peer at one relay
+	circuitBuffer   = 16 << 10 // buffer size in bytes for each direction of a circuit
 )
 
-// Relay serves members that others cannot dial: it connects circuits to them.
-// There is no limit of time or data to one, or it would be no connection for a
-// cluster; only of how many there are. That a site's nodes come from one address
-// is what a relay is for. The two ends hold a connection of their own across it, so a relay sees no
-// plain text. When one dies its circuits break at once, and are dialled through the other; with a
-// single member that all can dial, two sites lose each other with it, and keep their tasks.
+// Relay starts the relay service for members that cannot be dialed directly. The number of circuits is limited, but
+// their duration and data are not, because they carry normal cluster traffic. There is no separate limit per IP
+// address, because a whole site behind one address is the main use case.
+//
+// The two ends run their own encrypted connection over the circuit, so a relay sees no plaintext. When a relay dies,
+// its circuits break immediately and are redialed through the node's other relay. If only one member can be dialed by
+// all and it dies, the two sites lose contact, but their tasks keep running.
 func (r *Reach) Relay() (*relay.Relay, error) {
 	served, err := relay.New(r.host.Libp2p(), relay.WithInfiniteLimits(), relay.WithACL(membersOnly{r.host}),
 		relay.WithReservationAddressFilter(func(ma.Multiaddr) bool { return true }),
@@ -49,7 +50,7 @@ func (r *Reach) Relay() (*relay.Relay, error) {
 	return served, nil
 }
 
-// membersOnly keeps strangers and removed members from the relay.
+// membersOnly is a relay ACL that rejects unauthenticated peers and removed members.
 type membersOnly struct{ host *host.Host }
 
 func (a membersOnly) AllowReserve(p peer.ID, _ ma.Multiaddr) bool {
@@ -60,15 +61,15 @@ func (a membersOnly) AllowConnect(src peer.ID, _ ma.Multiaddr, dest peer.ID) boo
 	return a.host.IsMember(src) && a.host.IsMember(dest)
 }
 
-// reservation is a relay's promise to connect circuits to this node. It holds
-// for as long as the connection that it was made on.
+// reservation is this node's reservation at a relay. It is valid only while the connection on which it was made stays
+// open.
 type reservation struct {
 	conn  string
 	renew time.Time
 }
 
-// reserve keeps reservations where this node needs them, and gives them up where
-// it does not; it says whether there are others now.
+// reserve makes and renews the reservations that this node needs and drops the others. It reports whether the set of
+// relays changed.
 func (r *Reach) reserve(ctx context.Context, now time.Time) (changed bool) {
 	wanted := 0
 	var candidates []candidate
@@ -103,15 +104,15 @@ func (r *Reach) reserve(ctx context.Context, now time.Time) (changed bool) {
 	return changed
 }
 
-// candidate is a member that may relay to this node: they are connected directly.
+// candidate is a directly connected member that could act as this node's relay.
 type candidate struct {
 	id   peer.ID
 	conn string
 	rank int
 }
 
-// candidates are the possible relays, those first that everybody reaches, and
-// among them the voters: they stay.
+// candidates returns the possible relays, best first. It prefers members that every node can dial and, among those,
+// voters, which are likely to stay up.
 func (r *Reach) candidates(now time.Time) (all []candidate) {
 	l, _ := r.directory.Leadership()
 	for _, n := range r.directory.Nodes() {
@@ -137,7 +138,7 @@ func (r *Reach) candidates(now time.Time) (all []candidate) {
 	return all
 }
 
-// hold gives up the reservations that are not good any more and gives the others.
+// pruneReservations drops the reservations for which good returns false, and returns the remaining ones.
 func (r *Reach) hold(good func(peer.ID, reservation) bool, changed *bool) map[peer.ID]reservation {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -167,7 +168,7 @@ func (r *Reach) fail(p peer.ID, until time.Time) {
 	r.failed[p] = until
 }
 
-// failing says whether the relay has refused lately.
+// recentlyFailed reports whether a reservation at the relay failed recently.
 func (r *Reach) failing(p peer.ID, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -188,8 +189,8 @@ func (r *Reach) reserved() (at []peer.ID) {
 	return at
 }
 
-// Addresses are those that this node tells others: its own, for there may be
-// some who reach them, and those by its relays.
+// Addresses returns the addresses that this node announces: its direct addresses, which some peers may be able to
+// reach, followed by its relay addresses.
 func (r *Reach) Addresses() []string {
 	var circuits []string
 	for _, id := range r.reserved() {

@@ -1,3 +1,3 @@
-// Package hosttest has a visitor of a host under test, which speaks its protocols as a stranger or as a
-// member, and need not keep to them.
+// Package hosttest provides a test client for a host.Host. The client can act as an unauthenticated peer or as a
+// member, and can violate the protocols.
 package hosttest

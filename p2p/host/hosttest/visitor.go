@@ -16,21 +16,21 @@ import (
 	"muster/p2p/identity"
 )
 
-// Patience is how long a condition may take on a loaded machine.
+// Patience is the timeout for a test condition. It is long enough for a heavily loaded machine.
 const Patience = 30 * time.Second
 
-// Visitor is a libp2p host of no cluster that is connected with a host under test.
+// Visitor is a plain libp2p host that belongs to no cluster and is connected to the host under test.
 type Visitor struct {
 	libp2p.Host
 	Peer        identity.PeerID
 	Key         ed25519.PrivateKey
-	Certificate []byte // once it has one
+	Certificate []byte // set by Prove
 
 	t  testing.TB
 	to *host.Host
 }
 
-// Visit connects a new visitor.
+// Visit creates a visitor and connects it to a host.
 func Visit(t testing.TB, to *host.Host) *Visitor {
 	t.Helper()
 	_, key, err := ed25519.GenerateKey(rand.Reader)
@@ -47,7 +47,7 @@ func Visit(t testing.TB, to *host.Host) *Visitor {
 	return v
 }
 
-// Return connects the visitor again.
+// Return reconnects the visitor.
 func (v *Visitor) Return() {
 	v.t.Helper()
 	l := v.to.Libp2p()
@@ -56,15 +56,15 @@ func (v *Visitor) Return() {
 	}
 }
 
-// Leave ends its connections.
+// Leave closes the visitor's connections.
 func (v *Visitor) Leave() { _ = v.Network().ClosePeer(v.to.Libp2p().ID()) }
 
-// Try opens a stream, if it is let.
+// Try opens a stream, and returns an error instead of failing the test.
 func (v *Visitor) Try(p protocol.ID) (network.Stream, error) {
 	return v.NewStream(v.t.Context(), v.to.Libp2p().ID(), p)
 }
 
-// Open opens a stream that ends with the test.
+// Open opens a stream that is reset when the test finishes.
 func (v *Visitor) Open(p protocol.ID) network.Stream {
 	v.t.Helper()
 	s, err := v.Try(p)
@@ -76,7 +76,7 @@ func (v *Visitor) Open(p protocol.ID) network.Stream {
 	return s
 }
 
-// Member opens a stream as a member, past the verdict.
+// Member opens a stream as a member and waits until the host has accepted it.
 func (v *Visitor) Member(name string) network.Stream {
 	v.t.Helper()
 	s := v.Open(v.to.Protocol(name))
@@ -86,17 +86,17 @@ func (v *Visitor) Member(name string) network.Stream {
 	return s
 }
 
-// Introduce sends a hello and gives the answer.
+// Introduce sends a Hello and returns the response.
 func (v *Visitor) Introduce(h host.Hello) host.Hello {
 	v.t.Helper()
 	s := v.Open(host.HelloProtocol)
 	var answer host.Hello
 	v.exchange(s, h, &answer)
-	_ = s.Close() // no verdict of its own
+	_ = s.Close() // skip the handshake's third message
 	return answer
 }
 
-// Prove introduces the visitor as a member of a cluster.
+// Prove completes a handshake as a member of the cluster that f describes.
 func (v *Visitor) Prove(f *identity.Founding) {
 	v.t.Helper()
 	var err error
@@ -126,13 +126,13 @@ func (v *Visitor) exchange(s io.ReadWriter, h host.Hello, answer *host.Hello) {
 	}
 }
 
-// Eventually polls what another goroutine does.
+// Eventually polls ok until it returns true, and fails the test after Patience.
 func Eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(Patience); !ok(); {
 		if time.Now().After(deadline) {
 			t.Fatalf("in vain: %s", what)
 		}
-		time.Sleep(time.Millisecond) // polls
+		time.Sleep(time.Millisecond) // polling interval
 	}
 }

@@ -1,4 +1,5 @@
-// Package turns has the streams of a TCP connection take turns, so that on a thin line a pulse or a small call
-// waits behind a few kilobytes of a large transfer. Yamux alone queues all that a stream's window allows, 256 KB
-// or more, and the kernel's buffer takes as much: seconds in which the peer seems dead. Only the sender changes.
+// Package turns shares a TCP connection fairly between its streams, so that on a slow link a heartbeat or a small RPC
+// waits behind only a few kilobytes of a large transfer. Plain yamux queues as much as a stream's window allows (256 KB
+// or more), and the kernel buffers as much again. That can delay a heartbeat for seconds and make the peer appear dead.
+// Only the sending side is affected.
 package turns

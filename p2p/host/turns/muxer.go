@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	turn   = 8 << 10 // bytes of a stream that may wait to be sent
-	header = 12      // bytes of a frame of yamux, which writes each frame by itself
+	turn   = 8 << 10 // maximum number of bytes that one stream may have queued
+	header = 12      // size of a yamux frame header; yamux writes each frame with one Write
 )
 
-// Muxer is yamux, whose streams take turns.
+// Muxer is a yamux multiplexer that schedules writes fairly between streams.
 type Muxer struct{}
 
-// NewConn begins a session on a connection.
+// NewConn starts a yamux session on a connection.
 func (Muxer) NewConn(c net.Conn, isServer bool, scope network.PeerScope) (network.MuxedConn, error) {
 	q := &queue{Conn: c}
 	muxed, err := yamux.DefaultTransport.NewConn(q, isServer, scope)
@@ -29,15 +29,16 @@ func (Muxer) NewConn(c net.Conn, isServer bool, scope network.PeerScope) (networ
 	return session{muxed, q}, nil
 }
 
-// queue is the connection below yamux. It counts the bytes of streams that go into yamux and come out.
+// queue wraps the connection underneath yamux. It counts the payload bytes that streams have passed to yamux (in) and
+// that yamux has written to the connection (out).
 type queue struct {
 	net.Conn
 	in atomic.Int64
 
 	mu     sync.Mutex
 	out    int64
-	broken bool          // no more come out
-	moved  chan struct{} // closed when either changes; nil while nobody waits
+	broken bool          // the connection has failed or is closed
+	moved  chan struct{} // closed when out or broken changes; nil if there are no waiters
 }
 
 func (q *queue) Write(frame []byte) (int, error) {
@@ -61,7 +62,8 @@ func (q *queue) move(n int, broken bool) {
 	}
 }
 
-// holds returns nil if the first n bytes have come out, or never will; else a channel that is closed when to ask again.
+// pending returns nil if the first n bytes have been written or the connection is broken. Otherwise it returns a
+// channel that is closed when the caller should check again.
 func (q *queue) holds(n int64) <-chan struct{} {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -94,16 +96,16 @@ func (s session) stream(muxed network.MuxedStream, err error) (network.MuxedStre
 	return &stream{MuxedStream: muxed, queue: s.queue}, nil
 }
 
-// stream writes a turn's bytes, and more when those have come out of the queue.
+// stream writes up to turn bytes at a time, and waits for them to leave yamux's queue before it writes more.
 type stream struct {
 	network.MuxedStream
 	queue *queue
 
-	written atomic.Int64 // bytes in this turn
-	last    atomic.Int64 // the place of the last of them in the queue
+	written atomic.Int64 // bytes written in the current turn
+	last    atomic.Int64 // queue position of the last byte written
 
-	deadline atomic.Pointer[time.Time] // of writes; nil or zero: none
-	ended    atomic.Bool               // no more is written
+	deadline atomic.Pointer[time.Time] // write deadline; nil or zero if there is none
+	ended    atomic.Bool               // the stream is closed for writing
 }
 
 func (s *stream) Write(b []byte) (n int, err error) {
@@ -122,7 +124,8 @@ func (s *stream) Write(b []byte) (n int, err error) {
 	return n, err
 }
 
-// awaitTurn also returns when the next write is to fail: yamux says why.
+// awaitTurn blocks until the stream's queued bytes have been written. It also returns if the next write is bound to
+// fail, and leaves it to yamux to report the error.
 func (s *stream) awaitTurn() {
 	for {
 		moved := s.queue.holds(s.last.Load())
@@ -153,7 +156,8 @@ func (s *stream) ResetWithError(code network.StreamErrorCode) error {
 	return s.end(s.MuxedStream.ResetWithError(code))
 }
 
-// until and end tell a write that waits of what yamux has been told, and pass yamux's answer on.
+// storeDeadline and markClosed mirror a change that was made on the yamux stream, wake any blocked Write, and return
+// yamux's error.
 func (s *stream) until(t time.Time, err error) error {
 	s.deadline.Store(&t)
 	s.queue.move(0, false)

@@ -13,21 +13,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Security is what secures connections, over sockets that take no more than a turn's bytes ahead of the line.
-// It is the one place where libp2p shows the sockets that it accepts.
+// Security wraps a security transport to limit the unsent data in each socket to one turn. This is the only place where
+// libp2p exposes the sockets that it accepts.
 type Security struct{ sec.SecureTransport }
 
-// SecureInbound secures a connection that a peer has made.
+// SecureInbound secures an incoming connection.
 func (s Security) SecureInbound(ctx context.Context, c net.Conn, p peer.ID) (sec.SecureConn, error) {
 	return s.SecureTransport.SecureInbound(ctx, shortQueue(c), p)
 }
 
-// SecureOutbound secures a connection that this node has made.
+// SecureOutbound secures an outgoing connection.
 func (s Security) SecureOutbound(ctx context.Context, c net.Conn, p peer.ID) (sec.SecureConn, error) {
 	return s.SecureTransport.SecureOutbound(ctx, shortQueue(c), p)
 }
 
-// shortQueue leaves what is no TCP socket as it is, such as a stream through a relay.
+// shortQueue sets TCP_NOTSENT_LOWAT on a TCP socket. It returns other connections, such as relayed streams, unchanged.
 func shortQueue(c net.Conn) net.Conn {
 	tcp, ok := c.(syscall.Conn)
 	if !ok {
@@ -44,8 +44,8 @@ func shortQueue(c net.Conn) net.Conn {
 	return socket{c, raw}
 }
 
-// socket ends a record with each large write. The kernel looks at TCP_NOTSENT_LOWAT only when it begins a new
-// buffer, and would first fill the last one up to 64 KB. Small writes may still share a packet.
+// socket sends each large write with MSG_EOR. The kernel checks TCP_NOTSENT_LOWAT only when it starts a new buffer, and
+// would otherwise fill the last buffer up to 64 KB first. Small writes may still share a packet.
 type socket struct {
 	net.Conn
 	raw syscall.RawConn
