@@ -37,8 +37,8 @@ func (m *Mesh) Announce(l directory.Leadership) error {
 		return errors.New("announce: the mesh does not run yet")
 	}
 	l = l.Clone()
-	if m.believe(l.Handover, nil) { // the warrant may be signed by the CA that this handover introduces
-		m.tellRecord()
+	if m.applyRotation(l.Handover, nil) { // the warrant may be signed by the CA that this handover introduces
+		m.republishRecord()
 	}
 	if err := m.setRemoved(&l); err != nil {
 		return fmt.Errorf("announce: %w", err)
@@ -90,9 +90,9 @@ func (m *Mesh) announceLeadership() error {
 	if l == nil || err != nil {
 		return err
 	}
-	m.followAuthority(l.Leadership)
+	m.followRotation(l.Leadership)
 	if news {
-		m.applied(l)
+		m.onAnnouncementChanged(l)
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (m *Mesh) renewLeadership() (a *directory.Announcement, news bool, err erro
 }
 
 // announceLoop gossips this node's announcements whenever they change, and repeats them periodically.
-func (m *Mesh) announceForever(ctx context.Context, g *gossip) error {
+func (m *Mesh) announceLoop(ctx context.Context, g *gossip) error {
 	lead, record := time.NewTicker(directory.LeadershipEvery), time.NewTimer(0)
 	defer lead.Stop()
 	defer record.Stop()

@@ -326,17 +326,17 @@ func TestAMembersFloodOfExchangesIsBounded(t *testing.T) {
 			served++ // and waits for an index
 		}
 	}
-	if served != maxSwapsEach {
+	if served != maxExchangesEach {
 		t.Errorf("%d exchanges are answered at a time", served)
 	}
 	asked := make(chan struct{}, 1000)
 	v.SetStreamHandler(m.host.Protocol(exchangeProtocol), func(s network.Stream) { asked <- struct{}{} })
-	var pulse [pulseSize]byte
+	var pulse [heartbeatSize]byte
 	for i := range pulse {
 		pulse[i] = 0xff
 	}
 	for range 1000 {
-		m.handlePulse(v.ID(), time.Second, pulse)
+		m.handleHeartbeat(v.ID(), time.Second, pulse)
 	}
 	<-asked
 	if len(asked) > 0 {
@@ -362,7 +362,7 @@ func TestNobodyLeadsWithoutAWarrant(t *testing.T) {
 	now := uint64(time.Now().UnixNano())
 	tell := func(v visitor, l *directory.Leadership) error {
 		now++
-		return m.take(v.seal(m, directory.Announcement{Sequence: now, Leadership: l}), true, time.Now())
+		return m.handleAnnouncement(v.seal(m, directory.Announcement{Sequence: now, Leadership: l}), true, time.Now())
 	}
 	forged := &directory.Leadership{Term: 1 << 50, Leader: thief.Peer, Voters: []identity.PeerID{thief.Peer}}
 	if err := tell(thief, forged); !errors.Is(err, identity.ErrNoWarrant) {
@@ -401,7 +401,7 @@ func TestRolesThatCannotLead(t *testing.T) {
 		t.Fatal(err)
 	}
 	v.Certificate = raw
-	err = m.take(v.seal(m, directory.Announcement{Sequence: 1, Leadership: warranted(t, f, 1, v.Peer)}), true, time.Now())
+	err = m.handleAnnouncement(v.seal(m, directory.Announcement{Sequence: 1, Leadership: warranted(t, f, 1, v.Peer)}), true, time.Now())
 	if _, known := m.directory.Leadership(); known || !errors.Is(err, identity.ErrNoWarrant) {
 		t.Errorf("a worker leads: %v", err)
 	}

@@ -18,12 +18,12 @@ import (
 )
 
 const (
-	maxSwapsEach     = 4   // concurrent exchanges served for one member
-	maxSwaps         = 256 // concurrent exchanges served for all members together
-	exchangeProtocol = "directory/2"
-	exchangeTimeout  = 10 * time.Second
-	exchangeBuffer   = 8 << 10
-	patience         = 300 * time.Millisecond // how long to wait for another outgoing exchange to finish
+	maxExchangesEach     = 4   // concurrent exchanges served for one member
+	maxExchanges         = 256 // concurrent exchanges served for all members together
+	exchangeProtocol     = "directory/2"
+	exchangeTimeout      = 10 * time.Second
+	exchangeBuffer       = 8 << 10
+	exchangeQueueTimeout = 300 * time.Millisecond // how long to wait for another outgoing exchange to finish
 )
 
 // A directory exchange sends each side the announcements that it lacks. It runs when two nodes connect, so that a new
@@ -77,17 +77,17 @@ func (m *Mesh) exchange(ctx context.Context, with peer.ID) bool {
 		return false
 	}
 	select { // run one exchange at a time, or every peer would send a new node the whole directory
-	case m.learning <- struct{}{}:
-		defer func() { <-m.learning }()
-	case <-time.After(patience):
+	case m.exchangeSem <- struct{}{}:
+		defer func() { <-m.exchangeSem }()
+	case <-time.After(exchangeQueueTimeout):
 	}
-	return m.ask(s)
+	return m.requestExchange(s)
 }
 
 // requestExchange runs the initiating side of an exchange. The two sides first swap indexes, so that neither sends
 // announcements that both already have. In a large cluster, that is nearly all of them.
-func (m *Mesh) ask(s host.Stream) (whole bool) {
-	return m.swap(s, func() (theirs []byte, err error) {
+func (m *Mesh) requestExchange(s host.Stream) (whole bool) {
+	return m.syncAnnouncements(s, func() (theirs []byte, err error) {
 		if err = host.WriteRaw(s, directory.MaxIndex, m.directory.Index()); err == nil {
 			theirs, err = host.ReadRaw(s, directory.MaxIndex)
 		}
@@ -98,7 +98,7 @@ func (m *Mesh) ask(s host.Stream) (whole bool) {
 // answerExchange runs the responding side of an exchange. It builds its index when the request arrives and not when the
 // stream is opened, because other peers may have supplied most of the missing records in between.
 func (m *Mesh) answerExchange(_ context.Context, s host.Stream) {
-	m.swap(s, func() (theirs []byte, err error) {
+	m.syncAnnouncements(s, func() (theirs []byte, err error) {
 		if theirs, err = host.ReadRaw(s, directory.MaxIndex); err == nil {
 			err = host.WriteRaw(s, directory.MaxIndex, m.directory.Index())
 		}
@@ -108,7 +108,7 @@ func (m *Mesh) answerExchange(_ context.Context, s host.Stream) {
 
 // syncAnnouncements swaps indexes, sends the announcements that are missing from the peer's index, and applies those
 // that the peer sends.
-func (m *Mesh) swap(s host.Stream, indexes func() ([]byte, error)) (whole bool) {
+func (m *Mesh) syncAnnouncements(s host.Stream, indexes func() ([]byte, error)) (whole bool) {
 	defer s.Close()
 	err := s.SetDeadline(time.Now().Add(exchangeTimeout))
 	var index []byte
@@ -163,7 +163,7 @@ func (m *Mesh) receive(s host.Stream) (whole bool) {
 			return true
 		}
 		if err == nil {
-			err = m.take(raw, false, time.Now())
+			err = m.handleAnnouncement(raw, false, time.Now())
 		}
 		switch {
 		case err == nil, errors.Is(err, directory.ErrStale), errors.Is(err, directory.ErrTakeover), errors.Is(err, identity.ErrNoWarrant), errors.Is(err, identity.ErrUnknownSigner), errors.Is(err, directory.ErrLeap):

@@ -30,14 +30,14 @@ func (m *Mesh) setRemoved(l *directory.Leadership) error {
 		return err
 	}
 	if l.RemovedSum = sum; news {
-		m.shutOut(l.Removed)
+		m.evictRemoved(l.Removed)
 	}
 	l.Removed = nil // only the digest is announced
 	return nil
 }
 
 // fetchRemovedLoop fetches the list of removed members whenever the leader announces a different digest.
-func (m *Mesh) keepRemoved(ctx context.Context) error {
+func (m *Mesh) fetchRemovedLoop(ctx context.Context) error {
 	pause := removedPause
 	for {
 		if m.fetchRemoved(ctx) {
@@ -72,20 +72,20 @@ func (m *Mesh) fetchRemoved(ctx context.Context) bool {
 		if !m.host.HandshakeDone(p) {
 			continue
 		}
-		raw, err := m.askRemoved(ctx, identity.PeerOf(p))
+		raw, err := m.requestRemoved(ctx, identity.PeerOf(p))
 		if err != nil {
 			m.log.Debug("removed members not told", "peer", identity.PeerOf(p), "err", err)
 			continue
 		}
 		if list, err := m.directory.SetRemoved(raw, l.RemovedSum); err == nil {
-			m.shutOut(list)
+			m.evictRemoved(list)
 			return true
 		}
 	}
 	return false
 }
 
-func (m *Mesh) askRemoved(ctx context.Context, p identity.PeerID) ([]byte, error) {
+func (m *Mesh) requestRemoved(ctx context.Context, p identity.PeerID) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 	s, err := m.Dial(ctx, p, removedProtocol)

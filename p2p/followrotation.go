@@ -13,12 +13,12 @@ import (
 // progress in its record.
 
 // applyRotation applies a signed CA handover and retirement, and reports whether the set of trusted CAs changed.
-func (m *Mesh) believe(introduced, retired []byte) (news bool) {
+func (m *Mesh) applyRotation(introduced, retired []byte) (news bool) {
 	news, err := m.id.Believe(introduced, retired)
 	switch {
 	case errors.Is(err, identity.ErrRetired):
 		poke(m.renewing)
-	case errors.Is(err, identity.ErrRival) && m.rumours.Allow(m.id.Peer, time.Now()):
+	case errors.Is(err, identity.ErrRival) && m.invalidLog.Allow(m.id.Peer, time.Now()):
 		m.log.Error("two authorities claim to be the cluster's next: one was not made by its leader", "err", err)
 	case errors.Is(err, identity.ErrNotStored): // retried when the announcement is repeated
 		m.log.Error("the authority's change is not followed yet", "err", err)
@@ -35,26 +35,26 @@ func (m *Mesh) believe(introduced, retired []byte) (news bool) {
 
 // followRotation applies the CA rotation state in a leadership announcement. It announces any change of trust
 // immediately, and requests a new certificate if the leader now issues them from a newer CA.
-func (m *Mesh) followAuthority(l *directory.Leadership) {
-	if m.believe(l.Handover, l.Retirement) {
-		m.tellRecord()
+func (m *Mesh) followRotation(l *directory.Leadership) {
+	if m.applyRotation(l.Handover, l.Retirement) {
+		m.republishRecord()
 	}
 	m.issuing.Store(l.Issuing)
-	if m.outdated() {
+	if m.certificateOutdated() {
 		poke(m.renewing)
 	}
 }
 
 // certificateOutdated reports whether this node's certificate was signed by an older CA than the one that now issues
 // certificates.
-func (m *Mesh) outdated() bool {
+func (m *Mesh) certificateOutdated() bool {
 	_, signer := m.id.Certificate().Issued()
 	_, newest := m.id.Authorities()
 	issuing := m.issuing.Load()
 	return signer < issuing && issuing <= newest
 }
 
-func (m *Mesh) tellRecord() {
+func (m *Mesh) republishRecord() {
 	if err := m.announceRecord(); err != nil {
 		m.log.Warn("record not announced", "err", err)
 	}
@@ -63,7 +63,7 @@ func (m *Mesh) tellRecord() {
 
 // learnCAFrom applies the CA handover in a leadership announcement that could not be verified, because the announcement
 // may depend on the CA that it introduces. It reports whether a new CA is now trusted.
-func (m *Mesh) introducedBy(raw []byte) bool {
+func (m *Mesh) learnCAFrom(raw []byte) bool {
 	var a struct {
 		Leadership *struct {
 			Handover []byte `json:"handover"`
@@ -72,5 +72,5 @@ func (m *Mesh) introducedBy(raw []byte) bool {
 	if body, err := identity.Unsealed(raw); err != nil || json.Unmarshal(body, &a) != nil || a.Leadership == nil {
 		return false
 	}
-	return m.believe(a.Leadership.Handover, nil)
+	return m.applyRotation(a.Leadership.Handover, nil)
 }

@@ -26,10 +26,10 @@ func fuzzIdentity(f *testing.F) (*identity.Identity, *identity.Founding) {
 }
 
 func FuzzPulse(f *testing.F) {
-	f.Add(bytes.Repeat([]byte{0xff}, pulseSize))
-	f.Add(make([]byte, pulseSize))
+	f.Add(bytes.Repeat([]byte{0xff}, heartbeatSize))
+	f.Add(make([]byte, heartbeatSize))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		var p [pulseSize]byte
+		var p [heartbeatSize]byte
 		copy(p[:], raw)
 		if every := intervalOf(p); every < 0 || every > 20*time.Second {
 			t.Errorf("%x has its sender alive for %s", raw, every)

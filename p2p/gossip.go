@@ -75,28 +75,28 @@ func (m *Mesh) validate(_ context.Context, from peer.ID, msg *pubsub.Message) pu
 	if !m.host.IsMember(from) {
 		return pubsub.ValidationIgnore
 	}
-	err := m.take(msg.GetData(), true, now)
+	err := m.handleAnnouncement(msg.GetData(), true, now)
 	switch {
 	case err == nil:
 		return pubsub.ValidationAccept
 	case errors.Is(err, directory.ErrStale):
 		return pubsub.ValidationIgnore
 	}
-	if m.rumours.Allow(identity.PeerOf(from), now) {
+	if m.invalidLog.Allow(identity.PeerOf(from), now) {
 		m.log.Warn("announcement refused", "from", identity.PeerOf(from), "err", err)
 	}
 	return pubsub.ValidationReject
 }
 
 // handleAnnouncement verifies an announcement and adds it to the directory.
-func (m *Mesh) take(raw []byte, gossiped bool, now time.Time) error {
+func (m *Mesh) handleAnnouncement(raw []byte, gossiped bool, now time.Time) error {
 	if m.directory.Holds(raw) {
 		return directory.ErrStale // skip two signature checks for exact duplicates, which are common in an exchange
 	}
 	a, err := directory.Unseal(m.id, raw, now)
 	if errors.Is(err, identity.ErrNotMember) || errors.Is(err, identity.ErrUnknownSigner) {
-		if m.introducedBy(raw) {
-			m.tellRecord()
+		if m.learnCAFrom(raw) {
+			m.republishRecord()
 			a, err = directory.Unseal(m.id, raw, now)
 		}
 	}
@@ -116,17 +116,17 @@ func (m *Mesh) take(raw []byte, gossiped bool, now time.Time) error {
 	if err == nil {
 		m.host.Renewed(a.By)
 		if a.Leadership != nil {
-			m.followAuthority(a.Leadership)
+			m.followRotation(a.Leadership)
 		}
 	}
 	if news {
-		m.applied(a)
+		m.onAnnouncementChanged(a)
 	}
 	return err
 }
 
 // onAnnouncementChanged reacts to an announcement that changed the directory.
-func (m *Mesh) applied(a *directory.Announcement) {
+func (m *Mesh) onAnnouncementChanged(a *directory.Announcement) {
 	if a.Leadership != nil {
 		poke(m.outdatedList)
 		m.host.Protect(a.Leadership.Voters)

@@ -20,43 +20,43 @@ import (
 // because the next heartbeat is sent exactly one interval after the response arrives.
 
 const (
-	pulseProtocol   = "pulse/1"
-	pulseSize       = 32 // four 8-byte numbers; see encodeHeartbeat
-	pulseEvery      = time.Second
-	pulsePatience   = 500 * time.Millisecond // a heartbeat may be late by AliveTimeout minus this margin
-	pulsesPerSecond = 16                     // limit across all peers, except between voters; each costs its two nodes 0.4 ms of CPU
+	heartbeatProtocol    = "pulse/1"
+	heartbeatSize        = 32 // four 8-byte numbers; see encodeHeartbeat
+	minHeartbeatInterval = time.Second
+	heartbeatMargin      = 500 * time.Millisecond // a heartbeat may be late by AliveTimeout minus this margin
+	maxHeartbeatRate     = 16                     // limit across all peers, except between voters; each costs its two nodes 0.4 ms of CPU
 
 	// Limits for overlay mode, in which the cluster is too large to be fully connected.
-	pulseOfMany   = 2 * time.Second // minimum interval
-	pulsesOfVoter = 200             // maximum rate; matters for voters, to which every node connects
-	pulseLatest   = 20 * time.Second
+	overlayHeartbeatInterval = 2 * time.Second // minimum interval
+	overlayHeartbeatRate     = 200             // maximum rate; matters for voters, to which every node connects
+	maxHeartbeatInterval     = 20 * time.Second
 )
 
 // heartbeatLoop sends heartbeats to a peer for as long as the handshake on connection conn is valid.
-func (m *Mesh) pulseForever(ctx context.Context, p peer.ID, conn string) {
+func (m *Mesh) heartbeatLoop(ctx context.Context, p peer.ID, conn string) {
 	for m.host.HandshakeOn(p) == conn && ctx.Err() == nil {
-		if s, err := m.host.Open(ctx, p, pulseProtocol); err == nil {
-			m.pulse(ctx, s, p, conn)
+		if s, err := m.host.Open(ctx, p, heartbeatProtocol); err == nil {
+			m.sendHeartbeats(ctx, s, p, conn)
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(pulseEvery):
+		case <-time.After(minHeartbeatInterval):
 		}
 	}
 }
 
-func (m *Mesh) pulse(ctx context.Context, s host.Stream, p peer.ID, conn string) {
+func (m *Mesh) sendHeartbeats(ctx context.Context, s host.Stream, p peer.ID, conn string) {
 	defer s.Reset() // no important data is ever in flight
 	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
 	defer stop()
-	var theirs [pulseSize]byte
+	var theirs [heartbeatSize]byte
 	for m.host.HandshakeOn(p) == conn {
-		mine := m.pulseInterval(p)
-		if err := s.SetDeadline(time.Now().Add(m.holds(mine) + busyFor)); err != nil {
+		mine := m.heartbeatInterval(p)
+		if err := s.SetDeadline(time.Now().Add(m.heartbeatTTL(mine) + busyGrace)); err != nil {
 			return
 		}
 		sent := time.Now()
-		if _, err := s.Write(m.pulseOf(mine)); err != nil {
+		if _, err := s.Write(m.encodeHeartbeat(mine)); err != nil {
 			return
 		}
 		if _, err := io.ReadFull(s, theirs[:]); err != nil {
@@ -64,7 +64,7 @@ func (m *Mesh) pulse(ctx context.Context, s host.Stream, p peer.ID, conn string)
 		}
 		m.directory.NoteRoundTrip(identity.PeerOf(p), time.Since(sent))
 		every := max(mine, intervalOf(theirs)) // the node with more peers determines the interval
-		m.handlePulse(p, every, theirs)
+		m.handleHeartbeat(p, every, theirs)
 		select {
 		case <-ctx.Done():
 			return
@@ -73,13 +73,13 @@ func (m *Mesh) pulse(ctx context.Context, s host.Stream, p peer.ID, conn string)
 	}
 }
 
-func (m *Mesh) answerPulse(_ context.Context, s host.Stream) {
+func (m *Mesh) answerHeartbeats(_ context.Context, s host.Stream) {
 	defer s.Reset()
 	p, err := s.RemotePeer().Decode()
 	if err != nil {
 		return
 	}
-	var theirs [pulseSize]byte
+	var theirs [heartbeatSize]byte
 	var due time.Time // when the next heartbeat would arrive with zero latency
 	for {
 		if err := s.SetDeadline(time.Now().Add(time.Minute)); err != nil {
@@ -94,11 +94,11 @@ func (m *Mesh) answerPulse(_ context.Context, s host.Stream) {
 		if !due.IsZero() {
 			m.directory.NoteRoundTrip(identity.PeerOf(p), time.Since(due))
 		}
-		mine := m.pulseInterval(p)
+		mine := m.heartbeatInterval(p)
 		every := max(mine, intervalOf(theirs))
-		m.handlePulse(p, every, theirs)
+		m.handleHeartbeat(p, every, theirs)
 		due = time.Now().Add(every)
-		if _, err := s.Write(m.pulseOf(mine)); err != nil {
+		if _, err := s.Write(m.encodeHeartbeat(mine)); err != nil {
 			return
 		}
 	}
@@ -106,28 +106,28 @@ func (m *Mesh) answerPulse(_ context.Context, s host.Stream) {
 
 // heartbeatInterval returns the heartbeat interval for a peer. Except between voters, the interval grows with the
 // number of peers to limit the total rate.
-func (m *Mesh) pulseInterval(p peer.ID) time.Duration {
+func (m *Mesh) heartbeatInterval(p peer.ID) time.Duration {
 	n := time.Duration(len(m.host.Libp2p().Network().Peers())) * time.Second
 	switch many, voters := m.directory.Among(m.id.Peer, identity.PeerOf(p)); {
 	case voters:
-		return pulseEvery
+		return minHeartbeatInterval
 	case !many:
-		return min(max(pulseEvery, n/pulsesPerSecond), pulseOfMany)
+		return min(max(minHeartbeatInterval, n/maxHeartbeatRate), overlayHeartbeatInterval)
 	default:
-		return min(max(pulseOfMany, n/pulsesOfVoter), pulseLatest)
+		return min(max(overlayHeartbeatInterval, n/overlayHeartbeatRate), maxHeartbeatInterval)
 	}
 }
 
 // heartbeatTTL returns how long a peer counts as alive after one heartbeat.
-func (m *Mesh) holds(every time.Duration) time.Duration {
-	return max(m.cfg.AliveTimeout, every+m.cfg.AliveTimeout-pulsePatience)
+func (m *Mesh) heartbeatTTL(every time.Duration) time.Duration {
+	return max(m.cfg.AliveTimeout, every+m.cfg.AliveTimeout-heartbeatMargin)
 }
 
 // encodeHeartbeat returns a heartbeat message. It contains the interval in milliseconds, the term and sequence number
 // of the leadership that this node knows, and the sequence number of this node's own record.
-func (m *Mesh) pulseOf(every time.Duration) []byte {
+func (m *Mesh) encodeHeartbeat(every time.Duration) []byte {
 	v := m.directory.Version()
-	b := make([]byte, 0, pulseSize)
+	b := make([]byte, 0, heartbeatSize)
 	for _, n := range []uint64{uint64(every.Milliseconds()), v.Term, v.Led, v.Record} {
 		b = binary.BigEndian.AppendUint64(b, n)
 	}
@@ -135,30 +135,30 @@ func (m *Mesh) pulseOf(every time.Duration) []byte {
 }
 
 // intervalOf returns the interval that a heartbeat announces, capped at maxHeartbeatInterval.
-func intervalOf(pulse [pulseSize]byte) time.Duration {
-	return min(time.Duration(binary.BigEndian.Uint64(pulse[:])%(1<<20))*time.Millisecond, pulseLatest)
+func intervalOf(heartbeat [heartbeatSize]byte) time.Duration {
+	return min(time.Duration(binary.BigEndian.Uint64(heartbeat[:])%(1<<20))*time.Millisecond, maxHeartbeatInterval)
 }
 
 // handleHeartbeat records a heartbeat, and starts a directory exchange if the sender has a newer leadership or record
 // than this node. Gossip can lose messages, especially between nodes that have just connected. It also starts an
 // exchange as long as none has succeeded since startup, because two nodes that dial each other simultaneously may each
 // expect the other to start it.
-func (m *Mesh) handlePulse(p peer.ID, every time.Duration, pulse [pulseSize]byte) {
-	m.directory.Contact(identity.PeerOf(p), m.holds(every), time.Now())
+func (m *Mesh) handleHeartbeat(p peer.ID, every time.Duration, heartbeat [heartbeatSize]byte) {
+	m.directory.Contact(identity.PeerOf(p), m.heartbeatTTL(every), time.Now())
 	theirs := directory.Version{
-		Term:   binary.BigEndian.Uint64(pulse[8:]),
-		Led:    binary.BigEndian.Uint64(pulse[16:]),
-		Record: binary.BigEndian.Uint64(pulse[24:]),
+		Term:   binary.BigEndian.Uint64(heartbeat[8:]),
+		Led:    binary.BigEndian.Uint64(heartbeat[16:]),
+		Record: binary.BigEndian.Uint64(heartbeat[24:]),
 	}
 	misses := m.first.pending() || m.directory.Misses(identity.PeerOf(p), theirs, time.Now())
-	if misses && m.asking.Enter(string(p)) { // at most one exchange per peer, regardless of what its heartbeats claim
+	if misses && m.outgoingExchanges.Enter(string(p)) { // at most one exchange per peer, regardless of what its heartbeats claim
 		if !m.host.Go(func(ctx context.Context) {
-			defer m.asking.Leave(string(p))
+			defer m.outgoingExchanges.Leave(string(p))
 			if m.exchange(ctx, p) {
 				m.directory.Answered(identity.PeerOf(p), theirs, time.Now())
 			}
 		}) {
-			m.asking.Leave(string(p))
+			m.outgoingExchanges.Leave(string(p))
 		}
 	}
 }

@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	firstBackoff = 200 * time.Millisecond
-	lastBackoff  = 10 * time.Second
-	dialsAtOnce  = 16
-	tag          = "muster"
-	chosenOf     = 5 // in clusters larger than MaxPeers, a node chooses MaxPeers divided by this many non-voters
+	firstBackoff       = 200 * time.Millisecond
+	lastBackoff        = 10 * time.Second
+	maxConcurrentDials = 16
+	tag                = "muster"
+	overlayPeerDivisor = 5 // in clusters larger than MaxPeers, a node chooses MaxPeers divided by this many non-voters
 )
 
 // attempt holds the dial backoff for one peer or address.
@@ -38,15 +38,15 @@ type outcome struct {
 // connectLoop maintains this node's connections. In a small cluster it connects to every member, and in a large one to
 // the voters and a sample of the others. While no member is connected, it also dials the bootstrap addresses. The loop
 // owns the backoff state. Each dial runs in its own goroutine, so that an unresponsive peer does not delay the others.
-func (m *Mesh) keepConnected(ctx context.Context) error {
+func (m *Mesh) connectLoop(ctx context.Context) error {
 	attempts, outcomes := map[string]*attempt{}, make(chan outcome)
 	saved := time.Now()
 	for {
 		now := time.Now()
 		next := m.dialWanted(attempts, outcomes, now)
 		m.host.CloseStrangers()
-		if now.Sub(saved) > rememberEvery {
-			m.remember()
+		if now.Sub(saved) > savePeersInterval {
+			m.savePeers()
 			saved = now
 		}
 		select {
@@ -85,7 +85,7 @@ func (m *Mesh) dialWanted(attempts map[string]*attempt, outcomes chan<- outcome,
 			attempts[key] = a
 		}
 		switch {
-		case a.busy || busy >= dialsAtOnce:
+		case a.busy || busy >= maxConcurrentDials:
 		case now.Before(a.next):
 			next = earlier(next, a.next)
 		default:
@@ -118,7 +118,7 @@ func (m *Mesh) wanted() map[string]func(context.Context) error {
 	now := time.Now()
 	met := m.host.Connected()
 	lost := directory.Turn(m.former.Except(all, now), now)
-	for _, p := range slices.Concat(m.choose(slices.Collect(maps.Keys(all)), met, now), m.directory.Doubtful(now), lost) {
+	for _, p := range slices.Concat(m.choosePeers(slices.Collect(maps.Keys(all)), met, now), m.directory.Doubtful(now), lost) {
 		if met[p] || m.host.IsRemoved(p) {
 			continue
 		}
@@ -137,7 +137,7 @@ func (m *Mesh) wanted() map[string]func(context.Context) error {
 	}
 	m.fullyConnected.Store(len(all) > m.cfg.MaxPeers && len(want) == 0)
 	if len(met) == 0 {
-		for _, a := range slices.Concat(m.cfg.Bootstrap, m.places(all, now)) {
+		for _, a := range slices.Concat(m.cfg.Bootstrap, m.formerAddresses(all, now)) {
 			want[a] = func(ctx context.Context) error { return m.bootstrap(ctx, a) }
 		}
 	}
@@ -146,7 +146,7 @@ func (m *Mesh) wanted() map[string]func(context.Context) error {
 
 // formerAddresses returns the addresses of one known member, cycling through the members over time. A different member
 // may be there now, for example after a lost cluster was restored on a new machine.
-func (m *Mesh) places(all map[identity.PeerID][]string, now time.Time) (places []string) {
+func (m *Mesh) formerAddresses(all map[identity.PeerID][]string, now time.Time) (places []string) {
 	for _, p := range directory.Turn(slices.Sorted(maps.Keys(all)), now) {
 		for _, a := range host.DirectAddrs(all[p]) {
 			if at, ok := host.TextHostPort(a); ok && !slices.Contains(places, at) {
@@ -157,12 +157,12 @@ func (m *Mesh) places(all map[identity.PeerID][]string, now time.Time) (places [
 	return places
 }
 
-var lots = maphash.MakeSeed()
+var peerChoiceSeed = maphash.MakeSeed()
 
 // choosePeers returns the members to stay connected to. In a small cluster, that is all of them. Otherwise it is the
 // voters and a sample of the others, preferring those already connected; about as many nodes choose this one. The
 // sample is stable while its members are being dialed, because a changing sample would create extra connections.
-func (m *Mesh) choose(all []identity.PeerID, met map[identity.PeerID]bool, now time.Time) []identity.PeerID {
+func (m *Mesh) choosePeers(all []identity.PeerID, met map[identity.PeerID]bool, now time.Time) []identity.PeerID {
 	if len(all) <= m.cfg.MaxPeers {
 		return all
 	}
@@ -174,7 +174,7 @@ func (m *Mesh) choose(all []identity.PeerID, met map[identity.PeerID]bool, now t
 	}
 	places := make(map[identity.PeerID]place, len(all))
 	for _, p := range all {
-		at := place{3, maphash.Comparable(lots, [2]identity.PeerID{m.id.Peer, p})}
+		at := place{3, maphash.Comparable(peerChoiceSeed, [2]identity.PeerID{m.id.Peer, p})}
 		switch {
 		case slices.Contains(l.Voters, p):
 			at.rank = 0
@@ -188,7 +188,7 @@ func (m *Mesh) choose(all []identity.PeerID, met map[identity.PeerID]bool, now t
 	slices.SortFunc(all, func(a, b identity.PeerID) int {
 		return cmp.Or(cmp.Compare(places[a].rank, places[b].rank), cmp.Compare(places[a].lot, places[b].lot))
 	})
-	return all[:min(len(all), len(l.Voters)+max(1, m.cfg.MaxPeers/chosenOf))]
+	return all[:min(len(all), len(l.Voters)+max(1, m.cfg.MaxPeers/overlayPeerDivisor))]
 }
 
 // bootstrap connects to the peer at an address, whose ID is not known in advance.
@@ -210,7 +210,7 @@ func (m *Mesh) bootstrap(ctx context.Context, addr string) error {
 }
 
 // evictRemoved deletes removed members from the directory, closes their connections and rejects them from then on.
-func (m *Mesh) shutOut(removed []identity.PeerID) {
+func (m *Mesh) evictRemoved(removed []identity.PeerID) {
 	m.directory.ForgetAll(removed)
 	m.former.Forget(removed)
 	m.host.Remove(removed)
@@ -218,7 +218,7 @@ func (m *Mesh) shutOut(removed []identity.PeerID) {
 
 // busyGrace is how much longer to wait for a peer's heartbeats while other data is arriving from it. On a slow link,
 // heartbeats can wait for seconds behind a large transfer, and closing the connection would restart that transfer.
-const busyFor = 15 * time.Second
+const busyGrace = 15 * time.Second
 
 // watchLiveness periodically re-evaluates which peers are alive. It closes the connections of peers that stay
 // unresponsive, so that streams to them fail and callers can fail over.
@@ -233,7 +233,7 @@ func (m *Mesh) watchLiveness(ctx context.Context) error {
 			if err != nil {
 				continue
 			}
-			if since := cmp.Or(before[p], now); now.Sub(since) < busyFor && now.Sub(m.host.Heard(id)) < m.cfg.AliveTimeout {
+			if since := cmp.Or(before[p], now); now.Sub(since) < busyGrace && now.Sub(m.host.Heard(id)) < m.cfg.AliveTimeout {
 				busy[p] = since
 				continue
 			}

@@ -13,7 +13,7 @@ import (
 	"muster/p2p/identity"
 )
 
-const lookAtAddresses = 5 * time.Second // how often to check whether this node's addresses have changed
+const addressCheckInterval = 5 * time.Second // how often to check whether this node's addresses have changed
 
 // advertiseMDNS advertises this node by multicast DNS. When the node's addresses change, it restarts the advertisement
 // and announces a new record.
@@ -21,21 +21,21 @@ func (m *Mesh) advertiseMDNS(ctx context.Context) error {
 	for {
 		at, stop := host.Dialable(m.host.Libp2p().Addrs()), func() {}
 		if !m.cfg.NoMDNS {
-			stop = m.multicast()
+			stop = m.startMDNS()
 		}
-		moved := m.moves(ctx, at)
+		moved := m.awaitAddressChange(ctx, at)
 		stop()
 		if !moved {
 			return nil
 		}
 		m.log.Info("this node has other addresses", "before", at, "now", host.Dialable(m.host.Libp2p().Addrs()))
-		m.tellRecord()
+		m.republishRecord()
 	}
 }
 
 // awaitAddressChange blocks until the node's addresses differ from at. It returns false if ctx is done first.
-func (m *Mesh) moves(ctx context.Context, at []string) bool {
-	tick := time.NewTicker(lookAtAddresses)
+func (m *Mesh) awaitAddressChange(ctx context.Context, at []string) bool {
+	tick := time.NewTicker(addressCheckInterval)
 	defer tick.Stop()
 	for slices.Equal(at, host.Dialable(m.host.Libp2p().Addrs())) {
 		select {
@@ -49,7 +49,7 @@ func (m *Mesh) moves(ctx context.Context, at []string) bool {
 
 // startMDNS advertises this node's current addresses and records the members that it discovers, until stop is called.
 // If multicast is unavailable, as in some containers and restricted networks, the mesh works without it.
-func (m *Mesh) multicast() (stop func()) {
+func (m *Mesh) startMDNS() (stop func()) {
 	s := mdns.NewMdnsService(m.host.Libp2p(), host.MDNSService(m.id.Cluster), found(func(info peer.AddrInfo) {
 		m.noteSeen(info)
 	}))

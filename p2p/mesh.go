@@ -37,11 +37,11 @@ type Mesh struct {
 	admission *join.Server
 	wakers    // channels that wake the background goroutines
 
-	rumours  host.LogLimiter // rate-limits log messages about invalid announcements
-	swaps    *host.Limit     // limits incoming directory exchanges
-	asking   *host.Limit     // limits the outgoing exchanges that heartbeats trigger
-	learning chan struct{}   // semaphore held during an outgoing exchange
-	first    firstExchange
+	invalidLog        host.LogLimiter // rate-limits log messages about invalid announcements
+	incomingExchanges *host.Limit     // limits incoming directory exchanges
+	outgoingExchanges *host.Limit     // limits the outgoing exchanges that heartbeats trigger
+	exchangeSem       chan struct{}   // semaphore held during an outgoing exchange
+	first             firstExchange
 
 	issuing        atomic.Uint64 // number of the CA that currently issues certificates
 	fullyConnected atomic.Bool   // in overlay mode, whether all chosen peers are connected
@@ -90,8 +90,8 @@ func New(cfg Config) (*Mesh, error) {
 	}
 	m := &Mesh{
 		cfg: cfg, log: cfg.Log, id: id, self: self, directory: directory.New(id.Peer, cfg.AliveTimeout), wakers: newWakers(),
-		swaps: host.NewLimit(maxSwapsEach, maxSwaps), asking: host.NewLimit(1, maxSwaps),
-		learning: make(chan struct{}, 1), first: newFirstExchange(), record: directory.Record{Name: cfg.Name},
+		incomingExchanges: host.NewLimit(maxExchangesEach, maxExchanges), outgoingExchanges: host.NewLimit(1, maxExchanges),
+		exchangeSem: make(chan struct{}, 1), first: newFirstExchange(), record: directory.Record{Name: cfg.Name},
 	}
 	if m.host, err = m.newHost(); err != nil {
 		return nil, fmt.Errorf("mesh: %w", err)
@@ -111,7 +111,7 @@ func New(cfg Config) (*Mesh, error) {
 		return nil, fmt.Errorf("mesh: %w", err)
 	}
 	m.admission = join.NewServer(id, m.host, m.directory, m.Addresses, m.log)
-	m.serve()
+	m.registerHandlers()
 	return m, nil
 }
 
@@ -127,19 +127,19 @@ func (m *Mesh) newHost() (*host.Host, error) {
 	return host.New(host.Config{
 		Identity: m.id, Directory: m.directory, Listen: listen, Advertise: advertise, Transports: m.cfg.transports(), Transport: m.cfg.Transport,
 		Negotiation: m.cfg.NegotiationTimeout, Began: m.cfg.Clock(), Allow: m.cfg.Allow, AllowDirect: m.cfg.AllowDirect,
-		Notify: m.happened, Log: m.log,
+		Notify: m.handleHostEvent, Log: m.log,
 	}), nil
 }
 
 // registerHandlers registers the handlers of the mesh's own protocols.
-func (m *Mesh) serve() {
-	m.host.HandleLimited(exchangeProtocol, m.swaps, m.answerExchange)
-	m.host.HandleLimited(removedProtocol, m.swaps, m.answerRemoved)
-	m.host.Handle(pulseProtocol, m.answerPulse)
+func (m *Mesh) registerHandlers() {
+	m.host.HandleLimited(exchangeProtocol, m.incomingExchanges, m.answerExchange)
+	m.host.HandleLimited(removedProtocol, m.incomingExchanges, m.answerRemoved)
+	m.host.Handle(heartbeatProtocol, m.answerHeartbeats)
 }
 
 // handleHostEvent reacts to changes in this node's connections.
-func (m *Mesh) happened(e host.Event) {
+func (m *Mesh) handleHostEvent(e host.Event) {
 	switch e := e.(type) {
 	case host.Met:
 		m.reach.Wake()
@@ -147,7 +147,7 @@ func (m *Mesh) happened(e host.Event) {
 			m.host.Go(func(ctx context.Context) { m.exchange(ctx, e.Peer) })
 		}
 		if m.self < e.Peer {
-			m.host.Go(func(ctx context.Context) { m.pulseForever(ctx, e.Peer, e.Conn) })
+			m.host.Go(func(ctx context.Context) { m.heartbeatLoop(ctx, e.Peer, e.Conn) })
 		}
 	case host.Parted:
 		m.reach.Wake()
@@ -156,8 +156,8 @@ func (m *Mesh) happened(e host.Event) {
 		poke(m.reannounce) // the peer may be alive and can then learn about this node through gossip
 		m.reach.Forget(e.Peer)
 	case host.Introduced:
-		if m.believe(e.Handover, nil) {
-			m.tellRecord()
+		if m.applyRotation(e.Handover, nil) {
+			m.republishRecord()
 		}
 	}
 }
@@ -169,7 +169,7 @@ func (m *Mesh) Run(ctx context.Context) error {
 		return errors.New("mesh: run twice")
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	defer m.remember()
+	defer m.savePeers()
 	defer m.host.Close()
 	defer cancel()
 	if err := m.host.Start(ctx); err != nil {
@@ -188,19 +188,19 @@ func (m *Mesh) Run(ctx context.Context) error {
 		return fmt.Errorf("mesh: %w", err)
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return m.announceForever(ctx, gossip) })
-	g.Go(func() error { return m.keepConnected(ctx) })
+	g.Go(func() error { return m.announceLoop(ctx, gossip) })
+	g.Go(func() error { return m.connectLoop(ctx) })
 	g.Go(func() error { return m.watchLiveness(ctx) })
-	g.Go(func() error { return m.keepCertificate(ctx) })
+	g.Go(func() error { return m.renewCertificateLoop(ctx) })
 	g.Go(func() error { return m.reach.Run(ctx) })
-	g.Go(func() error { return m.keepRemoved(ctx) })
+	g.Go(func() error { return m.fetchRemovedLoop(ctx) })
 	g.Go(func() error { return m.advertiseMDNS(ctx) })
 	return g.Wait()
 }
 
 // start sets up gossip and starts listening. All other handlers must already be registered.
 func (m *Mesh) start(ctx context.Context) (*gossip, error) {
-	m.recall()
+	m.loadPeers()
 	g, err := m.newGossip(ctx)
 	if err != nil {
 		return nil, err

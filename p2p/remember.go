@@ -10,12 +10,12 @@ import (
 )
 
 const (
-	rememberEvery = 2 * time.Second // minimum time between saves; unchanged files are not rewritten
+	savePeersInterval = 2 * time.Second // minimum time between saves; unchanged files are not rewritten
 )
 
 // loadPeers loads the member addresses saved by an earlier run. They let the node connect before it has received the
 // directory.
-func (m *Mesh) recall() {
+func (m *Mesh) loadPeers() {
 	known, err := directory.LoadPeers(m.cfg.Dir)
 	if err != nil {
 		m.log.Warn("remembered peers not read", "err", err)
@@ -38,7 +38,7 @@ func (m *Mesh) Met() bool {
 
 // savePeers saves the known leadership and up to directory.MaxRemembered member addresses. Voters come first, then the
 // other current members, then members that have dropped out of the directory.
-func (m *Mesh) remember() {
+func (m *Mesh) savePeers() {
 	if err := m.directory.Save(m.cfg.Dir); err != nil {
 		m.log.Warn("not remembered", "err", err)
 	}

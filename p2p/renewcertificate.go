@@ -24,7 +24,7 @@ func renewDue(c *identity.Certificate) time.Time {
 }
 
 // renewCertificateLoop renews this node's certificate whenever that is due, until ctx is done.
-func (m *Mesh) keepCertificate(ctx context.Context) error {
+func (m *Mesh) renewCertificateLoop(ctx context.Context) error {
 	pause := renewPause
 	for due := renewDue(m.id.Certificate()); ; {
 		t := time.NewTimer(max(0, min(time.Until(due), renewPauseMax))) // wake up periodically, because the clock can jump
@@ -51,11 +51,11 @@ func (m *Mesh) keepCertificate(ctx context.Context) error {
 			pause, due = renewPause, renewDue(m.id.Certificate())
 			_, by := m.id.Certificate().Issued()
 			m.log.Info("certificate renewed", "until", m.id.Certificate().NotAfter, "authority", by)
-			m.tellRecord() // announce the new certificate
+			m.republishRecord() // announce the new certificate
 		default:
 			m.log.Warn("certificate not renewed yet", "until", m.id.Certificate().NotAfter, "err", err)
 			due = time.Now().Add(pause)
-			if pause = min(2*pause, renewPauseMax); m.outdated() {
+			if pause = min(2*pause, renewPauseMax); m.certificateOutdated() {
 				pause = min(pause, renewPause)
 			}
 		}

@@ -35,43 +35,43 @@ type Node struct {
 
 // Directory is this node's view of the cluster's members and its leader. It is safe for concurrent use.
 type Directory struct {
-	self    identity.PeerID
-	alive   time.Duration // how long a peer counts as alive after it connects
-	mu      sync.Mutex
-	entries map[identity.PeerID]*entry
-	held    map[[sha256.Size]byte]identity.PeerID // maps the hash of each stored record to its peer
-	leading *Announcement                         // latest leadership announcement
-	led     uint64                                // sequence number of the announcement that last changed the leadership
-	heard   time.Time                             // when the latest leadership announcement arrived
-	changed chan struct{}
-	checked time.Time         // when Expire last ran
-	epoch   uint64            // latest known epoch of the cluster
-	voters  []identity.PeerID // voters of the latest leadership, possibly restored from disk
-	saved   savedLeadership   // copy of the data on disk; owned by the caller of Save
-	removed removedMembers
-	overlay bool // the cluster is too large for this node to connect to every member
-	silence silenceTimeout
+	self          identity.PeerID
+	alive         time.Duration // how long a peer counts as alive after it connects
+	mu            sync.Mutex
+	entries       map[identity.PeerID]*entry
+	held          map[[sha256.Size]byte]identity.PeerID // maps the hash of each stored record to its peer
+	leading       *Announcement                         // latest leadership announcement
+	leadershipSeq uint64                                // sequence number of the announcement that last changed the leadership
+	leadershipAt  time.Time                             // when the latest leadership announcement arrived
+	changed       chan struct{}
+	checked       time.Time         // when Expire last ran
+	epoch         uint64            // latest known epoch of the cluster
+	voters        []identity.PeerID // voters of the latest leadership, possibly restored from disk
+	saved         savedLeadership   // copy of the data on disk; owned by the caller of Save
+	removed       removedMembers
+	overlay       bool // the cluster is too large for this node to connect to every member
+	silence       silenceTimeout
 }
 
 type entry struct {
-	record    *Announcement // nil if the peer is connected but its record has not arrived yet
-	since     uint64        // sequence number of the announcement that last changed the record
-	connected bool
-	until     time.Time // the peer counts as alive until this time
-	heard     time.Time // when the record arrived (or was issued, if unknown); zero after a disconnect
-	seen      time.Time
-	isAlive   bool        // liveness as last reported to watchers
-	asked     Version     // version in the peer's heartbeat at the last completed sync
-	answered  time.Time   // time of the last completed sync with the peer
-	trips     *roundTrips // nil if the peer has never been connected
+	record        *Announcement // nil if the peer is connected but its record has not arrived yet
+	since         uint64        // sequence number of the announcement that last changed the record
+	connected     bool
+	until         time.Time // the peer counts as alive until this time
+	heard         time.Time // when the record arrived (or was issued, if unknown); zero after a disconnect
+	seen          time.Time
+	isAlive       bool        // liveness as last reported to watchers
+	syncedVersion Version     // version in the peer's heartbeat at the last completed sync
+	syncedAt      time.Time   // time of the last completed sync with the peer
+	trips         *roundTrips // nil if the peer has never been connected
 
 	failed          bool      // the last dial failed and the peer is not connected
 	gossipSightings int       // announcements from the peer received through gossip since a dial failed
 	lastSighting    time.Time // time of the last such announcement
 	failedAlive     bool      // a dial failed even after gossip had shown that the peer is alive
 
-	missed  bool      // the leader reports the peer as unresponsive
-	givenUp time.Time // when the peer's connections were last closed because it was unresponsive
+	missed     bool      // the leader reports the peer as unresponsive
+	timedOutAt time.Time // when the peer's connections were last closed because it was unresponsive
 }
 
 // New returns an empty directory for node self. A peer counts as alive for the duration alive after it connects.
@@ -148,7 +148,7 @@ func (d *Directory) node(p identity.PeerID, e *entry) Node {
 }
 
 // notifyChanged wakes all goroutines that are waiting on Changed. The caller must hold d.mu.
-func (d *Directory) tell() {
+func (d *Directory) notifyChanged() {
 	close(d.changed)
 	d.changed = make(chan struct{})
 }
@@ -172,7 +172,7 @@ func (d *Directory) Apply(a *Announcement, gossiped bool, now time.Time) (news b
 
 // minGossipSightings is how many announcements prove that an undialable node is alive. One is not enough, because it
 // may have been in flight when the node died.
-const echoesCount = 2
+const minGossipSightings = 2
 
 // Apart returns the number of nodes that this node cannot dial although gossip shows that they are alive. A node that
 // was down during the last dial and has since come back is not counted, except in overlay mode, where it may never be
@@ -181,7 +181,7 @@ func (d *Directory) Apart(now time.Time) (n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, e := range d.entries {
-		if (e.failedAlive || d.overlay) && e.gossipSightings >= echoesCount && now.Sub(e.lastSighting) < 5*d.recordEvery()/2 {
+		if (e.failedAlive || d.overlay) && e.gossipSightings >= minGossipSightings && now.Sub(e.lastSighting) < 5*d.recordEvery()/2 {
 			n++
 		}
 	}
@@ -193,7 +193,7 @@ func (d *Directory) applyRecord(a *Announcement, gossiped bool, now time.Time) (
 	// Reject an old record, because its node may be long gone. If the node is connected, the record only looks old
 	// because one of the two clocks is wrong.
 	here := a.Peer == d.self || e != nil && e.connected
-	if !here && now.Sub(a.issued()) > forgetAfter {
+	if !here && now.Sub(a.issued()) > deleteAfter {
 		return false, fmt.Errorf("record of %s: %w", a.Peer.Short(), ErrStale)
 	}
 	if e == nil {
@@ -223,8 +223,8 @@ func (d *Directory) applyRecord(a *Announcement, gossiped bool, now time.Time) (
 		e.seen = heard
 	}
 	e.heard = heard
-	if d.judge(e, now) || news {
-		d.tell()
+	if d.updateLiveness(e, now) || news {
+		d.notifyChanged()
 	}
 	return news, nil
 }
@@ -238,7 +238,7 @@ func (d *Directory) Holds(raw []byte) bool {
 }
 
 // deleteEntry removes a peer from the directory. The caller must hold d.mu.
-func (d *Directory) forget(p identity.PeerID) {
+func (d *Directory) deleteEntry(p identity.PeerID) {
 	if e := d.entries[p]; e != nil && e.record != nil {
 		delete(d.held, sha256.Sum256(e.record.Raw))
 	}

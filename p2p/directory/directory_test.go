@@ -132,14 +132,14 @@ func TestNodesOfAnOverlayLiveByGossip(t *testing.T) {
 	if _, err := d.Apply(recorded("b", now.Add(-3*recordEvery), "b"), false, now); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := d.Apply(recorded("c", now.Add(-2*forgetAfter), "c"), false, now); !errors.Is(err, ErrStale) {
+	if _, err := d.Apply(recorded("c", now.Add(-2*deleteAfter), "c"), false, now); !errors.Is(err, ErrStale) {
 		t.Errorf("a record of long ago: %v", err)
 	}
 	alive := func(p identity.PeerID) bool { n, _ := d.Node(p); return n.Alive }
 	if !alive("a") || alive("b") {
 		t.Errorf("a %v, b %v", alive("a"), alive("b"))
 	}
-	for step := time.Duration(0); step <= forgetAfter+time.Minute; step += time.Second {
+	for step := time.Duration(0); step <= deleteAfter+time.Minute; step += time.Second {
 		d.Expire(now.Add(step))
 	}
 	if nodes := d.Nodes(); len(nodes) != 0 {
@@ -159,13 +159,13 @@ func TestWhoIsConnectedIsKnownWhateverItsClock(t *testing.T) {
 			t.Fatalf("a clock that is %s ahead: %v", skew, err)
 		}
 		d.Disconnected("a", now)
-		for range 3 * forgetAfter / time.Second { // it is forgotten, and not before its time
+		for range 3 * deleteAfter / time.Second { // it is forgotten, and not before its time
 			if d.Expire(now); len(d.Nodes()) == 0 {
 				break
 			}
 			now = now.Add(time.Second)
 		}
-		if known := now.Sub(time.Unix(1e6, 0)); known < forgetAfter || known > forgetAfter+5*time.Minute {
+		if known := now.Sub(time.Unix(1e6, 0)); known < deleteAfter || known > deleteAfter+5*time.Minute {
 			t.Errorf("a clock that is %s ahead: it was known for %s", skew, known)
 		}
 	}
@@ -186,7 +186,7 @@ func TestAPeerIsNotAskedAgainForWhatWasRefused(t *testing.T) {
 	if !d.Misses("a", Version{Term: 4, Led: 8, Record: 9}, now.Add(time.Second)) {
 		t.Error("it has other news, and is not asked")
 	}
-	if !d.Misses("a", newer, now.Add(2*askAgain)) {
+	if !d.Misses("a", newer, now.Add(2*resyncInterval)) {
 		t.Error("it is never asked again")
 	}
 }
@@ -297,8 +297,8 @@ func TestWhoNeverToldOfItselfIsForgotten(t *testing.T) {
 	now := time.Unix(10000, 0)
 	d := New("me", time.Second)
 	d.Contact("gone", time.Second, now)
-	d.Expire(now.Add(forgetAfter / 2))
-	d.Expire(now.Add(forgetAfter + time.Minute))
+	d.Expire(now.Add(deleteAfter / 2))
+	d.Expire(now.Add(deleteAfter + time.Minute))
 	if n := d.Len(); n != 0 {
 		t.Errorf("%d are known", n)
 	}

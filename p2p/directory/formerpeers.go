@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	rememberedFor = 30 * 24 * time.Hour // how long a member is retained after it has left the directory
-	tryAnother    = 5 * time.Second     // how often Turn moves on to the next member
+	formerPeerTTL = 30 * 24 * time.Hour // how long a member is retained after it has left the directory
+	turnInterval  = 5 * time.Second     // how often Turn moves on to the next member
 )
 
 // FormerPeers retains members' addresses for much longer than the directory does. This lets two sites find each other
@@ -47,7 +47,7 @@ func (f *FormerPeers) Forget(all []identity.PeerID) {
 func (f *FormerPeers) Except(known map[identity.PeerID][]string, now time.Time) []identity.PeerID {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	maps.DeleteFunc(f.met, func(_ identity.PeerID, at sighting) bool { return now.Sub(at.when) > rememberedFor })
+	maps.DeleteFunc(f.met, func(_ identity.PeerID, at sighting) bool { return now.Sub(at.when) > formerPeerTTL })
 	var out []identity.PeerID
 	for p := range f.met {
 		if _, ok := known[p]; !ok {
@@ -70,6 +70,6 @@ func Turn(all []identity.PeerID, now time.Time) []identity.PeerID {
 	if len(all) == 0 {
 		return nil
 	}
-	i := int(now.Unix()/int64(tryAnother/time.Second)) % len(all)
+	i := int(now.Unix()/int64(turnInterval/time.Second)) % len(all)
 	return all[i : i+1]
 }

@@ -24,12 +24,12 @@ func TestFormerPeersOutliveTheDirectory(t *testing.T) {
 		for _, p := range Turn(a.Except(known, now), now) {
 			tried[p] = true
 		}
-		now = now.Add(tryAnother)
+		now = now.Add(turnInterval)
 	}
 	if len(tried) != 2 {
 		t.Errorf("tried %v", tried)
 	}
-	if got := a.Except(known, now.Add(rememberedFor-time.Hour)); !slices.Equal(got, []identity.PeerID{"gone"}) {
+	if got := a.Except(known, now.Add(formerPeerTTL-time.Hour)); !slices.Equal(got, []identity.PeerID{"gone"}) {
 		t.Errorf("a month later %v", got)
 	}
 	if got := Turn(nil, now); got != nil {

@@ -105,41 +105,41 @@ func (d *Directory) applyLeadership(a *Announcement, now time.Time) (bool, error
 		return false, fmt.Errorf("leadership of %s in epoch %d: %w", l.Leader.Short(), l.Epoch, ErrStale)
 	}
 	if known == nil || l.Epoch > known.Leadership.Epoch {
-		return d.lead(a, now)
+		return d.setLeadership(a, now)
 	}
 	k := known.Leadership
 	switch {
 	case l.Term < k.Term, l.Term == k.Term && (l.Leader != k.Leader || a.Sequence <= known.Sequence):
 		return false, fmt.Errorf("leadership of %s in term %d: %w", l.Leader.Short(), l.Term, ErrStale)
 	case l.Term > k.Term && a.Peer != d.self && !slices.Contains(k.Voters, l.Leader) &&
-		d.aliveNow(k.Leader, now) && now.Sub(d.heard) < takeoverGrace:
+		d.aliveNow(k.Leader, now) && now.Sub(d.leadershipAt) < takeoverGrace:
 		return false, fmt.Errorf("leadership of %s in term %d: %w", l.Leader.Short(), l.Term, ErrTakeover)
 	case l.Term > k.Term && l.Term-k.Term > MaxLeap:
 		return false, fmt.Errorf("leadership of %s in term %d after %d: %w", l.Leader.Short(), l.Term, k.Term, ErrLeap)
 	}
-	return d.lead(a, now)
+	return d.setLeadership(a, now)
 }
 
-func (d *Directory) lead(a *Announcement, now time.Time) (bool, error) {
+func (d *Directory) setLeadership(a *Announcement, now time.Time) (bool, error) {
 	news := d.leading == nil || !d.leading.Leadership.equal(*a.Leadership)
 	var before []identity.PeerID
 	if d.leading != nil {
 		before = d.leading.Leadership.Silent
 	}
-	missed := d.miss(before, a.Leadership.Silent, now)
-	d.leading, d.heard, d.epoch, d.voters = a, now, a.Leadership.Epoch, a.Leadership.Voters
+	missed := d.applySilentList(before, a.Leadership.Silent, now)
+	d.leading, d.leadershipAt, d.epoch, d.voters = a, now, a.Leadership.Epoch, a.Leadership.Voters
 	if news {
-		d.led = a.Sequence
+		d.leadershipSeq = a.Sequence
 	}
 	if news || missed {
-		d.tell()
+		d.notifyChanged()
 	}
 	return news, nil
 }
 
 func (d *Directory) aliveNow(p identity.PeerID, now time.Time) bool {
 	e := d.entries[p]
-	return p == d.self || e != nil && d.judged(e, now)
+	return p == d.self || e != nil && d.entryAlive(e, now)
 }
 
 // LastVoters returns the last known voters, which may have been restored from before a restart.

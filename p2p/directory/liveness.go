@@ -12,12 +12,12 @@ import (
 
 const (
 	linger      = time.Second // grace period for redialing a peer whose connection broke
-	forgetAfter = time.Hour   // a node that has been unresponsive for this long is deleted
+	deleteAfter = time.Hour   // a node that has been unresponsive for this long is deleted
 )
 
 // updateLiveness recomputes e.isAlive and reports whether watchers must be notified. The caller must hold d.mu.
-func (d *Directory) judge(e *entry, now time.Time) bool {
-	alive := d.judged(e, now)
+func (d *Directory) updateLiveness(e *entry, now time.Time) bool {
+	alive := d.entryAlive(e, now)
 	changed := alive != e.isAlive
 	e.isAlive = alive
 	return changed && e.record != nil
@@ -26,7 +26,7 @@ func (d *Directory) judge(e *entry, now time.Time) bool {
 // entryAlive reports whether a node is alive. A node that responds to heartbeats is alive. In overlay mode, where most
 // nodes are not connected, so is a node that has announced itself recently, unless the leader reports it as
 // unresponsive.
-func (d *Directory) judged(e *entry, now time.Time) bool {
+func (d *Directory) entryAlive(e *entry, now time.Time) bool {
 	return e.until.After(now) || d.overlay && !e.connected && !e.missed && e.heard.Add(5*d.recordEvery()/2).After(now)
 }
 
@@ -44,7 +44,7 @@ func (d *Directory) Silent(now time.Time) (all []identity.PeerID) {
 		return nil
 	}
 	for p, e := range d.entries {
-		if p != d.self && e.record != nil && !d.judged(e, now) && now.Sub(e.seen) < 3*d.recordEvery() {
+		if p != d.self && e.record != nil && !d.entryAlive(e, now) && now.Sub(e.seen) < 3*d.recordEvery() {
 			all = append(all, p)
 		}
 	}
@@ -56,14 +56,14 @@ func (d *Directory) Silent(now time.Time) (all []identity.PeerID) {
 
 // applySilentList replaces the leader's previous list of unresponsive members with the new one, and reports whether any
 // node's liveness changed. The caller must hold d.mu.
-func (d *Directory) miss(before, now []identity.PeerID, at time.Time) (changed bool) {
+func (d *Directory) applySilentList(before, now []identity.PeerID, at time.Time) (changed bool) {
 	for i, p := range slices.Concat(before, now) {
 		if e := d.entries[p]; e != nil {
 			e.missed = i >= len(before)
 		}
 	}
 	for _, p := range slices.Concat(before, now) {
-		if e := d.entries[p]; e != nil && d.judge(e, at) {
+		if e := d.entries[p]; e != nil && d.updateLiveness(e, at) {
 			changed = true
 		}
 	}
@@ -77,7 +77,7 @@ func (d *Directory) Living(now time.Time) map[identity.PeerID]bool {
 	all := make(map[identity.PeerID]bool, len(d.entries))
 	for p, e := range d.entries {
 		if e.record != nil {
-			all[p] = d.judged(e, now)
+			all[p] = d.entryAlive(e, now)
 		}
 	}
 	return all
@@ -100,8 +100,8 @@ func (d *Directory) Contact(p identity.PeerID, holds time.Duration, now time.Tim
 	if e.seen = now; e.until.Before(now.Add(holds)) {
 		e.until = now.Add(holds)
 	}
-	if d.judge(e, now) {
-		d.tell()
+	if d.updateLiveness(e, now) {
+		d.notifyChanged()
 	}
 }
 
@@ -109,10 +109,10 @@ func (d *Directory) Contact(p identity.PeerID, holds time.Duration, now time.Tim
 func (d *Directory) Connected(p identity.PeerID, now time.Time) {
 	d.mu.Lock()
 	e := d.entryOf(p)
-	if now.Sub(e.givenUp) < soonBack {
+	if now.Sub(e.timedOutAt) < falseAlarmWindow {
 		d.silence.falseAlarm(now)
 	}
-	e.connected, e.givenUp = true, time.Time{}
+	e.connected, e.timedOutAt = true, time.Time{}
 	e.failed, e.failedAlive, e.gossipSightings = false, false, 0
 	d.mu.Unlock()
 	d.Contact(p, d.alive, now)
@@ -121,13 +121,13 @@ func (d *Directory) Connected(p identity.PeerID, now time.Time) {
 // Disconnected records that a peer's last connection has closed. The peer stays alive for a short grace period, because
 // it may be redialed.
 func (d *Directory) Disconnected(p identity.PeerID, now time.Time) {
-	d.end(p, now.Add(linger), now)
+	d.markDisconnected(p, now.Add(linger), now)
 }
 
 // Unreachable records that a disconnected peer could not be dialed. It reports whether this is the first failure since
 // the peer was last connected.
 func (d *Directory) Unreachable(p identity.PeerID, now time.Time) (news bool) {
-	d.end(p, now, now)
+	d.markDisconnected(p, now, now)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	e := d.entries[p]
@@ -135,11 +135,11 @@ func (d *Directory) Unreachable(p identity.PeerID, now time.Time) (news bool) {
 		return false
 	}
 	news = !e.failed
-	e.failed, e.failedAlive = true, e.gossipSightings >= echoesCount
+	e.failed, e.failedAlive = true, e.gossipSightings >= minGossipSightings
 	return news
 }
 
-func (d *Directory) end(p identity.PeerID, until, now time.Time) {
+func (d *Directory) markDisconnected(p identity.PeerID, until, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	e := d.entries[p]
@@ -148,15 +148,15 @@ func (d *Directory) end(p identity.PeerID, until, now time.Time) {
 	}
 	e.connected = false
 	if e.record == nil {
-		d.forget(p)
+		d.deleteEntry(p)
 		return
 	}
 	e.heard = time.Time{}
 	if e.until.After(until) {
 		e.until = until
 	}
-	if d.judge(e, now) {
-		d.tell()
+	if d.updateLiveness(e, now) {
+		d.notifyChanged()
 	}
 }
 
@@ -174,7 +174,7 @@ func (d *Directory) Doubtful(now time.Time) (some []identity.PeerID) {
 		if len(some) == maxDoubtful {
 			break
 		}
-		if p != d.self && e.record != nil && !e.missed && !d.judged(e, now) && now.Sub(e.seen) < 5*d.recordEvery()/2 {
+		if p != d.self && e.record != nil && !e.missed && !d.entryAlive(e, now) && now.Sub(e.seen) < 5*d.recordEvery()/2 {
 			some = append(some, p)
 		}
 	}
@@ -220,20 +220,20 @@ func (d *Directory) Expire(now time.Time) (silent []identity.PeerID, next time.T
 		if lost > 0 && e.isAlive {
 			e.until = e.until.Add(lost)
 		}
-		changed = d.judge(e, now) || changed
+		changed = d.updateLiveness(e, now) || changed
 		switch {
 		case e.isAlive && e.until.After(now) && e.until.Before(next):
 			next = e.until
 		case e.connected && now.Sub(e.until) > d.silence.now(now):
 			silent = append(silent, p)
-			e.givenUp = now
-		case !e.connected && !e.isAlive && now.Sub(e.seen) > forgetAfter:
-			d.forget(p)
+			e.timedOutAt = now
+		case !e.connected && !e.isAlive && now.Sub(e.seen) > deleteAfter:
+			d.deleteEntry(p)
 			changed = true
 		}
 	}
 	if changed {
-		d.tell()
+		d.notifyChanged()
 	}
 	if earliest := now.Add(MinPause); next.Before(earliest) {
 		next = earliest

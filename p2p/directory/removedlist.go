@@ -75,12 +75,12 @@ func (d *Directory) ForgetAll(removed []identity.PeerID) {
 	changed := false
 	for _, p := range removed {
 		if p != d.self && d.entries[p] != nil {
-			d.forget(p)
+			d.deleteEntry(p)
 			changed = true
 		}
 	}
 	if changed {
-		d.tell()
+		d.notifyChanged()
 	}
 }
 

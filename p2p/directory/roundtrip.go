@@ -15,12 +15,12 @@ type roundTrips struct {
 
 // minSamples is the number of samples needed for an estimate. Early samples are unreliable, because a node is busy
 // right after it starts.
-const fewTrips = 3
+const minSamples = 3
 
 // shortest returns the minimum round-trip time, or 0 if there are too few samples. Any time above the minimum is caused
 // by load or packet loss, not by distance.
 func (r *roundTrips) shortest() time.Duration {
-	if r == nil || r.n < fewTrips {
+	if r == nil || r.n < minSamples {
 		return 0
 	}
 	return slices.Min(r.took[:min(r.n, len(r.took))])

@@ -57,7 +57,7 @@ func (s *Sightings) AddTo(all map[identity.PeerID][]string, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for p, at := range s.of {
-		if now.Sub(at.when) > forgetAfter {
+		if now.Sub(at.when) > deleteAfter {
 			delete(s.of, p)
 			continue
 		}

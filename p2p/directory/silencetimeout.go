@@ -5,9 +5,9 @@ import (
 )
 
 const (
-	soonBack      = 10 * time.Second // a timed-out peer that reconnects within this time was only slow
-	mostTolerated = 30 * time.Second
-	calmFor       = time.Minute
+	falseAlarmWindow  = 10 * time.Second // a timed-out peer that reconnects within this time was only slow
+	maxSilenceTimeout = 30 * time.Second
+	silenceResetAfter = time.Minute
 )
 
 // silenceTimeout is how long a peer that counts as dead may stay unresponsive before its connections are closed. The
@@ -20,7 +20,7 @@ type silenceTimeout struct {
 }
 
 func (t *silenceTimeout) now(now time.Time) time.Duration {
-	if now.Sub(t.last) > calmFor {
+	if now.Sub(t.last) > silenceResetAfter {
 		return t.least
 	}
 	return max(t.least, t.grown)
@@ -30,6 +30,6 @@ func (t *silenceTimeout) now(now time.Time) time.Duration {
 // count once.
 func (t *silenceTimeout) falseAlarm(now time.Time) {
 	if before := t.now(now); now.Sub(t.last) > before {
-		t.grown, t.last = min(2*before, mostTolerated), now
+		t.grown, t.last = min(2*before, maxSilenceTimeout), now
 	}
 }

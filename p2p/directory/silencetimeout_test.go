@@ -25,7 +25,7 @@ func TestWhoIsLateIsGivenMoreTime(t *testing.T) {
 	}
 	for _, tc := range []struct{ away, want time.Duration }{
 		{0, 4 * time.Second}, {time.Second, 6 * time.Second}, {time.Second, 10 * time.Second}, {time.Second, 18 * time.Second},
-		{time.Second, 32 * time.Second}, {time.Second, 32 * time.Second}, {2 * calmFor, 4 * time.Second},
+		{time.Second, 32 * time.Second}, {time.Second, 32 * time.Second}, {2 * silenceResetAfter, 4 * time.Second},
 	} {
 		now = now.Add(tc.away)
 		d.Expire(now)

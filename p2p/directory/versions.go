@@ -56,7 +56,7 @@ func (d *Directory) Version() Version {
 	defer d.mu.Unlock()
 	var v Version
 	if d.leading != nil {
-		v.Term, v.Led = d.leading.Leadership.Term, d.led
+		v.Term, v.Led = d.leading.Leadership.Term, d.leadershipSeq
 	}
 	if e := d.entries[d.self]; e != nil {
 		v.Record = e.since
@@ -66,14 +66,14 @@ func (d *Directory) Version() Version {
 
 // resyncInterval is the minimum time between syncs with a peer whose version has not changed. Even if some of its
 // announcements were rejected, it would only send the same ones again.
-const askAgain = time.Minute
+const resyncInterval = time.Minute
 
 // Misses reports whether this node should sync with a peer whose directory has the given version.
 func (d *Directory) Misses(p identity.PeerID, theirs Version, now time.Time) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	e := d.entries[p]
-	if e != nil && e.asked == theirs && now.Sub(e.answered) < askAgain {
+	if e != nil && e.syncedVersion == theirs && now.Sub(e.syncedAt) < resyncInterval {
 		return false
 	}
 	if theirs.Record > 0 && (e == nil || e.record == nil || e.record.Sequence < theirs.Record) {
@@ -91,6 +91,6 @@ func (d *Directory) Answered(p identity.PeerID, theirs Version, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if e := d.entries[p]; e != nil {
-		e.asked, e.answered = theirs, now
+		e.syncedVersion, e.syncedAt = theirs, now
 	}
 }

@@ -26,10 +26,10 @@ const MeetTimeout = 4 * DialTimeout
 // onConnected handles a new connection. The side that dialed starts the handshake.
 func (h *Host) onConnected(n network.Network, c network.Conn) {
 	if n.Connectedness(c.RemotePeer()) == network.Connected {
-		h.waiters.note(c.RemotePeer())
+		h.waiters.notify(c.RemotePeer())
 	}
 	if c.Stat().Direction != network.DirOutbound {
-		if p := c.RemotePeer(); !h.unproven.add(c.ID(), caller{p, origin(c)}, h.acquainted) {
+		if p := c.RemotePeer(); !h.unauthenticated.add(c.ID(), caller{p, origin(c)}, h.isKnownPeer) {
 			h.log.Debug("too many connections of strangers, one is closed", "peer", identity.PeerOf(p))
 			h.Go(func(context.Context) { _ = c.CloseWithError(network.ConnRateLimited) })
 		}
@@ -47,28 +47,28 @@ func (h *Host) onConnected(n network.Network, c network.Conn) {
 
 func (h *Host) onDisconnected(n network.Network, c network.Conn) {
 	p := c.RemotePeer()
-	h.unproven.drop(c.ID())
-	h.noteEnded(c)
+	h.unauthenticated.drop(c.ID())
+	h.recordTCPClose(c)
 	h.sides.drop(p)
 	// If both sides dialed simultaneously, the connection that carried the handshake may close before the other one.
 	if greeted := h.roster.dropHandshake(p, c.ID()); (greeted || h.IsMember(p)) && n.Connectedness(p) != network.Connected {
-		h.parted(p)
+		h.onPeerDisconnected(p)
 	}
 	h.cfg.Notify(Parted{})
 }
 
 // onPeerDisconnected is called when a member's last connection has closed.
-func (h *Host) parted(p peer.ID) {
+func (h *Host) onPeerDisconnected(p peer.ID) {
 	h.traffic.unwatch(p)
 	h.directory.Disconnected(identity.PeerOf(p), time.Now())
 	h.log.Debug("disconnected", "peer", identity.PeerOf(p))
 }
 
 // onHandshakeDone is called when both sides have authenticated each other.
-func (h *Host) met(c network.Conn, dialled bool) {
+func (h *Host) onHandshakeDone(c network.Conn, dialled bool) {
 	p := c.RemotePeer()
 	h.libp2p.ConnManager().TagPeer(p, tag, 50)
-	h.noteMet(c)
+	h.recordPeerIP(c)
 	h.traffic.watch(p)
 	h.directory.Connected(identity.PeerOf(p), time.Now())
 	h.log.Debug("connected", "peer", identity.PeerOf(p), "dialled", dialled)
@@ -76,7 +76,7 @@ func (h *Host) met(c network.Conn, dialled bool) {
 	if c.IsClosed() { // if it closed before the handshake was recorded, onDisconnected did not clean up
 		h.roster.dropHandshake(p, c.ID())
 		if h.libp2p.Network().Connectedness(p) != network.Connected {
-			h.parted(p)
+			h.onPeerDisconnected(p)
 		}
 		h.cfg.Notify(Parted{})
 	}
@@ -127,7 +127,7 @@ func (h *Host) NoteAddresses(p peer.ID, texts []string) {
 func (h *Host) CloseStrangers() {
 	now := time.Now()
 	for _, c := range h.libp2p.Network().Conns() {
-		if now.Sub(c.Stat().Opened) > strangerStays && !h.roster.member(c.RemotePeer(), now) {
+		if now.Sub(c.Stat().Opened) > unauthenticatedTimeout && !h.roster.member(c.RemotePeer(), now) {
 			h.log.Debug("stranger's connection closed", "peer", identity.PeerOf(c.RemotePeer()))
 			_ = c.Close()
 		}

@@ -108,8 +108,8 @@ func closeIfDuplicate(s network.Stream, verdict error) {
 }
 
 // verifyProcess calls verifyHello and then checks for a duplicate identity.
-func (h *Host) judgeProcess(conn network.Conn, theirs Hello) (*identity.Certificate, error) {
-	c, err := h.judge(conn.RemotePeer(), theirs)
+func (h *Host) verifyProcess(conn network.Conn, theirs Hello) (*identity.Certificate, error) {
+	c, err := h.verifyHello(conn.RemotePeer(), theirs)
 	if err != nil {
 		return nil, err
 	}

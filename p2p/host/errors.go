@@ -12,5 +12,5 @@ var (
 	ErrClosed      = errors.New("mesh closed")
 	ErrNoLeader    = errors.New("the cluster has no leader at the moment")
 
-	errCrowded = errors.New("too many streams of peers that have proven nothing")
+	errTooManyUnauthenticated = errors.New("too many streams of peers that have proven nothing")
 )

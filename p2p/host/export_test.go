@@ -11,7 +11,7 @@ func (h *Host) Waiting() *Limit { return h.waiting }
 func (h *Host) Joining() *Limit { return h.joining }
 
 // ByTCP is whom the host's gate does not let be dialled by QUIC.
-func (h *Host) ByTCP(p peer.ID) bool { return h.byTCP(p) }
+func (h *Host) ByTCP(p peer.ID) bool { return h.recentlyOnTCP(p) }
 
 // SideTransport dials side connections, whoever is at the other end.
 func (h *Host) SideTransport() transport.Transport { return h.libp2p.side }
@@ -31,9 +31,11 @@ const (
 // CompleteHandshake does what follows a handshake, also where its connection has ended meanwhile.
 func (h *Host) CompleteHandshake(c network.Conn) (news bool) {
 	news = h.roster.completeHandshake(c.RemotePeer(), c.ID())
-	h.met(c, false)
+	h.onHandshakeDone(c, false)
 	return news
 }
 
 // DropHandshake does what the end of a handshake's connection does while there is another.
-func (h *Host) DropHandshake(p peer.ID) bool { return h.roster.dropHandshake(p, h.roster.greetedOn(p)) }
+func (h *Host) DropHandshake(p peer.ID) bool {
+	return h.roster.dropHandshake(p, h.roster.handshakeConn(p))
+}

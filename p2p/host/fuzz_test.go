@@ -37,7 +37,7 @@ func FuzzHello(f *testing.F) {
 		if ReadFrame(bytes.NewReader(raw), MaxHello, &h) != nil {
 			return
 		}
-		if c, err := m.judge(stranger, h); err == nil {
+		if c, err := m.verifyHello(stranger, h); err == nil {
 			t.Errorf("a stranger passes as %+v", c)
 		}
 	})

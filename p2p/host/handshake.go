@@ -61,16 +61,16 @@ func (h *Host) handshake(ctx context.Context, p peer.ID) error {
 	if h.roster.handshakeDone(p, now) {
 		return nil
 	}
-	if err := h.roster.refusedLately(p, now); err != nil {
+	if err := h.roster.recentRejection(p, now); err != nil {
 		return err
 	}
-	g, mine := h.roster.begin(p)
+	g, mine := h.roster.beginHandshake(p)
 	if mine && !h.Go(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, greetTimeout)
+		ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 		defer cancel()
-		h.roster.end(p, g, h.introduce(ctx, p))
+		h.roster.finishHandshake(p, g, h.sendHello(ctx, p))
 	}) {
-		h.roster.end(p, g, ErrClosed)
+		h.roster.finishHandshake(p, g, ErrClosed)
 	}
 	select {
 	case <-g.done:
@@ -80,27 +80,27 @@ func (h *Host) handshake(ctx context.Context, p peer.ID) error {
 	}
 }
 
-func (r *roster) begin(p peer.ID) (g *greeting, mine bool) {
+func (r *roster) beginHandshake(p peer.ID) (g *pendingHandshake, mine bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if g := r.greeting[p]; g != nil {
+	if g := r.pending[p]; g != nil {
 		return g, false
 	}
-	g = &greeting{done: make(chan struct{})}
-	r.greeting[p] = g
+	g = &pendingHandshake{done: make(chan struct{})}
+	r.pending[p] = g
 	return g, true
 }
 
-func (r *roster) end(p peer.ID, g *greeting, err error) {
+func (r *roster) finishHandshake(p peer.ID, g *pendingHandshake, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.greeting, p)
+	delete(r.pending, p)
 	g.err = err
 	close(g.done)
 }
 
 // sendHello runs the dialer's side of the handshake.
-func (h *Host) introduce(ctx context.Context, p peer.ID) error {
+func (h *Host) sendHello(ctx context.Context, p peer.ID) error {
 	ctx = network.WithNoDial(ctx, "greeting")
 	s, err := h.libp2p.NewStream(ctx, p, HelloProtocol)
 	if err != nil {
@@ -122,7 +122,7 @@ func (h *Host) introduce(ctx context.Context, p peer.ID) error {
 	if err != nil {
 		return fmt.Errorf("%w: greet %s: %w", ErrUnreachable, identity.PeerOf(p).Short(), err)
 	}
-	c, verdict := h.judgeProcess(s.Conn(), theirs)
+	c, verdict := h.verifyProcess(s.Conn(), theirs)
 	reply := Hello{}
 	if verdict != nil {
 		reply.Refusal = RefusalOf(verdict)
@@ -143,10 +143,10 @@ func (h *Host) introduce(ctx context.Context, p peer.ID) error {
 		return fmt.Errorf("%w: greet %s: %w", ErrUnreachable, identity.PeerOf(p).Short(), err)
 	}
 	if h.roster.setProcess(p, theirs.Process) {
-		h.supersede(s.Conn(), 0)
+		h.closeSuperseded(s.Conn(), 0)
 	}
 	if h.roster.completeHandshake(p, s.Conn().ID()) {
-		h.met(s.Conn(), true)
+		h.onHandshakeDone(s.Conn(), true)
 	}
 	return nil
 }
@@ -162,7 +162,7 @@ func (h *Host) introduction(to peer.ID) Hello {
 func (h *Host) answerHello(s network.Stream) {
 	defer s.Close()
 	p := s.Conn().RemotePeer()
-	if err := s.SetDeadline(time.Now().Add(greetTimeout)); err != nil {
+	if err := s.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		_ = s.Reset()
 		return
 	}
@@ -180,7 +180,7 @@ func (h *Host) answerHello(s network.Stream) {
 		}
 		return
 	}
-	c, verdict := h.judgeProcess(s.Conn(), theirs)
+	c, verdict := h.verifyProcess(s.Conn(), theirs)
 	if verdict != nil {
 		mine.Refusal = RefusalOf(verdict)
 	} else {
@@ -200,24 +200,24 @@ func (h *Host) answerHello(s network.Stream) {
 	case last.Refusal != nil:
 		h.refusedBy(p, last.Refusal.Err())
 	default:
-		apart := crossing
+		apart := simultaneousDialWindow
 		if h.roster.setProcess(p, theirs.Process) {
 			apart = 0
 		}
-		h.supersede(s.Conn(), apart)
+		h.closeSuperseded(s.Conn(), apart)
 		if h.roster.completeHandshake(p, s.Conn().ID()) {
-			h.met(s.Conn(), false)
+			h.onHandshakeDone(s.Conn(), false)
 		}
 	}
 }
 
 // simultaneousDialWindow is the largest gap between the two connections of nodes that dial each other at the same time.
-const crossing = time.Second
+const simultaneousDialWindow = time.Second
 
 // closeSuperseded closes the connections to a peer that are older than fresh by more than apart. A peer repeats the
 // handshake only if it has lost its earlier connections, typically by restarting. Over QUIC, this side would not notice
 // that until the idle timeout, and would keep opening streams on a dead connection.
-func (h *Host) supersede(fresh network.Conn, apart time.Duration) {
+func (h *Host) closeSuperseded(fresh network.Conn, apart time.Duration) {
 	p := fresh.RemotePeer()
 	for _, c := range h.libp2p.Network().ConnsToPeer(p) {
 		if fresh.Stat().Opened.Sub(c.Stat().Opened) > apart {
@@ -229,7 +229,7 @@ func (h *Host) supersede(fresh network.Conn, apart time.Duration) {
 }
 
 // verifyHello checks that a Hello contains a valid certificate for the peer that libp2p authenticated.
-func (h *Host) judge(p peer.ID, theirs Hello) (*identity.Certificate, error) {
+func (h *Host) verifyHello(p peer.ID, theirs Hello) (*identity.Certificate, error) {
 	id := identity.PeerOf(p)
 	if theirs.Cluster != h.id.Cluster {
 		return nil, fmt.Errorf("peer %s %w (its cluster: %.64q, ours: %q)", id, identity.ErrOtherCluster, theirs.Cluster, h.id.Cluster)
@@ -254,7 +254,7 @@ func (h *Host) judge(p peer.ID, theirs Hello) (*identity.Certificate, error) {
 // TurnAway records that this node rejected a peer. It logs at most once a minute per peer.
 func (h *Host) TurnAway(p peer.ID, err error) {
 	now := time.Now()
-	h.roster.refuse(p, err, now)
+	h.roster.reject(p, err, now)
 	if h.refusals.Allow(identity.PeerOf(p), now) {
 		h.log.Warn("peer refused", "peer", identity.PeerOf(p), "err", err)
 	}

@@ -90,7 +90,7 @@ type Host struct {
 	tasks     sync.WaitGroup
 	handlers  map[string]network.StreamHandler
 	listeners map[string]*listener  // by protocol; only these protocols are served on side connections
-	metAt     map[peer.ID]net.IP    // IP address of each peer at its last handshake; see Ended
+	lastIP    map[peer.ID]net.IP    // IP address of each peer at its last handshake; see Ended
 	overTCP   map[peer.ID]time.Time // when each peer's last TCP connection closed; see recentlyOnTCP
 }
 
@@ -100,7 +100,7 @@ func New(cfg Config) *Host {
 		cfg: cfg, log: cfg.Log, id: cfg.Identity, directory: cfg.Directory, roster: newRoster(cfg.Identity),
 		traffic: newTraffic("/muster/" + cfg.Identity.Cluster + "/"), limits: newLimits(), created: time.Now(),
 		ready: make(chan struct{}), done: make(chan struct{}), handlers: map[string]network.StreamHandler{}, listeners: map[string]*listener{},
-		metAt: map[peer.ID]net.IP{}, overTCP: map[peer.ID]time.Time{},
+		lastIP: map[peer.ID]net.IP{}, overTCP: map[peer.ID]time.Time{},
 	}
 }
 
@@ -113,8 +113,8 @@ func (h *Host) Start(ctx context.Context) error {
 	}
 	l, err := newLibp2p(Libp2pConfig{
 		Key: h.id.Key, Addrs: h.cfg.Advertise, choose: choose, Transports: h.cfg.Transports,
-		Gate: Gate{Any: h.cfg.Allow, Direct: h.cfg.AllowDirect, ByTCP: h.byTCP}, Relayed: true, traffic: h.traffic, Transport: h.cfg.Transport,
-		side: func(c transport.CapableConn) { h.keepSide(c, network.DirInbound) },
+		Gate: Gate{Any: h.cfg.Allow, Direct: h.cfg.AllowDirect, ByTCP: h.recentlyOnTCP}, Relayed: true, traffic: h.traffic, Transport: h.cfg.Transport,
+		side: func(c transport.CapableConn) { h.addSideConnection(c, network.DirInbound) },
 	})
 	if err != nil {
 		return err
@@ -125,7 +125,7 @@ func (h *Host) Start(ctx context.Context) error {
 		l.SetStreamHandler(h.Protocol(name), f)
 	}
 	h.mu.Unlock()
-	l.SetStreamHandler(HelloProtocol, bounded(h.handshakeLimit, h.tracked(h.answerHello)))
+	l.SetStreamHandler(HelloProtocol, withLimit(h.handshakeLimit, h.tracked(h.answerHello)))
 	l.Network().Notify(&network.NotifyBundle{ConnectedF: h.onConnected, DisconnectedF: h.onDisconnected})
 	return nil
 }
@@ -228,12 +228,12 @@ func (h *Host) Handle(protocol string, f func(ctx context.Context, s Stream)) {
 
 // HandleLimited is like Handle, but limits the number of concurrent streams with l.
 func (h *Host) HandleLimited(protocol string, l *Limit, f func(ctx context.Context, s Stream)) {
-	h.handle(protocol, bounded(perPeer(l), h.serve(f)))
+	h.handle(protocol, withLimit(perPeer(l), h.serve(f)))
 }
 
 // HandleStrangers registers a handler that also receives streams from unauthenticated peers.
 func (h *Host) HandleStrangers(protocol string, f func(ctx context.Context, s network.Stream)) {
-	h.handle(protocol, bounded(perOrigin(h.joining), h.tracked(func(s network.Stream) { f(h.ctx, s) })))
+	h.handle(protocol, withLimit(perOrigin(h.joining), h.tracked(func(s network.Stream) { f(h.ctx, s) })))
 }
 
 func (h *Host) handle(protocol string, f network.StreamHandler) {
@@ -257,8 +257,8 @@ func (h *Host) unhandle(protocol string) {
 
 // serve wraps f so that it receives only streams from members, with a limit on concurrent streams per member.
 func (h *Host) serve(f func(context.Context, Stream)) network.StreamHandler {
-	return bounded(perPeer(NewLimit(maxOfMember, maxStreams)), h.tracked(func(s network.Stream) {
-		if err := h.admitted(h.ctx, s); err != nil {
+	return withLimit(perPeer(NewLimit(maxOfMember, maxStreams)), h.tracked(func(s network.Stream) {
+		if err := h.authenticateLimited(h.ctx, s); err != nil {
 			h.log.Debug("stream refused", "peer", identity.PeerOf(s.Conn().RemotePeer()), "protocol", s.Protocol(), "err", err)
 			_ = s.Close()
 			return
@@ -278,11 +278,11 @@ func (h *Host) Dial(ctx context.Context, to identity.PeerID, protocol string) (S
 // dialer writes first. If the member rejects the stream, the first Read returns the error.
 func (h *Host) DialEarly(ctx context.Context, to identity.PeerID, protocol string) (Stream, error) {
 	return h.dial(ctx, to, protocol, func(ctx context.Context, to peer.ID, protocol string) (Stream, error) {
-		s, err := h.begin(ctx, to, h.Protocol(protocol))
+		s, err := h.newStream(ctx, to, h.Protocol(protocol))
 		if err != nil {
 			return nil, err
 		}
-		return &early{stream: stream{s}}, nil
+		return &earlyStream{stream: stream{s}}, nil
 	})
 }
 

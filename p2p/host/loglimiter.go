@@ -17,13 +17,13 @@ type LogLimiter struct {
 func (q *LogLimiter) Allow(p identity.PeerID, now time.Time) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if last, ok := q.last[p]; ok && now.Sub(last) < strangerQuiet {
+	if last, ok := q.last[p]; ok && now.Sub(last) < rejectionLogInterval {
 		return false
 	}
 	if q.last == nil {
 		q.last = map[identity.PeerID]time.Time{}
 	}
-	if len(q.last) >= maxStrangers {
+	if len(q.last) >= maxRejectedPeers {
 		for old := range q.last {
 			delete(q.last, old)
 			break

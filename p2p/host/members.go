@@ -18,10 +18,10 @@ func (h *Host) HandshakeDone(p peer.ID) bool { return h.roster.handshakeDone(p, 
 
 // HandshakeOn returns the ID of the open connection on which the handshake with a peer completed, or "" if there is
 // none.
-func (h *Host) HandshakeOn(p peer.ID) string { return h.roster.greetedOn(p) }
+func (h *Host) HandshakeOn(p peer.ID) string { return h.roster.handshakeConn(p) }
 
 // Connected returns all members for which HandshakeDone is true.
-func (h *Host) Connected() map[identity.PeerID]bool { return h.roster.allMet(time.Now()) }
+func (h *Host) Connected() map[identity.PeerID]bool { return h.roster.connectedMembers(time.Now()) }
 
 // Renewed replaces a member's cached certificate if c is newer.
 func (h *Host) Renewed(c *identity.Certificate) { h.roster.renewed(c) }

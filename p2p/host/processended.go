@@ -16,7 +16,7 @@ import (
 )
 
 // maxTrackedPeers limits the maps Host.lastIP and Host.overTCP. Only a few peers are ever looked up in them.
-const maxMetAt = 1024
+const maxTrackedPeers = 1024
 
 // machineOf returns the remote IP address of a connection, or nil if the connection is relayed.
 func machineOf(c network.Conn) net.IP {
@@ -28,26 +28,26 @@ func machineOf(c network.Conn) net.IP {
 }
 
 // recordPeerIP records the IP address of the peer on a connection.
-func (h *Host) noteMet(c network.Conn) {
+func (h *Host) recordPeerIP(c network.Conn) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if len(h.metAt) >= maxMetAt {
-		clear(h.metAt)
+	if len(h.lastIP) >= maxTrackedPeers {
+		clear(h.lastIP)
 	}
-	h.metAt[c.RemotePeer()] = machineOf(c)
+	h.lastIP[c.RemotePeer()] = machineOf(c)
 }
 
 // tcpOnlyPeriod is how long after a TCP connection closes the peer is not dialed over QUIC.
-const tcpReaches = time.Minute
+const tcpOnlyPeriod = time.Minute
 
 // recordTCPClose records when a direct TCP connection to a peer closed.
-func (h *Host) noteEnded(c network.Conn) {
+func (h *Host) recordTCPClose(c network.Conn) {
 	if _, err := c.RemoteMultiaddr().ValueForProtocol(ma.P_TCP); err != nil || IsRelayed(c.RemoteMultiaddr()) {
 		return
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if len(h.overTCP) >= maxMetAt {
+	if len(h.overTCP) >= maxTrackedPeers {
 		clear(h.overTCP)
 	}
 	h.overTCP[c.RemotePeer()] = time.Now()
@@ -56,10 +56,10 @@ func (h *Host) noteEnded(c network.Conn) {
 // recentlyOnTCP reports whether a peer was recently connected over TCP, in which case it is not dialed over QUIC. While
 // the peer's daemon restarts, TCP dials are refused but a QUIC dial keeps waiting, so QUIC would win. The next exit of
 // the peer's process would then go unnoticed.
-func (h *Host) byTCP(p peer.ID) bool {
+func (h *Host) recentlyOnTCP(p peer.ID) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return time.Since(h.overTCP[p]) < tcpReaches
+	return time.Since(h.overTCP[p]) < tcpOnlyPeriod
 }
 
 // Ended reports whether a peer's process has definitely exited, that is, whether its machine refuses connections to the
@@ -70,8 +70,8 @@ func (h *Host) Ended(ctx context.Context, p identity.PeerID) bool {
 		return false
 	}
 	ended := false
-	for _, address := range h.listened(id) {
-		if ended = nobodyListens(ctx, address); !ended {
+	for _, address := range h.tcpAddrs(id) {
+		if ended = connectionRefused(ctx, address); !ended {
 			break
 		}
 	}
@@ -79,16 +79,16 @@ func (h *Host) Ended(ctx context.Context, p identity.PeerID) bool {
 }
 
 // connectionRefused reports whether a TCP connection to address is refused.
-func nobodyListens(ctx context.Context, address *net.TCPAddr) bool {
-	err := knock(ctx, address)
+func connectionRefused(ctx context.Context, address *net.TCPAddr) bool {
+	err := probeTCP(ctx, address)
 	if errors.Is(err, syscall.ECONNRESET) { // the kernel was still closing the process's sockets
-		err = knock(ctx, address)
+		err = probeTCP(ctx, address)
 	}
 	return errors.Is(err, syscall.ECONNREFUSED)
 }
 
 // probeTCP connects to address and waits for the first byte, which a libp2p listener sends unprompted.
-func knock(ctx context.Context, address *net.TCPAddr) error {
+func probeTCP(ctx context.Context, address *net.TCPAddr) error {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address.String())
 	if err != nil {
 		return err
@@ -100,9 +100,9 @@ func knock(ctx context.Context, address *net.TCPAddr) error {
 }
 
 // tcpAddrs returns a peer's TCP addresses on the machine from which it last connected or is now connected.
-func (h *Host) listened(id peer.ID) (found []*net.TCPAddr) {
+func (h *Host) tcpAddrs(id peer.ID) (found []*net.TCPAddr) {
 	h.mu.Lock()
-	ip := h.metAt[id]
+	ip := h.lastIP[id]
 	h.mu.Unlock()
 	if conns := h.libp2p.Network().ConnsToPeer(id); ip == nil && len(conns) > 0 {
 		ip = machineOf(conns[0])

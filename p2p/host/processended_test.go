@@ -24,7 +24,7 @@ func TestAResetIsNoProofOfAnEnd(t *testing.T) {
 					conn.Close()
 				}
 			}()
-			if got := nobodyListens(t.Context(), l.Addr().(*net.TCPAddr)); got != ends {
+			if got := connectionRefused(t.Context(), l.Addr().(*net.TCPAddr)); got != ends {
 				t.Errorf("nobody listens: %t", got)
 			}
 		})

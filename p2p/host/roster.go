@@ -11,35 +11,35 @@ import (
 )
 
 const (
-	maxStrangers  = 1024             // maximum number of rejected peers that are tracked
-	strangerQuiet = time.Minute      // a rejected peer is logged at most once per interval
-	refusalHolds  = 2 * time.Second  // how long a rejection is cached before the handshake is retried
-	maxMembers    = 1 << 16          // maximum number of cached certificates
-	greetTimeout  = 3 * time.Second  // timeout for one exchange of certificates
-	strangerStays = 30 * time.Second // connections without a certificate are closed after this time
+	maxRejectedPeers       = 1024             // maximum number of rejected peers that are tracked
+	rejectionLogInterval   = time.Minute      // a rejected peer is logged at most once per interval
+	rejectionTTL           = 2 * time.Second  // how long a rejection is cached before the handshake is retried
+	maxMembers             = 1 << 16          // maximum number of cached certificates
+	handshakeTimeout       = 3 * time.Second  // timeout for one exchange of certificates
+	unauthenticatedTimeout = 30 * time.Second // connections without a certificate are closed after this time
 )
 
 // roster tracks the peers whose certificates were verified and the peers that were rejected.
 type roster struct {
-	id        *identity.Identity
-	mu        sync.Mutex
-	members   map[peer.ID]*identity.Certificate
-	greeted   map[peer.ID]string    // ID of the connection on which each peer's handshake completed
-	greeting  map[peer.ID]*greeting // handshakes in progress
-	strangers map[peer.ID]stranger
-	processes map[peer.ID]processes
-	refusing  map[peer.ID]error // errors returned by the members that reject this node
-	removed   map[identity.PeerID]bool
+	id         *identity.Identity
+	mu         sync.Mutex
+	members    map[peer.ID]*identity.Certificate
+	handshakes map[peer.ID]string            // ID of the connection on which each peer's handshake completed
+	pending    map[peer.ID]*pendingHandshake // handshakes in progress
+	rejected   map[peer.ID]rejection
+	processes  map[peer.ID]processes
+	refusing   map[peer.ID]error // errors returned by the members that reject this node
+	removed    map[identity.PeerID]bool
 
 	duplicateAt map[peer.ID]bool // peers that have rejected this process as a clone
 }
 
-type greeting struct {
+type pendingHandshake struct {
 	done chan struct{}
 	err  error // set before done is closed
 }
 
-type stranger struct {
+type rejection struct {
 	err   error
 	since time.Time
 }
@@ -47,8 +47,8 @@ type stranger struct {
 func newRoster(id *identity.Identity) *roster {
 	return &roster{
 		id:      id,
-		members: map[peer.ID]*identity.Certificate{}, greeted: map[peer.ID]string{},
-		greeting: map[peer.ID]*greeting{}, strangers: map[peer.ID]stranger{}, processes: map[peer.ID]processes{}, refusing: map[peer.ID]error{}, removed: map[identity.PeerID]bool{},
+		members: map[peer.ID]*identity.Certificate{}, handshakes: map[peer.ID]string{},
+		pending: map[peer.ID]*pendingHandshake{}, rejected: map[peer.ID]rejection{}, processes: map[peer.ID]processes{}, refusing: map[peer.ID]error{}, removed: map[identity.PeerID]bool{},
 		duplicateAt: map[peer.ID]bool{},
 	}
 }
@@ -79,15 +79,15 @@ func (r *roster) certificate(p peer.ID, now time.Time) *identity.Certificate {
 func (r *roster) handshakeDone(p peer.ID, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.greeted[p] != "" && r.valid(p, now)
+	return r.handshakes[p] != "" && r.valid(p, now)
 }
 
 // connectedMembers returns the members with a completed handshake.
-func (r *roster) allMet(now time.Time) map[identity.PeerID]bool {
+func (r *roster) connectedMembers(now time.Time) map[identity.PeerID]bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	all := make(map[identity.PeerID]bool, len(r.greeted))
-	for p, conn := range r.greeted {
+	all := make(map[identity.PeerID]bool, len(r.handshakes))
+	for p, conn := range r.handshakes {
 		if conn != "" && r.valid(p, now) {
 			all[r.members[p].Peer] = true
 		}
@@ -101,14 +101,14 @@ func (r *roster) admit(p peer.ID, c *identity.Certificate) {
 	defer r.mu.Unlock()
 	if len(r.members) >= maxMembers {
 		for old := range r.members {
-			if r.greeted[old] == "" {
+			if r.handshakes[old] == "" {
 				delete(r.members, old)
 				break
 			}
 		}
 	}
 	r.members[p] = c
-	delete(r.strangers, p)
+	delete(r.rejected, p)
 }
 
 // renewed replaces the certificate from a member's handshake if c is newer.
@@ -128,9 +128,9 @@ func (r *roster) renewed(c *identity.Certificate) {
 func (r *roster) completeHandshake(p peer.ID, conn string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	news := r.greeted[p] == ""
+	news := r.handshakes[p] == ""
 	if news {
-		r.greeted[p] = conn
+		r.handshakes[p] = conn
 		delete(r.refusing, p)
 	}
 	return news
@@ -140,39 +140,39 @@ func (r *roster) completeHandshake(p peer.ID, conn string) bool {
 func (r *roster) dropHandshake(p peer.ID, conn string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.greeted[p] != conn {
+	if r.handshakes[p] != conn {
 		return false
 	}
-	delete(r.greeted, p)
+	delete(r.handshakes, p)
 	return true
 }
 
 // handshakeConn returns the ID of the connection on which the peer's handshake completed, or "" if there is none.
-func (r *roster) greetedOn(p peer.ID) string {
+func (r *roster) handshakeConn(p peer.ID) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.greeted[p]
+	return r.handshakes[p]
 }
 
 // reject records that this node rejected a peer.
-func (r *roster) refuse(p peer.ID, err error, now time.Time) {
+func (r *roster) reject(p peer.ID, err error, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.strangers) >= maxStrangers {
-		for old := range r.strangers {
-			delete(r.strangers, old)
+	if len(r.rejected) >= maxRejectedPeers {
+		for old := range r.rejected {
+			delete(r.rejected, old)
 			break
 		}
 	}
-	r.strangers[p] = stranger{err: err, since: now}
+	r.rejected[p] = rejection{err: err, since: now}
 }
 
 // recentRejection returns the cached reason for rejecting a peer, if any. The cache makes a peer that keeps retrying
 // cheap to handle.
-func (r *roster) refusedLately(p peer.ID, now time.Time) error {
+func (r *roster) recentRejection(p peer.ID, now time.Time) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if s, ok := r.strangers[p]; ok && now.Sub(s.since) < refusalHolds {
+	if s, ok := r.rejected[p]; ok && now.Sub(s.since) < rejectionTTL {
 		return s.err
 	}
 	return nil
@@ -182,10 +182,10 @@ func (r *roster) refusedLately(p peer.ID, now time.Time) error {
 func (r *roster) refusedBy(p peer.ID, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.refusing) < maxStrangers {
+	if len(r.refusing) < maxRejectedPeers {
 		r.refusing[p] = err
 	}
-	if errors.Is(err, ErrTwin) && len(r.duplicateAt) < maxStrangers {
+	if errors.Is(err, ErrTwin) && len(r.duplicateAt) < maxRejectedPeers {
 		r.duplicateAt[p] = true
 	}
 }

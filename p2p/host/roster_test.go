@@ -29,7 +29,7 @@ func TestExpiredCertificateEndsService(t *testing.T) {
 }
 
 func TestConnectionsOfStrangersAreBounded(t *testing.T) {
-	var u unproven
+	var u unauthenticatedConns
 	known := func(p peer.ID) bool { return p[0] == 'm' }
 	add := func(kind string, i int, from string) bool {
 		return u.add(fmt.Sprint(kind, i), caller{peer.ID(fmt.Sprint(kind, i)), from}, known)

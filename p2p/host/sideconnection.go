@@ -142,7 +142,7 @@ func (h *Host) sideConnection(ctx context.Context, p peer.ID) (transport.Capable
 	if c := h.sides.open(p); c != nil {
 		return c, nil
 	}
-	failed, addresses := ErrNoSideConnection, h.listened(p)
+	failed, addresses := ErrNoSideConnection, h.tcpAddrs(p)
 	if h.libp2p.side == nil || len(addresses) == 0 || !h.sides.mayDial(p, time.Now()) {
 		return nil, failed
 	}
@@ -153,7 +153,7 @@ func (h *Host) sideConnection(ctx context.Context, p peer.ID) (transport.Capable
 			c, err = h.libp2p.side.Dial(ctx, address, p)
 		}
 		if err == nil {
-			h.keepSide(c, network.DirOutbound)
+			h.addSideConnection(c, network.DirOutbound)
 			return c, nil
 		}
 		failed = fmt.Errorf("%w: %w", ErrNoSideConnection, err)
@@ -162,7 +162,7 @@ func (h *Host) sideConnection(ctx context.Context, p peer.ID) (transport.Capable
 }
 
 // addSideConnection starts serving a new side connection, or closes it if the peer is not a connected member.
-func (h *Host) keepSide(c transport.CapableConn, dir network.Direction) {
+func (h *Host) addSideConnection(c transport.CapableConn, dir network.Direction) {
 	p := c.RemotePeer()
 	if !h.IsMember(p) {
 		closeSide(c)
@@ -196,7 +196,7 @@ func (h *Host) serveSide(ctx context.Context, c transport.CapableConn) {
 }
 
 func readSideName(s network.MuxedStream) (string, error) {
-	if err := s.SetReadDeadline(time.Now().Add(greetTimeout)); err != nil {
+	if err := s.SetReadDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return "", err
 	}
 	name, err := ReadRaw(s, maxSideName)

@@ -71,7 +71,7 @@ func (h *Host) authenticate(ctx context.Context, s network.Stream) error {
 
 // newStream connects to a peer, completes the handshake and opens a stream. Opening the stream is subject to the
 // negotiation timeout.
-func (h *Host) begin(ctx context.Context, to peer.ID, proto protocol.ID) (network.Stream, error) {
+func (h *Host) newStream(ctx context.Context, to peer.ID, proto protocol.ID) (network.Stream, error) {
 	if err := h.Meet(ctx, to); err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func (h *Host) begin(ctx context.Context, to peer.ID, proto protocol.ID) (networ
 
 // open opens a stream to a member and waits for the status byte.
 func (h *Host) open(ctx context.Context, to peer.ID, proto protocol.ID) (network.Stream, error) {
-	s, err := h.begin(ctx, to, proto)
+	s, err := h.newStream(ctx, to, proto)
 	if err != nil {
 		return nil, err
 	}
@@ -109,12 +109,12 @@ func (h *Host) open(ctx context.Context, to peer.ID, proto protocol.ID) (network
 
 // earlyStream is a stream that can be written to before the peer has accepted it. The first Read consumes the status
 // byte.
-type early struct {
+type earlyStream struct {
 	stream
 	welcome bool // the status byte has been read; accessed only by the reader
 }
 
-func (s *early) Read(b []byte) (int, error) {
+func (s *earlyStream) Read(b []byte) (int, error) {
 	if !s.welcome {
 		if err := ReadWelcome(s.Stream); err != nil {
 			return 0, DialError(s.Conn().RemotePeer(), s.Protocol(), err)
@@ -183,7 +183,7 @@ func (l *listener) enqueue(_ context.Context, s Stream) {
 		_ = s.Reset()
 		return
 	}
-	s = &counted{Stream: s, end: sync.OnceFunc(func() { l.open.Leave(who) })}
+	s = &counted{Stream: s, release: sync.OnceFunc(func() { l.open.Leave(who) })}
 	select {
 	case <-l.closed:
 	default:
@@ -200,11 +200,11 @@ func (l *listener) enqueue(_ context.Context, s Stream) {
 // counted is a stream that releases its slot in a Limit when it is closed.
 type counted struct {
 	Stream
-	end func()
+	release func()
 }
 
-func (c *counted) Close() error { c.end(); return c.Stream.Close() }
-func (c *counted) Reset() error { c.end(); return c.Stream.Reset() }
+func (c *counted) Close() error { c.release(); return c.Stream.Close() }
+func (c *counted) Reset() error { c.release(); return c.Stream.Reset() }
 
 func (l *listener) Accept() (net.Conn, error) {
 	select {

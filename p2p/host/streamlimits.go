@@ -31,11 +31,11 @@ const (
 
 // limits holds a host's resource limiters.
 type limits struct {
-	waiting   *Limit     // streams from unknown peers
-	joining   *Limit     // join requests
-	returning *Limit     // streams from known peers that have not authenticated yet
-	unproven  unproven   // connections from unknown peers
-	refusals  LogLimiter // log messages about rejections
+	waiting         *Limit               // streams from unknown peers
+	joining         *Limit               // join requests
+	returning       *Limit               // streams from known peers that have not authenticated yet
+	unauthenticated unauthenticatedConns // connections from unknown peers
+	refusals        LogLimiter           // log messages about rejections
 }
 
 func newLimits() limits {
@@ -93,7 +93,7 @@ func perOrigin(b *Limit) limitFunc {
 
 // handshakeLimit is the limitFunc for peers that have not yet authenticated on this connection.
 func (h *Host) handshakeLimit(s network.Stream) (*Limit, string) {
-	if p := s.Conn().RemotePeer(); h.acquainted(p) {
+	if p := s.Conn().RemotePeer(); h.isKnownPeer(p) {
 		return h.returning, string(p)
 	}
 	return h.waiting, origin(s.Conn())
@@ -101,7 +101,7 @@ func (h *Host) handshakeLimit(s network.Stream) (*Limit, string) {
 
 // isKnownPeer reports whether a peer was a member according to this node's latest information. libp2p authenticates
 // peer IDs, so another host cannot pose as that peer.
-func (h *Host) acquainted(p peer.ID) bool {
+func (h *Host) isKnownPeer(p peer.ID) bool {
 	id := identity.PeerOf(p)
 	if h.roster.isRemoved(id) {
 		return false
@@ -129,7 +129,7 @@ func origin(c network.Conn) string {
 }
 
 // withLimit wraps a stream handler so that streams beyond the limit are reset.
-func bounded(at limitFunc, f network.StreamHandler) network.StreamHandler {
+func withLimit(at limitFunc, f network.StreamHandler) network.StreamHandler {
 	return func(s network.Stream) {
 		b, who := at(s)
 		if !b.Enter(who) {
@@ -142,7 +142,7 @@ func bounded(at limitFunc, f network.StreamHandler) network.StreamHandler {
 }
 
 // unauthenticatedConns tracks incoming connections whose peers have not proven their membership.
-type unproven struct {
+type unauthenticatedConns struct {
 	mu    sync.Mutex
 	conns map[string]caller
 }
@@ -154,7 +154,7 @@ type caller struct {
 
 // add registers a connection and reports whether it is within the limits. Connections of peers for which known returns
 // true are not counted, even if the peer became known after it connected.
-func (u *unproven) add(conn string, v caller, known func(peer.ID) bool) bool {
+func (u *unauthenticatedConns) add(conn string, v caller, known func(peer.ID) bool) bool {
 	if known(v.peer) {
 		return true
 	}
@@ -180,14 +180,14 @@ func (u *unproven) add(conn string, v caller, known func(peer.ID) bool) bool {
 	return true
 }
 
-func (u *unproven) drop(conn string) {
+func (u *unauthenticatedConns) drop(conn string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	delete(u.conns, conn)
 }
 
 // authenticateLimited calls authenticate, and applies handshakeLimit if the peer is not a verified member yet.
-func (h *Host) admitted(ctx context.Context, s network.Stream) error {
+func (h *Host) authenticateLimited(ctx context.Context, s network.Stream) error {
 	p := s.Conn().RemotePeer()
 	if h.roster.member(p, time.Now()) {
 		return h.authenticate(ctx, s)
@@ -195,7 +195,7 @@ func (h *Host) admitted(ctx context.Context, s network.Stream) error {
 	b, who := h.handshakeLimit(s)
 	if !b.Enter(who) {
 		_ = s.ResetWithError(network.StreamRateLimited)
-		return errCrowded
+		return errTooManyUnauthenticated
 	}
 	defer b.Leave(who)
 	return h.authenticate(ctx, s)

@@ -38,21 +38,21 @@ func (h *Host) Heard(p peer.ID) time.Time {
 type traffic struct {
 	cluster string // prefix of the cluster's protocol IDs
 	mu      sync.RWMutex
-	by      map[protocol.ID]*carried // bounded by the number of handlers
-	heard   sync.Map                 // maps each connected member's peer.ID to an *atomic.Int64 in Unix nanoseconds
+	by      map[protocol.ID]*protocolCounters // bounded by the number of handlers
+	heard   sync.Map                          // maps each connected member's peer.ID to an *atomic.Int64 in Unix nanoseconds
 }
 
-type carried struct{ sent, messages, received atomic.Uint64 }
+type protocolCounters struct{ sent, messages, received atomic.Uint64 }
 
 func newTraffic(cluster string) *traffic {
-	return &traffic{cluster: cluster, by: map[protocol.ID]*carried{}}
+	return &traffic{cluster: cluster, by: map[protocol.ID]*protocolCounters{}}
 }
 
 // watch starts recording when data arrives from a peer, and unwatch stops it.
 func (t *traffic) watch(p peer.ID)   { t.heard.LoadOrStore(p, new(atomic.Int64)) }
 func (t *traffic) unwatch(p peer.ID) { t.heard.Delete(p) }
 
-func (t *traffic) of(p protocol.ID) *carried {
+func (t *traffic) of(p protocol.ID) *protocolCounters {
 	t.mu.RLock()
 	c := t.by[p]
 	t.mu.RUnlock()
@@ -62,7 +62,7 @@ func (t *traffic) of(p protocol.ID) *carried {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if c = t.by[p]; c == nil {
-		c = new(carried)
+		c = new(protocolCounters)
 		t.by[p] = c
 	}
 	return c

@@ -54,7 +54,7 @@ func (h *libp2pHost) addTransports(key crypto.PrivKey, cfg Libp2pConfig) error {
 		if err != nil {
 			return err
 		}
-		transports = append(transports, &sortingTCP{t, cfg.side})
+		transports = append(transports, &sideFilterTCP{t, cfg.side})
 	}
 	if cfg.Transports.QUIC {
 		if h.quic, err = quicConnections(key, limits); err != nil {
@@ -108,25 +108,25 @@ func newTCP(u transport.Upgrader, limits network.ResourceManager) (*tcp.TcpTrans
 }
 
 // sideFilterTCP is a TCP transport that diverts incoming side connections away from the swarm.
-type sortingTCP struct {
+type sideFilterTCP struct {
 	*tcp.TcpTransport
 	side func(transport.CapableConn)
 }
 
-func (t *sortingTCP) Listen(a ma.Multiaddr) (transport.Listener, error) {
+func (t *sideFilterTCP) Listen(a ma.Multiaddr) (transport.Listener, error) {
 	l, err := t.TcpTransport.Listen(a)
 	if err != nil {
 		return nil, err
 	}
-	return &sortingListener{l, t.side}, nil
+	return &sideFilterListener{l, t.side}, nil
 }
 
-type sortingListener struct {
+type sideFilterListener struct {
 	transport.Listener
 	side func(transport.CapableConn)
 }
 
-func (l *sortingListener) Accept() (transport.CapableConn, error) {
+func (l *sideFilterListener) Accept() (transport.CapableConn, error) {
 	for {
 		c, err := l.Listener.Accept()
 		if err != nil || c.ConnState().StreamMultiplexer != sideMuxer {

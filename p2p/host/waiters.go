@@ -35,7 +35,7 @@ func (v *connectWaiters) await(p peer.ID, onConnect func()) (leave func()) {
 	}
 }
 
-func (v *connectWaiters) note(p peer.ID) {
+func (v *connectWaiters) notify(p peer.ID) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for w := range v.waiting {

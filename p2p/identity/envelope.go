@@ -45,7 +45,7 @@ func (id *Identity) Unseal(raw []byte, now time.Time) ([]byte, *Certificate, err
 	if err != nil {
 		return nil, nil, err
 	}
-	if !(signed{e.Body, e.Signature}).verifyBy(t.genuine, key, announcementContext) {
+	if !(signed{e.Body, e.Signature}).verifyBy(t.verifySignature, key, announcementContext) {
 		return nil, nil, errors.New("bad signature")
 	}
 	return e.Body, c, nil

@@ -134,7 +134,7 @@ func newIdentity(dir string, key ed25519.PrivateKey, p PeerID, m Membership) (*I
 	}
 	id := &Identity{dir: dir, Secret: m.Secret, Key: key, Peer: p, Cluster: t.cluster}
 	id.trust.Store(t)
-	return id, id.take(m.Certificate)
+	return id, id.setCertificate(m.Certificate)
 }
 
 // Certificate returns this node's certificate.
@@ -158,7 +158,7 @@ func (id *Identity) Verify(certificate []byte) (*Certificate, error) {
 // VerifyWith replaces the function that verifies signatures. It is meant for simulations.
 func (id *Identity) VerifyWith(verify Verify) {
 	t := *id.trust.Load()
-	t.genuine = verify
+	t.verifySignature = verify
 	id.trust.Store(&t)
 }
 
@@ -173,14 +173,14 @@ func (id *Identity) Token(secret []byte, addresses []string) Token {
 // ca returns the CA that signed this node's certificate.
 func (id *Identity) ca() *authority {
 	t := id.trust.Load()
-	if a := t.of(id.credential.Load().Signer); a != nil {
+	if a := t.byNumber(id.credential.Load().Signer); a != nil {
 		return a
 	}
 	return t.newest()
 }
 
 // setCertificate verifies that certificate was issued to this node, and starts using it.
-func (id *Identity) take(certificate []byte) error {
+func (id *Identity) setCertificate(certificate []byte) error {
 	c, err := id.trust.Load().verify(certificate)
 	if err != nil {
 		return err

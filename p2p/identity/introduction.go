@@ -43,31 +43,31 @@ func (t Token) Prove(p PeerID, i Introduction) (*Trust, error) {
 	default:
 		return nil, fmt.Errorf("peer %s %w than the token's (its cluster: %.64q)", p, ErrOtherCluster, i.Cluster)
 	}
-	believed, err := trustIn(i.CACertificate)
-	if err == nil && believed.cluster != t.Cluster() {
+	trust, err := trustIn(i.CACertificate)
+	if err == nil && trust.cluster != t.Cluster() {
 		err = ErrOtherCluster
 	}
 	if err != nil {
 		return nil, fmt.Errorf("peer %s: %w", p, err)
 	}
 	if len(i.Handover) > 0 { // a handover that was not signed by the token's CA is ignored
-		believed, _ = believed.learn(i.Handover)
+		trust, _ = trust.withHandover(i.Handover)
 	}
-	c, err := believed.verify(i.Certificate)
+	c, err := trust.verify(i.Certificate)
 	if err == nil {
 		err = c.Check(p, time.Now())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("peer %s: %w", p, err)
 	}
-	return believed, nil
+	return trust, nil
 }
 
 // Membership returns the membership of a node that joined with secret and was issued certificate.
 func (t *Trust) Membership(p PeerID, secret, certificate []byte) (Membership, error) {
 	id := &Identity{Secret: secret, Peer: p, Cluster: t.cluster}
 	id.trust.Store(t)
-	if err := id.take(certificate); err != nil {
+	if err := id.setCertificate(certificate); err != nil {
 		return Membership{}, err
 	}
 	return id.Membership(), nil

@@ -24,7 +24,7 @@ import (
 const (
 	handoverContext   = "muster handover 1\x00"
 	retirementContext = "muster retirement 1\x00"
-	maxBelieved       = 4 // maximum number of CAs that are trusted at the same time
+	maxTrustedCAs     = 4 // maximum number of CAs that are trusted at the same time
 )
 
 var (
@@ -50,7 +50,7 @@ type retirement struct {
 
 // withHandover returns a Trust that also includes the CA that a handover introduces. It returns t itself if that CA is
 // already trusted.
-func (t *Trust) learn(raw []byte) (*Trust, error) {
+func (t *Trust) withHandover(raw []byte) (*Trust, error) {
 	var h handover
 	s, err := decodeSigned(raw, 2*maxCertificate, &h)
 	if err != nil {
@@ -67,14 +67,14 @@ func (t *Trust) learn(raw []byte) (*Trust, error) {
 	if next.cluster() != t.cluster || next.Number != by.Number+1 {
 		return t, fmt.Errorf("handover: authority %d of cluster %.64q does not follow authority %d of %q", next.Number, next.cluster(), by.Number, t.cluster)
 	}
-	if known := t.of(next.Number); known != nil {
+	if known := t.byNumber(next.Number); known != nil {
 		if !bytes.Equal(known.raw, next.raw) {
 			return t, fmt.Errorf("handover to authority %d: %w", next.Number, ErrRival)
 		}
 		return t, nil
 	}
-	if len(t.known) >= maxBelieved {
-		return t, fmt.Errorf("handover: more than %d authorities", maxBelieved)
+	if len(t.known) >= maxTrustedCAs {
+		return t, fmt.Errorf("handover: more than %d authorities", maxTrustedCAs)
 	}
 	u := *t
 	u.known = append(slices.Clone(t.known), next)
@@ -83,7 +83,7 @@ func (t *Trust) learn(raw []byte) (*Trust, error) {
 }
 
 // withRetirement returns a Trust without the CAs that are older than the one that signed the retirement.
-func (t *Trust) retire(raw []byte) (*Trust, error) {
+func (t *Trust) withRetirement(raw []byte) (*Trust, error) {
 	var r retirement
 	s, err := decodeSigned(raw, maxCertificate, &r)
 	if err != nil {
@@ -98,7 +98,7 @@ func (t *Trust) retire(raw []byte) (*Trust, error) {
 		return t, nil
 	}
 	u := *t
-	u.known, u.retired, u.retirement, u.checked = slices.Clone(t.known[i:]), t.known[i-1], raw, new(checked)
+	u.known, u.retired, u.retirement, u.verified = slices.Clone(t.known[i:]), t.known[i-1], raw, new(verifiedCache)
 	return &u, nil
 }
 
@@ -159,7 +159,7 @@ func Believes(dir string, a Authority) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	known := id.trust.Load().of(a.Number())
+	known := id.trust.Load().byNumber(a.Number())
 	return known != nil && bytes.Equal(known.raw, a.CACertificate), nil
 }
 
@@ -173,11 +173,11 @@ func (id *Identity) Believe(introduced, retired []byte) (news bool, err error) {
 	t := id.trust.Load()
 	next := t
 	if len(introduced) > 0 && !bytes.Equal(introduced, t.handover) {
-		next, err = next.learn(introduced)
+		next, err = next.withHandover(introduced)
 	}
 	if err == nil && len(retired) > 0 && !bytes.Equal(retired, t.retirement) {
 		var later *Trust
-		if later, err = next.retire(retired); err == nil && later.oldest().Number > id.credential.Load().Signer {
+		if later, err = next.withRetirement(retired); err == nil && later.oldest().Number > id.credential.Load().Signer {
 			err = ErrRetired
 		} else {
 			next = later
@@ -186,7 +186,7 @@ func (id *Identity) Believe(introduced, retired []byte) (news bool, err error) {
 	if next == t {
 		return false, err
 	}
-	if serr := id.become(next, id.credential.Load().raw); serr != nil {
+	if serr := id.persistAndApply(next, id.credential.Load().raw); serr != nil {
 		return false, fmt.Errorf("%w: %w", ErrNotStored, serr)
 	}
 	return true, err
@@ -196,14 +196,14 @@ func (id *Identity) Believe(introduced, retired []byte) (news bool, err error) {
 func (id *Identity) Renew(certificate []byte) error {
 	id.mu.Lock()
 	defer id.mu.Unlock()
-	return id.become(id.trust.Load(), certificate)
+	return id.persistAndApply(id.trust.Load(), certificate)
 }
 
 // persistAndApply writes the trusted CAs and this node's certificate to disk, and then starts using them.
-func (id *Identity) become(t *Trust, certificate []byte) error {
+func (id *Identity) persistAndApply(t *Trust, certificate []byte) error {
 	next := &Identity{dir: id.dir, Secret: id.Secret, Key: id.Key, Peer: id.Peer, Cluster: id.Cluster}
 	next.trust.Store(t)
-	if err := next.take(certificate); err != nil {
+	if err := next.setCertificate(certificate); err != nil {
 		return err
 	}
 	raw, err := json.Marshal(next.Membership())

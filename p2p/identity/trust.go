@@ -11,36 +11,36 @@ import (
 
 // Trust is the set of CAs that a node trusts. It is immutable; changes create a new Trust.
 type Trust struct {
-	cluster    string
-	known      []*authority // trusted CAs, oldest first; never empty
-	handover   []byte       // document that introduced the newest CA; forwarded to peers that lack it
-	retired    *authority   // most recently retired CA, or nil
-	retirement []byte       // document that retired that CA
-	checked    *checked     // cache of signatures that were verified against the trusted CAs
-	genuine    Verify       // verifies signatures
+	cluster         string
+	known           []*authority   // trusted CAs, oldest first; never empty
+	handover        []byte         // document that introduced the newest CA; forwarded to peers that lack it
+	retired         *authority     // most recently retired CA, or nil
+	retirement      []byte         // document that retired that CA
+	verified        *verifiedCache // cache of signatures that were verified against the trusted CAs
+	verifySignature Verify         // verifies signatures
 }
 
-const maxChecked = 1 << 14
+const maxVerified = 1 << 14
 
 // verifiedCache caches certificates and a warrant whose signatures have been verified. Every announcement repeats its
 // signer's certificate, and every leadership announcement repeats its warrant.
-type checked struct {
+type verifiedCache struct {
 	warrant atomic.Pointer[[]byte] // most recently verified warrant
 
 	mu  sync.Mutex
 	all map[[sha256.Size]byte]*Certificate
 }
 
-func (c *checked) get(sum [sha256.Size]byte) *Certificate {
+func (c *verifiedCache) get(sum [sha256.Size]byte) *Certificate {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.all[sum]
 }
 
-func (c *checked) add(sum [sha256.Size]byte, good *Certificate) {
+func (c *verifiedCache) add(sum [sha256.Size]byte, good *Certificate) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.all == nil || len(c.all) >= maxChecked {
+	if c.all == nil || len(c.all) >= maxVerified {
 		c.all = map[[sha256.Size]byte]*Certificate{}
 	}
 	c.all[sum] = good
@@ -52,7 +52,7 @@ func trustIn(caCertificate []byte) (*Trust, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Trust{cluster: a.cluster(), known: []*authority{a}, checked: new(checked), genuine: ed25519.Verify}, nil
+	return &Trust{cluster: a.cluster(), known: []*authority{a}, verified: new(verifiedCache), verifySignature: ed25519.Verify}, nil
 }
 
 // trustOf builds the Trust from a stored membership.
@@ -85,7 +85,7 @@ func (t *Trust) newest() *authority { return t.known[len(t.known)-1] }
 func (t *Trust) oldest() *authority { return t.known[0] }
 
 // byNumber returns the trusted CA with the given number, or nil.
-func (t *Trust) of(number uint64) *authority {
+func (t *Trust) byNumber(number uint64) *authority {
 	for _, a := range t.known {
 		if a.Number == number {
 			return a
@@ -97,7 +97,7 @@ func (t *Trust) of(number uint64) *authority {
 // signer returns the trusted CA that signed a document. It tries the newest CA first.
 func (t *Trust) signer(s signed, context string) (*authority, bool) {
 	for _, a := range slices.Backward(t.known) {
-		if s.verifyBy(t.genuine, a.PublicKey, context) {
+		if s.verifyBy(t.verifySignature, a.PublicKey, context) {
 			return a, true
 		}
 	}
@@ -111,7 +111,7 @@ func (t *Trust) verify(raw []byte) (*Certificate, error) {
 		return nil, ErrNotMember
 	}
 	sum := sha256.Sum256(raw)
-	if c := t.checked.get(sum); c != nil {
+	if c := t.verified.get(sum); c != nil {
 		return c, nil
 	}
 	c := new(Certificate)
@@ -129,6 +129,6 @@ func (t *Trust) verify(raw []byte) (*Certificate, error) {
 		return nil, fmt.Errorf("%w: it is for cluster %q", ErrNotMember, c.Cluster)
 	}
 	c.Signer = by.Number
-	t.checked.add(sum, c)
+	t.verified.add(sum, c)
 	return c, nil
 }

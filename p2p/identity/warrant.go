@@ -46,11 +46,11 @@ func (id *Identity) CheckWarrant(raw []byte, epoch, term uint64, leader PeerID) 
 		return fmt.Errorf("leadership: warrant: %w", err)
 	}
 	t := id.trust.Load()
-	if last := t.checked.warrant.Load(); last == nil || !bytes.Equal(*last, raw) {
+	if last := t.verified.warrant.Load(); last == nil || !bytes.Equal(*last, raw) {
 		if _, ours := t.signer(s, warrantContext); !ours {
 			return fmt.Errorf("leadership: warrant: %w", ErrUnknownSigner)
 		}
-		t.checked.warrant.Store(new(bytes.Clone(raw)))
+		t.verified.warrant.Store(new(bytes.Clone(raw)))
 	}
 	if w != (warrant{Cluster: id.Cluster, Epoch: epoch, Term: term, Peer: leader}) {
 		return fmt.Errorf("leadership: its warrant is for %.64q in term %d of epoch %d", w.Peer, w.Term, w.Epoch)

@@ -40,9 +40,9 @@ type Server struct {
 // NewServer registers the handlers for join requests, forwarded join requests and renewal requests on h.
 func NewServer(id *identity.Identity, h *host.Host, dir *directory.Directory, addresses func() []string, log *slog.Logger) *Server {
 	srv := &Server{id: id, host: h, directory: dir, addresses: addresses, log: log, failures: newJoinFailures()}
-	h.HandleStrangers(Protocol, srv.answerJoiner)
-	h.Handle(relayProtocol, srv.answerRelay)
-	h.Handle(renewProtocol, srv.answerRenewal)
+	h.HandleStrangers(Protocol, srv.handleJoin)
+	h.Handle(relayProtocol, srv.handleForwardedJoin)
+	h.Handle(renewProtocol, srv.handleRenewal)
 	return srv
 }
 
@@ -103,7 +103,7 @@ func (srv *Server) findNamesakes(r admitRequest) (found []Namesake) {
 
 // handleJoin serves a join request from an unauthenticated peer. This is the only cluster protocol that such peers can
 // use.
-func (srv *Server) answerJoiner(ctx context.Context, s network.Stream) {
+func (srv *Server) handleJoin(ctx context.Context, s network.Stream) {
 	defer s.Close()
 	p := s.Conn().RemotePeer()
 	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
@@ -127,13 +127,13 @@ func (srv *Server) answerJoiner(ctx context.Context, s network.Stream) {
 		response.Certificate, err = srv.admit(ctx, r)
 	}
 	if errors.Is(err, identity.ErrTokenRefused) {
-		srv.failures.note(from, time.Now())
+		srv.failures.record(from, time.Now())
 	}
 	if err != nil {
 		response.Refusal = host.RefusalOf(err)
 		srv.host.TurnAway(p, fmt.Errorf("join of %q from %s: %w", r.Name, from, err))
 	} else {
-		response.Peers, response.Electors = srv.neighbours(), srv.directory.LastVoters()
+		response.Peers, response.Electors = srv.seedPeers(), srv.directory.LastVoters()
 		response.Namesakes = srv.findNamesakes(r)
 		srv.log.Debug("joiner answered", "peer", r.Peer, "name", r.Name)
 	}
@@ -143,7 +143,7 @@ func (srv *Server) answerJoiner(ctx context.Context, s network.Stream) {
 }
 
 // handleForwardedJoin serves a join request that another member has forwarded.
-func (srv *Server) answerRelay(ctx context.Context, s host.Stream) {
+func (srv *Server) handleForwardedJoin(ctx context.Context, s host.Stream) {
 	defer s.Close()
 	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
 	defer cancel()
@@ -157,7 +157,7 @@ func (srv *Server) answerRelay(ctx context.Context, s host.Stream) {
 		return
 	}
 	response := admitResponse{}
-	if response.Certificate, err = srv.admitHere(ctx, r); err != nil {
+	if response.Certificate, err = srv.admitLocally(ctx, r); err != nil {
 		response.Refusal = host.RefusalOf(err)
 	}
 	if err := host.WriteFrame(s, maxAdmission, response); err != nil {
@@ -172,13 +172,13 @@ func (srv *Server) admit(ctx context.Context, r admitRequest) ([]byte, error) {
 		return nil, err
 	}
 	if leader == srv.id.Peer {
-		return srv.admitHere(ctx, r)
+		return srv.admitLocally(ctx, r)
 	}
-	return srv.askLeader(ctx, leader, relayProtocol, r)
+	return srv.callLeader(ctx, leader, relayProtocol, r)
 }
 
 // callLeader sends a request to the leader and returns the certificate that it issues. A nil request sends no message.
-func (srv *Server) askLeader(ctx context.Context, leader identity.PeerID, protocol string, request any) ([]byte, error) {
+func (srv *Server) callLeader(ctx context.Context, leader identity.PeerID, protocol string, request any) ([]byte, error) {
 	s, err := srv.host.Dial(ctx, leader, protocol)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", host.ErrNoLeader, err)
@@ -197,14 +197,14 @@ func (srv *Server) askLeader(ctx context.Context, leader identity.PeerID, protoc
 	case err != nil:
 		return nil, fmt.Errorf("%w: it did not answer: %w", host.ErrNoLeader, err)
 	case response.Refusal != nil:
-		return nil, relayed(response.Refusal)
+		return nil, forwardedRefusal(response.Refusal)
 	}
 	return response.Certificate, nil
 }
 
 // admitLocally passes a request to this node's Admitter. It verifies the resulting certificate, because an invalid one
 // would leave the joining node unable to connect.
-func (srv *Server) admitHere(ctx context.Context, r admitRequest) ([]byte, error) {
+func (srv *Server) admitLocally(ctx context.Context, r admitRequest) ([]byte, error) {
 	srv.mu.Lock()
 	admitter := srv.admitter
 	srv.mu.Unlock()
@@ -232,10 +232,10 @@ func (srv *Server) admitHere(ctx context.Context, r admitRequest) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	return certificate, srv.signedWell(certificate, r.Peer)
+	return certificate, srv.verifyIssued(certificate, r.Peer)
 }
 
-func (srv *Server) signedWell(certificate []byte, p identity.PeerID) error {
+func (srv *Server) verifyIssued(certificate []byte, p identity.PeerID) error {
 	if c, err := srv.id.Verify(certificate); err != nil || c.Peer != p {
 		return fmt.Errorf("the leader made an invalid certificate for %s: %w", p, errors.Join(err, identity.ErrNotMember))
 	}
@@ -262,7 +262,7 @@ func (srv *Server) awaitLeader(ctx context.Context) (identity.PeerID, error) {
 }
 
 // seedPeers returns the addresses of some members for a joining node to connect to first.
-func (srv *Server) neighbours() map[identity.PeerID][]string {
+func (srv *Server) seedPeers() map[identity.PeerID][]string {
 	peers := map[identity.PeerID][]string{srv.id.Peer: srv.addresses()}
 	for p, addrs := range srv.directory.Addresses() {
 		if len(peers) == 32 {
@@ -275,14 +275,14 @@ func (srv *Server) neighbours() map[identity.PeerID][]string {
 
 // forwardedRefusal converts the leader's refusal to an error that keeps the leader's message, so that the forwarding
 // member can pass it on unchanged.
-func relayed(r *host.Refusal) error {
+func forwardedRefusal(r *host.Refusal) error {
 	err := r.Err()
 	if e := new(host.RefusedError); errors.As(err, &e) && e.Unwrap() != nil {
-		return &relayedError{e}
+		return &forwardedError{e}
 	}
 	return err
 }
 
-type relayedError struct{ *host.RefusedError }
+type forwardedError struct{ *host.RefusedError }
 
-func (e *relayedError) Error() string { return e.Text }
+func (e *forwardedError) Error() string { return e.Text }

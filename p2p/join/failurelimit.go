@@ -33,7 +33,7 @@ func (g *joinFailures) tooMany(from string, now time.Time) bool {
 	return c != nil && c.count >= maxGuesses
 }
 
-func (g *joinFailures) note(from string, now time.Time) {
+func (g *joinFailures) record(from string, now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	c := g.from[from]

@@ -116,15 +116,15 @@ func (j *joiner) run(ctx context.Context) (admission, error) {
 	looked := make(chan struct{})
 	go func() {
 		defer close(looked)
-		j.look(ctx, near)
+		j.browseMDNS(ctx, near)
 	}()
 	defer func() { cancel(); <-looked }()
 	var last error // errors of the last round that was not interrupted by the timeout
 	for round, pause := 1, 200*time.Millisecond; ; round, pause = round+1, min(2*pause, 3*time.Second) {
 		var errs []error
 		for _, a := range j.token.Addresses {
-			given, err := j.askAt(ctx, a)
-			if err == nil || final(err) {
+			given, err := j.requestAdmissionAt(ctx, a)
+			if err == nil || isPermanent(err) {
 				return given, err
 			}
 			errs = append(errs, fmt.Errorf("%s: %w", a, err))
@@ -132,13 +132,13 @@ func (j *joiner) run(ctx context.Context) (admission, error) {
 		if ctx.Err() == nil || last == nil {
 			last = errors.Join(errs...)
 		}
-		if round >= 3 && allOther(errs) {
+		if round >= 3 && allOtherCluster(errs) {
 			return admission{}, last
 		}
 		select {
 		case info := <-near:
-			given, err := j.ask(ctx, info)
-			if err == nil || final(err) {
+			given, err := j.requestAdmission(ctx, info)
+			if err == nil || isPermanent(err) {
 				return given, err
 			}
 			j.log.Debug("not admitted", "by", info, "err", err)
@@ -150,7 +150,7 @@ func (j *joiner) run(ctx context.Context) (admission, error) {
 }
 
 // allOtherCluster reports whether every contacted node belongs to another cluster, in which case retrying is pointless.
-func allOther(errs []error) bool {
+func allOtherCluster(errs []error) bool {
 	for _, err := range errs {
 		if !errors.Is(err, identity.ErrOtherCluster) {
 			return false
@@ -160,11 +160,11 @@ func allOther(errs []error) bool {
 }
 
 // isPermanent reports whether every other member would return the same error.
-func final(err error) bool {
+func isPermanent(err error) bool {
 	return errors.Is(err, identity.ErrTokenRefused) || errors.Is(err, host.ErrRemoved)
 }
 
-func (j *joiner) look(ctx context.Context, near chan<- peer.AddrInfo) {
+func (j *joiner) browseMDNS(ctx context.Context, near chan<- peer.AddrInfo) {
 	if j.cfg.NoMDNS {
 		return
 	}
@@ -179,16 +179,16 @@ func (j *joiner) look(ctx context.Context, near chan<- peer.AddrInfo) {
 	}
 }
 
-func (j *joiner) askAt(ctx context.Context, addr string) (admission, error) {
+func (j *joiner) requestAdmissionAt(ctx context.Context, addr string) (admission, error) {
 	info, err := host.WhoIsAt(ctx, j.host, addr, j.cfg.transports())
 	if err != nil {
 		return admission{}, err
 	}
-	return j.ask(ctx, info)
+	return j.requestAdmission(ctx, info)
 }
 
 // requestAdmission verifies that a peer is a member, and then sends it the join request.
-func (j *joiner) ask(ctx context.Context, info peer.AddrInfo) (none admission, err error) {
+func (j *joiner) requestAdmission(ctx context.Context, info peer.AddrInfo) (none admission, err error) {
 	ctx, cancel := context.WithTimeout(ctx, admitTimeout+host.DialTimeout)
 	defer cancel()
 	if info.ID == j.host.ID() {
@@ -201,7 +201,7 @@ func (j *joiner) ask(ctx context.Context, info peer.AddrInfo) (none admission, e
 		return none, fmt.Errorf("%w: %w", host.ErrUnreachable, err)
 	}
 	defer j.host.Network().ClosePeer(info.ID) // the connection is not needed afterward, regardless of the outcome
-	believed, err := j.prove(ctx, info.ID)
+	trust, err := j.verifyMember(ctx, info.ID)
 	if err != nil {
 		return none, err
 	}
@@ -217,7 +217,7 @@ func (j *joiner) ask(ctx context.Context, info peer.AddrInfo) (none admission, e
 	if response.Refusal != nil {
 		return none, fmt.Errorf("member %s: %w", identity.PeerOf(info.ID), response.Refusal.Err())
 	}
-	membership, err := believed.Membership(j.self, j.token.Secret, response.Certificate)
+	membership, err := trust.Membership(j.self, j.token.Secret, response.Certificate)
 	if err != nil {
 		return none, fmt.Errorf("member %s sent a bad certificate: %w", identity.PeerOf(info.ID), err)
 	}
@@ -240,7 +240,7 @@ func (j *joiner) ask(ctx context.Context, info peer.AddrInfo) (none admission, e
 
 // verifyMember checks that the peer's CA matches the token, and that the CA signed a certificate for the peer ID that
 // the connection authenticated. Only then may the peer see the join proof.
-func (j *joiner) prove(ctx context.Context, p peer.ID) (*identity.Trust, error) {
+func (j *joiner) verifyMember(ctx context.Context, p peer.ID) (*identity.Trust, error) {
 	var theirs host.Hello
 	if err := j.call(ctx, p, host.HelloProtocol, host.MaxHello, host.Hello{Introduction: identity.Introduction{Cluster: j.token.Cluster()}, Joining: true, Digest: j.token.Digest[:]}, &theirs); err != nil {
 		return nil, err

@@ -37,7 +37,7 @@ func Meet(ctx context.Context, dir, token string, cfg Config) (int, error) {
 	}
 	defer h.Close()
 	j := &joiner{host: h, token: t, cfg: cfg, log: slog.New(slog.DiscardHandler)}
-	known, err := j.meetAll(ctx, id)
+	known, err := j.findMembers(ctx, id)
 	if len(known) == 0 {
 		return 0, fmt.Errorf("meet: no member is at the token's addresses: %w", err)
 	}
@@ -52,11 +52,11 @@ func Meet(ctx context.Context, dir, token string, cfg Config) (int, error) {
 }
 
 // findMembers returns the members that respond at the token's addresses.
-func (j *joiner) meetAll(ctx context.Context, id *identity.Identity) (map[identity.PeerID][]string, error) {
+func (j *joiner) findMembers(ctx context.Context, id *identity.Identity) (map[identity.PeerID][]string, error) {
 	known := map[identity.PeerID][]string{}
 	var errs []error
 	for _, a := range j.token.Addresses {
-		info, err := j.meetAt(ctx, id, a)
+		info, err := j.findMemberAt(ctx, id, a)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", a, err))
 			continue
@@ -68,7 +68,7 @@ func (j *joiner) meetAll(ctx context.Context, id *identity.Identity) (map[identi
 	return known, errors.Join(errs...)
 }
 
-func (j *joiner) meetAt(ctx context.Context, id *identity.Identity, addr string) (peer.AddrInfo, error) {
+func (j *joiner) findMemberAt(ctx context.Context, id *identity.Identity, addr string) (peer.AddrInfo, error) {
 	ctx, cancel := context.WithTimeout(ctx, host.MeetTimeout)
 	defer cancel()
 	info, err := host.WhoIsAt(ctx, j.host, addr, j.cfg.transports())
@@ -81,7 +81,7 @@ func (j *joiner) meetAt(ctx context.Context, id *identity.Identity, addr string)
 	if err := j.host.Connect(ctx, info); err != nil {
 		return info, fmt.Errorf("%w: %w", host.ErrUnreachable, err)
 	}
-	if _, err := j.prove(ctx, info.ID); err != nil {
+	if _, err := j.verifyMember(ctx, info.ID); err != nil {
 		return info, err
 	}
 	var theirs host.Hello

@@ -16,32 +16,32 @@ const renewProtocol = "renew/1" // a member requests a new certificate from the 
 func (srv *Server) Renewal(ctx context.Context) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
 	defer cancel()
-	raw, err := srv.askRenewal(ctx)
+	raw, err := srv.requestRenewal(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return raw, srv.signedWell(raw, srv.id.Peer)
+	return raw, srv.verifyIssued(raw, srv.id.Peer)
 }
 
-func (srv *Server) askRenewal(ctx context.Context) ([]byte, error) {
+func (srv *Server) requestRenewal(ctx context.Context) ([]byte, error) {
 	leader, err := srv.awaitLeader(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if leader == srv.id.Peer {
-		return srv.renewHere(ctx, leader)
+		return srv.renewLocally(ctx, leader)
 	}
-	return srv.askLeader(ctx, leader, renewProtocol, nil)
+	return srv.callLeader(ctx, leader, renewProtocol, nil)
 }
 
 // handleRenewal serves a member's request for a new certificate.
-func (srv *Server) answerRenewal(ctx context.Context, s host.Stream) {
+func (srv *Server) handleRenewal(ctx context.Context, s host.Stream) {
 	defer s.Close()
 	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
 	defer cancel()
 	var response admitResponse
 	var err error
-	if response.Certificate, err = srv.renewHere(ctx, s.RemotePeer()); err != nil {
+	if response.Certificate, err = srv.renewLocally(ctx, s.RemotePeer()); err != nil {
 		response.Refusal = host.RefusalOf(err)
 	}
 	err = errors.Join(s.SetDeadline(time.Now().Add(admitTimeout)), host.WriteFrame(s, maxAdmission, response))
@@ -50,7 +50,7 @@ func (srv *Server) answerRenewal(ctx context.Context, s host.Stream) {
 	}
 }
 
-func (srv *Server) renewHere(ctx context.Context, p identity.PeerID) ([]byte, error) {
+func (srv *Server) renewLocally(ctx context.Context, p identity.PeerID) ([]byte, error) {
 	srv.mu.Lock()
 	admitter := srv.admitter
 	srv.mu.Unlock()
@@ -61,5 +61,5 @@ func (srv *Server) renewHere(ctx context.Context, p identity.PeerID) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
-	return certificate, srv.signedWell(certificate, p)
+	return certificate, srv.verifyIssued(certificate, p)
 }

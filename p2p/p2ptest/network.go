@@ -157,14 +157,14 @@ func (c *conn) Write(b []byte) (int, error) { return c.out.write(b) }
 
 // Close closes both directions. Later writes on the other end fail.
 func (c *conn) Close() error {
-	c.in.end(net.ErrClosed, syscall.ECONNRESET)
-	c.out.end(io.EOF, net.ErrClosed)
+	c.in.shutdown(net.ErrClosed, syscall.ECONNRESET)
+	c.out.shutdown(io.EOF, net.ErrClosed)
 	return nil
 }
 
 func (c *conn) LocalAddr() net.Addr               { return net.TCPAddrFromAddrPort(c.local) }
 func (c *conn) RemoteAddr() net.Addr              { return net.TCPAddrFromAddrPort(c.remote) }
-func (c *conn) SetReadDeadline(t time.Time) error { c.in.until(t); return nil }
+func (c *conn) SetReadDeadline(t time.Time) error { c.in.setDeadline(t); return nil }
 func (c *conn) SetWriteDeadline(time.Time) error  { return nil } // writes never block
 func (c *conn) SetDeadline(t time.Time) error     { return c.SetReadDeadline(t) }
 
@@ -201,7 +201,7 @@ func (w *wire) write(b []byte) (int, error) {
 
 func (w *wire) read(b []byte) (int, error) {
 	for {
-		n, wait, err := w.take(b)
+		n, wait, err := w.tryRead(b)
 		if n > 0 || err != nil || len(b) == 0 {
 			return n, err
 		}
@@ -220,7 +220,7 @@ func (w *wire) read(b []byte) (int, error) {
 
 // tryRead reads the data that has arrived. If there is none, it returns how long to wait, where 0 means until the
 // reader is woken.
-func (w *wire) take(b []byte) (n int, wait time.Duration, err error) {
+func (w *wire) tryRead(b []byte) (n int, wait time.Duration, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
@@ -251,7 +251,7 @@ func (w *wire) take(b []byte) (n int, wait time.Duration, err error) {
 	return 0, wait, nil
 }
 
-func (w *wire) until(t time.Time) {
+func (w *wire) setDeadline(t time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.deadline = t
@@ -259,7 +259,7 @@ func (w *wire) until(t time.Time) {
 }
 
 // shutdown sets the errors for future reads and writes. If either machine has vanished, the remote end is not notified.
-func (w *wire) end(reads, writes error) {
+func (w *wire) shutdown(reads, writes error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	silent := w.from.vanished() || w.to.vanished()

@@ -68,10 +68,10 @@ type attempt struct {
 }
 
 // punchSchedule holds the backoff for each peer. It is owned by the goroutine that calls Run.
-type punching map[peer.ID]*attempt
+type punchSchedule map[peer.ID]*attempt
 
 // startDuePunches starts the hole punching attempts that are due. In each pair, the node with the smaller ID initiates.
-func (r *Reach) punchAround(p punching, now time.Time) {
+func (r *Reach) startDuePunches(p punchSchedule, now time.Time) {
 	if r.Verdict() != directory.ReachRelayed || r.noQUIC {
 		clear(p)
 		return
@@ -136,7 +136,7 @@ func (r *Reach) punch(ctx context.Context, p peer.ID) error {
 		return err
 	}
 	r.log.Debug("hole punching", "peer", identity.PeerOf(p), "at", theirs.Addresses, "rtt", time.Since(asked))
-	return r.meetOutside(ctx, p, theirs, false)
+	return r.dialSimultaneously(ctx, p, theirs, false)
 }
 
 // answerPunch runs the responding side of hole punching.
@@ -146,7 +146,7 @@ func (r *Reach) answerPunch(ctx context.Context, s host.Stream) {
 	defer cancel()
 	p, err := s.RemotePeer().Decode()
 	if err == nil {
-		err = r.answerAppointment(ctx, s, p)
+		err = r.respondToPunch(ctx, s, p)
 	}
 	if err != nil {
 		r.log.Debug("no direct connection", "peer", s.RemotePeer(), "err", err)
@@ -154,7 +154,7 @@ func (r *Reach) answerPunch(ctx context.Context, s host.Stream) {
 	}
 }
 
-func (r *Reach) answerAppointment(ctx context.Context, s host.Stream, p peer.ID) error {
+func (r *Reach) respondToPunch(ctx context.Context, s host.Stream, p peer.ID) error {
 	if err := s.SetDeadline(time.Now().Add(punchTimeout)); err != nil {
 		return err
 	}
@@ -175,11 +175,11 @@ func (r *Reach) answerAppointment(ctx context.Context, s host.Stream, p peer.ID)
 	if _, err := s.Write([]byte{host.Accepted}); err != nil {
 		return err
 	}
-	return r.meetOutside(ctx, p, theirs, true)
+	return r.dialSimultaneously(ctx, p, theirs, true)
 }
 
 // dialSimultaneously dials the peer's external addresses while the peer dials this node's.
-func (r *Reach) meetOutside(ctx context.Context, p peer.ID, at observed, asClient bool) error {
+func (r *Reach) dialSimultaneously(ctx context.Context, p peer.ID, at observed, asClient bool) error {
 	addrs := at.quic()
 	if len(addrs) == 0 {
 		return errors.New("the peer knows no address of its own outside")

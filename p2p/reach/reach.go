@@ -29,15 +29,15 @@ const (
 )
 
 const (
-	reachProtocol = "reach/1"
-	reachTimeout  = host.DialTimeout + 2*time.Second
-	reachTick     = time.Second
-	reachSoon     = time.Second      // retry delay after an inconclusive result or a first failure
-	reachRetry    = 2 * time.Minute  // upper limit of the exponential backoff after failures
-	reachAgain    = 10 * time.Minute // delay before rechecking with a peer that could dial this node
-	refusalsCount = 2                // consecutive failures required, because a single one may be caused by load
-	asksAtOnce    = 8
-	maxDialBack   = 8 // maximum number of addresses to dial back
+	reachProtocol          = "reach/1"
+	reachTimeout           = host.DialTimeout + 2*time.Second
+	reachTick              = time.Second
+	reachSoon              = time.Second      // retry delay after an inconclusive result or a first failure
+	reachRetry             = 2 * time.Minute  // upper limit of the exponential backoff after failures
+	reachAgain             = 10 * time.Minute // delay before rechecking with a peer that could dial this node
+	refusalsCount          = 2                // consecutive failures required, because a single one may be caused by load
+	maxConcurrentDialBacks = 8
+	maxDialBack            = 8 // maximum number of addresses to dial back
 )
 
 // One-byte responses to a dial-back request.
@@ -64,16 +64,16 @@ type Reach struct {
 	wake      chan struct{}
 	changed   chan struct{}
 
-	mu     sync.Mutex
-	forced directory.Reachability // configured reachability; ReachUnknown means that it is detected
-	last   directory.Reachability
-	asked  map[identity.PeerID]*inquiry
-	relays map[peer.ID]reservation
-	failed map[peer.ID]time.Time // relays that rejected a reservation, and when to retry them
+	mu        sync.Mutex
+	forced    directory.Reachability // configured reachability; ReachUnknown means that it is detected
+	last      directory.Reachability
+	dialBacks map[identity.PeerID]*dialBackState
+	relays    map[peer.ID]reservation
+	failed    map[peer.ID]time.Time // relays that rejected a reservation, and when to retry them
 }
 
 // dialBackState holds the results of the dial-back requests to one peer.
-type inquiry struct {
+type dialBackState struct {
 	busy     bool
 	next     time.Time // time of the next request
 	yes      bool
@@ -90,7 +90,7 @@ func New(cfg Config, self peer.ID, h *host.Host, d *directory.Directory) (*Reach
 	}
 	r := &Reach{
 		host: h, directory: d, self: self, log: cfg.Log, noQUIC: cfg.NoQUIC, wake: make(chan struct{}, 1), changed: make(chan struct{}, 1),
-		forced: forced, last: forced, asked: map[identity.PeerID]*inquiry{}, relays: map[peer.ID]reservation{}, failed: map[peer.ID]time.Time{},
+		forced: forced, last: forced, dialBacks: map[identity.PeerID]*dialBackState{}, relays: map[peer.ID]reservation{}, failed: map[peer.ID]time.Time{},
 	}
 	h.Handle(reachProtocol, r.answerReach)
 	h.Handle(observeProtocol, r.answerObserve)
@@ -114,13 +114,13 @@ func poke(c chan struct{}) {
 // Run detects whether other nodes can dial this node and, if they cannot, maintains reservations at relays. Only its
 // goroutine modifies the reservations.
 func (r *Reach) Run(ctx context.Context) error {
-	punches := punching{}
+	punches := punchSchedule{}
 	for {
 		if r.forced != directory.ReachDirect {
-			r.askAround(time.Now())
+			r.startDueDialBacks(time.Now())
 		}
-		r.punchAround(punches, time.Now())
-		changed := r.settle()
+		r.startDuePunches(punches, time.Now())
+		changed := r.updateVerdict()
 		if r.reserve(ctx, time.Now()) || changed {
 			poke(r.changed)
 		}
@@ -134,31 +134,31 @@ func (r *Reach) Run(ctx context.Context) error {
 }
 
 // startDueDialBacks sends the dial-back requests that are due.
-func (r *Reach) askAround(now time.Time) {
+func (r *Reach) startDueDialBacks(now time.Time) {
 	busy := 0
 	for _, id := range r.host.Libp2p().Network().Peers() {
 		p := identity.PeerOf(id)
-		if !r.host.HandshakeDone(id) || busy >= asksAtOnce {
+		if !r.host.HandshakeDone(id) || busy >= maxConcurrentDialBacks {
 			continue
 		}
 		q, due := r.due(p, now)
 		if q.busy {
 			busy++
 		}
-		if due && r.host.Go(func(ctx context.Context) { r.answered(p, r.inquire(ctx, id), time.Now()) }) {
+		if due && r.host.Go(func(ctx context.Context) { r.recordDialBack(p, r.requestDialBack(ctx, id), time.Now()) }) {
 			busy++
 		}
 	}
 }
 
 // due reports whether a dial-back request to a peer is due and, if so, marks it as in progress.
-func (r *Reach) due(p identity.PeerID, now time.Time) (before inquiry, due bool) {
+func (r *Reach) due(p identity.PeerID, now time.Time) (before dialBackState, due bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	q := r.asked[p]
+	q := r.dialBacks[p]
 	if q == nil {
-		q = new(inquiry)
-		r.asked[p] = q
+		q = new(dialBackState)
+		r.dialBacks[p] = q
 	}
 	before, due = *q, !q.busy && !now.Before(q.next)
 	q.busy = q.busy || due
@@ -169,15 +169,15 @@ func (r *Reach) due(p identity.PeerID, now time.Time) (before inquiry, due bool)
 func (r *Reach) Forget(p identity.PeerID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if q := r.asked[p]; q != nil && !q.busy {
-		delete(r.asked, p)
+	if q := r.dialBacks[p]; q != nil && !q.busy {
+		delete(r.dialBacks, p)
 	}
 }
 
-func (r *Reach) answered(p identity.PeerID, verdict byte, now time.Time) {
+func (r *Reach) recordDialBack(p identity.PeerID, verdict byte, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	q := r.asked[p]
+	q := r.dialBacks[p]
 	if q == nil {
 		return // the peer's entry has been deleted
 	}
@@ -202,15 +202,15 @@ func (r *Reach) answered(p identity.PeerID, verdict byte, now time.Time) {
 // If fewer than two members can be dialed by all, a member that cannot dial out is indistinguishable from one whose
 // peers are behind NATs. Those peers then count as relayed, so they make reservations and rank lower in tokens and in
 // the choice of voters.
-func (r *Reach) settle() bool {
+func (r *Reach) updateVerdict() bool {
 	now := time.Now()
 	living, apart := r.directory.Living(now), r.directory.Apart(now)
 	r.mu.Lock()
 	yes, no := 0, apart
-	for p, q := range r.asked {
+	for p, q := range r.dialBacks {
 		switch alive, known := living[p]; {
 		case !known && !q.busy:
-			delete(r.asked, p)
+			delete(r.dialBacks, p)
 		case !alive:
 		case q.refusals >= refusalsCount:
 			no++
@@ -243,7 +243,7 @@ func (r *Reach) Verdict() directory.Reachability {
 }
 
 // requestDialBack requests that a peer dial this node, and returns the peer's response.
-func (r *Reach) inquire(ctx context.Context, p peer.ID) byte {
+func (r *Reach) requestDialBack(ctx context.Context, p peer.ID) byte {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	s, err := r.host.Open(ctx, p, reachProtocol)

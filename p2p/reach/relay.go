@@ -76,12 +76,12 @@ func (r *Reach) reserve(ctx context.Context, now time.Time) (changed bool) {
 	if r.Verdict() == directory.ReachRelayed {
 		wanted, candidates = wantedRelays, r.candidates(now)
 	}
-	held := r.hold(func(p peer.ID, r reservation) bool {
+	held := r.pruneReservations(func(p peer.ID, r reservation) bool {
 		return slices.ContainsFunc(candidates, func(c candidate) bool { return c.id == p && c.conn == r.conn })
 	}, &changed)
 	for _, c := range candidates {
 		before, has := held[c.id]
-		if has && now.Before(before.renew) || !has && (len(held) >= wanted || r.failing(c.id, now)) {
+		if has && now.Before(before.renew) || !has && (len(held) >= wanted || r.recentlyFailed(c.id, now)) {
 			continue
 		}
 		rctx, cancel := context.WithTimeout(ctx, reserveTimeout)
@@ -98,7 +98,7 @@ func (r *Reach) reserve(ctx context.Context, now time.Time) (changed bool) {
 			r.log.Info("reachable by a relay", "relay", identity.PeerOf(c.id))
 		}
 		held[c.id] = reservation{conn: c.conn, renew: now.Add(reservedFor / 2)}
-		r.made(c.id, held[c.id])
+		r.addReservation(c.id, held[c.id])
 		changed = changed || !has
 	}
 	return changed
@@ -139,7 +139,7 @@ func (r *Reach) candidates(now time.Time) (all []candidate) {
 }
 
 // pruneReservations drops the reservations for which good returns false, and returns the remaining ones.
-func (r *Reach) hold(good func(peer.ID, reservation) bool, changed *bool) map[peer.ID]reservation {
+func (r *Reach) pruneReservations(good func(peer.ID, reservation) bool, changed *bool) map[peer.ID]reservation {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	held := map[peer.ID]reservation{}
@@ -154,7 +154,7 @@ func (r *Reach) hold(good func(peer.ID, reservation) bool, changed *bool) map[pe
 	return held
 }
 
-func (r *Reach) made(p peer.ID, v reservation) {
+func (r *Reach) addReservation(p peer.ID, v reservation) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.relays[p] = v
@@ -169,7 +169,7 @@ func (r *Reach) fail(p peer.ID, until time.Time) {
 }
 
 // recentlyFailed reports whether a reservation at the relay failed recently.
-func (r *Reach) failing(p peer.ID, now time.Time) bool {
+func (r *Reach) recentlyFailed(p peer.ID, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if until, ok := r.failed[p]; ok && !now.Before(until) {

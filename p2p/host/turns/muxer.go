@@ -43,16 +43,16 @@ type queue struct {
 
 func (q *queue) Write(frame []byte) (int, error) {
 	n, err := q.Conn.Write(frame)
-	q.move(len(frame)-header, err != nil)
+	q.advance(len(frame)-header, err != nil)
 	return n, err
 }
 
 func (q *queue) Close() error {
-	q.move(0, true)
+	q.advance(0, true)
 	return q.Conn.Close()
 }
 
-func (q *queue) move(n int, broken bool) {
+func (q *queue) advance(n int, broken bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.out, q.broken = q.out+int64(n), q.broken || broken
@@ -64,7 +64,7 @@ func (q *queue) move(n int, broken bool) {
 
 // pending returns nil if the first n bytes have been written or the connection is broken. Otherwise it returns a
 // channel that is closed when the caller should check again.
-func (q *queue) holds(n int64) <-chan struct{} {
+func (q *queue) pending(n int64) <-chan struct{} {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.broken || q.out >= n {
@@ -128,7 +128,7 @@ func (s *stream) Write(b []byte) (n int, err error) {
 // fail, and leaves it to yamux to report the error.
 func (s *stream) awaitTurn() {
 	for {
-		moved := s.queue.holds(s.last.Load())
+		moved := s.queue.pending(s.last.Load())
 		if moved == nil || s.ended.Load() {
 			return
 		}
@@ -144,28 +144,30 @@ func (s *stream) awaitTurn() {
 	}
 }
 
-func (s *stream) SetDeadline(t time.Time) error { return s.until(t, s.MuxedStream.SetDeadline(t)) }
+func (s *stream) SetDeadline(t time.Time) error {
+	return s.storeDeadline(t, s.MuxedStream.SetDeadline(t))
+}
 func (s *stream) SetWriteDeadline(t time.Time) error {
-	return s.until(t, s.MuxedStream.SetWriteDeadline(t))
+	return s.storeDeadline(t, s.MuxedStream.SetWriteDeadline(t))
 }
 
-func (s *stream) Close() error      { return s.end(s.MuxedStream.Close()) }
-func (s *stream) CloseWrite() error { return s.end(s.MuxedStream.CloseWrite()) }
-func (s *stream) Reset() error      { return s.end(s.MuxedStream.Reset()) }
+func (s *stream) Close() error      { return s.markClosed(s.MuxedStream.Close()) }
+func (s *stream) CloseWrite() error { return s.markClosed(s.MuxedStream.CloseWrite()) }
+func (s *stream) Reset() error      { return s.markClosed(s.MuxedStream.Reset()) }
 func (s *stream) ResetWithError(code network.StreamErrorCode) error {
-	return s.end(s.MuxedStream.ResetWithError(code))
+	return s.markClosed(s.MuxedStream.ResetWithError(code))
 }
 
 // storeDeadline and markClosed mirror a change that was made on the yamux stream, wake any blocked Write, and return
 // yamux's error.
-func (s *stream) until(t time.Time, err error) error {
+func (s *stream) storeDeadline(t time.Time, err error) error {
 	s.deadline.Store(&t)
-	s.queue.move(0, false)
+	s.queue.advance(0, false)
 	return err
 }
 
-func (s *stream) end(err error) error {
+func (s *stream) markClosed(err error) error {
 	s.ended.Store(true)
-	s.queue.move(0, false)
+	s.queue.advance(0, false)
 	return err
 }
