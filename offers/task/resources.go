@@ -55,17 +55,17 @@ func (x *Interner) internReported(written []*mesos.Resource, role string) (*reso
 	if x.written != nil && x.set.WrittenAs(written) { // same as the previous task, so skip parsing
 		return x.set, x.written
 	}
-	res, said := Used(written, role)
-	if !said {
+	res, complete := Used(written, role)
+	if !complete {
 		written = res.Proto()
 	}
 	return x.Intern(res, written)
 }
 
 // Used parses the resources that an agent reports for a task or executor. Resources without allocation info are
-// allocated to role; said is true if there were none of those. Invalid resources yield an empty set, because enforcing
-// their use is the agent's responsibility.
-func Used(rs []*mesos.Resource, role string) (set resource.Set, said bool) {
+// allocated to role, in which case complete is false. Invalid resources yield an empty set, because enforcing their use
+// is the agent's responsibility.
+func Used(rs []*mesos.Resource, role string) (set resource.Set, complete bool) {
 	set, err := resource.FromProto(rs)
 	if err != nil {
 		return resource.Set{}, false
