@@ -1,15 +1,17 @@
 package simulation
 
 import (
+	"cmp"
+	"fmt"
 	"math"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"muster/node/frameworks/app"
 	"muster/node/frameworks/services"
+	"muster/offers/mesos"
 	"muster/offers/resource"
 )
 
@@ -144,8 +146,8 @@ func (w *world) checkFloor(victim *attempt, wereReady map[*attempt]bool) {
 		!victim.reportedReady() {
 		return
 	}
-	if len(victim.mounts) > 0 && victim.process.node.leaving() {
-		return // it cannot move
+	if len(victim.mounts) > 0 && (victim.process.node.leaving() || w.scaledAway(victim)) {
+		return // it cannot move, and scaling down must remove the highest index even if the others are not ready
 	}
 	least := math.MaxInt
 	for _, a := range m.inForce {
@@ -155,6 +157,12 @@ func (w *world) checkFloor(victim *attempt, wereReady map[*attempt]bool) {
 	if left < least {
 		w.fail("floor", "killing %s leaves %d ready instances of %s; the floor is %d", victim.id, left, victim.owner, least)
 	}
+}
+
+func (w *world) scaledAway(a *attempt) bool {
+	return slices.ContainsFunc(w.scheduler().Volumes(nil), func(v services.VolumeSet) bool {
+		return v.Instance == a.instance() && v.State == services.Spare
+	})
 }
 
 // drainDeadline is how long a drain waits for the built-in schedulers.
@@ -267,14 +275,32 @@ func (w *world) checkHostPorts(p *process) {
 			w.fail("host-port", "%s and %s share ports on %s: %v, %v", p.id, other.id, p.node.name, p.ports, other.ports)
 		}
 	}
-	var seen []string
-	for port := range strings.SplitSeq(p.env["PORTS"], ",") {
-		if n, _ := strconv.Atoi(port); n < 31000 {
-			continue // a container port
-		}
-		if slices.Contains(seen, port) || !p.ports.Contains(must(resource.Parse("ports:["+port+"-"+port+"]"))) {
-			w.fail("host-port", "%s is told to use ports %s but holds %v", p.id, p.env["PORTS"], p.ports)
-		}
-		seen = append(seen, port)
+	if w.jobModels[p.owner] != nil && (!p.ports.Empty() || p.env["PORTS"] != "") {
+		w.fail("host-port", "task %s of a job has ports: %s %v", p.id, p.env["PORTS"], p.ports)
 	}
+	used := usedHostPorts(p)
+	for i, port := range used {
+		number, _, _ := strings.Cut(port, "/")
+		if slices.Contains(used[:i], port) || !p.ports.Contains(must(resource.Parse("ports:["+number+"-"+number+"]"))) {
+			w.fail("host-port", "%s is told to use ports %v but holds %v", p.id, used, p.ports)
+		}
+	}
+}
+
+// usedHostPorts returns the host ports of a process's port mappings, such as "31000/tcp", or in the host network those
+// of its environment.
+func usedHostPorts(p *process) (ports []string) {
+	c := cmp.Or(p.executor.GetContainer(), p.tasks[0].info.GetContainer())
+	if len(c.GetNetworkInfos()) == 0 && c.GetDocker().GetNetwork() == mesos.ContainerInfo_DockerInfo_HOST {
+		return strings.FieldsFunc(p.env["PORTS"], func(r rune) bool { return r == ',' })
+	}
+	for _, m := range c.GetDocker().GetPortMappings() {
+		ports = append(ports, fmt.Sprint(m.GetHostPort(), "/", m.GetProtocol()))
+	}
+	for _, network := range c.GetNetworkInfos() {
+		for _, m := range network.GetPortMappings() {
+			ports = append(ports, fmt.Sprint(m.GetHostPort(), "/", m.GetProtocol()))
+		}
+	}
+	return ports
 }
