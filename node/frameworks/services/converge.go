@@ -108,7 +108,13 @@ func (s *Scheduler) killReplaced(now time.Time, sv *Service, c *census) (killed 
 	if killed && len(c.failing) > 0 {
 		c = sv.takeCensus(now)
 	}
-	for _, i := range c.firstToKill(sv, c.failing, c.unhealthyToKill(now, sv)) {
+	victims := c.firstToKill(sv, c.failing, c.unhealthyToKill(now, sv))
+	for _, i := range victims {
+		if original := c.originalOf(i); original != nil && !slices.Contains(victims, original) {
+			if original.failedSubstitutes++; original.outlastedSubstitutes(now) {
+				i = original
+			}
+		}
 		s.killUnhealthy(now, sv, i)
 		killed = true
 	}

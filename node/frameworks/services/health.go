@@ -17,6 +17,28 @@ import (
 // cluster may be full, or both may need the same host port.
 const capacityWait = time.Minute
 
+// A failing instance outlives substitutes that fail too, but only for this many and for this long, whichever is later.
+// It may be the reason why they fail, for example if it hangs while it holds a lock.
+const (
+	maxFailedSubstitutes = 3
+	substituteWait       = time.Minute
+)
+
+// originalOf returns the failing instance that a failing instance was started to replace, or nil.
+func (c *census) originalOf(substitute *Instance) *Instance {
+	for _, i := range c.failing {
+		if i.Index == substitute.Index && i.Staged.Before(substitute.Staged) && i.Killed.IsZero() {
+			return i
+		}
+	}
+	return nil
+}
+
+// outlastedSubstitutes reports whether a failing instance is to be killed in place of its failing substitute.
+func (i *Instance) outlastedSubstitutes(now time.Time) bool {
+	return i.failedSubstitutes >= maxFailedSubstitutes && now.Sub(i.Since).Abs() >= substituteWait
+}
+
 // replaceAtOnce returns how many unhealthy instances are replaced concurrently: a tenth, and at least one.
 func replaceAtOnce(instances int) int { return max(1, (instances+9)/10) }
 
@@ -109,7 +131,7 @@ func (s *Scheduler) applyHealth(now time.Time, i *Instance, status *mesos.TaskSt
 		s.emit(healthChanged(i))
 	}
 	if *h {
-		i.Failing, i.Failures, i.Cause = false, 0, ""
+		i.Failing, i.Failures, i.Cause, i.failedSubstitutes = false, 0, "", 0
 		return
 	}
 	if status.GetMessage() != "" {

@@ -62,6 +62,8 @@ type Instance struct {
 	evacuation   driver.Evacuation // of its agent
 	agentMissing bool              // while dormant: its agent is unreachable, or unknown to the leader
 	inactive     bool              // the result of Inactive at the last converge
+
+	failedSubstitutes int // since it was last healthy; a new leader counts from zero
 }
 
 // ID returns the instance ID, which is a prefix of the task ID.
