@@ -47,7 +47,7 @@ func (s *nameSource) Cluster(ctx context.Context) (names.Cluster, error) {
 	for _, d := range n.mesh.Directory().Nodes() {
 		m := names.Machine{
 			Agent: d.Labels[peers.AgentLabel], Address: peers.MachineAddress(d),
-			Leads: d.Peer == leader, Local: d.Peer == n.mesh.ID(),
+			Leads: d.Peer == leader, Local: d.Peer == n.mesh.ID(), NoVote: !registry.MayVote(d.Labels[peers.RoleLabel]),
 		}
 		if api, err := netip.ParseAddrPort(d.API); err == nil {
 			m.API = api.Port()

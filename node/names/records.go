@@ -29,6 +29,7 @@ type Machine struct {
 	Address netip.Addr // at which other machines reach it
 	API     uint16     // port of the cluster's API
 	Leads   bool
+	NoVote  bool // its node role is worker or gateway, so it never leads
 	Local   bool // it is this node
 }
 
@@ -117,10 +118,14 @@ func Build(c Cluster) *Records {
 
 func (b *builder) addMachines() {
 	b.addHost(nil, nameServer, b.cluster.NameServer)
-	for i, m := range b.cluster.Machines {
-		b.addHost(nil, "master."+Zone, m.Address)
-		b.addHost(nil, fmt.Sprintf("master%d.%s", i, Zone), m.Address)
-		b.addService(nil, "_master._tcp."+Zone, Service{"master." + Zone, m.API})
+	masters := 0
+	for _, m := range b.cluster.Machines {
+		if !m.NoVote {
+			b.addHost(nil, "master."+Zone, m.Address)
+			b.addHost(nil, fmt.Sprintf("master%d.%s", masters, Zone), m.Address)
+			b.addService(nil, "_master._tcp."+Zone, Service{"master." + Zone, m.API})
+			masters++
+		}
 		if m.Leads {
 			b.addHost(nil, "leader."+Zone, m.Address)
 			b.addService(nil, "_leader._tcp."+Zone, Service{"leader." + Zone, m.API})

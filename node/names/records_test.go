@@ -269,3 +269,11 @@ func TestBuiltInSchedulersListTheLeaderFirst(t *testing.T) {
 		t.Errorf("got %s, want the leader 10.0.0.2 and then 10.0.0.1", got)
 	}
 }
+
+func TestWorkersAreNotMasters(t *testing.T) {
+	c := clusterOf(t)
+	c.Machines[0].Leads, c.Machines[0].NoVote, c.Machines[1].Leads = false, true, true
+	expectAnswers(t, Build(c), map[string]string{
+		"A master.mesos": "10.0.0.2", "A master0.mesos": "10.0.0.2", "A master1.mesos": "NXDOMAIN",
+	})
+}
