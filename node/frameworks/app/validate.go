@@ -42,6 +42,9 @@ func (a *App) fieldPath(appPath string) string {
 	return appPath
 }
 
+// Validate checks an App against the rules for new definitions. One that an earlier release stored may fail.
+func (a *App) Validate() error { return a.validate().err() }
+
 // validate checks a completed App whose field types and enum values are already checked. Merge also calls it on
 // stored definitions. Marathon: api/v2/validation/AppValidation.scala.
 func (a *App) validate() (v violations) {

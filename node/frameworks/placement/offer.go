@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -35,7 +36,7 @@ type Offer struct {
 	id          *mesos.OfferID
 	position    int // in its OFFERS event
 	maintenance driver.Window
-	lastPort uint64 // the dynamic port that was assigned last; 0 if none was
+	lastPort    uint64                       // the dynamic port that was assigned last; 0 if none was
 	free        resource.Set                 // unused, and not reserved for an instance
 	reserved    map[string][]*mesos.Resource // by instance ID
 	operations  []*mesos.Offer_Operation     // applied before the tasks are launched
@@ -114,13 +115,15 @@ func (o *Offer) launch(a *app.App, i *Instance, random *rand.Rand) (err error) {
 	return nil
 }
 
+var errBuilderPanic = errors.New("failed to build the task")
+
 // undoOnPanic returns a function to defer. It turns a panic in the task builder into an error and restores the
 // offer, so that one bad definition cannot stop the scheduler.
 func (o *Offer) undoOnPanic(err *error) func() {
 	before := *o
 	return func() {
 		if p := recover(); p != nil {
-			*o, *err = before, fmt.Errorf("failed to build the task: %v", p)
+			*o, *err = before, fmt.Errorf("%w: %v", errBuilderPanic, p)
 		}
 	}
 }

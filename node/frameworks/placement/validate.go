@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -96,6 +97,9 @@ func validateLaunch(a *app.App, i *Instance, checkTask func(*mesos.TaskInfo) err
 	operations, err := tryLaunch(a, i)
 	if err == nil && checkTask != nil {
 		err = checkTasks(operations, checkTask)
+	}
+	if errors.Is(err, errBuilderPanic) { // the rules for new definitions usually name the field at fault
+		return cmp.Or(a.Validate(), invalid("/", "cannot be launched: %v", err))
 	}
 	if err != nil {
 		return invalid("/", "cannot be launched: %v", err)

@@ -2,6 +2,7 @@ package services
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -337,8 +338,9 @@ func (w *world) offered(words []string) (offers []*mesos.Offer) {
 	}
 	for host := range strings.SplitSeq(words[1], ",") {
 		w.offers++
+		host, renamed, _ := strings.Cut(host, ":") // HOST:NAME is the same agent with another host name
 		o := &mesos.Offer{
-			Id: &mesos.OfferID{Value: proto.String(strconv.Itoa(w.offers))}, AgentId: &mesos.AgentID{Value: proto.String("agent-" + host)}, Hostname: &host,
+			Id: &mesos.OfferID{Value: proto.String(strconv.Itoa(w.offers))}, AgentId: &mesos.AgentID{Value: proto.String("agent-" + host)}, Hostname: new(cmp.Or(renamed, host)),
 			Resources: set.Sub(w.reserved["agent-"+host].Named("ports").StripReservations().Unallocate()).Allocate(role).Proto(), AllocationInfo: &mesos.Resource_AllocationInfo{Role: &role},
 		}
 		w.offerAgents[o.GetId().GetValue()] = "agent-" + host

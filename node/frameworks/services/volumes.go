@@ -101,7 +101,7 @@ func (sv *Service) refuseVolume(now time.Time, i *Instance, r placement.Refusal)
 		if i.agentMissing {
 			r.Text += "and the node is unreachable"
 		} else {
-			r.Text += "and the node has not offered it"
+			r.Text += "and the node is drained, deactivated or busy"
 		}
 	}
 	r.Agent, r.Host, r.Time = i.Agent, i.Host, now
