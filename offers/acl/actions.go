@@ -1,14 +1,15 @@
 package acl
 
-// Services is the principal of the cluster's own schedulers. They may do all: whoever asks them for something is
-// asked for his right to it there. No client can be it, for HTTP Basic carries no colon.
+// Services is the principal of the cluster's built-in schedulers. It is allowed every action, because those schedulers
+// authorize each client's request themselves. No client can authenticate as this principal, because an HTTP Basic user
+// name cannot contain a colon.
 const Services = "muster:services"
 
-// Action is something that a principal may be allowed to do, by its name in Mesos's ACLs.
+// Action is an operation that ACLs can allow or deny. Its value is the name used in Mesos's ACLs.
 // Mesos: include/mesos/authorizer/acls.proto.
 type Action string
 
-// What the leader decides, and of frameworks' calls the only one that others ask about.
+// The leader authorizes these actions. Only the ones that other packages also check are exported.
 const (
 	RegisterFrameworks         Action = "register_frameworks"
 	RunTasks                   Action = "run_tasks"
@@ -28,11 +29,11 @@ const (
 	deactivateAgents           Action = "deactivate_agents"
 	reactivateAgents           Action = "reactivate_agents"
 
-	// registerAgents is a matter of the mesh: who shows a member's certificate may.
+	// registerAgents is enforced by the mesh: any node that presents a member certificate may register.
 	registerAgents Action = "register_agents"
 )
 
-// What is about one node, or reading, and every node decides for itself.
+// Each node authorizes these actions itself. They are reads, or affect only that node.
 const (
 	GetEndpoints            Action = "get_endpoints"
 	GetQuotas               Action = "get_quotas"
@@ -64,12 +65,12 @@ const (
 	WaitStandalone     Action = "wait_standalone_containers"
 	RemoveStandalone   Action = "remove_standalone_containers"
 
-	// ManageCluster is muster's own: members, tokens, the authority, the registry itself.
+	// ManageCluster is a muster extension. It covers members, join tokens, the CA and the replicated state.
 	ManageCluster Action = "manage_cluster"
 )
 
-// actions are those that are known: what they are done to, as an ACL names it, and how
-// somebody is told that they are not for him.
+// actions lists the known actions. objects is the name of the object field in the ACL, and text is the phrase used in
+// "not authorized" errors.
 var actions = map[Action]struct{ objects, text string }{
 	RegisterFrameworks:         {"roles", "use role"},
 	RunTasks:                   {"users", "launch as user"},
@@ -122,7 +123,7 @@ var actions = map[Action]struct{ objects, text string }{
 
 	ManageCluster: {"nodes", "manage the cluster"},
 
-	// No agent has a resource provider: what these are about is refused to everybody.
+	// Agents have no resource providers, so these operations are always rejected. Their ACLs are still parsed.
 	"modify_resource_provider_configs": {objects: "resource_providers"},
 	"mark_resource_providers_gone":     {objects: "resource_providers"},
 	"view_resource_providers":          {objects: "resource_providers"},
@@ -133,15 +134,17 @@ var actions = map[Action]struct{ objects, text string }{
 	"destroy_raw_disks":                {objects: "roles"},
 }
 
-// first are those that the first release knew.
+// firstReleaseActions are the actions that muster's first release supported.
 var first = map[Action]bool{
 	RegisterFrameworks: true, RunTasks: true, teardownFrameworks: true, reserveResources: true, unreserveResources: true, createVolumes: true, destroyVolumes: true, resizeVolumes: true,
 	updateQuotas: true, changeWeights: true, updateMaintenanceSchedules: true, startMaintenances: true, stopMaintenances: true, markAgentsGone: true, drainAgents: true, deactivateAgents: true,
 	reactivateAgents: true, GetQuotas: true, ViewRoles: true, SetLogLevel: true, ManageCluster: true,
 }
 
-// former are names that Mesos has given up and operators' files still have; its own template does.
+// deprecatedNames maps old Mesos action names to current ones. Operators' files still use the old names, and so does
+// Mesos's own template.
 var former = map[string]Action{"shutdown_frameworks": teardownFrameworks, "get_weights": ViewRoles}
 
-// endpoints are what get_endpoints can be about. Mesos: src/common/authorization.cpp.
+// endpoints lists the paths that a get_endpoints ACL can name.
+// Mesos: src/common/authorization.cpp.
 var endpoints = []string{"/containers", "/containerizer/debug", "/files/debug", "/logging/toggle", "/metrics/snapshot", "/monitor/statistics"}

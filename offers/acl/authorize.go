@@ -9,8 +9,7 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// AuthorizeTask checks as which users a framework's task is to run: its own, and its
-// executor's.
+// AuthorizeTask checks that a framework's principal may run tasks as the task's user and as its executor's user.
 func (r *Rules) AuthorizeTask(f *mesos.FrameworkInfo, t *mesos.TaskInfo, e *mesos.ExecutorInfo) error {
 	var users []string
 	for _, c := range []*mesos.CommandInfo{t.GetCommand(), e.GetCommand()} {
@@ -31,8 +30,9 @@ func (r *Rules) AuthorizeTask(f *mesos.FrameworkInfo, t *mesos.TaskInfo, e *meso
 	return r.Authorize(f.GetPrincipal(), RunTasks, users...)
 }
 
-// AuthorizeLaunch checks as whom a container is to run that a call of an agent launches. Where no ACL is
-// about that, those of tasks count: else who may run tasks as nobody alone has a way to be root.
+// AuthorizeLaunch checks that a principal may launch a container as the given user through the agent API. If the action
+// has no ACL and would be allowed by default, the run_tasks ACLs apply instead. Otherwise a principal that may run
+// tasks only as "nobody" could use the agent API to become root.
 func (r *Rules) AuthorizeLaunch(principal string, do Action, user string) error {
 	if r != nil && r.otherwise(do) && len(r.Of[do]) == 0 {
 		do = RunTasks
@@ -44,8 +44,9 @@ func (r *Rules) AuthorizeLaunch(principal string, do Action, user string) error 
 	return r.Authorize(principal, do, name)
 }
 
-// UserName returns a user as ACLs know him. Agents take a number for him too, which could be
-// anybody's but for root's, and a group behind a colon. Who has no name is root to them.
+// UserName normalizes a user name for ACL matching. Agents also accept a numeric UID and a ":group" suffix. The suffix
+// is removed, and an empty name or UID 0 becomes "root". For any other UID, known is false, because the UID could
+// belong to any user.
 func UserName(user string) (name string, known bool) {
 	name, _, _ = strings.Cut(user, ":")
 	switch id, err := strconv.Atoi(name); {
@@ -57,7 +58,8 @@ func UserName(user string) (name string, known bool) {
 	return name, false
 }
 
-// AuthorizeOperation checks an operation that converts resources; it has been upgraded.
+// AuthorizeOperation authorizes an operation that converts resources. The operation's resources must already be
+// upgraded to the reservations[] format.
 func (r *Rules) AuthorizeOperation(principal string, op *mesos.Offer_Operation) error {
 	var err error
 	check := func(do Action, of func(*mesos.Resource) string, list ...*mesos.Resource) {
@@ -86,8 +88,8 @@ func (r *Rules) AuthorizeOperation(principal string, op *mesos.Offer_Operation) 
 func reservedFor(r *mesos.Resource) string { return r.LastReservation().GetRole() }
 func reserver(r *mesos.Resource) string    { return r.LastReservation().GetPrincipal() }
 
-// AuthorizeCall checks an operator's call, but for what it asks of resources. With
-// TEARDOWN f is the framework it is about, if there is one.
+// AuthorizeCall authorizes an operator API call, except for resource operations (see AuthorizeOperation). For TEARDOWN,
+// f is the target framework, or nil if it does not exist.
 func (r *Rules) AuthorizeCall(principal string, call *master.Call, f *mesos.FrameworkInfo) error {
 	switch call.GetType() {
 	case master.Call_TEARDOWN:
@@ -125,7 +127,7 @@ func (r *Rules) AuthorizeCall(principal string, call *master.Call, f *mesos.Fram
 	case master.Call_UPDATE_WEIGHTS:
 		var roles []string
 		for _, w := range call.GetUpdateWeights().GetWeightInfos() {
-			roles = append(roles, strings.TrimSpace(w.GetRole())) // as it is used
+			roles = append(roles, strings.TrimSpace(w.GetRole())) // the role is also trimmed when the weight is applied
 		}
 		return r.Authorize(principal, changeWeights, roles...)
 	}

@@ -1,9 +1,10 @@
-// Package acl says who may do what, by the ACLs of Mesos. It decides on names
-// alone: which principal, what, and to whom or what.
+// Package acl authorizes requests according to Mesos ACLs. A decision depends only on the names of the principal, the
+// action and the object.
 //
-// ACLs are settings of the leader, which knows the principals of frameworks, reservations and volumes.
-// Gateways do not, and a node with other settings would be a way around. What is read, and what is done to
-// the containers of one node, that node decides. An ACL that would not be
-// heeded is an error at the start. Who made a volume is what its agent knows, not what a call says
-// (Mesos believes the call).
+// ACLs for cluster-wide changes are settings of the leader, because the leader knows the principals of frameworks,
+// reservations and volumes. Gateways do not, and a gateway with different settings would allow a bypass. Each node
+// authorizes reads, and actions on its own containers, itself.
+//
+// An ACL that could not be enforced is an error at startup. The creator of a volume is taken from the agent's record,
+// whereas Mesos trusts the creator named in the call.
 package acl

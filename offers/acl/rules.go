@@ -12,30 +12,30 @@ import (
 	"muster/offers/mesos"
 )
 
-// Rules say who may do what. Of those of an action the first that fits decides; nil allows all.
+// Rules is a set of ACLs. For each action, the first matching rule decides. A nil *Rules allows everything.
 // Mesos: src/authorizer/local/authorizer.cpp.
 type Rules struct {
-	Permissive bool // what none fits is allowed
-	Whole      bool // some are of actions that the first release did not know
+	Permissive bool // allow requests that match no rule
+	Whole      bool // at least one rule is for an action added after the first release
 	Of         map[Action][]Rule
 }
 
-// otherwise reports whether an action is allowed that no rule fits. Rules of the first release could say
-// nothing of most reading and of containers, which all did who had credentials: where they are no more than
-// that, they go on.
+// allowsByDefault reports whether an action is allowed when no rule matches. The first release had no ACLs for most
+// reads or for container calls, and allowed them to every authenticated client. For compatibility, they stay allowed as
+// long as the rules use only that release's actions.
 func (r *Rules) otherwise(do Action) bool { return r.Permissive || !r.Whole && !first[do] }
 
-// Rule allows principals something, or forbids it.
+// Rule allows or denies an action for some principals and objects.
 type Rule struct{ Principals, Objects Entity }
 
-// Entity is some, any or none of the principals or objects there are.
+// Entity is a set of principals or objects: the listed values, any, or none.
 type Entity struct {
 	Type   string   `json:"type"` // SOME, ANY or NONE [SOME]
 	Values []string `json:"values"`
 }
 
-// Parse reads Mesos's JSON. What it does not know it refuses: an ACL that is not
-// heeded would protect nothing.
+// Parse parses ACLs in Mesos's JSON format. It rejects unknown actions and fields, because an ACL that was silently
+// ignored would protect nothing.
 func Parse(text []byte) (*Rules, error) {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(text, &fields); err != nil {
@@ -74,7 +74,7 @@ func Parse(text []byte) (*Rules, error) {
 	return r, nil
 }
 
-// heeded refuses what would protect nothing.
+// checkEnforceable rejects a rule that would have no effect.
 func heeded(do Action, objects Entity) error {
 	if do == registerAgents && objects.Type == "NONE" {
 		return errors.New("agents register as members of the cluster: tokens and members' roles say who does")
@@ -95,16 +95,16 @@ func (e Entity) valid() bool {
 
 func (e Entity) some() bool { return e.Type == "" || e.Type == "SOME" }
 
-// fits reports whether a rule with e is about a value; "" stands for any value.
+// matches reports whether the entity covers value. An empty value means "any" and matches only ANY and NONE.
 func (e Entity) fits(value string) bool {
 	return !e.some() || value != "" && slices.ContainsFunc(e.Values, func(v string) bool {
-		above, below := strings.CutSuffix(v, "/%") // the roles below one
+		above, below := strings.CutSuffix(v, "/%") // "role/%" matches all descendants of the role
 		return v == value || below && strings.HasPrefix(value, above+"/")
 	})
 }
 
-// Authorize names the first object to which a principal may not do something. Without
-// objects it is about all there are.
+// Authorize returns an error that names the first object on which the principal may not perform the action. If no
+// objects are given, the principal must be allowed the action on any object.
 func (r *Rules) Authorize(principal string, do Action, objects ...string) error {
 	if len(objects) == 0 && !r.Allows(principal, do, "") {
 		return mesos.Errorf("Principal '%s' is not authorized to %s", principal, actions[do].text)
@@ -120,8 +120,8 @@ func (r *Rules) Authorize(principal string, do Action, objects ...string) error 
 // Restricts reports whether any rule, or the default, can deny an action.
 func (r *Rules) Restricts(do Action) bool { return r != nil && (len(r.Of[do]) > 0 || !r.otherwise(do)) }
 
-// Allows reports whether a principal may do something to an object; either may be "",
-// which is whoever has no name and whatever there is.
+// Allows reports whether a principal may perform an action on an object. An empty principal is an anonymous client, and
+// an empty object means any object.
 func (r *Rules) Allows(principal string, do Action, object string) bool {
 	if r == nil || principal == Services {
 		return true
@@ -134,7 +134,7 @@ func (r *Rules) Allows(principal string, do Action, object string) bool {
 	return r.otherwise(do)
 }
 
-// Unlimited reports whether a principal may do something to whatever there is.
+// Unlimited reports whether a principal may perform an action on every object.
 func (r *Rules) Unlimited(principal string, do Action) bool {
 	if r == nil {
 		return true

@@ -25,7 +25,7 @@ func TestACLsThatWouldNotBeHeededAreRefused(t *testing.T) {
 	}
 }
 
-// As in Mesos: the first that fits decides, and who has no name is only fitted by any and none.
+// As in Mesos, the first matching rule decides, and an anonymous client matches only ANY and NONE.
 func TestFirstACLThatFitsDecides(t *testing.T) {
 	a, err := Parse([]byte(`{"run_tasks":[
 		{"principals":{"values":["ann"]},"users":{"values":["root","ann"]}},
@@ -47,7 +47,8 @@ func TestFirstACLThatFitsDecides(t *testing.T) {
 	}
 }
 
-// Mesos's own template, of which get_weights has another name now, and all of its kinds.
+// The test parses Mesos's own ACL template, which uses the deprecated name get_weights, and then a rule for every
+// action.
 func TestAllOfMesossACLsAreKnown(t *testing.T) {
 	const template = `{"permissive": false,
 		"register_frameworks": [{"principals": {"type": "ANY"}, "roles": {"type": "ANY"}}], "run_tasks": [{"principals": {"type": "ANY"}, "users": {"type": "ANY"}}],
@@ -72,12 +73,12 @@ func TestAllOfMesossACLsAreKnown(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if len(actions) != 54+1 { // and muster's own
+	if len(actions) != 54+1 { // Mesos's actions plus manage_cluster
 		t.Errorf("%d kinds", len(actions))
 	}
 }
 
-// Rules that the first release took go on meaning what they meant.
+// Rules written for the first release must keep their meaning.
 func TestRulesWithoutReadingLeaveItToAll(t *testing.T) {
 	const old = `"permissive": false, "manage_cluster": [{"principals": {"values": ["ops"]}, "nodes": {"type": "ANY"}}]`
 	for text, reads := range map[string]bool{`{` + old + `}`: true, `{` + old + `, "view_tasks": [{"principals": {"values": ["ops"]}, "users": {"type": "ANY"}}]}`: false} {

@@ -1,3 +1,3 @@
-// Package capability knows what frameworks say they understand, and gives what they are told
-// the form that this lets them read.
+// Package capability parses the capabilities that a framework declares, and downgrades the messages sent to the
+// framework to a form that it understands.
 package capability

@@ -8,11 +8,11 @@ import (
 	"muster/offers/task"
 )
 
-// What a framework is told takes the form that its capabilities let it read.
+// The methods in this file downgrade messages for a framework according to its capabilities.
 // Mesos: src/common/resources_utils.cpp, and src/master/master.cpp, Master::offer.
 
-// State returns the state a framework is told: those that came with partition
-// awareness are TASK_LOST to the others.
+// State returns the task state to report to the framework. The states introduced with PARTITION_AWARE become TASK_LOST
+// for a framework without that capability.
 func (c Set) State(s mesos.TaskState) mesos.TaskState {
 	if c.PartitionAware {
 		return s
@@ -25,12 +25,12 @@ func (c Set) State(s mesos.TaskState) mesos.TaskState {
 	return s
 }
 
-// ReadsAll reports whether a framework can read resources as they are.
+// ReadsAll reports whether the framework understands resources without any downgrade.
 func (c Set) ReadsAll() bool { return c.MultiRole && c.Refinement }
 
-// Resources writes resources so that a framework can read them: without MULTI_ROLE they
-// are allocated to nobody, without RESERVATION_REFINEMENT they have the older form,
-// and what has none, as refined reservations, is left out.
+// Resources converts resources to a format that the framework understands. Without MULTI_ROLE, the allocation info is
+// removed. Without RESERVATION_REFINEMENT, the older reservation format is used, and refined reservations are omitted
+// because that format cannot express them.
 func (c Set) Resources(res resource.Set) []*mesos.Resource {
 	if !c.MultiRole {
 		res = res.Unallocate()
@@ -43,7 +43,7 @@ func (c Set) Resources(res resource.Set) []*mesos.Resource {
 	return res.Proto()
 }
 
-// rewrite is Resources of what an agent has written; nonsense is not passed on.
+// downgradeResources applies Resources to a list reported by an agent. It returns nil if the list is invalid.
 func (c Set) rewrite(rs []*mesos.Resource) []*mesos.Resource {
 	if len(rs) == 0 || c.ReadsAll() {
 		return rs
@@ -55,7 +55,7 @@ func (c Set) rewrite(rs []*mesos.Resource) []*mesos.Resource {
 	return c.Resources(res)
 }
 
-// TaskStatus returns a task's status as a framework reads it.
+// TaskStatus returns a task status downgraded for the framework.
 func (c Set) TaskStatus(s *mesos.TaskStatus) *mesos.TaskStatus {
 	state := c.State(s.GetState())
 	limited := len(s.GetLimitation().GetResources()) > 0 && !c.ReadsAll()
@@ -70,7 +70,7 @@ func (c Set) TaskStatus(s *mesos.TaskStatus) *mesos.TaskStatus {
 	return s
 }
 
-// OperationStatus returns an operation's status as a framework reads it.
+// OperationStatus returns an operation status downgraded for the framework.
 func (c Set) OperationStatus(s *mesos.OperationStatus) *mesos.OperationStatus {
 	if len(s.GetConvertedResources()) == 0 || c.ReadsAll() {
 		return s
@@ -80,7 +80,7 @@ func (c Set) OperationStatus(s *mesos.OperationStatus) *mesos.OperationStatus {
 	return s
 }
 
-// Offer returns an offer of some resources as a framework reads it.
+// Offer returns an offer downgraded for the framework. offered holds the offer's resources.
 func (c Set) Offer(o *mesos.Offer, offered resource.Set) *mesos.Offer {
 	if c.ReadsAll() {
 		return o

@@ -2,18 +2,18 @@ package capability
 
 import "muster/offers/mesos"
 
-// Set is what a framework understands.
+// Set holds the capabilities of a framework.
 type Set struct {
-	Revocable      bool // resources that may be taken back
-	GPU            bool // agents with GPUs
-	Shared         bool // volumes used by several tasks
-	PartitionAware bool // tasks that may come back, or whose end nobody saw
-	MultiRole      bool // resources that are allocated to a role
-	Refinement     bool // reservations on top of reservations
-	RegionAware    bool // agents of other regions
+	Revocable      bool // accepts revocable resources
+	GPU            bool // accepts offers from agents with GPUs
+	Shared         bool // supports volumes shared by several tasks
+	PartitionAware bool // supports TASK_UNREACHABLE and the other partition-aware states
+	MultiRole      bool // supports several roles, and resources allocated to a role
+	Refinement     bool // supports refined (stacked) reservations
+	RegionAware    bool // accepts offers from agents in other regions
 }
 
-// Of returns what a framework says it understands.
+// Of returns the capabilities that a framework declares.
 func Of(info *mesos.FrameworkInfo) Set {
 	var c Set
 	for _, has := range info.GetCapabilities() {
@@ -37,7 +37,7 @@ func Of(info *mesos.FrameworkInfo) Set {
 	return c
 }
 
-// Roles returns the roles that a framework subscribes to: without MULTI_ROLE there is one.
+// Roles returns the roles that a framework subscribes to. A framework without MULTI_ROLE has exactly one.
 func Roles(info *mesos.FrameworkInfo) []string {
 	if Of(info).MultiRole {
 		return info.GetRoles()

@@ -10,15 +10,15 @@ import (
 
 // Condition is a predicate on one attribute or pseudo-attribute of an agent.
 type Condition struct {
-	name   string // of the attribute
+	name   string // attribute name; unused for a pseudo-attribute
 	pseudo scheduler.AttributeConstraint_Selector_PseudoattributeType
 	test   test
-	text   string         // of equals, or as the pattern was written
-	match  *regexp.Regexp // of the whole value
-	not    bool           // the predicate is the negative one
+	text   string         // value to compare with, or the source of the pattern
+	match  *regexp.Regexp // compiled pattern, anchored to match the whole value
+	not    bool           // the predicate is negated
 }
 
-// test is what a condition asks of the value.
+// operator is the comparison that a condition applies to the value.
 type test int
 
 const (
@@ -64,9 +64,8 @@ func compileCondition(limits PatternLimits, c *scheduler.AttributeConstraint) (C
 	return out, err
 }
 
-// holds reports whether the agent meets the condition. Of several attributes of
-// one name the first counts. What has no text meets every predicate about text;
-// what is not there, the negative ones.
+// holds reports whether the agent meets the condition. If several attributes have the same name, the first is used. A
+// non-text attribute satisfies every text predicate. A missing attribute satisfies only negated predicates.
 // Mesos: src/master/allocator/mesos/offer_constraints_filter.cpp, AttributeConstraintPredicate.
 func (c *Condition) holds(o *Agent) bool {
 	value, there, text := c.value(o)
@@ -83,8 +82,8 @@ func (c *Condition) holds(o *Agent) bool {
 	return c.match.MatchString(value) != c.not
 }
 
-// value returns what the condition is about, whether the agent has it, and
-// whether it is a text.
+// value returns the agent's value for the condition's attribute, whether the agent has that attribute, and whether it
+// is of type TEXT.
 func (c *Condition) value(o *Agent) (value string, there, text bool) {
 	domain := o.Domain.GetFaultDomain()
 	switch c.pseudo {
@@ -103,7 +102,7 @@ func (c *Condition) value(o *Agent) (value string, there, text bool) {
 	return "", false, false
 }
 
-// String writes the condition as people read it.
+// String returns a human-readable form of the condition.
 func (c *Condition) String() string {
 	subject := "attribute " + c.name
 	if c.pseudo != scheduler.AttributeConstraint_Selector_UNKNOWN {

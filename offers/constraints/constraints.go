@@ -11,36 +11,35 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// ByRole says of which agents a framework is offered anything under a role. Who has none for
-// a role is offered all. They are not modified.
+// ByRole holds a framework's offer constraints, keyed by role. A role without an entry may be offered resources from
+// any agent. A ByRole is immutable.
 type ByRole map[string]*Expression
 
-// Expression is the constraints of one role: alternatives, of each of which all
-// conditions must hold.
+// Expression holds the constraints of one role. An agent is allowed if it meets all conditions of at least one group.
 type Expression struct {
-	Key    string // the same for equal ones
+	Key    string // identical for equal expressions
 	Groups []Group
-	Work   int // of asking them of an agent, in questions whether one is offered to somebody
+	Work   int // cost of evaluating the expression for one agent, in the units of PatternWork
 }
 
-// Group is conditions that must hold together.
+// Group is a list of conditions that must all hold.
 type Group []Condition
 
-// Agent is what constraints ask of an agent.
+// Agent holds the agent properties that constraints can test.
 type Agent struct {
 	Hostname   string
 	Attributes []*mesos.Attribute
 	Domain     *mesos.DomainInfo
 }
 
-// PatternWork is how many questions take as long as to match a pattern: it may be one that takes 2 µs.
+// PatternWork is the cost of one regular expression match, which can take 2 µs. The unit is one allocator check of
+// whether an agent can be offered to a framework.
 const PatternWork = 32
 
-// maxConditions bounds what one framework's constraints cost: each may be looked
-// at for each agent.
+// maxConditions limits the number of conditions per framework, because each may be evaluated for every agent.
 const maxConditions = 1000
 
-// Compile checks constraints and makes them fast. The errors are worded as Mesos words them.
+// Compile validates constraints and compiles them for evaluation. Its error messages match those of Mesos.
 // Mesos: src/master/allocator/mesos/offer_constraints_filter.cpp.
 func Compile(limits PatternLimits, c *scheduler.OfferConstraints) (ByRole, error) {
 	if len(c.GetRoleConstraints()) == 0 {
@@ -95,7 +94,7 @@ func compileGroup(limits PatternLimits, role string, g *scheduler.OfferConstrain
 	return group, nil
 }
 
-// Excludes reports whether the constraints keep offers of the agent back.
+// Excludes reports whether the constraints exclude the agent from offers.
 func (e *Expression) Excludes(a *Agent) bool {
 	for _, group := range e.Groups {
 		if group.Unmet(a) == nil {

@@ -13,7 +13,7 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// conditionOf returns a condition on an attribute, or with an @ a pseudo-attribute.
+// conditionOf returns a condition on the named attribute. A name that starts with @ selects a pseudo-attribute.
 func conditionOf(t *testing.T, name, predicate, value string) *scheduler.AttributeConstraint {
 	t.Helper()
 	selector := fmt.Sprintf("attribute_name: %q", name)
@@ -38,8 +38,8 @@ func text(name, value string) *mesos.Attribute {
 	return &mesos.Attribute{Name: &name, Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: &value}}
 }
 
-// TestPredicates is Mesos's table: what each predicate says of an attribute that
-// is not there, one that is no text, and the pseudo-attributes.
+// TestPredicates follows Mesos's test table. It checks each predicate against missing attributes, non-text attributes
+// and pseudo-attributes.
 // Mesos: src/tests/master/offer_constraints_filter_tests.cpp.
 func TestPredicates(t *testing.T) {
 	number := &mesos.Attribute{Name: proto.String("n"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: proto.Float64(1)}}
@@ -61,21 +61,21 @@ func TestPredicates(t *testing.T) {
 		{plain, "none", "text_equals", "r1", false},
 		{plain, "none", "text_not_equals", "r1", true},
 		{plain, "rack", "text_equals", "r2", false},
-		{plain, "rack", "text_not_equals", "r2", true}, // of two the first counts
+		{plain, "rack", "text_not_equals", "r2", true}, // only the first attribute with a name is used
 		{plain, "rack", "text_matches", "r[0-9]", true},
 		{plain, "rack", "text_not_matches", "r[0-9]", false},
 		{plain, "none", "text_matches", ".*", false},
 		{plain, "none", "text_not_matches", ".*", true},
 		{plain, "rack", "text_matches", "r", false},
 		{plain, "rack", "text_matches", "1", false},
-		{plain, "rack", "text_matches", "x*r1|y", true}, // the whole value
+		{plain, "rack", "text_matches", "x*r1|y", true}, // the pattern must match the whole value
 		{plain, "rack", "text_matches", `\Qr1`, true},
 		{plain, "rack", "text_matches", `\Qr.`, false},
 		{plain, "rack", "text_matches", `(?i)R1|\Q(`, true},
 		{plain, "n", "text_equals", "1", true},
 		{plain, "n", "text_not_equals", "1", true},
 		{plain, "n", "text_matches", "x", true},
-		{plain, "n", "text_not_matches", "x", true}, // no text: the framework is to see for itself
+		{plain, "n", "text_not_matches", "x", true}, // non-text attributes are left for the framework to filter
 		{plain, "n", "exists", "", true},
 		{plain, "n", "not_exists", "", false},
 		{plain, "empty", "text_equals", "", true},
@@ -136,8 +136,8 @@ func TestInvalidConstraints(t *testing.T) {
 	}
 }
 
-// TestPatternLimits has the three patterns of Mesos's own test, and what would be
-// expensive before it is found to be too large.
+// TestPatternLimits covers the three patterns in Mesos's own test, and patterns that would be expensive to compile
+// before they are found to be too large.
 func TestPatternLimits(t *testing.T) {
 	for _, test := range []struct {
 		pattern, want string

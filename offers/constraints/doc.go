@@ -1,3 +1,3 @@
-// Package constraints says which agents the offer constraints of a framework exclude, in
-// Mesos's semantics and within its bounds.
+// Package constraints evaluates a framework's offer constraints to decide which agents they exclude. It follows Mesos's
+// semantics and limits.
 package constraints

@@ -9,22 +9,21 @@ import (
 	"regexp/syntax"
 )
 
-// PatternLimits bound the regular expressions in constraints, which frameworks
-// choose and the one deciding goroutine evaluates. They are Mesos's, in RE2's
-// measure: an instruction takes 8 bytes.
+// PatternLimits limits the size of regular expressions in constraints. Frameworks choose the patterns, and the leader's
+// single decision goroutine evaluates them. The limits are those of Mesos and use RE2's units, in which an instruction
+// takes 8 bytes.
 type PatternLimits struct {
-	ProgramSize int // instructions of the compiled program; each range of a class is one [100]
-	Memory      int // bytes of the compiled program, and of the pattern's text [4096]
+	ProgramSize int // maximum instructions in the compiled program; each range in a class counts as one [100]
+	Memory      int // maximum bytes of the compiled program, and of the pattern text [4096]
 }
 
-// Unlimited is for constraints that were admitted elsewhere.
+// Unlimited disables the limits. Use it for constraints that have already been validated.
 var Unlimited = PatternLimits{ProgramSize: math.MaxInt, Memory: math.MaxInt}
 
 const instructionBytes = 8
 
-// compile returns the pattern as one that matches whole values. Go's syntax is
-// RE2's; its programs are of characters where RE2's are of bytes, so they are
-// no longer than those.
+// compile compiles a pattern so that it matches whole values only. Go uses RE2's syntax. Its programs operate on runes
+// instead of bytes, so they are never larger than RE2's.
 func (l PatternLimits) compile(pattern string) (*regexp.Regexp, error) {
 	l = PatternLimits{ProgramSize: cmp.Or(l.ProgramSize, 100), Memory: cmp.Or(l.Memory, 4096)}
 	if len(pattern) > l.Memory {
@@ -37,7 +36,7 @@ func (l PatternLimits) compile(pattern string) (*regexp.Regexp, error) {
 		}
 		return nil, failed(pattern, err.Error())
 	}
-	// Repetitions multiply: look before they are written out.
+	// Nested repetitions multiply in size, so check an estimate before they are expanded.
 	if err := l.admit(pattern, instructions(parsed)); err != nil {
 		return nil, err
 	}
@@ -52,7 +51,7 @@ func (l PatternLimits) compile(pattern string) (*regexp.Regexp, error) {
 	if err := l.admit(pattern, size); err != nil {
 		return nil, err
 	}
-	// As parsed, not as written: a \Q may be open at the end.
+	// Wrap the parsed form, because the source text may end in an unterminated \Q.
 	whole, err := regexp.Compile(`\A(?:` + parsed.String() + `)\z`)
 	if err != nil {
 		return nil, failed(pattern, err.Error())
@@ -60,7 +59,7 @@ func (l PatternLimits) compile(pattern string) (*regexp.Regexp, error) {
 	return whole, nil
 }
 
-// admit holds a program's size against the limits.
+// checkSize returns an error if a program's size exceeds the limits.
 func (l PatternLimits) admit(pattern string, size int) error {
 	switch {
 	case size > l.Memory/instructionBytes:
@@ -75,7 +74,7 @@ func failed(pattern, why string) error {
 	return mesos.Errorf("Failed to construct regex from pattern '%.200s': %s", pattern, why)
 }
 
-// instructions is how many instructions an expression becomes, or a little less.
+// instructions estimates the number of instructions that an expression compiles to. The estimate may be slightly low.
 func instructions(re *syntax.Regexp) int {
 	n := 0
 	switch re.Op {

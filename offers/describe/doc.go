@@ -1,3 +1,3 @@
-// Package describe writes messages between agents, gateways, the master, the registry and the
-// view in one line each: scenarios and traces show them so.
+// Package describe formats the messages between agents, gateways, the master, the registry and the view as single lines
+// of text. Test scenarios and traces use this format.
 package describe

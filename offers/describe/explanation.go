@@ -9,7 +9,7 @@ import (
 	"muster/offers/resource"
 )
 
-// Resources writes resources as the core keeps them.
+// Resources formats resources in their canonical form.
 func Resources(list []*mesos.Resource) string {
 	set, err := resource.FromProto(list)
 	if err != nil {
@@ -18,7 +18,7 @@ func Resources(list []*mesos.Resource) string {
 	return set.String()
 }
 
-// explanation writes an explanation in a few lines; nil is nothing.
+// explanation formats an explanation as a few lines. It returns "" for nil.
 func explanation(e *protocol.Explanation) string {
 	if e == nil {
 		return ""

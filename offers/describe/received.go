@@ -12,12 +12,12 @@ import (
 	"muster/offers/resource"
 )
 
-// FromAgent writes what an agent says.
+// FromAgent formats a message that the master received from an agent.
 func (d Messages) FromAgent(link uint64, m *protocol.AgentToMaster) string {
 	return fmt.Sprintf("agent %d -> %s", link, d.fromAgent(m))
 }
 
-// FromGateway writes what a gateway says.
+// FromGateway formats a message that the master received from a gateway.
 func (d Messages) FromGateway(link uint64, m *protocol.GatewayToMaster) string {
 	return fmt.Sprintf("gateway %d -> %s", link, fromGateway(m))
 }
@@ -69,7 +69,7 @@ func fromGateway(msg *protocol.GatewayToMaster) string {
 	return kindOf(msg)
 }
 
-// named lists what offers, tasks and operations a call names.
+// callArguments formats the offers, tasks and operations that a call refers to.
 func named(call *scheduler.Call) string {
 	var out []string
 	for _, ids := range [][]*mesos.OfferID{call.GetAccept().GetOfferIds(), call.GetDecline().GetOfferIds()} {
@@ -94,7 +94,7 @@ func named(call *scheduler.Call) string {
 	return ": " + strings.Join(out, " ")
 }
 
-// kindOf names which of a message's kinds it is.
+// kindOf returns the name of the oneof field that is set in m, in upper case.
 func kindOf(m proto.Message) string {
 	r := m.ProtoReflect()
 	if !r.IsValid() {

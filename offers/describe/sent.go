@@ -12,25 +12,25 @@ import (
 	"muster/offers/resource"
 )
 
-// Messages writes messages in one line each. Points in time are told from Since on.
+// Messages formats messages as single lines. Timestamps are printed relative to Since.
 type Messages struct{ Since time.Time }
 
-// ToAgent writes what the master sends down an agent's link.
+// ToAgent formats a message that the master sends to an agent.
 func (d Messages) ToAgent(link uint64, m *protocol.MasterToAgent) string {
 	return fmt.Sprintf("agent %d <- %s", link, toAgent(m))
 }
 
-// ToGateway writes what the master sends down a gateway's link.
+// ToGateway formats a message that the master sends to a gateway.
 func (d Messages) ToGateway(link uint64, m *protocol.MasterToGateway) string {
 	return fmt.Sprintf("gateway %d <- %s", link, d.toGateway(m))
 }
 
-// Disconnect writes why the master ends a link.
+// Disconnect formats the master's reason for closing a link.
 func (d Messages) Disconnect(link uint64, reason string) string {
 	return fmt.Sprintf("disconnect %d: %s", link, reason)
 }
 
-// Propose writes what the master wants in the registry.
+// Propose formats a registry operation that the master proposes.
 func (d Messages) Propose(op *registry.Op) string {
 	out := "propose " + op.Subject()
 	switch {
@@ -51,7 +51,7 @@ func (d Messages) Propose(op *registry.Op) string {
 	return out
 }
 
-// Drain writes how an agent is to be drained.
+// Drain formats an agent's drain configuration.
 func Drain(c *mesos.DrainConfig) string {
 	out := ""
 	if c.MaxGracePeriod != nil {
@@ -69,7 +69,7 @@ func Drain(c *mesos.DrainConfig) string {
 	return out
 }
 
-// Machines writes the machines of a maintenance schedule.
+// Machines formats the machines of a maintenance schedule.
 func Machines(ids []*mesos.MachineID) string {
 	out := ""
 	for _, id := range ids {
@@ -78,7 +78,7 @@ func Machines(ids []*mesos.MachineID) string {
 	return out
 }
 
-// Unavailability writes when a machine is out of service.
+// Unavailability formats the period during which a machine is out of service.
 func (d Messages) Unavailability(u *mesos.Unavailability) string {
 	out := "unavailable from +" + time.Unix(0, u.GetStart().GetNanoseconds()).Sub(d.Since).String()
 	if u.Duration != nil {
@@ -87,7 +87,7 @@ func (d Messages) Unavailability(u *mesos.Unavailability) string {
 	return out
 }
 
-// each writes what there is of a kind.
+// joinFormatted formats each element of list and joins the results with commas.
 func each[T any](list []T, write func(T) string) string {
 	out := make([]string, len(list))
 	for i, v := range list {
@@ -220,7 +220,7 @@ func (d Messages) offer(o *mesos.Offer) string {
 	return fmt.Sprintf("%s(agent %s role %s %s %s%s)", o.GetId().GetValue(), o.GetAgentId().GetValue(), role, formatOf(o.GetResources()), res, more)
 }
 
-// formatOf names the form that reservations have.
+// formatOf returns the name of the reservation format that the resources use: "old" or "stacked".
 func formatOf(rs []*mesos.Resource) string {
 	for _, r := range rs {
 		if r.Role != nil {
@@ -230,7 +230,7 @@ func formatOf(rs []*mesos.Resource) string {
 	return "stacked"
 }
 
-// Operation writes what an operation does, and its ID.
+// Operation formats an operation's type, ID and resource conversions.
 func Operation(op *mesos.Offer_Operation) string {
 	out := op.GetType().String()
 	if op.Id != nil {
@@ -246,7 +246,7 @@ func Operation(op *mesos.Offer_Operation) string {
 	return out
 }
 
-// ByWhom names whose an operation is.
+// ByWhom formats the origin of an operation: a framework, or an operator if id is nil.
 func ByWhom(id *mesos.FrameworkID) string {
 	if id == nil {
 		return " of an operator"

@@ -2,7 +2,7 @@ package describe
 
 import "muster/offers/protocol"
 
-// Publish writes what the view is told of.
+// Publish formats an event that the master publishes to the view.
 func (d Messages) Publish(msg *protocol.ViewEvent) string {
 	kind := "view <- " + kindOf(msg)
 	switch e := msg.GetEvent().(type) {

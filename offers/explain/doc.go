@@ -1,3 +1,3 @@
-// Package explain says in words why a framework is not offered more, from what the master and the
-// allocator found.
+// Package explain turns the findings of the master and the allocator into a readable explanation of why a framework is
+// not receiving more offers.
 package explain

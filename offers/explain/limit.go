@@ -2,18 +2,17 @@ package explain
 
 import "time"
 
-// MaxLooks is how many times in a second explanations may look at all agents,
-// once for each role: each look holds up the decisions for milliseconds where
-// agents are many.
+// MaxLooks is the number of scans of all agents that explanations may make per second. An explanation needs one scan
+// per role. In a large cluster, each scan blocks the master's decisions for milliseconds.
 const MaxLooks = 5
 
-// Limit counts the looks of a second.
+// Limit counts the scans made in the current second.
 type Limit struct {
 	second time.Time
 	count  int
 }
 
-// Allow takes so many looks, and reports whether there were as many left.
+// Allow records the given number of scans and reports whether the total is within MaxLooks.
 func (l *Limit) Allow(now time.Time, looks int) bool {
 	if now.Sub(l.second) >= time.Second {
 		l.second, l.count = now, 0

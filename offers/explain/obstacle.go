@@ -8,7 +8,7 @@ import (
 	"muster/offers/protocol"
 )
 
-// Standing is how a framework stands with the leader.
+// Standing is the state of a framework's connection to the leader.
 type Standing string
 
 const (
@@ -19,7 +19,7 @@ const (
 	Disconnected Standing = "disconnected"
 )
 
-// inactive says what a standing that is not active means for offers.
+// inactiveDetails explains, for each inactive standing, why the framework receives no offers.
 var inactive = map[Standing]string{
 	Away:         "the node that holds its event stream has lost the leader: it is offered nothing until that is back",
 	Awaited:      "the leader is new, and the node that holds its event stream has not announced it yet",
@@ -27,16 +27,16 @@ var inactive = map[Standing]string{
 	Disconnected: "it has no event stream: it is offered nothing until it subscribes again",
 }
 
-// Situation is what concerns a role of a framework as a whole, whatever agents have.
+// Situation holds the conditions that affect all offers for one role of a framework, regardless of agent resources.
 type Situation struct {
 	Standing   Standing
-	Suppressed bool // it wants no offers for the role
-	Awaiting   int  // agents that have to be back after a change of leaders before anybody is offered anything
-	Agents     int  // that are registered
+	Suppressed bool // the framework has suppressed offers for the role
+	Awaiting   int  // agents that must re-register after a leader change before any offers are made
+	Agents     int  // number of registered agents
 }
 
-// Obstacles are what keeps everything from the framework. The names of other reasons are the
-// allocator's.
+// Obstacles returns the reasons that block all offers to the framework. Reasons that apply to individual agents come
+// from the allocator.
 func (s Situation) Obstacles() []*protocol.Explanation_Finding {
 	var out []*protocol.Explanation_Finding
 	add := func(reason, detail string) {

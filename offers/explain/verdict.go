@@ -10,7 +10,7 @@ import (
 	"muster/offers/protocol"
 )
 
-// sayings are the reasons as a sentence about agents has them.
+// reasonPhrases maps each allocator reason to a phrase that completes the sentence "N agents are …".
 var sayings = map[string]string{
 	allocator.Due.String():         "about to be offered to it, unless others come first",
 	allocator.Taken.String():       "in use or offered, with all that it could have",
@@ -27,8 +27,8 @@ var sayings = map[string]string{
 	allocator.Sated.String():       "kept from it until it answers an offer, as it let one expire",
 }
 
-// Verdict is the explanation of a role in a sentence or two, about the largest finding, after what the
-// framework itself has not answered.
+// Verdict summarizes the explanation for a role in one or two sentences. It mentions the framework's outstanding offers
+// first, and then the finding that affects the most agents.
 func Verdict(r *protocol.Explanation_Role) string {
 	var out []string
 	if o := r.GetOutstanding(); o.GetOffers() > 0 {
@@ -59,7 +59,7 @@ func Verdict(r *protocol.Explanation_Role) string {
 	return strings.Join(append(out, text+"."), " ")
 }
 
-// count writes how many of what.
+// pluralize formats n followed by the singular or plural phrase.
 func count(n int, one, many string) string {
 	if n == 1 {
 		return "1 " + one

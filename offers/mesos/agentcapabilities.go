@@ -2,10 +2,10 @@ package mesos
 
 import "slices"
 
-// AgentCapabilities are what an agent says it is able to do.
+// AgentCapabilities is the list of capabilities that an agent declares.
 type AgentCapabilities []*AgentInfo_Capability
 
-// Has reports whether one is among them.
+// Has reports whether the list contains a capability of type t.
 func (x AgentCapabilities) Has(t AgentInfo_Capability_Type) bool {
 	return slices.ContainsFunc(x, func(c *AgentInfo_Capability) bool { return c.GetType() == t })
 }

@@ -10,7 +10,7 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// offers returns an OFFERS event as a framework gets it from n agents.
+// offers returns an OFFERS event with one offer from each of n agents.
 func offers(n int) *scheduler.Event {
 	event := &scheduler.Event{Type: scheduler.Event_OFFERS.Enum(), Offers: &scheduler.Event_Offers{}}
 	scalar := func(name string, value float64) *mesos.Resource {
@@ -38,7 +38,7 @@ func offers(n int) *scheduler.Event {
 	return event
 }
 
-// BenchmarkMarshalJSON1000Offers is to take 5 ms at most.
+// BenchmarkMarshalJSON1000Offers should take at most 5 ms per operation.
 func BenchmarkMarshalJSON1000Offers(b *testing.B) {
 	event := offers(1000)
 	var buf []byte

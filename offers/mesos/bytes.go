@@ -7,13 +7,14 @@ import (
 	"strings"
 )
 
-// sizes are units of bytes as Mesos writes them, longer ones first. Mesos: stout, bytes.hpp.
+// sizes lists the byte units that Mesos uses. "B" comes last because it is a suffix of the others.
+// Mesos: stout, bytes.hpp.
 var sizes = []struct {
 	name  string
 	shift int
 }{{"TB", 40}, {"GB", 30}, {"MB", 20}, {"KB", 10}, {"B", 0}}
 
-// ParseBytes reads a size such as 64MB, in bytes. 0B is one, too.
+// ParseBytes parses a size such as "64MB" and returns it in bytes. "0B" is valid.
 func ParseBytes(text string) (int64, error) {
 	for _, u := range sizes {
 		digits, ok := strings.CutSuffix(strings.TrimSpace(text), u.name)

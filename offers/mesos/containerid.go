@@ -2,8 +2,8 @@ package mesos
 
 import "slices"
 
-// Path writes a container's ID with those of its parents, outermost first, as
-// Mesos does in logs: root.child.grandchild. No valid ID contains a period.
+// Path returns the container's ID prefixed with those of its parents, as Mesos logs it: root.child.grandchild. The
+// result is unambiguous because a valid ID contains no period.
 func (x *ContainerID) Path() string {
 	path := x.GetValue()
 	for p := x.GetParent(); p != nil; p = p.GetParent() {
@@ -12,7 +12,7 @@ func (x *ContainerID) Path() string {
 	return path
 }
 
-// Chain lists a container's ID value after those of its parents, outermost first.
+// Chain returns the ID values of the container's ancestors and of the container itself, outermost first.
 func (x *ContainerID) Chain() []string {
 	var chain []string
 	for ; x != nil; x = x.GetParent() {
@@ -22,7 +22,7 @@ func (x *ContainerID) Chain() []string {
 	return chain
 }
 
-// Nested returns the ID of the container value inside x.
+// Nested returns the ID of a child container of x with the given value.
 func (x *ContainerID) Nested(value string) *ContainerID {
 	return &ContainerID{Value: &value, Parent: x}
 }

@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// units are those of durations written as text, in Mesos's spelling and in the
-// shorter ones people type.
+// units maps duration suffixes to their lengths. It has Mesos's spellings and common abbreviations.
 var units = map[string]time.Duration{
 	"ns": time.Nanosecond, "us": time.Microsecond, "ms": time.Millisecond,
 	"secs": time.Second, "s": time.Second,
@@ -19,8 +18,7 @@ var units = map[string]time.Duration{
 	"weeks": 7 * 24 * time.Hour, "w": 7 * 24 * time.Hour,
 }
 
-// ParseDuration reads a duration as Mesos writes it: one number and one unit,
-// such as "15mins" or "2.5secs".
+// ParseDuration parses a duration in Mesos's format: one number and one unit, such as "15mins" or "2.5secs".
 // Mesos: 3rdparty/stout/include/stout/duration.hpp.
 func ParseDuration(text string) (time.Duration, bool) {
 	end := strings.LastIndexAny(text, "0123456789.") + 1
@@ -37,7 +35,7 @@ func ParseDuration(text string) (time.Duration, bool) {
 	return time.Duration(nanos), true
 }
 
-// FormatDuration writes a duration as Mesos does: whole in the largest unit in which it is.
+// FormatDuration formats a duration as Mesos does, using the largest unit that gives a whole number.
 // Mesos: 3rdparty/stout/include/stout/duration.hpp.
 func FormatDuration(d time.Duration) string {
 	for _, unit := range []string{"weeks", "days", "hrs", "mins", "secs", "ms", "us"} {
@@ -48,8 +46,8 @@ func FormatDuration(d time.Duration) string {
 	return strconv.FormatInt(int64(d), 10) + "ns"
 }
 
-// readDuration sets v, a pointer to a google.protobuf.Duration, from text. Its
-// object form is read and written like any message.
+// readDuration parses text into v, a pointer to a google.protobuf.Duration. The object form of a duration is handled
+// like any other message.
 func readDuration(text string, v reflect.Value) *fieldError {
 	d, ok := ParseDuration(text)
 	if !ok {

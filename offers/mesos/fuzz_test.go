@@ -28,8 +28,7 @@ func seeds() []string {
 	}
 }
 
-// FuzzUnmarshalJSON wants no panic, and what was read to be written and read
-// the same again.
+// FuzzUnmarshalJSON checks that decoding never panics and that every decoded message survives a round trip.
 func FuzzUnmarshalJSON(f *testing.F) {
 	for _, seed := range seeds() {
 		f.Add([]byte(seed))
@@ -43,7 +42,7 @@ func FuzzUnmarshalJSON(f *testing.F) {
 	})
 }
 
-// FuzzUnmarshal does so for the protobuf format.
+// FuzzUnmarshal checks that protobuf decoding never panics and that every decoded message can be encoded.
 func FuzzUnmarshal(f *testing.F) {
 	for _, seed := range seeds() {
 		for _, m := range calls() {

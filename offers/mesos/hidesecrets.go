@@ -6,8 +6,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Told is c as those may read it who ask what runs: without the values of secrets,
-// which are for the agent alone. It is c itself if there are none.
+// Told returns c without the values of its secrets, for use in API responses. Only the agent needs those values. If
+// there are none, Told returns c itself instead of a copy.
 func (c *ContainerInfo) Told() *ContainerInfo {
 	secret := c.GetMesos().GetImage().GetDocker().GetConfig().GetValue() != nil
 	for _, v := range c.GetVolumes() {
@@ -25,7 +25,7 @@ func (c *ContainerInfo) Told() *ContainerInfo {
 	return c
 }
 
-// Told is the same of a command's variables.
+// Told returns c without the values of secret environment variables, for use in API responses.
 func (c *CommandInfo) Told() *CommandInfo {
 	secret := func(v *Environment_Variable) bool { return v.GetSecret().GetValue() != nil }
 	if !slices.ContainsFunc(c.GetEnvironment().GetVariables(), secret) {
@@ -38,8 +38,8 @@ func (c *CommandInfo) Told() *CommandInfo {
 	return c
 }
 
-// Told is the same of a health check's command. What Mesos does not know is left out: there are clients that
-// refuse it.
+// Told returns h without the secret values in its command, for use in API responses. It also removes muster's extension
+// fields, because some clients reject fields that Mesos does not define.
 func (h *HealthCheck) Told() *HealthCheck {
 	command := h.GetCommand().Told()
 	if command == h.GetCommand() && len(h.GetFurther()) == 0 && !h.GetLeaveRunning() {
@@ -50,7 +50,7 @@ func (h *HealthCheck) Told() *HealthCheck {
 	return h
 }
 
-// Told is the same of an executor's command and container.
+// Told returns e without the secret values in its command and container, for use in API responses.
 func (e *ExecutorInfo) Told() *ExecutorInfo {
 	command, container := e.GetCommand().Told(), e.GetContainer().Told()
 	if command == e.GetCommand() && container == e.GetContainer() {

@@ -217,7 +217,7 @@ func TestUnmarshalBoundsAndChecks(t *testing.T) {
 	if err == nil || err.Error() != "Missing required fields: value" {
 		t.Errorf("empty: %v", err)
 	}
-	// An enum's number that has no name is as good as missing.
+	// An enum number without a name counts as missing.
 	status := &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: proto.String("t")}, State: mesos.TaskState(77).Enum()}
 	if err := mesos.CheckRequired(status); err == nil || err.Error() != "Missing required fields: state" {
 		t.Errorf("unnamed enum: %v", err)

@@ -15,8 +15,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// SyntaxError says that a text is not JSON at all, rather than JSON that does
-// not fit the message.
+// SyntaxError is returned for input that is not valid JSON, as opposed to JSON that does not match the message type.
 type SyntaxError struct {
 	Offset  int64 // bytes read before the error
 	Problem string
@@ -26,23 +25,24 @@ func (e *SyntaxError) Error() string {
 	return fmt.Sprintf("%s at byte %d", e.Problem, e.Offset)
 }
 
-// fieldError says which field does not fit.
+// fieldError describes a field with an invalid value.
 type fieldError struct {
-	path    string // from the outermost message
+	path    string // path of the field from the outermost message
 	problem string
 }
 
 func (e *fieldError) Error() string { return "field '" + e.path + "': " + e.problem }
 
-// UnmarshalJSON replaces m by what b says and checks its required fields. It
-// forgives what Mesos forgives: unknown fields and nulls are skipped, numbers
-// and booleans may be quoted, one value may stand for a list of one, and an
-// unknown name leaves an optional enum unset. A *SyntaxError is returned if b is
-// not JSON; ErrMissingRequired is wrapped if required fields are missing.
+// UnmarshalJSON resets m, decodes b into it and checks its required fields. It is as lenient as Mesos: unknown fields
+// and nulls are skipped, numbers and booleans may be quoted, a single value is accepted for a list, and an unknown name
+// leaves an optional enum unset.
+//
+// It returns a *SyntaxError if b is not JSON, and an error that wraps ErrMissingRequired if required fields are
+// missing.
 // Mesos: 3rdparty/stout/include/stout/protobuf.hpp, internal::Parser.
 func UnmarshalJSON(b []byte, m proto.Message) error { return unmarshal(b, m, false) }
 
-// UnmarshalField reads b as what stands in one field of m. Errors count from the beginning of b.
+// UnmarshalField decodes b as the value of the named field of m. Offsets in errors are relative to the start of b.
 func UnmarshalField(b []byte, name string, m proto.Message) error {
 	before := `{"` + name + `":`
 	err := UnmarshalJSON(slices.Concat([]byte(before), b, []byte("}")), m)
@@ -53,8 +53,8 @@ func UnmarshalField(b []byte, name string, m proto.Message) error {
 	return err
 }
 
-// UnmarshalSetting is UnmarshalJSON for what an operator writes: a field that there is not is
-// misspelt, and an error.
+// UnmarshalSetting is like UnmarshalJSON, but for configuration written by an operator. It rejects unknown fields,
+// because they are probably misspelled.
 func UnmarshalSetting(text string, m proto.Message) error {
 	return unmarshal(Text([]byte(text)), m, true)
 }
@@ -103,7 +103,7 @@ func readMessage(s *scanner, p *plan, v reflect.Value, depth int) *fieldError {
 		name := s.string()
 		s.expect(':')
 		f := p.byName[string(name)]
-		if f == nil && p.duration { // the other kind's 'nanoseconds': no time at all would be taken for it
+		if f == nil && p.duration { // e.g. DurationInfo's 'nanoseconds'; skipping it would yield a zero duration
 			return &fieldError{problem: "not a duration: '" + clip(string(name)) + "' is none of its fields, 'seconds' and 'nanos'"}
 		}
 		if f == nil && s.strict {
@@ -132,7 +132,7 @@ func (e *fieldError) in(name string) *fieldError {
 	return e
 }
 
-// read reads the value of a field into the Go field v.
+// read decodes the value of a field into the Go field v.
 func (f *field) read(s *scanner, v reflect.Value, depth int) *fieldError {
 	if s.peek() == '[' && f.shape != shapeList {
 		return unexpected(s)
@@ -220,8 +220,7 @@ func (f *field) readMap(s *scanner, v reflect.Value, depth int) *fieldError {
 	return nil
 }
 
-// readValue reads one value that is not null into v; present is false if the
-// value is to be ignored.
+// readValue decodes one non-null value into v. present is false if the value should be ignored.
 func (f *field) readValue(s *scanner, v reflect.Value, depth int) (present bool, problem *fieldError) {
 	switch f.kind {
 	case protoreflect.MessageKind:
@@ -314,8 +313,8 @@ func (f *field) readNumber(s *scanner, v reflect.Value) *fieldError {
 	return nil
 }
 
-// setNumber stores a JSON number and says whether it fits. Integers given as
-// decimals lose their fraction, as in Mesos.
+// setNumber stores a JSON number in v and reports whether it is in range. As in Mesos, a fraction is truncated if v is
+// an integer.
 func setNumber(v reflect.Value, token string) bool {
 	switch v.Kind() {
 	case reflect.Float64, reflect.Float32:
@@ -367,7 +366,7 @@ func unexpected(s *scanner) *fieldError {
 	return &fieldError{problem: "not expecting a JSON " + kind}
 }
 
-// clip shortens a client's text for an error.
+// truncate shortens client input for use in an error message.
 func clip(s string) string {
 	if len(s) > 64 {
 		return s[:64] + "..."

@@ -14,16 +14,15 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// MarshalJSON returns m as Mesos writes it: one line, the names of the .proto
-// files, enums by name, 64-bit integers as numbers, bytes in standard base64,
-// and explicit defaults also of unset fields unless those are deprecated. The
-// same message always gives the same bytes. It does not ask for required fields.
+// MarshalJSON encodes m as Mesos does. The output is one line and uses the field names from the .proto files. Enums are
+// encoded by name, 64-bit integers as numbers and bytes in standard base64. Unset fields with an explicit default are
+// included unless they are deprecated. The output is deterministic. Required fields are not checked.
 // Mesos: 3rdparty/stout/include/stout/protobuf.hpp.
 func MarshalJSON(m proto.Message) ([]byte, error) {
 	return AppendJSON(nil, m)
 }
 
-// AppendJSON appends what MarshalJSON returns to dst.
+// AppendJSON appends the JSON encoding of m to dst. See MarshalJSON.
 func AppendJSON(dst []byte, m proto.Message) ([]byte, error) {
 	p, v, err := open(m)
 	if err != nil {
@@ -32,17 +31,17 @@ func AppendJSON(dst []byte, m proto.Message) ([]byte, error) {
 	return appendMessage(dst, p, v, nil), nil
 }
 
-// Encoder writes many messages of one type, which nobody changes meanwhile. A list that one
-// of them shares with the one before, as tasks do their resources, is copied from there.
+// Encoder encodes a sequence of messages of one type. If a message shares a list with the previous one, as tasks often
+// share their resources, the list's JSON is reused. The messages must not be modified while the Encoder is in use.
 type Encoder struct{ lists []written }
 
-// written is a list, and the JSON of it.
+// encodedList caches the JSON encoding of a list.
 type written struct {
 	list reflect.Value
 	text []byte
 }
 
-// AppendJSON appends what MarshalJSON returns to dst.
+// AppendJSON appends the JSON encoding of m to dst. See MarshalJSON.
 func (e *Encoder) AppendJSON(dst []byte, m proto.Message) ([]byte, error) {
 	p, v, err := open(m)
 	if err != nil {
@@ -58,7 +57,7 @@ func (w *written) is(list reflect.Value) bool {
 	return w.list.IsValid() && w.list.Len() == list.Len() && w.list.Pointer() == list.Pointer()
 }
 
-// open returns the plan of a generated message and its struct.
+// reflectMessage returns the plan and the struct value of a generated message.
 func open(m proto.Message) (*plan, reflect.Value, error) {
 	v := reflect.ValueOf(m)
 	if v.Kind() != reflect.Pointer || v.Type().Elem().Kind() != reflect.Struct {
@@ -68,8 +67,8 @@ func open(m proto.Message) (*plan, reflect.Value, error) {
 	return p, v.Elem(), err
 }
 
-// appendMessage writes a struct; an invalid v stands for a nil message. Its lists may have
-// been written before, as lists says by field.
+// appendMessage encodes the struct v. An invalid v represents a nil message. If lists is not nil, it caches the
+// encoding of each list field, by field index.
 func appendMessage(dst []byte, p *plan, v reflect.Value, lists []written) []byte {
 	dst = append(dst, '{')
 	start := len(dst)
@@ -78,7 +77,7 @@ func appendMessage(dst []byte, p *plan, v reflect.Value, lists []written) []byte
 		if v.IsValid() {
 			x = v.Field(f.index)
 			if f.unset == "" && f.shape != shapePlain && x.IsNil() {
-				continue // as most fields are: no key is written that is taken back
+				continue // fast path for the many unset fields: avoid writing a key only to remove it
 			}
 		}
 		before := len(dst)
@@ -107,7 +106,7 @@ func appendMessage(dst []byte, p *plan, v reflect.Value, lists []written) []byte
 	return append(dst, '}')
 }
 
-// append writes the value of a field, or nothing if the field is unset.
+// append encodes the value of a field. It appends nothing if the field is unset.
 func (f *field) append(dst []byte, v reflect.Value) []byte {
 	switch f.shape {
 	case shapePointer:
@@ -137,8 +136,7 @@ func (f *field) append(dst []byte, v reflect.Value) []byte {
 	}
 }
 
-// appendValue writes one value. An enum's number that has no name counts as
-// unset, as it does where a C++ client would have read it.
+// appendValue encodes one value. An enum number without a name is treated as unset, as a C++ client would treat it.
 func (f *field) appendValue(dst []byte, v reflect.Value) []byte {
 	switch f.kind {
 	case protoreflect.StringKind:
@@ -183,8 +181,8 @@ func (f *field) appendList(dst []byte, v reflect.Value) []byte {
 	return append(dst, ']')
 }
 
-// sample is how many elements of a list tell how much room the others take: what
-// grows step by step to the state of a large cluster is copied several times over.
+// sizeSample is the number of list elements that are encoded before space is reserved for the rest. Without this, the
+// buffer for a large cluster's state would be copied several times as it grows.
 const sample = 64
 
 func (f *field) appendMap(dst []byte, v reflect.Value) []byte {
@@ -206,7 +204,7 @@ func (f *field) appendMap(dst []byte, v reflect.Value) []byte {
 	return append(dst, '}')
 }
 
-// holds says whether the oneof v holds the member f.
+// holds reports whether the oneof v is set to the member f.
 func (f *field) holds(v reflect.Value) bool {
 	return !v.IsNil() && v.Elem().Type().Elem() == f.wrapper
 }
@@ -217,8 +215,8 @@ func sortedKeys(v reflect.Value) []reflect.Value {
 	return keys
 }
 
-// AppendFloat writes the shortest decimal that reads back the same, always with
-// a point or an exponent. What JSON has no number for becomes a string.
+// AppendFloat appends the shortest decimal that parses back to x. The result always has a decimal point or an exponent.
+// Infinities and NaN are encoded as strings, because JSON has no numbers for them.
 func AppendFloat(dst []byte, x float64) []byte {
 	switch {
 	case math.IsInf(x, 1):
@@ -243,8 +241,8 @@ func appendBytes(dst, b []byte) []byte {
 	return append(dst, '"')
 }
 
-// appendString writes s quoted. Everything that some client takes for the end
-// of a line is escaped; bytes that are not UTF-8 become U+FFFD.
+// appendString appends s as a JSON string. It escapes every character that a client might treat as a line break, and
+// replaces invalid UTF-8 with U+FFFD.
 func appendString(dst []byte, s string) []byte {
 	const hex = "0123456789abcdef"
 	dst = append(dst, '"')

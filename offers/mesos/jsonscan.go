@@ -5,8 +5,8 @@ import (
 	"unicode/utf8"
 )
 
-// scanner walks over a text that is known to be JSON. It never fails: at the
-// end of the text peek returns 0 and every loop ends.
+// scanner tokenizes input that has already been validated as JSON. It never fails: at the end of the input, peek
+// returns 0 and every loop terminates.
 type scanner struct {
 	text   []byte
 	pos    int
@@ -31,8 +31,8 @@ func (s *scanner) expect(c byte) {
 	}
 }
 
-// more moves to the next element of an object or array and says whether there
-// is one; if not, it moves past the end.
+// more advances to the next element of an object or array and reports whether there is one. If there is none, it
+// consumes the closing bracket.
 func (s *scanner) more(end byte) bool {
 	switch s.peek() {
 	case 0:
@@ -46,8 +46,7 @@ func (s *scanner) more(end byte) bool {
 	return true
 }
 
-// string reads a string and returns what it stands for. The result may share
-// the text's memory.
+// string reads a string and returns its unescaped contents. The result may alias the input.
 func (s *scanner) string() []byte {
 	raw := s.rawString()
 	plain := true

@@ -1,6 +1,7 @@
 package mesos
 
-// Launched returns the tasks that an operation is to start, those of its type alone.
+// Launched returns the tasks that a LAUNCH or LAUNCH_GROUP operation starts. It reads only the field that matches the
+// operation's type.
 func (x *Offer_Operation) Launched() []*TaskInfo {
 	switch x.GetType() {
 	case Offer_Operation_LAUNCH:
@@ -11,7 +12,7 @@ func (x *Offer_Operation) Launched() []*TaskInfo {
 	return nil
 }
 
-// Launches reports whether an operation is one of those that start tasks.
+// Launches reports whether the operation is a LAUNCH or LAUNCH_GROUP.
 func (x *Offer_Operation) Launches() bool {
 	return x.GetType() == Offer_Operation_LAUNCH || x.GetType() == Offer_Operation_LAUNCH_GROUP
 }

@@ -28,13 +28,13 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// theirs is a message of mesos-go.
+// theirs is a mesos-go message.
 type theirs interface {
 	Marshal() ([]byte, error)
 	Unmarshal([]byte) error
 }
 
-// twin is a message type that both sides have.
+// twin is a message type that exists in both muster and mesos-go.
 type twin struct {
 	ours   func() proto.Message
 	theirs func() theirs
@@ -68,8 +68,8 @@ func pair[M any, P interface {
 	return twin{ours: func() proto.Message { return P(new(M)) }, theirs: theirs, random: random}
 }
 
-// TestMesosGoAndMusterReadEachOther sends random messages of mesos-go's to ours
-// and back, by each pair of formats, and wants the same message everywhere.
+// TestMesosGoAndMusterReadEachOther converts random mesos-go messages to muster's types and back, through both JSON and
+// protobuf, and checks that they are unchanged.
 func TestMesosGoAndMusterReadEachOther(t *testing.T) {
 	rounds := 5
 	if testing.Short() {
@@ -130,7 +130,7 @@ func (tw twin) roundTrip(r *rand.Rand) error {
 	return nil
 }
 
-// both returns a random message of mesos-go and what we read of its protobuf.
+// both returns a random mesos-go message and muster's decoding of its protobuf form.
 func (tw twin) both(r *rand.Rand) (theirs, proto.Message, error) {
 	original := tw.random(r)
 	wire, err := original.Marshal()
@@ -161,7 +161,7 @@ func fillEmptyBytes(m protoreflect.Message) {
 	messages(m, fillEmptyBytes)
 }
 
-// decode reads protobuf that mesos-go wrote and finds nothing unknown in it.
+// decode parses protobuf written by mesos-go and checks that it has no unknown fields.
 func (tw twin) decode(wire []byte) (proto.Message, error) {
 	m := tw.ours()
 	if err := proto.Unmarshal(wire, m); err != nil {
@@ -185,8 +185,7 @@ func (tw twin) same(their theirs, want proto.Message) error {
 	return equal(want, got)
 }
 
-// equal compares two messages; explaining a difference is slow, so it is done
-// only when there is one.
+// equal returns an error if two messages differ. Computing the diff is slow, so it is done only for unequal messages.
 func equal(want, got proto.Message) error {
 	want, got = normal(want), normal(got)
 	if proto.Equal(want, got) {
@@ -195,7 +194,7 @@ func equal(want, got proto.Message) error {
 	return fmt.Errorf("differs: %s", cmp.Diff(want, got, protocmp.Transform()))
 }
 
-// unknown says where a message holds fields that its type does not know.
+// unknown returns an error if m or a nested message has unknown fields.
 func unknown(m protoreflect.Message) (err error) {
 	if len(m.GetUnknown()) > 0 {
 		return fmt.Errorf("%s has unknown fields %x", m.Descriptor().FullName(), m.GetUnknown())
@@ -228,8 +227,8 @@ func messages(m protoreflect.Message, do func(protoreflect.Message)) {
 	})
 }
 
-// normal returns a copy of m that has every explicit default filled in: a
-// reader of Mesos's JSON cannot tell a default that was set from one that was not.
+// normal returns a copy of m with every explicit default filled in, because Mesos's JSON does not distinguish an unset
+// field from one set to its default.
 func normal(m proto.Message) proto.Message {
 	m = proto.Clone(m)
 	fillDefaults(m.ProtoReflect())

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// shape says how a field is held by its generated Go struct.
+// shape describes how a field is represented in its generated Go struct.
 type shape uint8
 
 const (
@@ -27,42 +27,42 @@ const (
 	shapeOneof                // an interface holding *wrapper{T}
 )
 
-// plan is what the coders know of one message type, found once by reflection.
+// plan describes one message type for the encoders and decoders. It is built once, by reflection.
 type plan struct {
-	fields   []*field          // in declaration order, the order of the output
+	fields   []*field          // in declaration order, which is also the output order
 	byName   map[string]*field // by proto name
-	byNumber []*field          // those that hold messages, by field number
-	duration bool              // google.protobuf.Duration, which has a text form too
+	byNumber []*field          // message-typed fields, sorted by field number
+	duration bool              // the type is google.protobuf.Duration, which also has a text form
 }
 
 // field is one field of a plan.
 type field struct {
 	name     string
 	key      string // `"name":`
-	index    int    // of the Go struct's field
+	index    int    // index of the field in the Go struct
 	number   protoreflect.FieldNumber
 	kind     protoreflect.Kind
 	shape    shape
 	required bool
-	unset    string       // what is written when the field is unset: its explicit default, or nothing
-	enum     *enum        // for enums
-	inner    reflect.Type // for messages, also as elements and map values: their struct
-	wrapper  reflect.Type // for members of a oneof: the struct that holds the value
+	unset    string       // JSON to emit when the field is unset: its explicit default, or ""
+	enum     *enum        // names and numbers, if the field is an enum
+	inner    reflect.Type // struct type, if the field (or its elements or map values) is a message
+	wrapper  reflect.Type // wrapper struct type, if the field is a member of a oneof
 
-	plan atomic.Pointer[plan] // of inner, once somebody asked
+	plan atomic.Pointer[plan] // plan of inner, built on first use
 }
 
 // enum maps the names of an enum to its numbers and back.
 type enum struct {
-	byNumber map[int32]string // quoted
+	byNumber map[int32]string // the names are JSON-quoted
 	byName   map[string]int32
 }
 
-// plans holds every plan made so far. Readers never wait; a writer replaces the map.
+// plans caches the plans built so far. The map is copied on write, so readers never block.
 var plans atomic.Pointer[map[reflect.Type]*plan]
 
-// planOf returns the plan for a generated struct. It makes none for what the struct's
-// fields hold: of all that an answer could hold, a client that starts meets a tenth.
+// planOf returns the plan for a generated struct type. Plans for nested message types are built lazily, because a newly
+// started client uses only about a tenth of the types that a response can contain.
 func planOf(t reflect.Type) (*plan, error) {
 	if known := plans.Load(); known != nil && (*known)[t] != nil {
 		return (*known)[t], nil
@@ -90,7 +90,7 @@ func planOf(t reflect.Type) (*plan, error) {
 		old := plans.Load()
 		next := map[reflect.Type]*plan{t: p}
 		if old != nil {
-			maps.Copy(next, *old) // with the plan of who was faster
+			maps.Copy(next, *old) // if another goroutine stored a plan for t first, keep that one
 		}
 		if plans.CompareAndSwap(old, &next) {
 			return next[t], nil
@@ -98,7 +98,7 @@ func planOf(t reflect.Type) (*plan, error) {
 	}
 }
 
-// message returns the plan of the messages that a field holds.
+// message returns the plan for the field's message type.
 func (f *field) message() *plan {
 	if p := f.plan.Load(); p != nil {
 		return p
@@ -106,8 +106,8 @@ func (f *field) message() *plan {
 	return f.makePlan()
 }
 
-// makePlan panics if the messages have a field that is not supported: a test makes the
-// plans of all that are generated here.
+// makePlan builds and caches the plan for the field's message type. It panics if the type has an unsupported field. A
+// test builds the plans of all generated messages to rule that out.
 func (f *field) makePlan() *plan {
 	p, err := planOf(f.inner)
 	if err != nil {
@@ -138,7 +138,7 @@ func newField(t reflect.Type, m protoreflect.Message, fd protoreflect.FieldDescr
 	described := fd
 	switch f.shape {
 	case shapeOneof:
-		// The wrapper's type shows only in a message that holds this member.
+		// The wrapper type can be found only in a message that has this member set.
 		sample := m.New()
 		sample.Set(fd, sample.NewField(fd))
 		f.wrapper = reflect.ValueOf(sample.Interface()).Elem().Field(f.index).Elem().Type().Elem()
@@ -200,8 +200,8 @@ func shapeOf(fd protoreflect.FieldDescriptor, t reflect.Type) (shape, error) {
 	}
 }
 
-// unsetText is the JSON of a field's explicit default. Mesos writes it for
-// unset fields too, unless they are deprecated.
+// unsetText returns the JSON of a field's explicit default. Mesos emits the default for an unset field unless the field
+// is deprecated.
 // Mesos: 3rdparty/stout/include/stout/protobuf.hpp, json.
 func unsetText(fd protoreflect.FieldDescriptor) string {
 	if !fd.HasDefault() || fd.Cardinality() == protoreflect.Repeated {
@@ -238,5 +238,5 @@ func enumOf(desc protoreflect.EnumDescriptor) *enum {
 	return e
 }
 
-// names are those of a message's fields, for errors.
+// names returns the message's sorted field names, for use in error messages.
 func (p *plan) names() string { return strings.Join(slices.Sorted(maps.Keys(p.byName)), ", ") }

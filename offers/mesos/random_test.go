@@ -15,7 +15,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// generator fills messages at random, down to a depth.
+// generator fills messages with random values, up to a given depth.
 type generator struct{ r *rand.Rand }
 
 func (g generator) fill(m protoreflect.Message, depth int) {
@@ -109,8 +109,8 @@ func (g generator) text() string {
 	return string(out)
 }
 
-// TestEveryMessageSurvivesItsJSON fills every message type of the API at random,
-// those newer than mesos-go too.
+// TestEveryMessageSurvivesItsJSON round-trips random instances of every message type in the API, including the types
+// that mesos-go lacks.
 func TestEveryMessageSurvivesItsJSON(t *testing.T) {
 	g := generator{rand.New(rand.NewSource(2))}
 	types := 0
@@ -152,9 +152,9 @@ func checkJSON(t *testing.T, m proto.Message) {
 	if err != nil || !bytes.Equal(text, again) && proto.Equal(m, got) {
 		t.Fatalf("written twice, it differs: %v\n%s\n%s", err, text, again)
 	}
-	// protojson, which knows the descriptors but not us, reads the same.
+	// protojson is an independent decoder and must read the same message.
 	if bytes.Contains(text, []byte(`"max_grace_period"`)) {
-		return // it knows durations as text only
+		return // protojson accepts durations only as text
 	}
 	other := m.ProtoReflect().New().Interface()
 	if err := protojson.Unmarshal(text, other); err != nil {
@@ -165,7 +165,7 @@ func checkJSON(t *testing.T, m proto.Message) {
 	}
 }
 
-// TestListsInCommonAreWrittenAsOthers writes tasks of which some have lists of the one before.
+// The test encodes a sequence of tasks, some of which share lists with the previous task.
 func TestListsInCommonAreWrittenAsOthers(t *testing.T) {
 	g := generator{rand.New(rand.NewSource(3))}
 	var encoder mesos.Encoder

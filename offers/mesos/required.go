@@ -15,14 +15,13 @@ import (
 //lint:ignore ST1005 this is the text that Mesos's clients know
 var ErrMissingRequired = errors.New("Missing required fields")
 
-// maxMissing bounds how many missing fields one error names, so that a small
-// request cannot make a large answer.
+// maxMissing limits the number of missing fields named in one error, so that a small request cannot cause a large
+// response.
 const maxMissing = 32
 
-// CheckRequired returns nil if every required field of m and of all it holds is
-// set; else an error that names the missing ones by their paths, such as
-// "Missing required fields: subscribe.framework_info.user". A required enum
-// whose number has no name counts as missing.
+// CheckRequired returns nil if all required fields of m and of its nested messages are set. Otherwise it returns an
+// error that lists their paths, such as "Missing required fields: subscribe.framework_info.user". A required enum whose
+// number has no name counts as missing.
 func CheckRequired(m proto.Message) error {
 	p, v, err := open(m)
 	if err != nil {
@@ -31,8 +30,7 @@ func CheckRequired(m proto.Message) error {
 	return check(p, v, false)
 }
 
-// check does what CheckRequired does. With clean it clears optional enums whose numbers
-// have no names.
+// check implements CheckRequired. If clean is true, it also clears optional enums whose numbers have no name.
 func check(p *plan, v reflect.Value, clean bool) error {
 	c := missing{clean: clean}
 	c.message(p, v)
@@ -46,8 +44,8 @@ func check(p *plan, v reflect.Value, clean bool) error {
 	return fmt.Errorf("%w: %s", ErrMissingRequired, text)
 }
 
-// missing collects the paths of required fields that are not set: those of a
-// message first, then those of what it holds by field number.
+// missing collects the paths of unset required fields. It lists a message's own fields first, and then those of its
+// nested messages in field number order.
 type missing struct {
 	paths []string
 	clean bool
@@ -107,7 +105,7 @@ func (c *missing) field(f *field, v reflect.Value) {
 	}
 }
 
-// inside looks into one message and returns where the paths it added begin.
+// checkNested checks a nested message and returns the index of the first path that it added.
 func (c *missing) inside(f *field, v reflect.Value) int {
 	n := len(c.paths)
 	c.message(f.message(), v.Elem())

@@ -1,6 +1,6 @@
 package mesos
 
-// Terminal reports whether a task in this state has ended for good.
+// Terminal reports whether this is a final task state.
 func (x TaskState) Terminal() bool {
 	switch x {
 	case TaskState_TASK_FINISHED, TaskState_TASK_FAILED, TaskState_TASK_KILLED, TaskState_TASK_ERROR,
@@ -10,7 +10,7 @@ func (x TaskState) Terminal() bool {
 	return false
 }
 
-// Terminal reports whether an operation in this state has ended for good.
+// Terminal reports whether this is a final operation state.
 func (x OperationState) Terminal() bool {
 	switch x {
 	case OperationState_OPERATION_FINISHED, OperationState_OPERATION_FAILED, OperationState_OPERATION_ERROR,

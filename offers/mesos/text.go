@@ -6,8 +6,8 @@ import (
 	"unicode/utf16"
 )
 
-// Text returns a text file in UTF-8, whatever an editor has saved it in: some begin it with a mark,
-// and what a redirection of PowerShell writes is UTF-16.
+// Text converts the contents of a text file to UTF-8 without a byte order mark. Some editors add that mark, and
+// PowerShell writes redirected output as UTF-16.
 func Text(file []byte) []byte {
 	if text, marked := bytes.CutPrefix(file, []byte("\uFEFF")); marked {
 		return text

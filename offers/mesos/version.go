@@ -1,5 +1,5 @@
 package mesos
 
-// Version is the release of Mesos whose API this is. It is what clients are told as the version of
-// masters and agents: they compare it, and some fail at one that is not three numbers.
+// Version is the Mesos release whose API muster implements. It is reported to clients as the version of masters and
+// agents. Clients compare it, and some fail unless it consists of three numbers.
 const Version = "1.11.0"

@@ -7,13 +7,12 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// maxDepth is how deep messages may nest, in JSON and in protobuf.
+// maxDepth limits the nesting depth of messages, in both JSON and protobuf.
 const maxDepth = 100
 
-// Unmarshal reads m from the protobuf wire format and checks its required
-// fields. Unlike proto.Unmarshal it bounds how deep messages nest, drops unknown
-// fields, takes an optional enum whose number has no name for unset, as C++ does
-// and as JSON is read, and names every missing field by its path.
+// Unmarshal decodes m from the protobuf wire format and checks its required fields. Unlike proto.Unmarshal, it limits
+// the nesting depth to maxDepth, drops unknown fields and reports each missing field by its path. An optional enum
+// whose number has no name is left unset, as in C++ and in UnmarshalJSON.
 func Unmarshal(b []byte, m proto.Message) error {
 	p, v, err := open(m)
 	if err != nil {

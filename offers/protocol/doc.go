@@ -1,3 +1,3 @@
-// Package protocol holds the messages that muster's own nodes exchange: agent
-// with master, gateway with master, and the view stream that peers read from.
+// Package protocol holds the internal messages that muster nodes exchange: between agent and master, between gateway
+// and master, and in the view stream that the leader sends to its peers.
 package protocol

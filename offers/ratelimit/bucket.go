@@ -2,24 +2,23 @@ package ratelimit
 
 import "time"
 
-// Rate is how many calls are served.
+// Rate is a limit on the rate of calls.
 type Rate struct {
-	QPS      float64 // calls a second in the long run; not positive: any number
-	Capacity int     // of them at once, after a pause
+	QPS      float64 // sustained calls per second; zero or negative means unlimited
+	Capacity int     // maximum burst size
 }
 
-// Default is that of a framework for which none is set. It is generous: it stops
-// loops without a pause, and no scheduler that works. The capacity is a call for each
-// agent of a large cluster.
+// Default is the rate for a framework that has no configured rate. It is high enough for any working scheduler and only
+// stops tight loops. The capacity allows one call per agent in a large cluster.
 var Default = Rate{QPS: 5000, Capacity: 20_000}
 
 func (r Rate) interval() time.Duration { return time.Duration(float64(time.Second) / r.QPS) }
 
-// Bucket holds a token for each call that may be made now. It is kept as the time
-// at which it is full again, so nothing fills it. The zero value is full.
+// Bucket is a token bucket. It stores only the time at which it will be full again, so it needs no periodic refill. The
+// zero value is a full bucket.
 type Bucket struct{ full time.Time }
 
-// lacks returns how long it takes until there is a token, 0 when there is one.
+// waitTime returns the time until a token is available, or 0 if one is available now.
 func (b *Bucket) lacks(now time.Time, r Rate) time.Duration {
 	if r.QPS <= 0 || !b.full.After(now) {
 		return 0
@@ -27,7 +26,7 @@ func (b *Bucket) lacks(now time.Time, r Rate) time.Duration {
 	return max(0, b.full.Sub(now)-r.interval()*time.Duration(max(r.Capacity, 1)-1))
 }
 
-// take takes a token that is there.
+// consume removes one token. The caller must have checked that one is available.
 func (b *Bucket) take(now time.Time, r Rate) {
 	if r.QPS <= 0 {
 		return

@@ -1,9 +1,10 @@
-// Package ratelimit says which calls of frameworks exceed their rates: a token bucket for each
-// framework, one that all frameworks of a principal share if it has a rate of its own, and one
-// for all others together.
+// Package ratelimit limits the rate of framework calls with token buckets. If a principal has a configured rate, all of
+// its frameworks share one bucket. Every other framework has its own bucket, and also draws from one bucket that all of
+// those frameworks share.
 //
-// What exceeds is refused with the time to wait, has no effect and takes no token. Nothing waits
-// here: a queue would make the leader remember what a client that is refused remembers anyway.
-// Buckets are not in the registry: a new leader begins with full ones. Mesos limits principals,
-// and only those that use its own protocol; its capacity is that of a queue.
+// A call over the limit is rejected with the time to wait. It has no effect and consumes no token. Calls are never
+// queued, because the leader would then have to store calls that the client can simply retry. Buckets are not
+// replicated, so a new leader starts with full ones.
+//
+// In contrast, Mesos limits only principals that use its native protocol, and its capacity is a queue length.
 package ratelimit

@@ -7,7 +7,7 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// Limiter knows the rates and the buckets that frameworks share.
+// Limiter holds the configured rates and the buckets that frameworks share.
 type Limiter struct {
 	framework  Rate
 	principals map[string]Rate
@@ -17,15 +17,14 @@ type Limiter struct {
 	ofOthers    Bucket
 }
 
-// New returns a limiter by the rate of each framework whose principal has none of its own, those
-// of all frameworks of a principal, and that of all other frameworks together.
+// New returns a Limiter. principals sets the combined rate of all frameworks of each listed principal. For frameworks
+// of any other principal, framework is the rate of each one and others is their combined rate.
 func New(framework Rate, principals map[string]Rate, others Rate) *Limiter {
 	return &Limiter{framework: framework, principals: principals, others: others, ofPrincipal: map[string]*Bucket{}}
 }
 
-// Limited reports whether calls of a type count towards a framework's rate. Those
-// that open or end its stream and tell that it has heard something do not: to refuse
-// them would make more work, not less.
+// Limited reports whether calls of type t count toward a framework's rate. SUBSCRIBE, TEARDOWN and acknowledgements are
+// exempt, because rejecting them would cause more work than it saves.
 func Limited(t scheduler.Call_Type) bool {
 	switch t {
 	case scheduler.Call_SUBSCRIBE, scheduler.Call_TEARDOWN, scheduler.Call_ACKNOWLEDGE, scheduler.Call_ACKNOWLEDGE_OPERATION_STATUS:
@@ -34,9 +33,9 @@ func Limited(t scheduler.Call_Type) bool {
 	return true
 }
 
-// Take takes a call's tokens, one of its framework's own bucket and one of those it shares
-// with others, or says whose are used up and for how long.
-// Mesos: src/master/master.cpp, Master::visit(MessageEvent), which limits principals, and not over HTTP.
+// Take consumes a token from each bucket that applies to a call. own is the framework's own bucket. If a bucket is
+// empty, Take consumes nothing and returns a description of the limit and the time to wait.
+// Mesos: src/master/master.cpp, Master::visit(MessageEvent), which limits only principals and does not apply to HTTP.
 func (l *Limiter) Take(now time.Time, t scheduler.Call_Type, framework, principal string, own *Bucket) (why string, wait time.Duration) {
 	if !Limited(t) {
 		return "", 0

@@ -7,7 +7,7 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// calls returns how many of those made each step of a time are served.
+// calls makes one call every step for the given length of time and returns how many were allowed.
 func calls(l *Limiter, own *Bucket, from time.Time, length, step time.Duration) int {
 	n := 0
 	for now := from; now.Before(from.Add(length)); now = now.Add(step) {

@@ -10,23 +10,23 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Magic begins every part of a recording.
+// Magic is the prefix of every part of a recording.
 const Magic = "muster recording\n"
 
-// Format is the version of the frames and of what must be understood to replay.
+// Format is the version of the recording format. It covers the framing and everything that is needed for a replay.
 const Format = 1
 
 const (
 	frameHead = 8       // length and checksum, 4 bytes each
-	maxFrame  = 1 << 30 // the registry of the largest cluster takes a tenth
+	maxFrame  = 1 << 30 // ten times the size of the largest cluster's registry
 )
 
 var (
-	// ErrTruncated: the bytes end within an entry, as after a kill or a full disk.
+	// ErrTruncated is returned when the data ends in the middle of an entry, as after a crash or a full disk.
 	ErrTruncated = errors.New("truncated")
-	// ErrDamaged: the bytes are not what was written.
+	// ErrDamaged is returned when the data is corrupt.
 	ErrDamaged = errors.New("damaged")
-	// ErrFormat: written by a version whose recordings this one cannot read.
+	// ErrFormat is returned for a recording in a format that this version cannot read.
 	ErrFormat = errors.New("format is not known")
 )
 
@@ -36,7 +36,7 @@ var (
 	read       = proto.UnmarshalOptions{AllowPartial: true}
 )
 
-// Append appends an entry with its frame: length, checksum and bytes.
+// Append appends a framed entry to dst: its length, its checksum and the encoded entry.
 func Append(dst []byte, e *Entry) ([]byte, error) {
 	at := len(dst)
 	dst = append(dst, make([]byte, frameHead)...)
@@ -53,8 +53,8 @@ func Append(dst []byte, e *Entry) ([]byte, error) {
 	return out, nil
 }
 
-// Next returns the first entry of b and how many bytes it takes. With ErrTruncated,
-// n is how many bytes there must be to go on.
+// Next decodes the first entry in b and returns it with its framed length. If the error is ErrTruncated, n is the
+// number of bytes that b must have for decoding to continue.
 func Next(b []byte) (e *Entry, n int, err error) {
 	if len(b) < frameHead {
 		return nil, frameHead, ErrTruncated
@@ -78,7 +78,7 @@ func Next(b []byte) (e *Entry, n int, err error) {
 	return e, n, nil
 }
 
-// AppendEffects appends the bytes of effects: equal effects give equal bytes.
+// AppendEffects appends a deterministic encoding of effects to dst.
 func AppendEffects(dst []byte, effects ...*Effect) ([]byte, error) {
 	for _, e := range effects {
 		dst = binary.AppendUvarint(dst, uint64(written.Size(e)))
@@ -90,7 +90,7 @@ func AppendEffects(dst []byte, effects ...*Effect) ([]byte, error) {
 	return dst, nil
 }
 
-// Hash returns the hash of the bytes that AppendEffects made.
+// Hash returns a hash of the output of AppendEffects.
 func Hash(effects []byte) uint64 {
 	sum := sha256.Sum256(effects)
 	return binary.LittleEndian.Uint64(sum[:])

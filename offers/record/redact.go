@@ -9,8 +9,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// secret names the fields whose values may be secrets, and of which the core asks
-// only whether they are there and whether two are equal.
+// secret is the set of fields that may contain secrets. The core only tests these fields for presence and equality.
 var secret = map[protoreflect.FullName]bool{
 	"mesos.v1.Secret.Value.data":                      true,
 	"mesos.v1.Credential.secret":                      true,
@@ -34,21 +33,22 @@ var secret = map[protoreflect.FullName]bool{
 	"muster.registry.v1.Variable.value":               true,
 }
 
-// Redactor replaces what may be secret by a salted digest. Equal values stay equal
-// and empty ones empty, so the core decides the same on what is left: of these fields it asks
-// nothing else, and no status quotes them. Labels, names and roles stay, for the core sorts by
-// them. One goroutine may use it at a time.
+// Redactor replaces possible secrets with salted digests. Equal values stay equal and empty values stay empty, so the
+// core makes the same decisions on the redacted input: it tests nothing else about these fields, and no status message
+// quotes them. Labels, names and roles are not redacted, because the core sorts by them.
+//
+// A Redactor is not safe for concurrent use.
 type Redactor struct {
-	salt  []byte                                                   // written nowhere
-	plans map[protoreflect.FullName][]protoreflect.FieldDescriptor // of each kind of message, the fields below which there may be a secret
+	salt  []byte                                                   // never stored
+	plans map[protoreflect.FullName][]protoreflect.FieldDescriptor // by message type, the fields that may lead to a secret
 }
 
-// NewRedactor returns one whose digests nobody without the salt can guess.
+// NewRedactor returns a Redactor whose digests cannot be guessed without the salt.
 func NewRedactor(salt []byte) *Redactor {
 	return &Redactor{salt: salt, plans: map[protoreflect.FullName][]protoreflect.FieldDescriptor{}}
 }
 
-// Redact returns m, or a copy without its secrets if it has any.
+// Redact returns a redacted copy of m, or m itself if it contains no secrets.
 func (r *Redactor) Redact(m proto.Message) proto.Message {
 	if m == nil || !m.ProtoReflect().IsValid() || !r.finds(m.ProtoReflect()) {
 		return m
@@ -58,7 +58,7 @@ func (r *Redactor) Redact(m proto.Message) proto.Message {
 	return c
 }
 
-// finds reports whether there is a secret in m.
+// hasSecret reports whether m contains a secret.
 func (r *Redactor) finds(m protoreflect.Message) bool {
 	for _, f := range r.plan(m.Descriptor()) {
 		if !m.Has(f) {
@@ -90,7 +90,8 @@ func (r *Redactor) blot(m protoreflect.Message) {
 	}
 }
 
-// digest stands for a value. A zero byte stays one, for a secret must not have any.
+// digest returns the replacement for a secret value. If the value contains a NUL byte, so does the replacement, because
+// validation rejects secrets with NUL bytes.
 func (r *Redactor) digest(f protoreflect.FieldDescriptor, v protoreflect.Value) protoreflect.Value {
 	text := f.Kind() == protoreflect.StringKind
 	value := []byte(v.String())
@@ -111,7 +112,7 @@ func (r *Redactor) digest(f protoreflect.FieldDescriptor, v protoreflect.Value) 
 	return protoreflect.ValueOfBytes(out)
 }
 
-// each calls do for the messages that a field holds.
+// forEachChild calls do for each message in the field f of m.
 func each(m protoreflect.Message, f protoreflect.FieldDescriptor, do func(protoreflect.Message)) {
 	switch {
 	case f.Message() == nil:
@@ -141,10 +142,10 @@ func (r *Redactor) plan(d protoreflect.MessageDescriptor) []protoreflect.FieldDe
 	return fields
 }
 
-// reaches reports whether a message of a kind can hold a secret.
+// canHoldSecret reports whether a message of type d can contain a secret.
 func reaches(d protoreflect.MessageDescriptor, seen map[protoreflect.FullName]bool) bool {
 	if seen[d.FullName()] {
-		return false // asked for already, further up
+		return false // already visited
 	}
 	seen[d.FullName()] = true
 	for i := range d.Fields().Len() {

@@ -14,13 +14,13 @@ import (
 	"muster/offers/registry"
 )
 
-// open names the fields that look like secrets and are none.
+// notSecret lists the fields that look like secrets but are not.
 var open = map[protoreflect.FullName]bool{
 	"muster.record.v1.Header.config":                true,
 	"muster.registry.v1.InitCluster.ca_certificate": true,
 	"muster.registry.v1.AdmitMember.token_id":       true,
 	"muster.registry.v1.Rotation.ca_certificate":    true,
-	"muster.registry.v1.Rotation.handover":          true, // signed, and shown to all members, like those that follow
+	"muster.registry.v1.Rotation.handover":          true, // this and the next five are signed documents that all members see
 	"muster.registry.v1.Succession.handover":        true,
 	"muster.registry.v1.Succession.retirement":      true,
 	"muster.registry.v1.RetireAuthority.retirement": true,
@@ -33,13 +33,13 @@ var open = map[protoreflect.FullName]bool{
 	"mesos.v1.Parameter.key":                        true,
 	"mesos.v1.Secret.Reference.key":                 true,
 	"mesos.v1.UUID.value":                           true,
-	"mesos.v1.master.Response.ReadFile.data":        true, // answered by nodes themselves, not by the core
+	"mesos.v1.master.Response.ReadFile.data":        true, // served by the nodes themselves, not by the core
 }
 
 var telling = regexp.MustCompile(`secret|key|token|password|credential`)
 
-// A field of bytes, or one whose name tells of a secret, is recorded only if somebody
-// has thought about it: it stands in one of two lists.
+// Every bytes field, and every field whose name suggests a secret, must be listed in either secret or notSecret. This
+// forces a decision about each new field.
 func TestEveryFieldThatMayBeSecretWasLookedAt(t *testing.T) {
 	found := map[protoreflect.FullName]bool{}
 	walk((&Entry{}).ProtoReflect().Descriptor(), map[protoreflect.FullName]bool{}, func(f protoreflect.FieldDescriptor) {
@@ -60,7 +60,7 @@ func TestEveryFieldThatMayBeSecretWasLookedAt(t *testing.T) {
 	}
 }
 
-// walk calls do for every field that a message of a kind can hold, at any depth.
+// walk calls do for every field that a message of type d can contain, at any depth.
 func walk(d protoreflect.MessageDescriptor, seen map[protoreflect.FullName]bool, do func(protoreflect.FieldDescriptor)) {
 	if seen[d.FullName()] {
 		return

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Apply adds one operation. An operation that does not fit gives an error that
-// names the field or ID at fault, and changes nothing.
+// Apply applies one operation. If the operation is invalid in the current state, Apply changes nothing and returns an
+// error that names the offending field or ID.
 func (s *State) Apply(op *Op) error {
 	if err := s.apply(op); err != nil {
 		return err
@@ -121,7 +121,8 @@ func (s *State) admitAgent(o *AdmitAgent) error {
 	return nil
 }
 
-// known returns an agent that operations may change: gone ones never come back.
+// changeableAgent returns the agent with the given ID, or an error if it is unknown or marked gone. A gone agent can
+// never return.
 func (s *State) known(op, id string) (*Agent, error) {
 	a := s.agents[id]
 	if a == nil {
@@ -233,7 +234,7 @@ func (s *State) frameworkConnected(o *FrameworkConnected) error {
 	})
 }
 
-// changeFramework replaces a framework by one that is changed.
+// changeFramework replaces a framework with a copy that change has modified.
 func (s *State) changeFramework(op, id string, change func(*Framework)) error {
 	f := s.frameworks[id]
 	if f == nil {

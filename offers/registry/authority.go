@@ -6,13 +6,14 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Rotation is the change of the authority that is under way, nil if there is none.
+// Rotation returns the CA rotation in progress, or nil if there is none.
 func (s *State) Rotation() *Rotation { return s.rotation }
 
-// Succession is how the present authority came, nil if it is the one of the founding.
+// Succession returns the record of the rotation that installed the current CA, or nil if the cluster still uses its
+// original CA.
 func (s *State) Succession() *Succession { return s.succession }
 
-// Issuing returns the authority that makes certificates now.
+// Issuing returns the certificate and key of the CA that currently issues certificates.
 func (s *State) Issuing() (certificate, key []byte) {
 	if s.rotation != nil && s.rotation.Issued != nil {
 		return s.rotation.GetCaCertificate(), s.rotation.GetCaKey()
@@ -44,7 +45,8 @@ func (s *State) beginRotation(o *BeginRotation) error {
 	return nil
 }
 
-// rotating is the rotation to an authority; a step of another one comes too late.
+// rotationTo returns the rotation in progress if it leads to the CA with the given number. Otherwise the operation is a
+// stale step of another rotation, and rotationTo returns an error.
 func (s *State) rotating(op string, number uint64) (*Rotation, error) {
 	if s.rotation == nil || s.rotation.GetNumber() != number {
 		return nil, fmt.Errorf("%s: rotation to authority %d: %w", op, number, ErrUnknown)

@@ -63,7 +63,7 @@ func TestAnAuthorityIsChangedStepByStep(t *testing.T) {
 	})
 }
 
-// TestWhichAuthorityMakesCertificates: at each step, also after a restart of the voter.
+// The test checks the issuing CA after each step of a rotation, with a snapshot and restore in between.
 func TestWhichAuthorityMakesCertificates(t *testing.T) {
 	s := NewState()
 	founding := initCluster("c")

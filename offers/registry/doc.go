@@ -1,10 +1,9 @@
-// Package registry holds the facts that survive every leader: the cluster's
-// identity and members, the agents it admitted, its frameworks, the quotas and
-// weights of its roles. Op is one entry of the replicated log, State what the
-// entries add up to. Apply is pure: the same operations in the same order give the
-// same State on every voter.
+// Package registry holds the replicated state, which survives leader changes: the cluster's identity and members, its
+// admitted agents, its frameworks, and the quotas and weights of its roles. An Op is one entry of the Raft log, and a
+// State is the result of applying the entries. Apply is deterministic: the same operations in the same order produce
+// the same State on every voter.
 //
-// It knows nothing of tasks and offers: agents tell each new leader what runs.
+// Tasks and offers are not stored here. Agents report their tasks to each new leader.
 package registry
 
 //go:generate sh ../generate.sh

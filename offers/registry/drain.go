@@ -8,7 +8,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// copyAgent returns an agent that may be changed; what it refers to is shared.
+// copyAgent returns a shallow copy of an agent, whose fields the caller may replace.
 func copyAgent(a *Agent) *Agent {
 	return &Agent{
 		Info: a.Info, Status: a.Status, Since: a.Since, PeerId: a.PeerId, Incarnation: a.Incarnation,
@@ -16,7 +16,7 @@ func copyAgent(a *Agent) *Agent {
 	}
 }
 
-// changeAgent replaces an agent that is not gone by a copy that change has changed.
+// changeAgent replaces an agent with a copy that change has modified. It fails if the agent is unknown or gone.
 func (s *State) changeAgent(op, id string, change func(*Agent) error) error {
 	a, err := s.known(op, id)
 	if err != nil {
@@ -30,7 +30,7 @@ func (s *State) changeAgent(op, id string, change func(*Agent) error) error {
 	return nil
 }
 
-// drainAgent begins anew for an agent that is draining or drained already.
+// drainAgent starts draining an agent. If the agent is already draining or drained, the drain restarts.
 // Mesos: src/master/registry_operations.cpp, DrainAgent::perform.
 func (s *State) drainAgent(o *DrainAgent) error {
 	config := o.GetConfig()
@@ -62,7 +62,7 @@ func (s *State) deactivateAgent(o *DeactivateAgent) error {
 	})
 }
 
-// reactivateAgent also ends that an agent was drained.
+// reactivateAgent reactivates an agent and clears its drained state.
 func (s *State) reactivateAgent(o *ReactivateAgent) error {
 	return s.changeAgent("reactivate agent", o.GetAgentId().GetValue(), func(a *Agent) error {
 		switch {
@@ -76,8 +76,7 @@ func (s *State) reactivateAgent(o *ReactivateAgent) error {
 	})
 }
 
-// Draining returns the peer IDs of the nodes whose agents are draining, or are drained and
-// not reactivated yet.
+// Draining returns the peer IDs of the nodes whose agents are draining, or are drained and not yet reactivated.
 func (s *State) Draining() map[string]bool {
 	out := map[string]bool{}
 	for _, a := range s.agents {

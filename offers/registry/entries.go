@@ -7,7 +7,8 @@ import (
 	"slices"
 )
 
-// entryKey tells an entry from all others. Its strings are the entry's own: joined they would take as much again.
+// entryKey uniquely identifies an entry. It shares the entry's strings, because a concatenated key would double their
+// memory use.
 type entryKey struct{ store, key string }
 
 func (k entryKey) compare(l entryKey) int {
@@ -16,7 +17,7 @@ func (k entryKey) compare(l entryKey) int {
 
 func entryKeyOf(e *Entry) entryKey { return entryKey{e.GetStore(), e.GetKey()} }
 
-// Entries returns what a store holds, by key.
+// Entries returns the contents of a store, by key.
 func (s *State) Entries(store string) map[string][]byte {
 	out := map[string][]byte{}
 	for _, e := range s.entries {
@@ -52,7 +53,7 @@ func checkEntries(entries []*Entry) error {
 	return nil
 }
 
-// stageEntries keeps a part of an update until the last comes.
+// stageEntries stores one part of a multi-part update. When the last part arrives, all parts are applied.
 func (s *State) stageEntries(o *StageEntries) error {
 	before := s.staged[o.GetStore()]
 	if o.GetPart() == 0 {
@@ -66,7 +67,7 @@ func (s *State) stageEntries(o *StageEntries) error {
 	case int(o.GetPart()) != len(before):
 		return fmt.Errorf("stage entries of %s: %w: part %d comes after %d others", o.GetStore(), ErrInvalid, o.GetPart(), len(before))
 	}
-	parts := append(slices.Clip(before), o) // clones share them
+	parts := append(slices.Clip(before), o) // clip, because clones of the State share the slice
 	if !o.GetLast() {
 		s.staged[o.GetStore()] = parts
 		return nil
@@ -78,7 +79,8 @@ func (s *State) stageEntries(o *StageEntries) error {
 	return nil
 }
 
-// replaceEntries forgets what was staged: each store has one writer, and it has given that up.
+// replaceEntries applies entries and discards any staged update of their stores. Each store has a single writer, so a
+// new update means that the staged one was abandoned.
 func (s *State) replaceEntries(entries []*Entry) {
 	for _, e := range entries {
 		delete(s.staged, e.GetStore())

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// history remembers the last IDs added, oldest first.
+// history is a bounded set of the most recently added IDs, oldest first.
 type history struct {
 	max   int
 	order []string

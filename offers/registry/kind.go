@@ -6,20 +6,20 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// A kind of operation is known by its number in Op. A version passes over kinds that came
-// after it, so none may be proposed before all that keep the registry know it.
+// The kind of an operation is its field number in Op. An older version skips kinds that it does not know, so a kind
+// must not be proposed until every node that stores the registry supports it.
 
-// ErrTooNew: an operation was not taken; a member's version would pass over it.
+// ErrTooNew is returned when an operation is rejected because a member's version would skip it.
 var ErrTooNew = errors.New("not all members of the quorum know this operation yet: upgrade them first")
 
-// CommonKind is the newest kind that every version knows.
+// CommonKind is the newest kind that every version supports.
 const CommonKind = 30
 
 func kinds() protoreflect.OneofDescriptor {
 	return (*Op)(nil).ProtoReflect().Descriptor().Oneofs().Get(0)
 }
 
-// Kind is that of an operation, 0 if none that this version knows is set.
+// Kind returns the operation's kind, or 0 if the operation is empty or unknown to this version.
 func (x *Op) Kind() int {
 	if field := x.ProtoReflect().WhichOneof(kinds()); field != nil {
 		return int(field.Number())
@@ -27,10 +27,10 @@ func (x *Op) Kind() int {
 	return 0
 }
 
-// Newest is the newest kind that was applied: whoever keeps the registry knows it.
+// Newest returns the newest kind that has been applied. Every node that stores the registry must support it.
 func (s *State) Newest() int { return s.newest }
 
-// NewestKind is the newest that this version knows.
+// NewestKind returns the newest kind that this version supports.
 func NewestKind() (newest int) {
 	fields := kinds().Fields()
 	for i := range fields.Len() {

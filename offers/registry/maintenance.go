@@ -10,7 +10,7 @@ import (
 	"muster/offers/mesos/maintenance"
 )
 
-// MachineKey names a machine: host names do not differ by case, nor addresses by how they are written.
+// MachineKey identifies a machine. The host name is in lower case and the IP address is in canonical form.
 type MachineKey struct{ Hostname, IP string }
 
 // KeyOf returns a machine's key.
@@ -25,14 +25,14 @@ func canonicalIP(text string) string {
 	return text
 }
 
-// KeysOf returns the keys of all machines that a host may be: what a machine names
-// must be the host's.
+// KeysOf returns all machine keys that match a host. A machine matches if each field that it specifies (host name, IP
+// address or both) equals the host's.
 func KeysOf(hostname, ip string) [3]MachineKey {
 	hostname, ip = strings.ToLower(hostname), canonicalIP(ip)
 	return [3]MachineKey{{hostname, ip}, {hostname, ""}, {"", ip}}
 }
 
-// MaintenanceSchedule returns when which machines are out of service; not nil.
+// MaintenanceSchedule returns the maintenance schedule. It is never nil.
 func (s *State) MaintenanceSchedule() *maintenance.Schedule { return s.schedule }
 
 // MachinesDown returns the machines that are down, in the order of the schedule.
@@ -48,7 +48,7 @@ func (s *State) MachinesDown() []*mesos.MachineID {
 	return out
 }
 
-// MachineDown reports whether a machine of the schedule is down.
+// MachineDown reports whether a scheduled machine is down.
 func (s *State) MachineDown(id *mesos.MachineID) bool { return s.down[KeyOf(id)] }
 
 // DownAt reports whether a host is on a machine that is down.
@@ -70,8 +70,7 @@ func (s *State) scheduled() map[MachineKey]bool {
 	return keys
 }
 
-// CheckSchedule returns why a schedule cannot replace the one that holds, in the
-// words that operators know.
+// CheckSchedule returns an error if schedule cannot replace the current schedule. Its messages match those of Mesos.
 // Mesos: src/master/maintenance.cpp, validation::schedule.
 func (s *State) CheckSchedule(schedule *maintenance.Schedule) error {
 	seen := map[MachineKey]bool{}
@@ -97,7 +96,7 @@ func (s *State) CheckSchedule(schedule *maintenance.Schedule) error {
 	return nil
 }
 
-// CheckDown and CheckUp return why machines cannot be brought down, or up.
+// CheckDown and CheckUp return an error if the machines cannot be brought down or up, respectively.
 // Mesos: src/master/http.cpp, _startMaintenance and _stopMaintenance.
 func (s *State) CheckDown(ids []*mesos.MachineID) error {
 	return s.checkMode(ids, func(id *mesos.MachineID) error {
@@ -136,7 +135,8 @@ func (s *State) checkMode(ids []*mesos.MachineID, check func(*mesos.MachineID) e
 	return nil
 }
 
-// checkMachines checks that each machine can be known and was not seen before.
+// checkMachines checks that each machine has a host name or a valid IP address and is not in seen. It adds the machines
+// to seen.
 func checkMachines(ids []*mesos.MachineID, seen map[MachineKey]bool) error {
 	for _, id := range ids {
 		if id.GetHostname() == "" && id.GetIp() == "" {
@@ -155,7 +155,7 @@ func checkMachines(ids []*mesos.MachineID, seen map[MachineKey]bool) error {
 	return nil
 }
 
-// MachineText writes a machine as operators know it.
+// MachineText formats a machine ID as JSON, as Mesos does in its messages.
 func MachineText(id *mesos.MachineID) string {
 	text, err := mesos.MarshalJSON(id)
 	if err != nil {
@@ -164,7 +164,7 @@ func MachineText(id *mesos.MachineID) string {
 	return string(text)
 }
 
-// refused is an operation whose content a check has refused.
+// invalidOp wraps a validation error for an operation in ErrInvalid.
 func refused(op string, why error) error { return fmt.Errorf("%s: %w: %w", op, ErrInvalid, why) }
 
 func (s *State) updateMaintenanceSchedule(o *UpdateMaintenanceSchedule) error {
@@ -189,7 +189,7 @@ func (s *State) startMaintenance(o *StartMaintenance) error {
 	return nil
 }
 
-// stopMaintenance also takes the machines out of the schedule.
+// stopMaintenance brings machines up and removes them from the schedule.
 func (s *State) stopMaintenance(o *StopMaintenance) error {
 	if err := s.CheckUp(o.GetMachines()); err != nil {
 		return refused("stop maintenance", err)

@@ -10,7 +10,7 @@ import (
 	"muster/offers/mesos/maintenance"
 )
 
-// machine reads "host", "host/ip" or "/ip".
+// machine parses "host", "host/ip" or "/ip".
 func machine(text string) *mesos.MachineID {
 	host, ip, _ := strings.Cut(text, "/")
 	id := &mesos.MachineID{}
@@ -31,7 +31,7 @@ func machines(list string) []*mesos.MachineID {
 	return out
 }
 
-// schedule makes windows that start one after the other.
+// schedule returns an operation that sets a schedule with one window per argument, in order of start time.
 func schedule(windows ...string) *Op {
 	s := &maintenance.Schedule{}
 	for i, list := range windows {
@@ -122,10 +122,10 @@ func TestWindowOfAHost(t *testing.T) {
 		hostname, ip, machine string
 		start                 int64
 	}{
-		{"A", "10.0.0.1", "a", 0}, // and 10.0.0.1, whose window begins later; host names do not differ by case
+		{"A", "10.0.0.1", "a", 0}, // also matches 10.0.0.1, whose window is later; host names ignore case
 		{"c", "10.0.0.1", "/10.0.0.1", 1},
 		{"b", "10.0.0.2", "/10.0.0.2", 0},
-		{"b", "10.0.0.9", "", -1}, // b is named with another address
+		{"b", "10.0.0.9", "", -1}, // b is scheduled with a different IP address
 	} {
 		id, at := s.ScheduledAt(c.hostname, c.ip), windows.At(c.hostname, c.ip)
 		if c.machine == "" {

@@ -4,20 +4,19 @@ import (
 	"fmt"
 )
 
-// Roles of a member: what it may do besides serving clients.
+// A node role determines what a member may do in addition to serving clients.
 const (
-	RoleAny     = "any"     // vote, and run tasks
-	RoleVoter   = "voter"   // vote
-	RoleWorker  = "worker"  // run tasks
-	RoleGateway = "gateway" // neither
+	RoleAny     = "any"     // may vote and run tasks
+	RoleVoter   = "voter"   // may vote but not run tasks
+	RoleWorker  = "worker"  // may run tasks but not vote
+	RoleGateway = "gateway" // may neither vote nor run tasks
 )
 
-// MayVote and RunsTasks say what a role lets a member do. A member may have
-// none, which is any.
+// MayVote and RunsTasks report what a node role permits. An empty role is treated as RoleAny.
 func MayVote(role string) bool   { return role == "" || role == RoleAny || role == RoleVoter }
 func RunsTasks(role string) bool { return role == "" || role == RoleAny || role == RoleWorker }
 
-// ValidRole says whether there is such a role.
+// ValidRole reports whether role is a known node role.
 func ValidRole(role string) bool {
 	return role == RoleAny || role == RoleVoter || role == RoleWorker || role == RoleGateway
 }
@@ -30,7 +29,7 @@ func (s *State) admitMember(o *AdmitMember) error {
 	if s.MemberRemoved(peer) {
 		return fmt.Errorf("admit member %s: it %w", peer, ErrRemoved)
 	}
-	// Who comes again with its token, for it did not hear the answer, has used it once.
+	// A node that missed the response may retry with the same token. The retry does not count as another use.
 	again := s.members[peer] != nil && s.members[peer].GetTokenId() == o.GetTokenId()
 	if o.TokenId != nil && !again {
 		if err := s.useToken(o); err != nil {
@@ -50,14 +49,14 @@ func (s *State) removeMember(o *RemoveMember) error {
 	return nil
 }
 
-// RemovedMembers returns those that were shut out last, n at most, oldest first.
+// RemovedMembers returns the peer IDs of the n most recently removed members, oldest first.
 func (s *State) RemovedMembers(n int) []string {
 	all := s.removedMembers.order
 	return all[max(0, len(all)-n):]
 }
 
-// KeepOut shuts out whom a later state of this registry had shut out, and returns the names
-// of those who were members here. A registry that is restored is to bring none of them back.
+// KeepOut marks the given peers as removed and returns the names of those that were members. It is used during
+// recovery, so that restoring an older state does not readmit members that were removed later.
 func (s *State) KeepOut(removed []string) (names []string) {
 	for _, p := range removed {
 		if m := s.members[p]; m != nil {
@@ -69,7 +68,7 @@ func (s *State) KeepOut(removed []string) (names []string) {
 	return names
 }
 
-// Recovery is the last one, nil if there was none.
+// Recovery returns the most recent recovery, or nil if there has been none.
 func (s *State) Recovery() *Recovery { return s.recovery }
 
 func (s *State) recover(o *Recovery) error {

@@ -27,7 +27,7 @@ func admitWith(peer, token string) *Op {
 	return &Op{Op: &Op_AdmitMember{&AdmitMember{PeerId: &peer, Name: proto.String("n"), TokenId: &token, Role: proto.String(RoleWorker)}}}
 }
 
-const founding, first = "03", "07070707" // of initCluster's hash, and of addToken(7)
+const founding, first = "03", "07070707" // IDs of the tokens from initCluster and addToken(7)
 
 func TestTokensAdmitWithinTheirBounds(t *testing.T) {
 	begin := initCluster("c")
@@ -79,7 +79,7 @@ func TestTokensAreFoundByTheirSecretUntilTheyExpire(t *testing.T) {
 	if got, err := s.Token([]byte{3}, time.Unix(0, 1)); err != nil || got.GetRole() != RoleAny {
 		t.Errorf("founding: %v %v", got, err)
 	}
-	// One that can be used no more makes room for the next.
+	// Adding a token deletes the expired ones.
 	late := addToken(9, func(t *Token) { t.Created = proto.Int64(1000) })
 	if err := s.Apply(late); err != nil || len(s.Tokens()) != 3 {
 		t.Errorf("%d tokens, %v", len(s.Tokens()), err)
@@ -104,8 +104,7 @@ func TestTokensAreFoundByTheirSecretUntilTheyExpire(t *testing.T) {
 	}
 }
 
-// TestARestoredRegistryBringsNobodyBack: who was removed since it was saved stays out, and
-// what tokens were worth is not given again.
+// Members removed after the state was saved must stay removed, and used or revoked tokens must not become valid again.
 func TestARestoredRegistryBringsNobodyBack(t *testing.T) {
 	s := NewState()
 	for _, op := range []*Op{

@@ -104,7 +104,7 @@ func stage(part uint32, last bool, list ...*Entry) *Op {
 	return &Op{Op: &Op_StageEntries{&StageEntries{Store: proto.String("s"), Entries: list, Part: &part, Last: &last}}}
 }
 
-// An update in parts is there with the last of them. What a leader did not finish is forgotten.
+// A multi-part update takes effect with its last part. An update that a leader abandoned is discarded.
 func TestAnUpdateInPartsIsWholeOrNotThere(t *testing.T) {
 	abandoned := []*Op{stage(0, false, entry("s", "a", "never")), stage(1, false, entry("s", "b", "never"))}
 	for name, test := range map[string]struct {
@@ -117,7 +117,7 @@ func TestAnUpdateInPartsIsWholeOrNotThere(t *testing.T) {
 	} {
 		s := NewState()
 		for _, op := range test.ops {
-			again, err := Decode(encode(t, s.Clone())) // it goes on after a snapshot
+			again, err := Decode(encode(t, s.Clone())) // staged parts survive a snapshot
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -330,8 +330,8 @@ func TestAgentsThatDepartedLongestAgoAreForgotten(t *testing.T) {
 	}
 }
 
-// golden is what each pair of golden files was made of. Add to it what later
-// versions write; never change what is there.
+// golden lists the operations from which each pair of golden files was made. Add entries for new versions, but never
+// change the existing ones.
 var golden = map[string][]*Op{
 	"1": {
 		initCluster("c"), admitMember("p1", "n1"), admitMember("p2", "n2"), removeMember("p2"),
@@ -385,7 +385,7 @@ func TestWhatOlderVersionsWroteIsRead(t *testing.T) {
 				t.Fatal(err)
 			}
 			if name == "1" {
-				got.endedFrameworks = want.endedFrameworks // versions of then did not keep them
+				got.endedFrameworks = want.endedFrameworks // that version did not store them
 			}
 			if !bytes.Equal(encode(t, got), encode(t, want)) {
 				t.Errorf("the stored state reads as %v", got)
@@ -420,7 +420,7 @@ func readGolden(t *testing.T, name string) []byte {
 	return b
 }
 
-// writeGolden writes the files that are not there yet.
+// writeGolden writes the golden files that do not exist yet.
 func writeGolden(t *testing.T, name string, list []*Op) {
 	var ops bytes.Buffer
 	for _, op := range list {

@@ -8,13 +8,13 @@ import (
 	"muster/offers/mesos/quota"
 )
 
-// Quota returns a role's quota, nil when it has none.
+// Quota returns a role's quota, or nil if it has none.
 func (s *State) Quota(role string) *quota.QuotaConfig { return s.quotas[role] }
 
-// Quotas returns the quotas by role.
+// Quotas returns all quotas, sorted by role.
 func (s *State) Quotas() []*quota.QuotaConfig { return sorted(s.quotas) }
 
-// Weight returns a role's weight: 1 unless it was set.
+// Weight returns a role's weight, which defaults to 1.
 func (s *State) Weight(role string) float64 {
 	if w := s.weights[role]; w != nil {
 		return w.GetWeight()
@@ -22,7 +22,7 @@ func (s *State) Weight(role string) float64 {
 	return 1
 }
 
-// Weights returns the weights that were set, by role.
+// Weights returns the explicitly set weights, sorted by role.
 func (s *State) Weights() []*mesos.WeightInfo { return sorted(s.weights) }
 
 func (s *State) updateQuota(o *UpdateQuota) error {
@@ -44,8 +44,8 @@ func (s *State) updateQuota(o *UpdateQuota) error {
 	return nil
 }
 
-// Unlimited reports whether a quota says what a role without one has: it
-// guarantees nothing and limits nothing. A limit of 0 is one.
+// Unlimited reports whether a quota is equivalent to no quota: it has no nonzero guarantees and no limits. A limit of 0
+// counts as a limit.
 func Unlimited(c *quota.QuotaConfig) bool {
 	for _, v := range c.GetGuarantees() {
 		if v.GetValue() != 0 {

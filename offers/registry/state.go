@@ -14,11 +14,11 @@ import (
 	"muster/offers/mesos/quota"
 )
 
-// Bounds of what is kept of the past.
+// These constants limit the history that the State retains.
 const (
-	MaxDepartedAgents    = 102400 // unreachable and gone agents together
-	MaxRemovedFrameworks = 10000  // of which the ID alone is known
-	MaxEndedFrameworks   = 50     // and of these what they were
+	MaxDepartedAgents    = 102400 // unreachable and gone agents combined
+	MaxRemovedFrameworks = 10000  // removed frameworks whose ID is retained
+	MaxEndedFrameworks   = 50     // removed frameworks whose FrameworkInfo is also retained
 	MaxRemovedMembers    = 100000
 )
 
@@ -33,33 +33,32 @@ var (
 // defines the text, and schedulers compare it.
 const ErrFrameworkRemoved = mesos.Error("Framework has been removed")
 
-// State is what the applied operations add up to. Messages in it are never
-// modified, only replaced, so clones share them. One goroutine may use a State
-// at a time.
+// State is the result of the applied operations. Its messages are replaced instead of modified, so clones can share
+// them. A State is not safe for concurrent use.
 type State struct {
 	cluster           *InitCluster
 	members           map[string]*AdmitMember
 	removedMembers    history
-	tokens            map[string]*Token // besides the one that the cluster was founded with
+	tokens            map[string]*Token // join tokens, except the one created with the cluster
 	foundingRevoked   bool
-	recovery          *Recovery   // the last; nil if there was none
-	rotation          *Rotation   // under way; nil if there is none
-	succession        *Succession // how the present authority came; nil: with the founding
+	recovery          *Recovery   // most recent recovery, or nil
+	rotation          *Rotation   // CA rotation in progress, or nil
+	succession        *Succession // rotation that installed the current CA; nil for the original CA
 	agents            map[string]*Agent
-	departed          int // agents that are not admitted
+	departed          int // number of unreachable and gone agents
 	frameworks        map[string]*Framework
 	removedFrameworks history
-	endedFrameworks   []*EndedFramework             // the last of these, oldest first
+	endedFrameworks   []*EndedFramework             // most recently removed frameworks, oldest first
 	quotas            map[string]*quota.QuotaConfig // by role
 	weights           map[string]*mesos.WeightInfo  // by role
 	schedule          *maintenance.Schedule         // never nil
-	down              map[MachineKey]bool           // machines of the schedule
+	down              map[MachineKey]bool           // scheduled machines that are down
 	entries           map[entryKey]*Entry
-	staged            map[string][]*StageEntries // by store: updates under way, see stageEntries
+	staged            map[string][]*StageEntries // incomplete multi-part updates, by store; see stageEntries
 	variables         map[VariableKey]*Variable
-	kept              map[string]kept // of variables, by principal
-	allKept           int             // their bytes
-	newest            int             // kind of operation that was applied
+	kept              map[string]kept // number and size of variables, by principal
+	allKept           int             // total size of all variables
+	newest            int             // newest kind of operation that has been applied
 }
 
 // NewState returns the state before the first operation.
@@ -102,47 +101,47 @@ func (s *State) Clone() *State {
 	return &c
 }
 
-// Cluster returns the cluster's identity, nil before InitCluster.
+// Cluster returns the cluster's identity, or nil before InitCluster is applied.
 func (s *State) Cluster() *InitCluster { return s.cluster }
 
-// Member returns a node of the cluster, nil when it is none.
+// Member returns the member with the given peer ID, or nil if there is none.
 func (s *State) Member(peer string) *AdmitMember { return s.members[peer] }
 
-// MemberName is what people call a node: its peer ID if it is no member.
+// MemberName returns a member's display name, or the peer ID if the peer is not a member.
 func (s *State) MemberName(peer string) string { return cmp.Or(s.members[peer].GetName(), peer) }
 
-// Members returns the cluster's nodes by peer ID.
+// Members returns the cluster's members, sorted by peer ID.
 func (s *State) Members() []*AdmitMember { return sorted(s.members) }
 
-// MemberRemoved reports whether a node was shut out.
+// MemberRemoved reports whether a node was removed from the cluster.
 func (s *State) MemberRemoved(peer string) bool { return s.removedMembers.has(peer) }
 
-// Agent returns an agent whatever its status, nil when it is unknown.
+// Agent returns the agent with the given ID regardless of its status, or nil if it is unknown.
 func (s *State) Agent(id string) *Agent { return s.agents[id] }
 
-// Agents returns all agents by ID, whatever their status.
+// Agents returns all agents regardless of status, sorted by ID.
 func (s *State) Agents() []*Agent { return sorted(s.agents) }
 
-// Framework returns a framework, nil when it is unknown or was removed.
+// Framework returns the framework with the given ID, or nil if it is unknown or was removed.
 func (s *State) Framework(id string) *Framework { return s.frameworks[id] }
 
-// Frameworks returns the frameworks by ID.
+// Frameworks returns the frameworks, sorted by ID.
 func (s *State) Frameworks() []*Framework { return sorted(s.frameworks) }
 
 // FrameworkRemoved reports whether an ID belonged to a framework that was removed.
 func (s *State) FrameworkRemoved(id string) bool { return s.removedFrameworks.has(id) }
 
-// EndedFrameworks returns the last frameworks that were removed, oldest first. They are not to be modified.
+// EndedFrameworks returns the most recently removed frameworks, oldest first. The caller must not modify them.
 func (s *State) EndedFrameworks() []*EndedFramework { return s.endedFrameworks }
 
-// What is stored must always be readable again: a field that some message wants
-// and nobody set is no reason to lose the registry.
+// Stored data must always be readable. Both options allow partial messages, so that an unset required field cannot make
+// the registry unreadable.
 var (
 	stored = proto.MarshalOptions{Deterministic: true, AllowPartial: true}
 	read   = proto.UnmarshalOptions{AllowPartial: true}
 )
 
-// Encode returns the state in its stored form. Equal states give equal bytes.
+// Encode serializes the state. Equal states produce identical bytes.
 func (s *State) Encode() ([]byte, error) {
 	snap := &Snapshot{
 		Cluster:           s.cluster,
@@ -169,7 +168,7 @@ func (s *State) Encode() ([]byte, error) {
 	if s.newest > CommonKind {
 		snap.NewestKind = proto.Int32(int32(s.newest))
 	}
-	if len(s.schedule.GetWindows()) > 0 { // an empty one is none
+	if len(s.schedule.GetWindows()) > 0 { // omit an empty schedule
 		snap.MaintenanceSchedule = s.schedule
 	}
 	b, err := stored.Marshal(snap)
@@ -179,7 +178,7 @@ func (s *State) Encode() ([]byte, error) {
 	return b, nil
 }
 
-// Decode returns the state that Encode stored.
+// Decode parses the output of Encode.
 func Decode(b []byte) (*State, error) {
 	var snap Snapshot
 	if err := read.Unmarshal(b, &snap); err != nil {
@@ -229,18 +228,18 @@ func Decode(b []byte) (*State, error) {
 	for _, v := range snap.GetVariables() {
 		s.setVariable(keyOf(v), v)
 	}
-	if s.newest = int(snap.GetNewestKind()); s.newest == 0 { // of a version that did not note it
+	if s.newest = int(snap.GetNewestKind()); s.newest == 0 { // written by a version that did not record the newest kind
 		if len(s.entries) > 0 {
 			s.newest = (&Op{Op: &Op_UpdateEntries{}}).Kind()
 		}
 		if len(s.variables) > 0 {
-			s.newest = (&Op{Op: &Op_ExpungeVariable{}}).Kind() // came with the one that stores them
+			s.newest = (&Op{Op: &Op_ExpungeVariable{}}).Kind() // added in the same version as StoreVariable
 		}
 	}
 	return s, nil
 }
 
-// EncodeOp returns an operation in its stored form.
+// EncodeOp serializes an operation.
 func EncodeOp(op *Op) ([]byte, error) {
 	b, err := stored.Marshal(op)
 	if err != nil {
@@ -249,7 +248,7 @@ func EncodeOp(op *Op) ([]byte, error) {
 	return b, nil
 }
 
-// DecodeOp returns the operation that EncodeOp stored.
+// DecodeOp parses the output of EncodeOp.
 func DecodeOp(b []byte) (*Op, error) {
 	op := &Op{}
 	if err := read.Unmarshal(b, op); err != nil {
@@ -258,7 +257,7 @@ func DecodeOp(b []byte) (*Op, error) {
 	return op, nil
 }
 
-// setAgent stores an agent and keeps count of those that are not admitted.
+// setAgent stores an agent and updates the count of unreachable and gone agents.
 func (s *State) setAgent(id string, a *Agent) {
 	s.dropAgent(id)
 	s.agents[id] = a
@@ -274,7 +273,7 @@ func (s *State) dropAgent(id string) {
 	delete(s.agents, id)
 }
 
-// prune forgets the agents that departed longest ago, beyond the bound.
+// prune deletes the oldest unreachable and gone agents while there are more than MaxDepartedAgents.
 func (s *State) prune() {
 	for s.departed > MaxDepartedAgents {
 		oldest := ""

@@ -1,6 +1,7 @@
 package registry
 
-// Subject names what an operation is and whom it is about, "" for one that the core never proposes.
+// Subject returns a short description of the operation and its target. It returns "" for operations that the core never
+// proposes.
 func (x *Op) Subject() string {
 	switch o := x.GetOp().(type) {
 	case *Op_AdmitAgent:

@@ -9,11 +9,11 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// maxTokens bounds those that can be used.
+// maxTokens limits the number of usable join tokens.
 const maxTokens = 1000
 
-// Token returns a token that can be used at a time by the hash of its secret. The
-// errors say why it cannot be.
+// Token returns the join token whose secret has the given hash. It returns an error that gives the reason if the token
+// is not usable at time now.
 func (s *State) Token(secretHash []byte, now time.Time) (*Token, error) {
 	t := s.tokens[TokenID(secretHash)]
 	if s.founding() == TokenID(secretHash) && !s.foundingRevoked {
@@ -28,11 +28,11 @@ func (s *State) Token(secretHash []byte, now time.Time) (*Token, error) {
 	return t, nil
 }
 
-// comesAgain is how long after it was admitted a node may do without its token.
+// joinRetryWindow is how long after its admission a node may retry joining with a token that is used up.
 const comesAgain = 10 * time.Minute
 
-// TokenOf is Token for a node, which may have used it up itself: it comes again if it did not
-// hear that it was admitted.
+// TokenOf is like Token, but also accepts a token that the given peer itself used up within joinRetryWindow. A node
+// retries the join if it did not receive the response.
 func (s *State) TokenOf(peer string, secretHash []byte, now time.Time) (*Token, error) {
 	t, err := s.Token(secretHash, now)
 	m := s.members[peer]
@@ -42,7 +42,7 @@ func (s *State) TokenOf(peer string, secretHash []byte, now time.Time) (*Token, 
 	return t, err
 }
 
-// Tokens returns those that were not revoked, with the one of the founding first.
+// Tokens returns the tokens that have not been revoked. The token created with the cluster comes first.
 func (s *State) Tokens() []*Token {
 	var out []*Token
 	if s.cluster != nil && !s.foundingRevoked {
@@ -51,7 +51,7 @@ func (s *State) Tokens() []*Token {
 	return append(out, sorted(s.tokens)...)
 }
 
-// TokenID is what people call a token: it gives nothing of the secret away.
+// TokenID returns the public ID of a token, which does not reveal its secret.
 func TokenID(secretHash []byte) string {
 	return hex.EncodeToString(secretHash[:min(4, len(secretHash))])
 }
@@ -74,7 +74,7 @@ func (s *State) addToken(o *AddToken) error {
 	case s.tokens[t.GetId()] != nil || t.GetId() == s.founding():
 		return fmt.Errorf("add token %s: it %w", t.GetId(), ErrExists)
 	}
-	for id, old := range s.tokens { // what can be used no more is not kept
+	for id, old := range s.tokens { // delete expired tokens
 		if old.Expires != nil && old.GetExpires() <= t.GetCreated() {
 			delete(s.tokens, id)
 		}
@@ -98,7 +98,7 @@ func (s *State) revokeToken(o *RevokeToken) error {
 	return nil
 }
 
-// useToken takes a use of the token that a node is admitted with.
+// useToken consumes one use of the token with which a node is admitted.
 func (s *State) useToken(o *AdmitMember) error {
 	id := o.GetTokenId()
 	if id == s.founding() && !s.foundingRevoked {
@@ -121,7 +121,8 @@ func (s *State) useToken(o *AdmitMember) error {
 	return nil
 }
 
-// EndTokens ends those that a later state of this registry had no more, or fewer uses of.
+// EndTokens updates the tokens from a later state of the same registry. It deletes the tokens that are missing from
+// that state and copies the remaining uses of the others, so that a restore does not revive used or revoked tokens.
 func (s *State) EndTokens(later *State) {
 	for id := range s.tokens {
 		if t := later.tokens[id]; t != nil {

@@ -9,14 +9,15 @@ import (
 	"slices"
 )
 
-// Bounds of what frameworks keep: every voter has all of it in memory, and in each snapshot.
+// These constants limit the variables that frameworks store. Every voter holds all variables in memory and in each
+// snapshot.
 const (
-	MaxVariable  = 1 << 20 // bytes of one, with its names; as in ZooKeeper
-	MaxVariables = 10_000  // of a principal
-	MaxKept      = 16 << 20
-	MaxAllKept   = 64 << 20 // bytes, of all principals
+	MaxVariable  = 1 << 20  // bytes per variable, including its names; as in ZooKeeper
+	MaxVariables = 10_000   // variables per principal
+	MaxKept      = 16 << 20 // bytes per principal
+	MaxAllKept   = 64 << 20 // bytes for all principals combined
 
-	perVariable = 100 // bytes that even an empty one counts for
+	perVariable = 100 // fixed overhead in bytes that is charged for each variable
 )
 
 var (
@@ -24,14 +25,14 @@ var (
 	ErrFull  = errors.New("more than is kept")
 )
 
-// VariableKey tells a variable from all others.
+// VariableKey uniquely identifies a variable.
 type VariableKey struct{ Principal, Space, Name string }
 
 func (k VariableKey) compare(l VariableKey) int {
 	return cmp.Or(cmp.Compare(k.Principal, l.Principal), cmp.Compare(k.Space, l.Space), cmp.Compare(k.Name, l.Name))
 }
 
-// kept is how much there is of variables.
+// variableUsage is the number and total size of a principal's variables.
 type kept struct{ variables, bytes int }
 
 func keyOf(v *Variable) VariableKey { return VariableKey{v.GetPrincipal(), v.GetSpace(), v.GetName()} }
@@ -43,10 +44,10 @@ func sizeOf(v *Variable) int {
 	return perVariable + len(v.GetPrincipal()) + len(v.GetSpace()) + len(v.GetName()) + len(v.GetValue())
 }
 
-// Variable returns a framework's variable, nil when there is none.
+// Variable returns the variable with the given key, or nil if there is none.
 func (s *State) Variable(key VariableKey) *Variable { return s.variables[key] }
 
-// Variables returns those of a principal in a space, by name.
+// Variables returns a principal's variables in a namespace, sorted by name.
 func (s *State) Variables(principal, space string) (out []*Variable) {
 	for key, v := range s.variables {
 		if key.Principal == principal && key.Space == space {
@@ -64,12 +65,13 @@ func (s *State) sortedVariables() (out []*Variable) {
 	return out
 }
 
-// DropVariables forgets them all, in a copy for who decides nothing by them.
+// DropVariables deletes all variables. Call it on a clone whose user does not need them, so that the clone does not
+// keep old values in memory.
 func (s *State) DropVariables() {
 	s.variables, s.kept, s.allKept = map[VariableKey]*Variable{}, map[string]kept{}, 0
 }
 
-// setVariable puts v, if it is not nil, in the place of what has its key.
+// setVariable stores v under key, or deletes the variable if v is nil. It updates the usage totals.
 func (s *State) setVariable(key VariableKey, v *Variable) {
 	old, now := s.variables[key], s.kept[key.Principal]
 	s.allKept += sizeOf(v) - sizeOf(old)
@@ -87,7 +89,7 @@ func (s *State) setVariable(key VariableKey, v *Variable) {
 	}
 }
 
-// storeVariable may come twice: who has not heard the answer asks again.
+// storeVariable stores a variable. It is idempotent, because a client that missed the response retries.
 func (s *State) storeVariable(o *StoreVariable) error {
 	v := o.GetVariable()
 	key := keyOf(v)
@@ -109,7 +111,8 @@ func (s *State) storeVariable(o *StoreVariable) error {
 	return nil
 }
 
-// fits says why there is no place for a variable that takes so many bytes more than what it replaces.
+// checkVariableLimits returns an error if storing v would exceed a limit. more is the size of v minus the size of the
+// variable that it replaces.
 func (s *State) fits(key VariableKey, more int, v *Variable) error {
 	now := s.kept[key.Principal]
 	switch {

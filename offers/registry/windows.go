@@ -7,7 +7,7 @@ import (
 	"muster/offers/mesos/maintenance"
 )
 
-// Windows tells of each machine of a maintenance schedule when it will be out of service.
+// Windows maps each machine in a maintenance schedule to the period during which it will be out of service.
 type Windows map[MachineKey]*mesos.Unavailability
 
 // WindowsOf returns the windows of a schedule, by machine.
@@ -21,8 +21,8 @@ func WindowsOf(s *maintenance.Schedule) Windows {
 	return out
 }
 
-// At returns when the machine that a host is on will be out of service, nil when that is not
-// planned. Of several windows the first to come counts.
+// At returns the planned unavailability of a host's machine, or nil if there is none. If several windows match, it
+// returns the earliest.
 func (w Windows) At(hostname, ip string) *mesos.Unavailability {
 	if len(w) == 0 {
 		return nil
@@ -37,7 +37,7 @@ func (w Windows) At(hostname, ip string) *mesos.Unavailability {
 	return first
 }
 
-// ScheduledAt returns the first machine of the schedule that a host is on, nil when it is on none.
+// ScheduledAt returns the first machine in the schedule that matches a host, or nil if none does.
 func (s *State) ScheduledAt(hostname, ip string) *mesos.MachineID {
 	keys := KeysOf(hostname, ip)
 	for _, w := range s.schedule.GetWindows() {

@@ -1,8 +1,8 @@
-// Package replay writes down what a core is given and what it decides, and gives it to
-// another core again. The core decides by its config, the registry that it begins with, and
-// its inputs with their times: who has these gets the same effects, to the byte.
+// Package replay records the inputs and effects of a core (the master's state machine) and replays the inputs on
+// another core. A core's decisions depend only on its config, its initial registry and its timestamped inputs, so a
+// replay produces byte-identical effects.
 //
-// What could make two runs differ: the order of a map, in effects or in the text of an error; a
-// clock; randomness without a seed (the allocator's is the term). So simulated clusters are recorded
-// and replayed in the core's tests, in one process and in another.
+// Three things could break this: map iteration order in effects or error messages, reading a clock, and unseeded
+// randomness (the allocator is seeded with the term). To catch them, the core's tests record simulated clusters and
+// replay them, both in the same process and in another one.
 package replay

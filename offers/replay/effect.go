@@ -7,7 +7,7 @@ import (
 	"muster/offers/record"
 )
 
-// RecordEffects writes down effects. It shares their messages.
+// RecordEffects converts effects to their recorded form. The result shares their messages.
 func RecordEffects(effects []offers.Effect) []*record.Effect {
 	out := make([]*record.Effect, len(effects))
 	for i, e := range effects {
@@ -32,7 +32,7 @@ func recordEffect(e offers.Effect) *record.Effect {
 	return &record.Effect{}
 }
 
-// fromEffect returns the effect that was written down, nil for one of another version.
+// fromEffect converts a recorded effect back. It returns nil for a type of effect that this version does not know.
 func fromEffect(e *record.Effect) offers.Effect {
 	switch e := e.GetEffect().(type) {
 	case *record.Effect_ToAgent:

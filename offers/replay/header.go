@@ -11,8 +11,8 @@ import (
 	"muster/offers/registry"
 )
 
-// RecordHeader writes down what a core is made of. The config's defaults are filled
-// in: those of another version may differ.
+// RecordHeader records a core's config and initial registry. It fills in the config's defaults, because the version
+// that replays the recording may have different ones.
 func RecordHeader(cfg offers.Config, facts *registry.State) (*record.Header, error) {
 	cfg = cfg.WithDefaults()
 	h := &record.Header{
@@ -34,7 +34,7 @@ func RecordHeader(cfg offers.Config, facts *registry.State) (*record.Header, err
 	return h, nil
 }
 
-// fromHeader returns what a core is made of, as a header has it.
+// fromHeader returns the config and initial registry stored in a header.
 func fromHeader(h *record.Header) (offers.Config, *registry.State, error) {
 	var cfg offers.Config
 	if err := json.Unmarshal(h.GetConfig(), &cfg); err != nil {

@@ -12,8 +12,8 @@ import (
 	"muster/offers/registry"
 )
 
-// RecordStep writes down an input; its number and effects are for the caller to add.
-// It shares the input's messages.
+// RecordStep converts an input to its recorded form, which shares the input's messages. The caller sets the step's
+// number and effects.
 func RecordStep(now time.Time, in offers.Input) *record.Step {
 	s := &record.Step{Now: proto.Int64(now.UnixNano())}
 	connected := func(l offers.Link, peer string) *record.Connected {
@@ -72,7 +72,7 @@ func fromStep(s *record.Step) (time.Time, offers.Input, error) {
 	return now, in, nil
 }
 
-// causes are the errors of the registry that the core tells apart.
+// causes lists the registry errors that the core distinguishes.
 var causes = []struct {
 	code record.Committed_Cause
 	is   error
@@ -110,7 +110,7 @@ func fromCommitted(c *record.Committed) offers.Committed {
 	return in
 }
 
-// recordedError is an error of the quorum, read from a recording.
+// recordedError is a commit error restored from a recording.
 type recordedError struct {
 	text  string
 	cause error

@@ -9,10 +9,10 @@ import (
 	"muster/offers/describe"
 )
 
-// Lines writes inputs and effects in one line each. Points in time are told from Since on.
+// Lines formats inputs and effects as single lines. Timestamps are printed relative to Since.
 type Lines struct{ Since time.Time }
 
-// Input writes an input.
+// Input formats an input.
 func (d Lines) Input(in offers.Input) string {
 	text := describe.Messages(d)
 	switch in := in.(type) {
@@ -41,7 +41,7 @@ func (d Lines) Input(in offers.Input) string {
 	return fmt.Sprintf("%T", in)
 }
 
-// Effect writes an effect, as scenarios show it.
+// Effect formats an effect as it appears in test scenarios.
 func (d Lines) Effect(e offers.Effect) string {
 	text := describe.Messages(d)
 	switch e := e.(type) {

@@ -9,15 +9,15 @@ import (
 	"muster/offers/record"
 )
 
-// Player gives a core again what a recording says another was given.
+// Player replays recorded inputs on a new core.
 type Player struct {
 	core  *offers.Master
 	start time.Time
 	last  uint64 // number of the last step
-	bytes []byte // of the last step's effects
+	bytes []byte // encoded effects of the last step
 }
 
-// New returns a player whose core is as the recorded one was before its first input.
+// New returns a Player whose core is in the state that the recorded core had before its first input.
 func New(h *record.Header) (*Player, error) {
 	cfg, facts, err := fromHeader(h)
 	if err != nil {
@@ -26,24 +26,24 @@ func New(h *record.Header) (*Player, error) {
 	return &Player{core: offers.New(cfg, facts), start: cfg.Elected}, nil
 }
 
-// Began returns when the leadership that is replayed began.
+// Began returns the time at which the recorded leader was elected.
 func (r *Player) Began() time.Time { return r.start }
 
-// Played is one step, done again.
+// Played is the result of replaying one step.
 type Played struct {
 	Number  uint64
 	Now     time.Time
 	Input   offers.Input
 	Effects []offers.Effect
-	Panic   any  // what the core panicked with
-	Checked bool // the recording says what the effects were, and these are they
+	Panic   any  // value that the core panicked with, or nil
+	Checked bool // the recording has a hash of the effects, and the replayed effects match it
 }
 
-// Difference is an effect that is not the recorded one.
+// Difference is the error for a replayed effect that does not match the recording.
 type Difference struct {
 	Step     uint64
-	Effect   int    // its place, from 0; -1 when only the hash of all is recorded
-	Recorded string // as a line; "" when it is not there
+	Effect   int    // index of the effect, or -1 if only a hash of all effects was recorded
+	Recorded string // recorded effect as a line of text, or "" if there is none
 	Replayed string
 }
 
@@ -60,8 +60,8 @@ func (d *Difference) Error() string {
 	return fmt.Sprintf("step %d differs in effect %d:\n  recorded: %s\n  replayed: %s", d.Step, d.Effect, none(d.Recorded), none(d.Replayed))
 }
 
-// Step does one step again. Its error is a *Difference if the effects are not those
-// that the recording tells of; else the step could not be read, and nothing was done.
+// Step replays one step. It returns a *Difference if the effects do not match the recording. Any other error means that
+// the step could not be read and was not replayed.
 func (r *Player) Step(s *record.Step) (Played, error) {
 	if s.GetNumber() != r.last+1 {
 		return Played{}, fmt.Errorf("%w: step %d is followed by step %d", record.ErrDamaged, r.last, s.GetNumber())
@@ -89,7 +89,7 @@ func (r *Player) Step(s *record.Step) (Played, error) {
 	return p, r.difference(s, effects)
 }
 
-// EffectBytes returns the bytes of the last step's effects, valid until the next.
+// EffectBytes returns the encoded effects of the last step. The slice is valid until the next call to Step.
 func (r *Player) EffectBytes() []byte { return r.bytes }
 
 func (r *Player) run(now time.Time, in offers.Input) (effects []offers.Effect, panicked any) {
@@ -107,7 +107,7 @@ func outcome(failed bool, with any) string {
 	return fmt.Sprintf("a panic (%v)", with)
 }
 
-// difference finds the first effect that is not as recorded.
+// difference returns an error that describes the first effect that differs from the recording.
 func (r *Player) difference(s *record.Step, got []*record.Effect) error {
 	if len(s.GetEffects()) == 0 && s.GetEffectCount() > 0 {
 		return &Difference{

@@ -2,14 +2,12 @@ package resource
 
 import "math/bits"
 
-// Chop returns the set with no more of its unreserved firm scalars than the
-// limits allow; what is reserved or revocable stays as it is. A disk that cannot
-// be divided stays whole or goes.
+// Chop reduces the set's unreserved, non-revocable scalars to fit the limits. Reserved and revocable resources are
+// unchanged. An indivisible disk is either kept whole or dropped.
 //
-// Unreserved firm ranges and items stay in proportion: as much of them as of the
-// scalar of which the largest part stays, rounded up. So whoever is given a
-// sliver does not take all the ports with it, and of what is left the part that
-// is of use together keeps its ports.
+// Unreserved, non-revocable ranges and set items are reduced in proportion: they keep the same fraction as the scalar
+// that keeps the largest fraction, rounded up. A framework that receives a small share therefore does not get all the
+// ports, and the remaining resources still have ports to go with them.
 func (s Set) Chop(most Limits) Set {
 	loose := s.Unreserved().NonRevocable()
 	whole := loose.Quantities()
@@ -25,7 +23,7 @@ func (s Set) Chop(most Limits) Set {
 	return s.Sub(loose).Add(chopped.proportion(whole))
 }
 
-// chop keeps of the scalars what the limits allow.
+// chop reduces the part's scalars to fit the limits.
 func (p *part) chop(most Limits) part {
 	out := *p
 	for i := range out.base {
@@ -53,7 +51,7 @@ func (p *part) chop(most Limits) part {
 	return out
 }
 
-// chopVolumes keeps those that fit, the smallest first.
+// chopVolumes returns the volumes that fit in the given space, choosing the smallest first.
 func chopVolumes(volumes []volume, room int64) []volume {
 	var out []volume
 	for _, v := range volumes {
@@ -68,7 +66,7 @@ func chopVolumes(volumes []volume, room int64) []volume {
 	return out
 }
 
-// proportion keeps ranges and items as the scalars of the whole were kept.
+// proportion reduces ranges and set items by the ratio of the set's scalars to whole.
 func (s Set) proportion(whole Quantities) Set {
 	kept := s.Quantities()
 	share := func(n uint64) uint64 {

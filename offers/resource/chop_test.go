@@ -14,12 +14,12 @@ func TestChop(t *testing.T) {
 		{"cpus:4;mem:100", "cpus:0;mem:0", ""},
 		{"cpus:4;cpus{REV}:4;cpus(a):4;ports(a):[1-9]", "cpus:1", "cpus:1;cpus{REV}:4;cpus(a):4;ports(a):[1-9]"},
 		{"x:4;y:3", "x:1;y:0", "x:1"},
-		// Ports and items go with the largest part that is kept, rounded up.
+		// Ports and items follow the scalar that keeps the largest fraction, rounded up.
 		{"cpus:4;mem:100;ports:[1-8]", "cpus:1;mem:50", "cpus:1;mem:50;ports:[1-4]"},
 		{"cpus:4;ports:[1-3];zones:{a,b,c,d,e}", "cpus:1", "cpus:1;ports:[1-1];zones:{a,b}"},
 		{"cpus:4;mem:100;ports:[1-8]", "cpus:0", "mem:100;ports:[1-8]"},
 		{"cpus:4;ports:[1-8]", "cpus:0", ""},
-		// Of the ranges the smallest that is large enough; else large ones whole.
+		// Ports come from the smallest range that is large enough, or else from whole ranges, largest first.
 		{"cpus:4;ports:[1-8,11-12,21-26]", "cpus:1", "cpus:1;ports:[21-24]"},
 		{"cpus:4;ports:[1-8,11-12,21-26]", "cpus:2.5", "cpus:2.5;ports:[1-8,11-12]"},
 	} {
@@ -29,8 +29,8 @@ func TestChop(t *testing.T) {
 	}
 }
 
-// TestChopOfManyRanges has one task use every other port. Chopping the rest for a quota once took
-// time by the square of their number: that of this many would end the tests.
+// TestChopOfManyRanges simulates a task that uses every other port. If Chop took quadratic time in the number of
+// ranges, the test would time out.
 func TestChopOfManyRanges(t *testing.T) {
 	var ports []Range
 	for i := range uint64(200_000) {

@@ -8,14 +8,14 @@ import (
 	"muster/offers/mesos"
 )
 
-// Conversion is what an operation makes of resources: one set in the place of another.
+// Conversion is the effect of an operation on resources: Consumed is replaced by Converted.
 type Conversion struct {
 	Consumed, Converted Set
-	alone               bool // no other use of what is consumed may be left
+	alone               bool // no other copy of the consumed resources may remain
 }
 
-// Convert returns the conversions of RESERVE, UNRESERVE, CREATE, DESTROY,
-// GROW_VOLUME and SHRINK_VOLUME, in their order. The operation is taken to be valid.
+// Convert returns the conversions of a RESERVE, UNRESERVE, CREATE, DESTROY, GROW_VOLUME or SHRINK_VOLUME operation, in
+// order. The operation must be valid.
 // Mesos: src/common/resources_utils.cpp, getResourceConversions.
 func Convert(op *mesos.Offer_Operation) ([]Conversion, error) {
 	switch op.GetType() {
@@ -64,8 +64,8 @@ func each(rs []*mesos.Resource, convert func(*mesos.Resource) (Conversion, error
 	return out, nil
 }
 
-// convertReserve takes what is named as the source, or else what the last
-// reservation was pushed on.
+// convertReserve returns the conversion of a RESERVE. It consumes the operation's source if there is one, and otherwise
+// the resources without their last reservation.
 func convertReserve(op *mesos.Offer_Operation_Reserve) ([]Conversion, error) {
 	reserved, err := FromProto(op.GetResources())
 	if err != nil {
@@ -106,7 +106,7 @@ func resized(r *mesos.Resource, milli int64) *mesos.Resource {
 	return c
 }
 
-// withoutVolume returns the disk that a persistent volume is made of.
+// withoutVolume returns the disk resource that underlies a persistent volume.
 func withoutVolume(r *mesos.Resource) *mesos.Resource {
 	c := proto.CloneOf(r)
 	c.Shared = nil
@@ -118,13 +118,12 @@ func withoutVolume(r *mesos.Resource) *mesos.Resource {
 	return c
 }
 
-// Unallocate returns the same conversion of resources that are allocated to nobody.
+// Unallocate returns the conversion with the allocation info removed from its resources.
 func (c Conversion) Unallocate() Conversion {
 	return Conversion{Consumed: c.Consumed.Unallocate(), Converted: c.Converted.Unallocate(), alone: c.alone}
 }
 
-// Apply returns what the conversions make of s, one after the other; an error says
-// what it lacks.
+// Apply applies the conversions to s in order. It returns an error if s lacks the resources that one of them consumes.
 // Mesos: src/common/resources.cpp, Resources::apply.
 func (s Set) Apply(conversions ...Conversion) (Set, error) {
 	for _, c := range conversions {
@@ -140,7 +139,7 @@ func (s Set) Apply(conversions ...Conversion) (Set, error) {
 	return s, nil
 }
 
-// Consumed sums what conversions take.
+// Consumed returns the sum of the resources that the conversions consume.
 func Consumed(conversions []Conversion) Set {
 	sum := Set{}
 	for _, c := range conversions {
@@ -149,8 +148,7 @@ func Consumed(conversions []Conversion) Set {
 	return sum
 }
 
-// Converted is what operations have made: what is reserved dynamically, and the
-// persistent volumes.
+// Converted returns the resources that operations have produced: dynamic reservations and persistent volumes.
 func (s Set) Converted() Set {
 	return s.filter(func(k *kind) bool {
 		return k.isPersistent() || k != nil && len(k.stack) > 0 &&
@@ -158,7 +156,7 @@ func (s Set) Converted() Set {
 	})
 }
 
-// StripVolumes returns the disks that persistent volumes are made of in their place.
+// StripVolumes returns the set with each persistent volume replaced by its underlying disk.
 func (s Set) StripVolumes() Set {
 	sum := Set{}
 	for _, r := range s.Proto() {
@@ -170,8 +168,7 @@ func (s Set) StripVolumes() Set {
 	return sum
 }
 
-// Original returns what operations have made s of: the same without persistent
-// volumes and dynamic reservations.
+// Original returns the set as it was before any operations: without persistent volumes or dynamic reservations.
 func (s Set) Original() Set {
 	return s.StripVolumes().restack(func(stack []*mesos.Resource_ReservationInfo) []*mesos.Resource_ReservationInfo {
 		if len(stack) > 0 && stack[0].GetType() == mesos.Resource_ReservationInfo_STATIC {
@@ -181,8 +178,8 @@ func (s Set) Original() Set {
 	})
 }
 
-// Upgrade returns a valid resource in the format with reservations[], allocated to
-// role if it was to none. What it refers to is shared.
+// Upgrade converts a valid resource to the reservations[] format and allocates it to role if it is unallocated. The
+// result is a shallow copy.
 func Upgrade(r *mesos.Resource, role string) *mesos.Resource {
 	c := &mesos.Resource{
 		ProviderId: r.ProviderId, Name: r.Name, Type: r.Type, Scalar: r.Scalar, Ranges: r.Ranges, Set: r.Set,

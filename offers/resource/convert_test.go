@@ -47,8 +47,7 @@ func apply(t *testing.T, s Set, op *mesos.Offer_Operation) Set {
 	return out
 }
 
-// What operations make can be traced back: no amount is lost or made, and what they
-// made it of is what the agent had.
+// Operations must preserve the total quantities, and Original must always return the agent's initial resources.
 func TestOperationsLoseAndMakeNothing(t *testing.T) {
 	mount := &mesos.Resource_DiskInfo_Source{Type: mesos.Resource_DiskInfo_Source_MOUNT.Enum(), Mount: &mesos.Resource_DiskInfo_Source_Mount{Root: proto.String("/mnt/d")}}
 	path := &mesos.Resource_DiskInfo_Source{Type: mesos.Resource_DiskInfo_Source_PATH.Enum(), Path: &mesos.Resource_DiskInfo_Source_Path{Root: proto.String("/srv")}}
@@ -62,7 +61,7 @@ func TestOperationsLoseAndMakeNothing(t *testing.T) {
 		op := randomOperation(r, s, mount, path)
 		conversions, err := Convert(op)
 		if err != nil {
-			continue // it takes away a reservation that is not there
+			continue // the operation removes a reservation that does not exist
 		}
 		next, err := s.Apply(conversions...)
 		if err != nil {
@@ -94,7 +93,7 @@ func randomOperation(r *rand.Rand, s Set, mount, path *mesos.Resource_DiskInfo_S
 		return &mesos.Offer_Operation{Type: mesos.Offer_Operation_RESERVE.Enum(), Reserve: &mesos.Offer_Operation_Reserve{Resources: []*mesos.Resource{one}}}
 	case 1:
 		if n := len(one.Reservations); volume || n > 0 && one.Reservations[n-1].GetType() == mesos.Resource_ReservationInfo_STATIC {
-			return &mesos.Offer_Operation{} // what validation keeps away
+			return &mesos.Offer_Operation{} // validation would reject this operation
 		}
 		return &mesos.Offer_Operation{Type: mesos.Offer_Operation_UNRESERVE.Enum(), Unreserve: &mesos.Offer_Operation_Unreserve{Resources: []*mesos.Resource{one}}}
 	case 2, 3:

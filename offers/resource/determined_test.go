@@ -8,7 +8,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// Errors go out to clients and into recordings: of several always the same one.
+// Errors are sent to clients and stored in recordings, so input with several problems must always produce the same
+// error.
 func TestOfSeveralErrorsTheSameIsTold(t *testing.T) {
 	wrong := map[string]*mesos.Value_Scalar{}
 	for _, name := range []string{"a", "b", "c", "d", "e", "f", "cpus", "mem"} {

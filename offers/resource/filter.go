@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// filter keeps what is of the kinds for which keep holds.
+// filter returns the parts whose kind satisfies keep.
 func (s Set) filter(keep func(*kind) bool) Set {
 	if s.tail == nil {
 		if s.Empty() || keep(s.head.kind) {
@@ -25,28 +25,27 @@ func (s Set) filter(keep func(*kind) bool) Set {
 	return out
 }
 
-// Plain reports whether all of the set has one label and is unreserved, firm,
-// exclusive, without disk info and of the agent itself: no filter but that for
-// allocation changes it.
+// Plain reports whether the set has a single part that is unreserved, non-revocable and not shared, and has no disk
+// info or resource provider. Filters that select by these properties can then be skipped.
 func (s *Set) Plain() bool { return s.tail == nil && s.head.kind == nil }
 
-// Unreserved is what is reserved to no role.
+// Unreserved returns the resources that are not reserved.
 func (s Set) Unreserved() Set {
 	return s.filter(func(k *kind) bool { return k.role() == "" })
 }
 
-// Reserved is what is reserved to any role.
+// Reserved returns the resources that are reserved for any role.
 func (s Set) Reserved() Set {
 	return s.filter(func(k *kind) bool { return k.role() != "" })
 }
 
-// ReservedTo is what is reserved to exactly this role.
+// ReservedTo returns the resources that are reserved for exactly this role.
 func (s Set) ReservedTo(role string) Set {
 	return s.filter(func(k *kind) bool { return k.role() == role })
 }
 
-// AllocatableTo is what a framework of the role may be offered: unreserved, or
-// reserved to the role or a role above it.
+// AllocatableTo returns the resources that may be offered to a role: those that are unreserved, or reserved for the
+// role or one of its ancestors.
 func (s Set) AllocatableTo(role string) Set {
 	return s.filter(func(k *kind) bool {
 		r := k.role()
@@ -59,32 +58,32 @@ func (s Set) Refined() Set {
 	return s.filter(func(k *kind) bool { return k != nil && len(k.stack) > 1 })
 }
 
-// Unrefined is what has at most one reservation.
+// Unrefined returns the resources that have at most one reservation.
 func (s Set) Unrefined() Set {
 	return s.filter(func(k *kind) bool { return k == nil || len(k.stack) <= 1 })
 }
 
-// Revocable is what may be taken back at any time.
+// Revocable returns the revocable resources.
 func (s Set) Revocable() Set {
 	return s.filter(func(k *kind) bool { return k.isRevocable() })
 }
 
-// NonRevocable is what is not revocable.
+// NonRevocable returns the resources that are not revocable.
 func (s Set) NonRevocable() Set {
 	return s.filter(func(k *kind) bool { return !k.isRevocable() })
 }
 
-// Shared is the volumes that several tasks may use at once.
+// Shared returns the volumes that several tasks may use concurrently.
 func (s Set) Shared() Set {
 	return s.filter(func(k *kind) bool { return k.isShared() })
 }
 
-// NonShared is what is not shared.
+// NonShared returns the resources that are not shared.
 func (s Set) NonShared() Set {
 	return s.filter(func(k *kind) bool { return !k.isShared() })
 }
 
-// PersistentVolumes is the disks that have a persistence ID.
+// PersistentVolumes returns the disks that have a persistence ID.
 func (s Set) PersistentVolumes() Set {
 	return s.filter(func(k *kind) bool { return k.isPersistent() })
 }
@@ -94,7 +93,7 @@ func (s Set) FromProvider(id string) Set {
 	return s.filter(func(k *kind) bool { return k == nil && id == "" || k != nil && k.provider == id })
 }
 
-// AllocatedTo is what is allocated to exactly this role.
+// AllocatedTo returns the resources that are allocated to exactly this role.
 func (s Set) AllocatedTo(role string) Set {
 	out := Set{}
 	for i, n := 0, s.len(); i < n; i++ {
@@ -105,12 +104,12 @@ func (s Set) AllocatedTo(role string) Set {
 	return out
 }
 
-// Named is what has one of the names.
+// Named returns the resources that have one of the given names.
 func (s Set) Named(names ...string) Set {
 	return s.project(func(name string) bool { return slices.Contains(names, name) })
 }
 
-// Scalars is all amounts, volumes among them.
+// Scalars returns the scalar resources, including volumes.
 func (s Set) Scalars() Set {
 	out := Set{}
 	for i, n := 0, s.len(); i < n; i++ {
@@ -130,7 +129,7 @@ func (s Set) Scalars() Set {
 	return out
 }
 
-// Without is what has none of the names.
+// Without returns the resources that have none of the given names.
 func (s Set) Without(names ...string) Set { return s.Sub(s.Named(names...)) }
 
 func (s Set) project(keep func(name string) bool) Set {
@@ -169,7 +168,7 @@ func (s Set) project(keep func(name string) bool) Set {
 func (s Set) AllocatedRoles() []string {
 	var roles []string
 	for i, n := 0, s.len(); i < n; i++ {
-		alloc := s.at(i).alloc // parts are sorted by it
+		alloc := s.at(i).alloc // parts are sorted by allocation role
 		if alloc != "" && (len(roles) == 0 || roles[len(roles)-1] != alloc) {
 			roles = append(roles, alloc)
 		}
@@ -188,7 +187,7 @@ func (s Set) ReservedRoles() []string {
 	return roles
 }
 
-// IsBelow reports whether role lies strictly below ancestor in the tree.
+// IsBelow reports whether role is a strict descendant of ancestor in the role hierarchy.
 func IsBelow(role, ancestor string) bool {
 	return len(role) > len(ancestor) && role[len(ancestor)] == '/' && strings.HasPrefix(role, ancestor)
 }

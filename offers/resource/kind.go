@@ -8,23 +8,23 @@ import (
 	"muster/offers/mesos"
 )
 
-// kind is what distinguishes resources of one name apart from amount and
-// allocation. Immutable; nil is the plain kind.
+// kind holds the properties that distinguish resources of the same name, other than amount and allocation role. It is
+// immutable. A nil *kind is a plain resource that has none of these properties.
 type kind struct {
-	key       string                            // equal for equal kinds, and their order
-	stack     []*mesos.Resource_ReservationInfo // least refined first
+	key       string                            // identifies the kind and defines its sort order
+	stack     []*mesos.Resource_ReservationInfo // reservations, least refined first
 	disk      *mesos.Resource_DiskInfo
 	provider  string
 	revocable bool
 	shared    bool
-	whole     bool // cannot be divided
+	whole     bool // the resource is indivisible
 }
 
 func newKind(k kind) *kind {
 	if len(k.stack) == 0 && k.disk == nil && k.provider == "" && !k.revocable && !k.shared {
 		return nil
 	}
-	kept := k // only what is kept is allocated
+	kept := k // copy, so that k does not escape to the heap for plain resources
 	source := k.disk.GetSource()
 	switch source.GetType() {
 	case mesos.Resource_DiskInfo_Source_MOUNT, mesos.Resource_DiskInfo_Source_BLOCK:
@@ -46,7 +46,7 @@ func (k *kind) id() string {
 	return k.key
 }
 
-// role is the role reserved for, "" when unreserved.
+// role returns the role that the resource is reserved for, or "" if it is unreserved.
 func (k *kind) role() string {
 	if k == nil || len(k.stack) == 0 {
 		return ""
@@ -58,8 +58,8 @@ func (k *kind) isRevocable() bool  { return k != nil && k.revocable }
 func (k *kind) isShared() bool     { return k != nil && k.shared }
 func (k *kind) isPersistent() bool { return k != nil && k.disk.GetPersistence() != nil }
 
-// encode leaves out what Mesos does not compare: a disk's volume and the
-// principal of a persistence. Labels are compared without order.
+// encode returns the kind's key. It omits the fields that Mesos ignores in comparisons: a disk's volume and the
+// principal of a persistence. The order of labels does not matter.
 func (k *kind) encode() string {
 	e := encoder(append([]byte(k.role()), 0))
 	e.flag(k.revocable, k.shared, k.disk != nil)

@@ -8,16 +8,16 @@ import (
 	"muster/offers/mesos"
 )
 
-// Limits are upper bounds of scalars by name, in thousandths: an immutable
-// value. What they do not name is unbounded; the zero value bounds nothing.
+// Limits is an immutable set of upper limits on scalars, by name and in thousandths. A scalar that it does not name is
+// unlimited, so the zero value limits nothing.
 // Mesos: include/mesos/resource_quantities.hpp, ResourceLimits.
 type Limits struct {
 	bounded [numBase]bool
 	most    [numBase]int64
-	more    []quantity // other names, sorted; a zero is a bound too
+	more    []quantity // limits of other names, sorted; zero is a valid limit
 }
 
-// ParseLimits reads "cpus:10;mem:0".
+// ParseLimits parses limits of the form "cpus:10;mem:0".
 func ParseLimits(text string) (Limits, error) {
 	scalars, err := parseScalars(text)
 	if err != nil {
@@ -26,10 +26,10 @@ func ParseLimits(text string) (Limits, error) {
 	return LimitsFromProto(scalars)
 }
 
-// LimitsFromProto validates the scalars of a message.
+// LimitsFromProto validates scalars and converts them to Limits.
 func LimitsFromProto(scalars map[string]*mesos.Value_Scalar) (Limits, error) {
 	var l Limits
-	for _, name := range slices.Sorted(maps.Keys(scalars)) { // of several errors always the same
+	for _, name := range slices.Sorted(maps.Keys(scalars)) { // sorted, so that the error is deterministic
 		milli, err := quantityFromProto(name, scalars[name])
 		if err != nil {
 			return Limits{}, err
@@ -44,13 +44,13 @@ func LimitsFromProto(scalars map[string]*mesos.Value_Scalar) (Limits, error) {
 	return l, nil
 }
 
-// LimitsOf returns scalars that were validated before, as QuantitiesOf does.
+// LimitsOf converts scalars that have already been validated. Like QuantitiesOf, it returns the zero value on error.
 func LimitsOf(scalars map[string]*mesos.Value_Scalar) Limits {
 	l, _ := LimitsFromProto(scalars)
 	return l
 }
 
-// Bound returns limits of everything that q has, at what most has of it.
+// Bound returns a limit for each scalar in q, set to that scalar's amount in most.
 func (q Quantities) Bound(most Quantities) Limits {
 	var l Limits
 	for i, v := range q.base {
@@ -64,10 +64,10 @@ func (q Quantities) Bound(most Quantities) Limits {
 	return l
 }
 
-// Empty reports whether nothing is bounded.
+// Empty reports whether there are no limits.
 func (l Limits) Empty() bool { return l.bounded == [numBase]bool{} && len(l.more) == 0 }
 
-// Get returns the bound of the named scalar, if there is one.
+// Get returns the limit of the named scalar and whether it has one.
 func (l Limits) Get(name string) (milli int64, bounded bool) {
 	if i := baseIndex(name); i >= 0 {
 		return l.most[i], l.bounded[i]
@@ -79,7 +79,7 @@ func (l Limits) Get(name string) (milli int64, bounded bool) {
 	return l.more[i].milli, true
 }
 
-// Contains reports whether q stays within every bound.
+// Contains reports whether q is within every limit.
 func (l Limits) Contains(q Quantities) bool {
 	for i, v := range q.base {
 		if l.bounded[i] && v > l.most[i] {
@@ -94,7 +94,7 @@ func (l Limits) Contains(q Quantities) bool {
 	return true
 }
 
-// Sub lowers the bounds by q, to zero at the least.
+// Sub lowers the limits by q, but not below zero.
 func (l Limits) Sub(q Quantities) Limits {
 	for i, v := range q.base {
 		l.most[i] = max(0, l.most[i]-v)
@@ -102,7 +102,7 @@ func (l Limits) Sub(q Quantities) Limits {
 	return l.other(func(v quantity) int64 { return max(0, v.milli-q.Get(v.name)) })
 }
 
-// Add raises the bounds by q.
+// Add raises the limits by q.
 func (l Limits) Add(q Quantities) Limits {
 	for i, v := range q.base {
 		if l.bounded[i] {
@@ -112,7 +112,7 @@ func (l Limits) Add(q Quantities) Limits {
 	return l.other(func(v quantity) int64 { return saturate(v.milli, q.Get(v.name)) })
 }
 
-// other returns l with other bounds of the names that are not held by index.
+// mapCustom returns l with the limit of each custom scalar replaced by the result of bound.
 func (l Limits) other(bound func(quantity) int64) Limits {
 	if len(l.more) > 0 {
 		l.more = slices.Clone(l.more)
@@ -123,7 +123,7 @@ func (l Limits) other(bound func(quantity) int64) Limits {
 	return l
 }
 
-// Min bounds what either bounds, by the tighter of the two.
+// Min combines two sets of limits, using the lower limit where both have one.
 func (l Limits) Min(o Limits) Limits {
 	for i, bounded := range o.bounded {
 		if bounded && (!l.bounded[i] || o.most[i] < l.most[i]) {
@@ -135,7 +135,7 @@ func (l Limits) Min(o Limits) Limits {
 	return l
 }
 
-// Cap returns q, with no more of anything than its bound.
+// Cap returns q with each amount reduced to its limit.
 func (l Limits) Cap(q Quantities) Quantities {
 	for i, bounded := range l.bounded {
 		if bounded {
@@ -158,12 +158,12 @@ func (l Limits) Cap(q Quantities) Quantities {
 	return q
 }
 
-// Equal reports whether both bound the same to the same.
+// Equal reports whether l and o have the same limits.
 func (l Limits) Equal(o Limits) bool {
 	return l.bounded == o.bounded && l.most == o.most && slices.Equal(l.more, o.more)
 }
 
-// All calls yield with every bound: cpus, gpus, mem, disk, then the others by name.
+// All calls yield for each limit: cpus, gpus, mem and disk first, then the others sorted by name.
 func (l Limits) All(yield func(name string, milli int64) bool) {
 	for i, bounded := range l.bounded {
 		if bounded && !yield(baseNames[i], l.most[i]) {
@@ -177,7 +177,7 @@ func (l Limits) All(yield func(name string, milli int64) bool) {
 	}
 }
 
-// String is the form ParseLimits reads.
+// String formats the limits in the syntax that ParseLimits accepts.
 func (l Limits) String() string {
 	var texts []string
 	for name, milli := range l.All {

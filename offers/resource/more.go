@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// newMore is nil when there is nothing to hold.
+// newMore returns a *more for the values and volumes, or nil if both are empty.
 func newMore(values []value, volumes []volume) *more {
 	if len(values) == 0 && len(volumes) == 0 {
 		return nil
@@ -27,7 +27,7 @@ func (m *more) add(o *more) *more {
 	return newMore(values, volumes)
 }
 
-// sub takes o away from m; both are there.
+// sub returns m minus o. Neither may be nil.
 func (m *more) sub(o *more) *more {
 	var values []value
 	for _, v := range m.values {
@@ -76,7 +76,7 @@ func (m *more) equal(o *more) bool {
 	return slices.Equal(m.volumes, o.volumes) && slices.EqualFunc(m.values, o.values, value.equal)
 }
 
-// count says how many volumes of this size there are.
+// count returns the number of volumes of the given size.
 func (m *more) count(milli int64) int64 {
 	i, found := slices.BinarySearchFunc(m.volumes, volume{milli: milli}, compareVolumes)
 	if !found {
@@ -87,7 +87,7 @@ func (m *more) count(milli int64) int64 {
 
 func compareVolumes(a, b volume) int { return cmp.Compare(a.milli, b.milli) }
 
-// mergeSorted merges two sorted lists; where both have an element, join of both.
+// mergeSorted merges two sorted lists. It calls join to combine elements that are in both.
 func mergeSorted[T any](a, b []T, compare func(a, b T) int, join func(a, b T) T) []T {
 	if len(a) == 0 {
 		return b

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// The scalars every agent has are held by index, not by name.
+// The standard scalars are stored by index instead of by name.
 const (
 	cpus = iota
 	gpus
@@ -34,21 +34,20 @@ func baseIndex(name string) int {
 	return -1
 }
 
-// part is all of a set that differs in amount only: same role allocated to,
-// same reservations, disk, provider; all revocable or all firm. Its label is
-// alloc and kind. What it points to is never written again.
+// part holds all resources in a set that have the same label. The label consists of the allocation role (alloc) and the
+// kind, which covers reservations, disk info, provider and revocability. The data that a part points to is immutable.
 type part struct {
-	alloc string // role allocated to, "" when not allocated
-	kind  *kind  // nil: unreserved, firm, exclusive, no disk info, no provider
+	alloc string // allocation role, or "" if unallocated
+	kind  *kind  // nil means unreserved, non-revocable, not shared, no disk info and no provider
 	base  [numBase]int64
 	ports []Range
-	more  *more // nil: none
+	more  *more // nil if there are no custom resources or volumes
 }
 
-// more is what few sets have.
+// more holds the less common contents of a part: custom resources and indivisible disks.
 type more struct {
-	values  []value  // other names, sorted by name and type
-	volumes []volume // of a kind that cannot be divided, sorted by size
+	values  []value  // custom resources, sorted by name and type
+	volumes []volume // indivisible disks, sorted by size
 }
 
 type valueType uint8
@@ -68,9 +67,8 @@ type value struct {
 	items  []string
 }
 
-// volume is a disk that is used whole or not at all: a persistent volume, a
-// mount, a block device. count says how often it is there: uses of a shared
-// volume.
+// volume is an indivisible disk: a persistent volume, a mount disk or a block device. count is the number of copies,
+// which for a shared volume is the number of uses.
 type volume struct {
 	milli int64
 	count int64
@@ -144,7 +142,7 @@ func (p *part) scalar(name string) int64 {
 	return p.base[i]
 }
 
-// volumes sums the sizes; a shared one counts once.
+// volumes returns the total size of the part's volumes. A shared volume counts once.
 func (p *part) volumes() int64 {
 	if p.more == nil {
 		return 0
@@ -226,7 +224,7 @@ func (v value) equal(o value) bool {
 	return v.compare(&o) == 0 && v.milli == o.milli && slices.Equal(v.ranges, o.ranges) && slices.Equal(v.items, o.items)
 }
 
-// saturate adds two amounts that are not negative.
+// saturatingAdd returns the sum of two non-negative amounts, or math.MaxInt64 on overflow.
 func saturate(a, b int64) int64 {
 	if s := a + b; s >= 0 {
 		return s

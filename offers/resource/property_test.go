@@ -9,8 +9,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// resources draws valid messages from a vocabulary small enough that labels
-// meet and amounts overlap.
+// resources draws valid messages from a vocabulary small enough that labels often coincide and amounts overlap.
 func resources(t *rapid.T, label string) []*mesos.Resource {
 	return rapid.SliceOfN(rapid.Custom(drawResource), 0, 8).Draw(t, label)
 }
@@ -132,13 +131,13 @@ func TestSetLaws(t *testing.T) {
 		hold("unallocate keeps amounts", a.Unallocate().NonShared().Quantities().Equal(a.NonShared().Quantities()))
 		hold("sum", Sum(a, b, c).Equal(a.Add(b).Add(c)))
 		if !a.Add(b).Shared().Empty() {
-			return // a use more of a shared volume is not more of it
+			return // another use of a shared volume does not add to its quantity
 		}
 		hold("quantities of a+b", a.Add(b).Quantities().Equal(a.Quantities().Add(b.Quantities())))
 	})
 }
 
-// checkForm holds what makes the representation unique.
+// checkForm checks the invariants that make the representation canonical.
 func checkForm(t *rapid.T, s Set) {
 	for i, n := 0, s.len(); i < n; i++ {
 		p := s.at(i)

@@ -9,8 +9,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// FromProto validates and adds resources of either wire format. It keeps
-// nothing of what it is given.
+// FromProto validates resources in either wire format and returns their sum. The result does not alias its input.
 func FromProto(rs []*mesos.Resource) (Set, error) {
 	if err := Validate(rs); err != nil {
 		return Set{}, err
@@ -18,7 +17,7 @@ func FromProto(rs []*mesos.Resource) (Set, error) {
 	return fromValid(rs), nil
 }
 
-// Of returns resources that were validated before; what is not valid is nothing.
+// Of converts resources that have already been validated. It returns the empty set if any of them is invalid.
 func Of(rs ...*mesos.Resource) Set {
 	set, err := FromProto(rs)
 	if err != nil {
@@ -109,9 +108,8 @@ func kindOf(r *mesos.Resource) *kind {
 	return newKind(k)
 }
 
-// Proto returns the set as messages with reservations[], in a fixed order. The
-// messages share what describes them with the set and with each other: they may be
-// read and sent, not changed.
+// Proto returns the set as messages in the reservations[] format, in a deterministic order. The messages share fields
+// with the set and with each other, so the caller must not modify them.
 func (s Set) Proto() []*mesos.Resource {
 	if s.Empty() {
 		return nil
@@ -123,8 +121,7 @@ func (s Set) Proto() []*mesos.Resource {
 	return out
 }
 
-// ProtoLike returns what Proto does: rs itself if it is that, so that who has it
-// already makes no second one.
+// ProtoLike is like Proto, but returns rs itself if it already equals the result. This avoids allocating a second copy.
 func (s Set) ProtoLike(rs []*mesos.Resource) []*mesos.Resource {
 	if s.WrittenAs(rs) {
 		return rs
@@ -132,13 +129,12 @@ func (s Set) ProtoLike(rs []*mesos.Resource) []*mesos.Resource {
 	return s.Proto()
 }
 
-// WrittenAs reports whether rs is what Proto returns. It looks no further than at plain
-// sets, and reports false of all others.
+// WrittenAs reports whether rs equals the result of Proto. It checks only plain sets and returns false for all others.
 func (s Set) WrittenAs(rs []*mesos.Resource) bool {
 	return s.Plain() && s.head.writes(rs)
 }
 
-// writes reports whether rs is what appendProto makes of an unreserved part.
+// equalsProto reports whether rs equals the output of appendProto for an unreserved part.
 func (p *part) writes(rs []*mesos.Resource) bool {
 	if p.more != nil {
 		return false
@@ -162,8 +158,8 @@ func (p *part) writes(rs []*mesos.Resource) bool {
 		})
 }
 
-// describes reports whether a resource has this name, type and allocation, and nothing else
-// but a value.
+// matchesMetadata reports whether r has the given name and type, has the part's allocation role, and has no other
+// fields set apart from its value.
 func (p *part) describes(r *mesos.Resource, name string, typ mesos.Value_Type) bool {
 	a := r.AllocationInfo
 	return r.GetName() == name && r.GetType() == typ && r.Set == nil && r.ProviderId == nil && r.Role == nil &&
@@ -172,9 +168,8 @@ func (p *part) describes(r *mesos.Resource, name string, typ mesos.Value_Type) b
 		len(r.ProtoReflect().GetUnknown()) == 0
 }
 
-// PreRefinement returns the set in the format without reservations[], for
-// those that do not know refinement. A refined reservation has no such form.
-// The same holds for its messages as for Proto's.
+// PreRefinement returns the set in the older format without reservations[], for clients that do not support reservation
+// refinement. It fails if the set has a refined reservation. As with Proto, the caller must not modify the messages.
 func (s Set) PreRefinement() ([]*mesos.Resource, error) {
 	out := s.Proto()
 	for _, r := range out {
@@ -229,14 +224,14 @@ func (p *part) appendProto(out []*mesos.Resource) []*mesos.Resource {
 
 var scalarType, rangesType, setType = mesos.Value_SCALAR.Enum(), mesos.Value_RANGES.Enum(), mesos.Value_SET.Enum()
 
-// label is what the messages of a part have in common.
+// label holds the fields that all messages of a part have in common.
 type label struct {
 	kind       *kind
 	allocation *mesos.Resource_AllocationInfo
 	provider   *mesos.ResourceProviderID
 }
 
-// toAll is what most resources say of their allocation.
+// defaultAllocation is the shared allocation info for the role "*", which most resources have.
 var toAll = &mesos.Resource_AllocationInfo{Role: proto.String("*")}
 
 func (p *part) label() label {
@@ -254,8 +249,8 @@ func (p *part) label() label {
 	return l
 }
 
-// scalar makes a message in one piece of memory: most messages are like this, and
-// of every agent that comes there are a dozen.
+// scalar builds a scalar resource message in a single allocation. Most messages are scalars, and each agent
+// registration creates about a dozen.
 func (l *label) scalar(name *string, milli int64) *mesos.Resource {
 	m := &struct {
 		resource mesos.Resource
@@ -277,7 +272,7 @@ func (l *label) ranges(name string, ranges []Range) *mesos.Resource {
 	return r
 }
 
-// describe fills in everything but the value.
+// setMetadata sets all fields of r except its value.
 func (l *label) describe(r *mesos.Resource, name *string, typ *mesos.Value_Type) {
 	r.Name, r.Type, r.AllocationInfo, r.ProviderId = name, typ, l.allocation, l.provider
 	k := l.kind

@@ -12,11 +12,11 @@ import (
 	"muster/offers/mesos"
 )
 
-// Quantities are the sums of scalars by name, in thousandths: an immutable
-// value that knows no roles, reservations or disks. The zero value is empty.
+// Quantities is an immutable set of scalar totals, by name and in thousandths. It has no roles, reservations or disk
+// info. The zero value is empty.
 type Quantities struct {
 	base [numBase]int64
-	more []quantity // other names, sorted
+	more []quantity // custom scalars, sorted by name
 }
 
 type quantity struct {
@@ -45,7 +45,7 @@ func (s Set) Quantities() Quantities {
 	return q
 }
 
-// ParseQuantities reads "cpus:0.01;mem:32".
+// ParseQuantities parses quantities of the form "cpus:0.01;mem:32".
 func ParseQuantities(text string) (Quantities, error) {
 	scalars, err := parseScalars(text)
 	if err != nil {
@@ -69,10 +69,10 @@ func parseScalars(text string) (map[string]*mesos.Value_Scalar, error) {
 	return scalars, nil
 }
 
-// QuantitiesFromProto validates the scalars of a message.
+// QuantitiesFromProto validates scalars and converts them to Quantities.
 func QuantitiesFromProto(scalars map[string]*mesos.Value_Scalar) (Quantities, error) {
 	var q Quantities
-	for _, name := range slices.Sorted(maps.Keys(scalars)) { // of several errors always the same
+	for _, name := range slices.Sorted(maps.Keys(scalars)) { // sorted, so that the error is deterministic
 		milli, err := quantityFromProto(name, scalars[name])
 		if err != nil {
 			return Quantities{}, err
@@ -88,8 +88,8 @@ func QuantitiesFromProto(scalars map[string]*mesos.Value_Scalar) (Quantities, er
 	return q, nil
 }
 
-// QuantitiesOf returns scalars that were validated before. Of those that are not valid there is nothing: what an
-// older leader has let in is better half kept than the end of this one.
+// QuantitiesOf converts scalars that have already been validated. It returns the zero value if any is invalid, so that
+// a value accepted by an older leader cannot crash this one.
 func QuantitiesOf(scalars map[string]*mesos.Value_Scalar) Quantities {
 	q, _ := QuantitiesFromProto(scalars)
 	return q
@@ -119,7 +119,7 @@ func (q Quantities) Proto() []*mesos.Resource {
 
 func compareQuantity(a, b quantity) int { return cmp.Compare(a.name, b.name) }
 
-// Get returns the thousandths of the named scalar.
+// Get returns the named scalar in thousandths.
 func (q Quantities) Get(name string) int64 {
 	if i := baseIndex(name); i >= 0 {
 		return q.base[i]
@@ -144,7 +144,7 @@ func (q Quantities) Add(o Quantities) Quantities {
 	return q
 }
 
-// Sub takes o away; nothing becomes negative.
+// Sub returns q minus o. No amount drops below zero.
 func (q Quantities) Sub(o Quantities) Quantities {
 	for i, v := range o.base {
 		q.base[i] = max(0, q.base[i]-v)
@@ -162,7 +162,7 @@ func (q Quantities) Sub(o Quantities) Quantities {
 	return q
 }
 
-// Max has of everything what the one that has more of it has.
+// Max returns the larger amount of each scalar in q and o.
 func (q Quantities) Max(o Quantities) Quantities {
 	for i, v := range o.base {
 		q.base[i] = max(q.base[i], v)
@@ -172,7 +172,7 @@ func (q Quantities) Max(o Quantities) Quantities {
 	return q
 }
 
-// Contains reports whether there is at least as much of everything as in o.
+// Contains reports whether q has at least as much of every scalar as o.
 func (q Quantities) Contains(o Quantities) bool {
 	for i, v := range o.base {
 		if q.base[i] < v {
@@ -190,8 +190,7 @@ func (q Quantities) Contains(o Quantities) bool {
 // Equal reports whether all quantities are equal.
 func (q Quantities) Equal(o Quantities) bool { return q.base == o.base && slices.Equal(q.more, o.more) }
 
-// All calls yield with every quantity that is not zero: cpus, gpus, mem, disk,
-// then the others by name.
+// All calls yield for each nonzero quantity: cpus, gpus, mem and disk first, then the others sorted by name.
 func (q Quantities) All(yield func(name string, milli int64) bool) {
 	for i, v := range q.base {
 		if v != 0 && !yield(baseNames[i], v) {
@@ -205,7 +204,7 @@ func (q Quantities) All(yield func(name string, milli int64) bool) {
 	}
 }
 
-// String is the form ParseQuantities reads.
+// String formats the quantities in the syntax that ParseQuantities accepts.
 func (q Quantities) String() string {
 	var texts []string
 	for name, milli := range q.All {
@@ -214,17 +213,17 @@ func (q Quantities) String() string {
 	return strings.Join(texts, ";")
 }
 
-// MarshalText is String, for what is written down in JSON.
+// MarshalText returns the same text as String. It is used for JSON encoding.
 func (q Quantities) MarshalText() ([]byte, error) { return []byte(q.String()), nil }
 
-// UnmarshalText reads what MarshalText wrote.
+// UnmarshalText parses the output of MarshalText.
 func (q *Quantities) UnmarshalText(text []byte) (err error) {
 	*q, err = ParseQuantities(string(text))
 	return err
 }
 
-// DominantShare is the greatest of the fractions of total, over the names that
-// total has: the share that fairness compares.
+// DominantShare returns the largest fraction of total that q has of any one scalar. Dominant Resource Fairness compares
+// roles and frameworks by this value. Scalars that are not in total are ignored.
 func (q *Quantities) DominantShare(total *Quantities) float64 {
 	share := 0.0
 	for i, v := range q.base {
@@ -240,7 +239,7 @@ func (q *Quantities) DominantShare(total *Quantities) float64 {
 	return share
 }
 
-// Without leaves out the names.
+// Without returns q without the named scalars.
 func (q Quantities) Without(names ...string) Quantities {
 	more := make([]quantity, 0, len(q.more))
 	for _, v := range q.more {

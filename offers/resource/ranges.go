@@ -6,19 +6,18 @@ import (
 	"slices"
 )
 
-// Range is the numbers from Begin to End, both included.
+// Range is an inclusive range of numbers from Begin to End.
 type Range struct{ Begin, End uint64 }
 
-// Lists of ranges are sorted, disjoint and not adjacent, and never written
-// once made: results may share memory with arguments.
+// Lists of ranges are sorted, disjoint and non-adjacent. They are immutable once built, so results may share memory
+// with arguments.
 
-// touches reports whether b, which does not begin before a, overlaps or
-// continues it.
+// touches reports whether b overlaps a or is adjacent to it. b must not begin before a.
 func (a Range) touches(b Range) bool {
 	return a.End == math.MaxUint64 || b.Begin <= a.End+1
 }
 
-// coalesce sorts rs in place and joins what overlaps or is adjacent.
+// coalesce sorts rs in place and merges overlapping and adjacent ranges.
 func coalesce(rs []Range) []Range {
 	slices.SortFunc(rs, func(a, b Range) int { return cmp.Compare(a.Begin, b.Begin) })
 	out := rs[:0]
@@ -28,7 +27,7 @@ func coalesce(rs []Range) []Range {
 	return out
 }
 
-// appendRange appends r, which does not begin before the last of out.
+// appendRange appends r to out, merging it with the last range if they touch. r must not begin before that range.
 func appendRange(out []Range, r Range) []Range {
 	if n := len(out); n > 0 && out[n-1].touches(r) {
 		out[n-1].End = max(out[n-1].End, r.End)
@@ -108,12 +107,12 @@ func containsRanges(a, b []Range) bool {
 	return true
 }
 
-// sameRanges is the short cut for the very same list.
+// sameRanges reports whether a and b are the same slice, which allows a fast path.
 func sameRanges(a, b []Range) bool {
 	return len(a) == len(b) && len(a) > 0 && &a[0] == &b[0]
 }
 
-// countRanges says how many numbers there are.
+// countRanges returns the total number of values in the ranges.
 func countRanges(rs []Range) uint64 {
 	n := uint64(0)
 	for _, r := range rs {
@@ -122,8 +121,8 @@ func countRanges(rs []Range) uint64 {
 	return n
 }
 
-// takeRanges returns n of the numbers, in few pieces, and leaves few: the start
-// of the smallest range that has them all, or the largest whole and so on.
+// takeRanges returns n values from rs while keeping fragmentation low. It takes them from the start of the smallest
+// range that is large enough. If there is none, it takes the whole largest range and repeats.
 func takeRanges(rs []Range, n uint64) []Range {
 	if n >= countRanges(rs) {
 		return rs

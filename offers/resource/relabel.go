@@ -24,10 +24,10 @@ func (s Set) Allocate(role string) Set {
 	return s.relabel(func(p part) part { p.alloc = role; return p })
 }
 
-// Unallocate returns the same resources, allocated to none.
+// Unallocate returns the same resources without an allocation role.
 func (s Set) Unallocate() Set { return s.Allocate("") }
 
-// relabel changes the label of each part; parts that become alike are joined.
+// relabel changes the label of each part and merges the parts whose labels become equal.
 func (s Set) relabel(change func(part) part) Set {
 	sets := make([]Set, s.len())
 	for i := range sets {
@@ -36,8 +36,7 @@ func (s Set) relabel(change func(part) part) Set {
 	return Sum(sets...)
 }
 
-// Reserve pushes a reservation on everything in the set. It must be a
-// refinement of those there.
+// Reserve pushes a reservation onto every resource in the set. The reservation must refine any existing ones.
 func (s Set) Reserve(r *mesos.Resource_ReservationInfo) (Set, error) {
 	if err := validateReservation(r); err != nil {
 		return Set{}, fmt.Errorf("%w: %w", ErrReservation, err)
@@ -57,7 +56,7 @@ func (s Set) Reserve(r *mesos.Resource_ReservationInfo) (Set, error) {
 	}), nil
 }
 
-// Unreserve pops the last reservation of everything in the set.
+// Unreserve pops the last reservation from every resource in the set.
 func (s Set) Unreserve() (Set, error) {
 	if !s.Unreserved().Empty() {
 		return Set{}, fmt.Errorf("%w: some of %s is not reserved", ErrReservation, s)

@@ -2,11 +2,11 @@ package resource
 
 import "strings"
 
-// ParentRole returns the role above one, "" when there is none.
+// ParentRole returns the parent of a role, or "" for a top-level role.
 func ParentRole(role string) string { return role[:max(0, strings.LastIndexByte(role, '/'))] }
 
-// RolesWithout returns a new slice of the roles that are not among others. A framework may
-// name a thousand roles of a kilobyte, of which only the ends differ.
+// RolesWithout returns a new slice of the roles that are not in others. It uses a map because a framework may have a
+// thousand roles of a kilobyte each that differ only at the end.
 func RolesWithout(roles, others []string) []string {
 	in := make(map[string]bool, len(others))
 	for _, s := range others {

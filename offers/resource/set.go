@@ -5,15 +5,14 @@ import (
 	"strings"
 )
 
-// Milli is the unit of scalars: 1 cpu is 1000.
+// Milli is the scale of scalar amounts: 1 CPU is stored as 1000.
 const Milli = 1000
 
-// Set is a multiset of resources, an immutable value. The zero value is empty.
+// Set is an immutable multiset of resources. The zero value is empty.
 //
-// Everything that differs only in amount is held in one part. Almost every set
-// has a single one (cpus, mem, disk and ports, unreserved), so the first part
-// is held inline. Parts are sorted by label and none is empty: equal sets have
-// equal parts.
+// Resources that have the same label (see part) are stored in one part. Almost every set has a single part (unreserved
+// cpus, mem, disk and ports), so the first part is stored inline. Parts are sorted by label and are never empty, so
+// equal sets have equal parts.
 type Set struct {
 	head part
 	tail []part
@@ -22,7 +21,7 @@ type Set struct {
 // Empty reports whether there is nothing in the set.
 func (s Set) Empty() bool { return s.head.empty() }
 
-// Parts is how many parts the set has: of different reservations, disks or allocations.
+// Parts returns the number of parts: the distinct combinations of reservations, disk info and allocation role.
 func (s Set) Parts() int { return s.len() }
 
 func (s *Set) len() int {
@@ -39,7 +38,7 @@ func (s *Set) at(i int) *part {
 	return &s.tail[i-1]
 }
 
-// push appends p, whose label is greater than those there. Empty parts vanish.
+// push appends p unless it is empty. Its label must sort after those of the existing parts.
 func (s *Set) push(p part) {
 	switch {
 	case p.empty():
@@ -50,8 +49,7 @@ func (s *Set) push(p part) {
 	}
 }
 
-// Add returns the union of both multisets. Scalars that would exceed an int64
-// stay at its maximum.
+// Add returns the sum of both multisets. Scalars saturate at the maximum int64.
 func (s Set) Add(o Set) Set {
 	if o.Empty() {
 		return s
@@ -88,7 +86,7 @@ func (s Set) Add(o Set) Set {
 	return out
 }
 
-// Sub takes o away. What is not there is ignored: no amount becomes negative.
+// Sub returns s minus o. Resources that are not in s are ignored, so no amount becomes negative.
 func (s Set) Sub(o Set) Set {
 	if s.Empty() || o.Empty() {
 		return s
@@ -144,9 +142,8 @@ func (s Set) Contains(o Set) bool {
 	return true
 }
 
-// Equal reports whether both hold the same. As in Mesos, the volume of a disk
-// says how it is used and the principal of a persistence who made it: neither
-// is compared.
+// Equal reports whether both sets hold the same resources. As in Mesos, it ignores a disk's volume field, which
+// describes how the disk is used, and the principal of a persistence, which names its creator.
 func (s Set) Equal(o Set) bool {
 	n := s.len()
 	if n != o.len() {
@@ -161,7 +158,7 @@ func (s Set) Equal(o Set) bool {
 	return true
 }
 
-// Sum adds many sets in n log n.
+// Sum adds n sets in O(n log n) time.
 func Sum(sets ...Set) Set {
 	switch len(sets) {
 	case 0:
@@ -173,8 +170,8 @@ func Sum(sets ...Set) Set {
 	return Sum(sets[:half]...).Add(Sum(sets[half:]...))
 }
 
-// Scalar returns the thousandths of the named scalar in all of the set. A
-// shared volume counts once, however many use it.
+// Scalar returns the total of the named scalar, in thousandths. A shared volume counts once, regardless of how many
+// tasks use it.
 func (s Set) Scalar(name string) int64 {
 	sum := int64(0)
 	for i, n := 0, s.len(); i < n; i++ {
@@ -183,8 +180,7 @@ func (s Set) Scalar(name string) int64 {
 	return sum
 }
 
-// Ranges returns the named ranges of all of the set, sorted and coalesced. The
-// caller must not write to them.
+// Ranges returns the union of the named ranges in the set, sorted and coalesced. The caller must not modify them.
 func (s Set) Ranges(name string) []Range {
 	var out []Range
 	for i, n := 0, s.len(); i < n; i++ {
@@ -193,8 +189,7 @@ func (s Set) Ranges(name string) []Range {
 	return out[:len(out):len(out)]
 }
 
-// Items returns the elements of the named set in all of the set, sorted. The
-// caller must not write to them.
+// Items returns the sorted items of the named SET resource. The caller must not modify them.
 func (s Set) Items(name string) []string {
 	var out []string
 	for i, n := 0, s.len(); i < n; i++ {
@@ -205,7 +200,7 @@ func (s Set) Items(name string) []string {
 	return out[:len(out):len(out)]
 }
 
-// Names returns the names of what is in the set, sorted.
+// Names returns the sorted names of the resources in the set.
 func (s Set) Names() []string {
 	var out []string
 	for i, n := 0, s.len(); i < n; i++ {
@@ -215,8 +210,7 @@ func (s Set) Names() []string {
 	return slices.Compact(out)
 }
 
-// compare orders the labels: first by allocation, then unreserved before
-// reserved, then by what the kind says.
+// compareLabel orders parts by allocation role, then unreserved before reserved, and then by the rest of the kind.
 func (p *part) compareLabel(o *part) int {
 	if c := strings.Compare(p.alloc, o.alloc); c != 0 || p.kind == o.kind {
 		return c

@@ -21,7 +21,7 @@ func parse(t testing.TB, text string) Set {
 	return s
 }
 
-// fromText reads resources as messages in text form, one each.
+// fromText returns the sum of resources given in protobuf text format, one per argument.
 func fromText(t testing.TB, texts ...string) Set {
 	t.Helper()
 	s, err := FromProto(messages(t, texts...))

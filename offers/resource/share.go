@@ -1,7 +1,6 @@
 package resource
 
-// Share is one of n equal parts, rounded down: cpus to tenths, all else to whole
-// units.
+// Share returns one nth of q. It rounds cpus down to tenths and all other scalars down to whole units.
 func (q Quantities) Share(n int) Quantities {
 	out := Quantities{}
 	for i, v := range q.base {

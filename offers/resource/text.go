@@ -13,9 +13,9 @@ import (
 	"muster/offers/mesos"
 )
 
-// Parse reads "cpus:2;mem:1024;ports:[31000-32000];disk(role):10;zones:{a,b}",
-// or a JSON array of Mesos resources. A role in parentheses is a static
-// reservation; "cpus{REV}:1" is revocable. Empty text is the empty set.
+// Parse parses resources of the form "cpus:2;mem:1024;ports:[31000-32000];disk(role):10;zones:{a,b}", or a JSON array
+// of Mesos resources. A role in parentheses is a static reservation, and "cpus{REV}:1" is revocable. Empty text yields
+// the empty set.
 func Parse(text string) (Set, error) {
 	text = strings.TrimSpace(text)
 	parse := parseSimple
@@ -59,7 +59,7 @@ func parseSimple(text string) ([]*mesos.Resource, error) {
 	return rs, nil
 }
 
-// parseToken reads name, optionally (role) and {REV}, a colon and a value.
+// parseToken parses one resource: a name, an optional (role), an optional {REV}, a colon and a value.
 func parseToken(token string) (*mesos.Resource, error) {
 	r, name, rest := &mesos.Resource{}, token, ""
 	if open := strings.IndexByte(token, '('); open >= 0 && open < strings.IndexByte(token, ':') {
@@ -136,7 +136,7 @@ func parseRanges(r *mesos.Resource, inner string) error {
 	return nil
 }
 
-// String is for people, in the form Mesos prints.
+// String formats the set for display, as Mesos does.
 func (s Set) String() string {
 	rs := s.Proto()
 	if len(rs) == 0 {
@@ -244,7 +244,7 @@ func formatDisk(b *strings.Builder, d *mesos.Resource_DiskInfo) {
 	b.WriteByte(']')
 }
 
-// formatMilli prints thousandths without needless zeros.
+// formatMilli formats an amount in thousandths as a decimal without trailing zeros.
 func formatMilli(v int64) string {
 	if v%Milli == 0 {
 		return strconv.FormatInt(v/Milli, 10)

@@ -14,10 +14,10 @@ import (
 // ErrInvalid is wrapped by every error about malformed resources.
 var ErrInvalid = errors.New("invalid resource")
 
-// maxScalar keeps every amount far from the end of int64.
+// maxScalar keeps amounts far enough below the maximum int64 to avoid overflow.
 const maxScalar = 1e12
 
-// Validate checks resources of either format and names the offending one.
+// Validate checks resources in either wire format. Its error names the invalid resource.
 // Mesos: src/common/resources.cpp, Resources::validate.
 func Validate(rs []*mesos.Resource) error {
 	for _, r := range rs {
@@ -85,7 +85,7 @@ func validateValue(r *mesos.Resource) error {
 	return fmt.Errorf("unsupported type %s", r.GetType())
 }
 
-// fixedType is the type a predefined name must have, nil for custom names.
+// fixedType returns the type that a predefined resource must have, or nil for a custom resource.
 func fixedType(name string) *mesos.Value_Type {
 	switch {
 	case baseIndex(name) >= 0:
@@ -180,8 +180,8 @@ func validateReservation(r *mesos.Resource_ReservationInfo) error {
 	return nil
 }
 
-// validateStack checks the format with reservations. The older fields may be
-// there too if they say the same as a single reservation.
+// validateStack validates a resource in the reservations[] format. The older role and reservation fields may also be
+// set if there is a single reservation and they agree with it.
 func validateStack(r *mesos.Resource) error {
 	for i, reservation := range r.Reservations {
 		if err := validateReservation(reservation); err != nil {
@@ -225,14 +225,14 @@ func sameLabels(a, b *mesos.Labels) bool {
 	return string(x) == string(y)
 }
 
-// Bounds of a role's name, in bytes: volumes lie in directories named by it, and each
-// component is a node of the tree of roles.
+// These constants limit the length of a role name in bytes. Volumes are stored in directories named after the role, and
+// each component is a node in the role tree.
 const (
 	maxRole      = 1024
 	maxComponent = 255
 )
 
-// ValidateRole checks the name of a role. Mesos has no bounds.
+// ValidateRole validates a role name. Unlike Mesos, it limits the length.
 // Mesos: src/common/roles.cpp.
 func ValidateRole(role string) error {
 	if role == "*" {

@@ -8,12 +8,12 @@ import (
 	"muster/offers/operation"
 )
 
-// Bounds of one ACCEPT.
+// These constants limit the size of one ACCEPT call.
 const (
-	maxConversions = 200      // operations that launch nothing
-	maxPieces      = 50_000   // resources, ranges and items of sets in all
-	maxLaunched    = 10_000   // tasks: each gets a status, and fewer wait for an agent than its link holds
-	maxCarried     = 16 << 20 // bytes of groups' executors, which each task of a group carries to the agent
+	maxConversions = 200      // operations other than launches
+	maxPieces      = 50_000   // total number of resources, ranges and set items
+	maxLaunched    = 10_000   // tasks; each gets a status, and their messages must fit in the agent link's queue
+	maxCarried     = 16 << 20 // bytes of group executors, counted once per task because each task carries a copy
 )
 
 // validateAccept checks the size of an ACCEPT.

@@ -15,8 +15,8 @@ import (
 
 func repeat[T any](n int, v T) []T { return slices.Repeat([]T{v}, n) }
 
-// TestCallsTooLargeAreRefused tries what would keep the core from everybody else: its
-// cost grows with the square of what the call names, or is kept for ever.
+// The test covers calls that could monopolize the master, because their cost is quadratic in their size or because they
+// are stored indefinitely.
 func TestCallsTooLargeAreRefused(t *testing.T) {
 	roles := make([]string, maxRoles+1)
 	for i := range roles {

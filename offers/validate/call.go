@@ -12,8 +12,8 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// Call checks what can be known of a call without any state. The text of
-// its error is what Mesos puts behind "Failed to validate scheduler::Call: ".
+// Call performs the checks on a scheduler call that need no cluster state. Its error text is the part that follows
+// "Failed to validate scheduler::Call: " in Mesos.
 // Mesos: src/master/validation.cpp, scheduler::call::validate.
 func Call(call *scheduler.Call) error {
 	if call == nil || call.Type == nil {
@@ -58,15 +58,15 @@ func Call(call *scheduler.Call) error {
 	return nil
 }
 
-// payload names the field in which a message has what its type asks for: it is called as the
-// type is. A type without such a field asks for nothing.
+// payload returns the name of the field that holds the payload for a message's type, which is the type name in lower
+// case, and whether that field is set. If the message has no such field, present is true.
 func payload(m proto.Message, typ fmt.Stringer) (field string, present bool) {
 	field = strings.ToLower(typ.String())
 	f := m.ProtoReflect().Descriptor().Fields().ByName(protoreflect.Name(field))
 	return field, f == nil || m.ProtoReflect().Has(f)
 }
 
-// validateInfo checks that the FrameworkInfo in a field of a call is that of its framework.
+// validateInfo checks that the FrameworkInfo in the given field of a call belongs to the calling framework.
 func validateInfo(call *scheduler.Call, field string, info *mesos.FrameworkInfo, suppressed []string) error {
 	switch {
 	case info == nil:
@@ -79,8 +79,8 @@ func validateInfo(call *scheduler.Call, field string, info *mesos.FrameworkInfo,
 
 func absent(field string) error { return mesos.Errorf("Expecting '%s' to be present", field) }
 
-// require returns an error that says text, unless ok. Of several things that are required cmp.Or
-// returns the first that does not hold.
+// require returns an error with the given text unless ok is true. Pass several results to cmp.Or to get the first
+// failed requirement.
 func require(ok bool, text string) error {
 	if ok {
 		return nil
@@ -95,14 +95,14 @@ func prefixed(text string, err error) error {
 	return mesos.Errorf("%s%v", text, err)
 }
 
-// Bounds of what one framework says, so that no call keeps the core from the others.
-// Mesos has none.
+// These constants limit the size of a framework's calls, so that one call cannot monopolize the master. Mesos has no
+// such limits.
 const (
-	maxRoles         = 1000    // that it has, and that one call names
-	maxMinimums      = 100     // of each role
-	maxFrameworkInfo = 1 << 20 // bytes: the registry keeps it
-	maxAccepted      = 1000    // offers that one ACCEPT uses: they are all of one agent
-	maxDeclined      = 100_000 // that one other call answers: one of each agent and more; and operations that one asks about
+	maxRoles         = 1000    // roles per framework, and per call
+	maxMinimums      = 100     // min_allocatable_resources entries per role
+	maxFrameworkInfo = 1 << 20 // bytes of FrameworkInfo, which is stored in the replicated state
+	maxAccepted      = 1000    // offers per ACCEPT, which all belong to one agent
+	maxDeclined      = 100_000 // offers or operations in any other call; more than one per agent
 )
 
 func tooMany(field string, n, most int) error {

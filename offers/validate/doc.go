@@ -1,8 +1,7 @@
-// Package validate says whether what clients send can be right: calls, frameworks,
-// tasks, operations, quotas. Its errors are told in the words of Mesos. It knows what
-// it is shown and changes nothing.
+// Package validate validates client input: calls, frameworks, tasks, operations and quotas. Its error messages match
+// those of Mesos. It depends only on its arguments and modifies nothing.
 //
-// What one call may name has bounds, for it costs everybody's time, some of it by the square: to convert
-// a resource takes some 4 µs for each part of its agent (a part is a reservation or a volume that differs
-// from the others), so one ACCEPT converts 20 on an agent of 1,000 parts, and 200 on one of 100.
+// The size of each call is limited, because the master handles one call at a time and some costs are quadratic.
+// Converting one resource takes about 4 µs for each part of its agent, where a part is a distinct reservation or
+// volume. One ACCEPT may therefore convert 20 resources on an agent with 1,000 parts, or 200 on an agent with 100.
 package validate

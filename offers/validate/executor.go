@@ -10,8 +10,8 @@ import (
 	"muster/offers/resource"
 )
 
-// validateExecutor checks what executors of LAUNCH and LAUNCH_GROUP have in common;
-// resErr says why the resources could not be read.
+// validateExecutor performs the executor checks that LAUNCH and LAUNCH_GROUP have in common. resErr is the error from
+// parsing the executor's resources, if any.
 // Mesos: src/master/validation.cpp, executor::validate and executor::internal::validate.
 func (p *Place) validateExecutor(e *mesos.ExecutorInfo, res resource.Set, resErr error) error {
 	id, framework := e.GetExecutorId().GetValue(), e.GetFrameworkId().GetValue()
@@ -39,8 +39,8 @@ func (p *Place) validateExecutor(e *mesos.ExecutorInfo, res resource.Set, resErr
 	return nil
 }
 
-// differing names the fields in which two messages of a kind are not equal. Their
-// values may be secrets, which belong in no status text.
+// differingFields returns the names of the fields that differ between two messages of the same type. It omits the
+// values, because they may be secrets and must not appear in a status message.
 func differing(a, b proto.Message) []string {
 	var names []string
 	x, y := a.ProtoReflect(), b.ProtoReflect()

@@ -14,7 +14,7 @@ import (
 	"muster/offers/resource"
 )
 
-// Framework checks what a framework says of itself.
+// Framework validates a FrameworkInfo.
 // Mesos: src/master/validation.cpp, framework::validate.
 func Framework(info *mesos.FrameworkInfo) error {
 	if n := proto.Size(info); n > maxFrameworkInfo {
@@ -73,7 +73,7 @@ func validateRoles(info *mesos.FrameworkInfo) error {
 	return nil
 }
 
-// WithPossibleRoles returns info without the roles for which Framework would refuse it.
+// WithPossibleRoles returns info without the roles that would make Framework reject it.
 func WithPossibleRoles(info *mesos.FrameworkInfo) *mesos.FrameworkInfo {
 	if validateRoles(info) == nil {
 		return info
@@ -93,7 +93,7 @@ func WithPossibleRoles(info *mesos.FrameworkInfo) *mesos.FrameworkInfo {
 	return info
 }
 
-// braces writes a set of names.
+// braces formats names as a set: "{ a, b }".
 func braces(names []string) string { return "{ " + strings.Join(names, ", ") + " }" }
 
 func validateOfferFilters(f *mesos.OfferFilters) error {
@@ -112,7 +112,7 @@ func validateOfferFilters(f *mesos.OfferFilters) error {
 	return nil
 }
 
-// Subscription checks that what comes along with a FrameworkInfo is about its roles.
+// Subscription checks that the suppressed roles and offer constraints refer only to the framework's own roles.
 // Mesos: src/master/master.cpp, createAllocatorFrameworkOptions.
 func Subscription(info *mesos.FrameworkInfo, suppressed []string, c *scheduler.OfferConstraints) error {
 	roles := capability.Roles(info)
@@ -126,7 +126,7 @@ func Subscription(info *mesos.FrameworkInfo, suppressed []string, c *scheduler.O
 	return nil
 }
 
-// FrameworkUpdate checks that what a framework cannot change has not changed.
+// FrameworkUpdate checks that an update does not change the immutable fields of a FrameworkInfo.
 // Mesos: src/master/validation.cpp, framework::validateUpdate.
 func FrameworkUpdate(old, info *mesos.FrameworkInfo) error {
 	if (old.Principal == nil) != (info.Principal == nil) || old.GetPrincipal() != info.GetPrincipal() {

@@ -11,13 +11,13 @@ import (
 	"muster/offers/task"
 )
 
-// The least that a group's executor must have.
+// These are the minimum resources of a task group's executor.
 const (
 	minExecutorCPUs = resource.Milli / 100
 	minExecutorMem  = 32 * resource.Milli
 )
 
-// Group checks a task group: all of it or nothing is launched.
+// Group validates a task group. If any part of it is invalid, none of its tasks is launched.
 // Mesos: src/master/validation.cpp, task::group::validate.
 func (p *Place) Group(g *task.Group) error {
 	seen := map[string]bool{}
@@ -51,7 +51,7 @@ func (p *Place) validateGroupTask(w *task.Prepared) error {
 	return nil
 }
 
-// sharesCgroups reports whether a task of a group has no cgroups of its own.
+// sharesCgroups reports whether a task in a group shares its executor's cgroups, which is the default.
 func sharesCgroups(t *mesos.TaskInfo) bool {
 	l := t.GetContainer().GetLinuxInfo()
 	return l == nil || l.ShareCgroups == nil || l.GetShareCgroups()
@@ -96,12 +96,12 @@ func (p *Place) validateGroupExecutor(g *task.Group) error {
 	return nil
 }
 
-// together is what several uses take at once: a shared volume counts once.
+// combinedUse returns the total resources that the sets use when they run together. A shared volume counts once.
 func together(sets []resource.Set) resource.Set {
 	return resource.Sum(sets...).NonShared().Add(sharedOnce(sets))
 }
 
-// sharedOnce has each shared volume of the sets as often as the set that has it most often.
+// sharedOnce returns the shared volumes of the sets. The count of each is its highest count in any one set.
 func sharedOnce(sets []resource.Set) resource.Set {
 	if len(sets) < 2 {
 		return resource.Sum(sets...).Shared()
@@ -110,7 +110,7 @@ func sharedOnce(sets []resource.Set) resource.Set {
 	return a.Add(b.Sub(a))
 }
 
-// amount writes how much there is of a scalar.
+// formatScalar formats the amount of the named scalar, or returns "None" if it is zero.
 func amount(s resource.Set, name string) string {
 	if v := s.Scalar(name); v != 0 {
 		return fmt.Sprint(float64(v) / resource.Milli)
@@ -118,14 +118,13 @@ func amount(s resource.Set, name string) string {
 	return "None"
 }
 
-// asksToShare reports whether an executor says that it shares cgroups, which only
-// its tasks may.
+// setsShareCgroups reports whether an executor sets share_cgroups to true, which only tasks may do.
 func asksToShare(e *mesos.ExecutorInfo) bool {
 	l := e.GetContainer().GetLinuxInfo()
 	return l != nil && l.ShareCgroups != nil && l.GetShareCgroups()
 }
 
-// validateSharing checks that all tasks of an executor share its cgroups, or none.
+// validateSharing checks that either all tasks of an executor share its cgroups or none does.
 func (p *Place) validateSharing(g *task.Group) error {
 	if asksToShare(g.Executor) {
 		return mesos.Error("The 'share_cgroups' field cannot be set to 'true' on executor containers")

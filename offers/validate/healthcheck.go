@@ -7,7 +7,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// timing is what checks and health checks have in common.
+// timing holds the timing fields that checks and health checks have in common.
 type timing interface {
 	GetDelaySeconds() float64
 	GetIntervalSeconds() float64
@@ -33,7 +33,7 @@ func validateProbe(c *mesos.CommandInfo, capital string) error {
 	return prefixed(capital+"'s `CommandInfo` is invalid: ", validateCommand(c))
 }
 
-// validateHealthCheck accepts no check at all.
+// validateHealthCheck validates a health check. A nil check is valid.
 func validateHealthCheck(h *mesos.HealthCheck) error {
 	if h == nil {
 		return nil
@@ -71,7 +71,7 @@ func validateHealthCheck(h *mesos.HealthCheck) error {
 	return validateTiming(h)
 }
 
-// validateCheck accepts no check at all.
+// validateCheck validates a check. A nil check is valid.
 func validateCheck(c *mesos.CheckInfo) error {
 	if c == nil {
 		return nil

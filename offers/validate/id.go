@@ -6,7 +6,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// UUID checks the raw form of a UUID.
+// UUID validates a UUID in binary form.
 func UUID(b []byte) error {
 	if len(b) != 16 {
 		return mesos.Errorf("Invalid UUID: Expected 16 bytes, but received %d", len(b))
@@ -14,10 +14,10 @@ func UUID(b []byte) error {
 	return nil
 }
 
-// maxID is how long an ID may be: IDs become file names.
+// maxID is the maximum length of an ID. IDs are used as file names.
 const maxID = 255
 
-// ID checks an ID that a framework chose.
+// ID validates an ID chosen by a framework.
 // Mesos: src/common/validation.cpp, validateID.
 func ID(id string) error {
 	switch {

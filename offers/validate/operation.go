@@ -10,25 +10,25 @@ import (
 	"muster/offers/resource"
 )
 
-// Client is who asks for an operation.
+// Client identifies the framework or operator that requests an operation.
 type Client struct {
-	Principal string               // "": nobody in particular
-	Framework *mesos.FrameworkInfo // nil: an operator
+	Principal string               // "" if the client has no principal
+	Framework *mesos.FrameworkInfo // nil for an operator
 }
 
-// Agent is what an operation has to fit.
+// Agent holds the agent state against which an operation is validated.
 type Agent struct {
 	ID           string
 	Capabilities mesos.AgentCapabilities
 	Total        resource.Set
-	Allocated    resource.Set // to tasks and executors
+	Allocated    resource.Set // resources in use by tasks and executors
 }
 
-// MaxParts is how finely operations may divide an agent, in reservations and volumes that
-// differ: each operation costs what all of them cost.
+// MaxParts limits the number of distinct reservations and volumes on an agent, because the cost of each operation grows
+// with that number.
 const MaxParts = 1000
 
-// checkParts checks that an agent is not divided too finely by as many more parts.
+// checkParts checks that adding more parts would not take the agent over MaxParts.
 func checkParts(a *Agent, more int) error {
 	if n := a.Total.Parts(); n+more > MaxParts {
 		return mesos.Errorf("Agent %s has %d different reservations and volumes; with %d more it would have more than %d", a.ID, n, more, MaxParts)
@@ -36,8 +36,9 @@ func checkParts(a *Agent, more int) error {
 	return nil
 }
 
-// Operation checks what an operation asks of an agent's resources; it has
-// been upgraded. Mesos: src/master/validation.cpp, operation::validate.
+// Operation validates an operation against an agent's resources. The operation's resources must already be upgraded to
+// the reservations[] format.
+// Mesos: src/master/validation.cpp, operation::validate.
 func Operation(op *mesos.Offer_Operation, a *Agent, by Client) error {
 	switch op.GetType() {
 	case mesos.Offer_Operation_RESERVE:
@@ -63,7 +64,7 @@ func Operation(op *mesos.Offer_Operation, a *Agent, by Client) error {
 	return mesos.Errorf("'source' is not managed by a resource provider: %s", resource.Of(operation.Resources(op)[0]...))
 }
 
-// validateResources checks what Mesos's masters check beyond the algebra.
+// validateResources performs the checks that a Mesos master makes in addition to those of resource.Validate.
 // Mesos: src/master/validation.cpp, resource::validate.
 func validateResources(rs []*mesos.Resource) error {
 	for _, r := range rs {
@@ -107,12 +108,12 @@ func validateDisk(r *mesos.Resource) error {
 	return prefixed("Invalid persistence ID for persistent volume: ", ID(d.GetPersistence().GetId()))
 }
 
-// validateVolumes is what CREATE and DESTROY begin with.
+// validateVolumes performs the initial checks of CREATE and DESTROY.
 func validateVolumes(rs []*mesos.Resource) error {
 	return cmp.Or(validateCommon(rs), prefixed("Not a persistent volume: ", validatePersistent(rs)))
 }
 
-// validatePersistent checks that all are persistent volumes.
+// validatePersistent checks that all resources are persistent volumes.
 func validatePersistent(rs []*mesos.Resource) error {
 	for _, r := range rs {
 		switch d := r.GetDisk(); {
@@ -129,7 +130,7 @@ func validatePersistent(rs []*mesos.Resource) error {
 	return nil
 }
 
-// validateProvider checks that all resources are of one resource provider.
+// validateProvider checks that all resources belong to the same resource provider.
 func validateProvider(rs []*mesos.Resource) error {
 	var ids []string
 	seen := map[string]bool{}
@@ -148,12 +149,12 @@ func validateProvider(rs []*mesos.Resource) error {
 	return nil
 }
 
-// validateCommon is what RESERVE, UNRESERVE, CREATE and DESTROY begin with.
+// validateCommon performs the initial checks of RESERVE, UNRESERVE, CREATE and DESTROY.
 func validateCommon(rs []*mesos.Resource) error {
 	return prefixed("Invalid resources: ", cmp.Or(validateResources(rs), validateProvider(rs)))
 }
 
-// dynamic reports whether the last reservation was made at run time.
+// dynamic reports whether the resource's last reservation is dynamic.
 func dynamic(r *mesos.Resource) bool {
 	return r.LastReservation().GetType() == mesos.Resource_ReservationInfo_DYNAMIC
 }

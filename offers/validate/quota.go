@@ -15,23 +15,23 @@ import (
 	"muster/offers/resource"
 )
 
-// What a quota may name of memory and disk, in MB, and of anything else.
+// These are the largest amounts in a quota: exabyte (in MB) for mem and disk, and trillion for other resources.
 const (
 	exabyte  = 1 << 40
 	trillion = 1e12
 )
 
-// ErrOvercommitted is why a guarantee is refused that the cluster does not have, if it is asked for by SET_QUOTA.
+// ErrOvercommitted is returned when a SET_QUOTA call requests guarantees that exceed the cluster's capacity.
 const ErrOvercommitted = mesos.Error("Quota guarantees overcommit the cluster (use 'force' to bypass this check)")
 
-// QuotaCheck is what a change of quotas is held against.
+// QuotaCheck holds the cluster state against which a quota change is validated.
 type QuotaCheck struct {
-	Known    []*quota.QuotaConfig                         // by role
-	Capacity func() resource.Quantities                   // of all agents that are registered, be they linked or not
-	Consumed func() func(role string) resource.Quantities // what counts against a role's quota, but for offers: those can be taken back
+	Known    []*quota.QuotaConfig                         // current quotas, sorted by role
+	Capacity func() resource.Quantities                   // total of all registered agents, whether connected or not
+	Consumed func() func(role string) resource.Quantities // usage against a role's quota; excludes offers, which can be rescinded
 }
 
-// Change returns the quotas that a call asks for, all or none of them.
+// Change validates a quota call and returns the resulting quotas. If any quota is invalid, the whole call fails.
 func (c *QuotaCheck) Change(call *master.Call) ([]*quota.QuotaConfig, error) {
 	switch call.GetType() {
 	case master.Call_SET_QUOTA:
@@ -53,7 +53,7 @@ func (c *QuotaCheck) Change(call *master.Call) ([]*quota.QuotaConfig, error) {
 	return configs, prefixed("Invalid QuotaConfig: ", err)
 }
 
-// setQuota gives a role that has no quota a guarantee that is its limit, too.
+// setQuota handles SET_QUOTA. It sets the guarantee of a role that has no quota, and sets its limit to the same amount.
 // Mesos: src/master/quota_handler.cpp, QuotaHandler::set.
 func (c *QuotaCheck) setQuota(req *quota.QuotaRequest) ([]*quota.QuotaConfig, error) {
 	config, err := quotaRequest(req)
@@ -76,7 +76,7 @@ func (c *QuotaCheck) setQuota(req *quota.QuotaRequest) ([]*quota.QuotaConfig, er
 	return configs, nil
 }
 
-// removeQuota takes a role's quota away.
+// removeQuota handles REMOVE_QUOTA.
 // Mesos: src/master/quota_handler.cpp, QuotaHandler::remove.
 func (c *QuotaCheck) removeQuota(role string) ([]*quota.QuotaConfig, error) {
 	if !c.has(role) {
@@ -90,7 +90,7 @@ func (c *QuotaCheck) has(role string) bool {
 	return slices.ContainsFunc(c.Known, func(q *quota.QuotaConfig) bool { return q.GetRole() == role })
 }
 
-// validateQuotas checks that quotas make sense, by themselves and together with those that stay.
+// validateQuotas validates each new quota, and checks that they are consistent with the unchanged quotas.
 // Mesos: src/master/quota.cpp, validate.
 func (c *QuotaCheck) validateQuotas(configs []*quota.QuotaConfig) error {
 	seen := map[string]bool{}
@@ -138,7 +138,7 @@ func validateAmounts(what string, amounts map[string]*mesos.Value_Scalar) error 
 	return nil
 }
 
-// guarantees returns what is guaranteed to each role once configs hold.
+// guarantees returns the guarantees of each role as they would be after configs is applied.
 func (c *QuotaCheck) guarantees(configs []*quota.QuotaConfig) map[string]resource.Quantities {
 	guarantees := map[string]resource.Quantities{}
 	for _, q := range slices.Concat(c.Known, configs) {
@@ -147,8 +147,8 @@ func (c *QuotaCheck) guarantees(configs []*quota.QuotaConfig) map[string]resourc
 	return guarantees
 }
 
-// validateTree checks that what is guaranteed to the children of a role is guaranteed
-// to the role. Mesos: src/master/quota_handler.cpp, QuotaTree.
+// validateTree checks that each role's guarantees cover the sum of its children's guarantees.
+// Mesos: src/master/quota_handler.cpp, QuotaTree.
 func validateTree(byRole map[string]resource.Quantities) error {
 	children := map[string]resource.Quantities{}
 	for role, guarantees := range byRole {
@@ -165,11 +165,11 @@ func validateTree(byRole map[string]resource.Quantities) error {
 	return nil
 }
 
-// validateCapacity checks that the cluster has what is guaranteed.
+// validateCapacity checks that the cluster's capacity covers all guarantees.
 func (c *QuotaCheck) validateCapacity(configs []*quota.QuotaConfig) error {
 	var total resource.Quantities
 	for role, q := range c.guarantees(configs) {
-		if !strings.Contains(role, "/") { // it contains those below it
+		if !strings.Contains(role, "/") { // a top-level role's guarantees include those of its descendants
 			total = total.Add(q)
 		}
 	}
@@ -179,7 +179,7 @@ func (c *QuotaCheck) validateCapacity(configs []*quota.QuotaConfig) error {
 	return nil
 }
 
-// validateConsumption checks that no role has more than its limit would be.
+// validateConsumption checks that no role already consumes more than its new limits.
 func (c *QuotaCheck) validateConsumption(configs []*quota.QuotaConfig) error {
 	consumed := c.Consumed()
 	for _, q := range configs {
@@ -192,7 +192,7 @@ func (c *QuotaCheck) validateConsumption(configs []*quota.QuotaConfig) error {
 	return nil
 }
 
-// quotaRequest returns the quota that the older form of one asks for.
+// quotaRequest converts a legacy QuotaRequest to a QuotaConfig.
 // Mesos: src/master/quota.cpp, validation::quotaInfo.
 func quotaRequest(req *quota.QuotaRequest) (*quota.QuotaConfig, error) {
 	if req.GetRole() == "" {

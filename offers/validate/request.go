@@ -8,15 +8,14 @@ import (
 	"muster/offers/resource"
 )
 
-// What a framework may ask for at a time: it is kept as long as it is subscribed, and
-// held against each offer.
+// These constants limit the size of a REQUEST call. The requests are stored while the framework is subscribed, and are
+// compared with each offer.
 const (
 	maxRequests     = 100
 	maxRequestBytes = 1 << 16
 )
 
-// validateRequests checks the size of what a framework asks for, and what it is. Mesos takes
-// anything, and does nothing.
+// validateRequests validates the size and contents of a REQUEST call. Mesos accepts any request and ignores it.
 func validateRequests(call *scheduler.Call_Request) error {
 	if n := proto.Size(call); n > maxRequestBytes {
 		return mesos.Errorf("'request' has %d bytes; at most %d are taken", n, maxRequestBytes)
@@ -24,7 +23,7 @@ func validateRequests(call *scheduler.Call_Request) error {
 	return Requests(call.GetRequests())
 }
 
-// Requests checks what a framework asks for.
+// Requests validates a framework's resource requests.
 func Requests(list []*mesos.Request) error {
 	if err := tooMany("request.requests", len(list), maxRequests); err != nil {
 		return err

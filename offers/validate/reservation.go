@@ -12,8 +12,8 @@ import (
 	"muster/offers/resource"
 )
 
-// validateReserve checks that a RESERVE adds reservations that the agent
-// understands, to one role, in the name of who makes it.
+// validateReserve checks that a RESERVE makes dynamic reservations that the agent supports, for a single role, and
+// under the client's own principal.
 // Mesos: src/master/validation.cpp, operation::validate(Reserve).
 func validateReserve(op *mesos.Offer_Operation_Reserve, a *Agent, by Client) error {
 	if err := cmp.Or(validateCommon(op.GetResources()), validateSource(op)); err != nil {
@@ -46,8 +46,8 @@ func validateReserve(op *mesos.Offer_Operation_Reserve, a *Agent, by Client) err
 	return prefixed("Invalid reservation resources: ", oneRole(resource.Of(op.GetResources()...)))
 }
 
-// validateSource checks a RESERVE that changes reservations. Static ones stay as
-// they are: the agent's settings make them.
+// validateSource validates a RESERVE that replaces existing reservations. Static reservations cannot be changed,
+// because they come from the agent's settings.
 func validateSource(op *mesos.Offer_Operation_Reserve) error {
 	if len(op.GetSource()) == 0 {
 		return nil
@@ -68,7 +68,7 @@ func validateSource(op *mesos.Offer_Operation_Reserve) error {
 	return nil
 }
 
-// sameReservations checks that resources are all reserved alike.
+// sameReservations checks that all resources have the same reservations.
 func sameReservations(rs []*mesos.Resource) error {
 	if len(rs) == 0 {
 		return mesos.Error("Resource cannot be empty")
@@ -81,7 +81,7 @@ func sameReservations(rs []*mesos.Resource) error {
 	return nil
 }
 
-// validateReserver checks that the one who reserves may reserve to that role.
+// validateReserver checks that the client may reserve the resource for its role.
 func validateReserver(r *mesos.Resource, by Client) error {
 	role, allocated := r.LastReservation().GetRole(), r.GetAllocationInfo().GetRole()
 	switch {
@@ -100,8 +100,7 @@ func validateReserver(r *mesos.Resource, by Client) error {
 	return nil
 }
 
-// validateUnreserve checks that what loses its reservation has one that was made at
-// run time, and is no volume.
+// validateUnreserve checks that each resource is dynamically reserved and is not a persistent volume.
 func validateUnreserve(op *mesos.Offer_Operation_Unreserve) error {
 	if err := validateCommon(op.GetResources()); err != nil {
 		return err
@@ -118,7 +117,7 @@ func validateUnreserve(op *mesos.Offer_Operation_Unreserve) error {
 	return nil
 }
 
-// validateStack checks that the agent understands a resource's reservations.
+// validateStack checks that the agent has the capabilities that a resource's reservations require.
 func validateStack(r *mesos.Resource, a *Agent, noun, verb string) error {
 	switch role := r.LastReservation().GetRole(); {
 	case strings.Contains(role, "/") && !a.Capabilities.Has(mesos.AgentInfo_Capability_HIERARCHICAL_ROLE):

@@ -12,20 +12,20 @@ import (
 	"muster/offers/task"
 )
 
-// Place is where the tasks of an ACCEPT are to be launched, and what is there.
+// Place holds the framework and agent state against which the tasks of an ACCEPT are validated.
 type Place struct {
-	Framework    string                // whose tasks they are
-	Tasks        *task.Table           // that it has
-	Unreachable  map[string]*task.Task // that it had on unreachable agents, by ID
+	Framework    string                // ID of the framework that launches the tasks
+	Tasks        *task.Table           // the framework's current tasks
+	Unreachable  map[string]*task.Task // the framework's tasks on unreachable agents, by ID
 	Agent        string
 	Capabilities mesos.AgentCapabilities
-	OnAgent      task.List                 // tasks of all frameworks
-	Executors    map[string]*task.Executor // of the framework on the agent, by ID
-	Available    resource.Set              // what tasks may use
+	OnAgent      task.List                 // tasks of all frameworks on the agent
+	Executors    map[string]*task.Executor // the framework's executors on the agent, by ID
+	Available    resource.Set              // offered resources that the tasks may still use
 }
 
-// Task checks a task of LAUNCH against its agent and what remains of the offers.
-// The order of the checks and their texts are what frameworks know.
+// Task validates a task of a LAUNCH against its agent and the remaining offered resources. The order of the checks and
+// their messages match Mesos, because frameworks depend on them.
 // Mesos: src/master/validation.cpp, task::validate.
 func (p *Place) Task(t *task.Prepared) error {
 	if err := p.validateTask(t); err != nil {
@@ -37,7 +37,7 @@ func (p *Place) Task(t *task.Prepared) error {
 	return require(sharesCgroups(t.Info), "Only tasks in a task group may have 'share_cgroups' set to 'false'")
 }
 
-// validateTask checks what tasks of LAUNCH and of LAUNCH_GROUP have in common.
+// validateTask performs the task checks that LAUNCH and LAUNCH_GROUP have in common.
 func (p *Place) validateTask(w *task.Prepared) error {
 	t := w.Info
 	return cmp.Or(
@@ -73,7 +73,7 @@ func (p *Place) validateAgent(t *mesos.TaskInfo) error {
 	return nil
 }
 
-// validateUse checks what a task or an executor uses; readErr says why that could not be read.
+// validateUse validates the resources of a task or executor. readErr is the error from parsing them, if any.
 func validateUse(who string, res resource.Set, readErr error) error {
 	if readErr != nil {
 		return mesos.Errorf("%s uses invalid resources: %v", who, readErr)
@@ -108,7 +108,7 @@ func oneRole(s resource.Set) error {
 	return nil
 }
 
-// unmixed checks that nothing is taken both for good and revocably.
+// validateNotMixed checks that no resource name is used as both revocable and non-revocable.
 func unmixed(s resource.Set) error {
 	firm := s.NonRevocable().Names()
 	for _, name := range s.Revocable().Names() {
@@ -148,8 +148,7 @@ func (p *Place) validateLimits(w *task.Prepared) error {
 	return nil
 }
 
-// validateTaskExecutor checks a task's executor, if it brings one, and that there is
-// enough for both.
+// validateTaskExecutor validates a task's executor, if it has one, and checks that the available resources cover both.
 func (p *Place) validateTaskExecutor(w *task.Prepared) error {
 	t, e := w.Info, w.Info.GetExecutor()
 	if (e != nil) == (t.Command != nil) {
@@ -183,7 +182,7 @@ func (p *Place) validateTaskExecutor(w *task.Prepared) error {
 	return nil
 }
 
-// validateTogether checks what must hold for several uses together.
+// validateTogether validates the combined resources of an executor and its tasks.
 func (p *Place) validateTogether(who, noun string, sets ...resource.Set) error {
 	sum := resource.Sum(sets...)
 	if err := uniquePersistence(sum); err != nil {
@@ -198,7 +197,8 @@ func (p *Place) validateTogether(who, noun string, sets ...resource.Set) error {
 	return nil
 }
 
-// overlapping reports whether a port or an item is in two of the sets. Each has what it has once.
+// overlapping reports whether a range value, such as a port, or a set item appears in more than one of the sets. A
+// single set never has duplicates.
 func overlapping(sets []resource.Set) bool {
 	ranges, items := map[string][]resource.Range{}, map[string][]string{}
 	for _, s := range sets {

@@ -7,8 +7,8 @@ import (
 	"muster/offers/resource"
 )
 
-// validateCreate checks that a CREATE makes persistent volumes under IDs of their own,
-// on resources of one role, in the name of who makes them.
+// validateCreate checks that a CREATE makes persistent volumes with unique IDs, on resources of a single role, and
+// under the client's own principal.
 // Mesos: src/master/validation.cpp, operation::validate(Create).
 func validateCreate(op *mesos.Offer_Operation_Create, a *Agent, by Client) error {
 	if err := validateVolumes(op.GetVolumes()); err != nil {
@@ -42,8 +42,8 @@ func validateCreate(op *mesos.Offer_Operation_Create, a *Agent, by Client) error
 	return prefixed("Invalid volume resources: ", oneRole(resource.Of(op.GetVolumes()...)))
 }
 
-// newPersistence checks that the IDs of new volumes are used neither twice nor
-// already: they name directories, one for each role and ID.
+// validateNewVolumeIDs checks that the persistence IDs of new volumes differ from each other and from those in total.
+// Each pair of role and ID names a directory.
 func newPersistence(total resource.Set, volumes []*mesos.Resource) error {
 	seen := map[[2]string]bool{}
 	for _, r := range total.PersistentVolumes().Proto() {
@@ -59,7 +59,7 @@ func newPersistence(total resource.Set, volumes []*mesos.Resource) error {
 	return nil
 }
 
-// validateDestroy checks that volumes are there and nobody uses them.
+// validateDestroy checks that the volumes exist and are not in use.
 func validateDestroy(op *mesos.Offer_Operation_Destroy, a *Agent) error {
 	if err := validateVolumes(op.GetVolumes()); err != nil {
 		return err
@@ -77,8 +77,7 @@ func validateDestroy(op *mesos.Offer_Operation_Destroy, a *Agent) error {
 	return nil
 }
 
-// validateGrow checks that the addition is more of the resource that the volume is
-// made of.
+// validateGrow checks that the addition is the same kind of disk as the one that underlies the volume.
 func validateGrow(op *mesos.Offer_Operation_GrowVolume, a *Agent) error {
 	volume, addition := op.GetVolume(), op.GetAddition()
 	switch err := validatePersistent([]*mesos.Resource{volume}); {
@@ -98,8 +97,7 @@ func validateGrow(op *mesos.Offer_Operation_GrowVolume, a *Agent) error {
 	return nil
 }
 
-// validateShrink checks that something is taken off the volume and something is
-// left, each a thousandth at least.
+// validateShrink checks that both the subtracted amount and the remaining size are at least 0.001.
 func validateShrink(op *mesos.Offer_Operation_ShrinkVolume, a *Agent) error {
 	volume, subtract := op.GetVolume(), op.GetSubtract().GetValue()
 	switch err := validatePersistent([]*mesos.Resource{volume}); {

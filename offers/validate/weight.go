@@ -10,7 +10,7 @@ import (
 	"muster/offers/resource"
 )
 
-// Weights returns the weights with their roles trimmed.
+// Weights validates role weights and returns them with white space trimmed from the role names.
 func Weights(infos []*mesos.WeightInfo) ([]*mesos.WeightInfo, error) {
 	var out []*mesos.WeightInfo
 	for _, w := range infos {

@@ -9,8 +9,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// Events returns the facts that make an empty view equal to this one: reset, every
-// fact in a fixed order, synced.
+// Events returns a snapshot of the view as a list of events: a reset, the view's contents in a deterministic order, and
+// a synced marker. Applying them to another view makes it equal to this one.
 func (v *View) Events() []*protocol.ViewEvent {
 	out := []*protocol.ViewEvent{{Event: &protocol.ViewEvent_Reset_{Reset_: &protocol.Reset{}}}}
 	add := func(e *protocol.ViewEvent) { out = append(out, e) }
@@ -74,42 +74,42 @@ func (f *framework) events(add func(*protocol.ViewEvent)) {
 	}
 }
 
-// MasterEvent tells who leads.
+// MasterEvent returns the event that identifies the current leader.
 func MasterEvent(m *protocol.ViewEvent_Master) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_Master_{Master: m}}
 }
 
-// AgentEvent tells of an agent that was admitted or has changed.
+// AgentEvent returns the event for an agent that was admitted or has changed.
 func AgentEvent(a *master.Response_GetAgents_Agent) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_Agent{Agent: a}}
 }
 
-// AgentRemovedEvent tells that an agent is no longer registered. It is unreachable since
-// then, if not nil.
+// AgentRemovedEvent returns the event for an agent that is no longer registered. If since is not nil, the agent became
+// unreachable at that time.
 func AgentRemovedEvent(id string, since *mesos.TimeInfo) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_AgentRemoved_{AgentRemoved: &protocol.ViewEvent_AgentRemoved{
 		AgentId: &mesos.AgentID{Value: &id}, Unreachable: proto.Bool(since != nil), UnreachableTime: since}}}
 }
 
-// RecoveredAgentEvent tells of an agent known from the registry alone.
+// RecoveredAgentEvent returns the event for an agent that is in the registry but has not re-registered yet.
 func RecoveredAgentEvent(a *mesos.AgentInfo) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_RecoveredAgent{RecoveredAgent: a}}
 }
 
-// FrameworkEvent tells of a framework that is new or has changed.
+// FrameworkEvent returns the event for a new or changed framework.
 func FrameworkEvent(f *master.Response_GetFrameworks_Framework) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_Framework{Framework: f}}
 }
 
-// FrameworkRemovedEvent tells that a framework is completed.
+// FrameworkRemovedEvent returns the event for a framework that has completed.
 func FrameworkRemovedEvent(id string) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_FrameworkRemoved_{
 		FrameworkRemoved: &protocol.ViewEvent_FrameworkRemoved{FrameworkId: &mesos.FrameworkID{Value: &id}}}}
 }
 
-// TaskEvent tells of a task that is new or has changed; status is what changed it, if one did.
+// TaskEvent returns the event for a new or changed task. status is the update that caused the change, or nil.
 func TaskEvent(t *mesos.Task, status *mesos.TaskStatus, unreachable bool) *protocol.ViewEvent {
-	e := &struct { // one piece of memory: an agent that comes back makes one for each task
+	e := &struct { // a single allocation, because a re-registering agent creates one event per task
 		event protocol.ViewEvent
 		kind  protocol.ViewEvent_Task
 		task  protocol.ViewEvent_TaskUpdated
@@ -123,71 +123,71 @@ func TaskEvent(t *mesos.Task, status *mesos.TaskStatus, unreachable bool) *proto
 	return &e.event
 }
 
-// TaskRemovedEvent tells that a task is no more; completed keeps it as history.
+// TaskRemovedEvent returns the event for a removed task. If completed is true, the view keeps the task in its history.
 func TaskRemovedEvent(framework, task string, completed bool) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_TaskRemoved_{TaskRemoved: &protocol.ViewEvent_TaskRemoved{
 		FrameworkId: &mesos.FrameworkID{Value: &framework}, TaskId: &mesos.TaskID{Value: &task}, Completed: proto.Bool(completed)}}}
 }
 
-// HistoryEvent tells of tasks that ended before the leader led.
+// HistoryEvent returns the event for tasks that terminated before the current leader was elected.
 func HistoryEvent(h *protocol.History) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_History{History: h}}
 }
 
-// WeightEvent tells of a role's weight.
+// WeightEvent returns the event that sets a role's weight.
 func WeightEvent(w *mesos.WeightInfo) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_Role{Role: &mesos.Role{Name: proto.String(w.GetRole()), Weight: w.Weight}}}
 }
 
-// QuotaEvent tells of a role's quota, or that it has none any more.
+// QuotaEvent returns the event that sets a role's quota, or removes it if c has no guarantees or limits.
 func QuotaEvent(c *quota.QuotaConfig) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_Quota{Quota: c}}
 }
 
-// OfferEvent tells of an outstanding offer.
+// OfferEvent returns the event for an outstanding offer.
 func OfferEvent(o *mesos.Offer) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_Offer{Offer: o}}
 }
 
-// OfferRemovedEvent tells that an offer was used, declined or taken back.
+// OfferRemovedEvent returns the event for an offer that was accepted, declined or rescinded.
 func OfferRemovedEvent(id string) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_OfferRemoved_{
 		OfferRemoved: &protocol.ViewEvent_OfferRemoved{OfferId: &mesos.OfferID{Value: &id}}}}
 }
 
-// OperationEvent tells of an operation that is new or has changed.
+// OperationEvent returns the event for a new or changed operation.
 func OperationEvent(o *mesos.Operation) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_Operation{Operation: o}}
 }
 
-// OperationRemovedEvent tells that an operation has ended and its end is known.
+// OperationRemovedEvent returns the event for an operation that is terminal and acknowledged.
 func OperationRemovedEvent(agent string, uuid []byte) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_OperationRemoved_{OperationRemoved: &protocol.ViewEvent_OperationRemoved{
 		AgentId: &mesos.AgentID{Value: &agent}, OperationUuid: uuid}}}
 }
 
-// InverseOfferEvent tells of an outstanding inverse offer.
+// InverseOfferEvent returns the event for an outstanding inverse offer.
 func InverseOfferEvent(o *mesos.InverseOffer) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_InverseOffer{InverseOffer: o}}
 }
 
-// InverseOfferRemovedEvent tells that an inverse offer was answered or taken back.
+// InverseOfferRemovedEvent returns the event for an inverse offer that was answered or rescinded.
 func InverseOfferRemovedEvent(id string) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_InverseOfferRemoved{
 		InverseOfferRemoved: &protocol.ViewEvent_OfferRemoved{OfferId: &mesos.OfferID{Value: &id}}}}
 }
 
-// MaintenanceEvent tells of the maintenance schedule and what was answered to it.
+// MaintenanceEvent returns the event that carries the maintenance schedule and the frameworks' responses to it.
 func MaintenanceEvent(e *protocol.ViewEvent_Maintenance) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_Maintenance_{Maintenance: e}}
 }
 
-// ExecutorEvent tells of an executor; its info carries its framework's ID.
+// ExecutorEvent returns the event for an executor. The executor's info must include its framework ID.
 func ExecutorEvent(e *master.Response_GetExecutors_Executor) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_Executor{Executor: e}}
 }
 
-// ExecutorRemovedEvent tells that an executor has ended.
+// ExecutorRemovedEvent returns the event for an executor that has terminated.
 func ExecutorRemovedEvent(framework, agent, executor string) *protocol.ViewEvent {
 	return &protocol.ViewEvent{Event: &protocol.ViewEvent_ExecutorRemoved_{ExecutorRemoved: &protocol.ViewEvent_ExecutorRemoved{
 		FrameworkId: &mesos.FrameworkID{Value: &framework}, AgentId: &mesos.AgentID{Value: &agent},

@@ -9,43 +9,43 @@ import (
 	"muster/offers/protocol"
 )
 
-// Synced reports whether the view has held every fact once.
+// Synced reports whether the view has received a complete snapshot.
 func (v *View) Synced() bool { return v.synced }
 
-// Master returns who leads, nil before it is known.
+// Master returns the current leader, or nil if it is not known yet.
 func (v *View) Master() *protocol.ViewEvent_Master { return v.master }
 
-// Agents returns the registered agents by ID.
+// Agents returns the registered agents, sorted by ID.
 func (v *View) Agents() []*master.Response_GetAgents_Agent { return v.agents.values() }
 
-// AgentRuns gives what Agents returns, as TaskRuns does.
+// AgentRuns iterates over the result of Agents in chunks. See TaskRuns.
 func (v *View) AgentRuns() iter.Seq[[]*master.Response_GetAgents_Agent] { return v.agents.lists }
 
-// Agent returns a registered agent, nil when there is none.
+// Agent returns the registered agent with the given ID, or nil if there is none.
 func (v *View) Agent(id string) *master.Response_GetAgents_Agent {
 	a, _ := v.agents.get(id)
 	return a
 }
 
-// RecoveredAgents returns the agents that the leader knows of but has not heard, by ID.
+// RecoveredAgents returns the agents that are in the registry but have not re-registered yet, sorted by ID.
 func (v *View) RecoveredAgents() []*mesos.AgentInfo { return v.recovered.values() }
 
-// UnreachableAgents returns the IDs of agents that fell silent.
+// UnreachableAgents returns the IDs of the unreachable agents.
 func (v *View) UnreachableAgents() []string { return v.unreachable.keys() }
 
-// UnreachableSince returns when an agent fell silent: 0 where its leader did not say,
-// nil if the agent is not unreachable.
+// UnreachableSince returns the time at which an agent became unreachable, or nil if it is not unreachable. The time is
+// 0 if the leader did not report it.
 func (v *View) UnreachableSince(id string) *mesos.TimeInfo {
 	since, _ := v.unreachable.get(id)
 	return since
 }
 
-// Frameworks returns the frameworks by ID.
+// Frameworks returns the frameworks, sorted by ID.
 func (v *View) Frameworks() []*master.Response_GetFrameworks_Framework {
 	return facts(v.frameworks.values())
 }
 
-// Framework returns a framework, completed ones too, nil when there is none.
+// Framework returns the framework with the given ID, even if it has completed, or nil if there is none.
 func (v *View) Framework(id string) *master.Response_GetFrameworks_Framework {
 	if f := v.find(id); f != nil {
 		return f.fact
@@ -58,19 +58,19 @@ func (v *View) CompletedFrameworks() []*master.Response_GetFrameworks_Framework 
 	return facts(v.completed.values())
 }
 
-// Tasks returns the tasks of the frameworks named, of all when none is. In the
-// order of framework and task ID.
+// Tasks returns the tasks of the given frameworks, or of all frameworks if none is given. The tasks are ordered by
+// framework and then by task ID.
 func (v *View) Tasks(frameworks ...string) []*mesos.Task {
 	return concat(v.TaskRuns(frameworks...))
 }
 
-// TaskRuns gives what Tasks returns in the runs that it is kept in, none of them empty. A
-// run is not to be modified, and never will be: one that begins at the same address is the same.
+// TaskRuns iterates over the result of Tasks in runs, the non-empty chunks in which the view stores them. The caller
+// must not modify a run. The view does not either, so two runs that start at the same address are identical.
 func (v *View) TaskRuns(frameworks ...string) iter.Seq[[]*mesos.Task] {
 	return v.runs(frameworks, func(f *framework) iter.Seq[[]*mesos.Task] { return f.tasks.lists })
 }
 
-// runs gives one list of each framework chosen.
+// runs iterates over the runs of one task table in each of the selected frameworks.
 func (v *View) runs(frameworks []string, of func(*framework) iter.Seq[[]*mesos.Task]) iter.Seq[[]*mesos.Task] {
 	return func(yield func([]*mesos.Task) bool) {
 		for _, f := range v.chosen(frameworks) {
@@ -90,7 +90,7 @@ func concat[V any](runs iter.Seq[[]V]) (out []V) {
 	return out
 }
 
-// Task returns a task, be it running, unreachable or completed, nil when there is none.
+// Task returns an active, unreachable or completed task, or nil if there is none.
 func (v *View) Task(framework, id string) *mesos.Task {
 	f := v.find(framework)
 	if f == nil {
@@ -106,17 +106,17 @@ func (v *View) Task(framework, id string) *mesos.Task {
 	return t
 }
 
-// Ended returns how many tasks became history in this state, of those too that are kept no more.
+// Ended returns the number of tasks that completed in state s, including those already evicted from the history.
 func (v *View) Ended(s mesos.TaskState) uint64 { return v.ended[s] }
 
-// End is how a task ended, by what its last status says.
+// End describes how a task terminated, according to its last status.
 type End struct {
 	State  mesos.TaskState
 	Source mesos.TaskStatus_Source
 	Reason mesos.TaskStatus_Reason
 }
 
-// EndOf returns how a task ended, if it says why.
+// EndOf returns how a task terminated. The second result is false if its last status has no reason.
 func EndOf(t *mesos.Task) (end End, told bool) {
 	n := len(t.GetStatuses())
 	if n == 0 || t.GetStatuses()[n-1].Reason == nil {
@@ -125,10 +125,10 @@ func EndOf(t *mesos.Task) (end End, told bool) {
 	return End{t.GetState(), t.GetStatuses()[n-1].GetSource(), t.GetStatuses()[n-1].GetReason()}, true
 }
 
-// Ends returns how many tasks became history in which way, of those that say why.
+// Ends returns the number of completed tasks for each End. Tasks without a reason are not counted.
 func (v *View) Ends() map[End]uint64 { return maps.Clone(v.ends) }
 
-// EndedOf is Ended for one framework that there is.
+// EndedOf is like Ended, but counts only the tasks of one framework. It returns 0 for an unknown or completed one.
 func (v *View) EndedOf(framework string, s mesos.TaskState) uint64 {
 	if f, ok := v.frameworks.get(framework); ok {
 		return f.ended[s]
@@ -136,41 +136,41 @@ func (v *View) EndedOf(framework string, s mesos.TaskState) uint64 {
 	return 0
 }
 
-// AgentMoves counts the agents that came and went.
+// AgentMoves counts agent registrations and removals.
 type AgentMoves struct {
-	Registered, Reregistered uint64 // those that had been recovered or unreachable, too, are counted as the latter alone
-	Lost, Left               uint64 // Lost became unreachable
-	NeverBack                uint64 // likewise, after the leader had changed and before they came to this one
+	Registered, Reregistered uint64 // a recovered or unreachable agent counts only as Reregistered
+	Lost, Left               uint64 // Lost agents became unreachable; Left agents were removed for another reason
+	NeverBack                uint64 // agents that became unreachable without re-registering after a leader change
 }
 
-// AgentMoves returns how many agents came and went since the view was begun.
+// AgentMoves returns the agent registrations and removals since the view was created or reset.
 func (v *View) AgentMoves() AgentMoves { return v.moves }
 
-// UnreachableTasks returns the tasks of unreachable agents, chosen and ordered as Tasks does.
+// UnreachableTasks returns the tasks on unreachable agents. It selects and orders them as Tasks does.
 func (v *View) UnreachableTasks(frameworks ...string) []*mesos.Task {
 	return concat(v.UnreachableTaskRuns(frameworks...))
 }
 
-// UnreachableTaskRuns gives what UnreachableTasks returns, as TaskRuns does.
+// UnreachableTaskRuns iterates over the result of UnreachableTasks in chunks. See TaskRuns.
 func (v *View) UnreachableTaskRuns(frameworks ...string) iter.Seq[[]*mesos.Task] {
 	return v.runs(frameworks, func(f *framework) iter.Seq[[]*mesos.Task] { return f.unreachable.lists })
 }
 
-// CompletedTasks returns the tasks that ended, chosen as Tasks does, those of each
-// framework by when they ended.
+// CompletedTasks returns the completed tasks. It selects frameworks as Tasks does, and orders each framework's tasks by
+// completion time.
 func (v *View) CompletedTasks(frameworks ...string) []*mesos.Task {
 	return concat(v.CompletedTaskRuns(frameworks...))
 }
 
-// CompletedTaskRuns gives what CompletedTasks returns, as TaskRuns does.
+// CompletedTaskRuns iterates over the result of CompletedTasks in chunks. See TaskRuns.
 func (v *View) CompletedTaskRuns(frameworks ...string) iter.Seq[[]*mesos.Task] {
 	return v.runs(frameworks, func(f *framework) iter.Seq[[]*mesos.Task] { return f.completed.lists })
 }
 
-// Operations returns those that have not both ended and been acknowledged, by agent.
+// Operations returns the operations that are pending or unacknowledged, sorted by agent.
 func (v *View) Operations() []*mesos.Operation { return v.operations.values() }
 
-// Offers returns the outstanding offers to the frameworks named, to all when none is.
+// Offers returns the outstanding offers to the given frameworks, or to all frameworks if none is given.
 func (v *View) Offers(frameworks ...string) []*mesos.Offer {
 	if len(frameworks) == 0 {
 		return v.offers.values()
@@ -188,19 +188,20 @@ func (v *View) Offers(frameworks ...string) []*mesos.Offer {
 	return out
 }
 
-// OfferRuns gives the outstanding offers to all, as TaskRuns does.
+// OfferRuns iterates over all outstanding offers in chunks. See TaskRuns.
 func (v *View) OfferRuns() iter.Seq[[]*mesos.Offer] { return v.offers.lists }
 
 // InverseOffers returns the outstanding inverse offers to all frameworks.
 func (v *View) InverseOffers() []*mesos.InverseOffer { return v.inverse.values() }
 
-// InverseOfferRuns gives what InverseOffers returns, as TaskRuns does.
+// InverseOfferRuns iterates over the result of InverseOffers in chunks. See TaskRuns.
 func (v *View) InverseOfferRuns() iter.Seq[[]*mesos.InverseOffer] { return v.inverse.lists }
 
-// Executors returns the executors that are more than the inside of a command task.
+// Executors returns all executors except the implicit ones of command tasks.
 func (v *View) Executors() []*master.Response_GetExecutors_Executor { return v.executors.values() }
 
-// chosen returns the frameworks named; without names all of them, completed ones last.
+// selectFrameworks returns the frameworks with the given IDs. If ids is empty, it returns all frameworks, with the
+// completed ones last.
 func (v *View) chosen(ids []string) []*framework {
 	if len(ids) == 0 {
 		return append(v.frameworks.values(), v.completed.values()...)

@@ -7,14 +7,15 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// Reader says what somebody may see of what frameworks run.
+// Reader decides which frameworks, tasks and executors a client is authorized to see.
 type Reader interface {
 	Framework(*mesos.FrameworkInfo) bool
 	Task(*mesos.FrameworkInfo, *mesos.Task) bool
 	Executor(*mesos.FrameworkInfo, *mesos.ExecutorInfo) bool
 }
 
-// SeenBy returns what a reader may see: of a framework that he may not see, nothing. v stays as it is.
+// SeenBy returns a copy of the view that contains only the objects that r may see. If a framework is hidden, so is
+// everything that belongs to it. v is not modified.
 func (v *View) SeenBy(r Reader) *View {
 	out := *v
 	out.owner = new(owner)
@@ -53,7 +54,7 @@ func (f *framework) seenBy(r Reader, o *owner) *framework {
 	return out
 }
 
-// keep fills a table with what of another one is wanted.
+// filterTable sets to to the entries of from for which wanted returns true.
 func keep[K string | uint64, V any](to *table[K, V], from table[K, V], o *owner, wanted func(V) bool) {
 	*to = table[K, V]{}
 	for _, r := range from.runs {

@@ -13,23 +13,21 @@ import (
 	"muster/offers/resource"
 )
 
-// Role is what one role may have and has. What it has includes all below it in
-// the tree of roles.
+// Role holds the quota and resource usage of one role. The usage includes that of all descendant roles.
 type Role struct {
 	Name       string
 	Weight     float64
 	Guarantees resource.Quantities
 	Limits     resource.Limits
-	Consumed   resource.Quantities  // counts against the quota: Reserved, and what else is allocated and firm
-	Allocated  resource.Quantities  // used by tasks and executors
-	Offered    resource.Quantities  // out as offers
-	Reserved   resource.Quantities  // of agents' resources, used or not
-	Frameworks []*mesos.FrameworkID // subscribed to it
+	Consumed   resource.Quantities  // usage against the quota: Reserved plus unreserved, non-revocable allocations
+	Allocated  resource.Quantities  // in use by tasks and executors
+	Offered    resource.Quantities  // in outstanding offers
+	Reserved   resource.Quantities  // reserved on agents, whether or not in use
+	Frameworks []*mesos.FrameworkID // frameworks subscribed to the role
 }
 
-// Roles returns by name every role that a framework is subscribed to or holds
-// something under, that is reserved for or has a quota or a weight, and the roles
-// above these.
+// Roles returns all known roles and their ancestors, sorted by name. A role is known if it has a subscribed framework,
+// allocated or offered resources, a reservation, a quota or a weight.
 // Mesos: src/master/master.cpp, Master::knownRoles.
 func (v *View) Roles() []*Role {
 	t := tree{}
@@ -53,7 +51,7 @@ func (v *View) Roles() []*Role {
 	return out
 }
 
-// tree is roles by name, each with those above it.
+// tree maps role names to roles. It also contains the ancestors of every role.
 type tree map[string]*Role
 
 func (t tree) role(name string) *Role {
@@ -68,7 +66,7 @@ func (t tree) role(name string) *Role {
 	return r
 }
 
-// each calls do for the role and those above it.
+// each calls do for the named role and each of its ancestors.
 func (t tree) each(name string, do func(*Role)) {
 	for ; name != ""; name = resource.ParentRole(name) {
 		do(t.role(name))

@@ -5,20 +5,18 @@ import (
 	"slices"
 )
 
-// owner is who may write a part in place: whoever holds the same owner. A view that
-// is cloned gets a new one, as does the clone, so that neither writes what both hold.
-type owner struct{ _ byte } // not of size 0: each has an address of its own
+// owner is a token for copy-on-write: a view may modify in place only the data that carries its owner. Cloning gives
+// both the original and the clone a new owner, so neither modifies the data that they share.
+type owner struct{ _ byte } // nonzero size, so that each owner has a distinct address
 
-// runLength is how many entries a run holds at most: what is copied by the first
-// change of one of them after a clone.
+// runLength is the maximum number of entries in a run. The first change to an entry after a clone copies its whole run.
 const runLength = 64
 
-// table is a map in the order of its keys, kept as runs of neighbours. Copying the
-// struct clones it: what is written later with another owner is copied first, a run
-// and the list of runs.
+// table is an ordered, copy-on-write map, stored as runs (chunks) of adjacent keys. Copying the struct clones the
+// table. A later write with a different owner first copies the affected run and the list of runs.
 type table[K cmp.Ordered, V any] struct {
-	runs  []*run[K, V] // none is empty
-	owner *owner       // of the list
+	runs  []*run[K, V] // never contains an empty run
+	owner *owner       // owner of the runs slice itself
 	size  int
 }
 
@@ -36,9 +34,10 @@ func (t *table[K, V]) get(k K) (v V, ok bool) {
 	return v, ok
 }
 
-// find returns where k is: the run, and the place in it; or where it would be.
+// find returns the index of the run that contains k and the position of k in it. If k is absent, it returns the
+// position at which k would be inserted.
 func (t *table[K, V]) find(k K) (i, j int, ok bool) {
-	lo, hi := 0, len(t.runs) // the last run that does not begin after k
+	lo, hi := 0, len(t.runs) // search for the last run that starts at or before k
 	for lo < hi {
 		if mid := int(uint(lo+hi) >> 1); t.runs[mid].keys[0] <= k {
 			lo = mid + 1
@@ -66,7 +65,7 @@ func (t *table[K, V]) set(o *owner, k K, v V) {
 	if len(r.keys) == runLength {
 		at := runLength / 2
 		if j == runLength && i == len(t.runs)-1 {
-			at = runLength // keys that ascend fill their runs
+			at = runLength // when appending, keep the run full so that ascending keys pack densely
 		}
 		next := &run[K, V]{slices.Clone(r.keys[at:]), slices.Clone(r.values[at:]), o}
 		r.cut(at, runLength)
@@ -94,7 +93,7 @@ func (t *table[K, V]) delete(o *owner, k K) {
 	}
 }
 
-// join makes one run of run i and the next if they are short.
+// join merges run i with the next one if both are short, and reports whether it did.
 func (t *table[K, V]) join(o *owner, i int) bool {
 	if i < 0 || i+1 >= len(t.runs) || len(t.runs[i].keys)+len(t.runs[i+1].keys) > runLength/2 {
 		return false
@@ -105,7 +104,7 @@ func (t *table[K, V]) join(o *owner, i int) bool {
 	return true
 }
 
-// own returns run i, to be written in place.
+// own returns run i for modification in place. It copies the run first if o does not own it.
 func (t *table[K, V]) own(o *owner, i int) *run[K, V] {
 	r := t.runs[i]
 	if r.owner != o {
@@ -144,7 +143,7 @@ func (t *table[K, V]) keys() []K {
 	return out
 }
 
-// lists gives the values of each run.
+// lists iterates over the values of each run.
 func (t *table[K, V]) lists(yield func([]V) bool) {
 	for _, r := range t.runs {
 		if !yield(slices.Clip(r.values)) {
@@ -153,7 +152,7 @@ func (t *table[K, V]) lists(yield func([]V) bool) {
 	}
 }
 
-// values returns what the table holds in the order of its keys.
+// values returns all values in key order.
 func (t *table[K, V]) values() []V {
 	out := make([]V, 0, t.size)
 	for _, r := range t.runs {
@@ -162,7 +161,7 @@ func (t *table[K, V]) values() []V {
 	return out
 }
 
-// last returns the last value that fits, with its key.
+// last returns the last entry whose value satisfies fits.
 func (t *table[K, V]) last(fits func(V) bool) (k K, v V, ok bool) {
 	for _, r := range slices.Backward(t.runs) {
 		for i, v := range slices.Backward(r.values) {
@@ -174,13 +173,13 @@ func (t *table[K, V]) last(fits func(V) bool) (k K, v V, ok bool) {
 	return k, v, false
 }
 
-// history is the last items of a list that is only added to.
+// history holds the most recent items of an append-only list.
 type history[V any] struct {
 	table[uint64, V]
 	next uint64
 }
 
-// add drops the oldest items where there would be more than max.
+// add appends v and evicts the oldest items if there are more than max.
 func (h *history[V]) add(o *owner, v V, max int) {
 	h.set(o, h.next, v)
 	for h.next++; h.size > max; {

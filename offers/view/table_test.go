@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestATableIsAMapInOrder compares tables with maps, and clones with what they were.
+// The test compares a table with a map after random changes, and checks that clones do not change.
 func TestATableIsAMapInOrder(t *testing.T) {
 	r := rand.New(rand.NewPCG(4, 4))
 	type pair struct {
@@ -61,7 +61,7 @@ func TestATableIsAMapInOrder(t *testing.T) {
 	}
 }
 
-// TestAChangeAfterACloneCopiesARun counts what a clone and its original still share.
+// The test counts the runs that a clone still shares with the original after two changes.
 func TestAChangeAfterACloneCopiesARun(t *testing.T) {
 	var tab table[string, int]
 	o := new(owner)

@@ -14,38 +14,38 @@ import (
 	"muster/offers/protocol"
 )
 
-// View is the cluster as its leader last told it. The zero value is not usable.
-// One goroutine may use a View at a time; a clone may be used by another.
+// View is the state of the cluster as last published by the leader. The zero value is not usable; call New. A View is
+// not safe for concurrent use, but another goroutine may use a clone.
 type View struct {
-	owner       *owner // of what this view may write in place
+	owner       *owner // marks the data that this view may modify in place
 	synced      bool
-	master      *protocol.ViewEvent_Master // its bounds of history have defaults
+	master      *protocol.ViewEvent_Master // also carries the history limits, which have defaults
 	agents      table[string, *master.Response_GetAgents_Agent]
 	recovered   table[string, *mesos.AgentInfo]
-	unreachable table[string, *mesos.TimeInfo] // agents, and since when
+	unreachable table[string, *mesos.TimeInfo] // unreachable agents, and when they became unreachable
 	frameworks  table[string, *framework]
 	completed   history[*framework]
-	ended       map[mesos.TaskState]uint64 // tasks that became history, kept or not
-	ends        map[End]uint64             // the same, with why
+	ended       map[mesos.TaskState]uint64 // completed tasks by state, including evicted ones
+	ends        map[End]uint64             // completed tasks by state, source and reason
 	moves       AgentMoves
 	offers      table[string, *mesos.Offer]
 	inverse     table[string, *mesos.InverseOffer]
-	maintenance *protocol.ViewEvent_Maintenance // nil: none was ever planned
+	maintenance *protocol.ViewEvent_Maintenance // nil if maintenance was never scheduled
 	executors   table[string, *master.Response_GetExecutors_Executor]
 	operations  table[string, *mesos.Operation] // by agent and UUID
-	roles       table[string, *mesos.Role]      // that were given a weight
+	roles       table[string, *mesos.Role]      // roles that have an explicit weight
 	quotas      table[string, *quota.QuotaConfig]
 }
 
 // framework is one framework with its tasks.
 type framework struct {
 	id          string
-	fact        *master.Response_GetFrameworks_Framework // nil while only its tasks are known
+	fact        *master.Response_GetFrameworks_Framework // nil until the framework's own event arrives
 	tasks       table[string, *mesos.Task]
 	unreachable table[string, *mesos.Task]
-	lost        []string                   // the unreachable tasks, those lost first first
+	lost        []string                   // IDs of the unreachable tasks, oldest first
 	completed   table[string, *mesos.Task] // by endKey
-	ended       map[mesos.TaskState]uint64 // tasks that became history, kept or not
+	ended       map[mesos.TaskState]uint64 // completed tasks by state, including evicted ones
 	owner       *owner
 }
 
@@ -54,8 +54,8 @@ func New() *View {
 	return &View{owner: new(owner), ended: map[mesos.TaskState]uint64{}, ends: map[End]uint64{}}
 }
 
-// Clone returns a copy at next to no cost. The caller of Clone must own the
-// view; the copy may be handed to another goroutine.
+// Clone returns a cheap copy-on-write copy of the view. It must be called by the goroutine that owns v. The copy may be
+// passed to another goroutine.
 func (v *View) Clone() *View {
 	c := *v
 	v.owner, c.owner = new(owner), new(owner)
@@ -63,7 +63,7 @@ func (v *View) Clone() *View {
 	return &c
 }
 
-// framework returns a framework that may be written, made if need be.
+// framework returns a writable framework with the given ID, creating or copying it if necessary.
 func (v *View) framework(id string) *framework {
 	f, ok := v.frameworks.get(id)
 	switch {
@@ -78,14 +78,14 @@ func (v *View) framework(id string) *framework {
 	return f
 }
 
-// copy returns what another owner may write.
+// copy returns a copy of f that the owner o may modify.
 func (f *framework) copy(o *owner) *framework {
 	c := *f
 	c.lost, c.ended, c.owner = slices.Clone(f.lost), maps.Clone(f.ended), o
 	return &c
 }
 
-// Apply takes in one fact.
+// Apply applies one event to the view.
 func (v *View) Apply(e *protocol.ViewEvent) {
 	switch e := e.GetEvent().(type) {
 	case *protocol.ViewEvent_Reset_:
@@ -186,7 +186,7 @@ func (v *View) applyAgentRemoved(r *protocol.ViewEvent_AgentRemoved) {
 	v.recovered.delete(v.owner, id)
 	if r.GetUnreachable() {
 		since := r.GetUnreachableTime()
-		if since == nil { // a leader of an earlier version
+		if since == nil { // older leaders do not send the time
 			since = &mesos.TimeInfo{Nanoseconds: proto.Int64(0)}
 		}
 		v.unreachable.set(v.owner, id, since)
@@ -224,7 +224,7 @@ func (v *View) applyTask(u *protocol.ViewEvent_TaskUpdated) {
 	}
 }
 
-// found forgets that a task is unreachable.
+// removeUnreachable removes a task from the framework's unreachable tasks.
 func (f *framework) found(id string) {
 	if _, ok := f.unreachable.get(id); ok {
 		f.unreachable.delete(f.owner, id)
@@ -258,8 +258,8 @@ func (v *View) applyTaskRemoved(r *protocol.ViewEvent_TaskRemoved) {
 	}
 }
 
-// complete keeps a task as history, where those that ended first make room. One that is known
-// already, from its agent or from when it ended, is the same entry.
+// addCompleted adds a task to the framework's history and evicts the oldest tasks beyond the limit. A task can be
+// reported twice, by its agent and when it terminates. Both reports have the same key, so it is stored once.
 func (v *View) complete(f *framework, t *mesos.Task) {
 	f.completed.set(f.owner, endKey(t), t)
 	for f.completed.size > int(v.master.GetMaxCompletedTasksPerFramework()) {
@@ -267,18 +267,18 @@ func (v *View) complete(f *framework, t *mesos.Task) {
 	}
 }
 
-// endKey orders tasks by when they ended, as their last status tells, and tells them apart.
+// endKey returns a unique key for a completed task that sorts by the timestamp of its last status.
 func endKey(t *mesos.Task) string {
 	ended := 0.
 	if n := len(t.GetStatuses()); n > 0 {
 		ended = max(0, t.GetStatuses()[n-1].GetTimestamp())
 	}
 	id := t.GetTaskId().GetValue()
-	key := binary.BigEndian.AppendUint64(make([]byte, 0, 8+len(id)), math.Float64bits(ended)) // as positive numbers are ordered
+	key := binary.BigEndian.AppendUint64(make([]byte, 0, 8+len(id)), math.Float64bits(ended)) // the bits of non-negative floats sort numerically
 	return string(append(key, id...))
 }
 
-// remembered returns a framework that may be written, be it completed or not; nil if it is neither.
+// findWritable returns a writable active or completed framework, or nil if the ID is unknown.
 func (v *View) remembered(id string) *framework {
 	if _, ok := v.frameworks.get(id); ok {
 		return v.framework(id)

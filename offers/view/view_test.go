@@ -53,7 +53,7 @@ func executor(framework, agent, id string) *master.Response_GetExecutors_Executo
 		ExecutorId: &mesos.ExecutorID{Value: proto.String(id)}, FrameworkId: &mesos.FrameworkID{Value: proto.String(framework)}}}
 }
 
-// random makes a fact that may or may not fit what is there.
+// random returns a random event, which may refer to objects that the view does not have.
 func random(r *rand.Rand) *protocol.ViewEvent {
 	pick := func(kind string, n int) string { return fmt.Sprintf("%s%d", kind, r.IntN(n)) }
 	f, a, t := pick("f", 4), pick("a", 4), pick("t", 30)
@@ -106,7 +106,7 @@ func random(r *rand.Rand) *protocol.ViewEvent {
 	}
 }
 
-// same compares all that can be read.
+// same checks that two views return the same results from every read method.
 func same(t *testing.T, what string, a, b *View) {
 	t.Helper()
 	for part, ok := range map[string]bool{
@@ -136,7 +136,7 @@ func same(t *testing.T, what string, a, b *View) {
 	sameTasks(t, what, "unreachable tasks", a.UnreachableTasks(), b.UnreachableTasks())
 }
 
-// readAll reads what grows with the cluster.
+// readAll reads all collections whose size grows with the cluster.
 func readAll(v *View) int {
 	return len(v.Tasks()) + len(v.UnreachableTasks()) + len(v.CompletedTasks()) + len(v.Agents()) + len(v.RecoveredAgents()) +
 		len(v.Frameworks()) + len(v.CompletedFrameworks()) + len(v.Offers()) + len(v.InverseOffers()) + len(v.Executors())
@@ -169,7 +169,7 @@ func TestASnapshotAndWhatFollowsMakeTheSameView(t *testing.T) {
 		}
 		replica := New()
 		for range 50 {
-			replica.Apply(random(r)) // what it held before does not matter
+			replica.Apply(random(r)) // the snapshot must replace any earlier contents
 		}
 		for _, e := range v.Events() {
 			replica.Apply(e)
@@ -214,7 +214,7 @@ func TestACloneStaysAsItWas(t *testing.T) {
 
 func TestHistoryIsBounded(t *testing.T) {
 	v := New()
-	const frameworks, tasks, unreachable = 5, 20, 15 // as this leader wants it
+	const frameworks, tasks, unreachable = 5, 20, 15 // history limits published by the leader
 	v.Apply(MasterEvent(&protocol.ViewEvent_Master{MaxCompletedFrameworks: proto.Int32(frameworks),
 		MaxCompletedTasksPerFramework: proto.Int32(tasks), MaxUnreachableTasksPerFramework: proto.Int32(unreachable)}))
 	v.Apply(FrameworkEvent(fact("f")))
@@ -372,7 +372,7 @@ func TestWhatIsEmptyDoesNotBreakIt(t *testing.T) {
 	v.Clone().Events()
 }
 
-// BenchmarkState reads all that grows, at 40,000 agents and 400,000 tasks.
+// BenchmarkState reads all collections of a view with 40,000 agents and 400,000 tasks.
 func BenchmarkState(b *testing.B) {
 	v := New()
 	for i := range 100 {
@@ -391,8 +391,7 @@ func BenchmarkState(b *testing.B) {
 	}
 }
 
-// BenchmarkApply is offers that go, and come anew to another framework, of 10,000
-// agents.
+// BenchmarkApply removes an offer and adds one for another framework, in a view with 10,000 outstanding offers.
 func BenchmarkApply(b *testing.B) {
 	const n = 10_000
 	v := New()

@@ -1,3 +1,2 @@
-// Package allocator holds frameworks' answers to inverse offers, as the operator
-// API shows them.
+// Package allocator holds the messages in which the operator API reports frameworks' responses to inverse offers.
 package allocator

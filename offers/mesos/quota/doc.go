@@ -1,2 +1,2 @@
-// Package quota holds the messages that say what roles are guaranteed and limited to.
+// Package quota holds the messages that describe the resource guarantees and limits of roles.
 package quota
