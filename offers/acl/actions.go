@@ -135,7 +135,7 @@ var actions = map[Action]struct{ objects, text string }{
 }
 
 // firstReleaseActions are the actions that muster's first release supported.
-var first = map[Action]bool{
+var firstReleaseActions = map[Action]bool{
 	RegisterFrameworks: true, RunTasks: true, teardownFrameworks: true, reserveResources: true, unreserveResources: true, createVolumes: true, destroyVolumes: true, resizeVolumes: true,
 	updateQuotas: true, changeWeights: true, updateMaintenanceSchedules: true, startMaintenances: true, stopMaintenances: true, markAgentsGone: true, drainAgents: true, deactivateAgents: true,
 	reactivateAgents: true, GetQuotas: true, ViewRoles: true, SetLogLevel: true, ManageCluster: true,
@@ -143,7 +143,7 @@ var first = map[Action]bool{
 
 // deprecatedNames maps old Mesos action names to current ones. Operators' files still use the old names, and so does
 // Mesos's own template.
-var former = map[string]Action{"shutdown_frameworks": teardownFrameworks, "get_weights": ViewRoles}
+var deprecatedNames = map[string]Action{"shutdown_frameworks": teardownFrameworks, "get_weights": ViewRoles}
 
 // endpoints lists the paths that a get_endpoints ACL can name.
 // Mesos: src/common/authorization.cpp.

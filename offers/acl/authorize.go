@@ -34,7 +34,7 @@ func (r *Rules) AuthorizeTask(f *mesos.FrameworkInfo, t *mesos.TaskInfo, e *meso
 // has no ACL and would be allowed by default, the run_tasks ACLs apply instead. Otherwise a principal that may run
 // tasks only as "nobody" could use the agent API to become root.
 func (r *Rules) AuthorizeLaunch(principal string, do Action, user string) error {
-	if r != nil && r.otherwise(do) && len(r.Of[do]) == 0 {
+	if r != nil && r.allowsByDefault(do) && len(r.Of[do]) == 0 {
 		do = RunTasks
 	}
 	name, known := UserName(user)

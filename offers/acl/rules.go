@@ -23,7 +23,9 @@ type Rules struct {
 // allowsByDefault reports whether an action is allowed when no rule matches. The first release had no ACLs for most
 // reads or for container calls, and allowed them to every authenticated client. For compatibility, they stay allowed as
 // long as the rules use only that release's actions.
-func (r *Rules) otherwise(do Action) bool { return r.Permissive || !r.Whole && !first[do] }
+func (r *Rules) allowsByDefault(do Action) bool {
+	return r.Permissive || !r.Whole && !firstReleaseActions[do]
+}
 
 // Rule allows or denies an action for some principals and objects.
 type Rule struct{ Principals, Objects Entity }
@@ -49,7 +51,7 @@ func Parse(text []byte) (*Rules, error) {
 			}
 			continue
 		}
-		do := cmp.Or(former[name], Action(name))
+		do := cmp.Or(deprecatedNames[name], Action(name))
 		kind, known := actions[do]
 		if !known {
 			return nil, fmt.Errorf("ACLs: %s: there are none of this name", name)
@@ -64,18 +66,18 @@ func Parse(text []byte) (*Rules, error) {
 			if !named || !complete || len(entities) != 2 || !principals.valid() || !objects.valid() {
 				return nil, fmt.Errorf("ACLs: %s[%d]: expecting 'principals' and '%s', each with 'values' or a 'type' ANY or NONE", name, i, kind.objects)
 			}
-			if err := heeded(do, objects); err != nil {
+			if err := checkEnforceable(do, objects); err != nil {
 				return nil, fmt.Errorf("ACLs: %s[%d]: %s: %w", name, i, kind.objects, err)
 			}
 			r.Of[do] = append(r.Of[do], Rule{principals, objects})
-			r.Whole = r.Whole || !first[do]
+			r.Whole = r.Whole || !firstReleaseActions[do]
 		}
 	}
 	return r, nil
 }
 
 // checkEnforceable rejects a rule that would have no effect.
-func heeded(do Action, objects Entity) error {
+func checkEnforceable(do Action, objects Entity) error {
 	if do == registerAgents && objects.Type == "NONE" {
 		return errors.New("agents register as members of the cluster: tokens and members' roles say who does")
 	}
@@ -96,7 +98,7 @@ func (e Entity) valid() bool {
 func (e Entity) some() bool { return e.Type == "" || e.Type == "SOME" }
 
 // matches reports whether the entity covers value. An empty value means "any" and matches only ANY and NONE.
-func (e Entity) fits(value string) bool {
+func (e Entity) matches(value string) bool {
 	return !e.some() || value != "" && slices.ContainsFunc(e.Values, func(v string) bool {
 		above, below := strings.CutSuffix(v, "/%") // "role/%" matches all descendants of the role
 		return v == value || below && strings.HasPrefix(value, above+"/")
@@ -118,7 +120,9 @@ func (r *Rules) Authorize(principal string, do Action, objects ...string) error 
 }
 
 // Restricts reports whether any rule, or the default, can deny an action.
-func (r *Rules) Restricts(do Action) bool { return r != nil && (len(r.Of[do]) > 0 || !r.otherwise(do)) }
+func (r *Rules) Restricts(do Action) bool {
+	return r != nil && (len(r.Of[do]) > 0 || !r.allowsByDefault(do))
+}
 
 // Allows reports whether a principal may perform an action on an object. An empty principal is an anonymous client, and
 // an empty object means any object.
@@ -127,11 +131,11 @@ func (r *Rules) Allows(principal string, do Action, object string) bool {
 		return true
 	}
 	for _, rule := range r.Of[do] {
-		if rule.Principals.fits(principal) && rule.Objects.fits(object) {
+		if rule.Principals.matches(principal) && rule.Objects.matches(object) {
 			return rule.Principals.Type != "NONE" && rule.Objects.Type != "NONE"
 		}
 	}
-	return r.otherwise(do)
+	return r.allowsByDefault(do)
 }
 
 // Unlimited reports whether a principal may perform an action on every object.
@@ -140,9 +144,9 @@ func (r *Rules) Unlimited(principal string, do Action) bool {
 		return true
 	}
 	for _, rule := range r.Of[do] {
-		if rule.Principals.fits(principal) {
+		if rule.Principals.matches(principal) {
 			return rule.Principals.Type != "NONE" && rule.Objects.Type == "ANY"
 		}
 	}
-	return r.otherwise(do)
+	return r.allowsByDefault(do)
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestACLsThatWouldNotBeHeededAreRefused(t *testing.T) {
+func TestParseRejectsUnenforceableACLs(t *testing.T) {
 	for text, want := range map[string]string{
 		`[]`:                  "ACLs",
 		`{"permissive":"no"}`: "permissive",
@@ -26,7 +26,7 @@ func TestACLsThatWouldNotBeHeededAreRefused(t *testing.T) {
 }
 
 // As in Mesos, the first matching rule decides, and an anonymous client matches only ANY and NONE.
-func TestFirstACLThatFitsDecides(t *testing.T) {
+func TestFirstMatchingACLDecides(t *testing.T) {
 	a, err := Parse([]byte(`{"run_tasks":[
 		{"principals":{"values":["ann"]},"users":{"values":["root","ann"]}},
 		{"principals":{"type":"NONE"},"users":{"values":["nobody"]}},
@@ -49,7 +49,7 @@ func TestFirstACLThatFitsDecides(t *testing.T) {
 
 // The test parses Mesos's own ACL template, which uses the deprecated name get_weights, and then a rule for every
 // action.
-func TestAllOfMesossACLsAreKnown(t *testing.T) {
+func TestParseAcceptsAllMesosACLs(t *testing.T) {
 	const template = `{"permissive": false,
 		"register_frameworks": [{"principals": {"type": "ANY"}, "roles": {"type": "ANY"}}], "run_tasks": [{"principals": {"type": "ANY"}, "users": {"type": "ANY"}}],
 		"teardown_frameworks": [{"principals": {"type": "ANY"}, "framework_principals": {"type": "ANY"}}],
@@ -79,7 +79,7 @@ func TestAllOfMesossACLsAreKnown(t *testing.T) {
 }
 
 // Rules written for the first release must keep their meaning.
-func TestRulesWithoutReadingLeaveItToAll(t *testing.T) {
+func TestFirstReleaseRulesStillAllowReads(t *testing.T) {
 	const old = `"permissive": false, "manage_cluster": [{"principals": {"values": ["ops"]}, "nodes": {"type": "ANY"}}]`
 	for text, reads := range map[string]bool{`{` + old + `}`: true, `{` + old + `, "view_tasks": [{"principals": {"values": ["ops"]}, "users": {"type": "ANY"}}]}`: false} {
 		r, err := Parse([]byte(text))
@@ -95,7 +95,7 @@ func TestRulesWithoutReadingLeaveItToAll(t *testing.T) {
 	}
 }
 
-func TestWhoMayRunTasksAsSomebodyLaunchesContainersAsHim(t *testing.T) {
+func TestContainerLaunchFallsBackToRunTasksACL(t *testing.T) {
 	const tasks = `"run_tasks":[{"principals":{"values":["ann"]},"users":{"values":["nobody"]}},{"principals":{"values":["ann"]},"users":{"type":"NONE"}}]`
 	for text, want := range map[string]bool{
 		`{` + tasks + `}`: false,

@@ -44,7 +44,7 @@ func (c Set) Resources(res resource.Set) []*mesos.Resource {
 }
 
 // downgradeResources applies Resources to a list reported by an agent. It returns nil if the list is invalid.
-func (c Set) rewrite(rs []*mesos.Resource) []*mesos.Resource {
+func (c Set) downgradeResources(rs []*mesos.Resource) []*mesos.Resource {
 	if len(rs) == 0 || c.ReadsAll() {
 		return rs
 	}
@@ -65,7 +65,7 @@ func (c Set) TaskStatus(s *mesos.TaskStatus) *mesos.TaskStatus {
 	s = task.CopyStatus(s)
 	s.State = state.Enum()
 	if limited {
-		s.Limitation = &mesos.TaskResourceLimitation{Resources: c.rewrite(s.GetLimitation().GetResources())}
+		s.Limitation = &mesos.TaskResourceLimitation{Resources: c.downgradeResources(s.GetLimitation().GetResources())}
 	}
 	return s
 }
@@ -76,7 +76,7 @@ func (c Set) OperationStatus(s *mesos.OperationStatus) *mesos.OperationStatus {
 		return s
 	}
 	s = proto.CloneOf(s)
-	s.ConvertedResources = c.rewrite(s.GetConvertedResources())
+	s.ConvertedResources = c.downgradeResources(s.GetConvertedResources())
 	return s
 }
 

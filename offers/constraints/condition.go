@@ -12,17 +12,17 @@ import (
 type Condition struct {
 	name   string // attribute name; unused for a pseudo-attribute
 	pseudo scheduler.AttributeConstraint_Selector_PseudoattributeType
-	test   test
+	op     operator
 	text   string         // value to compare with, or the source of the pattern
 	match  *regexp.Regexp // compiled pattern, anchored to match the whole value
 	not    bool           // the predicate is negated
 }
 
 // operator is the comparison that a condition applies to the value.
-type test int
+type operator int
 
 const (
-	exists test = iota
+	exists operator = iota
 	equals
 	matches
 )
@@ -49,14 +49,14 @@ func compileCondition(limits PatternLimits, c *scheduler.AttributeConstraint) (C
 	case *scheduler.AttributeConstraint_Predicate_NotExists_:
 		out.not = true
 	case *scheduler.AttributeConstraint_Predicate_TextEquals_:
-		out.test, out.text = equals, p.TextEquals.GetValue()
+		out.op, out.text = equals, p.TextEquals.GetValue()
 	case *scheduler.AttributeConstraint_Predicate_TextNotEquals_:
-		out.test, out.text, out.not = equals, p.TextNotEquals.GetValue(), true
+		out.op, out.text, out.not = equals, p.TextNotEquals.GetValue(), true
 	case *scheduler.AttributeConstraint_Predicate_TextMatches_:
-		out.test, out.text = matches, p.TextMatches.GetRegex()
+		out.op, out.text = matches, p.TextMatches.GetRegex()
 		out.match, err = limits.compile(out.text)
 	case *scheduler.AttributeConstraint_Predicate_TextNotMatches_:
-		out.test, out.text, out.not = matches, p.TextNotMatches.GetRegex(), true
+		out.op, out.text, out.not = matches, p.TextNotMatches.GetRegex(), true
 		out.match, err = limits.compile(out.text)
 	default:
 		return out, mesos.Error("Unknown predicate type")
@@ -72,11 +72,11 @@ func (c *Condition) holds(o *Agent) bool {
 	switch {
 	case !there:
 		return c.not
-	case c.test == exists:
+	case c.op == exists:
 		return !c.not
 	case !text:
 		return true
-	case c.test == equals:
+	case c.op == equals:
 		return (value == c.text) != c.not
 	}
 	return c.match.MatchString(value) != c.not
@@ -108,12 +108,12 @@ func (c *Condition) String() string {
 	if c.pseudo != scheduler.AttributeConstraint_Selector_UNKNOWN {
 		subject = c.pseudo.String()
 	}
-	verbs := [...][2]string{exists: {"exists", "does not exist"}, equals: {"is", "is not"}, matches: {"matches", "does not match"}}[c.test]
+	verbs := [...][2]string{exists: {"exists", "does not exist"}, equals: {"is", "is not"}, matches: {"matches", "does not match"}}[c.op]
 	verb := verbs[0]
 	if c.not {
 		verb = verbs[1]
 	}
-	if c.test == exists {
+	if c.op == exists {
 		return subject + " " + verb
 	}
 	return fmt.Sprintf("%s %s %q", subject, verb, c.text)

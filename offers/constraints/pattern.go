@@ -27,50 +27,50 @@ const instructionBytes = 8
 func (l PatternLimits) compile(pattern string) (*regexp.Regexp, error) {
 	l = PatternLimits{ProgramSize: cmp.Or(l.ProgramSize, 100), Memory: cmp.Or(l.Memory, 4096)}
 	if len(pattern) > l.Memory {
-		return nil, failed(pattern, "pattern too large - compile failed")
+		return nil, compileError(pattern, "pattern too large - compile failed")
 	}
 	parsed, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
 		if e := (*syntax.Error)(nil); errors.As(err, &e) {
-			return nil, failed(pattern, e.Code.String()+": "+e.Expr)
+			return nil, compileError(pattern, e.Code.String()+": "+e.Expr)
 		}
-		return nil, failed(pattern, err.Error())
+		return nil, compileError(pattern, err.Error())
 	}
 	// Nested repetitions multiply in size, so check an estimate before they are expanded.
-	if err := l.admit(pattern, instructions(parsed)); err != nil {
+	if err := l.checkSize(pattern, instructions(parsed)); err != nil {
 		return nil, err
 	}
 	program, err := syntax.Compile(parsed.Simplify())
 	if err != nil {
-		return nil, failed(pattern, err.Error())
+		return nil, compileError(pattern, err.Error())
 	}
 	size := 0
 	for i := range program.Inst {
 		size += max(1, len(program.Inst[i].Rune)/2)
 	}
-	if err := l.admit(pattern, size); err != nil {
+	if err := l.checkSize(pattern, size); err != nil {
 		return nil, err
 	}
 	// Wrap the parsed form, because the source text may end in an unterminated \Q.
 	whole, err := regexp.Compile(`\A(?:` + parsed.String() + `)\z`)
 	if err != nil {
-		return nil, failed(pattern, err.Error())
+		return nil, compileError(pattern, err.Error())
 	}
 	return whole, nil
 }
 
 // checkSize returns an error if a program's size exceeds the limits.
-func (l PatternLimits) admit(pattern string, size int) error {
+func (l PatternLimits) checkSize(pattern string, size int) error {
 	switch {
 	case size > l.Memory/instructionBytes:
-		return failed(pattern, "pattern too large - compile failed")
+		return compileError(pattern, "pattern too large - compile failed")
 	case size > l.ProgramSize:
 		return mesos.Errorf("Regex '%s' is too complex: program size of %d is larger than maximum of %d allowed", pattern, size, l.ProgramSize)
 	}
 	return nil
 }
 
-func failed(pattern, why string) error {
+func compileError(pattern, why string) error {
 	return mesos.Errorf("Failed to construct regex from pattern '%.200s': %s", pattern, why)
 }
 

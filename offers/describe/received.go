@@ -53,7 +53,7 @@ func fromGateway(msg *protocol.GatewayToMaster) string {
 		return strings.TrimSpace(fmt.Sprintf("%s %s %s %s", kind, m.Subscribe.GetSessionId(), info.GetName(), info.GetId().GetValue()))
 	case *protocol.GatewayToMaster_Call:
 		call := m.Call.GetCall()
-		return fmt.Sprintf("%s %s of %s%s", m.Call.GetSessionId(), call.GetType(), call.GetFrameworkId().GetValue(), named(call))
+		return fmt.Sprintf("%s %s of %s%s", m.Call.GetSessionId(), call.GetType(), call.GetFrameworkId().GetValue(), callArguments(call))
 	case *protocol.GatewayToMaster_Operate:
 		if k := m.Operate.GetKill(); k != nil {
 			return fmt.Sprintf("OPERATE KILL %s of %s", k.GetTaskId().GetValue(), k.GetFrameworkId().GetValue())
@@ -70,7 +70,7 @@ func fromGateway(msg *protocol.GatewayToMaster) string {
 }
 
 // callArguments formats the offers, tasks and operations that a call refers to.
-func named(call *scheduler.Call) string {
+func callArguments(call *scheduler.Call) string {
 	var out []string
 	for _, ids := range [][]*mesos.OfferID{call.GetAccept().GetOfferIds(), call.GetDecline().GetOfferIds()} {
 		for _, id := range ids {

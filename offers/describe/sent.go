@@ -88,7 +88,7 @@ func (d Messages) Unavailability(u *mesos.Unavailability) string {
 }
 
 // joinFormatted formats each element of list and joins the results with commas.
-func each[T any](list []T, write func(T) string) string {
+func joinFormatted[T any](list []T, write func(T) string) string {
 	out := make([]string, len(list))
 	for i, v := range list {
 		out[i] = write(v)
@@ -103,7 +103,7 @@ func toAgent(msg *protocol.MasterToAgent) string {
 	case *protocol.MasterToAgent_Refused:
 		return fmt.Sprintf("REFUSED gone=%t %s", m.Refused.GetGone(), m.Refused.GetMessage())
 	case *protocol.MasterToAgent_RunTask:
-		tasks := each(m.RunTask.GetTasks(), func(t *mesos.TaskInfo) string {
+		tasks := joinFormatted(m.RunTask.GetTasks(), func(t *mesos.TaskInfo) string {
 			return t.GetTaskId().GetValue() + " with " + resource.Of(t.GetResources()...).String()
 		})
 		executor := ""
@@ -124,7 +124,7 @@ func toAgent(msg *protocol.MasterToAgent) string {
 	case *protocol.MasterToAgent_UpdateFramework:
 		return "UPDATE FRAMEWORK " + m.UpdateFramework.GetFramework().GetId().GetValue()
 	case *protocol.MasterToAgent_Reconcile:
-		return "RECONCILE " + each(m.Reconcile.GetTasks(), func(t *protocol.Reconcile_Task) string { return t.GetTaskId().GetValue() })
+		return "RECONCILE " + joinFormatted(m.Reconcile.GetTasks(), func(t *protocol.Reconcile_Task) string { return t.GetTaskId().GetValue() })
 	case *protocol.MasterToAgent_FrameworkMessage:
 		return fmt.Sprintf("MESSAGE to %s: %s", m.FrameworkMessage.GetExecutorId().GetValue(), m.FrameworkMessage.GetData())
 	case *protocol.MasterToAgent_ApplyOperation:
@@ -174,11 +174,11 @@ func (d Messages) event(e *scheduler.Event) string {
 	case scheduler.Event_SUBSCRIBED:
 		return kind + e.GetSubscribed().GetFrameworkId().GetValue()
 	case scheduler.Event_OFFERS:
-		return kind + each(e.GetOffers().GetOffers(), d.offer)
+		return kind + joinFormatted(e.GetOffers().GetOffers(), d.offer)
 	case scheduler.Event_RESCIND:
 		return kind + e.GetRescind().GetOfferId().GetValue()
 	case scheduler.Event_INVERSE_OFFERS:
-		return kind + each(e.GetInverseOffers().GetInverseOffers(), func(o *mesos.InverseOffer) string {
+		return kind + joinFormatted(e.GetInverseOffers().GetInverseOffers(), func(o *mesos.InverseOffer) string {
 			return fmt.Sprintf("%s(agent %s %s)", o.GetId().GetValue(), o.GetAgentId().GetValue(), d.Unavailability(o.GetUnavailability()))
 		})
 	case scheduler.Event_RESCIND_INVERSE_OFFER:

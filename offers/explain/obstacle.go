@@ -20,7 +20,7 @@ const (
 )
 
 // inactiveDetails explains, for each inactive standing, why the framework receives no offers.
-var inactive = map[Standing]string{
+var inactiveDetails = map[Standing]string{
 	Away:         "the node that holds its event stream has lost the leader: it is offered nothing until that is back",
 	Awaited:      "the leader is new, and the node that holds its event stream has not announced it yet",
 	Admitting:    "its subscription is on its way into the registry",
@@ -43,13 +43,13 @@ func (s Situation) Obstacles() []*protocol.Explanation_Finding {
 		out = append(out, &protocol.Explanation_Finding{Reason: proto.String(reason), Detail: proto.String(detail)})
 	}
 	if s.Standing != Active {
-		add("not_active", inactive[s.Standing])
+		add("not_active", inactiveDetails[s.Standing])
 	}
 	if s.Suppressed {
 		add("suppressed", "it has suppressed offers for the role, until it sends REVIVE")
 	}
 	if s.Awaiting > 0 {
-		add("awaiting_agents", fmt.Sprintf("nobody is offered anything until %s back after the change of leaders", count(s.Awaiting, "more agent is", "more agents are")))
+		add("awaiting_agents", fmt.Sprintf("nobody is offered anything until %s back after the change of leaders", pluralize(s.Awaiting, "more agent is", "more agents are")))
 	}
 	if s.Agents == 0 {
 		add("no_agents", "no agent is registered")

@@ -11,7 +11,7 @@ import (
 )
 
 // reasonPhrases maps each allocator reason to a phrase that completes the sentence "N agents are …".
-var sayings = map[string]string{
+var reasonPhrases = map[string]string{
 	allocator.Due.String():         "about to be offered to it, unless others come first",
 	allocator.Taken.String():       "in use or offered, with all that it could have",
 	allocator.Inactive.String():    "not offered to anybody",
@@ -32,7 +32,7 @@ var sayings = map[string]string{
 func Verdict(r *protocol.Explanation_Role) string {
 	var out []string
 	if o := r.GetOutstanding(); o.GetOffers() > 0 {
-		out = append(out, fmt.Sprintf("It has not answered %s with %s, the oldest for %s.", count(int(o.GetOffers()), "offer", "offers"), describe.Resources(o.GetResources()),
+		out = append(out, fmt.Sprintf("It has not answered %s with %s, the oldest for %s.", pluralize(int(o.GetOffers()), "offer", "offers"), describe.Resources(o.GetResources()),
 			time.Duration(o.GetOldestSeconds()*float64(time.Second)).Round(time.Second)))
 	}
 	if len(r.GetFindings()) == 0 {
@@ -46,9 +46,9 @@ func Verdict(r *protocol.Explanation_Role) string {
 	for _, finding := range r.GetFindings() {
 		total += int(finding.GetAgents())
 	}
-	text := fmt.Sprintf("%s %s", count(total, "agent is", "agents are"), sayings[first.GetReason()])
+	text := fmt.Sprintf("%s %s", pluralize(total, "agent is", "agents are"), reasonPhrases[first.GetReason()])
 	if int(first.GetAgents()) < total {
-		text = fmt.Sprintf("Of %d agents %s %s", total, count(int(first.GetAgents()), "is", "are"), sayings[first.GetReason()])
+		text = fmt.Sprintf("Of %d agents %s %s", total, pluralize(int(first.GetAgents()), "is", "are"), reasonPhrases[first.GetReason()])
 	}
 	if first.Detail != nil {
 		text += " (" + first.GetDetail() + ")"
@@ -60,7 +60,7 @@ func Verdict(r *protocol.Explanation_Role) string {
 }
 
 // pluralize formats n followed by the singular or plural phrase.
-func count(n int, one, many string) string {
+func pluralize(n int, one, many string) string {
 	if n == 1 {
 		return "1 " + one
 	}

@@ -11,7 +11,7 @@ import (
 	"muster/offers/protocol"
 )
 
-func TestVerdictNamesWhatKeepsAllAway(t *testing.T) {
+func TestVerdictNamesObstacleToAllOffers(t *testing.T) {
 	for _, c := range []struct {
 		s    Situation
 		want string
@@ -27,7 +27,7 @@ func TestVerdictNamesWhatKeepsAllAway(t *testing.T) {
 	}
 }
 
-func TestVerdictIsAboutMostAgents(t *testing.T) {
+func TestVerdictDescribesLargestFinding(t *testing.T) {
 	finding := func(r allocator.Reason, agents uint32) *protocol.Explanation_Finding {
 		return &protocol.Explanation_Finding{Reason: proto.String(r.String()), Agents: proto.Uint32(agents)}
 	}
@@ -37,7 +37,7 @@ func TestVerdictIsAboutMostAgents(t *testing.T) {
 	}
 }
 
-func TestLooksOfASecond(t *testing.T) {
+func TestLimitAllowsMaxLooksPerSecond(t *testing.T) {
 	l, now := Limit{}, time.Unix(1000, 0)
 	if !l.Allow(now, MaxLooks) || l.Allow(now, 1) || !l.Allow(now.Add(time.Second), 1) {
 		t.Error("as many looks are allowed as MaxLooks in a second, and again in the next")

@@ -2,7 +2,7 @@ package mesos
 
 import "testing"
 
-func TestSizesAreReadAsMesosWritesThem(t *testing.T) {
+func TestParseBytesAcceptsMesosFormat(t *testing.T) {
 	for text, want := range map[string]int64{"0B": 0, "1B": 1, "4KB": 4096, "64MB": 64 << 20, "2GB": 2 << 30, " 1TB ": 1 << 40} {
 		if got, err := ParseBytes(text); err != nil || got != want {
 			t.Errorf("%q: %d %v", text, got, err)

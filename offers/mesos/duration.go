@@ -51,7 +51,7 @@ func FormatDuration(d time.Duration) string {
 func readDuration(text string, v reflect.Value) *fieldError {
 	d, ok := ParseDuration(text)
 	if !ok {
-		return &fieldError{problem: "not a duration: '" + clip(text) + "'"}
+		return &fieldError{problem: "not a duration: '" + truncate(text) + "'"}
 	}
 	inner := reflect.New(v.Type().Elem())
 	inner.Elem().FieldByName("Seconds").SetInt(int64(d / time.Second))

@@ -7,7 +7,7 @@ import (
 	"muster/offers/mesos"
 )
 
-func TestDurationsAreReadAsMesosWritesThem(t *testing.T) {
+func TestParseDurationAcceptsMesosFormat(t *testing.T) {
 	for text, d := range map[string]time.Duration{
 		"15mins": 15 * time.Minute, "5secs": 5 * time.Second, "1weeks": 7 * 24 * time.Hour, "3days": 72 * time.Hour,
 		"90mins": 90 * time.Minute, "1500ms": 1500 * time.Millisecond, "1ns": 1, "0ns": 0, "-2hrs": -2 * time.Hour,

@@ -17,10 +17,10 @@ func (c *ContainerInfo) Told() *ContainerInfo {
 		return c
 	}
 	c = proto.CloneOf(c)
-	c.GetMesos().GetImage().GetDocker().GetConfig().forget()
+	c.GetMesos().GetImage().GetDocker().GetConfig().clearValue()
 	for _, v := range c.GetVolumes() {
-		v.GetImage().GetDocker().GetConfig().forget()
-		v.GetSource().GetSecret().forget()
+		v.GetImage().GetDocker().GetConfig().clearValue()
+		v.GetSource().GetSecret().clearValue()
 	}
 	return c
 }
@@ -33,7 +33,7 @@ func (c *CommandInfo) Told() *CommandInfo {
 	}
 	c = proto.CloneOf(c)
 	for _, v := range c.GetEnvironment().GetVariables() {
-		v.GetSecret().forget()
+		v.GetSecret().clearValue()
 	}
 	return c
 }
@@ -61,7 +61,7 @@ func (e *ExecutorInfo) Told() *ExecutorInfo {
 	return e
 }
 
-func (s *Secret) forget() {
+func (s *Secret) clearValue() {
 	if s != nil {
 		s.Value = nil
 	}

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-func TestWhatIsToldHoldsNoSecret(t *testing.T) {
+func TestToldRemovesSecretValues(t *testing.T) {
 	secret := func() *Secret {
 		return &Secret{Type: Secret_VALUE.Enum(), Value: &Secret_Value{Data: []byte("s3cret")}}
 	}

@@ -19,7 +19,7 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-func TestMarshalJSONWritesWhatMesosWrites(t *testing.T) {
+func TestMarshalJSONMatchesMesos(t *testing.T) {
 	for name, c := range map[string]struct {
 		message proto.Message
 		want    string
@@ -92,7 +92,7 @@ func TestMarshalJSONWritesWhatMesosWrites(t *testing.T) {
 	}
 }
 
-func TestUnmarshalJSONForgivesWhatMesosForgives(t *testing.T) {
+func TestUnmarshalJSONIsAsLenientAsMesos(t *testing.T) {
 	for name, c := range map[string]struct {
 		text string
 		want proto.Message
@@ -142,7 +142,7 @@ func drain(seconds int64, nanos int32) *master.Call_DrainAgent {
 	}
 }
 
-func TestUnmarshalJSONNamesWhatDoesNotFit(t *testing.T) {
+func TestUnmarshalJSONErrorsNameTheField(t *testing.T) {
 	deep := strings.Repeat(`{"parent":`, 200) + "{}" + strings.Repeat("}", 200)
 	for name, c := range map[string]struct {
 		text string
@@ -190,7 +190,7 @@ func TestUnmarshalJSONNamesWhatDoesNotFit(t *testing.T) {
 	}
 }
 
-func TestSyntaxErrorsCanBeToldFromOthers(t *testing.T) {
+func TestSyntaxErrorsAreDistinguishable(t *testing.T) {
 	var syntax *mesos.SyntaxError
 	if err := mesos.UnmarshalJSON([]byte(`{`), &scheduler.Call{}); !errors.As(err, &syntax) {
 		t.Errorf("truncated: %v", err)
@@ -201,7 +201,7 @@ func TestSyntaxErrorsCanBeToldFromOthers(t *testing.T) {
 	}
 }
 
-func TestUnmarshalBoundsAndChecks(t *testing.T) {
+func TestUnmarshalLimitsDepthAndChecksRequiredFields(t *testing.T) {
 	deep := &mesos.ContainerID{Value: proto.String("a")}
 	for range 150 {
 		deep = &mesos.ContainerID{Value: proto.String("a"), Parent: deep}
@@ -237,7 +237,7 @@ func TestUnmarshalBoundsAndChecks(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoGeneratedMessageIsRefused(t *testing.T) {
+func TestNilMessagesAreHandled(t *testing.T) {
 	if _, err := mesos.MarshalJSON(nil); err == nil {
 		t.Error("nil was written")
 	}
@@ -249,7 +249,7 @@ func TestWhatIsNoGeneratedMessageIsRefused(t *testing.T) {
 	}
 }
 
-func TestErrorsInAFieldCountFromItsBeginning(t *testing.T) {
+func TestUnmarshalFieldOffsetsAreRelativeToInput(t *testing.T) {
 	for text, at := range map[string]int64{`[{"hostname" "a"}]`: 14, `[{"hostname":"a"}`: 17, "": 0} {
 		var syntax *mesos.SyntaxError
 		err := mesos.UnmarshalField([]byte(text), "machines", &master.Call_StartMaintenance{})

@@ -60,7 +60,7 @@ func UnmarshalSetting(text string, m proto.Message) error {
 }
 
 func unmarshal(b []byte, m proto.Message, strict bool) error {
-	p, v, err := open(m)
+	p, v, err := reflectMessage(m)
 	if err != nil {
 		return fmt.Errorf("read JSON: %w", err)
 	}
@@ -104,10 +104,10 @@ func readMessage(s *scanner, p *plan, v reflect.Value, depth int) *fieldError {
 		s.expect(':')
 		f := p.byName[string(name)]
 		if f == nil && p.duration { // e.g. DurationInfo's 'nanoseconds'; skipping it would yield a zero duration
-			return &fieldError{problem: "not a duration: '" + clip(string(name)) + "' is none of its fields, 'seconds' and 'nanos'"}
+			return &fieldError{problem: "not a duration: '" + truncate(string(name)) + "' is none of its fields, 'seconds' and 'nanos'"}
 		}
 		if f == nil && s.strict {
-			return &fieldError{path: clip(string(name)), problem: "unknown: it is one of " + p.names()}
+			return &fieldError{path: truncate(string(name)), problem: "unknown: it is one of " + p.names()}
 		}
 		if f == nil || s.peek() == 'n' {
 			s.skip()
@@ -270,7 +270,7 @@ func (f *field) readEnum(s *scanner, v reflect.Value) (bool, *fieldError) {
 	number, known := f.enum.byName[name]
 	if !known {
 		if f.required {
-			return true, &fieldError{problem: "unknown value '" + clip(name) + "'"}
+			return true, &fieldError{problem: "unknown value '" + truncate(name) + "'"}
 		}
 		return false, nil
 	}
@@ -285,7 +285,7 @@ func readBool(s *scanner, v reflect.Value) *fieldError {
 		v.SetBool(token == "true")
 		return nil
 	}
-	return &fieldError{problem: "not a boolean: " + clip(token)}
+	return &fieldError{problem: "not a boolean: " + truncate(token)}
 }
 
 func (f *field) readNumber(s *scanner, v reflect.Value) *fieldError {
@@ -305,10 +305,10 @@ func (f *field) readNumber(s *scanner, v reflect.Value) *fieldError {
 		}
 	}
 	if quoted && (token == "" || strings.TrimLeft(token[:1], "-0123456789") != "" || !json.Valid([]byte(token))) {
-		return &fieldError{problem: "not a number: '" + clip(token) + "'"}
+		return &fieldError{problem: "not a number: '" + truncate(token) + "'"}
 	}
 	if !setNumber(v, token) {
-		return &fieldError{problem: "number out of range: " + clip(token)}
+		return &fieldError{problem: "number out of range: " + truncate(token)}
 	}
 	return nil
 }
@@ -367,7 +367,7 @@ func unexpected(s *scanner) *fieldError {
 }
 
 // truncate shortens client input for use in an error message.
-func clip(s string) string {
+func truncate(s string) string {
 	if len(s) > 64 {
 		return s[:64] + "..."
 	}

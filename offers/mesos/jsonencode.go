@@ -24,7 +24,7 @@ func MarshalJSON(m proto.Message) ([]byte, error) {
 
 // AppendJSON appends the JSON encoding of m to dst. See MarshalJSON.
 func AppendJSON(dst []byte, m proto.Message) ([]byte, error) {
-	p, v, err := open(m)
+	p, v, err := reflectMessage(m)
 	if err != nil {
 		return dst, fmt.Errorf("write JSON: %w", err)
 	}
@@ -33,32 +33,32 @@ func AppendJSON(dst []byte, m proto.Message) ([]byte, error) {
 
 // Encoder encodes a sequence of messages of one type. If a message shares a list with the previous one, as tasks often
 // share their resources, the list's JSON is reused. The messages must not be modified while the Encoder is in use.
-type Encoder struct{ lists []written }
+type Encoder struct{ lists []encodedList }
 
 // encodedList caches the JSON encoding of a list.
-type written struct {
+type encodedList struct {
 	list reflect.Value
 	text []byte
 }
 
 // AppendJSON appends the JSON encoding of m to dst. See MarshalJSON.
 func (e *Encoder) AppendJSON(dst []byte, m proto.Message) ([]byte, error) {
-	p, v, err := open(m)
+	p, v, err := reflectMessage(m)
 	if err != nil {
 		return dst, fmt.Errorf("write JSON: %w", err)
 	}
 	if e.lists == nil {
-		e.lists = make([]written, len(p.fields))
+		e.lists = make([]encodedList, len(p.fields))
 	}
 	return appendMessage(dst, p, v, e.lists), nil
 }
 
-func (w *written) is(list reflect.Value) bool {
+func (w *encodedList) is(list reflect.Value) bool {
 	return w.list.IsValid() && w.list.Len() == list.Len() && w.list.Pointer() == list.Pointer()
 }
 
 // reflectMessage returns the plan and the struct value of a generated message.
-func open(m proto.Message) (*plan, reflect.Value, error) {
+func reflectMessage(m proto.Message) (*plan, reflect.Value, error) {
 	v := reflect.ValueOf(m)
 	if v.Kind() != reflect.Pointer || v.Type().Elem().Kind() != reflect.Struct {
 		return nil, v, fmt.Errorf("%T is not a generated message", m)
@@ -69,7 +69,7 @@ func open(m proto.Message) (*plan, reflect.Value, error) {
 
 // appendMessage encodes the struct v. An invalid v represents a nil message. If lists is not nil, it caches the
 // encoding of each list field, by field index.
-func appendMessage(dst []byte, p *plan, v reflect.Value, lists []written) []byte {
+func appendMessage(dst []byte, p *plan, v reflect.Value, lists []encodedList) []byte {
 	dst = append(dst, '{')
 	start := len(dst)
 	for i, f := range p.fields {
@@ -90,7 +90,7 @@ func appendMessage(dst []byte, p *plan, v reflect.Value, lists []written) []byte
 		case !x.IsValid():
 		case lists != nil && f.shape == shapeList:
 			if !lists[i].is(x) {
-				lists[i] = written{x, f.append(lists[i].text[:0], x)}
+				lists[i] = encodedList{x, f.append(lists[i].text[:0], x)}
 			}
 			dst = append(dst, lists[i].text...)
 		default:
@@ -174,8 +174,8 @@ func (f *field) appendList(dst []byte, v reflect.Value) []byte {
 		if dst = f.appendValue(dst, v.Index(i)); len(dst) == value {
 			dst = dst[:before]
 		}
-		if i == sample && i < n-1 {
-			dst = slices.Grow(dst, (len(dst)-start)/sample*(n-i)*9/8)
+		if i == sizeSample && i < n-1 {
+			dst = slices.Grow(dst, (len(dst)-start)/sizeSample*(n-i)*9/8)
 		}
 	}
 	return append(dst, ']')
@@ -183,7 +183,7 @@ func (f *field) appendList(dst []byte, v reflect.Value) []byte {
 
 // sizeSample is the number of list elements that are encoded before space is reserved for the rest. Without this, the
 // buffer for a large cluster's state would be copied several times as it grows.
-const sample = 64
+const sizeSample = 64
 
 func (f *field) appendMap(dst []byte, v reflect.Value) []byte {
 	if v.Len() == 0 {

@@ -109,9 +109,9 @@ func (g generator) text() string {
 	return string(out)
 }
 
-// TestEveryMessageSurvivesItsJSON round-trips random instances of every message type in the API, including the types
+// TestEveryMessageSurvivesJSONRoundTrip round-trips random instances of every message type in the API, including the types
 // that mesos-go lacks.
-func TestEveryMessageSurvivesItsJSON(t *testing.T) {
+func TestEveryMessageSurvivesJSONRoundTrip(t *testing.T) {
 	g := generator{rand.New(rand.NewSource(2))}
 	types := 0
 	protoregistry.GlobalTypes.RangeMessages(func(mt protoreflect.MessageType) bool {
@@ -166,7 +166,7 @@ func checkJSON(t *testing.T, m proto.Message) {
 }
 
 // The test encodes a sequence of tasks, some of which share lists with the previous task.
-func TestListsInCommonAreWrittenAsOthers(t *testing.T) {
+func TestEncoderWithSharedListsMatchesMarshalJSON(t *testing.T) {
 	g := generator{rand.New(rand.NewSource(3))}
 	var encoder mesos.Encoder
 	last, common := &mesos.Task{}, 0

@@ -23,7 +23,7 @@ const maxMissing = 32
 // error that lists their paths, such as "Missing required fields: subscribe.framework_info.user". A required enum whose
 // number has no name counts as missing.
 func CheckRequired(m proto.Message) error {
-	p, v, err := open(m)
+	p, v, err := reflectMessage(m)
 	if err != nil {
 		return fmt.Errorf("check required fields: %w", err)
 	}
@@ -79,13 +79,13 @@ func (c *missing) field(f *field, v reflect.Value) {
 	switch f.shape {
 	case shapeList:
 		for i := 0; i < v.Len() && !c.full(); i++ {
-			if n := c.inside(f, v.Index(i)); n < len(c.paths) {
+			if n := c.checkNested(f, v.Index(i)); n < len(c.paths) {
 				c.prefix(n, f.name+"["+strconv.Itoa(i)+"].")
 			}
 		}
 	case shapeMap:
 		for _, key := range sortedKeys(v) {
-			if n := c.inside(f, v.MapIndex(key)); n < len(c.paths) {
+			if n := c.checkNested(f, v.MapIndex(key)); n < len(c.paths) {
 				c.prefix(n, f.name+"["+key.String()+"].")
 			}
 		}
@@ -99,14 +99,14 @@ func (c *missing) field(f *field, v reflect.Value) {
 		if v.IsNil() {
 			return
 		}
-		if n := c.inside(f, v); n < len(c.paths) {
+		if n := c.checkNested(f, v); n < len(c.paths) {
 			c.prefix(n, f.name+".")
 		}
 	}
 }
 
 // checkNested checks a nested message and returns the index of the first path that it added.
-func (c *missing) inside(f *field, v reflect.Value) int {
+func (c *missing) checkNested(f *field, v reflect.Value) int {
 	n := len(c.paths)
 	c.message(f.message(), v.Elem())
 	return n

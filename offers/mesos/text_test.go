@@ -7,7 +7,7 @@ import (
 	"muster/offers/mesos"
 )
 
-func TestTextIsReadHoweverItWasSaved(t *testing.T) {
+func TestTextDecodesBOMAndUTF16(t *testing.T) {
 	for saved, want := range map[string]string{
 		"a: ä\n": "a: ä\n", "\uFEFFa: ä\n": "a: ä\n", "": "",
 		"\xFF\xFEa\x00:\x00\xE4\x00": "a:ä", "\xFE\xFF\x00a\x00:\x00\xE4": "a:ä",
@@ -18,7 +18,7 @@ func TestTextIsReadHoweverItWasSaved(t *testing.T) {
 	}
 }
 
-func TestSettingsInJSONNameWhatIsMisspelt(t *testing.T) {
+func TestUnmarshalSettingRejectsUnknownFields(t *testing.T) {
 	read := func(text string) error {
 		return mesos.UnmarshalSetting(text, new(mesos.DeviceWhitelist))
 	}

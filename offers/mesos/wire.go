@@ -14,7 +14,7 @@ const maxDepth = 100
 // the nesting depth to maxDepth, drops unknown fields and reports each missing field by its path. An optional enum
 // whose number has no name is left unset, as in C++ and in UnmarshalJSON.
 func Unmarshal(b []byte, m proto.Message) error {
-	p, v, err := open(m)
+	p, v, err := reflectMessage(m)
 	if err != nil {
 		return fmt.Errorf("read protobuf: %w", err)
 	}

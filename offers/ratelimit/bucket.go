@@ -19,7 +19,7 @@ func (r Rate) interval() time.Duration { return time.Duration(float64(time.Secon
 type Bucket struct{ full time.Time }
 
 // waitTime returns the time until a token is available, or 0 if one is available now.
-func (b *Bucket) lacks(now time.Time, r Rate) time.Duration {
+func (b *Bucket) waitTime(now time.Time, r Rate) time.Duration {
 	if r.QPS <= 0 || !b.full.After(now) {
 		return 0
 	}
@@ -27,7 +27,7 @@ func (b *Bucket) lacks(now time.Time, r Rate) time.Duration {
 }
 
 // consume removes one token. The caller must have checked that one is available.
-func (b *Bucket) take(now time.Time, r Rate) {
+func (b *Bucket) consume(now time.Time, r Rate) {
 	if r.QPS <= 0 {
 		return
 	}

@@ -46,19 +46,19 @@ func (l *Limiter) Take(now time.Time, t scheduler.Call_Type, framework, principa
 			b = &Bucket{}
 			l.ofPrincipal[principal] = b
 		}
-		if wait := b.lacks(now, rate); wait > 0 {
+		if wait := b.waitTime(now, rate); wait > 0 {
 			return fmt.Sprintf("Frameworks of principal '%s' make more than %g calls a second", principal, rate.QPS), wait
 		}
-		b.take(now, rate)
+		b.consume(now, rate)
 		return "", 0
 	}
-	if wait := own.lacks(now, l.framework); wait > 0 {
+	if wait := own.waitTime(now, l.framework); wait > 0 {
 		return fmt.Sprintf("Framework %s makes more than %g calls a second", framework, l.framework.QPS), wait
 	}
-	if wait := l.ofOthers.lacks(now, l.others); wait > 0 {
+	if wait := l.ofOthers.waitTime(now, l.others); wait > 0 {
 		return fmt.Sprintf("Frameworks whose principal has no rate of its own make more than %g calls a second", l.others.QPS), wait
 	}
-	own.take(now, l.framework)
-	l.ofOthers.take(now, l.others)
+	own.consume(now, l.framework)
+	l.ofOthers.consume(now, l.others)
 	return "", 0
 }

@@ -18,7 +18,7 @@ func calls(l *Limiter, own *Bucket, from time.Time, length, step time.Duration) 
 	return n
 }
 
-func TestRateInTheLongRunAndAfterAPause(t *testing.T) {
+func TestSustainedRateAndBurst(t *testing.T) {
 	l, own, start := New(Rate{QPS: 10, Capacity: 5}, nil, Rate{}), &Bucket{}, time.Unix(1000, 0)
 	if n := calls(l, own, start, 10*time.Second, time.Millisecond); n < 100 || n > 105 {
 		t.Errorf("%d calls in 10 s at 10 a second, 5 at once", n)
@@ -28,7 +28,7 @@ func TestRateInTheLongRunAndAfterAPause(t *testing.T) {
 	}
 }
 
-func TestWhoWaitsAsToldIsServed(t *testing.T) {
+func TestCallSucceedsAfterReturnedWait(t *testing.T) {
 	l, own, now := New(Rate{QPS: 0.5, Capacity: 2}, nil, Rate{}), &Bucket{}, time.Unix(1000, 0)
 	for range 2 {
 		if why, wait := l.Take(now, scheduler.Call_KILL, "f", "p", own); wait != 0 {
@@ -44,7 +44,7 @@ func TestWhoWaitsAsToldIsServed(t *testing.T) {
 	}
 }
 
-func TestWhoseRateCounts(t *testing.T) {
+func TestRateIsSelectedByPrincipal(t *testing.T) {
 	one, now := Rate{QPS: 1, Capacity: 1}, time.Unix(1000, 0)
 	l := New(Rate{}, map[string]Rate{"p": one}, one)
 	for _, c := range []struct {

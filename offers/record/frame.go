@@ -31,16 +31,16 @@ var (
 )
 
 var (
-	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-	written    = proto.MarshalOptions{Deterministic: true, AllowPartial: true}
-	read       = proto.UnmarshalOptions{AllowPartial: true}
+	castagnoli       = crc32.MakeTable(crc32.Castagnoli)
+	marshalOptions   = proto.MarshalOptions{Deterministic: true, AllowPartial: true}
+	unmarshalOptions = proto.UnmarshalOptions{AllowPartial: true}
 )
 
 // Append appends a framed entry to dst: its length, its checksum and the encoded entry.
 func Append(dst []byte, e *Entry) ([]byte, error) {
 	at := len(dst)
 	dst = append(dst, make([]byte, frameHead)...)
-	out, err := written.MarshalAppend(dst, e)
+	out, err := marshalOptions.MarshalAppend(dst, e)
 	if err != nil {
 		return dst[:at], fmt.Errorf("encode entry: %w", err)
 	}
@@ -72,7 +72,7 @@ func Next(b []byte) (e *Entry, n int, err error) {
 		return nil, 0, fmt.Errorf("%w: checksum", ErrDamaged)
 	}
 	e = &Entry{}
-	if err := read.Unmarshal(body, e); err != nil {
+	if err := unmarshalOptions.Unmarshal(body, e); err != nil {
 		return nil, 0, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	return e, n, nil
@@ -81,9 +81,9 @@ func Next(b []byte) (e *Entry, n int, err error) {
 // AppendEffects appends a deterministic encoding of effects to dst.
 func AppendEffects(dst []byte, effects ...*Effect) ([]byte, error) {
 	for _, e := range effects {
-		dst = binary.AppendUvarint(dst, uint64(written.Size(e)))
+		dst = binary.AppendUvarint(dst, uint64(marshalOptions.Size(e)))
 		var err error
-		if dst, err = written.MarshalAppend(dst, e); err != nil {
+		if dst, err = marshalOptions.MarshalAppend(dst, e); err != nil {
 			return dst, fmt.Errorf("encode effect: %w", err)
 		}
 	}

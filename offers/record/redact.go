@@ -50,22 +50,22 @@ func NewRedactor(salt []byte) *Redactor {
 
 // Redact returns a redacted copy of m, or m itself if it contains no secrets.
 func (r *Redactor) Redact(m proto.Message) proto.Message {
-	if m == nil || !m.ProtoReflect().IsValid() || !r.finds(m.ProtoReflect()) {
+	if m == nil || !m.ProtoReflect().IsValid() || !r.hasSecret(m.ProtoReflect()) {
 		return m
 	}
 	c := proto.Clone(m)
-	r.blot(c.ProtoReflect())
+	r.redactInPlace(c.ProtoReflect())
 	return c
 }
 
 // hasSecret reports whether m contains a secret.
-func (r *Redactor) finds(m protoreflect.Message) bool {
+func (r *Redactor) hasSecret(m protoreflect.Message) bool {
 	for _, f := range r.plan(m.Descriptor()) {
 		if !m.Has(f) {
 			continue
 		}
 		found := secret[f.FullName()]
-		each(m, f, func(child protoreflect.Message) { found = found || r.finds(child) })
+		forEachChild(m, f, func(child protoreflect.Message) { found = found || r.hasSecret(child) })
 		if found {
 			return true
 		}
@@ -73,7 +73,7 @@ func (r *Redactor) finds(m protoreflect.Message) bool {
 	return false
 }
 
-func (r *Redactor) blot(m protoreflect.Message) {
+func (r *Redactor) redactInPlace(m protoreflect.Message) {
 	for _, f := range r.plan(m.Descriptor()) {
 		switch {
 		case !m.Has(f):
@@ -85,7 +85,7 @@ func (r *Redactor) blot(m protoreflect.Message) {
 		case secret[f.FullName()]:
 			m.Set(f, r.digest(f, m.Get(f)))
 		default:
-			each(m, f, r.blot)
+			forEachChild(m, f, r.redactInPlace)
 		}
 	}
 }
@@ -113,7 +113,7 @@ func (r *Redactor) digest(f protoreflect.FieldDescriptor, v protoreflect.Value) 
 }
 
 // forEachChild calls do for each message in the field f of m.
-func each(m protoreflect.Message, f protoreflect.FieldDescriptor, do func(protoreflect.Message)) {
+func forEachChild(m protoreflect.Message, f protoreflect.FieldDescriptor, do func(protoreflect.Message)) {
 	switch {
 	case f.Message() == nil:
 	case f.IsMap():
@@ -133,7 +133,7 @@ func (r *Redactor) plan(d protoreflect.MessageDescriptor) []protoreflect.FieldDe
 	fields, known := r.plans[d.FullName()]
 	if !known {
 		for i := range d.Fields().Len() {
-			if f := d.Fields().Get(i); secret[f.FullName()] || f.Message() != nil && reaches(f.Message(), map[protoreflect.FullName]bool{}) {
+			if f := d.Fields().Get(i); secret[f.FullName()] || f.Message() != nil && canHoldSecret(f.Message(), map[protoreflect.FullName]bool{}) {
 				fields = append(fields, f)
 			}
 		}
@@ -143,14 +143,14 @@ func (r *Redactor) plan(d protoreflect.MessageDescriptor) []protoreflect.FieldDe
 }
 
 // canHoldSecret reports whether a message of type d can contain a secret.
-func reaches(d protoreflect.MessageDescriptor, seen map[protoreflect.FullName]bool) bool {
+func canHoldSecret(d protoreflect.MessageDescriptor, seen map[protoreflect.FullName]bool) bool {
 	if seen[d.FullName()] {
 		return false // already visited
 	}
 	seen[d.FullName()] = true
 	for i := range d.Fields().Len() {
 		f := d.Fields().Get(i)
-		if secret[f.FullName()] || f.Message() != nil && reaches(f.Message(), seen) {
+		if secret[f.FullName()] || f.Message() != nil && canHoldSecret(f.Message(), seen) {
 			return true
 		}
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // notSecret lists the fields that look like secrets but are not.
-var open = map[protoreflect.FullName]bool{
+var notSecret = map[protoreflect.FullName]bool{
 	"muster.record.v1.Header.config":                true,
 	"muster.registry.v1.InitCluster.ca_certificate": true,
 	"muster.registry.v1.AdmitMember.token_id":       true,
@@ -36,22 +36,22 @@ var open = map[protoreflect.FullName]bool{
 	"mesos.v1.master.Response.ReadFile.data":        true, // served by the nodes themselves, not by the core
 }
 
-var telling = regexp.MustCompile(`secret|key|token|password|credential`)
+var secretLikeName = regexp.MustCompile(`secret|key|token|password|credential`)
 
 // Every bytes field, and every field whose name suggests a secret, must be listed in either secret or notSecret. This
 // forces a decision about each new field.
-func TestEveryFieldThatMayBeSecretWasLookedAt(t *testing.T) {
+func TestEveryPossibleSecretFieldIsClassified(t *testing.T) {
 	found := map[protoreflect.FullName]bool{}
 	walk((&Entry{}).ProtoReflect().Descriptor(), map[protoreflect.FullName]bool{}, func(f protoreflect.FieldDescriptor) {
 		name := f.FullName()
 		found[name] = true
-		suspect := f.Kind() == protoreflect.BytesKind || f.Kind() == protoreflect.StringKind && telling.MatchString(string(f.Name()))
+		suspect := f.Kind() == protoreflect.BytesKind || f.Kind() == protoreflect.StringKind && secretLikeName.MatchString(string(f.Name()))
 		harmless := f.ContainingMessage().IsMapEntry() || strings.Contains(string(f.Name()), "uuid")
-		if suspect && !harmless && !secret[name] && !open[name] {
+		if suspect && !harmless && !secret[name] && !notSecret[name] {
 			t.Errorf("%s goes into recordings as it is: blot it out in redact.go, or list it here as open", name)
 		}
 	})
-	for _, list := range []map[protoreflect.FullName]bool{secret, open} {
+	for _, list := range []map[protoreflect.FullName]bool{secret, notSecret} {
 		for name := range list {
 			if !found[name] {
 				t.Errorf("%s is listed, and no recording can hold it", name)

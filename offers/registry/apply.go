@@ -123,7 +123,7 @@ func (s *State) admitAgent(o *AdmitAgent) error {
 
 // changeableAgent returns the agent with the given ID, or an error if it is unknown or marked gone. A gone agent can
 // never return.
-func (s *State) known(op, id string) (*Agent, error) {
+func (s *State) changeableAgent(op, id string) (*Agent, error) {
 	a := s.agents[id]
 	if a == nil {
 		return nil, fmt.Errorf("%s %q: %w", op, id, ErrUnknown)
@@ -136,7 +136,7 @@ func (s *State) known(op, id string) (*Agent, error) {
 
 func (s *State) markAgentUnreachable(o *MarkAgentUnreachable) error {
 	id := o.GetAgentId().GetValue()
-	a, err := s.known("mark agent unreachable", id)
+	a, err := s.changeableAgent("mark agent unreachable", id)
 	if err != nil {
 		return err
 	}
@@ -152,7 +152,7 @@ func (s *State) markAgentUnreachable(o *MarkAgentUnreachable) error {
 
 func (s *State) markAgentGone(o *MarkAgentGone) error {
 	id := o.GetAgentId().GetValue()
-	a, err := s.known("mark agent gone", id)
+	a, err := s.changeableAgent("mark agent gone", id)
 	if err != nil {
 		return err
 	}
@@ -170,7 +170,7 @@ func (s *State) markAgentReachable(o *MarkAgentReachable) error {
 	}
 	next := &Agent{Info: o.Agent, Status: Agent_ADMITTED.Enum(), PeerId: o.PeerId}
 	if s.agents[id] != nil {
-		a, err := s.known("mark agent reachable", id)
+		a, err := s.changeableAgent("mark agent reachable", id)
 		if err != nil {
 			return err
 		}

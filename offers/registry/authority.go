@@ -47,7 +47,7 @@ func (s *State) beginRotation(o *BeginRotation) error {
 
 // rotationTo returns the rotation in progress if it leads to the CA with the given number. Otherwise the operation is a
 // stale step of another rotation, and rotationTo returns an error.
-func (s *State) rotating(op string, number uint64) (*Rotation, error) {
+func (s *State) rotationTo(op string, number uint64) (*Rotation, error) {
 	if s.rotation == nil || s.rotation.GetNumber() != number {
 		return nil, fmt.Errorf("%s: rotation to authority %d: %w", op, number, ErrUnknown)
 	}
@@ -55,7 +55,7 @@ func (s *State) rotating(op string, number uint64) (*Rotation, error) {
 }
 
 func (s *State) issueAnew(o *IssueAnew) error {
-	r, err := s.rotating("issue anew", o.GetNumber())
+	r, err := s.rotationTo("issue anew", o.GetNumber())
 	switch {
 	case err != nil:
 		return err
@@ -76,7 +76,7 @@ func (s *State) issueAnew(o *IssueAnew) error {
 }
 
 func (s *State) shortenOverlap(o *ShortenOverlap) error {
-	r, err := s.rotating("shorten overlap", o.GetNumber())
+	r, err := s.rotationTo("shorten overlap", o.GetNumber())
 	switch {
 	case err != nil:
 		return err
@@ -90,7 +90,7 @@ func (s *State) shortenOverlap(o *ShortenOverlap) error {
 }
 
 func (s *State) retireAuthority(o *RetireAuthority) error {
-	r, err := s.rotating("retire authority", o.GetNumber())
+	r, err := s.rotationTo("retire authority", o.GetNumber())
 	switch {
 	case err != nil:
 		return err

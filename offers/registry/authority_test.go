@@ -33,7 +33,7 @@ func retire(number uint64, doc string) *Op {
 	return &Op{Op: &Op_RetireAuthority{&RetireAuthority{Number: &number, Retirement: []byte(doc), Time: proto.Int64(300)}}}
 }
 
-func TestAnAuthorityIsChangedStepByStep(t *testing.T) {
+func TestCARotationStepsApplyInOrder(t *testing.T) {
 	begin := initCluster("c")
 	recovered := &Op{Op: &Op_Recovery{&Recovery{Epoch: proto.Uint64(1), Mandate: []byte("m")}}}
 	testApply(t, []applyTest{
@@ -64,7 +64,7 @@ func TestAnAuthorityIsChangedStepByStep(t *testing.T) {
 }
 
 // The test checks the issuing CA after each step of a rotation, with a snapshot and restore in between.
-func TestWhichAuthorityMakesCertificates(t *testing.T) {
+func TestIssuingCAAtEachRotationStep(t *testing.T) {
 	s := NewState()
 	founding := initCluster("c")
 	founding.GetInitCluster().CaCertificate, founding.GetInitCluster().CaKey = []byte{0, 1}, []byte{0, 2}

@@ -18,7 +18,7 @@ func copyAgent(a *Agent) *Agent {
 
 // changeAgent replaces an agent with a copy that change has modified. It fails if the agent is unknown or gone.
 func (s *State) changeAgent(op, id string, change func(*Agent) error) error {
-	a, err := s.known(op, id)
+	a, err := s.changeableAgent(op, id)
 	if err != nil {
 		return err
 	}

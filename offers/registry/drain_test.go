@@ -22,7 +22,7 @@ func reactivate(a string) *Op {
 	return &Op{Op: &Op_ReactivateAgent{&ReactivateAgent{AgentId: id(a)}}}
 }
 
-func TestDrainingGoesOneWay(t *testing.T) {
+func TestDrainStateTransitions(t *testing.T) {
 	testApply(t, []applyTest{
 		{"an agent is drained", []*Op{admitAgent("a")}, drain("a", false), nil},
 		{"an unreachable agent is drained", []*Op{admitAgent("a"), unreachable("a", 1)}, drain("a", false), nil},
@@ -41,7 +41,7 @@ func TestDrainingGoesOneWay(t *testing.T) {
 	})
 }
 
-func TestDrainingOutlastsAbsence(t *testing.T) {
+func TestDrainStateSurvivesUnreachability(t *testing.T) {
 	s := state(t, admitAgent("a"), drain("a", true), updateAgent("a"), unreachable("a", 4))
 	if a := s.Agent("a"); !a.GetDeactivated() || a.GetDrainInfo().GetState() != mesos.DrainState_DRAINING || !a.GetDrainInfo().GetConfig().GetMarkGone() {
 		t.Errorf("unreachable: %v", a)

@@ -165,7 +165,7 @@ func MachineText(id *mesos.MachineID) string {
 }
 
 // invalidOp wraps a validation error for an operation in ErrInvalid.
-func refused(op string, why error) error { return fmt.Errorf("%s: %w: %w", op, ErrInvalid, why) }
+func invalidOp(op string, why error) error { return fmt.Errorf("%s: %w: %w", op, ErrInvalid, why) }
 
 func (s *State) updateMaintenanceSchedule(o *UpdateMaintenanceSchedule) error {
 	const op = "update maintenance schedule"
@@ -173,7 +173,7 @@ func (s *State) updateMaintenanceSchedule(o *UpdateMaintenanceSchedule) error {
 		return missing(op, "schedule")
 	}
 	if err := s.CheckSchedule(o.GetSchedule()); err != nil {
-		return refused(op, err)
+		return invalidOp(op, err)
 	}
 	s.schedule = o.GetSchedule()
 	return nil
@@ -181,7 +181,7 @@ func (s *State) updateMaintenanceSchedule(o *UpdateMaintenanceSchedule) error {
 
 func (s *State) startMaintenance(o *StartMaintenance) error {
 	if err := s.CheckDown(o.GetMachines()); err != nil {
-		return refused("start maintenance", err)
+		return invalidOp("start maintenance", err)
 	}
 	for _, id := range o.GetMachines() {
 		s.down[KeyOf(id)] = true
@@ -192,7 +192,7 @@ func (s *State) startMaintenance(o *StartMaintenance) error {
 // stopMaintenance brings machines up and removes them from the schedule.
 func (s *State) stopMaintenance(o *StopMaintenance) error {
 	if err := s.CheckUp(o.GetMachines()); err != nil {
-		return refused("stop maintenance", err)
+		return invalidOp("stop maintenance", err)
 	}
 	up := map[MachineKey]bool{}
 	for _, id := range o.GetMachines() {

@@ -47,7 +47,7 @@ func up(list string) *Op {
 	return &Op{Op: &Op_StopMaintenance{&StopMaintenance{Machines: machines(list)}}}
 }
 
-func TestMaintenanceTakesWhatFits(t *testing.T) {
+func TestMaintenanceOperationsAreValidated(t *testing.T) {
 	negative := schedule("a")
 	negative.GetUpdateMaintenanceSchedule().Schedule.Windows[0].Unavailability.Duration = &mesos.DurationInfo{Nanoseconds: proto.Int64(-1)}
 	endless := schedule("a")
@@ -89,7 +89,7 @@ func TestAMachineThatComesUpLeavesTheSchedule(t *testing.T) {
 	}
 }
 
-func TestMachinesMatchByWhatTheyName(t *testing.T) {
+func TestMachinesMatchOnSpecifiedFields(t *testing.T) {
 	for _, test := range []struct {
 		machine, hostname, ip string
 		want                  bool

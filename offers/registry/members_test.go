@@ -29,7 +29,7 @@ func admitWith(peer, token string) *Op {
 
 const founding, first = "03", "07070707" // IDs of the tokens from initCluster and addToken(7)
 
-func TestTokensAdmitWithinTheirBounds(t *testing.T) {
+func TestTokenUseLimitsAndRevocation(t *testing.T) {
 	begin := initCluster("c")
 	testApply(t, []applyTest{
 		{"a token is made", []*Op{begin}, addToken(7, nil), nil},
@@ -50,7 +50,7 @@ func TestTokensAdmitWithinTheirBounds(t *testing.T) {
 	})
 }
 
-func TestWhoDidNotHearTheAnswerComesAgainWithItsToken(t *testing.T) {
+func TestJoinRetryAcceptsUsedToken(t *testing.T) {
 	s := NewState()
 	for _, op := range []*Op{initCluster("c"), addToken(7, uses(1)), admitWith("p", first), admitWith("p", first)} {
 		if err := s.Apply(op); err != nil {
@@ -105,7 +105,7 @@ func TestTokensAreFoundByTheirSecretUntilTheyExpire(t *testing.T) {
 }
 
 // Members removed after the state was saved must stay removed, and used or revoked tokens must not become valid again.
-func TestARestoredRegistryBringsNobodyBack(t *testing.T) {
+func TestRestoreKeepsMembersRemovedAndTokensUsed(t *testing.T) {
 	s := NewState()
 	for _, op := range []*Op{
 		initCluster("c"), admitMember("a", "kept"), admitMember("b", "stolen"),
@@ -117,7 +117,7 @@ func TestARestoredRegistryBringsNobodyBack(t *testing.T) {
 	}
 	saved := s.Clone()
 	id := func(hash byte) string { return addToken(hash, nil).GetAddToken().GetToken().GetId() }
-	for _, op := range []*Op{removeMember("b"), admitMember("c", "later"), removeMember("c"), admitWith("d", id(1)), admitWith("e", id(2)), revoke(id(3)), revoke(s.founding())} {
+	for _, op := range []*Op{removeMember("b"), admitMember("c", "later"), removeMember("c"), admitWith("d", id(1)), admitWith("e", id(2)), revoke(id(3)), revoke(s.foundingTokenID())} {
 		if err := s.Apply(op); err != nil {
 			t.Fatal(err)
 		}

@@ -105,7 +105,7 @@ func stage(part uint32, last bool, list ...*Entry) *Op {
 }
 
 // A multi-part update takes effect with its last part. An update that a leader abandoned is discarded.
-func TestAnUpdateInPartsIsWholeOrNotThere(t *testing.T) {
+func TestStagedUpdateIsAtomic(t *testing.T) {
 	abandoned := []*Op{stage(0, false, entry("s", "a", "never")), stage(1, false, entry("s", "b", "never"))}
 	for name, test := range map[string]struct {
 		ops  []*Op
@@ -148,7 +148,7 @@ func expunge(v *Variable) *Op {
 	return &Op{Op: &Op_ExpungeVariable{&ExpungeVariable{Variable: v}}}
 }
 
-func TestApplyTakesWhatFitsAndRefusesTheRest(t *testing.T) {
+func TestApplyAcceptsValidAndRejectsInvalidOps(t *testing.T) {
 	testApply(t, []applyTest{
 		{"a cluster begins", nil, initCluster("c"), nil},
 		{"a cluster begins once", []*Op{initCluster("c")}, initCluster("c"), ErrExists},
@@ -245,7 +245,7 @@ func encode(t testing.TB, s *State) []byte {
 	return b
 }
 
-func TestFactsAreAsTheOperationsSay(t *testing.T) {
+func TestStateReflectsAppliedOps(t *testing.T) {
 	s := state(t, admitAgent("a"), admitFramework("f"))
 	if a := s.Agent("a"); a.GetPeerId() != "p" || a.GetIncarnation() != "i" || a.GetStatus() != Agent_ADMITTED {
 		t.Errorf("agent: %v", a)
@@ -280,7 +280,7 @@ func apply(t testing.TB, s *State, op *Op) {
 	}
 }
 
-func TestClonesGoTheirOwnWays(t *testing.T) {
+func TestClonesAreIndependent(t *testing.T) {
 	s := state(t, admitAgent("a"), admitFramework("f"), admitMember("p", "n"))
 	c := s.Clone()
 	before := encode(t, c)
@@ -312,7 +312,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	}
 }
 
-func TestAgentsThatDepartedLongestAgoAreForgotten(t *testing.T) {
+func TestOldestDepartedAgentsArePruned(t *testing.T) {
 	s := NewState()
 	for i := range MaxDepartedAgents + 2 {
 		name := fmt.Sprint(i)
@@ -372,7 +372,7 @@ func everyGoldenOp() (all []*Op) {
 	return all
 }
 
-func TestWhatOlderVersionsWroteIsRead(t *testing.T) {
+func TestDecodeReadsOlderVersions(t *testing.T) {
 	for name, ops := range golden {
 		t.Run(name, func(t *testing.T) {
 			if *update {

@@ -56,9 +56,9 @@ type State struct {
 	entries           map[entryKey]*Entry
 	staged            map[string][]*StageEntries // incomplete multi-part updates, by store; see stageEntries
 	variables         map[VariableKey]*Variable
-	kept              map[string]kept // number and size of variables, by principal
-	allKept           int             // total size of all variables
-	newest            int             // newest kind of operation that has been applied
+	usageByPrincipal  map[string]variableUsage // number and size of variables, by principal
+	variableBytes     int                      // total size of all variables
+	newest            int                      // newest kind of operation that has been applied
 }
 
 // NewState returns the state before the first operation.
@@ -77,7 +77,7 @@ func NewState() *State {
 		entries:           map[entryKey]*Entry{},
 		staged:            map[string][]*StageEntries{},
 		variables:         map[VariableKey]*Variable{},
-		kept:              map[string]kept{},
+		usageByPrincipal:  map[string]variableUsage{},
 	}
 }
 
@@ -97,7 +97,7 @@ func (s *State) Clone() *State {
 	c.entries = maps.Clone(s.entries)
 	c.staged = maps.Clone(s.staged)
 	c.variables = maps.Clone(s.variables)
-	c.kept = maps.Clone(s.kept)
+	c.usageByPrincipal = maps.Clone(s.usageByPrincipal)
 	return &c
 }
 
@@ -137,8 +137,8 @@ func (s *State) EndedFrameworks() []*EndedFramework { return s.endedFrameworks }
 // Stored data must always be readable. Both options allow partial messages, so that an unset required field cannot make
 // the registry unreadable.
 var (
-	stored = proto.MarshalOptions{Deterministic: true, AllowPartial: true}
-	read   = proto.UnmarshalOptions{AllowPartial: true}
+	marshalOptions   = proto.MarshalOptions{Deterministic: true, AllowPartial: true}
+	unmarshalOptions = proto.UnmarshalOptions{AllowPartial: true}
 )
 
 // Encode serializes the state. Equal states produce identical bytes.
@@ -171,7 +171,7 @@ func (s *State) Encode() ([]byte, error) {
 	if len(s.schedule.GetWindows()) > 0 { // omit an empty schedule
 		snap.MaintenanceSchedule = s.schedule
 	}
-	b, err := stored.Marshal(snap)
+	b, err := marshalOptions.Marshal(snap)
 	if err != nil {
 		return nil, fmt.Errorf("encode registry: %w", err)
 	}
@@ -181,7 +181,7 @@ func (s *State) Encode() ([]byte, error) {
 // Decode parses the output of Encode.
 func Decode(b []byte) (*State, error) {
 	var snap Snapshot
-	if err := read.Unmarshal(b, &snap); err != nil {
+	if err := unmarshalOptions.Unmarshal(b, &snap); err != nil {
 		return nil, fmt.Errorf("decode registry: %w", err)
 	}
 	s := NewState()
@@ -241,7 +241,7 @@ func Decode(b []byte) (*State, error) {
 
 // EncodeOp serializes an operation.
 func EncodeOp(op *Op) ([]byte, error) {
-	b, err := stored.Marshal(op)
+	b, err := marshalOptions.Marshal(op)
 	if err != nil {
 		return nil, fmt.Errorf("encode registry operation: %w", err)
 	}
@@ -251,7 +251,7 @@ func EncodeOp(op *Op) ([]byte, error) {
 // DecodeOp parses the output of EncodeOp.
 func DecodeOp(b []byte) (*Op, error) {
 	op := &Op{}
-	if err := read.Unmarshal(b, op); err != nil {
+	if err := unmarshalOptions.Unmarshal(b, op); err != nil {
 		return nil, fmt.Errorf("decode registry operation: %w", err)
 	}
 	return op, nil

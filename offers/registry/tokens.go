@@ -16,7 +16,7 @@ const maxTokens = 1000
 // is not usable at time now.
 func (s *State) Token(secretHash []byte, now time.Time) (*Token, error) {
 	t := s.tokens[TokenID(secretHash)]
-	if s.founding() == TokenID(secretHash) && !s.foundingRevoked {
+	if s.foundingTokenID() == TokenID(secretHash) && !s.foundingRevoked {
 		t = s.foundingToken()
 	}
 	if t == nil || string(t.GetSecretHash()) != string(secretHash) {
@@ -29,14 +29,14 @@ func (s *State) Token(secretHash []byte, now time.Time) (*Token, error) {
 }
 
 // joinRetryWindow is how long after its admission a node may retry joining with a token that is used up.
-const comesAgain = 10 * time.Minute
+const joinRetryWindow = 10 * time.Minute
 
 // TokenOf is like Token, but also accepts a token that the given peer itself used up within joinRetryWindow. A node
 // retries the join if it did not receive the response.
 func (s *State) TokenOf(peer string, secretHash []byte, now time.Time) (*Token, error) {
 	t, err := s.Token(secretHash, now)
 	m := s.members[peer]
-	if errors.Is(err, ErrUnknown) && m.GetTokenId() == TokenID(secretHash) && now.Sub(time.Unix(0, m.GetJoined())) < comesAgain {
+	if errors.Is(err, ErrUnknown) && m.GetTokenId() == TokenID(secretHash) && now.Sub(time.Unix(0, m.GetJoined())) < joinRetryWindow {
 		return &Token{Id: m.TokenId, SecretHash: secretHash, Role: m.Role}, nil
 	}
 	return t, err
@@ -56,10 +56,10 @@ func TokenID(secretHash []byte) string {
 	return hex.EncodeToString(secretHash[:min(4, len(secretHash))])
 }
 
-func (s *State) founding() string { return TokenID(s.cluster.GetJoinSecretHash()) }
+func (s *State) foundingTokenID() string { return TokenID(s.cluster.GetJoinSecretHash()) }
 
 func (s *State) foundingToken() *Token {
-	return &Token{Id: proto.String(s.founding()), SecretHash: s.cluster.GetJoinSecretHash(), Role: proto.String(RoleAny)}
+	return &Token{Id: proto.String(s.foundingTokenID()), SecretHash: s.cluster.GetJoinSecretHash(), Role: proto.String(RoleAny)}
 }
 
 func (s *State) addToken(o *AddToken) error {
@@ -71,7 +71,7 @@ func (s *State) addToken(o *AddToken) error {
 		return fmt.Errorf("add token: %w: token.id %q is not that of its hash", ErrInvalid, t.GetId())
 	case !ValidRole(t.GetRole()):
 		return fmt.Errorf("add token: %w: token.role %q is none of any, voter, worker, gateway", ErrInvalid, t.GetRole())
-	case s.tokens[t.GetId()] != nil || t.GetId() == s.founding():
+	case s.tokens[t.GetId()] != nil || t.GetId() == s.foundingTokenID():
 		return fmt.Errorf("add token %s: it %w", t.GetId(), ErrExists)
 	}
 	for id, old := range s.tokens { // delete expired tokens
@@ -90,7 +90,7 @@ func (s *State) revokeToken(o *RevokeToken) error {
 	switch id := o.GetId(); {
 	case s.tokens[id] != nil:
 		delete(s.tokens, id)
-	case s.cluster != nil && id == s.founding() && !s.foundingRevoked:
+	case s.cluster != nil && id == s.foundingTokenID() && !s.foundingRevoked:
 		s.foundingRevoked = true
 	default:
 		return fmt.Errorf("revoke token %q: %w", id, ErrUnknown)
@@ -101,7 +101,7 @@ func (s *State) revokeToken(o *RevokeToken) error {
 // useToken consumes one use of the token with which a node is admitted.
 func (s *State) useToken(o *AdmitMember) error {
 	id := o.GetTokenId()
-	if id == s.founding() && !s.foundingRevoked {
+	if id == s.foundingTokenID() && !s.foundingRevoked {
 		return nil
 	}
 	t := s.tokens[id]

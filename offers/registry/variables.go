@@ -33,7 +33,7 @@ func (k VariableKey) compare(l VariableKey) int {
 }
 
 // variableUsage is the number and total size of a principal's variables.
-type kept struct{ variables, bytes int }
+type variableUsage struct{ variables, bytes int }
 
 func keyOf(v *Variable) VariableKey { return VariableKey{v.GetPrincipal(), v.GetSpace(), v.GetName()} }
 
@@ -68,13 +68,13 @@ func (s *State) sortedVariables() (out []*Variable) {
 // DropVariables deletes all variables. Call it on a clone whose user does not need them, so that the clone does not
 // keep old values in memory.
 func (s *State) DropVariables() {
-	s.variables, s.kept, s.allKept = map[VariableKey]*Variable{}, map[string]kept{}, 0
+	s.variables, s.usageByPrincipal, s.variableBytes = map[VariableKey]*Variable{}, map[string]variableUsage{}, 0
 }
 
 // setVariable stores v under key, or deletes the variable if v is nil. It updates the usage totals.
 func (s *State) setVariable(key VariableKey, v *Variable) {
-	old, now := s.variables[key], s.kept[key.Principal]
-	s.allKept += sizeOf(v) - sizeOf(old)
+	old, now := s.variables[key], s.usageByPrincipal[key.Principal]
+	s.variableBytes += sizeOf(v) - sizeOf(old)
 	now.bytes += sizeOf(v) - sizeOf(old)
 	if old != nil {
 		now.variables--
@@ -84,8 +84,8 @@ func (s *State) setVariable(key VariableKey, v *Variable) {
 		now.variables++
 		s.variables[key] = v
 	}
-	if s.kept[key.Principal] = now; now.variables == 0 {
-		delete(s.kept, key.Principal)
+	if s.usageByPrincipal[key.Principal] = now; now.variables == 0 {
+		delete(s.usageByPrincipal, key.Principal)
 	}
 }
 
@@ -104,7 +104,7 @@ func (s *State) storeVariable(o *StoreVariable) error {
 	case old != nil && !bytes.Equal(old.GetVersion(), o.GetReplaces()):
 		return fmt.Errorf("store variable %q: it %w", v.GetName(), ErrStale)
 	}
-	if err := s.fits(key, sizeOf(v)-sizeOf(old), v); err != nil {
+	if err := s.checkVariableLimits(key, sizeOf(v)-sizeOf(old), v); err != nil {
 		return fmt.Errorf("store variable %q: %w", v.GetName(), err)
 	}
 	s.setVariable(key, v)
@@ -113,8 +113,8 @@ func (s *State) storeVariable(o *StoreVariable) error {
 
 // checkVariableLimits returns an error if storing v would exceed a limit. more is the size of v minus the size of the
 // variable that it replaces.
-func (s *State) fits(key VariableKey, more int, v *Variable) error {
-	now := s.kept[key.Principal]
+func (s *State) checkVariableLimits(key VariableKey, more int, v *Variable) error {
+	now := s.usageByPrincipal[key.Principal]
 	switch {
 	case sizeOf(v) > MaxVariable:
 		return fmt.Errorf("%w: it has %d bytes, and %d are the most", ErrFull, sizeOf(v), MaxVariable)
@@ -122,8 +122,8 @@ func (s *State) fits(key VariableKey, more int, v *Variable) error {
 		return fmt.Errorf("%w: principal %q has %d variables already", ErrFull, key.Principal, now.variables)
 	case more > 0 && now.bytes+more > MaxKept:
 		return fmt.Errorf("%w: the variables of principal %q would have %d bytes, and %d are the most", ErrFull, key.Principal, now.bytes+more, MaxKept)
-	case more > 0 && s.allKept+more > MaxAllKept:
-		return fmt.Errorf("%w: the variables of all principals would have %d bytes, and %d are the most", ErrFull, s.allKept+more, MaxAllKept)
+	case more > 0 && s.variableBytes+more > MaxAllKept:
+		return fmt.Errorf("%w: the variables of all principals would have %d bytes, and %d are the most", ErrFull, s.variableBytes+more, MaxAllKept)
 	}
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestVariablesAreReplacedByWhoHasReadThem(t *testing.T) {
+func TestVariableUpdateRequiresCurrentVersion(t *testing.T) {
 	a := store(variable("p", "a", "1", "v1"), "")
 	testApply(t, []applyTest{
 		{"a variable is new", nil, a, nil},
@@ -22,7 +22,7 @@ func TestVariablesAreReplacedByWhoHasReadThem(t *testing.T) {
 	})
 }
 
-func TestWhoHeardNoAnswerStoresAgain(t *testing.T) {
+func TestStoreVariableIsIdempotent(t *testing.T) {
 	s, a := NewState(), store(variable("p", "a", "1", "v1"), "")
 	for range 2 {
 		if err := s.Apply(a); err != nil || len(s.Variables("p", "/s")) != 1 {
@@ -56,15 +56,15 @@ func TestVariablesAreBounded(t *testing.T) {
 	for n, i := most, 0; n == most; i++ {
 		n = fill(fmt.Sprint("p", i), large)
 	}
-	if s.allKept > MaxAllKept || s.allKept < MaxAllKept-MaxVariable {
-		t.Errorf("all have %d bytes", s.allKept)
+	if s.variableBytes > MaxAllKept || s.variableBytes < MaxAllKept-MaxVariable {
+		t.Errorf("all have %d bytes", s.variableBytes)
 	}
 	for key, v := range s.Clone().variables {
 		if err := s.Apply(expunge(v)); err != nil {
 			t.Fatal(key, err)
 		}
 	}
-	if s.allKept != 0 || len(s.kept) != 0 {
-		t.Errorf("of nothing %d bytes are left, of %d principals", s.allKept, len(s.kept))
+	if s.variableBytes != 0 || len(s.usageByPrincipal) != 0 {
+		t.Errorf("of nothing %d bytes are left, of %d principals", s.variableBytes, len(s.usageByPrincipal))
 	}
 }

@@ -11,7 +11,7 @@ import (
 // Conversion is the effect of an operation on resources: Consumed is replaced by Converted.
 type Conversion struct {
 	Consumed, Converted Set
-	alone               bool // no other copy of the consumed resources may remain
+	exclusive           bool // no other copy of the consumed resources may remain
 }
 
 // Convert returns the conversions of a RESERVE, UNRESERVE, CREATE, DESTROY, GROW_VOLUME or SHRINK_VOLUME operation, in
@@ -22,24 +22,24 @@ func Convert(op *mesos.Offer_Operation) ([]Conversion, error) {
 	case mesos.Offer_Operation_RESERVE:
 		return convertReserve(op.GetReserve())
 	case mesos.Offer_Operation_UNRESERVE:
-		return each(op.GetUnreserve().GetResources(), func(r *mesos.Resource) (c Conversion, err error) {
-			if c.Consumed, err = one(r); err == nil {
+		return convertEach(op.GetUnreserve().GetResources(), func(r *mesos.Resource) (c Conversion, err error) {
+			if c.Consumed, err = setOf(r); err == nil {
 				c.Converted, err = c.Consumed.Unreserve()
 			}
 			return c, err
 		})
 	case mesos.Offer_Operation_CREATE:
-		return each(op.GetCreate().GetVolumes(), func(r *mesos.Resource) (c Conversion, err error) {
-			if c.Consumed, err = one(withoutVolume(r)); err == nil {
-				c.Converted, err = one(r)
+		return convertEach(op.GetCreate().GetVolumes(), func(r *mesos.Resource) (c Conversion, err error) {
+			if c.Consumed, err = setOf(withoutVolume(r)); err == nil {
+				c.Converted, err = setOf(r)
 			}
 			return c, err
 		})
 	case mesos.Offer_Operation_DESTROY:
-		return each(op.GetDestroy().GetVolumes(), func(r *mesos.Resource) (c Conversion, err error) {
-			c.alone = true
-			if c.Consumed, err = one(r); err == nil {
-				c.Converted, err = one(withoutVolume(r))
+		return convertEach(op.GetDestroy().GetVolumes(), func(r *mesos.Resource) (c Conversion, err error) {
+			c.exclusive = true
+			if c.Consumed, err = setOf(r); err == nil {
+				c.Converted, err = setOf(withoutVolume(r))
 			}
 			return c, err
 		})
@@ -51,9 +51,9 @@ func Convert(op *mesos.Offer_Operation) ([]Conversion, error) {
 	return nil, fmt.Errorf("%s converts no resources", op.GetType())
 }
 
-func one(r *mesos.Resource) (Set, error) { return FromProto([]*mesos.Resource{r}) }
+func setOf(r *mesos.Resource) (Set, error) { return FromProto([]*mesos.Resource{r}) }
 
-func each(rs []*mesos.Resource, convert func(*mesos.Resource) (Conversion, error)) ([]Conversion, error) {
+func convertEach(rs []*mesos.Resource, convert func(*mesos.Resource) (Conversion, error)) ([]Conversion, error) {
 	out := make([]Conversion, len(rs))
 	for i, r := range rs {
 		var err error
@@ -83,14 +83,14 @@ func convertGrow(op *mesos.Offer_Operation_GrowVolume) ([]Conversion, error) {
 	if err != nil {
 		return nil, err
 	}
-	grown, err := one(resized(op.GetVolume(), toMilli(op.GetVolume().GetScalar().GetValue())+toMilli(op.GetAddition().GetScalar().GetValue())))
+	grown, err := setOf(resized(op.GetVolume(), toMilli(op.GetVolume().GetScalar().GetValue())+toMilli(op.GetAddition().GetScalar().GetValue())))
 	return []Conversion{{Consumed: consumed, Converted: grown}}, err
 }
 
 func convertShrink(op *mesos.Offer_Operation_ShrinkVolume) ([]Conversion, error) {
 	volume := op.GetVolume()
 	freed := toMilli(op.GetSubtract().GetValue())
-	consumed, err := one(volume)
+	consumed, err := setOf(volume)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +120,7 @@ func withoutVolume(r *mesos.Resource) *mesos.Resource {
 
 // Unallocate returns the conversion with the allocation info removed from its resources.
 func (c Conversion) Unallocate() Conversion {
-	return Conversion{Consumed: c.Consumed.Unallocate(), Converted: c.Converted.Unallocate(), alone: c.alone}
+	return Conversion{Consumed: c.Consumed.Unallocate(), Converted: c.Converted.Unallocate(), exclusive: c.exclusive}
 }
 
 // Apply applies the conversions to s in order. It returns an error if s lacks the resources that one of them consumes.
@@ -131,7 +131,7 @@ func (s Set) Apply(conversions ...Conversion) (Set, error) {
 			return Set{}, fmt.Errorf("%s does not contain %s", s, c.Consumed)
 		}
 		s = s.Sub(c.Consumed)
-		if c.alone && !c.Consumed.Empty() && s.Contains(c.Consumed) {
+		if c.exclusive && !c.Consumed.Empty() && s.Contains(c.Consumed) {
 			return Set{}, fmt.Errorf("persistent volume %s cannot be removed due to additional shared copies", c.Consumed)
 		}
 		s = s.Add(c.Converted)

@@ -48,7 +48,7 @@ func apply(t *testing.T, s Set, op *mesos.Offer_Operation) Set {
 }
 
 // Operations must preserve the total quantities, and Original must always return the agent's initial resources.
-func TestOperationsLoseAndMakeNothing(t *testing.T) {
+func TestOperationsPreserveQuantities(t *testing.T) {
 	mount := &mesos.Resource_DiskInfo_Source{Type: mesos.Resource_DiskInfo_Source_MOUNT.Enum(), Mount: &mesos.Resource_DiskInfo_Source_Mount{Root: proto.String("/mnt/d")}}
 	path := &mesos.Resource_DiskInfo_Source{Type: mesos.Resource_DiskInfo_Source_PATH.Enum(), Path: &mesos.Resource_DiskInfo_Source_Path{Root: proto.String("/srv")}}
 	start := mustParse(t, `[{"name":"cpus","type":"SCALAR","scalar":{"value":8}},{"name":"disk","type":"SCALAR","scalar":{"value":100}},
@@ -136,7 +136,7 @@ func TestVolumeOfMountIsTheWholeDisk(t *testing.T) {
 	}
 }
 
-func TestUpgradeGivesTheFormWithReservations(t *testing.T) {
+func TestUpgradeConvertsToReservationsFormat(t *testing.T) {
 	old := &mesos.Resource{Name: proto.String("cpus"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: proto.Float64(1)},
 		Role: proto.String("a"), Reservation: &mesos.Resource_ReservationInfo{Principal: proto.String("p")}}
 	up := Upgrade(old, "a/b")

@@ -10,7 +10,7 @@ import (
 
 // Errors are sent to clients and stored in recordings, so input with several problems must always produce the same
 // error.
-func TestOfSeveralErrorsTheSameIsTold(t *testing.T) {
+func TestValidationErrorIsDeterministic(t *testing.T) {
 	wrong := map[string]*mesos.Value_Scalar{}
 	for _, name := range []string{"a", "b", "c", "d", "e", "f", "cpus", "mem"} {
 		wrong[name] = &mesos.Value_Scalar{Value: proto.Float64(-1)}

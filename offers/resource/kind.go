@@ -11,13 +11,13 @@ import (
 // kind holds the properties that distinguish resources of the same name, other than amount and allocation role. It is
 // immutable. A nil *kind is a plain resource that has none of these properties.
 type kind struct {
-	key       string                            // identifies the kind and defines its sort order
-	stack     []*mesos.Resource_ReservationInfo // reservations, least refined first
-	disk      *mesos.Resource_DiskInfo
-	provider  string
-	revocable bool
-	shared    bool
-	whole     bool // the resource is indivisible
+	key         string                            // identifies the kind and defines its sort order
+	stack       []*mesos.Resource_ReservationInfo // reservations, least refined first
+	disk        *mesos.Resource_DiskInfo
+	provider    string
+	revocable   bool
+	shared      bool
+	indivisible bool // the resource is indivisible
 }
 
 func newKind(k kind) *kind {
@@ -28,12 +28,12 @@ func newKind(k kind) *kind {
 	source := k.disk.GetSource()
 	switch source.GetType() {
 	case mesos.Resource_DiskInfo_Source_MOUNT, mesos.Resource_DiskInfo_Source_BLOCK:
-		kept.whole = true
+		kept.indivisible = true
 	case mesos.Resource_DiskInfo_Source_RAW:
-		kept.whole = source.Id != nil
+		kept.indivisible = source.Id != nil
 	}
 	if k.disk.GetPersistence() != nil {
-		kept.whole = true
+		kept.indivisible = true
 	}
 	kept.key = kept.encode()
 	return &kept

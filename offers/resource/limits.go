@@ -99,21 +99,21 @@ func (l Limits) Sub(q Quantities) Limits {
 	for i, v := range q.base {
 		l.most[i] = max(0, l.most[i]-v)
 	}
-	return l.other(func(v quantity) int64 { return max(0, v.milli-q.Get(v.name)) })
+	return l.mapCustom(func(v quantity) int64 { return max(0, v.milli-q.Get(v.name)) })
 }
 
 // Add raises the limits by q.
 func (l Limits) Add(q Quantities) Limits {
 	for i, v := range q.base {
 		if l.bounded[i] {
-			l.most[i] = saturate(l.most[i], v)
+			l.most[i] = saturatingAdd(l.most[i], v)
 		}
 	}
-	return l.other(func(v quantity) int64 { return saturate(v.milli, q.Get(v.name)) })
+	return l.mapCustom(func(v quantity) int64 { return saturatingAdd(v.milli, q.Get(v.name)) })
 }
 
 // mapCustom returns l with the limit of each custom scalar replaced by the result of bound.
-func (l Limits) other(bound func(quantity) int64) Limits {
+func (l Limits) mapCustom(bound func(quantity) int64) Limits {
 	if len(l.more) > 0 {
 		l.more = slices.Clone(l.more)
 		for i, v := range l.more {

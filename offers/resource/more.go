@@ -23,7 +23,7 @@ func (m *more) add(o *more) *more {
 	values := mergeSorted(m.values, o.values,
 		func(a, b value) int { return a.compare(&b) }, value.add)
 	volumes := mergeSorted(m.volumes, o.volumes, compareVolumes,
-		func(a, b volume) volume { return volume{a.milli, saturate(a.count, b.count)} })
+		func(a, b volume) volume { return volume{a.milli, saturatingAdd(a.count, b.count)} })
 	return newMore(values, volumes)
 }
 

@@ -81,7 +81,7 @@ func (p *part) empty() bool {
 func (p *part) add(o *part) part {
 	out := *p
 	for i, v := range o.base {
-		out.base[i] = saturate(out.base[i], v)
+		out.base[i] = saturatingAdd(out.base[i], v)
 	}
 	out.ports = unionRanges(p.ports, o.ports)
 	out.more = p.more.add(o.more)
@@ -137,7 +137,7 @@ func (p *part) scalar(name string) int64 {
 		return 0
 	}
 	if i == disk {
-		return saturate(p.base[disk], p.volumes())
+		return saturatingAdd(p.base[disk], p.volumes())
 	}
 	return p.base[i]
 }
@@ -151,11 +151,11 @@ func (p *part) volumes() int64 {
 	for _, v := range p.more.volumes {
 		switch {
 		case p.kind.isShared():
-			sum = saturate(sum, v.milli)
+			sum = saturatingAdd(sum, v.milli)
 		case v.milli > math.MaxInt64/v.count:
 			return math.MaxInt64
 		default:
-			sum = saturate(sum, v.milli*v.count)
+			sum = saturatingAdd(sum, v.milli*v.count)
 		}
 	}
 	return sum
@@ -203,7 +203,7 @@ func (v *value) compare(o *value) int {
 func (v value) empty() bool { return v.milli == 0 && len(v.ranges) == 0 && len(v.items) == 0 }
 
 func (v value) add(o value) value {
-	v.milli = saturate(v.milli, o.milli)
+	v.milli = saturatingAdd(v.milli, o.milli)
 	v.ranges = unionRanges(v.ranges, o.ranges)
 	v.items = unionItems(v.items, o.items)
 	return v
@@ -225,7 +225,7 @@ func (v value) equal(o value) bool {
 }
 
 // saturatingAdd returns the sum of two non-negative amounts, or math.MaxInt64 on overflow.
-func saturate(a, b int64) int64 {
+func saturatingAdd(a, b int64) int64 {
 	if s := a + b; s >= 0 {
 		return s
 	}

@@ -41,7 +41,7 @@ func fromOne(r *mesos.Resource) Set {
 	p := part{alloc: r.GetAllocationInfo().GetRole(), kind: kindOf(r)}
 	base := baseIndex(r.GetName())
 	switch {
-	case base == disk && p.kind != nil && p.kind.whole:
+	case base == disk && p.kind != nil && p.kind.indivisible:
 		if milli := toMilli(r.GetScalar().GetValue()); milli > 0 {
 			p.more = &more{volumes: []volume{{milli: milli, count: 1}}}
 		}
@@ -131,11 +131,11 @@ func (s Set) ProtoLike(rs []*mesos.Resource) []*mesos.Resource {
 
 // WrittenAs reports whether rs equals the result of Proto. It checks only plain sets and returns false for all others.
 func (s Set) WrittenAs(rs []*mesos.Resource) bool {
-	return s.Plain() && s.head.writes(rs)
+	return s.Plain() && s.head.equalsProto(rs)
 }
 
 // equalsProto reports whether rs equals the output of appendProto for an unreserved part.
-func (p *part) writes(rs []*mesos.Resource) bool {
+func (p *part) equalsProto(rs []*mesos.Resource) bool {
 	if p.more != nil {
 		return false
 	}
@@ -143,7 +143,7 @@ func (p *part) writes(rs []*mesos.Resource) bool {
 		switch {
 		case milli == 0:
 			continue
-		case len(rs) == 0 || !p.describes(rs[0], baseNames[i], mesos.Value_SCALAR) || rs[0].Ranges != nil,
+		case len(rs) == 0 || !p.matchesMetadata(rs[0], baseNames[i], mesos.Value_SCALAR) || rs[0].Ranges != nil,
 			rs[0].GetScalar().GetValue() != float64(milli)/Milli:
 			return false
 		}
@@ -152,7 +152,7 @@ func (p *part) writes(rs []*mesos.Resource) bool {
 	if len(p.ports) == 0 {
 		return len(rs) == 0
 	}
-	return len(rs) == 1 && p.describes(rs[0], portsName, mesos.Value_RANGES) && rs[0].Scalar == nil &&
+	return len(rs) == 1 && p.matchesMetadata(rs[0], portsName, mesos.Value_RANGES) && rs[0].Scalar == nil &&
 		slices.EqualFunc(p.ports, rs[0].GetRanges().GetRange(), func(r Range, v *mesos.Value_Range) bool {
 			return r.Begin == v.GetBegin() && r.End == v.GetEnd()
 		})
@@ -160,7 +160,7 @@ func (p *part) writes(rs []*mesos.Resource) bool {
 
 // matchesMetadata reports whether r has the given name and type, has the part's allocation role, and has no other
 // fields set apart from its value.
-func (p *part) describes(r *mesos.Resource, name string, typ mesos.Value_Type) bool {
+func (p *part) matchesMetadata(r *mesos.Resource, name string, typ mesos.Value_Type) bool {
 	a := r.AllocationInfo
 	return r.GetName() == name && r.GetType() == typ && r.Set == nil && r.ProviderId == nil && r.Role == nil &&
 		(a == nil) == (p.alloc == "") && a.GetRole() == p.alloc && len(a.ProtoReflect().GetUnknown()) == 0 &&
@@ -215,7 +215,7 @@ func (p *part) appendProto(out []*mesos.Resource) []*mesos.Resource {
 			out = append(out, like.ranges(v.name, v.ranges))
 		case typeSet:
 			out = append(out, &mesos.Resource{})
-			like.describe(out[len(out)-1], proto.String(v.name), setType)
+			like.setMetadata(out[len(out)-1], proto.String(v.name), setType)
 			out[len(out)-1].Set = &mesos.Value_Set{Item: slices.Clone(v.items)}
 		}
 	}
@@ -232,14 +232,14 @@ type label struct {
 }
 
 // defaultAllocation is the shared allocation info for the role "*", which most resources have.
-var toAll = &mesos.Resource_AllocationInfo{Role: proto.String("*")}
+var defaultAllocation = &mesos.Resource_AllocationInfo{Role: proto.String("*")}
 
 func (p *part) label() label {
 	l := label{kind: p.kind}
 	switch p.alloc {
 	case "":
 	case "*":
-		l.allocation = toAll
+		l.allocation = defaultAllocation
 	default:
 		l.allocation = &mesos.Resource_AllocationInfo{Role: proto.String(p.alloc)}
 	}
@@ -259,7 +259,7 @@ func (l *label) scalar(name *string, milli int64) *mesos.Resource {
 	}{value: float64(milli) / Milli}
 	m.scalar.Value = &m.value
 	m.resource.Scalar = &m.scalar
-	l.describe(&m.resource, name, scalarType)
+	l.setMetadata(&m.resource, name, scalarType)
 	return &m.resource
 }
 
@@ -268,12 +268,12 @@ func (l *label) ranges(name string, ranges []Range) *mesos.Resource {
 	for i, v := range ranges {
 		r.Ranges.Range[i] = &mesos.Value_Range{Begin: proto.Uint64(v.Begin), End: proto.Uint64(v.End)}
 	}
-	l.describe(r, proto.String(name), rangesType)
+	l.setMetadata(r, proto.String(name), rangesType)
 	return r
 }
 
 // setMetadata sets all fields of r except its value.
-func (l *label) describe(r *mesos.Resource, name *string, typ *mesos.Value_Type) {
+func (l *label) setMetadata(r *mesos.Resource, name *string, typ *mesos.Value_Type) {
 	r.Name, r.Type, r.AllocationInfo, r.ProviderId = name, typ, l.allocation, l.provider
 	k := l.kind
 	if k == nil {

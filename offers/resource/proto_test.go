@@ -13,7 +13,7 @@ func sameResources(a, b []*mesos.Resource) bool {
 	return proto.Equal(&mesos.Offer{Resources: a}, &mesos.Offer{Resources: b})
 }
 
-func TestWrittenAsIsTrueOfWhatProtoReturnsAlone(t *testing.T) {
+func TestWrittenAsMatchesOnlyProtoOutput(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rs := resources(t, "resources")
 		s, err := FromProto(rs)
@@ -29,7 +29,7 @@ func TestWrittenAsIsTrueOfWhatProtoReturnsAlone(t *testing.T) {
 	})
 }
 
-func TestPlainTotalIsSharedWithWhoWroteIt(t *testing.T) {
+func TestProtoLikeReusesEqualList(t *testing.T) {
 	s, err := Parse("cpus:24;mem:65536;disk:100000;ports:[31000-32000]")
 	if err != nil {
 		t.Fatal(err)

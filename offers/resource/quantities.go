@@ -30,12 +30,12 @@ func (s Set) Quantities() Quantities {
 	for i, n := 0, s.len(); i < n; i++ {
 		p := s.at(i)
 		for j, v := range p.base {
-			q.base[j] = saturate(q.base[j], v)
+			q.base[j] = saturatingAdd(q.base[j], v)
 		}
 		if p.more == nil {
 			continue
 		}
-		q.base[disk] = saturate(q.base[disk], p.volumes())
+		q.base[disk] = saturatingAdd(q.base[disk], p.volumes())
 		for _, v := range p.more.values {
 			if v.typ == typeScalar {
 				q = q.Add(Quantities{more: []quantity{{v.name, v.milli}}})
@@ -137,10 +137,10 @@ func (q Quantities) Empty() bool { return q.base == [numBase]int64{} && len(q.mo
 // Add returns the sum.
 func (q Quantities) Add(o Quantities) Quantities {
 	for i, v := range o.base {
-		q.base[i] = saturate(q.base[i], v)
+		q.base[i] = saturatingAdd(q.base[i], v)
 	}
 	q.more = mergeSorted(q.more, o.more, compareQuantity,
-		func(a, b quantity) quantity { return quantity{a.name, saturate(a.milli, b.milli)} })
+		func(a, b quantity) quantity { return quantity{a.name, saturatingAdd(a.milli, b.milli)} })
 	return q
 }
 

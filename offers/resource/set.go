@@ -175,7 +175,7 @@ func Sum(sets ...Set) Set {
 func (s Set) Scalar(name string) int64 {
 	sum := int64(0)
 	for i, n := 0, s.len(); i < n; i++ {
-		sum = saturate(sum, s.at(i).scalar(name))
+		sum = saturatingAdd(sum, s.at(i).scalar(name))
 	}
 	return sum
 }

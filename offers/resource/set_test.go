@@ -120,7 +120,7 @@ func TestSharedVolumeCountsUsesNotSizes(t *testing.T) {
 	}
 }
 
-func TestHowAVolumeIsUsedIsNotCompared(t *testing.T) {
+func TestEqualIgnoresVolumeAndPrincipal(t *testing.T) {
 	a := fromText(t, volume1)
 	b := messages(t, volume1)
 	b[0].Disk.Volume.ContainerPath = proto.String("elsewhere")
@@ -204,7 +204,7 @@ func TestReserve(t *testing.T) {
 	}
 }
 
-func TestBothFormatsMeanTheSame(t *testing.T) {
+func TestBothWireFormatsAreEquivalent(t *testing.T) {
 	for _, c := range []struct{ before, after string }{
 		{`name:"cpus" type:SCALAR scalar{value:1} role:"*"`, `name:"cpus" type:SCALAR scalar{value:1}`},
 		{`name:"cpus" type:SCALAR scalar{value:1} role:"a"`,

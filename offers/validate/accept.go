@@ -10,10 +10,10 @@ import (
 
 // These constants limit the size of one ACCEPT call.
 const (
-	maxConversions = 200      // operations other than launches
-	maxPieces      = 50_000   // total number of resources, ranges and set items
-	maxLaunched    = 10_000   // tasks; each gets a status, and their messages must fit in the agent link's queue
-	maxCarried     = 16 << 20 // bytes of group executors, counted once per task because each task carries a copy
+	maxConversions   = 200      // operations other than launches
+	maxPieces        = 50_000   // total number of resources, ranges and set items
+	maxLaunched      = 10_000   // tasks; each gets a status, and their messages must fit in the agent link's queue
+	maxExecutorBytes = 16 << 20 // bytes of group executors, counted once per task because each task carries a copy
 )
 
 // validateAccept checks the size of an ACCEPT.
@@ -49,8 +49,8 @@ func validateAccept(call *scheduler.Call_Accept) error {
 		return mesos.Errorf("'accept.operations' names %d resources, ranges and items of sets; at most %d are taken", pieces, maxPieces)
 	case tasks > maxLaunched:
 		return mesos.Errorf("'accept.operations' launches %d tasks; at most %d are taken", tasks, maxLaunched)
-	case carried > maxCarried:
-		return mesos.Errorf("'accept.operations' has task groups whose executors, once for each task, take %d bytes; at most %d are taken", carried, maxCarried)
+	case carried > maxExecutorBytes:
+		return mesos.Errorf("'accept.operations' has task groups whose executors, once for each task, take %d bytes; at most %d are taken", carried, maxExecutorBytes)
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ func repeat[T any](n int, v T) []T { return slices.Repeat([]T{v}, n) }
 
 // The test covers calls that could monopolize the master, because their cost is quadratic in their size or because they
 // are stored indefinitely.
-func TestCallsTooLargeAreRefused(t *testing.T) {
+func TestOversizedCallsAreRejected(t *testing.T) {
 	roles := make([]string, maxRoles+1)
 	for i := range roles {
 		roles[i] = fmt.Sprint("r", i)
@@ -95,7 +95,7 @@ func TestCallsTooLargeAreRefused(t *testing.T) {
 	}
 }
 
-func TestOverlapIsFoundInWhicheverSets(t *testing.T) {
+func TestOverlappingDetectsSharedPortsAndItems(t *testing.T) {
 	for text, want := range map[string]bool{
 		"ports:[1-3, 9-9] ports:[4-8]": false, "ports:[5-5] ports:[1-3] ports:[1-9]": true, "ports:[1-9] ports:[2-3]": true, "ports:[1-3] other:[1-3]": false,
 		"zones:{a,b} zones:{c}": false, "zones:{a,b} cpus:1 zones:{b}": true, "cpus:1 cpus:1": false,

@@ -31,7 +31,7 @@ func (p *Place) validateExecutor(e *mesos.ExecutorInfo, res resource.Set, resErr
 		return err
 	}
 	if old := p.Executors[id]; old != nil {
-		if fields := differing(old.Info, e); len(fields) > 0 {
+		if fields := differingFields(old.Info, e); len(fields) > 0 {
 			return mesos.Errorf("ExecutorInfo is not compatible with existing ExecutorInfo with same ExecutorID '%s': %s differ",
 				id, strings.Join(fields, ", "))
 		}
@@ -41,7 +41,7 @@ func (p *Place) validateExecutor(e *mesos.ExecutorInfo, res resource.Set, resErr
 
 // differingFields returns the names of the fields that differ between two messages of the same type. It omits the
 // values, because they may be secrets and must not appear in a status message.
-func differing(a, b proto.Message) []string {
+func differingFields(a, b proto.Message) []string {
 	var names []string
 	x, y := a.ProtoReflect(), b.ProtoReflect()
 	for fields, i := x.Descriptor().Fields(), 0; i < fields.Len(); i++ {

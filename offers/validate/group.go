@@ -74,9 +74,9 @@ func (p *Place) validateGroupExecutor(g *task.Group) error {
 	}
 	switch res := g.Resources; {
 	case res.Scalar("cpus") < minExecutorCPUs:
-		return mesos.Errorf("Executor '%s' uses less CPUs (%s) than the minimum required (0.01)", id, amount(res, "cpus"))
+		return mesos.Errorf("Executor '%s' uses less CPUs (%s) than the minimum required (0.01)", id, formatScalar(res, "cpus"))
 	case res.Scalar("mem") < minExecutorMem:
-		return mesos.Errorf("Executor '%s' uses less memory (%s) than the minimum required (32MB)", id, amount(res, "mem"))
+		return mesos.Errorf("Executor '%s' uses less memory (%s) than the minimum required (32MB)", id, formatScalar(res, "mem"))
 	case res.Scalar("disk") == 0:
 		return mesos.Errorf("Executor '%s' uses no disk", id)
 	}
@@ -90,14 +90,14 @@ func (p *Place) validateGroupExecutor(g *task.Group) error {
 	if p.Executors[id] != nil {
 		sets = sets[1:]
 	}
-	if total := together(sets); !p.Available.Contains(total) {
+	if total := combinedUse(sets); !p.Available.Contains(total) {
 		return mesos.Errorf("Total resources %s required by task group and its executor are more than available %s", total, p.Available)
 	}
 	return nil
 }
 
 // combinedUse returns the total resources that the sets use when they run together. A shared volume counts once.
-func together(sets []resource.Set) resource.Set {
+func combinedUse(sets []resource.Set) resource.Set {
 	return resource.Sum(sets...).NonShared().Add(sharedOnce(sets))
 }
 
@@ -111,7 +111,7 @@ func sharedOnce(sets []resource.Set) resource.Set {
 }
 
 // formatScalar formats the amount of the named scalar, or returns "None" if it is zero.
-func amount(s resource.Set, name string) string {
+func formatScalar(s resource.Set, name string) string {
 	if v := s.Scalar(name); v != 0 {
 		return fmt.Sprint(float64(v) / resource.Milli)
 	}
@@ -119,14 +119,14 @@ func amount(s resource.Set, name string) string {
 }
 
 // setsShareCgroups reports whether an executor sets share_cgroups to true, which only tasks may do.
-func asksToShare(e *mesos.ExecutorInfo) bool {
+func setsShareCgroups(e *mesos.ExecutorInfo) bool {
 	l := e.GetContainer().GetLinuxInfo()
 	return l != nil && l.ShareCgroups != nil && l.GetShareCgroups()
 }
 
 // validateSharing checks that either all tasks of an executor share its cgroups or none does.
 func (p *Place) validateSharing(g *task.Group) error {
-	if asksToShare(g.Executor) {
+	if setsShareCgroups(g.Executor) {
 		return mesos.Error("The 'share_cgroups' field cannot be set to 'true' on executor containers")
 	}
 	shares := sharesCgroups(g.Tasks[0].Info)

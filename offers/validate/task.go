@@ -87,7 +87,7 @@ func validateUse(who string, res resource.Set, readErr error) error {
 	if err := oneRole(res); err != nil {
 		return mesos.Errorf("Invalid %s resources: %v", strings.ToLower(who), err)
 	}
-	if err := unmixed(res); err != nil {
+	if err := validateNotMixed(res); err != nil {
 		return mesos.Errorf("%s mixes revocable and non-revocable resources: %v", who, err)
 	}
 	return nil
@@ -97,7 +97,7 @@ const errGPUs = mesos.Error("Invalid 'gpus' resource: The 'gpus' resource must b
 
 // uniquePersistence checks that no two volumes of a role have the same ID.
 func uniquePersistence(s resource.Set) error {
-	return newPersistence(resource.Set{}, s.PersistentVolumes().NonShared().Proto())
+	return validateNewVolumeIDs(resource.Set{}, s.PersistentVolumes().NonShared().Proto())
 }
 
 func oneRole(s resource.Set) error {
@@ -109,7 +109,7 @@ func oneRole(s resource.Set) error {
 }
 
 // validateNotMixed checks that no resource name is used as both revocable and non-revocable.
-func unmixed(s resource.Set) error {
+func validateNotMixed(s resource.Set) error {
 	firm := s.NonRevocable().Names()
 	for _, name := range s.Revocable().Names() {
 		if _, both := slices.BinarySearch(firm, name); both {
@@ -166,7 +166,7 @@ func (p *Place) validateTaskExecutor(w *task.Prepared) error {
 			return mesos.Error("'ExecutorInfo.command' must be set")
 		case !w.Executor.Shared().Empty():
 			return mesos.Errorf("Executor resources %s should not contain any shared resources", w.Executor)
-		case asksToShare(e):
+		case setsShareCgroups(e):
 			return mesos.Error("The 'share_cgroups' field cannot be set to 'true' on executor containers")
 		}
 		if err := p.validateTogether("Task and its executor", "the task", w.Resources, w.Executor); err != nil {
@@ -188,7 +188,7 @@ func (p *Place) validateTogether(who, noun string, sets ...resource.Set) error {
 	if err := uniquePersistence(sum); err != nil {
 		return mesos.Errorf("%s use duplicate persistence ID: %v", who, err)
 	}
-	if err := unmixed(sum); err != nil {
+	if err := validateNotMixed(sum); err != nil {
 		return mesos.Errorf("%s mix revocable and non-revocable resources: %v", who, err)
 	}
 	if overlapping(sets) {

@@ -14,7 +14,7 @@ func validateCreate(op *mesos.Offer_Operation_Create, a *Agent, by Client) error
 	if err := validateVolumes(op.GetVolumes()); err != nil {
 		return err
 	}
-	if err := newPersistence(a.Total, op.GetVolumes()); err != nil {
+	if err := validateNewVolumeIDs(a.Total, op.GetVolumes()); err != nil {
 		return err
 	}
 	for _, r := range op.GetVolumes() {
@@ -44,7 +44,7 @@ func validateCreate(op *mesos.Offer_Operation_Create, a *Agent, by Client) error
 
 // validateNewVolumeIDs checks that the persistence IDs of new volumes differ from each other and from those in total.
 // Each pair of role and ID names a directory.
-func newPersistence(total resource.Set, volumes []*mesos.Resource) error {
+func validateNewVolumeIDs(total resource.Set, volumes []*mesos.Resource) error {
 	seen := map[[2]string]bool{}
 	for _, r := range total.PersistentVolumes().Proto() {
 		seen[operation.VolumeKey(r)] = true

@@ -58,14 +58,14 @@ func (v *View) Events() []*protocol.ViewEvent {
 }
 
 func (f *framework) events(add func(*protocol.ViewEvent)) {
-	if f.fact != nil {
-		add(FrameworkEvent(f.fact))
+	if f.state != nil {
+		add(FrameworkEvent(f.state))
 	}
 	for _, t := range f.completed.values() {
 		add(TaskEvent(t, nil, false))
 		add(TaskRemovedEvent(f.id, t.GetTaskId().GetValue(), true))
 	}
-	for _, id := range f.lost {
+	for _, id := range f.unreachableOrder {
 		t, _ := f.unreachable.get(id)
 		add(TaskEvent(t, nil, true))
 	}

@@ -42,20 +42,20 @@ func (v *View) UnreachableSince(id string) *mesos.TimeInfo {
 
 // Frameworks returns the frameworks, sorted by ID.
 func (v *View) Frameworks() []*master.Response_GetFrameworks_Framework {
-	return facts(v.frameworks.values())
+	return frameworkStates(v.frameworks.values())
 }
 
 // Framework returns the framework with the given ID, even if it has completed, or nil if there is none.
 func (v *View) Framework(id string) *master.Response_GetFrameworks_Framework {
 	if f := v.find(id); f != nil {
-		return f.fact
+		return f.state
 	}
 	return nil
 }
 
 // CompletedFrameworks returns the frameworks that were removed, oldest first.
 func (v *View) CompletedFrameworks() []*master.Response_GetFrameworks_Framework {
-	return facts(v.completed.values())
+	return frameworkStates(v.completed.values())
 }
 
 // Tasks returns the tasks of the given frameworks, or of all frameworks if none is given. The tasks are ordered by
@@ -73,7 +73,7 @@ func (v *View) TaskRuns(frameworks ...string) iter.Seq[[]*mesos.Task] {
 // runs iterates over the runs of one task table in each of the selected frameworks.
 func (v *View) runs(frameworks []string, of func(*framework) iter.Seq[[]*mesos.Task]) iter.Seq[[]*mesos.Task] {
 	return func(yield func([]*mesos.Task) bool) {
-		for _, f := range v.chosen(frameworks) {
+		for _, f := range v.selectFrameworks(frameworks) {
 			for run := range of(f) {
 				if !yield(run) {
 					return
@@ -202,7 +202,7 @@ func (v *View) Executors() []*master.Response_GetExecutors_Executor { return v.e
 
 // selectFrameworks returns the frameworks with the given IDs. If ids is empty, it returns all frameworks, with the
 // completed ones last.
-func (v *View) chosen(ids []string) []*framework {
+func (v *View) selectFrameworks(ids []string) []*framework {
 	if len(ids) == 0 {
 		return append(v.frameworks.values(), v.completed.values()...)
 	}
@@ -223,11 +223,11 @@ func (v *View) find(id string) *framework {
 	return f
 }
 
-func facts(fs []*framework) []*master.Response_GetFrameworks_Framework {
+func frameworkStates(fs []*framework) []*master.Response_GetFrameworks_Framework {
 	out := make([]*master.Response_GetFrameworks_Framework, 0, len(fs))
 	for _, f := range fs {
-		if f.fact != nil {
-			out = append(out, f.fact)
+		if f.state != nil {
+			out = append(out, f.state)
 		}
 	}
 	return out

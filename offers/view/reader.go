@@ -31,31 +31,31 @@ func (v *View) SeenBy(r Reader) *View {
 		}
 	}
 	hidden := func(id *mesos.FrameworkID) bool { return id != nil && out.find(id.GetValue()) == nil }
-	keep(&out.offers, v.offers, out.owner, func(o *mesos.Offer) bool { return !hidden(o.GetFrameworkId()) })
-	keep(&out.inverse, v.inverse, out.owner, func(o *mesos.InverseOffer) bool { return !hidden(o.GetFrameworkId()) })
-	keep(&out.operations, v.operations, out.owner, func(o *mesos.Operation) bool { return !hidden(o.GetFrameworkId()) })
-	keep(&out.executors, v.executors, out.owner, func(e *master.Response_GetExecutors_Executor) bool {
+	filterTable(&out.offers, v.offers, out.owner, func(o *mesos.Offer) bool { return !hidden(o.GetFrameworkId()) })
+	filterTable(&out.inverse, v.inverse, out.owner, func(o *mesos.InverseOffer) bool { return !hidden(o.GetFrameworkId()) })
+	filterTable(&out.operations, v.operations, out.owner, func(o *mesos.Operation) bool { return !hidden(o.GetFrameworkId()) })
+	filterTable(&out.executors, v.executors, out.owner, func(e *master.Response_GetExecutors_Executor) bool {
 		f := out.find(e.GetExecutorInfo().GetFrameworkId().GetValue())
-		return f != nil && r.Executor(f.fact.GetFrameworkInfo(), e.GetExecutorInfo())
+		return f != nil && r.Executor(f.state.GetFrameworkInfo(), e.GetExecutorInfo())
 	})
 	return &out
 }
 
 func (f *framework) seenBy(r Reader, o *owner) *framework {
-	info := f.fact.GetFrameworkInfo()
+	info := f.state.GetFrameworkInfo()
 	if !r.Framework(info) {
 		return nil
 	}
 	sees := func(t *mesos.Task) bool { return r.Task(info, t) }
-	out := &framework{id: f.id, fact: f.fact, owner: o}
-	keep(&out.tasks, f.tasks, o, sees)
-	keep(&out.unreachable, f.unreachable, o, sees)
-	keep(&out.completed, f.completed, o, sees)
+	out := &framework{id: f.id, state: f.state, owner: o}
+	filterTable(&out.tasks, f.tasks, o, sees)
+	filterTable(&out.unreachable, f.unreachable, o, sees)
+	filterTable(&out.completed, f.completed, o, sees)
 	return out
 }
 
 // filterTable sets to to the entries of from for which wanted returns true.
-func keep[K string | uint64, V any](to *table[K, V], from table[K, V], o *owner, wanted func(V) bool) {
+func filterTable[K string | uint64, V any](to *table[K, V], from table[K, V], o *owner, wanted func(V) bool) {
 	*to = table[K, V]{}
 	for _, r := range from.runs {
 		for i, v := range r.values {

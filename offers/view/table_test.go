@@ -9,7 +9,7 @@ import (
 )
 
 // The test compares a table with a map after random changes, and checks that clones do not change.
-func TestATableIsAMapInOrder(t *testing.T) {
+func TestTableBehavesAsOrderedMap(t *testing.T) {
 	r := rand.New(rand.NewPCG(4, 4))
 	type pair struct {
 		table table[string, int]
@@ -62,7 +62,7 @@ func TestATableIsAMapInOrder(t *testing.T) {
 }
 
 // The test counts the runs that a clone still shares with the original after two changes.
-func TestAChangeAfterACloneCopiesARun(t *testing.T) {
+func TestChangeAfterCloneCopiesOneRun(t *testing.T) {
 	var tab table[string, int]
 	o := new(owner)
 	for i := range 10_000 {

@@ -39,14 +39,14 @@ type View struct {
 
 // framework is one framework with its tasks.
 type framework struct {
-	id          string
-	fact        *master.Response_GetFrameworks_Framework // nil until the framework's own event arrives
-	tasks       table[string, *mesos.Task]
-	unreachable table[string, *mesos.Task]
-	lost        []string                   // IDs of the unreachable tasks, oldest first
-	completed   table[string, *mesos.Task] // by endKey
-	ended       map[mesos.TaskState]uint64 // completed tasks by state, including evicted ones
-	owner       *owner
+	id               string
+	state            *master.Response_GetFrameworks_Framework // nil until the framework's own event arrives
+	tasks            table[string, *mesos.Task]
+	unreachable      table[string, *mesos.Task]
+	unreachableOrder []string                   // IDs of the unreachable tasks, oldest first
+	completed        table[string, *mesos.Task] // by endKey
+	ended            map[mesos.TaskState]uint64 // completed tasks by state, including evicted ones
+	owner            *owner
 }
 
 // New returns an empty view.
@@ -81,7 +81,7 @@ func (v *View) framework(id string) *framework {
 // copy returns a copy of f that the owner o may modify.
 func (f *framework) copy(o *owner) *framework {
 	c := *f
-	c.lost, c.ended, c.owner = slices.Clone(f.lost), maps.Clone(f.ended), o
+	c.unreachableOrder, c.ended, c.owner = slices.Clone(f.unreachableOrder), maps.Clone(f.ended), o
 	return &c
 }
 
@@ -99,7 +99,7 @@ func (v *View) Apply(e *protocol.ViewEvent) {
 	case *protocol.ViewEvent_AgentRemoved_:
 		v.applyAgentRemoved(e.AgentRemoved)
 	case *protocol.ViewEvent_Framework:
-		v.framework(e.Framework.GetFrameworkInfo().GetId().GetValue()).fact = e.Framework
+		v.framework(e.Framework.GetFrameworkInfo().GetId().GetValue()).state = e.Framework
 	case *protocol.ViewEvent_FrameworkRemoved_:
 		v.applyFrameworkRemoved(e.FrameworkRemoved.GetFrameworkId().GetValue())
 	case *protocol.ViewEvent_Task:
@@ -108,8 +108,8 @@ func (v *View) Apply(e *protocol.ViewEvent) {
 		v.applyTaskRemoved(e.TaskRemoved)
 	case *protocol.ViewEvent_History:
 		for _, t := range e.History.GetTasks() {
-			if f := v.remembered(t.GetFrameworkId().GetValue()); f != nil {
-				v.complete(f, t)
+			if f := v.findWritable(t.GetFrameworkId().GetValue()); f != nil {
+				v.addCompleted(f, t)
 			}
 		}
 	case *protocol.ViewEvent_Offer:
@@ -201,7 +201,7 @@ func (v *View) applyFrameworkRemoved(id string) {
 		return
 	}
 	v.frameworks.delete(v.owner, id)
-	if f.fact != nil {
+	if f.state != nil {
 		v.completed.add(v.owner, f, int(v.master.GetMaxCompletedFrameworks()))
 	}
 }
@@ -210,26 +210,26 @@ func (v *View) applyTask(u *protocol.ViewEvent_TaskUpdated) {
 	id := u.GetTask().GetTaskId().GetValue()
 	f := v.framework(u.GetTask().GetFrameworkId().GetValue())
 	if !u.GetUnreachable() {
-		f.found(id)
+		f.removeUnreachable(id)
 		f.tasks.set(f.owner, id, u.GetTask())
 		return
 	}
 	f.tasks.delete(f.owner, id)
 	if _, ok := f.unreachable.get(id); !ok {
-		f.lost = append(f.lost, id)
+		f.unreachableOrder = append(f.unreachableOrder, id)
 	}
 	f.unreachable.set(f.owner, id, u.GetTask())
-	for len(f.lost) > int(v.master.GetMaxUnreachableTasksPerFramework()) {
-		f.found(f.lost[0])
+	for len(f.unreachableOrder) > int(v.master.GetMaxUnreachableTasksPerFramework()) {
+		f.removeUnreachable(f.unreachableOrder[0])
 	}
 }
 
 // removeUnreachable removes a task from the framework's unreachable tasks.
-func (f *framework) found(id string) {
+func (f *framework) removeUnreachable(id string) {
 	if _, ok := f.unreachable.get(id); ok {
 		f.unreachable.delete(f.owner, id)
-		i := slices.Index(f.lost, id)
-		f.lost = slices.Delete(f.lost, i, i+1)
+		i := slices.Index(f.unreachableOrder, id)
+		f.unreachableOrder = slices.Delete(f.unreachableOrder, i, i+1)
 	}
 }
 
@@ -244,7 +244,7 @@ func (v *View) applyTaskRemoved(r *protocol.ViewEvent_TaskRemoved) {
 		t, ok = f.unreachable.get(id)
 	}
 	f.tasks.delete(f.owner, id)
-	f.found(id)
+	f.removeUnreachable(id)
 	if ok && r.GetCompleted() {
 		v.ended[t.GetState()]++
 		if end, told := EndOf(t); told {
@@ -254,13 +254,13 @@ func (v *View) applyTaskRemoved(r *protocol.ViewEvent_TaskRemoved) {
 			f.ended = map[mesos.TaskState]uint64{}
 		}
 		f.ended[t.GetState()]++
-		v.complete(f, t)
+		v.addCompleted(f, t)
 	}
 }
 
 // addCompleted adds a task to the framework's history and evicts the oldest tasks beyond the limit. A task can be
 // reported twice, by its agent and when it terminates. Both reports have the same key, so it is stored once.
-func (v *View) complete(f *framework, t *mesos.Task) {
+func (v *View) addCompleted(f *framework, t *mesos.Task) {
 	f.completed.set(f.owner, endKey(t), t)
 	for f.completed.size > int(v.master.GetMaxCompletedTasksPerFramework()) {
 		f.completed.delete(f.owner, f.completed.runs[0].keys[0])
@@ -279,7 +279,7 @@ func endKey(t *mesos.Task) string {
 }
 
 // findWritable returns a writable active or completed framework, or nil if the ID is unknown.
-func (v *View) remembered(id string) *framework {
+func (v *View) findWritable(id string) *framework {
 	if _, ok := v.frameworks.get(id); ok {
 		return v.framework(id)
 	}

@@ -158,7 +158,7 @@ func sameTasks(t *testing.T, what, kind string, a, b []*mesos.Task) {
 	}
 }
 
-func TestASnapshotAndWhatFollowsMakeTheSameView(t *testing.T) {
+func TestSnapshotAndEventsReproduceView(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	for range 30 {
 		v := New()
@@ -184,7 +184,7 @@ func TestASnapshotAndWhatFollowsMakeTheSameView(t *testing.T) {
 	}
 }
 
-func TestACloneStaysAsItWas(t *testing.T) {
+func TestCloneIsUnaffectedByLaterEvents(t *testing.T) {
 	r := rand.New(rand.NewPCG(2, 2))
 	v := New()
 	for range 30 {
@@ -248,7 +248,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	}
 }
 
-func TestWhatEndedBeforeTheLeaderIsHistoryByWhenItEnded(t *testing.T) {
+func TestHistoryFromAgentsIsOrderedByEndTime(t *testing.T) {
 	v := New()
 	v.Apply(MasterEvent(&protocol.ViewEvent_Master{MaxCompletedTasksPerFramework: proto.Int32(4)}))
 	v.Apply(FrameworkEvent(fact("gone")))
@@ -274,7 +274,7 @@ func TestWhatEndedBeforeTheLeaderIsHistoryByWhenItEnded(t *testing.T) {
 	}
 }
 
-func TestAgentsAreCountedAsTheyComeAndGo(t *testing.T) {
+func TestAgentMovesCountsRegistrationsAndRemovals(t *testing.T) {
 	v := New()
 	a, b := AgentEvent(agent("a")), AgentEvent(agent("b"))
 	for _, e := range []*protocol.ViewEvent{
@@ -287,7 +287,7 @@ func TestAgentsAreCountedAsTheyComeAndGo(t *testing.T) {
 	}
 }
 
-func TestTasksAreFoundInWhateverStateTheyAre(t *testing.T) {
+func TestTaskFindsActiveUnreachableAndCompleted(t *testing.T) {
 	v := New()
 	v.Apply(TaskEvent(task("f", "a", mesos.TaskState_TASK_RUNNING), nil, false))
 	v.Apply(TaskEvent(task("f", "b", mesos.TaskState_TASK_UNREACHABLE), nil, true))
@@ -317,7 +317,7 @@ func TestOffersAreFoundByFramework(t *testing.T) {
 	}
 }
 
-func TestRolesSumUpWhatTheyAndThoseBelowHave(t *testing.T) {
+func TestRolesIncludeDescendantUsage(t *testing.T) {
 	v := New()
 	f := fact("f", "a/x", "b")
 	f.AllocatedResources = []*mesos.Resource{scalar("cpus", 1, "a/x"), scalar("tokens", 2, "a/x")}
@@ -361,7 +361,7 @@ func quotaOf(role string, cpus float64) *quota.QuotaConfig {
 	return &quota.QuotaConfig{Role: proto.String(role), Guarantees: amounts, Limits: amounts}
 }
 
-func TestWhatIsEmptyDoesNotBreakIt(t *testing.T) {
+func TestEmptyEventsDoNotPanic(t *testing.T) {
 	v := New()
 	for _, e := range []*protocol.ViewEvent{nil, {}, {Event: &protocol.ViewEvent_Task{}}, {Event: &protocol.ViewEvent_Framework{}},
 		{Event: &protocol.ViewEvent_TaskRemoved_{}}, {Event: &protocol.ViewEvent_Executor{}}, {Event: &protocol.ViewEvent_Offer{}}, {Event: &protocol.ViewEvent_Agent{}}} {
