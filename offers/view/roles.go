@@ -113,12 +113,12 @@ func (v *View) GetRoles() *master.Response_GetRoles {
 	return out
 }
 
-// GetWeights returns the payload of GET_WEIGHTS: the weights that were set.
+// GetWeights returns the payload of GET_WEIGHTS, which lists the explicitly set weights.
 func (v *View) GetWeights() *master.Response_GetWeights {
 	return &master.Response_GetWeights{WeightInfos: v.Weights()}
 }
 
-// Weights returns the weights that were set, by role.
+// Weights returns the explicitly set weights, sorted by role.
 func (v *View) Weights() []*mesos.WeightInfo {
 	var out []*mesos.WeightInfo
 	for _, r := range v.roles.values() {
@@ -132,7 +132,7 @@ func (v *View) GetQuota() *master.Response_GetQuota {
 	return &master.Response_GetQuota{Status: v.Quota()}
 }
 
-// Quota returns the quotas by role, with the older form of their guarantees.
+// Quota returns the quotas, sorted by role. It also reports their guarantees in the legacy QuotaInfo format.
 // Mesos: src/master/quota_handler.cpp, QuotaHandler::_status.
 func (v *View) Quota() *quota.QuotaStatus {
 	s := &quota.QuotaStatus{}
