@@ -16,7 +16,7 @@ import (
 	"muster/offers/registry"
 )
 
-// loopback is a Transport over TCP on this machine.
+// loopback returns a Transport over TCP on this machine.
 func loopback(b *testing.B, addrs *sync.Map, node string) Transport {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -88,7 +88,7 @@ func agentOp(i int) *registry.Op {
 	return &registry.Op{Op: &registry.Op_AdmitAgent{AdmitAgent: &registry.AdmitAgent{Agent: info}}}
 }
 
-// BenchmarkAdmitAgents: one agent after the other is proposed, none is waited for.
+// BenchmarkAdmitAgents measures throughput by proposing operations without waiting for their results.
 func BenchmarkAdmitAgents(b *testing.B) {
 	for _, n := range []int{1, 3} {
 		b.Run(fmt.Sprint("voters=", n), func(b *testing.B) {
@@ -116,7 +116,7 @@ func BenchmarkAdmitAgents(b *testing.B) {
 	}
 }
 
-// BenchmarkCommit: each operation waits for the one before.
+// BenchmarkCommit measures latency by waiting for each operation before proposing the next.
 func BenchmarkCommit(b *testing.B) {
 	for _, n := range []int{1, 3} {
 		b.Run(fmt.Sprint("voters=", n), func(b *testing.B) {
@@ -131,7 +131,7 @@ func BenchmarkCommit(b *testing.B) {
 	}
 }
 
-// BenchmarkStart: from nothing to a leader that takes operations.
+// BenchmarkStart measures the time from an empty data directory to a leader that accepts operations.
 func BenchmarkStart(b *testing.B) {
 	for range b.N {
 		var addrs sync.Map

@@ -23,28 +23,28 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// network connects nodes by pipes. A node that is cut off is out of reach for
-// the others: its streams hang, or break, and none can be opened.
+// network connects nodes with in-memory pipes. An isolated node is unreachable: its streams hang or break, and no new
+// ones can be opened.
 type network struct {
-	slowToTell map[string]time.Duration // how much later a node learns that a peer has ended; under mu
+	endedDelay map[string]time.Duration // extra delay of each node's Transport.Ended; guarded by mu
 
 	mu        sync.Mutex
 	listeners map[string]*listener
 	off       map[string]bool
-	killed    map[string]bool // and not only cut off
+	killed    map[string]bool // nodes whose process has exited, as opposed to being isolated
 	pipes     map[*pipe]struct{}
-	late      time.Duration            // all that is sent
-	far       map[string]time.Duration // what is sent between two sites, by their names in order
-	loss      *rand.Rand               // one packet of a hundred between sites is sent again
-	stalled   time.Time                // until then nothing gets through on main connections
-	dropped   bool                     // what is sent on them is lost
+	late      time.Duration            // one-way delay of all traffic
+	far       map[string]time.Duration // extra one-way delay per pair of nodes, keyed by their sorted names
+	loss      *rand.Rand               // if set, 1% of delayed packets are lost and retransmitted
+	stalled   time.Time                // main connections deliver nothing until this time
+	dropped   bool                     // main connections drop all data
 }
 
 type pipe struct {
 	net.Conn
 	net      *network
 	from, to string
-	side     bool // on a side connection
+	side     bool // whether this pipe belongs to a side connection
 }
 
 type peerAddr string
@@ -54,12 +54,12 @@ func (a peerAddr) String() string { return string(a) }
 
 func (p *pipe) RemoteAddr() net.Addr { return peerAddr(p.to) }
 
-// Write loses what crosses a cut.
+// Write applies the simulated delay, and drops data to or from an isolated node.
 func (p *pipe) Write(b []byte) (int, error) {
 	p.net.mu.Lock()
 	lost, late := p.net.off[p.from] || p.net.off[p.to], p.net.late+p.net.far[min(p.from, p.to)+max(p.from, p.to)]
 	for trip := 2 * late; trip > 0 && p.net.loss != nil && p.net.loss.IntN(100) == 0; {
-		late += trip + 200*time.Millisecond // after which TCP sends it again
+		late += trip + 200*time.Millisecond // TCP retransmission timeout
 	}
 	if !p.side {
 		lost, late = lost || p.net.dropped, max(late, time.Until(p.net.stalled))
@@ -116,7 +116,7 @@ func (n *network) transport(node string) Transport {
 	n.mu.Unlock()
 	return Transport{Listener: l, Ended: func(_ context.Context, peer string) bool {
 		n.mu.Lock()
-		trip := 2*(n.late+n.far[min(node, peer)+max(node, peer)]) + n.slowToTell[node]
+		trip := 2*(n.late+n.far[min(node, peer)+max(node, peer)]) + n.endedDelay[node]
 		n.mu.Unlock()
 		time.Sleep(trip)
 		n.mu.Lock()
@@ -153,28 +153,28 @@ func (n *network) dialer(node string, side bool) func(context.Context, string) (
 	}
 }
 
-// stall has what is sent on main connections wait, as behind a burst.
+// stall delays the traffic on main connections for d, as a burst of other data would.
 func (n *network) stall(d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.stalled = time.Now().Add(d)
 }
 
-// dropMain has what is sent on main connections get lost.
+// dropMain makes main connections drop all data.
 func (n *network) dropMain() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.dropped = true
 }
 
-// delay has all be late that is sent from now on.
+// delay sets the one-way delay of all future traffic.
 func (n *network) delay(late time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.late = late
 }
 
-// apart sets the sites of nodes apart: each pair by its round trip.
+// apart places the nodes at distant sites, with the given round-trip time for each pair.
 func (n *network) apart(trips map[string]time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -184,14 +184,14 @@ func (n *network) apart(trips map[string]time.Duration) {
 	}
 }
 
-// isolate cuts a node off: nothing gets through, and nobody is told.
+// isolate partitions a node from the others, or reconnects it. Its traffic is dropped silently.
 func (n *network) isolate(node string, off bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.off[node], n.killed[node] = off, false
 }
 
-// kill cuts a node off and breaks its streams, as the end of its process does.
+// kill isolates a node and breaks its streams, as if its process had exited.
 func (n *network) kill(node string) {
 	n.isolate(node, true)
 	n.mu.Lock()
@@ -205,7 +205,7 @@ func (n *network) kill(node string) {
 	}
 }
 
-// cluster is some nodes of one network, each with its folder.
+// cluster is a set of nodes on one network, each with its own data directory.
 type cluster struct {
 	t     *testing.T
 	net   *network
@@ -217,14 +217,14 @@ type cluster struct {
 	nodes map[string]*node
 }
 
-// node is one run of a daemon's quorum.
+// node is one run of a daemon's Quorum.
 type node struct {
 	*Quorum
-	since time.Time
-	stop  context.CancelFunc
-	end   chan error
-	leads chan leads // OnLead was called
-	fall  chan error // its context ended
+	since   time.Time
+	stop    context.CancelFunc
+	end     chan error
+	leads   chan leads // receives a value for each call of OnLead
+	deposed chan error // receives the cause when OnLead's context is canceled
 }
 
 type leads struct {
@@ -260,7 +260,7 @@ func (c *cluster) config(id string) Config {
 	return cfg
 }
 
-// directory lists the nodes that run and can be reached.
+// directory implements Config.Nodes. It lists the running nodes, and marks the reachable ones as alive.
 func (c *cluster) directory() []elect.Node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -275,15 +275,15 @@ func (c *cluster) directory() []elect.Node {
 	return out
 }
 
-// run starts a node, founding the cluster with ops if there are any.
+// run starts a node. If first is not empty, the node bootstraps the cluster with those operations.
 func (c *cluster) run(id string, first ...*registry.Op) *node {
 	c.t.Helper()
-	n := &node{since: time.Now(), end: make(chan error, 1), leads: make(chan leads, 16), fall: make(chan error, 16)}
+	n := &node{since: time.Now(), end: make(chan error, 1), leads: make(chan leads, 16), deposed: make(chan error, 16)}
 	cfg := c.config(id)
 	cfg.OnLead = func(ctx context.Context, term uint64, state *registry.State) {
 		n.leads <- leads{ctx, term, state}
 		<-ctx.Done()
-		n.fall <- context.Cause(ctx)
+		n.deposed <- context.Cause(ctx)
 	}
 	c.net.isolate(id, false)
 	q, err := New(cfg, c.net.transport(id))
@@ -305,7 +305,7 @@ func (c *cluster) run(id string, first ...*registry.Op) *node {
 	return n
 }
 
-// stop ends a node in order.
+// stop shuts a node down gracefully.
 func (c *cluster) stop(id string) {
 	c.t.Helper()
 	c.mu.Lock()
@@ -321,7 +321,7 @@ func (c *cluster) stop(id string) {
 	}
 }
 
-// kill ends a node's part without a word.
+// kill stops a node without letting it notify its peers.
 func (c *cluster) kill(id string) {
 	c.t.Helper()
 	c.net.kill(id)
@@ -338,7 +338,7 @@ func (c *cluster) all() []*node {
 	return out
 }
 
-// until waits until ok, in steps of virtual time.
+// until polls ok in steps of virtual time until it returns true, and returns how long that took.
 func (c *cluster) until(limit time.Duration, what string, ok func() bool) time.Duration {
 	c.t.Helper()
 	begin := time.Now()
@@ -354,7 +354,7 @@ func (c *cluster) until(limit time.Duration, what string, ok func() bool) time.D
 	return time.Since(begin)
 }
 
-// leader waits for a leader other than those named.
+// leader waits for a leader and returns it. If but is given, it ignores the node named by but[0].
 func (c *cluster) leader(limit time.Duration, but ...string) *node {
 	c.t.Helper()
 	var found *node
@@ -376,7 +376,7 @@ func (c *cluster) leader(limit time.Duration, but ...string) *node {
 	return found
 }
 
-// grow starts a cluster of n nodes and waits until it has the wanted members.
+// grow starts a cluster of n nodes and waits until it has the given numbers of voters and standbys.
 func (c *cluster) grow(n, voters, standbys int) {
 	c.t.Helper()
 	c.run("n1", initOp())
@@ -386,7 +386,7 @@ func (c *cluster) grow(n, voters, standbys int) {
 	c.settled(20*time.Second, voters, standbys)
 }
 
-// settled waits until every member of the leader's knows the same, and stays so.
+// settled waits until the leader has the given numbers of voters and standbys, and all running members have caught up.
 func (c *cluster) settled(limit time.Duration, voters, standbys int) time.Duration {
 	c.t.Helper()
 	return c.until(limit, fmt.Sprintf("%d voters and %d standbys", voters, standbys), func() bool {
@@ -411,7 +411,7 @@ func (c *cluster) lag(st Status) (lag uint64) {
 	return lag
 }
 
-// propose waits for an operation's end.
+// propose proposes an operation and waits for its result.
 func propose(n *node, op *registry.Op) error {
 	done := make(chan error, 1)
 	n.Propose(op, func(err error) { done <- err })
@@ -433,7 +433,7 @@ func removeOp(id string) *registry.Op {
 // virtual runs a test in virtual time.
 func virtual(t *testing.T, f func(t *testing.T)) {
 	synctest.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { time.Sleep(time.Minute) }) // last of all: what is still on a far line arrives
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // runs last, to drain data that is still on a slow link
 		f(t)
 	})
 }

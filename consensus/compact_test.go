@@ -11,8 +11,8 @@ import (
 	"muster/offers/registry"
 )
 
-// Who replaces a large variable all the time does not fill the voters' disks.
-func TestALogOfLargeEntriesIsCut(t *testing.T) {
+// A framework that keeps overwriting a large variable must not fill the voters' disks.
+func TestLogIsCompactedBySize(t *testing.T) {
 	c := newCluster(t, nil)
 	c.run("n1", initOp())
 	l := c.leader(time.Minute)

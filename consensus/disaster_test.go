@@ -19,8 +19,8 @@ import (
 	"muster/offers/registry"
 )
 
-// ends waits for a node's own end, and forgets it.
-func (c *cluster) ends(id string) error {
+// awaitExit waits for a node's Run to return on its own, and removes the node from the cluster.
+func (c *cluster) awaitExit(id string) error {
 	c.t.Helper()
 	c.mu.Lock()
 	n := c.nodes[id]
@@ -36,7 +36,7 @@ func (c *cluster) ends(id string) error {
 	}
 }
 
-// used tells how much of a node's log is written; the rest of its file is zeros.
+// used returns the number of bytes written to a node's log segment. The rest of the file is zeros.
 func used(t *testing.T, dir string) int {
 	t.Helper()
 	b, err := os.ReadFile(segment(t, dir))
@@ -46,7 +46,7 @@ func used(t *testing.T, dir string) int {
 	return len(bytes.TrimRight(b, "\x00"))
 }
 
-// flip changes a byte of a node's log.
+// flip corrupts one byte of a node's log.
 func flip(t *testing.T, dir string, at int) {
 	t.Helper()
 	f, err := os.OpenFile(segment(t, dir), os.O_RDWR, 0)
@@ -64,7 +64,7 @@ func flip(t *testing.T, dir string, at int) {
 	}
 }
 
-func TestAVoterWhoseLogIsDamagedComesBackThroughTheOthers(t *testing.T) {
+func TestVoterWithCorruptLogRecoversFromPeers(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(3, 3, 0)
@@ -75,7 +75,7 @@ func TestAVoterWhoseLogIsDamagedComesBackThroughTheOthers(t *testing.T) {
 		c.kill(victim)
 		flip(t, c.dir(victim), used(t, c.dir(victim))/2)
 		c.run(victim)
-		if err := c.ends(victim); !errors.Is(err, ErrDamaged) {
+		if err := c.awaitExit(victim); !errors.Is(err, ErrDamaged) {
 			t.Fatalf("got %v", err)
 		}
 		aside, err := PutAside(c.dir(victim))
@@ -94,7 +94,7 @@ func TestAVoterWhoseLogIsDamagedComesBackThroughTheOthers(t *testing.T) {
 		c.settled(10*time.Second, 3, 0)
 		acked := w.end()
 		time.Sleep(time.Second)
-		c.holds(n, acked)
+		c.requireOps(n, acked)
 		reasons := ""
 		for _, e := range c.leader(time.Second).Status().Events {
 			reasons += e.Reason + "\n"
@@ -102,7 +102,7 @@ func TestAVoterWhoseLogIsDamagedComesBackThroughTheOthers(t *testing.T) {
 		if !strings.Contains(reasons, "has lost its log") {
 			t.Errorf("the leader did: %s", reasons)
 		}
-		// And the next start finds nothing unusual.
+		// The next restart must be a normal one.
 		c.kill(victim)
 		if n = c.run(victim); n.Status().Lost {
 			t.Error("it has lost its log again")
@@ -111,8 +111,9 @@ func TestAVoterWhoseLogIsDamagedComesBackThroughTheOthers(t *testing.T) {
 	})
 }
 
-// What only one voter and the lost log held must not be voted away by its return.
-func TestALostLogDoesNotVote(t *testing.T) {
+// An entry that only one surviving voter has must not be lost because the node without a log votes for a stale
+// candidate.
+func TestNodeWithLostLogDoesNotVote(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(3, 3, 0)
@@ -145,7 +146,7 @@ func TestALostLogDoesNotVote(t *testing.T) {
 			}
 		}
 		c.run(st.Node)
-		c.holds(c.leader(20*time.Second), []string{"precious"})
+		c.requireOps(c.leader(20*time.Second), []string{"precious"})
 		c.until(20*time.Second, "no lost log", func() bool {
 			return !slices.ContainsFunc(c.all(), func(n *node) bool { return n.Status().Lost })
 		})
@@ -153,8 +154,8 @@ func TestALostLogDoesNotVote(t *testing.T) {
 	})
 }
 
-// A flipped byte is noticed wherever it lies in what was committed; or it does not matter.
-func TestAFlippedByteIsNoticedOrHarmless(t *testing.T) {
+// A flipped byte anywhere in the committed log must either be detected or have no effect.
+func TestFlippedLogByteIsDetectedOrHarmless(t *testing.T) {
 	whole := t.TempDir()
 	var acked []string
 	virtual(t, func(t *testing.T) {
@@ -172,7 +173,7 @@ func TestAFlippedByteIsNoticedOrHarmless(t *testing.T) {
 		c.kill("n1")
 	})
 	random, written := rand.New(rand.NewPCG(1, 2)), used(t, filepath.Join(whole, "n1"))
-	dir := filepath.Join(shortLived(t), "copy")
+	dir := filepath.Join(memTempDir(t), "copy")
 	noticed := 0
 	for range 60 {
 		if err := errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(filepath.Join(whole, "n1")))); err != nil {
@@ -199,10 +200,10 @@ func TestAFlippedByteIsNoticedOrHarmless(t *testing.T) {
 	}
 }
 
-// What was being written when the machine stopped was promised to nobody.
-func TestATornTailIsCutOff(t *testing.T) {
+// A write that was in progress during a crash was never acknowledged, so it can be discarded.
+func TestTornLogTailIsTruncated(t *testing.T) {
 	dir := founded(t)
-	if err := lone(t, dir); err != nil {
+	if err := runUntilLeader(t, dir); err != nil {
 		t.Fatal(err)
 	}
 	path := segment(t, dir)
@@ -211,10 +212,10 @@ func TestATornTailIsCutOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	used := len(bytes.TrimRight(b, "\x00"))
-	used += -used & 7 // frames begin at multiples of eight
+	used += -used & 7 // frames are aligned to 8 bytes
 	copy(b[used:], []byte{1, 0, 0, 0, 200, 0, 0, 0, 'h', 'a', 'l', 'f'})
 	write(t, path, b)
-	if err := lone(t, dir); err != nil {
+	if err := runUntilLeader(t, dir); err != nil {
 		t.Fatal(err)
 	}
 	kept, err := Read(dir)
@@ -230,20 +231,20 @@ func bulky(id string) *registry.Op {
 	return op
 }
 
-func TestAVoterWithoutRoomGivesUpItsVoteAndReturns(t *testing.T) {
+func TestVoterWithFullDiskIsReplacedAndRejoins(t *testing.T) {
 	isolatetest.Need(t, unix.CAP_SYS_ADMIN)
 	for name, leads := range map[string]bool{"a follower": false, "the leader": true} {
 		t.Run(name, func(t *testing.T) {
-			virtual(t, func(t *testing.T) { withoutRoom(t, leads) })
+			virtual(t, func(t *testing.T) { testFullDisk(t, leads) })
 		})
 	}
 }
 
-func withoutRoom(t *testing.T, leads bool) {
+func testFullDisk(t *testing.T, leads bool) {
 	c := newCluster(t, nil)
 	full := "n3"
 	if leads {
-		full = "n1" // it founds the cluster
+		full = "n1" // n1 bootstraps the cluster, so it is the leader
 	}
 	disk(t, c.dir(full), 24<<20)
 	c.grow(4, 3, 1)
@@ -266,7 +267,7 @@ func withoutRoom(t *testing.T, leads bool) {
 		if next > 400 {
 			t.Fatal("the disk does not fill")
 		}
-		_ = add() // the leader may be the one without room
+		_ = add() // may fail, because the leader's disk may be the full one
 	}
 	t.Log(c.nodes[full].Status().Fault)
 	if err := c.nodes[full].Status().Fault; !errors.Is(err, ErrStorage) || !strings.Contains(err.Error(), c.dir(full)) && !strings.Contains(err.Error(), "store") {
@@ -291,10 +292,10 @@ func withoutRoom(t *testing.T, leads bool) {
 		return c.nodes[full].Status().Fault == nil && isMember(st.Standbys, full) && c.lag(st) == 0
 	})
 	time.Sleep(time.Second)
-	c.holds(c.nodes[full], acked)
+	c.requireOps(c.nodes[full], acked)
 }
 
-// disk makes dir a file system of its own.
+// disk mounts a tmpfs of the given size on dir.
 func disk(t *testing.T, dir string, size int) {
 	t.Helper()
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -310,7 +311,7 @@ func disk(t *testing.T, dir string, size int) {
 	})
 }
 
-// fill takes all the room there is.
+// fill writes to path until the file system is full.
 func fill(t *testing.T, path string) {
 	t.Helper()
 	f, err := os.Create(path)
@@ -327,8 +328,8 @@ func fill(t *testing.T, path string) {
 	}
 }
 
-// TestALeaderWhoseDiskHangsIsReplaced: it answers heartbeats, and decides nothing.
-func TestALeaderWhoseDiskHangsIsReplaced(t *testing.T) {
+// A leader with a hung disk could keep sending heartbeats while committing nothing.
+func TestLeaderWithHungDiskIsReplaced(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(3, 3, 0)

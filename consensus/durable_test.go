@@ -20,8 +20,7 @@ import (
 	"muster/offers/registry"
 )
 
-// writer proposes operations without a pause, to whoever leads, and keeps what
-// was acknowledged.
+// writer continuously proposes operations to the current leader and records the acknowledged ones.
 type writer struct {
 	mu    sync.Mutex
 	acked []string
@@ -59,7 +58,7 @@ func (w *writer) end() []string {
 	return w.acked
 }
 
-func (c *cluster) holds(n *node, ids []string) {
+func (c *cluster) requireOps(n *node, ids []string) {
 	c.t.Helper()
 	s := n.State()
 	for _, id := range ids {
@@ -69,7 +68,7 @@ func (c *cluster) holds(n *node, ids []string) {
 	}
 }
 
-func TestACommittedOperationSurvivesAnyMinorityAndARestartOfAll(t *testing.T) {
+func TestCommitsSurviveMinorityFailureAndFullRestart(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(3, 3, 0)
@@ -94,7 +93,7 @@ func TestACommittedOperationSurvivesAnyMinorityAndARestartOfAll(t *testing.T) {
 		if len(acked) < 100 {
 			t.Fatalf("only %d operations were committed", len(acked))
 		}
-		c.holds(c.leader(time.Second), acked)
+		c.requireOps(c.leader(time.Second), acked)
 
 		for _, id := range []string{"n1", "n2", "n3"} {
 			c.kill(id)
@@ -103,15 +102,15 @@ func TestACommittedOperationSurvivesAnyMinorityAndARestartOfAll(t *testing.T) {
 			c.run(id)
 		}
 		n := c.leader(5 * time.Second)
-		c.holds(n, acked)
+		c.requireOps(n, acked)
 		time.Sleep(time.Second)
 		for _, n := range c.all() {
-			c.holds(n, acked)
+			c.requireOps(n, acked)
 		}
 	})
 }
 
-func TestWithoutAMajorityNothingIsCommitted(t *testing.T) {
+func TestCommitRequiresMajority(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(3, 3, 0)
@@ -126,7 +125,7 @@ func TestWithoutAMajorityNothingIsCommitted(t *testing.T) {
 		if err := propose(rest[0], memberOp("x")); !errors.Is(err, ErrNotLeader) {
 			t.Errorf("got %v", err)
 		}
-		c.run(st.Node) // one comes back: that is a majority
+		c.run(st.Node) // one returning node restores the majority
 		n := c.leader(10 * time.Second)
 		if err := propose(n, memberOp("x")); err != nil {
 			t.Error(err)
@@ -134,7 +133,7 @@ func TestWithoutAMajorityNothingIsCommitted(t *testing.T) {
 	})
 }
 
-func TestASnapshotReplacesTheLog(t *testing.T) {
+func TestSnapshotReplacesLog(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(3, 3, 0)
@@ -148,7 +147,7 @@ func TestASnapshotReplacesTheLog(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		index := n.replica.configIndex()
-		for _, n := range c.all() { // snapshots everywhere, and nothing left of the log
+		for _, n := range c.all() { // take a snapshot on every node and truncate the whole log
 			r := n.running.Load().raft
 			rc := r.ReloadableConfig()
 			rc.TrailingLogs = 0
@@ -160,14 +159,14 @@ func TestASnapshotReplacesTheLog(t *testing.T) {
 			}
 		}
 
-		// A new node gets the snapshot.
+		// A new node receives the snapshot.
 		c.run("n4")
 		c.settled(5*time.Second, 3, 1)
 		c.until(time.Second, "the snapshot at n4", func() bool { return c.nodes["n4"].State().Member("m49") != nil })
-		c.holds(c.nodes["n4"], acked)
+		c.requireOps(c.nodes["n4"], acked)
 		index = max(index, n.replica.configIndex())
 
-		// All start from it, and know the membership and its index.
+		// All nodes restart from the snapshot, which includes the membership and its index.
 		for _, id := range []string{"n1", "n2", "n3", "n4"} {
 			c.stop(id)
 		}
@@ -175,7 +174,7 @@ func TestASnapshotReplacesTheLog(t *testing.T) {
 			c.run(id)
 		}
 		n = c.leader(5 * time.Second)
-		c.holds(n, acked)
+		c.requireOps(n, acked)
 		if got := n.replica.configIndex(); got < index {
 			t.Errorf("membership of index %d, was %d", got, index)
 		}
@@ -189,8 +188,8 @@ func TestASnapshotReplacesTheLog(t *testing.T) {
 	})
 }
 
-// lone runs a quorum of one in real time until it leads, then ends it.
-func lone(t *testing.T, dir string) error {
+// runUntilLeader runs a single-node quorum in real time until it becomes the leader, and then stops it.
+func runUntilLeader(t *testing.T, dir string) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
@@ -225,7 +224,7 @@ func TestBootstrapHappensOnce(t *testing.T) {
 	if err := q.Bootstrap(initOp()); !errors.Is(err, ErrBootstrapped) {
 		t.Errorf("got %v", err)
 	}
-	if err := lone(t, dir); err != nil {
+	if err := runUntilLeader(t, dir); err != nil {
 		t.Fatal(err)
 	}
 	if err := q.Bootstrap(initOp()); !errors.Is(err, ErrBootstrapped) {
@@ -233,7 +232,7 @@ func TestBootstrapHappensOnce(t *testing.T) {
 	}
 }
 
-func TestBootstrapThatWasCutShortIsFinished(t *testing.T) {
+func TestBootstrapResumesAfterCrash(t *testing.T) {
 	dir := t.TempDir()
 	q := open(t, Config{Node: "n1", Dir: dir})
 	defer q.tr.Listener.Close()
@@ -252,7 +251,7 @@ func TestBootstrapThatWasCutShortIsFinished(t *testing.T) {
 	}
 }
 
-func TestBootstrapRefusesOperationsThatDoNotFit(t *testing.T) {
+func TestBootstrapRejectsInvalidOperations(t *testing.T) {
 	dir := t.TempDir()
 	q := open(t, Config{Node: "n1", Dir: dir})
 	defer q.tr.Listener.Close()
@@ -264,8 +263,9 @@ func TestBootstrapRefusesOperationsThatDoNotFit(t *testing.T) {
 	}
 }
 
-// Raft is started anew for other timeouts while the daemon forks: until it runs its program the child has all files.
-func TestAChildKeepsNoFolderLocked(t *testing.T) {
+// Raft may restart with new timeouts while the daemon forks. Until the child calls exec, it has all of the daemon's
+// files open.
+func TestForkedChildDoesNotKeepDataDirLocked(t *testing.T) {
 	dir := founded(t)
 	for range 2 {
 		s, err := openStore(dir, hclog.NewNullLogger())
@@ -280,7 +280,7 @@ func TestAChildKeepsNoFolderLocked(t *testing.T) {
 	}
 }
 
-func TestAFolderInUseIsRefused(t *testing.T) {
+func TestRunRejectsLockedDataDir(t *testing.T) {
 	dir := founded(t)
 	led, ended := make(chan struct{}), make(chan error)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -290,7 +290,7 @@ func TestAFolderInUseIsRefused(t *testing.T) {
 	}})
 	go func() { ended <- q.Run(ctx) }()
 	<-led
-	if err := lone(t, dir); !errors.Is(err, ErrInUse) {
+	if err := runUntilLeader(t, dir); !errors.Is(err, ErrInUse) {
 		t.Errorf("got %v", err)
 	}
 	cancel()
@@ -302,7 +302,7 @@ func TestAFolderInUseIsRefused(t *testing.T) {
 	}
 }
 
-func TestDamageIsToldAsSuch(t *testing.T) {
+func TestCorruptionReturnsErrDamaged(t *testing.T) {
 	for name, damage := range map[string]func(t *testing.T, dir string){
 		"meta": func(t *testing.T, dir string) {
 			write(t, filepath.Join(dir, "log", "wal-meta.db"), bytes.Repeat([]byte("x"), 32768))
@@ -321,11 +321,11 @@ func TestDamageIsToldAsSuch(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := founded(t)
-			if err := lone(t, dir); err != nil {
+			if err := runUntilLeader(t, dir); err != nil {
 				t.Fatal(err)
 			}
 			damage(t, dir)
-			err := lone(t, dir)
+			err := runUntilLeader(t, dir)
 			if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), dir) {
 				t.Errorf("got %v", err)
 			}
@@ -334,15 +334,15 @@ func TestDamageIsToldAsSuch(t *testing.T) {
 	}
 }
 
-func TestAFolderThatCannotBeMadeIsAnError(t *testing.T) {
+func TestRunFailsIfDataDirCannotBeCreated(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	write(t, file, nil)
-	if err := lone(t, filepath.Join(file, "dir")); err == nil || errors.Is(err, ErrDamaged) {
+	if err := runUntilLeader(t, filepath.Join(file, "dir")); err == nil || errors.Is(err, ErrDamaged) {
 		t.Errorf("got %v", err)
 	}
 }
 
-func TestAMissingFolderIsMade(t *testing.T) {
+func TestRunCreatesDataDir(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	q := open(t, Config{Node: "n1", Dir: filepath.Join(t.TempDir(), "a", "b")})
@@ -351,7 +351,7 @@ func TestAMissingFolderIsMade(t *testing.T) {
 	}
 }
 
-func TestConfigIsChecked(t *testing.T) {
+func TestNewRejectsInvalidConfig(t *testing.T) {
 	tr := newNetwork().transport("n1")
 	for _, cfg := range []Config{
 		{Dir: "d"}, {Node: "n"}, {Node: "n", Dir: "d", Voters: 2}, {Node: "n", Dir: "d", Voters: -1},
@@ -382,8 +382,8 @@ func segment(t *testing.T, dir string) string {
 	return files[0]
 }
 
-// TestAFolderIsNotDamagedWhereTheProcessHasNoMoreFiles: what is damaged is put aside.
-func TestAFolderIsNotDamagedWhereTheProcessHasNoMoreFiles(t *testing.T) {
+// Running out of file descriptors must not be reported as corruption, because a corrupt log is moved aside.
+func TestFileDescriptorExhaustionIsNotCorruption(t *testing.T) {
 	dir := founded(t)
 	var was unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &was); err != nil {
@@ -413,8 +413,8 @@ func TestAFolderIsNotDamagedWhereTheProcessHasNoMoreFiles(t *testing.T) {
 	}
 }
 
-// TestAFolderMayHaveAnyName: also one that is no valid pattern.
-func TestAFolderMayHaveAnyName(t *testing.T) {
+// The directory name may be an invalid glob pattern.
+func TestDataDirNameMayContainGlobCharacters(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a[b")
 	s, err := openStore(dir, newRaftLog(slog.New(slog.DiscardHandler)))
 	if err != nil {

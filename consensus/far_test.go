@@ -12,9 +12,9 @@ func (c *cluster) term() (highest uint64) {
 	return highest
 }
 
-// Sites are far from each other, and one packet of a hundred is lost. A leader lasts all the same,
-// and one that is killed is replaced soon; on one site again, as soon as ever.
-func TestLeadersLastBetweenFarSites(t *testing.T) {
+// With distant sites and 1% packet loss, the leader must be stable, and a killed leader must be replaced quickly. Once
+// the nodes are close again, failover must return to its normal speed.
+func TestLeaderIsStableAcrossDistantSites(t *testing.T) {
 	for name, trips := range map[string]map[string]time.Duration{
 		"all 200 ms apart":     {"n1n2": 200 * time.Millisecond, "n1n3": 200 * time.Millisecond, "n2n3": 200 * time.Millisecond},
 		"50, 200 and 400 ms":   {"n1n2": 50 * time.Millisecond, "n1n3": 200 * time.Millisecond, "n2n3": 400 * time.Millisecond},
@@ -31,11 +31,11 @@ func TestLeadersLastBetweenFarSites(t *testing.T) {
 				if last := cl.term(); last > first {
 					t.Errorf("in 20 quiet minutes terms went from %d to %d", first, last)
 				}
-				t.Log("replaced after", cl.replaced(8*time.Second))
+				t.Log("replaced after", cl.measureFailover(8*time.Second))
 				cl.net.apart(nil)
 				time.Sleep(time.Minute)
 				cl.settled(time.Minute, 3, 0)
-				t.Log("on one site after", cl.replaced(time.Second))
+				t.Log("on one site after", cl.measureFailover(time.Second))
 			})
 		})
 	}
@@ -43,7 +43,7 @@ func TestLeadersLastBetweenFarSites(t *testing.T) {
 
 const farTrip = 200 * time.Millisecond
 
-// farVoters are three that are farTrip apart, and have found that out.
+// farVoters returns a cluster of three voters that are farTrip apart and have measured that latency.
 func farVoters(t *testing.T) *cluster {
 	cl := newCluster(t, nil)
 	cl.net.apart(map[string]time.Duration{"n1n2": farTrip, "n1n3": farTrip, "n2n3": farTrip})
@@ -52,8 +52,9 @@ func farVoters(t *testing.T) *cluster {
 	return cl
 }
 
-// One of three voters is dead, so the leader depends on one line. It lasts through lost packets and bursts.
-func TestALeaderLastsOnOneFarLine(t *testing.T) {
+// With one of three voters dead, the leader depends on a single link. It must survive packet loss and bursts of
+// traffic.
+func TestLeaderIsStableOnSingleHighLatencyLink(t *testing.T) {
 	for name, burst := range map[string]time.Duration{"lost packets": 0, "bursts": 4 * time.Second} {
 		t.Run(name, func(t *testing.T) {
 			virtual(t, func(t *testing.T) {
@@ -64,7 +65,7 @@ func TestALeaderLastsOnOneFarLine(t *testing.T) {
 				first := cl.term()
 				if burst > 0 {
 					cl.net.apart(nil)
-					cl.net.delay(farTrip / 2) // as far, without loss
+					cl.net.delay(farTrip / 2) // same latency, but no packet loss
 				}
 				for i := 0; i < 60 && cl.term() == first; i++ {
 					cl.net.stall(burst)
@@ -73,7 +74,7 @@ func TestALeaderLastsOnOneFarLine(t *testing.T) {
 				if last := cl.term(); last > first {
 					t.Errorf("within an hour terms went from %d to %d", first, last)
 				}
-				cl.net.apart(nil) // nothing may be on its way when all ends
+				cl.net.apart(nil) // drain in-flight data before shutdown
 				cl.net.delay(0)
 				time.Sleep(time.Second)
 			})
@@ -81,8 +82,8 @@ func TestALeaderLastsOnOneFarLine(t *testing.T) {
 	}
 }
 
-// A leader whose heartbeats pass and whose entries do not is of no use.
-func TestALeaderDoesNotLastOnSideConnectionsAlone(t *testing.T) {
+// A leader that can send heartbeats but not log entries must step down.
+func TestLeaderStepsDownWithOnlySideConnections(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		cl := farVoters(t)
 		leader := cl.leader(time.Second)
@@ -91,13 +92,13 @@ func TestALeaderDoesNotLastOnSideConnectionsAlone(t *testing.T) {
 		if leader.Status().Role == Leader {
 			t.Error("it leads still")
 		}
-		cl.net.apart(nil) // nothing may be on its way when all ends
+		cl.net.apart(nil) // drain in-flight data before shutdown
 		time.Sleep(time.Second)
 	})
 }
 
-// replaced kills the leader, and says how long it takes until there is another. Then the killed one comes back.
-func (c *cluster) replaced(limit time.Duration) time.Duration {
+// measureFailover kills the leader and returns how long it takes to elect another. It then restarts the killed node.
+func (c *cluster) measureFailover(limit time.Duration) time.Duration {
 	c.t.Helper()
 	id, killed := c.leader(time.Second).Status().Node, time.Now()
 	c.net.kill(id)
@@ -108,9 +109,9 @@ func (c *cluster) replaced(limit time.Duration) time.Duration {
 	return took
 }
 
-// Where the distance changes each raft starts again, and has to hear from a leader what is committed. Whoever reads the
-// registry meanwhile finds it as it was.
-func TestTheRegistryIsThereWhileTimeoutsChange(t *testing.T) {
+// A change in latency restarts Raft on each node, which must then learn the commit index from a leader. In between,
+// readers must still see the previous state.
+func TestStateStaysReadableWhileTimeoutsChange(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		cl := newCluster(t, nil)
 		cl.grow(3, 3, 0)
@@ -135,7 +136,7 @@ func TestTheRegistryIsThereWhileTimeoutsChange(t *testing.T) {
 		for id, n := range cl.nodes {
 			fit := n.currentScale().fit
 			if fit <= 2 {
-				continue // it has not led, and so asked nobody
+				continue // this node has not adjusted to the latency
 			}
 			cl.kill(id)
 			again := cl.run(id)
@@ -149,13 +150,13 @@ func TestTheRegistryIsThereWhileTimeoutsChange(t *testing.T) {
 		if changed >= 0 {
 			t.Error("nobody has noticed the distance")
 		}
-		cl.net.apart(nil) // nothing may be on its way when all ends
+		cl.net.apart(nil) // drain in-flight data before shutdown
 		time.Sleep(time.Second)
 	})
 }
 
-// Lines were slow for a while. Afterwards no leader waits much longer than those who would replace it.
-func TestALeaderGivesUpTimeoutsThatAreFarTooLong(t *testing.T) {
+// After a period of high latency, the leader's timeouts must not stay much longer than those of its followers.
+func TestLeaderShortensTimeoutsAfterLatencyDrops(t *testing.T) {
 	for _, trip := range []time.Duration{200 * time.Millisecond, 400 * time.Millisecond, 700 * time.Millisecond} {
 		virtual(t, func(t *testing.T) {
 			cl := newCluster(t, nil)
@@ -176,12 +177,12 @@ func TestALeaderGivesUpTimeoutsThatAreFarTooLong(t *testing.T) {
 	}
 }
 
-// A large transfer fills the buffers of thin lines for two minutes.
-func TestALeaderBearsBusyLines(t *testing.T) {
+// A large transfer fills the buffers of slow links for two minutes.
+func TestLeaderToleratesCongestedLinks(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		cl := newCluster(t, nil)
 		cl.grow(3, 3, 0)
-		for _, delay := range []time.Duration{20 * time.Millisecond, 100 * time.Millisecond} { // a sudden one would double timeouts
+		for _, delay := range []time.Duration{20 * time.Millisecond, 100 * time.Millisecond} { // in steps, because a sudden increase would double the timeouts
 			cl.net.delay(delay)
 			time.Sleep(10 * time.Minute)
 		}
@@ -198,7 +199,7 @@ func TestALeaderBearsBusyLines(t *testing.T) {
 	})
 }
 
-func TestAFarNodeThatStartsAgainIsNotMisledByItsFirstAnswers(t *testing.T) {
+func TestRestartedNodeIgnoresEarlyLatencySamples(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		cl := newCluster(t, nil)
 		cl.grow(3, 3, 0)
@@ -212,7 +213,7 @@ func TestAFarNodeThatStartsAgainIsNotMisledByItsFirstAnswers(t *testing.T) {
 		cl.kill(id)
 		again := cl.run(id)
 		cl.net.isolate(id, true)
-		time.Sleep(time.Minute) // the others are met late
+		time.Sleep(time.Minute) // the node reaches its peers only some time after it starts
 		cl.net.delay(200 * time.Millisecond)
 		cl.net.isolate(id, false)
 		for i := range 60 {
@@ -229,24 +230,25 @@ func TestAFarNodeThatStartsAgainIsNotMisledByItsFirstAnswers(t *testing.T) {
 	})
 }
 
-// Voters learn of their leader's end one after the other, so one's turn may come just when it has voted for the other.
-func TestWhoHasVotedForASuccessorDoesNotDeposeIt(t *testing.T) {
+// Voters detect the leader's exit at different times, so one's turn to start an election may come just after it has
+// voted for the other.
+func TestVoterDoesNotDeposeLeaderItJustElected(t *testing.T) {
 	for late := time.Duration(0); late <= time.Second; late += 50 * time.Millisecond {
 		virtual(t, func(t *testing.T) {
 			cl := farVoters(t)
 			dies, before := cl.leader(time.Second).Status().Node, cl.term()
-			first := "n1" // whose turn it is
+			first := "n1" // the voter that starts its election first
 			if dies == first {
 				first = "n2"
 			}
 			cl.net.mu.Lock()
-			cl.net.slowToTell = map[string]time.Duration{first: late}
+			cl.net.endedDelay = map[string]time.Duration{first: late}
 			cl.net.mu.Unlock()
 			cl.net.kill(dies)
 			cl.leader(time.Minute, dies)
 			won := cl.term()
 			time.Sleep(10 * time.Second)
-			if now := cl.term(); won == before+1 && now != won { // else both stood at once
+			if now := cl.term(); won == before+1 && now != won { // a higher term means that the vote was split
 				t.Errorf("learnt %v late: the leader of term %d is followed by one of %d", late, won, now)
 			}
 		})

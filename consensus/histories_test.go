@@ -13,15 +13,13 @@ import (
 	"time"
 )
 
-// historyCount is how many a run of the tests plays; HISTORIES=N plays more, and
-// HISTORY=SEED one.
+// historyCount is the default number of histories. HISTORIES=N overrides it, and HISTORY=SEED replays a single one.
 const historyCount = 60
 
-// TestSimulatedHistories plays made-up lives of a quorum of three, over real raft,
-// real logs and virtual time, and checks after each that nothing acknowledged was
-// lost (I4), that no term had two leaders (I1), that all agree in the end, and that
-// the end came in bounded time. A seed gives the same faults at the same times;
-// goroutines still race within an instant.
+// TestSimulatedHistories injects random faults into a three-node quorum, using real Raft and real logs in virtual time.
+// After each history it checks that no acknowledged operation was lost (I4), that no term had two leaders (I1), and
+// that all nodes converge to the same state within a time limit. A seed determines the faults and their timing, but
+// goroutines still race within one instant.
 func TestSimulatedHistories(t *testing.T) {
 	seeds := uint64(historyCount)
 	if n, err := strconv.ParseUint(os.Getenv("HISTORIES"), 10, 64); err == nil {
@@ -44,16 +42,16 @@ func TestSimulatedHistories(t *testing.T) {
 }
 
 func playHistory(t *testing.T, seed uint64) {
-	dir := shortLived(t)
+	dir := memTempDir(t)
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.root = dir
-		h := &lives{cluster: c, random: rand.New(rand.NewPCG(seed, 7)), stop: make(chan struct{}), terms: map[uint64]string{}}
+		h := &faultRun{cluster: c, random: rand.New(rand.NewPCG(seed, 7)), stop: make(chan struct{}), terms: map[uint64]string{}}
 		c.grow(3, 3, 0)
 		var writing sync.WaitGroup
 		writing.Go(h.write)
 		for range 4 + h.random.IntN(4) {
-			h.befall(fmt.Sprintf("n%d", 1+h.random.IntN(3)))
+			h.injectFault(fmt.Sprintf("n%d", 1+h.random.IntN(3)))
 			time.Sleep(time.Duration(h.random.Int64N(int64(1500 * time.Millisecond))))
 		}
 		h.heal()
@@ -65,8 +63,8 @@ func playHistory(t *testing.T, seed uint64) {
 	})
 }
 
-// shortLived is a folder in memory, where there is one.
-func shortLived(t *testing.T) string {
+// memTempDir returns a temporary directory, on tmpfs if possible.
+func memTempDir(t *testing.T) string {
 	dir, err := os.MkdirTemp("/dev/shm", "muster-history-")
 	if err != nil {
 		return t.TempDir()
@@ -79,20 +77,20 @@ func shortLived(t *testing.T) string {
 	return dir
 }
 
-// lives are what happens to a cluster.
-type lives struct {
+// faultRun injects random faults into a cluster and records the results.
+type faultRun struct {
 	*cluster
 	random *rand.Rand
 	stop   chan struct{}
 	did    []string
-	acked  []string          // write's, until it has ended
-	terms  map[uint64]string // who led in them
+	acked  []string          // acknowledged operations; owned by write until it returns
+	terms  map[uint64]string // leader of each term
 }
 
 var allNodes = []string{"n1", "n2", "n3"}
 
-// befall does one thing to a node, or undoes what was done to it.
-func (h *lives) befall(id string) {
+// injectFault applies a random fault to a node, or undoes the node's current fault.
+func (h *faultRun) injectFault(id string) {
 	h.mu.Lock()
 	runs := h.nodes[id] != nil
 	h.mu.Unlock()
@@ -115,24 +113,24 @@ func (h *lives) befall(id string) {
 		h.net.isolate(id, false)
 	case what == 0:
 		h.note(id, "stops")
-		h.forget(id)
+		h.recordTerms(id)
 		h.cluster.stop(id)
 	case what == 1:
 		h.note(id, "is cut off")
 		h.net.isolate(id, true)
 	default:
 		h.note(id, "is killed")
-		h.forget(id)
+		h.recordTerms(id)
 		h.kill(id)
 	}
 }
 
-func (h *lives) note(id, what string) {
+func (h *faultRun) note(id, what string) {
 	h.did = append(h.did, fmt.Sprintf("%v %s %s", time.Since(h.start).Round(time.Millisecond), id, what))
 }
 
-// forget notes in which terms a node led, before it is gone.
-func (h *lives) forget(id string) {
+// recordTerms records the terms in which a node was the leader. Call it before the node is stopped.
+func (h *faultRun) recordTerms(id string) {
 	h.mu.Lock()
 	n := h.nodes[id]
 	h.mu.Unlock()
@@ -149,8 +147,8 @@ func (h *lives) forget(id string) {
 	}
 }
 
-// anyLost tells whether some log is lost already: two at once may be a majority.
-func (h *lives) anyLost() bool {
+// anyLost reports whether any node has lost its log. A second loss at the same time could destroy a majority.
+func (h *faultRun) anyLost() bool {
 	for _, id := range allNodes {
 		if _, err := os.Stat(h.dir(id) + "/" + lostFile); err == nil {
 			return true
@@ -159,7 +157,7 @@ func (h *lives) anyLost() bool {
 	return false
 }
 
-func (h *lives) heal() {
+func (h *faultRun) heal() {
 	for _, id := range allNodes {
 		h.net.isolate(id, false)
 		h.mu.Lock()
@@ -171,8 +169,8 @@ func (h *lives) heal() {
 	}
 }
 
-// write proposes operations to all that take themselves for the leader.
-func (h *lives) write() {
+// write continuously proposes operations to every node that considers itself the leader.
+func (h *faultRun) write() {
 	for i := 0; ; i++ {
 		select {
 		case <-h.stop:
@@ -188,14 +186,14 @@ func (h *lives) write() {
 	}
 }
 
-// check wants everything acknowledged to be everywhere, and all to be equal.
-func (h *lives) check() {
+// check verifies that every node has all acknowledged operations and that all states are equal.
+func (h *faultRun) check() {
 	h.t.Helper()
 	time.Sleep(2 * time.Second)
 	synctest.Wait()
 	var first []byte
 	for _, id := range allNodes {
-		h.forget(id)
+		h.recordTerms(id)
 		n := h.nodes[id]
 		state, err := n.State().Encode()
 		if err != nil {

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A machine with too little CPU answers late. Here the answers take longer than a leader's lease.
-func TestAQuorumThatIsLateGetsALeaderThatLasts(t *testing.T) {
+// CPU-starved machines respond slowly. In this test, responses take longer than the leader's lease.
+func TestTimeoutBackoffStabilizesSlowCluster(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(3, 3, 0)
@@ -36,7 +36,7 @@ func TestAQuorumThatIsLateGetsALeaderThatLasts(t *testing.T) {
 			}
 			return true
 		})
-		if now := c.term(); now > lasts+1 { // a leader may have been too patient to stay
+		if now := c.term(); now > lasts+1 { // one leadership transfer is allowed, to shorten the leader's timeouts
 			t.Errorf("terms go on from %d to %d though nobody is late any more", lasts, now)
 		}
 		id := c.leader(time.Second).Status().Node

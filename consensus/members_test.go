@@ -12,7 +12,7 @@ import (
 	"muster/offers/registry"
 )
 
-func TestAVoterIsReleasedBeforeItIsShutOut(t *testing.T) {
+func TestReleaseKeepsQuorumAvailable(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(3, 3, 0)
@@ -23,16 +23,15 @@ func TestAVoterIsReleasedBeforeItIsShutOut(t *testing.T) {
 		if err := l.Release(ctx, victim); err != nil {
 			t.Fatal(err)
 		}
-		c.kill(victim) // as if all refused it now
+		c.kill(victim) // as if all nodes now rejected it
 		if err := propose(l, memberOp("x")); err != nil {
 			t.Errorf("after its release: %v", err)
 		}
 	})
 }
 
-// TestALeaderKnowsTheRegistryBeforeItJudges: who is admitted stands in the log, which a
-// cluster that was started again reads only once it has a leader.
-func TestALeaderKnowsTheRegistryBeforeItJudges(t *testing.T) {
+// The list of admitted nodes is in the log, which a restarted cluster applies only after it has elected a leader.
+func TestLeaderAppliesLogBeforeChangingMembers(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		var c *cluster
 		c = newCluster(t, func(cfg *Config) {
@@ -81,9 +80,8 @@ func TestALeaderKnowsTheRegistryBeforeItJudges(t *testing.T) {
 	})
 }
 
-// TestAVoterThatIsNeededIsNotReleased: of three voters one is dead; without another the
-// third would be no quorum.
-func TestAVoterThatIsNeededIsNotReleased(t *testing.T) {
+// With one of three voters dead, releasing a live voter would lose the majority.
+func TestReleaseRejectsVoterNeededForQuorum(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(3, 3, 0)
@@ -113,10 +111,9 @@ func TestAVoterThatIsNeededIsNotReleased(t *testing.T) {
 	})
 }
 
-// TestManyThatFallSilentTogetherLeaveTheVotersAsTheyAre: a standby that has just been cut off
-// still looks alive, and is no reason to give up a voter that was cut off with it: two
-// voters of two would be left, and then one of one.
-func TestManyThatFallSilentTogetherLeaveTheVotersAsTheyAre(t *testing.T) {
+// A standby that was just partitioned still appears to be alive. It must not justify removing a voter that was
+// partitioned with it, which would shrink the quorum to two voters and then to one.
+func TestSimultaneousFailuresDoNotShrinkVoters(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(5, 3, 2)
@@ -152,7 +149,7 @@ func TestManyThatFallSilentTogetherLeaveTheVotersAsTheyAre(t *testing.T) {
 	})
 }
 
-// others are the nodes but one.
+// others returns the IDs of all nodes except the given one.
 func (c *cluster) others(but *node) (ids []string) {
 	for _, n := range c.all() {
 		if n != but {
@@ -162,8 +159,8 @@ func (c *cluster) others(but *node) (ids []string) {
 	return ids
 }
 
-// TestVotersSpreadWhenThereIsTime: the first three nodes vote, all of one site; later there are others.
-func TestVotersSpreadWhenThereIsTime(t *testing.T) {
+// The first three nodes are in one zone and become the voters. Nodes in other zones join later.
+func TestVotersSpreadAcrossZonesWhenStable(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		zones := map[string]string{"n1": "x", "n2": "x", "n3": "x", "n4": "y", "n5": "z"}
@@ -194,7 +191,7 @@ func TestVotersSpreadWhenThereIsTime(t *testing.T) {
 	})
 }
 
-func TestTheBarGrowsWithEachRemoval(t *testing.T) {
+func TestReaddBackoffGrowsWithEachRemoval(t *testing.T) {
 	now := time.Unix(0, 0).Add(1000 * time.Hour)
 	var b readdBackoff
 	for i, want := range []time.Duration{10 * time.Second, 20 * time.Second, 40 * time.Second, 80 * time.Second, 160 * time.Second, 320 * time.Second, 10 * time.Minute, 10 * time.Minute} {
@@ -208,8 +205,8 @@ func TestTheBarGrowsWithEachRemoval(t *testing.T) {
 	}
 }
 
-// TestANewKindOfOperationWaitsForTheUpgradeOfAll: a member of an older version would pass over it.
-func TestANewKindOfOperationWaitsForTheUpgradeOfAll(t *testing.T) {
+// A member that runs an older version would skip an operation of a new kind.
+func TestNewOperationKindRequiresAllMembersUpgraded(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		var older, unmet atomic.Bool
 		newest := memberOp("x").Kind()
@@ -245,7 +242,7 @@ func TestANewKindOfOperationWaitsForTheUpgradeOfAll(t *testing.T) {
 			t.Errorf("once all knew it: %v", err)
 		}
 		unmet.Store(false)
-		c.run("n4") // of the older version
+		c.run("n4") // n4 runs the older version
 		c.run("n5")
 		c.settled(5*time.Second, 3, 1)
 		time.Sleep(5 * time.Second)

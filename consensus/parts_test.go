@@ -14,7 +14,7 @@ import (
 	"muster/offers/registry"
 )
 
-func TestAGroupIsReadAsItWasWritten(t *testing.T) {
+func TestGroupEncodingRoundTrips(t *testing.T) {
 	ops := []*registry.Op{initOp(), memberOp("a"), removeOp("b"), {}}
 	b, err := encodeOps(ops)
 	if err != nil {
@@ -31,7 +31,7 @@ func TestAGroupIsReadAsItWasWritten(t *testing.T) {
 	}
 }
 
-func TestEveryFlippedBitOfAGroupIsNoticed(t *testing.T) {
+func TestDecodeGroupDetectsEveryFlippedBit(t *testing.T) {
 	b, err := encodeOps([]*registry.Op{initOp(), memberOp("a")})
 	if err != nil {
 		t.Fatal(err)
@@ -50,8 +50,8 @@ func TestEveryFlippedBitOfAGroupIsNoticed(t *testing.T) {
 	}
 }
 
-// The first entry of a log as version 1 wrote it must stay readable.
-func TestAnOldGroupCanBeRead(t *testing.T) {
+// Log entries written by version 1 must remain readable.
+func TestDecodeGroupReadsVersion1(t *testing.T) {
 	old := []byte("\x01\xb0D\x14\xe7\b\n\x06\n\x04test\x05\x12\x03\n\x01a")
 	ops, err := decodeGroup(old)
 	if err != nil || len(ops) != 2 || !proto.Equal(ops[0], initOp()) || !proto.Equal(ops[1], memberOp("a")) {
@@ -74,7 +74,7 @@ func FuzzDecodeGroup(f *testing.F) {
 	})
 }
 
-func TestAnEntryThatCannotBeReadStopsTheReplica(t *testing.T) {
+func TestUndecodableEntryStopsReplica(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		n := c.run("n1", initOp())
@@ -90,7 +90,7 @@ func TestAnEntryThatCannotBeReadStopsTheReplica(t *testing.T) {
 	})
 }
 
-func TestRaftsLogGoesDownALevelAndDoesNotRepeatItself(t *testing.T) {
+func TestRaftLoggerLowersLevelsAndRateLimits(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		var out bytes.Buffer
 		h := slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelInfo})
@@ -111,7 +111,7 @@ func TestRaftsLogGoesDownALevelAndDoesNotRepeatItself(t *testing.T) {
 	})
 }
 
-func TestTheHistoryIsBounded(t *testing.T) {
+func TestHistoryIsBounded(t *testing.T) {
 	var h history
 	for i := range 3 * keptEvents {
 		h.add(Event{Term: uint64(i)})
@@ -122,11 +122,11 @@ func TestTheHistoryIsBounded(t *testing.T) {
 	}
 }
 
-func TestAStandbyTakesOverTheLogOfAFrozenNetwork(t *testing.T) {
+func TestStandbysReplaceTwoPartitionedVoters(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, func(c *Config) { c.Voters = 5 })
 		c.grow(7, 5, 2)
-		for range 2 { // two of five at once, twice: voters come from the standbys, then from those that return
+		for range 2 { // isolate two of five voters, twice; the second time, the returned nodes replace them
 			st := c.leader(5 * time.Second).Status()
 			out := []string{st.Node, other(st.Voters, st.Node)}
 			for _, id := range out {
@@ -149,7 +149,7 @@ func TestAStandbyTakesOverTheLogOfAFrozenNetwork(t *testing.T) {
 	})
 }
 
-func TestRunEndsAtOnceWhenPeersHang(t *testing.T) {
+func TestRunReturnsPromptlyWhenPeersHang(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(3, 3, 0)

@@ -52,7 +52,7 @@ func TestOperationsAreCommittedInGroupsAndInOrder(t *testing.T) {
 	})
 }
 
-func TestARefusedOperationIsToldToItsProposerAlone(t *testing.T) {
+func TestRejectedOperationDoesNotAffectItsGroup(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		n := c.run("n1", initOp())
@@ -76,12 +76,12 @@ func TestARefusedOperationIsToldToItsProposerAlone(t *testing.T) {
 	})
 }
 
-func TestAQueueThatIsFullRefuses(t *testing.T) {
+func TestProposeReturnsErrBusyWhenQueueIsFull(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, func(c *Config) { c.Pending = 10 })
 		c.grow(3, 3, 0)
 		n := c.leader(time.Second)
-		c.net.isolate(n.Status().Node, true) // nothing is committed from now on
+		c.net.isolate(n.Status().Node, true) // nothing can be committed from now on
 		var busy, uncertain, refused atomic.Int32
 		var wg sync.WaitGroup
 		for i := range 50 {
@@ -107,7 +107,7 @@ func TestAQueueThatIsFullRefuses(t *testing.T) {
 	})
 }
 
-func TestALeadersProposalsEndWithItsContext(t *testing.T) {
+func TestProposalsFailWhenLeadershipIsCanceled(t *testing.T) {
 	p := newProposals(10)
 	got := make(chan error, 1)
 	if err := p.add(memberOp("x"), func(err error) { got <- err }); err != nil {

@@ -10,7 +10,7 @@ import (
 	"muster/offers/registry"
 )
 
-func TestAFoundingNodeLeadsAtOnce(t *testing.T) {
+func TestBootstrappedNodeLeadsImmediately(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		begin := time.Now()
@@ -29,7 +29,7 @@ func TestAFoundingNodeLeadsAtOnce(t *testing.T) {
 			t.Error("operation was not applied")
 		}
 		n.stop()
-		if err := <-n.fall; err != ErrStopped {
+		if err := <-n.deposed; err != ErrStopped {
 			t.Errorf("cause %v", err)
 		}
 		if context.Cause(l.ctx) != ErrStopped {
@@ -38,7 +38,7 @@ func TestAFoundingNodeLeadsAtOnce(t *testing.T) {
 	})
 }
 
-func TestAQuorumGrowsToThreeVotersAndTwoStandbys(t *testing.T) {
+func TestQuorumGrowsToThreeVotersAndTwoStandbys(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.run("n1", initOp())
@@ -65,13 +65,13 @@ func TestAQuorumGrowsToThreeVotersAndTwoStandbys(t *testing.T) {
 				reasons++
 			}
 		}
-		if reasons != 6 { // four added, two promoted
+		if reasons != 6 { // four additions and two promotions
 			t.Errorf("%d changes with a reason", reasons)
 		}
 	})
 }
 
-func TestANodeThatWasNotAddedWaits(t *testing.T) {
+func TestNonMemberStaysIdle(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		n := c.run("n1")
@@ -85,7 +85,7 @@ func TestANodeThatWasNotAddedWaits(t *testing.T) {
 	})
 }
 
-func TestALeaderThatIsKilledIsReplacedWithinASecond(t *testing.T) {
+func TestKilledLeaderIsReplacedWithinASecond(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(3, 3, 0)
@@ -109,7 +109,7 @@ func TestALeaderThatIsKilledIsReplacedWithinASecond(t *testing.T) {
 	})
 }
 
-func TestALeaderThatIsCutOffEndsBeforeTheNextBegins(t *testing.T) {
+func TestPartitionedLeaderStepsDownBeforeNextIsElected(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(3, 3, 0)
@@ -117,7 +117,7 @@ func TestALeaderThatIsCutOffEndsBeforeTheNextBegins(t *testing.T) {
 			old := c.leader(time.Second)
 			id := old.Status().Node
 			l := <-old.leads
-			for l.term != old.Status().Term { // those of before
+			for l.term != old.Status().Term { // skip calls from earlier terms
 				l = <-old.leads
 			}
 			begin := time.Now()
@@ -141,7 +141,7 @@ func TestALeaderThatIsCutOffEndsBeforeTheNextBegins(t *testing.T) {
 	})
 }
 
-func TestADeadVoterIsReplacedWithinFourSeconds(t *testing.T) {
+func TestDeadVoterIsReplacedWithinFourSeconds(t *testing.T) {
 	for _, dead := range []string{"leader", "follower"} {
 		t.Run(dead, func(t *testing.T) {
 			virtual(t, func(t *testing.T) {
@@ -164,7 +164,7 @@ func TestADeadVoterIsReplacedWithinFourSeconds(t *testing.T) {
 				})
 				t.Log("replaced after", time.Since(begin))
 
-				c.run(id) // as a standby, after a while
+				c.run(id) // it is added back as a standby after its backoff
 				c.settled(20*time.Second, 3, 2)
 				if st := c.leader(time.Second).Status(); !isMember(st.Standbys, id) {
 					t.Errorf("%+v", st)
@@ -174,7 +174,7 @@ func TestADeadVoterIsReplacedWithinFourSeconds(t *testing.T) {
 	}
 }
 
-func TestALeaderReplacedWhileItWasAwayComesBackAsAStandby(t *testing.T) {
+func TestPartitionedLeaderRejoinsAsStandby(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(4, 3, 1)
@@ -190,7 +190,7 @@ func TestALeaderReplacedWhileItWasAwayComesBackAsAStandby(t *testing.T) {
 			t.Errorf("the old leader says %v", err)
 		}
 
-		// It hears that it votes no more, and keeps quiet.
+		// Once it learns that it is no longer a voter, it rarely starts elections.
 		time.Sleep(5 * time.Second)
 		st := c.leader(time.Second, id).Status()
 		old.Heard(st.Term, st.Node, []string{st.Voters[0].ID, st.Voters[1].ID, st.Voters[2].ID})
@@ -212,12 +212,12 @@ func TestALeaderReplacedWhileItWasAwayComesBackAsAStandby(t *testing.T) {
 	})
 }
 
-func TestAMemberThatWasShutOutLosesItsVote(t *testing.T) {
+func TestRemovedMemberLosesItsVote(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(4, 3, 1)
 		l := c.leader(time.Second)
-		out := l.Status().Node // the leader itself
+		out := l.Status().Node // remove the leader itself
 		for _, op := range []*registry.Op{memberOp(out), removeOp(out)} {
 			if err := propose(l, op); err != nil {
 				t.Fatal(err)
@@ -235,7 +235,7 @@ func TestAMemberThatWasShutOutLosesItsVote(t *testing.T) {
 	})
 }
 
-func TestALeaderThatStopsHandsOver(t *testing.T) {
+func TestLeaderTransfersLeadershipOnShutdown(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(3, 3, 0)
@@ -253,7 +253,7 @@ func TestALeaderThatStopsHandsOver(t *testing.T) {
 	})
 }
 
-func TestTheNextOnLeadWaitsForTheLast(t *testing.T) {
+func TestOnLeadCallsDoNotOverlap(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		var running, most, calls atomic.Int32
 		c := newCluster(t, nil)
@@ -263,7 +263,7 @@ func TestTheNextOnLeadWaitsForTheLast(t *testing.T) {
 			calls.Add(1)
 			most.Store(max(most.Load(), running.Add(1)))
 			<-ctx.Done()
-			time.Sleep(10 * time.Second) // slow to end
+			time.Sleep(10 * time.Second) // simulate a slow shutdown
 			running.Add(-1)
 		}
 		q, err := New(cfg, c.net.transport("n1"))
@@ -281,7 +281,7 @@ func TestTheNextOnLeadWaitsForTheLast(t *testing.T) {
 		go func() { n.end <- q.Run(ctx) }()
 		c.until(time.Second, "the first call", func() bool { return calls.Load() == 1 })
 		run := q.running.Load()
-		for range 3 { // depose it: as the only voter it is elected again at once
+		for range 3 { // force new terms; the only voter is re-elected immediately
 			q.standForElection(run.raft, run.contacts)
 			time.Sleep(time.Second)
 		}
@@ -292,7 +292,7 @@ func TestTheNextOnLeadWaitsForTheLast(t *testing.T) {
 	})
 }
 
-func TestANodeWhoseWorkEndsGivesLeadershipAway(t *testing.T) {
+func TestLeadershipIsTransferredWhenOnLeadReturns(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(3, 3, 0)
@@ -319,7 +319,7 @@ func TestANodeWhoseWorkEndsGivesLeadershipAway(t *testing.T) {
 		c.nodes[failID] = n
 		c.mu.Unlock()
 		c.settled(5*time.Second, 3, 0)
-		for fails.Load() == 0 { // until it is elected
+		for fails.Load() == 0 { // transfer leadership until this node is elected
 			other := c.leader(5 * time.Second)
 			if other.Status().Node == failID {
 				break
@@ -338,7 +338,7 @@ func TestANodeWhoseWorkEndsGivesLeadershipAway(t *testing.T) {
 	})
 }
 
-func TestChangedTellsOfLeadersAndMembers(t *testing.T) {
+func TestChangedSignalsMembershipChange(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		n := c.run("n1", initOp())

@@ -11,8 +11,8 @@ import (
 	"muster/offers/registry"
 )
 
-// TestAQuorumGoesOnFromOneNodesLog: of three voters two are lost for good.
-func TestAQuorumGoesOnFromOneNodesLog(t *testing.T) {
+// Recover is used when a majority of the voters is permanently lost.
+func TestRecoverFromSingleNodeLog(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := Read(dir); !errors.Is(err, ErrNoLog) {
 		t.Errorf("an empty folder: %v", err)
@@ -65,7 +65,7 @@ func TestAQuorumGoesOnFromOneNodesLog(t *testing.T) {
 	}
 }
 
-func TestASavedRegistryIsReadAgainOrRefused(t *testing.T) {
+func TestLoadReadsBackupAndRejectsInvalidFiles(t *testing.T) {
 	s := registry.NewState()
 	if err := s.Apply(memberOp("a")); err != nil {
 		t.Fatal(err)
@@ -86,8 +86,8 @@ func TestASavedRegistryIsReadAgainOrRefused(t *testing.T) {
 	}
 }
 
-// TestNodesJoinAQuorumThatWasRecoveredOften: its terms are far from those of a new node.
-func TestNodesJoinAQuorumThatWasRecoveredOften(t *testing.T) {
+// After many recoveries, the cluster's term is far above that of a new node.
+func TestNodesJoinAfterManyRecoveries(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(1, 1, 0)
@@ -96,7 +96,7 @@ func TestNodesJoinAQuorumThatWasRecoveredOften(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		epoch := uint64(10_000) // each recovery adds up to a thousand
+		epoch := uint64(10_000) // each recovery adds up to a thousand epochs
 		op := &registry.Op{Op: &registry.Op_Recovery{Recovery: &registry.Recovery{Epoch: &epoch, Mandate: []byte("m")}}}
 		if err := kept.State.Apply(op); err != nil {
 			t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// oneStream is a raft.StreamLayer with a single stream, either way.
+// oneStream is a raft.StreamLayer with a single stream, which is either accepted or dialed.
 type oneStream struct {
 	accepted, dialled chan net.Conn
 	done              chan struct{}
@@ -33,8 +33,8 @@ func (s *oneStream) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
 func (s *oneStream) Close() error   { close(s.done); return nil }
 func (s *oneStream) Addr() net.Addr { return peerAddr("old") }
 
-// TestStreamsWithRaftsOwnTransport: nodes of earlier versions use it, and clusters are upgraded node by node.
-func TestStreamsWithRaftsOwnTransport(t *testing.T) {
+// Earlier versions use raft.NetworkTransport, and clusters are upgraded one node at a time.
+func TestWireFormatMatchesNetworkTransport(t *testing.T) {
 	entries := raft.AppendEntriesRequest{RPCHeader: as("a"), Term: 3, PrevLogEntry: 4, PrevLogTerm: 2, LeaderCommitIndex: 4, Entries: []*raft.Log{
 		{Index: 5, Term: 3, Type: raft.LogCommand, Data: []byte(strings.Repeat("entry", 10_000)), AppendedAt: time.Unix(1, 2).UTC()}, {Index: 6, Term: 3, Type: raft.LogNoop},
 	}}

@@ -21,7 +21,7 @@ import (
 	"muster/offers/registry"
 )
 
-// frame is a request as it goes over a stream.
+// frame returns the wire encoding of a request.
 func frame(t testing.TB, kind byte, request any) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -45,8 +45,8 @@ func group(t testing.TB, ops ...*registry.Op) []byte {
 	return b
 }
 
-// tell opens a stream as a peer, writes a request, and says whether anything is answered.
-func (c *cluster) tell(from, to string, raw []byte) (answered bool) {
+// sendRaw opens a stream as peer from, writes raw, and reports whether there was a response.
+func (c *cluster) sendRaw(from, to string, raw []byte) (answered bool) {
 	c.t.Helper()
 	dialler := c.net.transport(from)
 	defer dialler.Listener.Close()
@@ -69,9 +69,9 @@ func (c *cluster) tell(from, to string, raw []byte) (answered bool) {
 	return n > 0
 }
 
-// TestRequestsThatAreRefused: each would change the leader's log, or end its process; it
-// ends its stream, and the quorum goes on as it was.
-func TestRequestsThatAreRefused(t *testing.T) {
+// Each of these requests would corrupt the leader's log or crash its process. The leader must close the stream and
+// continue unaffected.
+func TestInvalidRequestsAreRejected(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(3, 3, 0)
@@ -110,7 +110,7 @@ func TestRequestsThatAreRefused(t *testing.T) {
 			"an unknown request":             {77, 1, 2, 3},
 			"a list that claims to be long":  append([]byte{appendEntries, 0x81, 0xa7}, "Entries\xdd\xff\xff\xff\xff\xc1"...),
 		} {
-			if c.tell("evil", leader.cfg.Node, raw) {
+			if c.sendRaw("evil", leader.cfg.Node, raw) {
 				t.Errorf("%s is answered", name)
 			}
 			if now := leader.Status(); now.Role != Leader || now.Term != before.Term || now.LastIndex != last {
@@ -123,12 +123,12 @@ func TestRequestsThatAreRefused(t *testing.T) {
 	})
 }
 
-// FuzzRequest: whatever a peer sends, what passes has its name and can be applied.
+// FuzzRequest checks that every request that passes validation names its real sender and can be decoded.
 func FuzzRequest(f *testing.F) {
 	first := &raft.Log{Index: 1, Term: 1, Type: raft.LogCommand, Data: group(f, initOp())}
 	members := raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}}})
 	f.Add(frame(f, appendEntries, raft.AppendEntriesRequest{RPCHeader: as("a"), Term: 1, Entries: []*raft.Log{first, {Index: 2, Term: 1, Type: raft.LogConfiguration, Data: members}}}))
-	f.Add(frame(f, appendEntries, raft.AppendEntriesRequest{RPCHeader: as("a"), Term: 1})) // a heartbeat, before raft runs
+	f.Add(frame(f, appendEntries, raft.AppendEntriesRequest{RPCHeader: as("a"), Term: 1})) // a heartbeat that arrives before Raft is running
 	f.Add(frame(f, requestVote, raft.RequestVoteRequest{RPCHeader: as("a"), Term: 1}))
 	f.Add(frame(f, requestPreVote, raft.RequestPreVoteRequest{RPCHeader: as("a"), Term: 1}))
 	f.Add(frame(f, timeoutNow, raft.TimeoutNowRequest{RPCHeader: as("a")}))
@@ -154,7 +154,7 @@ func FuzzRequest(f *testing.F) {
 				if r, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
 					for _, e := range r.Entries {
 						if e.Type == raft.LogConfiguration {
-							raft.DecodeConfiguration(e.Data) // panics at what it cannot read
+							raft.DecodeConfiguration(e.Data) // panics on invalid data
 						}
 					}
 				}
@@ -169,8 +169,8 @@ func FuzzRequest(f *testing.F) {
 	})
 }
 
-// The log is closed next, and a heartbeat of a new term writes to it.
-func TestRaftsEndWaitsForAHeartbeatUnderWay(t *testing.T) {
+// Shutdown closes the log next, and a heartbeat with a new term writes to the log.
+func TestShutdownWaitsForInFlightHeartbeat(t *testing.T) {
 	in, entered, goOn := new(rpcServer), make(chan struct{}), make(chan struct{})
 	var closed atomic.Bool
 	in.setHeartbeatHandler(func(raft.RPC) {
@@ -187,7 +187,7 @@ func TestRaftsEndWaitsForAHeartbeatUnderWay(t *testing.T) {
 		in.setHeartbeatHandler(nil)
 		closed.Store(true)
 	})
-	for !closed.Load() && in.heartbeatMu.TryRLock() { // until the end waits, or has not
+	for !closed.Load() && in.heartbeatMu.TryRLock() { // wait until the shutdown blocks, or wrongly completes
 		in.heartbeatMu.RUnlock()
 		runtime.Gosched()
 	}

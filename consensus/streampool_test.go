@@ -11,22 +11,22 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// thin is the far end of a line that carries 20 KB a second.
-type thin struct{ net.Conn }
+// slowLink is the receiving end of a link that carries 20 KB per second.
+type slowLink struct{ net.Conn }
 
-func (c thin) Read(b []byte) (int, error) {
+func (c slowLink) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b[:min(len(b), 2000)])
 	time.Sleep(time.Duration(n) * time.Second / 20_000) // in virtual time
 	return n, err
 }
 
-func TestWhatIsLargeArrivesOverAThinLine(t *testing.T) {
+func TestLargeRequestsSucceedOverSlowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dial := func(raft.ServerAddress, time.Duration) (net.Conn, error) {
 			near, far := net.Pipe()
 			t.Cleanup(func() { far.Close() })
 			go func() {
-				conn := newRPCConn(thin{far})
+				conn := newRPCConn(slowLink{far})
 				for rpc, err := conn.request(); err == nil; rpc, err = conn.request() {
 					if rpc.Reader != nil {
 						_, err = io.Copy(io.Discard, rpc.Reader)

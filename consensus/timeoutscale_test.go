@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// A voter that dies says nothing of the leader: the others are no less patient with it.
-func TestTheEndOfAFollowerMakesNobodyHurry(t *testing.T) {
+// A follower's death implies nothing about the leader, so the other followers must keep their normal timeout.
+func TestFollowerDeathDoesNotShortenTimeouts(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, nil)
 		c.grow(3, 3, 0)
-		time.Sleep(time.Minute) // voters have asked each other how far they are
+		time.Sleep(time.Minute) // let the voters open streams to measure their latency
 		var followers []*node
 		for _, n := range c.all() {
 			if n.Status().Role == Voter {

@@ -33,10 +33,9 @@ import (
 	"muster/p2p/join"
 )
 
-// What others may try who speak the protocols, but do not keep to them: some with a
-// certificate, some without.
+// These tests cover peers that violate the protocols, both with and without a valid certificate.
 
-// lines is a log that a test counts in.
+// lines is a log buffer in which a test can count messages.
 type lines struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -54,22 +53,22 @@ func (l *lines) count(text string) int {
 	return strings.Count(l.text.String(), text)
 }
 
-// visitor is one that announces what it likes.
+// visitor is a test peer that can send arbitrary announcements.
 type visitor struct {
 	*hosttest.Visitor
 	t *testing.T
 }
 
-// intruder is a visitor that has a certificate, and none of a member's manners.
+// intruder returns a visitor that has a valid certificate but does not follow the protocols.
 func intruder(t *testing.T, m *Mesh, f *identity.Founding) visitor {
 	t.Helper()
 	v := visitor{hosttest.Visit(t, m.host), t}
 	v.Prove(f)
-	m.directory.Contact(v.Peer, time.Hour, time.Now()) // it sends no pulses
+	m.directory.Contact(v.Peer, time.Hour, time.Now()) // it sends no heartbeats
 	return v
 }
 
-// seal signs an announcement as the visitor, whatever it says.
+// seal signs an announcement as the visitor, without validating it.
 func (v visitor) seal(m *Mesh, a directory.Announcement) []byte {
 	v.t.Helper()
 	a.Cluster = m.id.Cluster
@@ -87,8 +86,8 @@ func (v visitor) seal(m *Mesh, a directory.Announcement) []byte {
 	return raw
 }
 
-// gossip sends messages as gossipsub does: by one stream, for a second one replaces the first,
-// or, where their handlers begin in the other order, the first one the second.
+// gossip sends messages in GossipSub's wire format. It uses a single stream, because GossipSub keeps only one per peer,
+// and which of two survives depends on the order in which their handlers start.
 func (v visitor) gossip(m *Mesh, messages ...[]byte) {
 	v.t.Helper()
 	s := v.Member(gossipProtocol)
@@ -99,19 +98,19 @@ func (v visitor) gossip(m *Mesh, messages ...[]byte) {
 			v.t.Fatal(err)
 		}
 		if _, err := s.Write(append(binary.AppendUvarint(nil, uint64(len(rpc))), rpc...)); err != nil && len(raw) <= directory.MaxAnnouncement {
-			v.t.Fatal(err) // what is too big may be refused while it comes
+			v.t.Fatal(err) // only an oversized message may be rejected during the write
 		}
 	}
 	_ = s.CloseWrite()
 }
 
-// founded makes a cluster of one node that runs.
+// founded starts a single-node cluster.
 func founded(t *testing.T) (*Mesh, *identity.Founding) {
 	t.Helper()
 	return foundedWith(t, io.Discard)
 }
 
-// foundedWith is founded with a log.
+// foundedWith is like founded, but writes the mesh's log to log.
 func foundedWith(t *testing.T, log io.Writer) (*Mesh, *identity.Founding) {
 	t.Helper()
 	dir := t.TempDir()
@@ -136,20 +135,20 @@ func foundedWith(t *testing.T, log io.Writer) (*Mesh, *identity.Founding) {
 	return m, f
 }
 
-// protocols are all that a mesh speaks, libp2p's own among them.
+// protocols returns all protocols that a mesh serves, including libp2p's own.
 func protocols(m *Mesh) []protocol.ID {
 	all := m.host.Libp2p().Mux().Protocols()
 	slices.Sort(all)
 	return all
 }
 
-// open to strangers: hello and admission are made for them; identify, libp2p's own, tells
-// no more than what a connection shows, and the relay has a refusal of its own.
+// open reports whether unauthenticated peers may use a protocol. Hello and admission are meant for them, libp2p's
+// identify reveals no more than the connection does, and the relay has its own ACL.
 func open(m *Mesh, p protocol.ID) bool {
 	return p == host.HelloProtocol || p == m.host.Protocol(join.Protocol) || strings.HasPrefix(string(p), "/ipfs/id/") || strings.HasPrefix(string(p), "/libp2p/circuit/")
 }
 
-func TestNoProtocolIsOpenToStrangers(t *testing.T) {
+func TestProtocolsRejectUnauthenticatedPeers(t *testing.T) {
 	m, _ := founded(t)
 	m.Handle("raft/1", func(context.Context, host.Stream) { t.Error("a stranger reached raft") })
 	v := hosttest.Visit(t, m.host)
@@ -171,8 +170,8 @@ func TestNoProtocolIsOpenToStrangers(t *testing.T) {
 	}
 }
 
-// A member that was removed has no reservation, and neither has it a circuit to others.
-func TestARelayServesMembersAlone(t *testing.T) {
+// A removed member must not get a reservation at a relay, and therefore no circuits either.
+func TestRelayServesOnlyMembers(t *testing.T) {
 	m, f := founded(t)
 	v := intruder(t, m, f)
 	if _, err := client.Reserve(t.Context(), v.Host, peer.AddrInfo{ID: m.self}); err != nil {
@@ -186,9 +185,9 @@ func TestARelayServesMembersAlone(t *testing.T) {
 	}
 }
 
-// TestMalformedFramesEndTheirStreams: on every protocol, from a member; the mesh goes on,
-// and has allocated next to nothing for frames that claim to be big.
-func TestMalformedFramesEndTheirStreams(t *testing.T) {
+// A member sends malformed frames on every protocol. The mesh must keep running, and must allocate almost nothing for
+// frames that claim to be large.
+func TestMalformedFramesCloseTheirStreams(t *testing.T) {
 	m, f := founded(t)
 	v := intruder(t, m, f)
 	huge := []byte{0xff, 0xff, 0xff, 0xff, '{'}
@@ -203,7 +202,7 @@ func TestMalformedFramesEndTheirStreams(t *testing.T) {
 	} {
 		for _, p := range protocols(m) {
 			s := v.Open(p)
-			_, _ = s.Write(raw) // it may be reset meanwhile
+			_, _ = s.Write(raw) // the stream may already have been reset
 			_ = s.CloseWrite()
 			if got, err := io.ReadAll(io.LimitReader(s, directory.MaxAnnouncement)); len(got) == directory.MaxAnnouncement {
 				t.Errorf("%s answers %s with more than a frame: %v", p, name, err)
@@ -214,7 +213,7 @@ func TestMalformedFramesEndTheirStreams(t *testing.T) {
 	_ = v.Member(exchangeProtocol)
 }
 
-// resident is what lives on the heap and on stacks.
+// resident returns the live heap and stack memory in bytes.
 func resident() int64 {
 	runtime.GC()
 	var s runtime.MemStats
@@ -222,7 +221,7 @@ func resident() int64 {
 	return int64(s.HeapAlloc + s.StackInuse)
 }
 
-// TestForgedAnnouncementsChangeNothing: over gossip and in an exchange.
+// Forged announcements must be rejected both in gossip and in a directory exchange.
 func TestForgedAnnouncementsChangeNothing(t *testing.T) {
 	m, f := founded(t)
 	if err := m.Announce(*warranted(t, f, 5, m.id.Peer)); err != nil {
@@ -275,7 +274,7 @@ func TestForgedAnnouncementsChangeNothing(t *testing.T) {
 		if err := host.WriteRaw(s, directory.MaxIndex, nil); err != nil {
 			t.Fatal(err)
 		}
-		_ = host.WriteRaw(s, directory.MaxAnnouncement, raw) // that is too big is not even sent
+		_ = host.WriteRaw(s, directory.MaxAnnouncement, raw) // fails for the oversized announcement, which is then not sent
 		_ = s.CloseWrite()
 		_, _ = io.Copy(io.Discard, s)
 		if now, _ := m.directory.Leadership(); now.Term != 6 || now.Leader != l.Leader || !bytes.Equal(now.RemovedSum, l.RemovedSum) || now.Epoch != 0 {
@@ -290,8 +289,8 @@ func TestForgedAnnouncementsChangeNothing(t *testing.T) {
 	}
 }
 
-// TestRumoursAreLoggedOnce: a member that gossips nonsense does not fill the log, nor the memory.
-func TestRumoursAreLoggedOnce(t *testing.T) {
+// A member that gossips invalid data must fill neither the log nor the memory.
+func TestInvalidGossipIsLoggedOnce(t *testing.T) {
 	var log lines
 	m, f := foundedWith(t, &log)
 	v := intruder(t, m, f)
@@ -302,7 +301,7 @@ func TestRumoursAreLoggedOnce(t *testing.T) {
 	}
 	v.gossip(m, junk...)
 	hosttest.Eventually(t, "it is refused", func() bool { return log.count("announcement refused") > 0 })
-	_ = v.Member(exchangeProtocol) // it is served meanwhile
+	_ = v.Member(exchangeProtocol) // the peer is still served
 	junk = nil
 	grown := resident() - before
 	t.Logf("3000 rumours of 4 KB: %d KB more, %d lines", grown>>10, log.count("\n"))
@@ -314,16 +313,16 @@ func TestRumoursAreLoggedOnce(t *testing.T) {
 	}
 }
 
-// TestAMembersFloodOfExchangesIsBounded: exchanges that are asked for, and pulses that
-// claim each time to know something new.
-func TestAMembersFloodOfExchangesIsBounded(t *testing.T) {
+// The limit applies both to exchanges that a member requests and to those that it triggers with heartbeats that always
+// claim a newer version.
+func TestExchangesPerMemberAreLimited(t *testing.T) {
 	m, f := founded(t)
 	v := intruder(t, m, f)
 	served := 0
 	for range 100 {
 		s, err := v.Try(m.host.Protocol(exchangeProtocol))
 		if err == nil && host.ReadWelcome(s) == nil {
-			served++ // and waits for an index
+			served++ // the handler now blocks waiting for an index
 		}
 	}
 	if served != maxExchangesEach {
@@ -345,7 +344,7 @@ func TestAMembersFloodOfExchangesIsBounded(t *testing.T) {
 	v.Leave()
 }
 
-// warranted is a leadership as its leader announces it who has the authority's key.
+// warranted returns a leadership with a valid warrant from the cluster's CA.
 func warranted(t testing.TB, f *identity.Founding, term uint64, leader identity.PeerID, voters ...identity.PeerID) *directory.Leadership {
 	t.Helper()
 	w, err := identity.Authority{CACertificate: f.CACertificate, CAKey: f.CAKey}.Warrant(0, term, leader)
@@ -355,8 +354,8 @@ func warranted(t testing.TB, f *identity.Founding, term uint64, leader identity.
 	return &directory.Leadership{Term: term, Leader: leader, Voters: append(voters, leader), Warrant: w}
 }
 
-// TestNobodyLeadsWithoutAWarrant: though no leader is known, or none is alive.
-func TestNobodyLeadsWithoutAWarrant(t *testing.T) {
+// A warrant is required even if no leader is known or alive.
+func TestLeadershipRequiresValidWarrant(t *testing.T) {
 	m, f := founded(t)
 	thief, leader := intruder(t, m, f), intruder(t, m, f)
 	now := uint64(time.Now().UnixNano())
@@ -391,8 +390,8 @@ func TestNobodyLeadsWithoutAWarrant(t *testing.T) {
 	}
 }
 
-// TestRolesThatCannotLead: what the certificate says is enough to refuse a stolen worker.
-func TestRolesThatCannotLead(t *testing.T) {
+// The role in its certificate is enough to reject a compromised worker that claims leadership.
+func TestLeadershipFromWorkerRoleIsRejected(t *testing.T) {
 	m, f := founded(t)
 	m.cfg.MayLead = func(role string) bool { return role != "worker" }
 	v := intruder(t, m, f)
@@ -407,7 +406,7 @@ func TestRolesThatCannotLead(t *testing.T) {
 	}
 }
 
-// TestAnnouncementsStaySmall: however many members were removed.
+// The size of an announcement must not grow with the number of removed members.
 func TestAnnouncementsStaySmall(t *testing.T) {
 	m, f := founded(t)
 	l := *warranted(t, f, 1, m.id.Peer)

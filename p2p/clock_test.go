@@ -9,16 +9,15 @@ import (
 	"muster/p2p/p2ptest"
 )
 
-// TestClocksMayDiffer: a clock that is hours off neither hides its node nor makes the others
-// ask it for the directory again and again.
-func TestClocksMayDiffer(t *testing.T) {
+// A clock that is wrong by hours must neither hide its node nor cause repeated directory exchanges.
+func TestMeshToleratesClockSkew(t *testing.T) {
 	skews := map[string]time.Duration{"1": -3 * time.Hour, "2": 3 * time.Hour}
 	c := p2ptest.New(t, 4, func(cfg *p2p.Config) {
-		loud(cfg)
+		withDebugLog(cfg)
 		skew := skews[filepath.Base(cfg.Dir)]
 		cfg.Clock = func() time.Time { return time.Now().Add(skew) }
 	})
-	c.Lead(1, 1, 0, 1, 2) // in the past, as it sees it
+	c.Lead(1, 1, 0, 1, 2) // this node's clock is three hours behind
 	for i := range c.Len() {
 		p2ptest.Eventually(t, c.Mesh(i), func() bool { l, ok := c.Mesh(i).Directory().Leadership(); return ok && l.Term == 1 })
 	}
@@ -37,9 +36,9 @@ func TestClocksMayDiffer(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}
-	pulses(30) // while the last of them meet
+	pulses(30) // let the remaining handshakes finish
 	before := sent("directory")
-	pulses(60) // five of each pair, both ways
+	pulses(60) // five heartbeats per pair, in both directions
 	if more := sent("directory") - before; more > 40 {
 		t.Errorf("%d more announcements were exchanged at rest", more)
 	}

@@ -13,10 +13,10 @@ import (
 	"muster/p2p/p2ptest"
 )
 
-// TestAllRemovedMembersStayOut: also who was removed a thousand removals ago, by nodes that
-// heard nothing of it when it happened, and whatever member tells them.
-func TestAllRemovedMembersStayOut(t *testing.T) {
-	c := p2ptest.New(t, 4, loud)
+// A member stays rejected after a thousand later removals. Nodes that were offline during its removal reject it too,
+// whichever member they fetch the list from.
+func TestAllRemovedMembersAreRejected(t *testing.T) {
+	c := p2ptest.New(t, 4, withDebugLog)
 	leader, gone := c.Mesh(0), c.Mesh(3).ID()
 	l := directory.Leadership{Term: 1, Leader: leader.ID(), Voters: []identity.PeerID{leader.ID()}, Removed: []identity.PeerID{gone}}
 	for i := range 1000 {
@@ -38,7 +38,7 @@ func TestAllRemovedMembersStayOut(t *testing.T) {
 	refused(1)
 	c.Start(2)
 	refused(2)
-	c.Stop(0) // nobody leads
+	c.Stop(0) // there is no leader now
 	c.Stop(2)
 	c.Start(2)
 	if list, err := directory.Removed(c.Dir(2)); err != nil || len(list) != 1001 || list[0] != gone {

@@ -10,8 +10,8 @@ import (
 	"muster/p2p/identity"
 )
 
-// fuzzIdentity is a member to decode with; the fuzzer cannot sign, so what it
-// makes must never be accepted.
+// fuzzIdentity returns an identity for decoding. The fuzzer cannot create signatures, so its inputs must never be
+// accepted.
 func fuzzIdentity(f *testing.F) (*identity.Identity, *identity.Founding) {
 	dir := f.TempDir()
 	founding, err := identity.Init(dir, identity.InitConfig{Name: "one"})

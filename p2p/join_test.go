@@ -20,7 +20,7 @@ import (
 	"muster/p2p/p2ptest"
 )
 
-// journal is a log that a test can read while it is written.
+// journal is a log buffer that a test can read while it is being written.
 type journal struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -48,7 +48,7 @@ func (j *journal) eventually(t *testing.T, text string) {
 			defer j.mu.Unlock()
 			t.Fatalf("%q is not in the log:\n%s", text, j.b.String())
 		}
-		time.Sleep(time.Millisecond) // polls a buffer
+		time.Sleep(time.Millisecond) // polling interval
 	}
 }
 
@@ -60,7 +60,7 @@ func tokenFor(c *p2ptest.Cluster, at ...int) identity.Token {
 	return identity.NewToken(c.Founding.CACertificate, c.Founding.Secret, addrs)
 }
 
-func quietly() join.Config {
+func joinConfig() join.Config {
 	return join.Config{Name: "newcomer", NoMDNS: true, NoQUIC: true, Timeout: 10 * time.Second}
 }
 
@@ -87,7 +87,7 @@ func run(t *testing.T, cfg p2p.Config) *p2p.Mesh {
 	return m
 }
 
-// runUntil is run, to be stopped before the test's end; the channel tells that it has.
+// runUntil is like run, but lets the test stop the mesh early. The channel receives the result of Run.
 func runUntil(t *testing.T, cfg p2p.Config) (ended <-chan error, stop func()) {
 	t.Helper()
 	cfg.Listen, cfg.NoMDNS = []string{"127.0.0.1:0"}, true
@@ -104,17 +104,17 @@ func runUntil(t *testing.T, cfg p2p.Config) (ended <-chan error, stop func()) {
 }
 
 func TestJoinThroughAMemberThatDoesNotLead(t *testing.T) {
-	c := p2ptest.New(t, 2, loud)
+	c := p2ptest.New(t, 2, withDebugLog)
 	c.Lead(0, 1)
 	p2ptest.Eventually(t, c.Mesh(1), func() bool { _, ok := c.Mesh(1).Directory().Leadership(); return ok })
 	dir := t.TempDir()
-	if err := join.Join(t.Context(), dir, tokenFor(c, 1).String(), quietly()); err != nil {
+	if err := join.Join(t.Context(), dir, tokenFor(c, 1).String(), joinConfig()); err != nil {
 		t.Fatal(err)
 	}
-	if err := join.Join(t.Context(), dir, tokenFor(c, 1).String(), quietly()); !errors.Is(err, identity.ErrHasIdentity) {
+	if err := join.Join(t.Context(), dir, tokenFor(c, 1).String(), joinConfig()); !errors.Is(err, identity.ErrHasIdentity) {
 		t.Errorf("joined twice: %v", err)
 	}
-	// With nothing but what joining left on disk it finds the others and the leader.
+	// The files that Join wrote are enough to find the other members and the leader.
 	m := run(t, p2p.Config{Dir: dir})
 	p2ptest.Eventually(t, m, func() bool {
 		l, ok := m.Directory().Leadership()
@@ -132,12 +132,12 @@ func TestJoinThroughAMemberThatDoesNotLead(t *testing.T) {
 }
 
 func TestJoinReportsMembersWithTheSameName(t *testing.T) {
-	c := p2ptest.New(t, 1, loud)
+	c := p2ptest.New(t, 1, withDebugLog)
 	c.Lead(0, 1)
 	existing, _ := c.Mesh(0).Directory().Node(c.Mesh(0).ID())
 	for name, want := range map[string]int{existing.Name: 1, "unique": 0} {
 		var got []join.Namesake
-		cfg := quietly()
+		cfg := joinConfig()
 		cfg.Name, cfg.OnNamesake = name, func(n join.Namesake) { got = append(got, n) }
 		if err := join.Join(t.Context(), t.TempDir(), tokenFor(c, 0).String(), cfg); err != nil {
 			t.Fatal(err)
@@ -149,10 +149,10 @@ func TestJoinReportsMembersWithTheSameName(t *testing.T) {
 }
 
 func TestJoinWaitsForALeader(t *testing.T) {
-	c := p2ptest.New(t, 1, loud)
+	c := p2ptest.New(t, 1, withDebugLog)
 	joined := make(chan error, 1)
 	go func() {
-		joined <- join.Join(context.Background(), filepath.Join(t.TempDir(), "n"), tokenFor(c, 0).String(), quietly())
+		joined <- join.Join(context.Background(), filepath.Join(t.TempDir(), "n"), tokenFor(c, 0).String(), joinConfig())
 	}()
 	c.Lead(0, 1)
 	if err := <-joined; err != nil {
@@ -167,7 +167,7 @@ func TestWrongTokenIsRefusedOnBothSides(t *testing.T) {
 	token := tokenFor(c, 1)
 	token.Secret = bytes.Repeat([]byte{7}, len(token.Secret))
 	dir := t.TempDir()
-	err := join.Join(t.Context(), dir, token.String(), quietly())
+	err := join.Join(t.Context(), dir, token.String(), joinConfig())
 	if !errors.Is(err, identity.ErrTokenRefused) || !strings.Contains(err.Error(), "join token refused: wrong secret") {
 		t.Errorf("the joiner hears: %v", err)
 	}
@@ -177,19 +177,19 @@ func TestWrongTokenIsRefusedOnBothSides(t *testing.T) {
 	}
 }
 
-func TestGuessingIsSlowedDown(t *testing.T) {
-	c := p2ptest.New(t, 1, loud)
+func TestFailedJoinsAreRateLimited(t *testing.T) {
+	c := p2ptest.New(t, 1, withDebugLog)
 	c.Lead(0, 1)
 	token := tokenFor(c, 0)
 	token.Secret = make([]byte, len(token.Secret))
 	for i := range 12 {
-		err := join.Join(t.Context(), filepath.Join(t.TempDir(), "n"), token.String(), quietly())
+		err := join.Join(t.Context(), filepath.Join(t.TempDir(), "n"), token.String(), joinConfig())
 		if tooMany := strings.Contains(err.Error(), "too many"); tooMany != (i >= 10) {
 			t.Fatalf("attempt %d: %v", i, err)
 		}
 	}
-	// Neither does the right one get in meanwhile.
-	err := join.Join(t.Context(), filepath.Join(t.TempDir(), "n"), tokenFor(c, 0).String(), quietly())
+	// While the address is blocked, even the correct token is rejected.
+	err := join.Join(t.Context(), filepath.Join(t.TempDir(), "n"), tokenFor(c, 0).String(), joinConfig())
 	if err == nil || !strings.Contains(err.Error(), "too many") {
 		t.Errorf("the right token: %v", err)
 	}
@@ -205,11 +205,11 @@ func (s spy) Admit(_ context.Context, r identity.AdmitRequest) ([]byte, error) {
 func (s spy) Renew(context.Context, identity.PeerID) ([]byte, error) { return nil, errors.New("no") }
 
 func TestSecretIsNotShownToAnotherCluster(t *testing.T) {
-	ours, theirs := p2ptest.New(t, 1, loud), p2ptest.New(t, 1, loud)
+	ours, theirs := p2ptest.New(t, 1, withDebugLog), p2ptest.New(t, 1, withDebugLog)
 	theirs.Lead(0, 1)
 	s := spy{make(chan identity.AdmitRequest, 16)}
 	theirs.Mesh(0).SetAdmitter(s)
-	cfg := quietly()
+	cfg := joinConfig()
 	token := identity.NewToken(ours.Founding.CACertificate, ours.Founding.Secret, theirs.Mesh(0).Token().Addresses)
 	err := join.Join(t.Context(), t.TempDir(), token.String(), cfg)
 	if !errors.Is(err, identity.ErrOtherCluster) {
@@ -244,7 +244,7 @@ func TestClustersDoNotMix(t *testing.T) {
 }
 
 func TestRestartKeepsIdentity(t *testing.T) {
-	c := p2ptest.New(t, 2, loud)
+	c := p2ptest.New(t, 2, withDebugLog)
 	before := c.Mesh(1).ID()
 	c.Stop(1)
 	p2ptest.Eventually(t, c.Mesh(0), func() bool {
@@ -278,7 +278,7 @@ func TestRemovedMemberIsRefused(t *testing.T) {
 	}
 }
 
-func TestIdentityIsMintedOnce(t *testing.T) {
+func TestIdentityIsCreatedOnce(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := p2p.New(p2p.Config{Dir: dir}); !errors.Is(err, identity.ErrNoIdentity) {
 		t.Errorf("mesh without identity: %v", err)

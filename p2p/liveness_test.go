@@ -19,11 +19,11 @@ import (
 	"muster/p2p/p2ptest"
 )
 
-// outside joins a process of its own to the cluster.
-func outside(t *testing.T, c *p2ptest.Cluster, env ...string) (*exec.Cmd, identity.PeerID) {
+// joinSubprocess adds a node that runs in its own process to the cluster.
+func joinSubprocess(t *testing.T, c *p2ptest.Cluster, env ...string) (*exec.Cmd, identity.PeerID) {
 	t.Helper()
 	dir := t.TempDir()
-	cfg := quietly()
+	cfg := joinConfig()
 	for _, e := range env {
 		if e == "P2P_TEST_QUIC=1" {
 			cfg.NoQUIC, cfg.NoTCP = false, true
@@ -41,7 +41,7 @@ func outside(t *testing.T, c *p2ptest.Cluster, env ...string) (*exec.Cmd, identi
 	return cmd, self.Peer
 }
 
-// process runs the member of a directory as a process.
+// process runs the member in dir as a subprocess.
 func process(t *testing.T, dir string, env ...string) *exec.Cmd {
 	t.Helper()
 	cmd := exec.Command(os.Args[0])
@@ -58,12 +58,12 @@ func process(t *testing.T, dir string, env ...string) *exec.Cmd {
 		_ = cmd.Process.Signal(syscall.SIGCONT)
 		_ = stdin.Close()
 		_ = cmd.Process.Kill()
-		_ = cmd.Wait() // it was killed
+		_ = cmd.Wait() // returns an error because the process was killed
 	})
 	return cmd
 }
 
-// freeze stops a process and waits until all of it has.
+// freeze sends SIGSTOP to a process and waits until all its threads have stopped.
 func freeze(t *testing.T, cmd *exec.Cmd) {
 	t.Helper()
 	if err := cmd.Process.Signal(syscall.SIGSTOP); err != nil {
@@ -94,9 +94,12 @@ func TestFrozenAndKilledPeersAreNoticed(t *testing.T) {
 		edit func(*p2p.Config)
 		env  []string
 	}{
-		{name: "TCP", edit: func(c *p2p.Config) { loud(c); c.AliveTimeout, c.NegotiationTimeout = 2*time.Second, 2*time.Second }},
+		{name: "TCP", edit: func(c *p2p.Config) {
+			withDebugLog(c)
+			c.AliveTimeout, c.NegotiationTimeout = 2*time.Second, 2*time.Second
+		}},
 		{name: "QUIC", edit: func(c *p2p.Config) {
-			loud(c)
+			withDebugLog(c)
 			c.NoQUIC, c.NoTCP, c.AliveTimeout, c.NegotiationTimeout = false, true, 2*time.Second, 2*time.Second
 		}, env: []string{"P2P_TEST_QUIC=1"}},
 	} {
@@ -104,7 +107,7 @@ func TestFrozenAndKilledPeersAreNoticed(t *testing.T) {
 			t.Parallel()
 			c := p2ptest.New(t, 1, tc.edit)
 			c.Lead(0, 1)
-			cmd, p := outside(t, c, tc.env...)
+			cmd, p := joinSubprocess(t, c, tc.env...)
 			m := c.Mesh(0)
 			_ = dial(t, m, p, "echo").Close()
 
@@ -128,16 +131,16 @@ func TestFrozenAndKilledPeersAreNoticed(t *testing.T) {
 	}
 }
 
-// Pulses wait behind a large transfer on a far line; here they are not answered at all.
-func TestAConnectionThatCarriesSomethingIsNotSilent(t *testing.T) {
+// On a slow link, heartbeats can wait behind a large transfer. In this test they get no response at all.
+func TestBusyConnectionSurvivesMissedHeartbeats(t *testing.T) {
 	t.Parallel()
 	const alive = 2 * time.Second
-	c := p2ptest.New(t, 2, func(c *p2p.Config) { loud(c); c.AliveTimeout = alive })
+	c := p2ptest.New(t, 2, func(c *p2p.Config) { withDebugLog(c); c.AliveTimeout = alive })
 	for i := range 2 {
 		c.Mesh(i).Handle("pulse/1", func(_ context.Context, s host.Stream) { _, _ = io.Copy(io.Discard, s); _ = s.Reset() })
 	}
 	c.Mesh(1).Handle("echo", func(_ context.Context, s host.Stream) { _, _ = io.Copy(s, s); _ = s.Reset() })
-	c.Mesh(0).Disconnect(c.Mesh(1).ID()) // and with it the stream of pulses that were answered
+	c.Mesh(0).Disconnect(c.Mesh(1).ID()) // also closes the heartbeat stream that the original handler serves
 	c.Connected()
 	s := dial(t, c.Mesh(0), c.Mesh(1).ID(), "echo")
 	tick := time.NewTicker(alive / 20)
@@ -151,26 +154,25 @@ func TestAConnectionThatCarriesSomethingIsNotSilent(t *testing.T) {
 			t.Fatalf("after %v: %v", time.Since(began), err)
 		}
 	}
-	breaks(t, "a connection that carries nothing any more", s)
+	expectBroken(t, "a connection that carries nothing any more", s)
 }
 
-// Over QUIC nothing tells that the process at the other end is another one, but
-// that it greets again.
-func TestRestartedPeerIsReachedAtOnce(t *testing.T) {
+// Over QUIC, a repeated handshake is the only sign that the peer's process has restarted.
+func TestRestartedPeerIsReachedPromptly(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
 	c := p2ptest.New(t, 1, func(c *p2p.Config) {
-		loud(c)
+		withDebugLog(c)
 		c.NoQUIC, c.NoTCP, c.AliveTimeout = false, true, time.Minute
 	})
 	c.Lead(0, 1)
-	cmd, p := outside(t, c, "P2P_TEST_QUIC=1")
+	cmd, p := joinSubprocess(t, c, "P2P_TEST_QUIC=1")
 	m := c.Mesh(0)
-	for range 8 { // libp2p prefers the connection that has the most
+	for range 8 { // libp2p prefers the connection with the most streams
 		dial(t, m, p, "echo")
 	}
-	<-time.After(1200 * time.Millisecond) // no two nodes that dial each other at once
+	<-time.After(1200 * time.Millisecond) // longer than the window for simultaneous dials
 	_ = cmd.Process.Kill()
 	dir := strings.TrimPrefix(cmd.Env[len(cmd.Env)-2], childDir+"=")
 	process(t, dir, "P2P_TEST_QUIC=1")
@@ -191,7 +193,7 @@ func TestRestartedPeerIsReachedAtOnce(t *testing.T) {
 }
 
 func TestPartitionIsNoticedAndHeals(t *testing.T) {
-	c := p2ptest.New(t, 4, loud)
+	c := p2ptest.New(t, 4, withDebugLog)
 	c.Lead(0, 1, 0, 1, 2)
 	for i := range 4 {
 		p2ptest.Eventually(t, c.Mesh(i), func() bool { _, ok := c.Mesh(i).Directory().Leadership(); return ok })
@@ -221,7 +223,7 @@ func TestPartitionIsNoticedAndHeals(t *testing.T) {
 }
 
 func TestManyStreamsToOnePeer(t *testing.T) {
-	c := p2ptest.New(t, 2, loud)
+	c := p2ptest.New(t, 2, withDebugLog)
 	hold := make(chan struct{})
 	c.Mesh(1).Handle("hold", func(ctx context.Context, s host.Stream) {
 		defer s.Close()
@@ -231,13 +233,13 @@ func TestManyStreamsToOnePeer(t *testing.T) {
 		}
 	})
 	defer close(hold)
-	for range 600 { // libp2p's own limits refuse the 151st
+	for range 600 { // libp2p's default limits reject the 151st stream
 		dial(t, c.Mesh(0), c.Mesh(1).ID(), "hold")
 	}
 }
 
 func TestRecordsReachEveryone(t *testing.T) {
-	c := p2ptest.New(t, 3, loud)
+	c := p2ptest.New(t, 3, withDebugLog)
 	r := directory.Record{Name: "renamed", API: "127.0.0.1:5050", AgentAPI: "127.0.0.1:5051", Version: "1", Labels: map[string]string{"zone": "a"}}
 	if err := c.Mesh(2).Publish(r); err != nil {
 		t.Fatal(err)
@@ -250,7 +252,7 @@ func TestRecordsReachEveryone(t *testing.T) {
 	}
 }
 
-// With more nodes than each connects to, gossip carries the rest.
+// When there are more nodes than each one connects to, gossip reaches the rest.
 func TestOverlayKnowsEveryone(t *testing.T) {
 	if testing.Short() {
 		t.Skip("many nodes")

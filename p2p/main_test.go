@@ -13,7 +13,7 @@ import (
 	"muster/p2p/host"
 )
 
-// childDir, if set, makes the test binary a node of its own, to be frozen and killed.
+// childDir names an environment variable. If it is set, the test binary runs as a node that tests can freeze and kill.
 const childDir = "P2P_TEST_CHILD"
 
 func TestMain(m *testing.M) {
@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// child runs a mesh until it is killed or its standard input ends.
+// child runs a mesh until it is killed or its standard input is closed.
 func child(dir string) {
 	cfg := p2p.Config{Dir: dir, Listen: []string{"127.0.0.1:0"}, NoMDNS: true,
 		NoQUIC: os.Getenv("P2P_TEST_QUIC") == "", NoTCP: os.Getenv("P2P_TEST_QUIC") != ""}

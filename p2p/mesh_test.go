@@ -18,7 +18,7 @@ import (
 	"muster/p2p/p2ptest"
 )
 
-func loud(c *p2p.Config) {
+func withDebugLog(c *p2p.Config) {
 	if os.Getenv("P2P_LOG") != "" {
 		c.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", c.Dir[len(c.Dir)-1:])
 	}
@@ -26,8 +26,8 @@ func loud(c *p2p.Config) {
 
 func TestStreamsReachMembers(t *testing.T) {
 	for name, edit := range map[string]func(*p2p.Config){
-		"TCP":  loud,
-		"QUIC": func(c *p2p.Config) { loud(c); c.NoQUIC, c.NoTCP = false, true },
+		"TCP":  withDebugLog,
+		"QUIC": func(c *p2p.Config) { withDebugLog(c); c.NoQUIC, c.NoTCP = false, true },
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := p2ptest.New(t, 2, edit)
@@ -49,24 +49,24 @@ func TestStreamsReachMembers(t *testing.T) {
 	}
 }
 
-func TestANodeThatStartsAgainSoonKnowsAll(t *testing.T) {
-	c := p2ptest.New(t, 3, loud)
+func TestAwaitDirectoryWaitsForAllNodesAfterRestart(t *testing.T) {
+	c := p2ptest.New(t, 3, withDebugLog)
 	c.Connected()
 	for range 10 {
 		c.Stop(2)
 		began := time.Now()
 		m := c.Start(2)
 		m.AwaitDirectory(t.Context())
-		if known := m.Directory().Nodes(); len(known) != 3 && time.Since(began) < 3*time.Second { // after which it waits no more
+		if known := m.Directory().Nodes(); len(known) != 3 && time.Since(began) < 3*time.Second { // AwaitDirectory stops waiting after 3 s
 			t.Fatalf("it knows %v", known)
 		}
 		c.Connected()
 	}
 }
 
-// A daemon that is told to stop while it starts has not failed.
-func TestAMeshThatIsStoppedWhileItStartsDoesNotFail(t *testing.T) {
-	c := p2ptest.New(t, 1, loud)
+// Stopping a daemon during startup is not an error.
+func TestRunSucceedsIfCanceledDuringStartup(t *testing.T) {
+	c := p2ptest.New(t, 1, withDebugLog)
 	c.Stop(0)
 	m, err := p2p.New(p2p.Config{Dir: c.Dir(0), Listen: []string{"127.0.0.1:0"}, NoMDNS: true})
 	if err != nil {
@@ -91,8 +91,8 @@ func dial(t *testing.T, m *p2p.Mesh, to identity.PeerID, protocol string) host.S
 	return s
 }
 
-func TestDialSaysWhatIsWrong(t *testing.T) {
-	c := p2ptest.New(t, 2, loud)
+func TestDialReturnsSpecificErrors(t *testing.T) {
+	c := p2ptest.New(t, 2, withDebugLog)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	if _, err := c.Mesh(0).Dial(ctx, c.Mesh(0).ID(), "echo"); !errors.Is(err, host.ErrSelf) {
@@ -109,7 +109,7 @@ func TestDialSaysWhatIsWrong(t *testing.T) {
 }
 
 func TestListenerAccepts(t *testing.T) {
-	c := p2ptest.New(t, 2, loud)
+	c := p2ptest.New(t, 2, withDebugLog)
 	l := c.Mesh(1).Listener("raft")
 	go func() {
 		for {
@@ -134,10 +134,10 @@ func TestListenerAccepts(t *testing.T) {
 	}
 }
 
-// A leader announces itself when its voters change, and every few seconds; of two at once neither is
-// taken for another leader's, after which it would fall silent.
-func TestALeaderMayAnnounceItselfTwiceAtOnce(t *testing.T) {
-	c := p2ptest.New(t, 1, loud)
+// A leader announces itself periodically and when its voters change. If two announcements race, neither may be mistaken
+// for that of a newer leader, which would stop this node's announcements.
+func TestConcurrentAnnounceCallsSucceed(t *testing.T) {
+	c := p2ptest.New(t, 1, withDebugLog)
 	m := c.Mesh(0)
 	l := c.Warranted(directory.Leadership{Term: 1, Leader: m.ID(), Voters: []identity.PeerID{m.ID()}})
 	var callers sync.WaitGroup
@@ -154,7 +154,7 @@ func TestALeaderMayAnnounceItselfTwiceAtOnce(t *testing.T) {
 }
 
 func TestLeadershipReachesEveryone(t *testing.T) {
-	c := p2ptest.New(t, 4, loud)
+	c := p2ptest.New(t, 4, withDebugLog)
 	c.Lead(1, 7, 0, 1, 2)
 	for i := range c.Len() {
 		p2ptest.Eventually(t, c.Mesh(i), func() bool {
@@ -169,8 +169,8 @@ func TestLeadershipReachesEveryone(t *testing.T) {
 	})
 }
 
-func TestAPeerWhoseProcessEndedIsKnownToHave(t *testing.T) {
-	c := p2ptest.New(t, 2, loud)
+func TestEndedDetectsStoppedPeer(t *testing.T) {
+	c := p2ptest.New(t, 2, withDebugLog)
 	peer := c.Mesh(1).ID()
 	if c.Mesh(0).Ended(t.Context(), peer) {
 		t.Error("it lives")

@@ -16,15 +16,15 @@ import (
 	"muster/p2p/p2ptest"
 )
 
-// TestWhoWasAwayFindsAllByOneThatStayed: while a node is away all others move but one
-// that it remembers, and it has nothing to go by but what it keeps on disk.
-func TestWhoWasAwayFindsAllByOneThatStayed(t *testing.T) {
-	c := p2ptest.New(t, 6, loud)
+// While a node is offline, all other nodes but one change their addresses. The node has only its saved peers to start
+// from.
+func TestRestartedNodeFindsMovedPeersThroughOneSavedPeer(t *testing.T) {
+	c := p2ptest.New(t, 6, withDebugLog)
 	c.Lead(1, 1, 1, 2, 3)
 	p2ptest.Eventually(t, c.Mesh(5), func() bool { _, ok := c.Mesh(5).Directory().Leadership(); return ok })
 	self := c.Mesh(5).ID()
 	c.Stop(5)
-	for i := 1; i < 5; i++ { // the leader and the voters among them
+	for i := 1; i < 5; i++ { // includes the leader and all voters
 		before := c.Mesh(i).Token().Addresses[0]
 		c.Stop(i)
 		if c.Start(i).Token().Addresses[0] == before {
@@ -33,21 +33,21 @@ func TestWhoWasAwayFindsAllByOneThatStayed(t *testing.T) {
 	}
 	c.Lead(1, 2, 1, 2, 3)
 	c.Connected()
-	m := run(t, p2p.Config{Dir: c.Dir(5), NoQUIC: true}) // no bootstrap, no multicast
+	m := run(t, p2p.Config{Dir: c.Dir(5), NoQUIC: true}) // no bootstrap addresses and no mDNS
 	if m.ID() != self {
 		t.Fatalf("it is %s, was %s", m.ID(), self)
 	}
-	finds(t, c, m, 5)
+	awaitNodesAlive(t, c, m, 5)
 	l, _ := m.Directory().Leadership()
 	if l.Term != 2 {
 		t.Errorf("it knows the leader of term %d", l.Term)
 	}
 }
 
-// TestADialEndsWhenThePeerComesByItself: somebody else has the address now, and says nothing.
-func TestADialEndsWhenThePeerComesByItself(t *testing.T) {
-	c := p2ptest.New(t, 2, loud)
-	for range 10 { // a dial lasts 3 s: a machine that is as slow to start a node tries again
+// The peer's old address now belongs to a listener that never responds.
+func TestDialReturnsWhenPeerConnectsFirst(t *testing.T) {
+	c := p2ptest.New(t, 2, withDebugLog)
+	for range 10 { // retry, because a slow machine may need longer to start a node than the 3 s dial timeout
 		c.Connected()
 		at, id := c.Mesh(1).Token().Addresses[0], c.Mesh(1).ID()
 		c.Stop(1)
@@ -67,7 +67,7 @@ func TestADialEndsWhenThePeerComesByItself(t *testing.T) {
 				case <-accepted:
 					dialled <- err
 					return
-				default: // the mesh was dialling before somebody listened there
+				default: // the dial started before the silent listener existed
 				}
 			}
 		}()
@@ -83,7 +83,7 @@ func TestADialEndsWhenThePeerComesByItself(t *testing.T) {
 		began := time.Now()
 		c.Start(1).Handle("echo", func(_ context.Context, s host.Stream) { s.Close() })
 		came := <-dialled
-		if err != nil || came != nil && !errors.Is(came, host.ErrNoProtocol) { // it may come before it serves it
+		if err != nil || came != nil && !errors.Is(came, host.ErrNoProtocol) { // the peer may connect before its handler is registered
 			t.Log(err, came)
 		} else if time.Since(began) < 2*time.Second {
 			return
@@ -92,10 +92,10 @@ func TestADialEndsWhenThePeerComesByItself(t *testing.T) {
 	t.Error("no dial was ended")
 }
 
-// TestSitesThatWereStartedAgainWhileApartFindEachOther: nodes 0 and 1 know nobody but each
-// other when they stop for the second time, and the others have only their old addresses.
-func TestSitesThatWereStartedAgainWhileApartFindEachOther(t *testing.T) {
-	c := p2ptest.New(t, 4, loud)
+// When nodes 0 and 1 stop for the second time, their directories contain only each other, and the other nodes have only
+// their old addresses.
+func TestSitesReconnectAfterRestartsDuringPartition(t *testing.T) {
+	c := p2ptest.New(t, 4, withDebugLog)
 	c.Partition([]int{0, 1}, []int{2, 3})
 	for range 2 {
 		c.Stop(0)
@@ -108,25 +108,24 @@ func TestSitesThatWereStartedAgainWhileApartFindEachOther(t *testing.T) {
 	c.Connected()
 }
 
-// TestWhoKnowsNobodyAnyMoreIsFound: every address that it remembers is another's or
-// nobody's, but the others remember where it was, and look for it there.
-func TestWhoKnowsNobodyAnyMoreIsFound(t *testing.T) {
-	c := p2ptest.New(t, 3, loud)
+// The node has no usable saved addresses, but the other nodes still have its address and dial it.
+func TestNodeWithoutSavedPeersIsDialedByOthers(t *testing.T) {
+	c := p2ptest.New(t, 3, withDebugLog)
 	at := c.Mesh(2).Token().Addresses[0]
 	c.Stop(2)
 	if err := os.WriteFile(filepath.Join(c.Dir(2), "peers.json"), []byte("{}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	m := run(t, p2p.Config{Dir: c.Dir(2), Listen: []string{at}, NoQUIC: true})
-	finds(t, c, m, 2)
+	awaitNodesAlive(t, c, m, 2)
 }
 
-// TestAMemberWhoseRememberedPeersHaveAllMovedReturns: by a token of its cluster, by an address
-// in its settings, be it a name, or because another member is where one was.
-func TestAMemberWhoseRememberedPeersHaveAllMovedReturns(t *testing.T) {
+// The member finds the cluster through a token, through a bootstrap address (which may be a hostname), or because
+// another member now has one of the saved addresses.
+func TestMemberReconnectsAfterAllSavedPeersMoved(t *testing.T) {
 	for _, way := range []string{"token", "bootstrap", "place"} {
 		t.Run(way, func(t *testing.T) {
-			c := p2ptest.New(t, 3, loud)
+			c := p2ptest.New(t, 3, withDebugLog)
 			c.Stop(2)
 			stale := `{"` + string(c.Mesh(0).ID()) + `":["/ip4/127.0.0.1/tcp/1"],"` + string(c.Mesh(1).ID()) + `":["/ip4/127.0.0.1/tcp/1"]}`
 			if err := os.WriteFile(filepath.Join(c.Dir(2), "peers.json"), []byte(stale), 0o600); err != nil {
@@ -151,20 +150,20 @@ func TestAMemberWhoseRememberedPeersHaveAllMovedReturns(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			finds(t, c, run(t, cfg), 2)
+			awaitNodesAlive(t, c, run(t, cfg), 2)
 		})
 	}
 }
 
-func TestATokenOfAnotherClusterTellsAMemberNothing(t *testing.T) {
-	c, other := p2ptest.New(t, 1, loud), p2ptest.New(t, 1, loud)
+func TestMeetRejectsTokenOfAnotherCluster(t *testing.T) {
+	c, other := p2ptest.New(t, 1, withDebugLog), p2ptest.New(t, 1, withDebugLog)
 	if n, err := join.Meet(t.Context(), c.Dir(0), other.Mesh(0).Token().String(), join.Config{NoQUIC: true}); n != 0 || !errors.Is(err, identity.ErrOtherCluster) {
 		t.Errorf("met %d: %v", n, err)
 	}
 }
 
-// finds waits until m sees the first n nodes alive.
-func finds(t *testing.T, c *p2ptest.Cluster, m *p2p.Mesh, n int) {
+// awaitNodesAlive waits until m considers the first n nodes alive.
+func awaitNodesAlive(t *testing.T, c *p2ptest.Cluster, m *p2p.Mesh, n int) {
 	t.Helper()
 	for i := range n {
 		p2ptest.Eventually(t, m, func() bool {

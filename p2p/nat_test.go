@@ -16,18 +16,18 @@ import (
 	"muster/p2p/p2ptest"
 )
 
-// country is a network of sites behind NAT: a node is dialled from its own site
-// alone, except those of the site "", which everybody dials.
-type country struct {
+// natNetwork simulates sites behind NATs. A node can be dialed only from its own site, except that nodes at site "" are
+// public.
+type natNetwork struct {
 	mu   sync.Mutex
 	site map[identity.PeerID]string
-	open bool // the NATs let everything in
+	open bool // the NATs allow all incoming connections
 }
 
-// edit puts the nodes at these sites, in order.
-func (c *country) edit(t *testing.T, sites ...string) func(*p2p.Config) {
+// edit returns a configuration hook that places node i at sites[i].
+func (c *natNetwork) edit(t *testing.T, sites ...string) func(*p2p.Config) {
 	return func(cfg *p2p.Config) {
-		loud(cfg)
+		withDebugLog(cfg)
 		self, err := identity.Prepare(cfg.Dir)
 		if err != nil {
 			t.Fatal(err)
@@ -44,13 +44,13 @@ func (c *country) edit(t *testing.T, sites ...string) func(*p2p.Config) {
 	}
 }
 
-func (c *country) opened() {
+func (c *natNetwork) opened() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.open = true
 }
 
-func echoes(c *p2ptest.Cluster) {
+func serveEcho(c *p2ptest.Cluster) {
 	for i := range c.Len() {
 		c.Mesh(i).Handle("echo", func(_ context.Context, s host.Stream) {
 			defer s.Close()
@@ -59,7 +59,7 @@ func echoes(c *p2ptest.Cluster) {
 	}
 }
 
-func speaks(t *testing.T, from, to *p2p.Mesh) {
+func checkEcho(t *testing.T, from, to *p2p.Mesh) {
 	t.Helper()
 	s := dial(t, from, to.ID(), "echo")
 	text := strings.Repeat("more than a limited relay carries ", 1<<13)
@@ -72,8 +72,8 @@ func speaks(t *testing.T, from, to *p2p.Mesh) {
 	}
 }
 
-// reaches waits until the node tells that it is reached in this way.
-func reaches(t *testing.T, m *p2p.Mesh, p identity.PeerID, want directory.Reachability) {
+// awaitReachability waits until m's directory shows that node p has the given reachability.
+func awaitReachability(t *testing.T, m *p2p.Mesh, p identity.PeerID, want directory.Reachability) {
 	t.Helper()
 	p2ptest.Eventually(t, m, func() bool {
 		n, ok := m.Directory().Node(p)
@@ -89,21 +89,21 @@ func reaches(t *testing.T, m *p2p.Mesh, p identity.PeerID, want directory.Reacha
 
 func TestNodesBehindNATReachEachOther(t *testing.T) {
 	sites := []string{"", "", "a", "a", "b"}
-	nat := &country{site: map[identity.PeerID]string{}}
+	nat := &natNetwork{site: map[identity.PeerID]string{}}
 	c := p2ptest.New(t, len(sites), nat.edit(t, sites...))
-	echoes(c)
+	serveEcho(c)
 	c.Lead(4, 1, 0, 4)
 	for i, want := range []directory.Reachability{directory.ReachDirect, directory.ReachDirect, directory.ReachRelayed, directory.ReachRelayed, directory.ReachRelayed} {
-		reaches(t, c.Mesh(4), c.Mesh(i).ID(), want)
+		awaitReachability(t, c.Mesh(4), c.Mesh(i).ID(), want)
 	}
-	speaks(t, c.Mesh(2), c.Mesh(4))
-	speaks(t, c.Mesh(4), c.Mesh(3))
+	checkEcho(t, c.Mesh(2), c.Mesh(4))
+	checkEcho(t, c.Mesh(4), c.Mesh(3))
 	for _, hp := range c.Mesh(2).Token().Addresses[:2] {
 		if hp != c.Mesh(0).Token().Addresses[0] && hp != c.Mesh(1).Token().Addresses[0] {
 			t.Errorf("a token begins with %s, which not everybody reaches", hp)
 		}
 	}
-	c.Stop(0) // a relay
+	c.Stop(0) // node 0 is one of the relays
 	for i := 1; i < len(sites); i++ {
 		for j := 1; j < len(sites); j++ {
 			p2ptest.Eventually(t, c.Mesh(i), func() bool {
@@ -112,56 +112,55 @@ func TestNodesBehindNATReachEachOther(t *testing.T) {
 			})
 		}
 	}
-	speaks(t, c.Mesh(2), c.Mesh(4))
+	checkEcho(t, c.Mesh(2), c.Mesh(4))
 }
 
-// TestTwoThatLoseEachOtherMeetByAThird: all were connected; then two cannot dial each other
-// any more, and the third reaches both.
-func TestTwoThatLoseEachOtherMeetByAThird(t *testing.T) {
+// All three nodes start out connected. Then two of them can no longer dial each other, but both can reach the third.
+func TestDisconnectedPairFallsBackToRelay(t *testing.T) {
 	var cut atomic.Bool
-	var hub atomic.Value // the third
+	var hub atomic.Value // ID of the third node
 	c := p2ptest.New(t, 3, func(cfg *p2p.Config) {
-		loud(cfg)
+		withDebugLog(cfg)
 		i := filepath.Base(cfg.Dir)
 		cfg.AllowDirect = func(p identity.PeerID) bool { return !cut.Load() || i == "0" || p == hub.Load().(identity.PeerID) }
 	})
-	echoes(c)
+	serveEcho(c)
 	hub.Store(c.Mesh(0).ID())
 	c.Lead(1, 1, 0, 1, 2)
 	cut.Store(true)
 	c.Mesh(1).Disconnect(c.Mesh(2).ID())
-	reaches(t, c.Mesh(0), c.Mesh(2).ID(), directory.ReachRelayed)
+	awaitReachability(t, c.Mesh(0), c.Mesh(2).ID(), directory.ReachRelayed)
 	p2ptest.Eventually(t, c.Mesh(2), func() bool { return c.Mesh(2).Via(c.Mesh(1).ID()) == host.ViaRelay })
-	speaks(t, c.Mesh(2), c.Mesh(1))
+	checkEcho(t, c.Mesh(2), c.Mesh(1))
 	cut.Store(false)
 	for i := range 3 {
-		reaches(t, c.Mesh(0), c.Mesh(i).ID(), directory.ReachDirect)
+		awaitReachability(t, c.Mesh(0), c.Mesh(i).ID(), directory.ReachDirect)
 	}
 }
 
-func TestDirectConnectionReplacesARelays(t *testing.T) {
+func TestDirectConnectionReplacesRelayedOne(t *testing.T) {
 	sites := []string{"", "a", "b"}
-	nat := &country{site: map[identity.PeerID]string{}}
+	nat := &natNetwork{site: map[identity.PeerID]string{}}
 	c := p2ptest.New(t, len(sites), nat.edit(t, sites...))
-	echoes(c)
-	reaches(t, c.Mesh(1), c.Mesh(2).ID(), directory.ReachRelayed)
-	speaks(t, c.Mesh(1), c.Mesh(2))
+	serveEcho(c)
+	awaitReachability(t, c.Mesh(1), c.Mesh(2).ID(), directory.ReachRelayed)
+	checkEcho(t, c.Mesh(1), c.Mesh(2))
 	nat.opened()
-	reaches(t, c.Mesh(1), c.Mesh(2).ID(), directory.ReachDirect)
-	reaches(t, c.Mesh(2), c.Mesh(1).ID(), directory.ReachDirect)
-	c.Stop(0) // they do without the relay
+	awaitReachability(t, c.Mesh(1), c.Mesh(2).ID(), directory.ReachDirect)
+	awaitReachability(t, c.Mesh(2), c.Mesh(1).ID(), directory.ReachDirect)
+	c.Stop(0) // the relay is no longer needed
 	p2ptest.Eventually(t, c.Mesh(1), func() bool {
 		n, ok := c.Mesh(1).Directory().Node(c.Mesh(2).ID())
 		return ok && n.Alive
 	})
-	speaks(t, c.Mesh(1), c.Mesh(2))
+	checkEcho(t, c.Mesh(1), c.Mesh(2))
 }
 
-func TestRemovedMemberBehindNATIsShutOut(t *testing.T) {
+func TestRemovedMemberBehindNATIsRejected(t *testing.T) {
 	sites := []string{"", "a", "b"}
-	nat := &country{site: map[identity.PeerID]string{}}
+	nat := &natNetwork{site: map[identity.PeerID]string{}}
 	c := p2ptest.New(t, len(sites), nat.edit(t, sites...))
-	reaches(t, c.Mesh(1), c.Mesh(2).ID(), directory.ReachRelayed)
+	awaitReachability(t, c.Mesh(1), c.Mesh(2).ID(), directory.ReachRelayed)
 	gone := c.Mesh(2).ID()
 	l := directory.Leadership{Term: 1, Leader: c.Mesh(0).ID(), Voters: []identity.PeerID{c.Mesh(0).ID()}, Removed: []identity.PeerID{gone}}
 	c.Announce(0, l)
@@ -176,13 +175,13 @@ func TestRemovedMemberBehindNATIsShutOut(t *testing.T) {
 	}
 }
 
-func TestReachabilityThatIsToldIsNotFoundOut(t *testing.T) {
+func TestConfiguredReachabilityOverridesDetection(t *testing.T) {
 	c := p2ptest.New(t, 3, func(cfg *p2p.Config) {
-		loud(cfg)
+		withDebugLog(cfg)
 		cfg.Reachability = map[string]string{"0": "public", "1": "private", "2": "auto"}[filepath.Base(cfg.Dir)]
 	})
 	for i, want := range []directory.Reachability{directory.ReachDirect, directory.ReachRelayed, directory.ReachDirect} {
-		reaches(t, c.Mesh(2), c.Mesh(i).ID(), want)
+		awaitReachability(t, c.Mesh(2), c.Mesh(i).ID(), want)
 	}
 	if _, err := p2p.New(p2p.Config{Dir: filepath.Join(t.TempDir(), "n"), Reachability: "sometimes"}); err == nil {
 		t.Error("a mesh without identity")

@@ -10,9 +10,8 @@ import (
 	"muster/p2p/p2ptest"
 )
 
-// TestACertificateIsRenewedInTime: a member whose certificate runs out in seconds gets
-// a new one, others take it, and it has it after a restart.
-func TestACertificateIsRenewedInTime(t *testing.T) {
+// A member whose certificate expires within seconds gets a new one from the leader and stores it on disk.
+func TestCertificateIsRenewedBeforeExpiry(t *testing.T) {
 	c := p2ptest.New(t, 2, nil)
 	c.Lead(0, 1)
 	c.Mesh(0).SetAdmitter(c.Admitter())
@@ -36,7 +35,7 @@ func TestACertificateIsRenewedInTime(t *testing.T) {
 		if time.Now().After(deadline) {
 			t.Fatal("it is not renewed")
 		}
-		time.Sleep(10 * time.Millisecond) // polls; the certificate's time is the clock's
+		time.Sleep(10 * time.Millisecond) // polling interval; certificates use the real clock
 	}
 	if got := m.Certificate(); time.Until(got.NotAfter) < identity.DefaultValidity/2 || got.Name != "renewed" {
 		t.Errorf("renewed: %+v", got)

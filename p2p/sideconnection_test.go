@@ -13,7 +13,7 @@ import (
 	"muster/p2p/p2ptest"
 )
 
-// listenSideways has a mesh answer each stream with the peer and the address that it takes it to be of.
+// listenSideways makes a mesh respond on each side stream with the remote peer ID and address that it sees.
 func listenSideways(t *testing.T, m *p2p.Mesh) {
 	l := m.Listener("side")
 	t.Cleanup(func() { l.Close() })
@@ -24,15 +24,15 @@ func listenSideways(t *testing.T, m *p2p.Mesh) {
 	}()
 }
 
-// sideStream returns a stream on the side connection that has been answered. The first may break: where two have dialled
-// each other at once one connection ends, and the side connection with it.
+// sideStream returns a side stream on which a response has been received. It retries, because after simultaneous dials
+// one main connection closes and takes the side connection with it.
 func sideStream(t *testing.T, from, to *p2p.Mesh) (s net.Conn) {
 	t.Helper()
 	var said string
 	hosttest.Eventually(t, "a side connection", func() bool {
 		var err error
 		if s, err = from.DialSide(t.Context(), to.ID(), "side"); err == nil {
-			_ = s.SetReadDeadline(time.Now().Add(hosttest.Patience)) // fails where it has broken already
+			_ = s.SetReadDeadline(time.Now().Add(hosttest.Patience)) // fails only if the stream is already broken
 			said, err = bufio.NewReader(s).ReadString('\n')
 		}
 		return err == nil
@@ -43,17 +43,17 @@ func sideStream(t *testing.T, from, to *p2p.Mesh) (s net.Conn) {
 	return s
 }
 
-func breaks(t *testing.T, what string, s net.Conn) {
+func expectBroken(t *testing.T, what string, s net.Conn) {
 	t.Helper()
-	_ = s.SetReadDeadline(time.Now().Add(hosttest.Patience)) // fails where it has broken already
+	_ = s.SetReadDeadline(time.Now().Add(hosttest.Patience)) // fails only if the stream is already broken
 	_, err := s.Read(make([]byte, 1))
 	if late, _ := err.(net.Error); err == nil || late != nil && late.Timeout() {
 		t.Errorf("%s goes on: %v", what, err)
 	}
 }
 
-func TestASideConnectionServesBothEndsWhileTheyAreConnected(t *testing.T) {
-	c := p2ptest.New(t, 2, loud)
+func TestSideConnectionIsBidirectionalAndClosesWithMain(t *testing.T) {
+	c := p2ptest.New(t, 2, withDebugLog)
 	a, b := c.Mesh(0), c.Mesh(1)
 	listenSideways(t, a)
 	listenSideways(t, b)
@@ -63,11 +63,11 @@ func TestASideConnectionServesBothEndsWhileTheyAreConnected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	breaks(t, "a stream that nobody listens for", unknown)
+	expectBroken(t, "a stream that nobody listens for", unknown)
 
 	a.Disconnect(b.ID())
-	breaks(t, "the stream of who ended the main connection", there)
-	breaks(t, "the stream of its peer", back)
+	expectBroken(t, "the stream of who ended the main connection", there)
+	expectBroken(t, "the stream of its peer", back)
 
 	c.Stop(1)
 	b = c.Start(1)

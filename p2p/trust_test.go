@@ -14,63 +14,63 @@ import (
 	"muster/p2p/p2ptest"
 )
 
-// change is an authority that is being changed in a cluster whose first node leads.
-type change struct {
+// rotation drives a CA rotation in a cluster whose first node is the leader.
+type rotation struct {
 	*p2ptest.Cluster
-	t         *testing.T
-	old, next identity.Authority
-	told      directory.Leadership
+	t          *testing.T
+	old, next  identity.Authority
+	leadership directory.Leadership
 }
 
-func begin(t *testing.T, c *p2ptest.Cluster) *change {
+func beginRotation(t *testing.T, c *p2ptest.Cluster) *rotation {
 	t.Helper()
 	first := c.Mesh(0).ID()
-	ch := &change{
+	ch := &rotation{
 		Cluster: c, t: t, old: identity.Authority{CACertificate: c.Founding.CACertificate, CAKey: c.Founding.CAKey},
-		told: directory.Leadership{Term: 1, Leader: first, Voters: []identity.PeerID{first}},
+		leadership: directory.Leadership{Term: 1, Leader: first, Voters: []identity.PeerID{first}},
 	}
 	c.Mesh(0).SetAdmitter(c.Admitter())
 	var err error
-	if ch.next, ch.told.Handover, err = ch.old.Succeed(); err != nil {
+	if ch.next, ch.leadership.Handover, err = ch.old.Succeed(); err != nil {
 		t.Fatal(err)
 	}
-	ch.tell()
+	ch.announce()
 	return ch
 }
 
-func (c *change) tell() {
+func (c *rotation) announce() {
 	c.t.Helper()
 	issuing := c.old
-	if c.told.Issuing > 0 {
+	if c.leadership.Issuing > 0 {
 		issuing = c.next
 	}
 	var err error
-	if c.told.Warrant, err = issuing.Warrant(0, c.told.Term, c.told.Leader); err != nil {
+	if c.leadership.Warrant, err = issuing.Warrant(0, c.leadership.Term, c.leadership.Leader); err != nil {
 		c.t.Fatal(err)
 	}
-	if err := c.Mesh(0).Announce(c.told); err != nil {
+	if err := c.Mesh(0).Announce(c.leadership); err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-func (c *change) issue() {
+func (c *rotation) issue() {
 	c.t.Helper()
 	c.Mesh(0).SetAdmitter(c.AdmitterOf(c.next))
-	c.told.Issuing = 1
-	c.tell()
+	c.leadership.Issuing = 1
+	c.announce()
 }
 
-func (c *change) retire() {
+func (c *rotation) retire() {
 	c.t.Helper()
 	var err error
-	if c.told.Retirement, err = c.next.Retire(); err != nil {
+	if c.leadership.Retirement, err = c.next.Retire(); err != nil {
 		c.t.Fatal(err)
 	}
-	c.tell()
+	c.announce()
 }
 
-// all waits until the leader sees all these nodes alive, and so.
-func (c *change) all(ok func(directory.Node) bool, nodes ...int) {
+// all waits until the leader considers the given nodes alive and ok returns true for each.
+func (c *rotation) all(ok func(directory.Node) bool, nodes ...int) {
 	c.t.Helper()
 	for _, i := range nodes {
 		p := c.Mesh(i).ID()
@@ -81,38 +81,38 @@ func (c *change) all(ok func(directory.Node) bool, nodes ...int) {
 	}
 }
 
-func believes(n directory.Node) bool { return n.Trusts == 1 }
-func renewed(n directory.Node) bool  { return n.Signer == 1 }
+func trustsNextCA(n directory.Node) bool { return n.Trusts == 1 }
+func renewed(n directory.Node) bool      { return n.Signer == 1 }
 
-// token is one of the founding secret, with the authority that is told.
-func (c *change) token(a identity.Authority) string {
+// token returns a join token with the cluster's original secret and the given CA.
+func (c *rotation) token(a identity.Authority) string {
 	return identity.NewToken(a.CACertificate, c.Founding.Secret, c.Mesh(0).Token().Addresses[:1]).String()
 }
 
-func TestTheAuthorityIsChangedUnderItsMembers(t *testing.T) {
-	c := p2ptest.New(t, 4, loud)
+func TestCARotationWithRunningMembers(t *testing.T) {
+	c := p2ptest.New(t, 4, withDebugLog)
 	cluster := c.Mesh(0).ClusterID()
 	away := filepath.Join(t.TempDir(), "away")
-	c.Stop(3) // and it comes back while both are believed
-	ch := begin(t, c)
-	ch.all(believes, 0, 1, 2)
+	c.Stop(3) // it restarts while both CAs are trusted
+	ch := beginRotation(t, c)
+	ch.all(trustsNextCA, 0, 1, 2)
 	ch.issue()
 	ch.all(renewed, 0, 1, 2)
 	c.Start(3)
 	ch.all(renewed, 3)
 	c.Connected()
 
-	// In the meantime tokens of both let nodes join; the certificate is of the next.
+	// During the rotation, tokens for either CA are accepted, and the new CA issues the certificate.
 	for name, token := range map[string]string{"old": ch.token(ch.old), "new": ch.token(ch.next)} {
 		dir := filepath.Join(t.TempDir(), name)
-		if err := join.Join(t.Context(), dir, token, quietly()); err != nil {
+		if err := join.Join(t.Context(), dir, token, joinConfig()); err != nil {
 			t.Fatalf("with a token of the %s authority: %v", name, err)
 		}
 		if ok, err := identity.Believes(dir, ch.next); !ok || err != nil {
 			t.Errorf("who joined with a token of the %s authority does not believe the next: %v", name, err)
 		}
 	}
-	// One that was away all the time has its identity of before.
+	// A node that was offline during the whole rotation still has its old certificate.
 	if err := os.CopyFS(away, os.DirFS(lateMember(t, c))); err != nil {
 		t.Fatal(err)
 	}
@@ -121,13 +121,13 @@ func TestTheAuthorityIsChangedUnderItsMembers(t *testing.T) {
 		p2ptest.Eventually(t, c.Mesh(i), func() bool { l, _ := c.Mesh(i).Directory().Leadership(); return len(l.Retirement) > 0 })
 	}
 	c.Stop(1)
-	c.Start(1) // it has kept what it learnt
+	c.Start(1) // it must have stored the new trust state
 	c.Connected()
 	if got := c.Mesh(1).ClusterID(); got != cluster {
 		t.Errorf("the cluster's ID is %s, was %s", got, cluster)
 	}
 
-	if err := join.Join(t.Context(), t.TempDir(), ch.token(ch.old), quietly()); err == nil || !strings.Contains(err.Error(), "authority of cluster") {
+	if err := join.Join(t.Context(), t.TempDir(), ch.token(ch.old), joinConfig()); err == nil || !strings.Contains(err.Error(), "authority of cluster") {
 		t.Errorf("with a token of before: %v", err)
 	}
 	var j journal
@@ -139,10 +139,10 @@ func TestTheAuthorityIsChangedUnderItsMembers(t *testing.T) {
 	j.eventually(t, "has retired; with a new token the node can join again")
 	stop()
 	<-ctx
-	if err := join.Join(t.Context(), away, ch.token(ch.old), quietly()); !errors.Is(err, identity.ErrHasIdentity) {
+	if err := join.Join(t.Context(), away, ch.token(ch.old), joinConfig()); !errors.Is(err, identity.ErrHasIdentity) {
 		t.Errorf("joining again with a token of before: %v", err)
 	}
-	if err := join.Join(t.Context(), away, ch.token(ch.next), quietly()); err != nil {
+	if err := join.Join(t.Context(), away, ch.token(ch.next), joinConfig()); err != nil {
 		t.Fatal(err)
 	}
 	again := run(t, p2p.Config{Dir: away, NoQUIC: true})
@@ -152,7 +152,7 @@ func TestTheAuthorityIsChangedUnderItsMembers(t *testing.T) {
 	p2ptest.Eventually(t, c.Mesh(0), func() bool { n, ok := c.Mesh(0).Directory().Node(m.Peer); return ok && n.Alive })
 }
 
-// lateMember is the directory of a member with a certificate of the founding authority.
+// lateMember returns the directory of a new member whose certificate is from the cluster's first CA.
 func lateMember(t *testing.T, c *p2ptest.Cluster) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "late")
@@ -171,9 +171,9 @@ func lateMember(t *testing.T, c *p2ptest.Cluster) string {
 	return dir
 }
 
-// TestNobodyElseChangesTheAuthority: not a member that leads, nor another cluster's.
-func TestNobodyElseChangesTheAuthority(t *testing.T) {
-	c, other := p2ptest.New(t, 2, loud), p2ptest.New(t, 1, loud)
+// Neither a leader without the CA key nor another cluster's CA can rotate the CA.
+func TestCARotationRequiresCASignature(t *testing.T) {
+	c, other := p2ptest.New(t, 2, withDebugLog), p2ptest.New(t, 1, withDebugLog)
 	ours := identity.Authority{CACertificate: c.Founding.CACertificate, CAKey: c.Founding.CAKey}
 	theirs := identity.Authority{CACertificate: other.Founding.CACertificate, CAKey: other.Founding.CAKey}
 	first := c.Mesh(0).ID()
@@ -181,7 +181,7 @@ func TestNobodyElseChangesTheAuthority(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// A member's own key instead of the authority's.
+	// Sign with a member's key instead of the CA's.
 	raw, err := os.ReadFile(filepath.Join(c.Dir(1), "node.key"))
 	if err != nil {
 		t.Fatal(err)

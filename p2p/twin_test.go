@@ -14,8 +14,8 @@ import (
 	"muster/p2p/p2ptest"
 )
 
-// Of two machines made from one disk, the one that was running stays a member. The copy never gets a stream, and the
-// original's streams stay open.
+// Of two machines cloned from one disk, the one that was already running stays a member. The copy never gets a stream,
+// and the original's streams stay open.
 func TestCopiedIdentityIsNeverAdmitted(t *testing.T) {
 	for name, offset := range map[string]time.Duration{"same clock": 0, "copy's clock is behind": -time.Minute} {
 		t.Run(name, func(t *testing.T) { testCopiedIdentity(t, offset) })
@@ -23,7 +23,7 @@ func TestCopiedIdentityIsNeverAdmitted(t *testing.T) {
 }
 
 func testCopiedIdentity(t *testing.T, clockOffset time.Duration) {
-	c := p2ptest.New(t, 4, loud)
+	c := p2ptest.New(t, 4, withDebugLog)
 	dir := filepath.Join(t.TempDir(), "copy")
 	if err := os.CopyFS(dir, os.DirFS(c.Dir(3))); err != nil {
 		t.Fatal(err)
@@ -43,10 +43,10 @@ func testCopiedIdentity(t *testing.T, clockOffset time.Duration) {
 		streams = append(streams, s)
 	}
 	cfg := p2p.Config{Dir: dir, NoQUIC: true}
-	for i := range 3 { // no member tells the copy where the others are
+	for i := range 3 { // members reject the copy, so it cannot learn their addresses from them
 		cfg.Bootstrap = append(cfg.Bootstrap, c.Mesh(i).Token().Addresses...)
 	}
-	loud(&cfg)
+	withDebugLog(&cfg)
 	cfg.Clock = func() time.Time { return time.Now().Add(clockOffset) }
 	twin := run(t, cfg)
 	retry := time.NewTicker(10 * time.Millisecond)

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestTargetIsOddAndNoMoreThanThereAreNodes(t *testing.T) {
+func TestTargetIsOddAndAtMostNodeCount(t *testing.T) {
 	for _, c := range []struct{ nodes, policy, want int }{
 		{0, 3, 1}, {1, 3, 1}, {2, 3, 1}, {3, 3, 3}, {4, 3, 3}, {100, 3, 3},
 		{3, 5, 3}, {4, 5, 3}, {5, 5, 5}, {9, 5, 5}, {9, 1, 1},
@@ -88,7 +88,7 @@ func TestNext(t *testing.T) {
 	}
 }
 
-// step carries a change out.
+// step returns the view after applying a change.
 func step(v View, c Change) View {
 	members := append([]Member(nil), v.Members...)
 	at := func() *Member {
@@ -171,7 +171,7 @@ func drawView(t *rapid.T) View {
 	return v
 }
 
-func TestNoChangeCostsTheQuorumAndChangesEnd(t *testing.T) {
+func TestChangesPreserveQuorumAndTerminate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		v := drawView(t)
 		for n := 0; ; n++ {
@@ -205,7 +205,7 @@ func TestNoChangeCostsTheQuorumAndChangesEnd(t *testing.T) {
 	})
 }
 
-func TestHealthyNodesEndWithTheWantedQuorum(t *testing.T) {
+func TestHealthyClusterConvergesToTarget(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 9).Draw(t, "nodes")
 		v := View{Self: "a", Voters: rapid.SampledFrom([]int{1, 3, 5}).Draw(t, "voters"), Standbys: rapid.IntRange(0, 3).Draw(t, "standbys")}

@@ -14,24 +14,24 @@ import (
 
 var update = flag.Bool("update", false, "rewrite testdata")
 
-// TestScenarios plays testdata/*.txt: commands, and below each, after "> ", the
-// changes that follow until there are none.
+// TestScenarios runs the scripts in testdata/*.txt. Each command is followed by the changes that it causes, on lines
+// that start with "> ". The commands are:
 //
-//	policy VOTERS STANDBYS   before all else
-//	start NODE [ZONE]        a node starts; the first founds the quorum and leads
-//	kill NODE                it does not answer any more
-//	relay NODE               some nodes reach it by others alone
-//	far NODE DURATION        its round trip from the leader
-//	bar NODE                 it may not belong to the quorum any more
-//	lose NODE                it is back without its log
-//	hold NODE                it holds the log again
-//	lead NODE                it is elected
-//	drain NODE               it is about to be out of service
-//	reach NODE N             so many members answer it
-//	want N NODE…             they are set to have N voters
-//	calm                     nothing has changed for a while, until the next change
-//	terms N EVERY            so many terms begin, though no leader has died
-//	pass DURATION            time passes in which one leader leads
+//	policy VOTERS STANDBYS   set the targets; must come first
+//	start NODE [ZONE]        start a node; the first one bootstraps the quorum and leads
+//	kill NODE                the node stops responding
+//	relay NODE               some nodes can reach it only through a relay
+//	far NODE DURATION        set its round-trip time from the leader
+//	bar NODE                 the node becomes ineligible
+//	lose NODE                the node restarts without its log
+//	hold NODE                the node has recovered its log
+//	lead NODE                the node is elected
+//	drain NODE               the node starts draining
+//	reach NODE N             the node can reach N members
+//	want N NODE…             the nodes are configured for N voters
+//	calm                     the membership is stable, until the next change
+//	terms N EVERY            N terms start although no leader has died
+//	pass DURATION            time passes without a change of leader
 func TestScenarios(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -161,7 +161,7 @@ func command(t *testing.T, v View, f []string) View {
 	return v
 }
 
-// tempos plays what happens to the quorum's tempo.
+// tempos runs the scenario commands that affect the timeout backoff.
 type tempos struct {
 	Tempo
 	now time.Time

@@ -8,8 +8,8 @@ import (
 	"muster/p2p/identity"
 )
 
-// TestWhatIsSentKeepsItsNames: nodes of the first release read it.
-func TestWhatIsSentKeepsItsNames(t *testing.T) {
+// Nodes of the first release must be able to read announcements.
+func TestAnnouncementJSONIsStable(t *testing.T) {
 	some, one := []byte{1}, []identity.PeerID{"a"}
 	for want, a := range map[string]Announcement{
 		`{"cluster":"c","peer":"a","sequence":2,"record":{"name":"n","api":"x","agent_api":"y","version":"v","started":"1970-01-01T00:00:01Z","labels":{"zone":"z"}},"addresses":["/ip4/1.2.3.4/tcp/1"],"reach":"direct","trusts":1,"asks":true}`: {

@@ -52,7 +52,7 @@ func recorded(p identity.PeerID, at time.Time, name string) *Announcement {
 	return &Announcement{Peer: p, Sequence: uint64(at.UnixNano()), Record: &Record{Name: name}, Raw: []byte("x")}
 }
 
-func TestChangedIsClosedByNewsOnly(t *testing.T) {
+func TestChangedIsClosedOnlyOnChange(t *testing.T) {
 	now := time.Unix(10000, 0)
 	d := New("me", time.Second)
 	if _, err := d.Apply(recorded("a", now, "a"), true, now); err != nil {
@@ -94,7 +94,7 @@ func TestChangedIsClosedByNewsOnly(t *testing.T) {
 	}
 }
 
-func TestSilenceOfThisProcessCountsAgainstNobody(t *testing.T) {
+func TestLocalPauseDoesNotExpirePeers(t *testing.T) {
 	now := time.Unix(10000, 0)
 	d := New("me", time.Second)
 	if _, err := d.Apply(recorded("a", now, "a"), true, now); err != nil {
@@ -102,7 +102,7 @@ func TestSilenceOfThisProcessCountsAgainstNobody(t *testing.T) {
 	}
 	d.Expire(now)
 	d.Connected("a", now)
-	now = now.Add(time.Hour) // frozen, and thawed
+	now = now.Add(time.Hour) // simulate a pause of this process
 	if silent, _ := d.Expire(now); len(silent) > 0 {
 		t.Errorf("silent: %v", silent)
 	}
@@ -122,7 +122,7 @@ func TestSilenceOfThisProcessCountsAgainstNobody(t *testing.T) {
 	}
 }
 
-func TestNodesOfAnOverlayLiveByGossip(t *testing.T) {
+func TestOverlayInfersLivenessFromGossip(t *testing.T) {
 	now := time.Unix(10000, 0)
 	d := New("me", time.Second)
 	d.SetOverlay(true)
@@ -147,9 +147,8 @@ func TestNodesOfAnOverlayLiveByGossip(t *testing.T) {
 	}
 }
 
-// TestWhoIsConnectedIsKnownWhateverItsClock: the clocks of the signer and of this node are
-// hours apart, either way.
-func TestWhoIsConnectedIsKnownWhateverItsClock(t *testing.T) {
+// The signer's clock is hours ahead of or behind this node's.
+func TestConnectedPeerIsAcceptedDespiteClockSkew(t *testing.T) {
 	for _, skew := range []time.Duration{-3 * time.Hour, 3 * time.Hour} {
 		now := time.Unix(1e6, 0)
 		d := New("me", time.Second)
@@ -159,7 +158,7 @@ func TestWhoIsConnectedIsKnownWhateverItsClock(t *testing.T) {
 			t.Fatalf("a clock that is %s ahead: %v", skew, err)
 		}
 		d.Disconnected("a", now)
-		for range 3 * deleteAfter / time.Second { // it is forgotten, and not before its time
+		for range 3 * deleteAfter / time.Second { // the node must be deleted, but not too early
 			if d.Expire(now); len(d.Nodes()) == 0 {
 				break
 			}
@@ -171,7 +170,7 @@ func TestWhoIsConnectedIsKnownWhateverItsClock(t *testing.T) {
 	}
 }
 
-func TestAPeerIsNotAskedAgainForWhatWasRefused(t *testing.T) {
+func TestUnchangedPeerIsNotResyncedImmediately(t *testing.T) {
 	now := time.Unix(1e6, 0)
 	d := New("me", time.Second)
 	d.Connected("a", now)
@@ -179,7 +178,7 @@ func TestAPeerIsNotAskedAgainForWhatWasRefused(t *testing.T) {
 	if !d.Misses("a", newer, now) {
 		t.Fatal("it has news, and is not asked")
 	}
-	d.Answered("a", newer, now) // and nothing of it was taken
+	d.Answered("a", newer, now) // none of its announcements were accepted
 	if d.Misses("a", newer, now.Add(time.Second)) {
 		t.Error("it is asked again for the same")
 	}
@@ -212,9 +211,8 @@ func TestAnnouncementsAreBounded(t *testing.T) {
 	}
 }
 
-// TestHeldIsWhatIsInTheDirectory: neither what was replaced nor what was forgotten counts
-// as known by its bytes.
-func TestHeldIsWhatIsInTheDirectory(t *testing.T) {
+// Holds must return false for announcements that have been replaced or deleted.
+func TestHoldsMatchesOnlyCurrentAnnouncements(t *testing.T) {
 	now := time.Now()
 	d := New("me", time.Second)
 	record := func(sequence int, raw string) *Announcement {
@@ -249,8 +247,8 @@ func TestHeldIsWhatIsInTheDirectory(t *testing.T) {
 	}
 }
 
-// Who is connected with few others hears from the leader whom it misses.
-func TestWhomTheLeaderMissesIsNotAlive(t *testing.T) {
+// In overlay mode, a node learns from the leader which members are unresponsive.
+func TestNodeReportedSilentByLeaderIsNotAlive(t *testing.T) {
 	now := time.Unix(10000, 0)
 	d := New("me", time.Second)
 	d.SetOverlay(true)
@@ -268,7 +266,7 @@ func TestWhomTheLeaderMissesIsNotAlive(t *testing.T) {
 		{misses(1), true},
 		{misses(2, "a", "b"), false},
 		{misses(3, "a"), false},
-		{record(time.Second), true}, // it announces itself, so it is back
+		{record(time.Second), true}, // a new announcement shows that it is back
 		{misses(4, "a"), false},
 		{misses(5), true},
 	} {
@@ -292,8 +290,8 @@ func TestWhomTheLeaderMissesIsNotAlive(t *testing.T) {
 	}
 }
 
-// TestWhoNeverToldOfItselfIsForgotten: as a member whose last pulse came while it was removed.
-func TestWhoNeverToldOfItselfIsForgotten(t *testing.T) {
+// An entry without a record occurs when a member's last heartbeat arrives while it is being removed.
+func TestPeerWithoutRecordIsDeleted(t *testing.T) {
 	now := time.Unix(10000, 0)
 	d := New("me", time.Second)
 	d.Contact("gone", time.Second, now)
@@ -304,7 +302,7 @@ func TestWhoNeverToldOfItselfIsForgotten(t *testing.T) {
 	}
 }
 
-func TestANodeThatIsBackIsNotApartUntilADialFails(t *testing.T) {
+func TestApartIgnoresReturnedNodeUntilDialFails(t *testing.T) {
 	now := time.Unix(10000, 0)
 	d := New("me", time.Second)
 	announce := func() {

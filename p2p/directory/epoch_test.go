@@ -11,9 +11,9 @@ func inEpoch(epoch uint64, a *Announcement) *Announcement {
 	return a
 }
 
-// TestANewEpochCountsBeforeAll: whoever leads in it was no voter, and the old leader may
-// be alive; of an earlier epoch nothing is heeded, whatever its term.
-func TestANewEpochCountsBeforeAll(t *testing.T) {
+// The leader of a new epoch is accepted even if it was not a voter and the old leader is alive. Announcements from an
+// earlier epoch are rejected regardless of their term.
+func TestNewerEpochOverridesTerm(t *testing.T) {
 	now := time.Unix(1000, 0)
 	d := New("me", time.Second)
 	take := func(a *Announcement, want error) {
@@ -27,7 +27,7 @@ func TestANewEpochCountsBeforeAll(t *testing.T) {
 	take(inEpoch(1, led(1_000_001, "x", 1, "x")), nil)
 	d.Connected("x", now)
 	take(led(2_000_000, "a", 11, "a", "b", "c"), ErrStale)
-	take(inEpoch(1, led(1_000_002, "y", 1, "x", "y")), ErrTakeover) // the rules within an epoch are as ever
+	take(inEpoch(1, led(1_000_002, "y", 1, "x", "y")), ErrTakeover) // the usual rules apply within an epoch
 	if l, _ := d.Leadership(); l.Leader != "x" {
 		t.Errorf("%+v leads", l)
 	}

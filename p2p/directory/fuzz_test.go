@@ -8,7 +8,7 @@ import (
 	"muster/p2p/identity"
 )
 
-// founded is the first member of a cluster, and a warrant for it to lead in the first term.
+// founded returns the identity of a cluster's first member, and its warrant for term 1.
 func founded(t testing.TB) (*identity.Identity, []byte) {
 	t.Helper()
 	dir := t.TempDir()
@@ -58,7 +58,7 @@ func FuzzAnnouncement(f *testing.F) {
 	})
 }
 
-// FuzzPeers: what is remembered of others may have been written by anyone who has the disk.
+// FuzzPeers checks the limits on the peers file, which anyone with access to the disk may have modified.
 func FuzzPeers(f *testing.F) {
 	f.Add([]byte(`{"12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA":["/ip4/1.2.3.4/tcp/1","x"]}`))
 	f.Add([]byte(`[]`))

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestTheDistanceIsTheShortestOfTheLatestRoundTrips(t *testing.T) {
+func TestRoundTripIsMinimumOfRecentSamples(t *testing.T) {
 	d := New("self", time.Second)
 	d.Connected("other", time.Now())
 	for _, step := range []struct {

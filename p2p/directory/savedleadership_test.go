@@ -10,8 +10,8 @@ import (
 	"muster/p2p/identity"
 )
 
-// TestWhatWasHeardOfTheLeadershipIsKept: in the form that the first release writes and reads.
-func TestWhatWasHeardOfTheLeadershipIsKept(t *testing.T) {
+// The file must keep the format that the first release reads and writes.
+func TestSavedLeadershipFormatIsStable(t *testing.T) {
 	dir := t.TempDir()
 	const kept = `{"electors":["a","b"],"removed":["c"]}`
 	if err := os.WriteFile(filepath.Join(dir, "heard.json"), []byte(kept), 0o600); err != nil {

@@ -8,7 +8,7 @@ import (
 	"muster/p2p/identity"
 )
 
-// silentFor tells after how long without a sign of life a peer's connections are closed.
+// silentFor returns how long a peer can be unresponsive before its connections are closed.
 func silentFor(d *Directory, p identity.PeerID, from time.Time) time.Duration {
 	for now := from; ; now = now.Add(100 * time.Millisecond) {
 		if silent, _ := d.Expire(now); slices.Contains(silent, p) {
@@ -17,7 +17,7 @@ func silentFor(d *Directory, p identity.PeerID, from time.Time) time.Duration {
 	}
 }
 
-func TestWhoIsLateIsGivenMoreTime(t *testing.T) {
+func TestSilenceTimeoutGrowsAfterFalseAlarms(t *testing.T) {
 	now := time.Unix(10000, 0)
 	d := New("me", 2*time.Second)
 	if _, err := d.Apply(recorded("a", now, "a"), true, now); err != nil {

@@ -6,17 +6,17 @@ import (
 	"github.com/libp2p/go-libp2p/core/transport"
 )
 
-// Waiting and Joining are what strangers may have going on.
+// Waiting and Joining return the limits on streams and join requests from unknown peers.
 func (h *Host) Waiting() *Limit { return h.waiting }
 func (h *Host) Joining() *Limit { return h.joining }
 
-// ByTCP is whom the host's gate does not let be dialled by QUIC.
+// ByTCP reports whether the host's gater prevents dialing a peer over QUIC.
 func (h *Host) ByTCP(p peer.ID) bool { return h.recentlyOnTCP(p) }
 
-// SideTransport dials side connections, whoever is at the other end.
+// SideTransport returns the transport for side connections, which does not check membership.
 func (h *Host) SideTransport() transport.Transport { return h.libp2p.side }
 
-// Count is how much goes on, and how much of one may.
+// Count returns the number of slots in use, the limit per key and the total limit.
 func (b *Limit) Count() (sum, each, all int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -28,14 +28,14 @@ const (
 	MaxWaitingEach = maxWaitingEach
 )
 
-// CompleteHandshake does what follows a handshake, also where its connection has ended meanwhile.
+// CompleteHandshake runs the steps that follow a handshake, even if the connection has already closed.
 func (h *Host) CompleteHandshake(c network.Conn) (news bool) {
 	news = h.roster.completeHandshake(c.RemotePeer(), c.ID())
 	h.onHandshakeDone(c, false)
 	return news
 }
 
-// DropHandshake does what the end of a handshake's connection does while there is another.
+// DropHandshake simulates the closing of the handshake's connection while another connection is still open.
 func (h *Host) DropHandshake(p peer.ID) bool {
 	return h.roster.dropHandshake(p, h.roster.handshakeConn(p))
 }

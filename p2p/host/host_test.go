@@ -27,7 +27,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// journal is a log that a test counts in.
+// journal is a log buffer in which a test can count messages.
 type journal struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -45,7 +45,7 @@ func (j *journal) count(text string) int {
 	return strings.Count(j.text.String(), text)
 }
 
-// member is a host that listens, of a cluster of which it is the only member.
+// member is a listening host that is the only member of its cluster.
 type member struct {
 	*host.Host
 	identity  *identity.Identity
@@ -96,7 +96,7 @@ func hello(cluster string, certificate []byte) host.Hello {
 	return host.Hello{Introduction: identity.Introduction{Cluster: cluster, Certificate: certificate}}
 }
 
-func TestStrangersReachNoHandler(t *testing.T) {
+func TestUnauthenticatedPeerReachesNoHandler(t *testing.T) {
 	m := listening(t)
 	reached := make(chan struct{}, 16)
 	m.Handle("echo", func(_ context.Context, s host.Stream) { reached <- struct{}{}; _ = s.Close() })
@@ -117,7 +117,7 @@ func TestStrangersReachNoHandler(t *testing.T) {
 	}
 }
 
-func TestCertificatesThatProveNothing(t *testing.T) {
+func TestHandshakeRejectsInvalidCertificates(t *testing.T) {
 	m := listening(t)
 	f, v := m.founding, hosttest.Visit(t, m.Host)
 	other, err := identity.Init(t.TempDir(), identity.InitConfig{Name: "other"})
@@ -144,9 +144,9 @@ func TestCertificatesThatProveNothing(t *testing.T) {
 	}
 }
 
-// TestAHandshakeEndsWithItsConnection: also where that was gone before the handshake was noted.
-// Else the peer would count as connected for ever, and never be dialled.
-func TestAHandshakeEndsWithItsConnection(t *testing.T) {
+// The handshake must be dropped even if its connection closed before it was recorded. Otherwise the peer would count as
+// connected forever and never be redialed.
+func TestHandshakeIsDroppedWhenConnectionCloses(t *testing.T) {
 	m := listening(t)
 	v := hosttest.Visit(t, m.Host)
 	v.Prove(m.founding)
@@ -161,8 +161,8 @@ func TestAHandshakeEndsWithItsConnection(t *testing.T) {
 	}
 }
 
-// TestAPeerHasPartedWithItsLastConnection: two that dial each other at once have two, and one of them is the handshake's.
-func TestAPeerHasPartedWithItsLastConnection(t *testing.T) {
+// Two nodes that dial each other simultaneously have two connections, only one of which carries the handshake.
+func TestPeerIsDisconnectedWhenLastConnectionCloses(t *testing.T) {
 	m := listening(t)
 	v := hosttest.Visit(t, m.Host)
 	v.Prove(m.founding)
@@ -172,8 +172,8 @@ func TestAPeerHasPartedWithItsLastConnection(t *testing.T) {
 	hosttest.Eventually(t, "it has parted", func() bool { return m.directory.Len() == 0 })
 }
 
-// TestWhoSpeaksFirstNeedNotWaitToBeWelcome: what it says is read once it is, and a refusal is an error of Read.
-func TestWhoSpeaksFirstNeedNotWaitToBeWelcome(t *testing.T) {
+// Data written early is read once the stream is accepted, and a rejection is returned by Read.
+func TestDialEarlyWritesBeforeStreamIsAccepted(t *testing.T) {
 	m := listening(t)
 	v := hosttest.Visit(t, m.Host)
 	v.Prove(m.founding)
@@ -218,8 +218,8 @@ func TestWhoSpeaksFirstNeedNotWaitToBeWelcome(t *testing.T) {
 	}
 }
 
-// TestAPeerThatComesBackIsDialledByTCP: over QUIC nothing would tell of its next end.
-func TestAPeerThatComesBackIsDialledByTCP(t *testing.T) {
+// Over QUIC, the next exit of the peer's process would go unnoticed.
+func TestRecentTCPPeerIsNotDialedOverQUIC(t *testing.T) {
 	m := listening(t)
 	v := hosttest.Visit(t, m.Host)
 	v.Prove(m.founding)
@@ -235,7 +235,7 @@ func TestAPeerThatComesBackIsDialledByTCP(t *testing.T) {
 	}
 }
 
-// resident is what lives on the heap and on stacks.
+// resident returns the live heap and stack memory in bytes.
 func resident() int64 {
 	runtime.GC()
 	var s runtime.MemStats
@@ -243,9 +243,8 @@ func resident() int64 {
 	return int64(s.HeapAlloc + s.StackInuse)
 }
 
-// TestFloodsOfStrangersAreBounded: streams that are opened and left, on what is open to
-// strangers and on what is not.
-func TestFloodsOfStrangersAreBounded(t *testing.T) {
+// An unauthenticated peer opens many streams and leaves them idle, on both public and member-only protocols.
+func TestUnauthenticatedStreamsAreLimited(t *testing.T) {
 	m := listening(t)
 	m.Handle("members", func(_ context.Context, s host.Stream) { _ = s.Close() })
 	v := hosttest.Visit(t, m.Host)
@@ -255,9 +254,9 @@ func TestFloodsOfStrangersAreBounded(t *testing.T) {
 		for range each {
 			s, err := v.Try(p)
 			if err != nil {
-				continue // refused
+				continue // rejected by the limit
 			}
-			_, _ = s.Write([]byte{0, 0, 0x3f, 0xff, '{'}) // and no more
+			_, _ = s.Write([]byte{0, 0, 0x3f, 0xff, '{'}) // an incomplete frame
 		}
 	}
 	all, _, _ := m.Waiting().Count()
@@ -273,7 +272,7 @@ func TestFloodsOfStrangersAreBounded(t *testing.T) {
 	hosttest.Eventually(t, "what they held is free", func() bool { all, _, _ := m.Waiting().Count(); return all == 0 })
 }
 
-// TestRefusalsAreLoggedOnce: who comes again and again does not fill the log.
+// A rejected peer that keeps retrying must not fill the log.
 func TestRefusalsAreLoggedOnce(t *testing.T) {
 	m := listening(t)
 	m.Handle("members", func(_ context.Context, s host.Stream) { _ = s.Close() })
@@ -290,15 +289,15 @@ func TestRefusalsAreLoggedOnce(t *testing.T) {
 	}
 }
 
-// TestOneAddressKeepsNobodyOut: it has as many peer IDs as it likes, and all its streams are
-// open. A member that comes back is greeted, and a joiner from elsewhere would be.
-func TestOneAddressKeepsNobodyOut(t *testing.T) {
+// One address uses up its whole stream quota, with any number of peer IDs. A returning member must still complete its
+// handshake, and a joining node at another address must still get a slot.
+func TestOneAddressCannotLockOutOtherPeers(t *testing.T) {
 	m := listening(t)
 	back := hosttest.Visit(t, m.Host)
 	back.Prove(m.founding)
 	back.Leave()
 	hosttest.Eventually(t, "it has gone", func() bool { return !m.HandshakeDone(back.ID()) })
-	const address = "127.0.0.1" // of all here
+	const address = "127.0.0.1" // every peer in this test has this address
 	for _, l := range []*host.Limit{m.Waiting(), m.Joining()} {
 		taken := 0
 		for l.Enter(address) {
@@ -308,7 +307,7 @@ func TestOneAddressKeepsNobodyOut(t *testing.T) {
 			t.Errorf("one address has %d places of %d", taken, all)
 		}
 		_, _, all := l.Count()
-		for i := range all { // and then many addresses take the rest
+		for i := range all { // then many other addresses use up the total quota
 			l.Enter(fmt.Sprint("10.1.", i))
 		}
 	}
@@ -322,9 +321,8 @@ func TestOneAddressKeepsNobodyOut(t *testing.T) {
 	back.Prove(m.founding)
 }
 
-// TestAMembersFloodOfStreamsIsBounded: of each protocol it has so many and no more, whether
-// they are served by a handler or wait for who accepts them.
-func TestAMembersFloodOfStreamsIsBounded(t *testing.T) {
+// The limit per protocol applies both to streams served by a handler and to those accepted from a listener.
+func TestStreamsPerMemberAreLimited(t *testing.T) {
 	m := listening(t)
 	var held, most atomic.Int64
 	m.Handle("held", func(_ context.Context, s host.Stream) {
@@ -341,7 +339,7 @@ func TestAMembersFloodOfStreamsIsBounded(t *testing.T) {
 	go func() {
 		defer close(ended)
 		for {
-			if _, err := l.Accept(); err != nil { // and closes none
+			if _, err := l.Accept(); err != nil { // never closes the accepted streams
 				return
 			}
 			accepted <- struct{}{}
@@ -352,7 +350,7 @@ func TestAMembersFloodOfStreamsIsBounded(t *testing.T) {
 	for _, name := range []string{"held", "accepted"} {
 		for range host.MaxOfMember + host.MaxOfMember/2 {
 			if s, err := v.Try(m.Protocol(name)); err == nil {
-				_, _ = s.Write([]byte{1}) // or it is not even opened
+				_, _ = s.Write([]byte{1}) // libp2p opens a stream only on its first write
 			}
 		}
 	}

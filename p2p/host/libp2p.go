@@ -162,8 +162,8 @@ func Rank(addrs []ma.Multiaddr) []network.AddrDelay {
 // relayDelay is the head start that a peer's direct addresses get over its relay addresses.
 const relayDelay = 300 * time.Millisecond
 
-// Gate is a libp2p connection gater that lets tests simulate partitions and NATs. It does not check membership, because
-// a gater sees only the peer's ID.
+// Gate is a libp2p connection gater. It lets tests simulate partitions and NATs, and keeps recent TCP peers from being
+// dialed over QUIC. It does not check membership, because a gater sees only the peer's ID.
 type Gate struct {
 	Any, Direct func(identity.PeerID) bool
 	ByTCP       func(peer.ID) bool // reports whether a peer must not be dialed over QUIC

@@ -11,8 +11,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 )
 
-// After a change of leader all nodes of a site behind one NAT come to the new one at once.
-func TestASiteBehindOneAddressConnectsAtOnce(t *testing.T) {
+// After a leader change, all nodes of a site behind one NAT connect to the new leader at the same time.
+func TestResourceLimitsAllowManyNodesBehindOneAddress(t *testing.T) {
 	const nodes = 3000
 	m, err := resourceManager()
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestAResetIsNoProofOfAnEnd(t *testing.T) {
+func TestConnectionResetDoesNotProveProcessExit(t *testing.T) {
 	for name, ends := range map[string]bool{"a process that is ending": true, "one that resets whoever comes": false} {
 		t.Run(name, func(t *testing.T) {
 			l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
@@ -18,7 +18,7 @@ func TestAResetIsNoProofOfAnEnd(t *testing.T) {
 					if ends {
 						l.Close()
 					}
-					if err := conn.SetLinger(0); err != nil { // so that Close resets
+					if err := conn.SetLinger(0); err != nil { // makes Close send a reset
 						t.Error(err)
 					}
 					conn.Close()

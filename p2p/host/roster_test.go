@@ -10,7 +10,7 @@ import (
 	"muster/p2p/identity"
 )
 
-func TestExpiredCertificateEndsService(t *testing.T) {
+func TestPeerWithExpiredCertificateIsNotMember(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := identity.Init(dir, identity.InitConfig{Name: "one"}); err != nil {
 		t.Fatal(err)
@@ -28,7 +28,7 @@ func TestExpiredCertificateEndsService(t *testing.T) {
 	}
 }
 
-func TestConnectionsOfStrangersAreBounded(t *testing.T) {
+func TestUnauthenticatedConnectionsAreLimited(t *testing.T) {
 	var u unauthenticatedConns
 	known := func(p peer.ID) bool { return p[0] == 'm' }
 	add := func(kind string, i int, from string) bool {
@@ -57,7 +57,7 @@ func TestConnectionsOfStrangersAreBounded(t *testing.T) {
 	if !add("v", 0, "3.3.3.3") {
 		t.Error("no room although one has gone")
 	}
-	known = func(p peer.ID) bool { return p[0] == 'm' || p[0] == 's' } // they have proven themselves
+	known = func(p peer.ID) bool { return p[0] == 'm' || p[0] == 's' } // the first batch has now authenticated
 	if !add("t", 0, "1.1.1.1") {
 		t.Error("members are counted as strangers")
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestSideConnectionsAreDialledEverMoreRarely(t *testing.T) {
+func TestSideConnectionDialsBackOff(t *testing.T) {
 	var s sides
 	began := time.Unix(1000, 0)
 	var dials []float64

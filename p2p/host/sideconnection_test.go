@@ -8,7 +8,7 @@ import (
 	"muster/p2p/host/hosttest"
 )
 
-func TestAStrangerKeepsNoSideConnection(t *testing.T) {
+func TestSideConnectionFromNonMemberIsClosed(t *testing.T) {
 	m, stranger := listening(t), listening(t)
 	c, err := stranger.SideTransport().Dial(t.Context(), m.Libp2p().Addrs()[0], m.Libp2p().ID())
 	if err != nil {
@@ -21,8 +21,8 @@ func TestAStrangerKeepsNoSideConnection(t *testing.T) {
 	}
 }
 
-// A visitor knows of side connections as little as a node of an earlier version.
-func TestAMemberWithoutSideConnectionsStaysConnected(t *testing.T) {
+// Like a node of an earlier version, a visitor does not support side connections.
+func TestMemberWithoutSideConnectionsStaysConnected(t *testing.T) {
 	m := listening(t)
 	v := hosttest.Visit(t, m.Host)
 	v.Prove(m.founding)
@@ -39,7 +39,7 @@ func TestAMemberWithoutSideConnectionsStaysConnected(t *testing.T) {
 		if !errors.Is(err, host.ErrNoSideConnection) {
 			t.Fatalf("the error is %v", err)
 		}
-		return err != host.ErrNoSideConnection // which says that nothing was tried
+		return err != host.ErrNoSideConnection // the unwrapped error means that no dial was attempted
 	})
 	if !m.HandshakeDone(v.ID()) {
 		t.Error("it is connected no more")

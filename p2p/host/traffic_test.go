@@ -6,7 +6,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 )
 
-func TestTrafficIsToldByProtocol(t *testing.T) {
+func TestTrafficIsCountedByProtocol(t *testing.T) {
 	c := newTraffic("/muster/c/")
 	for _, p := range []protocol.ID{"/muster/c/gossip/1", "/muster/c/gossip/2", "/muster/c/raft", HelloProtocol, "/ipfs/id/1.0.0", ""} {
 		c.LogSentMessageStream(10, p, "")

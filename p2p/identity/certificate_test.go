@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestCertificatesAreForOnePeerAndATime(t *testing.T) {
+func TestCertificateIsBoundToPeerAndValidityPeriod(t *testing.T) {
 	dir := t.TempDir()
 	f, err := Init(dir, InitConfig{Name: "one"})
 	if err != nil {
@@ -52,7 +52,7 @@ func TestCertificatesAreForOnePeerAndATime(t *testing.T) {
 	}
 }
 
-func TestAnExpiredCertificateIsNotInstalled(t *testing.T) {
+func TestInstallRejectsExpiredCertificate(t *testing.T) {
 	dir := t.TempDir()
 	p, err := Prepare(dir)
 	if err != nil {

@@ -5,9 +5,8 @@ import (
 	"time"
 )
 
-// TestOnlyTheAuthorityBeginsAnEpoch: a member without its key cannot depose the leader
-// by claiming a new one.
-func TestOnlyTheAuthorityBeginsAnEpoch(t *testing.T) {
+// A member without the CA key must not be able to depose the leader by claiming a new epoch.
+func TestEpochRequiresMandateFromCA(t *testing.T) {
 	dir := t.TempDir()
 	f, err := Init(dir, InitConfig{Name: "one"})
 	if err != nil {

@@ -23,7 +23,7 @@ func FuzzToken(f *testing.F) {
 	})
 }
 
-// FuzzSigned: what the authority signs is not to be made by anyone else.
+// FuzzSigned checks that documents signed by the CA cannot be forged.
 func FuzzSigned(f *testing.F) {
 	dir := f.TempDir()
 	founding, err := Init(dir, InitConfig{Name: "one"})
@@ -62,7 +62,7 @@ func FuzzSigned(f *testing.F) {
 	})
 }
 
-func TestTokenReadsAsWritten(t *testing.T) {
+func TestTokenRoundTrips(t *testing.T) {
 	token := NewToken([]byte("ca"), bytes.Repeat([]byte{9}, secretSize), []string{"10.1.2.3:5055", "[2001:db8::1]:5055", "node.example:80"})
 	text := token.String()
 	if !strings.HasPrefix(text, "muster2-") || strings.ContainsAny(text[8:], "-_+/= ") {

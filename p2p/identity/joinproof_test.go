@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// TestWhatAJoinerShowsAdmitsNobodyElse: whoever passes it on, and may be anyone, cannot join
-// with it, change it, or find the token's secret in it.
-func TestWhatAJoinerShowsAdmitsNobodyElse(t *testing.T) {
+// The member that forwards a proof may be compromised. It must not be able to join with the proof, modify it, or
+// extract the token's secret from it.
+func TestJoinProofAdmitsOnlyItsPeer(t *testing.T) {
 	secret := NewSecret()
 	token := NewToken([]byte("ca"), secret, nil)
 	joiner, thief := PeerID("12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA"), PeerID("12D3KooWGJoLTZ4zKRtd8vcCJ5f2orJsHPySr1tz7nBGCX4X1GpU")

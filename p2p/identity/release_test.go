@@ -7,9 +7,8 @@ import (
 	"testing"
 )
 
-// TestWhatTheFirstReleaseWroteIsRead: testdata holds what its `muster init` makes, and the token
-// that it prints.
-func TestWhatTheFirstReleaseWroteIsRead(t *testing.T) {
+// testdata contains the files that the first release's `muster init` creates, and the token that it prints.
+func TestLoadReadsFirstReleaseIdentity(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "identity")
 	if err := os.CopyFS(dir, os.DirFS("testdata/first-release")); err != nil {
 		t.Fatal(err)

@@ -7,8 +7,8 @@ import (
 	"muster/p2p/identity"
 )
 
-// TestTheFirstSuccessorIsBelieved: who has the old key cannot bring in another once there is one.
-func TestTheFirstSuccessorIsBelieved(t *testing.T) {
+// Once a successor CA exists, a holder of the old key must not be able to introduce a different one.
+func TestOnlyFirstSuccessorCAIsTrusted(t *testing.T) {
 	dir := t.TempDir()
 	f, err := identity.Init(dir, identity.InitConfig{Name: "one"})
 	if err != nil {
@@ -23,7 +23,7 @@ func TestTheFirstSuccessorIsBelieved(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // again, as after a crash
+	for range 2 { // twice, as when retrying after a crash
 		if err := identity.Teach(dir, introduced); err != nil {
 			t.Fatal(err)
 		}

@@ -7,8 +7,7 @@ import (
 	"muster/p2p/host"
 )
 
-// FuzzObserved: where a peer says that it is seen is dialled only where that is an address
-// of QUIC, and few of them are.
+// FuzzObserved checks that, of the addresses that a peer reports, only a few direct QUIC addresses are dialed.
 func FuzzObserved(f *testing.F) {
 	f.Add([]byte(`{"addresses":["/ip4/1.2.3.4/udp/1/quic-v1","/ip4/1.2.3.4/tcp/1","/ip4/1.2.3.4/udp/1/quic-v1/p2p-circuit","x"]}`))
 	f.Fuzz(func(t *testing.T, raw []byte) {

@@ -16,14 +16,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// thin is a line that carries 32 KB a second.
-type thin struct {
+// slowLink is a connection that carries 32 KB per second.
+type slowLink struct {
 	net.Conn
 	open context.Context
 	cut  func()
 }
 
-func (l thin) Write(b []byte) (int, error) {
+func (l slowLink) Write(b []byte) (int, error) {
 	select {
 	case <-time.After(time.Duration(len(b)) * time.Second / (32 << 10)):
 	case <-l.open.Done():
@@ -31,7 +31,7 @@ func (l thin) Write(b []byte) (int, error) {
 	return l.Conn.Write(b)
 }
 
-func (l thin) Close() error {
+func (l slowLink) Close() error {
 	defer l.cut()
 	return l.Conn.Close()
 }
@@ -43,21 +43,21 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// overThinLine runs a test in virtual time. open returns both ends of a new stream.
-func overThinLine(t *testing.T, test func(t *testing.T, near network.MuxedConn, open func() (here, there network.MuxedStream))) {
+// overSlowLink runs a test over a slowLink in virtual time. open returns both ends of a new stream.
+func overSlowLink(t *testing.T, test func(t *testing.T, near network.MuxedConn, open func() (here, there network.MuxedStream))) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := net.Pipe()
 		open, cut := context.WithCancel(t.Context())
-		near, far := must(Muxer{}.NewConn(thin{a, open, cut}, false, nil)), must(Muxer{}.NewConn(b, true, nil))
+		near, far := must(Muxer{}.NewConn(slowLink{a, open, cut}, false, nil)), must(Muxer{}.NewConn(b, true, nil))
 		test(t, near, func() (_, _ network.MuxedStream) { return must(near.OpenStream(t.Context())), must(far.AcceptStream()) })
 		_, _ = near.Close(), far.Close()
 	})
 }
 
-func TestASmallMessagePassesALargeOne(t *testing.T) {
+func TestSmallMessageOvertakesLargeTransfer(t *testing.T) {
 	for name, size := range map[string]int{"in one write": 1 << 20, "in many": 100} {
 		t.Run(name, func(t *testing.T) {
-			overThinLine(t, func(t *testing.T, _ network.MuxedConn, open func() (_, _ network.MuxedStream)) {
+			overSlowLink(t, func(t *testing.T, _ network.MuxedConn, open func() (_, _ network.MuxedStream)) {
 				large := make([]byte, 1<<20)
 				_, _ = rand.Read(large)
 				from, to := open()
@@ -87,7 +87,7 @@ func TestASmallMessagePassesALargeOne(t *testing.T) {
 	}
 }
 
-func TestAWriteThatWaitsForItsTurnIsEnded(t *testing.T) {
+func TestBlockedWriteIsInterrupted(t *testing.T) {
 	for name, end := range map[string]func(network.MuxedConn, network.MuxedStream) error{
 		"by a deadline": func(_ network.MuxedConn, s network.MuxedStream) error {
 			return s.SetWriteDeadline(time.Now().Add(time.Millisecond))
@@ -97,7 +97,7 @@ func TestAWriteThatWaitsForItsTurnIsEnded(t *testing.T) {
 		"with its stream":        func(_ network.MuxedConn, s network.MuxedStream) error { return s.Close() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			overThinLine(t, func(t *testing.T, near network.MuxedConn, open func() (_, _ network.MuxedStream)) {
+			overSlowLink(t, func(t *testing.T, near network.MuxedConn, open func() (_, _ network.MuxedStream)) {
 				s, _ := open()
 				failed := make(chan error, 1)
 				go func() {
@@ -108,7 +108,7 @@ func TestAWriteThatWaitsForItsTurnIsEnded(t *testing.T) {
 				if err := end(near, s); err != nil {
 					t.Fatal(err)
 				}
-				time.Sleep(10 * time.Millisecond) // a turn takes 250
+				time.Sleep(10 * time.Millisecond) // much less than one turn, which takes 250 ms
 				if len(failed) == 0 || <-failed == nil {
 					t.Error("it goes on")
 				}
@@ -117,8 +117,8 @@ func TestAWriteThatWaitsForItsTurnIsEnded(t *testing.T) {
 	}
 }
 
-func TestAWriteEndsWithItsConnection(t *testing.T) {
-	overThinLine(t, func(t *testing.T, near network.MuxedConn, open func() (_, _ network.MuxedStream)) {
+func TestWriteFailsWhenConnectionCloses(t *testing.T) {
+	overSlowLink(t, func(t *testing.T, near network.MuxedConn, open func() (_, _ network.MuxedStream)) {
 		s, _ := open()
 		time.AfterFunc(time.Second, func() { _ = near.Close() })
 		if n, err := s.Write(make([]byte, 1<<20)); err == nil || n > 64<<10 {
@@ -127,8 +127,8 @@ func TestAWriteEndsWithItsConnection(t *testing.T) {
 	})
 }
 
-// The peer reads nothing until the sender's kernel takes no more.
-func TestTheKernelKeepsLittleThatIsNotSent(t *testing.T) {
+// The peer reads nothing until the sender's socket buffer is full.
+func TestSocketLimitsUnsentData(t *testing.T) {
 	l := must(net.Listen("tcp", "127.0.0.1:0"))
 	defer l.Close()
 	plain := must(net.Dial("tcp", l.Addr().String()))
