@@ -182,7 +182,8 @@ func TestLeaderToleratesCongestedLinks(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		cl := newCluster(t, nil)
 		cl.grow(3, 3, 0)
-		for _, delay := range []time.Duration{20 * time.Millisecond, 100 * time.Millisecond} { // in steps, because a sudden increase would double the timeouts
+		// Raise the latency in steps, because a sudden increase would double the timeouts.
+		for _, delay := range []time.Duration{20 * time.Millisecond, 100 * time.Millisecond} {
 			cl.net.delay(delay)
 			time.Sleep(10 * time.Minute)
 		}

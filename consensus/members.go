@@ -45,7 +45,8 @@ func (l *leaderMonitor) manageMembers(n *leadership) {
 		v.Calm = calm.stableFor(v.Members, time.Now()) > l.q.timing().CalmAfter
 		if c := elect.Next(v); c.Do != elect.None {
 			l.change(n, c, v)
-		} else if time.Since(calm.since) > l.q.cfg.DeadAfter { // in the steady state, check only on every other heartbeat
+		} else if time.Since(calm.since) > l.q.cfg.DeadAfter {
+			// In the steady state, check only on every other heartbeat.
 			pause(n.ctx, l.contacts.untilNextHeartbeat())
 		}
 		pause(n.ctx, l.contacts.untilNextHeartbeat()) // align with the heartbeats to avoid an extra wakeup

@@ -128,7 +128,8 @@ func FuzzRequest(f *testing.F) {
 	first := &raft.Log{Index: 1, Term: 1, Type: raft.LogCommand, Data: group(f, initOp())}
 	members := raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}}})
 	f.Add(frame(f, appendEntries, raft.AppendEntriesRequest{RPCHeader: as("a"), Term: 1, Entries: []*raft.Log{first, {Index: 2, Term: 1, Type: raft.LogConfiguration, Data: members}}}))
-	f.Add(frame(f, appendEntries, raft.AppendEntriesRequest{RPCHeader: as("a"), Term: 1})) // a heartbeat that arrives before Raft is running
+	// This heartbeat arrives before Raft is running.
+	f.Add(frame(f, appendEntries, raft.AppendEntriesRequest{RPCHeader: as("a"), Term: 1}))
 	f.Add(frame(f, requestVote, raft.RequestVoteRequest{RPCHeader: as("a"), Term: 1}))
 	f.Add(frame(f, requestPreVote, raft.RequestPreVoteRequest{RPCHeader: as("a"), Term: 1}))
 	f.Add(frame(f, timeoutNow, raft.TimeoutNowRequest{RPCHeader: as("a")}))

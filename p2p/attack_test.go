@@ -274,7 +274,8 @@ func TestForgedAnnouncementsChangeNothing(t *testing.T) {
 		if err := host.WriteRaw(s, directory.MaxIndex, nil); err != nil {
 			t.Fatal(err)
 		}
-		_ = host.WriteRaw(s, directory.MaxAnnouncement, raw) // fails for the oversized announcement, which is then not sent
+		// The write fails for the oversized announcement, which is then not sent.
+		_ = host.WriteRaw(s, directory.MaxAnnouncement, raw)
 		_ = s.CloseWrite()
 		_, _ = io.Copy(io.Discard, s)
 		if now, _ := m.directory.Leadership(); now.Term != 6 || now.Leader != l.Leader || !bytes.Equal(now.RemovedSum, l.RemovedSum) || now.Epoch != 0 {

@@ -24,7 +24,9 @@ const (
 	heartbeatSize        = 32 // four 8-byte numbers; see encodeHeartbeat
 	minHeartbeatInterval = time.Second
 	heartbeatMargin      = 500 * time.Millisecond // a heartbeat may be late by AliveTimeout minus this margin
-	maxHeartbeatRate     = 16                     // limit across all peers, except between voters; each costs its two nodes 0.4 ms of CPU
+	// maxHeartbeatRate limits the heartbeats per second across all peers, because each costs its two nodes 0.4 ms
+	// of CPU. It does not apply between voters.
+	maxHeartbeatRate = 16
 
 	// Limits for overlay mode, in which the cluster is too large to be fully connected.
 	overlayHeartbeatInterval = 2 * time.Second // minimum interval
@@ -151,7 +153,8 @@ func (m *Mesh) handleHeartbeat(p peer.ID, every time.Duration, heartbeat [heartb
 		Record: binary.BigEndian.Uint64(heartbeat[24:]),
 	}
 	misses := m.first.pending() || m.directory.Misses(identity.PeerOf(p), theirs, time.Now())
-	if misses && m.outgoingExchanges.Enter(string(p)) { // at most one exchange per peer, regardless of what its heartbeats claim
+	// Run at most one exchange per peer, regardless of what its heartbeats claim.
+	if misses && m.outgoingExchanges.Enter(string(p)) {
 		if !m.host.Go(func(ctx context.Context) {
 			defer m.outgoingExchanges.Leave(string(p))
 			if m.exchange(ctx, p) {

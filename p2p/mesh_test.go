@@ -57,7 +57,8 @@ func TestAwaitDirectoryWaitsForAllNodesAfterRestart(t *testing.T) {
 		began := time.Now()
 		m := c.Start(2)
 		m.AwaitDirectory(t.Context())
-		if known := m.Directory().Nodes(); len(known) != 3 && time.Since(began) < 3*time.Second { // AwaitDirectory stops waiting after 3 s
+		// AwaitDirectory stops waiting after 3 s.
+		if known := m.Directory().Nodes(); len(known) != 3 && time.Since(began) < 3*time.Second {
 			t.Fatalf("it knows %v", known)
 		}
 		c.Connected()

@@ -83,7 +83,8 @@ func TestDialReturnsWhenPeerConnectsFirst(t *testing.T) {
 		began := time.Now()
 		c.Start(1).Handle("echo", func(_ context.Context, s host.Stream) { s.Close() })
 		came := <-dialled
-		if err != nil || came != nil && !errors.Is(came, host.ErrNoProtocol) { // the peer may connect before its handler is registered
+		// The peer may connect before its handler is registered.
+		if err != nil || came != nil && !errors.Is(came, host.ErrNoProtocol) {
 			t.Log(err, came)
 		} else if time.Since(began) < 2*time.Second {
 			return

@@ -27,7 +27,8 @@ func renewDue(c *identity.Certificate) time.Time {
 func (m *Mesh) renewCertificateLoop(ctx context.Context) error {
 	pause := renewPause
 	for due := renewDue(m.id.Certificate()); ; {
-		t := time.NewTimer(max(0, min(time.Until(due), renewPauseMax))) // wake up periodically, because the clock can jump
+		// Wake up periodically, because the clock can jump.
+		t := time.NewTimer(max(0, min(time.Until(due), renewPauseMax)))
 		select {
 		case <-ctx.Done():
 			t.Stop()

@@ -31,15 +31,17 @@ type Record struct {
 // Announcement is a signed message from one node that contains either its record or its leadership. It includes the
 // signer's certificate, so that nodes that have never connected to the signer can verify it.
 type Announcement struct {
-	Cluster    string          `json:"cluster"`
-	Peer       identity.PeerID `json:"peer"`
-	Sequence   uint64          `json:"sequence"` // increases with each announcement; the peer's clock in nanoseconds
-	Record     *Record         `json:"record,omitempty"`
-	Addresses  []string        `json:"addresses,omitempty"` // the peer's multiaddrs; set with Record
-	Reach      Reachability    `json:"reach,omitempty"`     // how the peer can be reached; set with Record
-	Trusts     uint64          `json:"trusts,omitempty"`    // number of the newest CA that the peer trusts; set with Record
-	Asks       bool            `json:"asks,omitempty"`      // always set with Record; without it, first-release leaders push the whole removed list
-	Leadership *Leadership     `json:"leadership,omitempty"`
+	Cluster   string          `json:"cluster"`
+	Peer      identity.PeerID `json:"peer"`
+	Sequence  uint64          `json:"sequence"` // increases with each announcement; the peer's clock in nanoseconds
+	Record    *Record         `json:"record,omitempty"`
+	Addresses []string        `json:"addresses,omitempty"` // the peer's multiaddrs; set with Record
+	Reach     Reachability    `json:"reach,omitempty"`     // how the peer can be reached; set with Record
+	// Trusts is the number of the newest CA that the peer trusts. It is set with Record.
+	Trusts uint64 `json:"trusts,omitempty"`
+	// Asks is always set with Record. Without it, leaders of the first release push the whole list of removed members.
+	Asks       bool        `json:"asks,omitempty"`
+	Leadership *Leadership `json:"leadership,omitempty"`
 
 	Raw []byte                `json:"-"` // the signed envelope, exactly as received
 	By  *identity.Certificate `json:"-"` // the signer's certificate

@@ -35,14 +35,15 @@ type Node struct {
 
 // Directory is this node's view of the cluster's members and its leader. It is safe for concurrent use.
 type Directory struct {
-	self          identity.PeerID
-	alive         time.Duration // how long a peer counts as alive after it connects
-	mu            sync.Mutex
-	entries       map[identity.PeerID]*entry
-	held          map[[sha256.Size]byte]identity.PeerID // maps the hash of each stored record to its peer
-	leading       *Announcement                         // latest leadership announcement
-	leadershipSeq uint64                                // sequence number of the announcement that last changed the leadership
-	leadershipAt  time.Time                             // when the latest leadership announcement arrived
+	self    identity.PeerID
+	alive   time.Duration // how long a peer counts as alive after it connects
+	mu      sync.Mutex
+	entries map[identity.PeerID]*entry
+	held    map[[sha256.Size]byte]identity.PeerID // maps the hash of each stored record to its peer
+	leading *Announcement                         // latest leadership announcement
+	// leadershipSeq is the sequence number of the announcement that last changed the leadership.
+	leadershipSeq uint64
+	leadershipAt  time.Time // when the latest leadership announcement arrived
 	changed       chan struct{}
 	checked       time.Time         // when Expire last ran
 	epoch         uint64            // latest known epoch of the cluster

@@ -19,9 +19,10 @@ const leadershipFile = "heard.json"
 // savedLeadership is the part of the leader's announcement that is stored on disk. A restarted node uses it until it
 // receives a new announcement.
 type savedLeadership struct {
-	Voters  []identity.PeerID `json:"electors,omitempty"`
-	Removed json.RawMessage   `json:"removed,omitempty"` // list of removed members, in the exact encoding that the digest covers
-	sum     []byte            // digest of Removed
+	Voters []identity.PeerID `json:"electors,omitempty"`
+	// Removed is the list of removed members, in the exact encoding that the digest covers.
+	Removed json.RawMessage `json:"removed,omitempty"`
+	sum     []byte          // digest of Removed
 }
 
 // SaveVoters stores the list of voters that a node received when it joined.

@@ -39,7 +39,8 @@ type traffic struct {
 	cluster string // prefix of the cluster's protocol IDs
 	mu      sync.RWMutex
 	by      map[protocol.ID]*protocolCounters // bounded by the number of handlers
-	heard   sync.Map                          // maps each connected member's peer.ID to an *atomic.Int64 in Unix nanoseconds
+	// heard maps each connected member's peer.ID to an *atomic.Int64 with its last receive time in Unix nanoseconds.
+	heard sync.Map
 }
 
 type protocolCounters struct{ sent, messages, received atomic.Uint64 }

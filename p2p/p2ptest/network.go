@@ -263,7 +263,8 @@ func (w *wire) shutdown(reads, writes error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	silent := w.from.vanished() || w.to.vanished()
-	if reads == net.ErrClosed || w.readError == nil && !silent { // a local close must not wait for data in flight, because the caller may hold a lock
+	// A local close must not wait for data in flight, because the caller may hold a lock.
+	if reads == net.ErrClosed || w.readError == nil && !silent {
 		w.readError = reads
 	}
 	if w.writeError == nil && (writes == net.ErrClosed || !silent) {

@@ -29,13 +29,14 @@ const (
 )
 
 const (
-	reachProtocol          = "reach/1"
-	reachTimeout           = host.DialTimeout + 2*time.Second
-	reachTick              = time.Second
-	reachSoon              = time.Second      // retry delay after an inconclusive result or a first failure
-	reachRetry             = 2 * time.Minute  // upper limit of the exponential backoff after failures
-	reachAgain             = 10 * time.Minute // delay before rechecking with a peer that could dial this node
-	refusalsCount          = 2                // consecutive failures required, because a single one may be caused by load
+	reachProtocol = "reach/1"
+	reachTimeout  = host.DialTimeout + 2*time.Second
+	reachTick     = time.Second
+	reachSoon     = time.Second      // retry delay after an inconclusive result or a first failure
+	reachRetry    = 2 * time.Minute  // upper limit of the exponential backoff after failures
+	reachAgain    = 10 * time.Minute // delay before rechecking with a peer that could dial this node
+	// refusalsCount is how many consecutive failures are required, because a single one may be caused by load.
+	refusalsCount          = 2
 	maxConcurrentDialBacks = 8
 	maxDialBack            = 8 // maximum number of addresses to dial back
 )
