@@ -109,8 +109,8 @@ func (g generator) text() string {
 	return string(out)
 }
 
-// TestEveryMessageSurvivesJSONRoundTrip round-trips random instances of every message type in the API, including the types
-// that mesos-go lacks.
+// TestEveryMessageSurvivesJSONRoundTrip round-trips random instances of every message type in the API, including the
+// types that mesos-go lacks.
 func TestEveryMessageSurvivesJSONRoundTrip(t *testing.T) {
 	g := generator{rand.New(rand.NewSource(2))}
 	types := 0
