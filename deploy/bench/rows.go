@@ -38,7 +38,15 @@ func growRows() []row {
 		tenfoldRow("services", 500),
 		tenfoldRow("instances", 1000),
 		tenfoldRow("jobs", 500),
-		{name: "grow/dns-records", unit: "×", goal: tenfoldGoal, better: lower, measure: growDNSRecords},
+		scalingRow("grow/groups", benchmark{
+			dir: "./node/frameworks/services/marathon", name: "BenchmarkScaling/%s/n=%d", unit: "cpu-ns/op", time: "1x",
+		}, 500, "groups", "chain", "star", "override", "delete", "rollout"),
+		scalingRow("grow/job-runs", benchmark{
+			dir: "./node/frameworks/jobs", name: "BenchmarkScaling/%s/%d", unit: "ns/op", time: "1x",
+		}, 1000, "scheduled", "backlog", "chain"),
+		scalingRow("grow/dns-records", benchmark{
+			dir: "./node/names", name: "BenchmarkBuild/%s=%d", unit: "cpu-ns/op",
+		}, 1000, "instances"),
 	}
 }
 

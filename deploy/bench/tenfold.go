@@ -29,10 +29,7 @@ func tenfoldRow(kind string, size int) row {
 			return out, err
 		}
 		for i, phase := range small {
-			a, b := phase.Samples[0], large[i].Samples[0]
-			out.samples = append(out.samples, b/a)
-			out.notes = append(out.notes, fmt.Sprintf("%s: %s ms for %d, %s ms for %d (%s×)",
-				phase.Name, number(a), size, number(b), 10*size, number(b/a)))
+			out.addRatio(phase.Name, size, phase.Samples[0], large[i].Samples[0])
 		}
 		return out, nil
 	}
@@ -131,18 +128,32 @@ func measurePhases(w sim.Services, phases func(*sim.ServicesRun) []phase) (out t
 	return out, nil
 }
 
-func growDNSRecords(ctx context.Context, m *machine) (outcome, error) {
-	var cpu [2]float64
-	for i, instances := range []int{1000, 10_000} {
-		o, err := benchmark{
-			dir: "./node/names", name: fmt.Sprint("BenchmarkBuild/instances=", instances),
-			unit: "cpu-ns/op", scale: 1e-6, count: tenfoldRuns, oneCore: true,
-		}.measure(ctx, m)
-		if err != nil {
-			return outcome{}, err
+// scalingRow compares the cases of a Go benchmark at a size and at ten times that size. b.name is a format for the case
+// and the size.
+func scalingRow(name string, b benchmark, size int, cases ...string) row {
+	b.scale, b.count, b.oneCore = 1e-6, tenfoldRuns, true
+	measure := func(ctx context.Context, m *machine) (out outcome, err error) {
+		for _, c := range cases {
+			var cpu [2]float64
+			for i, n := range []int{size, 10 * size} {
+				sized := b
+				sized.name = fmt.Sprintf(b.name, c, n)
+				o, err := sized.measure(ctx, m)
+				if err != nil {
+					return out, err
+				}
+				cpu[i] = slices.Min(o.samples)
+			}
+			out.addRatio(c, size, cpu[0], cpu[1])
 		}
-		cpu[i] = slices.Min(o.samples)
+		return out, nil
 	}
-	note := fmt.Sprintf("%s ms for 1000 instances, %s ms for 10000", number(cpu[0]), number(cpu[1]))
-	return outcome{samples: []float64{cpu[1] / cpu[0]}, notes: []string{note}}, nil
+	return row{name: name, unit: "×", goal: tenfoldGoal, better: lower, worst: true, measure: measure}
+}
+
+// addRatio adds the ratio of two times in ms, measured at a size and at ten times that size.
+func (o *outcome) addRatio(name string, size int, small, large float64) {
+	o.samples = append(o.samples, large/small)
+	o.notes = append(o.notes, fmt.Sprintf("%s: %s ms for %d, %s ms for %d (%s×)",
+		name, number(small), size, number(large), 10*size, number(large/small)))
 }
