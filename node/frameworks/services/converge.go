@@ -127,6 +127,10 @@ func (c *census) mayLeave(now time.Time, sv *Service, i *Instance) bool {
 	if replacement := c.byIndex[i.Index].current; replacement != nil {
 		return sv.ready(replacement) || !sv.ready(i)
 	}
+	// Its replacement may have to leave too. One of the two must go, or there would be no room for a third.
+	if slices.ContainsFunc(c.byIndex[i.Index].all, func(other *Instance) bool { return other != i && sv.ready(other) }) {
+		return true
+	}
 	_, ceiling := bounds(sv.Active)
 	return ceiling <= sv.Active.Instances || i.evacuation == driver.Drain && sv.outOfCapacity(now)
 }
