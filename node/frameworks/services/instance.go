@@ -58,6 +58,10 @@ type Instance struct {
 
 	// Provisional is set from the request that creates its volumes until a task may have run on them.
 	Provisional bool `json:"provisional,omitempty"`
+	// Unverified is set if the framework was torn down while it was Provisional. Its volumes may hold data, or may
+	// never have been created, and only offers can tell which.
+	Unverified  bool      `json:"unverified,omitempty"`
+	absentSince time.Time // first offer of its agent without its Unverified volumes
 
 	evacuation   driver.Evacuation // of its agent
 	agentMissing bool              // while dormant: its agent is unreachable, or unknown to the leader

@@ -116,6 +116,9 @@ func (s *Scheduler) constraintValues(sv *Service, i *Instance) map[string]string
 func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placement.Batch) error {
 	o := b.Holding(i.ID(), i.Agent)
 	if o == nil {
+		if i.neverCreated(now, b) {
+			s.abandon(sv, i) // if the volumes exist after all, they are listed as orphaned
+		}
 		return nil
 	}
 	launch := s.nextLaunch(sv, i.Index, i)
@@ -123,6 +126,8 @@ func (s *Scheduler) relaunch(now time.Time, sv *Service, i *Instance, b *placeme
 	switch {
 	case err != nil:
 		return err
+	case refusal.Reason == placement.NoReservation && i.neverCreated(now, b):
+		s.wipe(sv, i) // the resources were reserved, but CREATE failed
 	case refusal.Reason != "":
 		sv.refuseVolume(now, i, refusal)
 	default:

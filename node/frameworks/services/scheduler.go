@@ -116,7 +116,8 @@ func (s *Scheduler) Handle(now time.Time, e *scheduler.Event) {
 // framework, so instances keep their volumes.
 func (s *Scheduler) Lost(now time.Time) {
 	for _, i := range s.tasks {
-		if i.Provisional = false; !i.Dormant { // status updates were lost, so its task may have run
+		// Status updates were lost, so the task of a provisional instance may have run.
+		if i.Provisional, i.Unverified = false, i.Unverified || i.Provisional; !i.Dormant {
 			i.State = mesos.TaskState_TASK_KILLED.String()
 		}
 		s.suspend(s.services[i.Service], i)

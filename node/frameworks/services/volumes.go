@@ -83,6 +83,20 @@ func (i *Instance) neverRan(status *mesos.TaskStatus) bool {
 	return false
 }
 
+// neverCreated is called for offers that lack an instance's volumes. It reports whether the volumes are Unverified
+// and their agent has been offered without them for long enough to conclude that they do not exist.
+func (i *Instance) neverCreated(now time.Time, b *placement.Batch) bool {
+	if !i.Unverified || !slices.ContainsFunc(b.Offers(), func(o *placement.Offer) bool {
+		return o.Node.Agent == i.Agent && o.Role == i.Role
+	}) {
+		return false
+	}
+	if i.absentSince.IsZero() || i.absentSince.After(now) {
+		i.absentSince = now
+	}
+	return now.Sub(i.absentSince) >= absenceProof
+}
+
 // abandon removes an instance whose agent was declared gone. Its index gets new volumes on another agent. The old
 // ones are not destroyed, so they can be attached again if the machine returns.
 func (s *Scheduler) abandon(sv *Service, i *Instance) {
