@@ -31,8 +31,9 @@ func (w *world) finish() {
 	}
 	for _, id := range w.serviceIDs {
 		for _, p := range w.processesOf(id) {
-			if p.healthy != nil && !*p.healthy && p.does != "unhealthy" && p.serial%2 == 0 && p.state == mesos.TaskState_TASK_RUNNING {
-				p.check(true) // the others must be replaced
+			sick := p.state == mesos.TaskState_TASK_RUNNING && p.healthy != nil && !*p.healthy
+			if sick && p.does != "unhealthy" && p.serial%2 == 0 {
+				p.check(true) // half of them recover, and the others must be replaced
 			}
 		}
 	}
@@ -88,7 +89,8 @@ func (w *world) probe() {
 	if slices.ContainsFunc(w.serviceIDs, w.mayBeStuck) {
 		w.runServices(parseStep(`run {"id":"/probe","cmd":"serve","cpus":0.1,"mem":32,"user":"app"}`))
 	}
-	if slices.ContainsFunc(w.jobScheduler().Jobs(), func(v jobs.View) bool { return w.jobModel(v.ID).mayHang || v.Problem != "" }) {
+	stuck := func(v jobs.View) bool { return w.jobModel(v.ID).mayHang || v.Problem != "" }
+	if slices.ContainsFunc(w.jobScheduler().Jobs(), stuck) {
 		w.defineJob(parseStep(`job {"id":"probe","run":{"cmd":"work","cpus":0.1,"mem":32,"user":"app",` +
 			`"env":{"DOES":"succeed:1s"}}}`))
 		w.startJob(parseStep("start-job probe"))
@@ -136,8 +138,9 @@ func placeable(a *app.App) bool {
 			hostPorts = append(hostPorts, e.HostPort)
 		}
 	}
-	return !slices.ContainsFunc(hostPorts, func(p *int) bool { return p != nil && *p != 0 }) &&
-		!slices.ContainsFunc(volumes, func(p *app.Persistent) bool { return p != nil && p.Type != "" && p.Type != "root" })
+	fixedPort := func(p *int) bool { return p != nil && *p != 0 }
+	specialDisk := func(p *app.Persistent) bool { return p != nil && p.Type != "" && p.Type != "root" }
+	return !slices.ContainsFunc(hostPorts, fixedPort) && !slices.ContainsFunc(volumes, specialDisk)
 }
 
 func staysUp(a *app.App) bool {
@@ -150,7 +153,8 @@ func (w *world) pendingService() string {
 	var exempt []string
 	for _, d := range w.scheduler().Deployments() {
 		if !slices.ContainsFunc(d.Apps(), w.mayBeStuck) {
-			return fmt.Sprintf("the deployment of %v is at step %d of %v%s", d.Apps(), d.Current+1, d.Steps, w.status(d.Apps()))
+			return fmt.Sprintf("the deployment of %v is at step %d of %v%s",
+				d.Apps(), d.Current+1, d.Steps, w.status(d.Apps()))
 		}
 		exempt = append(exempt, d.Apps()...)
 	}
@@ -245,10 +249,11 @@ func (w *world) pendingJob(faultsStopped uint64) string {
 				return fmt.Sprintf("run %s of %s counts as failed although its task has succeeded", r.ID, v.ID)
 			}
 		}
-		if len(v.Dependencies) > 0 && !active[v.ID] && !slices.ContainsFunc(v.Dependencies, func(d jobs.Dependency) bool {
+		unmet := func(d jobs.Dependency) bool {
 			p := w.jobModel(d.ID)
 			return active[d.ID] || p.succeeded <= max(p.failed, m.lastRun, m.definedAt)
-		}) {
+		}
+		if len(v.Dependencies) > 0 && !active[v.ID] && !slices.ContainsFunc(v.Dependencies, unmet) {
 			return fmt.Sprintf("job %s has not run although all its parents have succeeded", v.ID)
 		}
 		if why := w.lateSchedule(v); why != "" {

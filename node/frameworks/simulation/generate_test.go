@@ -83,6 +83,7 @@ var faultMoves = []move{
 	template(1, "replace $node; wait $short; gone $node"),
 	template(1, "gone $node"),
 	template(3, "drain $node"),
+	template(1, "drain $node; wait $short; drain n0; drain n1"),
 	template(1, "drain-gone $node"),
 	template(1, "reactivate $node"),
 	template(1, "maintenance $node $long"),

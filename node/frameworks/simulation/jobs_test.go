@@ -150,7 +150,8 @@ func (w *world) observeJobs(b *batch) {
 			w.recordResult(now, r, note(r))
 		}
 		if v.History.Successes > m.successes {
-			w.fail("job-once", "job %s counts %d successes, but only %d runs succeeded", v.ID, v.History.Successes, m.successes)
+			w.fail("job-once", "job %s counts %d successes, but only %d runs succeeded",
+				v.ID, v.History.Successes, m.successes)
 		}
 	}
 	for _, r := range created {
@@ -223,7 +224,7 @@ func (w *world) checkTrigger(now uint64, r jobs.Run, views []jobs.View) {
 		}
 	}
 	for _, d := range m.definition.Dependencies {
-		if p := w.jobModel(d.ID); p.succeeded == 0 || p.succeeded <= previous && p.succeeded != now {
+		if p := w.jobModel(d.ID); p.succeeded == 0 || p.succeeded < previous { // the order within a batch is unknown
 			w.fail("dependency", "job %s runs although %s has not succeeded since its last run", r.Job, d.ID)
 		}
 		parent := views[slices.IndexFunc(views, func(v jobs.View) bool { return v.ID == d.ID })]

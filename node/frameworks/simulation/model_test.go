@@ -139,7 +139,9 @@ func newAttempt(executor *mesos.ExecutorInfo, tasks []*mesos.TaskInfo) *attempt 
 	for _, t := range tasks {
 		health, readiness := t.HealthCheck != nil, t.GetCheck().GetHttp().GetPath() == readinessPath
 		a.hasHealthCheck, a.hasReadinessCheck = a.hasHealthCheck || health, a.hasReadinessCheck || readiness
-		a.reports = append(a.reports, report{t.GetTaskId().GetValue(), mesos.TaskState_TASK_STAGING, !health, !readiness})
+		a.reports = append(a.reports, report{
+			task: t.GetTaskId().GetValue(), state: mesos.TaskState_TASK_STAGING, healthy: !health, ready: !readiness,
+		})
 		a.mounts = append(a.mounts, persistent(t.GetResources())...)
 	}
 	return a

@@ -275,8 +275,8 @@ func (n *node) startDraining(m *protocol.Drain) {
 	}
 	n.draining = m.GetConfig()
 	for _, p := range n.processes {
-		id := p.framework.GetId().GetValue()
-		if !slices.ContainsFunc(n.draining.SparedFrameworks, func(f *mesos.FrameworkID) bool { return f.GetValue() == id }) {
+		own := func(id *mesos.FrameworkID) bool { return id.GetValue() == p.framework.GetId().GetValue() }
+		if !slices.ContainsFunc(n.draining.SparedFrameworks, own) {
 			n.w.checkDrainKill(p)
 			p.kill()
 		}

@@ -29,7 +29,8 @@ func (n *node) drain(s step) {
 func (n *node) reactivate() {
 	if n.w.registry.Agent(n.id).GetDeactivated() {
 		n.w.operate(&master.Call{
-			Type: master.Call_REACTIVATE_AGENT.Enum(), ReactivateAgent: &master.Call_ReactivateAgent{AgentId: n.agentID()},
+			Type:            master.Call_REACTIVATE_AGENT.Enum(),
+			ReactivateAgent: &master.Call_ReactivateAgent{AgentId: n.agentID()},
 		})
 	}
 }
@@ -67,7 +68,8 @@ func (w *world) setSchedule(windows ...*maintenance.Window) {
 
 func (n *node) startMaintenance() {
 	n.w.operate(&master.Call{
-		Type: master.Call_START_MAINTENANCE.Enum(), StartMaintenance: &master.Call_StartMaintenance{Machines: n.machineID()},
+		Type:             master.Call_START_MAINTENANCE.Enum(),
+		StartMaintenance: &master.Call_StartMaintenance{Machines: n.machineID()},
 	})
 }
 

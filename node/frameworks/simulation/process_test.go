@@ -206,7 +206,8 @@ func (t *task) status() *mesos.TaskStatus {
 	}
 	if t.info.HealthCheck != nil {
 		if s.Healthy = p.healthy; !*p.healthy {
-			s.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: proto.String("kill_task"), Value: proto.String("true")}}}
+			tooManyFailures := &mesos.Label{Key: proto.String("kill_task"), Value: proto.String("true")}
+			s.Labels = &mesos.Labels{Labels: []*mesos.Label{tooManyFailures}}
 		}
 	}
 	if c := t.info.Check; c != nil {

@@ -113,7 +113,8 @@ func (w *world) runGroup(st step) {
 	}
 	mustDecode(st.body, &body)
 	w.request(func(_ *services.Scheduler, now time.Time) error {
-		_, err := w.define(now, body.Apps, services.Update{Groups: services.GroupChange{st.args[0]: &body.Group}, Force: true})
+		u := services.Update{Groups: services.GroupChange{st.args[0]: &body.Group}, Force: true}
+		_, err := w.define(now, body.Apps, u)
 		return err
 	})
 }

@@ -155,7 +155,8 @@ func (w *world) checkFloor(victim *attempt, wereReady map[*attempt]bool) {
 	}
 	left := w.countReady(victim.owner, wereReady, func(a *attempt) bool { return a != victim && !a.killed })
 	if left < least {
-		w.fail("floor", "killing %s leaves %d ready instances of %s; the floor is %d", victim.id, left, victim.owner, least)
+		w.fail("floor", "killing %s leaves %d ready instances of %s; the floor is %d",
+			victim.id, left, victim.owner, least)
 	}
 }
 
@@ -272,7 +273,8 @@ func (w *world) checkServicePorts() {
 func (w *world) checkHostPorts(p *process) {
 	for _, other := range p.node.processes {
 		if other != p && other.alive() && !p.ports.Sub(other.ports).Equal(p.ports) {
-			w.fail("host-port", "%s and %s share ports on %s: %v, %v", p.id, other.id, p.node.name, p.ports, other.ports)
+			w.fail("host-port", "%s and %s share ports on %s: %v, %v",
+				p.id, other.id, p.node.name, p.ports, other.ports)
 		}
 	}
 	if w.jobModels[p.owner] != nil && (!p.ports.Empty() || p.env["PORTS"] != "") {

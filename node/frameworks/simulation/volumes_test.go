@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -256,7 +255,7 @@ func (w *world) leakedReservation() string {
 	for _, n := range w.nodes {
 		for _, r := range n.total.Reserved().Proto() {
 			if instance := reservedFor(r); instance != "" {
-				return fmt.Sprintf("%s still has %s reserved for %s", n.name, cmp.Or(volumeID(r), r.GetName()), instance)
+				return fmt.Sprintf("%s still has %s reserved for %s", n.name, r.GetName(), instance)
 			}
 		}
 	}

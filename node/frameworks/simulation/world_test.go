@@ -157,7 +157,9 @@ func (w *world) settings() (cfg offers.Config) {
 // policy derives the schedulers' policy from the settings, as package node does.
 func (w *world) policy() placement.Policy {
 	cfg := w.settings()
-	return placement.Policy{Roles: cfg.Roles, NoRoot: cfg.NoRootSubmissions, NamedUsers: cfg.ACLs.Restricts(acl.RunTasks)}
+	return placement.Policy{
+		Roles: cfg.Roles, NoRoot: cfg.NoRootSubmissions, NamedUsers: cfg.ACLs.Restricts(acl.RunTasks),
+	}
 }
 
 // elect replaces the leader. Only the registry survives.
