@@ -21,8 +21,8 @@ import (
 	"muster/offers/resource"
 )
 
-// refusal says why a task is not started at all: that this agent cannot give what it asks for (TASK_ERROR), where to run
-// without it would look as if it had it, or that it does not fit here and another try elsewhere is right (TASK_DROPPED).
+// rejection is the reason why a task is not started. The state is TASK_ERROR if the task requests a feature that this
+// agent does not support, and TASK_DROPPED if the task does not fit here but may be retried on another agent.
 type refusal struct {
 	state   mesos.TaskState
 	reason  mesos.TaskStatus_Reason
@@ -33,12 +33,11 @@ func invalid(reason mesos.TaskStatus_Reason, format string, args ...any) *refusa
 	return &refusal{mesos.TaskState_TASK_ERROR, reason, fmt.Sprintf(format, args...)}
 }
 
-// runTasks takes up the task of a LAUNCH, or the tasks of a LAUNCH_GROUP: all of
-// them or none.
+// runTasks handles the task of a LAUNCH or the tasks of a LAUNCH_GROUP. A group is admitted or rejected as a whole.
 func (a *Agent) runTasks(m *protocol.RunTask) {
 	crash.At(crash.LaunchReceived)
 	for _, t := range a.work.DoneOf(m.GetFramework().GetId().GetValue()) {
-		a.remove(t) // the record of that comes before the new launch
+		a.remove(t) // the journal record of its acknowledgement precedes the new launch
 	}
 	f := a.work.Framework(m.GetFramework())
 	var tasks []*workload.Task
@@ -72,8 +71,8 @@ func (a *Agent) runTasks(m *protocol.RunTask) {
 	}
 }
 
-// newTask returns a task of executor, or of the one that it brings itself, or else a
-// command task.
+// newTask builds a task that runs under the given executor. If executor is nil, it uses the executor in info. If there
+// is none either, the task is a command task.
 func (a *Agent) newTask(f *workload.Framework, info *mesos.TaskInfo, executor *mesos.ExecutorInfo) *workload.Task {
 	if executor == nil {
 		executor = info.GetExecutor()
@@ -93,7 +92,7 @@ func (a *Agent) newTask(f *workload.Framework, info *mesos.TaskInfo, executor *m
 	return t
 }
 
-// admit launches tasks together, or refuses them together.
+// admit launches all of the tasks, or rejects all of them if any one cannot be started.
 func (a *Agent) admit(tasks []*workload.Task, m *protocol.RunTask) {
 	for _, t := range tasks {
 		no := a.check(t, m)
@@ -117,7 +116,7 @@ func (a *Agent) admit(tasks []*workload.Task, m *protocol.RunTask) {
 	a.launch(tasks)
 }
 
-// check finds out why t may not be started here.
+// validateTask returns the reason why t cannot be started on this agent, or nil. It also sets t.Claim.
 func (a *Agent) check(t *workload.Task, m *protocol.RunTask) *refusal {
 	info := t.Info()
 	switch {
@@ -143,8 +142,8 @@ func (a *Agent) check(t *workload.Task, m *protocol.RunTask) *refusal {
 	return nil
 }
 
-// checkRoom finds out whether there is room for tasks of one executor together, and
-// for it too if it is new.
+// checkCapacity returns a rejection unless the agent has enough resources for all the tasks, which share one executor.
+// The executor's resources are included if they are not claimed yet.
 func (a *Agent) checkRoom(tasks []*workload.Task) *refusal {
 	e := tasks[0].Executor
 	var needed, revocable resource.Set
@@ -169,15 +168,15 @@ func (a *Agent) checkRoom(tasks []*workload.Task) *refusal {
 	return nil
 }
 
-// unsupported names what a task asks for that this agent cannot give. Running
-// it without would look as if it had it.
+// checkSupported returns a rejection if the task requests a feature that this agent cannot provide. Running the task
+// without the feature would hide the problem from the framework.
 func unsupported(t *workload.Task) *refusal {
 	info, id := t.Info(), t.Key.Task
 	switch {
 	case !sandbox.FileName(id) || !sandbox.FileName(t.Framework.ID):
 		return invalid(mesos.TaskStatus_REASON_TASK_INVALID, "task ID %q of framework %q cannot name a directory", id, t.Framework.ID)
 	case !t.Executor.AgentManaged():
-		return nil // what it asks for, its executor does
+		return nil // a custom executor interprets the task itself
 	case info.GetCommand() == nil:
 		return invalid(mesos.TaskStatus_REASON_TASK_INVALID, "task has neither a command nor an executor")
 	case spec.Unusable(info.GetCommand()) != "":
@@ -199,7 +198,7 @@ func unsupported(t *workload.Task) *refusal {
 	return nil
 }
 
-// refuse ends a task of which nothing was started or checkpointed.
+// rejectTask reports a terminal status for a task that was neither started nor checkpointed.
 func (a *Agent) refuse(t *workload.Task, no *refusal) {
 	t.Refusal = true
 	t.Enter(workload.Ended)
@@ -210,7 +209,7 @@ func (a *Agent) refuse(t *workload.Task, no *refusal) {
 	a.abandon(t.Executor)
 }
 
-// fits tells whether what t needs is free now, and its volumes made.
+// fits reports whether t's resources are free now and its volumes have been created.
 func (a *Agent) fits(t *workload.Task) bool {
 	if a.operations.Concern(t.Claim.Volumes) || !t.Executor.Claim.Taken() && a.operations.Concern(t.Executor.Claim.Volumes) {
 		return false
@@ -218,9 +217,9 @@ func (a *Agent) fits(t *workload.Task) bool {
 	return a.inventory.Fits(t.Claim, t.Executor.Claim)
 }
 
-// waitingClaims are those of tasks that wait for resources, and of their executors. A removed framework's resources are
-// offered again at once, while its tasks may still take their grace period to end; who needs exactly those waits for them,
-// and is not overtaken by later ones.
+// waitingClaims returns the claims of the tasks that are waiting for resources, and of their executors. The resources
+// of a removed framework are offered again immediately, although its tasks may still be in their grace period. A task
+// that needs those resources waits for them, and later tasks must not overtake it.
 func (a *Agent) waitingClaims() []*inventory.Claim {
 	var all []*inventory.Claim
 	for _, t := range a.waiting {
@@ -229,17 +228,17 @@ func (a *Agent) waitingClaims() []*inventory.Claim {
 	return all
 }
 
-// take counts what t and its executor have of the agent.
+// claimResources marks the resources of t and its executor as used.
 func (a *Agent) take(t *workload.Task) { a.inventory.Take(t.Executor.Claim, t.Claim) }
 
-// release gives back what a task or an executor had.
+// releaseClaim frees the resources of a task or an executor.
 func (a *Agent) release(c *inventory.Claim) {
 	if a.inventory.Release(c) {
-		a.operations.Next() // it may have waited for a volume
+		a.operations.Next() // an operation may have been waiting for one of the volumes
 	}
 }
 
-// dropTask refuses a task that may be tried elsewhere.
+// dropTask returns a rejection for a task that may be retried on another agent.
 func dropTask(f *workload.Framework, reason mesos.TaskStatus_Reason, format string, args ...any) *refusal {
 	return &refusal{verdict.Dropped(f.Info), reason, fmt.Sprintf(format, args...)}
 }

@@ -36,18 +36,17 @@ import (
 )
 
 var (
-	// ErrStaleTerm: the message is of a leader that was deposed; its link must be dropped.
+	// ErrStaleTerm means that a message came from a deposed leader. The caller must close the link to it.
 	ErrStaleTerm = errors.New("stale term")
-	// ErrStopped: the agent no longer runs.
+	// ErrStopped means that the agent is no longer running.
 	ErrStopped = loop.ErrStopped
 )
 
-// Agent runs the tasks of one node. The goroutine in Run owns all state below
-// "owned by Run"; everybody else, timers and finished jobs too, posts a func to
-// it. It never waits: whatever may take time is a job in a pool or a record in
-// the journal, and comes back as another input.
+// Agent runs the tasks of one node. The event loop in Run owns all fields below "Owned by Run". Other goroutines,
+// including timers and finished jobs, post functions to the loop. The loop never blocks: slow work runs as a job in a
+// pool or as a journal write, and its result is posted back to the loop.
 type Agent struct {
-	apicontainer.Calls // on containers
+	apicontainer.Calls // API calls on containers
 
 	cfg         Config
 	driver      isolate.Driver
@@ -64,40 +63,40 @@ type Agent struct {
 
 	frozen checks.Frozen
 
-	// What this node learned of its predictions, for the leader, and what the leader says of all
-	// others: nil until there is something.
+	// Corrections to the safety margins of usage predictions. localMargins were learned on this node and are sent to
+	// the leader. clusterMargins were learned on all other nodes and come from the leader. Both are nil at first.
 	lessons, others atomic.Pointer[protocol.Lessons]
 
 	loop       *loop.Loop
-	ctx        context.Context // of jobs: ends with Run
+	ctx        context.Context // context for jobs; canceled when Run returns
 	supervisor *supervise.Supervisor
-	term       atomic.Uint64 // the highest heard of
+	term       atomic.Uint64 // highest leader term seen
 	loaded     *checkpoint.State
 
 	// Owned by Run.
 	work          *workload.Workload
 	savedTerm     uint64
 	link          *leader.Link
-	waiting       []*workload.Task // wait for the resources of removed frameworks, or for their volumes
+	waiting       []*workload.Task // tasks waiting for their volumes, or for resources of removed frameworks
 	inventory     *inventory.Inventory
 	containers    *apicontainer.Containers
-	collector     *sandbox.Collector // of sandboxes
+	collector     *sandbox.Collector // garbage-collects sandboxes
 	outputWatcher *outputs.Watcher
-	watcher       *limitation.Watcher // of disk and ports
+	watcher       *limitation.Watcher // enforces disk and port limits
 	operations    *operations.Queue
-	disks         *loop.Pool // for volumes
+	disks         *loop.Pool // runs disk I/O for volumes
 	prober        *checks.Prober
-	full          bool   // the disk: no task can start
-	unwritable    error  // why the journal takes nothing; nil: it does
-	dead          bool   // it has not for long, and room is not what it lacks: see tellUnwritten
-	draining      *drain // nil: it takes up tasks
-	purging       bool   // marked gone: ends all tasks, then forgets the agent's ID
+	full          bool   // the disk is full, so no task can start
+	unwritable    error  // why the journal cannot be written; nil if it can
+	dead          bool   // writes keep failing, and not for lack of space; see markDiskDead
+	draining      *drain // nil unless the agent is draining
+	purging       bool   // marked gone: the agent kills all tasks and then discards its ID
 
 	watchingVolumes bool // see watchVolumes
 }
 
-// New reads what an earlier agent left in cfg.Dir and returns one that carries
-// on from there once it runs. meter and log may be nil.
+// New loads the state that a previous agent left in cfg.Dir and returns an Agent that resumes from it when Run is
+// called. meter and log may be nil.
 func New(cfg Config, driver isolate.Driver, meter supervise.Meter, uplink leader.Uplink, log *slog.Logger) (*Agent, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -141,7 +140,7 @@ func New(cfg Config, driver isolate.Driver, meter supervise.Meter, uplink leader
 	return a, nil
 }
 
-// load opens the journal. own are the resources that the agent is set to have.
+// load opens the journal and builds the components that depend on it. own holds the agent's configured resources.
 func (a *Agent) load(own resource.Set) error {
 	journal, saved, err := checkpoint.Open(checkpoint.Config{
 		Dir: filepath.Join(a.cfg.Dir, "checkpoint"), Keep: a.cfg.Completed, Wrap: a.cfg.Wrap,
@@ -191,16 +190,16 @@ func (a *Agent) load(own resource.Set) error {
 			a.admitWaiting()
 		},
 	})
-	a.restore(saved) // executors of an earlier agent may call before Run
+	a.restore(saved) // recovered executors may call the agent before Run starts
 	return nil
 }
 
-// Inherits says, before Run, whether an earlier agent has left tasks or executors that the
-// leader is to hear of.
+// Inherits reports whether a previous agent left tasks or executors that must be reported to the leader. Call it only
+// before Run.
 func (a *Agent) Inherits() bool { return len(a.work.Frameworks) > 0 }
 
-// Run carries on with the tasks of earlier agents and then does what it is told
-// until ctx ends. Tasks run on after it; a new Agent finds them.
+// Run recovers the tasks of previous agents and then handles messages until ctx is canceled. Tasks keep running after
+// Run returns, and the next Agent recovers them.
 func (a *Agent) Run(ctx context.Context) error {
 	writing, stopWriting := context.WithCancel(context.WithoutCancel(ctx))
 	written := make(chan error, 1)
@@ -215,7 +214,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	return <-written
 }
 
-// Connected tells of a new link to the leader of term.
+// Connected notifies the agent of a new link to the leader of the given term.
 func (a *Agent) Connected(term uint64) {
 	if err := a.fence(term); err != nil {
 		a.log.Warn("leader of a past term ignored", "term", term, "err", err)
@@ -224,12 +223,12 @@ func (a *Agent) Connected(term uint64) {
 	a.loop.Post(a.connected)
 }
 
-// Disconnected tells that the link is gone.
+// Disconnected notifies the agent that the link to the leader has closed.
 func (a *Agent) Disconnected() { a.loop.Post(a.disconnected) }
 
-// Receive takes a message of the leader. An error means that the link must be
-// dropped: ErrStaleTerm if a later leader was heard of, ErrStopped. A message is of its
-// link's term: one of a later term would shut out every leader before that.
+// Receive queues a message from the leader. If it returns an error, the caller must close the link. The error is
+// ErrStaleTerm if the agent has seen a newer leader, and ErrStopped if the agent has stopped. A message with a higher
+// term than its link is also rejected, because accepting that term would lock out every leader of a lower term.
 func (a *Agent) Receive(m *protocol.MasterToAgent) error {
 	if seen := a.term.Load(); m.GetTerm() > seen {
 		return fmt.Errorf("agent: a message of term %d in term %d", m.GetTerm(), seen)
@@ -243,7 +242,7 @@ func (a *Agent) Receive(m *protocol.MasterToAgent) error {
 	return nil
 }
 
-// handle does what the leader says.
+// handle dispatches a message from the leader.
 func (a *Agent) handle(m *protocol.MasterToAgent) {
 	a.saveTerm()
 	switch m := m.GetMessage().(type) {

@@ -5,10 +5,10 @@ import (
 	"muster/offers/mesos"
 )
 
-// commands runs command tasks. They have no executor process: the agent plays its part, and says STARTING
-// and RUNNING, each acknowledged by itself, KILLING where a framework understands it, and how the command
-// ended. These carry SOURCE_EXECUTOR, as frameworks know them from Mesos; what only an agent can know, as that
-// a launch failed or memory ran out, carries SOURCE_AGENT.
+// commandRunner runs command tasks. They have no executor process, so the agent sends the executor's updates itself:
+// STARTING and RUNNING (acknowledged separately), KILLING if the framework supports it, and the terminal status. These
+// updates have SOURCE_EXECUTOR, as in Mesos. Updates that only an agent could send, such as a failed launch or an
+// out-of-memory kill, have SOURCE_AGENT.
 type commands struct{ *Agent }
 
 func (c commands) Run(t *workload.Task) { c.start(t) }

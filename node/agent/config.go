@@ -19,46 +19,46 @@ import (
 	"muster/offers/mesos"
 )
 
-// Config of an Agent.
+// Config configures an Agent. Defaults are in brackets.
 type Config struct {
-	Dir        string            // work directory: checkpoints and sandboxes; must be set
-	Name       string            // of the node, for commands that messages suggest [Hostname]
-	Hostname   string            // as offers tell it [the machine's name]
-	IP         string            // of the agent's HTTP API [127.0.0.1]
+	Dir        string            // work directory for checkpoints and sandboxes; required
+	Name       string            // node name, used in commands that messages suggest [Hostname]
+	Hostname   string            // host name in offers [the machine's name]
+	IP         string            // IP address of the agent's HTTP API [127.0.0.1]
 	TaskIP     func() string     // returns the current address of tasks in the host's network; must not block [IP]
-	Port       int               // of the agent's HTTP API [5051]
-	TLSOnly    bool              // that API rejects plain HTTP from other machines
-	Local      string            // ip:port of that API as this machine's executors find it [IP and Port]
-	Resources  string            // as "cpus:4;mem:8192" or JSON; what it does not name is detected [""]
-	CPUs       int               // that tasks run on [all of the machine]
-	Attributes string            // as "rack:a;zone:west" or JSON [""]
+	Port       int               // port of the agent's HTTP API [5051]
+	TLSOnly    bool              // the HTTP API rejects plain HTTP from other machines
+	Local      string            // ip:port at which local executors reach the HTTP API [IP and Port]
+	Resources  string            // "cpus:4;mem:8192" or JSON; omitted resources are detected [""]
+	CPUs       int               // number of CPUs that tasks run on [all CPUs of the machine]
+	Attributes string            // "rack:a;zone:west" or JSON [""]
 	Domain     *mesos.DomainInfo // region and zone [none]
-	Retired    bool              // it is offered nothing: what an earlier agent has left runs on until it ends
+	Retired    bool              // offer no resources; recovered tasks run until they exit
 
-	Ports limitation.PortRules // of tasks in the host's network
-	GC    sandbox.Collection   // of sandboxes
-	Disk  limitation.DiskRules // of sandboxes and persistent volumes
-	Logs  outputs.Rules        // of what containers write
+	Ports limitation.PortRules // port enforcement for tasks in the host's network
+	GC    sandbox.Collection   // garbage collection of sandboxes
+	Disk  limitation.DiskRules // disk enforcement for sandboxes and persistent volumes
+	Logs  outputs.Rules        // size limits for container output
 
-	Variables   map[string]string // that all containers have in their environment [none]
+	Variables   map[string]string // environment variables set in every container [none]
 	SwitchUser  *bool             // run tasks as their user; must be off unless the daemon is root [on as root]
-	KillGrace   time.Duration     // from SIGTERM to SIGKILL when nobody says otherwise [3s]
-	RetryMin    time.Duration     // until an unacknowledged update is sent again, at first [10s]
-	RetryMax    time.Duration     // and at last [10m]
-	Concurrency int               // containers started, and ended, at a time [2 × CPUs]
-	Completed   int               // completed tasks that are remembered [200]
+	KillGrace   time.Duration     // default time between SIGTERM and SIGKILL [3s]
+	RetryMin    time.Duration     // initial delay before an unacknowledged update is resent [10s]
+	RetryMax    time.Duration     // maximum delay before an unacknowledged update is resent [10m]
+	Concurrency int               // limit on concurrent container starts, and on destroys [2 × CPUs]
+	Completed   int               // number of completed tasks kept as history [200]
 
-	Registration   time.Duration // an executor that has not subscribed after it is ended [1m]
-	Reregistration time.Duration // the same after this daemon was started again [15s]
-	ShutdownGrace  time.Duration // an executor that is told to end has, unless it asks for another time [5s]
-	Recovery       time.Duration // executors wait for a daemon that is away [15m]
-	Authenticate   bool          // executors must show the token that they are given
-	Tokens         Tokens        // makes these, and knows others that name an executor [made up, and no others]
+	Registration   time.Duration // time a new executor has to subscribe before it is killed [1m]
+	Reregistration time.Duration // time an executor has to resubscribe after a daemon restart [15s]
+	ShutdownGrace  time.Duration // default time an executor has to exit after SHUTDOWN [5s]
+	Recovery       time.Duration // how long executors wait for the daemon to come back [15m]
+	Authenticate   bool          // require executors to present their token
+	Tokens         Tokens        // issues and verifies executor tokens [random tokens]
 
 	// NativeLibrary is the path of libmesos.so, for executors in Java [none].
 	NativeLibrary string
 
-	// Wrap stands between the checkpoints and their file, for tests that kill agents [nothing].
+	// Wrap wraps the journal file, so that tests can simulate crashes [none].
 	Wrap func(checkpoint.File) checkpoint.File
 
 	lookup func(name string) (uid, gid int, err error) // for tests

@@ -18,40 +18,40 @@ import (
 	"muster/offers/mesos"
 )
 
-// custom runs an executor that is a program of the framework: one container for it
-// and its tasks, which it starts and ends itself as it is told through the executor
-// API. A task waits for it until it has subscribed. Unlike in Mesos, an executor that is not
-// connected misses no LAUNCH, and the time that it has to subscribe begins when its container
-// runs, not while its image is fetched. A persistent volume of a task that comes later is mounted
-// into the container that runs, before the task is given, and taken away after it.
+// customExecutor runs an executor binary supplied by the framework. The executor and its tasks share one container, and
+// the executor starts and kills the tasks itself in response to executor API events. Tasks wait until it has
+// subscribed.
+//
+// Unlike in Mesos, a disconnected executor does not miss a LAUNCH, and the subscription timeout starts when the
+// container is running, so it excludes the image download. If a later task has a persistent volume, the volume is
+// mounted into the running container before the task is delivered and unmounted after the task terminates.
 type custom struct {
 	a *Agent
 	e *workload.Executor
 
-	events  *executorstream.Stream // nil while it is not connected
+	events  *executorstream.Stream // nil while the executor is disconnected
 	session session
-	timer   *time.Timer // until it must have subscribed, or is ended by force
+	timer   *time.Timer // subscription timeout, or deadline for a forced kill
 }
 
-// session is what an executor and this daemon know of each other.
+// session is the state of an executor's subscription to this daemon.
 type session int
 
 const (
-	unsubscribed session = iota // it has never subscribed
-	subscribing                 // it has, and may call; that is not on disk yet
-	idle                        // it may be given tasks, and was given none
-	serving                     // it was given a task
-	resumable                   // it served an earlier daemon, and is to subscribe again
+	unsubscribed session = iota // has never subscribed
+	subscribing                 // has subscribed and may make calls; not checkpointed yet
+	idle                        // subscription is checkpointed; no task was delivered yet
+	serving                     // at least one task was delivered
+	resumable                   // subscribed to a previous daemon and must resubscribe
 )
 
-// mayCall tells whether the executor has subscribed to this daemon.
+// mayCall reports whether the executor has subscribed to this daemon.
 func (s session) mayCall() bool { return s == subscribing || s == idle || s == serving }
 
-// persisted tells whether it is on disk that the executor has subscribed.
+// persisted reports whether the subscription has been checkpointed.
 func (s session) persisted() bool { return s >= idle }
 
-// Run starts the executor for its first task; the others wait for it, or are given
-// to it.
+// Run starts the executor if t is its first task. Otherwise t is delivered as soon as the executor is ready.
 func (c *custom) Run(t *workload.Task) {
 	switch {
 	case c.e.Exited() || c.e.Stop != nil:
@@ -73,13 +73,13 @@ func (c *custom) Run(t *workload.Task) {
 	}
 }
 
-// groupReady tells whether the others of t's group wait for the executor, too.
+// groupReady reports whether all other tasks in t's group are also waiting for the executor.
 func (c *custom) groupReady(t *workload.Task) bool {
 	return !slices.ContainsFunc(c.e.Group(t), func(o *workload.Task) bool { return o.Phase != workload.WaitingForExecutor })
 }
 
-// misplaced tells why t cannot have its volumes in the container that it shares: where
-// another one is, or outside the sandbox of a container that was started without it.
+// volumeConflict returns the reason why t's volumes cannot be mounted in the executor's container, or "". A volume must
+// not overlap another one, and a container that has already started can only get new mounts inside its sandbox.
 func (c *custom) misplaced(t *workload.Task) string {
 	others := c.e.VolumesWithout(t)
 	for _, v := range t.Claim.Volumes {
@@ -99,7 +99,7 @@ func (c *custom) misplaced(t *workload.Task) string {
 }
 
 func (c *custom) start() {
-	var own []volume.Volume // that become its user's
+	var own []volume.Volume // volumes to chown to the executor's user
 	for _, t := range c.e.Sorted() {
 		if t.Claim.Taken() {
 			own = append(own, c.a.ownVolumes(t)...)
@@ -116,8 +116,8 @@ func (c *custom) start() {
 	})
 }
 
-// attached: the executor's container is known to run, or to have run. It has so long
-// to subscribe, or its tasks get the verdict late.
+// attached is called once the executor's container is known to have started. If the executor does not subscribe within
+// timeout, it is killed and its tasks get timeoutVerdict.
 func (c *custom) attached(s isolate.Status, measured bool, patience time.Duration, late verdict.Verdict) {
 	a, e := c.a, c.e
 	a.executorAttached(e, s, measured)
@@ -133,11 +133,11 @@ func (c *custom) attached(s isolate.Status, measured bool, patience time.Duratio
 	for _, t := range e.Sorted() {
 		c.updateChecks(t, true)
 	}
-	c.deliver() // it may have subscribed before this daemon knew that it runs
+	c.deliver() // the executor may have subscribed before its start was reported
 }
 
-// expect ends an executor that has not subscribed in time. One that was frozen
-// meanwhile has as much time again.
+// startSubscribeTimer kills the executor unless it subscribes within timeout. The timer restarts if the container was
+// frozen in that time.
 func (c *custom) expect(patience time.Duration, late verdict.Verdict) {
 	began := time.Now()
 	c.timer = c.a.loop.After(patience, func() {
@@ -151,7 +151,7 @@ func (c *custom) expect(patience time.Duration, late verdict.Verdict) {
 	})
 }
 
-// terminate ends the executor by force; its tasks get the verdict v.
+// terminate kills the executor immediately. Its tasks get the verdict v.
 func (c *custom) terminate(v verdict.Verdict) {
 	if c.e.Exited() || c.e.Stop != nil && c.e.Stop.Verdict != nil {
 		return
@@ -160,14 +160,14 @@ func (c *custom) terminate(v verdict.Verdict) {
 	c.stop(0, &v)
 }
 
-// Preempt ends it because others need what it borrowed.
+// Preempt kills the executor to reclaim its revocable resources.
 func (c *custom) Preempt(why string) { c.terminate(verdict.Preempted(c.e.Framework.Info, why)) }
 
-// Shutdown asks the executor to end, and ends it by force when its time is up.
+// Shutdown asks the executor to exit, and kills it when its grace period expires.
 func (c *custom) Shutdown() { c.stop(c.a.work.GraceOf(c.e), nil) }
 
-// stop ends the executor within grace. It is written down first; should that fail, it
-// is ended all the same.
+// stop shuts the executor down within grace. It queues a journal record first, but stops the executor even if the write
+// fails.
 func (c *custom) stop(grace time.Duration, v *verdict.Verdict) {
 	a, e := c.a, c.e
 	if e.Exited() || e.Stop != nil && v == nil {
@@ -196,10 +196,10 @@ func (c *custom) stop(grace time.Duration, v *verdict.Verdict) {
 	}
 }
 
-// killNow ends a container that must not run any longer.
+// killNow kills the executor's container with SIGKILL.
 func (c *custom) killNow() {
 	if !c.e.Running() {
-		return // it ends when it has started
+		return // a container that is still starting is killed once it is attached
 	}
 	c.a.supervisor.ForceKill(c.e.Supervised(), c.e.Running, func(t *time.Timer) { c.timer = t }, func(left error) {
 		if left == nil {
@@ -217,8 +217,8 @@ func (c *custom) killNow() {
 	})
 }
 
-// LeftByDaemon: it may have ended because an earlier daemon did, as executors do whose framework does not checkpoint. What
-// it had to say by then nobody heard.
+// LeftByDaemon reports whether the executor may have exited because the previous daemon did, as executors of frameworks
+// without checkpointing do. Any updates that it had left to send are lost.
 func (c *custom) LeftByDaemon() bool {
 	return c.session == resumable && !c.e.Framework.Info.GetCheckpoint()
 }
@@ -234,8 +234,7 @@ func (c *custom) Exited() {
 	c.hangUp()
 }
 
-// deliver gives the executor the tasks that wait for it, once its container has room
-// for them.
+// deliver sends the waiting tasks to the executor, after resizing its container for them.
 func (c *custom) deliver() {
 	if !c.e.Running() || c.e.Stop != nil || c.a.resizeExecutor(c.e, c.deliver) || c.events == nil || !c.session.persisted() {
 		return
@@ -247,7 +246,7 @@ func (c *custom) deliver() {
 	}
 }
 
-// launchTasks tells the executor to launch tasks.
+// launchTasks sends the executor a LAUNCH or LAUNCH_GROUP event.
 func (c *custom) launchTasks(tasks []*workload.Task, group bool) {
 	c.session = serving
 	slices.SortFunc(tasks, workload.ByOrder)
@@ -264,7 +263,7 @@ func (c *custom) launchTasks(tasks []*workload.Task, group bool) {
 	}
 }
 
-// Kill takes back a task that the executor was not given yet, or has the executor end it.
+// Kill forwards the kill to the executor. If the task has not been delivered yet, the agent reports it as killed.
 func (c *custom) Kill(t *workload.Task) {
 	if t.Phase == workload.Running {
 		c.events.Kill(t.Info().GetTaskId(), t.Kill.Policy)
@@ -273,7 +272,7 @@ func (c *custom) Kill(t *workload.Task) {
 	c.a.end(t, verdict.ByAgent(mesos.TaskState_TASK_KILLED, mesos.TaskStatus_REASON_TASK_KILLED_DURING_LAUNCH, "Killed before delivery to the executor"))
 }
 
-// stopIfIdle ends an executor that was never given a task and has none to be given.
+// stopIfIdle shuts down an executor that has never received a task and has none waiting. It reports whether it did.
 func (c *custom) stopIfIdle() bool {
 	if c.session >= serving || c.e.Live() {
 		return false
@@ -282,8 +281,8 @@ func (c *custom) stopIfIdle() bool {
 	return true
 }
 
-// TaskEnded gives back a task's part of the container. Of a group that the executor was not given yet it
-// takes the others along: they are given together or not at all.
+// TaskEnded shrinks the container by the task's resources. If the task's group has not been delivered yet, the other
+// tasks of the group are terminated too, because a group is delivered as a whole or not at all.
 func (c *custom) TaskEnded(t *workload.Task) {
 	s := t.Updates[len(t.Updates)-1].Status
 	for _, o := range c.e.Group(t) {
@@ -298,8 +297,8 @@ func (c *custom) TaskEnded(t *workload.Task) {
 	}
 }
 
-// RecoverExecutor carries on with an executor of an earlier daemon. One that had subscribed must
-// do so again soon; one that had not is started, which finds what was there.
+// RecoverExecutor resumes an executor from a previous daemon. An executor that had subscribed must resubscribe before a
+// timeout. One that had not is started again, which reattaches to its container if that exists.
 func (c *custom) RecoverExecutor(rebooted bool) {
 	a, e := c.a, c.e
 	switch {
@@ -326,16 +325,16 @@ func (c *custom) RecoverExecutor(rebooted bool) {
 		} else {
 			c.start()
 		}
-		// Which volumes it was given after it was started is not known: it is given them again.
+		// The journal does not record which volumes were mounted after the start, so mount them again.
 		e.Size.Volumes = slices.DeleteFunc(e.Size.Volumes, func(v volume.Volume) bool { return !path.IsAbs(v.Target) })
-		if e.Framework.Shutdown { // the earlier daemon may have come no further
+		if e.Framework.Shutdown { // the previous daemon may have died before it shut the executor down
 			c.Shutdown()
 		}
 	}
 }
 
-// RecoverTask: RecoverExecutor has done it, but for what was killed before the executor was given it, or is
-// of a group of which one task has ended before that.
+// RecoverTask handles the two cases that RecoverExecutor leaves: a task that was killed before delivery, and a group in
+// which one task terminated before delivery.
 func (c *custom) RecoverTask(t *workload.Task, _ bool) {
 	if t.Kill != nil && t.Phase == workload.WaitingForExecutor {
 		c.Kill(t)
@@ -347,7 +346,7 @@ func (c *custom) RecoverTask(t *workload.Task, _ bool) {
 	}
 }
 
-// reattach watches the container of an earlier daemon.
+// reattach resumes watching a container that a previous daemon started.
 func (c *custom) reattach() {
 	a, e := c.a, c.e
 	e.Advance(workload.ExecutorStarting)
@@ -364,14 +363,14 @@ func (c *custom) reattached(s isolate.Status, measured bool, err error) {
 		c.a.executorExited(c.e, isolate.Exit{Lost: true, Message: "its container was gone when the agent came back"})
 		return
 	}
-	if err != nil { // it may run: Wait tells in the end
+	if err != nil { // the container may still be running; Wait will report its exit
 		c.a.log.Warn("status of a container is not known", "container_id", c.e.ContainerID(), "err", err)
 	}
 	c.attached(s, measured, c.a.cfg.Reregistration, verdict.ByAgent(verdict.Gone(c.e.Framework.Info), mesos.TaskStatus_REASON_EXECUTOR_REREGISTRATION_TIMEOUT,
 		"Executor did not reregister within "+mesos.FormatDuration(c.a.cfg.Reregistration)))
 }
 
-// restore takes up how far the executor had come.
+// restore applies the executor's checkpointed subscription and shutdown state.
 func (c *custom) restore(change *checkpoint.ExecutorChange) {
 	if change.GetSubscribed() {
 		c.session = resumable

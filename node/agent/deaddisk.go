@@ -10,8 +10,8 @@ import (
 	"muster/node/agent/workload"
 )
 
-// judgeDisk takes in whether the journal can be written. While it cannot no task can start, and the agent is
-// offered to nobody: it would be the emptiest of all.
+// updateDiskHealth records whether the journal can be written. While it cannot, no task can start and the agent is not
+// offered. Otherwise it would be the emptiest agent and would attract new tasks.
 func (a *Agent) judgeDisk() {
 	before, now := a.unwritable, a.journal.Err()
 	a.unwritable = now
@@ -26,15 +26,16 @@ func (a *Agent) judgeDisk() {
 	}
 }
 
-// diskUnusable tells whether no task can start, for the disk is full, takes no writes, or hangs.
+// diskUnusable reports whether tasks cannot start because the disk is full, fails writes or hangs.
 func (a *Agent) diskUnusable() bool { return a.full || a.unwritable != nil }
 
-// deadAfter is how long a disk may take no writes before it is taken for dead.
+// deadDiskTimeout is how long writes may fail or hang before the disk is considered dead.
 const deadAfter = 10 * time.Second
 
-// tellUnwritten has the leader told what is not on disk: a full disk gets room again, and there is some set aside
-// for the ends of tasks, but on a dead one whatever fails would seem to run for ever, and nobody would replace it.
-// An agent that is started again knows less than was told, and tells the end of these tasks a second time.
+// markDiskDead starts sending status updates that have not been checkpointed. Otherwise a task that fails on a dead
+// disk would appear to run forever and would never be replaced. A full disk is not treated as dead, because it can
+// recover and the journal reserves space for terminal updates. A restarted agent has no record of these updates, so it
+// reports the termination of these tasks a second time.
 func (a *Agent) tellUnwritten() {
 	if err := a.journal.Err(); err == nil || lacksRoom(err) || a.dead {
 		return
@@ -50,8 +51,8 @@ func (a *Agent) tellUnwritten() {
 	}
 }
 
-// acknowledgedUnwritten goes on with the next update of t, if there is to be one: a container is kept until it is on
-// disk that its task has ended.
+// advanceWithoutCheckpoint moves on to t's next update although the acknowledgement is not on disk. It does nothing for
+// a terminal update, because the container must be kept until the task's termination has been checkpointed.
 func (a *Agent) acknowledgedUnwritten(t *workload.Task) {
 	if !t.Updates[t.Acked].Status.GetState().Terminal() {
 		a.acknowledged(t)
@@ -60,7 +61,7 @@ func (a *Agent) acknowledgedUnwritten(t *workload.Task) {
 
 func lacksRoom(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
 
-// brief leaves out what was written where.
+// errnoText returns only the errno text of err, without the operation and path. Other errors are returned in full.
 func brief(err error) string {
 	if errno := syscall.Errno(0); errors.As(err, &errno) {
 		return errno.Error()

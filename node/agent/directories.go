@@ -10,8 +10,8 @@ import (
 	"muster/node/agent/workload"
 )
 
-// ownVolumes are those of t that no other task uses, and those of its pod that it shares
-// to write: they become its user's.
+// volumesToChown returns the volumes that are handed to t's user: t's volumes that no other task uses, and the volumes
+// of its pod that t mounts read-write.
 func (a *Agent) ownVolumes(t *workload.Task) []volume.Volume {
 	list := t.PodVolumes()
 	for _, v := range t.Claim.Volumes {
@@ -22,8 +22,8 @@ func (a *Agent) ownVolumes(t *workload.Task) []volume.Volume {
 	return list
 }
 
-// boundVolumes keeps the volumes as large as they are, and returns the directories that
-// become the user's of the container that is about to have them. Runs as a job.
+// applyVolumeQuotas limits each volume to its size, and returns the directories to chown to the container's user. It
+// runs in a job, not on the event loop.
 func (a *Agent) boundVolumes(volumes []volume.Volume) (own []string) {
 	for _, v := range volumes {
 		if !v.Whole {
@@ -36,7 +36,8 @@ func (a *Agent) boundVolumes(volumes []volume.Volume) (own []string) {
 	return own
 }
 
-// directories are the sandboxes of what has not ended, or whose end was not acknowledged.
+// directories returns the sandboxes of all containers that have not terminated or whose termination has not been
+// acknowledged.
 func (a *Agent) directories() []string {
 	all := a.containers.Directories()
 	for c := range a.work.Containers() {
@@ -45,12 +46,12 @@ func (a *Agent) directories() []string {
 	return all
 }
 
-// sandboxDir is where the sandbox of a container of e lies that is nested in no other.
+// sandboxDir returns the sandbox path for a top-level container of e.
 func (a *Agent) sandboxDir(e *workload.Executor, container string) string {
 	return a.sandboxes.OfExecutor(a.work.AgentID, e.Framework.ID, e.ID, container)
 }
 
-// makeRoom removes all that nobody needs, sandboxes of any age too. It is called by a job.
+// freeDiskSpace deletes all unused data, including finished sandboxes of any age. It runs in a job.
 func (a *Agent) makeRoom(ctx context.Context) {
 	if err := a.cfg.Disk.Spare(ctx, true); err != nil {
 		a.log.Warn("no room on the disk, and what nobody needs remains", "err", err)
@@ -67,7 +68,7 @@ func (a *Agent) taskOutputs(t *workload.Task) []outputs.File {
 	return a.cfg.Logs.Files(root, t.Launch.GetDirectory(), spec.OutputLimits(t.Info().GetCommand(), t.Info().GetContainer()))
 }
 
-// outputs are those of all that runs.
+// outputs returns the output files of all running containers.
 func (a *Agent) outputs() []outputs.File {
 	var all []outputs.File
 	for _, e := range a.work.Executors() {

@@ -1,13 +1,10 @@
-// Package agent runs a node's tasks. It registers the node with whoever leads,
-// starts what it is told to as containers, and says what became of every task
-// until each word of it is acknowledged.
+// Package agent runs a node's tasks. It registers the node with the leader, starts tasks in containers, and resends
+// every status update until it is acknowledged.
 //
-// An Agent owns the truth about its tasks: what must survive it is checkpointed
-// before it is acted on or told to anyone, so an agent that was killed at any
-// point carries on where it was, beside containers that never noticed. It offers
-// nothing, decides nothing about other nodes, and speaks to the leader only
-// through the Uplink it was given.
+// An Agent is the source of truth for its tasks. It checkpoints state before acting on it or reporting it, so an agent
+// that is killed at any point resumes where it stopped while its containers keep running. It makes no offers and no
+// decisions about other nodes, and it communicates with the leader only through its Uplink.
 //
-// One goroutine decides. What it knows of its tasks is a workload.Workload, which it alone
-// changes; what it has done for them is in packages that know no tasks. DESIGN.md names them.
+// A single event loop makes all decisions. It is the only goroutine that changes the workload.Workload, which holds the
+// task state. The work itself is delegated to packages that know nothing about tasks. DESIGN.md lists them.
 package agent

@@ -12,8 +12,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// drain is the end of all tasks as an operator wants it. It is over when the
-// framework of each has acknowledged its end.
+// drain is an operator's request to kill all tasks on the agent. It is complete when the frameworks have acknowledged
+// every terminal update.
 type drain struct {
 	config *mesos.DrainConfig
 	began  time.Time
@@ -26,8 +26,8 @@ func (d *drain) spares(t *workload.Task) bool {
 	})
 }
 
-// drain ends all tasks and takes up no more until they are gone. Told again, it goes
-// by the new config: a task can only get less time by that.
+// drain kills all tasks and rejects new ones until they are gone. A repeated call applies the new config, which can
+// shorten a task's grace period but not extend it.
 // Mesos: src/slave/slave.cpp, Slave::drain.
 func (a *Agent) drain(config *mesos.DrainConfig) {
 	if len(a.work.Frameworks) == 0 {
@@ -55,8 +55,8 @@ func (a *Agent) setDrain(d *drain) {
 	a.published.SetDrain(d.config, d.began)
 }
 
-// endTasks kills all tasks within the time that draining allows, and ends the executors
-// that have none.
+// killTasksForDrain kills all tasks that the drain does not spare, within its maximum grace period. It also shuts down
+// executors that have no tasks.
 func (a *Agent) endTasks() {
 	for _, t := range a.work.Sorted() {
 		if a.draining.spares(t) {
@@ -73,15 +73,15 @@ func (a *Agent) endTasks() {
 	}
 }
 
-// idle ends an executor without tasks while the agent is to have none.
+// shutdownIfEvacuating shuts down e if it has no tasks and the agent is draining or was marked gone.
 func (a *Agent) idle(e *workload.Executor) {
 	if !e.IsCommandTask() && len(e.Tasks) == 0 && (a.draining != nil || a.purging) {
 		e.Control.Shutdown()
 	}
 }
 
-// drainGrace is how long t has to end: what it asks for itself, within the bound;
-// and the bound if it asks for nothing.
+// drainGrace returns t's grace period, capped at the drain's maximum. A task without a grace period of its own gets the
+// maximum.
 func (a *Agent) drainGrace(t *workload.Task) time.Duration {
 	bound := a.draining.config.GetMaxGracePeriod()
 	if bound == nil {
@@ -94,8 +94,8 @@ func (a *Agent) drainGrace(t *workload.Task) time.Duration {
 	return min(most, a.grace(t, nil))
 }
 
-// drainedStatus says in a status that its task was killed by draining. Gone by the
-// operator is what ended; one that is being killed still runs.
+// markStatusDrained sets the reason of a KILLING or KILLED status to REASON_AGENT_DRAINING during a drain. Only KILLED
+// can become TASK_GONE_BY_OPERATOR, because a task in KILLING is still running.
 // Mesos: src/slave/slave.cpp, Slave::_statusUpdate.
 func (a *Agent) drainedStatus(t *workload.Task, s *mesos.TaskStatus) {
 	if a.draining == nil {
@@ -112,7 +112,7 @@ func (a *Agent) drainedStatus(t *workload.Task, s *mesos.TaskStatus) {
 	}
 }
 
-// drained ends draining with the last task and executor.
+// finishDrainIfDone completes the drain once the last task and executor have been removed.
 func (a *Agent) drained() {
 	if a.draining == nil || len(a.work.Frameworks) > 0 {
 		return
@@ -122,14 +122,14 @@ func (a *Agent) drained() {
 	a.saveAgent()
 }
 
-// restoreDrain takes up an earlier agent's draining before its tasks are.
+// restoreDrain restores the drain of a previous agent. It must be called before tasks are recovered.
 func (a *Agent) restoreDrain(was *checkpoint.Agent) {
 	if was.GetDrain() != nil {
 		a.setDrain(&drain{was.GetDrain(), time.Unix(0, was.GetDrainStartNanoseconds())})
 	}
 }
 
-// resumeDrain goes on with it: a task may have been taken up and not been killed yet.
+// resumeDrain continues a restored drain. The previous agent may have died before it killed every task.
 func (a *Agent) resumeDrain() {
 	if a.draining != nil {
 		a.endTasks()

@@ -16,8 +16,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// newExecutor returns an executor that is not known to the agent before add.
-// launch is nil for a command task's.
+// newExecutor builds an executor without adding it to the agent; see addExecutor. launch is nil for the executor of a
+// command task.
 func (a *Agent) newExecutor(f *workload.Framework, id string, launch *checkpoint.ExecutorLaunch) *workload.Executor {
 	e := &workload.Executor{ID: id, Framework: f, Launch: launch, Tasks: make(map[checkpoint.Key]*workload.Task), Claim: &inventory.Claim{}}
 	switch {
@@ -33,8 +33,8 @@ func (a *Agent) newExecutor(f *workload.Framework, id string, launch *checkpoint
 	return e
 }
 
-// executorOf is the executor of a task that is to be launched: the one that runs
-// already, or a new one. info is nil for a command task.
+// executorOf returns the existing executor for a task that is about to launch, or a new one. info is nil for a command
+// task.
 func (a *Agent) executorOf(f *workload.Framework, task *mesos.TaskInfo, info *mesos.ExecutorInfo) *workload.Executor {
 	if info == nil {
 		return a.newExecutor(f, task.GetTaskId().GetValue(), nil)
@@ -49,7 +49,7 @@ func (a *Agent) executorOf(f *workload.Framework, task *mesos.TaskInfo, info *me
 	})
 }
 
-// checkExecutor finds out why a task cannot be given to e, or e not be started.
+// checkExecutor returns a rejection if e cannot accept a task or cannot be started.
 // Mesos: src/slave/slave.cpp, Slave::__run.
 func (a *Agent) checkExecutor(e *workload.Executor, m *protocol.RunTask) *refusal {
 	known := e.Framework.Executors[e.ID]
@@ -74,8 +74,8 @@ func (a *Agent) checkExecutor(e *workload.Executor, m *protocol.RunTask) *refusa
 	return nil
 }
 
-// contradict sets right a leader that thinks that e is not there: it counts what e has,
-// and what a second one would have.
+// resolveExecutorConflict handles a leader that tries to launch e although e already exists. The leader's resource
+// accounting is then wrong, so the agent shuts e down, or reports its exit again if it has already exited.
 func (a *Agent) contradict(e *workload.Executor) {
 	if e.State >= workload.ExecutorExitPersisted {
 		a.sendExited(e)
@@ -84,7 +84,7 @@ func (a *Agent) contradict(e *workload.Executor) {
 	e.Control.Shutdown()
 }
 
-// checkNew finds out why e cannot be started here, and what it takes.
+// checkNewExecutor returns a rejection if e cannot be started on this agent. It also sets e.Claim.
 func (a *Agent) checkNew(e *workload.Executor) *refusal {
 	info := e.Info()
 	bad := func(format string, args ...any) *refusal {
@@ -114,13 +114,13 @@ func (a *Agent) checkNew(e *workload.Executor) *refusal {
 	return nil
 }
 
-// addExecutor takes up an executor.
+// addExecutor adds e to the workload and makes its token valid.
 func (a *Agent) addExecutor(e *workload.Executor) {
 	a.work.AddExecutor(e)
 	a.published.SetToken(e.Launch, true)
 }
 
-// removeExecutor lets go of an executor that has ended with all its tasks.
+// removeExecutor deletes an executor after it and all its tasks have terminated.
 func (a *Agent) removeExecutor(e *workload.Executor) {
 	if e.Framework.Executors[e.ID] != e {
 		return
@@ -139,9 +139,9 @@ func (a *Agent) removeExecutor(e *workload.Executor) {
 	a.purged()
 }
 
-// abandon gives up an executor that was never started, when it has no task to be
-// started for. The leader counts on it no longer, and need not be told, unless a
-// registration has named it meanwhile.
+// abandonExecutor discards an executor that was never started and has no live task left. The leader has normally
+// stopped counting it, but a registration may have listed it since, so the exit is reported if the executor had been
+// added.
 func (a *Agent) abandon(e *workload.Executor) {
 	if e.IsCommandTask() || e.State > workload.ExecutorPersisted || e.Live() {
 		return
@@ -154,7 +154,7 @@ func (a *Agent) abandon(e *workload.Executor) {
 	a.settleExecutor(e)
 }
 
-// settleExecutor lets go of an executor of which nothing is left to be told.
+// removeExecutorIfDone removes e once its exit has been reported and it has no tasks.
 func (a *Agent) settleExecutor(e *workload.Executor) {
 	if e.State == workload.ExecutorExitReported && len(e.Tasks) == 0 {
 		a.removeExecutor(e)

@@ -20,7 +20,7 @@ import (
 	"muster/offers/protocol"
 )
 
-// Why a call of an executor is refused.
+// Errors returned for executor calls.
 var (
 	ErrUnknownFramework = errors.New("Framework cannot be found")  //lint:ignore ST1005 Mesos's words, which clients are told
 	ErrUnknownExecutor  = errors.New("Executor cannot be found")   //lint:ignore ST1005 likewise
@@ -29,12 +29,12 @@ var (
 	ErrUnheard          = errors.New("too many updates of the task wait to be acknowledged by its framework")
 )
 
-// Subscribe begins the event stream of an executor. token is what it authenticated
-// itself by, "" if nobody need do so. Whoever gets the stream ends it by Unsubscribe.
+// Subscribe opens an executor's event stream. token is the executor's authentication token, or "" if authentication is
+// off. The caller must close the stream with Unsubscribe.
 func (a *Agent) Subscribe(ctx context.Context, token string, call *executorv1.Call) (*executorstream.Stream, error) {
 	return loop.Ask(ctx, a.loop, func(answer func(*executorstream.Stream, error)) {
 		if ctx.Err() != nil {
-			return // what the executor is given now would be lost
+			return // the caller has left, so any events sent now would be lost
 		}
 		c, err := a.caller(token, call)
 		if err != nil {
@@ -45,7 +45,7 @@ func (a *Agent) Subscribe(ctx context.Context, token string, call *executorv1.Ca
 	})
 }
 
-// Unsubscribe: the connection of a stream has ended.
+// Unsubscribe closes an event stream whose connection has been closed.
 func (a *Agent) Unsubscribe(call *executorv1.Call, events *executorstream.Stream) {
 	events.Close()
 	a.loop.Post(func() {
@@ -55,8 +55,8 @@ func (a *Agent) Unsubscribe(call *executorv1.Call, events *executorstream.Stream
 	})
 }
 
-// Call takes an UPDATE or a MESSAGE of an executor. An update is acknowledged in the
-// executor's stream when it is on disk.
+// Call handles an UPDATE or MESSAGE call from an executor. An update is acknowledged on the executor's event stream
+// after it has been checkpointed.
 func (a *Agent) Call(ctx context.Context, token string, call *executorv1.Call) error {
 	_, err := loop.Ask(ctx, a.loop, func(answer func(struct{}, error)) { answer(struct{}{}, a.called(token, call)) })
 	if err != nil && call.GetType() == executorv1.Call_UPDATE {
@@ -65,7 +65,7 @@ func (a *Agent) Call(ctx context.Context, token string, call *executorv1.Call) e
 	return err
 }
 
-// called does what an executor's call asks for.
+// handleExecutorCall authenticates and dispatches an executor's call.
 func (a *Agent) called(token string, call *executorv1.Call) error {
 	c, err := a.caller(token, call)
 	switch {
@@ -81,7 +81,7 @@ func (a *Agent) called(token string, call *executorv1.Call) error {
 	return nil
 }
 
-// custom finds the executor that a call is of.
+// findCustomExecutor returns the executor that a call names.
 func (a *Agent) custom(call *executorv1.Call) (*custom, error) {
 	f := a.work.Frameworks[call.GetFrameworkId().GetValue()]
 	if f == nil {
@@ -98,7 +98,8 @@ func (a *Agent) custom(call *executorv1.Call) (*custom, error) {
 	return c, nil
 }
 
-// caller is custom for whoever shows the executor's token, where one is needed.
+// authenticateExecutor returns the executor that a call names. If authentication is on, token must belong to that
+// executor.
 func (a *Agent) caller(token string, call *executorv1.Call) (*custom, error) {
 	c, err := a.custom(call)
 	if err == nil && a.cfg.Authenticate && c.e.Launch.GetToken() != token {
@@ -109,13 +110,14 @@ func (a *Agent) caller(token string, call *executorv1.Call) (*custom, error) {
 	return c, err
 }
 
-// Tokens are made by a key that others have too, who can name an executor by them.
+// Tokens issues and verifies executor tokens. Its key is shared, so other holders of the key can also issue a token
+// that identifies an executor.
 type Tokens interface {
 	Make(framework, executor, container string) (string, error)
 	ExecutorOf(token string) (framework, executor, container string, ok bool)
 }
 
-// TokenOwner returns the container of the executor that token was given to, or that it names, if it is here.
+// TokenOwner returns the container ID of the executor on this agent that token identifies.
 func (a *Agent) TokenOwner(token string) (container string, known bool) {
 	if container, known = a.published.TokenOwner(token); known || a.cfg.Tokens == nil {
 		return container, known
@@ -132,18 +134,18 @@ func (a *Agent) ExecutorIn(container string) (framework, executor string, known 
 	return a.published.ExecutorIn(container)
 }
 
-// newToken is what an executor authenticates itself by.
+// newToken returns an authentication token for e.
 func (a *Agent) newToken(e *workload.Executor) string {
 	if a.cfg.Tokens != nil {
-		if token, err := a.cfg.Tokens.Make(e.Key().Framework, e.Key().Executor, e.Launch.GetContainerId()); err == nil { // else one that nobody else can make does
+		if token, err := a.cfg.Tokens.Make(e.Key().Framework, e.Key().Executor, e.Launch.GetContainerId()); err == nil { // on error, fall back to a random token
 			return token
 		}
 	}
 	return rand.Text() + rand.Text()
 }
 
-// subscribe begins the executor's stream, which takes the place of any other. What the
-// executor was not told yet, or may have missed, comes first.
+// subscribe opens a new event stream for the executor and closes the previous one. The stream starts with the events
+// that the executor has not received yet or may have missed.
 // Mesos: src/slave/slave.cpp, Slave::subscribe.
 func (c *custom) subscribe(call *executorv1.Call_Subscribe) *executorstream.Stream {
 	a, e := c.a, c.e
@@ -177,12 +179,12 @@ func (c *custom) subscribe(call *executorv1.Call_Subscribe) *executorstream.Stre
 	})
 	for _, u := range call.GetUnacknowledgedUpdates() {
 		if s := u.GetStatus(); len(s.GetUuid()) == 16 && s.GetState() != mesos.TaskState_TASK_STAGING {
-			_ = c.update(s) // what is refused stays the executor's to say again
+			_ = c.update(s) // a rejected update stays unacknowledged, so the executor resends it
 		}
 	}
 	for _, t := range e.Sorted() {
 		if t.Kill != nil && t.Phase == workload.Running {
-			c.events.Kill(t.Info().GetTaskId(), t.Kill.Policy) // again: it may not have heard it
+			c.events.Kill(t.Info().GetTaskId(), t.Kill.Policy) // the executor may have missed the earlier KILL
 		}
 	}
 	a.published.PutExecutor(e.Key(), e.View())
@@ -190,7 +192,7 @@ func (c *custom) subscribe(call *executorv1.Call_Subscribe) *executorstream.Stre
 	return events
 }
 
-// begin gives the executor its tasks once it is on disk that it may have them.
+// persistSubscription checkpoints the subscription if necessary, and then delivers the waiting tasks.
 func (c *custom) begin() {
 	if c.session.persisted() {
 		c.deliver()
@@ -204,8 +206,9 @@ func (c *custom) begin() {
 	}), workload.ChangeRecord(change))
 }
 
-// dropMissed ends the tasks that were given to the executor and did not reach it: it
-// names all of which none of its updates was acknowledged. To give them again could run them twice.
+// dropMissed terminates the tasks that were sent to the executor but never arrived. A SUBSCRIBE call lists every task
+// for which the executor has no acknowledged update, so an unlisted task without updates was lost. Sending it again
+// could run it twice.
 func (c *custom) dropMissed(call *executorv1.Call_Subscribe) {
 	has := make(map[string]bool)
 	for _, t := range call.GetUnacknowledgedTasks() {
@@ -222,8 +225,8 @@ func (c *custom) dropMissed(call *executorv1.Call_Subscribe) {
 	}
 }
 
-// update takes what the executor says of a task. It is acknowledged when it is on disk,
-// and at once if it says nothing new. Errors: ErrUnheard.
+// update handles a status update from the executor. The update is acknowledged after it has been checkpointed, or
+// immediately if it is a duplicate or obsolete. It returns ErrUnheard if the task has too many unacknowledged updates.
 // Mesos: src/slave/slave.cpp, Slave::statusUpdate.
 func (c *custom) update(s *mesos.TaskStatus) error {
 	a := c.a
@@ -280,11 +283,11 @@ func (c *custom) forward(data []byte) {
 	}}})
 }
 
-// maxStatus is the most that an executor may say in an update, in bytes: it must fit into one record on disk.
+// maxStatus is the maximum size of an executor's status update in bytes. An update must fit in one journal record.
 const maxStatus = 3 << 20
 
-// complete adds what the agent knows to a status of t. Of one that is too large it keeps what
-// matters to all.
+// fillStatus returns a copy of s with the fields that the agent provides. A status larger than maxStatus is reduced to
+// its essential fields.
 func (c *custom) complete(t *workload.Task, s *mesos.TaskStatus) *mesos.TaskStatus {
 	if size := proto.Size(s); size > maxStatus {
 		s = &mesos.TaskStatus{TaskId: s.TaskId, State: s.State, Uuid: s.Uuid, Timestamp: s.Timestamp, Reason: s.Reason, Healthy: s.Healthy,
@@ -317,14 +320,13 @@ func (c *custom) complete(t *workload.Task, s *mesos.TaskStatus) *mesos.TaskStat
 	return s
 }
 
-// hangUp ends the connection, if there is one.
+// closeStream closes the executor's event stream, if it has one.
 func (c *custom) hangUp() {
 	c.events.Close()
 	c.events = nil
 }
 
-// Message hands over what the framework sends; an executor that is not connected
-// misses it.
+// Message forwards a framework message to the executor. The message is dropped if the executor is disconnected.
 func (c *custom) Message(data []byte) {
 	if c.events == nil || c.e.Stop != nil {
 		c.a.log.Debug("message to an executor that is not connected dropped", "framework_id", c.e.Framework.ID, "executor_id", c.e.ID)

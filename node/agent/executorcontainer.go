@@ -15,15 +15,15 @@ import (
 	"muster/offers/protocol"
 )
 
-// startExecutor has e's container started, and started called once it runs. Done again for one that
-// exists, it finds it. own are the volumes that become its user's.
+// startExecutor starts e's container in a job and calls started once it is running. If the container already exists, it
+// reattaches to it. own lists the volumes to chown to the executor's user.
 func (a *Agent) startExecutor(e *workload.Executor, own []volume.Volume, started func(s isolate.Status, measured bool)) {
 	e.Advance(workload.ExecutorStarting)
 	e.Size = e.Wants()
 	a.published.PutExecutor(e.Key(), e.View())
 	e.Cancel = a.supervisor.Start(e.Framework.ID, a.work.ExecutorSpec(e), a.prepare(e.Launch.GetUser(), own), func(s isolate.Status, measured bool, err error) {
 		switch {
-		case e.Exited(): // an earlier daemon's had, as its tasks have told meanwhile
+		case e.Exited(): // the executor was declared exited while its container was starting
 			a.destroy(e.Supervised(), measured, e.Info().GetResources())
 		case err != nil:
 			if e.Stop == nil {
@@ -36,7 +36,7 @@ func (a *Agent) startExecutor(e *workload.Executor, own []volume.Volume, started
 	})
 }
 
-// executorAttached: e's container is known to run, or to have run.
+// executorAttached records that e's container has started, and waits for its exit in the background.
 func (a *Agent) executorAttached(e *workload.Executor, s isolate.Status, measured bool) {
 	e.Advance(workload.ExecutorRunning)
 	e.Container, e.Measured = s, measured
@@ -49,8 +49,9 @@ func (a *Agent) executorAttached(e *workload.Executor, s isolate.Status, measure
 	a.published.PutExecutor(e.Key(), e.View())
 }
 
-// resizeExecutor gives e's container, and its sandbox, what they are to have by now, and reports whether
-// that is under way; then is called afterwards. Tasks that wait for it are dropped if it fails.
+// resizeExecutor updates the resources, limits and volumes of e's container and sandbox to match its current tasks. It
+// reports whether a resize is in progress. A resize that it starts calls then on completion. If the resize fails, the
+// tasks waiting for it are dropped.
 func (a *Agent) resizeExecutor(e *workload.Executor, then func()) bool {
 	want, old := e.Wants(), e.Size
 	if e.Resizing || want.Equal(old) {
@@ -98,19 +99,19 @@ func (a *Agent) dropUnfitting(e *workload.Executor, err error) {
 	}
 }
 
-// endUnfitting ends a task that its executor's container cannot be made fit for.
+// dropWithUpdateFailure drops a task for which the executor's container cannot be updated.
 func (a *Agent) endUnfitting(t *workload.Task, why string) {
 	a.end(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_CONTAINER_UPDATE_FAILED,
 		fmt.Sprintf("Failed to update resources for container: %s", why)))
 }
 
-// endExecutor has e, which has ended or needs no longer run, and all its tasks end with the verdict v.
+// terminateExecutor marks e as exited and gives all its tasks the verdict v. Its container is destroyed afterwards.
 func (a *Agent) endExecutor(e *workload.Executor, v verdict.Verdict, exit isolate.Exit) {
 	e.Stop = &workload.ExecutorStop{Verdict: &v}
 	a.executorExited(e, exit)
 }
 
-// executorExited: e has ended, and with it all tasks that have not.
+// executorExited records e's exit and terminates all of its remaining tasks.
 func (a *Agent) executorExited(e *workload.Executor, exit isolate.Exit) {
 	if e.Exited() {
 		return
@@ -147,14 +148,15 @@ func (a *Agent) executorExited(e *workload.Executor, exit isolate.Exit) {
 	a.log.Info("executor ended", "framework_id", e.Framework.ID, "executor_id", e.ID, "status", e.Status, "message", v.Message)
 }
 
-// executorExitPersisted: the end of e and of its tasks is on disk.
+// executorExitPersisted destroys e's container and reports the exit. It is called after the termination of e and its
+// tasks has been checkpointed.
 func (a *Agent) executorExitPersisted(e *workload.Executor) {
 	e.Advance(workload.ExecutorExitPersisted)
 	a.destroy(e.Supervised(), e.Measured, e.Info().GetResources())
 	a.reportExit(e)
 }
 
-// reportExit tells the leader that e has ended, once that is on disk; if it cannot now,
+// reportExit reports e's exit to the leader if it has been checkpointed. If the report cannot be sent now, it is sent
 // after the next registration.
 func (a *Agent) reportExit(e *workload.Executor) {
 	if e.State != workload.ExecutorExitPersisted {

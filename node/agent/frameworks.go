@@ -7,8 +7,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// updateFramework takes over what changed about a framework with tasks or operations
-// here. It may have been away: what it has not acknowledged is sent again at once.
+// updateFramework stores the new FrameworkInfo of a framework that has tasks or operations on this agent. The framework
+// may have been disconnected, so its unacknowledged updates are resent immediately.
 // Mesos: src/slave/slave.cpp, Slave::updateFramework.
 func (a *Agent) updateFramework(info *mesos.FrameworkInfo) {
 	a.operations.Resend(info.GetId().GetValue())
@@ -26,7 +26,7 @@ func (a *Agent) updateFramework(info *mesos.FrameworkInfo) {
 	}
 }
 
-// shutdownFramework ends all tasks of a framework that was removed.
+// shutdownFramework kills all tasks and executors of a removed framework.
 func (a *Agent) shutdownFramework(id string) {
 	f := a.work.Frameworks[id]
 	if f == nil || f.Shutdown {
@@ -57,7 +57,7 @@ func (a *Agent) shutdownFramework(id string) {
 	a.settle()
 }
 
-// shutdownExecutor ends an executor, or the command task whose executor is meant.
+// shutdownExecutor shuts down an executor. If the ID belongs to a command task, it kills that task.
 func (a *Agent) shutdownExecutor(m *protocol.ShutdownExecutor) {
 	f := a.work.Frameworks[m.GetFrameworkId().GetValue()]
 	if f == nil {
@@ -72,8 +72,8 @@ func (a *Agent) shutdownExecutor(m *protocol.ShutdownExecutor) {
 	}
 }
 
-// frameworkMessage hands what a framework sends to an executor. A command task has none
-// that could read it; delivery is best effort.
+// frameworkMessage forwards a framework's message to an executor. Delivery is best effort. Messages for command tasks
+// are dropped, because they have no executor process.
 func (a *Agent) frameworkMessage(m *protocol.FrameworkMessage) {
 	f := a.work.Frameworks[m.GetFrameworkId().GetValue()]
 	if f != nil && f.Executors[m.GetExecutorId().GetValue()] != nil {

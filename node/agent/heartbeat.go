@@ -6,7 +6,7 @@ import (
 	"muster/offers/protocol"
 )
 
-// heartbeat tells the leader regularly that the agent lives.
+// heartbeat sends a heartbeat to the leader at the given interval.
 func (a *Agent) heartbeat(every time.Duration) {
 	a.link.After(every, func() {
 		a.link.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Heartbeat{Heartbeat: &protocol.Heartbeat{MarginOffsets: a.lessons.Load()}}})

@@ -12,17 +12,16 @@ import (
 	"muster/offers/resource"
 )
 
-// excesses are the agent as limitation.Watcher knows it: what runs, and may have more than it was allocated.
+// limitedContainers exposes the agent's running containers to limitation.Watcher.
 type excesses struct{ *Agent }
 
-// End ends at once what runs in a container, because it uses what it was not
-// allocated: a command task itself, an executor with all its tasks. The verdict is on disk
-// before the container is destroyed.
-// Mesos: src/slave/slave.cpp, Slave::executorTerminated, of a ContainerLimitation.
+// End immediately terminates a container that exceeds its allocation: either a command task, or an executor with all
+// its tasks. The verdict is checkpointed before the container is destroyed.
+// Mesos: src/slave/slave.cpp, Slave::executorTerminated, for a ContainerLimitation.
 func (a excesses) End(x limitation.Excess) {
 	c, known := a.work.ContainerAt(x.Container)
 	if !known {
-		return // it has ended
+		return // the container has already terminated
 	}
 	v := verdict.Verdict{State: mesos.TaskState_TASK_FAILED, Source: mesos.TaskStatus_SOURCE_AGENT,
 		Reason: x.Reason.Enum(), Message: x.Message, Limitation: x.Resources}
@@ -40,7 +39,7 @@ func (a excesses) End(x limitation.Excess) {
 	}
 }
 
-// Allotments are those of all that runs.
+// Allotments returns the disk allocations of all running containers.
 func (a excesses) Allotments() (all []*limitation.Allotment) {
 	for _, c := range a.work.Outermost() {
 		resources := slices.Clone(c.Executor.Info().GetResources())
@@ -54,8 +53,8 @@ func (a excesses) Allotments() (all []*limitation.Allotment) {
 	return all
 }
 
-// writes are the directories that a container's disk is for: its sandbox, and the scratch of
-// all that runs in it.
+// writableDirs returns the directories that count against a container's disk quota: its sandbox, and the scratch
+// directories of the container and of all containers nested in it.
 func (a excesses) writes(c workload.Container) []string {
 	ids := []isolate.ID{isolate.ID(c.Path)}
 	for _, t := range c.Executor.Sorted() {
@@ -64,14 +63,13 @@ func (a excesses) writes(c workload.Container) []string {
 	ids = append(ids, a.containers.Within(c.Path)...)
 	slices.Sort(ids)
 	dirs := []string{c.Directory}
-	for _, id := range slices.Compact(ids) { // a custom executor's tasks have its own
+	for _, id := range slices.Compact(ids) { // the tasks of a custom executor share its container ID
 		dirs = append(dirs, a.cfg.Disk.Scratch(id)...)
 	}
 	return dirs
 }
 
-// InHostNetwork are the running containers in the host's network, by ID, as
-// directories of the unified hierarchy.
+// InHostNetwork returns the cgroup v2 directory of each running container in the host's network, by container ID.
 func (a excesses) InHostNetwork() map[string]string {
 	out := map[string]string{}
 	for _, c := range a.work.Outermost() {
@@ -82,7 +80,7 @@ func (a excesses) InHostNetwork() map[string]string {
 	return out
 }
 
-// Ports are those that a container and all in it were allocated.
+// Ports returns the ports allocated to a container and its tasks.
 func (a excesses) Ports(container string) ([]resource.Range, bool) {
 	c, known := a.work.ContainerAt(container)
 	if !known {
@@ -94,8 +92,8 @@ func (a excesses) Ports(container string) ([]resource.Range, bool) {
 // Sweep removes old sandboxes.
 func (a excesses) Sweep(then func()) { a.collector.Sweep(then) }
 
-// SetDiskFull has the leader offer this agent to nobody while no task could start: it would be the emptiest
-// of all, and every framework's tasks would fail there one after the other.
+// SetDiskFull tells the leader to stop or resume offering this agent. An agent with a full disk cannot start tasks, so
+// it would be the emptiest agent, and every framework's tasks would be placed on it and fail.
 func (a excesses) SetDiskFull(full bool) {
 	if a.full == full {
 		return

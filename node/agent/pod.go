@@ -10,11 +10,10 @@ import (
 	"muster/offers/mesos"
 )
 
-// pod runs the tasks of a default executor, which the agent itself is: the
-// executor's container runs no command, but holds what its tasks share — network,
-// IPC, host name, limits — and each task has a container of its own nested in it.
-// Limits are those of executor and tasks together, and change as tasks come and go. Tasks of a group are taken up
-// and written down together or not at all, and started when none of them waits for resources any more.
+// pod implements the default executor inside the agent. The executor's container runs no command. It holds the network,
+// IPC namespace, host name and limits that its tasks share, and each task runs in a container nested in it. The limits
+// are the sum over the executor and its tasks, and change as tasks start and exit. A task group is admitted and
+// checkpointed atomically, and starts when none of its tasks is waiting for resources.
 // Mesos: src/launcher/default_executor.cpp.
 type pod struct {
 	a *Agent
@@ -44,8 +43,7 @@ func (p *pod) start() {
 	})
 }
 
-// deliver starts the tasks that wait for the executor's container, once that has room
-// for them.
+// deliver starts the tasks that are waiting for the executor's container, after resizing the container for them.
 func (p *pod) deliver() {
 	if !p.e.Running() || p.a.resizeExecutor(p.e, p.deliver) {
 		return
@@ -57,7 +55,8 @@ func (p *pod) deliver() {
 	}
 }
 
-// groupReady tells whether no other of t's group waits for resources, or has ended so that t ends, too.
+// groupReady reports whether t may start. It may not while another task in its group is being checkpointed or is
+// waiting for resources, or if one has terminated unsuccessfully.
 func (p *pod) groupReady(t *workload.Task) bool {
 	for _, o := range p.e.Group(t) {
 		if o.Phase == workload.Writing || o.Phase == workload.WaitingForResources || o.Phase == workload.Ended && o.State() != mesos.TaskState_TASK_FINISHED {
@@ -75,9 +74,9 @@ func (p *pod) Kill(t *workload.Task) {
 	commands{p.a}.Kill(t)
 }
 
-// TaskEnded removes t's container. A task that did not finish takes the others of its group
-// with it, as Mesos's default policy has it, but each within its own grace period, where Mesos gives all 3 s;
-// and the last one the executor.
+// TaskEnded destroys t's container. Unless t reached TASK_FINISHED, the other tasks in its group are killed, as in
+// Mesos's default policy. Each gets its own grace period, whereas Mesos gives them all 3 s. The executor exits with its
+// last task.
 func (p *pod) TaskEnded(t *workload.Task) {
 	p.a.destroy(t.Supervised(), t.Measured, t.Info().GetResources())
 	if t.State() != mesos.TaskState_TASK_FINISHED {
@@ -92,31 +91,31 @@ func (p *pod) TaskEnded(t *workload.Task) {
 	}
 }
 
-// stopIfIdle ends an executor without tasks.
+// stopIfIdle stops the executor if it has no live tasks, and reports whether it did.
 func (p *pod) stopIfIdle() bool {
 	if p.e.Live() {
 		return false
 	}
 	p.stop()
 	if p.e.State == workload.ExecutorStarting {
-		p.e.Cancel(errKilled) // it ends when that job has
+		p.e.Cancel(errKilled) // the executor exits when the start job returns
 	} else {
 		p.a.executorExited(p.e, isolate.Exit{})
 	}
 	return true
 }
 
-// stop has the executor take up no more tasks.
+// stop makes the executor reject new tasks.
 func (p *pod) stop() {
 	if p.e.Stop == nil {
 		p.e.Stop = &workload.ExecutorStop{}
 	}
 }
 
-// checkParentExit has then called, after the executor's exit if its container has ended, or does
-// right now: whatever is nested in it ends with it, and that is then the reason.
+// checkParentExit waits briefly for the pod's container to exit, handles the exit if there is one, and calls then.
+// Nested containers die with their parent, and in that case the parent's exit is the reason to report.
 func (p *pod) checkParentExit(then func()) {
-	const moment = 2 * time.Second // to see the end of it and of all in it on a busy machine
+	const moment = 2 * time.Second // long enough for a pod and its nested containers to exit on a busy machine
 	a, id := p.a, p.e.ContainerID()
 	a.loop.Spawn(func() {
 		ctx, cancel := context.WithTimeout(a.ctx, moment)
@@ -135,8 +134,8 @@ func (p *pod) Exited() {}
 
 func (p *pod) LeftByDaemon() bool { return false }
 
-// RecoverExecutor carries on with an executor of an earlier daemon. Its container is started,
-// which finds what was there; its tasks follow by themselves.
+// RecoverExecutor resumes an executor from a previous daemon. It starts the container again, which reattaches to it if
+// it exists. The tasks are recovered separately by RecoverTask.
 func (p *pod) RecoverExecutor(rebooted bool) {
 	switch {
 	case p.e.Exited():
@@ -163,14 +162,13 @@ func (p *pod) RecoverTask(t *workload.Task, _ bool) {
 	}
 	for _, o := range p.e.Group(t) {
 		if o.Phase == workload.Ended && o.State() != mesos.TaskState_TASK_FINISHED {
-			p.a.kill(t, workload.Kill{Grace: p.a.grace(t, nil), FailedGroupTask: o.Key.Task}) // the earlier daemon came no further
+			p.a.kill(t, workload.Kill{Grace: p.a.grace(t, nil), FailedGroupTask: o.Key.Task}) // the previous daemon died before killing t
 			return
 		}
 	}
 }
 
-// Shutdown ends all tasks, within the time that their executor has for it, and the
-// executor with them.
+// Shutdown kills all tasks within the executor's grace period, and then stops the executor.
 func (p *pod) Shutdown() {
 	p.stop()
 	most := p.a.work.GraceOf(p.e)
@@ -180,14 +178,14 @@ func (p *pod) Shutdown() {
 	p.stopIfIdle()
 }
 
-// Preempt ends all tasks, and the executor with them.
+// Preempt kills all tasks. The executor exits with the last one.
 func (p *pod) Preempt(why string) {
 	for _, t := range p.e.Sorted() {
 		p.a.kill(t, workload.Kill{Preempted: why})
 	}
 }
 
-// Message: there is no program that could read it.
+// Message drops the message, because a default executor has no process that could receive it.
 func (p *pod) Message([]byte) {
 	p.a.log.Debug("message to a default executor dropped", "framework_id", p.e.Framework.ID, "executor_id", p.e.ID)
 }

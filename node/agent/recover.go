@@ -16,10 +16,9 @@ import (
 	"muster/offers/mesos"
 )
 
-// recover takes up what the journal holds: tasks that ran are watched again,
-// those that were being started are started again, which finds the container
-// that an earlier agent made, and containers that no task owns are destroyed. After a reboot, which is another
-// boot ID, nothing is started again.
+// recover resumes from the journal. It reattaches to running tasks and destroys containers that belong to no task.
+// Tasks that were starting are started again, which reuses the container if the previous agent created it. After a
+// reboot, detected by a changed boot ID, no task is started again.
 func (a *Agent) recover() {
 	began, state := time.Now(), a.loaded
 	defer func() { a.counts.Recovery.Store(int64(time.Since(began))) }()
@@ -40,14 +39,14 @@ func (a *Agent) recover() {
 	a.resumeDrain()
 	a.operations.Next()
 	if state.Agent.GetBootId() != a.boot {
-		a.saveAgent() // after the verdicts on tasks of an earlier boot: none of them may be started again
+		a.saveAgent() // written after the terminal updates of the previous boot's tasks, so that none is restarted
 	}
 	if len(a.work.Frameworks) > 0 {
 		a.log.Info("tasks of an earlier agent taken up", "agent_id", a.work.AgentID, "tasks", len(a.work.Tasks), "rebooted", rebooted)
 	}
 }
 
-// restore rebuilds the tasks as they were last written.
+// restore rebuilds the frameworks, executors and tasks from the checkpointed state.
 func (a *Agent) restore(state *checkpoint.State) {
 	known := make(map[string]*workload.Framework, len(state.Frameworks))
 	for id, f := range state.Frameworks {
@@ -78,7 +77,7 @@ func (a *Agent) restore(state *checkpoint.State) {
 }
 
 func (a *Agent) restoredClaim(f *workload.Framework, resources []*mesos.Resource) *inventory.Claim {
-	c, _ := inventory.NewClaim(a.cfg.Dir, "", resources) // checked before it was launched
+	c, _ := inventory.NewClaim(a.cfg.Dir, "", resources) // validated before the launch
 	c.Leaving = f.Shutdown
 	return c
 }
@@ -113,7 +112,7 @@ func (a *Agent) destroyOrphans(ids []isolate.ID) {
 	a.clearVanished(ids)
 	owned := make(map[isolate.ID]bool, len(a.work.Tasks))
 	for _, t := range a.work.Tasks {
-		if !t.State().Terminal() { // how it ended is not on disk yet: its container tells
+		if !t.State().Terminal() { // the container is needed for its exit status until that is checkpointed
 			owned[t.ContainerID()] = true
 		}
 	}
@@ -123,7 +122,7 @@ func (a *Agent) destroyOrphans(ids []isolate.ID) {
 	for _, id := range a.containers.Live() {
 		owned[id] = true
 	}
-	for _, id := range slices.Backward(ids) { // what is nested comes after its parent
+	for _, id := range slices.Backward(ids) { // in reverse, so that nested containers precede their parents
 		if !owned[id] {
 			a.log.Info("container without a task is destroyed", "container_id", id)
 			a.destroy(supervise.Container{ID: id}, false, nil)
@@ -131,7 +130,7 @@ func (a *Agent) destroyOrphans(ids []isolate.ID) {
 	}
 }
 
-// recoverTask carries on with t where the earlier agent was.
+// recoverTask resumes t from its checkpointed state.
 func (a *Agent) recoverTask(t *workload.Task, rebooted bool) {
 	switch {
 	case t.Phase == workload.Ended:
@@ -144,7 +143,7 @@ func (a *Agent) recoverTask(t *workload.Task, rebooted bool) {
 	}
 }
 
-// rebooted ends t: no container outlives its kernel.
+// finishAfterReboot terminates a task whose container was lost in a reboot.
 func (a *Agent) rebooted(t *workload.Task) {
 	if t.Kill != nil {
 		a.end(t, t.Killed("The agent's machine was restarted while the task was being killed"))
@@ -153,7 +152,7 @@ func (a *Agent) rebooted(t *workload.Task) {
 	a.end(t, verdict.MachineRestarted())
 }
 
-// restart starts a task of which it is not known whether its container was.
+// restart starts a recovered task whose container may or may not have been created.
 func (a *Agent) restart(t *workload.Task) {
 	if !t.Was(mesos.TaskState_TASK_STARTING) {
 		a.report(t, a.work.Status(t, mesos.TaskState_TASK_STARTING, mesos.TaskStatus_SOURCE_EXECUTOR))
@@ -174,14 +173,14 @@ func (a *Agent) restart(t *workload.Task) {
 	a.advance(t)
 }
 
-// restartKilled finds out whether a task that was killed while it started has a
-// container: it may have been made after the kill was written.
+// restartKilled recovers a task that was killed while starting. It looks for the container, which may have been created
+// after the kill was checkpointed.
 func (a *Agent) restartKilled(t *workload.Task) {
 	a.take(t)
 	a.reattach(t)
 }
 
-// reattach watches a container of an earlier agent.
+// reattach resumes watching a container that a previous agent started.
 func (a *Agent) reattach(t *workload.Task) {
 	t.Enter(workload.Starting)
 	t.Cancel = func(error) {} // there is nothing to interrupt
@@ -190,7 +189,7 @@ func (a *Agent) reattach(t *workload.Task) {
 
 func (a *Agent) reattached(t *workload.Task, s isolate.Status, measured bool, err error) {
 	switch {
-	case t.Phase == workload.Ended: // with its executor, meanwhile
+	case t.Phase == workload.Ended: // the task terminated with its executor in the meantime
 	case err == nil:
 		a.attached(t, s, measured)
 	case errors.Is(err, isolate.ErrUnknownContainer) && t.Kill != nil && !t.Was(mesos.TaskState_TASK_RUNNING):
@@ -198,14 +197,14 @@ func (a *Agent) reattached(t *workload.Task, s isolate.Status, measured bool, er
 	case errors.Is(err, isolate.ErrUnknownContainer):
 		a.vanished(t, "its container was gone when the agent came back")
 	default:
-		// It may run: Wait tells in the end.
+		// The container may still be running. Wait will report its exit.
 		a.log.Warn("status of a container is not known", "container_id", t.ContainerID(), "err", err)
 		a.attached(t, s, measured)
 	}
 }
 
-// past is a time that an earlier daemon noted. If the clock has been set back since, it is
-// now: what has a grace period from then on must not get hours.
+// clampToNow converts a checkpointed timestamp to a time no later than now. If the clock was set back, a grace period
+// that starts at the timestamp could otherwise last for hours.
 func past(nanoseconds int64) time.Time {
 	at, now := time.Unix(0, nanoseconds), time.Now()
 	if at.After(now) {
@@ -214,7 +213,7 @@ func past(nanoseconds int64) time.Time {
 	return at
 }
 
-// restoreExecutor takes up an executor as it was last written.
+// restoreExecutor adds an executor from its checkpointed state.
 func (a *Agent) restoreExecutor(saved *checkpoint.Executor, known map[string]*workload.Framework) {
 	e := a.restoredExecutor(saved, known)
 	e.Advance(workload.ExecutorPersisted)

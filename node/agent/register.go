@@ -14,10 +14,10 @@ import (
 	"muster/offers/protocol"
 )
 
-// The leader says how often it wants to hear of the agent, between these, in seconds.
+// Bounds, in seconds, on the heartbeat interval that the leader requests.
 const minHeartbeat, maxHeartbeat = 0.1, 3600.
 
-// publishLink shows how the agent stands with the leader, and what it offers.
+// publishLink publishes the state of the leader link and the agent's current AgentInfo.
 func (a *Agent) publishLink() {
 	a.published.SetLink(a.link.Link, a.info())
 }
@@ -36,7 +36,7 @@ func (a *Agent) disconnected() {
 	a.publishLink()
 }
 
-// register announces the agent with all it holds.
+// register sends the leader a registration with the agent's resources, tasks, executors and operations.
 func (a *Agent) register() {
 	a.link.Stale = false
 	full := a.diskUnusable()
@@ -62,7 +62,7 @@ func (a *Agent) register() {
 		}
 	}
 	for _, t := range a.work.Sorted() {
-		if t.Done() { // on a dead disk its state is still that of before, and no update would follow
+		if t.Done() { // listed as ended, because on a dead disk its state is stale and no update would follow
 			m.Ended = append(m.Ended, &protocol.Reconcile_Task{FrameworkId: t.Launch.GetFrameworkId(), TaskId: t.Info().GetTaskId()})
 			continue
 		}
@@ -70,7 +70,7 @@ func (a *Agent) register() {
 		tell(t.Framework)
 	}
 	for _, e := range a.work.Executors() {
-		if e.State != workload.ExecutorExitReported { // one that has ended too: a leader that did not know it would swallow its FAILURE, which is told next
+		if e.State != workload.ExecutorExitReported { // includes exited executors: the leader ignores the exit of one it does not know
 			m.Executors = append(m.Executors, e.Info())
 			tell(e.Framework)
 		}
@@ -82,11 +82,11 @@ func (a *Agent) register() {
 	a.link.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: m}})
 }
 
-// maxRegister is the most that a registration says, in bytes. No link takes a message of any size,
-// and an agent that could not register would be lost with the tasks of all.
+// maxRegister is the maximum size of a registration in bytes. Links limit the message size, and an agent that could not
+// register would lose the tasks of all frameworks.
 const maxRegister = 32 << 20
 
-// shorten leaves out what a leader can do without, of the largest tasks and executors first.
+// trimRegistration strips nonessential fields from tasks and executors, largest first, until m fits in maxRegister.
 func shorten(m *protocol.Register) {
 	for most := maxRegister / 16; proto.Size(m) > maxRegister && most > 0; most /= 4 {
 		for i, t := range m.Tasks {
@@ -105,7 +105,7 @@ func shorten(m *protocol.Register) {
 	}
 }
 
-// info describes the agent as offers tell it.
+// info returns the AgentInfo that offers are based on.
 func (a *Agent) info() *mesos.AgentInfo {
 	info := &mesos.AgentInfo{
 		Hostname:   proto.String(a.cfg.Hostname),
@@ -120,14 +120,15 @@ func (a *Agent) info() *mesos.AgentInfo {
 	return info
 }
 
-// Capabilities are what agents can do, of what frameworks and leaders may ask them for.
+// Capabilities returns the Mesos agent capabilities that muster supports.
 func Capabilities() []*mesos.AgentInfo_Capability {
 	var cs []*mesos.AgentInfo_Capability
 	for _, c := range []mesos.AgentInfo_Capability_Type{
 		mesos.AgentInfo_Capability_MULTI_ROLE, mesos.AgentInfo_Capability_HIERARCHICAL_ROLE,
 		mesos.AgentInfo_Capability_RESERVATION_REFINEMENT, mesos.AgentInfo_Capability_TASK_RESOURCE_LIMITS, mesos.AgentInfo_Capability_AGENT_DRAINING,
 		mesos.AgentInfo_Capability_RESIZE_VOLUME, mesos.AgentInfo_Capability_AGENT_OPERATION_FEEDBACK,
-		// There is none; but clients look for it before they ask for feedback, as Mesos does.
+		// Resource providers are not supported, but clients check this capability before they request operation
+		// feedback, as Mesos does.
 		mesos.AgentInfo_Capability_RESOURCE_PROVIDER,
 	} {
 		cs = append(cs, &mesos.AgentInfo_Capability{Type: c.Enum()})
@@ -135,8 +136,8 @@ func Capabilities() []*mesos.AgentInfo_Capability {
 	return cs
 }
 
-// registered begins the exchange on this link: whatever the framework has not
-// acknowledged is sent again at once.
+// handleRegistered completes the registration on this link. It starts heartbeats and immediately resends all
+// unacknowledged updates.
 func (a *Agent) registered(m *protocol.Registered) {
 	if a.purging || !a.link.Connected {
 		return
@@ -158,9 +159,9 @@ func (a *Agent) registered(m *protocol.Registered) {
 	a.log.Info("registered", "agent_id", a.work.AgentID, "term", a.savedTerm, "tasks", len(a.work.Tasks))
 	a.publishLink()
 	if first {
-		// Bounded both ways, so that no figure makes the agent busy or mute.
+		// Clamp the interval, so that a bad value can neither flood the leader nor stop the heartbeats.
 		every := min(m.GetHeartbeatIntervalSeconds(), maxHeartbeat)
-		if !(every >= minHeartbeat) { // not a number is neither
+		if !(every >= minHeartbeat) { // also true for NaN
 			every = minHeartbeat
 		}
 		a.heartbeat(time.Duration(every * float64(time.Second)))
@@ -180,10 +181,10 @@ func (a *Agent) registered(m *protocol.Registered) {
 	}
 }
 
-// maxHistory is the most that is said of tasks that have ended, in bytes.
+// maxHistory is the maximum size in bytes of the completed tasks that are sent to the leader.
 const maxHistory = 1 << 20
 
-// history returns the tasks that ended here last, up to so many.
+// history returns the most recently completed tasks, at most limit of them.
 func (a *Agent) history(most int) *protocol.History {
 	h := &protocol.History{}
 	size := 0
@@ -197,8 +198,8 @@ func (a *Agent) history(most int) *protocol.History {
 	return h
 }
 
-// refused: the leader does not want this agent, for now or ever. One that was marked gone registers anew, as a new one, when
-// its last task has ended: its resources are really free by then.
+// handleRefused handles a temporary or permanent rejection by the leader. An agent that was marked gone kills its
+// tasks. It registers as a new agent after the last one has terminated, when its resources are really free.
 func (a *Agent) refused(m *protocol.Refused) {
 	a.link.Registered = false
 	a.link.Refused = m.GetMessage()
@@ -222,8 +223,8 @@ func (a *Agent) refused(m *protocol.Refused) {
 	a.purged()
 }
 
-// Abandon ends all tasks as if the leader had marked the agent gone: it has, but can tell
-// this node nothing any more.
+// Abandon kills all tasks as if the leader had reported the agent as gone. It is used when the agent has been marked
+// gone but the leader can no longer send messages to this node.
 func (a *Agent) Abandon(why string) {
 	a.loop.Post(func() {
 		if a.work.AgentID != "" && !a.purging {
@@ -232,7 +233,8 @@ func (a *Agent) Abandon(why string) {
 	})
 }
 
-// purged forgets the agent's ID when its last task and executor have ended.
+// finishPurgeIfDone discards the ID of an agent that was marked gone, once its last task and executor have been
+// removed. The agent then registers again.
 func (a *Agent) purged() {
 	if !a.purging || len(a.work.Frameworks) > 0 {
 		return

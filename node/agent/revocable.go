@@ -10,22 +10,22 @@ import (
 	"muster/offers/resource"
 )
 
-// AwaitRecovery returns when Run has taken up what an earlier agent left.
+// AwaitRecovery blocks until Run has recovered the state of the previous agent.
 func (a *Agent) AwaitRecovery(ctx context.Context) error {
 	_, err := loop.Ask(ctx, a.loop, func(answer func(struct{}, error)) { answer(struct{}{}, nil) })
 	return err
 }
 
-// Frozen is where it is noted which containers are frozen.
+// Frozen returns the record of which containers are frozen.
 func (a *Agent) Frozen() *checks.Frozen { return &a.frozen }
 
-// ShareLessons has the leader told, with the next heartbeat, what this node learned of its predictions.
+// ShareLessons sets the prediction margins learned on this node. They are sent with the next heartbeat.
 func (a *Agent) ShareLessons(l *protocol.Lessons) { a.lessons.Store(l) }
 
-// OthersLessons are what the leader said last that all other nodes learned; nil if nothing.
+// OthersLessons returns the prediction margins learned on all other nodes, as last received from the leader, or nil.
 func (a *Agent) OthersLessons() *protocol.Lessons { return a.others.Load() }
 
-// SetRevocable makes total what the agent offers as revocable, and tells the leader.
+// SetRevocable sets the total of revocable resources that the agent offers, and notifies the leader.
 func (a *Agent) SetRevocable(total resource.Set) { a.loop.Post(func() { a.setRevocable(total) }) }
 
 func (a *Agent) setRevocable(pool resource.Set) {
@@ -42,7 +42,7 @@ func (a *Agent) setRevocable(pool resource.Set) {
 	}
 }
 
-// Evict ends a revocable task, or an executor that is, because others need what it borrowed.
+// Evict kills the revocable task or executor in the given container to reclaim its resources.
 func (a *Agent) Evict(containerID, why string) {
 	a.loop.Post(func() {
 		for _, e := range a.work.Executors() {

@@ -12,7 +12,7 @@ import (
 	"muster/node/agent/state"
 )
 
-// State returns what the agent is and has now. It costs its owner nothing.
+// State returns a snapshot of the agent's state. It does not involve the event loop.
 func (a *Agent) State() *state.Agent {
 	s := a.published.Read()
 	s.Incarnation, s.Started, s.Term, s.Counts, s.Disks = a.incarnation, a.started, a.term.Load(), a.counts.Read(), a.watcher.DiskUses()
@@ -21,10 +21,10 @@ func (a *Agent) State() *state.Agent {
 	return s
 }
 
-// ErrNoSandbox: no such sandbox is known.
+// ErrNoSandbox means that the requested sandbox is unknown.
 var ErrNoSandbox = errors.New("unknown sandbox")
 
-// SandboxUser returns who an executor runs as, or ran; "" if none is known.
+// SandboxUser returns the user that an executor runs or ran as, or "" if the executor is unknown.
 func (a *Agent) SandboxUser(framework, executor string) string {
 	s := a.published.Read()
 	for _, e := range slices.Concat(s.Executors, s.Ended) {
@@ -53,7 +53,7 @@ func (a *Agent) Sandbox(framework, executor, run string) (string, error) {
 	return found, nil
 }
 
-// place returns the container at path of a task or an executor.
+// findContainer returns the task or executor container with the given path.
 func (a *Agent) place(path string) (apicontainer.Place, bool) {
 	c, known := a.work.ContainerAt(path)
 	return apicontainer.Place{ID: isolate.ID(path), Directory: c.Directory, User: c.User, Volumes: c.Volumes, Running: c.Running, Ended: c.Ended}, known

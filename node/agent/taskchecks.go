@@ -8,12 +8,12 @@ import (
 	"muster/offers/mesos"
 )
 
-// maxUntold is how many updates of a task may wait for their acknowledgement until
-// what its checks see is not told any more, but kept: what they saw last is told when
-// the framework is back. A task that changes every second must not fill the disk.
+// maxPendingCheckUpdates is the number of unacknowledged updates at which a task stops reporting check results. The
+// latest result is reported when the framework acknowledges again. The limit keeps a flapping task from filling the
+// disk.
 const maxUntold = 16
 
-// beginChecks has t's container probed until it ends or is killed, and kills it if its health checks say so.
+// beginChecks runs t's checks until the task exits or is killed. It kills the task if a health check fails too often.
 func (a *Agent) beginChecks(t *workload.Task, resumed bool) {
 	id, container := t.ContainerID(), t.Container
 	if !t.Executor.AgentManaged() {
@@ -57,7 +57,7 @@ func infoForExecutor(t *workload.Task) *mesos.TaskInfo {
 	return info
 }
 
-// tellChecks sends what is known from t's checks, or keeps it for later.
+// reportChecks sends a status update with t's check results, or defers it if too many updates are unacknowledged.
 func (a *Agent) tellChecks(t *workload.Task, reason mesos.TaskStatus_Reason) {
 	if len(t.Updates)-t.Acked >= maxUntold {
 		t.Checks.Owed = reason.Enum()
@@ -75,7 +75,7 @@ func (a *Agent) tellChecks(t *workload.Task, reason mesos.TaskStatus_Reason) {
 	a.report(t, s)
 }
 
-// tellOwed sends what t's checks saw while too much was not acknowledged.
+// reportDeferredChecks sends the check results that reportChecks deferred, if any.
 func (a *Agent) tellOwed(t *workload.Task) {
 	if t.Checks.Owed != nil && t.Phase == workload.Running && t.Kill == nil {
 		a.tellChecks(t, *t.Checks.Owed)

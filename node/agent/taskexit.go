@@ -13,7 +13,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// end decides how t ended. Its container is destroyed once that is on disk.
+// finishTask releases t's resources and reports its terminal status. The container is destroyed after the status has
+// been checkpointed.
 func (a *Agent) end(t *workload.Task, v verdict.Verdict) {
 	if t.Phase == workload.Ended {
 		return
@@ -39,7 +40,7 @@ func (a *Agent) end(t *workload.Task, v verdict.Verdict) {
 	a.admitWaiting()
 }
 
-// neverStarted ends a task that was killed before its container ran.
+// neverStarted finishes a task that was killed before its container started.
 func (a *Agent) neverStarted(t *workload.Task) {
 	if t.Kill.Preempted != "" {
 		a.end(t, verdict.Preempted(t.Framework.Info, t.Kill.Preempted))
@@ -49,7 +50,7 @@ func (a *Agent) neverStarted(t *workload.Task) {
 		"Task was killed before it started"))
 }
 
-// watch waits for the end of t's container, however long it takes.
+// watch waits in the background, without a timeout, for t's container to exit.
 func (a *Agent) watch(t *workload.Task) {
 	a.supervisor.AwaitExit(t.ContainerID(), func(exit isolate.Exit, err error) {
 		if err != nil {
@@ -64,7 +65,7 @@ func (a *Agent) watch(t *workload.Task) {
 	})
 }
 
-// exited: t's container has ended.
+// exited finishes t with a status based on how its container exited.
 func (a *Agent) exited(t *workload.Task, exit isolate.Exit) {
 	if t.Kill != nil {
 		a.end(t, t.Killed(spec.Describe(exit)))
@@ -73,7 +74,7 @@ func (a *Agent) exited(t *workload.Task, exit isolate.Exit) {
 	a.end(t, verdict.OfExit(t.Info(), !t.Executor.IsCommandTask(), exit))
 }
 
-// vanished: nobody can tell any more how t's container ended.
+// containerLost finishes a task whose exit status can no longer be determined.
 func (a *Agent) vanished(t *workload.Task, why string) {
 	if t.Kill != nil {
 		a.end(t, t.Killed("Command was killed"))
@@ -83,8 +84,8 @@ func (a *Agent) vanished(t *workload.Task, why string) {
 		"Exit status of the command is lost: "+why))
 }
 
-// destroy removes what is left of a container, and tries until it succeeds. Until then the
-// container keeps of its resources what retain says.
+// destroy destroys a container in the background, retrying until it succeeds. After a failed attempt, the container's
+// resources are withheld from offers; see retainResources.
 func (a *Agent) destroy(c supervise.Container, measured bool, has []*mesos.Resource) {
 	a.frozen.Set(string(c.ID), false)
 	a.supervisor.Destroy(c, measured, func(err error) {
@@ -96,7 +97,7 @@ func (a *Agent) destroy(c supervise.Container, measured bool, has []*mesos.Resou
 	})
 }
 
-// remove lets go of a task that needs nothing more.
+// removeTask deletes a terminated task that has nothing left to report.
 func (a *Agent) remove(t *workload.Task) {
 	if a.work.Tasks[t.Key] != t {
 		return

@@ -17,7 +17,7 @@ import (
 	"muster/offers/protocol"
 )
 
-// killTask ends a task as a framework asks.
+// killTask handles a kill request. An unknown task is reconciled instead.
 func (a *Agent) killTask(m *protocol.KillTask) {
 	key := checkpoint.Key{Framework: m.GetFrameworkId().GetValue(), Task: m.GetTaskId().GetValue()}
 	t := a.work.Tasks[key]
@@ -28,7 +28,7 @@ func (a *Agent) killTask(m *protocol.KillTask) {
 	a.kill(t, workload.Kill{Grace: a.grace(t, m.GetKillPolicy()), Policy: m.GetKillPolicy(), Operator: m.Operator})
 }
 
-// grace is how long t has from SIGTERM to SIGKILL.
+// gracePeriod returns the time between SIGTERM and SIGKILL for t.
 func (a *Agent) grace(t *workload.Task, override *mesos.KillPolicy) time.Duration {
 	for _, policy := range []*mesos.KillPolicy{override, t.Info().GetKillPolicy()} {
 		if g := policy.GetGracePeriod(); g != nil {
@@ -38,8 +38,8 @@ func (a *Agent) grace(t *workload.Task, override *mesos.KillPolicy) time.Duratio
 	return a.cfg.KillGrace
 }
 
-// shutdownDelay is how long t works on after it was decided that it is to end. Only who needs its place at once,
-// or can do without its answers, does not wait.
+// shutdownDelay returns how long t keeps running between the kill decision and SIGTERM. There is no delay if the task's
+// resources are needed immediately, if it is unhealthy or out of time, or if a custom executor runs it.
 func (a *Agent) shutdownDelay(t *workload.Task, k *workload.Kill) time.Duration {
 	if k.Grace == 0 || k.Completion || k.Preempted != "" || k.Unhealthy != "" || !t.Executor.AgentManaged() {
 		return 0
@@ -47,9 +47,9 @@ func (a *Agent) shutdownDelay(t *workload.Task, k *workload.Kill) time.Duration 
 	return max(time.Duration(t.Info().GetKillPolicy().GetShutdownDelay().GetNanoseconds()), 0)
 }
 
-// kill ends t, whatever it is doing: by SIGTERM to all its processes, after the grace period SIGKILL, ten seconds later
-// removal, and a minute after SIGKILL it is given up, and keeps what it has. Killed again, it can only get less time, unless
-// that is for its executor to decide.
+// kill kills t in any phase. All its processes get SIGTERM, and SIGKILL after the grace period. Ten seconds after
+// SIGKILL the container is destroyed. A minute after SIGKILL the agent stops waiting and withholds the container's
+// resources. A repeated kill can only shorten the grace period, except that a custom executor decides this itself.
 func (a *Agent) kill(t *workload.Task, k workload.Kill) {
 	if t.Phase == workload.Ended || a.work.Tasks[t.Key] != t {
 		return
@@ -67,7 +67,7 @@ func (a *Agent) kill(t *workload.Task, k workload.Kill) {
 	a.persistKill(t, a.journal.Urge)
 }
 
-// persistKill writes down that t is to end as t.Kill says, and sees to it.
+// persistKill checkpoints t.Kill with the given write function and then carries out the kill.
 func (a *Agent) persistKill(t *workload.Task, write func(func(error), ...*checkpoint.Record)) {
 	k := t.Kill
 	record := &checkpoint.Record{Record: &checkpoint.Record_Kill{Kill: &checkpoint.Kill{
@@ -75,8 +75,8 @@ func (a *Agent) persistKill(t *workload.Task, write func(func(error), ...*checkp
 		TimeNanoseconds: proto.Int64(k.At.UnixNano()), GraceNanoseconds: proto.Int64(int64(k.Grace)),
 		CompletionTime: proto.Bool(k.Completion), Preempted: &k.Preempted, Unhealthy: &k.Unhealthy, KillPolicy: k.Policy, Operator: k.Operator,
 	}}}
-	// Without the record a restarted agent would call the task failed, not killed.
-	// A disk that takes no writes, or hangs, must not keep a task alive, so the kill goes on either way.
+	// Without the record, a restarted agent would report the task as failed instead of killed. A failing or hanging
+	// disk must not keep a task alive, so the kill proceeds even if the write does not succeed.
 	goOn := sync.OnceFunc(func() { a.continueKill(t) })
 	hangs := a.loop.After(deadAfter, goOn)
 	write(func(err error) {
@@ -88,7 +88,7 @@ func (a *Agent) persistKill(t *workload.Task, write func(func(error), ...*checkp
 	}, record)
 }
 
-// continueKill begins the kill of t where it is by now.
+// continueKill carries out a kill according to t's current phase.
 func (a *Agent) continueKill(t *workload.Task) {
 	crash.At(crash.KillWritten)
 	switch t.Phase {
@@ -102,7 +102,7 @@ func (a *Agent) continueKill(t *workload.Task) {
 
 var errKilled = errors.New("task was killed")
 
-// beginKill tells the framework that t ends, and sees to it.
+// beginKill reports TASK_KILLING where applicable and schedules the signals.
 func (a *Agent) beginKill(t *workload.Task) {
 	if t.Kill.Begun || t.Phase != workload.Running {
 		return
@@ -114,7 +114,7 @@ func (a *Agent) beginKill(t *workload.Task) {
 	a.schedule(t)
 }
 
-// schedule asks t's container to end when its delay is over, and has it ended by force when its time is up.
+// scheduleKill sends SIGTERM to t's container after the shutdown delay, and SIGKILL after the grace period.
 func (a *Agent) schedule(t *workload.Task) {
 	k := t.Kill
 	k.Stop()
@@ -132,8 +132,8 @@ func (a *Agent) schedule(t *workload.Task) {
 	k.Timer = a.loop.After(max(time.Until(k.At.Add(k.Grace)), 0), func() { a.killNow(t) })
 }
 
-// shortenGrace shortens the time t has left. A custom executor hears each kill: the first may
-// not have reached it, and it knows best what another one means.
+// shortenGrace applies a repeated kill if it has a shorter grace period. A custom executor receives every kill, because
+// it may have missed the first one and it decides what a repeated kill means.
 // Mesos: src/launcher/executor.cpp, CommandExecutor::kill; src/slave/slave.cpp, Slave::killTask.
 func (a *Agent) shortenGrace(t *workload.Task, k workload.Kill) {
 	if t.Executor.AgentManaged() && k.Grace >= t.Kill.Grace {
@@ -143,10 +143,10 @@ func (a *Agent) shortenGrace(t *workload.Task, k workload.Kill) {
 	if now := time.Now(); t.Kill.At.After(now) {
 		t.Kill.At = now
 	}
-	a.persistKill(t, a.journal.Try) // kills can be repeated without end, and must not use up what is set aside
+	a.persistKill(t, a.journal.Try) // repeated kills must not use up the journal's reserved space
 }
 
-// killNow ends t's container by force.
+// killNow kills t's container with SIGKILL.
 func (a *Agent) killNow(t *workload.Task) {
 	if t.Phase != workload.Running {
 		return

@@ -20,15 +20,15 @@ import (
 	"muster/offers/mesos"
 )
 
-// launch checkpoints tasks of one executor, together, and has them started. What is on disk before anything
-// starts is never run twice: the driver runs a container once per ID.
+// launch checkpoints tasks of one executor in a single write and then starts them. A task never runs twice, because its
+// container ID is on disk before the start and the driver runs each container ID only once.
 func (a *Agent) launch(tasks []*workload.Task) {
 	f, e, now := tasks[0].Framework, tasks[0].Executor, time.Now()
 	records := []*checkpoint.Record{{Record: &checkpoint.Record_Framework{Framework: f.Info}}}
 	if !e.IsCommandTask() && f.Executors[e.ID] != e {
 		a.placeExecutor(e, now)
 	}
-	if !e.IsCommandTask() && e.State == workload.ExecutorNew { // again, where what it was to be written with may fail
+	if !e.IsCommandTask() && e.State == workload.ExecutorNew { // repeated until persisted, because an earlier write may fail
 		records = append(records, &checkpoint.Record{Record: &checkpoint.Record_ExecutorLaunch{ExecutorLaunch: e.Launch}})
 	}
 	for _, t := range tasks {
@@ -52,7 +52,7 @@ func (a *Agent) launch(tasks []*workload.Task) {
 	}, records...)
 }
 
-// placeExecutor gives a new executor its container and sandbox.
+// placeExecutor assigns a new executor its container ID, sandbox and token, and adds it to the agent.
 func (a *Agent) placeExecutor(e *workload.Executor, now time.Time) {
 	e.Launch.ContainerId = proto.String(uuid.NewString())
 	e.Launch.Directory = proto.String(a.sandboxDir(e, e.Launch.GetContainerId()))
@@ -61,14 +61,14 @@ func (a *Agent) placeExecutor(e *workload.Executor, now time.Time) {
 	a.published.PutExecutor(e.Key(), e.View())
 }
 
-// placeTask says where t runs: a command task in a container of its own.
+// placeTask assigns t its container ID and sandbox. A command task gets a top-level container.
 func (a *Agent) placeTask(t *workload.Task, now time.Time) {
 	t.Launch.TimeNanoseconds = proto.Int64(now.UnixNano())
 	e, id := t.Executor, uuid.NewString()
 	switch {
 	case e.IsCommandTask():
 		t.Launch.ContainerId, t.Launch.Directory = &id, proto.String(a.sandboxDir(e, id))
-	case e.AgentManaged(): // a container nested in that of its executor
+	case e.AgentManaged(): // a pod's task is nested in the executor's container
 		t.Launch.ContainerId = proto.String(e.Launch.GetContainerId() + "." + id)
 		t.Launch.Directory = proto.String(sandbox.Nested(e.Launch.GetDirectory(), id))
 	default:
@@ -76,7 +76,7 @@ func (a *Agent) placeTask(t *workload.Task, now time.Time) {
 	}
 }
 
-// claimOrWait claims t's resources, or has it wait for them.
+// claimOrWait claims t's resources if they are free, and otherwise adds t to the waiting list.
 func (a *Agent) claimOrWait(t *workload.Task) {
 	if a.fits(t) {
 		a.take(t)
@@ -85,16 +85,16 @@ func (a *Agent) claimOrWait(t *workload.Task) {
 	a.waiting = append(a.waiting, t)
 }
 
-// launched: t's launch is on disk, or cannot be written.
+// launched continues t's launch after the journal write, or rejects t if the write failed.
 func (a *Agent) launched(t *workload.Task, err error) {
-	if t.Phase == workload.Ended { // with its executor, meanwhile
-		if t.Executor.AgentManaged() { // what is told of it begins with STARTING
+	if t.Phase == workload.Ended { // the task terminated with its executor in the meantime
+		if t.Executor.AgentManaged() { // its updates must still begin with STARTING
 			a.written(t, t.Updates[0])
 		}
 		return
 	}
 	if err != nil {
-		t.Delivery.Stop() // while the disk hung STARTING may have been told
+		t.Delivery.Stop() // STARTING may have been sent while the disk was hanging
 		t.Updates, t.Acked, t.Delivery = nil, 0, leader.Delivery{}
 		a.removeWaiting(t)
 		a.refuse(t, &refusal{verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED,
@@ -109,7 +109,7 @@ func (a *Agent) launched(t *workload.Task, err error) {
 	a.advance(t)
 }
 
-// advance starts t unless it must wait or was killed meanwhile.
+// startOrWait starts t, unless it has been killed or must wait for resources.
 func (a *Agent) advance(t *workload.Task) {
 	switch {
 	case t.Kill != nil:
@@ -129,7 +129,7 @@ func (a *Agent) admitWaiting() {
 	waiting := a.waiting
 	a.waiting = nil
 	for _, t := range waiting {
-		if t.Phase == workload.Ended || a.failIfImpossible(t) { // one before it may have taken it along
+		if t.Phase == workload.Ended || a.failIfImpossible(t) { // an earlier task in this loop may have terminated it
 			continue
 		}
 		if a.claimOrWait(t); t.Claim.Taken() && t.Phase == workload.WaitingForResources {
@@ -138,15 +138,15 @@ func (a *Agent) admitWaiting() {
 	}
 }
 
-// failIfImpossible ends a task that waits for what will not be: the operation that was to make
-// it has failed. It reports false while there is hope.
+// failIfImpossible drops a task that is waiting for resources that will never exist, because the operation that should
+// have created them failed. It returns false if the task can still get its resources.
 func (a *Agent) failIfImpossible(t *workload.Task) bool {
 	needs := t.Claim.All.Add(t.Executor.Claim.All)
 	switch {
 	case a.inventory.Has(needs):
 		return false
 	case t.Phase == workload.Writing:
-		a.waiting = append(a.waiting, t) // its turn comes when it is written
+		a.waiting = append(a.waiting, t) // checked again after its launch is checkpointed
 		return true
 	}
 	a.end(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_INVALID_OFFERS,
@@ -163,8 +163,7 @@ func (a *Agent) removeWaiting(t *workload.Task) {
 	}
 }
 
-// start has t's container started. Done again for a container that exists, it
-// finds it.
+// start starts t's container in a job. If the container already exists, it reattaches to it.
 func (a *Agent) start(t *workload.Task) {
 	t.Enter(workload.Starting)
 	prepare := a.prepare(t.Launch.GetUser(), a.ownVolumes(t))
@@ -179,7 +178,8 @@ func (a *Agent) start(t *workload.Task) {
 	}, func(s isolate.Status, measured bool, err error) { a.startDone(t, s, measured, err) })
 }
 
-// prepare returns what is done as a job before a container starts that has its user's volumes own.
+// prepare returns the function that the start job runs before it starts a container. The function creates the sandbox
+// and applies volume quotas. own lists the volumes to chown to the container's user.
 func (a *Agent) prepare(user string, own []volume.Volume) func(*isolate.Spec) error {
 	return func(spec *isolate.Spec) error {
 		if err := a.sandboxes.Make(*spec, a.owner(spec.Container, user)); err != nil {
@@ -191,12 +191,12 @@ func (a *Agent) prepare(user string, own []volume.Volume) func(*isolate.Spec) er
 	}
 }
 
-// thawing is how long a task waits at a time for its pod, which stands still for others.
+// frozenPodRetry is the delay before a task's start is retried while its pod is frozen.
 const thawing = 5 * time.Second
 
-// startDone: t's container was started, or cannot be.
+// startDone handles the result of starting t's container.
 func (a *Agent) startDone(t *workload.Task, s isolate.Status, measured bool, err error) {
-	if t.Phase == workload.Ended { // with its executor, meanwhile
+	if t.Phase == workload.Ended { // the task terminated with its executor in the meantime
 		a.destroy(t.Supervised(), measured, t.Info().GetResources())
 		return
 	}
@@ -218,7 +218,8 @@ func (a *Agent) startDone(t *workload.Task, s isolate.Status, measured bool, err
 	a.attached(t, s, measured)
 }
 
-// attached: t's container is known to run, or to have run.
+// attached is called once t's container is known to have started. It reports TASK_RUNNING and starts t's checks, or
+// continues a pending kill.
 func (a *Agent) attached(t *workload.Task, s isolate.Status, measured bool) {
 	t.Enter(workload.Running)
 	t.Container, t.Measured = s, measured
@@ -239,7 +240,7 @@ func (a *Agent) attached(t *workload.Task, s isolate.Status, measured bool) {
 	a.beginChecks(t, resumed)
 }
 
-// limitTime ends t when it has run for max_completion_time.
+// startCompletionTimer kills t when it has run for max_completion_time.
 func (a *Agent) limitTime(t *workload.Task) {
 	if t.Info().GetMaxCompletionTime().GetNanoseconds() <= 0 {
 		return // 0 is no limit. Mesos: src/launcher/executor.cpp, CommandExecutor::launch.
@@ -252,8 +253,8 @@ func (a *Agent) limitTime(t *workload.Task) {
 	t.Limit = a.loop.After(max(left, 0), func() { a.kill(t, workload.Kill{Completion: true}) })
 }
 
-// owner is to whom a container's sandbox is given before it starts: "" if
-// only its image may know its user.
+// sandboxOwner returns the user who owns a container's sandbox before the start. It returns "" if the user is unknown
+// on the host and may exist only in the container's image.
 func (a *Agent) owner(c *mesos.ContainerInfo, user string) string {
 	if supervise.HasImage(c) {
 		if _, _, err := a.cfg.lookup(user); err != nil {

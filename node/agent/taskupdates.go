@@ -11,11 +11,12 @@ import (
 	"muster/offers/protocol"
 )
 
-// report checkpoints a status update of t and has it sent when its turn comes: when the acknowledgement of the
-// one before is on disk, and again until its own is. What readers and the leader hear of t is on disk, never more.
+// report checkpoints a status update of t and queues it. The update is sent after the acknowledgement of the previous
+// one has been checkpointed, and is resent until it is acknowledged. API readers and the leader see only updates that
+// are on disk, unless the disk is dead.
 func (a *Agent) report(t *workload.Task, s *mesos.TaskStatus) { a.reportThen(t, s, nil) }
 
-// reportThen calls then, if it is not nil, when s is on disk.
+// reportThen is like report, but also calls then, if it is not nil, after s has been checkpointed.
 func (a *Agent) reportThen(t *workload.Task, s *mesos.TaskStatus, then func()) {
 	a.drainedStatus(t, s)
 	u := &workload.Update{Status: s, Then: then}
@@ -30,20 +31,20 @@ func (a *Agent) reportThen(t *workload.Task, s *mesos.TaskStatus, then func()) {
 	}
 }
 
-// durable returns what the journal calls when u is on disk.
+// onUpdatePersisted returns the callback for the journal write of u.
 func (a *Agent) durable(t *workload.Task, u *workload.Update) func(error) {
 	return func(err error) {
 		if err == nil {
 			a.loop.Post(func() { a.written(t, u) })
 			return
 		}
-		// Only a stopping agent, or a record that no journal can hold, comes here.
+		// This happens only if the agent is stopping or the record can never be written.
 		a.log.Error("status update not checkpointed", "framework_id", t.Key.Framework, "task_id", t.Key.Task,
 			"state", u.Status.GetState().String(), "err", err)
 	}
 }
 
-// written: u is on disk and may be told.
+// updatePersisted marks u as durable, publishes it, and sends it if it is next in the queue.
 func (a *Agent) written(t *workload.Task, u *workload.Update) {
 	u.Durable = true
 	state := u.Status.GetState()
@@ -62,8 +63,8 @@ func (a *Agent) written(t *workload.Task, u *workload.Update) {
 	if u.Then != nil {
 		u.Then()
 	}
-	// Where nobody has acknowledged for long, the next repetition may be minutes away; the
-	// resources of a task that has ended need not wait for it.
+	// After a long time without acknowledgements, the next retry may be minutes away. Resend now if the task has
+	// terminated, so that the leader can free its resources.
 	away := a.link.Unheard(&t.Delivery)
 	if t.Acked < len(t.Updates) && (t.Updates[t.Acked] == u || state.Terminal() && away) {
 		a.deliver(t)
@@ -71,7 +72,7 @@ func (a *Agent) written(t *workload.Task, u *workload.Update) {
 	a.settleTask(t)
 }
 
-// deliver sends the oldest unacknowledged update, and again until it is acknowledged.
+// deliver sends the oldest unacknowledged update, and resends it until it is acknowledged.
 func (a *Agent) deliver(t *workload.Task) {
 	if !a.link.Registered || t.Delivery.Acknowledged || t.Acked == len(t.Updates) || !a.tellable(t.Updates[t.Acked]) {
 		return
@@ -92,13 +93,13 @@ func (a *Agent) deliver(t *workload.Task) {
 	})
 }
 
-// resend begins the delivery of t's oldest update anew.
+// resend resets the retry backoff and sends t's oldest unacknowledged update.
 func (a *Agent) resend(t *workload.Task) {
 	t.Delivery.Restart()
 	a.deliver(t)
 }
 
-// acknowledge ends the delivery of an update and begins that of the next.
+// acknowledge handles the acknowledgement of an update. The next update is sent after it has been checkpointed.
 func (a *Agent) acknowledge(m *protocol.Acknowledge) {
 	t := a.work.Tasks[checkpoint.Key{Framework: m.GetFrameworkId().GetValue(), Task: m.GetTaskId().GetValue()}]
 	if t == nil || t.Delivery.Acknowledged || t.Acked == len(t.Updates) {
@@ -119,7 +120,7 @@ func (a *Agent) acknowledge(m *protocol.Acknowledge) {
 	}
 	t.Delivery.Acknowledged = true
 	a.journal.Append(a.loop.Then(func() {
-		if t.Acked < len(t.Updates) && t.Updates[t.Acked] == u { // else it was, before it was on disk
+		if t.Acked < len(t.Updates) && t.Updates[t.Acked] == u { // otherwise advanceWithoutCheckpoint has handled it
 			a.acknowledged(t)
 		}
 	}), &checkpoint.Record{Record: &checkpoint.Record_Acknowledged{Acknowledged: &checkpoint.Acknowledged{
@@ -130,12 +131,12 @@ func (a *Agent) acknowledge(m *protocol.Acknowledge) {
 	}
 }
 
-// tellable: an update is on disk before it is sent, while the disk lives.
+// canSend reports whether u may be sent. An update must be checkpointed first, unless the disk is dead.
 func (a *Agent) tellable(u *workload.Update) bool { return u.Durable || a.dead }
 
 func (a *Agent) acknowledged(t *workload.Task) {
 	if a.work.Tasks[t.Key] != t {
-		return // it was forgotten meanwhile
+		return // the task was removed in the meantime
 	}
 	state := t.Updates[t.Acked].Status.GetState()
 	t.Acked++
@@ -151,7 +152,8 @@ func (a *Agent) acknowledged(t *workload.Task) {
 	a.deliver(t)
 }
 
-// settle lets go of ended tasks whose updates nobody will acknowledge.
+// removeAbandonedTasks removes terminated tasks whose updates will never be acknowledged, because their framework was
+// removed or the agent was marked gone.
 func (a *Agent) settle() {
 	for _, t := range a.work.Sorted() {
 		a.settleTask(t)
@@ -171,8 +173,8 @@ func (a *Agent) settleTask(t *workload.Task) {
 	a.remove(t)
 }
 
-// reconcile says which of the asked-for tasks are unknown here, and sends what
-// is unacknowledged of the others once more.
+// reconcile reports which of the given tasks are unknown to this agent, and resends the pending update of each known
+// one.
 func (a *Agent) reconcile(tasks []*protocol.Reconcile_Task) {
 	var unknown []*protocol.Reconcile_Task
 	for _, asked := range tasks {

@@ -2,7 +2,7 @@ package agent
 
 import "fmt"
 
-// fence refuses what a deposed leader says.
+// checkTerm returns ErrStaleTerm if term is lower than the highest term seen. Otherwise it records term as the highest.
 func (a *Agent) fence(term uint64) error {
 	for {
 		seen := a.term.Load()
@@ -15,7 +15,7 @@ func (a *Agent) fence(term uint64) error {
 	}
 }
 
-// saveTerm checkpoints the highest term. Launches are written after it.
+// saveTerm checkpoints the highest term seen, so that it precedes that term's launches in the journal.
 func (a *Agent) saveTerm() {
 	if a.term.Load() > a.savedTerm {
 		a.saveAgent()

@@ -13,16 +13,16 @@ import (
 	"muster/offers/resource"
 )
 
-// retain keeps what a container has that cannot be destroyed until it is, also by a later
-// agent: nobody else can have it, nor is offered it. Of one that was given up, that is written down, and the leader told, before its task
-// is told to have ended.
+// retainResources withholds the resources of a container that cannot be destroyed, until it is destroyed. The record
+// survives an agent restart. For a container that survived SIGKILL, the record is written and the leader is notified
+// before the task's terminal update, so the resources are never offered in between.
 func (a *Agent) retain(id isolate.ID, resources []*mesos.Resource, why error) {
 	if left, known := a.inventory.Retain(id, resources, why); !known {
 		a.setLeftover(id, left)
 	}
 }
 
-// clearLeftover: nothing is left of a container.
+// clearLeftover releases the withheld resources of a container that no longer exists.
 func (a *Agent) clearLeftover(id isolate.ID) {
 	if slices.Contains(a.inventory.Leftovers(), id) {
 		a.setLeftover(id, inventory.Leftover{})
@@ -37,7 +37,7 @@ func (a *Agent) setLeftover(id isolate.ID, left inventory.Leftover) {
 	a.admitWaiting()
 }
 
-// offerable is what the agent has but for what is left with containers.
+// offerable returns the agent's resources minus those withheld for leftover containers. A retired agent offers none.
 func (a *Agent) offerable() resource.Set {
 	if a.cfg.Retired {
 		return resource.Set{}
@@ -45,7 +45,7 @@ func (a *Agent) offerable() resource.Set {
 	return a.inventory.Offerable()
 }
 
-// withheld says why the agent offers less than it has.
+// withheld returns the reasons why the agent offers less than its total resources.
 func (a *Agent) withheld() []string {
 	texts := a.inventory.Withheld()
 	switch {
@@ -57,7 +57,7 @@ func (a *Agent) withheld() []string {
 	return texts
 }
 
-// tellTotal registers anew: what can be offered has changed.
+// reportCapacityChange registers the agent again, because the resources that it can offer have changed.
 func (a *Agent) tellTotal() {
 	a.counts.DiskUnusable.Store(a.diskUnusable())
 	if a.link.Registered && !a.purging {
@@ -74,8 +74,8 @@ func (a *Agent) persistLeftover(id isolate.ID, left inventory.Leftover) {
 	}}})
 }
 
-// restoreLeftovers counts what containers have that an earlier agent gave up. If it was
-// killed before it could write down the end of their tasks, these have it still.
+// restoreLeftovers withholds the resources of containers that a previous agent failed to destroy. If that agent died
+// before it checkpointed a task's termination, the task still claims the resources, and the record is dropped.
 func (a *Agent) restoreLeftovers(all map[string]*checkpoint.Lingering) {
 	live := make(map[isolate.ID]bool)
 	for _, t := range a.work.Tasks {
@@ -95,7 +95,7 @@ func (a *Agent) restoreLeftovers(all map[string]*checkpoint.Lingering) {
 	}
 }
 
-// clearVanished lets go of what containers had that are not among those that exist.
+// clearVanished releases the withheld resources of all leftover containers that are not in exist.
 func (a *Agent) clearVanished(exist []isolate.ID) {
 	for _, id := range a.inventory.Leftovers() {
 		if !slices.Contains(exist, id) {

@@ -7,7 +7,7 @@ import (
 	"muster/node/agent/volume"
 )
 
-// Spec says how t's container is run.
+// Spec returns the specification of t's container.
 func (w *Workload) Spec(t *Task) isolate.Spec {
 	info := t.Info()
 	all := t.Claim.All
@@ -50,7 +50,7 @@ func (t *Task) workloadName() string {
 	return framework + "/" + t.Info().GetDiscovery().GetName() + "/" + t.Info().GetName()
 }
 
-// ExecutorSpec says how e's container is run.
+// ExecutorSpec returns the specification of e's container.
 func (w *Workload) ExecutorSpec(e *Executor) isolate.Spec {
 	info, resources := e.Info(), e.Size.Resources
 	s := isolate.Spec{

@@ -1,4 +1,3 @@
-// Package workload is what an agent runs: frameworks with their executors and tasks, how far each
-// has come, and what follows from that alone: what is told of them, and what their containers are
-// run with. The agent decides and acts; nothing here does.
+// Package workload holds the state of an agent's frameworks, executors and tasks. It also derives status updates and
+// container specifications from that state. It has no side effects: package agent makes the decisions and acts on them.
 package workload

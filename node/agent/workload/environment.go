@@ -11,7 +11,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// environment is all that t's command sees.
+// environment returns the complete environment of t's command.
 func (w *Workload) environment(t *Task, roles []string) []string {
 	env := w.frameworkEnvironment(t.Executor, t.Launch)
 	env["MESOS_TASK_ID"] = t.Key.Task
@@ -24,8 +24,8 @@ func (w *Workload) environment(t *Task, roles []string) []string {
 	return completed(env, t.Info().GetCommand(), roles)
 }
 
-// nameContainer says the name that Docker would know a container by. Programs take it for the sign
-// that Mesos runs them.
+// setContainerName sets MESOS_CONTAINER_NAME to the name that a Docker container would have. Some applications use the
+// variable to detect that they run under Mesos.
 // Mesos: src/docker/docker.cpp, Docker::RunOptions::create.
 func nameContainer(env map[string]string, c *mesos.ContainerInfo, l launched) {
 	if c.GetType() == mesos.ContainerInfo_DOCKER {
@@ -42,14 +42,14 @@ func FirstAddress(networks []*mesos.NetworkInfo) string {
 	return ""
 }
 
-// launched is what is launched for a framework: a task or an executor.
+// launchRecord is the launch record of a task or an executor.
 type launched interface {
 	GetContainerId() string
 	GetDirectory() string
 	GetUser() string
 }
 
-// frameworkEnvironment is what the containers of frameworks see besides.
+// frameworkEnvironment returns the variables that tasks and executors have in common.
 // Mesos: src/slave/slave.cpp, executorEnvironment.
 func (w *Workload) frameworkEnvironment(e *Executor, l launched) map[string]string {
 	env := w.Host.Environment(l.GetDirectory(), l.GetContainerId(), l.GetUser())
@@ -66,16 +66,16 @@ func (w *Workload) frameworkEnvironment(e *Executor, l launched) map[string]stri
 	return env
 }
 
-// executorEnvironment is all that an executor sees.
+// executorEnvironment returns the complete environment of an executor.
 func (w *Workload) executorEnvironment(e *Executor, roles []string) []string {
 	env := w.frameworkEnvironment(e, e.Launch)
 	env["MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD"] = mesos.FormatDuration(w.GraceOf(e))
 	if e.Framework.Info.GetCheckpoint() {
 		env["MESOS_RECOVERY_TIMEOUT"] = mesos.FormatDuration(w.Recovery)
-		// Well below the time that it has to subscribe again: it is to try more than once.
+		// Keep the backoff well below the reregistration timeout, so that the executor gets several attempts.
 		env["MESOS_SUBSCRIPTION_BACKOFF_MAX"] = mesos.FormatDuration(min(2*time.Second, w.Reregistration/2))
 	} else {
-		delete(env, "MESOS_CHECKPOINT") // pymesos takes any value for a yes
+		delete(env, "MESOS_CHECKPOINT") // pymesos treats any value as true
 	}
 	nameContainer(env, e.Info().GetContainer(), e.Launch)
 	env["MESOS_HTTP_COMMAND_EXECUTOR"] = "0"
@@ -88,13 +88,14 @@ func (w *Workload) executorEnvironment(e *Executor, roles []string) []string {
 		}
 	}
 	env["LIBPROCESS_PORT"] = "0"
-	env["LIBPROCESS_IP"], _, _ = net.SplitHostPort(w.Host.Endpoint) // withDefaults has seen to it
-	// Also where nobody asks for it: that may change while the executor runs.
+	env["LIBPROCESS_IP"], _, _ = net.SplitHostPort(w.Host.Endpoint) // the agent's Config.withDefaults sets the endpoint
+	// The token is set even if authentication is off, because it may be turned on while the executor runs.
 	env["MESOS_EXECUTOR_AUTHENTICATION_TOKEN"] = e.Launch.GetToken()
 	return completed(env, e.Info().GetCommand(), roles)
 }
 
-// completed adds what the framework set, which wins, except for the role.
+// finishEnvironment adds the command's variables to env and returns it as KEY=value pairs. The command's variables
+// override all others except MESOS_ALLOCATION_ROLE.
 func completed(env map[string]string, command *mesos.CommandInfo, roles []string) []string {
 	spec.AddVariables(env, command)
 	if len(roles) > 0 {

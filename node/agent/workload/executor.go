@@ -17,71 +17,70 @@ import (
 	"muster/offers/resource"
 )
 
-// Runner runs the tasks of one executor. Each kind of executor has its own; all of
-// it is called by the agent's goroutine.
+// Runner runs the tasks of one executor. Each kind of executor has its own implementation. All methods are called on
+// the agent's event loop.
 type Runner interface {
-	// Run begins a task whose launch is on disk and which has its resources.
+	// Run starts a task whose launch has been checkpointed and whose resources have been claimed.
 	Run(t *Task)
-	// Kill ends a task that is starting or running, as t.Kill says. It is called
-	// again when t.Kill gives it less time.
+	// Kill kills a starting or running task according to t.Kill. It is called again when the grace period is shortened.
 	Kill(t *Task)
-	// TaskEnded is told when the end of a task is on disk.
+	// TaskEnded is called after a task's terminal status has been checkpointed.
 	TaskEnded(t *Task)
-	// RecoverTask carries on with a task of an earlier agent that has not ended.
+	// RecoverTask resumes a non-terminal task from a previous agent.
 	RecoverTask(t *Task, rebooted bool)
 }
 
 // Controller controls an executor that has a container of its own.
 type Controller interface {
 	Runner
-	// RecoverExecutor carries on with an executor of an earlier agent; its tasks follow.
+	// RecoverExecutor resumes an executor from a previous agent. It is called before RecoverTask.
 	RecoverExecutor(rebooted bool)
-	// Shutdown ends the executor with all its tasks.
+	// Shutdown gracefully stops the executor and all its tasks.
 	Shutdown()
-	// Preempt ends it by force, because others need what it borrowed.
+	// Preempt kills the executor to reclaim its revocable resources.
 	Preempt(why string)
-	// Message hands over what the framework sends. Delivery is best effort.
+	// Message forwards a framework message to the executor. Delivery is best effort.
 	Message(data []byte)
-	// Exited is told when it has ended, before its tasks get their verdicts.
+	// Exited is called when the executor has exited, before its tasks get their terminal status.
 	Exited()
-	// LeftByDaemon tells whether it was on its own when it ended, and may have because of that.
+	// LeftByDaemon reports whether the executor may have exited because it lost its connection to a previous daemon.
 	LeftByDaemon() bool
 }
 
-// Executor is what tasks run in. That of a command task is a way of putting it: it
-// bears the task's ID, and its task has the container.
+// Executor is the state of one executor. A command task has a placeholder Executor with the task's ID, and the
+// container belongs to the task.
 type Executor struct {
 	ID        string
 	Framework *Framework
-	Runner    Runner                   // of its tasks
-	Control   Controller               // the same; nil for a command task's
-	Tasks     map[checkpoint.Key]*Task // not both terminal and acknowledged
+	Runner    Runner                   // runs the executor's tasks
+	Control   Controller               // same value as Runner; nil for a command task
+	Tasks     map[checkpoint.Key]*Task // tasks whose terminal update has not been acknowledged
 	order     uint64
 
-	// Of one that is more than that, and has a container of its own.
-	Launch    *checkpoint.ExecutorLaunch // nil for a command task's
-	State     ExecutorState              // changed by Advance alone
-	Stop      *ExecutorStop              // nil: it takes up tasks
+	// The remaining fields apply only to an executor that has its own container.
+	Launch    *checkpoint.ExecutorLaunch // nil for a command task
+	State     ExecutorState              // changed only by Advance
+	Stop      *ExecutorStop              // nil while the executor accepts tasks
 	Claim     *inventory.Claim
 	Container isolate.Status
 	Measured  bool
-	Cancel    context.CancelCauseFunc // of the job that starts its container
-	Size      Size                    // of its container by now
-	Resizing  bool                    // a job changes that
-	Status    int32                   // the wait status with which it ended, -1 if nobody knows
+	Cancel    context.CancelCauseFunc // cancels the job that starts the container
+	Size      Size                    // current size of the container
+	Resizing  bool                    // a job is resizing the container
+	Status    int32                   // wait status after exit; -1 if unknown
 }
 
-// ExecutorState is how far an executor has come. It never goes back.
+// ExecutorState is a stage in an executor's life cycle. It only moves forward.
 type ExecutorState int
 
 const (
-	ExecutorNew           ExecutorState = iota // its launch is not on disk
-	ExecutorPersisted                          // it is started when a task of it has its resources
-	ExecutorStarting                           // a job starts its container
-	ExecutorRunning                            // its container was started
-	ExecutorExited                             // how it ended was decided, and how its tasks did
-	ExecutorExitPersisted                      // that is on disk
-	ExecutorExitReported                       // the leader knows, as far as it need
+	ExecutorNew           ExecutorState = iota // the launch is not checkpointed yet
+	ExecutorPersisted                          // checkpointed; starts when one of its tasks has resources
+	ExecutorStarting                           // a job is starting the container
+	ExecutorRunning                            // the container has started
+	ExecutorExited                             // the executor and its tasks have a terminal status
+	ExecutorExitPersisted                      // the exit is checkpointed
+	ExecutorExitReported                       // the exit was reported to the leader, or need not be
 )
 
 func (e *Executor) Advance(to ExecutorState) { e.State = max(e.State, to) }
@@ -90,26 +89,27 @@ func (e *Executor) Running() bool { return e.State == ExecutorRunning }
 
 func (e *Executor) Exited() bool { return e.State >= ExecutorExited }
 
-// ExecutorStop is the end of an executor on purpose.
+// ExecutorStop describes a deliberate shutdown of an executor.
 type ExecutorStop struct {
-	By      time.Time        // when it is ended by force
-	Verdict *verdict.Verdict // on its tasks that have not ended; nil: as it exits
+	By      time.Time        // deadline after which the executor is killed
+	Verdict *verdict.Verdict // verdict for its remaining tasks; if nil, derived from the exit
 }
 
-// Info is what the framework asked for; nil for a command task's executor.
+// Info returns the framework's ExecutorInfo, or nil for a command task.
 func (e *Executor) Info() *mesos.ExecutorInfo { return e.Launch.GetInfo() }
 
 func (e *Executor) ContainerID() isolate.ID { return isolate.ID(e.Launch.GetContainerId()) }
 
-// Supervised is e's container as its supervisor knows it.
+// Supervised returns the supervisor's handle for e's container.
 func (e *Executor) Supervised() supervise.Container {
 	return supervise.Container{ID: e.ContainerID(), Owner: e.Framework.ID}
 }
 
-// IsCommandTask tells whether e is but the inside of a command task.
+// IsCommandTask reports whether e is the placeholder executor of a command task.
 func (e *Executor) IsCommandTask() bool { return e.Launch == nil }
 
-// AgentManaged tells whether the agent itself is e: its tasks have containers of their own.
+// AgentManaged reports whether the agent acts as the executor, as it does for command tasks and pods. Each task then
+// has its own container.
 func (e *Executor) AgentManaged() bool {
 	return e.IsCommandTask() || e.Info().GetType() == mesos.ExecutorInfo_DEFAULT
 }
@@ -119,7 +119,7 @@ func (e *Executor) Sorted() []*Task {
 	return slices.SortedFunc(maps.Values(e.Tasks), ByOrder)
 }
 
-// Group are the others of the tasks that were launched together with t.
+// Group returns the other tasks in t's task group.
 func (e *Executor) Group(t *Task) []*Task {
 	if t.Launch.Group == nil && !e.AgentManaged() {
 		return nil
@@ -127,7 +127,7 @@ func (e *Executor) Group(t *Task) []*Task {
 	return slices.DeleteFunc(e.Sorted(), func(o *Task) bool { return o == t || o.Launch.GetGroup() != t.Launch.GetGroup() })
 }
 
-// Live tells whether e has a task that has not ended.
+// Live reports whether e has a task that has not terminated.
 func (e *Executor) Live() bool {
 	for _, t := range e.Tasks {
 		if t.Phase != Ended {
@@ -141,7 +141,7 @@ func (e *Executor) Key() checkpoint.ExecutorKey {
 	return checkpoint.ExecutorKey{Framework: e.Framework.ID, Executor: e.ID}
 }
 
-// Change begins the record of how far e has come.
+// Change returns an ExecutorChange record with only e's IDs filled in.
 func (e *Executor) Change() *checkpoint.ExecutorChange {
 	return &checkpoint.ExecutorChange{
 		FrameworkId: e.Launch.GetFrameworkId(), ExecutorId: e.Info().GetExecutorId(), ContainerId: e.Launch.ContainerId,
@@ -152,18 +152,18 @@ func ChangeRecord(c *checkpoint.ExecutorChange) *checkpoint.Record {
 	return &checkpoint.Record{Record: &checkpoint.Record_ExecutorChange{ExecutorChange: c}}
 }
 
-// Size is what a container has.
+// Size holds the resources, limits and volumes of an executor's container.
 type Size struct {
 	Resources resource.Set
 	Limits    map[string]float64
-	Volumes   []volume.Volume // that it sees, where its tasks have no containers of their own
+	Volumes   []volume.Volume // mounted volumes; set only for custom executors
 }
 
 func (s Size) Equal(o Size) bool {
 	return maps.Equal(s.Limits, o.Limits) && s.Resources.Equal(o.Resources) && slices.Equal(s.Volumes, o.Volumes)
 }
 
-// Wants is the size for the executor and the tasks that it has, or is to be given.
+// Wants returns the size that the container needs for the executor and all its tasks that have claimed resources.
 func (e *Executor) Wants() Size {
 	all := e.Claim.All
 	var infos []*mesos.TaskInfo
@@ -179,7 +179,7 @@ func (e *Executor) Wants() Size {
 	return s
 }
 
-// VolumesWithout are those of the executor and of its tasks but one, each once.
+// VolumesWithout returns the distinct volumes of the executor and its tasks, ignoring the given task.
 func (e *Executor) VolumesWithout(but *Task) []volume.Volume {
 	list := slices.Clone(e.Claim.Volumes)
 	for _, t := range e.Sorted() {
@@ -192,15 +192,15 @@ func (e *Executor) VolumesWithout(but *Task) []volume.Volume {
 	return list
 }
 
-// Ports are those that e and its tasks were allocated.
+// Ports returns the ports allocated to e and its tasks.
 func (e *Executor) Ports() []resource.Range {
 	lists := [][]*mesos.Resource{e.Info().GetResources()}
-	for _, t := range e.Tasks { // those of which nobody has heard yet that they ended, too
+	for _, t := range e.Tasks { // includes terminated tasks that are not acknowledged yet
 		lists = append(lists, t.Info().GetResources())
 	}
 	var out []resource.Range
 	for _, l := range lists {
-		if set, err := resource.FromProto(l); err == nil { // checked before they were launched
+		if set, err := resource.FromProto(l); err == nil { // validated before the launch
 			out = append(out, set.Ranges("ports")...)
 		}
 	}

@@ -23,19 +23,19 @@ import (
 	"muster/offers/protocol"
 )
 
-// Phase is how far a task has come.
+// Phase is a stage in a task's life cycle on the agent.
 type Phase int
 
 const (
-	Writing             Phase = iota // its launch is not on disk yet
-	WaitingForResources              // tasks of a removed framework still use them, or its volumes are not made
-	WaitingForExecutor               // its pod's container, or its program, is not ready for it
-	Starting                         // a job starts its container
-	Running                          // its container was started, or its executor was given it
-	Ended                            // its terminal status was decided
+	Writing             Phase = iota // the launch is not checkpointed yet
+	WaitingForResources              // a removed framework still uses the resources, or a volume is not created yet
+	WaitingForExecutor               // the pod's container or the custom executor is not ready yet
+	Starting                         // a job is starting the container
+	Running                          // the container has started, or the task was sent to its executor
+	Ended                            // the task has a terminal status
 )
 
-// Task is one that is not both terminal and acknowledged.
+// Task is the state of a task from its launch until its terminal update is acknowledged.
 type Task struct {
 	Key       checkpoint.Key
 	Framework *Framework
@@ -44,48 +44,47 @@ type Task struct {
 	Claim     *inventory.Claim
 	order     uint64
 
-	Phase     Phase // changed by Enter alone
+	Phase     Phase // changed only by Enter
 	Container isolate.Status
 	Measured  bool
-	Cancel    context.CancelCauseFunc // of the start job
+	Cancel    context.CancelCauseFunc // cancels the start job
 	Kill      *Kill
-	Limit     *time.Timer // max_completion_time
+	Limit     *time.Timer // fires at max_completion_time
 	Checks    checks.Checks
 
-	// A refusal says that nothing was ever started. It is kept in memory alone:
-	// should the agent die, it truly knows nothing of the task.
+	// Refusal is true if the task was rejected and never started. Such a task is not checkpointed, so a restarted agent
+	// correctly reports it as unknown.
 	Refusal  bool
-	Updates  []*Update // all
-	Acked    int       // so many of updates
+	Updates  []*Update // acknowledged and pending updates, oldest first
+	Acked    int       // number of acknowledged entries in Updates
 	Delivery leader.Delivery
 
-	// UUIDs of updates that were forgotten for later ones. An executor whose connection broke says them
-	// again, and the framework is not to hear the past.
+	// Replaced holds the UUIDs of updates that ForgetRepeated dropped. An executor may resend them after it reconnects,
+	// and these stale updates must not reach the framework.
 	Replaced [][]byte
 }
 
-// Enter takes t to another phase, unless it has ended.
+// Enter moves t to phase p, unless t is already in phase Ended.
 func (t *Task) Enter(p Phase) {
 	if t.Phase != Ended {
 		t.Phase = p
 	}
 }
 
-// Info returns what the framework asked for.
+// Info returns the TaskInfo that the framework submitted.
 func (t *Task) Info() *mesos.TaskInfo { return t.Launch.GetTask() }
 
 func (t *Task) ContainerID() isolate.ID { return isolate.ID(t.Launch.GetContainerId()) }
 
-// Supervised is t's container as its supervisor knows it.
+// Supervised returns the supervisor's handle for t's container.
 func (t *Task) Supervised() supervise.Container {
 	return supervise.Container{ID: t.ContainerID(), Owner: t.Framework.ID}
 }
 
-// ContainerPath is the ID of t's container with those of its parents.
+// ContainerPath returns the ID of t's container, prefixed with the IDs of its parents.
 func (t *Task) ContainerPath() string { return t.Launch.GetContainerId() }
 
-// pid is the first process of t's container, or of its executor's, on the host; 0
-// until there is one.
+// pid returns the host PID of the first process in the container that runs t, or 0 if it has not started.
 func (t *Task) pid() int {
 	if t.Executor.AgentManaged() {
 		return t.Container.PID
@@ -93,10 +92,10 @@ func (t *Task) pid() int {
 	return t.Executor.Container.PID
 }
 
-// revocable tells whether t runs on CPUs that may be taken back.
+// revocable reports whether t uses revocable CPUs.
 func (t *Task) revocable() bool { return t.Claim.Revocable.Scalar("cpus") > 0 }
 
-// State is the newest state that is on disk.
+// State returns the latest state that has been checkpointed.
 func (t *Task) State() mesos.TaskState {
 	for _, u := range slices.Backward(t.Updates) {
 		if u.Durable {
@@ -106,7 +105,7 @@ func (t *Task) State() mesos.TaskState {
 	return mesos.TaskState_TASK_STAGING
 }
 
-// Was tells whether t has ever been in state.
+// Was reports whether t has ever been in the given state.
 func (t *Task) Was(state mesos.TaskState) bool {
 	for _, u := range t.Updates {
 		if u.Status.GetState() == state {
@@ -120,12 +119,12 @@ func (t *Task) Was(state mesos.TaskState) bool {
 type Update struct {
 	Status  *mesos.TaskStatus
 	Durable bool
-	Then    func()            // what follows when it is on disk; nil: nothing
-	bare    *mesos.TaskStatus // status without data, once somebody asked for that
+	Then    func()            // called after the update is checkpointed; may be nil
+	bare    *mesos.TaskStatus // cached result of withoutData
 }
 
-// told is what all but the framework get of an update: its data may be any amount, and a leader
-// is told of all tasks at once. Mesos clears it, too (MESOS-1746).
+// withoutData returns the status without its data field, for every recipient except the framework. The data can be
+// arbitrarily large, and a registration contains all tasks in one message. Mesos also clears it (MESOS-1746).
 func (u *Update) told() *mesos.TaskStatus {
 	if u.Status.Data == nil {
 		return u.Status
@@ -137,16 +136,16 @@ func (u *Update) told() *mesos.TaskStatus {
 	return u.bare
 }
 
-// Done tells whether the end of t was acknowledged, be it not on disk yet: for its framework its ID
-// is free, and its executor's if that has ended.
+// Done reports whether t's terminal update has been acknowledged, even if the acknowledgement is not checkpointed yet.
+// The framework may then reuse the task's ID, and also the executor's ID if the executor has exited.
 func (t *Task) Done() bool {
 	return t.Delivery.Acknowledged && t.Updates[t.Acked].Status.GetState().Terminal()
 }
 
-// ForgetRepeated drops an acknowledged update that the next one, acknowledged too, has
-// replaced: it said more of the same state. The checkpoint does the same.
+// ForgetRepeated drops the second-to-last acknowledged update if the last one has the same state. The checkpointed
+// state does the same.
 func (t *Task) ForgetRepeated() {
-	const kept = 64 // UUIDs
+	const kept = 64 // maximum length of t.Replaced
 	if i := t.Acked - 2; i >= 0 && t.Updates[i].Status.GetState() == t.Updates[i+1].Status.GetState() {
 		t.Replaced = append(t.Replaced[max(0, len(t.Replaced)+1-kept):], t.Updates[i].Status.GetUuid())
 		t.Updates = slices.Delete(t.Updates, i, i+1)
@@ -154,21 +153,21 @@ func (t *Task) ForgetRepeated() {
 	}
 }
 
-// UpdateRecord keeps a status update of t.
+// UpdateRecord returns the journal record for a status update of t.
 func UpdateRecord(t *Task, s *mesos.TaskStatus) *checkpoint.Record {
 	return &checkpoint.Record{Record: &checkpoint.Record_Update{Update: &checkpoint.Update{
 		FrameworkId: t.Launch.GetFrameworkId(), Status: s,
 	}}}
 }
 
-// UpdateMessage tells the leader of one.
+// UpdateMessage returns the message that sends a status update of t to the leader.
 func UpdateMessage(t *Task, s *mesos.TaskStatus, latest mesos.TaskState) *protocol.AgentToMaster {
 	return &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Update{Update: &protocol.Update{
 		FrameworkId: t.Launch.GetFrameworkId(), Status: s, LatestState: &latest,
 	}}}
 }
 
-// Full tells whether no more updates of t are taken but its last.
+// Full reports whether t has so many unacknowledged updates that only a terminal update is still accepted.
 func (t *Task) Full() bool {
 	waiting, size := t.Updates[t.Acked:], 0
 	for _, u := range waiting {
@@ -177,36 +176,36 @@ func (t *Task) Full() bool {
 	return len(waiting) >= maxUnheard || size > maxUnheardBytes
 }
 
-// What an executor says of a task while its framework acknowledges nothing is bounded: the framework
-// may be away for long, and what a program repeats must fill neither disk nor memory.
+// Limits on the unacknowledged updates of one task. A framework can be disconnected for a long time, and an executor
+// that keeps sending updates must not fill the disk or memory.
 const (
 	maxUnheard      = 1024
 	maxUnheardBytes = 8 << 20
 )
 
-// Kill is the end of a task on purpose.
+// Kill describes a requested kill of a task and its progress.
 type Kill struct {
 	At              time.Time // when SIGTERM is due
 	Grace           time.Duration
-	Completion      bool              // it ran longer than it may
-	Preempted       string            // why what it borrowed was taken back; "" if it was not
-	Unhealthy       string            // why its health check has it killed; "" if that does not
-	FailedGroupTask string            // task of its group that did not finish, and so ends it; "" if none does; not kept over a restart
-	Operator        *string           // who asked for it, if it was not the framework
-	Policy          *mesos.KillPolicy // as its executor is told; nil: as the task says
-	Begun           bool              // the framework is told
+	Completion      bool              // the task exceeded its max_completion_time
+	Preempted       string            // reason for preemption; "" if the task was not preempted
+	Unhealthy       string            // health check failure that caused the kill, or ""
+	FailedGroupTask string            // ID of the task in its group whose failure caused the kill, or ""; not checkpointed
+	Operator        *string           // operator who requested the kill; nil if there was none
+	Policy          *mesos.KillPolicy // policy sent to the executor; nil means the task's own
+	Begun           bool              // the kill has started, and any TASK_KILLING has been reported
 	Asked           bool              // SIGTERM was sent
 	Timer           *time.Timer
 }
 
-// Stop has nothing more done to a task that has ended.
+// Stop cancels the pending signal timer. k may be nil.
 func (k *Kill) Stop() {
 	if k != nil && k.Timer != nil {
 		k.Timer.Stop()
 	}
 }
 
-// Killed is the verdict on t, which was ended on purpose.
+// Killed returns the verdict for a task that terminated because of t.Kill.
 func (t *Task) Killed(message string) verdict.Verdict {
 	k := t.Kill
 	if k.Preempted != "" {
@@ -230,7 +229,7 @@ func (t *Task) Killed(message string) verdict.Verdict {
 	return v
 }
 
-// PodVolumes are those of t's pod of which t has all, to write. Nobody else owns them: the
+// PodVolumes returns the volumes of t's pod that t mounts in full and read-write. They have no other owner, because the
 // pod's own container runs no command.
 func (t *Task) PodVolumes() []volume.Volume {
 	if !t.Executor.AgentManaged() {

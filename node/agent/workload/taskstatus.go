@@ -15,7 +15,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// Status begins a status update of t.
+// Status returns a new status update for t, with a fresh UUID and the current time.
 func (w *Workload) Status(t *Task, state mesos.TaskState, source mesos.TaskStatus_Source) *mesos.TaskStatus {
 	id := uuid.New()
 	now := float64(time.Now().UnixNano()) / 1e9
@@ -37,7 +37,7 @@ func (w *Workload) Status(t *Task, state mesos.TaskState, source mesos.TaskStatu
 	return s
 }
 
-// containerStatus tells where a task is reached. Mesos-DNS reads its address.
+// containerStatus returns t's container ID, PID and addresses. Mesos-DNS reads the addresses.
 func (w *Workload) containerStatus(t *Task) *mesos.ContainerStatus {
 	c := &mesos.ContainerStatus{NetworkInfos: w.networksOf(t)}
 	for value := range strings.SplitSeq(t.ContainerPath(), ".") {
@@ -68,7 +68,7 @@ func (w *Workload) Addresses(t *Task) func() []netip.Addr {
 	}
 }
 
-// networksOf are those of t: its own container's, or its executor's.
+// networksOf returns the networks of t's own container, or otherwise those of its executor's container.
 func (w *Workload) networksOf(t *Task) []*mesos.NetworkInfo {
 	if t.Executor.IsCommandTask() || len(t.Container.Networks) > 0 {
 		return w.networks(t.Info().GetContainer(), t.Container)
@@ -76,8 +76,8 @@ func (w *Workload) networksOf(t *Task) []*mesos.NetworkInfo {
 	return w.networks(t.Executor.Info().GetContainer(), t.Executor.Container)
 }
 
-// networks are those that a container is in, with its addresses. One that will have a
-// network of its own has none before it is started.
+// networks returns a container's networks and addresses. A container with its own network namespace has none until it
+// has started.
 func (w *Workload) networks(asked *mesos.ContainerInfo, s isolate.Status) []*mesos.NetworkInfo {
 	if len(s.Networks) > 0 || isolate.OwnNetwork(asked) {
 		return s.Networks
@@ -91,7 +91,7 @@ func (w *Workload) networks(asked *mesos.ContainerInfo, s isolate.Status) []*mes
 	}}}}
 }
 
-// TaskProto describes t as the leader and readers see it.
+// TaskProto returns the mesos.Task that represents t to the leader and to API readers.
 func (w *Workload) TaskProto(t *Task) *mesos.Task {
 	info := t.Info()
 	p := &mesos.Task{
@@ -101,7 +101,7 @@ func (w *Workload) TaskProto(t *Task) *mesos.Task {
 		Labels: info.GetLabels(), Discovery: info.GetDiscovery(), Container: info.GetContainer().Told(),
 		HealthCheck: info.GetHealthCheck().Told(), KillPolicy: info.GetKillPolicy(), User: proto.String(t.Launch.GetUser()),
 	}
-	if !t.Executor.IsCommandTask() { // as the leader that launched it says
+	if !t.Executor.IsCommandTask() { // matches the leader's record of the task
 		p.ExecutorId = &mesos.ExecutorID{Value: proto.String(t.Executor.ID)}
 	}
 	if p.Name == nil {
@@ -112,14 +112,14 @@ func (w *Workload) TaskProto(t *Task) *mesos.Task {
 			break
 		}
 		p.Statuses = append(p.Statuses, u.told())
-		if i <= t.Acked { // the framework has seen it, or it is on its way
+		if i <= t.Acked { // the update has been acknowledged or is being delivered
 			p.StatusUpdateState, p.StatusUpdateUuid = u.Status.GetState().Enum(), u.Status.GetUuid()
 		}
 	}
 	return p
 }
 
-// View is t for readers.
+// View returns a snapshot of t for API readers.
 func (w *Workload) View(t *Task) *state.Task {
 	v := &state.Task{
 		Task: w.TaskProto(t), Info: t.Info(), Framework: t.Framework.Info, ExecutorID: t.Executor.ID,
@@ -132,7 +132,7 @@ func (w *Workload) View(t *Task) *state.Task {
 	return v
 }
 
-// View is e for readers.
+// View returns a snapshot of e for API readers.
 func (e *Executor) View() *state.Executor {
 	v := &state.Executor{
 		Info: e.Info().Told(), Framework: e.Framework.Info, ContainerID: e.Launch.GetContainerId(), Directory: e.Launch.GetDirectory(),

@@ -15,41 +15,42 @@ import (
 	"muster/offers/mesos"
 )
 
-// Config is what an agent gives all that it runs.
+// Config holds the agent's settings that apply to all tasks and executors.
 type Config struct {
 	Host   spec.Host
 	IP     func() string // the current address of tasks in the host's network
-	Hidden []string      // directories of the host that they do not see
+	Hidden []string      // host directories that are hidden from containers
 
-	ShutdownGrace  time.Duration // that executors have to end, unless they ask for another time
-	Recovery       time.Duration // that they wait for a daemon which is away
-	Reregistration time.Duration // that they have to subscribe again to one which is back
+	ShutdownGrace  time.Duration // default time an executor has to exit after SHUTDOWN
+	Recovery       time.Duration // how long executors wait for the daemon to come back
+	Reregistration time.Duration // time an executor has to resubscribe after a daemon restart
 }
 
-// Workload is what an agent runs. It belongs to the agent's goroutine.
+// Workload holds an agent's frameworks, executors and tasks. Only the agent's event loop may use it.
 type Workload struct {
 	Config
-	AgentID    string // "" until a leader has given one
+	AgentID    string // "" until a leader assigns one
 	Frameworks map[string]*Framework
 	Tasks      map[checkpoint.Key]*Task
 	order      uint64
 }
 
-// New returns one without anything.
+// New returns an empty Workload.
 func New(cfg Config) *Workload {
 	return &Workload{Config: cfg, Frameworks: make(map[string]*Framework), Tasks: make(map[checkpoint.Key]*Task)}
 }
 
-// Framework is one with tasks or executors here.
+// Framework is a framework that has tasks or executors on this agent.
 type Framework struct {
 	Info      *mesos.FrameworkInfo
 	ID        string
-	Shutdown  bool // removed from the cluster: nobody acknowledges anything
+	Shutdown  bool // the framework was removed, so its updates will not be acknowledged
 	Tasks     int
-	Executors map[string]*Executor // that have containers of their own, by ID
+	Executors map[string]*Executor // executors with their own container, by ID
 }
 
-// Framework returns the framework that info describes, known here or not.
+// Framework updates and returns the existing framework for info. If there is none, it returns a new one without adding
+// it.
 func (w *Workload) Framework(info *mesos.FrameworkInfo) *Framework {
 	id := info.GetId().GetValue()
 	if f := w.Frameworks[id]; f != nil {
@@ -59,8 +60,8 @@ func (w *Workload) Framework(info *mesos.FrameworkInfo) *Framework {
 	return NewFramework(id, info)
 }
 
-// NewFramework returns one that has nothing here yet. info is nil if it was written down without
-// what it is.
+// NewFramework returns a framework without tasks or executors. info may be nil if the journal has no FrameworkInfo for
+// it.
 func NewFramework(id string, info *mesos.FrameworkInfo) *Framework {
 	if info == nil {
 		info = &mesos.FrameworkInfo{User: new(string), Name: new(string), Id: &mesos.FrameworkID{Value: &id}}
@@ -68,7 +69,7 @@ func NewFramework(id string, info *mesos.FrameworkInfo) *Framework {
 	return &Framework{ID: id, Info: info, Executors: make(map[string]*Executor)}
 }
 
-// KnownFramework is the framework of an ID.
+// KnownFramework returns the framework with the given ID from known, adding a placeholder if it is missing.
 func KnownFramework(known map[string]*Framework, id *mesos.FrameworkID) *Framework {
 	if known[id.GetValue()] == nil {
 		known[id.GetValue()] = NewFramework(id.GetValue(), nil)
@@ -76,7 +77,7 @@ func KnownFramework(known map[string]*Framework, id *mesos.FrameworkID) *Framewo
 	return known[id.GetValue()]
 }
 
-// DropFramework forgets a framework that has nothing here any more.
+// DropFramework removes f if it has no tasks or executors left.
 func (w *Workload) DropFramework(f *Framework) {
 	if f.Tasks == 0 && len(f.Executors) == 0 {
 		delete(w.Frameworks, f.ID)
@@ -88,7 +89,7 @@ func (w *Workload) Sorted() []*Task {
 	return slices.SortedFunc(maps.Values(w.Tasks), ByOrder)
 }
 
-// DoneOf returns those of a framework's tasks that are done, in the same order.
+// DoneOf returns the framework's tasks for which Done is true, in the order of their launch.
 func (w *Workload) DoneOf(framework string) (done []*Task) {
 	for _, t := range w.Tasks {
 		if t.Done() && t.Framework.ID == framework {
@@ -101,7 +102,7 @@ func (w *Workload) DoneOf(framework string) (done []*Task) {
 
 func ByOrder(x, y *Task) int { return cmp.Compare(x.order, y.order) }
 
-// Add takes up a task.
+// Add adds a task, and its framework if that is new.
 func (w *Workload) Add(t *Task) {
 	w.order++
 	t.order = w.order
@@ -122,22 +123,22 @@ func (w *Workload) Executors() []*Executor {
 	return all
 }
 
-// Container is one that an executor has for itself, or a task; those of a pod's tasks are nested in
-// the pod's. A custom executor's tasks run in its own.
+// Container describes the container of an executor or a task. The containers of a pod's tasks are nested in the pod's
+// container. The tasks of a custom executor have none, because they run in the executor's container.
 type Container struct {
-	Path      string // its ID with those of its parents
-	Directory string // of its sandbox, on the host
+	Path      string // container ID, prefixed with the IDs of its parents
+	Directory string // host path of the sandbox
 	User      string
-	Volumes   []volume.Volume // persistent ones that it has
+	Volumes   []volume.Volume // persistent volumes
 	Asked     *mesos.ContainerInfo
 	Status    isolate.Status
 	Running   bool
 	Ended     bool
-	Executor  *Executor // whose it is, or its task's
+	Executor  *Executor // executor that owns the container or its task
 	order     uint64
 }
 
-// Containers are those of all executors and tasks, in any order.
+// Containers iterates over the containers of all executors and tasks, in no particular order.
 func (w *Workload) Containers() iter.Seq[Container] {
 	return func(yield func(Container) bool) {
 		for _, f := range w.Frameworks {
@@ -157,7 +158,7 @@ func (w *Workload) Containers() iter.Seq[Container] {
 	}
 }
 
-// ContainerAt is the container of a path, which may be known no more.
+// ContainerAt returns the container with the given path, and whether it is still known.
 func (w *Workload) ContainerAt(path string) (Container, bool) {
 	for c := range w.Containers() {
 		if c.Path == path {
@@ -167,7 +168,7 @@ func (w *Workload) ContainerAt(path string) (Container, bool) {
 	return Container{}, false
 }
 
-// Outermost are the containers that run and are nested in no other, in the order of their launch.
+// Outermost returns the running top-level containers in the order of their launch.
 func (w *Workload) Outermost() (all []Container) {
 	for c := range w.Containers() {
 		if c.Running && !strings.Contains(c.Path, ".") {
@@ -178,7 +179,7 @@ func (w *Workload) Outermost() (all []Container) {
 	return all
 }
 
-// AddExecutor takes up an executor that has a container of its own.
+// AddExecutor adds an executor that has its own container.
 func (w *Workload) AddExecutor(e *Executor) {
 	w.order++
 	e.order = w.order
@@ -186,7 +187,7 @@ func (w *Workload) AddExecutor(e *Executor) {
 	w.Frameworks[e.Framework.ID] = e.Framework
 }
 
-// GraceOf is how long e has to end when it is told to.
+// GraceOf returns e's shutdown grace period.
 func (w *Workload) GraceOf(e *Executor) time.Duration {
 	if g := e.Info().GetShutdownGracePeriod(); g != nil {
 		return max(time.Duration(g.GetNanoseconds()), 0)
