@@ -23,21 +23,21 @@ import (
 
 // rejection is the reason why a task is not started. The state is TASK_ERROR if the task requests a feature that this
 // agent does not support, and TASK_DROPPED if the task does not fit here but may be retried on another agent.
-type refusal struct {
+type rejection struct {
 	state   mesos.TaskState
 	reason  mesos.TaskStatus_Reason
 	message string
 }
 
-func invalid(reason mesos.TaskStatus_Reason, format string, args ...any) *refusal {
-	return &refusal{mesos.TaskState_TASK_ERROR, reason, fmt.Sprintf(format, args...)}
+func invalidTask(reason mesos.TaskStatus_Reason, format string, args ...any) *rejection {
+	return &rejection{mesos.TaskState_TASK_ERROR, reason, fmt.Sprintf(format, args...)}
 }
 
 // runTasks handles the task of a LAUNCH or the tasks of a LAUNCH_GROUP. A group is admitted or rejected as a whole.
 func (a *Agent) runTasks(m *protocol.RunTask) {
 	crash.At(crash.LaunchReceived)
 	for _, t := range a.work.DoneOf(m.GetFramework().GetId().GetValue()) {
-		a.remove(t) // the journal record of its acknowledgement precedes the new launch
+		a.removeTask(t) // the journal record of its acknowledgement precedes the new launch
 	}
 	f := a.work.Framework(m.GetFramework())
 	var tasks []*workload.Task
@@ -95,21 +95,21 @@ func (a *Agent) newTask(f *workload.Framework, info *mesos.TaskInfo, executor *m
 // admit launches all of the tasks, or rejects all of them if any one cannot be started.
 func (a *Agent) admit(tasks []*workload.Task, m *protocol.RunTask) {
 	for _, t := range tasks {
-		no := a.check(t, m)
-		if no == nil {
+		rejected := a.validateTask(t, m)
+		if rejected == nil {
 			continue
 		}
 		for _, o := range tasks {
-			a.refuse(o, no)
+			a.rejectTask(o, rejected)
 		}
 		return
 	}
 	if len(tasks) == 0 {
 		return
 	}
-	if no := a.checkRoom(tasks); no != nil {
+	if rejected := a.checkCapacity(tasks); rejected != nil {
 		for _, t := range tasks {
-			a.refuse(t, no)
+			a.rejectTask(t, rejected)
 		}
 		return
 	}
@@ -117,7 +117,7 @@ func (a *Agent) admit(tasks []*workload.Task, m *protocol.RunTask) {
 }
 
 // validateTask returns the reason why t cannot be started on this agent, or nil. It also sets t.Claim.
-func (a *Agent) check(t *workload.Task, m *protocol.RunTask) *refusal {
+func (a *Agent) validateTask(t *workload.Task, m *protocol.RunTask) *rejection {
 	info := t.Info()
 	switch {
 	case a.purging:
@@ -129,22 +129,22 @@ func (a *Agent) check(t *workload.Task, m *protocol.RunTask) *refusal {
 	case info.GetAgentId().GetValue() != a.work.AgentID:
 		return dropTask(t.Framework, mesos.TaskStatus_REASON_AGENT_UNKNOWN, "task is for agent %s, this is %q", info.GetAgentId().GetValue(), a.work.AgentID)
 	}
-	if no := unsupported(t); no != nil {
-		return no
+	if rejected := checkSupported(t); rejected != nil {
+		return rejected
 	}
-	if no := a.checkExecutor(t.Executor, m); no != nil {
-		return no
+	if rejected := a.checkExecutor(t.Executor, m); rejected != nil {
+		return rejected
 	}
 	var err error
 	if t.Claim, err = inventory.NewClaim(a.cfg.Dir, "task", info.GetResources()); err != nil {
-		return invalid(mesos.TaskStatus_REASON_TASK_INVALID, "%v", err)
+		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "%v", err)
 	}
 	return nil
 }
 
 // checkCapacity returns a rejection unless the agent has enough resources for all the tasks, which share one executor.
 // The executor's resources are included if they are not claimed yet.
-func (a *Agent) checkRoom(tasks []*workload.Task) *refusal {
+func (a *Agent) checkCapacity(tasks []*workload.Task) *rejection {
 	e := tasks[0].Executor
 	var needed, revocable resource.Set
 	waiting := a.waitingClaims()
@@ -170,43 +170,43 @@ func (a *Agent) checkRoom(tasks []*workload.Task) *refusal {
 
 // checkSupported returns a rejection if the task requests a feature that this agent cannot provide. Running the task
 // without the feature would hide the problem from the framework.
-func unsupported(t *workload.Task) *refusal {
+func checkSupported(t *workload.Task) *rejection {
 	info, id := t.Info(), t.Key.Task
 	switch {
 	case !sandbox.FileName(id) || !sandbox.FileName(t.Framework.ID):
-		return invalid(mesos.TaskStatus_REASON_TASK_INVALID, "task ID %q of framework %q cannot name a directory", id, t.Framework.ID)
+		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "task ID %q of framework %q cannot name a directory", id, t.Framework.ID)
 	case !t.Executor.AgentManaged():
 		return nil // a custom executor interprets the task itself
 	case info.GetCommand() == nil:
-		return invalid(mesos.TaskStatus_REASON_TASK_INVALID, "task has neither a command nor an executor")
+		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "task has neither a command nor an executor")
 	case spec.Unusable(info.GetCommand()) != "":
-		return invalid(mesos.TaskStatus_REASON_TASK_INVALID, "%s", spec.Unusable(info.GetCommand()))
+		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "%s", spec.Unusable(info.GetCommand()))
 	}
 	if why := sandbox.WrongShares(info.GetContainer()); why != "" {
-		return invalid(mesos.TaskStatus_REASON_TASK_INVALID, "%s", why)
+		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "%s", why)
 	}
 	for _, h := range checks.Health(info) {
 		if why := spec.Unusable(h.GetCommand()); why != "" {
-			return invalid(mesos.TaskStatus_REASON_TASK_INVALID, "health check: %s", why)
+			return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "health check: %s", why)
 		}
 	}
 	for _, c := range checks.Plain(info) {
 		if why := spec.Unusable(c.GetCommand().GetCommand()); why != "" {
-			return invalid(mesos.TaskStatus_REASON_TASK_INVALID, "check: %s", why)
+			return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "check: %s", why)
 		}
 	}
 	return nil
 }
 
 // rejectTask reports a terminal status for a task that was neither started nor checkpointed.
-func (a *Agent) refuse(t *workload.Task, no *refusal) {
+func (a *Agent) rejectTask(t *workload.Task, rejected *rejection) {
 	t.Refusal = true
 	t.Enter(workload.Ended)
-	a.release(t.Claim)
-	s := a.work.Status(t, no.state, mesos.TaskStatus_SOURCE_AGENT)
-	s.Reason, s.Message = no.reason.Enum(), &no.message
+	a.releaseClaim(t.Claim)
+	s := a.work.Status(t, rejected.state, mesos.TaskStatus_SOURCE_AGENT)
+	s.Reason, s.Message = rejected.reason.Enum(), &rejected.message
 	a.report(t, s)
-	a.abandon(t.Executor)
+	a.abandonExecutor(t.Executor)
 }
 
 // fits reports whether t's resources are free now and its volumes have been created.
@@ -229,16 +229,16 @@ func (a *Agent) waitingClaims() []*inventory.Claim {
 }
 
 // claimResources marks the resources of t and its executor as used.
-func (a *Agent) take(t *workload.Task) { a.inventory.Take(t.Executor.Claim, t.Claim) }
+func (a *Agent) claimResources(t *workload.Task) { a.inventory.Take(t.Executor.Claim, t.Claim) }
 
 // releaseClaim frees the resources of a task or an executor.
-func (a *Agent) release(c *inventory.Claim) {
+func (a *Agent) releaseClaim(c *inventory.Claim) {
 	if a.inventory.Release(c) {
 		a.operations.Next() // an operation may have been waiting for one of the volumes
 	}
 }
 
 // dropTask returns a rejection for a task that may be retried on another agent.
-func dropTask(f *workload.Framework, reason mesos.TaskStatus_Reason, format string, args ...any) *refusal {
-	return &refusal{verdict.Dropped(f.Info), reason, fmt.Sprintf(format, args...)}
+func dropTask(f *workload.Framework, reason mesos.TaskStatus_Reason, format string, args ...any) *rejection {
+	return &rejection{verdict.Dropped(f.Info), reason, fmt.Sprintf(format, args...)}
 }

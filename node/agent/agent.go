@@ -65,7 +65,7 @@ type Agent struct {
 
 	// Corrections to the safety margins of usage predictions. localMargins were learned on this node and are sent to
 	// the leader. clusterMargins were learned on all other nodes and come from the leader. Both are nil at first.
-	lessons, others atomic.Pointer[protocol.Lessons]
+	localMargins, clusterMargins atomic.Pointer[protocol.Lessons]
 
 	loop       *loop.Loop
 	ctx        context.Context // context for jobs; canceled when Run returns
@@ -86,9 +86,9 @@ type Agent struct {
 	operations    *operations.Queue
 	disks         *loop.Pool // runs disk I/O for volumes
 	prober        *checks.Prober
-	full          bool   // the disk is full, so no task can start
-	unwritable    error  // why the journal cannot be written; nil if it can
-	dead          bool   // writes keep failing, and not for lack of space; see markDiskDead
+	diskFull      bool   // the disk is full, so no task can start
+	journalErr    error  // why the journal cannot be written; nil if it can
+	diskDead      bool   // writes keep failing, and not for lack of space; see markDiskDead
 	draining      *drain // nil unless the agent is draining
 	purging       bool   // marked gone: the agent kills all tasks and then discards its ID
 
@@ -122,7 +122,7 @@ func New(cfg Config, driver isolate.Driver, meter supervise.Meter, uplink leader
 	a.outputWatcher = outputs.NewWatcher(a.loop, a.outputs, log)
 	a.ctx, a.disks = a.loop.Context(), a.loop.NewPool(1, 0, nil)
 	a.link = leader.New(a.loop, uplink, cfg.RetryMin, cfg.RetryMax, &a.counts, log)
-	a.supervisor = supervise.New(a.loop, driver, meter, cfg.Concurrency, a.makeRoom, &a.counts, log)
+	a.supervisor = supervise.New(a.loop, driver, meter, cfg.Concurrency, a.freeDiskSpace, &a.counts, log)
 	a.prober = checks.NewProber(a.loop, cfg.Concurrency, &a.frozen, log)
 	own, err := machine.Resources(cfg.Resources, cfg.Dir, cfg.CPUs)
 	if err != nil {
@@ -144,7 +144,7 @@ func New(cfg Config, driver isolate.Driver, meter supervise.Meter, uplink leader
 func (a *Agent) load(own resource.Set) error {
 	journal, saved, err := checkpoint.Open(checkpoint.Config{
 		Dir: filepath.Join(a.cfg.Dir, "checkpoint"), Keep: a.cfg.Completed, Wrap: a.cfg.Wrap,
-		Changed: func() { a.loop.Post(a.judgeDisk) },
+		Changed: func() { a.loop.Post(a.updateDiskHealth) },
 	}, a.log)
 	if err != nil {
 		return fmt.Errorf("agent: %w", err)
@@ -162,7 +162,7 @@ func (a *Agent) load(own resource.Set) error {
 	a.inventory = inventory.New(own, settled)
 	a.watcher = &limitation.Watcher{
 		Dir: a.cfg.Dir, Disk: a.cfg.Disk, Ports: a.cfg.Ports, Offered: own.Ranges("ports"), Patience: 2 * a.cfg.GC.Interval,
-		Containers: excesses{a}, Loop: a.loop, Log: a.log,
+		Containers: limitedContainers{a}, Loop: a.loop, Log: a.log,
 	}
 	a.work = workload.New(workload.Config{
 		Host: spec.Host{
@@ -178,7 +178,7 @@ func (a *Agent) load(own resource.Set) error {
 	a.published = state.NewPublished(a.cfg.Completed, a.info())
 	a.containers = apicontainer.New(apicontainer.Config{
 		Loop: a.loop, Supervisor: a.supervisor, Driver: a.driver, Journal: journal, Published: a.published, Sandboxes: a.sandboxes, Collector: a.collector,
-		Outputs: a.outputWatcher, Logs: a.cfg.Logs, Host: a.work.Host, Hidden: a.work.Hidden, Remembered: a.cfg.Completed, Log: a.log, Find: a.place,
+		Outputs: a.outputWatcher, Logs: a.cfg.Logs, Host: a.work.Host, Hidden: a.work.Hidden, Remembered: a.cfg.Completed, Log: a.log, Find: a.findContainer,
 	})
 	a.Calls = a.containers.Calls()
 	a.operations = operations.New(operations.Config{
@@ -216,7 +216,7 @@ func (a *Agent) Run(ctx context.Context) error {
 
 // Connected notifies the agent of a new link to the leader of the given term.
 func (a *Agent) Connected(term uint64) {
-	if err := a.fence(term); err != nil {
+	if err := a.checkTerm(term); err != nil {
 		a.log.Warn("leader of a past term ignored", "term", term, "err", err)
 		return
 	}
@@ -233,7 +233,7 @@ func (a *Agent) Receive(m *protocol.MasterToAgent) error {
 	if seen := a.term.Load(); m.GetTerm() > seen {
 		return fmt.Errorf("agent: a message of term %d in term %d", m.GetTerm(), seen)
 	}
-	if err := a.fence(m.GetTerm()); err != nil {
+	if err := a.checkTerm(m.GetTerm()); err != nil {
 		return err
 	}
 	if !a.loop.Post(func() { a.handle(m) }) {
@@ -247,9 +247,9 @@ func (a *Agent) handle(m *protocol.MasterToAgent) {
 	a.saveTerm()
 	switch m := m.GetMessage().(type) {
 	case *protocol.MasterToAgent_Registered:
-		a.registered(m.Registered)
+		a.handleRegistered(m.Registered)
 	case *protocol.MasterToAgent_Refused:
-		a.refused(m.Refused)
+		a.handleRefused(m.Refused)
 	case *protocol.MasterToAgent_RunTask:
 		a.runTasks(m.RunTask)
 	case *protocol.MasterToAgent_KillTask:
@@ -275,7 +275,7 @@ func (a *Agent) handle(m *protocol.MasterToAgent) {
 	case *protocol.MasterToAgent_FrameworkMessage:
 		a.frameworkMessage(m.FrameworkMessage)
 	case *protocol.MasterToAgent_Heartbeat:
-		a.others.Store(m.Heartbeat.GetMarginOffsets())
+		a.clusterMargins.Store(m.Heartbeat.GetMarginOffsets())
 	default:
 		a.log.Warn("unknown message of the leader ignored", "type", fmt.Sprintf("%T", m))
 	}

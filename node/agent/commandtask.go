@@ -9,31 +9,31 @@ import (
 // STARTING and RUNNING (acknowledged separately), KILLING if the framework supports it, and the terminal status. These
 // updates have SOURCE_EXECUTOR, as in Mesos. Updates that only an agent could send, such as a failed launch or an
 // out-of-memory kill, have SOURCE_AGENT.
-type commands struct{ *Agent }
+type commandRunner struct{ *Agent }
 
-func (c commands) Run(t *workload.Task) { c.start(t) }
+func (c commandRunner) Run(t *workload.Task) { c.start(t) }
 
-func (c commands) Kill(t *workload.Task) {
+func (c commandRunner) Kill(t *workload.Task) {
 	switch {
 	case t.Phase == workload.Starting:
 		t.Cancel(errKilled)
 	case t.Kill.Begun:
-		c.schedule(t)
+		c.scheduleKill(t)
 	default:
 		c.beginKill(t)
 	}
 }
 
-func (c commands) TaskEnded(t *workload.Task) {
+func (c commandRunner) TaskEnded(t *workload.Task) {
 	c.destroy(t.Supervised(), t.Measured, t.Info().GetResources())
 }
 
-func (c commands) RecoverTask(t *workload.Task, rebooted bool) {
+func (c commandRunner) RecoverTask(t *workload.Task, rebooted bool) {
 	switch {
 	case rebooted:
-		c.rebooted(t)
+		c.finishAfterReboot(t)
 	case t.Was(mesos.TaskState_TASK_RUNNING) || t.Was(mesos.TaskState_TASK_KILLING):
-		c.take(t)
+		c.claimResources(t)
 		c.reattach(t)
 	default:
 		c.restart(t)

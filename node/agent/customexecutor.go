@@ -25,7 +25,7 @@ import (
 // Unlike in Mesos, a disconnected executor does not miss a LAUNCH, and the subscription timeout starts when the
 // container is running, so it excludes the image download. If a later task has a persistent volume, the volume is
 // mounted into the running container before the task is delivered and unmounted after the task terminates.
-type custom struct {
+type customExecutor struct {
 	a *Agent
 	e *workload.Executor
 
@@ -52,13 +52,13 @@ func (s session) mayCall() bool { return s == subscribing || s == idle || s == s
 func (s session) persisted() bool { return s >= idle }
 
 // Run starts the executor if t is its first task. Otherwise t is delivered as soon as the executor is ready.
-func (c *custom) Run(t *workload.Task) {
+func (c *customExecutor) Run(t *workload.Task) {
 	switch {
 	case c.e.Exited() || c.e.Stop != nil:
-		c.a.end(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_EXECUTOR_TERMINATED, "Executor terminated"))
+		c.a.finishTask(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_EXECUTOR_TERMINATED, "Executor terminated"))
 		return
-	case c.misplaced(t) != "":
-		c.a.endUnfitting(t, c.misplaced(t))
+	case c.volumeConflict(t) != "":
+		c.a.dropWithUpdateFailure(t, c.volumeConflict(t))
 		return
 	}
 	t.Enter(workload.WaitingForExecutor)
@@ -74,13 +74,13 @@ func (c *custom) Run(t *workload.Task) {
 }
 
 // groupReady reports whether all other tasks in t's group are also waiting for the executor.
-func (c *custom) groupReady(t *workload.Task) bool {
+func (c *customExecutor) groupReady(t *workload.Task) bool {
 	return !slices.ContainsFunc(c.e.Group(t), func(o *workload.Task) bool { return o.Phase != workload.WaitingForExecutor })
 }
 
 // volumeConflict returns the reason why t's volumes cannot be mounted in the executor's container, or "". A volume must
 // not overlap another one, and a container that has already started can only get new mounts inside its sandbox.
-func (c *custom) misplaced(t *workload.Task) string {
+func (c *customExecutor) volumeConflict(t *workload.Task) string {
 	others := c.e.VolumesWithout(t)
 	for _, v := range t.Claim.Volumes {
 		if slices.Contains(others, v) {
@@ -98,11 +98,11 @@ func (c *custom) misplaced(t *workload.Task) string {
 	return ""
 }
 
-func (c *custom) start() {
+func (c *customExecutor) start() {
 	var own []volume.Volume // volumes to chown to the executor's user
 	for _, t := range c.e.Sorted() {
 		if t.Claim.Taken() {
-			own = append(own, c.a.ownVolumes(t)...)
+			own = append(own, c.a.volumesToChown(t)...)
 		}
 	}
 	for _, v := range c.e.Claim.Volumes {
@@ -118,7 +118,7 @@ func (c *custom) start() {
 
 // attached is called once the executor's container is known to have started. If the executor does not subscribe within
 // timeout, it is killed and its tasks get timeoutVerdict.
-func (c *custom) attached(s isolate.Status, measured bool, patience time.Duration, late verdict.Verdict) {
+func (c *customExecutor) attached(s isolate.Status, measured bool, timeout time.Duration, timeoutVerdict verdict.Verdict) {
 	a, e := c.a, c.e
 	a.executorAttached(e, s, measured)
 	a.outputWatcher.Begun(a.executorOutputs(e))
@@ -128,7 +128,7 @@ func (c *custom) attached(s isolate.Status, measured bool, patience time.Duratio
 		return
 	}
 	if !c.session.mayCall() {
-		c.expect(patience, late)
+		c.startSubscribeTimer(timeout, timeoutVerdict)
 	}
 	for _, t := range e.Sorted() {
 		c.updateChecks(t, true)
@@ -138,21 +138,21 @@ func (c *custom) attached(s isolate.Status, measured bool, patience time.Duratio
 
 // startSubscribeTimer kills the executor unless it subscribes within timeout. The timer restarts if the container was
 // frozen in that time.
-func (c *custom) expect(patience time.Duration, late verdict.Verdict) {
+func (c *customExecutor) startSubscribeTimer(timeout time.Duration, timeoutVerdict verdict.Verdict) {
 	began := time.Now()
-	c.timer = c.a.loop.After(patience, func() {
+	c.timer = c.a.loop.After(timeout, func() {
 		switch {
 		case c.session.mayCall():
 		case c.a.frozen.Since(c.e.Launch.GetContainerId(), began):
-			c.expect(patience, late)
+			c.startSubscribeTimer(timeout, timeoutVerdict)
 		default:
-			c.terminate(late)
+			c.terminate(timeoutVerdict)
 		}
 	})
 }
 
 // terminate kills the executor immediately. Its tasks get the verdict v.
-func (c *custom) terminate(v verdict.Verdict) {
+func (c *customExecutor) terminate(v verdict.Verdict) {
 	if c.e.Exited() || c.e.Stop != nil && c.e.Stop.Verdict != nil {
 		return
 	}
@@ -161,14 +161,14 @@ func (c *custom) terminate(v verdict.Verdict) {
 }
 
 // Preempt kills the executor to reclaim its revocable resources.
-func (c *custom) Preempt(why string) { c.terminate(verdict.Preempted(c.e.Framework.Info, why)) }
+func (c *customExecutor) Preempt(why string) { c.terminate(verdict.Preempted(c.e.Framework.Info, why)) }
 
 // Shutdown asks the executor to exit, and kills it when its grace period expires.
-func (c *custom) Shutdown() { c.stop(c.a.work.GraceOf(c.e), nil) }
+func (c *customExecutor) Shutdown() { c.stop(c.a.work.GraceOf(c.e), nil) }
 
 // stop shuts the executor down within grace. It queues a journal record first, but stops the executor even if the write
 // fails.
-func (c *custom) stop(grace time.Duration, v *verdict.Verdict) {
+func (c *customExecutor) stop(grace time.Duration, v *verdict.Verdict) {
 	a, e := c.a, c.e
 	if e.Exited() || e.Stop != nil && v == nil {
 		return
@@ -197,7 +197,7 @@ func (c *custom) stop(grace time.Duration, v *verdict.Verdict) {
 }
 
 // killNow kills the executor's container with SIGKILL.
-func (c *custom) killNow() {
+func (c *customExecutor) killNow() {
 	if !c.e.Running() {
 		return // a container that is still starting is killed once it is attached
 	}
@@ -212,14 +212,14 @@ func (c *custom) killNow() {
 				has = append(has, t.Info().GetResources()...)
 			}
 		}
-		c.a.retain(c.e.ContainerID(), has, left)
+		c.a.retainResources(c.e.ContainerID(), has, left)
 		c.a.executorExited(c.e, isolate.Exit{Lost: true, Message: "it was killed, but does not end: " + left.Error()})
 	})
 }
 
 // LeftByDaemon reports whether the executor may have exited because the previous daemon did, as executors of frameworks
 // without checkpointing do. Any updates that it had left to send are lost.
-func (c *custom) LeftByDaemon() bool {
+func (c *customExecutor) LeftByDaemon() bool {
 	return c.session == resumable && !c.e.Framework.Info.GetCheckpoint()
 }
 
@@ -229,13 +229,13 @@ func stopTimer(t *time.Timer) {
 	}
 }
 
-func (c *custom) Exited() {
+func (c *customExecutor) Exited() {
 	stopTimer(c.timer)
-	c.hangUp()
+	c.closeStream()
 }
 
 // deliver sends the waiting tasks to the executor, after resizing its container for them.
-func (c *custom) deliver() {
+func (c *customExecutor) deliver() {
 	if !c.e.Running() || c.e.Stop != nil || c.a.resizeExecutor(c.e, c.deliver) || c.events == nil || !c.session.persisted() {
 		return
 	}
@@ -247,7 +247,7 @@ func (c *custom) deliver() {
 }
 
 // launchTasks sends the executor a LAUNCH or LAUNCH_GROUP event.
-func (c *custom) launchTasks(tasks []*workload.Task, group bool) {
+func (c *customExecutor) launchTasks(tasks []*workload.Task, group bool) {
 	c.session = serving
 	slices.SortFunc(tasks, workload.ByOrder)
 	var infos []*mesos.TaskInfo
@@ -264,16 +264,16 @@ func (c *custom) launchTasks(tasks []*workload.Task, group bool) {
 }
 
 // Kill forwards the kill to the executor. If the task has not been delivered yet, the agent reports it as killed.
-func (c *custom) Kill(t *workload.Task) {
+func (c *customExecutor) Kill(t *workload.Task) {
 	if t.Phase == workload.Running {
 		c.events.Kill(t.Info().GetTaskId(), t.Kill.Policy)
 		return
 	}
-	c.a.end(t, verdict.ByAgent(mesos.TaskState_TASK_KILLED, mesos.TaskStatus_REASON_TASK_KILLED_DURING_LAUNCH, "Killed before delivery to the executor"))
+	c.a.finishTask(t, verdict.ByAgent(mesos.TaskState_TASK_KILLED, mesos.TaskStatus_REASON_TASK_KILLED_DURING_LAUNCH, "Killed before delivery to the executor"))
 }
 
 // stopIfIdle shuts down an executor that has never received a task and has none waiting. It reports whether it did.
-func (c *custom) stopIfIdle() bool {
+func (c *customExecutor) stopIfIdle() bool {
 	if c.session >= serving || c.e.Live() {
 		return false
 	}
@@ -283,13 +283,13 @@ func (c *custom) stopIfIdle() bool {
 
 // TaskEnded shrinks the container by the task's resources. If the task's group has not been delivered yet, the other
 // tasks of the group are terminated too, because a group is delivered as a whole or not at all.
-func (c *custom) TaskEnded(t *workload.Task) {
+func (c *customExecutor) TaskEnded(t *workload.Task) {
 	s := t.Updates[len(t.Updates)-1].Status
 	for _, o := range c.e.Group(t) {
 		if o.Phase == workload.WaitingForExecutor || o.Phase == workload.WaitingForResources {
 			v := verdict.ByAgent(s.GetState(), s.GetReason(), fmt.Sprintf("Task '%s' of its group was not started: %s", t.Key.Task, s.GetMessage()))
 			v.Reason = s.Reason
-			c.a.end(o, v)
+			c.a.finishTask(o, v)
 		}
 	}
 	if !c.stopIfIdle() {
@@ -299,20 +299,20 @@ func (c *custom) TaskEnded(t *workload.Task) {
 
 // RecoverExecutor resumes an executor from a previous daemon. An executor that had subscribed must resubscribe before a
 // timeout. One that had not is started again, which reattaches to its container if that exists.
-func (c *custom) RecoverExecutor(rebooted bool) {
+func (c *customExecutor) RecoverExecutor(rebooted bool) {
 	a, e := c.a, c.e
 	switch {
 	case e.Exited():
 		a.executorExitPersisted(e)
 	case rebooted:
-		a.endExecutor(e, verdict.MachineRestarted(), isolate.Exit{Lost: true})
+		a.terminateExecutor(e, verdict.MachineRestarted(), isolate.Exit{Lost: true})
 	case c.session == unsubscribed && !e.Live():
 		a.executorExited(e, isolate.Exit{Lost: true, Message: "it was not needed any more"})
 	default:
 		a.inventory.Take(e.Claim)
 		for _, t := range e.Sorted() {
 			if t.Phase != workload.Ended {
-				a.take(t)
+				a.claimResources(t)
 				t.Enter(workload.WaitingForExecutor)
 				if c.session == resumable {
 					t.Enter(workload.Running)
@@ -335,7 +335,7 @@ func (c *custom) RecoverExecutor(rebooted bool) {
 
 // RecoverTask handles the two cases that RecoverExecutor leaves: a task that was killed before delivery, and a group in
 // which one task terminated before delivery.
-func (c *custom) RecoverTask(t *workload.Task, _ bool) {
+func (c *customExecutor) RecoverTask(t *workload.Task, _ bool) {
 	if t.Kill != nil && t.Phase == workload.WaitingForExecutor {
 		c.Kill(t)
 	}
@@ -347,7 +347,7 @@ func (c *custom) RecoverTask(t *workload.Task, _ bool) {
 }
 
 // reattach resumes watching a container that a previous daemon started.
-func (c *custom) reattach() {
+func (c *customExecutor) reattach() {
 	a, e := c.a, c.e
 	e.Advance(workload.ExecutorStarting)
 	e.Cancel = func(error) {} // there is nothing to interrupt
@@ -355,7 +355,7 @@ func (c *custom) reattach() {
 	a.supervisor.Reattach(e.Supervised(), false, c.reattached)
 }
 
-func (c *custom) reattached(s isolate.Status, measured bool, err error) {
+func (c *customExecutor) reattached(s isolate.Status, measured bool, err error) {
 	if c.e.Exited() {
 		return
 	}
@@ -371,14 +371,14 @@ func (c *custom) reattached(s isolate.Status, measured bool, err error) {
 }
 
 // restore applies the executor's checkpointed subscription and shutdown state.
-func (c *custom) restore(change *checkpoint.ExecutorChange) {
+func (c *customExecutor) restore(change *checkpoint.ExecutorChange) {
 	if change.GetSubscribed() {
 		c.session = resumable
 	}
 	if change == nil || change.ShutdownNanoseconds == nil {
 		return
 	}
-	c.e.Stop = &workload.ExecutorStop{By: past(change.GetShutdownNanoseconds()).Add(time.Duration(change.GetGraceNanoseconds()))}
+	c.e.Stop = &workload.ExecutorStop{By: clampToNow(change.GetShutdownNanoseconds()).Add(time.Duration(change.GetGraceNanoseconds()))}
 	if change.State != nil {
 		c.e.Stop.Verdict = &verdict.Verdict{State: change.GetState(), Source: mesos.TaskStatus_SOURCE_AGENT, Reason: change.Reason, Message: change.GetMessage()}
 	}

@@ -195,7 +195,7 @@ func TestKilledTaskIsNotGivenByTheNextAgent(t *testing.T) {
 			}
 			seen = true
 			r.connect()
-			if _, err := r.agent.custom(r.program("e").call); err == nil {
+			if _, err := r.agent.findCustomExecutor(r.program("e").call); err == nil {
 				if heard := r.program("e").subscribe(nil).heard(); slices.Contains(heard, "LAUNCH t1") {
 					t.Errorf("effect %d: the executor heard %q", at, heard)
 				}
@@ -231,7 +231,7 @@ func TestExecutorOfARemovedFrameworkIsEndedByTheNextAgent(t *testing.T) {
 				return // nothing is left, or nobody knows yet
 			}
 			r.connect()
-			if _, err := r.agent.custom(r.program("e").call); err == nil {
+			if _, err := r.agent.findCustomExecutor(r.program("e").call); err == nil {
 				r.program("e").subscribe(nil).wantHeard("SHUTDOWN")
 			}
 			time.Sleep(time.Minute)

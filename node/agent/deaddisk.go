@@ -12,39 +12,39 @@ import (
 
 // updateDiskHealth records whether the journal can be written. While it cannot, no task can start and the agent is not
 // offered. Otherwise it would be the emptiest agent and would attract new tasks.
-func (a *Agent) judgeDisk() {
-	before, now := a.unwritable, a.journal.Err()
-	a.unwritable = now
+func (a *Agent) updateDiskHealth() {
+	before, now := a.journalErr, a.journal.Err()
+	a.journalErr = now
 	if (before == nil) != (now == nil) {
-		a.tellTotal()
+		a.reportCapacityChange()
 	}
 	switch {
-	case now == nil || lacksRoom(now):
-		a.dead = false
-	case before == nil || lacksRoom(before):
-		a.loop.After(deadAfter, a.tellUnwritten)
+	case now == nil || isNoSpace(now):
+		a.diskDead = false
+	case before == nil || isNoSpace(before):
+		a.loop.After(deadDiskTimeout, a.markDiskDead)
 	}
 }
 
 // diskUnusable reports whether tasks cannot start because the disk is full, fails writes or hangs.
-func (a *Agent) diskUnusable() bool { return a.full || a.unwritable != nil }
+func (a *Agent) diskUnusable() bool { return a.diskFull || a.journalErr != nil }
 
 // deadDiskTimeout is how long writes may fail or hang before the disk is considered dead.
-const deadAfter = 10 * time.Second
+const deadDiskTimeout = 10 * time.Second
 
 // markDiskDead starts sending status updates that have not been checkpointed. Otherwise a task that fails on a dead
 // disk would appear to run forever and would never be replaced. A full disk is not treated as dead, because it can
 // recover and the journal reserves space for terminal updates. A restarted agent has no record of these updates, so it
 // reports the termination of these tasks a second time.
-func (a *Agent) tellUnwritten() {
-	if err := a.journal.Err(); err == nil || lacksRoom(err) || a.dead {
+func (a *Agent) markDiskDead() {
+	if err := a.journal.Err(); err == nil || isNoSpace(err) || a.diskDead {
 		return
 	}
-	a.dead = true
-	a.log.Warn("the disk takes no writes: what becomes of tasks is told without being written down", "directory", a.cfg.Dir, "err", a.unwritable)
+	a.diskDead = true
+	a.log.Warn("the disk takes no writes: what becomes of tasks is told without being written down", "directory", a.cfg.Dir, "err", a.journalErr)
 	for _, t := range a.work.Sorted() {
 		if t.Delivery.Acknowledged {
-			a.acknowledgedUnwritten(t)
+			a.advanceWithoutCheckpoint(t)
 		} else {
 			a.deliver(t)
 		}
@@ -53,16 +53,16 @@ func (a *Agent) tellUnwritten() {
 
 // advanceWithoutCheckpoint moves on to t's next update although the acknowledgement is not on disk. It does nothing for
 // a terminal update, because the container must be kept until the task's termination has been checkpointed.
-func (a *Agent) acknowledgedUnwritten(t *workload.Task) {
+func (a *Agent) advanceWithoutCheckpoint(t *workload.Task) {
 	if !t.Updates[t.Acked].Status.GetState().Terminal() {
 		a.acknowledged(t)
 	}
 }
 
-func lacksRoom(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
+func isNoSpace(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
 
 // errnoText returns only the errno text of err, without the operation and path. Other errors are returned in full.
-func brief(err error) string {
+func errnoText(err error) string {
 	if errno := syscall.Errno(0); errors.As(err, &errno) {
 		return errno.Error()
 	}

@@ -12,7 +12,7 @@ import (
 
 // volumesToChown returns the volumes that are handed to t's user: t's volumes that no other task uses, and the volumes
 // of its pod that t mounts read-write.
-func (a *Agent) ownVolumes(t *workload.Task) []volume.Volume {
+func (a *Agent) volumesToChown(t *workload.Task) []volume.Volume {
 	list := t.PodVolumes()
 	for _, v := range t.Claim.Volumes {
 		if !a.inventory.InUse(v, t.Claim, t.Executor.Claim) {
@@ -24,7 +24,7 @@ func (a *Agent) ownVolumes(t *workload.Task) []volume.Volume {
 
 // applyVolumeQuotas limits each volume to its size, and returns the directories to chown to the container's user. It
 // runs in a job, not on the event loop.
-func (a *Agent) boundVolumes(volumes []volume.Volume) (own []string) {
+func (a *Agent) applyVolumeQuotas(volumes []volume.Volume) (own []string) {
 	for _, v := range volumes {
 		if !v.Whole {
 			a.sandboxes.Bound(v.Dir, v.Size)
@@ -52,7 +52,7 @@ func (a *Agent) sandboxDir(e *workload.Executor, container string) string {
 }
 
 // freeDiskSpace deletes all unused data, including finished sandboxes of any age. It runs in a job.
-func (a *Agent) makeRoom(ctx context.Context) {
+func (a *Agent) freeDiskSpace(ctx context.Context) {
 	if err := a.cfg.Disk.Spare(ctx, true); err != nil {
 		a.log.Warn("no room on the disk, and what nobody needs remains", "err", err)
 	}

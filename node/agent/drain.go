@@ -43,7 +43,7 @@ func (a *Agent) drain(config *mesos.DrainConfig) {
 	a.log.Info("draining", "agent_id", a.work.AgentID, "tasks", len(a.work.Tasks), "mark_gone", config.GetMarkGone())
 	a.setDrain(&drain{config, began})
 	a.saveAgent()
-	a.endTasks()
+	a.killTasksForDrain()
 }
 
 func (a *Agent) setDrain(d *drain) {
@@ -57,7 +57,7 @@ func (a *Agent) setDrain(d *drain) {
 
 // killTasksForDrain kills all tasks that the drain does not spare, within its maximum grace period. It also shuts down
 // executors that have no tasks.
-func (a *Agent) endTasks() {
+func (a *Agent) killTasksForDrain() {
 	for _, t := range a.work.Sorted() {
 		if a.draining.spares(t) {
 			continue
@@ -69,12 +69,12 @@ func (a *Agent) endTasks() {
 		a.kill(t, k)
 	}
 	for _, e := range a.work.Executors() {
-		a.idle(e)
+		a.shutdownIfEvacuating(e)
 	}
 }
 
 // shutdownIfEvacuating shuts down e if it has no tasks and the agent is draining or was marked gone.
-func (a *Agent) idle(e *workload.Executor) {
+func (a *Agent) shutdownIfEvacuating(e *workload.Executor) {
 	if !e.IsCommandTask() && len(e.Tasks) == 0 && (a.draining != nil || a.purging) {
 		e.Control.Shutdown()
 	}
@@ -85,19 +85,19 @@ func (a *Agent) idle(e *workload.Executor) {
 func (a *Agent) drainGrace(t *workload.Task) time.Duration {
 	bound := a.draining.config.GetMaxGracePeriod()
 	if bound == nil {
-		return a.grace(t, nil)
+		return a.gracePeriod(t, nil)
 	}
 	most := max(time.Duration(bound.GetNanoseconds()), 0)
 	if t.Info().GetKillPolicy().GetGracePeriod() == nil {
 		return most
 	}
-	return min(most, a.grace(t, nil))
+	return min(most, a.gracePeriod(t, nil))
 }
 
 // markStatusDrained sets the reason of a KILLING or KILLED status to REASON_AGENT_DRAINING during a drain. Only KILLED
 // can become TASK_GONE_BY_OPERATOR, because a task in KILLING is still running.
 // Mesos: src/slave/slave.cpp, Slave::_statusUpdate.
-func (a *Agent) drainedStatus(t *workload.Task, s *mesos.TaskStatus) {
+func (a *Agent) markStatusDrained(t *workload.Task, s *mesos.TaskStatus) {
 	if a.draining == nil {
 		return
 	}
@@ -113,7 +113,7 @@ func (a *Agent) drainedStatus(t *workload.Task, s *mesos.TaskStatus) {
 }
 
 // finishDrainIfDone completes the drain once the last task and executor have been removed.
-func (a *Agent) drained() {
+func (a *Agent) finishDrainIfDone() {
 	if a.draining == nil || len(a.work.Frameworks) > 0 {
 		return
 	}
@@ -132,7 +132,7 @@ func (a *Agent) restoreDrain(was *checkpoint.Agent) {
 // resumeDrain continues a restored drain. The previous agent may have died before it killed every task.
 func (a *Agent) resumeDrain() {
 	if a.draining != nil {
-		a.endTasks()
-		a.drained()
+		a.killTasksForDrain()
+		a.finishDrainIfDone()
 	}
 }

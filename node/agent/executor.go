@@ -22,12 +22,12 @@ func (a *Agent) newExecutor(f *workload.Framework, id string, launch *checkpoint
 	e := &workload.Executor{ID: id, Framework: f, Launch: launch, Tasks: make(map[checkpoint.Key]*workload.Task), Claim: &inventory.Claim{}}
 	switch {
 	case launch == nil:
-		e.Runner = commands{a}
+		e.Runner = commandRunner{a}
 	case e.AgentManaged():
 		e.Control = &pod{a: a, e: e}
 		e.Runner = e.Control
 	default:
-		e.Control = &custom{a: a, e: e}
+		e.Control = &customExecutor{a: a, e: e}
 		e.Runner = e.Control
 	}
 	return e
@@ -51,7 +51,7 @@ func (a *Agent) executorOf(f *workload.Framework, task *mesos.TaskInfo, info *me
 
 // checkExecutor returns a rejection if e cannot accept a task or cannot be started.
 // Mesos: src/slave/slave.cpp, Slave::__run.
-func (a *Agent) checkExecutor(e *workload.Executor, m *protocol.RunTask) *refusal {
+func (a *Agent) checkExecutor(e *workload.Executor, m *protocol.RunTask) *rejection {
 	known := e.Framework.Executors[e.ID]
 	terminated := mesos.TaskStatus_REASON_EXECUTOR_TERMINATED
 	switch {
@@ -60,7 +60,7 @@ func (a *Agent) checkExecutor(e *workload.Executor, m *protocol.RunTask) *refusa
 	case e.IsCommandTask():
 		return nil
 	case m.LaunchExecutor != nil && m.GetLaunchExecutor() && known != nil:
-		a.contradict(e)
+		a.resolveExecutorConflict(e)
 		return dropTask(e.Framework, terminated, "Master wants to launch executor, but one already exists")
 	case m.LaunchExecutor != nil && !m.GetLaunchExecutor() && known == nil:
 		return dropTask(e.Framework, terminated, "No executor is expected to launch and there is none running")
@@ -69,14 +69,14 @@ func (a *Agent) checkExecutor(e *workload.Executor, m *protocol.RunTask) *refusa
 	case e.Stop != nil:
 		return dropTask(e.Framework, terminated, "Executor terminating")
 	case known == nil:
-		return a.checkNew(e)
+		return a.checkNewExecutor(e)
 	}
 	return nil
 }
 
 // resolveExecutorConflict handles a leader that tries to launch e although e already exists. The leader's resource
 // accounting is then wrong, so the agent shuts e down, or reports its exit again if it has already exited.
-func (a *Agent) contradict(e *workload.Executor) {
+func (a *Agent) resolveExecutorConflict(e *workload.Executor) {
 	if e.State >= workload.ExecutorExitPersisted {
 		a.sendExited(e)
 		return
@@ -85,10 +85,10 @@ func (a *Agent) contradict(e *workload.Executor) {
 }
 
 // checkNewExecutor returns a rejection if e cannot be started on this agent. It also sets e.Claim.
-func (a *Agent) checkNew(e *workload.Executor) *refusal {
+func (a *Agent) checkNewExecutor(e *workload.Executor) *rejection {
 	info := e.Info()
-	bad := func(format string, args ...any) *refusal {
-		return invalid(mesos.TaskStatus_REASON_TASK_INVALID, format, args...)
+	bad := func(format string, args ...any) *rejection {
+		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, format, args...)
 	}
 	switch {
 	case !sandbox.FileName(e.ID):
@@ -135,14 +135,14 @@ func (a *Agent) removeExecutor(e *workload.Executor) {
 	a.published.RemoveExecutor(e.Key(), e.View())
 	a.counts.ExecutorsEnded.Add(1)
 	a.containers.ForgetWithin(e.Launch.GetContainerId())
-	a.drained()
-	a.purged()
+	a.finishDrainIfDone()
+	a.finishPurgeIfDone()
 }
 
 // abandonExecutor discards an executor that was never started and has no live task left. The leader has normally
 // stopped counting it, but a registration may have listed it since, so the exit is reported if the executor had been
 // added.
-func (a *Agent) abandon(e *workload.Executor) {
+func (a *Agent) abandonExecutor(e *workload.Executor) {
 	if e.IsCommandTask() || e.State > workload.ExecutorPersisted || e.Live() {
 		return
 	}
@@ -150,12 +150,12 @@ func (a *Agent) abandon(e *workload.Executor) {
 	if e.Framework.Executors[e.ID] == e {
 		a.sendExited(e)
 	}
-	a.release(e.Claim)
-	a.settleExecutor(e)
+	a.releaseClaim(e.Claim)
+	a.removeExecutorIfDone(e)
 }
 
 // removeExecutorIfDone removes e once its exit has been reported and it has no tasks.
-func (a *Agent) settleExecutor(e *workload.Executor) {
+func (a *Agent) removeExecutorIfDone(e *workload.Executor) {
 	if e.State == workload.ExecutorExitReported && len(e.Tasks) == 0 {
 		a.removeExecutor(e)
 	}

@@ -36,7 +36,7 @@ func (a *Agent) Subscribe(ctx context.Context, token string, call *executorv1.Ca
 		if ctx.Err() != nil {
 			return // the caller has left, so any events sent now would be lost
 		}
-		c, err := a.caller(token, call)
+		c, err := a.authenticateExecutor(token, call)
 		if err != nil {
 			answer(nil, err)
 			return
@@ -49,7 +49,7 @@ func (a *Agent) Subscribe(ctx context.Context, token string, call *executorv1.Ca
 func (a *Agent) Unsubscribe(call *executorv1.Call, events *executorstream.Stream) {
 	events.Close()
 	a.loop.Post(func() {
-		if c, err := a.custom(call); err == nil && c.events == events {
+		if c, err := a.findCustomExecutor(call); err == nil && c.events == events {
 			c.events = nil
 		}
 	})
@@ -58,7 +58,7 @@ func (a *Agent) Unsubscribe(call *executorv1.Call, events *executorstream.Stream
 // Call handles an UPDATE or MESSAGE call from an executor. An update is acknowledged on the executor's event stream
 // after it has been checkpointed.
 func (a *Agent) Call(ctx context.Context, token string, call *executorv1.Call) error {
-	_, err := loop.Ask(ctx, a.loop, func(answer func(struct{}, error)) { answer(struct{}{}, a.called(token, call)) })
+	_, err := loop.Ask(ctx, a.loop, func(answer func(struct{}, error)) { answer(struct{}{}, a.handleExecutorCall(token, call)) })
 	if err != nil && call.GetType() == executorv1.Call_UPDATE {
 		a.counts.InvalidUpdates.Add(1)
 	}
@@ -66,8 +66,8 @@ func (a *Agent) Call(ctx context.Context, token string, call *executorv1.Call) e
 }
 
 // handleExecutorCall authenticates and dispatches an executor's call.
-func (a *Agent) called(token string, call *executorv1.Call) error {
-	c, err := a.caller(token, call)
+func (a *Agent) handleExecutorCall(token string, call *executorv1.Call) error {
+	c, err := a.authenticateExecutor(token, call)
 	switch {
 	case err != nil:
 		return err
@@ -82,7 +82,7 @@ func (a *Agent) called(token string, call *executorv1.Call) error {
 }
 
 // findCustomExecutor returns the executor that a call names.
-func (a *Agent) custom(call *executorv1.Call) (*custom, error) {
+func (a *Agent) findCustomExecutor(call *executorv1.Call) (*customExecutor, error) {
 	f := a.work.Frameworks[call.GetFrameworkId().GetValue()]
 	if f == nil {
 		return nil, ErrUnknownFramework
@@ -91,7 +91,7 @@ func (a *Agent) custom(call *executorv1.Call) (*custom, error) {
 	if e == nil {
 		return nil, ErrUnknownExecutor
 	}
-	c, ok := e.Runner.(*custom)
+	c, ok := e.Runner.(*customExecutor)
 	if !ok {
 		return nil, ErrUnknownExecutor
 	}
@@ -100,8 +100,8 @@ func (a *Agent) custom(call *executorv1.Call) (*custom, error) {
 
 // authenticateExecutor returns the executor that a call names. If authentication is on, token must belong to that
 // executor.
-func (a *Agent) caller(token string, call *executorv1.Call) (*custom, error) {
-	c, err := a.custom(call)
+func (a *Agent) authenticateExecutor(token string, call *executorv1.Call) (*customExecutor, error) {
+	c, err := a.findCustomExecutor(call)
 	if err == nil && a.cfg.Authenticate && c.e.Launch.GetToken() != token {
 		if owner, _ := a.TokenOwner(token); owner != c.e.Launch.GetContainerId() {
 			return nil, ErrOtherExecutor
@@ -147,10 +147,10 @@ func (a *Agent) newToken(e *workload.Executor) string {
 // subscribe opens a new event stream for the executor and closes the previous one. The stream starts with the events
 // that the executor has not received yet or may have missed.
 // Mesos: src/slave/slave.cpp, Slave::subscribe.
-func (c *custom) subscribe(call *executorv1.Call_Subscribe) *executorstream.Stream {
+func (c *customExecutor) subscribe(call *executorv1.Call_Subscribe) *executorstream.Stream {
 	a, e := c.a, c.e
 	events := executorstream.New()
-	c.hangUp()
+	c.closeStream()
 	switch c.session {
 	case unsubscribed:
 		c.session = subscribing
@@ -188,12 +188,12 @@ func (c *custom) subscribe(call *executorv1.Call_Subscribe) *executorstream.Stre
 		}
 	}
 	a.published.PutExecutor(e.Key(), e.View())
-	c.begin()
+	c.persistSubscription()
 	return events
 }
 
 // persistSubscription checkpoints the subscription if necessary, and then delivers the waiting tasks.
-func (c *custom) begin() {
+func (c *customExecutor) persistSubscription() {
 	if c.session.persisted() {
 		c.deliver()
 		return
@@ -209,7 +209,7 @@ func (c *custom) begin() {
 // dropMissed terminates the tasks that were sent to the executor but never arrived. A SUBSCRIBE call lists every task
 // for which the executor has no acknowledged update, so an unlisted task without updates was lost. Sending it again
 // could run it twice.
-func (c *custom) dropMissed(call *executorv1.Call_Subscribe) {
+func (c *customExecutor) dropMissed(call *executorv1.Call_Subscribe) {
 	has := make(map[string]bool)
 	for _, t := range call.GetUnacknowledgedTasks() {
 		has[t.GetTaskId().GetValue()] = true
@@ -219,7 +219,7 @@ func (c *custom) dropMissed(call *executorv1.Call_Subscribe) {
 	}
 	for _, t := range c.e.Sorted() {
 		if t.Phase == workload.Running && len(t.Updates) == 0 && !has[t.Key.Task] {
-			c.a.end(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_AGENT_RESTARTED,
+			c.a.finishTask(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_AGENT_RESTARTED,
 				"Task launched during agent restart"))
 		}
 	}
@@ -228,7 +228,7 @@ func (c *custom) dropMissed(call *executorv1.Call_Subscribe) {
 // update handles a status update from the executor. The update is acknowledged after it has been checkpointed, or
 // immediately if it is a duplicate or obsolete. It returns ErrUnheard if the task has too many unacknowledged updates.
 // Mesos: src/slave/slave.cpp, Slave::statusUpdate.
-func (c *custom) update(s *mesos.TaskStatus) error {
+func (c *customExecutor) update(s *mesos.TaskStatus) error {
 	a := c.a
 	t := c.e.Tasks[checkpoint.Key{Framework: c.e.Framework.ID, Task: s.GetTaskId().GetValue()}]
 	if t == nil {
@@ -258,9 +258,9 @@ func (c *custom) update(s *mesos.TaskStatus) error {
 	if !s.GetState().Terminal() && t.Full() {
 		return ErrUnheard
 	}
-	if s = c.complete(t, s); s.GetState().Terminal() {
+	if s = c.fillStatus(t, s); s.GetState().Terminal() {
 		t.Enter(workload.Ended)
-		a.release(t.Claim)
+		a.releaseClaim(t.Claim)
 	}
 	a.reportThen(t, s, func() { c.events.Acknowledge(s) })
 	c.updateChecks(t, false)
@@ -273,7 +273,7 @@ func (c *custom) update(s *mesos.TaskStatus) error {
 }
 
 // forward sends the framework a message. Delivery is best effort.
-func (c *custom) forward(data []byte) {
+func (c *customExecutor) forward(data []byte) {
 	if !c.a.link.Registered || c.e.Framework.Shutdown {
 		c.a.log.Debug("message of an executor dropped", "framework_id", c.e.Framework.ID, "executor_id", c.e.ID)
 		return
@@ -288,7 +288,7 @@ const maxStatus = 3 << 20
 
 // fillStatus returns a copy of s with the fields that the agent provides. A status larger than maxStatus is reduced to
 // its essential fields.
-func (c *custom) complete(t *workload.Task, s *mesos.TaskStatus) *mesos.TaskStatus {
+func (c *customExecutor) fillStatus(t *workload.Task, s *mesos.TaskStatus) *mesos.TaskStatus {
 	if size := proto.Size(s); size > maxStatus {
 		s = &mesos.TaskStatus{TaskId: s.TaskId, State: s.State, Uuid: s.Uuid, Timestamp: s.Timestamp, Reason: s.Reason, Healthy: s.Healthy,
 			Message: proto.String(fmt.Sprintf("The executor's update had %d bytes, and an agent takes %d: its data, message and labels are left out", size, maxStatus))}
@@ -321,13 +321,13 @@ func (c *custom) complete(t *workload.Task, s *mesos.TaskStatus) *mesos.TaskStat
 }
 
 // closeStream closes the executor's event stream, if it has one.
-func (c *custom) hangUp() {
+func (c *customExecutor) closeStream() {
 	c.events.Close()
 	c.events = nil
 }
 
 // Message forwards a framework message to the executor. The message is dropped if the executor is disconnected.
-func (c *custom) Message(data []byte) {
+func (c *customExecutor) Message(data []byte) {
 	if c.events == nil || c.e.Stop != nil {
 		c.a.log.Debug("message to an executor that is not connected dropped", "framework_id", c.e.Framework.ID, "executor_id", c.e.ID)
 		return

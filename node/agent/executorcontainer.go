@@ -61,7 +61,7 @@ func (a *Agent) resizeExecutor(e *workload.Executor, then func()) bool {
 	var own []volume.Volume
 	for _, t := range e.Sorted() {
 		if t.Phase == workload.WaitingForExecutor {
-			own = append(own, a.ownVolumes(t)...)
+			own = append(own, a.volumesToChown(t)...)
 		}
 	}
 	added := slices.DeleteFunc(slices.Clone(want.Volumes), func(v volume.Volume) bool {
@@ -75,14 +75,14 @@ func (a *Agent) resizeExecutor(e *workload.Executor, then func()) bool {
 			err = a.volumes.Verify(volume.Mounts(added))
 		}
 		if err == nil && !e.AgentManaged() {
-			err = a.driver.Remount(e.ContainerID(), volume.Mounts(old.Volumes), volume.Mounts(want.Volumes), a.boundVolumes(own))
+			err = a.driver.Remount(e.ContainerID(), volume.Mounts(old.Volumes), volume.Mounts(want.Volumes), a.applyVolumeQuotas(own))
 		}
 		if a.ctx.Err() == nil {
 			a.loop.Post(func() {
 				e.Resizing, e.Size = false, want
 				if err != nil && e.Running() {
 					a.log.Warn("container does not get what it is to have", "container_id", e.ContainerID(), "err", err)
-					a.dropUnfitting(e, err)
+					a.dropWaitingTasks(e, err)
 				}
 				then()
 			})
@@ -91,22 +91,22 @@ func (a *Agent) resizeExecutor(e *workload.Executor, then func()) bool {
 	return true
 }
 
-func (a *Agent) dropUnfitting(e *workload.Executor, err error) {
+func (a *Agent) dropWaitingTasks(e *workload.Executor, err error) {
 	for _, t := range e.Sorted() {
 		if t.Phase == workload.WaitingForExecutor {
-			a.endUnfitting(t, err.Error())
+			a.dropWithUpdateFailure(t, err.Error())
 		}
 	}
 }
 
 // dropWithUpdateFailure drops a task for which the executor's container cannot be updated.
-func (a *Agent) endUnfitting(t *workload.Task, why string) {
-	a.end(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_CONTAINER_UPDATE_FAILED,
+func (a *Agent) dropWithUpdateFailure(t *workload.Task, why string) {
+	a.finishTask(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_CONTAINER_UPDATE_FAILED,
 		fmt.Sprintf("Failed to update resources for container: %s", why)))
 }
 
 // terminateExecutor marks e as exited and gives all its tasks the verdict v. Its container is destroyed afterwards.
-func (a *Agent) endExecutor(e *workload.Executor, v verdict.Verdict, exit isolate.Exit) {
+func (a *Agent) terminateExecutor(e *workload.Executor, v verdict.Verdict, exit isolate.Exit) {
 	e.Stop = &workload.ExecutorStop{Verdict: &v}
 	a.executorExited(e, exit)
 }
@@ -133,13 +133,13 @@ func (a *Agent) executorExited(e *workload.Executor, exit isolate.Exit) {
 			t.Cancel(errKilled)
 		}
 		if t.Kill != nil && e.AgentManaged() {
-			a.end(t, t.Killed(v.Message))
+			a.finishTask(t, t.Killed(v.Message))
 		} else {
-			a.end(t, v)
+			a.finishTask(t, v)
 		}
 	}
 	a.containers.EndWithin(e.Launch.GetContainerId())
-	a.release(e.Claim)
+	a.releaseClaim(e.Claim)
 	a.admitWaiting()
 	a.published.PutExecutor(e.Key(), e.View())
 	change := e.Change()
@@ -165,7 +165,7 @@ func (a *Agent) reportExit(e *workload.Executor) {
 	if a.purging || e.Framework.Shutdown || a.link.Registered && a.sendExited(e) {
 		e.Advance(workload.ExecutorExitReported)
 	}
-	a.settleExecutor(e)
+	a.removeExecutorIfDone(e)
 }
 
 func (a *Agent) sendExited(e *workload.Executor) bool {

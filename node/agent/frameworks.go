@@ -51,10 +51,10 @@ func (a *Agent) shutdownFramework(id string) {
 	}
 	for _, t := range a.work.Sorted() {
 		if t.Framework == f && t.Executor.IsCommandTask() {
-			a.kill(t, workload.Kill{Grace: a.grace(t, nil)})
+			a.kill(t, workload.Kill{Grace: a.gracePeriod(t, nil)})
 		}
 	}
-	a.settle()
+	a.removeAbandonedTasks()
 }
 
 // shutdownExecutor shuts down an executor. If the ID belongs to a command task, it kills that task.
@@ -68,7 +68,7 @@ func (a *Agent) shutdownExecutor(m *protocol.ShutdownExecutor) {
 		return
 	}
 	if t := a.work.Tasks[checkpoint.Key{Framework: f.ID, Task: m.GetExecutorId().GetValue()}]; t != nil && t.Executor.IsCommandTask() {
-		a.kill(t, workload.Kill{Grace: a.grace(t, nil)})
+		a.kill(t, workload.Kill{Grace: a.gracePeriod(t, nil)})
 	}
 }
 

@@ -13,12 +13,12 @@ import (
 )
 
 // limitedContainers exposes the agent's running containers to limitation.Watcher.
-type excesses struct{ *Agent }
+type limitedContainers struct{ *Agent }
 
 // End immediately terminates a container that exceeds its allocation: either a command task, or an executor with all
 // its tasks. The verdict is checkpointed before the container is destroyed.
 // Mesos: src/slave/slave.cpp, Slave::executorTerminated, for a ContainerLimitation.
-func (a excesses) End(x limitation.Excess) {
+func (a limitedContainers) End(x limitation.Excess) {
 	c, known := a.work.ContainerAt(x.Container)
 	if !known {
 		return // the container has already terminated
@@ -26,21 +26,21 @@ func (a excesses) End(x limitation.Excess) {
 	v := verdict.Verdict{State: mesos.TaskState_TASK_FAILED, Source: mesos.TaskStatus_SOURCE_AGENT,
 		Reason: x.Reason.Enum(), Message: x.Message, Limitation: x.Resources}
 	switch r := c.Executor.Runner.(type) {
-	case *custom:
+	case *customExecutor:
 		r.terminate(v)
 	case *pod:
-		a.endExecutor(c.Executor, v, isolate.Exit{Signal: int(syscall.SIGKILL)})
+		a.terminateExecutor(c.Executor, v, isolate.Exit{Signal: int(syscall.SIGKILL)})
 	default:
 		for _, t := range c.Executor.Sorted() {
 			if t.Phase == workload.Running && t.Kill == nil {
-				a.end(t, v)
+				a.finishTask(t, v)
 			}
 		}
 	}
 }
 
 // Allotments returns the disk allocations of all running containers.
-func (a excesses) Allotments() (all []*limitation.Allotment) {
+func (a limitedContainers) Allotments() (all []*limitation.Allotment) {
 	for _, c := range a.work.Outermost() {
 		resources := slices.Clone(c.Executor.Info().GetResources())
 		for _, t := range c.Executor.Sorted() {
@@ -48,14 +48,14 @@ func (a excesses) Allotments() (all []*limitation.Allotment) {
 				resources = append(resources, t.Info().GetResources()...)
 			}
 		}
-		all = append(all, limitation.Allotments(a.cfg.Dir, c.Path, a.writes(c), resources)...)
+		all = append(all, limitation.Allotments(a.cfg.Dir, c.Path, a.writableDirs(c), resources)...)
 	}
 	return all
 }
 
 // writableDirs returns the directories that count against a container's disk quota: its sandbox, and the scratch
 // directories of the container and of all containers nested in it.
-func (a excesses) writes(c workload.Container) []string {
+func (a limitedContainers) writableDirs(c workload.Container) []string {
 	ids := []isolate.ID{isolate.ID(c.Path)}
 	for _, t := range c.Executor.Sorted() {
 		ids = append(ids, t.ContainerID())
@@ -70,7 +70,7 @@ func (a excesses) writes(c workload.Container) []string {
 }
 
 // InHostNetwork returns the cgroup v2 directory of each running container in the host's network, by container ID.
-func (a excesses) InHostNetwork() map[string]string {
+func (a limitedContainers) InHostNetwork() map[string]string {
 	out := map[string]string{}
 	for _, c := range a.work.Outermost() {
 		if dir := c.Status.Cgroups[""]; dir != "" && !isolate.OwnNetwork(c.Asked) {
@@ -81,7 +81,7 @@ func (a excesses) InHostNetwork() map[string]string {
 }
 
 // Ports returns the ports allocated to a container and its tasks.
-func (a excesses) Ports(container string) ([]resource.Range, bool) {
+func (a limitedContainers) Ports(container string) ([]resource.Range, bool) {
 	c, known := a.work.ContainerAt(container)
 	if !known {
 		return nil, false
@@ -90,19 +90,19 @@ func (a excesses) Ports(container string) ([]resource.Range, bool) {
 }
 
 // Sweep removes old sandboxes.
-func (a excesses) Sweep(then func()) { a.collector.Sweep(then) }
+func (a limitedContainers) Sweep(then func()) { a.collector.Sweep(then) }
 
 // SetDiskFull tells the leader to stop or resume offering this agent. An agent with a full disk cannot start tasks, so
 // it would be the emptiest agent, and every framework's tasks would be placed on it and fail.
-func (a excesses) SetDiskFull(full bool) {
-	if a.full == full {
+func (a limitedContainers) SetDiskFull(full bool) {
+	if a.diskFull == full {
 		return
 	}
-	a.full = full
+	a.diskFull = full
 	if full {
 		a.log.Warn("disk is full: this agent is not offered until there is room", "directory", a.cfg.Dir)
 	} else {
 		a.log.Info("there is room on the disk again", "directory", a.cfg.Dir)
 	}
-	a.tellTotal()
+	a.reportCapacityChange()
 }

@@ -22,7 +22,7 @@ type pod struct {
 
 func (p *pod) Run(t *workload.Task) {
 	if p.e.Exited() || p.e.Stop != nil {
-		p.a.end(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_EXECUTOR_TERMINATED, "Executor terminating"))
+		p.a.finishTask(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_EXECUTOR_TERMINATED, "Executor terminating"))
 		return
 	}
 	t.Enter(workload.WaitingForExecutor)
@@ -71,7 +71,7 @@ func (p *pod) Kill(t *workload.Task) {
 		p.a.neverStarted(t)
 		return
 	}
-	commands{p.a}.Kill(t)
+	commandRunner{p.a}.Kill(t)
 }
 
 // TaskEnded destroys t's container. Unless t reached TASK_FINISHED, the other tasks in its group are killed, as in
@@ -82,7 +82,7 @@ func (p *pod) TaskEnded(t *workload.Task) {
 	if t.State() != mesos.TaskState_TASK_FINISHED {
 		for _, o := range p.e.Group(t) {
 			if o.Kill == nil {
-				p.a.kill(o, workload.Kill{Grace: p.a.grace(o, nil), FailedGroupTask: t.Key.Task})
+				p.a.kill(o, workload.Kill{Grace: p.a.gracePeriod(o, nil), FailedGroupTask: t.Key.Task})
 			}
 		}
 	}
@@ -115,10 +115,10 @@ func (p *pod) stop() {
 // checkParentExit waits briefly for the pod's container to exit, handles the exit if there is one, and calls then.
 // Nested containers die with their parent, and in that case the parent's exit is the reason to report.
 func (p *pod) checkParentExit(then func()) {
-	const moment = 2 * time.Second // long enough for a pod and its nested containers to exit on a busy machine
+	const exitTimeout = 2 * time.Second // long enough for a pod and its nested containers to exit on a busy machine
 	a, id := p.a, p.e.ContainerID()
 	a.loop.Spawn(func() {
-		ctx, cancel := context.WithTimeout(a.ctx, moment)
+		ctx, cancel := context.WithTimeout(a.ctx, exitTimeout)
 		defer cancel()
 		exit, err := a.driver.Wait(ctx, id)
 		a.loop.Post(func() {
@@ -141,7 +141,7 @@ func (p *pod) RecoverExecutor(rebooted bool) {
 	case p.e.Exited():
 		p.a.executorExitPersisted(p.e)
 	case rebooted:
-		p.a.endExecutor(p.e, verdict.MachineRestarted(), isolate.Exit{Lost: true})
+		p.a.terminateExecutor(p.e, verdict.MachineRestarted(), isolate.Exit{Lost: true})
 	case !p.e.Live():
 		p.a.executorExited(p.e, isolate.Exit{})
 	default:
@@ -155,14 +155,14 @@ func (p *pod) RecoverExecutor(rebooted bool) {
 
 func (p *pod) RecoverTask(t *workload.Task, _ bool) {
 	if t.Was(mesos.TaskState_TASK_RUNNING) || t.Was(mesos.TaskState_TASK_KILLING) {
-		p.a.take(t)
+		p.a.claimResources(t)
 		p.a.reattach(t)
 	} else {
 		p.a.restart(t)
 	}
 	for _, o := range p.e.Group(t) {
 		if o.Phase == workload.Ended && o.State() != mesos.TaskState_TASK_FINISHED {
-			p.a.kill(t, workload.Kill{Grace: p.a.grace(t, nil), FailedGroupTask: o.Key.Task}) // the previous daemon died before killing t
+			p.a.kill(t, workload.Kill{Grace: p.a.gracePeriod(t, nil), FailedGroupTask: o.Key.Task}) // the previous daemon died before killing t
 			return
 		}
 	}
@@ -173,7 +173,7 @@ func (p *pod) Shutdown() {
 	p.stop()
 	most := p.a.work.GraceOf(p.e)
 	for _, t := range p.e.Sorted() {
-		p.a.kill(t, workload.Kill{Grace: min(p.a.grace(t, nil), most)})
+		p.a.kill(t, workload.Kill{Grace: min(p.a.gracePeriod(t, nil), most)})
 	}
 	p.stopIfIdle()
 }

@@ -137,7 +137,7 @@ func TestTaskThatComesAsItsPodEndsIsToldToHaveEnded(t *testing.T) {
 		late.Executor = e
 		r.agent.loop.Post(func() {
 			r.agent.runTasks(&protocol.RunTask{Framework: frameworkInfo(), Tasks: []*mesos.TaskInfo{late}, Executor: e})
-			excesses{r.agent}.End(limitation.Excess{Container: r.agent.work.Frameworks["f"].Executors["e"].Launch.GetContainerId(), Message: "too much"})
+			limitedContainers{r.agent}.End(limitation.Excess{Container: r.agent.work.Frameworks["f"].Executors["e"].Launch.GetContainerId(), Message: "too much"})
 		})
 		r.settle()
 		r.wantStates("a", tSTARTING, tRUNNING, tFAILED)
@@ -537,7 +537,7 @@ func TestTaskForAPodThatStandsStillWaits(t *testing.T) {
 		if err := r.driver.Thaw(r.root("a")); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(thawing)
+		time.Sleep(frozenPodRetry)
 		r.settle()
 		r.wantStates("b", tSTARTING, tRUNNING)
 	})

@@ -61,11 +61,11 @@ func (a *Agent) restore(state *checkpoint.State) {
 		a.restoreExecutor(saved, known)
 	}
 	for _, saved := range state.Completed {
-		t := a.restored(saved, known)
+		t := a.restoredTask(saved, known)
 		a.published.RemoveTask(t.Key, a.work.View(t), true)
 	}
 	for _, saved := range state.Sorted() {
-		t := a.restored(saved, known)
+		t := a.restoredTask(saved, known)
 		a.work.Add(t)
 		if saved.State().Terminal() {
 			t.Enter(workload.Ended)
@@ -82,7 +82,7 @@ func (a *Agent) restoredClaim(f *workload.Framework, resources []*mesos.Resource
 	return c
 }
 
-func (a *Agent) restored(saved *checkpoint.Task, known map[string]*workload.Framework) *workload.Task {
+func (a *Agent) restoredTask(saved *checkpoint.Task, known map[string]*workload.Framework) *workload.Task {
 	l := saved.Launch
 	t := &workload.Task{Key: l.Key(), Launch: l, Framework: workload.KnownFramework(known, l.GetFrameworkId()), Acked: saved.Acked, Phase: workload.Writing, Claim: &inventory.Claim{}}
 	t.Executor = t.Framework.Executors[l.GetExecutorId().GetValue()]
@@ -103,7 +103,7 @@ func (a *Agent) restored(saved *checkpoint.Task, known map[string]*workload.Fram
 		t.Kill = &workload.Kill{Grace: time.Duration(k.GetGraceNanoseconds()), Completion: k.GetCompletionTime(),
 			Preempted: k.GetPreempted(), Unhealthy: k.GetUnhealthy(), Policy: k.GetKillPolicy(), Operator: k.Operator}
 		delay := a.shutdownDelay(t, t.Kill)
-		t.Kill.At = past(k.GetTimeNanoseconds() - int64(delay)).Add(delay)
+		t.Kill.At = clampToNow(k.GetTimeNanoseconds() - int64(delay)).Add(delay)
 	}
 	return t
 }
@@ -134,22 +134,22 @@ func (a *Agent) destroyOrphans(ids []isolate.ID) {
 func (a *Agent) recoverTask(t *workload.Task, rebooted bool) {
 	switch {
 	case t.Phase == workload.Ended:
-		a.settleTask(t)
+		a.removeIfAbandoned(t)
 	default:
 		t.Executor.Runner.RecoverTask(t, rebooted)
 	}
 	if t.Framework.Shutdown && t.Kill == nil && t.Executor.AgentManaged() {
-		a.kill(t, workload.Kill{Grace: a.grace(t, nil)})
+		a.kill(t, workload.Kill{Grace: a.gracePeriod(t, nil)})
 	}
 }
 
 // finishAfterReboot terminates a task whose container was lost in a reboot.
-func (a *Agent) rebooted(t *workload.Task) {
+func (a *Agent) finishAfterReboot(t *workload.Task) {
 	if t.Kill != nil {
-		a.end(t, t.Killed("The agent's machine was restarted while the task was being killed"))
+		a.finishTask(t, t.Killed("The agent's machine was restarted while the task was being killed"))
 		return
 	}
-	a.end(t, verdict.MachineRestarted())
+	a.finishTask(t, verdict.MachineRestarted())
 }
 
 // restart starts a recovered task whose container may or may not have been created.
@@ -165,18 +165,18 @@ func (a *Agent) restart(t *workload.Task) {
 		return
 	}
 	if !a.inventory.WillFit(t.Claim.Resources, a.waitingClaims()) {
-		a.end(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_INVALID_OFFERS,
+		a.finishTask(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_INVALID_OFFERS,
 			fmt.Sprintf("task needs %v, but of the agent's %v tasks already use %v", t.Claim.Resources, a.inventory.Total, a.inventory.Used())))
 		return
 	}
 	a.claimOrWait(t)
-	a.advance(t)
+	a.startOrWait(t)
 }
 
 // restartKilled recovers a task that was killed while starting. It looks for the container, which may have been created
 // after the kill was checkpointed.
 func (a *Agent) restartKilled(t *workload.Task) {
-	a.take(t)
+	a.claimResources(t)
 	a.reattach(t)
 }
 
@@ -195,7 +195,7 @@ func (a *Agent) reattached(t *workload.Task, s isolate.Status, measured bool, er
 	case errors.Is(err, isolate.ErrUnknownContainer) && t.Kill != nil && !t.Was(mesos.TaskState_TASK_RUNNING):
 		a.neverStarted(t)
 	case errors.Is(err, isolate.ErrUnknownContainer):
-		a.vanished(t, "its container was gone when the agent came back")
+		a.containerLost(t, "its container was gone when the agent came back")
 	default:
 		// The container may still be running. Wait will report its exit.
 		a.log.Warn("status of a container is not known", "container_id", t.ContainerID(), "err", err)
@@ -205,7 +205,7 @@ func (a *Agent) reattached(t *workload.Task, s isolate.Status, measured bool, er
 
 // clampToNow converts a checkpointed timestamp to a time no later than now. If the clock was set back, a grace period
 // that starts at the timestamp could otherwise last for hours.
-func past(nanoseconds int64) time.Time {
+func clampToNow(nanoseconds int64) time.Time {
 	at, now := time.Unix(0, nanoseconds), time.Now()
 	if at.After(now) {
 		return now
@@ -229,7 +229,7 @@ func (a *Agent) restoredExecutor(saved *checkpoint.Executor, known map[string]*w
 		e.Advance(workload.ExecutorExited)
 		e.Status = change.GetStatus()
 	}
-	if c, ok := e.Runner.(*custom); ok {
+	if c, ok := e.Runner.(*customExecutor); ok {
 		c.restore(change)
 	}
 	return e

@@ -187,7 +187,7 @@ func TestAClockThatWasSetBackGivesNobodyMoreTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		now := time.Now()
 		for noted, want := range map[time.Duration]time.Duration{-time.Minute: -time.Minute, 2 * time.Hour: 0} {
-			if got := past(now.Add(noted).UnixNano()).Sub(now); got != want {
+			if got := clampToNow(now.Add(noted).UnixNano()).Sub(now); got != want {
 				t.Errorf("noted at %v: %v, want %v", noted, got, want)
 			}
 		}

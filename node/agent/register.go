@@ -54,10 +54,10 @@ func (a *Agent) register() {
 		m.TlsOnly = proto.Bool(true)
 	}
 	m.Operations = a.operations.Messages()
-	told := make(map[string]bool)
-	tell := func(f *workload.Framework) {
-		if !told[f.ID] {
-			told[f.ID] = true
+	listed := make(map[string]bool)
+	addFramework := func(f *workload.Framework) {
+		if !listed[f.ID] {
+			listed[f.ID] = true
 			m.Frameworks = append(m.Frameworks, f.Info)
 		}
 	}
@@ -67,18 +67,18 @@ func (a *Agent) register() {
 			continue
 		}
 		m.Tasks = append(m.Tasks, a.work.TaskProto(t))
-		tell(t.Framework)
+		addFramework(t.Framework)
 	}
 	for _, e := range a.work.Executors() {
 		if e.State != workload.ExecutorExitReported { // includes exited executors: the leader ignores the exit of one it does not know
 			m.Executors = append(m.Executors, e.Info())
-			tell(e.Framework)
+			addFramework(e.Framework)
 		}
 	}
 	for _, t := range a.published.Completed() {
 		m.Ended = append(m.Ended, &protocol.Reconcile_Task{FrameworkId: t.Framework.GetId(), TaskId: t.Task.GetTaskId()})
 	}
-	shorten(m)
+	trimRegistration(m)
 	a.link.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: m}})
 }
 
@@ -87,7 +87,7 @@ func (a *Agent) register() {
 const maxRegister = 32 << 20
 
 // trimRegistration strips nonessential fields from tasks and executors, largest first, until m fits in maxRegister.
-func shorten(m *protocol.Register) {
+func trimRegistration(m *protocol.Register) {
 	for most := maxRegister / 16; proto.Size(m) > maxRegister && most > 0; most /= 4 {
 		for i, t := range m.Tasks {
 			if proto.Size(t) > most {
@@ -138,7 +138,7 @@ func Capabilities() []*mesos.AgentInfo_Capability {
 
 // handleRegistered completes the registration on this link. It starts heartbeats and immediately resends all
 // unacknowledged updates.
-func (a *Agent) registered(m *protocol.Registered) {
+func (a *Agent) handleRegistered(m *protocol.Registered) {
 	if a.purging || !a.link.Connected {
 		return
 	}
@@ -185,11 +185,11 @@ func (a *Agent) registered(m *protocol.Registered) {
 const maxHistory = 1 << 20
 
 // history returns the most recently completed tasks, at most limit of them.
-func (a *Agent) history(most int) *protocol.History {
+func (a *Agent) history(limit int) *protocol.History {
 	h := &protocol.History{}
 	size := 0
 	for _, t := range slices.Backward(a.published.Completed()) {
-		if size += proto.Size(t.Task); len(h.Tasks) == most || size > maxHistory {
+		if size += proto.Size(t.Task); len(h.Tasks) == limit || size > maxHistory {
 			break
 		}
 		h.Tasks = append(h.Tasks, t.Task)
@@ -200,7 +200,7 @@ func (a *Agent) history(most int) *protocol.History {
 
 // handleRefused handles a temporary or permanent rejection by the leader. An agent that was marked gone kills its
 // tasks. It registers as a new agent after the last one has terminated, when its resources are really free.
-func (a *Agent) refused(m *protocol.Refused) {
+func (a *Agent) handleRefused(m *protocol.Refused) {
 	a.link.Registered = false
 	a.link.Refused = m.GetMessage()
 	if !m.GetGone() {
@@ -219,8 +219,8 @@ func (a *Agent) refused(m *protocol.Refused) {
 			a.kill(t, workload.Kill{Grace: a.cfg.KillGrace})
 		}
 	}
-	a.settle()
-	a.purged()
+	a.removeAbandonedTasks()
+	a.finishPurgeIfDone()
 }
 
 // Abandon kills all tasks as if the leader had reported the agent as gone. It is used when the agent has been marked
@@ -228,14 +228,14 @@ func (a *Agent) refused(m *protocol.Refused) {
 func (a *Agent) Abandon(why string) {
 	a.loop.Post(func() {
 		if a.work.AgentID != "" && !a.purging {
-			a.refused(&protocol.Refused{Gone: proto.Bool(true), Message: &why})
+			a.handleRefused(&protocol.Refused{Gone: proto.Bool(true), Message: &why})
 		}
 	})
 }
 
 // finishPurgeIfDone discards the ID of an agent that was marked gone, once its last task and executor have been
 // removed. The agent then registers again.
-func (a *Agent) purged() {
+func (a *Agent) finishPurgeIfDone() {
 	if !a.purging || len(a.work.Frameworks) > 0 {
 		return
 	}

@@ -208,7 +208,7 @@ func TestRegistrationIsBounded(t *testing.T) {
 		m.Tasks = append(m.Tasks, task)
 		m.Executors = append(m.Executors, &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: proto.String(fmt.Sprint(i))}, Data: []byte(long)})
 	}
-	shorten(m)
+	trimRegistration(m)
 	if size := proto.Size(m); size > maxRegister {
 		t.Errorf("it has %d bytes", size)
 	}

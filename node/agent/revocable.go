@@ -20,10 +20,10 @@ func (a *Agent) AwaitRecovery(ctx context.Context) error {
 func (a *Agent) Frozen() *checks.Frozen { return &a.frozen }
 
 // ShareLessons sets the prediction margins learned on this node. They are sent with the next heartbeat.
-func (a *Agent) ShareLessons(l *protocol.Lessons) { a.lessons.Store(l) }
+func (a *Agent) ShareLessons(l *protocol.Lessons) { a.localMargins.Store(l) }
 
 // OthersLessons returns the prediction margins learned on all other nodes, as last received from the leader, or nil.
-func (a *Agent) OthersLessons() *protocol.Lessons { return a.others.Load() }
+func (a *Agent) OthersLessons() *protocol.Lessons { return a.clusterMargins.Load() }
 
 // SetRevocable sets the total of revocable resources that the agent offers, and notifies the leader.
 func (a *Agent) SetRevocable(total resource.Set) { a.loop.Post(func() { a.setRevocable(total) }) }

@@ -54,7 +54,7 @@ func (a *Agent) Sandbox(framework, executor, run string) (string, error) {
 }
 
 // findContainer returns the task or executor container with the given path.
-func (a *Agent) place(path string) (apicontainer.Place, bool) {
+func (a *Agent) findContainer(path string) (apicontainer.Place, bool) {
 	c, known := a.work.ContainerAt(path)
 	return apicontainer.Place{ID: isolate.ID(path), Directory: c.Directory, User: c.User, Volumes: c.Volumes, Running: c.Running, Ended: c.Ended}, known
 }

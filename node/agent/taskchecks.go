@@ -11,7 +11,7 @@ import (
 // maxPendingCheckUpdates is the number of unacknowledged updates at which a task stops reporting check results. The
 // latest result is reported when the framework acknowledges again. The limit keeps a flapping task from filling the
 // disk.
-const maxUntold = 16
+const maxPendingCheckUpdates = 16
 
 // beginChecks runs t's checks until the task exits or is killed. It kills the task if a health check fails too often.
 func (a *Agent) beginChecks(t *workload.Task, resumed bool) {
@@ -21,20 +21,20 @@ func (a *Agent) beginChecks(t *workload.Task, resumed bool) {
 	}
 	target := check.Target{ID: id, PID: container.PID, Driver: a.driver, Addresses: a.work.Addresses(t)}
 	a.prober.Begin(&t.Checks, t.Key.Framework, t.Info(), target, container.Started, resumed, func(about mesos.TaskStatus_Reason) {
-		healths := about == mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED
-		if healths && t.Checks.Why != "" {
+		isHealthCheck := about == mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED
+		if isHealthCheck && t.Checks.Why != "" {
 			a.log.Info("task is not healthy", "framework_id", t.Key.Framework, "task_id", t.Key.Task, "why", t.Checks.Why)
 		}
-		a.tellChecks(t, about)
-		if healths && t.Checks.Fatal(t.Info()) {
-			a.kill(t, workload.Kill{Grace: a.grace(t, nil), Unhealthy: t.Checks.Why})
+		a.reportChecks(t, about)
+		if isHealthCheck && t.Checks.Fatal(t.Info()) {
+			a.kill(t, workload.Kill{Grace: a.gracePeriod(t, nil), Unhealthy: t.Checks.Why})
 		}
 	})
 }
 
 // updateChecks starts or stops the checks that the agent runs on behalf of a custom executor, according to the state
 // that the executor reported last.
-func (c *custom) updateChecks(t *workload.Task, resumed bool) {
+func (c *customExecutor) updateChecks(t *workload.Task, resumed bool) {
 	if !t.Info().GetAgentRunsChecks() || len(t.Updates) == 0 {
 		return
 	}
@@ -58,8 +58,8 @@ func infoForExecutor(t *workload.Task) *mesos.TaskInfo {
 }
 
 // reportChecks sends a status update with t's check results, or defers it if too many updates are unacknowledged.
-func (a *Agent) tellChecks(t *workload.Task, reason mesos.TaskStatus_Reason) {
-	if len(t.Updates)-t.Acked >= maxUntold {
+func (a *Agent) reportChecks(t *workload.Task, reason mesos.TaskStatus_Reason) {
+	if len(t.Updates)-t.Acked >= maxPendingCheckUpdates {
 		t.Checks.Owed = reason.Enum()
 		return
 	}
@@ -76,8 +76,8 @@ func (a *Agent) tellChecks(t *workload.Task, reason mesos.TaskStatus_Reason) {
 }
 
 // reportDeferredChecks sends the check results that reportChecks deferred, if any.
-func (a *Agent) tellOwed(t *workload.Task) {
+func (a *Agent) reportDeferredChecks(t *workload.Task) {
 	if t.Checks.Owed != nil && t.Phase == workload.Running && t.Kill == nil {
-		a.tellChecks(t, *t.Checks.Owed)
+		a.reportChecks(t, *t.Checks.Owed)
 	}
 }

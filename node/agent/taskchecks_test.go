@@ -333,7 +333,7 @@ func TestChangingCheckFillsNothing(t *testing.T) {
 		}
 		r.leader.Hush(true)
 		r.pass(100 * time.Second)
-		if n := len(r.agent.State().Tasks[0].Task.GetStatuses()); n > maxUntold+4 {
+		if n := len(r.agent.State().Tasks[0].Task.GetStatuses()); n > maxPendingCheckUpdates+4 {
 			t.Errorf("%d statuses of one task are kept for a framework that is away", n)
 		}
 		r.leader.Hush(false)

@@ -15,7 +15,7 @@ import (
 
 // finishTask releases t's resources and reports its terminal status. The container is destroyed after the status has
 // been checkpointed.
-func (a *Agent) end(t *workload.Task, v verdict.Verdict) {
+func (a *Agent) finishTask(t *workload.Task, v verdict.Verdict) {
 	if t.Phase == workload.Ended {
 		return
 	}
@@ -26,7 +26,7 @@ func (a *Agent) end(t *workload.Task, v verdict.Verdict) {
 		t.Limit.Stop()
 	}
 	a.removeWaiting(t)
-	a.release(t.Claim)
+	a.releaseClaim(t.Claim)
 	s := a.work.Status(t, v.State, v.Source)
 	s.Reason, s.Message, s.Healthy = v.Reason, proto.String(v.Message), v.Healthy
 	if len(v.Limitation) > 0 {
@@ -36,17 +36,17 @@ func (a *Agent) end(t *workload.Task, v verdict.Verdict) {
 	if t.Executor.AgentManaged() {
 		a.containers.EndWithin(t.ContainerPath())
 	}
-	a.abandon(t.Executor)
+	a.abandonExecutor(t.Executor)
 	a.admitWaiting()
 }
 
 // neverStarted finishes a task that was killed before its container started.
 func (a *Agent) neverStarted(t *workload.Task) {
 	if t.Kill.Preempted != "" {
-		a.end(t, verdict.Preempted(t.Framework.Info, t.Kill.Preempted))
+		a.finishTask(t, verdict.Preempted(t.Framework.Info, t.Kill.Preempted))
 		return
 	}
-	a.end(t, verdict.ByAgent(mesos.TaskState_TASK_KILLED, mesos.TaskStatus_REASON_TASK_KILLED_DURING_LAUNCH,
+	a.finishTask(t, verdict.ByAgent(mesos.TaskState_TASK_KILLED, mesos.TaskStatus_REASON_TASK_KILLED_DURING_LAUNCH,
 		"Task was killed before it started"))
 }
 
@@ -54,7 +54,7 @@ func (a *Agent) neverStarted(t *workload.Task) {
 func (a *Agent) watch(t *workload.Task) {
 	a.supervisor.AwaitExit(t.ContainerID(), func(exit isolate.Exit, err error) {
 		if err != nil {
-			a.vanished(t, "its container is gone")
+			a.containerLost(t, "its container is gone")
 			return
 		}
 		if p, ok := t.Executor.Runner.(*pod); ok && t.Kill == nil && exit.Signal == int(syscall.SIGKILL) && !exit.OOM {
@@ -68,19 +68,19 @@ func (a *Agent) watch(t *workload.Task) {
 // exited finishes t with a status based on how its container exited.
 func (a *Agent) exited(t *workload.Task, exit isolate.Exit) {
 	if t.Kill != nil {
-		a.end(t, t.Killed(spec.Describe(exit)))
+		a.finishTask(t, t.Killed(spec.Describe(exit)))
 		return
 	}
-	a.end(t, verdict.OfExit(t.Info(), !t.Executor.IsCommandTask(), exit))
+	a.finishTask(t, verdict.OfExit(t.Info(), !t.Executor.IsCommandTask(), exit))
 }
 
 // containerLost finishes a task whose exit status can no longer be determined.
-func (a *Agent) vanished(t *workload.Task, why string) {
+func (a *Agent) containerLost(t *workload.Task, why string) {
 	if t.Kill != nil {
-		a.end(t, t.Killed("Command was killed"))
+		a.finishTask(t, t.Killed("Command was killed"))
 		return
 	}
-	a.end(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_EXECUTOR_TERMINATED,
+	a.finishTask(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_EXECUTOR_TERMINATED,
 		"Exit status of the command is lost: "+why))
 }
 
@@ -90,7 +90,7 @@ func (a *Agent) destroy(c supervise.Container, measured bool, has []*mesos.Resou
 	a.frozen.Set(string(c.ID), false)
 	a.supervisor.Destroy(c, measured, func(err error) {
 		if err != nil {
-			a.retain(c.ID, has, err)
+			a.retainResources(c.ID, has, err)
 		} else {
 			a.clearLeftover(c.ID)
 		}
@@ -98,7 +98,7 @@ func (a *Agent) destroy(c supervise.Container, measured bool, has []*mesos.Resou
 }
 
 // removeTask deletes a terminated task that has nothing left to report.
-func (a *Agent) remove(t *workload.Task) {
+func (a *Agent) removeTask(t *workload.Task) {
 	if a.work.Tasks[t.Key] != t {
 		return
 	}
@@ -115,8 +115,8 @@ func (a *Agent) remove(t *workload.Task) {
 	if t.Executor.IsCommandTask() {
 		a.containers.ForgetWithin(t.ContainerPath())
 	}
-	a.idle(t.Executor)
-	a.settleExecutor(t.Executor)
-	a.drained()
-	a.purged()
+	a.shutdownIfEvacuating(t.Executor)
+	a.removeExecutorIfDone(t.Executor)
+	a.finishDrainIfDone()
+	a.finishPurgeIfDone()
 }

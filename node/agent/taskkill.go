@@ -25,11 +25,11 @@ func (a *Agent) killTask(m *protocol.KillTask) {
 		a.reconcile([]*protocol.Reconcile_Task{{FrameworkId: m.GetFrameworkId(), TaskId: m.GetTaskId()}})
 		return
 	}
-	a.kill(t, workload.Kill{Grace: a.grace(t, m.GetKillPolicy()), Policy: m.GetKillPolicy(), Operator: m.Operator})
+	a.kill(t, workload.Kill{Grace: a.gracePeriod(t, m.GetKillPolicy()), Policy: m.GetKillPolicy(), Operator: m.Operator})
 }
 
 // gracePeriod returns the time between SIGTERM and SIGKILL for t.
-func (a *Agent) grace(t *workload.Task, override *mesos.KillPolicy) time.Duration {
+func (a *Agent) gracePeriod(t *workload.Task, override *mesos.KillPolicy) time.Duration {
 	for _, policy := range []*mesos.KillPolicy{override, t.Info().GetKillPolicy()} {
 		if g := policy.GetGracePeriod(); g != nil {
 			return max(time.Duration(g.GetNanoseconds()), 0)
@@ -77,14 +77,14 @@ func (a *Agent) persistKill(t *workload.Task, write func(func(error), ...*checkp
 	}}}
 	// Without the record, a restarted agent would report the task as failed instead of killed. A failing or hanging
 	// disk must not keep a task alive, so the kill proceeds even if the write does not succeed.
-	goOn := sync.OnceFunc(func() { a.continueKill(t) })
-	hangs := a.loop.After(deadAfter, goOn)
+	proceed := sync.OnceFunc(func() { a.continueKill(t) })
+	writeTimeout := a.loop.After(deadDiskTimeout, proceed)
 	write(func(err error) {
 		if err != nil {
 			a.log.Warn("kill not checkpointed", "framework_id", t.Key.Framework, "task_id", t.Key.Task, "err", err)
 		}
-		hangs.Stop()
-		a.loop.Post(goOn)
+		writeTimeout.Stop()
+		a.loop.Post(proceed)
 	}, record)
 }
 
@@ -111,18 +111,18 @@ func (a *Agent) beginKill(t *workload.Task) {
 	if !t.Kill.Completion && t.Kill.Preempted == "" && verdict.Has(t.Framework.Info, mesos.FrameworkInfo_Capability_TASK_KILLING_STATE) && !t.Was(mesos.TaskState_TASK_KILLING) {
 		a.report(t, a.work.Status(t, mesos.TaskState_TASK_KILLING, mesos.TaskStatus_SOURCE_EXECUTOR))
 	}
-	a.schedule(t)
+	a.scheduleKill(t)
 }
 
 // scheduleKill sends SIGTERM to t's container after the shutdown delay, and SIGKILL after the grace period.
-func (a *Agent) schedule(t *workload.Task) {
+func (a *Agent) scheduleKill(t *workload.Task) {
 	k := t.Kill
 	k.Stop()
 	if t.Phase != workload.Running {
 		return
 	}
 	if delay := time.Until(k.At); delay > 0 {
-		k.Timer = a.loop.After(delay, func() { a.schedule(t) })
+		k.Timer = a.loop.After(delay, func() { a.scheduleKill(t) })
 		return
 	}
 	if k.Grace > 0 && !k.Asked {
@@ -154,10 +154,10 @@ func (a *Agent) killNow(t *workload.Task) {
 	a.supervisor.ForceKill(t.Supervised(), func() bool { return t.Phase == workload.Running },
 		func(timer *time.Timer) { t.Kill.Timer = timer }, func(left error) {
 			if left == nil {
-				a.vanished(t, "its container was destroyed")
+				a.containerLost(t, "its container was destroyed")
 				return
 			}
-			a.retain(t.ContainerID(), t.Info().GetResources(), left)
-			a.end(t, t.Killed(fmt.Sprintf("Command was killed, but does not end: %v", left)))
+			a.retainResources(t.ContainerID(), t.Info().GetResources(), left)
+			a.finishTask(t, t.Killed(fmt.Sprintf("Command was killed, but does not end: %v", left)))
 		})
 }

@@ -79,7 +79,7 @@ func (a *Agent) placeTask(t *workload.Task, now time.Time) {
 // claimOrWait claims t's resources if they are free, and otherwise adds t to the waiting list.
 func (a *Agent) claimOrWait(t *workload.Task) {
 	if a.fits(t) {
-		a.take(t)
+		a.claimResources(t)
 		return
 	}
 	a.waiting = append(a.waiting, t)
@@ -89,7 +89,7 @@ func (a *Agent) claimOrWait(t *workload.Task) {
 func (a *Agent) launched(t *workload.Task, err error) {
 	if t.Phase == workload.Ended { // the task terminated with its executor in the meantime
 		if t.Executor.AgentManaged() { // its updates must still begin with STARTING
-			a.written(t, t.Updates[0])
+			a.updatePersisted(t, t.Updates[0])
 		}
 		return
 	}
@@ -97,20 +97,20 @@ func (a *Agent) launched(t *workload.Task, err error) {
 		t.Delivery.Stop() // STARTING may have been sent while the disk was hanging
 		t.Updates, t.Acked, t.Delivery = nil, 0, leader.Delivery{}
 		a.removeWaiting(t)
-		a.refuse(t, &refusal{verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED,
+		a.rejectTask(t, &rejection{verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED,
 			fmt.Sprintf("the agent cannot checkpoint the task: %v", err)})
 		return
 	}
 	crash.At(crash.LaunchWritten)
 	t.Executor.Advance(workload.ExecutorPersisted)
 	if len(t.Updates) > 0 {
-		a.written(t, t.Updates[0])
+		a.updatePersisted(t, t.Updates[0])
 	}
-	a.advance(t)
+	a.startOrWait(t)
 }
 
 // startOrWait starts t, unless it has been killed or must wait for resources.
-func (a *Agent) advance(t *workload.Task) {
+func (a *Agent) startOrWait(t *workload.Task) {
 	switch {
 	case t.Kill != nil:
 		a.neverStarted(t)
@@ -149,7 +149,7 @@ func (a *Agent) failIfImpossible(t *workload.Task) bool {
 		a.waiting = append(a.waiting, t) // checked again after its launch is checkpointed
 		return true
 	}
-	a.end(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_INVALID_OFFERS,
+	a.finishTask(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_INVALID_OFFERS,
 		fmt.Sprintf("task needs %v, which the agent's %v do not have", needs.Unallocate(), a.inventory.Total)))
 	return true
 }
@@ -166,7 +166,7 @@ func (a *Agent) removeWaiting(t *workload.Task) {
 // start starts t's container in a job. If the container already exists, it reattaches to it.
 func (a *Agent) start(t *workload.Task) {
 	t.Enter(workload.Starting)
-	prepare := a.prepare(t.Launch.GetUser(), a.ownVolumes(t))
+	prepare := a.prepare(t.Launch.GetUser(), a.volumesToChown(t))
 	t.Cancel = a.supervisor.Start(t.Framework.ID, a.work.Spec(t), func(spec *isolate.Spec) error {
 		if err := prepare(spec); err != nil || spec.Parent == "" {
 			return err
@@ -182,17 +182,17 @@ func (a *Agent) start(t *workload.Task) {
 // and applies volume quotas. own lists the volumes to chown to the container's user.
 func (a *Agent) prepare(user string, own []volume.Volume) func(*isolate.Spec) error {
 	return func(spec *isolate.Spec) error {
-		if err := a.sandboxes.Make(*spec, a.owner(spec.Container, user)); err != nil {
+		if err := a.sandboxes.Make(*spec, a.sandboxOwner(spec.Container, user)); err != nil {
 			return err
 		}
-		spec.Own = a.boundVolumes(own)
+		spec.Own = a.applyVolumeQuotas(own)
 		crash.At(crash.SandboxMade)
 		return nil
 	}
 }
 
 // frozenPodRetry is the delay before a task's start is retried while its pod is frozen.
-const thawing = 5 * time.Second
+const frozenPodRetry = 5 * time.Second
 
 // startDone handles the result of starting t's container.
 func (a *Agent) startDone(t *workload.Task, s isolate.Status, measured bool, err error) {
@@ -207,11 +207,11 @@ func (a *Agent) startDone(t *workload.Task, s isolate.Status, measured bool, err
 		}
 		if p, nested := t.Executor.Runner.(*pod); nested && errors.Is(err, isolate.ErrFrozen) {
 			t.Enter(workload.WaitingForExecutor)
-			a.loop.After(thawing, p.deliver)
+			a.loop.After(frozenPodRetry, p.deliver)
 			return
 		}
 		a.counts.LaunchFailures.Add(1)
-		a.end(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED,
+		a.finishTask(t, verdict.ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED,
 			fmt.Sprintf("Failed to launch container: %v", err)))
 		return
 	}
@@ -236,12 +236,12 @@ func (a *Agent) attached(t *workload.Task, s isolate.Status, measured bool) {
 		a.report(t, a.work.Status(t, mesos.TaskState_TASK_RUNNING, mesos.TaskStatus_SOURCE_EXECUTOR))
 	}
 	a.published.PutTask(t.Key, a.work.View(t))
-	a.limitTime(t)
+	a.startCompletionTimer(t)
 	a.beginChecks(t, resumed)
 }
 
 // startCompletionTimer kills t when it has run for max_completion_time.
-func (a *Agent) limitTime(t *workload.Task) {
+func (a *Agent) startCompletionTimer(t *workload.Task) {
 	if t.Info().GetMaxCompletionTime().GetNanoseconds() <= 0 {
 		return // 0 is no limit. Mesos: src/launcher/executor.cpp, CommandExecutor::launch.
 	}
@@ -255,7 +255,7 @@ func (a *Agent) limitTime(t *workload.Task) {
 
 // sandboxOwner returns the user who owns a container's sandbox before the start. It returns "" if the user is unknown
 // on the host and may exist only in the container's image.
-func (a *Agent) owner(c *mesos.ContainerInfo, user string) string {
+func (a *Agent) sandboxOwner(c *mesos.ContainerInfo, user string) string {
 	if supervise.HasImage(c) {
 		if _, _, err := a.cfg.lookup(user); err != nil {
 			return ""

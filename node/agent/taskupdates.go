@@ -18,24 +18,24 @@ func (a *Agent) report(t *workload.Task, s *mesos.TaskStatus) { a.reportThen(t, 
 
 // reportThen is like report, but also calls then, if it is not nil, after s has been checkpointed.
 func (a *Agent) reportThen(t *workload.Task, s *mesos.TaskStatus, then func()) {
-	a.drainedStatus(t, s)
+	a.markStatusDrained(t, s)
 	u := &workload.Update{Status: s, Then: then}
 	t.Updates = append(t.Updates, u)
 	if t.Refusal {
-		a.written(t, u)
+		a.updatePersisted(t, u)
 		return
 	}
-	a.journal.Append(a.durable(t, u), workload.UpdateRecord(t, s))
-	if a.dead && t.Updates[t.Acked] == u {
+	a.journal.Append(a.onUpdatePersisted(t, u), workload.UpdateRecord(t, s))
+	if a.diskDead && t.Updates[t.Acked] == u {
 		a.deliver(t)
 	}
 }
 
 // onUpdatePersisted returns the callback for the journal write of u.
-func (a *Agent) durable(t *workload.Task, u *workload.Update) func(error) {
+func (a *Agent) onUpdatePersisted(t *workload.Task, u *workload.Update) func(error) {
 	return func(err error) {
 		if err == nil {
-			a.loop.Post(func() { a.written(t, u) })
+			a.loop.Post(func() { a.updatePersisted(t, u) })
 			return
 		}
 		// This happens only if the agent is stopping or the record can never be written.
@@ -45,7 +45,7 @@ func (a *Agent) durable(t *workload.Task, u *workload.Update) func(error) {
 }
 
 // updatePersisted marks u as durable, publishes it, and sends it if it is next in the queue.
-func (a *Agent) written(t *workload.Task, u *workload.Update) {
+func (a *Agent) updatePersisted(t *workload.Task, u *workload.Update) {
 	u.Durable = true
 	state := u.Status.GetState()
 	a.counts.Update(state)
@@ -69,12 +69,12 @@ func (a *Agent) written(t *workload.Task, u *workload.Update) {
 	if t.Acked < len(t.Updates) && (t.Updates[t.Acked] == u || state.Terminal() && away) {
 		a.deliver(t)
 	}
-	a.settleTask(t)
+	a.removeIfAbandoned(t)
 }
 
 // deliver sends the oldest unacknowledged update, and resends it until it is acknowledged.
 func (a *Agent) deliver(t *workload.Task) {
-	if !a.link.Registered || t.Delivery.Acknowledged || t.Acked == len(t.Updates) || !a.tellable(t.Updates[t.Acked]) {
+	if !a.link.Registered || t.Delivery.Acknowledged || t.Acked == len(t.Updates) || !a.canSend(t.Updates[t.Acked]) {
 		return
 	}
 	u := t.Updates[t.Acked]
@@ -106,7 +106,7 @@ func (a *Agent) acknowledge(m *protocol.Acknowledge) {
 		return
 	}
 	u := t.Updates[t.Acked]
-	if !a.tellable(u) || !bytes.Equal(u.Status.GetUuid(), m.GetUuid()) {
+	if !a.canSend(u) || !bytes.Equal(u.Status.GetUuid(), m.GetUuid()) {
 		a.log.Debug("acknowledgement of another update ignored", "framework_id", t.Key.Framework, "task_id", t.Key.Task)
 		return
 	}
@@ -126,13 +126,13 @@ func (a *Agent) acknowledge(m *protocol.Acknowledge) {
 	}), &checkpoint.Record{Record: &checkpoint.Record_Acknowledged{Acknowledged: &checkpoint.Acknowledged{
 		FrameworkId: m.GetFrameworkId(), TaskId: m.GetTaskId(), Uuid: m.GetUuid(),
 	}}})
-	if a.dead {
-		a.acknowledgedUnwritten(t)
+	if a.diskDead {
+		a.advanceWithoutCheckpoint(t)
 	}
 }
 
 // canSend reports whether u may be sent. An update must be checkpointed first, unless the disk is dead.
-func (a *Agent) tellable(u *workload.Update) bool { return u.Durable || a.dead }
+func (a *Agent) canSend(u *workload.Update) bool { return u.Durable || a.diskDead }
 
 func (a *Agent) acknowledged(t *workload.Task) {
 	if a.work.Tasks[t.Key] != t {
@@ -143,24 +143,24 @@ func (a *Agent) acknowledged(t *workload.Task) {
 	t.Delivery = leader.Delivery{}
 	if state.Terminal() {
 		crash.At(crash.AckWritten)
-		a.remove(t)
+		a.removeTask(t)
 		return
 	}
 	t.ForgetRepeated()
-	a.tellOwed(t)
+	a.reportDeferredChecks(t)
 	a.published.PutTask(t.Key, a.work.View(t))
 	a.deliver(t)
 }
 
 // removeAbandonedTasks removes terminated tasks whose updates will never be acknowledged, because their framework was
 // removed or the agent was marked gone.
-func (a *Agent) settle() {
+func (a *Agent) removeAbandonedTasks() {
 	for _, t := range a.work.Sorted() {
-		a.settleTask(t)
+		a.removeIfAbandoned(t)
 	}
 }
 
-func (a *Agent) settleTask(t *workload.Task) {
+func (a *Agent) removeIfAbandoned(t *workload.Task) {
 	if !a.purging && !t.Framework.Shutdown || !t.State().Terminal() {
 		return
 	}
@@ -170,7 +170,7 @@ func (a *Agent) settleTask(t *workload.Task) {
 			FrameworkId: t.Launch.GetFrameworkId(), TaskId: t.Info().GetTaskId(),
 		}}})
 	}
-	a.remove(t)
+	a.removeTask(t)
 }
 
 // reconcile reports which of the given tasks are unknown to this agent, and resends the pending update of each known

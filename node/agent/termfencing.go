@@ -3,7 +3,7 @@ package agent
 import "fmt"
 
 // checkTerm returns ErrStaleTerm if term is lower than the highest term seen. Otherwise it records term as the highest.
-func (a *Agent) fence(term uint64) error {
+func (a *Agent) checkTerm(term uint64) error {
 	for {
 		seen := a.term.Load()
 		if term < seen {

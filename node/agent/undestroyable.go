@@ -16,7 +16,7 @@ import (
 // retainResources withholds the resources of a container that cannot be destroyed, until it is destroyed. The record
 // survives an agent restart. For a container that survived SIGKILL, the record is written and the leader is notified
 // before the task's terminal update, so the resources are never offered in between.
-func (a *Agent) retain(id isolate.ID, resources []*mesos.Resource, why error) {
+func (a *Agent) retainResources(id isolate.ID, resources []*mesos.Resource, why error) {
 	if left, known := a.inventory.Retain(id, resources, why); !known {
 		a.setLeftover(id, left)
 	}
@@ -32,7 +32,7 @@ func (a *Agent) clearLeftover(id isolate.ID) {
 func (a *Agent) setLeftover(id isolate.ID, left inventory.Leftover) {
 	a.inventory.SetLeftover(id, left)
 	a.persistLeftover(id, left)
-	a.tellTotal()
+	a.reportCapacityChange()
 	a.operations.Next()
 	a.admitWaiting()
 }
@@ -49,16 +49,16 @@ func (a *Agent) offerable() resource.Set {
 func (a *Agent) withheld() []string {
 	texts := a.inventory.Withheld()
 	switch {
-	case a.full || lacksRoom(a.unwritable):
+	case a.diskFull || isNoSpace(a.journalErr):
 		texts = append(texts, fmt.Sprintf("the disk of %s is full, and no task can start", a.cfg.Dir))
-	case a.unwritable != nil:
-		texts = append(texts, fmt.Sprintf("the disk of %s cannot be written to (%s), and no task can start", a.cfg.Dir, brief(a.unwritable)))
+	case a.journalErr != nil:
+		texts = append(texts, fmt.Sprintf("the disk of %s cannot be written to (%s), and no task can start", a.cfg.Dir, errnoText(a.journalErr)))
 	}
 	return texts
 }
 
 // reportCapacityChange registers the agent again, because the resources that it can offer have changed.
-func (a *Agent) tellTotal() {
+func (a *Agent) reportCapacityChange() {
 	a.counts.DiskUnusable.Store(a.diskUnusable())
 	if a.link.Registered && !a.purging {
 		a.register()

@@ -20,14 +20,14 @@ func (w *Workload) environment(t *Task, roles []string) []string {
 			env["MESOS_CONTAINER_IP"] = ip
 		}
 	}
-	nameContainer(env, t.Info().GetContainer(), t.Launch)
-	return completed(env, t.Info().GetCommand(), roles)
+	setContainerName(env, t.Info().GetContainer(), t.Launch)
+	return finishEnvironment(env, t.Info().GetCommand(), roles)
 }
 
 // setContainerName sets MESOS_CONTAINER_NAME to the name that a Docker container would have. Some applications use the
 // variable to detect that they run under Mesos.
 // Mesos: src/docker/docker.cpp, Docker::RunOptions::create.
-func nameContainer(env map[string]string, c *mesos.ContainerInfo, l launched) {
+func setContainerName(env map[string]string, c *mesos.ContainerInfo, l launchRecord) {
 	if c.GetType() == mesos.ContainerInfo_DOCKER {
 		env["MESOS_CONTAINER_NAME"] = "mesos-" + l.GetContainerId()
 	}
@@ -43,7 +43,7 @@ func FirstAddress(networks []*mesos.NetworkInfo) string {
 }
 
 // launchRecord is the launch record of a task or an executor.
-type launched interface {
+type launchRecord interface {
 	GetContainerId() string
 	GetDirectory() string
 	GetUser() string
@@ -51,7 +51,7 @@ type launched interface {
 
 // frameworkEnvironment returns the variables that tasks and executors have in common.
 // Mesos: src/slave/slave.cpp, executorEnvironment.
-func (w *Workload) frameworkEnvironment(e *Executor, l launched) map[string]string {
+func (w *Workload) frameworkEnvironment(e *Executor, l launchRecord) map[string]string {
 	env := w.Host.Environment(l.GetDirectory(), l.GetContainerId(), l.GetUser())
 	maps.Copy(env, map[string]string{
 		"MESOS_EXECUTOR_ID":  e.ID,
@@ -77,7 +77,7 @@ func (w *Workload) executorEnvironment(e *Executor, roles []string) []string {
 	} else {
 		delete(env, "MESOS_CHECKPOINT") // pymesos treats any value as true
 	}
-	nameContainer(env, e.Info().GetContainer(), e.Launch)
+	setContainerName(env, e.Info().GetContainer(), e.Launch)
 	env["MESOS_HTTP_COMMAND_EXECUTOR"] = "0"
 	// An image does not contain the machine's library, and the variable would keep Java from finding the image's own.
 	if w.Host.NativeLibrary != "" && !supervise.HasImage(e.Info().GetContainer()) {
@@ -91,12 +91,12 @@ func (w *Workload) executorEnvironment(e *Executor, roles []string) []string {
 	env["LIBPROCESS_IP"], _, _ = net.SplitHostPort(w.Host.Endpoint) // the agent's Config.withDefaults sets the endpoint
 	// The token is set even if authentication is off, because it may be turned on while the executor runs.
 	env["MESOS_EXECUTOR_AUTHENTICATION_TOKEN"] = e.Launch.GetToken()
-	return completed(env, e.Info().GetCommand(), roles)
+	return finishEnvironment(env, e.Info().GetCommand(), roles)
 }
 
 // finishEnvironment adds the command's variables to env and returns it as KEY=value pairs. The command's variables
 // override all others except MESOS_ALLOCATION_ROLE.
-func completed(env map[string]string, command *mesos.CommandInfo, roles []string) []string {
+func finishEnvironment(env map[string]string, command *mesos.CommandInfo, roles []string) []string {
 	spec.AddVariables(env, command)
 	if len(roles) > 0 {
 		env["MESOS_ALLOCATION_ROLE"] = roles[0]

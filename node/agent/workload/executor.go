@@ -180,11 +180,11 @@ func (e *Executor) Wants() Size {
 }
 
 // VolumesWithout returns the distinct volumes of the executor and its tasks, ignoring the given task.
-func (e *Executor) VolumesWithout(but *Task) []volume.Volume {
+func (e *Executor) VolumesWithout(except *Task) []volume.Volume {
 	list := slices.Clone(e.Claim.Volumes)
 	for _, t := range e.Sorted() {
 		for _, v := range t.Claim.Volumes {
-			if t != but && t.Claim.Taken() && !slices.Contains(list, v) {
+			if t != except && t.Claim.Taken() && !slices.Contains(list, v) {
 				list = append(list, v)
 			}
 		}

@@ -125,7 +125,7 @@ type Update struct {
 
 // withoutData returns the status without its data field, for every recipient except the framework. The data can be
 // arbitrarily large, and a registration contains all tasks in one message. Mesos also clears it (MESOS-1746).
-func (u *Update) told() *mesos.TaskStatus {
+func (u *Update) withoutData() *mesos.TaskStatus {
 	if u.Status.Data == nil {
 		return u.Status
 	}
@@ -173,14 +173,14 @@ func (t *Task) Full() bool {
 	for _, u := range waiting {
 		size += proto.Size(u.Status)
 	}
-	return len(waiting) >= maxUnheard || size > maxUnheardBytes
+	return len(waiting) >= maxUnacknowledged || size > maxUnacknowledgedBytes
 }
 
 // Limits on the unacknowledged updates of one task. A framework can be disconnected for a long time, and an executor
 // that keeps sending updates must not fill the disk or memory.
 const (
-	maxUnheard      = 1024
-	maxUnheardBytes = 8 << 20
+	maxUnacknowledged      = 1024
+	maxUnacknowledgedBytes = 8 << 20
 )
 
 // Kill describes a requested kill of a task and its progress.

@@ -78,8 +78,8 @@ func (w *Workload) networksOf(t *Task) []*mesos.NetworkInfo {
 
 // networks returns a container's networks and addresses. A container with its own network namespace has none until it
 // has started.
-func (w *Workload) networks(asked *mesos.ContainerInfo, s isolate.Status) []*mesos.NetworkInfo {
-	if len(s.Networks) > 0 || isolate.OwnNetwork(asked) {
+func (w *Workload) networks(requested *mesos.ContainerInfo, s isolate.Status) []*mesos.NetworkInfo {
+	if len(s.Networks) > 0 || isolate.OwnNetwork(requested) {
 		return s.Networks
 	}
 	address, protocol := w.IP(), mesos.NetworkInfo_IPv4
@@ -111,7 +111,7 @@ func (w *Workload) TaskProto(t *Task) *mesos.Task {
 		if !u.Durable {
 			break
 		}
-		p.Statuses = append(p.Statuses, u.told())
+		p.Statuses = append(p.Statuses, u.withoutData())
 		if i <= t.Acked { // the update has been acknowledged or is being delivered
 			p.StatusUpdateState, p.StatusUpdateUuid = u.Status.GetState().Enum(), u.Status.GetUuid()
 		}
