@@ -22,7 +22,7 @@ import (
 
 // Errors returned for executor calls.
 var (
-	ErrUnknownFramework = errors.New("Framework cannot be found")  //lint:ignore ST1005 Mesos's words, which clients are told
+	ErrUnknownFramework = errors.New("Framework cannot be found")  //lint:ignore ST1005 clients expect this exact Mesos message
 	ErrUnknownExecutor  = errors.New("Executor cannot be found")   //lint:ignore ST1005 likewise
 	ErrNotSubscribed    = errors.New("Executor is not subscribed") //lint:ignore ST1005 likewise
 	ErrOtherExecutor    = errors.New("the token is another executor's")

@@ -1,3 +1,2 @@
-// Package agenttest has what tests set up around an agent: a leader that hears and
-// answers it, and the tasks and executors that frameworks ask for.
+// Package agenttest provides test helpers for the agent: a fake leader, and builders for tasks and executors.
 package agenttest

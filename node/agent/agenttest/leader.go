@@ -10,21 +10,22 @@ import (
 	"muster/offers/protocol"
 )
 
-// Leader is what an agent talks to. It outlives agents.
+// Leader is a fake leader that records an agent's messages and responds to them. It can be reused across agent
+// restarts.
 type Leader struct {
-	sync.Mutex // of all that follows
+	sync.Mutex // guards all fields below
 
 	Term    uint64
-	Acks    bool    // acknowledges every update
-	Gone    bool    // refuses the agent for good
-	History *uint32 // how many ended tasks it wants to hear of
-	Refuses string  // refuses the agent for now, if it is set
+	Acks    bool    // acknowledge every update
+	Gone    bool    // reject the agent as marked gone
+	History *uint32 // number of completed tasks to request at registration
+	Refuses string  // if not empty, reject the agent temporarily
 	Heard   []*protocol.AgentToMaster
-	done    int // so many of heard were answered
+	done    int // number of messages in Heard that have been answered
 	ids     int
 }
 
-// Send takes what an agent says.
+// Send records a message from the agent.
 func (l *Leader) Send(m *protocol.AgentToMaster) error {
 	l.Lock()
 	defer l.Unlock()
@@ -32,7 +33,7 @@ func (l *Leader) Send(m *protocol.AgentToMaster) error {
 	return nil
 }
 
-// Hush has the leader acknowledge nothing, or catch up with what it has left.
+// Hush(true) stops acknowledgements. Hush(false) resumes them and answers all recorded messages again.
 func (l *Leader) Hush(on bool) {
 	l.Lock()
 	defer l.Unlock()
@@ -41,7 +42,7 @@ func (l *Leader) Hush(on bool) {
 	}
 }
 
-// Answer returns what the leader says to what it heard since.
+// Answer returns the responses to the messages received since the last call.
 func (l *Leader) Answer() []*protocol.MasterToAgent {
 	l.Lock()
 	defer l.Unlock()
@@ -75,14 +76,14 @@ func (l *Leader) register(m *protocol.Register) *protocol.MasterToAgent {
 	}}}
 }
 
-// Ack acknowledges an update.
+// Ack returns the acknowledgement of an update.
 func Ack(u *protocol.Update) *protocol.MasterToAgent {
 	return &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Acknowledge{Acknowledge: &protocol.Acknowledge{
 		FrameworkId: u.GetFrameworkId(), TaskId: u.GetStatus().GetTaskId(), Uuid: u.GetStatus().GetUuid(),
 	}}}
 }
 
-// Updates are those heard of a task, each as often as it was sent.
+// Updates returns the updates received for a task, including resent ones.
 func (l *Leader) Updates(task string) []*protocol.Update {
 	var us []*protocol.Update
 	for _, u := range heard(l, (*protocol.AgentToMaster).GetUpdate) {
@@ -93,7 +94,7 @@ func (l *Leader) Updates(task string) []*protocol.Update {
 	return us
 }
 
-// Statuses are the updates of a task, each once, in the order first heard.
+// Statuses returns a task's distinct statuses in the order in which they first arrived.
 func (l *Leader) Statuses(task string) []*mesos.TaskStatus {
 	var out []*mesos.TaskStatus
 	seen := make(map[string]bool)
@@ -106,7 +107,7 @@ func (l *Leader) Statuses(task string) []*mesos.TaskStatus {
 	return out
 }
 
-// heard returns what a leader heard of one kind, in order.
+// received returns the received messages of one kind, in order.
 func heard[T comparable](l *Leader, kind func(*protocol.AgentToMaster) T) []T {
 	l.Lock()
 	defer l.Unlock()
@@ -120,27 +121,27 @@ func heard[T comparable](l *Leader, kind func(*protocol.AgentToMaster) T) []T {
 	return all
 }
 
-// Registers are the registrations heard.
+// Registers returns the registrations received.
 func (l *Leader) Registers() []*protocol.Register {
 	return heard(l, (*protocol.AgentToMaster).GetRegister)
 }
 
-// Reconciled are the answers to what was reconciled.
+// Reconciled returns the reconciliation responses received.
 func (l *Leader) Reconciled() []*protocol.Reconciled {
 	return heard(l, (*protocol.AgentToMaster).GetReconciled)
 }
 
-// Histories are what the leader heard of tasks that had ended.
+// Histories returns the lists of completed tasks received.
 func (l *Leader) Histories() []*protocol.History {
 	return heard(l, (*protocol.AgentToMaster).GetHistory)
 }
 
-// Exited are the ends of executors that the leader heard of.
+// Exited returns the executor exit reports received.
 func (l *Leader) Exited() []*protocol.ExecutorExited {
 	return heard(l, (*protocol.AgentToMaster).GetExecutorExited)
 }
 
-// Oversubscribed are the pools that the leader heard of, in order.
+// Oversubscribed returns the resource names in each revocable total received, in order.
 func (l *Leader) Oversubscribed() []string {
 	var out []string
 	for _, o := range heard(l, (*protocol.AgentToMaster).GetOversubscribed) {
@@ -153,7 +154,7 @@ func (l *Leader) Oversubscribed() []string {
 	return out
 }
 
-// Heartbeat is the last one that the leader heard.
+// Heartbeat returns the last heartbeat received, or nil.
 func (l *Leader) Heartbeat() *protocol.Heartbeat {
 	all := heard(l, (*protocol.AgentToMaster).GetHeartbeat)
 	if len(all) == 0 {

@@ -7,7 +7,7 @@ import (
 	"muster/offers/resource"
 )
 
-// FrameworkInfo is a framework that can do so much; its ID is f.
+// FrameworkInfo returns a framework with the ID "f" and the given capabilities.
 func FrameworkInfo(capabilities ...mesos.FrameworkInfo_Capability_Type) *mesos.FrameworkInfo {
 	f := &mesos.FrameworkInfo{User: proto.String("nobody"), Name: proto.String("test"), Id: &mesos.FrameworkID{Value: proto.String("f")}}
 	for _, c := range capabilities {
@@ -16,7 +16,7 @@ func FrameworkInfo(capabilities ...mesos.FrameworkInfo_Capability_Type) *mesos.F
 	return f
 }
 
-// Command is a command task for the first agent of a Leader.
+// Command returns a command task for the first agent that registers with a Leader.
 func Command(id string) *mesos.TaskInfo {
 	set, err := resource.Parse("cpus:0.1;mem:32")
 	if err != nil {
@@ -28,7 +28,7 @@ func Command(id string) *mesos.TaskInfo {
 	}
 }
 
-// Needs gives t other resources, as resource.Parse reads them.
+// Needs replaces t's resources with text, in the format of resource.Parse, and returns t.
 func Needs(t *mesos.TaskInfo, text string) *mesos.TaskInfo {
 	set, err := resource.Parse(text)
 	if err != nil {
@@ -38,7 +38,7 @@ func Needs(t *mesos.TaskInfo, text string) *mesos.TaskInfo {
 	return t
 }
 
-// DefaultExecutor is one that the agent plays.
+// DefaultExecutor returns an executor of type DEFAULT, which runs a pod.
 func DefaultExecutor(id string) *mesos.ExecutorInfo {
 	set, err := resource.Parse("cpus:0.1;mem:32;disk:10")
 	if err != nil {
@@ -50,7 +50,7 @@ func DefaultExecutor(id string) *mesos.ExecutorInfo {
 	}
 }
 
-// ExecutorInfo is one with a program of its own.
+// ExecutorInfo returns a custom executor.
 func ExecutorInfo(id string) *mesos.ExecutorInfo {
 	set, err := resource.Parse("cpus:0.5;mem:64")
 	if err != nil {
@@ -62,7 +62,7 @@ func ExecutorInfo(id string) *mesos.ExecutorInfo {
 	}
 }
 
-// Of makes t a task of an executor.
+// Of assigns t to the executor e and returns t.
 func Of(e *mesos.ExecutorInfo, t *mesos.TaskInfo) *mesos.TaskInfo {
 	t.Command, t.Executor = nil, e
 	return t

@@ -14,22 +14,21 @@ import (
 	agentv1 "muster/offers/mesos/agent"
 )
 
-// Calls are what the agent's API does with containers. Anybody may call them.
+// Calls implements the container calls of the agent API. Its methods are safe for concurrent use.
 type Calls struct{ s *Containers }
 
-// Calls returns the calls on s.
+// Calls returns the API calls that operate on s.
 func (s *Containers) Calls() Calls { return Calls{s} }
 
-// LaunchContainer launches a container nested in the one that its ID names as its
-// parent, or a standalone one, and returns when it runs. known tells that the ID
-// is in use and nothing was launched. The call was validated. Errors:
-// ErrLaunch, loop.ErrStopped.
+// LaunchContainer launches a nested container, or a standalone one if the ID has no parent, and returns when it is
+// running. known is true if the ID was already in use, in which case nothing is launched. The call must already be
+// validated. Errors: ErrLaunch, loop.ErrStopped.
 func (a Calls) LaunchContainer(ctx context.Context, call *agentv1.Call_LaunchContainer) (known bool, err error) {
 	return a.launchContainer(ctx, call, false)
 }
 
-// LaunchSession launches a container that shares everything with its parent and
-// whose input and output can be attached to. It does not outlive the daemon.
+// LaunchSession launches a container that shares everything with its parent, and whose input and output a client can
+// attach to. The container does not survive a daemon restart.
 func (a Calls) LaunchSession(ctx context.Context, call *agentv1.Call_LaunchContainer) (known bool, err error) {
 	return a.launchContainer(ctx, call, true)
 }
@@ -38,8 +37,8 @@ func (a Calls) launchContainer(ctx context.Context, call *agentv1.Call_LaunchCon
 	return loop.Ask(ctx, a.s.Loop, func(answer func(bool, error)) { a.s.launch(call, session, answer) })
 }
 
-// WaitContainer returns how a container of a call, a task or an executor ended,
-// when it has. Errors: ErrUnknown, loop.ErrStopped.
+// WaitContainer waits for a container to exit and returns how it terminated. The container may belong to a task or an
+// executor, or may have been launched through the API. Errors: ErrUnknown, loop.ErrStopped.
 func (a Calls) WaitContainer(ctx context.Context, id *mesos.ContainerID) (*agentv1.Response_WaitContainer, error) {
 	wait, err := loop.Ask(ctx, a.s.Loop, func(answer func(func(context.Context) (*agentv1.Response_WaitContainer, error), error)) {
 		if c := a.s.all[id.Path()]; c != nil {
@@ -62,7 +61,7 @@ func (a Calls) WaitContainer(ctx context.Context, id *mesos.ContainerID) (*agent
 	return wait(ctx)
 }
 
-// wait runs in its caller's goroutine.
+// wait blocks until c has exited. It runs in the caller's goroutine, not on the event loop.
 func (s *Containers) wait(ctx context.Context, c *container) (*agentv1.Response_WaitContainer, error) {
 	select {
 	case <-c.done:
@@ -74,8 +73,8 @@ func (s *Containers) wait(ctx context.Context, c *container) (*agentv1.Response_
 	}
 }
 
-// waitOwn waits for a container that the agent runs for a framework. The agent, which waits
-// too, may have destroyed it before the driver is asked how it ended: then it was seen.
+// waitFrameworkContainer waits for the container of a task or an executor. The agent also waits for it, and may destroy
+// it before the driver is queried. In that case the exit is taken from seen.
 func (s *Containers) waitOwn(ctx context.Context, id *mesos.ContainerID, p Place, seen *supervise.Exit) (*agentv1.Response_WaitContainer, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -97,8 +96,8 @@ func (s *Containers) waitOwn(ctx context.Context, id *mesos.ContainerID, p Place
 	return terminated(nil, exit), nil
 }
 
-// KillContainer sends a signal to a container's command. One that does not run yet
-// is not started. Errors: ErrUnknown, loop.ErrStopped.
+// KillContainer sends a signal to a container's command. If the container is still starting, the start is canceled.
+// Errors: ErrUnknown, loop.ErrStopped.
 func (a Calls) KillContainer(ctx context.Context, id *mesos.ContainerID, signal int) error {
 	send, err := loop.Ask(ctx, a.s.Loop, func(answer func(func() error, error)) {
 		c := a.s.all[id.Path()]
@@ -108,10 +107,10 @@ func (a Calls) KillContainer(ctx context.Context, id *mesos.ContainerID, signal 
 			c.cancel(errKilled)
 			answer(func() error { return nil }, nil)
 		case !known || !p.Running:
-			//lint:ignore ST1005 Mesos's words, which clients are told
+			//lint:ignore ST1005 clients expect this exact Mesos message
 			answer(nil, fmt.Errorf("Container '%s' %w (or is already killed)", id.Path(), ErrUnknown))
 		default:
-			// A container's end comes with that of its first process, so SIGKILL for one is for all.
+			// A container dies with its first process, so SIGKILL is sent to all of its processes.
 			answer(func() error { return a.s.Driver.Signal(p.ID, signal, signal == int(syscall.SIGKILL)) }, nil)
 		}
 	})
@@ -121,9 +120,8 @@ func (a Calls) KillContainer(ctx context.Context, id *mesos.ContainerID, signal 
 	return send()
 }
 
-// RemoveContainer forgets a container of a call that has ended, with its sandbox.
-// One that is not known is removed already, unless it is nested in nothing that
-// is known. Errors: ErrRuns, ErrUnknown, loop.ErrStopped.
+// RemoveContainer deletes a terminated API container and its sandbox. An unknown container counts as already removed,
+// unless its top-level container is unknown too. Errors: ErrRuns, ErrUnknown, loop.ErrStopped.
 func (a Calls) RemoveContainer(ctx context.Context, id *mesos.ContainerID) error {
 	remove, err := loop.Ask(ctx, a.s.Loop, func(answer func(func() error, error)) {
 		c, err := a.s.remove(id)
@@ -140,7 +138,8 @@ func (a Calls) RemoveContainer(ctx context.Context, id *mesos.ContainerID) error
 	return remove()
 }
 
-// remove returns the container whose sandbox is to be removed, nil for none.
+// remove deletes the records of a container and of those nested in it. It returns the container whose sandbox must be
+// deleted, or nil.
 func (s *Containers) remove(id *mesos.ContainerID) (*container, error) {
 	c := s.all[id.Path()]
 	if c == nil {
@@ -183,6 +182,6 @@ func (a Calls) ContainerID(ctx context.Context, id *mesos.ContainerID) (isolate.
 }
 
 func unknownContainer(id *mesos.ContainerID) error {
-	//lint:ignore ST1005 Mesos's words, which clients are told
+	//lint:ignore ST1005 clients expect this exact Mesos message
 	return fmt.Errorf("Container %s %w", id.Path(), ErrUnknown)
 }

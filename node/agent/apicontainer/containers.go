@@ -29,26 +29,25 @@ import (
 )
 
 var (
-	// ErrUnknown: no such container is known, or it is remembered no more.
+	// ErrUnknown means that the container never existed or its record has been evicted.
 	ErrUnknown = errors.New("cannot be found")
-	// ErrLaunch: the container cannot be launched as it was asked for.
+	// ErrLaunch means that the container cannot be launched as requested.
 	ErrLaunch = errors.New("container cannot be launched")
-	// ErrRuns: only a container that has ended can be removed.
+	// ErrRuns means that the container cannot be removed because it has not terminated.
 	ErrRuns = errors.New("has not terminated yet")
 )
 
-// Containers are those that calls of the agent's API launched: nested in those of
-// executors and tasks, in one another, or standalone. They belong to the agent's
-// goroutine. An ID runs one command: to launch one again that has ended and was not
-// removed is answered as for one that runs.
+// Containers tracks the containers launched through the agent API. They are standalone, or nested in the container of a
+// task, an executor or another API call. Only the agent's event loop may use it. An ID runs only one command: launching
+// a terminated container again before it is removed gets the same response as launching a running one.
 type Containers struct {
 	Config
-	ctx   context.Context       // of jobs
+	ctx   context.Context       // context for jobs
 	all   map[string]*container // by path
 	order uint64
 }
 
-// Config is what Containers need of their agent.
+// Config holds the dependencies that the agent provides to Containers.
 type Config struct {
 	Loop       *loop.Loop
 	Supervisor *supervise.Supervisor
@@ -58,58 +57,58 @@ type Config struct {
 	Sandboxes  *sandbox.Sandboxes
 	Collector  *sandbox.Collector
 	Outputs    *outputs.Watcher
-	Logs       outputs.Rules // of what they write
+	Logs       outputs.Rules // size limits for container output
 	Host       spec.Host
-	Hidden     []string // directories of the host that they do not see
-	Remembered int      // that have ended
+	Hidden     []string // host directories that are hidden from containers
+	Remembered int      // number of terminated containers to keep
 	Log        *slog.Logger
 
 	// Find returns the container of a task or an executor.
 	Find func(path string) (Place, bool)
 }
 
-// container is one of them. It ends with what it is nested in, and is remembered
-// until it is removed or its outermost container is gone.
+// container is a container launched through the API. It terminates with its parent. Its record is kept until it is
+// removed or its top-level container is gone.
 type container struct {
 	launch   *checkpoint.Container
 	path     string
 	phase    phase
-	session  bool // not checkpointed: it does not outlive the daemon
+	session  bool // not checkpointed, so it does not survive a daemon restart
 	status   isolate.Status
 	measured bool
-	cancel   context.CancelCauseFunc // of the start job
+	cancel   context.CancelCauseFunc // cancels the start job
 	exit     *agentv1.Response_WaitContainer
 	done     chan struct{} // closed when exit is known
 	order    uint64
 }
 
-// phase is how far a container has come.
+// phase is a stage in a container's life cycle.
 type phase int
 
 const (
-	writing  phase = iota // its launch is not on disk yet
-	starting              // a job starts it
-	running               // it was started
-	ended                 // it has ended
+	writing  phase = iota // the launch is not checkpointed yet
+	starting              // a job is starting the container
+	running               // the container has started
+	ended                 // the container has terminated
 )
 
-// Place is a container in which another can be nested, whoever launched it.
+// Place describes a container that can be the parent of a nested container.
 type Place struct {
 	ID        isolate.ID
-	Directory string // of its sandbox, on the host
+	Directory string // host path of the sandbox
 	User      string
-	Volumes   []volume.Volume // persistent ones that it has
+	Volumes   []volume.Volume // persistent volumes
 	Running   bool
 	Ended     bool
 }
 
-// New returns containers of which there are none yet.
+// New returns an empty Containers.
 func New(cfg Config) *Containers {
 	return &Containers{Config: cfg, ctx: cfg.Loop.Context(), all: make(map[string]*container)}
 }
 
-// DriverID names a container for the driver: its path where that can name a file,
-// and is short enough for one.
+// DriverID returns the ID under which the driver knows a container. It is the container's path if that is a safe and
+// short file name, and otherwise contains a hash of the path.
 func DriverID(id *mesos.ContainerID) isolate.ID {
 	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-."
 	path := id.Path()
@@ -121,7 +120,7 @@ func DriverID(id *mesos.ContainerID) isolate.ID {
 		root = "container"
 	}
 	sum := sha256.Sum256([]byte(path))
-	return isolate.ID(root + ".." + hex.EncodeToString(sum[:16])) // no path holds two periods in a row
+	return isolate.ID(root + ".." + hex.EncodeToString(sum[:16])) // cannot collide: no path contains ".."
 }
 
 func (c *container) id() isolate.ID { return DriverID(c.launch.GetContainerId()) }
@@ -130,8 +129,7 @@ func (c *container) supervised() supervise.Container {
 	return supervise.Container{ID: c.id(), Owner: c.launch.GetContainerId().Chain()[0]}
 }
 
-// outermost is the sandbox that c's lies in, or is. What runs in it can change all names
-// below it.
+// outermost returns the sandbox of c's top-level container. Processes in that container can modify any path below it.
 func (c *container) outermost() string {
 	directory := c.launch.GetDirectory()
 	for range c.launch.GetContainerId().Chain()[1:] {
@@ -140,10 +138,10 @@ func (c *container) outermost() string {
 	return directory
 }
 
-// within tells whether c is nested in the container at path, at any depth.
+// within reports whether c is nested in the container at path, at any depth.
 func (c *container) within(path string) bool { return strings.HasPrefix(c.path, path+".") }
 
-// find returns the container that id names, of a task, an executor or a call.
+// find returns the task, executor or API container with the given ID.
 func (s *Containers) find(id *mesos.ContainerID) (Place, bool) {
 	if c := s.all[id.Path()]; c != nil {
 		return Place{ID: c.id(), Directory: c.launch.GetDirectory(), User: c.launch.GetUser(), Running: c.phase == running, Ended: c.phase == ended}, true
@@ -151,8 +149,7 @@ func (s *Containers) find(id *mesos.ContainerID) (Place, bool) {
 	return s.Find(id.Path())
 }
 
-// sorted returns the containers in the order of their launch, so that each comes
-// before those that are nested in it.
+// sorted returns the containers in the order of their launch, so parents come before their children.
 func (s *Containers) sorted() []*container {
 	list := make([]*container, 0, len(s.all))
 	for _, c := range s.all {
@@ -162,7 +159,7 @@ func (s *Containers) sorted() []*container {
 	return list
 }
 
-// launch starts a container and answers when it runs, or cannot.
+// launch checkpoints and starts a container. It calls answer when the container is running or has failed to start.
 func (s *Containers) launch(call *agentv1.Call_LaunchContainer, session bool, answer func(known bool, err error)) {
 	id := call.GetContainerId()
 	if _, known := s.find(id); known {
@@ -193,11 +190,11 @@ func (s *Containers) launch(call *agentv1.Call_LaunchContainer, session bool, an
 		&checkpoint.Record{Record: &checkpoint.Record_Container{Container: c.launch}})
 }
 
-// MaxNested is how many containers of calls run in one outermost container at a time. Each takes 2 MB
-// beside it, of the node's own memory, and who asks for them may be a task.
+// MaxNested is the maximum number of running API containers in one top-level container. Each one uses 2 MB of the
+// node's memory outside that container's limit, and tasks themselves can launch them.
 const MaxNested = 512
 
-// admit finds out whether what call asks for can be launched.
+// admit validates call and returns the container to launch.
 func (s *Containers) admit(call *agentv1.Call_LaunchContainer, session bool) (*container, error) {
 	id := call.GetContainerId()
 	c := &container{path: id.Path(), session: session, done: make(chan struct{})}
@@ -235,7 +232,7 @@ func (s *Containers) admit(call *agentv1.Call_LaunchContainer, session bool) (*c
 	return c, nil
 }
 
-// start has c's container started. Done again for one that runs, it finds it.
+// start starts c in a job. If the container is already running, it reattaches to it.
 func (s *Containers) start(c *container, answer func(error)) {
 	c.phase = starting
 	spec, err := s.spec(c)
@@ -244,7 +241,7 @@ func (s *Containers) start(c *container, answer func(error)) {
 		return
 	}
 	c.cancel = s.Supervisor.StartForCall(c.launch.GetContainerId().Chain()[0], spec, func(spec *isolate.Spec) error {
-		if c.session { // which sees its parent's
+		if c.session { // a session uses its parent's sandbox
 			return nil
 		}
 		return s.Sandboxes.Make(*spec, c.launch.GetUser())
@@ -258,28 +255,27 @@ func (s *Containers) start(c *container, answer func(error)) {
 	})
 }
 
-// failed forgets a container that never ran.
+// failed cleans up after a container that could not be started.
 func (s *Containers) failed(c *container, err error, answer func(error)) {
 	s.forget(c)
 	s.Supervisor.Destroy(c.supervised(), false, func(error) {})
 	answer(fmt.Errorf("%w: %w", ErrLaunch, err))
 }
 
-// attached: c is known to run, or to have run.
+// attached is called once c is known to have started. It publishes c and waits for its exit in the background.
 func (s *Containers) attached(c *container, status isolate.Status, measured bool) {
 	c.phase, c.status, c.measured = running, status, measured
 	s.Outputs.Begun(s.outputs(c))
 	s.show(c)
 	if parent := c.launch.GetContainerId().GetParent(); parent != nil {
-		if p, known := s.find(parent); !known || p.Ended { // meanwhile
+		if p, known := s.find(parent); !known || p.Ended { // the parent terminated during the start
 			s.Supervisor.Signal(c.supervised(), syscall.SIGKILL)
 		}
 	}
 	s.Supervisor.AwaitExit(c.id(), func(exit isolate.Exit, err error) { s.exited(c, exit, err) })
 }
 
-// exited keeps how c ended, takes with it all that was nested in it, and removes
-// what the driver still holds.
+// exited records c's exit, kills the containers nested in it, and destroys it in the driver.
 func (s *Containers) exited(c *container, exit isolate.Exit, err error) {
 	if s.all[c.path] != c || c.phase == ended {
 		return
@@ -299,7 +295,7 @@ func (s *Containers) exited(c *container, exit isolate.Exit, err error) {
 		}
 	}
 	s.EndWithin(c.path)
-	if c.session { // whoever began it asks how it ended
+	if c.session { // not checkpointed, but kept so that the client can query the exit status
 		finish()
 		s.bound()
 		return
@@ -315,7 +311,7 @@ func (s *Containers) exited(c *container, exit isolate.Exit, err error) {
 	s.bound()
 }
 
-// orphaned tells whether c is nested in a container that is known no more.
+// orphaned reports whether c's top-level container is no longer known.
 func (s *Containers) orphaned(c *container) bool {
 	root := c.launch.GetContainerId().Chain()[0]
 	if root == c.path {
@@ -325,7 +321,7 @@ func (s *Containers) orphaned(c *container) bool {
 	return !known
 }
 
-// EndWithin ends what is nested in the container at path, which has ended.
+// EndWithin kills the containers nested in the terminated container at path.
 func (s *Containers) EndWithin(path string) {
 	for _, c := range s.sorted() {
 		if !c.within(path) {
@@ -345,7 +341,7 @@ var (
 	errParentEnded = errors.New("the container that it is nested in has ended")
 )
 
-// ForgetWithin forgets what was nested in an outermost container that is gone.
+// ForgetWithin deletes the records of the containers nested in a top-level container that has been removed.
 func (s *Containers) ForgetWithin(path string) {
 	s.EndWithin(path)
 	any := false
@@ -366,7 +362,7 @@ func removedRecord(id *mesos.ContainerID) *checkpoint.Record {
 	return &checkpoint.Record{Record: &checkpoint.Record_ContainerRemoved{ContainerRemoved: &checkpoint.ContainerRemoved{ContainerId: id}}}
 }
 
-// forget lets go of c, for good.
+// forget deletes c from memory and from the journal.
 func (s *Containers) forget(c *container) {
 	s.drop(c)
 	if !c.session {
@@ -382,7 +378,7 @@ func (s *Containers) drop(c *container) {
 	}
 }
 
-// bound forgets the ends of those that ended first when too many are remembered.
+// evictOldest deletes the oldest terminated containers when there are more than s.Remembered.
 func (s *Containers) bound() {
 	var over []*container
 	for _, c := range s.sorted() {
@@ -397,7 +393,7 @@ func (s *Containers) bound() {
 	}
 }
 
-// those returns something of each container that which takes, in the order of their launch.
+// selectContainers applies of to each container for which match is true, in the order of their launch.
 func those[T any](s *Containers, which func(*container) bool, of func(*container) T) (all []T) {
 	for _, c := range s.sorted() {
 		if which(c) {
@@ -407,22 +403,22 @@ func those[T any](s *Containers, which func(*container) bool, of func(*container
 	return all
 }
 
-// Directories are the sandboxes of all that are known.
+// Directories returns the sandboxes of all known containers.
 func (s *Containers) Directories() []string {
 	return those(s, func(*container) bool { return true }, func(c *container) string { return c.launch.GetDirectory() })
 }
 
-// Live are the containers that have not ended.
+// Live returns the IDs of the containers that have not terminated.
 func (s *Containers) Live() []isolate.ID {
 	return those(s, func(c *container) bool { return c.phase != ended }, (*container).id)
 }
 
-// Within are the containers that are nested in the one at path, at any depth.
+// Within returns the IDs of the containers nested in the one at path, at any depth.
 func (s *Containers) Within(path string) []isolate.ID {
 	return those(s, func(c *container) bool { return c.within(path) }, (*container).id)
 }
 
-// Files are the output files of all that run.
+// Files returns the output files of all running containers.
 func (s *Containers) Files() []outputs.File {
 	return slices.Concat(those(s, func(c *container) bool { return c.phase == running }, s.outputs)...)
 }

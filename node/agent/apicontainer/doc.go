@@ -1,8 +1,8 @@
-// Package apicontainer runs the containers that calls of the agent's API launch: nested in those
-// of executors and tasks, in one another, or standalone.
+// Package apicontainer runs the containers that are launched through the agent API. They are standalone, or nested in
+// the container of a task, an executor or another API call.
 //
-// A launch is written down before it starts, and an end before it is told. A container ends with
-// what it is nested in, and is remembered, for those who wait for it or ask later, until it is
-// removed, its outermost container is gone, or too many have ended. A session (muster exec) shares
-// all with its parent, is not written down, and ends with the daemon.
+// A launch is checkpointed before the container starts, and an exit before it is reported. A nested container
+// terminates with its parent. Its exit status stays available until it is removed, its top-level container is gone, or
+// the limit on terminated containers is reached. A session (muster exec) shares everything with its parent, is not
+// checkpointed, and does not survive a daemon restart.
 package apicontainer

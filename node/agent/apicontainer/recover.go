@@ -6,7 +6,7 @@ import (
 	"muster/node/agent/state"
 )
 
-// Restore rebuilds the containers as they were last written.
+// Restore rebuilds the containers from their checkpointed state.
 func (s *Containers) Restore(saved []*checkpoint.APIContainer) {
 	for _, k := range saved {
 		c := &container{launch: k.Launch, path: k.Launch.GetContainerId().Path(), done: make(chan struct{})}
@@ -20,9 +20,8 @@ func (s *Containers) Restore(saved []*checkpoint.APIContainer) {
 	}
 }
 
-// Recover carries on with the containers that had not ended. One that was being
-// started is not started again: whoever asked for it has had no answer, and asks
-// again or not.
+// Recover reattaches to the containers that had not terminated. An interrupted start is not repeated: the client got no
+// response, and can retry the call.
 func (s *Containers) Recover(rebooted bool) {
 	for _, c := range s.sorted() {
 		switch {
@@ -37,7 +36,7 @@ func (s *Containers) Recover(rebooted bool) {
 	}
 }
 
-// reattach watches a container of an earlier agent.
+// reattach resumes watching a container that a previous agent started.
 func (s *Containers) reattach(c *container) {
 	c.phase = starting
 	c.cancel = func(error) {} // there is nothing to interrupt
@@ -50,7 +49,7 @@ func (s *Containers) reattach(c *container) {
 	})
 }
 
-// show gives readers what they see of c.
+// publish makes c visible to API readers while it is running, and removes it otherwise.
 func (s *Containers) show(c *container) {
 	if c.phase != running || s.all[c.path] != c {
 		s.Published.RemoveContainer(c.path)

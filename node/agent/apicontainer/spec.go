@@ -15,7 +15,7 @@ import (
 	"muster/offers/resource"
 )
 
-// spec says how c is run.
+// spec returns the specification that c is started with.
 func (s *Containers) spec(c *container) (isolate.Spec, error) {
 	id := c.launch.GetContainerId()
 	all, err := resource.FromProto(c.launch.GetResources())
@@ -38,7 +38,7 @@ func (s *Containers) spec(c *container) (isolate.Spec, error) {
 		r.User = c.launch.GetUser()
 	}
 	env := s.Host.Environment(c.launch.GetDirectory(), c.path, c.launch.GetUser())
-	spec.AddVariables(env, c.launch.GetCommand()) // what the call sets wins
+	spec.AddVariables(env, c.launch.GetCommand()) // the call's variables take precedence
 	r.Env = spec.Pairs(env)
 	if id.GetParent() == nil || isolate.OwnNetwork(r.Container) && !r.Debug {
 		r.Hostname = r.Container.GetHostname()
@@ -48,12 +48,13 @@ func (s *Containers) spec(c *container) (isolate.Spec, error) {
 	}
 	parent, known := s.find(id.GetParent())
 	if !known || !parent.Running {
-		//lint:ignore ST1005 Mesos's words, which clients are told
+		//lint:ignore ST1005 clients expect this exact Mesos message
 		return isolate.Spec{}, fmt.Errorf("Parent container %s has ended", id.GetParent().Path())
 	}
 	r.Parent, r.ParentSandbox, r.Outermost = parent.ID, parent.Directory, c.outermost()
 	if r.Debug {
-		// It has what its parent really has, which an image may have changed; its output is its caller's.
+		// A session inherits its parent's actual settings, which an image may have changed. Its output goes to the
+		// client.
 		r.Sandbox, r.User = "", ""
 		if s.Host.SwitchUser {
 			r.User = c.launch.GetCommand().GetUser()
@@ -67,12 +68,11 @@ func (s *Containers) spec(c *container) (isolate.Spec, error) {
 	return r, nil
 }
 
-// terminated says in Mesos's terms how a container ended. l, which may be nil,
-// says what it was launched with.
+// terminated converts an exit to a Mesos WaitContainer response. l is the container's launch record, or nil.
 func terminated(l *checkpoint.Container, exit isolate.Exit) *agentv1.Response_WaitContainer {
 	t := &agentv1.Response_WaitContainer{}
 	if !exit.Lost {
-		t.ExitStatus = proto.Int32(int32(exit.Code<<8 | exit.Signal)) // as wait(2) packs it
+		t.ExitStatus = proto.Int32(int32(exit.Code<<8 | exit.Signal)) // encoded as in wait(2)
 	}
 	clean := exit.Code == 0 && exit.Signal == 0
 	switch {
@@ -88,7 +88,7 @@ func terminated(l *checkpoint.Container, exit isolate.Exit) *agentv1.Response_Wa
 	return t
 }
 
-// outputs are the files that take what c writes.
+// outputs returns the files that receive c's output.
 func (s *Containers) outputs(c *container) []outputs.File {
 	if c.session {
 		return nil

@@ -7,10 +7,10 @@ import (
 	"muster/offers/mesos/agent"
 )
 
-// APIContainer is one that a call of the agent's API launched. It is replaced, never modified.
+// APIContainer is a container launched through the agent API. Values are replaced, never modified.
 type APIContainer struct {
 	Launch *Container
-	End    *agent.Response_WaitContainer // nil: it runs, as far as is known
+	End    *agent.Response_WaitContainer // nil if no exit has been recorded
 }
 
 func (s *State) launchContainer(c *Container) {

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// ErrHangs: the disk answers neither yes nor no, as a dead mount.
+// ErrHangs means that a write has neither succeeded nor failed in time, as happens on a dead mount.
 var ErrHangs = errors.New("it hangs")
 
-// patience is how long a write may take.
+// writeTimeout is how long a write may take before Err returns ErrHangs.
 const patience = 10 * time.Second
 
 func (j *Journal) fail(err error) {
@@ -17,7 +17,7 @@ func (j *Journal) fail(err error) {
 		j.log.Error("journal cannot be written; tasks are not started until it can", "path", j.path, "err", err)
 	}
 	j.failing = err
-	j.tell(0, err) // each time: a disk that was full may be dead now
+	j.tell(0, err) // on every failure, because the cause can change from a full disk to a dead one
 }
 
 func (j *Journal) succeed() {
@@ -26,8 +26,8 @@ func (j *Journal) succeed() {
 	j.tell(0, nil)
 }
 
-// probe tries whether the disk takes writes again while nothing waits to be written: nobody asks for a task where
-// none can start.
+// probe tests whether the disk accepts writes again. It is needed when the queue is empty, because an agent with a
+// failed disk gets no new tasks and so would never write.
 func (j *Journal) probe() {
 	path := j.path + ".probe"
 	f, err := putFile(path, []byte(magic))
@@ -42,7 +42,7 @@ func (j *Journal) probe() {
 	}
 }
 
-// timed tells while a write takes longer than patience.
+// detectHang calls write, and makes Err return ErrHangs while the call exceeds writeTimeout.
 func (j *Journal) timed(write func() error) error {
 	alarm := time.AfterFunc(patience, func() { j.hang(1) })
 	defer func() {
@@ -70,7 +70,7 @@ func (j *Journal) tell(late int, why error) {
 	}
 }
 
-// Err says why nothing can be written, nil if it can. Anybody may ask.
+// Err returns the reason why the journal cannot be written, or nil. It is safe for concurrent use.
 func (j *Journal) Err() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()

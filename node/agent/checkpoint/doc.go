@@ -1,11 +1,9 @@
-// Package checkpoint is what an agent still knows after it was killed: its ID,
-// the highest term it has heard of, and for every task how it was launched, what
-// was said about it and what of that was acknowledged.
+// Package checkpoint persists the state that an agent needs after a restart: its ID, the highest term it has seen, and
+// each task's launch, status updates and acknowledgements.
 //
-// It owns one append-only file, the journal, and the State that replaying the
-// file gives. Many records share one fsync, and nobody waits for it: Append
-// returns at once and reports when its records are on disk. It decides nothing
-// about tasks and knows no containers.
+// It owns one append-only file, the journal, and the State that results from replaying it. Many records share one
+// fsync, and callers do not block: Append returns immediately and calls back when the records are on disk. The package
+// makes no decisions about tasks and does not manage containers.
 package checkpoint
 
 //go:generate sh generate.sh

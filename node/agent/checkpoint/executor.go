@@ -10,14 +10,14 @@ import (
 	"muster/offers/mesos"
 )
 
-// Executor is one that is more than the inside of a command task.
+// Executor is the checkpointed state of a custom or default executor. Command tasks have none.
 type Executor struct {
 	Launch *ExecutorLaunch
-	Change *ExecutorChange // how far it has come, all changes in one; nil: it was launched
+	Change *ExecutorChange // all changes since the launch, merged; nil if there are none
 	order  uint64
 }
 
-// Key names the launched executor.
+// Key returns the key of the launched executor.
 func (l *ExecutorLaunch) Key() ExecutorKey {
 	return ExecutorKey{l.GetFrameworkId().GetValue(), l.GetInfo().GetExecutorId().GetValue()}
 }
@@ -30,8 +30,8 @@ func (s *State) launchExecutor(l *ExecutorLaunch) {
 	s.Executors[l.Key()] = &Executor{Launch: l, order: s.launches}
 }
 
-// changeExecutor adds what is set in c. An executor that was started again under
-// the same ID has another container.
+// changeExecutor merges the fields that are set in c. It ignores a change for a different container ID, which belongs
+// to another run of an executor with the same ID.
 func (s *State) changeExecutor(c *ExecutorChange) {
 	e := s.Executors[ExecutorKey{c.GetFrameworkId().GetValue(), c.GetExecutorId().GetValue()}]
 	if e == nil || e.Launch.GetContainerId() != c.GetContainerId() {

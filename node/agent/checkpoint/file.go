@@ -14,13 +14,13 @@ import (
 	"muster/isolate/durable"
 )
 
-// File is the journal as its writer sees it.
+// File is the interface through which the journal writes to its file.
 type File interface {
 	io.Writer
 	Sync() error
-	// Truncate cuts the file and writes on from there.
+	// Truncate cuts the file to size and moves the write offset there.
 	Truncate(size int64) error
-	// Reserve sets disk space aside up to size without changing what is read.
+	// Reserve preallocates disk space up to size without changing the file's length.
 	Reserve(size int64) error
 	Close() error
 }
@@ -43,9 +43,8 @@ func (f osFile) Reserve(size int64) error {
 	return err
 }
 
-// openFile opens path for writing from size on. What was set aside beyond the end
-// stays so: to cut a file off where it ends would give that back, and on a full disk
-// others would take it.
+// openFile opens path for writing at offset size. It truncates the file only if it is longer, because truncating frees
+// the preallocated space, which other writers would take on a full disk.
 func openFile(path string, size int64) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -63,7 +62,7 @@ func openFile(path string, size int64) (*os.File, error) {
 	return f, nil
 }
 
-// replaceFile puts b at path so that a crash leaves either the old or the new content.
+// replaceFile atomically replaces the content of path with b.
 func replaceFile(path string, b []byte) error {
 	f, err := putFile(path, b)
 	if err != nil {
@@ -72,8 +71,8 @@ func replaceFile(path string, b []byte) error {
 	return errors.Join(f.Close(), durable.SyncDir(filepath.Dir(path)))
 }
 
-// putFile is replaceFile that returns the new file, open behind b. After a crash path may still
-// name the old one, until its directory is synced.
+// putFile is like replaceFile, but returns the new file, open at its end, and does not sync the directory. Until the
+// directory is synced, a crash can restore the old file.
 func putFile(path string, b []byte) (*os.File, error) {
 	tmp := path + ".tmp"
 	f, err := os.OpenFile(tmp, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
@@ -100,11 +99,11 @@ func ignoreAbsent(err error) error {
 	return err
 }
 
-// lockTime is how long the lock of a killed daemon may outlive it: a child that
-// was just being forked holds it until it runs its own program.
+// lockTimeout is how long to wait for the lock of a killed daemon. A child that was just forked holds the lock until it
+// calls exec.
 const lockTime = time.Second
 
-// lock keeps a second daemon out of the same directory for as long as f is open.
+// lock takes an exclusive lock that keeps a second daemon out of the directory until the returned file is closed.
 func lock(path string) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {

@@ -9,18 +9,18 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// A journal is magic, then frames: length and CRC-32C of the record, four bytes
-// each, little endian, then the record.
+// A journal consists of the magic string followed by frames. A frame holds the record's length and CRC-32C, each as a
+// little-endian uint32, and then the record.
 const (
 	magic     = "MUSTERJ1"
 	headSize  = 8
 	maxRecord = 4 << 20
-	// maxBatch bounds, give or take one record, what one fsync covers and so what a crash can tear.
+	// maxBatch is the approximate maximum of bytes per fsync, which limits how much a crash can tear.
 	maxBatch = 4 << 20
 	maxTorn  = maxBatch + 4*(maxRecord+headSize)
 )
 
-// ErrCorrupt: a journal is damaged where no crash could have damaged it.
+// ErrCorrupt means that the journal has damage that a crash cannot explain.
 var ErrCorrupt = errors.New("journal is corrupt")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -42,9 +42,8 @@ func appendFrame(b []byte, r *Record) ([]byte, error) {
 	return b, nil
 }
 
-// replay applies the frames of a whole journal to s and returns how many bytes
-// of it are good. What follows them is the torn end of a write that a crash
-// interrupted, unless it is longer than a write can be.
+// replay applies the frames of the journal b to s and returns the length of the valid prefix. Any remaining bytes are
+// treated as a write torn by a crash. If there are more than one write can produce, it returns ErrCorrupt.
 func replay(b []byte, s *State) (good int, err error) {
 	if len(b) < len(magic) && magic[:len(b)] == string(b) {
 		return 0, nil
@@ -71,7 +70,7 @@ func replay(b []byte, s *State) (good int, err error) {
 	return good, nil
 }
 
-// frame returns the record at the start of b if it is whole.
+// frame returns the record at the start of b, and whether it is complete and has a valid checksum.
 func frame(b []byte) ([]byte, bool) {
 	if len(b) < headSize {
 		return nil, false

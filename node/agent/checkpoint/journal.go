@@ -11,25 +11,25 @@ import (
 	"time"
 )
 
-// Config says where and how a journal is kept.
+// Config configures a Journal. Defaults are in brackets.
 type Config struct {
 	Dir   string
-	Keep  int           // completed tasks that are remembered [200]
-	Retry time.Duration // how soon a failed write is tried again [1s]
-	// Changed is called when Err tells something else [nobody is told].
+	Keep  int           // number of completed tasks to keep [200]
+	Retry time.Duration // delay before a failed write is retried [1s]
+	// Changed is called when the result of Err may have changed. It may be nil.
 	Changed func()
-	// Wrap interposes on the file, for tests.
+	// Wrap wraps the journal file, for tests.
 	Wrap func(File) File
 }
 
-// reserve is the disk space set aside for what must be written even when the
-// disk is full: kills and ends of tasks that run.
+// reserve is the disk space that is preallocated for records that must be written even on a full disk: kills and
+// terminal updates of running tasks.
 const reserve = 1 << 20
 
-// compactAfter is how many bytes a journal grows beyond its last compaction before the next.
+// compactAfter is how many bytes the journal must grow beyond twice its compacted size before it is compacted again.
 const compactAfter = 4 << 20
 
-// ErrClosed: the journal was closed before the records were on disk.
+// ErrClosed means that the journal was closed before the records were written.
 var ErrClosed = errors.New("journal is closed")
 
 // Journal writes records. Append, Urge and Try may be called by any goroutine; Run's
@@ -40,23 +40,23 @@ type Journal struct {
 	path  string
 	guard *os.File
 	file  File
-	image *State // what the file holds
+	image *State // state that the file currently holds
 
-	size      int64 // bytes that are good
+	size      int64 // length of the valid part of the file
 	reserved  int64
 	compacted int64 // size after the last compaction
-	renamed   bool  // since its directory was synced
-	failing   error // of the last write
+	renamed   bool  // the file was replaced and its directory is not synced yet
+	failing   error // error of the last write
 
 	mu     sync.Mutex
 	queue  []entry
 	closed bool
-	late   int           // writes under way that take longer than patience
-	why    error         // failing, as others may read it
+	late   int           // number of writes in progress that exceed writeTimeout
+	why    error         // copy of failing for other goroutines
 	wake   chan struct{} // holds a token while queue may be non-empty
 }
 
-// entry is what one Append, Urge or Try wants to be written together.
+// entry holds the records of one Append, Urge or Try call, which are written together.
 type entry struct {
 	records []*Record
 	done    func(error)
@@ -64,8 +64,8 @@ type entry struct {
 	urgent  bool
 }
 
-// Open reads the journal in cfg.Dir, or begins one, and returns what it holds.
-// The State is the caller's own. Without Run nothing is written.
+// Open reads or creates the journal in cfg.Dir and returns its state. The caller owns the returned State. No records
+// are written until Run is called.
 func Open(cfg Config, log *slog.Logger) (*Journal, *State, error) {
 	if cfg.Keep == 0 {
 		cfg.Keep = 200
@@ -124,26 +124,26 @@ func (j *Journal) load() error {
 	return err
 }
 
-// use has records written to f, behind size bytes.
+// useFile makes f the journal's file. size is its current length.
 func (j *Journal) use(f *os.File, size int64) {
 	j.file, j.size, j.compacted, j.reserved = j.cfg.Wrap(osFile{f}), size, size, 0
 }
 
-// Append writes records together, tries again until it succeeds, and then calls
-// done from the journal's goroutine, in the order of the calls; done may be nil.
-// After Close, or when Run ends before, done gets ErrClosed.
+// Append queues records to be written together, retrying until the write succeeds. It then calls done, which may be
+// nil, on the journal's goroutine. Callbacks run in the order of the calls. If the journal is closed first, done
+// receives ErrClosed.
 func (j *Journal) Append(done func(error), records ...*Record) {
 	j.push(entry{records: records, done: done})
 }
 
-// Urge is Append for who cannot wait: a failed write is reported to done, which is not called
-// again, and the records are written all the same, before all that are appended later.
+// Urge is like Append, but reports the first failed write to done instead of waiting for success. done is called only
+// once. The records are still retried, ahead of any that are appended later.
 func (j *Journal) Urge(done func(error), records ...*Record) {
 	j.push(entry{records: records, done: done, urgent: true})
 }
 
-// Try is Append that gives up: a failed write, or one that would need the space
-// set aside for Append, is reported to done and is not on disk.
+// Try is like Append, but does not retry. If the write fails or would need the reserved space, the records are
+// discarded and done receives the error.
 func (j *Journal) Try(done func(error), records ...*Record) {
 	j.push(entry{records: records, done: done, try: true})
 }
@@ -171,8 +171,8 @@ func (e entry) finish(err error) {
 	}
 }
 
-// Run writes what is appended until ctx ends, then what is still waiting, once,
-// and closes the journal.
+// Run writes queued records until ctx is canceled. It then makes one last attempt to write the rest, and closes the
+// journal.
 func (j *Journal) Run(ctx context.Context) error {
 	var rest []entry
 	for {
@@ -192,7 +192,7 @@ func (j *Journal) Run(ctx context.Context) error {
 				due = true
 			case <-j.wake:
 				if due = len(rest) == 0; !due {
-					// A write has failed and what comes now would fail too: who can be told is told at once.
+					// Writes are failing, so report that to new Try and Urge callers immediately.
 					rest = append(rest, j.reject(j.release(j.take()))...)
 				}
 			}
@@ -217,7 +217,7 @@ func (j *Journal) finish(rest []entry) error {
 	return errors.Join(err, j.Close())
 }
 
-// Close releases the files. Run does so too.
+// Close closes the journal file and releases the lock. Run calls it before returning.
 func (j *Journal) Close() error {
 	j.mu.Lock()
 	j.closed = true

@@ -9,44 +9,44 @@ import (
 	"muster/offers/mesos"
 )
 
-// Key names a task: IDs are unique within their framework only.
+// Key identifies a task. Task IDs are unique only within their framework.
 type Key struct{ Framework, Task string }
 
-// ExecutorKey names an executor.
+// ExecutorKey identifies an executor.
 type ExecutorKey struct{ Framework, Executor string }
 
-// State is what a journal's records add up to. Messages in it are never modified.
+// State is the result of applying a journal's records. The protobuf messages in it are never modified.
 type State struct {
 	Agent      *Agent // never nil
 	Frameworks map[string]*Framework
 	Tasks      map[Key]*Task
 	Executors  map[ExecutorKey]*Executor
 	Completed  []*Task               // oldest first
-	Ended      []*Executor           // completed, oldest first
-	Made       []*mesos.Resource     // by operations
-	Operations []*mesos.Operation    // begun or ended, not acknowledged; oldest first
-	Containers []*APIContainer       // launched by calls, not removed; parents before what is nested in them
-	Lingering  map[string]*Lingering // by container: given up, not destroyed
-	keep       int                   // how many completed tasks, and executors, are remembered
+	Ended      []*Executor           // completed executors, oldest first
+	Made       []*mesos.Resource     // reservations and volumes created by operations
+	Operations []*mesos.Operation    // pending or unacknowledged operations, oldest first
+	Containers []*APIContainer       // API containers that were not removed, parents first
+	Lingering  map[string]*Lingering // containers that could not be destroyed, by ID
+	keep       int                   // maximum length of Completed and of Ended
 	launches   uint64
 }
 
-// Framework is one that has tasks or executors in the State, running or completed.
+// Framework is a framework that has running or completed tasks or executors in the State.
 type Framework struct {
 	Info     *mesos.FrameworkInfo
-	Shutdown bool // removed from the cluster
+	Shutdown bool // the framework was removed from the cluster
 }
 
-// Task is one that was launched.
+// Task is the checkpointed state of a launched task.
 type Task struct {
 	Launch  *Launch
-	Kill    *Kill               // nil: nobody ended it
-	Updates []*mesos.TaskStatus // all, oldest first
-	Acked   int                 // so many of Updates were acknowledged
+	Kill    *Kill               // nil if no kill was requested
+	Updates []*mesos.TaskStatus // acknowledged and pending updates, oldest first
+	Acked   int                 // number of acknowledged entries in Updates
 	order   uint64
 }
 
-// State is the task's newest state.
+// State returns the task's latest state.
 func (t *Task) State() mesos.TaskState {
 	if len(t.Updates) == 0 {
 		return mesos.TaskState_TASK_STAGING
@@ -54,7 +54,7 @@ func (t *Task) State() mesos.TaskState {
 	return t.Updates[len(t.Updates)-1].GetState()
 }
 
-// NewState returns an empty State that remembers up to keep completed tasks.
+// NewState returns an empty State that keeps up to keep completed tasks.
 func NewState(keep int) *State {
 	return &State{
 		Agent:      &Agent{},
@@ -66,7 +66,7 @@ func NewState(keep int) *State {
 	}
 }
 
-// Apply adds one record. Records of tasks or kinds that are not known change nothing.
+// Apply applies one record to s. Records of an unknown kind, or for an unknown task, are ignored.
 func (s *State) Apply(r *Record) {
 	switch r := r.GetRecord().(type) {
 	case *Record_Agent:
@@ -123,7 +123,7 @@ func (s *State) Apply(r *Record) {
 	}
 }
 
-// operation replaces what is known of an operation.
+// operation adds an operation, or replaces the one with the same UUID.
 func (s *State) operation(o *mesos.Operation) {
 	for i, known := range s.Operations {
 		if bytes.Equal(known.GetUuid().GetValue(), o.GetUuid().GetValue()) {
@@ -165,8 +165,8 @@ func (s *State) acknowledge(a *Acknowledged) {
 	t.forgetRepeated()
 }
 
-// forgetRepeated drops an acknowledged update that the next one, acknowledged too, has
-// replaced. A task whose checks change for weeks has one update for each.
+// forgetRepeated drops the second-to-last acknowledged update if the last one has the same state. Otherwise a task
+// would accumulate one update for every change of its check results.
 func (t *Task) forgetRepeated() {
 	if i := t.Acked - 2; i >= 0 && t.Updates[i].GetState() == t.Updates[i+1].GetState() {
 		t.Updates = slices.Concat(t.Updates[:i], t.Updates[i+1:])
@@ -185,7 +185,7 @@ func (s *State) complete(key Key) {
 	s.dropFrameworks()
 }
 
-// dropFrameworks forgets those that have no task and no executor here any more.
+// dropFrameworks deletes the frameworks that have no running or completed task or executor left.
 func (s *State) dropFrameworks() {
 	used := make(map[string]bool, len(s.Frameworks))
 	for key := range s.Tasks {
@@ -234,7 +234,7 @@ func (s *State) Clone() *State {
 	return &c
 }
 
-// Records returns records that give s again, without what is no longer needed.
+// Records returns a compact list of records that reproduces s.
 func (s *State) Records() []*Record {
 	rs := []*Record{{Record: &Record_Agent{s.Agent}}}
 	if len(s.Made) > 0 {
@@ -245,7 +245,7 @@ func (s *State) Records() []*Record {
 	}
 	written := make(map[string]bool)
 	add := func(framework string, records []*Record) {
-		// A framework without tasks is dropped when any task completes, so each comes right before its first.
+		// Completing any task drops all frameworks without tasks, so write each framework just before its first task.
 		if f := s.Frameworks[framework]; f != nil && f.Info != nil && !written[framework] {
 			rs = append(rs, &Record{Record: &Record_Framework{f.Info}})
 		}
@@ -294,7 +294,7 @@ func (t *Task) records() []*Record {
 	return rs
 }
 
-// Key names the launched task.
+// Key returns the key of the launched task.
 func (l *Launch) Key() Key {
 	return Key{l.GetFrameworkId().GetValue(), l.GetTask().GetTaskId().GetValue()}
 }

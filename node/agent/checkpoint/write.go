@@ -8,7 +8,7 @@ import (
 	"muster/isolate/durable"
 )
 
-// write puts entries on disk, several to an fsync, and returns those that must be tried again.
+// write writes entries in batches of one fsync each, and returns the entries that must be retried.
 func (j *Journal) write(entries []entry) []entry {
 	for len(entries) > 0 {
 		if !j.room() {
@@ -18,7 +18,7 @@ func (j *Journal) write(entries []entry) []entry {
 		if err != nil {
 			if left := j.reject(entries); len(left) < len(entries) {
 				entries = left
-				continue // without the others it may fit
+				continue // the remaining entries may fit without the rejected ones
 			}
 			return j.release(entries)
 		}
@@ -28,7 +28,8 @@ func (j *Journal) write(entries []entry) []entry {
 	return nil
 }
 
-// room sets space aside beyond what is to be written. Without it Try's records are not written.
+// reserveSpace preallocates disk space beyond the next batch, and reports whether it succeeded. Records from Try are
+// written only if it did.
 func (j *Journal) room() bool {
 	if j.roomy() {
 		return true
@@ -42,10 +43,10 @@ func (j *Journal) room() bool {
 	return true
 }
 
-// roomy tells whether enough of the space set aside is left.
+// hasReserve reports whether enough preallocated space is left.
 func (j *Journal) roomy() bool { return j.size+reserve/2 < j.reserved }
 
-// reject gives up Try's entries and returns the others.
+// rejectTryEntries fails the entries queued by Try and returns the others.
 func (j *Journal) reject(entries []entry) []entry {
 	var left []entry
 	for _, e := range entries {
@@ -58,7 +59,7 @@ func (j *Journal) reject(entries []entry) []entry {
 	return left
 }
 
-// release tells who waits for one of Urge's entries that writes fail. All entries stay.
+// notifyUrgent reports the write failure to the callers of Urge. It returns all entries, because they are retried.
 func (j *Journal) release(entries []entry) []entry {
 	for i, e := range entries {
 		if e.urgent {
@@ -69,10 +70,10 @@ func (j *Journal) release(entries []entry) []entry {
 	return entries
 }
 
-// batch writes the first n of entries with one fsync.
+// writeBatch writes a prefix of entries with one fsync, and returns its length.
 func (j *Journal) batch(entries []entry) (n int, err error) {
 	var b []byte
-	bad := make(map[int]error) // entries that cannot be written at all
+	bad := make(map[int]error) // entries that cannot be encoded
 	for n < len(entries) && len(b) < maxBatch {
 		start := len(b)
 		for _, r := range entries[n].records {
@@ -101,12 +102,12 @@ func (j *Journal) batch(entries []entry) (n int, err error) {
 	return n, nil
 }
 
-// commit adds b to the file for good, or leaves the file as it was.
+// commit durably appends b to the file. On failure it restores the file's previous length.
 func (j *Journal) commit(b []byte) error {
 	if len(b) == 0 {
 		return nil
 	}
-	if j.renamed { // after a crash the old one could have its name, without b
+	if j.renamed { // otherwise a crash could restore the old file, which lacks b
 		if err := durable.SyncDir(filepath.Dir(j.path)); err != nil {
 			return err
 		}
@@ -120,9 +121,9 @@ func (j *Journal) commit(b []byte) error {
 		return err
 	})
 	if err != nil {
-		// Cut off for good, before anybody is told that it is not there.
+		// Truncate durably before reporting the failure, so that the records cannot reappear after a crash.
 		back := j.file.Truncate(j.size)
-		j.reserved = 0 // that went with it
+		j.reserved = 0 // truncating freed the preallocated space
 		if back == nil {
 			back = j.file.Sync()
 		}
@@ -135,7 +136,7 @@ func (j *Journal) commit(b []byte) error {
 	return nil
 }
 
-// compact rewrites the journal without what is past, once it has grown.
+// compact rewrites the journal without obsolete records once it has grown enough.
 func (j *Journal) compact() {
 	if j.size < 2*j.compacted+compactAfter {
 		return
@@ -152,7 +153,7 @@ func (j *Journal) compact() {
 	f, err := putFile(j.path, b)
 	if err != nil {
 		j.log.Warn("journal cannot be compacted", "path", j.path, "err", err)
-		j.compacted = j.size // try again when it has grown as much again
+		j.compacted = j.size // retry after the journal has doubled again
 		return
 	}
 	old := j.file

@@ -13,39 +13,38 @@ import (
 	"muster/offers/mesos"
 )
 
-// Checks are the check and the health checks of a task, as the agent's goroutine knows them. RUNNING is told
-// again with what they see, each keeping what the other said.
+// Checks holds the results of a task's checks and health checks. Only the agent's event loop may use it. Each change is
+// reported in a new TASK_RUNNING update that carries the latest results of both kinds.
 type Checks struct {
-	Why  string                   // the task is not healthy, or not yet
-	Owed *mesos.TaskStatus_Reason // what has changed and was not told yet
+	Why  string                   // why the task is unhealthy or not yet healthy
+	Owed *mesos.TaskStatus_Reason // reason of a deferred update; nil if there is none
 
-	healthy *bool                     // as told last; nil if nothing was
-	passed  []bool                    // of each health check: its last result that counts
+	healthy *bool                     // last reported health; nil if none was reported
+	passed  []bool                    // last counted result of each health check
 	failed  map[int]uint32            // consecutive failures, by the index of the health check
-	verdict check.Verdict             // that was told last
+	verdict check.Verdict             // last reported health verdict
 	status  [2]*mesos.CheckStatusInfo // the last reported result of the check and of the second check, or nil
-	stop    context.CancelCauseFunc   // nil: the container is not probed
+	stop    context.CancelCauseFunc   // stops the probes; nil if they have not started
 
 	graceReasons []string // reported during the grace period
 }
 
-// End has the container not probed any more: what it answers while it is being
-// killed means nothing.
+// End stops probing the container. Results are meaningless while it is being killed.
 func (c *Checks) End() {
 	if c.stop != nil {
 		c.stop(nil)
 	}
 }
 
-// Restore takes over what an earlier agent told.
+// Restore loads the results from a status that a previous agent reported.
 func (c *Checks) Restore(s *mesos.TaskStatus) {
 	if s.GetState() == mesos.TaskState_TASK_RUNNING {
 		c.healthy, c.status[0] = s.Healthy, s.CheckStatus // the second check reports its result again
 	}
 }
 
-// Describe adds to a status of a task what its checks say: of health nothing but while it
-// runs, of a check always its kind.
+// Describe adds check results to a task's status. Health and results are included only in TASK_RUNNING. In other states
+// a task with a check gets an empty check status of the right type.
 // Mesos: src/launcher/executor.cpp, CommandExecutor::createTaskStatus.
 func (c *Checks) Describe(task *mesos.TaskInfo, s *mesos.TaskStatus) {
 	runs := s.GetState() == mesos.TaskState_TASK_RUNNING
@@ -68,7 +67,7 @@ func Plain(task *mesos.TaskInfo) []*mesos.CheckInfo {
 	return slices.DeleteFunc(both, func(c *mesos.CheckInfo) bool { return c == nil })
 }
 
-// Health are all health checks of a task.
+// Health returns all health checks of a task.
 func Health(task *mesos.TaskInfo) []*mesos.HealthCheck {
 	if task.HealthCheck == nil {
 		return nil
@@ -76,7 +75,7 @@ func Health(task *mesos.TaskInfo) []*mesos.HealthCheck {
 	return append([]*mesos.HealthCheck{task.HealthCheck}, task.HealthCheck.GetFurther()...)
 }
 
-// observe takes in news of the n-th health check, and reports whether they are to be told.
+// observe records a new verdict of the n-th health check, and reports whether a status update is needed.
 // Mesos: src/launcher/executor.cpp, CommandExecutor::taskHealthUpdated.
 func (c *Checks) observe(task *mesos.TaskInfo, n int, v check.Verdict) bool {
 	if c.failed == nil {
@@ -84,7 +83,7 @@ func (c *Checks) observe(task *mesos.TaskInfo, n int, v check.Verdict) bool {
 	}
 	c.failed[n] = v.Failures
 	if c.passed[n] = v.Healthy; v.Healthy && slices.Contains(c.passed, false) {
-		return false // another has not succeeded yet
+		return false // another health check has not passed yet
 	}
 	c.healthy, c.verdict, c.Why = proto.Bool(v.Healthy), v, ""
 	if !v.Healthy {
@@ -106,12 +105,13 @@ func (c *Checks) observeGrace(task *mesos.TaskInfo, n int, why string) bool {
 	return true
 }
 
-// Fatal tells whether the task is to be ended for what was told last.
+// Fatal reports whether the agent must kill the task because of the last health verdict.
 func (c *Checks) Fatal(task *mesos.TaskInfo) bool {
 	return c.verdict.Fatal && !task.GetHealthCheck().GetLeaveRunning()
 }
 
-// Failures are told, as Mesos's executors tell their agents, to a framework that ends unhealthy tasks itself.
+// Failures returns the failure counts as status labels, for a framework that kills unhealthy tasks itself. It returns
+// nil for other tasks. The labels mirror the message that Mesos executors send to their agent.
 // Mesos: TaskHealthStatus.
 func (c *Checks) Failures(task *mesos.TaskInfo) *mesos.Labels {
 	if c.verdict.Failures == 0 || !task.GetHealthCheck().GetLeaveRunning() {

@@ -1,3 +1,3 @@
-// Package checks has the containers of tasks probed, and puts together what their checks saw: what is to be
-// told of a task's health, and whether the task is to be ended for it. It tells and ends nobody itself.
+// Package checks runs the checks and health checks of tasks. It combines their results into the health to report and
+// the decision whether to kill the task. The caller sends the updates and kills the task.
 package checks

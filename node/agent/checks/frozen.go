@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// Frozen knows which containers are frozen, or were lately: what checks saw of
-// them then says nothing. Who oversubscribes tells it, and the goroutines of checks ask.
+// Frozen records which containers are frozen or were frozen recently, so that check failures from that time can be
+// ignored. The oversubscriber writes to it and the check goroutines read it.
 type Frozen struct {
 	mu     sync.Mutex
 	frozen map[string]bool
 	thawed map[string]time.Time
 }
 
-// remembered is longer than any check takes that is worth its name.
+// thawRetention is how long a thaw is recorded. It is longer than any reasonable check takes.
 const remembered = time.Hour
 
-// Set notes that a container is frozen, or goes on.
+// Set records that a container has been frozen or thawed.
 func (s *Frozen) Set(id string, frozen bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -34,8 +34,7 @@ func (s *Frozen) Set(id string, frozen bool) {
 	}
 }
 
-// Since tells whether the container, or one that it is nested in, was frozen at any time
-// from then on.
+// Since reports whether the container or one of its parents was frozen at or after the given time.
 func (s *Frozen) Since(id string, then time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

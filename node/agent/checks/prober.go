@@ -13,21 +13,23 @@ import (
 	"muster/offers/mesos"
 )
 
-// Prober has containers probed beside the agent's goroutine.
+// Prober runs checks in background goroutines.
 type Prober struct {
 	loop   *loop.Loop
-	turns  *fair.Semaphore // of commands
+	turns  *fair.Semaphore // limits concurrent command checks
 	frozen *Frozen
 	log    *slog.Logger
 }
 
-// NewProber returns one that runs so many commands at a time, fairly among frameworks.
+// NewProber returns a Prober that runs at most the given number of command checks concurrently, shared fairly among
+// frameworks.
 func NewProber(l *loop.Loop, commands int, frozen *Frozen, log *slog.Logger) *Prober {
 	return &Prober{l, fair.NewSemaphore(commands), frozen, log}
 }
 
-// Begin has a task's container, which began to run then, probed until End. One that was running before this agent
-// was is resumed. tell is called by the agent's goroutine when there is news, with what they are about.
+// Begin probes a task's container until c.End is called. started is the container's start time, and resumed is true if
+// the task was already running under a previous agent. notify is called on the event loop when a result changes, with
+// the reason for the status update.
 func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target check.Target, started time.Time, resumed bool, tell func(mesos.TaskStatus_Reason)) {
 	if task.HealthCheck == nil && task.Check == nil || c.stop != nil {
 		return
@@ -35,7 +37,7 @@ func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target
 	ctx, stop := context.WithCancelCause(p.loop.Context())
 	c.stop, c.passed = stop, nil
 	began := time.Now()
-	if !started.IsZero() { // by the machine's clock, which may be set while the grace period lasts
+	if !started.IsZero() { // use the monotonic clock, because the wall clock may be set during the grace period
 		began = began.Add(-max(time.Since(started), 0))
 	}
 	plan := func(plan check.Plan) check.Plan {
@@ -50,7 +52,7 @@ func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target
 		}
 		return func(ctx context.Context) (func(), error) { return p.turns.Acquire(ctx, framework) }
 	}
-	post := func(f func()) { // not any more when ctx has ended
+	post := func(f func()) { // drops results that arrive after End
 		p.loop.Post(func() {
 			if ctx.Err() == nil {
 				f()
@@ -98,17 +100,17 @@ func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target
 	}
 }
 
-// probe follows a plan until ctx ends. A probe that failed while its target was frozen counts for nothing.
+// probe runs a check according to plan until ctx is canceled. Failures while the target was frozen are ignored.
 func (p *Prober) probe(ctx context.Context, plan check.Plan, turn check.Turn, target check.Target, probe check.Probe, report func(*mesos.CheckStatusInfo, error)) {
 	var began time.Time
-	blind := 0 // times in a row
+	blind := 0 // consecutive probes that could not be run
 	p.loop.Spawn(func() {
 		plan.Run(ctx, turn, func(ctx context.Context) (*mesos.CheckStatusInfo, error) {
 			began = time.Now()
 			s, err := probe(ctx)
-			if !errors.Is(err, check.ErrUnavailable) || ctx.Err() != nil { // its time was up: that is a result
+			if !errors.Is(err, check.ErrUnavailable) || ctx.Err() != nil { // a timeout counts as a result
 				blind = 0
-			} else if blind++; blind == 2 { // once is when the container ends
+			} else if blind++; blind == 2 { // a single failure is normal when the container exits
 				p.log.Warn("container cannot be probed, and nothing is told of it", "container_id", target.ID, "err", err)
 			}
 			return s, err
@@ -120,7 +122,7 @@ func (p *Prober) probe(ctx context.Context, plan check.Plan, turn check.Turn, ta
 	})
 }
 
-// part spreads containers from 0 to 1.
+// spreadFraction hashes a container ID to a number in [0, 1), to spread resumed checks over time.
 func part(id string) float64 {
 	h := fnv.New32a()
 	h.Write([]byte(id))

@@ -1,2 +1,2 @@
-// Package executorstream is the agent's end of the event stream that an executor subscribes to.
+// Package executorstream implements the agent's side of the event stream that an executor subscribes to.
 package executorstream

@@ -5,34 +5,34 @@ import (
 	executorv1 "muster/offers/mesos/executor"
 )
 
-// Subscribed answers an executor's SUBSCRIBE.
+// Subscribed queues the response to an executor's SUBSCRIBE call.
 func (s *Stream) Subscribed(e *executorv1.Event_Subscribed) {
 	s.push(&executorv1.Event{Type: executorv1.Event_SUBSCRIBED.Enum(), Subscribed: e})
 }
 
-// Launch gives the executor a task.
+// Launch queues a LAUNCH event for a task.
 func (s *Stream) Launch(t *mesos.TaskInfo) {
 	s.push(&executorv1.Event{Type: executorv1.Event_LAUNCH.Enum(), Launch: &executorv1.Event_Launch{Task: t}})
 }
 
-// LaunchGroup gives it tasks that are launched together.
+// LaunchGroup queues a LAUNCH_GROUP event for a task group.
 func (s *Stream) LaunchGroup(tasks []*mesos.TaskInfo) {
 	s.push(&executorv1.Event{Type: executorv1.Event_LAUNCH_GROUP.Enum(),
 		LaunchGroup: &executorv1.Event_LaunchGroup{TaskGroup: &mesos.TaskGroupInfo{Tasks: tasks}}})
 }
 
-// Kill has the executor end a task.
+// Kill queues a KILL event for a task.
 func (s *Stream) Kill(task *mesos.TaskID, policy *mesos.KillPolicy) {
 	s.push(&executorv1.Event{Type: executorv1.Event_KILL.Enum(), Kill: &executorv1.Event_Kill{TaskId: task, KillPolicy: policy}})
 }
 
-// Acknowledge says that a status update of the executor is kept.
+// Acknowledge queues the acknowledgement of a status update.
 func (s *Stream) Acknowledge(u *mesos.TaskStatus) {
 	s.push(&executorv1.Event{Type: executorv1.Event_ACKNOWLEDGED.Enum(),
 		Acknowledged: &executorv1.Event_Acknowledged{TaskId: u.GetTaskId(), Uuid: u.GetUuid()}})
 }
 
-// Message hands over what the framework sends.
+// Message queues a message from the framework.
 func (s *Stream) Message(data []byte) {
 	if data == nil {
 		data = []byte{} // the field is required
@@ -40,5 +40,5 @@ func (s *Stream) Message(data []byte) {
 	s.push(&executorv1.Event{Type: executorv1.Event_MESSAGE.Enum(), Message: &executorv1.Event_Message{Data: data}})
 }
 
-// Shutdown tells the executor to end.
+// Shutdown queues a SHUTDOWN event, which asks the executor to exit.
 func (s *Stream) Shutdown() { s.push(&executorv1.Event{Type: executorv1.Event_SHUTDOWN.Enum()}) }

@@ -12,19 +12,19 @@ import (
 )
 
 const (
-	maxEvents = 4096     // that may wait for one executor
-	maxBytes  = 32 << 20 // their size, of all but the newest
+	maxEvents = 4096     // maximum number of queued events per executor
+	maxBytes  = 32 << 20 // maximum size of the queued events, excluding the newest
 )
 
-// ErrEnded: no more events follow.
+// ErrEnded means that the stream is closed and has no more events.
 var ErrEnded = errors.New("event stream ended")
 
-// Stream is what waits to be sent to one executor over one connection. An executor
-// that does not read loses its connection, not the events: what it must know is
-// told again when it subscribes anew. Nothing is sent to a nil stream: nobody is connected.
+// Stream queues the events for one connection of an executor. If the executor stops reading, the stream is closed, and
+// the agent resends the essential events when it subscribes again. A nil Stream stands for a disconnected executor and
+// discards all events.
 type Stream struct {
 	more  chan struct{} // holds a token while there may be events
-	ended chan struct{} // closed when none will follow
+	ended chan struct{} // closed when the stream is closed
 
 	mu     sync.Mutex
 	queue  []*executorv1.Event
@@ -32,12 +32,12 @@ type Stream struct {
 	closed bool
 }
 
-// New returns a stream in which nothing waits.
+// New returns an empty stream.
 func New() *Stream {
 	return &Stream{more: make(chan struct{}, 1), ended: make(chan struct{})}
 }
 
-// push queues an event, or ends the stream if too much is waiting.
+// push queues an event, or closes the stream if the queue is full.
 func (s *Stream) push(e *executorv1.Event) {
 	if s == nil {
 		return
@@ -60,7 +60,7 @@ func (s *Stream) push(e *executorv1.Event) {
 	}
 }
 
-// Close ends the stream behind the events that wait.
+// Close closes the stream. Events that are already queued can still be read.
 func (s *Stream) Close() {
 	if s == nil {
 		return
@@ -77,7 +77,7 @@ func (s *Stream) end() {
 	close(s.ended)
 }
 
-// pop takes all events that wait.
+// pop removes and returns all queued events.
 func (s *Stream) pop() []*executorv1.Event {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,8 +86,8 @@ func (s *Stream) pop() []*executorv1.Event {
 	return events
 }
 
-// Next returns the events that wait, one at least; none when beat fires first. When
-// the last one was read it fails with ErrEnded, and before that if ctx ends.
+// Next blocks until events are queued and returns them. It returns no events if beat fires first. It returns ErrEnded
+// after the last event of a closed stream, and the context's error if ctx is canceled.
 func (s *Stream) Next(ctx context.Context, beat <-chan time.Time) ([]*executorv1.Event, error) {
 	for {
 		if events := s.pop(); len(events) > 0 {

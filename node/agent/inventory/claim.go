@@ -8,20 +8,22 @@ import (
 	"muster/offers/resource"
 )
 
-// Claim is what a task or an executor has of the agent once it is taken. The zero value claims nothing.
+// Claim describes the resources that a task or an executor uses while the claim is taken. The zero value claims
+// nothing.
 type Claim struct {
-	Resources resource.Set    // of the total, whoever they are reserved for, but for volumes
-	Revocable resource.Set    // of those that are offered as revocable
-	Volumes   []volume.Volume // persistent ones
-	All       resource.Set    // under the names by which they are needed, allocation too
+	Resources resource.Set    // exclusive resources, without reservations and volumes
+	Revocable resource.Set    // revocable resources
+	Volumes   []volume.Volume // persistent volumes
+	All       resource.Set    // all resources as requested, with reservations and allocation info
 
-	// Leaving: its framework was removed, and the leader has offered again what it has.
+	// Leaving is true if the framework was removed, so the leader has already offered these resources again.
 	Leaving bool
 
 	taken bool
 }
 
-// NewClaim returns a claim for the resources of whose, a task or an executor.
+// NewClaim returns a claim for the resources rs. work is the agent's work directory. kind is "task" or "executor", and
+// is used in errors.
 func NewClaim(work, whose string, rs []*mesos.Resource) (*Claim, error) {
 	all, err := resource.FromProto(rs)
 	if err != nil {
@@ -31,13 +33,14 @@ func NewClaim(work, whose string, rs []*mesos.Resource) (*Claim, error) {
 	return &Claim{Resources: flatten(all), Revocable: all.Revocable().Unallocate(), Volumes: volumes, All: all}, err
 }
 
-// Taken tells whether the claim counts.
+// Taken reports whether the claim currently counts as used.
 func (c *Claim) Taken() bool { return c.taken }
 
-// flatten is what of a total nobody else can have, whoever it is reserved for.
+// flatten returns the exclusive part of s without its reservations.
 func flatten(s resource.Set) resource.Set { return exclusive(s).StripReservations() }
 
-// exclusive is what nobody else can have meanwhile, but for volumes.
+// exclusive returns the resources in s that only one claim can use at a time. It omits revocable resources, shared
+// resources and persistent volumes.
 func exclusive(s resource.Set) resource.Set {
 	s = s.Unallocate().NonRevocable().NonShared()
 	return s.Sub(s.PersistentVolumes())

@@ -1,6 +1,6 @@
-// Package inventory keeps account of an agent's resources: what it has, what operations have made
-// of that, who uses it, and what is left with containers that cannot be removed.
+// Package inventory does the resource accounting of an agent. It tracks the configured resources, the effect of
+// operations on them, the claims of tasks and executors, and the resources held by containers that cannot be destroyed.
 //
-// It is pure. A claim counts from when it is taken until it is released; revocable resources are
-// none of the total, and a volume is used by one claim unless it is shared.
+// It does no I/O. A claim counts from Take until Release. Revocable resources are not part of the total. A volume can
+// be used by only one claim unless it is shared.
 package inventory

@@ -9,32 +9,33 @@ import (
 	"muster/offers/resource"
 )
 
-// Inventory belongs to its agent's goroutine.
+// Inventory tracks an agent's resources and their use. Only the agent's event loop may use it.
 type Inventory struct {
-	Own       resource.Set // as the settings say
-	Settled   resource.Set // what operations have made of it, as far as that is on disk
-	Total     resource.Set // and what those that are under way will make of it
-	Revocable resource.Set // offered besides, in all
+	Own       resource.Set // configured resources
+	Settled   resource.Set // Own after all checkpointed operations
+	Total     resource.Set // Settled after all pending operations
+	Revocable resource.Set // revocable resources offered in addition to Total
 
-	used          resource.Set // by claims and leftovers
+	used          resource.Set // used by claims and leftover containers
 	revocableUsed resource.Set
-	claims        map[*Claim]bool // that are taken
+	claims        map[*Claim]bool // claims that are taken
 	leftovers     map[isolate.ID]Leftover
 }
 
-// New returns the inventory of an agent that has own, and which operations have made settled of it.
+// New returns the inventory of an agent with the configured resources own. settled is own after the checkpointed
+// operations.
 func New(own, settled resource.Set) *Inventory {
 	return &Inventory{Own: own, Settled: settled, Total: settled, claims: make(map[*Claim]bool), leftovers: make(map[isolate.ID]Leftover)}
 }
 
-// Used is what is in use of the total, whoever it is reserved for.
+// Used returns the part of the total that is in use, without reservations.
 func (i *Inventory) Used() resource.Set { return i.used }
 
-// RevocableUsed is what is in use of the revocable resources.
+// RevocableUsed returns the revocable resources that are in use.
 func (i *Inventory) RevocableUsed() resource.Set { return i.revocableUsed }
 
-// Take counts claims that are not counted yet. One for nothing, as the executor of a command task has, is
-// taken, but not kept: nobody releases it.
+// Take marks claims as used, skipping those that are already taken. An empty claim, such as that of a command task's
+// executor, is not stored, because it is never released.
 func (i *Inventory) Take(claims ...*Claim) {
 	for _, c := range claims {
 		if c.taken {
@@ -48,7 +49,7 @@ func (i *Inventory) Take(claims ...*Claim) {
 	}
 }
 
-// Release gives c back, and tells whether it was taken.
+// Release frees the resources of c, and reports whether c was taken.
 func (i *Inventory) Release(c *Claim) bool {
 	if !c.taken {
 		return false
@@ -59,7 +60,7 @@ func (i *Inventory) Release(c *Claim) bool {
 	return true
 }
 
-// Has tells whether all of s is there under the names by which it is needed: reserved as it says, its volumes made.
+// Has reports whether the total contains s with matching reservations and volumes, regardless of current use.
 func (i *Inventory) Has(s resource.Set) bool {
 	s = s.Unallocate().NonRevocable()
 	if !i.Total.Contains(s.NonShared()) {
@@ -73,7 +74,7 @@ func (i *Inventory) Has(s resource.Set) bool {
 	return true
 }
 
-// InUse tells whether a claim other than those of but has v.
+// InUse reports whether a claim other than the given ones uses v.
 func (i *Inventory) InUse(v volume.Volume, but ...*Claim) bool {
 	for c := range i.claims {
 		if !slices.Contains(but, c) && slices.ContainsFunc(c.Volumes, func(w volume.Volume) bool { return w.Key == v.Key }) {
@@ -83,8 +84,8 @@ func (i *Inventory) InUse(v volume.Volume, but ...*Claim) bool {
 	return false
 }
 
-// Fits tells whether claims can be taken together now: those of a task and its executor, which may be taken already. Their
-// volumes must be in use by no other claim unless they are shared.
+// Fits reports whether the claims of a task and its executor can be taken together now. Claims that are already taken
+// are skipped. A volume must not be used by another claim unless it is shared.
 func (i *Inventory) Fits(claims ...*Claim) bool {
 	var needed resource.Set
 	for _, c := range claims {
@@ -99,8 +100,8 @@ func (i *Inventory) Fits(claims ...*Claim) bool {
 	return flatten(i.Total).Sub(i.used).Contains(needed)
 }
 
-// WillFit tells whether needed is free beside all claims that are taken or waiting, now or when
-// those that leave have been released.
+// WillFit reports whether needed fits in addition to all taken and waiting claims, once the Leaving claims have been
+// released.
 func (i *Inventory) WillFit(needed resource.Set, waiting []*Claim) bool {
 	used, seen := i.used, make(map[*Claim]bool)
 	for c := range i.claims {
@@ -116,8 +117,8 @@ func (i *Inventory) WillFit(needed resource.Set, waiting []*Claim) bool {
 	return flatten(i.Total).Sub(used).Contains(needed)
 }
 
-// HasRevocable tells whether needed is free of the revocable resources. Claims that leave do not count, and nobody
-// waits for their end: there they are in nobody's way.
+// HasRevocable reports whether enough revocable resources are free for needed. Leaving claims count as free, and new
+// tasks do not wait for their release.
 func (i *Inventory) HasRevocable(needed resource.Set) bool {
 	if needed.Empty() {
 		return true

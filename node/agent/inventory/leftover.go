@@ -11,21 +11,21 @@ import (
 	"muster/offers/resource"
 )
 
-// Leftover is what a container has that cannot be destroyed: nobody else can have it, nor is offered it.
+// Leftover holds the resources of a container that cannot be destroyed. They are neither offered nor given to tasks.
 type Leftover struct {
-	Has resource.Set // with its reservations
+	Has resource.Set // resources, including their reservations
 	Why string
 }
 
-// Retain says what a container keeps of resources because of err; known tells that nothing has changed. One that has ended, of
-// which only something that was made for it is still there, has no more than its ports.
+// Retain returns the resources to withhold for a container whose destruction failed with err. known is true if they are
+// the same as before. If the container has exited and only the cleanup failed, only its ports are withheld.
 func (i *Inventory) Retain(id isolate.ID, resources []*mesos.Resource, err error) (left Leftover, known bool) {
 	before, again := i.leftovers[id]
 	has := before.Has
 	if !again {
 		all, ferr := resource.FromProto(resources)
 		if ferr != nil {
-			return before, true // it was checked before it was taken up
+			return before, true // cannot happen: the resources were validated at launch
 		}
 		has = exclusive(all)
 	}
@@ -35,7 +35,7 @@ func (i *Inventory) Retain(id isolate.ID, resources []*mesos.Resource, err error
 	return Leftover{has, err.Error()}, has.Equal(before.Has)
 }
 
-// SetLeftover has a container keep what is left, and no more.
+// SetLeftover replaces the resources that are withheld for a container. An empty Leftover releases them.
 func (i *Inventory) SetLeftover(id isolate.ID, left Leftover) {
 	i.used = i.used.Sub(i.leftovers[id].Has.StripReservations()).Add(left.Has.StripReservations())
 	if i.leftovers[id] = left; left.Has.Empty() {
@@ -43,10 +43,10 @@ func (i *Inventory) SetLeftover(id isolate.ID, left Leftover) {
 	}
 }
 
-// Leftovers are the containers that have something left.
+// Leftovers returns the IDs of the containers for which resources are withheld.
 func (i *Inventory) Leftovers() []isolate.ID { return slices.Sorted(maps.Keys(i.leftovers)) }
 
-// Offerable is what the agent has but for what is left with containers.
+// Offerable returns the settled resources minus those withheld for leftover containers.
 func (i *Inventory) Offerable() resource.Set {
 	total := i.Settled
 	for _, left := range i.leftovers {
@@ -55,7 +55,7 @@ func (i *Inventory) Offerable() resource.Set {
 	return total
 }
 
-// Withheld says of each container that has something left what it is, and why.
+// Withheld returns one message per leftover container, with its resources and the reason.
 func (i *Inventory) Withheld() []string {
 	var texts []string
 	for _, id := range i.Leftovers() {

@@ -1,3 +1,3 @@
-// Package leader is an agent's link to whoever leads: what is said on it, and said again until
-// it is acknowledged.
+// Package leader manages an agent's link to the current leader. It sends messages and resends them until they are
+// acknowledged.
 package leader

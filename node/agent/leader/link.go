@@ -10,43 +10,45 @@ import (
 	"muster/offers/protocol"
 )
 
-// Uplink sends to whoever leads. Send never waits; an error says that the
-// message was not taken, and what it said is said again after the next Connected.
+// Uplink sends messages to the current leader. Send must not block. An error means that the message was not accepted,
+// and the agent sends its content again after the next Connected.
 type Uplink interface {
 	Send(m *protocol.AgentToMaster) error
 }
 
-// Link belongs to its loop's goroutine.
+// Link is the agent's connection to the leader. Only the event loop may use it.
 type Link struct {
 	state.Link
-	Stale bool // what can be offered has changed since the agent began to register
+	Stale bool // the offerable resources have changed since the registration was sent
 
 	loop               *loop.Loop
 	uplink             Uplink
 	retryMin, retryMax time.Duration
 	counts             *state.Counters
 	log                *slog.Logger
-	serial             uint64 // of the connection: timers of earlier ones do nothing
+	serial             uint64 // identifies the connection, to disable the timers of earlier ones
 }
 
-// New returns a link that is not connected. What is not acknowledged is sent again after retryMin, at first, and retryMax at last.
+// New returns a disconnected link. Unacknowledged messages are resent with exponential backoff from retryMin to
+// retryMax.
 func New(l *loop.Loop, uplink Uplink, retryMin, retryMax time.Duration, counts *state.Counters, log *slog.Logger) *Link {
 	return &Link{loop: l, uplink: uplink, retryMin: retryMin, retryMax: retryMax, counts: counts, log: log}
 }
 
-// Connect begins a new connection.
+// Connect resets the link for a new connection.
 func (l *Link) Connect() {
 	l.Link, l.Stale = state.Link{Connected: true}, false
 	l.serial++
 }
 
-// Disconnect ends it.
+// Disconnect marks the link as disconnected and disables its timers.
 func (l *Link) Disconnect() {
 	l.Connected, l.Registered = false, false
 	l.serial++
 }
 
-// Send hands m to the link. What is not taken is said again after the next registration.
+// Send passes m to the uplink and reports whether it was accepted. The agent resends lost state after the next
+// registration.
 func (l *Link) Send(m *protocol.AgentToMaster) bool {
 	if !l.Connected {
 		return false
@@ -58,7 +60,7 @@ func (l *Link) Send(m *protocol.AgentToMaster) bool {
 	return true
 }
 
-// After calls f when d has passed, on this connection.
+// After calls f on the event loop after d, unless the connection has changed by then.
 func (l *Link) After(d time.Duration, f func()) *time.Timer {
 	serial := l.serial
 	return l.loop.After(d, func() {
@@ -68,14 +70,14 @@ func (l *Link) After(d time.Duration, f func()) *time.Timer {
 	})
 }
 
-// Delivery is how something is brought to the leader that is to be acknowledged.
+// Delivery is the retry state of a message that must be acknowledged.
 type Delivery struct {
-	Acknowledged bool // but that is not on disk yet
+	Acknowledged bool // the acknowledgement has arrived but is not checkpointed yet
 	timer        *time.Timer
-	delay        time.Duration // before it is sent again
+	delay        time.Duration // delay before the next retry
 }
 
-// Stop has it sent no more.
+// Stop cancels the pending retry.
 func (d *Delivery) Stop() {
 	if d.timer != nil {
 		d.timer.Stop()
@@ -83,13 +85,13 @@ func (d *Delivery) Stop() {
 	}
 }
 
-// Restart has it sent again soon, and then less and less often.
+// Restart resets the backoff to its minimum.
 func (d *Delivery) Restart() { d.delay = 0 }
 
-// Unheard tells whether it was sent again so often that the next time may be minutes away.
+// Unheard reports whether d has been retried so often that the next retry may be minutes away.
 func (l *Link) Unheard(d *Delivery) bool { return d.delay > 2*l.retryMin }
 
-// Repeat calls send when it is time to repeat what d is about, on this connection.
+// Repeat schedules send as the next retry of d on this connection, and doubles the backoff.
 func (l *Link) Repeat(d *Delivery, send func()) {
 	if d.delay == 0 {
 		d.delay = l.retryMin

@@ -6,31 +6,31 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Room is what is free on a disk, and its size, in bytes.
+// Room holds the free space and the size of a disk, in bytes.
 type Room struct{ Free, Size int64 }
 
-// taskNeeds are the bytes that are to be free for a task to start, or a hundredth of a small disk.
+// minFreeBytes is the free space that a task needs to start. On a small disk, 1 % of its size is enough.
 const taskNeeds = 16 << 20
 
-// Full tells whether no task can start for want of room.
+// Full reports whether the disk has too little free space to start a task.
 func (r Room) Full() bool { return r.Free < min(taskNeeds, r.Size/100) }
 
-// Below tells whether there is less room than share of the disk, or none for a task.
+// Below reports whether less than the given fraction of the disk is free, or the disk is Full.
 func (r Room) Below(share float64) bool { return r.Full() || float64(r.Free) < share*float64(r.Size) }
 
-// RoomOf takes a disk on which a tenth of the files can be made that it can hold for one of
-// which no more than a tenth is free.
+// RoomOf returns the free space and size of dir's file system. Free space is capped by the fraction of free inodes: if
+// a tenth of the inodes is free, at most a tenth of the disk counts as free.
 func RoomOf(dir string) (Room, error) {
 	var st unix.Statfs_t
 	err := unix.Statfs(dir, &st)
 	r := Room{int64(st.Bavail) * st.Bsize, int64(st.Blocks) * st.Bsize}
-	if st.Files > 0 && st.Ffree <= st.Files { // CephFS has -1 left
+	if st.Files > 0 && st.Ffree <= st.Files { // CephFS reports -1 free inodes
 		r.Free = min(r.Free, int64(float64(st.Ffree)/float64(st.Files)*float64(r.Size)))
 	}
 	return r, err
 }
 
-// DiskUsage is the share of a directory's file system that is not free for all.
+// DiskUsage returns the fraction of dir's file system that is unavailable to unprivileged users.
 func DiskUsage(dir string) (float64, error) {
 	r, err := RoomOf(dir)
 	if err != nil || r.Size == 0 {
@@ -39,7 +39,7 @@ func DiskUsage(dir string) (float64, error) {
 	return 1 - float64(r.Free)/float64(r.Size), nil
 }
 
-// FileShare is what a file has of a disk that lacks inodes; 0 if it has enough.
+// FileShare returns the disk size per inode in bytes if at most a tenth of the inodes is free, and 0 otherwise.
 func FileShare(dir string) int64 {
 	var st unix.Statfs_t
 	if unix.Statfs(dir, &st) != nil || st.Files == 0 || st.Ffree > st.Files/10 {
@@ -48,9 +48,11 @@ func FileShare(dir string) int64 {
 	return int64(st.Blocks) * st.Bsize / int64(st.Files)
 }
 
-// Largest is the container with the most on a nearly full disk that it was not allocated; nil if that is too little
-// to matter: then it is not the tasks. Considered was to enforce disk limits by default, which would end the tasks of
-// Mesos's frameworks that never said how much they write: while there is room nobody is harmed by them.
+// Largest returns the container that exceeds its sandbox allocation by the most on a nearly full disk. It returns nil
+// if the excess is under 1 % of the disk, because then tasks are not the cause.
+//
+// Disk limits are not enforced by default, because that would kill the tasks of Mesos frameworks that do not declare
+// their disk use. Such tasks do no harm while there is free space.
 func Largest(measured []*Allotment, disk Room, fileShare int64) *Excess {
 	var worst *Allotment
 	for _, m := range measured {

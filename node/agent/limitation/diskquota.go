@@ -15,28 +15,27 @@ import (
 	"muster/offers/mesos"
 )
 
-// DiskRules say whether sandboxes and persistent volumes may be larger than the disk
-// that was allocated for them.
+// DiskRules configures how disk allocations are enforced on sandboxes and persistent volumes.
 // Mesos: src/slave/containerizer/mesos/isolators/posix/disk.cpp.
 type DiskRules struct {
-	Enforce  bool          // nobody has more: the file system refuses it, or else who has is ended [off]
-	Kill     bool          // end who has more, also where the file system could refuse it [off]
-	Interval time.Duration // between looks; given, they are measured without Enforce, too [15s]
+	Enforce  bool          // enforce by file system quota, or else by killing the container [off]
+	Kill     bool          // kill the container even where a file system quota is available [off]
+	Interval time.Duration // time between measurements; if set, usage is measured without Enforce too [15s]
 
-	// Reserve is the share of the work directory's disk below which who has the most on it
-	// that it was not allocated is ended; 0 is never [.05]
+	// Reserve is the fraction of the work directory's disk to keep free. Below it, the container that exceeds its
+	// allocation by the most is killed. 0 disables this. [.05]
 	Reserve *float64
-	// Scratch names what a container writes besides its sandbox: /tmp, and its image [nothing]
+	// Scratch returns the directories that a container writes outside its sandbox: /tmp and its image. [none]
 	Scratch func(isolate.ID) []string
-	// Spare removes what is only kept in case somebody asks for it again: all of it, or as much as the disk needs [nothing]
+	// Spare evicts cached data: all of it, or only as much as the disk needs. [no-op]
 	Spare func(ctx context.Context, all bool) error
 	// SpareRetained evicts the images of services and jobs, which Spare keeps, as far as the disk needs it [nothing]
 	SpareRetained func(ctx context.Context) error
 
-	Room func(dir string) (Room, error) // on the disk of dir; for tests [RoomOf]
+	Room func(dir string) (Room, error) // returns the free space on dir's disk; for tests [RoomOf]
 }
 
-// WithDefaults fills in what is not said.
+// WithDefaults returns r with defaults for its unset fields.
 func (r DiskRules) WithDefaults() DiskRules {
 	r.Reserve = cmp.Or(r.Reserve, new(.05))
 	if r.Scratch == nil {
@@ -54,13 +53,13 @@ func (r DiskRules) WithDefaults() DiskRules {
 	return r
 }
 
-// tolerance is what somebody may have more than its disk where the file system counts: blocks of its own, or, where who
-// has more is ended, enough to be seen with it.
+// tolerance is how far usage may exceed the allocation under a file system quota. It covers the file system's own
+// blocks. With DiskRules.Kill, it lets a container exceed its allocation far enough to be detected.
 // Mesos: src/slave/containerizer/mesos/isolators/xfs/disk.cpp.
 const tolerance = 10 << 20
 
-// Bound has the file system count what is in a directory, where it can, and refuse what is more than it is
-// for; 0 is not said. Otherwise Measure looks into it.
+// Bound puts dir under a project quota if the file system supports it. The quota tracks usage, and with Enforce it
+// limits usage to bytes. 0 means no limit. Without quota support, Measure walks the directory instead.
 func (r DiskRules) Bound(dir string, bytes int64) error {
 	limit := int64(0)
 	if r.Enforce && bytes > 0 {
@@ -75,21 +74,22 @@ func (r DiskRules) Bound(dir string, bytes int64) error {
 	return nil
 }
 
-// Allotment is what a container may have on disk, and what it has.
+// Allotment is one disk allocation of a container, together with its measured usage.
 type Allotment struct {
-	Container string            // outermost container of whom it is
-	Volume    string            // where that sees it; "" for its sandbox
-	Dirs      []string          // that it is for: a sandbox with the scratch of all that runs in it, or a volume
+	Container string            // ID of the top-level container
+	Volume    string            // the volume's path in the container; "" for the sandbox
+	Dirs      []string          // the volume, or the sandbox and the scratch directories
 	Limit     int64             // bytes
-	Resources []*mesos.Resource // nil: it was allocated none
+	Resources []*mesos.Resource // allocated disk resources; nil if there are none
 
 	used    int64
-	tooDeep bool // more is where nobody looks
-	bounded bool // the file system has it keep within Limit, but for what is its own
+	tooDeep bool // some directories are nested too deeply to measure
+	bounded bool // a file system quota enforces Limit, apart from its own overhead
 }
 
-// Allotments sorts the disk resources of a container by what they are for; dirs are what its sandbox's disk
-// is for. A MOUNT disk bounds its volume itself, and a volume that is only read is not the container's fault.
+// Allotments splits a container's disk resources into one Allotment for the sandbox and one per persistent volume. dirs
+// are the directories that count as the sandbox. It skips MOUNT disks, which are limited by their size, and read-only
+// volumes, which the container cannot fill.
 func Allotments(work, container string, dirs []string, resources []*mesos.Resource) []*Allotment {
 	own := &Allotment{Container: container, Dirs: dirs}
 	own.Resources, own.Limit = SandboxDisk(resources)
@@ -105,7 +105,7 @@ func Allotments(work, container string, dirs []string, resources []*mesos.Resour
 	return all
 }
 
-// SandboxDisk are those of resources that a container has its sandbox for, and their sum in bytes.
+// SandboxDisk returns the disk resources that apply to the sandbox, and their sum in bytes.
 func SandboxDisk(resources []*mesos.Resource) (own []*mesos.Resource, bytes int64) {
 	for _, r := range resources {
 		if r.GetName() == "disk" && r.GetDisk().GetPersistence() == nil && r.GetDisk().GetSource() == nil {
@@ -115,8 +115,8 @@ func SandboxDisk(resources []*mesos.Resource) (own []*mesos.Resource, bytes int6
 	return own, bytes
 }
 
-// Grow gives those that were measured what they were allocated meanwhile, as now says: it may be
-// in use already.
+// Grow raises the limits in measured to the current ones in now. An allocation may have grown during the measurement,
+// and the new space may already be in use.
 func Grow(measured, now []*Allotment) {
 	limits := make(map[string]int64)
 	for _, m := range now {
@@ -127,8 +127,8 @@ func Grow(measured, now []*Allotment) {
 	}
 }
 
-// Exceeding are those of whom more is on disk than they were allocated. Who was allocated none is not
-// judged by it, as in Mesos.
+// Exceeding returns an Excess for each allotment that is over its limit. As in Mesos, containers without a disk
+// allocation are exempt.
 func Exceeding(measured []*Allotment) (all []Excess) {
 	for _, m := range measured {
 		if m.Resources == nil || m.bounded && m.used <= m.Limit+tolerance || m.used <= m.Limit && !m.tooDeep {
@@ -151,11 +151,11 @@ func (m *Allotment) excess(why string) Excess {
 	return Excess{m.Container, mesos.TaskStatus_REASON_CONTAINER_LIMITATION_DISK, why, unallocated(m.Resources)}
 }
 
-// DiskUse is what a container has of its disk, in bytes.
+// DiskUse holds a container's disk usage and limit, in bytes.
 type DiskUse struct{ Used, Limit uint64 }
 
-// Measure finds out what is on the disk of each, a file counting as least bytes or more, and returns what
-// sandboxes hold by container, of those that were allocated disk. It is cut short when ctx ends.
+// Measure measures the usage of each allotment, counting every file as at least least bytes. It returns the sandbox
+// usage, by container ID, of the containers that have a disk allocation. It stops early if ctx is canceled.
 func Measure(ctx context.Context, all []*Allotment, least int64, log *slog.Logger) (map[string]DiskUse, error) {
 	uses := make(map[string]DiskUse, len(all))
 	for _, m := range all {
@@ -170,7 +170,8 @@ func Measure(ctx context.Context, all []*Allotment, least int64, log *slog.Logge
 	return uses, nil
 }
 
-// measure asks the file system, which counts some directories together, and looks into those that it does not count.
+// measure reads the usage from project quotas where possible, and walks the other directories. Directories that share a
+// project are counted once.
 func (m *Allotment) measure(ctx context.Context, least int64, log *slog.Logger) {
 	counted := map[quota.Project]bool{}
 	m.bounded = true
@@ -179,7 +180,7 @@ func (m *Allotment) measure(ctx context.Context, least int64, log *slog.Logger) 
 			if !counted[u.Project] {
 				m.used += u.Used
 			}
-			// It rounds limits up to its blocks; who is to be ended may have more by tolerance.
+			// The file system rounds limits up to whole blocks. With DiskRules.Kill, the quota is higher by tolerance.
 			counted[u.Project], m.bounded = true, m.bounded && 0 < u.Limit && u.Limit < m.Limit+tolerance/2
 			continue
 		}

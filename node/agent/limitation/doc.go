@@ -1,7 +1,7 @@
-// Package limitation finds containers that use what they were not allocated: more disk than
-// theirs, the reserve of the node's own disk, or ports of the host's network.
+// Package limitation finds containers that exceed their allocation: those that use too much disk space, fill the node's
+// disk reserve, or listen on unallocated host ports.
 //
-// It measures and judges; its Excesses say whom the agent is to end, and why. Whose disk the file
-// system itself can bound (isolate/quota) is kept within it and never ended for it, as Mesos's
-// disk/xfs has it, unless DiskRules.Kill says so.
+// Each Excess names a container for the agent to kill, and the reason. Where the file system supports quotas
+// (isolate/quota), writes over the limit fail and the container is not killed, as with Mesos's disk/xfs isolator.
+// DiskRules.Kill overrides this.
 package limitation

@@ -8,16 +8,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxDepth is how many directories below each other are looked into: a descriptor is
-// held for each.
+// maxDepth is the maximum directory depth that is measured. Each level holds a file descriptor.
 const maxDepth = 256
 
 var errTooDeep = fmt.Errorf("directories are more than %d deep", maxDepth)
 
-// usageOf is what a directory's files occupy, in bytes. It follows no link, stays on
-// the directory's file system, and counts a file of several names once, and each as least
-// bytes or more. With an error, what was found up to there. Not seen is a file that is open
-// but has no name, and what is written and removed between two looks.
+// usageOf returns the bytes that the files under dir occupy. It does not follow symbolic links or cross file systems.
+// It counts hard-linked files once, and every file as at least least bytes. On error it returns the partial sum. It
+// misses deleted files that are still open, and files that exist only between two measurements.
 func usageOf(ctx context.Context, dir string, least int64) (int64, error) {
 	fd, err := unix.Open(dir, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -34,13 +32,13 @@ func usageOf(ctx context.Context, dir string, least int64) (int64, error) {
 	return d.total, err
 }
 
-// usage sums what files occupy.
+// usage accumulates the disk usage of a directory tree.
 type usage struct {
 	ctx    context.Context
 	device uint64
-	least  int64 // bytes that a file counts as
+	least  int64 // minimum number of bytes counted per file
 	total  int64
-	bad    error // the first that could not be looked at
+	bad    error // first error encountered
 }
 
 func (d *usage) add(dir *os.File, depth int) error {
@@ -62,15 +60,15 @@ func (d *usage) entry(dir *os.File, name string, depth int) error {
 	var st unix.Stat_t
 	err := unix.Fstatat(int(dir.Fd()), name, &st, unix.AT_SYMLINK_NOFOLLOW)
 	if err == unix.ENOENT || err == nil && st.Dev != d.device {
-		return nil // gone meanwhile, or mounted there
+		return nil // deleted in the meantime, or a mount point
 	}
 	if err != nil {
 		return err
 	}
 	size := max(st.Blocks*512, d.least)
 	if st.Mode&unix.S_IFMT != unix.S_IFDIR {
-		// Each of its names has a part: to remember those that were seen, of which a task can make
-		// millions, would take memory without bound. None is elsewhere, since a task sees its directories as mounts.
+		// Each hard link counts for an equal part. Tracking visited inodes would need unbounded memory, because a task
+		// can create millions. No link can be outside the tree, because a task sees its directories as separate mounts.
 		d.total += size / max(int64(st.Nlink), 1)
 		return nil
 	}

@@ -13,18 +13,18 @@ import (
 	"muster/offers/resource"
 )
 
-// PortRules say whether tasks in the host's network may listen on TCP ports that they
-// were not allocated. Mesos: src/slave/containerizer/mesos/isolators/network/ports.cpp.
+// PortRules configures the check for tasks in the host's network that listen on unallocated TCP ports.
+// Mesos: src/slave/containerizer/mesos/isolators/network/ports.cpp.
 type PortRules struct {
-	Enforce  bool             // end those that do [off]
-	Interval time.Duration    // between looks [30s]
-	Own      bool             // heed only the ports that the agent offers [all]
-	Range    []resource.Range // heed only these [all]
+	Enforce  bool             // kill containers that listen on unallocated ports [off]
+	Interval time.Duration    // time between checks [30s]
+	Own      bool             // check only the ports that the agent offers [all]
+	Range    []resource.Range // check only these ports [all]
 
-	Look func() (Listening, error) // for tests [what the kernel says]
+	Look func() (Listening, error) // lists the listening ports; for tests [queries the kernel]
 }
 
-// Listening are ports by cgroup, and the cgroups of a directory.
+// Listening holds the listening ports by cgroup ID, and a function that lists the cgroup IDs under a directory.
 type Listening struct {
 	Ports   map[uint64][]uint16
 	Cgroups func(dir string) ([]uint64, error)
@@ -35,8 +35,7 @@ func look() (Listening, error) {
 	return Listening{found, ports.Cgroups}, err
 }
 
-// Listeners returns the ports that containers listen on, given their directories of the unified
-// hierarchy.
+// Listeners returns the ports that each container listens on. dirs maps container IDs to cgroup v2 directories.
 func (r PortRules) Listeners(dirs map[string]string) (map[string][]uint16, error) {
 	if r.Look == nil {
 		r.Look = look
@@ -58,8 +57,8 @@ func (r PortRules) Listeners(dirs map[string]string) (map[string][]uint16, error
 	return out, nil
 }
 
-// Judge says what is wrong with the ports that a container listens on; nil if nothing is. own
-// are the ports that the agent offers.
+// Judge returns an Excess if the container listens on a checked port that is not in allowed, and nil otherwise. own
+// holds the ports that the agent offers.
 func (r PortRules) Judge(container string, listens []uint16, allowed, own []resource.Range) *Excess {
 	heeded := r.Range
 	if r.Own {

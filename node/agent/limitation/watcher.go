@@ -12,23 +12,23 @@ import (
 	"muster/offers/resource"
 )
 
-// Containers are those of an agent. All of it is called by the agent's goroutine.
+// Containers gives the Watcher access to the agent's containers. All methods are called on the agent's event loop.
 type Containers interface {
-	Allotments() []*Allotment                                      // of all that runs
-	InHostNetwork() map[string]string                              // that run, with their directories of the unified hierarchy
-	Ports(container string) (allocated []resource.Range, has bool) // false if it has ended
+	Allotments() []*Allotment                                      // disk allocations of all running containers
+	InHostNetwork() map[string]string                              // cgroup v2 directories of running containers, by ID
+	Ports(container string) (allocated []resource.Range, has bool) // has is false if the container is gone
 	End(x Excess)
-	Sweep(then func())     // removes sandboxes that nobody needs
-	SetDiskFull(full bool) // whether no task can start
+	Sweep(then func())     // deletes unused sandboxes, and then calls then
+	SetDiskFull(full bool) // reports whether the disk is too full to start tasks
 }
 
-// Watcher looks regularly for containers that use what they were not allocated, and has them ended.
+// Watcher periodically finds containers that exceed their allocation, and asks the agent to kill them.
 type Watcher struct {
 	Dir        string // the agent's work directory
 	Disk       DiskRules
 	Ports      PortRules
-	Offered    []resource.Range // ports that the agent has
-	Patience   time.Duration    // nobody else is ended for want of room in it: until the sandbox of the last one is removed
+	Offered    []resource.Range // ports that the agent offers
+	Patience   time.Duration    // minimum time between kills for disk space, so that the last sandbox is deleted first
 	Containers Containers
 	Loop       *loop.Loop
 	Log        *slog.Logger
@@ -38,7 +38,7 @@ type Watcher struct {
 	evictRetainedAt time.Time // see retainedGrace; zero while the disk has its reserve
 }
 
-// Run begins to watch; it is called by the agent's goroutine and returns at once.
+// Run starts the periodic checks and returns immediately. It must be called on the agent's event loop.
 func (w *Watcher) Run() {
 	if w.Ports.Enforce {
 		w.watchPorts()
@@ -52,7 +52,7 @@ func (w *Watcher) Run() {
 	w.watchReserve(time.Time{})
 }
 
-// DiskUses are what was measured last, by container. Anybody may ask.
+// DiskUses returns the latest measurements by container ID. It is safe for concurrent use.
 func (w *Watcher) DiskUses() map[string]DiskUse {
 	if all := w.uses.Load(); all != nil {
 		return *all
@@ -60,7 +60,7 @@ func (w *Watcher) DiskUses() map[string]DiskUse {
 	return nil
 }
 
-// measure runs as a job; it reports false if the agent ends meanwhile.
+// measure measures and publishes disk usage. It runs in a job, and returns false if the agent stops first.
 func (w *Watcher) measure(all []*Allotment, least int64) bool {
 	uses, err := Measure(w.Loop.Context(), all, least, w.Log)
 	if err == nil {
@@ -69,8 +69,8 @@ func (w *Watcher) measure(all []*Allotment, least int64) bool {
 	return err == nil
 }
 
-// watchDisks measures what was allocated disk every interval; a look that takes long has the next
-// one wait ten times as long.
+// watchDisks periodically measures the disk allocations. After a slow measurement, it waits ten times as long as the
+// measurement took.
 func (w *Watcher) watchDisks(wait time.Duration) {
 	w.Loop.After(wait, func() {
 		all := w.Containers.Allotments()
@@ -94,7 +94,7 @@ func (w *Watcher) watchDisks(wait time.Duration) {
 	})
 }
 
-// watchPorts looks at the tasks' ports every interval. The kernel is asked by a job.
+// watchPorts periodically checks which ports tasks listen on. The kernel is queried in a job.
 func (w *Watcher) watchPorts() {
 	w.Loop.After(w.Ports.Interval, func() {
 		dirs := w.Containers.InHostNetwork()
@@ -102,7 +102,7 @@ func (w *Watcher) watchPorts() {
 			w.watchPorts()
 			return
 		}
-		before := make(map[string][]resource.Range, len(dirs)) // a task may end meanwhile, and be forgotten
+		before := make(map[string][]resource.Range, len(dirs)) // a task may exit and be removed during the query
 		for id := range dirs {
 			before[id], _ = w.Containers.Ports(id)
 		}
@@ -119,7 +119,7 @@ func (w *Watcher) watchPorts() {
 	})
 }
 
-// judgePorts ends who listens where it may not, and might not before either.
+// enforcePorts kills containers that listen on a port that was allocated to them neither before nor after the query.
 func (w *Watcher) judgePorts(found map[string][]uint16, before map[string][]resource.Range) {
 	for id, listens := range found {
 		allocated, runs := w.Containers.Ports(id)
@@ -133,16 +133,16 @@ func (w *Watcher) judgePorts(found map[string][]uint16, before map[string][]reso
 	}
 }
 
-// reserveInterval is between looks at how full the disk is.
+// reserveInterval is the time between checks of the free disk space.
 const reserveInterval = 5 * time.Second
 
 // retainedGrace is how long the disk must stay below its reserve before the images of services and jobs are evicted.
 // A shorter shortage, or one that killing a container resolves, must not cost a job the image for its next run.
 const retainedGrace = time.Minute
 
-// watchReserve keeps the work directory's disk from being filled by what nobody was
-// allocated: the node's own journal is on it, and whatever else runs there. What nobody
-// needs goes first: old sandboxes, and what Spare knows. No container is ended before next.
+// watchReserve keeps unallocated usage from filling the work directory's disk, which also holds the journal and the
+// data of other processes. It deletes unused data first: caches (see Spare) and old sandboxes. It kills no container
+// before next.
 func (w *Watcher) watchReserve(next time.Time) {
 	w.Loop.After(reserveInterval, func() {
 		lasting := !w.evictRetainedAt.IsZero() && time.Now().After(w.evictRetainedAt)
@@ -168,7 +168,8 @@ func (w *Watcher) watchReserve(next time.Time) {
 	})
 }
 
-// relieve ends a container if the disk is nearly full all the same, and watches on.
+// killIfStillFull kills a container if the disk is still below its reserve after the cleanup, and then resumes
+// watchReserve.
 func (w *Watcher) relieve(next time.Time) {
 	all := w.Containers.Allotments()
 	w.Loop.Spawn(func() {
@@ -192,11 +193,11 @@ func (w *Watcher) relieve(next time.Time) {
 	})
 }
 
-// endLargest says how long nobody else is to be ended: a sandbox goes once its framework has
-// acknowledged the end of its task.
+// killLargest kills the container of x, if there is one, and returns how long to wait before the next kill. The wait is
+// needed because a sandbox is deleted only after the framework has acknowledged the task's termination.
 func (w *Watcher) endLargest(x *Excess) time.Duration {
 	if x == nil {
-		return 12 * reserveInterval // to measure all takes long, and it is not the tasks
+		return 12 * reserveInterval // measuring is expensive, and tasks are not the cause
 	}
 	w.Log.Warn("disk is nearly full: the container with the most on it that it was not allocated is ended", "container_id", x.Container, "reason", x.Message)
 	w.Containers.End(*x)
@@ -204,12 +205,12 @@ func (w *Watcher) endLargest(x *Excess) time.Duration {
 	return w.Patience
 }
 
-// Excess is what a container uses that it was not allocated.
+// Excess describes a container's use of resources beyond its allocation.
 type Excess struct {
-	Container string // outermost container of whom it is
+	Container string // ID of the top-level container
 	Reason    mesos.TaskStatus_Reason
 	Message   string
-	Resources []*mesos.Resource // that were exceeded
+	Resources []*mesos.Resource // the resources that were exceeded
 }
 
 func unallocated(resources []*mesos.Resource) []*mesos.Resource {

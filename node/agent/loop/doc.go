@@ -1,7 +1,7 @@
-// Package loop is one goroutine that owns state, and what it has done by others.
+// Package loop provides an event loop: one goroutine that owns some state and delegates slow work to jobs.
 //
-// Messages, finished jobs, records that reached the disk and timers come to it as funcs in one
-// queue. It never waits: what may take time is a job in a bounded Pool, which owners of jobs share
-// and in which one that hangs gives up its place, or a goroutine of its own. Considered was a lock
-// around the state: every fsync and container start would be under it, or need the same way back.
+// Messages, job results, journal callbacks and timers all reach the loop as functions in one queue. The loop never
+// blocks. Slow work runs in its own goroutine or in a bounded Pool, which is shared fairly among job owners and in
+// which a hanging job loses its slot. A lock around the state was rejected, because every fsync and container start
+// would either hold it or need the same callbacks.
 package loop

@@ -7,29 +7,29 @@ import (
 	"time"
 )
 
-// ErrStopped: the loop no longer runs.
+// ErrStopped means that the loop is no longer running.
 var ErrStopped = errors.New("agent has stopped")
 
-// inboxSize is how many inputs wait before their senders do.
+// inboxSize is the number of queued functions at which Post blocks.
 const inboxSize = 1024
 
-// Loop runs funcs one after the other.
+// Loop runs functions one at a time on a single goroutine.
 type Loop struct {
 	inbox chan func()
-	done  chan struct{} // closed when Run no longer takes inputs
+	done  chan struct{} // closed when Run stops accepting functions
 	jobs  sync.WaitGroup
-	ctx   context.Context // of jobs: ends with Run
+	ctx   context.Context // context for jobs; canceled when Run stops
 	stop  context.CancelCauseFunc
 }
 
-// New returns a loop that takes inputs, and runs none before Run.
+// New returns a loop. Posted functions are queued until Run is called.
 func New() *Loop {
 	l := &Loop{inbox: make(chan func(), inboxSize), done: make(chan struct{})}
 	l.ctx, l.stop = context.WithCancelCause(context.Background())
 	return l
 }
 
-// Run calls what is posted until ctx ends, and waits for the jobs that are under way.
+// Run calls posted functions until ctx is canceled, and then waits for running jobs.
 func (l *Loop) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {
@@ -43,13 +43,13 @@ func (l *Loop) Run(ctx context.Context) {
 	l.jobs.Wait()
 }
 
-// Context is that of jobs: it ends when Run takes no more inputs.
+// Context returns the context for jobs. It is canceled when Run stops accepting functions.
 func (l *Loop) Context() context.Context { return l.ctx }
 
-// Done is closed when Run takes no more inputs.
+// Done returns a channel that is closed when Run stops accepting functions.
 func (l *Loop) Done() <-chan struct{} { return l.done }
 
-// Post hands f to Run; it is dropped once that has ended.
+// Post queues f to run on the loop. After the loop has stopped, f is dropped and Post may return false.
 func (l *Loop) Post(f func()) bool {
 	select {
 	case l.inbox <- f:
@@ -59,7 +59,7 @@ func (l *Loop) Post(f func()) bool {
 	}
 }
 
-// Then returns what posts f when something was written, and drops it if that failed.
+// Then returns a completion callback that posts f on success and does nothing on error.
 func (l *Loop) Then(f func()) func(error) {
 	return func(err error) {
 		if err == nil {
@@ -73,11 +73,10 @@ func (l *Loop) After(d time.Duration, f func()) *time.Timer {
 	return time.AfterFunc(d, func() { l.Post(f) })
 }
 
-// Spawn runs job in a goroutine of its own, for which Run waits.
+// Spawn runs job in a new goroutine. Run waits for it before returning.
 func (l *Loop) Spawn(job func()) { l.jobs.Go(job) }
 
-// Ask has do run by l's goroutine and returns what it answers, then or
-// later. do answers once.
+// Ask runs do on the loop and blocks until it calls answer. do must call answer once, either immediately or later.
 func Ask[T any](ctx context.Context, l *Loop, do func(answer func(T, error))) (T, error) {
 	type result struct {
 		value T

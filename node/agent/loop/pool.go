@@ -8,8 +8,8 @@ import (
 	"muster/isolate/fair"
 )
 
-// Pool runs jobs, so many at a time and fairly among their owners, each in its own goroutine. It belongs to
-// its loop's goroutine; a job's end comes back as an input.
+// Pool runs a limited number of jobs concurrently and shares its slots fairly among job owners. Each job has its own
+// goroutine. Only the event loop may use a Pool.
 type Pool struct {
 	loop     *Loop
 	slots    *fair.Slots
@@ -17,13 +17,13 @@ type Pool struct {
 	idle     func()
 }
 
-// NewPool returns a pool of so many slots. A job that goes on gives up its slot after patience: it may hang;
-// 0 is never. idle is called when there is nothing left to do; nil: nobody cares.
+// NewPool returns a pool with the given number of slots. A job that runs longer than slotTimeout continues but releases
+// its slot, because it may be hanging. 0 means no timeout. idle, if not nil, is called when the pool has no jobs left.
 func (l *Loop) NewPool(slots int, patience time.Duration, idle func()) *Pool {
 	return &Pool{loop: l, slots: fair.NewSlots(slots), patience: patience, idle: idle}
 }
 
-// Do runs job when a slot is free for its owner, whose jobs begin in order. It never waits.
+// Do queues job until a slot is free for its owner. One owner's jobs start in order. Do never blocks.
 func (p *Pool) Do(of string, job func()) {
 	p.slots.Ask(of, func() bool {
 		p.run(of, job)
@@ -31,7 +31,8 @@ func (p *Pool) Do(of string, job func()) {
 	})
 }
 
-// DoUntil is Do for a job that ends at once when ctx has: to be told so it waits for no slot.
+// DoUntil is like Do, but runs job without waiting for a slot once ctx is canceled. The job must then return
+// immediately.
 func (p *Pool) DoUntil(ctx context.Context, of string, job func()) {
 	once := sync.OnceFunc(job)
 	stop := context.AfterFunc(ctx, once)

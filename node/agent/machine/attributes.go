@@ -11,8 +11,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// Attributes reads "rack:abc;level:10;ports:[1-9];kinds:{a,b}" or a JSON
-// array of Attribute. Mesos: src/common/attributes.cpp, Attributes::parse.
+// Attributes parses "rack:abc;level:10;ports:[1-9];kinds:{a,b}" or a JSON array of Attribute.
+// Mesos: src/common/attributes.cpp, Attributes::parse.
 func Attributes(text string) ([]*mesos.Attribute, error) {
 	text = strings.TrimSpace(text)
 	if strings.HasPrefix(text, "[") {

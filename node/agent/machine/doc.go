@@ -1,3 +1,3 @@
-// Package machine says what a node has to offer: its resources and attributes, as they are set or
-// detected, and what operations have made of the resources.
+// Package machine determines a node's resources and attributes from its configuration and by detection. It also applies
+// checkpointed reservations and volumes to the resources.
 package machine

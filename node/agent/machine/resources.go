@@ -16,8 +16,8 @@ import (
 	"muster/offers/resource"
 )
 
-// Resources is what the text says, and what the machine has of the usual
-// kinds that the text does not name; cpus is how many CPUs tasks run on, 0 for all.
+// Resources parses text, and detects cpus, mem, disk and ports if text omits them. cpus is the number of CPUs that
+// tasks run on, or 0 for all.
 func Resources(text, dir string, cpus int) (resource.Set, error) {
 	given, err := resource.Parse(text)
 	if err == nil {
@@ -54,7 +54,7 @@ func detectCPUs(n int) func(string) (string, error) {
 
 func detectPorts(string) (string, error) { return "ports:[31000-32000]", nil }
 
-// detectMem leaves 1 GB to the system, or half of what is less than 2 GB.
+// detectMem leaves 1 GB for the system, or half of the memory if there is less than 2 GB.
 // Mesos: src/slave/containerizer/containerizer.cpp, Containerizer::resources.
 func detectMem(string) (string, error) {
 	var info unix.Sysinfo_t
@@ -65,7 +65,7 @@ func detectMem(string) (string, error) {
 	return fmt.Sprintf("mem:%d", leaveToSystem(total, 1024)), nil
 }
 
-// detectDisk leaves 5 GB of the file system, or half of what is less than 10 GB.
+// detectDisk leaves 5 GB for the system, or half of the file system if it is smaller than 10 GB.
 func detectDisk(dir string) (string, error) {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(dir, &fs); err != nil {
@@ -75,7 +75,7 @@ func detectDisk(dir string) (string, error) {
 	return fmt.Sprintf("disk:%d", leaveToSystem(total, 5*1024)), nil
 }
 
-// leaveToSystem takes away from total what the system keeps, but at most half.
+// leaveToSystem subtracts kept from total, but at most half of total.
 func leaveToSystem(total, kept uint64) uint64 {
 	if total < 2*kept {
 		return total / 2
@@ -83,8 +83,8 @@ func leaveToSystem(total, kept uint64) uint64 {
 	return total - kept
 }
 
-// configurable checks what settings may say an agent has: reservations that are
-// static, disks with a root, whole GPUs.
+// validateConfigured checks the resources in an agent's configuration. Reservations must be static, disks must have a
+// root, and the number of GPUs must be whole.
 func configurable(s resource.Set) error {
 	switch made := s.Converted(); {
 	case !made.Empty():
@@ -114,10 +114,11 @@ func configurable(s resource.Set) error {
 	return nil
 }
 
-// Steady gives an agent what it lacks only because another kernel, or a file system that was mended, keeps
-// a little more for itself: all that was detected may be reserved, and the agent would not start.
+// Steady adds back up to 5 % of detected memory or disk if existing reservations and volumes need it. A new kernel or a
+// repaired file system can report slightly less than before. If everything was reserved, the agent would otherwise fail
+// to start.
 func Steady(own resource.Set, text string, made []*mesos.Resource) resource.Set {
-	given, _ := resource.Parse(text) // checked already, both
+	given, _ := resource.Parse(text) // text and made were both validated earlier
 	needed, _ := resource.FromProto(made)
 	for _, name := range []string{"mem", "disk"} {
 		lacking := needed.Original().Named(name).Sub(own)
@@ -128,8 +129,8 @@ func Steady(own resource.Set, text string, made []*mesos.Resource) resource.Set 
 	return own
 }
 
-// WithOperations returns what operations have made of an agent's own resources. Settings
-// that have changed must still have what that was made of.
+// WithOperations applies the checkpointed reservations and volumes in made to the agent's configured resources. It
+// fails if the configuration no longer contains the resources that they were created from.
 // Mesos: src/slave/slave.cpp, applyCheckpointedResources.
 func WithOperations(own resource.Set, made []*mesos.Resource) (resource.Set, error) {
 	set, err := resource.FromProto(made)
@@ -145,7 +146,7 @@ func WithOperations(own resource.Set, made []*mesos.Resource) (resource.Set, err
 	return own.Sub(from).Add(set), nil
 }
 
-// BootID names this boot of the kernel.
+// BootID returns the kernel's ID for the current boot.
 func BootID() (string, error) {
 	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	return string(bytes.TrimSpace(b)), err

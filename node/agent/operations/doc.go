@@ -1,3 +1,3 @@
-// Package operations converts an agent's resources as the leader says: reservations, and volumes
-// that are made and destroyed.
+// Package operations applies the leader's offer operations to an agent's resources. It changes reservations, and
+// creates and destroys persistent volumes.
 package operations

@@ -19,31 +19,34 @@ import (
 	"muster/offers/resource"
 )
 
-// operation converts resources of this agent, one after the other. The total is converted at once, for what
-// comes behind counts on it; its end is told when that is on disk, with what it has made in the same record,
-// for a crash may keep one record of two. CREATE makes the directory first, and only where nothing lies; DESTROY
-// is written down first, and waits until no task uses the volume. A task starts when none is left that concerns its volumes.
+// operation is one offer operation on this agent. It changes the inventory's total immediately, because later messages
+// depend on it. Its result is reported after it has been checkpointed. The status and the converted resources share one
+// record, because a crash could keep only one of two.
+//
+// CREATE makes the directory before the checkpoint, and fails if the directory already holds data. DESTROY waits until
+// no task uses the volume, and is checkpointed before it deletes anything. A task waits for all pending operations on
+// its volumes.
 type operation struct {
 	msg         *mesos.Operation // replaced, never modified
 	conversions []resource.Conversion
-	volumes     map[string]bool // that these name, by their keys
-	begun       bool            // the work on its volumes or its end is under way
-	persisted   bool            // it is in the journal
-	applied     bool            // so is what it makes of the resources
+	volumes     map[string]bool // keys of the volumes that the conversions affect
+	begun       bool            // its disk work or its final journal write has started
+	persisted   bool            // the operation is in the journal
+	applied     bool            // its effect on the resources is in the journal
 	delivery    leader.Delivery
 }
 
-// Queue does operations one after the other. It belongs to its loop's goroutine.
+// Queue applies operations one at a time, in order. Only the event loop may use it.
 type Queue struct {
 	Config
 	all     map[string]*operation
-	waiting []*operation // not ended yet, in the order in which they were given
+	waiting []*operation // pending operations, in the order received
 }
 
-// Config is what a Queue needs of its agent.
+// Config holds the dependencies that the agent provides to a Queue.
 type Config struct {
 	Loop      *loop.Loop
-	Disks     *loop.Pool // does the work on volumes: one at a time, in order
+	Disks     *loop.Pool // runs volume I/O, one job at a time and in order
 	Volumes   *volume.Store
 	Journal   *checkpoint.Journal
 	Inventory *inventory.Inventory
@@ -51,16 +54,16 @@ type Config struct {
 	Published *state.Published
 	Counts    *state.Counters
 	Log       *slog.Logger
-	Work      string // directory, in which volumes lie
-	Changed   func() // called when the agent has other resources than before
+	Work      string // the agent's work directory, which holds the volumes
+	Changed   func() // called when the agent's resources have changed
 }
 
-// New returns a queue without operations.
+// New returns an empty queue.
 func New(cfg Config) *Queue {
 	return &Queue{Config: cfg, all: make(map[string]*operation)}
 }
 
-// Concern tells whether operations that have not ended make, change or destroy one of the volumes.
+// Concern reports whether a pending operation creates, changes or destroys one of the volumes.
 func (q *Queue) Concern(volumes []volume.Volume) bool {
 	if len(volumes) == 0 {
 		return false
@@ -72,11 +75,11 @@ func (q *Queue) Concern(volumes []volume.Volume) bool {
 
 func (o *operation) uuid() string { return string(o.msg.GetUuid().GetValue()) }
 
-// ended tells whether its last status is decided, and may be told.
+// ended reports whether the operation has a terminal status that may be sent.
 func (o *operation) ended() bool { return o.msg.GetLatestStatus().GetState().Terminal() }
 
-// Apply takes up an operation. What comes later on the link counts on it:
-// the total is what it makes of it from now on, the disk follows.
+// Apply queues an operation. It updates the inventory's total immediately, because later messages from the leader
+// depend on the result. The disk is updated asynchronously.
 func (q *Queue) Apply(m *protocol.ApplyOperation, agentID string, gone bool) {
 	if known := q.all[string(m.GetOperationUuid())]; known != nil {
 		q.deliver(known)
@@ -106,9 +109,8 @@ func (q *Queue) Apply(m *protocol.ApplyOperation, agentID string, gone bool) {
 	}
 }
 
-// persist writes down an operation that has to wait, be it for those before it
-// or for a task that uses its volume: should the agent die meanwhile, the next one
-// does it. Mesos has it on disk from the start.
+// persist checkpoints an operation that must wait for earlier operations or for a task that uses its volume, so that a
+// restarted agent still applies it. Mesos checkpoints every operation on receipt.
 func (q *Queue) persist(o *operation) {
 	o.persisted = true
 	q.Journal.Append(nil, record(o.msg))
@@ -118,7 +120,7 @@ func record(msg *mesos.Operation) *checkpoint.Record {
 	return &checkpoint.Record{Record: &checkpoint.Record_Operation{Operation: msg}}
 }
 
-// resolve finds out what o does, and returns what it makes of the total.
+// resolve computes o's conversions and returns total with them applied.
 func (o *operation) resolve(total resource.Set) (resource.Set, error) {
 	conversions, err := resource.Convert(o.msg.GetInfo())
 	if err != nil {
@@ -135,7 +137,7 @@ func (o *operation) resolve(total resource.Set) (resource.Set, error) {
 	return total.Apply(conversions...)
 }
 
-// set gives o a status of its own making.
+// setStatus gives o a new status with the given state and message.
 func (o *operation) set(state mesos.OperationState, message string) {
 	s := &mesos.OperationStatus{OperationId: o.msg.GetInfo().GetId(), State: state.Enum(), AgentId: o.msg.GetAgentId()}
 	if message != "" {
@@ -151,7 +153,7 @@ func (o *operation) set(state mesos.OperationState, message string) {
 	}
 }
 
-// Next begins the oldest operation, unless it is under way or has to wait.
+// Next starts the oldest operation, unless it has already started or must wait.
 func (q *Queue) Next() {
 	if len(q.waiting) == 0 || q.waiting[0].begun {
 		return
@@ -169,7 +171,7 @@ func (q *Queue) Next() {
 		})
 	case mesos.Offer_Operation_DESTROY:
 		if q.inUse(o.msg.GetInfo().GetDestroy().GetVolumes()) {
-			return // the tasks of a framework that was removed may still be ending
+			return // the tasks of a removed framework may still be terminating
 		}
 		o.begun = true
 		q.beginDestroy(o)
@@ -179,7 +181,7 @@ func (q *Queue) Next() {
 	}
 }
 
-// onVolumes does something with the directory of each volume, as a job.
+// onVolumes calls do for each volume in a job, stopping at the first error. It then calls done on the event loop.
 func (q *Queue) onVolumes(o *operation, volumes []*mesos.Resource, do func(volume.Volume) error, done func(error)) {
 	var list []volume.Volume
 	for _, r := range volumes {
@@ -235,8 +237,8 @@ func (q *Queue) forgetVolumes(volumes []*mesos.Resource) {
 	}
 }
 
-// destroyed: the volumes are gone, or not yet. It is tried again: what is left of
-// them is nobody's any more.
+// destroyed handles the result of deleting a DESTROY's volumes. A failure is retried, because the operation is already
+// checkpointed and the remaining data has no owner.
 func (q *Queue) destroyed(o *operation, err error) {
 	if err == nil {
 		q.finish(o)
@@ -249,12 +251,12 @@ func (q *Queue) destroyed(o *operation, err error) {
 	})
 }
 
-// finish writes down the end of the oldest operation and what it has made.
+// finish checkpoints the success of the oldest operation and its effect on the resources.
 func (q *Queue) finish(o *operation) {
 	pending := o.msg
 	o.set(mesos.OperationState_OPERATION_FINISHED, "")
 	finished := o.msg
-	o.msg = pending // until it is on disk
+	o.msg = pending // stays pending until the record is written
 	done := func(err error) {
 		q.Loop.Post(func() {
 			if err != nil {
@@ -272,7 +274,7 @@ func (q *Queue) finish(o *operation) {
 	q.Journal.Try(done, q.madeRecord(o, finished))
 }
 
-// finished: the oldest operation is on disk.
+// finished completes the oldest operation after its success has been checkpointed.
 func (q *Queue) finished(o *operation) {
 	q.forgetVolumes(o.msg.GetInfo().GetDestroy().GetVolumes())
 	q.Inventory.Settled = q.withApplied(o)
@@ -287,8 +289,7 @@ func (q *Queue) finished(o *operation) {
 	q.Next()
 }
 
-// fail gives up the oldest operation, and those after it that need what it
-// would have made.
+// fail fails the oldest operation, and all later ones that depend on its result.
 func (q *Queue) fail(o *operation, err error) {
 	q.Log.Error("operation failed", "operation", o.msg.GetInfo().GetType().String(), "operation_id", o.msg.GetInfo().GetId().GetValue(), "err", err)
 	q.forgetVolumes(o.msg.GetInfo().GetCreate().GetVolumes())
@@ -304,7 +305,7 @@ func (q *Queue) fail(o *operation, err error) {
 	q.Next()
 }
 
-// enqueue puts o last, or has it fail, where it is not possible, for the reason why.
+// enqueue appends o to the queue. If o cannot be applied, it fails with why as the prefix of its message.
 func (q *Queue) enqueue(o *operation, why string) {
 	total, err := o.resolve(q.Inventory.Total)
 	if err != nil {
@@ -315,8 +316,8 @@ func (q *Queue) enqueue(o *operation, why string) {
 	q.waiting = append(q.waiting, o)
 }
 
-// failed tells that o has failed. Of one that is not on disk the next agent
-// knows nothing and says so, which means the same; one that is would be done.
+// reportFailure reports that o has failed. If o was checkpointed, the failure is checkpointed first, because a
+// restarted agent would otherwise apply o. If it was not, a restarted agent reports o as unknown, which is equivalent.
 func (q *Queue) failed(o *operation, message string) {
 	pending := o.msg
 	o.set(mesos.OperationState_OPERATION_FAILED, message)
@@ -325,7 +326,7 @@ func (q *Queue) failed(o *operation, message string) {
 		return
 	}
 	failed := o.msg
-	o.msg = pending // until it is on disk
+	o.msg = pending // stays pending until the record is written
 	q.Journal.Append(q.Loop.Then(func() {
 		o.msg = failed
 		q.publish()
@@ -333,24 +334,23 @@ func (q *Queue) failed(o *operation, message string) {
 	}), record(failed))
 }
 
-// withApplied returns what is settled and the oldest operation together.
+// withApplied returns the settled resources with o applied. o must be the oldest operation.
 func (q *Queue) withApplied(o *operation) resource.Set {
 	total, err := q.Inventory.Settled.Apply(o.conversions...)
 	if err != nil {
-		return q.Inventory.Settled // it was resolved on just this
+		return q.Inventory.Settled // cannot happen: o was resolved against these resources
 	}
 	return total
 }
 
-// madeRecord writes down what operations have made, o being the last of them.
+// resourcesRecord returns the journal record of all reservations and volumes after o, with msg as o's state.
 func (q *Queue) madeRecord(o *operation, msg *mesos.Operation) *checkpoint.Record {
 	return &checkpoint.Record{Record: &checkpoint.Record_Resources{Resources: &checkpoint.Resources{
 		Made: q.withApplied(o).Converted().Proto(), Operation: msg,
 	}}}
 }
 
-// Restore takes up the operations that the journal holds: those that ended
-// and were not acknowledged, a DESTROY that was under way, and those that waited.
+// Restore loads the checkpointed operations: unacknowledged terminal ones, an interrupted DESTROY, and waiting ones.
 func (q *Queue) Restore(list []*mesos.Operation) {
 	for _, msg := range list {
 		o := &operation{msg: msg, persisted: true}
@@ -359,7 +359,7 @@ func (q *Queue) Restore(list []*mesos.Operation) {
 		case o.ended():
 			o.applied = true
 		case len(q.waiting) == 0 && q.underWay(o):
-			// The journal has what it makes already; it is not told before it has ended.
+			// The journal already includes the operation's effect. Undo it in Settled until the operation finishes.
 			o.applied = true
 			for _, c := range o.conversions {
 				q.Inventory.Settled = q.Inventory.Settled.Sub(c.Converted).Add(c.Consumed)
@@ -372,7 +372,7 @@ func (q *Queue) Restore(list []*mesos.Operation) {
 	q.publish()
 }
 
-// underWay tells whether o is a DESTROY that was begun: its volume is there no more.
+// isInterruptedDestroy reports whether o is a DESTROY whose volume is already missing from the settled resources.
 func (q *Queue) underWay(o *operation) bool {
 	if o.msg.GetInfo().GetType() != mesos.Offer_Operation_DESTROY {
 		return false
@@ -381,7 +381,7 @@ func (q *Queue) underWay(o *operation) bool {
 	return err != nil
 }
 
-// inUse tells whether a task or an executor has one of the volumes.
+// inUse reports whether a task or an executor uses one of the volumes.
 func (q *Queue) inUse(volumes []*mesos.Resource) bool {
 	return slices.ContainsFunc(volumes, func(r *mesos.Resource) bool { return q.Inventory.InUse(volume.Of(q.Work, r)) })
 }

@@ -11,8 +11,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// drop says that an operation is not known here, or cannot be applied:
-// nothing was done, and nothing needs to be remembered.
+// drop reports OPERATION_DROPPED for an operation that is unknown or cannot be applied. The operation had no effect, so
+// nothing is checkpointed.
 func (q *Queue) drop(id []byte, why string) {
 	q.Link.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_UpdateOperation{UpdateOperation: &protocol.UpdateOperation{
 		OperationUuid: id,
@@ -20,8 +20,9 @@ func (q *Queue) drop(id []byte, why string) {
 	}}})
 }
 
-// deliver tells how o ended, and again until it is acknowledged. That volumes go, which takes its time, is told when it is
-// certain; all else may fail until it has ended, for what it needs or for want of disk.
+// deliver sends o's terminal status, and resends it until it is acknowledged. Deleting volumes is slow, so a DESTROY
+// also sends an update without a status as soon as it can no longer fail. Any other operation can fail until it
+// finishes, for lack of resources or disk space.
 func (q *Queue) deliver(o *operation) {
 	if !q.Link.Registered || o.delivery.Acknowledged || q.all[o.uuid()] != o {
 		return
@@ -41,7 +42,7 @@ func (q *Queue) deliver(o *operation) {
 	q.Link.Repeat(&o.delivery, func() { q.deliver(o) })
 }
 
-// Acknowledge ends the delivery of an operation's end, and the operation.
+// Acknowledge handles the acknowledgement of an operation's terminal status, and deletes the operation.
 func (q *Queue) Acknowledge(m *protocol.AcknowledgeOperation) {
 	o := q.all[string(m.GetOperationUuid())]
 	if o == nil || !o.ended() || string(o.msg.GetLatestStatus().GetUuid().GetValue()) != string(m.GetStatusUuid()) {
@@ -50,7 +51,7 @@ func (q *Queue) Acknowledge(m *protocol.AcknowledgeOperation) {
 	q.forget(o)
 }
 
-// forget lets go of an operation of which nobody needs to hear any more.
+// forget deletes an operation that no longer needs to be reported.
 func (q *Queue) forget(o *operation) {
 	o.delivery.Stop()
 	if !o.applied && !o.persisted {
@@ -71,7 +72,7 @@ func (q *Queue) remove(o *operation) {
 	q.publish()
 }
 
-// Reconcile answers for operations that the leader thinks are here.
+// Reconcile resends the status of each given operation, and reports unknown ones as dropped.
 func (q *Queue) Reconcile(ids [][]byte) {
 	for _, id := range ids {
 		if o := q.all[string(id)]; o != nil {
@@ -82,8 +83,7 @@ func (q *Queue) Reconcile(ids [][]byte) {
 	}
 }
 
-// sorted returns the operations: those that ended, then those to come, in
-// the order in which they were given.
+// sorted returns the terminal operations, followed by the pending ones in the order received.
 func (q *Queue) sorted() []*operation {
 	var list []*operation
 	for _, id := range slices.Sorted(maps.Keys(q.all)) {
@@ -104,8 +104,8 @@ func (q *Queue) Messages() []*mesos.Operation {
 
 func (q *Queue) publish() { q.Published.SetOperations(q.Messages()) }
 
-// Disown forgets whose operations these are: the agent was marked gone, and
-// whoever asked for them knows that.
+// Disown discards all operations except one that has already started. It is called when the agent has been marked gone,
+// which their frameworks already know.
 func (q *Queue) Disown() {
 	for _, o := range q.sorted() {
 		if o.ended() {
@@ -118,12 +118,13 @@ func (q *Queue) Disown() {
 		}
 	}
 	q.Inventory.Total = q.Inventory.Settled
-	if len(q.waiting) > 0 { // it is under way, and so the oldest
+	if len(q.waiting) > 0 { // only the operation that has started is left
 		q.Inventory.Total = q.withApplied(q.waiting[0])
 	}
 }
 
-// Resend tells again, at once, how the operations of a framework ended; of all if it is "".
+// Resend immediately resends the terminal statuses of a framework's operations, or of all operations if framework is
+// "".
 func (q *Queue) Resend(framework string) {
 	for _, o := range q.sorted() {
 		if framework == "" || o.msg.GetFrameworkId().GetValue() == framework {

@@ -1,9 +1,8 @@
-// Package outputs keeps the output files of running containers within their limits: it
-// looks at each by one lstat a second, sooner if it grows fast, and has isolate/logs
-// rotate those that are full.
+// Package outputs keeps the output files of running containers within their size limits. It polls each file with one
+// lstat per second, more often if the file grows fast, and rotates full files with isolate/logs.
 //
-// So a file overshoots by what its task writes in a second at first, and in a tenth of that
-// later; a container's files are looked at when it begins, whatever an earlier daemon has left, and
-// for the last time when it has ended. Of what is beyond the limit no more is kept than was to be. Limits are on by default,
-// unlike in Mesos, where no logger but the sandbox's own is: a node must not die of one chatty task.
+// A file can therefore exceed its limit by one second of output at first, and by a tenth of that later. Rotation keeps
+// no more than the configured amount. A container's files are also checked when it starts or is recovered, and once
+// more after it exits. Unlike in Mesos, whose default logger does not rotate, limits are on by default, so that one
+// verbose task cannot bring down a node.
 package outputs

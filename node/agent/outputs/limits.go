@@ -7,12 +7,11 @@ import (
 	"muster/isolate/logs"
 )
 
-// Rules say how large the output files of containers become that ask for nothing
-// else. The zero value lets them grow.
+// Rules holds the default size limits for containers' output files. The zero value means no limit.
 // Mesos: src/slave/container_loggers/lib_logrotate.cpp.
 type Rules struct{ Stdout, Stderr logs.Limit }
 
-// For are the rules for a command, as its environment asks for them.
+// For returns r with the overrides from a command's CONTAINER_LOGGER_* environment variables.
 func (r Rules) For(env map[string]string) (Rules, error) {
 	for kind, limit := range map[string]*logs.Limit{"STDOUT": &r.Stdout, "STDERR": &r.Stderr} {
 		sizeName, optionsName := "CONTAINER_LOGGER_MAX_"+kind+"_SIZE", "CONTAINER_LOGGER_LOGROTATE_"+kind+"_OPTIONS"
@@ -27,22 +26,22 @@ func (r Rules) For(env map[string]string) (Rules, error) {
 	return r, nil
 }
 
-// File takes what a container writes.
+// File is the stdout or stderr file of a container.
 type File struct {
-	root  string // directory that no task can change, in which dir is
+	root  string // ancestor of dir whose path no task can change
 	dir   string
-	name  string // in dir
+	name  string // file name within dir
 	limit logs.Limit
 }
 
 func (f File) path() string { return filepath.Join(f.dir, f.name) }
 
-// Files are the output files in the sandbox dir that are not to grow for ever. root is a directory that no
-// task can change, in which dir is.
+// Files returns the output files in the sandbox dir that have a size limit. root is a directory that contains dir and
+// whose path no task can change.
 func (r Rules) Files(root, dir string, env map[string]string) []File {
 	rules, err := r.For(env)
 	if err != nil {
-		rules = r // a launch refuses what cannot be read; a task that runs has its output limited anyhow
+		rules = r // invalid values are rejected at launch; a running task gets the defaults
 	}
 	var all []File
 	for name, limit := range map[string]logs.Limit{"stdout": rules.Stdout, "stderr": rules.Stderr} {

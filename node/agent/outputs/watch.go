@@ -14,29 +14,28 @@ import (
 	"muster/node/agent/loop"
 )
 
-// How often output files are looked at: one that grows fast is looked at sooner, when
-// it may have come half way to its limit.
+// Polling intervals for output files. A fast-growing file is polled again when it is expected to have used half of its
+// remaining space, but not sooner than minInterval.
 const (
 	interval    = time.Second
 	minInterval = 100 * time.Millisecond
 )
 
-// Watcher has output files looked at by one job after the other, as long as there are any. It belongs to
-// its loop's goroutine.
+// Watcher polls output files in a series of jobs for as long as there are any. Only the event loop may use it.
 type Watcher struct {
 	loop    *loop.Loop
-	running func() []File // of all that runs
+	running func() []File // returns the files of all running containers
 	log     *slog.Logger
-	watch   *Watch // the job's; nil: there is none
-	begun   []File // since the last look, and perhaps ended already
+	watch   *Watch // state of the polling job; nil while polling is stopped
+	begun   []File // files added since the last poll; their containers may have exited
 }
 
-// NewWatcher returns one that looks at nothing before the first file has begun.
+// NewWatcher returns a Watcher that is idle until Begun is called.
 func NewWatcher(l *loop.Loop, running func() []File, log *slog.Logger) *Watcher {
 	return &Watcher{loop: l, running: running, log: log}
 }
 
-// Begun has the files of a container that runs, or has run, looked at.
+// Begun starts polling the files of a container that has started. The container may already have exited.
 func (w *Watcher) Begun(files []File) {
 	if len(files) == 0 {
 		return
@@ -48,7 +47,7 @@ func (w *Watcher) Begun(files []File) {
 	}
 }
 
-// next looks at them in a while, and so on.
+// schedulePoll polls the files after wait, and reschedules itself until no files are left.
 func (w *Watcher) next(wait time.Duration) {
 	w.loop.After(wait, func() {
 		all := append(w.running(), w.begun...)
@@ -66,29 +65,29 @@ func (w *Watcher) next(wait time.Duration) {
 	})
 }
 
-// Watch remembers the files that were looked at last. It is used by one goroutine at a time.
+// Watch holds the state of the files from the last poll. It is not safe for concurrent use.
 type Watch struct {
 	rotator *logs.Rotator
 	log     *slog.Logger
 	files   map[string]*watched // by path
 }
 
-// NewWatch returns a watch that has seen no file yet.
+// NewWatch returns an empty Watch.
 func NewWatch(log *slog.Logger) *Watch {
 	return &Watch{rotator: logs.New(log), log: log, files: map[string]*watched{}}
 }
 
-// watched is a file that was looked at before.
+// watched is a file with its size at the last poll.
 type watched struct {
 	File
 	size   int64
 	at     time.Time
-	failed bool // and so it was said
-	seen   bool // by the look that goes on
+	failed bool // a rotation failure has been logged
+	seen   bool // the file is part of the current poll
 }
 
-// Look rotates those of all that have reached their limit, and says when to look again. A file that is not
-// among them any more is looked at for the last time.
+// Look rotates the files in all that have reached their limit, and returns the delay until the next call. A file that
+// is no longer in all is checked one last time.
 func (w *Watch) Look(ctx context.Context, all []File) time.Duration {
 	wait := interval
 	for _, o := range all {
@@ -96,7 +95,7 @@ func (w *Watch) Look(ctx context.Context, all []File) time.Duration {
 		if f == nil {
 			f = &watched{File: o}
 			w.files[o.path()] = f
-			w.rotate(f) // and goes on with what an earlier daemon has left
+			w.rotate(f) // also resumes a rotation that a previous daemon left unfinished
 		}
 		f.limit, f.seen = o.limit, true
 		wait = min(wait, w.look(ctx, f))
@@ -111,8 +110,8 @@ func (w *Watch) Look(ctx context.Context, all []File) time.Duration {
 	return max(wait, minInterval)
 }
 
-// look rotates f if it is too large, and says how long it takes to come half way to
-// its limit if it grows as it did.
+// pollFile rotates f if it has reached its limit. It returns the time in which f would use half of its remaining space
+// at its current growth rate.
 func (w *Watch) look(ctx context.Context, f *watched) time.Duration {
 	if ctx.Err() != nil {
 		return 0
@@ -131,8 +130,8 @@ func (w *Watch) look(ctx context.Context, f *watched) time.Duration {
 	return time.Duration(float64(f.limit.Size-size) / float64(grown) * float64(took) / 2)
 }
 
-// written is logs.Written by one system call. A task may have put links on the way: all
-// that comes of it is that Rotate finds another file there, or none.
+// written is like logs.Written, but uses a single system call. A task may have put symbolic links in the path. That is
+// harmless, because Rotate then just finds a different file or none.
 func written(path string) int64 {
 	var st unix.Stat_t
 	if unix.Lstat(path, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
@@ -141,7 +140,7 @@ func written(path string) int64 {
 	return min(st.Size, st.Blocks*512)
 }
 
-// rotate says once what keeps a file from being rotated.
+// rotate rotates f. Only the first failure for each file is logged.
 func (w *Watch) rotate(f *watched) {
 	dir, err := beneath.Open(f.root, f.dir)
 	if err == nil {

@@ -5,7 +5,7 @@ import (
 	"muster/offers/resource"
 )
 
-// Amounts of CPUs, and of memory in bytes.
+// Amounts holds a number of CPUs and an amount of memory in bytes.
 type Amounts struct {
 	CPUs float64 `json:"cpus"`
 	Mem  float64 `json:"mem_bytes"`
@@ -13,7 +13,7 @@ type Amounts struct {
 
 func (a *Amounts) add(cpus, mem float64) { a.CPUs, a.Mem = a.CPUs+cpus, a.Mem+mem }
 
-// split sums what a task was promised, and what it borrowed.
+// split sums the non-revocable and the revocable resources in rs.
 func split(rs []*mesos.Resource) (firm, revocable Amounts) {
 	for _, r := range rs {
 		to := &firm
@@ -30,7 +30,7 @@ func split(rs []*mesos.Resource) (firm, revocable Amounts) {
 	return firm, revocable
 }
 
-// revocable is a as resources that may be taken back.
+// revocable converts a to revocable resources.
 func (a Amounts) revocable() resource.Set {
 	var out []*mesos.Resource
 	add := func(name string, v float64) {

@@ -10,22 +10,22 @@ import (
 	"muster/telemetry/qos"
 )
 
-// Config is how an Oversubscriber works. The zero value is the default.
+// Config configures an Oversubscriber. Defaults are in brackets.
 type Config struct {
-	File      string           // keeps what tasks used, for the next daemon; must be set
-	Off       bool             // nothing is lent and nobody is watched; usage is remembered all the same
+	File      string           // file that persists usage history across restarts; required
+	Off       bool             // disable oversubscription and QoS; usage is still recorded
 	Estimator string           // one of estimate.Names [the first of them]
-	Estimate  estimate.Config  // its step, horizon, target and how long a task must be known
-	Margin    *float64         // share of the node's total that is never lent [.05]
-	MemShare  *float64         // of memory that is predicted to stay free, so much is lent [.5]
-	System    *float64         // CPUs that are taken to be kept busy by what is no task [as measured]
-	NoQoS     bool             // lend, but let revocable tasks do as they like
-	QoS       qos.Config       // how firm tasks are protected
-	Grow      time.Duration    // the pool grows at most so often, and by what was free all that time [15s]
-	Window    time.Duration    // of the watch over firm tasks while revocable ones run [100ms]
+	Estimate  estimate.Config  // the estimator's step, horizon, target and minimum task age
+	Margin    *float64         // fraction of the node's total that is never oversubscribed [.05]
+	MemShare  *float64         // fraction of the predicted unused memory to offer [.5]
+	System    *float64         // CPUs assumed to be used outside tasks [measured]
+	NoQoS     bool             // oversubscribe, but never throttle or evict revocable tasks
+	QoS       qos.Config       // protection of non-revocable tasks
+	Grow      time.Duration    // minimum time between increases of the revocable total [15s]
+	Window    time.Duration    // QoS sampling interval while revocable tasks run [100ms]
 	Now       func() time.Time // the wall clock; for tests
 
-	Slept func() time.Duration // how long the machine has ever been suspended; for tests
+	Slept func() time.Duration // total time that the machine has been suspended; for tests
 }
 
 func (c Config) withDefaults() Config {
@@ -34,7 +34,7 @@ func (c Config) withDefaults() Config {
 	c.Grow = cmp.Or(c.Grow, 15*time.Second)
 	c.Window = cmp.Or(c.Window, 100*time.Millisecond)
 	if c.Now == nil {
-		c.Now = func() time.Time { return time.Now().Round(0) } // without the monotonic reading, which Sub would compare
+		c.Now = func() time.Time { return time.Now().Round(0) } // strip the monotonic reading, which Sub would use
 	}
 	if c.Slept == nil {
 		c.Slept = slept
@@ -42,7 +42,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// slept is by how much the clock that counts it is ahead of the one that does not.
+// slept returns how long the machine has been suspended: CLOCK_BOOTTIME minus CLOCK_MONOTONIC.
 func slept() time.Duration {
 	var awake, all unix.Timespec
 	if unix.ClockGettime(unix.CLOCK_MONOTONIC, &awake) != nil || unix.ClockGettime(unix.CLOCK_BOOTTIME, &all) != nil {

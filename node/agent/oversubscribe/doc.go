@@ -1,19 +1,18 @@
-// Package oversubscribe offers as revocable what an agent's tasks are allocated and are
-// predicted not to use, and takes it back where tasks suffer for it.
+// Package oversubscribe offers resources that tasks have been allocated but are predicted not to use as revocable
+// resources. It reclaims them when non-revocable ("firm") tasks suffer.
 //
-// An Oversubscriber runs beside the agent in a goroutine of its own. Each second it samples
-// what tasks use, keeps that for the next daemon, has telemetry/estimate predict the peak of
-// those that are not revocable, and tells the agent how much to offer. While revocable tasks
-// run it closes a short window several times a second and carries out what telemetry/qos
-// decides: it limits, freezes or evicts them.
+// An Oversubscriber runs alongside the agent in its own goroutine. Every second it samples task usage, records it in a
+// persistent history, predicts the peak usage of non-revocable tasks with telemetry/estimate, and tells the agent how
+// much to offer. While revocable tasks run, it also measures contention several times per second and applies the
+// decisions of telemetry/qos, which throttle, freeze or evict those tasks.
 //
-// It reads the agent as any reader does, and tells it no more than the revocable total, whom to
-// evict and who is frozen. Outermost containers are what borrows, is watched and is held back:
-// the cgroups of nested ones lie in theirs, so that an executor counts with its tasks.
+// It reads the agent's published state like any other reader. It sends the agent only the revocable total, the
+// containers to evict and the containers that are frozen. It monitors and throttles top-level containers. Their cgroups
+// include those of nested containers, so an executor is counted together with its tasks.
 //
-// Blind is not idle: while counters or the machine cannot be read, nothing more is offered.
+// While container or machine usage cannot be read, no additional resources are offered.
 //
-// Without a daemon nobody watches, and revocable tasks stay as they are, frozen ones too: an
-// upgrade takes seconds. After a kill -9 nobody knows what was limited or frozen, so the first
-// window brings every revocable task to what it says, and an Oversubscriber that is off lets all go.
+// While the daemon is down, revocable tasks keep their limits and frozen ones stay frozen, because an upgrade takes
+// only seconds. After a kill -9 their state is unknown, so the first QoS window sets it explicitly for every revocable
+// task. An Oversubscriber that is turned off removes all limits.
 package oversubscribe

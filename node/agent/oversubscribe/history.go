@@ -9,8 +9,8 @@ import (
 	"muster/telemetry"
 )
 
-// setAside keeps a history that cannot be read, or not to its end, from being
-// written over: somebody may mend it, or a later version of this daemon wrote it.
+// setAside renames a history file that could not be read in full, so that it is not overwritten. An operator may repair
+// it, or a newer version of the daemon may have written it.
 func (o *Oversubscriber) setAside(err error) {
 	kept := o.cfg.File + ".unread"
 	if rerr := os.Rename(o.cfg.File, kept); rerr != nil {
@@ -19,13 +19,13 @@ func (o *Oversubscriber) setAside(err error) {
 	o.log.Warn("usage of an earlier time is not remembered, or not all; its file is set aside", "file", kept, "err", err)
 }
 
-// storable is what can be stored.
+// storable is state that can be saved in the history file.
 type storable interface {
 	encoding.BinaryMarshaler
 	encoding.BinaryUnmarshaler
 }
 
-// states are what the estimator learned, and what was lent, by name.
+// states returns the state that is saved with the history, by name: the estimator's data and the published report.
 func (o *Oversubscriber) states() map[string]storable {
 	all := map[string]storable{"node": o.memory, "lent": &o.published}
 	if s, ok := o.estimator.(storable); ok {
@@ -34,8 +34,8 @@ func (o *Oversubscriber) states() map[string]storable {
 	return all
 }
 
-// save writes down the history and what was learned from it. A slow disk does not keep Run
-// from watching: the next save is left out while one is under way.
+// save writes the history and the estimator's state in the background, so that a slow disk does not block Run. It does
+// nothing while the previous save is still running.
 func (o *Oversubscriber) save() {
 	if len(o.writing) < cap(o.writing) {
 		return
@@ -55,7 +55,7 @@ func (o *Oversubscriber) save() {
 	go func() { done <- o.history.Save(o.cfg.File, learned) }()
 }
 
-// awaitSave waits for a save that is under way.
+// awaitSave waits for the running save, if there is one.
 func (o *Oversubscriber) awaitSave() {
 	if o.writing == nil {
 		return
@@ -68,10 +68,10 @@ func (o *Oversubscriber) awaitSave() {
 	o.writing = nil
 }
 
-// clock tells the moment by a clock that nobody sets, so that no time is lost or made up.
-// Where the one on the wall is set by a step or more, it follows, and with it all that is
-// remembered. While the machine is suspended so are its tasks: what is known of them goes on
-// where they do, but what they had used keeps its time.
+// clock returns the current time based on the monotonic clock, so that no time is lost or counted twice. If the wall
+// clock jumps by a history step or more, clock follows it and shifts the recorded data by the same amount. Tasks do not
+// run while the machine is suspended, so the estimator's data resumes without a gap, but the usage history keeps its
+// timestamps.
 func (o *Oversubscriber) clock() time.Time {
 	at := o.anchor.Add(time.Since(o.began))
 	if by := o.cfg.Now().Sub(at).Truncate(telemetry.StepLen); by != 0 {
@@ -84,5 +84,5 @@ func (o *Oversubscriber) clock() time.Time {
 	return at
 }
 
-// History is what tasks used.
+// History returns the recorded usage of tasks.
 func (o *Oversubscriber) History() *telemetry.History { return o.history }

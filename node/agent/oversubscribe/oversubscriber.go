@@ -13,26 +13,25 @@ import (
 	"muster/telemetry/estimate"
 )
 
-// Gauge tells what containers use. Its methods are called by many goroutines.
+// Gauge reports the resource usage of containers. Its methods must be safe for concurrent use.
 type Gauge interface {
 	Usage(id string) (telemetry.Usage, bool)
 	Pulse(ids []string) (map[string]telemetry.Pulse, error)
 }
 
-// sampling is how often an Oversubscriber looks at what all tasks use.
+// sampleInterval is how often the usage of all tasks is sampled.
 const sampling = time.Second
 
-// machineAtRest is how often it looks at a machine without tasks.
+// idleSampleInterval is how often the machine's usage is sampled while there are no tasks.
 const machineAtRest = 5 * sampling
 
-// Oversubscriber remembers what the tasks of an agent use, lends what they are predicted
-// not to use, and takes it back where tasks suffer. One goroutine, that of Run,
-// owns it; readers have Report and the History.
+// Oversubscriber records the usage of an agent's tasks, offers their predicted unused resources as revocable, and
+// reclaims them when tasks suffer. The goroutine in Run owns its state. Other goroutines may call Report and History.
 type Oversubscriber struct {
 	cfg     Config
 	agent   *agent.Agent
 	gauge   Gauge
-	control isolate.Control // nil: tasks cannot be held back, only evicted
+	control isolate.Control // if nil, tasks can be evicted but not throttled or frozen
 	machine func() (telemetry.Machine, error)
 	log     *slog.Logger
 
@@ -41,32 +40,31 @@ type Oversubscriber struct {
 	published published
 
 	// Owned by Run.
-	began    time.Time     // for the clock that is never set
-	anchor   time.Time     // what the wall said then, as corrected since
-	slept    time.Duration // of the machine, as far as anchor has followed
-	sampled  time.Duration // since began: when the tasks were looked at last
-	measured time.Duration // and the machine
-	saved    time.Time     // step of the history that is on disk
-	writing  chan error    // gets how the latest save went; nil if there is none
+	began    time.Time     // monotonic reference point
+	anchor   time.Time     // wall-clock time at began, adjusted for later clock jumps
+	slept    time.Duration // machine's suspend time when anchor was last adjusted
+	sampled  time.Duration // time of the last task sample, relative to began
+	measured time.Duration // time of the last machine sample, relative to began
+	saved    time.Time     // history step of the last save
+	writing  chan error    // receives the result of the latest save; nil if there is none
 	before   map[string]reading
 	now      Sample
 	pool     pool
 	memory   *estimate.Node
-	peak     estimate.Amounts // predicted at the end of the latest step
+	peak     estimate.Amounts // peak predicted at the end of the latest step
 	score    estimate.Score
-	missed   bool // a prediction fell short in that step
+	missed   bool // usage exceeded a prediction in the latest step
 	protect  protection
 	warned   map[string]bool
 }
 
-// reading is what a container's counter was.
+// reading is one sample of a container's cumulative CPU time.
 type reading struct {
 	at  time.Time
 	cpu time.Duration
 }
 
-// New returns one that carries on with what an earlier one remembered once
-// it runs. control may be nil; log may be nil.
+// New returns an Oversubscriber that resumes from the saved history when Run is called. control and log may be nil.
 func New(cfg Config, a *agent.Agent, gauge Gauge, control isolate.Control, machine func() (telemetry.Machine, error), log *slog.Logger) (*Oversubscriber, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -86,8 +84,8 @@ func New(cfg Config, a *agent.Agent, gauge Gauge, control isolate.Control, machi
 	return o, nil
 }
 
-// Run works until ctx ends. It begins when the agent knows the tasks of an earlier one:
-// those that it does not know are forgotten.
+// Run samples usage and protects tasks until ctx is canceled. It first waits for the agent's recovery, because it
+// deletes the history of tasks that the agent does not know.
 func (o *Oversubscriber) Run(ctx context.Context) error {
 	if o.agent.AwaitRecovery(ctx) != nil {
 		return nil
@@ -106,7 +104,7 @@ func (o *Oversubscriber) Run(ctx context.Context) error {
 	o.peak = o.predict()
 	o.began, o.anchor, o.slept = time.Now(), o.cfg.Now(), o.cfg.Slept()
 	if end := o.history.End(); end.After(o.anchor) {
-		o.anchor = end // the clock was ahead when it was written: it moves back with the first sample
+		o.anchor = end // the clock was ahead at the last save; the first sample corrects this
 	}
 	o.sample()
 	timer := time.NewTimer(o.cfg.Window)
@@ -124,7 +122,7 @@ func (o *Oversubscriber) Run(ctx context.Context) error {
 	}
 }
 
-// turn does what is due and returns when to come back.
+// tick does the work that is due and returns the delay until the next call.
 func (o *Oversubscriber) turn() time.Duration {
 	if time.Since(o.began)-o.sampled >= sampling {
 		o.sample()
@@ -136,10 +134,10 @@ func (o *Oversubscriber) turn() time.Duration {
 		return sampling
 	}
 	o.protectFirm()
-	return max(o.cfg.Window, min(9*o.protect.readTime, sampling/2)) // the controller forgets what is older than a second
+	return max(o.cfg.Window, min(9*o.protect.readTime, sampling/2)) // the controller discards data older than a second
 }
 
-// warn says something once, until it is taken back.
+// warn logs a warning once, until its key is deleted from o.warned.
 func (o *Oversubscriber) warn(what, message string, args ...any) {
 	if !o.warned[what] {
 		o.log.Warn(message, args...)

@@ -11,8 +11,7 @@ import (
 	"muster/telemetry/estimate"
 )
 
-// observe remembers what is used, and predicts whenever a step has ended: from its means,
-// not from one moment.
+// observe records usage samples. At the end of each step it makes a new prediction from the step's averages.
 func (o *Oversubscriber) observe(at time.Time, samples []estimate.Sample) {
 	if o.memory.Close(at) {
 		short := o.score.Short
@@ -23,7 +22,7 @@ func (o *Oversubscriber) observe(at time.Time, samples []estimate.Sample) {
 	o.memory.Observe(at, samples)
 }
 
-// predict also lets an estimator that learns hear of the other nodes', and these of it.
+// predict returns the predicted peak usage. A learning estimator also exchanges its margin offsets with other nodes.
 func (o *Oversubscriber) predict() estimate.Amounts {
 	learned, ok := o.estimator.(*estimate.Learned)
 	if !ok {
@@ -37,14 +36,14 @@ func (o *Oversubscriber) predict() estimate.Amounts {
 	return peak
 }
 
-// predicted is the peak by now: a task that came since the prediction counts with what it
-// was allocated; what is used is the least that will be.
+// predicted returns the current peak estimate for k. Tasks that started after the last prediction count with their full
+// allocation. The result is at least the current usage, and at most limit.
 func (o *Oversubscriber) predicted(k estimate.Kind, limit, used float64) float64 {
 	return max(min(o.peak[k]+o.memory.New(k), limit), min(used, limit))
 }
 
-// sampleOf is what the estimator sees of a task: what it was promised, and what
-// it uses of that.
+// sampleOf returns the estimator's input for a task: its non-revocable allocation and its usage of it. some is false if
+// the task has no such allocation.
 func sampleOf(id string, use telemetry.Use, measured bool, firm, revocable Amounts) (s estimate.Sample, some bool) {
 	s = estimate.Sample{Task: id, Used: estimate.Amounts{use.CPUs, use.Mem}, Limit: estimate.Amounts{firm.CPUs, firm.Mem}}
 	for k, lent := range [estimate.Kinds]float64{revocable.CPUs, revocable.Mem} {

@@ -10,16 +10,16 @@ import (
 	"muster/telemetry/qos"
 )
 
-// protection is what an Oversubscriber knows of the firm tasks' wellbeing.
+// protection is the QoS state with which an Oversubscriber protects non-revocable tasks.
 type protection struct {
 	on         bool
 	controller *qos.Controller
 	withhold   bool
 	last       qos.Decision
-	readTime   time.Duration // to read these
+	readTime   time.Duration // how long the last read of pulses took
 	pulses     map[string]telemetry.Pulse
 	machine    telemetry.Machine
-	done       map[string]qos.Target // what was carried out, by container
+	done       map[string]qos.Target // targets that have been applied, by container ID
 	violations Violations
 	violated   bool
 }
@@ -30,7 +30,7 @@ func newProtection(c Config) protection {
 
 func (w *protection) level() string { return w.last.Level.String() }
 
-// quota is what revocable tasks may keep busy; nil is no limit.
+// quota returns the CPU limit for all revocable tasks together, or nil if there is none.
 func (w *protection) quota() *float64 {
 	if math.IsInf(w.last.Quota, 1) {
 		return nil
@@ -39,13 +39,13 @@ func (w *protection) quota() *float64 {
 	return &q
 }
 
-// protecting tells whether windows must be looked at: while revocable tasks run,
-// and until all that was done to them is undone.
+// protecting reports whether QoS windows must be evaluated. This is the case while revocable tasks run, and until all
+// corrections have been undone.
 func (o *Oversubscriber) protecting() bool {
 	return o.protect.on && (o.now.RevocableAllocated != Amounts{} || o.protect.last.Level != qos.Calm || o.protect.withhold)
 }
 
-// protectFirm closes a window and does what the controller decides.
+// protectFirm evaluates one QoS window and applies the controller's decision.
 func (o *Oversubscriber) protectFirm() {
 	tasks := o.agent.State().Units()
 	var ids []string
@@ -85,7 +85,8 @@ func (o *Oversubscriber) protectFirm() {
 	o.withhold(d.Withhold)
 }
 
-// withhold has nothing lent beyond what is borrowed, or more again: at once, not at the next sample.
+// withhold caps the revocable total at the amount already allocated, or lifts the cap. The change takes effect
+// immediately instead of at the next sample.
 func (o *Oversubscriber) withhold(yes bool) {
 	if yes == o.protect.withhold {
 		return
@@ -96,7 +97,8 @@ func (o *Oversubscriber) withhold(yes bool) {
 	o.now.Revocable = m.Revocable
 }
 
-// window compares two readings. It is none without two of them.
+// window computes the controller's input from the previous and the current reading. It returns false if there is no
+// previous reading.
 func (o *Oversubscriber) window(tasks []*state.Task, pulses map[string]telemetry.Pulse, machine telemetry.Machine) (qos.Look, bool) {
 	w := &o.protect
 	seen := qos.Look{At: time.Since(o.began), Window: machine.At.Sub(w.machine.At), Capacity: float64(machine.CPUs),
@@ -111,7 +113,7 @@ func (o *Oversubscriber) window(tasks []*state.Task, pulses map[string]telemetry
 		}
 		cpus, waited, ok := useBetween(w.pulses, pulses, t.ContainerID)
 		if _, revocable := split(t.Task.GetResources()); !ok && t.Revocable {
-			cpus = revocable.CPUs // it has just come: of many short tasks nothing else would be known
+			cpus = revocable.CPUs // assume that a new task uses its allocation; short tasks would otherwise be missed
 		}
 		used += cpus
 		switch {
@@ -130,8 +132,8 @@ func (o *Oversubscriber) window(tasks []*state.Task, pulses map[string]telemetry
 	return seen, true
 }
 
-// useBetween is how many CPUs a container kept busy between two pulses, and how many
-// of its threads waited for others meanwhile.
+// useBetween returns a container's average CPU usage between two readings, and the average number of its threads that
+// were waiting for a CPU.
 func useBetween(before, after map[string]telemetry.Pulse, id string) (cpus, waited float64, ok bool) {
 	was, known := before[id]
 	now, there := after[id]
@@ -148,11 +150,11 @@ func (o *Oversubscriber) revocable(t *state.Task, cpus float64) qos.Revocable {
 	if !known {
 		use.Mem = firm.Mem + revocable.Mem
 	}
-	others := uint64(max(0, use.Mem-firm.Mem)) // what it was promised is its own
+	others := uint64(max(0, use.Mem-firm.Mem)) // only memory above the non-revocable allocation counts
 	return qos.Revocable{ID: t.ContainerID, Order: t.Order, Request: revocable.CPUs, CPUs: cpus, Mem: others, MemOnly: !t.Revocable && revocable.Mem > 0 && firm.Mem == 0}
 }
 
-// note counts violations: windows, and how often they began.
+// recordDecision stores d and updates the violation counters.
 func (w *protection) note(d qos.Decision) {
 	w.last = d
 	w.violations.Windows++

@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// published is where readers see what an Oversubscriber does; the lock is held for memory only.
+// published holds the data that Report returns. Its lock is never held during I/O.
 type published struct {
 	mu          sync.Mutex
 	now         Sample
 	past        []Sample
-	day         []Sample // before it
+	day         []Sample // samples older than past, at a lower resolution
 	corrections []Correction
-	counts      map[string]uint64 // of corrections by action
+	counts      map[string]uint64 // number of corrections by action
 	violations  Violations
 }
 
@@ -29,7 +29,7 @@ const (
 	correctionKept = 200
 )
 
-// note is a new sample.
+// addSample publishes a new sample and adds it to the history at the appropriate resolution.
 func (b *published) note(m Sample, v Violations) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -64,13 +64,13 @@ func (b *published) correct(c Correction) {
 	b.corrections = slices.Delete(b.corrections, 0, max(0, len(b.corrections)-correctionKept))
 }
 
-// savedReport is what of it outlives its daemon, in JSON and compressed; its counters begin anew.
+// savedReport is the part of the report that survives a restart, stored as compressed JSON. Counters restart at zero.
 type savedReport struct {
 	Past, Day   []Sample
 	Corrections []Correction
 }
 
-// MarshalBinary is for the next daemon.
+// MarshalBinary encodes the samples and corrections for the next daemon.
 func (b *published) MarshalBinary() ([]byte, error) {
 	b.mu.Lock()
 	s := savedReport{slices.Clone(b.past), slices.Clone(b.day), slices.Clone(b.corrections)}
@@ -81,7 +81,7 @@ func (b *published) MarshalBinary() ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// UnmarshalBinary takes up what an earlier daemon has left.
+// UnmarshalBinary restores the samples and corrections that a previous daemon saved.
 func (b *published) UnmarshalBinary(text []byte) error {
 	var s savedReport
 	z, err := gzip.NewReader(bytes.NewReader(text))
@@ -97,7 +97,7 @@ func (b *published) UnmarshalBinary(text []byte) error {
 	return nil
 }
 
-// Report returns what is lent now and lately. It costs the Oversubscriber nothing.
+// Report returns the current and recent state of oversubscription. It does not involve the goroutine in Run.
 func (o *Oversubscriber) Report() Report {
 	b := &o.published
 	b.mu.Lock()

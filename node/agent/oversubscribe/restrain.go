@@ -13,8 +13,8 @@ import (
 	"muster/telemetry/qos"
 )
 
-// unrestrainAll lets revocable tasks go that an earlier daemon held back: nobody
-// watches now.
+// unrestrainAll thaws all revocable tasks and removes their CPU limits. It undoes the corrections of a previous daemon
+// when QoS is now off.
 func (o *Oversubscriber) unrestrainAll() {
 	var d qos.Decision
 	for _, t := range o.agent.State().Units() {
@@ -25,9 +25,9 @@ func (o *Oversubscriber) unrestrainAll() {
 	o.restrainAll(d)
 }
 
-// restrainAll brings every revocable task to what it may do, several at a time: one whose processes
-// wait for a disk stops late. Where that fails nobody knows what has become of it, and all is
-// done anew in the next window: it may stand still by then.
+// restrainAll applies the decision's target to every revocable task. It handles several tasks concurrently, because
+// freezing a task that is blocked on disk I/O is slow. After a failure the task's state is unknown, since the freeze
+// may still complete, so its whole target is applied again in the next window.
 func (o *Oversubscriber) restrainAll(d qos.Decision) {
 	failed := make([]error, len(d.Targets))
 	var all errgroup.Group
@@ -44,7 +44,7 @@ func (o *Oversubscriber) restrainAll(d qos.Decision) {
 			all.Go(func() error { failed[i] = o.restrain(was, t); return nil })
 		}
 	}
-	_ = all.Wait() // failed has the errors
+	_ = all.Wait() // the errors are collected in failed
 	if errors.Join(failed...) == nil {
 		delete(o.warned, "control")
 	}
@@ -58,13 +58,13 @@ func (o *Oversubscriber) restrainAll(d qos.Decision) {
 	}
 	for id := range o.protect.done {
 		if _, there := done[id]; !there && !slices.ContainsFunc(d.Targets, func(t qos.Target) bool { return t.ID == id }) {
-			o.agent.Frozen().Set(id, false) // it has gone
+			o.agent.Frozen().Set(id, false) // the container is gone
 		}
 	}
 	o.protect.done = done
 }
 
-// restrain changes what one task may do.
+// restrain changes one task's CPU limit and frozen state from was to to.
 func (o *Oversubscriber) restrain(was, to qos.Target) error {
 	var errs []error
 	if was.CPUs != to.CPUs {
@@ -105,7 +105,7 @@ func reasonFor(d qos.Decision, id string) string {
 	return "others need what it borrowed"
 }
 
-// logCorrection tells of an action.
+// logCorrection logs a QoS action and adds it to the report.
 func (o *Oversubscriber) logCorrection(a qos.Action, tasks []*state.Task) {
 	c := Correction{At: o.cfg.Now(), Action: string(a.Kind), CPUs: a.CPUs, Reason: a.Reason}
 	for _, t := range tasks {

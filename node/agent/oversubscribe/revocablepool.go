@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// offer tells the agent how much to lend.
+// offer computes the revocable total and passes it to the agent if it has changed.
 func (o *Oversubscriber) offer(m *Sample) {
 	free := m.free(o.cfg)
 	if o.protect.withhold {
@@ -18,40 +18,40 @@ func (o *Oversubscriber) offer(m *Sample) {
 	}
 }
 
-// free is what could be lent: of what is allocated to firm tasks, what they are predicted not to use, less a margin, and never
-// more CPUs than the machine has beside that peak, what is not allocated yet and what is no task. Memory is lent with caution: of what is predicted
-// to stay free only a share, and never so much that all that revocable tasks may
-// take would bring the machine to where they are evicted.
+// free returns the resources that could be oversubscribed: the part of the firm tasks' allocation that they are
+// predicted not to use, minus a margin. CPUs are capped at the machine's CPUs minus the predicted peak, the unallocated
+// CPUs and the usage outside tasks. Only a fraction of the predicted unused memory is offered, and never so much that
+// revocable tasks using all of it would reach the eviction threshold.
 func (m *Sample) free(c Config) Amounts {
 	if m.Machine.CPUs == 0 {
-		return Amounts{} // nothing is known of it yet
+		return Amounts{} // the machine has not been measured yet
 	}
 	margin := Amounts{*c.Margin * m.Total.CPUs, *c.Margin * m.Total.Mem}
 	f := Amounts{CPUs: m.Allocated.CPUs - m.Predicted.CPUs, Mem: *c.MemShare * (m.Allocated.Mem - m.Predicted.Mem)}
-	// What is not allocated yet is offered for good, and what is no task needs its part.
+	// Unallocated CPUs are offered as regular resources, and processes outside tasks also need CPU time.
 	unallocated := max(0, m.Total.CPUs-m.Allocated.CPUs)
-	// Who offers nothing, as its role lets it run no tasks any more, has nothing to lend.
+	// Cap at the total, so that a node whose role no longer runs tasks offers no revocable resources either.
 	f.CPUs = min(f.CPUs, m.Total.CPUs, m.Machine.CPUs-m.System-m.Predicted.CPUs-unallocated)
 	f.Mem = min(f.Mem, m.Total.Mem, c.memoryHigh()*m.Machine.Mem-(m.MachineMemUsed-m.RevocableUsed.Mem))
 	return Amounts{CPUs: max(0, f.CPUs-margin.CPUs), Mem: max(0, f.Mem-margin.Mem)}
 }
 
-// pool is the pool as it was told. It shrinks at once and grows slowly: by what
-// was free at all times since it was told last.
+// pool is the revocable total that was last announced. It shrinks immediately. It grows only once per Config.Grow, to
+// the minimum that was free during that period.
 type pool struct {
 	announced Amounts
-	leastFree Amounts // the least that was free since
+	leastFree Amounts // minimum free amounts in the current period
 	since     time.Duration
 	begun     bool
 }
 
-// minChange is the share by which a pool must change to be told again.
+// minChange is the minimum relative change of the pool that is announced.
 const minChange = .05
 
 func (p *pool) next(now, grow time.Duration, free Amounts) (Amounts, bool) {
 	free = Amounts{CPUs: math.Floor(free.CPUs*100) / 100, Mem: math.Floor(free.Mem/(1<<20)) * (1 << 20)}
 	if free.CPUs < .1 {
-		free.CPUs = 0 // crumbs
+		free.CPUs = 0 // too little to offer
 	}
 	if free.Mem < 32<<20 {
 		free.Mem = 0

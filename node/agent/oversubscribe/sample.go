@@ -8,7 +8,7 @@ import (
 	"muster/telemetry/estimate"
 )
 
-// sample looks at what all tasks use, remembers it, and lends accordingly.
+// sample measures and records the usage of all tasks, and updates the revocable total.
 func (o *Oversubscriber) sample() {
 	o.sampled = time.Since(o.began)
 	at := o.clock()
@@ -28,7 +28,7 @@ func (o *Oversubscriber) sample() {
 			o.history.Observe(at, t.ContainerID, use)
 		}
 		if use.Nested {
-			continue // its pod has counted
+			continue // already counted as part of its pod
 		}
 		firm, revocable := split(t.Task.GetResources())
 		m.count(use, firm, revocable)
@@ -65,7 +65,8 @@ func (o *Oversubscriber) sample() {
 	o.published.note(m, violations)
 }
 
-// count adds a task. What it uses of a kind that it borrowed is revocable.
+// count adds a task's allocation and usage to m. If the task has a revocable allocation of a resource, all its usage of
+// that resource counts as revocable.
 func (m *Sample) count(use telemetry.Use, firm, revocable Amounts) {
 	m.Allocated.add(firm.CPUs, firm.Mem)
 	m.RevocableAllocated.add(revocable.CPUs, revocable.Mem)
@@ -81,10 +82,10 @@ func (m *Sample) count(use telemetry.Use, firm, revocable Amounts) {
 	}
 }
 
-// readEvery is how often each task is read at the very least; an older reading tells nothing.
+// maxReadingAge is the longest interval at which a task is measured. Older readings are ignored.
 const readEvery = time.Minute
 
-// use is what a task uses now, and was allocated.
+// use returns a task's current usage and allocation, and whether the usage was measured.
 func (o *Oversubscriber) use(t *state.Task, before map[string]reading) (use telemetry.Use, measured bool) {
 	use = telemetry.Use{Framework: t.Framework.GetId().GetValue(), Task: t.Task.GetTaskId().GetValue(), Revocable: t.Revocable, Nested: t.Nested()}
 	firm, revocable := split(t.Task.GetResources())
@@ -100,7 +101,7 @@ func (o *Oversubscriber) use(t *state.Task, before map[string]reading) (use tele
 	switch d := now.at.Sub(was.at); {
 	case known && d > 0:
 		use.CPUs = max(0, (now.cpu-was.cpu).Seconds()/d.Seconds())
-	case known: // not read anew
+	case known: // no new reading since the last sample
 		before[t.ContainerID] = was
 		last, _ := o.history.Latest(t.ContainerID)
 		use.CPUs = last.CPUs
@@ -111,7 +112,7 @@ func (o *Oversubscriber) use(t *state.Task, before map[string]reading) (use tele
 	return use, true
 }
 
-// measureMachine finds what is used by nobody's task.
+// measureMachine reads the machine's capacity and usage, and estimates the CPU usage outside tasks.
 func (o *Oversubscriber) measureMachine(m *Sample) {
 	now, err := o.machine()
 	if err != nil {
@@ -133,7 +134,7 @@ func (o *Oversubscriber) measureMachine(m *Sample) {
 	}
 }
 
-// keepMachine takes the machine to be as it was.
+// keepMachine copies the machine's measurements from the previous sample.
 func (m *Sample) keepMachine(was Sample) {
 	m.machine, m.Machine, m.MachineMemUsed, m.System = was.machine, was.Machine, was.MachineMemUsed, was.System
 }

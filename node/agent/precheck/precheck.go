@@ -28,7 +28,7 @@ func Task(t *mesos.TaskInfo) error {
 		}
 	}
 	container, err := image.Precheck(container)
-	if err != nil { // nothing has failed to start yet
+	if err != nil { // strip the "failed to start" prefix, because no start was attempted
 		return errors.New(strings.TrimPrefix(err.Error(), isolate.ErrStart.Error()+": "))
 	}
 	if err := network.Precheck(container); err != nil {

@@ -1,6 +1,6 @@
-// Package sandbox lays out, makes and removes the directories that containers work in.
+// Package sandbox lays out, creates and deletes the working directories of containers.
 //
-// What runs in a sandbox can change all that is below it, also while it is made anew or removed, so
-// no link is followed there: everything is reached through an os.Root. A sandbox at or below which
-// something is mounted is never removed.
+// A container can modify anything in its sandbox, even while the sandbox is being set up again or deleted. All access
+// therefore goes through an os.Root, so that symbolic links cannot lead outside. A sandbox that contains a mount point
+// is never deleted.
 package sandbox

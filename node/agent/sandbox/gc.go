@@ -22,19 +22,19 @@ import (
 	"muster/node/agent/volume"
 )
 
-// Collection says when the sandboxes of what has ended are removed: once as old as
-// Delay × max(0, 1 - Headroom - share of the disk in use).
+// Collection configures the garbage collection of sandboxes. The sandbox of a terminated container is deleted when its
+// age reaches Delay × max(0, 1 - Headroom - fraction of the disk in use).
 // Mesos: src/slave/gc.cpp, and src/slave/slave.cpp, Slave::age.
 type Collection struct {
-	Delay    time.Duration // that they are kept on an empty disk [1 week]
-	Headroom *float64      // share of the disk that is to be free [.1]
-	Interval time.Duration // between looks [1m]
+	Delay    time.Duration // base retention time [1 week]
+	Headroom *float64      // fraction of the disk to keep free [.1]
+	Interval time.Duration // time between collections [1m]
 
 	Now   func() time.Time                  // for tests [time.Now]
-	Usage func(dir string) (float64, error) // share of dir's disk that is in use; for tests [limitation.DiskUsage]
+	Usage func(dir string) (float64, error) // fraction of dir's disk that is in use; for tests [limitation.DiskUsage]
 }
 
-// WithDefaults fills in what is not said.
+// WithDefaults returns c with defaults for its unset fields.
 func (c Collection) WithDefaults() Collection {
 	c.Delay = cmp.Or(c.Delay, 7*24*time.Hour)
 	c.Interval = cmp.Or(c.Interval, time.Minute)
@@ -48,7 +48,7 @@ func (c Collection) WithDefaults() Collection {
 	return c
 }
 
-// Age is how old sandboxes below dir become, with the disk as full as it is.
+// Age returns the maximum age of sandboxes under dir at the current disk usage.
 func (c Collection) Age(dir string) (time.Duration, error) {
 	usage, err := c.Usage(dir)
 	if err != nil {
@@ -57,27 +57,26 @@ func (c Collection) Age(dir string) (time.Duration, error) {
 	return time.Duration(float64(c.Delay) * max(0, 1-*c.Headroom-usage)), nil
 }
 
-// Collected tells what became of sandboxes.
+// Collected counts the outcomes of sandbox garbage collection.
 type Collected struct {
 	Removed, Failed uint64
-	Pending         uint64 // of what has ended, but not yet to be removed
+	Pending         uint64 // unused sandboxes that are not old enough to delete
 }
 
-// layouts are where sandboxes lie below the work directory, of all IDs that the agent
-// ever had. Mesos: src/slave/paths.cpp.
+// layouts are the path patterns of sandboxes under the work directory. They match every ID that the agent has had.
+// Mesos: src/slave/paths.cpp.
 var layouts = [][]string{
 	{"slaves", "*", "frameworks", "*", "executors", "*", "runs", "*"},
 	{"containers", "*"},
 }
 
-// Old is one that was found on disk.
+// Old is a sandbox that was found on disk.
 type Old struct {
 	Path  string // relative to the work directory
 	Since time.Time
 }
 
-// Outermost is the outermost sandbox of dir, relative to the work directory; "" if it
-// is in none.
+// Outermost returns the top-level sandbox that contains dir, relative to the work directory, or "" if there is none.
 func (s *Sandboxes) Outermost(dir string) string {
 	rel, err := filepath.Rel(s.work, dir)
 	if err != nil {
@@ -92,7 +91,7 @@ func (s *Sandboxes) Outermost(dir string) string {
 	return ""
 }
 
-// Find finds all sandboxes that are on disk. It goes through no link.
+// Find returns all top-level sandboxes on disk. It does not follow symbolic links.
 func (s *Sandboxes) Find() ([]Old, error) {
 	root, err := os.OpenRoot(s.work)
 	if err != nil {
@@ -112,7 +111,7 @@ func (s *Sandboxes) Find() ([]Old, error) {
 	return found, bad
 }
 
-// descend calls visit with the directories at dir/rest.
+// descend calls visit for each directory under dir that matches the pattern rest.
 func descend(root *os.Root, dir string, rest []string, visit func(string, fs.FileInfo)) error {
 	info, err := root.Lstat(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -137,8 +136,8 @@ func descend(root *os.Root, dir string, rest []string, visit func(string, fs.Fil
 	return err
 }
 
-// Collect removes those of found that are old enough by now and not in use. age is asked before each: the disk may fill,
-// or somebody need the room, meanwhile.
+// Collect deletes the sandboxes in found that are old enough and not in use. It calls age for each sandbox, because the
+// maximum age can drop during the run if the disk fills up or space is needed.
 func (s *Sandboxes) Collect(ctx context.Context, found []Old, inUse func(path string) bool, now time.Time, age func() (time.Duration, error), log *slog.Logger) (c Collected, err error) {
 	root, err := os.OpenRoot(s.work)
 	if err != nil {
@@ -182,7 +181,7 @@ func (s *Sandboxes) remove(root *os.Root, inside string) error {
 	return s.removeEmpty(root, path.Dir(inside))
 }
 
-// unmounted finds out that nothing is mounted at or below dir.
+// checkUnmounted returns an error if a file system is mounted at or below dir.
 func unmounted(dir string) error {
 	mounts, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
@@ -196,8 +195,8 @@ func unmounted(dir string) error {
 	return nil
 }
 
-// removeEmpty removes a directory of runs in which only a stale "latest" is left, and
-// what is empty above it. The lock keeps a sandbox from being made in it meanwhile.
+// removeEmpty deletes a runs directory that holds only a dangling "latest" link, and its empty ancestors. It holds the
+// layout lock so that no sandbox is created in them concurrently.
 func (s *Sandboxes) removeEmpty(root *os.Root, runs string) error {
 	s.layout.Lock()
 	defer s.layout.Unlock()
@@ -221,9 +220,8 @@ func (s *Sandboxes) removeEmpty(root *os.Root, runs string) error {
 	return nil
 }
 
-// date begins the age of a sandbox. A task cannot set back what it
-// is reckoned from, the time of its directory's last change; nothing else is written down, so that it survives
-// restarts, and finds what a daemon left that was killed.
+// touch resets a sandbox's age, which is measured from its directory's ctime. A task cannot set the ctime back. Using
+// it needs no other record, so the age survives restarts and also covers sandboxes left by a killed daemon.
 func (s *Sandboxes) date(inside string) error {
 	err := unix.UtimesNanoAt(unix.AT_FDCWD, filepath.Join(s.work, inside), nil, unix.AT_SYMLINK_NOFOLLOW)
 	if errors.Is(err, fs.ErrNotExist) {

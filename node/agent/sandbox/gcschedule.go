@@ -9,40 +9,40 @@ import (
 	"muster/node/agent/loop"
 )
 
-// Collector removes old sandboxes. It belongs to its loop's goroutine.
+// Collector garbage-collects old sandboxes. Unless noted otherwise, only the event loop may use it.
 type Collector struct {
 	loop      *loop.Loop
 	sandboxes *Sandboxes
 	rules     Collection
-	inUse     func() []string // directories of what has not ended, or whose end was not acknowledged
+	inUse     func() []string // returns the sandboxes of live or unacknowledged containers
 	log       *slog.Logger
 
 	dating   *loop.Pool
-	retiring map[string]bool // sandboxes that are about to be dated
-	swept    []func()        // wait for old sandboxes to be removed; nil: nobody is at it
-	needRoom atomic.Int32    // who waits for room on the disk
+	retiring map[string]bool // sandboxes whose age is about to be reset
+	swept    []func()        // callbacks of the running sweep; nil if none is running
+	needRoom atomic.Int32    // number of MakeRoom calls in progress
 
 	removed, failed, pending atomic.Uint64
 }
 
-// NewCollector returns one that is at it when Schedule or Sweep is called.
+// NewCollector returns a Collector that is idle until Schedule or Sweep is called.
 func NewCollector(l *loop.Loop, s *Sandboxes, rules Collection, inUse func() []string, log *slog.Logger) *Collector {
 	return &Collector{loop: l, sandboxes: s, rules: rules, inUse: inUse, log: log, dating: l.NewPool(8, 5*time.Second, nil), retiring: make(map[string]bool)}
 }
 
-// Collected tells what became of sandboxes since the agent started. Anybody may ask.
+// Collected returns the collection counters since the agent started. It is safe for concurrent use.
 func (c *Collector) Collected() Collected {
 	return Collected{Removed: c.removed.Load(), Failed: c.failed.Load(), Pending: c.pending.Load()}
 }
 
-// Schedule has old sandboxes removed every interval.
+// Schedule starts sweeping periodically.
 func (c *Collector) Schedule() {
 	c.loop.After(c.rules.Interval, func() { c.Sweep(c.Schedule) })
 }
 
-// Sweep removes old sandboxes, and calls done then; who asks while it is at it waits for the
-// same. What is in use is asked for before the scan, so that what ends meanwhile is left for
-// the next time, and after it, so that no new sandbox is taken for an old one.
+// Sweep deletes old sandboxes and then calls done. A call during a sweep joins that sweep. Sandboxes that are in use
+// before or after the scan are kept. This protects both those whose container exits during the scan and those that are
+// created during it.
 func (c *Collector) Sweep(done func()) {
 	c.swept = append(c.swept, done)
 	if len(c.swept) > 1 {
@@ -70,7 +70,7 @@ func (c *Collector) Sweep(done func()) {
 	})
 }
 
-// remove runs as a job.
+// remove deletes the expired sandboxes in found and updates the counters. It runs in a job.
 func (c *Collector) remove(found []Old, inUse func(path string) bool) {
 	ctx := c.loop.Context()
 	all, err := c.sandboxes.Collect(ctx, found, inUse, c.rules.Now(), c.age, c.log)
@@ -84,7 +84,7 @@ func (c *Collector) remove(found []Old, inUse func(path string) bool) {
 	}
 }
 
-// age is how old they become: no age at all while somebody needs the room.
+// maxAge returns the age at which sandboxes are deleted. It is zero while MakeRoom is running.
 func (c *Collector) age() (time.Duration, error) {
 	if c.needRoom.Load() > 0 {
 		return 0, nil
@@ -92,7 +92,7 @@ func (c *Collector) age() (time.Duration, error) {
 	return c.rules.Age(c.sandboxes.work)
 }
 
-// MakeRoom removes sandboxes of any age that are not in use. It is called by a job.
+// MakeRoom deletes all unused sandboxes, regardless of age. It blocks, so it must be called from a job.
 func (c *Collector) MakeRoom(ctx context.Context) {
 	c.needRoom.Add(1)
 	defer c.needRoom.Add(-1)
@@ -117,7 +117,7 @@ func (c *Collector) used() map[string]bool {
 	return used
 }
 
-// Retire begins the age of the sandbox in which dir lies: its owner was let go of.
+// Retire starts the retention period of the sandbox that contains dir. It is called when the owner is removed.
 func (c *Collector) Retire(dir string) {
 	inside := c.sandboxes.Outermost(dir)
 	if inside == "" {

@@ -14,22 +14,22 @@ import (
 	"muster/node/agent/limitation"
 )
 
-// Sandboxes are those below an agent's work directory. Its methods are called by many goroutines.
+// Sandboxes manages the sandboxes under an agent's work directory. It is safe for concurrent use.
 type Sandboxes struct {
 	work   string
-	lookup func(user string) (uid, gid int, err error) // nil: they belong to the daemon's user
+	lookup func(user string) (uid, gid int, err error) // if nil, sandboxes belong to the daemon's user
 	disk   limitation.DiskRules
 	log    *slog.Logger
-	layout sync.Mutex // of the directories above sandboxes
+	layout sync.Mutex // guards the parent directories of sandboxes
 }
 
-// New returns the sandboxes below work, which become their tasks' users' if lookup is not nil.
+// New returns a manager for the sandboxes under work. If lookup is not nil, each sandbox is owned by its task's user.
 func New(work string, lookup func(user string) (uid, gid int, err error), disk limitation.DiskRules, log *slog.Logger) *Sandboxes {
 	return &Sandboxes{work: work, lookup: lookup, disk: disk, log: log}
 }
 
-// Make makes the sandbox of a container, and the directories that a nested one shares with its parent; done again it
-// changes nothing. user "" leaves it to the driver to whom it belongs.
+// Make creates a container's sandbox, and the directories that a nested container shares with its parent. It is
+// idempotent. If user is "", the driver sets the owner.
 func (s *Sandboxes) Make(spec isolate.Spec, user string) error {
 	if spec.Parent != "" {
 		return s.makeNested(spec, user)
@@ -38,28 +38,28 @@ func (s *Sandboxes) Make(spec isolate.Spec, user string) error {
 	return s.makeOutermost(spec.Sandbox, user, disk)
 }
 
-// Bound has the file system refuse what is more than so many bytes in a directory, where it can; 0 is not said.
+// Bound sets a quota of the given size on dir if the file system supports it. 0 means no limit.
 func (s *Sandboxes) Bound(dir string, bytes int64) {
 	if err := s.disk.Bound(dir, bytes); err != nil {
 		s.log.Warn("disk is not bounded by the file system", "directory", dir, "err", err)
 	}
 }
 
-// OfExecutor is where the sandbox of an executor's container lies, laid out as Mesos lays it out,
-// because tools walk it. Mesos: src/slave/paths.cpp.
+// OfExecutor returns the sandbox path of an executor's container. It uses Mesos's layout, because tools depend on it.
+// Mesos: src/slave/paths.cpp.
 func (s *Sandboxes) OfExecutor(agent, framework, executor, container string) string {
 	return filepath.Join(s.work, "slaves", agent, "frameworks", framework, "executors", executor, "runs", container)
 }
 
-// OfStandalone is where the sandbox of a standalone container lies.
+// OfStandalone returns the sandbox path of a standalone container.
 func (s *Sandboxes) OfStandalone(container string) string {
 	return filepath.Join(s.work, "containers", container)
 }
 
-// Nested is where the sandbox of a container lies that is nested in the one whose sandbox is parent.
+// Nested returns the sandbox path of a nested container, given its parent's sandbox.
 func Nested(parent, container string) string { return filepath.Join(parent, "containers", container) }
 
-// FileName tells whether id may be the name of a directory.
+// FileName reports whether id is safe to use as a directory name.
 func FileName(id string) bool {
 	return id != "" && id != "." && id != ".." && len(id) <= 255 &&
 		!strings.ContainsFunc(id, func(r rune) bool { return r == '/' || r == '\\' || r < 0x20 || r == 0x7f })
@@ -69,7 +69,7 @@ func (s *Sandboxes) makeOutermost(dir, user string, disk int64) error {
 	if err := s.makeDir(dir); err != nil {
 		return fmt.Errorf("make sandbox: %w", err)
 	}
-	s.Bound(dir, disk) // before anything is in it
+	s.Bound(dir, disk) // set the quota while the directory is still empty
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return fmt.Errorf("make sandbox: %w", err)
@@ -78,8 +78,8 @@ func (s *Sandboxes) makeOutermost(dir, user string, disk int64) error {
 	return s.fill(root, ".", user)
 }
 
-// makeDir makes the directory of a sandbox and, if it is one of an executor's runs, points
-// "latest" at it, while no directory above it is removed as empty.
+// makeDir creates a sandbox directory and, for an executor's run, points "latest" at it. It holds the layout lock so
+// that garbage collection does not delete an empty ancestor concurrently.
 func (s *Sandboxes) makeDir(dir string) error {
 	s.layout.Lock()
 	defer s.layout.Unlock()
@@ -108,7 +108,8 @@ func linkLatest(dir string) error {
 	return os.Rename(tmp, latest)
 }
 
-// makeNested: the sandbox that it lies in belongs to others, who may have put links in its way.
+// makeNested creates the sandbox of a nested container. Other containers can write to the parent's sandbox and may have
+// placed symbolic links in the path.
 func (s *Sandboxes) makeNested(spec isolate.Spec, user string) error {
 	root, err := spec.OpenSandbox(spec.ParentSandbox)
 	if err != nil {
@@ -125,12 +126,11 @@ func (s *Sandboxes) makeNested(spec isolate.Spec, user string) error {
 	return s.makeShares(spec, user)
 }
 
-// fill makes the files that take a command's output in the sandbox dir below root, and gives all
-// to user.
+// populate creates stdout and stderr in the sandbox dir under root, and makes user the owner of all three.
 func (s *Sandboxes) fill(root *os.Root, dir, user string) error {
 	all := []string{dir}
 	for _, name := range []string{"stdout", "stderr"} {
-		// Excluding also what a task that runs already has put in its place, a link out of the sandbox for one.
+		// O_EXCL also skips anything that a running task has put there, such as a link out of the sandbox.
 		f, err := root.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
 		if err == nil {
 			err = f.Close()
@@ -149,11 +149,11 @@ func (s *Sandboxes) fill(root *os.Root, dir, user string) error {
 	return root.Chmod(dir, 0o750)
 }
 
-// driverGives tells whether it is for the driver to say whose a sandbox is: nobody switches users,
-// or only an image knows this one.
+// driverSetsOwner reports whether the driver sets a sandbox's owner. It does if user switching is off, or if the user
+// exists only in the image.
 func (s *Sandboxes) driverGives(user string) bool { return s.lookup == nil || user == "" }
 
-// give makes user the owner of paths below root.
+// chown makes user the owner of paths under root.
 func (s *Sandboxes) give(root *os.Root, user string, paths ...string) error {
 	if s.driverGives(user) {
 		return nil
@@ -171,8 +171,8 @@ func (s *Sandboxes) give(root *os.Root, user string, paths ...string) error {
 	return nil
 }
 
-// LinkTask makes the sandbox of a pod's task known by the task's ID, too, as tools
-// look for it. Mesos: src/launcher/default_executor.cpp, tasks/<task> below the executor's.
+// LinkTask creates the link tasks/<task ID> in a pod's sandbox, pointing to the task's sandbox. Tools expect it.
+// Mesos: src/launcher/default_executor.cpp.
 func LinkTask(spec isolate.Spec, task string) error {
 	root, err := spec.OpenSandbox(spec.ParentSandbox)
 	if err != nil {

@@ -16,15 +16,13 @@ import (
 	"muster/offers/mesos"
 )
 
-// OfParent tells whether a volume is a directory in the sandbox of the container that
-// its own is nested in.
+// OfParent reports whether a volume is a directory in the parent container's sandbox.
 func OfParent(v *mesos.Volume) bool {
 	s := v.GetSource()
 	return s.GetType() == mesos.Volume_Source_SANDBOX_PATH && s.GetSandboxPath().GetType() == mesos.Volume_Source_SandboxPath_PARENT
 }
 
-// WrongShares says what is wrong with the directories of its parent's sandbox that a
-// container asks for; "" if nothing is.
+// WrongShares validates the volumes that c takes from its parent's sandbox. It returns the first problem, or "".
 func WrongShares(c *mesos.ContainerInfo) string {
 	for _, v := range c.GetVolumes() {
 		if !OfParent(v) {
@@ -44,8 +42,8 @@ func WrongShares(c *mesos.ContainerInfo) string {
 	return ""
 }
 
-// Share resolves the volumes of a nested container that are directories of its
-// parent's sandbox. Where a persistent volume of the parent lies, it is meant.
+// Share converts the parent-sandbox volumes of a nested container into mounts in s. A path inside one of the parent's
+// persistent volumes resolves to that volume.
 func Share(s *isolate.Spec, parent string, volumes []volume.Volume) {
 	var rest []*mesos.Volume
 	for _, v := range s.Container.GetVolumes() {
@@ -70,10 +68,9 @@ func Share(s *isolate.Spec, parent string, volumes []volume.Volume) {
 	}
 }
 
-// makeShares runs as a job: it makes the shared directories that are not there yet,
-// for the user of the first container that has them. Links in them, which other
-// containers may have made, lead nothing out of the parent's sandbox, here or when
-// they are mounted.
+// makeShares creates the missing shared directories, owned by the user of the first container that uses them. It runs
+// in a job. Symbolic links that other containers have created cannot lead out of the parent's sandbox, either here or
+// at mount time.
 func (s *Sandboxes) makeShares(spec isolate.Spec, user string) error {
 	var root *os.Root
 	for _, v := range spec.Volumes {
@@ -94,8 +91,8 @@ func (s *Sandboxes) makeShares(spec isolate.Spec, user string) error {
 	return nil
 }
 
-// makeShare makes a shared directory, unless something is there. All may write to it: images
-// have users of their own, and the host's do not get there.
+// makeShare creates a shared directory unless the path exists. The directory is world-writable, because images have
+// their own users. Other users of the host cannot reach it.
 func (s *Sandboxes) makeShare(root *os.Root, inside, user string) error {
 	_, err := root.Stat(inside)
 	if !errors.Is(err, fs.ErrNotExist) {

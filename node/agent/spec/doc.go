@@ -1,3 +1,3 @@
-// Package spec has what the containers of tasks, executors and calls are run with alike: their
-// environment, their limits, and the words for how they ended.
+// Package spec builds the parts of a container specification that tasks, executors and API containers have in common:
+// the environment and the limits. It also formats exit messages.
 package spec

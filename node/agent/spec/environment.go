@@ -13,19 +13,19 @@ import (
 	"muster/offers/mesos"
 )
 
-// defaultPath is a task's PATH unless its command names another.
+// defaultPath is a task's PATH unless its command sets one.
 const defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-// Host is what containers are told of the machine that they run on.
+// Host holds the agent's settings that go into every container's environment.
 type Host struct {
-	Endpoint      string // where they find the agent's API
+	Endpoint      string // address of the agent's API
 	NativeLibrary string // path of libmesos.so on this machine; "" if there is none
-	SwitchUser    bool   // they run as their user
+	SwitchUser    bool   // containers run as their own user, not as the daemon's
 
-	Variables map[string]string // that the operator gives to all; what tells of the machine, images and commands win
+	Variables map[string]string // set by the operator; MESOS_* defaults, images and commands override them
 }
 
-// Environment is what every container sees, whoever launched it.
+// Environment returns the variables that every container gets.
 func (h Host) Environment(directory, container, user string) map[string]string {
 	env := map[string]string{"PATH": defaultPath, "HOME": isolate.SandboxPath}
 	maps.Copy(env, h.Variables)
@@ -42,7 +42,7 @@ func (h Host) Environment(directory, container, user string) map[string]string {
 	return env
 }
 
-// Variables are those that a command sets.
+// Variables returns the environment variables that a command sets.
 func Variables(c *mesos.CommandInfo) map[string]string {
 	env := map[string]string{}
 	for _, v := range c.GetEnvironment().GetVariables() {
@@ -51,16 +51,16 @@ func Variables(c *mesos.CommandInfo) map[string]string {
 	return env
 }
 
-// AddVariables sets what a command asks for.
+// AddVariables adds a command's environment variables to env.
 func AddVariables(env map[string]string, c *mesos.CommandInfo) {
 	for _, v := range c.GetEnvironment().GetVariables() {
-		if !secret.Refers(v) { // what it refers to is found when the container starts
+		if !secret.Refers(v) { // secret references are resolved when the container starts
 			env[v.GetName()] = variable(v)
 		}
 	}
 }
 
-// Pairs writes an environment as NAME=value, sorted.
+// Pairs returns env as a sorted list of NAME=value strings.
 func Pairs(env map[string]string) []string {
 	list := make([]string, 0, len(env))
 	for name, value := range env {
@@ -77,8 +77,8 @@ func variable(v *mesos.Environment_Variable) string {
 	return v.GetValue()
 }
 
-// OutputLimits are the variables that say how much is kept of what a command writes, with what Docker's
-// parameters max-size and max-file of log-opt say of it.
+// OutputLimits returns the command's variables for outputs.Rules. It translates Docker's log-opt parameters max-size
+// and max-file into CONTAINER_LOGGER_* variables, unless the command sets those itself.
 func OutputLimits(c *mesos.CommandInfo, in *mesos.ContainerInfo) map[string]string {
 	env := Variables(c)
 	for _, p := range in.GetDocker().GetParameters() {
@@ -89,7 +89,7 @@ func OutputLimits(c *mesos.CommandInfo, in *mesos.ContainerInfo) map[string]stri
 		for _, kind := range []string{"STDOUT", "STDERR"} {
 			of, text := "CONTAINER_LOGGER_MAX_"+kind+"_SIZE", strings.TrimSuffix(strings.ToUpper(value), "B")+"B"
 			if n, err := strconv.Atoi(value); name == "max-file" && err == nil && n > 0 {
-				of, text = "CONTAINER_LOGGER_LOGROTATE_"+kind+"_OPTIONS", fmt.Sprint("rotate ", n-1) // beside the one that grows
+				of, text = "CONTAINER_LOGGER_LOGROTATE_"+kind+"_OPTIONS", fmt.Sprint("rotate ", n-1) // max-file includes the current file
 			} else if name != "max-size" {
 				continue
 			}
@@ -101,7 +101,7 @@ func OutputLimits(c *mesos.CommandInfo, in *mesos.ContainerInfo) map[string]stri
 	return env
 }
 
-// Unusable names a variable of the command that cannot be set, and why.
+// Unusable returns the reason why one of the command's environment variables is invalid, or "".
 func Unusable(c *mesos.CommandInfo) string {
 	for _, v := range c.GetEnvironment().GetVariables() {
 		name := v.GetName()

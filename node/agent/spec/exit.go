@@ -9,7 +9,7 @@ import (
 	"muster/isolate"
 )
 
-// Describe says how a command ended in words.
+// Describe returns a message that explains how a command exited.
 func Describe(exit isolate.Exit) string {
 	if exit.Lost {
 		return "Exit status of the command is lost: " + exit.Message

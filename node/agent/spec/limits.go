@@ -10,7 +10,7 @@ import (
 
 var infinite = math.Inf(1)
 
-// Limits are limits as a Spec has them.
+// Limits converts Mesos resource limits to the format of isolate.Spec.
 func Limits(limits map[string]*mesos.Value_Scalar) map[string]float64 {
 	if len(limits) == 0 {
 		return nil
@@ -25,14 +25,14 @@ func Limits(limits map[string]*mesos.Value_Scalar) map[string]float64 {
 	return m
 }
 
-// ShareLimits leaves a nested container to the limits of what it is nested in,
-// unless it asks for its own. Mesos: ContainerInfo.LinuxInfo.share_cgroups.
+// ShareLimits removes a nested container's own limits so that only its parent's apply, unless c opts out.
+// Mesos: ContainerInfo.LinuxInfo.share_cgroups.
 func ShareLimits(spec *isolate.Spec, c *mesos.ContainerInfo) {
 	if !SharesLimits(c) {
 		return
 	}
 	spec.Limits = nil
-	for _, name := range []string{"cpus", "mem"} { // else the request would be one
+	for _, name := range []string{"cpus", "mem"} { // without an explicit limit, the request would become the limit
 		if spec.Resources.Scalar(name) > 0 {
 			if spec.Limits == nil {
 				spec.Limits = map[string]float64{}
@@ -42,14 +42,14 @@ func ShareLimits(spec *isolate.Spec, c *mesos.ContainerInfo) {
 	}
 }
 
-// SharesLimits tells whether a nested container has no limits of its own.
+// SharesLimits reports whether a nested container has no limits of its own.
 func SharesLimits(c *mesos.ContainerInfo) bool {
 	l := c.GetLinuxInfo()
 	return l == nil || l.ShareCgroups == nil || l.GetShareCgroups()
 }
 
-// JointLimits are those of tasks and their executor together. What has no limit
-// counts with its request, if anything else has one.
+// JointLimits returns the combined limits of an executor and its tasks. If any task has a limit for a resource, the
+// executor and the tasks without one contribute their request.
 // Mesos: src/slave/slave.cpp, computeExecutorLimits.
 func JointLimits(executor []*mesos.Resource, tasks []*mesos.TaskInfo) map[string]float64 {
 	joint := make(map[string]float64)

@@ -10,17 +10,18 @@ import (
 // Counts are running totals since the agent started.
 type Counts struct {
 	Launches, LaunchFailures, DestroyFailures, Retries, Operations uint64
-	// Updates by the state they told, refusals included.
+	// Updates counts status updates by state, including those of rejected tasks.
 	Updates map[mesos.TaskState]uint64
-	// Executors that have ended, command tasks among them.
+	// ExecutorsEnded counts terminated executors, including command tasks.
 	ExecutorsEnded uint64
-	// Messages of frameworks that an executor was handed, or that was not there; updates of executors that were refused.
+	// ToExecutors and ToNobody count framework messages to known and unknown executors. InvalidUpdates counts rejected
+	// status updates from executors.
 	ToExecutors, ToNobody, InvalidUpdates uint64
-	Recovery                              time.Duration // how long it took to take up what an earlier agent left
-	DiskUnusable                          bool          // no task can start for that
+	Recovery                              time.Duration // duration of the recovery at startup
+	DiskUnusable                          bool          // the disk is full or failing, so no task can start
 }
 
-// Counters count for an agent.
+// Counters is the atomic form of Counts, which the agent updates.
 type Counters struct {
 	Launches, LaunchFailures, DestroyFailures, Retries, Operations atomic.Uint64
 	ExecutorsEnded, ToExecutors, ToNobody, InvalidUpdates          atomic.Uint64
@@ -36,7 +37,7 @@ func (c *Counters) Update(s mesos.TaskState) {
 	}
 }
 
-// Read returns the totals by now.
+// Read returns the current totals.
 func (c *Counters) Read() Counts {
 	out := Counts{
 		Launches: c.Launches.Load(), LaunchFailures: c.LaunchFailures.Load(),

@@ -1,5 +1,5 @@
-// Package state is an agent as its readers see it.
+// Package state holds the read-only view of an agent that the API and other components use.
 //
-// The agent's one goroutine publishes an entry whenever something changes, as a copy that is
-// never modified; readers take all of them at once, and cost it nothing.
+// The agent's event loop publishes an immutable copy of each entry when it changes. Readers take a consistent snapshot
+// of all entries without involving the loop.
 package state

@@ -13,8 +13,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// Published is where readers see the agent. Its owner changes one entry at a time;
-// the lock is held for memory only.
+// Published holds the agent's state for concurrent readers. The event loop updates one entry at a time. The lock is
+// never held during I/O.
 type Published struct {
 	keep int
 
@@ -25,21 +25,21 @@ type Published struct {
 	executors  map[checkpoint.ExecutorKey]*Executor
 	completed  []*Task
 	gone       []*Executor
-	tokens     map[[sha256.Size]byte]string // containers of executors by the digests of their tokens: to look one up tells nothing about another
+	tokens     map[[sha256.Size]byte]string // container IDs by token hash, so that lookups leak nothing about tokens
 	operations []*mesos.Operation
 	containers map[string]*Container // by path
 	drain      *mesos.DrainConfig
 	drainStart time.Time
 }
 
-// Link is how an agent stands with the leader.
+// Link is the state of an agent's connection to the leader.
 type Link struct {
-	Connected  bool   // there is a link
-	Registered bool   // and the leader has taken the agent up
-	Refused    string // why it did not
+	Connected  bool   // a link to the leader is open
+	Registered bool   // the leader has accepted the registration
+	Refused    string // the leader's reason for rejecting the agent
 }
 
-// NewPublished remembers so many tasks and executors that have ended.
+// NewPublished returns an empty Published that keeps up to keep completed tasks, and as many executors.
 func NewPublished(keep int, info *mesos.AgentInfo) *Published {
 	return &Published{
 		keep: keep, info: info, tasks: make(map[checkpoint.Key]*Task),
@@ -53,37 +53,37 @@ func (b *Published) change(entry func()) {
 	entry()
 }
 
-// SetLink tells how the agent stands with the leader, and what it offers.
+// SetLink publishes the state of the leader link and the agent's AgentInfo.
 func (b *Published) SetLink(l Link, info *mesos.AgentInfo) {
 	b.change(func() { b.link, b.info = l, info })
 }
 
-// SetDrain tells that the agent drains; nil: it does not.
+// SetDrain publishes the drain configuration. config is nil if the agent is not draining.
 func (b *Published) SetDrain(config *mesos.DrainConfig, began time.Time) {
 	b.change(func() { b.drain, b.drainStart = config, began })
 }
 
-// SetOperations tells of all operations that are known.
+// SetOperations replaces the published operations.
 func (b *Published) SetOperations(list []*mesos.Operation) {
 	b.change(func() { b.operations = list })
 }
 
-// PutContainer shows a container of a call.
+// PutContainer publishes an API container.
 func (b *Published) PutContainer(path string, c *Container) {
 	b.change(func() { b.containers[path] = c })
 }
 
-// RemoveContainer shows it no longer.
+// RemoveContainer removes an API container.
 func (b *Published) RemoveContainer(path string) {
 	b.change(func() { delete(b.containers, path) })
 }
 
-// PutTask shows a task as it is now.
+// PutTask publishes the current state of a task.
 func (b *Published) PutTask(key checkpoint.Key, t *Task) {
 	b.change(func() { b.tasks[key] = t })
 }
 
-// RemoveTask takes a task away, to the completed ones if it is to be remembered.
+// RemoveTask removes a task. If completed is true, it is added to the completed tasks.
 func (b *Published) RemoveTask(key checkpoint.Key, t *Task, over bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -93,12 +93,12 @@ func (b *Published) RemoveTask(key checkpoint.Key, t *Task, over bool) {
 	}
 }
 
-// PutExecutor shows an executor as it is now.
+// PutExecutor publishes the current state of an executor.
 func (b *Published) PutExecutor(key checkpoint.ExecutorKey, e *Executor) {
 	b.change(func() { b.executors[key] = e })
 }
 
-// RemoveExecutor takes an executor away, to the completed ones.
+// RemoveExecutor moves an executor to the completed executors.
 func (b *Published) RemoveExecutor(key checkpoint.ExecutorKey, e *Executor) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -107,7 +107,7 @@ func (b *Published) RemoveExecutor(key checkpoint.ExecutorKey, e *Executor) {
 	b.gone = slices.Delete(b.gone, 0, max(0, len(b.gone)-b.keep))
 }
 
-// SetToken lets in whoever has the executor's token, or no longer.
+// SetToken makes an executor's token valid or invalid.
 func (b *Published) SetToken(e *checkpoint.ExecutorLaunch, yes bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -118,7 +118,7 @@ func (b *Published) SetToken(e *checkpoint.ExecutorLaunch, yes bool) {
 	}
 }
 
-// TokenOwner is the container of the executor that a token was given to.
+// TokenOwner returns the container ID of the executor that token was issued to.
 func (b *Published) TokenOwner(token string) (container string, known bool) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
@@ -126,7 +126,7 @@ func (b *Published) TokenOwner(token string) (container string, known bool) {
 	return container, known
 }
 
-// ExecutorIn is the custom executor that runs in a container.
+// ExecutorIn returns the custom executor that runs in a container.
 func (b *Published) ExecutorIn(container string) (framework, executor string, known bool) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
@@ -141,14 +141,14 @@ func (b *Published) ExecutorIn(container string) (framework, executor string, kn
 	return "", "", false
 }
 
-// Completed are the completed tasks that are remembered.
+// Completed returns the retained completed tasks, oldest first.
 func (b *Published) Completed() []*Task {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	return slices.Clone(b.completed)
 }
 
-// Sandbox is the directory of an executor's run, or of its latest; "" if none is known.
+// Sandbox returns the sandbox of an executor's run, or "" if it is unknown. run is a container ID or "latest".
 func (b *Published) Sandbox(framework, executor, run string) string {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
@@ -163,7 +163,7 @@ func (b *Published) Sandbox(framework, executor, run string) string {
 	}
 	task := func(t *Task) {
 		if run == "latest" && strings.Contains(t.ContainerID, ".") {
-			return // a pod's task works in the sandbox of its executor, which is meant
+			return // for a pod, "latest" means the executor's sandbox
 		}
 		consider(t.Framework, t.ExecutorID, t.ContainerID, t.Directory, t.Launched)
 	}
@@ -185,7 +185,7 @@ func (b *Published) Sandbox(framework, executor, run string) string {
 	return found
 }
 
-// Read returns all that is published.
+// Read returns a snapshot of the published state.
 func (b *Published) Read() *Agent {
 	b.mu.RLock()
 	s := &Agent{Agent: b.info, Link: b.link, Drain: b.drain, DrainStart: b.drainStart}

@@ -13,9 +13,9 @@ import (
 	"muster/offers/mesos"
 )
 
-// Agent is an agent at one moment, for readers. Nothing in it is ever modified.
+// Agent is an immutable snapshot of an agent's state.
 type Agent struct {
-	Agent       *mesos.AgentInfo // with its ID once registered
+	Agent       *mesos.AgentInfo // includes the agent's ID once it has registered
 	Incarnation string
 	Started     time.Time
 	Term        uint64
@@ -24,21 +24,21 @@ type Agent struct {
 	Drain      *mesos.DrainConfig // nil unless it is draining
 	DrainStart time.Time
 
-	Frameworks []*mesos.FrameworkInfo // of the tasks and executors, by ID
-	Tasks      []*Task                // not terminal, or not acknowledged; in the order of their launch
-	Completed  []*Task                // oldest first, bounded
-	Executors  []*Executor            // that are more than the inside of a command task; in the order of their launch
-	Ended      []*Executor            // completed, oldest first, bounded
-	Operations []*mesos.Operation     // not ended, or not acknowledged
-	Containers []*Container           // launched by calls, that run; in the order of their launch
+	Frameworks []*mesos.FrameworkInfo // frameworks of the tasks and executors, sorted by ID
+	Tasks      []*Task                // active or unacknowledged tasks, in launch order
+	Completed  []*Task                // most recent completed tasks, oldest first
+	Executors  []*Executor            // custom and default executors, in launch order
+	Ended      []*Executor            // most recent completed executors, oldest first
+	Operations []*mesos.Operation     // pending or unacknowledged operations
+	Containers []*Container           // running API containers, in launch order
 	Counts     Counts
-	Collected  sandbox.Collected             // sandboxes, since the agent started
-	Disks      map[string]limitation.DiskUse // what sandboxes held when they were measured last, by container
+	Collected  sandbox.Collected             // sandbox garbage collection since the agent started
+	Disks      map[string]limitation.DiskUse // last measured sandbox usage, by container ID
 
 	UnavailableVolumes int // persistent volumes and disks that failed their last check
 }
 
-// Executor is one that is more than the inside of a command task.
+// Executor is a snapshot of a custom or default executor. Command tasks have none.
 type Executor struct {
 	Info        *mesos.ExecutorInfo
 	Framework   *mesos.FrameworkInfo
@@ -46,12 +46,12 @@ type Executor struct {
 	Directory   string // host path of its sandbox
 	PID         int    // 0 until it runs
 	Launched    time.Time
-	Running     bool // its container has not ended, as far as is known
-	Over        bool // it has ended, and is but not forgotten
+	Running     bool // its container has started and is not known to have exited
+	Over        bool // it has exited but has not been removed yet
 	Order       uint64
 }
 
-// Task is one task with its container.
+// Task is a snapshot of a task and its container.
 type Task struct {
 	Task        *mesos.Task
 	Info        *mesos.TaskInfo
@@ -61,17 +61,17 @@ type Task struct {
 	Directory   string // host path of its sandbox
 	PID         int    // 0 until it runs
 	Launched    time.Time
-	Running     bool                // its container has not ended, as far as is known
-	Revocable   bool                // it runs on CPUs that may be taken back
-	Executor    *mesos.ExecutorInfo // whose it is; nil for a command task
+	Running     bool                // it has started and is not known to have terminated
+	Revocable   bool                // it uses revocable CPUs
+	Executor    *mesos.ExecutorInfo // the task's executor; nil for a command task
 	Order       uint64
 }
 
-// Units are what uses the machine, each with an outermost container of its own, whose
-// limits and figures are for all that is nested in it: command tasks, and executors. An
-// executor counts with its tasks, as if all were one task that bears its ID.
+// Units returns one entry per top-level container: the command tasks and the executors. Limits and metrics of such a
+// container include everything nested in it. An executor is represented as a single task that has the executor's ID and
+// the combined resources of the executor and its tasks.
 func (s *Agent) Units() []*Task {
-	inside := make(map[string][]*mesos.Resource, len(s.Executors)) // by container
+	inside := make(map[string][]*mesos.Resource, len(s.Executors)) // task resources by executor container
 	for _, e := range s.Executors {
 		inside[e.ContainerID] = nil
 	}
@@ -95,10 +95,10 @@ func (s *Agent) Units() []*Task {
 	return units
 }
 
-// Parts are the Units, each pod followed by its tasks, which have containers nested in its
-// own: what they use was counted there.
+// Parts returns the Units, with each pod followed by its tasks. The usage of these tasks is already included in their
+// pod's.
 func (s *Agent) Parts() []*Task {
-	inside := make(map[string][]*Task) // by outermost container
+	inside := make(map[string][]*Task) // nested tasks by top-level container
 	for _, t := range s.Tasks {
 		if t.Nested() {
 			outermost, _, _ := strings.Cut(t.ContainerID, ".")
@@ -112,10 +112,10 @@ func (s *Agent) Parts() []*Task {
 	return parts
 }
 
-// Nested tells whether t is a task of a pod, of whose figures its own are part.
+// Nested reports whether t is a task of a pod, so that its usage is included in the pod's.
 func (t *Task) Nested() bool { return strings.Contains(t.ContainerID, ".") }
 
-// unit is e with the resources of its tasks.
+// unit represents e as a single task that also has the resources of its tasks.
 func (e *Executor) unit(tasks []*mesos.Resource) *Task {
 	state := mesos.TaskState_TASK_STAGING
 	if e.Running {
@@ -132,7 +132,7 @@ func (e *Executor) unit(tasks []*mesos.Resource) *Task {
 	}
 }
 
-// onRevocableCPUs tells whether CPUs are among resources, and all of them may be taken back.
+// onRevocableCPUs reports whether resources contains CPUs and all of them are revocable.
 func onRevocableCPUs(resources []*mesos.Resource) bool {
 	revocable := false
 	for _, r := range resources {
@@ -145,19 +145,19 @@ func onRevocableCPUs(resources []*mesos.Resource) bool {
 	return revocable
 }
 
-// Container is one that a call launched: nested, at any depth, or standalone.
+// Container is a snapshot of a nested or standalone container launched through the API.
 type Container struct {
-	ID        *mesos.ContainerID // with its parents
-	User      string             // "" is root, or its parent's
-	Driver    string             // its ID for the driver, and for who measures it
+	ID        *mesos.ContainerID // includes its parents
+	User      string             // "" means the parent's user, or root if it is standalone
+	Driver    string             // its ID in the driver and the meter
 	PID       int
 	Directory string // host path of its sandbox
 	Resources []*mesos.Resource
-	Networks  []*mesos.NetworkInfo // of its own
+	Networks  []*mesos.NetworkInfo // set only if it has its own network
 	Order     uint64
 }
 
-// Has tells whether t is e's, in this run of it.
+// Has reports whether t belongs to this run of e.
 func (e *Executor) Has(t *Task) bool {
 	return t.ContainerID == e.ContainerID || strings.HasPrefix(t.ContainerID, e.ContainerID+".")
 }

@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	forceAfter  = 10 * time.Second // how long after SIGKILL a container that still runs is destroyed, and that is tried again
-	giveUpAfter = time.Minute      // after which one that cannot be is taken for ended: its processes hang in the kernel
+	forceAfter  = 10 * time.Second // delay between SIGKILL and destroying the container, and between retries
+	giveUpAfter = time.Minute      // time after SIGKILL at which its processes are assumed stuck in the kernel
 )
 
-// Signal sends sig to everything in a container.
+// Signal sends sig to all processes in a container.
 func (s *Supervisor) Signal(c Container, sig syscall.Signal) {
 	s.controls.Do(c.Owner, func() {
 		if err := s.driver.Signal(c.ID, int(sig), true); err != nil && !errors.Is(err, isolate.ErrUnknownContainer) {
@@ -24,9 +24,9 @@ func (s *Supervisor) Signal(c Container, sig syscall.Signal) {
 	})
 }
 
-// ForceKill ends a container by SIGKILL, and destroys it if it is still alive ten seconds
-// later. keep gets the timer of what is tried next; gone is called if it had to be destroyed,
-// or with what keeps it from that.
+// ForceKill sends SIGKILL to a container, and destroys it if it is still alive ten seconds later. setTimer receives the
+// timer of each next attempt. gone is called with nil if the container had to be destroyed, or with the error if that
+// still fails after giveUpAfter.
 func (s *Supervisor) ForceKill(c Container, alive func() bool, keep func(*time.Timer), gone func(left error)) {
 	until := time.Now().Add(giveUpAfter)
 	s.Signal(c, syscall.SIGKILL)
@@ -38,7 +38,7 @@ func (s *Supervisor) ForceKill(c Container, alive func() bool, keep func(*time.T
 	}))
 }
 
-// retryDestroy destroys a container that no signal ends, and tries so until then.
+// retryDestroy destroys a container that survived SIGKILL, retrying up to the deadline until.
 func (s *Supervisor) retryDestroy(c Container, until time.Time, alive func() bool, keep func(*time.Timer), gone func(left error)) {
 	s.ends.Do(c.Owner, func() {
 		err := s.driver.Destroy(s.loop.Context(), c.ID)
@@ -61,8 +61,7 @@ func (s *Supervisor) retryDestroy(c Container, until time.Time, alive func() boo
 	})
 }
 
-// Destroy removes what is left of a container, and tries until it succeeds. tried is called each time, with what
-// keeps it from being destroyed.
+// Destroy destroys a container, retrying until it succeeds. tried is called with the result of each attempt.
 func (s *Supervisor) Destroy(c Container, measured bool, tried func(error)) {
 	s.ends.Do(c.Owner, func() {
 		if measured {
@@ -72,8 +71,8 @@ func (s *Supervisor) Destroy(c Container, measured bool, tried func(error)) {
 	})
 }
 
-// destroy is a job of ends, and then of retries. It logs what keeps a container from being destroyed unless that
-// was logged: it may be tried for ever.
+// destroy makes one attempt and schedules the next in the retries pool. Retries can continue forever, so an error is
+// logged only if it differs from logged.
 func (s *Supervisor) destroy(c Container, tried func(error), logged string) {
 	err := s.driver.Destroy(s.loop.Context(), c.ID)
 	if s.loop.Context().Err() != nil {
@@ -95,7 +94,7 @@ func (s *Supervisor) destroy(c Container, tried func(error), logged string) {
 	})
 }
 
-// List has done called with all containers that the driver has, once it can tell.
+// List calls done with the IDs of all the driver's containers. It retries until the driver can list them.
 func (s *Supervisor) List(done func([]isolate.ID)) {
 	s.ends.Do("", func() {
 		ids, err := s.driver.List()

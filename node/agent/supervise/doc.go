@@ -1,8 +1,8 @@
-// Package supervise has containers started, watched, signalled and removed by the driver, by
-// jobs beside the goroutine that owns them.
+// Package supervise starts, watches, signals and destroys containers through the driver. The work runs in jobs, so it
+// never blocks the event loop.
 //
-// Whatever hangs holds up nobody else: downloads have slots by owner, and signals, removals and
-// what could not be removed wait in queues of their own. Nor does a burst: frameworks share the
-// slots of each queue. A container is removed when its owner
-// says so, once how it ended is on disk: until then the driver tells the end again, whoever asks.
+// A hanging job does not delay unrelated work: each owner has its own slots for downloads, and signals, destroys and
+// retried destroys have separate pools. Frameworks share each pool fairly, so a burst from one does not delay the
+// others. The agent destroys a container only after it has checkpointed the exit. Until then, the driver reports the
+// exit to every caller.
 package supervise

@@ -8,18 +8,18 @@ import (
 	"muster/isolate/crash"
 )
 
-// Exit is how a container ended, once Done is closed.
+// Exit is the result of waiting for a container. Its fields are valid once Done is closed.
 type Exit struct {
 	Done chan struct{}
 	Exit isolate.Exit
-	Err  error // nobody can tell
+	Err  error // set if the exit status cannot be determined
 }
 
-// ExitOf is the exit of a container that runs, or nil.
+// ExitOf returns the pending Exit of a container that is being watched, or nil.
 func (s *Supervisor) ExitOf(id isolate.ID) *Exit { return s.exits[id] }
 
-// AwaitExit has ended called when a container has ended, however long it takes,
-// with an error if nobody can tell any more how.
+// AwaitExit calls ended on the event loop when the container exits. It has no timeout. ended receives an error if the
+// exit status can no longer be determined.
 func (s *Supervisor) AwaitExit(id isolate.ID, ended func(isolate.Exit, error)) {
 	e := &Exit{Done: make(chan struct{})}
 	s.exits[id] = e

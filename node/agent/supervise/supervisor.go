@@ -17,19 +17,20 @@ import (
 	"muster/telemetry"
 )
 
-// Meter measures containers. Its methods are called by many goroutines.
+// Meter measures the resource usage of containers. Its methods must be safe for concurrent use.
 type Meter interface {
 	Add(c telemetry.Container) error
 	Remove(id string)
 }
 
-// Container is one of the driver's. Its owner shares the slots of jobs with other owners.
+// Container identifies a container in the driver. Job slots are shared fairly by Owner.
 type Container struct {
 	ID    isolate.ID
 	Owner string
 }
 
-// Supervisor belongs to its loop's goroutine, which calls all of its methods and gets all answers.
+// Supervisor runs driver operations in job pools. Its methods must be called on the event loop, and its result
+// callbacks run there too.
 type Supervisor struct {
 	// VerifyVolumes returns an error if a container must not get these volumes. It runs as part of a job, and must be
 	// set before the first start.
@@ -37,23 +38,23 @@ type Supervisor struct {
 
 	loop        *loop.Loop
 	driver      isolate.Driver
-	meter       Meter // nil: nothing is measured
+	meter       Meter // if nil, containers are not measured
 	concurrency int
 	makeRoom    func(context.Context)
 	counts      *state.Counters
 	log         *slog.Logger
 
-	exits    map[isolate.ID]*Exit  // of containers that run
-	starts   *loop.Pool            // for frameworks
-	calls    *loop.Pool            // that calls ask for, as many as somebody likes
-	fetches  map[string]*loop.Pool // that may wait for downloads, by owner
-	controls *loop.Pool            // short work on what runs: signals, limits, what has become of it
-	ends     *loop.Pool            // removes what is left
-	retries  *loop.Pool            // the same of what could not be removed, and may never be
+	exits    map[isolate.ID]*Exit  // pending exits of running containers
+	starts   *loop.Pool            // starts of tasks and executors
+	calls    *loop.Pool            // starts requested through the API, whose number is unbounded
+	fetches  map[string]*loop.Pool // starts that may wait for downloads, by owner
+	controls *loop.Pool            // short jobs on running containers: signals, limits, status
+	ends     *loop.Pool            // destroys containers
+	retries  *loop.Pool            // retries failed destroys, which may never succeed
 }
 
-// New returns a supervisor of so many starts, and ends, at a time. makeRoom, which runs as part of a job,
-// removes from a full disk what nobody needs.
+// New returns a Supervisor whose pools each run up to concurrency jobs. makeRoom deletes unused data from a full disk.
+// It is called from a job.
 func New(l *loop.Loop, d isolate.Driver, m Meter, concurrency int, makeRoom func(context.Context), counts *state.Counters, log *slog.Logger) *Supervisor {
 	s := &Supervisor{loop: l, driver: d, meter: m, concurrency: concurrency, makeRoom: makeRoom, counts: counts, log: log,
 		exits: make(map[isolate.ID]*Exit), fetches: make(map[string]*loop.Pool)}
@@ -63,8 +64,9 @@ func New(l *loop.Loop, d isolate.Driver, m Meter, concurrency int, makeRoom func
 	return s
 }
 
-// Start has a container started, and done called then, unless the loop ends before: the next daemon starts it again, and finds
-// what was there. prepare runs as part of the job. What is returned interrupts it.
+// Start starts a container in a job and calls done with the result. If the loop stops first, done is not called, and
+// the next daemon repeats the start and finds the existing container. prepare runs in the job before the start. The
+// returned function cancels the start.
 func (s *Supervisor) Start(owner string, spec isolate.Spec, prepare func(*isolate.Spec) error, done func(isolate.Status, bool, error)) context.CancelCauseFunc {
 	spec.Owner = owner
 	return s.startIn(s.starts, spec, done, func(ctx context.Context) (isolate.Status, bool, error) {
@@ -78,7 +80,8 @@ func (s *Supervisor) Start(owner string, spec isolate.Spec, prepare func(*isolat
 	})
 }
 
-// StartForCall is Start for somebody who waits for the answer, and may ask for any number.
+// StartForCall is like Start for a container launched through the API. It uses a separate pool, because clients can
+// request any number of containers.
 func (s *Supervisor) StartForCall(owner string, spec isolate.Spec, prepare func(*isolate.Spec) error, done func(isolate.Status, bool, error)) context.CancelCauseFunc {
 	spec.Owner = owner
 	return s.startIn(s.calls, spec, done, func(ctx context.Context) (isolate.Status, bool, error) { return s.start(ctx, spec, prepare) })
@@ -98,9 +101,8 @@ func (s *Supervisor) startIn(usual *loop.Pool, spec isolate.Spec, done func(isol
 	return cancel
 }
 
-// poolFor is the pool in which the container of spec is started: one that waits for
-// a download must not keep others from starting, which do so in usual, nor those of
-// one owner the downloads of others.
+// poolFor returns the pool in which to start spec. A container that may need downloads uses its owner's download pool,
+// so that it delays neither the starts in usual nor the downloads of other owners.
 func (s *Supervisor) poolFor(spec isolate.Spec, usual *loop.Pool) *loop.Pool {
 	if spec.Debug || len(spec.Command.GetUris()) == 0 && !HasImage(spec.Container) && !slices.ContainsFunc(spec.Container.GetVolumes(),
 		func(v *mesos.Volume) bool { return v.GetImage() != nil }) {
@@ -113,7 +115,7 @@ func (s *Supervisor) poolFor(spec isolate.Spec, usual *loop.Pool) *loop.Pool {
 	return s.fetches[owner]
 }
 
-// HasImage tells whether a container's root is an image.
+// HasImage reports whether a container's root file system comes from an image.
 func HasImage(c *mesos.ContainerInfo) bool {
 	return c.GetMesos().GetImage() != nil || c.GetType() == mesos.ContainerInfo_DOCKER && c.GetDocker() != nil
 }
@@ -145,14 +147,14 @@ func (s *Supervisor) start(ctx context.Context, spec isolate.Spec, prepare func(
 	return status, s.measure(spec.ID, status, spec.Parent != ""), nil
 }
 
-// measure runs as part of a job.
+// measure adds a container to the meter and reports whether it succeeded. It runs in a job.
 func (s *Supervisor) measure(id isolate.ID, status isolate.Status, nested bool) bool {
 	if s.meter == nil {
 		return false
 	}
 	err := s.meter.Add(telemetry.Container{ID: string(id), Cgroups: status.Cgroups, Nested: nested})
 	if errors.Is(err, telemetry.ErrVanished) {
-		return false // it has ended already
+		return false // the container has already exited
 	}
 	if err != nil {
 		s.log.Warn("container is not measured", "container_id", id, "err", err)
@@ -161,7 +163,7 @@ func (s *Supervisor) measure(id isolate.ID, status isolate.Status, nested bool) 
 	return true
 }
 
-// Reattach finds out what has become of a container of an earlier daemon, and has it measured.
+// Reattach queries the status of a container from a previous daemon, and adds it to the meter.
 func (s *Supervisor) Reattach(c Container, nested bool, done func(isolate.Status, bool, error)) {
 	s.controls.Do(c.Owner, func() {
 		status, err := s.driver.Status(c.ID)
@@ -173,5 +175,5 @@ func (s *Supervisor) Reattach(c Container, nested bool, done func(isolate.Status
 	})
 }
 
-// Control runs a short job on a container that runs.
+// Control runs a short job on a running container.
 func (s *Supervisor) Control(owner string, job func()) { s.controls.Do(owner, job) }

@@ -1,2 +1,3 @@
-// Package verdict says how a task ended, and why: what its framework is told, as Mesos would tell it.
+// Package verdict determines the terminal state, reason and message that a framework receives for a task, following
+// Mesos.
 package verdict

@@ -7,15 +7,15 @@ import (
 	"muster/offers/resource"
 )
 
-// Executor is what is known of an executor that ended.
+// Executor describes an executor that has exited.
 type Executor struct {
 	Framework *mesos.FrameworkInfo
-	Resources resource.Set // of its container
+	Resources resource.Set // resources of its container
 	Ran       bool         // its container was started
-	Left      bool         // it was on its own when it ended, and may have because of that
+	Left      bool         // it may have exited because it lost its connection to the daemon
 }
 
-// OfTasks is what is said of tasks that end with their executor.
+// OfTasks returns the verdict for the tasks that terminate with the executor.
 // Mesos: src/slave/slave.cpp, Slave::sendExecutorTerminatedStatusUpdate.
 func (e Executor) OfTasks(exit isolate.Exit) Verdict {
 	v := ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_EXECUTOR_TERMINATED, "Executor terminated")
@@ -39,7 +39,7 @@ func (e Executor) OfTasks(exit isolate.Exit) Verdict {
 	return v
 }
 
-// WaitStatus is how the kernel tells of an end, -1 if nobody knows.
+// WaitStatus encodes an exit as a wait(2) status. It returns -1 if the exit status is lost.
 func WaitStatus(exit isolate.Exit) int32 {
 	if exit.Lost {
 		return -1

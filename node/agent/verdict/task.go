@@ -9,8 +9,9 @@ import (
 	"muster/offers/resource"
 )
 
-// OfExit turns the exit of a task that nobody killed into its last state; nested tells whether it ran in a pod. Out of
-// memory is a failure only if the command did not end cleanly: a shell may outlive a child that the kernel killed.
+// OfExit returns the verdict for a task that exited without being killed by the agent. nested is true if it ran in a
+// pod. An out-of-memory kill is a failure only if the command did not exit cleanly, because a shell can outlive a child
+// that the kernel killed.
 // Mesos: src/launcher/executor.cpp, CommandExecutor::reaped.
 func OfExit(task *mesos.TaskInfo, nested bool, exit isolate.Exit) Verdict {
 	clean := exit.Code == 0 && exit.Signal == 0
@@ -41,7 +42,7 @@ func outOfMemory(task *mesos.TaskInfo, nested bool, exit isolate.Exit) Verdict {
 	}
 	whose := fmt.Sprintf("%g MB", limit)
 	if nested && spec.SharesLimits(task.GetContainer()) {
-		whose = "its pod" // whichever of the tasks used it
+		whose = "its pod" // any of the pod's tasks may have used the memory
 	}
 	v.Message = fmt.Sprintf("Memory limit of %s exceeded, %s", whose, spec.Describe(exit))
 	if exit.PeakMem > 0 {

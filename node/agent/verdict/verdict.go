@@ -6,27 +6,27 @@ import (
 	"muster/offers/mesos"
 )
 
-// Verdict is how a task ended.
+// Verdict holds the fields of a task's terminal status update.
 type Verdict struct {
 	State      mesos.TaskState
 	Source     mesos.TaskStatus_Source
 	Reason     *mesos.TaskStatus_Reason
 	Message    string
-	Limitation []*mesos.Resource // that were exceeded
-	Healthy    *bool             // false if that is why
+	Limitation []*mesos.Resource // the resources that were exceeded
+	Healthy    *bool             // false if the task was killed for being unhealthy
 }
 
-// ByAgent is what an agent finds out, not the task's executor.
+// ByAgent returns a verdict with SOURCE_AGENT.
 func ByAgent(state mesos.TaskState, reason mesos.TaskStatus_Reason, message string) Verdict {
 	return Verdict{State: state, Source: mesos.TaskStatus_SOURCE_AGENT, Reason: reason.Enum(), Message: message}
 }
 
-// MachineRestarted is that on whatever ran before: no container outlives its kernel.
+// MachineRestarted returns the verdict for a task that was lost in a reboot.
 func MachineRestarted() Verdict {
 	return ByAgent(mesos.TaskState_TASK_FAILED, mesos.TaskStatus_REASON_AGENT_RESTARTED, "The agent's machine was restarted")
 }
 
-// Preempted is that on what had to go for others.
+// Preempted returns the verdict for a revocable task that was killed to reclaim its resources.
 // Mesos: src/slave/slave.cpp, Slave::_qosCorrections.
 func Preempted(f *mesos.FrameworkInfo, why string) Verdict {
 	return ByAgent(Gone(f), mesos.TaskStatus_REASON_CONTAINER_PREEMPTED, "Preempted: "+why)
@@ -37,7 +37,8 @@ func Has(f *mesos.FrameworkInfo, c mesos.FrameworkInfo_Capability_Type) bool {
 	return slices.ContainsFunc(f.GetCapabilities(), func(have *mesos.FrameworkInfo_Capability) bool { return have.GetType() == c })
 }
 
-// Dropped is the state of a task that was never started and may be tried elsewhere.
+// Dropped returns the state for a task that never started and may be retried elsewhere: TASK_DROPPED, or TASK_LOST if
+// the framework is not partition-aware.
 func Dropped(f *mesos.FrameworkInfo) mesos.TaskState {
 	if Has(f, mesos.FrameworkInfo_Capability_PARTITION_AWARE) {
 		return mesos.TaskState_TASK_DROPPED
@@ -45,7 +46,8 @@ func Dropped(f *mesos.FrameworkInfo) mesos.TaskState {
 	return mesos.TaskState_TASK_LOST
 }
 
-// Gone is the state of a task that was ended to free what it used and will not run again.
+// Gone returns the state for a task that was killed to free its resources and will not run again: TASK_GONE, or
+// TASK_LOST if the framework is not partition-aware.
 func Gone(f *mesos.FrameworkInfo) mesos.TaskState {
 	if Has(f, mesos.FrameworkInfo_Capability_PARTITION_AWARE) {
 		return mesos.TaskState_TASK_GONE

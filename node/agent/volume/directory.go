@@ -51,7 +51,7 @@ func (v Volume) removeDirectory() error {
 		}
 		err := durable.SyncDir(filepath.Dir(v.Dir))
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil // it was never made
+			return nil // the volume was never created
 		}
 		return named("destroy volume", err)
 	}

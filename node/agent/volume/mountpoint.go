@@ -17,7 +17,7 @@ func isMountPoint(dir string) (bool, error) {
 	if err == nil && self.Attributes_mask&unix.STATX_ATTR_MOUNT_ROOT != 0 {
 		return self.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0, nil
 	}
-	if err == nil { // before Linux 5.8, only the device tells
+	if err == nil { // before Linux 5.8, compare device numbers instead
 		err = unix.Statx(unix.AT_FDCWD, filepath.Dir(dir), 0, unix.STATX_INO, &parent)
 	}
 	switch {
@@ -65,7 +65,7 @@ func mountPointOf(dir, work string) (string, error) {
 // fstabEscapes decodes the escapes of fstab(5).
 var fstabEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\134`, `\`)
 
-// configuredMountPoint is like mountPointOf, but returns what the fstab file says should be mounted.
+// configuredMountPoint is like mountPointOf, but returns the mount point that the fstab file configures.
 func configuredMountPoint(fstab, dir, work string) string {
 	text, err := os.ReadFile(fstab)
 	if err != nil {

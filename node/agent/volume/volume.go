@@ -11,20 +11,20 @@ import (
 	"muster/offers/resource"
 )
 
-// Volume is a persistent volume: a directory of its role and ID, or a whole disk.
+// Volume is a persistent volume. It is either a directory named after its role and ID, or a whole disk.
 type Volume struct {
 	Key      string // role and ID: unique on the agent
-	Dir      string // on the host
+	Dir      string // host path
 	Disk     string // the directory that holds the volumes of its disk; Dir, if Whole
-	Whole    bool   // Dir is the root of a MOUNT disk, which stays
+	Whole    bool   // Dir is the root of a MOUNT disk and is never deleted
 	Size     int64  // bytes
 	Shared   bool
-	Target   string // where its task sees it: in the sandbox, if relative
+	Target   string // mount path in the container; relative paths are in the sandbox
 	ReadOnly bool
 }
 
-// Of resolves a persistent volume. Directories are laid out as Mesos lays them
-// out, with a space for the slashes of roles, which no role has.
+// Of returns the Volume for a persistent volume resource. Directories follow Mesos's layout, in which slashes in a role
+// become spaces. Role names cannot contain spaces.
 // Mesos: src/slave/paths.cpp, getPersistentVolumePath.
 func Of(work string, r *mesos.Resource) Volume {
 	role := ""
@@ -62,7 +62,7 @@ func mountRoot(s *mesos.Resource_DiskInfo_Source) string {
 	return filepath.Clean(s.GetMount().GetRoot())
 }
 
-// pathRoot is where a PATH disk lies; relative ones are below the work directory.
+// pathRoot returns the root of a PATH disk. A relative root is resolved against the work directory.
 func pathRoot(work string, s *mesos.Resource_DiskInfo_Source) string {
 	root := s.GetPath().GetRoot()
 	if !filepath.IsAbs(root) {
@@ -71,8 +71,8 @@ func pathRoot(work string, s *mesos.Resource_DiskInfo_Source) string {
 	return root
 }
 
-// Disks are the directories of disks other than that of the work directory:
-// tasks see of them only the volumes they were given.
+// Disks returns the volume directories of the MOUNT and PATH disks. They are hidden from tasks, which see only their
+// own volumes.
 func Disks(work string, own resource.Set) []string {
 	var dirs []string
 	for _, r := range own.Proto() {
@@ -86,7 +86,7 @@ func Disks(work string, own resource.Set) []string {
 	return dirs
 }
 
-// All returns the volumes of a task, and what is wrong with where it wants them.
+// All returns the persistent volumes in rs. It fails if a mount path is invalid or overlaps another.
 func All(work string, rs []*mesos.Resource) ([]Volume, error) {
 	var list []Volume
 	for _, r := range rs {
@@ -108,15 +108,15 @@ func All(work string, rs []*mesos.Resource) ([]Volume, error) {
 	return list, nil
 }
 
-// Overlaps tells whether one of two volumes is to be mounted inside the other.
+// Overlaps reports whether one volume's mount path is equal to or inside the other's.
 func (v Volume) Overlaps(o Volume) bool {
 	return Within(v.Target, o.Target) || Within(o.Target, v.Target)
 }
 
-// Within tells whether p is dir or below it.
+// Within reports whether p is dir or a path below it.
 func Within(p, dir string) bool { return p == dir || strings.HasPrefix(p, dir+"/") }
 
-// Mounts are volumes as a container gets them.
+// Mounts converts volumes to container mounts.
 func Mounts(volumes []Volume) []isolate.Volume {
 	var list []isolate.Volume
 	for _, v := range volumes {
@@ -125,5 +125,5 @@ func Mounts(volumes []Volume) []isolate.Volume {
 	return list
 }
 
-// Bytes is what r has of a disk.
+// Bytes returns the size of a disk resource in bytes.
 func Bytes(r *mesos.Resource) int64 { return int64(r.GetScalar().GetValue() * (1 << 20)) }
