@@ -86,7 +86,7 @@ func Ack(u *protocol.Update) *protocol.MasterToAgent {
 // Updates returns the updates received for a task, including resent ones.
 func (l *Leader) Updates(task string) []*protocol.Update {
 	var us []*protocol.Update
-	for _, u := range heard(l, (*protocol.AgentToMaster).GetUpdate) {
+	for _, u := range received(l, (*protocol.AgentToMaster).GetUpdate) {
 		if u.GetStatus().GetTaskId().GetValue() == task {
 			us = append(us, u)
 		}
@@ -108,7 +108,7 @@ func (l *Leader) Statuses(task string) []*mesos.TaskStatus {
 }
 
 // received returns the received messages of one kind, in order.
-func heard[T comparable](l *Leader, kind func(*protocol.AgentToMaster) T) []T {
+func received[T comparable](l *Leader, kind func(*protocol.AgentToMaster) T) []T {
 	l.Lock()
 	defer l.Unlock()
 	var none T
@@ -123,28 +123,28 @@ func heard[T comparable](l *Leader, kind func(*protocol.AgentToMaster) T) []T {
 
 // Registers returns the registrations received.
 func (l *Leader) Registers() []*protocol.Register {
-	return heard(l, (*protocol.AgentToMaster).GetRegister)
+	return received(l, (*protocol.AgentToMaster).GetRegister)
 }
 
 // Reconciled returns the reconciliation responses received.
 func (l *Leader) Reconciled() []*protocol.Reconciled {
-	return heard(l, (*protocol.AgentToMaster).GetReconciled)
+	return received(l, (*protocol.AgentToMaster).GetReconciled)
 }
 
 // Histories returns the lists of completed tasks received.
 func (l *Leader) Histories() []*protocol.History {
-	return heard(l, (*protocol.AgentToMaster).GetHistory)
+	return received(l, (*protocol.AgentToMaster).GetHistory)
 }
 
 // Exited returns the executor exit reports received.
 func (l *Leader) Exited() []*protocol.ExecutorExited {
-	return heard(l, (*protocol.AgentToMaster).GetExecutorExited)
+	return received(l, (*protocol.AgentToMaster).GetExecutorExited)
 }
 
 // Oversubscribed returns the resource names in each revocable total received, in order.
 func (l *Leader) Oversubscribed() []string {
 	var out []string
-	for _, o := range heard(l, (*protocol.AgentToMaster).GetOversubscribed) {
+	for _, o := range received(l, (*protocol.AgentToMaster).GetOversubscribed) {
 		text := ""
 		for _, r := range o.GetTotal() {
 			text += r.GetName() + " "
@@ -156,7 +156,7 @@ func (l *Leader) Oversubscribed() []string {
 
 // Heartbeat returns the last heartbeat received, or nil.
 func (l *Leader) Heartbeat() *protocol.Heartbeat {
-	all := heard(l, (*protocol.AgentToMaster).GetHeartbeat)
+	all := received(l, (*protocol.AgentToMaster).GetHeartbeat)
 	if len(all) == 0 {
 		return nil
 	}

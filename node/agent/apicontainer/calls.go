@@ -52,7 +52,7 @@ func (a Calls) WaitContainer(ctx context.Context, id *mesos.ContainerID) (*agent
 		}
 		seen := a.s.Supervisor.ExitOf(p.ID)
 		answer(func(ctx context.Context) (*agentv1.Response_WaitContainer, error) {
-			return a.s.waitOwn(ctx, id, p, seen)
+			return a.s.waitFrameworkContainer(ctx, id, p, seen)
 		}, nil)
 	})
 	if err != nil {
@@ -75,7 +75,7 @@ func (s *Containers) wait(ctx context.Context, c *container) (*agentv1.Response_
 
 // waitFrameworkContainer waits for the container of a task or an executor. The agent also waits for it, and may destroy
 // it before the driver is queried. In that case the exit is taken from seen.
-func (s *Containers) waitOwn(ctx context.Context, id *mesos.ContainerID, p Place, seen *supervise.Exit) (*agentv1.Response_WaitContainer, error) {
+func (s *Containers) waitFrameworkContainer(ctx context.Context, id *mesos.ContainerID, p Place, seen *supervise.Exit) (*agentv1.Response_WaitContainer, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(s.ctx, func() { cancel(loop.ErrStopped) })()

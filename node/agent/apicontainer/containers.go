@@ -174,7 +174,7 @@ func (s *Containers) launch(call *agentv1.Call_LaunchContainer, session bool, an
 	s.order++
 	c.order = s.order
 	s.all[c.path] = c
-	began := func(err error) {
+	checkpointed := func(err error) {
 		if err != nil {
 			s.forget(c)
 			answer(false, fmt.Errorf("checkpoint container %s: %w", c.path, err))
@@ -183,10 +183,10 @@ func (s *Containers) launch(call *agentv1.Call_LaunchContainer, session bool, an
 		s.start(c, func(err error) { answer(false, err) })
 	}
 	if session {
-		began(nil)
+		checkpointed(nil)
 		return
 	}
-	s.Journal.Try(func(err error) { s.Loop.Post(func() { began(err) }) },
+	s.Journal.Try(func(err error) { s.Loop.Post(func() { checkpointed(err) }) },
 		&checkpoint.Record{Record: &checkpoint.Record_Container{Container: c.launch}})
 }
 
@@ -214,13 +214,13 @@ func (s *Containers) admit(call *agentv1.Call_LaunchContainer, session bool) (*c
 	directory, user := s.Sandboxes.OfStandalone(id.GetValue()), "root"
 	if id.GetParent() != nil {
 		parent, ok := s.find(id.GetParent())
-		beside := those(s, func(c *container) bool { return c.phase != ended && c.within(id.Chain()[0]) }, (*container).id)
+		live := selectContainers(s, func(c *container) bool { return c.phase != ended && c.within(id.Chain()[0]) }, (*container).id)
 		switch {
 		case !ok:
 			return nil, fmt.Errorf("%w: Parent container %s does not exist", ErrLaunch, id.GetParent().Path())
 		case !parent.Running:
 			return nil, fmt.Errorf("%w: Parent container %s is not running", ErrLaunch, id.GetParent().Path())
-		case len(beside) >= MaxNested:
+		case len(live) >= MaxNested:
 			return nil, fmt.Errorf("%w: %d containers run in %s already", ErrLaunch, MaxNested, id.Chain()[0])
 		}
 		directory, user = sandbox.Nested(parent.Directory, id.GetValue()), parent.User
@@ -266,7 +266,7 @@ func (s *Containers) failed(c *container, err error, answer func(error)) {
 func (s *Containers) attached(c *container, status isolate.Status, measured bool) {
 	c.phase, c.status, c.measured = running, status, measured
 	s.Outputs.Begun(s.outputs(c))
-	s.show(c)
+	s.publish(c)
 	if parent := c.launch.GetContainerId().GetParent(); parent != nil {
 		if p, known := s.find(parent); !known || p.Ended { // the parent terminated during the start
 			s.Supervisor.Signal(c.supervised(), syscall.SIGKILL)
@@ -288,7 +288,7 @@ func (s *Containers) exited(c *container, exit isolate.Exit, err error) {
 	finish := func() {
 		c.exit = termination
 		close(c.done)
-		s.show(c)
+		s.publish(c)
 		s.Supervisor.Destroy(c.supervised(), c.measured, func(error) {})
 		if s.orphaned(c) {
 			s.forget(c)
@@ -297,7 +297,7 @@ func (s *Containers) exited(c *container, exit isolate.Exit, err error) {
 	s.EndWithin(c.path)
 	if c.session { // not checkpointed, but kept so that the client can query the exit status
 		finish()
-		s.bound()
+		s.evictOldest()
 		return
 	}
 	s.Journal.Append(func(err error) {
@@ -308,7 +308,7 @@ func (s *Containers) exited(c *container, exit isolate.Exit, err error) {
 	}, &checkpoint.Record{Record: &checkpoint.Record_ContainerEnded{ContainerEnded: &checkpoint.ContainerEnded{
 		ContainerId: c.launch.GetContainerId(), Termination: termination,
 	}}})
-	s.bound()
+	s.evictOldest()
 }
 
 // orphaned reports whether c's top-level container is no longer known.
@@ -379,7 +379,7 @@ func (s *Containers) drop(c *container) {
 }
 
 // evictOldest deletes the oldest terminated containers when there are more than s.Remembered.
-func (s *Containers) bound() {
+func (s *Containers) evictOldest() {
 	var over []*container
 	for _, c := range s.sorted() {
 		if c.phase == ended && c.exit != nil {
@@ -394,9 +394,9 @@ func (s *Containers) bound() {
 }
 
 // selectContainers applies of to each container for which match is true, in the order of their launch.
-func those[T any](s *Containers, which func(*container) bool, of func(*container) T) (all []T) {
+func selectContainers[T any](s *Containers, match func(*container) bool, of func(*container) T) (all []T) {
 	for _, c := range s.sorted() {
-		if which(c) {
+		if match(c) {
 			all = append(all, of(c))
 		}
 	}
@@ -405,20 +405,20 @@ func those[T any](s *Containers, which func(*container) bool, of func(*container
 
 // Directories returns the sandboxes of all known containers.
 func (s *Containers) Directories() []string {
-	return those(s, func(*container) bool { return true }, func(c *container) string { return c.launch.GetDirectory() })
+	return selectContainers(s, func(*container) bool { return true }, func(c *container) string { return c.launch.GetDirectory() })
 }
 
 // Live returns the IDs of the containers that have not terminated.
 func (s *Containers) Live() []isolate.ID {
-	return those(s, func(c *container) bool { return c.phase != ended }, (*container).id)
+	return selectContainers(s, func(c *container) bool { return c.phase != ended }, (*container).id)
 }
 
 // Within returns the IDs of the containers nested in the one at path, at any depth.
 func (s *Containers) Within(path string) []isolate.ID {
-	return those(s, func(c *container) bool { return c.within(path) }, (*container).id)
+	return selectContainers(s, func(c *container) bool { return c.within(path) }, (*container).id)
 }
 
 // Files returns the output files of all running containers.
 func (s *Containers) Files() []outputs.File {
-	return slices.Concat(those(s, func(c *container) bool { return c.phase == running }, s.outputs)...)
+	return slices.Concat(selectContainers(s, func(c *container) bool { return c.phase == running }, s.outputs)...)
 }

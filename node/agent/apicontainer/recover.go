@@ -50,7 +50,7 @@ func (s *Containers) reattach(c *container) {
 }
 
 // publish makes c visible to API readers while it is running, and removes it otherwise.
-func (s *Containers) show(c *container) {
+func (s *Containers) publish(c *container) {
 	if c.phase != running || s.all[c.path] != c {
 		s.Published.RemoveContainer(c.path)
 		return

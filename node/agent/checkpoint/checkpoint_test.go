@@ -305,7 +305,7 @@ func TestSecondOpenIsRefused(t *testing.T) {
 		if _, _, err := Open(Config{Dir: dir}, nil); err == nil || !strings.Contains(err.Error(), "in use") {
 			t.Errorf("second Open: %v", err)
 		}
-		time.AfterFunc(lockTime/2, func() {
+		time.AfterFunc(lockTimeout/2, func() {
 			if err := j.Close(); err != nil {
 				t.Error(err)
 			}

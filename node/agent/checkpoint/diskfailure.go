@@ -10,20 +10,20 @@ import (
 var ErrHangs = errors.New("it hangs")
 
 // writeTimeout is how long a write may take before Err returns ErrHangs.
-const patience = 10 * time.Second
+const writeTimeout = 10 * time.Second
 
-func (j *Journal) fail(err error) {
+func (j *Journal) recordFailure(err error) {
 	if j.failing == nil {
 		j.log.Error("journal cannot be written; tasks are not started until it can", "path", j.path, "err", err)
 	}
 	j.failing = err
-	j.tell(0, err) // on every failure, because the cause can change from a full disk to a dead one
+	j.setHealth(0, err) // on every failure, because the cause can change from a full disk to a dead one
 }
 
-func (j *Journal) succeed() {
+func (j *Journal) recordRecovery() {
 	j.log.Info("journal is written again", "path", j.path)
 	j.failing = nil
-	j.tell(0, nil)
+	j.setHealth(0, nil)
 }
 
 // probe tests whether the disk accepts writes again. It is needed when the queue is empty, because an agent with a
@@ -37,33 +37,33 @@ func (j *Journal) probe() {
 	if err == nil {
 		err = j.file.Reserve(max(j.size, j.reserved))
 	}
-	if err == nil && j.room() {
-		j.succeed()
+	if err == nil && j.reserveSpace() {
+		j.recordRecovery()
 	}
 }
 
 // detectHang calls write, and makes Err return ErrHangs while the call exceeds writeTimeout.
-func (j *Journal) timed(write func() error) error {
-	alarm := time.AfterFunc(patience, func() { j.hang(1) })
+func (j *Journal) detectHang(write func() error) error {
+	alarm := time.AfterFunc(writeTimeout, func() { j.addLateWrites(1) })
 	defer func() {
 		if !alarm.Stop() {
-			j.hang(-1)
+			j.addLateWrites(-1)
 		}
 	}()
 	return write()
 }
 
-func (j *Journal) hang(more int) {
+func (j *Journal) addLateWrites(more int) {
 	j.mu.Lock()
-	why := j.why
+	why := j.lastErr
 	j.mu.Unlock()
-	j.tell(more, why)
+	j.setHealth(more, why)
 }
 
-func (j *Journal) tell(late int, why error) {
+func (j *Journal) setHealth(late int, why error) {
 	j.mu.Lock()
-	j.late += late
-	j.why = why
+	j.lateWrites += late
+	j.lastErr = why
 	j.mu.Unlock()
 	if j.cfg.Changed != nil {
 		j.cfg.Changed()
@@ -74,8 +74,8 @@ func (j *Journal) tell(late int, why error) {
 func (j *Journal) Err() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.late > 0 {
+	if j.lateWrites > 0 {
 		return ErrHangs
 	}
-	return j.why
+	return j.lastErr
 }

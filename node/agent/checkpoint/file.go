@@ -101,7 +101,7 @@ func ignoreAbsent(err error) error {
 
 // lockTimeout is how long to wait for the lock of a killed daemon. A child that was just forked holds the lock until it
 // calls exec.
-const lockTime = time.Second
+const lockTimeout = time.Second
 
 // lock takes an exclusive lock that keeps a second daemon out of the directory until the returned file is closed.
 func lock(path string) (*os.File, error) {
@@ -114,7 +114,7 @@ func lock(path string) (*os.File, error) {
 		if err == nil {
 			return f, nil
 		}
-		if !errors.Is(err, unix.EINTR) && time.Since(begun) >= lockTime {
+		if !errors.Is(err, unix.EINTR) && time.Since(begun) >= lockTimeout {
 			return nil, errors.Join(fmt.Errorf("%s is in use by another agent: %w", filepath.Dir(path), err), f.Close())
 		}
 	}

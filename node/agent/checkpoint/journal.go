@@ -35,12 +35,12 @@ var ErrClosed = errors.New("journal is closed")
 // Journal writes records. Append, Urge and Try may be called by any goroutine; Run's
 // goroutine owns the file.
 type Journal struct {
-	cfg   Config
-	log   *slog.Logger
-	path  string
-	guard *os.File
-	file  File
-	image *State // state that the file currently holds
+	cfg      Config
+	log      *slog.Logger
+	path     string
+	lockFile *os.File
+	file     File
+	state    *State // state that the file currently holds
 
 	size      int64 // length of the valid part of the file
 	reserved  int64
@@ -48,12 +48,12 @@ type Journal struct {
 	renamed   bool  // the file was replaced and its directory is not synced yet
 	failing   error // error of the last write
 
-	mu     sync.Mutex
-	queue  []entry
-	closed bool
-	late   int           // number of writes in progress that exceed writeTimeout
-	why    error         // copy of failing for other goroutines
-	wake   chan struct{} // holds a token while queue may be non-empty
+	mu         sync.Mutex
+	queue      []entry
+	closed     bool
+	lateWrites int           // number of writes in progress that exceed writeTimeout
+	lastErr    error         // copy of failing for other goroutines
+	wake       chan struct{} // holds a token while queue may be non-empty
 }
 
 // entry holds the records of one Append, Urge or Try call, which are written together.
@@ -87,13 +87,13 @@ func Open(cfg Config, log *slog.Logger) (*Journal, *State, error) {
 		return nil, nil, fmt.Errorf("checkpoint: %w", err)
 	}
 	j := &Journal{
-		cfg: cfg, log: log, path: filepath.Join(cfg.Dir, "journal"), guard: guard,
-		image: NewState(cfg.Keep), wake: make(chan struct{}, 1),
+		cfg: cfg, log: log, path: filepath.Join(cfg.Dir, "journal"), lockFile: guard,
+		state: NewState(cfg.Keep), wake: make(chan struct{}, 1),
 	}
 	if err := j.load(); err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("checkpoint %s: %w", j.path, err), guard.Close())
 	}
-	return j, j.image.Clone(), nil
+	return j, j.state.Clone(), nil
 }
 
 func (j *Journal) load() error {
@@ -101,7 +101,7 @@ func (j *Journal) load() error {
 	if err := ignoreAbsent(err); err != nil {
 		return err
 	}
-	good, err := replay(b, j.image)
+	good, err := replay(b, j.state)
 	if err != nil {
 		return err
 	}
@@ -119,13 +119,13 @@ func (j *Journal) load() error {
 	}
 	f, err := openFile(j.path, int64(good))
 	if err == nil {
-		j.use(f, int64(good))
+		j.useFile(f, int64(good))
 	}
 	return err
 }
 
 // useFile makes f the journal's file. size is its current length.
-func (j *Journal) use(f *os.File, size int64) {
+func (j *Journal) useFile(f *os.File, size int64) {
 	j.file, j.size, j.compacted, j.reserved = j.cfg.Wrap(osFile{f}), size, size, 0
 }
 
@@ -176,7 +176,7 @@ func (e entry) finish(err error) {
 func (j *Journal) Run(ctx context.Context) error {
 	var rest []entry
 	for {
-		rest = j.write(append(rest, j.take()...))
+		rest = j.write(append(rest, j.takeQueue()...))
 		if len(rest) == 0 && j.failing != nil {
 			j.probe()
 		}
@@ -193,7 +193,7 @@ func (j *Journal) Run(ctx context.Context) error {
 			case <-j.wake:
 				if due = len(rest) == 0; !due {
 					// Writes are failing, so report that to new Try and Urge callers immediately.
-					rest = append(rest, j.reject(j.release(j.take()))...)
+					rest = append(rest, j.rejectTryEntries(j.notifyUrgent(j.takeQueue()))...)
 				}
 			}
 		}
@@ -222,10 +222,10 @@ func (j *Journal) Close() error {
 	j.mu.Lock()
 	j.closed = true
 	j.mu.Unlock()
-	return errors.Join(j.file.Close(), j.guard.Close())
+	return errors.Join(j.file.Close(), j.lockFile.Close())
 }
 
-func (j *Journal) take() []entry {
+func (j *Journal) takeQueue() []entry {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	q := j.queue

@@ -11,16 +11,16 @@ import (
 // write writes entries in batches of one fsync each, and returns the entries that must be retried.
 func (j *Journal) write(entries []entry) []entry {
 	for len(entries) > 0 {
-		if !j.room() {
-			entries = j.reject(entries)
+		if !j.reserveSpace() {
+			entries = j.rejectTryEntries(entries)
 		}
-		n, err := j.batch(entries)
+		n, err := j.writeBatch(entries)
 		if err != nil {
-			if left := j.reject(entries); len(left) < len(entries) {
+			if left := j.rejectTryEntries(entries); len(left) < len(entries) {
 				entries = left
 				continue // the remaining entries may fit without the rejected ones
 			}
-			return j.release(entries)
+			return j.notifyUrgent(entries)
 		}
 		entries = entries[n:]
 	}
@@ -30,13 +30,13 @@ func (j *Journal) write(entries []entry) []entry {
 
 // reserveSpace preallocates disk space beyond the next batch, and reports whether it succeeded. Records from Try are
 // written only if it did.
-func (j *Journal) room() bool {
-	if j.roomy() {
+func (j *Journal) reserveSpace() bool {
+	if j.hasReserve() {
 		return true
 	}
 	want := j.size + reserve + maxBatch
 	if err := j.file.Reserve(want); err != nil {
-		j.fail(fmt.Errorf("set disk space aside: %w", err))
+		j.recordFailure(fmt.Errorf("set disk space aside: %w", err))
 		return false
 	}
 	j.reserved = want
@@ -44,10 +44,10 @@ func (j *Journal) room() bool {
 }
 
 // hasReserve reports whether enough preallocated space is left.
-func (j *Journal) roomy() bool { return j.size+reserve/2 < j.reserved }
+func (j *Journal) hasReserve() bool { return j.size+reserve/2 < j.reserved }
 
 // rejectTryEntries fails the entries queued by Try and returns the others.
-func (j *Journal) reject(entries []entry) []entry {
+func (j *Journal) rejectTryEntries(entries []entry) []entry {
 	var left []entry
 	for _, e := range entries {
 		if e.try {
@@ -60,7 +60,7 @@ func (j *Journal) reject(entries []entry) []entry {
 }
 
 // notifyUrgent reports the write failure to the callers of Urge. It returns all entries, because they are retried.
-func (j *Journal) release(entries []entry) []entry {
+func (j *Journal) notifyUrgent(entries []entry) []entry {
 	for i, e := range entries {
 		if e.urgent {
 			e.finish(fmt.Errorf("checkpoint: %w", j.failing))
@@ -71,7 +71,7 @@ func (j *Journal) release(entries []entry) []entry {
 }
 
 // writeBatch writes a prefix of entries with one fsync, and returns its length.
-func (j *Journal) batch(entries []entry) (n int, err error) {
+func (j *Journal) writeBatch(entries []entry) (n int, err error) {
 	var b []byte
 	bad := make(map[int]error) // entries that cannot be encoded
 	for n < len(entries) && len(b) < maxBatch {
@@ -85,16 +85,16 @@ func (j *Journal) batch(entries []entry) (n int, err error) {
 		n++
 	}
 	if err := j.commit(b); err != nil {
-		j.fail(err)
+		j.recordFailure(err)
 		return 0, err
 	}
-	if j.failing != nil && j.roomy() {
-		j.succeed()
+	if j.failing != nil && j.hasReserve() {
+		j.recordRecovery()
 	}
 	for i, e := range entries[:n] {
 		if bad[i] == nil {
 			for _, r := range e.records {
-				j.image.Apply(r)
+				j.state.Apply(r)
 			}
 		}
 		e.finish(bad[i])
@@ -113,7 +113,7 @@ func (j *Journal) commit(b []byte) error {
 		}
 		j.renamed = false
 	}
-	err := j.timed(func() error {
+	err := j.detectHang(func() error {
 		_, err := j.file.Write(b)
 		if err == nil {
 			err = j.file.Sync()
@@ -142,7 +142,7 @@ func (j *Journal) compact() {
 		return
 	}
 	b := []byte(magic)
-	for _, r := range j.image.Records() {
+	for _, r := range j.state.Records() {
 		var err error
 		if b, err = appendFrame(b, r); err != nil {
 			j.log.Error("journal cannot be compacted", "path", j.path, "err", err)
@@ -157,7 +157,7 @@ func (j *Journal) compact() {
 		return
 	}
 	old := j.file
-	j.use(f, int64(len(b)))
+	j.useFile(f, int64(len(b)))
 	j.renamed = true
 	if err := old.Close(); err != nil {
 		j.log.Warn("old journal cannot be closed", "err", err)

@@ -16,7 +16,7 @@ type Frozen struct {
 }
 
 // thawRetention is how long a thaw is recorded. It is longer than any reasonable check takes.
-const remembered = time.Hour
+const thawRetention = time.Hour
 
 // Set records that a container has been frozen or thawed.
 func (s *Frozen) Set(id string, frozen bool) {
@@ -25,7 +25,7 @@ func (s *Frozen) Set(id string, frozen bool) {
 	if s.frozen == nil {
 		s.frozen, s.thawed = map[string]bool{}, map[string]time.Time{}
 	}
-	maps.DeleteFunc(s.thawed, func(_ string, at time.Time) bool { return time.Since(at) > remembered })
+	maps.DeleteFunc(s.thawed, func(_ string, at time.Time) bool { return time.Since(at) > thawRetention })
 	if frozen {
 		s.frozen[id] = true
 	} else if s.frozen[id] {

@@ -15,10 +15,10 @@ import (
 
 // Prober runs checks in background goroutines.
 type Prober struct {
-	loop   *loop.Loop
-	turns  *fair.Semaphore // limits concurrent command checks
-	frozen *Frozen
-	log    *slog.Logger
+	loop         *loop.Loop
+	commandSlots *fair.Semaphore // limits concurrent command checks
+	frozen       *Frozen
+	log          *slog.Logger
 }
 
 // NewProber returns a Prober that runs at most the given number of command checks concurrently, shared fairly among
@@ -30,7 +30,7 @@ func NewProber(l *loop.Loop, commands int, frozen *Frozen, log *slog.Logger) *Pr
 // Begin probes a task's container until c.End is called. started is the container's start time, and resumed is true if
 // the task was already running under a previous agent. notify is called on the event loop when a result changes, with
 // the reason for the status update.
-func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target check.Target, started time.Time, resumed bool, tell func(mesos.TaskStatus_Reason)) {
+func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target check.Target, started time.Time, resumed bool, notify func(mesos.TaskStatus_Reason)) {
 	if task.HealthCheck == nil && task.Check == nil || c.stop != nil {
 		return
 	}
@@ -42,7 +42,7 @@ func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target
 	}
 	plan := func(plan check.Plan) check.Plan {
 		if resumed {
-			return plan.Resumed(time.Since(began), part(string(target.ID)))
+			return plan.Resumed(time.Since(began), spreadFraction(string(target.ID)))
 		}
 		return plan
 	}
@@ -50,7 +50,7 @@ func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target
 		if !command {
 			return nil
 		}
-		return func(ctx context.Context) (func(), error) { return p.turns.Acquire(ctx, framework) }
+		return func(ctx context.Context) (func(), error) { return p.commandSlots.Acquire(ctx, framework) }
 	}
 	post := func(f func()) { // drops results that arrive after End
 		p.loop.Post(func() {
@@ -68,7 +68,7 @@ func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target
 			case news:
 				post(func() {
 					if c.observe(task, n, v) {
-						tell(mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED)
+						notify(mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED)
 					}
 				})
 			case v.Why != "":
@@ -77,7 +77,7 @@ func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target
 						return
 					}
 					if task.GetHealthCheck().GetLeaveRunning() { // frameworks written for Mesos expect no update
-						tell(mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED)
+						notify(mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED)
 						return
 					}
 					p.log.Info("task is not healthy", "framework_id", framework, "task_id", task.GetTaskId().GetValue(),
@@ -93,7 +93,7 @@ func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target
 			if s := news.Observe(s, err); s != nil {
 				post(func() {
 					c.status[n] = s
-					tell(mesos.TaskStatus_REASON_TASK_CHECK_STATUS_UPDATED)
+					notify(mesos.TaskStatus_REASON_TASK_CHECK_STATUS_UPDATED)
 				})
 			}
 		})
@@ -103,14 +103,14 @@ func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target
 // probe runs a check according to plan until ctx is canceled. Failures while the target was frozen are ignored.
 func (p *Prober) probe(ctx context.Context, plan check.Plan, turn check.Turn, target check.Target, probe check.Probe, report func(*mesos.CheckStatusInfo, error)) {
 	var began time.Time
-	blind := 0 // consecutive probes that could not be run
+	unavailable := 0 // consecutive probes that could not be run
 	p.loop.Spawn(func() {
 		plan.Run(ctx, turn, func(ctx context.Context) (*mesos.CheckStatusInfo, error) {
 			began = time.Now()
 			s, err := probe(ctx)
 			if !errors.Is(err, check.ErrUnavailable) || ctx.Err() != nil { // a timeout counts as a result
-				blind = 0
-			} else if blind++; blind == 2 { // a single failure is normal when the container exits
+				unavailable = 0
+			} else if unavailable++; unavailable == 2 { // a single failure is normal when the container exits
 				p.log.Warn("container cannot be probed, and nothing is told of it", "container_id", target.ID, "err", err)
 			}
 			return s, err
@@ -123,7 +123,7 @@ func (p *Prober) probe(ctx context.Context, plan check.Plan, turn check.Turn, ta
 }
 
 // spreadFraction hashes a container ID to a number in [0, 1), to spread resumed checks over time.
-func part(id string) float64 {
+func spreadFraction(id string) float64 {
 	h := fnv.New32a()
 	h.Write([]byte(id))
 	return float64(h.Sum32()) / (1 << 32)

@@ -49,7 +49,7 @@ func (s *Stream) push(e *executorv1.Event) {
 	}
 	if len(s.queue) == maxEvents || s.bytes > maxBytes {
 		s.queue = nil
-		s.end()
+		s.closeLocked()
 		return
 	}
 	s.queue = append(s.queue, e)
@@ -68,11 +68,11 @@ func (s *Stream) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.closed {
-		s.end()
+		s.closeLocked()
 	}
 }
 
-func (s *Stream) end() {
+func (s *Stream) closeLocked() {
 	s.closed = true
 	close(s.ended)
 }

@@ -24,10 +24,10 @@ type Claim struct {
 
 // NewClaim returns a claim for the resources rs. work is the agent's work directory. kind is "task" or "executor", and
 // is used in errors.
-func NewClaim(work, whose string, rs []*mesos.Resource) (*Claim, error) {
+func NewClaim(work, kind string, rs []*mesos.Resource) (*Claim, error) {
 	all, err := resource.FromProto(rs)
 	if err != nil {
-		return &Claim{}, fmt.Errorf("%s has invalid resources: %w", whose, err)
+		return &Claim{}, fmt.Errorf("%s has invalid resources: %w", kind, err)
 	}
 	volumes, err := volume.All(work, rs)
 	return &Claim{Resources: flatten(all), Revocable: all.Revocable().Unallocate(), Volumes: volumes, All: all}, err

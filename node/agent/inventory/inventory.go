@@ -75,9 +75,9 @@ func (i *Inventory) Has(s resource.Set) bool {
 }
 
 // InUse reports whether a claim other than the given ones uses v.
-func (i *Inventory) InUse(v volume.Volume, but ...*Claim) bool {
+func (i *Inventory) InUse(v volume.Volume, except ...*Claim) bool {
 	for c := range i.claims {
-		if !slices.Contains(but, c) && slices.ContainsFunc(c.Volumes, func(w volume.Volume) bool { return w.Key == v.Key }) {
+		if !slices.Contains(except, c) && slices.ContainsFunc(c.Volumes, func(w volume.Volume) bool { return w.Key == v.Key }) {
 			return true
 		}
 	}

@@ -10,10 +10,10 @@ import (
 type Room struct{ Free, Size int64 }
 
 // minFreeBytes is the free space that a task needs to start. On a small disk, 1 % of its size is enough.
-const taskNeeds = 16 << 20
+const minFreeBytes = 16 << 20
 
 // Full reports whether the disk has too little free space to start a task.
-func (r Room) Full() bool { return r.Free < min(taskNeeds, r.Size/100) }
+func (r Room) Full() bool { return r.Free < min(minFreeBytes, r.Size/100) }
 
 // Below reports whether less than the given fraction of the disk is free, or the disk is Full.
 func (r Room) Below(share float64) bool { return r.Full() || float64(r.Free) < share*float64(r.Size) }

@@ -34,23 +34,23 @@ func usageOf(ctx context.Context, dir string, least int64) (int64, error) {
 
 // usage accumulates the disk usage of a directory tree.
 type usage struct {
-	ctx    context.Context
-	device uint64
-	least  int64 // minimum number of bytes counted per file
-	total  int64
-	bad    error // first error encountered
+	ctx      context.Context
+	device   uint64
+	least    int64 // minimum number of bytes counted per file
+	total    int64
+	firstErr error // first error encountered
 }
 
 func (d *usage) add(dir *os.File, depth int) error {
 	for d.ctx.Err() == nil {
 		names, err := dir.Readdirnames(256)
 		for _, name := range names {
-			if err := d.entry(dir, name, depth); err != nil && d.bad == nil {
-				d.bad = err
+			if err := d.entry(dir, name, depth); err != nil && d.firstErr == nil {
+				d.firstErr = err
 			}
 		}
 		if err != nil || len(names) == 0 {
-			return d.bad // io.EOF, or the directory is gone
+			return d.firstErr // io.EOF, or the directory is gone
 		}
 	}
 	return context.Cause(d.ctx)

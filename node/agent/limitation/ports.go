@@ -30,7 +30,7 @@ type Listening struct {
 	Cgroups func(dir string) ([]uint64, error)
 }
 
-func look() (Listening, error) {
+func queryListening() (Listening, error) {
 	found, err := ports.Listening()
 	return Listening{found, ports.Cgroups}, err
 }
@@ -38,7 +38,7 @@ func look() (Listening, error) {
 // Listeners returns the ports that each container listens on. dirs maps container IDs to cgroup v2 directories.
 func (r PortRules) Listeners(dirs map[string]string) (map[string][]uint16, error) {
 	if r.Look == nil {
-		r.Look = look
+		r.Look = queryListening
 	}
 	found, err := r.Look()
 	if err != nil || len(found.Ports) == 0 {
@@ -60,15 +60,15 @@ func (r PortRules) Listeners(dirs map[string]string) (map[string][]uint16, error
 // Judge returns an Excess if the container listens on a checked port that is not in allowed, and nil otherwise. own
 // holds the ports that the agent offers.
 func (r PortRules) Judge(container string, listens []uint16, allowed, own []resource.Range) *Excess {
-	heeded := r.Range
+	checked := r.Range
 	if r.Own {
-		heeded = own
+		checked = own
 	}
 	var stray []*mesos.Value_Range
 	var names []string
 	slices.Sort(listens)
 	for _, p := range slices.Compact(listens) {
-		if (among(heeded, p) || len(heeded) == 0 && !r.Own) && !among(allowed, p) {
+		if (among(checked, p) || len(checked) == 0 && !r.Own) && !among(allowed, p) {
 			stray = append(stray, &mesos.Value_Range{Begin: proto.Uint64(uint64(p)), End: proto.Uint64(uint64(p))})
 			names = append(names, fmt.Sprint(p))
 		}

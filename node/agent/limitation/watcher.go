@@ -112,7 +112,7 @@ func (w *Watcher) watchPorts() {
 				if err != nil {
 					w.Log.Warn("what tasks listen on is not known", "err", err)
 				}
-				w.judgePorts(found, before)
+				w.enforcePorts(found, before)
 				w.watchPorts()
 			})
 		})
@@ -120,7 +120,7 @@ func (w *Watcher) watchPorts() {
 }
 
 // enforcePorts kills containers that listen on a port that was allocated to them neither before nor after the query.
-func (w *Watcher) judgePorts(found map[string][]uint16, before map[string][]resource.Range) {
+func (w *Watcher) enforcePorts(found map[string][]uint16, before map[string][]resource.Range) {
 	for id, listens := range found {
 		allocated, runs := w.Containers.Ports(id)
 		if !runs {
@@ -163,14 +163,14 @@ func (w *Watcher) watchReserve(next time.Time) {
 			if err != nil && w.Loop.Context().Err() == nil {
 				w.Log.Warn("disk is nearly full, and what nobody needs remains", "err", err)
 			}
-			w.Loop.Post(func() { w.Containers.Sweep(func() { w.relieve(next) }) })
+			w.Loop.Post(func() { w.Containers.Sweep(func() { w.killIfStillFull(next) }) })
 		})
 	})
 }
 
 // killIfStillFull kills a container if the disk is still below its reserve after the cleanup, and then resumes
 // watchReserve.
-func (w *Watcher) relieve(next time.Time) {
+func (w *Watcher) killIfStillFull(next time.Time) {
 	all := w.Containers.Allotments()
 	w.Loop.Spawn(func() {
 		disk, err := w.Disk.Room(w.Dir)
@@ -186,7 +186,7 @@ func (w *Watcher) relieve(next time.Time) {
 			}
 			if measured {
 				Grow(all, w.Containers.Allotments())
-				next = time.Now().Add(w.endLargest(Largest(all, disk, fileShare)))
+				next = time.Now().Add(w.killLargest(Largest(all, disk, fileShare)))
 			}
 			w.watchReserve(next)
 		})
@@ -195,7 +195,7 @@ func (w *Watcher) relieve(next time.Time) {
 
 // killLargest kills the container of x, if there is one, and returns how long to wait before the next kill. The wait is
 // needed because a sandbox is deleted only after the framework has acknowledged the task's termination.
-func (w *Watcher) endLargest(x *Excess) time.Duration {
+func (w *Watcher) killLargest(x *Excess) time.Duration {
 	if x == nil {
 		return 12 * reserveInterval // measuring is expensive, and tasks are not the cause
 	}

@@ -21,7 +21,7 @@ import (
 func Resources(text, dir string, cpus int) (resource.Set, error) {
 	given, err := resource.Parse(text)
 	if err == nil {
-		err = configurable(given)
+		err = validateConfigured(given)
 	}
 	if err != nil {
 		return resource.Set{}, fmt.Errorf("agent: resources %q: %w", text, err)
@@ -85,7 +85,7 @@ func leaveToSystem(total, kept uint64) uint64 {
 
 // validateConfigured checks the resources in an agent's configuration. Reservations must be static, disks must have a
 // root, and the number of GPUs must be whole.
-func configurable(s resource.Set) error {
+func validateConfigured(s resource.Set) error {
 	switch made := s.Converted(); {
 	case !made.Empty():
 		return fmt.Errorf("%s: dynamic reservations and persistent volumes are made by operations, not by settings", made)

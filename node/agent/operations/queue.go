@@ -89,7 +89,7 @@ func (q *Queue) Apply(m *protocol.ApplyOperation, agentID string, gone bool) {
 		FrameworkId: m.GetFrameworkId(), AgentId: &mesos.AgentID{Value: &agentID}, Info: m.GetInfo(),
 		Uuid: &mesos.UUID{Value: m.GetOperationUuid()},
 	}}
-	o.set(mesos.OperationState_OPERATION_PENDING, "")
+	o.setStatus(mesos.OperationState_OPERATION_PENDING, "")
 	total, err := o.resolve(q.Inventory.Total)
 	if err == nil && gone {
 		err = fmt.Errorf("the agent was marked gone")
@@ -138,7 +138,7 @@ func (o *operation) resolve(total resource.Set) (resource.Set, error) {
 }
 
 // setStatus gives o a new status with the given state and message.
-func (o *operation) set(state mesos.OperationState, message string) {
+func (o *operation) setStatus(state mesos.OperationState, message string) {
 	s := &mesos.OperationStatus{OperationId: o.msg.GetInfo().GetId(), State: state.Enum(), AgentId: o.msg.GetAgentId()}
 	if message != "" {
 		s.Message = &message
@@ -226,7 +226,7 @@ func (q *Queue) beginDestroy(o *operation) {
 			q.fail(o, err)
 			return
 		}
-		q.Journal.Try(func(err error) { q.Loop.Post(func() { checkpointed(err) }) }, q.madeRecord(o, o.msg))
+		q.Journal.Try(func(err error) { q.Loop.Post(func() { checkpointed(err) }) }, q.resourcesRecord(o, o.msg))
 	})
 }
 
@@ -254,7 +254,7 @@ func (q *Queue) destroyed(o *operation, err error) {
 // finish checkpoints the success of the oldest operation and its effect on the resources.
 func (q *Queue) finish(o *operation) {
 	pending := o.msg
-	o.set(mesos.OperationState_OPERATION_FINISHED, "")
+	o.setStatus(mesos.OperationState_OPERATION_FINISHED, "")
 	finished := o.msg
 	o.msg = pending // stays pending until the record is written
 	done := func(err error) {
@@ -271,7 +271,7 @@ func (q *Queue) finish(o *operation) {
 		q.Journal.Append(done, record(finished))
 		return
 	}
-	q.Journal.Try(done, q.madeRecord(o, finished))
+	q.Journal.Try(done, q.resourcesRecord(o, finished))
 }
 
 // finished completes the oldest operation after its success has been checkpointed.
@@ -296,7 +296,7 @@ func (q *Queue) fail(o *operation, err error) {
 	queue := q.waiting
 	q.waiting = nil
 	q.Inventory.Total = q.Inventory.Settled
-	q.failed(o, err.Error())
+	q.reportFailure(o, err.Error())
 	for _, next := range queue[1:] {
 		q.enqueue(next, "an operation before it failed: ")
 	}
@@ -309,7 +309,7 @@ func (q *Queue) fail(o *operation, err error) {
 func (q *Queue) enqueue(o *operation, why string) {
 	total, err := o.resolve(q.Inventory.Total)
 	if err != nil {
-		q.failed(o, why+err.Error())
+		q.reportFailure(o, why+err.Error())
 		return
 	}
 	q.Inventory.Total = total
@@ -318,9 +318,9 @@ func (q *Queue) enqueue(o *operation, why string) {
 
 // reportFailure reports that o has failed. If o was checkpointed, the failure is checkpointed first, because a
 // restarted agent would otherwise apply o. If it was not, a restarted agent reports o as unknown, which is equivalent.
-func (q *Queue) failed(o *operation, message string) {
+func (q *Queue) reportFailure(o *operation, message string) {
 	pending := o.msg
-	o.set(mesos.OperationState_OPERATION_FAILED, message)
+	o.setStatus(mesos.OperationState_OPERATION_FAILED, message)
 	if !o.persisted {
 		q.deliver(o)
 		return
@@ -344,7 +344,7 @@ func (q *Queue) withApplied(o *operation) resource.Set {
 }
 
 // resourcesRecord returns the journal record of all reservations and volumes after o, with msg as o's state.
-func (q *Queue) madeRecord(o *operation, msg *mesos.Operation) *checkpoint.Record {
+func (q *Queue) resourcesRecord(o *operation, msg *mesos.Operation) *checkpoint.Record {
 	return &checkpoint.Record{Record: &checkpoint.Record_Resources{Resources: &checkpoint.Resources{
 		Made: q.withApplied(o).Converted().Proto(), Operation: msg,
 	}}}
@@ -358,7 +358,7 @@ func (q *Queue) Restore(list []*mesos.Operation) {
 		switch {
 		case o.ended():
 			o.applied = true
-		case len(q.waiting) == 0 && q.underWay(o):
+		case len(q.waiting) == 0 && q.isInterruptedDestroy(o):
 			// The journal already includes the operation's effect. Undo it in Settled until the operation finishes.
 			o.applied = true
 			for _, c := range o.conversions {
@@ -373,7 +373,7 @@ func (q *Queue) Restore(list []*mesos.Operation) {
 }
 
 // isInterruptedDestroy reports whether o is a DESTROY whose volume is already missing from the settled resources.
-func (q *Queue) underWay(o *operation) bool {
+func (q *Queue) isInterruptedDestroy(o *operation) bool {
 	if o.msg.GetInfo().GetType() != mesos.Offer_Operation_DESTROY {
 		return false
 	}

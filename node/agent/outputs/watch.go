@@ -43,12 +43,12 @@ func (w *Watcher) Begun(files []File) {
 	w.begun = append(w.begun, files...)
 	if w.watch == nil {
 		w.watch = NewWatch(w.log)
-		w.next(0)
+		w.schedulePoll(0)
 	}
 }
 
 // schedulePoll polls the files after wait, and reschedules itself until no files are left.
-func (w *Watcher) next(wait time.Duration) {
+func (w *Watcher) schedulePoll(wait time.Duration) {
 	w.loop.After(wait, func() {
 		all := append(w.running(), w.begun...)
 		w.begun = nil
@@ -59,7 +59,7 @@ func (w *Watcher) next(wait time.Duration) {
 					w.watch = nil
 					return
 				}
-				w.next(wait)
+				w.schedulePoll(wait)
 			})
 		})
 	})
@@ -98,11 +98,11 @@ func (w *Watch) Look(ctx context.Context, all []File) time.Duration {
 			w.rotate(f) // also resumes a rotation that a previous daemon left unfinished
 		}
 		f.limit, f.seen = o.limit, true
-		wait = min(wait, w.look(ctx, f))
+		wait = min(wait, w.pollFile(ctx, f))
 	}
 	for path, f := range w.files {
 		if !f.seen {
-			w.look(ctx, f)
+			w.pollFile(ctx, f)
 			delete(w.files, path)
 		}
 		f.seen = false
@@ -112,7 +112,7 @@ func (w *Watch) Look(ctx context.Context, all []File) time.Duration {
 
 // pollFile rotates f if it has reached its limit. It returns the time in which f would use half of its remaining space
 // at its current growth rate.
-func (w *Watch) look(ctx context.Context, f *watched) time.Duration {
+func (w *Watch) pollFile(ctx context.Context, f *watched) time.Duration {
 	if ctx.Err() != nil {
 		return 0
 	}

@@ -20,10 +20,10 @@ type Gauge interface {
 }
 
 // sampleInterval is how often the usage of all tasks is sampled.
-const sampling = time.Second
+const sampleInterval = time.Second
 
 // idleSampleInterval is how often the machine's usage is sampled while there are no tasks.
-const machineAtRest = 5 * sampling
+const idleSampleInterval = 5 * sampleInterval
 
 // Oversubscriber records the usage of an agent's tasks, offers their predicted unused resources as revocable, and
 // reclaims them when tasks suffer. The goroutine in Run owns its state. Other goroutines may call Report and History.
@@ -117,24 +117,24 @@ func (o *Oversubscriber) Run(ctx context.Context) error {
 			o.awaitSave()
 			return nil
 		case <-timer.C:
-			timer.Reset(o.turn())
+			timer.Reset(o.tick())
 		}
 	}
 }
 
 // tick does the work that is due and returns the delay until the next call.
-func (o *Oversubscriber) turn() time.Duration {
-	if time.Since(o.began)-o.sampled >= sampling {
+func (o *Oversubscriber) tick() time.Duration {
+	if time.Since(o.began)-o.sampled >= sampleInterval {
 		o.sample()
 	}
 	if !o.protect.on {
 		o.unrestrainAll()
 	}
 	if !o.protecting() {
-		return sampling
+		return sampleInterval
 	}
 	o.protectFirm()
-	return max(o.cfg.Window, min(9*o.protect.readTime, sampling/2)) // the controller discards data older than a second
+	return max(o.cfg.Window, min(9*o.protect.readTime, sampleInterval/2)) // the controller discards data older than a second
 }
 
 // warn logs a warning once, until its key is deleted from o.warned.

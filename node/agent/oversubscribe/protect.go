@@ -77,7 +77,7 @@ func (o *Oversubscriber) protectFirm() {
 		seen.System = o.now.System
 	}
 	d := w.controller.Step(seen)
-	w.note(d)
+	w.recordDecision(d)
 	o.restrainAll(d)
 	for _, a := range d.Actions {
 		o.logCorrection(a, tasks)
@@ -155,7 +155,7 @@ func (o *Oversubscriber) revocable(t *state.Task, cpus float64) qos.Revocable {
 }
 
 // recordDecision stores d and updates the violation counters.
-func (w *protection) note(d qos.Decision) {
+func (w *protection) recordDecision(d qos.Decision) {
 	w.last = d
 	w.violations.Windows++
 	if d.Violated {

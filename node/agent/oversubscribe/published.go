@@ -30,7 +30,7 @@ const (
 )
 
 // addSample publishes a new sample and adds it to the history at the appropriate resolution.
-func (b *published) note(m Sample, v Violations) {
+func (b *published) addSample(m Sample, v Violations) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	m.Violations = v.Count
@@ -53,7 +53,7 @@ func (b *published) note(m Sample, v Violations) {
 	}
 }
 
-func (b *published) correct(c Correction) {
+func (b *published) addCorrection(c Correction) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.counts == nil {

@@ -14,7 +14,7 @@ func TestTheBoardRemembersADay(t *testing.T) {
 	b := &l.published
 	began := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for s := range 30 * 3600 {
-		b.note(Sample{At: began.Add(time.Duration(s) * time.Second)}, Violations{Count: uint64(s / 3600)})
+		b.addSample(Sample{At: began.Add(time.Duration(s) * time.Second)}, Violations{Count: uint64(s / 3600)})
 	}
 	if len(b.past) != pastKept || len(b.day) != dayKept || cap(b.day) > 2*dayKept {
 		t.Fatalf("%d of the hour, %d of the day", len(b.past), len(b.day))

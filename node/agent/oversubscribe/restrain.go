@@ -118,5 +118,5 @@ func (o *Oversubscriber) logCorrection(a qos.Action, tasks []*state.Task) {
 		}
 	}
 	o.log.Info("revocable tasks corrected", "action", c.Action, "task_id", c.TaskID, "framework_id", c.FrameworkID, "reason", c.Reason)
-	o.published.correct(c)
+	o.published.addCorrection(c)
 }

@@ -11,10 +11,10 @@ func (o *Oversubscriber) offer(m *Sample) {
 	if o.protect.withhold {
 		free.CPUs, free.Mem = min(free.CPUs, m.RevocableAllocated.CPUs), min(free.Mem, m.RevocableAllocated.Mem)
 	}
-	told, changed := o.pool.next(time.Since(o.began), o.cfg.Grow, free)
-	m.Revocable = told
+	announced, changed := o.pool.next(time.Since(o.began), o.cfg.Grow, free)
+	m.Revocable = announced
 	if changed {
-		o.agent.SetRevocable(told.revocable())
+		o.agent.SetRevocable(announced.revocable())
 	}
 }
 

@@ -45,7 +45,7 @@ func (o *Oversubscriber) sample() {
 		}
 		o.saved = step
 	}
-	if len(known) > 0 || o.sampled-o.measured >= machineAtRest || o.now.machine.At.IsZero() {
+	if len(known) > 0 || o.sampled-o.measured >= idleSampleInterval || o.now.machine.At.IsZero() {
 		o.measured = o.sampled
 		o.measureMachine(&m)
 	} else {
@@ -62,7 +62,7 @@ func (o *Oversubscriber) sample() {
 	o.now = m
 	violations := o.protect.violations
 	violations.Predictions, violations.Missed = o.score.Decided, o.score.Short
-	o.published.note(m, violations)
+	o.published.addSample(m, violations)
 }
 
 // count adds a task's allocation and usage to m. If the task has a revocable allocation of a resource, all its usage of
@@ -83,7 +83,7 @@ func (m *Sample) count(use telemetry.Use, firm, revocable Amounts) {
 }
 
 // maxReadingAge is the longest interval at which a task is measured. Older readings are ignored.
-const readEvery = time.Minute
+const maxReadingAge = time.Minute
 
 // use returns a task's current usage and allocation, and whether the usage was measured.
 func (o *Oversubscriber) use(t *state.Task, before map[string]reading) (use telemetry.Use, measured bool) {
@@ -105,7 +105,7 @@ func (o *Oversubscriber) use(t *state.Task, before map[string]reading) (use tele
 		before[t.ContainerID] = was
 		last, _ := o.history.Latest(t.ContainerID)
 		use.CPUs = last.CPUs
-		return use, time.Since(now.at) < readEvery
+		return use, time.Since(now.at) < maxReadingAge
 	default:
 		use.CPUs = u.Rate.CPUs
 	}

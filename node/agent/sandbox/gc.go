@@ -169,7 +169,7 @@ func (s *Sandboxes) Collect(ctx context.Context, found []Old, inUse func(path st
 
 func (s *Sandboxes) remove(root *os.Root, inside string) error {
 	dir := filepath.Join(s.work, inside)
-	if err := unmounted(dir); err != nil {
+	if err := checkUnmounted(dir); err != nil {
 		return err
 	}
 	if err := errors.Join(quota.Release(dir), beneath.Remove(s.work, dir)); err != nil {
@@ -182,7 +182,7 @@ func (s *Sandboxes) remove(root *os.Root, inside string) error {
 }
 
 // checkUnmounted returns an error if a file system is mounted at or below dir.
-func unmounted(dir string) error {
+func checkUnmounted(dir string) error {
 	mounts, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
 		return err
@@ -222,7 +222,7 @@ func (s *Sandboxes) removeEmpty(root *os.Root, runs string) error {
 
 // touch resets a sandbox's age, which is measured from its directory's ctime. A task cannot set the ctime back. Using
 // it needs no other record, so the age survives restarts and also covers sandboxes left by a killed daemon.
-func (s *Sandboxes) date(inside string) error {
+func (s *Sandboxes) touch(inside string) error {
 	err := unix.UtimesNanoAt(unix.AT_FDCWD, filepath.Join(s.work, inside), nil, unix.AT_SYMLINK_NOFOLLOW)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

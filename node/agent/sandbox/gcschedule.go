@@ -17,17 +17,17 @@ type Collector struct {
 	inUse     func() []string // returns the sandboxes of live or unacknowledged containers
 	log       *slog.Logger
 
-	dating   *loop.Pool
-	retiring map[string]bool // sandboxes whose age is about to be reset
-	swept    []func()        // callbacks of the running sweep; nil if none is running
-	needRoom atomic.Int32    // number of MakeRoom calls in progress
+	touchPool    *loop.Pool
+	retiring     map[string]bool // sandboxes whose age is about to be reset
+	sweepWaiters []func()        // callbacks of the running sweep; nil if none is running
+	needRoom     atomic.Int32    // number of MakeRoom calls in progress
 
 	removed, failed, pending atomic.Uint64
 }
 
 // NewCollector returns a Collector that is idle until Schedule or Sweep is called.
 func NewCollector(l *loop.Loop, s *Sandboxes, rules Collection, inUse func() []string, log *slog.Logger) *Collector {
-	return &Collector{loop: l, sandboxes: s, rules: rules, inUse: inUse, log: log, dating: l.NewPool(8, 5*time.Second, nil), retiring: make(map[string]bool)}
+	return &Collector{loop: l, sandboxes: s, rules: rules, inUse: inUse, log: log, touchPool: l.NewPool(8, 5*time.Second, nil), retiring: make(map[string]bool)}
 }
 
 // Collected returns the collection counters since the agent started. It is safe for concurrent use.
@@ -44,8 +44,8 @@ func (c *Collector) Schedule() {
 // before or after the scan are kept. This protects both those whose container exits during the scan and those that are
 // created during it.
 func (c *Collector) Sweep(done func()) {
-	c.swept = append(c.swept, done)
-	if len(c.swept) > 1 {
+	c.sweepWaiters = append(c.sweepWaiters, done)
+	if len(c.sweepWaiters) > 1 {
 		return
 	}
 	before := c.used()
@@ -59,8 +59,8 @@ func (c *Collector) Sweep(done func()) {
 			c.loop.Spawn(func() {
 				c.remove(found, func(path string) bool { return before[path] || after[path] })
 				c.loop.Post(func() {
-					all := c.swept
-					c.swept = nil
+					all := c.sweepWaiters
+					c.sweepWaiters = nil
 					for _, done := range all {
 						done()
 					}
@@ -73,7 +73,7 @@ func (c *Collector) Sweep(done func()) {
 // remove deletes the expired sandboxes in found and updates the counters. It runs in a job.
 func (c *Collector) remove(found []Old, inUse func(path string) bool) {
 	ctx := c.loop.Context()
-	all, err := c.sandboxes.Collect(ctx, found, inUse, c.rules.Now(), c.age, c.log)
+	all, err := c.sandboxes.Collect(ctx, found, inUse, c.rules.Now(), c.maxAge, c.log)
 	c.removed.Add(all.Removed)
 	c.failed.Add(all.Failed)
 	switch {
@@ -85,7 +85,7 @@ func (c *Collector) remove(found []Old, inUse func(path string) bool) {
 }
 
 // maxAge returns the age at which sandboxes are deleted. It is zero while MakeRoom is running.
-func (c *Collector) age() (time.Duration, error) {
+func (c *Collector) maxAge() (time.Duration, error) {
 	if c.needRoom.Load() > 0 {
 		return 0, nil
 	}
@@ -124,8 +124,8 @@ func (c *Collector) Retire(dir string) {
 		return
 	}
 	c.retiring[inside] = true
-	c.dating.Do("", func() {
-		if err := c.sandboxes.date(inside); err != nil {
+	c.touchPool.Do("", func() {
+		if err := c.sandboxes.touch(inside); err != nil {
 			c.log.Warn("sandbox is not dated, and may be removed early", "directory", inside, "err", err)
 		}
 		c.loop.Post(func() { delete(c.retiring, inside) })

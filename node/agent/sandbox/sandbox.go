@@ -75,7 +75,7 @@ func (s *Sandboxes) makeOutermost(dir, user string, disk int64) error {
 		return fmt.Errorf("make sandbox: %w", err)
 	}
 	defer root.Close()
-	return s.fill(root, ".", user)
+	return s.populate(root, ".", user)
 }
 
 // makeDir creates a sandbox directory and, for an executor's run, points "latest" at it. It holds the layout lock so
@@ -120,14 +120,14 @@ func (s *Sandboxes) makeNested(spec isolate.Spec, user string) error {
 	if err := root.MkdirAll(inside, 0o755); err != nil {
 		return fmt.Errorf("make sandbox: %w", err)
 	}
-	if err := s.fill(root, inside, user); err != nil {
+	if err := s.populate(root, inside, user); err != nil {
 		return err
 	}
 	return s.makeShares(spec, user)
 }
 
 // populate creates stdout and stderr in the sandbox dir under root, and makes user the owner of all three.
-func (s *Sandboxes) fill(root *os.Root, dir, user string) error {
+func (s *Sandboxes) populate(root *os.Root, dir, user string) error {
 	all := []string{dir}
 	for _, name := range []string{"stdout", "stderr"} {
 		// O_EXCL also skips anything that a running task has put there, such as a link out of the sandbox.
@@ -140,10 +140,10 @@ func (s *Sandboxes) fill(root *os.Root, dir, user string) error {
 		}
 		all = append(all, filepath.Join(dir, name))
 	}
-	if s.driverGives(user) {
+	if s.driverSetsOwner(user) {
 		return nil
 	}
-	if err := s.give(root, user, all...); err != nil {
+	if err := s.chown(root, user, all...); err != nil {
 		return err
 	}
 	return root.Chmod(dir, 0o750)
@@ -151,11 +151,11 @@ func (s *Sandboxes) fill(root *os.Root, dir, user string) error {
 
 // driverSetsOwner reports whether the driver sets a sandbox's owner. It does if user switching is off, or if the user
 // exists only in the image.
-func (s *Sandboxes) driverGives(user string) bool { return s.lookup == nil || user == "" }
+func (s *Sandboxes) driverSetsOwner(user string) bool { return s.lookup == nil || user == "" }
 
 // chown makes user the owner of paths under root.
-func (s *Sandboxes) give(root *os.Root, user string, paths ...string) error {
-	if s.driverGives(user) {
+func (s *Sandboxes) chown(root *os.Root, user string, paths ...string) error {
+	if s.driverSetsOwner(user) {
 		return nil
 	}
 	uid, gid, err := s.lookup(user)

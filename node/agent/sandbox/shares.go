@@ -104,5 +104,5 @@ func (s *Sandboxes) makeShare(root *os.Root, inside, user string) error {
 	if err := root.Chmod(inside, 0o777); err != nil {
 		return err
 	}
-	return s.give(root, user, inside)
+	return s.chown(root, user, inside)
 }

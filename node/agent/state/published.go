@@ -84,10 +84,10 @@ func (b *Published) PutTask(key checkpoint.Key, t *Task) {
 }
 
 // RemoveTask removes a task. If completed is true, it is added to the completed tasks.
-func (b *Published) RemoveTask(key checkpoint.Key, t *Task, over bool) {
+func (b *Published) RemoveTask(key checkpoint.Key, t *Task, completed bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if delete(b.tasks, key); over {
+	if delete(b.tasks, key); completed {
 		b.completed = append(b.completed, t)
 		b.completed = slices.Delete(b.completed, 0, max(0, len(b.completed)-b.keep))
 	}
@@ -108,10 +108,10 @@ func (b *Published) RemoveExecutor(key checkpoint.ExecutorKey, e *Executor) {
 }
 
 // SetToken makes an executor's token valid or invalid.
-func (b *Published) SetToken(e *checkpoint.ExecutorLaunch, yes bool) {
+func (b *Published) SetToken(e *checkpoint.ExecutorLaunch, valid bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if digest := sha256.Sum256([]byte(e.GetToken())); yes && e.GetToken() != "" {
+	if digest := sha256.Sum256([]byte(e.GetToken())); valid && e.GetToken() != "" {
 		b.tokens[digest] = e.GetContainerId()
 	} else {
 		delete(b.tokens, digest)

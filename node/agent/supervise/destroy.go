@@ -27,20 +27,20 @@ func (s *Supervisor) Signal(c Container, sig syscall.Signal) {
 // ForceKill sends SIGKILL to a container, and destroys it if it is still alive ten seconds later. setTimer receives the
 // timer of each next attempt. gone is called with nil if the container had to be destroyed, or with the error if that
 // still fails after giveUpAfter.
-func (s *Supervisor) ForceKill(c Container, alive func() bool, keep func(*time.Timer), gone func(left error)) {
+func (s *Supervisor) ForceKill(c Container, alive func() bool, setTimer func(*time.Timer), gone func(left error)) {
 	until := time.Now().Add(giveUpAfter)
 	s.Signal(c, syscall.SIGKILL)
-	keep(s.loop.After(forceAfter, func() {
+	setTimer(s.loop.After(forceAfter, func() {
 		if alive() {
 			s.log.Warn("container survived SIGKILL and is destroyed", "container_id", c.ID)
-			s.retryDestroy(c, until, alive, keep, gone)
+			s.retryDestroy(c, until, alive, setTimer, gone)
 		}
 	}))
 }
 
 // retryDestroy destroys a container that survived SIGKILL, retrying up to the deadline until.
-func (s *Supervisor) retryDestroy(c Container, until time.Time, alive func() bool, keep func(*time.Timer), gone func(left error)) {
-	s.ends.Do(c.Owner, func() {
+func (s *Supervisor) retryDestroy(c Container, until time.Time, alive func() bool, setTimer func(*time.Timer), gone func(left error)) {
+	s.destroys.Do(c.Owner, func() {
 		err := s.driver.Destroy(s.loop.Context(), c.ID)
 		if s.loop.Context().Err() != nil {
 			return
@@ -55,7 +55,7 @@ func (s *Supervisor) retryDestroy(c Container, until time.Time, alive func() boo
 				gone(err)
 			default:
 				s.log.Error("container cannot be ended", "container_id", c.ID, "err", err)
-				keep(s.loop.After(forceAfter, func() { s.retryDestroy(c, until, alive, keep, gone) }))
+				setTimer(s.loop.After(forceAfter, func() { s.retryDestroy(c, until, alive, setTimer, gone) }))
 			}
 		})
 	})
@@ -63,7 +63,7 @@ func (s *Supervisor) retryDestroy(c Container, until time.Time, alive func() boo
 
 // Destroy destroys a container, retrying until it succeeds. tried is called with the result of each attempt.
 func (s *Supervisor) Destroy(c Container, measured bool, tried func(error)) {
-	s.ends.Do(c.Owner, func() {
+	s.destroys.Do(c.Owner, func() {
 		if measured {
 			s.meter.Remove(string(c.ID))
 		}
@@ -96,7 +96,7 @@ func (s *Supervisor) destroy(c Container, tried func(error), logged string) {
 
 // List calls done with the IDs of all the driver's containers. It retries until the driver can list them.
 func (s *Supervisor) List(done func([]isolate.ID)) {
-	s.ends.Do("", func() {
+	s.destroys.Do("", func() {
 		ids, err := s.driver.List()
 		switch {
 		case s.loop.Context().Err() != nil:

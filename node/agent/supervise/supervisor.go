@@ -49,7 +49,7 @@ type Supervisor struct {
 	calls    *loop.Pool            // starts requested through the API, whose number is unbounded
 	fetches  map[string]*loop.Pool // starts that may wait for downloads, by owner
 	controls *loop.Pool            // short jobs on running containers: signals, limits, status
-	ends     *loop.Pool            // destroys containers
+	destroys *loop.Pool            // destroys containers
 	retries  *loop.Pool            // retries failed destroys, which may never succeed
 }
 
@@ -58,7 +58,7 @@ type Supervisor struct {
 func New(l *loop.Loop, d isolate.Driver, m Meter, concurrency int, makeRoom func(context.Context), counts *state.Counters, log *slog.Logger) *Supervisor {
 	s := &Supervisor{loop: l, driver: d, meter: m, concurrency: concurrency, makeRoom: makeRoom, counts: counts, log: log,
 		exits: make(map[isolate.ID]*Exit), fetches: make(map[string]*loop.Pool)}
-	for _, p := range []**loop.Pool{&s.starts, &s.calls, &s.controls, &s.ends, &s.retries} {
+	for _, p := range []**loop.Pool{&s.starts, &s.calls, &s.controls, &s.destroys, &s.retries} {
 		*p = l.NewPool(concurrency, 5*time.Second, nil)
 	}
 	return s
