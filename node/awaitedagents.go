@@ -15,31 +15,33 @@ import (
 
 const awaitedPath = "/muster/v1/awaited"
 
-// AwaitedView is /muster/v1/awaited: the agents that the leader knows by the registry and has
-// not heard yet, as after the loss of the one before, and their tasks as that one told of them
-// last. A node knows these if it was read then, the leader mostly does (heirsKnow).
+// AwaitedView is the response of GET /muster/v1/awaited. It lists the agents that are in the replicated state but have
+// not re-registered since a leader failover, and their tasks as the previous leader last reported them. A node knows
+// those tasks only if it was replicating the previous leader's view. The new leader usually was (see
+// maxNodesForViewRetention).
 type AwaitedView struct {
 	Node   string            `json:"node"`
 	Agents []AwaitedAgent    `json:"agents"`
-	Tasks  []json.RawMessage `json:"tasks"` // each a Task of the v1 API
+	Tasks  []json.RawMessage `json:"tasks"` // each is a v1 API Task
 }
 
-// AwaitedAgent is one agent with its node.
+// AwaitedAgent describes an agent that has not re-registered yet, and the node that runs it.
 type AwaitedAgent struct {
 	ID       string          `json:"id"`
 	Hostname string          `json:"hostname"`
 	Node     string          `json:"node,omitempty"`
 	Peer     identity.PeerID `json:"peer,omitempty"`
-	Alive    bool            `json:"alive"` // its node is, so it is about to be back
+	Alive    bool            `json:"alive"` // the node is alive, so the agent should re-register soon
 	LastSeen time.Time       `json:"last_seen,omitzero"`
 }
 
-// heirsKnow is the largest cluster whose voters keep the leader's view though nobody reads it, so
-// that the next leader, being one of them, can tell of the tasks that it awaits. In larger ones
-// that would cost the leader more than it is worth.
+// maxNodesForViewRetention is the largest cluster in which voters replicate the leader's view even when no client reads
+// it. The next leader is one of the voters, so it can then report the tasks of agents that have not re-registered yet.
+// In larger clusters this would put too much load on the leader.
 const heirsKnow = 1000
 
-// keepView begins or ends to keep the leader's view for that. It is herald's.
+// updateViewRetention starts or stops replicating the leader's view, depending on this node's Raft role and the size of
+// the cluster. Only announceLoop may call it.
 func (n *Node) keepView() {
 	role := n.quorum.Status().Role
 	keep := (role == consensus.Voter || role == consensus.Candidate) && n.mesh.Directory().Len() <= heirsKnow
@@ -52,7 +54,7 @@ func (n *Node) keepView() {
 	}
 }
 
-// awaitedView tells of those this node knows of.
+// awaitedView returns the agents that have not re-registered yet, as far as this node knows.
 func (n *Node) awaitedView() (AwaitedView, error) {
 	out := AwaitedView{Node: n.cfg.Name, Agents: []AwaitedAgent{}, Tasks: []json.RawMessage{}}
 	ctx, cancel := context.WithTimeoutCause(context.Background(), peers.AskPatience/2, gateway.ErrNoLeader)

@@ -9,13 +9,13 @@ import (
 	"muster/p2p/directory"
 )
 
-// browse answers what pages ask of the whole cluster, as far as a caller may see it.
+// browse returns the handler for the web UI's cluster-wide queries. Responses are filtered by acls.
 func (n *Node) browse(acls *acl.Rules) http.Handler {
 	return browse.New(browse.Config{Snapshot: n.views.Snapshot, Awaited: n.views.Awaited, Members: n.browsed, ACLs: acls})
 }
 
-// browseAnywhere is for clients. A node that has the leader's view, or leads, answers itself; until
-// a follower that nobody read has it, the leader answers for it.
+// browseAnywhere returns the browse handler for clients. The leader, and any node that has the leader's view, responds
+// itself. A follower that is still fetching the view forwards the request to the leader.
 func (n *Node) browseAnywhere() http.Handler {
 	here := n.browse(n.acls)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -25,15 +25,15 @@ func (n *Node) browseAnywhere() http.Handler {
 				peers.PassOn(w, response)
 				return
 			}
-			if err == nil { // of an older version, which has no such answers
-				_ = response.Body.Close() // it is not read
+			if err == nil { // the leader runs an older version without these routes
+				_ = response.Body.Close() // the body is not needed
 			}
 		}
 		here.ServeHTTP(w, r)
 	})
 }
 
-// viewElsewhere returns the leader, if this node would have to wait for its view.
+// viewElsewhere returns the leader if this node does not have the leader's view yet and would have to wait for it.
 func (n *Node) viewElsewhere() (directory.Node, bool) {
 	if n.views.Ready() {
 		return directory.Node{}, false
@@ -42,7 +42,7 @@ func (n *Node) viewElsewhere() (directory.Node, bool) {
 	return d, known && d.Alive && d.Peer != n.mesh.ID()
 }
 
-// browsed are the members as pages show them.
+// browseMembers returns the cluster members in the form that the web UI displays.
 func (n *Node) browsed() []browse.Member {
 	nodes := n.peers.Nodes().Nodes
 	out := make([]browse.Member, 0, len(nodes))

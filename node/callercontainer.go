@@ -9,8 +9,9 @@ import (
 	"muster/node/api"
 )
 
-// inside tells the callers of the APIs that are tasks from all others: by the cgroup that
-// their sockets belong to, which they cannot change. An error: this kernel does not let it.
+// callerResolver returns a function that finds the container, if any, from which an API request was sent. It uses the
+// cgroup of the client's socket, which a task cannot change. It returns an error if the kernel does not support that
+// lookup.
 func (n *Node) inside() (api.Caller, error) {
 	if err := ports.Known(); err != nil {
 		return nil, err
@@ -28,8 +29,8 @@ func (n *Node) inside() (api.Caller, error) {
 	}, nil
 }
 
-// containerOf returns the outermost container that has the cgroup, "" if none has. It is below
-// above, or, where that was set anew, below what it was when the container started.
+// containerOf returns the outermost container that owns cgroup, or "" if there is none. Containers normally live below
+// the cgroup root given by above. If that setting has changed, older containers are still below the previous root.
 func containerOf(cgroup, above string, runs func(isolate.ID) bool) string {
 	if below, ok := strings.CutPrefix(cgroup, "/"+above+"/"); ok {
 		container, _, _ := strings.Cut(below, "/")

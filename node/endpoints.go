@@ -17,7 +17,7 @@ import (
 
 const historyPath = "/muster/v1/usage/history"
 
-// reports serve what this node alone can tell, by pattern.
+// reports returns the handlers for data that only this node has, keyed by route pattern.
 func (n *Node) reports() map[string]http.Handler {
 	awaited := peers.Report(func(url.Values) (any, error) { return n.awaitedView() })
 	return map[string]http.Handler{
@@ -32,18 +32,18 @@ func (n *Node) reports() map[string]http.Handler {
 		"GET " + disksPath:                peers.Report(func(url.Values) (any, error) { return n.disksView(), nil }),
 		"POST " + disksPath + "/accept":   http.HandlerFunc(n.acceptVolume),
 		"GET " + historyPath:              http.HandlerFunc(n.usageHistory),
-		"GET " + awaitedPath:              http.HandlerFunc(awaited.ServeHTTP), // not of all nodes at once: each would want the leader's view
+		"GET " + awaitedPath:              http.HandlerFunc(awaited.ServeHTTP), // not fanned out to all nodes: each would fetch the leader's view
 	}
 }
 
-// ClockView is /muster/v1/clock: what time a node takes it to be.
+// ClockView is the response of GET /muster/v1/clock: the current time on a node.
 type ClockView struct {
 	Peer identity.PeerID `json:"peer"`
 	Node string          `json:"node"`
 	Time time.Time       `json:"time"`
 }
 
-// serveMembers answers what other members ask of this node.
+// serveMembers serves HTTP requests from other members over the mesh.
 func (n *Node) serveMembers(ctx context.Context) error {
 	mux := http.NewServeMux()
 	for _, endpoints := range []map[string]http.Handler{n.reports(), n.leader.ForMembers()} {
@@ -51,18 +51,18 @@ func (n *Node) serveMembers(ctx context.Context) error {
 			mux.Handle(pattern, h)
 		}
 	}
-	mux.Handle("GET "+browse.Path+"{what}", n.browse(nil)) // for somebody who may see all
+	mux.Handle("GET "+browse.Path+"{what}", n.browse(nil)) // only for callers that may view everything
 	mux.Handle("GET "+figuresPath, peers.Report(n.figuresView))
 	return api.Serve(ctx, n.mesh.Listener(peers.TellProtocol), leader.FromMembers(mux), peers.TellAtOnce, nil, n.log)
 }
 
-// serveAgent answers what is asked of this node's agent by way of other members.
+// serveAgent serves requests to this node's agent API that other members forward.
 func (n *Node) serveAgent(ctx context.Context) error {
 	return api.Serve(ctx, n.mesh.Listener(peers.OperateProtocol), n.afar, peers.OperateAtOnce, nil, n.log)
 }
 
-// own are muster's own endpoints: of both APIs, for what a node tells of itself or
-// of another can be asked anywhere.
+// musterHandlers returns the muster-specific endpoints. Both the master API and the agent API serve them, so that a
+// client can query any node through any port.
 func (n *Node) own() map[string]http.Handler {
 	out := map[string]http.Handler{}
 	for pattern, h := range n.reports() {
@@ -87,7 +87,7 @@ func (n *Node) own() map[string]http.Handler {
 	return out
 }
 
-// allowed lets those through who may do this.
+// requireAction wraps h so that it serves only principals that the ACLs authorize for the action.
 func (n *Node) allowed(do acl.Action, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := n.acls.Authorize(api.Principal(r), do); err != nil {

@@ -9,12 +9,12 @@ import (
 	"muster/p2p/identity"
 )
 
-// ErrEpoch ends a node that has heard of a recovery of its cluster: it is to be made
-// anew, and then takes part in the new quorum.
+// ErrEpoch is returned by Run when the node learns that its cluster has been recovered into a new epoch. The caller
+// must create a new Node, which then joins the new quorum.
 var ErrEpoch = errors.New("the cluster was recovered, and goes on in a new epoch")
 
-// adopt puts the log of an earlier epoch aside, for who wants to look at it, and takes
-// the new one up.
+// adoptEpoch moves the Raft log of the previous epoch aside, where an operator can inspect it, and persists the new
+// epoch.
 func (n *Node) adopt() error {
 	l, _ := n.mesh.Directory().Leadership()
 	aside := fmt.Sprintf("%s.epoch-%d", n.cfg.QuorumDir(), n.epoch)
@@ -28,12 +28,12 @@ func (n *Node) adopt() error {
 	return identity.SetEpoch(n.cfg.IdentityDir(), l.Epoch)
 }
 
-// ErrLost ends a node whose part of the quorum's log was damaged: it is to be made
-// anew, and is then filled by the others.
+// ErrLost is returned by Run when the node's Raft log was damaged. The caller must create a new Node, to which the
+// leader then replicates the log again.
 var ErrLost = errors.New("the quorum's log was damaged and put aside")
 
-// rescue puts a damaged log aside, if there are other members that may have it whole:
-// the only copy is not touched, for it is the operator's.
+// moveDamagedLog moves a damaged Raft log aside if other members may have an intact copy. If this is the only copy, it
+// is left untouched for the operator.
 func (n *Node) rescue(damage error) error {
 	if !n.mesh.Met() {
 		return fmt.Errorf("%w; no other node can give it again: `muster snapshot restore` goes on from a saved registry", damage)

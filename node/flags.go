@@ -10,8 +10,9 @@ import (
 	"muster/node/config"
 )
 
-// flags are what /flags and /state of the API at an address tell of the settings: by their keys, and those
-// that Mesos has by its names too. JSON is left out, as it may hold the secrets of registries and tasks.
+// flags returns the settings that /flags and /state report for the API at the given address. Each setting appears under
+// its own key, and also under its Mesos name if it has one. JSON settings are omitted because they may contain secrets
+// for image registries and tasks.
 func (n *Node) flags(api string) map[string]string {
 	flags := map[string]string{
 		"work_dir": n.cfg.AgentDir(),

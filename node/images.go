@@ -9,7 +9,7 @@ import (
 
 const imagesPath = "/muster/v1/images"
 
-// ImagesView is /muster/v1/images: the images that a node keeps.
+// ImagesView is the response of GET /muster/v1/images: the images that are cached on a node.
 type ImagesView struct {
 	Node   string         `json:"node"`
 	Images []image.Listed `json:"images"`
@@ -23,10 +23,10 @@ func (n *Node) imagesView() ImagesView {
 	return v
 }
 
-// Pruned is the answer to a prune: what is left.
+// Pruned is the response to a prune request. It lists the images that remain.
 type Pruned struct {
 	ImagesView
-	Error string `json:"error,omitempty"` // why not all that is unused went
+	Error string `json:"error,omitempty"` // why some unused images were not removed
 }
 
 // pruneImages serves POST /muster/v1/images/prune?exclude=NAME&…
@@ -35,11 +35,11 @@ func (n *Node) pruneImages(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "this node keeps no images", http.StatusNotImplemented)
 		return
 	}
-	// It takes as long as the images are large: the client hears at once that it is done.
+	// Pruning large images takes a long time, so send the response headers immediately.
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusOK)
 	if err := http.NewResponseController(w).Flush(); err != nil {
-		return // the client has gone
+		return // the client has disconnected
 	}
 	var out Pruned
 	if err := n.machine.Images.Prune(r.Context(), r.URL.Query()["exclude"]); err != nil {

@@ -16,14 +16,14 @@ func (n *Node) lead(ctx context.Context, term uint64, facts *registry.State) {
 	ctx, end := context.WithCancel(ctx)
 	var beside sync.WaitGroup
 	beside.Go(func() { n.services.lead(ctx) })
-	n.announcing.Go(func() { n.announceLeader(ctx) }) // the next leadership does not wait for ZooKeeper
-	facts.DropVariables()                             // the core decides nothing by them, and would keep what is replaced meanwhile
+	n.announcing.Go(func() { n.announceLeader(ctx) }) // not waited for, so that ZooKeeper cannot delay the next term
+	facts.DropVariables()                             // the core does not use them, and would retain replaced values
 	n.master.Lead(ctx, term, facts)
 	end()
 	beside.Wait()
 }
 
-// missed tells of the members that do not answer since when.
+// lastSeenOfDeadMembers returns when each unresponsive member was last seen, keyed by peer ID.
 func (n *Node) missed() map[string]time.Time {
 	out := map[string]time.Time{}
 	for _, d := range n.mesh.Directory().Nodes() {
@@ -34,8 +34,9 @@ func (n *Node) missed() map[string]time.Time {
 	return out
 }
 
-// herald announces this node's leadership anew at each change of the quorum, tells
-// the quorum what others announce, and the others what this node cannot do now.
+// announceLoop keeps the quorum and the mesh directory in sync. It announces this node's leadership again whenever the
+// quorum changes, passes other leaders' announcements to the quorum, and republishes this node's record when its labels
+// (such as a disk fault) change.
 func (n *Node) herald(ctx context.Context) error {
 	for {
 		quorum, directory := n.quorum.Changed(), n.mesh.Directory().Changed()
@@ -44,7 +45,7 @@ func (n *Node) herald(ctx context.Context) error {
 		}
 		n.keepView()
 		if l, ok := n.mesh.Directory().Leadership(); ok && l.Leader != n.mesh.ID() {
-			if l.Epoch > n.epoch { // its log is worth nothing any more
+			if l.Epoch > n.epoch { // this node's Raft log is obsolete
 				n.log.Warn("the cluster was recovered without this node's quorum, whose log is put aside", "epoch", l.Epoch, "leader", l.Leader)
 				return ErrEpoch
 			}

@@ -12,17 +12,17 @@ import (
 	"muster/p2p/host"
 )
 
-// ErrLeft ends a node that has left its cluster.
+// ErrLeft is returned by Run when the node has left its cluster.
 var ErrLeft = errors.New("this node has left the cluster")
 
 const leavePath = "/muster/v1/leave"
 
-// leavePatience is how long a node that is to leave waits for another member that may vote.
+// leaveTimeout is how long a leaving node waits for another member that is eligible to vote.
 const leavePatience = 10 * time.Second
 
-// Leave has the node give up its place in the quorum, and then its membership. It
-// returns at once; Run ends with ErrLeft when it is done. Done again it does nothing.
-// What it still runs is refused: to drain it is the operator's decision.
+// Leave makes the node resign from the quorum and then from the cluster. It returns immediately, and Run returns
+// ErrLeft when the node has left. Repeated calls have no effect. Leave fails if tasks are still running, because
+// draining the node is the operator's decision.
 func (n *Node) Leave() error {
 	if n.isLeaving.Load() {
 		return nil
@@ -40,7 +40,7 @@ func (n *Node) Leave() error {
 	return nil
 }
 
-// dispensable says whether another member could vote.
+// hasOtherEligibleVoter reports whether another live member is eligible to vote.
 func (n *Node) dispensable() bool {
 	return slices.ContainsFunc(n.peers.Electable(), func(e elect.Node) bool { return e.ID != string(n.mesh.ID()) && e.Alive && e.Eligible })
 }
@@ -54,7 +54,7 @@ func (n *Node) runningTasks() (count int) {
 	return count
 }
 
-// watchLeave leaves the cluster when it is told to.
+// watchLeave leaves the cluster when Leave is called.
 func (n *Node) watchLeave(ctx context.Context) error {
 	for {
 		select {
@@ -77,19 +77,20 @@ func (n *Node) watchLeave(ctx context.Context) error {
 	}
 }
 
-// leave asks to be let go until that is done. It gives up when nobody is left to do it.
+// leave asks the leader to remove this node, and retries until it succeeds. It returns false if ctx is canceled or no
+// other eligible voter has been alive for leaveTimeout.
 func (n *Node) leave(ctx context.Context) bool {
 	tick := time.NewTicker(250 * time.Millisecond)
 	defer tick.Stop()
-	last := time.Now() // that another member could vote
+	last := time.Now() // when another eligible voter was last alive
 	for {
 		select {
 		case <-ctx.Done():
 			return false
 		case <-tick.C:
 		}
-		// The answer may be lost with the connection, for who is removed is served no
-		// more; asked again, the others say so.
+		// The response may be lost, because members close their connections to a removed node. The retry then fails
+		// with ErrRemoved.
 		err := n.leader.AskToLeave(ctx)
 		if err == nil || errors.Is(err, host.ErrRemoved) {
 			return true
@@ -103,8 +104,8 @@ func (n *Node) leave(ctx context.Context) bool {
 	}
 }
 
-// watchRemoval ends the tasks of a node that was shut out, for the cluster takes them for
-// gone, and frameworks have started others.
+// watchRemoval kills this node's tasks if the node is removed from the cluster. The cluster considers those tasks gone,
+// and frameworks have started replacements.
 func (n *Node) watchRemoval(ctx context.Context) error {
 	tick := time.NewTicker(3 * time.Second)
 	defer tick.Stop()

@@ -16,23 +16,24 @@ import (
 	"muster/telemetry"
 )
 
-// Machine is what a node runs tasks and measures them with.
+// Machine holds the host facilities that a node uses to run and measure tasks.
 type Machine struct {
 	Driver   isolate.Driver
-	Control  isolate.Control  // nil: containers cannot be changed, only ended
-	Attacher isolate.Attacher // nil: containers cannot be attached to
+	Control  isolate.Control  // nil if running containers can only be killed, not modified
+	Attacher isolate.Attacher // nil if attaching to containers is not supported
 	Source   telemetry.Source
-	Fetched  func() fetch.Stats // what was fetched for tasks; nil: nothing ever is
-	Images   ImageStore         // nil: containers with images cannot be run
-	Names    *names.Server      // nil: nobody asks this node for names
+	Fetched  func() fetch.Stats // returns the fetcher's statistics; nil if there is no fetcher
+	Images   ImageStore         // nil if containers with images are not supported
+	Names    *names.Server      // nil if this node does not serve DNS
 
-	// Spare removes what is kept in case tasks ask for it again: all that none uses, or as much as the disk needs; nil: nothing is.
+	// Spare evicts data that is cached for future tasks. If all is true it evicts everything that is unused, otherwise
+	// only enough to relieve the disk. It is nil if nothing is cached.
 	Spare func(ctx context.Context, all bool) error
 	// SpareRetained evicts the images of services and jobs, which Spare keeps, as far as the disk needs it. May be nil.
 	SpareRetained func(ctx context.Context) error
 }
 
-// ImageStore keeps images.
+// ImageStore caches container images.
 type ImageStore interface {
 	api.Images
 	List() []image.Listed
@@ -56,11 +57,11 @@ func (n *Node) agentConfig() agent.Config {
 	c.TaskIP, c.TLSOnly = n.taskIP, n.cfg.TLSOnly
 	c.NativeLibrary = findNativeLibrary()
 	c.CPUs = len(n.cpus())
-	c.Variables, _ = n.cfg.ContainerEnvironment() // checked by Defaults
-	c.Disk, _ = n.cfg.DiskRules()                 // likewise
-	c.GC, _ = n.cfg.Collection()                  // likewise
-	c.Logs, _ = n.cfg.LogRules()                  // likewise
-	c.Ports, _ = n.cfg.PortRules()                // likewise
+	c.Variables, _ = n.cfg.ContainerEnvironment() // validated by Defaults
+	c.Disk, _ = n.cfg.DiskRules()                 // validated by Defaults
+	c.GC, _ = n.cfg.Collection()                  // validated by Defaults
+	c.Logs, _ = n.cfg.LogRules()                  // validated by Defaults
+	c.Ports, _ = n.cfg.PortRules()                // validated by Defaults
 	c.Disk.Spare, c.Disk.SpareRetained = n.machine.Spare, n.machine.SpareRetained
 	return c
 }
@@ -76,9 +77,9 @@ func (n *Node) taskIP() string {
 	return ip
 }
 
-// cpus are those that containers run on.
+// cpus returns the IDs of the CPUs that containers run on.
 func (n *Node) cpus() []int {
-	cpus, _ := n.cfg.Members("cpuset_cpus", n.cfg.CPUs) // checked by Defaults
+	cpus, _ := n.cfg.Members("cpuset_cpus", n.cfg.CPUs) // validated by Defaults
 	if len(cpus) > 0 {
 		return cpus
 	}

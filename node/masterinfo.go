@@ -14,10 +14,11 @@ import (
 
 const announcedPath = "/muster/v1/announced"
 
-// AnnouncedView is /muster/v1/announced: whether clients find this node in ZooKeeper, if it leads.
+// AnnouncedView is the response of GET /muster/v1/announced. It reports whether this node, if it is the leader, is
+// registered in ZooKeeper.
 type AnnouncedView struct {
 	Node  string    `json:"node"`
-	Place string    `json:"place,omitempty"` // "" by its settings nobody is to
+	Place string    `json:"place,omitempty"` // the ZooKeeper location; "" if none is configured
 	Kept  bool      `json:"kept"`
 	Since time.Time `json:"since,omitzero"`
 	Error string    `json:"error,omitempty"`
@@ -32,12 +33,12 @@ func (n *Node) announced() AnnouncedView {
 	return out
 }
 
-// leaderInfo describes this node for a leadership that begins, also to who looks in ZooKeeper.
+// leaderInfo returns the MasterInfo for a new leadership term, and queues it for registration in ZooKeeper.
 func (n *Node) leaderInfo(id string) *mesos.MasterInfo {
 	info := n.masterInfo(id)
 	if n.announcer != nil {
 		select {
-		case <-n.led: // of a leadership that ended at once
+		case <-n.led: // left over from a term that ended immediately
 		default:
 		}
 		n.led <- info
@@ -45,7 +46,7 @@ func (n *Node) leaderInfo(id string) *mesos.MasterInfo {
 	return info
 }
 
-// announceLeader keeps this leader's record in ZooKeeper until ctx ends.
+// announceLeader keeps this leader registered in ZooKeeper until ctx is canceled.
 func (n *Node) announceLeader(ctx context.Context) {
 	if n.announcer == nil {
 		return
@@ -66,7 +67,8 @@ func (n *Node) masterInfo(id string) *mesos.MasterInfo {
 		Pid: proto.String("master@" + address), Hostname: proto.String(n.cfg.Hostname), Version: proto.String(mesos.Version),
 		Address: &mesos.Address{Hostname: proto.String(n.cfg.Hostname), Ip: proto.String(ip), Port: proto.Int32(int32(port))},
 		Domain:  n.domain(),
-		// Not QUOTA_V2, though it is true: mesos-go reads no SUBSCRIBED in JSON that holds a word it does not know.
+		// QUOTA_V2 is supported but not listed, because mesos-go cannot parse a JSON SUBSCRIBED event that contains an
+		// unknown enum value.
 		Capabilities: []*mesos.MasterInfo_Capability{
 			{Type: mesos.MasterInfo_Capability_AGENT_UPDATE.Enum()},
 			{Type: mesos.MasterInfo_Capability_AGENT_DRAINING.Enum()},
@@ -74,8 +76,8 @@ func (n *Node) masterInfo(id string) *mesos.MasterInfo {
 	}
 }
 
-// networkOrder is an IPv4 address as MasterInfo holds it: its bytes as they lie
-// in memory on the wire, read as a little-endian number. 0 for any other.
+// networkOrder encodes an IPv4 address for MasterInfo.ip: the bytes in network order, read as a little-endian number.
+// It returns 0 if ip is not an IPv4 address.
 func networkOrder(ip string) uint32 {
 	a, err := netip.ParseAddr(ip)
 	if err != nil || !a.Unmap().Is4() {
@@ -85,7 +87,8 @@ func networkOrder(ip string) uint32 {
 	return binary.LittleEndian.Uint32(b[:])
 }
 
-// domain tells where this node is, nil when nobody said. Both names are required.
+// domain returns this node's fault domain, or nil if neither a region nor a zone is configured. The protobuf requires
+// both names, so one of them may be set to "".
 func (n *Node) domain() *mesos.DomainInfo {
 	if n.cfg.Region == "" && n.cfg.Zone == "" {
 		return nil

@@ -12,7 +12,8 @@ import (
 	"muster/p2p/identity"
 )
 
-// guarded is a port for those alone that may use it, which only who leads knows.
+// authorizedPort is a link.Port that accepts only authorized peers. Only the leader can authorize a peer, so other
+// nodes return ErrNotLeading.
 type guarded[In, Out proto.Message] struct {
 	link.Port[In, Out]
 	leading link.Leading
@@ -29,7 +30,7 @@ func (g guarded[In, Out]) Open(peer string, down link.Sender[Out]) (uint64, link
 	return g.Port.Open(peer, down)
 }
 
-// shown is the leader's view for a member, and nothing for who is none.
+// viewForMember returns a link.Leading that yields the leader's view only if peer is a member.
 func (n *Node) shown(peer string) link.Leading {
 	return func() (*link.Replica, uint64) {
 		r, term := n.master.Leading()
@@ -40,9 +41,9 @@ func (n *Node) shown(peer string) link.Leading {
 	}
 }
 
-// electors accepts raft's streams from those alone that may vote. Their certificates say
-// so: a node that was away does not have all members in its registry, and may yet have to
-// follow one that it does not know.
+// voterListener accepts Raft streams only from peers that are allowed to vote. It checks the role in the peer's
+// certificate, because a node that has been offline may have to follow a leader that is not yet in its replicated
+// state.
 type electors struct {
 	net.Listener
 	n *Node

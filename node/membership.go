@@ -17,8 +17,7 @@ import (
 	"muster/p2p/join"
 )
 
-// Init founds a cluster whose first member is the node in cfg.Dir, and returns
-// the token with which others join.
+// Init creates a cluster whose first member is the node in cfg.Dir, and returns the join token for other nodes.
 func Init(cfg config.Config, cluster string) (identity.Token, error) {
 	f, err := identity.Init(cfg.IdentityDir(), identity.InitConfig{Cluster: cluster, Name: cfg.Name})
 	if err != nil {
@@ -45,7 +44,7 @@ func founding(f *identity.Founding, region string) *registry.Op {
 	return &registry.Op{Op: &registry.Op_InitCluster{InitCluster: op}}
 }
 
-// noDial and noListener stand where a quorum is founded but not run.
+// noDial and noListener are the transport of a quorum that is bootstrapped but not run.
 func noDial(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }
 
 type noListener struct{}
@@ -54,21 +53,21 @@ func (noListener) Accept() (net.Conn, error) { return nil, net.ErrClosed }
 func (noListener) Close() error              { return nil }
 func (noListener) Addr() net.Addr            { return &net.IPAddr{} }
 
-// Join makes the node in cfg.Dir a member of the cluster that token is of.
-// It returns the other members that have the same name.
+// Join makes the node in cfg.Dir a member of the cluster that issued token. It returns the other members that have the
+// same name.
 func Join(ctx context.Context, cfg config.Config, token string) (namesakes []join.Namesake, err error) {
 	collect := func(n join.Namesake) { namesakes = append(namesakes, n) }
 	err = join.Join(ctx, cfg.IdentityDir(), token, join.Config{Name: cfg.Name, NoMDNS: cfg.NoMDNS, OnNamesake: collect})
 	return namesakes, err
 }
 
-// Meet tells the node in cfg.Dir, which is a member already, where other members are now,
-// by a token of its cluster. It returns how many it has found.
+// Meet updates the peer addresses of the node in cfg.Dir, which is already a member, from a join token of its cluster.
+// It returns the number of members that it found.
 func Meet(ctx context.Context, cfg config.Config, token string) (int, error) {
 	return join.Meet(ctx, cfg.IdentityDir(), token, join.Config{Name: cfg.Name, NoMDNS: cfg.NoMDNS})
 }
 
-// StoredToken is the join token as the node in cfg.Dir knows it.
+// StoredToken returns the join token that the node in cfg.Dir has stored.
 func StoredToken(cfg config.Config) (identity.Token, error) {
 	m, err := identity.LoadMembership(cfg.IdentityDir())
 	if err != nil {
@@ -77,12 +76,14 @@ func StoredToken(cfg config.Config) (identity.Token, error) {
 	return identity.NewToken(m.CACertificate, m.Secret, cfg.MeshAddresses()), nil
 }
 
-// Membership is what the node's directory says of it; identity.ErrNoIdentity if it is in no cluster yet.
+// Membership returns the membership certificate stored in the node's directory. It returns identity.ErrNoIdentity if
+// the node has not joined a cluster.
 func Membership(cfg config.Config) (identity.Certificate, error) {
 	return identity.LoadCertificate(cfg.IdentityDir())
 }
 
-// Forget removes what made the stopped node in cfg.Dir a member, and can never again.
+// Forget deletes the identity and the Raft log of the stopped node in cfg.Dir. That identity can never be a member
+// again.
 func Forget(cfg config.Config) error {
 	return errors.Join(os.RemoveAll(cfg.IdentityDir()), os.RemoveAll(cfg.QuorumDir()))
 }

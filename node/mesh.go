@@ -21,7 +21,7 @@ import (
 	"muster/p2p/identity"
 )
 
-// compass finds the leader in the mesh's directory.
+// leaderLocator finds the leader in the mesh's directory.
 type compass struct{ d *directory.Directory }
 
 func (c compass) Leader() (link.Leadership, bool) {
@@ -37,7 +37,7 @@ func (n *Node) dialLink(ctx context.Context, peer, protocol string) (link.Stream
 	return n.mesh.DialEarly(ctx, identity.PeerID(peer), protocol)
 }
 
-// accept registers what other members may ask of this node.
+// registerProtocols publishes this node's record and registers its handlers for streams from other members.
 func (n *Node) accept() error {
 	n.mesh.SetAdmitter(n.leader)
 	r := n.record()
@@ -63,8 +63,8 @@ func (n *Node) ended(what string, s host.Stream, err error) {
 	n.log.Debug("link served", "protocol", what, "peer", s.RemotePeer(), "err", err)
 }
 
-// enrolled is this node's agent as its link knows it. The node tells all others which agent
-// is its own as soon as the leader has taken it up.
+// agentEndpoint connects this node's agent to its link. It watches for the agent's registration, so that the node can
+// publish the agent ID as soon as the leader has assigned it.
 type enrolled struct {
 	*agent.Agent
 	n *Node
@@ -75,13 +75,13 @@ func (e enrolled) Receive(m *protocol.MasterToAgent) error {
 	if id := m.GetRegistered().GetAgentId().GetValue(); err == nil && id != "" && id != e.n.agentID.Swap(id) {
 		select {
 		case e.n.enrolled <- struct{}{}:
-		default: // it is to look already
+		default: // a notification is already pending
 		}
 	}
 	return err
 }
 
-// record is what this node tells the others about itself.
+// record returns the directory record that this node publishes about itself.
 func (n *Node) record() directory.Record {
 	r := directory.Record{
 		Name: n.cfg.Name, API: n.cfg.AdvertisedAPI(), AgentAPI: n.cfg.AdvertisedAgentAPI(), Version: n.cfg.Version, Started: byNow(n.started),
@@ -112,7 +112,7 @@ func (n *Node) record() directory.Record {
 	return r
 }
 
-// brief tells a fault of a disk without the paths, which are long; /muster/v1/quorum has it whole.
+// shortFault describes a disk fault without its long file paths. /muster/v1/quorum reports the full error.
 func brief(fault error) string {
 	var errno syscall.Errno
 	if errors.As(fault, &errno) {
@@ -121,7 +121,8 @@ func brief(fault error) string {
 	return fmt.Sprintf("%.200s", fault)
 }
 
-// role is what this node may do: what both its membership and its settings allow.
+// role returns this node's effective role, which allows only the functions that both its certificate and its settings
+// allow.
 func (n *Node) role() string {
 	member := n.mesh.Certificate().Role
 	vote := registry.MayVote(member) && registry.MayVote(n.cfg.Role)
@@ -137,7 +138,7 @@ func (n *Node) role() string {
 	return registry.RoleGateway
 }
 
-// meshConfig is how the mesh listens and whom it knows.
+// meshConfig returns the mesh configuration, including listen and bootstrap addresses.
 func (n *Node) meshConfig() p2p.Config {
 	return p2p.Config{
 		Dir: n.cfg.IdentityDir(), Listen: n.cfg.MeshListen(), Advertise: n.cfg.MeshAdvertised(), Name: n.cfg.Name, NoMDNS: n.cfg.NoMDNS,
@@ -145,8 +146,9 @@ func (n *Node) meshConfig() p2p.Config {
 	}
 }
 
-// byNow is a time of this process by the clock as it is now. A machine without a battery starts years in the past, until
-// it is told the time. Less than a minute is left as it is, for the others are told of each change.
+// adjustForClockStep corrects t, a time taken by this process, for any steps of the wall clock since then. A machine
+// without a battery-backed clock boots years in the past until its time is synchronized. The correction is rounded to a
+// minute, because every change is published to the other members.
 func byNow(t time.Time) time.Time {
 	set := time.Now().Round(0).Sub(t.Round(0)) - time.Since(t)
 	return t.Add(set.Round(time.Minute))

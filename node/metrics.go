@@ -14,7 +14,7 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// measure declares the daemon's own metrics, under the names that Mesos's tools know.
+// registerMetrics registers the daemon's metrics under the names that Mesos monitoring tools expect.
 func (n *Node) measure() {
 	n.metrics.Gauge("master/elected", func() float64 {
 		if r, _ := n.master.Leading(); r != nil {
@@ -33,11 +33,11 @@ func (n *Node) measure() {
 		if a, ok := n.master.Allocation(); ok {
 			gauges.Allocation(a, counts.Frameworks, emit)
 		}
-		emit("allocator/mesos/event_queue_dispatches", 0) // nothing waits for it: it runs with the leader
+		emit("allocator/mesos/event_queue_dispatches", 0) // the allocator has no queue: it runs in the master's loop
 		agents, gateways := n.master.Waiting()
 		emit("master/event_queue_messages", float64(agents))
 		emit("master/event_queue_http_requests", float64(gateways))
-		emit("master/event_queue_dispatches", 0) // there are none, and no message is dropped: its sender waits
+		emit("master/event_queue_dispatches", 0) // muster has no dispatches, and senders block instead of dropping
 		emit("master/dropped_messages", 0)
 	})
 	n.metrics.Gauges(n.agentGauges)
@@ -51,7 +51,8 @@ func (n *Node) measure() {
 	n.metrics.Gauges(n.registrarGauges)
 }
 
-// timePulls times how images come here. One store serves both kinds of containers that Mesos has.
+// timePulls records the duration of image pulls. One image store serves both Mesos containerizers, so each pull is
+// recorded under both names.
 func (n *Node) timePulls() {
 	if n.machine.Images == nil {
 		return
@@ -62,8 +63,8 @@ func (n *Node) timePulls() {
 
 func (n *Node) uptime() float64 { return time.Since(n.started).Seconds() }
 
-// meshGauges are until when this node is a member unless its certificate is renewed, and what its streams
-// have carried since it started, by protocol.
+// meshGauges reports the remaining lifetime of this node's membership certificate, and the mesh traffic per protocol
+// since the node started.
 func (n *Node) meshGauges(emit metrics.Emit) {
 	emit("mesh/certificate_remaining_secs", time.Until(n.mesh.Certificate().NotAfter).Seconds())
 	for _, t := range n.mesh.Traffic() {
@@ -74,8 +75,9 @@ func (n *Node) meshGauges(emit metrics.Emit) {
 	}
 }
 
-// masterGauges are those of the cluster, told by its leader, whom /redirect names. Of all others they are 0, as of
-// Mesos's standby masters: there are tools that fail at a name that is missing, and others that add up all nodes.
+// masterGauges reports the cluster-wide metrics. Only the leader (the target of /redirect) reports real values. Other
+// nodes report 0, like standby Mesos masters, because some tools fail on a missing metric and others sum over all
+// nodes.
 func (n *Node) masterGauges(emit metrics.Emit) {
 	v := view.New()
 	if r, _ := n.master.Leading(); r != nil {
@@ -83,7 +85,7 @@ func (n *Node) masterGauges(emit metrics.Emit) {
 		defer cancel()
 		var err error
 		if v, err = r.Snapshot(ctx); err != nil {
-			return // the leadership has just begun or ended
+			return // the leadership term has just begun or ended
 		}
 	}
 	awaited := 0
@@ -93,19 +95,19 @@ func (n *Node) masterGauges(emit metrics.Emit) {
 	gauges.Cluster(v, n.master.Counts(), awaited, emit)
 }
 
-// agentGauges are those of this node.
+// agentGauges reports the metrics of this node's agent.
 func (n *Node) agentGauges(emit metrics.Emit) {
 	lent := n.oversubscriber.Report().Now.Revocable
 	gauges.Agent(n.agent.State(), lent.CPUs, lent.Mem, emit)
 }
 
-// fileGauges are those of the files of tasks, under Mesos's names.
+// fileGauges reports sandbox garbage collection and fetcher metrics under their Mesos names.
 func (n *Node) fileGauges(emit metrics.Emit) {
 	gc := n.agent.State().Collected
 	emit("gc/path_removals_succeeded", float64(gc.Removed))
 	emit("gc/path_removals_failed", float64(gc.Failed))
 	emit("gc/path_removals_pending", float64(gc.Pending))
-	if rules, err := n.cfg.Collection(); err == nil { // else New has refused it
+	if rules, err := n.cfg.Collection(); err == nil { // New has already rejected invalid rules
 		if age, err := rules.WithDefaults().Age(n.cfg.AgentDir()); err == nil {
 			emit("slave/executor_directory_max_allowed_age_secs", age.Seconds())
 		}
@@ -120,22 +122,24 @@ func (n *Node) fileGauges(emit metrics.Emit) {
 	emit("containerizer/fetcher/cache_size_used_bytes", float64(s.CacheUsed))
 }
 
-// The cluster's figures are its leader's. Every node tells them at /metrics/snapshot, as it got them from there: what
-// watches a cluster of Mesos asks one address. /metrics is asked of all nodes, and summed, so there others tell 0.
+// clusterMetricsPath is where the leader serves the cluster-wide metrics to other members. Every node includes them in
+// /metrics/snapshot, because Mesos monitoring tools query a single address. /metrics is scraped from all nodes and
+// summed, so followers report 0 there.
 
 const figuresPath = "/muster/v1/figures"
 
-// ofNode are those of the cluster's names that each node has for itself.
+// perNodeMetrics is the set of master metrics that describe a single node and not the cluster.
 var ofNode = map[string]bool{"master/elected": true, "master/uptime_secs": true, "master/steps": true, "master/operator_event_stream_subscribers": true}
 
-// figures are the cluster's, told by the leader, and made at most once a second however many nodes ask.
+// clusterMetricsCache caches the cluster-wide metrics on the leader, so that they are computed at most once a second
+// regardless of how many nodes request them.
 type figures struct {
 	mu   sync.Mutex
 	made time.Time
 	last map[string]float64
 }
 
-// figuresView is what the leader answers other members.
+// clusterMetricsView returns the cluster-wide metrics for a request from another member.
 func (n *Node) figuresView(url.Values) (any, error) {
 	f := &n.figures
 	f.mu.Lock()
@@ -150,7 +154,8 @@ func (n *Node) figuresView(url.Values) (any, error) {
 	return f.last, nil
 }
 
-// clusterFigures are the leader's, nil if this node leads or none answers in time.
+// fetchClusterMetrics returns the cluster-wide metrics from the leader. It returns nil if this node is the leader or if
+// the leader does not respond in time.
 func (n *Node) clusterFigures(ctx context.Context) map[string]float64 {
 	if r, _ := n.master.Leading(); r != nil {
 		return nil
@@ -165,7 +170,7 @@ func (n *Node) clusterFigures(ctx context.Context) map[string]float64 {
 		err = json.Unmarshal(body, &out)
 	}
 	if err != nil {
-		n.log.Debug("the leader does not tell the cluster's figures", "err", err) // an older version has none to tell
+		n.log.Debug("the leader does not tell the cluster's figures", "err", err) // older versions lack the route
 		return nil
 	}
 	return out

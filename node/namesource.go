@@ -16,7 +16,7 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// instanceIndexesPath is where the leader tells other members the index of each service task.
+// instanceIndexesPath is where the leader serves the index of each service task to other members.
 const instanceIndexesPath = "/muster/v1/instance-indexes"
 
 // nameSource provides the state from which DNS records are built.

@@ -55,61 +55,61 @@ type Node struct {
 
 	mesh           *p2p.Mesh
 	figures        figures
-	verbosity      *api.Verbosity // of log
+	verbosity      *api.Verbosity // controls the level of log
 	quorum         *consensus.Quorum
 	peers          *peers.Peers
 	leader         *leader.Leader
 	registrar      *registrar
-	keeper         *keeper // of snapshots; may be nil
+	keeper         *keeper // nil if periodic snapshots are disabled
 	master         *master.Master
 	monitor        *telemetry.Monitor
 	machine        Machine
 	agent          *agent.Agent
 	oversubscriber *oversubscribe.Oversubscriber
 	agents         *link.Uplink[*protocol.AgentToMaster, *protocol.MasterToAgent]
-	auth           *auth.Callers // nil: everybody may call
-	signed         *auth.Tokens  // tokens of callers; nil: there is no key for them
+	auth           *auth.Callers // nil if authentication is disabled
+	signed         *auth.Tokens  // signs and verifies API tokens; nil if no key is configured
 	certificate    certificates
-	issued         *secure.Issued // nil: shown is the operator's
+	issued         *secure.Issued // nil if the operator supplies the TLS certificate
 	gateway        *gateway.Gateway
 	gateways       *link.Uplink[*protocol.GatewayToMaster, *protocol.MasterToGateway]
 	views          *link.Views
-	announcer      *announce.Announcer    // nil: nobody is told by ZooKeeper
-	led            chan *mesos.MasterInfo // 1: how this leader is to be announced
+	announcer      *announce.Announcer    // nil if ZooKeeper registration is disabled
+	led            chan *mesos.MasterInfo // the MasterInfo to register in ZooKeeper; capacity 1
 	announcing     sync.WaitGroup
 	names          *names.Book
 	services       *serviceCalls
 	acls           *acl.Rules
 	taskPolicy     placement.Policy
-	caller         api.Caller    // nil: tasks cannot be told from others
-	leaving        chan struct{} // 1: told to leave
-	epoch          uint64        // of the cluster, when the node was made
+	caller         api.Caller    // nil if requests from tasks cannot be identified
+	leaving        chan struct{} // signaled by Leave; capacity 1
+	epoch          uint64        // the cluster's epoch when the node was created
 
-	registers bool          // its agent does
-	agentID   atomic.Value  // a string: what its agent was registered as last
-	enrolled  chan struct{} // 1: that has changed
-	afar      http.Handler  // the agent's API, for who comes by way of another node
+	registers bool          // whether the agent registers with the leader
+	agentID   atomic.Value  // string: the ID that the agent last registered with
+	enrolled  chan struct{} // signaled when agentID changes; capacity 1
+	afar      http.Handler  // the agent API for requests forwarded by other nodes
 
 	isLeaving atomic.Bool
-	labels    map[string]string // published last; herald's, once the node runs
-	unhold    func()            // of the leader's view, while it is kept; nil: it is not; herald's
+	labels    map[string]string // the labels last published; owned by announceLoop after Run starts
+	unhold    func()            // releases the leader's view; nil if not held; owned by announceLoop
 }
 
-// The mesh's protocols, besides link.ViewProtocol.
+// Names of the mesh protocols. See also link.ViewProtocol.
 const (
 	raftProtocol    = "raft/1"
 	agentProtocol   = "agent/1"
 	gatewayProtocol = "gateway/1"
 )
 
-// New assembles the node that cfg.Dir is a member's directory of. cfg has been
-// through Defaults. Nothing runs before Run.
+// New assembles the node whose state is in cfg.Dir. The caller must have applied Defaults to cfg. Nothing is started
+// until Run is called.
 func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	verbosity := &api.Verbosity{}
 	log = verbosity.Log(log)
 	n := &Node{cfg: cfg, log: log, verbosity: verbosity, started: time.Now(), metrics: metrics.New(), machine: m, leaving: make(chan struct{}, 1), enrolled: make(chan struct{}, 1), led: make(chan *mesos.MasterInfo, 1)}
 	var err error
-	// The mesh first: all else speaks through it.
+	// Create the mesh first, because every other component communicates through it.
 	if n.mesh, err = p2p.New(n.meshConfig()); err != nil {
 		return nil, err
 	}
@@ -149,7 +149,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		return nil, err
 	}
 	n.leader = leader.New(n.mesh, n.quorum, n.peers, n.master, n.auth, n.acls, log)
-	// The agent and the gateway reach whoever leads through a link each.
+	// The agent and the gateway each have their own link to the current leader.
 	self := string(n.mesh.ID())
 	compass := compass{n.mesh.Directory()}
 	n.agents = link.NewUplink(self, agentProtocol, compass, n.dialLink, n.master.Agents(), log)
@@ -163,11 +163,12 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	if n.agent, err = agent.New(n.agentConfig(), m.Driver, n.monitor, n.agents, log); err != nil {
 		return nil, err
 	}
-	// What the agent's tasks do not use is lent.
+	// The oversubscriber offers the resources that the agent's tasks do not use as revocable.
 	if n.oversubscriber, err = n.newOversubscriber(); err != nil {
 		return nil, err
 	}
-	// A node that is to run no tasks any more tells of those that it still has, or nobody could end them.
+	// If the node's role no longer allows tasks but some are still running, the agent must register anyway. Otherwise
+	// they could not be killed.
 	n.registers = registry.RunsTasks(n.role()) || n.agent.Inherits()
 	n.agentID.Store("")
 	if n.registers {
@@ -181,7 +182,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	return n, nil
 }
 
-// readCredentials finds out who may call the APIs.
+// readCredentials loads the API credentials and the JWT key.
 func (n *Node) readCredentials() (err error) {
 	if n.cfg.JWTKey != "" {
 		if n.signed, err = auth.TokensFromFile(n.cfg.JWTKey, n.cfg.JWTAudience); err != nil {
@@ -201,7 +202,7 @@ func (n *Node) newQuorum() (*consensus.Quorum, error) {
 	return consensus.New(consensus.Config{
 		Node: string(n.mesh.ID()), Dir: n.cfg.QuorumDir(),
 		Heartbeat: n.cfg.Heartbeat, Voters: n.cfg.Voters, Log: n.log,
-		// There is a cluster to ask before the quorum runs.
+		// n.peers is set before the quorum runs and calls these functions.
 		Nodes: func() []elect.Node { return n.peers.Electable() }, Knows: func(peer string) int { return n.peers.Knows(peer) }, OnLead: n.lead,
 	}, consensus.Transport{
 		Dial: func(ctx context.Context, peer string) (net.Conn, error) {
@@ -215,7 +216,8 @@ func (n *Node) newQuorum() (*consensus.Quorum, error) {
 	})
 }
 
-// raftProtocol keeps the voters of different epochs apart.
+// raftProtocol returns the Raft protocol name for this node's epoch, so that voters of different epochs cannot
+// communicate.
 func (n *Node) raftProtocol() string {
 	if n.epoch == 0 {
 		return raftProtocol
@@ -223,7 +225,7 @@ func (n *Node) raftProtocol() string {
 	return fmt.Sprintf("%s/epoch-%d", raftProtocol, n.epoch)
 }
 
-// Run is the node's life. It ends when ctx does, or when a part of it fails.
+// Run runs the node until ctx is canceled or one of its components fails.
 func (n *Node) Run(ctx context.Context) error {
 	apiListener, err := net.Listen("tcp", n.cfg.API)
 	if err != nil {
@@ -244,7 +246,7 @@ func (n *Node) Run(ctx context.Context) error {
 		return errors.Join(err, apiListener.Close(), agentListener.Close())
 	}
 	masterHandler, agentHandler := n.handlers()
-	// The mesh outlives the rest: what ends says so through it.
+	// Stop the mesh last, because the other components use it to notify peers that they are shutting down.
 	meshCtx, stopMesh := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopMesh()
 	meshEnded := make(chan error, 1)
@@ -262,7 +264,7 @@ func (n *Node) Run(ctx context.Context) error {
 		g.Go(func() error { return n.machine.Images.Run(ctx) })
 	}
 	g.Go(func() error { return n.oversubscriber.Run(ctx) })
-	if n.registers { // an agent that registers nowhere gets no tasks
+	if n.registers { // an unregistered agent receives no tasks
 		g.Go(func() error { return n.agents.Run(ctx, enrolled{n.agent, n}) })
 	}
 	g.Go(func() error { return n.watchLeave(ctx) })
@@ -296,7 +298,7 @@ func (n *Node) Run(ctx context.Context) error {
 	return err
 }
 
-// runQuorum waits for the mesh: who leads must be able to say so.
+// runQuorum runs the quorum once the mesh is ready, because a leader must be able to announce itself.
 func (n *Node) runQuorum(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -307,9 +309,8 @@ func (n *Node) runQuorum(ctx context.Context) error {
 	return n.quorum.Run(ctx)
 }
 
-// openFiles is how many files the daemon may have open. HTTP clients get three
-// quarters of them; checkpoints, the quorum's log, the mesh and the starting of
-// tasks need the rest.
+// openFiles returns the daemon's limit on open files. HTTP clients may use three quarters of it. The rest is reserved
+// for checkpoints, the Raft log, the mesh and task launches.
 func openFiles() (int, error) {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
@@ -318,7 +319,7 @@ func openFiles() (int, error) {
 	return int(min(limit.Cur, 1<<20)), nil
 }
 
-// watchMesh ends the node if the mesh ends before it.
+// watchMesh returns an error, which stops the node, if the mesh stops first.
 func (n *Node) watchMesh(ctx context.Context, ended chan error) error {
 	select {
 	case <-ctx.Done():
@@ -366,5 +367,5 @@ func (n *Node) handlers() (masterAPI, agentAPI http.Handler) {
 	return masterapi.New(cfg, n.gateway, n.views, files, n.metrics, cluster), agentAPI
 }
 
-// Token is how others may join now, with this node's addresses.
+// Token returns the current join token, with this node's addresses.
 func (n *Node) Token() identity.Token { return n.mesh.Token() }

@@ -28,7 +28,8 @@ func (n *Node) newOversubscriber() (*oversubscribe.Oversubscriber, error) {
 	return oversubscribe.New(cfg, n.agent, n.monitor, n.machine.Control, machine, n.log)
 }
 
-// OversubscriptionView is /muster/v1/oversubscription: what this node lends.
+// OversubscriptionView is the response of GET /muster/v1/oversubscription: the revocable resources that this node
+// offers.
 type OversubscriptionView struct {
 	Node   string          `json:"node"`
 	Peer   identity.PeerID `json:"peer"`
@@ -36,8 +37,8 @@ type OversubscriptionView struct {
 	oversubscribe.Report
 }
 
-// oversubscription reads ?since=, how far back it is to tell, and ?points=, by how
-// many moments at most.
+// oversubscription returns the OversubscriptionView. The query parameter "since" sets how much history it includes, and
+// "points" limits the number of samples.
 func (n *Node) oversubscription(query url.Values) (any, error) {
 	r := n.oversubscriber.Report()
 	if text := query.Get("since"); text != "" {
@@ -57,7 +58,7 @@ func (n *Node) oversubscription(query url.Values) (any, error) {
 	return OversubscriptionView{Node: n.cfg.Name, Peer: n.mesh.ID(), Source: n.monitor.Source(), Report: r}, nil
 }
 
-// lendingGauges are how the lending of this node goes.
+// oversubscriptionGauges reports this node's oversubscription metrics.
 func (n *Node) lendingGauges(emit metrics.Emit) {
 	r := n.oversubscriber.Report()
 	for name, v := range map[string]float64{

@@ -10,17 +10,18 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// registrar measures what a leader writes to the registry.
+// registrar wraps the leader's writes to the replicated state and records metrics about them.
 type registrar struct {
 	master.Registry
 	took    *metrics.Timer
 	slow    *metrics.Counter
 	waiting atomic.Int64
-	moved   atomic.Pointer[time.Time] // when a write ended last, or began while none waited
-	written func(*registry.Op)        // told of each operation that is committed
+	moved   atomic.Pointer[time.Time] // when a write last finished, or started with none pending
+	written func(*registry.Op)        // called for each committed operation
 }
 
-// slowWrite is longer than a write takes between far sites: a disk or a link is ailing.
+// slowWrite is the latency above which a write counts as slow. Even writes between distant sites are faster, so a slow
+// write indicates a disk or network problem.
 const slowWrite = time.Second
 
 func (r *registrar) Propose(op *registry.Op, done func(error)) {
@@ -44,7 +45,8 @@ func (r *registrar) Propose(op *registry.Op, done func(error)) {
 	})
 }
 
-// stalled is for how long writes have waited and none has ended: one that hangs is never counted as slow.
+// stalled returns how long writes have been pending without any of them finishing. It exposes writes that hang, which
+// are never counted as slow.
 func (r *registrar) stalled() time.Duration {
 	if r.waiting.Load() == 0 {
 		return 0
@@ -52,27 +54,26 @@ func (r *registrar) stalled() time.Duration {
 	return time.Since(*r.moved.Load())
 }
 
-// registrarGauges are those of the registry, and of the quorum that keeps it.
-// Mesos: src/master/registrar.cpp.
+// registrarGauges reports metrics for the replicated state and the Raft quorum. Mesos: src/master/registrar.cpp.
 func (n *Node) registrarGauges(emit metrics.Emit) {
 	s := n.quorum.Status()
 	emit("registrar/log/term", float64(s.Term))
 	emit("registrar/log/last_index", float64(s.LastIndex))
 	emit("registrar/log/applied", float64(s.Applied))
 	emit("registrar/log/voters", float64(len(s.Voters)))
-	emit("registrar/log/voters_silent", float64(len(n.peers.SilentVoters()))) // for this node
+	emit("registrar/log/voters_silent", float64(len(n.peers.SilentVoters()))) // as seen from this node
 	emit("registrar/log/ensemble_size", float64(len(s.Voters)))
 	recovered := 0.0
 	if s.Leader != "" {
 		recovered = 1
 	}
 	emit("registrar/log/recovered", recovered)
-	emit("registrar/log/leaderless_secs", n.peers.LeaderlessFor().Seconds()) // for this voter
+	emit("registrar/log/leaderless_secs", n.peers.LeaderlessFor().Seconds()) // as seen from this voter
 	emit("registrar/queued_operations", float64(n.registrar.waiting.Load()))
 	emit("registrar/stalled_secs", n.registrar.stalled().Seconds())
 }
 
-// noteWritten logs those decisions of the leader, which is this node, that an operator will look for.
+// logCommitted logs the committed operations that are of interest to operators. It is called on the leader.
 func (n *Node) noteWritten(op *registry.Op) {
 	if lost := op.GetMarkAgentUnreachable(); lost != nil {
 		n.noteGivenUp(lost.GetAgentId().GetValue())
@@ -84,7 +85,7 @@ func (n *Node) noteWritten(op *registry.Op) {
 	}
 }
 
-// noteGivenUp logs that the leader, which is this node, waits for an agent no more.
+// logAgentUnreachable logs that this node, as the leader, has marked an agent unreachable.
 func (n *Node) noteGivenUp(id string) {
 	var a *registry.Agent
 	n.quorum.Read(func(s *registry.State) { a = s.Agent(id) })

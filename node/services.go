@@ -33,26 +33,26 @@ import (
 	"muster/offers/registry"
 )
 
-// serviceCalls is the services' scheduler, which runs while this node leads, and what leads to it: its
-// API is served by every node, and carried to the leader.
+// schedulers holds the built-in service and job schedulers, which run while this node is the leader, and their APIs.
+// Every node serves those APIs and forwards the requests to the leader.
 type serviceCalls struct {
 	run   *marathon.Runner
 	api   *marathon.API
 	jobs  *metronome.Runner
-	cron  http.Handler // the API of jobs
-	local *pipe        // its framework's way to this node's gateway
+	cron  http.Handler // the jobs API
+	local *pipe        // connects the schedulers to this node's gateway
 	away  *http.Transport
 }
 
 const (
 	servicesProtocol = "services/1"
-	servicesAtOnce   = 1024        // calls of other members
-	maxServiceCall   = 4 << 20     // bytes of one
-	servicePatience  = time.Minute // for the leader to begin its answer
+	servicesAtOnce   = 1024        // limit on concurrent requests
+	maxServiceCall   = 4 << 20     // limit on a request body, in bytes
+	servicePatience  = time.Minute // how long to wait for the leader's response headers
 	leaderWait       = 10 * time.Second
 )
 
-// principalHeader tells the leader whom the node that was asked has authenticated.
+// principalHeader passes the principal that the receiving node has authenticated on to the leader.
 const principalHeader = "Muster-Principal"
 
 func (n *Node) newServices() (*serviceCalls, error) {
@@ -82,7 +82,7 @@ func (n *Node) newServices() (*serviceCalls, error) {
 	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		c, err := dial(ctx, network, address)
 		if err != nil {
-			return nil, &net.OpError{Op: "dial", Net: network, Err: err} // client.Untaken knows it
+			return nil, &net.OpError{Op: "dial", Net: network, Err: err} // client.Untaken recognizes this error
 		}
 		return c, nil
 	}
@@ -90,11 +90,11 @@ func (n *Node) newServices() (*serviceCalls, error) {
 	return s, nil
 }
 
-// machines are the nodes that run tasks, as far as this one knows.
+// machines returns the nodes that run tasks, according to this node's view.
 func (n *Node) machines(ctx context.Context) (out []placement.Machine) {
 	v, err := n.views.Snapshot(ctx)
 	if err != nil {
-		return nil // they come with the first offers
+		return nil // the scheduler learns of them from its first offers
 	}
 	for _, a := range v.Agents() {
 		out = append(out, placement.MachineOf(a.GetAgentInfo(), a.GetTotalResources()...))
@@ -102,7 +102,8 @@ func (n *Node) machines(ctx context.Context) (out []placement.Machine) {
 	return out
 }
 
-// runnerOf runs a scheduler where this node leads, with what it has stored.
+// newRunner returns the runner for a built-in scheduler. While this node is the leader, the runner runs the scheduler
+// with the state persisted in store.
 func runnerOf[C runner.Core[E], E any](n *Node, nodes *client.Client, store string, begin func([32]byte, map[string][]byte, placement.Policy) (C, error), newer func(*registry.Entry) bool, publish func([]E)) *runner.Runner[C, E] {
 	return runner.New(runner.Config[C, E]{
 		Store: store, Node: nodes, Log: n.log, Propose: n.registrar.Propose, Newer: newer, Publish: publish,
@@ -112,7 +113,7 @@ func runnerOf[C runner.Core[E], E any](n *Node, nodes *client.Client, store stri
 		},
 		New: func(entries map[string][]byte) (C, error) {
 			var seed [32]byte
-			_, _ = rand.Read(seed[:]) // it never fails
+			_, _ = rand.Read(seed[:]) // never fails
 			policy := n.taskPolicy
 			n.quorum.Read(func(s *registry.State) {
 				policy.HomeRegion = cmp.Or(policy.HomeRegion, s.Cluster().GetHomeRegion())
@@ -122,7 +123,7 @@ func runnerOf[C runner.Core[E], E any](n *Node, nodes *client.Client, store stri
 	})
 }
 
-// lead runs the schedulers until ctx ends.
+// lead runs the schedulers until ctx is canceled.
 func (s *serviceCalls) lead(ctx context.Context) {
 	var both sync.WaitGroup
 	both.Go(func() { s.run.Lead(ctx) })
@@ -130,7 +131,7 @@ func (s *serviceCalls) lead(ctx context.Context) {
 	both.Wait()
 }
 
-// ServeHTTP answers where the schedulers run.
+// ServeHTTP routes a request to the service or job scheduler. It is called on the leader.
 func (s *serviceCalls) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == SchedulersPath {
 		peers.WriteJSON(w, s.health())
@@ -143,7 +144,7 @@ func (s *serviceCalls) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.api.ServeHTTP(w, r)
 }
 
-// serveServices serves the scheduler's framework, and other members' calls.
+// serveServices serves the scheduler API to the built-in frameworks, and serves requests forwarded by other members.
 func (n *Node) serveServices(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
@@ -155,13 +156,13 @@ func (n *Node) serveServices(ctx context.Context) error {
 	return g.Wait()
 }
 
-// serviceHandlers are the API's endpoints as clients know them.
+// serviceHandlers returns the client-facing endpoints of the service and job APIs.
 func (n *Node) serviceHandlers() map[string]http.Handler {
 	h := http.HandlerFunc(n.serviceCall)
 	out := map[string]http.Handler{"/v2/": h, "/ping": h, "/v1/jobs": h, "/v1/jobs/": h, "/v1/queue": h, "/v0/scheduled-jobs": h, "/v0/scheduled-jobs/": h}
 	out["GET /info"], out["GET /leader"], out["GET /v1/metrics"] = h, h, h
 	out["GET "+SchedulersPath] = h
-	for _, list := range []string{"services", "service", "instances", "jobs"} { // which only the leader knows
+	for _, list := range []string{"services", "service", "instances", "jobs"} { // only the leader has these
 		out["GET "+browse.Path+list] = h
 	}
 	return out
@@ -183,7 +184,7 @@ func (n *Node) serviceCallOfMember(w http.ResponseWriter, r *http.Request) {
 	n.services.ServeHTTP(w, r)
 }
 
-// serviceCall has a call answered by whoever leads, and waits for the next one in between.
+// serviceCall serves a request on the leader or forwards it there. During an election it waits for the new leader.
 func (n *Node) serviceCall(w http.ResponseWriter, r *http.Request) {
 	r.Header.Set(principalHeader, api.Principal(r))
 	body, err := definition(w, r)
@@ -220,13 +221,13 @@ func (n *Node) serviceCall(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// definition is the body of a call in UTF-8, whatever its file was saved in.
+// readBodyUTF8 reads the request body and converts it to UTF-8, whichever encoding the client's file was saved in.
 func definition(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxServiceCall))
 	return mesos.Text(body), err
 }
 
-// askServices carries a call to the leader.
+// forwardToLeader sends a service or job API request to the leader.
 func (n *Node) askServices(r *http.Request, body []byte) (*http.Response, error) {
 	l, ok := n.mesh.Directory().Leadership()
 	if !ok || l.Leader == n.mesh.ID() || n.peers.Silent(l.Leader) {
@@ -241,7 +242,7 @@ func (n *Node) askServices(r *http.Request, body []byte) (*http.Response, error)
 	return peers.Exchange(n.services.away, request, servicePatience)
 }
 
-// unavailable answers as Marathon does when it cannot now.
+// writeUnavailable responds with 503 in Marathon's error format.
 func unavailable(w http.ResponseWriter, why string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusServiceUnavailable)

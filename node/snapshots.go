@@ -11,20 +11,20 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// keeper knows when the next snapshot is due, and where it goes.
+// snapshotSchedule holds the destination of periodic snapshots and the time when the next one is due.
 type keeper struct {
 	folder   snapshot.Folder
 	key      snapshot.Key
 	interval time.Duration
-	due      atomic.Pointer[time.Time] // by the clock that nobody sets
+	due      atomic.Pointer[time.Time] // uses the monotonic clock
 	saved    *metrics.Counter
 	failed   *metrics.Counter
 }
 
-// snapshotRetry is how soon it is tried again where one could not be saved.
+// snapshotRetry is the delay before a failed snapshot is retried.
 const snapshotRetry = time.Minute
 
-// newKeeper returns nil where no snapshots are to be kept.
+// newSnapshotSchedule returns nil if periodic snapshots are disabled.
 func (n *Node) newKeeper() (*keeper, error) {
 	key, err := n.cfg.SealingKey()
 	if err != nil || n.cfg.SnapshotDir == "" {
@@ -44,13 +44,13 @@ func (k *keeper) next() time.Time { return *k.due.Load() }
 
 func (k *keeper) dueIn(d time.Duration) { k.due.Store(new(time.Now().Add(d))) }
 
-// keepSnapshots saves the registry whenever that is due.
+// snapshotLoop periodically saves a snapshot of the replicated state.
 func (n *Node) keepSnapshots(ctx context.Context) error {
 	k := n.keeper
 	if k == nil {
 		return nil
 	}
-	latest, err := apart(ctx, func() (time.Time, error) { return k.folder.Latest(time.Now()) }) // of an earlier daemon
+	latest, err := apart(ctx, func() (time.Time, error) { return k.folder.Latest(time.Now()) }) // from an earlier run
 	if err == nil && !latest.IsZero() {
 		k.dueIn(time.Until(latest.Add(k.interval)))
 	}
@@ -69,7 +69,7 @@ func (n *Node) keepSnapshots(ctx context.Context) error {
 			k.failed.Inc()
 			why := err.Error()
 			if errno, ok := errors.AsType[syscall.Errno](err); ok {
-				why = errno.Error() // the file has another name each time
+				why = errno.Error() // omit the file name, which differs on each attempt
 			}
 			if why != complained {
 				n.log.Warn("no snapshot of the registry is saved; it is tried again", "dir", k.folder.Dir, "err", err)
@@ -84,7 +84,8 @@ func (n *Node) keepSnapshots(ctx context.Context) error {
 	}
 }
 
-// apart does something on a disk that may be one of a dead server: who waits for it goes when ctx ends.
+// runDetached runs do in a goroutine, and returns when it finishes or ctx is canceled. It is used for disk operations
+// that may hang, for example on the mount of a dead file server.
 func apart[T any](ctx context.Context, do func() (T, error)) (none T, err error) {
 	type outcome struct {
 		value T
@@ -103,7 +104,7 @@ func apart[T any](ctx context.Context, do func() (T, error)) (none T, err error)
 	}
 }
 
-// putSnapshot saves the registry as the leader has it now.
+// putSnapshot fetches the current replicated state from the leader and saves it.
 func (n *Node) putSnapshot(ctx context.Context) (string, error) {
 	saved, err := n.leader.SavedRegistry(ctx)
 	if err != nil {

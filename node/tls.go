@@ -20,22 +20,22 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// Both APIs speak TLS beside plain HTTP. Unless the operator gives a certificate, whoever
-// leads signs one for each member: it alone is sure to have the authority's key.
+// Both APIs serve TLS and plain HTTP on the same port. Unless the operator supplies a certificate, the leader issues
+// one to each member, because only the leader is guaranteed to have the CA key.
 
 const (
 	rootsPath = "/muster/v1/ca.pem"
 
-	certifyRetry = 2 * time.Second // while there is no certificate
-	certifyLook  = time.Minute     // whether it is to be renewed
+	certifyRetry = 2 * time.Second // retry interval while the node has no certificate
+	certifyLook  = time.Minute     // average interval between checks for renewal
 )
 
-// certificates are what the APIs' ports show.
+// certificates provides the TLS certificate that the API ports present.
 type certificates interface {
 	Certificate() (*tls.Certificate, error)
 }
 
-// openTLS finds the node's certificate.
+// openTLS loads the node's TLS certificate.
 func (n *Node) openTLS() (err error) {
 	if n.cfg.TLSCert == "" {
 		n.issued, err = secure.Kept(n.cfg.TLSDir())
@@ -48,7 +48,7 @@ func (n *Node) openTLS() (err error) {
 	return nil
 }
 
-// secured has a listener speak TLS with who begins it.
+// withTLS wraps l so that it serves TLS to clients that start a TLS handshake, and plain HTTP to the others.
 func (n *Node) secured(l net.Listener) net.Listener {
 	return secure.Listener(l, &tls.Config{
 		MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"},
@@ -56,7 +56,7 @@ func (n *Node) secured(l net.Listener) net.Listener {
 	})
 }
 
-// encrypted refuses other machines what they ask in the clear, if the operator wants it so.
+// requireTLS wraps h so that it rejects plain HTTP requests from other machines if TLSOnly is set.
 func (n *Node) encrypted(h http.Handler) http.Handler {
 	if !n.cfg.TLSOnly {
 		return h
@@ -70,7 +70,7 @@ func (n *Node) encrypted(h http.Handler) http.Handler {
 	})
 }
 
-// isLocal says whether a request comes from this machine, its containers included.
+// isLocal reports whether a request comes from this machine, including its containers.
 func (n *Node) isLocal(r *http.Request) bool {
 	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	client, err := netip.ParseAddrPort(r.RemoteAddr)
@@ -88,14 +88,14 @@ func (n *Node) isLocal(r *http.Request) bool {
 	return err == nil && container != ""
 }
 
-// keepCertified has this node's certificate made and renewed: also when the daemon starts, and
-// at each step of a change of the authority.
+// renewCertificateLoop obtains this node's TLS certificate and renews it when it is due. It also requests a new one
+// when the daemon starts and at each step of a CA rotation.
 func (n *Node) keepCertified(ctx context.Context) error {
 	if n.issued == nil {
 		return nil
 	}
 	step, fullName, warned := "", "", false
-	var asked []string // the names of the last certificate
+	var asked []string // the names requested for the last certificate
 	for wait := certifyRetry / 4; ; {
 		select {
 		case <-ctx.Done():
@@ -107,7 +107,7 @@ func (n *Node) keepCertified(ctx context.Context) error {
 			fullName = fullHostname(ctx)
 		}
 		names, now := n.certificateNames(fullName), authorityStep(l)
-		wait = certifyLook/2 + rand.N(certifyLook) // not all members at once
+		wait = certifyLook/2 + rand.N(certifyLook) // jitter spreads the members' requests
 		if l.Leader != "" && step == now && slices.Equal(names, asked) && !n.issued.Due(time.Now()) {
 			continue
 		}
@@ -125,7 +125,7 @@ func (n *Node) keepCertified(ctx context.Context) error {
 	}
 }
 
-// authorityStep changes with each step of a change of the authority.
+// caRotationStep returns a value that changes at each step of a CA rotation.
 func authorityStep(l directory.Leadership) string {
 	return fmt.Sprint("step ", l.Issuing, len(l.Retirement), string(l.Handover))
 }
@@ -177,7 +177,7 @@ func (n *Node) certificateNames(fullName string) []string {
 	return secure.Names(names)
 }
 
-// roots answers with what clients are to trust this cluster's nodes by.
+// roots serves the CA certificates that clients need to verify this cluster's nodes.
 func (n *Node) roots(w http.ResponseWriter, _ *http.Request) {
 	if n.issued == nil {
 		http.Error(w, "this node shows a certificate of its operator (tls_cert): trust who signed that", http.StatusNotFound)
@@ -189,10 +189,10 @@ func (n *Node) roots(w http.ResponseWriter, _ *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/x-pem-file")
-	_, _ = w.Write(pem) // the client may have gone
+	_, _ = w.Write(pem) // the client may have disconnected
 }
 
-// tlsGauges are how long the certificate of the HTTP APIs is valid: 0 while there is none.
+// tlsGauges reports the remaining lifetime of the APIs' TLS certificate, or 0 if there is none.
 func (n *Node) tlsGauges(emit metrics.Emit) {
 	var left time.Duration
 	if c, err := n.certificate.Certificate(); err == nil {

@@ -10,32 +10,32 @@ import (
 	"muster/telemetry"
 )
 
-// UsageView is /muster/v1/usage: what the tasks of this node use.
+// UsageView is the response of GET /muster/v1/usage: the resource usage of this node's tasks.
 type UsageView struct {
 	Node   string      `json:"node"`
 	Source string      `json:"source"` // ebpf or cgroup
 	Tasks  []TaskUsage `json:"tasks"`
 }
 
-// TaskUsage is one task's counters since it started, and rates over the last seconds.
+// TaskUsage holds one task's counters since it started, and its rates over the last few seconds.
 type TaskUsage struct {
 	FrameworkID string    `json:"framework_id"`
 	TaskID      string    `json:"task_id"`
-	Pod         string    `json:"pod,omitempty"` // the row that it is part of: that pod's figures are of all its tasks together
+	Pod         string    `json:"pod,omitempty"` // the pod that contains the task; the pod's own row totals all of its tasks
 	ContainerID string    `json:"container_id"`
 	PID         int       `json:"pid"`
 	At          time.Time `json:"at"`
 
-	Revocable     bool    `json:"revocable,omitempty"` // it runs on CPUs that others leave
+	Revocable     bool    `json:"revocable,omitempty"` // the task runs on oversubscribed CPUs
 	CPUsAllocated float64 `json:"cpus_allocated"`
-	CPUs          float64 `json:"cpus"` // kept busy over the window
+	CPUs          float64 `json:"cpus"` // CPUs in use, averaged over the window
 	CPUSeconds    float64 `json:"cpu_seconds"`
 	WaitSeconds   float64 `json:"run_queue_seconds"`
-	ForOthers     float64 `json:"run_queue_for_others_seconds"` // of that, while others held the CPUs
-	Throttled     float64 `json:"throttled_seconds"`            // held back by its own quota
-	CPUsMinute    float64 `json:"cpus_minute"`                  // the mean of the last minute
-	CPUsMinuteMax float64 `json:"cpus_minute_max"`              // of means of two seconds
-	CPUsDayP99    float64 `json:"cpus_day_p99"`                 // of means of five minutes
+	ForOthers     float64 `json:"run_queue_for_others_seconds"` // the part of WaitSeconds when other tasks held the CPUs
+	Throttled     float64 `json:"throttled_seconds"`            // time throttled by the task's own CPU quota
+	CPUsMinute    float64 `json:"cpus_minute"`                  // mean over the last minute
+	CPUsMinuteMax float64 `json:"cpus_minute_max"`              // highest 2-second mean in the last minute
+	CPUsDayP99    float64 `json:"cpus_day_p99"`                 // 99th percentile of the day's 5-minute means
 	CPUsDayMax    float64 `json:"cpus_day_max"`
 	WaitP50       float64 `json:"run_queue_p50_ms"`
 	WaitP99       float64 `json:"run_queue_p99_ms"`
@@ -84,11 +84,11 @@ func (n *Node) usage() UsageView {
 	return out
 }
 
-// usageHistory answers with what the tasks used over the day, as CSV.
+// usageHistory serves the tasks' usage over the last day as CSV.
 func (n *Node) usageHistory(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/csv; charset=utf-8")
 	if err := n.oversubscriber.History().WriteCSV(api.Paced(w), n.cfg.Name); err != nil {
-		panic(http.ErrAbortHandler) // the client has gone, or must not take it for the whole
+		panic(http.ErrAbortHandler) // the client must not mistake a partial response for a complete one
 	}
 }
 
@@ -103,10 +103,10 @@ func usageOf(u telemetry.Usage) TaskUsage {
 	}
 }
 
-// UsedView is /muster/v1/usage/container?id=: what a container of this node used over the day, in
-// steps as long as Step. Of steps without a figure it ran through none.
+// UsedView is the response of GET /muster/v1/usage/container?id=: one container's usage over the last day, in intervals
+// of Step seconds. An entry is null if the container was not measured in that interval.
 type UsedView struct {
-	Last time.Time  `json:"last"` // when the last step began
+	Last time.Time  `json:"last"` // start of the last interval
 	Step float64    `json:"step_seconds"`
 	CPUs []*float64 `json:"cpus"`
 	Mem  []*float64 `json:"mem_bytes"`

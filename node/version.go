@@ -10,11 +10,12 @@ import (
 	"muster/offers/mesos"
 )
 
-// described finds the commit in what `git describe --always --dirty` says, which the Makefile gives programs.
+// describePattern extracts the commit from the output of `git describe --always --dirty`, which the Makefile embeds in
+// the binaries.
 var described = regexp.MustCompile(`^(?:.+-g)?([0-9a-f]{7,40})(?:-dirty)?$`)
 
-// versionOf says what a program was built from, in Mesos's terms. Builds are reproducible:
-// their time is that of their source, and they name nobody.
+// versionOf returns the Mesos VersionInfo for a build. Builds are reproducible, so the build time is the commit time
+// and there is no build user.
 func versionOf(version string, settings []debug.BuildSetting) *mesos.VersionInfo {
 	info := &mesos.VersionInfo{Version: proto.String(mesos.Version), GitTag: &version}
 	if commit := described.FindStringSubmatch(version); commit != nil {
@@ -27,7 +28,7 @@ func versionOf(version string, settings []debug.BuildSetting) *mesos.VersionInfo
 		case "vcs.revision":
 			info.GitSha = &s.Value
 		case "vcs.time":
-			at, _ = time.Parse(time.RFC3339, s.Value) // Go's own form
+			at, _ = time.Parse(time.RFC3339, s.Value) // the Go toolchain always writes this format
 		case "vcs.modified":
 			changed = s.Value == "true"
 		}
@@ -38,7 +39,7 @@ func versionOf(version string, settings []debug.BuildSetting) *mesos.VersionInfo
 	return info
 }
 
-// ownVersion is that of this program.
+// ownVersion returns the VersionInfo of the running binary.
 func ownVersion(version string) *mesos.VersionInfo {
 	built, ok := debug.ReadBuildInfo()
 	if !ok {
