@@ -9,21 +9,21 @@ import (
 	"muster/offers/mesos"
 )
 
-// acks sends a session's acknowledgements beside its events, some at once, and each again
-// while there is no leader to take it: an agent sends the next status of a task only when it
-// has got one, so those that wait are of different tasks, and a status that got none a second time.
+// acks sends a session's status acknowledgements in the background, several at a time, and retries each while there is
+// no leader. Their order does not matter: an agent sends a task's next status only after the previous one is
+// acknowledged, so queued acknowledgements are for different tasks, or for a status that was resent.
 type acks struct {
 	session *Session
-	queue   chan *mesos.TaskStatus // nil ends the goroutine that takes it
-	flushed chan struct{}          // closed when all have ended
+	queue   chan *mesos.TaskStatus // a nil element stops the goroutine that receives it
+	flushed chan struct{}          // closed when all goroutines have exited
 	log     *slog.Logger
-	over    <-chan struct{} // closed with the session
+	over    <-chan struct{} // closed when the session ends
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 }
 
 const (
-	maxAcks    = 1024 // that wait, before the events do
+	maxAcks    = 1024 // queue size; event handling blocks when it is full
 	acksAtOnce = 8
 )
 
@@ -40,8 +40,8 @@ func newAcks(ctx context.Context, s *Session, log *slog.Logger) *acks {
 	return a
 }
 
-// add waits only while too many wait in line. What is added to a session that is over is
-// dropped: the agent sends that status to the next.
+// add queues an acknowledgement, and blocks only if the queue is full. If the session has ended, the acknowledgement is
+// dropped, and the agent resends the status to the next session.
 func (a *acks) add(ctx context.Context, status *mesos.TaskStatus) error {
 	select {
 	case a.queue <- status:
@@ -52,7 +52,7 @@ func (a *acks) add(ctx context.Context, status *mesos.TaskStatus) error {
 	return nil
 }
 
-// flush waits until all that were added are sent, or ctx ends.
+// flush waits until all queued acknowledgements have been sent or ctx is canceled.
 func (a *acks) flush(ctx context.Context) {
 	for range acksAtOnce {
 		if a.add(ctx, nil) != nil {
@@ -96,7 +96,7 @@ func (a *acks) send(ctx context.Context, status *mesos.TaskStatus) {
 	}
 }
 
-// close drops what was not sent.
+// close stops the goroutines and drops the unsent acknowledgements.
 func (a *acks) close() {
 	a.cancel()
 	<-a.flushed

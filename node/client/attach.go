@@ -14,14 +14,14 @@ import (
 	"muster/offers/mesos/agent"
 )
 
-// Output is what a container writes, as an agent streams it.
+// Output is the stream of a container's stdout and stderr.
 type Output struct {
 	body    io.ReadCloser
 	records *recordio.Reader
 }
 
-// Exec runs a command in a running container, of which id is nested: it shares all with
-// it, and ends when the Output is closed. info may say that it has a terminal.
+// Exec runs a command in the nested container id, which shares everything with its running parent. The command is
+// killed when the Output is closed. info can request a terminal.
 func (c *Client) Exec(ctx context.Context, id *mesos.ContainerID, command *mesos.CommandInfo, info *mesos.ContainerInfo) (*Output, error) {
 	return c.output(ctx, &agent.Call{
 		Type: agent.Call_LAUNCH_NESTED_CONTAINER_SESSION.Enum(),
@@ -31,7 +31,7 @@ func (c *Client) Exec(ctx context.Context, id *mesos.ContainerID, command *mesos
 	})
 }
 
-// AttachOutput streams what a container with a terminal or streams writes from now on.
+// AttachOutput streams the future output of a container that has a terminal or attachable streams.
 func (c *Client) AttachOutput(ctx context.Context, id *mesos.ContainerID) (*Output, error) {
 	return c.output(ctx, &agent.Call{
 		Type: agent.Call_ATTACH_CONTAINER_OUTPUT.Enum(), AttachContainerOutput: &agent.Call_AttachContainerOutput{ContainerId: id},
@@ -46,8 +46,7 @@ func (c *Client) output(ctx context.Context, call *agent.Call) (*Output, error) 
 	return &Output{resp.Body, c.newReader(resp.Body)}, nil
 }
 
-// Copy writes what arrives to stdout and stderr until the container has ended, or the
-// Output is closed.
+// Copy copies the output to stdout and stderr until the container exits or the Output is closed.
 func (o *Output) Copy(stdout, stderr io.Writer) error {
 	for {
 		record, err := o.records.Next()
@@ -73,18 +72,18 @@ func (o *Output) Copy(stdout, stderr io.Writer) error {
 	}
 }
 
-// Close ends the stream, and with it a command that Exec began.
+// Close closes the stream. If the stream came from Exec, this kills the command.
 func (o *Output) Close() error { return o.body.Close() }
 
-// Input is what a container reads. Its methods are for one goroutine at a time.
+// Input is the stream to a container's stdin. It is not safe for concurrent use.
 type Input struct {
 	pipe *io.PipeWriter
 	to   *recordio.Writer
-	over chan struct{} // closed when the agent has answered, which it does at the end
-	err  error         // that it answered with
+	over chan struct{} // closed when the agent responds, at the end of the stream
+	err  error         // the error from the agent's response
 }
 
-// AttachInput begins to feed a container that Exec began, or that has a terminal.
+// AttachInput opens the stdin of a container that was started by Exec or has a terminal.
 func (c *Client) AttachInput(ctx context.Context, id *mesos.ContainerID) (*Input, error) {
 	reader, writer := io.Pipe()
 	in := &Input{pipe: writer, to: recordio.NewWriter(writer), over: make(chan struct{})}
@@ -115,7 +114,7 @@ func (in *Input) io(p *agent.ProcessIO) error {
 	return in.send(&agent.Call_AttachContainerInput{Type: agent.Call_AttachContainerInput_PROCESS_IO.Enum(), ProcessIo: p})
 }
 
-// Write has the container read b, which is not empty.
+// Write sends b to the container's stdin. b must not be empty.
 func (in *Input) Write(b []byte) (int, error) {
 	data := &agent.ProcessIO_Data{Type: agent.ProcessIO_Data_STDIN.Enum(), Data: b}
 	if err := in.io(&agent.ProcessIO{Type: agent.ProcessIO_DATA.Enum(), Data: data}); err != nil {
@@ -124,13 +123,13 @@ func (in *Input) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// End tells the container that there is no more to read.
+// End sends EOF to the container's stdin.
 func (in *Input) End() error {
 	data := &agent.ProcessIO_Data{Type: agent.ProcessIO_Data_STDIN.Enum(), Data: []byte{}}
 	return in.io(&agent.ProcessIO{Type: agent.ProcessIO_DATA.Enum(), Data: data})
 }
 
-// Resize tells the container the size of its terminal, in characters.
+// Resize sets the size of the container's terminal, in characters.
 func (in *Input) Resize(rows, columns int) error {
 	size := &mesos.TTYInfo_WindowSize{Rows: proto.Uint32(uint32(rows)), Columns: proto.Uint32(uint32(columns))}
 	return in.io(&agent.ProcessIO{Type: agent.ProcessIO_CONTROL.Enum(), Control: &agent.ProcessIO_Control{
@@ -138,11 +137,11 @@ func (in *Input) Resize(rows, columns int) error {
 	}})
 }
 
-// Over is closed when the agent takes no more: it refused the stream, or the container
-// has ended. Close says why.
+// Over returns a channel that is closed when the agent accepts no more input, because it rejected the stream or the
+// container has exited. Close returns the reason.
 func (in *Input) Over() <-chan struct{} { return in.over }
 
-// Close ends the stream and returns why the agent refused it, if it did.
+// Close closes the stream. If the agent rejected the stream, Close returns that error.
 func (in *Input) Close() error {
 	in.pipe.Close()
 	<-in.over

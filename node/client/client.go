@@ -23,28 +23,28 @@ import (
 	"muster/offers/mesos"
 )
 
-// Format is the encoding of calls and of what they return.
+// Format is the encoding of calls and their responses.
 type Format string
 
-// The formats a node understands.
+// The formats that nodes support.
 const (
 	Protobuf Format = "application/x-protobuf"
 	JSON     Format = "application/json"
 )
 
-// StreamHeader names the session that a scheduler's call belongs to.
+// StreamHeader is the HTTP header that identifies the session of a scheduler call.
 const StreamHeader = "Mesos-Stream-Id"
 
-// Config says which node to speak to and how.
+// Config configures a Client. Defaults are in square brackets.
 type Config struct {
 	Address   string        // host:port or URL of the node's API; a missing port is 5050
 	Format    Format        // [Protobuf]
 	Principal string        // for HTTP basic authentication; none if empty
-	Secret    string        // of the principal
-	Token     string        // of an executor, instead of a principal
-	Silence   time.Duration // a stream that is silent for longer counts as lost [75s, Mesos's five heartbeats]
-	Patience  time.Duration // a node that leaves a call unanswered for so long has as long again to show that it runs [for ever]
-	MaxRecord int           // bytes of one event [recordio.DefaultMax]
+	Secret    string        // the principal's password
+	Token     string        // an executor's bearer token, used instead of a principal
+	Silence   time.Duration // idle timeout of event streams [75s, five Mesos heartbeats]
+	Patience  time.Duration // how long a call waits before the node is probed, and the probe's timeout [never probe]
+	MaxRecord int           // maximum size of one event in bytes [recordio.DefaultMax]
 	Transport http.RoundTripper
 
 	// CA is a PEM file with the CAs that sign the nodes' certificates [the system's CAs].
@@ -54,22 +54,22 @@ type Config struct {
 	OnWarning func(text string) // called for each Warning header of a successful response; may be nil
 }
 
-// Client speaks to one node. It is safe for concurrent use.
+// Client is a client for the API of one node. It is safe for concurrent use.
 type Client struct {
 	cfg   Config
 	base  *url.URL
-	below string // the path of the API that it speaks to
+	below string // prefix of all request paths
 	http  *http.Client
 }
 
 const (
 	dialTimeout  = 5 * time.Second
 	maxRedirects = 10
-	maxText      = 4 << 10 // bytes of an error's text that are kept
-	maxBody      = 1 << 30 // bytes of one response
+	maxText      = 4 << 10 // maximum length of an error message, in bytes
+	maxBody      = 1 << 30 // maximum size of a response, in bytes
 )
 
-// New returns a Client; it connects when it is first used.
+// New returns a Client. It does not connect until it is first used.
 func New(cfg Config) (*Client, error) {
 	base, err := parseAddress(cfg.Address, cfg.CA != "")
 	if err != nil {
@@ -115,7 +115,7 @@ func checkRedirect(next *http.Request, via []*http.Request) error {
 	return nil
 }
 
-// trusted is how to check the certificates of nodes.
+// tlsConfigForCA returns a TLS configuration that trusts the CAs in the PEM file ca, or nil if ca is "".
 func trusted(ca string) (*tls.Config, error) {
 	if ca == "" {
 		return nil, nil
@@ -167,24 +167,24 @@ func (c *Client) At(hostPort string) (*Client, error) {
 	return &Client{cfg: c.cfg, base: base, http: c.http}, nil
 }
 
-// AgentOf returns a client of the API of a node's agent, which it reaches through c's node.
-// The node is named by its peer ID, or in any other way that it is known by.
+// AgentOf returns a client for the agent API of another node, proxied through c's node. node is a peer ID or any other
+// name that identifies the node.
 func (c *Client) AgentOf(node string) *Client {
 	agent := *c
 	agent.below = "/muster/v1/agents/" + url.PathEscape(node)
 	return &agent
 }
 
-// Address is the URL of the node.
+// Address returns the URL of the node.
 func (c *Client) Address() string { return c.base.String() }
 
-// Close closes connections that are not in use. Streams end by their own Close.
+// Close closes idle connections. Open streams must be closed separately.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// StatusError is an answer that is no success.
+// StatusError is an HTTP response with a status other than 2xx.
 type StatusError struct {
 	Code int    // the HTTP status
-	Text string // what the node says about it
+	Text string // the error message in the response body
 }
 
 func (e *StatusError) Error() string {
@@ -195,8 +195,8 @@ func (e *StatusError) Error() string {
 	return text
 }
 
-// Temporary says whether the same call may succeed later, perhaps at another
-// node: the connection failed, or the node says that it cannot now.
+// Temporary reports whether the call may succeed if it is retried, possibly on another node: the connection failed, or
+// the node is unavailable or overloaded.
 func Temporary(err error) bool {
 	var status *StatusError
 	if errors.As(err, &status) {
@@ -206,16 +206,15 @@ func Temporary(err error) bool {
 	return errors.Is(err, ErrDisconnected)
 }
 
-// Untaken says that a call which failed has changed nothing: no connection was made, or
-// the node turned it down.
+// Untaken reports whether a failed call is certain to have had no effect, because no connection was made or the node
+// rejected the request.
 func Untaken(err error) bool {
 	var status *StatusError
 	var op *net.OpError
 	return errors.As(err, &status) && status.Code/100 == 4 || errors.As(err, &op) && op.Op == "dial"
 }
 
-// ErrDisconnected marks errors of the connection: the node may or may not have
-// got the call.
+// ErrDisconnected marks connection errors. The node may or may not have received the call.
 var ErrDisconnected = errors.New("connection failed")
 
 // post sends a message and returns the response if its status is 2xx.
@@ -262,13 +261,13 @@ func (c *Client) do(ctx context.Context, method, path string, body io.Reader, he
 		}
 		var wrapped *url.Error
 		if errors.As(err, &wrapped) {
-			err = wrapped.Err // it repeats the URL
+			err = wrapped.Err // avoid repeating the URL
 		}
 		return nil, fmt.Errorf("%w: %s %s: %w", ErrDisconnected, method, target, err)
 	}
 	if resp.StatusCode/100 != 2 {
 		defer resp.Body.Close()
-		// A text that is cut short says more than an error about it would.
+		// Ignore read errors: a truncated message is more useful.
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, maxText))
 		return nil, fmt.Errorf("%s %s: %w", method, target, &StatusError{resp.StatusCode, strings.TrimSpace(string(text))})
 	}
@@ -288,12 +287,12 @@ func warningText(header string) string {
 	return header
 }
 
-// callHeader asks for the format that is sent.
+// callHeader returns the Content-Type and Accept headers for the configured format.
 func (c *Client) callHeader() http.Header {
 	return http.Header{"Content-Type": {string(c.cfg.Format)}, "Accept": {string(c.cfg.Format)}}
 }
 
-// call sends a message and reads the answer, if there is one, into reply.
+// call sends a message and decodes the response body, if there is one, into reply.
 func (c *Client) call(ctx context.Context, path string, call, reply proto.Message, header http.Header) error {
 	resp, err := c.post(ctx, path, call, header)
 	if err != nil {
@@ -323,7 +322,7 @@ func readBody(ctx context.Context, resp *http.Response) ([]byte, error) {
 	return body, nil
 }
 
-// decode reads a message in the format that the answer's header names.
+// decode unmarshals body in the format given by the response's Content-Type.
 func decode(header http.Header, body []byte, m proto.Message) error {
 	media, _, err := mime.ParseMediaType(header.Get("Content-Type"))
 	if err != nil {
@@ -338,7 +337,7 @@ func decode(header http.Header, body []byte, m proto.Message) error {
 	return fmt.Errorf("content type %q: expecting %s or %s", media, JSON, Protobuf)
 }
 
-// newReader frames a stream's body.
+// newReader returns a RecordIO reader for the body of a stream.
 func (c *Client) newReader(body io.Reader) *recordio.Reader {
 	return recordio.NewReader(body, c.cfg.MaxRecord)
 }

@@ -9,10 +9,10 @@ import (
 
 const executorPath = "/api/v1/executor"
 
-// ExecutorEvents is the stream of an executor. Its heartbeats are half an hour apart.
+// ExecutorEvents is the event stream of an executor. Heartbeats arrive every 30 minutes.
 type ExecutorEvents = Stream[executor.Event, *executor.Event]
 
-// SubscribeExecutor opens the stream of an executor, by its agent's API, with a SUBSCRIBE.
+// SubscribeExecutor sends a SUBSCRIBE call to the agent API and returns the executor's event stream.
 func (c *Client) SubscribeExecutor(ctx context.Context, call *executor.Call) (*ExecutorEvents, error) {
 	stream, err := open[executor.Event, *executor.Event](ctx, c, executorPath, call)
 	if err != nil {
@@ -21,7 +21,7 @@ func (c *Client) SubscribeExecutor(ctx context.Context, call *executor.Call) (*E
 	return stream, nil
 }
 
-// Executor makes any other call of an executor, once.
+// Executor sends an executor call other than SUBSCRIBE. It does not retry.
 func (c *Client) Executor(ctx context.Context, call *executor.Call) error {
 	if err := c.call(ctx, executorPath, call, nil, c.callHeader()); err != nil {
 		return fmt.Errorf("%s: %w", call.GetType(), err)

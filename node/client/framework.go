@@ -13,46 +13,44 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// Framework is what Run keeps subscribed.
+// Framework describes a framework for Run. Defaults are in square brackets.
 type Framework struct {
-	Info *mesos.FrameworkInfo // without an ID if it is new; Run does not change it
+	Info *mesos.FrameworkInfo // has no ID for a new framework; Run does not modify it
 
-	// Handle is given every event but heartbeats and errors, one at a time, in
-	// order, and may call the session. ErrDone ends Run with success, ErrUnacknowledged
-	// leaves a status to the framework. An error of a call that may pass is met by
-	// subscribing again; any other ends Run.
+	// Handle is called for every event except heartbeats and errors, one at a time and in order. It may make calls on
+	// the session. If it returns ErrDone, Run returns nil. If it returns ErrUnacknowledged, Run does not acknowledge
+	// the status. A temporary error from a call makes Run resubscribe, and any other error stops Run.
 	Handle func(ctx context.Context, s *Session, e *scheduler.Event) error
 
-	Suppressed []string      // roles that want no offers yet
-	Teardown   bool          // end the framework and its tasks when Run ends
-	Handover   bool          // when ctx ends another Run takes over, elsewhere: this one says nothing more
-	Learn      bool          // be served by the other nodes of the cluster too, as each names them
-	Patience   time.Duration // how long to look for a node before giving up [1m]
-	Lost       func(error)   // told why the session was lost, each time before a node is looked for [none]
+	Suppressed []string      // roles for which offers are initially suppressed
+	Teardown   bool          // tear down the framework and its tasks when Run returns
+	Handover   bool          // send nothing after ctx is canceled, because another Run takes over
+	Learn      bool          // discover the cluster's other nodes and fail over to them too
+	Patience   time.Duration // how long to try to subscribe before failing [1m]
+	Lost       func(error)   // called with the cause before each reconnection attempt [none]
 	Log        *slog.Logger  // [none]
 }
 
 // ErrDone is returned by Framework.Handle when the framework's work is done.
 var ErrDone = errors.New("framework is done")
 
-// ErrUnacknowledged is returned by Framework.Handle for a status that Run is not to
-// acknowledge: the framework does it later, or wants it again.
+// ErrUnacknowledged is returned by Framework.Handle for a status that Run must not acknowledge, because the framework
+// acknowledges it later or wants it to be resent.
 var ErrUnacknowledged = errors.New("status is not acknowledged")
 
-// ErrRefused marks what the cluster says in an ERROR event, or to who may not subscribe:
-// the subscription is over, and will not be granted again.
+// ErrRefused indicates that the cluster sent an ERROR event or denied the subscription. Resubscribing will not help.
 var ErrRefused = errors.New("framework refused")
 
-// Refusal wraps ErrRefused, with the cluster's own words.
+// Refusal wraps ErrRefused with the cluster's error message.
 type Refusal struct{ Message string }
 
 func (r *Refusal) Error() string { return ErrRefused.Error() + ": " + r.Message }
 
-// Unwrap is for errors.Is.
+// Unwrap returns ErrRefused.
 func (r *Refusal) Unwrap() error { return ErrRefused }
 
-// ErrLeft marks that Run ended without the teardown that was asked for: the framework and
-// its tasks last until its failover timeout.
+// ErrLeft indicates that Run returned without completing the requested teardown. The framework and its tasks remain
+// until the failover timeout expires.
 var ErrLeft = errors.New("framework not torn down")
 
 const (
@@ -61,12 +59,12 @@ const (
 	teardownTimeout = 10 * time.Second
 )
 
-// Run keeps a framework subscribed at one of the nodes until ctx ends, its work
-// is done, or it is refused. It acknowledges each status after Handle has seen
-// it, subscribes again as what it was when the session is lost, at the next
-// node, and then asks for the status of every task it has launched and not seen
-// end, until each was answered; and so for tasks of a launch that has failed and may
-// have been taken. Handle sees those answers as updates, so it may see a state twice.
+// Run keeps a framework subscribed through one of the nodes until ctx is canceled, the framework is done, or it is
+// rejected. It acknowledges each status after Handle has processed it.
+//
+// When the session is lost, Run resubscribes with the same framework ID through the next node. It then reconciles every
+// task that it launched and has not seen terminate, until each has a response. It also reconciles the tasks of a failed
+// launch call that may have taken effect. Handle receives the responses as updates, so it may see the same state twice.
 func Run(ctx context.Context, f Framework, nodes ...*Client) error {
 	if len(nodes) == 0 {
 		return errors.New("run framework: no node")
@@ -102,30 +100,32 @@ func Run(ctx context.Context, f Framework, nodes ...*Client) error {
 	}
 }
 
-// passing says whether an error is met by subscribing again: the session or the
-// connection is gone, or the node cannot answer now.
+// shouldResubscribe reports whether err can be resolved by subscribing again: the session or connection was lost, or
+// the node is temporarily unavailable.
 func passing(err error) bool {
 	return Temporary(err) || errors.Is(err, ErrSilent) || forbidden(err) && !errors.Is(err, ErrRefused)
 }
 
-// forbidden is the answer to who is not subscribed any more, and to who may not subscribe.
+// forbidden reports whether err is a 403 response, which means that the framework is no longer subscribed or is not
+// allowed to subscribe.
 func forbidden(err error) bool {
 	var status *StatusError
 	return errors.As(err, &status) && status.Code == http.StatusForbidden
 }
 
-// runner is the state of one Run; only its goroutine touches it, except tasks and as.
+// runner holds the state of one call to Run. Only Run's goroutine accesses it, except for the fields tasks and
+// subscription.
 type runner struct {
 	Framework
 	as      *subscription
 	backoff time.Duration
-	lost    time.Time // when there was a session last
-	torn    bool      // the framework is no more
-	others  []*Client // that the node of the last session has named
+	lost    time.Time // when the last session ended
+	torn    bool      // the framework has been torn down
+	others  []*Client // other nodes discovered during the last session
 	tasks   *tasks
 }
 
-// called is told what came of a call, by whoever made it.
+// recordCall records the result of a call. It runs in the goroutine that made the call.
 func (r *runner) called(call *scheduler.Call, err error) {
 	if err != nil {
 		r.tasks.failed(call, err)
@@ -134,7 +134,7 @@ func (r *runner) called(call *scheduler.Call, err error) {
 	r.as.said(call)
 }
 
-// interrupted is why ctx ended, with what that left behind.
+// interrupted returns the cause of ctx's cancellation, wrapped in ErrLeft if a requested teardown did not happen.
 func (r *runner) interrupted(ctx context.Context) error {
 	if r.Teardown && r.as.id() != nil && !r.torn {
 		return fmt.Errorf("%w: %w", ErrLeft, context.Cause(ctx))
@@ -142,7 +142,7 @@ func (r *runner) interrupted(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// wait reports whether it is time for another try: not when ctx has ended.
+// wait sleeps for the current backoff and doubles it. It returns false if ctx is canceled first.
 func (r *runner) wait(ctx context.Context) bool {
 	timer := time.NewTimer(r.backoff)
 	defer timer.Stop()
@@ -155,8 +155,8 @@ func (r *runner) wait(ctx context.Context) bool {
 	}
 }
 
-// session subscribes at a node and serves the session until it ends. The session
-// outlives ctx by the teardown: a framework that has disconnected cannot ask for it.
+// session subscribes through node and serves the session until it ends. The session stays open after ctx is canceled
+// until the teardown is done, because a disconnected framework cannot request one.
 func (r *runner) session(ctx context.Context, node *Client) error {
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
@@ -183,7 +183,8 @@ func (r *runner) session(ctx context.Context, node *Client) error {
 	return err
 }
 
-// learn asks a node, beside the session, for the others; those known are kept if it does not tell.
+// discoverNodes asks node for the other nodes in the background. If that fails, it yields the nodes that are already
+// known.
 func (r *runner) learn(ctx context.Context, node *Client) <-chan []*Client {
 	learnt, known := make(chan []*Client, 1), r.others
 	if !r.Learn {
@@ -201,7 +202,7 @@ func (r *runner) learn(ctx context.Context, node *Client) <-chan []*Client {
 	return learnt
 }
 
-// leave ends a session that stands: what was seen is acknowledged first.
+// leave shuts down a session that is still connected. It sends the pending acknowledgements first.
 func (r *runner) leave(ctx context.Context, s *Session) {
 	if r.Handover && ctx.Err() != nil {
 		return
@@ -264,9 +265,9 @@ func (r *runner) event(ctx context.Context, s *Session, e *scheduler.Event) erro
 	return errors.Join(err, s.Acknowledge(ctx, status))
 }
 
-// reconcile asks for the tasks in doubt: at once when a launch has failed, and when a heartbeat
-// comes, of which the first follows SUBSCRIBED at once. A master that is still waiting for an
-// agent does not answer for its tasks, so it is asked again at the next.
+// reconcile requests the status of the unconfirmed tasks. It is called immediately after a failed launch and on every
+// heartbeat, the first of which directly follows SUBSCRIBED. The master does not respond for tasks whose agent has not
+// re-registered yet, so the request is repeated on the next heartbeat.
 func (r *runner) reconcile(ctx context.Context, s *Session) {
 	doubtful := r.tasks.doubtful()
 	if len(doubtful) == 0 {

@@ -9,18 +9,18 @@ import (
 	"time"
 )
 
-// ErrFrozen: a node takes connections, and answers nothing.
+// ErrFrozen indicates that a node accepts connections but does not respond.
 var ErrFrozen = errors.New("it stands still")
 
-// watchful gives calls up whose node stands still. Some calls take long by their nature, so none has a deadline:
-// while one is unanswered, the node is asked for what takes no time.
+// probingTransport cancels requests to a node that has stopped responding. Some calls legitimately take a long time, so
+// requests have no deadline. Instead, the transport probes the node's /health endpoint while a request is pending.
 type watchful struct {
 	next     http.RoundTripper
 	patience time.Duration
 }
 
 func (w watchful) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.Body != nil && r.Body != http.NoBody && r.GetBody == nil { // input that streams is answered when it ends, and rides a stall out
+	if r.Body != nil && r.Body != http.NoBody && r.GetBody == nil { // streaming input gets no response until it ends, and survives stalls
 		return w.next.RoundTrip(r)
 	}
 	call, giveUp := context.WithCancelCause(r.Context())
@@ -43,7 +43,8 @@ func (w watchful) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
-// frozen returns true when health does not answer in time, and false when ctx ends before.
+// frozen probes the health URL periodically. It returns true when a probe times out, and false if ctx is canceled
+// first.
 func (w watchful) frozen(ctx context.Context, health string) bool {
 	for {
 		select {
@@ -57,7 +58,7 @@ func (w watchful) frozen(ctx context.Context, health string) bool {
 	}
 }
 
-// ask takes any answer for a sign of life.
+// probe requests the health URL. Any response counts as success.
 func (w watchful) ask(ctx context.Context, health string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, w.patience, ErrFrozen)
 	defer cancel()
@@ -72,10 +73,10 @@ func (w watchful) ask(ctx context.Context, health string) error {
 	return response.Body.Close()
 }
 
-// CloseIdleConnections is what Client.Close asks for.
+// CloseIdleConnections passes the call from Client.Close on to the underlying transport.
 func (w watchful) CloseIdleConnections() { (&http.Client{Transport: w.next}).CloseIdleConnections() }
 
-// ending is a body that ends its call's context when it is closed.
+// cancelOnClose is a response body that cancels its request's context when it is closed.
 type ending struct {
 	io.ReadCloser
 	end context.CancelCauseFunc

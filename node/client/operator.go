@@ -18,8 +18,7 @@ import (
 
 const operatorPath = "/api/v1"
 
-// Master makes an operator's call to the cluster, by the node's master API. The
-// response of a call that only changes something is empty.
+// Master sends an operator call to the node's master API. The response is empty for calls that only modify state.
 func (c *Client) Master(ctx context.Context, call *master.Call) (*master.Response, error) {
 	reply := &master.Response{}
 	if err := c.call(ctx, operatorPath, call, reply, c.callHeader()); err != nil {
@@ -28,12 +27,12 @@ func (c *Client) Master(ctx context.Context, call *master.Call) (*master.Respons
 	return reply, nil
 }
 
-// Get makes an operator's call that has no payload, such as GET_STATE.
+// Get sends an operator call that has no payload, such as GET_STATE.
 func (c *Client) Get(ctx context.Context, what master.Call_Type) (*master.Response, error) {
 	return c.Master(ctx, &master.Call{Type: what.Enum()})
 }
 
-// Agent makes a call to one agent, by its own API (port 5051).
+// Agent sends a call to the agent API (port 5051).
 func (c *Client) Agent(ctx context.Context, call *agent.Call) (*agent.Response, error) {
 	reply := &agent.Response{}
 	if err := c.call(ctx, operatorPath, call, reply, c.callHeader()); err != nil {
@@ -42,11 +41,10 @@ func (c *Client) Agent(ctx context.Context, call *agent.Call) (*agent.Response, 
 	return reply, nil
 }
 
-// Events is an operator's event stream.
+// Events is an operator event stream.
 type Events = Stream[master.Event, *master.Event]
 
-// Events opens a stream of what happens in the cluster. Its first event holds
-// the whole state.
+// Events subscribes to the cluster's events. The first event contains the full state.
 func (c *Client) Events(ctx context.Context) (*Events, error) {
 	call := &master.Call{Type: master.Call_SUBSCRIBE.Enum()}
 	stream, err := open[master.Event, *master.Event](ctx, c, operatorPath, call)
@@ -56,7 +54,7 @@ func (c *Client) Events(ctx context.Context) (*Events, error) {
 	return stream, nil
 }
 
-// GetJSON reads the JSON at path into a value, as encoding/json does.
+// GetJSON fetches path and decodes the response into into, using encoding/json.
 func (c *Client) GetJSON(ctx context.Context, path string, into any) error {
 	body, err := c.Download(ctx, path)
 	if err != nil {
@@ -72,8 +70,7 @@ func (c *Client) GetJSON(ctx context.Context, path string, into any) error {
 	return nil
 }
 
-// SendJSON sends body, if it is not nil, and decodes the answer into into, if that is
-// not nil.
+// SendJSON sends body as JSON and decodes the response into into. Either may be nil.
 func (c *Client) SendJSON(ctx context.Context, method, path string, body, into any) error {
 	var text io.Reader
 	if body != nil {
@@ -97,7 +94,7 @@ func (c *Client) SendJSON(ctx context.Context, method, path string, body, into a
 	return nil
 }
 
-// Download returns what is at path as it comes. The caller closes it.
+// Download returns a streaming reader for the content at path. The caller must close it.
 func (c *Client) Download(ctx context.Context, path string) (io.ReadCloser, error) {
 	resp, err := c.do(ctx, http.MethodGet, path, nil, nil)
 	if err != nil {
@@ -111,13 +108,13 @@ type FileInfo struct {
 	Path  string  `json:"path"`
 	Size  int64   `json:"size"` // bytes
 	Links int     `json:"nlink"`
-	Mtime float64 `json:"mtime"` // seconds since 1970
-	Mode  string  `json:"mode"`  // as ls writes it
+	Mtime float64 `json:"mtime"` // seconds since the Unix epoch
+	Mode  string  `json:"mode"`  // in the format of ls -l
 	UID   string  `json:"uid"`
 	GID   string  `json:"gid"`
 }
 
-// IsDir says whether the entry is a directory.
+// IsDir reports whether the entry is a directory.
 func (f FileInfo) IsDir() bool { return strings.HasPrefix(f.Mode, "d") }
 
 // Browse lists a directory of a sandbox.
@@ -126,14 +123,13 @@ func (c *Client) Browse(ctx context.Context, path string) ([]FileInfo, error) {
 	return infos, c.GetJSON(ctx, "/files/browse?"+url.Values{"path": {path}}.Encode(), &infos)
 }
 
-// DownloadFile returns a file of a sandbox as it comes. The caller closes it.
+// DownloadFile returns a streaming reader for a sandbox file. The caller must close it.
 func (c *Client) DownloadFile(ctx context.Context, path string) (io.ReadCloser, error) {
 	return c.Download(ctx, "/files/download?"+url.Values{"path": {path}}.Encode())
 }
 
-// ReadFile reads at most length bytes of an agent's file from offset, by the
-// agent's API; it also returns the file's size. /files/read would lose bytes
-// that are not text.
+// ReadFile reads at most length bytes of a file on an agent, starting at offset, and also returns the file's size. It
+// uses the READ_FILE call because /files/read corrupts binary data.
 func (c *Client) ReadFile(ctx context.Context, path string, offset, length uint64) (data []byte, size uint64, err error) {
 	reply, err := c.Agent(ctx, &agent.Call{
 		Type:     agent.Call_READ_FILE.Enum(),

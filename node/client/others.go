@@ -9,8 +9,8 @@ import (
 
 const othersTimeout = 10 * time.Second
 
-// Others returns clients, with the same settings, of the other living nodes that this one
-// knows. Those that serve only their own machine are left out, unless they are on this.
+// Others returns clients, with the same configuration, for the other live nodes that this node knows. Nodes that listen
+// only on a loopback address are omitted, unless c also uses a loopback address.
 func (c *Client) Others(ctx context.Context) ([]*Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, othersTimeout)
 	defer cancel()
@@ -36,7 +36,7 @@ func (c *Client) Others(ctx context.Context) ([]*Client, error) {
 	return others, nil
 }
 
-// loopback says whether host:port is reached from its own machine alone.
+// loopback reports whether host:port is a loopback address.
 func loopback(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {

@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// ReadOutput reads at most length bytes of what a task has written to an agent's file
-// since its beginning, from position on, wherever the agent has moved that. It returns
-// the position of the first byte, which is later if what was asked for is not kept any
-// more, and that of what will be written next.
+// ReadOutput reads at most length bytes of a task's output file, following it across log rotations. position counts
+// bytes from the start of the task's output. The result at is the position of the first byte returned, which is later
+// than requested if that output has been deleted. The result end is the position of the next byte that the task will
+// write.
 func (c *Client) ReadOutput(ctx context.Context, path string, position, length uint64) (data []byte, at, end uint64, err error) {
 	query := url.Values{
 		"path": {path}, "position": {strconv.FormatUint(position, 10)}, "length": {strconv.FormatUint(length, 10)},
@@ -36,26 +36,25 @@ func (c *Client) ReadOutput(ctx context.Context, path string, position, length u
 }
 
 const (
-	chunk     = 64 << 10    // bytes that Follow reads at a time
-	agentAway = time.Minute // that it waits for an agent which has answered before: it may be upgraded
+	chunk     = 64 << 10    // bytes that Follow reads per request
+	agentAway = time.Minute // how long Follow retries an agent that has responded before, e.g. during an upgrade
 )
 
-// Follow copies what a task has written to an agent's file to out, from position on, and
-// what is added to it, also while the agent rotates the file, until ctx ends or it
-// cannot be read. What was written too long ago to be kept is left out. done, which may
-// be nil, says that nothing more will be written: Follow then returns nil at the file's
-// end. It returns the position it has come to.
+// Follow copies a task's output file to out, starting at position, and keeps copying new output across log rotations.
+// Output that has already been deleted is skipped. Follow returns the position that it has reached when ctx is canceled
+// or a read fails. Closing done, which may be nil, signals that nothing more will be written, and Follow then returns
+// without an error at the end of the file.
 func (c *Client) Follow(ctx context.Context, path string, position uint64, out io.Writer, every time.Duration, done <-chan struct{}) (uint64, error) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	read := c.ReadOutput
-	last := false // everything there is when done is closed is still copied
+	last := false // read once more after done is closed
 	var answered time.Time
 	for {
 		data, at, end, err := read(ctx, path, position, chunk)
 		var status *StatusError
 		if errors.As(err, &status) && status.Code == http.StatusNotFound {
-			// It is a link in the sandbox, which is never rotated.
+			// The path is a symlink in the sandbox, and symlinks are never rotated.
 			read = c.readPlain
 			data, at, end, err = read(ctx, path, position, chunk)
 		}
@@ -92,7 +91,7 @@ func (c *Client) Follow(ctx context.Context, path string, position uint64, out i
 	}
 }
 
-// readPlain is ReadOutput of a file that nobody rotates.
+// readPlain is like ReadOutput for a file that is not rotated.
 func (c *Client) readPlain(ctx context.Context, path string, position, length uint64) (data []byte, at, end uint64, err error) {
 	data, size, err := c.ReadFile(ctx, path, position, length)
 	return data, position, size, err

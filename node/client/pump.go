@@ -6,12 +6,12 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// pump reads a session's events in a goroutine of its own, so that waiting for
-// one can end with a context without ending the session.
+// pump reads a session's events in its own goroutine, so that a caller can stop waiting for an event without closing
+// the session.
 type pump struct {
 	session *Session
 	events  chan *scheduler.Event
-	failed  chan error // gets one error, after the last event was taken
+	failed  chan error // receives one error, after the last event has been consumed
 	done    chan struct{}
 	running sync.WaitGroup
 }
@@ -37,9 +37,9 @@ func (p *pump) read() {
 	}
 }
 
-// close ends the session and waits for the goroutine.
+// close closes the session and waits for the goroutine to exit.
 func (p *pump) close() {
 	close(p.done)
-	_ = p.session.Close() // the stream is over, whatever the connection says
+	_ = p.session.Close() // the stream is unusable either way
 	p.running.Wait()
 }

@@ -14,19 +14,19 @@ import (
 
 const schedulerPath = "/api/v1/scheduler"
 
-// Session is one subscription of a framework. One goroutine calls Next; calls
-// may be made from any.
+// Session is one subscription of a framework. Only one goroutine may call Next. The other methods are safe for
+// concurrent use.
 type Session struct {
 	*Stream[scheduler.Event, *scheduler.Event]
 	client    *Client
 	id        string
 	framework atomic.Pointer[mesos.FrameworkID]
-	run       *runner // that is told of each call, else nil
-	acks      *acks   // of Run, else nil
+	run       *runner // notified of each call; nil unless the session belongs to Run
+	acks      *acks   // nil unless the session belongs to Run
 }
 
-// Subscribe opens a session for the framework, which has no ID yet or the one it
-// was given before.
+// Subscribe opens a session. A new framework has no ID, and a resubscribing framework passes the ID that it was
+// assigned.
 func (c *Client) Subscribe(ctx context.Context, subscribe *scheduler.Call_Subscribe) (*Session, error) {
 	call := &scheduler.Call{
 		Type:        scheduler.Call_SUBSCRIBE.Enum(),
@@ -42,16 +42,16 @@ func (c *Client) Subscribe(ctx context.Context, subscribe *scheduler.Call_Subscr
 	return s, nil
 }
 
-// ID is the Mesos-Stream-Id.
+// ID returns the Mesos-Stream-Id.
 func (s *Session) ID() string { return s.id }
 
-// Node is the URL of the node that serves it.
+// Node returns the URL of the node that serves the session.
 func (s *Session) Node() string { return s.client.Address() }
 
-// FrameworkID is nil until SUBSCRIBED has come, if the framework is new.
+// FrameworkID returns the framework's ID. For a new framework it returns nil until SUBSCRIBED has arrived.
 func (s *Session) FrameworkID() *mesos.FrameworkID { return s.framework.Load() }
 
-// Next waits for the next event, heartbeats among them.
+// Next waits for the next event, including heartbeats.
 func (s *Session) Next() (*scheduler.Event, error) {
 	e, err := s.Stream.Next()
 	if err == nil && e.GetType() == scheduler.Event_SUBSCRIBED {
@@ -60,9 +60,8 @@ func (s *Session) Next() (*scheduler.Event, error) {
 	return e, err
 }
 
-// Call sends a call once. The framework's ID is filled in if it is not set; the
-// call is not changed. nil means that the cluster has taken the call, not what
-// came of it.
+// Call sends a call without retrying. If the call has no framework ID, Call sets it in a copy. A nil error means that
+// the cluster accepted the call, not that the call has had its intended effect.
 func (s *Session) Call(ctx context.Context, call *scheduler.Call) error {
 	if call.FrameworkId == nil {
 		filled := proto.Clone(call).(*scheduler.Call)
@@ -86,8 +85,8 @@ func (s *Session) Call(ctx context.Context, call *scheduler.Call) error {
 	return nil
 }
 
-// Accept answers offers of one agent and role with operations. What they do not
-// use is declined for refuse seconds.
+// Accept applies operations to offers, which must belong to one agent and role. Unused resources are declined for
+// refuse seconds.
 func (s *Session) Accept(ctx context.Context, refuse float64, offers []*mesos.OfferID, operations ...*mesos.Offer_Operation) error {
 	return s.Call(ctx, &scheduler.Call{
 		Type: scheduler.Call_ACCEPT.Enum(),
@@ -97,7 +96,7 @@ func (s *Session) Accept(ctx context.Context, refuse float64, offers []*mesos.Of
 	})
 }
 
-// Launch is the operation that launches tasks.
+// Launch returns a LAUNCH operation for tasks.
 func Launch(tasks ...*mesos.TaskInfo) *mesos.Offer_Operation {
 	return &mesos.Offer_Operation{
 		Type:   mesos.Offer_Operation_LAUNCH.Enum(),
@@ -105,7 +104,7 @@ func Launch(tasks ...*mesos.TaskInfo) *mesos.Offer_Operation {
 	}
 }
 
-// Decline refuses offers, and such offers for refuse seconds.
+// Decline declines offers and filters equivalent offers for refuse seconds.
 func (s *Session) Decline(ctx context.Context, refuse float64, offers ...*mesos.OfferID) error {
 	return s.Call(ctx, &scheduler.Call{
 		Type:    scheduler.Call_DECLINE.Enum(),
@@ -113,9 +112,9 @@ func (s *Session) Decline(ctx context.Context, refuse float64, offers ...*mesos.
 	})
 }
 
-// Acknowledge lets the agent send the next status of the task. A status without
-// a UUID asks for no answer and gets none. In a session of Run it only waits in line: it
-// is sent beside the other calls, and again while there is no leader to take it.
+// Acknowledge acknowledges a status, which lets the agent send the task's next one. A status without a UUID needs no
+// acknowledgement and is ignored. In a session that belongs to Run, the acknowledgement is only queued. It is then sent
+// in the background and retried while there is no leader.
 func (s *Session) Acknowledge(ctx context.Context, status *mesos.TaskStatus) error {
 	if len(status.GetUuid()) == 0 {
 		return nil
@@ -135,7 +134,7 @@ func (s *Session) acknowledge(ctx context.Context, status *mesos.TaskStatus) err
 	})
 }
 
-// Kill ends a task; agent may be nil.
+// Kill kills a task. agent may be nil.
 func (s *Session) Kill(ctx context.Context, task *mesos.TaskID, agent *mesos.AgentID) error {
 	return s.Call(ctx, &scheduler.Call{
 		Type: scheduler.Call_KILL.Enum(),
@@ -143,7 +142,7 @@ func (s *Session) Kill(ctx context.Context, task *mesos.TaskID, agent *mesos.Age
 	})
 }
 
-// Reconcile asks for the latest status of tasks, or of all if none is named.
+// Reconcile requests the latest status of the given tasks, or of all tasks if none are given.
 func (s *Session) Reconcile(ctx context.Context, tasks ...*scheduler.Call_Reconcile_Task) error {
 	return s.Call(ctx, &scheduler.Call{
 		Type:      scheduler.Call_RECONCILE.Enum(),
@@ -151,17 +150,17 @@ func (s *Session) Reconcile(ctx context.Context, tasks ...*scheduler.Call_Reconc
 	})
 }
 
-// Revive asks for offers again, whatever was declined; for all roles if none is named.
+// Revive resumes offers and clears the decline filters for the given roles, or for all roles if none are given.
 func (s *Session) Revive(ctx context.Context, roles ...string) error {
 	return s.Call(ctx, &scheduler.Call{Type: scheduler.Call_REVIVE.Enum(), Revive: &scheduler.Call_Revive{Roles: roles}})
 }
 
-// Suppress asks for no more offers; for all roles if none is named.
+// Suppress stops offers for the given roles, or for all roles if none are given.
 func (s *Session) Suppress(ctx context.Context, roles ...string) error {
 	return s.Call(ctx, &scheduler.Call{Type: scheduler.Call_SUPPRESS.Enum(), Suppress: &scheduler.Call_Suppress{Roles: roles}})
 }
 
-// Teardown ends the framework and kills its tasks.
+// Teardown removes the framework and kills its tasks.
 func (s *Session) Teardown(ctx context.Context) error {
 	return s.Call(ctx, &scheduler.Call{Type: scheduler.Call_TEARDOWN.Enum()})
 }

@@ -13,11 +13,10 @@ import (
 	"muster/node/recordio"
 )
 
-// ErrSilent ends a stream whose node has sent nothing, not even a heartbeat, for
-// Config.Silence.
+// ErrSilent is returned when a stream has received nothing, not even a heartbeat, for Config.Silence.
 var ErrSilent = errors.New("stream is silent")
 
-// ErrClosed ends a stream that was closed on this side.
+// ErrClosed is returned after a stream has been closed locally.
 var ErrClosed = errors.New("stream is closed")
 
 // message is a pointer to a generated message type E.
@@ -29,7 +28,7 @@ type message[E any] interface {
 // Stream is a sequence of events. One goroutine calls Next; Close may be called
 // from any.
 type Stream[E any, P message[E]] struct {
-	ended   func() error // why this side has ended it, by Close, silence or its context; else nil
+	ended   func() error // returns why the stream was closed locally (Close, idle timeout, context), or nil
 	cancel  context.CancelCauseFunc
 	header  http.Header
 	body    io.ReadCloser
@@ -38,10 +37,10 @@ type Stream[E any, P message[E]] struct {
 	limit   time.Duration
 }
 
-// open posts a call that is answered by a stream, which ends with ctx.
+// open sends a call whose response is a stream. The stream is closed when ctx is canceled.
 func open[E any, P message[E]](ctx context.Context, c *Client, path string, call proto.Message) (*Stream[E, P], error) {
 	inner, cancel := context.WithCancelCause(ctx)
-	// The timer covers the answer's header too.
+	// The idle timeout also applies to the response headers.
 	silence := time.AfterFunc(c.cfg.Silence, func() { cancel(fmt.Errorf("%w for %s", ErrSilent, c.cfg.Silence)) })
 	resp, err := c.post(inner, path, call, c.callHeader())
 	if err != nil {
@@ -55,13 +54,12 @@ func open[E any, P message[E]](ctx context.Context, c *Client, path string, call
 	}, nil
 }
 
-// Next waits for the next event, heartbeats among them. When the stream has
-// ended it returns why: the cause of the context's end, ErrClosed, ErrSilent, or
-// an error that wraps ErrDisconnected.
+// Next waits for the next event, including heartbeats. After the stream has ended it returns the reason: the context's
+// cause, ErrClosed, ErrSilent, or an error that wraps ErrDisconnected.
 func (s *Stream[E, P]) Next() (P, error) {
 	s.silence.Reset(s.limit)
 	record, err := s.records.Next()
-	s.silence.Stop() // who takes his time over an event hears no silence
+	s.silence.Stop() // time that the caller spends on an event is not idle time
 	switch {
 	case err != nil && s.ended() != nil:
 		return nil, s.ended()
@@ -77,8 +75,7 @@ func (s *Stream[E, P]) Next() (P, error) {
 	return e, nil
 }
 
-// Close ends the stream. A framework's stream that is closed is a framework
-// that has disconnected.
+// Close closes the stream. Closing a framework's stream disconnects the framework.
 func (s *Stream[E, P]) Close() error {
 	s.silence.Stop()
 	s.cancel(ErrClosed)

@@ -10,8 +10,9 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// subscription is what a framework subscribes with: what Run was given, its ID, and what it
-// has said of itself since. A SUBSCRIBE takes the place of all that was said before.
+// subscription holds the contents of the framework's next SUBSCRIBE call: the configuration passed to Run, the
+// framework ID, and the changes made by later calls. It must include those changes because SUBSCRIBE replaces all
+// earlier settings.
 type subscription struct {
 	mu   sync.Mutex // Handle may call the session from other goroutines
 	call *scheduler.Call_Subscribe
@@ -41,7 +42,7 @@ func (s *subscription) subscribed(id *mesos.FrameworkID) {
 	s.call.FrameworkInfo.Id = id
 }
 
-// said notes a call that the cluster has taken.
+// applyCall updates the subscription from a call that the cluster has accepted.
 func (s *subscription) said(call *scheduler.Call) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -62,7 +63,7 @@ func (s *subscription) said(call *scheduler.Call) {
 	}
 }
 
-// without returns the roles that are not among some; none are all.
+// without returns the roles in all that are not in some. An empty some stands for all roles.
 func without(all, some []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(r string) bool { return len(some) == 0 || slices.Contains(some, r) })
 }

@@ -7,19 +7,19 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// tasks are those that were launched and have not been seen to end.
+// tasks tracks the tasks that have been launched and have not been seen to terminate.
 type tasks struct {
 	mu      sync.Mutex        // Handle may call the session from other goroutines
-	open    map[string]string // the agents that they are on, by their own IDs
-	unclear map[string]bool   // not heard of since the session began, or their launch failed
-	news    chan struct{}     // holds one when a launch has failed
+	open    map[string]string // task ID to agent ID
+	unclear map[string]bool   // tasks with no status in this session, or whose launch call failed
+	news    chan struct{}     // signaled when a launch call has failed
 }
 
 func newTasks() *tasks {
 	return &tasks{open: map[string]string{}, unclear: map[string]bool{}, news: make(chan struct{}, 1)}
 }
 
-// launched are the tasks that a call launches.
+// launched returns the tasks that a call launches.
 func launched(call *scheduler.Call) (list []*mesos.TaskInfo) {
 	for _, op := range call.GetAccept().GetOperations() {
 		list = append(append(list, op.GetLaunch().GetTaskInfos()...), op.GetLaunchGroup().GetTaskGroup().GetTasks()...)
@@ -27,8 +27,7 @@ func launched(call *scheduler.Call) (list []*mesos.TaskInfo) {
 	return list
 }
 
-// launching notes the tasks of a call, before it is sent: even a call that fails
-// may have been taken.
+// launching records the tasks of a call before it is sent, because even a failed call may have taken effect.
 func (t *tasks) launching(call *scheduler.Call) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -37,8 +36,7 @@ func (t *tasks) launching(call *scheduler.Call) {
 	}
 }
 
-// failed notes that nobody knows whether the tasks of a call were launched, unless it is
-// sure that they were not.
+// failed marks the tasks of a failed call as unconfirmed, or removes them if the call certainly had no effect.
 func (t *tasks) failed(call *scheduler.Call, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -50,7 +48,7 @@ func (t *tasks) failed(call *scheduler.Call, err error) {
 		t.unclear[task.GetTaskId().GetValue()] = true
 		select {
 		case t.news <- struct{}{}:
-		default: // there is one already
+		default: // a signal is already pending
 		}
 	}
 }

@@ -9,29 +9,29 @@ import (
 
 const variablesPath = "/muster/v1/variables"
 
-// Variable is what a framework keeps in the cluster: a value that is replaced as a whole, and only
-// by who has read what it was.
+// Variable is a value that a framework stores in the cluster. It is updated as a whole, by compare-and-swap on its
+// version.
 type Variable struct {
 	Name    string `json:"name"`
 	Value   []byte `json:"value"`
-	Version string `json:"version"` // "" of one that is not there
+	Version string `json:"version"` // "" if the variable does not exist
 }
 
-// ErrStale: a variable was changed since it was read.
+// ErrStale indicates that a variable has changed since it was read.
 var ErrStale = errors.New("it was changed meanwhile")
 
-// Variables returns the names and versions of all variables in a space, a path.
+// Variables returns the names and versions of all variables in a space, which is a path that acts as a namespace.
 func (c *Client) Variables(ctx context.Context, space string) (list []Variable, err error) {
 	return list, c.GetJSON(ctx, variablesPath+"?"+url.Values{"space": {space}}.Encode(), &list)
 }
 
-// Variable reads one. It is empty if there is none.
+// Variable reads a variable. If it does not exist, the result is empty.
 func (c *Client) Variable(ctx context.Context, space, name string) (v Variable, err error) {
 	return v, c.GetJSON(ctx, variablesPath+"?"+url.Values{"space": {space}, "name": {name}}.Encode(), &v)
 }
 
-// StoreVariable stores v, whose version is new, in the place of what had the version replaces. It
-// may be repeated. ErrStale: there is another.
+// StoreVariable stores v, which must have a new version, if the current version is replaces. Otherwise it returns
+// ErrStale. It is safe to retry.
 func (c *Client) StoreVariable(ctx context.Context, space string, v Variable, replaces string) error {
 	return stale(c.SendJSON(ctx, http.MethodPost, variablesPath, struct {
 		Variable
@@ -40,7 +40,8 @@ func (c *Client) StoreVariable(ctx context.Context, space string, v Variable, re
 	}{v, space, replaces}, nil))
 }
 
-// ExpungeVariable removes what has the name and version of v. ErrStale: there is another, or none.
+// ExpungeVariable deletes the variable with the name and version of v. It returns ErrStale if the variable has another
+// version or does not exist.
 func (c *Client) ExpungeVariable(ctx context.Context, space string, v Variable) error {
 	query := url.Values{"space": {space}, "name": {v.Name}, "version": {v.Version}}
 	return stale(c.SendJSON(ctx, http.MethodDelete, variablesPath+"?"+query.Encode(), nil, nil))
