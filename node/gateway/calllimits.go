@@ -7,57 +7,57 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// limitKey says with which others a call shares its limit at this node. It is named by
-// what has been verified: anybody can write a framework's ID into a call, or make up a
-// stream, and would else use up another's permits.
+// limitKey identifies a group of calls that share a concurrency limit on this node. It is built only from verified
+// data. Otherwise a client could use up another client's permits by forging a framework ID or stream ID.
 type limitKey struct {
 	kind limitKind
-	name string // a stream's ID, or a principal
+	name string // a stream ID or a principal
 }
 
 type limitKind string
 
 const (
-	streamCalls    limitKind = "calls of this framework"                 // whose stream is known here
-	strangerCalls  limitKind = "calls for streams not known here"        // of a principal
-	subscribeCalls limitKind = "SUBSCRIBE calls that wait for an answer" // of a principal
-	operatorCalls  limitKind = "calls of operators"                      // of a principal
+	streamCalls    limitKind = "calls of this framework"                 // per verified stream
+	strangerCalls  limitKind = "calls for streams not known here"        // per principal
+	subscribeCalls limitKind = "SUBSCRIBE calls that wait for an answer" // per principal
+	operatorCalls  limitKind = "calls of operators"                      // per principal
 )
 
-// Permits for calls that are under way at once: they wait for a leader or for its answer.
+// Limits on concurrent calls, in permits. A call holds its permits while it waits for a leader and for the leader's
+// response.
 const (
-	maxCalls       = 256          // of each key
-	maxUrgentCalls = 4 * maxCalls // with those that should not be refused
-	permitSize     = 256 << 10    // bytes: a larger call takes several permits
+	maxCalls       = 256          // per limitKey
+	maxUrgentCalls = 4 * maxCalls // higher limit for calls that are exempt from rate limiting
+	permitSize     = 256 << 10    // a call takes one extra permit per this many bytes
 )
 
-// permitsOf is how many a call takes.
+// permitsOf returns the number of permits that a call needs.
 func permitsOf(call proto.Message) int { return 1 + proto.Size(call)/permitSize }
 
-// callLimiter counts the permits that calls under way take.
+// callLimiter counts the permits held by calls in flight.
 type callLimiter map[limitKey]int
 
-// leave gives permits back.
+// release returns n permits.
 func (l callLimiter) leave(of limitKey, n int) {
 	if l[of] -= n; l[of] <= 0 {
 		delete(l, of)
 	}
 }
 
-// owner is whose a stream is.
+// owner identifies the framework and principal that a stream belongs to.
 type owner struct{ framework, principal string }
 
-// verified is a stream at another gateway whose framework and principal the leader has compared,
-// for it took a call.
+// verified identifies a stream on another gateway, with its owner. The leader has verified the owner by accepting a
+// call.
 type verified struct {
 	stream string
 	owner  owner
 }
 
-// verifiedStreams is how many of these are remembered at least.
+// verifiedStreams is the minimum number of verified streams that are cached.
 const verifiedStreams = 4096
 
-// knows reports whether the stream of a call is its framework's, and the principal its own.
+// isVerified reports whether the call's stream is known to belong to the call's framework and principal.
 func (g *Gateway) knows(c *inflight) bool {
 	o := c.owner()
 	if c.session == "" || o.framework == "" {
@@ -71,15 +71,15 @@ func (g *Gateway) knows(c *inflight) bool {
 	return g.verified.Has(verified{c.session, o})
 }
 
-// markVerified notes what the leader's answer to a call says of its stream: it looks at the
-// rate last.
+// markVerified caches the call's stream as verified if the leader's response proves its owner. A 429 response is proof
+// too, because the leader checks the rate limit last.
 func (g *Gateway) markVerified(c *inflight, code int) {
 	if c.call != nil && c.session != "" && g.sessions[c.session] == nil && (code/100 == 2 || code == http.StatusTooManyRequests) {
 		g.verified.Add(verified{c.session, c.owner()}, verifiedStreams)
 	}
 }
 
-// enter takes n permits, if that leaves their key within its bound.
+// acquirePermits takes n permits for a key, or returns ErrTooManyCalls if that would exceed bound.
 func (g *Gateway) enter(of limitKey, n, bound int) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -97,7 +97,7 @@ func (g *Gateway) leave(of limitKey, n int) {
 	g.limits.leave(of, n)
 }
 
-// owner is who says that it makes a call.
+// owner returns the framework and principal that the call claims to come from.
 func (c *inflight) owner() owner {
 	return owner{c.call.GetFrameworkId().GetValue(), c.principal}
 }

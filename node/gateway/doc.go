@@ -1,4 +1,4 @@
-// Package gateway speaks with the leader for the frameworks and operators that
-// call this node. It keeps their event streams over a change of leader, and tells
-// each new one what the last may have left undone. It knows no HTTP but its codes.
+// Package gateway forwards the calls of this node's frameworks and operators to the leader. It keeps their event
+// streams open across leader failovers, and tells each new leader which launches and kills the previous one may not
+// have completed. It does not depend on HTTP, apart from using its status codes.
 package gateway

@@ -13,18 +13,18 @@ import (
 )
 
 const (
-	sessionEvents = 16384     // events that may wait for one client
-	sessionBytes  = 64 << 20  // their size, of all but the newest
-	memoryBytes   = 256 << 20 // the size of what waits for all clients; beyond it,
-	fairBytes     = 1 << 20   // a client that keeps more than this waiting is too slow
-	batchEvents   = 256       // events handed to a client's writer at once
+	sessionEvents = 16384     // maximum number of queued events per client
+	sessionBytes  = 64 << 20  // maximum queued bytes per client, not counting the newest event
+	memoryBytes   = 256 << 20 // queued bytes of all clients above which fairBytes applies
+	fairBytes     = 1 << 20   // maximum queued bytes per client while memoryBytes is exceeded
+	batchEvents   = 256       // maximum number of events that Next returns
 )
 
-// eventQueue holds the events that wait for a client. One that reads too slowly loses its stream.
+// eventQueue buffers the events for one client. A client that reads too slowly is disconnected.
 type eventQueue struct {
-	memory *atomic.Int64 // bytes that wait for all clients
-	ended  chan struct{} // closed when no event will follow those in the queue
-	more   chan struct{} // holds a token while the queue may hold an event
+	memory *atomic.Int64 // bytes queued for all clients
+	ended  chan struct{} // closed when no more events will be queued
+	more   chan struct{} // signaled when the queue may be non-empty
 
 	mu    sync.Mutex
 	queue []queued
@@ -32,8 +32,8 @@ type eventQueue struct {
 	err   error
 }
 
-// queued is an event, or a RESCIND of each of many offers: these are made as they are
-// read, for there may be more than events may wait.
+// queued is either one event or a list of offers to rescind. The RESCIND events are created as the client reads them,
+// because there may be more offers than the queue can hold events.
 type queued struct {
 	event   *scheduler.Event
 	gone    []string
@@ -41,8 +41,8 @@ type queued struct {
 	size    int
 }
 
-// Next returns the events that wait, one at least; none when beat fires first.
-// After the last one it fails with the reason why the session ended.
+// Next waits for events and returns at least one, or returns none if beat fires first. After the last event it returns
+// the error that ended the session.
 func (q *eventQueue) Next(ctx context.Context, beat <-chan time.Time) ([]*scheduler.Event, error) {
 	for {
 		if events := q.pop(); len(events) > 0 {
@@ -63,14 +63,14 @@ func (q *eventQueue) Next(ctx context.Context, beat <-chan time.Time) ([]*schedu
 	}
 }
 
-// Err says why the session ended.
+// Err returns the reason why the session ended.
 func (q *eventQueue) Err() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.err
 }
 
-// pop takes events off the queue, about a megabyte of them at most.
+// pop removes and returns a batch of events, limited to about one megabyte.
 func (q *eventQueue) pop() []*scheduler.Event {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -99,14 +99,14 @@ func (q *eventQueue) pop() []*scheduler.Event {
 	return events
 }
 
-// waiting is how many events there are.
+// length returns the number of entries in the queue.
 func (q *eventQueue) waiting() uint64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return uint64(len(q.queue))
 }
 
-// discard drops what waits: nobody is going to read it.
+// discard drops the queued events of a client that will not read them.
 func (q *eventQueue) discard() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -114,7 +114,7 @@ func (q *eventQueue) discard() {
 	q.queue, q.bytes = nil, 0
 }
 
-// push queues an event, unless too much waits already.
+// push queues an event. It returns ErrSlowClient if the queue is over its limits.
 func (q *eventQueue) push(e *scheduler.Event) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -133,7 +133,7 @@ func (q *eventQueue) push(e *scheduler.Event) error {
 	return nil
 }
 
-// wake lets Next look at the queue.
+// wake wakes up Next.
 func (q *eventQueue) wake() {
 	select {
 	case q.more <- struct{}{}:
@@ -141,7 +141,7 @@ func (q *eventQueue) wake() {
 	}
 }
 
-// void queues a RESCIND of each of many offers.
+// pushRescinds queues a RESCIND event for each of the offers.
 func (q *eventQueue) void(offers []string, rescind func(id string) *scheduler.Event) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -151,7 +151,7 @@ func (q *eventQueue) void(offers []string, rescind func(id string) *scheduler.Ev
 	}
 }
 
-// end lets the client read what waits and no more.
+// closeQueue stops accepting events. The client can still read those that are already queued.
 func (q *eventQueue) end(why error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

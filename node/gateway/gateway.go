@@ -22,44 +22,42 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// Uplink carries messages to whoever leads. Send never waits; an error means
-// that the message was not taken.
+// Uplink sends messages to the current leader. Send never blocks. An error means that the message was not sent.
 type Uplink interface {
 	Send(m *protocol.GatewayToMaster) error
 }
 
-// Why a call is not answered, or a stream ends.
+// Errors for calls that get no response and for streams that are closed.
 var (
-	// ErrNoLeader: no leader was found within the time a call may wait for one.
+	// ErrNoLeader means that the call timed out waiting for a leader.
 	ErrNoLeader = errors.New("no leader elected")
-	// ErrLeaderLost: the leader was lost before it answered; whether the call took effect is unknown.
+	// ErrLeaderLost means that the leader was lost before it responded. The call may or may not have taken effect.
 	ErrLeaderLost = errors.New("the leader was lost before it answered: the call may or may not have taken effect")
-	// ErrStopping ends what waits for something when the daemon stops.
+	// ErrStopping cancels pending requests when the daemon shuts down.
 	ErrStopping = errors.New("this node is stopping: ask another one; what was asked for may or may not have taken effect")
-	// ErrTooManyCalls: there is no permit for a call. It may be tried again soon.
+	// ErrTooManyCalls means that the call exceeds a concurrency limit. It can be retried shortly.
 	ErrTooManyCalls = errors.New("too many calls are under way at this node")
-	// ErrSlowClient: the client reads its event stream too slowly.
+	// ErrSlowClient means that the client reads its event stream too slowly.
 	ErrSlowClient = errors.New("client is too slow for its event stream")
 
 	errSessionClosed = errors.New("session closed")
 )
 
-// Reply is the leader's answer to a call, as HTTP shows it.
+// Reply is the leader's response to a call, with an HTTP status code.
 type Reply struct {
 	Code      int
 	Message   string
-	Operator  *master.Response    // of an operator call that has one
-	Scheduler *scheduler.Response // of a scheduler call that has one
+	Operator  *master.Response    // set for operator calls that return data
+	Scheduler *scheduler.Response // set for scheduler calls that return data
 
-	RetryAfter uint32 // seconds, of a call that was answered 429
+	RetryAfter uint32 // in seconds; set if Code is 429
 
-	Explanation *protocol.Explanation // of an Explain
+	Explanation *protocol.Explanation // set for Explain calls
 }
 
-// Gateway speaks with the leader for the HTTP clients of this node. It keeps
-// their event streams over a change of leader: it re-announces the sessions,
-// rescinds the offers of the dead leader, and asks the new one about tasks that
-// were accepted but not heard of since.
+// Gateway forwards the calls of this node's HTTP clients to the leader. It keeps their event streams open across a
+// leader failover: it resubscribes the sessions, rescinds the old leader's offers, and asks the new leader about
+// launched tasks that have had no status update yet.
 type Gateway struct {
 	up     Uplink
 	hear   func(link.Heard)
@@ -68,37 +66,37 @@ type Gateway struct {
 
 	mu                sync.Mutex
 	connected         bool
-	term              uint64        // of the link there is or was
+	term              uint64        // term of the current or most recent link
 	connectionChanged chan struct{} // closed when connected changes
 	sessions          map[string]*Session
 	calls             map[uint64]*inflight
-	repeated          map[uint64]*Session // calls for whose answer nobody waits, see repeatEnds
+	repeated          map[uint64]*Session // replayed calls, which no client waits for; see replayKills
 	limits            callLimiter
-	verified          recent.Set[verified] // streams at other gateways
+	verified          recent.Set[verified] // verified streams on other gateways
 	lastCall          uint64
 	pending           map[taskKey]pendingTask
-	expired           time.Time // when it was last looked through for what is old
+	expired           time.Time // when old entries were last removed from pending
 	counts            Counts
 }
 
-// Counts are running totals since the gateway was made.
+// Counts holds the gateway's metrics. The uint64 fields are totals since the gateway was created.
 type Counts struct {
-	Sessions    int    // open now
-	Waiting     int    // calls that the leader has not answered yet
-	Calls       uint64 // carried to a leader
-	LeadersLost uint64 // links that ended
+	Sessions    int    // open sessions
+	Waiting     int    // calls that are waiting for the leader's response
+	Calls       uint64 // calls sent to a leader
+	LeadersLost uint64 // links to a leader that were lost
 	SlowClients uint64 // streams dropped because their client did not keep up
-	Throttled   uint64 // calls of frameworks that make too many, here or by the leader's count
+	Throttled   uint64 // framework calls that were throttled, here or by the leader
 }
 
-// inflight is a call that the leader has not answered.
+// inflight is a call that is waiting for the leader's response.
 type inflight struct {
 	call      *scheduler.Call // nil for an operator call
-	session   string          // the stream it names
+	session   string          // the call's Mesos-Stream-Id
 	principal string
 	limit     limitKey
-	permits   int         // that it takes there
-	reply     chan result // holds one; its client may have gone
+	permits   int         // permits held under limit
+	reply     chan result // buffered, because the client may have disconnected
 }
 
 type result struct {
@@ -111,8 +109,8 @@ const (
 	subscribeWait = 30 * time.Second // how long a client waits for the first event of its stream
 )
 
-// New returns a gateway that has no leader yet. It calls hear before its clients
-// are told what a leader said. A nil log is discarded.
+// New returns a gateway that is not connected to a leader yet. It calls hear with the leader's position before it
+// passes a message from the leader on to clients. If log is nil, nothing is logged.
 func New(up Uplink, hear func(link.Heard), log *slog.Logger) *Gateway {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -128,7 +126,7 @@ func New(up Uplink, hear func(link.Heard), log *slog.Logger) *Gateway {
 	}
 }
 
-// Counts returns what the gateway has done so far.
+// Counts returns the gateway's current metrics.
 func (g *Gateway) Counts() Counts {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -137,7 +135,7 @@ func (g *Gateway) Counts() Counts {
 	return c
 }
 
-// Measure declares what the gateway counts.
+// Measure registers the gateway's metrics in set.
 func (g *Gateway) Measure(set *metrics.Set) {
 	set.Gauges(func(emit metrics.Emit) {
 		c := g.Counts()
@@ -151,8 +149,8 @@ func (g *Gateway) Measure(set *metrics.Set) {
 	})
 }
 
-// Call carries a scheduler call to the leader and returns its answer. session is
-// the Mesos-Stream-Id header, nil when there was none.
+// Call forwards a scheduler call to the leader and returns its response. session is the Mesos-Stream-Id header, or nil
+// if there was none.
 func (g *Gateway) Call(ctx context.Context, principal string, session *string, call *scheduler.Call) (Reply, error) {
 	c := &inflight{call: call, principal: principal, permits: permitsOf(call), reply: make(chan result, 1)}
 	if session != nil {
@@ -173,7 +171,7 @@ func (g *Gateway) Call(ctx context.Context, principal string, session *string, c
 	})
 }
 
-// Operate carries what an operator wants changed: a call of his API, or the end of a task.
+// Operate forwards an operator's change to the leader: either an operator API call or a request to kill a task.
 func (g *Gateway) Operate(ctx context.Context, principal string, what *protocol.Operate) (Reply, error) {
 	what.Principal = optional(principal)
 	return g.askForOperator(ctx, principal, permitsOf(what), func(id uint64) *protocol.GatewayToMaster {
@@ -182,7 +180,7 @@ func (g *Gateway) Operate(ctx context.Context, principal string, what *protocol.
 	})
 }
 
-// Explain asks the leader why a framework is not offered more.
+// Explain asks the leader why a framework does not receive more offers.
 func (g *Gateway) Explain(ctx context.Context, what *protocol.Explain) (Reply, error) {
 	return g.askForOperator(ctx, what.GetPrincipal(), 1, func(id uint64) *protocol.GatewayToMaster {
 		what.CallId = &id
@@ -190,14 +188,14 @@ func (g *Gateway) Explain(ctx context.Context, what *protocol.Explain) (Reply, e
 	})
 }
 
-// askForOperator carries what an operator wants, within the bound of its principal.
+// sendOperatorCall sends an operator's request, subject to the principal's concurrency limit.
 func (g *Gateway) askForOperator(ctx context.Context, principal string, permits int, message func(id uint64) *protocol.GatewayToMaster) (Reply, error) {
 	c := &inflight{limit: limitKey{operatorCalls, principal}, permits: permits, reply: make(chan result, 1)}
 	return g.ask(ctx, c, maxCalls, message)
 }
 
-// Subscribe opens a session and returns it once the leader has sent its first
-// event, which is SUBSCRIBED or ERROR. Close ends it.
+// Subscribe opens a session and returns it once the leader has sent the first event, which is SUBSCRIBED or ERROR. The
+// caller must call Close.
 func (g *Gateway) Subscribe(ctx context.Context, principal string, call *scheduler.Call) (*Session, error) {
 	in, n := limitKey{subscribeCalls, principal}, permitsOf(call)
 	if err := g.enter(in, n, maxCalls); err != nil {
@@ -222,9 +220,9 @@ func (g *Gateway) Subscribe(ctx context.Context, principal string, call *schedul
 		return s, nil
 	case <-s.ended:
 		select {
-		case <-s.answered: // by an ERROR
+		case <-s.answered: // the first event was an ERROR
 			return s, nil
-		default: // closed without a word: the leader could not take the framework up
+		default: // closed without an event: the leader could not register the framework
 			return nil, errors.Join(ErrLeaderLost, s.Err())
 		}
 	case <-ctx.Done():
@@ -233,7 +231,8 @@ func (g *Gateway) Subscribe(ctx context.Context, principal string, call *schedul
 	}
 }
 
-// Close ends a session, because its client has gone unless why tells otherwise.
+// Close closes a session. The client is assumed to have disconnected, unless why is an error that originates on this
+// node.
 func (g *Gateway) Close(s *Session, why error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -244,8 +243,8 @@ func (g *Gateway) Close(s *Session, why error) {
 	}
 }
 
-// cutOff reports whether a stream that ended for a reason was ended by this node: its
-// client is likely to be there, and to come back.
+// closedByGateway reports whether why means that this node closed the stream. In that case the client is probably still
+// alive and will reconnect.
 func cutOff(why error) bool {
 	for _, own := range []error{ErrStopping, ErrSlowClient, ErrLeaderLost, ErrNoLeader, os.ErrDeadlineExceeded} {
 		if errors.Is(why, own) {
@@ -255,8 +254,8 @@ func cutOff(why error) bool {
 	return false
 }
 
-// tell sends what needs no answer: a message that is not taken is lost with the
-// link, and a new link starts from what the gateway re-announces.
+// notifyLeader sends a message that needs no response. Failures are only logged: they mean that the link is lost, and
+// the gateway resends its state on the next link.
 func (g *Gateway) tell(m *protocol.GatewayToMaster) {
 	if err := g.up.Send(m); err != nil {
 		g.log.Debug("message to the leader not sent", "err", err)
@@ -278,7 +277,7 @@ func (g *Gateway) drop(s *Session, why error) {
 	s.end(why)
 }
 
-// ask sends one call, once, if its limit allows that, and waits for its answer.
+// sendCall acquires the call's permits, sends it once, and waits for the response.
 func (g *Gateway) ask(ctx context.Context, c *inflight, bound int, message func(id uint64) *protocol.GatewayToMaster) (Reply, error) {
 	if err := g.enter(c.limit, c.permits, bound); err != nil {
 		return Reply{Code: http.StatusTooManyRequests, RetryAfter: 1, Message: err.Error()}, nil
@@ -301,13 +300,13 @@ func (g *Gateway) ask(ctx context.Context, c *inflight, bound int, message func(
 	case r := <-c.reply:
 		return r.reply, r.err
 	case <-ctx.Done():
-		// The call stays in flight: what the leader says of it still counts.
+		// The call stays in flight, so that the leader's response still updates the session.
 		return Reply{}, context.Cause(ctx)
 	}
 }
 
-// whenConnected runs do under the lock once there is a leader, and again with the
-// next one if do's message was not taken. It fails with ErrNoLeader.
+// whenConnected waits for a leader and then runs do with the lock held. If do fails to send its message, it runs again
+// on the next link. It returns ErrNoLeader after leaderWait.
 func (g *Gateway) whenConnected(ctx context.Context, do func() error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, leaderWait, ErrNoLeader)
 	defer cancel()

@@ -11,13 +11,13 @@ import (
 	"muster/offers/protocol"
 )
 
-// What the gateway hears from its link: the methods of a link.User.
+// This file implements link.User for the gateway.
 
-// Connected announces all sessions to a leader, before any call reaches it.
+// Connected resubscribes all sessions with the leader, before any call is sent to it.
 func (g *Gateway) Connected(term uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.hear(link.Heard{Term: term}) // a term's count may begin anew
+	g.hear(link.Heard{Term: term}) // the count of published events may restart
 	same := term == g.term
 	g.connected, g.term = true, term
 	for _, s := range g.sessions {
@@ -25,12 +25,12 @@ func (g *Gateway) Connected(term uint64) {
 		case s.subscribed:
 			g.tell(s.resume())
 		case same:
-			// Its SUBSCRIBED may have been lost with the link: the leader takes the
-			// session for one that has begun.
+			// The SUBSCRIBED event may have been lost with the old link, while this leader considers the session
+			// established. The client has to subscribe again.
 			g.drop(s, ErrLeaderLost)
 			g.tellClosed(s.ID, ErrLeaderLost)
 		default:
-			g.tell(s.open()) // the session's ID tells the new leader that it is not a second one
+			g.tell(s.open()) // the session ID lets the new leader recognize the retry
 		}
 	}
 	if !same {
@@ -43,14 +43,13 @@ func (g *Gateway) Connected(term uint64) {
 	g.log.Debug("gateway connected", "term", term, "sessions", len(g.sessions))
 }
 
-// notifyWaiters wakes those who wait for a leader, or for the next one.
+// notifyWaiters wakes the calls that are waiting in whenConnected.
 func (g *Gateway) notifyWaiters() {
 	close(g.connectionChanged)
 	g.connectionChanged = make(chan struct{})
 }
 
-// Disconnected fails what was not answered, and rescinds the offers that died
-// with the link.
+// Disconnected fails the calls in flight and rescinds all offers, which are invalid once the link is lost.
 func (g *Gateway) Disconnected() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -69,7 +68,7 @@ func (g *Gateway) Disconnected() {
 	g.notifyWaiters()
 }
 
-// Receive takes one message of the leader.
+// Receive handles one message from the leader.
 func (g *Gateway) Receive(m *protocol.MasterToGateway) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -87,7 +86,7 @@ func (g *Gateway) Receive(m *protocol.MasterToGateway) error {
 		if s := g.sessions[m.Settled.GetSessionId()]; s != nil {
 			s.settled(m.Settled.GetCall(), g.lastCall)
 		}
-	case *protocol.MasterToGateway_Heartbeat, nil: // nil: of a version that says more
+	case *protocol.MasterToGateway_Heartbeat, nil: // nil is a message type from a newer version
 	default:
 		return fmt.Errorf("unknown message %T of the leader", m)
 	}
@@ -107,7 +106,8 @@ func (g *Gateway) event(e *protocol.Event) {
 	g.deliver(s, e.GetEvent())
 }
 
-// TellProgress lets the leader send a session more when its client has read enough.
+// TellProgress reports to the leader how many events the client has read, once that number has grown enough. The leader
+// uses it for flow control.
 func (g *Gateway) TellProgress(s *Session) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -121,7 +121,7 @@ func (g *Gateway) TellProgress(s *Session) {
 	}
 }
 
-// deliver queues events for s's client; a client that is too slow loses its stream.
+// deliver queues events for the session's client, and closes the session if the client is too slow.
 func (g *Gateway) deliver(s *Session, events ...*scheduler.Event) {
 	for _, e := range events {
 		s.note(e)
@@ -146,7 +146,7 @@ func (g *Gateway) answer(r *protocol.Reply) {
 	}
 	c := g.calls[r.GetCallId()]
 	if c == nil {
-		return // of an earlier link
+		return // the call was sent on an earlier link
 	}
 	delete(g.calls, r.GetCallId())
 	g.limits.leave(c.limit, c.permits)
@@ -154,7 +154,7 @@ func (g *Gateway) answer(r *protocol.Reply) {
 	if code == http.StatusTooManyRequests && c.call != nil {
 		g.counts.Throttled++
 	}
-	if code != http.StatusAccepted && code != http.StatusServiceUnavailable { // then its tasks may have been launched
+	if code != http.StatusAccepted && code != http.StatusServiceUnavailable { // on 202 or 503 the tasks may have been launched
 		g.forget(r.GetCallId(), c.call)
 	}
 	g.markVerified(c, code)
@@ -164,8 +164,8 @@ func (g *Gateway) answer(r *protocol.Reply) {
 	c.reply <- result{reply: Reply{Code: code, Message: r.GetMessage(), Operator: r.GetResponse(), Scheduler: r.GetSchedulerResponse(), Explanation: r.GetExplanation(), RetryAfter: r.GetRetryAfter()}}
 }
 
-// settled notes what an accepted call means for the session it names. Of a session at
-// another gateway that one is told by the leader.
+// applyCall updates the call's session after the leader has accepted the call. If the session is on another gateway,
+// the leader notifies that gateway instead.
 func (g *Gateway) settled(c *inflight, number uint64) {
 	if s := g.sessions[c.session]; s != nil && c.call != nil && s.framework() == c.call.GetFrameworkId().GetValue() {
 		s.settled(c.call, number)

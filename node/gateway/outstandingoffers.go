@@ -7,11 +7,11 @@ import (
 	"muster/offers/recent"
 )
 
-// offersKept is how many offers of one session are remembered at least.
+// offersKept is the minimum number of offers that are tracked per session.
 const offersKept = 50_000
 
-// outstanding is the set of offers that a session was sent and has not used, as far
-// as its gateway knows. It forgets the oldest, so that it is bounded whatever a leader sends.
+// outstanding is the set of offers that a session has received and not used, as far as its gateway knows. It evicts the
+// oldest entries, so its size is bounded regardless of how many offers the leader sends.
 type outstanding struct{ ids recent.Set[string] }
 
 func (o *outstanding) add(id string) { o.ids.Add(id, offersKept) }

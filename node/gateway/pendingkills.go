@@ -12,26 +12,27 @@ import (
 	"muster/offers/recent"
 )
 
-// wantedEnds are a framework's tasks and executors that a leader said it would end, and of whose end the framework
-// has not heard: the leader may have died before their agents were told, or while these were away. So each next leader
-// is asked again. To end something twice does no harm, but an ID may be used again.
+// pendingKills tracks the KILL and SHUTDOWN calls that a leader has accepted, until the framework learns that the task
+// or executor has terminated. The leader may fail before it reaches the agent, or while the agent is disconnected, so
+// the calls are replayed to each new leader. Killing something twice is harmless, unless its ID has been reused in the
+// meantime.
 type wantedEnds struct {
 	calls recent.Map[wantedEnd, wanted]
-	ended recent.Set[string] // tasks
+	ended recent.Set[string] // IDs of recently terminated tasks
 }
 
-// wantedEnd is a task, or an executor on an agent.
+// killTarget identifies a task, or an executor on an agent.
 type wantedEnd struct{ task, executor, agent string }
 
 type wanted struct {
 	call   *scheduler.Call
-	number uint64 // of the gateway's calls
+	number uint64 // the gateway's sequence number for the call
 	since  time.Time
 }
 
 const (
-	endsWanted = 10_000 // that are remembered at least
-	endsHeard  = 1000   // the same of tasks that have ended, and that a framework may want to end before it reads so
+	endsWanted = 10_000 // minimum number of pending kills that are tracked
+	endsHeard  = 1000   // same for terminated tasks, which a framework may kill before it reads the update
 )
 
 func (w *wantedEnds) want(call *scheduler.Call, number uint64) {
@@ -44,8 +45,8 @@ func (w *wantedEnds) want(call *scheduler.Call, number uint64) {
 	w.calls.Put(end, wanted{call, number, time.Now()}, endsWanted)
 }
 
-// launched forgets what an accepted call begins anew. What is to end since is what it began: it may have been
-// heard of before the call was answered.
+// launched drops the pending kills for IDs that an accepted call reuses. It keeps kills that were sent after that call,
+// because they target the new tasks: the framework may have received a status before the call's response.
 func (w *wantedEnds) launched(accept *scheduler.Call_Accept, number uint64) {
 	forget := func(end wantedEnd) {
 		if before, ok := w.calls.Get(end); ok && before.number <= number {
@@ -62,7 +63,7 @@ func (w *wantedEnds) launched(accept *scheduler.Call_Accept, number uint64) {
 	}
 }
 
-// heard takes in what the framework is told: a status of a task, or the end of an executor.
+// observe updates the pending kills from a task status or executor failure that is sent to the framework.
 func (w *wantedEnds) heard(e *scheduler.Event) {
 	if f := e.GetFailure(); f != nil {
 		w.calls.Remove(wantedEnd{executor: f.GetExecutorId().GetValue(), agent: f.GetAgentId().GetValue()})
@@ -80,12 +81,12 @@ func (w *wantedEnds) heard(e *scheduler.Event) {
 	}
 }
 
-// repeatedAtOnce is how many calls of a session are repeated before the first is answered: a leader
-// lets some wait until it has the session, and refuses the others.
+// maxReplaysInFlight is the number of replayed calls per session that may be waiting for a response. The leader buffers
+// only a limited number of calls until it has restored the session, and rejects the rest.
 const repeatedAtOnce = 100
 
-// repeatEnds asks a new leader to end what the last one said it would. Of an executor that was not there nobody
-// hears, so only what was said of one shortly before is said again.
+// replayKills resends the pending kills to a new leader. Shutting down a nonexistent executor produces no event, so
+// such a call would stay pending forever. Therefore only recent SHUTDOWN calls are replayed.
 func (g *Gateway) repeatEnds() {
 	for _, s := range g.sessions {
 		s.repeats = nil
@@ -100,7 +101,7 @@ func (g *Gateway) repeatEnds() {
 	}
 }
 
-// repeat sends the next of the calls that s repeats, if there is one that is wanted still.
+// replayNext sends the session's next queued replay, skipping kills that are no longer pending.
 func (g *Gateway) repeat(s *Session) {
 	for len(s.repeats) > 0 {
 		w, wanted := s.ends.calls.Get(s.repeats[0])

@@ -10,13 +10,12 @@ import (
 	"muster/offers/protocol"
 )
 
-// A task that was accepted must get a status even if the leader dies before its
-// agent hears of it. The gateway that carried the ACCEPT remembers the task until
-// it sees a status of it. Where the stream that the call named is at another gateway, or
-// has ended since, others may have seen it; then it remembers only what was accepted so
-// shortly before the link ended that the leader may have been gone already.
+// Every accepted task must get a status update, even if the leader fails before the agent receives the task. The
+// gateway that forwarded the ACCEPT therefore tracks the task until it sees a status for it. If the call's stream is on
+// another gateway or has been closed, this gateway may never see that status. It then tracks only the tasks that were
+// accepted shortly before the link was lost, when the leader may already have been dead.
 const (
-	pendingFor = 20 * time.Second // until a dead leader is noticed, and then some
+	pendingFor = 20 * time.Second // the time to detect a dead leader, plus a margin
 	pendingMax = 100_000
 )
 
@@ -25,8 +24,8 @@ type taskKey struct{ framework, task string }
 type pendingTask struct {
 	task  *protocol.Pending_Task
 	since time.Time
-	call  uint64 // that would launch it
-	from  string // the stream that the call named
+	call  uint64 // ID of the ACCEPT call
+	from  string // the call's stream ID
 }
 
 // launches calls do for each task that call would launch.
@@ -39,13 +38,13 @@ func launches(call *scheduler.Call, do func(key taskKey, t *mesos.TaskInfo)) {
 	}
 }
 
-// expect remembers the tasks of a call from now on.
+// trackTasks starts tracking the tasks that a call launches.
 func (g *Gateway) expect(id uint64, c *inflight) {
 	now := time.Now()
 	missed := 0
 	launches(c.call, func(key taskKey, t *mesos.TaskInfo) {
 		if _, twice := g.pending[key]; twice {
-			return // of the call before, which this one cannot undo
+			return // an earlier call launched this ID, and keeps the entry
 		}
 		if len(g.pending) >= pendingMax && now.Sub(g.expired) >= time.Second {
 			g.expire(now)
@@ -63,7 +62,8 @@ func (g *Gateway) expect(id uint64, c *inflight) {
 	}
 }
 
-// forget drops the tasks of a call that was not accepted. Another's stay, whoever names them.
+// untrackTasks stops tracking the tasks of a rejected call. Entries that belong to other calls are kept, even if they
+// have the same task ID.
 func (g *Gateway) forget(id uint64, call *scheduler.Call) {
 	launches(call, func(key taskKey, _ *mesos.TaskInfo) {
 		if g.pending[key].call == id {
@@ -72,10 +72,10 @@ func (g *Gateway) forget(id uint64, call *scheduler.Call) {
 	})
 }
 
-// heard drops a task whose framework was sent a status.
+// confirmTask stops tracking a task because its framework has been sent a status.
 func (g *Gateway) heard(framework, task string) { delete(g.pending, taskKey{framework, task}) }
 
-// expire drops what is old of streams that are not here. It looks at everything.
+// expire removes old pending tasks whose stream is not on this gateway. It scans all entries.
 func (g *Gateway) expire(now time.Time) {
 	g.expired = now
 	for key, p := range g.pending {
@@ -85,7 +85,7 @@ func (g *Gateway) expire(now time.Time) {
 	}
 }
 
-// announce returns what a new leader is to be asked about, by framework.
+// pendingByFramework returns the pending tasks to report to a new leader, grouped by framework.
 func (g *Gateway) announce() []*protocol.Pending {
 	byFramework := map[string]*protocol.Pending{}
 	var all []*protocol.Pending

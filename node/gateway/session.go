@@ -12,26 +12,26 @@ import (
 	"muster/offers/resource"
 )
 
-// Session is one framework's event stream. Its gateway's lock guards all but the queue.
+// Session is one framework's event stream. The gateway's lock guards all fields except the queue.
 type Session struct {
 	ID string // the Mesos-Stream-Id
 
 	principal  string
 	call       *scheduler.Call  // SUBSCRIBE, with the framework's ID once it is known
-	requests   []*mesos.Request // what the framework asked for
-	subscribed bool             // SUBSCRIBED has come
+	requests   []*mesos.Request // from the framework's latest REQUEST call
+	subscribed bool             // SUBSCRIBED has been received
 	offers     outstanding
 	inverse    outstanding
 	ends       wantedEnds
-	repeats    []wantedEnd // of which the leader is still to be told
-	received   uint64      // events of the leader since the session was announced to it
-	reported   uint64      // so many of them it has been told were read
+	repeats    []wantedEnd // kills that have not been replayed to the leader yet
+	received   uint64      // events received since the session was announced to this leader
+	reported   uint64      // how many of those were reported to the leader as read
 
-	answered chan struct{} // closed with the first event
+	answered chan struct{} // closed when the first event arrives
 	eventQueue
 }
 
-// reportEvery is how many events a client reads before the leader is told so.
+// reportEvery is the number of events that a client reads between progress reports to the leader.
 const reportEvery = 1024
 
 func newSession(id, principal string, call *scheduler.Call, memory *atomic.Int64) *Session {
@@ -43,8 +43,7 @@ func newSession(id, principal string, call *scheduler.Call, memory *atomic.Int64
 
 func (s *Session) framework() string { return s.call.GetFrameworkId().GetValue() }
 
-// progress returns how many of the leader's events the client has read, when it is
-// time to say so.
+// progress returns how many of the leader's events the client has read, and whether a report is due.
 func (s *Session) progress() (read uint64, due bool) {
 	read = s.received - min(s.waiting(), s.received)
 	if read < s.reported+reportEvery {
@@ -54,8 +53,8 @@ func (s *Session) progress() (read uint64, due bool) {
 	return read, true
 }
 
-// rescind tells the client that all its offers are void: they died with their leader.
-// That is no reason to lose the stream, however many there are.
+// rescind rescinds all of the session's offers after the leader has been lost. This never overflows the queue,
+// regardless of the number of offers.
 func (s *Session) rescind() {
 	s.void(s.offers.all(), rescindEvent)
 	s.void(s.inverse.all(), rescindInverseEvent)
@@ -76,7 +75,7 @@ func rescindInverseEvent(id string) *scheduler.Event {
 	}
 }
 
-// note takes in what the session must know of an event.
+// observe updates the session's state from an event.
 func (s *Session) note(e *scheduler.Event) {
 	select {
 	case <-s.answered:
@@ -106,11 +105,10 @@ func (s *Session) note(e *scheduler.Event) {
 	}
 }
 
-// open is the message that announces s to a leader that is to answer SUBSCRIBED.
+// open returns the message that subscribes s as a new session, to which the leader responds with SUBSCRIBED.
 func (s *Session) open() *protocol.GatewayToMaster { return s.subscribe(nil) }
 
-// resume is the message that announces s to a leader after an earlier one has
-// answered it.
+// resume returns the message that restores s on a leader when the client has already received SUBSCRIBED.
 func (s *Session) resume() *protocol.GatewayToMaster { return s.subscribe(proto.Bool(true)) }
 
 func (s *Session) subscribe(resume *bool) *protocol.GatewayToMaster {
@@ -120,8 +118,8 @@ func (s *Session) subscribe(resume *bool) *protocol.GatewayToMaster {
 	}}}
 }
 
-// settled notes an accepted call of the session's framework, so that the session
-// is announced to the next leader as it is by then. number tells which of the gateway's calls it was, or was the last by then.
+// applyCall updates the session from an accepted call, so that the next leader receives its current state. number is
+// the call's sequence number on this gateway, or the latest sequence number if the call went through another gateway.
 func (s *Session) settled(call *scheduler.Call, number uint64) {
 	sub := s.call.GetSubscribe()
 	switch call.GetType() {
@@ -157,8 +155,8 @@ func (s *Session) settled(call *scheduler.Call, number uint64) {
 	}
 }
 
-// known returns the roles that SUPPRESS or REVIVE speaks of: all of the framework's
-// when it names none, and none when it names one that is not the framework's.
+// affectedRoles returns the roles that a SUPPRESS or REVIVE call applies to. That is all of the framework's roles if
+// the call names none, and no role if it names one that the framework does not have.
 func (s *Session) known(named []string) []string {
 	info := s.call.GetSubscribe().GetFrameworkInfo()
 	own := info.GetRoles()
