@@ -7,29 +7,29 @@ import (
 	"muster/offers/view"
 )
 
-// former is what is left of the view of a leader that was lost: the tasks of agents that the
-// next one awaits. Until they are back, nobody else can tell of them.
+// previousView retains the part of the previous leader's view that is still needed: the tasks of agents that have not
+// re-registered with the new leader. There is no other source for these tasks until the agents return.
 type former struct {
 	mu    sync.Mutex
-	lost  *view.View               // nil: tasks is all that is left
-	tasks map[string][]*mesos.Task // by agent
+	lost  *view.View               // the previous leader's view; nil once it has been reduced to tasks
+	tasks map[string][]*mesos.Task // by agent ID
 }
 
-// keep takes the last view of a leader.
+// set stores the final view of a leader that was lost.
 func (f *former) keep(v *view.View) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.lost = v
 }
 
-// last returns the last view of the leader that was lost, nil if there is none any more.
+// last returns the final view of the previous leader, or nil if it has been released.
 func (f *former) last() *view.View {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.lost
 }
 
-// awaited returns the tasks of the agents that v's leader awaits, and forgets all others.
+// awaited returns the tasks of the agents that have not re-registered according to v, and releases all other tasks.
 func (f *former) awaited(v *view.View) (out []*mesos.Task) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -37,7 +37,7 @@ func (f *former) awaited(v *view.View) (out []*mesos.Task) {
 	for _, a := range v.RecoveredAgents() {
 		left[a.GetId().GetValue()] = f.tasks[a.GetId().GetValue()]
 	}
-	if f.lost != nil && f.lost.Master().GetInfo().GetId() != v.Master().GetInfo().GetId() { // else v was read before its leader was lost
+	if f.lost != nil && f.lost.Master().GetInfo().GetId() != v.Master().GetInfo().GetId() { // equal IDs mean that v predates the failover
 		f.take(left)
 		f.lost = nil
 	}
@@ -50,7 +50,7 @@ func (f *former) awaited(v *view.View) (out []*mesos.Task) {
 	return out
 }
 
-// take fills in the tasks of those agents that the lost leader had heard.
+// collectTasks fills in the non-terminal tasks of those agents in left that were registered with the previous leader.
 func (f *former) take(left map[string][]*mesos.Task) {
 	for id := range left {
 		if f.lost.Agent(id) != nil {

@@ -12,18 +12,18 @@ import (
 	"muster/offers/protocol"
 )
 
-// After an election agents tell the new leader what they hold, and it tells the voters. That is much the same
-// text again and again, and on a far line offers would wait seconds behind it. So a burst of frames is
-// written as one, deflated, to a peer whose hello says that it inflates.
+// After an election, agents send their state to the new leader, which sends its view to the voters. This data is highly
+// repetitive, and on a high-latency link it would delay offers by seconds. A burst of frames is therefore compressed
+// into a single frame if the peer's hello announces support for that.
 const (
-	deflated = 0 // first byte of such a frame: no message begins so, for no field has the number 0
+	deflated = 0 // marks a compressed frame; no protobuf message starts with 0, an invalid field number
 
-	leastDeflated = 8 << 10 // bytes: less fits into the first packets of any TCP connection
-	mostDeflated  = 2 << 20 // bytes: what a reader inflates of one frame
+	leastDeflated = 8 << 10 // bytes; smaller bursts fit in the initial TCP window
+	mostDeflated  = 2 << 20 // maximum size of a frame after decompression, in bytes
 )
 
-// compressible tells whether m may be deflated. A launch may not: the size of a burst would tell whether one framework has
-// guessed the secret of another.
+// compressible reports whether m may be compressed. Launches must not be, because the compressed size would reveal
+// whether one framework has guessed another's secret.
 func compressible(m proto.Message) bool {
 	switch m.(type) {
 	case *protocol.ViewEvent, *protocol.AgentToMaster:
@@ -32,7 +32,7 @@ func compressible(m proto.Message) bool {
 	return false
 }
 
-// deflate returns one frame that stands for those of burst, or burst where that is not worth it.
+// deflate compresses a burst of frames into one frame. It returns burst unchanged if compression is not worthwhile.
 func deflate(burst []byte) []byte {
 	if len(burst) < leastDeflated || len(burst) > mostDeflated {
 		return burst
@@ -44,7 +44,7 @@ func deflate(burst []byte) []byte {
 	return append(binary.AppendUvarint(nil, uint64(body.Len())), body.Bytes()...)
 }
 
-// inflate returns the frames that the body of a deflated one stands for.
+// inflate returns the frames contained in the body of a compressed frame.
 func inflate(body []byte) ([]byte, error) {
 	burst, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(body[1:])), mostDeflated+1))
 	switch {

@@ -1,8 +1,8 @@
-// Package link carries protocol messages between a node and whoever leads: an
-// agent's, a gateway's, and the view's. A link is ordered, fenced by the leader's
-// term, and bounded: a side too slow for its queue loses the link and starts
-// again. On the leader's own node a link is a pair of queues, without a stream.
+// Package link carries protocol messages between a node and the current leader, for the agent, the gateway and the
+// replicated view. A link is ordered and is fenced by the leader's term. Its queues are bounded: if one side cannot
+// keep up, the link is closed and established again. On the leader's own node a link is a pair of queues, without a
+// stream.
 //
-// It knows neither the mesh nor the core: streams are handed in, and a Port takes
-// them at the leader. It never keeps a message over a link's end.
+// The package depends on neither the mesh nor the master's core. The caller supplies the streams, and a Port accepts
+// them on the leader. Messages are never carried over from one link to the next.
 package link

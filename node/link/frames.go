@@ -16,31 +16,30 @@ import (
 )
 
 const (
-	keepalive    = 2500 * time.Millisecond // an idle side writes an empty frame this often
-	silence      = 8 * time.Second         // a side that hears nothing for so long gives up
-	helloTimeout = 3 * time.Second         // for dialing and for the first exchange
-	writeTimeout = 10 * time.Second        // for one piece of a frame
-	pieceSize    = 16 << 10                // bytes of one
-	burstSize    = 64 << 10                // bytes of frames that are written together
-	keptSize     = 4 << 10                 // bytes of buffer that an idle link keeps, each way
-	queueSize    = 16384                   // messages waiting for one link
+	keepalive    = 2500 * time.Millisecond // interval between empty frames on an idle link
+	silence      = 8 * time.Second         // the link is closed if nothing is received for this long
+	helloTimeout = 3 * time.Second         // for dialing and for the handshake
+	writeTimeout = 10 * time.Second        // for writing one chunk
+	pieceSize    = 16 << 10                // size of a chunk in bytes
+	burstSize    = 64 << 10                // frames are batched up to this many bytes
+	keptSize     = 4 << 10                 // buffer size of an idle link in bytes, per direction
+	queueSize    = 16384                   // maximum number of queued messages per link
 	maxFrame     = 64 << 20                // bytes
 )
 
-// errLarge: a frame is larger than any that this version writes.
+// errLarge means that a frame is larger than any that this version writes.
 var errLarge = errors.New("frame is too large")
 
-// frames reads and writes length-prefixed messages. An empty one is a keepalive
-// and reaches nobody.
+// frames reads and writes length-prefixed messages. An empty frame is a keepalive and is not delivered.
 type frames struct {
 	s   Stream
 	p   *pieces
 	r   *bufio.Reader
-	buf []byte // what the frame read last was decoded from
-	out []byte // frames that wait to be written together
+	buf []byte // body of the most recently read frame
+	out []byte // frames that are batched for the next write
 
 	peerInflates bool
-	inflated     bytes.Reader // frames that came deflated, and are read before the next of the stream
+	inflated     bytes.Reader // decompressed frames, which are read before the stream
 }
 
 func newFrames(s Stream) *frames {
@@ -48,16 +47,16 @@ func newFrames(s Stream) *frames {
 	return &frames{s: s, p: p, r: bufio.NewReaderSize(p, keptSize)}
 }
 
-// pieces is a stream of which each piece has its time, and not each frame: a large one may
-// take longer, over a slow network, than a peer may be silent.
+// chunkedStream applies deadlines to each chunk of data instead of each frame, because on a slow network a large frame
+// can take longer than the idle timeout.
 type pieces struct {
 	Stream
-	silence time.Duration // that ends reading; 0 during the greeting, which has a time of its own
+	silence time.Duration // read timeout; 0 during the handshake, which has its own deadline
 }
 
 func (p *pieces) Read(b []byte) (int, error) {
 	if p.silence > 0 {
-		// A stream that the peer has closed may refuse this; what came before is read yet.
+		// This can fail if the peer has closed the stream, but buffered data must still be read.
 		_ = p.SetReadDeadline(time.Now().Add(p.silence))
 	}
 	return p.Stream.Read(b)
@@ -74,7 +73,7 @@ func (p *pieces) Write(b []byte) (n int, err error) {
 	return n, err
 }
 
-// read decodes the next frame into m and says whether it was more than a keepalive.
+// read decodes the next frame into m. It returns false for a keepalive.
 func (f *frames) read(m proto.Message) (bool, error) {
 	if err := f.next(); err != nil || len(f.buf) == 0 {
 		return false, err
@@ -107,8 +106,7 @@ type source interface {
 	io.ByteReader
 }
 
-// body reads a length, and so many bytes into buf, which grows no faster than they come: the length
-// is the peer's word.
+// body reads a length and then that many bytes into buf. The length is untrusted, so buf grows only as data arrives.
 func (f *frames) body(from source) error {
 	size, err := binary.ReadUvarint(from)
 	if err != nil {
@@ -118,7 +116,7 @@ func (f *frames) body(from source) error {
 		return fmt.Errorf("%w: %d bytes", errLarge, size)
 	}
 	if cap(f.buf) > burstSize {
-		f.buf = nil // of a large frame
+		f.buf = nil // release the buffer of a large frame
 	}
 	f.buf = f.buf[:0]
 	for n := int(size); len(f.buf) < n; {
@@ -132,7 +130,7 @@ func (f *frames) body(from source) error {
 	return nil
 }
 
-// write adds m to what waits to be written, and writes all of that if it is a piece, or is to be flushed.
+// write appends m to the current batch, and writes the batch if flush is set or it has reached burstSize.
 func (f *frames) write(m proto.Message, flush bool) error {
 	out := binary.AppendUvarint(f.out, uint64(proto.Size(m)))
 	out, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(out, m)
@@ -152,12 +150,12 @@ func (f *frames) write(m proto.Message, flush bool) error {
 	return err
 }
 
-// greet writes this side's hello.
+// writeHello sends this side's hello.
 func (f *frames) greet(term uint64) error {
 	return f.write(&protocol.Hello{Term: &term, Inflates: proto.Bool(true)}, true)
 }
 
-// hear reads the other side's hello.
+// readHello reads the peer's hello.
 func (f *frames) hear() (*protocol.Hello, error) {
 	hello := &protocol.Hello{}
 	_, err := f.read(hello)
@@ -165,7 +163,7 @@ func (f *frames) hear() (*protocol.Hello, error) {
 	return hello, err
 }
 
-// greeting runs the first exchange within its time.
+// handshake runs exchange with a deadline of helloTimeout.
 func (f *frames) greeting(exchange func() error) error {
 	if err := f.s.SetDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return err
@@ -176,7 +174,7 @@ func (f *frames) greeting(exchange func() error) error {
 	return f.s.SetDeadline(time.Time{})
 }
 
-// pump writes what q holds until it is closed and empty, with keepalives between.
+// pump writes the messages from q until q is closed and empty. It sends keepalives while it is idle.
 func pump[M proto.Message](ctx context.Context, f *frames, q *queue[M], empty M) error {
 	idle := time.NewTimer(keepalive)
 	defer idle.Stop()
@@ -202,7 +200,7 @@ func pump[M proto.Message](ctx context.Context, f *frames, q *queue[M], empty M)
 	}
 }
 
-// drain reads messages into r until the stream ends or is silent for too long.
+// drain passes incoming messages to r until the stream is closed or times out.
 func drain[M proto.Message](f *frames, fresh func() M, r func(M) error) error {
 	f.p.silence = silence
 	for {
@@ -220,8 +218,7 @@ func drain[M proto.Message](f *frames, fresh func() M, r func(M) error) error {
 	}
 }
 
-// duplex pumps out and drains in until either ends, waits for both, and returns
-// why the first one ended.
+// duplex runs pump and drain concurrently until either stops. It waits for both and returns the first error.
 func duplex[In, Out proto.Message](ctx context.Context, f *frames, out sender[Out], receive func(In) error) error {
 	stop := context.AfterFunc(ctx, func() { cut(f.s, context.Cause(ctx)) })
 	defer stop()
@@ -236,14 +233,14 @@ func duplex[In, Out proto.Message](ctx context.Context, f *frames, out sender[Ou
 	return context.Cause(ctx)
 }
 
-// cut ends both directions of s at once, even if the peer reads nothing. After a
-// link that was closed in good order, what was written before still arrives.
+// closeStream closes both directions of s immediately, even if the peer is not reading. If the link was closed
+// gracefully, data that has already been written is still delivered.
 func cut(s Stream, cause error) {
 	if r, ok := s.(interface{ Reset() error }); ok && !errors.Is(cause, ErrClosed) {
-		_ = r.Reset() // the stream is given up, whatever is left of it
+		_ = r.Reset() // the stream is being discarded anyway
 	}
 	_ = s.Close()
-	_ = s.SetDeadline(time.Unix(1, 0)) // wakes a write that Close does not
+	_ = s.SetDeadline(time.Unix(1, 0)) // unblocks a write that Close does not interrupt
 }
 
 // fresh returns a constructor of empty messages of M's type.

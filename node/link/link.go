@@ -12,8 +12,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// Stream is one connection between two nodes, authenticated by the mesh. One
-// that has a Reset() error as well is ended by it when the link is given up.
+// Stream is a connection between two nodes, authenticated by the mesh. If it also has a method Reset() error, that
+// method is used to abort the link.
 type Stream interface {
 	io.ReadWriteCloser
 	SetDeadline(t time.Time) error
@@ -21,30 +21,28 @@ type Stream interface {
 	SetWriteDeadline(t time.Time) error
 }
 
-// Sender sends messages of type M to the other side, in order. Send never waits:
-// ErrSlow or ErrClosed says that the message was not taken and the link is over, ErrFull
-// that it was not taken.
+// Sender sends messages of type M to the other side, in order. Send never blocks. ErrSlow and ErrClosed mean that the
+// message was dropped and the link is closed. ErrFull means that only this message was dropped.
 type Sender[M proto.Message] interface {
 	Send(m M) error
-	// Close ends the link after what was sent before.
+	// Close closes the link after the queued messages have been sent.
 	Close(cause error)
 }
 
-// Receiver is given what one link carries, by one goroutine. An error from
-// Receive ends the link. Closed is called once, last.
+// Receiver handles the messages from one link. Its methods are called from a single goroutine. An error from Receive
+// closes the link. Closed is called exactly once, after all other calls.
 type Receiver[M proto.Message] interface {
 	Receive(m M) error
 	Closed(cause error)
 }
 
-// Port is where links arrive at the node that leads. Open refuses with
-// ErrNotLeading elsewhere.
+// Port accepts links on the leader. On other nodes, Open returns ErrNotLeading.
 type Port[In, Out proto.Message] interface {
-	// Open admits a link from peer and says in which term this node leads.
+	// Open accepts a link from peer and returns this leader's term.
 	Open(peer string, down Sender[Out]) (term uint64, up Receiver[In], err error)
 }
 
-// ErrNotLeading: the node that was asked does not lead, or not yet.
+// ErrNotLeading means that the node is not the leader, or is not ready to act as the leader yet.
 var ErrNotLeading = errors.New("this node does not lead")
 
 // sender is the sending side of a link: a queue that one goroutine empties.
@@ -63,7 +61,7 @@ func (s sender[M]) Send(m M) error {
 
 func (s sender[M]) Close(error) { s.q.close() }
 
-// Serve runs the leader's side of one link over s until it ends.
+// Serve runs the leader's side of a link over s until the link is closed.
 func Serve[In, Out proto.Message](ctx context.Context, s Stream, peer string, port Port[In, Out]) error {
 	defer s.Close()
 	ctx, abort := context.WithCancelCause(ctx)
@@ -96,7 +94,7 @@ func Serve[In, Out proto.Message](ctx context.Context, s Stream, peer string, po
 	return err
 }
 
-// refuse tells the caller why it is not served.
+// refuse sends a hello that rejects the link with the given reason.
 func (f *frames) refuse(why error) error {
 	return f.write(&protocol.Hello{Refused: proto.String(why.Error())}, true)
 }

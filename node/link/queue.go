@@ -8,31 +8,31 @@ import (
 	"muster/offers/protocol"
 )
 
-// ErrSlow: the other side does not keep up; its link is closed.
+// ErrSlow means that the other side could not keep up, and its link has been closed.
 var ErrSlow = errors.New("peer is too slow for its queue")
 
-// ErrClosed: the link has ended.
+// ErrClosed means that the link is closed.
 var ErrClosed = errors.New("link is closed")
 
-// ErrFull: a message between a framework and an executor was not taken, for others wait. It may
-// get lost, and the link goes on.
+// ErrFull means that a message between a framework and an executor was dropped because too many are queued. Delivery of
+// these messages is best-effort, so the link stays open.
 var ErrFull = errors.New("too many messages of frameworks and executors wait")
 
-// maxMessages is how many bytes of such messages wait for one link: anybody may send them as fast
-// as he can, and each may have megabytes.
+// maxMessages limits the bytes of framework and executor messages that are queued on one link. Their senders are not
+// rate limited, and each message can be megabytes in size.
 const maxMessages = 64 << 20
 
-// queue is a bounded FIFO with one taker. Push never waits; pop does. It takes
-// memory for what it holds, not for its bound: a leader has one for each agent.
+// queue is a bounded FIFO queue with a single consumer. push never blocks, and pop does. Memory is allocated on demand
+// and not for the full capacity, because the leader has one queue per agent.
 type queue[T any] struct {
 	bound int
-	wake  chan struct{} // holds a token while the taker may find something new
+	wake  chan struct{} // signaled when there may be something new for the consumer
 
 	mu    sync.Mutex
 	items []T
-	head  int   // of items, those before it are taken
-	bytes int   // of messages between frameworks and executors
-	ended error // why no more is pushed
+	head  int   // index of the next item to consume
+	bytes int   // size of the queued framework and executor messages
+	ended error // why the queue was closed; nil while it is open
 }
 
 func newQueue[T any](bound int) *queue[T] {
@@ -62,7 +62,7 @@ func (q *queue[T]) push(v T) error {
 	return nil
 }
 
-// messageSize is what a framework or an executor has to say to the other in v.
+// messageSize returns the payload size of v if it is a message between a framework and an executor, and 0 otherwise.
 func messageSize(v any) int {
 	switch m := v.(type) {
 	case *protocol.MasterToAgent:
@@ -75,10 +75,10 @@ func messageSize(v any) int {
 	return 0
 }
 
-// close lets the taker have what was pushed before, and then ErrClosed.
+// close closes the queue. The consumer receives the remaining items and then ErrClosed.
 func (q *queue[T]) close() { q.fail(ErrClosed) }
 
-// fail is close with another error for the taker.
+// fail is like close, but the consumer receives why instead of ErrClosed.
 func (q *queue[T]) fail(why error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -99,8 +99,8 @@ func (q *queue[T]) signal() {
 	}
 }
 
-// take returns the next item if there is one; more says that another waits. After
-// the last one it returns why the queue was closed.
+// tryPop returns the next item, if there is one, without blocking. more reports whether another item follows. After the
+// last item it returns the error that the queue was closed with.
 func (q *queue[T]) take() (v T, ok, more bool, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -120,8 +120,8 @@ func (q *queue[T]) take() (v T, ok, more bool, err error) {
 	return v, true, q.head < len(q.items), nil
 }
 
-// pop waits for the next item. It fails with the cause of ctx's end, or, after the
-// last item, with why the queue was closed.
+// pop waits for the next item. It returns the context's cause if ctx is canceled, and after the last item it returns
+// the error that the queue was closed with.
 func (q *queue[T]) pop(ctx context.Context) (T, error) {
 	for {
 		v, ok, _, err := q.take()

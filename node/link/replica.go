@@ -10,47 +10,46 @@ import (
 	"muster/offers/view"
 )
 
-// ErrWatchEnded: the view is being built anew, as when the leader changed. Watch
-// again to start from a snapshot. A watcher that fell behind gets ErrSlow instead.
+// ErrWatchEnded means that the view is being rebuilt, for example after a leader change. Call Watch again to start from
+// a new snapshot. A watcher that falls behind gets ErrSlow instead.
 var ErrWatchEnded = errors.New("watch ended")
 
-// errReplicaEnded: the leadership whose view it was is over.
+// errReplicaEnded means that the leadership term to which the view belonged is over.
 var errReplicaEnded = errors.New("this view is no longer kept")
 
-// watchSize is how many events may wait for one watcher.
+// watchSize is the maximum number of queued events per watcher.
 const watchSize = 65536
 
-// Replica is a view and those who read it. Writers never wait for readers: a
-// snapshot is copied once per change that somebody asks about, and a watcher that
-// falls behind is dropped.
+// Replica holds a view and serves its readers. Writers never wait for readers. A snapshot is copied on demand, at most
+// once per change, and a watcher that falls behind is dropped.
 type Replica struct {
 	mu       sync.Mutex
 	v        *view.View
-	snapshot *view.View    // of v, shared by readers; nil once v has changed
-	synced   chan struct{} // closed while v is whole, and for good when the replica has ended
+	snapshot *view.View    // copy of v that readers share; nil once v has changed
+	synced   chan struct{} // closed while v is complete, and permanently after End
 	isWhole  bool
 	ended    bool
 	watchers map[*Watch]struct{}
 
-	told    uint64        // how many events the leader has published, as far as this view is
-	awaited uint64        // the least of what readers wait for told to reach
-	reached chan struct{} // closed when it does; nil while nobody waits
+	told    uint64        // number of the leader's published events that this view reflects
+	awaited uint64        // the lowest value of position that a reader is waiting for
+	reached chan struct{} // closed when position reaches awaited; nil if no reader is waiting
 }
 
-// NewReplica returns an empty view that is not whole yet.
+// NewReplica returns an empty replica. Readers block until it has received a complete view.
 func NewReplica() *Replica {
 	return &Replica{v: view.New(), synced: make(chan struct{}), watchers: map[*Watch]struct{}{}}
 }
 
 // Watch is one watcher's queue of events since its snapshot.
 type Watch struct {
-	Snapshot *view.View // whole; not to be modified
-	told     uint64     // how many events had been published by then
+	Snapshot *view.View // a complete view; must not be modified
+	told     uint64     // number of published events that Snapshot reflects
 	q        *queue[*protocol.ViewEvent]
 	r        *Replica
 }
 
-// Next returns the next event; after ErrWatchEnded or ErrSlow there is none.
+// Next returns the next event. No more events follow ErrWatchEnded or ErrSlow.
 func (w *Watch) Next(ctx context.Context) (*protocol.ViewEvent, error) {
 	return w.q.pop(ctx)
 }
@@ -72,7 +71,7 @@ func (w *Watch) NextOr(ctx context.Context, beat <-chan time.Time) (*protocol.Vi
 	}
 }
 
-// Close ends the watch.
+// Close stops the watch.
 func (w *Watch) Close() {
 	w.r.mu.Lock()
 	delete(w.r.watchers, w)
@@ -115,7 +114,7 @@ func (r *Replica) apply(e *protocol.ViewEvent) {
 			r.isWhole = true
 			close(r.synced)
 		}
-		if e.Synced.Published != nil { // these were the facts, and not what had been told of them
+		if e.Synced.Published != nil { // the preceding events were a snapshot, so adopt the leader's count
 			r.told = e.Synced.GetPublished()
 		}
 	}
@@ -133,7 +132,7 @@ func (r *Replica) dropAll() {
 	}
 }
 
-// End leaves the replica to no reader: what it holds is nobody's view any more.
+// End discards the view and fails all current and future readers.
 func (r *Replica) End() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -151,8 +150,8 @@ func (r *Replica) End() {
 	}
 }
 
-// Snapshot returns the view as it is now, shared and not to be modified. It
-// waits until the view is whole, or ctx ends.
+// Snapshot returns the current view, which is shared and must not be modified. It waits until the view is complete or
+// ctx is canceled.
 func (r *Replica) Snapshot(ctx context.Context) (*view.View, error) {
 	if err := r.lockWhole(ctx); err != nil {
 		return nil, err
@@ -167,7 +166,7 @@ func (r *Replica) complete() bool {
 	return r.isWhole
 }
 
-// last returns the view as it is now, nil if it is not whole.
+// last returns the current view, or nil if it is not complete.
 func (r *Replica) last() *view.View {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -188,7 +187,7 @@ func (r *Replica) Watch(ctx context.Context) (*Watch, error) {
 	return w, nil
 }
 
-// lockWhole returns with the lock held once the view is whole.
+// lockWhenComplete waits until the view is complete. On success it returns with the lock held.
 func (r *Replica) lockWhole(ctx context.Context) error {
 	for {
 		r.mu.Lock()
@@ -216,8 +215,8 @@ func (r *Replica) shared() *view.View {
 	return r.snapshot
 }
 
-// reach waits until the view is whole and as new as published events of its leader
-// make it, or ctx ends.
+// waitForPosition waits until the view is complete and reflects at least the given number of published events, or until
+// ctx is canceled.
 func (r *Replica) reach(ctx context.Context, published uint64) error {
 	for {
 		if err := r.lockWhole(ctx); err != nil {

@@ -11,7 +11,7 @@ import (
 // ViewProtocol is the mesh protocol of view streams.
 const ViewProtocol = "view/1"
 
-// ServeView writes the leader's view to s: everything, then changes as they come.
+// ServeView streams the leader's view to s: first a full snapshot, then each change.
 func ServeView(ctx context.Context, s Stream, leading Leading) error {
 	defer s.Close()
 	ctx, abort := context.WithCancelCause(ctx)
@@ -43,7 +43,7 @@ func ServeView(ctx context.Context, s Stream, leading Leading) error {
 	return context.Cause(ctx)
 }
 
-// tell writes r's snapshot, once it is whole, and the events that follow.
+// streamView waits until r is complete, and then writes its snapshot and all later events.
 func tell(ctx context.Context, f *frames, r *Replica) error {
 	w, err := r.Watch(ctx)
 	if err != nil {
@@ -51,7 +51,7 @@ func tell(ctx context.Context, f *frames, r *Replica) error {
 	}
 	defer w.Close()
 	events := w.Snapshot.Events()
-	w.Snapshot = nil // else all that is replaced in the view would be kept for the link's life
+	w.Snapshot = nil // otherwise replaced entries would stay in memory as long as the link
 	for i, e := range events {
 		if e.GetSynced() != nil {
 			e = &protocol.ViewEvent{Event: &protocol.ViewEvent_Synced{Synced: &protocol.Synced{Published: &w.told}}}

@@ -15,40 +15,38 @@ import (
 	"muster/offers/protocol"
 )
 
-// ErrNoLeader: there is no link to a leader now.
+// ErrNoLeader means that there is currently no link to a leader.
 var ErrNoLeader = errors.New("no leader")
 
-// ErrRefused: the node that was asked does not take the link. The error that
-// wraps it says why, in that node's words.
+// ErrRefused means that the remote node rejected the link. The wrapping error contains the reason.
 var ErrRefused = errors.New("refused")
 
-// Leadership is who leads, as far as this node knows.
+// Leadership identifies the leader and its term, as far as this node knows.
 type Leadership struct {
 	Peer string
 	Term uint64
 }
 
-// Compass tells where the leader is, and about how many nodes follow it. Changed returns
-// a channel that is closed at the next change.
+// Compass reports the current leader and the approximate number of its followers. Changed returns a channel that is
+// closed at the next change.
 type Compass interface {
 	Leader() (Leadership, bool)
 	Followers() int
 	Changed() <-chan struct{}
 }
 
-// Dial opens a stream of a protocol to a peer.
+// Dial opens a stream to a peer for the given protocol.
 type Dial func(ctx context.Context, peer, protocol string) (Stream, error)
 
-// User is whom an uplink serves. Its methods are called by one goroutine at a
-// time: Connected, then Receive for each message, then Disconnected. An error
-// from Receive ends the link.
+// User is the local end of an uplink. Its methods are never called concurrently. For each link the order is Connected,
+// Receive for each message, and Disconnected. An error from Receive closes the link.
 type User[In proto.Message] interface {
 	Connected(term uint64)
 	Receive(m In) error
 	Disconnected()
 }
 
-// Uplink keeps one link to whoever leads: Out goes up, In comes down.
+// Uplink maintains a link to the current leader. It sends messages of type Out and receives messages of type In.
 type Uplink[Out, In proto.Message] struct {
 	self     string
 	protocol string
@@ -61,8 +59,8 @@ type Uplink[Out, In proto.Message] struct {
 	cur *sender[Out]
 }
 
-// NewUplink returns an uplink of self over streams of protocol, or, when self is
-// the leader, over its own port. A nil log is discarded.
+// NewUplink returns an uplink for the node self. It dials streams of the given protocol, or uses the local port when
+// self is the leader. If log is nil, nothing is logged.
 func NewUplink[Out, In proto.Message](self, protocol string, compass Compass, dial Dial, local Port[Out, In], log *slog.Logger) *Uplink[Out, In] {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -70,7 +68,7 @@ func NewUplink[Out, In proto.Message](self, protocol string, compass Compass, di
 	return &Uplink[Out, In]{self: self, protocol: protocol, compass: compass, dial: dial, local: local, log: log.With("link", protocol)}
 }
 
-// Send queues m for the leader. ErrNoLeader, ErrSlow and ErrClosed mean that it was not taken.
+// Send queues m for the leader. ErrNoLeader, ErrSlow and ErrClosed mean that m was not queued.
 func (u *Uplink[Out, In]) Send(m Out) error {
 	u.mu.Lock()
 	s := u.cur
@@ -87,25 +85,25 @@ func (u *Uplink[Out, In]) set(s *sender[Out]) {
 	u.mu.Unlock()
 }
 
-// maxAhead is how far a leader's own word for its term may be ahead of what it has announced:
-// an agent obeys nobody of an earlier term any more.
+// maxAhead limits how far the term in a leader's hello may be ahead of its announced term. An agent rejects all leaders
+// with lower terms afterwards, so a bogus term would lock them out.
 const maxAhead = 1000
 
-// Between attempts to reach a leader.
+// Backoff between attempts to connect to a leader.
 const (
 	backoffFirst = 20 * time.Millisecond
 	backoffLast  = time.Second
 )
 
-// A new leader is met in turns: so many nodes at once, and then so many a second. Each
-// costs it a handshake or two, and what it takes to know the node's tasks again.
+// Connections to a new leader are staggered: connectBurst nodes may connect immediately, and the rest at about
+// connectsPerSecond. Each one costs the leader a handshake or two, plus the work of restoring the node's tasks.
 const (
 	meetAtOnce   = 100
 	meetInSecond = 2000
 )
 
-// takeTurn waits until it is this node's turn to meet a new leader, by chance; false: by then
-// another one leads, or ctx has ended.
+// staggerConnect waits for a random delay before this node connects to a new leader. It returns false if the leader
+// changes or ctx is canceled in the meantime.
 func (u *Uplink[Out, In]) takeTurn(ctx context.Context, leader Leadership) bool {
 	crowd := time.Duration(u.compass.Followers() - meetAtOnce)
 	if crowd <= 0 || leader.Peer == u.self {
@@ -128,7 +126,7 @@ func (u *Uplink[Out, In]) takeTurn(ctx context.Context, leader Leadership) bool 
 	}
 }
 
-// Run keeps the link up until ctx ends.
+// Run maintains the link until ctx is canceled.
 func (u *Uplink[Out, In]) Run(ctx context.Context, user User[In]) error {
 	backoff := backoffFirst
 	var met Leadership
@@ -143,7 +141,7 @@ func (u *Uplink[Out, In]) Run(ctx context.Context, user User[In]) error {
 			if !u.takeTurn(ctx, leader) {
 				continue
 			}
-			met, backoff = leader, backoffFirst // it may need a moment before it takes links
+			met, backoff = leader, backoffFirst // a new leader may need a moment before it accepts links
 		}
 		began := time.Now()
 		err := u.connect(ctx, leader, user)
@@ -160,7 +158,7 @@ func (u *Uplink[Out, In]) Run(ctx context.Context, user User[In]) error {
 	return nil
 }
 
-// wait returns after d, when changed is closed, or when ctx ends.
+// wait returns after d, when changed is closed, or when ctx is canceled.
 func wait(ctx context.Context, changed <-chan struct{}, d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -171,7 +169,7 @@ func wait(ctx context.Context, changed <-chan struct{}, d time.Duration) {
 	}
 }
 
-// connect runs one link to leader until it ends or another node leads.
+// connect runs one link to leader until the link is closed or the leader changes.
 func (u *Uplink[Out, In]) connect(ctx context.Context, leader Leadership, user User[In]) error {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
@@ -194,11 +192,11 @@ type attempt[Out, In proto.Message] struct {
 	*Uplink[Out, In]
 	user   User[In]
 	leader Leadership
-	term   atomic.Uint64 // in which the leader leads, as it said itself
+	term   atomic.Uint64 // the term from the leader's hello, or the announced term before that
 	abort  context.CancelCauseFunc
 }
 
-// watch ends the link when another node, or the same one anew, leads.
+// watch closes the link when another node becomes the leader, or the same node does so in a new term.
 func (l *attempt[Out, In]) watch(ctx context.Context) {
 	for {
 		changed := l.compass.Changed()
@@ -236,8 +234,8 @@ func (l *attempt[Out, In]) remote(ctx context.Context) error {
 	return err
 }
 
-// greet exchanges hellos. A node that leads in an older term than is known of has
-// not heard of its successor, or of its own return, yet.
+// exchangeHellos performs the handshake. It rejects a leader whose term is older than the announced one, because that
+// node has not yet learned of its successor or of its own re-election.
 func (l *attempt[Out, In]) greet(f *frames) error {
 	var hello *protocol.Hello
 	err := f.greeting(func() (err error) {
@@ -260,13 +258,13 @@ func (l *attempt[Out, In]) greet(f *frames) error {
 	return nil
 }
 
-// begin tells the user of the link before anything of it is received.
+// notifyConnected notifies the user of the new link before any message is delivered.
 func (l *attempt[Out, In]) begin(up *sender[Out]) {
 	l.set(up)
 	l.user.Connected(l.term.Load())
 }
 
-// end tells the user that what it sent last may not have arrived.
+// notifyDisconnected notifies the user that the link is closed, so its latest messages may have been lost.
 func (l *attempt[Out, In]) end(up *sender[Out]) {
 	l.set(nil)
 	up.q.close()
@@ -297,7 +295,7 @@ func (l *attempt[Out, In]) direct(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// carry hands what q holds to receive until either fails or ctx ends.
+// forward passes the messages from q to receive until either fails or ctx is canceled.
 func carry[M proto.Message](ctx context.Context, q *queue[M], receive func(M) error) error {
 	for ctx.Err() == nil {
 		m, err := q.pop(ctx)

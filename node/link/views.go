@@ -14,49 +14,49 @@ import (
 	"muster/offers/view"
 )
 
-// ErrArriving: a reader's time was up while the leader's view came in. Who waits on will have it.
+// ErrArriving means that a reader timed out while the leader's view was being transferred. Waiting longer will succeed.
 var ErrArriving = errors.New("the leader's view is on its way")
 
-// Leading gives the leader's own replica while this node leads, else nil.
+// Leading returns the leader's own replica and term while this node is the leader, and nil otherwise.
 type Leading func() (*Replica, uint64)
 
-// Views gives every node the leader's view: the leader's own, or a replica that
-// is kept while it is being read.
+// Views provides the leader's view on every node. The leader reads its own view, and other nodes maintain a replica for
+// as long as it has readers.
 type Views struct {
 	leading Leading
 	uplink  *Uplink[*protocol.Seek, *protocol.ViewEvent]
 
 	mu      sync.Mutex
 	remote  *Replica
-	follows uint64 // the term of the leader whose view remote is
+	follows uint64 // the term of the leader that remote replicates
 	heard   Heard
 	readers int
-	idle    time.Time     // when the last reader left
+	idle    time.Time     // when the last reader finished
 	wanted  chan struct{} // signals Run that there is a reader
-	resting bool          // the link is given up for want of readers, not lost
+	resting bool          // the link is being closed because it is idle, not because it failed
 	former  former
 
-	received atomic.Uint64 // events that a view began with, over all links
+	received atomic.Uint64 // snapshot events received, summed over all links
 }
 
 const (
-	idleAfter = 30 * time.Second      // a replica is kept so long after its last reader
-	retake    = 50 * time.Millisecond // how often a reader that waits looks whether this node leads now
+	idleAfter = 30 * time.Second      // how long a replica is maintained after its last reader
+	retake    = 50 * time.Millisecond // how often a waiting reader checks whether this node has become the leader
 )
 
-// Heard is the last that this node heard from a leader: its term, and how many events
-// its view had been told by then.
+// Heard is the position of the latest message that this node received from a leader: the leader's term, and the number
+// of view events that it had published.
 type Heard struct{ Term, Published uint64 }
 
-// Hear makes readers wait for a view that is no older than what this node has already
-// told its clients.
+// Hear records a position. Later readers wait for a view that is at least that recent, so they never see a state older
+// than one that this node has already reported to its clients.
 func (v *Views) Hear(h Heard) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.heard = h
 }
 
-// NewViews returns the views of node self. A nil log is discarded.
+// NewViews returns the Views for the node self. If log is nil, nothing is logged.
 func NewViews(self string, compass Compass, dial Dial, leading Leading, log *slog.Logger) *Views {
 	return &Views{
 		leading: leading,
@@ -66,15 +66,14 @@ func NewViews(self string, compass Compass, dial Dial, leading Leading, log *slo
 	}
 }
 
-// noPort refuses: the leader reads its own replica, not through a link.
+// noPort rejects all links, because the leader reads its own replica directly.
 type noPort struct{}
 
 func (noPort) Open(string, Sender[*protocol.ViewEvent]) (uint64, Receiver[*protocol.Seek], error) {
 	return 0, nil, errors.New("the leader reads its own view")
 }
 
-// Snapshot returns the view of whoever leads now, not to be modified. It waits
-// for one until ctx ends.
+// Snapshot returns the current leader's view, which must not be modified. It waits for one until ctx is canceled.
 func (v *Views) Snapshot(ctx context.Context) (*view.View, error) {
 	s, done, err := whole(ctx, v, (*Replica).Snapshot)
 	if err == nil {
@@ -83,19 +82,19 @@ func (v *Views) Snapshot(ctx context.Context) (*view.View, error) {
 	return s, err
 }
 
-// Ready reports whether a reader would have a view at once. If not, one is on its way.
+// Ready reports whether a view is available without waiting. If not, it starts fetching one.
 func (v *Views) Ready() bool {
 	r, _, done := v.replica()
 	defer done()
 	return r.last() != nil
 }
 
-// Awaited returns the tasks of the agents that the leader of a snapshot awaits, as the leader
-// before told of them last. This node knows them if it was read then.
+// Awaited returns the tasks of the agents that have not re-registered according to s, as the previous leader last
+// reported them. This node knows them only if it was replicating that leader's view.
 func (v *Views) Awaited(s *view.View) []*mesos.Task { return v.former.awaited(s) }
 
-// Ended returns the tasks that had ended by the last that this node heard of another leader. It knows
-// them if that one was read here.
+// Ended returns the completed tasks from the latest view that this node replicated from another leader, or nil if there
+// is none.
 func (v *Views) Ended() []*mesos.Task {
 	s := v.remote.last()
 	if s == nil {
@@ -107,8 +106,8 @@ func (v *Views) Ended() []*mesos.Task {
 	return s.CompletedTasks()
 }
 
-// Watch returns a snapshot and what follows it; done is called when the watcher
-// leaves. It ends with ErrWatchEnded when the leader changes; its owner watches again.
+// Watch returns a snapshot and the events that follow it. The caller must call done when it has finished. When the
+// leader changes, the watch fails with ErrWatchEnded and the caller should watch again.
 func (v *Views) Watch(ctx context.Context) (w *Watch, done func(), err error) {
 	w, left, err := whole(ctx, v, (*Replica).Watch)
 	if err != nil {
@@ -117,8 +116,8 @@ func (v *Views) Watch(ctx context.Context) (w *Watch, done func(), err error) {
 	return w, func() { w.Close(); left() }, nil
 }
 
-// whole reads the first replica that is whole, be it this node's own or the
-// remote one: while the reader waits, this node may begin to lead or cease to.
+// readWhenComplete calls read on the first replica that is complete, either this node's own or the remote one. It keeps
+// checking both, because this node may gain or lose leadership while the reader waits.
 func whole[T any](ctx context.Context, v *Views, read func(*Replica, context.Context) (T, error)) (out T, done func(), err error) {
 	v.mu.Lock()
 	heard, received := v.heard, v.received.Load()
@@ -145,8 +144,9 @@ func whole[T any](ctx context.Context, v *Views, read func(*Replica, context.Con
 	}
 }
 
-// catchUp waits until r tells of all that this node had heard from a leader when the reader came: a view that
-// lags on a thin line would never reach what is heard later. term is this node's own, when it leads.
+// catchUp waits until r reflects heard, the position that this node had reached when the read began. It does not wait
+// for later positions, because a view that lags on a slow link might never reach them. term is this node's term if it
+// is the leader, and 0 otherwise.
 func (v *Views) catchUp(ctx context.Context, r *Replica, term uint64, heard Heard) error {
 	if err := r.reach(ctx, 0); err != nil {
 		return err
@@ -162,12 +162,12 @@ func (v *Views) catchUp(ctx context.Context, r *Replica, term uint64, heard Hear
 	case term == heard.Term:
 		return r.reach(ctx, heard.Published)
 	}
-	<-ctx.Done() // until the view's link, too, has gone to the next leader
+	<-ctx.Done() // the view's link has not switched to the new leader yet
 	return context.Cause(ctx)
 }
 
-// replica returns what to read now, and the term if this node leads, else 0; done is
-// called when the reader leaves.
+// replica returns the replica to read from, and the term if this node is the leader or 0 otherwise. The caller must
+// call done when it has finished.
 func (v *Views) replica() (r *Replica, term uint64, done func()) {
 	if r, term := v.leading(); r != nil {
 		return r, term, func() {}
@@ -177,7 +177,7 @@ func (v *Views) replica() (r *Replica, term uint64, done func()) {
 	return v.remote, 0, v.enter()
 }
 
-// enter counts a reader until leave is called. It is called with the lock held.
+// addReader registers a reader until leave is called. The caller must hold the lock.
 func (v *Views) enter() (leave func()) {
 	v.readers++
 	select {
@@ -192,7 +192,7 @@ func (v *Views) enter() (leave func()) {
 	}
 }
 
-// Run keeps the replica while somebody reads it.
+// Run maintains the replica while it has readers.
 func (v *Views) Run(ctx context.Context) error {
 	for {
 		select {
@@ -204,14 +204,14 @@ func (v *Views) Run(ctx context.Context) error {
 	}
 }
 
-// follow holds a link to the leader until nobody has read for idleAfter.
+// follow maintains a link to the leader until there has been no reader for idleAfter.
 func (v *Views) follow(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_ = v.uplink.Run(ctx, (*remoteUser)(v)) // ends only with ctx
+		_ = v.uplink.Run(ctx, (*remoteUser)(v)) // returns only when ctx is canceled
 	}()
 	tick := time.NewTicker(idleAfter / 3)
 	defer tick.Stop()
@@ -227,15 +227,15 @@ func (v *Views) follow(ctx context.Context) {
 	v.rest(false)
 }
 
-// Hold has the replica kept as if somebody read it, until release is called.
+// Hold keeps the replica up to date, as if it had a reader, until release is called.
 func (v *Views) Hold() (release func()) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.enter()
 }
 
-// rest begins or ends the time in which the link goes because nobody reads. Of leaders before
-// no more is kept then than what is awaited.
+// setIdleClosing marks the start or end of closing the link for lack of readers. At the start it reduces the previous
+// leader's view to the tasks of agents that have not re-registered.
 func (v *Views) rest(begins bool) {
 	v.mu.Lock()
 	v.resting = begins
@@ -265,7 +265,7 @@ func (u *remoteUser) Connected(term uint64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if term == u.follows {
-		u.former.keep(nil) // it was but the link that was lost
+		u.former.keep(nil) // only the link was lost, not the leader
 	}
 	u.follows = term
 }
@@ -278,7 +278,7 @@ func (u *remoteUser) Receive(e *protocol.ViewEvent) error {
 	return nil
 }
 
-// Disconnected leaves the replica to no reader: it may be wrong from now on.
+// Disconnected resets the replica, so that readers wait instead of getting stale data.
 func (u *remoteUser) Disconnected() {
 	u.mu.Lock()
 	resting := u.resting
