@@ -2,14 +2,13 @@ package master
 
 import "time"
 
-// clock is the time that the core lives in: wall time, without its jumps. It goes on
-// as fast as real time does, and comes nearer to the wall clock by a tenth of that: a
-// clock that is set an hour ahead must not make all agents late at once. What it
-// returns has no monotonic reading, so a recording of it is all of it.
+// clock provides the core's time, which is wall time without steps. It advances with the monotonic clock and slews
+// toward the wall clock by at most 10 %, so that setting the clock an hour ahead does not make all agents time out. The
+// times that it returns have no monotonic reading, so they can be recorded and replayed exactly.
 type clock struct {
-	wall func() time.Time // the machine's, which may be set at any time
+	wall func() time.Time // the system clock, which may be stepped at any time
 	at   time.Time
-	last time.Time // when at was set
+	last time.Time // the monotonic time when at was updated
 }
 
 func newClock(wall func() time.Time) *clock {
@@ -18,7 +17,7 @@ func newClock(wall func() time.Time) *clock {
 
 func (c *clock) now() time.Time { return c.moved(time.Now(), c.wall()) }
 
-// moved goes on to now, when the machine's clock shows wall.
+// advance moves the clock forward to the monotonic time now, at which the system clock shows wall.
 func (c *clock) moved(now, wall time.Time) time.Time {
 	passed := now.Sub(c.last)
 	off := wall.Round(0).Sub(c.at.Add(passed))
@@ -26,5 +25,5 @@ func (c *clock) moved(now, wall time.Time) time.Time {
 	return c.at
 }
 
-// until returns how long it is to a time of this clock.
+// until returns the duration until the given time on this clock.
 func (c *clock) until(at time.Time) time.Duration { return at.Sub(c.now()) }

@@ -6,15 +6,16 @@ import (
 	"muster/offers/view"
 )
 
-// inherited are the tasks that had ended by the last that this node knew of the leader before. The
-// agents tell of them too, but for those that were lost with it. What an agent has told is forgotten.
-type inherited map[[2]string]struct{} // by framework and ID
+// inherited is the set of completed tasks that this node knew from the previous leader's view. Agents report their
+// completed tasks too, but agents that failed together with that leader cannot. An entry is removed when an agent
+// reports the task.
+type inherited map[[2]string]struct{} // keyed by framework ID and task ID
 
 func nameOf(t *mesos.Task) [2]string {
 	return [2]string{t.GetFrameworkId().GetValue(), t.GetTaskId().GetValue()}
 }
 
-// inherit publishes them.
+// inherit publishes the completed tasks from the previous leader's view.
 func (r *reign) inherit(ended []*mesos.Task) {
 	if len(ended) == 0 {
 		return
@@ -27,8 +28,9 @@ func (r *reign) inherit(ended []*mesos.Task) {
 	r.published.put(view.HistoryEvent(&protocol.History{Tasks: ended}))
 }
 
-// others returns what of an agent's history is not published yet. A task that a leader ended, as with
-// its framework, ended at another time by its agent's clock, and would be there twice.
+// filterHistory returns the tasks in an agent's history that have not been published yet. A task that the leader
+// terminated, for example with its framework, has a different end time on the agent and would otherwise be listed
+// twice.
 func (i inherited) others(h *protocol.History) *protocol.History {
 	out := &protocol.History{}
 	for _, t := range h.GetTasks() {

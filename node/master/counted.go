@@ -7,7 +7,7 @@ import (
 	"muster/offers"
 )
 
-// Waiting returns how many inputs of agents wait for this leader, and of gateways.
+// Waiting returns the number of queued inputs from agents and from gateways.
 func (m *Master) Waiting() (agents, gateways int) {
 	if r := m.reign.Load(); r != nil {
 		return r.inbox.length()
@@ -15,7 +15,7 @@ func (m *Master) Waiting() (agents, gateways int) {
 	return 0, 0
 }
 
-// Counts returns what was counted in this leadership, nothing while this node does not lead.
+// Counts returns the counters of the current leadership term. They are empty if this node is not the leader.
 func (m *Master) Counts() tally.Counts {
 	if r := m.reign.Load(); r != nil {
 		return r.tally.Read()
@@ -23,11 +23,12 @@ func (m *Master) Counts() tally.Counts {
 	return tally.Counts{}
 }
 
-// askWait is how long a reader of metrics waits for the deciding goroutine.
+// queryTimeout is how long a metrics query waits for the core's goroutine.
 const askWait = time.Second
 
-// Allocation returns what the allocator alone knows. The deciding goroutine tells it between two steps: it
-// counts no more than frameworks and their roles. ok is false while this node does not lead, or has no time.
+// Allocation returns the allocator's internal metrics. The core's goroutine computes them between two steps, which is
+// cheap because it visits only frameworks and their roles. ok is false if this node is not the leader or the core is
+// too busy.
 func (m *Master) Allocation() (a offers.Allocation, ok bool) {
 	r := m.reign.Load()
 	if r == nil {
@@ -45,7 +46,7 @@ func (m *Master) Allocation() (a offers.Allocation, ok bool) {
 	return a, false
 }
 
-// watchAllocation tells of the allocator's run, if there is one before stop is called.
+// watchAllocation times an allocator run. If one happens before stop is called, stop reports it to Config.Allocated.
 func (r *reign) watchAllocation(in offers.Input) (stop func()) {
 	core, real := r.core.(*offers.Master)
 	if _, tick := in.(offers.Tick); !tick || !real || r.m.cfg.Allocated == nil {

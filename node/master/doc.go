@@ -1,6 +1,6 @@
-// Package master runs offers.Master while this node leads. One goroutine owns
-// the core: links and the quorum give it inputs, and it sends each effect on its
-// way without waiting. When the leadership ends the core is dropped.
+// Package master runs offers.Master, the core, while this node is the leader. One goroutine owns the core. It feeds the
+// core inputs from the links and the quorum, and dispatches the resulting effects without blocking. The core is
+// discarded when the leadership term ends.
 //
-// It decides nothing itself and keeps nothing from one leadership to the next.
+// This package makes no scheduling decisions and keeps no state from one term to the next.
 package master

@@ -8,20 +8,21 @@ import (
 )
 
 const (
-	memoryOfAgent = 20 << 10 // with ten tasks, before garbage is collected
-	leastAhead    = 64 << 20 // below this it makes no difference
+	memoryOfAgent = 20 << 10 // bytes for an agent with ten tasks, including garbage
+	leastAhead    = 64 << 20 // smaller heaps do not benefit
 	returning     = time.Minute
 )
 
-// MakeRoom lets the heap grow to what so many agents take that will come back at once, as
-// a new leader's do. The heap is Go's, which has no setting for either half of it.
+// MakeRoom prepares the Go heap for the given number of agents re-registering at the same time, as they do after a
+// failover. It does two things for which Go has no setting:
 //
-//   - By huge pages: else 40,000 agents touch 100,000 small ones, for a quarter of all CPU
-//     time. So this allocates room, says what the kernel may do with it and frees it again,
-//     untouched, for the heap to use.
-//   - Without looking for garbage, of which there is hardly any: the collector would mark
-//     all that has come each time that it has doubled, for a third of all CPU time. Memory
-//     that nobody touches takes none, but counts: it is kept until they are back.
+// It backs the heap with huge pages. Otherwise 40,000 agents fault in 100,000 small pages, which takes a quarter of all
+// CPU time. MakeRoom allocates the memory, advises the kernel to use huge pages for it, and frees it untouched for the
+// heap to reuse.
+//
+// It postpones garbage collection, since there is hardly any garbage. Otherwise the collector marks the whole heap each
+// time it doubles, which takes a third of all CPU time. An untouched ballast uses no physical memory but counts toward
+// the heap size, and it is kept until the agents have re-registered.
 func MakeRoom(agents int) {
 	size := agents * memoryOfAgent
 	if size < leastAhead {

@@ -8,44 +8,43 @@ import (
 	"muster/offers/protocol"
 )
 
-// Bounds of what may wait for the core: when they are reached, readers of links wait,
-// and their peers in turn.
+// Limits on the inputs that are queued for the core. When one is reached, the links' readers block, which applies
+// backpressure to their peers.
 const (
-	agentInputs   = 4096  // of all agents
-	gatewayInputs = 16384 // of each gateway
+	agentInputs   = 4096  // shared by all agents
+	gatewayInputs = 16384 // per gateway
 )
 
-// inbox holds what links have to say until the core takes it, in turns: one input of
-// an agent, one of a gateway; and of what gateways carry, one of each framework that
-// has something waiting. So a call waits for at most one of each other framework, and
-// as many inputs of agents, whatever they send.
+// inbox queues the inputs from links and hands them to the core fairly. It alternates between agents and gateways, and
+// serves the gateways' frameworks in round-robin order. A call therefore waits for at most one input from each other
+// framework and the same number of agent inputs, regardless of how much they send.
 type inbox struct {
 	agentRoom chan struct{}
-	wake      chan struct{} // holds a token while something may wait
+	wake      chan struct{} // signaled when an input may be queued
 
 	mu       sync.Mutex
-	gateways []offers.Input // those that came and went, before all that they carry
-	agents   []waiting      // in the order they came
+	gateways []offers.Input // gateway connects and disconnects, which have priority
+	agents   []waiting      // in order of arrival
 	lanes    map[laneKey]*lane
-	turns    []*lane // those with something waiting, the next one first
-	agentDue bool    // an agent's turn is next
+	turns    []*lane // non-empty lanes in round-robin order
+	agentDue bool    // the next input should come from an agent
 }
 
-// waiting is an input and the room it takes.
+// waiting is a queued input and the semaphore in which it holds a slot.
 type waiting struct {
 	in   offers.Input
 	room chan struct{}
 }
 
-// laneKey names what takes turns: a framework's stream, or what else a gateway has to
-// say for frameworks, or for operators.
+// laneKey identifies a round-robin lane. There is one for each framework stream, and each gateway has one for its other
+// framework messages and one for operator calls.
 type laneKey struct {
 	session  string
 	link     offers.Link
 	operator bool
 }
 
-// lane is one queue, kept while it holds something.
+// lane is one queue of inputs. It exists only while it is non-empty.
 type lane struct {
 	key    laneKey
 	inputs []waiting
@@ -55,8 +54,8 @@ func newInbox() *inbox {
 	return &inbox{agentRoom: make(chan struct{}, agentInputs), wake: make(chan struct{}, 1), lanes: map[laneKey]*lane{}}
 }
 
-// gateway takes in that a gateway's link came or went. What it still has waiting when
-// it goes finds no link at the core, and nobody to answer.
+// gateway queues a gateway's connect or disconnect. Inputs that are still queued after a disconnect reach the core
+// without a link, and get no response.
 func (b *inbox) gateway(in offers.Input) {
 	b.mu.Lock()
 	b.gateways = append(b.gateways, in)
@@ -64,8 +63,7 @@ func (b *inbox) gateway(in offers.Input) {
 	b.signal()
 }
 
-// fromAgent queues what comes over an agent's link, and that it came and went. It
-// waits while there is no room, until ctx ends.
+// fromAgent queues an agent's message, connect or disconnect. It blocks while the queue is full, until ctx is canceled.
 func (b *inbox) fromAgent(ctx context.Context, in offers.Input) error {
 	if err := take(ctx, b.agentRoom); err != nil {
 		return err
@@ -77,7 +75,7 @@ func (b *inbox) fromAgent(ctx context.Context, in offers.Input) error {
 	return nil
 }
 
-// fromGateway queues what a gateway carries. It waits while the gateway's room is full.
+// fromGateway queues a gateway's message. It blocks while room, the gateway's semaphore, is full.
 func (b *inbox) fromGateway(ctx context.Context, in offers.FromGateway, room chan struct{}) error {
 	if err := take(ctx, room); err != nil {
 		return err
@@ -108,9 +106,8 @@ func take(ctx context.Context, room chan struct{}) error {
 	}
 }
 
-// laneOf says which turns an input takes. Streams that their gateway does not know take
-// those of one: else made up streams would get turns of their own. The end of a stream
-// stays behind the stream's calls.
+// laneOf returns the lane for an input. Streams that their gateway has not verified share one lane, so that forged
+// stream IDs do not get extra turns. The message that closes a stream is queued behind that stream's calls.
 func (b *inbox) laneOf(in offers.FromGateway) laneKey {
 	switch m := in.Message.GetMessage().(type) {
 	case *protocol.GatewayToMaster_Call:
@@ -127,7 +124,7 @@ func (b *inbox) laneOf(in offers.FromGateway) laneKey {
 	return laneKey{link: in.Link}
 }
 
-// next returns the input whose turn it is, nil when none waits.
+// next returns the next input, or nil if the inbox is empty.
 func (b *inbox) next() offers.Input {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -151,7 +148,7 @@ func (b *inbox) next() offers.Input {
 	return nil
 }
 
-// length returns how many inputs of agents wait, and of gateways.
+// length returns the number of queued inputs from agents and from gateways.
 func (b *inbox) length() (agents, gateways int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -161,7 +158,7 @@ func (b *inbox) length() (agents, gateways int) {
 	return len(b.agents), gateways + len(b.gateways)
 }
 
-// pop takes the first item off a queue.
+// pop removes and returns the first item of a queue.
 func pop[T any](q *[]T) T {
 	var none T
 	first := (*q)[0]
@@ -177,7 +174,7 @@ func leaveRoom(w waiting) offers.Input {
 	return w.in
 }
 
-// signal says that something may wait.
+// signal wakes up the core's goroutine.
 func (b *inbox) signal() {
 	select {
 	case b.wake <- struct{}{}:

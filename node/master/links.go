@@ -8,7 +8,7 @@ import (
 
 type agentPort struct{ m *Master }
 
-// Open admits an agent's link.
+// Open accepts an agent's link.
 func (p agentPort) Open(peer string, down link.Sender[*protocol.MasterToAgent]) (uint64, link.Receiver[*protocol.AgentToMaster], error) {
 	r := p.m.reign.Load()
 	if r == nil {
@@ -39,7 +39,7 @@ func (a agentLink) Closed(cause error) {
 
 type gatewayPort struct{ m *Master }
 
-// Open admits a gateway's link.
+// Open accepts a gateway's link.
 func (p gatewayPort) Open(peer string, down link.Sender[*protocol.MasterToGateway]) (uint64, link.Receiver[*protocol.GatewayToMaster], error) {
 	r := p.m.reign.Load()
 	if r == nil {
@@ -47,7 +47,7 @@ func (p gatewayPort) Open(peer string, down link.Sender[*protocol.MasterToGatewa
 	}
 	l := join(r, r.gateways, down)
 	if r.ctx.Err() != nil {
-		return 0, nil, errReignEnded // it may have ended before it could close this link
+		return 0, nil, errReignEnded // the term may have ended too early to close this link
 	}
 	r.inbox.gateway(offers.GatewayConnected{Link: l, Peer: peer})
 	return r.term, gatewayLink{r, l, make(chan struct{}, gatewayInputs)}, nil
@@ -69,7 +69,7 @@ func (g gatewayLink) Closed(cause error) {
 	g.r.lost(g.l, cause)
 }
 
-// join gives a new link its number.
+// addLink registers a new link and returns its ID.
 func join[M any](r *reign, links map[offers.Link]M, s M) offers.Link {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -84,7 +84,7 @@ func leave[M any](r *reign, links map[offers.Link]M, l offers.Link) {
 	delete(links, l)
 }
 
-// lost notes that a link has ended.
+// logLinkClosed logs that a link has been closed.
 func (r *reign) lost(l offers.Link, cause error) {
 	r.m.log.Debug("link ended", "link", uint64(l), "cause", cause)
 }

@@ -2,12 +2,12 @@ package master
 
 import "sync"
 
-// mailbox hands items from any goroutine to one taker, without bound and without
-// waiting: for what is bounded elsewhere, or taken faster than it is put.
+// mailbox is an unbounded, non-blocking queue with many producers and one consumer. Use it only for items that are
+// bounded elsewhere or are consumed faster than they are produced.
 type mailbox[T any] struct {
 	mu    sync.Mutex
 	items []T
-	wake  chan struct{} // holds a token while items may wait
+	wake  chan struct{} // signaled when items may be non-empty
 }
 
 func newMailbox[T any]() *mailbox[T] {

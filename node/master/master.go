@@ -23,31 +23,31 @@ import (
 	"muster/offers/view"
 )
 
-// Registry stores what must survive this leader. Propose never waits; done is
-// called once, from any goroutine.
+// Registry stores the state that must survive a leader failover. Propose never blocks. It calls done exactly once, from
+// any goroutine.
 type Registry interface {
 	Propose(op *registry.Op, done func(error))
 }
 
-// Config of a Master.
+// Config configures a Master. Defaults are in square brackets.
 type Config struct {
-	Core offers.Config // MasterID, Term and Elected are set for each leadership
-	// Info describes this node as the leading master; its ID is set for each leadership.
+	Core offers.Config // MasterID, Term and Elected are set for each leadership term
+	// Info describes this node as the leading master. Each leadership term has a new master ID.
 	Info func(masterID string) *mesos.MasterInfo
-	// LastHeard tells of the nodes that are missed now since when [of none].
+	// LastHeard returns when each currently unresponsive node was last seen [no nodes].
 	LastHeard func() map[string]time.Time
-	// Ended returns the tasks that ended under the leader before, as far as this node knows [none].
+	// Ended returns the tasks that completed under the previous leader, as far as this node knows [no tasks].
 	Ended func() []*mesos.Task
-	// Allocated is told of each run of the allocator: how late it began, and how long it took [nobody].
+	// Allocated is called after each allocator run with its start delay and its duration. It may be nil.
 	Allocated func(late, took time.Duration)
-	// Record says where the inputs of each leadership are kept [not at all].
+	// Record configures the recording of each leadership term's inputs [disabled].
 	Record recording.Config
-	// Wall is the machine's clock, which may be set at any time [time.Now].
+	// Wall is the system clock, which may be stepped at any time [time.Now].
 	Wall func() time.Time
 }
 
-// Master is this node's readiness to lead. It is a port for the links of agents
-// and gateways, which it refuses unless it leads.
+// Master runs the core whenever this node is the leader. It provides the ports for agent and gateway links, which
+// reject links while the node is not the leader.
 type Master struct {
 	cfg      Config
 	registry Registry
@@ -56,7 +56,7 @@ type Master struct {
 	steps    atomic.Uint64
 }
 
-// New returns a Master that does not lead yet. A nil log is discarded.
+// New returns a Master that is not leading yet. If log is nil, nothing is logged.
 func New(cfg Config, r Registry, log *slog.Logger) *Master {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -67,7 +67,7 @@ func New(cfg Config, r Registry, log *slog.Logger) *Master {
 	return &Master{cfg: cfg, registry: r, log: log}
 }
 
-// Leading returns the leader's view and term, or nil while this node does not lead.
+// Leading returns the leader's view and term, or nil if this node is not the leader.
 func (m *Master) Leading() (*link.Replica, uint64) {
 	r := m.reign.Load()
 	if r == nil {
@@ -76,10 +76,10 @@ func (m *Master) Leading() (*link.Replica, uint64) {
 	return r.replica, r.term
 }
 
-// Steps counts the core's steps since the daemon started.
+// Steps returns the number of inputs that the core has processed since the daemon started.
 func (m *Master) Steps() uint64 { return m.steps.Load() }
 
-// Lead runs the core on what the registry holds until ctx ends.
+// Lead runs the core, starting from the replicated state in facts, until ctx is canceled.
 func (m *Master) Lead(ctx context.Context, term uint64, facts *registry.State) {
 	id := uuid.NewString()
 	cfg := m.cfg.Core
@@ -112,54 +112,54 @@ func (m *Master) Lead(ctx context.Context, term uint64, facts *registry.State) {
 	r.end(nil)
 }
 
-// Committed tells the core of what others than it have brought into the registry.
+// Committed notifies the core of an operation that another component has committed to the replicated state.
 func (m *Master) Committed(op *registry.Op) {
 	if r := m.reign.Load(); r != nil {
 		r.committed.put(offers.Committed{Op: op})
 	}
 }
 
-// Agents is the port of agents' links.
+// Agents returns the port for agent links.
 func (m *Master) Agents() link.Port[*protocol.AgentToMaster, *protocol.MasterToAgent] {
 	return agentPort{m}
 }
 
-// Gateways is the port of gateways' links.
+// Gateways returns the port for gateway links.
 func (m *Master) Gateways() link.Port[*protocol.GatewayToMaster, *protocol.MasterToGateway] {
 	return gatewayPort{m}
 }
 
-// errReignEnded: the node stopped leading while a link gave it a message.
+// errTermEnded means that the node lost leadership while a link was delivering a message.
 var errReignEnded = errors.New("leadership ended")
 
-// errCoreFailed: the core panicked on an input that nobody sent.
+// errCoreFailed means that the core panicked on an internal input, such as a timer tick.
 var errCoreFailed = errors.New("the core failed")
 
-// core is what decides: an offers.Master.
+// core is the state machine that makes the decisions. offers.Master implements it.
 type core interface {
 	Step(now time.Time, in offers.Input) []offers.Effect
 	Deadline() time.Time
 }
 
-// reign is one leadership: the core, its links, and its view.
+// leaderTerm holds the state of one leadership term: the core, its links and its view.
 type reign struct {
-	ctx      context.Context // ends with the leadership
+	ctx      context.Context // canceled when the term ends
 	end      context.CancelCauseFunc
 	m        *Master
 	term     uint64
-	core     core // owned by run, as are the clock and the recorder's ear
+	core     core // owned by run, as are clock and the calls to recorder.Step
 	clock    *clock
 	recorder *recording.Recorder
 	inbox    *inbox
 	replica  *link.Replica
 	tally    *tally.Tally
-	asked    chan func() // by readers of what the core alone knows
+	asked    chan func() // functions to run in the core's goroutine
 
-	before    []*mesos.Task                 // that ended under the leader before, until run has published them
+	before    []*mesos.Task                 // tasks completed under the previous leader; nil once run has published them
 	inherited inherited                     // owned by run
-	told      uint64                        // how many events were published; owned by run
-	committed *mailbox[offers.Input]        // results of proposals; the quorum bounds them
-	published *mailbox[*protocol.ViewEvent] // applied faster than the core makes them
+	told      uint64                        // number of view events published; owned by run
+	committed *mailbox[offers.Input]        // results of proposals; bounded by the quorum
+	published *mailbox[*protocol.ViewEvent] // consumed faster than the core produces them
 
 	mu       sync.Mutex
 	agents   map[offers.Link]link.Sender[*protocol.MasterToAgent]
@@ -182,11 +182,11 @@ func newReign(ctx context.Context, m *Master, core core, term uint64) *reign {
 	}
 }
 
-// run is the deciding goroutine.
+// run is the core's goroutine.
 func (r *reign) run() {
 	timer, due := time.NewTimer(time.Hour), make(chan time.Time)
 	defer timer.Stop()
-	close(due) // what is due already waits for no timer: a busy process looks at those late
+	close(due) // overdue ticks bypass the timer, which fires late in a busy process
 	r.step(offers.Start{})
 	r.inherit(r.before)
 	r.before = nil
@@ -217,8 +217,8 @@ func (r *reign) run() {
 	}
 }
 
-// burst takes what already waits, up to a bound, before timers are looked at again: offers are
-// made when these are due, and there are calls that take half a second.
+// processBatch processes a limited batch of queued inputs and then returns, so that timers are checked again. Offers
+// are made on a timer, and a single call can take half a second.
 func (r *reign) burst() {
 	began := time.Now()
 	for n := 0; n < 64 && time.Since(began) < 10*time.Millisecond; n++ {
@@ -250,10 +250,9 @@ func (r *reign) step(in offers.Input) {
 	r.recorder.Step(now, in, effects, false)
 }
 
-// survive goes on after a message on which the core panics: else whoever sends it
-// again would end one leader after the other. The link that it came over is closed.
-// Any other input is the core's own affair: the reign ends, and the next one starts
-// from the registry.
+// recoverPanic recovers from a panic in the core. If the input was a message, it closes the link that delivered it and
+// continues. Otherwise a client that retries the message would crash one leader after another. A panic on any other
+// input ends the term, and the next term starts from the replicated state.
 func (r *reign) survive(now time.Time, in offers.Input) {
 	p := recover()
 	if p == nil {
@@ -271,7 +270,7 @@ func (r *reign) survive(now time.Time, in offers.Input) {
 	}
 }
 
-// do sends one effect on its way; it never waits.
+// dispatch carries out one effect. It never blocks.
 func (r *reign) do(e offers.Effect) {
 	switch e := e.(type) {
 	case offers.ToAgent:
@@ -280,7 +279,7 @@ func (r *reign) do(e offers.Effect) {
 		}
 	case offers.ToGateway:
 		if s := sender(r, r.gateways, e.Link); s != nil {
-			told := r.told // what the core made is recorded as it is
+			told := r.told // set in a copy, so that the recording has the core's original message
 			err := s.Send(&protocol.MasterToGateway{Term: e.Message.Term, Message: e.Message.Message, Published: &told})
 			if errors.Is(err, link.ErrFull) {
 				err = s.Send(&protocol.MasterToGateway{Term: e.Message.Term, Message: instead(e.Message.GetEvent()), Published: &told})
@@ -301,16 +300,16 @@ func (r *reign) do(e offers.Effect) {
 	}
 }
 
-// instead is what a stream has in the place of an event that got lost: the core counts how many
-// its client has not read.
+// placeholderEvent returns a heartbeat to send in place of a dropped event, because the core counts the events that the
+// client has not read yet.
 func instead(e *protocol.Event) *protocol.MasterToGateway_Event {
 	return &protocol.MasterToGateway_Event{Event: &protocol.Event{
 		SessionId: e.SessionId, Event: &scheduler.Event{Type: scheduler.Event_HEARTBEAT.Enum()},
 	}}
 }
 
-// sent notes a peer that was too slow: its link ends, and the core hears of that
-// as of any link that has ended before a message reached it.
+// logSendError logs a failed send. The link of a slow peer is closed, and the core is notified of that like any other
+// disconnect.
 func (r *reign) sent(err error, l offers.Link) {
 	switch {
 	case errors.Is(err, link.ErrSlow):
@@ -337,7 +336,7 @@ func (r *reign) disconnect(e offers.Disconnect) {
 	r.m.log.Info("link closed", "link", uint64(e.Link), "reason", e.Reason)
 }
 
-// view applies what the core publishes, apart from the deciding goroutine.
+// applyViewEvents applies the events that the core publishes to the replica. It runs in its own goroutine.
 func (r *reign) view() {
 	for {
 		select {
@@ -349,7 +348,7 @@ func (r *reign) view() {
 	}
 }
 
-// close ends all links of the reign and its view.
+// close closes all links of the term and discards its view.
 func (r *reign) close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -1,3 +1,3 @@
-// Package tally counts what a leader is told and what it does, as Mesos counts it of its master:
-// from the inputs of the core and its effects, so that the core counts nothing.
+// Package tally counts the leader's messages and actions in the same way as the Mesos master's metrics. It derives the
+// counts from the core's inputs and effects, so that the core needs no counters.
 package tally

@@ -6,9 +6,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// MessageNames are those by which Mesos counts what its master receives. Some it never
-// receives here, but site24x7's plugin reads all of them or none.
-// Mesos: src/master/metrics.cpp.
+// MessageNames lists the message types for which the Mesos master has counters. muster never receives some of them, but
+// the Site24x7 plugin fails unless all are present. Mesos: src/master/metrics.cpp.
 var MessageNames = []string{
 	"authenticate", "deactivate_framework", "decline_offers", "executor_to_framework", "exited_executor", "framework_to_executor",
 	"kill_task", "launch_tasks", "operation_status_update", "operation_status_update_acknowledgement", "reconcile_operations",
@@ -16,7 +15,7 @@ var MessageNames = []string{
 	"revive_offers", "status_update", "status_update_acknowledgement", "suppress_offers", "unregister_framework", "unregister_slave", "update_slave",
 }
 
-// callNames are those of calls, which Mesos counts as the messages that they were.
+// callNames maps scheduler calls to the legacy message names under which Mesos counts them.
 var callNames = map[scheduler.Call_Type]string{
 	scheduler.Call_ACCEPT: "launch_tasks", scheduler.Call_DECLINE: "decline_offers", scheduler.Call_REVIVE: "revive_offers",
 	scheduler.Call_SUPPRESS: "suppress_offers", scheduler.Call_KILL: "kill_task", scheduler.Call_RECONCILE: "reconcile_tasks",
@@ -26,7 +25,7 @@ var callNames = map[scheduler.Call_Type]string{
 	scheduler.Call_ACKNOWLEDGE_OPERATION_STATUS: "operation_status_update_acknowledgement",
 }
 
-// messageName is one of MessageNames, or "" for what is none of Mesos's messages.
+// messageName returns the entry of MessageNames for an input, or "" if Mesos has no equivalent message.
 func messageName(in offers.Input) string {
 	switch in := in.(type) {
 	case offers.FromAgent:

@@ -13,11 +13,11 @@ import (
 	"muster/offers/view"
 )
 
-// Framework counts what passed between one framework and this leader.
+// Framework counts the traffic between one framework and this leader.
 type Framework struct {
 	Info       *mesos.FrameworkInfo
-	Calls      map[scheduler.Call_Type]uint64 // those that were refused, too
-	Refused    uint64                         // as too many
+	Calls      map[scheduler.Call_Type]uint64 // includes rejected calls
+	Refused    uint64                         // calls rejected by the rate limit
 	Events     map[scheduler.Event_Type]uint64
 	Operations map[mesos.Offer_Operation_Type]uint64
 	Offers     Offers
@@ -26,16 +26,16 @@ type Framework struct {
 	session   string
 }
 
-// Offers are those that a framework was sent, and what became of them.
+// Offers counts the offers sent to a framework and their outcomes.
 type Offers struct{ Sent, Accepted, Declined, Rescinded uint64 }
 
-// Received returns the number of all calls.
+// Received returns the total number of calls.
 func (f Framework) Received() uint64 { return sum(f.Calls) }
 
-// Told returns the number of all events.
+// Told returns the total number of events.
 func (f Framework) Told() uint64 { return sum(f.Events) }
 
-// Operated returns the number of all operations.
+// Operated returns the total number of operations.
 func (f Framework) Operated() uint64 { return sum(f.Operations) }
 
 func sum[K comparable](of map[K]uint64) (n uint64) {
@@ -45,24 +45,24 @@ func sum[K comparable](of map[K]uint64) (n uint64) {
 	return n
 }
 
-// Counts are those of one leadership.
+// Counts holds the counters of one leadership term.
 type Counts struct {
-	Frameworks []Framework         // that there are: what calls for others say is not remembered
-	Messages   map[string]uint64   // by Mesos's names, of frameworks too that are no more
-	Ends       map[view.End]uint64 // of tasks, that the leader told of by itself
+	Frameworks []Framework         // existing frameworks only; calls for unknown IDs are not tracked
+	Messages   map[string]uint64   // by Mesos message name; includes removed frameworks
+	Ends       map[view.End]uint64 // terminal task statuses that the leader generated itself
 	Unlaunched map[mesos.TaskState]uint64
-	Replaced   uint64 // agents whose node came with a new one
+	Replaced   uint64 // agents that were replaced by a new agent on the same node
 }
 
-// Tally counts. One goroutine lets it count, any may read.
+// Tally maintains the counters. Only one goroutine may call Count, and any may call Read.
 type Tally struct {
 	mu       sync.Mutex
-	by       map[string]*Framework // by ID
-	sessions map[string]*Framework // each has one at most
+	by       map[string]*Framework // by framework ID
+	sessions map[string]*Framework // by session ID; at most one per framework
 	counts   Counts
 }
 
-// New returns a Tally that has counted nothing.
+// New returns an empty Tally.
 func New() *Tally {
 	return &Tally{
 		by: map[string]*Framework{}, sessions: map[string]*Framework{},
@@ -70,7 +70,7 @@ func New() *Tally {
 	}
 }
 
-// Read returns what was counted so far.
+// Read returns a copy of the current counters.
 func (t *Tally) Read() Counts {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -84,7 +84,7 @@ func (t *Tally) Read() Counts {
 	return out
 }
 
-// Count takes in one step of the core.
+// Count updates the counters from one step of the core.
 func (t *Tally) Count(in offers.Input, effects []offers.Effect) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -103,7 +103,7 @@ func (t *Tally) Count(in offers.Input, effects []offers.Effect) {
 	}
 }
 
-// frameworks takes in what the view is told of frameworks, and returns those that are no more.
+// frameworks applies the published framework events, and returns the IDs of the removed frameworks.
 func (t *Tally) frameworks(effects []offers.Effect) (removed []string) {
 	for _, e := range published(effects) {
 		switch e := e.GetEvent().(type) {
@@ -122,7 +122,7 @@ func (t *Tally) frameworks(effects []offers.Effect) (removed []string) {
 	return removed
 }
 
-// begin notes whose session it is.
+// bindSession associates a session with its framework.
 func (t *Tally) begin(session, framework string) {
 	if f := t.by[framework]; f != nil && session != "" {
 		delete(t.sessions, f.session)
@@ -130,7 +130,7 @@ func (t *Tally) begin(session, framework string) {
 	}
 }
 
-// event counts what a framework is told.
+// event counts an event that is sent to a framework.
 func (t *Tally) event(told *protocol.Event, in offers.Input, effects []offers.Effect) {
 	e := told.GetEvent()
 	if e.GetType() == scheduler.Event_SUBSCRIBED {
@@ -154,7 +154,8 @@ func (t *Tally) event(told *protocol.Event, in offers.Input, effects []offers.Ef
 	}
 }
 
-// end counts the end of a task that the leader tells of by itself. What agents tell is repeated, and the view has it.
+// countTerminalStatus counts a terminal status that the leader generated itself. Statuses from agents are skipped,
+// because they can be resent and the view already counts them.
 func (t *Tally) end(s *mesos.TaskStatus, in offers.Input, effects []offers.Effect) {
 	if !s.GetState().Terminal() || s.GetSource() != mesos.TaskStatus_SOURCE_MASTER || len(s.GetUuid()) > 0 || s.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION {
 		return
@@ -165,7 +166,7 @@ func (t *Tally) end(s *mesos.TaskStatus, in offers.Input, effects []offers.Effec
 	}
 }
 
-// message counts an input, if it is a message, and what was made of it.
+// message counts an input, if it is a message, and its outcome.
 func (t *Tally) message(in offers.Input, effects []offers.Effect) {
 	if done, ok := in.(offers.Committed); ok && done.Err == nil && done.Op.GetRemoveAgent() != nil {
 		t.counts.Replaced += uint64(count(published(effects), func(e *protocol.ViewEvent) bool { return e.GetAgentRemoved() != nil }))
@@ -184,7 +185,7 @@ func (t *Tally) message(in offers.Input, effects []offers.Effect) {
 	}
 }
 
-// call counts a call of the framework.
+// call counts one of the framework's calls.
 func (f *Framework) call(call *protocol.Call, effects []offers.Effect) {
 	f.Calls[call.GetCall().GetType()]++
 	for _, e := range effects {
@@ -198,7 +199,7 @@ func (f *Framework) call(call *protocol.Call, effects []offers.Effect) {
 		accept := call.GetCall().GetAccept()
 		n := taken(effects, accept.GetOfferIds())
 		if n == 0 || n < uint64(len(accept.GetOfferIds())) {
-			return // it was refused as a whole
+			return // the whole call was rejected
 		}
 		f.Offers.Accepted += n
 		for _, o := range accept.GetOperations() {
@@ -209,7 +210,7 @@ func (f *Framework) call(call *protocol.Call, effects []offers.Effect) {
 	}
 }
 
-// taken returns how many of the offers ended by this.
+// countRemovedOffers returns how many of the given offers the effects remove.
 func taken(effects []offers.Effect, ids []*mesos.OfferID) uint64 {
 	return uint64(count(published(effects), func(e *protocol.ViewEvent) bool {
 		return e.GetOfferRemoved() != nil && slices.ContainsFunc(ids, func(id *mesos.OfferID) bool { return id.GetValue() == e.GetOfferRemoved().GetOfferId().GetValue() })

@@ -8,13 +8,13 @@ import (
 	"muster/offers/protocol"
 )
 
-// Judged are the messages of which Mesos counts how many meant something, as valid_… and invalid_….
+// Judged lists the message types for which Mesos has valid_… and invalid_… counters.
 var Judged = []string{
 	"status_updates", "status_update_acknowledgements", "operation_status_updates", "operation_status_update_acknowledgements",
 	"framework_to_executor_messages", "executor_to_framework_messages",
 }
 
-// judge names what Mesos judges an input as, and whether it led to what it is for.
+// classify returns the entry of Judged for an input, and whether the input had its intended effect.
 func (t *Tally) judge(in offers.Input, effects []offers.Effect) (name string, valid bool) {
 	switch in := in.(type) {
 	case offers.FromAgent:
@@ -43,7 +43,7 @@ func (t *Tally) judgeAgent(m *protocol.AgentToMaster, effects []offers.Effect) (
 	return "", false
 }
 
-// judgeCall judges the calls that an agent is to hear of, once they are answered.
+// classifyCall is classify for calls that are forwarded to an agent. A call is counted only once it has a response.
 func judgeCall(call *protocol.Call, effects []offers.Effect) (name string, valid bool) {
 	var hears func(*protocol.MasterToAgent) bool
 	switch call.GetCall().GetType() {
@@ -66,7 +66,7 @@ func judgeCall(call *protocol.Call, effects []offers.Effect) (name string, valid
 		}
 	}
 	if !answered {
-		return "", false // it waits for its session
+		return "", false // the call is waiting for its session
 	}
 	return name, valid
 }
