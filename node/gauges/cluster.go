@@ -8,8 +8,8 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// Cluster are those of a cluster as its leader's view shows it, and by what it has counted; awaited tasks are those of
-// agents that it has not heard yet.
+// Cluster emits the cluster-wide metrics from the leader's view and counters. awaited is the number of tasks on agents
+// that have not re-registered yet.
 func Cluster(v *view.View, counts tally.Counts, awaited int, emit metrics.Emit) {
 	emit("master/tasks_awaited", float64(awaited))
 	agentsGauges(v, counts.Replaced, emit)
@@ -26,7 +26,7 @@ func Cluster(v *view.View, counts tally.Counts, awaited int, emit metrics.Emit) 
 	for state, name := range taskGauges {
 		emit("master/tasks_"+name, float64(states[state])+float64(v.Ended(state)+counts.Unlaunched[state]))
 	}
-	maps.DeleteFunc(ends, func(e view.End, _ uint64) bool { return e.Source == mesos.TaskStatus_SOURCE_MASTER }) // which are counted as they are told
+	maps.DeleteFunc(ends, func(e view.End, _ uint64) bool { return e.Source == mesos.TaskStatus_SOURCE_MASTER }) // counts.Ends has these
 	maps.Copy(ends, counts.Ends)
 	endGauges(ends, emit)
 	emit("master/tasks_unreachable", float64(len(v.UnreachableTasks())))
@@ -64,7 +64,7 @@ func agentsGauges(v *view.View, replaced uint64, emit metrics.Emit) {
 	emit("master/slaves_inactive", float64(len(v.Agents())-active))
 	emit("master/slaves_disconnected", float64(len(v.Agents())-linked))
 	emit("master/slaves_unreachable", float64(len(v.UnreachableAgents())))
-	emit("master/slaves_awaited", float64(len(v.RecoveredAgents()))) // not heard since the leader changed
+	emit("master/slaves_awaited", float64(len(v.RecoveredAgents()))) // not re-registered since the failover
 	moves := v.AgentMoves()
 	emit("master/slave_registrations", float64(moves.Registered))
 	emit("master/slave_reregistrations", float64(moves.Reregistered))
@@ -75,7 +75,7 @@ func agentsGauges(v *view.View, replaced uint64, emit metrics.Emit) {
 	emit("master/slave_removals/reason_unregistered", float64(moves.Left-min(replaced, moves.Left)))
 	emit("master/slave_shutdowns_scheduled", float64(moves.Lost))
 	emit("master/slave_shutdowns_completed", float64(moves.Lost))
-	emit("master/slave_shutdowns_canceled", 0) // it is done at once
+	emit("master/slave_shutdowns_canceled", 0) // shutdowns are immediate, so none are canceled
 	emit("master/slave_unreachable_scheduled", float64(moves.Lost))
 	emit("master/slave_unreachable_completed", float64(moves.Lost))
 	emit("master/slave_unreachable_canceled", 0)

@@ -1,2 +1,2 @@
-// Package gauges says what a cluster, a node and its machine have, under the names by which Mesos's tools know it.
+// Package gauges emits the metrics of a cluster, a node and its machine under the names that Mesos tools expect.
 package gauges

@@ -11,13 +11,14 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// frameworkPrefix begins the names of a framework's metrics, as in Mesos.
-// Mesos: src/master/metrics.cpp, getFrameworkMetricPrefix.
+// frameworkPrefix returns the prefix of a framework's metric names. Mesos: src/master/metrics.cpp,
+// getFrameworkMetricPrefix.
 func frameworkPrefix(f *mesos.FrameworkInfo) string {
 	return "master/frameworks/" + strings.ReplaceAll(url.QueryEscape(f.GetName()), "+", "%20") + "/" + f.GetId().GetValue() + "/"
 }
 
-// eachFrameworkGauges are what each framework has: its tasks by their states, and those that ended under this leader.
+// eachFrameworkGauges emits each framework's task counts by state, including the tasks that terminated under this
+// leader.
 func eachFrameworkGauges(v *view.View, emit metrics.Emit) {
 	for _, f := range v.Frameworks() {
 		id, prefix := f.GetFrameworkInfo().GetId().GetValue(), frameworkPrefix(f.GetFrameworkInfo())
@@ -40,8 +41,8 @@ func eachFrameworkGauges(v *view.View, emit metrics.Emit) {
 	}
 }
 
-// roleGauges are the quotas of roles, what counts against them, and their shares of the cluster.
-// Mesos: src/master/allocator/mesos/metrics.cpp.
+// roleGauges emits each role's quota, its consumption of that quota, and its dominant share. Mesos:
+// src/master/allocator/mesos/metrics.cpp.
 func roleGauges(v *view.View, total amounts, emit metrics.Emit) {
 	for _, r := range v.Roles() {
 		for name, milli := range r.Guarantees.All {
@@ -59,8 +60,8 @@ func roleGauges(v *view.View, total amounts, emit metrics.Emit) {
 	}
 }
 
-// operationGauges are operations that have not both ended and been acknowledged, by type and state.
-// Mesos: src/master/metrics.cpp, Metrics::OperationStates.
+// operationGauges emits the number of operations by type and state, excluding terminal operations that have been
+// acknowledged. Mesos: src/master/metrics.cpp, Metrics::OperationStates.
 func operationGauges(v *view.View, emit metrics.Emit) {
 	all := map[string]map[mesos.OperationState]uint64{"": {}}
 	for n, kind := range mesos.Offer_Operation_Type_name {
@@ -87,8 +88,8 @@ func operationGauges(v *view.View, emit metrics.Emit) {
 	}
 }
 
-// connected reports whether an agent's link stands: one that drains, is deactivated or has less than its
-// settings say gets no offers, and is there all the same.
+// connected reports whether an agent's link is up. An agent that is draining, is deactivated or has fewer resources
+// than configured gets no offers, but is still connected.
 func connected(a *master.Response_GetAgents_Agent) bool {
 	return a.GetActive() || a.GetDeactivated() || a.GetDrainInfo() != nil || len(a.GetWithheld()) > 0
 }

@@ -15,20 +15,20 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// Counted are what a leader was told and did.
+// Counted emits the leader's message and per-framework counters.
 func Counted(c tally.Counts, emit metrics.Emit) {
 	countedGauges(c.Frameworks, emit)
 	messageGauges(c, emit)
 }
 
-// countedGauges are what passed between each framework and its leader. A principal's messages that were received
-// and not processed were refused, as too many.
-// Mesos: src/master/metrics.cpp, FrameworkMetrics.
+// countedGauges emits the counters for the traffic between each framework and the leader. The difference between a
+// principal's received and processed messages is the number rejected by the rate limit. Mesos: src/master/metrics.cpp,
+// FrameworkMetrics.
 func countedGauges(frameworks []tally.Framework, emit metrics.Emit) {
 	received, refused := map[string]uint64{}, map[string]uint64{}
 	for _, f := range frameworks {
 		info, prefix := f.Info, frameworkPrefix(f.Info)
-		// The first is how d70ddfb names them.
+		// The first prefix is the format used by muster release d70ddfb.
 		for _, prefix := range []string{"master/frameworks/" + url.PathEscape(info.GetName()) + "." + info.GetId().GetValue() + "/", prefix} {
 			emit(prefix+"calls", float64(f.Received()))
 			emit(prefix+"calls_throttled", float64(f.Refused))
@@ -56,14 +56,14 @@ func countedGauges(frameworks []tally.Framework, emit metrics.Emit) {
 	}
 }
 
-// kind is an enum of Mesos's.
+// kind is a Mesos protobuf enum.
 type kind interface {
 	~int32
 	comparable
 	Descriptor() protoreflect.EnumDescriptor
 }
 
-// emitKinds emits the counts of all kinds there are but unknown, also of those that never came.
+// emitKinds emits a count, even if it is zero, for every enum value except unknown.
 func emitKinds[K kind](prefix string, counts map[K]uint64, unknown K, emit metrics.Emit) {
 	values := unknown.Descriptor().Values()
 	for i := range values.Len() {
@@ -73,7 +73,7 @@ func emitKinds[K kind](prefix string, counts map[K]uint64, unknown K, emit metri
 	}
 }
 
-// messageGauges are the messages that the leader has taken, and what it told of tasks by itself.
+// messageGauges emits the number of messages that the leader has received, by type and validity.
 func messageGauges(c tally.Counts, emit metrics.Emit) {
 	for _, name := range tally.MessageNames {
 		emit("master/messages_"+name, float64(c.Messages[name]))
@@ -84,7 +84,8 @@ func messageGauges(c tally.Counts, emit metrics.Emit) {
 	}
 }
 
-// endGauges are the ends of tasks by who told of them and why, as docs/monitoring.md names some.
+// endGauges emits the number of terminated tasks by state, source and reason. The combinations that Mesos lists in
+// docs/monitoring.md are emitted even if they are zero.
 func endGauges(ends map[view.End]uint64, emit metrics.Emit) {
 	documented := []view.End{
 		{State: mesos.TaskState_TASK_LOST, Source: mesos.TaskStatus_SOURCE_MASTER, Reason: mesos.TaskStatus_REASON_INVALID_OFFERS},
@@ -99,13 +100,12 @@ func endGauges(ends map[view.End]uint64, emit metrics.Emit) {
 	}
 }
 
-// endName has the older word for agents.
+// endName returns the metric name for e. Metric names use the older term "slave" for agents.
 func endName(e view.End) string {
 	return strings.ToLower("master/" + strings.ReplaceAll(e.State.String()+"/"+e.Source.String()+"/"+e.Reason.String(), "AGENT", "SLAVE"))
 }
 
-// Allocation are what the allocator alone knows.
-// Mesos: src/master/allocator/mesos/metrics.cpp.
+// Allocation emits the allocator's internal metrics. Mesos: src/master/allocator/mesos/metrics.cpp.
 func Allocation(a offers.Allocation, frameworks []tally.Framework, emit metrics.Emit) {
 	emit("allocator/mesos/allocation_runs", float64(a.Runs))
 	for role, filters := range a.Filters {

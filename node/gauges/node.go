@@ -11,8 +11,8 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// System are those of the machine, which collectors of Mesos's metrics chart for each node.
-// Mesos: 3rdparty/libprocess/include/process/system.hpp.
+// System emits the machine's metrics, which Mesos metric collectors chart for each node. Mesos:
+// 3rdparty/libprocess/include/process/system.hpp.
 func System(emit metrics.Emit) {
 	if m, err := telemetry.ReadMachine(nil); err == nil {
 		emit("system/cpus_total", float64(m.CPUs))
@@ -28,7 +28,7 @@ func System(emit metrics.Emit) {
 	emit("system/mem_free_bytes", float64(info.Freeram)*float64(info.Unit))
 }
 
-// Agent are those of one node, which lends so many CPUs and bytes.
+// Agent emits the metrics of one agent. cpus and mem (in bytes) are the revocable resources that it offers.
 func Agent(s *state.Agent, cpus, mem float64, emit metrics.Emit) {
 	registered := 0.0
 	if s.Registered {
@@ -55,7 +55,7 @@ func Agent(s *state.Agent, cpus, mem float64, emit metrics.Emit) {
 	emit("slave/invalid_framework_messages", float64(s.Counts.ToNobody))
 	emit("slave/executors_terminated", float64(s.Counts.ExecutorsEnded))
 	emit("slave/recovery_time_secs", s.Counts.Recovery.Seconds())
-	emit("slave/recovery_errors", 0) // an agent that cannot read what it has written does not start
+	emit("slave/recovery_errors", 0) // an agent that cannot read its checkpoints does not start
 	states := map[mesos.TaskState]int{}
 	for _, t := range s.Tasks {
 		states[t.Task.GetState()]++
@@ -78,7 +78,7 @@ func Agent(s *state.Agent, cpus, mem float64, emit metrics.Emit) {
 	amountGauges("slave/", total, used, emit)
 }
 
-// executorGauges are those of executors by what they are at, command tasks among them.
+// executorGauges emits the number of executors in each state. Command tasks count as executors.
 func executorGauges(units []*state.Task, emit metrics.Emit) {
 	registering, running, terminating := 0, 0, 0
 	for _, t := range units {
@@ -96,7 +96,8 @@ func executorGauges(units []*state.Task, emit metrics.Emit) {
 	emit("slave/executors_terminating", float64(terminating))
 }
 
-// amounts are sums of resources, in thousandths: of revocable ones by their name and _revocable.
+// amounts holds resource totals by name, rounded to thousandths. The names of revocable resources have the suffix
+// _revocable.
 type amounts map[string]float64
 
 func (s amounts) add(list []*mesos.Resource) {
