@@ -345,7 +345,7 @@ func TestLinksAreForMembersAlone(t *testing.T) {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}
-	if r, _ := p.shown("nobody")(); r != nil {
+	if r, _ := p.viewForMember("nobody")(); r != nil {
 		t.Error("a stranger is shown the view")
 	}
 	for _, e := range p.peers.Electable() {

@@ -38,19 +38,19 @@ type AwaitedAgent struct {
 // maxNodesForViewRetention is the largest cluster in which voters replicate the leader's view even when no client reads
 // it. The next leader is one of the voters, so it can then report the tasks of agents that have not re-registered yet.
 // In larger clusters this would put too much load on the leader.
-const heirsKnow = 1000
+const maxNodesForViewRetention = 1000
 
 // updateViewRetention starts or stops replicating the leader's view, depending on this node's Raft role and the size of
 // the cluster. Only announceLoop may call it.
-func (n *Node) keepView() {
+func (n *Node) updateViewRetention() {
 	role := n.quorum.Status().Role
-	keep := (role == consensus.Voter || role == consensus.Candidate) && n.mesh.Directory().Len() <= heirsKnow
+	keep := (role == consensus.Voter || role == consensus.Candidate) && n.mesh.Directory().Len() <= maxNodesForViewRetention
 	switch {
-	case keep && n.unhold == nil:
-		n.unhold = n.views.Hold()
-	case !keep && n.unhold != nil:
-		n.unhold()
-		n.unhold = nil
+	case keep && n.releaseView == nil:
+		n.releaseView = n.views.Hold()
+	case !keep && n.releaseView != nil:
+		n.releaseView()
+		n.releaseView = nil
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 
 // browse returns the handler for the web UI's cluster-wide queries. Responses are filtered by acls.
 func (n *Node) browse(acls *acl.Rules) http.Handler {
-	return browse.New(browse.Config{Snapshot: n.views.Snapshot, Awaited: n.views.Awaited, Members: n.browsed, ACLs: acls})
+	return browse.New(browse.Config{Snapshot: n.views.Snapshot, Awaited: n.views.Awaited, Members: n.browseMembers, ACLs: acls})
 }
 
 // browseAnywhere returns the browse handler for clients. The leader, and any node that has the leader's view, responds
@@ -43,7 +43,7 @@ func (n *Node) viewElsewhere() (directory.Node, bool) {
 }
 
 // browseMembers returns the cluster members in the form that the web UI displays.
-func (n *Node) browsed() []browse.Member {
+func (n *Node) browseMembers() []browse.Member {
 	nodes := n.peers.Nodes().Nodes
 	out := make([]browse.Member, 0, len(nodes))
 	for _, v := range nodes {

@@ -12,7 +12,7 @@ import (
 // callerResolver returns a function that finds the container, if any, from which an API request was sent. It uses the
 // cgroup of the client's socket, which a task cannot change. It returns an error if the kernel does not support that
 // lookup.
-func (n *Node) inside() (api.Caller, error) {
+func (n *Node) callerResolver() (api.Caller, error) {
 	if err := ports.Known(); err != nil {
 		return nil, err
 	}

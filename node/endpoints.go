@@ -23,7 +23,7 @@ func (n *Node) reports() map[string]http.Handler {
 	return map[string]http.Handler{
 		"GET /muster/v1/quorum":           peers.Report(func(url.Values) (any, error) { return n.peers.QuorumStatus(), nil }),
 		"GET /muster/v1/usage":            peers.Report(func(url.Values) (any, error) { return n.usage(), nil }),
-		"GET /muster/v1/usage/container":  peers.Report(n.usedBefore),
+		"GET /muster/v1/usage/container":  peers.Report(n.containerUsageHistory),
 		"GET /muster/v1/oversubscription": peers.Report(n.oversubscription),
 		"GET /muster/v1/clock":            peers.Report(func(url.Values) (any, error) { return ClockView{n.mesh.ID(), n.cfg.Name, time.Now().UTC()}, nil }),
 		"GET " + announcedPath:            peers.Report(func(url.Values) (any, error) { return n.announced(), nil }),
@@ -52,34 +52,34 @@ func (n *Node) serveMembers(ctx context.Context) error {
 		}
 	}
 	mux.Handle("GET "+browse.Path+"{what}", n.browse(nil)) // only for callers that may view everything
-	mux.Handle("GET "+figuresPath, peers.Report(n.figuresView))
+	mux.Handle("GET "+clusterMetricsPath, peers.Report(n.clusterMetricsView))
 	return api.Serve(ctx, n.mesh.Listener(peers.TellProtocol), leader.FromMembers(mux), peers.TellAtOnce, nil, n.log)
 }
 
 // serveAgent serves requests to this node's agent API that other members forward.
 func (n *Node) serveAgent(ctx context.Context) error {
-	return api.Serve(ctx, n.mesh.Listener(peers.OperateProtocol), n.afar, peers.OperateAtOnce, nil, n.log)
+	return api.Serve(ctx, n.mesh.Listener(peers.OperateProtocol), n.remoteAgentAPI, peers.OperateAtOnce, nil, n.log)
 }
 
 // musterHandlers returns the muster-specific endpoints. Both the master API and the agent API serve them, so that a
 // client can query any node through any port.
-func (n *Node) own() map[string]http.Handler {
+func (n *Node) musterHandlers() map[string]http.Handler {
 	out := map[string]http.Handler{}
 	for pattern, h := range n.reports() {
 		out[pattern] = n.peers.Anywhere(h)
 	}
 	prune := "POST " + imagesPath + "/prune"
-	out[prune] = n.allowed(acl.PruneImages, out[prune])
+	out[prune] = n.requireAction(acl.PruneImages, out[prune])
 	accept := "POST " + disksPath + "/accept"
-	out[accept] = n.allowed(acl.ManageCluster, out[accept])
+	out[accept] = n.requireAction(acl.ManageCluster, out[accept])
 	for pattern, h := range n.leader.ForOperators() {
-		out[pattern] = n.allowed(acl.ManageCluster, h)
+		out[pattern] = n.requireAction(acl.ManageCluster, h)
 	}
 	maps.Copy(out, n.leader.ForFrameworks())
-	out["POST "+leavePath] = n.allowed(acl.ManageCluster, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	out["POST "+leavePath] = n.requireAction(acl.ManageCluster, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		leader.Answer(w, struct{}{}, n.Leave())
 	}))
-	maps.Copy(out, n.peers.AgentAPIs(n.afar))
+	maps.Copy(out, n.peers.AgentAPIs(n.remoteAgentAPI))
 	maps.Copy(out, n.names.Handlers(n.cfg.Version))
 	out["GET "+browse.Path+"{what}"] = n.browseAnywhere()
 	out["GET "+rootsPath] = http.HandlerFunc(n.roots)
@@ -88,7 +88,7 @@ func (n *Node) own() map[string]http.Handler {
 }
 
 // requireAction wraps h so that it serves only principals that the ACLs authorize for the action.
-func (n *Node) allowed(do acl.Action, h http.Handler) http.Handler {
+func (n *Node) requireAction(do acl.Action, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := n.acls.Authorize(api.Principal(r), do); err != nil {
 			http.Error(w, err.Error(), http.StatusForbidden)

@@ -15,7 +15,7 @@ var ErrEpoch = errors.New("the cluster was recovered, and goes on in a new epoch
 
 // adoptEpoch moves the Raft log of the previous epoch aside, where an operator can inspect it, and persists the new
 // epoch.
-func (n *Node) adopt() error {
+func (n *Node) adoptEpoch() error {
 	l, _ := n.mesh.Directory().Leadership()
 	aside := fmt.Sprintf("%s.epoch-%d", n.cfg.QuorumDir(), n.epoch)
 	err := os.RemoveAll(aside)
@@ -34,7 +34,7 @@ var ErrLost = errors.New("the quorum's log was damaged and put aside")
 
 // moveDamagedLog moves a damaged Raft log aside if other members may have an intact copy. If this is the only copy, it
 // is left untouched for the operator.
-func (n *Node) rescue(damage error) error {
+func (n *Node) moveDamagedLog(damage error) error {
 	if !n.mesh.Met() {
 		return fmt.Errorf("%w; no other node can give it again: `muster snapshot restore` goes on from a saved registry", damage)
 	}

@@ -13,18 +13,18 @@ import (
 func (n *Node) lead(ctx context.Context, term uint64, facts *registry.State) {
 	n.leader.Announce(ctx)
 	defer n.mesh.Resign()
-	ctx, end := context.WithCancel(ctx)
-	var beside sync.WaitGroup
-	beside.Go(func() { n.services.lead(ctx) })
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() { n.services.lead(ctx) })
 	n.announcing.Go(func() { n.announceLeader(ctx) }) // not waited for, so that ZooKeeper cannot delay the next term
 	facts.DropVariables()                             // the core does not use them, and would retain replaced values
 	n.master.Lead(ctx, term, facts)
-	end()
-	beside.Wait()
+	cancel()
+	wg.Wait()
 }
 
 // lastSeenOfDeadMembers returns when each unresponsive member was last seen, keyed by peer ID.
-func (n *Node) missed() map[string]time.Time {
+func (n *Node) lastSeenOfDeadMembers() map[string]time.Time {
 	out := map[string]time.Time{}
 	for _, d := range n.mesh.Directory().Nodes() {
 		if !d.Alive && !d.LastSeen.IsZero() {
@@ -37,13 +37,13 @@ func (n *Node) missed() map[string]time.Time {
 // announceLoop keeps the quorum and the mesh directory in sync. It announces this node's leadership again whenever the
 // quorum changes, passes other leaders' announcements to the quorum, and republishes this node's record when its labels
 // (such as a disk fault) change.
-func (n *Node) herald(ctx context.Context) error {
+func (n *Node) announceLoop(ctx context.Context) error {
 	for {
 		quorum, directory := n.quorum.Changed(), n.mesh.Directory().Changed()
 		if _, term := n.master.Leading(); term != 0 {
 			n.leader.Announce(ctx)
 		}
-		n.keepView()
+		n.updateViewRetention()
 		if l, ok := n.mesh.Directory().Leadership(); ok && l.Leader != n.mesh.ID() {
 			if l.Epoch > n.epoch { // this node's Raft log is obsolete
 				n.log.Warn("the cluster was recovered without this node's quorum, whose log is put aside", "epoch", l.Epoch, "leader", l.Leader)
@@ -66,7 +66,7 @@ func (n *Node) herald(ctx context.Context) error {
 			return nil
 		case <-quorum:
 		case <-directory:
-		case <-n.enrolled:
+		case <-n.agentIDChanged:
 		}
 	}
 }

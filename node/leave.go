@@ -18,7 +18,7 @@ var ErrLeft = errors.New("this node has left the cluster")
 const leavePath = "/muster/v1/leave"
 
 // leaveTimeout is how long a leaving node waits for another member that is eligible to vote.
-const leavePatience = 10 * time.Second
+const leaveTimeout = 10 * time.Second
 
 // Leave makes the node resign from the quorum and then from the cluster. It returns immediately, and Run returns
 // ErrLeft when the node has left. Repeated calls have no effect. Leave fails if tasks are still running, because
@@ -30,7 +30,7 @@ func (n *Node) Leave() error {
 	if running := n.runningTasks(); running > 0 {
 		return fmt.Errorf("%w: %d tasks run here: end them first, as `muster leave --drain` does", leader.ErrRefused, running)
 	}
-	if !n.dispensable() {
+	if !n.hasOtherEligibleVoter() {
 		return fmt.Errorf("%w: no other member that may vote answers, and the cluster cannot be without: start or add one first; "+
 			"to end the cluster, stop its daemons and `muster purge`", leader.ErrRefused)
 	}
@@ -41,7 +41,7 @@ func (n *Node) Leave() error {
 }
 
 // hasOtherEligibleVoter reports whether another live member is eligible to vote.
-func (n *Node) dispensable() bool {
+func (n *Node) hasOtherEligibleVoter() bool {
 	return slices.ContainsFunc(n.peers.Electable(), func(e elect.Node) bool { return e.ID != string(n.mesh.ID()) && e.Alive && e.Eligible })
 }
 
@@ -96,9 +96,9 @@ func (n *Node) leave(ctx context.Context) bool {
 			return true
 		}
 		n.log.Debug("not out yet", "err", err)
-		if n.dispensable() {
+		if n.hasOtherEligibleVoter() {
 			last = time.Now()
-		} else if time.Since(last) > leavePatience {
+		} else if time.Since(last) > leaveTimeout {
 			return false
 		}
 	}

@@ -51,8 +51,8 @@ func (n *Node) agentConfig() agent.Config {
 		Registration: n.cfg.ExecutorRegistration, Reregistration: n.cfg.ExecutorReregistration,
 		ShutdownGrace: n.cfg.ExecutorShutdown, Recovery: n.cfg.RecoveryWait, Authenticate: n.cfg.Secrets != "",
 	}
-	if n.signed != nil {
-		c.Tokens = n.signed
+	if n.tokens != nil {
+		c.Tokens = n.tokens
 	}
 	c.TaskIP, c.TLSOnly = n.taskIP, n.cfg.TLSOnly
 	c.NativeLibrary = findNativeLibrary()

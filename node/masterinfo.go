@@ -38,10 +38,10 @@ func (n *Node) leaderInfo(id string) *mesos.MasterInfo {
 	info := n.masterInfo(id)
 	if n.announcer != nil {
 		select {
-		case <-n.led: // left over from a term that ended immediately
+		case <-n.pendingMasterInfo: // left over from a term that ended immediately
 		default:
 		}
-		n.led <- info
+		n.pendingMasterInfo <- info
 	}
 	return info
 }
@@ -53,7 +53,7 @@ func (n *Node) announceLeader(ctx context.Context) {
 	}
 	select {
 	case <-ctx.Done():
-	case info := <-n.led:
+	case info := <-n.pendingMasterInfo:
 		n.announcer.Run(ctx, info)
 	}
 }

@@ -14,13 +14,13 @@ import (
 
 // authorizedPort is a link.Port that accepts only authorized peers. Only the leader can authorize a peer, so other
 // nodes return ErrNotLeading.
-type guarded[In, Out proto.Message] struct {
+type authorizedPort[In, Out proto.Message] struct {
 	link.Port[In, Out]
 	leading link.Leading
 	may     func(peer string) error
 }
 
-func (g guarded[In, Out]) Open(peer string, down link.Sender[Out]) (uint64, link.Receiver[In], error) {
+func (g authorizedPort[In, Out]) Open(peer string, down link.Sender[Out]) (uint64, link.Receiver[In], error) {
 	if r, _ := g.leading(); r == nil {
 		return 0, nil, link.ErrNotLeading
 	}
@@ -31,7 +31,7 @@ func (g guarded[In, Out]) Open(peer string, down link.Sender[Out]) (uint64, link
 }
 
 // viewForMember returns a link.Leading that yields the leader's view only if peer is a member.
-func (n *Node) shown(peer string) link.Leading {
+func (n *Node) viewForMember(peer string) link.Leading {
 	return func() (*link.Replica, uint64) {
 		r, term := n.master.Leading()
 		if r == nil || n.leader.IsMember(peer) != nil {
@@ -44,12 +44,12 @@ func (n *Node) shown(peer string) link.Leading {
 // voterListener accepts Raft streams only from peers that are allowed to vote. It checks the role in the peer's
 // certificate, because a node that has been offline may have to follow a leader that is not yet in its replicated
 // state.
-type electors struct {
+type voterListener struct {
 	net.Listener
 	n *Node
 }
 
-func (e electors) Accept() (net.Conn, error) {
+func (e voterListener) Accept() (net.Conn, error) {
 	for {
 		c, err := e.Listener.Accept()
 		if err != nil {
@@ -58,7 +58,7 @@ func (e electors) Accept() (net.Conn, error) {
 		if e.n.mayVote(c.RemoteAddr().String()) {
 			return c, nil
 		}
-		e.n.ended(raftProtocol, c.(host.Stream), errors.Join(errors.New("it may not vote"), c.(host.Stream).Reset()))
+		e.n.logStreamClosed(raftProtocol, c.(host.Stream), errors.Join(errors.New("it may not vote"), c.(host.Stream).Reset()))
 	}
 }
 

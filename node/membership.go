@@ -27,13 +27,13 @@ func Init(cfg config.Config, cluster string) (identity.Token, error) {
 	if err != nil {
 		return identity.Token{}, fmt.Errorf("found the quorum: %w", err)
 	}
-	if err := q.Bootstrap(founding(f, cfg.Region), leader.AdmitMember(f.Peer, cfg.Name, nil)); err != nil {
+	if err := q.Bootstrap(initClusterOp(f, cfg.Region), leader.AdmitMember(f.Peer, cfg.Name, nil)); err != nil {
 		return identity.Token{}, fmt.Errorf("found the quorum: %w", err)
 	}
 	return identity.NewToken(f.CACertificate, f.Secret, cfg.MeshAddresses()), nil
 }
 
-func founding(f *identity.Founding, region string) *registry.Op {
+func initClusterOp(f *identity.Founding, region string) *registry.Op {
 	op := &registry.InitCluster{
 		ClusterId: proto.String(f.ClusterID), Name: proto.String(f.Name),
 		CaCertificate: f.CACertificate, CaKey: f.CAKey, JoinSecretHash: f.SecretHash,

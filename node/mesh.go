@@ -22,23 +22,23 @@ import (
 )
 
 // leaderLocator finds the leader in the mesh's directory.
-type compass struct{ d *directory.Directory }
+type leaderLocator struct{ d *directory.Directory }
 
-func (c compass) Leader() (link.Leadership, bool) {
+func (c leaderLocator) Leader() (link.Leadership, bool) {
 	l, ok := c.d.Leadership()
 	return link.Leadership{Peer: string(l.Leader), Term: l.Term}, ok
 }
 
-func (c compass) Followers() int { return c.d.Len() }
+func (c leaderLocator) Followers() int { return c.d.Len() }
 
-func (c compass) Changed() <-chan struct{} { return c.d.Changed() }
+func (c leaderLocator) Changed() <-chan struct{} { return c.d.Changed() }
 
 func (n *Node) dialLink(ctx context.Context, peer, protocol string) (link.Stream, error) {
 	return n.mesh.DialEarly(ctx, identity.PeerID(peer), protocol)
 }
 
 // registerProtocols publishes this node's record and registers its handlers for streams from other members.
-func (n *Node) accept() error {
+func (n *Node) registerProtocols() error {
 	n.mesh.SetAdmitter(n.leader)
 	r := n.record()
 	if err := n.mesh.Publish(r); err != nil {
@@ -46,35 +46,35 @@ func (n *Node) accept() error {
 	}
 	n.labels = r.Labels
 	n.mesh.Handle(agentProtocol, func(ctx context.Context, s host.Stream) {
-		port := guarded[*protocol.AgentToMaster, *protocol.MasterToAgent]{n.master.Agents(), n.master.Leading, n.leader.RunsTasks}
-		n.ended(agentProtocol, s, link.Serve(ctx, s, string(s.RemotePeer()), port))
+		port := authorizedPort[*protocol.AgentToMaster, *protocol.MasterToAgent]{n.master.Agents(), n.master.Leading, n.leader.RunsTasks}
+		n.logStreamClosed(agentProtocol, s, link.Serve(ctx, s, string(s.RemotePeer()), port))
 	})
 	n.mesh.Handle(gatewayProtocol, func(ctx context.Context, s host.Stream) {
-		port := guarded[*protocol.GatewayToMaster, *protocol.MasterToGateway]{n.master.Gateways(), n.master.Leading, n.leader.IsMember}
-		n.ended(gatewayProtocol, s, link.Serve(ctx, s, string(s.RemotePeer()), port))
+		port := authorizedPort[*protocol.GatewayToMaster, *protocol.MasterToGateway]{n.master.Gateways(), n.master.Leading, n.leader.IsMember}
+		n.logStreamClosed(gatewayProtocol, s, link.Serve(ctx, s, string(s.RemotePeer()), port))
 	})
 	n.mesh.Handle(link.ViewProtocol, func(ctx context.Context, s host.Stream) {
-		n.ended(link.ViewProtocol, s, link.ServeView(ctx, s, n.shown(string(s.RemotePeer()))))
+		n.logStreamClosed(link.ViewProtocol, s, link.ServeView(ctx, s, n.viewForMember(string(s.RemotePeer()))))
 	})
 	return nil
 }
 
-func (n *Node) ended(what string, s host.Stream, err error) {
+func (n *Node) logStreamClosed(what string, s host.Stream, err error) {
 	n.log.Debug("link served", "protocol", what, "peer", s.RemotePeer(), "err", err)
 }
 
 // agentEndpoint connects this node's agent to its link. It watches for the agent's registration, so that the node can
 // publish the agent ID as soon as the leader has assigned it.
-type enrolled struct {
+type agentEndpoint struct {
 	*agent.Agent
 	n *Node
 }
 
-func (e enrolled) Receive(m *protocol.MasterToAgent) error {
+func (e agentEndpoint) Receive(m *protocol.MasterToAgent) error {
 	err := e.Agent.Receive(m)
 	if id := m.GetRegistered().GetAgentId().GetValue(); err == nil && id != "" && id != e.n.agentID.Swap(id) {
 		select {
-		case e.n.enrolled <- struct{}{}:
+		case e.n.agentIDChanged <- struct{}{}:
 		default: // a notification is already pending
 		}
 	}
@@ -84,7 +84,7 @@ func (e enrolled) Receive(m *protocol.MasterToAgent) error {
 // record returns the directory record that this node publishes about itself.
 func (n *Node) record() directory.Record {
 	r := directory.Record{
-		Name: n.cfg.Name, API: n.cfg.AdvertisedAPI(), AgentAPI: n.cfg.AdvertisedAgentAPI(), Version: n.cfg.Version, Started: byNow(n.started),
+		Name: n.cfg.Name, API: n.cfg.AdvertisedAPI(), AgentAPI: n.cfg.AdvertisedAgentAPI(), Version: n.cfg.Version, Started: adjustForClockStep(n.started),
 		Labels: map[string]string{peers.RoleLabel: n.role(), peers.VotersLabel: strconv.Itoa(n.cfg.Voters), peers.KindsLabel: strconv.Itoa(registry.NewestKind())},
 	}
 	r.Labels[peers.RankedLabel] = "yes"
@@ -101,7 +101,7 @@ func (n *Node) record() directory.Record {
 	}
 	switch s := n.quorum.Status(); {
 	case s.Fault != nil:
-		r.Labels[peers.FaultLabel] = brief(s.Fault)
+		r.Labels[peers.FaultLabel] = shortFault(s.Fault)
 	case s.Lost:
 		r.Labels[peers.LostLabel] = "yes"
 	case s.Role == consensus.Leader || s.Role == consensus.Voter || s.Role == consensus.Standby:
@@ -113,7 +113,7 @@ func (n *Node) record() directory.Record {
 }
 
 // shortFault describes a disk fault without its long file paths. /muster/v1/quorum reports the full error.
-func brief(fault error) string {
+func shortFault(fault error) string {
 	var errno syscall.Errno
 	if errors.As(fault, &errno) {
 		return fmt.Sprintf("its disk %s: %s", consensus.ErrStorage, errno.Error())
@@ -149,7 +149,7 @@ func (n *Node) meshConfig() p2p.Config {
 // adjustForClockStep corrects t, a time taken by this process, for any steps of the wall clock since then. A machine
 // without a battery-backed clock boots years in the past until its time is synchronized. The correction is rounded to a
 // minute, because every change is published to the other members.
-func byNow(t time.Time) time.Time {
+func adjustForClockStep(t time.Time) time.Time {
 	set := time.Now().Round(0).Sub(t.Round(0)) - time.Since(t)
 	return t.Add(set.Round(time.Minute))
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // registerMetrics registers the daemon's metrics under the names that Mesos monitoring tools expect.
-func (n *Node) measure() {
+func (n *Node) registerMetrics() {
 	n.metrics.Gauge("master/elected", func() float64 {
 		if r, _ := n.master.Leading(); r != nil {
 			return 1
@@ -41,7 +41,7 @@ func (n *Node) measure() {
 		emit("master/dropped_messages", 0)
 	})
 	n.metrics.Gauges(n.agentGauges)
-	n.metrics.Gauges(n.lendingGauges)
+	n.metrics.Gauges(n.oversubscriptionGauges)
 	n.metrics.Gauges(n.fileGauges)
 	n.timePulls()
 	n.metrics.Gauges(n.meshGauges)
@@ -126,29 +126,29 @@ func (n *Node) fileGauges(emit metrics.Emit) {
 // /metrics/snapshot, because Mesos monitoring tools query a single address. /metrics is scraped from all nodes and
 // summed, so followers report 0 there.
 
-const figuresPath = "/muster/v1/figures"
+const clusterMetricsPath = "/muster/v1/figures"
 
 // perNodeMetrics is the set of master metrics that describe a single node and not the cluster.
-var ofNode = map[string]bool{"master/elected": true, "master/uptime_secs": true, "master/steps": true, "master/operator_event_stream_subscribers": true}
+var perNodeMetrics = map[string]bool{"master/elected": true, "master/uptime_secs": true, "master/steps": true, "master/operator_event_stream_subscribers": true}
 
 // clusterMetricsCache caches the cluster-wide metrics on the leader, so that they are computed at most once a second
 // regardless of how many nodes request them.
-type figures struct {
+type clusterMetricsCache struct {
 	mu   sync.Mutex
 	made time.Time
 	last map[string]float64
 }
 
 // clusterMetricsView returns the cluster-wide metrics for a request from another member.
-func (n *Node) figuresView(url.Values) (any, error) {
-	f := &n.figures
+func (n *Node) clusterMetricsView(url.Values) (any, error) {
+	f := &n.clusterMetrics
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if time.Since(f.made) >= time.Second {
 		f.made, f.last = time.Now(), n.metrics.Snapshot()
 		maps.DeleteFunc(f.last, func(name string, _ float64) bool {
 			whose, _, _ := strings.Cut(name, "/")
-			return ofNode[name] || whose != "master" && whose != "allocator" && whose != "frameworks" && !strings.HasPrefix(name, "registrar/state_")
+			return perNodeMetrics[name] || whose != "master" && whose != "allocator" && whose != "frameworks" && !strings.HasPrefix(name, "registrar/state_")
 		})
 	}
 	return f.last, nil
@@ -156,7 +156,7 @@ func (n *Node) figuresView(url.Values) (any, error) {
 
 // fetchClusterMetrics returns the cluster-wide metrics from the leader. It returns nil if this node is the leader or if
 // the leader does not respond in time.
-func (n *Node) clusterFigures(ctx context.Context) map[string]float64 {
+func (n *Node) fetchClusterMetrics(ctx context.Context) map[string]float64 {
 	if r, _ := n.master.Leading(); r != nil {
 		return nil
 	}
@@ -164,7 +164,7 @@ func (n *Node) clusterFigures(ctx context.Context) map[string]float64 {
 	if !known {
 		return nil
 	}
-	body, err := n.peers.AskJSON(ctx, &url.URL{Scheme: "http", Host: "member", Path: figuresPath}, leader)
+	body, err := n.peers.AskJSON(ctx, &url.URL{Scheme: "http", Host: "member", Path: clusterMetricsPath}, leader)
 	var out map[string]float64
 	if err == nil {
 		err = json.Unmarshal(body, &out)

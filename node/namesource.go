@@ -77,7 +77,7 @@ func (n *Node) fetchInstanceIndexes(ctx context.Context) (indexes map[string]int
 	if err != nil {
 		return nil, err
 	}
-	response, err := n.askServices(request, nil)
+	response, err := n.forwardToLeader(request, nil)
 	if err != nil {
 		return nil, err
 	}

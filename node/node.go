@@ -53,46 +53,46 @@ type Node struct {
 	started time.Time
 	metrics *metrics.Set
 
-	mesh           *p2p.Mesh
-	figures        figures
-	verbosity      *api.Verbosity // controls the level of log
-	quorum         *consensus.Quorum
-	peers          *peers.Peers
-	leader         *leader.Leader
-	registrar      *registrar
-	keeper         *keeper // nil if periodic snapshots are disabled
-	master         *master.Master
-	monitor        *telemetry.Monitor
-	machine        Machine
-	agent          *agent.Agent
-	oversubscriber *oversubscribe.Oversubscriber
-	agents         *link.Uplink[*protocol.AgentToMaster, *protocol.MasterToAgent]
-	auth           *auth.Callers // nil if authentication is disabled
-	signed         *auth.Tokens  // signs and verifies API tokens; nil if no key is configured
-	certificate    certificates
-	issued         *secure.Issued // nil if the operator supplies the TLS certificate
-	gateway        *gateway.Gateway
-	gateways       *link.Uplink[*protocol.GatewayToMaster, *protocol.MasterToGateway]
-	views          *link.Views
-	announcer      *announce.Announcer    // nil if ZooKeeper registration is disabled
-	led            chan *mesos.MasterInfo // the MasterInfo to register in ZooKeeper; capacity 1
-	announcing     sync.WaitGroup
-	names          *names.Book
-	services       *serviceCalls
-	acls           *acl.Rules
-	taskPolicy     placement.Policy
-	caller         api.Caller    // nil if requests from tasks cannot be identified
-	leaving        chan struct{} // signaled by Leave; capacity 1
-	epoch          uint64        // the cluster's epoch when the node was created
+	mesh              *p2p.Mesh
+	clusterMetrics    clusterMetricsCache
+	verbosity         *api.Verbosity // controls the level of log
+	quorum            *consensus.Quorum
+	peers             *peers.Peers
+	leader            *leader.Leader
+	registrar         *registrar
+	snapshots         *snapshotSchedule // nil if periodic snapshots are disabled
+	master            *master.Master
+	monitor           *telemetry.Monitor
+	machine           Machine
+	agent             *agent.Agent
+	oversubscriber    *oversubscribe.Oversubscriber
+	agents            *link.Uplink[*protocol.AgentToMaster, *protocol.MasterToAgent]
+	auth              *auth.Callers // nil if authentication is disabled
+	tokens            *auth.Tokens  // signs and verifies API tokens; nil if no key is configured
+	certificate       certificates
+	issued            *secure.Issued // nil if the operator supplies the TLS certificate
+	gateway           *gateway.Gateway
+	gateways          *link.Uplink[*protocol.GatewayToMaster, *protocol.MasterToGateway]
+	views             *link.Views
+	announcer         *announce.Announcer    // nil if ZooKeeper registration is disabled
+	pendingMasterInfo chan *mesos.MasterInfo // the MasterInfo to register in ZooKeeper; capacity 1
+	announcing        sync.WaitGroup
+	names             *names.Book
+	services          *schedulers
+	acls              *acl.Rules
+	taskPolicy        placement.Policy
+	caller            api.Caller    // nil if requests from tasks cannot be identified
+	leaving           chan struct{} // signaled by Leave; capacity 1
+	epoch             uint64        // the cluster's epoch when the node was created
 
-	registers bool          // whether the agent registers with the leader
-	agentID   atomic.Value  // string: the ID that the agent last registered with
-	enrolled  chan struct{} // signaled when agentID changes; capacity 1
-	afar      http.Handler  // the agent API for requests forwarded by other nodes
+	registers      bool          // whether the agent registers with the leader
+	agentID        atomic.Value  // string: the ID that the agent last registered with
+	agentIDChanged chan struct{} // signaled when agentID changes; capacity 1
+	remoteAgentAPI http.Handler  // the agent API for requests forwarded by other nodes
 
-	isLeaving atomic.Bool
-	labels    map[string]string // the labels last published; owned by announceLoop after Run starts
-	unhold    func()            // releases the leader's view; nil if not held; owned by announceLoop
+	isLeaving   atomic.Bool
+	labels      map[string]string // the labels last published; owned by announceLoop after Run starts
+	releaseView func()            // releases the leader's view; nil if not held; owned by announceLoop
 }
 
 // Names of the mesh protocols. See also link.ViewProtocol.
@@ -107,7 +107,7 @@ const (
 func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	verbosity := &api.Verbosity{}
 	log = verbosity.Log(log)
-	n := &Node{cfg: cfg, log: log, verbosity: verbosity, started: time.Now(), metrics: metrics.New(), machine: m, leaving: make(chan struct{}, 1), enrolled: make(chan struct{}, 1), led: make(chan *mesos.MasterInfo, 1)}
+	n := &Node{cfg: cfg, log: log, verbosity: verbosity, started: time.Now(), metrics: metrics.New(), machine: m, leaving: make(chan struct{}, 1), agentIDChanged: make(chan struct{}, 1), pendingMasterInfo: make(chan *mesos.MasterInfo, 1)}
 	var err error
 	// Create the mesh first, because every other component communicates through it.
 	if n.mesh, err = p2p.New(n.meshConfig()); err != nil {
@@ -121,7 +121,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		return nil, err
 	}
 	n.peers = peers.New(cfg.Name, n.mesh, n.quorum, log)
-	if n.keeper, err = n.newKeeper(); err != nil {
+	if n.snapshots, err = n.newSnapshotSchedule(); err != nil {
 		return nil, err
 	}
 	policy, err := cfg.MasterConfig()
@@ -133,7 +133,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		Roles: policy.Roles, NoRoot: policy.NoRootSubmissions, NamedUsers: policy.ACLs.Restricts(acl.RunTasks),
 		DefaultNetwork: cfg.DefaultNetworkName, HomeRegion: policy.HomeRegion, CheckTask: precheck.Task,
 	}
-	n.registrar = &registrar{Registry: n.quorum, took: n.metrics.Timer("registrar/state_store"), slow: n.metrics.Counter("registrar/state_store_slow"), written: n.noteWritten}
+	n.registrar = &registrar{Registry: n.quorum, took: n.metrics.Timer("registrar/state_store"), slow: n.metrics.Counter("registrar/state_store_slow"), written: n.logCommitted}
 	if cfg.Announce != "" {
 		place, err := announce.Parse(cfg.Announce)
 		if err != nil {
@@ -142,7 +142,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 		n.announcer = announce.New(place, log)
 	}
 	run, late := n.metrics.Timer("allocator/mesos/allocation_run"), n.metrics.Timer("allocator/mesos/allocation_run_latency")
-	n.master = master.New(master.Config{Allocated: func(waited, took time.Duration) { late.Observe(waited); run.Observe(took) }, Core: policy, Info: n.leaderInfo, LastHeard: n.missed, Ended: func() []*mesos.Task { return n.views.Ended() }, Record: recording.Config{
+	n.master = master.New(master.Config{Allocated: func(waited, took time.Duration) { late.Observe(waited); run.Observe(took) }, Core: policy, Info: n.leaderInfo, LastHeard: n.lastSeenOfDeadMembers, Ended: func() []*mesos.Task { return n.views.Ended() }, Record: recording.Config{
 		Dir: cfg.Record, Effects: cfg.RecordEffects, Limit: int64(cfg.RecordLimit) << 20, Version: cfg.Version,
 	}}, n.registrar, log)
 	if err := n.readCredentials(); err != nil {
@@ -151,10 +151,10 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	n.leader = leader.New(n.mesh, n.quorum, n.peers, n.master, n.auth, n.acls, log)
 	// The agent and the gateway each have their own link to the current leader.
 	self := string(n.mesh.ID())
-	compass := compass{n.mesh.Directory()}
-	n.agents = link.NewUplink(self, agentProtocol, compass, n.dialLink, n.master.Agents(), log)
-	n.gateways = link.NewUplink(self, gatewayProtocol, compass, n.dialLink, n.master.Gateways(), log)
-	n.views = link.NewViews(self, compass, n.dialLink, n.master.Leading, log)
+	locator := leaderLocator{n.mesh.Directory()}
+	n.agents = link.NewUplink(self, agentProtocol, locator, n.dialLink, n.master.Agents(), log)
+	n.gateways = link.NewUplink(self, gatewayProtocol, locator, n.dialLink, n.master.Gateways(), log)
+	n.views = link.NewViews(self, locator, n.dialLink, n.master.Leading, log)
 	n.gateway = gateway.New(n.gateways, n.views.Hear, log)
 	if n.services, err = n.newServices(); err != nil {
 		return nil, err
@@ -178,19 +178,19 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	if m.Names != nil {
 		m.Names.Answer(n.names)
 	}
-	n.measure()
+	n.registerMetrics()
 	return n, nil
 }
 
 // readCredentials loads the API credentials and the JWT key.
 func (n *Node) readCredentials() (err error) {
 	if n.cfg.JWTKey != "" {
-		if n.signed, err = auth.TokensFromFile(n.cfg.JWTKey, n.cfg.JWTAudience); err != nil {
+		if n.tokens, err = auth.TokensFromFile(n.cfg.JWTKey, n.cfg.JWTAudience); err != nil {
 			return fmt.Errorf("%w: jwt_secret_key: %w", config.ErrConfig, err)
 		}
 	}
 	if n.cfg.Secrets != "" {
-		n.auth = &auth.Callers{Tokens: n.signed}
+		n.auth = &auth.Callers{Tokens: n.tokens}
 		if n.auth.Secrets, err = auth.FromFile(n.cfg.Secrets); err != nil {
 			return fmt.Errorf("%w: secrets: %w", config.ErrConfig, err)
 		}
@@ -211,7 +211,7 @@ func (n *Node) newQuorum() (*consensus.Quorum, error) {
 		DialSide: func(ctx context.Context, peer string) (net.Conn, error) {
 			return n.mesh.DialSide(ctx, identity.PeerID(peer), n.raftProtocol())
 		},
-		Listener: electors{n.mesh.Listener(n.raftProtocol()), n},
+		Listener: voterListener{n.mesh.Listener(n.raftProtocol()), n},
 		Ended:    func(ctx context.Context, peer string) bool { return n.mesh.Ended(ctx, identity.PeerID(peer)) },
 	})
 }
@@ -237,7 +237,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	files, err := openFiles()
 	if err == nil {
-		err = n.accept()
+		err = n.registerProtocols()
 	}
 	if err == nil {
 		err = n.openTLS()
@@ -254,10 +254,10 @@ func (n *Node) Run(ctx context.Context) error {
 	go func() { meshEnded <- n.mesh.Run(meshCtx) }()
 	g.Go(func() error { return n.watchMesh(ctx, meshEnded) })
 	g.Go(func() error { return n.runQuorum(ctx) })
-	g.Go(func() error { return n.herald(ctx) })
+	g.Go(func() error { return n.announceLoop(ctx) })
 	g.Go(func() error { return n.peers.WatchLeader(ctx) })
 	g.Go(func() error { return n.leader.ChangeAuthority(ctx) })
-	g.Go(func() error { return n.keepSnapshots(ctx) })
+	g.Go(func() error { return n.snapshotLoop(ctx) })
 	g.Go(func() error { return n.monitor.Run(ctx) })
 	g.Go(func() error { return n.agent.Run(ctx) })
 	if n.machine.Images != nil {
@@ -265,7 +265,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	g.Go(func() error { return n.oversubscriber.Run(ctx) })
 	if n.registers { // an unregistered agent receives no tasks
-		g.Go(func() error { return n.agents.Run(ctx, enrolled{n.agent, n}) })
+		g.Go(func() error { return n.agents.Run(ctx, agentEndpoint{n.agent, n}) })
 	}
 	g.Go(func() error { return n.watchLeave(ctx) })
 	g.Go(func() error { return n.watchRemoval(ctx) })
@@ -275,12 +275,12 @@ func (n *Node) Run(ctx context.Context) error {
 	g.Go(func() error { return n.serveMembers(ctx) })
 	g.Go(func() error { return n.serveAgent(ctx) })
 	g.Go(func() error { return n.serveServices(ctx) })
-	g.Go(func() error { return n.keepCertified(ctx) })
+	g.Go(func() error { return n.renewCertificateLoop(ctx) })
 	g.Go(func() error {
-		return api.Serve(ctx, n.secured(apiListener), n.encrypted(masterHandler), files*5/8, n.caller, n.log)
+		return api.Serve(ctx, n.withTLS(apiListener), n.requireTLS(masterHandler), files*5/8, n.caller, n.log)
 	})
 	g.Go(func() error {
-		return api.Serve(ctx, n.secured(agentListener), n.encrypted(agentHandler), files/8, n.caller, n.log)
+		return api.Serve(ctx, n.withTLS(agentListener), n.requireTLS(agentHandler), files/8, n.caller, n.log)
 	})
 	err = g.Wait()
 	n.announcing.Wait()
@@ -290,10 +290,10 @@ func (n *Node) Run(ctx context.Context) error {
 		err = errors.Join(err, Forget(n.cfg))
 	}
 	if errors.Is(err, ErrEpoch) {
-		err = errors.Join(err, n.adopt())
+		err = errors.Join(err, n.adoptEpoch())
 	}
 	if errors.Is(err, consensus.ErrDamaged) {
-		err = n.rescue(err)
+		err = n.moveDamagedLog(err)
 	}
 	return err
 }
@@ -343,13 +343,13 @@ func (n *Node) handlers() (masterAPI, agentAPI http.Handler) {
 		AgentID:   n.peers.AgentID,
 		Log:       n.log,
 		Leader:    n.peers.LeaderAPI,
-		Figures:   n.clusterFigures,
+		Figures:   n.fetchClusterMetrics,
 		OpenReads: n.cfg.Secrets != "" && n.cfg.AuthenticateReads == "off",
 	}
 	if n.cfg.Secrets != "" {
 		cfg.Auth = n.auth
 	}
-	caller, unknown := n.inside()
+	caller, unknown := n.callerResolver()
 	n.caller = caller
 	if cfg.Auth == nil && !n.cfg.TaskCalls {
 		if unknown != nil {
@@ -358,8 +358,8 @@ func (n *Node) handlers() (masterAPI, agentAPI http.Handler) {
 		cfg.RefuseTasks = caller != nil
 	}
 	files := files.New(n.agent, n.cfg.LogFile, n.acls)
-	n.afar = agentapi.NewRemote(cfg, n.agent, n.monitor, files, n.metrics)
-	own := n.own()
+	n.remoteAgentAPI = agentapi.NewRemote(cfg, n.agent, n.monitor, files, n.metrics)
+	own := n.musterHandlers()
 	agentAPI = agentapi.New(cfg, n.agent, n.monitor, files, n.metrics, own)
 	cluster := maps.Clone(own)
 	maps.Copy(cluster, n.serviceHandlers())

@@ -59,7 +59,7 @@ func (n *Node) oversubscription(query url.Values) (any, error) {
 }
 
 // oversubscriptionGauges reports this node's oversubscription metrics.
-func (n *Node) lendingGauges(emit metrics.Emit) {
+func (n *Node) oversubscriptionGauges(emit metrics.Emit) {
 	r := n.oversubscriber.Report()
 	for name, v := range map[string]float64{
 		"slave/oversubscription/cpus_busy": r.Now.Used.CPUs, "slave/oversubscription/cpus_predicted": r.Now.Predicted.CPUs,

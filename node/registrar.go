@@ -13,11 +13,11 @@ import (
 // registrar wraps the leader's writes to the replicated state and records metrics about them.
 type registrar struct {
 	master.Registry
-	took    *metrics.Timer
-	slow    *metrics.Counter
-	waiting atomic.Int64
-	moved   atomic.Pointer[time.Time] // when a write last finished, or started with none pending
-	written func(*registry.Op)        // called for each committed operation
+	took         *metrics.Timer
+	slow         *metrics.Counter
+	waiting      atomic.Int64
+	lastProgress atomic.Pointer[time.Time] // when a write last finished, or started with none pending
+	written      func(*registry.Op)        // called for each committed operation
 }
 
 // slowWrite is the latency above which a write counts as slow. Even writes between distant sites are faster, so a slow
@@ -27,11 +27,11 @@ const slowWrite = time.Second
 func (r *registrar) Propose(op *registry.Op, done func(error)) {
 	began := time.Now()
 	if r.waiting.Load() == 0 {
-		r.moved.Store(&began)
+		r.lastProgress.Store(&began)
 	}
 	r.waiting.Add(1)
 	r.Registry.Propose(op, func(err error) {
-		r.moved.Store(new(time.Now()))
+		r.lastProgress.Store(new(time.Now()))
 		r.waiting.Add(-1)
 		took := time.Since(began)
 		if took > slowWrite {
@@ -51,7 +51,7 @@ func (r *registrar) stalled() time.Duration {
 	if r.waiting.Load() == 0 {
 		return 0
 	}
-	return time.Since(*r.moved.Load())
+	return time.Since(*r.lastProgress.Load())
 }
 
 // registrarGauges reports metrics for the replicated state and the Raft quorum. Mesos: src/master/registrar.cpp.
@@ -74,9 +74,9 @@ func (n *Node) registrarGauges(emit metrics.Emit) {
 }
 
 // logCommitted logs the committed operations that are of interest to operators. It is called on the leader.
-func (n *Node) noteWritten(op *registry.Op) {
+func (n *Node) logCommitted(op *registry.Op) {
 	if lost := op.GetMarkAgentUnreachable(); lost != nil {
-		n.noteGivenUp(lost.GetAgentId().GetValue())
+		n.logAgentUnreachable(lost.GetAgentId().GetValue())
 	}
 	if c := op.GetFrameworkConnected(); c.GetSilent() {
 		id, name := c.GetFrameworkId().GetValue(), ""
@@ -86,7 +86,7 @@ func (n *Node) noteWritten(op *registry.Op) {
 }
 
 // logAgentUnreachable logs that this node, as the leader, has marked an agent unreachable.
-func (n *Node) noteGivenUp(id string) {
+func (n *Node) logAgentUnreachable(id string) {
 	var a *registry.Agent
 	n.quorum.Read(func(s *registry.State) { a = s.Agent(id) })
 	facts := []any{"agent_id", id, "host", a.GetInfo().GetHostname(), "name", n.peers.NameOf(identity.PeerID(a.GetPeerId()))}

@@ -13,7 +13,7 @@ type SchedulersView struct {
 	Schedulers []runner.Health `json:"schedulers"`
 }
 
-func (s *serviceCalls) health() SchedulersView {
+func (s *schedulers) health() SchedulersView {
 	return SchedulersView{[]runner.Health{s.run.Health(), s.jobs.Health()}}
 }
 

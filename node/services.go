@@ -35,7 +35,7 @@ import (
 
 // schedulers holds the built-in service and job schedulers, which run while this node is the leader, and their APIs.
 // Every node serves those APIs and forwards the requests to the leader.
-type serviceCalls struct {
+type schedulers struct {
 	run   *marathon.Runner
 	api   *marathon.API
 	jobs  *metronome.Runner
@@ -45,24 +45,24 @@ type serviceCalls struct {
 }
 
 const (
-	servicesProtocol = "services/1"
-	servicesAtOnce   = 1024        // limit on concurrent requests
-	maxServiceCall   = 4 << 20     // limit on a request body, in bytes
-	servicePatience  = time.Minute // how long to wait for the leader's response headers
-	leaderWait       = 10 * time.Second
+	servicesProtocol          = "services/1"
+	maxConcurrentServiceCalls = 1024        // limit on concurrent requests
+	maxServiceCall            = 4 << 20     // limit on a request body, in bytes
+	serviceCallTimeout        = time.Minute // how long to wait for the leader's response headers
+	leaderWait                = 10 * time.Second
 )
 
 // principalHeader passes the principal that the receiving node has authenticated on to the leader.
 const principalHeader = "Muster-Principal"
 
-func (n *Node) newServices() (*serviceCalls, error) {
-	s := &serviceCalls{local: newPipe()}
+func (n *Node) newServices() (*schedulers, error) {
+	s := &schedulers{local: newPipe()}
 	nodes, err := client.New(client.Config{Address: "127.0.0.1", Transport: &http.Transport{DialContext: s.local.dial, MaxIdleConnsPerHost: 4}})
 	if err != nil {
 		return nil, err
 	}
-	s.run = runnerOf(n, nodes, services.Store, services.New, services.Newer, func(list []services.Event) { s.api.Publish(list) })
-	s.jobs = runnerOf(n, nodes, jobs.Store, jobs.New, nil, n.jobEventReporter())
+	s.run = newRunner(n, nodes, services.Store, services.New, services.Newer, func(list []services.Event) { s.api.Publish(list) })
+	s.jobs = newRunner(n, nodes, jobs.Store, jobs.New, nil, n.jobEventReporter())
 	may := func(r *http.Request, user string) error {
 		name, _ := acl.UserName(user)
 		return n.acls.Authorize(r.Header.Get(principalHeader), acl.RunTasks, name)
@@ -104,7 +104,7 @@ func (n *Node) machines(ctx context.Context) (out []placement.Machine) {
 
 // newRunner returns the runner for a built-in scheduler. While this node is the leader, the runner runs the scheduler
 // with the state persisted in store.
-func runnerOf[C runner.Core[E], E any](n *Node, nodes *client.Client, store string, begin func([32]byte, map[string][]byte, placement.Policy) (C, error), newer func(*registry.Entry) bool, publish func([]E)) *runner.Runner[C, E] {
+func newRunner[C runner.Core[E], E any](n *Node, nodes *client.Client, store string, begin func([32]byte, map[string][]byte, placement.Policy) (C, error), newer func(*registry.Entry) bool, publish func([]E)) *runner.Runner[C, E] {
 	return runner.New(runner.Config[C, E]{
 		Store: store, Node: nodes, Log: n.log, Propose: n.registrar.Propose, Newer: newer, Publish: publish,
 		Entries: func() (out map[string][]byte) {
@@ -124,7 +124,7 @@ func runnerOf[C runner.Core[E], E any](n *Node, nodes *client.Client, store stri
 }
 
 // lead runs the schedulers until ctx is canceled.
-func (s *serviceCalls) lead(ctx context.Context) {
+func (s *schedulers) lead(ctx context.Context) {
 	var both sync.WaitGroup
 	both.Go(func() { s.run.Lead(ctx) })
 	both.Go(func() { s.jobs.Lead(ctx) })
@@ -132,7 +132,7 @@ func (s *serviceCalls) lead(ctx context.Context) {
 }
 
 // ServeHTTP routes a request to the service or job scheduler. It is called on the leader.
-func (s *serviceCalls) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *schedulers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == SchedulersPath {
 		peers.WriteJSON(w, s.health())
 		return
@@ -148,10 +148,10 @@ func (s *serviceCalls) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (n *Node) serveServices(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
-		return api.Serve(ctx, n.services.local, masterapi.Local(n.gateway, acl.Services), servicesAtOnce, nil, n.log)
+		return api.Serve(ctx, n.services.local, masterapi.Local(n.gateway, acl.Services), maxConcurrentServiceCalls, nil, n.log)
 	})
 	g.Go(func() error {
-		return api.Serve(ctx, n.mesh.Listener(servicesProtocol), leader.FromMembers(http.HandlerFunc(n.serviceCallOfMember)), servicesAtOnce, nil, n.log)
+		return api.Serve(ctx, n.mesh.Listener(servicesProtocol), leader.FromMembers(http.HandlerFunc(n.serviceCallOfMember)), maxConcurrentServiceCalls, nil, n.log)
 	})
 	return g.Wait()
 }
@@ -187,7 +187,7 @@ func (n *Node) serviceCallOfMember(w http.ResponseWriter, r *http.Request) {
 // serviceCall serves a request on the leader or forwards it there. During an election it waits for the new leader.
 func (n *Node) serviceCall(w http.ResponseWriter, r *http.Request) {
 	r.Header.Set(principalHeader, api.Principal(r))
-	body, err := definition(w, r)
+	body, err := readBodyUTF8(w, r)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
@@ -201,7 +201,7 @@ func (n *Node) serviceCall(w http.ResponseWriter, r *http.Request) {
 			n.services.ServeHTTP(w, r)
 			return
 		}
-		response, err := n.askServices(r, body)
+		response, err := n.forwardToLeader(r, body)
 		switch {
 		case err == nil && response.StatusCode != http.StatusMisdirectedRequest:
 			peers.PassOn(w, response)
@@ -209,26 +209,26 @@ func (n *Node) serviceCall(w http.ResponseWriter, r *http.Request) {
 		case err == nil:
 			response.Body.Close()
 		case r.Method != http.MethodGet && !client.Untaken(err) && !errors.Is(err, peers.ErrNoLeader):
-			unavailable(w, "the leader was lost: what was asked for may or may not be done: "+err.Error())
+			writeUnavailable(w, "the leader was lost: what was asked for may or may not be done: "+err.Error())
 			return
 		}
 		select {
 		case <-time.After(50 * time.Millisecond):
 		case <-ctx.Done():
-			unavailable(w, cmp.Or(err, peers.ErrNoLeader).Error())
+			writeUnavailable(w, cmp.Or(err, peers.ErrNoLeader).Error())
 			return
 		}
 	}
 }
 
 // readBodyUTF8 reads the request body and converts it to UTF-8, whichever encoding the client's file was saved in.
-func definition(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+func readBodyUTF8(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxServiceCall))
 	return mesos.Text(body), err
 }
 
 // forwardToLeader sends a service or job API request to the leader.
-func (n *Node) askServices(r *http.Request, body []byte) (*http.Response, error) {
+func (n *Node) forwardToLeader(r *http.Request, body []byte) (*http.Response, error) {
 	l, ok := n.mesh.Directory().Leadership()
 	if !ok || l.Leader == n.mesh.ID() || n.peers.Silent(l.Leader) {
 		return nil, peers.ErrNoLeader
@@ -239,11 +239,11 @@ func (n *Node) askServices(r *http.Request, body []byte) (*http.Response, error)
 		return nil, err
 	}
 	request.Header = r.Header.Clone()
-	return peers.Exchange(n.services.away, request, servicePatience)
+	return peers.Exchange(n.services.away, request, serviceCallTimeout)
 }
 
 // writeUnavailable responds with 503 in Marathon's error format.
-func unavailable(w http.ResponseWriter, why string) {
+func writeUnavailable(w http.ResponseWriter, why string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusServiceUnavailable)
 	peers.WriteJSON(w, map[string]string{"message": why})

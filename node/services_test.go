@@ -16,12 +16,12 @@ func TestDefinitionsAreSentAsEditorsSaveThem(t *testing.T) {
 		strings.Repeat("x", maxServiceCall): strings.Repeat("x", maxServiceCall),
 	} {
 		r := httptest.NewRequest(http.MethodPost, "/v2/apps", strings.NewReader(sent))
-		if got, err := definition(httptest.NewRecorder(), r); err != nil || string(got) != want {
+		if got, err := readBodyUTF8(httptest.NewRecorder(), r); err != nil || string(got) != want {
 			t.Errorf("%.20q: %.20q, %v", sent, got, err)
 		}
 	}
 	r := httptest.NewRequest(http.MethodPost, "/v2/apps", strings.NewReader(strings.Repeat("x", maxServiceCall+1)))
-	if _, err := definition(httptest.NewRecorder(), r); err == nil {
+	if _, err := readBodyUTF8(httptest.NewRecorder(), r); err == nil {
 		t.Error("a definition without an end is read")
 	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // snapshotSchedule holds the destination of periodic snapshots and the time when the next one is due.
-type keeper struct {
+type snapshotSchedule struct {
 	folder   snapshot.Folder
 	key      snapshot.Key
 	interval time.Duration
@@ -25,12 +25,12 @@ type keeper struct {
 const snapshotRetry = time.Minute
 
 // newSnapshotSchedule returns nil if periodic snapshots are disabled.
-func (n *Node) newKeeper() (*keeper, error) {
+func (n *Node) newSnapshotSchedule() (*snapshotSchedule, error) {
 	key, err := n.cfg.SealingKey()
 	if err != nil || n.cfg.SnapshotDir == "" {
 		return nil, err
 	}
-	k := &keeper{
+	k := &snapshotSchedule{
 		folder: snapshot.Folder{Dir: n.cfg.SnapshotDir, Cluster: n.mesh.ClusterName(), ID: n.mesh.ClusterID(), Node: n.cfg.Name, Keep: n.cfg.SnapshotsKept},
 		key:    key, interval: n.cfg.SnapshotInterval,
 		saved: n.metrics.Counter("snapshots/saved"), failed: n.metrics.Counter("snapshots/failed"),
@@ -40,17 +40,17 @@ func (n *Node) newKeeper() (*keeper, error) {
 	return k, nil
 }
 
-func (k *keeper) next() time.Time { return *k.due.Load() }
+func (k *snapshotSchedule) next() time.Time { return *k.due.Load() }
 
-func (k *keeper) dueIn(d time.Duration) { k.due.Store(new(time.Now().Add(d))) }
+func (k *snapshotSchedule) dueIn(d time.Duration) { k.due.Store(new(time.Now().Add(d))) }
 
 // snapshotLoop periodically saves a snapshot of the replicated state.
-func (n *Node) keepSnapshots(ctx context.Context) error {
-	k := n.keeper
+func (n *Node) snapshotLoop(ctx context.Context) error {
+	k := n.snapshots
 	if k == nil {
 		return nil
 	}
-	latest, err := apart(ctx, func() (time.Time, error) { return k.folder.Latest(time.Now()) }) // from an earlier run
+	latest, err := runDetached(ctx, func() (time.Time, error) { return k.folder.Latest(time.Now()) }) // from an earlier run
 	if err == nil && !latest.IsZero() {
 		k.dueIn(time.Until(latest.Add(k.interval)))
 	}
@@ -61,7 +61,7 @@ func (n *Node) keepSnapshots(ctx context.Context) error {
 			return nil
 		case <-time.After(pause):
 		}
-		file, err := apart(ctx, func() (string, error) { return n.putSnapshot(ctx) })
+		file, err := runDetached(ctx, func() (string, error) { return n.putSnapshot(ctx) })
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -86,7 +86,7 @@ func (n *Node) keepSnapshots(ctx context.Context) error {
 
 // runDetached runs do in a goroutine, and returns when it finishes or ctx is canceled. It is used for disk operations
 // that may hang, for example on the mount of a dead file server.
-func apart[T any](ctx context.Context, do func() (T, error)) (none T, err error) {
+func runDetached[T any](ctx context.Context, do func() (T, error)) (none T, err error) {
 	type outcome struct {
 		value T
 		err   error
@@ -110,9 +110,9 @@ func (n *Node) putSnapshot(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	sealed, err := n.keeper.key.Seal(saved)
+	sealed, err := n.snapshots.key.Seal(saved)
 	if err != nil {
 		return "", err
 	}
-	return n.keeper.folder.Put(time.Now(), sealed)
+	return n.snapshots.folder.Put(time.Now(), sealed)
 }

@@ -26,8 +26,8 @@ import (
 const (
 	rootsPath = "/muster/v1/ca.pem"
 
-	certifyRetry = 2 * time.Second // retry interval while the node has no certificate
-	certifyLook  = time.Minute     // average interval between checks for renewal
+	certifyRetry         = 2 * time.Second // retry interval while the node has no certificate
+	certifyCheckInterval = time.Minute     // average interval between checks for renewal
 )
 
 // certificates provides the TLS certificate that the API ports present.
@@ -49,7 +49,7 @@ func (n *Node) openTLS() (err error) {
 }
 
 // withTLS wraps l so that it serves TLS to clients that start a TLS handshake, and plain HTTP to the others.
-func (n *Node) secured(l net.Listener) net.Listener {
+func (n *Node) withTLS(l net.Listener) net.Listener {
 	return secure.Listener(l, &tls.Config{
 		MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"},
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return n.certificate.Certificate() },
@@ -57,7 +57,7 @@ func (n *Node) secured(l net.Listener) net.Listener {
 }
 
 // requireTLS wraps h so that it rejects plain HTTP requests from other machines if TLSOnly is set.
-func (n *Node) encrypted(h http.Handler) http.Handler {
+func (n *Node) requireTLS(h http.Handler) http.Handler {
 	if !n.cfg.TLSOnly {
 		return h
 	}
@@ -90,7 +90,7 @@ func (n *Node) isLocal(r *http.Request) bool {
 
 // renewCertificateLoop obtains this node's TLS certificate and renews it when it is due. It also requests a new one
 // when the daemon starts and at each step of a CA rotation.
-func (n *Node) keepCertified(ctx context.Context) error {
+func (n *Node) renewCertificateLoop(ctx context.Context) error {
 	if n.issued == nil {
 		return nil
 	}
@@ -106,12 +106,12 @@ func (n *Node) keepCertified(ctx context.Context) error {
 		if fullName == "" {
 			fullName = fullHostname(ctx)
 		}
-		names, now := n.certificateNames(fullName), authorityStep(l)
-		wait = certifyLook/2 + rand.N(certifyLook) // jitter spreads the members' requests
+		names, now := n.certificateNames(fullName), caRotationStep(l)
+		wait = certifyCheckInterval/2 + rand.N(certifyCheckInterval) // jitter spreads the members' requests
 		if l.Leader != "" && step == now && slices.Equal(names, asked) && !n.issued.Due(time.Now()) {
 			continue
 		}
-		if err := n.haveCertified(ctx, names); err != nil {
+		if err := n.requestCertificate(ctx, names); err != nil {
 			if _, none := n.issued.Certificate(); none != nil {
 				wait = certifyRetry
 			}
@@ -126,11 +126,11 @@ func (n *Node) keepCertified(ctx context.Context) error {
 }
 
 // caRotationStep returns a value that changes at each step of a CA rotation.
-func authorityStep(l directory.Leadership) string {
+func caRotationStep(l directory.Leadership) string {
 	return fmt.Sprint("step ", l.Issuing, len(l.Retirement), string(l.Handover))
 }
 
-func (n *Node) haveCertified(ctx context.Context, names []string) error {
+func (n *Node) requestCertificate(ctx context.Context, names []string) error {
 	key, err := n.issued.Key()
 	if err != nil {
 		return err

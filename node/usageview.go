@@ -112,7 +112,7 @@ type UsedView struct {
 	Mem  []*float64 `json:"mem_bytes"`
 }
 
-func (n *Node) usedBefore(query url.Values) (any, error) {
+func (n *Node) containerUsageHistory(query url.Values) (any, error) {
 	id := query.Get("id")
 	if id == "" {
 		return nil, fmt.Errorf("id: expecting that of a container, as /muster/v1/usage tells it")

@@ -12,13 +12,13 @@ import (
 
 // describePattern extracts the commit from the output of `git describe --always --dirty`, which the Makefile embeds in
 // the binaries.
-var described = regexp.MustCompile(`^(?:.+-g)?([0-9a-f]{7,40})(?:-dirty)?$`)
+var describePattern = regexp.MustCompile(`^(?:.+-g)?([0-9a-f]{7,40})(?:-dirty)?$`)
 
 // versionOf returns the Mesos VersionInfo for a build. Builds are reproducible, so the build time is the commit time
 // and there is no build user.
 func versionOf(version string, settings []debug.BuildSetting) *mesos.VersionInfo {
 	info := &mesos.VersionInfo{Version: proto.String(mesos.Version), GitTag: &version}
-	if commit := described.FindStringSubmatch(version); commit != nil {
+	if commit := describePattern.FindStringSubmatch(version); commit != nil {
 		info.GitSha = &commit[1]
 	}
 	var at time.Time
