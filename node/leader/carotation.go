@@ -14,65 +14,64 @@ import (
 	"muster/p2p/identity"
 )
 
-// The change of the cluster's authority. An operator orders it; whoever leads takes it
-// from step to step, and each step is in the registry before anything is done about it,
-// so the next leader goes on where one died.
+// An operator starts a rotation of the cluster's CA, and the leader advances it step by step. Each step is committed to
+// the replicated state before it takes effect, so a new leader resumes where the previous one stopped.
 
 const (
 	AuthorityPath = "/muster/v1/authority"
 
-	// DefaultOverlap is how long an old authority's certificates count beside the next one's.
+	// DefaultOverlap is how long certificates from the old CA remain valid alongside those from the new one.
 	DefaultOverlap = 7 * 24 * time.Hour
 
 	authorityTick = time.Second
-	lately        = 10 * time.Second // who was seen in this time is waited for, and a new leader waits so long
+	lately        = 10 * time.Second // members seen this recently block a step; a new leader also waits this long
 )
 
-// AuthorityOf is the authority that makes certificates now.
+// AuthorityOf returns the CA that currently issues certificates.
 func AuthorityOf(s *registry.State) identity.Authority {
 	certificate, key := s.Issuing()
 	return identity.Authority{CACertificate: certificate, CAKey: key}
 }
 
-// nextOf is the authority that a rotation leads to.
+// nextOf returns the new CA of a rotation.
 func nextOf(r *registry.Rotation) identity.Authority {
 	return identity.Authority{CACertificate: r.GetCaCertificate(), CAKey: r.GetCaKey()}
 }
 
-// AuthorityView is GET /muster/v1/authority.
+// AuthorityView is the response of GET /muster/v1/authority.
 type AuthorityView struct {
-	Number      uint64        `json:"number"` // how many there were before it
+	Number      uint64        `json:"number"` // the number of earlier CAs
 	Fingerprint string        `json:"fingerprint"`
-	Since       time.Time     `json:"since,omitzero"` // unset: since the founding
+	Since       time.Time     `json:"since,omitzero"` // unset for the cluster's first CA
 	Rotation    *RotationView `json:"rotation,omitempty"`
 }
 
 // Steps of a rotation.
 const (
-	StepIntroduced = "introduced" // members are told of the next authority
-	StepIssuing    = "issuing"    // it makes the certificates, and both count
+	StepIntroduced = "introduced" // the new CA is being distributed to the members
+	StepIssuing    = "issuing"    // the new CA issues certificates, and both CAs are trusted
 )
 
-// RotationView is a change of the authority that is under way.
+// RotationView describes a CA rotation that is in progress.
 type RotationView struct {
 	Number      uint64           `json:"number"`
 	Fingerprint string           `json:"fingerprint"`
 	Step        string           `json:"step"`
 	Began       time.Time        `json:"began"`
-	Ends        time.Time        `json:"ends,omitzero"` // of the overlap, once certificates are made
+	Ends        time.Time        `json:"ends,omitzero"` // end of the overlap; set in StepIssuing
 	Overlap     float64          `json:"overlap"`       // seconds
-	Behind      []AuthorityLater `json:"behind"`        // members that have not taken the step
+	Behind      []AuthorityLater `json:"behind"`        // members that have not completed the current step
 }
 
-// AuthorityLater is a member that has not taken a step of the rotation.
+// AuthorityLater describes a member that has not completed the current step of a CA rotation.
 type AuthorityLater struct {
 	Name     string    `json:"name"`
 	Peer     string    `json:"peer"`
-	Alive    bool      `json:"alive"` // if so, it is waited for
+	Alive    bool      `json:"alive"` // the rotation waits for live members
 	LastSeen time.Time `json:"last_seen,omitzero"`
 }
 
-// RotateOrder is what POST /muster/v1/authority/rotate takes.
+// RotateOrder is the request body of POST /muster/v1/authority/rotate.
 type RotateOrder struct {
 	Overlap *float64 `json:"overlap"` // seconds [a week]
 }
@@ -116,8 +115,7 @@ func (l *Leader) authority() (AuthorityView, error) {
 	return view, nil
 }
 
-// behind are the members that have not taken the step that the rotation is at, as far as
-// they have told.
+// laggingMembers returns the members that have not reported completing the rotation's current step.
 func (l *Leader) behind(r *registry.Rotation) []AuthorityLater {
 	out := []AuthorityLater{}
 	for _, m := range l.peers.Members() {
@@ -133,7 +131,7 @@ func (l *Leader) behind(r *registry.Rotation) []AuthorityLater {
 	return out
 }
 
-// rotate begins a change of the authority.
+// rotate starts a CA rotation.
 func (l *Leader) rotate(ctx context.Context, o RotateOrder) (AuthorityView, error) {
 	overlap := DefaultOverlap
 	if o.Overlap != nil {
@@ -161,8 +159,7 @@ func (l *Leader) rotate(ctx context.Context, o RotateOrder) (AuthorityView, erro
 	return l.authority()
 }
 
-// retireSoon ends the overlap now: the old authority is retired once no member that is
-// alive needs it.
+// retireSoon ends the overlap early. The old CA is retired as soon as no live member depends on it.
 func (l *Leader) retireSoon(ctx context.Context) (AuthorityView, error) {
 	var r *registry.Rotation
 	l.quorum.Read(func(s *registry.State) { r = s.Rotation() })
@@ -176,12 +173,12 @@ func (l *Leader) retireSoon(ctx context.Context) (AuthorityView, error) {
 	return l.authority()
 }
 
-// ChangeAuthority takes a rotation on, and who is missing since a recovery back, for as long
-// as this node leads.
+// ChangeAuthority runs until ctx is canceled. While this node is the leader, it advances any CA rotation and readmits
+// members that a recovery dropped from the replicated state.
 func (l *Leader) ChangeAuthority(ctx context.Context) error {
 	tick := time.NewTicker(authorityTick)
 	defer tick.Stop()
-	var since time.Time // that this node leads
+	var since time.Time // when this node became the leader
 	for {
 		select {
 		case <-ctx.Done():
@@ -205,8 +202,8 @@ func (l *Leader) ChangeAuthority(ctx context.Context) error {
 	}
 }
 
-// takeStep takes the rotation's next step if it is time. fresh: this node has led only
-// for a moment, and does not know yet who is alive.
+// advanceRotation performs the rotation's next step if it is due. fresh means that this node has only just become the
+// leader and does not know yet which members are alive.
 func (l *Leader) takeStep(ctx context.Context, fresh bool) error {
 	var r *registry.Rotation
 	var recovery *registry.Recovery
@@ -238,7 +235,7 @@ func (l *Leader) takeStep(ctx context.Context, fresh bool) error {
 	return nil
 }
 
-// awaited says whether a member is behind that is alive, or was a moment ago.
+// mustWaitForMembers reports whether a lagging member is alive or was seen recently.
 func (l *Leader) awaited(r *registry.Rotation) bool {
 	for _, m := range l.behind(r) {
 		if m.Alive || time.Since(m.LastSeen) < lately {
@@ -248,8 +245,8 @@ func (l *Leader) awaited(r *registry.Rotation) bool {
 	return false
 }
 
-// issueAnew has the next authority make the certificates, and the mandate of the last
-// recovery.
+// startIssuingOp returns the operation that makes the new CA the issuer. The new CA also re-signs the mandate of the
+// latest recovery.
 func issueAnew(r *registry.Rotation, recovery *registry.Recovery, now time.Time) (*registry.Op, error) {
 	op := &registry.IssueAnew{Number: r.Number, Time: proto.Int64(now.UnixNano())}
 	if recovery != nil {

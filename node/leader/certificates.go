@@ -16,22 +16,22 @@ import (
 	"muster/p2p/identity"
 )
 
-const certifyPath = "/muster/v1/certify" // of members alone
+const certifyPath = "/muster/v1/certify" // served only to members
 
-// certifyOrder is what a member asks of the leader, and certified what it gets.
+// certifyOrder is a member's request for a TLS certificate, and certified is the response.
 type (
 	certifyOrder struct {
-		Key   []byte   `json:"key"` // public, in PKIX form
+		Key   []byte   `json:"key"` // public key in PKIX form
 		Names []string `json:"names"`
 	}
 	certified struct {
 		Certificate []byte `json:"certificate"`
-		Roots       []byte `json:"roots"` // PEM: what clients are to trust
+		Roots       []byte `json:"roots"` // PEM-encoded CA certificates for clients to trust
 	}
 )
 
-// Certify has whoever leads sign a certificate for this node's HTTP APIs, by its public key in
-// PKIX form. It returns that, and as PEM what clients are to trust.
+// Certify asks the leader to issue a TLS certificate for this node's HTTP APIs. key is the public key in PKIX form. It
+// returns the certificate, and the PEM-encoded CA certificates that clients should trust.
 func (l *Leader) Certify(ctx context.Context, key []byte, names []string) (certificate, roots []byte, err error) {
 	got, err := byLeader[certified](ctx, l, l.certify, http.MethodPost, certifyPath, certifyOrder{Key: key, Names: names})
 	return got.Certificate, got.Roots, err
@@ -74,8 +74,9 @@ func (l *Leader) certify(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// notOf leaves out leader.mesos and the names and addresses of other members: one that may not vote is not trusted
-// to stand for them. One that may can get the authority's key anyhow.
+// withoutOthersNames removes leader.mesos and the names and addresses of other members from names, so that a member
+// without the right to vote cannot impersonate them. Members that may vote are exempt, because they can obtain the CA
+// key anyway.
 func notOf(members []directory.Node, peer identity.PeerID, names []string) []string {
 	return slices.DeleteFunc(names, func(name string) bool {
 		if strings.EqualFold(name, "leader.mesos") {

@@ -1,4 +1,4 @@
-// Package leader does what only the node that leads can, besides offers: it admits, certifies and
-// removes members, makes join tokens, changes the cluster's authority, and keeps variables for
-// frameworks. Any node takes such orders, and has whoever leads carry them out.
+// Package leader implements the administrative operations that only the leader can perform. It admits, certifies and
+// removes members, creates join tokens, rotates the cluster's CA, and stores variables for frameworks. Any node accepts
+// these requests and forwards them to the leader.
 package leader

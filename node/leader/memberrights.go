@@ -11,23 +11,23 @@ import (
 	"muster/offers/registry"
 )
 
-// What other members may have of the node that leads. The mesh proves who a member is,
-// the registry says what it may be. What it says of an operator is worth no more than
-// the member is, unless the operator's credentials come along.
+// This file authorizes the requests that other members send to the leader. The mesh authenticates the member, and the
+// replicated state holds its role. A request that a member forwards for an operator gets only the member's own
+// privileges, unless it carries the operator's credentials.
 
 var (
 	errNoMember = errors.New("it is no member of the cluster any more")
-	// errClearance: the member that passed an order on may not have it carried out.
+	// errForwardingDenied means that the member that forwarded a request is not authorized to do so.
 	errClearance = errors.New("not by way of this node")
 )
 
-// Registered is a member as the registry has it, nil if it is none or no more.
+// Registered returns a member's entry in the replicated state, or nil if peer is not a member.
 func (l *Leader) Registered(peer string) (m *registry.AdmitMember) {
 	l.quorum.Read(func(s *registry.State) { m = s.Member(peer) })
 	return m
 }
 
-// IsMember says why a peer is none. A certificate alone says that it once was.
+// IsMember returns an error unless peer is currently a member. A certificate only proves that it once was.
 func (l *Leader) IsMember(peer string) error {
 	if l.Registered(peer) == nil {
 		return errNoMember
@@ -35,7 +35,7 @@ func (l *Leader) IsMember(peer string) error {
 	return nil
 }
 
-// RunsTasks says why a peer's agent may not register.
+// RunsTasks returns an error unless the peer's agent is allowed to register.
 func (l *Leader) RunsTasks(peer string) error {
 	m := l.Registered(peer)
 	if m == nil {
@@ -49,33 +49,34 @@ func (l *Leader) RunsTasks(peer string) error {
 
 type askerKey struct{}
 
-// FromMembers notes who asks: the other end of the stream, as the mesh has proven it. A large body may take
-// minutes on a thin line, and needs no deadline: a member that falls silent loses its connection.
+// FromMembers wraps h and adds the requesting member, as authenticated by the mesh, to the request context. It also
+// clears the deadlines. A large body can take minutes on a slow link, and the mesh closes the connection of an
+// unresponsive member anyway.
 func FromMembers(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		rc := http.NewResponseController(w)
-		_, _ = rc.SetReadDeadline(time.Time{}), rc.SetWriteDeadline(time.Time{}) // these fail where reading and writing do
+		_, _ = rc.SetReadDeadline(time.Time{}), rc.SetWriteDeadline(time.Time{}) // if these fail, so do reads and writes
 		h.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), askerKey{}, r.RemoteAddr)))
 	})
 }
 
-// Asker is the member that an order came from, "" if it was given at this node.
+// Asker returns the member that forwarded a request, or "" if a client sent the request directly to this node.
 func Asker(ctx context.Context) string {
 	peer, _ := ctx.Value(askerKey{}).(string)
 	return peer
 }
 
-// clearance says for whom an order is carried out that comes by way of a member which may not
-// vote. One that may vote has all done: it can get the authority's key anyhow.
+// clearance defines when a member without the right to vote may forward a request. Members that may vote can forward
+// any request, because they can obtain the CA key anyway.
 type clearance int
 
 const (
-	votersOnly   clearance = iota // for nobody: such a member reads what passes
-	everyMember                   // for that member itself
-	operatorOnly                  // for an operator, who shows credentials that the leader knows
+	votersOnly   clearance = iota // never, because the member could read the response
+	everyMember                   // always
+	operatorOnly                  // only with operator credentials that the leader accepts
 )
 
-// cleared says why an order may not be carried out for who asks. Any member may leave.
+// authorizeForwarder returns an error if the member that forwarded r is not allowed to. Any member may remove itself.
 func (l *Leader) cleared(o order, r *http.Request) error {
 	peer := Asker(r.Context())
 	m := l.Registered(peer)
@@ -100,7 +101,7 @@ func (l *Leader) cleared(o order, r *http.Request) error {
 	return nil
 }
 
-// trusts tells whether an order was given at this node, or came by way of a member that may vote.
+// isTrustedSource reports whether a request was sent directly to this node or forwarded by a member that may vote.
 func (l *Leader) trusts(r *http.Request) bool {
 	peer := Asker(r.Context())
 	return peer == "" || registry.MayVote(l.Registered(peer).GetRole())

@@ -32,7 +32,7 @@ func (l *Leader) memberOrders() map[string]order {
 	}
 }
 
-// Admit lets a joiner in, on the node that leads.
+// Admit admits a joining node and returns its membership certificate. It runs on the leader.
 func (l *Leader) Admit(ctx context.Context, r identity.AdmitRequest) ([]byte, error) {
 	var cluster *registry.InitCluster
 	var authority identity.Authority
@@ -67,7 +67,7 @@ func (l *Leader) Admit(ctx context.Context, r identity.AdmitRequest) ([]byte, er
 	return certificate, nil
 }
 
-// Renew signs a member's certificate anew, on the node that leads.
+// Renew issues a new membership certificate to a member. It runs on the leader.
 func (l *Leader) Renew(_ context.Context, p identity.PeerID) ([]byte, error) {
 	var cluster *registry.InitCluster
 	var m *registry.AdmitMember
@@ -79,13 +79,13 @@ func (l *Leader) Renew(_ context.Context, p identity.PeerID) ([]byte, error) {
 	return authority.Certify(p, m.GetName(), m.GetRole())
 }
 
-// releaseTime is how long the quorum may take to let go of a member: less than orderTime,
-// so that whoever ordered it hears what came of it.
+// releaseTime is the timeout for removing a member from the Raft configuration. It is shorter than requestTimeout, so
+// that the client receives the result.
 const releaseTime = 3 * time.Second
 
-// removeMember shuts a member out, once it is in the quorum no more. One that is alive is
-// to leave by itself, unless it is forced. This node itself hands the lead over, and the
-// next leader, which whoever carried the order here then asks, removes it.
+// removeMember removes a member, first from the quorum and then from the cluster. Unless force is set, a live member
+// must leave on its own initiative. If the member is this node, it transfers leadership, and the forwarding node
+// retries the request with the new leader.
 func (l *Leader) removeMember(ctx context.Context, p identity.PeerID, force bool) error {
 	var member *registry.AdmitMember
 	var left int
@@ -116,8 +116,8 @@ func (l *Leader) removeMember(ctx context.Context, p identity.PeerID, force bool
 	return nil
 }
 
-// release has the quorum let go of a member. Shut out while it votes, it would count on,
-// and those that are left might be too few to take its vote, for ever.
+// release removes a member from the Raft configuration. This must happen before the member is banned. Otherwise it
+// would still count as a voter, and the remaining voters might never again have the majority needed to remove it.
 func (l *Leader) release(ctx context.Context, p identity.PeerID) error {
 	ctx, cancel := context.WithTimeout(ctx, releaseTime)
 	defer cancel()
@@ -128,7 +128,7 @@ func (l *Leader) release(ctx context.Context, p identity.PeerID) error {
 	return err
 }
 
-// inQuorum reports whether a node votes or is a standby, as the leader knows it.
+// inQuorum reports whether a node is a voter or a standby (a non-voter that replicates the log).
 func (l *Leader) inQuorum(p identity.PeerID) bool {
 	s := l.quorum.Status()
 	for _, m := range slices.Concat(s.Voters, s.Standbys) {
@@ -139,7 +139,7 @@ func (l *Leader) inQuorum(p identity.PeerID) bool {
 	return false
 }
 
-// AskToLeave has the leader remove this node, once it is in the quorum no more.
+// AskToLeave asks the leader to remove this node from the cluster. It succeeds only after the node has left the quorum.
 func (l *Leader) AskToLeave(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, orderTime)
 	defer cancel()
@@ -158,16 +158,16 @@ func (l *Leader) AskToLeave(ctx context.Context) error {
 	return nil
 }
 
-// AdmitMember is the operation that makes a node a member.
+// AdmitMember returns the operation that makes a node a member.
 func AdmitMember(p identity.PeerID, name string, addresses []string) *registry.Op {
 	return &registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: &registry.AdmitMember{
 		PeerId: proto.String(string(p)), Name: proto.String(name), Addresses: addresses, Joined: proto.Int64(time.Now().UnixNano()),
 	}}}
 }
 
-// takeBack has those in the registry again who joined after it was saved, or last copied to
-// the node that the cluster was recovered with. Their certificates say so: they are of before
-// the recovery, and of the authority that still makes them.
+// readmitLostMembers readmits the members that are missing from the replicated state because it was recovered from a
+// snapshot or log that predates their joining. Their certificates prove their membership: they were issued before the
+// recovery, by the CA that is still the issuer.
 func (l *Leader) takeBack(ctx context.Context) error {
 	var lost []*registry.Op
 	nodes := l.mesh.Directory().Nodes()

@@ -24,45 +24,45 @@ import (
 	"muster/p2p"
 )
 
-// Leader is whoever leads, which may be this node: only it can do what orders ask for, and any
-// node has it done.
+// Leader serves the administrative requests that only the leader can execute. It exists on every node. It executes a
+// request if this node is the leader, and forwards it otherwise.
 type Leader struct {
 	mesh   *p2p.Mesh
 	quorum *consensus.Quorum
 	peers  *peers.Peers
 	master *master.Master
-	auth   *auth.Callers // nil: everybody may call
+	auth   *auth.Callers // nil if authentication is disabled
 	acls   *acl.Rules
 	log    *slog.Logger
 }
 
-// New returns what reaches whoever leads. callers is nil where everybody may call.
+// New returns a Leader. callers is nil if authentication is disabled.
 func New(mesh *p2p.Mesh, quorum *consensus.Quorum, c *peers.Peers, m *master.Master, callers *auth.Callers, acls *acl.Rules, log *slog.Logger) *Leader {
 	return &Leader{mesh, quorum, c, m, callers, acls, log}
 }
 
 const (
-	maxOrder  = 64 << 10        // bytes of one, unless it says otherwise
-	orderTime = 5 * time.Second // to find the leader; and for the leader to carry a small one out
+	maxOrder  = 64 << 10        // default limit on a request body, in bytes
+	orderTime = 5 * time.Second // for finding the leader, and again for executing a small request
 )
 
 var (
-	// ErrNotLeading: only the leader can, and this node is not it.
+	// ErrNotLeading means that the request requires the leader and this node is not the leader.
 	ErrNotLeading = fmt.Errorf("this node is %w", consensus.ErrNotLeader)
-	// errLate is the cause that ends an order after orderTime.
+	// errTimeout is the cause with which a request is canceled after requestTimeout.
 	errLate = errors.New("the quorum does not answer in time: it may or may not be done")
-	// ErrRefused is wrapped by errors that are the fault of who asked.
+	// ErrRefused is wrapped by errors that are caused by an invalid request.
 	ErrRefused = errors.New("refused")
 )
 
-// order is what only the leader can do.
+// endpoint is an administrative operation that only the leader can execute.
 type order struct {
 	do    func(r *http.Request) (any, error)
 	may   clearance
-	limit int64 // bytes of its body [maxOrder]
+	limit int64 // maximum size of the body in bytes [maxRequestBody]
 }
 
-// readOrder decodes the body of an order; an empty one asks for nothing special.
+// decodeRequest decodes the JSON body of a request. An empty body selects the defaults.
 func readOrder(r *http.Request, into any) error {
 	d := json.NewDecoder(r.Body)
 	d.DisallowUnknownFields()
@@ -72,8 +72,8 @@ func readOrder(r *http.Request, into any) error {
 	return nil
 }
 
-// handlers serve orders by pattern: at any node what clients want, and at the leader what
-// members pass on.
+// handlers returns an HTTP handler for each endpoint, keyed by route pattern. The handlers accept client requests on
+// any node, and forwarded requests on the leader.
 func (l *Leader) handlers(orders map[string]order) map[string]http.Handler {
 	out := map[string]http.Handler{}
 	for pattern, o := range orders {
@@ -96,14 +96,14 @@ func (l *Leader) handlers(orders map[string]order) map[string]http.Handler {
 	return out
 }
 
-// withBody is r with a body that is read from its beginning.
+// withBody returns a copy of r that reads body from the beginning.
 func withBody(r *http.Request, body []byte) *http.Request {
 	again := r.WithContext(r.Context())
 	again.Body, again.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 	return again
 }
 
-// ForOperators are the endpoints at which any node has the leader do what operators want.
+// ForOperators returns the handlers for operator requests. Any node can serve them.
 func (l *Leader) ForOperators() map[string]http.Handler {
 	out := l.handlers(map[string]order{"GET " + RegistryPath: {do: l.saveRegistry}})
 	for _, orders := range []map[string]order{l.tokenOrders(), l.memberOrders(), l.authorityOrders()} {
@@ -112,10 +112,10 @@ func (l *Leader) ForOperators() map[string]http.Handler {
 	return out
 }
 
-// ForFrameworks are likewise those for frameworks.
+// ForFrameworks returns the handlers for framework requests. Any node can serve them.
 func (l *Leader) ForFrameworks() map[string]http.Handler { return l.handlers(l.variableOrders()) }
 
-// ForMembers are those at which members pass orders on, and give their own.
+// ForMembers returns the handlers for requests from other members, both forwarded ones and their own.
 func (l *Leader) ForMembers() map[string]http.Handler {
 	out := l.handlers(map[string]order{"POST " + certifyPath: {may: everyMember, do: l.certify}})
 	maps.Copy(out, l.ForOperators())
@@ -123,7 +123,8 @@ func (l *Leader) ForMembers() map[string]http.Handler {
 	return out
 }
 
-// carryOut does what is ordered, if this node leads. What a large order stores has to reach the other voters.
+// execute executes a request if this node is the leader. The timeout grows with the size of the request, because its
+// data must be replicated to the other voters.
 func (l *Leader) carryOut(o order, r *http.Request) (any, error) {
 	if !l.leads() {
 		return nil, ErrNotLeading
@@ -141,12 +142,12 @@ func (l *Leader) leads() bool {
 	return term != 0
 }
 
-// Propose has an operation committed, or says why it is not.
+// Propose commits an operation to the replicated state and waits for the result.
 func (l *Leader) Propose(ctx context.Context, op *registry.Op) error {
 	done := make(chan error, 1)
 	l.quorum.Propose(op, func(err error) {
 		if err == nil && op.GetRemoveMember() != nil {
-			l.master.Committed(op) // its agent is gone with it, though nobody may wait here any more
+			l.master.Committed(op) // removes the member's agent, even if the caller has timed out
 		}
 		done <- err
 	})
@@ -158,10 +159,10 @@ func (l *Leader) Propose(ctx context.Context, op *registry.Op) error {
 	}
 }
 
-// Read has f read the registry as this node has it.
+// Read calls f with this node's copy of the replicated state.
 func (l *Leader) Read(f func(*registry.State)) { l.quorum.Read(f) }
 
-// Answer tells a client what came of an order.
+// Answer writes the result of an administrative request to the client.
 func Answer(w http.ResponseWriter, answer any, err error) {
 	if err != nil {
 		http.Error(w, err.Error(), orderStatus(err))
@@ -170,8 +171,8 @@ func Answer(w http.ResponseWriter, answer any, err error) {
 	peers.WriteJSON(w, answer)
 }
 
-// haveDone has the leader carry out what is ordered. One that has ceased to lead has done
-// nothing, and the next one is asked.
+// executeOrForward executes a request locally or forwards it to the leader. A node that has lost leadership has not
+// executed the request, so it is retried with the next leader.
 func (l *Leader) haveDone(o order, body []byte, w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), orderTime)
 	defer cancel()
@@ -208,8 +209,8 @@ func (l *Leader) haveDone(o order, body []byte, w http.ResponseWriter, r *http.R
 	}
 }
 
-// AwaitLeader returns when this node leads or knows who does, and at last when the time is
-// up. An election takes less than a second, in which nobody's order need be refused.
+// AwaitLeader waits until this node is the leader or knows a live leader, or until ctx is canceled. An election takes
+// less than a second, so requests wait for it instead of failing.
 func (l *Leader) AwaitLeader(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := l.mesh.Directory().Changed()
@@ -221,7 +222,7 @@ func (l *Leader) AwaitLeader(ctx context.Context) {
 		}
 		select {
 		case <-changed:
-		case <-time.After(50 * time.Millisecond): // the master leads just after it is announced
+		case <-time.After(50 * time.Millisecond): // the master starts shortly after the announcement
 		case <-ctx.Done():
 		}
 	}
@@ -247,7 +248,7 @@ func orderStatus(err error) int {
 	return http.StatusInternalServerError
 }
 
-// byLeader has whoever leads, which may be this node, do what this node itself wants done.
+// callLeader executes one of this node's own requests on the leader, which may be this node.
 func byLeader[T any](ctx context.Context, l *Leader, do func(*http.Request) (any, error), method, path string, body any) (out T, err error) {
 	text := []byte{}
 	if body != nil {

@@ -15,19 +15,19 @@ import (
 
 const RegistryPath = "/muster/v1/registry"
 
-// SavedRegistry returns the registry as whoever leads has it now.
+// SavedRegistry returns a snapshot of the leader's current replicated state.
 func (l *Leader) SavedRegistry(ctx context.Context) ([]byte, error) {
 	saved, err := byLeader[savedRegistry](ctx, l, l.saveRegistry, http.MethodGet, RegistryPath, nil)
 	return saved.Registry, err
 }
 
-// savedRegistry is the registry as the leader has it, to be kept in a safe place: the
-// key of the cluster's authority is in it.
+// savedRegistry is a snapshot of the leader's replicated state. It contains the CA key and must be stored securely.
 type savedRegistry struct {
 	Registry []byte `json:"registry"`
 }
 
-// saveRegistry notes where the members are now: who restores it elsewhere has to find them.
+// saveRegistry creates a snapshot. It includes the members' current addresses, so that a node that restores the
+// snapshot can find them.
 func (l *Leader) saveRegistry(*http.Request) (any, error) {
 	state := l.quorum.State()
 	for _, m := range state.Members() {

@@ -9,7 +9,7 @@ import (
 	"muster/p2p/identity"
 )
 
-// Announce tells the mesh that this node leads, and with whom.
+// Announce publishes this node's leadership and the list of voters to the mesh.
 func (l *Leader) Announce(ctx context.Context) {
 	s := l.quorum.Status()
 	if s.Role != consensus.Leader || ctx.Err() != nil {
@@ -35,7 +35,7 @@ func (l *Leader) Announce(ctx context.Context) {
 	}
 }
 
-// tellAuthority adds to a leadership what members are to know of the authority.
+// addCAState adds the state of the CA, which members need, to a leadership announcement.
 func tellAuthority(l *directory.Leadership, s *registry.State) {
 	l.Handover, l.Retirement = s.Succession().GetHandover(), s.Succession().GetRetirement()
 	if r := s.Rotation(); r != nil {

@@ -14,22 +14,21 @@ import (
 
 const TokensPath = "/muster/v1/tokens"
 
-// TokenView is a join token as an operator sees it. Its text, which is the secret, is
-// told once.
+// TokenView describes a join token to an operator. The secret token itself is returned only when it is created.
 type TokenView struct {
 	ID      string    `json:"id"`
 	Role    string    `json:"role"`
-	Uses    *uint32   `json:"uses,omitempty"` // left; none: any number
+	Uses    *uint32   `json:"uses,omitempty"` // remaining uses; nil means unlimited
 	Expires time.Time `json:"expires,omitzero"`
 	Created time.Time `json:"created,omitzero"`
 	Token   string    `json:"token,omitempty"`
 }
 
-// TokenOrder is what POST /muster/v1/tokens takes.
+// TokenOrder is the request body of POST /muster/v1/tokens.
 type TokenOrder struct {
 	Role string  `json:"role"` // any, voter, worker or gateway [any]
-	Uses uint32  `json:"uses"` // 0: any number
-	TTL  float64 `json:"ttl"`  // seconds; 0: for ever
+	Uses uint32  `json:"uses"` // 0 means unlimited
+	TTL  float64 `json:"ttl"`  // seconds; 0 means no expiry
 }
 
 func (l *Leader) tokenOrders() map[string]order {
@@ -40,7 +39,7 @@ func (l *Leader) tokenOrders() map[string]order {
 			if err := readOrder(r, &o); err != nil {
 				return nil, err
 			}
-			// It reads the token, which is to make nobody more than it is itself.
+			// The forwarding member can read the new token, so it must not be able to escalate its own role with it.
 			if registry.MayVote(o.Role) && !l.trusts(r) {
 				return nil, fmt.Errorf("%w: it may not vote, and so makes no token for who may: ask a node that may, or for --role %s or %s", errClearance, registry.RoleWorker, registry.RoleGateway)
 			}
@@ -63,7 +62,7 @@ func tokenView(t *registry.Token) TokenView {
 	return v
 }
 
-// tokens lists those that can be used.
+// tokens returns the join tokens that have not expired.
 func (l *Leader) tokens() []TokenView {
 	out := []TokenView{}
 	now := time.Now().UnixNano()
@@ -77,7 +76,7 @@ func (l *Leader) tokens() []TokenView {
 	return out
 }
 
-// NewToken mints a token.
+// NewToken creates a join token.
 func (l *Leader) NewToken(ctx context.Context, o TokenOrder) (TokenView, error) {
 	if o.Role == "" {
 		o.Role = registry.RoleAny

@@ -9,7 +9,7 @@ import (
 
 const variablesPath = "/muster/v1/variables"
 
-// variableOrders serve frameworks: each principal has variables of its own.
+// variableEndpoints returns the endpoints for framework variables. Each principal has its own variables.
 func (l *Leader) variableOrders() map[string]order {
 	owned := func(do func(r *http.Request, principal string) (any, error)) order {
 		return order{may: everyMember, limit: variables.MaxBody, do: func(r *http.Request) (any, error) {
@@ -37,8 +37,9 @@ func (l *Leader) variableOrders() map[string]order {
 	}
 }
 
-// owner is the principal that asks. Where nodes want no credentials it is who it says, as frameworks
-// are. A member that may vote is believed that it wants none; any other could ask in everybody's name.
+// owner returns the principal of a request. If authentication is disabled, the claimed principal is accepted, as it is
+// for frameworks. A request without credentials is accepted only from a trusted source, since the forwarding voter may
+// have authentication disabled. Any other member could use that to impersonate principals.
 func (l *Leader) owner(r *http.Request) (string, error) {
 	if l.auth == nil {
 		principal, _, _ := r.BasicAuth()
