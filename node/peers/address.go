@@ -31,7 +31,7 @@ func MachineAddress(d directory.Node) netip.Addr {
 	return slices.MinFunc(ips, func(a, b netip.Addr) int { return cmp.Compare(suspicion(a), suspicion(b)) })
 }
 
-// machineAddress is MachineAddress as text, "" if there is none.
+// machineAddress returns MachineAddress as a string, or "" if there is none.
 func machineAddress(d directory.Node) string {
 	if ip := MachineAddress(d); ip.IsValid() {
 		return ip.String()

@@ -16,20 +16,19 @@ import (
 	"muster/p2p/host"
 )
 
-// Any node gives the API of any agent, below /muster/v1/agents/NODE/: what is asked there is
-// carried to that node as HTTP over a stream of the mesh, both ways as it comes, and answered
-// as if the agent had been asked itself. Its node wants the credentials that it would want
-// there, so they go along.
+// Every node proxies the API of every agent under /muster/v1/agents/NODE/. Requests are forwarded as HTTP over a mesh
+// stream, and both directions are streamed. The target node authenticates them like direct requests, so the client's
+// credentials are forwarded too.
 const (
 	AgentsPath      = "/muster/v1/agents"
 	OperateProtocol = "agent-api/1"
-	OperateAtOnce   = 1024 // connections of other members; a session has three
+	OperateAtOnce   = 1024 // limit on connections from other members; a session uses three
 )
 
-// AgentAPIs give the API of any agent; here is that of this node's.
+// AgentAPIs returns the handlers that proxy the API of any agent. here serves this node's own agent.
 func (p *Peers) AgentAPIs(here http.Handler) map[string]http.Handler {
 	transport := p.Transport(OperateProtocol)
-	transport.MaxIdleConnsPerHost = 8 // who follows the output of tasks asks several times a second
+	transport.MaxIdleConnsPerHost = 8 // clients that follow task output poll several times a second
 	h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		to, err := p.Find(r.Context(), r.PathValue("node"))
 		if err != nil {
@@ -50,11 +49,10 @@ func (p *Peers) AgentAPIs(here http.Handler) map[string]http.Handler {
 	return map[string]http.Handler{AgentsPath + "/{node}": h, AgentsPath + "/{node}/{path...}": h}
 }
 
-// relay carries a request to a member's agent and the answer back. How long either may take
-// is for that node to say.
+// relay proxies a request to a member's agent. It sets no timeouts and leaves them to that node.
 func relay(w http.ResponseWriter, r *http.Request, to directory.Node, transport http.RoundTripper) {
 	rc := http.NewResponseController(w)
-	// A container may answer before it has read all that it is sent.
+	// A container may respond before it has read the whole request.
 	if err := errors.Join(rc.SetReadDeadline(time.Time{}), rc.SetWriteDeadline(time.Time{}), rc.EnableFullDuplex()); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
@@ -71,19 +69,19 @@ func relay(w http.ResponseWriter, r *http.Request, to directory.Node, transport 
 		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) {
 			code := http.StatusServiceUnavailable
 			if errors.Is(err, host.ErrNoProtocol) {
-				code = http.StatusNotImplemented // clients may ask the agent itself
+				code = http.StatusNotImplemented // tells clients to contact the agent directly
 			}
 			http.Error(w, unanswered(to, err).Error(), code)
 		},
-		ErrorLog: log.New(io.Discard, "", 0), // an answer that breaks off does so for the client, too
+		ErrorLog: log.New(io.Discard, "", 0), // the client sees a truncated response anyway
 	}
 	through.ServeHTTP(&carried{ResponseWriter: w, body: w}, r)
 	if r.ContentLength != 0 && !body.whole.Load() {
-		_ = rc.SetReadDeadline(time.Now()) // else the connection would wait for the rest, which nobody wants
+		_ = rc.SetReadDeadline(time.Now()) // otherwise the server waits for the rest of the unused body
 	}
 }
 
-// sent is a request's body on its way.
+// trackedBody is a request body that records whether it has been read to the end.
 type sent struct {
 	io.Reader
 	whole atomic.Bool
@@ -97,8 +95,8 @@ func (s *sent) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// carried is an answer on its way. A client who does not read it loses it, but for a stream:
-// that waits for him, as it does at its agent.
+// relayWriter writes a proxied response. A client that stops reading is disconnected, unless the response is a stream.
+// A stream waits for the client, as it does on the agent itself.
 type carried struct {
 	http.ResponseWriter
 	body io.Writer
@@ -109,14 +107,14 @@ func (c *carried) WriteHeader(code int) {
 		c.body = api.Paced(c.ResponseWriter)
 	}
 	c.ResponseWriter.WriteHeader(code)
-	_ = http.NewResponseController(c.ResponseWriter).Flush() // the client may have gone
+	_ = http.NewResponseController(c.ResponseWriter).Flush() // the client may have disconnected
 }
 
 func (c *carried) Write(b []byte) (int, error) { return c.body.Write(b) }
 
 func (c *carried) Unwrap() http.ResponseWriter { return c.ResponseWriter }
 
-// silence says that a member cannot be asked.
+// unresponsiveError returns the error for a member that is known to be down.
 func silence(d directory.Node) error {
 	if d.LastSeen.IsZero() {
 		return fmt.Errorf("node %s is silent: is its daemon running?", d.Name)
@@ -124,7 +122,7 @@ func silence(d directory.Node) error {
 	return fmt.Errorf("node %s is silent since %s: is its daemon running?", d.Name, d.LastSeen.UTC().Format(time.RFC3339))
 }
 
-// unanswered says why a member that was asked has not answered.
+// forwardingError returns the error for a request to a member that has failed with err.
 func unanswered(d directory.Node, err error) error {
 	if errors.Is(err, host.ErrNoProtocol) {
 		return fmt.Errorf("node %s cannot be asked through another: its version is older", d.Name)

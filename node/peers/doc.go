@@ -1,3 +1,3 @@
-// Package peers is the cluster as one node knows it: which nodes there are and what they are
-// called, who leads and who may vote. It asks others for what only they can tell.
+// Package peers provides one node's knowledge of the cluster: which nodes exist, their names, the leader, and which
+// nodes may vote. It also forwards requests for data that only another node has.
 package peers

@@ -10,31 +10,31 @@ import (
 	"muster/p2p/identity"
 )
 
-// Labels of a node's record.
+// Labels in a node's directory record.
 const (
-	ZoneLabel = "zone" // its failure domain
-	RoleLabel = "role" // what it may do, by its membership and its own settings
-	// LeavingLabel says that it is about to leave: it is not elected, and gives up what it is in the quorum.
+	ZoneLabel = "zone" // the node's failure domain
+	RoleLabel = "role" // the effective role, limited by both membership and settings
+	// LeavingLabel marks a node that is about to leave. It is not elected, and is removed from the quorum.
 	LeavingLabel = "leaving"
-	// FaultLabel says why it can take no part in the quorum though it runs: its disk.
+	// FaultLabel holds the disk error that keeps a running node from participating in the quorum.
 	FaultLabel = "fault"
-	// LostLabel says that it lost the quorum's log, and what it had voted for.
+	// LostLabel marks a node that has lost its Raft log and its record of votes.
 	LostLabel = "lost"
-	// ReachesLabel says of a voter or standby, which may be the next to lead, how many members
-	// answer it, rounded down to a power of two, so that it seldom changes.
+	// ReachesLabel holds the number of members that a voter or standby, which could be the next leader, can reach. It
+	// is rounded down to a power of two so that it rarely changes.
 	ReachesLabel = "reaches"
-	// VotersLabel says how many voters its settings want, KindsLabel which operations of the
-	// registry its version knows: those up to this number.
+	// VotersLabel holds the node's voters setting. KindsLabel holds the highest kind of replicated-state operation that
+	// the node's version supports.
 	VotersLabel = "voters"
 	KindsLabel  = "operations"
-	// HostLabel is the host's name as offers tell it, AgentLabel the ID of the node's agent.
+	// HostLabel holds the hostname that appears in offers. AgentLabel holds the ID of the node's agent.
 	HostLabel  = "host"
 	AgentLabel = "agent"
 
-	LongestLabel = 256 // that a record may have, in bytes
+	LongestLabel = 256 // maximum length of a label value, in bytes
 )
 
-// Knows is the newest kind of operation that a node's version knows.
+// Knows returns the newest kind of replicated-state operation that a node's version supports, or 0 for an unknown node.
 func (p *Peers) Knows(peer string) int {
 	d, met := p.mesh.Directory().Node(identity.PeerID(peer))
 	if !met {
@@ -46,7 +46,7 @@ func (p *Peers) Knows(peer string) int {
 	return registry.CommonKind
 }
 
-// wantedVoters is what a node says it is set to, 0 where that is nothing to go by.
+// wantedVoters returns the node's voters setting, or 0 if it is missing or invalid.
 func wantedVoters(d directory.Node) int {
 	if count, err := strconv.Atoi(d.Labels[VotersLabel]); err == nil && count > 0 && count <= config.MaxVoters && count%2 == 1 {
 		return count
@@ -54,12 +54,12 @@ func wantedVoters(d directory.Node) int {
 	return 0
 }
 
-// Electable are the nodes that may vote.
+// Electable returns the nodes to consider when choosing voters, each marked as eligible or not.
 func (p *Peers) Electable() []elect.Node {
 	var nodes []elect.Node
 	all := p.mesh.Directory().Nodes()
 	for _, d := range all {
-		reaches, _ := strconv.Atoi(d.Labels[ReachesLabel]) // 0 for who does not tell
+		reaches, _ := strconv.Atoi(d.Labels[ReachesLabel]) // 0 if the label is missing
 		if d.Peer == p.mesh.ID() {
 			reaches = Answering(all)
 		}
@@ -69,7 +69,7 @@ func (p *Peers) Electable() []elect.Node {
 			Eligible: registry.MayVote(d.Labels[RoleLabel]) && d.Labels[LeavingLabel] == "",
 		})
 	}
-	p.quorum.Read(func(s *registry.State) { // whatever a node says of itself, it may do no more than its membership says
+	p.quorum.Read(func(s *registry.State) { // a node's labels cannot grant more than its membership does
 		draining := s.Draining()
 		for i := range nodes {
 			m := s.Member(nodes[i].ID)
@@ -80,7 +80,7 @@ func (p *Peers) Electable() []elect.Node {
 	return nodes
 }
 
-// Answering is how many of the nodes are alive for this one.
+// Answering returns the number of nodes that this node sees as alive.
 func Answering(nodes []directory.Node) (count int) {
 	for _, d := range nodes {
 		if d.Alive {

@@ -11,14 +11,14 @@ import (
 	"muster/consensus"
 )
 
-// connectTime is how long a request waits for a connection, which others may all hold.
+// connectTime is how long a request waits for a connection. All connections to the member may be in use.
 const connectTime = 30 * time.Second
 
 var errLate = errors.New("it takes too long")
 
-// Exchange sends a request to a member, which has so long to begin its answer once it is connected, and the time
-// that the body takes to it and on to the voters. The answer may take any time: a member that falls silent
-// loses its connection.
+// Exchange sends a request to a member. Once connected, the member must begin its response within patience, plus the
+// time needed to transfer the body to it and from there to the voters. Reading the response has no timeout, because the
+// mesh closes the connection of an unresponsive member.
 func Exchange(by http.RoundTripper, r *http.Request, patience time.Duration) (*http.Response, error) {
 	patience += 2 * consensus.TransferTime(max(0, r.ContentLength))
 	ctx, end := context.WithCancelCause(r.Context())
@@ -34,7 +34,7 @@ func Exchange(by http.RoundTripper, r *http.Request, patience time.Duration) (*h
 	return response, nil
 }
 
-// answer is a body whose exchange ends with it.
+// cancelOnClose is a response body that cancels its request's context when it is closed.
 type answer struct {
 	io.ReadCloser
 	end context.CancelCauseFunc

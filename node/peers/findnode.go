@@ -11,26 +11,26 @@ import (
 	"muster/p2p/identity"
 )
 
-// Called is what a node is known by. A node and its agent are one by the node's peer ID;
-// their addresses tell nobody apart: most listen on 127.0.0.1.
+// Called holds the names and IDs that identify a node. A node and its agent are matched by the node's peer ID. API
+// addresses cannot identify a node, because most nodes listen on 127.0.0.1.
 type Called struct {
 	Peer     identity.PeerID
 	Name     string
-	Hostname string // as offers tell it; "" if it is not known
-	Agent    string // ID of its agent; "" if it has none, or that is not known
-	Address  string // an IP of its machine, for people
+	Hostname string // the hostname in offers; "" if unknown
+	Agent    string // the agent ID; "" if there is no agent or it is unknown
+	Address  string // an IP address of the machine, for display
 }
 
-// peerEnd is the least that names a node by the end of its peer ID: fewer letters may be a
-// name that is misspelt.
+// minPeerSuffix is the shortest suffix of a peer ID that identifies a node. Anything shorter could be a misspelled
+// name.
 const peerEnd = 4
 
-// Pick returns the one of list that text names: by its peer or agent ID, by its name or host
-// name, or else by the end of an ID. What fits several is refused with a NameError, as is
-// what fits none. A node's own name counts before that of its host, which it may share with
-// other nodes, but not before the host name of another machine.
+// Pick returns the element of list that text identifies. It tries peer and agent IDs first, then names and hostnames,
+// and then ID suffixes. It returns a NameError if there is no match or more than one. If a node's name equals its
+// hostname, that node wins over other nodes on the same host. A name that is also the hostname of another machine is
+// ambiguous.
 func Pick[T any](list []T, called func(T) Called, text string) (T, error) {
-	text = strings.TrimPrefix(text, "…") // as tables shorten IDs
+	text = strings.TrimPrefix(text, "…") // CLI tables abbreviate IDs this way
 	var names, hosts, ends []T
 	for _, one := range list {
 		c := called(one)
@@ -67,11 +67,11 @@ func Pick[T any](list []T, called func(T) Called, text string) (T, error) {
 	return none, e
 }
 
-// NameError says that a text names no node, or several.
+// NameError reports that a text matches no node or more than one.
 type NameError struct {
 	Text    string
 	Several bool
-	Choices []Called // those it fits, or all there are
+	Choices []Called // the matching nodes, or all nodes if none matches
 }
 
 func (e *NameError) Error() string {
@@ -81,10 +81,10 @@ func (e *NameError) Error() string {
 	return fmt.Sprintf("none is called %q; there are:%s", e.Text, e.List())
 }
 
-// mostChoices is how many nodes a NameError lists.
+// maxChoices is the maximum number of nodes that a NameError lists.
 const mostChoices = 20
 
-// List tells of the choices, a line each.
+// List formats the choices, one per line.
 func (e *NameError) List() string {
 	var out strings.Builder
 	for i, c := range e.Choices {
@@ -100,7 +100,7 @@ func (e *NameError) List() string {
 	return out.String()
 }
 
-// String names the node and its machine.
+// String returns the node's name, followed by its hostname, address and IDs.
 func (c Called) String() string {
 	text := cmp.Or(c.Name, c.Hostname, c.Agent)
 	for _, part := range []struct{ what, is string }{{"host", c.Hostname}, {"at", c.Address}, {"agent", c.Agent}, {"peer", string(c.Peer)}} {
@@ -111,12 +111,12 @@ func (c Called) String() string {
 	return text
 }
 
-// CalledAs is what a member of the directory is known by.
+// CalledAs returns the names and IDs of a node in the directory.
 func CalledAs(d directory.Node) Called {
 	return Called{Peer: d.Peer, Name: d.Name, Hostname: d.Labels[HostLabel], Agent: d.Labels[AgentLabel], Address: machineAddress(d)}
 }
 
-// Find returns the member that a text names, as Pick does; "" is this node.
+// Find returns the member that text identifies, using Pick. An empty text means this node.
 func (p *Peers) Find(ctx context.Context, text string) (directory.Node, error) {
 	self := p.mesh.ID()
 	if text == "" || text == string(self) {
@@ -132,7 +132,7 @@ func (p *Peers) Find(ctx context.Context, text string) (directory.Node, error) {
 	return d, nil
 }
 
-// pick looks among the nodes that were heard of, and then among all members.
+// pick searches the directory first, and then all members.
 func (p *Peers) pick(ctx context.Context, text string) (directory.Node, error) {
 	if d, err := Pick(p.mesh.Directory().Nodes(), CalledAs, text); err == nil {
 		return d, nil
@@ -140,8 +140,9 @@ func (p *Peers) pick(ctx context.Context, text string) (directory.Node, error) {
 	return Pick(p.everyMember(ctx), CalledAs, text)
 }
 
-// AgentID returns the ID of the agent of the node that text names. An ID that no node tells of
-// may be of one that was forgotten, or whose version does not tell.
+// AgentID returns the agent ID of the node that text identifies. If text looks like an agent ID but matches no node, it
+// is returned unchanged: the node may have been dropped from the directory, or run a version that does not publish its
+// agent ID.
 func (p *Peers) AgentID(ctx context.Context, text string) (string, error) {
 	d, err := p.pick(ctx, text)
 	if e := (*NameError)(nil); errors.As(err, &e) && !e.Several && strings.Contains(text, "-S") {

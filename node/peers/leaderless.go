@@ -9,11 +9,11 @@ import (
 	"muster/p2p/identity"
 )
 
-// leaderlessAfter is how long a voter may see no leader before its log says so: elections between far sites
-// take some seconds.
+// leaderlessAfter is how long a voter may be without a leader before it logs a warning. Elections between distant sites
+// take a few seconds.
 const leaderlessAfter = 10 * time.Second
 
-// WatchLeader logs, once each time, that this voter has seen no leader for long, and that it sees one again.
+// WatchLeader logs once when this voter has been without a leader for leaderlessAfter, and again when it has one.
 func (p *Peers) WatchLeader(ctx context.Context) error {
 	told := false
 	for {
@@ -31,13 +31,13 @@ func (p *Peers) WatchLeader(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-		case <-time.After(leaderlessAfter): // one that has seen none since it started hears of no change
+		case <-time.After(leaderlessAfter): // there is no change event if there has never been a leader
 		}
 	}
 }
 
-// noteLeader notes since when this voter sees no leader, and returns that: the zero time if it sees one, or is
-// no voter.
+// updateLeaderless records and returns the time since which this voter has had no leader. It returns the zero time if
+// there is a leader or this node is not a voter.
 func (p *Peers) noteLeader(now time.Time) time.Time {
 	s := p.quorum.Status()
 	if s.Leader != "" || s.Role != consensus.Voter && s.Role != consensus.Candidate {
@@ -48,7 +48,8 @@ func (p *Peers) noteLeader(now time.Time) time.Time {
 	return *p.leaderless.Load()
 }
 
-// LeaderlessFor is how long this voter has seen no leader; 0 if it sees one, or is no voter.
+// LeaderlessFor returns how long this voter has been without a leader. It returns 0 if there is a leader or this node
+// is not a voter.
 func (p *Peers) LeaderlessFor() time.Duration {
 	if since := p.leaderless.Load(); since != nil {
 		return time.Since(*since)
@@ -56,7 +57,7 @@ func (p *Peers) LeaderlessFor() time.Duration {
 	return 0
 }
 
-// SilentVoters are the names of the voters that do not answer this node.
+// SilentVoters returns the names of the voters that this node cannot reach.
 func (p *Peers) SilentVoters() (names []string) {
 	voters, _ := p.mesh.Directory().Leadership()
 	all := voters.Voters
@@ -74,7 +75,7 @@ func (p *Peers) SilentVoters() (names []string) {
 	return names
 }
 
-// NameOf is what a member is called, as far as this node knows.
+// NameOf returns a member's name, as far as this node knows it.
 func (p *Peers) NameOf(id identity.PeerID) (name string) {
 	if d, known := p.mesh.Directory().Node(id); known {
 		return d.Name

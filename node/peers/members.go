@@ -10,26 +10,26 @@ import (
 	"muster/p2p/identity"
 )
 
-// MemberInfo is one member in the registry.
+// MemberInfo describes a member in the replicated state.
 type MemberInfo struct {
 	Peer   string    `json:"peer"`
 	Name   string    `json:"name"`
-	Role   string    `json:"role"` // what it may do
+	Role   string    `json:"role"` // the node role that its membership allows
 	Joined time.Time `json:"joined"`
-	Token  string    `json:"token,omitempty"` // the ID of the one that it joined with
+	Token  string    `json:"token,omitempty"` // ID of the join token that it used
 	Alive  bool      `json:"alive"`
 
-	Hostname string `json:"hostname,omitempty"` // of its agent
+	Hostname string `json:"hostname,omitempty"` // the agent's hostname
 	AgentID  string `json:"agent_id,omitempty"`
-	Address  string `json:"address,omitempty"` // an IP of its machine, while it is known
+	Address  string `json:"address,omitempty"` // an IP address of the machine, if known
 }
 
-// Called is what the member is known by.
+// Called returns the member's names and IDs.
 func (m MemberInfo) Called() Called {
 	return Called{Peer: identity.PeerID(m.Peer), Name: m.Name, Hostname: m.Hostname, Agent: m.AgentID, Address: m.Address}
 }
 
-// Members are those in the registry, by their names.
+// Members returns the members in the replicated state, sorted by name.
 func (p *Peers) Members() []MemberInfo {
 	out := []MemberInfo{}
 	p.quorum.Read(func(s *registry.State) {
@@ -44,7 +44,7 @@ func (p *Peers) Members() []MemberInfo {
 		agent := agents[out[i].Peer].GetInfo()
 		d, known := p.mesh.Directory().Node(identity.PeerID(out[i].Peer))
 		out[i].Alive = known && d.Alive
-		out[i].Name = cmp.Or(d.Name, out[i].Name) // it may have another since it joined
+		out[i].Name = cmp.Or(d.Name, out[i].Name) // the node may have been renamed since it joined
 		out[i].Hostname, out[i].AgentID, out[i].Address = cmp.Or(agent.GetHostname(), d.Labels[HostLabel]), agent.GetId().GetValue(), machineAddress(d)
 	}
 	slices.SortFunc(out, func(a, b MemberInfo) int { return strings.Compare(a.Name, b.Name) })

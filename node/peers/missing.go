@@ -11,7 +11,7 @@ import (
 	"muster/p2p/identity"
 )
 
-// everyMember is the directory's nodes and the missing ones, by name.
+// everyMember returns the nodes in the directory and the members that are missing from it, sorted by name.
 func (p *Peers) everyMember(ctx context.Context) []directory.Node {
 	p.mesh.AwaitDirectory(ctx)
 	all := p.mesh.Directory().Nodes()
@@ -23,15 +23,15 @@ func (p *Peers) everyMember(ctx context.Context) []directory.Node {
 	return all
 }
 
-// missing are the members that the directory of the mesh does not tell of: they have been silent for an hour, or
-// since this node was started. The registry has them. Before a leader is heard of, the log tells at least who votes.
+// missing returns the members that are in the replicated state but not in the mesh's directory, because they have been
+// down for an hour or since this node started. Until a leader is known, the Raft log provides at least the voters.
 func (p *Peers) missing(known []directory.Node) (out []NodeView) {
 	quorum := p.quorum.Status()
 	members := map[identity.PeerID]*registry.AdmitMember{}
 	for _, m := range slices.Concat(quorum.Voters, quorum.Standbys) {
 		members[identity.PeerID(m.ID)] = nil
 	}
-	if _, takesPart := members[p.mesh.ID()]; !takesPart { // what it may have of the registry is old
+	if _, takesPart := members[p.mesh.ID()]; !takesPart { // outside the quorum, the local replicated state is stale
 		return nil
 	}
 	p.quorum.Read(func(s *registry.State) {
@@ -60,7 +60,7 @@ func (p *Peers) missing(known []directory.Node) (out []NodeView) {
 	return out
 }
 
-// refusedBy says why a member turns this node away, "" if it does not.
+// refusedBy returns the reason why a member rejects this node's connections, or "" if it accepts them.
 func (p *Peers) refusedBy(peer identity.PeerID) string {
 	if err := p.mesh.RefusedBy(peer); err != nil {
 		return err.Error()

@@ -15,26 +15,26 @@ import (
 type NodeView struct {
 	Peer      identity.PeerID `json:"peer"`
 	Name      string          `json:"name"`
-	Hostname  string          `json:"hostname,omitempty"` // as offers tell it
-	AgentID   string          `json:"agent_id,omitempty"` // what its agent was registered as last
+	Hostname  string          `json:"hostname,omitempty"` // the hostname in offers
+	AgentID   string          `json:"agent_id,omitempty"` // the ID that the agent last registered with
 	Role      string          `json:"role"`               // leader, voter, standby; or worker, gateway, leaving, member
-	NoTasks   bool            `json:"no_tasks,omitempty"` // it has no agent, being a gateway or for votes alone
+	NoTasks   bool            `json:"no_tasks,omitempty"` // the node has no agent, because its role is gateway or voter
 	Alive     bool            `json:"alive"`
-	Self      bool            `json:"self,omitempty"` // the node that answers
+	Self      bool            `json:"self,omitempty"` // this is the responding node
 	API       string          `json:"api"`
 	AgentAPI  string          `json:"agent_api"`
 	Version   string          `json:"version"`
 	Zone      string          `json:"zone,omitempty"`
-	Fault     string          `json:"fault,omitempty"` // why it takes no part in the quorum, though it runs
+	Fault     string          `json:"fault,omitempty"` // why the running node does not participate in the quorum
 	Started   time.Time       `json:"started"`
-	LastSeen  time.Time       `json:"last_seen"`         // zero where this node has not seen it
+	LastSeen  time.Time       `json:"last_seen"`         // zero if the responding node has never seen it
 	Address   string          `json:"address,omitempty"` // IP address of its machine, as DNS gives it
 	Addresses []string        `json:"addresses"`
-	Via       string          `json:"via,omitempty"`     // how the node that answers is connected with it: direct or relay
-	Refuses   string          `json:"refuses,omitempty"` // why it turns the node that answers away
+	Via       string          `json:"via,omitempty"`     // how the responding node is connected to it: direct or relay
+	Refuses   string          `json:"refuses,omitempty"` // why it rejects the responding node's connections
 }
 
-// NodesView is /muster/v1/nodes: the members that the answering node knows of.
+// NodesView is the response of GET /muster/v1/nodes: the members that the responding node knows.
 type NodesView struct {
 	ClusterID string          `json:"cluster_id"`
 	Cluster   string          `json:"cluster"`
@@ -43,12 +43,12 @@ type NodesView struct {
 	Nodes     []NodeView      `json:"nodes"`
 }
 
-// TurnedAway says whether others refuse the node that answers.
+// TurnedAway reports whether any member rejects the responding node.
 func (v NodesView) TurnedAway() bool {
 	return slices.ContainsFunc(v.Nodes, func(n NodeView) bool { return n.Refuses != "" })
 }
 
-// Nodes are the members that this node knows of.
+// Nodes returns the members that this node knows.
 func (p *Peers) Nodes() NodesView {
 	leadership, quorum := p.Leadership(), p.quorum.Status()
 	out := NodesView{ClusterID: p.mesh.ClusterID(), Cluster: p.mesh.ClusterName(), Leader: leadership.Leader, Term: leadership.Term, Nodes: []NodeView{}}
@@ -56,7 +56,7 @@ func (p *Peers) Nodes() NodesView {
 	for _, v := range leadership.Voters {
 		role[v] = "voter"
 	}
-	if len(role) == 0 { // no leader was heard of yet
+	if len(role) == 0 { // no leader has been announced yet
 		for _, v := range quorum.Voters {
 			role[identity.PeerID(v.ID)] = "voter"
 		}
@@ -71,7 +71,7 @@ func (p *Peers) Nodes() NodesView {
 	known := p.mesh.Directory().Nodes()
 	for _, d := range known {
 		called := CalledAs(d)
-		if called.Hostname == "" { // its version does not tell
+		if called.Hostname == "" { // older versions do not publish it
 			info := agents()[string(d.Peer)].GetInfo()
 			called.Hostname, called.Agent = info.GetHostname(), info.GetId().GetValue()
 		}
@@ -90,20 +90,20 @@ func (p *Peers) Nodes() NodesView {
 	return out
 }
 
-// LeaderAPI is where the leader's API is; "" while none is known.
+// LeaderAPI returns the address of the leader's API, or "" if no leader is known.
 func (p *Peers) LeaderAPI() string {
 	d, _ := p.mesh.Directory().Node(p.Leadership().Leader)
 	return d.API
 }
 
-// Called is what the node is known by.
+// Called returns the node's names and IDs.
 func (v NodeView) Called() Called {
 	// Daemons of earlier releases do not report Address.
 	address := cmp.Or(v.Address, machineAddress(directory.Node{Addresses: v.Addresses}))
 	return Called{Peer: v.Peer, Name: v.Name, Hostname: v.Hostname, Agent: v.AgentID, Address: address}
 }
 
-// registeredAgents are the agents in the registry by their nodes, as far as this node has it.
+// registeredAgents returns the agents in this node's copy of the replicated state, keyed by peer ID.
 func (p *Peers) registeredAgents() map[string]*registry.Agent {
 	out := map[string]*registry.Agent{}
 	p.quorum.Read(func(s *registry.State) {
@@ -116,8 +116,8 @@ func (p *Peers) registeredAgents() map[string]*registry.Agent {
 	return out
 }
 
-// Leadership is who leads and who votes, as this node knows it. Nobody announces that there
-// is no leader: there is none where he, or a majority of the voters, does not answer.
+// Leadership returns the leader and the voters, as this node knows them. The loss of a leader is never announced, so
+// the leader is reported as empty if it or a majority of the voters is unreachable.
 func (p *Peers) Leadership() directory.Leadership {
 	l, _ := p.mesh.Directory().Leadership()
 	answering := 0
@@ -132,13 +132,13 @@ func (p *Peers) Leadership() directory.Leadership {
 	return l
 }
 
-// Silent: it is known, and does not answer.
+// Silent reports whether a node is in the directory but unresponsive.
 func (p *Peers) Silent(id identity.PeerID) bool {
 	node, known := p.mesh.Directory().Node(id)
 	return known && !node.Alive
 }
 
-// purpose is what a node is that is not in the quorum.
+// nonQuorumRole returns the role to display for a node that is not in the quorum.
 func purpose(labels map[string]string) string {
 	switch {
 	case labels[LeavingLabel] != "":

@@ -10,19 +10,18 @@ import (
 	"muster/p2p"
 )
 
-// Peers are the nodes of the cluster as one of them knows them: it has heard of them, and asks
-// them for what only they can tell.
+// Peers provides this node's knowledge of the other nodes, and sends them requests for data that only they have.
 type Peers struct {
-	name   string // of this node
+	name   string // this node's name
 	mesh   *p2p.Mesh
 	quorum *consensus.Quorum
 	log    *slog.Logger
-	asks   *http.Transport // to what other members tell
+	asks   *http.Transport // for requests to other members
 
-	leaderless atomic.Pointer[time.Time] // since when this voter sees no leader; nil: it sees one, or is none
+	leaderless atomic.Pointer[time.Time] // since when this voter has had no leader; nil if it has one or is not a voter
 }
 
-// New returns what the node of a name knows by its mesh and its part in the quorum.
+// New returns the Peers of the node with the given name.
 func New(name string, mesh *p2p.Mesh, quorum *consensus.Quorum, log *slog.Logger) *Peers {
 	p := &Peers{name: name, mesh: mesh, quorum: quorum, log: log}
 	p.asks = p.Transport(TellProtocol)

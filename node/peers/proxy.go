@@ -20,28 +20,27 @@ import (
 	"muster/p2p/identity"
 )
 
-// What one node alone can tell, every node tells: a request that names another is
-// carried there, as HTTP over a stream of the mesh. The node that a client asked has
-// authenticated it. What is no report but an order is carried out as far as that node
-// is trusted (leader/memberrights.go).
+// TellProtocol is the mesh protocol for HTTP requests between members. It lets any node serve data that only another
+// node has, by forwarding the request there. The node that received the request has authenticated the client.
+// Administrative requests are executed only as far as that node is trusted (see leader/memberrights.go).
 const TellProtocol = "tell/1"
 
 const (
-	AskPatience = 5 * time.Second // for a node to begin its answer
-	askAtOnce   = 16              // nodes that are asked at a time for one client
-	askEach     = 32              // connections to one node; what is asked beyond them waits
-	TellAtOnce  = 128             // connections of other members
-	maxTold     = 16 << 20        // bytes of one node's answer among those of all
+	AskPatience = 5 * time.Second // how long to wait for a node's response headers
+	askAtOnce   = 16              // nodes that are queried concurrently for one client
+	askEach     = 32              // connections to one node; further requests wait
+	TellAtOnce  = 128             // limit on connections from other members
+	maxTold     = 16 << 20        // maximum bytes of one node's part of a combined response
 )
 
-// ErrNoLeader: nobody could be asked for what only the leader can do.
+// ErrNoLeader means that a request requires the leader and none is reachable.
 var ErrNoLeader = errors.New("no leader is known: is a majority of the voters running? `muster quorum` shows them")
 
-// everyNode is what a request names that means all nodes.
+// everyNode is the value of the query parameter "node" that selects all nodes.
 const everyNode = "*"
 
-// Report returns what this node tells of itself, to be encoded as JSON. Its errors are
-// about the query, or ErrNoLeader.
+// Report returns data about this node, to be encoded as JSON. Errors are reported as a bad request, except for
+// gateway.ErrNoLeader.
 type Report func(query url.Values) (any, error)
 
 func (own Report) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -56,7 +55,7 @@ func (own Report) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Transport carries HTTP to members over streams of a protocol, by their peer IDs.
+// Transport returns an HTTP transport that uses mesh streams of the given protocol. The host in a URL is a peer ID.
 func (p *Peers) Transport(protocol string) *http.Transport {
 	return &http.Transport{
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
@@ -67,12 +66,12 @@ func (p *Peers) Transport(protocol string) *http.Transport {
 			return p.mesh.Dial(ctx, identity.PeerID(peer), protocol)
 		},
 		MaxIdleConnsPerHost: 2, IdleConnTimeout: 30 * time.Second,
-		DisableCompression: true, // it is passed on as it comes
+		DisableCompression: true, // responses are passed on unchanged
 	}
 }
 
-// Anywhere lets what here tells of this node be asked of any: ?node= names one, and *
-// means all, if here is a report. Without it the node that was asked tells of itself.
+// Anywhere wraps here, a handler for this node's data, so that the query parameter "node" can select another node. If
+// here is a Report, the value * selects all nodes. Without the parameter, this node responds.
 func (p *Peers) Anywhere(here http.Handler) http.Handler {
 	own, isReport := here.(Report)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -97,7 +96,7 @@ func (p *Peers) Anywhere(here http.Handler) http.Handler {
 	})
 }
 
-// Ask asks one member what was asked here. The error says which node it is about.
+// Ask sends a request without a body to one member. Errors include the member's name.
 func (p *Peers) Ask(ctx context.Context, method string, what *url.URL, to directory.Node) (*http.Response, error) {
 	if !to.Alive {
 		return nil, silence(to)
@@ -109,19 +108,19 @@ func (p *Peers) Ask(ctx context.Context, method string, what *url.URL, to direct
 	return p.carry(request, to)
 }
 
-// Everyone is what all nodes answered, in the order of their names.
+// Everyone holds the responses of all nodes, sorted by node name.
 type Everyone[T any] struct {
 	Nodes []T      `json:"nodes"`
 	Away  []Absent `json:"away"`
 }
 
-// Absent is a node that did not answer.
+// Absent describes a node that did not respond.
 type Absent struct {
 	Node   string `json:"node"`
 	Reason string `json:"reason"`
 }
 
-// gather asks every member and answers with an Everyone.
+// gather queries every member and responds with an Everyone.
 func (p *Peers) gather(w http.ResponseWriter, r *http.Request, own Report) {
 	mine, err := own(r.URL.Query())
 	if err != nil {
@@ -157,7 +156,7 @@ func (p *Peers) gather(w http.ResponseWriter, r *http.Request, own Report) {
 	WriteJSON(w, out)
 }
 
-// AskJSON asks one member and returns the JSON that it answers.
+// AskJSON sends a GET request to one member and returns its JSON response.
 func (p *Peers) AskJSON(ctx context.Context, what *url.URL, to directory.Node) (json.RawMessage, error) {
 	response, err := p.Ask(ctx, http.MethodGet, what, to)
 	if err != nil {
@@ -178,7 +177,7 @@ func (p *Peers) AskJSON(ctx context.Context, what *url.URL, to directory.Node) (
 	return body, nil
 }
 
-// AskLeader carries an order to whoever leads.
+// AskLeader forwards a request to the leader.
 func (p *Peers) AskLeader(r *http.Request) (*http.Response, error) {
 	l, ok := p.mesh.Directory().Leadership()
 	to, known := p.mesh.Directory().Node(l.Leader)
@@ -191,7 +190,7 @@ func (p *Peers) AskLeader(r *http.Request) (*http.Response, error) {
 	return p.carry(r, to)
 }
 
-// carry sends a request on to a member, body and all.
+// forward sends a request, including its body, to a member.
 func (p *Peers) carry(r *http.Request, to directory.Node) (*http.Response, error) {
 	query := r.URL.Query()
 	query.Del("node")
@@ -211,7 +210,7 @@ func (p *Peers) carry(r *http.Request, to directory.Node) (*http.Response, error
 	return response, nil
 }
 
-// PassOn answers with what a member answers, as it comes: events are waited for.
+// PassOn copies a member's response to w. It flushes after every read, because clients may be waiting for events.
 func PassOn(w http.ResponseWriter, response *http.Response) {
 	defer response.Body.Close()
 	maps.Copy(w.Header(), response.Header)
@@ -222,20 +221,20 @@ func PassOn(w http.ResponseWriter, response *http.Response) {
 		n, err := response.Body.Read(buf)
 		if n > 0 {
 			if _, err := out.Write(buf[:n]); err != nil {
-				return // the client has gone
+				return // the client has disconnected
 			}
-			_ = flush() // as above
+			_ = flush() // the next write detects a disconnect
 		}
 		if errors.Is(err, io.EOF) {
 			return
 		}
 		if err != nil {
-			panic(http.ErrAbortHandler) // so that the client does not take it for the whole
+			panic(http.ErrAbortHandler) // the client must not mistake a partial response for a complete one
 		}
 	}
 }
 
-// WriteJSON answers with v.
+// WriteJSON writes v as a JSON response.
 func WriteJSON(w http.ResponseWriter, v any) {
 	body, err := json.Marshal(v)
 	if err != nil {
@@ -243,5 +242,5 @@ func WriteJSON(w http.ResponseWriter, v any) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = api.Paced(w).Write(append(body, '\n')) // the client may have gone
+	_, _ = api.Paced(w).Write(append(body, '\n')) // the client may have disconnected
 }

@@ -7,13 +7,13 @@ import (
 	"muster/p2p/identity"
 )
 
-// QuorumView is /muster/v1/quorum: what this node knows of the quorum. Lag and
-// last contact of the members are known to the leader alone.
+// QuorumView is the response of GET /muster/v1/quorum: the quorum as this node sees it. Only the leader knows the
+// members' lag and last contact.
 type QuorumView struct {
 	Node        string         `json:"node"`
 	Role        consensus.Role `json:"role"`
 	Term        uint64         `json:"term"`
-	Epoch       uint64         `json:"epoch,omitempty"` // of the last recovery that this node has heard of
+	Epoch       uint64         `json:"epoch,omitempty"` // epoch of the latest recovery that this node knows of
 	Leader      string         `json:"leader,omitempty"`
 	Voters      []MemberView   `json:"voters"`
 	Standbys    []MemberView   `json:"standbys"`
@@ -21,33 +21,33 @@ type QuorumView struct {
 	Committed   uint64         `json:"committed"`
 	Applied     uint64         `json:"applied"`
 	LastContact time.Time      `json:"last_contact,omitzero"`
-	Fault       string         `json:"fault,omitempty"` // why this node takes no part, though it runs
-	Lost        bool           `json:"lost,omitempty"`  // its log was damaged, and it does not vote before it holds it again
+	Fault       string         `json:"fault,omitempty"` // why this running node does not participate
+	Lost        bool           `json:"lost,omitempty"`  // the log was damaged; the node does not vote until it is restored
 	Events      []QuorumEvent  `json:"events"`
-	Time        time.Time      `json:"time,omitzero"` // of the answer, by the clock that all others are of, too
+	Time        time.Time      `json:"time,omitzero"` // time of the response, on the same clock as the other times
 }
 
-// Since tells how long ago something was by the clock of the node that has answered.
+// Since returns the time elapsed since t on the responding node's clock.
 func (v QuorumView) Since(t time.Time) time.Duration {
-	if v.Time.IsZero() { // its version does not tell
+	if v.Time.IsZero() { // older versions do not set it
 		return time.Since(t)
 	}
 	return v.Time.Sub(t)
 }
 
-// MemberView is a voter or standby.
+// MemberView describes a voter or a standby (a non-voter that replicates the log).
 type MemberView struct {
 	Peer        string    `json:"peer"`
 	Name        string    `json:"name,omitempty"`
 	LastContact time.Time `json:"last_contact,omitzero"`
 	Lag         uint64    `json:"lag"`
-	Alive       bool      `json:"alive"` // in the directory of the answering node
+	Alive       bool      `json:"alive"` // according to the responding node's directory
 	Zone        string    `json:"zone,omitempty"`
 	Started     time.Time `json:"started,omitzero"`
-	Why         string    `json:"why,omitempty"` // it is what it is, if the answering node remembers
+	Why         string    `json:"why,omitempty"` // why it has this role, if the responding node knows
 }
 
-// QuorumEvent is a change that the answering node made while it led, or something that befell it.
+// QuorumEvent is a change that the responding node made as the leader, or an event that affected that node.
 type QuorumEvent struct {
 	Time   time.Time `json:"time"`
 	Term   uint64    `json:"term"`
@@ -57,7 +57,7 @@ type QuorumEvent struct {
 	Error  string    `json:"error,omitempty"`
 }
 
-// QuorumStatus is the quorum as this node sees it.
+// QuorumStatus returns the quorum as this node sees it.
 func (p *Peers) QuorumStatus() QuorumView {
 	s := p.quorum.Status()
 	out := QuorumView{
@@ -68,7 +68,7 @@ func (p *Peers) QuorumStatus() QuorumView {
 	if s.Fault != nil {
 		out.Fault = s.Fault.Error()
 	}
-	// A node that is no member learns of the quorum from the leader's announcement.
+	// A node outside the quorum learns the voters from the leader's announcement.
 	if leadership := p.Leadership(); len(out.Voters) == 0 {
 		out.Term, out.Leader = leadership.Term, string(leadership.Leader)
 		for _, v := range leadership.Voters {
