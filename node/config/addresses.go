@@ -12,7 +12,7 @@ import (
 	"muster/p2p/hostaddr"
 )
 
-// checkAddresses finds what is wrong with how others are told to reach this node.
+// checkAddresses validates the settings that determine how other nodes reach this one.
 func (c Config) checkAddresses() error {
 	if c.Reachability != "" && !slices.Contains([]string{"auto", "public", "private"}, c.Reachability) {
 		return fmt.Errorf("%w: reachability: %q is neither auto nor public nor private", ErrConfig, c.Reachability)
@@ -42,7 +42,7 @@ func (c Config) checkAddresses() error {
 	return nil
 }
 
-// AdvertisedAPI and AdvertisedAgentAPI are where clients are told to find the APIs.
+// AdvertisedAPI and AdvertisedAgentAPI return the API addresses that are advertised to clients.
 func (c Config) AdvertisedAPI() string { return cmp.Or(c.AdvertiseAPI, Advertised(c.API)) }
 func (c Config) AdvertisedAgentAPI() string {
 	return cmp.Or(c.AdvertiseAgentAPI, Advertised(c.AgentAPI))
@@ -72,13 +72,13 @@ func reachableAddresses() []netip.Addr {
 	return ranked
 }
 
-// BootstrapAddresses are where members may be, as host:port.
+// BootstrapAddresses returns the host:port addresses at which to look for members.
 func (c Config) BootstrapAddresses() []string {
 	return strings.FieldsFunc(c.Bootstrap, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// MeshListen are the addresses, as host:port, that the mesh listens on. A socket
-// of IPv6 takes no IPv4, so :: is two.
+// MeshListen returns the host:port addresses that the mesh listens on. IPv6 sockets do not accept IPv4 connections
+// here, so :: yields two addresses.
 func (c Config) MeshListen() []string {
 	port := strconv.Itoa(c.MeshPort)
 	listens := []string{net.JoinHostPort(c.Listen, port)}
@@ -88,8 +88,7 @@ func (c Config) MeshListen() []string {
 	return listens
 }
 
-// MeshAdvertised is the address that others are told instead of those of the
-// interfaces; none if they are told those.
+// MeshAdvertised returns the address to advertise instead of the interface addresses, or nil if none is configured.
 func (c Config) MeshAdvertised() []string {
 	if c.AdvertiseIP == "" {
 		return nil
@@ -97,7 +96,7 @@ func (c Config) MeshAdvertised() []string {
 	return []string{net.JoinHostPort(c.AdvertiseIP, strconv.Itoa(c.AdvertisePort))}
 }
 
-// MeshAddresses are the addresses, as host:port, at which others may reach this node.
+// MeshAddresses returns the host:port addresses at which other nodes may reach this node.
 func (c Config) MeshAddresses() []string {
 	if told := c.MeshAdvertised(); told != nil {
 		return told
@@ -115,8 +114,8 @@ func (c Config) MeshAddresses() []string {
 	return hosts
 }
 
-// InterfaceAddresses lists this host's addresses, other than link-local ones,
-// loopback only where there is no other.
+// InterfaceAddresses returns this host's addresses, except link-local ones. It returns loopback addresses only if there
+// are no others.
 func InterfaceAddresses() []netip.Addr {
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {

@@ -17,7 +17,8 @@ import (
 	"muster/offers/resource"
 )
 
-// Defaults returns c with every unset setting at its default, or says which one is wrong.
+// Defaults returns c with defaults applied to all unset settings. It returns an error that names the setting if one is
+// invalid.
 func (c Config) Defaults() (Config, error) {
 	if err := setting.Defaults(&c); err != nil {
 		return c, fmt.Errorf("%w: %w", ErrConfig, err)
@@ -84,23 +85,24 @@ func (c Config) Defaults() (Config, error) {
 	)
 }
 
-// wrong is why settings cannot be read.
+// errorOf discards a result and returns only the error.
 func wrong[T any](_ T, err error) error { return err }
 
-// MaxVoters is how many voters an announcement can name.
+// MaxVoters is the maximum number of voters that a leadership announcement can list.
 const MaxVoters = 15
 
-// maxReregistration is the most that a restarted daemon waits for its executors.
-// Mesos: src/slave/constants.hpp, MAX_EXECUTOR_REREGISTRATION_TIMEOUT.
+// maxReregistration is the longest time that a restarted daemon may wait for its executors. Mesos:
+// src/slave/constants.hpp, MAX_EXECUTOR_REREGISTRATION_TIMEOUT.
 const maxReregistration = 15 * time.Second
 
-// misspelt are names that people give to the resources that every task asks for.
+// misspelt maps common misspellings of the standard resource names to the correct names.
 var misspelt = map[string]string{
 	"cpu": "cpus", "core": "cpus", "cores": "cpus", "memory": "mem", "ram": "mem", "disks": "disk", "gpu": "gpus", "port": "ports",
 	"cpus": "cpus", "mem": "mem", "disk": "disk", "gpus": "gpus", "ports": "ports",
 }
 
-// checkResources refuses what would be offered beside what was meant.
+// checkResources validates the resources setting. It rejects misspelled standard names, which would otherwise be
+// offered as additional custom resources.
 func (c Config) checkResources() error {
 	set, err := resource.Parse(c.Resources)
 	if err != nil {

@@ -13,9 +13,8 @@ import (
 	"muster/node/setting"
 )
 
-// Config of a node, as the configuration file, the environment and flags give it. What a setting
-// is called, what it does and its default are told by its tags alone: flags, help and the handbook
-// are made of them.
+// Config holds a node's settings from the configuration file, the environment and flags. The struct tags are the only
+// definition of each setting's name, help text and default. Flags, help output and the manual are generated from them.
 type Config struct {
 	_          struct{} `section:"The node"`
 	Dir        string   `key:"dir" kind:"dir" default:"/var/lib/muster" help:"directory of all that the node keeps"`
@@ -129,33 +128,33 @@ type Config struct {
 	Files
 
 	Version string
-	File    string // that the settings were read from; "" is none
+	File    string // the configuration file that was read, or ""
 }
 
-// ErrConfig is wrapped by errors about a setting; their text names it.
+// ErrConfig is wrapped by errors about a setting. The error text names the setting.
 var ErrConfig = errors.New("configuration")
 
-// Settings are the declarations of Config's fields, to be read only: many commands have some as flags.
+// Settings returns the declarations of Config's fields. The result is shared by many commands and must not be modified.
 func Settings() []setting.Setting { return declared() }
 
 var declared = sync.OnceValue(setting.Of[Config])
 
-// Hidden are the directories and files of this machine that no task may see, whoever it
-// runs as: the node's own, and those with secrets that the settings name.
+// Hidden returns the host paths that no task may see, regardless of its user: the node's own directories, and the files
+// and directories with secrets that the settings name.
 func (c Config) Hidden() []string {
 	hidden := []string{c.Dir, "/etc/muster"}
 	for _, path := range []string{c.File, c.Secrets, c.JWTKey, c.SecretDir, strings.TrimPrefix(c.Images.Auth, "file://"), c.Record, c.SnapshotDir} {
-		if path == "" || strings.HasPrefix(strings.TrimSpace(path), "{") { // docker_config may be the text itself
+		if path == "" || strings.HasPrefix(strings.TrimSpace(path), "{") { // docker_config may be inline JSON
 			continue
 		}
-		if full, err := filepath.Abs(path); err == nil { // else there is no such file either
+		if full, err := filepath.Abs(path); err == nil { // if this fails, the file cannot exist either
 			hidden = append(hidden, full)
 		}
 	}
 	return hidden
 }
 
-// Volumes is what the step that makes volumes needs.
+// Volumes returns the configuration for creating task volumes.
 func (c Config) Volumes() volume.Config {
 	v := volume.Config{Dir: filepath.Join(c.Dir, "volume-secrets"), HostPaths: c.HostPathVolumes, Create: c.HostPathCreate, Default: c.DefaultContainer, Secrets: secret.Dir(c.SecretDir)}
 	if c.LocalVolumes {
@@ -164,16 +163,16 @@ func (c Config) Volumes() volume.Config {
 	return v
 }
 
-// IdentityDir is where a node keeps what makes it a member, and QuorumDir what it keeps of the registry.
+// IdentityDir returns the directory for the node's key and membership certificate. QuorumDir holds its Raft state.
 func (c Config) IdentityDir() string { return filepath.Join(c.Dir, "identity") }
 func (c Config) QuorumDir() string   { return filepath.Join(c.Dir, "quorum") }
 func (c Config) TLSDir() string      { return filepath.Join(c.Dir, "tls") }
 func (c Config) AgentDir() string    { return filepath.Join(c.Dir, "agent") }
 
-// ContainerDir is where the driver keeps its containers.
+// ContainerDir returns the directory for the container driver's state.
 func (c Config) ContainerDir() string { return filepath.Join(c.Dir, "containers") }
 
-// HostPort splits an address that Defaults has checked.
+// HostPort splits an address that Defaults has validated.
 func HostPort(address string) (host string, port int) {
 	ap, _ := netip.ParseAddrPort(address)
 	return ap.Addr().String(), int(ap.Port())

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Isolation is what containers of this node are given, and what they may ask for.
+// Isolation holds the settings that define the defaults and limits for this node's containers.
 type Isolation struct {
 	_                     struct{} `section:"Containers"`
 	EffectiveCapabilities string   `key:"effective_capabilities" list:"," unset:"Docker's, without MKNOD, and without NET_RAW in the host's network" example:"NET_RAW,CHOWN" help:"capabilities of containers that ask for none, as {}, or Mesos's JSON"`
@@ -32,8 +32,7 @@ type Isolation struct {
 	CgroupRoot            string   `key:"cgroups_root" default:"muster" example:"muster.slice/tasks" help:"cgroup of all containers, as {}"`
 }
 
-// Members reads a list as the kernel writes sets of CPUs, "0-3,8": ascending, each once;
-// nil for "".
+// Members parses a cpuset list such as "0-3,8". The result is sorted and has no duplicates. It is nil for "".
 func (Isolation) Members(name, list string) ([]int, error) {
 	if list == "" {
 		return nil, nil
@@ -57,16 +56,16 @@ func (Isolation) Members(name, list string) ([]int, error) {
 	return slices.Compact(out), nil
 }
 
-// On reads a setting of Isolation that is on unless it is turned off.
+// On parses an on/off setting that defaults to on.
 func (Isolation) On(name, value string) (bool, error) { return onOff(name, value, true) }
 
-// OwnUsers reads the setting user_namespaces.
+// OwnUsers parses the setting user_namespaces.
 func (i Isolation) OwnUsers() (bool, error) { return onOff("user_namespaces", i.Users, false) }
 
-// CapsCPU reads the setting cgroups_enable_cfs.
+// CapsCPU parses the setting cgroups_enable_cfs.
 func (i Isolation) CapsCPU() (bool, error) { return onOff("cgroups_enable_cfs", i.CapCPU, false) }
 
-// ContainerEnvironment reads the setting executor_environment_variables.
+// ContainerEnvironment parses the setting executor_environment_variables.
 func (c Config) ContainerEnvironment() (map[string]string, error) {
 	if c.ExecutorEnvironment == "" {
 		return nil, nil
@@ -83,7 +82,7 @@ func (c Config) ContainerEnvironment() (map[string]string, error) {
 	return env, nil
 }
 
-// Images is where container images come from and when they go.
+// Images holds the settings for pulling and garbage-collecting container images.
 type Images struct {
 	_        struct{} `section:"Images and volumes"`
 	Registry string   `key:"docker_registry" kind:"url" unset:"https://registry-1.docker.io" help:"where images named without a registry are from: https://HOST, http://HOST, or a directory of docker save archives and OCI layouts"`
@@ -92,5 +91,5 @@ type Images struct {
 	GC       string   `key:"image_gc_config" kind:"json" unset:"while less than 10 % of the disk is free" help:"when unused images are removed, as Mesos's JSON or a file of it"`
 }
 
-// ImageDir is where images are kept.
+// ImageDir returns the directory of the image store.
 func (c Config) ImageDir() string { return filepath.Join(c.Dir, "images") }

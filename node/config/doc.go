@@ -1,3 +1,3 @@
-// Package config is a node's settings: what each is called, does and is by default, which of them
-// cannot work, and what they come to for the parts of a node that go by them.
+// Package config defines a node's settings: their names, help texts and defaults. It validates them and converts them
+// into the configurations of the node's components.
 package config

@@ -15,7 +15,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// Files is how the files of tasks are fetched, kept and cleared away.
+// Files holds the settings for fetching, rotating and garbage-collecting the files of tasks.
 type Files struct {
 	_              struct{}      `section:"Files of tasks"`
 	CacheSize      string        `key:"fetcher_cache_size" kind:"size" default:"2GB" example:"2GB" help:"of files that URIs ask to have cached, as {}; 0B: nothing is cached"`
@@ -23,7 +23,7 @@ type Files struct {
 	FetchStall     time.Duration `key:"fetcher_stall_timeout" default:"1m" help:"a download of which so long nothing comes is given up"`
 	FrameworksHome string        `key:"frameworks_home" kind:"dir" unset:"none" help:"directory where relative paths of URIs begin"`
 
-	// Of what containers write; CONTAINER_LOGGER_MAX_STDOUT_SIZE and so on in a command's environment win.
+	// Log rotation. Variables such as CONTAINER_LOGGER_MAX_STDOUT_SIZE in a command's environment override these.
 	MaxStdout     string        `key:"max_stdout_size" kind:"size" default:"10MB" example:"10MB" help:"at which a task's stdout becomes stdout.1, as {}; 0B: never"`
 	MaxStderr     string        `key:"max_stderr_size" kind:"size" default:"10MB" help:"the same of stderr"`
 	StdoutOptions string        `key:"logrotate_stdout_options" default:"rotate 9" help:"how many stdout.1, stdout.2 … are kept"`
@@ -37,10 +37,10 @@ type Files struct {
 	DiskLookEvery time.Duration `key:"container_disk_watch_interval" unset:"15s" help:"how often sandboxes and volumes are measured; given, without enforce-container-disk-quota, too"`
 }
 
-// Fetcher returns the settings of what fetches the files of tasks.
+// Fetcher returns the configuration of the fetcher.
 func (c Config) Fetcher() (fetch.Config, error) {
-	// No container sees these of the host: services have sockets, keys and shared memory there, and
-	// what the kernel tells of itself may take for ever to read.
+	// Containers cannot see these host directories, so the fetcher must not read them either. They hold the sockets,
+	// keys and shared memory of services, and reading a kernel pseudo-file can block forever.
 	hidden := append(c.Hidden(), "/run", "/dev", "/sys")
 	out := fetch.Config{Dir: c.CacheDir, Stall: c.FetchStall, Home: c.FrameworksHome, Hidden: hidden, Quota: c.EnforceDisk}
 	if out.Dir == "" {
@@ -61,7 +61,7 @@ func (c Config) Fetcher() (fetch.Config, error) {
 	return out, nil
 }
 
-// LogRules say how large what containers write becomes.
+// LogRules returns the rotation limits for container output.
 func (c Config) LogRules() (outputs.Rules, error) {
 	limit := func(kind, size, options string) (logs.Limit, error) {
 		l, err := logs.Default().With(size, "")
@@ -82,13 +82,13 @@ func (c Config) LogRules() (outputs.Rules, error) {
 	return out, err
 }
 
-// Collection says when sandboxes are removed.
+// Collection returns the garbage collection rules for sandboxes.
 func (c Config) Collection() (sandbox.Collection, error) {
 	headroom, err := share("gc_disk_headroom", c.GCHeadroom)
 	return sandbox.Collection{Delay: c.GCDelay, Interval: c.DiskInterval, Headroom: headroom}, err
 }
 
-// DiskRules say what of the disk tasks may have.
+// DiskRules returns the rules that limit the disk usage of tasks.
 func (c Config) DiskRules() (limitation.DiskRules, error) {
 	reserve, err := share("disk_reserve", c.DiskReserve)
 	return limitation.DiskRules{Enforce: c.EnforceDisk, Kill: c.KillDisk, Interval: c.DiskLookEvery, Reserve: reserve, Scratch: func(id isolate.ID) []string {
@@ -96,7 +96,7 @@ func (c Config) DiskRules() (limitation.DiskRules, error) {
 	}}, err
 }
 
-// share reads a part of a whole; nil is nothing said.
+// parseFraction parses a number between 0 and 1. It returns nil for "".
 func share(name, text string) (*float64, error) {
 	if text == "" {
 		return nil, nil

@@ -15,7 +15,7 @@ import (
 	"muster/offers/resource"
 )
 
-// MasterConfig is what this node decides by while it leads. The error names the setting.
+// MasterConfig returns the configuration that the master uses while this node is the leader. Errors name the setting.
 func (c Config) MasterConfig() (offers.Config, error) {
 	out := offers.Config{
 		OfferTimeout:           c.OfferTimeout,
@@ -94,12 +94,12 @@ func (c Config) MasterConfig() (offers.Config, error) {
 	return out, nil
 }
 
-// namesIn reads "gpus,licenses".
+// splitNames parses a list such as "gpus,licenses".
 func namesIn(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// weights reads "web=2,db=0.5".
+// weights parses a list such as "web=2,db=0.5".
 func weights(text string) (map[string]float64, error) {
 	if text == "" {
 		return nil, nil
@@ -119,8 +119,7 @@ func weights(text string) (map[string]float64, error) {
 	return out, nil
 }
 
-// removalInterval reads a limit such as "1/10m", so many agents in so long, and
-// returns the time between two of them.
+// removalInterval parses a rate limit such as "1/10m" (agents per duration), and returns the interval between removals.
 func removalInterval(text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
@@ -137,7 +136,7 @@ func removalInterval(text string) (time.Duration, error) {
 	return d / time.Duration(n), nil
 }
 
-// acls reads who may do what.
+// acls parses the setting acls.
 func (c Config) acls() (*acl.Rules, error) {
 	switch {
 	case c.ACLs == "":

@@ -11,7 +11,7 @@ import (
 	"muster/offers/resource"
 )
 
-// Networks are the settings of containers' networks.
+// Networks holds the settings for container networking.
 type Networks struct {
 	_             struct{}      `section:"Networks of containers"`
 	Subnet        string        `key:"container_subnet" unset:"one that the machine has no route to" example:"172.30.0.0/20" help:"subnet of the container network muster, as {}"`
@@ -25,7 +25,7 @@ type Networks struct {
 	PortsRange    string        `key:"container_ports_isolated_range" unset:"all ports must be allocated" example:"[0-35000]" help:"they may listen on ports outside of this range, as {}"`
 }
 
-// PortRules say on which ports tasks in the host's network may listen.
+// PortRules returns the rules for the ports that tasks in the host network may listen on.
 func (n Networks) PortRules() (limitation.PortRules, error) {
 	r := limitation.PortRules{Enforce: n.EnforcePorts, Interval: n.PortsInterval, Own: n.OwnPortsOnly}
 	if n.PortsRange == "" {
@@ -42,7 +42,7 @@ func (n Networks) PortRules() (limitation.PortRules, error) {
 	return r, nil
 }
 
-// NetworkDir is where the networks of containers are kept.
+// NetworkDir returns the directory for the state of container networks.
 func (c Config) NetworkDir() string { return filepath.Join(c.Dir, "networks") }
 
 // NameServer returns the address for names.Config. It is invalid if DNS is off.

@@ -12,7 +12,7 @@ import (
 	"muster/telemetry/qos"
 )
 
-// onOff reads a setting that turns something on or off.
+// onOff parses an on/off setting. It returns unset if value is "".
 func onOff(name, value string, unset bool) (on bool, err error) {
 	if value == "" {
 		return unset, nil
@@ -23,7 +23,7 @@ func onOff(name, value string, unset bool) (on bool, err error) {
 	return on, nil
 }
 
-// OversubscriptionConfig returns how the agent lends what its tasks do not use.
+// OversubscriptionConfig returns the configuration for offering unused resources as revocable.
 func (c Config) OversubscriptionConfig() (oversubscribe.Config, error) {
 	on, err := onOff("oversubscription", c.Oversubscription, false)
 	if err != nil {
@@ -66,7 +66,7 @@ func (c Config) OversubscriptionConfig() (oversubscribe.Config, error) {
 	}, nil
 }
 
-// fixed is what the estimator fixed lends.
+// fixed returns the revocable resources that the "fixed" estimator offers.
 func (c Config) fixed() (lent estimate.Amounts, err error) {
 	const field = "oversubscription_fixed"
 	if named := c.Estimator == "fixed"; named != (c.EstimateFixed != "") {
@@ -87,7 +87,7 @@ func (c Config) fixed() (lent estimate.Amounts, err error) {
 	return lent, nil
 }
 
-// amount reads a setting of which 0 is not the default; nil is.
+// amount parses a non-negative number for a setting whose default is not 0. It returns nil if the setting is unset.
 func amount(name, value, what string, below float64) (*float64, error) {
 	if value == "" {
 		return nil, nil

@@ -14,9 +14,8 @@ import (
 	"muster/offers/ratelimit"
 )
 
-// rateLimits is the setting rate_limits: JSON as Mesos's flag of that name. There a
-// capacity bounds the messages that wait; here nothing waits, and it is how many
-// calls may come at once.
+// rateLimits is the JSON of the setting rate_limits, in the format of the Mesos flag. In Mesos, capacity limits the
+// number of queued messages. muster does not queue them, so capacity is the burst size.
 type rateLimits struct {
 	Limits []struct {
 		Principal string   `json:"principal"`
@@ -27,7 +26,7 @@ type rateLimits struct {
 	OthersCapacity *int     `json:"aggregate_default_capacity"`
 }
 
-// rates reads how many calls frameworks may make.
+// rates sets the frameworks' rate limits in out.
 func (c Config) rates(out *offers.Config) error {
 	var err error
 	if c.FrameworkQPS < 0 {
@@ -79,7 +78,7 @@ func parseRates(text string) (map[string]ratelimit.Rate, ratelimit.Rate, error) 
 	return of, others, nil
 }
 
-// rate is that of qps, none without one. A capacity that is not given is that of a second.
+// rate returns the rate limit for qps, or no limit if qps is nil. The default capacity is one second's worth of calls.
 func rate(qps *float64, capacity *int) (ratelimit.Rate, error) {
 	if qps == nil {
 		if capacity != nil {

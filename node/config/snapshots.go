@@ -8,7 +8,7 @@ import (
 	"muster/node/snapshot"
 )
 
-// Snapshots say where this node keeps saved registries.
+// Snapshots holds the settings for periodic snapshots of the replicated state.
 type Snapshots struct {
 	_                struct{}      `section:"Snapshots of the registry"`
 	SnapshotDir      string        `key:"snapshot_dir" kind:"dir" unset:"none are saved" help:"directory in which this node keeps snapshots, to restore the cluster from when all machines are lost: of a disk elsewhere"`
@@ -17,7 +17,7 @@ type Snapshots struct {
 	SnapshotsKept    int           `key:"snapshots_kept" default:"28" help:"how many of this node's are kept"`
 }
 
-// SealingKey is what seals snapshots that nobody is there for.
+// SealingKey returns the key that encrypts periodic snapshots.
 func (c Snapshots) SealingKey() (snapshot.Key, error) {
 	var key snapshot.Key
 	switch {
