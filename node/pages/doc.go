@@ -1,4 +1,3 @@
-// Package pages gets memory by huge pages. A small page costs more when it is first
-// touched than what is written to it: on a virtual machine 9 to 16 µs for 4 KB, and as
-// part of a huge page a quarter of one.
+// Package pages allocates memory backed by huge pages. Faulting in a small page costs more than writing to it: on a
+// virtual machine 4 KB takes 9 to 16 µs, compared with 0.25 µs as part of a huge page.
 package pages

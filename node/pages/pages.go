@@ -10,8 +10,8 @@ import (
 // Huge is the size of a huge page in bytes.
 const Huge = 2 << 20
 
-// Prefer lets the kernel back room with huge pages, where whole ones fit. One that has
-// none refuses, and nothing is lost.
+// Prefer advises the kernel to back the aligned part of room with huge pages. A kernel without huge pages rejects the
+// advice, which is harmless.
 func Prefer(room []byte) {
 	if len(room) == 0 {
 		return
@@ -22,8 +22,8 @@ func Prefer(room []byte) {
 	}
 }
 
-// Map returns memory outside of Go's heap: the collector neither counts nor marks it. It
-// is there until Unmap, after which nothing may touch it.
+// Map allocates memory outside the Go heap, so the garbage collector neither counts nor scans it. The memory must not
+// be accessed after Unmap.
 func Map(size int) ([]byte, error) {
 	room, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
 	if err != nil {
@@ -33,7 +33,7 @@ func Map(size int) ([]byte, error) {
 	return room, nil
 }
 
-// Unmap gives back at once what Map returned.
+// Unmap immediately releases memory that was returned by Map.
 func Unmap(room []byte) error {
 	if err := unix.Munmap(room); err != nil {
 		return fmt.Errorf("unmap %d bytes: %w", len(room), err)
