@@ -1,4 +1,3 @@
-// Package recording keeps what a leader's core was given, in files, and reads it
-// again. Writing is a goroutine's own work: it never slows a decision, and what
-// hinders it ends the recording, not the leadership.
+// Package recording writes the inputs of the leader's core to files and reads them back. Writing happens in a separate
+// goroutine, so it never delays the core. A write failure ends the recording but not the leadership.
 package recording

@@ -16,26 +16,26 @@ import (
 	"muster/offers/record"
 )
 
-// extension ends the name of every file of a recording.
+// extension is the file name extension of recordings.
 const extension = ".rec"
 
-// files are the parts of one recording, and what bounds it and those before it.
+// files writes the parts of one recording, and enforces the size limit on it and on earlier recordings.
 type files struct {
 	cfg     Config
-	base    string // of the names of all parts
+	base    string // common prefix of the parts' names
 	header  *record.Header
 	part    int
 	file    *os.File
 	out     *bufio.Writer
-	written int64 // of this part
+	written int64 // bytes written to the current part
 	steps   uint64
 	frame   []byte
 }
 
-// partName is the name of a recording's part. Those of one folder sort by age.
+// partName returns the file name of a recording's part. Within a directory, the names sort by age.
 func partName(base string, part int) string { return fmt.Sprintf("%s.%03d%s", base, part, extension) }
 
-// splitName returns what partName was given.
+// splitName is the inverse of partName.
 func splitName(file string) (base string, part int, ok bool) {
 	rest, ok := strings.CutSuffix(file, extension)
 	dot := strings.LastIndexByte(rest, '.')
@@ -58,7 +58,7 @@ func (f *files) begin(h *record.Header, term uint64, elected time.Time) error {
 	return f.open(h)
 }
 
-// open opens the next part, when there is room for it.
+// open frees up space for the next part and opens it.
 func (f *files) open(h *record.Header) error {
 	if err := f.makeRoom(); err != nil {
 		return err
@@ -84,12 +84,12 @@ func (f *files) makeRoom() error {
 		return err
 	}
 	sizes, total := map[string]int64{}, int64(0)
-	var bases []string // the oldest first
+	var bases []string // oldest first
 	for _, e := range entries {
 		base, _, ok := splitName(e.Name())
 		info, err := e.Info()
 		if !ok || err != nil {
-			continue // not ours, or gone meanwhile
+			continue // not a recording, or already deleted
 		}
 		if !slices.Contains(bases, base) {
 			bases = append(bases, base)
@@ -111,8 +111,7 @@ func (f *files) makeRoom() error {
 	return nil
 }
 
-// remove removes a recording, its beginning last: what is left of one half removed
-// is still known as one.
+// remove deletes a recording. The first part is deleted last, so that a partly deleted recording is still recognizable.
 func (f *files) remove(entries []os.DirEntry, base string) error {
 	for _, e := range slices.Backward(entries) {
 		if b, _, ok := splitName(e.Name()); ok && b == base {
@@ -124,7 +123,7 @@ func (f *files) remove(entries []os.DirEntry, base string) error {
 	return nil
 }
 
-// step writes a step, in another part if this one is full.
+// step writes a step. It starts a new part if the current one is full.
 func (f *files) step(s *record.Step) error {
 	if f.written >= f.cfg.PartSize {
 		if err := f.close(); err != nil {
@@ -153,8 +152,8 @@ func (f *files) write(e *record.Entry) error {
 	return err
 }
 
-// end writes why there is no more, and closes the part; after the limit there is no
-// part, and the last one gets it.
+// finish writes an End entry with the reason and closes the part. If no new part could be opened because of the size
+// limit, it appends the entry to the previous part.
 func (f *files) end(reason string) error {
 	if f.file == nil {
 		var err error

@@ -13,20 +13,20 @@ import (
 	"muster/offers/record"
 )
 
-// Reader reads a recording, all of its parts.
+// Reader reads all parts of a recording in order.
 type Reader struct {
 	Header *record.Header
-	End    *record.End // why there is no more, once Next gave io.EOF; nil: it was cut short, or goes on
+	End    *record.End // set once Next has returned io.EOF; nil if the recording is truncated or still being written
 
 	dir, base string
 	part      int
 	file      *os.File
 	in        *bufio.Reader
-	at, size  int64 // of this part
+	at, size  int64 // offset in and size of the current part
 	frame     []byte
 }
 
-// Open opens the recording whose first part a file is.
+// Open opens a recording, given the path of its first part.
 func Open(file string) (*Reader, error) {
 	r := &Reader{dir: filepath.Dir(file)}
 	base, part, named := splitName(filepath.Base(file))
@@ -47,7 +47,7 @@ func Open(file string) (*Reader, error) {
 	return r, nil
 }
 
-// Close closes what is open.
+// Close closes the current part.
 func (r *Reader) Close() error {
 	if r.file == nil {
 		return nil
@@ -87,8 +87,8 @@ func (r *Reader) open(file string) (*record.Header, error) {
 	return h, nil
 }
 
-// Next returns the next step, or io.EOF. What is cut short gives record.ErrTruncated
-// once, with all that is whole before it.
+// Next returns the next step, or io.EOF at the end. For a truncated recording it returns all complete steps and then
+// record.ErrTruncated.
 func (r *Reader) Next() (*record.Step, error) {
 	for {
 		e, err := r.next()
@@ -113,7 +113,7 @@ func (r *Reader) Next() (*record.Step, error) {
 	}
 }
 
-// nextPart goes on with the next part, if there is one; else its error is io.EOF.
+// nextPart opens the next part. It returns io.EOF if there is none.
 func (r *Reader) nextPart() (bool, error) {
 	if r.base == "" {
 		return false, io.EOF
@@ -136,7 +136,7 @@ func (r *Reader) nextPart() (bool, error) {
 	return true, nil
 }
 
-// next reads one entry of this part.
+// next reads one entry from the current part.
 func (r *Reader) next() (*record.Entry, error) {
 	if r.at == r.size {
 		return nil, io.EOF

@@ -17,14 +17,14 @@ import (
 	"muster/offers/replay"
 )
 
-// Config of recordings. The zero value records nothing.
+// Config configures recordings. The zero value records nothing. Defaults are in square brackets.
 type Config struct {
-	Dir      string // where the files go; made if absent
-	Effects  bool   // keep the effects too, not only their hash
-	Limit    int64  // bytes of all recordings in Dir together [1 GiB]
-	PartSize int64  // bytes after which a recording goes on in another file [64 MiB]
-	Queue    int    // steps that may wait to be written [8192]
-	Version  string // of this muster
+	Dir      string // output directory; created if it does not exist
+	Effects  bool   // record the effects as well as their hash
+	Limit    int64  // maximum total size of the recordings in Dir, in bytes [1 GiB]
+	PartSize int64  // size in bytes after which a new file is started [64 MiB]
+	Queue    int    // maximum number of steps waiting to be written [8192]
+	Version  string // the muster version
 }
 
 func (c Config) withDefaults() Config {
@@ -39,18 +39,18 @@ var (
 	errLimit    = errors.New("the recording alone has reached the limit of all recordings")
 )
 
-// Recorder records one leadership. A nil one records nothing.
+// Recorder records one leadership term. A nil Recorder records nothing.
 type Recorder struct {
 	cfg      Config
 	core     offers.Config
 	facts    *registry.State
 	log      *slog.Logger
 	queue    chan step
-	number   uint64      // of the last step; Step's alone
-	overflow atomic.Bool // a step found the queue full
-	deaf     atomic.Bool // no more steps are taken
+	number   uint64      // number of the last step; owned by Step
+	overflow atomic.Bool // a step was dropped because the queue was full
+	deaf     atomic.Bool // no more steps are accepted
 	redact   *record.Redactor
-	files    *files // Run's alone
+	files    *files // owned by Run
 }
 
 type step struct {
@@ -61,19 +61,19 @@ type step struct {
 	failed  bool
 }
 
-// New returns the recorder of a core that is made of cfg and facts; facts are its
-// own. Run does the work.
+// New returns a recorder for a core that was created from core and facts. It takes ownership of facts. The caller must
+// start Run.
 func New(cfg Config, core offers.Config, facts *registry.State, log *slog.Logger) *Recorder {
 	cfg = cfg.withDefaults()
 	salt := make([]byte, 32)
-	_, _ = rand.Read(salt) // it never fails
+	_, _ = rand.Read(salt) // never fails
 	return &Recorder{
 		cfg: cfg, core: core, facts: facts, log: log,
 		queue: make(chan step, cfg.Queue), redact: record.NewRedactor(salt),
 	}
 }
 
-// Step records what the core did; it never waits. Only the core's goroutine calls it.
+// Step records one step of the core without blocking. Only the core's goroutine may call it.
 func (r *Recorder) Step(now time.Time, in offers.Input, effects []offers.Effect, failed bool) {
 	if r == nil || r.deaf.Load() {
 		return
@@ -87,14 +87,14 @@ func (r *Recorder) Step(now time.Time, in offers.Input, effects []offers.Effect,
 	}
 }
 
-// Close ends the recording; Run writes what it was given and returns.
+// Close ends the recording. Run writes the queued steps and then returns.
 func (r *Recorder) Close() {
 	if r != nil {
 		close(r.queue)
 	}
 }
 
-// Run writes until Close, or until something hinders it.
+// Run writes steps until Close is called or writing fails.
 func (r *Recorder) Run() {
 	if r == nil {
 		return
@@ -106,12 +106,11 @@ func (r *Recorder) Run() {
 		r.log.Info("recording ended", "dir", r.cfg.Dir, "steps", r.files.steps)
 	}
 	r.deaf.Store(true)
-	for range r.queue { // nothing is kept for nobody
+	for range r.queue { // discard the remaining steps
 	}
 }
 
-// record writes steps until the queue is closed. A panic of what it calls must not
-// end the daemon.
+// record writes steps until the queue is closed. It recovers from panics, so that they cannot crash the daemon.
 func (r *Recorder) record() (err error) {
 	r.files = &files{cfg: r.cfg}
 	defer func() {
@@ -143,7 +142,7 @@ func (r *Recorder) record() (err error) {
 	}
 }
 
-// next waits for a step; with none waiting, what was written goes to the file first.
+// next waits for the next step. If the queue is empty, it flushes the file first.
 func (r *Recorder) next() (s step, more bool, err error) {
 	select {
 	case s, more = <-r.queue:
@@ -167,8 +166,7 @@ func (r *Recorder) begin() error {
 	return r.files.begin(r.redact.Redact(h).(*record.Header), r.core.Term, r.core.Elected)
 }
 
-// write writes one step. Inputs come first: while many steps wait, there is no time
-// to hash the effects.
+// write writes one step. Inputs have priority, so it skips hashing the effects while the queue is more than half full.
 func (r *Recorder) write(s step) error {
 	e := replay.RecordStep(s.now, s.in)
 	e.Number = proto.Uint64(s.number)
