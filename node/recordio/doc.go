@@ -1,4 +1,3 @@
-// Package recordio frames the messages of Mesos's streaming APIs: each record
-// is its length in decimal, a line feed, and that many bytes. It knows nothing
-// of what the records hold.
+// Package recordio implements the framing of Mesos's streaming APIs. Each record is its length in decimal, a line feed,
+// and that many bytes. The contents of records are opaque.
 package recordio

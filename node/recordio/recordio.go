@@ -9,18 +9,17 @@ import (
 	"strconv"
 )
 
-// Conditions that end a stream, besides io.EOF between two records and
-// io.ErrUnexpectedEOF within one.
+// Errors that end a stream, in addition to io.EOF between records and io.ErrUnexpectedEOF within a record.
 var (
 	ErrTooLarge = errors.New("record too large")
 	ErrFraming  = errors.New("malformed record length")
 )
 
-// DefaultMax is the largest record read unless told otherwise: the first event
-// of an operator's stream holds the state of the whole cluster.
+// DefaultMax is the default limit on the size of a record. It is large because the first event of an operator stream
+// contains the state of the whole cluster.
 const DefaultMax = 256 << 20
 
-// maxDigits is the length of the largest 64-bit length.
+// maxDigits is the number of digits in the largest 64-bit length.
 const maxDigits = 20
 
 // Append appends record to dst with its frame.
@@ -39,11 +38,11 @@ type Writer struct {
 // NewWriter returns a Writer to w.
 func NewWriter(w io.Writer) *Writer { return &Writer{w: w} }
 
-// keep is how much memory a Writer keeps between records.
+// maxIdleBuffer is the largest buffer that is retained between records.
 const keep = 64 << 10
 
-// Write writes one record by one call of the underlying Write, so that a chunk
-// of HTTP holds a whole record. An empty record has no frame and is refused.
+// Write writes one record with a single call to the underlying writer, so that an HTTP chunk contains a whole record.
+// Empty records cannot be framed and are rejected.
 func (w *Writer) Write(record []byte) error {
 	if len(record) == 0 {
 		return fmt.Errorf("write record: %w: 0", ErrFraming)
@@ -59,17 +58,15 @@ func (w *Writer) Write(record []byte) error {
 	return nil
 }
 
-// Reader reads records, however the stream cuts them. It is not safe for
-// concurrent use.
+// Reader reads records, regardless of how the stream is split into chunks. It is not safe for concurrent use.
 type Reader struct {
 	r   *bufio.Reader
 	max int
 	buf bytes.Buffer
 }
 
-// NewReader returns a Reader from r that refuses records of more than max bytes;
-// 0 means DefaultMax. Memory grows with what has arrived, not with what a
-// length promises.
+// NewReader returns a Reader that reads from r and rejects records of more than max bytes. A max of 0 means DefaultMax.
+// The buffer grows as data arrives, and is not preallocated from the declared length.
 func NewReader(r io.Reader, max int) *Reader {
 	if max <= 0 {
 		max = DefaultMax
@@ -86,7 +83,7 @@ func (r *Reader) Next() ([]byte, error) {
 		return nil, err
 	}
 	if r.buf.Cap() > keep && size < keep {
-		r.buf = bytes.Buffer{} // one large record does not hold its memory for good
+		r.buf = bytes.Buffer{} // release the buffer of an unusually large record
 	}
 	r.buf.Reset()
 	if n, err := io.CopyN(&r.buf, r.r, size); err != nil {
@@ -95,7 +92,7 @@ func (r *Reader) Next() ([]byte, error) {
 	return r.buf.Bytes(), nil
 }
 
-// length reads the line before a record.
+// length reads the length line that precedes a record.
 func (r *Reader) length() (int64, error) {
 	var digits [maxDigits]byte
 	for n := 0; ; n++ {
@@ -128,7 +125,7 @@ func (r *Reader) parse(digits string) (int64, error) {
 	return int64(size), nil
 }
 
-// cut turns an end of the stream within a record into what it is.
+// unexpectedEOF converts io.EOF within a record to io.ErrUnexpectedEOF.
 func cut(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF
