@@ -25,41 +25,41 @@ import (
 	"muster/p2p/join"
 )
 
-// Others is what a stopped node learns of the rest of its cluster by asking all members that it knows.
-// The lists are of voters, by name, but for Keeping.
+// Others is the state of the rest of the cluster, which a stopped node learns by querying all members that it knows.
+// The lists contain the names of voters, except that Keeping also includes standbys.
 type Others struct {
-	Leader    string   `json:"leader,omitempty"`     // whom somebody follows who answers
-	HeardFrom string   `json:"heard_from,omitempty"` // who that is
-	Reached   bool     `json:"reached,omitempty"`    // the leader answers too
-	Refused   string   `json:"refused,omitempty"`    // who turns this node away, for it was removed
-	Epoch     uint64   `json:"epoch,omitempty"`      // the latest that any of those who answer has heard of
-	Keeping   []string `json:"keeping"`              // who answer and keep the registry, standbys too
-	Answering []string `json:"answering"`            // their daemons run, and can vote
-	Stopped   []string `json:"stopped"`              // their machines answer, and no daemon runs there
-	Silent    []string `json:"silent"`               // they are gone, or out of reach from here
-	Unplaced  []string `json:"unplaced"`             // this node ended before it noted where they are
+	Leader    string   `json:"leader,omitempty"`     // the leader according to a member that responded
+	HeardFrom string   `json:"heard_from,omitempty"` // the member that reported Leader
+	Reached   bool     `json:"reached,omitempty"`    // the leader itself responded
+	Refused   string   `json:"refused,omitempty"`    // set if a member rejects this node as removed
+	Epoch     uint64   `json:"epoch,omitempty"`      // the latest epoch that any member reported
+	Keeping   []string `json:"keeping"`              // responded and have a copy of the replicated state
+	Answering []string `json:"answering"`            // the daemon is running and can vote
+	Stopped   []string `json:"stopped"`              // the machine is reachable, but no daemon is running
+	Silent    []string `json:"silent"`               // down, or unreachable from this node
+	Unplaced  []string `json:"unplaced"`             // this node stopped before it stored their addresses
 }
 
 const (
 	visitsAtOnce = 32
-	visitTime    = 5 * time.Second  // of one
-	visitsTime   = 15 * time.Second // of all
-	maxQuorum    = 4 << 20          // bytes of a node.QuorumView
+	visitTime    = 5 * time.Second  // timeout for one member
+	visitsTime   = 15 * time.Second // timeout for all members
+	maxQuorum    = 4 << 20          // maximum size of a peers.QuorumView, in bytes
 )
 
-// visited is one member's answer.
+// visited is the result of querying one member.
 type visited struct {
 	view    peers.QuorumView
 	stopped bool
 	err     error
 }
 
-// AskOthers asks the other members for the stopped node in cfg.Dir, which keeps k.
+// AskOthers queries the other members on behalf of the stopped node in cfg.Dir, whose local state is k.
 func AskOthers(ctx context.Context, cfg config.Config, k *Kept) (Others, error) {
 	return askOthers(ctx, cfg.IdentityDir(), k.state, k.voters)
 }
 
-// askOthers asks for the node whose identity is in dir, the voters first.
+// askOthers queries the members, voters first, using the identity in dir.
 func askOthers(ctx context.Context, dir string, state *registry.State, voters []string) (Others, error) {
 	out := Others{Keeping: []string{}, Answering: []string{}, Stopped: []string{}, Silent: []string{}, Unplaced: []string{}}
 	id, err := identity.LoadCertificate(dir)
@@ -67,7 +67,7 @@ func askOthers(ctx context.Context, dir string, state *registry.State, voters []
 		return out, err
 	}
 	known := addressesOf(state)
-	met, _ := directory.LoadPeers(dir) // where that cannot be read the registry has to do
+	met, _ := directory.LoadPeers(dir) // on failure, use only the addresses in the replicated state
 	maps.Copy(known, met)
 	delete(known, id.Peer)
 	var order []identity.PeerID
@@ -86,7 +86,7 @@ func askOthers(ctx context.Context, dir string, state *registry.State, voters []
 		return out, err
 	}
 	for i, p := range order {
-		if answers[i].view.Leader == string(id.Peer) { // it is not missed yet
+		if answers[i].view.Leader == string(id.Peer) { // the member has not noticed yet that this node stopped
 			answers[i].view.Leader = ""
 		}
 		votes := slices.Contains(voters, string(p))
@@ -100,7 +100,7 @@ func askOthers(ctx context.Context, dir string, state *registry.State, voters []
 	return out, nil
 }
 
-// visitAll asks these members, in this order as far as they have to wait for each other.
+// visitAll queries the members concurrently, starting them in the given order.
 func visitAll(ctx context.Context, dir string, order []identity.PeerID, known map[identity.PeerID][]string) ([]visited, error) {
 	visitor, err := join.Visit(dir, join.Config{})
 	if err != nil {
@@ -128,7 +128,7 @@ func visitAll(ctx context.Context, dir string, order []identity.PeerID, known ma
 	return answers, nil
 }
 
-// visit asks one member what it knows of the quorum.
+// visit fetches one member's view of the quorum.
 func visit(ctx context.Context, from *join.Visitor, p identity.PeerID, addrs []string) (view peers.QuorumView, err error) {
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return from.Dial(ctx, p, addrs, peers.TellProtocol)
@@ -149,7 +149,7 @@ func visit(ctx context.Context, from *join.Visitor, p identity.PeerID, addrs []s
 	return view, json.NewDecoder(io.LimitReader(response.Body, maxQuorum)).Decode(&view)
 }
 
-// note takes in what a member answered.
+// addResult adds one member's result to o.
 func (o *Others) note(p identity.PeerID, a visited, state *registry.State, votes bool) {
 	name := state.MemberName(string(p))
 	o.Epoch = max(o.Epoch, a.view.Epoch)
@@ -178,14 +178,14 @@ func (o *Others) note(p identity.PeerID, a visited, state *registry.State, votes
 	}
 }
 
-// ErrLives: nothing is to be recovered.
+// ErrLives means that the cluster is still working and needs no recovery.
 var ErrLives = errors.New("the cluster is not lost")
 
-// ErrUnsure: a majority of the voters may live where this node does not reach it.
+// ErrUnsure means that a majority of the voters may still be running where this node cannot reach them.
 var ErrUnsure = errors.New("this node may merely be cut off")
 
-// Judge says why the node that keeps k may not begin a new epoch by itself: ErrLives, or ErrUnsure, which
-// is for somebody to say who has looked after the silent voters.
+// Judge returns an error if the node with the local state k must not start a new epoch. The error is ErrLives or
+// ErrUnsure. Only an operator who has checked the unreachable voters can override ErrUnsure.
 func (o Others) Judge(k *Kept) error {
 	majority, present := len(k.Voters)/2+1, len(o.Answering)
 	if slices.Contains(k.Voters, k.Node) {
@@ -204,7 +204,7 @@ func (o Others) Judge(k *Kept) error {
 	return nil
 }
 
-// led says who leads the cluster. Who has ended a moment ago is not missed yet.
+// leaderError returns an ErrLives error that names the leader. Members may still report a leader that has just stopped.
 func (o Others) led() error {
 	if o.Reached {
 		return fmt.Errorf("%w: %s answers, and follows %s", ErrLives, o.HeardFrom, o.Leader)
@@ -212,7 +212,7 @@ func (o Others) led() error {
 	return fmt.Errorf("%w: %s answers, and follows %s (who does not answer from here: if it ended just now, try again in ten seconds)", ErrLives, o.HeardFrom, o.Leader)
 }
 
-// addressesOf are those of the members, as the registry has them.
+// addressesOf returns the members' addresses from the replicated state.
 func addressesOf(state *registry.State) map[identity.PeerID][]string {
 	out := map[identity.PeerID][]string{}
 	for _, m := range state.Members() {

@@ -1,3 +1,3 @@
-// Package recovery goes on with a cluster that lost its quorum: by what a stopped node keeps of the
-// registry, or by a snapshot of it on a new machine. It refuses where the cluster may live.
+// Package recovery restarts a cluster that has lost its quorum, either from a stopped node's copy of the replicated
+// state or from a snapshot on a new machine. It refuses to do so if the cluster may still be running.
 package recovery

@@ -15,23 +15,23 @@ import (
 	"muster/p2p/identity"
 )
 
-// Kept is what a stopped node has of the registry.
+// Kept summarizes a stopped node's copy of the replicated state.
 type Kept struct {
 	Cluster  string   `json:"cluster"`
 	Node     string   `json:"node"`
 	Epoch    uint64   `json:"epoch"`
-	Term     uint64   `json:"term"`  // of its last entry
-	Index    uint64   `json:"index"` // of its last entry
+	Term     uint64   `json:"term"`  // term of the last log entry
+	Index    uint64   `json:"index"` // index of the last log entry
 	Voters   []string `json:"voters"`
 	Standbys []string `json:"standbys"`
 	Agents   int      `json:"agents"`
 
 	state  *registry.State
-	voters []string // by their peer IDs
+	voters []string // peer IDs
 }
 
-// ReadKept reads what the stopped node in cfg.Dir keeps. consensus.ErrNoLog if it is
-// neither a voter nor a standby.
+// ReadKept reads the Raft state of the stopped node in cfg.Dir. It returns consensus.ErrNoLog if the node is neither a
+// voter nor a standby.
 func ReadKept(cfg config.Config) (*Kept, error) {
 	id, err := identity.LoadCertificate(cfg.IdentityDir())
 	if err != nil {
@@ -54,11 +54,10 @@ func ReadKept(cfg config.Config) (*Kept, error) {
 	return out, nil
 }
 
-// Recover makes the stopped node in cfg.Dir the only voter of its cluster, with what it
-// keeps of the registry, in a new epoch: whatever the other voters say from now on is
-// not heeded. It returns the epoch.
+// Recover starts a new epoch in which the stopped node in cfg.Dir is the only voter, using its copy of the replicated
+// state. Voters of the old epoch are ignored from then on. It returns the new epoch.
 func Recover(cfg config.Config, k *Kept) (uint64, error) {
-	removed, err := removedMembers(cfg) // it may have heard of a removal that its log does not hold yet
+	removed, err := removedMembers(cfg) // the node may know of a removal that is not in its log yet
 	if err != nil {
 		return 0, err
 	}
@@ -66,7 +65,7 @@ func Recover(cfg config.Config, k *Kept) (uint64, error) {
 	return recoverWith(cfg, k.state, 0)
 }
 
-// removedMembers are those that the stopped node in cfg.Dir has heard of.
+// removedMembers returns the removed members that the stopped node in cfg.Dir has learned of.
 func removedMembers(cfg config.Config) ([]string, error) {
 	removed, err := directory.Removed(cfg.IdentityDir())
 	if err != nil {
@@ -79,12 +78,12 @@ func removedMembers(cfg config.Config) ([]string, error) {
 	return out, nil
 }
 
-// epochsApart: where two operators have recovered two nodes, as on both sides of a cut, each
-// would call its epoch the next one, and neither quorum heed the other. So chance makes one
-// the newer, and all join that when they meet.
+// epochsApart is the range of the random increment for a new epoch. If two operators recovered different nodes, for
+// example on both sides of a partition, a fixed increment would give both the same epoch and neither quorum would
+// yield. With a random increment one epoch is newer, and all nodes join it when the partition heals.
 const epochsApart = 1000
 
-// recoverWith makes the member in cfg.Dir the only voter of a new epoch, in which state is the registry.
+// recoverWith makes the member in cfg.Dir the only voter of a new epoch, with state as the replicated state.
 func recoverWith(cfg config.Config, state *registry.State, least uint64) (uint64, error) {
 	id, err := identity.LoadCertificate(cfg.IdentityDir())
 	if err != nil {
@@ -104,8 +103,8 @@ func recoverWith(cfg config.Config, state *registry.State, least uint64) (uint64
 	return beginEpoch(cfg, id.Peer, authority, state, least)
 }
 
-// beginEpoch has a peer, the stopped node in cfg.Dir, begin an epoch that comes after all that the node and
-// the registry know of, and is not below least.
+// beginEpoch starts a new epoch on peer, the stopped node in cfg.Dir. The epoch is later than any that the node or
+// state knows, and is not less than least.
 func beginEpoch(cfg config.Config, peer identity.PeerID, authority identity.Authority, state *registry.State, least uint64) (uint64, error) {
 	known, err := identity.Epoch(cfg.IdentityDir())
 	if err != nil {
@@ -127,16 +126,15 @@ func beginEpoch(cfg config.Config, peer identity.PeerID, authority identity.Auth
 	return epoch, identity.SetEpoch(cfg.IdentityDir(), epoch)
 }
 
-// believed is the authority that makes certificates by this registry, if others will
-// believe what it signs: a registry that was saved before the authority was changed has
-// a key that is worth nothing any more.
+// trustedAuthority returns the issuing CA in state, or an error if this node does not trust it, since then other
+// members would not either. A snapshot from before a CA rotation contains a key that is no longer valid.
 func believed(cfg config.Config, state *registry.State) (identity.Authority, error) {
 	authority := leader.AuthorityOf(state)
 	for _, handover := range [][]byte{state.Succession().GetHandover(), state.Rotation().GetHandover()} {
 		if len(handover) == 0 {
 			continue
 		}
-		if err := identity.Teach(cfg.IdentityDir(), handover); err != nil { // it may be of long ago, and its signer retired
+		if err := identity.Teach(cfg.IdentityDir(), handover); err != nil { // the handover may be old, and its signer retired
 			continue
 		}
 	}

@@ -20,27 +20,27 @@ import (
 	"muster/p2p/identity"
 )
 
-// A saved registry is enough to go on from when all machines are lost: the authority's key is in it, so a
-// new machine can make itself a member, and where the members were, so that it finds those that live.
+// A snapshot is enough to restore a cluster after all machines have been lost. It contains the CA key, so a new machine
+// can issue its own membership certificate, and the members' addresses, so it can find any survivors.
 
-// Restored is what came of a registry that was saved.
+// Restored is the result of restoring a snapshot.
 type Restored struct {
 	Epoch   uint64   `json:"epoch"`
-	KeptOut []string `json:"kept_out"`         // members that were removed since, by name
-	Tokens  bool     `json:"tokens"`           // those that were used up or revoked since have ended
-	New     string   `json:"new,omitempty"`    // the name of this node, if it was no member before
-	Silent  []string `json:"silent,omitempty"` // who may vote, and was asked by a new machine without any answer
+	KeptOut []string `json:"kept_out"`         // names of the members removed since the snapshot
+	Tokens  bool     `json:"tokens"`           // join tokens used up or revoked since the snapshot stay invalid
+	New     string   `json:"new,omitempty"`    // this node's name, if it was not a member before
+	Silent  []string `json:"silent,omitempty"` // eligible voters that did not respond to the new machine
 }
 
-// Restore is Recover with a registry that was saved. The node becomes a member of its cluster if it is in
-// none. Whom it knows to have been removed since does not come back.
+// Restore is like Recover, but uses a snapshot. A node that is not in a cluster becomes a member of the snapshot's
+// cluster. Members that the node knows to have been removed since the snapshot stay removed.
 func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (Restored, error) {
 	out := Restored{KeptOut: []string{}}
 	gone, err := removedMembers(cfg)
 	if err != nil {
 		return out, err
 	}
-	// What the node keeps of the registry itself may be damaged, or nothing.
+	// The node's own copy of the replicated state may be damaged or missing.
 	if k, err := consensus.Read(cfg.QuorumDir()); err == nil && k.State.Cluster().GetClusterId() == saved.Cluster().GetClusterId() {
 		gone = append(gone, k.State.RemovedMembers(registry.MaxRemovedMembers)...)
 		saved.EndTokens(k.State)
@@ -65,7 +65,7 @@ func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (Res
 	if err := readmit(cfg, saved); err != nil {
 		return out, err
 	}
-	others, err := askOthers(ctx, cfg.IdentityDir(), saved, nil) // it may have been away during another restore
+	others, err := askOthers(ctx, cfg.IdentityDir(), saved, nil) // this node may have missed another restore
 	if err != nil {
 		return out, err
 	}
@@ -73,23 +73,23 @@ func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (Res
 	return out, err
 }
 
-// nextEpoch is the least that a restored registry begins.
+// nextEpoch returns the minimum epoch for a restored snapshot.
 func (o Others) nextEpoch() uint64 { return max(o.Epoch+1, clockEpoch(time.Now())) }
 
-// clockEpoch is an epoch after those of the hours before. A registry was saved before recoveries of which
-// neither it nor a new machine knows, and members that have heard of them heed nothing earlier. Raft's terms
-// grow with epochs (consensus.Recover), and a new node takes terms up to those of the year 2095.
+// clockEpoch returns an epoch that is later than those of all earlier hours. There may have been recoveries since the
+// snapshot, which neither it nor a new machine knows about, and members that know about them ignore earlier epochs.
+// Raft terms grow with the epoch (see consensus.Recover), and a new node accepts terms up to those of the year 2095.
 func clockEpoch(now time.Time) uint64 {
-	const eachHour = 16 // in which two operators may do so
+	const eachHour = 16 // random range, in case two operators restore in the same hour
 	return uint64(max(0, now.Unix())/3600)*eachHour + rand.Uint64N(eachHour)
 }
 
-// readmit has the member in cfg.Dir in the registry, if it joined after that was saved, and lets it vote: the
-// authority's key is at hand.
+// readmit adds the member in cfg.Dir to saved if it joined after the snapshot, and gives it the right to vote. This is
+// safe because whoever has the snapshot has the CA key.
 func readmit(cfg config.Config, saved *registry.State) error {
 	id, err := identity.Load(cfg.IdentityDir())
 	if err != nil || id.Cluster != saved.Cluster().GetClusterId() || saved.MemberRemoved(string(id.Peer)) {
-		return err // what it is then, recoverWith says
+		return err // recoverWith reports the other two cases
 	}
 	m, c := saved.Member(string(id.Peer)), id.Certificate()
 	counts := registry.MayVote(c.Role) && time.Now().Before(c.NotAfter)
@@ -112,15 +112,15 @@ func readmit(cfg config.Config, saved *registry.State) error {
 	return saved.Apply(voter(id.Peer, c.Name))
 }
 
-// voter is the admission of a node that may vote.
+// voter returns the operation that admits a node with the right to vote.
 func voter(p identity.PeerID, name string) *registry.Op {
 	op := leader.AdmitMember(p, name, nil)
 	op.GetAdmitMember().Role = proto.String(registry.RoleAny)
 	return op
 }
 
-// restoreAnew makes a node that is in no cluster a member of the saved one, and its only voter. Its
-// membership is stored last, so that it can be done again after a crash.
+// restoreOnNewNode makes a node that is in no cluster the only voter of the snapshot's cluster. The membership is
+// stored last, so that the restore can be repeated after a crash.
 func restoreAnew(cfg config.Config, saved *registry.State, least uint64) (uint64, error) {
 	p, err := identity.Prepare(cfg.IdentityDir())
 	if err != nil {
@@ -143,15 +143,15 @@ func restoreAnew(cfg config.Config, saved *registry.State, least uint64) (uint64
 	return epoch, identity.Install(cfg.IdentityDir(), m)
 }
 
-// membershipBy has the authority of a saved registry make a peer a member.
+// issueMembership issues a membership to a peer, using the CA in a snapshot.
 func membershipBy(saved *registry.State, p identity.PeerID, name string) (identity.Membership, error) {
 	authority, change := leader.AuthorityOf(saved), saved.Succession()
 	certificate, err := authority.Certify(p, name, registry.RoleAny)
 	m := identity.Membership{
-		CACertificate: authority.CACertificate, Certificate: certificate, Secret: identity.NewSecret(), // of no token
+		CACertificate: authority.CACertificate, Certificate: certificate, Secret: identity.NewSecret(), // matches no join token
 		Handover: change.GetHandover(), Retirement: change.GetRetirement(),
 	}
-	if r := saved.Rotation(); r != nil { // both are believed
+	if r := saved.Rotation(); r != nil { // both CAs are trusted during a rotation
 		m.Handover = r.GetHandover()
 		for _, other := range [][]byte{saved.Cluster().GetCaCertificate(), r.GetCaCertificate()} {
 			if !bytes.Equal(other, m.CACertificate) {
@@ -162,7 +162,7 @@ func membershipBy(saved *registry.State, p identity.PeerID, name string) (identi
 	return m, err
 }
 
-// askAsVisitor asks the members of a saved registry, as one that nobody will hear of again.
+// askAsVisitor queries the members in a snapshot, using a temporary identity.
 func askAsVisitor(ctx context.Context, cfg config.Config, saved *registry.State) (Others, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o755); err != nil {
 		return Others{}, err
@@ -183,7 +183,7 @@ func askAsVisitor(ctx context.Context, cfg config.Config, saved *registry.State)
 	if err != nil {
 		return Others{}, fmt.Errorf("the authority of the saved registry: %w", err)
 	}
-	var voters []string // or may be: a snapshot does not tell
+	var voters []string // all eligible voters, because a snapshot does not list the actual ones
 	for _, m := range saved.Members() {
 		if registry.MayVote(m.GetRole()) {
 			voters = append(voters, m.GetPeerId())
@@ -192,8 +192,8 @@ func askAsVisitor(ctx context.Context, cfg config.Config, saved *registry.State)
 	return askOthers(ctx, dir, saved, voters)
 }
 
-// lives says that the cluster still has a leader, which a new machine is to join, or somebody who knows what was
-// decided since a registry was saved.
+// checkClusterLost returns ErrLives if the cluster still has a leader, which a new machine should join instead, or if a
+// member has a copy of the replicated state that is newer than the snapshot.
 func (o Others) lives() error {
 	switch {
 	case o.Leader != "":
