@@ -18,31 +18,30 @@ import (
 	"time"
 )
 
-// Authority certifies nodes to HTTP clients. Its key follows from that of the cluster's
-// authority, so each leader has the same and nothing more is to be kept. It is of another
-// kind, for browsers and older Java know no Ed25519.
+// Authority is the CA for the nodes' HTTP certificates. Its key is derived from the cluster's CA key, so every leader
+// computes the same one and nothing else has to be stored. It uses ECDSA because browsers and older Java versions do
+// not support Ed25519.
 type Authority struct {
 	certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
 }
 
-// Validity is how long a node's certificate counts. Nodes renew them long before.
+// Validity is the lifetime of a node's certificate. Nodes renew it long before it expires.
 const Validity = 90 * 24 * time.Hour
 
-// Roots count from long ago: the clocks of machines without a battery start there.
+// The validity of a root starts far in the past, because machines without a battery-backed clock boot with an old date.
 var (
 	rootFrom  = time.Date(2001, 1, 1, 0, 0, 0, 0, time.UTC)
 	rootUntil = time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)
 )
 
-// NewAuthority derives the authority from the private key of the cluster's, of which number
-// counts the changes.
+// NewAuthority derives the CA from the cluster's private CA key. number is the number of CA rotations so far.
 func NewAuthority(cluster string, number uint64, key []byte) (*Authority, error) {
 	if len(key) == 0 {
 		return nil, errors.New("this node does not hold the authority's key")
 	}
 	a := &Authority{}
-	for i := byte(0); a.key == nil; i++ { // not each number of 32 bytes is a key: one in 2^32 is not
+	for i := byte(0); a.key == nil; i++ { // retry, because one in 2^32 scalars is not a valid key
 		scalar, err := hkdf.Key(sha256.New, key, nil, "muster: authority of HTTP certificates "+string('0'+rune(i)), 32)
 		if err != nil {
 			return nil, err
@@ -72,12 +71,12 @@ func NewAuthority(cluster string, number uint64, key []byte) (*Authority, error)
 	return a, err
 }
 
-// PEM is what clients trust nodes by.
+// PEM returns the CA certificate that clients need to verify nodes.
 func (a *Authority) PEM() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.certificate.Raw})
 }
 
-const maxNames = 64 // of one node
+const maxNames = 64 // per certificate
 
 const maxHostName = 253 // characters
 
@@ -85,7 +84,7 @@ var hostNameForm = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_.-]*[A-Za-z0-9_]
 
 func isHostName(name string) bool { return len(name) <= maxHostName && hostNameForm.MatchString(name) }
 
-// Names are those of a list that a certificate can hold, each once.
+// Names returns the entries of list that are valid in a certificate, without duplicates and limited to maxNames.
 func Names(list []string) (out []string) {
 	for _, name := range list {
 		if ip, err := netip.ParseAddr(name); err == nil {
@@ -100,8 +99,7 @@ func Names(list []string) (out []string) {
 	return out
 }
 
-// Certify signs a certificate for a node's public key, in PKIX form, and the names and IP
-// addresses that clients call it by.
+// Certify issues a certificate for a node's public key, in PKIX form, and for the given host names and IP addresses.
 func (a *Authority) Certify(public []byte, names []string, now time.Time) ([]byte, error) {
 	key, err := x509.ParsePKIXPublicKey(public)
 	if err != nil {
@@ -116,7 +114,7 @@ func (a *Authority) Certify(public []byte, names []string, now time.Time) ([]byt
 	}
 	leaf := &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: names[0]},
-		NotBefore: now.Add(-24 * time.Hour), NotAfter: now.Add(Validity), // clocks differ
+		NotBefore: now.Add(-24 * time.Hour), NotAfter: now.Add(Validity), // backdated to allow for clock skew
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
 	for _, name := range names {

@@ -1,4 +1,4 @@
-// Package secure lets a port speak TLS and plain HTTP, and makes the certificates that nodes
-// show there: by an authority that follows from the cluster's own, so that whoever trusts one
-// file trusts all nodes, or by the operator's files.
+// Package secure serves TLS and plain HTTP on the same port, and provides the nodes' TLS certificates. A certificate
+// either comes from the operator's files or is issued by a CA that is derived from the cluster's CA, so that clients
+// need only one CA file to trust all nodes.
 package secure

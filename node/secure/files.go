@@ -12,28 +12,28 @@ import (
 	"time"
 )
 
-// lookEvery is how often files are looked at for a newer certificate.
+// reloadInterval is how often the files are checked for changes.
 const lookEvery = 10 * time.Second
 
-// Files are an operator's certificate, with those between it and its root, and its key, as
-// PEM. What replaces them counts without a restart.
+// Files provides an operator's certificate chain and key from PEM files. Changes to the files take effect without a
+// restart.
 type Files struct {
 	certificate, key string
 	log              *slog.Logger
 
 	mu     sync.Mutex
 	now    *tls.Certificate
-	age    [2]time.Time // of the files that now was read from
+	age    [2]time.Time // modification times of the files when they were loaded
 	looked time.Time
 }
 
-// Open reads the files.
+// Open loads the certificate chain and the key.
 func Open(certificate, key string, log *slog.Logger) (*Files, error) {
 	f := &Files{certificate: certificate, key: key, log: log}
 	return f, f.read(time.Now())
 }
 
-// Certificate is the newest that could be read.
+// Certificate returns the most recent certificate that was loaded successfully.
 func (f *Files) Certificate() (*tls.Certificate, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -45,8 +45,8 @@ func (f *Files) Certificate() (*tls.Certificate, error) {
 	return f.now, nil
 }
 
-// read reads the files if they have changed. Who replaces two files does so one after the
-// other; what does not fit together is tried again.
+// read loads the files if they have changed. The two files are not replaced atomically, so a mismatched pair is retried
+// at the next check.
 func (f *Files) read(now time.Time) error {
 	f.looked = now
 	one, err := os.Stat(f.certificate)

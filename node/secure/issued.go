@@ -18,18 +18,18 @@ import (
 	"muster/isolate/durable"
 )
 
-// ErrNone says that the cluster has not certified the node yet.
+// ErrNone means that the cluster has not issued a certificate to this node yet.
 var ErrNone = errors.New("this node has no TLS certificate yet: whoever leads the cluster gives it one within seconds")
 
-// Issued is the certificate that the cluster has given a node. It is kept in a folder, for
-// there may be no leader when the daemon starts again.
+// Issued holds the certificate that the cluster has issued to a node. It is stored on disk, because there may be no
+// leader when the daemon restarts.
 type Issued struct {
 	dir string
 
 	mu      sync.Mutex
 	now     *tls.Certificate
 	roots   []byte
-	pending *ecdsa.PrivateKey // of which a certificate was asked for
+	pending *ecdsa.PrivateKey // the key for which a certificate has been requested
 }
 
 const (
@@ -37,7 +37,7 @@ const (
 	rootsFile = "ca.pem"
 )
 
-// Kept returns what dir holds; it may be nothing.
+// Kept loads the certificate that is stored in dir, if there is one.
 func Kept(dir string) (*Issued, error) {
 	i := &Issued{dir: dir}
 	own, err := os.ReadFile(filepath.Join(dir, ownFile))
@@ -50,13 +50,13 @@ func Kept(dir string) (*Issued, error) {
 	if i.roots, err = os.ReadFile(filepath.Join(dir, rootsFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	if pair, err := tls.X509KeyPair(own, own); err == nil { // a damaged one is asked for anew
+	if pair, err := tls.X509KeyPair(own, own); err == nil { // a damaged certificate is requested again
 		i.now = &pair
 	}
 	return i, nil
 }
 
-// Certificate is what the node shows.
+// Certificate returns the node's certificate, or ErrNone.
 func (i *Issued) Certificate() (*tls.Certificate, error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -66,22 +66,22 @@ func (i *Issued) Certificate() (*tls.Certificate, error) {
 	return i.now, nil
 }
 
-// Roots are the authorities that clients are to trust, as PEM; nil if none is known yet.
+// Roots returns the PEM-encoded CA certificates that clients should trust, or nil if none are known yet.
 func (i *Issued) Roots() []byte {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return i.roots
 }
 
-// Due says whether a new certificate is to be asked for: there is none, or a third of its time
-// has passed.
+// Due reports whether a new certificate should be requested, because there is none or a third of its lifetime has
+// passed.
 func (i *Issued) Due(now time.Time) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return i.now == nil || i.roots == nil || i.now.Leaf.NotAfter.Sub(now) < Validity*2/3
 }
 
-// Key makes a key and returns its public half, of which the next certificate is to be.
+// Key generates the key for the next certificate and returns its public key.
 func (i *Issued) Key() ([]byte, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -93,7 +93,7 @@ func (i *Issued) Key() ([]byte, error) {
 	return x509.MarshalPKIXPublicKey(&key.PublicKey)
 }
 
-// Take keeps the certificate of the last Key, and the authorities that clients are to trust.
+// Take stores the certificate for the most recent Key, and the CA certificates that clients should trust.
 func (i *Issued) Take(certificate, roots []byte) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// handshakeTime is how long a client may take from its first byte to the end of the handshake.
+// handshakeTime is the timeout from a client's first byte to the end of the handshake.
 const handshakeTime = 10 * time.Second
 
 // clientHello is the first byte of every TLS connection; no HTTP method begins with it.
 const clientHello = 22
 
-// Listener speaks TLS with clients that begin with it, and leaves the others as they are.
+// Listener wraps l so that it serves TLS to clients that start a TLS handshake. Other connections are passed through.
 func Listener(l net.Listener, config *tls.Config) net.Listener { return listener{l, config} }
 
 type listener struct {
@@ -30,8 +30,8 @@ func (l listener) Accept() (net.Conn, error) {
 	return &Conn{Conn: c, config: l.config}, nil
 }
 
-// Conn is a connection of which the first byte decides what it speaks. Nobody writes before
-// he has read, as servers of HTTP do.
+// Conn is a connection that uses TLS or not, depending on the first byte that it receives. The server must read before
+// it writes, as HTTP servers do.
 type Conn struct {
 	net.Conn
 	config *tls.Config
@@ -39,7 +39,7 @@ type Conn struct {
 	tls    atomic.Pointer[tls.Conn]
 }
 
-// TLS is the state of the connection's encryption, nil if it has none.
+// TLS returns the connection's TLS state, or nil if it is not encrypted.
 func (c *Conn) TLS() *tls.ConnectionState {
 	t := c.tls.Load()
 	if t == nil {
@@ -84,7 +84,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// Close ends the encryption too, so that the client knows that nothing was cut off.
+// Close closes the connection. With TLS it sends close_notify, so that the client knows that the data is complete.
 func (c *Conn) Close() error {
 	if t := c.tls.Load(); t != nil {
 		return t.Close()
@@ -92,7 +92,7 @@ func (c *Conn) Close() error {
 	return c.Conn.Close()
 }
 
-// replayed gives again what was read of a connection.
+// replayed is a connection that first returns bytes that have already been read from it.
 type replayed struct {
 	net.Conn
 	first []byte
