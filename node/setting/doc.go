@@ -1,3 +1,3 @@
-// Package setting reads settings as people write them, into the fields of a struct whose tags
-// declare them. A setting's name, default, unit and help stand there and nowhere else.
+// Package setting parses human-written settings into the fields of a struct. The struct tags are the only place where a
+// setting's name, default, unit and help text are defined.
 package setting

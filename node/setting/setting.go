@@ -16,23 +16,23 @@ import (
 	"muster/offers/mesos"
 )
 
-// Setting is a field that its tags declare:
+// Setting describes a struct field that is declared as a setting by its tags:
 //
 //	OfferTimeout time.Duration `key:"offer_timeout" default:"5m" help:"how long a framework may hold an offer"`
 //
-// The tags are
+// The tags are:
 //
-//	key      the name in files; the flag has dashes in it, the variable is MUSTER_ and capitals
-//	kind     of text that is more than that: dir, file, url, size, switch (on or off), json (or the name
-//	         of a file of it, which is read) or jsonfile (or the name of a file of it, which stays one)
-//	list     what stands between the parts of a text that is a list
-//	default  the value of a field that is not set
-//	unset    in words, what is so where no value is the default
-//	zero     the value of a 0 that somebody gives, where that is not the default either
-//	example  a value, for errors and for {} in help
-//	help     what it does
+//	key      the name in files; the flag uses dashes, and the variable is MUSTER_ plus the name in upper case
+//	kind     the type of a string: dir, file, url, size, switch (on or off), json (inline, or a file that is read)
+//	         or jsonfile (inline, or a file name that is kept as it is)
+//	list     the separator, if the value is a list
+//	default  the value to use if the field is unset
+//	unset    a description of the behavior when unset, if no value expresses it
+//	zero     the value to use for an explicit 0, which would otherwise mean unset
+//	example  an example value, for error messages and for {} in help
+//	help     the help text
 //
-// A field called _ with the tag section is the title of those that follow.
+// A field named _ with the tag section starts a section with that title.
 type Setting struct {
 	Key, Kind, Section, Default string
 
@@ -44,7 +44,7 @@ type Setting struct {
 
 var duration = reflect.TypeFor[time.Duration]()
 
-// Of returns the settings that a struct declares, in its order, with those of embedded structs.
+// Of returns the settings that a struct and its embedded structs declare, in declaration order.
 func Of[T any]() []Setting {
 	section := ""
 	return fields(reflect.TypeFor[T](), nil, &section)
@@ -70,7 +70,7 @@ func fields(t reflect.Type, above []int, section *string) (out []Setting) {
 	return out
 }
 
-// Type is that of a flag: bool, int, float64, duration or string.
+// Type returns the flag type: bool, int, float64, duration or string.
 func (s Setting) Type() string {
 	if s.typ == duration {
 		return "duration"
@@ -78,7 +78,7 @@ func (s Setting) Type() string {
 	return s.typ.Kind().String()
 }
 
-// Help says in one line what the setting does, with its default.
+// Help returns the setting's one-line help text, including its default.
 func (s Setting) Help() string {
 	text := strings.Replace(s.help, "{}", quoted(s.example), 1)
 	switch {
@@ -90,7 +90,7 @@ func (s Setting) Help() string {
 	return text
 }
 
-// quoted is a value as it stands in a sentence.
+// quoted quotes a value for use in a sentence, if necessary.
 func quoted(value string) string {
 	if strings.ContainsAny(value, " ,;|=[") && !strings.HasPrefix(value, "{") {
 		return `"` + value + `"`
@@ -98,18 +98,18 @@ func quoted(value string) string {
 	return value
 }
 
-// Value is what the setting is in config, a pointer to the struct that declares it.
+// Value returns the setting's value in config, which is a pointer to the struct that declares it.
 func (s Setting) Value(config any) any { return s.of(config).Interface() }
 
-// Unset reports whether the setting is to have its default in config.
+// Unset reports whether the setting is unset in config, so that its default applies.
 func (s Setting) Unset(config any) bool { return s.of(config).IsZero() }
 
 func (s Setting) of(config any) reflect.Value {
 	return reflect.ValueOf(config).Elem().FieldByIndex(s.field)
 }
 
-// Set reads text into config, a pointer to the struct that declares the setting; no text leaves
-// it unset. The error does not name the setting.
+// Set parses text into config, which is a pointer to the struct that declares the setting. Empty text unsets the
+// setting. The error does not include the setting's name.
 func (s Setting) Set(config any, text string) error {
 	if text = strings.TrimSpace(text); text == "" {
 		s.of(config).SetZero()
@@ -132,8 +132,8 @@ func (s Setting) Set(config any, text string) error {
 	return nil
 }
 
-// content is what a setting is given by file:///path, as all flags of Mesos can be, and by the mere
-// name of a file where JSON is expected. Settings that are files or directories are its path.
+// content resolves a reference to a file. It returns the file's content for file:///path, which Mesos accepts for any
+// flag, and for a plain file name where JSON is expected. For file and directory settings it returns the path itself.
 func (s Setting) content(text string) (string, error) {
 	name, isFile := strings.CutPrefix(text, "file://")
 	switch {
@@ -194,7 +194,7 @@ func (s Setting) read(text string) (any, error) {
 	return text, nil
 }
 
-// like is a value of the setting.
+// like returns an example value for the setting, falling back to its default and then to any.
 func (s Setting) like(any string) string { return cmp.Or(s.example, s.Default, any) }
 
 // Text converts a value from a configuration file to the text that Set parses. It joins lists with the

@@ -13,7 +13,7 @@ import (
 	"unicode"
 )
 
-// spans are units of time by their names, those of Mesos among them.
+// spans lists the units of time and their names, including those that Mesos uses.
 var spans = []span{
 	{[]string{"ns"}, time.Nanosecond}, {[]string{"us", "µs", "μs"}, time.Microsecond}, {[]string{"ms"}, time.Millisecond},
 	{[]string{"s", "sec", "secs", "second", "seconds"}, time.Second},
@@ -29,11 +29,11 @@ type span struct {
 }
 
 func (s span) called(word string) bool {
-	return slices.Contains(s.names, word) || len(word) > 1 && slices.Contains(s.names, strings.ToLower(word)) // M may be a month
+	return slices.Contains(s.names, word) || len(word) > 1 && slices.Contains(s.names, strings.ToLower(word)) // "M" is rejected because it could mean month
 }
 
-// Duration reads 90s, 1h30m, 5mins, "30 secs" or 14d. A number alone is none, but for 0: nobody
-// can tell which unit was meant.
+// Duration parses values such as 90s, 1h30m, 5mins, "30 secs" or 14d. A number without a unit is ambiguous and is
+// rejected, except for 0.
 func Duration(text string) (time.Duration, error) {
 	text = strings.TrimSpace(text)
 	if d, err := time.ParseDuration(text); err == nil {
@@ -61,7 +61,7 @@ func Duration(text string) (time.Duration, error) {
 	return time.Duration(math.Round(sum)), nil
 }
 
-// Span is a duration that a flag of a command takes.
+// Span is a flag value that parses durations with Duration.
 type Span time.Duration
 
 func (s *Span) Set(text string) error {
@@ -72,7 +72,7 @@ func (s *Span) Set(text string) error {
 
 func (s *Span) String() string {
 	if *s == 0 {
-		return "0" // as flags show no default
+		return "0" // the flag package omits a default of "0" from the help
 	}
 	return time.Duration(*s).String()
 }
@@ -94,8 +94,8 @@ func amount(text string) (number, unit, rest string) {
 	return number, rest[:i], strings.TrimSpace(rest[i:])
 }
 
-// Size reads 64MB, "64 MB", 64m, 1.5GiB or 0B, in bytes. All units are powers of 1024, as
-// Mesos's are. A number alone is none, but for 0.
+// Size parses values such as 64MB, "64 MB", 64m, 1.5GiB or 0B, and returns bytes. All units are powers of 1024, as in
+// Mesos. A number without a unit is rejected, except for 0.
 func Size(text string) (int64, error) {
 	number, unit, rest := amount(strings.ToLower(strings.TrimSpace(text)))
 	x, err := strconv.ParseFloat(number, 64)
@@ -118,14 +118,14 @@ func Size(text string) (int64, error) {
 	return int64(x), nil
 }
 
-// separated writes a list with sep between its parts. People put the other of "," and ";" there:
-// rack:a,zone:west is two attributes. Spaces beside what separates mean nothing.
+// normalizeList rewrites a list with sep as its separator. Users often confuse "," and ";", so both are accepted:
+// rack:a,zone:west is two attributes. Spaces around separators are removed.
 func separated(text, sep string) string {
 	if strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[") { // JSON
 		return text
 	}
 	parts := split(text, sep)
-	pairs := sep == ";" // of a name and a value, which may have a comma in it
+	pairs := sep == ";" // name:value pairs, whose values may contain commas
 	if other := map[string]string{",": ";", ";": ","}[sep]; len(parts) == 1 && other != "" {
 		if found := split(text, other); !pairs || !slices.ContainsFunc(found, func(p string) bool { return !strings.Contains(p, ":") }) {
 			parts = found
@@ -139,7 +139,7 @@ func separated(text, sep string) string {
 	return strings.Join(parts, sep)
 }
 
-// split cuts text at sep, but for what is in brackets.
+// split splits text at each sep that is not inside brackets.
 func split(text, sep string) (parts []string) {
 	depth, from := 0, 0
 	for i, r := range text {
@@ -155,7 +155,7 @@ func split(text, sep string) (parts []string) {
 	return append(parts, strings.TrimSpace(text[from:]))
 }
 
-// Bool reads yes and no in all the ways in which they are written.
+// Bool parses the common spellings of true and false.
 func Bool(text string) (bool, error) {
 	switch strings.ToLower(strings.TrimSpace(text)) {
 	case "yes", "y", "true", "t", "on", "1":
@@ -166,7 +166,7 @@ func Bool(text string) (bool, error) {
 	return false, errors.New("expecting yes or no")
 }
 
-// Home reads the path of a file, in which ~ is the home directory.
+// Home expands a leading ~ in path to the home directory.
 func Home(path string) (string, error) {
 	rest, found := strings.CutPrefix(path, "~")
 	if !found {
