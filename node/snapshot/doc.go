@@ -1,4 +1,4 @@
-// Package snapshot seals saved registries, for the cluster's keys are in them, and keeps the latest in a
-// folder. It knows nothing of what it seals. What it writes is a file of age (age-encryption.org/v1), which
-// the program age opens too.
+// Package snapshot encrypts snapshots of the replicated state, which contain the cluster's keys, and retains the latest
+// ones in a directory. The contents are opaque to it. The files use the age format (age-encryption.org/v1), so the age
+// tool can decrypt them too.
 package snapshot

@@ -13,27 +13,27 @@ import (
 	"muster/isolate/durable"
 )
 
-// Folder holds the latest snapshots of one node. Several nodes, and clusters, may have the same directory.
+// Folder manages the latest snapshots of one node. Several nodes and clusters can share a directory.
 type Folder struct {
 	Dir     string
-	Cluster string // its name
-	ID      string // of the cluster: many have one name
+	Cluster string // the cluster's name
+	ID      string // the cluster's ID, because names are not unique
 	Node    string
-	Keep    int // so many are kept
+	Keep    int // number of snapshots to retain
 }
 
 const (
-	stamp  = "20060102T150405Z" // it sorts as time does
+	stamp  = "20060102T150405Z" // sorts chronologically
 	ending = ".snapshot"
 )
 
-// prefix of the names of this node's files.
+// prefix returns the prefix of this node's file names.
 func (f Folder) prefix() string {
 	return url.PathEscape(f.Cluster) + "-" + url.PathEscape(f.Node) + "-" + url.PathEscape(f.ID) + "-"
 }
 
-// list returns this node's files up to now, the oldest first. Later ones were written by a clock that was wrong, or
-// this one is: they count when their time has come.
+// list returns this node's snapshot files, oldest first. Files dated after now indicate that one of the clocks was
+// wrong, and are ignored until that time has passed.
 func (f Folder) list(now time.Time) (names []string, err error) {
 	entries, err := os.ReadDir(f.Dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -48,7 +48,7 @@ func (f Folder) list(now time.Time) (names []string, err error) {
 	return names, err
 }
 
-// at is when a file was written; false if it is none of this node's snapshots.
+// at returns the time in a file's name, or false if the file is not one of this node's snapshots.
 func (f Folder) at(name string) (time.Time, bool) {
 	rest, ours := strings.CutPrefix(name, f.prefix())
 	rest, whole := strings.CutSuffix(rest, ending)
@@ -56,7 +56,7 @@ func (f Folder) at(name string) (time.Time, bool) {
 	return at, ours && whole && err == nil
 }
 
-// Latest is when the last snapshot was written, the zero time if there is none.
+// Latest returns the time of the latest snapshot, or the zero time if there is none.
 func (f Folder) Latest(now time.Time) (time.Time, error) {
 	names, err := f.list(now)
 	if len(names) == 0 {
@@ -66,7 +66,7 @@ func (f Folder) Latest(now time.Time) (time.Time, error) {
 	return at, err
 }
 
-// Put writes a snapshot, and then removes the oldest of too many. It returns the file.
+// Put writes a snapshot and then deletes the oldest ones beyond Keep. It returns the path of the new file.
 func (f Folder) Put(at time.Time, sealed []byte) (string, error) {
 	if err := os.MkdirAll(f.Dir, 0o700); err != nil {
 		return "", err

@@ -14,21 +14,22 @@ import (
 	"muster/offers/mesos"
 )
 
-// Key seals snapshots and opens them. The zero value is none.
+// Key encrypts and decrypts snapshots. The zero value means no key.
 type Key struct {
 	seals []age.Recipient
 	opens []age.Identity
-	slow  bool // it is a passphrase
-	// literal is the first line of its file, byte for byte, where that is not the passphrase: snapshots may have been sealed by it.
+	slow  bool // the key is a passphrase
+	// literal is the exact first line of the key file, if that differs from the passphrase. Existing snapshots may have
+	// been encrypted with it.
 	literal string
 }
 
 var (
-	// ErrNoKey: the snapshot is sealed, and no key was given.
+	// ErrNoKey means that the snapshot is encrypted and no key was given.
 	ErrNoKey = errors.New("it is sealed")
-	// ErrWrongKey: the snapshot is sealed for another key, or by another passphrase.
+	// ErrWrongKey means that the snapshot is encrypted with a different key or passphrase.
 	ErrWrongKey = errors.New("it is sealed, and not for this key")
-	// ErrPublic: a public key seals, but opens nothing.
+	// ErrPublic means that a public key was given for decryption.
 	ErrPublic = errors.New("a public key opens nothing: name the file of the secret one")
 )
 
@@ -37,8 +38,8 @@ const (
 	secretPrefix = "AGE-SECRET-KEY-"
 )
 
-// ReadKey understands a public key itself, and the name of a file that has a public key, a secret one, or a
-// passphrase in its first line.
+// ReadKey accepts either a public key or the name of a file. The file contains a public key, a secret key, or a
+// passphrase on its first line.
 func ReadKey(text string) (Key, error) {
 	if strings.HasPrefix(text, publicPrefix) {
 		return public(text)
@@ -54,12 +55,12 @@ func ReadKey(text string) (Key, error) {
 	return k, nil
 }
 
-// parse understands what a file of a key holds, however an editor has saved it.
+// parse parses the contents of a key file, regardless of its text encoding and line endings.
 func parse(raw []byte) (k Key, err error) {
 	text := string(mesos.Text(raw))
 	var lines []string
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") { // as age-keygen comments
+		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") { // age-keygen writes comments
 			lines = append(lines, line)
 		}
 	}
@@ -69,7 +70,7 @@ func parse(raw []byte) (k Key, err error) {
 		k, err = secret(keys)
 	case strings.HasPrefix(keys, publicPrefix):
 		k, err = public(keys)
-	case publicKey.MatchString(firstLine(text)): // what muster snapshot key prints is no secret
+	case publicKey.MatchString(firstLine(text)): // the output of "muster snapshot key" must not become a passphrase
 		k, err = public(publicKey.FindString(text))
 	default:
 		k, err = Passphrase(firstLine(text))
@@ -106,7 +107,7 @@ func public(text string) (Key, error) {
 	return Key{seals: seals}, err
 }
 
-// Passphrase is a key for people. Each use of it takes a second and 256 MB, so that it is hard to guess.
+// Passphrase returns a key for a passphrase. Each use takes a second and 256 MB of memory, to slow down guessing.
 func Passphrase(text string) (Key, error) {
 	if text == "" {
 		return Key{}, errors.New("the passphrase is empty")
@@ -119,10 +120,10 @@ func Passphrase(text string) (Key, error) {
 	return Key{seals: []age.Recipient{r}, opens: []age.Identity{id}, slow: true}, err
 }
 
-// IsPassphrase tells keys that people remember from those for programs.
+// IsPassphrase reports whether the key is a passphrase.
 func (k Key) IsPassphrase() bool { return k.slow }
 
-// NewKey makes a key pair. It writes the secret key to a new file, and returns the public one.
+// NewKey generates a key pair. It writes the secret key to a new file and returns the public key.
 func NewKey(file string) (string, error) {
 	if _, err := os.Lstat(file); err == nil {
 		return "", fmt.Errorf("%s: %w: snapshots may be sealed for what it holds", file, os.ErrExist)
@@ -135,10 +136,10 @@ func NewKey(file string) (string, error) {
 	return pair.Recipient().String(), durable.WriteFile(file, []byte(text), 0o600)
 }
 
-// sealedPrefix begins all files of age.
+// sealedPrefix is the first line of every age file.
 var sealedPrefix = []byte("age-encryption.org/v1\n")
 
-// Sealed says whether a snapshot is, and if so, whether by a passphrase.
+// Sealed reports whether a snapshot is encrypted, and if so, whether with a passphrase.
 func Sealed(raw []byte) (sealed, passphrase bool) {
 	rest, sealed := bytes.CutPrefix(raw, sealedPrefix)
 	return sealed, bytes.HasPrefix(rest, []byte("-> scrypt "))

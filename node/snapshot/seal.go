@@ -10,7 +10,7 @@ import (
 	"filippo.io/age"
 )
 
-// Seal encrypts a saved registry.
+// Seal encrypts a snapshot.
 func (k Key) Seal(body []byte) ([]byte, error) {
 	var out bytes.Buffer
 	w, err := age.Encrypt(&out, k.seals...)
@@ -26,7 +26,7 @@ func (k Key) Seal(body []byte) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// Open returns what was sealed, and what was not as it is.
+// Open decrypts a snapshot. It returns an unencrypted snapshot unchanged.
 func (k Key) Open(raw []byte) ([]byte, error) {
 	sealed, byPassphrase := Sealed(raw)
 	if byPassphrase && k.literal != "" {
