@@ -1,4 +1,3 @@
-// Package variables is what frameworks ask of the node that leads about the state that they keep in
-// the registry, as they would in ZooKeeper: variables that are replaced as a whole, and only by who
-// has read what they were.
+// Package variables implements the leader's API for the state that frameworks store in the cluster, as they would in
+// ZooKeeper. A variable is replaced as a whole, by compare-and-swap on its version.
 package variables

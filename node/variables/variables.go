@@ -13,32 +13,33 @@ import (
 	"muster/offers/registry"
 )
 
-// MaxBody is how long a Change may be, as JSON: a value takes a third more.
+// MaxBody is the maximum size of a Change as JSON. Base64 makes the value a third larger.
 const MaxBody = registry.MaxVariable*4/3 + 64<<10
 
-const maxText = 1024 // bytes of a space, a name or a version
+const maxText = 1024 // maximum length of a space, name or version, in bytes
 
-// ErrRequest: what was asked for makes no sense.
+// ErrRequest is wrapped by errors for invalid requests.
 var ErrRequest = errors.New("refused")
 
-// View is a variable; of a list, without its value. One that is not there is empty, and has no version.
+// View describes a variable. In a list, the value is omitted. A variable that does not exist is empty and has no
+// version.
 type View struct {
 	Name    string `json:"name"`
 	Version string `json:"version"`
-	Size    int    `json:"size"` // bytes of its value
+	Size    int    `json:"size"` // size of the value in bytes
 	Value   []byte `json:"value,omitempty"`
 }
 
-// Change has a variable replaced.
+// Change is a request to create or replace a variable.
 type Change struct {
-	Space    string `json:"space"` // a path; / is that of no path
+	Space    string `json:"space"` // a path; empty means /
 	Name     string `json:"name"`
 	Value    []byte `json:"value"`
-	Replaces string `json:"replaces"` // the version that was read; of no use if there was none
-	Version  string `json:"version"`  // the next one, which was never used before [one is made up]
+	Replaces string `json:"replaces"` // the expected current version; ignored if the variable does not exist
+	Version  string `json:"version"`  // the new version, which must never have been used [a random UUID]
 }
 
-// Store is the registry's part of this.
+// Store gives access to the replicated state.
 type Store interface {
 	Read(func(*registry.State))
 	Propose(context.Context, *registry.Op) error
@@ -48,7 +49,7 @@ func view(v *registry.Variable) View {
 	return View{Name: v.GetName(), Version: string(v.GetVersion()), Size: len(v.GetValue())}
 }
 
-// Get returns the variable that a query names by space and name, or all of the space.
+// Get returns the variable that the query identifies by space and name. Without a name it lists the space.
 func Get(s Store, principal string, query url.Values) (any, error) {
 	key, err := key(principal, query.Get("space"), query.Get("name"))
 	if err != nil {
@@ -86,7 +87,7 @@ func Set(ctx context.Context, s Store, principal string, c Change) (View, error)
 	return view(v), s.Propose(ctx, &registry.Op{Op: &registry.Op_StoreVariable{StoreVariable: &registry.StoreVariable{Variable: v, Replaces: []byte(c.Replaces)}}})
 }
 
-// Expunge removes the variable that a query names by space and name, if it has the version.
+// Expunge deletes the variable that the query identifies by space and name, if the version matches.
 func Expunge(ctx context.Context, s Store, principal string, query url.Values) error {
 	key, err := key(principal, query.Get("space"), query.Get("name"))
 	if err != nil {
@@ -97,7 +98,7 @@ func Expunge(ctx context.Context, s Store, principal string, query url.Values) e
 	}}}})
 }
 
-// key makes one way of writing a space of all.
+// key validates space and name, and returns the variable's key with the space in canonical form.
 func key(principal, space, name string) (registry.VariableKey, error) {
 	if len(space) > maxText || len(name) > maxText {
 		return registry.VariableKey{}, fmt.Errorf("%w: space or name is longer than %d bytes", ErrRequest, maxText)
