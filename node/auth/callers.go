@@ -7,16 +7,17 @@ import (
 	"strings"
 )
 
-// ErrNobody: a request has no credentials, or wrong ones.
+// ErrNobody means that a request has missing or wrong credentials.
 var ErrNobody = errors.New("Authentication is required: send a principal and its secret as HTTP Basic credentials") //lint:ignore ST1005 it is all that the client reads
 
-// Callers are those who may call: principals with their secrets, and who has a token.
+// Callers authenticates API requests by HTTP Basic credentials or bearer tokens.
 type Callers struct {
 	Secrets *Basic
-	Tokens  *Tokens // nil: tokens do not count
+	Tokens  *Tokens // nil if tokens are not accepted
 }
 
-// Authenticate returns the principal that a request comes from. The error, ErrNobody or ErrToken, is for the client.
+// Authenticate returns the principal of a request. Errors wrap ErrNobody or ErrToken and are safe to show to the
+// client.
 func (c *Callers) Authenticate(r *http.Request) (principal string, err error) {
 	if token, sent := Bearer(r); sent && c.Tokens != nil {
 		claims, err := c.Tokens.Read(token)
@@ -37,7 +38,7 @@ func (c *Callers) Authenticate(r *http.Request) (principal string, err error) {
 	return principal, nil
 }
 
-// Bearer returns the token that a request came with.
+// Bearer returns the bearer token of a request.
 func Bearer(r *http.Request) (token string, sent bool) {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {

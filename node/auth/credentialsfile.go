@@ -16,21 +16,21 @@ import (
 // ErrCredentials is wrapped by errors about a list of credentials.
 var ErrCredentials = errors.New("credentials")
 
-// hashed begins what stands in the place of a secret: its SHA-256, in hex.
+// hashed is the prefix of a secret that is given as its hex-encoded SHA-256 hash.
 const hashed = "sha256:"
 
-// foreign begin the hashes of other programs: bcrypt and its kin, and those of LDAP.
+// foreign lists the prefixes of unsupported hash formats, such as bcrypt and those of LDAP.
 var foreign = []string{"$2a$", "$2b$", "$2y$", "$apr1$", "$1$", "$5$", "$6$", "$argon2", "{SHA}", "{SSHA}"}
 
-// credential is one of Mesos's.
+// credential is an entry in Mesos's JSON credentials format.
 type credential struct {
 	Principal string `json:"principal"`
 	Secret    string `json:"secret"`
 }
 
-// FromFile reads principals and their secrets: one pair a line, parted by blanks, or Mesos's JSON.
-// Empty lines and lines that begin with # are passed over. A secret can be given by its
-// hash, so that who steals the file learns none; it is to be long and random then.
+// FromFile reads principals and their secrets, either as Mesos's JSON or as one whitespace-separated pair per line.
+// Empty lines and lines that start with # are ignored. A secret can be given as a hash, so that a stolen file does not
+// reveal it. Such a secret must be long and random.
 func FromFile(name string) (*Basic, error) {
 	text, err := os.ReadFile(name)
 	if err != nil {
@@ -60,7 +60,7 @@ func read(text []byte) (*Basic, error) {
 	return b, nil
 }
 
-// readJSON reads {"credentials":[{"principal":"ops","secret":"…"}]}. Errors quote nothing of it.
+// readJSON parses {"credentials":[{"principal":"ops","secret":"…"}]}. Errors never include a secret.
 func (b *Basic) readJSON(text []byte) error {
 	var file struct {
 		Credentials []credential `json:"credentials"`
@@ -103,7 +103,7 @@ func (b *Basic) readLines(text string) error {
 }
 
 func (b *Basic) add(c credential) error {
-	if strings.Contains(c.Principal, ":") { // HTTP Basic cannot carry it
+	if strings.Contains(c.Principal, ":") { // not allowed in HTTP Basic user names
 		return fmt.Errorf("principal %q holds a colon", c.Principal)
 	}
 	if _, twice := b.digests[c.Principal]; twice {

@@ -1,3 +1,3 @@
-// Package auth checks who calls a node's HTTP API: HTTP Basic credentials against
-// a list, or tokens signed by a key, both read at the start. It does not say what a caller may do.
+// Package auth authenticates the callers of a node's HTTP API, by HTTP Basic credentials or signed tokens. The
+// credentials and the signing key are read at startup. Authorization is handled elsewhere.
 package auth

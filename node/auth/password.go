@@ -8,12 +8,11 @@ import (
 
 // Basic authenticates HTTP Basic credentials against a fixed list.
 type Basic struct {
-	digests map[string][sha256.Size]byte // of secrets, by principal
+	digests map[string][sha256.Size]byte // SHA-256 of each secret, by principal
 }
 
-// Authenticate checks the request's credentials. It does the same work for an
-// unknown principal as for a wrong secret, and compares digests, so that neither
-// time nor length tells about the secret.
+// Authenticate checks the request's credentials. It does the same work for an unknown principal as for a wrong secret,
+// and compares digests, so that timing reveals neither the secret nor its length.
 func (b *Basic) Authenticate(r *http.Request) (principal string, ok bool) {
 	principal, secret, sent := r.BasicAuth()
 	want, known := b.digests[principal]

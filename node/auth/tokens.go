@@ -12,11 +12,11 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// ErrToken is wrapped by errors that say what is wrong with a caller's token.
+// ErrToken is wrapped by errors about a caller's token.
 var ErrToken = errors.New("the token is not accepted")
 
-// Tokens makes and reads JSON Web Tokens of those who share a key with this node, as Mesos's agents do.
-// Mesos: 3rdparty/libprocess/src/jwt.cpp.
+// Tokens creates and verifies JSON Web Tokens with a shared key, as Mesos agents do. Mesos:
+// 3rdparty/libprocess/src/jwt.cpp.
 type Tokens struct {
 	key      []byte
 	keys     jwt.VerificationKeySet
@@ -24,7 +24,7 @@ type Tokens struct {
 	audience string
 }
 
-// Claims are what a token says of who shows it: a principal, or an executor.
+// Claims identify the bearer of a token, which is a principal or an executor.
 type Claims struct {
 	jwt.RegisteredClaims
 	Framework string `json:"fid,omitempty"`
@@ -108,7 +108,7 @@ func (t *Tokens) Read(token string) (Claims, error) {
 	return c, nil
 }
 
-// reason says in few words what a caller can do something about.
+// reason converts a token error into a short message that the caller can act on.
 func reason(err error, c Claims) error {
 	switch {
 	case errors.Is(err, jwt.ErrTokenExpired):
@@ -123,7 +123,7 @@ func reason(err error, c Claims) error {
 	return err
 }
 
-// ExecutorOf returns whose token it is, if it is an executor's.
+// ExecutorOf returns the executor that a token identifies. ok is false unless it is a valid executor token.
 func (t *Tokens) ExecutorOf(token string) (framework, executor, container string, ok bool) {
 	c, err := t.Read(token)
 	return c.Framework, c.Executor, c.Container, err == nil && c.Container != ""
