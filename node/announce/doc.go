@@ -1,2 +1,2 @@
-// Package announce keeps a leader's record in ZooKeeper, as Mesos's masters do, for clients that look for them there.
+// Package announce registers the leader in ZooKeeper, as Mesos masters do, for clients that discover the master there.
 package announce

@@ -7,15 +7,14 @@ import (
 	"strings"
 )
 
-// Place is where records are kept: zk://user:secret@host:port,host:port/path.
+// Place is a location in ZooKeeper, written as zk://user:secret@host:port,host:port/path.
 type Place struct {
 	Servers []string // host:port
 	Path    string
-	auth    string // user:secret; "" is nobody in particular
+	auth    string // user:secret, or "" for no authentication
 }
 
-// Parse reads a place as Mesos's flag zk has it.
-// Mesos: src/zookeeper/url.cpp.
+// Parse parses a location in the format of the Mesos flag --zk. Mesos: src/zookeeper/url.cpp.
 func Parse(text string) (Place, error) {
 	wrong := func(why string) (Place, error) {
 		return Place{}, fmt.Errorf("%s: expecting it as zk://host:2181,host:2181/mesos", why)
@@ -50,5 +49,5 @@ func Parse(text string) (Place, error) {
 	return p, nil
 }
 
-// String tells the place without its secret.
+// String returns the location without credentials.
 func (p Place) String() string { return "zk://" + strings.Join(p.Servers, ",") + p.Path }

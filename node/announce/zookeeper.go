@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	sessionTimeout = 10 * time.Second // after which the record of a leader that died is gone, as Mesos's
+	sessionTimeout = 10 * time.Second // a dead leader's record disappears after this time, as in Mesos
 	retryAfter     = 5 * time.Second
-	recreateAfter  = time.Second // when a record was deleted
+	recreateAfter  = time.Second // delay before a deleted record is created again
 	lookupTimeout  = 3 * time.Second
 )
 
@@ -31,7 +31,8 @@ var (
 	errSilent  = errors.New("no server answers")
 )
 
-// Announcer keeps the record of the node that leads. Whatever ZooKeeper does, nobody waits for it.
+// Announcer maintains the leader's record in ZooKeeper. It works in the background, so ZooKeeper never delays the
+// cluster.
 type Announcer struct {
 	place Place
 	log   *slog.Logger
@@ -41,27 +42,28 @@ type Announcer struct {
 	state State
 }
 
-// State is how a record stands.
+// State is the status of the leader's record.
 type State struct {
 	Kept  bool
-	Since time.Time // when it last changed, or what is wrong did; zero: this node has not led
-	Err   string    // why it is not kept
+	Since time.Time // when Kept or Err last changed; zero if this node has never been the leader
+	Err   string    // why the record is not registered
 }
 
-// New returns an Announcer that has announced nothing.
+// New returns an Announcer. It does not connect until Run is called.
 func New(p Place, log *slog.Logger) *Announcer { return &Announcer{place: p, log: log} }
 
-// Place returns where records are kept.
+// Place returns the location of the records.
 func (a *Announcer) Place() Place { return a.place }
 
-// State returns how the record stands.
+// State returns the status of the record.
 func (a *Announcer) State() State {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.state
 }
 
-// Run keeps the record of a leader until ctx ends, and takes it away. One leadership waits for the record of the one before to end.
+// Run maintains a leader's record until ctx is canceled, and then removes it. It first waits until the previous term's
+// Run has removed its record.
 func (a *Announcer) Run(ctx context.Context, info *mesos.MasterInfo) {
 	a.turn.Lock()
 	defer a.turn.Unlock()
@@ -84,7 +86,7 @@ func (a *Announcer) Run(ctx context.Context, info *mesos.MasterInfo) {
 	}
 }
 
-// note takes in how the record stands, and logs what is new.
+// setState updates the status of the record and logs changes.
 func (a *Announcer) note(kept bool, err error) {
 	now := State{Kept: kept, Since: time.Now()}
 	if err != nil {
@@ -105,7 +107,8 @@ func (a *Announcer) note(kept bool, err error) {
 	}
 }
 
-// hold announces the leader in a session of its own, until that or ctx ends. The record ends with the session.
+// runSession registers the leader in a new ZooKeeper session, and returns when the session ends or ctx is canceled. The
+// records are ephemeral and disappear with the session.
 func (a *Announcer) hold(ctx context.Context, info *mesos.MasterInfo) error {
 	lost := make(chan error, 1)
 	end := func(why error) {
@@ -124,17 +127,17 @@ func (a *Announcer) hold(ctx context.Context, info *mesos.MasterInfo) error {
 		return err
 	}
 	hangUp := func() {
-		conn.Close() // it takes the records away, if a server answers within a second
+		conn.Close() // removes the records if a server responds within a second
 		line.cut()
 	}
 	var heard sync.WaitGroup
 	heard.Go(func() {
 		silence := time.AfterFunc(sessionTimeout, func() {
 			end(errSilent)
-			hangUp() // a server that has just begun may take a connection and never answer it
+			hangUp() // a server that is starting may accept a connection and never respond
 		})
 		defer silence.Stop()
-		for e := range events { // until Close
+		for e := range events { // closed by conn.Close
 			switch e.State {
 			case zk.StateExpired, zk.StateAuthFailed:
 				end(errExpired)
@@ -147,7 +150,7 @@ func (a *Announcer) hold(ctx context.Context, info *mesos.MasterInfo) error {
 	})
 	defer heard.Wait()
 	defer hangUp()
-	defer context.AfterFunc(ctx, hangUp)() // a call that waits for a server ends, too
+	defer context.AfterFunc(ctx, hangUp)() // also unblocks calls that are waiting for a server
 	watches, err := a.write(conn, info)
 	if err != nil {
 		select {
@@ -198,7 +201,8 @@ func resolve(
 	return nil, fmt.Errorf("no server's name resolves: %w", errors.Join(errs...))
 }
 
-// line is the connection to a server. The client would wait for one that is silent for more than a minute.
+// serverConn tracks the connection to a server so that it can be closed. The ZooKeeper client would wait more than a
+// minute for an unresponsive server.
 type line struct {
 	mu   sync.Mutex
 	conn net.Conn
@@ -218,16 +222,16 @@ func (l *line) dial(network, address string, timeout time.Duration) (net.Conn, e
 	return conn, nil
 }
 
-// cut ends the connection, and any that would follow.
+// close closes the connection and makes later dials fail.
 func (l *line) cut() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.down = true; l.conn != nil {
-		_ = l.conn.Close() // the client has closed it where all is well
+		_ = l.conn.Close() // normally the client has already closed it
 	}
 }
 
-// silent is a log that nobody reads: what matters is in the errors.
+// discardLogger drops the ZooKeeper client's log. The errors that it returns contain everything relevant.
 type silent struct{}
 
 func (silent) Printf(string, ...any) {}
