@@ -1,4 +1,4 @@
-// Package nodetest plays made-up lives of whole clusters in one process, under
-// virtual time: the real quorum, master, links, gateways and agents of each node over
-// a simulated network, with containers that are none. All of it is tests.
+// Package nodetest simulates whole clusters in one process, under virtual time, with randomly generated scenarios. Each
+// node runs the real quorum, master, links, gateway and agent over a simulated network, with fake containers. The
+// package contains only tests.
 package nodetest
