@@ -24,13 +24,13 @@ type acks struct {
 
 const (
 	maxAcks    = 1024 // queue size; event handling blocks when it is full
-	acksAtOnce = 8
+	ackWorkers = 8
 )
 
 func newAcks(ctx context.Context, s *Session, log *slog.Logger) *acks {
 	ctx, cancel := context.WithCancel(ctx)
 	a := &acks{session: s, queue: make(chan *mesos.TaskStatus, maxAcks), flushed: make(chan struct{}), log: log, over: ctx.Done(), cancel: cancel}
-	for range acksAtOnce {
+	for range ackWorkers {
 		a.running.Go(func() { a.run(ctx) })
 	}
 	go func() {
@@ -54,7 +54,7 @@ func (a *acks) add(ctx context.Context, status *mesos.TaskStatus) error {
 
 // flush waits until all queued acknowledgements have been sent or ctx is canceled.
 func (a *acks) flush(ctx context.Context) {
-	for range acksAtOnce {
+	for range ackWorkers {
 		if a.add(ctx, nil) != nil {
 			return
 		}

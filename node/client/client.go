@@ -56,10 +56,10 @@ type Config struct {
 
 // Client is a client for the API of one node. It is safe for concurrent use.
 type Client struct {
-	cfg   Config
-	base  *url.URL
-	below string // prefix of all request paths
-	http  *http.Client
+	cfg        Config
+	base       *url.URL
+	pathPrefix string // prefix of all request paths
+	http       *http.Client
 }
 
 const (
@@ -85,7 +85,7 @@ func New(cfg Config) (*Client, error) {
 		cfg.Silence = 75 * time.Second
 	}
 	if cfg.Transport == nil {
-		trust, err := trusted(cfg.CA)
+		trust, err := tlsConfigForCA(cfg.CA)
 		if err != nil {
 			return nil, err
 		}
@@ -98,7 +98,7 @@ func New(cfg Config) (*Client, error) {
 		}
 	}
 	if cfg.Patience > 0 {
-		cfg.Transport = watchful{cfg.Transport, cfg.Patience}
+		cfg.Transport = probingTransport{cfg.Transport, cfg.Patience}
 	}
 	return &Client{cfg: cfg, base: base, http: &http.Client{Transport: cfg.Transport, CheckRedirect: checkRedirect}}, nil
 }
@@ -116,7 +116,7 @@ func checkRedirect(next *http.Request, via []*http.Request) error {
 }
 
 // tlsConfigForCA returns a TLS configuration that trusts the CAs in the PEM file ca, or nil if ca is "".
-func trusted(ca string) (*tls.Config, error) {
+func tlsConfigForCA(ca string) (*tls.Config, error) {
 	if ca == "" {
 		return nil, nil
 	}
@@ -171,7 +171,7 @@ func (c *Client) At(hostPort string) (*Client, error) {
 // name that identifies the node.
 func (c *Client) AgentOf(node string) *Client {
 	agent := *c
-	agent.below = "/muster/v1/agents/" + url.PathEscape(node)
+	agent.pathPrefix = "/muster/v1/agents/" + url.PathEscape(node)
 	return &agent
 }
 
@@ -237,7 +237,7 @@ func (c *Client) encode(m proto.Message) ([]byte, error) {
 }
 
 func (c *Client) do(ctx context.Context, method, path string, body io.Reader, header http.Header) (*http.Response, error) {
-	target, err := c.base.Parse(c.below + path)
+	target, err := c.base.Parse(c.pathPrefix + path)
 	if err != nil {
 		return nil, fmt.Errorf("%s %s: %w", method, path, err)
 	}

@@ -75,7 +75,7 @@ func Run(ctx context.Context, f Framework, nodes ...*Client) error {
 	if f.Log == nil {
 		f.Log = slog.New(slog.DiscardHandler)
 	}
-	r := &runner{Framework: f, as: newSubscription(f.Info, f.Suppressed), backoff: firstBackoff, lost: time.Now(), tasks: newTasks()}
+	r := &runner{Framework: f, subscription: newSubscription(f.Info, f.Suppressed), backoff: firstBackoff, lost: time.Now(), tasks: newTasks()}
 	for i := 0; ; i++ {
 		all := append(slices.Clip(nodes), r.others...)
 		node := all[i%len(all)]
@@ -85,7 +85,7 @@ func Run(ctx context.Context, f Framework, nodes ...*Client) error {
 			return nil
 		case ctx.Err() != nil:
 			return r.interrupted(ctx)
-		case !passing(err):
+		case !shouldResubscribe(err):
 			return fmt.Errorf("run framework: %w", err)
 		case time.Since(r.lost) > f.Patience:
 			return fmt.Errorf("run framework: no session for %s: %w", f.Patience, err)
@@ -102,7 +102,7 @@ func Run(ctx context.Context, f Framework, nodes ...*Client) error {
 
 // shouldResubscribe reports whether err can be resolved by subscribing again: the session or connection was lost, or
 // the node is temporarily unavailable.
-func passing(err error) bool {
+func shouldResubscribe(err error) bool {
 	return Temporary(err) || errors.Is(err, ErrSilent) || forbidden(err) && !errors.Is(err, ErrRefused)
 }
 
@@ -117,26 +117,26 @@ func forbidden(err error) bool {
 // subscription.
 type runner struct {
 	Framework
-	as      *subscription
-	backoff time.Duration
-	lost    time.Time // when the last session ended
-	torn    bool      // the framework has been torn down
-	others  []*Client // other nodes discovered during the last session
-	tasks   *tasks
+	subscription *subscription
+	backoff      time.Duration
+	lost         time.Time // when the last session ended
+	tornDown     bool      // the framework has been torn down
+	others       []*Client // other nodes discovered during the last session
+	tasks        *tasks
 }
 
 // recordCall records the result of a call. It runs in the goroutine that made the call.
-func (r *runner) called(call *scheduler.Call, err error) {
+func (r *runner) recordCall(call *scheduler.Call, err error) {
 	if err != nil {
 		r.tasks.failed(call, err)
 		return
 	}
-	r.as.said(call)
+	r.subscription.applyCall(call)
 }
 
 // interrupted returns the cause of ctx's cancellation, wrapped in ErrLeft if a requested teardown did not happen.
 func (r *runner) interrupted(ctx context.Context) error {
-	if r.Teardown && r.as.id() != nil && !r.torn {
+	if r.Teardown && r.subscription.id() != nil && !r.tornDown {
 		return fmt.Errorf("%w: %w", ErrLeft, context.Cause(ctx))
 	}
 	return context.Cause(ctx)
@@ -161,7 +161,7 @@ func (r *runner) session(ctx context.Context, node *Client) error {
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	stop := context.AfterFunc(ctx, cancel) // only while subscribing
-	s, err := node.Subscribe(inner, r.as.next())
+	s, err := node.Subscribe(inner, r.subscription.next())
 	stop()
 	if forbidden(err) {
 		return fmt.Errorf("%w: %w", ErrRefused, err)
@@ -169,7 +169,7 @@ func (r *runner) session(ctx context.Context, node *Client) error {
 	if err != nil {
 		return err
 	}
-	learnt := r.learn(inner, node)
+	learnt := r.discoverNodes(inner, node)
 	defer func() { cancel(); r.others = <-learnt }()
 	s.run, s.acks = r, newAcks(inner, s, r.Log)
 	defer s.acks.close()
@@ -177,7 +177,7 @@ func (r *runner) session(ctx context.Context, node *Client) error {
 	defer events.close()
 	err = r.serve(ctx, s, events)
 	r.lost = time.Now()
-	if !passing(err) && !errors.Is(err, ErrRefused) {
+	if !shouldResubscribe(err) && !errors.Is(err, ErrRefused) {
 		r.leave(ctx, s)
 	}
 	return err
@@ -185,7 +185,7 @@ func (r *runner) session(ctx context.Context, node *Client) error {
 
 // discoverNodes asks node for the other nodes in the background. If that fails, it yields the nodes that are already
 // known.
-func (r *runner) learn(ctx context.Context, node *Client) <-chan []*Client {
+func (r *runner) discoverNodes(ctx context.Context, node *Client) <-chan []*Client {
 	learnt, known := make(chan []*Client, 1), r.others
 	if !r.Learn {
 		learnt <- nil
@@ -214,7 +214,7 @@ func (r *runner) leave(ctx context.Context, s *Session) {
 		return
 	}
 	err := s.Teardown(last)
-	if r.torn = err == nil; !r.torn {
+	if r.tornDown = err == nil; !r.tornDown {
 		r.Log.Warn("framework not torn down", "framework_id", s.FrameworkID().GetValue(), "err", err)
 	}
 }
@@ -226,7 +226,7 @@ func (r *runner) serve(ctx context.Context, s *Session, events *pump) error {
 			return context.Cause(ctx)
 		case err := <-events.failed:
 			return err
-		case <-r.tasks.news:
+		case <-r.tasks.launchFailed:
 			r.reconcile(ctx, s)
 		case e := <-events.events:
 			if err := r.event(ctx, s, e); err != nil {
@@ -244,9 +244,9 @@ func (r *runner) event(ctx context.Context, s *Session, e *scheduler.Event) erro
 	case scheduler.Event_ERROR:
 		return &Refusal{e.GetError().GetMessage()}
 	case scheduler.Event_SUBSCRIBED:
-		r.as.subscribed(s.FrameworkID())
+		r.subscription.subscribed(s.FrameworkID())
 		r.backoff = firstBackoff
-		r.tasks.doubt()
+		r.tasks.markAllUnconfirmed()
 		r.Log.Debug("subscribed", "framework_id", s.FrameworkID().GetValue(), "node", s.client.Address())
 	}
 	err := r.Handle(ctx, s, e)
@@ -269,7 +269,7 @@ func (r *runner) event(ctx context.Context, s *Session, e *scheduler.Event) erro
 // heartbeat, the first of which directly follows SUBSCRIBED. The master does not respond for tasks whose agent has not
 // re-registered yet, so the request is repeated on the next heartbeat.
 func (r *runner) reconcile(ctx context.Context, s *Session) {
-	doubtful := r.tasks.doubtful()
+	doubtful := r.tasks.toReconcile()
 	if len(doubtful) == 0 {
 		return
 	}

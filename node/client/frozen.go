@@ -14,12 +14,12 @@ var ErrFrozen = errors.New("it stands still")
 
 // probingTransport cancels requests to a node that has stopped responding. Some calls legitimately take a long time, so
 // requests have no deadline. Instead, the transport probes the node's /health endpoint while a request is pending.
-type watchful struct {
+type probingTransport struct {
 	next     http.RoundTripper
 	patience time.Duration
 }
 
-func (w watchful) RoundTrip(r *http.Request) (*http.Response, error) {
+func (w probingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Body != nil && r.Body != http.NoBody && r.GetBody == nil { // streaming input gets no response until it ends, and survives stalls
 		return w.next.RoundTrip(r)
 	}
@@ -39,27 +39,27 @@ func (w watchful) RoundTrip(r *http.Request) (*http.Response, error) {
 		giveUp(nil)
 		return nil, err
 	}
-	response.Body = ending{response.Body, giveUp}
+	response.Body = cancelOnClose{response.Body, giveUp}
 	return response, nil
 }
 
 // frozen probes the health URL periodically. It returns true when a probe times out, and false if ctx is canceled
 // first.
-func (w watchful) frozen(ctx context.Context, health string) bool {
+func (w probingTransport) frozen(ctx context.Context, health string) bool {
 	for {
 		select {
 		case <-ctx.Done():
 			return false
 		case <-time.After(w.patience):
 		}
-		if err := w.ask(ctx, health); errors.Is(err, ErrFrozen) {
+		if err := w.probe(ctx, health); errors.Is(err, ErrFrozen) {
 			return ctx.Err() == nil
 		}
 	}
 }
 
 // probe requests the health URL. Any response counts as success.
-func (w watchful) ask(ctx context.Context, health string) error {
+func (w probingTransport) probe(ctx context.Context, health string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, w.patience, ErrFrozen)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, health, nil)
@@ -74,15 +74,17 @@ func (w watchful) ask(ctx context.Context, health string) error {
 }
 
 // CloseIdleConnections passes the call from Client.Close on to the underlying transport.
-func (w watchful) CloseIdleConnections() { (&http.Client{Transport: w.next}).CloseIdleConnections() }
+func (w probingTransport) CloseIdleConnections() {
+	(&http.Client{Transport: w.next}).CloseIdleConnections()
+}
 
 // cancelOnClose is a response body that cancels its request's context when it is closed.
-type ending struct {
+type cancelOnClose struct {
 	io.ReadCloser
 	end context.CancelCauseFunc
 }
 
-func (e ending) Close() error {
+func (e cancelOnClose) Close() error {
 	defer e.end(nil)
 	return e.ReadCloser.Close()
 }

@@ -28,7 +28,7 @@ func TestInputThatStreamsRidesAStallOut(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		response, err := watchful{slow{"/call": time.Hour, "/health": time.Hour}, time.Second}.RoundTrip(r)
+		response, err := probingTransport{slow{"/call": time.Hour, "/health": time.Hour}, time.Second}.RoundTrip(r)
 		if err != nil {
 			t.Fatal(err)
 		}

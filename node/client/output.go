@@ -36,8 +36,8 @@ func (c *Client) ReadOutput(ctx context.Context, path string, position, length u
 }
 
 const (
-	chunk     = 64 << 10    // bytes that Follow reads per request
-	agentAway = time.Minute // how long Follow retries an agent that has responded before, e.g. during an upgrade
+	chunk             = 64 << 10    // bytes that Follow reads per request
+	agentRetryTimeout = time.Minute // how long Follow retries an agent that has responded before, e.g. during an upgrade
 )
 
 // Follow copies a task's output file to out, starting at position, and keeps copying new output across log rotations.
@@ -58,7 +58,7 @@ func (c *Client) Follow(ctx context.Context, path string, position uint64, out i
 			read = c.readPlain
 			data, at, end, err = read(ctx, path, position, chunk)
 		}
-		if Temporary(err) && time.Since(answered) < agentAway {
+		if Temporary(err) && time.Since(answered) < agentRetryTimeout {
 			select {
 			case <-ctx.Done():
 				return position, context.Cause(ctx)

@@ -77,7 +77,7 @@ func (s *Session) Call(ctx context.Context, call *scheduler.Call) error {
 	}
 	err := s.client.call(ctx, schedulerPath, call, nil, header)
 	if s.run != nil {
-		s.run.called(call, err)
+		s.run.recordCall(call, err)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", call.GetType(), err)

@@ -43,7 +43,7 @@ func (s *subscription) subscribed(id *mesos.FrameworkID) {
 }
 
 // applyCall updates the subscription from a call that the cluster has accepted.
-func (s *subscription) said(call *scheduler.Call) {
+func (s *subscription) applyCall(call *scheduler.Call) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch call.GetType() {

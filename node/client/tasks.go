@@ -9,14 +9,14 @@ import (
 
 // tasks tracks the tasks that have been launched and have not been seen to terminate.
 type tasks struct {
-	mu      sync.Mutex        // Handle may call the session from other goroutines
-	open    map[string]string // task ID to agent ID
-	unclear map[string]bool   // tasks with no status in this session, or whose launch call failed
-	news    chan struct{}     // signaled when a launch call has failed
+	mu           sync.Mutex        // Handle may call the session from other goroutines
+	open         map[string]string // task ID to agent ID
+	unconfirmed  map[string]bool   // tasks with no status in this session, or whose launch call failed
+	launchFailed chan struct{}     // signaled when a launch call has failed
 }
 
 func newTasks() *tasks {
-	return &tasks{open: map[string]string{}, unclear: map[string]bool{}, news: make(chan struct{}, 1)}
+	return &tasks{open: map[string]string{}, unconfirmed: map[string]bool{}, launchFailed: make(chan struct{}, 1)}
 }
 
 // launched returns the tasks that a call launches.
@@ -45,9 +45,9 @@ func (t *tasks) failed(call *scheduler.Call, err error) {
 			delete(t.open, task.GetTaskId().GetValue())
 			continue
 		}
-		t.unclear[task.GetTaskId().GetValue()] = true
+		t.unconfirmed[task.GetTaskId().GetValue()] = true
 		select {
-		case t.news <- struct{}{}:
+		case t.launchFailed <- struct{}{}:
 		default: // a signal is already pending
 		}
 	}
@@ -56,25 +56,25 @@ func (t *tasks) failed(call *scheduler.Call, err error) {
 func (t *tasks) seen(status *mesos.TaskStatus) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(t.unclear, status.GetTaskId().GetValue())
+	delete(t.unconfirmed, status.GetTaskId().GetValue())
 	if status.GetState().Terminal() {
 		delete(t.open, status.GetTaskId().GetValue())
 	}
 }
 
-func (t *tasks) doubt() {
+func (t *tasks) markAllUnconfirmed() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.unclear = map[string]bool{}
+	t.unconfirmed = map[string]bool{}
 	for id := range t.open {
-		t.unclear[id] = true
+		t.unconfirmed[id] = true
 	}
 }
 
-func (t *tasks) doubtful() (list []*scheduler.Call_Reconcile_Task) {
+func (t *tasks) toReconcile() (list []*scheduler.Call_Reconcile_Task) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for id := range t.unclear {
+	for id := range t.unconfirmed {
 		if agent, ok := t.open[id]; ok {
 			list = append(list, &scheduler.Call_Reconcile_Task{TaskId: &mesos.TaskID{Value: &id}, AgentId: &mesos.AgentID{Value: &agent}})
 		}

@@ -17,10 +17,10 @@ type limitKey struct {
 type limitKind string
 
 const (
-	streamCalls    limitKind = "calls of this framework"                 // per verified stream
-	strangerCalls  limitKind = "calls for streams not known here"        // per principal
-	subscribeCalls limitKind = "SUBSCRIBE calls that wait for an answer" // per principal
-	operatorCalls  limitKind = "calls of operators"                      // per principal
+	streamCalls     limitKind = "calls of this framework"                 // per verified stream
+	unverifiedCalls limitKind = "calls for streams not known here"        // per principal
+	subscribeCalls  limitKind = "SUBSCRIBE calls that wait for an answer" // per principal
+	operatorCalls   limitKind = "calls of operators"                      // per principal
 )
 
 // Limits on concurrent calls, in permits. A call holds its permits while it waits for a leader and for the leader's
@@ -38,7 +38,7 @@ func permitsOf(call proto.Message) int { return 1 + proto.Size(call)/permitSize 
 type callLimiter map[limitKey]int
 
 // release returns n permits.
-func (l callLimiter) leave(of limitKey, n int) {
+func (l callLimiter) release(of limitKey, n int) {
 	if l[of] -= n; l[of] <= 0 {
 		delete(l, of)
 	}
@@ -58,7 +58,7 @@ type verified struct {
 const verifiedStreams = 4096
 
 // isVerified reports whether the call's stream is known to belong to the call's framework and principal.
-func (g *Gateway) knows(c *inflight) bool {
+func (g *Gateway) isVerified(c *inflight) bool {
 	o := c.owner()
 	if c.session == "" || o.framework == "" {
 		return false
@@ -80,7 +80,7 @@ func (g *Gateway) markVerified(c *inflight, code int) {
 }
 
 // acquirePermits takes n permits for a key, or returns ErrTooManyCalls if that would exceed bound.
-func (g *Gateway) enter(of limitKey, n, bound int) error {
+func (g *Gateway) acquirePermits(of limitKey, n, bound int) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.limits[of]+n > bound {
@@ -91,10 +91,10 @@ func (g *Gateway) enter(of limitKey, n, bound int) error {
 	return nil
 }
 
-func (g *Gateway) leave(of limitKey, n int) {
+func (g *Gateway) releasePermits(of limitKey, n int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.limits.leave(of, n)
+	g.limits.release(of, n)
 }
 
 // owner returns the framework and principal that the call claims to come from.

@@ -100,7 +100,7 @@ func (q *eventQueue) pop() []*scheduler.Event {
 }
 
 // length returns the number of entries in the queue.
-func (q *eventQueue) waiting() uint64 {
+func (q *eventQueue) length() uint64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return uint64(len(q.queue))
@@ -142,7 +142,7 @@ func (q *eventQueue) wake() {
 }
 
 // pushRescinds queues a RESCIND event for each of the offers.
-func (q *eventQueue) void(offers []string, rescind func(id string) *scheduler.Event) {
+func (q *eventQueue) pushRescinds(offers []string, rescind func(id string) *scheduler.Event) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.err == nil && len(offers) > 0 {
@@ -152,7 +152,7 @@ func (q *eventQueue) void(offers []string, rescind func(id string) *scheduler.Ev
 }
 
 // closeQueue stops accepting events. The client can still read those that are already queued.
-func (q *eventQueue) end(why error) {
+func (q *eventQueue) closeQueue(why error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.err == nil {

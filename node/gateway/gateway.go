@@ -70,7 +70,7 @@ type Gateway struct {
 	connectionChanged chan struct{} // closed when connected changes
 	sessions          map[string]*Session
 	calls             map[uint64]*inflight
-	repeated          map[uint64]*Session // replayed calls, which no client waits for; see replayKills
+	replayed          map[uint64]*Session // replayed calls, which no client waits for; see replayKills
 	limits            callLimiter
 	verified          recent.Set[verified] // verified streams on other gateways
 	lastCall          uint64
@@ -120,7 +120,7 @@ func New(up Uplink, hear func(link.Heard), log *slog.Logger) *Gateway {
 		connectionChanged: make(chan struct{}),
 		sessions:          map[string]*Session{},
 		calls:             map[uint64]*inflight{},
-		repeated:          map[uint64]*Session{},
+		replayed:          map[uint64]*Session{},
 		limits:            callLimiter{},
 		pending:           map[taskKey]pendingTask{},
 	}
@@ -156,15 +156,15 @@ func (g *Gateway) Call(ctx context.Context, principal string, session *string, c
 	if session != nil {
 		c.session = *session
 	}
-	known := g.knows(c)
-	if c.limit = (limitKey{strangerCalls, principal}); known {
+	known := g.isVerified(c)
+	if c.limit = (limitKey{unverifiedCalls, principal}); known {
 		c.limit = limitKey{streamCalls, c.session}
 	}
 	bound := maxUrgentCalls
 	if ratelimit.Limited(call.GetType()) {
 		bound = maxCalls
 	}
-	return g.ask(ctx, c, bound, func(id uint64) *protocol.GatewayToMaster {
+	return g.sendCall(ctx, c, bound, func(id uint64) *protocol.GatewayToMaster {
 		return &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Call{Call: &protocol.Call{
 			CallId: &id, SessionId: session, Principal: optional(principal), Call: call, Known: &known,
 		}}}
@@ -174,7 +174,7 @@ func (g *Gateway) Call(ctx context.Context, principal string, session *string, c
 // Operate forwards an operator's change to the leader: either an operator API call or a request to kill a task.
 func (g *Gateway) Operate(ctx context.Context, principal string, what *protocol.Operate) (Reply, error) {
 	what.Principal = optional(principal)
-	return g.askForOperator(ctx, principal, permitsOf(what), func(id uint64) *protocol.GatewayToMaster {
+	return g.sendOperatorCall(ctx, principal, permitsOf(what), func(id uint64) *protocol.GatewayToMaster {
 		what.CallId = &id
 		return &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Operate{Operate: what}}
 	})
@@ -182,26 +182,26 @@ func (g *Gateway) Operate(ctx context.Context, principal string, what *protocol.
 
 // Explain asks the leader why a framework does not receive more offers.
 func (g *Gateway) Explain(ctx context.Context, what *protocol.Explain) (Reply, error) {
-	return g.askForOperator(ctx, what.GetPrincipal(), 1, func(id uint64) *protocol.GatewayToMaster {
+	return g.sendOperatorCall(ctx, what.GetPrincipal(), 1, func(id uint64) *protocol.GatewayToMaster {
 		what.CallId = &id
 		return &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Explain{Explain: what}}
 	})
 }
 
 // sendOperatorCall sends an operator's request, subject to the principal's concurrency limit.
-func (g *Gateway) askForOperator(ctx context.Context, principal string, permits int, message func(id uint64) *protocol.GatewayToMaster) (Reply, error) {
+func (g *Gateway) sendOperatorCall(ctx context.Context, principal string, permits int, message func(id uint64) *protocol.GatewayToMaster) (Reply, error) {
 	c := &inflight{limit: limitKey{operatorCalls, principal}, permits: permits, reply: make(chan result, 1)}
-	return g.ask(ctx, c, maxCalls, message)
+	return g.sendCall(ctx, c, maxCalls, message)
 }
 
 // Subscribe opens a session and returns it once the leader has sent the first event, which is SUBSCRIBED or ERROR. The
 // caller must call Close.
 func (g *Gateway) Subscribe(ctx context.Context, principal string, call *scheduler.Call) (*Session, error) {
 	in, n := limitKey{subscribeCalls, principal}, permitsOf(call)
-	if err := g.enter(in, n, maxCalls); err != nil {
+	if err := g.acquirePermits(in, n, maxCalls); err != nil {
 		return nil, err
 	}
-	defer g.leave(in, n)
+	defer g.releasePermits(in, n)
 	s := newSession(uuid.NewString(), principal, call, g.memory)
 	err := g.whenConnected(ctx, func() error {
 		if err := g.up.Send(s.open()); err != nil {
@@ -239,13 +239,13 @@ func (g *Gateway) Close(s *Session, why error) {
 	s.discard()
 	if g.sessions[s.ID] == s {
 		g.drop(s, errSessionClosed)
-		g.tellClosed(s.ID, why)
+		g.notifyClosed(s.ID, why)
 	}
 }
 
 // closedByGateway reports whether why means that this node closed the stream. In that case the client is probably still
 // alive and will reconnect.
-func cutOff(why error) bool {
+func closedByGateway(why error) bool {
 	for _, own := range []error{ErrStopping, ErrSlowClient, ErrLeaderLost, ErrNoLeader, os.ErrDeadlineExceeded} {
 		if errors.Is(why, own) {
 			return true
@@ -256,30 +256,30 @@ func cutOff(why error) bool {
 
 // notifyLeader sends a message that needs no response. Failures are only logged: they mean that the link is lost, and
 // the gateway resends its state on the next link.
-func (g *Gateway) tell(m *protocol.GatewayToMaster) {
+func (g *Gateway) notifyLeader(m *protocol.GatewayToMaster) {
 	if err := g.up.Send(m); err != nil {
 		g.log.Debug("message to the leader not sent", "err", err)
 	}
 }
 
-func (g *Gateway) tellClosed(session string, why error) {
+func (g *Gateway) notifyClosed(session string, why error) {
 	if g.connected {
 		closed := &protocol.Closed{SessionId: &session}
-		if cutOff(why) {
+		if closedByGateway(why) {
 			closed.CutOff = proto.Bool(true)
 		}
-		g.tell(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Closed{Closed: closed}})
+		g.notifyLeader(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Closed{Closed: closed}})
 	}
 }
 
 func (g *Gateway) drop(s *Session, why error) {
 	delete(g.sessions, s.ID)
-	s.end(why)
+	s.closeQueue(why)
 }
 
 // sendCall acquires the call's permits, sends it once, and waits for the response.
-func (g *Gateway) ask(ctx context.Context, c *inflight, bound int, message func(id uint64) *protocol.GatewayToMaster) (Reply, error) {
-	if err := g.enter(c.limit, c.permits, bound); err != nil {
+func (g *Gateway) sendCall(ctx context.Context, c *inflight, bound int, message func(id uint64) *protocol.GatewayToMaster) (Reply, error) {
+	if err := g.acquirePermits(c.limit, c.permits, bound); err != nil {
 		return Reply{Code: http.StatusTooManyRequests, RetryAfter: 1, Message: err.Error()}, nil
 	}
 	err := g.whenConnected(ctx, func() error {
@@ -289,11 +289,11 @@ func (g *Gateway) ask(ctx context.Context, c *inflight, bound int, message func(
 		}
 		g.calls[g.lastCall] = c
 		g.counts.Calls++
-		g.expect(g.lastCall, c)
+		g.trackTasks(g.lastCall, c)
 		return nil
 	})
 	if err != nil {
-		g.leave(c.limit, c.permits)
+		g.releasePermits(c.limit, c.permits)
 		return Reply{}, err
 	}
 	select {

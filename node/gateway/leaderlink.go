@@ -23,21 +23,21 @@ func (g *Gateway) Connected(term uint64) {
 	for _, s := range g.sessions {
 		switch {
 		case s.subscribed:
-			g.tell(s.resume())
+			g.notifyLeader(s.resume())
 		case same:
 			// The SUBSCRIBED event may have been lost with the old link, while this leader considers the session
 			// established. The client has to subscribe again.
 			g.drop(s, ErrLeaderLost)
-			g.tellClosed(s.ID, ErrLeaderLost)
+			g.notifyClosed(s.ID, ErrLeaderLost)
 		default:
-			g.tell(s.open()) // the session ID lets the new leader recognize the retry
+			g.notifyLeader(s.open()) // the session ID lets the new leader recognize the retry
 		}
 	}
 	if !same {
-		g.repeatEnds()
+		g.replayKills()
 	}
-	for _, p := range g.announce() {
-		g.tell(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Pending{Pending: p}})
+	for _, p := range g.pendingByFramework() {
+		g.notifyLeader(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Pending{Pending: p}})
 	}
 	g.notifyWaiters()
 	g.log.Debug("gateway connected", "term", term, "sessions", len(g.sessions))
@@ -56,10 +56,10 @@ func (g *Gateway) Disconnected() {
 	g.connected = false
 	g.counts.LeadersLost++
 	g.expire(time.Now())
-	clear(g.repeated)
+	clear(g.replayed)
 	for id, c := range g.calls {
 		delete(g.calls, id)
-		g.limits.leave(c.limit, c.permits)
+		g.limits.release(c.limit, c.permits)
 		c.reply <- result{err: ErrLeaderLost}
 	}
 	for _, s := range g.sessions {
@@ -75,16 +75,16 @@ func (g *Gateway) Receive(m *protocol.MasterToGateway) error {
 	g.hear(link.Heard{Term: g.term, Published: m.GetPublished()})
 	switch m := m.GetMessage().(type) {
 	case *protocol.MasterToGateway_Event:
-		g.event(m.Event)
+		g.handleEvent(m.Event)
 	case *protocol.MasterToGateway_Reply:
-		g.answer(m.Reply)
+		g.handleReply(m.Reply)
 	case *protocol.MasterToGateway_Closed:
 		if s := g.sessions[m.Closed.GetSessionId()]; s != nil {
 			g.drop(s, errSessionClosed)
 		}
 	case *protocol.MasterToGateway_Settled:
 		if s := g.sessions[m.Settled.GetSessionId()]; s != nil {
-			s.settled(m.Settled.GetCall(), g.lastCall)
+			s.applyCall(m.Settled.GetCall(), g.lastCall)
 		}
 	case *protocol.MasterToGateway_Heartbeat, nil: // nil is a message type from a newer version
 	default:
@@ -93,14 +93,14 @@ func (g *Gateway) Receive(m *protocol.MasterToGateway) error {
 	return nil
 }
 
-func (g *Gateway) event(e *protocol.Event) {
+func (g *Gateway) handleEvent(e *protocol.Event) {
 	s := g.sessions[e.GetSessionId()]
 	if s == nil {
-		g.tellClosed(e.GetSessionId(), nil)
+		g.notifyClosed(e.GetSessionId(), nil)
 		return
 	}
 	if u := e.GetEvent().GetUpdate(); u != nil {
-		g.heard(s.framework(), u.GetStatus().GetTaskId().GetValue())
+		g.confirmTask(s.framework(), u.GetStatus().GetTaskId().GetValue())
 	}
 	s.received++
 	g.deliver(s, e.GetEvent())
@@ -115,7 +115,7 @@ func (g *Gateway) TellProgress(s *Session) {
 		return
 	}
 	if read, due := s.progress(); due {
-		g.tell(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Progress{
+		g.notifyLeader(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Progress{
 			Progress: &protocol.Progress{SessionId: &s.ID, Read: &read},
 		}})
 	}
@@ -124,7 +124,7 @@ func (g *Gateway) TellProgress(s *Session) {
 // deliver queues events for the session's client, and closes the session if the client is too slow.
 func (g *Gateway) deliver(s *Session, events ...*scheduler.Event) {
 	for _, e := range events {
-		s.note(e)
+		s.observe(e)
 		if err := s.push(e); err != nil {
 			g.log.Warn("event stream dropped", "framework_id", s.framework(), "err", err)
 			if errors.Is(err, ErrSlowClient) {
@@ -132,16 +132,16 @@ func (g *Gateway) deliver(s *Session, events ...*scheduler.Event) {
 			}
 			s.discard()
 			g.drop(s, err)
-			g.tellClosed(s.ID, err)
+			g.notifyClosed(s.ID, err)
 			return
 		}
 	}
 }
 
-func (g *Gateway) answer(r *protocol.Reply) {
-	if s := g.repeated[r.GetCallId()]; s != nil {
-		delete(g.repeated, r.GetCallId())
-		g.repeat(s)
+func (g *Gateway) handleReply(r *protocol.Reply) {
+	if s := g.replayed[r.GetCallId()]; s != nil {
+		delete(g.replayed, r.GetCallId())
+		g.replayNext(s)
 		return
 	}
 	c := g.calls[r.GetCallId()]
@@ -149,25 +149,25 @@ func (g *Gateway) answer(r *protocol.Reply) {
 		return // the call was sent on an earlier link
 	}
 	delete(g.calls, r.GetCallId())
-	g.limits.leave(c.limit, c.permits)
+	g.limits.release(c.limit, c.permits)
 	code := int(r.GetCode())
 	if code == http.StatusTooManyRequests && c.call != nil {
 		g.counts.Throttled++
 	}
 	if code != http.StatusAccepted && code != http.StatusServiceUnavailable { // on 202 or 503 the tasks may have been launched
-		g.forget(r.GetCallId(), c.call)
+		g.untrackTasks(r.GetCallId(), c.call)
 	}
 	g.markVerified(c, code)
 	if code/100 == 2 {
-		g.settled(c, r.GetCallId())
+		g.applyCall(c, r.GetCallId())
 	}
 	c.reply <- result{reply: Reply{Code: code, Message: r.GetMessage(), Operator: r.GetResponse(), Scheduler: r.GetSchedulerResponse(), Explanation: r.GetExplanation(), RetryAfter: r.GetRetryAfter()}}
 }
 
 // applyCall updates the call's session after the leader has accepted the call. If the session is on another gateway,
 // the leader notifies that gateway instead.
-func (g *Gateway) settled(c *inflight, number uint64) {
+func (g *Gateway) applyCall(c *inflight, number uint64) {
 	if s := g.sessions[c.session]; s != nil && c.call != nil && s.framework() == c.call.GetFrameworkId().GetValue() {
-		s.settled(c.call, number)
+		s.applyCall(c.call, number)
 	}
 }

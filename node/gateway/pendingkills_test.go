@@ -32,7 +32,7 @@ func TestWhatIsToEndIsSaidToEachLeaderUntilItEnds(t *testing.T) {
 			r.Disconnected()
 			r.Connected(term)
 			got := []string{}
-			if first := r.up.take(); first[0].GetSubscribe() == nil || len(first) > 1+repeatedAtOnce {
+			if first := r.up.take(); first[0].GetSubscribe() == nil || len(first) > 1+maxReplaysInFlight {
 				t.Errorf("sent at once: %v", first)
 			} else {
 				for sent := first[1:]; len(sent) > 0; sent = append(sent[1:], r.up.take()...) {
@@ -81,7 +81,7 @@ func TestWhatIsToEndIsSaidToEachLeaderUntilItEnds(t *testing.T) {
 		said(6, "t3")
 		status("t3", mesos.TaskState_TASK_KILLED)
 		many := []string{}
-		for i := range 3 * repeatedAtOnce {
+		for i := range 3 * maxReplaysInFlight {
 			many = append(many, fmt.Sprintf("many%03d", i))
 			r.done(killCall(many[i]), 202)
 		}

@@ -39,7 +39,7 @@ func launches(call *scheduler.Call, do func(key taskKey, t *mesos.TaskInfo)) {
 }
 
 // trackTasks starts tracking the tasks that a call launches.
-func (g *Gateway) expect(id uint64, c *inflight) {
+func (g *Gateway) trackTasks(id uint64, c *inflight) {
 	now := time.Now()
 	missed := 0
 	launches(c.call, func(key taskKey, t *mesos.TaskInfo) {
@@ -64,7 +64,7 @@ func (g *Gateway) expect(id uint64, c *inflight) {
 
 // untrackTasks stops tracking the tasks of a rejected call. Entries that belong to other calls are kept, even if they
 // have the same task ID.
-func (g *Gateway) forget(id uint64, call *scheduler.Call) {
+func (g *Gateway) untrackTasks(id uint64, call *scheduler.Call) {
 	launches(call, func(key taskKey, _ *mesos.TaskInfo) {
 		if g.pending[key].call == id {
 			delete(g.pending, key)
@@ -73,7 +73,7 @@ func (g *Gateway) forget(id uint64, call *scheduler.Call) {
 }
 
 // confirmTask stops tracking a task because its framework has been sent a status.
-func (g *Gateway) heard(framework, task string) { delete(g.pending, taskKey{framework, task}) }
+func (g *Gateway) confirmTask(framework, task string) { delete(g.pending, taskKey{framework, task}) }
 
 // expire removes old pending tasks whose stream is not on this gateway. It scans all entries.
 func (g *Gateway) expire(now time.Time) {
@@ -86,7 +86,7 @@ func (g *Gateway) expire(now time.Time) {
 }
 
 // pendingByFramework returns the pending tasks to report to a new leader, grouped by framework.
-func (g *Gateway) announce() []*protocol.Pending {
+func (g *Gateway) pendingByFramework() []*protocol.Pending {
 	byFramework := map[string]*protocol.Pending{}
 	var all []*protocol.Pending
 	for key, p := range g.pending {

@@ -155,7 +155,7 @@ func TestTasksBeyondTheBoundHoldUpNobody(t *testing.T) {
 		for j := range 10_000 {
 			tasks = append(tasks, fmt.Sprint(i, "/", j))
 		}
-		g.expect(uint64(i), &inflight{call: acceptCall("F1", nil, tasks)})
+		g.trackTasks(uint64(i), &inflight{call: acceptCall("F1", nil, tasks)})
 	}
 	if took := time.Since(began); took > 10*time.Second || len(g.pending) != pendingMax {
 		t.Errorf("it took %v, and %d are remembered", took, len(g.pending))

@@ -22,10 +22,10 @@ type Session struct {
 	subscribed bool             // SUBSCRIBED has been received
 	offers     outstanding
 	inverse    outstanding
-	ends       wantedEnds
-	repeats    []wantedEnd // kills that have not been replayed to the leader yet
-	received   uint64      // events received since the session was announced to this leader
-	reported   uint64      // how many of those were reported to the leader as read
+	kills      pendingKills
+	replays    []killTarget // kills that have not been replayed to the leader yet
+	received   uint64       // events received since the session was announced to this leader
+	reported   uint64       // how many of those were reported to the leader as read
 
 	answered chan struct{} // closed when the first event arrives
 	eventQueue
@@ -45,7 +45,7 @@ func (s *Session) framework() string { return s.call.GetFrameworkId().GetValue()
 
 // progress returns how many of the leader's events the client has read, and whether a report is due.
 func (s *Session) progress() (read uint64, due bool) {
-	read = s.received - min(s.waiting(), s.received)
+	read = s.received - min(s.length(), s.received)
 	if read < s.reported+reportEvery {
 		return read, false
 	}
@@ -56,8 +56,8 @@ func (s *Session) progress() (read uint64, due bool) {
 // rescind rescinds all of the session's offers after the leader has been lost. This never overflows the queue,
 // regardless of the number of offers.
 func (s *Session) rescind() {
-	s.void(s.offers.all(), rescindEvent)
-	s.void(s.inverse.all(), rescindInverseEvent)
+	s.pushRescinds(s.offers.all(), rescindEvent)
+	s.pushRescinds(s.inverse.all(), rescindInverseEvent)
 	s.offers, s.inverse = outstanding{}, outstanding{}
 }
 
@@ -76,7 +76,7 @@ func rescindInverseEvent(id string) *scheduler.Event {
 }
 
 // observe updates the session's state from an event.
-func (s *Session) note(e *scheduler.Event) {
+func (s *Session) observe(e *scheduler.Event) {
 	select {
 	case <-s.answered:
 	default:
@@ -101,7 +101,7 @@ func (s *Session) note(e *scheduler.Event) {
 	case scheduler.Event_RESCIND_INVERSE_OFFER:
 		s.inverse.remove(e.GetRescindInverseOffer().GetInverseOfferId().GetValue())
 	case scheduler.Event_UPDATE, scheduler.Event_FAILURE:
-		s.ends.heard(e)
+		s.kills.observe(e)
 	}
 }
 
@@ -120,12 +120,12 @@ func (s *Session) subscribe(resume *bool) *protocol.GatewayToMaster {
 
 // applyCall updates the session from an accepted call, so that the next leader receives its current state. number is
 // the call's sequence number on this gateway, or the latest sequence number if the call went through another gateway.
-func (s *Session) settled(call *scheduler.Call, number uint64) {
+func (s *Session) applyCall(call *scheduler.Call, number uint64) {
 	sub := s.call.GetSubscribe()
 	switch call.GetType() {
 	case scheduler.Call_ACCEPT:
 		s.offers.used(call.GetAccept().GetOfferIds())
-		s.ends.launched(call.GetAccept(), number)
+		s.kills.launched(call.GetAccept(), number)
 	case scheduler.Call_DECLINE:
 		s.offers.used(call.GetDecline().GetOfferIds())
 	case scheduler.Call_ACCEPT_INVERSE_OFFERS:
@@ -133,20 +133,20 @@ func (s *Session) settled(call *scheduler.Call, number uint64) {
 	case scheduler.Call_DECLINE_INVERSE_OFFERS:
 		s.inverse.used(call.GetDeclineInverseOffers().GetInverseOfferIds())
 	case scheduler.Call_KILL, scheduler.Call_SHUTDOWN:
-		s.ends.want(call, number)
+		s.kills.add(call, number)
 	case scheduler.Call_SUPPRESS:
-		if roles := s.known(call.GetSuppress().GetRoles()); len(roles) > 0 {
+		if roles := s.affectedRoles(call.GetSuppress().GetRoles()); len(roles) > 0 {
 			all := append(slices.Clone(sub.SuppressedRoles), roles...)
 			slices.Sort(all)
 			sub.SuppressedRoles = slices.Compact(all)
-			if len(sub.SuppressedRoles) == len(s.known(nil)) {
+			if len(sub.SuppressedRoles) == len(s.affectedRoles(nil)) {
 				s.requests = nil
 			}
 		}
 	case scheduler.Call_REQUEST:
 		s.requests = call.GetRequest().GetRequests()
 	case scheduler.Call_REVIVE:
-		sub.SuppressedRoles = resource.RolesWithout(sub.SuppressedRoles, s.known(call.GetRevive().GetRoles()))
+		sub.SuppressedRoles = resource.RolesWithout(sub.SuppressedRoles, s.affectedRoles(call.GetRevive().GetRoles()))
 	case scheduler.Call_UPDATE_FRAMEWORK:
 		u := call.GetUpdateFramework()
 		sub.FrameworkInfo = proto.CloneOf(u.GetFrameworkInfo())
@@ -157,7 +157,7 @@ func (s *Session) settled(call *scheduler.Call, number uint64) {
 
 // affectedRoles returns the roles that a SUPPRESS or REVIVE call applies to. That is all of the framework's roles if
 // the call names none, and no role if it names one that the framework does not have.
-func (s *Session) known(named []string) []string {
+func (s *Session) affectedRoles(named []string) []string {
 	info := s.call.GetSubscribe().GetFrameworkInfo()
 	own := info.GetRoles()
 	if len(own) == 0 {

@@ -9,28 +9,28 @@ import (
 
 // previousView retains the part of the previous leader's view that is still needed: the tasks of agents that have not
 // re-registered with the new leader. There is no other source for these tasks until the agents return.
-type former struct {
+type previousView struct {
 	mu    sync.Mutex
 	lost  *view.View               // the previous leader's view; nil once it has been reduced to tasks
 	tasks map[string][]*mesos.Task // by agent ID
 }
 
 // set stores the final view of a leader that was lost.
-func (f *former) keep(v *view.View) {
+func (f *previousView) set(v *view.View) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.lost = v
 }
 
 // last returns the final view of the previous leader, or nil if it has been released.
-func (f *former) last() *view.View {
+func (f *previousView) last() *view.View {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.lost
 }
 
 // awaited returns the tasks of the agents that have not re-registered according to v, and releases all other tasks.
-func (f *former) awaited(v *view.View) (out []*mesos.Task) {
+func (f *previousView) awaited(v *view.View) (out []*mesos.Task) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	left := map[string][]*mesos.Task{}
@@ -38,7 +38,7 @@ func (f *former) awaited(v *view.View) (out []*mesos.Task) {
 		left[a.GetId().GetValue()] = f.tasks[a.GetId().GetValue()]
 	}
 	if f.lost != nil && f.lost.Master().GetInfo().GetId() != v.Master().GetInfo().GetId() { // equal IDs mean that v predates the failover
-		f.take(left)
+		f.collectTasks(left)
 		f.lost = nil
 	}
 	if f.lost == nil {
@@ -51,7 +51,7 @@ func (f *former) awaited(v *view.View) (out []*mesos.Task) {
 }
 
 // collectTasks fills in the non-terminal tasks of those agents in left that were registered with the previous leader.
-func (f *former) take(left map[string][]*mesos.Task) {
+func (f *previousView) collectTasks(left map[string][]*mesos.Task) {
 	for id := range left {
 		if f.lost.Agent(id) != nil {
 			left[id] = nil

@@ -34,7 +34,7 @@ func viewOf(leader string, heard, awaited []string) *view.View {
 }
 
 func TestTasksOfAwaitedAgentsAreKnownFromTheLeaderBefore(t *testing.T) {
-	var f former
+	var f previousView
 	expect := func(when string, v *view.View, want ...string) {
 		t.Helper()
 		var got []string
@@ -47,12 +47,12 @@ func TestTasksOfAwaitedAgentsAreKnownFromTheLeaderBefore(t *testing.T) {
 	}
 	first := viewOf("1", []string{"a", "b", "c"}, nil)
 	expect("before", first)
-	f.keep(first)
+	f.set(first)
 	expect("to who had read just before", first)
 	expect("at once", viewOf("2", nil, []string{"a", "b", "c"}), "of a", "of b", "of c")
 	second := viewOf("2", []string{"a"}, []string{"b", "c"})
 	expect("when one is back", second, "of b", "of c")
-	f.keep(second)
+	f.set(second)
 	expect("of a second leader that was lost, too", viewOf("3", nil, []string{"a", "b", "c"}), "of a", "of b", "of c")
 	expect("when all are back", viewOf("3", []string{"a", "b", "c"}, nil))
 	expect("later", viewOf("3", []string{"a"}, []string{"b"})) // which cannot be

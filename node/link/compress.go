@@ -18,8 +18,8 @@ import (
 const (
 	deflated = 0 // marks a compressed frame; no protobuf message starts with 0, an invalid field number
 
-	leastDeflated = 8 << 10 // bytes; smaller bursts fit in the initial TCP window
-	mostDeflated  = 2 << 20 // maximum size of a frame after decompression, in bytes
+	minDeflateSize = 8 << 10 // bytes; smaller bursts fit in the initial TCP window
+	maxDeflateSize = 2 << 20 // maximum size of a frame after decompression, in bytes
 )
 
 // compressible reports whether m may be compressed. Launches must not be, because the compressed size would reveal
@@ -34,7 +34,7 @@ func compressible(m proto.Message) bool {
 
 // deflate compresses a burst of frames into one frame. It returns burst unchanged if compression is not worthwhile.
 func deflate(burst []byte) []byte {
-	if len(burst) < leastDeflated || len(burst) > mostDeflated {
+	if len(burst) < minDeflateSize || len(burst) > maxDeflateSize {
 		return burst
 	}
 	body := bytes.NewBuffer([]byte{deflated})
@@ -46,12 +46,12 @@ func deflate(burst []byte) []byte {
 
 // inflate returns the frames contained in the body of a compressed frame.
 func inflate(body []byte) ([]byte, error) {
-	burst, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(body[1:])), mostDeflated+1))
+	burst, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(body[1:])), maxDeflateSize+1))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("inflate: %w", err)
-	case len(burst) > mostDeflated:
-		return nil, fmt.Errorf("%w: more than %d bytes when inflated", errLarge, mostDeflated)
+	case len(burst) > maxDeflateSize:
+		return nil, fmt.Errorf("%w: more than %d bytes when inflated", errLarge, maxDeflateSize)
 	}
 	return burst, nil
 }

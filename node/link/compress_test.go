@@ -33,7 +33,7 @@ func written(t *testing.T, hello *protocol.Hello, burst []proto.Message) []byte 
 	}
 	s := &tape{bytesStream: bytesStream{bytes.NewReader(said.Bytes())}}
 	f := newFrames(s)
-	if _, err := f.hear(); err != nil {
+	if _, err := f.readHello(); err != nil {
 		t.Fatal(err)
 	}
 	for i, m := range burst {
@@ -65,7 +65,7 @@ func TestBurstsAreDeflatedForWhoInflates(t *testing.T) {
 		"an agent's history":       {today, []proto.Message{upward(strings.Repeat("task ", 200_000))}, true},
 		"for an earlier version":   {earlier, many(5000, event), false},
 		"a few events":             {today, many(10, event), false},
-		"more than anybody takes":  {today, []proto.Message{upward(strings.Repeat("x", mostDeflated))}, false},
+		"more than anybody takes":  {today, []proto.Message{upward(strings.Repeat("x", maxDeflateSize))}, false},
 		"what agents are to start": {today, many(5000, func(id string) proto.Message { return downward(id) }), false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -95,7 +95,7 @@ func TestBurstsAreDeflatedForWhoInflates(t *testing.T) {
 
 func TestAFrameInflatesWithinBounds(t *testing.T) {
 	body := bytes.NewBuffer([]byte{deflated})
-	if err := flate.StatelessDeflate(body, make([]byte, mostDeflated+1), true, nil); err != nil {
+	if err := flate.StatelessDeflate(body, make([]byte, maxDeflateSize+1), true, nil); err != nil {
 		t.Fatal(err)
 	}
 	frame := append(binary.AppendUvarint(nil, uint64(body.Len())), body.Bytes()...)

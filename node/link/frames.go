@@ -20,7 +20,7 @@ const (
 	silence      = 8 * time.Second         // the link is closed if nothing is received for this long
 	helloTimeout = 3 * time.Second         // for dialing and for the handshake
 	writeTimeout = 10 * time.Second        // for writing one chunk
-	pieceSize    = 16 << 10                // size of a chunk in bytes
+	chunkSize    = 16 << 10                // size of a chunk in bytes
 	burstSize    = 64 << 10                // frames are batched up to this many bytes
 	keptSize     = 4 << 10                 // buffer size of an idle link in bytes, per direction
 	queueSize    = 16384                   // maximum number of queued messages per link
@@ -33,7 +33,7 @@ var errLarge = errors.New("frame is too large")
 // frames reads and writes length-prefixed messages. An empty frame is a keepalive and is not delivered.
 type frames struct {
 	s   Stream
-	p   *pieces
+	p   *chunkedStream
 	r   *bufio.Reader
 	buf []byte // body of the most recently read frame
 	out []byte // frames that are batched for the next write
@@ -43,18 +43,18 @@ type frames struct {
 }
 
 func newFrames(s Stream) *frames {
-	p := &pieces{Stream: s}
+	p := &chunkedStream{Stream: s}
 	return &frames{s: s, p: p, r: bufio.NewReaderSize(p, keptSize)}
 }
 
 // chunkedStream applies deadlines to each chunk of data instead of each frame, because on a slow network a large frame
 // can take longer than the idle timeout.
-type pieces struct {
+type chunkedStream struct {
 	Stream
 	silence time.Duration // read timeout; 0 during the handshake, which has its own deadline
 }
 
-func (p *pieces) Read(b []byte) (int, error) {
+func (p *chunkedStream) Read(b []byte) (int, error) {
 	if p.silence > 0 {
 		// This can fail if the peer has closed the stream, but buffered data must still be read.
 		_ = p.SetReadDeadline(time.Now().Add(p.silence))
@@ -62,11 +62,11 @@ func (p *pieces) Read(b []byte) (int, error) {
 	return p.Stream.Read(b)
 }
 
-func (p *pieces) Write(b []byte) (n int, err error) {
+func (p *chunkedStream) Write(b []byte) (n int, err error) {
 	for n < len(b) && err == nil {
 		if err = p.SetWriteDeadline(time.Now().Add(writeTimeout)); err == nil {
 			var m int
-			m, err = p.Stream.Write(b[n:min(len(b), n+pieceSize)])
+			m, err = p.Stream.Write(b[n:min(len(b), n+chunkSize)])
 			n += m
 		}
 	}
@@ -151,12 +151,12 @@ func (f *frames) write(m proto.Message, flush bool) error {
 }
 
 // writeHello sends this side's hello.
-func (f *frames) greet(term uint64) error {
+func (f *frames) writeHello(term uint64) error {
 	return f.write(&protocol.Hello{Term: &term, Inflates: proto.Bool(true)}, true)
 }
 
 // readHello reads the peer's hello.
-func (f *frames) hear() (*protocol.Hello, error) {
+func (f *frames) readHello() (*protocol.Hello, error) {
 	hello := &protocol.Hello{}
 	_, err := f.read(hello)
 	f.peerInflates = hello.GetInflates()
@@ -164,7 +164,7 @@ func (f *frames) hear() (*protocol.Hello, error) {
 }
 
 // handshake runs exchange with a deadline of helloTimeout.
-func (f *frames) greeting(exchange func() error) error {
+func (f *frames) handshake(exchange func() error) error {
 	if err := f.s.SetDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return err
 	}
@@ -179,7 +179,7 @@ func pump[M proto.Message](ctx context.Context, f *frames, q *queue[M], empty M)
 	idle := time.NewTimer(keepalive)
 	defer idle.Stop()
 	for {
-		m, ok, more, err := q.take()
+		m, ok, more, err := q.tryPop()
 		if err != nil {
 			return err
 		}
@@ -220,7 +220,7 @@ func drain[M proto.Message](f *frames, fresh func() M, r func(M) error) error {
 
 // duplex runs pump and drain concurrently until either stops. It waits for both and returns the first error.
 func duplex[In, Out proto.Message](ctx context.Context, f *frames, out sender[Out], receive func(In) error) error {
-	stop := context.AfterFunc(ctx, func() { cut(f.s, context.Cause(ctx)) })
+	stop := context.AfterFunc(ctx, func() { closeStream(f.s, context.Cause(ctx)) })
 	defer stop()
 	pumped := make(chan struct{})
 	go func() {
@@ -235,7 +235,7 @@ func duplex[In, Out proto.Message](ctx context.Context, f *frames, out sender[Ou
 
 // closeStream closes both directions of s immediately, even if the peer is not reading. If the link was closed
 // gracefully, data that has already been written is still delivered.
-func cut(s Stream, cause error) {
+func closeStream(s Stream, cause error) {
 	if r, ok := s.(interface{ Reset() error }); ok && !errors.Is(cause, ErrClosed) {
 		_ = r.Reset() // the stream is being discarded anyway
 	}

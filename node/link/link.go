@@ -66,20 +66,20 @@ func Serve[In, Out proto.Message](ctx context.Context, s Stream, peer string, po
 	defer s.Close()
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	stop := context.AfterFunc(ctx, func() { cut(s, context.Cause(ctx)) })
+	stop := context.AfterFunc(ctx, func() { closeStream(s, context.Cause(ctx)) })
 	defer stop()
 	f := newFrames(s)
 	down := sender[Out]{q: newQueue[Out](queueSize), abort: abort}
 	var up Receiver[In]
-	err := f.greeting(func() (err error) {
+	err := f.handshake(func() (err error) {
 		var term uint64
-		if _, err := f.hear(); err != nil {
+		if _, err := f.readHello(); err != nil {
 			return fmt.Errorf("hello of %s: %w", peer, err)
 		}
 		if term, up, err = port.Open(peer, down); err != nil {
 			return errors.Join(err, f.refuse(err))
 		}
-		return f.greet(term)
+		return f.writeHello(term)
 	})
 	switch {
 	case err == nil:

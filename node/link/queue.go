@@ -48,7 +48,7 @@ func (q *queue[T]) push(v T) error {
 		return ErrClosed
 	}
 	if len(q.items)-q.head >= q.bound {
-		q.end(ErrSlow)
+		q.closeLocked(ErrSlow)
 		return ErrSlow
 	}
 	if n := messageSize(v); n > 0 {
@@ -82,10 +82,10 @@ func (q *queue[T]) close() { q.fail(ErrClosed) }
 func (q *queue[T]) fail(why error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.end(why)
+	q.closeLocked(why)
 }
 
-func (q *queue[T]) end(why error) {
+func (q *queue[T]) closeLocked(why error) {
 	if q.ended == nil {
 		q.ended = why
 		q.signal()
@@ -101,7 +101,7 @@ func (q *queue[T]) signal() {
 
 // tryPop returns the next item, if there is one, without blocking. more reports whether another item follows. After the
 // last item it returns the error that the queue was closed with.
-func (q *queue[T]) take() (v T, ok, more bool, err error) {
+func (q *queue[T]) tryPop() (v T, ok, more bool, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.head == len(q.items) {
@@ -124,7 +124,7 @@ func (q *queue[T]) take() (v T, ok, more bool, err error) {
 // the error that the queue was closed with.
 func (q *queue[T]) pop(ctx context.Context) (T, error) {
 	for {
-		v, ok, _, err := q.take()
+		v, ok, _, err := q.tryPop()
 		if ok || err != nil {
 			return v, err
 		}

@@ -23,17 +23,17 @@ const watchSize = 65536
 // Replica holds a view and serves its readers. Writers never wait for readers. A snapshot is copied on demand, at most
 // once per change, and a watcher that falls behind is dropped.
 type Replica struct {
-	mu       sync.Mutex
-	v        *view.View
-	snapshot *view.View    // copy of v that readers share; nil once v has changed
-	synced   chan struct{} // closed while v is complete, and permanently after End
-	isWhole  bool
-	ended    bool
-	watchers map[*Watch]struct{}
+	mu         sync.Mutex
+	v          *view.View
+	snapshot   *view.View    // copy of v that readers share; nil once v has changed
+	synced     chan struct{} // closed while v is complete, and permanently after End
+	isComplete bool
+	ended      bool
+	watchers   map[*Watch]struct{}
 
-	told    uint64        // number of the leader's published events that this view reflects
-	awaited uint64        // the lowest value of position that a reader is waiting for
-	reached chan struct{} // closed when position reaches awaited; nil if no reader is waiting
+	position uint64        // number of the leader's published events that this view reflects
+	awaited  uint64        // the lowest value of position that a reader is waiting for
+	reached  chan struct{} // closed when position reaches awaited; nil if no reader is waiting
 }
 
 // NewReplica returns an empty replica. Readers block until it has received a complete view.
@@ -44,7 +44,7 @@ func NewReplica() *Replica {
 // Watch is one watcher's queue of events since its snapshot.
 type Watch struct {
 	Snapshot *view.View // a complete view; must not be modified
-	told     uint64     // number of published events that Snapshot reflects
+	position uint64     // number of published events that Snapshot reflects
 	q        *queue[*protocol.ViewEvent]
 	r        *Replica
 }
@@ -57,7 +57,7 @@ func (w *Watch) Next(ctx context.Context) (*protocol.ViewEvent, error) {
 // NextOr is Next, but returns nil when beat fires first.
 func (w *Watch) NextOr(ctx context.Context, beat <-chan time.Time) (*protocol.ViewEvent, error) {
 	for {
-		e, ok, _, err := w.q.take()
+		e, ok, _, err := w.q.tryPop()
 		if ok || err != nil {
 			return e, err
 		}
@@ -90,7 +90,7 @@ func (r *Replica) Apply(events ...*protocol.ViewEvent) {
 	for _, e := range events {
 		r.apply(e)
 	}
-	if r.reached != nil && r.isWhole && r.told >= r.awaited {
+	if r.reached != nil && r.isComplete && r.position >= r.awaited {
 		r.wake()
 	}
 }
@@ -102,20 +102,20 @@ func (r *Replica) wake() {
 
 func (r *Replica) apply(e *protocol.ViewEvent) {
 	r.v.Apply(e)
-	r.told++
+	r.position++
 	switch e := e.GetEvent().(type) {
 	case *protocol.ViewEvent_Reset_:
-		if r.isWhole {
-			r.isWhole, r.synced = false, make(chan struct{})
+		if r.isComplete {
+			r.isComplete, r.synced = false, make(chan struct{})
 		}
 		r.dropAll()
 	case *protocol.ViewEvent_Synced:
-		if !r.isWhole {
-			r.isWhole = true
+		if !r.isComplete {
+			r.isComplete = true
 			close(r.synced)
 		}
 		if e.Synced.Published != nil { // the preceding events were a snapshot, so adopt the leader's count
-			r.told = e.Synced.GetPublished()
+			r.position = e.Synced.GetPublished()
 		}
 	}
 	for w := range r.watchers {
@@ -142,7 +142,7 @@ func (r *Replica) End() {
 	r.ended = true
 	r.v, r.snapshot = view.New(), nil
 	r.dropAll()
-	if !r.isWhole {
+	if !r.isComplete {
 		close(r.synced)
 	}
 	if r.reached != nil {
@@ -153,7 +153,7 @@ func (r *Replica) End() {
 // Snapshot returns the current view, which is shared and must not be modified. It waits until the view is complete or
 // ctx is canceled.
 func (r *Replica) Snapshot(ctx context.Context) (*view.View, error) {
-	if err := r.lockWhole(ctx); err != nil {
+	if err := r.lockWhenComplete(ctx); err != nil {
 		return nil, err
 	}
 	defer r.mu.Unlock()
@@ -163,14 +163,14 @@ func (r *Replica) Snapshot(ctx context.Context) (*view.View, error) {
 func (r *Replica) complete() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.isWhole
+	return r.isComplete
 }
 
 // last returns the current view, or nil if it is not complete.
 func (r *Replica) last() *view.View {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.isWhole {
+	if !r.isComplete {
 		return nil
 	}
 	return r.shared()
@@ -178,24 +178,24 @@ func (r *Replica) last() *view.View {
 
 // Watch returns a snapshot and all events that follow it.
 func (r *Replica) Watch(ctx context.Context) (*Watch, error) {
-	if err := r.lockWhole(ctx); err != nil {
+	if err := r.lockWhenComplete(ctx); err != nil {
 		return nil, err
 	}
 	defer r.mu.Unlock()
-	w := &Watch{Snapshot: r.shared(), told: r.told, q: newQueue[*protocol.ViewEvent](watchSize), r: r}
+	w := &Watch{Snapshot: r.shared(), position: r.position, q: newQueue[*protocol.ViewEvent](watchSize), r: r}
 	r.watchers[w] = struct{}{}
 	return w, nil
 }
 
 // lockWhenComplete waits until the view is complete. On success it returns with the lock held.
-func (r *Replica) lockWhole(ctx context.Context) error {
+func (r *Replica) lockWhenComplete(ctx context.Context) error {
 	for {
 		r.mu.Lock()
 		switch {
 		case r.ended:
 			r.mu.Unlock()
 			return errReplicaEnded
-		case r.isWhole:
+		case r.isComplete:
 			return nil
 		}
 		synced := r.synced
@@ -217,12 +217,12 @@ func (r *Replica) shared() *view.View {
 
 // waitForPosition waits until the view is complete and reflects at least the given number of published events, or until
 // ctx is canceled.
-func (r *Replica) reach(ctx context.Context, published uint64) error {
+func (r *Replica) waitForPosition(ctx context.Context, published uint64) error {
 	for {
-		if err := r.lockWhole(ctx); err != nil {
+		if err := r.lockWhenComplete(ctx); err != nil {
 			return err
 		}
-		if r.told >= published {
+		if r.position >= published {
 			r.mu.Unlock()
 			return nil
 		}

@@ -16,19 +16,19 @@ func ServeView(ctx context.Context, s Stream, leading Leading) error {
 	defer s.Close()
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	stop := context.AfterFunc(ctx, func() { cut(s, context.Cause(ctx)) })
+	stop := context.AfterFunc(ctx, func() { closeStream(s, context.Cause(ctx)) })
 	defer stop()
 	f := newFrames(s)
 	var r *Replica
-	err := f.greeting(func() error {
-		if _, err := f.hear(); err != nil {
+	err := f.handshake(func() error {
+		if _, err := f.readHello(); err != nil {
 			return fmt.Errorf("hello: %w", err)
 		}
 		var term uint64
 		if r, term = leading(); r == nil {
 			return errors.Join(ErrNotLeading, f.refuse(ErrNotLeading))
 		}
-		return f.greet(term)
+		return f.writeHello(term)
 	})
 	if err != nil {
 		return err
@@ -38,13 +38,13 @@ func ServeView(ctx context.Context, s Stream, leading Leading) error {
 		defer close(listening)
 		abort(drain(f, fresh[*protocol.Seek](), func(*protocol.Seek) error { return nil }))
 	}()
-	abort(tell(ctx, f, r))
+	abort(streamView(ctx, f, r))
 	<-listening
 	return context.Cause(ctx)
 }
 
 // streamView waits until r is complete, and then writes its snapshot and all later events.
-func tell(ctx context.Context, f *frames, r *Replica) error {
+func streamView(ctx context.Context, f *frames, r *Replica) error {
 	w, err := r.Watch(ctx)
 	if err != nil {
 		return err
@@ -54,7 +54,7 @@ func tell(ctx context.Context, f *frames, r *Replica) error {
 	w.Snapshot = nil // otherwise replaced entries would stay in memory as long as the link
 	for i, e := range events {
 		if e.GetSynced() != nil {
-			e = &protocol.ViewEvent{Event: &protocol.ViewEvent_Synced{Synced: &protocol.Synced{Published: &w.told}}}
+			e = &protocol.ViewEvent{Event: &protocol.ViewEvent_Synced{Synced: &protocol.Synced{Published: &w.position}}}
 		}
 		if err := f.write(e, i == len(events)-1); err != nil {
 			return err

@@ -98,18 +98,18 @@ const (
 // Connections to a new leader are staggered: connectBurst nodes may connect immediately, and the rest at about
 // connectsPerSecond. Each one costs the leader a handshake or two, plus the work of restoring the node's tasks.
 const (
-	meetAtOnce   = 100
-	meetInSecond = 2000
+	connectBurst      = 100
+	connectsPerSecond = 2000
 )
 
 // staggerConnect waits for a random delay before this node connects to a new leader. It returns false if the leader
 // changes or ctx is canceled in the meantime.
-func (u *Uplink[Out, In]) takeTurn(ctx context.Context, leader Leadership) bool {
-	crowd := time.Duration(u.compass.Followers() - meetAtOnce)
+func (u *Uplink[Out, In]) staggerConnect(ctx context.Context, leader Leadership) bool {
+	crowd := time.Duration(u.compass.Followers() - connectBurst)
 	if crowd <= 0 || leader.Peer == u.self {
 		return true
 	}
-	t := time.NewTimer(rand.N(crowd * time.Second / meetInSecond))
+	t := time.NewTimer(rand.N(crowd * time.Second / connectsPerSecond))
 	defer t.Stop()
 	for {
 		changed := u.compass.Changed()
@@ -138,7 +138,7 @@ func (u *Uplink[Out, In]) Run(ctx context.Context, user User[In]) error {
 			continue
 		}
 		if leader != met {
-			if !u.takeTurn(ctx, leader) {
+			if !u.staggerConnect(ctx, leader) {
 				continue
 			}
 			met, backoff = leader, backoffFirst // a new leader may need a moment before it accepts links
@@ -221,26 +221,26 @@ func (l *attempt[Out, In]) remote(ctx context.Context) error {
 		return err
 	}
 	defer s.Close()
-	stop := context.AfterFunc(ctx, func() { cut(s, context.Cause(ctx)) })
+	stop := context.AfterFunc(ctx, func() { closeStream(s, context.Cause(ctx)) })
 	defer stop()
 	f := newFrames(s)
-	if err := l.greet(f); err != nil {
+	if err := l.exchangeHellos(f); err != nil {
 		return err
 	}
 	up := &sender[Out]{q: newQueue[Out](queueSize), abort: l.abort}
-	l.begin(up)
+	l.notifyConnected(up)
 	err = duplex(ctx, f, *up, l.user.Receive)
-	l.end(up)
+	l.notifyDisconnected(up)
 	return err
 }
 
 // exchangeHellos performs the handshake. It rejects a leader whose term is older than the announced one, because that
 // node has not yet learned of its successor or of its own re-election.
-func (l *attempt[Out, In]) greet(f *frames) error {
+func (l *attempt[Out, In]) exchangeHellos(f *frames) error {
 	var hello *protocol.Hello
-	err := f.greeting(func() (err error) {
-		if err = f.greet(l.leader.Term); err == nil {
-			hello, err = f.hear()
+	err := f.handshake(func() (err error) {
+		if err = f.writeHello(l.leader.Term); err == nil {
+			hello, err = f.readHello()
 		}
 		return err
 	})
@@ -259,13 +259,13 @@ func (l *attempt[Out, In]) greet(f *frames) error {
 }
 
 // notifyConnected notifies the user of the new link before any message is delivered.
-func (l *attempt[Out, In]) begin(up *sender[Out]) {
+func (l *attempt[Out, In]) notifyConnected(up *sender[Out]) {
 	l.set(up)
 	l.user.Connected(l.term.Load())
 }
 
 // notifyDisconnected notifies the user that the link is closed, so its latest messages may have been lost.
-func (l *attempt[Out, In]) end(up *sender[Out]) {
+func (l *attempt[Out, In]) notifyDisconnected(up *sender[Out]) {
 	l.set(nil)
 	up.q.close()
 	l.user.Disconnected()
@@ -280,23 +280,23 @@ func (l *attempt[Out, In]) direct(ctx context.Context) error {
 	}
 	l.term.Store(max(term, l.leader.Term))
 	up := &sender[Out]{q: newQueue[Out](queueSize), abort: l.abort}
-	l.begin(up)
+	l.notifyConnected(up)
 	carried := make(chan struct{})
 	go func() {
 		defer close(carried)
-		l.abort(carry(ctx, up.q, port.Receive))
+		l.abort(forward(ctx, up.q, port.Receive))
 	}()
-	l.abort(carry(ctx, down.q, l.user.Receive))
+	l.abort(forward(ctx, down.q, l.user.Receive))
 	up.q.close()
 	<-carried
 	down.q.close()
 	port.Closed(context.Cause(ctx))
-	l.end(up)
+	l.notifyDisconnected(up)
 	return context.Cause(ctx)
 }
 
 // forward passes the messages from q to receive until either fails or ctx is canceled.
-func carry[M proto.Message](ctx context.Context, q *queue[M], receive func(M) error) error {
+func forward[M proto.Message](ctx context.Context, q *queue[M], receive func(M) error) error {
 	for ctx.Err() == nil {
 		m, err := q.pop(ctx)
 		if err != nil {

@@ -186,7 +186,7 @@ func TestLeaderThatFreezesIsNoticed(t *testing.T) {
 		w.uplink.dial = func(context.Context, string, string) (Stream, error) { return here, nil }
 		w.compass.point("a", 1)
 		f := newFrames(there)
-		if _, err := f.hear(); err != nil {
+		if _, err := f.readHello(); err != nil {
 			t.Fatal(err)
 		}
 		one := uint64(1)
@@ -221,8 +221,8 @@ func TestFrozenLeaderWithABlockedWriteIsLeftAtOnce(t *testing.T) {
 		w.compass.point("a", 1)
 		f := newFrames(there)
 		one := uint64(1)
-		_, err := f.hear()
-		if err := errors.Join(err, f.greet(one)); err != nil {
+		_, err := f.readHello()
+		if err := errors.Join(err, f.writeHello(one)); err != nil {
 			t.Fatal(err)
 		}
 		w.wantLink(1)
@@ -405,7 +405,7 @@ func TestFrameLengthIsNotBelieved(t *testing.T) {
 func FuzzFrames(f *testing.F) {
 	f.Add([]byte{0})
 	f.Add([]byte{3, 8, 1, 0})
-	f.Add(deflate(make([]byte, leastDeflated)))
+	f.Add(deflate(make([]byte, minDeflateSize)))
 	f.Add(binary.AppendUvarint(nil, 1<<62))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		fr := newFrames(bytesStream{bytes.NewReader(b)})
@@ -423,7 +423,7 @@ func TestANewLeaderIsMetInTurns(t *testing.T) {
 		followers   int
 		first, last time.Duration // when the last of 200 of them dials, at least and at most
 	}{
-		{followers: 50}, {followers: meetAtOnce}, {followers: 10_000, first: 4 * time.Second, last: 5 * time.Second},
+		{followers: 50}, {followers: connectBurst}, {followers: 10_000, first: 4 * time.Second, last: 5 * time.Second},
 	} {
 		t.Run(fmt.Sprint(c.followers), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -26,22 +26,22 @@ type Views struct {
 	leading Leading
 	uplink  *Uplink[*protocol.Seek, *protocol.ViewEvent]
 
-	mu      sync.Mutex
-	remote  *Replica
-	follows uint64 // the term of the leader that remote replicates
-	heard   Heard
-	readers int
-	idle    time.Time     // when the last reader finished
-	wanted  chan struct{} // signals Run that there is a reader
-	resting bool          // the link is being closed because it is idle, not because it failed
-	former  former
+	mu          sync.Mutex
+	remote      *Replica
+	follows     uint64 // the term of the leader that remote replicates
+	heard       Heard
+	readers     int
+	idle        time.Time     // when the last reader finished
+	wanted      chan struct{} // signals Run that there is a reader
+	idleClosing bool          // the link is being closed because it is idle, not because it failed
+	previous    previousView
 
 	received atomic.Uint64 // snapshot events received, summed over all links
 }
 
 const (
-	idleAfter = 30 * time.Second      // how long a replica is maintained after its last reader
-	retake    = 50 * time.Millisecond // how often a waiting reader checks whether this node has become the leader
+	idleAfter       = 30 * time.Second      // how long a replica is maintained after its last reader
+	recheckInterval = 50 * time.Millisecond // how often a waiting reader checks whether this node has become the leader
 )
 
 // Heard is the position of the latest message that this node received from a leader: the leader's term, and the number
@@ -75,7 +75,7 @@ func (noPort) Open(string, Sender[*protocol.ViewEvent]) (uint64, Receiver[*proto
 
 // Snapshot returns the current leader's view, which must not be modified. It waits for one until ctx is canceled.
 func (v *Views) Snapshot(ctx context.Context) (*view.View, error) {
-	s, done, err := whole(ctx, v, (*Replica).Snapshot)
+	s, done, err := readWhenComplete(ctx, v, (*Replica).Snapshot)
 	if err == nil {
 		done()
 	}
@@ -91,14 +91,14 @@ func (v *Views) Ready() bool {
 
 // Awaited returns the tasks of the agents that have not re-registered according to s, as the previous leader last
 // reported them. This node knows them only if it was replicating that leader's view.
-func (v *Views) Awaited(s *view.View) []*mesos.Task { return v.former.awaited(s) }
+func (v *Views) Awaited(s *view.View) []*mesos.Task { return v.previous.awaited(s) }
 
 // Ended returns the completed tasks from the latest view that this node replicated from another leader, or nil if there
 // is none.
 func (v *Views) Ended() []*mesos.Task {
 	s := v.remote.last()
 	if s == nil {
-		s = v.former.last()
+		s = v.previous.last()
 	}
 	if s == nil {
 		return nil
@@ -109,7 +109,7 @@ func (v *Views) Ended() []*mesos.Task {
 // Watch returns a snapshot and the events that follow it. The caller must call done when it has finished. When the
 // leader changes, the watch fails with ErrWatchEnded and the caller should watch again.
 func (v *Views) Watch(ctx context.Context) (w *Watch, done func(), err error) {
-	w, left, err := whole(ctx, v, (*Replica).Watch)
+	w, left, err := readWhenComplete(ctx, v, (*Replica).Watch)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -118,13 +118,13 @@ func (v *Views) Watch(ctx context.Context) (w *Watch, done func(), err error) {
 
 // readWhenComplete calls read on the first replica that is complete, either this node's own or the remote one. It keeps
 // checking both, because this node may gain or lose leadership while the reader waits.
-func whole[T any](ctx context.Context, v *Views, read func(*Replica, context.Context) (T, error)) (out T, done func(), err error) {
+func readWhenComplete[T any](ctx context.Context, v *Views, read func(*Replica, context.Context) (T, error)) (out T, done func(), err error) {
 	v.mu.Lock()
 	heard, received := v.heard, v.received.Load()
 	v.mu.Unlock()
 	for {
 		r, term, done := v.replica()
-		turn, cancel := context.WithTimeoutCause(ctx, retake, errReplicaEnded)
+		turn, cancel := context.WithTimeoutCause(ctx, recheckInterval, errReplicaEnded)
 		err := v.catchUp(turn, r, term, heard)
 		if err == nil {
 			out, err = read(r, turn)
@@ -148,7 +148,7 @@ func whole[T any](ctx context.Context, v *Views, read func(*Replica, context.Con
 // for later positions, because a view that lags on a slow link might never reach them. term is this node's term if it
 // is the leader, and 0 otherwise.
 func (v *Views) catchUp(ctx context.Context, r *Replica, term uint64, heard Heard) error {
-	if err := r.reach(ctx, 0); err != nil {
+	if err := r.waitForPosition(ctx, 0); err != nil {
 		return err
 	}
 	v.mu.Lock()
@@ -160,7 +160,7 @@ func (v *Views) catchUp(ctx context.Context, r *Replica, term uint64, heard Hear
 	case term > heard.Term:
 		return nil
 	case term == heard.Term:
-		return r.reach(ctx, heard.Published)
+		return r.waitForPosition(ctx, heard.Published)
 	}
 	<-ctx.Done() // the view's link has not switched to the new leader yet
 	return context.Cause(ctx)
@@ -174,11 +174,11 @@ func (v *Views) replica() (r *Replica, term uint64, done func()) {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.remote, 0, v.enter()
+	return v.remote, 0, v.addReader()
 }
 
 // addReader registers a reader until leave is called. The caller must hold the lock.
-func (v *Views) enter() (leave func()) {
+func (v *Views) addReader() (leave func()) {
 	v.readers++
 	select {
 	case v.wanted <- struct{}{}:
@@ -221,24 +221,24 @@ func (v *Views) follow(ctx context.Context) {
 		case <-tick.C:
 		}
 	}
-	v.rest(true)
+	v.setIdleClosing(true)
 	cancel()
 	<-ended
-	v.rest(false)
+	v.setIdleClosing(false)
 }
 
 // Hold keeps the replica up to date, as if it had a reader, until release is called.
 func (v *Views) Hold() (release func()) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.enter()
+	return v.addReader()
 }
 
 // setIdleClosing marks the start or end of closing the link for lack of readers. At the start it reduces the previous
 // leader's view to the tasks of agents that have not re-registered.
-func (v *Views) rest(begins bool) {
+func (v *Views) setIdleClosing(begins bool) {
 	v.mu.Lock()
-	v.resting = begins
+	v.idleClosing = begins
 	v.mu.Unlock()
 	if !begins {
 		return
@@ -248,7 +248,7 @@ func (v *Views) rest(begins bool) {
 		r = v.remote
 	}
 	if s := r.last(); s != nil {
-		v.former.awaited(s)
+		v.previous.awaited(s)
 	}
 }
 
@@ -265,7 +265,7 @@ func (u *remoteUser) Connected(term uint64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if term == u.follows {
-		u.former.keep(nil) // only the link was lost, not the leader
+		u.previous.set(nil) // only the link was lost, not the leader
 	}
 	u.follows = term
 }
@@ -281,10 +281,10 @@ func (u *remoteUser) Receive(e *protocol.ViewEvent) error {
 // Disconnected resets the replica, so that readers wait instead of getting stale data.
 func (u *remoteUser) Disconnected() {
 	u.mu.Lock()
-	resting := u.resting
+	resting := u.idleClosing
 	u.mu.Unlock()
 	if s := u.remote.last(); s != nil && !resting {
-		u.former.keep(s)
+		u.previous.set(s)
 	}
 	u.remote.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Reset_{Reset_: &protocol.Reset{}}})
 }

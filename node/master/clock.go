@@ -15,10 +15,10 @@ func newClock(wall func() time.Time) *clock {
 	return &clock{wall: wall, at: wall().Round(0), last: time.Now()}
 }
 
-func (c *clock) now() time.Time { return c.moved(time.Now(), c.wall()) }
+func (c *clock) now() time.Time { return c.advance(time.Now(), c.wall()) }
 
 // advance moves the clock forward to the monotonic time now, at which the system clock shows wall.
-func (c *clock) moved(now, wall time.Time) time.Time {
+func (c *clock) advance(now, wall time.Time) time.Time {
 	passed := now.Sub(c.last)
 	off := wall.Round(0).Sub(c.at.Add(passed))
 	c.at, c.last = c.at.Add(passed+max(-passed/10, min(off, passed/10))), now

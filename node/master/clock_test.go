@@ -12,7 +12,7 @@ func TestClockDoesNotJump(t *testing.T) {
 		before := start
 		for i := 1; i <= 20; i++ {
 			now := start.Add(time.Duration(i) * time.Second)
-			got := c.moved(now, now.Add(jump))
+			got := c.advance(now, now.Add(jump))
 			if passed := got.Sub(before); passed < 900*time.Millisecond || passed > 1100*time.Millisecond {
 				t.Fatalf("jump %v: %v passed in a second", jump, passed)
 			}

@@ -16,7 +16,7 @@ func nameOf(t *mesos.Task) [2]string {
 }
 
 // inherit publishes the completed tasks from the previous leader's view.
-func (r *reign) inherit(ended []*mesos.Task) {
+func (r *leaderTerm) inherit(ended []*mesos.Task) {
 	if len(ended) == 0 {
 		return
 	}
@@ -24,14 +24,14 @@ func (r *reign) inherit(ended []*mesos.Task) {
 	for _, t := range ended {
 		r.inherited[nameOf(t)] = struct{}{}
 	}
-	r.told++
+	r.position++
 	r.published.put(view.HistoryEvent(&protocol.History{Tasks: ended}))
 }
 
 // filterHistory returns the tasks in an agent's history that have not been published yet. A task that the leader
 // terminated, for example with its framework, has a different end time on the agent and would otherwise be listed
 // twice.
-func (i inherited) others(h *protocol.History) *protocol.History {
+func (i inherited) filterHistory(h *protocol.History) *protocol.History {
 	out := &protocol.History{}
 	for _, t := range h.GetTasks() {
 		if _, known := i[nameOf(t)]; known {

@@ -9,7 +9,7 @@ import (
 
 // Waiting returns the number of queued inputs from agents and from gateways.
 func (m *Master) Waiting() (agents, gateways int) {
-	if r := m.reign.Load(); r != nil {
+	if r := m.current.Load(); r != nil {
 		return r.inbox.length()
 	}
 	return 0, 0
@@ -17,28 +17,28 @@ func (m *Master) Waiting() (agents, gateways int) {
 
 // Counts returns the counters of the current leadership term. They are empty if this node is not the leader.
 func (m *Master) Counts() tally.Counts {
-	if r := m.reign.Load(); r != nil {
+	if r := m.current.Load(); r != nil {
 		return r.tally.Read()
 	}
 	return tally.Counts{}
 }
 
 // queryTimeout is how long a metrics query waits for the core's goroutine.
-const askWait = time.Second
+const queryTimeout = time.Second
 
 // Allocation returns the allocator's internal metrics. The core's goroutine computes them between two steps, which is
 // cheap because it visits only frameworks and their roles. ok is false if this node is not the leader or the core is
 // too busy.
 func (m *Master) Allocation() (a offers.Allocation, ok bool) {
-	r := m.reign.Load()
+	r := m.current.Load()
 	if r == nil {
 		return a, false
 	}
 	core, _ := r.core.(*offers.Master)
-	answer, late := make(chan offers.Allocation, 1), time.NewTimer(askWait)
+	answer, late := make(chan offers.Allocation, 1), time.NewTimer(queryTimeout)
 	defer late.Stop()
 	select {
-	case r.asked <- func() { answer <- core.Allocation() }:
+	case r.queries <- func() { answer <- core.Allocation() }:
 		return <-answer, core != nil
 	case <-r.ctx.Done():
 	case <-late.C:
@@ -47,7 +47,7 @@ func (m *Master) Allocation() (a offers.Allocation, ok bool) {
 }
 
 // watchAllocation times an allocator run. If one happens before stop is called, stop reports it to Config.Allocated.
-func (r *reign) watchAllocation(in offers.Input) (stop func()) {
+func (r *leaderTerm) watchAllocation(in offers.Input) (stop func()) {
 	core, real := r.core.(*offers.Master)
 	if _, tick := in.(offers.Tick); !tick || !real || r.m.cfg.Allocated == nil {
 		return func() {}

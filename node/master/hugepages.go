@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	memoryOfAgent = 20 << 10 // bytes for an agent with ten tasks, including garbage
-	leastAhead    = 64 << 20 // smaller heaps do not benefit
-	returning     = time.Minute
+	memoryOfAgent    = 20 << 10 // bytes for an agent with ten tasks, including garbage
+	minPreallocation = 64 << 20 // smaller heaps do not benefit
+	ballastLifetime  = time.Minute
 )
 
 // MakeRoom prepares the Go heap for the given number of agents re-registering at the same time, as they do after a
@@ -25,11 +25,11 @@ const (
 // the heap size, and it is kept until the agents have re-registered.
 func MakeRoom(agents int) {
 	size := agents * memoryOfAgent
-	if size < leastAhead {
+	if size < minPreallocation {
 		return
 	}
-	counts := make([]byte, size)
+	ballast := make([]byte, size)
 	pages.Prefer(make([]byte, size))
 	runtime.GC()
-	time.AfterFunc(returning, func() { runtime.KeepAlive(counts) })
+	time.AfterFunc(ballastLifetime, func() { runtime.KeepAlive(ballast) })
 }

@@ -65,7 +65,7 @@ func (b *inbox) gateway(in offers.Input) {
 
 // fromAgent queues an agent's message, connect or disconnect. It blocks while the queue is full, until ctx is canceled.
 func (b *inbox) fromAgent(ctx context.Context, in offers.Input) error {
-	if err := take(ctx, b.agentRoom); err != nil {
+	if err := acquireSlot(ctx, b.agentRoom); err != nil {
 		return err
 	}
 	b.mu.Lock()
@@ -77,7 +77,7 @@ func (b *inbox) fromAgent(ctx context.Context, in offers.Input) error {
 
 // fromGateway queues a gateway's message. It blocks while room, the gateway's semaphore, is full.
 func (b *inbox) fromGateway(ctx context.Context, in offers.FromGateway, room chan struct{}) error {
-	if err := take(ctx, room); err != nil {
+	if err := acquireSlot(ctx, room); err != nil {
 		return err
 	}
 	b.mu.Lock()
@@ -94,15 +94,15 @@ func (b *inbox) fromGateway(ctx context.Context, in offers.FromGateway, room cha
 	return nil
 }
 
-func take(ctx context.Context, room chan struct{}) error {
+func acquireSlot(ctx context.Context, room chan struct{}) error {
 	if ctx.Err() != nil {
-		return errReignEnded
+		return errTermEnded
 	}
 	select {
 	case room <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return errReignEnded
+		return errTermEnded
 	}
 }
 
@@ -133,7 +133,7 @@ func (b *inbox) next() offers.Input {
 		return pop(&b.gateways)
 	case len(b.agents) > 0 && (b.agentDue || len(b.turns) == 0):
 		b.agentDue = false
-		return leaveRoom(pop(&b.agents))
+		return releaseSlot(pop(&b.agents))
 	case len(b.turns) > 0:
 		b.agentDue = true
 		l := pop(&b.turns)
@@ -143,7 +143,7 @@ func (b *inbox) next() offers.Input {
 		} else {
 			delete(b.lanes, l.key)
 		}
-		return leaveRoom(w)
+		return releaseSlot(w)
 	}
 	return nil
 }
@@ -169,7 +169,7 @@ func pop[T any](q *[]T) T {
 	return first
 }
 
-func leaveRoom(w waiting) offers.Input {
+func releaseSlot(w waiting) offers.Input {
 	<-w.room
 	return w.in
 }

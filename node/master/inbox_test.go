@@ -131,7 +131,7 @@ func TestFullInboxHoldsUpItsOwnLinkOnly(t *testing.T) {
 		synctest.Wait()
 		cancel()
 		synctest.Wait()
-		if first != nil || !errors.Is(second, errReignEnded) {
+		if first != nil || !errors.Is(second, errTermEnded) {
 			t.Errorf("%v, %v", first, second)
 		}
 	})

@@ -10,11 +10,11 @@ type agentPort struct{ m *Master }
 
 // Open accepts an agent's link.
 func (p agentPort) Open(peer string, down link.Sender[*protocol.MasterToAgent]) (uint64, link.Receiver[*protocol.AgentToMaster], error) {
-	r := p.m.reign.Load()
+	r := p.m.current.Load()
 	if r == nil {
 		return 0, nil, link.ErrNotLeading
 	}
-	l := join(r, r.agents, down)
+	l := addLink(r, r.agents, down)
 	if err := r.inbox.fromAgent(r.ctx, offers.AgentConnected{Link: l, Peer: peer}); err != nil {
 		return 0, nil, err
 	}
@@ -22,7 +22,7 @@ func (p agentPort) Open(peer string, down link.Sender[*protocol.MasterToAgent]) 
 }
 
 type agentLink struct {
-	r *reign
+	r *leaderTerm
 	l offers.Link
 }
 
@@ -31,9 +31,9 @@ func (a agentLink) Receive(m *protocol.AgentToMaster) error {
 }
 
 func (a agentLink) Closed(cause error) {
-	leave(a.r, a.r.agents, a.l)
+	removeLink(a.r, a.r.agents, a.l)
 	if a.r.inbox.fromAgent(a.r.ctx, offers.AgentDisconnected{Link: a.l}) == nil {
-		a.r.lost(a.l, cause)
+		a.r.logLinkClosed(a.l, cause)
 	}
 }
 
@@ -41,20 +41,20 @@ type gatewayPort struct{ m *Master }
 
 // Open accepts a gateway's link.
 func (p gatewayPort) Open(peer string, down link.Sender[*protocol.MasterToGateway]) (uint64, link.Receiver[*protocol.GatewayToMaster], error) {
-	r := p.m.reign.Load()
+	r := p.m.current.Load()
 	if r == nil {
 		return 0, nil, link.ErrNotLeading
 	}
-	l := join(r, r.gateways, down)
+	l := addLink(r, r.gateways, down)
 	if r.ctx.Err() != nil {
-		return 0, nil, errReignEnded // the term may have ended too early to close this link
+		return 0, nil, errTermEnded // the term may have ended too early to close this link
 	}
 	r.inbox.gateway(offers.GatewayConnected{Link: l, Peer: peer})
 	return r.term, gatewayLink{r, l, make(chan struct{}, gatewayInputs)}, nil
 }
 
 type gatewayLink struct {
-	r    *reign
+	r    *leaderTerm
 	l    offers.Link
 	room chan struct{}
 }
@@ -64,13 +64,13 @@ func (g gatewayLink) Receive(m *protocol.GatewayToMaster) error {
 }
 
 func (g gatewayLink) Closed(cause error) {
-	leave(g.r, g.r.gateways, g.l)
+	removeLink(g.r, g.r.gateways, g.l)
 	g.r.inbox.gateway(offers.GatewayDisconnected{Link: g.l})
-	g.r.lost(g.l, cause)
+	g.r.logLinkClosed(g.l, cause)
 }
 
 // addLink registers a new link and returns its ID.
-func join[M any](r *reign, links map[offers.Link]M, s M) offers.Link {
+func addLink[M any](r *leaderTerm, links map[offers.Link]M, s M) offers.Link {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.last++
@@ -78,13 +78,13 @@ func join[M any](r *reign, links map[offers.Link]M, s M) offers.Link {
 	return r.last
 }
 
-func leave[M any](r *reign, links map[offers.Link]M, l offers.Link) {
+func removeLink[M any](r *leaderTerm, links map[offers.Link]M, l offers.Link) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(links, l)
 }
 
 // logLinkClosed logs that a link has been closed.
-func (r *reign) lost(l offers.Link, cause error) {
+func (r *leaderTerm) logLinkClosed(l offers.Link, cause error) {
 	r.m.log.Debug("link ended", "link", uint64(l), "cause", cause)
 }

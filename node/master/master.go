@@ -52,7 +52,7 @@ type Master struct {
 	cfg      Config
 	registry Registry
 	log      *slog.Logger
-	reign    atomic.Pointer[reign]
+	current  atomic.Pointer[leaderTerm]
 	steps    atomic.Uint64
 }
 
@@ -69,7 +69,7 @@ func New(cfg Config, r Registry, log *slog.Logger) *Master {
 
 // Leading returns the leader's view and term, or nil if this node is not the leader.
 func (m *Master) Leading() (*link.Replica, uint64) {
-	r := m.reign.Load()
+	r := m.current.Load()
 	if r == nil {
 		return nil, 0
 	}
@@ -93,28 +93,28 @@ func (m *Master) Lead(ctx context.Context, term uint64, facts *registry.State) {
 		recorder = recording.New(m.cfg.Record, cfg, facts.Clone(), m.log)
 	}
 	MakeRoom(len(facts.Agents()))
-	r := newReign(ctx, m, offers.New(cfg, facts), term)
+	r := newLeaderTerm(ctx, m, offers.New(cfg, facts), term)
 	r.recorder = recorder
 	if m.cfg.Ended != nil {
 		r.before = m.cfg.Ended()
 	}
 	m.log.Info("leading", "term", term, "master_id", id)
-	m.reign.Store(r)
-	var beside sync.WaitGroup
-	beside.Go(r.view)
-	beside.Go(recorder.Run)
+	m.current.Store(r)
+	var wg sync.WaitGroup
+	wg.Go(r.applyViewEvents)
+	wg.Go(recorder.Run)
 	r.run()
-	m.reign.Store(nil)
+	m.current.Store(nil)
 	recorder.Close()
-	beside.Wait()
+	wg.Wait()
 	r.close()
 	m.log.Info("leadership ended", "term", term, "cause", context.Cause(r.ctx))
-	r.end(nil)
+	r.cancel(nil)
 }
 
 // Committed notifies the core of an operation that another component has committed to the replicated state.
 func (m *Master) Committed(op *registry.Op) {
-	if r := m.reign.Load(); r != nil {
+	if r := m.current.Load(); r != nil {
 		r.committed.put(offers.Committed{Op: op})
 	}
 }
@@ -130,7 +130,7 @@ func (m *Master) Gateways() link.Port[*protocol.GatewayToMaster, *protocol.Maste
 }
 
 // errTermEnded means that the node lost leadership while a link was delivering a message.
-var errReignEnded = errors.New("leadership ended")
+var errTermEnded = errors.New("leadership ended")
 
 // errCoreFailed means that the core panicked on an internal input, such as a timer tick.
 var errCoreFailed = errors.New("the core failed")
@@ -142,9 +142,9 @@ type core interface {
 }
 
 // leaderTerm holds the state of one leadership term: the core, its links and its view.
-type reign struct {
+type leaderTerm struct {
 	ctx      context.Context // canceled when the term ends
-	end      context.CancelCauseFunc
+	cancel   context.CancelCauseFunc
 	m        *Master
 	term     uint64
 	core     core // owned by run, as are clock and the calls to recorder.Step
@@ -153,11 +153,11 @@ type reign struct {
 	inbox    *inbox
 	replica  *link.Replica
 	tally    *tally.Tally
-	asked    chan func() // functions to run in the core's goroutine
+	queries  chan func() // functions to run in the core's goroutine
 
 	before    []*mesos.Task                 // tasks completed under the previous leader; nil once run has published them
 	inherited inherited                     // owned by run
-	told      uint64                        // number of view events published; owned by run
+	position  uint64                        // number of view events published; owned by run
 	committed *mailbox[offers.Input]        // results of proposals; bounded by the quorum
 	published *mailbox[*protocol.ViewEvent] // consumed faster than the core produces them
 
@@ -167,14 +167,14 @@ type reign struct {
 	last     offers.Link
 }
 
-func newReign(ctx context.Context, m *Master, core core, term uint64) *reign {
+func newLeaderTerm(ctx context.Context, m *Master, core core, term uint64) *leaderTerm {
 	ctx, end := context.WithCancelCause(ctx)
-	return &reign{
-		ctx: ctx, end: end, m: m, term: term, core: core, clock: newClock(m.cfg.Wall),
+	return &leaderTerm{
+		ctx: ctx, cancel: end, m: m, term: term, core: core, clock: newClock(m.cfg.Wall),
 		inbox:     newInbox(),
 		replica:   link.NewReplica(),
 		tally:     tally.New(),
-		asked:     make(chan func()),
+		queries:   make(chan func()),
 		committed: newMailbox[offers.Input](),
 		published: newMailbox[*protocol.ViewEvent](),
 		agents:    map[offers.Link]link.Sender[*protocol.MasterToAgent]{},
@@ -183,14 +183,14 @@ func newReign(ctx context.Context, m *Master, core core, term uint64) *reign {
 }
 
 // run is the core's goroutine.
-func (r *reign) run() {
+func (r *leaderTerm) run() {
 	timer, due := time.NewTimer(time.Hour), make(chan time.Time)
 	defer timer.Stop()
 	close(due) // overdue ticks bypass the timer, which fires late in a busy process
 	r.step(offers.Start{})
 	r.inherit(r.before)
 	r.before = nil
-	r.told++
+	r.position++
 	r.published.put(&protocol.ViewEvent{Event: &protocol.ViewEvent_Synced{Synced: &protocol.Synced{}}})
 	for r.ctx.Err() == nil {
 		tick := timer.C
@@ -204,12 +204,12 @@ func (r *reign) run() {
 		select {
 		case <-r.ctx.Done():
 		case <-r.inbox.wake:
-			r.burst()
+			r.processBatch()
 		case <-r.committed.wake:
 			for _, in := range r.committed.take() {
 				r.step(in)
 			}
-		case tell := <-r.asked:
+		case tell := <-r.queries:
 			tell()
 		case <-tick:
 			r.step(offers.Tick{})
@@ -219,7 +219,7 @@ func (r *reign) run() {
 
 // processBatch processes a limited batch of queued inputs and then returns, so that timers are checked again. Offers
 // are made on a timer, and a single call can take half a second.
-func (r *reign) burst() {
+func (r *leaderTerm) processBatch() {
 	began := time.Now()
 	for n := 0; n < 64 && time.Since(began) < 10*time.Millisecond; n++ {
 		in := r.inbox.next()
@@ -231,9 +231,9 @@ func (r *reign) burst() {
 	r.inbox.signal()
 }
 
-func (r *reign) step(in offers.Input) {
+func (r *leaderTerm) step(in offers.Input) {
 	now := r.clock.now()
-	defer r.survive(now, in)
+	defer r.recoverPanic(now, in)
 	r.m.steps.Add(1)
 	stop := r.watchAllocation(in)
 	effects := r.core.Step(now, in)
@@ -241,11 +241,11 @@ func (r *reign) step(in offers.Input) {
 	r.tally.Count(in, effects)
 	for _, e := range effects {
 		if _, ok := e.(offers.Publish); ok {
-			r.told++
+			r.position++
 		}
 	}
 	for _, e := range effects {
-		r.do(e)
+		r.dispatch(e)
 	}
 	r.recorder.Step(now, in, effects, false)
 }
@@ -253,7 +253,7 @@ func (r *reign) step(in offers.Input) {
 // recoverPanic recovers from a panic in the core. If the input was a message, it closes the link that delivered it and
 // continues. Otherwise a client that retries the message would crash one leader after another. A panic on any other
 // input ends the term, and the next term starts from the replicated state.
-func (r *reign) survive(now time.Time, in offers.Input) {
+func (r *leaderTerm) recoverPanic(now time.Time, in offers.Input) {
 	p := recover()
 	if p == nil {
 		return
@@ -266,25 +266,25 @@ func (r *reign) survive(now time.Time, in offers.Input) {
 	case offers.FromGateway:
 		r.disconnect(offers.Disconnect{Link: in.Link, Reason: "the leader failed on its message"})
 	default:
-		r.end(errCoreFailed)
+		r.cancel(errCoreFailed)
 	}
 }
 
 // dispatch carries out one effect. It never blocks.
-func (r *reign) do(e offers.Effect) {
+func (r *leaderTerm) dispatch(e offers.Effect) {
 	switch e := e.(type) {
 	case offers.ToAgent:
 		if s := sender(r, r.agents, e.Link); s != nil {
-			r.sent(s.Send(e.Message), e.Link)
+			r.logSendError(s.Send(e.Message), e.Link)
 		}
 	case offers.ToGateway:
 		if s := sender(r, r.gateways, e.Link); s != nil {
-			told := r.told // set in a copy, so that the recording has the core's original message
+			told := r.position // set in a copy, so that the recording has the core's original message
 			err := s.Send(&protocol.MasterToGateway{Term: e.Message.Term, Message: e.Message.Message, Published: &told})
 			if errors.Is(err, link.ErrFull) {
-				err = s.Send(&protocol.MasterToGateway{Term: e.Message.Term, Message: instead(e.Message.GetEvent()), Published: &told})
+				err = s.Send(&protocol.MasterToGateway{Term: e.Message.Term, Message: placeholderEvent(e.Message.GetEvent()), Published: &told})
 			}
-			r.sent(err, e.Link)
+			r.logSendError(err, e.Link)
 		}
 	case offers.Disconnect:
 		r.disconnect(e)
@@ -294,7 +294,7 @@ func (r *reign) do(e offers.Effect) {
 		})
 	case offers.Publish:
 		if h := e.Event.GetHistory(); h != nil {
-			e.Event = view.HistoryEvent(r.inherited.others(h))
+			e.Event = view.HistoryEvent(r.inherited.filterHistory(h))
 		}
 		r.published.put(e.Event)
 	}
@@ -302,7 +302,7 @@ func (r *reign) do(e offers.Effect) {
 
 // placeholderEvent returns a heartbeat to send in place of a dropped event, because the core counts the events that the
 // client has not read yet.
-func instead(e *protocol.Event) *protocol.MasterToGateway_Event {
+func placeholderEvent(e *protocol.Event) *protocol.MasterToGateway_Event {
 	return &protocol.MasterToGateway_Event{Event: &protocol.Event{
 		SessionId: e.SessionId, Event: &scheduler.Event{Type: scheduler.Event_HEARTBEAT.Enum()},
 	}}
@@ -310,7 +310,7 @@ func instead(e *protocol.Event) *protocol.MasterToGateway_Event {
 
 // logSendError logs a failed send. The link of a slow peer is closed, and the core is notified of that like any other
 // disconnect.
-func (r *reign) sent(err error, l offers.Link) {
+func (r *leaderTerm) logSendError(err error, l offers.Link) {
 	switch {
 	case errors.Is(err, link.ErrSlow):
 		r.m.log.Warn("link dropped", "link", uint64(l), "err", err)
@@ -319,13 +319,13 @@ func (r *reign) sent(err error, l offers.Link) {
 	}
 }
 
-func sender[M any](r *reign, links map[offers.Link]M, l offers.Link) M {
+func sender[M any](r *leaderTerm, links map[offers.Link]M, l offers.Link) M {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return links[l]
 }
 
-func (r *reign) disconnect(e offers.Disconnect) {
+func (r *leaderTerm) disconnect(e offers.Disconnect) {
 	cause := errors.New(e.Reason)
 	if s := sender(r, r.agents, e.Link); s != nil {
 		s.Close(cause)
@@ -337,7 +337,7 @@ func (r *reign) disconnect(e offers.Disconnect) {
 }
 
 // applyViewEvents applies the events that the core publishes to the replica. It runs in its own goroutine.
-func (r *reign) view() {
+func (r *leaderTerm) applyViewEvents() {
 	for {
 		select {
 		case <-r.ctx.Done():
@@ -349,14 +349,14 @@ func (r *reign) view() {
 }
 
 // close closes all links of the term and discards its view.
-func (r *reign) close() {
+func (r *leaderTerm) close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, s := range r.agents {
-		s.Close(errReignEnded)
+		s.Close(errTermEnded)
 	}
 	for _, s := range r.gateways {
-		s.Close(errReignEnded)
+		s.Close(errTermEnded)
 	}
 	r.replica.End()
 }

@@ -226,8 +226,8 @@ func TestInputOnWhichTheCoreFailsCostsItsLinkOnly(t *testing.T) {
 		m := newRig(t).Master
 		ctx, cancel := context.WithCancel(t.Context())
 		f := &fragile{map[offers.Link]bool{}}
-		r := newReign(ctx, m, f, 5)
-		m.reign.Store(r)
+		r := newLeaderTerm(ctx, m, f, 5)
+		m.current.Store(r)
 		var running sync.WaitGroup
 		running.Go(r.run)
 		a, g := &agentPeer{}, &gatewayPeer{}
@@ -265,7 +265,7 @@ func (l *late) Step(now time.Time, in offers.Input) []offers.Effect {
 
 func TestCoreThatFailsByItselfEndsItsReign(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newReign(t.Context(), newRig(t).Master, &late{fragile{map[offers.Link]bool{}}}, 5)
+		r := newLeaderTerm(t.Context(), newRig(t).Master, &late{fragile{map[offers.Link]bool{}}}, 5)
 		r.run() // returns, though the node still leads
 		if cause := context.Cause(r.ctx); !errors.Is(cause, errCoreFailed) {
 			t.Fatal(cause)
@@ -295,7 +295,7 @@ func TestCallsThatTakeLongDoNotHoldUpWhatIsDue(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		defer cancel()
 		b := &busy{}
-		r := newReign(ctx, newRig(t).Master, b, 5)
+		r := newLeaderTerm(ctx, newRig(t).Master, b, 5)
 		for range 1000 {
 			must(t, r.inbox.fromGateway(ctx, offers.FromGateway{Message: subscribe("s")}, make(chan struct{}, 1)))
 		}

@@ -123,7 +123,7 @@ func (t *Tally) frameworks(effects []offers.Effect) (removed []string) {
 }
 
 // bindSession associates a session with its framework.
-func (t *Tally) begin(session, framework string) {
+func (t *Tally) bindSession(session, framework string) {
 	if f := t.by[framework]; f != nil && session != "" {
 		delete(t.sessions, f.session)
 		t.sessions[session], f.session = f, session
@@ -134,7 +134,7 @@ func (t *Tally) begin(session, framework string) {
 func (t *Tally) event(told *protocol.Event, in offers.Input, effects []offers.Effect) {
 	e := told.GetEvent()
 	if e.GetType() == scheduler.Event_SUBSCRIBED {
-		t.begin(told.GetSessionId(), e.GetSubscribed().GetFrameworkId().GetValue())
+		t.bindSession(told.GetSessionId(), e.GetSubscribed().GetFrameworkId().GetValue())
 		if f := t.sessions[told.GetSessionId()]; f != nil {
 			f.Calls[scheduler.Call_SUBSCRIBE]++
 		}
@@ -150,18 +150,18 @@ func (t *Tally) event(told *protocol.Event, in offers.Input, effects []offers.Ef
 	case scheduler.Event_RESCIND:
 		f.Offers.Rescinded++
 	case scheduler.Event_UPDATE:
-		t.end(e.GetUpdate().GetStatus(), in, effects)
+		t.countTerminalStatus(e.GetUpdate().GetStatus(), in, effects)
 	}
 }
 
 // countTerminalStatus counts a terminal status that the leader generated itself. Statuses from agents are skipped,
 // because they can be resent and the view already counts them.
-func (t *Tally) end(s *mesos.TaskStatus, in offers.Input, effects []offers.Effect) {
+func (t *Tally) countTerminalStatus(s *mesos.TaskStatus, in offers.Input, effects []offers.Effect) {
 	if !s.GetState().Terminal() || s.GetSource() != mesos.TaskStatus_SOURCE_MASTER || len(s.GetUuid()) > 0 || s.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION {
 		return
 	}
 	t.counts.Ends[view.End{State: s.GetState(), Source: s.GetSource(), Reason: s.GetReason()}]++
-	if from, _ := in.(offers.FromGateway); from.Message.GetCall().GetCall().GetAccept() != nil && !tellsOfTask(effects, s.GetTaskId().GetValue()) {
+	if from, _ := in.(offers.FromGateway); from.Message.GetCall().GetCall().GetAccept() != nil && !publishesTask(effects, s.GetTaskId().GetValue()) {
 		t.counts.Unlaunched[s.GetState()]++
 	}
 }
@@ -174,7 +174,7 @@ func (t *Tally) message(in offers.Input, effects []offers.Effect) {
 	if name := messageName(in); name != "" {
 		t.counts.Messages[name]++
 	}
-	if name, valid := t.judge(in, effects); name != "" {
+	if name, valid := t.classify(in, effects); name != "" {
 		t.counts.Messages[map[bool]string{true: "valid_", false: "invalid_"}[valid]+name]++
 	}
 	from, _ := in.(offers.FromGateway)
@@ -197,7 +197,7 @@ func (f *Framework) call(call *protocol.Call, effects []offers.Effect) {
 	switch call.GetCall().GetType() {
 	case scheduler.Call_ACCEPT:
 		accept := call.GetCall().GetAccept()
-		n := taken(effects, accept.GetOfferIds())
+		n := countRemovedOffers(effects, accept.GetOfferIds())
 		if n == 0 || n < uint64(len(accept.GetOfferIds())) {
 			return // the whole call was rejected
 		}
@@ -206,18 +206,18 @@ func (f *Framework) call(call *protocol.Call, effects []offers.Effect) {
 			f.Operations[o.GetType()]++
 		}
 	case scheduler.Call_DECLINE:
-		f.Offers.Declined += taken(effects, call.GetCall().GetDecline().GetOfferIds())
+		f.Offers.Declined += countRemovedOffers(effects, call.GetCall().GetDecline().GetOfferIds())
 	}
 }
 
 // countRemovedOffers returns how many of the given offers the effects remove.
-func taken(effects []offers.Effect, ids []*mesos.OfferID) uint64 {
+func countRemovedOffers(effects []offers.Effect, ids []*mesos.OfferID) uint64 {
 	return uint64(count(published(effects), func(e *protocol.ViewEvent) bool {
 		return e.GetOfferRemoved() != nil && slices.ContainsFunc(ids, func(id *mesos.OfferID) bool { return id.GetValue() == e.GetOfferRemoved().GetOfferId().GetValue() })
 	}))
 }
 
-func tellsOfTask(effects []offers.Effect, id string) bool {
+func publishesTask(effects []offers.Effect, id string) bool {
 	return count(published(effects), func(e *protocol.ViewEvent) bool { return e.GetTask().GetTask().GetTaskId().GetValue() == id }) > 0
 }
 

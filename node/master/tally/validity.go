@@ -15,20 +15,20 @@ var Judged = []string{
 }
 
 // classify returns the entry of Judged for an input, and whether the input had its intended effect.
-func (t *Tally) judge(in offers.Input, effects []offers.Effect) (name string, valid bool) {
+func (t *Tally) classify(in offers.Input, effects []offers.Effect) (name string, valid bool) {
 	switch in := in.(type) {
 	case offers.FromAgent:
-		return t.judgeAgent(in.Message, effects)
+		return t.classifyAgentMessage(in.Message, effects)
 	case offers.FromGateway:
-		return judgeCall(in.Message.GetCall(), effects)
+		return classifyCall(in.Message.GetCall(), effects)
 	}
 	return "", false
 }
 
-func (t *Tally) judgeAgent(m *protocol.AgentToMaster, effects []offers.Effect) (name string, valid bool) {
+func (t *Tally) classifyAgentMessage(m *protocol.AgentToMaster, effects []offers.Effect) (name string, valid bool) {
 	switch m := m.GetMessage().(type) {
 	case *protocol.AgentToMaster_Update:
-		return "status_updates", tellsOfTask(effects, m.Update.GetStatus().GetTaskId().GetValue())
+		return "status_updates", publishesTask(effects, m.Update.GetStatus().GetTaskId().GetValue())
 	case *protocol.AgentToMaster_UpdateOperation:
 		if m.UpdateOperation.Status == nil { // Mesos has no such message
 			return "", false
@@ -44,7 +44,7 @@ func (t *Tally) judgeAgent(m *protocol.AgentToMaster, effects []offers.Effect) (
 }
 
 // classifyCall is classify for calls that are forwarded to an agent. A call is counted only once it has a response.
-func judgeCall(call *protocol.Call, effects []offers.Effect) (name string, valid bool) {
+func classifyCall(call *protocol.Call, effects []offers.Effect) (name string, valid bool) {
 	var hears func(*protocol.MasterToAgent) bool
 	switch call.GetCall().GetType() {
 	case scheduler.Call_ACKNOWLEDGE:
