@@ -18,19 +18,19 @@ type Authenticator interface {
 
 type principalKey struct{}
 
-// Principal is who a request was authenticated as; "" is nobody in particular.
+// Principal returns the authenticated principal of a request, or "" if it is anonymous.
 func Principal(r *http.Request) string {
 	p, _ := r.Context().Value(principalKey{}).(string)
 	return p
 }
 
-// WithPrincipal is r as one of a principal.
+// WithPrincipal returns a copy of r that is authenticated as the given principal.
 func WithPrincipal(r *http.Request, who string) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), principalKey{}, who))
 }
 
-// open reports whether a request needs no credentials: those by which load balancers and clients find a
-// node, and where the operator has it so all that Mesos's endpoints are asked for by GET.
+// isPublic reports whether a request needs no credentials. That applies to the endpoints that load balancers and
+// clients use to find a node, and, if OpenReads is set, to GET requests for the Mesos endpoints.
 func (c Config) open(r *http.Request) bool {
 	switch r.URL.Path {
 	case "/health", "/version", "/redirect":
@@ -40,8 +40,8 @@ func (c Config) open(r *http.Request) bool {
 	return c.OpenReads && reads && r.Header.Get("Authorization") == "" && !strings.HasPrefix(r.URL.Path, "/muster/") && !strings.HasPrefix(r.URL.Path, "/api/")
 }
 
-// Guard lets authenticated requests through, and those that need not be, as nobody. Without an
-// Authenticator everybody but tasks is let in, whatever credentials they send, as nobody.
+// Guard wraps h with authentication. Public requests are served anonymously. Without an Authenticator, all requests are
+// served anonymously regardless of their credentials, except that requests from tasks may be rejected.
 func Guard(cfg Config, realm string, h http.Handler) http.Handler {
 	h = ownPages(cfg, h)
 	if cfg.Auth == nil {

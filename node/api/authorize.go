@@ -10,19 +10,19 @@ import (
 	"muster/offers/view"
 )
 
-// Sight is what a caller may see of what frameworks run, by the users that it runs as.
-// Mesos: src/authorizer/local/authorizer.cpp, LocalAuthorizerObjectApprover.
+// Sight decides which frameworks, tasks and executors a caller may view, based on the users that they run as. Mesos:
+// src/authorizer/local/authorizer.cpp, LocalAuthorizerObjectApprover.
 type Sight struct {
 	rules *acl.Rules
 	who   string
 }
 
-// Sight is that of who makes a request.
+// Sight returns the Sight of the request's principal.
 func (c Config) Sight(r *http.Request) Sight { return Sight{c.ACLs, Principal(r)} }
 
 var _ view.Reader = Sight{}
 
-// Allows reports whether the caller may do something to an object.
+// Allows reports whether the caller may perform an action on an object.
 func (s Sight) Allows(do acl.Action, object string) bool { return s.rules.Allows(s.who, do, object) }
 
 func (s Sight) Framework(f *mesos.FrameworkInfo) bool {
@@ -37,19 +37,19 @@ func (s Sight) Executor(f *mesos.FrameworkInfo, e *mesos.ExecutorInfo) bool {
 	return s.Allows(acl.ViewExecutors, ExecutorUser(f, e))
 }
 
-// ExecutorUser is who an executor runs as.
+// ExecutorUser returns the user that an executor runs as.
 func ExecutorUser(f *mesos.FrameworkInfo, e *mesos.ExecutorInfo) string {
 	return cmp.Or(e.GetCommand().GetUser(), f.GetUser())
 }
 
-// All reports whether nothing is hidden.
+// All reports whether the caller may view everything.
 func (s Sight) All() bool {
 	return !slices.ContainsFunc([]acl.Action{acl.ViewFlags, acl.ViewFrameworks, acl.ViewTasks, acl.ViewExecutors}, func(do acl.Action) bool {
 		return !s.rules.Unlimited(s.who, do)
 	})
 }
 
-// Of is a view of the cluster as far as the caller may see it.
+// Of returns v filtered to the objects that the caller may view.
 func (s Sight) Of(v *view.View) *view.View {
 	if s.All() {
 		return v
@@ -57,12 +57,12 @@ func (s Sight) Of(v *view.View) *view.View {
 	return v.SeenBy(s)
 }
 
-// Seen is a view of the cluster as far as a principal may see it: v itself, if that is all.
+// Seen returns v filtered to the objects that a principal may view. It returns v itself if nothing is hidden.
 func Seen(rules *acl.Rules, principal string, v *view.View) *view.View {
 	return Sight{rules, principal}.Of(v)
 }
 
-// VisibleFlags are the daemon's settings, if the caller may see them.
+// VisibleFlags returns the daemon's settings, or nil if the caller may not view them.
 func (c Config) VisibleFlags(r *http.Request) map[string]string {
 	if !c.Sight(r).Allows(acl.ViewFlags, "") {
 		return nil
@@ -70,7 +70,8 @@ func (c Config) VisibleFlags(r *http.Request) map[string]string {
 	return c.Flags
 }
 
-// May refuses what the ACLs do not allow the caller. Without objects it is about all there are.
+// May returns a 403 error unless the ACLs allow the caller to perform the action on the objects. With no objects, the
+// caller must be allowed to perform it on any object.
 func (c Config) May(r *http.Request, do acl.Action, objects ...string) error {
 	if err := c.ACLs.Authorize(Principal(r), do, objects...); err != nil {
 		return Refuse(http.StatusForbidden, "%v", err)
@@ -78,7 +79,7 @@ func (c Config) May(r *http.Request, do acl.Action, objects ...string) error {
 	return nil
 }
 
-// Authorized serves a path that get_endpoints is about.
+// Authorized wraps h so that it requires the get_endpoints ACL for path.
 func (c Config) Authorized(path string, h Handler) Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		if err := c.May(r, acl.GetEndpoints, path); err != nil {

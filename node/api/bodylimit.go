@@ -10,16 +10,16 @@ import (
 )
 
 const (
-	bodiesBytes = 256 << 20 // of all requests that are being read; beyond it,
-	fairBody    = 64 << 10  // so many bytes of each are read
+	bodiesBytes = 256 << 20 // total size of the bodies being read above which fairBody applies
+	fairBody    = 64 << 10  // per-request limit while bodiesBytes is exceeded
 )
 
-// LimitBodies bounds what is kept of requests that are being read: a task may send its agent as many
-// as it has connections, of 16 MB each, and never end them.
+// LimitBodies limits the total memory of the request bodies that are being read. Otherwise a task could send its agent
+// a 16 MB body on each of many connections and never finish them.
 func LimitBodies(h http.Handler) http.Handler {
 	memory := &atomic.Int64{}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("Content-Type") != MediaRecordIO { // which is a stream
+		if r.Header.Get("Content-Type") != MediaRecordIO { // streams are not buffered
 			b := &countedBody{ReadCloser: r.Body, memory: memory}
 			defer b.forget()
 			r.Body = b
@@ -28,10 +28,10 @@ func LimitBodies(h http.Handler) http.Handler {
 	})
 }
 
-// countedBody is the body of a request while it is read.
+// countedBody is a request body that counts toward the total while it is being read.
 type countedBody struct {
 	io.ReadCloser
-	memory *atomic.Int64 // bytes of all such
+	memory *atomic.Int64 // bytes read from all unfinished bodies
 	size   int64
 }
 

@@ -9,32 +9,34 @@ import (
 	"muster/offers/mesos"
 )
 
-// Config is what the endpoints tell of this daemon.
+// Config holds the configuration that the master API and the agent API share.
 type Config struct {
 	Version  *mesos.VersionInfo
-	Started  float64           // seconds since the epoch
-	Flags    map[string]string // the daemon's settings, none of them secret
-	Images   Images            // nil: this node keeps none
-	Attacher isolate.Attacher  // nil: containers cannot be attached to
-	Auth     Authenticator     // nil: everybody may call, nobody has a name
-	ACLs     *acl.Rules        // what callers may see; nil: all
-	// OpenReads lets everybody read Mesos's endpoints without credentials.
+	Started  float64           // start time of the daemon, in seconds since the Unix epoch
+	Flags    map[string]string // the daemon's settings, without secrets
+	Images   Images            // nil if this node has no image store
+	Attacher isolate.Attacher  // nil if attaching to containers is not supported
+	Auth     Authenticator     // nil if authentication is disabled
+	ACLs     *acl.Rules        // nil if callers may view everything
+	// OpenReads allows reading the Mesos endpoints without credentials.
 	OpenReads bool
-	Log       *slog.Logger // nil: nothing is logged
-	// Verbosity is that of this node's log; nil: it is as it is.
+	Log       *slog.Logger // nil disables logging
+	// Verbosity controls this node's log level. If it is nil, the level cannot be changed.
 	Verbosity *Verbosity
-	// AgentID returns the ID of the agent whose node a text names; nil: agents are named by their IDs.
+	// AgentID resolves a node's name or ID to its agent ID. If it is nil, only agent IDs are accepted.
 	AgentID func(ctx context.Context, text string) (string, error)
-	// Leader returns the address of the leader's API; "" if there is none now. nil: this node is taken for it.
+	// Leader returns the address of the leader's API, or "" if there is no leader. If it is nil, this node is assumed
+	// to be the leader.
 	Leader func() string
-	// Figures returns the cluster's, as another node that leads tells them, by the names of metrics; nil: this node's count.
+	// Figures fetches the cluster-wide metrics from the leader, keyed by name. If it is nil, only this node's own
+	// metrics are reported.
 	Figures func(context.Context) map[string]float64
-	// RefuseTasks has who calls from a container refused, but for executors. It is for nodes without Auth.
+	// RefuseTasks rejects requests from containers, except those of executors. It is meant for nodes without Auth.
 	RefuseTasks bool
 }
 
-// Images are the container images that this node keeps.
+// Images is this node's container image store.
 type Images interface {
-	// Prune removes those that no container uses, but those of these names.
+	// Prune removes the images that no container uses, except those named in excluded.
 	Prune(ctx context.Context, excluded []string) error
 }

@@ -9,9 +9,8 @@ import (
 	"time"
 )
 
-// limited is a listener that holds a bounded number of connections. Once a quarter of them is taken a
-// container gets no more than it leaves to others. When all are taken, the one that has been silent for
-// longest makes room.
+// limited is a listener with a limit on open connections. Once a quarter of the slots are in use, a container may hold
+// only as many as remain free for others. When all are in use, the connection that has been idle for longest is closed.
 type limited struct {
 	net.Listener
 	slots  chan struct{}
@@ -20,8 +19,8 @@ type limited struct {
 	done   chan struct{}
 
 	mu     sync.Mutex
-	held   map[string]int      // by container, of those that were asked for
-	silent map[net.Conn]uint64 // between requests, by since when
+	held   map[string]int      // open connections by container; "" for other or unidentified clients
+	silent map[net.Conn]uint64 // idle connections, with the sequence number at which they became idle
 	turns  uint64
 }
 
@@ -48,12 +47,12 @@ func (l *limited) Accept() (net.Conn, error) {
 		if l.take(who) {
 			return &limitedConn{Conn: c, release: func() { l.give(who) }}, nil
 		}
-		_ = c.Close() // it is given up, and may fail to be
+		_ = c.Close() // the connection is rejected either way
 		<-l.slots
 	}
 }
 
-// note is told what becomes of connections.
+// trackState is the http.Server.ConnState hook. It records which connections are idle.
 func (l *limited) note(c net.Conn, state http.ConnState) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -64,7 +63,7 @@ func (l *limited) note(c net.Conn, state http.ConnState) {
 	}
 }
 
-// makeRoom closes the connection that has been silent for longest, if any is.
+// evictIdle closes the connection that has been idle for longest, if there is one.
 func (l *limited) makeRoom() {
 	var longest net.Conn
 	l.mu.Lock()
@@ -76,11 +75,12 @@ func (l *limited) makeRoom() {
 	delete(l.silent, longest)
 	l.mu.Unlock()
 	if longest != nil {
-		_ = longest.Close() // as above
+		_ = longest.Close() // the connection is discarded either way
 	}
 }
 
-// from is the container that a connection comes from, "" if that does not matter, or it has gone already.
+// containerOf returns the container that a connection comes from. It returns "" if there are enough free slots to skip
+// the lookup, or if the client has already disconnected.
 func (l *limited) from(c net.Conn) string {
 	if len(l.slots) <= cap(l.slots)/4 {
 		return ""
@@ -117,10 +117,10 @@ type limitedConn struct {
 	net.Conn
 	once    sync.Once
 	release func()
-	begun   atomic.Bool // something has come
+	begun   atomic.Bool // at least one byte has been read
 }
 
-// SetReadDeadline has no effect before a first byte, from which on there is time for a header.
+// SetReadDeadline has no effect until the first byte has been read. The header timeout starts at that point.
 func (c *limitedConn) SetReadDeadline(t time.Time) error {
 	if !c.begun.Load() {
 		return nil
@@ -132,7 +132,7 @@ func (c *limitedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if n > 0 && !c.begun.Load() {
 		c.begun.Store(true)
-		_ = c.SetReadDeadline(time.Now().Add(headerTimeout)) // fails where the next Read does
+		_ = c.SetReadDeadline(time.Now().Add(headerTimeout)) // if this fails, so does the next Read
 	}
 	return n, err
 }
@@ -143,7 +143,7 @@ func (c *limitedConn) Close() error {
 	return err
 }
 
-// maybeTLS is a connection that has become one of TLS or not.
+// maybeTLS is a connection that may or may not use TLS.
 type maybeTLS interface{ TLS() *tls.ConnectionState }
 
 func (c *limitedConn) TLS() *tls.ConnectionState {

@@ -8,9 +8,10 @@ import (
 	"strings"
 )
 
-// ownPages refuses changes that other sites' pages ask for by an operator's browser, which
-// reaches loopback addresses and adds the credentials it knows. A page may give such an address a
-// name of its own site: where there are no credentials, pages must use the address.
+// rejectCrossOrigin rejects state-changing requests that another site's web page makes through an operator's browser,
+// which can reach loopback addresses and attaches stored credentials. A site can also point its own DNS name at such an
+// address (DNS rebinding). Therefore, without authentication, browsers must address the node by IP address or as
+// localhost.
 func ownPages(cfg Config, h http.Handler) http.Handler {
 	others := http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -26,7 +27,7 @@ func ownPages(cfg Config, h http.Handler) http.Handler {
 	})
 }
 
-// addressed reports whether a Host header names an IP address or localhost.
+// isIPOrLocalhost reports whether a Host header is an IP address or localhost.
 func addressed(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name

@@ -16,10 +16,10 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// figuresWait is how long a reader of metrics waits for the leader's, unless it says so.
+// defaultMetricsTimeout is how long a metrics request waits for the leader's metrics, unless it sets "timeout".
 const figuresWait = 3 * time.Second
 
-// MetricValues are all metrics, the cluster's as its leader tells them.
+// MetricValues returns this node's metrics, merged with the cluster-wide metrics from the leader.
 func (c Config) MetricValues(r *http.Request, set *metrics.Set) (map[string]float64, error) {
 	wait := figuresWait
 	if text := r.URL.Query().Get("timeout"); text != "" {
@@ -38,7 +38,7 @@ func (c Config) MetricValues(r *http.Request, set *metrics.Set) (map[string]floa
 	return values, nil
 }
 
-// DaemonEndpoints adds what master and agent both serve.
+// DaemonEndpoints registers the endpoints that both the master API and the agent API serve.
 func DaemonEndpoints(mux *Router, cfg Config, set *metrics.Set, extra map[string]http.Handler) {
 	mux.Route("/health", func(w http.ResponseWriter, _ *http.Request) error {
 		WriteEmpty(w, http.StatusOK)
@@ -60,7 +60,7 @@ func DaemonEndpoints(mux *Router, cfg Config, set *metrics.Set, extra map[string
 		}
 		return WriteObject(w, r, func(out *encode.Writer) { out.Numbers(values) })
 	}))
-	mux.Route("/system/stats", func(w http.ResponseWriter, r *http.Request) error { // for megos, and DC/OS's diagnostics
+	mux.Route("/system/stats", func(w http.ResponseWriter, r *http.Request) error { // used by megos and the DC/OS diagnostics
 		values := set.Snapshot()
 		return WriteObject(w, r, func(out *encode.Writer) {
 			out.Object(func() {
@@ -83,7 +83,7 @@ func DaemonEndpoints(mux *Router, cfg Config, set *metrics.Set, extra map[string
 	}
 }
 
-// FlagList has settings in the form of the v1 APIs.
+// FlagList converts settings to the format of the v1 APIs.
 func FlagList(flags map[string]string) []*mesos.Flag {
 	var list []*mesos.Flag
 	for _, name := range slices.Sorted(maps.Keys(flags)) {
@@ -92,7 +92,7 @@ func FlagList(flags map[string]string) []*mesos.Flag {
 	return list
 }
 
-// MetricList has metrics in the form of the v1 APIs.
+// MetricList converts metrics to the format of the v1 APIs.
 func MetricList(values map[string]float64) []*mesos.Metric {
 	var list []*mesos.Metric
 	for _, name := range slices.Sorted(maps.Keys(values)) {

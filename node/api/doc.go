@@ -1,7 +1,5 @@
-// Package api serves HTTP as both APIs of a node do, masterapi and agentapi below it:
-// connections and their limits, who calls and what he may see, how requests are read and
-// answered, and the endpoints that tell of the daemon itself.
+// Package api contains the HTTP infrastructure that the subpackages masterapi and agentapi share: connection limits,
+// authentication and authorization, request and response encoding, and the endpoints that describe the daemon itself.
 //
-// It never redirects, and decides nothing: checks that need the cluster's state are the
-// leader's.
+// It never redirects requests. Checks that depend on the cluster's state are left to the leader.
 package api

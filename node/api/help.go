@@ -6,16 +6,17 @@ import (
 	"strings"
 )
 
-// endpoint is one that Mesos documents, of the libprocess process that has it there.
+// endpoint is an endpoint that Mesos documents, with the libprocess process that serves it in Mesos.
 type endpoint struct {
-	process string // "" for what stands alone
-	path    string // below the process
+	process string // "" for a top-level endpoint
+	path    string // relative to the process
 	does    string
 }
 
 func (e endpoint) String() string { return "/" + strings.Trim(e.process+e.path, "/") }
 
-// SharedEndpoints are those of master and agent. Mesos: 3rdparty/libprocess and src/files/files.cpp.
+// SharedEndpoints lists the endpoints that both masters and agents serve. Mesos: 3rdparty/libprocess and
+// src/files/files.cpp.
 var SharedEndpoints = []endpoint{
 	{"files", "/browse", "Lists a directory of a sandbox: ?path="},
 	{"files", "/debug", "Names the paths that the other endpoints of files know."},
@@ -28,7 +29,7 @@ var SharedEndpoints = []endpoint{
 	{"version", "", "Tells the version."},
 }
 
-// MasterEndpoints are those of Mesos's master, which every node has.
+// MasterEndpoints lists the endpoints of the Mesos master, which every node serves.
 var MasterEndpoints = []endpoint{
 	{"hierarchical-allocator(1)", "/offer_constraints_debug", "Tells which agents the offer constraints of frameworks leave out."},
 	{"master", "/api/v1", "Takes the calls of the operator API: POST."},
@@ -56,7 +57,7 @@ var MasterEndpoints = []endpoint{
 	{"registrar(1)", "/registry", "Tells what a new leader begins with."},
 }
 
-// AgentEndpoints are those of Mesos's agent.
+// AgentEndpoints lists the endpoints of the Mesos agent.
 var AgentEndpoints = []endpoint{
 	{"slave(1)", "/api/v1", "Takes the calls of the agent's operator API: POST."},
 	{"slave(1)", "/api/v1/executor", "Takes the calls of executors: POST."},
@@ -68,11 +69,11 @@ var AgentEndpoints = []endpoint{
 	{"slave(1)", "/state", "Tells everything about the agent."},
 }
 
-// profilers are of Mesos's C++ program.
+// profilers explains why the profiling endpoints of Mesos's C++ binary are not supported.
 const profilers = "it profiles Mesos's own program. `perf top -p PID` shows what this one does, and go_memstats_… of /metrics what memory it has"
 
-// Fallback answers for all paths that have no handler of their own: by next, or for the endpoints of a node's
-// other API by its address.
+// Fallback registers the handler for paths that have no route. Requests for an endpoint of the node's other API get an
+// error with that API's address. All other requests are passed to next.
 func (m *Router) Fallback(next http.Handler, whose, address string, endpoints []endpoint) {
 	m.Absent(profilers, "/profiler/start", "/profiler/stop", "/memory-profiler/{what...}")
 	m.Route("/", func(w http.ResponseWriter, r *http.Request) error {
@@ -89,7 +90,7 @@ func (m *Router) Fallback(next http.Handler, whose, address string, endpoints []
 	})
 }
 
-// methods are those by which a path can be asked for that has handlers for some methods alone.
+// methods returns the HTTP methods for which the request's path has a method-specific route.
 func (m *Router) methods(r *http.Request) []string {
 	return slices.DeleteFunc([]string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete}, func(method string) bool {
 		as := *r
@@ -99,7 +100,8 @@ func (m *Router) methods(r *http.Request) []string {
 	})
 }
 
-// NotFound is at a path. Commands know by these words that a node's version lacks one of muster's own endpoints.
+// NotFound responds with 404. The CLI relies on the exact text to detect that a node's version lacks a /muster/
+// endpoint.
 func NotFound(w http.ResponseWriter, r *http.Request) {
 	if strings.HasPrefix(r.URL.Path, "/muster/") {
 		WriteBody(w, http.StatusNotFound, TextPlain, []byte("404 page not found\n"))
@@ -154,7 +156,7 @@ func helpJSON(w http.ResponseWriter, r *http.Request, list []endpoint) error {
 		Endpoints []named `json:"endpoints"`
 	}
 	var all []process
-	for _, e := range list { // which is sorted
+	for _, e := range list { // list is sorted
 		if len(all) == 0 || all[len(all)-1].ID != e.process {
 			all = append(all, process{ID: e.process})
 		}

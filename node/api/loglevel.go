@@ -17,8 +17,7 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// Verbosity lets a log have more than it is set to, for a time.
-// Mesos: 3rdparty/libprocess/src/logging.cpp.
+// Verbosity temporarily raises the verbosity of a log. Mesos: 3rdparty/libprocess/src/logging.cpp.
 type Verbosity struct{ now atomic.Pointer[levelOverride] }
 
 type levelOverride struct {
@@ -26,14 +25,14 @@ type levelOverride struct {
 	until time.Time
 }
 
-// Set makes all levels but 0 write what is for debugging, until the time is over.
+// Set overrides the level for the duration d. Any level above 0 enables debug logging.
 func (v *Verbosity) Set(level uint32, d time.Duration) {
 	if v != nil {
 		v.now.Store(&levelOverride{level, time.Now().Add(d)})
 	}
 }
 
-// Level is the one that was set, 0 once its time is over.
+// Level returns the level that was set, or 0 after it has expired.
 func (v *Verbosity) Level() uint32 {
 	if v == nil {
 		return 0
@@ -44,7 +43,7 @@ func (v *Verbosity) Level() uint32 {
 	return 0
 }
 
-// SetLogLevel serves SET_LOGGING_LEVEL, of masters and of agents.
+// SetLogLevel serves the SET_LOGGING_LEVEL call of the master API and the agent API.
 func (c Config) SetLogLevel(w http.ResponseWriter, r *http.Request, set interface {
 	GetLevel() uint32
 	GetDuration() *mesos.DurationInfo
@@ -57,8 +56,8 @@ func (c Config) SetLogLevel(w http.ResponseWriter, r *http.Request, set interfac
 	return nil
 }
 
-// toggleLog is /logging/toggle: it tells the level, or sets it for a time.
-// Mesos: 3rdparty/libprocess/src/logging.cpp, Logging::toggle.
+// toggleLog serves /logging/toggle, which returns the level or sets it temporarily. Mesos:
+// 3rdparty/libprocess/src/logging.cpp, Logging::toggle.
 func (c Config) toggleLog(w http.ResponseWriter, r *http.Request) error {
 	if err := AllowMethods(w, r, http.MethodGet, http.MethodPost); err != nil {
 		return err
@@ -76,7 +75,7 @@ func (c Config) toggleLog(w http.ResponseWriter, r *http.Request) error {
 		return Refuse(http.StatusBadRequest, "Expecting 'duration=value' in query.")
 	case level == "":
 		return Refuse(http.StatusBadRequest, "Expecting 'level=value' in query.")
-	case r.Header.Get("Sec-Fetch-Site") == "cross-site": // a GET, so a page may have it made by an image
+	case r.Header.Get("Sec-Fetch-Site") == "cross-site": // any web page can trigger a GET with an image tag
 		return Refuse(http.StatusForbidden, "Web pages of other sites may change nothing here.")
 	}
 	n, err := strconv.ParseUint(level, 10, 31)
@@ -92,7 +91,7 @@ func (c Config) toggleLog(w http.ResponseWriter, r *http.Request) error {
 	})
 }
 
-// Log returns a log that heeds v.
+// Log returns a logger that wraps log and whose level v can raise.
 func (v *Verbosity) Log(log *slog.Logger) *slog.Logger { return slog.New(verbose{log.Handler(), v}) }
 
 type verbose struct {

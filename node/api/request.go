@@ -21,11 +21,11 @@ import (
 const (
 	MediaJSON     = "application/json"
 	MediaProtobuf = "application/x-protobuf"
-	MediaRecordIO = "application/recordio" // of a stream, whose records are in the encoding that the Message- header names
-	maxBody       = 16 << 20               // bytes of one request
+	MediaRecordIO = "application/recordio" // a stream; the Message-* headers give the encoding of its records
+	maxBody       = 16 << 20               // maximum size of a request body, in bytes
 )
 
-// Codec is one of the two encodings that clients speak.
+// Codec is one of the two supported encodings, JSON and protobuf.
 type Codec struct {
 	Media  string
 	Append func(dst []byte, m proto.Message) ([]byte, error)
@@ -36,7 +36,7 @@ var (
 	ProtobufCodec = Codec{MediaProtobuf, proto.MarshalOptions{AllowPartial: true}.MarshalAppend}
 )
 
-// refusal is an error that the client is told, with its HTTP status.
+// httpError is an error that is returned to the client with an HTTP status code.
 type refusal struct {
 	code int
 	text string
@@ -44,14 +44,13 @@ type refusal struct {
 
 func (e *refusal) Error() string { return e.text }
 
-// Refuse makes one.
+// Refuse returns an error that is sent to the client with the given status code.
 func Refuse(code int, format string, args ...any) *refusal {
 	return &refusal{code, fmt.Sprintf(format, args...)}
 }
 
-// ReadCall reads a POSTed message; what names the message in error texts, such
-// as "Call". Checks and texts are those of Mesos, in its order.
-// Mesos: src/master/http.cpp, Master::Http::scheduler.
+// ReadCall decodes the body of a POST request into m. what is the message's name in errors, such as "Call". The checks,
+// their order and their error texts match Mesos. Mesos: src/master/http.cpp, Master::Http::scheduler.
 func ReadCall(w http.ResponseWriter, r *http.Request, what string, m proto.Message) error {
 	if err := AllowMethods(w, r, http.MethodPost); err != nil {
 		return err
@@ -81,7 +80,8 @@ func ReadCall(w http.ResponseWriter, r *http.Request, what string, m proto.Messa
 	return unknownType(body, m)
 }
 
-// Missing names what a call lacks: its type, or the payload that bears the type's name, unless that may be left out.
+// Missing returns the name of a required field that call lacks, or "". The required fields are "type" and the payload
+// field that is named after the type, unless that one is listed in optional.
 func Missing(call proto.Message, optional ...string) string {
 	m := call.ProtoReflect()
 	fields := m.Descriptor().Fields()
@@ -96,7 +96,7 @@ func Missing(call proto.Message, optional ...string) string {
 	return name
 }
 
-// unknownType refuses a call whose type there is not, which is read as if it had none.
+// unknownType returns an error if the JSON body has an unknown call type, which the decoder treats as absent.
 func unknownType(body []byte, m proto.Message) error {
 	d := m.ProtoReflect().Descriptor()
 	field := d.Fields().ByName("type")
@@ -114,7 +114,7 @@ func unknownType(body []byte, m proto.Message) error {
 		d.ParentFile().Package().Name(), said.Type, strings.Join(known, ", "))
 }
 
-// AllowMethods refuses all methods but these.
+// AllowMethods returns a 405 error unless the request uses one of the methods.
 func AllowMethods(w http.ResponseWriter, r *http.Request, methods ...string) error {
 	if slices.Contains(methods, r.Method) {
 		return nil
@@ -123,8 +123,7 @@ func AllowMethods(w http.ResponseWriter, r *http.Request, methods ...string) err
 	return Refuse(http.StatusMethodNotAllowed, "Expecting one of { '%s' }, but received '%s'", strings.Join(methods, "', '"), r.Method)
 }
 
-// requestCodec tells how the body is encoded. Parameters of the media type, such
-// as a charset, are accepted.
+// requestCodec returns the codec of the request body. Media type parameters, such as a charset, are accepted.
 func requestCodec(r *http.Request) (Codec, error) {
 	header := r.Header.Get("Content-Type")
 	if header == "" {
@@ -140,7 +139,7 @@ func requestCodec(r *http.Request) (Codec, error) {
 	return Codec{}, Refuse(http.StatusUnsupportedMediaType, "Expecting 'Content-Type' of %s or %s, but received '%s'", MediaJSON, MediaProtobuf, header)
 }
 
-// ReadBody reads a request as a whole, up to 16 MB.
+// ReadBody reads the whole request body, up to 16 MB.
 func ReadBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 	var large *http.MaxBytesError
@@ -152,11 +151,11 @@ func ReadBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	case err != nil:
 		return nil, Refuse(http.StatusBadRequest, "Failed to read request body: %v", err)
 	}
-	return mesos.Text(body), nil // no protobuf message begins as a text's mark does
+	return mesos.Text(body), nil // safe for protobuf, which never starts with a byte order mark
 }
 
-// ResponseCodec chooses how to answer: JSON when the client takes either, or
-// says nothing.
+// ResponseCodec chooses the codec of the response. It prefers JSON if the client accepts both or sends no Accept
+// header.
 func ResponseCodec(r *http.Request) (Codec, error) {
 	accept := r.Header.Values("Accept")
 	switch {
@@ -168,7 +167,7 @@ func ResponseCodec(r *http.Request) (Codec, error) {
 	return Codec{}, Refuse(http.StatusNotAcceptable, "Expecting 'Accept' to allow '%s' or '%s'", MediaProtobuf, MediaJSON)
 }
 
-// accepts reports whether the Accept headers of a request allow one of the values, of which the first that is named counts.
+// accepts reports whether the Accept headers allow a value. The first of values that the headers mention decides.
 func accepts(headers []string, values ...string) bool {
 	named := map[string]bool{}
 	for entry := range strings.SplitSeq(strings.Join(headers, ","), ",") {
@@ -185,8 +184,8 @@ func accepts(headers []string, values ...string) bool {
 	return false
 }
 
-// WriteMessage answers 200 with m. The length is always set: some clients take a
-// response without one for a stream.
+// WriteMessage responds with 200 and m. It always sets Content-Length, because some clients treat a response without it
+// as a stream.
 func WriteMessage(w http.ResponseWriter, c Codec, m proto.Message) error {
 	body, err := c.Append(nil, m)
 	if err != nil {

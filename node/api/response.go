@@ -20,23 +20,22 @@ import (
 
 const (
 	TextPlain   = "text/plain; charset=utf-8"
-	gzipFrom    = 1024             // bytes from which a response is worth compressing
-	writeChunk  = 64 << 10         // bytes of a response
-	writeBuffer = 32 << 10         // for pieces smaller than this
-	streamWrite = 30 * time.Second // for one chunk or record to a client, which may be slow
+	gzipFrom    = 1024             // minimum size of a response that is compressed, in bytes
+	writeChunk  = 64 << 10         // bytes written per write deadline
+	writeBuffer = 32 << 10         // smaller writes are buffered
+	streamWrite = 30 * time.Second // timeout for writing one chunk or record
 )
 
-// WriteBody answers with a body of known length: some clients take a response
-// without one for a stream. A client that takes no chunk in time loses its connection.
-// What is kept of whole states may be gone once this has returned: HTTP/1 has copied it by
-// then, where HTTP/2 might not.
+// WriteBody writes a response with a Content-Length, because some clients treat a response without it as a stream. A
+// client that does not read a chunk in time is disconnected. The memory of a cached response may be unmapped once
+// WriteBody returns. That is safe with HTTP/1, which has copied the data by then, but might not be with HTTP/2.
 func WriteBody(w http.ResponseWriter, code int, media string, body ...[]byte) {
 	w.Header().Set("Content-Type", media)
 	w.Header().Set("Content-Length", strconv.Itoa(size(body)))
 	w.WriteHeader(code)
 	out := bufio.NewWriterSize(Paced(w), min(size(body), writeBuffer))
 	if writeAll(out, body) == nil {
-		_ = out.Flush() // the client may have gone
+		_ = out.Flush() // the client may have disconnected
 	}
 }
 
@@ -56,11 +55,11 @@ func writeAll(w io.Writer, chunks [][]byte) error {
 	return nil
 }
 
-// Paced returns a writer of w's body by which a slow client loses its connection,
-// and one that reads on does not, however long the body is.
+// Paced returns a writer for w's body that sets a deadline per chunk. A stalled client is disconnected, while one that
+// keeps reading can receive a body of any size.
 func Paced(w http.ResponseWriter) io.Writer { return pacedWriter{w, http.NewResponseController(w)} }
 
-// PacedResponse is w with a body that is written so.
+// PacedResponse wraps w so that its body is written through Paced.
 func PacedResponse(w http.ResponseWriter) http.ResponseWriter {
 	return pacedResponse{w, pacedWriter{w, http.NewResponseController(w)}}
 }
@@ -72,7 +71,7 @@ type pacedResponse struct {
 
 func (p pacedResponse) Write(b []byte) (int, error) { return p.pacedWriter.Write(b) }
 
-// pacedWriter writes chunk by chunk, each within a bounded time.
+// pacedWriter writes in chunks, each with its own deadline.
 type pacedWriter struct {
 	w  io.Writer
 	rc *http.ResponseController
@@ -90,7 +89,7 @@ func (p pacedWriter) Write(b []byte) (n int, err error) {
 	return n, err
 }
 
-// deadline gives the next write its time. A writer without deadlines has none to miss.
+// deadline sets the deadline for the next write. It is not an error if the writer does not support deadlines.
 func (p pacedWriter) deadline() error {
 	if err := p.rc.SetWriteDeadline(time.Now().Add(streamWrite)); !errors.Is(err, http.ErrNotSupported) {
 		return err
@@ -98,13 +97,13 @@ func (p pacedWriter) deadline() error {
 	return nil
 }
 
-// WriteEmpty answers without a body.
+// WriteEmpty writes a response without a body.
 func WriteEmpty(w http.ResponseWriter, code int) {
 	w.Header().Set("Content-Length", "0")
 	w.WriteHeader(code)
 }
 
-// WriteError answers a request that failed.
+// WriteError writes the error response for a failed request.
 func WriteError(w http.ResponseWriter, err error) {
 	code := http.StatusInternalServerError
 	var r *refusal
@@ -113,7 +112,7 @@ func WriteError(w http.ResponseWriter, err error) {
 		code = r.code
 	case errors.Is(err, gateway.ErrNoLeader), errors.Is(err, gateway.ErrLeaderLost), errors.Is(err, gateway.ErrStopping):
 		code = http.StatusServiceUnavailable
-	case errors.Is(err, gateway.ErrTooManyCalls): // not 429: to Mesos's C++ library that ends a subscription
+	case errors.Is(err, gateway.ErrTooManyCalls): // not 429, which makes Mesos's C++ library drop its subscription
 		w.Header().Set("Retry-After", "1")
 		code = http.StatusServiceUnavailable
 	case errors.Is(err, errUntold):
@@ -123,7 +122,7 @@ func WriteError(w http.ResponseWriter, err error) {
 	WriteBody(w, code, TextPlain, []byte(err.Error()))
 }
 
-// WriteValue answers with v.
+// WriteValue writes v as a JSON response.
 func WriteValue(w http.ResponseWriter, r *http.Request, v any) error {
 	body, err := json.Marshal(v)
 	if err != nil {
@@ -132,12 +131,11 @@ func WriteValue(w http.ResponseWriter, r *http.Request, v any) error {
 	return WriteJSON(w, r, body)
 }
 
-// WriteJSON answers with JSON, as JSONP where the client asks for it, and
-// compressed where it takes that.
+// WriteJSON writes a JSON response. It uses JSONP if the client requests it, and gzip if the client accepts it.
 func WriteJSON(w http.ResponseWriter, r *http.Request, body ...[]byte) error {
 	media := MediaJSON
 	if callback := r.URL.Query().Get("jsonp"); callback != "" {
-		if r.Header.Get("Sec-Fetch-Site") == "cross-site" { // an operator's browser says it where nodes are on loopback, or use TLS
+		if r.Header.Get("Sec-Fetch-Site") == "cross-site" { // browsers send this header to loopback and TLS addresses
 			return Refuse(http.StatusForbidden, "Web pages of other sites may not read this by jsonp.")
 		}
 		if len(callback) > 128 || !callbackName.MatchString(callback) {
@@ -152,15 +150,15 @@ func WriteJSON(w http.ResponseWriter, r *http.Request, body ...[]byte) error {
 		return nil
 	}
 	var packed bytes.Buffer
-	z, _ := gzip.NewWriterLevel(&packed, gzip.BestSpeed) // the level is one that there is
-	_ = writeAll(z, body)                                // to memory
+	z, _ := gzip.NewWriterLevel(&packed, gzip.BestSpeed) // the level is valid
+	_ = writeAll(z, body)                                // writing to memory cannot fail
 	_ = z.Close()
 	w.Header().Set("Content-Encoding", "gzip")
 	WriteBody(w, http.StatusOK, media, packed.Bytes())
 	return nil
 }
 
-// WriteObject is WriteEncoded with what fill writes.
+// WriteObject calls WriteJSON with the JSON that fill writes.
 func WriteObject(w http.ResponseWriter, r *http.Request, fill func(*encode.Writer)) error {
 	var out encode.Writer
 	fill(&out)

@@ -9,10 +9,10 @@ import (
 // Router routes paths to handlers that return their errors.
 type Router struct{ *http.ServeMux }
 
-// NewRouter returns one without routes.
+// NewRouter returns an empty Router.
 func NewRouter() *Router { return &Router{http.NewServeMux()} }
 
-// Handler answers a request, or says why it does not.
+// Handler is an HTTP handler that returns an error instead of writing an error response.
 type Handler func(http.ResponseWriter, *http.Request) error
 
 func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -21,10 +21,10 @@ func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Route has h serve what fits a pattern of http.ServeMux.
+// Route registers h for an http.ServeMux pattern.
 func (m *Router) Route(pattern string, h Handler) { m.Handle(pattern, h) }
 
-// Absent answers for what Mesos has at these paths and this cluster does not.
+// Absent responds with 501 for Mesos endpoints that muster does not support.
 func (m *Router) Absent(why string, patterns ...string) {
 	for _, p := range patterns {
 		m.Route(p, func(_ http.ResponseWriter, r *http.Request) error {
@@ -33,10 +33,9 @@ func (m *Router) Absent(why string, patterns ...string) {
 	}
 }
 
-// Alias serves prefix/… like /…, as C++ clients and old tools ask, and a path
-// with a trailing slash, with .json at its end, or with empty elements like the
-// path itself. What is below an endpoint is that endpoint, as in Mesos, where clients rely
-// on it: pymesos calls /api/v1/operator, godocker /containers/ID. Nothing is redirected.
+// Alias normalizes request paths without redirecting. It strips prefix, which C++ clients and old tools send, as well
+// as a trailing slash, a .json suffix and empty elements. As in Mesos, a path below an endpoint maps to that endpoint.
+// Clients rely on this: pymesos calls /api/v1/operator, and godocker calls /containers/ID.
 func Alias(prefix string, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if p := canonical(prefix, r.URL.Path); p != r.URL.Path || r.URL.RawPath != "" {

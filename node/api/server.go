@@ -15,19 +15,19 @@ import (
 	"muster/node/gateway"
 )
 
-// Limits of one listener. What is over them waits in the kernel's queue. Between its requests a
-// client may be silent for ever: Mesos's C++ library, which Java's uses too, opens a second connection for
-// its calls at once, and subscribes anew when either ends.
+// Limits for one listener. Connections beyond the limit wait in the kernel's accept queue. There is no idle timeout
+// between requests, because Mesos's C++ library, which the Java bindings also use, opens a second connection for calls
+// right away and resubscribes when either one is closed.
 const (
-	headerTimeout = 10 * time.Second // from a request's first byte
+	headerTimeout = 10 * time.Second // measured from a request's first byte
 	bodyTimeout   = 60 * time.Second
-	answerTimeout = 2 * time.Minute // of a response that sets itself no other
+	answerTimeout = 2 * time.Minute // default write timeout for a response
 	maxHeader     = 64 << 10        // bytes
-	drainTimeout  = time.Second     // for requests under way when the daemon stops
+	drainTimeout  = time.Second     // for requests in flight when the daemon stops
 )
 
-// Serve answers requests on l, over at most max connections at a time, until ctx ends. No container
-// takes them all; a nil Caller knows none.
+// Serve serves HTTP on l until ctx is canceled, with at most max concurrent connections. If caller is not nil, it is
+// used to keep a single container from taking all of them.
 func Serve(ctx context.Context, l net.Listener, h http.Handler, max int, caller Caller, log *slog.Logger) error {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -69,7 +69,7 @@ func Serve(ctx context.Context, l net.Listener, h http.Handler, max int, caller 
 
 type connKey struct{}
 
-// survive answers 500 where a handler panics; the daemon goes on.
+// recoverPanics wraps h so that a panic results in a 500 response. It also sets r.TLS and the deadline for the body.
 func survive(h http.Handler, log *slog.Logger) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
@@ -86,8 +86,8 @@ func survive(h http.Handler, log *slog.Logger) http.Handler {
 		if c, ok := r.Context().Value(connKey{}).(maybeTLS); ok {
 			r.TLS = c.TLS()
 		}
-		if r.Body != http.NoBody { // else net/http reads on at once, and would take the deadline for the client's end
-			_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout)) // a writer without deadlines has no body that is late
+		if r.Body != http.NoBody { // without a body, net/http's background read would treat the deadline as a disconnect
+			_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout)) // fails only if deadlines are not supported
 		}
 		h.ServeHTTP(w, r)
 	})

@@ -14,10 +14,10 @@ import (
 
 const (
 	HeartbeatInterval = 15 * time.Second
-	keepBuffer        = 64 << 10 // bytes that a stream keeps between records
+	keepBuffer        = 64 << 10 // largest buffer that a stream retains between records, in bytes
 )
 
-// Stream writes records to a client, each flushed and within a bounded time.
+// Stream writes records to a client. Each record is flushed and has its own write deadline.
 type Stream struct {
 	w      *recordio.Writer
 	pacing pacedWriter
@@ -25,11 +25,11 @@ type Stream struct {
 	buf    []byte
 }
 
-// NewStream begins an answer that is one.
+// NewStream starts a streaming response.
 func NewStream(w http.ResponseWriter, out Codec) *Stream {
 	rc := http.NewResponseController(w)
-	// The request has been read; its deadline must not end the response. A writer
-	// without deadlines has none that could.
+	// The request has been read, and its deadline must not end the response. This fails only if deadlines are not
+	// supported.
 	_ = rc.SetReadDeadline(time.Time{})
 	w.Header().Set("Content-Type", out.Media)
 	w.WriteHeader(http.StatusOK)
@@ -37,8 +37,7 @@ func NewStream(w http.ResponseWriter, out Codec) *Stream {
 	return &Stream{w: recordio.NewWriter(p), pacing: p, out: out}
 }
 
-// Send writes messages, each as a chunk of its own: there are clients that take a chunk for a
-// record, as it is in Mesos.
+// Send writes each message as a separate HTTP chunk, as Mesos does, because some clients assume one record per chunk.
 func (s *Stream) Send(messages ...proto.Message) error {
 	for _, m := range messages {
 		var err error
@@ -61,13 +60,14 @@ func (s *Stream) Send(messages ...proto.Message) error {
 	return nil
 }
 
-// SendEncoded writes one message that is encoded already.
+// SendEncoded writes one message that is already encoded.
 func (s *Stream) SendEncoded(pieces [][]byte) error { return s.w.Write(slices.Concat(pieces...)) }
 
-// Flush sends what there is of the answer: its header.
+// Flush sends the response headers.
 func (s *Stream) Flush() error { return s.pacing.rc.Flush() }
 
-// Follow writes what next returns, which is told when a heartbeat is due, until either side ends, and says why.
+// Follow writes the messages that next returns until next or a write fails, and returns the error. next receives a
+// channel that fires when a heartbeat is due.
 func (s *Stream) Follow(ctx context.Context, every time.Duration, next func(beat <-chan time.Time) ([]proto.Message, error)) error {
 	beat := time.NewTicker(every)
 	defer beat.Stop()
@@ -82,7 +82,7 @@ func (s *Stream) Follow(ctx context.Context, every time.Duration, next func(beat
 	}
 }
 
-// MessagesOf has events as Send takes them.
+// MessagesOf converts events to the slice type that Send accepts.
 func MessagesOf[E proto.Message](events []E) []proto.Message {
 	list := make([]proto.Message, 0, len(events))
 	for _, e := range events {

@@ -13,10 +13,10 @@ import (
 	"muster/isolate"
 )
 
-// Caller returns the outermost container that a connection comes from, "" if none.
+// Caller returns the outermost container that a connection comes from, or "" if there is none.
 type Caller func(client, server netip.AddrPort) (container string, err error)
 
-// of asks about a connection. A stream of the mesh is a member's, not a task's.
+// of returns the container that conn comes from. Mesh streams always come from members, never from tasks.
 func (c Caller) of(conn net.Conn) (container string, err error) {
 	client, ok := conn.RemoteAddr().(*net.TCPAddr)
 	server, also := conn.LocalAddr().(*net.TCPAddr)
@@ -28,17 +28,17 @@ func (c Caller) of(conn net.Conn) (container string, err error) {
 
 type callerKey struct{}
 
-// errUntold: the caller may be a task, or anybody while this machine lacks descriptors. A connection stays
-// what it was found to be, so the client is to take a new one.
+// errUnknownCaller means that the caller's container could not be determined. The caller may be a task, or the machine
+// may be out of file descriptors. The result is cached per connection, so the client must reconnect.
 var errUntold = errors.New("who calls cannot be told from a task")
 
-// WithCaller has the requests of a connection know where it comes from. That is found out once, when it is first asked.
+// WithCaller adds a lazy lookup of the connection's container to ctx. The lookup runs once, on first use.
 func WithCaller(ctx context.Context, conn net.Conn, c Caller) context.Context {
 	return context.WithValue(ctx, callerKey{}, sync.OnceValues(func() (string, error) { return c.of(conn) }))
 }
 
-// CallingContainer is the outermost container that r comes from, "" if it comes from none, or may. It is
-// an error if that cannot be told: a task may have closed its end to hide.
+// CallingContainer returns the outermost container that r comes from. It returns "" if there is none or RefuseTasks is
+// not set. A failed lookup is an error, because a task may have closed its socket to hide.
 func (c Config) CallingContainer(r *http.Request) (string, error) {
 	from, ok := r.Context().Value(callerKey{}).(func() (string, error))
 	if !ok || !c.RefuseTasks {
@@ -51,7 +51,7 @@ func (c Config) CallingContainer(r *http.Request) (string, error) {
 	return container, nil
 }
 
-// outside lets in who calls from no container, and what is open to all.
+// rejectTasks wraps h so that it rejects requests from containers, except for public endpoints, if RefuseTasks is set.
 func outside(cfg Config, h http.Handler) http.Handler {
 	if !cfg.RefuseTasks {
 		return h

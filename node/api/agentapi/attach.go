@@ -19,10 +19,10 @@ import (
 	agentv1 "muster/offers/mesos/agent"
 )
 
-// maxInput is the most that one record of an input's stream holds, in bytes.
+// maxInput is the maximum size of a record in an input stream, in bytes.
 const maxInput = 1 << 20
 
-// attachOutput serves ATTACH_CONTAINER_OUTPUT: what the container writes from now on.
+// attachOutput serves ATTACH_CONTAINER_OUTPUT, which streams the container's future output.
 func (h *agentAPI) attachOutput(w http.ResponseWriter, r *http.Request, call *agentv1.Call) error {
 	id := call.GetAttachContainerOutput().GetContainerId()
 	if err := h.mayDeal(r, call, id, acl.AttachOutput, acl.AttachOutput); err != nil {
@@ -31,8 +31,8 @@ func (h *agentAPI) attachOutput(w http.ResponseWriter, r *http.Request, call *ag
 	return h.stream(w, r, awaiting(w, r), id)
 }
 
-// launchSession serves LAUNCH_NESTED_CONTAINER_SESSION: a container that shares all
-// with its parent and ends with the answer, which is its output.
+// launchSession serves LAUNCH_NESTED_CONTAINER_SESSION. It launches a container that shares everything with its parent,
+// streams its output, and kills it when the response ends.
 func (h *agentAPI) launchSession(w http.ResponseWriter, r *http.Request, call *agentv1.Call) error {
 	c := call.GetLaunchNestedContainerSession()
 	launch := &agentv1.Call_LaunchContainer{ContainerId: c.GetContainerId(), Command: c.GetCommand(), Container: c.GetContainer()}
@@ -51,9 +51,9 @@ func (h *agentAPI) launchSession(w http.ResponseWriter, r *http.Request, call *a
 		return api.Refuse(http.StatusConflict, "container %s is known already", c.GetContainerId().Path())
 	}
 	if err != nil && ctx.Err() == nil {
-		return containerError(err) // there is none, or it is not this call's
+		return containerError(err) // no container exists, or it belongs to another call
 	}
-	// Also of one whose launch was not waited for. Its end may have come before.
+	// Kill the container even if the client disconnected during the launch. It may have exited already.
 	defer func() { _ = h.agent.KillContainer(context.WithoutCancel(ctx), c.GetContainerId(), 9) }()
 	if err != nil {
 		return containerError(err)
@@ -61,8 +61,8 @@ func (h *agentAPI) launchSession(w http.ResponseWriter, r *http.Request, call *a
 	return h.stream(w, r, ctx, c.GetContainerId())
 }
 
-// stream answers with a container's output, and heartbeats, until either side ends. It
-// waits for a slow client as long as the container does.
+// stream sends a container's output, with heartbeats, until the output ends or the client disconnects. It has no write
+// timeout, and waits for a slow client as long as the container does.
 func (h *agentAPI) stream(w http.ResponseWriter, r *http.Request, ctx context.Context, id *mesos.ContainerID) error {
 	out, err := outputCodec(r)
 	if err != nil {
@@ -81,7 +81,7 @@ func (h *agentAPI) stream(w http.ResponseWriter, r *http.Request, ctx context.Co
 	st := inRecords(patient{w}, r, out)
 	pieces, done := make(chan isolate.Piece), make(chan struct{})
 	defer close(done)
-	var cut error // read once pieces is closed
+	var cut error // safe to read after pieces is closed
 	go func() {
 		defer close(pieces)
 		for {
@@ -101,20 +101,20 @@ func (h *agentAPI) stream(w http.ResponseWriter, r *http.Request, ctx context.Co
 		}
 	}()
 	if pipe(ctx, st, pieces) == io.EOF && cut != nil {
-		panic(http.ErrAbortHandler) // what is not whole must not look so to the client
+		panic(http.ErrAbortHandler) // the client must not mistake a partial stream for a complete one
 	}
-	return nil // a client that has gone is told no error
+	return nil // a disconnected client cannot receive an error
 }
 
-// patient is a response whose client may take any time to read it.
+// noWriteDeadline is a ResponseWriter that ignores write deadlines.
 type patient struct{ http.ResponseWriter }
 
 func (patient) SetWriteDeadline(time.Time) error { return nil }
 
 func (p patient) Unwrap() http.ResponseWriter { return p.ResponseWriter }
 
-// inRecords names the encoding of the records to a client that asked for a stream of
-// them, where newStream names it as the content's.
+// newOutputStream starts the response stream. If the client requested RecordIO, the encoding of the records goes in
+// Message-Content-Type. Otherwise it goes in Content-Type.
 func inRecords(w http.ResponseWriter, r *http.Request, out api.Codec) *api.Stream {
 	if !wantsRecords(r) {
 		return api.NewStream(w, out)
@@ -123,7 +123,7 @@ func inRecords(w http.ResponseWriter, r *http.Request, out api.Codec) *api.Strea
 	return api.NewStream(w, api.Codec{Media: api.MediaRecordIO, Append: out.Append})
 }
 
-// pipe sends what arrives, until no more does: io.EOF.
+// pipe sends the output from pieces. It returns io.EOF when the channel is closed.
 func pipe(ctx context.Context, s *api.Stream, pieces <-chan isolate.Piece) error {
 	if err := s.Send(ioHeartbeat); err != nil {
 		return err
@@ -152,14 +152,14 @@ var ioHeartbeat = &agentv1.ProcessIO{Type: agentv1.ProcessIO_CONTROL.Enum(), Con
 	},
 }}
 
-// wantsRecords reports whether a client asks for a stream of records. The last Accept counts,
-// as in Mesos: mesos-go, and so the dcos command line, sends that of the records before it.
+// wantsRecords reports whether the client requests a RecordIO stream. As in Mesos, only the last Accept header counts,
+// because mesos-go, and therefore the dcos CLI, first sends one for the records' encoding.
 func wantsRecords(r *http.Request) bool {
 	accept := r.Header.Values("Accept")
 	return len(accept) > 0 && accept[len(accept)-1] == api.MediaRecordIO
 }
 
-// outputCodec chooses how to answer with a stream.
+// outputCodec chooses the codec of an output stream.
 func outputCodec(r *http.Request) (api.Codec, error) {
 	if !wantsRecords(r) {
 		return api.ResponseCodec(r)
@@ -173,8 +173,7 @@ func outputCodec(r *http.Request) (api.Codec, error) {
 	return api.Codec{}, api.Refuse(http.StatusNotAcceptable, "Expecting 'Message-Accept' to allow '%s' or '%s'", api.MediaProtobuf, api.MediaJSON)
 }
 
-// attachInput serves ATTACH_CONTAINER_INPUT: records of the container's ID, and then
-// of what it is to read.
+// attachInput serves ATTACH_CONTAINER_INPUT. The first record has the container's ID, and the rest carry its input.
 func (h *agentAPI) attachInput(w http.ResponseWriter, r *http.Request) error {
 	if err := api.AllowMethods(w, r, http.MethodPost); err != nil {
 		return err
@@ -183,7 +182,7 @@ func (h *agentAPI) attachInput(w http.ResponseWriter, r *http.Request) error {
 	if err != nil || media != api.MediaJSON && media != api.MediaProtobuf {
 		return api.Refuse(http.StatusUnsupportedMediaType, "Expecting 'Message-Content-Type' of %s or %s", api.MediaJSON, api.MediaProtobuf)
 	}
-	// A refusal is to be told at once, not when the client has said all it has to say.
+	// Full duplex lets an error response be sent immediately, before the client has finished sending.
 	if err := http.NewResponseController(w).EnableFullDuplex(); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return err
 	}
@@ -242,7 +241,7 @@ func nextInput(records *recordio.Reader, media string) (*agentv1.Call, error) {
 	return &call, err
 }
 
-// feedInput gives the container what one record holds.
+// feedInput passes one input record to the container.
 func feedInput(to isolate.Input, call *agentv1.Call_AttachContainerInput) error {
 	p := call.GetProcessIo()
 	switch {
@@ -265,7 +264,7 @@ func feedInput(to isolate.Input, call *agentv1.Call_AttachContainerInput) error 
 	return err
 }
 
-// attachable is the driver's ID of a container that may have something to attach to.
+// attachable returns the driver's ID for a container, or an error if attaching is not supported.
 func (h *agentAPI) attachable(ctx context.Context, id *mesos.ContainerID) (isolate.ID, error) {
 	if h.cfg.Attacher == nil {
 		return "", api.Refuse(http.StatusNotImplemented, "containers of this agent cannot be attached to")
@@ -277,7 +276,7 @@ func (h *agentAPI) attachable(ctx context.Context, id *mesos.ContainerID) (isola
 	return at, nil
 }
 
-// attachError chooses the status of what the driver says.
+// attachError maps a driver error to an HTTP status.
 func attachError(err error) error {
 	switch {
 	case errors.Is(err, isolate.ErrUnknownContainer):

@@ -13,7 +13,7 @@ import (
 	agentv1 "muster/offers/mesos/agent"
 )
 
-// visibleAgent is an agent as far as a caller may see it.
+// visibleAgent returns the agent's state filtered to the objects that the caller may view.
 func visibleAgent(see api.Sight, a *state.Agent) *state.Agent {
 	if see.All() {
 		return a
@@ -27,7 +27,7 @@ func visibleAgent(see api.Sight, a *state.Agent) *state.Agent {
 	return &out
 }
 
-// visibleContainers are an agent's containers as far as a caller may see them.
+// visibleContainers returns the agent's state filtered to the containers that the caller may view.
 func visibleContainers(see api.Sight, a *state.Agent) *state.Agent {
 	out := *a
 	out.Tasks = slices.DeleteFunc(slices.Clone(a.Tasks), func(t *state.Task) bool {
@@ -46,7 +46,7 @@ func visibleContainers(see api.Sight, a *state.Agent) *state.Agent {
 	return &out
 }
 
-// userOf is who the outermost container of an agent runs as, "" if there is none.
+// userOf returns the user that a top-level container runs as, or "" if there is no such container.
 func userOf(a *state.Agent, container string) string {
 	for _, e := range a.Executors {
 		if e.ContainerID == container {
@@ -66,8 +66,8 @@ func userOf(a *state.Agent, container string) string {
 	return ""
 }
 
-// mayDeal refuses a call about a container that is invalid, or that the ACLs do not allow: the container stands
-// alone, or is nested in what runs as some user.
+// checkContainerCall validates the container ID of a call and authorizes the call. The ACL action is nested or alone,
+// depending on whether the container has a parent.
 func (h *agentAPI) mayDeal(r *http.Request, call *agentv1.Call, id *mesos.ContainerID, nested, alone acl.Action) error {
 	if err := validContainer(call, id); err != nil {
 		return err
@@ -86,13 +86,13 @@ func (h *agentAPI) mayReach(r *http.Request, id *mesos.ContainerID, nested, alon
 	if id.GetParent() == nil {
 		do = alone
 	}
-	if user := userOf(h.agent.State(), id.Chain()[0]); user != "" { // else there is no such container
+	if user := userOf(h.agent.State(), id.Chain()[0]); user != "" { // "" means that there is no such container
 		users = append(users, user)
 	}
 	return h.cfg.May(r, do, users...)
 }
 
-// mayLaunch refuses to launch a container that the caller may not.
+// mayLaunch returns an error unless the caller is authorized to launch the container.
 func (h *agentAPI) mayLaunch(r *http.Request, call *agentv1.Call_LaunchContainer, as, under acl.Action) error {
 	if h.executor != "" {
 		return h.launchesOwn(call)
@@ -112,8 +112,8 @@ func (h *agentAPI) mayLaunch(r *http.Request, call *agentv1.Call_LaunchContainer
 	return nil
 }
 
-// ownContainer refuses an executor all containers but those that are nested in its own, at any depth.
-// Mesos: src/authorizer/local/authorizer.cpp, LocalImplicitExecutorObjectApprover.
+// ownContainer restricts an executor to the containers that are nested in its own, at any depth. Mesos:
+// src/authorizer/local/authorizer.cpp, LocalImplicitExecutorObjectApprover.
 func (h *agentAPI) ownContainer(id *mesos.ContainerID) error {
 	if id.GetParent() == nil || id.Chain()[0] != h.executor {
 		return api.Refuse(http.StatusForbidden, "Container %s is not nested in that of the executor that asks", id.Path())
@@ -121,8 +121,8 @@ func (h *agentAPI) ownContainer(id *mesos.ContainerID) error {
 	return nil
 }
 
-// launchesOwn is ownContainer, and keeps an executor from becoming somebody else: its framework was allowed to
-// have it run as the user that it is. Mesos lets it.
+// checkExecutorLaunch is like ownContainer, but also prevents a non-root executor from switching users or adding
+// capabilities, because its framework was authorized only for the executor's user. Mesos does not check this.
 func (h *agentAPI) launchesOwn(call *agentv1.Call_LaunchContainer) error {
 	own := ""
 	for _, e := range h.agent.State().Executors {
@@ -141,8 +141,8 @@ func (h *agentAPI) launchesOwn(call *agentv1.Call_LaunchContainer) error {
 	return h.ownContainer(call.GetContainerId())
 }
 
-// orExecutor serves the calls of executors, who show their tokens or call from their
-// containers, and leaves all others to next.
+// orExecutor serves calls from executors, which are identified by their token or their container, and passes all other
+// requests to next.
 func (h *agentAPI) orExecutor(next http.Handler) api.Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		container, known, err := h.callingExecutor(r)
@@ -159,7 +159,7 @@ func (h *agentAPI) orExecutor(next http.Handler) api.Handler {
 	}
 }
 
-// callingExecutor returns the container of the executor that calls, if one does.
+// callingExecutor returns the container of the calling executor, if the caller is an executor.
 func (h *agentAPI) callingExecutor(r *http.Request) (container string, known bool, err error) {
 	token, _ := auth.Bearer(r)
 	if container, known = h.agent.TokenOwner(token); known || h.cfg.Auth != nil {
@@ -171,11 +171,11 @@ func (h *agentAPI) callingExecutor(r *http.Request) (container string, known boo
 	return container, known, err
 }
 
-// readByExecutor serves what executors may read of their own agent, as some look there for what
-// runs beside them, and leaves all others to next.
+// readByExecutor lets executors read an endpoint of their own agent without credentials, because some use it to find
+// the other tasks on the agent. It passes all other requests to next.
 func (h *agentAPI) readByExecutor(all, next http.Handler) api.Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		to := next // which refuses who cannot be told from a task
+		to := next // next rejects callers that cannot be identified
 		if _, known, err := h.callingExecutor(r); err == nil && known {
 			to = all
 		}

@@ -20,8 +20,8 @@ import (
 	"muster/offers/resource"
 )
 
-// Containers are those of this node's agent. The calls that launch, wait for, kill
-// and remove them are the agent's to answer.
+// Containers manages the containers of this node's agent. It implements the calls that launch, wait for, kill and
+// remove them.
 type Containers interface {
 	LaunchSession(ctx context.Context, call *agentv1.Call_LaunchContainer) (known bool, err error)
 	ContainerID(ctx context.Context, id *mesos.ContainerID) (isolate.ID, error)
@@ -31,8 +31,8 @@ type Containers interface {
 	RemoveContainer(ctx context.Context, id *mesos.ContainerID) error
 }
 
-// containerCalls are the calls about containers, by both their names. Those of the
-// old names are for nested containers only.
+// containerCalls maps the container calls to their handlers. The older *_NESTED_* calls apply only to nested
+// containers.
 var containerCalls = map[agentv1.Call_Type]func(h *agentAPI, w http.ResponseWriter, r *http.Request, call *agentv1.Call) error{
 	agentv1.Call_LAUNCH_NESTED_CONTAINER_SESSION: (*agentAPI).launchSession,
 	agentv1.Call_ATTACH_CONTAINER_OUTPUT:         (*agentAPI).attachOutput,
@@ -110,7 +110,7 @@ func (h *agentAPI) removeContainer(w http.ResponseWriter, r *http.Request, call 
 	return done(w, http.StatusOK, h.agent.RemoveContainer(r.Context(), id))
 }
 
-// done answers a call that the agent has heard.
+// writeResult writes the response for the result of a container call.
 func done(w http.ResponseWriter, code int, err error) error {
 	if err != nil {
 		return containerError(err)
@@ -119,17 +119,16 @@ func done(w http.ResponseWriter, code int, err error) error {
 	return nil
 }
 
-// awaiting lets the answer to a call take any time: its context ends when the
-// client has gone, not when the deadlines of its request and response have passed.
+// clearDeadlines removes the request's read and write deadlines, so that the call can take any amount of time. It
+// returns the request's context, which is then canceled only if the client disconnects.
 func awaiting(w http.ResponseWriter, r *http.Request) context.Context {
 	rc := http.NewResponseController(w)
-	_ = rc.SetReadDeadline(time.Time{}) // a writer without deadlines has none that could pass
+	_ = rc.SetReadDeadline(time.Time{}) // fails only if deadlines are not supported
 	_ = rc.SetWriteDeadline(time.Time{})
 	return r.Context()
 }
 
-// containerError chooses the status of what the agent says. That a container which
-// runs cannot be removed is 500 in Mesos, too.
+// containerError maps an agent error to an HTTP status. As in Mesos, removing a running container results in 500.
 func containerError(err error) error {
 	switch {
 	case errors.Is(err, apicontainer.ErrUnknown):
@@ -146,18 +145,18 @@ func invalidCall(format string, args ...any) error {
 	return api.Refuse(http.StatusBadRequest, "Failed to validate agent::Call: "+format, args...)
 }
 
-// maxContainerID is the longest value of a ContainerID, in bytes.
-// Mesos: src/slave/validation.cpp, MAX_CONTAINER_ID_LENGTH.
+// maxContainerID is the maximum length of a ContainerID's value, in bytes. Mesos: src/slave/validation.cpp,
+// MAX_CONTAINER_ID_LENGTH.
 const maxContainerID = 242
 
-// maxNesting is how many PID namespaces the kernel nests in one another.
+// maxNesting is the kernel's limit on the nesting depth of PID namespaces.
 const maxNesting = 32
 
-// payload names the field of a call that bears its type's name.
+// payload returns the name of the call's payload field, which is named after its type.
 func payload(call *agentv1.Call) string { return strings.ToLower(call.GetType().String()) }
 
-// validContainer checks the ID of the container that a call is about, and that of all its parents.
-// Mesos: src/slave/validation.cpp, validateContainerId.
+// validContainer validates the ID of a call's container and of all its parents. Mesos: src/slave/validation.cpp,
+// validateContainerId.
 func validContainer(call *agentv1.Call, id *mesos.ContainerID) error {
 	field, depth := payload(call), 0
 	for at, prefix := id, ""; at != nil; at, prefix = at.GetParent(), prefix+"'ContainerID.parent' is invalid: " {
@@ -186,8 +185,8 @@ func wrongContainerID(value string) string {
 	return ""
 }
 
-// validLaunch checks what a container may ask for that a call is to launch.
-// Mesos: src/slave/validation.cpp, call::validate, LAUNCH_CONTAINER.
+// validLaunch validates a request to launch a container. Mesos: src/slave/validation.cpp, call::validate,
+// LAUNCH_CONTAINER.
 func validLaunch(call *agentv1.Call, c *agentv1.Call_LaunchContainer) error {
 	if err := validContainer(call, c.GetContainerId()); err != nil {
 		return err
@@ -216,8 +215,8 @@ func validLaunch(call *agentv1.Call, c *agentv1.Call_LaunchContainer) error {
 	return nil
 }
 
-// validStandalone checks a container that belongs to no framework: what it uses is
-// part of no offer.
+// validStandalone validates a standalone container, which belongs to no framework and uses resources that are not part
+// of any offer.
 func validStandalone(field string, c *agentv1.Call_LaunchContainer, shares bool) error {
 	for _, r := range c.GetResources() {
 		switch {

@@ -16,15 +16,15 @@ import (
 	"muster/telemetry"
 )
 
-// container is one that runs, with what it uses where that is known by now. One that a call launched
-// is no framework's.
+// container is a running container, with its resource usage if that has been measured yet. Containers that were
+// launched by an API call have no framework.
 type container struct {
 	*agentv1.Response_GetContainers_Container
-	source string // of its executor
+	source string // the executor's source field
 }
 
-// running lists the containers of tasks and executors. Those of the tasks of pods, and those that calls
-// launched, are for whoever asks for nested or for standalone ones.
+// running lists the containers of tasks and executors. If nested is set, it includes pod tasks and other nested
+// containers. If standalone is set, it includes standalone containers.
 func (h *agentAPI) running(s *state.Agent, nested, standalone bool) (all []container) {
 	units := s.Units()
 	if nested {
@@ -56,8 +56,7 @@ func (h *agentAPI) running(s *state.Agent, nested, standalone bool) (all []conta
 	return all
 }
 
-// containerOf is the ID of t's container with those of its parents: that of a pod's
-// task is nested in its executor's.
+// containerOf returns the ID of t's container, including its parents. A pod's task is nested in its executor.
 func containerOf(t *state.Task) *mesos.ContainerID {
 	var id *mesos.ContainerID
 	for value := range strings.SplitSeq(t.ContainerID, ".") {
@@ -66,7 +65,7 @@ func containerOf(t *state.Task) *mesos.ContainerID {
 	return id
 }
 
-// lastStatus is a container's status as its task's latest update told it.
+// lastStatus returns the container status from the task's latest update that has one.
 func lastStatus(t *state.Task) *mesos.ContainerStatus {
 	for _, s := range slices.Backward(t.Task.GetStatuses()) {
 		if c := s.GetContainerStatus(); c != nil {
@@ -84,7 +83,7 @@ func statusOf(id *mesos.ContainerID, pid int, networks []*mesos.NetworkInfo) *me
 	return s
 }
 
-// describe writes whose a container is.
+// describe writes the container's framework, executor and statistics.
 func (c container) describe(w *encode.Writer) {
 	if c.FrameworkId != nil {
 		w.Key("framework_id").Str(c.GetFrameworkId().GetValue())
@@ -95,14 +94,13 @@ func (c container) describe(w *encode.Writer) {
 	w.Field("statistics", c.ResourceStatistics)
 }
 
-// statistics is /monitor/statistics: what each running container uses.
+// statistics serves /monitor/statistics, the resource usage of each running container.
 func (h *agentAPI) statistics(w *encode.Writer, s *state.Agent) {
 	known := slices.DeleteFunc(h.running(s, false, false), func(c container) bool { return c.ResourceStatistics == nil })
 	encode.List(w, known, func(w *encode.Writer, c container) { w.Object(func() { c.describe(w) }) })
 }
 
-// containers is /containers: each running container.
-// Mesos: src/slave/http.cpp, Http::_containers.
+// containers serves /containers, the list of running containers. Mesos: src/slave/http.cpp, Http::_containers.
 func (h *agentAPI) containers(w http.ResponseWriter, r *http.Request) error {
 	q := r.URL.Query()
 	id, framework, executor := q.Get("container_id"), q.Get("framework_id"), q.Get("executor_id")
@@ -124,8 +122,8 @@ func (h *agentAPI) containers(w http.ResponseWriter, r *http.Request) error {
 	})
 }
 
-// usage says what a container uses in Mesos's terms; nil if that is not known. A source that cannot
-// tell user from system time counts all of it as user.
+// usage returns a container's resource statistics, or nil if they are unknown. If the telemetry source cannot separate
+// user time from system time, all of it is reported as user time.
 func (h *agentAPI) usage(container string, allocated []*mesos.Resource) *mesos.ResourceStatistics {
 	if u, known := h.meter.Usage(container); known {
 		return statisticsOf(resource.Of(allocated...), u)
@@ -147,9 +145,9 @@ func statisticsOf(allocated resource.Set, u telemetry.Usage) *mesos.ResourceStat
 		CpusThrottledTimeSecs: proto.Float64(u.Throttled.Seconds()),
 		MemTotalBytes:         &u.MemTotal,
 		MemRssBytes:           &u.MemRSS,
-		MemAnonBytes:          &u.MemRSS, // as it was called before Mesos 0.23
+		MemAnonBytes:          &u.MemRSS, // the name before Mesos 0.23
 		MemCacheBytes:         &u.MemCache,
-		MemFileBytes:          &u.MemCache, // likewise
+		MemFileBytes:          &u.MemCache, // the name before Mesos 0.23
 		MemMappedFileBytes:    &u.MemMapped,
 		MemUnevictableBytes:   &u.MemUnevictable,
 		MemSoftLimitBytes:     proto.Uint64(uint64(allocated.Scalar("mem")) << 20 / resource.Milli),

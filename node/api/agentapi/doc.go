@@ -1,3 +1,3 @@
-// Package agentapi is the API of this node's agent: calls of operators and of executors,
-// what runs here and what it uses, and containers that calls launch or attach to.
+// Package agentapi implements the Mesos agent API for this node: operator and executor calls, the state and resource
+// usage of its tasks, and calls that launch or attach to containers.
 package agentapi

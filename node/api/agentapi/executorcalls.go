@@ -16,8 +16,7 @@ import (
 	executorv1 "muster/offers/mesos/executor"
 )
 
-// Executors are the custom executors of this node's agent. token is what a call came
-// with, "" for none.
+// Executors manages the custom executors of this node's agent. token is the call's bearer token, or "" if it has none.
 type Executors interface {
 	Subscribe(ctx context.Context, token string, call *executorv1.Call) (*executorstream.Stream, error)
 	Unsubscribe(call *executorv1.Call, events *executorstream.Stream)
@@ -28,12 +27,12 @@ type Executors interface {
 	ExecutorIn(container string) (framework, executor string, known bool)
 }
 
-// executorBeat is rare, as in Mesos: some clients give up at an event that they do
-// not expect. Mesos: src/slave/constants.hpp, DEFAULT_EXECUTOR_HEARTBEAT_INTERVAL.
+// executorHeartbeatInterval is long, as in Mesos, because some clients fail on an event that they do not expect. Mesos:
+// src/slave/constants.hpp, DEFAULT_EXECUTOR_HEARTBEAT_INTERVAL.
 const executorBeat = 30 * time.Minute
 
-// executorCall serves POST /api/v1/executor. It checks what Mesos checks, in its order.
-// Mesos: src/slave/http.cpp, Http::executor.
+// executorCall serves POST /api/v1/executor. The checks and their order match Mesos. Mesos: src/slave/http.cpp,
+// Http::executor.
 func (h *agentAPI) executorCall(w http.ResponseWriter, r *http.Request) error {
 	token := ""
 	if h.cfg.Auth != nil {
@@ -60,7 +59,7 @@ func (h *agentAPI) executorCall(w http.ResponseWriter, r *http.Request) error {
 	case executorv1.Call_SUBSCRIBE:
 		return h.subscribe(w, r, token, &call)
 	case executorv1.Call_HEARTBEAT:
-		// Some clients send it without saying truly whose it is.
+		// Not checked, because some clients send heartbeats with wrong IDs.
 	case executorv1.Call_UPDATE, executorv1.Call_MESSAGE:
 		if err := h.agent.Call(r.Context(), token, &call); err != nil {
 			return executorError(err)
@@ -72,8 +71,8 @@ func (h *agentAPI) executorCall(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// own refuses a task that speaks for another executor than the one it belongs to. Where
-// there are tokens, they tell.
+// checkCallingExecutor rejects a call from a container on behalf of an executor other than its own. If authentication
+// is enabled, the token identifies the executor instead.
 func (h *agentAPI) own(r *http.Request, call *executorv1.Call) error {
 	container, err := h.cfg.CallingContainer(r)
 	if err != nil || container == "" || h.cfg.Auth != nil {
@@ -98,9 +97,9 @@ func (h *agentAPI) subscribe(w http.ResponseWriter, r *http.Request, token strin
 	defer h.agent.Unsubscribe(call, events)
 	stream := api.NewStream(w, out)
 	if stream.Flush() != nil {
-		return nil // the executor has gone
+		return nil // the executor has disconnected
 	}
-	_ = stream.Follow(r.Context(), executorBeat, func(beat <-chan time.Time) ([]proto.Message, error) { // until the executor has gone, or is too slow
+	_ = stream.Follow(r.Context(), executorBeat, func(beat <-chan time.Time) ([]proto.Message, error) { // returns when the executor disconnects or is too slow
 		next, err := events.Next(r.Context(), beat)
 		if len(next) == 0 {
 			return []proto.Message{&executorv1.Event{Type: executorv1.Event_HEARTBEAT.Enum()}}, err
@@ -126,8 +125,8 @@ func invalidExecutorCall(format string, args ...any) error {
 	return api.Refuse(http.StatusBadRequest, "Failed to validate Executor::Call: "+format, args...)
 }
 
-// validExecutorCall checks what needs no state.
-// Mesos: src/common/validation.cpp, validateExecutorCall.
+// validExecutorCall performs the stateless validation of an executor call. Mesos: src/common/validation.cpp,
+// validateExecutorCall.
 func validExecutorCall(call *executorv1.Call) error {
 	lacks := api.Missing(call)
 	switch {

@@ -18,14 +18,14 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// LocalAgent is this node's agent: what readers see of it, and its containers.
+// LocalAgent is this node's agent. It provides its state, its containers and its executors.
 type LocalAgent interface {
 	State() *state.Agent
 	Containers
 	Executors
 }
 
-// Meter tells what containers use.
+// Meter reports the resource usage of containers.
 type Meter interface {
 	Usage(id string) (telemetry.Usage, bool)
 }
@@ -37,17 +37,17 @@ type agentAPI struct {
 	meter   Meter
 	files   *files.Files
 	metrics *metrics.Set
-	// executor is the container of the one that calls, "" if none does: it may only call about containers
-	// below its own.
+	// executor is the container ID of the calling executor, or "" if the caller is not an executor. An executor may
+	// make calls only about containers that are nested in its own.
 	executor string
 }
 
 // New returns the handler of this node's agent API. extra adds muster's own
 // endpoints by pattern.
 func New(cfg api.Config, a LocalAgent, meter Meter, files *files.Files, set *metrics.Set, extra map[string]http.Handler) http.Handler {
-	cfg.Figures = nil // an agent tells its own
+	cfg.Figures = nil // an agent reports only its own metrics
 	h := &agentAPI{cfg: cfg, agent: a, meter: meter, files: files, metrics: set}
-	// Executors authenticate themselves by tokens, not as principals.
+	// Executors authenticate with tokens, not as principals.
 	root := api.NewRouter()
 	root.Route("/api/v1/executor", h.executorCall)
 	all := h.endpoints(extra)
@@ -62,18 +62,17 @@ func New(cfg api.Config, a LocalAgent, meter Meter, files *files.Files, set *met
 	return api.Alias("/slave(1)", api.LimitBodies(root))
 }
 
-// NewRemote returns the handler of the same API for operators who come by way of another
-// node. Executors have their own node's, and so have muster's own endpoints: they would take
-// whoever comes for an operator who is here.
+// NewRemote returns the agent API handler for operator requests that another node forwards. It omits the executor API,
+// which executors use locally, and muster's own endpoints, which would treat a forwarded request as a direct one.
 func NewRemote(cfg api.Config, a LocalAgent, meter Meter, files *files.Files, set *metrics.Set) http.Handler {
-	cfg.Figures = nil // an agent tells its own
+	cfg.Figures = nil // an agent reports only its own metrics
 	h := &agentAPI{cfg: cfg, agent: a, meter: meter, files: files, metrics: set}
 	return api.Alias("/slave(1)", api.LimitBodies(api.Guard(cfg, agentRealm, h.endpoints(nil))))
 }
 
 const agentRealm = "mesos-agent-readwrite"
 
-// endpoints is the part of the API that principals may call.
+// endpoints returns the part of the API that principals may call.
 func (h *agentAPI) endpoints(extra map[string]http.Handler) http.Handler {
 	mux := api.NewRouter()
 	mux.Route("/api/v1", h.call)
@@ -92,7 +91,7 @@ func (h *agentAPI) endpoints(extra map[string]http.Handler) http.Handler {
 	return mux
 }
 
-// read answers with what build writes of the agent's state.
+// read returns a handler that responds with the JSON that build writes for the agent's state.
 func (h *agentAPI) read(build func(*encode.Writer, *state.Agent)) api.Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		return api.WriteObject(w, r, func(out *encode.Writer) { build(out, visibleAgent(h.cfg.Sight(r), h.agent.State())) })
@@ -186,7 +185,7 @@ func (h *agentAPI) response(r *http.Request, call *agentv1.Call) (*agentv1.Respo
 	return nil, api.Refuse(http.StatusNotImplemented, "%s is not supported by this agent", call.GetType())
 }
 
-// frameworksOf tells a framework of which nothing runs any more from the others.
+// frameworksOf returns the agent's frameworks. Those with no tasks or executors left are listed as completed.
 func frameworksOf(s *state.Agent) *agentv1.Response_GetFrameworks {
 	out := &agentv1.Response_GetFrameworks{}
 	for _, f := range s.Frameworks {
@@ -199,7 +198,7 @@ func frameworksOf(s *state.Agent) *agentv1.Response_GetFrameworks {
 	return out
 }
 
-// executorsOf are all executors: each command task has one of its own.
+// executorsOf returns all executors, including a synthetic one for each command task.
 func executorsOf(s *state.Agent) *agentv1.Response_GetExecutors {
 	list := func(tasks []*state.Task, executors []*state.Executor) (all []*agentv1.Response_GetExecutors_Executor) {
 		for _, t := range tasks {
@@ -233,7 +232,7 @@ func tasksOf(s *state.Agent) *agentv1.Response_GetTasks {
 	return out
 }
 
-// pruneImages serves PRUNE_IMAGES. Only Docker's images can be excluded: there are no others.
+// pruneImages serves PRUNE_IMAGES. Only Docker images can be excluded, because no other kind is supported.
 func (h *agentAPI) pruneImages(r *http.Request, call *agentv1.Call) error {
 	if err := h.cfg.May(r, acl.PruneImages); err != nil {
 		return err
@@ -246,7 +245,7 @@ func (h *agentAPI) pruneImages(r *http.Request, call *agentv1.Call) error {
 		excluded = append(excluded, i.GetDocker().GetName())
 	}
 	err := h.cfg.Images.Prune(r.Context(), excluded)
-	if errors.Is(err, isolate.ErrStart) { // it is about a name
+	if errors.Is(err, isolate.ErrStart) { // an excluded image name is invalid
 		return api.Refuse(http.StatusBadRequest, "prune_images.excluded_images: %v", err)
 	}
 	return err

@@ -16,8 +16,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// state is what /state shows of one agent.
-// Mesos: src/slave/http.cpp, Http::state.
+// state writes the agent's /state. Mesos: src/slave/http.cpp, Http::state.
 func (h *agentAPI) state(w *encode.Writer, s *state.Agent, flags map[string]string) {
 	info := s.Agent
 	w.Object(func() {
@@ -25,8 +24,8 @@ func (h *agentAPI) state(w *encode.Writer, s *state.Agent, flags map[string]stri
 		w.Built(h.cfg.Version, flags)
 		w.AgentInfo(info)
 		w.Key("pid").Str("slave(1)@" + h.cfg.Flags["agent_api"])
-		w.Key("master_hostname").Str(info.GetHostname())                 // any node answers as the master; Datadog's check of agents asks there for the cluster's name
-		encode.Capabilities(w.Key("capabilities"), agent.Capabilities()) // Marathon's and USI's reader wants the list
+		w.Key("master_hostname").Str(info.GetHostname())                 // every node acts as the master; Datadog's agent check gets the cluster name there
+		encode.Capabilities(w.Key("capabilities"), agent.Capabilities()) // required by the parsers of Marathon and USI
 		w.Key("start_time").Num(float64(s.Started.UnixNano()) / 1e9)
 		if s.Drain != nil {
 			w.Key("drain_config").Message(s.Drain)
@@ -44,7 +43,7 @@ func (h *agentAPI) state(w *encode.Writer, s *state.Agent, flags map[string]stri
 	})
 }
 
-// allocated is what tasks and executors have.
+// allocated returns the resources of all non-terminal tasks and executors.
 func allocated(s *state.Agent) (all []*mesos.Resource) {
 	for _, t := range s.Units() {
 		if !t.Task.GetState().Terminal() {
@@ -54,8 +53,8 @@ func allocated(s *state.Agent) (all []*mesos.Resource) {
 	return all
 }
 
-// sandboxes is /files/debug: the names of directories, which are their paths. The dcos command line looks
-// there for those of tasks.
+// sandboxes serves /files/debug, which maps virtual paths to directories. A sandbox's virtual path is its real path.
+// The dcos CLI uses this to find the sandboxes of tasks.
 func (h *agentAPI) sandboxes(w http.ResponseWriter, r *http.Request) error {
 	s, names := visibleAgent(h.cfg.Sight(r), h.agent.State()), h.files.Names()
 	for _, t := range slices.Concat(s.Tasks, s.Completed) {
@@ -69,8 +68,8 @@ func (h *agentAPI) sandboxes(w http.ResponseWriter, r *http.Request) error {
 	return api.WriteValue(w, r, names)
 }
 
-// pending is what /containerizer/debug shows: the containers that are on their way in or out.
-// Mesos: src/slave/http.cpp, Http::_containerizerDebug.
+// pending writes /containerizer/debug, the containers that are being launched or destroyed. Mesos: src/slave/http.cpp,
+// Http::_containerizerDebug.
 func (h *agentAPI) pending(w *encode.Writer, s *state.Agent) {
 	w.Object(func() {
 		w.Key("pending").Array(func() {
@@ -95,7 +94,7 @@ func (h *agentAPI) pending(w *encode.Writer, s *state.Agent) {
 	})
 }
 
-// phase is where a task stands in its agent.
+// phase is the stage of a task's lifecycle on its agent.
 type phase int
 
 const (
@@ -135,7 +134,7 @@ func hasTasks(s *state.Agent, f *mesos.FrameworkInfo) bool {
 
 func same(a, b *mesos.FrameworkInfo) bool { return a.GetId().GetValue() == b.GetId().GetValue() }
 
-// writeExecutorsOf writes a framework's executors. A command task is its own.
+// writeExecutorsOf writes a framework's executors. Each command task is its own executor.
 func writeExecutorsOf(w *encode.Writer, f *mesos.FrameworkInfo, s *state.Agent, tasks []*state.Task, executors []*state.Executor) {
 	for _, t := range tasks {
 		if t.Executor == nil && same(t.Framework, f) {
@@ -160,8 +159,8 @@ func writeExecutorsOf(w *encode.Writer, f *mesos.FrameworkInfo, s *state.Agent, 
 	}
 }
 
-// writeExecutorOf writes one with its tasks. What a task will run that waits is told of it alone.
-// Mesos: src/slave/http.cpp, ExecutorWriter.
+// writeExecutorOf writes one executor with its tasks. The command is included only for queued tasks. Mesos:
+// src/slave/http.cpp, ExecutorWriter.
 func writeExecutorOf(w *encode.Writer, e *state.Executor, kind string, own, all []*mesos.Resource, tasks []*state.Task) {
 	in := func(p phase) []*state.Task {
 		return slices.DeleteFunc(slices.Clone(tasks), func(t *state.Task) bool { return phaseOf(t) != p })
@@ -192,19 +191,19 @@ func writeExecutorOf(w *encode.Writer, e *state.Executor, kind string, own, all 
 	})
 }
 
-// commandExecutor is the executor below which a command task would run in Mesos.
-// Mesos: src/slave/slave.cpp, Slave::getExecutorInfo.
+// commandExecutor returns the executor that Mesos would create for a command task. Mesos: src/slave/slave.cpp,
+// Slave::getExecutorInfo.
 func commandExecutor(t *state.Task) *mesos.ExecutorInfo {
 	return &mesos.ExecutorInfo{
-		Command:    cmp.Or(t.Info.GetCommand().Told(), &mesos.CommandInfo{}), // older clients take no executor without one
+		Command:    cmp.Or(t.Info.GetCommand().Told(), &mesos.CommandInfo{}), // older clients require a command
 		ExecutorId: &mesos.ExecutorID{Value: &t.ExecutorID}, FrameworkId: t.Framework.GetId(),
 		Name: proto.String(executorName(t)), Source: &t.ExecutorID,
 		Container: t.Task.GetContainer(), Labels: t.Task.GetLabels(), Discovery: t.Task.GetDiscovery(),
 	}
 }
 
-// executorName has the beginning of a command task's command, which tools show as the task's.
-// Mesos: src/slave/slave.cpp, Slave::getExecutorInfo.
+// executorName returns the name of t's executor. For a command task it includes the start of the command, which tools
+// display. Mesos: src/slave/slave.cpp, Slave::getExecutorInfo.
 func executorName(t *state.Task) string {
 	if t.Executor != nil {
 		return t.Executor.GetName()

@@ -7,13 +7,13 @@ import (
 	"muster/offers/mesos"
 )
 
-// amounts are sums of scalars; memory and disk are in MB. They are rounded when they are told.
+// amounts holds sums of scalar resources. Memory and disk are in MB. They are rounded before they are sent.
 type amounts struct {
 	CPUs float64 `json:"cpus"`
 	Mem  float64 `json:"mem"`
 	Disk float64 `json:"disk,omitempty"`
 	GPUs float64 `json:"gpus,omitempty"`
-	// Of these CPUs, so many are of others who do not use them at present.
+	// Revocable is the part of CPUs that is oversubscribed.
 	Revocable float64 `json:"revocable_cpus,omitempty"`
 }
 
@@ -37,12 +37,12 @@ func amountsOf(list []*mesos.Resource) (a amounts) {
 	return a
 }
 
-// plus returns the sum of two.
+// plus returns the sum of a and b.
 func (a amounts) plus(b *amounts) amounts {
 	return amounts{a.CPUs + b.CPUs, a.Mem + b.Mem, a.Disk + b.Disk, a.GPUs + b.GPUs, a.Revocable + b.Revocable}
 }
 
-// rounded is a in thousandths, as Mesos counts: 0.1 + 0.2 is 0.3.
+// rounded returns a rounded to thousandths, as in Mesos, so that 0.1 + 0.2 is 0.3.
 func (a amounts) rounded() amounts {
 	round := func(v float64) float64 { return math.Round(v*1000) / 1000 }
 	return amounts{round(a.CPUs), round(a.Mem), round(a.Disk), round(a.GPUs), round(a.Revocable)}
@@ -59,7 +59,7 @@ func roleOf(list []*mesos.Resource) string {
 
 func seconds(t *mesos.TimeInfo) float64 { return math.Round(float64(t.GetNanoseconds())/1e6) / 1e3 }
 
-// plain is a state of Mesos as people write it.
+// stateName returns the display name of a task state, such as "running".
 func plain(state mesos.TaskState) string { return states[state] }
 
 var states = func() map[mesos.TaskState]string {

@@ -19,35 +19,36 @@ import (
 	"muster/offers/view"
 )
 
-// Path is that of all answers, which end it with their names.
+// Path is the URL prefix of the browse endpoints. The endpoint's name follows it.
 const Path = "/muster/v1/browse/"
 
 const (
-	snapshotWait = 5 * time.Second        // for a view of the cluster
-	oldWait      = 500 * time.Millisecond // the same, where there is an old one
-	keepOld      = 10 * time.Minute       // after somebody has read it
-	keepMembers  = time.Second            // there may be thousands, and several views want them
+	snapshotWait = 5 * time.Second        // how long to wait for a view of the cluster
+	oldWait      = 500 * time.Millisecond // how long to wait if a stale view is available
+	keepOld      = 10 * time.Minute       // how long a view is cached after its last use
+	keepMembers  = time.Second            // how long members are cached; there may be thousands
 )
 
-// Config says what is browsed.
+// Config provides the data that the endpoints serve.
 type Config struct {
 	Snapshot func(context.Context) (*view.View, error)
-	Awaited  func(*view.View) []*mesos.Task // the tasks of agents that the leader awaits; nil: none are known
-	Members  func() []Member                // nil: the agents are all that is known of nodes
-	ACLs     *acl.Rules                     // what callers may see; nil: all
+	Awaited  func(*view.View) []*mesos.Task // returns the tasks of agents that have not re-registered; may be nil
+	Members  func() []Member                // if nil, nodes are derived from the agents
+	ACLs     *acl.Rules                     // nil if callers may view everything
 }
 
-// Member is a node as the directory of the mesh has it.
+// Member describes a node in the mesh's directory.
 type Member struct {
 	Peer, Name, Hostname, AgentID string
 	Role                          string // leader, voter, standby; or worker, gateway, leaving, member
 	Alive, Self                   bool
 	Zone, Version, Address        string
-	Fault, Refuses                string    // why it takes no part in the quorum; or turns this node away
-	Started, LastSeen             time.Time // LastSeen is zero where the node that answers has not seen it
+	Fault, Refuses                string    // why it is not in the quorum; why it rejects this node
+	Started, LastSeen             time.Time // LastSeen is zero if the responding node has never seen it
 }
 
-// silentSince is in seconds since 1970; 0 if the member is alive, or that is not known.
+// silentSince returns when an unresponsive member was last seen, in Unix seconds. It returns 0 if the member is alive
+// or has never been seen.
 func (m Member) silentSince() float64 {
 	if m.Alive || m.LastSeen.IsZero() {
 		return 0
@@ -55,35 +56,35 @@ func (m Member) silentSince() float64 {
 	return float64(m.LastSeen.Unix())
 }
 
-// browser serves GET Path. While nobody leads it tells what it knew last.
+// browser serves the endpoints under Path. While there is no leader, it serves the last view that it read.
 type browser struct {
 	cfg  Config
-	turn sync.Mutex // answers are made one at a time; guards pace
+	turn sync.Mutex // serializes responses; guards pace
 	pace encode.Pace
 
-	members []Member // as they were told last; guarded by turn
+	members []Member // cached result of Config.Members; guarded by turn
 	names   map[string]string
 	told    time.Time
 	entries entries // guarded by turn
 
 	last   atomic.Pointer[known]
-	expiry *time.Timer // forgets it
+	expiry *time.Timer // calls clearCache
 }
 
-// known is the last view that was read.
+// cachedView is the last view that was read.
 type known struct {
 	*view.View
 	at time.Time
 }
 
-// New returns a handler for Path with the answer's name as the path value "what".
+// New returns the handler for Path. It takes the endpoint's name from the path value "what".
 func New(cfg Config) http.Handler {
 	b := &browser{cfg: cfg}
 	b.expiry = time.AfterFunc(keepOld, b.forget)
 	return api.Handler(b.serve)
 }
 
-// forget gives up what was kept for the next reader.
+// clearCache releases the cached view and the data derived from it.
 func (b *browser) forget() {
 	b.turn.Lock()
 	defer b.turn.Unlock()
@@ -91,23 +92,23 @@ func (b *browser) forget() {
 	b.entries, b.members, b.names, b.told = entries{}, nil, nil, time.Time{}
 }
 
-// cluster is what one answer is made of.
+// cluster holds the data from which one response is built.
 type cluster struct {
 	*view.View
 	now     time.Time
-	old     time.Time // when this was so, if nobody leads now
+	old     time.Time // when the view was read if it is stale; otherwise zero
 	awaited []*mesos.Task
-	away    map[string]bool // the agents of silent nodes
+	away    map[string]bool // IDs of the agents on unresponsive nodes
 	entries *entries
 	members []Member
-	// The names of nodes, by their agents, and of frameworks.
+	// Node names by agent ID, and framework names by framework ID.
 	agentNamed, frameworkNamed map[string]string
 
 	sees  func(do acl.Action, role string) bool
-	pause func() // is called between two parts of the work
+	pause func() // called regularly to yield the CPU
 }
 
-// answers are the kinds of answers by their names.
+// endpoints maps each endpoint's name to the function that builds its response.
 var answers = map[string]func(*cluster, listing.Query) (any, error){
 	"overview":   (*cluster).overview,
 	"tasks":      (*cluster).listTasks,
@@ -146,11 +147,11 @@ func (b *browser) serve(w http.ResponseWriter, r *http.Request) error {
 	return api.WriteJSON(w, r, body)
 }
 
-// leaderless are the answers that tell something where no view was ever read, too.
+// leaderless is the set of endpoints that are useful even if no view has ever been read.
 var leaderless = map[string]bool{"overview": true, "nodes": true}
 
-// view returns the cluster as it is; or, with when that was, as it was when somebody led. With an
-// error it is empty.
+// view returns the current view. If there is no leader, it returns the last view and the time when that was read. On
+// error it returns an empty view.
 func (b *browser) view(ctx context.Context) (v *view.View, old time.Time, err error) {
 	last := b.last.Load()
 	wait := snapshotWait
@@ -171,7 +172,7 @@ func (b *browser) view(ctx context.Context) (v *view.View, old time.Time, err er
 	return view.New(), time.Now(), err
 }
 
-// make returns what fill says of a view, encoded.
+// buildResponse calls fill with the part of v that principal may view, and encodes the result.
 func (b *browser) make(v *view.View, principal string, fill func(*cluster) (any, error)) ([]byte, error) {
 	b.turn.Lock()
 	defer b.turn.Unlock()
@@ -184,7 +185,7 @@ func (b *browser) make(v *view.View, principal string, fill func(*cluster) (any,
 		c.awaited = b.cfg.Awaited(v)
 	}
 	kept := &b.entries
-	if seen != v { // its runs are its own, and for this answer alone
+	if seen != v { // a filtered view has its own task slices, so do not cache them
 		kept = &entries{}
 		c.awaited = slices.DeleteFunc(slices.Clone(c.awaited), func(t *mesos.Task) bool {
 			return seen.Framework(t.GetFrameworkId().GetValue()) == nil || !c.sees(acl.ViewTasks, t.GetUser())

@@ -1,5 +1,4 @@
-// Package browse answers what pages ask of the whole cluster: an overview that begins with what
-// is wrong, lists that are filtered, sorted and cut here, and single tasks. However large the
-// cluster is, an answer is small, and of the rows of a list only those are sent that the page
-// does not have yet. It reads a view and changes nothing.
+// Package browse serves the web UI's cluster-wide queries: an overview that lists problems first, lists that are
+// filtered, sorted and paginated on the server, and single tasks. Responses are small regardless of the cluster's size,
+// and omit the rows that the UI already has. All endpoints are read-only.
 package browse

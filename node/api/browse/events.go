@@ -7,9 +7,9 @@ import (
 	"muster/offers/mesos"
 )
 
-// event is something that happened: to a task, or to the node or framework that it names.
+// event is a change in the state of a task, a node or a framework.
 type event struct {
-	Time          float64 `json:"time"` // seconds since 1970
+	Time          float64 `json:"time"` // seconds since the Unix epoch
 	Kind          string  `json:"kind"` // task, node, framework
 	What          string  `json:"what"`
 	Task          string  `json:"task,omitempty"`
@@ -20,7 +20,7 @@ type event struct {
 	Why           string  `json:"why,omitempty"`
 }
 
-// happening is an event before it is told.
+// rawEvent is an event that has not been formatted yet.
 type happening struct {
 	at     float64
 	task   *entry
@@ -28,8 +28,8 @@ type happening struct {
 	other  *event
 }
 
-// listEvents tells the latest first. It is made of what the cluster knows of its tasks, nodes and
-// frameworks, so it reaches as far back as that, also when another leader came since.
+// listEvents lists events, newest first. They are derived from the current tasks, nodes and frameworks, so they reach
+// as far back as that history does, even across leader changes.
 func (c *cluster) listEvents(q listing.Query) (any, error) {
 	rows, err := listing.Choose(q, map[string]listing.Sorter[happening]{"time": {Number: func(h happening) float64 { return h.at }}}, "-time")
 	if err != nil {
@@ -81,7 +81,7 @@ func (c *cluster) tell(h happening) *event {
 	}
 }
 
-// arrivals are when nodes and frameworks came, came back or left.
+// lifecycleEvents returns the events for nodes and frameworks that registered, re-registered or left.
 func (c *cluster) arrivals() (out []*event) {
 	for _, a := range c.Agents() {
 		id := a.GetAgentInfo().GetId().GetValue()

@@ -22,7 +22,7 @@ type frameworkRow struct {
 	Hostname  string   `json:"hostname,omitempty"`
 	WebUI     string   `json:"webui,omitempty"`
 	Failover  float64  `json:"failover_timeout,omitempty"` // seconds
-	Since     float64  `json:"since,omitempty"`            // it registered or left
+	Since     float64  `json:"since,omitempty"`            // when it registered or was removed
 	Tasks     int      `json:"tasks"`
 	Offers    int      `json:"offers"`
 	Allocated amounts  `json:"allocated"`
@@ -62,7 +62,7 @@ func rowOfFramework(f *master.Response_GetFrameworks_Framework, state string) *f
 	return r
 }
 
-// frameworks returns those that are, with counts of their tasks and offers.
+// frameworks returns the registered frameworks, with counts of their tasks and offers.
 func (c *cluster) frameworks() []*frameworkRow {
 	rows := []*frameworkRow{}
 	for _, f := range c.Frameworks() {
@@ -129,15 +129,15 @@ func anyWithin(above string, roles []string) bool {
 	return false
 }
 
-// roleRow is a role with all below it.
+// roleRow describes a role, including its subroles.
 type roleRow struct {
 	Name       string             `json:"name"`
 	Weight     float64            `json:"weight"`
-	Share      float64            `json:"share"` // of the resource that it has most of, 0 to 1
+	Share      float64            `json:"share"` // dominant share, from 0 to 1
 	Frameworks int                `json:"frameworks"`
 	Guarantee  map[string]float64 `json:"guarantee,omitempty"`
 	Limit      map[string]float64 `json:"limit,omitempty"`
-	Consumed   map[string]float64 `json:"consumed,omitempty"` // of these
+	Consumed   map[string]float64 `json:"consumed,omitempty"` // counted against the quota
 	Allocated  map[string]float64 `json:"allocated,omitempty"`
 	Offered    map[string]float64 `json:"offered,omitempty"`
 	Reserved   map[string]float64 `json:"reserved,omitempty"`
@@ -158,7 +158,7 @@ func rowOfRole(r *view.Role, total *resource.Quantities) *roleRow {
 	}
 }
 
-// listRoles leaves out what its reader may not see.
+// listRoles lists the roles, omitting the roles and quotas that the caller may not view.
 func (c *cluster) listRoles(q listing.Query) (any, error) {
 	rows, err := listing.Choose(q, map[string]listing.Sorter[*roleRow]{
 		"name":       {Text: func(r *roleRow) string { return r.Name }},
@@ -188,11 +188,11 @@ func (c *cluster) listRoles(q listing.Query) (any, error) {
 	return listing.Encode(l, q, rows.Page(q))
 }
 
-// total is what all agents have.
+// total returns the sum of all agents' resources.
 func (c *cluster) total() (q resource.Quantities) {
 	for run := range c.AgentRuns() {
 		for _, a := range run {
-			if set, err := resource.FromProto(a.GetTotalResources()); err == nil { // else of a version that this one cannot read
+			if set, err := resource.FromProto(a.GetTotalResources()); err == nil { // skip resources that this version cannot parse
 				q = q.Add(set.Quantities())
 			}
 		}
@@ -201,7 +201,7 @@ func (c *cluster) total() (q resource.Quantities) {
 	return q
 }
 
-// offerRow is an offer that was made and not answered yet.
+// offerRow describes an outstanding offer.
 type offerRow struct {
 	ID            string `json:"id"`
 	Framework     string `json:"framework"`

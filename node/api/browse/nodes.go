@@ -11,37 +11,37 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// nodeRow is a node with its agent, of which either may be missing.
+// nodeRow describes a node and its agent. Either may be missing.
 type nodeRow struct {
 	Peer      string   `json:"peer,omitempty"`
 	Name      string   `json:"name"`
 	Hostname  string   `json:"hostname,omitempty"`
 	Agent     string   `json:"agent,omitempty"`
-	Role      string   `json:"role,omitempty"` // in the cluster: leader, voter …
+	Role      string   `json:"role,omitempty"` // the node's role, such as leader or voter
 	State     string   `json:"state"`
-	Ill       string   `json:"ill,omitempty"` // what is wrong with it, though it runs
+	Ill       string   `json:"ill,omitempty"` // a problem that the running node has
 	Self      bool     `json:"self,omitempty"`
 	Zone      string   `json:"zone,omitempty"`
 	Version   string   `json:"version,omitempty"`
 	Address   string   `json:"address,omitempty"`
-	Since     float64  `json:"since,omitempty"` // it is in this state; seconds since 1970
+	Since     float64  `json:"since,omitempty"` // when it entered this state, in Unix seconds
 	Tasks     int      `json:"tasks"`
 	Total     *amounts `json:"total,omitempty"`
 	Allocated *amounts `json:"allocated,omitempty"`
 	Offered   *amounts `json:"offered,omitempty"`
 }
 
-// States of nodes. One that is drained, deactivated or draining is up.
+// States of nodes. A node that is draining, drained or deactivated is still running.
 const (
 	up          = "up"
-	silent      = "silent"      // other nodes do not hear it
-	unreachable = "unreachable" // its agent has been given up
+	silent      = "silent"      // other nodes cannot reach it
+	unreachable = "unreachable" // the leader has marked its agent unreachable
 	draining    = "draining"
 	drained     = "drained"
 	deactivated = "deactivated"
 )
 
-// nodes returns all nodes by ID of their agents, or by their own where they have none.
+// nodes returns all nodes, keyed by agent ID, or by peer ID if they have no agent.
 func (c *cluster) nodes() map[string]*nodeRow {
 	all := map[string]*nodeRow{}
 	for _, m := range c.members {
@@ -89,7 +89,7 @@ func nameOf(r *nodeRow, hostname string) string {
 	return r.Name
 }
 
-// describe fills in what the leader knows of a node's agent.
+// describe fills in the leader's information about the node's agent.
 func (r *nodeRow) describe(a *master.Response_GetAgents_Agent) {
 	total, allocated, offered := amountsOf(a.GetTotalResources()), amountsOf(a.GetAllocatedResources()), amountsOf(a.GetOfferedResources())
 	r.Total, r.Allocated, r.Offered = &total, &allocated, &offered
@@ -169,7 +169,7 @@ func or(a *amounts) amounts {
 	return *a
 }
 
-// share is how much of an amount is allocated.
+// share returns the allocated fraction of one resource.
 func share(r *nodeRow, of func(*amounts) float64) float64 {
 	if r.Total == nil || of(r.Total) == 0 || r.Allocated == nil {
 		return 0

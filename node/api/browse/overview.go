@@ -12,22 +12,22 @@ import (
 )
 
 const (
-	recently = 3600 // seconds for which the failures of tasks are told of
-	slow     = 60   // seconds from which on a task that does not run yet is told of
-	idle     = 10   // seconds from which on a framework without tasks is told of
-	several  = 4    // from so many on, what is wrong in the same way is told of together
+	recently = 3600 // seconds for which a failed task is reported
+	slow     = 60   // seconds after which a task that is not running yet is reported
+	idle     = 10   // seconds after which a framework without tasks is reported
+	several  = 4    // this many similar problems are reported as one
 )
 
-// overview is the cluster at a glance.
+// overview is a summary of the cluster.
 type overview struct {
 	Cluster    string         `json:"cluster"`
-	Leader     string         `json:"leader"` // its name
-	Self       string         `json:"self"`   // the name of the node that knows this
+	Leader     string         `json:"leader"` // the leader's name
+	Self       string         `json:"self"`   // the responding node's name
 	Elected    float64        `json:"elected,omitempty"`
-	Old        float64        `json:"old,omitempty"` // nobody leads, and this is how it was then; seconds since 1970
-	Trouble    []trouble      `json:"trouble"`       // the worst first
+	Old        float64        `json:"old,omitempty"` // if there is no leader, when this data was current, in Unix seconds
+	Trouble    []trouble      `json:"trouble"`       // most severe first
 	Nodes      map[string]int `json:"nodes"`         // by state
-	Tasks      map[string]int `json:"tasks"`         // by state, of those that have not ended
+	Tasks      map[string]int `json:"tasks"`         // non-terminal tasks by state
 	Frameworks map[string]int `json:"frameworks"`
 	Offers     int            `json:"offers"`
 	Total      amounts        `json:"total"`
@@ -35,7 +35,7 @@ type overview struct {
 	Offered    amounts        `json:"offered"`
 }
 
-// trouble is something that is wrong, and where to look.
+// problem describes something that needs attention, and identifies the affected object.
 type trouble struct {
 	Level string  `json:"level"` // bad, warn, info
 	What  string  `json:"what"`
@@ -43,8 +43,8 @@ type trouble struct {
 	Since float64 `json:"since,omitempty"`
 	Kind  string  `json:"kind"` // node, nodes, task, tasks, framework, quorum
 	ID    string  `json:"id,omitempty"`
-	Of    string  `json:"of,omitempty"`    // the framework of a task or of tasks
-	State string  `json:"state,omitempty"` // of tasks or nodes
+	Of    string  `json:"of,omitempty"`    // the framework of the task or tasks
+	State string  `json:"state,omitempty"` // the state of the tasks or nodes
 }
 
 func (c *cluster) overview(listing.Query) (any, error) {
@@ -73,7 +73,7 @@ func (c *cluster) overview(listing.Query) (any, error) {
 	return out, nil
 }
 
-// ofNodes counts the nodes and says which are ill.
+// nodeProblems counts the nodes by state and returns their problems.
 func (c *cluster) ofNodes(out *overview) []trouble {
 	by := map[string]*group{}
 	for _, r := range c.nodes() {
@@ -114,10 +114,10 @@ func (c *cluster) ofNodes(out *overview) []trouble {
 	})
 }
 
-// group is what is wrong in the same way.
+// group collects similar problems.
 type group struct {
 	all int
-	few []trouble // the first of them; once they are several, the latest is one of these
+	few []trouble // the first few; the latest one is always included
 }
 
 func add(by map[string]*group, key string, t trouble) {
@@ -133,8 +133,8 @@ func add(by map[string]*group, key string, t trouble) {
 	}
 }
 
-// together has what is wrong in the same way told as one, where it is much: as says it of the
-// latest and their number.
+// summarize returns the problems in the groups. It replaces each large group with one problem, which the function as
+// builds from the latest problem and the group's size.
 func together(by map[string]*group, as func(latest trouble, all int) trouble) (out []trouble) {
 	for _, key := range slices.Sorted(maps.Keys(by)) {
 		g := by[key]
@@ -147,7 +147,7 @@ func together(by map[string]*group, as func(latest trouble, all int) trouble) (o
 	return out
 }
 
-// ofTasks counts the tasks and says which do not do well.
+// taskProblems counts the tasks by state and returns their problems.
 func (c *cluster) ofTasks(out *overview) []trouble {
 	now := float64(c.now.Unix())
 	by := map[string]*group{}
@@ -192,7 +192,7 @@ var ends = map[mesos.TaskState]string{
 	mesos.TaskState_TASK_DROPPED: "never started", mesos.TaskState_TASK_GONE: "went with its node",
 }
 
-// ofFrameworks counts the frameworks and says which are away or get nothing.
+// frameworkProblems counts the frameworks by state, and reports those that are disconnected or have no tasks.
 func (c *cluster) ofFrameworks(out *overview) (list []trouble) {
 	now := float64(c.now.Unix())
 	for _, r := range c.frameworks() {

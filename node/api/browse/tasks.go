@@ -14,10 +14,10 @@ import (
 	"muster/offers/view"
 )
 
-// States of tasks that Mesos has no name for.
+// Task states that Mesos does not have.
 const (
-	unhealthy = "unhealthy" // it runs, and its health check fails
-	awaited   = "awaited"   // its agent has not come back to a new leader yet
+	unhealthy = "unhealthy" // running, but failing its health check
+	awaited   = "awaited"   // its agent has not re-registered with the new leader yet
 )
 
 // taskRow is a task in a list.
@@ -29,19 +29,19 @@ type taskRow struct {
 	Agent         string  `json:"agent"`
 	Node          string  `json:"node"`
 	State         string  `json:"state"`
-	Since         float64 `json:"since,omitempty"` // seconds since 1970
+	Since         float64 `json:"since,omitempty"` // seconds since the Unix epoch
 	Role          string  `json:"role,omitempty"`
 	Why           string  `json:"why,omitempty"`
 	amounts
 }
 
-// entry is a task with what is looked at of every one. It is never modified.
+// entry is a task with its frequently used fields extracted. It is immutable.
 type entry struct {
 	*mesos.Task
 	id, framework, agent string
-	since                float64 // seconds since 1970
-	plain                string  // its state, if its node is heard
-	over                 bool    // it has ended
+	since                float64 // time of the latest status, in Unix seconds
+	plain                string  // the state to display if the task's node is reachable
+	over                 bool    // the task is in a terminal state
 	awaited              bool
 }
 
@@ -63,7 +63,7 @@ func (e *entry) last() *mesos.TaskStatus {
 	return nil
 }
 
-// state is a task's as people are told it.
+// state returns the state to display for a task.
 func (c *cluster) state(e *entry) string {
 	switch {
 	case e.awaited:
@@ -74,7 +74,7 @@ func (c *cluster) state(e *entry) string {
 	return e.plain
 }
 
-// tasks calls do for every task that the cluster knows.
+// tasks calls do for every task, including unreachable and completed ones.
 func (c *cluster) tasks(do func(*entry)) {
 	for _, t := range c.awaited {
 		e := entryOf(t)
@@ -92,16 +92,16 @@ func (c *cluster) tasks(do func(*entry)) {
 	}
 }
 
-// entries are kept from one answer to the next, by the runs that a view keeps its tasks in: most
-// of these are the same then.
+// entries caches the entries of tasks between responses. It is keyed by the runs (immutable slices) in which a view
+// stores its tasks, most of which are unchanged from one response to the next.
 type entries struct {
 	runs   map[**mesos.Task]*kept
-	answer int // its number
+	answer int // sequence number of the current response
 }
 
 type kept struct {
 	list   []entry
-	answer int // the last that needed it
+	answer int // the last response that used it
 }
 
 func (e *entries) of(run []*mesos.Task) []entry {
@@ -117,9 +117,9 @@ func (e *entries) of(run []*mesos.Task) []entry {
 	return k.list
 }
 
-// begin drops what some answers have not needed.
+// begin starts a new response and evicts the runs that recent responses have not used.
 func (e *entries) begin() {
-	const spared = 8 // answers: some need no tasks
+	const spared = 8 // responses; some of them do not read tasks
 	if e.runs == nil {
 		e.runs = map[**mesos.Task]*kept{}
 	}
@@ -129,7 +129,7 @@ func (e *entries) begin() {
 	}
 }
 
-// silentAgents are those of nodes that the others do not hear.
+// silentAgents returns the IDs of the agents on unresponsive nodes.
 func silentAgents(members []Member) map[string]bool {
 	away := map[string]bool{}
 	for _, m := range members {
@@ -140,7 +140,7 @@ func silentAgents(members []Member) map[string]bool {
 	return away
 }
 
-// frameworkNames gives frameworks theirs, those that have left too.
+// frameworkNames returns the names of all frameworks, including completed ones, by ID.
 func (c *cluster) frameworkNames() map[string]string {
 	names := map[string]string{}
 	for _, f := range append(c.CompletedFrameworks(), c.Frameworks()...) {
@@ -149,7 +149,7 @@ func (c *cluster) frameworkNames() map[string]string {
 	return names
 }
 
-// namesOf gives agents the names of their nodes, or of their machines where nodes are not known.
+// namesOf maps agent IDs to node names, or to hostnames if the node is unknown.
 func namesOf(v *view.View, members []Member) map[string]string {
 	names := make(map[string]string, len(members))
 	for run := range v.AgentRuns() {
@@ -180,7 +180,7 @@ func (c *cluster) row(e *entry) taskRow {
 	return row
 }
 
-// short is the beginning of a text that may be an essay.
+// truncate shortens a text that may be very long.
 func short(text string) string {
 	const most = 200
 	if len(text) <= most {
@@ -189,7 +189,7 @@ func short(text string) string {
 	return strings.ToValidUTF8(text[:most], "") + "…"
 }
 
-// listTasks lists the tasks that are; with ended=1 those that have ended, with ended=* both.
+// listTasks lists the non-terminal tasks. With ended=1 it lists the terminal tasks instead, and with ended=* both.
 func (c *cluster) listTasks(q listing.Query) (any, error) {
 	rows, err := listing.Choose(q, map[string]listing.Sorter[*entry]{
 		"since":     {Number: func(e *entry) float64 { return e.since }},
@@ -228,19 +228,19 @@ func (c *cluster) listTasks(q listing.Query) (any, error) {
 	return listing.Encode(l, q, out)
 }
 
-// within reports whether a role is another or below it.
+// within reports whether role is the role above or one of its subroles.
 func within(above, role string) bool {
 	return role == above || strings.HasPrefix(role, above+"/")
 }
 
-// taskView is one task with all that is known of it.
+// taskView holds the full details of one task.
 type taskView struct {
 	Row           taskRow         `json:"row"`
-	Task          json.RawMessage `json:"task"` // a Task of the v1 API
+	Task          json.RawMessage `json:"task"` // a v1 API Task
 	FrameworkGone bool            `json:"framework_gone,omitempty"`
 }
 
-// task tells of the task that framework= and id= name.
+// task returns the task that the parameters "framework" and "id" identify.
 func (c *cluster) task(q listing.Query) (any, error) {
 	framework, id := q.Get("framework"), q.Get("id")
 	found := entryOf(c.Task(framework, id))

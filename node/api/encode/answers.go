@@ -6,30 +6,29 @@ import (
 	"time"
 )
 
-// keepParts is how long the parts of an answer are kept for the next of its kind.
+// keepParts is how long the encoded parts of a response are cached for the next response of the same kind.
 const keepParts = 30 * time.Second
 
-// Answers makes the answers that tell of the whole cluster, one at a time and for a
-// tenth of the time, so that many readers slow the goroutine that decides no more than one does.
-// Whoever asked before an answer of his kind was begun gets that one. What the parts of
-// an answer were encoded to is kept for the next of the same kind, of which most parts
-// are the same.
+// Answers builds the responses that describe the whole cluster. It builds one at a time and uses at most a tenth of a
+// CPU under sustained load, so that many readers slow the master's core no more than one does. Requests that were
+// already waiting when a response of their kind was started share that response. The encoded parts of a response are
+// cached, because most of them are unchanged in the next one.
 type Answers struct {
-	asked atomic.Uint64 // how many have asked
+	asked atomic.Uint64 // number of requests so far
 
-	turn  chan struct{} // holds a token while an answer is made; guards what follows
+	turn  chan struct{} // held while a response is built; guards the fields below
 	pace  Pace
 	kinds map[string]*Cache
 }
 
-// NewAnswers returns the answers of one API.
+// NewAnswers returns the Answers for one API.
 func NewAnswers() *Answers {
 	return &Answers{turn: make(chan struct{}, 1), kinds: map[string]*Cache{}}
 }
 
-// Make returns what fill does, called when it is its turn, or for another who waited for
-// the same kind. Kinds are few; those of kind "" keep and share nothing. The body is there
-// until done is called, which is nil after an error.
+// Make waits for its turn and returns the body that fill builds, or one that was built for another request of the same
+// kind in the meantime. The number of kinds must be small. Kind "" disables caching and sharing. The body is valid
+// until done is called. On error, the caller must not call done.
 func (a *Answers) Make(ctx context.Context, kind string, fill func(*Cache) ([][]byte, error)) (body [][]byte, done func(), err error) {
 	number := a.asked.Add(1)
 	select {

@@ -1,4 +1,4 @@
-// Package encode writes what views of a cluster hold, as JSON or protobuf. What a part of
-// an answer was encoded to is kept for the next answer, and answers are made one at a time
-// and at a pace, so that readers do not slow the leader. It knows no endpoints.
+// Package encode encodes views of the cluster as JSON or protobuf. It caches the encoded parts of a response for the
+// next one, and builds responses one at a time at a limited pace, so that readers do not slow down the leader. It does
+// not depend on specific endpoints.
 package encode

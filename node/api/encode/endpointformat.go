@@ -8,9 +8,9 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// endpointForm adds to resources the role and the reservation by which clients find those that are reserved
-// who do not know refined ones, of which there is no such form.
-// Mesos: src/common/resources_utils.cpp, convertResourceFormat, ENDPOINT.
+// endpointForm returns the resources with the legacy role and reservation fields set, for clients that do not support
+// reservation refinement. Refined reservations have no legacy form. Mesos: src/common/resources_utils.cpp,
+// convertResourceFormat, ENDPOINT.
 func endpointForm(list []*mesos.Resource) []*mesos.Resource {
 	out := make([]*mesos.Resource, len(list))
 	for i, r := range list {
@@ -29,7 +29,7 @@ func endpointForm(list []*mesos.Resource) []*mesos.Resource {
 	return out
 }
 
-// shallow copies a message, but nothing that it refers to.
+// shallow returns a shallow copy of a message.
 func shallow[M proto.Message](m M) M {
 	from := m.ProtoReflect()
 	to := from.New()
@@ -41,14 +41,14 @@ func shallow[M proto.Message](m M) M {
 	return to.Interface().(M)
 }
 
-// AgentForm is an agent with its resources in that format.
+// AgentForm returns a copy of an agent with its resources in the endpoint format.
 func AgentForm(a *master.Response_GetAgents_Agent) *master.Response_GetAgents_Agent {
 	a = shallow(a)
 	a.TotalResources, a.AllocatedResources, a.OfferedResources = endpointForm(a.TotalResources), endpointForm(a.AllocatedResources), endpointForm(a.OfferedResources)
 	return a
 }
 
-// FrameworkForm is a framework with its resources in that format.
+// FrameworkForm returns a copy of a framework with its resources in the endpoint format.
 func FrameworkForm(f *master.Response_GetFrameworks_Framework) *master.Response_GetFrameworks_Framework {
 	f = shallow(f)
 	f.AllocatedResources, f.OfferedResources = endpointForm(f.AllocatedResources), endpointForm(f.OfferedResources)

@@ -13,24 +13,24 @@ import (
 	"muster/offers/mesos"
 )
 
-// Writer appends JSON. The state of the largest clusters is hundreds of megabytes;
-// maps of it would take several times that, and sorting their keys. A slice that grew
-// to it would be copied several times over, so it is kept in chunks.
+// Writer writes JSON incrementally. The state of the largest clusters is hundreds of megabytes, and building it from
+// maps would take several times that memory and require sorting their keys. The output is stored in chunks, because a
+// single growing slice would be copied repeatedly.
 type Writer struct {
 	b    []byte
-	full [][]byte // before b
-	due  bool     // a comma, before what follows
-	Kept *Cache   // keeps parts; may be nil
-	last *sums    // written by it or the writer before; may be nil
+	full [][]byte // the chunks that precede b
+	due  bool     // a comma is needed before the next item
+	Kept *Cache   // caches encoded parts; may be nil
+	last *sums    // the most recently written resources, shared between writers; may be nil
 }
 
-// chunkSize is from where on a chunk is full, in bytes.
+// chunkSize is the size in bytes at which a chunk is considered full.
 const chunkSize = 1 << 20
 
-// Chunks returns all that was written.
+// Chunks returns the output.
 func (w *Writer) Chunks() [][]byte { return append(w.full, w.b) }
 
-// join adds b to a list of pieces: to the last one, if it follows that in memory.
+// join appends b to a list of slices. If b directly follows the last slice in memory, it extends that slice instead.
 func join(list [][]byte, b []byte) [][]byte {
 	if len(list) > 0 && len(b) > 0 {
 		last := list[len(list)-1]
@@ -42,7 +42,7 @@ func join(list [][]byte, b []byte) [][]byte {
 	return append(list, b)
 }
 
-// sep writes the comma that is due before a name, or before a value in an array.
+// sep writes a comma, if one is needed, before an object key or an array element.
 func (w *Writer) sep() {
 	if w.due {
 		w.b = append(w.b, ',')
@@ -56,7 +56,7 @@ func (w *Writer) open(c byte) {
 	w.due = false
 }
 
-// close ends what open began, in a new chunk if this one is full.
+// close closes an object or array. It starts a new chunk if the current one is full.
 func (w *Writer) close(c byte) {
 	if len(w.b) >= chunkSize {
 		w.full = join(w.full, w.b)
@@ -66,7 +66,7 @@ func (w *Writer) close(c byte) {
 	w.due = true
 }
 
-// Key writes the name of the value that follows.
+// Key writes the key of the value that follows.
 func (w *Writer) Key(name string) *Writer {
 	w.Str(name)
 	w.b = append(w.b, ':')
@@ -74,7 +74,7 @@ func (w *Writer) Key(name string) *Writer {
 	return w
 }
 
-// Object writes {…}, and array […], with what fill writes.
+// Object writes {…} around the output of fill. Array does the same with […].
 func (w *Writer) Object(fill func()) {
 	w.open('{')
 	fill()
@@ -87,9 +87,8 @@ func (w *Writer) Array(fill func()) {
 	w.close(']')
 }
 
-// Put writes values, or names and values, that are encoded already, without a copy. They
-// begin with the comma that parts them from what is before them: so parts that follow each
-// other in an answer do so in memory, too, and are one piece.
+// Put writes values or key-value pairs that are already encoded, without copying them. b must start with a comma. That
+// way, parts that are adjacent in a response can also be adjacent in memory and be sent as one slice.
 func (w *Writer) Put(b []byte) {
 	if len(b) == 0 {
 		return
@@ -105,7 +104,7 @@ func (w *Writer) Put(b []byte) {
 	w.full = join(w.full, b)
 }
 
-// EachRun writes what one writes of each run of a view.
+// EachRun calls one for each element of each run (an immutable slice of a view), and caches the output per run.
 func EachRun[T any](w *Writer, lists iter.Seq[[]T], one func(*Writer, T)) {
 	for part := range partsOf(w.Kept, lists, func() func([]byte, T) []byte {
 		var last sums
@@ -117,13 +116,12 @@ func EachRun[T any](w *Writer, lists iter.Seq[[]T], one func(*Writer, T)) {
 	}
 }
 
-// Part writes what fill writes of a message or a run that is never modified.
+// Part writes the output of fill and caches it under of, which must be an immutable message or run.
 func (w *Writer) Part(of any, fill func(*Writer)) {
 	w.Put(w.Kept.Part(of, func(dst []byte) []byte { return appended(dst, nil, fill) }))
 }
 
-// appended returns dst with what fill writes, which is in its place already where there
-// was room.
+// appended appends the output of fill to dst. fill writes directly into the spare capacity of dst if it fits.
 func appended(dst []byte, last *sums, fill func(*Writer)) []byte {
 	p := Writer{b: dst[len(dst):], due: true, last: last}
 	fill(&p)
@@ -133,7 +131,7 @@ func appended(dst []byte, last *sums, fill func(*Writer)) []byte {
 	return append(dst, p.b...)
 }
 
-// Str writes a text.
+// Str writes a string.
 func (w *Writer) Str(s string) {
 	w.sep()
 	w.b = appendString(w.b, s)
@@ -144,7 +142,7 @@ func appendString(b []byte, s string) []byte {
 		if c := s[i]; c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {
 			quoted, err := json.Marshal(s)
 			if err != nil {
-				return append(b, `""`...) // never: every string can be quoted
+				return append(b, `""`...) // unreachable: every string can be marshaled
 			}
 			return append(b, quoted...)
 		}
@@ -154,7 +152,7 @@ func appendString(b []byte, s string) []byte {
 	return append(b, '"')
 }
 
-// Strs writes a list of texts.
+// Strs writes an array of strings.
 func (w *Writer) Strs(texts []string) { List(w, texts, (*Writer).Str) }
 
 // Bool writes true or false.
@@ -163,15 +161,14 @@ func (w *Writer) Bool(v bool) {
 	w.b = strconv.AppendBool(w.b, v)
 }
 
-// Int writes a whole number.
+// Int writes an integer.
 func (w *Writer) Int(v int) {
 	w.sep()
 	w.b = strconv.AppendInt(w.b, int64(v), 10)
 }
 
-// Num writes a number, always with a point, as Mesos does: uengine's console, of Java, casts
-// what it read to doubles, and scripts of Python 2 divide whole numbers to whole ones. JSON
-// has no infinities.
+// Num writes a number, always with a decimal point, as Mesos does. Clients depend on that: uEngine's Java console casts
+// numbers to double, and Python 2 scripts would use integer division. NaN and infinities are written as null.
 func (w *Writer) Num(v float64) {
 	w.sep()
 	if math.IsNaN(v) || math.IsInf(v, 0) {
@@ -181,7 +178,7 @@ func (w *Writer) Num(v float64) {
 	w.b = mesos.AppendFloat(w.b, v)
 }
 
-// Numbers writes {…} of them by their names.
+// Numbers writes an object of numbers, sorted by key.
 func (w *Writer) Numbers(by map[string]float64) {
 	w.Object(func() {
 		for _, name := range slices.Sorted(maps.Keys(by)) {
@@ -190,7 +187,7 @@ func (w *Writer) Numbers(by map[string]float64) {
 	})
 }
 
-// Message writes m in Mesos's own JSON; null if it cannot be encoded.
+// Message writes m in Mesos's JSON format, or null if it cannot be encoded.
 func (w *Writer) Message(m proto.Message) {
 	w.sep()
 	if b, err := mesos.AppendJSON(w.b, m); err == nil {
@@ -200,14 +197,14 @@ func (w *Writer) Message(m proto.Message) {
 	w.b = append(w.b, "null"...)
 }
 
-// Field writes a message by its name, if there is one.
+// Field writes m under the given key, unless m is nil.
 func (w *Writer) Field(name string, m proto.Message) {
 	if m.ProtoReflect().IsValid() {
 		w.Key(name).Message(m)
 	}
 }
 
-// List writes […] with what one writes of each element.
+// List writes an array, calling one for each element.
 func List[T any](w *Writer, all []T, one func(*Writer, T)) {
 	w.Array(func() {
 		for _, x := range all {
@@ -216,7 +213,7 @@ func List[T any](w *Writer, all []T, one func(*Writer, T)) {
 	})
 }
 
-// Messages writes a list of them.
+// Messages writes an array of messages.
 func Messages[M proto.Message](w *Writer, all []M) {
 	List(w, all, func(w *Writer, m M) { w.Message(m) })
 }

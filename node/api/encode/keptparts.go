@@ -9,35 +9,34 @@ import (
 	"time"
 )
 
-// An answer that need not rest is encoded by so many goroutines at most, so many runs of a
-// view at a time.
+// A response that is not throttled is encoded by up to encoders goroutines, each taking blockRuns runs at a time.
 const (
 	encoders  = 4
 	blockRuns = 16
 )
 
-// Cache is the last answer of a kind, or one under way, with what its parts were
-// encoded to. A nil one keeps nothing.
+// Cache holds the latest response of one kind, or the one being built, and its encoded parts. A nil Cache caches
+// nothing.
 type Cache struct {
 	pace    *Pace
 	parts   map[any]*part
-	in      *chunks       // where parts are added
-	writers []chunkWriter // into it, one for each encoder
-	free    freeList      // of earlier ones
-	answer  uint64        // its number
-	used    int           // parts of it
-	size    int           // of these, in bytes
+	in      *chunks       // the memory to which new parts are written
+	writers []chunkWriter // one per encoder; they write to in
+	free    freeList      // memory released by earlier responses
+	answer  uint64        // sequence number of the response
+	used    int           // number of parts in the response
+	size    int           // total size of those parts, in bytes
 	expiry  *time.Timer
 
 	body  [][]byte
-	of    *chunks // that body is in, and parts that were not moved yet
-	asked uint64  // how many had asked when body was begun
+	of    *chunks // the memory of body, and of parts that have not been moved to in yet
+	asked uint64  // the value of Answers.asked when body was started
 }
 
 type part struct {
 	b      []byte
 	in     *chunks
-	answer uint64 // the last that it was a part of
+	answer uint64 // the last response that used it
 }
 
 func newCache(p *Pace) *Cache {
@@ -47,7 +46,7 @@ func newCache(p *Pace) *Cache {
 	return e
 }
 
-// renew has parts added to other chunks from now on.
+// renew makes new parts go to a fresh set of chunks.
 func (e *Cache) renew() {
 	e.in = newChunks(&e.free)
 	e.writers = make([]chunkWriter, min(runtime.GOMAXPROCS(0), encoders))
@@ -56,9 +55,8 @@ func (e *Cache) renew() {
 	}
 }
 
-// Part returns what encode appends, or has appended when the last answer was made. It is
-// known by the address of what it is encoded from, which is never modified: a message, or
-// a run of the view's.
+// Part returns the output of encode, or its cached output from the previous response. The cache key, of, is the address
+// of the source data, which must be an immutable message or run of the view.
 func (e *Cache) Part(of any, encode func(dst []byte) []byte) []byte {
 	if e == nil {
 		return encode(nil)
@@ -80,8 +78,7 @@ func (e *Cache) Part(of any, encode func(dst []byte) []byte) []byte {
 	return p.b
 }
 
-// partsOf gives what an encoder appends of all elements of a run, for each run that a view
-// keeps a list in. Each encoder is of one goroutine.
+// partsOf yields the encoded elements of each run of a list in the view. encoder is called once per goroutine.
 func partsOf[T any](e *Cache, runs iter.Seq[[]T], encoder func() func(dst []byte, x T) []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		if e != nil && !e.pace.rests {
@@ -104,7 +101,7 @@ func appendRun[T any](dst []byte, run []T, one func(dst []byte, x T) []byte, pau
 	return dst
 }
 
-// encodeAhead makes the parts that are not kept yet, if they are many, on several cores.
+// encodeAhead encodes the uncached runs in parallel, if there are many.
 func encodeAhead[T any](e *Cache, runs iter.Seq[[]T], encoder func() func(dst []byte, x T) []byte) {
 	var missing [][]T
 	for run := range runs {
@@ -143,22 +140,22 @@ func encodeAhead[T any](e *Cache, runs iter.Seq[[]T], encoder func() func(dst []
 	}
 	all.Wait()
 	if r := broken.Load(); r != nil {
-		panic(*r) // for whoever serves the reader
+		panic(*r) // propagate to the request's goroutine
 	}
 	for i, run := range missing {
 		e.parts[&run[0]] = made[i]
 	}
 }
 
-// Pause is for whoever works on an answer for long between two parts.
+// Pause yields the CPU if that is due. Long-running work between two parts should call it.
 func (e *Cache) Pause() {
 	if e != nil {
 		e.pace.Pause()
 	}
 }
 
-// keep takes in an answer that is whole. If more than half of what its chunks hold is of
-// no use any more, the next answer moves the rest to others.
+// store caches a complete response. If more than half of the memory in its chunks is unused, the next response moves
+// the live parts to new chunks.
 func (e *Cache) keep(body [][]byte) {
 	e.body = body
 	if e.used < len(e.parts) {
@@ -177,13 +174,13 @@ func (e *Cache) keep(body [][]byte) {
 	}
 }
 
-// read returns the last answer, which is there until done is called.
+// read returns the latest response, which is valid until done is called.
 func (e *Cache) read() (body [][]byte, done func(), err error) {
 	e.of.hold()
 	return e.body, e.of.release, nil
 }
 
-// end gives up all that is kept.
+// release frees all cached data.
 func (e *Cache) end() {
 	e.free.limit(0)
 	if e.of != e.in {

@@ -9,11 +9,10 @@ import (
 	"muster/offers/mesos"
 )
 
-// What tools read from the endpoints older than the v1 API: the same facts under
-// the older names ("slave" for agent) and in plainer shapes.
-// Mesos: src/common/http.cpp and src/master/readonly_handler.cpp.
+// This file writes the formats of the pre-v1 endpoints. They contain the same data as the v1 API, with older names
+// ("slave" for agent) and flatter structures. Mesos: src/common/http.cpp and src/master/readonly_handler.cpp.
 
-// Capabilities names what a list of capability messages holds.
+// Capabilities writes the type names of a list of capability messages.
 func Capabilities[C interface{ GetType() T }, T interface{ String() string }](w *Writer, all []C) {
 	List(w, all, func(w *Writer, c C) { w.Str(c.GetType().String()) })
 }
@@ -28,7 +27,7 @@ func (w *Writer) Labels(l *mesos.Labels) {
 // Task writes a task as /state, /tasks and an agent's /state show it.
 func (w *Writer) Task(t *mesos.Task) { w.Object(func() { w.TaskFields(t) }) }
 
-// TaskFields writes what Task does, into an object that has more.
+// TaskFields writes the fields of Task into the current object, so that the caller can add more.
 func (w *Writer) TaskFields(t *mesos.Task) {
 	w.Key("id").Str(t.GetTaskId().GetValue())
 	w.Key("name").Str(t.GetName())
@@ -59,7 +58,7 @@ func (w *Writer) status(s *mesos.TaskStatus) {
 	w.Object(func() {
 		w.Key("state").Str(s.GetState().String())
 		w.Key("timestamp").Num(s.GetTimestamp())
-		if s.GetMessage() != "" && s.GetState() != mesos.TaskState_TASK_FINISHED { // muster's own: why a task failed is what its reader wants to know
+		if s.GetMessage() != "" && s.GetState() != mesos.TaskState_TASK_FINISHED { // not in Mesos, but readers want to know why a task failed
 			w.Key("message").Str(s.GetMessage())
 		}
 		w.Labels(s.GetLabels())
@@ -71,8 +70,8 @@ func (w *Writer) status(s *mesos.TaskStatus) {
 	})
 }
 
-// Command writes a command as Mesos's /state does, and with it what protobuf calls the same.
-// Mesos: src/common/http.cpp, json(JSON::ObjectWriter*, const CommandInfo&).
+// Command writes a command with both the fields of Mesos's /state and their protobuf names. Mesos: src/common/http.cpp,
+// json(JSON::ObjectWriter*, const CommandInfo&).
 func (w *Writer) Command(c *mesos.CommandInfo) {
 	w.Object(func() {
 		var own Writer
@@ -88,7 +87,7 @@ func (w *Writer) Command(c *mesos.CommandInfo) {
 	})
 }
 
-// FrameworkInfo writes what both masters and agents tell of a framework.
+// FrameworkInfo writes the framework fields that masters and agents have in common.
 func (w *Writer) FrameworkInfo(info *mesos.FrameworkInfo) {
 	w.Key("id").Str(info.GetId().GetValue())
 	w.Key("name").Str(info.GetName())
@@ -106,7 +105,7 @@ func (w *Writer) FrameworkInfo(info *mesos.FrameworkInfo) {
 	}
 }
 
-// AllocatedRole is the role that resources are allocated to.
+// AllocatedRole returns the role that the resources are allocated to, or "*".
 func AllocatedRole(list []*mesos.Resource) string {
 	for _, r := range list {
 		if role := r.GetAllocationInfo().GetRole(); role != "" {
@@ -116,7 +115,7 @@ func AllocatedRole(list []*mesos.Resource) string {
 	return "*"
 }
 
-// AgentInfo writes the part of an agent that its own info tells.
+// AgentInfo writes the agent fields that come from its AgentInfo.
 func (w *Writer) AgentInfo(a *mesos.AgentInfo) {
 	w.Key("id").Str(a.GetId().GetValue())
 	w.Key("hostname").Str(a.GetHostname())
@@ -125,8 +124,7 @@ func (w *Writer) AgentInfo(a *mesos.AgentInfo) {
 	w.Field("domain", a.GetDomain())
 }
 
-// Built writes what of a program's build is known, and where it logs.
-// Mesos: src/master/readonly_handler.cpp, state.
+// Built writes the available build information and the log directory. Mesos: src/master/readonly_handler.cpp, state.
 func (w *Writer) Built(v *mesos.VersionInfo, flags map[string]string) {
 	if v.GetBuildDate() != "" {
 		w.Key("build_date").Str(v.GetBuildDate())
@@ -143,7 +141,7 @@ func (w *Writer) Built(v *mesos.VersionInfo, flags map[string]string) {
 	}
 }
 
-// Flags writes settings by their names.
+// Flags writes settings as an object, sorted by name.
 func (w *Writer) Flags(flags map[string]string) {
 	w.Object(func() {
 		for _, name := range slices.Sorted(maps.Keys(flags)) {

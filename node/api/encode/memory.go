@@ -8,15 +8,14 @@ import (
 	"muster/node/pages"
 )
 
-// Chunks are as large as all before them, within these bounds.
+// Each new chunk is as large as all previous ones together, within these bounds.
 const (
 	minChunk = 64 << 10
 	maxChunk = 16 << 20
 )
 
-// chunks is the memory that parts of answers are in. It is outside of Go's heap, whose
-// collector would else run because of the first answer of each kind, and let the heap
-// grow by twice what is kept.
+// chunks is reference-counted memory for the encoded parts of responses. It is outside the Go heap. Otherwise the first
+// response of each kind would trigger a garbage collection, and the heap would grow by twice the cached size.
 type chunks struct {
 	holders atomic.Int32
 	free    *freeList
@@ -24,16 +23,16 @@ type chunks struct {
 
 	mu   sync.Mutex
 	list [][]byte
-	size int // of all
+	size int // total size of list, in bytes
 }
 
-// chunkWriter writes into chunks. One goroutine at a time uses it; there may be several.
+// chunkWriter writes into chunks. It is not safe for concurrent use, but several can share the same chunks.
 type chunkWriter struct {
 	to   *chunks
-	free []byte // what is left of its last chunk; of no length
+	free []byte // the spare capacity of its last chunk; has length 0
 }
 
-// newChunks returns chunks with one holder, who leaves their memory to free.
+// newChunks returns chunks with one reference. Their memory goes to free when the last reference is released.
 func newChunks(free *freeList) *chunks {
 	s := &chunks{free: free}
 	s.holders.Store(1)
@@ -42,7 +41,7 @@ func newChunks(free *freeList) *chunks {
 
 func (s *chunks) hold() { s.holders.Add(1) }
 
-// release gives the memory back when nobody holds them any more.
+// release drops a reference, and frees the memory if it was the last one.
 func (s *chunks) release() {
 	if s.holders.Add(-1) > 0 {
 		return
@@ -51,7 +50,7 @@ func (s *chunks) release() {
 	s.list = nil
 }
 
-// add returns what encode appends, which is written in place where there is room.
+// add stores and returns the output of encode, which writes in place if there is enough space.
 func (p *chunkWriter) add(encode func(dst []byte) []byte) []byte {
 	b := encode(p.free)
 	if len(b) == 0 {
@@ -61,7 +60,7 @@ func (p *chunkWriter) add(encode func(dst []byte) []byte) []byte {
 		if len(b) > cap(p.free) {
 			chunk, err := p.to.chunk(len(b))
 			if err != nil {
-				return b // the heap will do
+				return b // fall back to the heap
 			}
 			p.free = chunk
 		}
@@ -72,7 +71,7 @@ func (p *chunkWriter) add(encode func(dst []byte) []byte) []byte {
 	return b
 }
 
-// chunk returns an empty slice with room for at least n bytes.
+// chunk returns an empty slice with a capacity of at least n bytes.
 func (s *chunks) chunk(n int) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -92,16 +91,16 @@ func (s *chunks) chunk(n int) ([]byte, error) {
 	return chunk[:0], nil
 }
 
-// freeList is what was given back, for the next of the same kind. To get a huge page takes
-// the kernel up to a millisecond, in which its core does nothing else.
+// freeList keeps released chunks for the next response of the same kind. Allocating a huge page can occupy a CPU in the
+// kernel for up to a millisecond.
 type freeList struct {
 	mu     sync.Mutex
-	most   int // bytes
+	most   int // maximum size, in bytes
 	size   int
 	chunks [][]byte
 }
 
-// limit has it keep no more than so many bytes.
+// limit sets the maximum size in bytes and unmaps the excess.
 func (l *freeList) limit(most int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -109,7 +108,7 @@ func (l *freeList) limit(most int) {
 	l.cut()
 }
 
-// give takes chunks back, the smallest first: these go first, too.
+// give adds chunks to the list. They are ordered smallest first, so the smallest are also unmapped first.
 func (l *freeList) give(chunks [][]byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -123,14 +122,14 @@ func (l *freeList) give(chunks [][]byte) {
 func (l *freeList) cut() {
 	for l.size > l.most {
 		if err := pages.Unmap(l.chunks[0]); err != nil {
-			panic(err) // never: each is what Map returned
+			panic(err) // unreachable: every chunk came from pages.Map
 		}
 		l.size -= len(l.chunks[0])
 		l.chunks = l.chunks[1:]
 	}
 }
 
-// take returns the first chunk that holds n bytes, nil if none does.
+// take removes and returns the first chunk of at least n bytes, or nil if there is none.
 func (l *freeList) take(n int) []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,36 +10,36 @@ import (
 	"muster/offers/mesos"
 )
 
-// Field is a field of a message.
+// Field identifies a field of a protobuf message.
 type Field struct {
 	Name   string
 	Number protowire.Number
 }
 
-// FieldOf looks a field up.
+// FieldOf returns the field of m with the given name.
 func FieldOf(m proto.Message, name string) Field {
 	return Field{name, m.ProtoReflect().Descriptor().Fields().ByName(protoreflect.Name(name)).Number()}
 }
 
-// MessageWriter writes a message part by part. The state of a large cluster, made as one
-// message, would be sized, encoded and copied as a whole for every reader.
+// MessageWriter writes a message part by part. If the state of a large cluster were built as one message, all of it
+// would be sized, encoded and copied for every reader.
 type MessageWriter interface {
-	Message(f Field, fill func()) // a field that holds a message
-	List(f Field, fill func())    // a field that holds a list, be it empty
-	Element(f Field, fill func()) // of the list that f holds
-	Put(b []byte)                 // what append or fields made; it is not copied
+	Message(f Field, fill func()) // writes a message field
+	List(f Field, fill func())    // writes a repeated field, which may be empty
+	Element(f Field, fill func()) // writes one element of the repeated field f
+	Put(b []byte)                 // writes data from Fields or Elements, without copying it
 
-	Fields(dst []byte, m proto.Message) []byte // appends what m holds
+	Fields(dst []byte, m proto.Message) []byte // appends the encoded fields of m
 	Elements(f Field) elementEncoder
 
 	Cache() *Cache
 	Body() [][]byte
 }
 
-// elementEncoder appends a message as an element of a list. It is of one goroutine.
+// elementEncoder appends a message as an element of a list. It is not safe for concurrent use.
 type elementEncoder func(dst []byte, m proto.Message) []byte
 
-// NewMessageWriter returns one that writes protobuf, or Mesos's JSON. Its parts are kept in e.
+// NewMessageWriter returns a MessageWriter for protobuf or for Mesos's JSON. It caches encoded parts in e.
 func NewMessageWriter(protobuf bool, e *Cache) MessageWriter {
 	if protobuf {
 		return &protobufMessage{kept: e}
@@ -102,7 +102,7 @@ func (t *jsonMessage) Elements(Field) elementEncoder {
 	return func(dst []byte, m proto.Message) []byte { return must(e.AppendJSON(append(dst, ','), m)) }
 }
 
-// Fields puts a comma where the message has its first brace.
+// Fields appends the fields of m without the enclosing braces, preceded by a comma.
 func (t *jsonMessage) Fields(dst []byte, m proto.Message) []byte {
 	start := len(dst)
 	dst = must(mesos.AppendJSON(dst, m))
@@ -113,7 +113,7 @@ func (t *jsonMessage) Fields(dst []byte, m proto.Message) []byte {
 	return dst[:len(dst)-1]
 }
 
-// must is for messages of this program, which can be encoded whatever they hold.
+// must panics on error. It is used for internal messages, which can always be encoded.
 func must(b []byte, err error) []byte {
 	if err != nil {
 		panic(err)
@@ -121,7 +121,7 @@ func must(b []byte, err error) []byte {
 	return b
 }
 
-// ListRuns writes a list that a view keeps in runs.
+// ListRuns writes a list that the view stores in runs. It applies form to each element.
 func ListRuns[M proto.Message](t MessageWriter, f Field, lists iter.Seq[[]M], form func(M) M) {
 	t.List(f, func() {
 		for part := range partsOf(t.Cache(), lists, func() func([]byte, M) []byte {
@@ -133,10 +133,10 @@ func ListRuns[M proto.Message](t MessageWriter, f Field, lists iter.Seq[[]M], fo
 	})
 }
 
-// AsIs is the form of what is written as it is.
+// AsIs is the identity form for ListRuns.
 func AsIs[M proto.Message](m M) M { return m }
 
-// ListEach writes a list of messages that come and go one by one.
+// ListEach writes a list of messages, and caches each one separately.
 func ListEach[M proto.Message](t MessageWriter, f Field, list []M) {
 	t.List(f, func() {
 		one := t.Elements(f)

@@ -5,28 +5,28 @@ import (
 	"time"
 )
 
-// Whole answers are made for a tenth of the time: each rests so many times as long as it
-// takes, and at most so long. A reader in a loop would else keep a core busy.
+// Building large responses is limited to a tenth of the time: a response sleeps restFactor times as long as it works,
+// up to restMost. Otherwise a client that polls in a loop would keep a CPU busy.
 const (
 	restFactor = 9
 	restMost   = 500 * time.Millisecond
 )
 
-// yieldInterval is for how long an answer is made before it pauses: on two cores offers were seen to
-// wait for 1 to 3 ms while one was made.
+// yieldInterval is how long a response is built before it yields the CPU. Without yielding, offers were delayed by 1 to
+// 3 ms on two cores.
 const yieldInterval = 100 * time.Microsecond
 
-// Pace has an answer rest while it is made, if another was asked for just before. Who reads
-// now and then is served at once. The zero value is ready.
+// Pace throttles a response if the previous one was built very recently. Occasional readers are not throttled. The zero
+// value is ready to use.
 type Pace struct {
-	next  time.Time     // from when on the next answer need not rest
-	rests bool          // whether the present one does
-	left  time.Duration // for which it may yet
-	spent time.Duration // by it, up to since
-	since time.Time     // the end of its last rest
+	next  time.Time     // responses that start after this time are not throttled
+	rests bool          // the current response is throttled
+	left  time.Duration // how much longer it may sleep
+	spent time.Duration // its working time up to since
+	since time.Time     // when its last pause ended
 }
 
-// Begin is called before an answer is made.
+// Begin must be called before a response is built.
 func (p *Pace) Begin() {
 	p.since = time.Now()
 	p.spent, p.left = 0, 0
@@ -35,14 +35,14 @@ func (p *Pace) Begin() {
 	}
 }
 
-// Pause lets whoever decides go first. It may be called as often as one likes.
+// Pause yields the CPU to the master's core if that is due. It is cheap enough to call at any frequency.
 func (p *Pace) Pause() {
 	if time.Since(p.since) >= yieldInterval {
 		p.rest()
 	}
 }
 
-// End rests for what was not made in parts.
+// End must be called after a response is built. It pauses for the work done since the last pause.
 func (p *Pace) End() {
 	p.rest()
 	p.next = p.since.Add(min(restFactor*p.spent, restMost))
@@ -61,5 +61,5 @@ func (p *Pace) rest() {
 	p.left -= p.since.Sub(began)
 }
 
-// ownPace is for a goroutine that helps with an answer which does not rest.
+// ownPace returns a Pace for a helper goroutine of a response that is not throttled.
 func ownPace() *Pace { return &Pace{since: time.Now()} }

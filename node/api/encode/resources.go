@@ -13,25 +13,24 @@ import (
 
 // amount is the sum of all resources of one name, one type and one revocability.
 type amount struct {
-	name   string // with its suffix
+	name   string // includes the suffix _revocable, if any
 	milli  int64
 	ranges []*mesos.Value_Range
 	items  []string
 	kind   mesos.Value_Type
 }
 
-// WellKnown are the scalars that are always told, be they 0.
+// WellKnown lists the scalar resources that are always written, even if they are 0.
 var WellKnown = [...]string{"cpus", "gpus", "mem", "disk"}
 
-// sums is what a list of resources was written as. Most tasks share theirs with others.
+// sums caches the encoded form of a list of resources. Most tasks share their list with other tasks.
 type sums struct {
 	of   []*mesos.Resource
 	text []byte
 }
 
-// Resources writes sums by name: scalars as numbers, ranges and sets as text.
-// Revocable ones have names of their own.
-// Mesos: src/common/http.cpp, model(const Resources&).
+// Resources writes resource totals by name: scalars as numbers, and ranges and sets as strings. Revocable resources
+// have the suffix _revocable. Mesos: src/common/http.cpp, model(const Resources&).
 func (w *Writer) Resources(lists ...[]*mesos.Resource) {
 	if w.last == nil || len(lists) != 1 || len(lists[0]) == 0 {
 		w.sums(lists...)
@@ -90,7 +89,7 @@ func add(sums []amount, r *mesos.Resource) []amount {
 	return sums
 }
 
-// merged sorts ranges and joins those that touch.
+// merged sorts ranges and merges those that overlap or are adjacent.
 func merged(list []*mesos.Value_Range) []*mesos.Value_Range {
 	slices.SortFunc(list, func(a, b *mesos.Value_Range) int { return cmp.Compare(a.GetBegin(), b.GetBegin()) })
 	var out []*mesos.Value_Range
@@ -123,7 +122,7 @@ func (w *Writer) attributes(list []*mesos.Attribute) {
 	w.open('{')
 	for i, a := range list {
 		if slices.ContainsFunc(list[i+1:], func(b *mesos.Attribute) bool { return a.GetName() == b.GetName() }) {
-			continue // the last of a name counts
+			continue // the last attribute with a given name wins
 		}
 		w.Key(a.GetName())
 		switch a.GetType() {
@@ -140,7 +139,7 @@ func (w *Writer) attributes(list []*mesos.Attribute) {
 	w.close('}')
 }
 
-// ByReservation parts resources by the role they are reserved to.
+// ByReservation groups resources by the role that they are reserved for.
 func ByReservation(list []*mesos.Resource) (reserved map[string][]*mesos.Resource, unreserved []*mesos.Resource) {
 	reserved = map[string][]*mesos.Resource{}
 	for _, r := range list {
@@ -153,8 +152,7 @@ func ByReservation(list []*mesos.Resource) (reserved map[string][]*mesos.Resourc
 	return reserved, unreserved
 }
 
-// ByReserved writes resources as master and agent tell theirs: by the role they are reserved to, and
-// in full.
+// ByReserved writes the reserved resources by role and the unreserved resources, each as totals and in full.
 func (w *Writer) ByReserved(list []*mesos.Resource) {
 	reserved, unreserved := ByReservation(list)
 	w.Key("reserved_resources").Reservations(reserved, false)
@@ -163,10 +161,10 @@ func (w *Writer) ByReserved(list []*mesos.Resource) {
 	w.Key("unreserved_resources_full").Full(unreserved)
 }
 
-// Full writes resources as they are.
+// Full writes each resource as a complete message in the endpoint format.
 func (w *Writer) Full(list []*mesos.Resource) { Messages(w, endpointForm(list)) }
 
-// Reservations writes sums by role, or the resources themselves.
+// Reservations writes resources by role, in full if whole is set and otherwise as totals.
 func (w *Writer) Reservations(by map[string][]*mesos.Resource, whole bool) {
 	w.Object(func() {
 		for _, role := range slices.Sorted(maps.Keys(by)) {

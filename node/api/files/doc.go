@@ -1,3 +1,3 @@
-// Package files serves sandboxes, what tasks have written, and the daemon's own log, to who
-// may read them. Nothing that a task puts into its sandbox leads out of it.
+// Package files serves sandboxes, task output and the daemon's log to authorized callers. Nothing that a task creates
+// in its sandbox can be used to read files outside it.
 package files

@@ -26,37 +26,36 @@ import (
 	"muster/offers/mesos"
 )
 
-// Sandboxes finds the directory of a container's sandbox. run is a container ID
-// or "latest". What it returns is trusted; what lies in it is not.
+// Sandboxes finds the directory of a container's sandbox. run is a container ID or "latest". The returned path is
+// trusted, but the directory's contents are not.
 type Sandboxes interface {
 	Sandbox(framework, executor, run string) (dir string, err error)
-	// SandboxUser returns who the executor runs as; "" if it is not known.
+	// SandboxUser returns the user that the executor runs as, or "" if it is unknown.
 	SandboxUser(framework, executor string) string
 }
 
-// Files gives read access to sandboxes and to the daemon's own log, and to
-// nothing else. A sandbox is a root of its own: no path, link or encoding leads
-// out of it, and nothing but files and directories is opened in it.
+// Files provides read access to sandboxes and the daemon's log, and nothing else. No path, symlink or encoding can
+// escape a sandbox, and only regular files and directories are opened.
 type Files struct {
-	sandboxes Sandboxes // nil: this node runs no tasks
-	log       string    // path of the daemon's log; "" if it is not kept in a file
+	sandboxes Sandboxes // nil if this node runs no tasks
+	log       string    // path of the daemon's log file, or "" if there is none
 	rules     *acl.Rules
-	principal string // who asks
+	principal string // the caller
 }
 
-// New returns access to what sandboxes knows and to the log at path log, as far as rules allow it.
+// New returns a Files that serves the given sandboxes and the log file at path log, subject to rules.
 func New(sandboxes Sandboxes, log string, rules *acl.Rules) *Files {
 	return &Files{sandboxes: sandboxes, log: log, rules: rules}
 }
 
-// Of returns the files as far as a caller may have them.
+// Of returns a copy of f that authorizes access for the request's principal.
 func (f *Files) Of(r *http.Request) *Files {
 	out := *f
 	out.principal = api.Principal(r)
 	return &out
 }
 
-// may refuses what the ACLs do not allow who asks.
+// authorize returns a 403 error unless the ACLs allow the caller to access t.
 func (f *Files) may(t target) error {
 	if f.rules == nil {
 		return nil
@@ -75,24 +74,23 @@ func (f *Files) may(t target) error {
 }
 
 const (
-	readSize    = 64 << 10 // bytes that are read when no length is given,
-	readSizeMax = 4 << 20  // and at most
-	listMax     = 100_000  // entries of a directory that are listed
+	readSize    = 64 << 10 // default length of a read, in bytes
+	readSizeMax = 4 << 20  // maximum length of a read, in bytes
+	listMax     = 100_000  // maximum number of directory entries that are listed
 )
 
-// sandboxPath is a sandbox as clients name it: by its path on the host, of which
-// only the end counts, or by the virtual path.
+// sandboxPath matches a client's path to a sandbox. It is either the virtual path or the host path, whose prefix is
+// ignored.
 var sandboxPath = regexp.MustCompile(`^(?:/.*?)?/frameworks/([^/]+)/executors/([^/]+)/runs/([^/]+)(?:/(.*))?$`)
 
-// target is what a client's path names: the daemon's log, or something in a sandbox.
+// target is a parsed client path. It refers to the daemon's log or to a path in a sandbox.
 type target struct {
 	log                      bool
 	framework, executor, run string
-	inside                   string // path in the sandbox; "." is the sandbox
+	inside                   string // relative to the sandbox; "." is the sandbox itself
 }
 
-// parseTarget takes a client's path apart. The path is cleaned first, so that no
-// element of it is "..".
+// parseTarget parses a client's path. The path is cleaned first, so it contains no ".." elements.
 func parseTarget(name string) (target, bool) {
 	if strings.ContainsRune(name, 0) {
 		return target{}, false
@@ -108,7 +106,7 @@ func parseTarget(name string) (target, bool) {
 	return target{framework: m[1], executor: m[2], run: m[3], inside: cmp.Or(m[4], ".")}, true
 }
 
-// open opens the file or directory that a client's path names. The caller closes it.
+// open opens the file or directory at a client's path. The caller must close it.
 func (f *Files) open(name string) (*os.File, fs.FileInfo, error) {
 	if name == "" {
 		return nil, nil, api.Refuse(http.StatusBadRequest, "Expecting 'path=value' in query.")
@@ -138,7 +136,7 @@ func (f *Files) open(name string) (*os.File, fs.FileInfo, error) {
 
 func notFound(name string) error { return api.Refuse(http.StatusNotFound, "'%s' not found.", name) }
 
-// fileError says what failed without telling paths of the host.
+// fileError converts err to a client error that does not reveal host paths.
 func fileError(name string, err error) error {
 	var number syscall.Errno
 	switch {
@@ -152,7 +150,7 @@ func fileError(name string, err error) error {
 	return api.Refuse(http.StatusBadRequest, "'%s' cannot be opened.", name)
 }
 
-// List returns what the directory name holds, sorted by path.
+// List returns the entries of the directory name, sorted by path.
 func (f *Files) List(name string) ([]*mesos.FileInfo, error) {
 	dir, info, err := f.open(name)
 	if err != nil {
@@ -164,7 +162,7 @@ func (f *Files) List(name string) ([]*mesos.FileInfo, error) {
 	}
 	names, err := dir.Readdirnames(listMax)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, fileError(name, err) // removed meanwhile
+		return nil, fileError(name, err) // the directory was removed concurrently
 	}
 	slices.Sort(names)
 	base := strings.TrimSuffix(name, "/")
@@ -173,7 +171,7 @@ func (f *Files) List(name string) ([]*mesos.FileInfo, error) {
 	for _, n := range names {
 		var st unix.Stat_t
 		if unix.Fstatat(int(dir.Fd()), n, &st, unix.AT_SYMLINK_NOFOLLOW) != nil {
-			continue // removed meanwhile
+			continue // the entry was removed concurrently
 		}
 		infos = append(infos, fileInfo(base+"/"+n, &st, who))
 	}
@@ -192,7 +190,7 @@ func fileInfo(p string, st *unix.Stat_t, who owners) *mesos.FileInfo {
 	}
 }
 
-// owners are the names of users and groups, each found once.
+// owners caches the names of users and groups by ID.
 type owners struct{ users, groups map[uint32]string }
 
 func (o owners) user(id uint32) string {
@@ -243,7 +241,7 @@ func (f *Files) Read(name string, offset uint64, length *uint64) (size uint64, d
 	return size, data[:got], nil
 }
 
-// openFile opens a file, not a directory.
+// openFile is like open but rejects directories.
 func (f *Files) openFile(name string) (*os.File, fs.FileInfo, error) {
 	file, info, err := f.open(name)
 	if err != nil {
@@ -263,7 +261,7 @@ func (f *Files) Routes(handle func(pattern string, h api.Handler)) {
 	handle("GET /muster/v1/output", f.output)
 }
 
-// Names gives what is called otherwise than it is: the log, if there is a file of it.
+// Names maps virtual paths to real paths. Only the daemon's log file, if there is one, has virtual paths.
 func (f *Files) Names() map[string]string {
 	names := map[string]string{}
 	if f.log != "" {
@@ -272,7 +270,7 @@ func (f *Files) Names() map[string]string {
 	return names
 }
 
-// browsed is one entry as /files/browse shows it.
+// dirEntry is one entry in the response of /files/browse.
 type browsed struct {
 	GID   string `json:"gid"`
 	Mode  string `json:"mode"`
@@ -298,7 +296,7 @@ func (f *Files) browse(w http.ResponseWriter, r *http.Request) error {
 	return api.WriteValue(w, r, list)
 }
 
-// modeText writes a mode as ls does.
+// modeText formats a file mode as ls -l does.
 func modeText(mode uint32) string {
 	kind := map[uint32]string{
 		syscall.S_IFDIR: "d", syscall.S_IFLNK: "l", syscall.S_IFIFO: "p", syscall.S_IFSOCK: "s", syscall.S_IFBLK: "b", syscall.S_IFCHR: "c",
@@ -306,7 +304,8 @@ func modeText(mode uint32) string {
 	return cmp.Or(kind, "-") + fs.FileMode(mode & 0o777).String()[1:]
 }
 
-// read answers {data, offset}. Without an offset it tells the file's size as the offset.
+// read serves /files/read, which returns {data, offset}. If the request has no offset, it returns the file's size as
+// the offset.
 func (f *Files) read(w http.ResponseWriter, r *http.Request) error {
 	q := r.URL.Query()
 	offset, err := intValue(q, "offset")
@@ -334,7 +333,7 @@ func (f *Files) read(w http.ResponseWriter, r *http.Request) error {
 	return api.WriteValue(w, r, map[string]any{"data": string(data), "offset": offset})
 }
 
-// intValue reads a number that may be left out, which is -1.
+// intValue parses an optional integer parameter. It returns -1 if the parameter is absent.
 func intValue(q url.Values, name string) (int64, error) {
 	text := q.Get(name)
 	if text == "" {

@@ -12,13 +12,12 @@ import (
 	"muster/node/api"
 )
 
-// errOutside: a link leads out of its sandbox.
+// errOutside means that a symlink points outside its sandbox.
 var errOutside = errors.New("leads out of the sandbox")
 
-// openWithin opens the file or directory at the relative path inside dir. The
-// kernel resolves the path below dir, links included, whatever a task changes
-// meanwhile. Anything else than a file or directory is refused before it is
-// opened: opening a device may have effects, opening a FIFO waits.
+// openWithin opens the file or directory at the relative path inside, below dir. The kernel confines path resolution,
+// including symlinks, to dir, so a task cannot escape by changing files concurrently. Other file types are rejected
+// before they are opened, because opening a device can have side effects and opening a FIFO blocks.
 func openWithin(dir, inside, name string) (*os.File, fs.FileInfo, error) {
 	root, err := unix.Open(dir, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -49,7 +48,7 @@ func openWithin(dir, inside, name string) (*os.File, fs.FileInfo, error) {
 	return file, info, nil
 }
 
-// resolve finds what inside names below root, without opening it.
+// resolve returns an O_PATH descriptor for the path inside, below root.
 func resolve(root int, inside string) (int, error) {
 	how := unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_BENEATH | unix.RESOLVE_NO_MAGICLINKS}
 	for range 16 {
@@ -57,7 +56,7 @@ func resolve(root int, inside string) (int, error) {
 		switch {
 		case errors.Is(err, unix.EXDEV):
 			return -1, errOutside
-		case !errors.Is(err, unix.EAGAIN): // something was renamed on the way
+		case !errors.Is(err, unix.EAGAIN): // EAGAIN means that a concurrent rename interfered
 			return fd, err
 		}
 	}

@@ -9,15 +9,15 @@ import (
 	"muster/node/api"
 )
 
-// Headers of an answer to GET /muster/v1/output: the position of its first byte, and
-// that of what will be written next.
+// Response headers of GET /muster/v1/output: the position of the first byte returned, and the position of the next byte
+// that the task will write.
 const (
 	positionHeader = "Muster-Position"
 	endHeader      = "Muster-End"
 )
 
-// ReadOutput fills buf with what a task has written to the file name, from position on,
-// which counts all bytes that it ever wrote. What was rotated is found.
+// ReadOutput fills buf from the task's output file name, including its rotated files. position counts all bytes that
+// the task has ever written to it.
 func (f *Files) ReadOutput(name string, position int64, buf []byte) (logs.Chunk, error) {
 	t, ok := parseTarget(name)
 	if !ok || t.log || t.inside == "." || f.sandboxes == nil {

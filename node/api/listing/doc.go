@@ -1,3 +1,3 @@
-// Package listing answers who looks at a long list again and again: with the rows that he wants to see, in
-// his order, and of these only the ones that he does not have. Nothing is kept for him.
+// Package listing serves long lists to clients that poll them. It filters, sorts and paginates the rows, and omits
+// those that the client already has. It keeps no state per client.
 package listing

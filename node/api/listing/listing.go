@@ -12,25 +12,25 @@ import (
 	"strings"
 )
 
-// ErrQuery is a query that makes no sense.
+// ErrQuery is wrapped by errors for invalid queries.
 var ErrQuery = errors.New("query")
 
 const (
-	defaultLimit = 100 // rows of an answer
+	defaultLimit = 100 // rows per response
 	maxLimit     = 1000
 )
 
-// Query is what somebody wants to see of a list.
+// Query selects the rows of a list.
 type Query struct {
 	url.Values
 	Search        string // in lower case
-	sort          string // a column; "" is the list's own order
-	down          bool   // the largest first
+	sort          string // a column name, or "" for the list's default order
+	down          bool   // sort in descending order
 	limit, offset int
-	have          map[string]int // the marks of the rows that he has, in their order
+	have          map[string]int // hashes of the rows that the client has, mapped to their positions
 }
 
-// Parse reads a Query; what is wrong with it is an ErrQuery.
+// Parse parses a Query. Errors wrap ErrQuery.
 func Parse(values url.Values) (Query, error) {
 	q := Query{Values: values, Search: strings.ToLower(strings.TrimSpace(values.Get("search"))), limit: defaultLimit, have: map[string]int{}}
 	q.sort, q.down = strings.CutPrefix(values.Get("sort"), "-")
@@ -52,15 +52,15 @@ func Parse(values url.Values) (Query, error) {
 	return q, nil
 }
 
-// Finds reports whether one of the texts holds what is searched for.
+// Finds reports whether one of the texts contains the search term.
 func (q Query) Finds(texts ...string) bool {
 	return q.Search == "" || slices.ContainsFunc(texts, func(s string) bool { return strings.Contains(strings.ToLower(s), q.Search) })
 }
 
-// Filter are the values that somebody wants to see; all, if it has none.
+// Filter is a set of values to show. A nil Filter matches everything.
 type Filter []string
 
-// Filter reads one, with commas between its values.
+// Filter parses the named query parameter as a comma-separated list.
 func (q Query) Filter(name string) Filter {
 	if text := q.Get(name); text != "" {
 		return strings.Split(text, ",")
@@ -68,18 +68,18 @@ func (q Query) Filter(name string) Filter {
 	return nil
 }
 
-// Lets reports whether a value is one of them.
+// Lets reports whether the filter matches a value.
 func (f Filter) Lets(value string) bool { return f == nil || slices.Contains(f, value) }
 
-// List is an answer with some rows of many.
+// List is a response that contains one page of a list.
 type List struct {
-	Total   int               `json:"total"`            // that there are
-	Matched int               `json:"matched"`          // of these, by search and filters
-	States  map[string]int    `json:"states,omitempty"` // how many of each state there were without a filter of it
-	Rows    []json.RawMessage `json:"rows"`             // each an object with its mark, or the place of one that the reader has
+	Total   int               `json:"total"`            // number of rows before filtering
+	Matched int               `json:"matched"`          // number of rows that match the search and the filters
+	States  map[string]int    `json:"states,omitempty"` // rows per state, ignoring the state filter
+	Rows    []json.RawMessage `json:"rows"`             // an object with its hash in "mark", or the index of a row that the client has
 }
 
-// Encode fills in the rows.
+// Encode encodes rows into l.Rows.
 func Encode[T any](l *List, q Query, rows []T) (*List, error) {
 	l.Rows = make([]json.RawMessage, 0, len(rows))
 	for _, row := range rows {
@@ -99,21 +99,21 @@ func Encode[T any](l *List, q Query, rows []T) (*List, error) {
 	return l, nil
 }
 
-// Sorter gives the value of a column, a number or a text.
+// Sorter returns the sort key of a column, which is either a number or a string.
 type Sorter[T any] struct {
 	Number func(T) float64
 	Text   func(T) string
 }
 
-// Chosen keeps the first rows of a list in the order that is wanted, without sorting the rest.
+// Chosen collects the first rows of a list in the requested order, without sorting the whole list.
 type Chosen[T any] struct {
-	most    int // so many rows are wanted
+	most    int // number of rows needed: offset plus limit
 	compare func(a, b T) int
 	rows    []T
-	sorted  int // so many are the first of all that came
+	sorted  int // number of leading rows that are sorted
 }
 
-// Choose begins a list. Without a column in the query it is sorted by the one of normal.
+// Choose returns an empty Chosen. normal is the sort column to use if the query has none.
 func Choose[T any](q Query, columns map[string]Sorter[T], normal string) (*Chosen[T], error) {
 	name, down := q.sort, q.down
 	if name == "" {
@@ -136,12 +136,12 @@ func Choose[T any](q Query, columns map[string]Sorter[T], normal string) (*Chose
 	return &Chosen[T]{most: q.offset + q.limit, compare: compare}, nil
 }
 
-// Beyond reports whether a row is known to be none of the first.
+// Beyond reports whether a row is already known to sort after the requested page.
 func (c *Chosen[T]) Beyond(row T) bool {
 	return c.sorted == c.most && (c.most == 0 || c.compare(row, c.rows[c.most-1]) >= 0)
 }
 
-// Add takes a row that fits the query.
+// Add adds a row that matches the query.
 func (c *Chosen[T]) Add(row T) {
 	if c.Beyond(row) {
 		return
@@ -157,7 +157,7 @@ func (c *Chosen[T]) cut() {
 	c.sorted = len(c.rows)
 }
 
-// Page returns the rows that are wanted.
+// Page returns the requested page of rows.
 func (c *Chosen[T]) Page(q Query) []T {
 	c.cut()
 	return c.rows[min(q.offset, len(c.rows)):]

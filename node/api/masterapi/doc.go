@@ -1,4 +1,4 @@
-// Package masterapi is the API of Mesos's master, which every node serves for the whole
-// cluster: calls of frameworks and operators, their event streams, and the endpoints that
-// tools read. Calls are carried to the leader, and reads answered from a view of it.
+// Package masterapi implements the Mesos master API, which every node serves for the whole cluster: framework and
+// operator calls, their event streams, and the read-only endpoints that tools use. Calls are forwarded to the leader,
+// and reads are served from a replica of the leader's view.
 package masterapi

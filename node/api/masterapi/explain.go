@@ -14,8 +14,7 @@ import (
 	"muster/offers/protocol"
 )
 
-// explain answers GET /muster/v1/explain?framework=&role=&agent= with a
-// protocol.Explanation.
+// explain serves GET /muster/v1/explain?framework=&role=&agent=, which returns a protocol.Explanation.
 func (m *masterAPI) explain(w http.ResponseWriter, r *http.Request) error {
 	query := r.URL.Query()
 	for name := range query {
@@ -54,9 +53,9 @@ func (m *masterAPI) explain(w http.ResponseWriter, r *http.Request) error {
 	return api.WriteObject(w, r, func(out *encode.Writer) { out.Message(reply.Explanation) })
 }
 
-// constraintsDebug shows which agents each framework's offer constraints exclude.
-// They are evaluated here, not by the leader, which has admitted them.
-// Mesos: src/master/allocator/mesos/hierarchical.cpp, offerConstraintsDebug.
+// constraintsDebug shows which agents each framework's offer constraints exclude. The constraints are evaluated on this
+// node, without size limits, because the leader has already validated them. Mesos:
+// src/master/allocator/mesos/hierarchical.cpp, offerConstraintsDebug.
 func (m *masterAPI) constraintsDebug(w http.ResponseWriter, r *http.Request) error {
 	v, err := snapshot(r.Context(), m.views)
 	if err != nil {

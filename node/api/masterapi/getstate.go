@@ -9,8 +9,8 @@ import (
 	"muster/offers/view"
 )
 
-// The numbers of fields are Mesos's: looked up, they would have each start of the program decode what
-// protobuf knows of these messages.
+// The field numbers are copied from Mesos. Looking them up would force the protobuf descriptors of these messages to be
+// decoded at every start of the binary.
 var (
 	fieldTasks      = encode.Field{Name: "get_tasks", Number: 1}
 	fieldExecutors  = encode.Field{Name: "get_executors", Number: 2}
@@ -36,8 +36,8 @@ var (
 	fieldSubscribedState = encode.Field{Name: "get_state", Number: 1}
 )
 
-// stateWriters write the answers that grow with the cluster. Each is the field of the response
-// that bears the call's name.
+// stateWriters write the responses whose size grows with the cluster. Each writes the response field that is named
+// after the call.
 var stateWriters = map[master.Call_Type]func(encode.MessageWriter, *view.View){
 	master.Call_GET_STATE:      writeState,
 	master.Call_GET_TASKS:      writeTasks,
@@ -54,7 +54,7 @@ func writeState(t encode.MessageWriter, v *view.View) {
 }
 
 func writeTasks(t encode.MessageWriter, v *view.View) {
-	t.List(fieldPendingTask, func() {}) // those that Mesos's master has not authorized yet
+	t.List(fieldPendingTask, func() {}) // in Mesos, tasks that are waiting for authorization
 	encode.ListRuns(t, fieldTask, v.TaskRuns(), encode.AsIs)
 	encode.ListRuns(t, fieldUnreachableTask, v.UnreachableTaskRuns(), encode.AsIs)
 	encode.ListRuns(t, fieldCompletedTask, v.CompletedTaskRuns(), encode.AsIs)
@@ -91,15 +91,15 @@ func writeFrameworks(t encode.MessageWriter, v *view.View) {
 			})
 		}
 	})
-	t.List(fieldCompletedFramework, func() { // their offers may be kept from when they were not
+	t.List(fieldCompletedFramework, func() { // no offers: the view may still have some from before they completed
 		for _, f := range v.CompletedFrameworks() {
 			framework(fieldCompletedFramework, f, func(string) {})
 		}
 	})
 }
 
-// byFramework groups what is for one framework each. There are as many offers as agents,
-// so the groups are parts of one list that does not grow.
+// byFramework groups items by framework ID. There can be as many offers as agents, so all groups share one preallocated
+// slice.
 func byFramework[T interface{ GetFrameworkId() *mesos.FrameworkID }](e *encode.Cache, runs iter.Seq[[]T]) map[string][]T {
 	sizes, all := map[string]int{}, 0
 	for run := range runs {

@@ -7,8 +7,8 @@ import (
 	"muster/offers/protocol"
 )
 
-// kill serves POST /muster/v1/kill of a protocol.KillTask. In Mesos only a framework can end a
-// task of its own, and an operator no less than a whole framework.
+// kill serves POST /muster/v1/kill, which takes a protocol.KillTask. Mesos has no equivalent: there, only a framework
+// can kill its own task, and an operator can only tear down a whole framework.
 func (m *masterAPI) kill(w http.ResponseWriter, r *http.Request) error {
 	var task protocol.KillTask
 	if err := api.ReadCall(w, r, "KillTask", &task); err != nil {
@@ -24,7 +24,7 @@ func (m *masterAPI) kill(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if reply.Code == http.StatusBadRequest { // it has looked for a call of Mesos
+	if reply.Code == http.StatusBadRequest { // an older leader expects a Mesos call
 		return api.Refuse(http.StatusNotImplemented, "the leader's version cannot end a single task: upgrade it")
 	}
 	writeReply(w, reply)

@@ -14,9 +14,8 @@ import (
 	"muster/offers/view"
 )
 
-// The endpoints by which scripts maintain machines: /maintenance/schedule,
-// /maintenance/status, /machine/down and /machine/up.
-// Mesos: src/master/http.cpp, maintenanceSchedule and those after it.
+// This file implements /maintenance/schedule, /maintenance/status, /machine/down and /machine/up. Mesos:
+// src/master/http.cpp, maintenanceSchedule and the functions after it.
 
 func (m *masterAPI) maintenanceSchedule(w http.ResponseWriter, r *http.Request) error {
 	if r.Method != http.MethodPost {
@@ -52,7 +51,7 @@ func (m *masterAPI) readMaintenance(w http.ResponseWriter, r *http.Request, pick
 	})(w, r)
 }
 
-// machines serves POST of the machines that call is about.
+// machines returns a handler that reads a POSTed list of machines and sends the call that call builds from it.
 func (m *masterAPI) machines(call func([]*mesos.MachineID) *master.Call) api.Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		machines, err := readMachines(w, r)

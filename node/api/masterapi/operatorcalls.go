@@ -18,13 +18,13 @@ import (
 	"muster/offers/view"
 )
 
-// Views gives the cluster as its leader knows it; what it returns is not modified.
+// Views provides the leader's view of the cluster. The returned views must not be modified.
 type Views interface {
 	Snapshot(ctx context.Context) (*view.View, error)
 	Watch(ctx context.Context) (w *link.Watch, done func(), err error)
 }
 
-// readWait is how long a read waits for a view of the cluster of which nothing arrives.
+// readWait is how long a read waits for the view if no part of it is arriving.
 const readWait = 5 * time.Second
 
 // call serves POST /api/v1 of the master.
@@ -70,7 +70,7 @@ func (m *masterAPI) call(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// whole answers with a part of the state that grows with the cluster.
+// writeStateResponse responds to one of the calls whose response grows with the cluster.
 func (m *masterAPI) whole(w http.ResponseWriter, r *http.Request, out api.Codec, call master.Call_Type, write func(encode.MessageWriter, *view.View)) error {
 	body, done, err := m.ofView(r, call.String()+" "+out.Media, func(e *encode.Cache, v *view.View) ([][]byte, error) {
 		t := encode.NewMessageWriter(out.Media == api.MediaProtobuf, e)
@@ -86,12 +86,12 @@ func (m *masterAPI) whole(w http.ResponseWriter, r *http.Request, out api.Codec,
 	return nil
 }
 
-// responseType names the response to a call: they share their names.
+// responseType returns the response type for a call type. They have the same name.
 func responseType(t master.Call_Type) *master.Response_Type {
 	return master.Response_Type(master.Response_Type_value[t.String()]).Enum()
 }
 
-// response answers the reads that are small, from what this node knows by itself or from a view.
+// response returns the response to a read that is small, from either local data or the view.
 func (m *masterAPI) response(r *http.Request, call *master.Call) (*master.Response, error) {
 	files := m.files.Of(r)
 	switch call.GetType() {
@@ -121,7 +121,7 @@ func (m *masterAPI) response(r *http.Request, call *master.Call) (*master.Respon
 	return m.ofCluster(r, call.GetType(), m.cfg.Sight(r).Of(v))
 }
 
-// ofCluster answers from a view, without what the caller may not see.
+// responseFromView returns the response to a read from the view, omitting objects that the caller may not view.
 func (m *masterAPI) ofCluster(r *http.Request, call master.Call_Type, v *view.View) (*master.Response, error) {
 	out := &master.Response{}
 	switch call {

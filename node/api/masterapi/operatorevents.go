@@ -19,9 +19,8 @@ import (
 
 var _ Views = (*link.Views)(nil)
 
-// subscribe serves the operator event stream. It stays open over a change of
-// leader: the client is told how the new leader's view differs from what it has
-// been told so far. Mesos closes the stream there.
+// subscribe serves the operator event stream. Unlike in Mesos, the stream stays open across a leader failover. The
+// client then receives events for the differences between its current state and the new leader's view.
 func (m *masterAPI) subscribe(w http.ResponseWriter, r *http.Request, out api.Codec) error {
 	var watch *link.Watch
 	var done func()
@@ -40,14 +39,14 @@ func (m *masterAPI) subscribe(w http.ResponseWriter, r *http.Request, out api.Co
 	if err = m.subscribed(ctx, st, out, see.Of(watch.Snapshot)); err == nil {
 		err = st.Send(operatorHeartbeat)
 	}
-	watch.Snapshot = nil // of a large cluster it is not kept for the stream's life
+	watch.Snapshot = nil // do not retain a large snapshot for the lifetime of the stream
 	beat := time.NewTicker(api.HeartbeatInterval)
 	defer beat.Stop()
 	for err == nil {
 		err = relay(ctx, st, watch, known, beat.C)
 		done()
 		if !errors.Is(err, link.ErrWatchEnded) {
-			return nil // the client has gone, is too slow, or was evicted
+			return nil // the client has disconnected, is too slow, or was evicted
 		}
 		if watch, done, err = rewatch(ctx, st, m.views, beat.C); err != nil {
 			return nil
@@ -59,7 +58,7 @@ func (m *masterAPI) subscribe(w http.ResponseWriter, r *http.Request, out api.Co
 	return nil
 }
 
-// relay sends what w tells until it ends, and heartbeats.
+// relay sends w's events, and heartbeats, until the watch ends.
 func relay(ctx context.Context, s *api.Stream, w *link.Watch, known *subscriberState, beat <-chan time.Time) error {
 	for {
 		e, err := w.NextOr(ctx, beat)
@@ -77,7 +76,7 @@ func relay(ctx context.Context, s *api.Stream, w *link.Watch, known *subscriberS
 	}
 }
 
-// rewatch waits for the next view, with heartbeats.
+// rewatch waits for the next view and sends heartbeats in the meantime.
 func rewatch(ctx context.Context, s *api.Stream, views Views, beat <-chan time.Time) (*link.Watch, func(), error) {
 	for {
 		turn, cancel := context.WithTimeout(ctx, time.Second)
@@ -98,7 +97,7 @@ func rewatch(ctx context.Context, s *api.Stream, views Views, beat <-chan time.T
 
 var operatorHeartbeat = &master.Event{Type: master.Event_HEARTBEAT.Enum()}
 
-// subscribed sends the first event of a stream, which tells of the whole cluster.
+// subscribed sends the first event of a stream, which contains the state of the whole cluster.
 func (m *masterAPI) subscribed(ctx context.Context, st *api.Stream, out api.Codec, v *view.View) error {
 	body, done, err := m.answers.Make(ctx, "", func(e *encode.Cache) ([][]byte, error) {
 		t := encode.NewMessageWriter(out.Media == api.MediaProtobuf, e)
@@ -116,10 +115,10 @@ func (m *masterAPI) subscribed(ctx context.Context, st *api.Stream, out api.Code
 	return st.SendEncoded(body)
 }
 
-// maxSubscribers is how many operator streams there may be; the oldest gives way.
+// maxSubscribers is the maximum number of operator streams. Beyond it, the oldest stream is closed.
 const maxSubscribers = 1000
 
-// subscribers are the open operator streams, oldest first. The zero value is ready.
+// subscribers holds the open operator streams, oldest first. The zero value is ready to use.
 type subscribers struct {
 	mu   sync.Mutex
 	list []*subscriber
@@ -127,7 +126,8 @@ type subscribers struct {
 
 type subscriber struct{ evict context.CancelFunc }
 
-// join adds a stream. Its context ends when it is evicted; leave is called when it ends.
+// join registers a stream. The returned context is canceled when the stream is evicted. The caller must call the
+// returned function when the stream ends.
 func (s *subscribers) join(ctx context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	one := &subscriber{cancel}

@@ -9,8 +9,8 @@ import (
 	"muster/offers/view"
 )
 
-// registry is /registrar(1)/registry: what a new leader begins with, in Mesos's form.
-// Mesos: src/master/registry.proto.
+// registry writes /registrar(1)/registry, the state that a new leader starts from, in Mesos's format. Mesos:
+// src/master/registry.proto.
 func (m *masterAPI) registry(w *encode.Writer, r *http.Request, v *view.View) error {
 	w.Object(func() {
 		w.Key("master").Object(func() { w.Key("info").Message(v.GetMaster().GetMasterInfo()) })

@@ -12,14 +12,15 @@ import (
 	"muster/offers/protocol"
 )
 
-// conversion is one of the older endpoints by which operators convert resources.
+// conversion describes one of the pre-v1 endpoints with which operators reserve resources or create volumes, or undo
+// that.
 type conversion struct {
-	field string // of the form: a JSON array of resources
+	field string // the form field that holds a JSON array of resources
 	call  func(agent *mesos.AgentID, rs, source []*mesos.Resource) *master.Call
 }
 
-// conversions of the v1 API have the same effect.
-// Mesos: src/master/http.cpp, Master::Http::reserve and its sisters.
+// conversions maps each endpoint to the equivalent v1 call. Mesos: src/master/http.cpp, Master::Http::reserve and the
+// related functions.
 var conversions = map[string]conversion{
 	"/reserve": {"resources", func(agent *mesos.AgentID, rs, source []*mesos.Resource) *master.Call {
 		return &master.Call{Type: master.Call_RESERVE_RESOURCES.Enum(), ReserveResources: &master.Call_ReserveResources{AgentId: agent, Resources: rs, Source: source}}
@@ -51,7 +52,7 @@ func (m *masterAPI) convert(c conversion) api.Handler {
 		if err != nil {
 			return err
 		}
-		source, err := resourcesIn(form, "source") // from which /reserve takes them
+		source, err := resourcesIn(form, "source") // for /reserve: the resources to convert from
 		if err != nil {
 			return err
 		}
@@ -65,7 +66,7 @@ func (m *masterAPI) convert(c conversion) api.Handler {
 	}
 }
 
-// resourcesIn reads a field of a form that is a JSON array of resources; without one there are none.
+// resourcesIn parses a form field that holds a JSON array of resources. It returns nil if the field is absent.
 func resourcesIn(form url.Values, field string) ([]*mesos.Resource, error) {
 	var list mesos.Offer_Operation_Reserve
 	if form.Has(field) {

@@ -17,7 +17,7 @@ import (
 	"muster/offers/view"
 )
 
-// The endpoints about roles: /roles, /quota and /weights.
+// This file implements /roles, /quota and /weights.
 
 func (m *masterAPI) roles(w *encode.Writer, r *http.Request, v *view.View) error {
 	w.Object(func() {
@@ -26,8 +26,7 @@ func (m *masterAPI) roles(w *encode.Writer, r *http.Request, v *view.View) error
 	return nil
 }
 
-// visible returns those of a list that are of roles about which the caller may see this.
-// The list is the caller's own, and is written to.
+// visible filters list to the items whose role the caller may perform the action on. It modifies list in place.
 func visible[T any](cfg api.Config, r *http.Request, do acl.Action, list []T, role func(T) string) []T {
 	who := api.Principal(r)
 	return slices.DeleteFunc(list, func(x T) bool { return !cfg.ACLs.Allows(who, do, role(x)) })
@@ -40,8 +39,8 @@ func visibleQuota(c api.Config, r *http.Request, s *quota.QuotaStatus) *quota.Qu
 	}
 }
 
-// writeRole writes what one role has, with all below it.
-// Mesos: src/master/readonly_handler.cpp, ReadOnlyHandler::roles.
+// writeRole writes one role's quota and resources, including those of its subroles. Mesos:
+// src/master/readonly_handler.cpp, ReadOnlyHandler::roles.
 func writeRole(w *encode.Writer, r *view.Role) {
 	w.Object(func() {
 		w.Key("name").Str(r.Name)
@@ -49,7 +48,7 @@ func writeRole(w *encode.Writer, r *view.Role) {
 		w.Key("quota").Object(func() {
 			w.Key("role").Str(r.Name)
 			amounts(w.Key("guarantee"), r.Guarantees.All)
-			amounts(w.Key("limit"), r.Limits.All) // of what it does not name there is no limit
+			amounts(w.Key("limit"), r.Limits.All) // resources that are not listed are unlimited
 			quantities(w.Key("consumed"), r.Consumed)
 		})
 		quantities(w.Key("resources"), r.Allocated.Add(r.Offered))
@@ -60,7 +59,7 @@ func writeRole(w *encode.Writer, r *view.Role) {
 	})
 }
 
-// quantities writes sums by name, the well-known ones first and also when they are 0.
+// quantities writes resource totals by name. The standard resources come first and are written even if they are 0.
 func quantities(w *encode.Writer, q resource.Quantities) {
 	amounts(w, func(yield func(string, int64) bool) {
 		for _, name := range encode.WellKnown {
@@ -72,7 +71,7 @@ func quantities(w *encode.Writer, q resource.Quantities) {
 	})
 }
 
-// amounts writes thousandths by name.
+// amounts writes amounts, which are given in thousandths, by name.
 func amounts(w *encode.Writer, all func(yield func(name string, milli int64) bool)) {
 	w.Object(func() {
 		for name, milli := range all {
@@ -81,7 +80,7 @@ func amounts(w *encode.Writer, all func(yield func(name string, milli int64) boo
 	})
 }
 
-// quota serves the older form of quotas: GET all, POST one, DELETE /quota/role.
+// quota serves the pre-v1 quota endpoint: GET lists all quotas, POST sets one, and DELETE /quota/role removes one.
 // Mesos: src/master/http.cpp, Master::Http::quota.
 func (m *masterAPI) quota(w http.ResponseWriter, r *http.Request) error {
 	if err := api.AllowMethods(w, r, http.MethodGet, http.MethodPost, http.MethodDelete); err != nil {
@@ -107,8 +106,8 @@ func (m *masterAPI) quota(w http.ResponseWriter, r *http.Request) error {
 	})(w, r)
 }
 
-// weights serves the older form of weights: GET all, PUT some.
-// Mesos: src/master/http.cpp, Master::Http::weights.
+// weights serves the pre-v1 weights endpoint: GET lists all weights, and PUT updates some. Mesos: src/master/http.cpp,
+// Master::Http::weights.
 func (m *masterAPI) weights(w http.ResponseWriter, r *http.Request) error {
 	if err := api.AllowMethods(w, r, http.MethodGet, http.MethodPut); err != nil {
 		return err
@@ -126,7 +125,7 @@ func (m *masterAPI) weights(w http.ResponseWriter, r *http.Request) error {
 	})(w, r)
 }
 
-// readJSON reads a body that is JSON whatever its type says: m, or one field of it.
+// readJSON decodes the body as JSON, regardless of its Content-Type, into m or into one field of m.
 func readJSON(w http.ResponseWriter, r *http.Request, what string, m proto.Message, field string) error {
 	body, err := api.ReadBody(w, r)
 	if err != nil {

@@ -25,7 +25,7 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// masterAPI serves the master's side of a node: the whole cluster's API.
+// masterAPI serves the master API for the whole cluster.
 type masterAPI struct {
 	cfg         api.Config
 	gateway     *gateway.Gateway
@@ -34,10 +34,11 @@ type masterAPI struct {
 	metrics     *metrics.Set
 	answers     *encode.Answers
 	subscribers subscribers
-	driver      sync.Once // the log has told of an old driver
+	driver      sync.Once // logs the oldDriver warning once
 }
 
-// oldDriver refuses what Mesos's own C++ library sends, which heeds no answer and goes on trying: so the log says why.
+// oldDriver rejects requests from Mesos's own C++ library. That library ignores the response and retries forever, so
+// the reason is also logged.
 func (m *masterAPI) oldDriver(_ http.ResponseWriter, r *http.Request) error {
 	const way = "this framework runs with Mesos's own libmesos.so, whose protocol is not spoken here: have it load muster's, by MESOS_NATIVE_JAVA_LIBRARY or in the place of Mesos's"
 	m.driver.Do(func() {
@@ -48,9 +49,8 @@ func (m *masterAPI) oldDriver(_ http.ResponseWriter, r *http.Request) error {
 	return api.Refuse(http.StatusNotImplemented, "%s", way)
 }
 
-// New returns the handler of the cluster's API, which every node serves.
-// extra adds muster's own endpoints by pattern. It declares the gateway's
-// metrics in set, so a set may be given once.
+// New returns the handler of the master API, which every node serves. extra adds muster's own endpoints by pattern. New
+// registers the gateway's metrics in set, so it must be called only once per set.
 func New(cfg api.Config, g *gateway.Gateway, v Views, files *files.Files, set *metrics.Set, extra map[string]http.Handler) http.Handler {
 	m := &masterAPI{cfg: cfg, gateway: g, views: v, files: files, metrics: set, answers: encode.NewAnswers()}
 	mux := api.NewRouter()
@@ -91,7 +91,7 @@ func New(cfg api.Config, g *gateway.Gateway, v Views, files *files.Files, set *m
 	return api.Alias("/master", openPages(cfg, api.Guard(cfg, "mesos-master-readwrite", mux)))
 }
 
-// pagesOr serves the pages, and what else is asked for by next.
+// pagesOr serves the web UI and passes all other requests to next.
 func pagesOr(next http.HandlerFunc) http.Handler {
 	pages := ui.Handler()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -103,7 +103,7 @@ func pagesOr(next http.HandlerFunc) http.Handler {
 	})
 }
 
-// openPages gives the pages themselves to everybody who may log in by them.
+// openPages serves the web UI's static files without authentication, so that users can load the login page.
 func openPages(cfg api.Config, guarded http.Handler) http.Handler {
 	if cfg.Auth == nil {
 		return guarded
@@ -111,9 +111,9 @@ func openPages(cfg api.Config, guarded http.Handler) http.Handler {
 	return pagesOr(guarded.ServeHTTP)
 }
 
-// read answers with what build writes of the cluster's view. kind names the answers of
-// which the parts are kept for the next one, "" none; one to a query, or to who may not see all, keeps
-// none either.
+// read returns a handler that responds with the JSON that build writes for the cluster's view. kind is the key under
+// which the encoded parts are cached for the next response. Nothing is cached if kind is "", if the request has a
+// query, or if the caller may not view everything.
 func (m *masterAPI) read(kind string, build func(*encode.Writer, *http.Request, *view.View) error) api.Handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		kind := kind
@@ -133,8 +133,8 @@ func (m *masterAPI) read(kind string, build func(*encode.Writer, *http.Request, 
 	}
 }
 
-// ofView returns what write does of the cluster as it is when its turn comes. Whoever
-// waits for a leader does so before he has the turn.
+// encodeView waits for its turn to encode, and then calls write with the view as it is at that time. It waits for a
+// leader before it queues, so that it does not block other requests while there is none.
 func (m *masterAPI) ofView(r *http.Request, kind string, write func(*encode.Cache, *view.View) ([][]byte, error)) (body [][]byte, done func(), err error) {
 	ctx := r.Context()
 	if _, err := snapshot(ctx, m.views); err != nil {
@@ -152,7 +152,7 @@ func (m *masterAPI) ofView(r *http.Request, kind string, write func(*encode.Cach
 	})
 }
 
-// snapshot returns a view of the cluster as it is now.
+// snapshot returns the current view of the cluster.
 func snapshot(ctx context.Context, v Views) (s *view.View, err error) {
 	err = whileArriving(ctx, func(ctx context.Context) (err error) {
 		s, err = v.Snapshot(ctx)
@@ -161,7 +161,8 @@ func snapshot(ctx context.Context, v Views) (s *view.View, err error) {
 	return s, err
 }
 
-// whileArriving gives read its time, and again for as long as a large view takes over a thin line.
+// whileArriving calls read with a timeout of readWait. It retries as long as the view is still being transferred, which
+// can take a long time for a large view on a slow link.
 func whileArriving(ctx context.Context, read func(context.Context) error) error {
 	for {
 		turn, cancel := context.WithTimeoutCause(ctx, readWait, gateway.ErrNoLeader)
@@ -173,8 +174,8 @@ func whileArriving(ctx context.Context, read func(context.Context) error) error 
 	}
 }
 
-// redirect names the leader, as Mesos's masters do, though every node serves everything. It names this node
-// while there is none, and if the leader listens on its own loopback alone, where the client is not.
+// redirect redirects to the leader, as Mesos masters do, although every node serves every endpoint. It redirects to
+// this node if there is no leader, or if the leader listens only on loopback and the client is remote.
 func (m *masterAPI) redirect(w http.ResponseWriter, r *http.Request) error {
 	to := cmp.Or(r.Host, m.cfg.Flags["api"])
 	if m.cfg.Leader != nil {
@@ -188,16 +189,16 @@ func (m *masterAPI) redirect(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// addressedAtLoopback reports whether a client named an address that only its own machine has.
+// addressedAtLoopback reports whether the client used a loopback address.
 func addressedAtLoopback(host string) bool {
 	at, err := netip.ParseAddrPort(host)
 	return err == nil && at.Addr().IsLoopback()
 }
 
-// maxForm is the largest form that is read, in bytes.
+// maxForm is the maximum size of a form, in bytes.
 const maxForm = 64 << 10
 
-// teardown removes a framework: POST frameworkId=…, whatever the body's type.
+// teardown serves POST /teardown with frameworkId=…, which removes a framework. The Content-Type is ignored.
 func (m *masterAPI) teardown(w http.ResponseWriter, r *http.Request) error {
 	form, err := readForm(w, r)
 	if err != nil {
@@ -211,8 +212,7 @@ func (m *masterAPI) teardown(w http.ResponseWriter, r *http.Request) error {
 	return m.operate(w, r, call)
 }
 
-// operate carries a change to the leader; what v1 answers 202 the older endpoints
-// answer 200.
+// operate forwards a call to the leader for a pre-v1 endpoint. Those respond with 200 where the v1 API uses 202.
 func (m *masterAPI) operate(w http.ResponseWriter, r *http.Request, call *master.Call) error {
 	reply, err := m.gateway.Operate(r.Context(), api.Principal(r), &protocol.Operate{Call: call})
 	if err != nil {
@@ -225,7 +225,7 @@ func (m *masterAPI) operate(w http.ResponseWriter, r *http.Request, call *master
 	return nil
 }
 
-// readForm reads the form of a POST, whatever its body's type.
+// readForm parses the body of a POST as a form, regardless of its Content-Type.
 func readForm(w http.ResponseWriter, r *http.Request) (url.Values, error) {
 	if err := api.AllowMethods(w, r, http.MethodPost); err != nil {
 		return nil, err

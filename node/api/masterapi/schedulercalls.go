@@ -41,7 +41,7 @@ func (m *masterAPI) scheduler(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// writeReply answers with the leader's status and text. A 2xx has an empty body.
+// writeReply writes the leader's status code and message. A 2xx response has an empty body.
 func writeReply(w http.ResponseWriter, reply gateway.Reply) {
 	if reply.Code/100 == 2 {
 		api.WriteEmpty(w, reply.Code)
@@ -60,7 +60,7 @@ func streamID(r *http.Request) *string {
 	return proto.String(r.Header.Get(streamHeader))
 }
 
-// Local returns the scheduler API for a framework of this process, which needs no credentials.
+// Local returns the scheduler API for a framework that runs in this process, which needs no credentials.
 func Local(g *gateway.Gateway, principal string) http.Handler {
 	mux := api.NewRouter()
 	mux.Route("/api/v1/scheduler", (&masterAPI{gateway: g}).scheduler)

@@ -11,7 +11,7 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// openSession answers with the event stream of a framework.
+// openSession serves a SUBSCRIBE call by streaming the framework's events.
 func (m *masterAPI) openSession(w http.ResponseWriter, r *http.Request, call *scheduler.Call) error {
 	out, err := api.ResponseCodec(r)
 	if err != nil {
@@ -29,7 +29,7 @@ func (m *masterAPI) openSession(w http.ResponseWriter, r *http.Request, call *sc
 	w.Header().Set(streamHeader, s.ID)
 	stream := api.NewStream(w, out)
 	why = stream.Follow(r.Context(), api.HeartbeatInterval, func(beat <-chan time.Time) ([]proto.Message, error) {
-		m.gateway.TellProgress(s) // of what was written before
+		m.gateway.TellProgress(s) // reports the events written so far
 		events, err := s.Next(r.Context(), beat)
 		records := api.MessagesOf(events)
 		if len(events) == 0 || events[0].GetType() == scheduler.Event_SUBSCRIBED {

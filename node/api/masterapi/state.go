@@ -12,7 +12,7 @@ import (
 	"muster/offers/view"
 )
 
-// state is what /state shows of the cluster.
+// state writes the cluster's /state.
 func (m *masterAPI) state(w *encode.Writer, r *http.Request, v *view.View) error {
 	v = m.cfg.Sight(r).Of(v)
 	w.Object(func() {
@@ -113,7 +113,7 @@ func detailsOf(e *encode.Cache, v *view.View) *details {
 	return d
 }
 
-// write writes some of the frameworks with all that is theirs.
+// write writes the given frameworks with their tasks, offers and executors.
 func (d *details) write(w *encode.Writer, some []*master.Response_GetFrameworks_Framework) {
 	for _, f := range some {
 		id := f.GetFrameworkInfo().GetId().GetValue()
@@ -132,7 +132,8 @@ func (d *details) write(w *encode.Writer, some []*master.Response_GetFrameworks_
 	}
 }
 
-// frameworkFields leaves out "pid": clients take its absence, not "", for an HTTP framework.
+// frameworkFields writes a framework's fields. It omits "pid", because clients recognize an HTTP framework by the
+// absence of that field and not by an empty value.
 func frameworkFields(w *encode.Writer, f *master.Response_GetFrameworks_Framework) {
 	info := f.GetFrameworkInfo()
 	w.FrameworkInfo(info)

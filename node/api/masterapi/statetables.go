@@ -15,8 +15,7 @@ import (
 	"muster/offers/view"
 )
 
-// The endpoints that show one part of the state: /slaves, /frameworks, /tasks
-// and /state-summary.
+// This file implements the endpoints that show part of the state: /slaves, /frameworks, /tasks and /state-summary.
 
 func (m *masterAPI) slaves(w *encode.Writer, r *http.Request, v *view.View) error {
 	id := r.URL.Query().Get("slave_id")
@@ -51,8 +50,8 @@ func (m *masterAPI) frameworks(w *encode.Writer, r *http.Request, v *view.View) 
 	return nil
 }
 
-// tasks shows tasks of every kind, by the time of their first status.
-// Mesos: src/master/http.cpp, TaskComparator.
+// tasks writes active, unreachable and completed tasks, sorted by the time of their first status. Mesos:
+// src/master/http.cpp, TaskComparator.
 func (m *masterAPI) tasks(w *encode.Writer, r *http.Request, v *view.View) error {
 	v = m.cfg.Sight(r).Of(v)
 	q := r.URL.Query()
@@ -73,8 +72,8 @@ func firstStatus(t *mesos.Task) float64 {
 	return t.GetStatuses()[0].GetTimestamp()
 }
 
-// page reads limit, offset and order of a query. Mesos: 100 tasks, the latest
-// first, unless told; its own command line asks for all of them by -1.
+// page applies the query's limit, offset and order to list. As in Mesos, the default is 100 tasks, newest first, and
+// the Mesos CLI requests all tasks with a limit of -1.
 func page[T any](q url.Values, list []T) ([]T, error) {
 	limit := len(list)
 	if q.Get("limit") != "-1" {
@@ -110,8 +109,8 @@ func countValue(q url.Values, name string, unset int) (int, error) {
 	return n, nil
 }
 
-// summary counts tasks by state, for each framework that is registered and each agent.
-// Mesos: src/master/readonly_handler.cpp, stateSummary.
+// summary writes the task counts by state for each registered framework and each agent. Mesos:
+// src/master/readonly_handler.cpp, stateSummary.
 func (m *masterAPI) summary(w *encode.Writer, r *http.Request, v *view.View) error {
 	v = m.cfg.Sight(r).Of(v)
 	byFramework, byAgent := map[string]*tally{}, map[string]*tally{}
@@ -153,7 +152,8 @@ func (m *masterAPI) summary(w *encode.Writer, r *http.Request, v *view.View) err
 	return nil
 }
 
-// tally counts the tasks of one framework or agent, and names those on the other side.
+// tally counts the tasks of one framework or agent. It also collects the agents that the framework uses, or the
+// frameworks that use the agent.
 type tally struct {
 	states map[mesos.TaskState]int
 	others map[string]bool

@@ -13,7 +13,7 @@ import (
 	"muster/offers/view"
 )
 
-// subscriberState is what one subscriber has been told, so that news can be told from change.
+// subscriberState tracks the state that has been sent to one subscriber, to distinguish additions from updates.
 type subscriberState struct {
 	api.Sight
 	agents     map[string]bool
@@ -21,7 +21,7 @@ type subscriberState struct {
 	tasks      map[taskID]mesos.TaskState
 }
 
-// taskID names a task: frameworks choose the IDs of theirs.
+// taskID identifies a task. Task IDs are unique only within a framework.
 type taskID struct{ framework, task string }
 
 func newSubscriberState(by api.Sight, v *view.View) *subscriberState {
@@ -35,8 +35,8 @@ func newSubscriberState(by api.Sight, v *view.View) *subscriberState {
 	return s
 }
 
-// move returns what is different in another leader's view. An agent that the new
-// leader knows and has not heard yet is no news, nor is what runs on it.
+// syncTo updates s to a new leader's view and returns events for the differences. Agents that have not re-registered
+// yet, and their tasks, produce no events.
 func (s *subscriberState) move(v *view.View) []*master.Event {
 	var events []*master.Event
 	tell := func(e ...*master.Event) { events = append(events, e...) }
@@ -71,7 +71,7 @@ func (s *subscriberState) move(v *view.View) []*master.Event {
 	return events
 }
 
-// translate returns what Mesos's event stream tells of e.
+// translate converts a view event to Mesos operator events.
 func (s *subscriberState) translate(e *protocol.ViewEvent) []*master.Event {
 	switch e := e.GetEvent().(type) {
 	case *protocol.ViewEvent_Agent:
@@ -139,9 +139,8 @@ func (s *subscriberState) frameworkRemoved(id string) []*master.Event {
 	return []*master.Event{{Type: master.Event_FRAMEWORK_REMOVED.Enum(), FrameworkRemoved: &master.Event_FrameworkRemoved{FrameworkInfo: old.GetFrameworkInfo()}}}
 }
 
-// task tells of a new task, and of a new status of a known one. A state that came
-// without a status, as with an agent that registers again, is told with the
-// task's latest.
+// task returns the event for a new task or for a new status of a known task. If the state changed without a status, as
+// happens when an agent re-registers, the event carries the task's latest status.
 func (s *subscriberState) task(t *mesos.Task, status *mesos.TaskStatus) []*master.Event {
 	key := taskID{t.GetFrameworkId().GetValue(), t.GetTaskId().GetValue()}
 	if f := s.frameworks[key.framework]; !s.All() && (f == nil || !s.Task(f.GetFrameworkInfo(), t)) {

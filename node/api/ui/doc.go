@@ -1,5 +1,4 @@
-// Package ui has the pages that a node shows at its address: the cluster as operators work with
-// it. Their sources are in web, in TypeScript; what is built of them is in dist and part of the
-// daemon. They need nothing but the node that serves them, and read what tools can read, too:
-// mostly the answers of node/api/browse.
+// Package ui serves the web UI. Its TypeScript sources are in web, and the built files in dist are embedded in the
+// daemon. The UI depends only on the node that serves it. It uses the same endpoints as other tools, mostly those of
+// node/api/browse.
 package ui

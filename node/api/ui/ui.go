@@ -20,22 +20,23 @@ import (
 //go:embed dist
 var built embed.FS
 
-// folder is where the page finds what belongs to it.
+// folder is the URL prefix of the UI's assets.
 const folder = "/ui/"
 
 // marathonPath is the address of Marathon's UI, after the API has removed the trailing slash.
 const marathonPath = "/ui"
 
-// policy has browsers load nothing from elsewhere. Charts and terminals style their parts.
+// policy is the Content-Security-Policy. It forbids loading from other origins. Charts and terminals need inline
+// styles.
 const policy = "default-src 'none'; connect-src 'self'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// file is one file of the pages, as it is sent.
+// file is one file of the UI, ready to be served.
 type file struct {
 	media, tag   string
 	body, packed []byte
 }
 
-// files are read and packed when a page is first asked for.
+// files returns the UI's files by URL path. They are read and compressed on first use.
 var files = sync.OnceValue(func() map[string]file {
 	all := map[string]file{}
 	list, err := fs.Glob(built, "dist/*")
@@ -45,8 +46,8 @@ var files = sync.OnceValue(func() map[string]file {
 			break
 		}
 		var packed bytes.Buffer
-		z, _ := gzip.NewWriterLevel(&packed, gzip.BestCompression) // the level is one that there is
-		_, _ = z.Write(body)                                       // to memory
+		z, _ := gzip.NewWriterLevel(&packed, gzip.BestCompression) // the level is valid
+		_, _ = z.Write(body)                                       // writing to memory cannot fail
 		_ = z.Close()
 		address := folder + path.Base(name)
 		if address == folder+"index.html" {
@@ -55,19 +56,19 @@ var files = sync.OnceValue(func() map[string]file {
 		all[address] = file{mime.TypeByExtension(path.Ext(name)), fmt.Sprintf(`"%x"`, sha256.Sum256(body))[:18] + `"`, body, packed.Bytes()}
 	}
 	if err != nil {
-		panic(err) // never: they are in this program
+		panic(err) // unreachable: the files are embedded
 	}
 	return all
 })
 
-// Public reports whether a path is of the pages themselves. They tell nothing of the cluster, so
-// whoever is to log in by them may have them.
+// Public reports whether a request is for one of the UI's static files. They contain no cluster data, and users need
+// them to log in, so they require no credentials.
 func Public(r *http.Request) bool {
 	_, known := files()[r.URL.Path]
 	return (known || r.URL.Path == marathonPath) && (r.Method == http.MethodGet || r.Method == http.MethodHead)
 }
 
-// Handler serves the pages: one document, whose views have addresses behind its #.
+// Handler serves the web UI, a single-page application that routes by URL fragment.
 func Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == marathonPath {
@@ -83,7 +84,7 @@ func Handler() http.Handler {
 		h.Set("Content-Security-Policy", policy)
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Referrer-Policy", "no-referrer")
-		h.Set("Cache-Control", "no-cache") // it is asked each time whether it is still the same
+		h.Set("Cache-Control", "no-cache") // browsers must revalidate on each use
 		h.Set("Vary", "Accept-Encoding")
 		h.Set("ETag", f.tag)
 		h.Set("Content-Type", f.media)
@@ -99,7 +100,7 @@ func Handler() http.Handler {
 		h.Set("Content-Length", fmt.Sprint(len(body)))
 		w.WriteHeader(http.StatusOK)
 		if r.Method != http.MethodHead {
-			_, _ = w.Write(body) // the browser may have gone
+			_, _ = w.Write(body) // the browser may have disconnected
 		}
 	})
 }
