@@ -67,13 +67,13 @@ func (a *Announcer) State() State {
 func (a *Announcer) Run(ctx context.Context, info *mesos.MasterInfo) {
 	a.turn.Lock()
 	defer a.turn.Unlock()
-	defer func() { a.note(false, nil) }()
+	defer func() { a.setState(false, nil) }()
 	for {
-		err := a.hold(ctx, info)
+		err := a.runSession(ctx, info)
 		if ctx.Err() != nil {
 			return
 		}
-		a.note(false, err)
+		a.setState(false, err)
 		wait := retryAfter
 		if errors.Is(err, errDeleted) {
 			wait = recreateAfter
@@ -87,7 +87,7 @@ func (a *Announcer) Run(ctx context.Context, info *mesos.MasterInfo) {
 }
 
 // setState updates the status of the record and logs changes.
-func (a *Announcer) note(kept bool, err error) {
+func (a *Announcer) setState(kept bool, err error) {
 	now := State{Kept: kept, Since: time.Now()}
 	if err != nil {
 		now.Err = err.Error()
@@ -109,7 +109,7 @@ func (a *Announcer) note(kept bool, err error) {
 
 // runSession registers the leader in a new ZooKeeper session, and returns when the session ends or ctx is canceled. The
 // records are ephemeral and disappear with the session.
-func (a *Announcer) hold(ctx context.Context, info *mesos.MasterInfo) error {
+func (a *Announcer) runSession(ctx context.Context, info *mesos.MasterInfo) error {
 	lost := make(chan error, 1)
 	end := func(why error) {
 		select {
@@ -121,14 +121,14 @@ func (a *Announcer) hold(ctx context.Context, info *mesos.MasterInfo) error {
 	if err != nil {
 		return err
 	}
-	var line line
-	conn, events, err := zk.Connect(servers, sessionTimeout, zk.WithLogInfo(false), zk.WithLogger(silent{}), zk.WithDialer(line.dial))
+	var line serverConn
+	conn, events, err := zk.Connect(servers, sessionTimeout, zk.WithLogInfo(false), zk.WithLogger(discardLogger{}), zk.WithDialer(line.dial))
 	if err != nil {
 		return err
 	}
 	hangUp := func() {
 		conn.Close() // removes the records if a server responds within a second
-		line.cut()
+		line.close()
 	}
 	var heard sync.WaitGroup
 	heard.Go(func() {
@@ -160,7 +160,7 @@ func (a *Announcer) hold(ctx context.Context, info *mesos.MasterInfo) error {
 			return err
 		}
 	}
-	a.note(true, nil)
+	a.setState(true, nil)
 	var event zk.Event
 	select {
 	case <-ctx.Done():
@@ -203,13 +203,13 @@ func resolve(
 
 // serverConn tracks the connection to a server so that it can be closed. The ZooKeeper client would wait more than a
 // minute for an unresponsive server.
-type line struct {
+type serverConn struct {
 	mu   sync.Mutex
 	conn net.Conn
 	down bool
 }
 
-func (l *line) dial(network, address string, timeout time.Duration) (net.Conn, error) {
+func (l *serverConn) dial(network, address string, timeout time.Duration) (net.Conn, error) {
 	conn, err := net.DialTimeout(network, address, timeout)
 	if err != nil {
 		return nil, err
@@ -223,7 +223,7 @@ func (l *line) dial(network, address string, timeout time.Duration) (net.Conn, e
 }
 
 // close closes the connection and makes later dials fail.
-func (l *line) cut() {
+func (l *serverConn) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.down = true; l.conn != nil {
@@ -232,9 +232,9 @@ func (l *line) cut() {
 }
 
 // discardLogger drops the ZooKeeper client's log. The errors that it returns contain everything relevant.
-type silent struct{}
+type discardLogger struct{}
 
-func (silent) Printf(string, ...any) {}
+func (discardLogger) Printf(string, ...any) {}
 
 // write creates and watches both records of Mesos's masters: JSON for newer clients, protobuf for older ones.
 // Mesos: src/master/contender/zookeeper.cpp, and src/zookeeper/group.cpp, GroupProcess::doJoin.

@@ -31,7 +31,7 @@ func WithPrincipal(r *http.Request, who string) *http.Request {
 
 // isPublic reports whether a request needs no credentials. That applies to the endpoints that load balancers and
 // clients use to find a node, and, if OpenReads is set, to GET requests for the Mesos endpoints.
-func (c Config) open(r *http.Request) bool {
+func (c Config) isPublic(r *http.Request) bool {
 	switch r.URL.Path {
 	case "/health", "/version", "/redirect":
 		return true
@@ -43,12 +43,12 @@ func (c Config) open(r *http.Request) bool {
 // Guard wraps h with authentication. Public requests are served anonymously. Without an Authenticator, all requests are
 // served anonymously regardless of their credentials, except that requests from tasks may be rejected.
 func Guard(cfg Config, realm string, h http.Handler) http.Handler {
-	h = ownPages(cfg, h)
+	h = rejectCrossOrigin(cfg, h)
 	if cfg.Auth == nil {
-		return outside(cfg, h)
+		return rejectTasks(cfg, h)
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if cfg.open(r) {
+		if cfg.isPublic(r) {
 			h.ServeHTTP(w, r)
 			return
 		}

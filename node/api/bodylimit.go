@@ -21,7 +21,7 @@ func LimitBodies(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Content-Type") != MediaRecordIO { // streams are not buffered
 			b := &countedBody{ReadCloser: r.Body, memory: memory}
-			defer b.forget()
+			defer b.release()
 			r.Body = b
 		}
 		h.ServeHTTP(w, r)
@@ -43,12 +43,12 @@ func (b *countedBody) Read(p []byte) (int, error) {
 	b.size += int64(n)
 	b.memory.Add(int64(n))
 	if err != nil {
-		b.forget()
+		b.release()
 	}
 	return n, err
 }
 
-func (b *countedBody) forget() {
+func (b *countedBody) release() {
 	b.memory.Add(-b.size)
 	b.size = 0
 }

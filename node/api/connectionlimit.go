@@ -18,20 +18,20 @@ type limited struct {
 	once   sync.Once
 	done   chan struct{}
 
-	mu     sync.Mutex
-	held   map[string]int      // open connections by container; "" for other or unidentified clients
-	silent map[net.Conn]uint64 // idle connections, with the sequence number at which they became idle
-	turns  uint64
+	mu    sync.Mutex
+	held  map[string]int      // open connections by container; "" for other or unidentified clients
+	idle  map[net.Conn]uint64 // idle connections, with the sequence number at which they became idle
+	turns uint64
 }
 
 func newLimited(l net.Listener, n int, caller Caller) *limited {
-	return &limited{Listener: l, slots: make(chan struct{}, n), caller: caller, done: make(chan struct{}), held: map[string]int{}, silent: map[net.Conn]uint64{}}
+	return &limited{Listener: l, slots: make(chan struct{}, n), caller: caller, done: make(chan struct{}), held: map[string]int{}, idle: map[net.Conn]uint64{}}
 }
 
 func (l *limited) Accept() (net.Conn, error) {
 	for {
 		if len(l.slots) == cap(l.slots) {
-			l.makeRoom()
+			l.evictIdle()
 		}
 		select {
 		case l.slots <- struct{}{}:
@@ -43,9 +43,9 @@ func (l *limited) Accept() (net.Conn, error) {
 			<-l.slots
 			return nil, err
 		}
-		who := l.from(c)
-		if l.take(who) {
-			return &limitedConn{Conn: c, release: func() { l.give(who) }}, nil
+		who := l.containerOf(c)
+		if l.acquire(who) {
+			return &limitedConn{Conn: c, release: func() { l.release(who) }}, nil
 		}
 		_ = c.Close() // the connection is rejected either way
 		<-l.slots
@@ -53,26 +53,26 @@ func (l *limited) Accept() (net.Conn, error) {
 }
 
 // trackState is the http.Server.ConnState hook. It records which connections are idle.
-func (l *limited) note(c net.Conn, state http.ConnState) {
+func (l *limited) trackState(c net.Conn, state http.ConnState) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.turns++; state == http.StateNew || state == http.StateIdle {
-		l.silent[c] = l.turns
+		l.idle[c] = l.turns
 	} else {
-		delete(l.silent, c)
+		delete(l.idle, c)
 	}
 }
 
 // evictIdle closes the connection that has been idle for longest, if there is one.
-func (l *limited) makeRoom() {
+func (l *limited) evictIdle() {
 	var longest net.Conn
 	l.mu.Lock()
-	for c, since := range l.silent {
-		if longest == nil || since < l.silent[longest] {
+	for c, since := range l.idle {
+		if longest == nil || since < l.idle[longest] {
 			longest = c
 		}
 	}
-	delete(l.silent, longest)
+	delete(l.idle, longest)
 	l.mu.Unlock()
 	if longest != nil {
 		_ = longest.Close() // the connection is discarded either way
@@ -81,7 +81,7 @@ func (l *limited) makeRoom() {
 
 // containerOf returns the container that a connection comes from. It returns "" if there are enough free slots to skip
 // the lookup, or if the client has already disconnected.
-func (l *limited) from(c net.Conn) string {
+func (l *limited) containerOf(c net.Conn) string {
 	if len(l.slots) <= cap(l.slots)/4 {
 		return ""
 	}
@@ -89,7 +89,7 @@ func (l *limited) from(c net.Conn) string {
 	return who
 }
 
-func (l *limited) take(who string) bool {
+func (l *limited) acquire(who string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if who != "" && l.held[who] >= cap(l.slots)-len(l.slots) {
@@ -99,7 +99,7 @@ func (l *limited) take(who string) bool {
 	return true
 }
 
-func (l *limited) give(who string) {
+func (l *limited) release(who string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.held[who]--; l.held[who] == 0 {

@@ -138,7 +138,7 @@ func TestNoTaskTakesAllConnections(t *testing.T) {
 
 func TestPanicOfAHandlerIs500(t *testing.T) {
 	rec := httptest.NewRecorder()
-	h := survive(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("no") }), slog.New(slog.DiscardHandler))
+	h := recoverPanics(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("no") }), slog.New(slog.DiscardHandler))
 	if h.ServeHTTP(rec, httptest.NewRequest("GET", "/", nil)); rec.Code != 500 || !strings.Contains(rec.Body.String(), "internal error") {
 		t.Errorf("%d %s", rec.Code, rec.Body)
 	}

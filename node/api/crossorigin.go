@@ -12,11 +12,11 @@ import (
 // which can reach loopback addresses and attaches stored credentials. A site can also point its own DNS name at such an
 // address (DNS rebinding). Therefore, without authentication, browsers must address the node by IP address or as
 // localhost.
-func ownPages(cfg Config, h http.Handler) http.Handler {
+func rejectCrossOrigin(cfg Config, h http.Handler) http.Handler {
 	others := http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		err := others.Check(r)
-		if err == nil && cfg.Auth == nil && r.Header.Get("Origin") != "" && r.Method != http.MethodGet && !addressed(r.Host) {
+		if err == nil && cfg.Auth == nil && r.Header.Get("Origin") != "" && r.Method != http.MethodGet && !isIPOrLocalhost(r.Host) {
 			err = fmt.Errorf("it came to '%s': use the node's IP address or localhost", r.Host)
 		}
 		if err != nil {
@@ -28,7 +28,7 @@ func ownPages(cfg Config, h http.Handler) http.Handler {
 }
 
 // isIPOrLocalhost reports whether a Host header is an IP address or localhost.
-func addressed(host string) bool {
+func isIPOrLocalhost(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	}

@@ -17,11 +17,11 @@ import (
 )
 
 // defaultMetricsTimeout is how long a metrics request waits for the leader's metrics, unless it sets "timeout".
-const figuresWait = 3 * time.Second
+const defaultMetricsTimeout = 3 * time.Second
 
 // MetricValues returns this node's metrics, merged with the cluster-wide metrics from the leader.
 func (c Config) MetricValues(r *http.Request, set *metrics.Set) (map[string]float64, error) {
-	wait := figuresWait
+	wait := defaultMetricsTimeout
 	if text := r.URL.Query().Get("timeout"); text != "" {
 		d, err := setting.Duration(text)
 		if err != nil || d < 0 {

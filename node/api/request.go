@@ -37,16 +37,16 @@ var (
 )
 
 // httpError is an error that is returned to the client with an HTTP status code.
-type refusal struct {
+type httpError struct {
 	code int
 	text string
 }
 
-func (e *refusal) Error() string { return e.text }
+func (e *httpError) Error() string { return e.text }
 
 // Refuse returns an error that is sent to the client with the given status code.
-func Refuse(code int, format string, args ...any) *refusal {
-	return &refusal{code, fmt.Sprintf(format, args...)}
+func Refuse(code int, format string, args ...any) *httpError {
+	return &httpError{code, fmt.Sprintf(format, args...)}
 }
 
 // ReadCall decodes the body of a POST request into m. what is the message's name in errors, such as "Call". The checks,

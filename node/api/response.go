@@ -106,7 +106,7 @@ func WriteEmpty(w http.ResponseWriter, code int) {
 // WriteError writes the error response for a failed request.
 func WriteError(w http.ResponseWriter, err error) {
 	code := http.StatusInternalServerError
-	var r *refusal
+	var r *httpError
 	switch {
 	case errors.As(err, &r):
 		code = r.code
@@ -115,7 +115,7 @@ func WriteError(w http.ResponseWriter, err error) {
 	case errors.Is(err, gateway.ErrTooManyCalls): // not 429, which makes Mesos's C++ library drop its subscription
 		w.Header().Set("Retry-After", "1")
 		code = http.StatusServiceUnavailable
-	case errors.Is(err, errUntold):
+	case errors.Is(err, errUnknownCaller):
 		w.Header().Set("Connection", "close")
 		code = http.StatusServiceUnavailable
 	}

@@ -37,10 +37,10 @@ func Serve(ctx context.Context, l net.Listener, h http.Handler, max int, caller 
 	defer context.AfterFunc(ctx, func() { end(gateway.ErrStopping) })()
 	limited := newLimited(l, max, caller)
 	s := &http.Server{
-		Handler:           survive(h, log),
+		Handler:           recoverPanics(h, log),
 		ReadHeaderTimeout: headerTimeout,
 		WriteTimeout:      answerTimeout,
-		ConnState:         limited.note,
+		ConnState:         limited.trackState,
 		MaxHeaderBytes:    maxHeader,
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 		BaseContext:       func(net.Listener) context.Context { return requests },
@@ -70,7 +70,7 @@ func Serve(ctx context.Context, l net.Listener, h http.Handler, max int, caller 
 type connKey struct{}
 
 // recoverPanics wraps h so that a panic results in a 500 response. It also sets r.TLS and the deadline for the body.
-func survive(h http.Handler, log *slog.Logger) http.Handler {
+func recoverPanics(h http.Handler, log *slog.Logger) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
 			p := recover()

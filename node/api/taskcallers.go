@@ -30,7 +30,7 @@ type callerKey struct{}
 
 // errUnknownCaller means that the caller's container could not be determined. The caller may be a task, or the machine
 // may be out of file descriptors. The result is cached per connection, so the client must reconnect.
-var errUntold = errors.New("who calls cannot be told from a task")
+var errUnknownCaller = errors.New("who calls cannot be told from a task")
 
 // WithCaller adds a lazy lookup of the connection's container to ctx. The lookup runs once, on first use.
 func WithCaller(ctx context.Context, conn net.Conn, c Caller) context.Context {
@@ -46,13 +46,13 @@ func (c Config) CallingContainer(r *http.Request) (string, error) {
 	}
 	container, err := from()
 	if err != nil {
-		return "", fmt.Errorf("%w: %w", errUntold, err)
+		return "", fmt.Errorf("%w: %w", errUnknownCaller, err)
 	}
 	return container, nil
 }
 
 // rejectTasks wraps h so that it rejects requests from containers, except for public endpoints, if RefuseTasks is set.
-func outside(cfg Config, h http.Handler) http.Handler {
+func rejectTasks(cfg Config, h http.Handler) http.Handler {
 	if !cfg.RefuseTasks {
 		return h
 	}
@@ -65,7 +65,7 @@ func outside(cfg Config, h http.Handler) http.Handler {
 		if strings.HasPrefix(r.UserAgent(), isolate.UserAgent) {
 			err = Refuse(http.StatusForbidden, "Tasks may not call this API without credentials, nor have this node fetch from it")
 		}
-		if err != nil && !cfg.open(r) {
+		if err != nil && !cfg.isPublic(r) {
 			WriteError(w, err)
 			return
 		}

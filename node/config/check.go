@@ -80,13 +80,13 @@ func (c Config) Defaults() (Config, error) {
 	}
 	return c, cmp.Or(
 		c.checkResources(), c.checkAddresses(), c.checkTLS(),
-		wrong(c.NameServer()), wrong(c.ContainerEnvironment()), wrong(c.Fetcher()), wrong(c.LogRules()), wrong(c.DiskRules()), wrong(c.PortRules()), wrong(c.Collection()),
-		wrong(c.OversubscriptionConfig()), wrong(c.MasterConfig()),
+		errorOf(c.NameServer()), errorOf(c.ContainerEnvironment()), errorOf(c.Fetcher()), errorOf(c.LogRules()), errorOf(c.DiskRules()), errorOf(c.PortRules()), errorOf(c.Collection()),
+		errorOf(c.OversubscriptionConfig()), errorOf(c.MasterConfig()),
 	)
 }
 
 // errorOf discards a result and returns only the error.
-func wrong[T any](_ T, err error) error { return err }
+func errorOf[T any](_ T, err error) error { return err }
 
 // MaxVoters is the maximum number of voters that a leadership announcement can list.
 const MaxVoters = 15

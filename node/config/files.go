@@ -84,20 +84,20 @@ func (c Config) LogRules() (outputs.Rules, error) {
 
 // Collection returns the garbage collection rules for sandboxes.
 func (c Config) Collection() (sandbox.Collection, error) {
-	headroom, err := share("gc_disk_headroom", c.GCHeadroom)
+	headroom, err := parseFraction("gc_disk_headroom", c.GCHeadroom)
 	return sandbox.Collection{Delay: c.GCDelay, Interval: c.DiskInterval, Headroom: headroom}, err
 }
 
 // DiskRules returns the rules that limit the disk usage of tasks.
 func (c Config) DiskRules() (limitation.DiskRules, error) {
-	reserve, err := share("disk_reserve", c.DiskReserve)
+	reserve, err := parseFraction("disk_reserve", c.DiskReserve)
 	return limitation.DiskRules{Enforce: c.EnforceDisk, Kill: c.KillDisk, Interval: c.DiskLookEvery, Reserve: reserve, Scratch: func(id isolate.ID) []string {
 		return []string{isolate.TmpDir(c.ContainerDir(), id), isolate.ScratchDir(c.ImageDir(), id)}
 	}}, err
 }
 
 // parseFraction parses a number between 0 and 1. It returns nil for "".
-func share(name, text string) (*float64, error) {
+func parseFraction(name, text string) (*float64, error) {
 	if text == "" {
 		return nil, nil
 	}

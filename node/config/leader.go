@@ -20,7 +20,7 @@ func (c Config) MasterConfig() (offers.Config, error) {
 	out := offers.Config{
 		OfferTimeout:           c.OfferTimeout,
 		AllocationInterval:     c.AllocationInterval,
-		UnfairNames:            namesIn(c.UnfairNames),
+		UnfairNames:            splitNames(c.UnfairNames),
 		GPUsForAll:             c.GPUsForAll,
 		RecoveryFactor:         c.RecoveryFactor,
 		RecoveryTimeout:        c.RecoveryTimeout,
@@ -33,7 +33,7 @@ func (c Config) MasterConfig() (offers.Config, error) {
 		MaxCompletedFrameworks: c.MaxCompletedFrameworks,
 		MaxCompletedTasks:      c.MaxCompletedTasks,
 		MaxUnreachableTasks:    c.MaxUnreachableTasks,
-		Roles:                  namesIn(c.Roles),
+		Roles:                  splitNames(c.Roles),
 		NoRootSubmissions:      c.NoRootSubmissions,
 		HomeRegion:             c.HomeRegion,
 		ConstraintPatterns:     constraints.PatternLimits{ProgramSize: c.ConstraintSize, Memory: c.ConstraintMemory},
@@ -95,7 +95,7 @@ func (c Config) MasterConfig() (offers.Config, error) {
 }
 
 // splitNames parses a list such as "gpus,licenses".
-func namesIn(text string) []string {
+func splitNames(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' })
 }
 

@@ -24,7 +24,7 @@ const (
 	DefaultOverlap = 7 * 24 * time.Hour
 
 	authorityTick = time.Second
-	lately        = 10 * time.Second // members seen this recently block a step; a new leader also waits this long
+	recentlySeen  = 10 * time.Second // members seen this recently block a step; a new leader also waits this long
 )
 
 // AuthorityOf returns the CA that currently issues certificates.
@@ -76,12 +76,12 @@ type RotateOrder struct {
 	Overlap *float64 `json:"overlap"` // seconds [a week]
 }
 
-func (l *Leader) authorityOrders() map[string]order {
-	return map[string]order{
+func (l *Leader) authorityEndpoints() map[string]endpoint {
+	return map[string]endpoint{
 		"GET " + AuthorityPath: {may: everyMember, do: func(*http.Request) (any, error) { return l.authority() }},
 		"POST " + AuthorityPath + "/rotate": {do: func(r *http.Request) (any, error) {
 			var o RotateOrder
-			if err := readOrder(r, &o); err != nil {
+			if err := decodeRequest(r, &o); err != nil {
 				return nil, err
 			}
 			return l.rotate(r.Context(), o)
@@ -106,7 +106,7 @@ func (l *Leader) authority() (AuthorityView, error) {
 	}
 	v := &RotationView{
 		Number: r.GetNumber(), Fingerprint: nextOf(r).Fingerprint(), Step: StepIntroduced, Began: time.Unix(0, r.GetBegan()).UTC(),
-		Overlap: time.Duration(r.GetOverlap()).Seconds(), Behind: l.behind(r),
+		Overlap: time.Duration(r.GetOverlap()).Seconds(), Behind: l.laggingMembers(r),
 	}
 	if r.Issued != nil {
 		v.Step, v.Ends = StepIssuing, time.Unix(0, r.GetIssued()+r.GetOverlap()).UTC()
@@ -116,7 +116,7 @@ func (l *Leader) authority() (AuthorityView, error) {
 }
 
 // laggingMembers returns the members that have not reported completing the rotation's current step.
-func (l *Leader) behind(r *registry.Rotation) []AuthorityLater {
+func (l *Leader) laggingMembers(r *registry.Rotation) []AuthorityLater {
 	out := []AuthorityLater{}
 	for _, m := range l.peers.Members() {
 		d, known := l.mesh.Directory().Node(identity.PeerID(m.Peer))
@@ -192,11 +192,11 @@ func (l *Leader) ChangeAuthority(ctx context.Context) error {
 		if since.IsZero() {
 			since = time.Now()
 		}
-		err := l.takeStep(ctx, time.Since(since) < lately)
+		err := l.advanceRotation(ctx, time.Since(since) < recentlySeen)
 		if err != nil && ctx.Err() == nil && !errors.Is(err, consensus.ErrNotLeader) {
 			l.log.Warn("the change of the authority does not go on yet", "err", err)
 		}
-		if err := l.takeBack(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, consensus.ErrNotLeader) {
+		if err := l.readmitLostMembers(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, consensus.ErrNotLeader) {
 			l.log.Warn("a member of before the recovery is not taken back yet", "err", err)
 		}
 	}
@@ -204,21 +204,21 @@ func (l *Leader) ChangeAuthority(ctx context.Context) error {
 
 // advanceRotation performs the rotation's next step if it is due. fresh means that this node has only just become the
 // leader and does not know yet which members are alive.
-func (l *Leader) takeStep(ctx context.Context, fresh bool) error {
+func (l *Leader) advanceRotation(ctx context.Context, fresh bool) error {
 	var r *registry.Rotation
 	var recovery *registry.Recovery
 	l.quorum.Read(func(s *registry.State) { r, recovery = s.Rotation(), s.Recovery() })
-	if r == nil || l.awaited(r) {
+	if r == nil || l.mustWaitForMembers(r) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, orderTime)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var op *registry.Op
 	var err error
 	now := time.Now()
 	switch {
 	case r.Issued == nil:
-		op, err = issueAnew(r, recovery, now)
+		op, err = startIssuingOp(r, recovery, now)
 	case fresh, now.UnixNano() < r.GetIssued()+r.GetOverlap():
 		return nil
 	default:
@@ -236,9 +236,9 @@ func (l *Leader) takeStep(ctx context.Context, fresh bool) error {
 }
 
 // mustWaitForMembers reports whether a lagging member is alive or was seen recently.
-func (l *Leader) awaited(r *registry.Rotation) bool {
-	for _, m := range l.behind(r) {
-		if m.Alive || time.Since(m.LastSeen) < lately {
+func (l *Leader) mustWaitForMembers(r *registry.Rotation) bool {
+	for _, m := range l.laggingMembers(r) {
+		if m.Alive || time.Since(m.LastSeen) < recentlySeen {
 			return true
 		}
 	}
@@ -247,7 +247,7 @@ func (l *Leader) awaited(r *registry.Rotation) bool {
 
 // startIssuingOp returns the operation that makes the new CA the issuer. The new CA also re-signs the mandate of the
 // latest recovery.
-func issueAnew(r *registry.Rotation, recovery *registry.Recovery, now time.Time) (*registry.Op, error) {
+func startIssuingOp(r *registry.Rotation, recovery *registry.Recovery, now time.Time) (*registry.Op, error) {
 	op := &registry.IssueAnew{Number: r.Number, Time: proto.Int64(now.UnixNano())}
 	if recovery != nil {
 		var err error

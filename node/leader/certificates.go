@@ -33,18 +33,18 @@ type (
 // Certify asks the leader to issue a TLS certificate for this node's HTTP APIs. key is the public key in PKIX form. It
 // returns the certificate, and the PEM-encoded CA certificates that clients should trust.
 func (l *Leader) Certify(ctx context.Context, key []byte, names []string) (certificate, roots []byte, err error) {
-	got, err := byLeader[certified](ctx, l, l.certify, http.MethodPost, certifyPath, certifyOrder{Key: key, Names: names})
+	got, err := callLeader[certified](ctx, l, l.certify, http.MethodPost, certifyPath, certifyOrder{Key: key, Names: names})
 	return got.Certificate, got.Roots, err
 }
 
 // certify signs a certificate for a member's APIs.
 func (l *Leader) certify(r *http.Request) (any, error) {
 	var o certifyOrder
-	if err := readOrder(r, &o); err != nil {
+	if err := decodeRequest(r, &o); err != nil {
 		return nil, err
 	}
-	if !l.trusts(r) {
-		o.Names = notOf(l.mesh.Directory().Nodes(), identity.PeerID(Asker(r.Context())), o.Names)
+	if !l.isTrustedSource(r) {
+		o.Names = withoutOthersNames(l.mesh.Directory().Nodes(), identity.PeerID(Asker(r.Context())), o.Names)
 	}
 	var all []identity.Authority
 	l.quorum.Read(func(s *registry.State) {
@@ -77,7 +77,7 @@ func (l *Leader) certify(r *http.Request) (any, error) {
 // withoutOthersNames removes leader.mesos and the names and addresses of other members from names, so that a member
 // without the right to vote cannot impersonate them. Members that may vote are exempt, because they can obtain the CA
 // key anyway.
-func notOf(members []directory.Node, peer identity.PeerID, names []string) []string {
+func withoutOthersNames(members []directory.Node, peer identity.PeerID, names []string) []string {
 	return slices.DeleteFunc(names, func(name string) bool {
 		if strings.EqualFold(name, "leader.mesos") {
 			return true

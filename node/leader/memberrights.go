@@ -18,7 +18,7 @@ import (
 var (
 	errNoMember = errors.New("it is no member of the cluster any more")
 	// errForwardingDenied means that the member that forwarded a request is not authorized to do so.
-	errClearance = errors.New("not by way of this node")
+	errForwardingDenied = errors.New("not by way of this node")
 )
 
 // Registered returns a member's entry in the replicated state, or nil if peer is not a member.
@@ -77,32 +77,32 @@ const (
 )
 
 // authorizeForwarder returns an error if the member that forwarded r is not allowed to. Any member may remove itself.
-func (l *Leader) cleared(o order, r *http.Request) error {
+func (l *Leader) authorizeForwarder(o endpoint, r *http.Request) error {
 	peer := Asker(r.Context())
 	m := l.Registered(peer)
 	switch {
 	case peer == "":
 		return nil
 	case m == nil:
-		return fmt.Errorf("%w: %w", errClearance, errNoMember)
+		return fmt.Errorf("%w: %w", errForwardingDenied, errNoMember)
 	case o.may == everyMember, registry.MayVote(m.GetRole()), r.PathValue("peer") == peer:
 		return nil
 	case o.may == votersOnly, l.auth == nil:
-		return fmt.Errorf("%w: its role is %s: ask a node that may vote", errClearance, m.GetRole())
+		return fmt.Errorf("%w: its role is %s: ask a node that may vote", errForwardingDenied, m.GetRole())
 	}
 	who, err := l.auth.Authenticate(r)
 	if err != nil {
-		return fmt.Errorf("%w: its role is %s: the leader wants credentials that it knows, or ask a node that may vote", errClearance, m.GetRole())
+		return fmt.Errorf("%w: its role is %s: the leader wants credentials that it knows, or ask a node that may vote", errForwardingDenied, m.GetRole())
 	}
 	if err := l.acls.Authorize(who, acl.ManageCluster); err != nil {
-		return fmt.Errorf("%w: %w", errClearance, err)
+		return fmt.Errorf("%w: %w", errForwardingDenied, err)
 	}
 	l.log.Info("order by way of a member that may not vote", "order", r.Pattern, "principal", who, "name", m.GetName())
 	return nil
 }
 
 // isTrustedSource reports whether a request was sent directly to this node or forwarded by a member that may vote.
-func (l *Leader) trusts(r *http.Request) bool {
+func (l *Leader) isTrustedSource(r *http.Request) bool {
 	peer := Asker(r.Context())
 	return peer == "" || registry.MayVote(l.Registered(peer).GetRole())
 }

@@ -19,8 +19,8 @@ import (
 
 const MembersPath = "/muster/v1/members"
 
-func (l *Leader) memberOrders() map[string]order {
-	return map[string]order{
+func (l *Leader) memberEndpoints() map[string]endpoint {
+	return map[string]endpoint{
 		"GET " + MembersPath: {may: everyMember, do: func(*http.Request) (any, error) { return l.peers.Members(), nil }},
 		"DELETE " + MembersPath + "/{peer}": {may: operatorOnly, do: func(r *http.Request) (any, error) {
 			m, err := peers.Pick(l.peers.Members(), peers.MemberInfo.Called, r.PathValue("peer"))
@@ -141,7 +141,7 @@ func (l *Leader) inQuorum(p identity.PeerID) bool {
 
 // AskToLeave asks the leader to remove this node from the cluster. It succeeds only after the node has left the quorum.
 func (l *Leader) AskToLeave(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, orderTime)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodDelete, MembersPath+"/"+string(l.mesh.ID()), nil)
 	if err != nil {
@@ -168,7 +168,7 @@ func AdmitMember(p identity.PeerID, name string, addresses []string) *registry.O
 // readmitLostMembers readmits the members that are missing from the replicated state because it was recovered from a
 // snapshot or log that predates their joining. Their certificates prove their membership: they were issued before the
 // recovery, by the CA that is still the issuer.
-func (l *Leader) takeBack(ctx context.Context) error {
+func (l *Leader) readmitLostMembers(ctx context.Context) error {
 	var lost []*registry.Op
 	nodes := l.mesh.Directory().Nodes()
 	l.quorum.Read(func(s *registry.State) {
@@ -189,7 +189,7 @@ func (l *Leader) takeBack(ctx context.Context) error {
 		}
 	})
 	for _, op := range lost {
-		ctx, cancel := context.WithTimeout(ctx, orderTime)
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		err := l.Propose(ctx, op)
 		cancel()
 		if err != nil {

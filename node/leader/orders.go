@@ -42,28 +42,28 @@ func New(mesh *p2p.Mesh, quorum *consensus.Quorum, c *peers.Peers, m *master.Mas
 }
 
 const (
-	maxOrder  = 64 << 10        // default limit on a request body, in bytes
-	orderTime = 5 * time.Second // for finding the leader, and again for executing a small request
+	maxRequestBody = 64 << 10        // default limit on a request body, in bytes
+	requestTimeout = 5 * time.Second // for finding the leader, and again for executing a small request
 )
 
 var (
 	// ErrNotLeading means that the request requires the leader and this node is not the leader.
 	ErrNotLeading = fmt.Errorf("this node is %w", consensus.ErrNotLeader)
 	// errTimeout is the cause with which a request is canceled after requestTimeout.
-	errLate = errors.New("the quorum does not answer in time: it may or may not be done")
+	errTimeout = errors.New("the quorum does not answer in time: it may or may not be done")
 	// ErrRefused is wrapped by errors that are caused by an invalid request.
 	ErrRefused = errors.New("refused")
 )
 
 // endpoint is an administrative operation that only the leader can execute.
-type order struct {
+type endpoint struct {
 	do    func(r *http.Request) (any, error)
 	may   clearance
 	limit int64 // maximum size of the body in bytes [maxRequestBody]
 }
 
 // decodeRequest decodes the JSON body of a request. An empty body selects the defaults.
-func readOrder(r *http.Request, into any) error {
+func decodeRequest(r *http.Request, into any) error {
 	d := json.NewDecoder(r.Body)
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil && !errors.Is(err, io.EOF) {
@@ -74,11 +74,11 @@ func readOrder(r *http.Request, into any) error {
 
 // handlers returns an HTTP handler for each endpoint, keyed by route pattern. The handlers accept client requests on
 // any node, and forwarded requests on the leader.
-func (l *Leader) handlers(orders map[string]order) map[string]http.Handler {
+func (l *Leader) handlers(orders map[string]endpoint) map[string]http.Handler {
 	out := map[string]http.Handler{}
 	for pattern, o := range orders {
 		out[pattern] = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			most := cmp.Or(o.limit, maxOrder)
+			most := cmp.Or(o.limit, maxRequestBody)
 			body, err := io.ReadAll(io.LimitReader(r.Body, most+1))
 			switch {
 			case err != nil:
@@ -86,10 +86,10 @@ func (l *Leader) handlers(orders map[string]order) map[string]http.Handler {
 			case int64(len(body)) > most:
 				http.Error(w, fmt.Sprintf("refused: the body has more than %d bytes", most), http.StatusRequestEntityTooLarge)
 			case Asker(r.Context()) != "":
-				answer, err := l.carryOut(o, withBody(r, body))
+				answer, err := l.execute(o, withBody(r, body))
 				Answer(w, answer, err)
 			default:
-				l.haveDone(o, body, w, r)
+				l.executeOrForward(o, body, w, r)
 			}
 		})
 	}
@@ -105,19 +105,19 @@ func withBody(r *http.Request, body []byte) *http.Request {
 
 // ForOperators returns the handlers for operator requests. Any node can serve them.
 func (l *Leader) ForOperators() map[string]http.Handler {
-	out := l.handlers(map[string]order{"GET " + RegistryPath: {do: l.saveRegistry}})
-	for _, orders := range []map[string]order{l.tokenOrders(), l.memberOrders(), l.authorityOrders()} {
+	out := l.handlers(map[string]endpoint{"GET " + RegistryPath: {do: l.saveRegistry}})
+	for _, orders := range []map[string]endpoint{l.tokenEndpoints(), l.memberEndpoints(), l.authorityEndpoints()} {
 		maps.Copy(out, l.handlers(orders))
 	}
 	return out
 }
 
 // ForFrameworks returns the handlers for framework requests. Any node can serve them.
-func (l *Leader) ForFrameworks() map[string]http.Handler { return l.handlers(l.variableOrders()) }
+func (l *Leader) ForFrameworks() map[string]http.Handler { return l.handlers(l.variableEndpoints()) }
 
 // ForMembers returns the handlers for requests from other members, both forwarded ones and their own.
 func (l *Leader) ForMembers() map[string]http.Handler {
-	out := l.handlers(map[string]order{"POST " + certifyPath: {may: everyMember, do: l.certify}})
+	out := l.handlers(map[string]endpoint{"POST " + certifyPath: {may: everyMember, do: l.certify}})
 	maps.Copy(out, l.ForOperators())
 	maps.Copy(out, l.ForFrameworks())
 	return out
@@ -125,14 +125,14 @@ func (l *Leader) ForMembers() map[string]http.Handler {
 
 // execute executes a request if this node is the leader. The timeout grows with the size of the request, because its
 // data must be replicated to the other voters.
-func (l *Leader) carryOut(o order, r *http.Request) (any, error) {
+func (l *Leader) execute(o endpoint, r *http.Request) (any, error) {
 	if !l.leads() {
 		return nil, ErrNotLeading
 	}
-	if err := l.cleared(o, r); err != nil {
+	if err := l.authorizeForwarder(o, r); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeoutCause(r.Context(), orderTime+consensus.TransferTime(r.ContentLength), errLate)
+	ctx, cancel := context.WithTimeoutCause(r.Context(), requestTimeout+consensus.TransferTime(r.ContentLength), errTimeout)
 	defer cancel()
 	return o.do(r.WithContext(ctx))
 }
@@ -165,7 +165,7 @@ func (l *Leader) Read(f func(*registry.State)) { l.quorum.Read(f) }
 // Answer writes the result of an administrative request to the client.
 func Answer(w http.ResponseWriter, answer any, err error) {
 	if err != nil {
-		http.Error(w, err.Error(), orderStatus(err))
+		http.Error(w, err.Error(), httpStatus(err))
 		return
 	}
 	peers.WriteJSON(w, answer)
@@ -173,8 +173,8 @@ func Answer(w http.ResponseWriter, answer any, err error) {
 
 // executeOrForward executes a request locally or forwards it to the leader. A node that has lost leadership has not
 // executed the request, so it is retried with the next leader.
-func (l *Leader) haveDone(o order, body []byte, w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), orderTime)
+func (l *Leader) executeOrForward(o endpoint, body []byte, w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
 	if named, err := l.peers.Find(ctx, r.PathValue("peer")); err == nil && r.PathValue("peer") != "" && named.Peer == l.mesh.ID() && r.URL.Query().Get("force") != "" {
 		http.Error(w, "refused: who is shut out does not hear the answer: ask another node, or run `muster leave`", http.StatusBadRequest)
@@ -183,7 +183,7 @@ func (l *Leader) haveDone(o order, body []byte, w http.ResponseWriter, r *http.R
 	for {
 		l.AwaitLeader(ctx)
 		if l.leads() {
-			answer, err := l.carryOut(o, withBody(r, body))
+			answer, err := l.execute(o, withBody(r, body))
 			if !errors.Is(err, consensus.ErrNotLeader) {
 				Answer(w, answer, err)
 				return
@@ -228,9 +228,9 @@ func (l *Leader) AwaitLeader(ctx context.Context) {
 	}
 }
 
-func orderStatus(err error) int {
+func httpStatus(err error) int {
 	switch {
-	case errors.Is(err, errClearance):
+	case errors.Is(err, errForwardingDenied):
 		return http.StatusForbidden
 	case errors.Is(err, registry.ErrUnknown):
 		return http.StatusNotFound
@@ -242,14 +242,14 @@ func orderStatus(err error) int {
 		return http.StatusBadRequest
 	case errors.Is(err, consensus.ErrNotLeader):
 		return http.StatusMisdirectedRequest
-	case errors.Is(err, consensus.ErrUncertain), errors.Is(err, consensus.ErrBusy), errors.Is(err, registry.ErrTooNew), errors.Is(err, errLate), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, consensus.ErrUncertain), errors.Is(err, consensus.ErrBusy), errors.Is(err, registry.ErrTooNew), errors.Is(err, errTimeout), errors.Is(err, context.DeadlineExceeded):
 		return http.StatusServiceUnavailable
 	}
 	return http.StatusInternalServerError
 }
 
 // callLeader executes one of this node's own requests on the leader, which may be this node.
-func byLeader[T any](ctx context.Context, l *Leader, do func(*http.Request) (any, error), method, path string, body any) (out T, err error) {
+func callLeader[T any](ctx context.Context, l *Leader, do func(*http.Request) (any, error), method, path string, body any) (out T, err error) {
 	text := []byte{}
 	if body != nil {
 		if text, err = json.Marshal(body); err != nil {
@@ -260,7 +260,7 @@ func byLeader[T any](ctx context.Context, l *Leader, do func(*http.Request) (any
 	if err != nil {
 		return out, err
 	}
-	soon, cancel := context.WithTimeoutCause(ctx, orderTime, errLate)
+	soon, cancel := context.WithTimeoutCause(ctx, requestTimeout, errTimeout)
 	defer cancel()
 	l.AwaitLeader(soon)
 	if l.leads() {

@@ -3,7 +3,7 @@ package leader
 import "testing"
 
 func TestAnOrderThatTookTooLongMayBeGivenAgain(t *testing.T) {
-	if got := orderStatus(errLate); got != 503 {
+	if got := httpStatus(errTimeout); got != 503 {
 		t.Errorf("status %d", got)
 	}
 }

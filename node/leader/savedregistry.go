@@ -17,7 +17,7 @@ const RegistryPath = "/muster/v1/registry"
 
 // SavedRegistry returns a snapshot of the leader's current replicated state.
 func (l *Leader) SavedRegistry(ctx context.Context) ([]byte, error) {
-	saved, err := byLeader[savedRegistry](ctx, l, l.saveRegistry, http.MethodGet, RegistryPath, nil)
+	saved, err := callLeader[savedRegistry](ctx, l, l.saveRegistry, http.MethodGet, RegistryPath, nil)
 	return saved.Registry, err
 }
 

@@ -19,7 +19,7 @@ func (l *Leader) Announce(ctx context.Context) {
 	var authority identity.Authority
 	l.quorum.Read(func(s *registry.State) {
 		told.Epoch, told.Mandate = s.Recovery().GetEpoch(), s.Recovery().GetMandate()
-		tellAuthority(&told, s)
+		addCAState(&told, s)
 		authority = AuthorityOf(s)
 	})
 	var err error
@@ -36,7 +36,7 @@ func (l *Leader) Announce(ctx context.Context) {
 }
 
 // addCAState adds the state of the CA, which members need, to a leadership announcement.
-func tellAuthority(l *directory.Leadership, s *registry.State) {
+func addCAState(l *directory.Leadership, s *registry.State) {
 	l.Handover, l.Retirement = s.Succession().GetHandover(), s.Succession().GetRetirement()
 	if r := s.Rotation(); r != nil {
 		l.Handover = r.GetHandover()

@@ -31,17 +31,17 @@ type TokenOrder struct {
 	TTL  float64 `json:"ttl"`  // seconds; 0 means no expiry
 }
 
-func (l *Leader) tokenOrders() map[string]order {
-	return map[string]order{
+func (l *Leader) tokenEndpoints() map[string]endpoint {
+	return map[string]endpoint{
 		"GET " + TokensPath: {may: everyMember, do: func(*http.Request) (any, error) { return l.tokens(), nil }},
 		"POST " + TokensPath: {may: operatorOnly, do: func(r *http.Request) (any, error) {
 			var o TokenOrder
-			if err := readOrder(r, &o); err != nil {
+			if err := decodeRequest(r, &o); err != nil {
 				return nil, err
 			}
 			// The forwarding member can read the new token, so it must not be able to escalate its own role with it.
-			if registry.MayVote(o.Role) && !l.trusts(r) {
-				return nil, fmt.Errorf("%w: it may not vote, and so makes no token for who may: ask a node that may, or for --role %s or %s", errClearance, registry.RoleWorker, registry.RoleGateway)
+			if registry.MayVote(o.Role) && !l.isTrustedSource(r) {
+				return nil, fmt.Errorf("%w: it may not vote, and so makes no token for who may: ask a node that may, or for --role %s or %s", errForwardingDenied, registry.RoleWorker, registry.RoleGateway)
 			}
 			return l.NewToken(r.Context(), o)
 		}},

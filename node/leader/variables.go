@@ -10,9 +10,9 @@ import (
 const variablesPath = "/muster/v1/variables"
 
 // variableEndpoints returns the endpoints for framework variables. Each principal has its own variables.
-func (l *Leader) variableOrders() map[string]order {
-	owned := func(do func(r *http.Request, principal string) (any, error)) order {
-		return order{may: everyMember, limit: variables.MaxBody, do: func(r *http.Request) (any, error) {
+func (l *Leader) variableEndpoints() map[string]endpoint {
+	owned := func(do func(r *http.Request, principal string) (any, error)) endpoint {
+		return endpoint{may: everyMember, limit: variables.MaxBody, do: func(r *http.Request) (any, error) {
 			principal, err := l.owner(r)
 			if err != nil {
 				return nil, err
@@ -20,13 +20,13 @@ func (l *Leader) variableOrders() map[string]order {
 			return do(r, principal)
 		}}
 	}
-	return map[string]order{
+	return map[string]endpoint{
 		"GET " + variablesPath: owned(func(r *http.Request, principal string) (any, error) {
 			return variables.Get(l, principal, r.URL.Query())
 		}),
 		"POST " + variablesPath: owned(func(r *http.Request, principal string) (any, error) {
 			var c variables.Change
-			if err := readOrder(r, &c); err != nil {
+			if err := decodeRequest(r, &c); err != nil {
 				return nil, err
 			}
 			return variables.Set(r.Context(), l, principal, c)
@@ -45,12 +45,12 @@ func (l *Leader) owner(r *http.Request) (string, error) {
 		principal, _, _ := r.BasicAuth()
 		return principal, nil
 	}
-	if r.Header.Get("Authorization") == "" && l.trusts(r) {
+	if r.Header.Get("Authorization") == "" && l.isTrustedSource(r) {
 		return "", nil
 	}
 	principal, err := l.auth.Authenticate(r)
 	if err != nil {
-		return "", fmt.Errorf("%w: the leader wants credentials that it knows", errClearance)
+		return "", fmt.Errorf("%w: the leader wants credentials that it knows", errForwardingDenied)
 	}
 	return principal, nil
 }

@@ -41,7 +41,7 @@ func (p *Peers) AgentAPIs(here http.Handler) map[string]http.Handler {
 		case to.Peer == p.mesh.ID():
 			here.ServeHTTP(w, asked)
 		case !to.Alive:
-			http.Error(w, silence(to).Error(), http.StatusServiceUnavailable)
+			http.Error(w, unresponsiveError(to).Error(), http.StatusServiceUnavailable)
 		default:
 			relay(w, asked, to, transport)
 		}
@@ -57,7 +57,7 @@ func relay(w http.ResponseWriter, r *http.Request, to directory.Node, transport 
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	body := &sent{Reader: r.Body}
+	body := &trackedBody{Reader: r.Body}
 	through := httputil.ReverseProxy{
 		Transport: transport, FlushInterval: -1,
 		Rewrite: func(p *httputil.ProxyRequest) {
@@ -71,23 +71,23 @@ func relay(w http.ResponseWriter, r *http.Request, to directory.Node, transport 
 			if errors.Is(err, host.ErrNoProtocol) {
 				code = http.StatusNotImplemented // tells clients to contact the agent directly
 			}
-			http.Error(w, unanswered(to, err).Error(), code)
+			http.Error(w, forwardingError(to, err).Error(), code)
 		},
 		ErrorLog: log.New(io.Discard, "", 0), // the client sees a truncated response anyway
 	}
-	through.ServeHTTP(&carried{ResponseWriter: w, body: w}, r)
+	through.ServeHTTP(&relayWriter{ResponseWriter: w, body: w}, r)
 	if r.ContentLength != 0 && !body.whole.Load() {
 		_ = rc.SetReadDeadline(time.Now()) // otherwise the server waits for the rest of the unused body
 	}
 }
 
 // trackedBody is a request body that records whether it has been read to the end.
-type sent struct {
+type trackedBody struct {
 	io.Reader
 	whole atomic.Bool
 }
 
-func (s *sent) Read(b []byte) (int, error) {
+func (s *trackedBody) Read(b []byte) (int, error) {
 	n, err := s.Reader.Read(b)
 	if err == io.EOF {
 		s.whole.Store(true)
@@ -97,12 +97,12 @@ func (s *sent) Read(b []byte) (int, error) {
 
 // relayWriter writes a proxied response. A client that stops reading is disconnected, unless the response is a stream.
 // A stream waits for the client, as it does on the agent itself.
-type carried struct {
+type relayWriter struct {
 	http.ResponseWriter
 	body io.Writer
 }
 
-func (c *carried) WriteHeader(code int) {
+func (c *relayWriter) WriteHeader(code int) {
 	if c.Header().Get("Content-Length") != "" {
 		c.body = api.Paced(c.ResponseWriter)
 	}
@@ -110,12 +110,12 @@ func (c *carried) WriteHeader(code int) {
 	_ = http.NewResponseController(c.ResponseWriter).Flush() // the client may have disconnected
 }
 
-func (c *carried) Write(b []byte) (int, error) { return c.body.Write(b) }
+func (c *relayWriter) Write(b []byte) (int, error) { return c.body.Write(b) }
 
-func (c *carried) Unwrap() http.ResponseWriter { return c.ResponseWriter }
+func (c *relayWriter) Unwrap() http.ResponseWriter { return c.ResponseWriter }
 
 // unresponsiveError returns the error for a member that is known to be down.
-func silence(d directory.Node) error {
+func unresponsiveError(d directory.Node) error {
 	if d.LastSeen.IsZero() {
 		return fmt.Errorf("node %s is silent: is its daemon running?", d.Name)
 	}
@@ -123,7 +123,7 @@ func silence(d directory.Node) error {
 }
 
 // forwardingError returns the error for a request to a member that has failed with err.
-func unanswered(d directory.Node, err error) error {
+func forwardingError(d directory.Node, err error) error {
 	if errors.Is(err, host.ErrNoProtocol) {
 		return fmt.Errorf("node %s cannot be asked through another: its version is older", d.Name)
 	}

@@ -30,17 +30,17 @@ func Exchange(by http.RoundTripper, r *http.Request, patience time.Duration) (*h
 		end(nil)
 		return nil, err
 	}
-	response.Body = answer{response.Body, end}
+	response.Body = cancelOnClose{response.Body, end}
 	return response, nil
 }
 
 // cancelOnClose is a response body that cancels its request's context when it is closed.
-type answer struct {
+type cancelOnClose struct {
 	io.ReadCloser
 	end context.CancelCauseFunc
 }
 
-func (a answer) Close() error {
+func (a cancelOnClose) Close() error {
 	defer a.end(nil)
 	return a.ReadCloser.Close()
 }

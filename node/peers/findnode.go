@@ -23,7 +23,7 @@ type Called struct {
 
 // minPeerSuffix is the shortest suffix of a peer ID that identifies a node. Anything shorter could be a misspelled
 // name.
-const peerEnd = 4
+const minPeerSuffix = 4
 
 // Pick returns the element of list that text identifies. It tries peer and agent IDs first, then names and hostnames,
 // and then ID suffixes. It returns a NameError if there is no match or more than one. If a node's name equals its
@@ -42,7 +42,7 @@ func Pick[T any](list []T, called func(T) Called, text string) (T, error) {
 		} else if c.Hostname != "" && strings.EqualFold(c.Hostname, text) {
 			hosts = append(hosts, one)
 		}
-		if text != "" && (strings.HasSuffix(c.Agent, text) || len(text) >= peerEnd && strings.HasSuffix(string(c.Peer), text)) {
+		if text != "" && (strings.HasSuffix(c.Agent, text) || len(text) >= minPeerSuffix && strings.HasSuffix(string(c.Peer), text)) {
 			ends = append(ends, one)
 		}
 	}
@@ -82,13 +82,13 @@ func (e *NameError) Error() string {
 }
 
 // maxChoices is the maximum number of nodes that a NameError lists.
-const mostChoices = 20
+const maxChoices = 20
 
 // List formats the choices, one per line.
 func (e *NameError) List() string {
 	var out strings.Builder
 	for i, c := range e.Choices {
-		if i == mostChoices {
+		if i == maxChoices {
 			fmt.Fprintf(&out, "\n  and %d more: `muster nodes` lists them", len(e.Choices)-i)
 			break
 		}

@@ -37,7 +37,7 @@ func TestANodeIsNamedInManyWays(t *testing.T) {
 			t.Errorf("%q: %v, %v", text, got, err)
 		}
 	}
-	many := make([]Called, mostChoices+5)
+	many := make([]Called, maxChoices+5)
 	if _, err := Pick(many, self, "nobody"); !strings.HasSuffix(err.Error(), "and 5 more: `muster nodes` lists them") {
 		t.Error(err)
 	}

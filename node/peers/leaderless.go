@@ -18,7 +18,7 @@ func (p *Peers) WatchLeader(ctx context.Context) error {
 	told := false
 	for {
 		changed := p.quorum.Changed()
-		since := p.noteLeader(time.Now())
+		since := p.updateLeaderless(time.Now())
 		switch missed := time.Since(since); {
 		case since.IsZero() && told:
 			told = false
@@ -38,7 +38,7 @@ func (p *Peers) WatchLeader(ctx context.Context) error {
 
 // updateLeaderless records and returns the time since which this voter has had no leader. It returns the zero time if
 // there is a leader or this node is not a voter.
-func (p *Peers) noteLeader(now time.Time) time.Time {
+func (p *Peers) updateLeaderless(now time.Time) time.Time {
 	s := p.quorum.Status()
 	if s.Leader != "" || s.Role != consensus.Voter && s.Role != consensus.Candidate {
 		p.leaderless.Store(nil)

@@ -50,7 +50,7 @@ func (p *Peers) missing(known []directory.Node) (out []NodeView) {
 		a := agents[string(peer)]
 		v := NodeView{
 			Peer: peer, Name: m.GetName(), Hostname: a.GetInfo().GetHostname(), AgentID: a.GetInfo().GetId().GetValue(),
-			Role: purpose(map[string]string{RoleLabel: m.GetRole()}), NoTasks: !registry.RunsTasks(m.GetRole()), Refuses: p.refusedBy(peer),
+			Role: nonQuorumRole(map[string]string{RoleLabel: m.GetRole()}), NoTasks: !registry.RunsTasks(m.GetRole()), Refuses: p.refusedBy(peer),
 		}
 		if a.GetStatus() == registry.Agent_UNREACHABLE {
 			v.LastSeen = time.Unix(0, a.GetSince())

@@ -76,7 +76,7 @@ func (p *Peers) Nodes() NodesView {
 			called.Hostname, called.Agent = info.GetHostname(), info.GetId().GetValue()
 		}
 		out.Nodes = append(out.Nodes, NodeView{
-			Peer: d.Peer, Name: d.Name, Hostname: called.Hostname, AgentID: called.Agent, Role: cmp.Or(role[d.Peer], purpose(d.Labels)), Alive: d.Alive, Self: d.Peer == p.mesh.ID(),
+			Peer: d.Peer, Name: d.Name, Hostname: called.Hostname, AgentID: called.Agent, Role: cmp.Or(role[d.Peer], nonQuorumRole(d.Labels)), Alive: d.Alive, Self: d.Peer == p.mesh.ID(),
 			NoTasks: !registry.RunsTasks(d.Labels[RoleLabel]), API: d.API, AgentAPI: d.AgentAPI, Version: d.Version, Zone: d.Labels[ZoneLabel], Fault: d.Labels[FaultLabel],
 			Started: d.Started, LastSeen: d.LastSeen, Address: called.Address,
 			Addresses: d.Addresses, Via: p.mesh.Via(d.Peer), Refuses: p.refusedBy(d.Peer),
@@ -139,7 +139,7 @@ func (p *Peers) Silent(id identity.PeerID) bool {
 }
 
 // nonQuorumRole returns the role to display for a node that is not in the quorum.
-func purpose(labels map[string]string) string {
+func nonQuorumRole(labels map[string]string) string {
 	switch {
 	case labels[LeavingLabel] != "":
 		return "leaving"

@@ -12,11 +12,11 @@ import (
 
 // Peers provides this node's knowledge of the other nodes, and sends them requests for data that only they have.
 type Peers struct {
-	name   string // this node's name
-	mesh   *p2p.Mesh
-	quorum *consensus.Quorum
-	log    *slog.Logger
-	asks   *http.Transport // for requests to other members
+	name      string // this node's name
+	mesh      *p2p.Mesh
+	quorum    *consensus.Quorum
+	log       *slog.Logger
+	transport *http.Transport // for requests to other members
 
 	leaderless atomic.Pointer[time.Time] // since when this voter has had no leader; nil if it has one or is not a voter
 }
@@ -24,7 +24,7 @@ type Peers struct {
 // New returns the Peers of the node with the given name.
 func New(name string, mesh *p2p.Mesh, quorum *consensus.Quorum, log *slog.Logger) *Peers {
 	p := &Peers{name: name, mesh: mesh, quorum: quorum, log: log}
-	p.asks = p.Transport(TellProtocol)
-	p.asks.MaxConnsPerHost = askEach
+	p.transport = p.Transport(TellProtocol)
+	p.transport.MaxConnsPerHost = maxConnsPerMember
 	return p
 }

@@ -26,11 +26,11 @@ import (
 const TellProtocol = "tell/1"
 
 const (
-	AskPatience = 5 * time.Second // how long to wait for a node's response headers
-	askAtOnce   = 16              // nodes that are queried concurrently for one client
-	askEach     = 32              // connections to one node; further requests wait
-	TellAtOnce  = 128             // limit on connections from other members
-	maxTold     = 16 << 20        // maximum bytes of one node's part of a combined response
+	AskPatience          = 5 * time.Second // how long to wait for a node's response headers
+	maxConcurrentQueries = 16              // nodes that are queried concurrently for one client
+	maxConnsPerMember    = 32              // connections to one node; further requests wait
+	TellAtOnce           = 128             // limit on connections from other members
+	maxReportSize        = 16 << 20        // maximum bytes of one node's part of a combined response
 )
 
 // ErrNoLeader means that a request requires the leader and none is reachable.
@@ -99,13 +99,13 @@ func (p *Peers) Anywhere(here http.Handler) http.Handler {
 // Ask sends a request without a body to one member. Errors include the member's name.
 func (p *Peers) Ask(ctx context.Context, method string, what *url.URL, to directory.Node) (*http.Response, error) {
 	if !to.Alive {
-		return nil, silence(to)
+		return nil, unresponsiveError(to)
 	}
 	request, err := http.NewRequestWithContext(ctx, method, what.String(), nil)
 	if err != nil {
 		return nil, err
 	}
-	return p.carry(request, to)
+	return p.forward(request, to)
 }
 
 // Everyone holds the responses of all nodes, sorted by node name.
@@ -131,7 +131,7 @@ func (p *Peers) gather(w http.ResponseWriter, r *http.Request, own Report) {
 	defer cancel()
 	members := p.everyMember(ctx)
 	answers, errs := make([]json.RawMessage, len(members)), make([]error, len(members))
-	slots := make(chan struct{}, askAtOnce)
+	slots := make(chan struct{}, maxConcurrentQueries)
 	var asked sync.WaitGroup
 	for i, d := range members {
 		if d.Peer == p.mesh.ID() {
@@ -163,14 +163,14 @@ func (p *Peers) AskJSON(ctx context.Context, what *url.URL, to directory.Node) (
 		return nil, err
 	}
 	defer response.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(response.Body, maxTold+1))
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxReportSize+1))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("node %s: %w", to.Name, err)
 	case response.StatusCode != http.StatusOK:
 		return nil, fmt.Errorf("node %s: %s", to.Name, strings.TrimSpace(string(body)))
-	case len(body) > maxTold:
-		return nil, fmt.Errorf("node %s answers more than %d MB: ask for less, or it alone", to.Name, maxTold>>20)
+	case len(body) > maxReportSize:
+		return nil, fmt.Errorf("node %s answers more than %d MB: ask for less, or it alone", to.Name, maxReportSize>>20)
 	case !json.Valid(body):
 		return nil, fmt.Errorf("node %s answers what is no JSON", to.Name)
 	}
@@ -187,11 +187,11 @@ func (p *Peers) AskLeader(r *http.Request) (*http.Response, error) {
 	if !known {
 		to = directory.Node{Peer: l.Leader, Record: directory.Record{Name: l.Leader.Short()}, Alive: true}
 	}
-	return p.carry(r, to)
+	return p.forward(r, to)
 }
 
 // forward sends a request, including its body, to a member.
-func (p *Peers) carry(r *http.Request, to directory.Node) (*http.Response, error) {
+func (p *Peers) forward(r *http.Request, to directory.Node) (*http.Response, error) {
 	query := r.URL.Query()
 	query.Del("node")
 	u := url.URL{Scheme: "http", Host: net.JoinHostPort(string(to.Peer), "0"), Path: r.URL.Path, RawQuery: query.Encode()}
@@ -203,9 +203,9 @@ func (p *Peers) carry(r *http.Request, to directory.Node) (*http.Response, error
 		request.Header.Set("Authorization", with)
 	}
 	request.ContentLength = r.ContentLength
-	response, err := Exchange(p.asks, request, AskPatience)
+	response, err := Exchange(p.transport, request, AskPatience)
 	if err != nil {
-		return nil, unanswered(to, err)
+		return nil, forwardingError(to, err)
 	}
 	return response, nil
 }

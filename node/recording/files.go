@@ -154,7 +154,7 @@ func (f *files) write(e *record.Entry) error {
 
 // finish writes an End entry with the reason and closes the part. If no new part could be opened because of the size
 // limit, it appends the entry to the previous part.
-func (f *files) end(reason string) error {
+func (f *files) finish(reason string) error {
 	if f.file == nil {
 		var err error
 		if f.file, err = os.OpenFile(f.name(f.part-1), os.O_APPEND|os.O_WRONLY, 0o600); err != nil {

@@ -48,7 +48,7 @@ type Recorder struct {
 	queue    chan step
 	number   uint64      // number of the last step; owned by Step
 	overflow atomic.Bool // a step was dropped because the queue was full
-	deaf     atomic.Bool // no more steps are accepted
+	stopped  atomic.Bool // no more steps are accepted
 	redact   *record.Redactor
 	files    *files // owned by Run
 }
@@ -75,7 +75,7 @@ func New(cfg Config, core offers.Config, facts *registry.State, log *slog.Logger
 
 // Step records one step of the core without blocking. Only the core's goroutine may call it.
 func (r *Recorder) Step(now time.Time, in offers.Input, effects []offers.Effect, failed bool) {
-	if r == nil || r.deaf.Load() {
+	if r == nil || r.stopped.Load() {
 		return
 	}
 	r.number++
@@ -83,7 +83,7 @@ func (r *Recorder) Step(now time.Time, in offers.Input, effects []offers.Effect,
 	case r.queue <- step{r.number, now, in, effects, failed}:
 	default:
 		r.overflow.Store(true)
-		r.deaf.Store(true)
+		r.stopped.Store(true)
 	}
 }
 
@@ -105,7 +105,7 @@ func (r *Recorder) Run() {
 	} else {
 		r.log.Info("recording ended", "dir", r.cfg.Dir, "steps", r.files.steps)
 	}
-	r.deaf.Store(true)
+	r.stopped.Store(true)
 	for range r.queue { // discard the remaining steps
 	}
 }
@@ -127,14 +127,14 @@ func (r *Recorder) record() (err error) {
 		switch {
 		case err != nil:
 		case !more && r.overflow.Load():
-			return errors.Join(errOverflow, r.files.end(errOverflow.Error()))
+			return errors.Join(errOverflow, r.files.finish(errOverflow.Error()))
 		case !more:
-			return r.files.end("the leadership ended")
+			return r.files.finish("the leadership ended")
 		default:
 			err = r.write(s)
 		}
 		if errors.Is(err, errLimit) {
-			return errors.Join(err, r.files.end(err.Error()))
+			return errors.Join(err, r.files.finish(err.Error()))
 		}
 		if err != nil {
 			return errors.Join(err, r.files.close())

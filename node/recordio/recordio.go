@@ -39,7 +39,7 @@ type Writer struct {
 func NewWriter(w io.Writer) *Writer { return &Writer{w: w} }
 
 // maxIdleBuffer is the largest buffer that is retained between records.
-const keep = 64 << 10
+const maxIdleBuffer = 64 << 10
 
 // Write writes one record with a single call to the underlying writer, so that an HTTP chunk contains a whole record.
 // Empty records cannot be framed and are rejected.
@@ -49,7 +49,7 @@ func (w *Writer) Write(record []byte) error {
 	}
 	w.buf = Append(w.buf[:0], record)
 	_, err := w.w.Write(w.buf)
-	if cap(w.buf) > keep {
+	if cap(w.buf) > maxIdleBuffer {
 		w.buf = nil
 	}
 	if err != nil {
@@ -82,12 +82,12 @@ func (r *Reader) Next() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.buf.Cap() > keep && size < keep {
+	if r.buf.Cap() > maxIdleBuffer && size < maxIdleBuffer {
 		r.buf = bytes.Buffer{} // release the buffer of an unusually large record
 	}
 	r.buf.Reset()
 	if n, err := io.CopyN(&r.buf, r.r, size); err != nil {
-		return nil, fmt.Errorf("read record of %d bytes: after %d: %w", size, n, cut(err))
+		return nil, fmt.Errorf("read record of %d bytes: after %d: %w", size, n, unexpectedEOF(err))
 	}
 	return r.buf.Bytes(), nil
 }
@@ -104,7 +104,7 @@ func (r *Reader) length() (int64, error) {
 			}
 			return 0, fmt.Errorf("read record length: %w", err)
 		case err != nil:
-			return 0, fmt.Errorf("read record length: %w", cut(err))
+			return 0, fmt.Errorf("read record length: %w", unexpectedEOF(err))
 		case c == '\n':
 			return r.parse(string(digits[:n]))
 		case c < '0' || c > '9' || n == maxDigits:
@@ -126,7 +126,7 @@ func (r *Reader) parse(digits string) (int64, error) {
 }
 
 // unexpectedEOF converts io.EOF within a record to io.ErrUnexpectedEOF.
-func cut(err error) error {
+func unexpectedEOF(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF
 	}

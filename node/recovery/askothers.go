@@ -41,10 +41,10 @@ type Others struct {
 }
 
 const (
-	visitsAtOnce = 32
-	visitTime    = 5 * time.Second  // timeout for one member
-	visitsTime   = 15 * time.Second // timeout for all members
-	maxQuorum    = 4 << 20          // maximum size of a peers.QuorumView, in bytes
+	maxConcurrentVisits = 32
+	visitTime           = 5 * time.Second  // timeout for one member
+	visitsTime          = 15 * time.Second // timeout for all members
+	maxQuorum           = 4 << 20          // maximum size of a peers.QuorumView, in bytes
 )
 
 // visited is the result of querying one member.
@@ -94,7 +94,7 @@ func askOthers(ctx context.Context, dir string, state *registry.State, voters []
 			out.Unplaced = append(out.Unplaced, state.MemberName(string(p)))
 			continue
 		}
-		out.note(p, answers[i], state, votes)
+		out.addResult(p, answers[i], state, votes)
 		out.Reached = out.Reached || answers[i].err == nil && answers[i].view.Role == consensus.Leader
 	}
 	return out, nil
@@ -109,7 +109,7 @@ func visitAll(ctx context.Context, dir string, order []identity.PeerID, known ma
 	defer visitor.Close()
 	ctx, cancel := context.WithTimeout(ctx, visitsTime)
 	defer cancel()
-	answers, slots := make([]visited, len(order)), make(chan struct{}, visitsAtOnce)
+	answers, slots := make([]visited, len(order)), make(chan struct{}, maxConcurrentVisits)
 	var all sync.WaitGroup
 	for i, p := range order {
 		slots <- struct{}{}
@@ -150,7 +150,7 @@ func visit(ctx context.Context, from *join.Visitor, p identity.PeerID, addrs []s
 }
 
 // addResult adds one member's result to o.
-func (o *Others) note(p identity.PeerID, a visited, state *registry.State, votes bool) {
+func (o *Others) addResult(p identity.PeerID, a visited, state *registry.State, votes bool) {
 	name := state.MemberName(string(p))
 	o.Epoch = max(o.Epoch, a.view.Epoch)
 	switch {
@@ -195,7 +195,7 @@ func (o Others) Judge(k *Kept) error {
 	case o.Refused != "":
 		return fmt.Errorf("%w: %s", ErrLives, o.Refused)
 	case o.Leader != "":
-		return fmt.Errorf("%w: start this node's daemon, and it does too", o.led())
+		return fmt.Errorf("%w: start this node's daemon, and it does too", o.leaderError())
 	case len(o.Answering) > 0 && present >= majority:
 		return fmt.Errorf("%w: %s answers, and with this node that is a majority of the voters: start this node's daemon", ErrLives, strings.Join(o.Answering, ", "))
 	case len(o.Silent) >= majority:
@@ -205,7 +205,7 @@ func (o Others) Judge(k *Kept) error {
 }
 
 // leaderError returns an ErrLives error that names the leader. Members may still report a leader that has just stopped.
-func (o Others) led() error {
+func (o Others) leaderError() error {
 	if o.Reached {
 		return fmt.Errorf("%w: %s answers, and follows %s", ErrLives, o.HeardFrom, o.Leader)
 	}

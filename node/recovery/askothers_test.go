@@ -39,7 +39,7 @@ func TestARestoreComesAfterEveryEpochThatAMemberKnows(t *testing.T) {
 	var o Others
 	ahead := clockEpoch(time.Now()) + epochsApart
 	for _, epoch := range []uint64{ahead, 7} {
-		o.note("worker", visited{view: peers.QuorumView{Epoch: epoch}}, released(t), false)
+		o.addResult("worker", visited{view: peers.QuorumView{Epoch: epoch}}, released(t), false)
 	}
 	if got := o.nextEpoch(); got <= ahead {
 		t.Errorf("epoch %d follows %d", got, ahead)

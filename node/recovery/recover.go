@@ -96,7 +96,7 @@ func recoverWith(cfg config.Config, state *registry.State, least uint64) (uint64
 	case state.Member(string(id.Peer)) == nil:
 		return 0, fmt.Errorf("the registry does not know this node (%s) as a member", id.Peer)
 	}
-	authority, err := believed(cfg, state)
+	authority, err := trustedAuthority(cfg, state)
 	if err != nil {
 		return 0, err
 	}
@@ -128,7 +128,7 @@ func beginEpoch(cfg config.Config, peer identity.PeerID, authority identity.Auth
 
 // trustedAuthority returns the issuing CA in state, or an error if this node does not trust it, since then other
 // members would not either. A snapshot from before a CA rotation contains a key that is no longer valid.
-func believed(cfg config.Config, state *registry.State) (identity.Authority, error) {
+func trustedAuthority(cfg config.Config, state *registry.State) (identity.Authority, error) {
 	authority := leader.AuthorityOf(state)
 	for _, handover := range [][]byte{state.Succession().GetHandover(), state.Rotation().GetHandover()} {
 		if len(handover) == 0 {

@@ -53,13 +53,13 @@ func Restore(ctx context.Context, cfg config.Config, saved *registry.State) (Res
 		}
 		others, err := askAsVisitor(ctx, cfg, saved)
 		if err == nil {
-			err = others.lives()
+			err = others.checkClusterLost()
 		}
 		if err != nil {
 			return out, err
 		}
 		out.New, out.Silent = cfg.Name, slices.Concat(others.Silent, others.Unplaced)
-		out.Epoch, err = restoreAnew(cfg, saved, others.nextEpoch())
+		out.Epoch, err = restoreOnNewNode(cfg, saved, others.nextEpoch())
 		return out, err
 	}
 	if err := readmit(cfg, saved); err != nil {
@@ -96,7 +96,7 @@ func readmit(cfg config.Config, saved *registry.State) error {
 	if m != nil && registry.MayVote(m.GetRole()) && counts {
 		return nil
 	}
-	authority, err := believed(cfg, saved)
+	authority, err := trustedAuthority(cfg, saved)
 	if err != nil {
 		return err
 	}
@@ -121,12 +121,12 @@ func voter(p identity.PeerID, name string) *registry.Op {
 
 // restoreOnNewNode makes a node that is in no cluster the only voter of the snapshot's cluster. The membership is
 // stored last, so that the restore can be repeated after a crash.
-func restoreAnew(cfg config.Config, saved *registry.State, least uint64) (uint64, error) {
+func restoreOnNewNode(cfg config.Config, saved *registry.State, least uint64) (uint64, error) {
 	p, err := identity.Prepare(cfg.IdentityDir())
 	if err != nil {
 		return 0, err
 	}
-	m, err := membershipBy(saved, p, cfg.Name)
+	m, err := issueMembership(saved, p, cfg.Name)
 	if err != nil {
 		return 0, err
 	}
@@ -144,7 +144,7 @@ func restoreAnew(cfg config.Config, saved *registry.State, least uint64) (uint64
 }
 
 // issueMembership issues a membership to a peer, using the CA in a snapshot.
-func membershipBy(saved *registry.State, p identity.PeerID, name string) (identity.Membership, error) {
+func issueMembership(saved *registry.State, p identity.PeerID, name string) (identity.Membership, error) {
 	authority, change := leader.AuthorityOf(saved), saved.Succession()
 	certificate, err := authority.Certify(p, name, registry.RoleAny)
 	m := identity.Membership{
@@ -176,7 +176,7 @@ func askAsVisitor(ctx context.Context, cfg config.Config, saved *registry.State)
 	if err != nil {
 		return Others{}, err
 	}
-	m, err := membershipBy(saved, p, cfg.Name)
+	m, err := issueMembership(saved, p, cfg.Name)
 	if err == nil {
 		err = identity.Install(dir, m)
 	}
@@ -194,10 +194,10 @@ func askAsVisitor(ctx context.Context, cfg config.Config, saved *registry.State)
 
 // checkClusterLost returns ErrLives if the cluster still has a leader, which a new machine should join instead, or if a
 // member has a copy of the replicated state that is newer than the snapshot.
-func (o Others) lives() error {
+func (o Others) checkClusterLost() error {
 	switch {
 	case o.Leader != "":
-		return fmt.Errorf("%w: make this machine a member with `muster join`; to go back to what was saved, restore it on a member", o.led())
+		return fmt.Errorf("%w: make this machine a member with `muster join`; to go back to what was saved, restore it on a member", o.leaderError())
 	case len(o.Keeping) > 0:
 		return fmt.Errorf("%w: %s answers, and keeps a later registry than the saved one: go on with that, by `muster recover` there; to give it up, stop that daemon first",
 			ErrLives, strings.Join(o.Keeping, ", "))

@@ -66,7 +66,7 @@ func TestASurvivingWorkerMayBecomeTheCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, err := membershipBy(saved, p, "worker")
+	m, err := issueMembership(saved, p, "worker")
 	if err == nil {
 		m.Certificate, err = leader.AuthorityOf(saved).Certify(p, "worker", registry.RoleWorker)
 	}
@@ -95,7 +95,7 @@ func TestWhoIsLeftBelievesTheRestoredNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, err := membershipBy(saved, p, "left")
+	m, err := issueMembership(saved, p, "left")
 	if err == nil {
 		err = identity.Install(left, m)
 	}

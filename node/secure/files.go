@@ -13,7 +13,7 @@ import (
 )
 
 // reloadInterval is how often the files are checked for changes.
-const lookEvery = 10 * time.Second
+const reloadInterval = 10 * time.Second
 
 // Files provides an operator's certificate chain and key from PEM files. Changes to the files take effect without a
 // restart.
@@ -21,10 +21,10 @@ type Files struct {
 	certificate, key string
 	log              *slog.Logger
 
-	mu     sync.Mutex
-	now    *tls.Certificate
-	age    [2]time.Time // modification times of the files when they were loaded
-	looked time.Time
+	mu        sync.Mutex
+	current   *tls.Certificate
+	modTimes  [2]time.Time // modification times of the files when they were loaded
+	lastCheck time.Time
 }
 
 // Open loads the certificate chain and the key.
@@ -37,25 +37,25 @@ func Open(certificate, key string, log *slog.Logger) (*Files, error) {
 func (f *Files) Certificate() (*tls.Certificate, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if now := time.Now(); now.Sub(f.looked) >= lookEvery {
+	if now := time.Now(); now.Sub(f.lastCheck) >= reloadInterval {
 		if err := f.read(now); err != nil {
 			f.log.Error("failed to load the new TLS certificate; still serving the old one", "err", err)
 		}
 	}
-	return f.now, nil
+	return f.current, nil
 }
 
 // read loads the files if they have changed. The two files are not replaced atomically, so a mismatched pair is retried
 // at the next check.
 func (f *Files) read(now time.Time) error {
-	f.looked = now
+	f.lastCheck = now
 	one, err := os.Stat(f.certificate)
 	other, errToo := os.Stat(f.key)
 	if err := errors.Join(err, errToo); err != nil {
 		return err
 	}
 	age := [2]time.Time{one.ModTime(), other.ModTime()}
-	if f.now != nil && age == f.age {
+	if f.current != nil && age == f.modTimes {
 		return nil
 	}
 	pair, err := loadKeyPair(f.certificate, f.key)
@@ -65,7 +65,7 @@ func (f *Files) read(now time.Time) error {
 	if left := pair.Leaf.NotAfter.Sub(now); left <= 0 {
 		f.log.Warn("TLS certificate has expired", "file", f.certificate, "expired", pair.Leaf.NotAfter)
 	}
-	f.now, f.age = &pair, age
+	f.current, f.modTimes = &pair, age
 	return nil
 }
 

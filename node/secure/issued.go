@@ -27,7 +27,7 @@ type Issued struct {
 	dir string
 
 	mu      sync.Mutex
-	now     *tls.Certificate
+	current *tls.Certificate
 	roots   []byte
 	pending *ecdsa.PrivateKey // the key for which a certificate has been requested
 }
@@ -51,7 +51,7 @@ func Kept(dir string) (*Issued, error) {
 		return nil, err
 	}
 	if pair, err := tls.X509KeyPair(own, own); err == nil { // a damaged certificate is requested again
-		i.now = &pair
+		i.current = &pair
 	}
 	return i, nil
 }
@@ -60,10 +60,10 @@ func Kept(dir string) (*Issued, error) {
 func (i *Issued) Certificate() (*tls.Certificate, error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if i.now == nil {
+	if i.current == nil {
 		return nil, ErrNone
 	}
-	return i.now, nil
+	return i.current, nil
 }
 
 // Roots returns the PEM-encoded CA certificates that clients should trust, or nil if none are known yet.
@@ -78,7 +78,7 @@ func (i *Issued) Roots() []byte {
 func (i *Issued) Due(now time.Time) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	return i.now == nil || i.roots == nil || i.now.Leaf.NotAfter.Sub(now) < Validity*2/3
+	return i.current == nil || i.roots == nil || i.current.Leaf.NotAfter.Sub(now) < Validity*2/3
 }
 
 // Key generates the key for the next certificate and returns its public key.
@@ -115,6 +115,6 @@ func (i *Issued) Take(certificate, roots []byte) error {
 	if err := errors.Join(durable.WriteFile(filepath.Join(i.dir, rootsFile), roots, 0o644), durable.WriteFile(filepath.Join(i.dir, ownFile), own, 0o600)); err != nil {
 		return err
 	}
-	i.now, i.roots = &pair, roots
+	i.current, i.roots = &pair, roots
 	return nil
 }

@@ -180,7 +180,7 @@ func TestNewFilesCountWithoutARestart(t *testing.T) {
 	}
 	is := func(want string) {
 		t.Helper()
-		f.looked = time.Time{} // it is time to look
+		f.lastCheck = time.Time{} // it is time to look
 		got, err := f.Certificate()
 		if err != nil || got.Leaf.DNSNames[0] != want {
 			t.Errorf("shown: %v, %v; want %s", got.Leaf.DNSNames, err, want)

@@ -173,7 +173,7 @@ func (s Setting) read(text string) (any, error) {
 		return x, nil
 	}
 	if s.list != "" {
-		return separated(text, s.list), nil
+		return normalizeList(text, s.list), nil
 	}
 	switch s.Kind {
 	case "switch":

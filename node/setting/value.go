@@ -120,7 +120,7 @@ func Size(text string) (int64, error) {
 
 // normalizeList rewrites a list with sep as its separator. Users often confuse "," and ";", so both are accepted:
 // rack:a,zone:west is two attributes. Spaces around separators are removed.
-func separated(text, sep string) string {
+func normalizeList(text, sep string) string {
 	if strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[") { // JSON
 		return text
 	}

@@ -25,10 +25,10 @@ const maxInput = 1 << 20
 // attachOutput serves ATTACH_CONTAINER_OUTPUT, which streams the container's future output.
 func (h *agentAPI) attachOutput(w http.ResponseWriter, r *http.Request, call *agentv1.Call) error {
 	id := call.GetAttachContainerOutput().GetContainerId()
-	if err := h.mayDeal(r, call, id, acl.AttachOutput, acl.AttachOutput); err != nil {
+	if err := h.checkContainerCall(r, call, id, acl.AttachOutput, acl.AttachOutput); err != nil {
 		return err
 	}
-	return h.stream(w, r, awaiting(w, r), id)
+	return h.stream(w, r, clearDeadlines(w, r), id)
 }
 
 // launchSession serves LAUNCH_NESTED_CONTAINER_SESSION. It launches a container that shares everything with its parent,
@@ -45,7 +45,7 @@ func (h *agentAPI) launchSession(w http.ResponseWriter, r *http.Request, call *a
 	if h.cfg.Attacher == nil {
 		return api.Refuse(http.StatusNotImplemented, "containers of this agent cannot be attached to")
 	}
-	ctx := awaiting(w, r)
+	ctx := clearDeadlines(w, r)
 	known, err := h.agent.LaunchSession(ctx, launch)
 	if known {
 		return api.Refuse(http.StatusConflict, "container %s is known already", c.GetContainerId().Path())
@@ -78,7 +78,7 @@ func (h *agentAPI) stream(w http.ResponseWriter, r *http.Request, ctx context.Co
 	}
 	defer from.Close()
 	defer context.AfterFunc(ctx, func() { from.Close() })()
-	st := inRecords(patient{w}, r, out)
+	st := newOutputStream(noWriteDeadline{w}, r, out)
 	pieces, done := make(chan isolate.Piece), make(chan struct{})
 	defer close(done)
 	var cut error // safe to read after pieces is closed
@@ -107,15 +107,15 @@ func (h *agentAPI) stream(w http.ResponseWriter, r *http.Request, ctx context.Co
 }
 
 // noWriteDeadline is a ResponseWriter that ignores write deadlines.
-type patient struct{ http.ResponseWriter }
+type noWriteDeadline struct{ http.ResponseWriter }
 
-func (patient) SetWriteDeadline(time.Time) error { return nil }
+func (noWriteDeadline) SetWriteDeadline(time.Time) error { return nil }
 
-func (p patient) Unwrap() http.ResponseWriter { return p.ResponseWriter }
+func (p noWriteDeadline) Unwrap() http.ResponseWriter { return p.ResponseWriter }
 
 // newOutputStream starts the response stream. If the client requested RecordIO, the encoding of the records goes in
 // Message-Content-Type. Otherwise it goes in Content-Type.
-func inRecords(w http.ResponseWriter, r *http.Request, out api.Codec) *api.Stream {
+func newOutputStream(w http.ResponseWriter, r *http.Request, out api.Codec) *api.Stream {
 	if !wantsRecords(r) {
 		return api.NewStream(w, out)
 	}
@@ -186,7 +186,7 @@ func (h *agentAPI) attachInput(w http.ResponseWriter, r *http.Request) error {
 	if err := http.NewResponseController(w).EnableFullDuplex(); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return err
 	}
-	ctx := awaiting(w, r)
+	ctx := clearDeadlines(w, r)
 	records := recordio.NewReader(r.Body, maxInput)
 	call, err := nextInput(records, media)
 	if err != nil {
@@ -196,7 +196,7 @@ func (h *agentAPI) attachInput(w http.ResponseWriter, r *http.Request) error {
 	if first.GetType() != agentv1.Call_AttachContainerInput_CONTAINER_ID {
 		return invalidCall("Expecting 'attach_container_input.type' to be CONTAINER_ID in the first record")
 	}
-	if err := h.mayDeal(r, call, first.GetContainerId(), acl.AttachInput, acl.AttachInput); err != nil {
+	if err := h.checkContainerCall(r, call, first.GetContainerId(), acl.AttachInput, acl.AttachInput); err != nil {
 		return err
 	}
 	at, err := h.attachable(ctx, first.GetContainerId())

@@ -68,14 +68,14 @@ func userOf(a *state.Agent, container string) string {
 
 // checkContainerCall validates the container ID of a call and authorizes the call. The ACL action is nested or alone,
 // depending on whether the container has a parent.
-func (h *agentAPI) mayDeal(r *http.Request, call *agentv1.Call, id *mesos.ContainerID, nested, alone acl.Action) error {
+func (h *agentAPI) checkContainerCall(r *http.Request, call *agentv1.Call, id *mesos.ContainerID, nested, alone acl.Action) error {
 	if err := validContainer(call, id); err != nil {
 		return err
 	}
-	return h.mayReach(r, id, nested, alone)
+	return h.authorizeContainer(r, id, nested, alone)
 }
 
-func (h *agentAPI) mayReach(r *http.Request, id *mesos.ContainerID, nested, alone acl.Action) error {
+func (h *agentAPI) authorizeContainer(r *http.Request, id *mesos.ContainerID, nested, alone acl.Action) error {
 	if h.executor != "" {
 		return h.ownContainer(id)
 	}
@@ -95,13 +95,13 @@ func (h *agentAPI) mayReach(r *http.Request, id *mesos.ContainerID, nested, alon
 // mayLaunch returns an error unless the caller is authorized to launch the container.
 func (h *agentAPI) mayLaunch(r *http.Request, call *agentv1.Call_LaunchContainer, as, under acl.Action) error {
 	if h.executor != "" {
-		return h.launchesOwn(call)
+		return h.checkExecutorLaunch(call)
 	}
 	user := call.GetCommand().GetUser()
 	if call.GetContainerId().GetParent() == nil {
 		as = acl.LaunchStandalone
 	} else {
-		if err := h.mayReach(r, call.GetContainerId(), under, ""); err != nil {
+		if err := h.authorizeContainer(r, call.GetContainerId(), under, ""); err != nil {
 			return err
 		}
 		user = cmp.Or(user, userOf(h.agent.State(), call.GetContainerId().Chain()[0]))
@@ -123,7 +123,7 @@ func (h *agentAPI) ownContainer(id *mesos.ContainerID) error {
 
 // checkExecutorLaunch is like ownContainer, but also prevents a non-root executor from switching users or adding
 // capabilities, because its framework was authorized only for the executor's user. Mesos does not check this.
-func (h *agentAPI) launchesOwn(call *agentv1.Call_LaunchContainer) error {
+func (h *agentAPI) checkExecutorLaunch(call *agentv1.Call_LaunchContainer) error {
 	own := ""
 	for _, e := range h.agent.State().Executors {
 		if e.ContainerID == h.executor {

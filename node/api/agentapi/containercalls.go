@@ -57,24 +57,24 @@ func (h *agentAPI) launchContainer(w http.ResponseWriter, r *http.Request, call 
 	if err := h.mayLaunch(r, launch, acl.LaunchNestedAs, acl.LaunchNestedUnder); err != nil {
 		return err
 	}
-	known, err := h.agent.LaunchContainer(awaiting(w, r), launch)
+	known, err := h.agent.LaunchContainer(clearDeadlines(w, r), launch)
 	code := http.StatusOK
 	if known {
 		code = http.StatusAccepted
 	}
-	return done(w, code, err)
+	return writeResult(w, code, err)
 }
 
 func (h *agentAPI) waitContainer(w http.ResponseWriter, r *http.Request, call *agentv1.Call) error {
 	id := cmp.Or(call.GetWaitContainer().GetContainerId(), call.GetWaitNestedContainer().GetContainerId())
-	if err := h.mayDeal(r, call, id, acl.WaitNested, acl.WaitStandalone); err != nil {
+	if err := h.checkContainerCall(r, call, id, acl.WaitNested, acl.WaitStandalone); err != nil {
 		return err
 	}
 	out, err := api.ResponseCodec(r)
 	if err != nil {
 		return err
 	}
-	t, err := h.agent.WaitContainer(awaiting(w, r), id)
+	t, err := h.agent.WaitContainer(clearDeadlines(w, r), id)
 	if err != nil {
 		return containerError(err)
 	}
@@ -92,26 +92,26 @@ func (h *agentAPI) killContainer(w http.ResponseWriter, r *http.Request, call *a
 	if c := call.GetKillNestedContainer(); call.GetType() == agentv1.Call_KILL_NESTED_CONTAINER {
 		kill = &agentv1.Call_KillContainer{ContainerId: c.GetContainerId(), Signal: c.Signal}
 	}
-	if err := h.mayDeal(r, call, kill.GetContainerId(), acl.KillNested, acl.KillStandalone); err != nil {
+	if err := h.checkContainerCall(r, call, kill.GetContainerId(), acl.KillNested, acl.KillStandalone); err != nil {
 		return err
 	}
 	number := *cmp.Or(kill.Signal, proto.Int32(9))
 	if number < 1 || number > 64 {
 		return invalidCall("'%s.signal' %d is not a signal", payload(call), number)
 	}
-	return done(w, http.StatusOK, h.agent.KillContainer(r.Context(), kill.GetContainerId(), int(number)))
+	return writeResult(w, http.StatusOK, h.agent.KillContainer(r.Context(), kill.GetContainerId(), int(number)))
 }
 
 func (h *agentAPI) removeContainer(w http.ResponseWriter, r *http.Request, call *agentv1.Call) error {
 	id := cmp.Or(call.GetRemoveContainer().GetContainerId(), call.GetRemoveNestedContainer().GetContainerId())
-	if err := h.mayDeal(r, call, id, acl.RemoveNested, acl.RemoveStandalone); err != nil {
+	if err := h.checkContainerCall(r, call, id, acl.RemoveNested, acl.RemoveStandalone); err != nil {
 		return err
 	}
-	return done(w, http.StatusOK, h.agent.RemoveContainer(r.Context(), id))
+	return writeResult(w, http.StatusOK, h.agent.RemoveContainer(r.Context(), id))
 }
 
 // writeResult writes the response for the result of a container call.
-func done(w http.ResponseWriter, code int, err error) error {
+func writeResult(w http.ResponseWriter, code int, err error) error {
 	if err != nil {
 		return containerError(err)
 	}
@@ -121,7 +121,7 @@ func done(w http.ResponseWriter, code int, err error) error {
 
 // clearDeadlines removes the request's read and write deadlines, so that the call can take any amount of time. It
 // returns the request's context, which is then canceled only if the client disconnects.
-func awaiting(w http.ResponseWriter, r *http.Request) context.Context {
+func clearDeadlines(w http.ResponseWriter, r *http.Request) context.Context {
 	rc := http.NewResponseController(w)
 	_ = rc.SetReadDeadline(time.Time{}) // fails only if deadlines are not supported
 	_ = rc.SetWriteDeadline(time.Time{})

@@ -29,7 +29,7 @@ type Executors interface {
 
 // executorHeartbeatInterval is long, as in Mesos, because some clients fail on an event that they do not expect. Mesos:
 // src/slave/constants.hpp, DEFAULT_EXECUTOR_HEARTBEAT_INTERVAL.
-const executorBeat = 30 * time.Minute
+const executorHeartbeatInterval = 30 * time.Minute
 
 // executorCall serves POST /api/v1/executor. The checks and their order match Mesos. Mesos: src/slave/http.cpp,
 // Http::executor.
@@ -52,7 +52,7 @@ func (h *agentAPI) executorCall(w http.ResponseWriter, r *http.Request) error {
 	if err := validExecutorCall(&call); err != nil {
 		return err
 	}
-	if err := h.own(r, &call); err != nil {
+	if err := h.checkCallingExecutor(r, &call); err != nil {
 		return err
 	}
 	switch call.GetType() {
@@ -73,7 +73,7 @@ func (h *agentAPI) executorCall(w http.ResponseWriter, r *http.Request) error {
 
 // checkCallingExecutor rejects a call from a container on behalf of an executor other than its own. If authentication
 // is enabled, the token identifies the executor instead.
-func (h *agentAPI) own(r *http.Request, call *executorv1.Call) error {
+func (h *agentAPI) checkCallingExecutor(r *http.Request, call *executorv1.Call) error {
 	container, err := h.cfg.CallingContainer(r)
 	if err != nil || container == "" || h.cfg.Auth != nil {
 		return err
@@ -99,7 +99,7 @@ func (h *agentAPI) subscribe(w http.ResponseWriter, r *http.Request, token strin
 	if stream.Flush() != nil {
 		return nil // the executor has disconnected
 	}
-	_ = stream.Follow(r.Context(), executorBeat, func(beat <-chan time.Time) ([]proto.Message, error) { // returns when the executor disconnects or is too slow
+	_ = stream.Follow(r.Context(), executorHeartbeatInterval, func(beat <-chan time.Time) ([]proto.Message, error) { // returns when the executor disconnects or is too slow
 		next, err := events.Next(r.Context(), beat)
 		if len(next) == 0 {
 			return []proto.Message{&executorv1.Event{Type: executorv1.Event_HEARTBEAT.Enum()}}, err

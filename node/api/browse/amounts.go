@@ -60,7 +60,7 @@ func roleOf(list []*mesos.Resource) string {
 func seconds(t *mesos.TimeInfo) float64 { return math.Round(float64(t.GetNanoseconds())/1e6) / 1e3 }
 
 // stateName returns the display name of a task state, such as "running".
-func plain(state mesos.TaskState) string { return states[state] }
+func stateName(state mesos.TaskState) string { return states[state] }
 
 var states = func() map[mesos.TaskState]string {
 	all := map[mesos.TaskState]string{}

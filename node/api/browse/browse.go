@@ -62,17 +62,17 @@ type browser struct {
 	turn sync.Mutex // serializes responses; guards pace
 	pace encode.Pace
 
-	members []Member // cached result of Config.Members; guarded by turn
-	names   map[string]string
-	told    time.Time
-	entries entries // guarded by turn
+	members        []Member // cached result of Config.Members; guarded by turn
+	names          map[string]string
+	membersUpdated time.Time
+	entries        entries // guarded by turn
 
-	last   atomic.Pointer[known]
+	last   atomic.Pointer[cachedView]
 	expiry *time.Timer // calls clearCache
 }
 
 // cachedView is the last view that was read.
-type known struct {
+type cachedView struct {
 	*view.View
 	at time.Time
 }
@@ -80,16 +80,16 @@ type known struct {
 // New returns the handler for Path. It takes the endpoint's name from the path value "what".
 func New(cfg Config) http.Handler {
 	b := &browser{cfg: cfg}
-	b.expiry = time.AfterFunc(keepOld, b.forget)
+	b.expiry = time.AfterFunc(keepOld, b.clearCache)
 	return api.Handler(b.serve)
 }
 
 // clearCache releases the cached view and the data derived from it.
-func (b *browser) forget() {
+func (b *browser) clearCache() {
 	b.turn.Lock()
 	defer b.turn.Unlock()
 	b.last.Store(nil)
-	b.entries, b.members, b.names, b.told = entries{}, nil, nil, time.Time{}
+	b.entries, b.members, b.names, b.membersUpdated = entries{}, nil, nil, time.Time{}
 }
 
 // cluster holds the data from which one response is built.
@@ -109,7 +109,7 @@ type cluster struct {
 }
 
 // endpoints maps each endpoint's name to the function that builds its response.
-var answers = map[string]func(*cluster, listing.Query) (any, error){
+var endpoints = map[string]func(*cluster, listing.Query) (any, error){
 	"overview":   (*cluster).overview,
 	"tasks":      (*cluster).listTasks,
 	"task":       (*cluster).task,
@@ -122,7 +122,7 @@ var answers = map[string]func(*cluster, listing.Query) (any, error){
 
 func (b *browser) serve(w http.ResponseWriter, r *http.Request) error {
 	what := r.PathValue("what")
-	answer := answers[what]
+	answer := endpoints[what]
 	if answer == nil {
 		return api.Refuse(http.StatusNotFound, "there is nothing called %q to browse", what)
 	}
@@ -134,7 +134,7 @@ func (b *browser) serve(w http.ResponseWriter, r *http.Request) error {
 	if err != nil && !leaderless[what] {
 		return api.Refuse(http.StatusServiceUnavailable, "%v", err)
 	}
-	body, err := b.make(v, api.Principal(r), func(c *cluster) (any, error) {
+	body, err := b.buildResponse(v, api.Principal(r), func(c *cluster) (any, error) {
 		c.old = old
 		return answer(c, q)
 	})
@@ -163,7 +163,7 @@ func (b *browser) view(ctx context.Context) (v *view.View, old time.Time, err er
 	v, err = b.cfg.Snapshot(ctx)
 	switch {
 	case err == nil:
-		b.last.Store(&known{v, time.Now()})
+		b.last.Store(&cachedView{v, time.Now()})
 		b.expiry.Reset(keepOld)
 		return v, time.Time{}, nil
 	case last != nil:
@@ -173,7 +173,7 @@ func (b *browser) view(ctx context.Context) (v *view.View, old time.Time, err er
 }
 
 // buildResponse calls fill with the part of v that principal may view, and encodes the result.
-func (b *browser) make(v *view.View, principal string, fill func(*cluster) (any, error)) ([]byte, error) {
+func (b *browser) buildResponse(v *view.View, principal string, fill func(*cluster) (any, error)) ([]byte, error) {
 	b.turn.Lock()
 	defer b.turn.Unlock()
 	b.pace.Begin()
@@ -192,11 +192,11 @@ func (b *browser) make(v *view.View, principal string, fill func(*cluster) (any,
 		})
 	}
 	kept.begin()
-	if time.Since(b.told) > keepMembers {
+	if time.Since(b.membersUpdated) > keepMembers {
 		if b.cfg.Members != nil {
 			b.members = b.cfg.Members()
 		}
-		b.names, b.told = namesOf(v, b.members), time.Now()
+		b.names, b.membersUpdated = namesOf(v, b.members), time.Now()
 	}
 	c.members, c.agentNamed, c.entries, c.away = b.members, b.names, kept, silentAgents(b.members)
 	c.frameworkNamed = c.frameworkNames()

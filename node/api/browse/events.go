@@ -21,7 +21,7 @@ type event struct {
 }
 
 // rawEvent is an event that has not been formatted yet.
-type happening struct {
+type rawEvent struct {
 	at     float64
 	task   *entry
 	status *mesos.TaskStatus
@@ -31,12 +31,12 @@ type happening struct {
 // listEvents lists events, newest first. They are derived from the current tasks, nodes and frameworks, so they reach
 // as far back as that history does, even across leader changes.
 func (c *cluster) listEvents(q listing.Query) (any, error) {
-	rows, err := listing.Choose(q, map[string]listing.Sorter[happening]{"time": {Number: func(h happening) float64 { return h.at }}}, "-time")
+	rows, err := listing.Choose(q, map[string]listing.Sorter[rawEvent]{"time": {Number: func(h rawEvent) float64 { return h.at }}}, "-time")
 	if err != nil {
 		return nil, err
 	}
 	l, kinds, frameworks, agents, tasks := &listing.List{}, q.Filter("kind"), q.Filter("framework"), q.Filter("agent"), q.Filter("task")
-	add := func(h happening, kind string, texts ...string) {
+	add := func(h rawEvent, kind string, texts ...string) {
 		l.Total++
 		if kinds.Lets(kind) && q.Finds(texts...) {
 			l.Matched++
@@ -48,8 +48,8 @@ func (c *cluster) listEvents(q listing.Query) (any, error) {
 			return
 		}
 		for _, s := range e.GetStatuses() {
-			if at := s.GetTimestamp(); q.Search != "" || !rows.Beyond(happening{at: at}) {
-				add(happening{at: at, task: e, status: s}, "task", e.id, c.frameworkNamed[e.framework], c.agentNamed[e.agent], s.GetMessage(), plain(s.GetState()))
+			if at := s.GetTimestamp(); q.Search != "" || !rows.Beyond(rawEvent{at: at}) {
+				add(rawEvent{at: at, task: e, status: s}, "task", e.id, c.frameworkNamed[e.framework], c.agentNamed[e.agent], s.GetMessage(), stateName(s.GetState()))
 			} else {
 				l.Total++
 				l.Matched++
@@ -57,32 +57,32 @@ func (c *cluster) listEvents(q listing.Query) (any, error) {
 		}
 	})
 	if tasks == nil {
-		for _, e := range c.arrivals() {
+		for _, e := range c.lifecycleEvents() {
 			if frameworks.Lets(e.Framework) && agents.Lets(e.Agent) {
-				add(happening{at: e.Time, other: e}, e.Kind, e.Node, e.FrameworkName, e.What)
+				add(rawEvent{at: e.Time, other: e}, e.Kind, e.Node, e.FrameworkName, e.What)
 			}
 		}
 	}
 	var out []*event
 	for _, h := range rows.Page(q) {
-		out = append(out, c.tell(h))
+		out = append(out, c.formatEvent(h))
 	}
 	return listing.Encode(l, q, out)
 }
 
-func (c *cluster) tell(h happening) *event {
+func (c *cluster) formatEvent(h rawEvent) *event {
 	if h.other != nil {
 		return h.other
 	}
 	t := h.task
 	return &event{
-		Time: h.at, Kind: "task", What: plain(h.status.GetState()), Task: t.id, Framework: t.framework, FrameworkName: c.frameworkNamed[t.framework],
-		Agent: t.agent, Node: cmp.Or(c.agentNamed[t.agent], t.agent), Why: short(h.status.GetMessage()),
+		Time: h.at, Kind: "task", What: stateName(h.status.GetState()), Task: t.id, Framework: t.framework, FrameworkName: c.frameworkNamed[t.framework],
+		Agent: t.agent, Node: cmp.Or(c.agentNamed[t.agent], t.agent), Why: truncate(h.status.GetMessage()),
 	}
 }
 
 // lifecycleEvents returns the events for nodes and frameworks that registered, re-registered or left.
-func (c *cluster) arrivals() (out []*event) {
+func (c *cluster) lifecycleEvents() (out []*event) {
 	for _, a := range c.Agents() {
 		id := a.GetAgentInfo().GetId().GetValue()
 		node := func(at *mesos.TimeInfo, what string) {

@@ -133,7 +133,7 @@ func (c *cluster) listNodes(q listing.Query) (any, error) {
 	}
 	all := c.nodes()
 	c.tasks(func(e *entry) {
-		if !e.over {
+		if !e.terminal {
 			if r := all[e.agent]; r != nil {
 				r.Tasks++
 			}

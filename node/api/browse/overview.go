@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	recently = 3600 // seconds for which a failed task is reported
-	slow     = 60   // seconds after which a task that is not running yet is reported
-	idle     = 10   // seconds after which a framework without tasks is reported
-	several  = 4    // this many similar problems are reported as one
+	recentFailureSecs = 3600 // seconds for which a failed task is reported
+	slowStartSecs     = 60   // seconds after which a task that is not running yet is reported
+	idleFrameworkSecs = 10   // seconds after which a framework without tasks is reported
+	minGroupSize      = 4    // this many similar problems are reported as one
 )
 
 // overview is a summary of the cluster.
@@ -25,7 +25,7 @@ type overview struct {
 	Self       string         `json:"self"`   // the responding node's name
 	Elected    float64        `json:"elected,omitempty"`
 	Old        float64        `json:"old,omitempty"` // if there is no leader, when this data was current, in Unix seconds
-	Trouble    []trouble      `json:"trouble"`       // most severe first
+	Trouble    []problem      `json:"trouble"`       // most severe first
 	Nodes      map[string]int `json:"nodes"`         // by state
 	Tasks      map[string]int `json:"tasks"`         // non-terminal tasks by state
 	Frameworks map[string]int `json:"frameworks"`
@@ -36,7 +36,7 @@ type overview struct {
 }
 
 // problem describes something that needs attention, and identifies the affected object.
-type trouble struct {
+type problem struct {
 	Level string  `json:"level"` // bad, warn, info
 	What  string  `json:"what"`
 	Why   string  `json:"why,omitempty"`
@@ -48,7 +48,7 @@ type trouble struct {
 }
 
 func (c *cluster) overview(listing.Query) (any, error) {
-	out := &overview{Cluster: c.Master().GetCluster(), Elected: c.Master().GetElectedTime(), Trouble: []trouble{}, Nodes: map[string]int{}, Tasks: map[string]int{}, Frameworks: map[string]int{}}
+	out := &overview{Cluster: c.Master().GetCluster(), Elected: c.Master().GetElectedTime(), Trouble: []problem{}, Nodes: map[string]int{}, Tasks: map[string]int{}, Frameworks: map[string]int{}}
 	out.Leader = c.Master().GetInfo().GetHostname()
 	for _, m := range c.members {
 		if m.Role == "leader" {
@@ -60,28 +60,28 @@ func (c *cluster) overview(listing.Query) (any, error) {
 	}
 	if !c.old.IsZero() {
 		out.Leader, out.Old = "", float64(c.old.Unix())
-		out.Trouble = append(out.Trouble, trouble{Level: "bad", Kind: "quorum", What: "Nobody leads", Why: "too few voters answer: tasks run on, and nothing new starts", Since: out.Old})
+		out.Trouble = append(out.Trouble, problem{Level: "bad", Kind: "quorum", What: "Nobody leads", Why: "too few voters answer: tasks run on, and nothing new starts", Since: out.Old})
 	}
-	out.Trouble = append(out.Trouble, c.ofNodes(out)...)
-	out.Trouble = append(out.Trouble, c.ofTasks(out)...)
-	out.Trouble = append(out.Trouble, c.ofFrameworks(out)...)
+	out.Trouble = append(out.Trouble, c.nodeProblems(out)...)
+	out.Trouble = append(out.Trouble, c.taskProblems(out)...)
+	out.Trouble = append(out.Trouble, c.frameworkProblems(out)...)
 	out.Total, out.Allocated, out.Offered = out.Total.rounded(), out.Allocated.rounded(), out.Offered.rounded()
 	levels := []string{"bad", "warn", "info"}
-	slices.SortStableFunc(out.Trouble, func(a, b trouble) int {
+	slices.SortStableFunc(out.Trouble, func(a, b problem) int {
 		return cmp.Compare(slices.Index(levels, a.Level), slices.Index(levels, b.Level))
 	})
 	return out, nil
 }
 
 // nodeProblems counts the nodes by state and returns their problems.
-func (c *cluster) ofNodes(out *overview) []trouble {
+func (c *cluster) nodeProblems(out *overview) []problem {
 	by := map[string]*group{}
 	for _, r := range c.nodes() {
 		out.Nodes[r.State]++
 		if r.Total != nil && r.Allocated != nil {
 			out.Total, out.Allocated, out.Offered = out.Total.plus(r.Total), out.Allocated.plus(r.Allocated), out.Offered.plus(r.Offered)
 		}
-		t := trouble{Kind: "node", ID: cmp.Or(r.Agent, r.Peer), State: r.State, Since: r.Since, Level: "bad"}
+		t := problem{Kind: "node", ID: cmp.Or(r.Agent, r.Peer), State: r.State, Since: r.Since, Level: "bad"}
 		switch r.State {
 		case silent:
 			t.What = fmt.Sprintf("Node %s is silent", r.Name)
@@ -103,7 +103,7 @@ func (c *cluster) ofNodes(out *overview) []trouble {
 		}
 		add(by, t.State, t)
 	}
-	return together(by, func(t trouble, n int) trouble {
+	return summarize(by, func(t problem, n int) problem {
 		words := map[string]string{silent: "are silent", unreachable: "were given up", up: "are ill"}
 		t.What = fmt.Sprintf("%d nodes %s", n, cmp.Or(words[t.State], "are "+t.State))
 		t.Kind, t.ID = "nodes", ""
@@ -117,16 +117,16 @@ func (c *cluster) ofNodes(out *overview) []trouble {
 // group collects similar problems.
 type group struct {
 	all int
-	few []trouble // the first few; the latest one is always included
+	few []problem // the first few; the latest one is always included
 }
 
-func add(by map[string]*group, key string, t trouble) {
+func add(by map[string]*group, key string, t problem) {
 	g := by[key]
 	if g == nil {
 		g = &group{}
 		by[key] = g
 	}
-	if g.all++; g.all <= several {
+	if g.all++; g.all <= minGroupSize {
 		g.few = append(g.few, t)
 	} else if t.Since > g.few[0].Since {
 		g.few[0] = t
@@ -135,12 +135,12 @@ func add(by map[string]*group, key string, t trouble) {
 
 // summarize returns the problems in the groups. It replaces each large group with one problem, which the function as
 // builds from the latest problem and the group's size.
-func together(by map[string]*group, as func(latest trouble, all int) trouble) (out []trouble) {
+func summarize(by map[string]*group, as func(latest problem, all int) problem) (out []problem) {
 	for _, key := range slices.Sorted(maps.Keys(by)) {
 		g := by[key]
-		slices.SortFunc(g.few, func(a, b trouble) int { return cmp.Or(cmp.Compare(b.Since, a.Since), strings.Compare(a.What, b.What)) })
-		if g.all >= several {
-			g.few = []trouble{as(g.few[0], g.all)}
+		slices.SortFunc(g.few, func(a, b problem) int { return cmp.Or(cmp.Compare(b.Since, a.Since), strings.Compare(a.What, b.What)) })
+		if g.all >= minGroupSize {
+			g.few = []problem{as(g.few[0], g.all)}
 		}
 		out = append(out, g.few...)
 	}
@@ -148,35 +148,35 @@ func together(by map[string]*group, as func(latest trouble, all int) trouble) (o
 }
 
 // taskProblems counts the tasks by state and returns their problems.
-func (c *cluster) ofTasks(out *overview) []trouble {
+func (c *cluster) taskProblems(out *overview) []problem {
 	now := float64(c.now.Unix())
 	by := map[string]*group{}
 	c.tasks(func(e *entry) {
 		state, since := c.state(e), e.since
-		ended := e.over
+		ended := e.terminal
 		if !ended {
 			out.Tasks[state]++
 		}
 		if state == "running" || state == "finished" {
 			return
 		}
-		t := trouble{Kind: "task", ID: e.id, Of: e.framework, State: state, Since: since, Why: short(e.last().GetMessage()), Level: "warn"}
+		t := problem{Kind: "task", ID: e.id, Of: e.framework, State: state, Since: since, Why: truncate(e.last().GetMessage()), Level: "warn"}
 		switch {
 		case state == unhealthy:
 			t.What = "Task " + t.ID + " is unhealthy"
-		case ended && now-since < recently && badEnd[e.GetState()]:
+		case ended && now-since < recentFailureSecs && badEnd[e.GetState()]:
 			t.What = "Task " + t.ID + " " + ends[e.GetState()]
 		case e.GetState() == mesos.TaskState_TASK_UNREACHABLE:
 			t.What, t.Level = "Task "+t.ID+" is unreachable", "bad"
 			t.Why = "its node was given up; it may run on there"
-		case (state == "staging" || state == "starting") && since > 0 && now-since > slow:
+		case (state == "staging" || state == "starting") && since > 0 && now-since > slowStartSecs:
 			t.What = "Task " + t.ID + " does not run yet"
 		default:
 			return
 		}
 		add(by, t.Of+"\x00"+state, t)
 	})
-	return together(by, func(t trouble, n int) trouble {
+	return summarize(by, func(t problem, n int) problem {
 		t.What = fmt.Sprintf("%d tasks of %s: %s", n, cmp.Or(c.frameworkNamed[t.Of], t.Of), t.State)
 		t.Kind, t.ID = "tasks", ""
 		return t
@@ -193,19 +193,19 @@ var ends = map[mesos.TaskState]string{
 }
 
 // frameworkProblems counts the frameworks by state, and reports those that are disconnected or have no tasks.
-func (c *cluster) ofFrameworks(out *overview) (list []trouble) {
+func (c *cluster) frameworkProblems(out *overview) (list []problem) {
 	now := float64(c.now.Unix())
 	for _, r := range c.frameworks() {
 		out.Frameworks[r.State]++
 		out.Offers += r.Offers
-		t := trouble{Kind: "framework", ID: r.ID, State: r.State, Since: r.Since, Level: "warn"}
+		t := problem{Kind: "framework", ID: r.ID, State: r.State, Since: r.Since, Level: "warn"}
 		switch {
 		case r.State == "disconnected":
 			t.What = "Framework " + r.Name + " is away"
 			if t.Why = "its tasks run on"; r.Failover > 0 {
 				t.Why += fmt.Sprintf("; it has %.0f s to come back", r.Failover)
 			}
-		case r.State == "connected" && r.Tasks == 0 && now-r.Since > idle:
+		case r.State == "connected" && r.Tasks == 0 && now-r.Since > idleFrameworkSecs:
 			t.What, t.Why, t.Level = "Framework "+r.Name+" has no task", "it wants none, or waits for an offer that is large enough", "info"
 		default:
 			continue

@@ -41,12 +41,12 @@ type entry struct {
 	id, framework, agent string
 	since                float64 // time of the latest status, in Unix seconds
 	plain                string  // the state to display if the task's node is reachable
-	over                 bool    // the task is in a terminal state
+	terminal             bool    // the task is in a terminal state
 	awaited              bool
 }
 
 func entryOf(t *mesos.Task) entry {
-	e := entry{Task: t, id: t.GetTaskId().GetValue(), framework: t.GetFrameworkId().GetValue(), agent: t.GetAgentId().GetValue(), plain: plain(t.GetState()), over: t.GetState().Terminal()}
+	e := entry{Task: t, id: t.GetTaskId().GetValue(), framework: t.GetFrameworkId().GetValue(), agent: t.GetAgentId().GetValue(), plain: stateName(t.GetState()), terminal: t.GetState().Terminal()}
 	if last := e.last(); last != nil {
 		e.since = last.GetTimestamp()
 		if t.GetState() == mesos.TaskState_TASK_RUNNING && last.Healthy != nil && !last.GetHealthy() {
@@ -68,7 +68,7 @@ func (c *cluster) state(e *entry) string {
 	switch {
 	case e.awaited:
 		return awaited
-	case len(c.away) > 0 && !e.over && c.away[e.agent]:
+	case len(c.away) > 0 && !e.terminal && c.away[e.agent]:
 		return silent
 	}
 	return e.plain
@@ -175,13 +175,13 @@ func (c *cluster) row(e *entry) taskRow {
 		amounts: amountsOf(e.GetResources()).rounded(),
 	}
 	if e.GetState() != mesos.TaskState_TASK_FINISHED {
-		row.Why = short(e.last().GetMessage())
+		row.Why = truncate(e.last().GetMessage())
 	}
 	return row
 }
 
 // truncate shortens a text that may be very long.
-func short(text string) string {
+func truncate(text string) string {
 	const most = 200
 	if len(text) <= most {
 		return text
@@ -206,7 +206,7 @@ func (c *cluster) listTasks(q listing.Query) (any, error) {
 	l := &listing.List{States: map[string]int{}}
 	ended, role, frameworks, agents, states := q.Get("ended"), q.Get("role"), q.Filter("framework"), q.Filter("agent"), q.Filter("state")
 	c.tasks(func(e *entry) {
-		if ended != "*" && e.over != (ended != "") {
+		if ended != "*" && e.terminal != (ended != "") {
 			return
 		}
 		l.Total++

@@ -53,24 +53,24 @@ func (a *Answers) Make(ctx context.Context, kind string, fill func(*Cache) ([][]
 	if e == nil {
 		e = newCache(&a.pace)
 		a.kinds[kind] = e
-		e.expiry = time.AfterFunc(keepParts, func() { a.forget(kind, e) })
+		e.expiry = time.AfterFunc(keepParts, func() { a.evict(kind, e) })
 	}
 	e.answer, e.used, e.size = e.answer+1, 0, 0
 	asked := a.asked.Load()
 	if body, err = fill(e); err != nil {
 		return nil, nil, err
 	}
-	e.keep(body)
+	e.store(body)
 	e.asked = asked
 	e.expiry.Reset(keepParts)
 	return e.read()
 }
 
-func (a *Answers) forget(kind string, e *Cache) {
+func (a *Answers) evict(kind string, e *Cache) {
 	a.turn <- struct{}{}
 	defer func() { <-a.turn }()
 	if a.kinds[kind] == e {
 		delete(a.kinds, kind)
-		e.end()
+		e.release()
 	}
 }

@@ -156,7 +156,7 @@ func (e *Cache) Pause() {
 
 // store caches a complete response. If more than half of the memory in its chunks is unused, the next response moves
 // the live parts to new chunks.
-func (e *Cache) keep(body [][]byte) {
+func (e *Cache) store(body [][]byte) {
 	e.body = body
 	if e.used < len(e.parts) {
 		maps.DeleteFunc(e.parts, func(_ any, p *part) bool {
@@ -181,7 +181,7 @@ func (e *Cache) read() (body [][]byte, done func(), err error) {
 }
 
 // release frees all cached data.
-func (e *Cache) end() {
+func (e *Cache) release() {
 	e.free.limit(0)
 	if e.of != e.in {
 		e.of.release()

@@ -23,7 +23,7 @@ func TestRunsEncodedByManyCoresComeInOrder(t *testing.T) {
 		p := &Pace{}
 		p.Begin()
 		e := newCache(p)
-		defer e.end()
+		defer e.release()
 		var pieces [][]byte
 		for b := range partsOf(e, slices.Chunk(numbers, 3), encoder) {
 			pieces = join(pieces, b)

@@ -56,7 +56,7 @@ func (f *Files) Of(r *http.Request) *Files {
 }
 
 // authorize returns a 403 error unless the ACLs allow the caller to access t.
-func (f *Files) may(t target) error {
+func (f *Files) authorize(t target) error {
 	if f.rules == nil {
 		return nil
 	}
@@ -118,7 +118,7 @@ func (f *Files) open(name string) (*os.File, fs.FileInfo, error) {
 	case !t.log && f.sandboxes == nil:
 		return nil, nil, notFound(name)
 	}
-	if err := f.may(t); err != nil {
+	if err := f.authorize(t); err != nil {
 		return nil, nil, err
 	}
 	switch {
@@ -271,7 +271,7 @@ func (f *Files) Names() map[string]string {
 }
 
 // dirEntry is one entry in the response of /files/browse.
-type browsed struct {
+type dirEntry struct {
 	GID   string `json:"gid"`
 	Mode  string `json:"mode"`
 	Mtime int64  `json:"mtime"`
@@ -286,9 +286,9 @@ func (f *Files) browse(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	list := []browsed{}
+	list := []dirEntry{}
 	for _, i := range infos {
-		list = append(list, browsed{
+		list = append(list, dirEntry{
 			GID: i.GetGid(), UID: i.GetUid(), Path: i.GetPath(), Size: i.GetSize(), Nlink: i.GetNlink(),
 			Mode: modeText(i.GetMode()), Mtime: i.GetMtime().GetNanoseconds() / 1e9,
 		})

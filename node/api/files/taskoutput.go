@@ -23,7 +23,7 @@ func (f *Files) ReadOutput(name string, position int64, buf []byte) (logs.Chunk,
 	if !ok || t.log || t.inside == "." || f.sandboxes == nil {
 		return logs.Chunk{}, notFound(name)
 	}
-	if err := f.may(t); err != nil {
+	if err := f.authorize(t); err != nil {
 		return logs.Chunk{}, err
 	}
 	sandbox, err := f.sandboxes.Sandbox(t.framework, t.executor, t.run)

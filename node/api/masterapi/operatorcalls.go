@@ -49,7 +49,7 @@ func (m *masterAPI) call(w http.ResponseWriter, r *http.Request) error {
 		return m.cfg.SetLogLevel(w, r, call.GetSetLoggingLevel())
 	}
 	if write := stateWriters[call.GetType()]; write != nil {
-		return m.whole(w, r, out, call.GetType(), write)
+		return m.writeStateResponse(w, r, out, call.GetType(), write)
 	}
 	if strings.HasPrefix(call.GetType().String(), "GET_") || call.GetType() == master.Call_LIST_FILES || call.GetType() == master.Call_READ_FILE {
 		response, err := m.response(r, &call)
@@ -71,8 +71,8 @@ func (m *masterAPI) call(w http.ResponseWriter, r *http.Request) error {
 }
 
 // writeStateResponse responds to one of the calls whose response grows with the cluster.
-func (m *masterAPI) whole(w http.ResponseWriter, r *http.Request, out api.Codec, call master.Call_Type, write func(encode.MessageWriter, *view.View)) error {
-	body, done, err := m.ofView(r, call.String()+" "+out.Media, func(e *encode.Cache, v *view.View) ([][]byte, error) {
+func (m *masterAPI) writeStateResponse(w http.ResponseWriter, r *http.Request, out api.Codec, call master.Call_Type, write func(encode.MessageWriter, *view.View)) error {
+	body, done, err := m.encodeView(r, call.String()+" "+out.Media, func(e *encode.Cache, v *view.View) ([][]byte, error) {
 		t := encode.NewMessageWriter(out.Media == api.MediaProtobuf, e)
 		t.Put(t.Fields(nil, &master.Response{Type: responseType(call)}))
 		t.Message(encode.FieldOf(&master.Response{}, strings.ToLower(call.String())), func() { write(t, m.cfg.Sight(r).Of(v)) })
@@ -118,11 +118,11 @@ func (m *masterAPI) response(r *http.Request, call *master.Call) (*master.Respon
 	if err != nil {
 		return nil, err
 	}
-	return m.ofCluster(r, call.GetType(), m.cfg.Sight(r).Of(v))
+	return m.responseFromView(r, call.GetType(), m.cfg.Sight(r).Of(v))
 }
 
 // responseFromView returns the response to a read from the view, omitting objects that the caller may not view.
-func (m *masterAPI) ofCluster(r *http.Request, call master.Call_Type, v *view.View) (*master.Response, error) {
+func (m *masterAPI) responseFromView(r *http.Request, call master.Call_Type, v *view.View) (*master.Response, error) {
 	out := &master.Response{}
 	switch call {
 	case master.Call_GET_MASTER:

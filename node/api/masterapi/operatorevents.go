@@ -51,7 +51,7 @@ func (m *masterAPI) subscribe(w http.ResponseWriter, r *http.Request, out api.Co
 		if watch, done, err = rewatch(ctx, st, m.views, beat.C); err != nil {
 			return nil
 		}
-		err = st.Send(api.MessagesOf(known.move(watch.Snapshot))...)
+		err = st.Send(api.MessagesOf(known.syncTo(watch.Snapshot))...)
 		watch.Snapshot = nil
 	}
 	done()

@@ -120,7 +120,7 @@ func (m *masterAPI) read(kind string, build func(*encode.Writer, *http.Request, 
 		if r.URL.RawQuery != "" {
 			kind = ""
 		}
-		body, done, err := m.ofView(r, kind, func(e *encode.Cache, v *view.View) ([][]byte, error) {
+		body, done, err := m.encodeView(r, kind, func(e *encode.Cache, v *view.View) ([][]byte, error) {
 			out := encode.Writer{Kept: e}
 			err := build(&out, r, v)
 			return out.Chunks(), err
@@ -135,7 +135,7 @@ func (m *masterAPI) read(kind string, build func(*encode.Writer, *http.Request, 
 
 // encodeView waits for its turn to encode, and then calls write with the view as it is at that time. It waits for a
 // leader before it queues, so that it does not block other requests while there is none.
-func (m *masterAPI) ofView(r *http.Request, kind string, write func(*encode.Cache, *view.View) ([][]byte, error)) (body [][]byte, done func(), err error) {
+func (m *masterAPI) encodeView(r *http.Request, kind string, write func(*encode.Cache, *view.View) ([][]byte, error)) (body [][]byte, done func(), err error) {
 	ctx := r.Context()
 	if _, err := snapshot(ctx, m.views); err != nil {
 		return nil, nil, err

@@ -31,13 +31,13 @@ func newSubscriberState(by api.Sight, v *view.View) *subscriberState {
 		frameworks: map[string]*master.Response_GetFrameworks_Framework{},
 		tasks:      map[taskID]mesos.TaskState{},
 	}
-	s.move(v)
+	s.syncTo(v)
 	return s
 }
 
 // syncTo updates s to a new leader's view and returns events for the differences. Agents that have not re-registered
 // yet, and their tasks, produce no events.
-func (s *subscriberState) move(v *view.View) []*master.Event {
+func (s *subscriberState) syncTo(v *view.View) []*master.Event {
 	var events []*master.Event
 	tell := func(e ...*master.Event) { events = append(events, e...) }
 	agents, frameworks := map[string]bool{}, map[string]bool{}
