@@ -23,7 +23,7 @@ import (
 	agentv1 "muster/offers/mesos/agent"
 )
 
-// inside is the ID of a container nested in that of the task, at any depth.
+// inside returns the ID of a container nested in the task's container, at any depth.
 func (r *rig) inside(task string, values ...string) *mesos.ContainerID {
 	return idOf(append([]string{string(r.container(task))}, values...))
 }
@@ -45,7 +45,7 @@ func (r *rig) mustLaunch(ids ...*mesos.ContainerID) {
 	}
 }
 
-// waitFor starts to wait for a container; what it returns blocks until that has ended.
+// waitFor starts waiting for a container. The returned function blocks until the container has exited.
 func (r *rig) waitFor(id *mesos.ContainerID) func() (*agentv1.Response_WaitContainer, error) {
 	type result struct {
 		t   *agentv1.Response_WaitContainer
@@ -91,7 +91,7 @@ func TestContainerNestedInATask(t *testing.T) {
 		if err := r.driver.Exit(apicontainer.DriverID(id), isolate.Exit{Code: 3}); err != nil {
 			t.Fatal(err)
 		}
-		for range 2 { // also those who ask later
+		for range 2 { // a call after the exit gets the same result
 			if end, err := wait(); err != nil || end.GetExitStatus() != 3<<8 {
 				t.Fatalf("ended with %v, %v", end, err)
 			}
@@ -107,7 +107,7 @@ func TestContainerNestedInATask(t *testing.T) {
 	})
 }
 
-func TestContainersEndWithWhatTheyAreNestedIn(t *testing.T) {
+func TestNestedContainersTerminateWithParent(t *testing.T) {
 	for _, c := range []struct {
 		what string
 		end  func(r *rig)
@@ -151,7 +151,7 @@ func TestContainersEndWithWhatTheyAreNestedIn(t *testing.T) {
 	}
 }
 
-func TestContainersOfATaskThatIsGoneAreForgotten(t *testing.T) {
+func TestNestedContainersAreRemovedWithTask(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := ready(t, nil)
 		id := r.inside("t", "child")
@@ -172,7 +172,7 @@ func TestContainersOfATaskThatIsGoneAreForgotten(t *testing.T) {
 	})
 }
 
-func TestRemovedContainerMayBeLaunchedAnew(t *testing.T) {
+func TestRemovedContainerIDCanBeReused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := ready(t, nil)
 		defer r.end()
@@ -186,7 +186,7 @@ func TestRemovedContainerMayBeLaunchedAnew(t *testing.T) {
 		}
 		r.settle()
 		spec, _ := r.driver.Spec(r.container("t"))
-		for range 2 { // the second time it is removed already
+		for range 2 { // removal is idempotent
 			if err := r.agent.RemoveContainer(t.Context(), id); err != nil {
 				t.Fatal(err)
 			}
@@ -225,8 +225,8 @@ func TestContainerThatCannotBeLaunched(t *testing.T) {
 	})
 }
 
-// An executor could fill the node's memory by what runs beside its containers.
-func TestContainersNestedInOneAreBounded(t *testing.T) {
+// Each nested container uses memory outside its parent's limit, so an executor could exhaust the node's memory.
+func TestNestedContainerCountIsLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := ready(t, nil)
 		defer r.end()
@@ -254,7 +254,7 @@ func TestStandaloneContainer(t *testing.T) {
 		if spec, _ := r.driver.Spec("alone"); spec.Parent != "" || spec.Sandbox != filepath.Join(r.cfg.Dir, "containers", "alone") {
 			t.Fatalf("spec %+v", spec)
 		}
-		r.mustLaunch(idOf([]string{"latest"})) // the name of a link beside the runs of executors
+		r.mustLaunch(idOf([]string{"latest"})) // same name as the link in an executor's runs directory
 		if n := len(r.agent.State().Containers); n != 3 {
 			t.Fatalf("%d containers are shown", n)
 		}
@@ -279,7 +279,7 @@ func TestStandaloneContainer(t *testing.T) {
 	})
 }
 
-// TestContainersSurviveTheDaemon kills it before each of its effects.
+// TestContainersSurviveTheDaemon kills the daemon before each side effect of a container launch.
 func TestContainersSurviveTheDaemon(t *testing.T) {
 	for crash := 1; ; crash++ {
 		done := false
@@ -330,7 +330,7 @@ func TestContainersSurviveTheDaemon(t *testing.T) {
 	}
 }
 
-func TestEndOfANestedContainerSurvivesTheDaemon(t *testing.T) {
+func TestNestedContainerExitSurvivesRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := ready(t, nil)
 		id := r.inside("t", "child")
@@ -360,7 +360,7 @@ func TestSessionDoesNotOutliveTheDaemon(t *testing.T) {
 		}}); err != nil {
 			t.Fatal(err)
 		}
-		// Its user and all other variables are those that its parent got, maybe from an image.
+		// The session inherits its user and all other variables from its parent, which may have them from an image.
 		spec, _ := r.driver.Spec(apicontainer.DriverID(id))
 		if !spec.Debug || !spec.Streams || spec.Sandbox != "" || spec.User != "" || !slices.Equal(spec.Env, []string{"TERM=vt100"}) {
 			t.Fatalf("spec %+v", spec)
@@ -375,8 +375,8 @@ func TestSessionDoesNotOutliveTheDaemon(t *testing.T) {
 	})
 }
 
-// TestNestedSandboxStaysInItsParents holds against links that a task has put there.
-func TestNestedSandboxStaysInItsParents(t *testing.T) {
+// A symbolic link that a task has created must not move a nested sandbox out of its parent's.
+func TestNestedSandboxCannotEscapeParent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := ready(t, nil)
 		defer r.end()
@@ -394,7 +394,7 @@ func TestNestedSandboxStaysInItsParents(t *testing.T) {
 	})
 }
 
-func TestEveryContainerHasAName(t *testing.T) {
+func TestDriverIDsAreUniqueFileNames(t *testing.T) {
 	long := strings.Repeat("x", 242)
 	names := map[isolate.ID]bool{}
 	for _, chain := range [][]string{{"a"}, {"a", "b"}, {"a b"}, {"a:b"}, {"a", "b:c"}, {"a", long}, {"a", long, "b"}, {long}, {"ä"}, {"a", "b", "c", long}} {
@@ -406,8 +406,8 @@ func TestEveryContainerHasAName(t *testing.T) {
 	}
 }
 
-// Its host name goes with the network that a nested container has: its parent's, or its own.
-func TestNestedContainersAreNamedWithTheirNetwork(t *testing.T) {
+// A nested container gets its own host name only if it has its own network.
+func TestNestedContainerHostnameRequiresOwnNetwork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -435,13 +435,13 @@ func TestNestedContainersAreNamedWithTheirNetwork(t *testing.T) {
 	})
 }
 
-// late tells all but the first who wait of an end only when the container may be gone.
-type late struct {
+// lateWaitDriver delays every Wait but the first until the container may have been destroyed.
+type lateWaitDriver struct {
 	isolate.Driver
 	waiting atomic.Int32
 }
 
-func (l *late) Wait(ctx context.Context, id isolate.ID) (isolate.Exit, error) {
+func (l *lateWaitDriver) Wait(ctx context.Context, id isolate.ID) (isolate.Exit, error) {
 	if l.waiting.Add(1) == 1 {
 		return l.Driver.Wait(ctx, id)
 	}
@@ -452,10 +452,10 @@ func (l *late) Wait(ctx context.Context, id isolate.ID) (isolate.Exit, error) {
 	return l.Driver.Wait(ctx, id)
 }
 
-func TestWhoWaitsForATaskLearnsHowItEnded(t *testing.T) {
+func TestWaitContainerReturnsExitOfDestroyedTask(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
-		r.wrap = func(w *world) isolate.Driver { return &late{Driver: w} }
+		r.wrap = func(w *world) isolate.Driver { return &lateWaitDriver{Driver: w} }
 		r.ready()
 		r.launch(frameworkInfo(), command("t"))
 		defer r.end()

@@ -23,31 +23,31 @@ import (
 
 const taskGone = mesos.TaskState_TASK_GONE
 
-// program is a custom executor, as far as its agent can see.
-type program struct {
+// fakeExecutor plays a custom executor against the agent's executor API.
+type fakeExecutor struct {
 	r      *rig
 	id     string
 	call   *executorv1.Call
 	events *executorstream.Stream
 }
 
-// runOn launches a task on an executor, as a leader does that knows whether it is there.
+// runOn launches a task on an executor. starts is the leader's LaunchExecutor flag.
 func (r *rig) runOn(f *mesos.FrameworkInfo, starts bool, t *mesos.TaskInfo) {
 	r.t.Helper()
-	r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{
+	r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{
 		Framework: f, Tasks: []*mesos.TaskInfo{t}, LaunchExecutor: &starts,
 	}}})
 	r.settle()
 }
 
-func (r *rig) program(id string) *program {
-	return &program{r: r, id: id, call: &executorv1.Call{
+func (r *rig) executor(id string) *fakeExecutor {
+	return &fakeExecutor{r: r, id: id, call: &executorv1.Call{
 		FrameworkId: &mesos.FrameworkID{Value: proto.String("f")}, ExecutorId: &mesos.ExecutorID{Value: &id},
 	}}
 }
 
-// subscribe connects the executor, with what it holds unacknowledged.
-func (p *program) subscribe(holds *executorv1.Call_Subscribe) *program {
+// subscribe connects the executor. holds lists its unacknowledged tasks and updates.
+func (p *fakeExecutor) subscribe(holds *executorv1.Call_Subscribe) *fakeExecutor {
 	p.r.t.Helper()
 	if holds == nil {
 		holds = &executorv1.Call_Subscribe{}
@@ -63,16 +63,16 @@ func (p *program) subscribe(holds *executorv1.Call_Subscribe) *program {
 	return p
 }
 
-// waitingEvents are those that were sent and not read.
+// waitingEvents returns the unread events of s without blocking.
 func waitingEvents(s *executorstream.Stream) []*executorv1.Event {
 	now := make(chan time.Time)
 	close(now)
-	events, _ := s.Next(context.Background(), now) // none is left when the stream has ended
+	events, _ := s.Next(context.Background(), now) // a closed stream returns no events
 	return events
 }
 
-// heard returns what the agent said since, in words.
-func (p *program) heard() []string {
+// received returns a short description of each event since the last call.
+func (p *fakeExecutor) received() []string {
 	p.r.settle()
 	var out []string
 	for _, e := range waitingEvents(p.events) {
@@ -96,9 +96,9 @@ func (p *program) heard() []string {
 	return out
 }
 
-func (p *program) wantHeard(want ...string) {
+func (p *fakeExecutor) wantReceived(want ...string) {
 	p.r.t.Helper()
-	if got := p.heard(); !slices.Equal(got, want) {
+	if got := p.received(); !slices.Equal(got, want) {
 		p.r.t.Errorf("executor %s heard %q, want %q", p.id, got, want)
 	}
 }
@@ -108,15 +108,15 @@ func statusOf(task string, s mesos.TaskState) *mesos.TaskStatus {
 	return &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: &task}, State: s.Enum(), Uuid: id[:], Source: mesos.TaskStatus_SOURCE_EXECUTOR.Enum()}
 }
 
-// says sends a status and returns it.
-func (p *program) says(task string, s mesos.TaskState) *mesos.TaskStatus {
+// sendStatus sends a status update and returns it.
+func (p *fakeExecutor) sendStatus(task string, s mesos.TaskState) *mesos.TaskStatus {
 	p.r.t.Helper()
 	status := statusOf(task, s)
 	p.update(status)
 	return status
 }
 
-func (p *program) update(s *mesos.TaskStatus) {
+func (p *fakeExecutor) update(s *mesos.TaskStatus) {
 	p.r.t.Helper()
 	call := proto.CloneOf(p.call)
 	call.Type, call.Update = executorv1.Call_UPDATE.Enum(), &executorv1.Call_Update{Status: s}
@@ -126,8 +126,8 @@ func (p *program) update(s *mesos.TaskStatus) {
 	p.r.settle()
 }
 
-// exit ends the executor's container.
-func (p *program) exit(e isolate.Exit) {
+// exit makes the executor's container exit.
+func (p *fakeExecutor) exit(e isolate.Exit) {
 	p.r.t.Helper()
 	if err := p.r.driver.Exit(p.container(), e); err != nil {
 		p.r.t.Fatal(err)
@@ -135,7 +135,7 @@ func (p *program) exit(e isolate.Exit) {
 	p.r.settle()
 }
 
-func (p *program) container() isolate.ID {
+func (p *fakeExecutor) container() isolate.ID {
 	p.r.t.Helper()
 	for _, e := range p.r.agent.State().Executors {
 		if e.Info.GetExecutorId().GetValue() == p.id {
@@ -146,8 +146,8 @@ func (p *program) container() isolate.ID {
 	return ""
 }
 
-// ends are the ends of executors that the leader was told of.
-func (r *rig) ends() []*protocol.ExecutorExited {
+// executorExits returns the executor exits that were reported to the leader.
+func (r *rig) executorExits() []*protocol.ExecutorExited {
 	r.leader.Lock()
 	defer r.leader.Unlock()
 	var out []*protocol.ExecutorExited
@@ -167,22 +167,22 @@ func TestTasksOfAnExecutorRunInItsContainer(t *testing.T) {
 		defer r.end()
 		e := executorInfo("e")
 		r.runOn(frameworkInfo(), true, of(e, command("t1")))
-		p := r.program("e")
+		p := r.executor("e")
 		spec, _ := r.driver.Spec(p.container())
 		if spec.Command.GetValue() != "./executor" || spec.Resources.Scalar("cpus") != 600 || spec.Resources.Scalar("mem") != 96000 {
 			t.Errorf("runs %v with %v", spec.Command, spec.Resources)
 		}
 		r.wantStates("t1")
-		p.subscribe(nil).wantHeard("SUBSCRIBED", "LAUNCH t1")
-		p.says("t1", runs)
-		p.wantHeard("ACKNOWLEDGED t1")
+		p.subscribe(nil).wantReceived("SUBSCRIBED", "LAUNCH t1")
+		p.sendStatus("t1", runs)
+		p.wantReceived("ACKNOWLEDGED t1")
 		r.runOn(frameworkInfo(), false, of(e, needs(command("t2"), "cpus:1;mem:100")))
-		p.wantHeard("LAUNCH t2")
+		p.wantReceived("LAUNCH t2")
 		if spec, _ := r.driver.Spec(p.container()); spec.Resources.Scalar("cpus") != 1600 || spec.Resources.Scalar("mem") != 196000 {
 			t.Errorf("with two tasks it has %v", spec.Resources)
 		}
-		p.says("t2", finished)
-		p.wantHeard("ACKNOWLEDGED t2")
+		p.sendStatus("t2", finished)
+		p.wantReceived("ACKNOWLEDGED t2")
 		if spec, _ := r.driver.Spec(p.container()); spec.Resources.Scalar("cpus") != 600 {
 			t.Errorf("with one task again it has %v", spec.Resources)
 		}
@@ -204,8 +204,8 @@ func TestTasksFailWithTheirExecutor(t *testing.T) {
 		defer r.end()
 		e := executorInfo("e")
 		r.runOn(frameworkInfo(), true, of(e, command("t1")))
-		p := r.program("e").subscribe(nil)
-		p.says("t1", runs)
+		p := r.executor("e").subscribe(nil)
+		p.sendStatus("t1", runs)
 		r.runOn(frameworkInfo(), false, of(e, command("t2")))
 		id := p.container()
 		p.exit(isolate.Exit{Code: 3})
@@ -215,7 +215,7 @@ func TestTasksFailWithTheirExecutor(t *testing.T) {
 		if s.GetReason() != mesos.TaskStatus_REASON_EXECUTOR_TERMINATED || !strings.Contains(s.GetMessage(), "status 3") {
 			t.Errorf("status %v", s)
 		}
-		if ends := r.ends(); len(ends) != 1 || ends[0].GetStatus() != 3<<8 || ends[0].GetExecutorId().GetValue() != "e" {
+		if ends := r.executorExits(); len(ends) != 1 || ends[0].GetStatus() != 3<<8 || ends[0].GetExecutorId().GetValue() != "e" {
 			t.Errorf("leader heard of the ends %v", ends)
 		}
 		if !r.driver.Destroyed(id) {
@@ -228,7 +228,7 @@ func TestTasksFailWithTheirExecutor(t *testing.T) {
 	})
 }
 
-func TestExecutorThatDoesNotSubscribeIsEnded(t *testing.T) {
+func TestExecutorIsKilledAfterRegistrationTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -251,8 +251,8 @@ func TestExecutorOutlivesItsDaemon(t *testing.T) {
 		defer func() { r.end() }()
 		e := executorInfo("e")
 		r.runOn(frameworkInfo(partitionAware), true, of(e, command("t1")))
-		p := r.program("e").subscribe(nil)
-		p.says("t1", runs)
+		p := r.executor("e").subscribe(nil)
+		p.sendStatus("t1", runs)
 		r.runOn(frameworkInfo(partitionAware), false, of(e, command("t2")))
 		r.runOn(frameworkInfo(partitionAware), false, of(e, command("t3")))
 		container := p.container()
@@ -261,12 +261,12 @@ func TestExecutorOutlivesItsDaemon(t *testing.T) {
 		if got := r.leader.Registers(); len(got[len(got)-1].GetExecutors()) != 1 {
 			t.Errorf("registered with %v", got[len(got)-1].GetExecutors())
 		}
-		// t2 has reached the executor, and has ended meanwhile; t3 has not.
+		// t2 reached the executor and finished while the daemon was down. t3 never arrived.
 		lost := statusOf("t2", finished)
 		p.subscribe(&executorv1.Call_Subscribe{
 			UnacknowledgedTasks: []*mesos.TaskInfo{command("t2")}, UnacknowledgedUpdates: []*executorv1.Call_Update{{Status: lost}},
 		})
-		p.wantHeard("SUBSCRIBED", "ACKNOWLEDGED t2")
+		p.wantReceived("SUBSCRIBED", "ACKNOWLEDGED t2")
 		r.wantStates("t1", runs)
 		r.wantStates("t2", finished)
 		r.wantStates("t3", drop)
@@ -277,19 +277,19 @@ func TestExecutorOutlivesItsDaemon(t *testing.T) {
 			t.Error("the executor was started again")
 		}
 		time.Sleep(time.Hour)
-		p.says("t1", finished)
+		p.sendStatus("t1", finished)
 		r.wantStates("t1", runs, finished)
 	})
 }
 
-// An operator who sets secrets starts the daemon again, and loses no executor by it.
-func TestExecutorMayBeAskedForItsTokenLater(t *testing.T) {
+// Executors must survive a daemon restart that turns on authentication.
+func TestExecutorTokenWorksAfterEnablingAuthentication(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer func() { r.end() }()
 		r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t1")))
-		p := r.program("e").subscribe(nil)
-		p.says("t1", runs)
+		p := r.executor("e").subscribe(nil)
+		p.sendStatus("t1", runs)
 		spec, _ := r.driver.Spec(p.container())
 		token := ""
 		for _, v := range spec.Env {
@@ -311,28 +311,28 @@ func TestExecutorMayBeAskedForItsTokenLater(t *testing.T) {
 	})
 }
 
-// named makes tokens that anybody can read.
-type named struct{}
+// plainTokens issues unsigned tokens that contain the executor's IDs as text.
+type plainTokens struct{}
 
-func (named) Make(framework, executor, container string) (string, error) {
+func (plainTokens) Make(framework, executor, container string) (string, error) {
 	return framework + " " + executor + " " + container, nil
 }
 
-func (named) ExecutorOf(token string) (framework, executor, container string, ok bool) {
+func (plainTokens) ExecutorOf(token string) (framework, executor, container string, ok bool) {
 	_, err := fmt.Sscan(token, &framework, &executor, &container)
 	return framework, executor, container, err == nil
 }
 
-func TestWhoHasTheKeyMakesTokensOfExecutors(t *testing.T) {
+func TestExternallyIssuedExecutorTokensAreAccepted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		r.ready()
 		defer func() { r.end() }()
 		r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t1")))
-		p := r.program("e").subscribe(nil) // with a token of before there was a key
-		p.says("t1", runs)
+		p := r.executor("e").subscribe(nil) // its token was issued before Tokens was set
+		p.sendStatus("t1", runs)
 		r.end()
-		r.cfg.Authenticate, r.cfg.Tokens = true, named{}
+		r.cfg.Authenticate, r.cfg.Tokens = true, plainTokens{}
 		r.ready()
 		framework, container := frameworkInfo().GetId().GetValue(), string(p.container())
 		for token, want := range map[string]bool{
@@ -350,15 +350,15 @@ func TestWhoHasTheKeyMakesTokensOfExecutors(t *testing.T) {
 	})
 }
 
-func TestExecutorThatDoesNotComeBackIsEnded(t *testing.T) {
+func TestExecutorIsKilledAfterReregistrationTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer func() { r.end() }()
 		r.runOn(frameworkInfo(partitionAware), true, of(executorInfo("e"), command("t1")))
-		r.program("e").subscribe(nil).says("t1", runs)
+		r.executor("e").subscribe(nil).sendStatus("t1", runs)
 		r.kill()
 		r.ready()
-		time.Sleep(10 * time.Second) // some are slow to notice
+		time.Sleep(10 * time.Second) // some executors take a while to notice the restart
 		r.settle()
 		r.wantStates("t1", runs)
 		time.Sleep(10 * time.Second)
@@ -367,15 +367,15 @@ func TestExecutorThatDoesNotComeBackIsEnded(t *testing.T) {
 		if s := r.last("t1"); s.GetReason() != mesos.TaskStatus_REASON_EXECUTOR_REREGISTRATION_TIMEOUT {
 			t.Errorf("status %v", s)
 		}
-		if len(r.ends()) != 1 || len(r.driver.Running()) != 0 {
-			t.Errorf("ends %v, running %v", r.ends(), r.driver.Running())
+		if len(r.executorExits()) != 1 || len(r.driver.Running()) != 0 {
+			t.Errorf("ends %v, running %v", r.executorExits(), r.driver.Running())
 		}
 	})
 }
 
-// An executor ends with the daemon if its framework does not checkpoint, as it reads in its environment: nobody hears what it
-// had to say then, so that its tasks are lost, as in Mesos, and their framework waits for nothing.
-func TestWhoDoesNotCheckpointLosesTheExecutorWithTheDaemon(t *testing.T) {
+// Without checkpointing, an executor exits with the daemon and its last updates are lost. As in Mesos, its tasks become
+// TASK_LOST, so that the framework does not keep waiting for them.
+func TestTasksWithoutCheckpointingAreLostOnRestart(t *testing.T) {
 	for checkpoint, want := range map[bool]mesos.TaskState{true: mesos.TaskState_TASK_FAILED, false: lost} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, nil).ready()
@@ -383,8 +383,8 @@ func TestWhoDoesNotCheckpointLosesTheExecutorWithTheDaemon(t *testing.T) {
 			f := frameworkInfo()
 			f.Checkpoint = &checkpoint
 			r.runOn(f, true, of(executorInfo("e"), command("t1")))
-			p := r.program("e").subscribe(nil)
-			p.says("t1", runs)
+			p := r.executor("e").subscribe(nil)
+			p.sendStatus("t1", runs)
 			spec, _ := r.driver.Spec(p.container())
 			if env := strings.Join(spec.Env, " "); strings.Contains(env, "MESOS_CHECKPOINT=1") != checkpoint || strings.Contains(env, "MESOS_CHECKPOINT") != checkpoint {
 				t.Errorf("checkpoint %v: %s", checkpoint, env)
@@ -397,16 +397,16 @@ func TestWhoDoesNotCheckpointLosesTheExecutorWithTheDaemon(t *testing.T) {
 	}
 }
 
-// A daemon that dies before its executor has subscribed: nothing was given to it yet.
-func TestTaskThatWaitsForItsExecutorIsGivenByTheNextDaemon(t *testing.T) {
+// The daemon dies before the executor has subscribed, so the task has not been delivered yet.
+func TestWaitingTaskIsDeliveredAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer func() { r.end() }()
 		r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t1")))
 		r.kill()
 		r.ready()
-		p := r.program("e").subscribe(nil)
-		p.wantHeard("SUBSCRIBED", "LAUNCH t1")
+		p := r.executor("e").subscribe(nil)
+		p.wantReceived("SUBSCRIBED", "LAUNCH t1")
 		if n := len(r.driver.Running()); n != 1 {
 			t.Errorf("%d containers", n)
 		}
@@ -419,29 +419,29 @@ func TestKillReachesTheExecutor(t *testing.T) {
 		defer r.end()
 		e := executorInfo("e")
 		r.runOn(frameworkInfo(), true, of(e, command("t1")))
-		p := r.program("e").subscribe(nil)
-		p.heard()
+		p := r.executor("e").subscribe(nil)
+		p.received()
 		r.killTask("t1", &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: proto.Int64(7)}})
 		events := waitingEvents(p.events)
 		if len(events) != 1 || events[0].GetKill().GetKillPolicy().GetGracePeriod().GetNanoseconds() != 7 {
 			t.Fatalf("heard %v", events)
 		}
-		p.subscribe(&executorv1.Call_Subscribe{UnacknowledgedTasks: []*mesos.TaskInfo{command("t1")}}).wantHeard("SUBSCRIBED", "KILL t1")
-		p.says("t1", wasKilled)
+		p.subscribe(&executorv1.Call_Subscribe{UnacknowledgedTasks: []*mesos.TaskInfo{command("t1")}}).wantReceived("SUBSCRIBED", "KILL t1")
+		p.sendStatus("t1", wasKilled)
 		r.wantStates("t1", wasKilled)
 	})
 }
 
-// Frameworks say it again when nothing happens, or with another policy. It is for the
-// executor to make something of that, also of more time.
+// Frameworks repeat a kill if nothing happens, possibly with another policy. The executor decides what that means, even
+// if the grace period is longer.
 func TestEachKillReachesTheExecutor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer func() { r.end() }()
 		r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t1")))
-		p := r.program("e").subscribe(nil)
-		p.says("t1", runs)
-		p.heard()
+		p := r.executor("e").subscribe(nil)
+		p.sendStatus("t1", runs)
+		p.received()
 		for _, grace := range []time.Duration{5 * time.Second, 5 * time.Second, time.Minute} {
 			r.killTask("t1", policy(grace))
 			events := waitingEvents(p.events)
@@ -459,8 +459,8 @@ func TestEachKillReachesTheExecutor(t *testing.T) {
 	})
 }
 
-// Its host's network is where the agent's API is, also by its usual name.
-func TestExecutorThatCannotReachTheAgentIsRefused(t *testing.T) {
+// The agent's API listens on the loopback address, which only an executor in the host's network can reach.
+func TestExecutorThatCannotReachTheAgentIsRejected(t *testing.T) {
 	docker := func(n mesos.ContainerInfo_DockerInfo_Network) *mesos.ContainerInfo {
 		return &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(),
 			Docker: &mesos.ContainerInfo_DockerInfo{Image: proto.String("i"), Network: n.Enum()}}
@@ -517,17 +517,17 @@ func TestShutdownOfAnExecutor(t *testing.T) {
 				r := newRig(t, nil).ready()
 				defer r.end()
 				r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t1")))
-				p := r.program("e").subscribe(nil)
-				p.says("t1", runs)
-				p.heard()
-				r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownExecutor{ShutdownExecutor: &protocol.ShutdownExecutor{
+				p := r.executor("e").subscribe(nil)
+				p.sendStatus("t1", runs)
+				p.received()
+				r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownExecutor{ShutdownExecutor: &protocol.ShutdownExecutor{
 					FrameworkId: p.call.FrameworkId, ExecutorId: p.call.ExecutorId,
 				}}})
-				p.wantHeard("SHUTDOWN")
+				p.wantReceived("SHUTDOWN")
 				r.runOn(frameworkInfo(), false, of(executorInfo("e"), command("t2")))
 				r.wantStates("t2", lost)
 				if !ignores {
-					p.says("t1", wasKilled)
+					p.sendStatus("t1", wasKilled)
 					p.exit(isolate.Exit{})
 					r.wantStates("t1", runs, wasKilled)
 					return
@@ -539,7 +539,7 @@ func TestShutdownOfAnExecutor(t *testing.T) {
 				time.Sleep(2 * time.Second)
 				r.settle()
 				r.wantStates("t1", runs, failed)
-				if ends := r.ends(); len(ends) != 1 || ends[0].GetStatus() != 9 {
+				if ends := r.executorExits(); len(ends) != 1 || ends[0].GetStatus() != 9 {
 					t.Errorf("ends %v", ends)
 				}
 			})
@@ -547,17 +547,17 @@ func TestShutdownOfAnExecutor(t *testing.T) {
 	}
 }
 
-func TestMessagesGoBothWays(t *testing.T) {
+func TestFrameworkAndExecutorMessagesAreForwarded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t1")))
-		p := r.program("e").subscribe(nil)
-		p.heard()
-		r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_FrameworkMessage{FrameworkMessage: &protocol.FrameworkMessage{
+		p := r.executor("e").subscribe(nil)
+		p.received()
+		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_FrameworkMessage{FrameworkMessage: &protocol.FrameworkMessage{
 			FrameworkId: p.call.FrameworkId, ExecutorId: p.call.ExecutorId, Data: []byte("ping"),
 		}}})
-		p.wantHeard("MESSAGE ping")
+		p.wantReceived("MESSAGE ping")
 		call := proto.CloneOf(p.call)
 		call.Type, call.Message = executorv1.Call_MESSAGE.Enum(), &executorv1.Call_Message{Data: []byte("pong")}
 		if err := r.agent.Call(t.Context(), "", call); err != nil {
@@ -580,39 +580,39 @@ func TestGroupOfACustomExecutorIsLaunchedTogether(t *testing.T) {
 		e := executorInfo("e")
 		e.Type = mesos.ExecutorInfo_CUSTOM.Enum()
 		run := func(starts bool, tasks ...*mesos.TaskInfo) {
-			r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{
+			r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{
 				Framework: frameworkInfo(), Executor: e, Tasks: tasks, LaunchExecutor: &starts,
 			}}})
 			r.settle()
 		}
 		run(true, of(e, command("t1")), of(e, command("t2")))
-		p := r.program("e").subscribe(nil)
-		p.wantHeard("SUBSCRIBED", "LAUNCH_GROUP t1 t2")
+		p := r.executor("e").subscribe(nil)
+		p.wantReceived("SUBSCRIBED", "LAUNCH_GROUP t1 t2")
 		run(false, of(e, command("t3")), of(e, needs(command("t4"), "cpus:9")))
 		r.wantStates("t3", lost)
 		r.wantStates("t4", lost)
-		p.wantHeard()
+		p.wantReceived()
 	})
 }
 
-func TestRemovedFrameworkTakesItsExecutorsAlong(t *testing.T) {
+func TestFrameworkRemovalShutsDownExecutors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t1")))
-		p := r.program("e").subscribe(nil)
-		p.says("t1", runs)
-		p.heard()
-		r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownFramework{ShutdownFramework: &protocol.ShutdownFramework{
+		p := r.executor("e").subscribe(nil)
+		p.sendStatus("t1", runs)
+		p.received()
+		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownFramework{ShutdownFramework: &protocol.ShutdownFramework{
 			FrameworkId: p.call.FrameworkId,
 		}}})
-		p.wantHeard("SHUTDOWN")
+		p.wantReceived("SHUTDOWN")
 		time.Sleep(6 * time.Second)
 		r.settle()
 		if state := r.agent.State(); len(state.Tasks)+len(state.Executors) != 0 || len(r.driver.Running()) != 0 {
 			t.Errorf("left: tasks %v, executors %v", state.Tasks, state.Executors)
 		}
-		// What it had is free again.
+		// The framework's resources are free again.
 		r.runOn(frameworkInfo(), true, of(executorInfo("e"), needs(command("big"), "cpus:3.5")))
 		if n := len(r.driver.Running()); n != 1 {
 			t.Error("its resources are not free")
@@ -620,18 +620,18 @@ func TestRemovedFrameworkTakesItsExecutorsAlong(t *testing.T) {
 	})
 }
 
-func TestDrainingEndsExecutorsWithoutTasks(t *testing.T) {
+func TestDrainShutsDownIdleExecutors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t1")))
-		p := r.program("e").subscribe(nil)
-		p.says("t1", runs)
-		p.heard()
-		r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Drain{Drain: &protocol.Drain{Config: &mesos.DrainConfig{}}}})
-		p.wantHeard("KILL t1")
-		p.says("t1", wasKilled)
-		p.wantHeard("ACKNOWLEDGED t1", "SHUTDOWN")
+		p := r.executor("e").subscribe(nil)
+		p.sendStatus("t1", runs)
+		p.received()
+		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Drain{Drain: &protocol.Drain{Config: &mesos.DrainConfig{}}}})
+		p.wantReceived("KILL t1")
+		p.sendStatus("t1", wasKilled)
+		p.wantReceived("ACKNOWLEDGED t1", "SHUTDOWN")
 		p.exit(isolate.Exit{})
 		if r.last("t1").GetReason() != mesos.TaskStatus_REASON_AGENT_DRAINING || r.agent.State().Drain != nil {
 			t.Errorf("status %v, draining %v", r.last("t1"), r.agent.State().Drain)
@@ -648,28 +648,28 @@ func TestExecutorThatCannotBeStarted(t *testing.T) {
 		if s := r.last("t1"); s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED {
 			t.Errorf("status %v", s)
 		}
-		if ends := r.ends(); len(ends) != 1 || ends[0].GetStatus() != -1 {
+		if ends := r.executorExits(); len(ends) != 1 || ends[0].GetStatus() != -1 {
 			t.Errorf("ends %v", ends)
 		}
 	})
 }
 
-func TestLeaderThatIsWrongAboutAnExecutor(t *testing.T) {
+func TestLaunchExecutorMismatchDropsTask(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		r.runOn(frameworkInfo(), false, of(executorInfo("e"), command("t1")))
 		r.wantStates("t1", lost)
 		r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t2")))
-		p := r.program("e").subscribe(nil)
-		p.says("t2", runs)
+		p := r.executor("e").subscribe(nil)
+		p.sendStatus("t2", runs)
 		r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t3")))
 		r.wantStates("t3", lost)
-		p.wantHeard("SUBSCRIBED", "LAUNCH t2", "ACKNOWLEDGED t2", "SHUTDOWN")
+		p.wantReceived("SUBSCRIBED", "LAUNCH t2", "ACKNOWLEDGED t2", "SHUTDOWN")
 	})
 }
 
-// The executor's container was started without the volume of a task that comes later.
+// A later task has a volume that was not mounted when the executor's container started.
 func TestVolumesOfLaterTasksReachTheExecutor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
@@ -689,7 +689,7 @@ func TestVolumesOfLaterTasksReachTheExecutor(t *testing.T) {
 		}
 		shown := func(want ...string) {
 			t.Helper()
-			spec, _ := r.driver.Spec(r.program("e").container())
+			spec, _ := r.driver.Spec(r.executor("e").container())
 			var got []string
 			for _, v := range spec.Volumes {
 				got = append(got, v.Target)
@@ -699,10 +699,10 @@ func TestVolumesOfLaterTasksReachTheExecutor(t *testing.T) {
 			}
 		}
 		r.runOn(frameworkInfo(partitionAware), true, with("t1", at("v1", "one")))
-		p := r.program("e").subscribe(nil)
+		p := r.executor("e").subscribe(nil)
 		r.runOn(frameworkInfo(partitionAware), false, with("t2", at("v2", "two")))
 		shown("one", "two")
-		p.wantHeard("SUBSCRIBED", "LAUNCH t1", "LAUNCH t2")
+		p.wantReceived("SUBSCRIBED", "LAUNCH t1", "LAUNCH t2")
 		for id, v := range map[string]*mesos.Resource{"in another": at("v3", "two/in"), "outside": at("v4", "/srv/four")} {
 			r.runOn(frameworkInfo(partitionAware), false, with(id, v))
 			r.wantStates(id, mesos.TaskState_TASK_DROPPED)
@@ -710,47 +710,47 @@ func TestVolumesOfLaterTasksReachTheExecutor(t *testing.T) {
 				t.Errorf("status %v", s)
 			}
 		}
-		p.says("t1", finished)
+		p.sendStatus("t1", finished)
 		shown("two")
 		r.kill()
 		r.ready()
 		p.subscribe(&executorv1.Call_Subscribe{UnacknowledgedTasks: []*mesos.TaskInfo{command("t2")}})
 		shown("two")
-		p.says("t2", finished)
+		p.sendStatus("t2", finished)
 		shown()
 	})
 }
 
-// A group that waits for a volume ends as a whole when one of it cannot have its own where it wants.
-func TestAGroupThatEndsWhileItWaitsHasNothingLeft(t *testing.T) {
+// The whole group is dropped if one task's volume cannot be mounted, and its resources are released.
+func TestDroppedGroupReleasesResources(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
-		v1, v2 := volumeResource(t, "v1"), volumeResource(t, "v2") // both at the same place
+		v1, v2 := volumeResource(t, "v1"), volumeResource(t, "v2") // both have the same mount path
 		r.apply("r", reserveOp(reserved(t, "disk:20")...))
 		r.apply("c", createOp(v1, v2))
 		e := executorInfo("e")
 		e.Type, e.Resources = mesos.ExecutorInfo_CUSTOM.Enum(), append(e.Resources, v1)
 		with, without := of(e, command("with")), of(e, command("without"))
 		with.Resources = append(with.Resources, v2)
-		r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{
+		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{
 			Framework: frameworkInfo(), Executor: e, Tasks: []*mesos.TaskInfo{with, without}, LaunchExecutor: proto.Bool(true),
 		}}})
 		r.settle()
 		r.wantStates("with", lost)
 		r.wantStates("without", lost)
 		r.launch(frameworkInfo(), needs(command("all"), "cpus:4;mem:4096"))
-		r.wantStates("all", begins, runs)
+		r.wantStates("all", starting, runs)
 	})
 }
 
-// Data is for the framework alone, and no journal holds any amount of it.
-func TestDataOfAStatusIsBounded(t *testing.T) {
+// The data of a status goes only to the framework, and is dropped if it does not fit in a journal record.
+func TestStatusDataIsLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t1")))
-		p := r.program("e").subscribe(nil)
+		p := r.executor("e").subscribe(nil)
 		say := func(state mesos.TaskState, bytes int) *mesos.TaskStatus {
 			s := statusOf("t1", state)
 			s.Data = make([]byte, bytes)
@@ -769,27 +769,27 @@ func TestDataOfAStatusIsBounded(t *testing.T) {
 		if got := say(finished, 5<<20); got.GetState() != finished || len(got.GetData()) != 0 || !strings.Contains(got.GetMessage(), "5242") {
 			t.Errorf("last heard %v, %q with %d bytes", got.GetState(), got.GetMessage(), len(got.GetData()))
 		}
-		p.wantHeard("SUBSCRIBED", "LAUNCH t1", "ACKNOWLEDGED t1", "ACKNOWLEDGED t1")
+		p.wantReceived("SUBSCRIBED", "LAUNCH t1", "ACKNOWLEDGED t1", "ACKNOWLEDGED t1")
 	})
 }
 
-// An executor that has hung up before its turn came is not there.
-func TestWhoHasHungUpIsNotSubscribed(t *testing.T) {
+// A SUBSCRIBE whose connection closes before the agent handles it must have no effect.
+func TestCanceledSubscribeHasNoEffect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t1")))
-		p := r.program("e")
+		p := r.executor("e")
 		gone, hangUp := context.WithCancel(t.Context())
 		hangUp()
 		call := proto.CloneOf(p.call)
 		call.Type, call.Subscribe = executorv1.Call_SUBSCRIBE.Enum(), &executorv1.Call_Subscribe{}
-		for range 10 { // of an answer and the end of its context either may be seen first
+		for range 10 { // Ask may see either the response or the canceled context first
 			if _, err := r.agent.Subscribe(gone, "", call); err == nil {
 				t.Error("subscribed")
 			}
 		}
 		r.settle()
-		p.subscribe(nil).wantHeard("SUBSCRIBED", "LAUNCH t1")
+		p.subscribe(nil).wantReceived("SUBSCRIBED", "LAUNCH t1")
 	})
 }

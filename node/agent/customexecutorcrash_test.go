@@ -16,19 +16,19 @@ import (
 	"muster/offers/protocol"
 )
 
-// survivor is a custom executor that outlives daemons: it remembers what was not
-// acknowledged, says it again, and counts how often it was given each task.
-type survivor struct {
+// survivingExecutor is a custom executor that survives daemon restarts. It resends unacknowledged updates and counts
+// how often each task is delivered.
+type survivingExecutor struct {
 	r       *rig
 	tasks   map[string]*mesos.TaskInfo
 	updates map[string]*mesos.TaskStatus // by UUID
 	given   map[string]int
 }
 
-// connect subscribes, if its agent knows it, and does what it is told until nothing
-// more comes: each task runs, and finishes at once.
-func (s *survivor) connect() {
-	call := s.r.program("e").call
+// connect subscribes if the agent knows the executor, and handles events until there are no more. Each task runs and
+// finishes immediately.
+func (s *survivingExecutor) connect() {
+	call := s.r.executor("e").call
 	call.Type, call.Subscribe = executorv1.Call_SUBSCRIBE.Enum(), &executorv1.Call_Subscribe{}
 	for _, id := range slices.Sorted(maps.Keys(s.tasks)) {
 		call.Subscribe.UnacknowledgedTasks = append(call.Subscribe.UnacknowledgedTasks, s.tasks[id])
@@ -52,38 +52,37 @@ func (s *survivor) connect() {
 	}
 }
 
-// persistKill are the updates in the order of their tasks and states.
-func (s *survivor) ordered() []*mesos.TaskStatus {
+// ordered returns the unacknowledged updates, sorted by state.
+func (s *survivingExecutor) ordered() []*mesos.TaskStatus {
 	return slices.SortedFunc(maps.Values(s.updates), func(x, y *mesos.TaskStatus) int {
 		return int(x.GetState()) - int(y.GetState()) // RUNNING is 1, FINISHED is 2
 	})
 }
 
-func (s *survivor) handle(e *executorv1.Event) {
+func (s *survivingExecutor) handle(e *executorv1.Event) {
 	switch e.GetType() {
 	case executorv1.Event_LAUNCH:
 		id := e.GetLaunch().GetTask().GetTaskId().GetValue()
 		s.given[id]++
 		s.tasks[id] = e.GetLaunch().GetTask()
-		s.say(id, runs)
-		s.say(id, finished)
+		s.sendStatus(id, runs)
+		s.sendStatus(id, finished)
 	case executorv1.Event_ACKNOWLEDGED:
 		delete(s.tasks, e.GetAcknowledged().GetTaskId().GetValue())
 		delete(s.updates, string(e.GetAcknowledged().GetUuid()))
 	}
 }
 
-func (s *survivor) say(task string, state mesos.TaskState) {
+func (s *survivingExecutor) sendStatus(task string, state mesos.TaskState) {
 	status := statusOf(task, state)
 	s.updates[string(status.GetUuid())] = status
-	call := s.r.program("e").call
+	call := s.r.executor("e").call
 	call.Type, call.Update = executorv1.Call_UPDATE.Enum(), &executorv1.Call_Update{Status: status}
-	_ = s.r.agent.Call(s.r.t.Context(), "", call) // what is not acknowledged is said again
+	_ = s.r.agent.Call(s.r.t.Context(), "", call) // unacknowledged updates are resent
 }
 
-// TestKilledAtAnyPointWithAnExecutor kills the agent before every single effect while
-// an executor runs two tasks and ends, lets the next agent carry on, and checks that
-// no task is given twice, none is lost, and nothing is left.
+// The test kills the agent before each side effect while an executor runs two tasks and exits. After recovery, no task
+// may have been delivered twice or lost, and nothing may be left behind.
 func TestKilledAtAnyPointWithAnExecutor(t *testing.T) {
 	for at := 1; ; at++ {
 		complete := false
@@ -102,7 +101,7 @@ func TestKilledAtAnyPointWithAnExecutor(t *testing.T) {
 func crashWithExecutor(t *testing.T, at int) (complete bool) {
 	r := newRig(t, nil)
 	made := r.steps()
-	s := &survivor{r: r, tasks: map[string]*mesos.TaskInfo{}, updates: map[string]*mesos.TaskStatus{}, given: map[string]int{}}
+	s := &survivingExecutor{r: r, tasks: map[string]*mesos.TaskInfo{}, updates: map[string]*mesos.TaskStatus{}, given: map[string]int{}}
 	f, e := frameworkInfo(partitionAware), executorInfo("e")
 	launched := map[string]bool{}
 	launch := func(id string, starts bool) {
@@ -122,7 +121,7 @@ func crashWithExecutor(t *testing.T, at int) (complete bool) {
 	s.connect()
 	for _, id := range r.driver.Running() {
 		if !r.world.dead() {
-			_ = r.driver.Exit(id, isolate.Exit{}) // it runs: it was just listed
+			_ = r.driver.Exit(id, isolate.Exit{}) // cannot fail: the container was just listed as running
 		}
 	}
 	r.settle()
@@ -131,10 +130,10 @@ func crashWithExecutor(t *testing.T, at int) (complete bool) {
 	r.start(0)
 	r.connect()
 	s.connect()
-	time.Sleep(time.Minute) // whoever is to come back is back, or given up
+	time.Sleep(time.Minute) // long enough for the executor to resubscribe or time out
 	r.settle()
 	for _, id := range r.driver.Running() {
-		_ = r.driver.Exit(id, isolate.Exit{}) // it runs: it was just listed
+		_ = r.driver.Exit(id, isolate.Exit{}) // cannot fail: the container was just listed as running
 	}
 	time.Sleep(time.Minute)
 	r.settle()
@@ -145,7 +144,7 @@ func crashWithExecutor(t *testing.T, at int) (complete bool) {
 	return complete
 }
 
-func checkSurvivor(t *testing.T, r *rig, s *survivor, launched map[string]bool) {
+func checkSurvivor(t *testing.T, r *rig, s *survivingExecutor, launched map[string]bool) {
 	unknown := map[string]bool{}
 	all := r.leader.Reconciled()
 	for _, task := range all[len(all)-1].GetUnknown() {
@@ -172,9 +171,8 @@ func checkSurvivor(t *testing.T, r *rig, s *survivor, launched map[string]bool) 
 	}
 }
 
-// A task that was killed before it was given to its executor is not given by the next agent, at
-// whatever moment of that the agent is killed.
-func TestKilledTaskIsNotGivenByTheNextAgent(t *testing.T) {
+// A task that was killed before delivery must not be delivered after a restart, wherever the agent crashes.
+func TestKilledTaskIsNotDeliveredAfterRestart(t *testing.T) {
 	seen := false
 	for at, complete := 1, false; !complete && !t.Failed(); at++ {
 		synctest.Test(t, func(t *testing.T) {
@@ -191,12 +189,12 @@ func TestKilledTaskIsNotGivenByTheNextAgent(t *testing.T) {
 			defer r.end()
 			task := r.agent.work.Tasks[checkpoint.Key{Framework: "f", Task: "t1"}]
 			if task == nil || task.Kill == nil {
-				return // nobody knows of the task, or that it was killed
+				return // the task or its kill was not checkpointed
 			}
 			seen = true
 			r.connect()
-			if _, err := r.agent.findCustomExecutor(r.program("e").call); err == nil {
-				if heard := r.program("e").subscribe(nil).heard(); slices.Contains(heard, "LAUNCH t1") {
+			if _, err := r.agent.findCustomExecutor(r.executor("e").call); err == nil {
+				if heard := r.executor("e").subscribe(nil).received(); slices.Contains(heard, "LAUNCH t1") {
 					t.Errorf("effect %d: the executor heard %q", at, heard)
 				}
 			}
@@ -208,18 +206,18 @@ func TestKilledTaskIsNotGivenByTheNextAgent(t *testing.T) {
 	}
 }
 
-// Nor does an executor that heeds nothing outlive its framework, whenever the agent is killed.
-func TestExecutorOfARemovedFrameworkIsEndedByTheNextAgent(t *testing.T) {
+// An executor that ignores SHUTDOWN must not outlive its framework, wherever the agent crashes.
+func TestExecutorOfRemovedFrameworkIsKilledAfterRestart(t *testing.T) {
 	for at, complete := 1, false; !complete && !t.Failed(); at++ {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, func(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{IgnoreTerm: true} })
 			r.ready()
 			r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t1")))
-			r.program("e").subscribe(nil)
+			r.executor("e").subscribe(nil)
 			r.world.mu.Lock()
 			r.world.crashAt = r.world.effects + at
 			r.world.mu.Unlock()
-			r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownFramework{ShutdownFramework: &protocol.ShutdownFramework{
+			r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownFramework{ShutdownFramework: &protocol.ShutdownFramework{
 				FrameworkId: frameworkInfo().GetId(),
 			}}})
 			r.settle()
@@ -228,11 +226,11 @@ func TestExecutorOfARemovedFrameworkIsEndedByTheNextAgent(t *testing.T) {
 			r.start(0)
 			defer r.end()
 			if f := r.agent.work.Frameworks["f"]; f == nil || !f.Shutdown {
-				return // nothing is left, or nobody knows yet
+				return // the framework is already gone, or its removal was not checkpointed
 			}
 			r.connect()
-			if _, err := r.agent.findCustomExecutor(r.program("e").call); err == nil {
-				r.program("e").subscribe(nil).wantHeard("SHUTDOWN")
+			if _, err := r.agent.findCustomExecutor(r.executor("e").call); err == nil {
+				r.executor("e").subscribe(nil).wantReceived("SHUTDOWN")
 			}
 			time.Sleep(time.Minute)
 			r.settle()
@@ -243,8 +241,8 @@ func TestExecutorOfARemovedFrameworkIsEndedByTheNextAgent(t *testing.T) {
 	}
 }
 
-// The launch of an executor's first task could not be written down, and that of the second was.
-func TestExecutorIsWrittenDownWithWhicheverTaskIs(t *testing.T) {
+// The checkpoint of the executor's first task fails, and that of its second task succeeds.
+func TestExecutorIsCheckpointedWithSecondTask(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		launch := func(id string) *protocol.RunTask {
@@ -258,29 +256,29 @@ func TestExecutorIsWrittenDownWithWhicheverTaskIs(t *testing.T) {
 			})
 			<-handled
 		}
-		r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: launch("t1")}})
+		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: launch("t1")}})
 		r.settle()
 		r.wantStates("t1", lost)
-		r.program("e").subscribe(nil).wantHeard("SUBSCRIBED", "LAUNCH t2")
+		r.executor("e").subscribe(nil).wantReceived("SUBSCRIBED", "LAUNCH t2")
 		r.kill()
 		r.ready()
 		defer r.end()
 		if s := r.agent.State(); len(s.Executors) != 1 || len(s.Tasks) != 1 {
 			t.Fatalf("the next agent has executors %v, tasks %v", s.Executors, s.Tasks)
 		}
-		r.program("e").subscribe(&executorv1.Call_Subscribe{UnacknowledgedTasks: []*mesos.TaskInfo{command("t2")}}).says("t2", finished)
+		r.executor("e").subscribe(&executorv1.Call_Subscribe{UnacknowledgedTasks: []*mesos.TaskInfo{command("t2")}}).sendStatus("t2", finished)
 		r.wantStates("t2", finished)
 	})
 }
 
-// The API listens as soon as there is an agent, and a client that is refused may not try again.
-func TestExecutorIsKnownBeforeItsNextAgentRuns(t *testing.T) {
+// The API accepts calls before Run starts, and a rejected executor might not retry.
+func TestRecoveredExecutorIsKnownBeforeRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer func() { r.end() }()
 		r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t1")))
-		p := r.program("e").subscribe(nil)
-		p.says("t1", runs)
+		p := r.executor("e").subscribe(nil)
+		p.sendStatus("t1", runs)
 		in := string(p.container())
 		r.end()
 		r.make(0)

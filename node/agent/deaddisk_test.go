@@ -10,8 +10,8 @@ import (
 	"muster/isolate"
 )
 
-// A full disk gets room again; but where one is dead nobody would ever hear what became of its tasks, nor replace them.
-func TestADeadDiskIsNotOfferedAndHidesNoEnd(t *testing.T) {
+// A full disk can recover. With a dead disk, failed tasks would never be reported or replaced.
+func TestDeadDiskStopsOffersButReportsExits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -28,22 +28,22 @@ func TestADeadDiskIsNotOfferedAndHidesNoEnd(t *testing.T) {
 		r.launch(frameworkInfo(), command("b"))
 		r.wantStates("b", lost)
 		offered(false)
-		r.world.fillDisk(nil) // nothing waits to be written
+		r.world.fillDisk(nil) // the queue is empty, so only the journal's probe can notice this
 		time.Sleep(2 * time.Second)
 		r.settle()
 		offered(true)
 
 		r.world.fillDisk(syscall.EROFS)
 		r.exit("a", isolate.Exit{Code: 2})
-		r.wantStates("a", begins, runs)
+		r.wantStates("a", starting, runs)
 		time.Sleep(time.Minute)
 		r.settle()
-		r.wantStates("a", begins, runs, failed)
+		r.wantStates("a", starting, runs, failed)
 		offered(false)
 		r.world.fillDisk(nil)
 		time.Sleep(2 * time.Second)
 		r.settle()
-		r.wantStates("a", begins, runs, failed)
+		r.wantStates("a", starting, runs, failed)
 		offered(true)
 		if n := len(r.agent.State().Tasks); n != 0 || len(r.driver.Running()) != 0 {
 			t.Errorf("%d tasks are left, %v run", n, r.driver.Running())
@@ -51,7 +51,7 @@ func TestADeadDiskIsNotOfferedAndHidesNoEnd(t *testing.T) {
 	})
 }
 
-func TestAnEndThatWasToldUnwrittenIsNotTakenBack(t *testing.T) {
+func TestUncheckpointedExitIsListedAsEndedInRegistration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -60,12 +60,12 @@ func TestAnEndThatWasToldUnwrittenIsNotTakenBack(t *testing.T) {
 		r.exit("a", isolate.Exit{Code: 2})
 		time.Sleep(time.Minute)
 		r.settle()
-		r.wantStates("a", begins, runs, failed)
+		r.wantStates("a", starting, runs, failed)
 
 		before := len(r.leader.Registers())
 		r.leader.Term++
 		r.connect()
-		r.world.fillDisk(nil) // which it tells by registering, too
+		r.world.fillDisk(nil) // the recovery of the disk causes another registration
 		time.Sleep(2 * time.Second)
 		r.settle()
 		since := r.leader.Registers()[before:]
@@ -80,7 +80,7 @@ func TestAnEndThatWasToldUnwrittenIsNotTakenBack(t *testing.T) {
 	})
 }
 
-func TestALaunchWhoseWriteHangsAndFailsIsRefused(t *testing.T) {
+func TestLaunchIsRejectedAfterHangingWriteFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -89,18 +89,18 @@ func TestALaunchWhoseWriteHangsAndFailsIsRefused(t *testing.T) {
 		r.launch(frameworkInfo(), command("a"))
 		time.Sleep(time.Minute)
 		r.settle()
-		r.wantStates("a", begins)
+		r.wantStates("a", starting)
 		close(hung)
 		time.Sleep(2 * time.Second)
 		r.settle()
-		r.wantStates("a", begins, lost)
+		r.wantStates("a", starting, lost)
 		if n := len(r.agent.State().Tasks); n != 0 {
 			t.Errorf("%d tasks are left", n)
 		}
 	})
 }
 
-func TestADiskThatHangsKeepsNoTaskAlive(t *testing.T) {
+func TestKillProceedsWhileDiskHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -111,11 +111,11 @@ func TestADiskThatHangsKeepsNoTaskAlive(t *testing.T) {
 		r.killTask("a", nil)
 		time.Sleep(time.Minute)
 		r.settle()
-		r.wantStates("a", begins, runs, wasKilled)
+		r.wantStates("a", starting, runs, wasKilled)
 	})
 }
 
-func TestAFullDiskMayDie(t *testing.T) {
+func TestFullDiskCanBecomeDead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -124,11 +124,11 @@ func TestAFullDiskMayDie(t *testing.T) {
 		r.exit("a", isolate.Exit{Code: 2})
 		time.Sleep(time.Minute)
 		r.settle()
-		r.wantStates("a", begins, runs)
+		r.wantStates("a", starting, runs)
 		r.world.fillDisk(syscall.EIO)
 		time.Sleep(time.Minute)
 		r.settle()
-		r.wantStates("a", begins, runs, failed)
+		r.wantStates("a", starting, runs, failed)
 		r.world.fillDisk(nil)
 	})
 }

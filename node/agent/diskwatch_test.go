@@ -22,7 +22,7 @@ import (
 	"muster/offers/protocol"
 )
 
-// fill writes a file of so many MB, and a second name and a link to it and elsewhere.
+// fill writes a file of mb megabytes under dir, a hard link to it, and a symbolic link to /.
 func fill(t *testing.T, dir string, mb int) {
 	t.Helper()
 	deep := filepath.Join(dir, "a", "b")
@@ -41,7 +41,7 @@ func fill(t *testing.T, dir string, mb int) {
 	}
 }
 
-func TestATaskThatUsesMoreThanItsDiskIsEnded(t *testing.T) {
+func TestTaskOverDiskQuotaIsKilled(t *testing.T) {
 	for name, c := range map[string]struct {
 		rules limitation.DiskRules
 		mb    int
@@ -68,10 +68,10 @@ func TestATaskThatUsesMoreThanItsDiskIsEnded(t *testing.T) {
 					t.Errorf("%+v", got)
 				}
 				if !c.ended {
-					r.wantStates("t", begins, runs)
+					r.wantStates("t", starting, runs)
 					return
 				}
-				r.wantStates("t", begins, runs, failed)
+				r.wantStates("t", starting, runs, failed)
 				s := r.last("t")
 				if s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_LIMITATION_DISK || len(s.GetLimitation().GetResources()) != 1 {
 					t.Errorf("%v", s)
@@ -81,8 +81,8 @@ func TestATaskThatUsesMoreThanItsDiskIsEnded(t *testing.T) {
 	}
 }
 
-// A task's disk is also what it writes to /tmp and over its image.
-func TestScratchIsOfATasksDisk(t *testing.T) {
+// A task's disk usage includes its writes to /tmp and on top of its image.
+func TestScratchCountsAgainstDiskQuota(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		scratch := t.TempDir()
 		r := newRig(t, nil)
@@ -95,13 +95,13 @@ func TestScratchIsOfATasksDisk(t *testing.T) {
 		}
 		time.Sleep(16 * time.Second)
 		r.settle()
-		r.wantStates("t", begins, runs, failed)
-		r.wantStates("none", begins, runs) // as in Mesos: it was allocated none, and is not judged by it
+		r.wantStates("t", starting, runs, failed)
+		r.wantStates("none", starting, runs) // as in Mesos, a task without a disk allocation is exempt
 	})
 }
 
-// What hides below too many directories to be looked at counts as too much.
-func TestATreeTooDeepToMeasureIsTooMuch(t *testing.T) {
+// A directory tree that is too deep to measure counts as exceeding the quota.
+func TestTooDeepTreeExceedsQuota(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		r.cfg.Disk = limitation.DiskRules{Enforce: true}
@@ -120,9 +120,9 @@ func TestATreeTooDeepToMeasureIsTooMuch(t *testing.T) {
 	})
 }
 
-// When the disk is nearly full, who has most that was not allocated goes first, and only
-// one at a time; what little the others have is not to blame.
-func TestTheDisksReserveIsKept(t *testing.T) {
+// On a nearly full disk, the task with the largest excess is killed first, and only one at a time. Tasks with a small
+// excess are not killed.
+func TestDiskReserveKillsLargestExcessFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		var free atomic.Int64
@@ -142,9 +142,9 @@ func TestTheDisksReserveIsKept(t *testing.T) {
 			r.settle()
 			for task := range tasks {
 				if slices.Contains(ended, task) {
-					r.wantStates(task, begins, runs, failed)
+					r.wantStates(task, starting, runs, failed)
 				} else {
-					r.wantStates(task, begins, runs)
+					r.wantStates(task, starting, runs)
 				}
 			}
 		}
@@ -192,11 +192,11 @@ func TestRetainedImagesAreEvictedOnlyInLastingShortage(t *testing.T) {
 	})
 }
 
-// No container is ended as long as something can go that nobody needs.
-func TestWhatNobodyNeedsGoesFirst(t *testing.T) {
+// No container is killed while unused data can still be deleted.
+func TestUnusedDataIsDeletedBeforeKilling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
-		r.aged(1).Store(int64(time.Hour))
+		r.fakeGC(1).Store(int64(time.Hour))
 		var old atomic.Pointer[string]
 		spared := false
 		r.cfg.Disk = limitation.DiskRules{
@@ -223,12 +223,12 @@ func TestWhatNobodyNeedsGoesFirst(t *testing.T) {
 			t.Errorf("the old sandbox is there: %v, others were asked: %v", exists(done.Sandbox), spared)
 		}
 		time.Sleep(5 * time.Minute)
-		r.wantStates("runs", begins, runs)
+		r.wantStates("runs", starting, runs)
 	})
 }
 
-// A container that finds no room has what nobody needs go, however young, and is tried again.
-func TestAContainerWithoutRoomGetsThatOfOldFiles(t *testing.T) {
+// If a start fails for lack of space, unused data of any age is deleted and the start is retried.
+func TestStartIsRetriedAfterFreeingDiskSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var old string
 		r := newRig(t, func(s isolate.Spec) isolatetest.Behaviour {
@@ -237,7 +237,7 @@ func TestAContainerWithoutRoomGetsThatOfOldFiles(t *testing.T) {
 			}
 			return isolatetest.Behaviour{}
 		})
-		r.aged(0).Store(int64(time.Hour))
+		r.fakeGC(0).Store(int64(time.Hour))
 		spared := 0
 		r.cfg.Disk = limitation.DiskRules{Spare: func(_ context.Context, all bool) error {
 			if all {
@@ -253,15 +253,15 @@ func TestAContainerWithoutRoomGetsThatOfOldFiles(t *testing.T) {
 		r.settle()
 		old = done.Sandbox
 		r.launch(frameworkInfo(), command("large"))
-		r.wantStates("large", begins, runs)
+		r.wantStates("large", starting, runs)
 		if exists(old) || spared != 1 {
 			t.Errorf("the old sandbox is there: %v; others were asked %d times", exists(old), spared)
 		}
 	})
 }
 
-// While no task could start the leader is told so, whether or not containers may be ended for it.
-func TestAFullDiskIsNotOffered(t *testing.T) {
+// The leader learns that the disk is full even if the reserve is 0 and no container is killed.
+func TestAgentWithFullDiskIsNotOffered(t *testing.T) {
 	for _, reserve := range []float64{0, .05} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, nil)
@@ -286,8 +286,8 @@ func TestAFullDiskIsNotOffered(t *testing.T) {
 	}
 }
 
-// Where the file system counts it refuses what is too much, or, if told to, lets it be seen for who has it to be ended.
-func TestTheFileSystemKeepsADiskWithinItsLimit(t *testing.T) {
+// A file system quota rejects writes over the limit. With Kill, the writes succeed and the task is killed.
+func TestFileSystemQuotaEnforcesDiskLimit(t *testing.T) {
 	isolatetest.QuotaDisk(t, "xfs")
 	for name, kill := range map[string]bool{"refuses": false, "ends": true} {
 		t.Run(name, func(t *testing.T) {
@@ -296,11 +296,11 @@ func TestTheFileSystemKeepsADiskWithinItsLimit(t *testing.T) {
 				r.cfg.Disk = limitation.DiskRules{Enforce: true, Kill: kill}
 				r.ready()
 				defer r.end()
-				r.launch(frameworkInfo(), needs(command("t"), "cpus:1;mem:32;disk:3.001")) // no whole number of blocks
+				r.launch(frameworkInfo(), needs(command("t"), "cpus:1;mem:32;disk:3.001")) // not a whole number of blocks
 				id := r.container("t")
 				spec, _ := r.driver.Spec(id)
 				var err error
-				for i := range 5 << 8 { // up to the last block
+				for i := range 5 << 8 { // small files fill the quota up to its last block
 					err = errors.Join(err, os.WriteFile(filepath.Join(spec.Sandbox, fmt.Sprint(i)), make([]byte, 4<<10), 0o644))
 				}
 				if kill != (err == nil) {
@@ -309,10 +309,10 @@ func TestTheFileSystemKeepsADiskWithinItsLimit(t *testing.T) {
 				time.Sleep(16 * time.Second)
 				r.settle()
 				if kill {
-					r.wantStates("t", begins, runs, failed)
+					r.wantStates("t", starting, runs, failed)
 					return
 				}
-				r.wantStates("t", begins, runs)
+				r.wantStates("t", starting, runs)
 				if got := r.agent.State().Disks[string(id)]; got.Limit>>20 != 3 || got.Used < 2<<20 || got.Used > 3<<20+8<<10 {
 					t.Errorf("%+v", got)
 				}
@@ -321,14 +321,14 @@ func TestTheFileSystemKeepsADiskWithinItsLimit(t *testing.T) {
 	}
 }
 
-// To measure takes long, and a task that comes meanwhile may use what it brings.
-func TestWhatIsAllocatedWhileDisksAreMeasuredCounts(t *testing.T) {
+// Measuring is slow. A task that starts during a measurement may already use its allocation.
+func TestDiskAllocatedDuringMeasurementCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		looks := 0
 		f, e := frameworkInfo(), executorInfo("e")
 		r.cfg.Disk = limitation.DiskRules{Enforce: true, Scratch: func(id isolate.ID) []string {
-			if looks++; looks == 1 { // the look has begun
+			if looks++; looks == 1 { // the first measurement has started
 				no := false
 				if err := r.agent.Receive(&protocol.MasterToAgent{Term: &r.leader.Term, Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{
 					Framework: f, Tasks: []*mesos.TaskInfo{of(e, needs(command("t2"), "cpus:.1;disk:100"))}, LaunchExecutor: &no,
@@ -343,7 +343,7 @@ func TestWhatIsAllocatedWhileDisksAreMeasuredCounts(t *testing.T) {
 		r.ready()
 		defer r.end()
 		r.runOn(f, true, of(e, needs(command("t1"), "cpus:.1;disk:2")))
-		r.program("e").subscribe(nil)
+		r.executor("e").subscribe(nil)
 		time.Sleep(16 * time.Second)
 		r.settle()
 		r.wantStates("t1")

@@ -22,17 +22,17 @@ func (r *rig) drain(most time.Duration, gone bool) {
 	if most > 0 {
 		config.MaxGracePeriod = &mesos.DurationInfo{Nanoseconds: proto.Int64(int64(most))}
 	}
-	r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Drain{Drain: &protocol.Drain{Config: config}}})
+	r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Drain{Drain: &protocol.Drain{Config: config}}})
 	r.settle()
 }
 
-func TestDrainingEndsAllTasks(t *testing.T) {
+func TestDrainKillsAllTasks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		r.launch(frameworkInfo(mesos.FrameworkInfo_Capability_TASK_KILLING_STATE), command("t1"))
 		r.drain(0, false)
-		r.wantStates("t1", begins, runs, killing, wasKilled)
+		r.wantStates("t1", starting, runs, killing, wasKilled)
 		for _, s := range r.leader.Statuses("t1")[2:] {
 			if s.GetReason() != drainingReason {
 				t.Errorf("%s has reason %s", s.GetState(), s.GetReason())
@@ -44,28 +44,28 @@ func TestDrainingEndsAllTasks(t *testing.T) {
 	})
 }
 
-func TestDrainingToBeGoneSaysSo(t *testing.T) {
+func TestDrainWithMarkGoneReportsGoneByOperator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		aware := frameworkInfo(mesos.FrameworkInfo_Capability_TASK_KILLING_STATE, mesos.FrameworkInfo_Capability_PARTITION_AWARE)
 		r.launch(aware, command("t1"))
 		r.drain(0, true)
-		r.wantStates("t1", begins, runs, killing, goneByOperator)
+		r.wantStates("t1", starting, runs, killing, goneByOperator)
 		if reason := r.last("t1").GetReason(); reason != drainingReason {
 			t.Errorf("reason %s", reason)
 		}
 		r.launch(frameworkInfo(), command("t2"))
 		r.drain(0, true)
-		r.wantStates("t2", begins, runs, wasKilled) // it does not know the other state
+		r.wantStates("t2", starting, runs, wasKilled) // the framework is not partition-aware
 	})
 }
 
-func TestDrainingBoundsTheGracePeriod(t *testing.T) {
+func TestDrainLimitsGracePeriod(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		of    *mesos.KillPolicy // the task's
-		most  time.Duration     // 0: no bound
+		of    *mesos.KillPolicy // the task's kill policy
+		most  time.Duration     // the drain's maximum grace period; 0 for none
 		after time.Duration     // when SIGKILL is sent
 	}{
 		{"neither", nil, 0, 3 * time.Second},
@@ -76,7 +76,7 @@ func TestDrainingBoundsTheGracePeriod(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := newRig(t, stubborn).ready()
+				r := newRig(t, ignoreTerm).ready()
 				defer r.end()
 				info := command("t1")
 				info.KillPolicy = c.of
@@ -84,18 +84,18 @@ func TestDrainingBoundsTheGracePeriod(t *testing.T) {
 				r.drain(c.most, false)
 				time.Sleep(c.after - time.Millisecond)
 				r.settle()
-				r.wantStates("t1", begins, runs)
+				r.wantStates("t1", starting, runs)
 				time.Sleep(2 * time.Millisecond)
 				r.settle()
-				r.wantStates("t1", begins, runs, wasKilled)
+				r.wantStates("t1", starting, runs, wasKilled)
 			})
 		})
 	}
 }
 
-func TestADrainingAgentTakesUpNoTask(t *testing.T) {
+func TestDrainingAgentRejectsTasks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, stubborn).ready()
+		r := newRig(t, ignoreTerm).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), command("t1"))
 		r.drain(time.Minute, false)
@@ -108,11 +108,11 @@ func TestADrainingAgentTakesUpNoTask(t *testing.T) {
 		time.Sleep(time.Minute)
 		r.settle()
 		r.launch(aware, command("t3"))
-		r.wantStates("t3", begins, runs)
+		r.wantStates("t3", starting, runs)
 	})
 }
 
-func TestDrainingEndsWithTheLastAcknowledgement(t *testing.T) {
+func TestDrainCompletesWithLastAcknowledgement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -133,7 +133,7 @@ func TestDrainingEndsWithTheLastAcknowledgement(t *testing.T) {
 
 func TestDrainingSurvivesTheDaemon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, stubborn).ready()
+		r := newRig(t, ignoreTerm).ready()
 		defer func() { r.end() }()
 		aware := frameworkInfo(mesos.FrameworkInfo_Capability_PARTITION_AWARE)
 		r.launch(aware, command("t1"))
@@ -147,17 +147,17 @@ func TestDrainingSurvivesTheDaemon(t *testing.T) {
 		}
 		r.launch(aware, command("t2"))
 		r.wantStates("t2", mesos.TaskState_TASK_DROPPED)
-		r.drain(time.Minute, true) // told again at the registration
+		r.drain(time.Minute, true) // the leader repeats the drain after registration
 		time.Sleep(40*time.Second - time.Millisecond)
 		r.settle()
-		r.wantStates("t1", begins, runs)
+		r.wantStates("t1", starting, runs)
 		time.Sleep(2 * time.Millisecond)
 		r.settle()
-		r.wantStates("t1", begins, runs, goneByOperator)
+		r.wantStates("t1", starting, runs, goneByOperator)
 	})
 }
 
-func TestAnEmptyAgentHasNothingToDrain(t *testing.T) {
+func TestDrainOfEmptyAgentHasNoEffect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -166,6 +166,6 @@ func TestAnEmptyAgentHasNothingToDrain(t *testing.T) {
 			t.Errorf("it drains: %+v", s)
 		}
 		r.launch(frameworkInfo(), command("t1"))
-		r.wantStates("t1", begins, runs)
+		r.wantStates("t1", starting, runs)
 	})
 }

@@ -21,12 +21,12 @@ import (
 	"muster/telemetry"
 )
 
-// flaky is a Driver some of whose methods fail, so often.
+// flaky is a Driver whose List, Wait and Destroy each fail a given number of times.
 type flaky struct {
 	isolate.Driver
 	mu                     sync.Mutex
 	list, wait, destroy    int
-	deaf                   bool // signals do nothing
+	ignoreSignals          bool // signals do nothing
 	starting, mostStarting int
 }
 
@@ -61,7 +61,7 @@ func (f *flaky) Destroy(ctx context.Context, id isolate.ID) error {
 }
 
 func (f *flaky) Signal(id isolate.ID, sig int, all bool) error {
-	if f.deaf {
+	if f.ignoreSignals {
 		return nil
 	}
 	return f.Driver.Signal(id, sig, all)
@@ -93,7 +93,7 @@ func (r *rig) readyWith(d isolate.Driver, m supervise.Meter) *rig {
 	return r
 }
 
-func TestDriverThatFailsForATime(t *testing.T) {
+func TestTransientDriverErrorsAreRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		if _, err := r.driver.Start(t.Context(), isolate.Spec{ID: "stray"}); err != nil {
@@ -104,21 +104,21 @@ func TestDriverThatFailsForATime(t *testing.T) {
 		r.launch(frameworkInfo(), command("t1"))
 		time.Sleep(time.Minute)
 		r.settle()
-		r.wantStates("t1", begins, runs)
+		r.wantStates("t1", starting, runs)
 		r.exit("t1", isolate.Exit{Code: 2})
 		time.Sleep(time.Minute)
 		r.settle()
-		r.wantStates("t1", begins, runs, failed)
+		r.wantStates("t1", starting, runs, failed)
 		if ids, _ := r.driver.List(); len(ids) != 0 {
 			t.Errorf("containers %v", ids)
 		}
 	})
 }
 
-func TestContainerThatNoSignalEndsIsDestroyed(t *testing.T) {
+func TestContainerThatSurvivesSIGKILLIsDestroyed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
-		r.readyWith(&flaky{Driver: r.driver, deaf: true, destroy: 1}, nil)
+		r.readyWith(&flaky{Driver: r.driver, ignoreSignals: true, destroy: 1}, nil)
 		defer r.end()
 		r.launch(frameworkInfo(), command("t1"))
 		time.Sleep(time.Second)
@@ -126,21 +126,21 @@ func TestContainerThatNoSignalEndsIsDestroyed(t *testing.T) {
 		r.killTask("t1", nil)
 		time.Sleep(12 * time.Second)
 		r.settle()
-		r.wantStates("t1", begins, runs)
+		r.wantStates("t1", starting, runs)
 		time.Sleep(20 * time.Second)
 		r.settle()
-		r.wantStates("t1", begins, runs, wasKilled)
+		r.wantStates("t1", starting, runs, wasKilled)
 	})
 }
 
-// A process that hangs in the kernel dies of nothing. Its framework hears so after a
-// while, and nobody else is given what it has.
-func TestContainerThatCannotBeEndedIsGivenUp(t *testing.T) {
+// No signal kills a process that is stuck in the kernel. After a timeout the task is reported as killed, but its
+// resources are not given to other tasks.
+func TestStuckContainerTimesOutAndKeepsResources(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		var log strings.Builder
 		r.log = slog.New(slog.NewTextHandler(&log, nil))
-		r.readyWith(&flaky{Driver: r.driver, deaf: true, destroy: 12}, nil)
+		r.readyWith(&flaky{Driver: r.driver, ignoreSignals: true, destroy: 12}, nil)
 		defer func() {
 			r.end()
 			if n := strings.Count(log.String(), "cannot be destroyed yet"); n != 1 {
@@ -154,10 +154,10 @@ func TestContainerThatCannotBeEndedIsGivenUp(t *testing.T) {
 		r.killTask("stuck", nil)
 		time.Sleep(55 * time.Second)
 		r.settle()
-		r.wantStates("stuck", begins, runs)
+		r.wantStates("stuck", starting, runs)
 		time.Sleep(30 * time.Second)
 		r.settle()
-		r.wantStates("stuck", begins, runs, wasKilled)
+		r.wantStates("stuck", starting, runs, wasKilled)
 		if m := r.last("stuck").GetMessage(); m != "Command was killed, but does not end: not now" {
 			t.Errorf("told %q", m)
 		}
@@ -167,15 +167,15 @@ func TestContainerThatCannotBeEndedIsGivenUp(t *testing.T) {
 		if s := r.last("early"); s.GetReason() != mesos.TaskStatus_REASON_INVALID_OFFERS {
 			t.Errorf("what it has was given to another task: %v", s)
 		}
-		time.Sleep(2 * time.Minute) // by then it can be destroyed
+		time.Sleep(2 * time.Minute) // Destroy succeeds by now
 		r.launch(f, needs(command("late"), "cpus:3;mem:64"))
 		time.Sleep(2 * time.Second)
 		r.settle()
-		r.wantStates("late", begins, runs)
+		r.wantStates("late", starting, runs)
 	})
 }
 
-// wantTotal checks what the leader was told last that the agent has.
+// wantTotal checks the resources in the agent's last registration.
 func (r *rig) wantTotal(text string) {
 	r.t.Helper()
 	want, err := resource.Parse(text)
@@ -195,7 +195,7 @@ func (r *rig) wantTotal(text string) {
 	}
 }
 
-// withheld is what the leader was told last of why the agent has less.
+// withheld returns the reasons for withheld resources from the last registration.
 func (r *rig) withheld() (why []string) {
 	r.leader.Lock()
 	defer r.leader.Unlock()
@@ -207,19 +207,19 @@ func (r *rig) withheld() (why []string) {
 	return why
 }
 
-// sticky is a step whose work cannot be undone.
-type sticky struct{}
+// failingCleanup is an isolate.Step whose Cleanup always fails.
+type failingCleanup struct{}
 
-func (sticky) Name() string                                 { return "network" }
-func (sticky) Prepare(context.Context, *isolate.Spec) error { return nil }
-func (sticky) Cleanup(context.Context, isolate.ID) error    { return errFlaky }
-func (sticky) List() ([]isolate.ID, error)                  { return nil, nil }
+func (failingCleanup) Name() string                                 { return "network" }
+func (failingCleanup) Prepare(context.Context, *isolate.Spec) error { return nil }
+func (failingCleanup) Cleanup(context.Context, isolate.ID) error    { return errFlaky }
+func (failingCleanup) List() ([]isolate.ID, error)                  { return nil, nil }
 
-// Its processes end at last, and only what was made for it cannot be undone.
-func TestContainerThatWasGivenUpHasItsPortsAloneOnceItHasEnded(t *testing.T) {
+// The container's processes eventually exit, and only the cleanup of its network keeps failing.
+func TestStuckContainerKeepsOnlyPortsAfterExit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
-		r.readyWith(isolate.WithSteps(&flaky{Driver: r.driver, deaf: true, destroy: 12}, sticky{}), nil)
+		r.readyWith(isolate.WithSteps(&flaky{Driver: r.driver, ignoreSignals: true, destroy: 12}, failingCleanup{}), nil)
 		defer r.end()
 		r.launch(frameworkInfo(), needs(command("stuck"), "cpus:3;mem:64;ports:[31000-31000]"))
 		time.Sleep(2 * time.Second)
@@ -227,7 +227,7 @@ func TestContainerThatWasGivenUpHasItsPortsAloneOnceItHasEnded(t *testing.T) {
 		r.killTask("stuck", nil)
 		time.Sleep(90 * time.Second)
 		r.settle()
-		r.wantStates("stuck", begins, runs, wasKilled)
+		r.wantStates("stuck", starting, runs, wasKilled)
 		r.wantTotal("cpus:1;mem:4032;disk:1000;ports:[31001-31010]")
 		time.Sleep(2 * time.Minute)
 		r.settle()
@@ -238,17 +238,17 @@ func TestContainerThatWasGivenUpHasItsPortsAloneOnceItHasEnded(t *testing.T) {
 		r.launch(frameworkInfo(), needs(command("late"), "cpus:4;mem:64"))
 		time.Sleep(2 * time.Second)
 		r.settle()
-		r.wantStates("late", begins, runs)
+		r.wantStates("late", starting, runs)
 	})
 }
 
-// A restart of the daemon ends no such process, so it frees nothing; nor does one that comes
-// while it is given up.
-func TestContainerThatWasGivenUpKeepsWhatItHasAfterARestart(t *testing.T) {
-	for _, after := range []time.Duration{40 * time.Second, 2 * time.Minute} { // being killed, and given up
+// A daemon restart does not kill a stuck process, so it must not free the resources. This holds both before and after
+// the kill times out.
+func TestStuckContainerKeepsResourcesAfterRestart(t *testing.T) {
+	for _, after := range []time.Duration{40 * time.Second, 2 * time.Minute} { // before and after the kill times out
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, nil)
-			r.readyWith(&flaky{Driver: r.driver, deaf: true, destroy: 1000}, nil)
+			r.readyWith(&flaky{Driver: r.driver, ignoreSignals: true, destroy: 1000}, nil)
 			f := frameworkInfo()
 			r.launch(f, needs(command("stuck"), "cpus:3;mem:64"))
 			time.Sleep(2 * time.Second)
@@ -258,10 +258,10 @@ func TestContainerThatWasGivenUpKeepsWhatItHasAfterARestart(t *testing.T) {
 			r.settle()
 			for _, early := range []string{"early", "later"} {
 				r.end()
-				r.readyWith(&flaky{Driver: r.driver, deaf: true, destroy: 12}, nil)
+				r.readyWith(&flaky{Driver: r.driver, ignoreSignals: true, destroy: 12}, nil)
 				time.Sleep(90 * time.Second)
 				r.settle()
-				r.wantStates("stuck", begins, runs, wasKilled)
+				r.wantStates("stuck", starting, runs, wasKilled)
 				r.wantTotal("cpus:1;mem:4032;disk:1000;ports:[31000-31010]")
 				r.launch(f, needs(command(early), "cpus:3;mem:64"))
 				time.Sleep(2 * time.Second)
@@ -270,12 +270,12 @@ func TestContainerThatWasGivenUpKeepsWhatItHasAfterARestart(t *testing.T) {
 					t.Errorf("%v after the kill: what it has was given to another task: %v", after, s)
 				}
 			}
-			time.Sleep(2 * time.Minute) // by then it can be destroyed
+			time.Sleep(2 * time.Minute) // Destroy succeeds by now
 			r.wantTotal("cpus:4;mem:4096;disk:1000;ports:[31000-31010]")
 			r.launch(f, needs(command("late"), "cpus:3;mem:64"))
 			time.Sleep(2 * time.Second)
 			r.settle()
-			r.wantStates("late", begins, runs)
+			r.wantStates("late", starting, runs)
 			r.end()
 			journal, state, err := checkpoint.Open(checkpoint.Config{Dir: filepath.Join(r.cfg.Dir, "checkpoint")}, nil)
 			if err != nil {
@@ -314,21 +314,21 @@ func TestStartsAreLimited(t *testing.T) {
 	})
 }
 
-func TestStoppedWhileStartingIsStartedByTheNext(t *testing.T) {
+func TestInterruptedStartResumesAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hold := make(chan struct{})
 		r := newRig(t, func(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{Hold: hold} }).ready()
 		defer func() { r.end() }()
 		r.launch(frameworkInfo(), command("t1"))
-		r.wantStates("t1", begins)
+		r.wantStates("t1", starting)
 		r.end()
 		close(hold)
 		r.ready()
-		r.wantStates("t1", begins, runs)
+		r.wantStates("t1", starting, runs)
 	})
 }
 
-// meter remembers what is measured.
+// meter records which containers are being measured.
 type meter struct {
 	mu sync.Mutex
 	on map[string]bool

@@ -11,14 +11,14 @@ import (
 	executorv1 "muster/offers/mesos/executor"
 )
 
-// While its framework is away an executor can fill neither disk nor memory by what it repeats. How
-// the task ended is told all the same.
-func TestUpdatesThatNobodyAcknowledgesAreBounded(t *testing.T) {
+// While its framework is disconnected, an executor must not fill the disk or memory with updates. The terminal update
+// is still accepted.
+func TestUnacknowledgedUpdatesAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t1")))
-		p := r.program("e").subscribe(nil)
+		p := r.executor("e").subscribe(nil)
 		r.leader.Hush(true)
 		taken := 0
 		for ; taken < 1000; taken++ {
@@ -33,7 +33,7 @@ func TestUpdatesThatNobodyAcknowledgesAreBounded(t *testing.T) {
 		if taken > 10 {
 			t.Errorf("%d updates of 1 MB are kept", taken)
 		}
-		p.says("t1", finished)
+		p.sendStatus("t1", finished)
 		r.leader.Hush(false)
 		r.settle()
 		if last := r.last("t1").GetState(); last != finished {
@@ -43,20 +43,20 @@ func TestUpdatesThatNobodyAcknowledgesAreBounded(t *testing.T) {
 	})
 }
 
-// An executor whose connection broke says again what it got no answer to.
-func TestAnExecutorThatRepeatsItselfTellsNoPast(t *testing.T) {
+// After reconnecting, an executor resends the updates whose acknowledgement it missed.
+func TestResentExecutorUpdatesAreNotForwarded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		r.runOn(frameworkInfo(), true, of(executorInfo("e"), command("t1")))
-		p := r.program("e").subscribe(nil)
-		a := p.says("t1", runs)
-		b := p.says("t1", runs)
-		p.says("t1", runs)
+		p := r.executor("e").subscribe(nil)
+		a := p.sendStatus("t1", runs)
+		b := p.sendStatus("t1", runs)
+		p.sendStatus("t1", runs)
 		p.subscribe(&executorv1.Call_Subscribe{UnacknowledgedUpdates: []*executorv1.Call_Update{{Status: a}, {Status: b}}})
 		if n := len(r.leader.Updates("t1")); n != 3 {
 			t.Errorf("the framework heard %d updates of 3", n)
 		}
-		p.wantHeard("SUBSCRIBED", "ACKNOWLEDGED t1", "ACKNOWLEDGED t1")
+		p.wantReceived("SUBSCRIBED", "ACKNOWLEDGED t1", "ACKNOWLEDGED t1")
 	})
 }

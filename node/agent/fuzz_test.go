@@ -12,7 +12,7 @@ import (
 	"muster/offers/protocol"
 )
 
-// FuzzReceive: nothing a leader says ends the agent.
+// FuzzReceive checks that no message from the leader crashes the agent.
 func FuzzReceive(f *testing.F) {
 	id := &mesos.AgentID{Value: proto.String("S0")}
 	fid, tid := frameworkInfo().GetId(), command("t").GetTaskId()

@@ -8,9 +8,9 @@ import (
 	"muster/offers/mesos"
 )
 
-// A group of which one task waits for its volume ends as a whole, and nothing of it runs, when that
-// task is killed or the volume cannot be made.
-func TestAGroupEndsWithATaskThatStillWaits(t *testing.T) {
+// One task of a group waits for its volume. If that task is killed or the volume cannot be created, the whole group
+// terminates without starting.
+func TestGroupTerminatesWithItsWaitingTask(t *testing.T) {
 	custom, pod := executorInfo("e"), defaultExecutor("e")
 	custom.Type = mesos.ExecutorInfo_CUSTOM.Enum()
 	for _, e := range []*mesos.ExecutorInfo{custom, pod} {

@@ -50,8 +50,8 @@ func destroyOp(rs ...*mesos.Resource) *mesos.Offer_Operation {
 	return &mesos.Offer_Operation{Type: mesos.Offer_Operation_DESTROY.Enum(), Destroy: &mesos.Offer_Operation_Destroy{Volumes: rs}}
 }
 
-// apply has the agent carry out an operation under a UUID of one letter.
-func (r *rig) apply(letter string, op *mesos.Offer_Operation) { r.say(operationNamed(letter, op)) }
+// apply sends the agent an operation whose UUID is the given letter repeated.
+func (r *rig) apply(letter string, op *mesos.Offer_Operation) { r.send(operationNamed(letter, op)) }
 
 func operationNamed(letter string, op *mesos.Offer_Operation) *protocol.MasterToAgent {
 	return &protocol.MasterToAgent{Message: &protocol.MasterToAgent_ApplyOperation{ApplyOperation: &protocol.ApplyOperation{
@@ -59,7 +59,7 @@ func operationNamed(letter string, op *mesos.Offer_Operation) *protocol.MasterTo
 	}}}
 }
 
-// promised tells whether the leader heard that an operation is carried out, or will be.
+// promised reports whether the leader has received any update for the operation.
 func (r *rig) promised(letter string) bool {
 	r.leader.Lock()
 	defer r.leader.Unlock()
@@ -68,7 +68,7 @@ func (r *rig) promised(letter string) bool {
 	})
 }
 
-// operationState is what the leader heard last of an operation.
+// operationState returns the operation's last state that the leader received.
 func (r *rig) operationState(letter string) mesos.OperationState {
 	state := mesos.OperationState_OPERATION_UNKNOWN
 	r.leader.Lock()
@@ -91,8 +91,8 @@ func (r *rig) total() string {
 
 const volumeDir = "volumes/roles/db x/v1"
 
-// Whatever write the agent dies at, it comes back with what it has told of: a volume
-// that it said is there is there, one that it said is gone is gone.
+// Wherever the agent crashes, it must recover a state that matches its reports: a volume reported as created exists,
+// and one reported as destroyed does not.
 func TestOperationsSurviveAKillAtEveryWrite(t *testing.T) {
 	for at := 1; at < 40; at++ {
 		finished := false
@@ -140,8 +140,7 @@ func TestOperationsSurviveAKillAtEveryWrite(t *testing.T) {
 	t.Fatal("the agent never came to the end")
 }
 
-// A DESTROY that waits for the task that uses its volume, and what was asked for
-// after it, are done by the next agent.
+// The next agent applies a DESTROY that was waiting for a task, and the operations queued behind it.
 func TestOperationsThatWaitSurviveTheDaemon(t *testing.T) {
 	for at := 1; at < 40; at++ {
 		complete := false
@@ -161,7 +160,7 @@ func destroyUnderATask(t *testing.T, at int) (complete bool) {
 	user := command("user")
 	user.Resources = append(user.Resources, volumeResource(t, "v1"))
 	r.launch(frameworkInfo(), user)
-	r.wantStates("user", begins, runs)
+	r.wantStates("user", starting, runs)
 	r.world.mu.Lock()
 	r.world.crashAt = r.world.effects + at
 	r.world.mu.Unlock()
@@ -175,7 +174,7 @@ func destroyUnderATask(t *testing.T, at int) (complete bool) {
 	r.connect()
 	defer func() { r.end() }()
 	waiting := r.agent.State().Operations
-	if complete && len(waiting) != 2+2 { // two have ended, and the leader acknowledges no operation
+	if complete && len(waiting) != 2+2 { // two are finished, but the fake leader never acknowledges operations
 		t.Errorf("operations %v", waiting)
 	}
 	if !exists(filepath.Join(r.cfg.Dir, volumeDir)) {
@@ -197,8 +196,8 @@ func destroyUnderATask(t *testing.T, at int) (complete bool) {
 	return complete
 }
 
-// An operation that failed after it had been written down stays failed.
-func TestFailedOperationIsNotDoneByTheNextAgent(t *testing.T) {
+// An operation that failed after it was checkpointed stays failed after a restart.
+func TestFailedOperationIsNotAppliedAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		r.apply("r", reserveOp(reserved(t, "cpus:1;disk:10")...))
@@ -208,7 +207,7 @@ func TestFailedOperationIsNotDoneByTheNextAgent(t *testing.T) {
 			t.Fatal(err)
 		}
 		first, second := operationNamed("c", createOp(volumeResource(t, "v1"))), operationNamed("d", destroyOp(volumeResource(t, "v1")))
-		r.agent.loop.Post(func() { // at once: the first fails before the second comes, else
+		r.agent.loop.Post(func() { // send both together, or the first would fail before the second arrives
 			r.agent.handle(first)
 			r.agent.handle(second)
 		})
@@ -234,14 +233,14 @@ func TestFailedOperationIsNotDoneByTheNextAgent(t *testing.T) {
 	})
 }
 
-// A framework that was away hears of its operation when it is back.
-func TestOperationIsToldAgainWhenItsFrameworkIsBack(t *testing.T) {
+// An operation's status is resent when its framework reconnects.
+func TestOperationStatusIsResentWhenFrameworkReconnects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		m := operationNamed("r", reserveOp(reserved(t, "cpus:1")...))
 		m.GetApplyOperation().FrameworkId = frameworkInfo().GetId()
-		r.say(m)
+		r.send(m)
 		time.Sleep(time.Hour)
 		r.settle()
 		told := func() (n int) {
@@ -255,7 +254,7 @@ func TestOperationIsToldAgainWhenItsFrameworkIsBack(t *testing.T) {
 			return n
 		}
 		before := told()
-		r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_UpdateFramework{UpdateFramework: &protocol.UpdateFramework{Framework: frameworkInfo()}}})
+		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_UpdateFramework{UpdateFramework: &protocol.UpdateFramework{Framework: frameworkInfo()}}})
 		r.settle()
 		if after := told(); before == 0 || after != before+1 {
 			t.Errorf("it was told %d times, and then %d", before, after)
@@ -279,7 +278,7 @@ func TestTaskGetsItsVolumesAndWaitsForThem(t *testing.T) {
 		if len(spec.Volumes) != 1 || spec.Volumes[0] != want {
 			t.Fatalf("volumes %v, want %v", spec.Volumes, want)
 		}
-		// While it runs its volume cannot go; when it has ended it can.
+		// DESTROY waits until the task that uses the volume has exited.
 		r.apply("d", destroyOp(v))
 		r.settle()
 		if s := r.operationState("d"); s != mesos.OperationState_OPERATION_UNKNOWN {
@@ -290,7 +289,7 @@ func TestTaskGetsItsVolumesAndWaitsForThem(t *testing.T) {
 		if s := r.operationState("d"); s != mesos.OperationState_OPERATION_FINISHED || exists(want.Source) {
 			t.Errorf("DESTROY is %s, directory there: %t", s, exists(want.Source))
 		}
-		// A task for a volume that is not there is refused.
+		// A task that needs a missing volume is rejected.
 		task = needs(command("t2"), "cpus:1")
 		task.Resources = append(task.Resources, v)
 		r.launch(frameworkInfo(), task)
@@ -302,7 +301,7 @@ func TestTaskGetsItsVolumesAndWaitsForThem(t *testing.T) {
 	})
 }
 
-func TestATaskWaitsForNoOperationOnAnotherVolume(t *testing.T) {
+func TestTaskDoesNotWaitForOperationsOnOtherVolumes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -316,19 +315,19 @@ func TestATaskWaitsForNoOperationOnAnotherVolume(t *testing.T) {
 		r.apply("c1", createOp(old))
 		r.apply("c2", createOp(other))
 		on("holds", old)
-		r.apply("d", destroyOp(old)) // waits for that task
+		r.apply("d", destroyOp(old)) // waits for the task "holds"
 		r.apply("c3", createOp(later))
 		on("beside", other)
 		on("behind", later)
-		r.wantStates("beside", begins, runs)
-		r.wantStates("behind", begins)
+		r.wantStates("beside", starting, runs)
+		r.wantStates("behind", starting)
 		r.exit("holds", isolate.Exit{})
-		r.wantStates("behind", begins, runs)
+		r.wantStates("behind", starting, runs)
 	})
 }
 
-// A shared volume is used by several tasks at once, outlives one of them and the agent,
-// and goes when none has it any more.
+// Several tasks can use a shared volume concurrently. It survives the exit of one task and an agent restart, and is
+// destroyed only when no task uses it.
 func TestSharedVolumeIsUsedByTwoTasks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
@@ -344,7 +343,7 @@ func TestSharedVolumeIsUsedByTwoTasks(t *testing.T) {
 			task.Resources = append(task.Resources, v)
 			r.launch(frameworkInfo(), task)
 			r.settle()
-			r.wantStates(id, begins, runs)
+			r.wantStates(id, starting, runs)
 			spec, _ := r.driver.Spec(r.container(id))
 			if want := (isolate.Volume{Source: filepath.Join(r.cfg.Dir, volumeDir), Target: "data"}); len(spec.Volumes) != 1 || spec.Volumes[0] != want {
 				t.Errorf("%s: volumes %v, want %v", id, spec.Volumes, want)
@@ -371,8 +370,8 @@ func TestSharedVolumeIsUsedByTwoTasks(t *testing.T) {
 	})
 }
 
-// A pod's own container runs no command: its volume is for the tasks that share it.
-func TestPodsVolumeIsItsTasks(t *testing.T) {
+// A pod's own container runs no command, so its volume is owned by the user of the task that mounts it.
+func TestPodVolumeIsOwnedByTaskUser(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		yes := true
@@ -395,7 +394,7 @@ func TestPodsVolumeIsItsTasks(t *testing.T) {
 	})
 }
 
-// rigWithForeignVolume has something of somebody else's in the place of the volume.
+// rigWithForeignVolume returns a rig in which the volume's directory already contains other data.
 func rigWithForeignVolume(t *testing.T) *rig {
 	t.Helper()
 	r := newRig(t, nil)
@@ -405,8 +404,8 @@ func rigWithForeignVolume(t *testing.T) *rig {
 	return r.ready()
 }
 
-// A volume is not made on what somebody else left, and what needed it fails with it.
-func TestVolumeIsMadeInAnEmptyPlaceOnly(t *testing.T) {
+// CREATE fails if the directory is not empty, and operations that depend on it fail too.
+func TestCreateFailsOnNonEmptyDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rigWithForeignVolume(t)
 		before := r.total()
@@ -428,7 +427,7 @@ func TestVolumeIsMadeInAnEmptyPlaceOnly(t *testing.T) {
 	})
 }
 
-// A task that comes with the operation that is to make its volume ends with it, and says what it lacked.
+// If the CREATE of a task's volume fails, the task is dropped with a message that names the missing resources.
 func TestTaskWhoseVolumeCannotBeMadeIsDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rigWithForeignVolume(t)
@@ -442,7 +441,7 @@ func TestTaskWhoseVolumeCannotBeMadeIsDropped(t *testing.T) {
 			"t2": {Framework: frameworkInfo(), Tasks: []*mesos.TaskInfo{member}, Executor: pod},
 		} {
 			create := operationNamed(id[1:], createOp(volumeResource(t, "v1")))
-			r.agent.loop.Post(func() { // at once: the operation fails while the task is written down
+			r.agent.loop.Post(func() { // send both together, so that CREATE fails while the task is being checkpointed
 				r.agent.handle(create)
 				r.agent.handle(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: run}})
 			})
@@ -455,7 +454,8 @@ func TestTaskWhoseVolumeCannotBeMadeIsDropped(t *testing.T) {
 	})
 }
 
-// The agent dies when a pod is on disk and the volume of its executor is not: the next one does not run it without.
+// The agent dies after checkpointing a pod but before creating its volume. The next agent must not run the pod without
+// the volume.
 func TestPodWhoseVolumeWasNotMadeIsDroppedByTheNextAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
@@ -478,7 +478,7 @@ func TestPodWhoseVolumeWasNotMadeIsDroppedByTheNextAgent(t *testing.T) {
 	})
 }
 
-func TestChangedResourcesMustHoldWhatWasMade(t *testing.T) {
+func TestChangedResourcesMustCoverReservations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		r.ready()

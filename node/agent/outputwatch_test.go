@@ -14,7 +14,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// withVariables is a task whose command asks for an environment.
+// withVariables sets the environment of t's command from name and value pairs, and returns t.
 func withVariables(t *mesos.TaskInfo, pairs ...string) *mesos.TaskInfo {
 	env := &mesos.Environment{}
 	for i := 0; i < len(pairs); i += 2 {
@@ -24,8 +24,8 @@ func withVariables(t *mesos.TaskInfo, pairs ...string) *mesos.TaskInfo {
 	return t
 }
 
-// prints adds so many KB to a container's output.
-func prints(t *testing.T, dir, name string, kb int) {
+// appendOutput appends kb kilobytes to one of a container's output files.
+func appendOutput(t *testing.T, dir, name string, kb int) {
 	t.Helper()
 	f, err := os.OpenFile(filepath.Join(dir, name), os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
@@ -45,7 +45,7 @@ func sizeOf(dir, name string) int64 {
 	return info.Size()
 }
 
-func TestOutputsAreRotatedWhileTheyGrowAndWhenTheyEnd(t *testing.T) {
+func TestOutputsAreRotatedWhileRunningAndOnExit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		r.cfg.Logs = outputs.Rules{Stdout: logs.Limit{Size: 64 << 10, Keep: 2}, Stderr: logs.Limit{Size: 128 << 10, Keep: 1}}
@@ -57,8 +57,8 @@ func TestOutputsAreRotatedWhileTheyGrowAndWhenTheyEnd(t *testing.T) {
 		for _, id := range []string{"t", "own", "free"} {
 			spec, _ := r.driver.Spec(r.container(id))
 			dirs[id] = spec.Sandbox
-			prints(t, spec.Sandbox, "stdout", 100)
-			prints(t, spec.Sandbox, "stderr", 100)
+			appendOutput(t, spec.Sandbox, "stdout", 100)
+			appendOutput(t, spec.Sandbox, "stderr", 100)
 		}
 		time.Sleep(1500 * time.Millisecond)
 		r.settle()
@@ -75,7 +75,7 @@ func TestOutputsAreRotatedWhileTheyGrowAndWhenTheyEnd(t *testing.T) {
 		if n := sizeOf(dirs["own"], "stdout.1"); n > 16<<10 {
 			t.Errorf("of a limit of 16 KB and one file %d bytes are kept", n)
 		}
-		prints(t, dirs["t"], "stderr", 100) // and it ends before anybody looks
+		appendOutput(t, dirs["t"], "stderr", 100) // the task exits before the next poll
 		r.exit("t", isolate.Exit{})
 		time.Sleep(1500 * time.Millisecond)
 		r.settle()
@@ -85,16 +85,15 @@ func TestOutputsAreRotatedWhileTheyGrowAndWhenTheyEnd(t *testing.T) {
 	})
 }
 
-// A daemon that died in the midst of a rotation is followed by one that ends it, also
-// for a task that has ended meanwhile.
-func TestARotationIsGoneOnWithByTheNextAgent(t *testing.T) {
+// The next daemon completes an interrupted rotation, even if the task has exited in the meantime.
+func TestInterruptedRotationResumesAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		r.cfg.Logs = outputs.Rules{Stdout: logs.Limit{Size: 64 << 10, Keep: 2}}
 		r.ready()
 		r.launch(frameworkInfo(), command("t"))
 		spec, _ := r.driver.Spec(r.container("t"))
-		prints(t, spec.Sandbox, "stdout", 20)
+		appendOutput(t, spec.Sandbox, "stdout", 20)
 		time.Sleep(1500 * time.Millisecond)
 		r.kill()
 		if err := os.WriteFile(filepath.Join(spec.Sandbox, ".stdout.cut"), []byte("cut off before"), 0o644); err != nil {
@@ -111,7 +110,7 @@ func TestARotationIsGoneOnWithByTheNextAgent(t *testing.T) {
 	})
 }
 
-func TestALimitThatCannotBeReadIsRefused(t *testing.T) {
+func TestInvalidOutputLimitIsRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()

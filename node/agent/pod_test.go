@@ -23,17 +23,17 @@ import (
 	"muster/offers/resource"
 )
 
-// group has tasks launched together by the default executor e.
+// group launches tasks as a group under the executor e.
 func (r *rig) group(f *mesos.FrameworkInfo, e *mesos.ExecutorInfo, tasks ...*mesos.TaskInfo) {
 	r.t.Helper()
 	for _, t := range tasks {
 		t.Executor = e
 	}
-	r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{Framework: f, Tasks: tasks, Executor: e}}})
+	r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{Framework: f, Tasks: tasks, Executor: e}}})
 	r.settle()
 }
 
-// root is the container of the pod that a task is in.
+// root returns the container ID of the task's pod.
 func (r *rig) root(task string) isolate.ID {
 	root, _, _ := strings.Cut(string(r.container(task)), ".")
 	return isolate.ID(root)
@@ -49,9 +49,8 @@ const (
 	tLOST     = mesos.TaskState_TASK_LOST
 )
 
-// TestOnlyTasksOfExecutorsNameOne: a leader that hears of tasks from their agent tells the same of
-// them as the one that launched them.
-func TestOnlyTasksOfExecutorsNameOne(t *testing.T) {
+// A leader that learns about tasks from their agent must report them in the same way as the leader that launched them.
+func TestCommandTasksHaveNoExecutorID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -65,7 +64,7 @@ func TestOnlyTasksOfExecutorsNameOne(t *testing.T) {
 	})
 }
 
-func TestPodIsOneContainerWithATaskEachNestedInIt(t *testing.T) {
+func TestPodTasksAreNestedInOneContainer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -100,7 +99,7 @@ func TestPodIsOneContainerWithATaskEachNestedInIt(t *testing.T) {
 	})
 }
 
-func TestPodEndsWithItsLastTask(t *testing.T) {
+func TestPodExitsWithItsLastTask(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -108,7 +107,7 @@ func TestPodEndsWithItsLastTask(t *testing.T) {
 		root := r.root("a")
 		r.exit("a", isolate.Exit{})
 		r.wantStates("a", tSTARTING, tRUNNING, tFINISHED)
-		r.wantStates("b", tSTARTING, tRUNNING) // it goes on without a
+		r.wantStates("b", tSTARTING, tRUNNING) // b keeps running without a
 		if spec, _ := r.driver.Spec(root); spec.Resources.Scalar("mem") != 64*resource.Milli {
 			t.Fatalf("the pod has %v", spec.Resources)
 		}
@@ -126,8 +125,8 @@ func TestPodEndsWithItsLastTask(t *testing.T) {
 	})
 }
 
-// The pod ends while the launch of a later task is being written down.
-func TestTaskThatComesAsItsPodEndsIsToldToHaveEnded(t *testing.T) {
+// The pod terminates while the launch of a later task is being checkpointed.
+func TestTaskFailsIfPodExitsDuringLaunch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -148,7 +147,7 @@ func TestTaskThatComesAsItsPodEndsIsToldToHaveEnded(t *testing.T) {
 	})
 }
 
-func TestGroupEndsWithATaskThatDidNotFinish(t *testing.T) {
+func TestGroupIsKilledWhenATaskFails(t *testing.T) {
 	for _, c := range []struct {
 		what    string
 		end     func(r *rig)
@@ -202,7 +201,7 @@ func TestGroupEndsWithATaskThatDidNotFinish(t *testing.T) {
 	}
 }
 
-func TestKillOfAGroupHeedsTheGraceOfEachTask(t *testing.T) {
+func TestGroupKillUsesEachTasksGracePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, func(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{IgnoreTerm: true} }).ready()
 		defer r.end()
@@ -239,7 +238,7 @@ func TestMaxCompletionTimeOfAPodsTask(t *testing.T) {
 	})
 }
 
-func TestGroupIsRefusedAsAWhole(t *testing.T) {
+func TestGroupIsRejectedAsAWhole(t *testing.T) {
 	big := needs(command("big"), "cpus:100;mem:32")
 	noCommand := command("nothing")
 	noCommand.Command = nil
@@ -294,7 +293,7 @@ func TestPodThatCannotBeStarted(t *testing.T) {
 	}
 }
 
-func TestPodThatDiesTakesItsTasksWithIt(t *testing.T) {
+func TestTasksFailWhenPodDies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -323,12 +322,12 @@ func TestShutdownOfAPod(t *testing.T) {
 			fid := &mesos.FrameworkID{Value: proto.String("f")}
 			switch how {
 			case "executor":
-				r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownExecutor{ShutdownExecutor: &protocol.ShutdownExecutor{
+				r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownExecutor{ShutdownExecutor: &protocol.ShutdownExecutor{
 					FrameworkId: fid, ExecutorId: &mesos.ExecutorID{Value: proto.String("e")}}}})
 			case "framework":
-				r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownFramework{ShutdownFramework: &protocol.ShutdownFramework{FrameworkId: fid}}})
+				r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownFramework{ShutdownFramework: &protocol.ShutdownFramework{FrameworkId: fid}}})
 			case "drain":
-				r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Drain{Drain: &protocol.Drain{Config: &mesos.DrainConfig{}}}})
+				r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Drain{Drain: &protocol.Drain{Config: &mesos.DrainConfig{}}}})
 			}
 			time.Sleep(10 * time.Second)
 			r.settle()
@@ -344,8 +343,7 @@ func TestShutdownOfAPod(t *testing.T) {
 	}
 }
 
-// TestPodSurvivesTheDaemon kills it before each effect of launching a pod, and looks at
-// what the next one makes of it.
+// TestPodSurvivesTheDaemon kills the daemon before each side effect in a pod's life, and checks the recovery.
 func TestPodSurvivesTheDaemon(t *testing.T) {
 	for _, end := range []string{"finish", "fail", "kill"} {
 		for crash := 1; ; crash++ {
@@ -361,7 +359,7 @@ func TestPodSurvivesTheDaemon(t *testing.T) {
 				send := func() { r.group(frameworkInfo(), defaultExecutor("e"), command("a"), command("b")) }
 				send()
 				if !r.world.dead() {
-					r.podEnds(end)
+					r.finishPod(end)
 				}
 				done = !r.world.dead()
 				r.kill()
@@ -369,15 +367,15 @@ func TestPodSurvivesTheDaemon(t *testing.T) {
 				r.connect()
 				defer r.end()
 				if len(r.leader.Statuses("a")) == 0 && len(r.agent.State().Tasks) == 0 {
-					send() // the leader was never told of it
+					send() // the launch was lost, so repeat it
 				}
 				if !done {
-					r.podEnds(end)
+					r.finishPod(end)
 				}
 				a, b := r.last("a").GetState(), r.last("b").GetState()
 				want := map[string][2]mesos.TaskState{"finish": {tFINISHED, tFINISHED}, "fail": {tFAILED, tKILLED}, "kill": {tKILLED, tKILLED}}[end]
 				ok := a == want[0] && b == want[1]
-				if end == "fail" && !done { // both may have failed while there was no daemon: the next one sees either first
+				if end == "fail" && !done { // both may have failed while the daemon was down, and either can be seen first
 					ok = ok || b == tFAILED && (a == tFAILED || a == tKILLED)
 				}
 				if !ok {
@@ -395,8 +393,8 @@ func TestPodSurvivesTheDaemon(t *testing.T) {
 	}
 }
 
-// podEnds brings the tasks a and b to an end, as far as they have none.
-func (r *rig) podEnds(how string) {
+// finishPod terminates the tasks a and b, if they are still running.
+func (r *rig) finishPod(how string) {
 	switch how {
 	case "finish", "fail":
 		for _, id := range []string{"a", "b"} {
@@ -421,8 +419,7 @@ func (r *rig) podEnds(how string) {
 	r.settle()
 }
 
-// A daemon that is started again is told that a pod has died before its turn comes to start it,
-// which is to find what was there.
+// A restarted daemon learns that a pod has died before the start job that would reattach to it has run.
 func TestPodThatDiedWhileThereWasNoDaemonIsNotStarted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var turn chan struct{}
@@ -503,7 +500,7 @@ func TestTasksOfAPodShareADirectory(t *testing.T) {
 		if info, err := os.Stat(filepath.Join(root.Sandbox, "shared", "x")); err != nil || info.Mode().Perm() != 0o777 {
 			t.Errorf("the tasks' images may have different users, who share %v, %v", info, err)
 		}
-		// What a task shares may hold links of its making.
+		// A task can put symbolic links in a shared directory.
 		if err := os.RemoveAll(filepath.Join(root.Sandbox, "shared", "x")); err != nil {
 			t.Fatal(err)
 		}
@@ -517,9 +514,8 @@ func TestTasksOfAPodShareADirectory(t *testing.T) {
 	})
 }
 
-// TestTaskForAPodThatStandsStillWaits: the others' turn with the CPUs is nothing that the
-// new task has done.
-func TestTaskForAPodThatStandsStillWaits(t *testing.T) {
+// A new task must not fail just because its pod is frozen for the benefit of other tasks.
+func TestTaskWaitsForFrozenPod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()

@@ -16,14 +16,13 @@ import (
 	agentv1 "muster/offers/mesos/agent"
 )
 
-// slow is a Driver whose images come, and whose containers are removed, when the channels
-// are closed.
-type slow struct {
+// blockingDriver is a Driver whose image downloads and destroys block until the respective channel is closed.
+type blockingDriver struct {
 	isolate.Driver
 	images, removals chan struct{}
 }
 
-func (s slow) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, error) {
+func (s blockingDriver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, error) {
 	if supervise.HasImage(spec.Container) {
 		select {
 		case <-s.images:
@@ -34,7 +33,7 @@ func (s slow) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, err
 	return s.Driver.Start(ctx, spec)
 }
 
-func (s slow) Destroy(ctx context.Context, id isolate.ID) error {
+func (s blockingDriver) Destroy(ctx context.Context, id isolate.ID) error {
 	select {
 	case <-s.removals:
 	case <-ctx.Done():
@@ -50,33 +49,33 @@ func pulling(id string) *mesos.TaskInfo {
 	return t
 }
 
-func TestSlowDownloadsDelayNobodyElse(t *testing.T) {
+func TestSlowDownloadsDoNotDelayOtherTasks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		r.cfg.Concurrency = 1
 		images := make(chan struct{})
-		r.wrap = func(w *world) isolate.Driver { return slow{w, images, nil} }
+		r.wrap = func(w *world) isolate.Driver { return blockingDriver{w, images, nil} }
 		r.ready()
 		defer func() { r.end() }()
 		r.launch(frameworkInfo(), pulling("p1"), pulling("p2"), pulling("p3"), command("t1"))
-		r.wantStates("t1", begins, runs)
+		r.wantStates("t1", starting, runs)
 		r.kill()
 		r.ready()
 		r.exit("t1", isolate.Exit{})
-		r.wantStates("t1", begins, runs, finished)
-		r.wantStates("p1", begins)
+		r.wantStates("t1", starting, runs, finished)
+		r.wantStates("p1", starting)
 		close(images)
 		r.settle()
-		r.wantStates("p1", begins, runs)
+		r.wantStates("p1", starting, runs)
 	})
 }
 
-// A framework has as many downloads as it likes, and their servers as much time.
-func TestDownloadsOfOneFrameworkDelayNoOther(t *testing.T) {
+// A framework can request any number of downloads, and they can be arbitrarily slow.
+func TestDownloadsDoNotDelayOtherFrameworks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		r.cfg.Concurrency = 1
-		r.wrap = func(w *world) isolate.Driver { return slow{w, make(chan struct{}), nil} }
+		r.wrap = func(w *world) isolate.Driver { return blockingDriver{w, make(chan struct{}), nil} }
 		r.ready()
 		defer r.end()
 		for i := range 20 {
@@ -86,28 +85,28 @@ func TestDownloadsOfOneFrameworkDelayNoOther(t *testing.T) {
 		other.Id = &mesos.FrameworkID{Value: proto.String("g")}
 		small.Command.Uris = []*mesos.CommandInfo_URI{{Value: proto.String("http://near/small")}}
 		r.launch(other, small)
-		r.wantStates("t", begins, runs)
+		r.wantStates("t", starting, runs)
 	})
 }
 
-// drowsy is a Driver that takes a second to start a container, and to remove one.
-type drowsy struct{ isolate.Driver }
+// slowDriver is a Driver that takes a second to start or destroy a container.
+type slowDriver struct{ isolate.Driver }
 
-func (d drowsy) Start(ctx context.Context, s isolate.Spec) (isolate.Status, error) {
+func (d slowDriver) Start(ctx context.Context, s isolate.Spec) (isolate.Status, error) {
 	time.Sleep(time.Second)
 	return d.Driver.Start(ctx, s)
 }
 
-func (d drowsy) Destroy(ctx context.Context, id isolate.ID) error {
+func (d slowDriver) Destroy(ctx context.Context, id isolate.ID) error {
 	time.Sleep(time.Second)
 	return d.Driver.Destroy(ctx, id)
 }
 
-func TestABurstOfOneFrameworkDelaysNoOther(t *testing.T) {
+func TestBurstDoesNotDelayOtherFrameworks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		r.cfg.Concurrency, r.cfg.Resources = 2, "cpus:100;mem:10000;disk:0"
-		r.wrap = func(w *world) isolate.Driver { return drowsy{w} }
+		r.wrap = func(w *world) isolate.Driver { return slowDriver{w} }
 		r.ready()
 		defer r.end()
 		burst := make([]*mesos.TaskInfo, 60)
@@ -118,13 +117,13 @@ func TestABurstOfOneFrameworkDelaysNoOther(t *testing.T) {
 		quiet.Id = &mesos.FrameworkID{Value: proto.String("quiet")}
 		r.launch(frameworkInfo(), burst...)
 		r.launch(quiet, command("q"))
-		time.Sleep(2 * time.Second) // a slot is free after one, and the start takes another
+		time.Sleep(2 * time.Second) // one second until a slot is free, and one for the start
 		r.settle()
-		r.wantStates("q", begins, runs)
-		r.wantStates("b59", begins)
+		r.wantStates("q", starting, runs)
+		r.wantStates("b59", starting)
 		time.Sleep(time.Minute)
 		r.settle()
-		r.wantStates("b59", begins, runs)
+		r.wantStates("b59", starting, runs)
 
 		for _, task := range burst {
 			r.killTask(task.GetTaskId().GetValue(), nil)
@@ -143,7 +142,7 @@ func TestKillsDoNotWaitForRemovals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		r.cfg.Concurrency = 1
-		r.wrap = func(w *world) isolate.Driver { return slow{w, nil, make(chan struct{})} }
+		r.wrap = func(w *world) isolate.Driver { return blockingDriver{w, nil, make(chan struct{})} }
 		r.ready()
 		defer r.end()
 		r.launch(frameworkInfo(), command("t1"), command("t2"))
@@ -151,17 +150,17 @@ func TestKillsDoNotWaitForRemovals(t *testing.T) {
 		r.killTask("t2", nil)
 		time.Sleep(time.Second)
 		r.settle()
-		r.wantStates("t2", begins, runs, wasKilled)
+		r.wantStates("t2", starting, runs, wasKilled)
 	})
 }
 
-// stuck is a Driver one of whose containers hangs in the kernel: each try to remove it takes long.
-type stuck struct {
+// stuckDriver is a Driver with one container that is stuck in the kernel. Each attempt to destroy it is slow and fails.
+type stuckDriver struct {
 	isolate.Driver
 	id *isolate.ID
 }
 
-func (s stuck) Destroy(ctx context.Context, id isolate.ID) error {
+func (s stuckDriver) Destroy(ctx context.Context, id isolate.ID) error {
 	if id != *s.id {
 		return s.Driver.Destroy(ctx, id)
 	}
@@ -172,19 +171,19 @@ func (s stuck) Destroy(ctx context.Context, id isolate.ID) error {
 	return errFlaky
 }
 
-func TestWhatCannotBeRemovedDelaysNobodyElse(t *testing.T) {
+func TestStuckDestroyDoesNotDelayOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		r.cfg.Concurrency = 1
 		var hangs isolate.ID
-		r.wrap = func(w *world) isolate.Driver { return stuck{w, &hangs} }
+		r.wrap = func(w *world) isolate.Driver { return stuckDriver{w, &hangs} }
 		r.ready()
 		defer r.end()
 		r.launch(frameworkInfo(), command("t1"), command("t2"))
 		hangs = r.container("t1")
 		other := r.container("t2")
 		r.exit("t1", isolate.Exit{})
-		time.Sleep(90 * time.Minute) // in the middle of the second try
+		time.Sleep(90 * time.Minute) // in the middle of the second attempt
 		r.exit("t2", isolate.Exit{})
 		if !r.driver.Destroyed(other) {
 			t.Error("a container waits until another one is gone")
@@ -202,13 +201,13 @@ func TestKillDoesNotWaitForASlotToStart(t *testing.T) {
 		defer close(hold)
 		r.launch(frameworkInfo(), command("t1"), command("t2"))
 		r.killTask("t2", nil)
-		r.wantStates("t1", begins)
-		r.wantStates("t2", begins, wasKilled)
+		r.wantStates("t1", starting)
+		r.wantStates("t2", starting, wasKilled)
 	})
 }
 
-// A task can stop whatever enters its container. That holds up nobody else's start or end.
-func TestStartsThatHangHoldUpNobody(t *testing.T) {
+// A task can stop any process that enters its container. That must not delay the start or kill of other tasks.
+func TestHangingStartsDoNotBlockOtherTasks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hold := make(chan struct{})
 		r := ready(t, func(s isolate.Spec) isolatetest.Behaviour {
@@ -230,16 +229,16 @@ func TestStartsThatHangHoldUpNobody(t *testing.T) {
 		r.settle()
 		r.launch(frameworkInfo(), command("t1"))
 		r.killTask("t1", nil)
-		r.wantStates("t1", begins, runs, wasKilled)
+		r.wantStates("t1", starting, runs, wasKilled)
 		for range r.agent.cfg.Concurrency {
 			r.agent.loop.Post(func() {
 				r.agent.supervisor.Start("f", isolate.Spec{}, func(*isolate.Spec) error { <-hold; return errFlaky }, func(isolate.Status, bool, error) {})
 			})
 		}
 		r.launch(frameworkInfo(), command("t2"))
-		r.wantStates("t2", begins)
+		r.wantStates("t2", starting)
 		time.Sleep(6 * time.Second)
 		r.settle()
-		r.wantStates("t2", begins, runs)
+		r.wantStates("t2", starting, runs)
 	})
 }

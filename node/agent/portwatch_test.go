@@ -16,8 +16,8 @@ import (
 	"muster/offers/resource"
 )
 
-// listened has the tasks' containers listen on ports, by task.
-func (r *rig) listened(rules limitation.PortRules, by map[string][]uint16) {
+// setListeners enables port enforcement and simulates the listening ports of each task.
+func (r *rig) setListeners(rules limitation.PortRules, by map[string][]uint16) {
 	rules.Enforce = true
 	rules.Look = func() (limitation.Listening, error) {
 		found := limitation.Listening{Ports: map[uint64][]uint16{}}
@@ -38,7 +38,7 @@ func withPorts(t *mesos.TaskInfo, begin, end uint64) *mesos.TaskInfo {
 	return t
 }
 
-func TestATaskThatListensWhereItMayNotIsEnded(t *testing.T) {
+func TestTaskOnUnallocatedPortIsKilled(t *testing.T) {
 	for name, c := range map[string]struct {
 		rules limitation.PortRules
 		port  uint16
@@ -54,21 +54,21 @@ func TestATaskThatListensWhereItMayNotIsEnded(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newRig(t, nil)
-				r.listened(c.rules, map[string][]uint16{"t": {c.port, c.port}})
+				r.setListeners(c.rules, map[string][]uint16{"t": {c.port, c.port}})
 				r.ready()
 				defer r.end()
 				r.launch(frameworkInfo(), withPorts(command("t"), 31001, 31002))
 				id := r.container("t")
 				time.Sleep(29 * time.Second)
 				r.settle()
-				r.wantStates("t", begins, runs)
+				r.wantStates("t", starting, runs)
 				time.Sleep(2 * time.Second)
 				r.settle()
 				if !c.ended {
-					r.wantStates("t", begins, runs)
+					r.wantStates("t", starting, runs)
 					return
 				}
-				r.wantStates("t", begins, runs, failed)
+				r.wantStates("t", starting, runs, failed)
 				s := r.last("t")
 				if s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_LIMITATION || !strings.Contains(s.GetMessage(), "unallocated port(s): ") ||
 					len(s.GetLimitation().GetResources()) != 1 || s.GetLimitation().GetResources()[0].GetRanges().GetRange()[0].GetBegin() != uint64(c.port) {
@@ -82,10 +82,10 @@ func TestATaskThatListensWhereItMayNotIsEnded(t *testing.T) {
 	}
 }
 
-func TestATaskInANetworkOfItsOwnMayListen(t *testing.T) {
+func TestTaskInOwnNetworkMayUseAnyPort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
-		r.listened(limitation.PortRules{}, map[string][]uint16{"t": {80}})
+		r.setListeners(limitation.PortRules{}, map[string][]uint16{"t": {80}})
 		r.ready()
 		defer r.end()
 		task := command("t")
@@ -93,11 +93,11 @@ func TestATaskInANetworkOfItsOwnMayListen(t *testing.T) {
 		r.launch(frameworkInfo(), task)
 		time.Sleep(time.Minute)
 		r.settle()
-		r.wantStates("t", begins, runs)
+		r.wantStates("t", starting, runs)
 	})
 }
 
-func TestStatusesTellTheNetworksOfTheContainer(t *testing.T) {
+func TestStatusesIncludeContainerNetworks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, func(isolate.Spec) isolatetest.Behaviour {
 			return isolatetest.Behaviour{Networks: []*mesos.NetworkInfo{{
@@ -132,16 +132,16 @@ func TestStatusesTellTheNetworksOfTheContainer(t *testing.T) {
 	})
 }
 
-// Its framework may have acknowledged the end before what was seen is judged.
-func TestPortsOfATaskThatEndsDuringTheLookAreItsExecutors(t *testing.T) {
+// The task's termination may be acknowledged between the port query and its evaluation.
+func TestPortsOfTaskThatExitsDuringCheckStayAllowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
-		r.listened(limitation.PortRules{}, map[string][]uint16{"t2": {31001}})
+		r.setListeners(limitation.PortRules{}, map[string][]uint16{"t2": {31001}})
 		look := r.cfg.Ports.Look
-		p := r.program("e")
+		p := r.executor("e")
 		r.cfg.Ports.Look = func() (limitation.Listening, error) {
 			found, err := look()
-			p.says("t1", finished)
+			p.sendStatus("t1", finished)
 			return found, err
 		}
 		r.ready()

@@ -34,12 +34,12 @@ func TestTasksOutliveTheirAgent(t *testing.T) {
 				if len(r.driver.Running()) != 2 {
 					t.Fatal("tasks did not outlive the agent")
 				}
-				if err := r.driver.Exit(b, isolate.Exit{Code: 4}); err != nil { // while nobody looks
+				if err := r.driver.Exit(b, isolate.Exit{Code: 4}); err != nil { // while the agent is down
 					t.Fatal(err)
 				}
 				r.ready()
-				r.wantStates("a", begins, runs)
-				r.wantStates("b", begins, runs, failed)
+				r.wantStates("a", starting, runs)
+				r.wantStates("b", starting, runs, failed)
 				if m := r.last("b").GetMessage(); m != "Command exited with status 4" {
 					t.Errorf("message %q", m)
 				}
@@ -49,7 +49,7 @@ func TestTasksOutliveTheirAgent(t *testing.T) {
 				r.launch(frameworkInfo(), needs(command("c"), "cpus:4"))
 				r.wantStates("c", lost)
 				r.exit("a", isolate.Exit{})
-				r.wantStates("a", begins, runs, finished)
+				r.wantStates("a", starting, runs, finished)
 				if n := len(r.agent.State().Completed); n != 2 {
 					t.Errorf("%d completed tasks are remembered", n)
 				}
@@ -83,7 +83,7 @@ func TestVanishedContainerFailsItsTask(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.ready()
-		r.wantStates("a", begins, runs, failed)
+		r.wantStates("a", starting, runs, failed)
 		if s := r.last("a"); s.GetReason() != mesos.TaskStatus_REASON_EXECUTOR_TERMINATED || !strings.Contains(s.GetMessage(), "gone") {
 			t.Errorf("status %v", s)
 		}
@@ -99,7 +99,7 @@ func TestReboot(t *testing.T) {
 		r.driver = isolatetest.NewDriver(nil)
 		r.cfg.bootID = func() (string, error) { return "boot-2", nil }
 		r.ready()
-		r.wantStates("a", begins, runs, failed)
+		r.wantStates("a", starting, runs, failed)
 		if s := r.last("a"); s.GetReason() != mesos.TaskStatus_REASON_AGENT_RESTARTED {
 			t.Errorf("status %v", s)
 		}
@@ -109,9 +109,9 @@ func TestReboot(t *testing.T) {
 	})
 }
 
-func TestKillGoesOnAfterARestart(t *testing.T) {
+func TestKillResumesAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, stubborn).ready()
+		r := newRig(t, ignoreTerm).ready()
 		defer func() { r.end() }()
 		r.launch(frameworkInfo(), command("a"))
 		r.killTask("a", policy(10*time.Second))
@@ -120,19 +120,19 @@ func TestKillGoesOnAfterARestart(t *testing.T) {
 		r.ready()
 		time.Sleep(5 * time.Second)
 		r.settle()
-		r.wantStates("a", begins, runs)
+		r.wantStates("a", starting, runs)
 		time.Sleep(time.Second)
 		r.settle()
-		r.wantStates("a", begins, runs, wasKilled)
+		r.wantStates("a", starting, runs, wasKilled)
 	})
 }
 
-func TestAKillOnAFullDiskIsKnownAfterARestart(t *testing.T) {
+func TestKillOnFullDiskSurvivesRestart(t *testing.T) {
 	for name, kill := range map[string]func(*rig){
 		"in the room that is set aside": func(r *rig) {
 			r.kill()
 			r.make(0)
-			r.world.cramped = true
+			r.world.onlyReserveLeft = true
 			r.run()
 			r.connect()
 			r.killTask("a", policy(time.Minute))
@@ -140,7 +140,7 @@ func TestAKillOnAFullDiskIsKnownAfterARestart(t *testing.T) {
 		"as soon as there is room": func(r *rig) {
 			r.world.fillDisk(syscall.ENOSPC)
 			r.killTask("a", policy(time.Minute))
-			r.wantStates("a", begins, runs)
+			r.wantStates("a", starting, runs)
 			r.world.fillDisk(nil)
 			time.Sleep(2 * time.Second)
 			r.settle()
@@ -148,42 +148,42 @@ func TestAKillOnAFullDiskIsKnownAfterARestart(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := newRig(t, stubborn).ready()
+				r := newRig(t, ignoreTerm).ready()
 				defer func() { r.end() }()
 				r.launch(frameworkInfo(mesos.FrameworkInfo_Capability_TASK_KILLING_STATE), command("a"))
 				kill(r)
-				r.wantStates("a", begins, runs, killing)
+				r.wantStates("a", starting, runs, killing)
 				container := r.container("a")
 				r.kill()
 				if err := r.driver.Exit(container, isolate.Exit{Signal: int(syscall.SIGTERM)}); err != nil {
 					t.Fatal(err)
 				}
 				r.ready()
-				r.wantStates("a", begins, runs, killing, wasKilled)
+				r.wantStates("a", starting, runs, killing, wasKilled)
 			})
 		})
 	}
 }
 
-func TestADiskThatTakesNoWritesKeepsNoTaskAlive(t *testing.T) {
+func TestKillProceedsWhenWritesFail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), command("a"), command("b"))
 		r.world.fillDisk(syscall.ENOSPC)
 		r.killTask("a", nil)
-		r.killTask("b", nil) // behind one that waits to be written
+		r.killTask("b", nil) // queued behind the first kill's failing write
 		if left := r.driver.Running(); len(left) > 0 {
 			t.Errorf("%v run", left)
 		}
 		r.world.fillDisk(nil)
 		time.Sleep(2 * time.Second)
 		r.settle()
-		r.wantStates("b", begins, runs, wasKilled)
+		r.wantStates("b", starting, runs, wasKilled)
 	})
 }
 
-func TestAClockThatWasSetBackGivesNobodyMoreTime(t *testing.T) {
+func TestFutureTimestampsAreClampedToNow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		now := time.Now()
 		for noted, want := range map[time.Duration]time.Duration{-time.Minute: -time.Minute, 2 * time.Hour: 0} {
@@ -194,9 +194,9 @@ func TestAClockThatWasSetBackGivesNobodyMoreTime(t *testing.T) {
 	})
 }
 
-func TestShutDownOfAFrameworkGoesOnAfterARestart(t *testing.T) {
+func TestFrameworkShutdownResumesAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, stubborn).ready()
+		r := newRig(t, ignoreTerm).ready()
 		defer func() { r.end() }()
 		r.launch(frameworkInfo(), command("a"))
 		r.shutdown("f")
@@ -224,22 +224,21 @@ func TestFullDiskLosesNothing(t *testing.T) {
 		r.exit("a", isolate.Exit{})
 		time.Sleep(time.Minute)
 		r.settle()
-		r.wantStates("a", begins, runs)
+		r.wantStates("a", starting, runs)
 		if len(r.agent.State().Tasks) != 1 {
 			t.Error("the task was let go")
 		}
 		r.world.fillDisk(nil)
 		time.Sleep(2 * time.Second)
 		r.settle()
-		r.wantStates("a", begins, runs, finished)
+		r.wantStates("a", starting, runs, finished)
 		r.launch(frameworkInfo(), command("c"))
-		r.wantStates("c", begins, runs)
+		r.wantStates("c", starting, runs)
 	})
 }
 
-// TestKilledAtAnyPoint kills the agent before every single effect it has on disk,
-// containers and link, lets the next one carry on, and checks what must hold:
-// no task runs twice, no terminal status is lost, updates come in order.
+// TestKilledAtAnyPoint kills the agent before each side effect on the disk, the containers or the link, and restarts
+// it. No task may run twice, no terminal status may be lost, and updates must arrive in order.
 func TestKilledAtAnyPoint(t *testing.T) {
 	for at := 1; ; at++ {
 		complete := false
@@ -255,7 +254,7 @@ func TestKilledAtAnyPoint(t *testing.T) {
 	}
 }
 
-// crashAndRecover runs one scenario with a crash and reports whether it was over before.
+// crashAndRecover runs the scenario with a crash at the given effect. It reports whether the scenario finished first.
 func crashAndRecover(t *testing.T, at int) (complete bool) {
 	ran := make(map[string]map[isolate.ID]bool)
 	r := newRig(t, func(s isolate.Spec) isolatetest.Behaviour {
@@ -287,7 +286,7 @@ func crashAndRecover(t *testing.T, at int) (complete bool) {
 			if !launched[id] && !r.world.dead() {
 				launched[id] = true
 				info := command(id)
-				info.AgentId = r.agent.State().Agent.GetId() // a new one, if the first was not written
+				info.AgentId = r.agent.State().Agent.GetId() // the ID changes if the first one was not checkpointed
 				r.launch(f, info)
 			}
 		}
@@ -308,20 +307,20 @@ func crashAndRecover(t *testing.T, at int) (complete bool) {
 	return complete
 }
 
-// reconcileAll asks for all tasks that the leader believes to be unfinished.
+// reconcileAll asks the agent to reconcile all launched tasks.
 func (r *rig) reconcileAll(launched map[string]bool) {
 	var asked []*protocol.Reconcile_Task
 	for id := range launched {
 		asked = append(asked, &protocol.Reconcile_Task{FrameworkId: &mesos.FrameworkID{Value: proto.String("f")}, TaskId: &mesos.TaskID{Value: &id}})
 	}
-	r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Reconcile{Reconcile: &protocol.Reconcile{Tasks: asked}}})
+	r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Reconcile{Reconcile: &protocol.Reconcile{Tasks: asked}}})
 	r.settle()
 }
 
 func (r *rig) check(launched map[string]bool, ran map[string]map[isolate.ID]bool) {
 	r.t.Helper()
 	want := map[string]mesos.TaskState{"ends": finished, "fails": failed, "killed": wasKilled}
-	rank := map[mesos.TaskState]int{begins: 1, runs: 2, killing: 3}
+	rank := map[mesos.TaskState]int{starting: 1, runs: 2, killing: 3}
 	unknown := make(map[string]bool)
 	all := r.leader.Reconciled()
 	for _, task := range all[len(all)-1].GetUnknown() {
@@ -341,7 +340,7 @@ func (r *rig) check(launched map[string]bool, ran map[string]map[isolate.ID]bool
 			r.t.Errorf("task %s is not over: %v", id, states)
 		}
 		if len(ran[id]) == 0 && len(states) == 0 {
-			continue // its launch never came to disk: the leader learns that it is unknown
+			continue // the launch was never checkpointed, so the task is reported as unknown
 		}
 		if len(states) == 0 || states[len(states)-1] != want[id] {
 			r.t.Errorf("task %s went through %v, want %v at last", id, states, want[id])
@@ -352,7 +351,7 @@ func (r *rig) check(launched map[string]bool, ran map[string]map[isolate.ID]bool
 	}
 }
 
-func TestSecondAgentOnOneDirectoryIsRefused(t *testing.T) {
+func TestSecondAgentOnSameDirectoryFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()

@@ -43,14 +43,14 @@ func TestRegistration(t *testing.T) {
 			t.Fatalf("tasks %v, frameworks %v", again.GetTasks(), again.GetFrameworks())
 		}
 		task := again.GetTasks()[0]
-		if task.GetState() != runs || len(task.GetStatuses()) != 2 || task.GetStatusUpdateState() != begins ||
+		if task.GetState() != runs || len(task.GetStatuses()) != 2 || task.GetStatusUpdateState() != starting ||
 			string(task.GetStatusUpdateUuid()) != string(task.GetStatuses()[0].GetUuid()) {
 			t.Errorf("task %v", task)
 		}
 	})
 }
 
-func TestALeaderThatAsksHearsWhatEndedBeforeItLed(t *testing.T) {
+func TestCompletedTasksAreSentOnRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer func() { r.end() }()
@@ -78,7 +78,7 @@ func TestALeaderThatAsksHearsWhatEndedBeforeItLed(t *testing.T) {
 	})
 }
 
-func TestHeartbeatsGoOutWhileRegistered(t *testing.T) {
+func TestHeartbeatsAreSentWhileRegistered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		r.start(0)
@@ -96,7 +96,7 @@ func TestHeartbeatsGoOutWhileRegistered(t *testing.T) {
 		r.agent.Connected(1)
 		registered := &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Registered{Registered: &protocol.Registered{
 			AgentId: &mesos.AgentID{Value: proto.String("S0")}, HeartbeatIntervalSeconds: proto.Float64(15)}}}
-		r.say(registered)
+		r.send(registered)
 		time.Sleep(61 * time.Second)
 		synctest.Wait()
 		if n := beats(); n != 4 {
@@ -111,7 +111,7 @@ func TestHeartbeatsGoOutWhileRegistered(t *testing.T) {
 	})
 }
 
-func TestDeposedLeadersAreRefused(t *testing.T) {
+func TestDeposedLeadersAreRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer func() { r.end() }()
@@ -143,7 +143,7 @@ func TestDeposedLeadersAreRefused(t *testing.T) {
 	})
 }
 
-func TestRefusalIsTold(t *testing.T) {
+func TestRejectedRegistrationIsPublished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		r.leader.Refuses = "wrong"
@@ -161,9 +161,9 @@ func TestRefusalIsTold(t *testing.T) {
 	})
 }
 
-func TestGoneAgentEndsItsTasksAndComesBackAsNew(t *testing.T) {
+func TestGoneAgentKillsTasksAndRegistersWithNewID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, stubborn).ready()
+		r := newRig(t, ignoreTerm).ready()
 		defer func() { r.end() }()
 		r.launch(frameworkInfo(), command("t1"))
 		r.agent.Disconnected()
@@ -196,8 +196,8 @@ func TestGoneAgentEndsItsTasksAndComesBackAsNew(t *testing.T) {
 	})
 }
 
-// A link takes no message of any size.
-func TestRegistrationIsBounded(t *testing.T) {
+// Links limit the size of a message.
+func TestRegistrationSizeIsLimited(t *testing.T) {
 	long := strings.Repeat("x", 1<<20)
 	m := &protocol.Register{}
 	for i := range 40 {
@@ -222,8 +222,8 @@ func TestRegistrationIsBounded(t *testing.T) {
 	}
 }
 
-// What it does not do any more must not count as done.
-func TestOperationsThatAGoneAgentForgetsMakeNothing(t *testing.T) {
+// Operations that a gone agent discards must not change its resources.
+func TestGoneAgentDiscardsPendingOperations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -248,6 +248,6 @@ func TestOperationsThatAGoneAgentForgetsMakeNothing(t *testing.T) {
 		big := needs(command("big"), "cpus:3")
 		big.AgentId.Value = proto.String(r.agent.State().Agent.GetId().GetValue())
 		r.launch(frameworkInfo(), big)
-		r.wantStates("big", begins, runs)
+		r.wantStates("big", starting, runs)
 	})
 }

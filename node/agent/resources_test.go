@@ -7,8 +7,8 @@ import (
 	"muster/offers/resource"
 )
 
-// Of all the memory that was detected under the last kernel this one leaves a little less.
-func TestAgentStartsWhereALittleIsLackingOfWhatWasDetected(t *testing.T) {
+// A new kernel may report slightly less memory than was detected and reserved under the previous one.
+func TestAgentToleratesSmallDropInDetectedResources(t *testing.T) {
 	own, err := resource.Parse("cpus:4;mem:1000;disk:500")
 	if err != nil {
 		t.Fatal(err)
@@ -18,8 +18,8 @@ func TestAgentStartsWhereALittleIsLackingOfWhatWasDetected(t *testing.T) {
 		starts         bool
 	}{
 		{"cpus:4", "mem:1010;disk:510", true},
-		{"cpus:4", "mem:1100", false},          // it has lost a part
-		{"cpus:4;mem:1000", "mem:1010", false}, // it was told so
+		{"cpus:4", "mem:1100", false},          // more than 5 % is missing
+		{"cpus:4;mem:1000", "mem:1010", false}, // the amount is configured, not detected
 		{"", "cpus:5", false},
 	} {
 		made := reserved(t, c.reserved)

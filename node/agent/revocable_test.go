@@ -44,12 +44,12 @@ func TestRevocableTaskMustFitThePool(t *testing.T) {
 			t.Error("it runs at full weight")
 		}
 		r.exit("one", isolate.Exit{})
-		r.launch(f, revocableTask("three", "1.5")) // what ended gives back what it borrowed
+		r.launch(f, revocableTask("three", "1.5")) // a terminated task releases its revocable resources
 		r.wantStates("three", mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_RUNNING)
 		if got := r.leader.Oversubscribed(); len(got) != 1 || got[0] != "cpus" {
 			t.Errorf("the leader heard %q", got)
 		}
-		r.connect() // another link is told with the registration
+		r.connect() // on a new link, the registration carries the revocable total
 		regs := r.leader.Registers()
 		if o := regs[len(regs)-1].GetOversubscribed(); len(o) != 1 || o[0].GetRevocable() == nil {
 			t.Errorf("registered with %v", o)
@@ -74,7 +74,7 @@ func TestEvictionIsTaskGone(t *testing.T) {
 			r.agent.Evict(string(r.container("batch")), "the server suffers")
 			r.settle()
 			synctest.Wait()
-			time.Sleep(time.Second) // of the bubble
+			time.Sleep(time.Second) // on synctest's fake clock
 			r.settle()
 			r.wantStates("batch", mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_RUNNING, c.want)
 			r.wantStates("firm", mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_RUNNING)
@@ -87,9 +87,8 @@ func TestEvictionIsTaskGone(t *testing.T) {
 	}
 }
 
-// What is nested in a pod's container has its limits, and its figures are part of the
-// pod's: a pod borrows, is held back and is evicted as one.
-func TestPodBorrowsAsOne(t *testing.T) {
+// A pod's limits and metrics include its nested containers, so it is accounted, throttled and evicted as one unit.
+func TestRevocablePodIsOneUnit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -120,10 +119,10 @@ func TestPodBorrowsAsOne(t *testing.T) {
 	})
 }
 
-// TestBorrowedOfARemovedFrameworkIsFree: the leader offers it again at once.
-func TestBorrowedOfARemovedFrameworkIsFree(t *testing.T) {
+// The leader offers the revocable resources of a removed framework again immediately.
+func TestRevocableResourcesOfRemovedFrameworkAreFree(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, stubborn).ready()
+		r := newRig(t, ignoreTerm).ready()
 		defer r.end()
 		r.agent.SetRevocable(revocable("cpus{REV}:1"))
 		r.launch(frameworkInfo(), revocableTask("old", "1"))
@@ -136,9 +135,9 @@ func TestBorrowedOfARemovedFrameworkIsFree(t *testing.T) {
 	})
 }
 
-// An executor without CPUs of its own runs on those of its first tasks: on lent ones, tasks
-// with their own would yield to everybody.
-func TestExecutorKeepsToTheKindOfCPUsItBeganWith(t *testing.T) {
+// An executor without CPUs of its own runs on the kind of CPUs that its first tasks have. In a revocable container,
+// tasks with non-revocable CPUs would get the lowest priority.
+func TestExecutorCannotMixRevocableAndRegularCPUs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -158,7 +157,7 @@ func TestExecutorKeepsToTheKindOfCPUsItBeganWith(t *testing.T) {
 	})
 }
 
-// An executor that stands still, so that others have its CPUs, cannot subscribe.
+// A frozen executor cannot subscribe, so the timeout must not run out while it is frozen.
 func TestFrozenExecutorNeedNotSubscribeInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
@@ -178,14 +177,14 @@ func TestFrozenExecutorNeedNotSubscribeInTime(t *testing.T) {
 	})
 }
 
-// What is no longer lent since the agent began to register is told once it has.
-func TestPoolThatChangesWhileRegisteringIsTold(t *testing.T) {
+// A change of the revocable total during registration is sent once the registration completes.
+func TestRevocableChangeDuringRegistrationIsSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		r.agent.SetRevocable(revocable("cpus{REV}:2"))
 		r.settle()
-		r.agent.Connected(r.leader.Term) // a new link: the agent registers, and is not answered yet
+		r.agent.Connected(r.leader.Term) // the agent registers on a new link and has no response yet
 		synctest.Wait()
 		r.agent.SetRevocable(revocable("mem{REV}:1024"))
 		r.settle()

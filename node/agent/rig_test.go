@@ -18,14 +18,14 @@ import (
 	"muster/offers/protocol"
 )
 
-// What leaders and frameworks say.
+// Short names for the builders in agenttest.
 var (
 	frameworkInfo, command, needs     = agenttest.FrameworkInfo, agenttest.Command, agenttest.Needs
 	defaultExecutor, executorInfo, of = agenttest.DefaultExecutor, agenttest.ExecutorInfo, agenttest.Of
 )
 
-// rig is an agent, the machine below it and the leader above it. The machine and
-// the directory outlive the agent.
+// rig is a test fixture: an agent with a fake driver and a fake leader. These and the work directory survive agent
+// restarts.
 type rig struct {
 	t      *testing.T
 	cfg    Config
@@ -33,9 +33,9 @@ type rig struct {
 	leader *agenttest.Leader
 	agent  *Agent
 	log    *slog.Logger
-	wrap   func(*world) isolate.Driver // what its agents have for a driver; nil is the world
+	wrap   func(*world) isolate.Driver // returns the driver for each new agent; nil uses the world
 
-	world *world // of the running agent
+	world *world // side effects of the current agent
 	stop  context.CancelFunc
 	ended chan error
 }
@@ -56,7 +56,7 @@ func newRig(t *testing.T, script func(isolate.Spec) isolatetest.Behaviour) *rig 
 	return r
 }
 
-// start runs a new agent on what the former left.
+// start runs a new agent on the same work directory. See world.crashAt for its argument.
 func (r *rig) start(crashAt int) {
 	r.t.Helper()
 	r.make(crashAt)
@@ -86,7 +86,7 @@ func (r *rig) run() {
 	synctest.Wait()
 }
 
-// end stops the agent as a restart of the daemon does.
+// end stops the agent gracefully, as in a daemon restart.
 func (r *rig) end() {
 	r.t.Helper()
 	r.stop()
@@ -95,19 +95,19 @@ func (r *rig) end() {
 	}
 }
 
-// kill stops the agent as kill -9 does: nothing it still tries has an effect.
+// kill stops the agent like kill -9: none of its later actions has an effect.
 func (r *rig) kill() {
 	r.world.crash()
 	r.end()
 }
 
-// connect links the agent to the leader, which takes it up.
+// connect links the agent to the leader and completes the registration.
 func (r *rig) connect() {
 	r.agent.Connected(r.leader.Term)
 	r.settle()
 }
 
-// settle has agent and leader talk until neither has anything to say.
+// settle exchanges messages between the agent and the leader until both are idle.
 func (r *rig) settle() {
 	r.t.Helper()
 	for {
@@ -117,12 +117,12 @@ func (r *rig) settle() {
 			return
 		}
 		for _, m := range answers {
-			r.say(m)
+			r.send(m)
 		}
 	}
 }
 
-func (r *rig) say(m *protocol.MasterToAgent) {
+func (r *rig) send(m *protocol.MasterToAgent) {
 	r.t.Helper()
 	m.Term = proto.Uint64(r.leader.Term)
 	if err := r.agent.Receive(m); err != nil && !errors.Is(err, ErrStopped) {
@@ -140,13 +140,13 @@ func (r *rig) ready() *rig {
 
 func (r *rig) launch(f *mesos.FrameworkInfo, tasks ...*mesos.TaskInfo) {
 	r.t.Helper()
-	r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{Framework: f, Tasks: tasks}}})
+	r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{Framework: f, Tasks: tasks}}})
 	r.settle()
 }
 
 func (r *rig) killTask(id string, policy *mesos.KillPolicy) {
 	r.t.Helper()
-	r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_KillTask{KillTask: &protocol.KillTask{
+	r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_KillTask{KillTask: &protocol.KillTask{
 		FrameworkId: &mesos.FrameworkID{Value: proto.String("f")}, TaskId: &mesos.TaskID{Value: &id}, KillPolicy: policy,
 	}}})
 	r.settle()
@@ -164,7 +164,7 @@ func (r *rig) container(task string) isolate.ID {
 	return ""
 }
 
-// exit ends the task's container.
+// exit makes the task's container exit.
 func (r *rig) exit(task string, e isolate.Exit) {
 	r.t.Helper()
 	if err := r.driver.Exit(r.container(task), e); err != nil {
@@ -173,7 +173,7 @@ func (r *rig) exit(task string, e isolate.Exit) {
 	r.settle()
 }
 
-// states are what the leader heard of a task, each update once.
+// states returns the states of the task's distinct updates that the leader received.
 func (r *rig) states(task string) []mesos.TaskState {
 	var states []mesos.TaskState
 	for _, s := range r.leader.Statuses(task) {
@@ -189,7 +189,7 @@ func (r *rig) wantStates(task string, want ...mesos.TaskState) {
 	}
 }
 
-// last is the newest status of a task that the leader heard of.
+// last returns the task's latest status that the leader received.
 func (r *rig) last(task string) *mesos.TaskStatus {
 	r.t.Helper()
 	all := r.leader.Statuses(task)
@@ -204,7 +204,7 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// idOf names a container by its own ID and those that it is nested in, the outermost first.
+// idOf builds a nested container ID from its components, outermost first.
 func idOf(chain []string) *mesos.ContainerID {
 	var id *mesos.ContainerID
 	for _, value := range chain {

@@ -12,9 +12,9 @@ import (
 	"muster/node/agent/sandbox"
 )
 
-// aged has the agent find its disk used by a share, and sandboxes older by what is
-// added to the result.
-func (r *rig) aged(usage float64) *atomic.Int64 {
+// fakeGC makes garbage collection see the given disk usage. Storing a duration in the result makes all sandboxes appear
+// that much older.
+func (r *rig) fakeGC(usage float64) *atomic.Int64 {
 	var older atomic.Int64
 	begin := realNow
 	r.cfg.GC = sandbox.Collection{
@@ -24,7 +24,7 @@ func (r *rig) aged(usage float64) *atomic.Int64 {
 	return &older
 }
 
-var realNow = time.Now() // files are dated by it, not by a test's time
+var realNow = time.Now() // file timestamps use the real clock, not synctest's
 
 func TestSandboxesAreRemovedWhenOldEnough(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -37,7 +37,7 @@ func TestSandboxesAreRemovedWhenOldEnough(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newRig(t, nil)
-				older := r.aged(c.usage)
+				older := r.fakeGC(c.usage)
 				r.ready()
 				defer r.end()
 				r.launch(frameworkInfo(), command("done"), command("runs"))
@@ -83,10 +83,10 @@ func TestSandboxesAreRemovedWhenOldEnough(t *testing.T) {
 	}
 }
 
-func TestASandboxIsAsOldAsItsTasksEnd(t *testing.T) {
+func TestSandboxAgeStartsAtTaskExit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
-		r.aged(1)
+		r.fakeGC(1)
 		r.cfg.GC.Usage = func(string) (float64, error) { return 0, nil }
 		r.ready()
 		defer r.end()

@@ -17,42 +17,42 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-// stock is what steps have made on the machine: it outlives agents.
-type stock struct {
+// stepState records what fake isolate.Steps have created on the machine. It survives agent restarts.
+type stepState struct {
 	mu    sync.Mutex
-	held  map[string]map[isolate.ID]bool // by step
-	stuck atomic.Int64                   // so many times more it cannot be cleaned up
+	held  map[string]map[isolate.ID]bool // container IDs by step name
+	stuck atomic.Int64                   // number of cleanups that will still fail
 }
 
-// things is a step as the agents of a stock have it: whatever it does takes two
-// effects, and an agent that dies between them leaves half of it.
-type things struct {
-	*stock
+// fakeStep is an isolate.Step backed by a stepState. Its Prepare consists of two side effects, so a crash can leave it
+// half done.
+type fakeStep struct {
+	*stepState
 	name   string
 	world  *world
 	driver *isolatetest.Driver
 	t      *testing.T
 }
 
-// steps gives r's agents an image, a network and volumes to make for each container.
-func (r *rig) steps() *stock {
-	s := &stock{held: map[string]map[isolate.ID]bool{}}
+// steps makes r's agents prepare a fake image, network and volume for each container.
+func (r *rig) steps() *stepState {
+	s := &stepState{held: map[string]map[isolate.ID]bool{}}
 	r.wrap = func(w *world) isolate.Driver {
 		var steps []isolate.Step
 		for _, name := range []string{"image", "network", "volume"} {
 			if s.held[name] == nil {
 				s.held[name] = map[isolate.ID]bool{}
 			}
-			steps = append(steps, &things{stock: s, name: name, world: w, driver: r.driver, t: r.t})
+			steps = append(steps, &fakeStep{stepState: s, name: name, world: w, driver: r.driver, t: r.t})
 		}
 		return isolate.WithSteps(w, steps...)
 	}
 	return s
 }
 
-func (s *things) Name() string { return s.name }
+func (s *fakeStep) Name() string { return s.name }
 
-func (s *things) Prepare(ctx context.Context, spec *isolate.Spec) error {
+func (s *fakeStep) Prepare(ctx context.Context, spec *isolate.Spec) error {
 	if !s.world.effect() {
 		<-ctx.Done()
 		return errCrashed
@@ -67,7 +67,7 @@ func (s *things) Prepare(ctx context.Context, spec *isolate.Spec) error {
 	return nil
 }
 
-func (s *things) Cleanup(_ context.Context, id isolate.ID) error {
+func (s *fakeStep) Cleanup(_ context.Context, id isolate.ID) error {
 	if !s.world.effect() {
 		return errCrashed
 	}
@@ -84,14 +84,14 @@ func (s *things) Cleanup(_ context.Context, id isolate.ID) error {
 	return nil
 }
 
-func (s *things) List() ([]isolate.ID, error) {
+func (s *fakeStep) List() ([]isolate.ID, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Sorted(maps.Keys(s.held[s.name])), nil
 }
 
-// empty fails the test if anything is left.
-func (s *stock) empty(t *testing.T) {
+// empty fails the test if any step still holds something for a container.
+func (s *stepState) empty(t *testing.T) {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -102,8 +102,8 @@ func (s *stock) empty(t *testing.T) {
 	}
 }
 
-// What cannot be cleaned up for a time, while the agent is killed too, is in the end.
-func TestStuckCleanupIsTriedUntilItSucceeds(t *testing.T) {
+// A cleanup that fails for a while eventually succeeds, even across an agent crash.
+func TestFailedCleanupIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		s := r.steps()
@@ -114,7 +114,7 @@ func TestStuckCleanupIsTriedUntilItSucceeds(t *testing.T) {
 		s.stuck.Store(50)
 		for _, id := range []string{"a", "b", "c"} {
 			r.exit(id, isolate.Exit{})
-			r.wantStates(id, begins, runs, finished) // whose end does not wait for it
+			r.wantStates(id, starting, runs, finished) // the terminal update does not wait for the cleanup
 		}
 		time.Sleep(15 * time.Second)
 		if s.stuck.Load() == 0 {
@@ -131,9 +131,9 @@ func TestStuckCleanupIsTriedUntilItSucceeds(t *testing.T) {
 	})
 }
 
-// What a container made reach it, as the rules that lead a port to it, may be there yet when it
-// has ended. Then its ports are nobody else's, all else is, and the leader is told why.
-func TestPortsAreHeldUntilAllOfAContainerIsGone(t *testing.T) {
+// A terminated container's port forwarding rules may still exist. Its ports are then withheld and the leader is told
+// why, but its other resources are free.
+func TestPortsAreWithheldUntilCleanupSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		s := r.steps()
@@ -143,7 +143,7 @@ func TestPortsAreHeldUntilAllOfAContainerIsGone(t *testing.T) {
 		r.launch(f, needs(command("a"), "cpus:3;ports:[31000-31001]"))
 		s.stuck.Store(8)
 		r.exit("a", isolate.Exit{})
-		r.wantStates("a", begins, runs, finished)
+		r.wantStates("a", starting, runs, finished)
 		const left = "cpus:4;mem:4096;disk:1000;ports:[31002-31010]"
 		r.wantTotal(left)
 		if why := r.withheld(); len(why) != 1 || !strings.Contains(why[0], "31000-31001") || !strings.Contains(why[0], "device or resource busy") {
@@ -157,7 +157,7 @@ func TestPortsAreHeldUntilAllOfAContainerIsGone(t *testing.T) {
 			t.Errorf("withheld after a restart: %q", why)
 		}
 		r.launch(f, needs(command("b"), "cpus:4;ports:[31002-31002]"))
-		r.wantStates("b", begins, runs)
+		r.wantStates("b", starting, runs)
 		r.launch(f, needs(command("c"), "mem:32;ports:[31000-31000]"))
 		r.wantStates("c", lost)
 		r.exit("b", isolate.Exit{})
@@ -171,8 +171,8 @@ func TestPortsAreHeldUntilAllOfAContainerIsGone(t *testing.T) {
 	})
 }
 
-// After a restart of the machine no container runs, and what was made for them goes.
-func TestRebootLeavesNothingOfAnyKind(t *testing.T) {
+// After a reboot, no container is started again and everything that was prepared for them is cleaned up.
+func TestRebootCleansUpAllTaskKinds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		s := r.steps()
@@ -181,7 +181,7 @@ func TestRebootLeavesNothingOfAnyKind(t *testing.T) {
 		r.launch(f, command("a"))
 		r.group(f, defaultExecutor("pod"), command("b"), command("c"))
 		r.runOn(f, true, of(executorInfo("e"), command("d")))
-		r.program("e").subscribe(nil)
+		r.executor("e").subscribe(nil)
 		r.settle()
 		r.kill()
 		r.driver = isolatetest.NewDriver(func(spec isolate.Spec) isolatetest.Behaviour {
@@ -206,7 +206,7 @@ func TestRebootLeavesNothingOfAnyKind(t *testing.T) {
 	})
 }
 
-// Settings that changed while tasks of every kind ran leave them running.
+// Running tasks of every kind survive a restart with different settings.
 func TestTasksOfEveryKindOutliveChangedSettings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
@@ -219,25 +219,25 @@ func TestTasksOfEveryKindOutliveChangedSettings(t *testing.T) {
 		r.cfg.Attributes, r.cfg.Resources = "rack:b", "cpus:0.1;mem:64;disk:10"
 		r.ready()
 		defer r.end()
-		r.wantStates("a", begins, runs)
-		r.wantStates("b", begins, runs)
+		r.wantStates("a", starting, runs)
+		r.wantStates("b", starting, runs)
 		if a := r.agent.State().Agent.GetAttributes(); len(a) != 1 || a[0].GetText().GetValue() != "b" {
 			t.Errorf("attributes %v", a)
 		}
-		r.launch(f, command("late")) // there is less than what runs already takes
+		r.launch(f, command("late")) // the running tasks already exceed the new resources
 		r.wantStates("late", lost)
 		for _, id := range []string{"a", "b"} {
 			r.exit(id, isolate.Exit{})
-			r.wantStates(id, begins, runs, finished)
+			r.wantStates(id, starting, runs, finished)
 		}
 		s.empty(t)
 		r.launch(f, needs(command("next"), "cpus:0.1;mem:32"))
-		r.wantStates("next", begins, runs)
+		r.wantStates("next", starting, runs)
 	})
 }
 
-// A machine that was full while tasks of every kind ended is told of them once it is not.
-func TestFullDiskLosesNoEndOfAnyKind(t *testing.T) {
+// Tasks of every kind that terminate while the disk is full are reported once it has space again.
+func TestFullDiskLosesNoTerminalUpdate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil)
 		s := r.steps()
@@ -252,9 +252,9 @@ func TestFullDiskLosesNoEndOfAnyKind(t *testing.T) {
 		time.Sleep(time.Minute)
 		r.settle()
 		for _, id := range []string{"a", "b", "c"} {
-			r.wantStates(id, begins, runs)
+			r.wantStates(id, starting, runs)
 		}
-		r.kill() // nor does the death of the agent lose them
+		r.kill() // an agent crash does not lose the exits either
 		r.ready()
 		time.Sleep(time.Minute)
 		r.settle()

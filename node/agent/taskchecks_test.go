@@ -16,9 +16,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// checked is a rig whose tasks are checked by commands that end with what code holds;
-// below 0 they do not end.
-func checked(t *testing.T, code *atomic.Int32) *rig {
+// rigWithChecks returns a rig whose check commands exit with the current value of code. If it is negative, they hang.
+func rigWithChecks(t *testing.T, code *atomic.Int32) *rig {
 	return newRig(t, func(s isolate.Spec) isolatetest.Behaviour {
 		if c := code.Load(); s.Debug && c >= 0 {
 			return isolatetest.Behaviour{Exit: &isolate.Exit{Code: int(c)}}
@@ -47,7 +46,7 @@ func withCheck(info *mesos.TaskInfo) *mesos.TaskInfo {
 	return info
 }
 
-// pass lets time pass, in steps that let agent and leader talk.
+// pass advances time by d, in steps that let the agent and the leader exchange messages.
 func (r *rig) pass(d time.Duration) {
 	r.t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); {
@@ -56,7 +55,7 @@ func (r *rig) pass(d time.Duration) {
 	}
 }
 
-// seen is what the leader heard of a task's checks: state, reason, health and exit code.
+// seen returns the state, reason, health and check exit code of each status that the leader received for a task.
 func (r *rig) seen(task string) []string {
 	var list []string
 	for _, s := range r.leader.Statuses(task) {
@@ -88,8 +87,8 @@ func (r *rig) wantSeen(task string, want ...string) {
 	}
 }
 
-// checksRun are the commands of checks that run now.
-func (r *rig) checksRun() (ids []isolate.ID) {
+// runningChecks returns the containers of the check commands that are running.
+func (r *rig) runningChecks() (ids []isolate.ID) {
 	for _, id := range r.driver.Running() {
 		if strings.HasPrefix(string(id), "check-") {
 			ids = append(ids, id)
@@ -98,7 +97,7 @@ func (r *rig) checksRun() (ids []isolate.ID) {
 	return ids
 }
 
-// A task with several health checks is healthy if all succeed. One whose framework ends what is unhealthy runs on.
+// A task with several health checks is healthy if all of them pass. With LeaveRunning, an unhealthy task is not killed.
 func TestSeveralHealthChecks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var second atomic.Int32
@@ -142,7 +141,7 @@ func failures(n int, fatal bool) []*mesos.Label {
 func TestUnhealthyTaskIsKilled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var code atomic.Int32
-		r := checked(t, &code).ready()
+		r := rigWithChecks(t, &code).ready()
 		defer r.end()
 		r.launch(frameworkInfo(mesos.FrameworkInfo_Capability_TASK_KILLING_STATE), withHealthCheck("t1", nil))
 		r.pass(3 * time.Second)
@@ -168,7 +167,7 @@ func TestUnhealthyTaskIsKilled(t *testing.T) {
 	})
 }
 
-func TestUnhealthyTaskHasItsGracePeriodToEnd(t *testing.T) {
+func TestUnhealthyTaskGetsKillGracePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var code atomic.Int32
 		code.Store(1)
@@ -184,7 +183,7 @@ func TestUnhealthyTaskHasItsGracePeriodToEnd(t *testing.T) {
 		begun := time.Now()
 		r.launch(frameworkInfo(), info)
 		r.pass(7 * time.Second)
-		// It is not probed while it is being killed.
+		// The task is not probed while it is being killed.
 		r.wantSeen("t1", "STARTING", "RUNNING", "RUNNING health -")
 		r.pass(2 * time.Second)
 		r.wantSeen("t1", "STARTING", "RUNNING", "RUNNING health -", "KILLED -")
@@ -194,11 +193,11 @@ func TestUnhealthyTaskHasItsGracePeriodToEnd(t *testing.T) {
 	})
 }
 
-func TestFailuresInTheGracePeriodAreNotTold(t *testing.T) {
+func TestFailuresInGracePeriodAreNotReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var code atomic.Int32
 		code.Store(1)
-		r := checked(t, &code).ready()
+		r := rigWithChecks(t, &code).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), withHealthCheck("t1", func(h *mesos.HealthCheck) { h.GracePeriodSeconds = proto.Float64(5) }))
 		r.pass(5 * time.Second)
@@ -212,7 +211,7 @@ func TestGracePeriodReportsEachReasonOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var code atomic.Int32
 		code.Store(7)
-		r := checked(t, &code).ready()
+		r := rigWithChecks(t, &code).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), withHealthCheck("t1", func(h *mesos.HealthCheck) {
 			h.GracePeriodSeconds, h.LeaveRunning = proto.Float64(60), proto.Bool(true)
@@ -232,19 +231,19 @@ func TestGracePeriodReportsEachReasonOnce(t *testing.T) {
 	})
 }
 
-func TestCheckTellsWhatItSees(t *testing.T) {
+func TestCheckResultsAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var code atomic.Int32
-		r := checked(t, &code).ready()
+		r := rigWithChecks(t, &code).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), withCheck(withHealthCheck("t1", func(h *mesos.HealthCheck) { h.DelaySeconds = proto.Float64(20) })))
 		r.pass(3 * time.Second)
 		r.wantSeen("t1", "STARTING exit=", "RUNNING exit=", "RUNNING check exit=0")
 		code.Store(7)
 		r.pass(3 * time.Second)
-		code.Store(-1) // it hangs, and is killed after 2 s
+		code.Store(-1) // the check hangs, and is killed after 2 s
 		r.pass(6 * time.Second)
-		if n := len(r.checksRun()); n > 1 {
+		if n := len(r.runningChecks()); n > 1 {
 			t.Errorf("%d commands of one check run", n)
 		}
 		code.Store(0)
@@ -258,10 +257,10 @@ func TestCheckTellsWhatItSees(t *testing.T) {
 	})
 }
 
-func TestChecksGoOnAfterARestart(t *testing.T) {
+func TestChecksResumeAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var code atomic.Int32
-		r := checked(t, &code).ready()
+		r := rigWithChecks(t, &code).ready()
 		r.launch(frameworkInfo(), withCheck(withHealthCheck("t1", func(h *mesos.HealthCheck) { h.GracePeriodSeconds = proto.Float64(1000) })))
 		r.pass(3 * time.Second)
 		before := []string{"STARTING exit=", "RUNNING exit=", "RUNNING health + exit=", "RUNNING check + exit=0"}
@@ -270,14 +269,14 @@ func TestChecksGoOnAfterARestart(t *testing.T) {
 			r.wantSeen("t1", before...)
 		}
 		code.Store(-1)
-		r.pass(1500 * time.Millisecond) // a command runs when the daemon dies
+		r.pass(1500 * time.Millisecond) // a check is running when the daemon dies
 		r.kill()
 		code.Store(0)
 		r.start(0)
 		r.connect()
 		defer r.end()
 		r.pass(5 * time.Second)
-		if ids := r.checksRun(); len(ids) != 0 {
+		if ids := r.runningChecks(); len(ids) != 0 {
 			t.Errorf("commands of the earlier agent run: %v", ids)
 		}
 		r.wantSeen("t1", before...) // nothing has changed
@@ -289,7 +288,7 @@ func TestChecksGoOnAfterARestart(t *testing.T) {
 	})
 }
 
-func TestUnhealthyIsRememberedOverARestart(t *testing.T) {
+func TestUnhealthyKillReasonSurvivesRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, func(s isolate.Spec) isolatetest.Behaviour {
 			if s.Debug {
@@ -313,7 +312,7 @@ func TestUnhealthyIsRememberedOverARestart(t *testing.T) {
 	})
 }
 
-func TestChangingCheckFillsNothing(t *testing.T) {
+func TestFlappingCheckDoesNotAccumulateStatuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var runs atomic.Int32
 		r := newRig(t, func(s isolate.Spec) isolatetest.Behaviour {
@@ -344,7 +343,7 @@ func TestChangingCheckFillsNothing(t *testing.T) {
 	})
 }
 
-func TestNoCompletionTimeIsNoLimit(t *testing.T) {
+func TestZeroMaxCompletionTimeIsUnlimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -352,14 +351,14 @@ func TestNoCompletionTimeIsNoLimit(t *testing.T) {
 		info.MaxCompletionTime = &mesos.DurationInfo{Nanoseconds: proto.Int64(0)}
 		r.launch(frameworkInfo(), info)
 		r.pass(time.Minute)
-		r.wantStates("t1", begins, runs)
+		r.wantStates("t1", starting, runs)
 	})
 }
 
-func TestUnhealthyTaskOfAPodEndsItsGroup(t *testing.T) {
+func TestUnhealthyPodTaskKillsItsGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var code atomic.Int32
-		r := checked(t, &code).ready()
+		r := rigWithChecks(t, &code).ready()
 		defer r.end()
 		r.group(frameworkInfo(), defaultExecutor("e"), withHealthCheck("t1", nil), command("t2"))
 		r.pass(2 * time.Second)
@@ -373,12 +372,12 @@ func TestUnhealthyTaskOfAPodEndsItsGroup(t *testing.T) {
 	})
 }
 
-// A task that is held still cannot answer, which is no fault of its own.
-func TestAFrozenTaskFailsNoHealthCheck(t *testing.T) {
+// A frozen task cannot respond to checks, which must not count as a failure.
+func TestFrozenTaskDoesNotFailHealthChecks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var code atomic.Int32
-		code.Store(-1) // the command does not end, as one in a frozen container
-		r := checked(t, &code).ready()
+		code.Store(-1) // the check hangs, as it would in a frozen container
+		r := rigWithChecks(t, &code).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), withHealthCheck("t", func(h *mesos.HealthCheck) {
 			h.TimeoutSeconds, h.ConsecutiveFailures = proto.Float64(1), proto.Uint32(2)
@@ -386,7 +385,7 @@ func TestAFrozenTaskFailsNoHealthCheck(t *testing.T) {
 		id := string(r.container("t"))
 		r.agent.frozen.Set(id, true)
 		r.pass(30 * time.Second)
-		r.wantStates("t", begins, runs)
+		r.wantStates("t", starting, runs)
 		r.agent.frozen.Set(id, false)
 		r.pass(30 * time.Second)
 		if s := r.last("t"); s.GetState() == mesos.TaskState_TASK_RUNNING {
@@ -419,23 +418,23 @@ func TestSecondCheckIsReportedInALabel(t *testing.T) {
 func TestAgentRunsChecksForACustomExecutorOnRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var code atomic.Int32
-		r := checked(t, &code).ready()
+		r := rigWithChecks(t, &code).ready()
 		defer r.end()
 		e, info := executorInfo("e"), withHealthCheck("t1", func(h *mesos.HealthCheck) { h.LeaveRunning = proto.Bool(true) })
 		info.AgentRunsChecks = proto.Bool(true)
 		r.runOn(frameworkInfo(), true, of(e, info))
-		p := r.program("e").subscribe(nil)
+		p := r.executor("e").subscribe(nil)
 		if given := waitingEvents(p.events)[1].GetLaunch().GetTask(); given == nil || given.HealthCheck != nil {
 			t.Errorf("the executor received %v", given)
 		}
 		r.runOn(frameworkInfo(), false, of(e, withHealthCheck("t2", nil)))
-		p.says("t1", runs)
-		p.says("t2", runs)
+		p.sendStatus("t1", runs)
+		p.sendStatus("t2", runs)
 		r.pass(2 * time.Second)
-		p.says("t1", runs)
+		p.sendStatus("t1", runs)
 		code.Store(1)
 		r.pass(time.Second)
-		p.says("t1", finished)
+		p.sendStatus("t1", finished)
 		r.pass(3 * time.Second)
 		r.wantSeen("t1", "RUNNING", "RUNNING health +", "RUNNING +", "RUNNING health -", "FINISHED")
 		r.wantSeen("t2", "RUNNING")

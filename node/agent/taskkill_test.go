@@ -14,22 +14,22 @@ import (
 	"muster/offers/protocol"
 )
 
-func stubborn(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{IgnoreTerm: true} }
+func ignoreTerm(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{IgnoreTerm: true} }
 
 func policy(grace time.Duration) *mesos.KillPolicy {
 	return &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: proto.Int64(int64(grace))}}
 }
 
-func TestKilledTaskEnds(t *testing.T) {
+func TestKillReportsKillingAndKilled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), command("t1"))
 		r.launch(frameworkInfo(mesos.FrameworkInfo_Capability_TASK_KILLING_STATE), command("t2"))
 		r.killTask("t1", nil)
-		r.wantStates("t1", begins, runs, killing, wasKilled) // the framework has the capability by now
+		r.wantStates("t1", starting, runs, killing, wasKilled) // the framework has the capability by now
 		r.killTask("t2", nil)
-		r.wantStates("t2", begins, runs, killing, wasKilled)
+		r.wantStates("t2", starting, runs, killing, wasKilled)
 		if m := r.last("t2").GetMessage(); m != "Command terminated with signal SIGTERM" {
 			t.Errorf("message %q", m)
 		}
@@ -42,14 +42,14 @@ func TestKillingStateNeedsItsCapability(t *testing.T) {
 		defer r.end()
 		r.launch(frameworkInfo(), command("t1"))
 		r.killTask("t1", nil)
-		r.wantStates("t1", begins, runs, wasKilled)
+		r.wantStates("t1", starting, runs, wasKilled)
 	})
 }
 
-// Who sends a task requests stops when it is TASK_KILLING: until then it answers.
-func TestATaskWorksOnBeforeItIsAskedToEnd(t *testing.T) {
+// Clients stop sending requests to a task when they see TASK_KILLING. The shutdown delay keeps it serving until then.
+func TestShutdownDelayPostponesSIGTERM(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, stubborn).ready()
+		r := newRig(t, ignoreTerm).ready()
 		defer r.end()
 		info := command("t1")
 		info.KillPolicy = policy(5 * time.Second)
@@ -72,15 +72,15 @@ func TestATaskWorksOnBeforeItIsAskedToEnd(t *testing.T) {
 		}
 		time.Sleep(time.Millisecond)
 		r.settle()
-		r.wantStates("t1", begins, runs, killing, wasKilled)
+		r.wantStates("t1", starting, runs, killing, wasKilled)
 	})
 }
 
 func TestGracePeriod(t *testing.T) {
 	for _, c := range []struct {
 		name     string
-		of       *mesos.KillPolicy // the task's
-		override *mesos.KillPolicy // the kill's
+		of       *mesos.KillPolicy // the task's kill policy
+		override *mesos.KillPolicy // the policy in the kill request
 		after    time.Duration     // when SIGKILL is sent
 	}{
 		{"default", nil, nil, 3 * time.Second},
@@ -89,7 +89,7 @@ func TestGracePeriod(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := newRig(t, stubborn).ready()
+				r := newRig(t, ignoreTerm).ready()
 				defer r.end()
 				info := command("t1")
 				info.KillPolicy = c.of
@@ -103,15 +103,15 @@ func TestGracePeriod(t *testing.T) {
 				}
 				time.Sleep(time.Millisecond)
 				r.settle()
-				r.wantStates("t1", begins, runs, wasKilled)
+				r.wantStates("t1", starting, runs, wasKilled)
 			})
 		})
 	}
 }
 
-func TestSecondKillOnlyHastens(t *testing.T) {
+func TestSecondKillOnlyShortensGracePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, stubborn).ready()
+		r := newRig(t, ignoreTerm).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), command("t1"))
 		r.killTask("t1", policy(20*time.Second))
@@ -120,10 +120,10 @@ func TestSecondKillOnlyHastens(t *testing.T) {
 		r.killTask("t1", policy(5*time.Second))
 		time.Sleep(2 * time.Second)
 		r.settle()
-		r.wantStates("t1", begins, runs)
+		r.wantStates("t1", starting, runs)
 		time.Sleep(time.Second)
 		r.settle()
-		r.wantStates("t1", begins, runs, wasKilled)
+		r.wantStates("t1", starting, runs, wasKilled)
 	})
 }
 
@@ -133,9 +133,9 @@ func TestKillWhileStarting(t *testing.T) {
 		r := newRig(t, func(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{Hold: hold} }).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), command("t1"))
-		r.wantStates("t1", begins)
+		r.wantStates("t1", starting)
 		r.killTask("t1", nil)
-		r.wantStates("t1", begins, wasKilled)
+		r.wantStates("t1", starting, wasKilled)
 		if reason := r.last("t1").GetReason(); reason != mesos.TaskStatus_REASON_TASK_KILLED_DURING_LAUNCH {
 			t.Errorf("reason %v", reason)
 		}
@@ -145,11 +145,11 @@ func TestKillWhileStarting(t *testing.T) {
 	})
 }
 
-func TestKillInTheSameBreathAsLaunch(t *testing.T) {
+func TestKillImmediatelyAfterLaunch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
-		r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{
+		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{
 			Framework: frameworkInfo(), Tasks: []*mesos.TaskInfo{command("t1")}}}})
 		r.killTask("t1", nil)
 		if got := r.states("t1"); got[len(got)-1] != wasKilled {
@@ -183,7 +183,7 @@ func TestReconcileNamesUnknownTasks(t *testing.T) {
 		asked := func(id string) *protocol.Reconcile_Task {
 			return &protocol.Reconcile_Task{FrameworkId: &mesos.FrameworkID{Value: proto.String("f")}, TaskId: &mesos.TaskID{Value: &id}}
 		}
-		r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Reconcile{Reconcile: &protocol.Reconcile{
+		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Reconcile{Reconcile: &protocol.Reconcile{
 			Tasks: []*protocol.Reconcile_Task{asked("t1"), asked("t2")}}}})
 		r.settle()
 		got := r.leader.Reconciled()
@@ -196,48 +196,48 @@ func TestReconcileNamesUnknownTasks(t *testing.T) {
 	})
 }
 
-func TestShutDownFrameworkEndsItsTasks(t *testing.T) {
+func TestFrameworkShutdownKillsTasks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, stubborn).ready()
+		r := newRig(t, ignoreTerm).ready()
 		defer r.end()
 		other := frameworkInfo()
 		other.Id = &mesos.FrameworkID{Value: proto.String("g")}
 		r.launch(frameworkInfo(), needs(command("a"), "cpus:3"))
 		r.leader.Acks = false
 		r.shutdown("f")
-		// Its resources are offered again at once: who gets them waits for them here.
+		// The framework's resources are offered again immediately. A task that gets them waits until they are free.
 		r.launch(other, needs(command("b"), "cpus:4"))
 		r.leader.Acks = true
 		r.launch(other, needs(command("c"), "cpus:1"))
 		r.wantStates("c", lost)
 		time.Sleep(4 * time.Second)
 		r.settle()
-		r.wantStates("a", begins, runs, wasKilled)
+		r.wantStates("a", starting, runs, wasKilled)
 		if s := r.agent.State(); len(s.Tasks) != 1 {
 			t.Errorf("%d tasks", len(s.Tasks))
 		}
-		time.Sleep(time.Hour) // what was not acknowledged is sent again
+		time.Sleep(time.Hour) // long enough for the unacknowledged update to be resent
 		r.settle()
-		r.wantStates("b", begins, runs)
+		r.wantStates("b", starting, runs)
 	})
 }
 
 func (r *rig) shutdown(framework string) {
 	r.t.Helper()
-	r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownFramework{ShutdownFramework: &protocol.ShutdownFramework{
+	r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownFramework{ShutdownFramework: &protocol.ShutdownFramework{
 		FrameworkId: &mesos.FrameworkID{Value: &framework}}}})
 	r.settle()
 }
 
-func TestShutDownExecutorEndsItsCommandTask(t *testing.T) {
+func TestExecutorShutdownKillsCommandTask(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), command("a"), command("b"))
-		r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownExecutor{ShutdownExecutor: &protocol.ShutdownExecutor{
+		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_ShutdownExecutor{ShutdownExecutor: &protocol.ShutdownExecutor{
 			FrameworkId: &mesos.FrameworkID{Value: proto.String("f")}, ExecutorId: &mesos.ExecutorID{Value: proto.String("a")}}}})
 		r.settle()
-		r.wantStates("a", begins, runs, wasKilled)
-		r.wantStates("b", begins, runs)
+		r.wantStates("a", starting, runs, wasKilled)
+		r.wantStates("b", starting, runs)
 	})
 }

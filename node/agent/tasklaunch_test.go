@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	begins    = mesos.TaskState_TASK_STARTING
+	starting  = mesos.TaskState_TASK_STARTING
 	runs      = mesos.TaskState_TASK_RUNNING
 	killing   = mesos.TaskState_TASK_KILLING
 	finished  = mesos.TaskState_TASK_FINISHED
@@ -32,12 +32,12 @@ const (
 	erroneous = mesos.TaskState_TASK_ERROR
 )
 
-func TestTaskRunsToItsEnd(t *testing.T) {
+func TestTaskRunsToCompletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), command("t1"))
-		r.wantStates("t1", begins, runs)
+		r.wantStates("t1", starting, runs)
 		s := r.last("t1")
 		if len(s.GetUuid()) != 16 || s.GetAgentId().GetValue() != "S0" || s.GetExecutorId().GetValue() != "t1" || s.GetTimestamp() == 0 {
 			t.Errorf("incomplete status %v", s)
@@ -48,7 +48,7 @@ func TestTaskRunsToItsEnd(t *testing.T) {
 		}
 		id := r.container("t1")
 		r.exit("t1", isolate.Exit{})
-		r.wantStates("t1", begins, runs, finished)
+		r.wantStates("t1", starting, runs, finished)
 		if m := r.last("t1").GetMessage(); m != "Command exited with status 0" {
 			t.Errorf("message %q", m)
 		}
@@ -132,7 +132,7 @@ func TestExitsBecomeStates(t *testing.T) {
 				r := newRig(t, func(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{Exit: &c.exit} }).ready()
 				defer r.end()
 				r.launch(frameworkInfo(), command("t1"))
-				r.wantStates("t1", begins, runs, c.state)
+				r.wantStates("t1", starting, runs, c.state)
 				s := r.last("t1")
 				if (s.Reason == nil) != (c.reason == nil) || c.reason != nil && *s.Reason != *c.reason || !strings.Contains(s.GetMessage(), c.message) {
 					t.Errorf("reason %v, message %q", s.Reason, s.GetMessage())
@@ -152,12 +152,12 @@ func TestFailedStartFailsTheTask(t *testing.T) {
 		}).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), command("t1"))
-		r.wantStates("t1", begins, failed)
+		r.wantStates("t1", starting, failed)
 		if s := r.last("t1"); s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED || !strings.Contains(s.GetMessage(), "no such command") {
 			t.Errorf("status %v", s)
 		}
 		r.launch(frameworkInfo(), needs(command("t2"), "cpus:4;mem:4096"))
-		r.wantStates("t2", begins, failed)
+		r.wantStates("t2", starting, failed)
 	})
 }
 
@@ -177,18 +177,18 @@ func TestUnknownUserFailsTheTask(t *testing.T) {
 		mine := command("t2")
 		mine.Command.User = proto.String("me")
 		r.launch(frameworkInfo(), command("t1"), mine)
-		r.wantStates("t1", begins, failed)
+		r.wantStates("t1", starting, failed)
 		if m := r.last("t1").GetMessage(); !strings.Contains(m, "No such user 'nobody'") {
 			t.Errorf("message %q", m)
 		}
-		r.wantStates("t2", begins, runs)
+		r.wantStates("t2", starting, runs)
 		if spec, _ := r.driver.Spec(r.container("t2")); spec.User != "me" {
 			t.Errorf("runs as %q", spec.User)
 		}
 	})
 }
 
-func TestRefusals(t *testing.T) {
+func TestInvalidTasksAreRejected(t *testing.T) {
 	group := &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: proto.String("../e")}, Type: mesos.ExecutorInfo_DEFAULT.Enum()}
 	bare := &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: proto.String("e")}}
 	aware := mesos.FrameworkInfo_Capability_PARTITION_AWARE
@@ -224,7 +224,7 @@ func TestRefusals(t *testing.T) {
 				defer r.end()
 				info := command("t1")
 				c.change(info)
-				r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{
+				r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{
 					Framework: c.framework, Tasks: []*mesos.TaskInfo{info}, Executor: c.executor,
 				}}})
 				r.settle()
@@ -251,15 +251,15 @@ func TestKnownTaskIsNotRunAgain(t *testing.T) {
 		r.launch(frameworkInfo(), command("t1"))
 		id := r.container("t1")
 		r.launch(frameworkInfo(), command("t1"))
-		r.wantStates("t1", begins, runs)
+		r.wantStates("t1", starting, runs)
 		if ids, _ := r.driver.List(); len(ids) != 1 || r.driver.Starts(id) != 1 {
 			t.Errorf("containers %v, started %d times", ids, r.driver.Starts(id))
 		}
 	})
 }
 
-// For its framework an ID is free once it has acknowledged the task's end, whatever the disk says.
-func TestIDIsFreeOnceItsEndIsAcknowledged(t *testing.T) {
+// A framework may reuse a task ID once it has acknowledged the terminal update, even before that is checkpointed.
+func TestTaskIDIsReusableAfterTerminalAcknowledgement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -267,15 +267,15 @@ func TestIDIsFreeOnceItsEndIsAcknowledged(t *testing.T) {
 		r.leader.Hush(true)
 		r.exit("t1", isolate.Exit{})
 		us := r.leader.Updates("t1")
-		r.say(agenttest.Ack(us[len(us)-1]))
+		r.send(agenttest.Ack(us[len(us)-1]))
 		r.launch(frameworkInfo(), command("t1"))
 		r.leader.Hush(false)
 		r.settle()
-		r.wantStates("t1", begins, runs, finished, begins, runs)
+		r.wantStates("t1", starting, runs, finished, starting, runs)
 	})
 }
 
-func TestExecutorsIDIsFreeWithItsLastTasks(t *testing.T) {
+func TestExecutorIDIsReusableAfterLastAcknowledgement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -283,23 +283,23 @@ func TestExecutorsIDIsFreeWithItsLastTasks(t *testing.T) {
 		r.group(f, defaultExecutor("e"), command("t1"))
 		r.leader.Hush(true)
 		r.exit("t1", isolate.Exit{})
-		if len(r.ends()) != 1 {
+		if len(r.executorExits()) != 1 {
 			t.Fatal("the leader does not know that the executor has ended")
 		}
 		us := r.leader.Updates("t1")
-		r.say(agenttest.Ack(us[len(us)-1]))
+		r.send(agenttest.Ack(us[len(us)-1]))
 		next := command("t2")
 		next.Executor = defaultExecutor("e")
-		r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{
+		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{
 			Framework: f, Tasks: []*mesos.TaskInfo{next}, Executor: next.Executor, LaunchExecutor: proto.Bool(true),
 		}}})
 		r.leader.Hush(false)
 		r.settle()
-		r.wantStates("t2", begins, runs)
+		r.wantStates("t2", starting, runs)
 	})
 }
 
-func TestResourcesAreClaimedAndGivenBack(t *testing.T) {
+func TestResourcesAreClaimedAndReleased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -310,11 +310,11 @@ func TestResourcesAreClaimedAndGivenBack(t *testing.T) {
 		r.wantStates("c", lost)
 		r.exit("a", isolate.Exit{})
 		r.launch(frameworkInfo(), needs(command("d"), "cpus:4;ports:[31001-31001]"))
-		r.wantStates("d", begins, runs)
+		r.wantStates("d", starting, runs)
 	})
 }
 
-func TestTooLongTaskIsEnded(t *testing.T) {
+func TestTaskIsKilledAtMaxCompletionTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -323,10 +323,10 @@ func TestTooLongTaskIsEnded(t *testing.T) {
 		r.launch(frameworkInfo(), info)
 		time.Sleep(59 * time.Second)
 		r.settle()
-		r.wantStates("t1", begins, runs)
+		r.wantStates("t1", starting, runs)
 		time.Sleep(2 * time.Second)
 		r.settle()
-		r.wantStates("t1", begins, runs, failed)
+		r.wantStates("t1", starting, runs, failed)
 		if s := r.last("t1"); s.GetReason() != mesos.TaskStatus_REASON_MAX_COMPLETION_TIME_REACHED || !strings.Contains(s.GetMessage(), "max_completion_time of 1m0s") {
 			t.Errorf("reason %v, message %q", s.GetReason(), s.GetMessage())
 		}

@@ -19,17 +19,17 @@ func TestOneUpdateAtATimeInOrder(t *testing.T) {
 		r.leader.Acks = false
 		r.launch(frameworkInfo(), command("t1"))
 		r.exit("t1", isolate.Exit{})
-		r.wantStates("t1", begins)
-		want := []mesos.TaskState{begins, runs, finished}
+		r.wantStates("t1", starting)
+		want := []mesos.TaskState{starting, runs, finished}
 		for i := range want {
 			us := r.leader.Updates("t1")
 			r.wantStates("t1", want[:i+1]...)
-			r.say(agenttest.Ack(us[0])) // an old acknowledgement changes nothing
+			r.send(agenttest.Ack(us[0])) // an old acknowledgement changes nothing
 			if i > 0 {
 				r.settle()
 				r.wantStates("t1", want[:i+1]...)
 			}
-			r.say(agenttest.Ack(us[len(us)-1]))
+			r.send(agenttest.Ack(us[len(us)-1]))
 			r.settle()
 		}
 		if n := len(r.agent.State().Tasks); n != 0 {
@@ -38,7 +38,7 @@ func TestOneUpdateAtATimeInOrder(t *testing.T) {
 	})
 }
 
-func TestLatestStateIsToldWithEveryUpdate(t *testing.T) {
+func TestEveryUpdateCarriesLatestState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -48,15 +48,15 @@ func TestLatestStateIsToldWithEveryUpdate(t *testing.T) {
 		time.Sleep(r.agent.cfg.RetryMin)
 		r.settle()
 		us := r.leader.Updates("t1")
-		if u := us[len(us)-1]; u.GetStatus().GetState() != begins || u.GetLatestState() != failed {
+		if u := us[len(us)-1]; u.GetStatus().GetState() != starting || u.GetLatestState() != failed {
 			t.Errorf("told %v, latest %v", u.GetStatus().GetState(), u.GetLatestState())
 		}
 	})
 }
 
-// A scheduler that is away acknowledges nothing, and the older the update is that waits
-// for it, the rarer it is repeated. What its task had is free all the same.
-func TestEndIsToldAtOnceWhereNobodyAcknowledges(t *testing.T) {
+// A disconnected scheduler acknowledges nothing, so the retry interval grows. The leader must still learn immediately
+// that the task has terminated, to free its resources.
+func TestTerminalStateIsSentDespiteBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
@@ -66,7 +66,7 @@ func TestEndIsToldAtOnceWhereNobodyAcknowledges(t *testing.T) {
 		r.exit("t1", isolate.Exit{Code: 1})
 		r.settle()
 		us := r.leader.Updates("t1")
-		if u := us[len(us)-1]; u.GetStatus().GetState() != begins || u.GetLatestState() != failed {
+		if u := us[len(us)-1]; u.GetStatus().GetState() != starting || u.GetLatestState() != failed {
 			t.Errorf("told %v, latest %v", u.GetStatus().GetState(), u.GetLatestState())
 		}
 	})
@@ -115,18 +115,17 @@ func TestUnacknowledgedUpdateIsSentAgain(t *testing.T) {
 	})
 }
 
-// A framework that was away is sent what it missed when it is back, not when that is
-// next due.
-func TestFrameworkThatIsBackIsToldAtOnce(t *testing.T) {
+// A framework that reconnects gets its pending updates immediately, not at the next retry.
+func TestUpdatesAreResentWhenFrameworkReconnects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()
 		r.leader.Acks = false
 		r.launch(frameworkInfo(), command("t1"))
-		time.Sleep(time.Hour) // the next time is up to ten minutes away
+		time.Sleep(time.Hour) // the next retry is now up to ten minutes away
 		r.settle()
 		n := len(r.leader.Updates("t1"))
-		r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_UpdateFramework{UpdateFramework: &protocol.UpdateFramework{Framework: frameworkInfo()}}})
+		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_UpdateFramework{UpdateFramework: &protocol.UpdateFramework{Framework: frameworkInfo()}}})
 		r.settle()
 		if now := len(r.leader.Updates("t1")); now != n+1 {
 			t.Errorf("%d updates were sent, want 1", now-n)

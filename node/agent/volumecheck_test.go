@@ -91,7 +91,7 @@ func TestReplacedVolumeIsNotGivenToTasks(t *testing.T) {
 	}
 }
 
-func TestDestroyOfReplacedVolumeFailsAlone(t *testing.T) {
+func TestDestroyOfReplacedVolumeDoesNotBlockOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, nil).ready()
 		defer r.end()

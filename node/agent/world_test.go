@@ -14,15 +14,15 @@ import (
 	"muster/offers/protocol"
 )
 
-// world is all that an agent can have an effect on. Once it has crashed, nothing
-// the agent does has one.
+// world intercepts all side effects of an agent: on the disk, the containers and the link. After a simulated crash, it
+// discards them.
 type world struct {
 	*isolatetest.Driver
-	leader  *agenttest.Leader
-	crashAt int // the effect, from 1, before which it crashes; 0: never
-	disk    error
-	cramped bool   // the disk is full, but what was set aside on it takes writes
-	during  func() // the next write, which fails then; nil: nothing
+	leader          *agenttest.Leader
+	crashAt         int // crash before this effect, counting from 1; 0 means never
+	disk            error
+	onlyReserveLeft bool   // the disk is full, but writes to the reserved space succeed
+	during          func() // if set, called during the next write, which then fails
 
 	mu      sync.Mutex
 	effects int
@@ -31,7 +31,7 @@ type world struct {
 
 var errCrashed = errors.New("killed")
 
-// effect counts one and tells whether it may happen.
+// effect counts one side effect and reports whether it may happen.
 func (w *world) effect() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -96,7 +96,7 @@ func (w *world) Destroy(ctx context.Context, id isolate.ID) error {
 
 func (w *world) wrap(f checkpoint.File) checkpoint.File { return disk{f, w} }
 
-// disk tears the write during which the world ends.
+// disk is the journal file in a world. A crash during a write tears that write.
 type disk struct {
 	checkpoint.File
 	w *world
@@ -136,7 +136,7 @@ func (d disk) Sync() error {
 }
 
 func (d disk) Reserve(size int64) error {
-	if d.w.cramped {
+	if d.w.onlyReserveLeft {
 		return syscall.ENOSPC
 	}
 	if err := d.w.full(); err != nil {

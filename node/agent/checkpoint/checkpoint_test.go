@@ -30,7 +30,7 @@ var update = flag.Bool("update", false, "write testdata/v1.journal anew")
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// running opens the journal in dir and runs it until the test ends, or stop is called.
+// running opens a journal and runs it until stop is called.
 func running(t *testing.T, cfg Config) (j *Journal, s *State, stop func() error) {
 	t.Helper()
 	j, s, err := Open(cfg, nil)
@@ -43,7 +43,7 @@ func running(t *testing.T, cfg Config) (j *Journal, s *State, stop func() error)
 	return j, s, sync.OnceValue(func() error { cancel(); return <-ended })
 }
 
-// read opens the journal in dir, returns what it holds and closes it.
+// read opens the journal in dir, closes it again and returns its state.
 func read(t *testing.T, dir string) *State {
 	t.Helper()
 	j, s, err := Open(Config{Dir: dir}, nil)
@@ -88,7 +88,7 @@ func ackRecord(f, task, uuid string) *Record {
 	return &Record{Record: &Record_Acknowledged{&Acknowledged{FrameworkId: fid(f), TaskId: tid(task), Uuid: []byte(uuid)}}}
 }
 
-// sample holds every kind of record.
+// sample returns records of the agent, framework and task kinds.
 func sample() []*Record {
 	return []*Record{
 		{Record: &Record_Agent{&Agent{AgentId: &mesos.AgentID{Value: proto.String("S0")}, Term: proto.Uint64(7), BootId: proto.String("boot")}}},
@@ -124,7 +124,7 @@ func checkSample(t *testing.T, s *State) {
 	}
 }
 
-func TestWhatWasAppendedIsReadAgain(t *testing.T) {
+func TestAppendedRecordsAreReplayed(t *testing.T) {
 	dir := t.TempDir()
 	j, _, stop := running(t, Config{Dir: dir})
 	put(t, j, sample()...)
@@ -141,7 +141,7 @@ func TestWhatWasAppendedIsReadAgain(t *testing.T) {
 	checkSample(t, again)
 }
 
-func TestContainersOfCallsAreReadAgain(t *testing.T) {
+func TestAPIContainersAreReplayed(t *testing.T) {
 	id := func(chain ...string) (id *mesos.ContainerID) {
 		for _, v := range chain {
 			id = id.Nested(v)
@@ -171,7 +171,7 @@ func TestContainersOfCallsAreReadAgain(t *testing.T) {
 	}
 }
 
-func TestContainersThatWereGivenUpAreReadAgain(t *testing.T) {
+func TestLingeringContainersAreReplayed(t *testing.T) {
 	lingering := func(id string, resources ...*mesos.Resource) *Record {
 		return &Record{Record: &Record_Lingering{&Lingering{ContainerId: &id, Resources: resources}}}
 	}
@@ -191,8 +191,7 @@ func TestContainersThatWereGivenUpAreReadAgain(t *testing.T) {
 	}
 }
 
-// TestJournalOfAnOlderVersionIsRead holds the format: the file is never written
-// anew by a later version, only joined by further ones.
+// TestJournalOfAnOlderVersionIsRead pins the file format. Never regenerate the golden file; add a new one instead.
 func TestJournalOfAnOlderVersionIsRead(t *testing.T) {
 	golden := filepath.Join("testdata", "v1.journal")
 	if *update {
@@ -218,7 +217,7 @@ func TestJournalOfAnOlderVersionIsRead(t *testing.T) {
 	checkSample(t, read(t, dir))
 }
 
-func TestRecordsOfANewerVersionArePassedOver(t *testing.T) {
+func TestUnknownRecordsAreSkipped(t *testing.T) {
 	var unknown Record
 	if err := proto.Unmarshal(protowire.AppendBytes(protowire.AppendTag(nil, 99, protowire.BytesType), []byte("new")), &unknown); err != nil {
 		t.Fatal(err)
@@ -233,7 +232,7 @@ func TestRecordsOfANewerVersionArePassedOver(t *testing.T) {
 	checkSample(t, read(t, dir))
 }
 
-func TestTornEndIsCutOff(t *testing.T) {
+func TestTornWriteIsTruncated(t *testing.T) {
 	dir := t.TempDir()
 	j, _, stop := running(t, Config{Dir: dir})
 	put(t, j, sample()...)
@@ -269,7 +268,7 @@ func TestTornEndIsCutOff(t *testing.T) {
 	}
 }
 
-func TestDamageThatNoCrashMakesIsAnError(t *testing.T) {
+func TestOpenRejectsCorruptJournal(t *testing.T) {
 	for name, content := range map[string][]byte{
 		"not ours": []byte("something else"),
 		"a damaged record far from the end": append(append([]byte(magic), bytes.Repeat([]byte{1}, headSize)...),
@@ -285,7 +284,7 @@ func TestDamageThatNoCrashMakesIsAnError(t *testing.T) {
 	}
 }
 
-func TestCrashWhileBeginningIsHarmless(t *testing.T) {
+func TestOpenAcceptsPartialHeader(t *testing.T) {
 	for size := range len(magic) {
 		dir := t.TempDir()
 		if err := os.WriteFile(filepath.Join(dir, "journal"), []byte(magic[:size]), 0o600); err != nil {
@@ -295,7 +294,7 @@ func TestCrashWhileBeginningIsHarmless(t *testing.T) {
 	}
 }
 
-func TestSecondOpenIsRefused(t *testing.T) {
+func TestSecondOpenFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		j, _, err := Open(Config{Dir: dir}, nil)
@@ -310,13 +309,13 @@ func TestSecondOpenIsRefused(t *testing.T) {
 				t.Error(err)
 			}
 		})
-		read(t, dir) // waits for the first to let go
+		read(t, dir) // blocks until the first journal is closed
 	})
 }
 
 func TestManyRecordsShareAnFsync(t *testing.T) {
-	var f *faulty
-	j, _, stop := running(t, Config{Dir: t.TempDir(), Wrap: func(inner File) File { f = &faulty{File: inner}; return f }})
+	var f *faultyFile
+	j, _, stop := running(t, Config{Dir: t.TempDir(), Wrap: func(inner File) File { f = &faultyFile{File: inner}; return f }})
 	var wait sync.WaitGroup
 	var order []int
 	for i := range 1000 {
@@ -340,8 +339,8 @@ func TestManyRecordsShareAnFsync(t *testing.T) {
 	}
 }
 
-// The directory of a new journal cannot be synced, as where the process has no more files to open.
-func TestNothingIsWrittenToAJournalThatWasReplaced(t *testing.T) {
+// The test makes the directory sync after a compaction fail, as it would if the process ran out of file descriptors.
+func TestWritesWaitForDirectorySyncAfterCompaction(t *testing.T) {
 	isolatetest.Need(t, unix.CAP_CHOWN, unix.CAP_SETUID, unix.CAP_SETGID)
 	dir := t.TempDir()
 	j, _, err := Open(Config{Dir: dir}, nil)
@@ -351,10 +350,10 @@ func TestNothingIsWrittenToAJournalThatWasReplaced(t *testing.T) {
 	large := launchRecord("f", "old")
 	large.GetLaunch().Task.Data = make([]byte, maxRecord/2)
 	entries := []entry{{records: sample()}}
-	for range 3 { // the same is launched once
+	for range 3 { // duplicate launches are dropped by the compaction
 		entries = append(entries, entry{records: []*Record{large}})
 	}
-	// Who may write to it and not read it makes and renames files there, and cannot open it.
+	// With write but not read permission, a user can create and rename files in the directory but cannot open it.
 	above := filepath.Dir(dir)
 	if err := errors.Join(os.Chmod(above, 0o711), os.Chown(dir, 65534, 65534), os.Chmod(dir, 0o300)); err != nil {
 		t.Fatal(err)
@@ -408,28 +407,28 @@ func TestJournalIsCompacted(t *testing.T) {
 	}
 }
 
-// faulty is a File that fails when told to.
-type faulty struct {
+// faultyFile is a File with injectable errors.
+type faultyFile struct {
 	File
 	mu      sync.Mutex
-	write   error // writes take half and fail
+	write   error // if set, a write stores half of its data and fails
 	reserve error
 	syncs   int
 }
 
-func (f *faulty) set(write, reserve error) {
+func (f *faultyFile) set(write, reserve error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.write, f.reserve = write, reserve
 }
 
-func (f *faulty) get() (write, reserve error) {
+func (f *faultyFile) get() (write, reserve error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.write, f.reserve
 }
 
-func (f *faulty) Write(b []byte) (int, error) {
+func (f *faultyFile) Write(b []byte) (int, error) {
 	if err, _ := f.get(); err != nil {
 		n, _ := f.File.Write(b[:len(b)/2])
 		return n, err
@@ -437,23 +436,23 @@ func (f *faulty) Write(b []byte) (int, error) {
 	return f.File.Write(b)
 }
 
-func (f *faulty) Reserve(size int64) error {
+func (f *faultyFile) Reserve(size int64) error {
 	if _, err := f.get(); err != nil {
 		return err
 	}
 	return f.File.Reserve(size)
 }
 
-func (f *faulty) Sync() error {
+func (f *faultyFile) Sync() error {
 	f.syncs++
 	return f.File.Sync()
 }
 
-func TestFailedWriteIsTriedAgain(t *testing.T) {
+func TestFailedWriteIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		var f *faulty
-		j, _, stop := running(t, Config{Dir: dir, Wrap: func(inner File) File { f = &faulty{File: inner}; return f }})
+		var f *faultyFile
+		j, _, stop := running(t, Config{Dir: dir, Wrap: func(inner File) File { f = &faultyFile{File: inner}; return f }})
 		put(t, j, frameworkRecord("f"), launchRecord("f", "t"))
 		f.set(syscall.ENOSPC, nil)
 		var tried, appended error
@@ -480,12 +479,12 @@ func TestFailedWriteIsTriedAgain(t *testing.T) {
 	})
 }
 
-func TestSpaceIsSetAsideForWhatMustBeWritten(t *testing.T) {
+func TestOnlyAppendUsesReservedSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		var f *faulty
+		var f *faultyFile
 		j, _, stop := running(t, Config{Dir: dir, Wrap: func(inner File) File {
-			f = &faulty{File: inner}
+			f = &faultyFile{File: inner}
 			f.set(nil, syscall.ENOSPC)
 			return f
 		}})
@@ -504,8 +503,8 @@ func TestSpaceIsSetAsideForWhatMustBeWritten(t *testing.T) {
 	})
 }
 
-// A daemon that is killed while the disk is full still has what was set aside, once it is back.
-func TestSpaceSetAsideOutlivesTheProcess(t *testing.T) {
+// A daemon that is killed while the disk is full must still have its reserved space after the restart.
+func TestReservedSpaceSurvivesRestart(t *testing.T) {
 	dir := t.TempDir()
 	taken := func() int64 {
 		t.Helper()
@@ -531,7 +530,7 @@ func TestSpaceSetAsideOutlivesTheProcess(t *testing.T) {
 	}
 }
 
-func TestTooLargeRecordIsRefusedAlone(t *testing.T) {
+func TestOversizedRecordDoesNotFailOthers(t *testing.T) {
 	j, _, stop := running(t, Config{Dir: t.TempDir()})
 	large := launchRecord("f", "large")
 	large.GetLaunch().Task.Data = make([]byte, maxRecord+1)
@@ -546,7 +545,7 @@ func TestTooLargeRecordIsRefusedAlone(t *testing.T) {
 	}
 }
 
-func TestClosedJournalSaysSo(t *testing.T) {
+func TestAppendAfterCloseFails(t *testing.T) {
 	j, _, stop := running(t, Config{Dir: t.TempDir()})
 	if err := stop(); err != nil {
 		t.Fatal(err)

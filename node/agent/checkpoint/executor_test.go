@@ -8,7 +8,7 @@ import (
 	"muster/offers/mesos"
 )
 
-func TestExecutorsAreReadAgain(t *testing.T) {
+func TestExecutorsAreReplayed(t *testing.T) {
 	eid := func(id string) *mesos.ExecutorID { return &mesos.ExecutorID{Value: &id} }
 	launched := func(f, e, container string) *Record {
 		return &Record{Record: &Record_ExecutorLaunch{&ExecutorLaunch{
@@ -30,7 +30,7 @@ func TestExecutorsAreReadAgain(t *testing.T) {
 		changed("f", "e", "c1", func(c *ExecutorChange) { c.ShutdownNanoseconds = proto.Int64(7) }),
 		changed("f", "e", "another", func(c *ExecutorChange) { c.Status = proto.Int32(1) }),
 		frameworkRecord("g"), launched("g", "e", "c2"), forgotten("g", "e", "another"), forgotten("g", "e", "c2"),
-		frameworkRecord("h"), launched("h", "e", "c3"), forgotten("h", "e", "c3"), // g's is not remembered beside it
+		frameworkRecord("h"), launched("h", "e", "c3"), forgotten("h", "e", "c3"), // evicts g's completed executor
 	} {
 		s.Apply(r)
 	}

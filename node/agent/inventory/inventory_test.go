@@ -33,7 +33,7 @@ func of(t *testing.T, own string) *Inventory {
 	return New(parse(t, own), parse(t, own))
 }
 
-func TestWhatIsTakenIsFreeAgainOnceItIsReleased(t *testing.T) {
+func TestReleaseFreesClaimedResources(t *testing.T) {
 	i := of(t, "cpus:2;mem:100")
 	i.Revocable = parse(t, "cpus{REV}:1")
 	c := claim(t, "cpus:1.5;mem:60;cpus{REV}:1")
@@ -51,16 +51,16 @@ func TestWhatIsTakenIsFreeAgainOnceItIsReleased(t *testing.T) {
 	}
 }
 
-func TestAClaimForNothingIsNotKept(t *testing.T) {
+func TestEmptyClaimIsNotStored(t *testing.T) {
 	i, c := of(t, "cpus:2"), new(Claim)
 	if i.Take(c); !c.Taken() || len(i.claims) != 0 {
 		t.Errorf("taken: %v; kept: %d", c.Taken(), len(i.claims))
 	}
 }
 
-// The leader offers at once what tasks of removed frameworks have. Who gets that waits for their end, and
-// counts before all that come later.
-func TestWhatIsAboutToBeReleasedCanBePromisedOnce(t *testing.T) {
+// The leader immediately offers the resources of a removed framework's tasks. A task that gets them waits for their
+// release, and has priority over later tasks.
+func TestLeavingResourcesFitOnlyOneWaitingClaim(t *testing.T) {
 	i := of(t, "cpus:2")
 	old, next, late := claim(t, "cpus:2"), claim(t, "cpus:2"), claim(t, "cpus:1")
 	i.Take(old)
@@ -84,7 +84,7 @@ func volumeOf(t *testing.T, id string, shared bool) []*mesos.Resource {
 	return r
 }
 
-func TestAVolumeIsOneTasksUnlessItIsShared(t *testing.T) {
+func TestVolumeIsExclusiveUnlessShared(t *testing.T) {
 	for _, shared := range []bool{false, true} {
 		i := of(t, "cpus:1;disk:100")
 		var claims []*Claim
@@ -102,8 +102,8 @@ func TestAVolumeIsOneTasksUnlessItIsShared(t *testing.T) {
 	}
 }
 
-// A container that cannot be destroyed keeps what it has; one whose processes have ended only its ports.
-func TestWhatIsLeftWithAContainerIsNotOffered(t *testing.T) {
+// A container that cannot be destroyed keeps all its resources. If its processes have exited, it keeps only its ports.
+func TestLeftoverResourcesAreNotOffered(t *testing.T) {
 	i := of(t, "cpus:2;mem:100;ports:[1-9]")
 	has := parse(t, "cpus:1;mem:10;ports:[2-3]").Allocate("*").Proto()
 	for _, c := range []struct {

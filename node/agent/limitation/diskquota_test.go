@@ -9,8 +9,8 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-// A disk that can hold few more files is nearly full, and who made them has it so.
-func TestFilesFillADiskAsBytesDo(t *testing.T) {
+// A disk with few free inodes counts as nearly full, and each file counts against the container that created it.
+func TestInodeUsageCountsAsDiskUsage(t *testing.T) {
 	dir := t.TempDir()
 	isolatetest.SmallDisk(t, dir, "size=100m,nr_inodes=100")
 	if share := FileShare(dir); share != 0 {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// run has l run until what is returned is called.
+// run runs l until stop is called.
 func run(t *testing.T, l *Loop) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
@@ -23,7 +23,7 @@ func run(t *testing.T, l *Loop) (stop func()) {
 	}
 }
 
-func TestAJobThatHangsGivesUpItsSlot(t *testing.T) {
+func TestHangingJobReleasesSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New()
 		stop := run(t, l)
@@ -35,22 +35,22 @@ func TestAJobThatHangsGivesUpItsSlot(t *testing.T) {
 			p.Do("", func() { second = time.Since(began) })
 		})
 		time.Sleep(time.Hour)
-		stop() // waits for the one that hung
+		stop() // waits for the hanging job
 		if second != time.Minute || idle != 1 {
 			t.Errorf("the next one began after %v; idle %d times", second, idle)
 		}
 	})
 }
 
-// One owner has a hundred jobs waiting, each of which takes a second. Whoever else comes
-// has the next slot, and shares them from then on.
+// One owner has queued a hundred jobs of one second each. Another owner gets the next free slot, and from then on the
+// slots are shared.
 func TestSlotsAreSharedByOwners(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New()
 		stop := run(t, l)
 		p := l.NewPool(2, 0, nil)
 		began := time.Now()
-		starts := make(map[string][]int) // in seconds; jobs write through the loop
+		starts := make(map[string][]int) // start times in seconds; written only on the loop
 		add := func(owner string, jobs int) {
 			l.Post(func() {
 				for range jobs {
@@ -82,7 +82,7 @@ func TestSlotsAreSharedByOwners(t *testing.T) {
 	})
 }
 
-func TestAJobThatIsCancelledWaitsForNoSlot(t *testing.T) {
+func TestCanceledJobRunsWithoutSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New()
 		stop := run(t, l)
@@ -103,7 +103,7 @@ func TestAJobThatIsCancelledWaitsForNoSlot(t *testing.T) {
 	})
 }
 
-func TestWhoAsksALoopThatHasEndedIsTold(t *testing.T) {
+func TestAskFailsAfterLoopStops(t *testing.T) {
 	l := New()
 	stop := run(t, l)
 	ask := func() (int, error) {
@@ -113,7 +113,7 @@ func TestWhoAsksALoopThatHasEndedIsTold(t *testing.T) {
 		t.Errorf("%d, %v", n, err)
 	}
 	stop()
-	for len(l.inbox) < cap(l.inbox) { // nobody takes what is posted any more
+	for len(l.inbox) < cap(l.inbox) { // fill the inbox, which is no longer read
 		l.inbox <- nil
 	}
 	if _, err := ask(); !errors.Is(err, ErrStopped) {

@@ -6,7 +6,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// Whatever is taken for attributes can be told to everybody.
+// Every attribute that parses must have all its required protobuf fields.
 func FuzzAttributes(f *testing.F) {
 	for _, text := range []string{"rack:a", "level:1.5;ports:[1-9,20];kinds:{a,b}", `[{"name":"a","type":"TEXT","text":{"value":"b"}}]`, "a:[", "a:{", ":", "[", "n:NaN"} {
 		f.Add(text)

@@ -35,7 +35,7 @@ func TestResourcesAreDetectedUnlessNamed(t *testing.T) {
 	}
 }
 
-func TestWhatTheSystemKeeps(t *testing.T) {
+func TestLeaveToSystem(t *testing.T) {
 	for _, c := range []struct{ total, kept, want uint64 }{{1500, 1024, 750}, {2048, 1024, 1024}, {8192, 1024, 7168}} {
 		if got := leaveToSystem(c.total, c.kept); got != c.want {
 			t.Errorf("leaveToSystem(%d, %d) is %d, want %d", c.total, c.kept, got, c.want)

@@ -2,7 +2,7 @@ package outputs
 
 import "testing"
 
-func TestADaemonWithoutLimitsDoesNotLook(t *testing.T) {
+func TestFilesWithoutLimitsAreNotWatched(t *testing.T) {
 	if files := (Rules{}).Files("/", "/", nil); files != nil {
 		t.Errorf("%v", files)
 	}

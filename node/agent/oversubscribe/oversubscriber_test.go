@@ -20,52 +20,51 @@ import (
 	"muster/telemetry/qos"
 )
 
-// Of two times that have a monotonic reading each, Sub compares these: a wall clock that was
-// set would not show.
-func TestWallClockIsNoneThatIsNeverSet(t *testing.T) {
+// Sub uses monotonic readings if both times have one, which would hide a jump of the wall clock.
+func TestDefaultClockHasNoMonotonicReading(t *testing.T) {
 	if now := (Config{}).withDefaults().Now(); now != now.Round(0) {
 		t.Errorf("%v has a monotonic reading", now)
 	}
 }
 
-// blindly is a plant of which some things cannot be read for a time.
-type blindly struct {
-	*plant
+// unreadableMachine is a fakeMachine whose readings can be made to fail or to stop updating.
+type unreadableMachine struct {
+	*fakeMachine
 	proc, counters atomic.Bool
 	stuck          atomic.Pointer[telemetry.Usage]
 }
 
-func (b *blindly) Usage(id string) (telemetry.Usage, bool) {
+func (b *unreadableMachine) Usage(id string) (telemetry.Usage, bool) {
 	if u := b.stuck.Load(); u != nil {
 		return *u, true
 	}
-	return b.plant.Usage(id)
+	return b.fakeMachine.Usage(id)
 }
 
 var errNoFiles = errors.New("too many open files")
 
-func (b *blindly) machine() (telemetry.Machine, error) {
+func (b *unreadableMachine) machine() (telemetry.Machine, error) {
 	if b.proc.Load() {
 		return telemetry.Machine{}, errNoFiles
 	}
-	return b.plant.machine()
+	return b.fakeMachine.machine()
 }
 
-func (b *blindly) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
+func (b *unreadableMachine) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
 	if b.counters.Load() {
 		return nil, errNoFiles
 	}
-	return b.plant.Pulse(ids)
+	return b.fakeMachine.Pulse(ids)
 }
 
-// What the machine uses beside tasks is not taken for nothing while it cannot be read.
-func TestNothingMoreIsLentOfAMachineThatCannotBeRead(t *testing.T) {
+// While the machine's usage cannot be read, the usage outside tasks must not be assumed to be zero.
+func TestRevocableTotalDoesNotGrowWhileUsageIsUnreadable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
 		defer r.end()
-		b := &blindly{plant: &plant{began: time.Now(), busy: map[string]float64{"cron": 1.5}, waits: map[string]float64{}}}
+		b := &unreadableMachine{fakeMachine: &fakeMachine{began: time.Now(), busy: map[string]float64{"cron": 1.5}, waits: map[string]float64{}}}
 		r.launch(frameworkInfo(), needs(command("web"), "cpus:4;mem:512"))
-		l, stop := r.lendsOf(b, b.machine, Config{})
+		l, stop := r.oversubscribeWith(b, b.machine, Config{})
 		defer stop()
 		time.Sleep(2 * time.Minute)
 		before := l.Report().Now.Revocable.CPUs
@@ -92,14 +91,14 @@ func TestNothingMoreIsLentOfAMachineThatCannotBeRead(t *testing.T) {
 	})
 }
 
-// Memory that was lent to a task with CPUs of its own is taken back as well.
-func TestBorrowerOfMemoryAloneIsEvicted(t *testing.T) {
+// Revocable memory is reclaimed even from a task whose CPUs are not revocable.
+func TestTaskWithOnlyRevocableMemoryIsEvicted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
 		defer r.end()
-		g := &plant{began: time.Now(), busy: map[string]float64{}, waits: map[string]float64{}}
+		g := &fakeMachine{began: time.Now(), busy: map[string]float64{}, waits: map[string]float64{}}
 		r.launch(frameworkInfo(), needs(command("web"), "cpus:1;mem:2048"))
-		l := r.lends(g, Config{})
+		l := r.oversubscribe(g, Config{})
 		time.Sleep(time.Minute)
 		r.launch(frameworkInfo(partitionAware), needs(command("cache"), "cpus:1;mem{REV}:64"))
 		r.wantRuns("cache")
@@ -118,14 +117,14 @@ func TestBorrowerOfMemoryAloneIsEvicted(t *testing.T) {
 	})
 }
 
-// Who has memory of its own owes none: a machine whose owners use theirs lends CPUs all the same.
-func TestMemoryOfItsOwnIsNotTakenFromABorrowerOfCPUs(t *testing.T) {
+// High memory usage does not evict a task whose memory is not revocable, and CPUs are still oversubscribed.
+func TestMemoryPressureSparesTaskWithOnlyRevocableCPUs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
 		defer r.end()
-		g := &plant{began: time.Now(), busy: map[string]float64{}, waits: map[string]float64{}, mem: .9}
+		g := &fakeMachine{began: time.Now(), busy: map[string]float64{}, waits: map[string]float64{}, mem: .9}
 		r.launch(frameworkInfo(), needs(command("web"), "cpus:3.8;mem:512"))
-		l := r.lends(g, Config{})
+		l := r.oversubscribe(g, Config{})
 		time.Sleep(time.Minute)
 		r.launch(frameworkInfo(partitionAware), needs(command("batch"), "cpus{REV}:0.5;mem:128"))
 		time.Sleep(time.Minute)
@@ -137,28 +136,28 @@ func TestMemoryOfItsOwnIsNotTakenFromABorrowerOfCPUs(t *testing.T) {
 	})
 }
 
-// laborious is a plant that takes long to read, as one with thousands of threads does that no
-// program counts.
-type laborious struct {
-	*plant
+// slowMachine is a fakeMachine that is slow to read, like a node with thousands of threads that must be read one by
+// one.
+type slowMachine struct {
+	*fakeMachine
 	spent atomic.Int64
 }
 
-func (g *laborious) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
+func (g *slowMachine) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
 	const long = 40 * time.Millisecond
 	time.Sleep(long)
 	g.spent.Add(int64(long))
-	return g.plant.Pulse(ids)
+	return g.fakeMachine.Pulse(ids)
 }
 
-// Watching must not take the CPUs that are watched, and still sees who suffers.
-func TestWatchingTakesATenthOfACPUAtMost(t *testing.T) {
+// Monitoring must use little CPU itself, and must still detect contention.
+func TestMonitoringUsesAtMostATenthOfACPU(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
 		defer r.end()
-		g := &laborious{plant: &plant{began: time.Now(), busy: map[string]float64{}, waits: map[string]float64{}}}
+		g := &slowMachine{fakeMachine: &fakeMachine{began: time.Now(), busy: map[string]float64{}, waits: map[string]float64{}}}
 		r.launch(frameworkInfo(), needs(command("web"), "cpus:4;mem:512"))
-		l, stop := r.lendsOf(g, g.machine, Config{})
+		l, stop := r.oversubscribeWith(g, g.machine, Config{})
 		defer stop()
 		time.Sleep(time.Minute)
 		r.launch(frameworkInfo(partitionAware), revocableTask("batch", "1"))
@@ -178,18 +177,17 @@ func TestWatchingTakesATenthOfACPUAtMost(t *testing.T) {
 	})
 }
 
-// What was used before the machine was suspended keeps its time, and what is known of tasks
-// goes on where they do.
-func TestTimeThatTheMachineSleptIsNotMoved(t *testing.T) {
+// After a suspend, the usage history keeps its timestamps and the predictions continue without a gap.
+func TestSuspendDoesNotShiftHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), needs(command("web"), "cpus:4;mem:512"))
 		web := string(r.container("web"))
-		g := &plant{began: time.Now(), busy: map[string]float64{web: 1}, waits: map[string]float64{}}
+		g := &fakeMachine{began: time.Now(), busy: map[string]float64{web: 1}, waits: map[string]float64{}}
 		var slept atomic.Int64
 		asleep := func() time.Duration { return time.Duration(slept.Load()) }
-		l := r.lends(g, Config{Estimator: "learned", Slept: asleep, Now: func() time.Time { return time.Now().Add(asleep()) }})
+		l := r.oversubscribe(g, Config{Estimator: "learned", Slept: asleep, Now: func() time.Time { return time.Now().Add(asleep()) }})
 		time.Sleep(2 * time.Hour)
 		before := l.Report().Now.Revocable.CPUs
 		slept.Store(int64(8*time.Hour + 7*time.Minute))
@@ -204,8 +202,8 @@ func TestTimeThatTheMachineSleptIsNotMoved(t *testing.T) {
 	})
 }
 
-// A node whose role lets it run tasks no longer lends nothing of what it has left to those that it still has.
-func TestRetiredAgentLendsNothing(t *testing.T) {
+// A node whose role no longer runs tasks does not oversubscribe the resources of its remaining tasks.
+func TestRetiredAgentOffersNoRevocableResources(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
 		r.launch(frameworkInfo(), needs(command("web"), "cpus:4;mem:512"))
@@ -213,7 +211,7 @@ func TestRetiredAgentLendsNothing(t *testing.T) {
 		r.cfg.Retired = true
 		r.ready()
 		defer r.end()
-		l := r.lends(&plant{began: time.Now(), busy: map[string]float64{}, waits: map[string]float64{}}, Config{})
+		l := r.oversubscribe(&fakeMachine{began: time.Now(), busy: map[string]float64{}, waits: map[string]float64{}}, Config{})
 		time.Sleep(time.Minute)
 		if now := l.Report().Now; now.Allocated.CPUs != 4 || now.Revocable != (Amounts{}) {
 			t.Errorf("of %v that tasks have, %v are lent", now.Allocated, now.Revocable)
@@ -221,15 +219,15 @@ func TestRetiredAgentLendsNothing(t *testing.T) {
 	})
 }
 
-// What is allocated to a pod's new tasks is not lent before it is known what they use.
-func TestNewTasksOfAnOldPodAreNotLentFrom(t *testing.T) {
+// The allocation of a pod's new tasks is not oversubscribed until their usage is known.
+func TestNewTasksOfOldPodAreNotOversubscribed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
 		defer r.end()
 		r.group(frameworkInfo(), defaultExecutor("pod"), needs(command("t1"), "cpus:0.4;mem:32"))
 		pod := string(r.root("t1"))
-		g := &plant{began: time.Now(), busy: map[string]float64{pod: .1}, waits: map[string]float64{}}
-		l := r.lends(g, Config{Estimator: "learned"})
+		g := &fakeMachine{began: time.Now(), busy: map[string]float64{pod: .1}, waits: map[string]float64{}}
+		l := r.oversubscribe(g, Config{Estimator: "learned"})
 		time.Sleep(3 * time.Hour)
 		before := l.Report().Now.Revocable.CPUs
 		r.group(frameworkInfo(), defaultExecutor("pod"), needs(command("t2"), "cpus:3;mem:32"))
@@ -242,15 +240,15 @@ func TestNewTasksOfAnOldPodAreNotLentFrom(t *testing.T) {
 	})
 }
 
-// A reading that nobody renews is none: who was not measured for half an hour may use all again.
-func TestOldReadingIsNoReading(t *testing.T) {
+// A stale reading is ignored. A task that has not been measured for half an hour may use its full allocation.
+func TestStaleReadingIsIgnored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), needs(command("web"), "cpus:4;mem:512"))
 		web := string(r.container("web"))
-		b := &blindly{plant: &plant{began: time.Now(), busy: map[string]float64{web: 1}, waits: map[string]float64{}}}
-		l, stop := r.lendsOf(b, b.machine, Config{Estimator: "learned"})
+		b := &unreadableMachine{fakeMachine: &fakeMachine{began: time.Now(), busy: map[string]float64{web: 1}, waits: map[string]float64{}}}
+		l, stop := r.oversubscribeWith(b, b.machine, Config{Estimator: "learned"})
 		defer stop()
 		time.Sleep(2 * time.Hour)
 		if lent := l.Report().Now.Revocable.CPUs; lent < 1 {
@@ -269,18 +267,18 @@ func TestOldReadingIsNoReading(t *testing.T) {
 	})
 }
 
-// waiting takes half a second for each thing that it is told.
-type waiting struct{ *isolatetest.Driver }
+// slowFreezer is a driver whose Freeze takes half a second.
+type slowFreezer struct{ *isolatetest.Driver }
 
-func (s waiting) Freeze(id isolate.ID) error {
+func (s slowFreezer) Freeze(id isolate.ID) error {
 	time.Sleep(500 * time.Millisecond)
 	return s.Driver.Freeze(id)
 }
 
-// Processes that wait for a disk stop late. They do not keep the others going.
-func TestTasksAreHeldBackTogether(t *testing.T) {
+// Processes that are blocked on disk I/O freeze slowly. That must not delay freezing other tasks.
+func TestTasksAreFrozenConcurrently(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &Oversubscriber{agent: &agent.Agent{}, control: waiting{isolatetest.NewDriver(nil)}, warned: map[string]bool{}}
+		l := &Oversubscriber{agent: &agent.Agent{}, control: slowFreezer{isolatetest.NewDriver(nil)}, warned: map[string]bool{}}
 		var d qos.Decision
 		for i := range 10 {
 			d.Targets = append(d.Targets, qos.Target{ID: strconv.Itoa(i), CPUs: 1, Frozen: true})
@@ -293,21 +291,21 @@ func TestTasksAreHeldBackTogether(t *testing.T) {
 	})
 }
 
-// busy refuses the first thing that it is told.
-type busy struct {
+// failingThaw is a driver whose first Thaw fails.
+type failingThaw struct {
 	*isolatetest.Driver
 	told atomic.Bool
 }
 
-func (b *busy) Thaw(id isolate.ID) error {
+func (b *failingThaw) Thaw(id isolate.ID) error {
 	if b.told.CompareAndSwap(false, true) {
 		return errNoFiles
 	}
 	return b.Driver.Thaw(id)
 }
 
-// Who was frozen by a daemon that was killed goes on beside one that does not lend, at last.
-func TestFrozenTaskIsLetGoByWhoDoesNotLend(t *testing.T) {
+// A task that a killed daemon left frozen is eventually thawed, even if oversubscription is now off.
+func TestFrozenTaskIsThawedWhenOversubscriptionIsOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
 		defer r.end()
@@ -317,8 +315,8 @@ func TestFrozenTaskIsLetGoByWhoDoesNotLend(t *testing.T) {
 		if err := r.driver.Freeze(id); err != nil {
 			t.Fatal(err)
 		}
-		g := &plant{began: time.Now(), busy: map[string]float64{}, waits: map[string]float64{}}
-		l, err := New(Config{Off: true}, r.agent, g, &busy{Driver: r.driver}, g.machine, nil)
+		g := &fakeMachine{began: time.Now(), busy: map[string]float64{}, waits: map[string]float64{}}
+		l, err := New(Config{Off: true}, r.agent, g, &failingThaw{Driver: r.driver}, g.machine, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -336,8 +334,8 @@ func TestFrozenTaskIsLetGoByWhoDoesNotLend(t *testing.T) {
 	})
 }
 
-// Of tasks that were frozen and have gone, or could not be held back, nothing is kept.
-func TestTasksThatHaveGoneAreForgotten(t *testing.T) {
+// No frozen state is kept for tasks that are gone.
+func TestFrozenStateOfRemovedTasksIsCleared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		driver := isolatetest.NewDriver(nil)
 		l := &Oversubscriber{agent: &agent.Agent{}, control: driver, log: slog.New(slog.DiscardHandler), warned: map[string]bool{}}
@@ -358,16 +356,16 @@ func TestTasksThatHaveGoneAreForgotten(t *testing.T) {
 	})
 }
 
-// Tasks that are over before they are looked at twice are to blame as one that goes on.
-func TestManyShortTasksAreHeldBackAsALongOne(t *testing.T) {
+// Tasks that exit before their second reading count as a cause of contention, like long-running ones.
+func TestShortTasksCountAsCauseOfContention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
 		defer r.end()
 		none := 0.
 		r.launch(frameworkInfo(), needs(command("web"), "cpus:4;mem:512"))
 		web := string(r.container("web"))
-		g := &plant{began: time.Now(), busy: map[string]float64{}, waits: map[string]float64{web: .2}}
-		l := r.lends(g, Config{System: &none})
+		g := &fakeMachine{began: time.Now(), busy: map[string]float64{}, waits: map[string]float64{web: .2}}
+		l := r.oversubscribe(g, Config{System: &none})
 		time.Sleep(40 * time.Second)
 		for i := range 100 {
 			id := "short-" + strconv.Itoa(i)

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// A day is kept coarsely, its last hour finely, and no more than that.
-func TestTheBoardRemembersADay(t *testing.T) {
+// The report keeps the last hour at a fine resolution, the day before at a coarse one, and nothing older.
+func TestReportKeepsOneDay(t *testing.T) {
 	var l Oversubscriber
 	b := &l.published
 	began := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -36,9 +36,8 @@ func TestTheBoardRemembersADay(t *testing.T) {
 	}
 }
 
-// A damaged history is told of and kept, what is whole of it is used, and the agent
-// goes on.
-func TestADamagedHistoryIsSetAside(t *testing.T) {
+// A damaged history file is renamed and kept. Its intact entries are used, and the agent keeps running.
+func TestDamagedHistoryIsRenamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
 		defer r.end()
@@ -47,7 +46,7 @@ func TestADamagedHistoryIsSetAside(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		l := r.lends(&plant{began: time.Now()}, Config{})
+		l := r.oversubscribe(&fakeMachine{began: time.Now()}, Config{})
 		r.settle()
 		if kept, err := os.ReadFile(file + ".unread"); err != nil || string(kept) != text {
 			t.Errorf("set aside: %q, %v", kept, err)
@@ -59,7 +58,7 @@ func TestADamagedHistoryIsSetAside(t *testing.T) {
 	})
 }
 
-func TestAReportIsThinnedEvenlyInTime(t *testing.T) {
+func TestThinSpreadsSamplesEvenly(t *testing.T) {
 	began := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	var r Report
 	for i := range 100 {
@@ -71,7 +70,7 @@ func TestAReportIsThinnedEvenlyInTime(t *testing.T) {
 			t.Errorf("%d points: %d moments", points, len(thin))
 		}
 	}
-	r.Past[0].At = began.AddDate(1, 0, 0) // the clock was set back since
+	r.Past[0].At = began.AddDate(1, 0, 0) // the clock was set back after this sample
 	if thin := r.Thin(10).Past; len(thin) == 0 {
 		t.Error("nothing is left when the clock was set back")
 	}

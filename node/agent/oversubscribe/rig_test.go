@@ -21,7 +21,7 @@ var frameworkInfo, command, needs, defaultExecutor = agenttest.FrameworkInfo, ag
 
 const partitionAware = mesos.FrameworkInfo_Capability_PARTITION_AWARE
 
-// rig is an agent between a leader and a driver, which outlive it.
+// rig is a test fixture: an agent with a fake leader and a fake driver, both of which survive agent restarts.
 type rig struct {
 	t      *testing.T
 	cfg    agent.Config
@@ -39,10 +39,10 @@ func newRig(t *testing.T) *rig {
 	}
 }
 
-// file is where an Oversubscriber keeps what it must remember.
+// file returns the path of the Oversubscriber's history file.
 func (r *rig) file() string { return filepath.Join(r.cfg.Dir, "usage") }
 
-// make returns with an agent that does not run yet.
+// make creates an agent without running it.
 func (r *rig) make() *rig {
 	r.t.Helper()
 	var err error
@@ -75,7 +75,7 @@ func (r *rig) ready() *rig {
 	return r
 }
 
-// settle has agent and leader talk until neither has anything to say.
+// settle exchanges messages between the agent and the leader until both are idle.
 func (r *rig) settle() {
 	r.t.Helper()
 	for synctest.Wait(); ; synctest.Wait() {
@@ -84,12 +84,12 @@ func (r *rig) settle() {
 			return
 		}
 		for _, m := range answers {
-			r.say(m)
+			r.send(m)
 		}
 	}
 }
 
-func (r *rig) say(m *protocol.MasterToAgent) {
+func (r *rig) send(m *protocol.MasterToAgent) {
 	r.t.Helper()
 	m.Term = proto.Uint64(r.leader.Term)
 	if err := r.agent.Receive(m); err != nil {
@@ -99,14 +99,14 @@ func (r *rig) say(m *protocol.MasterToAgent) {
 
 func (r *rig) launch(f *mesos.FrameworkInfo, tasks ...*mesos.TaskInfo) {
 	r.t.Helper()
-	r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{Framework: f, Tasks: tasks}}})
+	r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{Framework: f, Tasks: tasks}}})
 	r.settle()
 }
 
-// group has tasks launched together by the default executor e.
+// group launches tasks as a group under the default executor e.
 func (r *rig) group(f *mesos.FrameworkInfo, e *mesos.ExecutorInfo, tasks ...*mesos.TaskInfo) {
 	r.t.Helper()
-	r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{Framework: f, Tasks: tasks, Executor: e}}})
+	r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_RunTask{RunTask: &protocol.RunTask{Framework: f, Tasks: tasks, Executor: e}}})
 	r.settle()
 }
 
@@ -122,13 +122,13 @@ func (r *rig) container(task string) isolate.ID {
 	return ""
 }
 
-// root is the container of the pod that a task is in.
+// root returns the container ID of the task's pod.
 func (r *rig) root(task string) isolate.ID {
 	root, _, _ := strings.Cut(string(r.container(task)), ".")
 	return isolate.ID(root)
 }
 
-// exit ends the task's container.
+// exit makes the task's container exit.
 func (r *rig) exit(task string) {
 	r.t.Helper()
 	if err := r.driver.Exit(r.container(task), isolate.Exit{}); err != nil {
@@ -137,7 +137,7 @@ func (r *rig) exit(task string) {
 	r.settle()
 }
 
-// last is the newest status of a task that the leader heard of.
+// last returns the task's latest status that the leader received.
 func (r *rig) last(task string) *mesos.TaskStatus {
 	r.t.Helper()
 	all := r.leader.Statuses(task)

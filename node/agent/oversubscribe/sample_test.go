@@ -23,17 +23,17 @@ import (
 	"muster/telemetry/qos"
 )
 
-// plant is a machine whose use a test sets; time is that of the bubble.
-type plant struct {
+// fakeMachine simulates a machine whose usage the test controls. It runs on synctest's fake clock.
+type fakeMachine struct {
 	mu    sync.Mutex
 	began time.Time
-	busy  map[string]float64 // CPUs by container
-	waits map[string]float64 // of threads for others
-	swing time.Duration      // busy containers stand still for so long, then do double, and so on
-	mem   float64            // share of the machine's memory in use
+	busy  map[string]float64 // CPUs in use, by container
+	waits map[string]float64 // average number of threads waiting for a CPU, by container
+	swing time.Duration      // if set, usage alternates between zero and double at this interval
+	mem   float64            // fraction of the machine's memory in use
 }
 
-func (g *plant) sample(id string) (cpu, waited time.Duration) {
+func (g *fakeMachine) sample(id string) (cpu, waited time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	d := time.Since(g.began)
@@ -44,12 +44,12 @@ func (g *plant) sample(id string) (cpu, waited time.Duration) {
 	return time.Duration(g.busy[id] * float64(busy)), time.Duration(g.waits[id] * float64(d))
 }
 
-func (g *plant) Usage(id string) (telemetry.Usage, bool) {
+func (g *fakeMachine) Usage(id string) (telemetry.Usage, bool) {
 	cpu, waited := g.sample(id)
 	return telemetry.Usage{Sample: telemetry.Sample{At: time.Now(), CPU: cpu, Preempted: waited, MemWorkingSet: 64 << 20}}, true
 }
 
-func (g *plant) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
+func (g *fakeMachine) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
 	out := map[string]telemetry.Pulse{}
 	for _, id := range ids {
 		cpu, waited := g.sample(id)
@@ -58,7 +58,7 @@ func (g *plant) Pulse(ids []string) (map[string]telemetry.Pulse, error) {
 	return out, nil
 }
 
-func (g *plant) machine() (telemetry.Machine, error) {
+func (g *fakeMachine) machine() (telemetry.Machine, error) {
 	m := telemetry.Machine{At: time.Now(), CPUs: 4, MemTotal: 8 << 30}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -69,26 +69,26 @@ func (g *plant) machine() (telemetry.Machine, error) {
 	return m, nil
 }
 
-// set changes what the machine does.
-func (g *plant) set(change func()) {
+// set calls change while holding the machine's lock.
+func (g *fakeMachine) set(change func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	change()
 }
 
-// lends runs a Oversubscriber beside the rig's agent until the test ends, by half of what was
-// allocated unless an estimator is named.
-func (r *rig) lends(g *plant, c Config) *Oversubscriber {
-	l, stop := r.lendsUntil(g, c)
+// oversubscribe runs an Oversubscriber for the rig's agent until the test ends. Unless c names an estimator, it
+// predicts that tasks use half of their allocation.
+func (r *rig) oversubscribe(g *fakeMachine, c Config) *Oversubscriber {
+	l, stop := r.oversubscribeUntil(g, c)
 	r.t.Cleanup(stop)
 	return l
 }
 
-func (r *rig) lendsUntil(g *plant, c Config) (*Oversubscriber, func()) {
-	return r.lendsOf(g, g.machine, c)
+func (r *rig) oversubscribeUntil(g *fakeMachine, c Config) (*Oversubscriber, func()) {
+	return r.oversubscribeWith(g, g.machine, c)
 }
 
-func (r *rig) lendsOf(g Gauge, machine func() (telemetry.Machine, error), c Config) (*Oversubscriber, func()) {
+func (r *rig) oversubscribeWith(g Gauge, machine func() (telemetry.Machine, error), c Config) (*Oversubscriber, func()) {
 	r.t.Helper()
 	if c.Estimator == "" {
 		c.Estimate = estimate.Config{Step: time.Second, Warm: 2 * time.Second}
@@ -112,21 +112,21 @@ func (r *rig) lendsOf(g Gauge, machine func() (telemetry.Machine, error), c Conf
 	}
 }
 
-// TestLoopIsClosed: what a firm task does not use is lent; a revocable task that
-// hurts it is held back, and let go when it does not.
-func TestLoopIsClosed(t *testing.T) {
+// The unused allocation of a firm task is oversubscribed. A revocable task is throttled while it causes contention, and
+// released afterwards.
+func TestRevocableTaskIsThrottledReleasedAndEvicted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
-		g := &plant{began: time.Now(), busy: map[string]float64{}, waits: map[string]float64{}}
+		g := &fakeMachine{began: time.Now(), busy: map[string]float64{}, waits: map[string]float64{}}
 		f := frameworkInfo(partitionAware)
 		r.launch(f, needs(command("web"), "cpus:4;mem:512"))
-		l := r.lends(g, Config{})
+		l := r.oversubscribe(g, Config{})
 		defer r.end()
 		web := string(r.container("web"))
 		g.set(func() { g.busy[web] = .5 })
 		time.Sleep(40 * time.Second)
 		r.settle()
-		if n := l.Report().Now; n.Revocable.CPUs != 1.8 || n.Allocated.CPUs != 4 { // half of 4, less a margin of .2
+		if n := l.Report().Now; n.Revocable.CPUs != 1.8 || n.Allocated.CPUs != 4 { // half of 4, minus a margin of .2
 			t.Fatalf("lent %+v", n)
 		}
 		r.launch(f, revocableTask("batch", "1"))
@@ -136,7 +136,7 @@ func TestLoopIsClosed(t *testing.T) {
 		if cpus, frozen := r.driver.Limited(batch); frozen || !math.IsInf(cpus, 1) {
 			t.Errorf("nobody suffers, and it is limited to %v", cpus)
 		}
-		g.set(func() { g.waits[web] = .2 }) // 20 ms in 100 ms, a jump at first that a reset bounds
+		g.set(func() { g.waits[web] = .2 }) // 20 ms per 100 ms; the cumulative counter jumps once at this point
 		time.Sleep(1500 * time.Millisecond)
 		cpus, _ := r.driver.Limited(batch)
 		report := l.Report()
@@ -162,25 +162,25 @@ func TestLoopIsClosed(t *testing.T) {
 	})
 }
 
-// sluggish has processes that stop after the driver has given up to wait for them.
-type sluggish struct{ *isolatetest.Driver }
+// lateFreezer is a driver whose Freeze takes effect but reports a timeout.
+type lateFreezer struct{ *isolatetest.Driver }
 
-func (s sluggish) Freeze(id isolate.ID) error {
+func (s lateFreezer) Freeze(id isolate.ID) error {
 	return errors.Join(s.Driver.Freeze(id), os.ErrDeadlineExceeded)
 }
 
-func TestTaskThatWasSlowToFreezeGoesOn(t *testing.T) {
+func TestTaskIsThawedAfterFreezeTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), command("batch"))
 		id := r.container("batch")
-		for name, control := range map[string]isolate.Control{"quick": r.driver, "slow": sluggish{r.driver}} {
+		for name, control := range map[string]isolate.Control{"quick": r.driver, "slow": lateFreezer{r.driver}} {
 			l, err := New(Config{}, r.agent, nil, control, nil, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, want := range []bool{true, false} { // the first thing that is known of it is that it must stop
+			for _, want := range []bool{true, false} { // the first target that the task gets is a freeze
 				l.restrainAll(qos.Decision{Targets: []qos.Target{{ID: string(id), CPUs: math.Inf(1), Frozen: want}}})
 				if _, frozen := r.driver.Limited(id); frozen != want {
 					t.Errorf("%s: frozen %t, want %t", name, frozen, want)
@@ -190,18 +190,18 @@ func TestTaskThatWasSlowToFreezeGoesOn(t *testing.T) {
 	})
 }
 
-// TestWhatIsNoTaskLeavesLessToLend: by what it uses, unless it is said to yield.
-func TestWhatIsNoTaskLeavesLessToLend(t *testing.T) {
+// CPU usage outside tasks reduces the revocable total, unless Config.System overrides it.
+func TestSystemUsageReducesRevocableTotal(t *testing.T) {
 	none := 0.
 	for _, c := range []struct {
 		system *float64
 		want   float64
-	}{{nil, 1.3}, {&none, 1.8}} { // 4 CPUs less 2 predicted, .5 of the system, a margin of .2
+	}{{nil, 1.3}, {&none, 1.8}} { // 4 CPUs minus 2 predicted, .5 outside tasks and a margin of .2
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t).ready()
-			g := &plant{began: time.Now(), busy: map[string]float64{"cron": .5}, waits: map[string]float64{}}
+			g := &fakeMachine{began: time.Now(), busy: map[string]float64{"cron": .5}, waits: map[string]float64{}}
 			r.launch(frameworkInfo(), needs(command("web"), "cpus:4;mem:512"))
-			l := r.lends(g, Config{System: c.system})
+			l := r.oversubscribe(g, Config{System: c.system})
 			defer r.end()
 			time.Sleep(2 * time.Minute)
 			r.settle()
@@ -212,7 +212,7 @@ func TestWhatIsNoTaskLeavesLessToLend(t *testing.T) {
 	}
 }
 
-func TestPoolShrinksAtOnceAndGrowsSlowly(t *testing.T) {
+func TestPoolShrinksImmediatelyAndGrowsSlowly(t *testing.T) {
 	var p pool
 	for _, step := range []struct {
 		at   time.Duration
@@ -220,7 +220,7 @@ func TestPoolShrinksAtOnceAndGrowsSlowly(t *testing.T) {
 		want float64
 		told bool
 	}{
-		{0, 2, 0, false}, {time.Second, 1, 0, false}, {15 * time.Second, 3, 1, true}, // the least of the time
+		{0, 2, 0, false}, {time.Second, 1, 0, false}, {15 * time.Second, 3, 1, true}, // grows to the minimum of the period
 		{16 * time.Second, .97, 1, false}, {17 * time.Second, .5, .5, true}, {18 * time.Second, 3, .5, false},
 		{30 * time.Second, 3, .5, false}, {45 * time.Second, 3, 3, true}, {46 * time.Second, .05, 0, true},
 	} {
@@ -231,18 +231,17 @@ func TestPoolShrinksAtOnceAndGrowsSlowly(t *testing.T) {
 	}
 }
 
-// TestPredictionsAreOfWholeSteps: what a task does from one second to the next neither
-// makes it look idle, nor busier than it is, nor counts as a miss. In its first hours a task may still
-// do most of what it was allocated, so of 4 CPUs 2.3 are predicted where 1 is used; it would
-// be 2.8 if the use of one second counted.
-func TestPredictionsAreOfWholeSteps(t *testing.T) {
+// Fluctuations within a step must not make a task look idle or busier than it is, and must not count as a miss. In its
+// first hours a task may still use most of its allocation, so 2.3 of 4 CPUs are predicted when 1 is used. With
+// per-second usage the prediction would be 2.8.
+func TestPredictionsUseStepAverages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), needs(command("web"), "cpus:4;mem:512"))
 		web := string(r.container("web"))
-		g := &plant{began: time.Now(), busy: map[string]float64{web: 1}, waits: map[string]float64{}, swing: 20 * time.Second}
-		l := r.lends(g, Config{Estimator: "learned"})
+		g := &fakeMachine{began: time.Now(), busy: map[string]float64{web: 1}, waits: map[string]float64{}, swing: 20 * time.Second}
+		l := r.oversubscribe(g, Config{Estimator: "learned"})
 		time.Sleep(3 * time.Hour)
 		report := l.Report()
 		least, most := math.Inf(1), 0.
@@ -258,17 +257,16 @@ func TestPredictionsAreOfWholeSteps(t *testing.T) {
 	})
 }
 
-// What a node learns of its predictions is told with its heartbeats, and what others learned
-// changes them. Nodes that predict by another formula neither hear of it nor change anything: they
-// read and write another field.
+// A node sends its margin offsets in heartbeats, and the offsets of other nodes change its predictions. Nodes with a
+// different prediction formula use another field, so the two kinds do not affect each other.
 func TestNodesLearnFromEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
 		defer r.end()
 		r.launch(frameworkInfo(), needs(command("web"), "cpus:4;mem:512"))
 		web := string(r.container("web"))
-		g := &plant{began: time.Now(), busy: map[string]float64{web: 1}, waits: map[string]float64{}, swing: 20 * time.Second}
-		l := r.lends(g, Config{Estimator: "learned"})
+		g := &fakeMachine{began: time.Now(), busy: map[string]float64{web: 1}, waits: map[string]float64{}, swing: 20 * time.Second}
+		l := r.oversubscribe(g, Config{Estimator: "learned"})
 		time.Sleep(3*time.Hour + time.Minute)
 		told := r.leader.Heartbeat()
 		if own := told.GetMarginOffsets(); own.GetNodes() != 1 || !(own.GetCpus() < 0 && own.GetMem() < 0) || told.GetLessons() != nil {
@@ -276,12 +274,12 @@ func TestNodesLearnFromEachOther(t *testing.T) {
 		}
 		before := l.Report().Now.Predicted.CPUs
 		others := &protocol.Lessons{Nodes: proto.Uint32(3), Cpus: proto.Float64(4)}
-		r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Heartbeat{Heartbeat: &protocol.Heartbeat{Lessons: others}}})
+		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Heartbeat{Heartbeat: &protocol.Heartbeat{Lessons: others}}})
 		time.Sleep(10 * time.Minute)
 		if after := l.Report().Now.Predicted.CPUs; after > before {
 			t.Errorf("predicts %g where others were surprised by another formula, %g before", after, before)
 		}
-		r.say(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Heartbeat{Heartbeat: &protocol.Heartbeat{MarginOffsets: others}}})
+		r.send(&protocol.MasterToAgent{Message: &protocol.MasterToAgent_Heartbeat{Heartbeat: &protocol.Heartbeat{MarginOffsets: others}}})
 		time.Sleep(10 * time.Minute)
 		if after := l.Report().Now.Predicted.CPUs; after < before+.01 {
 			t.Errorf("predicts %g where others were often surprised, %g before", after, before)
@@ -289,7 +287,7 @@ func TestNodesLearnFromEachOther(t *testing.T) {
 	})
 }
 
-// What a pod's tasks use is remembered of each, and counts once.
+// Usage is recorded for each task of a pod, but counted only once in the node's total.
 func TestPodIsCountedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
@@ -298,7 +296,7 @@ func TestPodIsCountedOnce(t *testing.T) {
 		r.launch(frameworkInfo(), command("alone"))
 		pod, t1, t2, alone := string(r.root("t1")), string(r.container("t1")), string(r.container("t2")), string(r.container("alone"))
 		busy := map[string]float64{pod: 1, t1: .75, t2: .25, alone: .5}
-		l := r.lends(&plant{began: time.Now(), busy: busy, waits: map[string]float64{}}, Config{})
+		l := r.oversubscribe(&fakeMachine{began: time.Now(), busy: busy, waits: map[string]float64{}}, Config{})
 		time.Sleep(11 * time.Minute)
 		if now := l.Report().Now; math.Abs(now.Used.CPUs-1.5) > .01 || math.Abs(now.Allocated.CPUs-.4) > .01 {
 			t.Errorf("%v used of %v", now.Used, now.Allocated)
@@ -313,13 +311,13 @@ func TestPodIsCountedOnce(t *testing.T) {
 	})
 }
 
-// A wall clock that is set changes what time it is, and nothing else: a task that is known
-// for a minute is not lent from, one that is known for hours is, and no day is lost.
-func TestLendingSurvivesAClockThatIsSet(t *testing.T) {
+// A jump of the wall clock changes only timestamps. A task known for a minute is still not oversubscribed, one known
+// for hours still is, and no history is lost.
+func TestOversubscriptionSurvivesClockJumps(t *testing.T) {
 	type state struct {
 		early, late Amounts
 		steps       int
-		dated       bool // by the clock as it is now
+		dated       bool // the last step's time matches the current clock
 	}
 	run := func(jumps ...time.Duration) (s state) {
 		synctest.Test(t, func(t *testing.T) {
@@ -327,10 +325,10 @@ func TestLendingSurvivesAClockThatIsSet(t *testing.T) {
 			defer r.end()
 			r.launch(frameworkInfo(), needs(command("web"), "cpus:4;mem:512"))
 			web := string(r.container("web"))
-			g := &plant{began: time.Now(), busy: map[string]float64{web: 1}, waits: map[string]float64{}}
+			g := &fakeMachine{began: time.Now(), busy: map[string]float64{web: 1}, waits: map[string]float64{}}
 			var ahead atomic.Int64
 			now := func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
-			l := r.lends(g, Config{Estimator: "learned", Now: now})
+			l := r.oversubscribe(g, Config{Estimator: "learned", Now: now})
 			for _, by := range jumps {
 				time.Sleep(time.Minute)
 				ahead.Add(int64(by))
@@ -358,25 +356,25 @@ func TestLendingSurvivesAClockThatIsSet(t *testing.T) {
 	}
 }
 
-// What was learned of tasks and what was lent outlives the daemon, also one whose clock was ahead, and is not
-// forgotten while the next agent does not know its tasks yet.
-func TestLendingGoesOnAfterARestart(t *testing.T) {
+// The estimator's state and the report survive a restart, even if the previous daemon's clock was ahead. They are not
+// deleted before the next agent has recovered its tasks.
+func TestOversubscriptionResumesAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t).ready()
 		r.launch(frameworkInfo(), needs(command("web"), "cpus:4;mem:512"))
 		web := string(r.container("web"))
-		g := &plant{began: time.Now(), busy: map[string]float64{web: 1}, waits: map[string]float64{}}
-		l, stop := r.lendsUntil(g, Config{Estimator: "learned", Now: func() time.Time { return time.Now().AddDate(1, 0, 0) }})
+		g := &fakeMachine{began: time.Now(), busy: map[string]float64{web: 1}, waits: map[string]float64{}}
+		l, stop := r.oversubscribeUntil(g, Config{Estimator: "learned", Now: func() time.Time { return time.Now().AddDate(1, 0, 0) }})
 		time.Sleep(2 * time.Hour)
 		before := l.Report().Now
 		stop()
 		r.end()
 		r.make()
-		l = r.lends(g, Config{Estimator: "learned"})
+		l = r.oversubscribe(g, Config{Estimator: "learned"})
 		time.Sleep(5 * time.Second)
 		r.run()
 		defer r.end()
-		time.Sleep(time.Minute) // what is lent grows every 15 s at most
+		time.Sleep(time.Minute) // the revocable total grows at most every 15 s
 		now := l.Report().Now
 		if math.Abs(now.Revocable.CPUs-before.Revocable.CPUs) > .1 || before.Revocable.CPUs < 1 {
 			t.Errorf("lends %v after the restart, %v before", now.Revocable, before.Revocable)

@@ -11,8 +11,8 @@ import (
 	"muster/node/agent/limitation"
 )
 
-// A start that is done again meets a sandbox that its task may have changed.
-func TestSandboxMadeAgainFollowsNoLink(t *testing.T) {
+// When a start is repeated, the task may already have modified its sandbox.
+func TestRecreatingSandboxDoesNotFollowLinks(t *testing.T) {
 	s := New(t.TempDir(), nil, limitation.DiskRules{}, slog.New(slog.DiscardHandler))
 	outside := filepath.Join(t.TempDir(), "outside")
 	dir := s.OfStandalone("c")

@@ -9,7 +9,7 @@ import (
 	"muster/offers/mesos"
 )
 
-func TestDockersRotationIsOurs(t *testing.T) {
+func TestDockerLogOptionsSetOutputLimits(t *testing.T) {
 	option := func(v string) *mesos.Parameter { return &mesos.Parameter{Key: proto.String("log-opt"), Value: &v} }
 	c := &mesos.ContainerInfo{Docker: &mesos.ContainerInfo_DockerInfo{Parameters: []*mesos.Parameter{option("max-size=10m"), option("max-file=3"), option("tag=x")}}}
 	rules, err := (outputs.Rules{}).For(OutputLimits(&mesos.CommandInfo{}, c))

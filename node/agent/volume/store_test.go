@@ -74,7 +74,7 @@ func (m *machine) volume(id string, source *mesos.Resource_DiskInfo_Source) Volu
 	})
 }
 
-// boot opens a store as a new daemon does, which knows these volumes from its journal.
+// boot opens a store as a restarted daemon would, with the given volumes from its journal.
 func (m *machine) boot(volumes ...Volume) *Store {
 	m.t.Helper()
 	cfg := m.cfg
@@ -87,7 +87,7 @@ func (m *machine) boot(volumes ...Volume) *Store {
 
 func verify(s *Store, v Volume) error { return s.Verify(Mounts([]Volume{v})) }
 
-// newDisk returns a new file system of a kind. plug makes it appear elsewhere.
+// newDisk mounts a new file system of the given type and returns its path. Use plug to mount it elsewhere.
 func newDisk(t *testing.T, kind string) string {
 	isolatetest.NeedRoot(t)
 	dir := t.TempDir()
