@@ -27,6 +27,7 @@ if [ "${1:-}" = test ]; then
 	need postgresql sh -c 'ls /usr/lib/postgresql/*/bin/postgres'
 	need systemd sh -c 'command -v systemd-analyze'
 	need haproxy sh -c 'command -v haproxy'
+	need busybox-static sh -c 'command -v busybox && ! ldd "$(command -v busybox)"'
 fi
 if [ "${1:-}" = generate ]; then
 	need protobuf-compiler sh -c 'command -v protoc'

@@ -1,0 +1,265 @@
+package e2e
+
+import (
+	"archive/tar"
+	"bufio"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+
+	"muster/isolate/isolatetest"
+	"muster/isolate/isolatetest/registry"
+)
+
+// TestTutorial runs the console blocks of get-started.md on three machines and compares their output with the page.
+// The test stands in for systemd and Docker Hub, and uses the built binary instead of the package.
+func TestTutorial(t *testing.T) {
+	t.Parallel()
+	if isolatetest.InOwnNetwork(t) {
+		return
+	}
+	wan(t)
+	dir, images := t.TempDir(), busyboxImageDir(t)
+	var all []*tutorialHost
+	for i := 1; i <= 3; i++ {
+		all = append(all, newTutorialHost(t, dir, i, images))
+	}
+	var token string
+	for _, step := range tutorialSteps(t) {
+		for _, h := range all {
+			if step.host != h.name && step.host != "all" {
+				continue
+			}
+			step.command = strings.ReplaceAll(step.command, "muster2-…", token)
+			if out := h.runStep(step); token == "" {
+				token = joinTokenPattern.FindString(out)
+			}
+		}
+	}
+
+	// The page claims that its ACLs deny changes to the viewer and take none away from the administrator.
+	admin, viewer := all[0], all[1]
+	for _, command := range []string{
+		"muster deactivate host3", "muster reactivate host3", "muster weight set web 2", "muster token create",
+		"muster images prune", "muster exec $task -- echo hello", "muster stop $task",
+	} {
+		command = `task=$(muster tasks | awk '$2 == "RUNNING" {print $1; exit}'); ` + command
+		if out, err := viewer.shell(command); err == nil || !strings.Contains(out, "not authorized") {
+			t.Errorf("viewer: %s: got %v, want an authorization error\n%s", command, err, out)
+		}
+		if out, err := admin.shell(command); err != nil {
+			t.Errorf("admin: %s: %v\n%s", command, err, out)
+		}
+	}
+}
+
+// tutorialStep is one command of the page, with the lines of output that the page shows for it.
+type tutorialStep struct {
+	host, command string
+	output        []string
+}
+
+var (
+	promptPattern    = regexp.MustCompile(`^(host\d|all)# (.*)`)
+	joinTokenPattern = regexp.MustCompile(`muster2-\w+`)
+	// pollablePattern matches commands that are safe to repeat until the cluster has converged.
+	pollablePattern = regexp.MustCompile(`^muster (nodes|run|service (list|show|logs|scale))\b`)
+	// variablePattern matches text that differs between runs: tokens, IDs, versions, placement, ages and client ports.
+	variablePattern = regexp.MustCompile(`muster2-\S+|\(\w{16}\)|(\S+\s+)?…\w+$|instance-\S+|host\d|\b(\d+[ms])+\b|\]:\d+`)
+)
+
+func tutorialSteps(t *testing.T) (steps []tutorialStep) {
+	t.Helper()
+	page, err := os.ReadFile("../docs/get-started.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, block := range strings.Split(string(page), "```console\n")[1:] {
+		block, _, _ = strings.Cut(block, "\n```")
+		inHeredoc := false
+		for line := range strings.SplitSeq(block, "\n") {
+			last := len(steps) - 1
+			switch prompt := promptPattern.FindStringSubmatch(line); {
+			case inHeredoc:
+				steps[last].command += "\n" + line
+				inHeredoc = line != "END"
+			case prompt != nil:
+				steps = append(steps, tutorialStep{host: prompt[1], command: prompt[2]})
+				inHeredoc = strings.HasSuffix(line, "<<'END'")
+			case line != "" && line != "…":
+				steps[last].output = append(steps[last].output, line)
+			}
+		}
+	}
+	return steps
+}
+
+// matches reports whether a command printed every line that the page shows, in any order, and failed only if the page
+// shows an error.
+func (s tutorialStep) matches(out string, err error) bool {
+	normalize := func(line string) string {
+		return variablePattern.ReplaceAllString(strings.Join(strings.Fields(line), " "), "*")
+	}
+	var got []string
+	for line := range strings.Lines(out) {
+		got = append(got, normalize(line))
+	}
+	for _, want := range s.output {
+		i := slices.Index(got, normalize(want))
+		if i < 0 {
+			return false
+		}
+		got = slices.Delete(got, i, i+1)
+	}
+	wantError := len(s.output) > 0 && strings.HasPrefix(s.output[0], "muster: ")
+	return wantError == (err != nil)
+}
+
+// tutorialHost is a machine with its own /etc. Its namespaces outlive each command and each restart of its daemon.
+type tutorialHost struct {
+	*machine
+	holder  *exec.Cmd // keeps the namespaces alive
+	env     []string
+	exports string // the export commands that were run so far
+}
+
+func newTutorialHost(t *testing.T, dir string, number int, images string) *tutorialHost {
+	t.Helper()
+	h := &tutorialHost{machine: newMachine(t, dir, fmt.Sprint("host", number), fmt.Sprint("192.0.2.1", number))}
+	h.env = []string{"PATH=" + filepath.Dir(built(t)) + ":" + os.Getenv("PATH"), "MUSTER_DOCKER_REGISTRY=" + images}
+	const setup = `mkdir /var/lib/etc /var/lib/work /var/lib/home &&
+		mount -t overlay -o lowerdir=/etc,upperdir=/var/lib/etc,workdir=/var/lib/work overlay /etc &&
+		rm -rf /etc/muster && echo ready && exec cat`
+	h.holder = h.Command(h.dir, "sh", "-c", setup)
+	h.holder.Stderr = os.Stderr
+	stdin, err := h.holder.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	stdout, err := h.holder.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := h.Do(h.holder.Start); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		stdin.Close()
+		if err := h.holder.Wait(); err != nil {
+			t.Errorf("namespaces of %s: %v", h.name, err)
+		}
+	})
+	if _, err := bufio.NewReader(stdout).ReadString('\n'); err != nil {
+		t.Fatalf("set up %s: %v", h.name, err)
+	}
+	t.Cleanup(func() {
+		h.stopDaemon()
+		if out, err := h.shell("muster purge"); err != nil {
+			t.Errorf("%s: muster purge: %v\n%s", h.name, err, out)
+		}
+		if t.Failed() {
+			t.Logf("log of %s:\n%s", h.name, h.tail())
+		}
+	})
+	return h
+}
+
+func (h *tutorialHost) command(ctx context.Context, script string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "nsenter", "--target", strconv.Itoa(h.holder.Process.Pid), "--mount", "--uts", "--net",
+		"sh", "-c", "cd /var/lib/home\n"+script)
+	cmd.Env, cmd.WaitDelay = h.env, time.Second
+	return cmd
+}
+
+// shell runs a script as root on the host. It also works during cleanup, when the test's context is already canceled.
+func (h *tutorialHost) shell(script string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	defer cancel()
+	out, err := h.command(ctx, h.exports+script).CombinedOutput()
+	return string(out), err
+}
+
+func (h *tutorialHost) runStep(s tutorialStep) (out string) {
+	h.t.Helper()
+	switch {
+	case s.command == "systemctl enable --now muster", s.command == "systemctl restart muster":
+		h.stopDaemon()
+		h.startDaemon()
+		return ""
+	case strings.HasPrefix(s.command, "export "):
+		h.exports += s.command + "\n"
+		return ""
+	}
+	for deadline := time.Now().Add(patience); ; time.Sleep(10 * glance) {
+		out, err := h.shell(s.command)
+		if s.matches(out, err) {
+			h.t.Logf("%s# %s\n%s", h.name, s.command, out)
+			return out
+		}
+		if !pollablePattern.MatchString(s.command) || time.Now().After(deadline) {
+			h.t.Fatalf("%s# %s\nerror: %v\n%s\nthe page shows:\n%s", h.name, s.command, err, out, strings.Join(s.output, "\n"))
+		}
+	}
+}
+
+// startDaemon starts the daemon and waits until it knows a leader.
+func (h *tutorialHost) startDaemon() {
+	h.t.Helper()
+	h.cmd = h.command(context.Background(), "exec muster daemon >>'"+h.log+"' 2>&1")
+	if err := h.cmd.Start(); err != nil {
+		h.t.Fatal(err)
+	}
+	await(h.t, "a leader at "+h.name, func() bool {
+		_, err := h.shell("curl -sf 127.0.0.1:5050/redirect")
+		return err == nil
+	})
+}
+
+func (h *tutorialHost) stopDaemon() {
+	if h.cmd == nil {
+		return
+	}
+	_ = h.cmd.Process.Signal(syscall.SIGTERM) // if it has already exited, Wait reports why
+	if err := h.cmd.Wait(); err != nil {
+		h.t.Errorf("daemon of %s: %v", h.name, err)
+	}
+	h.cmd = nil
+}
+
+// busyboxImageDir returns a directory for the docker_registry setting. It holds the image "busybox", built from this
+// machine's static BusyBox.
+func busyboxImageDir(t *testing.T) string {
+	t.Helper()
+	path, err := exec.LookPath("busybox")
+	if err != nil {
+		t.Fatalf("install the Debian package busybox-static: %v", err)
+	}
+	program, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := []registry.File{{Name: "bin/busybox", Body: string(program)}}
+	for _, applet := range []string{"sh", "echo", "mkdir", "httpd", "wget"} {
+		files = append(files, registry.File{Name: "bin/" + applet, Link: "busybox", Type: tar.TypeSymlink})
+	}
+	image := registry.Image(t, v1.Config{Env: []string{"PATH=/bin"}, Cmd: []string{"sh"}}, registry.Layer(t, files...))
+	dir := t.TempDir()
+	archive := filepath.Join(dir, "busybox:latest.tar")
+	if err := tarball.WriteToFile(archive, name.MustParseReference("busybox"), image); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
