@@ -36,46 +36,45 @@ import (
 	"muster/telemetry"
 )
 
-// What members may try that are not to be trusted with everything: a worker and a gateway
-// that were stolen, and a member that was removed. Each is a mesh of its own, with the
-// certificate that the cluster gave it and none of a daemon's manners.
+// These tests check what partially trusted members can do: a stolen worker, a stolen gateway and a removed member. Each
+// attacker is a bare mesh with a valid certificate from the cluster, and is not bound by the daemon's own checks.
 
-// journal is a log that a test searches.
-type journal struct {
+// logBuffer collects log output for a test to search.
+type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (j *journal) Write(p []byte) (int, error) {
+func (j *logBuffer) Write(p []byte) (int, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.text.Write(p)
 }
 
-func (j *journal) count(text string) int {
+func (j *logBuffer) count(text string) int {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return strings.Count(j.text.String(), text)
 }
 
-// unmeasured is a machine whose containers are not measured.
-type unmeasured struct{}
+// noTelemetry is a telemetry source that measures nothing.
+type noTelemetry struct{}
 
-func (unmeasured) Name() string                               { return "none" }
-func (unmeasured) Add(telemetry.Container) error              { return nil }
-func (unmeasured) Remove(string)                              {}
-func (unmeasured) Read() (map[string]telemetry.Sample, error) { return nil, nil }
-func (unmeasured) Close() error                               { return nil }
+func (noTelemetry) Name() string                               { return "none" }
+func (noTelemetry) Add(telemetry.Container) error              { return nil }
+func (noTelemetry) Remove(string)                              {}
+func (noTelemetry) Read() (map[string]telemetry.Sample, error) { return nil, nil }
+func (noTelemetry) Close() error                               { return nil }
 
-// prey is a node that leads its cluster, alone.
-type prey struct {
+// testLeader is the leader of a single-node cluster.
+type testLeader struct {
 	*Node
 	t      *testing.T
-	log    *journal
-	stolen *thief // that a test keeps
+	log    *logBuffer
+	stolen *attacker // an attacker that the test reuses
 }
 
-func found(t *testing.T, edit func(*config.Config)) *prey {
+func startCluster(t *testing.T, edit func(*config.Config)) *testLeader {
 	t.Helper()
 	cfg := config.Config{
 		Dir: t.TempDir(), Name: "one", Hostname: "127.0.0.1", Listen: "127.0.0.1", MeshPort: port(t), NoMDNS: true,
@@ -91,9 +90,9 @@ func found(t *testing.T, edit func(*config.Config)) *prey {
 	if _, err := Init(cfg, "prey"); err != nil {
 		t.Fatal(err)
 	}
-	p := &prey{t: t, log: &journal{}}
+	p := &testLeader{t: t, log: &logBuffer{}}
 	driver := isolatetest.NewDriver(func(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{} })
-	if p.Node, err = New(cfg, Machine{Driver: driver, Source: unmeasured{}}, slog.New(slog.NewTextHandler(p.log, nil))); err != nil {
+	if p.Node, err = New(cfg, Machine{Driver: driver, Source: noTelemetry{}}, slog.New(slog.NewTextHandler(p.log, nil))); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -109,7 +108,8 @@ func found(t *testing.T, edit func(*config.Config)) *prey {
 	return p
 }
 
-// port is free, and stays so until the node listens: connections of other programs have higher ones.
+// port returns a free port. It is below the ephemeral range, so other programs' connections cannot take it before the
+// node listens.
 func port(t *testing.T) int {
 	t.Helper()
 	for {
@@ -125,27 +125,27 @@ func port(t *testing.T) int {
 	}
 }
 
-// eventually polls what another goroutine does.
+// eventually polls ok until it returns true.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(30 * time.Second); !ok(); {
 		if time.Now().After(deadline) {
 			t.Fatalf("in vain: %s", what)
 		}
-		time.Sleep(time.Millisecond) // polls
+		time.Sleep(time.Millisecond) // polling interval
 	}
 }
 
-// thief is a member in the hands of someone else.
-type thief struct {
+// attacker is a member that an attacker controls.
+type attacker struct {
 	*p2p.Mesh
 	t    *testing.T
 	http http.Client
-	of   *prey
+	of   *testLeader
 }
 
-// steal joins as a member of a role.
-func (p *prey) steal(role string) *thief {
+// steal joins an attacker with the given role.
+func (p *testLeader) steal(role string) *attacker {
 	p.t.Helper()
 	token, err := p.leader.NewToken(p.t.Context(), leader.TokenOrder{Role: role, Uses: 1})
 	if err != nil {
@@ -162,8 +162,8 @@ func (p *prey) steal(role string) *thief {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- m.Run(ctx) }()
-	s := &thief{Mesh: m, t: p.t, of: p}
-	s.speak(peers.TellProtocol)
+	s := &attacker{Mesh: m, t: p.t, of: p}
+	s.useProtocol(peers.TellProtocol)
 	p.t.Cleanup(func() {
 		s.http.CloseIdleConnections()
 		cancel()
@@ -175,16 +175,16 @@ func (p *prey) steal(role string) *thief {
 	return s
 }
 
-// speak has what follows carried by a protocol.
-func (s *thief) speak(protocol string) {
+// useProtocol makes later requests use the given mesh protocol.
+func (s *attacker) useProtocol(protocol string) {
 	s.http.CloseIdleConnections()
 	s.http.Transport = &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return s.Dial(ctx, s.of.mesh.ID(), protocol)
 	}}
 }
 
-// order has the leader asked for something over the mesh.
-func (s *thief) order(method, path, body, credentials string) (status int, answer string) {
+// request sends an HTTP request to the leader over the mesh.
+func (s *attacker) request(method, path, body, credentials string) (status int, answer string) {
 	s.t.Helper()
 	r, err := http.NewRequestWithContext(s.t.Context(), method, "http://leader"+path, strings.NewReader(body))
 	if err != nil {
@@ -206,21 +206,21 @@ func (s *thief) order(method, path, body, credentials string) (status int, answe
 	return response.StatusCode, string(raw)
 }
 
-func (p *prey) caKey() string {
+func (p *testLeader) caKey() string {
 	var key []byte
 	p.quorum.Read(func(s *registry.State) { _, key = s.Issuing() })
 	raw, _ := json.Marshal(key)
 	return strings.Trim(string(raw), `"`)
 }
 
-// TestWhatAStolenMemberMayOrder: a worker and a gateway see the lists and may leave; not
-// the authority's key, whoever asks through them, nor a token that makes them more.
-func TestWhatAStolenMemberMayOrder(t *testing.T) {
+// TestStolenMemberHasLimitedAdminAccess checks that a worker or gateway can read the lists and leave, but cannot obtain
+// the CA key, even with an operator's credentials, or a token for a more privileged role.
+func TestStolenMemberHasLimitedAdminAccess(t *testing.T) {
 	secrets := filepath.Join(t.TempDir(), "secrets")
 	if err := os.WriteFile(secrets, []byte("ops hunter2\nweb framework\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p := found(t, func(c *config.Config) {
+	p := startCluster(t, func(c *config.Config) {
 		c.Secrets = secrets
 		c.ACLs = `{"permissive": false, "manage_cluster": [{"principals": {"values": ["ops"]}, "nodes": {"type": "ANY"}}]}`
 	})
@@ -251,7 +251,7 @@ func TestWhatAStolenMemberMayOrder(t *testing.T) {
 			{"POST", leader.TokensPath, `{"role":"worker","uses":1}`, ops, 200},
 			{"DELETE", leader.TokensPath + "/00000000", "", ops, 404},
 		} {
-			status, answer := s.order(c.method, c.path, c.body, c.credentials)
+			status, answer := s.request(c.method, c.path, c.body, c.credentials)
 			if status != c.want {
 				t.Errorf("%s: %s %s %s as %q: %d %s", role, c.method, c.path, c.body, c.credentials, status, answer)
 			}
@@ -263,7 +263,7 @@ func TestWhatAStolenMemberMayOrder(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if response, err := s.http.Do(leave); err == nil { // the answer may be lost with the connection
+		if response, err := s.http.Do(leave); err == nil { // the response may be lost when the connection closes
 			response.Body.Close()
 		}
 		if p.leader.Registered(string(s.ID())) != nil {
@@ -273,27 +273,26 @@ func TestWhatAStolenMemberMayOrder(t *testing.T) {
 	if p.leader.Registered(string(spare.ID())) == nil {
 		t.Error("a member was removed by another")
 	}
-	// A node that may vote can get the key anyhow, and its operator needs no more than its own guard.
-	if status, answer := p.steal(registry.RoleAny).order("GET", leader.RegistryPath, "", ""); status != 200 {
+	// A node that may vote can obtain the key anyway, so its own authentication of the operator is sufficient.
+	if status, answer := p.steal(registry.RoleAny).request("GET", leader.RegistryPath, "", ""); status != 200 {
 		t.Errorf("by way of a node that may vote: %d %s", status, answer)
 	}
 }
 
-// TestAnAgentIsReachedAsIfItWereAskedItself: by way of a member that may not be trusted it wants
-// the credentials that it wants here, and gives nothing that is not the agent's: its node's
-// word counts for more than that member's.
-func TestAnAgentIsReachedAsIfItWereAskedItself(t *testing.T) {
+// TestProxiedAgentAPIRequiresSameCredentials checks that requests proxied by an untrusted member need the same
+// credentials as direct ones, and reach only the agent API. The agent's node has more privileges than that member.
+func TestProxiedAgentAPIRequiresSameCredentials(t *testing.T) {
 	secrets := filepath.Join(t.TempDir(), "secrets")
 	if err := os.WriteFile(secrets, []byte("ops hunter2\nweb framework\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	open, closed := found(t, nil), found(t, func(c *config.Config) {
+	open, closed := startCluster(t, nil), startCluster(t, func(c *config.Config) {
 		c.Secrets = secrets
 		c.ACLs = `{"permissive": false, "set_log_level": [{"principals": {"values": ["ops"]}, "level": {"type": "ANY"}}]}`
 	})
 	const health, louder = `{"type":"GET_HEALTH"}`, `{"type":"SET_LOGGING_LEVEL","set_logging_level":{"level":0,"duration":{"nanoseconds":1}}}`
 	for _, c := range []struct {
-		of                              *prey
+		of                              *testLeader
 		method, path, body, credentials string
 		want                            int
 	}{
@@ -314,19 +313,19 @@ func TestAnAgentIsReachedAsIfItWereAskedItself(t *testing.T) {
 		s := c.of.stolen
 		if s == nil {
 			s = c.of.steal(registry.RoleWorker)
-			s.speak(peers.OperateProtocol)
+			s.useProtocol(peers.OperateProtocol)
 			c.of.stolen = s
 		}
-		if status, answer := s.order(c.method, c.path, c.body, c.credentials); status != c.want {
+		if status, answer := s.request(c.method, c.path, c.body, c.credentials); status != c.want {
 			t.Errorf("%s %s %s as %q: %d %s", c.method, c.path, c.body, c.credentials, status, answer)
 		}
 	}
 }
 
-// TestLinksAreForMembersAlone: of a role that fits, and in the registry: a certificate
-// outlives the membership.
-func TestLinksAreForMembersAlone(t *testing.T) {
-	p := found(t, nil)
+// TestLinksRequireMembership checks that a link requires a suitable role and an entry in the replicated state, because
+// a certificate outlives the membership.
+func TestLinksRequireMembership(t *testing.T) {
+	p := startCluster(t, nil)
 	gateway := p.steal(registry.RoleGateway)
 	for _, c := range []struct {
 		name string
@@ -355,15 +354,15 @@ func TestLinksAreForMembersAlone(t *testing.T) {
 	}
 }
 
-// TestRaftIsForThoseWhoMayVote: a stolen worker is not heard, whatever it sends; who may
-// vote is, in its own name.
-func TestRaftIsForThoseWhoMayVote(t *testing.T) {
-	p := found(t, nil)
+// TestRaftRequiresVoterRole checks that Raft messages from a stolen worker are ignored, and those from a member that
+// may vote get a response.
+func TestRaftRequiresVoterRole(t *testing.T) {
+	p := startCluster(t, nil)
 	for role, want := range map[string]bool{registry.RoleWorker: false, registry.RoleGateway: false, registry.RoleVoter: true} {
 		s := p.steal(role)
 		c, err := s.Dial(t.Context(), p.mesh.ID(), raftProtocol)
 		if err != nil && !want {
-			continue // it was reset before it was opened
+			continue // the stream was reset while it was being opened
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -371,7 +370,7 @@ func TestRaftIsForThoseWhoMayVote(t *testing.T) {
 		if err := c.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
 			t.Fatal(err)
 		}
-		// A pre-vote, as hashicorp/raft encodes it, changes nothing.
+		// Send a pre-vote in the encoding of hashicorp/raft. It changes no state.
 		var request bytes.Buffer
 		request.WriteByte(4)
 		id := []byte(s.ID())
@@ -389,14 +388,13 @@ func TestRaftIsForThoseWhoMayVote(t *testing.T) {
 	}
 }
 
-// TestMalformedFramesAreTheirStreamsEnd: on every protocol of the daemon, from a member that
-// may speak it. The leader goes on, has allocated next to nothing for frames that claim to
-// be large, and does not fill its log.
-func TestMalformedFramesAreTheirStreamsEnd(t *testing.T) {
-	p := found(t, nil)
+// TestMalformedFramesCloseOnlyTheirStream sends malformed frames on every protocol from an authorized member. The
+// leader must keep running, allocate almost nothing for frames that claim to be large, and not flood its log.
+func TestMalformedFramesCloseOnlyTheirStream(t *testing.T) {
+	p := startCluster(t, nil)
 	_, term := p.master.Leading()
 	s := p.steal(registry.RoleAny)
-	hello := []byte{2, 8, 1} // a link's first frame: the term
+	hello := []byte{2, 8, 1} // a link's first frame, with the term
 	varint := binary.AppendUvarint(nil, 64<<20)
 	frames := map[string][]byte{
 		"nothing":        {},
@@ -426,7 +424,7 @@ func TestMalformedFramesAreTheirStreamsEnd(t *testing.T) {
 				t.Fatalf("%s after %s: %v", protocol, name, err)
 			}
 			_ = c.SetDeadline(time.Now().Add(30 * time.Second))
-			_, _ = c.Write(raw) // it may have been ended already
+			_, _ = c.Write(raw) // the stream may already be closed
 			_ = c.CloseWrite()
 			_, err = io.Copy(io.Discard, c)
 			var late net.Error

@@ -6,11 +6,11 @@ import (
 	"muster/isolate"
 )
 
-func TestTasksAreKnownByTheirCgroups(t *testing.T) {
+func TestContainerOfCgroup(t *testing.T) {
 	for cgroup, want := range map[string]string{
 		"/muster/c1":                    "c1",
 		"/muster/c1/c1.c2/own":          "c1",
-		"/old.slice/muster/c3/c3.c4":    "c3", // cgroups_root was another when it started
+		"/old.slice/muster/c3/c3.c4":    "c3", // started under a different cgroups_root
 		"/system.slice/ssh.service":     "",
 		"/muster":                       "",
 		"/":                             "",

@@ -6,9 +6,10 @@ import (
 	"muster/node/config"
 )
 
-// TestFlagsHaveMesossNames: tools read a master's port and where it logs there. What may hold secrets is not told.
-func TestFlagsHaveMesossNames(t *testing.T) {
-	p := found(t, func(c *config.Config) { c.Images.Auth = `{"auths": {"r.example": {"auth": "c2VjcmV0"}}}` })
+// TestFlagsUseMesosNames checks the flags from which tools read a master's port and log directory, and that settings
+// which may contain secrets are omitted.
+func TestFlagsUseMesosNames(t *testing.T) {
+	p := startCluster(t, func(c *config.Config) { c.Images.Auth = `{"auths": {"r.example": {"auth": "c2VjcmV0"}}}` })
 	flags := p.flags("127.0.0.1:5050")
 	for key, value := range map[string]string{"ip": "127.0.0.1", "port": "5050", "api": p.cfg.API, "quorum": "2", "offer_timeout": p.cfg.OfferTimeout.String(), "authenticate_http": "false"} {
 		if flags[key] != value {

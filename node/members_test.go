@@ -15,9 +15,10 @@ import (
 	"muster/p2p/join"
 )
 
-// TestWhoDidNotHearThatItWasAdmittedComesAgain: its token was for one, and it is the one.
-func TestWhoDidNotHearThatItWasAdmittedComesAgain(t *testing.T) {
-	p := found(t, nil)
+// TestJoinCanBeRetriedAfterLostResponse checks that a node which missed the response to its join can retry with the
+// same single-use token.
+func TestJoinCanBeRetriedAfterLostResponse(t *testing.T) {
+	p := startCluster(t, nil)
 	token, err := p.leader.NewToken(t.Context(), leader.TokenOrder{Role: registry.RoleWorker, Uses: 1})
 	if err != nil {
 		t.Fatal(err)
@@ -29,7 +30,7 @@ func TestWhoDidNotHearThatItWasAdmittedComesAgain(t *testing.T) {
 	if err := join(dir); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Remove(filepath.Join(dir, "membership.json")); err != nil { // as if the answer had been lost
+	if err := os.Remove(filepath.Join(dir, "membership.json")); err != nil { // simulates a lost response
 		t.Fatal(err)
 	}
 	if err := join(dir); err != nil {
@@ -40,10 +41,9 @@ func TestWhoDidNotHearThatItWasAdmittedComesAgain(t *testing.T) {
 	}
 }
 
-// TestAnAgentIsGoneWithItsNode: also where whoever ordered that waits no more when the quorum
-// has agreed.
-func TestAnAgentIsGoneWithItsNode(t *testing.T) {
-	p := found(t, nil)
+// TestRemovingMemberMarksAgentGone also covers the case where the caller stops waiting before the removal is committed.
+func TestRemovingMemberMarksAgentGone(t *testing.T) {
+	p := startCluster(t, nil)
 	is := func(status registry.Agent_Status) (all bool) {
 		p.quorum.Read(func(s *registry.State) {
 			agents := s.Agents()

@@ -11,7 +11,7 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// hanging is a registry whose writes end when the test says so.
+// hanging is a registry whose writes complete only when the test completes them.
 type hanging struct {
 	master.Registry
 	done []func(error)
@@ -19,7 +19,7 @@ type hanging struct {
 
 func (h *hanging) Propose(_ *registry.Op, done func(error)) { h.done = append(h.done, done) }
 
-func TestAWriteThatHangsIsSeenBeforeItEnds(t *testing.T) {
+func TestRegistrarReportsStalledWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		quorum := &hanging{}
 		r := &registrar{Registry: quorum, slow: new(metrics.Counter)}

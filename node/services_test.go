@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestDefinitionsAreSentAsEditorsSaveThem(t *testing.T) {
+func TestRequestBodyIsConvertedToUTF8(t *testing.T) {
 	for sent, want := range map[string]string{
 		"":                                  "",
 		`{"id":"a"}`:                        `{"id":"a"}`,

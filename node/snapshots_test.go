@@ -8,7 +8,7 @@ import (
 	"muster/node/config"
 )
 
-func TestSnapshotsThatNobodyIsThereForNeedAKey(t *testing.T) {
+func TestPeriodicSnapshotsRequireKey(t *testing.T) {
 	for text, s := range map[string]config.Snapshots{
 		"snapshot_key":        {SnapshotDir: "/mnt"},
 		"no such file":        {SnapshotDir: "/mnt", SnapshotKey: "/is/not/there", SnapshotInterval: 1e9, SnapshotsKept: 1},

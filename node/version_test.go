@@ -9,7 +9,7 @@ import (
 	"muster/offers/mesos"
 )
 
-func TestVersionSaysWhatTheProgramWasBuiltFrom(t *testing.T) {
+func TestVersionReportsBuildInfo(t *testing.T) {
 	revision, at := debug.BuildSetting{Key: "vcs.revision", Value: "c6b2f59"}, debug.BuildSetting{Key: "vcs.time", Value: "2026-12-24T16:00:00Z"}
 	for _, c := range []struct {
 		settings []debug.BuildSetting

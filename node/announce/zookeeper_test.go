@@ -16,7 +16,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestPlacesAreReadAsMesosHasThem(t *testing.T) {
+func TestParseAcceptsMesosURLs(t *testing.T) {
 	for text, want := range map[string]string{
 		"zk://a:2181/mesos": "zk://a:2181/mesos", " zk://a:2181,b:2182/x/y/\n": "zk://a:2181,b:2182/x/y", "zk://ops:s3cr@t@a,b/mesos": "zk://a:2181,b:2181/mesos",
 		"zk://[::1]:2181/mesos": "zk://[::1]:2181/mesos", "zk://[::1]/mesos": "zk://[::1]:2181/mesos",
@@ -48,8 +48,8 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// TestSilentServersHoldUpNobody announces to one that takes connections and says nothing.
-func TestSilentServersHoldUpNobody(t *testing.T) {
+// TestUnresponsiveServerDoesNotBlockShutdown uses a server that accepts connections and never responds.
+func TestUnresponsiveServerDoesNotBlockShutdown(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -59,7 +59,7 @@ func TestSilentServersHoldUpNobody(t *testing.T) {
 		if c, err := l.Accept(); err == nil {
 			close(asked)
 			defer c.Close()
-			_, _ = c.Read(make([]byte, 1)) // of what it asks
+			_, _ = c.Read(make([]byte, 1)) // wait for the client's request
 			_, _ = l.Accept()
 		}
 	}()
@@ -77,7 +77,7 @@ func TestSilentServersHoldUpNobody(t *testing.T) {
 	cancel()
 	select {
 	case <-ended:
-	case <-time.After(30 * time.Second): // the client itself would take a minute
+	case <-time.After(30 * time.Second): // the ZooKeeper client alone would take a minute
 		t.Error("it waits for the server")
 	}
 	_ = l.Close() // the test is over

@@ -17,7 +17,7 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// wrote is the output of every container: a word, and how its reading ends.
+// wrote is a fake container output: one word, followed by the error end.
 type wrote struct {
 	isolate.Attacher
 	end  error
@@ -35,7 +35,7 @@ func (o *wrote) Next() (isolate.Piece, error) {
 	return isolate.Piece{Data: []byte("word")}, nil
 }
 
-// timed is an answer that remembers until when it was to be read.
+// timed is a response recorder that also records the write deadline.
 type timed struct {
 	*httptest.ResponseRecorder
 	until time.Time
@@ -43,7 +43,7 @@ type timed struct {
 
 func (w *timed) SetWriteDeadline(t time.Time) error { w.until = t; return nil }
 
-func TestOutputOfContainersWaitsForItsReaderAndDoesNotLookWholeWhenItIsCut(t *testing.T) {
+func TestContainerOutputHasNoDeadlineAndAbortsOnError(t *testing.T) {
 	for _, call := range []string{"LAUNCH_NESTED_CONTAINER_SESSION", "ATTACH_CONTAINER_OUTPUT"} {
 		for end, whole := range map[error]bool{io.EOF: true, io.ErrUnexpectedEOF: false} {
 			h := agentapi.New(api.Config{Attacher: &wrote{end: end}}, fixedAgent{s: &state.Agent{}, Containers: &namedContainers{}}, fixedMeter{}, files.New(nil, "", nil), metrics.New(), nil)
@@ -63,10 +63,10 @@ func TestOutputOfContainersWaitsForItsReaderAndDoesNotLookWholeWhenItIsCut(t *te
 	}
 }
 
-func TestTheLastAcceptCountsWhereRecordsAreAskedFor(t *testing.T) {
+func TestLastAcceptHeaderSelectsRecordIO(t *testing.T) {
 	h := agentapi.New(api.Config{Attacher: &wrote{end: io.EOF}}, fixedAgent{s: &state.Agent{}, Containers: &namedContainers{}}, fixedMeter{}, files.New(nil, "", nil), metrics.New(), nil)
 	w := do(h, request("POST /api/v1", `{"type":"ATTACH_CONTAINER_OUTPUT","attach_container_output":{"container_id":{"value":"a"}}}`,
-		jsonType, "Accept: application/x-protobuf", "Accept: application/recordio", "Message-Accept: application/x-protobuf")) // as mesos-go
+		jsonType, "Accept: application/x-protobuf", "Accept: application/recordio", "Message-Accept: application/x-protobuf")) // the headers that mesos-go sends
 	if got := w.Header(); got.Get("Content-Type") != api.MediaRecordIO || got.Get("Message-Content-Type") != api.MediaProtobuf {
 		t.Fatalf("answered with %v", got)
 	}

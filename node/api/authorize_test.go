@@ -17,7 +17,7 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// askAs asks h as a principal, whom named takes at his word.
+// askAs sends a request to h as a principal, which the authenticator named accepts without a secret.
 func askAs(t *testing.T, h http.Handler, who, line string) (int, string) {
 	t.Helper()
 	line, call, _ := strings.Cut(line, "v1 ")
@@ -39,9 +39,9 @@ func rulesOf(t *testing.T, text string) *acl.Rules {
 	return rules
 }
 
-// TestReadersSeeWhatTheyMay: of frameworks of the users u and v, ann may see those of u, but for
-// tasks that run as root.
-func TestReadersSeeWhatTheyMay(t *testing.T) {
+// TestReadsAreFilteredByACLs uses frameworks of the users u and v. ann may view those of u, except for tasks that run
+// as root.
+func TestReadsAreFilteredByACLs(t *testing.T) {
 	rules := rulesOf(t, `{"permissive": false,
 		"view_frameworks": [{"principals": {"values": ["ops"]}, "users": {"type": "ANY"}}, {"principals": {"values": ["ann"]}, "users": {"values": ["u"]}}],
 		"view_tasks": [{"principals": {"values": ["ops"]}, "users": {"type": "ANY"}}, {"principals": {"values": ["ann"]}, "users": {"values": ["u"]}}],
@@ -74,8 +74,8 @@ func TestReadersSeeWhatTheyMay(t *testing.T) {
 	}
 }
 
-// TestContainersAreForWhomTheACLsAllow: ann may run tasks as nobody alone, and deal with the containers of u.
-func TestContainersAreForWhomTheACLsAllow(t *testing.T) {
+// TestContainerCallsEnforceACLs uses ACLs that let ann run tasks only as nobody and manage the containers of u.
+func TestContainerCallsEnforceACLs(t *testing.T) {
 	rules := rulesOf(t, `{"permissive": false,
 		"run_tasks": [{"principals": {"values": ["ann"]}, "users": {"values": ["nobody"]}}],
 		"launch_standalone_containers": [{"principals": {"values": ["ops"]}, "users": {"type": "ANY"}}],
@@ -101,9 +101,9 @@ func TestContainersAreForWhomTheACLsAllow(t *testing.T) {
 		{"ann", `POST /api/v1 {"type":"KILL_CONTAINER","kill_container":{"container_id":{"value":"x","parent":{"value":"own"}}}}`, 200},
 		{"ann", `POST /api/v1 {"type":"KILL_CONTAINER","kill_container":{"container_id":{"value":"x","parent":{"value":"other"}}}}`, 403},
 		{"ann", `POST /api/v1 {"type":"ATTACH_CONTAINER_OUTPUT","attach_container_output":{"container_id":{"value":"own"}}}`, 403},
-		{"ann", `POST /api/v1 {"type":"PRUNE_IMAGES"}`, 501}, // it has none
+		{"ann", `POST /api/v1 {"type":"PRUNE_IMAGES"}`, 501}, // the agent has no image store
 		{"ann", "GET /containers", 403},
-		{"ann", "GET /files/browse?path=/frameworks/F/executors/E/runs/latest", 403}, // ann's, as oneSandbox has it
+		{"ann", "GET /files/browse?path=/frameworks/F/executors/E/runs/latest", 403}, // oneSandbox reports ann as the user
 	} {
 		if code, body := askAs(t, h, c.who, c.line); code != c.code {
 			t.Errorf("%s as %s: %d %s, want %d", c.line, c.who, code, clip(body), c.code)
@@ -111,7 +111,7 @@ func TestContainersAreForWhomTheACLsAllow(t *testing.T) {
 	}
 }
 
-func TestWhatIsOpenWithoutCredentials(t *testing.T) {
+func TestPublicEndpointsNeedNoCredentials(t *testing.T) {
 	for _, c := range []struct {
 		line         string
 		closed, open int // without and with OpenReads

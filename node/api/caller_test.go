@@ -14,8 +14,9 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// Where nobody needs credentials, tasks do, but for what is an executor's own.
-func TestTasksAreNotEverybody(t *testing.T) {
+// TestRequestsFromTasksAreRejected checks that tasks are rejected even when authentication is disabled, except for an
+// executor's own calls.
+func TestRequestsFromTasksAreRejected(t *testing.T) {
 	const below = `{"type":"WAIT_NESTED_CONTAINER","wait_nested_container":{"container_id":{"value":"a","parent":{"value":"root"}}}}`
 	const elsewhere = `{"type":"WAIT_NESTED_CONTAINER","wait_nested_container":{"container_id":{"value":"a","parent":{"value":"other"}}}}`
 	const message = `{"type":"MESSAGE","executor_id":{"value":"e"},"framework_id":{"value":"f"},"message":{"data":"eA=="}}`
@@ -35,7 +36,7 @@ func TestTasksAreNotEverybody(t *testing.T) {
 		{"task", nil, "POST /api/v1", below, 403, "allow_calls_of_tasks"},
 		{"task", nil, "POST /slave(1)/api/v1", below, 403, "secrets"},
 		{"task", nil, "POST /api/v1/executor", message, 403, "not that of executor 'e'"},
-		{"root", nil, "GET /state", "", 200, `"frameworks"`}, // its own agent's
+		{"root", nil, "GET /state", "", 200, `"frameworks"`}, // an executor may read its own agent's state
 		{"root", nil, "GET /muster/v1/output", "", 403, "credentials"},
 		{"task", nil, "GET /version", "", 200, ""},
 		{"root", nil, "POST /api/v1", below, 200, ""},

@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// Pipes is a listener of connections in memory, so that they live in virtual time.
+// Pipes is a listener for in-memory connections, which work with virtual time.
 type Pipes struct {
 	conns chan net.Conn
 	done  chan struct{}
@@ -38,14 +38,14 @@ func (p *Pipes) Accept() (net.Conn, error) {
 func (p *Pipes) Close() error   { p.once.Do(func() { close(p.done) }); return nil }
 func (p *Pipes) Addr() net.Addr { return &net.IPAddr{} }
 
-// Dial opens a connection of a client.
+// Dial opens a client connection.
 func (p *Pipes) Dial() net.Conn {
 	here, there := net.Pipe()
 	p.conns <- there
 	return here
 }
 
-// AddressedConn is a connection between two addresses.
+// AddressedConn is a connection with TCP addresses.
 type AddressedConn struct{ net.Conn }
 
 func (AddressedConn) RemoteAddr() net.Addr {
@@ -81,7 +81,7 @@ func TestListenerHoldsABoundedNumberOfConnections(t *testing.T) {
 			t.Fatalf("%d connections beyond the bound", len(accepted)-1)
 		}
 		one.Close()
-		one.Close() // frees its place once
+		one.Close() // frees the slot only once
 		synctest.Wait()
 		if len(accepted) != 2 {
 			t.Fatal("a place that became free is not used")
@@ -93,7 +93,8 @@ func TestListenerHoldsABoundedNumberOfConnections(t *testing.T) {
 	})
 }
 
-// A task that opens connections for ever leaves some to others: executors must reach their agent.
+// TestNoTaskTakesAllConnections checks that a task which keeps opening connections leaves some for others, because
+// executors must be able to reach their agent.
 func TestNoTaskTakesAllConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPipes()
@@ -123,7 +124,7 @@ func TestNoTaskTakesAllConnections(t *testing.T) {
 		if n := len(accepted); n < 50 || n > 70 {
 			t.Errorf("a task has %d of 100 connections", n)
 		}
-		from = "" // somebody else
+		from = "" // another client
 		before := len(accepted)
 		here, there := net.Pipe()
 		defer here.Close()
@@ -144,7 +145,7 @@ func TestPanicOfAHandlerIs500(t *testing.T) {
 	}
 }
 
-// What the tests of whole APIs wait for.
+// Limits that are exported for the external tests.
 const (
 	HeaderTimeout, BodyTimeout, DrainTimeout, StreamWrite = headerTimeout, bodyTimeout, drainTimeout, streamWrite
 	MaxHeader, MaxBody, BodiesBytes, FairBody             = maxHeader, maxBody, bodiesBytes, fairBody

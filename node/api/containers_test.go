@@ -22,7 +22,7 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// namedContainers answer by the last value of the ID they are asked for.
+// namedContainers is a fake whose responses depend on the last element of the container ID.
 type namedContainers struct{ said []string }
 
 func (c *namedContainers) say(verb string, id *mesos.ContainerID, extra ...any) error {
@@ -75,8 +75,8 @@ func TestCallsAboutContainers(t *testing.T) {
 	for _, c := range []struct {
 		call, payload string
 		code          int
-		says          string // of the answer's body
-		said          string // to the agent
+		says          string // expected in the response body
+		said          string // expected call to the agent
 	}{
 		{"LAUNCH_NESTED_CONTAINER", id("a") + `,"command":{"value":"ls"}`, 200, "", "launch root.a ls"},
 		{"LAUNCH_CONTAINER", id("a") + `,"command":{"value":"ls"}`, 200, "", "launch root.a ls"},
@@ -131,7 +131,7 @@ func TestCallsAboutContainers(t *testing.T) {
 	}
 }
 
-func TestNestedContainersAreShownToThoseWhoAsk(t *testing.T) {
+func TestNestedContainersAreListedOnRequest(t *testing.T) {
 	root := &mesos.ContainerID{Value: proto.String("alone")}
 	s := &state.Agent{Containers: []*state.Container{
 		{ID: root, Driver: "alone", PID: 5},
@@ -163,7 +163,7 @@ func TestNestedContainersAreShownToThoseWhoAsk(t *testing.T) {
 	}
 }
 
-func TestContainersOfAPodsTasksAreNestedInItsOwn(t *testing.T) {
+func TestPodTaskContainersAreNestedInExecutor(t *testing.T) {
 	in := agentTask("a", mesos.TaskState_TASK_RUNNING, true, 7)
 	in.ContainerID, in.Task.Statuses = "pod.one", nil
 	pod := &state.Executor{Info: &mesos.ExecutorInfo{ExecutorId: &mesos.ExecutorID{Value: proto.String("e")}}, ContainerID: "pod", Running: true}

@@ -13,8 +13,8 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// TestAllThatMesosDocumentsIsThere asks for each endpoint by the names that clients have for it.
-func TestAllThatMesosDocumentsIsThere(t *testing.T) {
+// TestAllDocumentedMesosEndpointsExist requests each documented endpoint by every path that clients use for it.
+func TestAllDocumentedMesosEndpointsExist(t *testing.T) {
 	for _, h := range []http.Handler{newWorld(t).populate().lead().handler, agentHandler()} {
 		var help struct {
 			Processes []struct {
@@ -30,7 +30,7 @@ func TestAllThatMesosDocumentsIsThere(t *testing.T) {
 				names := []string{full, full + "/"}
 				switch p.ID {
 				case "hierarchical-allocator(1)":
-					continue // a leader answers that, whom scenarios of explain_test.go have
+					continue // needs a leader; covered by explain_test.go
 				case "master", "slave(1)":
 					names = append(names, e.Name)
 				}
@@ -50,7 +50,7 @@ func TestAllThatMesosDocumentsIsThere(t *testing.T) {
 	}
 }
 
-func TestEndpointsThatOnlyOperatorsOfMesosKnow(t *testing.T) {
+func TestMesosDebugEndpoints(t *testing.T) {
 	master, agent := newWorldWith(t, api.Config{Verbosity: &api.Verbosity{}}, nil).populate().lead().handler, agentHandler()
 	for _, c := range []struct {
 		handler http.Handler
@@ -78,7 +78,7 @@ func TestEndpointsThatOnlyOperatorsOfMesosKnow(t *testing.T) {
 	wantSingle(t, do(master, request("GET /logging/toggle?level=1&duration=1hrs", "", "Sec-Fetch-Site: cross-site")), 403, "other sites")
 }
 
-func TestNewEndpointsHeedACLs(t *testing.T) {
+func TestDebugEndpointsEnforceACLs(t *testing.T) {
 	rules, err := acl.Parse([]byte(`{"permissive":false,"get_quotas":[{"principals":{"type":"ANY"},"roles":{"type":"NONE"}}],"get_endpoints":[{"principals":{"type":"ANY"},"paths":{"type":"NONE"}}],"view_roles":[{"principals":{"type":"ANY"},"roles":{"values":["dev"]}}]}`))
 	if err != nil {
 		t.Fatal(err)

@@ -22,7 +22,7 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// calledExecutors remembers the calls that reach the agent.
+// calledExecutors records the calls that reach the agent.
 type calledExecutors struct {
 	calls []*executorv1.Call
 	token string
@@ -103,7 +103,7 @@ type refuseAll struct{}
 
 func (refuseAll) Authenticate(*http.Request) (string, error) { return "", auth.ErrNobody }
 
-func TestExecutorsShowTheirToken(t *testing.T) {
+func TestExecutorCallsRequireToken(t *testing.T) {
 	e := &calledExecutors{}
 	h := executorHandler(e, refuseAll{})
 	body := `{"type":"MESSAGE","message":{"data":"aGk="},` + ids + `}`
@@ -130,7 +130,7 @@ func TestExecutorsShowTheirToken(t *testing.T) {
 	wantSingle(t, do(h, r), 403, "another executor's")
 }
 
-// halfBody is a body of which the end does not come before it is let go.
+// halfBody is a request body that does not end until it is released.
 type halfBody struct {
 	left int
 	read *atomic.Int64
@@ -148,8 +148,8 @@ func (b *halfBody) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// TestTasksDoNotFillTheirAgentsMemory: they send large bodies and never end them.
-func TestTasksDoNotFillTheirAgentsMemory(t *testing.T) {
+// TestUnfinishedBodiesCannotExhaustMemory sends many large bodies that never end.
+func TestUnfinishedBodiesCannotExhaustMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, free := executorHandler(&calledExecutors{}, nil), make(chan struct{})
 		var read atomic.Int64
@@ -160,7 +160,7 @@ func TestTasksDoNotFillTheirAgentsMemory(t *testing.T) {
 				body := &halfBody{15 << 20, &read, free}
 				r.Body = io.NopCloser(body)
 				do(h, r)
-				read.Add(int64(body.left) - 15<<20) // it is kept no more
+				read.Add(int64(body.left) - 15<<20) // the body is no longer in memory
 			})
 		}
 		synctest.Wait()

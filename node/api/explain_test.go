@@ -13,7 +13,7 @@ import (
 	"muster/offers/view"
 )
 
-// explaining lets the leader answer Explain.
+// explaining makes the fake leader respond to Explain.
 func (w *world) explaining() *world {
 	w.up.answer = func(m *protocol.GatewayToMaster) {
 		e := m.GetExplain()

@@ -19,7 +19,7 @@ import (
 	"muster/node/api/files"
 )
 
-// oneSandbox knows one run, "R", of executor "E" of framework "F", which is the latest.
+// oneSandbox has a single run, "R", of executor "E" of framework "F". It is also the latest run.
 type oneSandbox struct{ dir string }
 
 func (oneSandbox) SandboxUser(string, string) string { return "ann" }
@@ -33,7 +33,7 @@ func (s oneSandbox) Sandbox(framework, executor, run string) (string, error) {
 
 const virtual = "/frameworks/F/executors/E/runs/latest"
 
-// sandbox makes a host directory with a secret beside a sandbox.
+// sandbox creates a host directory that contains a sandbox and a secret file outside it.
 func sandbox(t *testing.T) (h http.Handler, dir string) {
 	t.Helper()
 	host := t.TempDir()
@@ -83,7 +83,7 @@ func TestSandboxIsReadByEachOfItsNames(t *testing.T) {
 		virtual + "/dirlink/file":                      "inner",
 		virtual + "/sub/up":                            "hello",
 		virtual + "/dirlink/up":                        "hello",
-		"/master/log":                                  "secret", // the log, in this test
+		"/master/log":                                  "secret", // this test uses the secret file as the log
 		"/slave/log":                                   "secret",
 		virtual + "/../../runs/latest/stdout":          "hello",
 		"/x/../frameworks/F/executors/E/runs/R/stdout": "hello",
@@ -100,7 +100,7 @@ func TestSandboxIsReadByEachOfItsNames(t *testing.T) {
 	}
 }
 
-func TestNothingLeadsOutOfASandbox(t *testing.T) {
+func TestPathsCannotEscapeSandbox(t *testing.T) {
 	h, dir := sandbox(t)
 	must(t, os.WriteFile(filepath.Join(dir, "%2e%2e"), []byte("odd name"), 0o644))
 	for _, path := range []string{
@@ -122,7 +122,7 @@ func TestNothingLeadsOutOfASandbox(t *testing.T) {
 			}
 		}
 	}
-	for _, raw := range []string{"%2e%2e", "..%2f..", "%2fetc%2fpasswd"} { // in the query as it is sent
+	for _, raw := range []string{"%2e%2e", "..%2f..", "%2fetc%2fpasswd"} { // not escaped again in the query
 		if rec := readFile(h, "offset=0&path="+virtual+"/"+raw+"/other/stdout"); rec.Code < 400 {
 			t.Fatalf("%s: %d", raw, rec.Code)
 		}
@@ -174,7 +174,7 @@ func TestBrowse(t *testing.T) {
 	}
 }
 
-func TestReadOfAPart(t *testing.T) {
+func TestReadWithOffsetAndLength(t *testing.T) {
 	h, dir := sandbox(t)
 	must(t, os.WriteFile(filepath.Join(dir, "large"), []byte(strings.Repeat("x", 4<<20+10)), 0o644))
 	file := "path=" + virtual + "/stdout"
@@ -216,7 +216,7 @@ func TestDownload(t *testing.T) {
 	wantSingle(t, rec, 206, "el")
 }
 
-// A task may change its sandbox while it is read: links and directories take turns.
+// TestSandboxThatChangesWhileItIsRead swaps a symlink and a directory in the sandbox during reads, as a task could.
 func TestSandboxThatChangesWhileItIsRead(t *testing.T) {
 	h, dir := sandbox(t)
 	swap := filepath.Join(dir, "swap")
@@ -261,7 +261,7 @@ func TestSandboxThatIsGone(t *testing.T) {
 	wantSingle(t, readFile(h, "offset=0&path="+virtual+"/stdout"), 404, "not found")
 }
 
-// readOutput is one answer of /muster/v1/output.
+// readOutput makes one request to /muster/v1/output.
 func readOutput(h http.Handler, path, position string) (body, at, end string, code int) {
 	rec := do(h, request("GET /muster/v1/output?path="+url.QueryEscape(path)+"&position="+position+"&length=4", ""))
 	return rec.Body.String(), rec.Header().Get("Muster-Position"), rec.Header().Get("Muster-End"), rec.Code

@@ -15,8 +15,9 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// The token of calledExecutors is that of an executor in the container "root".
-func TestExecutorsDealWithContainersBelowTheirOwn(t *testing.T) {
+// TestExecutorsManageOnlyNestedContainers uses the token of calledExecutors, which belongs to an executor in the
+// container "root".
+func TestExecutorsManageOnlyNestedContainers(t *testing.T) {
 	const below = `"container_id":{"value":"a","parent":{"value":"root"}}`
 	const deep = `"container_id":{"value":"x","parent":{"value":"a","parent":{"value":"root"}}}`
 	const own = `"container_id":{"value":"root"}`

@@ -12,11 +12,11 @@ import (
 	"muster/offers/protocol"
 )
 
-// uplink notes what a gateway sends to the leader.
+// uplink records the messages that a gateway sends to the leader.
 type uplink struct {
 	mu   sync.Mutex
 	sent []*protocol.GatewayToMaster
-	// answer, if set, is called with each message in a goroutine of its own.
+	// answer, if set, is called in a new goroutine for each message.
 	answer func(*protocol.GatewayToMaster)
 }
 
@@ -30,7 +30,7 @@ func (u *uplink) Send(m *protocol.GatewayToMaster) error {
 	return nil
 }
 
-// take returns what was sent since the last call.
+// take returns the messages sent since the last call.
 func (u *uplink) take() []*protocol.GatewayToMaster {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -23,7 +23,7 @@ func want(t *testing.T, doc any, value any, path ...any) {
 	}
 }
 
-func TestStateIsWhatToolsRead(t *testing.T) {
+func TestStateHasFieldsThatToolsRead(t *testing.T) {
 	w := newWorld(t).populate()
 	var s any
 	get(t, w.handler, "/state", &s)
@@ -91,7 +91,7 @@ func TestStateIsWhatToolsRead(t *testing.T) {
 	}
 }
 
-func TestStateUnderAllItsNames(t *testing.T) {
+func TestStatePathAliases(t *testing.T) {
 	w := newWorld(t).populate()
 	for _, line := range []string{
 		"GET /state", "GET /state/", "GET /state.json", "GET /master/state", "GET /master/state.json", "GET /master/state/", "GET //state", "POST /state",
@@ -112,7 +112,7 @@ func TestStateUnderAllItsNames(t *testing.T) {
 	}
 }
 
-func TestTablesOfTheState(t *testing.T) {
+func TestPartialStateEndpoints(t *testing.T) {
 	w := newWorld(t).populate()
 	for _, c := range []struct{ line, has, hasNot string }{
 		{"GET /slaves", `"id":"S1"`, ""},
@@ -154,7 +154,7 @@ func TestTablesOfTheState(t *testing.T) {
 	}
 }
 
-func TestTheSummaryIsOfRegisteredFrameworks(t *testing.T) {
+func TestSummaryOmitsRemovedFrameworks(t *testing.T) {
 	w := newWorld(t).populate()
 	w.views.Apply(view.FrameworkRemovedEvent("F1"))
 	var s any
@@ -204,7 +204,7 @@ func TestTeardown(t *testing.T) {
 	w := newWorld(t).lead()
 	for _, r := range []*http.Request{
 		request("POST /teardown", "frameworkId=F1", "Content-Type: application/x-www-form-urlencoded"),
-		request("POST /master/teardown/", "frameworkId=F1"), // as some scripts: without a type
+		request("POST /master/teardown/", "frameworkId=F1"), // some scripts send no Content-Type
 	} {
 		wantSingle(t, do(w.handler, r), 200, "")
 		sent := w.up.take()
@@ -214,9 +214,9 @@ func TestTeardown(t *testing.T) {
 	}
 }
 
-// TestPagesOfOthersChangeNothing: an operator's browser sends what any page in it wants to this
-// machine's own addresses, with the credentials it knows, and under a name that the page gave them.
-func TestPagesOfOthersChangeNothing(t *testing.T) {
+// TestCrossOriginWritesAreRejected covers web pages that use an operator's browser to send requests to local addresses,
+// with its stored credentials or under a DNS name that they control.
+func TestCrossOriginWritesAreRejected(t *testing.T) {
 	w := newWorld(t).lead()
 	for _, c := range []struct {
 		host, headers string
@@ -237,11 +237,11 @@ func TestPagesOfOthersChangeNothing(t *testing.T) {
 	}
 }
 
-func TestMachinesAreMaintained(t *testing.T) {
+func TestMaintenanceEndpoints(t *testing.T) {
 	w := newWorld(t).lead()
 	wantSingle(t, do(w.handler, request("POST /machine/down", `[{"hostname":"a"},{"ip":"10.0.0.1"}]`)), 200, "")
 	wantSingle(t, do(w.handler, request("POST /master/machine/up", `[{"hostname":"a"}]`)), 200, "")
-	wantSingle(t, do(w.handler, request("POST /maintenance/schedule", // a file that an editor marked
+	wantSingle(t, do(w.handler, request("POST /maintenance/schedule", // the body starts with a byte order mark
 		"\ufeff"+`{"windows":[{"machine_ids":[{"hostname":"a"}],"unavailability":{"start":{"nanoseconds":5}}}]}`)), 200, "")
 	sent := w.up.take()
 	if len(sent) != 3 {
@@ -278,12 +278,12 @@ func TestJSONP(t *testing.T) {
 	if rec.Header().Get("Content-Type") != "text/javascript" || !strings.HasSuffix(rec.Body.String(), "});") {
 		t.Fatalf("%q %s", rec.Header().Get("Content-Type"), rec.Body)
 	}
-	for site, code := range map[string]int{"same-site": 200, "cross-site": 403} { // that of a page that an operator opened
+	for site, code := range map[string]int{"same-site": 200, "cross-site": 403} { // the site of a page that an operator has open
 		wantSingle(t, do(w.handler, request("GET /version?jsonp=f", "", "Sec-Fetch-Site: "+site)), code, "")
 	}
 }
 
-func TestGzipIsForThoseWhoTakeIt(t *testing.T) {
+func TestGzipFollowsAcceptEncoding(t *testing.T) {
 	w := newWorld(t).populate()
 	for header, packed := range map[string]bool{
 		"": false, "gzip": true, "deflate, gzip;q=0.5": true, "gzip;q=0": false, "*": true, "identity": false, "xgzip": false,
@@ -317,7 +317,7 @@ func TestPrometheusMetrics(t *testing.T) {
 	}
 }
 
-// What a reservation is taken from is the operator's to say.
+// TestReservationsMayNameTheirSource checks that the operator can specify the resources that a reservation converts.
 func TestReservationsMayNameTheirSource(t *testing.T) {
 	w := newWorld(t).lead()
 	const cpus = `{"name":"cpus","type":"SCALAR","scalar":{"value":1},"reservations":[{"type":"DYNAMIC","role":"%s"}]}`
@@ -328,7 +328,7 @@ func TestReservationsMayNameTheirSource(t *testing.T) {
 	}
 }
 
-// Clients index lists without a look whether they are there.
+// TestAnIdleClusterHasEmptyLists matters because clients index these lists without checking that they exist.
 func TestAnIdleClusterHasEmptyLists(t *testing.T) {
 	w := newWorld(t)
 	w.views.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Synced{Synced: &protocol.Synced{}}})
@@ -345,8 +345,9 @@ func TestAnIdleClusterHasEmptyLists(t *testing.T) {
 	}
 }
 
-// Mesos's C++ library, which Java and Python load, heeds no answer: the log has to say why nothing happens.
-func TestOldDriversAreToldOfOnce(t *testing.T) {
+// TestOldDriverIsLoggedOnce checks the log message, which is needed because Mesos's C++ library, used from Java and
+// Python, ignores the response.
+func TestOldDriverIsLoggedOnce(t *testing.T) {
 	var log strings.Builder
 	w := newWorldWith(t, api.Config{Log: slog.New(slog.NewTextHandler(&log, nil))}, nil)
 	for range 3 {

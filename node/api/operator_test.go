@@ -98,7 +98,7 @@ func TestOperatorReadsInProtobuf(t *testing.T) {
 	}
 }
 
-// watching is an operator's stream in virtual time.
+// watching is an operator stream in virtual time.
 type watching struct {
 	t    *testing.T
 	rec  *httptest.ResponseRecorder
@@ -117,7 +117,7 @@ func watch(t *testing.T, w *world) *watching {
 	return &watching{t: t, rec: rec, stop: func() { cancel(); <-ended }}
 }
 
-// next are the types of the events since the last look, heartbeats left out.
+// next returns the types of the events since the last call, except heartbeats.
 func (s *watching) next() string {
 	s.t.Helper()
 	synctest.Wait()
@@ -142,7 +142,7 @@ func (s *watching) next() string {
 	}
 }
 
-func TestOperatorStreamTellsWhatChanges(t *testing.T) {
+func TestOperatorStreamReportsChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t).populate()
 		s := watch(t, w)
@@ -181,7 +181,7 @@ func TestOperatorStreamTellsWhatChanges(t *testing.T) {
 	})
 }
 
-func TestOperatorStreamOutlivesItsLeader(t *testing.T) {
+func TestOperatorStreamSurvivesFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t).populate()
 		w.views.Apply(view.FrameworkEvent(frameworkFact("F2")))
@@ -193,7 +193,7 @@ func TestOperatorStreamOutlivesItsLeader(t *testing.T) {
 		if n := strings.Count(s.rec.Body.String(), "HEARTBEAT"); n < 4 {
 			t.Fatalf("%d heartbeats in a minute without a leader", n)
 		}
-		// The new leader knows the agent from the registry, and lost a framework.
+		// The new leader knows the agent only from the replicated state, and one framework is gone.
 		w.views.Apply(
 			view.RecoveredAgentEvent(&mesos.AgentInfo{Id: &mesos.AgentID{Value: proto.String("S1")}}),
 			view.FrameworkEvent(frameworkFact("F1")),
@@ -201,7 +201,7 @@ func TestOperatorStreamOutlivesItsLeader(t *testing.T) {
 		if got := s.next(); got != "FRAMEWORK_REMOVED" {
 			t.Fatalf("told %q", got)
 		}
-		// The agent is back with a task that has ended meanwhile, and with one that has not.
+		// The agent re-registers with one task that has terminated in the meantime and one that is still running.
 		w.views.Apply(view.AgentEvent(agentFact("S1")),
 			view.TaskEvent(taskFact("F1", "t1", mesos.TaskState_TASK_FAILED, 1), nil, false),
 			view.TaskEvent(taskFact("F1", "t2", mesos.TaskState_TASK_RUNNING, 1), nil, false))

@@ -15,8 +15,7 @@ import (
 	"muster/offers/registry"
 )
 
-// govern lets the gateway have a real core as its leader, with a registry that
-// takes what it is proposed.
+// govern connects the gateway to a real core, with a registry that commits every proposal.
 func (w *world) govern() *world {
 	facts := registry.NewState()
 	core := offers.New(offers.Config{MasterID: "m"}, facts.Clone())
@@ -49,8 +48,8 @@ func (w *world) govern() *world {
 	return w
 }
 
-// TestQuotasAndWeightsBySeveralNames: what one endpoint sets the others show.
-func TestQuotasAndWeightsBySeveralNames(t *testing.T) {
+// TestQuotaAndWeightEndpointsAgree checks that a value set through one endpoint is visible through the others.
+func TestQuotaAndWeightEndpointsAgree(t *testing.T) {
 	w := newWorld(t).govern()
 	for _, c := range []struct {
 		line, body string
@@ -92,7 +91,7 @@ func TestQuotasAndWeightsBySeveralNames(t *testing.T) {
 	}
 }
 
-// named is who says that he has a name.
+// named is an authenticator that accepts any claimed principal.
 type named struct{}
 
 func (named) Authenticate(r *http.Request) (string, error) {
@@ -103,9 +102,9 @@ func (named) Authenticate(r *http.Request) (string, error) {
 	return name, nil
 }
 
-// TestRolesAreShownToWhoMaySeeThem asks as one who may see a role and its quota, as one who
-// may see the quota alone, and as one who may see neither.
-func TestRolesAreShownToWhoMaySeeThem(t *testing.T) {
+// TestRolesAreFilteredByACLs uses three principals: one may view a role and its quota, one only the quota, and one
+// neither.
+func TestRolesAreFilteredByACLs(t *testing.T) {
 	acls, err := acl.Parse([]byte(`{"permissive": false,
 		"view_roles": [{"principals": {"values": ["ann"]}, "roles": {"values": ["web"]}}, {"principals": {"values": ["ops"]}, "roles": {"type": "ANY"}}],
 		"get_quotas": [{"principals": {"values": ["ann", "bob"]}, "roles": {"values": ["web"]}}, {"principals": {"values": ["ops"]}, "roles": {"type": "ANY"}}]}`))

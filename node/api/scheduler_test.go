@@ -30,8 +30,8 @@ import (
 
 const revive = `{"framework_id":{"value":"F"},"type":"REVIVE"}`
 
-// The rows of Mesos's checks, in their order: a request that fails several is
-// told of the first.
+// TestSchedulerCallsAreCheckedAsInMesos follows the order of Mesos's checks. A request that fails several gets the
+// error of the first.
 func TestSchedulerCallsAreCheckedAsInMesos(t *testing.T) {
 	w := newWorld(t).lead()
 	const stream = "Mesos-Stream-Id: S"
@@ -87,14 +87,14 @@ func TestSchedulerCallsAreCheckedAsInMesos(t *testing.T) {
 	}
 }
 
-// expired refuses every token.
+// expired is an authenticator that rejects every token.
 type expired struct{}
 
 func (expired) Authenticate(*http.Request) (string, error) {
 	return "", fmt.Errorf("%w: it expired", auth.ErrToken)
 }
 
-func TestWhoHasAWrongTokenIsToldWhy(t *testing.T) {
+func TestInvalidTokenErrorGivesReason(t *testing.T) {
 	rec := do(newWorldWith(t, api.Config{Auth: expired{}}, nil).handler, request("GET /state", "", "Authorization: Bearer x"))
 	wantSingle(t, rec, 401, "the token is not accepted: it expired")
 	if got := rec.Header().Get("WWW-Authenticate"); got != `Bearer realm="mesos-master-readwrite", error="invalid_token", error_description="the token is not accepted: it expired"` {
@@ -141,8 +141,8 @@ func TestCallWithoutALeaderIs503(t *testing.T) {
 	})
 }
 
-// The two ways to be told to wait.
-func TestRefusedClientsAreToldWhenToTryAgain(t *testing.T) {
+// TestThrottledClientsGetRetryAfter covers both responses that carry Retry-After.
+func TestThrottledClientsGetRetryAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t) // without a leader, so that calls wait
 		for range 256 {
@@ -237,8 +237,8 @@ func TestSubscribeIsAStream(t *testing.T) {
 	}
 }
 
-// Clients that take each chunk of the body for a record read streams, too: mesos-framework
-// of JavaScript does.
+// TestEachRecordIsAChunk supports clients that assume one record per HTTP chunk, such as mesos-framework for
+// JavaScript.
 func TestEachRecordIsAChunk(t *testing.T) {
 	w := newWorld(t).lead()
 	srv := httptest.NewServer(w.handler)
@@ -289,7 +289,7 @@ func decodeJSON(b []byte, e *scheduler.Event) error {
 	return nil
 }
 
-func TestErrorOfASubscribeIs200AndAnEvent(t *testing.T) {
+func TestSubscribeErrorIs200WithErrorEvent(t *testing.T) {
 	w := newWorld(t).lead()
 	resp, records, stop := open(t, w, strings.Replace(subscribeJSON, `"n"`, `"bad"`, 1), jsonType)
 	defer stop()

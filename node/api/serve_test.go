@@ -34,10 +34,10 @@ func serving(t *testing.T, f func(t *testing.T, w *world, p *api.Pipes)) {
 	})
 }
 
-// ask writes a raw request and returns the answer; nil if the server hung up.
+// ask writes a raw request and returns the response, or nil if the server closed the connection.
 func ask(t *testing.T, c net.Conn, raw string) *http.Response {
 	t.Helper()
-	go io.WriteString(c, raw) // the server may answer before it has read all
+	go io.WriteString(c, raw) // the server may respond before it has read everything
 	resp, err := http.ReadResponse(bufio.NewReader(c), nil)
 	if err != nil {
 		return nil
@@ -47,7 +47,7 @@ func ask(t *testing.T, c net.Conn, raw string) *http.Response {
 
 const health = "GET /health HTTP/1.1\r\nHost: x\r\n\r\n"
 
-func TestClientWhoseHeaderNeverEndsIsLeft(t *testing.T) {
+func TestIncompleteHeaderTimesOut(t *testing.T) {
 	serving(t, func(t *testing.T, w *world, p *api.Pipes) {
 		c := p.Dial()
 		began := time.Now()
@@ -68,9 +68,9 @@ func TestClientWhoseHeaderNeverEndsIsLeft(t *testing.T) {
 	})
 }
 
-// TestClientMayBeSilent: Mesos's own library subscribes anew when its connection for calls ends, and
-// may have no call to make for days.
-func TestClientMayBeSilent(t *testing.T) {
+// TestIdleConnectionStaysOpen matters because Mesos's own library resubscribes when its connection for calls is closed,
+// and may make no call for days.
+func TestIdleConnectionStaysOpen(t *testing.T) {
 	serving(t, func(t *testing.T, w *world, p *api.Pipes) {
 		c := p.Dial()
 		defer c.Close()
@@ -85,7 +85,7 @@ func TestClientMayBeSilent(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for range 200 { // twice as many as there may be
+		for range 200 { // twice the connection limit
 			silent := p.Dial()
 			defer silent.Close()
 		}
@@ -139,7 +139,7 @@ func TestBodyThatIsCutShort(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.Close()
-		c = p.Dial() // and one that stays, with a body that never comes
+		c = p.Dial() // this client stays connected but never finishes its body
 		defer c.Close()
 		began := time.Now()
 		resp := ask(t, c, "POST /api/v1 HTTP/1.1\r\nHost: x\r\n"+jsonType+"\r\nContent-Length: 100\r\n\r\n{\"type\":")
@@ -149,8 +149,8 @@ func TestBodyThatIsCutShort(t *testing.T) {
 	})
 }
 
-// As that of a far leader, which is passed on as it comes.
-func TestAnAnswerMayTakeLongerThanABody(t *testing.T) {
+// TestResponseMayOutlastBodyTimeout simulates a slow response that is streamed from a distant leader.
+func TestResponseMayOutlastBodyTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			pass(api.BodyTimeout + time.Second)
@@ -205,14 +205,14 @@ func TestSlowEventReaderIsCutOff(t *testing.T) {
 		if resp == nil || resp.StatusCode != 200 {
 			t.Fatalf("%+v", resp)
 		}
-		pass(api.HeartbeatInterval + api.StreamWrite + time.Second) // the first heartbeat waits for a reader
+		pass(api.HeartbeatInterval + api.StreamWrite + time.Second) // the first heartbeat blocks because the client does not read
 		if n := w.gateway.Counts().Sessions; n != 0 {
 			t.Fatalf("%d sessions are open", n)
 		}
 	})
 }
 
-func TestStreamOutlivesTheTimesOfARequest(t *testing.T) {
+func TestStreamOutlastsRequestTimeouts(t *testing.T) {
 	serving(t, func(t *testing.T, w *world, p *api.Pipes) {
 		w.lead()
 		c := p.Dial()
@@ -220,7 +220,7 @@ func TestStreamOutlivesTheTimesOfARequest(t *testing.T) {
 		resp := ask(t, c, fmt.Sprintf("POST /api/v1/scheduler HTTP/1.1\r\nHost: x\r\n%s\r\nContent-Length: %d\r\n\r\n%s", jsonType, len(subscribeJSON), subscribeJSON))
 		beats := make(chan int, 1)
 		go func() {
-			b, _ := io.ReadAll(resp.Body) // ends with the server
+			b, _ := io.ReadAll(resp.Body) // returns when the server stops
 			beats <- strings.Count(string(b), "HEARTBEAT")
 		}()
 		pass(time.Hour)
@@ -254,16 +254,16 @@ func TestServeEndsWithItsStreams(t *testing.T) {
 			t.Fatalf("%v after %s", err, time.Since(began))
 		}
 		told := w.up.take()
-		if last := told[len(told)-1].GetClosed(); !last.GetCutOff() { // else its framework's tasks would be killed
+		if last := told[len(told)-1].GetClosed(); !last.GetCutOff() { // otherwise the framework's tasks would be killed
 			t.Errorf("the leader was told %v of a client that did not leave", last)
 		}
 	})
 }
 
-// Clients take 503 for a node that cannot answer now, and go to another; 500 ends them.
-func TestCallThatWaitsWhenTheDaemonStopsIsSentElsewhere(t *testing.T) {
+// TestPendingCallGets503AtShutdown matters because clients try another node after a 503, but exit after a 500.
+func TestPendingCallGets503AtShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, p := newWorld(t), api.NewPipes() // nobody leads: the call waits for a leader
+		w, p := newWorld(t), api.NewPipes() // no leader, so the call waits
 		ctx, cancel := context.WithCancelCause(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- api.Serve(ctx, p, w.handler, 100, nil, nil) }()

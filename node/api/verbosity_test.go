@@ -18,7 +18,7 @@ import (
 	"muster/offers/mesos/master"
 )
 
-func TestALogIsLouderForATime(t *testing.T) {
+func TestVerbosityOverrideExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		v := &api.Verbosity{}
@@ -38,7 +38,7 @@ func TestALogIsLouderForATime(t *testing.T) {
 	})
 }
 
-func TestLogLevelsAreForWhoMaySetThem(t *testing.T) {
+func TestSetLogLevelEnforcesACLs(t *testing.T) {
 	c := api.Config{Verbosity: &api.Verbosity{}, ACLs: &acl.Rules{}}
 	set := &master.Call_SetLoggingLevel{Level: proto.Uint32(2), Duration: &mesos.DurationInfo{Nanoseconds: proto.Int64(1e9)}}
 	r := httptest.NewRequest(http.MethodPost, "/", nil)

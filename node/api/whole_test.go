@@ -16,7 +16,7 @@ import (
 	"muster/offers/view"
 )
 
-// large makes a view of several runs of everything.
+// large returns the events for a view that has several runs of every kind of object.
 func large() (all []*protocol.ViewEvent) {
 	add := func(e *protocol.ViewEvent) { all = append(all, e) }
 	add(view.MasterEvent(&protocol.ViewEvent_Master{Info: &mesos.MasterInfo{Id: proto.String("M")}}))
@@ -44,7 +44,7 @@ func offerFact(id, framework string) *mesos.Offer {
 		AgentId: &mesos.AgentID{Value: proto.String("S1")}, Hostname: proto.String("h")}
 }
 
-// wholeOf is the state of a view as one message.
+// wholeOf returns the state of a view as a single message.
 func wholeOf(v *view.View) *master.Response {
 	s := &master.Response_GetState{
 		GetTasks:     &master.Response_GetTasks{Tasks: v.Tasks(), UnreachableTasks: v.UnreachableTasks(), CompletedTasks: v.CompletedTasks()},
@@ -73,7 +73,7 @@ func wholeOf(v *view.View) *master.Response {
 	return &master.Response{Type: master.Response_GET_STATE.Enum(), GetState: s}
 }
 
-// changes are some of each kind, which leave most of a large view as it was.
+// changes returns a few events of each kind, which leave most of a large view unchanged.
 func changes() []*protocol.ViewEvent {
 	f := frameworkFact("F3")
 	f.Active = proto.Bool(false)
@@ -81,13 +81,13 @@ func changes() []*protocol.ViewEvent {
 		view.AgentEvent(agentFact("S7x")), view.AgentRemovedEvent("S9", nil),
 		view.TaskEvent(taskFact("F1", "t1-0", mesos.TaskState_TASK_KILLING, 2), nil, false), view.TaskRemovedEvent("F2", "t2-0", true),
 		view.OfferRemovedEvent("O3"), view.OfferEvent(offerFact("O3x", "F4")),
-		view.FrameworkEvent(f), view.FrameworkRemovedEvent("F0"), // as it was told of last
+		view.FrameworkEvent(f), view.FrameworkRemovedEvent("F0"), // F0 keeps its last published state
 	}
 }
 
-// TestStatesInPartsAreTheStateAsOne reads the state at first, from kept parts, and after changes. It is that
-// of a message which is made of the whole view, and of an API that has kept nothing.
-func TestStatesInPartsAreTheStateAsOne(t *testing.T) {
+// TestCachedStateMatchesUncachedState reads the state three ways: uncached, from cached parts, and after changes. The
+// result must match both a single message built from the view and an API without a cache.
+func TestCachedStateMatchesUncachedState(t *testing.T) {
 	w := newWorld(t)
 	w.views.Apply(append(large(), &protocol.ViewEvent{Event: &protocol.ViewEvent_Synced{Synced: &protocol.Synced{}}})...)
 	for i := range 4 {

@@ -24,7 +24,7 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// views is a cluster's view that the test writes.
+// views is a cluster view that the test controls.
 type views struct{ *link.Replica }
 
 func (v views) Watch(ctx context.Context) (*link.Watch, func(), error) {
@@ -35,11 +35,11 @@ func (v views) Watch(ctx context.Context) (*link.Watch, func(), error) {
 	return w, w.Close, nil
 }
 
-// world is a node's master API with a leader that the test plays.
+// world is a node's master API with a leader that the test simulates.
 type world struct {
 	t       *testing.T
 	handler http.Handler
-	anew    func() http.Handler // makes another, which has kept nothing
+	anew    func() http.Handler // returns another handler, with an empty cache
 	gateway *gateway.Gateway
 	up      *uplink
 	views   views
@@ -60,8 +60,7 @@ func newWorldWith(t *testing.T, cfg api.Config, s files.Sandboxes) *world {
 	return w
 }
 
-// lead lets the gateway have a leader that answers calls by a table of its own:
-// framework "F" is subscribed with the stream "S".
+// lead connects the gateway to a fake leader with fixed responses. Framework "F" is subscribed with stream "S".
 func (w *world) lead() *world {
 	w.up.answer = func(m *protocol.GatewayToMaster) {
 		switch m := m.GetMessage().(type) {
@@ -117,7 +116,7 @@ func coreAnswer(c *protocol.Call) (uint32, string) {
 	return 202, ""
 }
 
-// request is one request as a table writes it: "METHOD path", headers as "Name: value".
+// request builds a request from "METHOD path", a body, and headers in the form "Name: value".
 func request(line, body string, headers ...string) *http.Request {
 	method, target, _ := strings.Cut(line, " ")
 	r := httptest.NewRequest(method, target, strings.NewReader(body))
@@ -139,7 +138,7 @@ func do(h http.Handler, r *http.Request) *httptest.ResponseRecorder {
 	return rec
 }
 
-// wantSingle checks what holds for every answer that is no stream.
+// wantSingle checks the status and text of a response, and the properties of all non-streaming responses.
 func wantSingle(t *testing.T, rec *httptest.ResponseRecorder, code int, text string) {
 	t.Helper()
 	if rec.Code != code || !strings.Contains(rec.Body.String(), text) {
@@ -155,7 +154,7 @@ func wantSingle(t *testing.T, rec *httptest.ResponseRecorder, code int, text str
 
 func clip(s string) string { return s[:min(len(s), 300)] }
 
-// get reads a JSON document.
+// get fetches and decodes a JSON document.
 func get(t *testing.T, h http.Handler, target string, into any) {
 	t.Helper()
 	rec := do(h, request("GET "+target, ""))
@@ -168,7 +167,7 @@ func get(t *testing.T, h http.Handler, target string, into any) {
 	}
 }
 
-// at finds a value in a JSON document; numbers are indices.
+// at returns the value at a path in a JSON document. Numbers in the path are array indexes.
 func at(t *testing.T, v any, path ...any) any {
 	t.Helper()
 	for i, p := range path {
@@ -205,7 +204,7 @@ func portsOf(ranges ...uint64) *mesos.Resource {
 	return r
 }
 
-// populate gives the view a small cluster.
+// populate fills the view with a small cluster.
 func (w *world) populate() *world {
 	w.views.Apply(
 		view.MasterEvent(&protocol.ViewEvent_Master{

@@ -10,9 +10,8 @@ import (
 	"muster/node/api/encode"
 )
 
-// TestLongAnswersAreWhole reads an answer of several chunks, with the length that it
-// says it has and in JSONP.
-func TestLongAnswersAreWhole(t *testing.T) {
+// TestMultiChunkResponseIsComplete checks the Content-Length and the JSONP form of a response that has several chunks.
+func TestMultiChunkResponseIsComplete(t *testing.T) {
 	const n = 200_000
 	var out encode.Writer
 	out.Array(func() {

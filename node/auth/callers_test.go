@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-func TestFileOfCredentials(t *testing.T) {
+func TestCredentialsFileIsParsed(t *testing.T) {
 	for name, c := range map[string]struct {
 		text  string
-		wrong string // of the error; "" for none
+		wrong string // expected in the error; "" means no error
 	}{
 		"pairs, blanks and comments": {"# who\n\n  a\t s1  \nb s2\r\n", ""},
 		"nobody":                     {"# nobody\n", "there is no principal"},

@@ -41,7 +41,7 @@ func sign(t *testing.T, method jwt.SigningMethod, key any, header string, claims
 	return text
 }
 
-func TestTokensAreBelievedThatTheKeySigned(t *testing.T) {
+func TestOnlyValidSignedTokensAreAccepted(t *testing.T) {
 	callers := Callers{&Basic{}, tokens(t, key+"\n")}
 	ops := jwt.MapClaims{"sub": "ops", "exp": time.Now().Add(time.Hour).Unix(), "team": "a"}
 	good := sign(t, jwt.SigningMethodHS256, []byte(key), "", ops)
@@ -90,7 +90,7 @@ func TestTokensAreBelievedThatTheKeySigned(t *testing.T) {
 	}
 }
 
-func TestExecutorsHaveTokensAsMesosMakesThem(t *testing.T) {
+func TestExecutorTokensMatchMesos(t *testing.T) {
 	own := tokens(t, key)
 	token, err := own.Make("f", "e", "c")
 	if err != nil {
@@ -107,7 +107,7 @@ func TestExecutorsHaveTokensAsMesosMakesThem(t *testing.T) {
 	}
 }
 
-func TestAKeyIsToBeLong(t *testing.T) {
+func TestShortKeyIsRejected(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "key")
 	if err := os.WriteFile(name, []byte("secret\n"), 0o600); err != nil {
 		t.Fatal(err)

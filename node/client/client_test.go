@@ -25,7 +25,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// serve runs a node's HTTP API and returns a Client of it.
+// serve starts an HTTP server with handler h and returns a Client for it.
 func serve(t *testing.T, cfg client.Config, h http.Handler) *client.Client {
 	t.Helper()
 	s := httptest.NewServer(h)
@@ -39,7 +39,7 @@ func serve(t *testing.T, cfg client.Config, h http.Handler) *client.Client {
 	return c
 }
 
-// read decodes a request as its header says.
+// read decodes a request according to its Content-Type.
 func read(r *http.Request, m proto.Message) error {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
@@ -51,7 +51,7 @@ func read(r *http.Request, m proto.Message) error {
 	return mesos.Unmarshal(body, m)
 }
 
-// write encodes a response as the request's header says.
+// write encodes a response according to the request's Accept header.
 func write(w io.Writer, r *http.Request, m proto.Message) error {
 	body, err := proto.Marshal(m)
 	if r.Header.Get("Accept") == string(client.JSON) {
@@ -70,7 +70,7 @@ func formats(t *testing.T, test func(t *testing.T, format client.Format)) {
 	}
 }
 
-func TestAnOperatorsCallIsAnswered(t *testing.T) {
+func TestOperatorCallReturnsResponse(t *testing.T) {
 	formats(t, func(t *testing.T, format client.Format) {
 		c := serve(t, client.Config{Format: format, Principal: "p", Secret: "s"}, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			var call master.Call
@@ -90,7 +90,7 @@ func TestAnOperatorsCallIsAnswered(t *testing.T) {
 	})
 }
 
-func TestAnErrorCarriesStatusAndText(t *testing.T) {
+func TestStatusErrorHasCodeAndText(t *testing.T) {
 	c := serve(t, client.Config{}, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "no leader elected", http.StatusServiceUnavailable)
 	}))
@@ -104,7 +104,7 @@ func TestAnErrorCarriesStatusAndText(t *testing.T) {
 	}
 }
 
-func TestErrorsOfTheConnectionAreMarked(t *testing.T) {
+func TestConnectionErrorsWrapErrDisconnected(t *testing.T) {
 	s := httptest.NewServer(http.NotFoundHandler())
 	s.Close()
 	c, err := client.New(client.Config{Address: s.URL})
@@ -156,7 +156,7 @@ func TestJSONAndFilesAreRead(t *testing.T) {
 			t.Error(err)
 		}
 		from := min(call.GetReadFile().GetOffset(), uint64(len(content)))
-		to := min(from+3, uint64(len(content))) // fewer bytes than were asked for
+		to := min(from+3, uint64(len(content))) // fewer bytes than requested
 		w.Header().Set("Content-Type", string(client.Protobuf))
 		if err := write(w, r, &agent.Response{ReadFile: &agent.Response_ReadFile{Size: proto.Uint64(uint64(len(content))), Data: content[from:to:to]}}); err != nil {
 			t.Error(err)
@@ -187,7 +187,7 @@ func TestJSONAndFilesAreRead(t *testing.T) {
 	}
 }
 
-// streaming answers with a session's header, the events, and then what rest does.
+// streaming returns a handler that sends the session header and the events, and then calls rest.
 func streaming(t *testing.T, rest func(r *http.Request), events ...*scheduler.Event) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var call scheduler.Call
@@ -226,7 +226,7 @@ func info() *mesos.FrameworkInfo {
 	return &mesos.FrameworkInfo{User: proto.String("root"), Name: proto.String("test")}
 }
 
-func TestASessionHasEventsAndMakesCalls(t *testing.T) {
+func TestSessionReceivesEventsAndSendsCalls(t *testing.T) {
 	formats(t, func(t *testing.T, format client.Format) {
 		calls := make(chan *scheduler.Call, 1)
 		end := make(chan struct{})
@@ -272,7 +272,7 @@ func TestASessionHasEventsAndMakesCalls(t *testing.T) {
 	})
 }
 
-func TestAStreamEndsBySilenceCloseAndContext(t *testing.T) {
+func TestStreamEndsOnTimeoutCloseAndCancel(t *testing.T) {
 	hold := func(r *http.Request) { <-r.Context().Done() }
 	enough := errors.New("enough")
 	for name, c := range map[string]struct {
@@ -301,14 +301,14 @@ func TestAStreamEndsBySilenceCloseAndContext(t *testing.T) {
 	}
 }
 
-// An output that is rotated while it is followed: what is not kept any more is left out,
-// and nothing comes twice, nor is the end of it lost with the agent's.
-func TestOutputsAreFollowedByTheirPositions(t *testing.T) {
-	const all, kept = "0123456789", 4 // of the first four nothing is left
+// TestFollowSurvivesRotationAndAgentRestart follows output across a rotation and an agent restart. Deleted output is
+// skipped, and nothing else is lost or duplicated.
+func TestFollowSurvivesRotationAndAgentRestart(t *testing.T) {
+	const all, kept = "0123456789", 4 // the first four bytes have been deleted
 	mux := http.NewServeMux()
 	var calls atomic.Int32
 	mux.HandleFunc("GET /muster/v1/output", func(w http.ResponseWriter, r *http.Request) {
-		if n := calls.Add(1); 2 <= n && n < 9 { // its agent is started again
+		if n := calls.Add(1); 2 <= n && n < 9 { // simulates an agent restart
 			panic(http.ErrAbortHandler)
 		}
 		at, err := strconv.Atoi(r.URL.Query().Get("position"))

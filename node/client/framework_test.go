@@ -18,7 +18,7 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// cluster is a scheduler endpoint whose answers the test decides.
+// cluster is a fake scheduler endpoint with responses that the test controls.
 type cluster struct {
 	t        *testing.T
 	mu       sync.Mutex
@@ -26,8 +26,8 @@ type cluster struct {
 	calls    []*scheduler.Call
 
 	subscribe func(session int, call *scheduler.Call, send func(...*scheduler.Event), gone <-chan struct{})
-	answer    func(call *scheduler.Call) int // [202]
-	send      func(...*scheduler.Event)      // to the session that is open
+	answer    func(call *scheduler.Call) int // returns the status code [202]
+	send      func(...*scheduler.Event)      // sends to the open session
 }
 
 func (c *cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -58,7 +58,7 @@ func (c *cluster) stream(w http.ResponseWriter, r *http.Request, call *scheduler
 		defer mu.Unlock()
 		for _, e := range events {
 			if err := write(record(records.Write), r, e); err != nil {
-				return // the framework has gone
+				return // the framework has disconnected
 			}
 		}
 		_ = http.NewResponseController(w).Flush()
@@ -99,7 +99,7 @@ func heartbeat() *scheduler.Event {
 	return &scheduler.Event{Type: scheduler.Event_HEARTBEAT.Enum()}
 }
 
-// launcher accepts every offer with one task and is done when it has finished.
+// launcher launches one task on every offer, and returns ErrDone when the task has finished.
 func launcher(ctx context.Context, s *client.Session, e *scheduler.Event) error {
 	switch e.GetType() {
 	case scheduler.Event_OFFERS:
@@ -137,8 +137,8 @@ func TestRunLaunchesAcknowledgesAndTearsDown(t *testing.T) {
 	}
 }
 
-func TestRunSubscribesAgainAndAsksForItsTasks(t *testing.T) {
-	lost := &cluster{t: t} // takes the task and is lost
+func TestRunResubscribesAndReconciles(t *testing.T) {
+	lost := &cluster{t: t} // accepts the task and then fails
 	lost.subscribe = func(_ int, _ *scheduler.Call, send func(...*scheduler.Event), _ <-chan struct{}) {
 		send(subscribed(), heartbeat(), offer(), update(mesos.TaskState_TASK_RUNNING))
 	}
@@ -156,7 +156,7 @@ func TestRunSubscribesAgainAndAsksForItsTasks(t *testing.T) {
 				t.Errorf("asked for %v", tasks)
 			}
 			if len(next.made()) == 1 {
-				next.send(heartbeat()) // no answer yet
+				next.send(heartbeat()) // no reconciliation response yet
 			} else {
 				next.send(update(mesos.TaskState_TASK_FINISHED))
 			}
@@ -176,7 +176,7 @@ func TestRunSubscribesAgainAndAsksForItsTasks(t *testing.T) {
 	}
 }
 
-func TestRunEndsByRefusalAndByContext(t *testing.T) {
+func TestRunStopsOnErrorEventAndCancel(t *testing.T) {
 	c := &cluster{t: t}
 	c.subscribe = func(_ int, _ *scheduler.Call, send func(...*scheduler.Event), gone <-chan struct{}) {
 		send(&scheduler.Event{Type: scheduler.Event_ERROR.Enum(), Error: &scheduler.Event_Error{Message: proto.String("Framework has been removed")}})
@@ -207,8 +207,8 @@ func TestRunEndsByRefusalAndByContext(t *testing.T) {
 	}
 }
 
-// Who cannot tear its framework down, for no node answers, is told that it goes on.
-func TestRunSaysWhatItLeavesBehind(t *testing.T) {
+// TestRunReportsFailedTeardown checks that Run returns ErrLeft if no node is available for the teardown.
+func TestRunReportsFailedTeardown(t *testing.T) {
 	c := &cluster{t: t}
 	c.subscribe = func(_ int, _ *scheduler.Call, send func(...*scheduler.Event), _ <-chan struct{}) { send(subscribed()) }
 	ctx, cancel := context.WithCancel(t.Context())
@@ -218,7 +218,7 @@ func TestRunSaysWhatItLeavesBehind(t *testing.T) {
 	}
 }
 
-func TestRunGivesUpWhenNoNodeAnswers(t *testing.T) {
+func TestRunTimesOutWithoutAvailableNode(t *testing.T) {
 	node := serve(t, client.Config{}, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "no leader elected", http.StatusServiceUnavailable)
 	}))
@@ -235,9 +235,9 @@ func TestRunGivesUpWhenNoNodeAnswers(t *testing.T) {
 	}
 }
 
-// While a leader dies its calls are answered 503. The stream stands, and so does the
-// framework: what it acknowledges is sent until it is taken, and what it launched in vain asked for at once.
-func TestRunOutlivesALeadersDeath(t *testing.T) {
+// TestRunSurvivesLeaderFailover checks that 503 responses during a failover end neither the stream nor the framework.
+// Acknowledgements are retried, and failed launches are reconciled immediately.
+func TestRunSurvivesLeaderFailover(t *testing.T) {
 	c := &cluster{t: t}
 	c.subscribe = func(_ int, _ *scheduler.Call, send func(...*scheduler.Event), gone <-chan struct{}) {
 		send(subscribed(), update(mesos.TaskState_TASK_RUNNING), offer())
@@ -271,8 +271,9 @@ func TestRunOutlivesALeadersDeath(t *testing.T) {
 	}
 }
 
-// A status that Handle leaves unacknowledged is acknowledged when the framework says so.
-func TestAFrameworkAcknowledgesByItself(t *testing.T) {
+// TestRunSupportsManualAcknowledgement checks that a status which Handle leaves unacknowledged is acknowledged only
+// when the framework does so.
+func TestRunSupportsManualAcknowledgement(t *testing.T) {
 	c := &cluster{t: t}
 	c.subscribe = func(_ int, _ *scheduler.Call, send func(...*scheduler.Event), gone <-chan struct{}) {
 		send(subscribed(), update(mesos.TaskState_TASK_RUNNING), update(mesos.TaskState_TASK_FINISHED), offer())
@@ -298,8 +299,9 @@ func TestAFrameworkAcknowledgesByItself(t *testing.T) {
 	}
 }
 
-// What a framework has said of itself holds for its next session.
-func TestRunSubscribesAgainAsWhatItWas(t *testing.T) {
+// TestRunResubscribesWithUpdatedSettings checks that a framework's updates to its own settings carry over to the next
+// session.
+func TestRunResubscribesWithUpdatedSettings(t *testing.T) {
 	c := &cluster{t: t}
 	c.subscribe = func(n int, call *scheduler.Call, send func(...*scheduler.Event), _ <-chan struct{}) {
 		want := map[int]string{1: "f [a b] [a]", 2: "g [b c] [b c]", 3: "g [b c] [c]"}[n]
@@ -328,8 +330,9 @@ func TestRunSubscribesAgainAsWhatItWas(t *testing.T) {
 	}
 }
 
-// Who may not subscribe is told so; who was told of one node goes to another that this one named.
-func TestRunLearnsTheNodes(t *testing.T) {
+// TestRunDiscoversOtherNodes checks that Run fails over to a node that it has discovered, and reports a denied
+// subscription.
+func TestRunDiscoversOtherNodes(t *testing.T) {
 	last := &cluster{t: t}
 	last.subscribe = func(_ int, _ *scheduler.Call, send func(...*scheduler.Event), gone <-chan struct{}) {
 		send(subscribed(), update(mesos.TaskState_TASK_FINISHED))

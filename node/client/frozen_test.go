@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// slow is a node that takes so long for its answers, by their paths.
+// slow is a fake node with a response delay for each path.
 type slow map[string]time.Duration
 
 func (s slow) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -21,7 +21,7 @@ func (s slow) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 }
 
-func TestInputThatStreamsRidesAStallOut(t *testing.T) {
+func TestStreamingInputSurvivesStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		input, _ := io.Pipe()
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://node/call", input)
@@ -36,7 +36,7 @@ func TestInputThatStreamsRidesAStallOut(t *testing.T) {
 	})
 }
 
-func TestACallWaitsAsLongAsItsNodeRuns(t *testing.T) {
+func TestCallWaitsWhileNodeIsHealthy(t *testing.T) {
 	for name, c := range map[string]struct {
 		node slow
 		took time.Duration

@@ -12,7 +12,7 @@ import (
 	"muster/telemetry/estimate"
 )
 
-func TestDefaultsRefuseWhatCannotWork(t *testing.T) {
+func TestDefaultsRejectInvalidSettings(t *testing.T) {
 	for name, c := range map[string]Config{
 		"an API for all without credentials":  {API: "0.0.0.0:5050"},
 		"an API without port":                 {API: "127.0.0.1"},
@@ -61,7 +61,7 @@ func TestDefaultsRefuseWhatCannotWork(t *testing.T) {
 	}
 }
 
-// set returns c with its defaults.
+// set returns c with defaults applied.
 func set(t *testing.T, c Config) Config {
 	t.Helper()
 	c, err := c.Defaults()
@@ -71,8 +71,9 @@ func set(t *testing.T, c Config) Config {
 	return c
 }
 
-// Who can set a field finds it in the help and the handbook, for both are made of its tags.
-func TestEveryFieldIsASettingOfItsOwn(t *testing.T) {
+// TestEveryFieldDeclaresUniqueSetting checks that every field has the tags from which the help and the manual are
+// generated.
+func TestEveryFieldDeclaresUniqueSetting(t *testing.T) {
 	known := map[string]bool{}
 	for _, s := range Settings() {
 		if s.Section == "" || s.Help() == "" || known[s.Key] || strings.Trim(s.Key, "abcdefghijklmnopqrstuvwxyz0123456789_") != "" {
@@ -91,8 +92,8 @@ func TestEveryFieldIsASettingOfItsOwn(t *testing.T) {
 	}
 }
 
-// Who lends no memory says 0, and that is not the default.
-func TestNothingIsAShareToo(t *testing.T) {
+// TestZeroShareIsNotDefault checks that an explicit share of 0 is distinct from the default.
+func TestZeroShareIsNotDefault(t *testing.T) {
 	none, err := Config{LendMem: "0", LendMargin: "0"}.OversubscriptionConfig()
 	if err != nil || none.MemShare == nil || *none.MemShare != 0 || none.Margin == nil || *none.Margin != 0 {
 		t.Errorf("%+v, %v", none, err)
@@ -102,7 +103,7 @@ func TestNothingIsAShareToo(t *testing.T) {
 	}
 }
 
-func TestWhatTheSettingsNameIsHidden(t *testing.T) {
+func TestHiddenIncludesConfiguredPaths(t *testing.T) {
 	c := Config{Dir: "/data", File: "/root/muster.yaml", Secrets: "/root/secrets", Images: Images{Auth: "file:///root/config.json"}}
 	want := []string{"/data", "/etc/muster", "/root/muster.yaml", "/root/secrets", "/root/config.json"}
 	if got := c.Hidden(); !slices.Equal(got, want) {
@@ -113,7 +114,7 @@ func TestWhatTheSettingsNameIsHidden(t *testing.T) {
 	}
 }
 
-func TestWhatIsFetchedCountsAsDisk(t *testing.T) {
+func TestFetcherFollowsDiskQuotaSetting(t *testing.T) {
 	for _, enforce := range []bool{false, true} {
 		if c, err := set(t, Config{Files: Files{EnforceDisk: enforce}}).Fetcher(); err != nil || c.Quota != enforce {
 			t.Errorf("enforce_container_disk_quota %v: quota %v, %v", enforce, c.Quota, err)
@@ -128,7 +129,7 @@ func TestWeightsAreRead(t *testing.T) {
 	}
 }
 
-func TestOthersAreToldAnAddressTheyCanDial(t *testing.T) {
+func TestAdvertisedAddressIsDialable(t *testing.T) {
 	if got := Advertised("127.0.0.2:5050"); got != "127.0.0.2:5050" {
 		t.Errorf("an address of its own became %s", got)
 	}
@@ -140,7 +141,7 @@ func TestOthersAreToldAnAddressTheyCanDial(t *testing.T) {
 	}
 }
 
-func TestClientsAreToldWhatTheOperatorSays(t *testing.T) {
+func TestAdvertiseAPIOverridesListenAddress(t *testing.T) {
 	c := set(t, Config{AdvertiseAPI: "203.0.113.5:80"})
 	if _, err := c.Defaults(); err != nil || c.AdvertisedAPI() != "203.0.113.5:80" || c.AdvertisedAgentAPI() != "127.0.0.1:5051" {
 		t.Errorf("told %s and %s, %v", c.AdvertisedAPI(), c.AdvertisedAgentAPI(), err)
@@ -152,7 +153,7 @@ func TestClientsAreToldWhatTheOperatorSays(t *testing.T) {
 	}
 }
 
-func TestVariablesOfAllContainersAreNamed(t *testing.T) {
+func TestContainerEnvironmentIsValidated(t *testing.T) {
 	got, err := (Config{ExecutorEnvironment: `{"JAVA_HOME":"/jdk"}`}).ContainerEnvironment()
 	if err != nil || len(got) != 1 || got["JAVA_HOME"] != "/jdk" {
 		t.Errorf("%v, %v", got, err)
@@ -173,14 +174,14 @@ func TestRemovalRateLimits(t *testing.T) {
 	}
 }
 
-func TestSilenceIsCountedInPings(t *testing.T) {
+func TestAgentTimeoutIsMultipleOfPingTimeout(t *testing.T) {
 	c, err := set(t, Config{PingTimeouts: 2}).MasterConfig()
 	if err != nil || c.AgentTimeout != 30*time.Second {
 		t.Errorf("%s, %v", c.AgentTimeout, err)
 	}
 }
 
-func TestTheFixedEstimatorLendsWhatItIsTold(t *testing.T) {
+func TestFixedEstimatorUsesConfiguredResources(t *testing.T) {
 	l, err := (Config{Estimator: "fixed", EstimateFixed: "cpus:1.5;mem:64"}).OversubscriptionConfig()
 	if want := (estimate.Amounts{estimate.CPU: 1.5, estimate.Mem: 64 << 20}); err != nil || l.Estimate.Fixed != want {
 		t.Errorf("%v, %v, want %v", l.Estimate.Fixed, err, want)

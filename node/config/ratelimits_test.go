@@ -9,7 +9,7 @@ import (
 	"muster/offers/ratelimit"
 )
 
-func TestRatesOfCalls(t *testing.T) {
+func TestRateLimitsAreParsed(t *testing.T) {
 	c, err := (Config{FrameworkQPS: 50, RateLimits: `{
 		"limits": [{"principal": "p", "qps": 2.5, "capacity": 7}, {"principal": "q", "qps": 0.5}, {"principal": "free"}],
 		"aggregate_default_qps": 100, "aggregate_default_capacity": 1000}`}).MasterConfig()
@@ -26,7 +26,7 @@ func TestRatesOfCalls(t *testing.T) {
 	}
 }
 
-func TestWrongRatesAreNamed(t *testing.T) {
+func TestInvalidRateLimitsAreRejected(t *testing.T) {
 	for text, want := range map[string]string{
 		`p=5`:                         "expecting JSON",
 		`{"limits":[]} x`:             "there is more",

@@ -16,25 +16,25 @@ import (
 	"muster/offers/protocol"
 )
 
-// flood makes n calls that name a stream, and reports how many were sent on.
+// flood makes n calls for a stream and returns how many were forwarded.
 func (r *rig) flood(n int, stream, framework, principal string) int {
 	r.t.Helper()
 	for range n {
 		go func() {
-			_, _ = r.Call(r.t.Context(), principal, &stream, callOf(framework, scheduler.Call_REVIVE)) // nobody answers them
+			_, _ = r.Call(r.t.Context(), principal, &stream, callOf(framework, scheduler.Call_REVIVE)) // the leader never responds
 		}()
 	}
 	synctest.Wait()
 	return len(r.up.take())
 }
 
-// known reports whether the leader is told that a call's stream is known.
+// known reports whether the gateway marks a call's stream as verified.
 func (r *rig) known(stream, framework, principal string) bool {
 	r.t.Helper()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_, _ = r.Call(r.t.Context(), principal, &stream, callOf(framework, scheduler.Call_REVIVE)) // refused below
+		_, _ = r.Call(r.t.Context(), principal, &stream, callOf(framework, scheduler.Call_REVIVE)) // rejected below
 	}()
 	c := r.one().GetCall()
 	r.reply(c.GetCallId(), 403, "")
@@ -49,7 +49,7 @@ func TestFloodUsesUpItsOwnPermitsOnly(t *testing.T) {
 		if sent := r.flood(2*maxCalls, noisy.ID, "noisy", ""); sent != maxCalls {
 			t.Errorf("%d calls of the noisy framework were sent", sent)
 		}
-		// Whoever knows a framework's ID, but not its stream or not its principal, takes no permit of its.
+		// A client that knows a framework's ID, but not its stream ID or principal, cannot take its permits.
 		if sent := r.flood(maxCalls, "made up", "quiet", ""); sent != maxCalls {
 			t.Errorf("%d calls for a made up stream were sent", sent)
 		}
@@ -68,7 +68,7 @@ func TestFloodUsesUpItsOwnPermitsOnly(t *testing.T) {
 	})
 }
 
-// TestLargeCallsTakeSeveralPermits: while there is no leader they wait in the gateway's memory.
+// TestLargeCallsTakeSeveralPermits covers calls that occupy the gateway's memory while there is no leader.
 func TestLargeCallsTakeSeveralPermits(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
@@ -98,7 +98,7 @@ func TestLargeCallsTakeSeveralPermits(t *testing.T) {
 	})
 }
 
-func TestStreamAtAnotherGatewayIsKnownByItsFirstCall(t *testing.T) {
+func TestRemoteStreamIsVerifiedByFirstAcceptedCall(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
 		r.stream = proto.String("s")
@@ -122,7 +122,7 @@ func TestStreamAtAnotherGatewayIsKnownByItsFirstCall(t *testing.T) {
 	})
 }
 
-func TestThereArePermitsForWhatIsNotRefused(t *testing.T) {
+func TestUrgentCallsHaveHigherLimit(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
 		s := r.session("F")
@@ -154,7 +154,7 @@ func TestSubscribersAndOperatorsAreBounded(t *testing.T) {
 		r.Connected(1)
 		ctx, cancel := context.WithCancel(t.Context())
 		for range maxCalls {
-			go func() { _, _ = r.Subscribe(ctx, "p", subscribeCall("")) }() // until ctx ends
+			go func() { _, _ = r.Subscribe(ctx, "p", subscribeCall("")) }() // blocks until ctx is canceled
 			go func() { _, _ = r.Operate(ctx, "p", &protocol.Operate{}) }()
 		}
 		synctest.Wait()
@@ -170,7 +170,7 @@ func TestSubscribersAndOperatorsAreBounded(t *testing.T) {
 			}
 		}
 		r.up.take()
-		got := r.subscribe(subscribeCall("")) // of another principal
+		got := r.subscribe(subscribeCall("")) // uses another principal
 		r.event(r.one().GetSubscribe().GetSessionId(), subscribedEvent("F"))
 		if b := <-got; b.err != nil {
 			t.Errorf("another principal: %v", b.err)
@@ -184,7 +184,7 @@ func TestSubscribersAndOperatorsAreBounded(t *testing.T) {
 	})
 }
 
-func TestCallThatFindsNoLeaderGivesItsPermitBack(t *testing.T) {
+func TestCallWithoutLeaderReleasesPermit(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		got := r.call(callOf("F", scheduler.Call_REVIVE))
 		synctest.Wait()
@@ -198,15 +198,15 @@ func TestCallThatFindsNoLeaderGivesItsPermitBack(t *testing.T) {
 	})
 }
 
-// taken are the limits that have calls under way.
+// taken returns the number of limit keys that have calls in flight.
 func (r *rig) taken() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.limits)
 }
 
-// A leader's 429 has its own time to wait.
-func TestLeaderSaysWhenToTryAgain(t *testing.T) {
+// TestLeaderRetryAfterIsForwarded checks that the leader's Retry-After is passed on with a 429.
+func TestLeaderRetryAfterIsForwarded(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
 		s := r.session("F")

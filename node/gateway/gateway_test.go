@@ -37,10 +37,10 @@ func TestSubscribeReturnsWithTheFirstEvent(t *testing.T) {
 	})
 }
 
-func TestErrorOfASubscribeIsAnEventBeforeTheEnd(t *testing.T) {
+func TestSubscribeErrorIsDeliveredBeforeClose(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
-		for range 20 { // both channels of the session are ready at once
+		for range 20 { // both of the session's channels are ready at the same time
 			got := r.subscribe(subscribeCall("", "a"))
 			id := r.one().GetSubscribe().GetSessionId()
 			r.event(id, errorEvent("no"))
@@ -61,7 +61,7 @@ func TestErrorOfASubscribeIsAnEventBeforeTheEnd(t *testing.T) {
 	})
 }
 
-func TestSubscribeClosedWithoutAWordIsALostLeader(t *testing.T) {
+func TestSubscribeClosedWithoutEventReturnsErrLeaderLost(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
 		got := r.subscribe(subscribeCall("", "a"))
@@ -106,7 +106,7 @@ func TestSubscribeFailsWhenOnlyTheLinkBroke(t *testing.T) {
 	})
 }
 
-func TestSubscribeThatIsNeverAnsweredEnds(t *testing.T) {
+func TestSubscribeTimesOut(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
 		got := r.subscribe(subscribeCall("", "a"))
@@ -135,7 +135,7 @@ func TestClientThatLeavesClosesItsSession(t *testing.T) {
 		if used := r.memory.Load(); used != 0 {
 			t.Fatalf("%d bytes are still counted", used)
 		}
-		r.event(s.ID, offersEvent("O2")) // under way when the client left
+		r.event(s.ID, offersEvent("O2")) // was in flight when the client disconnected
 		if m := r.one(); m.GetClosed().GetSessionId() != s.ID {
 			t.Fatalf("sent %v", m)
 		}
@@ -178,7 +178,7 @@ func TestSessionIsResumedAndItsOffersRescinded(t *testing.T) {
 	})
 }
 
-func TestSessionIsResumedAsItsCallsLeftIt(t *testing.T) {
+func TestSessionIsResumedWithCurrentState(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
 		r.session("F1", "a", "b", "c")
@@ -257,11 +257,11 @@ func TestCallIsNeverSentTwice(t *testing.T) {
 		}
 		r.Connected(2)
 		r.none()
-		r.reply(id, 202, "") // of the leader before: nobody waits for it
+		r.reply(id, 202, "") // from the previous leader; no call is waiting for it
 	})
 }
 
-func TestCallThatWasNotTakenGoesToTheNextLeader(t *testing.T) {
+func TestUnsentCallGoesToNextLeader(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
 		r.up.set(errNotTaken)
@@ -288,7 +288,7 @@ func TestCallThatWasNotTakenGoesToTheNextLeader(t *testing.T) {
 	})
 }
 
-func TestCallEndsWithItsClient(t *testing.T) {
+func TestCallReturnsWhenClientCancels(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		ctx, cancel := context.WithCancel(t.Context())
 		got := make(chan error, 1)
@@ -306,7 +306,7 @@ func TestCallEndsWithItsClient(t *testing.T) {
 	})
 }
 
-func TestUnknownMessageOfTheLeaderEndsNothing(t *testing.T) {
+func TestUnknownLeaderMessageIsIgnored(t *testing.T) {
 	r := newRig(t)
 	if err := r.Receive(&protocol.MasterToGateway{}); err != nil {
 		t.Fatal(err)

@@ -23,7 +23,7 @@ func shutdownCall(executor string) *scheduler.Call {
 	return c
 }
 
-func TestWhatIsToEndIsSaidToEachLeaderUntilItEnds(t *testing.T) {
+func TestKillsAreReplayedUntilTaskTerminates(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
 		s := r.session("F1", "a")
@@ -54,7 +54,7 @@ func TestWhatIsToEndIsSaidToEachLeaderUntilItEnds(t *testing.T) {
 			r.done(c, 202)
 		}
 		r.done(killCall("refused"), 403)
-		said(1) // it knows
+		said(1) // the same leader needs no replay
 		said(2, "e1", "e2", "t1", "t2")
 		status("t1", mesos.TaskState_TASK_RUNNING)
 		status("t2", mesos.TaskState_TASK_KILLING)
@@ -74,7 +74,7 @@ func TestWhatIsToEndIsSaidToEachLeaderUntilItEnds(t *testing.T) {
 			}},
 		}}}
 		for _, c := range []*scheduler.Call{killCall("t2"), killCall("t3"), shutdownCall("e3"), again, killCall("t3")} {
-			r.done(c, 202) // the first t3 is to end, and then the second
+			r.done(c, 202) // kills the first t3, and then the relaunched one
 		}
 		status("t2", mesos.TaskState_TASK_RUNNING)
 		status("t3", mesos.TaskState_TASK_RUNNING)

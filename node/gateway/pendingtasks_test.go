@@ -12,7 +12,7 @@ import (
 	"muster/node/link"
 )
 
-// pendings are the tasks announced to a new leader, by framework.
+// pendings returns the tasks that were reported to a new leader, by framework.
 func (r *rig) pendings() map[string][]string {
 	r.t.Helper()
 	synctest.Wait()
@@ -34,7 +34,7 @@ func (r *rig) pendings() map[string][]string {
 	return out
 }
 
-func TestAcceptedTasksThatWereNotHeardOfAreAnnounced(t *testing.T) {
+func TestTasksWithoutStatusAreReportedToNewLeader(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
 		s := r.session("F1", "a")
@@ -62,12 +62,12 @@ func TestAcceptedTasksThatWereNotHeardOfAreAnnounced(t *testing.T) {
 	})
 }
 
-func TestARefusedCallForgetsNoTaskOfAnother(t *testing.T) {
+func TestRejectedCallKeepsOtherCallsTasks(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
 		r.session("F1", "a")
 		r.done(acceptCall("F1", []string{"O1"}, []string{"t"}), 202)
-		r.done(acceptCall("F1", []string{"O9"}, []string{"t"}), 400) // by anybody, with another stream
+		r.done(acceptCall("F1", []string{"O9"}, []string{"t"}), 400) // from another client, with another stream
 		r.Disconnected()
 		r.Connected(2)
 		if got := fmt.Sprint(r.pendings()); got != "map[F1:[t]]" {
@@ -76,12 +76,12 @@ func TestARefusedCallForgetsNoTaskOfAnother(t *testing.T) {
 	})
 }
 
-func TestTasksThatNoOperationLaunchesAreNotRemembered(t *testing.T) {
+func TestTasksOfUnknownOperationAreNotTracked(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
 		r.session("F1", "a")
 		call := acceptCall("F1", []string{"O1"}, []string{"t"})
-		call.Accept.Operations[0].Type = nil // as what a later version has is read
+		call.Accept.Operations[0].Type = nil // an unknown type from a later version decodes as nil
 		r.done(call, 202)
 		r.Disconnected()
 		r.Connected(2)
@@ -91,7 +91,7 @@ func TestTasksThatNoOperationLaunchesAreNotRemembered(t *testing.T) {
 	})
 }
 
-func TestReplyToAClientThatLeftStillCounts(t *testing.T) {
+func TestReplyIsAppliedAfterClientDisconnects(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
 		r.session("F1", "a")
@@ -113,14 +113,14 @@ func TestReplyToAClientThatLeftStillCounts(t *testing.T) {
 	})
 }
 
-func TestTasksOfAStreamElsewhereAreAnnouncedForAWhile(t *testing.T) {
+func TestTasksOfRemoteStreamExpire(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
 		r.done(acceptCall("F9", []string{"O1"}, []string{"old"}), 202)
 		pass(pendingFor + time.Second)
 		r.done(acceptCall("F9", []string{"O1"}, []string{"young"}), 202)
 		r.Disconnected()
-		pass(time.Hour) // however long there is no leader
+		pass(time.Hour) // regardless of how long there is no leader
 		r.Connected(2)
 		if got := fmt.Sprint(r.pendings()); got != "map[F9:[young]]" {
 			t.Fatalf("announced %s", got)
@@ -128,9 +128,9 @@ func TestTasksOfAStreamElsewhereAreAnnouncedForAWhile(t *testing.T) {
 	})
 }
 
-// TestTasksHeardOfElsewhereAreNotAnnounced: their calls came by this gateway, and their
-// framework's stream comes only when they have ended.
-func TestTasksHeardOfElsewhereAreNotAnnounced(t *testing.T) {
+// TestTasksConfirmedElsewhereAreNotReported covers tasks whose calls went through this gateway, while the framework's
+// stream moved here only after they had terminated.
+func TestTasksConfirmedElsewhereAreNotReported(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
 		r.done(acceptCall("F1", []string{"O1"}, []string{"ended"}), 202)
@@ -145,9 +145,9 @@ func TestTasksHeardOfElsewhereAreNotAnnounced(t *testing.T) {
 	})
 }
 
-// TestTasksBeyondTheBoundHoldUpNobody: each was once a reason to look through all others,
-// 45 seconds for 10,000 of them, in which no client of this node was served.
-func TestTasksBeyondTheBoundHoldUpNobody(t *testing.T) {
+// TestTasksBeyondLimitDoNotBlockGateway checks that tasks beyond the limit do not each cause a scan of all pending
+// tasks. That would block all clients of the node for 45 seconds per 10,000 tasks.
+func TestTasksBeyondLimitDoNotBlockGateway(t *testing.T) {
 	g := New(&uplink{}, func(link.Heard) {}, nil)
 	began := time.Now()
 	for i := range pendingMax/10_000 + 1 {

@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// uplink notes what a gateway sends to the leader.
+// uplink records the messages that a gateway sends to the leader.
 type uplink struct {
 	mu   sync.Mutex
 	sent []*protocol.GatewayToMaster
@@ -35,7 +35,7 @@ func (u *uplink) Send(m *protocol.GatewayToMaster) error {
 	return nil
 }
 
-// take returns what was sent since the last call.
+// take returns the messages sent since the last call.
 func (u *uplink) take() []*protocol.GatewayToMaster {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -104,12 +104,12 @@ func errorEvent(text string) *scheduler.Event {
 	return &scheduler.Event{Type: scheduler.Event_ERROR.Enum(), Error: &scheduler.Event_Error{Message: &text}}
 }
 
-// rig is a gateway with a leader that the test plays.
+// rig is a gateway whose leader is simulated by the test.
 type rig struct {
 	*Gateway
 	t      *testing.T
 	up     *uplink
-	stream *string // of the session made last
+	stream *string // ID of the most recent session
 }
 
 func newRig(t *testing.T) *rig {
@@ -141,7 +141,7 @@ func (r *rig) reply(id uint64, code uint32, text string) {
 	r.hear(&protocol.MasterToGateway{Message: &protocol.MasterToGateway_Reply{Reply: &protocol.Reply{CallId: &id, Code: &code, Message: &text}}})
 }
 
-// one is the only message sent since the last look.
+// one returns the only message sent since the last check.
 func (r *rig) one() *protocol.GatewayToMaster {
 	r.t.Helper()
 	synctest.Wait()
@@ -152,7 +152,7 @@ func (r *rig) one() *protocol.GatewayToMaster {
 	return sent[0]
 }
 
-// none fails if anything was sent since the last look.
+// none fails if any message was sent since the last check.
 func (r *rig) none() {
 	r.t.Helper()
 	synctest.Wait()
@@ -161,22 +161,22 @@ func (r *rig) none() {
 	}
 }
 
-// begun is a subscribing client whose answer is awaited.
-type begun struct {
+// subscribeResult is the result of a Subscribe call.
+type subscribeResult struct {
 	s   *Session
 	err error
 }
 
-func (r *rig) subscribe(call *scheduler.Call) <-chan begun {
-	out := make(chan begun, 1)
+func (r *rig) subscribe(call *scheduler.Call) <-chan subscribeResult {
+	out := make(chan subscribeResult, 1)
 	go func() {
 		s, err := r.Subscribe(r.t.Context(), "", call)
-		out <- begun{s, err}
+		out <- subscribeResult{s, err}
 	}()
 	return out
 }
 
-// session is a framework that has subscribed.
+// session subscribes a framework and returns its session.
 func (r *rig) session(framework string, roles ...string) *Session {
 	r.t.Helper()
 	got := r.subscribe(subscribeCall("", roles...))
@@ -202,7 +202,7 @@ func (r *rig) next(s *Session) *scheduler.Event {
 	return events[0]
 }
 
-// events are those that wait.
+// events returns the session's queued events.
 func (r *rig) events(s *Session) []*scheduler.Event {
 	synctest.Wait()
 	return s.pop()
@@ -222,7 +222,7 @@ func (r *rig) call(call *scheduler.Call) <-chan answered {
 	return out
 }
 
-// done makes a call and answers it.
+// done makes a call and responds to it with code.
 func (r *rig) done(call *scheduler.Call, code uint32) {
 	r.t.Helper()
 	got := r.call(call)

@@ -14,7 +14,7 @@ import (
 	"muster/offers/protocol"
 )
 
-func TestSlowClientLosesItsStreamAndNobodyElse(t *testing.T) {
+func TestSlowClientLosesOnlyItsOwnStream(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
 		slow, quick := r.session("F1", "a"), r.session("F2", "a")
@@ -42,7 +42,7 @@ func TestSlowClientLosesItsStreamAndNobodyElse(t *testing.T) {
 	})
 }
 
-func TestWhatWaitsForAllClientsIsBounded(t *testing.T) {
+func TestTotalQueuedBytesAreLimited(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
 		big := updateEvent(strings.Repeat("x", 8<<20))
@@ -68,7 +68,7 @@ func TestWhatWaitsForAllClientsIsBounded(t *testing.T) {
 	})
 }
 
-func TestOffersUsedElsewhereAreForgottenInTheEnd(t *testing.T) {
+func TestOldOutstandingOffersAreEvicted(t *testing.T) {
 	var o outstanding
 	for i := range 5 * offersKept {
 		o.add(fmt.Sprint(i))
@@ -79,8 +79,8 @@ func TestOffersUsedElsewhereAreForgottenInTheEnd(t *testing.T) {
 	}
 }
 
-// TestTheLeaderHearsHowFarAClientHasRead: it sends no more than that far ahead.
-func TestTheLeaderHearsHowFarAClientHasRead(t *testing.T) {
+// TestReadProgressIsReportedToLeader checks the progress reports that the leader uses for flow control.
+func TestReadProgressIsReportedToLeader(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
 		s := r.session("F1", "a") // has read SUBSCRIBED
@@ -99,7 +99,7 @@ func TestTheLeaderHearsHowFarAClientHasRead(t *testing.T) {
 		}
 		r.Disconnected()
 		r.Connected(2)
-		r.one() // it is announced, and counted anew
+		r.one() // the session is resumed, and the count restarts
 		read(reportEvery)
 		if p := r.one().GetProgress(); p.GetRead() != reportEvery {
 			t.Fatalf("told %v of the second link", p)
@@ -111,9 +111,9 @@ func TestTheLeaderHearsHowFarAClientHasRead(t *testing.T) {
 	})
 }
 
-// However many offers a framework holds, a change of leaders costs it none but these: not
-// those that it has answered by another node, and not its stream.
-func TestAnyNumberOfOffersMayDieWithTheLeader(t *testing.T) {
+// TestFailoverRescindsAnyNumberOfOffers checks that a failover rescinds every outstanding offer without closing the
+// stream, except offers that were used through another node.
+func TestFailoverRescindsAnyNumberOfOffers(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
 		s := r.session("F1", "a")
@@ -147,7 +147,7 @@ func TestAnyNumberOfOffersMayDieWithTheLeader(t *testing.T) {
 	})
 }
 
-func TestSessionIsResumedWithWhatWasSaidElsewhere(t *testing.T) {
+func TestSessionIsResumedWithCallsFromOtherNodes(t *testing.T) {
 	bubble(t, func(t *testing.T, r *rig) {
 		r.Connected(1)
 		s := r.session("F1", "a", "b")

@@ -16,7 +16,7 @@ import (
 	"muster/offers/view"
 )
 
-func TestWhatFrameworksDoHasMesossNames(t *testing.T) {
+func TestFrameworkMetricsUseMesosNames(t *testing.T) {
 	of := func(id, name, principal string, revives, kills, refused uint64) tally.Framework {
 		return tally.Framework{
 			Info:  &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: &id}, Name: &name, Principal: proto.String(principal)},
@@ -45,7 +45,7 @@ func TestWhatFrameworksDoHasMesossNames(t *testing.T) {
 	}
 }
 
-func TestEachNodeTellsOfItsMachine(t *testing.T) {
+func TestSystemMetrics(t *testing.T) {
 	got := map[string]float64{}
 	System(func(name string, v float64) { got[name] = v })
 	if total, free := got["system/mem_total_bytes"], got["system/mem_free_bytes"]; total < 64<<20 || free <= 0 || free > total || got["system/cpus_total"] < 1 {
@@ -66,7 +66,7 @@ func TestAmountsAreSumsOfThousandths(t *testing.T) {
 	}
 }
 
-func TestExecutorsAreCountedByWhatTheyAreAt(t *testing.T) {
+func TestExecutorsAreCountedByState(t *testing.T) {
 	unit := func(s mesos.TaskState, running bool) *state.Task {
 		return &state.Task{Task: &mesos.Task{State: &s}, Running: running}
 	}
@@ -80,8 +80,8 @@ func TestExecutorsAreCountedByWhatTheyAreAt(t *testing.T) {
 	}
 }
 
-// TestTheClustersFiguresHaveMesossNames: of three agents one drains and one has lost its link.
-func TestTheClustersFiguresHaveMesossNames(t *testing.T) {
+// TestClusterMetricsUseMesosNames uses three agents, of which one is draining and one is disconnected.
+func TestClusterMetricsUseMesosNames(t *testing.T) {
 	cpus := func(n float64) []*mesos.Resource {
 		return []*mesos.Resource{{Name: proto.String("cpus"), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: &n},
 			AllocationInfo: &mesos.Resource_AllocationInfo{Role: proto.String("web")}}}

@@ -8,7 +8,7 @@ import (
 	"muster/p2p/directory"
 )
 
-func TestAWorkerIsNotCertifiedAsAnother(t *testing.T) {
+func TestWorkerCannotGetCertificateForOtherMember(t *testing.T) {
 	members := []directory.Node{
 		{Peer: "a", Addresses: []string{"/ip4/10.0.0.1/tcp/5055"}, Record: directory.Record{Name: "leader", Labels: map[string]string{peers.HostLabel: "leader.example"}}},
 		{Peer: "b", Addresses: []string{"/ip4/10.0.0.2/tcp/5055"}, Record: directory.Record{Name: "worker"}},

@@ -2,7 +2,7 @@ package leader
 
 import "testing"
 
-func TestAnOrderThatTookTooLongMayBeGivenAgain(t *testing.T) {
+func TestTimeoutMapsTo503(t *testing.T) {
 	if got := httpStatus(errTimeout); got != 503 {
 		t.Errorf("status %d", got)
 	}

@@ -12,8 +12,8 @@ import (
 	"muster/offers/view"
 )
 
-// viewOf is the view of a leader which has heard some agents, each with a task of its name and
-// one that has ended, and awaits others.
+// viewOf returns a leader's view. Each agent in heard is registered, and has a task with its own name and a terminated
+// task. The agents in awaited have not re-registered.
 func viewOf(leader string, heard, awaited []string) *view.View {
 	v := view.New()
 	v.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Master_{Master: &protocol.ViewEvent_Master{Info: &mesos.MasterInfo{Id: &leader}}}})
@@ -33,7 +33,7 @@ func viewOf(leader string, heard, awaited []string) *view.View {
 	return v
 }
 
-func TestTasksOfAwaitedAgentsAreKnownFromTheLeaderBefore(t *testing.T) {
+func TestAwaitedTasksComeFromPreviousLeadersView(t *testing.T) {
 	var f previousView
 	expect := func(when string, v *view.View, want ...string) {
 		t.Helper()
@@ -55,5 +55,5 @@ func TestTasksOfAwaitedAgentsAreKnownFromTheLeaderBefore(t *testing.T) {
 	f.set(second)
 	expect("of a second leader that was lost, too", viewOf("3", nil, []string{"a", "b", "c"}), "of a", "of b", "of c")
 	expect("when all are back", viewOf("3", []string{"a", "b", "c"}, nil))
-	expect("later", viewOf("3", []string{"a"}, []string{"b"})) // which cannot be
+	expect("later", viewOf("3", []string{"a"}, []string{"b"})) // cannot happen in practice
 }

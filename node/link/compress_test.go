@@ -16,7 +16,7 @@ import (
 	"muster/offers/protocol"
 )
 
-// tape is a stream on which a peer has said hello, and that keeps what is written.
+// tape is a stream that delivers a peer's hello and records the bytes written to it.
 type tape struct {
 	bytesStream
 	written bytes.Buffer
@@ -24,7 +24,7 @@ type tape struct {
 
 func (s *tape) Write(p []byte) (int, error) { return s.written.Write(p) }
 
-// written is what a peer with that hello is sent for a burst.
+// written returns the bytes that are sent for a burst to a peer with the given hello.
 func written(t *testing.T, hello *protocol.Hello, burst []proto.Message) []byte {
 	t.Helper()
 	var said bytes.Buffer
@@ -47,7 +47,7 @@ func written(t *testing.T, hello *protocol.Hello, burst []proto.Message) []byte 
 	return s.written.Bytes()
 }
 
-func TestBurstsAreDeflatedForWhoInflates(t *testing.T) {
+func TestBurstsAreCompressedIfPeerSupportsIt(t *testing.T) {
 	many := func(n int, one func(string) proto.Message) (all []proto.Message) {
 		for i := range n {
 			all = append(all, one(fmt.Sprint("4775aada-ad10-4016-a607-e9031d058d68-S", i)))
@@ -93,7 +93,7 @@ func TestBurstsAreDeflatedForWhoInflates(t *testing.T) {
 	}
 }
 
-func TestAFrameInflatesWithinBounds(t *testing.T) {
+func TestDecompressedSizeIsLimited(t *testing.T) {
 	body := bytes.NewBuffer([]byte{deflated})
 	if err := flate.StatelessDeflate(body, make([]byte, maxDeflateSize+1), true, nil); err != nil {
 		t.Fatal(err)

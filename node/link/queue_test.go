@@ -9,7 +9,7 @@ import (
 	"muster/offers/protocol"
 )
 
-func TestQueueHoldsItsBoundAndNoMore(t *testing.T) {
+func TestQueueEnforcesCapacity(t *testing.T) {
 	q := newQueue[int](3)
 	for i := range 3 {
 		if err := q.push(i); err != nil {
@@ -39,7 +39,7 @@ func TestQueueKeepsOrderOverManyItems(t *testing.T) {
 		if err := q.push(i); err != nil {
 			t.Fatal(err)
 		}
-		if i%3 == 2 { // two of three are taken as they come
+		if i%3 == 2 { // consume two out of every three items
 			for range 2 {
 				if v, err := q.pop(t.Context()); v != next || err != nil {
 					t.Fatalf("pop: %d, %v, want %d", v, err, next)
@@ -76,9 +76,9 @@ func TestPopEndsWithItsContext(t *testing.T) {
 	}
 }
 
-// TestMessagesThatWaitAreBounded: a framework or an executor sends the other more than the link
-// carries. What is beyond the bound gets lost, as such messages may, and the link goes on.
-func TestMessagesThatWaitAreBounded(t *testing.T) {
+// TestQueuedFrameworkMessagesAreLimited floods a link with framework or executor messages. Those beyond the limit are
+// dropped, and the link stays open.
+func TestQueuedFrameworkMessagesAreLimited(t *testing.T) {
 	data := make([]byte, 1<<20)
 	t.Run("to an agent", func(t *testing.T) {
 		testMessagesThatWait(t, &protocol.MasterToAgent{Message: &protocol.MasterToAgent_FrameworkMessage{FrameworkMessage: &protocol.FrameworkMessage{Data: data}}}, &protocol.MasterToAgent{})

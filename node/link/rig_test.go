@@ -24,7 +24,7 @@ type (
 	down = *protocol.MasterToAgent
 )
 
-// compass points where the test says.
+// compass is a Compass that the test controls.
 type compass struct {
 	mu      sync.Mutex
 	at      Leadership
@@ -57,13 +57,13 @@ func (c *compass) Changed() <-chan struct{} {
 	return c.changed
 }
 
-// user notes what its uplink tells it.
+// user records the calls from its uplink.
 type user struct {
 	mu    sync.Mutex
-	terms []uint64 // of the links it had
+	terms []uint64 // one per link
 	live  bool
 	got   []string
-	fail  error // of the next Receive
+	fail  error // returned by the next Receive
 }
 
 func (u *user) Connected(term uint64) {
@@ -100,10 +100,10 @@ func (u *user) state() (live bool, links int, got []string) {
 	return u.live, len(u.terms), slices.Clone(u.got)
 }
 
-// port is a leader's end of links.
+// port is the leader's end of the links.
 type port struct {
 	mu      sync.Mutex
-	term    uint64 // 0 refuses
+	term    uint64 // 0 rejects links
 	blocked chan struct{}
 	downs   []Sender[down]
 	got     []string
@@ -159,14 +159,14 @@ func downward(text string) down {
 	return &protocol.MasterToAgent{Message: &protocol.MasterToAgent_Refused{Refused: &protocol.Refused{Message: &text}}}
 }
 
-// world is a node with an uplink, and others that may lead.
+// world is a node with an uplink, and the peers that can become its leader.
 type world struct {
 	t       *testing.T
 	ctx     context.Context
 	compass *compass
 	local   *port
 	peers   map[string]*port
-	frozen  map[string]bool // they take streams and do nothing with them
+	frozen  map[string]bool // peers that accept streams but never respond
 	user    *user
 	uplink  *Uplink[up, down]
 	serving sync.WaitGroup

@@ -50,7 +50,7 @@ type User[In proto.Message] interface {
 type Uplink[Out, In proto.Message] struct {
 	self     string
 	protocol string
-	compass  Compass
+	locator  Compass
 	dial     Dial
 	local    Port[Out, In]
 	log      *slog.Logger
@@ -61,11 +61,11 @@ type Uplink[Out, In proto.Message] struct {
 
 // NewUplink returns an uplink for the node self. It dials streams of the given protocol, or uses the local port when
 // self is the leader. If log is nil, nothing is logged.
-func NewUplink[Out, In proto.Message](self, protocol string, compass Compass, dial Dial, local Port[Out, In], log *slog.Logger) *Uplink[Out, In] {
+func NewUplink[Out, In proto.Message](self, protocol string, locator Compass, dial Dial, local Port[Out, In], log *slog.Logger) *Uplink[Out, In] {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &Uplink[Out, In]{self: self, protocol: protocol, compass: compass, dial: dial, local: local, log: log.With("link", protocol)}
+	return &Uplink[Out, In]{self: self, protocol: protocol, locator: locator, dial: dial, local: local, log: log.With("link", protocol)}
 }
 
 // Send queues m for the leader. ErrNoLeader, ErrSlow and ErrClosed mean that m was not queued.
@@ -105,15 +105,15 @@ const (
 // staggerConnect waits for a random delay before this node connects to a new leader. It returns false if the leader
 // changes or ctx is canceled in the meantime.
 func (u *Uplink[Out, In]) staggerConnect(ctx context.Context, leader Leadership) bool {
-	crowd := time.Duration(u.compass.Followers() - connectBurst)
+	crowd := time.Duration(u.locator.Followers() - connectBurst)
 	if crowd <= 0 || leader.Peer == u.self {
 		return true
 	}
 	t := time.NewTimer(rand.N(crowd * time.Second / connectsPerSecond))
 	defer t.Stop()
 	for {
-		changed := u.compass.Changed()
-		if now, ok := u.compass.Leader(); !ok || now != leader {
+		changed := u.locator.Changed()
+		if now, ok := u.locator.Leader(); !ok || now != leader {
 			return false
 		}
 		select {
@@ -131,8 +131,8 @@ func (u *Uplink[Out, In]) Run(ctx context.Context, user User[In]) error {
 	backoff := backoffFirst
 	var met Leadership
 	for ctx.Err() == nil {
-		changed := u.compass.Changed()
-		leader, ok := u.compass.Leader()
+		changed := u.locator.Changed()
+		leader, ok := u.locator.Leader()
 		if !ok {
 			wait(ctx, changed, time.Second)
 			continue
@@ -199,8 +199,8 @@ type attempt[Out, In proto.Message] struct {
 // watch closes the link when another node becomes the leader, or the same node does so in a new term.
 func (l *attempt[Out, In]) watch(ctx context.Context) {
 	for {
-		changed := l.compass.Changed()
-		now, ok := l.compass.Leader()
+		changed := l.locator.Changed()
+		now, ok := l.locator.Leader()
 		if term := l.term.Load(); ok && now.Term >= term && now != (Leadership{l.leader.Peer, term}) {
 			l.abort(fmt.Errorf("%s leads in term %d", now.Peer, now.Term))
 			return

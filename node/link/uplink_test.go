@@ -59,7 +59,7 @@ func TestIdleLinkStaysUp(t *testing.T) {
 	})
 }
 
-func TestUplinkGoesWhereTheLeaderIs(t *testing.T) {
+func TestUplinkFollowsLeader(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		a, b := &port{term: 1}, &port{term: 2}
 		w.peers["a"], w.peers["b"] = a, b
@@ -77,7 +77,7 @@ func TestUplinkGoesWhereTheLeaderIs(t *testing.T) {
 		w.compass.point(self, 3)
 		pass(time.Second)
 		w.wantLink(3)
-		w.compass.point("b", 2) // older news
+		w.compass.point("b", 2) // a stale announcement
 		pass(time.Second)
 		w.wantLink(3)
 	})
@@ -112,7 +112,7 @@ func TestLeaderThatIsAheadOfTheDirectoryKeepsItsLink(t *testing.T) {
 	})
 }
 
-func TestALeaderDoesNotMakeUpItsTerm(t *testing.T) {
+func TestImplausibleTermIsRejected(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		w.peers["a"] = &port{term: 5 + maxAhead + 1}
 		w.compass.point("a", 5)
@@ -132,7 +132,7 @@ func TestLeaderOfAnOlderTermIsRefused(t *testing.T) {
 	})
 }
 
-func TestNodeThatDoesNotLeadYetIsAskedAgain(t *testing.T) {
+func TestUplinkRetriesUntilLeaderIsReady(t *testing.T) {
 	for _, where := range []string{self, "a"} {
 		t.Run(where, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *world) {
@@ -152,9 +152,9 @@ func TestNodeThatDoesNotLeadYetIsAskedAgain(t *testing.T) {
 	}
 }
 
-// TestANewLeaderIsAskedAgainSoon: however long the last one was not to be had, the next
-// needs only a moment before it takes links.
-func TestANewLeaderIsAskedAgainSoon(t *testing.T) {
+// TestBackoffResetsForNewLeader checks that the backoff is reset for a new leader, regardless of how long the previous
+// one was unreachable.
+func TestBackoffResetsForNewLeader(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		w.compass.point("gone", 1)
 		pass(time.Minute)
@@ -173,7 +173,7 @@ func TestFrozenLeaderIsLeftWhenAnotherLeads(t *testing.T) {
 		w.frozen["a"] = true
 		w.peers["b"] = &port{term: 2}
 		w.compass.point("a", 1)
-		pass(time.Second) // the exchange of hellos is under way
+		pass(time.Second) // the handshake is in progress
 		w.compass.point("b", 2)
 		pass(100 * time.Millisecond)
 		w.wantLink(1)
@@ -194,7 +194,7 @@ func TestLeaderThatFreezesIsNoticed(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.wantLink(1)
-		// The peer reads nothing more: a write blocks, and the silence tells.
+		// The peer stops reading, so a write blocks until the idle timeout closes the link.
 		if err := w.uplink.Send(upward("x")); err != nil {
 			t.Fatal(err)
 		}
@@ -206,7 +206,7 @@ func TestLeaderThatFreezesIsNoticed(t *testing.T) {
 	})
 }
 
-func TestFrozenLeaderWithABlockedWriteIsLeftAtOnce(t *testing.T) {
+func TestLeaderChangeInterruptsBlockedWrite(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		here, there := net.Pipe()
 		defer there.Close()
@@ -236,7 +236,7 @@ func TestFrozenLeaderWithABlockedWriteIsLeftAtOnce(t *testing.T) {
 	})
 }
 
-func TestSlowLeaderCostsTheLink(t *testing.T) {
+func TestSlowLeaderClosesLink(t *testing.T) {
 	for _, where := range []string{self, "a"} {
 		t.Run(where, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *world) {
@@ -246,7 +246,7 @@ func TestSlowLeaderCostsTheLink(t *testing.T) {
 				w.compass.point(where, 1)
 				w.wantLink(1)
 				var err error
-				big := strings.Repeat("x", 8<<10) // more than the buffers on the way hold
+				big := strings.Repeat("x", 8<<10) // more than the intermediate buffers can hold
 				for n := 0; err == nil && n < 2*queueSize; n++ {
 					err = w.uplink.Send(upward(big))
 				}
@@ -293,7 +293,7 @@ func TestSlowAgentLosesItsLink(t *testing.T) {
 	})
 }
 
-func TestClosedByTheLeaderAfterWhatWasSent(t *testing.T) {
+func TestLeaderCloseDeliversQueuedMessages(t *testing.T) {
 	for _, where := range []string{self, "a"} {
 		t.Run(where, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *world) {
@@ -320,7 +320,7 @@ func TestClosedByTheLeaderAfterWhatWasSent(t *testing.T) {
 	}
 }
 
-func TestUserThatRefusesAMessageEndsTheLink(t *testing.T) {
+func TestReceiveErrorClosesLink(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		p := &port{term: 1}
 		w.peers["a"] = p
@@ -337,7 +337,7 @@ func TestUserThatRefusesAMessageEndsTheLink(t *testing.T) {
 	})
 }
 
-func TestServeGivesUpOnACallerThatSaysNothing(t *testing.T) {
+func TestServeTimesOutWithoutHello(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
 		defer here.Close()
@@ -378,7 +378,7 @@ func TestServeEndsWithItsContext(t *testing.T) {
 	})
 }
 
-// bytesStream is a stream of bytes that somebody else made up.
+// bytesStream is a stream that delivers arbitrary bytes.
 type bytesStream struct{ *bytes.Reader }
 
 func (bytesStream) Write(p []byte) (int, error)      { return len(p), nil }
@@ -387,7 +387,7 @@ func (bytesStream) SetDeadline(time.Time) error      { return nil }
 func (bytesStream) SetReadDeadline(time.Time) error  { return nil }
 func (bytesStream) SetWriteDeadline(time.Time) error { return nil }
 
-func TestFrameLengthIsNotBelieved(t *testing.T) {
+func TestFrameLengthIsNotTrusted(t *testing.T) {
 	huge := binary.AppendUvarint(nil, maxFrame+1)
 	if _, err := newFrames(bytesStream{bytes.NewReader(huge)}).read(&protocol.Hello{}); !errors.Is(err, errLarge) {
 		t.Fatalf("a frame of more than maxFrame: %v", err)
@@ -417,11 +417,12 @@ func FuzzFrames(f *testing.F) {
 	})
 }
 
-// TestANewLeaderIsMetInTurns: by few nodes at once, by many over seconds.
-func TestANewLeaderIsMetInTurns(t *testing.T) {
+// TestConnectionsToNewLeaderAreStaggered checks that a few nodes connect immediately, and many nodes over several
+// seconds.
+func TestConnectionsToNewLeaderAreStaggered(t *testing.T) {
 	for _, c := range []struct {
 		followers   int
-		first, last time.Duration // when the last of 200 of them dials, at least and at most
+		first, last time.Duration // bounds on when the last of 200 nodes dials
 	}{
 		{followers: 50}, {followers: connectBurst}, {followers: 10_000, first: 4 * time.Second, last: 5 * time.Second},
 	} {
@@ -456,7 +457,7 @@ func TestANewLeaderIsMetInTurns(t *testing.T) {
 	}
 }
 
-// narrow is a stream over a network that carries 64 KB a second.
+// narrow is a stream with a bandwidth of 64 KB per second.
 type narrow struct{ net.Conn }
 
 func (s narrow) Write(b []byte) (n int, err error) {
@@ -470,8 +471,8 @@ func (s narrow) Write(b []byte) (n int, err error) {
 	return n, err
 }
 
-// TestALargeMessageMayTakeItsTime: as an agent's registration from a site with a slow network.
-func TestALargeMessageMayTakeItsTime(t *testing.T) {
+// TestLargeMessageOnSlowLinkDoesNotTimeOut simulates an agent's registration from a site with a slow network.
+func TestLargeMessageOnSlowLinkDoesNotTimeOut(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		dial := w.uplink.dial
 		w.uplink.dial = func(ctx context.Context, peer, protocol string) (Stream, error) {

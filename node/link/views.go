@@ -57,10 +57,10 @@ func (v *Views) Hear(h Heard) {
 }
 
 // NewViews returns the Views for the node self. If log is nil, nothing is logged.
-func NewViews(self string, compass Compass, dial Dial, leading Leading, log *slog.Logger) *Views {
+func NewViews(self string, locator Compass, dial Dial, leading Leading, log *slog.Logger) *Views {
 	return &Views{
 		leading: leading,
-		uplink:  NewUplink[*protocol.Seek](self, ViewProtocol, compass, dial, Port[*protocol.Seek, *protocol.ViewEvent](noPort{}), log),
+		uplink:  NewUplink[*protocol.Seek](self, ViewProtocol, locator, dial, Port[*protocol.Seek, *protocol.ViewEvent](noPort{}), log),
 		remote:  NewReplica(),
 		wanted:  make(chan struct{}, 1),
 	}

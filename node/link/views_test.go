@@ -26,7 +26,7 @@ func names(v *view.View) []string {
 	return out
 }
 
-func wholeReplica(agents ...string) *Replica {
+func completeReplica(agents ...string) *Replica {
 	r := NewReplica()
 	for _, a := range agents {
 		r.Apply(agentEvent(a))
@@ -35,7 +35,7 @@ func wholeReplica(agents ...string) *Replica {
 	return r
 }
 
-func TestSnapshotWaitsUntilTheViewIsWhole(t *testing.T) {
+func TestSnapshotWaitsForCompleteView(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := NewReplica()
 		got := make(chan *view.View, 1)
@@ -59,7 +59,7 @@ func TestSnapshotWaitsUntilTheViewIsWhole(t *testing.T) {
 }
 
 func TestSnapshotIsSharedUntilTheViewChanges(t *testing.T) {
-	r := wholeReplica("a")
+	r := completeReplica("a")
 	one, err1 := r.Snapshot(t.Context())
 	two, err2 := r.Snapshot(t.Context())
 	if err1 != nil || err2 != nil || one != two {
@@ -74,8 +74,8 @@ func TestSnapshotIsSharedUntilTheViewChanges(t *testing.T) {
 	wantStrings(t, names(three), "a", "b")
 }
 
-func TestWatchGetsWhatFollowsItsSnapshot(t *testing.T) {
-	r := wholeReplica("a")
+func TestWatchReceivesEventsAfterSnapshot(t *testing.T) {
+	r := completeReplica("a")
 	w, err := r.Watch(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -91,8 +91,8 @@ func TestWatchGetsWhatFollowsItsSnapshot(t *testing.T) {
 	}
 }
 
-func TestSlowWatcherIsDroppedAndNobodyElse(t *testing.T) {
-	r := wholeReplica()
+func TestOnlySlowWatcherIsDropped(t *testing.T) {
+	r := completeReplica()
 	slow, err := r.Watch(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -123,7 +123,7 @@ func TestSlowWatcherIsDroppedAndNobodyElse(t *testing.T) {
 	}
 }
 
-func TestWatchEndsWhenTheViewIsBuiltAnew(t *testing.T) {
+func TestWatchEndsWhenViewIsRebuilt(t *testing.T) {
 	for name, end := range map[string]func(*Replica){
 		"reset": func(r *Replica) {
 			r.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Reset_{Reset_: &protocol.Reset{}}})
@@ -131,7 +131,7 @@ func TestWatchEndsWhenTheViewIsBuiltAnew(t *testing.T) {
 		"end of leadership": (*Replica).End,
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := wholeReplica("a")
+			r := completeReplica("a")
 			w, err := r.Watch(t.Context())
 			if err != nil {
 				t.Fatal(err)
@@ -149,8 +149,8 @@ func TestWatchEndsWhenTheViewIsBuiltAnew(t *testing.T) {
 	}
 }
 
-func TestReadersAndWriterMayMeet(t *testing.T) {
-	r := wholeReplica()
+func TestReplicaSupportsConcurrentReadsAndWrites(t *testing.T) {
+	r := completeReplica()
 	var group sync.WaitGroup
 	for range 4 {
 		group.Go(func() {
@@ -170,7 +170,7 @@ func TestReadersAndWriterMayMeet(t *testing.T) {
 	group.Wait()
 }
 
-// cluster is nodes that read each other's views.
+// cluster is a set of nodes that read each other's views.
 type cluster struct {
 	t       *testing.T
 	ctx     context.Context
@@ -200,7 +200,7 @@ func (c *cluster) at(node string) Leading {
 	}
 }
 
-// lead makes a node the leader with a view of its own.
+// lead makes a node the leader, with r as its view.
 func (c *cluster) lead(node string, term uint64, r *Replica) {
 	c.mu.Lock()
 	for _, old := range c.leading {
@@ -246,7 +246,7 @@ func read(t *testing.T, v *Views) []string {
 func TestEveryNodeReadsTheLeadersView(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
-		r := wholeReplica("x")
+		r := completeReplica("x")
 		c.lead("a", 1, r)
 		a, b := c.node("a"), c.node("b")
 		wantStrings(t, read(t, a), "x")
@@ -257,12 +257,12 @@ func TestEveryNodeReadsTheLeadersView(t *testing.T) {
 	})
 }
 
-func TestNoReadIsOlderThanWhatTheNodeHasHeard(t *testing.T) {
+func TestReadWaitsForLastReceivedPosition(t *testing.T) {
 	for _, reader := range []string{"a", "b"} {
 		t.Run("at "+reader, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newCluster(t)
-				r := wholeReplica("x") // two events
+				r := completeReplica("x") // two events
 				c.lead("a", 3, r)
 				n := c.node(reader)
 				n.Hear(Heard{Term: 3, Published: 3})
@@ -281,9 +281,9 @@ func TestNoReadIsOlderThanWhatTheNodeHasHeard(t *testing.T) {
 				if len(got) > 0 {
 					t.Fatalf("read %q of an older leader than the one that was heard", <-got)
 				}
-				c.lead("c", 4, wholeReplica("z"))
+				c.lead("c", 4, completeReplica("z"))
 				wantStrings(t, <-got, "z")
-				n.Hear(Heard{Term: 3, Published: 1000}) // late, of a leader that is none any more
+				n.Hear(Heard{Term: 3, Published: 1000}) // a late message from a deposed leader
 				wantStrings(t, read(t, n), "z")
 			})
 		})
@@ -293,7 +293,7 @@ func TestNoReadIsOlderThanWhatTheNodeHasHeard(t *testing.T) {
 func TestReplicaIsKeptOnlyWhileItIsRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
-		c.lead("a", 1, wholeReplica("x"))
+		c.lead("a", 1, completeReplica("x"))
 		b := c.node("b")
 		pass(time.Minute)
 		if c.open() != 0 {
@@ -313,12 +313,12 @@ func TestReaderThatWaitsOutlivesAChangeOfLeader(t *testing.T) {
 		t.Run("to "+next, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newCluster(t)
-				c.lead("a", 1, NewReplica()) // never whole
+				c.lead("a", 1, NewReplica()) // never becomes complete
 				b := c.node("b")
 				got := make(chan []string, 1)
 				go func() { got <- read(t, b) }()
 				pass(time.Second)
-				c.lead(next, 2, wholeReplica("new"))
+				c.lead(next, 2, completeReplica("new"))
 				wantStrings(t, <-got, "new")
 			})
 		})
@@ -328,13 +328,13 @@ func TestReaderThatWaitsOutlivesAChangeOfLeader(t *testing.T) {
 func TestWatchOfARemoteViewEndsWithItsLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
-		c.lead("a", 1, wholeReplica("x"))
+		c.lead("a", 1, completeReplica("x"))
 		b := c.node("b")
 		w, done, err := b.Watch(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.lead("c", 2, wholeReplica("x", "y"))
+		c.lead("c", 2, completeReplica("x", "y"))
 		for err == nil {
 			_, err = w.Next(t.Context())
 		}
@@ -346,10 +346,10 @@ func TestWatchOfARemoteViewEndsWithItsLeader(t *testing.T) {
 	})
 }
 
-func TestWhatHadEndedIsKnownOfALeaderThatWasRead(t *testing.T) {
+func TestEndedReturnsPreviousLeadersCompletedTasks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
-		r := wholeReplica("x")
+		r := completeReplica("x")
 		framework, id := "f", "t"
 		r.Apply(
 			view.FrameworkEvent(&master.Response_GetFrameworks_Framework{Active: new(bool), Connected: new(bool), Recovered: new(bool), FrameworkInfo: &mesos.FrameworkInfo{
@@ -372,7 +372,7 @@ func TestWhatHadEndedIsKnownOfALeaderThatWasRead(t *testing.T) {
 		knows("before it was read", 0)
 		read(t, b)
 		knows("while it leads", 1)
-		c.lead("b", 2, wholeReplica())
+		c.lead("b", 2, completeReplica())
 		knows("after its end", 1)
 	})
 }
@@ -390,11 +390,12 @@ func TestReadWithoutALeaderEndsWithItsContext(t *testing.T) {
 	})
 }
 
-// The view's link lags, as on a thin line: the node has always heard of more than has arrived.
+// TestAReaderWaitsForAViewThatLags simulates a slow view link, on which the node always knows of more events than have
+// arrived.
 func TestAReaderWaitsForAViewThatLags(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
-		r := wholeReplica() // one event
+		r := completeReplica() // one event
 		c.lead("a", 1, r)
 		b := c.node("b")
 		var told sync.WaitGroup
@@ -435,14 +436,14 @@ func TestLargeViewArrivesWhole(t *testing.T) {
 	})
 }
 
-func TestALinkKeepsNoOldView(t *testing.T) {
+func TestViewLinkReleasesInitialSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
-		r := wholeReplica("x")
+		r := completeReplica("x")
 		c.lead("a", 1, r)
 		b := c.node("b")
 		wantStrings(t, read(t, b), "x")
-		old, err := r.Snapshot(t.Context()) // the one that b's link began with
+		old, err := r.Snapshot(t.Context()) // the snapshot that b's link started with
 		if err != nil {
 			t.Fatal(err)
 		}

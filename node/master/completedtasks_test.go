@@ -12,9 +12,9 @@ import (
 	"muster/offers/registry"
 )
 
-// TestHistoryOfTheLeaderBeforeIsTakenOver, too, of agents that were lost with it. What an agent tells of
-// that as well is there once, though its clock is another.
-func TestHistoryOfTheLeaderBeforeIsTakenOver(t *testing.T) {
+// TestCompletedTasksAreInheritedFromPreviousLeader includes tasks of agents that failed together with the previous
+// leader. A task that an agent also reports is listed once, even with a different timestamp.
+func TestCompletedTasksAreInheritedFromPreviousLeader(t *testing.T) {
 	ended := func(id string, at float64) *mesos.Task {
 		return &mesos.Task{Name: &id, TaskId: &mesos.TaskID{Value: &id}, FrameworkId: &mesos.FrameworkID{Value: proto.String("f")},
 			State: mesos.TaskState_TASK_KILLED.Enum(), Statuses: []*mesos.TaskStatus{{State: mesos.TaskState_TASK_KILLED.Enum(), Timestamp: &at}}}

@@ -16,7 +16,7 @@ import (
 	"muster/offers/view"
 )
 
-func TestCallsAreCountedOfFrameworksThereAre(t *testing.T) {
+func TestCallsAreCountedOnlyForExistingFrameworks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		r.cfg.Core.FrameworkRate = ratelimit.Rate{QPS: 1, Capacity: 2}
@@ -50,7 +50,7 @@ func TestCallsAreCountedOfFrameworksThereAre(t *testing.T) {
 	})
 }
 
-func TestWhatWaitsIsCounted(t *testing.T) {
+func TestQueuedInputsAreCounted(t *testing.T) {
 	f := newFilling(t)
 	f.says(1, call(1, "a", true), call(2, "a", true), call(3, "b", true))
 	must(t, f.fromAgent(t.Context(), offers.FromAgent{}))
@@ -59,8 +59,8 @@ func TestWhatWaitsIsCounted(t *testing.T) {
 	}
 }
 
-// TestEachThingThatIsDoneIsCountedOnce has a framework go through what Mesos counts of one.
-func TestEachThingThatIsDoneIsCountedOnce(t *testing.T) {
+// TestEachActionIsCountedOnce takes a framework through all the actions that Mesos counts.
+func TestEachActionIsCountedOnce(t *testing.T) {
 	leading(t, func(t *testing.T, r *rig) {
 		a, fromAgent := r.agent()
 		g, fromGateway := r.gateway()
@@ -101,7 +101,7 @@ func TestEachThingThatIsDoneIsCountedOnce(t *testing.T) {
 		}
 		offer, _ = next()
 		call(launch("t", offer.GetId()))
-		call(launch("late", offer.GetId())) // the offer was used
+		call(launch("late", offer.GetId())) // the offer has already been used
 		uuid := []byte("0123456789abcdef")
 		update := func(task string) *protocol.AgentToMaster {
 			return &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Update{Update: &protocol.Update{FrameworkId: framework, Status: &mesos.TaskStatus{

@@ -27,7 +27,7 @@ func operate() *protocol.GatewayToMaster {
 	return &protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Operate{Operate: &protocol.Operate{}}}
 }
 
-// filling puts what links say into an inbox, one after the other.
+// filling adds messages from links to an inbox, in order.
 type filling struct {
 	*inbox
 	t    *testing.T
@@ -48,7 +48,7 @@ func (f *filling) says(l offers.Link, messages ...*protocol.GatewayToMaster) {
 	}
 }
 
-// order writes what the core takes, in its order.
+// order drains the inbox and describes the inputs in the order in which the core gets them.
 func (f *filling) order() (out []string) {
 	for in := f.next(); in != nil; in = f.next() {
 		switch in := in.(type) {
@@ -80,14 +80,14 @@ func TestQuietFrameworkWaitsForOneCallOfEachOther(t *testing.T) {
 		must(t, f.fromAgent(t.Context(), offers.FromAgent{Link: 3}))
 	}
 	f.says(1, call(1, "quiet", true))
-	// One of the noisy framework, one of all the strangers of gateway 2, its own, and an
-	// agent's before each but the first.
+	// The call is preceded by one call of the noisy framework and one of gateway 2's unverified streams, with an agent
+	// input between any two calls.
 	if at := slices.Index(f.order(), "quiet/1"); at > 5 {
 		t.Errorf("%d steps before it", at)
 	}
 }
 
-func TestTurnsKeepTheOrderOfEachLane(t *testing.T) {
+func TestInboxPreservesOrderWithinLane(t *testing.T) {
 	f := newFilling(t)
 	f.says(1, call(1, "a", true), call(2, "a", true), call(3, "a", true), operate(), operate())
 	f.says(2, call(4, "a", true), call(1, "b", true), call(1, "x", false), call(1, "y", false))
@@ -108,7 +108,7 @@ func TestTurnsKeepTheOrderOfEachLane(t *testing.T) {
 	}
 }
 
-func TestFullInboxHoldsUpItsOwnLinkOnly(t *testing.T) {
+func TestFullInboxBlocksOnlyItsOwnLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFilling(t)
 		for i := range uint64(gatewayInputs) {
@@ -127,7 +127,7 @@ func TestFullInboxHoldsUpItsOwnLinkOnly(t *testing.T) {
 		if n := len(room); n != gatewayInputs || len(f.lanes) != 2 {
 			t.Fatalf("%d inputs in %d lanes", n, len(f.lanes))
 		}
-		f.next() // makes room for one
+		f.next() // frees one slot
 		synctest.Wait()
 		cancel()
 		synctest.Wait()

@@ -65,8 +65,9 @@ func TestOfferGoesFromAgentToFramework(t *testing.T) {
 	})
 }
 
-// TestMessageThatGetsLostKeepsItsPlace: else a stream's events would never all be read.
-func TestMessageThatGetsLostKeepsItsPlace(t *testing.T) {
+// TestDroppedMessageIsReplacedByHeartbeat checks that a dropped event is replaced. Otherwise the stream's read count
+// would never catch up.
+func TestDroppedMessageIsReplacedByHeartbeat(t *testing.T) {
 	leading(t, func(t *testing.T, r *rig) {
 		g, fromGateway := r.gateway()
 		must(t, fromGateway.Receive(subscribe("s")))
@@ -86,7 +87,7 @@ func TestMessageThatGetsLostKeepsItsPlace(t *testing.T) {
 	})
 }
 
-func TestQuorumThatTakesItsTimeHoldsUpNobodyElse(t *testing.T) {
+func TestSlowQuorumDoesNotBlockCore(t *testing.T) {
 	leading(t, func(t *testing.T, r *rig) {
 		r.quorum.held = true
 		a, fromAgent := r.agent()
@@ -106,7 +107,7 @@ func TestQuorumThatTakesItsTimeHoldsUpNobodyElse(t *testing.T) {
 	})
 }
 
-func TestAgentThatFallsSilentIsUnreachable(t *testing.T) {
+func TestUnresponsiveAgentIsMarkedUnreachable(t *testing.T) {
 	leading(t, func(t *testing.T, r *rig) {
 		_, fromAgent := r.agent()
 		must(t, fromAgent.Receive(register()))
@@ -127,7 +128,7 @@ func TestAgentThatFallsSilentIsUnreachable(t *testing.T) {
 	})
 }
 
-func TestAgentWhoseLinkEndsIsOfferedNoMore(t *testing.T) {
+func TestDisconnectedAgentIsNotOffered(t *testing.T) {
 	leading(t, func(t *testing.T, r *rig) {
 		_, fromAgent := r.agent()
 		must(t, fromAgent.Receive(register()))
@@ -141,13 +142,13 @@ func TestAgentWhoseLinkEndsIsOfferedNoMore(t *testing.T) {
 	})
 }
 
-// waitAgent tells whether the only agent is active.
+// waitAgent reports whether the only agent is active.
 func (r *rig) waitAgent() bool {
 	r.t.Helper()
 	return r.view().Agents()[0].GetActive()
 }
 
-func TestSlowPeerCostsNobodyElse(t *testing.T) {
+func TestSlowPeerDoesNotAffectOthers(t *testing.T) {
 	leading(t, func(t *testing.T, r *rig) {
 		slow, fromSlow := r.gateway()
 		slow.slow = true
@@ -159,7 +160,7 @@ func TestSlowPeerCostsNobodyElse(t *testing.T) {
 	})
 }
 
-func TestLinkThatSpeaksOutOfTurnIsClosed(t *testing.T) {
+func TestMessageBeforeRegistrationClosesLink(t *testing.T) {
 	leading(t, func(t *testing.T, r *rig) {
 		a, fromAgent := r.agent()
 		must(t, fromAgent.Receive(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Heartbeat{Heartbeat: &protocol.Heartbeat{}}}))
@@ -193,16 +194,16 @@ func TestLeadershipEndsWithAllItsLinksAndItsView(t *testing.T) {
 		if _, err := replica.Snapshot(t.Context()); err == nil {
 			t.Fatal("the view of a deposed leader is read")
 		}
-		// What links still say reaches nobody, and waits for nobody.
+		// Later messages from the links are discarded and do not block.
 		for range 2 * agentInputs {
-			_ = fromAgent.Receive(register()) // either answer is right: nobody looks
+			_ = fromAgent.Receive(register()) // the result does not matter
 		}
 		fromAgent.Closed(nil)
 		fromGateway.Closed(nil)
 	})
 }
 
-// fragile is a core that panics on every message of an agent.
+// fragile is a core that panics on every agent message.
 type fragile struct{ links map[offers.Link]bool }
 
 func (f *fragile) Deadline() time.Time { return time.Time{} }
@@ -221,7 +222,7 @@ func (f *fragile) Step(_ time.Time, in offers.Input) []offers.Effect {
 	return nil
 }
 
-func TestInputOnWhichTheCoreFailsCostsItsLinkOnly(t *testing.T) {
+func TestPanicOnMessageClosesOnlyItsLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newRig(t).Master
 		ctx, cancel := context.WithCancel(t.Context())
@@ -251,7 +252,7 @@ func TestInputOnWhichTheCoreFailsCostsItsLinkOnly(t *testing.T) {
 	})
 }
 
-// late is a core that panics when its time comes, again and again.
+// late is a core that panics on every tick.
 type late struct{ fragile }
 
 func (*late) Deadline() time.Time { return time.Now().Add(time.Second) }
@@ -263,18 +264,18 @@ func (l *late) Step(now time.Time, in offers.Input) []offers.Effect {
 	return l.fragile.Step(now, in)
 }
 
-func TestCoreThatFailsByItselfEndsItsReign(t *testing.T) {
+func TestPanicOnTickEndsTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLeaderTerm(t.Context(), newRig(t).Master, &late{fragile{map[offers.Link]bool{}}}, 5)
-		r.run() // returns, though the node still leads
+		r.run() // returns although the node is still the leader
 		if cause := context.Cause(r.ctx); !errors.Is(cause, errCoreFailed) {
 			t.Fatal(cause)
 		}
 	})
 }
 
-// busy is a core to which each call is half a second of work while something is due.
-type busy struct{ calls, most int } // since the last Tick; between two
+// busy is a core that takes half a second per call and always has a tick due.
+type busy struct{ calls, most int } // calls since the last Tick; the maximum between two
 
 func (*busy) Deadline() time.Time { return time.Now() }
 
@@ -290,7 +291,7 @@ func (b *busy) Step(_ time.Time, in offers.Input) []offers.Effect {
 	return nil
 }
 
-func TestCallsThatTakeLongDoNotHoldUpWhatIsDue(t *testing.T) {
+func TestSlowCallsDoNotStarveTicks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		defer cancel()
@@ -300,13 +301,13 @@ func TestCallsThatTakeLongDoNotHoldUpWhatIsDue(t *testing.T) {
 			must(t, r.inbox.fromGateway(ctx, offers.FromGateway{Message: subscribe("s")}, make(chan struct{}, 1)))
 		}
 		r.run()
-		if b.most > 30 { // which of both is next is drawn by chance
+		if b.most > 30 { // select chooses randomly between calls and ticks
 			t.Errorf("a Tick waited for %d calls", b.most)
 		}
 	})
 }
 
-func TestEachLeadershipHasANameOfItsOwn(t *testing.T) {
+func TestEachTermHasNewMasterID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		ids := map[string]bool{}

@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// quorum commits what it is given, at once and in order, unless it is held.
+// quorum commits operations immediately and in order, unless held is set.
 type quorum struct {
 	mu   sync.Mutex
 	held bool
@@ -63,12 +63,12 @@ func (q *quorum) proposed(is func(*registry.Op) bool) bool {
 	return false
 }
 
-// peer is the far end of a link: it notes what the master sends.
+// peer is the remote end of a link. It records the messages from the master.
 type peer[M any] struct {
 	mu     sync.Mutex
 	got    []M
 	slow   bool
-	full   func(M) bool // has no room for it
+	full   func(M) bool // reports whether a message is rejected with ErrFull
 	closed error
 }
 
@@ -112,12 +112,12 @@ type (
 	gatewayPeer = peer[*protocol.MasterToGateway]
 )
 
-// rig is a node that leads.
+// rig is a node that can become the leader.
 type rig struct {
 	*Master
 	t      *testing.T
 	quorum *quorum
-	facts  *registry.State // of the next leadership
+	facts  *registry.State // the replicated state for the next term
 	depose context.CancelCauseFunc
 	ended  chan struct{}
 }
@@ -147,7 +147,7 @@ func (r *rig) stop() {
 	<-r.ended
 }
 
-// leading runs f on a node that leads in term 5.
+// leading runs f on a node that is the leader in term 5.
 func leading(t *testing.T, f func(t *testing.T, r *rig)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {

@@ -5,10 +5,11 @@ import (
 	"time"
 )
 
-// A framework beside another site's leader, which is killed, has offers again soon: as soon as the distance allows.
-func TestOffersComeSoonAfterAFarLeaderDied(t *testing.T) {
+// TestOffersResumeQuicklyAfterDistantLeaderFails kills a leader at another site, and checks that the framework gets
+// offers again as soon as the latency allows.
+func TestOffersResumeQuicklyAfterDistantLeaderFails(t *testing.T) {
 	for name, sites := range map[string]struct {
-		trips [3]time.Duration // between n1 and n2, n1 and n3, n2 and n3
+		trips [3]time.Duration // round-trip times n1-n2, n1-n3 and n2-n3
 		most  time.Duration
 	}{
 		"one site":             {most: 200 * time.Millisecond},
@@ -19,14 +20,14 @@ func TestOffersComeSoonAfterAFarLeaderDied(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := play(t, 0, func(h *history) {
-				h.net.apart("n1", "n2", sites.trips[0])
-				h.net.apart("n1", "n3", sites.trips[1])
-				h.net.apart("n2", "n3", sites.trips[2])
+				h.net.setRoundTrip("n1", "n2", sites.trips[0])
+				h.net.setRoundTrip("n1", "n3", sites.trips[1])
+				h.net.setRoundTrip("n2", "n3", sites.trips[2])
 				time.Sleep(time.Minute)
-				h.framework.rest()
-				best := time.Hour // of three: a packet that gets lost delays one
+				h.framework.stopLaunching()
+				best := time.Hour // best of three, because a lost packet can delay a run
 				for range 3 {
-					h.until(30*time.Second, "a quorum of all", h.isWhole)
+					h.until(30*time.Second, "a quorum of all", h.hasFullQuorum)
 					h.framework.revive()
 					h.until(30*time.Second, "offers", func() bool { return h.framework.held() > 0 })
 					time.Sleep(20 * time.Second)

@@ -18,11 +18,11 @@ import (
 	"muster/offers/resource"
 )
 
-// framework is a client at some node's gateway, and at another's when that is gone. It
-// launches tasks until it rests; then it keeps what it is offered.
+// framework is a client of one node's gateway, and moves to another node if that one fails. It launches tasks until
+// stopLaunching is called, and holds its offers after that.
 type framework struct {
 	c     *cluster
-	aware bool // of partitions: its tasks come back from them
+	aware bool // has the PARTITION_AWARE capability
 	calls sync.WaitGroup
 
 	mu      sync.Mutex
@@ -31,7 +31,7 @@ type framework struct {
 	at      *stream
 	resting bool
 	tasks   map[string]*launched
-	offers  map[string]*mesos.Offer // held
+	offers  map[string]*mesos.Offer // offers that it holds
 }
 
 // stream is the framework's subscription.
@@ -42,27 +42,27 @@ type stream struct {
 	id    string
 }
 
-// launched is a task that the framework has asked for.
+// launched is a task that the framework has tried to launch.
 type launched struct {
 	agent    *mesos.AgentID
-	accepted bool             // the call was answered 202
-	through  *daemon          // whose gateway carried the call
-	leaders  int              // that there had been by then
-	heard    []string         // UUIDs of its agent's updates, each once
-	last     mesos.TaskState  // of these
-	told     *mesos.TaskState // by whomever, last
-	killed   *killed          // nil: nobody said that it would be
-	lost     bool             // with its agent, the framework was told
-	gone     bool             // it asked when all agents were back, and was told an end
+	accepted bool             // the call got a 202 response
+	through  *daemon          // the daemon whose gateway forwarded the call
+	leaders  int              // number of leaders up to that time
+	heard    []string         // distinct UUIDs of the agent's updates
+	last     mesos.TaskState  // state in the agent's latest update
+	told     *mesos.TaskState // latest state from any source
+	killed   *killed          // nil unless a KILL was accepted
+	lost     bool             // the framework was told that the task was lost with its agent
+	gone     bool             // reconciliation after all agents returned gave a terminal state
 }
 
-// killed is a KILL that was answered 202.
+// killed is a KILL call that got a 202 response.
 type killed struct {
 	over    *stream
-	leaders int // that there had been when it was sent
+	leaders int // number of leaders up to the time of the call
 }
 
-// run subscribes again and again until ctx ends.
+// run keeps the framework subscribed until ctx is canceled.
 func (f *framework) run(ctx context.Context) {
 	defer f.calls.Wait()
 	for ctx.Err() == nil {
@@ -85,11 +85,11 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// follow reads one stream to its end.
+// follow subscribes through d and reads the stream until it ends.
 func (f *framework) follow(ctx context.Context, d *daemon) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(d.ctx, cancel)() // the connection ends with the process
+	defer context.AfterFunc(d.ctx, cancel)() // the connection closes when the process exits
 	s, err := d.gateway.Subscribe(ctx, "", f.subscription())
 	if err != nil {
 		return
@@ -143,7 +143,7 @@ func (f *framework) event(e *scheduler.Event) {
 	}
 }
 
-// use launches some tasks of an offer, or declines it, or keeps it.
+// use launches some tasks on an offer, declines it or holds it.
 func (f *framework) use(o *mesos.Offer) {
 	if f.resting {
 		f.offers[o.GetId().GetValue()] = o
@@ -171,7 +171,7 @@ func (f *framework) use(o *mesos.Offer) {
 	if len(tasks) > 0 {
 		call.Accept.Operations = []*mesos.Offer_Operation{{Type: mesos.Offer_Operation_LAUNCH.Enum(), Launch: &mesos.Offer_Operation_Launch{TaskInfos: tasks}}}
 	}
-	f.say(call, func(code int) {
+	f.send(call, func(code int) {
 		for _, t := range tasks {
 			f.tasks[t.GetTaskId().GetValue()].accepted = code == http.StatusAccepted
 		}
@@ -182,9 +182,9 @@ func (f *framework) call(t scheduler.Call_Type) *scheduler.Call {
 	return &scheduler.Call{FrameworkId: f.id, Type: t.Enum()}
 }
 
-// say makes a call over the stream there is, once; answered, which may be nil, hears the
-// status, 0 if there was none.
-func (f *framework) say(call *scheduler.Call, answered func(code int)) {
+// send makes a call on the current stream, without retrying. answered, which may be nil, receives the status code, or 0
+// if there was no response.
+func (f *framework) send(call *scheduler.Call, answered func(code int)) {
 	s := f.at
 	if s == nil {
 		return
@@ -202,7 +202,7 @@ func (f *framework) say(call *scheduler.Call, answered func(code int)) {
 	})
 }
 
-// update takes a status, wants those of the agent in order, and acknowledges them.
+// update handles a status. It checks that the agent's statuses are in order, and acknowledges them.
 func (f *framework) update(s *mesos.TaskStatus) {
 	id := s.GetTaskId().GetValue()
 	t := f.tasks[id]
@@ -226,10 +226,10 @@ func (f *framework) update(s *mesos.TaskStatus) {
 	}
 	call := f.call(scheduler.Call_ACKNOWLEDGE)
 	call.Acknowledge = &scheduler.Call_Acknowledge{AgentId: s.GetAgentId(), TaskId: s.GetTaskId(), Uuid: s.GetUuid()}
-	f.say(call, nil)
+	f.send(call, nil)
 }
 
-// rank orders the states that a task goes through.
+// rank returns the position of a state in a task's lifecycle.
 func rank(s mesos.TaskState) int {
 	switch {
 	case s.Terminal():
@@ -240,18 +240,18 @@ func rank(s mesos.TaskState) int {
 	return 1
 }
 
-// over tells whether the framework has heard a task's end: of its agent, if it ran. Who
-// knows nothing of partitions hears of no second end of a task that was lost with its agent;
-// it has to ask whether the task came back, and all that it may hear if its stream was lost, too.
-func (f *framework) over(id string, t *launched) bool {
+// isTerminal reports whether the framework has received a task's terminal status, which must come from the agent if the
+// task ran. A framework that is not partition-aware gets no second terminal status for a task that was lost with its
+// agent. It has to reconcile such a task, and if its stream was lost too, that response may be all it gets.
+func (f *framework) isTerminal(id string, t *launched) bool {
 	if f.c.truth.hasRun(id) {
 		return !f.aware && t.gone && (t.lost || *t.told == mesos.TaskState_TASK_LOST) || len(t.heard) > 0 && t.last.Terminal()
 	}
 	return t.told != nil && (t.told.Terminal() || *t.told == mesos.TaskState_TASK_UNKNOWN)
 }
 
-// meddle kills a task, or asks about all.
-func (f *framework) meddle() {
+// killOrReconcile kills a task or reconciles all tasks.
+func (f *framework) killOrReconcile() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	alive := f.alive()
@@ -274,11 +274,11 @@ func (f *framework) unfinished() []string {
 	return f.alive()
 }
 
-// alive are the tasks of which no end was heard.
+// alive returns the tasks that have had no terminal status.
 func (f *framework) alive() []string {
 	var ids []string
 	for _, id := range slices.Sorted(maps.Keys(f.tasks)) {
-		if !f.over(id, f.tasks[id]) {
+		if !f.isTerminal(id, f.tasks[id]) {
 			ids = append(ids, id)
 		}
 	}
@@ -289,20 +289,20 @@ func (f *framework) kill(id string) {
 	call := f.call(scheduler.Call_KILL)
 	call.Kill = &scheduler.Call_Kill{TaskId: &mesos.TaskID{Value: &id}, AgentId: f.tasks[id].agent}
 	k := &killed{f.at, f.c.truth.leaders()}
-	f.say(call, func(code int) {
+	f.send(call, func(code int) {
 		if code == http.StatusAccepted {
 			f.tasks[id].killed = k
 		}
 	})
 }
 
-// spared are the tasks that were to be killed and live on. When both the leader and the stream have gone,
-// the framework subscribes anew and has to say so again.
-func (f *framework) spared() (ids []string) {
+// survivedKill returns the tasks that are still running despite an accepted KILL. It excludes those for which both the
+// leader and the stream were lost, since the framework must then repeat the call.
+func (f *framework) survivedKill() (ids []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, id := range f.alive() {
-		if t := f.tasks[id]; !f.aware && (t.lost || t.told != nil && *t.told == mesos.TaskState_TASK_LOST) { // its end, as far as it was told
+		if t := f.tasks[id]; !f.aware && (t.lost || t.told != nil && *t.told == mesos.TaskState_TASK_LOST) { // the task is terminal as far as the framework knows
 			continue
 		}
 		if k := f.tasks[id].killed; k != nil && (k.over == f.at || k.leaders == f.c.truth.leaders()) && f.c.truth.hasRun(id) {
@@ -318,12 +318,12 @@ func (f *framework) reconcile(ids []string) {
 	for _, id := range ids {
 		call.Reconcile.Tasks = append(call.Reconcile.Tasks, &scheduler.Call_Reconcile_Task{TaskId: &mesos.TaskID{Value: &id}, AgentId: f.tasks[id].agent})
 	}
-	f.say(call, nil)
+	f.send(call, nil)
 }
 
-// unheard are the tasks that were accepted, and had no status since. Those whose leader
-// and whose gateway have both gone are known to the framework alone: it has to ask.
-func (f *framework) unheard() []string {
+// withoutStatus returns the accepted tasks that have had no status. If both their leader and their gateway have failed,
+// only the framework knows them, and it has to reconcile.
+func (f *framework) withoutStatus() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var ids []string
@@ -336,14 +336,14 @@ func (f *framework) unheard() []string {
 	return ids
 }
 
-// rest launches no more.
-func (f *framework) rest() {
+// stopLaunching makes the framework hold its offers instead of launching tasks.
+func (f *framework) stopLaunching() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.resting = true
 }
 
-// finish kills and asks about what is not over, and returns it.
+// finish kills and reconciles the non-terminal tasks, and returns their IDs.
 func (f *framework) finish() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -357,14 +357,14 @@ func (f *framework) finish() []string {
 	return alive
 }
 
-// revive asks for offers that were declined.
+// revive sends a REVIVE call.
 func (f *framework) revive() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.say(f.call(scheduler.Call_REVIVE), nil)
+	f.send(f.call(scheduler.Call_REVIVE), nil)
 }
 
-// held is how many CPUs it is offered, in thousandths.
+// held returns the CPUs in the offers that the framework holds, in thousandths.
 func (f *framework) held() (cpus int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -376,7 +376,7 @@ func (f *framework) held() (cpus int64) {
 	return cpus
 }
 
-// node is the one that the framework subscribed at, nil if there is none.
+// node returns the daemon that the framework is subscribed through, or nil.
 func (f *framework) node() *daemon {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -386,7 +386,7 @@ func (f *framework) node() *daemon {
 	return f.at.node
 }
 
-// move has the framework subscribe again, at a node by chance.
+// move makes the framework resubscribe through a random node.
 func (f *framework) move() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -395,7 +395,7 @@ func (f *framework) move() {
 	}
 }
 
-// heldOf tells whether it has an offer of this leader.
+// heldOf reports whether the framework holds an offer from the leader d.
 func (f *framework) heldOf(d *daemon) bool {
 	view := d.view()
 	f.mu.Lock()

@@ -25,13 +25,12 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// historyCount is how many a run of the tests plays; HISTORIES=N plays more, and
-// HISTORY=SEED one.
+// historyCount is the default number of histories. HISTORIES=N overrides it, and HISTORY=SEED runs a single one.
 const historyCount = 12
 
-// TestSimulatedHistories plays made-up lives of clusters of three nodes and checks after
-// each that no rule of the design was broken and that all came to rest in bounded time.
-// A seed gives the same faults at the same times; goroutines still race within an instant.
+// TestSimulatedHistories runs random histories of three-node clusters. After each one it checks that no invariant was
+// violated and that the cluster converged in bounded time. A seed produces the same faults at the same times, but
+// goroutines still race within one instant.
 func TestSimulatedHistories(t *testing.T) {
 	first, seeds := uint64(0), uint64(historyCount)
 	if n, err := strconv.ParseUint(os.Getenv("HISTORIES"), 10, 64); err == nil {
@@ -46,7 +45,7 @@ func TestSimulatedHistories(t *testing.T) {
 		for seed := first; seed < first+seeds; seed++ {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				t.Parallel()
-				c := play(t, seed, func(h *history) { h.live() })
+				c := play(t, seed, func(h *history) { h.injectFaults() })
 				tasks.Add(int64(len(c.truth.ran)))
 				leaders.Add(int64(c.truth.leaders()))
 				if wrongs := c.truth.all(); len(wrongs) > 0 {
@@ -68,8 +67,8 @@ func processorTime(t *testing.T) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// TestBrokenRulesAreNoticed plays calm lives in which something does not keep to a rule.
-func TestBrokenRulesAreNoticed(t *testing.T) {
+// TestInvariantViolationsAreDetected runs fault-free histories in which one invariant is violated on purpose.
+func TestInvariantViolationsAreDetected(t *testing.T) {
 	for rule, breaks := range map[string]func(h *history){
 		"I1": func(h *history) { // an agent ignores terms
 			h.broken.Store(&rules{order: func(m *protocol.MasterToAgent, highest uint64) *protocol.MasterToAgent {
@@ -83,7 +82,7 @@ func TestBrokenRulesAreNoticed(t *testing.T) {
 				h.truth.wrong("late order refused: %v", err)
 			}
 		},
-		"I2": func(h *history) { // one agent has twice what it has
+		"I2": func(h *history) { // an agent is offered twice its resources
 			v := h.leader().view().Clone()
 			for _, a := range v.Agents() {
 				v.Apply(&protocol.ViewEvent{Event: &protocol.ViewEvent_Offer{Offer: &mesos.Offer{
@@ -92,20 +91,20 @@ func TestBrokenRulesAreNoticed(t *testing.T) {
 			}
 			h.checkBooks(v)
 		},
-		"I3": func(h *history) { // the ends of tasks are lost
+		"I3": func(h *history) { // terminal statuses are dropped
 			h.broken.Store(&rules{lost: func(m *protocol.AgentToMaster) bool {
 				return m.GetUpdate() != nil && m.GetUpdate().GetStatus().GetState().Terminal()
 			}})
 		},
-		"I5": func(h *history) { // a task is run again
+		"I5": func(h *history) { // a task is started twice
 			d := h.nodes[0].running()
 			for _, id := range []isolate.ID{"one", "two"} {
-				if _, err := (hands{d.driver, d}).Start(d.ctx, isolate.Spec{ID: id, Command: &mesos.CommandInfo{Value: proto.String("twice")}}); err != nil {
+				if _, err := (faultyDriver{d.driver, d}).Start(d.ctx, isolate.Spec{ID: id, Command: &mesos.CommandInfo{Value: proto.String("twice")}}); err != nil {
 					h.truth.wrong("start: %v", err)
 				}
 			}
 		},
-		"I8": func(h *history) { // orders to run tasks are lost
+		"I8": func(h *history) { // RunTask messages are dropped
 			h.broken.Store(&rules{order: func(m *protocol.MasterToAgent, _ uint64) *protocol.MasterToAgent {
 				if m.GetRunTask() != nil {
 					return nil
@@ -127,7 +126,7 @@ func TestBrokenRulesAreNoticed(t *testing.T) {
 	}
 }
 
-// history is one life of a cluster.
+// history is one simulated run of a cluster.
 type history struct {
 	*cluster
 	random    *rand.Rand
@@ -135,9 +134,9 @@ type history struct {
 	operator  *operator
 }
 
-// play founds a cluster with a framework, lets live happen to it, and brings it to rest.
+// play creates a cluster with a framework, runs live on it, and waits for it to converge.
 func play(t *testing.T, seed uint64, live func(*history)) (c *cluster) {
-	dir := shortLived(t)
+	dir := memoryDir(t)
 	synctest.Test(t, func(t *testing.T) {
 		c = newCluster(dir, 3, seed)
 		h := &history{cluster: c, random: rand.New(rand.NewPCG(seed, 1)), framework: &framework{
@@ -149,10 +148,10 @@ func play(t *testing.T, seed uint64, live func(*history)) (c *cluster) {
 		}
 		ctx, stop := context.WithCancel(context.Background())
 		var beside sync.WaitGroup
-		if h.until(30*time.Second, "a quorum of all", h.isWhole) {
+		if h.until(30*time.Second, "a quorum of all", h.hasFullQuorum) {
 			beside.Go(func() { h.framework.run(ctx) })
 			writing, enough := context.WithCancel(ctx)
-			beside.Go(func() { c.remember(writing) })
+			beside.Go(func() { c.proposeLoop(writing) })
 			beside.Go(func() { h.operator.run(writing) })
 			time.Sleep(time.Second)
 			live(h)
@@ -169,8 +168,8 @@ func play(t *testing.T, seed uint64, live func(*history)) (c *cluster) {
 	return c
 }
 
-// shortLived is a folder in memory, where there is one.
-func shortLived(t *testing.T) string {
+// memoryDir returns a temporary directory, in memory if possible.
+func memoryDir(t *testing.T) string {
 	dir, err := os.MkdirTemp("/dev/shm", "muster-history-")
 	if err != nil {
 		return t.TempDir()
@@ -190,18 +189,18 @@ func (h *history) start(t *testing.T, n *node, found ...*registry.Op) {
 	}
 }
 
-// live has a few things happen.
-func (h *history) live() {
+// injectFaults injects a few random faults.
+func (h *history) injectFaults() {
 	for range 4 + h.random.IntN(5) {
-		h.befall(h.nodes[h.random.IntN(len(h.nodes))])
-		h.framework.meddle()
+		h.injectFault(h.nodes[h.random.IntN(len(h.nodes))])
+		h.framework.killOrReconcile()
 		time.Sleep(time.Duration(h.random.Int64N(int64(3 * time.Second))))
-		h.lookAtBooks()
+		h.checkOvercommit()
 	}
 }
 
-// befall does one thing to a node, or undoes what was done to it.
-func (h *history) befall(n *node) {
+// injectFault applies one random fault to a node, or repairs an earlier one.
+func (h *history) injectFault(n *node) {
 	other := h.nodes[h.random.IntN(len(h.nodes))]
 	what, silently := h.random.IntN(11), h.random.IntN(2) == 0
 	switch {
@@ -219,13 +218,13 @@ func (h *history) befall(n *node) {
 		n.kill(effects, silently)
 	case what == 3 && other != n:
 		h.truth.note("nothing gets from %s to %s", n.id, other.id)
-		h.net.cut(way{n.id, other.id})
+		h.net.cut(direction{n.id, other.id})
 	case what <= 5:
 		h.truth.note("%s is cut off", n.id)
-		h.alone(n, h.net.cut)
+		h.eachDirection(n, h.net.cut)
 	case what == 6:
 		h.truth.note("%s is reached again, and its disk has room", n.id)
-		h.alone(n, h.net.heal)
+		h.eachDirection(n, h.net.heal)
 		n.full.Store(false)
 	case what == 7:
 		jump := time.Duration(h.random.Int64N(int64(4*time.Hour))) - 2*time.Hour
@@ -234,7 +233,7 @@ func (h *history) befall(n *node) {
 	case what == 8 && other != n:
 		trip := time.Duration(h.random.Int64N(int64(400 * time.Millisecond)))
 		h.truth.note("%s and %s are %v apart", n.id, other.id, trip)
-		h.net.apart(n.id, other.id, trip)
+		h.net.setRoundTrip(n.id, other.id, trip)
 	case what == 9:
 		h.truth.note("the disk of %s is full", n.id)
 		n.full.Store(true)
@@ -244,7 +243,7 @@ func (h *history) befall(n *node) {
 			d.abdicate()
 		}
 	}
-	for _, id := range n.driver.Running() { // a task ends by itself
+	for _, id := range n.driver.Running() { // tasks exit on their own
 		if h.random.IntN(4) == 0 {
 			if err := n.driver.Exit(id, isolate.Exit{Code: h.random.IntN(2)}); err != nil {
 				h.truth.wrong("exit: %v", err)
@@ -253,22 +252,22 @@ func (h *history) befall(n *node) {
 	}
 }
 
-// alone does something to all ways to and from a node.
-func (h *history) alone(n *node, do func(way)) {
+// eachDirection calls do for every direction to and from a node.
+func (h *history) eachDirection(n *node, do func(direction)) {
 	for _, o := range h.nodes {
 		if o != n {
-			do(way{n.id, o.id})
-			do(way{o.id, n.id})
+			do(direction{n.id, o.id})
+			do(direction{o.id, n.id})
 		}
 	}
 }
 
-// heal undoes all but jumps of clocks.
+// heal repairs all faults except clock jumps.
 func (h *history) heal(t *testing.T) {
 	h.truth.note("all is healed")
 	for _, n := range h.nodes {
-		h.alone(n, h.net.heal)
-		h.alone(n, func(w way) { h.net.apart(w.from, w.to, 0) })
+		h.eachDirection(n, h.net.heal)
+		h.eachDirection(n, func(w direction) { h.net.setRoundTrip(w.from, w.to, 0) })
 		n.full.Store(false)
 		if n.running() == nil {
 			h.start(t, n)
@@ -276,9 +275,9 @@ func (h *history) heal(t *testing.T) {
 	}
 }
 
-// settle brings the cluster to rest, each step within bounded time.
+// settle waits for the cluster to converge, with a time limit for each stage.
 func (h *history) settle() {
-	h.until(30*time.Second, "a quorum of all", h.isWhole)
+	h.until(30*time.Second, "a quorum of all", h.hasFullQuorum)
 	h.until(30*time.Second, "all agents registered", func() bool {
 		d := h.leader()
 		if d == nil {
@@ -287,9 +286,9 @@ func (h *history) settle() {
 		v := d.view()
 		return v != nil && len(v.Agents()) == len(h.nodes)
 	})
-	h.framework.rest()
-	h.until(30*time.Second, "I8: a status for each accepted task", func() bool { return len(h.framework.unheard()) == 0 })
-	h.until(30*time.Second, "I8: an end of each task whose KILL was accepted", func() bool { return len(h.framework.spared()) == 0 })
+	h.framework.stopLaunching()
+	h.until(30*time.Second, "I8: a status for each accepted task", func() bool { return len(h.framework.withoutStatus()) == 0 })
+	h.until(30*time.Second, "I8: an end of each task whose KILL was accepted", func() bool { return len(h.framework.survivedKill()) == 0 })
 	next := time.Now()
 	h.until(time.Minute, "I3: an end of each task", func() bool {
 		if time.Now().Before(next) {
@@ -300,29 +299,29 @@ func (h *history) settle() {
 	})
 	h.framework.revive()
 	h.until(time.Minute, "I2: all resources offered again", func() bool { return h.framework.held() == int64(len(h.nodes))*4000 })
-	h.until(30*time.Second, "I4: one registry on all nodes", h.inStep)
+	h.until(30*time.Second, "I4: one registry on all nodes", h.replicasEqual)
 	h.checkRegistry(h.framework.name())
 	if d := h.leader(); d != nil {
 		h.operator.check(d)
 	}
 }
 
-// until waits for what has to come within a time, and looks at the books meanwhile.
+// until waits up to limit for ok to return true, and checks for overcommitment in the meantime.
 func (h *history) until(limit time.Duration, what string, ok func() bool) bool {
 	begin := time.Now()
 	for !ok() {
 		if time.Since(begin) > limit {
-			h.truth.wrong("%s: not within %v; tasks not over: %v, unheard: %v", what, limit, h.framework.unfinished(), h.framework.unheard())
+			h.truth.wrong("%s: not within %v; tasks not over: %v, unheard: %v", what, limit, h.framework.unfinished(), h.framework.withoutStatus())
 			return false
 		}
 		time.Sleep(50 * time.Millisecond)
-		h.lookAtBooks()
+		h.checkOvercommit()
 	}
 	return true
 }
 
-// isWhole tells whether one node leads and all the others vote with it.
-func (h *history) isWhole() bool {
+// hasFullQuorum reports whether there is a leader and all nodes are voters.
+func (h *history) hasFullQuorum() bool {
 	d := h.leader()
 	return d != nil && len(d.quorum.Status().Voters) == len(h.nodes)
 }

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	patience = 6 * time.Second        // after which a mesh gives up a connection that is silent
-	window   = 256 << 10              // bytes under way in one direction of a stream
-	resent   = 200 * time.Millisecond // and a round trip: when TCP sends again what was lost
+	idleTimeout = 6 * time.Second        // the mesh closes a connection that is idle for this long
+	window      = 256 << 10              // maximum bytes in flight in one direction of a stream
+	resent      = 200 * time.Millisecond // TCP retransmits after this time plus one round trip
 )
 
 var (
@@ -22,33 +22,33 @@ var (
 	errRefused = errors.New("connection refused")
 )
 
-// way is one direction between two nodes.
-type way struct{ from, to string }
+// direction is one direction between two nodes.
+type direction struct{ from, to string }
 
-// network carries streams between nodes. As with TCP, what crosses a cut waits and
-// arrives when that is healed, so a leader that was cut off is heard of late; what is
-// cut for too long is given up by both ends.
+// network carries streams between nodes. As with TCP, data sent during a partition is delivered when the partition
+// heals, so messages from an isolated leader can arrive late. If the partition lasts too long, both ends close the
+// stream.
 type network struct {
 	mu      sync.Mutex
 	random  *rand.Rand
-	cuts    map[way]*time.Timer // each ends the streams it has held for too long
-	far     map[way]time.Duration
-	serving map[way]func(net.Conn)
-	dark    map[string]bool // nodes without power: nobody answers for them
+	cuts    map[direction]*time.Timer // each timer closes the streams when its partition has lasted too long
+	far     map[direction]time.Duration
+	serving map[direction]func(net.Conn)
+	dark    map[string]bool // nodes without power, whose host does not respond
 	conns   map[*conn]struct{}
-	healed  chan struct{} // closed at the next change for the better
+	healed  chan struct{} // closed when connectivity next improves
 }
 
 func newNetwork(seed uint64) *network {
 	return &network{
-		random: rand.New(rand.NewPCG(seed, 3)), cuts: map[way]*time.Timer{}, far: map[way]time.Duration{}, serving: map[way]func(net.Conn){},
+		random: rand.New(rand.NewPCG(seed, 3)), cuts: map[direction]*time.Timer{}, far: map[direction]time.Duration{}, serving: map[direction]func(net.Conn){},
 		dark: map[string]bool{}, conns: map[*conn]struct{}{}, healed: make(chan struct{}),
 	}
 }
 
-// delay is how long a packet takes: little, and now and then much. One that is lost between
-// far sites is sent again.
-func (n *network) delay(w way) time.Duration {
+// delay returns a packet's latency, which is usually small and occasionally large. Packets between distant sites may be
+// lost and retransmitted.
+func (n *network) delay(w direction) time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	far := n.far[w]
@@ -61,30 +61,30 @@ func (n *network) delay(w way) time.Duration {
 	return time.Duration(n.random.Int64N(int64(200 * time.Millisecond)))
 }
 
-// apart sets two nodes on sites that are so far from each other, there and back.
-func (n *network) apart(a, b string, trip time.Duration) {
+// setRoundTrip sets the round-trip time between two nodes.
+func (n *network) setRoundTrip(a, b string, trip time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.far[way{a, b}], n.far[way{b, a}] = trip/2, trip/2
+	n.far[direction{a, b}], n.far[direction{b, a}] = trip/2, trip/2
 }
 
-func (n *network) open(w way) bool {
+func (n *network) open(w direction) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.cuts[w] == nil
 }
 
-// cut lets nothing through one way.
-func (n *network) cut(w way) {
+// cut blocks all traffic in one direction.
+func (n *network) cut(w direction) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.cuts[w] == nil {
-		n.cuts[w] = time.AfterFunc(patience, func() { n.giveUp(w) })
+		n.cuts[w] = time.AfterFunc(idleTimeout, func() { n.timeOut(w) })
 		n.hold(w, true)
 	}
 }
 
-func (n *network) heal(w way) {
+func (n *network) heal(w direction) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if t := n.cuts[w]; t != nil {
@@ -96,7 +96,7 @@ func (n *network) heal(w way) {
 	}
 }
 
-func (n *network) hold(w way, on bool) {
+func (n *network) hold(w direction, on bool) {
 	for c := range n.conns {
 		if c.out.way == w {
 			c.out.change(func() { c.out.held = on })
@@ -104,8 +104,8 @@ func (n *network) hold(w way, on bool) {
 	}
 }
 
-// giveUp ends the streams between two nodes at both ends.
-func (n *network) giveUp(w way) {
+// timeOut closes the streams between two nodes at both ends.
+func (n *network) timeOut(w direction) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for c := range n.conns {
@@ -116,23 +116,23 @@ func (n *network) giveUp(w way) {
 	}
 }
 
-// serve takes streams of a protocol at a node; nil refuses them.
+// serve registers a node's handler for a protocol. A nil handler rejects streams.
 func (n *network) serve(node, protocol string, take func(net.Conn)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.serving[way{node, protocol}] = take
+	n.serving[direction{node, protocol}] = take
 	delete(n.dark, node)
 }
 
-// ended says whether a node's machine answers that its process has ended.
+// ended reports whether a node's host responds that its process has exited.
 func (n *network) ended(from, to string) bool {
-	time.Sleep(n.delay(way{from, to}) + n.delay(way{to, from}))
+	time.Sleep(n.delay(direction{from, to}) + n.delay(direction{to, from}))
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.serving[way{to, raftProtocol}] == nil && !n.dark[to] && n.cuts[way{from, to}] == nil && n.cuts[way{to, from}] == nil
+	return n.serving[direction{to, raftProtocol}] == nil && !n.dark[to] && n.cuts[direction{from, to}] == nil && n.cuts[direction{to, from}] == nil
 }
 
-// end is what the others see of the end of a node's process, or, silently, of its power.
+// end simulates the exit of a node's process or, if silently is set, a power failure.
 func (n *network) end(node string, silently bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -148,7 +148,7 @@ func (n *network) end(node string, silently bool) {
 		}
 		if silently {
 			c.leave(nil)
-			time.AfterFunc(patience, c.fail)
+			time.AfterFunc(idleTimeout, c.fail)
 		} else {
 			c.leave(errReset)
 		}
@@ -156,9 +156,9 @@ func (n *network) end(node string, silently bool) {
 	}
 }
 
-// dial opens a stream; while the way is cut, it waits.
+// dial opens a stream. It blocks while the nodes are partitioned.
 func (n *network) dial(ctx context.Context, from, to, protocol string) (*conn, error) {
-	there, back := way{from, to}, way{to, from}
+	there, back := direction{from, to}, direction{to, from}
 	for {
 		n.mu.Lock()
 		cut, healed := n.cuts[there] != nil || n.cuts[back] != nil, n.healed
@@ -182,7 +182,7 @@ func (n *network) dial(ctx context.Context, from, to, protocol string) (*conn, e
 	out, in := newFlow(n, there), newFlow(n, back)
 	near, far := &conn{out: out, in: in}, &conn{out: in, in: out}
 	n.mu.Lock()
-	take := n.serving[way{to, protocol}]
+	take := n.serving[direction{to, protocol}]
 	if take != nil {
 		n.conns[near], n.conns[far] = struct{}{}, struct{}{}
 		out.held, in.held = n.cuts[there] != nil, n.cuts[back] != nil
@@ -203,7 +203,7 @@ func (c *conn) Write(b []byte) (int, error) { return c.out.write(b) }
 func (c *conn) LocalAddr() net.Addr         { return address(c.out.way.from) }
 func (c *conn) RemoteAddr() net.Addr        { return address(c.out.way.to) }
 
-// Close lets the other end read what was written before; Reset does not.
+// Close lets the other end read the data that has been written. Reset discards it.
 func (c *conn) Close() error { c.forget(); c.leave(io.EOF); return nil }
 func (c *conn) Reset() error { c.forget(); c.leave(errReset); return nil }
 
@@ -214,7 +214,7 @@ func (c *conn) forget() {
 	delete(n.conns, c)
 }
 
-// leave ends this end. The other one comes to read last, unless that is nil.
+// leave closes this end. The other end's final read returns last, unless that is nil.
 func (c *conn) leave(last error) {
 	at := time.Now().Add(c.out.far + time.Millisecond)
 	c.out.change(func() {
@@ -232,7 +232,7 @@ func (c *conn) leave(last error) {
 	c.in.change(func() { c.in.unread, c.in.packets, c.in.size = true, nil, 0 })
 }
 
-// fail ends both directions for both ends.
+// fail breaks both directions at both ends.
 func (c *conn) fail() {
 	c.out.change(func() { c.out.broken = errReset })
 	c.in.change(func() { c.in.broken = errReset })
@@ -260,27 +260,27 @@ func (a address) String() string  { return string(a) }
 // flow is one direction of a stream.
 type flow struct {
 	net *network
-	way way
+	way direction
 	far time.Duration
 
 	mu              sync.Mutex
-	changed         chan struct{} // closed at the next change; nil while nobody waits
+	changed         chan struct{} // closed at the next change; nil if there is no waiter
 	packets         []packet
 	size            int   // bytes in packets
-	held            bool  // by a cut
-	left            bool  // its writer has
-	unread          bool  // its reader has left
-	broken          error // for both
+	held            bool  // blocked by a partition
+	left            bool  // the writer has closed its end
+	unread          bool  // the reader has closed its end
+	broken          error // returned to both the reader and the writer
 	readBy, writeBy time.Time
 }
 
 type packet struct {
-	at   time.Time // when it arrives
+	at   time.Time // arrival time
 	data []byte
-	err  error // instead of data, the last one
+	err  error // set instead of data in the final packet
 }
 
-func newFlow(n *network, w way) *flow {
+func newFlow(n *network, w direction) *flow {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return &flow{net: n, way: w, far: n.far[w]}
@@ -300,8 +300,7 @@ func (f *flow) tell() {
 	}
 }
 
-// wait returns at the next change, or at the earliest of some times. The lock is held
-// before and after.
+// wait returns at the next change, or at the earliest of the given times. The caller must hold the lock.
 func (f *flow) wait(times ...time.Time) {
 	if f.changed == nil {
 		f.changed = make(chan struct{})
@@ -393,7 +392,7 @@ func (f *flow) write(b []byte) (int, error) {
 	}
 }
 
-// listener takes the streams of one protocol for who wants a net.Listener.
+// listener adapts the streams of one protocol to a net.Listener.
 type listener struct {
 	node string
 	in   chan net.Conn

@@ -40,17 +40,17 @@ const (
 	gatewayProtocol = "gateway"
 )
 
-// node is a machine: what outlives its daemon.
+// node is a machine, with the state that survives a restart of its daemon.
 type node struct {
 	c      *cluster
 	id     string
 	dir    string
 	driver *isolatetest.Driver
-	skew   atomic.Int64 // of its clock, in ns
-	full   atomic.Bool  // its disk, for what its agent writes
+	skew   atomic.Int64 // clock offset in nanoseconds
+	full   atomic.Bool  // the agent's disk is full
 
 	mu  sync.Mutex
-	run *daemon // nil while it is down
+	run *daemon // nil while the node is down
 }
 
 func (n *node) running() *daemon {
@@ -61,10 +61,10 @@ func (n *node) running() *daemon {
 
 func (n *node) wall() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) }
 
-// daemon is one run of a node's program, put together as package node does.
+// daemon is one run of a node's process, wired together as in package node.
 type daemon struct {
 	*node
-	ctx   context.Context // ends with the process
+	ctx   context.Context // canceled when the process exits
 	stop  context.CancelFunc
 	since time.Time
 	known *directory
@@ -80,15 +80,15 @@ type daemon struct {
 	orders   *fence
 
 	mu       sync.Mutex
-	left     int // effects that its agent has until the process is killed; below 0: it lives on
+	left     int // side effects left before the process is killed; negative means no limit
 	isKilled bool
-	resign   context.CancelFunc // of the leadership under way
+	resign   context.CancelFunc // ends the current leadership term
 }
 
 var errKilled = errors.New("killed")
 
-// start runs a node's daemon on what the former left, founding the cluster with ops if
-// there are any.
+// start runs a daemon on the node's existing state. If found is not empty, it bootstraps the cluster with those
+// operations.
 func (n *node) start(found ...*registry.Op) error {
 	log := n.c.log(n.id)
 	ctx, stop := context.WithCancel(context.Background())
@@ -121,7 +121,7 @@ func (n *node) start(found ...*registry.Op) error {
 	d.agent, err = agent.New(agent.Config{
 		Dir: filepath.Join(n.dir, "agent"), Hostname: n.id, IP: "10.0.0.1", Port: 5051, CPUs: 4, SwitchUser: &no, Concurrency: 4,
 		Resources: "cpus:4;mem:4096;disk:1000;ports:[31000-31010]", Wrap: func(f checkpoint.File) checkpoint.File { return disk{f, d} },
-	}, hands{n.driver, d}, nil, mouth{d}, log)
+	}, faultyDriver{n.driver, d}, nil, faultyUplink{d}, log)
 	if err != nil {
 		return err
 	}
@@ -134,8 +134,8 @@ func (n *node) start(found ...*registry.Op) error {
 	return nil
 }
 
-// policy is what leaders decide by: silence counts sooner than in real clusters, so that
-// it counts within a history.
+// policy is the leaders' configuration. Its timeouts are shorter than the defaults, so that they expire within a
+// history.
 var policy = offers.Config{
 	AgentHeartbeat: time.Second, AgentTimeout: 3 * time.Second, ReregisterTimeout: 5 * time.Second, OfferTimeout: 20 * time.Second,
 }
@@ -144,7 +144,7 @@ func (d *daemon) dial(ctx context.Context, peer, protocol string) (*conn, error)
 	return d.c.net.dial(ctx, d.id, peer, protocol)
 }
 
-// serve takes the links of others.
+// serve accepts links from other nodes.
 func (d *daemon) serve() {
 	take := func(protocol string, run func(link.Stream, string) error) {
 		d.c.net.serve(d.id, protocol, func(s net.Conn) { go run(s, s.RemoteAddr().String()) })
@@ -157,7 +157,7 @@ func (d *daemon) serve() {
 func (d *daemon) live() {
 	g, ctx := errgroup.WithContext(d.ctx)
 	g.Go(func() error { return d.quorum.Run(ctx) })
-	g.Go(func() error { return d.herald(ctx) })
+	g.Go(func() error { return d.announceLoop(ctx) })
 	g.Go(func() error { return d.agent.Run(ctx) })
 	g.Go(func() error { return d.agents.Run(ctx, d.orders) })
 	g.Go(func() error { return d.gateways.Run(ctx, d.gateway) })
@@ -165,8 +165,7 @@ func (d *daemon) live() {
 	d.ended <- g.Wait()
 }
 
-// lead runs the master for as long as this node leads the quorum, or until it is told
-// to give that up.
+// lead runs the master until this node loses or resigns the leadership.
 func (d *daemon) lead(ctx context.Context, term uint64, facts *registry.State) {
 	ctx, resign := context.WithCancel(ctx)
 	defer resign()
@@ -200,9 +199,9 @@ func (d *daemon) announce() {
 	}
 }
 
-// herald tells others who leads, at every change and every second, and the quorum what
-// it hears.
-func (d *daemon) herald(ctx context.Context) error {
+// announceLoop announces the leader to other nodes at every change and once a second, and passes their announcements to
+// the quorum.
+func (d *daemon) announceLoop(ctx context.Context) error {
 	beat := time.NewTicker(time.Second)
 	defer beat.Stop()
 	for {
@@ -224,12 +223,12 @@ func (d *daemon) herald(ctx context.Context) error {
 	}
 }
 
-// electable are the nodes that run and are within reach.
+// electable returns the nodes that are running and reachable.
 func (d *daemon) electable() []elect.Node {
 	var out []elect.Node
 	for _, o := range d.c.nodes {
 		if r := o.running(); r != nil {
-			alive := d.c.net.open(way{d.id, o.id}) && d.c.net.open(way{o.id, d.id})
+			alive := d.c.net.open(direction{d.id, o.id}) && d.c.net.open(direction{o.id, d.id})
 			st := r.quorum.Status()
 			out = append(out, elect.Node{ID: o.id, Alive: alive && st.Fault == nil, Eligible: true, Since: r.since, Lost: st.Lost})
 		}
@@ -237,7 +236,7 @@ func (d *daemon) electable() []elect.Node {
 	return out
 }
 
-// end stops the daemon in good order.
+// end stops the daemon gracefully.
 func (n *node) end() {
 	n.mu.Lock()
 	d := n.run
@@ -251,8 +250,8 @@ func (n *node) end() {
 	}
 }
 
-// kill ends the process, or, silently, its power: nothing it still tries has an effect.
-// Its agent dies in the midst of what it does next, if it does so much.
+// kill kills the process or, if silently is set, cuts its power. Nothing that it does afterwards has any effect. The
+// agent dies in the middle of a later side effect, chosen by effects, if it gets that far.
 func (n *node) kill(effects int, silently bool) {
 	d := n.running()
 	d.mu.Lock()
@@ -268,7 +267,7 @@ func (n *node) kill(effects int, silently bool) {
 	n.end()
 }
 
-// die ends the process at once. What it still does has no effect; end waits for it.
+// die kills the process immediately. Its goroutines continue without any effect, and end waits for them.
 func (n *node) die(silently bool) {
 	d := n.running()
 	d.mu.Lock()
@@ -283,7 +282,7 @@ func (d *daemon) killed() bool {
 	return d.isKilled
 }
 
-// effect tells whether the agent may have one more.
+// effect reports whether the agent may perform one more side effect.
 func (d *daemon) effect() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -294,13 +293,13 @@ func (d *daemon) effect() bool {
 	return !d.isKilled
 }
 
-// hands are by what the agent runs containers.
-type hands struct {
+// faultyDriver is the agent's container driver, which stops working when the process is killed.
+type faultyDriver struct {
 	*isolatetest.Driver
 	d *daemon
 }
 
-func (h hands) Start(ctx context.Context, s isolate.Spec) (isolate.Status, error) {
+func (h faultyDriver) Start(ctx context.Context, s isolate.Spec) (isolate.Status, error) {
 	if !h.d.effect() {
 		<-ctx.Done()
 		return isolate.Status{}, errKilled
@@ -313,24 +312,24 @@ func (h hands) Start(ctx context.Context, s isolate.Spec) (isolate.Status, error
 	return st, err
 }
 
-func (h hands) Signal(id isolate.ID, sig int, all bool) error {
+func (h faultyDriver) Signal(id isolate.ID, sig int, all bool) error {
 	if !h.d.effect() {
 		return errKilled
 	}
 	return h.Driver.Signal(id, sig, all)
 }
 
-func (h hands) Destroy(ctx context.Context, id isolate.ID) error {
+func (h faultyDriver) Destroy(ctx context.Context, id isolate.ID) error {
 	if !h.d.effect() {
 		return errKilled
 	}
 	return h.Driver.Destroy(ctx, id)
 }
 
-// mouth is by what the agent speaks.
-type mouth struct{ d *daemon }
+// faultyUplink is the agent's uplink, which stops working when the process is killed.
+type faultyUplink struct{ d *daemon }
 
-func (m mouth) Send(msg *protocol.AgentToMaster) error {
+func (m faultyUplink) Send(msg *protocol.AgentToMaster) error {
 	if !m.d.effect() {
 		return errKilled
 	}
@@ -340,7 +339,7 @@ func (m mouth) Send(msg *protocol.AgentToMaster) error {
 	return m.d.agents.Send(msg)
 }
 
-// disk tears the write during which the process ends.
+// disk simulates a torn write when the process is killed during a write.
 type disk struct {
 	checkpoint.File
 	d *daemon
@@ -374,7 +373,7 @@ func (f disk) Sync() error {
 	return f.File.Sync()
 }
 
-// fence watches what the agent takes for orders.
+// fence checks the terms of the messages that the agent accepts.
 type fence struct {
 	link.User[*protocol.MasterToAgent]
 	d       *daemon
@@ -401,14 +400,14 @@ func (f *fence) Receive(m *protocol.MasterToAgent) error {
 	return err
 }
 
-// directory is what a node knows of the leader.
+// directory holds a node's knowledge of the leader.
 type directory struct {
 	mu      sync.Mutex
 	now     announcement
 	changed chan struct{}
 }
 
-// announcement says who leads, with which voters.
+// announcement names the leader and the voters.
 type announcement struct {
 	link.Leadership
 	voters []string
@@ -439,7 +438,7 @@ func (d *directory) Leader() (link.Leadership, bool) {
 	return l.Leadership, ok
 }
 
-// Followers are few enough to meet a new leader at once.
+// Followers returns a number that is small enough for nodes to connect to a new leader without delay.
 func (d *directory) Followers() int { return 3 }
 
 func (d *directory) Changed() <-chan struct{} {
@@ -448,19 +447,19 @@ func (d *directory) Changed() <-chan struct{} {
 	return d.changed
 }
 
-// cluster is some nodes of one network, and what is true of them.
+// cluster is a set of nodes on one network, with an observer of their behavior.
 type cluster struct {
 	net   *network
 	nodes []*node
 	truth *truth
 
-	broken atomic.Pointer[rules] // nil: none is
+	broken atomic.Pointer[rules] // nil unless the test violates an invariant
 }
 
-// rules are what tests break.
+// rules holds the hooks with which tests violate invariants.
 type rules struct {
-	order func(m *protocol.MasterToAgent, highest uint64) *protocol.MasterToAgent // what an agent takes an order for; nil: it hears none
-	lost  func(*protocol.AgentToMaster) bool                                      // what gets lost between an agent and its link
+	order func(m *protocol.MasterToAgent, highest uint64) *protocol.MasterToAgent // rewrites a message to an agent; a nil result drops it
+	lost  func(*protocol.AgentToMaster) bool                                      // selects the agent's messages to drop
 }
 
 func newCluster(dir string, size int, seed uint64) *cluster {
@@ -479,13 +478,13 @@ func (c *cluster) log(node string) *slog.Logger {
 	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", node)
 }
 
-// gossip tells all within reach what one node knows.
+// gossip delivers one node's announcement to all reachable nodes.
 func (c *cluster) gossip(from string, l announcement) {
 	for _, o := range c.nodes {
-		if o.id == from || !c.net.open(way{from, o.id}) {
+		if o.id == from || !c.net.open(direction{from, o.id}) {
 			continue
 		}
-		time.AfterFunc(c.net.delay(way{from, o.id}), func() {
+		time.AfterFunc(c.net.delay(direction{from, o.id}), func() {
 			if d := o.running(); d != nil {
 				d.known.hear(l)
 			}
@@ -493,7 +492,7 @@ func (c *cluster) gossip(from string, l announcement) {
 	}
 }
 
-// leader is whoever runs a master now, of the highest term; nil while nobody does.
+// leader returns the daemon that runs a master with the highest term, or nil if there is none.
 func (c *cluster) leader() *daemon {
 	var leader *daemon
 	var highest uint64

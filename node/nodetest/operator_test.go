@@ -14,14 +14,14 @@ import (
 	"muster/offers/protocol"
 )
 
-// operator reserves a megabyte of disk again and again, through any node: each time for a role of its own, by which
-// it is known what became of the call.
+// operator repeatedly reserves one megabyte of disk through any node. Each call uses a new role, so that its outcome
+// can be checked.
 type operator struct {
 	c      *cluster
 	random *rand.Rand
 
 	mu       sync.Mutex
-	answered map[string]int // by role; 0: not at all
+	answered map[string]int // status code by role; 0 means no response
 }
 
 func (o *operator) run(ctx context.Context) {
@@ -57,7 +57,7 @@ func (o *operator) reserve(d *daemon, agent *mesos.AgentID, role string) {
 	}
 }
 
-// check wants each reservation that was answered 202, and none twice.
+// check verifies that every reservation with a 202 response exists, and that none was applied twice.
 func (o *operator) check(leader *daemon) {
 	made := map[string]float64{}
 	for _, a := range leader.view().Agents() {

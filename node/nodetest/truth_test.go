@@ -17,23 +17,23 @@ import (
 	"muster/offers/view"
 )
 
-// truth is what befell a cluster, seen from outside, and what of it may not be.
+// truth observes a cluster from outside. It records events and violations of invariants.
 type truth struct {
 	start time.Time
 
 	mu     sync.Mutex
 	wrongs []string
 	did    []string
-	terms  map[uint64]string       // who led in them
+	terms  map[uint64]string       // the leader of each term
 	ran    map[string][]isolate.ID // the containers of each task
-	acked  []string                // registry operations that were answered
+	acked  []string                // registry operations that were confirmed
 }
 
 func newTruth() *truth {
 	return &truth{start: time.Now(), terms: map[uint64]string{}, ran: map[string][]isolate.ID{}}
 }
 
-// wrong notes that a rule was broken.
+// wrong records a violated invariant.
 func (t *truth) wrong(format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -55,7 +55,7 @@ func (t *truth) note(format string, args ...any) {
 	t.did = append(t.did, fmt.Sprintf("%v %s", time.Since(t.start).Round(time.Millisecond), fmt.Sprintf(format, args...)))
 }
 
-// leads notes who leads: one node in each term.
+// leads records the leader of a term, and checks that it is the only one.
 func (t *truth) leads(node string, term uint64) {
 	t.note("%s leads in term %d", node, term)
 	t.mu.Lock()
@@ -67,14 +67,14 @@ func (t *truth) leads(node string, term uint64) {
 	}
 }
 
-// leaders is how many there have been.
+// leaders returns the number of leaders so far.
 func (t *truth) leaders() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return len(t.terms)
 }
 
-// started notes a container that was not there before. Tasks have their ID as their command.
+// started records a new container. Each task's command is its ID.
 func (t *truth) started(n *node, s isolate.Spec) {
 	task := s.Command.GetValue()
 	t.mu.Lock()
@@ -101,8 +101,8 @@ func (t *truth) hasRun(task string) bool {
 	return len(t.ran[task]) > 0
 }
 
-// lookAtBooks wants no agent overcommitted in the books of whoever leads.
-func (c *cluster) lookAtBooks() {
+// checkOvercommit checks that no agent is overcommitted in any leader's view.
+func (c *cluster) checkOvercommit() {
 	for _, n := range c.nodes {
 		if d := n.running(); d != nil {
 			if v := d.view(); v != nil {
@@ -112,7 +112,7 @@ func (c *cluster) lookAtBooks() {
 	}
 }
 
-// view is the leader's own, nil elsewhere.
+// view returns the daemon's own view if it is the leader, and nil otherwise.
 func (d *daemon) view() *view.View {
 	r, _ := d.master.Leading()
 	if r == nil {
@@ -153,9 +153,8 @@ func (c *cluster) checkBooks(v *view.View) {
 	}
 }
 
-// remember has an operation committed by whoever takes itself for the leader, again and
-// again until ctx ends.
-func (c *cluster) remember(ctx context.Context) {
+// proposeLoop repeatedly commits an operation through any node that considers itself the leader, until ctx is canceled.
+func (c *cluster) proposeLoop(ctx context.Context) {
 	tick := time.NewTicker(250 * time.Millisecond)
 	defer tick.Stop()
 	for i := 0; ; i++ {
@@ -179,8 +178,8 @@ func (c *cluster) remember(ctx context.Context) {
 	}
 }
 
-// inStep tells whether all nodes have the same registry.
-func (c *cluster) inStep() bool {
+// replicasEqual reports whether all nodes have the same replicated state.
+func (c *cluster) replicasEqual() bool {
 	var first []byte
 	for _, n := range c.nodes {
 		b, err := n.running().quorum.State().Encode()
@@ -197,7 +196,7 @@ func (c *cluster) inStep() bool {
 	return true
 }
 
-// checkRegistry wants all that was answered in every node's registry.
+// checkRegistry checks that every node's replicated state contains all confirmed operations.
 func (c *cluster) checkRegistry(framework string) {
 	for _, n := range c.nodes {
 		state := n.running().quorum.State()

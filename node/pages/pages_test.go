@@ -2,9 +2,8 @@ package pages
 
 import "testing"
 
-// TestRoomCanBeUsed writes to all of rooms that are smaller than a page, and larger than
-// a huge one, on the heap and outside of it.
-func TestRoomCanBeUsed(t *testing.T) {
+// TestMemoryIsWritable writes to heap and mapped memory, with sizes from less than a page to more than a huge page.
+func TestMemoryIsWritable(t *testing.T) {
 	for _, size := range []int{1, 4096, 3*Huge + 1} {
 		room, err := Map(size)
 		if err != nil {

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// member is connected, begins its answer and ends it, each after so long.
+// member is a fake member with delays for connecting, starting the response and finishing it.
 type member struct{ connects, begins, ends time.Duration }
 
 func pass(ctx context.Context, d time.Duration) error {
@@ -45,7 +45,7 @@ func (m member) RoundTrip(r *http.Request) (*http.Response, error) {
 	}))}, nil
 }
 
-func TestAnExchangeHasTimeByItsSize(t *testing.T) {
+func TestExchangeTimeoutScalesWithSize(t *testing.T) {
 	for name, c := range map[string]struct {
 		size int
 		member

@@ -6,13 +6,13 @@ import (
 	"testing"
 )
 
-func TestANodeIsNamedInManyWays(t *testing.T) {
+func TestPickMatchesNamesAndIDs(t *testing.T) {
 	list := []Called{
 		{Peer: "12D3KooWAAAA", Name: "köln", Hostname: "k1.example.org", Agent: "abc-S1", Address: "10.0.0.1"},
 		{Peer: "12D3KooWBBBB", Name: "bonn", Hostname: "bonn", Agent: "abc-S11", Address: "10.0.0.2"},
-		{Peer: "12D3KooWCCCC", Name: "bonn-2", Hostname: "Bonn", Agent: "abd-S2"}, // beside bonn, on one machine
+		{Peer: "12D3KooWCCCC", Name: "bonn-2", Hostname: "Bonn", Agent: "abd-S2"}, // on the same machine as bonn
 		{Peer: "12D3KooWDDDD", Name: "aachen", Hostname: "trier"},
-		{Peer: "12D3KooWEEEE", Name: "trier", Hostname: "aachen"}, // somebody mixed them up
+		{Peer: "12D3KooWEEEE", Name: "trier", Hostname: "aachen"}, // name and hostname are swapped with the previous node
 		{Peer: "12D3KooWFFFF", Name: "twin", Hostname: "t1"},
 		{Peer: "12D3KooWGGGG", Name: "twin", Hostname: "t2"},
 		{Peer: "12D3KooWHHHH", Name: "S2", Hostname: "h"},

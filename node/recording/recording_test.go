@@ -26,8 +26,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var epoch = time.Unix(1_700_000_000, 0)
 
-// life is a core whose agents register and send heartbeats, recorded.
-type life struct {
+// scenario records a core whose agents register and send heartbeats.
+type scenario struct {
 	t    *testing.T
 	core *offers.Master
 	rec  *Recorder
@@ -37,8 +37,8 @@ type life struct {
 	log  strings.Builder
 }
 
-func newLife(t *testing.T, cfg Config) *life {
-	l := &life{t: t, now: epoch}
+func newScenario(t *testing.T, cfg Config) *scenario {
+	l := &scenario{t: t, now: epoch}
 	core := offers.Config{MasterID: "0123456789", Term: 3, Elected: epoch}
 	facts := registry.NewState()
 	l.core = offers.New(core, facts.Clone())
@@ -46,12 +46,12 @@ func newLife(t *testing.T, cfg Config) *life {
 	return l
 }
 
-func (l *life) run() *life {
+func (l *scenario) run() *scenario {
 	l.done.Go(l.rec.Run)
 	return l
 }
 
-func (l *life) step(in offers.Input) {
+func (l *scenario) step(in offers.Input) {
 	l.now = l.now.Add(time.Millisecond)
 	effects := l.core.Step(l.now, in)
 	l.rec.Step(l.now, in, effects, false)
@@ -62,8 +62,8 @@ func (l *life) step(in offers.Input) {
 	}
 }
 
-// agents lets n agents register.
-func (l *life) agents(n int) *life {
+// agents registers n agents.
+func (l *scenario) agents(n int) *scenario {
 	for range n {
 		l.link++
 		l.step(offers.AgentConnected{Link: l.link, Peer: "p"})
@@ -73,7 +73,7 @@ func (l *life) agents(n int) *life {
 	return l
 }
 
-func (l *life) end() string {
+func (l *scenario) end() string {
 	l.rec.Close()
 	l.done.Wait()
 	return l.log.String()
@@ -88,7 +88,7 @@ func only(t *testing.T, dir string) string {
 	return files[0]
 }
 
-// play replays a recording and returns how many steps it has and how many were checked.
+// play replays a recording, and returns the number of steps and how many of them were checked.
 func play(t *testing.T, file string) (steps, checked int, end *record.End, err error) {
 	t.Helper()
 	r, err := Open(file)
@@ -122,7 +122,7 @@ func play(t *testing.T, file string) (steps, checked int, end *record.End, err e
 func TestRecordingReplays(t *testing.T) {
 	for _, effects := range []bool{false, true} {
 		dir := t.TempDir()
-		l := newLife(t, Config{Dir: dir, Effects: effects, Version: "1"}).run()
+		l := newScenario(t, Config{Dir: dir, Effects: effects, Version: "1"}).run()
 		l.step(offers.Start{})
 		log := l.agents(200).end()
 		steps, checked, end, err := play(t, only(t, dir))
@@ -132,9 +132,9 @@ func TestRecordingReplays(t *testing.T) {
 	}
 }
 
-func TestRecordingGoesOnInParts(t *testing.T) {
+func TestRecordingIsSplitIntoParts(t *testing.T) {
 	dir := t.TempDir()
-	l := newLife(t, Config{Dir: dir, PartSize: 10_000}).run()
+	l := newScenario(t, Config{Dir: dir, PartSize: 10_000}).run()
 	l.step(offers.Start{})
 	l.agents(500).end()
 	files, _ := filepath.Glob(filepath.Join(dir, "*.rec"))
@@ -150,7 +150,7 @@ func TestRecordingGoesOnInParts(t *testing.T) {
 	}
 }
 
-func TestOldRecordingsMakeRoomAndTheLastEndsAtTheLimit(t *testing.T) {
+func TestSizeLimitDeletesOldRecordingsThenEndsCurrent(t *testing.T) {
 	dir := t.TempDir()
 	old := filepath.Join(dir, partName("20200101T000000-term-1-old", 0))
 	if err := os.WriteFile(old, make([]byte, 60_000), 0o600); err != nil {
@@ -160,7 +160,7 @@ func TestOldRecordingsMakeRoomAndTheLastEndsAtTheLimit(t *testing.T) {
 	if err := os.WriteFile(other, make([]byte, 1<<20), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	l := newLife(t, Config{Dir: dir, PartSize: 10_000, Limit: 65_000, Queue: 100_000}).run()
+	l := newScenario(t, Config{Dir: dir, PartSize: 10_000, Limit: 65_000, Queue: 100_000}).run()
 	l.step(offers.Start{})
 	log := l.agents(2000).end()
 	if _, err := os.Stat(old); !errors.Is(err, os.ErrNotExist) {
@@ -187,10 +187,10 @@ func TestOldRecordingsMakeRoomAndTheLastEndsAtTheLimit(t *testing.T) {
 	}
 }
 
-// Nobody writes: the queue fills up, and the core is not held up.
+// TestRecordingEndsWhenStepsComeTooFast fills the queue while no writer is running. The core must not block.
 func TestRecordingEndsWhenStepsComeTooFast(t *testing.T) {
 	dir := t.TempDir()
-	l := newLife(t, Config{Dir: dir, Queue: 50})
+	l := newScenario(t, Config{Dir: dir, Queue: 50})
 	l.step(offers.Start{})
 	l.agents(100)
 	log := l.run().end()
@@ -203,20 +203,20 @@ func TestRecordingEndsWhenStepsComeTooFast(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeWrittenEndsTheRecordingOnly(t *testing.T) {
+func TestWriteFailureEndsOnlyRecording(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(dir, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	l := newLife(t, Config{Dir: dir}).run()
+	l := newScenario(t, Config{Dir: dir}).run()
 	if log := l.agents(10).end(); !strings.Contains(log, "recording ended early") {
 		t.Fatal(log)
 	}
 }
 
-func TestCutShortRecordingIsReadToItsLastWholeStep(t *testing.T) {
+func TestTruncatedRecordingYieldsCompleteSteps(t *testing.T) {
 	dir := t.TempDir()
-	l := newLife(t, Config{Dir: dir}).run()
+	l := newScenario(t, Config{Dir: dir}).run()
 	l.step(offers.Start{})
 	l.agents(20).end()
 	file := only(t, dir)
@@ -264,10 +264,10 @@ func TestRecordingOfALaterFormatIsRefused(t *testing.T) {
 	}
 }
 
-// forge changes what a recording says of its effects.
-func TestFirstStepThatDiffersIsNamed(t *testing.T) {
+// TestReplayReportsFirstDifferingStep replays a recording whose effects have been altered.
+func TestReplayReportsFirstDifferingStep(t *testing.T) {
 	dir := t.TempDir()
-	l := newLife(t, Config{Dir: dir, Effects: true}).run()
+	l := newScenario(t, Config{Dir: dir, Effects: true}).run()
 	l.step(offers.Start{})
 	l.agents(5).end()
 	r, err := Open(only(t, dir))

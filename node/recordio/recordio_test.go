@@ -11,7 +11,7 @@ import (
 	"muster/node/recordio"
 )
 
-func TestRecordsComeBackHoweverTheStreamIsCut(t *testing.T) {
+func TestRecordsRoundTripWithAnyChunking(t *testing.T) {
 	records := []string{"a", `{"type":"HEARTBEAT"}`, strings.Repeat("x", 100_000), "\n3\n", "z"}
 	var stream bytes.Buffer
 	w := recordio.NewWriter(&stream)
@@ -41,7 +41,7 @@ func TestRecordsComeBackHoweverTheStreamIsCut(t *testing.T) {
 	}
 }
 
-func TestBadStreamsEndWithTheirReason(t *testing.T) {
+func TestMalformedStreamsReturnErrors(t *testing.T) {
 	failed := errors.New("connection lost")
 	for name, c := range map[string]struct {
 		stream io.Reader
@@ -75,7 +75,7 @@ func TestBadStreamsEndWithTheirReason(t *testing.T) {
 	}
 }
 
-func TestALengthAloneTakesNoMemory(t *testing.T) {
+func TestDeclaredLengthAllocatesNoMemory(t *testing.T) {
 	r := recordio.NewReader(strings.NewReader("200000000\nx"), 0)
 	allocated := testing.AllocsPerRun(1, func() { _, _ = r.Next() })
 	if allocated > 20 {
@@ -90,7 +90,7 @@ func TestEmptyRecordsAreRefused(t *testing.T) {
 	}
 }
 
-func TestARecordIsWrittenAtOnce(t *testing.T) {
+func TestRecordUsesSingleWrite(t *testing.T) {
 	var writes int
 	w := recordio.NewWriter(writer(func(p []byte) (int, error) {
 		writes++
@@ -110,8 +110,7 @@ type writer func([]byte) (int, error)
 
 func (w writer) Write(p []byte) (int, error) { return w(p) }
 
-// FuzzReader wants every stream to end, and what was read to be framed again
-// into the beginning of the stream.
+// FuzzReader checks that reading always terminates, and that framing the records again yields a prefix of the input.
 func FuzzReader(f *testing.F) {
 	for _, seed := range []string{"", "1\na", "3\nabc2\nde", "0\n", "007\nxyzabcd", "5\nab", "99999999999999999999\n"} {
 		f.Add([]byte(seed))

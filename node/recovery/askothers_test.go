@@ -9,11 +9,11 @@ import (
 	"muster/node/peers"
 )
 
-func TestARecoveryThatWouldUndoWhatOthersDecideIsRefused(t *testing.T) {
+func TestRecoveryIsRefusedIfClusterMayBeAlive(t *testing.T) {
 	three, five := []string{"a", "b", "c"}, []string{"a", "b", "c", "d", "e"}
 	for _, c := range []struct {
 		name   string
-		voters []string // as a keeps them
+		voters []string // according to node a
 		others Others
 		want   error
 		text   string
@@ -35,7 +35,7 @@ func TestARecoveryThatWouldUndoWhatOthersDecideIsRefused(t *testing.T) {
 	}
 }
 
-func TestARestoreComesAfterEveryEpochThatAMemberKnows(t *testing.T) {
+func TestRestoreEpochExceedsAllKnownEpochs(t *testing.T) {
 	var o Others
 	ahead := clockEpoch(time.Now()) + epochsApart
 	for _, epoch := range []uint64{ahead, 7} {

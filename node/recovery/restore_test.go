@@ -15,7 +15,7 @@ import (
 	"muster/p2p/identity"
 )
 
-// released is a registry that `muster snapshot save` of d70ddfb wrote: of a cluster called far, with one node.
+// released returns a snapshot that `muster snapshot save` wrote in release d70ddfb, for a one-node cluster named "far".
 func released(t *testing.T) *registry.State {
 	t.Helper()
 	f, err := os.Open("testdata/d70ddfb.snapshot")
@@ -30,13 +30,13 @@ func released(t *testing.T) *registry.State {
 	return s
 }
 
-func TestASnapshotOfTheFirstReleaseMakesANewMachineTheCluster(t *testing.T) {
+func TestRestoreFirstReleaseSnapshotOnNewMachine(t *testing.T) {
 	cfg, err := config.Config{Dir: t.TempDir(), Name: "new"}.Defaults()
 	if err != nil {
 		t.Fatal(err)
 	}
 	saved := released(t)
-	id, least := saved.Cluster().GetClusterId(), clockEpoch(time.Now())-15 // of this hour
+	id, least := saved.Cluster().GetClusterId(), clockEpoch(time.Now())-15 // the first epoch of this hour
 	restored, err := Restore(t.Context(), cfg, saved)
 	if err != nil || restored.New != "new" || restored.Epoch < least {
 		t.Fatalf("%+v, %v", restored, err)
@@ -49,14 +49,14 @@ func TestASnapshotOfTheFirstReleaseMakesANewMachineTheCluster(t *testing.T) {
 	if err != nil || k.Cluster != "far" || len(k.Voters) != 1 || k.Voters[0] != "new" || len(k.state.Members()) != 2 || len(k.state.Weights()) != 1 {
 		t.Errorf("its registry: %+v, %v", k, err)
 	}
-	// A second machine that is given the same snapshot later begins a later epoch.
+	// A second machine that restores the same snapshot later gets a later epoch.
 	if later := clockEpoch(time.Now().Add(time.Hour)); later <= restored.Epoch {
 		t.Errorf("epoch %d, and an hour later %d", restored.Epoch, later)
 	}
 }
 
-// TestASurvivingWorkerMayBecomeTheCluster: it joined after the registry was saved, and may vote from then on.
-func TestASurvivingWorkerMayBecomeTheCluster(t *testing.T) {
+// TestRestoreOnSurvivingWorker restores on a worker that joined after the snapshot, which then gains the right to vote.
+func TestRestoreOnSurvivingWorker(t *testing.T) {
 	cfg, err := config.Config{Dir: t.TempDir(), Name: "worker"}.Defaults()
 	if err != nil {
 		t.Fatal(err)
@@ -87,10 +87,10 @@ func TestASurvivingWorkerMayBecomeTheCluster(t *testing.T) {
 	}
 }
 
-// TestWhoIsLeftBelievesTheRestoredNode: at each step of a change of the authority, and after it.
-func TestWhoIsLeftBelievesTheRestoredNode(t *testing.T) {
+// TestSurvivingMemberTrustsRestoredNode checks this at each step of a CA rotation, and after it.
+func TestSurvivingMemberTrustsRestoredNode(t *testing.T) {
 	saved := released(t)
-	left := t.TempDir() // of a member that was away since before the change
+	left := t.TempDir() // a member that has been offline since before the rotation
 	p, err := identity.Prepare(left)
 	if err != nil {
 		t.Fatal(err)
@@ -144,7 +144,7 @@ func TestWhoIsLeftBelievesTheRestoredNode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = old.Believe(restored.Introduction().Handover, nil) // as on meeting
+		_, err = old.Believe(restored.Introduction().Handover, nil) // as happens when the nodes connect
 		if err == nil {
 			_, err = old.Verify(restored.Credential())
 		}

@@ -32,7 +32,7 @@ func authority(t *testing.T, number uint64) *Authority {
 	return a
 }
 
-// issued is a node's certificate by a, for 127.0.0.1 and n1.
+// issued returns a certificate that a has issued for 127.0.0.1 and n1.
 func issued(t *testing.T, dir string, a *Authority) *Issued {
 	t.Helper()
 	i, err := Kept(dir)
@@ -56,7 +56,7 @@ func issued(t *testing.T, dir string, a *Authority) *Issued {
 	return i
 }
 
-func TestOnePortSpeaksTLSAndPlainHTTP(t *testing.T) {
+func TestOnePortServesTLSAndPlainHTTP(t *testing.T) {
 	i := issued(t, t.TempDir(), authority(t, 0))
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -76,7 +76,7 @@ func TestOnePortSpeaksTLSAndPlainHTTP(t *testing.T) {
 		}
 		<-ended
 	}()
-	// Another leader's authority is the same one.
+	// Another leader derives the same CA.
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(authority(t, 0).PEM())
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}}
@@ -94,7 +94,7 @@ func TestOnePortSpeaksTLSAndPlainHTTP(t *testing.T) {
 		}
 		r.Body.Close()
 	}
-	// Who begins a handshake and then speaks nonsense is told so, and holds up nobody.
+	// A client that starts a handshake and then sends garbage gets an alert, and does not block other clients.
 	c, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -103,12 +103,12 @@ func TestOnePortSpeaksTLSAndPlainHTTP(t *testing.T) {
 	if _, err := c.Write([]byte("\x16GET / HTTP/1.1\r\n\r\n")); err != nil {
 		t.Fatal(err)
 	}
-	if b, err := bufio.NewReader(c).ReadByte(); err == nil && b != 21 { // an alert
+	if b, err := bufio.NewReader(c).ReadByte(); err == nil && b != 21 { // 21 is a TLS alert
 		t.Errorf("the answer to nonsense begins with %d", b)
 	}
 }
 
-func TestACertificateIsForTheNamesOfItsNode(t *testing.T) {
+func TestCertificateContainsNodeNames(t *testing.T) {
 	a := authority(t, 0)
 	dir := t.TempDir()
 	issued(t, dir, a)
@@ -146,7 +146,7 @@ func TestACertificateIsForTheNamesOfItsNode(t *testing.T) {
 	}
 }
 
-func TestNewFilesCountWithoutARestart(t *testing.T) {
+func TestCertificateFilesAreReloaded(t *testing.T) {
 	dir := t.TempDir()
 	certificate, key := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
 	write := func(name string, at time.Time) {
@@ -180,7 +180,7 @@ func TestNewFilesCountWithoutARestart(t *testing.T) {
 	}
 	is := func(want string) {
 		t.Helper()
-		f.lastCheck = time.Time{} // it is time to look
+		f.lastCheck = time.Time{} // forces a check for changes
 		got, err := f.Certificate()
 		if err != nil || got.Leaf.DNSNames[0] != want {
 			t.Errorf("shown: %v, %v; want %s", got.Leaf.DNSNames, err, want)

@@ -27,7 +27,7 @@ type config struct {
 	Dir     string        `key:"dir" kind:"dir" help:"where it is"`
 	Share   float64       `key:"share" default:"0.5" help:"of all"`
 	Loud    bool          `key:"loud" help:"say more"`
-	Version string        // no setting
+	Version string        // not a setting
 	web
 }
 
@@ -68,7 +68,7 @@ func TestValuesAreRead(t *testing.T) {
 	}
 	for _, c := range []struct {
 		key   string
-		value any // as a configuration file gives it
+		value any // as decoded from a configuration file
 		want  any
 	}{
 		{"wait", "30secs", 30 * time.Second}, {"wait", 0, time.Duration(0)}, {"wait", nil, time.Duration(0)},

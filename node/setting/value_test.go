@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestDurationsAreReadAsPeopleWriteThem(t *testing.T) {
+func TestDurationParsesCommonFormats(t *testing.T) {
 	for text, want := range map[string]time.Duration{
 		"0": 0, "300s": 5 * time.Minute, "1h30m": 90 * time.Minute, "500ms": 500 * time.Millisecond, "-5m": -5 * time.Minute,
 		"5mins": 5 * time.Minute, "30secs": 30 * time.Second, "30 secs": 30 * time.Second, "2.5secs": 2500 * time.Millisecond,
@@ -26,7 +26,7 @@ func TestDurationsAreReadAsPeopleWriteThem(t *testing.T) {
 	}
 }
 
-func TestSizesAreReadAsPeopleWriteThem(t *testing.T) {
+func TestSizeParsesCommonFormats(t *testing.T) {
 	for text, want := range map[string]int64{
 		"0": 0, "0B": 0, "64MB": 64 << 20, "64 MB": 64 << 20, "64mb": 64 << 20, "64M": 64 << 20, "64MiB": 64 << 20, "1.5 GB": 3 << 29, "2TB": 2 << 40, "7b": 7,
 	} {
@@ -41,7 +41,7 @@ func TestSizesAreReadAsPeopleWriteThem(t *testing.T) {
 	}
 }
 
-// What can be read is what it says: written in the plainest form, it is the same again.
+// FuzzValues checks that a parsed value is unchanged when it is formatted and parsed again.
 func FuzzValues(f *testing.F) {
 	for _, text := range []string{"300s", "1h30m", "5 mins", "14d", "64MB", "1.5 GiB", "0", "-2weeks", "9223372036s", "8388607TB", "µs", "yes", "~/x"} {
 		f.Add(text)

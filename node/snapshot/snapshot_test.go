@@ -12,7 +12,7 @@ import (
 	"filippo.io/age"
 )
 
-// keyFile writes a file of a key.
+// keyFile writes a key file and returns its path.
 func keyFile(t *testing.T, text string) string {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "key")
@@ -29,12 +29,12 @@ func key(t *testing.T, text string) Key {
 		t.Fatal(err)
 	}
 	if k.IsPassphrase() {
-		k.seals[0].(*age.ScryptRecipient).SetWorkFactor(10) // each use would take a second
+		k.seals[0].(*age.ScryptRecipient).SetWorkFactor(10) // otherwise each use takes a second
 	}
 	return k
 }
 
-func TestWhatIsSealedOpensWithItsKeyAlone(t *testing.T) {
+func TestSnapshotDecryptsOnlyWithItsKey(t *testing.T) {
 	secret := filepath.Join(t.TempDir(), "secret")
 	public, err := NewKey(secret)
 	if err != nil {
@@ -105,7 +105,7 @@ func TestAFolderKeepsTheLatestOfEachNode(t *testing.T) {
 	}
 	begin := time.Date(2026, 12, 31, 23, 0, 0, 0, time.UTC)
 	for i := range 4 {
-		for _, node := range []string{"a", "a-b"} { // one is the beginning of the other
+		for _, node := range []string{"a", "a-b"} { // one name is a prefix of the other
 			f := f
 			f.Node = node
 			if file, err := f.Put(begin.Add(time.Duration(i)*time.Hour), []byte(node)); err != nil || filepath.Dir(file) != dir {
@@ -125,7 +125,7 @@ func TestAFolderKeepsTheLatestOfEachNode(t *testing.T) {
 	}
 }
 
-func TestAFolderLeavesAloneWhatIsOfAnotherClusterOrClock(t *testing.T) {
+func TestFolderIgnoresOtherClustersAndFutureFiles(t *testing.T) {
 	f := Folder{Dir: t.TempDir(), Cluster: "muster", ID: "one", Node: "edge", Keep: 1}
 	clone, now := f, time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	clone.ID = "two"
@@ -147,7 +147,7 @@ func TestAFolderLeavesAloneWhatIsOfAnotherClusterOrClock(t *testing.T) {
 	}
 }
 
-func TestAKeyIsTheSameHoweverItsFileWasSaved(t *testing.T) {
+func TestKeyIsIndependentOfFileEncoding(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "secret")
 	public, err := NewKey(file)
 	if err != nil {
@@ -187,7 +187,7 @@ func TestAKeyIsTheSameHoweverItsFileWasSaved(t *testing.T) {
 	passes("sealed by the mark too", literal, key(t, keyFile(t, mark+"correct horse\n")))
 }
 
-// FuzzOpen: a file that somebody made up is refused, whatever it holds.
+// FuzzOpen checks that Open rejects arbitrary files.
 func FuzzOpen(f *testing.F) {
 	secret := filepath.Join(f.TempDir(), "secret")
 	if _, err := NewKey(secret); err != nil {
@@ -211,7 +211,7 @@ func FuzzOpen(f *testing.F) {
 	})
 }
 
-// FuzzKey: whatever a file holds is a key that seals, or an error.
+// FuzzKey checks that any key file yields either a usable key or an error.
 func FuzzKey(f *testing.F) {
 	f.Add("# comment\nage1nonsense\n")
 	f.Add("AGE-SECRET-KEY-1\n")

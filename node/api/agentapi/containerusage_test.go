@@ -7,7 +7,7 @@ import (
 	"muster/telemetry"
 )
 
-func TestSoftLimitsAreWhatIsAllocated(t *testing.T) {
+func TestSoftLimitsEqualAllocation(t *testing.T) {
 	set, err := resource.Parse("cpus:0.5;mem:64")
 	if err != nil {
 		t.Fatal(err)

@@ -21,13 +21,13 @@ import (
 	"muster/offers/view"
 )
 
-// rig is a cluster of two nodes: node-a runs tasks, node-b is silent.
+// rig is a cluster of two nodes: node-a runs tasks, and node-b is unresponsive.
 type rig struct {
 	t    *testing.T
 	view *view.View
 	cfg  Config
 
-	handler http.Handler // nil: a new one for each request
+	handler http.Handler // if nil, each request uses a new handler
 }
 
 func newRig(t *testing.T) *rig {
@@ -69,7 +69,7 @@ func (r *rig) task(id string, state mesos.TaskState, status *mesos.TaskStatus, u
 	}
 }
 
-// get asks as a browser does, and returns the status and the answer.
+// get sends a browser's request, decodes the response into into, and returns the status code.
 func (r *rig) get(path string, into any) int {
 	r.t.Helper()
 	mux := http.NewServeMux()
@@ -88,8 +88,8 @@ func (r *rig) get(path string, into any) int {
 	return rec.Code
 }
 
-// TestOnlyNewRowsAreSent reads a list, changes one of its tasks, and reads it again with the marks
-// of what is there already.
+// TestOnlyNewRowsAreSent reads a list, changes one task, and reads it again with the hashes of the rows that it already
+// has.
 func TestOnlyNewRowsAreSent(t *testing.T) {
 	r := newRig(t)
 	for i := range 5 {
@@ -157,8 +157,9 @@ func TestListsAreFilteredAndCounted(t *testing.T) {
 	}
 }
 
-// TestOverviewBeginsWithWhatIsWrong: what is worst comes first, and much of the same is one line.
-func TestOverviewBeginsWithWhatIsWrong(t *testing.T) {
+// TestOverviewListsProblemsBySeverity checks that the most severe problem comes first and that similar problems are
+// combined.
+func TestOverviewListsProblemsBySeverity(t *testing.T) {
 	r := newRig(t)
 	now := proto.Float64(float64(time.Now().Unix()))
 	for i := range 9 {
@@ -180,7 +181,7 @@ func TestOverviewBeginsWithWhatIsWrong(t *testing.T) {
 	}
 }
 
-func TestWhatMayNotBeSeenIsNotShown(t *testing.T) {
+func TestBrowseIsFilteredByACLs(t *testing.T) {
 	r := newRig(t)
 	r.task("t", mesos.TaskState_TASK_RUNNING, &mesos.TaskStatus{}, 1)
 	var err error
@@ -197,9 +198,9 @@ func TestWhatMayNotBeSeenIsNotShown(t *testing.T) {
 	}
 }
 
-// TestWithoutLeaderItTellsWhatItKnew: who reads when nobody leads sees the nodes, and what
-// was read before.
-func TestWithoutLeaderItTellsWhatItKnew(t *testing.T) {
+// TestLastViewIsServedWithoutLeader checks that without a leader, a reader still sees the nodes and the last view that
+// was read.
+func TestLastViewIsServedWithoutLeader(t *testing.T) {
 	r := newRig(t)
 	r.task("t", mesos.TaskState_TASK_RUNNING, &mesos.TaskStatus{}, 1)
 	snapshot := r.cfg.Snapshot

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// TestAnswersAreMadeInTurnAndForgotten: one at a time; a client that goes does not wait.
-func TestAnswersAreMadeInTurnAndForgotten(t *testing.T) {
+// TestAnswersAreSerializedAndEvicted also checks that a client which disconnects stops waiting.
+func TestAnswersAreSerializedAndEvicted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := NewAnswers()
 		begun, end, first := make(chan struct{}), make(chan struct{}), make(chan error)
@@ -47,9 +47,9 @@ func TestAnswersAreMadeInTurnAndForgotten(t *testing.T) {
 	})
 }
 
-// TestReadersInALoopAreNoMoreThanOneThatRests lets ten readers read on: what they get is
-// of after they asked, and is made for a tenth of the time.
-func TestReadersInALoopAreNoMoreThanOneThatRests(t *testing.T) {
+// TestPollingReadersAreThrottledTogether runs ten readers in a loop. Each response must be newer than its request, and
+// building them must take a tenth of the time.
+func TestPollingReadersAreThrottledTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const took, want = 10 * time.Millisecond, 100
 		const during = (want - 1) * (restFactor + 1) * took
@@ -85,9 +85,9 @@ func TestReadersInALoopAreNoMoreThanOneThatRests(t *testing.T) {
 	})
 }
 
-// TestNoAnswerIsMadeForLongBesideAnother reads twice without a pause, and once more after
-// one: what the first answer owes is paid between the parts of the second.
-func TestNoAnswerIsMadeForLongBesideAnother(t *testing.T) {
+// TestBackToBackAnswerPausesBetweenParts reads twice back to back and once more after a delay. The pause that the first
+// response requires is spread between the parts of the second.
+func TestBackToBackAnswerPausesBetweenParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const parts, each = 50, time.Millisecond
 		a := NewAnswers()
@@ -121,12 +121,12 @@ func TestNoAnswerIsMadeForLongBesideAnother(t *testing.T) {
 	})
 }
 
-// TestAnAnswerIsThereUntilItIsRead reads answers after they are forgotten, and after most
-// of what they were made of has changed. Then their memory is given back.
-func TestAnAnswerIsThereUntilItIsRead(t *testing.T) {
+// TestAnswerStaysValidUntilDone reads responses after they have been evicted and after most of their parts have
+// changed. Their memory is released afterwards.
+func TestAnswerStaysValidUntilDone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := NewAnswers()
-		var facts [200]*[1]int // of each the number is encoded
+		var facts [200]*[1]int // each one is encoded as its number
 		for i := range facts {
 			facts[i] = &[1]int{i}
 		}

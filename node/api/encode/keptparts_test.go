@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestRunsEncodedByManyCoresComeInOrder reads many runs as a first answer does, and has one
-// of the encoders break: whoever asked has to hear of it.
+// TestRunsEncodedByManyCoresComeInOrder encodes many uncached runs. It also makes one encoder panic, which must reach
+// the caller.
 func TestRunsEncodedByManyCoresComeInOrder(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(4))
 	numbers := make([]int, 100*blockRuns)

@@ -11,7 +11,7 @@ import (
 	"muster/offers/mesos"
 )
 
-func TestStringsAreQuotedWhateverTheyHold(t *testing.T) {
+func TestAppendStringEscapesAnyInput(t *testing.T) {
 	for _, s := range []string{"", "plain", `q"uo\te`, "<script>&", "nul\x00 bell\a", "ümläut 漢", "bad \xff utf8", "line\u2028sep", "\x7f"} {
 		var got string
 		if err := json.Unmarshal(appendString(nil, s), &got); err != nil {
@@ -37,8 +37,9 @@ func FuzzAppendString(f *testing.F) {
 	})
 }
 
-// Mesos's /state has no messages; the web page shows why a task failed.
-func TestStatusesSayWhyATaskFailed(t *testing.T) {
+// TestStatusIncludesFailureMessage covers a field that Mesos's /state lacks. The web UI uses it to show why a task
+// failed.
+func TestStatusIncludesFailureMessage(t *testing.T) {
 	for state, says := range map[mesos.TaskState]bool{mesos.TaskState_TASK_FAILED: true, mesos.TaskState_TASK_FINISHED: false} {
 		w := &Writer{}
 		w.status(&mesos.TaskStatus{State: state.Enum(), Message: proto.String("no such image")})
@@ -56,8 +57,8 @@ func TestCommandsHaveBothNamesOfTheirArguments(t *testing.T) {
 	}
 }
 
-// Who does not know refined reservations finds those that were made by a call, too.
-func TestReservationsAreToldInTheirOlderForm(t *testing.T) {
+// TestReservationsIncludeLegacyFields checks that clients without reservation refinement can see dynamic reservations.
+func TestReservationsIncludeLegacyFields(t *testing.T) {
 	made := &mesos.Resource{Name: proto.String("cpus"), Reservations: []*mesos.Resource_ReservationInfo{
 		{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: proto.String("web"), Principal: proto.String("ops")}}}
 	if told := endpointForm([]*mesos.Resource{made})[0]; told.GetRole() != "web" || told.GetReservation().GetPrincipal() != "ops" || made.Role != nil {

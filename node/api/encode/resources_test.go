@@ -8,8 +8,9 @@ import (
 	"muster/offers/resource"
 )
 
-// TestSumsOfResourcesInCommon writes lists that follow themselves, a part of themselves and others.
-func TestSumsOfResourcesInCommon(t *testing.T) {
+// TestSharedResourceListsAreEncodedCorrectly writes resource lists after the same list, after a part of it, and after
+// other lists.
+func TestSharedResourceListsAreEncodedCorrectly(t *testing.T) {
 	parse := func(text string) []*mesos.Resource {
 		s, err := resource.Parse(text)
 		if err != nil {

@@ -2,7 +2,7 @@ package masterapi
 
 import "testing"
 
-func TestOldestOperatorStreamGivesWay(t *testing.T) {
+func TestOldestOperatorStreamIsEvicted(t *testing.T) {
 	var s subscribers
 	first, leaveFirst := s.join(t.Context())
 	second, leaveSecond := s.join(t.Context())

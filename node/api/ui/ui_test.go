@@ -18,9 +18,9 @@ func get(path string, headers ...string) *httptest.ResponseRecorder {
 	return rec
 }
 
-// TestPageNeedsNothingFromElsewhere follows what the document refers to: all of it is here, and of
-// a size that a slow line carries.
-func TestPageNeedsNothingFromElsewhere(t *testing.T) {
+// TestPageLoadsNoExternalResources follows the document's references. All must be served locally and be small enough
+// for a slow link.
+func TestPageLoadsNoExternalResources(t *testing.T) {
 	rec := get("/")
 	page := rec.Body.String()
 	if rec.Code != http.StatusOK || !strings.Contains(page, "<title>muster</title>") {
