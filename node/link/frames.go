@@ -100,7 +100,7 @@ func (f *frames) next() error {
 	return err
 }
 
-// source is what frames are read from.
+// source is a reader from which frames are decoded.
 type source interface {
 	io.Reader
 	io.ByteReader
