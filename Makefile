@@ -1,11 +1,11 @@
 # Every target is one or two commands that can be typed by hand.
 SHIM    := cmd/muster/embedded/muster-shim
-VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
-LDFLAGS := -s -w -X main.version=$(VERSION)
+COMMIT  := $(shell git describe --always --dirty --exclude '*' 2>/dev/null || echo unknown)
+LDFLAGS := -s -w -X main.commit=$(COMMIT)
 # What starts no goroutine: the race detector has nothing to find, and takes ten times as long.
 ALONE   := ./offers ./offers/allocator ./offers/mesos ./telemetry/estimate ./node/sim/oversubscription ./node/frameworks/simulation
 
-.PHONY: all build package package-arm64 clients java test test-vm test-service faults simulate faults-data lint demo up down bench generate deps clean
+.PHONY: all build install dist package package-arm64 clients java test test-vm test-service faults simulate faults-data lint demo up down bench generate deps clean
 
 all: build
 
@@ -14,6 +14,15 @@ build: deps
 	CGO_ENABLED=1 go build -tags "netgo osusergo runc_nocriu" -trimpath -ldflags '-s -w -extldflags "-static"' -o $(SHIM) ./cmd/muster-shim
 	CGO_ENABLED=0 go build -trimpath -ldflags '$(LDFLAGS)' -o bin/muster ./cmd/muster
 	CGO_ENABLED=1 CGO_CFLAGS='-O2 -include $(CURDIR)/cmd/libmesos/glibc.h' go build -buildmode=c-shared -tags "netgo osusergo" -trimpath -ldflags '-s -w -extldflags -Wl,-soname,libmesos.so,-z,relro,-z,now' -o bin/libmesos.so ./cmd/libmesos
+
+# Installs below PREFIX [/usr/local]. It builds only if Go is on the PATH, which it often is not under sudo.
+install:
+	@if command -v go >/dev/null; then $(MAKE) build; fi
+	deploy/install.sh
+
+# bin/dist: release tarballs for amd64 and arm64, with checksums. make dist ARCH=amd64 builds one.
+dist:
+	deploy/dist.sh $(ARCH)
 
 # What the build and the tests need from the system.
 deps:

@@ -7,6 +7,7 @@
 #   deps.sh java       to test with Spark and other frameworks in Java
 #   deps.sh data       to try Kafka and Hadoop as services
 #   deps.sh arm64      to build for arm64 on another machine
+#   deps.sh amd64      to build for amd64 on another machine
 #   deps.sh bench      to measure all rows of make bench
 set -eu
 missing=""
@@ -58,6 +59,10 @@ if [ "${1:-}" = arm64 ]; then
 	need gcc-aarch64-linux-gnu sh -c 'command -v aarch64-linux-gnu-gcc'
 	need libc6-dev-arm64-cross test -e /usr/aarch64-linux-gnu/include/stdlib.h
 	need qemu-user sh -c 'command -v qemu-aarch64'
+fi
+if [ "${1:-}" = amd64 ]; then
+	need gcc-x86-64-linux-gnu sh -c 'command -v x86_64-linux-gnu-gcc'
+	need libc6-dev-amd64-cross test -e /usr/x86_64-linux-gnu/include/stdlib.h
 fi
 if [ "${1:-}" = bench ]; then
 	need nginx-light sh -c 'command -v nginx'

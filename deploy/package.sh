@@ -4,12 +4,10 @@
 set -eu
 umask 022
 cd "$(dirname "$0")/.."
-described=$(git describe --tags --always --dirty 2>/dev/null || echo unknown)
-version=0~$(git log -1 --format=%cd --date=format:%Y%m%d%H%M 2>/dev/null || date +%Y%m%d%H%M)+$(echo "$described" | tr -- - .)
-# v1.2.0-rc1-3-gabc becomes 1.2.0~rc1+3+gabc: the tilde sorts a pre-release before its release (Debian Policy 5.6.12).
-case $described in
-v[0-9]*) version=$(echo "${described#v}" | sed -E 's/-dirty$/+dirty/; s/-([0-9]+)-(g[0-9a-f]+)/+\1+\2/; s/-/~/; s/-/./g') ;;
-esac
+described=$(git describe --always --dirty --exclude '*' 2>/dev/null || echo unknown)
+# The commit time orders the builds of one release. A tilde sorts 1.2.0-rc1 before 1.2.0 (Debian Policy 5.6.12).
+built=$(git log -1 --format=%cd --date=format:%Y%m%d%H%M 2>/dev/null || date +%Y%m%d%H%M)
+version=$(sed 's/-/~/' cmd/muster/VERSION)+$built.$(echo "$described" | tr -- - .)
 maintainer="${DEBFULLNAME:-muster maintainers} <${DEBEMAIL:-$(git log -1 --format=%ae 2>/dev/null || echo muster@example.org)}>"
 export SOURCE_DATE_EPOCH="${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}"
 arch=${GOARCH:-$(dpkg --print-architecture)} # Debian's names of amd64 and arm64 are Go's
@@ -23,7 +21,7 @@ install -D -m 755 bin/muster "$root/usr/bin/muster"
 install -D -m 644 bin/libmesos.so "$root/usr/lib/libmesos.so"
 install -D -m 644 -t "$root/lib/systemd/system" deploy/systemd/*.service
 install -D -m 644 -t "$root/usr/share/doc/muster" README.md
-install -D -m 644 -t "$root/usr/share/doc/muster/deploy/docs" deploy/docs/*.md
+install -D -m 644 -t "$root/usr/share/doc/muster/deploy/docs" deploy/docs/*
 mkdir -p "$root/usr/share/doc/muster/deploy/examples" && cp -r --no-preserve=mode deploy/examples/* "$root/usr/share/doc/muster/deploy/examples"
 install -D -m 644 -t "$root/usr/share/doc/muster/deploy/observability" deploy/observability/muster.rules.yaml deploy/observability/muster.dashboard.json
 $muster manual "$root/usr/share/man/man1"
@@ -85,9 +83,10 @@ Replaces: mesos
 Suggests: bash-completion
 Priority: optional
 Installed-Size: $(du -sk "$root/usr" | cut -f1)
-Description: peer-to-peer cluster for the tasks of Apache Mesos frameworks
- Every node runs one daemon. The nodes elect a small quorum among themselves,
- and offer their resources to frameworks that speak the Mesos v1 HTTP API.
+Description: peer-to-peer cluster for containers, services and jobs
+ muster runs containers, services, scheduled jobs and Apache Mesos frameworks
+ on Linux machines. Every node runs the same daemon, and there is no master to
+ set up.
 CONTROL
 # A new program under running tasks is what the daemon is made for: it is started again, they go on.
 cat >"$root/DEBIAN/postinst" <<'POSTINST'

@@ -10,9 +10,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// describePattern extracts the commit from the output of `git describe --always --dirty`, which the Makefile embeds in
-// the binaries.
-var describePattern = regexp.MustCompile(`^(?:.+-g)?([0-9a-f]{7,40})(?:-dirty)?$`)
+// describePattern extracts the commit from a version such as 1.2.0+4f1c09ab, or from the output of `git describe`.
+var describePattern = regexp.MustCompile(`^(?:.+(?:-g|\+))?([0-9a-f]{7,40})(?:-dirty)?$`)
 
 // versionOf returns the Mesos VersionInfo for a build. Builds are reproducible, so the build time is the commit time
 // and there is no build user.

@@ -14,9 +14,6 @@ import (
 	"muster/cmd/muster/output"
 )
 
-// version is set by the build.
-var version = "unknown"
-
 func main() {
 	embedded.Main()
 	// Most commands are over before there is garbage worth the while.

@@ -13,7 +13,6 @@ import (
 	"muster/cmd/muster/doctor"
 	"muster/cmd/muster/job"
 	"muster/cmd/muster/migrate"
-	"muster/cmd/muster/output"
 	"muster/cmd/muster/resources"
 	"muster/cmd/muster/service"
 	"muster/cmd/muster/settings"
@@ -35,7 +34,7 @@ Try it on this machine:   muster dev --nodes 3
 Found a real cluster:     muster init && muster daemon
 Add a node to it:         muster join TOKEN && muster daemon
 Run something:            muster run -- echo hello`,
-		Version:       version,
+		Version:       version(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
@@ -69,15 +68,4 @@ func misnamed(c *cobra.Command, args []string) error {
 		return nil // nothing is wrong, or cobra says it
 	}
 	return fmt.Errorf("unknown command %q for %q: see `%s --help`", rest[0], holder.CommandPath(), holder.CommandPath())
-}
-
-func versionCommand() *cobra.Command {
-	c := &cobra.Command{
-		Use: "version", Short: "Show this program's version", GroupID: "ask", Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			return output.Show(c, map[string]string{"version": c.Root().Version}, func(out *output.Printer) { out.Line("muster %s", c.Root().Version) })
-		},
-	}
-	output.AddFlag(c)
-	return c
 }

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// otherVersion is what the program of otherMuster calls itself.
-const otherVersion = "v0.0.0-other"
+// otherVersion is the commit that ends the version of otherMuster.
+const otherVersion = "other"
 
 // otherMuster is a second program of the same sources: it is of another version, and it
 // and its shims can be told to die at a step.
@@ -39,7 +39,7 @@ var buildOther = sync.OnceValues(func() (string, error) {
 		args []string
 	}{
 		{"1", []string{"-tags", "netgo osusergo runc_nocriu crashpoints", "-ldflags", `-s -w -extldflags "-static"`, "-o", shim, "./cmd/muster-shim"}},
-		{"0", []string{"-tags", "crashpoints", "-overlay", overlay, "-ldflags", "-s -w -X main.version=" + otherVersion, "-o", program, "./cmd/muster"}},
+		{"0", []string{"-tags", "crashpoints", "-overlay", overlay, "-ldflags", "-s -w -X main.commit=" + otherVersion, "-o", program, "./cmd/muster"}},
 	} {
 		build := exec.Command("go", append([]string{"build", "-trimpath"}, b.args...)...)
 		build.Dir, build.Env = top, append(os.Environ(), "CGO_ENABLED="+b.cgo)

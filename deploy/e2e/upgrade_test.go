@@ -39,7 +39,7 @@ func TestProgramIsReplacedUnderTasks(t *testing.T) {
 		var state struct {
 			Muster string `json:"git_tag"`
 		}
-		if err := d.JSON(t.Context(), "/version", &state); err != nil || version != "" && state.Muster != version {
+		if err := d.JSON(t.Context(), "/version", &state); err != nil || !strings.HasSuffix(state.Muster, version) {
 			t.Errorf("version %q, %v, want %q", state.Muster, err, version)
 		}
 		reconciles(t, f, slices.Sorted(maps.Keys(pids))...)

@@ -1,0 +1,34 @@
+package main
+
+import (
+	_ "embed"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/output"
+)
+
+//go:embed VERSION
+var versionFile string
+
+// commit is the abbreviated commit hash, with "-dirty" if there were local changes. The Makefile sets it.
+var commit = "unknown"
+
+// release returns the semantic version of this release.
+func release() string { return strings.TrimSpace(versionFile) }
+
+// version returns the release with the commit as its build metadata, such as 1.2.0+4f1c09ab.
+func version() string { return release() + "+" + commit }
+
+func versionCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "version", Short: "Print the version and the commit of this binary", GroupID: "ask", Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			fields := map[string]string{"version": version(), "release": release(), "commit": commit}
+			return output.Show(c, fields, func(out *output.Printer) { out.Line("muster %s", version()) })
+		},
+	}
+	output.AddFlag(c)
+	return c
+}

@@ -1,0 +1,40 @@
+#!/bin/sh
+# Builds release tarballs and their checksums in bin/dist: dist.sh [ARCH…]. The default is amd64 and arm64.
+set -eu
+umask 022
+cd "$(dirname "$0")/.."
+[ $# -gt 0 ] || set -- amd64 arm64
+release=$(cat cmd/muster/VERSION)
+native=$(go env GOHOSTARCH)
+out=$PWD/bin/dist
+stage=$(mktemp -d)
+trap 'rm -rf "$stage"' EXIT
+rm -rf "$out"
+mkdir -p "$out"
+
+for arch in "$@"; do
+	echo "building for $arch"
+	case $arch in
+	"$native") compiler=${CC:-gcc} ;;
+	arm64) compiler=aarch64-linux-gnu-gcc ;;
+	amd64) compiler=x86_64-linux-gnu-gcc ;;
+	*) echo "unsupported architecture $arch: use amd64 or arm64" >&2; exit 2 ;;
+	esac
+	[ "$arch" = "$native" ] || deploy/deps.sh "$arch"
+	GOARCH=$arch CC=$compiler make -s build
+	name=muster_${release}_linux_$arch
+	dir=$stage/$name
+	install -D -m 755 -t "$dir/bin" bin/muster
+	install -m 644 -t "$dir/bin" bin/libmesos.so
+	install -m 755 -t "$dir" deploy/install.sh
+	install -m 644 -t "$dir" README.md LICENSE
+	install -D -m 644 -t "$dir/deploy/systemd" deploy/systemd/*.service
+	install -D -m 644 -t "$dir/deploy/docs" deploy/docs/*
+	cp -r --no-preserve=mode deploy/examples "$dir/deploy"
+	GOARCH=$arch deploy/licenses.sh >"$dir/third-party-licenses"
+	tar -C "$stage" --sort=name --owner=0 --group=0 --numeric-owner \
+		--mtime="@$(git log -1 --format=%ct 2>/dev/null || date +%s)" -czf "$out/$name.tar.gz" "$name"
+done
+[ "$arch" = "$native" ] || make -s build # leave bin/muster runnable on this machine
+cd "$out"
+sha256sum ./*.tar.gz | sed 's| \./| |' | tee SHA256SUMS
