@@ -190,8 +190,9 @@ func timed(ctx context.Context, program string, args ...string) (time.Duration, 
 
 // idleUse is what the daemons of an idle cluster use.
 type idleUse struct {
-	rss, cpu []float64 // MB, percent of a core
-	err      error
+	rss, private []float64 // MB
+	cpu          []float64 // percent of a core
+	err          error
 }
 
 const (
@@ -200,7 +201,7 @@ const (
 	idleWindow = 30 * time.Second
 )
 
-// idling measures it once for both rows.
+// idling measures it once for all rows.
 func (m *machine) idling(ctx context.Context) (*idleUse, error) {
 	if m.idle == nil {
 		u := &idleUse{}
@@ -237,7 +238,11 @@ func (u *idleUse) watch(ctx context.Context, c *cluster.Cluster) error {
 		if err != nil {
 			return err
 		}
-		u.rss = append(u.rss, rss)
+		private, err := statusMB(fmt.Sprintf("/proc/%d/status", d.PID()), "RssAnon")
+		if err != nil {
+			return err
+		}
+		u.rss, u.private = append(u.rss, rss), append(u.private, private)
 	}
 	return nil
 }
@@ -248,6 +253,15 @@ func idleRSS(ctx context.Context, m *machine) (outcome, error) {
 		return outcome{}, err
 	}
 	return outcome{samples: u.rss, notes: []string{fmt.Sprintf("the worst of three daemons; the median has %s", quantity(median(u.rss), "MB"))}}, nil
+}
+
+// idlePrivateMemory excludes the pages of the binary, which the kernel can share and evict.
+func idlePrivateMemory(ctx context.Context, m *machine) (outcome, error) {
+	u, err := m.idling(ctx)
+	if err != nil {
+		return outcome{}, err
+	}
+	return outcome{samples: u.private, notes: []string{"RssAnon; the worst of three daemons"}}, nil
 }
 
 func idleCPU(ctx context.Context, m *machine) (outcome, error) {

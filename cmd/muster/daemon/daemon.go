@@ -47,7 +47,7 @@ environment, as MUSTER_MESH_PORT.`,
 }
 
 func runDaemon(c *cobra.Command, cfg config.Config, level string) error {
-	drowse(time.Millisecond, time.Millisecond)
+	setTimerSlack(time.Millisecond, time.Millisecond)
 	log, closeLog, err := openLog(cfg.LogFile, level)
 	if err != nil {
 		return err
@@ -67,8 +67,8 @@ func runDaemon(c *cobra.Command, cfg config.Config, level string) error {
 	}
 	defer closeMachine()
 	work := make(chan struct{}, 1)
-	machine.Driver = rousing{machine.Driver, work}
-	go rest(c.Context(), work)
+	machine.Driver = wakingDriver{machine.Driver, work}
+	go idleLoop(c.Context(), work)
 	for {
 		n, err := node.New(cfg, machine, log)
 		if err != nil {
