@@ -7,6 +7,6 @@ import (
 
 func main() {
 	start()
-	fmt.Fprintln(os.Stderr, "muster-shim is started by muster, beside every task; there is nothing to run by hand")
+	fmt.Fprintln(os.Stderr, "muster-shim is started by muster for each task and is not meant to be run directly")
 	os.Exit(2)
 }

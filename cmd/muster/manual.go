@@ -15,7 +15,7 @@ import (
 // manualCommand writes the pages of the manual. Packages bring them, so it is for who makes one.
 func manualCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "manual DIR", Short: "Write the manual's pages to a directory", Args: ask.One("DIR"), Hidden: true,
+		Use: "manual DIR", Short: "Write man pages to a directory", Args: ask.One("DIR"), Hidden: true,
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := os.MkdirAll(args[0], 0o755); err != nil {
 				return err

@@ -25,15 +25,15 @@ import (
 func root() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "muster",
-		Short: "A cluster of peers that runs the tasks of Mesos frameworks",
-		Long: `muster runs one daemon on every node. The nodes form an authenticated mesh,
-elect a small quorum among themselves, and offer their resources to frameworks
-that speak the Mesos v1 HTTP API to any of them.
+		Short: "Run containers, services, jobs and Mesos frameworks on a cluster of Linux machines",
+		Long: `muster runs containers, services, scheduled jobs and Mesos frameworks on Linux machines. Every node
+runs the same daemon, and the nodes elect a leader among themselves. Frameworks can use the Mesos v1
+HTTP API of any node.
 
 Try it on this machine:   muster dev --nodes 3
-Found a real cluster:     muster init && muster daemon
-Add a node to it:         muster join TOKEN && muster daemon
-Run something:            muster run -- echo hello`,
+Create a cluster:         muster init && muster daemon
+Add a node:               muster join TOKEN && muster daemon
+Run a command:            muster run -- echo hello`,
 		Version:       version(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -47,10 +47,10 @@ Run something:            muster run -- echo hello`,
 	})
 	c.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
 	c.AddGroup(
-		&cobra.Group{ID: "node", Title: "Nodes:"},
+		&cobra.Group{ID: "node", Title: "Set up nodes:"},
 		&cobra.Group{ID: "use", Title: "Use a cluster:"},
 		&cobra.Group{ID: "operate", Title: "Operate a cluster:"},
-		&cobra.Group{ID: "ask", Title: "Ask a cluster:"},
+		&cobra.Group{ID: "ask", Title: "Inspect a cluster:"},
 	)
 	c.AddCommand(versionCommand(), manualCommand())
 	for _, commands := range [][]*cobra.Command{daemon.Commands(), cluster.Commands(), resources.Commands(), tasks.Commands(), service.Commands(), job.Commands(), simulate.Commands(), {doctor.Command(), top.Command(), migrate.Command()}} {

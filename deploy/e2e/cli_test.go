@@ -190,7 +190,7 @@ func eventsTell(t *testing.T, d *daemon) {
 		return strings.Contains(text.out.String(), "task told of "+f.id()+": TASK_FINISHED (Command exited with status 0)") &&
 			strings.Contains(lines.out.String(), `"TASK_FINISHED"`)
 	})
-	if out := text.out.String(); !strings.Contains(out, "("+f.id()+") came\n") || strings.Index(out, "came\n") > strings.Index(out, "TASK_FINISHED") {
+	if out := text.out.String(); !strings.Contains(out, "("+f.id()+") added\n") || strings.Index(out, ") added\n") > strings.Index(out, "TASK_FINISHED") {
 		t.Errorf("told: %s", out)
 	}
 	for line := range strings.Lines(strings.TrimSpace(lines.out.String())) {
@@ -237,7 +237,7 @@ func outputs(t *testing.T, d *daemon) {
 			t.Errorf("%s has an output that is neither table nor json", name)
 		}
 	}
-	if _, err := command("nodes", "--api", "127.0.0.1:1"); err == nil || !strings.Contains(err.Error(), "is its daemon running?") {
+	if _, err := command("nodes", "--api", "127.0.0.1:1"); err == nil || !strings.Contains(err.Error(), "check that its daemon is running") {
 		t.Errorf("nodes of nobody: %v", err)
 	}
 	for _, shell := range []string{"bash", "zsh", "fish"} {

@@ -61,7 +61,7 @@ func TestDevelopmentCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := command("dev", "--nodes", "0"); err == nil || !strings.Contains(err.Error(), "not between") {
+	if _, err := command("dev", "--nodes", "0"); err == nil || !strings.Contains(err.Error(), "must be between") {
 		t.Errorf("no nodes: %v", err)
 	}
 }

@@ -53,7 +53,7 @@ func TestCommandsRunInTasks(t *testing.T) {
 		says string
 	}{
 		{[]string{"nobody", "--", "true"}, "nobody"},
-		{[]string{"-t", "host", "--", "true"}, "needs a terminal"},
+		{[]string{"-t", "host", "--", "true"}, "to be a terminal"},
 	} {
 		if _, errs, code := d.execIn("", bad.args...); code == 0 || !strings.Contains(errs, bad.says) {
 			t.Errorf("exec %v: %q, code %d", bad.args, errs, code)

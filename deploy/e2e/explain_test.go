@@ -66,7 +66,7 @@ func TestConstraintsAndExplanations(t *testing.T) {
 	if again := offersOf(until(stream, "OFFERS")); len(again) != 1 || again[0]["hostname"] != other.IP {
 		t.Fatalf("offered %v", again)
 	}
-	if text := explain("--agent", wanted.IP); !strings.Contains(text, "not_requested") || !strings.Contains(text, "It asked for anything on agent") {
+	if text := explain("--agent", wanted.IP); !strings.Contains(text, "not_requested") || !strings.Contains(text, "It requested anything on agent") {
 		t.Errorf("after REQUEST: %s", text)
 	}
 	call(http.StatusAccepted, "", `"type":"TEARDOWN"`)

@@ -70,7 +70,7 @@ func TestNodeWithAFullDisk(t *testing.T) {
 	f.in(mesos.TaskState_TASK_FINISHED, "custom")
 	d.isFull()
 	out, err := command("doctor", "--dir", d.Dir, "--api", d.API(), "-o", "json")
-	if err == nil || !strings.Contains(err.Error(), "one thing does not work") {
+	if err == nil || !strings.Contains(err.Error(), "1 check failed") {
 		t.Errorf("muster doctor: %s, %v", out, err)
 	}
 

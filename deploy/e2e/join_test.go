@@ -20,7 +20,7 @@ func TestStrangersAreRefused(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("join: %v, want %q", err, want)
 		}
-		if _, err := command("daemon", "--dir", dir, "--listen", "127.0.0.1"); err == nil || !strings.Contains(err.Error(), "is in no cluster yet") {
+		if _, err := command("daemon", "--dir", dir, "--listen", "127.0.0.1"); err == nil || !strings.Contains(err.Error(), "does not belong to a cluster yet") {
 			t.Errorf("a daemon that was not admitted: %v", err)
 		}
 	}
@@ -34,15 +34,15 @@ func TestStrangersAreRefused(t *testing.T) {
 	}
 
 	_, err := command("daemon", "--dir", d.Dir, "--listen", d.IP, "--api", d.IP+":6050", "--agent-api", d.IP+":6051", "--mesh-port", "6055")
-	if err == nil || !strings.Contains(err.Error(), "a daemon already runs in "+d.Dir) {
+	if err == nil || !strings.Contains(err.Error(), "a daemon is already running in "+d.Dir) {
 		t.Errorf("a second daemon in one directory: %v", err)
 	}
 	for _, args := range [][]string{{"init", "--dir", d.Dir, "--listen", d.IP}, {"join", own, "--dir", d.Dir}} {
-		if _, err := command(args...); err == nil || !strings.Contains(err.Error(), "is a member of a cluster already") {
+		if _, err := command(args...); err == nil || !strings.Contains(err.Error(), "is already a member of a cluster") {
 			t.Errorf("%s once more: %v", args[0], err)
 		}
 	}
-	if _, err := command("purge", "--dir", d.Dir); err == nil || !strings.Contains(err.Error(), "already runs") {
+	if _, err := command("purge", "--dir", d.Dir); err == nil || !strings.Contains(err.Error(), "already running") {
 		t.Errorf("purge under a running daemon: %v", err)
 	}
 	if m, err := d.Members(t.Context()); err != nil || len(m.Nodes) != 1 {

@@ -108,7 +108,7 @@ func TestMajorityLost(t *testing.T) {
 		t.Errorf("a quota: %d %s", code, body)
 	}
 	told := string(last.muster("quorum", "--api", last.API()))
-	for _, want := range []string{"No leader is known", "decides nothing", "2 of 3 voters must answer", "muster recover"} {
+	for _, want := range []string{"No leader is known", "cannot make changes", "2 of 3 voters are required", "muster recover"} {
 		if !strings.Contains(told, want) {
 			t.Errorf("%q is not in what muster quorum tells: %s", want, told)
 		}

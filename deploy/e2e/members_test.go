@@ -76,7 +76,7 @@ func TestTokensHaveBounds(t *testing.T) {
 	d.muster("token", "revoke", list[0].ID, "--api", d.API())
 	refused(c.Token, "revoked")
 	for args, want := range map[string]string{
-		"token revoke 00000000": `"00000000"`, "token create --role king": `role: "king"`, "node remove nobody": `no member is called "nobody"`,
+		"token revoke 00000000": `"00000000"`, "token create --role king": `role: "king"`, "node remove nobody": `member "nobody" not found`,
 		"node remove " + d.Name: "is alive",
 	} {
 		if _, err := command(append(strings.Fields(args), "--api", d.API())...); err == nil || !strings.Contains(err.Error(), want) {
@@ -181,7 +181,7 @@ func TestALeaderIsShutOutByForce(t *testing.T) {
 	await(t, "its refusal", func() bool { return strings.Contains(leader.logged(), "was removed from the cluster") })
 	f.in(mesos.TaskState_TASK_GONE_BY_OPERATOR, "lost")
 	leader.hasNoContainer()
-	if _, err := command("join", other.newToken().Token, "--dir", leader.Dir, "--no-mdns"); err == nil || !strings.Contains(err.Error(), "already runs") {
+	if _, err := command("join", other.newToken().Token, "--dir", leader.Dir, "--no-mdns"); err == nil || !strings.Contains(err.Error(), "already running") {
 		t.Errorf("join under its daemon: %v", err)
 	}
 	leader.Kill()
@@ -297,12 +297,12 @@ func TestDoctorNamesWhatIsWrong(t *testing.T) {
 	c.other(d).Kill()
 	await(t, "a warning of the silent node", func() bool {
 		ill := verdicts("--dir", d.Dir)
-		return strings.HasPrefix(ill["members"], "warning: 1 of 3 are silent") && strings.HasPrefix(ill["quorum"], "warning: ")
+		return strings.HasPrefix(ill["members"], "warning: 1 of 3 members are unresponsive") && strings.HasPrefix(ill["quorum"], "warning: ")
 	})
 	if err := d.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	if frozen := verdicts("--dir", d.Dir); !strings.Contains(frozen["daemon"], "does not answer") {
+	if frozen := verdicts("--dir", d.Dir); !strings.Contains(frozen["daemon"], "no response within") {
 		t.Errorf("of a daemon that stands still: %v", frozen)
 	}
 	if err := d.Signal(syscall.SIGCONT); err != nil {
@@ -360,7 +360,7 @@ func TestALostQuorumIsNotTakenForOne(t *testing.T) {
 	}
 	await(t, "the end of the lead", func() bool { m, err := leader.Members(t.Context()); return err == nil && m.LeaderName() == "" })
 	out, err := exec.Command(binary, "doctor", "--dir", leader.Dir, "--api", leader.API()).Output()
-	if err == nil || !strings.Contains(string(out), "no other member answers") || !strings.Contains(string(out), "not registered") {
+	if err == nil || !strings.Contains(string(out), "no other member responds:") || !strings.Contains(string(out), "not registered") {
 		t.Errorf("doctor: %v: %s", err, out)
 	}
 }

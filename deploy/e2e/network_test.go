@@ -215,14 +215,14 @@ func stuckNetwork(t *testing.T, d *daemon, f *framework, dir string) {
 	}
 	f.end(id)
 	agents := func() string { return string(d.muster("agents", "--api", d.API())) }
-	await(t, "the reason", func() bool { return strings.Contains(agents(), "less than it could: container ") })
+	await(t, "the reason", func() bool { return strings.Contains(agents(), "is withholding resources: container ") })
 	if told := agents(); !strings.Contains(told, "31030-31031") || !strings.Contains(told, "plugged") {
 		t.Errorf("told %s", told)
 	}
 	if err := os.Remove(stuck); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "its end", func() bool { return !strings.Contains(agents(), "less than it could") })
+	await(t, "its end", func() bool { return !strings.Contains(agents(), "is withholding resources") })
 }
 
 func strayListener(t *testing.T, d *daemon, f *framework) {

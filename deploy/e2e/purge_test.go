@@ -44,14 +44,14 @@ func TestPurgeLeavesNothing(t *testing.T) {
 		t.Fatal("there is nothing to purge")
 	}
 	d.Kill()
-	if out := string(d.muster("purge", "--grace", "5s", "--dir", d.Dir)); !strings.Contains(out, "Ended 6 containers") {
+	if out := string(d.muster("purge", "--grace", "5s", "--dir", d.Dir)); !strings.Contains(out, "Removed 6 containers") {
 		t.Errorf("purge: %s", out)
 	}
 	if body, err := os.ReadFile(filepath.Join(asked, "stdout")); err != nil || !strings.Contains(string(body), "asked to end") {
 		t.Errorf("a task was not asked to end: %q, %v", body, err)
 	}
 	d.spotless(t, links)
-	if out := string(d.muster("purge", "--dir", d.Dir)); !strings.Contains(out, "Ended 0 containers") {
+	if out := string(d.muster("purge", "--dir", d.Dir)); !strings.Contains(out, "Removed 0 containers") {
 		t.Errorf("purge, done again: %s", out)
 	}
 	d.start()

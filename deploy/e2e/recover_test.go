@@ -26,16 +26,16 @@ func TestTheRegistryOutlivesItsQuorum(t *testing.T) {
 	f := subscribe(t, last, client.Protobuf, nil)
 	f.launchAt(last.IP, "survivor", "sleep 1000")
 	f.in(mesos.TaskState_TASK_RUNNING, "survivor")
-	if _, err := command("recover", "--dir", last.Dir); err == nil || !strings.Contains(err.Error(), "already runs") {
+	if _, err := command("recover", "--dir", last.Dir); err == nil || !strings.Contains(err.Error(), "already running") {
 		t.Errorf("recover under a daemon: %v", err)
 	}
 	for _, d := range c.nodes {
 		d.Kill()
 	}
-	if _, err := command("recover", "--dir", last.Dir, "--confirm", "other"); err == nil || !strings.Contains(err.Error(), "is called") {
+	if _, err := command("recover", "--dir", last.Dir, "--confirm", "other"); err == nil || !strings.Contains(err.Error(), "does not match the cluster name") {
 		t.Errorf("recover of another cluster: %v", err)
 	}
-	if text := string(last.muster("recover", "--dir", last.Dir)); !strings.Contains(text, "Nothing is changed yet") || !strings.Contains(text, "node1") {
+	if text := string(last.muster("recover", "--dir", last.Dir)); !strings.Contains(text, "Nothing has been changed") || !strings.Contains(text, "node1") {
 		t.Errorf("what is kept: %s", text)
 	}
 	last.muster("recover", "--dir", last.Dir, "--confirm", "muster")

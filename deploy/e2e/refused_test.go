@@ -91,7 +91,7 @@ func TestRefusedProgramsCostOneWarning(t *testing.T) {
 			warnings = append(warnings, line)
 		}
 	}
-	if len(warnings) != 1 || !strings.Contains(warnings[0], "tasks are measured from cgroup files") || !strings.Contains(warnings[0], "not permitted") {
+	if len(warnings) != 1 || !strings.Contains(warnings[0], "collecting task metrics from cgroup files") || !strings.Contains(warnings[0], "not permitted") {
 		t.Errorf("%d warnings: %q", len(warnings), warnings)
 	}
 }

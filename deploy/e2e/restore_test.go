@@ -69,7 +69,7 @@ func TestALostClusterIsRestoredOnANewMachine(t *testing.T) {
 			t.Errorf("restore %v: %v", c.args, err)
 		}
 	}
-	if said := string(essen.own(restore...)); !strings.Contains(said, "taken for lost") || !strings.Contains(said, "koeln") {
+	if said := string(essen.own(restore...)); !strings.Contains(said, "assumed lost") || !strings.Contains(said, "koeln") {
 		t.Errorf("it does not say who is silent: %s", said)
 	}
 	essen.begin()
@@ -102,7 +102,7 @@ func TestALostClusterIsRestoredOnANewMachine(t *testing.T) {
 	alive = append(alive, neuss)
 	settle(t, alive)
 
-	// A machine that was taken for lost comes back with its disk: it is one of the members again.
+	// A machine that was assumed lost comes back with its disk: it is one of the members again.
 	bonn.cut()
 	bonn.begin()
 	settle(t, append(alive, bonn))
@@ -124,7 +124,7 @@ func TestANodeThatIsCutOffUndoesNothing(t *testing.T) {
 	})
 	rest[0].must("weight", "set", "web", "3")
 	await(t, "its log to miss a leader", func() bool { return strings.Contains(lone.tail(), `msg="this voter sees no leader" name=koeln for=`) })
-	if got, err := lone.tries("doctor"); err == nil || !strings.Contains(string(got), "ask at another member") || strings.Contains(string(got), "recover") {
+	if got, err := lone.tries("doctor"); err == nil || !strings.Contains(string(got), "on another member") || strings.Contains(string(got), "recover") {
 		t.Errorf("doctor where nobody answers: %s, %v", got, err)
 	}
 	for name, least := range map[string]float64{"registrar/log/leaderless_secs": 10, "registrar/log/voters_silent": 2} {

@@ -22,11 +22,11 @@ func TestOperatorsStopTasks(t *testing.T) {
 		p.exit()
 		return p
 	}
-	if p := stop(ids[0], "nobody"); p.exit() == 0 || strings.Contains(p.err.String(), "ending") || !strings.Contains(p.err.String(), `no task "nobody"`) {
+	if p := stop(ids[0], "nobody"); p.exit() == 0 || strings.Contains(p.err.String(), "stopping") || !strings.Contains(p.err.String(), `no task "nobody"`) {
 		t.Errorf("though one of them is not known it says %s", p.err.String())
 	}
 	p := stop(ids[0])
-	if told := p.err.String(); p.exit() != 0 || !strings.Contains(told, "ending "+ids[0]) || !strings.Contains(told, f.id()) || !strings.Contains(told, "node "+far.Name) {
+	if told := p.err.String(); p.exit() != 0 || !strings.Contains(told, "stopping "+ids[0]) || !strings.Contains(told, f.id()) || !strings.Contains(told, "node "+far.Name) {
 		t.Errorf("stop: %s", told)
 	}
 	if told := p.out.String(); !strings.Contains(told, ids[0]+" KILLED") {

@@ -297,6 +297,6 @@ func TestDeadVoterIsReplaced(t *testing.T) {
 	})
 	await(t, "to be told of it", func() bool {
 		out := told.out.String()
-		return strings.Contains(out, "node "+victim.Name+" does not answer") && strings.Contains(out, " is voter, was ")
+		return strings.Contains(out, "node "+victim.Name+" is unresponsive") && strings.Contains(out, " is now voter (was ")
 	})
 }

@@ -186,9 +186,9 @@ func TestTerminals(t *testing.T) {
 			args []string
 			says string
 		}{
-			{[]string{"attach", "plain"}, "muster logs -f follows any task"},
+			{[]string{"attach", "plain"}, "to follow its output"},
 			{[]string{"attach", "nobody"}, `no task "nobody" is known`},
-			{[]string{"attach", "-t", "plain"}, "takes -i too"},
+			{[]string{"attach", "-t", "plain"}, "-t requires -i"},
 			{[]string{"attach", "--detach-keys", "meta-x", "-it", "plain"}, "detach-keys"},
 		} {
 			if _, err := command(append(bad.args, api...)...); err == nil || !strings.Contains(err.Error(), bad.says) {

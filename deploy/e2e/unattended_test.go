@@ -66,7 +66,7 @@ func TestOneClockGivesASilentAgentUp(t *testing.T) {
 	}
 	await(t, "the log to say so", func() bool { return strings.Contains(rest[0].tail()+rest[1].tail(), `msg="agent given up`) })
 	await(t, "the job to have failed", says("FAILED", "job", "show", "there"))
-	await(t, "the agent to be named", says("given up or gone: "+dies.name, "agents"))
+	await(t, "the agent to be named", says("unreachable or gone: "+dies.name, "agents"))
 	if n, err := third.daemon.Metric(t.Context(), "registrar/log/voters_silent"); err != nil || n != 1 {
 		t.Errorf("%v voters are silent, %v", n, err)
 	}
@@ -144,7 +144,7 @@ func TestADaemonOutlivesAHangupAndItsDoctorAFreeze(t *testing.T) {
 		}
 	}
 	signal(syscall.SIGHUP)
-	await(t, "its log to tell of the hangup", func() bool { return strings.Contains(m.tail(), "hangup: the log goes on") })
+	await(t, "its log to tell of the hangup", func() bool { return strings.Contains(m.tail(), "received SIGHUP") })
 	if left, err := m.daemon.Metric(t.Context(), "mesh/certificate_remaining_secs"); err != nil || left < (24*time.Hour).Seconds() {
 		t.Errorf("its certificate is valid for %v s, %v", left, err)
 	}
@@ -154,10 +154,10 @@ func TestADaemonOutlivesAHangupAndItsDoctorAFreeze(t *testing.T) {
 	})
 	signal(syscall.SIGSTOP)
 	defer signal(syscall.SIGCONT)
-	if got, err := m.tries("doctor"); err == nil || !strings.Contains(string(got), "does not answer") {
+	if got, err := m.tries("doctor"); err == nil || !strings.Contains(string(got), "no response within") {
 		t.Errorf("doctor, of a daemon that stands still: %s, %v", got, err)
 	}
-	if _, err := m.tries("nodes"); err == nil || !strings.Contains(err.Error(), "has answered nothing") {
+	if _, err := m.tries("nodes"); err == nil || !strings.Contains(err.Error(), "has not responded") {
 		t.Errorf("another command: %v", err)
 	}
 }

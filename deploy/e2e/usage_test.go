@@ -95,7 +95,7 @@ func TestUsageIsExportedAndReplayed(t *testing.T) {
 		_, err := export("--node", other.Name)
 		return err != nil && strings.Contains(err.Error(), "node "+other.Name+" is silent since")
 	})
-	if _, err := export("-o", file); err == nil || !strings.Contains(err.Error(), "no node has a history") || !strings.Contains(err.Error(), "left out: node "+other.Name) {
+	if _, err := export("-o", file); err == nil || !strings.Contains(err.Error(), "no node has usage history") || !strings.Contains(err.Error(), "skipped: node "+other.Name) {
 		t.Errorf("the nodes without tasks: %v", err)
 	}
 	if _, err := export("--node", "nobody"); err == nil || !strings.Contains(err.Error(), `none is called "nobody"`) {

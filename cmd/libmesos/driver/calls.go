@@ -17,7 +17,7 @@ import (
 func schedulerCall(method string, p Parameters) (*scheduler.Call, error) {
 	make, ok := schedulerCalls[method]
 	if !ok {
-		return nil, fmt.Errorf("no method %s", method)
+		return nil, fmt.Errorf("unknown method %s", method)
 	}
 	call := &scheduler.Call{}
 	if err := make(p, call); err != nil {

@@ -37,7 +37,7 @@ func newClusterStore(servers, path, scheme, credentials string) (*clusterStore, 
 	if scheme != "" {
 		principal, secret, ok := strings.Cut(credentials, ":")
 		if scheme != "digest" || !ok {
-			return nil, fmt.Errorf("credentials of scheme %q: expecting digest, and principal:secret", scheme)
+			return nil, fmt.Errorf("invalid credentials with scheme %q: expecting the scheme digest and principal:secret", scheme)
 		}
 		credential.Principal, credential.Secret = &principal, &secret
 	}

@@ -66,7 +66,7 @@ func (d *executorDriver) Call(method string, p Parameters) Status {
 	}
 	status, err := message(p, 0, &mesos.TaskStatus{})
 	if err == nil && status.GetState() == mesos.TaskState_TASK_STAGING {
-		err = errors.New("an executor cannot say that a task is TASK_STAGING")
+		err = errors.New("an executor must not send a TASK_STAGING status update")
 	}
 	if err != nil {
 		return d.abort(d.failure(err))
@@ -94,7 +94,7 @@ func (d *executorDriver) start() Status {
 		endpoint = old
 	}
 	if endpoint == "" || d.id.GetValue() == "" || d.framework.GetValue() == "" {
-		return d.abort(d.failure(errors.New("an executor is started by its agent, which sets MESOS_AGENT_ENDPOINT, MESOS_FRAMEWORK_ID and MESOS_EXECUTOR_ID")))
+		return d.abort(d.failure(errors.New("an executor must be started by its agent, which sets MESOS_AGENT_ENDPOINT, MESOS_FRAMEWORK_ID and MESOS_EXECUTOR_ID")))
 	}
 	agent, err := client.New(client.Config{Address: endpoint, Token: d.getenv("MESOS_EXECUTOR_AUTHENTICATION_TOKEN"), Silence: executorSilence})
 	if err != nil {
@@ -150,7 +150,7 @@ func (d *executorDriver) run(agent *client.Client) {
 			d.abort(d.failure(err))
 			return
 		case time.Since(connected) > patience:
-			d.log.Warn("the agent is away for too long", "patience", patience, "err", err)
+			d.log.Warn("timed out waiting for the agent to reconnect", "patience", patience, "err", err)
 			d.shutdown()
 			return
 		}
@@ -216,7 +216,7 @@ func (d *executorDriver) send(ctx context.Context, agent *client.Client) {
 			return
 		}
 		if err != nil {
-			d.log.Error("the agent refuses a call", "call", call.GetType(), "err", err)
+			d.log.Error("agent rejected call", "call", call.GetType(), "err", err)
 		}
 		d.out.sent(call, err != nil)
 	}
@@ -256,7 +256,7 @@ func (d *executorDriver) handle(e *executor.Event, again bool) error {
 		d.shutdown()
 		return nil
 	case executor.Event_ERROR:
-		return fmt.Errorf("the agent says: %s", e.GetError().GetMessage())
+		return fmt.Errorf("agent reported an error: %s", e.GetError().GetMessage())
 	default:
 		return nil
 	}

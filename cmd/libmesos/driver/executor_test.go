@@ -77,5 +77,5 @@ func TestAnExecutorNeedsAnAgent(t *testing.T) {
 	if s := d.Call("start", nil); s != Aborted {
 		t.Errorf("started: %d", s)
 	}
-	j.hears("error an executor is started by its agent", "")
+	j.hears("error an executor must be started by its agent", "")
 }

@@ -89,7 +89,7 @@ func appendEntry(b []byte, v client.Variable) ([]byte, error) {
 	return b, err
 }
 
-var errEntry = errors.New("the database holds what is no variable")
+var errEntry = errors.New("the database entry is not a valid variable")
 
 func parseEntry(b []byte) (v client.Variable, err error) {
 	for len(b) > 0 {

@@ -60,15 +60,15 @@ func masters(setting string) ([]string, error) {
 		}
 		u, err := url.Parse("http://" + host)
 		if err != nil || u.Host != host || u.Hostname() == "" {
-			return nil, fmt.Errorf("masters %q: %q is no host:port", setting, host)
+			return nil, fmt.Errorf("masters %q: %q is not a valid host:port", setting, host)
 		}
 		nodes = append(nodes, scheme+host)
 	}
 	switch {
 	case len(nodes) == 0:
-		return nil, fmt.Errorf("masters %q: expecting host:port of a node, or several with commas between", setting)
+		return nil, fmt.Errorf("masters %q: expecting the host:port of a node, or a comma-separated list", setting)
 	case nodes[0] == "local":
-		return nil, errors.New(`masters "local": start a cluster by "muster dev", and name 127.0.0.1:5050`)
+		return nil, errors.New(`masters "local": start a cluster with "muster dev" and use 127.0.0.1:5050 instead`)
 	}
 	return nodes, nil
 }

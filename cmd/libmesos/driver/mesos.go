@@ -116,7 +116,7 @@ func (m *v1Mesos) serve(node *client.Client) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-m.reconnect:
-			return errors.New("the framework asked for it")
+			return errors.New("the framework requested a reconnect")
 		case err := <-over:
 			return err
 		case call := <-m.queue:

@@ -127,7 +127,7 @@ func (d *schedulerDriver) stop(failover bool) Status {
 		last.call = &scheduler.Call{Type: scheduler.Call_TEARDOWN.Enum()}
 	}
 	if d.registered.Load() && !d.say(last) {
-		d.log.Warn("the cluster did not answer: the framework and its tasks may last until its failover timeout")
+		d.log.Warn("cluster did not respond; the framework and its tasks may remain until its failover timeout")
 	}
 	d.Close()
 	if was == Aborted {

@@ -52,7 +52,7 @@ func (s *State) Close() {
 	go func() { // Java's finalizer is not to wait
 		s.asked.Wait()
 		if err := s.store.close(); err != nil {
-			logger(slog.LevelWarn).Warn("a state is not closed", "err", err)
+			logger(slog.LevelWarn).Warn("failed to close state storage", "err", err)
 		}
 	}()
 }
@@ -153,7 +153,7 @@ func (s *State) do(ctx context.Context, method string, p Parameters, out *callba
 		}
 		return err
 	}
-	return fmt.Errorf("no method %s", method)
+	return fmt.Errorf("unknown method %s", method)
 }
 
 // A variable's Java half holds a block of its name, version and value.

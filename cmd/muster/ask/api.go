@@ -22,14 +22,14 @@ import (
 
 // AddFlags adds the flags that say which node to ask, and as whom.
 func AddFlags(c *cobra.Command) {
-	c.Flags().String("api", "", "nodes to ask, as host:port,…: the first that answers (default $MUSTER_API, or 127.0.0.1:5050)")
+	c.Flags().String("api", "", "API address as host:port, or a comma-separated list to try in order (default $MUSTER_API, or 127.0.0.1:5050)")
 	AddCredentialFlags(c)
 }
 
 // AddCredentialFlags adds the flags that authenticate the node and the caller.
 func AddCredentialFlags(c *cobra.Command) {
 	c.Flags().String("ca", "", "CA certificate file, as printed by muster ca export; implies TLS (default $MUSTER_CA)")
-	c.Flags().String("principal", "", "principal to call as (default $MUSTER_PRINCIPAL); its secret is $MUSTER_SECRET")
+	c.Flags().String("principal", "", "principal to authenticate as (default $MUSTER_PRINCIPAL); set its secret in $MUSTER_SECRET")
 }
 
 // Connect returns a client of the node that the flags name, of several the first that answers.
@@ -80,12 +80,12 @@ func first(ctx context.Context, each []*client.Client) (*client.Client, error) {
 		}
 		fmt.Fprintf(&tried, "\n  %s: %v", nodes.Address(), err)
 	}
-	return nil, fmt.Errorf("none of %d nodes answers: are their daemons running? Name others with --api%s", len(each), tried.String())
+	return nil, fmt.Errorf("none of the %d nodes responded: check that their daemons are running, or choose other nodes with --api%s", len(each), tried.String())
 }
 
 // answers returns why a node cannot be asked. One that wants credentials can.
 func answers(ctx context.Context, nodes *client.Client) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, answerTime, fmt.Errorf("no answer within %v", answerTime))
+	ctx, cancel := context.WithTimeoutCause(ctx, answerTime, fmt.Errorf("no response within %v", answerTime))
 	defer cancel()
 	body, err := nodes.Download(ctx, "/health")
 	if status, ok := errors.AsType[*client.StatusError](err); ok && (status.Code == http.StatusUnauthorized || status.Code == http.StatusForbidden) {
@@ -135,7 +135,7 @@ func FlagOrEnv(c *cobra.Command, flag, env, unset string) (string, error) {
 // asked where it has said what is wrong.
 func Explain(err error, nodes *client.Client) error {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return fmt.Errorf("the certificate of %s is signed by nobody whom this machine trusts: save what `muster ca export` prints on a node of the cluster, and name the file with --ca or $MUSTER_CA", nodes.Address())
+		return fmt.Errorf("the certificate of %s is signed by an unknown CA: run `muster ca export` on a cluster node, save the output to a file, and pass it with --ca or $MUSTER_CA", nodes.Address())
 	}
 	if invalid, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return fmt.Errorf("cannot verify the certificate of %s: %w", nodes.Address(), invalid.Err)
@@ -147,10 +147,10 @@ func Explain(err error, nodes *client.Client) error {
 		return err
 	}
 	if errors.Is(err, client.ErrFrozen) {
-		return fmt.Errorf("the node at %s takes connections, but has answered nothing for %v, and may yet do what it was asked: `muster doctor` on its machine tells more; name another with --api", nodes.Address(), 2*patience)
+		return fmt.Errorf("the node at %s accepts connections but has not responded for %v; the request may still take effect. Run `muster doctor` on that machine, or choose another node with --api", nodes.Address(), 2*patience)
 	}
 	if errors.Is(err, client.ErrDisconnected) {
-		return fmt.Errorf("no node answers at %s: is its daemon running? Name another with --api (%w)", nodes.Address(), err)
+		return fmt.Errorf("cannot connect to a node at %s: check that its daemon is running, or choose another node with --api (%w)", nodes.Address(), err)
 	}
 	status := (*client.StatusError)(nil)
 	if !errors.As(err, &status) {
@@ -162,7 +162,7 @@ func Explain(err error, nodes *client.Client) error {
 	_, rest, _ := strings.Cut(err.Error(), status.Error())
 	switch {
 	case status.Code == http.StatusUnauthorized:
-		return fmt.Errorf("%w: say who you are with --principal or $MUSTER_PRINCIPAL, and $MUSTER_SECRET", err)
+		return fmt.Errorf("%w: set credentials with --principal (or $MUSTER_PRINCIPAL) and $MUSTER_SECRET", err)
 	case status.Text == "404 page not found":
 		return notTheAPI(nodes)
 	case status.Text != "" && (status.Code < 500 || status.Code == http.StatusServiceUnavailable):
@@ -172,7 +172,7 @@ func Explain(err error, nodes *client.Client) error {
 }
 
 func notTheAPI(nodes *client.Client) error {
-	return fmt.Errorf("%s is not the API of the cluster, which is on port 5050 unless it was set: name another with --api", nodes.Address())
+	return fmt.Errorf("%s is not the cluster API (default port 5050): choose another address with --api", nodes.Address())
 }
 
 // AgentAddress is the host:port of an agent's API, from its pid "slave(1)@host:port".

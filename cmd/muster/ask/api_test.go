@@ -22,7 +22,7 @@ func TestAnErrorBeginsWithWhatTheNodeSays(t *testing.T) {
 	answer := func(code int, text string) error {
 		return fmt.Errorf("TEARDOWN: POST http://10.0.0.1:5050/api/v1: %w", &client.StatusError{Code: code, Text: text})
 	}
-	const other = "http://10.0.0.1:5050 is not the API of the cluster, which is on port 5050 unless it was set: name another with --api"
+	const other = "http://10.0.0.1:5050 is not the cluster API (default port 5050): choose another address with --api"
 	for _, c := range []struct {
 		err  error
 		want string

@@ -16,7 +16,7 @@ import (
 )
 
 func agentsCommand() *cobra.Command {
-	return ask.Query("agents", "List the agents and what they offer", func(c *cobra.Command, nodes *client.Client) error {
+	return ask.Query("agents", "List agents and their resources", func(c *cobra.Command, nodes *client.Client) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_AGENTS)
 		if err != nil {
 			return err
@@ -38,11 +38,11 @@ func agentsCommand() *cobra.Command {
 			out.Spare("API", "OFFERED")
 			out.Table([]string{"AGENT", "HOST", "STATE", "CPUS", "MEM MB", "DISK MB", "OFFERED", "API"}, rows)
 			if names := silentNodes(c, nodes, rows); len(names) > 0 {
-				out.Line("\nSilent, and given up or gone: %s. `muster nodes` tells more.", strings.Join(names, ", "))
+				out.Line("\nUnresponsive nodes whose agents are unreachable or gone: %s. See `muster nodes`.", strings.Join(names, ", "))
 			}
 			for _, a := range r.GetGetAgents().GetAgents() {
 				for _, why := range a.GetWithheld() {
-					out.Line("\n%s has less than it could: %s", a.GetAgentInfo().GetHostname(), why)
+					out.Line("\n%s is withholding resources: %s", a.GetAgentInfo().GetHostname(), why)
 				}
 			}
 		})

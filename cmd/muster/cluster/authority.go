@@ -19,13 +19,13 @@ import (
 const authorityPath = "/muster/v1/authority"
 
 func caCommand() *cobra.Command {
-	c := &cobra.Command{Use: "ca", Short: "Show and change the key that members' certificates are signed with", GroupID: "operate"}
+	c := &cobra.Command{Use: "ca", Short: "Manage the cluster's certificate authority (CA)", GroupID: "operate"}
 	c.AddCommand(caShowCommand(), caRotateCommand(), caRetireCommand(), caExportCommand())
 	return c
 }
 
 func caShowCommand() *cobra.Command {
-	return ask.Command("show", "Show the cluster's authority, and how far a change of it is", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	return ask.Command("show", "Show the cluster CA and the progress of a rotation", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var v leader.AuthorityView
 		if err := nodes.GetJSON(c.Context(), authorityPath, &v); err != nil {
 			return err
@@ -35,7 +35,7 @@ func caShowCommand() *cobra.Command {
 }
 
 func caExportCommand() *cobra.Command {
-	c := ask.Command("export", "Print the certificate by which clients trust the HTTP APIs of all nodes", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	c := ask.Command("export", "Print the CA certificate that clients need to verify the HTTP APIs", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		pem, err := nodes.Download(c.Context(), "/muster/v1/ca.pem")
 		if err != nil {
 			return err
@@ -52,7 +52,7 @@ func caExportCommand() *cobra.Command {
 
 func caRotateCommand() *cobra.Command {
 	overlap := leader.DefaultOverlap
-	c := ask.Command("rotate", "Change the key that members' certificates are signed with", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	c := ask.Command("rotate", "Rotate the CA key that signs member certificates", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var v leader.AuthorityView
 		seconds := overlap.Seconds()
 		if err := nodes.SendJSON(c.Context(), http.MethodPost, authorityPath+"/rotate", leader.RotateOrder{Overlap: &seconds}, &v); err != nil {
@@ -60,42 +60,46 @@ func caRotateCommand() *cobra.Command {
 		}
 		return showAuthority(c, v)
 	})
-	c.Long = `Has the cluster change its authority, by itself: a new key is made, all members are told to believe
-it, all get certificates of it, and after the overlap the old key is worth nothing. Tasks run on.
-Members that are away come back as long as both count; who is away for longer joins again with
-a new token, as who it was. Tokens end with the authority that they were made with.
+	c.Example = `  muster ca rotate
+  muster ca rotate --overlap 0s`
+	c.Long = `Starts a CA rotation, which the cluster completes automatically. It creates a new key, distributes
+it to all members, issues new certificates, and retires the old key when the overlap ends. Tasks
+keep running.
 
-After the theft of a voter or of a saved registry, remove the member and choose --overlap 0s:
-the old key is retired as soon as all members that are alive have new certificates.`
-	c.Flags().Var((*setting.Span)(&overlap), "overlap", "how long the old key's certificates still count")
+A member that is offline can reconnect during the overlap. After that, it must join again with a new
+token, and keeps its identity. Join tokens expire with the CA that they were created under.
+
+If a voter or a snapshot was stolen, remove the member and use --overlap 0s. The old key is then
+retired as soon as all live members have new certificates.`
+	c.Flags().Var((*setting.Span)(&overlap), "overlap", "how long certificates signed by the old key remain valid")
 	return c
 }
 
 func caRetireCommand() *cobra.Command {
-	c := ask.Command("retire", "End the overlap of a change now", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	c := ask.Command("retire", "End the overlap of a CA rotation early", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var v leader.AuthorityView
 		if err := nodes.SendJSON(c.Context(), http.MethodPost, authorityPath+"/retire", nil, &v); err != nil {
 			return err
 		}
 		return showAuthority(c, v)
 	})
-	c.Long = `Has the old key retired as soon as all members that are alive have certificates of the new one.
-Who is away then joins again with a new token.`
+	c.Long = `Retires the old CA key as soon as all live members have certificates signed by the new key. Members
+that are offline at that time must join again with a new token.`
 	return c
 }
 
 func showAuthority(c *cobra.Command, v leader.AuthorityView) error {
 	return output.Show(c, v, func(out *output.Printer) {
-		since := "since the founding"
+		since := "since the cluster was created"
 		if !v.Since.IsZero() {
 			since = "since " + v.Since.Local().Format(time.DateTime)
 		}
-		out.Line("Authority %d (%s), %s.", v.Number, v.Fingerprint, since)
+		out.Line("CA %d (%s), %s.", v.Number, v.Fingerprint, since)
 		r := v.Rotation
 		if r == nil {
 			return
 		}
-		out.Line("Authority %s.", describeRotation(v))
+		out.Line("CA %s.", describeRotation(v))
 		var awaited, away []string
 		for _, m := range r.Behind {
 			if m.Alive {
@@ -105,10 +109,10 @@ func showAuthority(c *cobra.Command, v leader.AuthorityView) error {
 			}
 		}
 		if len(awaited) > 0 {
-			out.Line("Waits for: %s.", strings.Join(awaited, ", "))
+			out.Line("Waiting for: %s.", strings.Join(awaited, ", "))
 		}
 		if len(away) > 0 {
-			out.Line("Silent: %s. Who is not back by then joins again: muster token create, muster join.", strings.Join(away, ", "))
+			out.Line("Unresponsive: %s. Members that do not reconnect before the overlap ends must join again: muster token create, muster join.", strings.Join(away, ", "))
 		}
 	})
 }
@@ -119,9 +123,9 @@ func describeRotation(v leader.AuthorityView) string {
 	case r == nil:
 		return ""
 	case r.Step == leader.StepIntroduced:
-		return fmt.Sprintf("%d (%s) follows: members are told of it", r.Number, r.Fingerprint)
+		return fmt.Sprintf("%d (%s) is next: it is being distributed to members", r.Number, r.Fingerprint)
 	default:
-		return fmt.Sprintf("%d (%s) follows: it makes the certificates, and those of %d count until %s",
+		return fmt.Sprintf("%d (%s) is next: it signs new certificates, and certificates of CA %d are valid until %s",
 			r.Number, r.Fingerprint, v.Number, r.Ends.Local().Format(time.DateTime))
 	}
 }

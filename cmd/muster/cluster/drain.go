@@ -66,19 +66,19 @@ func agentCommand(use, short, state string, call func(*mesos.AgentID) *master.Ca
 }
 
 func deactivateCommand() *cobra.Command {
-	return agentCommand("deactivate", "Offer a node's agent no more; its tasks run on", "deactivated", func(id *mesos.AgentID) *master.Call {
+	return agentCommand("deactivate", "Stop offering a node's resources; its tasks keep running", "deactivated", func(id *mesos.AgentID) *master.Call {
 		return &master.Call{Type: master.Call_DEACTIVATE_AGENT.Enum(), DeactivateAgent: &master.Call_DeactivateAgent{AgentId: id}}
 	})
 }
 
 func reactivateCommand() *cobra.Command {
-	return agentCommand("reactivate", "Offer a node's agent again, which was deactivated or drained", "active", func(id *mesos.AgentID) *master.Call {
+	return agentCommand("reactivate", "Resume offering the resources of a deactivated or drained node", "active", func(id *mesos.AgentID) *master.Call {
 		return &master.Call{Type: master.Call_REACTIVATE_AGENT.Enum(), ReactivateAgent: &master.Call_ReactivateAgent{AgentId: id}}
 	})
 }
 
 func goneCommand() *cobra.Command {
-	return agentCommand("gone", "Shut a node's agent out for good: its tasks are gone, whatever becomes of it", "gone", func(id *mesos.AgentID) *master.Call {
+	return agentCommand("gone", "Permanently mark a node's agent and its tasks as gone", "gone", func(id *mesos.AgentID) *master.Call {
 		return &master.Call{Type: master.Call_MARK_AGENT_GONE.Enum(), MarkAgentGone: &master.Call_MarkAgentGone{AgentId: id}}
 	})
 }
@@ -111,13 +111,15 @@ func drainCommand() *cobra.Command {
 		}
 		return showSteered(c, s)
 	})
-	c.Flags().Var((*setting.Span)(&grace), "max-grace", "the most that a task may take to end (default: what each asks for)")
+	c.Flags().Var((*setting.Span)(&grace), "max-grace", "maximum kill grace period (default: each task's own grace period)")
+	c.Example = `  muster drain node2 --wait
+  muster drain node2 --deadline 30m`
 	c.Long = `Drains a node. Services start a replacement on another node first, and keep their minimumHealthCapacity.
 Job runs may finish. Tasks of other frameworks are killed immediately. Whatever is left at the deadline is killed.
 An instance with persistent volumes cannot move: it is down until the node is reactivated.`
 	c.Flags().Var((*setting.Span)(&deadline), "deadline", "how long services and jobs may stay (default: 10m, or --max-grace if that is shorter)")
-	c.Flags().BoolVar(&gone, "mark-gone", false, "shut the agent out for good once it is drained")
-	c.Flags().BoolVar(&wait, "wait", false, "wait until it is drained")
+	c.Flags().BoolVar(&gone, "mark-gone", false, "permanently mark the agent as gone once it is drained")
+	c.Flags().BoolVar(&wait, "wait", false, "wait until the node is drained")
 	return c
 }
 
@@ -171,7 +173,7 @@ func drainState(ctx context.Context, nodes *client.Client, t resolve.Target, gon
 		}
 		s.State = resolve.AgentState(a)
 		if a.GetDrainInfo() == nil {
-			return s, fmt.Errorf("agent %s is not being drained any more: somebody reactivated it", t.ID)
+			return s, fmt.Errorf("agent %s is no longer draining: it was reactivated", t.ID)
 		}
 		return s, nil
 	}

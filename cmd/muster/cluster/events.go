@@ -21,13 +21,15 @@ import (
 )
 
 func eventsCommand() *cobra.Command {
-	c := ask.Query("events", "Print what happens in the cluster as it happens", printEvents)
-	c.Long = `Prints what happens in the cluster as it happens: agents, frameworks and tasks that come, change
-and go, and the cluster's nodes themselves, who leads them and who votes; to who may manage the cluster
-also tokens that are made, used, revoked or too old, and each step of a change of the authority. With -o json
-each line is an event of the operator API, or one of the types NODE_ADDED, NODE_UPDATED, NODE_REMOVED,
-LEADER_CHANGED, TOKEN_ADDED, TOKEN_USED, TOKEN_REVOKED, TOKEN_EXPIRED and AUTHORITY_CHANGED.
-A stream that breaks is opened again; what happened meanwhile is not told.`
+	c := ask.Query("events", "Stream cluster events", printEvents)
+	c.Long = `Streams cluster events: changes to agents, frameworks, tasks, nodes, voters and the leader. Callers
+who may manage the cluster also see join token events and each step of a CA rotation.
+
+With -o json, each line is an operator API event or has one of the types NODE_ADDED, NODE_UPDATED,
+NODE_REMOVED, LEADER_CHANGED, TOKEN_ADDED, TOKEN_USED, TOKEN_REVOKED, TOKEN_EXPIRED and
+AUTHORITY_CHANGED.
+
+If the connection breaks, the command reconnects. Events that occur in between are not shown.`
 	return c
 }
 
@@ -61,7 +63,7 @@ func printEvents(c *cobra.Command, nodes *client.Client) error {
 	defer stop()
 	following := func(what string, err error) {
 		if err != nil {
-			output.Notef(c, "nothing is told of %s: %v", what, err)
+			output.Notef(c, "cannot watch %s: %v", what, err)
 		}
 	}
 	watching.Go(func() {
@@ -69,7 +71,7 @@ func printEvents(c *cobra.Command, nodes *client.Client) error {
 	})
 	watching.Go(func() { following("tokens", watch(ctx, readAdmissions(nodes), tokenEvents, tell)) })
 	watching.Go(func() {
-		following("the authority", watch(ctx, readJSON[leader.AuthorityView](nodes, authorityPath), authorityEvents, tell))
+		following("the CA", watch(ctx, readJSON[leader.AuthorityView](nodes, authorityPath), authorityEvents, tell))
 	})
 	for opened := false; ; opened = true {
 		err := readEvents(ctx, nodes, func(e *master.Event) error { return tell(describeEvent(e), e) })
@@ -81,7 +83,7 @@ func printEvents(c *cobra.Command, nodes *client.Client) error {
 		case !errors.Is(err, errNeverOpen) && !errors.Is(err, client.ErrDisconnected) && !errors.Is(err, client.ErrSilent):
 			return err // it is not the stream
 		}
-		output.Notef(c, "the stream broke and is opened again: %v", err)
+		output.Notef(c, "event stream interrupted, reconnecting: %v", err)
 		select {
 		case <-time.After(reopenAfter):
 		case <-c.Context().Done():
@@ -97,7 +99,7 @@ func eventJSON(e any) ([]byte, error) {
 	return json.Marshal(e)
 }
 
-var errNeverOpen = errors.New("no stream")
+var errNeverOpen = errors.New("failed to open the event stream")
 
 // readEvents passes on events until the stream ends, or told fails.
 func readEvents(ctx context.Context, nodes *client.Client, told func(*master.Event) error) error {
@@ -125,20 +127,20 @@ func describeEvent(e *master.Event) string {
 		return fmt.Sprintf("%d agents, %d frameworks, %d tasks", len(s.GetGetAgents().GetAgents()), len(s.GetGetFrameworks().GetFrameworks()), len(s.GetGetTasks().GetTasks()))
 	case master.Event_AGENT_ADDED:
 		a := e.GetAgentAdded().GetAgent().GetAgentInfo()
-		return fmt.Sprintf("agent %s of %s came", a.GetId().GetValue(), a.GetHostname())
+		return fmt.Sprintf("agent %s on %s added", a.GetId().GetValue(), a.GetHostname())
 	case master.Event_AGENT_REMOVED:
-		return fmt.Sprintf("agent %s went", e.GetAgentRemoved().GetAgentId().GetValue())
+		return fmt.Sprintf("agent %s removed", e.GetAgentRemoved().GetAgentId().GetValue())
 	case master.Event_FRAMEWORK_ADDED:
-		return describeFramework(e.GetFrameworkAdded().GetFramework()) + " came"
+		return describeFramework(e.GetFrameworkAdded().GetFramework()) + " added"
 	case master.Event_FRAMEWORK_UPDATED:
 		f := e.GetFrameworkUpdated().GetFramework()
 		if !f.GetConnected() {
-			return describeFramework(f) + " is disconnected"
+			return describeFramework(f) + " disconnected"
 		}
-		return describeFramework(f) + " changed"
+		return describeFramework(f) + " updated"
 	case master.Event_FRAMEWORK_REMOVED:
 		f := e.GetFrameworkRemoved().GetFrameworkInfo()
-		return fmt.Sprintf("framework %s (%s) went", f.GetName(), f.GetId().GetValue())
+		return fmt.Sprintf("framework %s (%s) removed", f.GetName(), f.GetId().GetValue())
 	case master.Event_TASK_ADDED:
 		t := e.GetTaskAdded().GetTask()
 		return fmt.Sprintf("task %s of %s on %s: %s", t.GetTaskId().GetValue(), t.GetFrameworkId().GetValue(), t.GetAgentId().GetValue(), t.GetState())

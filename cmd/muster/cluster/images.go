@@ -18,7 +18,7 @@ import (
 )
 
 func imagesCommand() *cobra.Command {
-	c := ask.Command("images [NODE]", "List the container images that nodes keep", cobra.MaximumNArgs(1),
+	c := ask.Command("images [NODE]", "List the container images cached on nodes", cobra.MaximumNArgs(1),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			views, err := ask.Each[node.ImagesView](c, nodes, strings.Join(args, ""), "/muster/v1/images", nil)
 			if err != nil {
@@ -53,7 +53,7 @@ func imageID(i image.Listed) string {
 
 func imagesPruneCommand() *cobra.Command {
 	var exclude []string
-	c := ask.Command("prune [NODE]", "Remove the images that no container of a node uses", cobra.MaximumNArgs(1),
+	c := ask.Command("prune [NODE]", "Remove unused container images from a node", cobra.MaximumNArgs(1),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			query := url.Values{"exclude": exclude}
 			if len(args) == 1 {
@@ -67,13 +67,13 @@ func imagesPruneCommand() *cobra.Command {
 				return errors.New(left.Error)
 			}
 			return output.Show(c, left.ImagesView, func(out *output.Printer) {
-				out.Line("%s: unused images removed; left are %d", left.Node, len(left.Images))
+				out.Line("%s: unused images removed; %d remaining", left.Node, len(left.Images))
 				if len(left.Images) > 0 {
 					out.Table(imageHead, imageRows(left.ImagesView))
 				}
 			})
 		})
-	c.Long = "Removes the images, and the layers, that no container uses: of NODE, or of the node that is asked."
-	c.Flags().StringArrayVar(&exclude, "exclude", nil, "image that stays; can be given more than once")
+	c.Long = "Removes the images and layers that no container uses from NODE (default: the node that --api selects)."
+	c.Flags().StringArrayVar(&exclude, "exclude", nil, "image to keep; may be repeated")
 	return c
 }

@@ -22,7 +22,7 @@ import (
 
 func leaveCommand() *cobra.Command {
 	var drain bool
-	c := ask.Command("leave", "Have the node that is asked leave its cluster", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	c := ask.Command("leave", "Remove this node from its cluster gracefully", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var view peers.NodesView
 		if err := nodes.GetJSON(c.Context(), "/muster/v1/nodes", &view); err != nil {
 			return err
@@ -40,22 +40,24 @@ func leaveCommand() *cobra.Command {
 			}
 		}
 		if err := askLeave(c, nodes, drain); err != nil && drain {
-			return fmt.Errorf("%w; it is drained: `muster reactivate %s` has it offered again", err, self.Name)
+			return fmt.Errorf("%w; the node is still drained: run `muster reactivate %s` to put it back in service", err, self.Name)
 		} else if err != nil {
 			return err
 		}
-		output.Notef(c, "%s gives up its place in the quorum …", self.Called())
+		output.Notef(c, "%s is leaving the quorum …", self.Called())
 		if err := waitLeft(c, nodes); err != nil {
 			return err
 		}
 		return output.Show(c, map[string]string{"left": string(self.Peer), "name": self.Name}, func(out *output.Printer) {
-			out.Line("%s has left the cluster, and its daemon has ended. To join again it needs a token.", self.Name)
+			out.Line("%s has left the cluster, and its daemon has exited. It needs a token to join again.", self.Name)
 		})
 	})
 	c.GroupID = "node"
-	c.Long = `Has the node that is asked (with --api another than this) hand over what it is in the quorum, give up
-its membership and end. Its tasks have to end first: with --drain they are ended.`
-	c.Flags().BoolVar(&drain, "drain", false, "end its tasks first")
+	c.Long = `Makes this node, or the node that --api selects, leave the cluster. The node hands over its role in
+the quorum and gives up its membership, and its daemon exits.
+
+The node must have no running tasks. Use --drain to stop them first.`
+	c.Flags().BoolVar(&drain, "drain", false, "drain the node first")
 	return c
 }
 
@@ -105,7 +107,7 @@ func waitLeft(c *cobra.Command, nodes *client.Client) error {
 	for {
 		select {
 		case <-c.Context().Done():
-			return errors.New("the node is still leaving")
+			return errors.New("interrupted: the node is still leaving")
 		case <-tick.C:
 		}
 		err := nodes.SendJSON(c.Context(), http.MethodPost, "/muster/v1/leave", nil, nil) // again: it does nothing but answer

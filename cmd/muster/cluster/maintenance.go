@@ -23,9 +23,14 @@ import (
 func maintenanceCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "maintenance", Short: "Take machines out of service and bring them back", GroupID: "operate",
-		Long: `A machine is named by a node on it (its name, host name or ID), or as HOST/IP or /IP. It is
-scheduled first: frameworks then see when it will be unavailable and are asked to
-leave. Started, its agents are removed and none may register; stopped, it is back.`,
+		Example: `  muster maintenance schedule node2 --at 2h --for 30m
+  muster maintenance start node2
+  muster maintenance stop node2`,
+		Long: `Maintenance has three steps. "schedule" announces when a machine will be unavailable, and asks
+frameworks to move off it. "start" removes the machine's agents and prevents new ones from
+registering. "stop" puts the machine back in service.
+
+MACHINE is a node on the machine (its name, host name or ID), HOST/IP, or /IP.`,
 	}
 	commands := []*cobra.Command{scheduleCommand(), maintenanceStatusCommand(), startCommand(), stopCommand()}
 	for _, sub := range commands {
@@ -39,7 +44,7 @@ func scheduleCommand() *cobra.Command {
 	var start string
 	var length time.Duration
 	var remove, force bool
-	c := ask.Change("schedule [MACHINE...]", "Show the schedule, or put machines into it", nil, func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := ask.Change("schedule [MACHINE...]", "Show the maintenance schedule, or add machines to it", nil, func(c *cobra.Command, nodes *client.Client, args []string) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_MAINTENANCE_SCHEDULE)
 		if err != nil {
 			return err
@@ -54,7 +59,7 @@ func scheduleCommand() *cobra.Command {
 		}
 		machines, err := resolve.Machines(list, args, force || remove)
 		if e := (*peers.NameError)(nil); errors.As(err, &e) && !e.Several {
-			return fmt.Errorf("%w\n--force takes it for a host all the same", err)
+			return fmt.Errorf("%w\nUse --force to schedule it as a host name anyway", err)
 		}
 		if err != nil {
 			return err
@@ -76,10 +81,10 @@ func scheduleCommand() *cobra.Command {
 		}
 		return showSchedule(c, next)
 	})
-	c.Flags().StringVar(&start, "at", "", "when they go out of service: a time as 2006-01-02T15:04:05Z, or in how long, as 2h (default: now)")
-	c.Flags().Var((*setting.Span)(&length), "for", "how long (default: nobody knows)")
-	c.Flags().BoolVar(&remove, "remove", false, "take them out of the schedule")
-	c.Flags().BoolVar(&force, "force", false, "even if no agent is registered from one of them")
+	c.Flags().StringVar(&start, "at", "", "start of the maintenance: a time such as 2006-01-02T15:04:05Z, or a delay such as 2h (default: now)")
+	c.Flags().Var((*setting.Span)(&length), "for", "duration of the maintenance (default: unknown)")
+	c.Flags().BoolVar(&remove, "remove", false, "remove the machines from the schedule")
+	c.Flags().BoolVar(&force, "force", false, "accept machines that have no registered agent")
 	return c
 }
 
@@ -109,7 +114,7 @@ func begin(text string) (time.Time, error) {
 	if in, err := setting.Duration(text); err == nil && in >= 0 {
 		return time.Now().Add(in), nil
 	}
-	return time.Time{}, fmt.Errorf("at: %q is neither a time as 2006-01-02T15:04:05Z nor a duration of 0 or more as 2h", text)
+	return time.Time{}, fmt.Errorf("invalid --at %q: expecting a time such as 2006-01-02T15:04:05Z, or a non-negative duration such as 2h", text)
 }
 
 func showSchedule(c *cobra.Command, s *maintenance.Schedule) error {
@@ -129,7 +134,7 @@ func showSchedule(c *cobra.Command, s *maintenance.Schedule) error {
 }
 
 func maintenanceStatusCommand() *cobra.Command {
-	return ask.Change("status", "Show what is draining or down, and what frameworks answered", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	return ask.Change("status", "Show draining and down machines, and the responses of frameworks", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_MAINTENANCE_STATUS)
 		if err != nil {
 			return err
@@ -153,13 +158,13 @@ func maintenanceStatusCommand() *cobra.Command {
 }
 
 func startCommand() *cobra.Command {
-	return machineCommand("start", "Take scheduled machines down: their agents are removed", "down", func(ids []*mesos.MachineID) *master.Call {
+	return machineCommand("start", "Start maintenance on scheduled machines and remove their agents", "down", func(ids []*mesos.MachineID) *master.Call {
 		return &master.Call{Type: master.Call_START_MAINTENANCE.Enum(), StartMaintenance: &master.Call_StartMaintenance{Machines: ids}}
 	})
 }
 
 func stopCommand() *cobra.Command {
-	return machineCommand("stop", "Bring machines up that are down", "up", func(ids []*mesos.MachineID) *master.Call {
+	return machineCommand("stop", "End maintenance and put machines back in service", "up", func(ids []*mesos.MachineID) *master.Call {
 		return &master.Call{Type: master.Call_STOP_MAINTENANCE.Enum(), StopMaintenance: &master.Call_StopMaintenance{Machines: ids}}
 	})
 }
@@ -176,7 +181,7 @@ func machineCommand(use, short, state string, call func([]*mesos.MachineID) *mas
 		}
 		if _, err := nodes.Master(c.Context(), call(identify(c, machines))); err != nil {
 			if strings.Contains(err.Error(), "is not part of a maintenance schedule") || strings.Contains(err.Error(), "is not in DOWN mode") {
-				return fmt.Errorf("%w: `muster maintenance schedule` schedules it, `muster maintenance status` shows what is", err)
+				return fmt.Errorf("%w: check `muster maintenance status`, or schedule it with `muster maintenance schedule`", err)
 			}
 			return err
 		}

@@ -18,13 +18,13 @@ import (
 )
 
 func nodeCommand() *cobra.Command {
-	c := &cobra.Command{Use: "node", Short: "List the members, and shut one out", GroupID: "operate"}
+	c := &cobra.Command{Use: "node", Short: "List and remove cluster members", GroupID: "operate"}
 	c.AddCommand(nodeListCommand(), nodeRemoveCommand())
 	return c
 }
 
 func nodeListCommand() *cobra.Command {
-	return ask.Command("list", "List all members, silent ones too, with their roles and the tokens that they joined with", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	return ask.Command("list", "List all members, including unresponsive ones, with their roles and join tokens", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var list []peers.MemberInfo
 		if err := nodes.GetJSON(c.Context(), membersPath, &list); err != nil {
 			return err
@@ -45,7 +45,7 @@ func nodeListCommand() *cobra.Command {
 
 func nodeRemoveCommand() *cobra.Command {
 	var force bool
-	c := ask.Command("remove NODE", "Shut a member out for good", ask.One("NODE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := ask.Command("remove NODE", "Permanently remove a member from the cluster", ask.One("NODE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		var list []peers.MemberInfo
 		if err := nodes.GetJSON(c.Context(), membersPath, &list); err != nil {
 			return err
@@ -65,13 +65,15 @@ func nodeRemoveCommand() *cobra.Command {
 			return err
 		}
 		return output.Show(c, map[string]string{"removed": m.Peer, "name": m.Name}, func(out *output.Printer) {
-			out.Line("%s (%s%s) is removed: nobody serves it any more, and its certificate is worth nothing.", m.Name, output.ShortID(m.Peer), after(" at ", m.Address))
-			out.Line("Its agent is gone, and with it its tasks.")
+			out.Line("%s (%s%s) was removed, and its certificate is no longer accepted.", m.Name, output.ShortID(m.Peer), after(" at ", m.Address))
+			out.Line("Its agent and tasks are marked as gone.")
 		})
 	})
-	c.Long = `Shuts a member out for good, as after the loss or theft of a machine. All others refuse it within
-seconds; its agent and its tasks are gone. One that is alive should rather leave by itself: muster leave.`
-	c.Flags().BoolVar(&force, "force", false, "although it is alive")
+	c.Long = `Permanently removes a member, for example after its machine was lost or stolen. All other members
+reject it within seconds, and its agent and tasks are marked as gone.
+
+To remove a running node, prefer "muster leave".`
+	c.Flags().BoolVar(&force, "force", false, "remove the member even if it is alive")
 	return c
 }
 
@@ -84,7 +86,7 @@ func removable(list []peers.MemberInfo, text string, force bool) (peers.MemberIn
 	case !errors.As(err, &e):
 		return m, err
 	case !e.Several:
-		return m, fmt.Errorf("no member is called %q; there are:%s", text, e.List())
+		return m, fmt.Errorf("member %q not found; the members are:%s", text, e.List())
 	case force || slices.ContainsFunc(e.Choices, func(c peers.Called) bool { return c.Name != text }):
 		return m, err
 	}

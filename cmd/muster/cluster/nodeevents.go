@@ -82,23 +82,23 @@ func nodeEvents(before, now peers.NodesView) (out []clusterEvent) {
 		}
 		was := find(before, n.Peer)
 		if was == nil {
-			add("NODE_ADDED", "came: %s", n.Role)
+			add("NODE_ADDED", "joined as %s", n.Role)
 			continue
 		}
 		const updated = "NODE_UPDATED"
 		switch {
 		case was.Alive && !n.Alive:
-			add(updated, "does not answer")
+			add(updated, "is unresponsive")
 		case !was.Alive && n.Alive:
-			add(updated, "is back")
+			add(updated, "is responsive again")
 		case !was.Started.Equal(n.Started):
-			add(updated, "was started again")
+			add(updated, "restarted")
 		}
 		if was.Role != n.Role {
-			add(updated, "is %s, was %s", n.Role, was.Role)
+			add(updated, "is now %s (was %s)", n.Role, was.Role)
 		}
 		if was.Version != n.Version {
-			add(updated, "runs %s, ran %s", n.Version, was.Version)
+			add(updated, "now runs version %s (was %s)", n.Version, was.Version)
 		}
 		if was.Fault != n.Fault && n.Fault != "" {
 			add(updated, "is out of the quorum: %s", n.Fault)
@@ -106,7 +106,7 @@ func nodeEvents(before, now peers.NodesView) (out []clusterEvent) {
 	}
 	for i := range before.Nodes {
 		if n := &before.Nodes[i]; find(now, n.Peer) == nil {
-			out = append(out, clusterEvent{Type: "NODE_REMOVED", Node: n, text: "node " + n.Name + " is no member any more"})
+			out = append(out, clusterEvent{Type: "NODE_REMOVED", Node: n, text: "node " + n.Name + " is no longer a member"})
 		}
 	}
 	if now.Leader != "" && (now.Leader != before.Leader || now.Term != before.Term) {
@@ -114,10 +114,10 @@ func nodeEvents(before, now peers.NodesView) (out []clusterEvent) {
 		if n := find(now, now.Leader); n != nil {
 			name = n.Name
 		}
-		out = append(out, clusterEvent{Type: "LEADER_CHANGED", Leader: now.Leader, Term: now.Term, text: fmt.Sprintf("node %s leads in term %d", name, now.Term)})
+		out = append(out, clusterEvent{Type: "LEADER_CHANGED", Leader: now.Leader, Term: now.Term, text: fmt.Sprintf("node %s is the leader in term %d", name, now.Term)})
 	}
 	if now.Leader == "" && before.Leader != "" {
-		out = append(out, clusterEvent{Type: "LEADER_CHANGED", Term: now.Term, text: "no node leads"})
+		out = append(out, clusterEvent{Type: "LEADER_CHANGED", Term: now.Term, text: "the cluster has no leader"})
 	}
 	return out
 }

@@ -22,14 +22,14 @@ func TestNodeEventsTellWhatIsDifferent(t *testing.T) {
 		{"a leader dies", peers.NodesView{Leader: "2", Term: 3, Nodes: []peers.NodeView{
 			edit(one, func(n *peers.NodeView) { n.Alive, n.Role = false, "voter" }),
 			edit(two, func(n *peers.NodeView) { n.Role = "leader" }),
-		}}, []string{"node one does not answer", "node one is voter, was leader", "node two is leader, was voter", "node two leads in term 3"}},
+		}}, []string{"node one is unresponsive", "node one is now voter (was leader)", "node two is now leader (was voter)", "node two is the leader in term 3"}},
 		{"an upgrade, and one comes as another goes", peers.NodesView{Leader: "1", Term: 2, Nodes: []peers.NodeView{
 			edit(one, func(n *peers.NodeView) { n.Version, n.Started = "v2", time.Unix(9, 0) }),
 			{Peer: "3", Name: "three", Role: "standby", Alive: true},
-		}}, []string{"node one was started again", "node one runs v2, ran v1", "node three came: standby", "node two is no member any more"}},
+		}}, []string{"node one restarted", "node one now runs version v2 (was v1)", "node three joined as standby", "node two is no longer a member"}},
 		{"a full disk, while nobody leads", peers.NodesView{Nodes: []peers.NodeView{
 			one, edit(two, func(n *peers.NodeView) { n.Fault = "no space left" }),
-		}}, []string{"node two is out of the quorum: no space left", "no node leads"}},
+		}}, []string{"node two is out of the quorum: no space left", "the cluster has no leader"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var got []string

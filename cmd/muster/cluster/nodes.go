@@ -40,9 +40,9 @@ func nodesCommand() *cobra.Command {
 			out.Spare("PEER", "VERSION", "AGENT")
 			out.Table([]string{"NAME", "ROLE", "STATE", "API", "AGENT", "ZONE", "VERSION", "PEER"}, rows)
 			if view.TurnedAway() {
-				out.Line("\nOthers turn this node away: `muster doctor` here says why.")
+				out.Line("\nOther members reject this node: run `muster doctor` on it to see why.")
 			} else if ask.LeaderName(view) == "" {
-				out.Line("\nNo leader is known, so the cluster decides nothing; tasks run on. `muster quorum` says what it takes.")
+				out.Line("\nNo leader is known, so the cluster cannot make changes; tasks keep running. See `muster quorum`.")
 			}
 		})
 	})

@@ -23,16 +23,18 @@ import (
 const eventsShown = 20
 
 func quorumCommand() *cobra.Command {
-	c := ask.Query("quorum", "Show the quorum, as the leader sees it", func(c *cobra.Command, nodes *client.Client) error {
+	c := ask.Query("quorum", "Show the state of the Raft quorum", func(c *cobra.Command, nodes *client.Client) error {
 		view, err := wholeQuorum(c.Context(), nodes)
 		if err != nil {
 			return err
 		}
 		return output.Show(c, view, func(out *output.Printer) { printQuorum(out, view) })
 	})
-	c.Long = `Shows who votes and who stands by, how far each holds the log, why it was chosen, and
-what changed last and why, as those that led remember it. Without a leader it shows what the
-node that is asked knows.`
+	c.Long = `Shows the voters and standbys (non-voters that replicate the log), how far each lags behind the
+leader, and why it was chosen. Also lists recent quorum changes, as recorded by current and former
+leaders.
+
+If there is no leader, it shows the view of the queried node.`
 	return c
 }
 
@@ -128,10 +130,10 @@ func LeaderQuorum(c *cobra.Command, nodes *client.Client) (peers.QuorumView, err
 
 func printQuorum(out *output.Printer, view quorumReport) {
 	if view.Fault != "" {
-		out.Line("This node takes no part: %s\n", view.Fault)
+		out.Line("This node is not participating in the quorum: %s\n", view.Fault)
 	}
 	if view.Lost {
-		out.Line("This node's log was damaged and put aside: it votes again when the leader has filled it.\n")
+		out.Line("This node's Raft log was corrupt and has been set aside. The node votes again once the leader has restored the log.\n")
 	}
 	if view.Leader == "" {
 		printHeadless(out, view)
@@ -171,12 +173,12 @@ func printHeadless(out *output.Printer, view quorumReport) {
 		}
 	}
 	if len(view.Voters) == 0 {
-		out.Line("No leader is known, and this node has not heard who votes.\n")
+		out.Line("No leader is known, and this node does not know the voters.\n")
 		return
 	}
-	out.Line("No leader is known, so the cluster decides nothing; tasks run on. %d of %d voters must answer, %d are alive.", len(view.Voters)/2+1, len(view.Voters), alive)
-	out.Line("Start those that are silent, or mend the way to them: out of reach from here they may have a leader. Only if")
-	out.Line("somebody has seen that a majority is lost for good: muster recover, which asks the others first.\n")
+	out.Line("No leader is known, so the cluster cannot make changes; tasks keep running. %d of %d voters are required, %d are alive.", len(view.Voters)/2+1, len(view.Voters), alive)
+	out.Line("Start the unresponsive voters or restore the network to them: they may have a leader that this node cannot reach.")
+	out.Line("Use `muster recover` only after confirming that a majority is permanently lost. It checks with the other members first.\n")
 }
 
 func printQuorumEvents(out *output.Printer, view quorumReport) {

@@ -23,7 +23,7 @@ const (
 )
 
 func tokenCommand() *cobra.Command {
-	c := &cobra.Command{Use: "token", Short: "Make, list and revoke the tokens with which nodes join", GroupID: "node"}
+	c := &cobra.Command{Use: "token", Short: "Create, list and revoke join tokens", GroupID: "node"}
 	c.AddCommand(tokenCreateCommand(), tokenListCommand(), tokenRevokeCommand())
 	return c
 }
@@ -32,7 +32,7 @@ func tokenCreateCommand() *cobra.Command {
 	ttl := time.Hour
 	var uses uint32
 	var role string
-	c := ask.Command("create", "Make a token with which nodes can join", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	c := ask.Command("create", "Create a join token", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var t leader.TokenView
 		order := leader.TokenOrder{Role: role, Uses: uses, TTL: ttl.Seconds()}
 		if err := nodes.SendJSON(c.Context(), http.MethodPost, tokensPath, order, &t); err != nil {
@@ -41,21 +41,25 @@ func tokenCreateCommand() *cobra.Command {
 		return output.Show(c, t, func(out *output.Printer) {
 			out.Line("%s", t.Token)
 			out.Line("")
-			out.Line("It is shown this once. A node joins with:  muster join TOKEN")
-			out.Line("Token %s, for nodes that may do: %s; %s.", t.ID, roleWords[t.Role], tokenBounds(t))
+			out.Line("The token is shown only once. To add a node, run:  muster join TOKEN")
+			out.Line("Token %s, for nodes that may %s; usable %s.", t.ID, roleWords[t.Role], tokenBounds(t))
 		})
 	})
-	c.Long = `Makes a token with which nodes can join the cluster. It is shown once; the cluster keeps a
-hash. Whoever holds it can join, within its bounds: choose them small.`
-	c.Flags().Var((*setting.Span)(&ttl), "ttl", "how long it can be used; 0 is for ever")
-	c.Flags().Uint32Var(&uses, "uses", 1, "how many nodes can join with it; 0 is any number")
-	c.Flags().StringVar(&role, "role", "any", "what they may do: any; voter (no tasks); worker (no vote); gateway (neither)")
+	c.Example = `  muster token create
+  muster token create --role worker --uses 10 --ttl 24h`
+	c.Long = `Creates a token that lets nodes join the cluster. The token is shown only once; the cluster stores
+only its hash.
+
+Anyone who has the token can join, so keep --ttl and --uses small.`
+	c.Flags().Var((*setting.Span)(&ttl), "ttl", "how long the token is valid; 0 means no expiry")
+	c.Flags().Uint32Var(&uses, "uses", 1, "number of nodes that can join with the token; 0 means unlimited")
+	c.Flags().StringVar(&role, "role", "any", "role of the joining nodes: any, voter (runs no tasks), worker (never votes) or gateway (neither)")
 	_ = c.RegisterFlagCompletionFunc("role", cobra.FixedCompletions([]string{"any", "voter", "worker", "gateway"}, cobra.ShellCompDirectiveNoFileComp)) // the flag exists
 	return c
 }
 
 var roleWords = map[string]string{
-	"any": "vote and run tasks", "voter": "vote, run no tasks", "worker": "run tasks, never vote", "gateway": "serve clients only",
+	"any": "vote and run tasks", "voter": "vote but not run tasks", "worker": "run tasks but not vote", "gateway": "only serve clients",
 }
 
 // tokenBounds says in words how far a token goes.
@@ -70,11 +74,11 @@ func tokenBounds(t leader.TokenView) string {
 	if !t.Expires.IsZero() {
 		return text + " until " + t.Expires.Local().Format(time.DateTime)
 	}
-	return text + ", for ever"
+	return text + ", with no expiry"
 }
 
 func tokenListCommand() *cobra.Command {
-	return ask.Command("list", "List the tokens that can be used, without their secrets", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	return ask.Command("list", "List valid join tokens, without their secrets", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var list []leader.TokenView
 		if err := nodes.GetJSON(c.Context(), tokensPath, &list); err != nil {
 			return err
@@ -90,23 +94,23 @@ func tokenListCommand() *cobra.Command {
 			}
 			out.Table([]string{"TOKEN", "ROLE", "USABLE", "MADE"}, rows)
 			if len(rows) == 0 {
-				out.Line("\nNobody can join now. Make a token:  muster token create")
+				out.Line("\nThere are no valid tokens. To create one, run:  muster token create")
 			}
 		})
 	})
 }
 
 func tokenRevokeCommand() *cobra.Command {
-	return ask.Command("revoke ID", "End a token; who joined with it stays", ask.One("ID"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	return ask.Command("revoke ID", "Revoke a join token; nodes that joined with it remain members", ask.One("ID"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		err := nodes.SendJSON(c.Context(), http.MethodDelete, tokensPath+"/"+url.PathEscape(args[0]), nil, nil)
 		if status := (*client.StatusError)(nil); errors.As(err, &status) && status.Code == http.StatusNotFound {
-			return fmt.Errorf("no token %q can be used: `muster token list` lists them", args[0])
+			return fmt.Errorf("token %q not found or no longer valid: see `muster token list`", args[0])
 		}
 		if err != nil {
 			return err
 		}
 		return output.Show(c, map[string]string{"revoked": args[0]}, func(out *output.Printer) {
-			out.Line("Token %s is revoked: nobody joins with it any more.", args[0])
+			out.Line("Token %s is revoked and can no longer be used to join.", args[0])
 		})
 	})
 }

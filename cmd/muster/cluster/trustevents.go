@@ -75,16 +75,16 @@ func tokenEvents(before, now admissions) (out []clusterEvent) {
 			was.Uses = new(uint32)
 			add("TOKEN_USED", was, joined, "%s, which is used up", names)
 		case !was.Expires.IsZero() && time.Until(was.Expires) < 10*time.Second: // clocks differ
-			add("TOKEN_EXPIRED", was, nil, "token %s is too old to be used", was.ID)
+			add("TOKEN_EXPIRED", was, nil, "token %s expired", was.ID)
 		default:
-			add("TOKEN_REVOKED", was, nil, "token %s is revoked", was.ID)
+			add("TOKEN_REVOKED", was, nil, "token %s was revoked", was.ID)
 		}
 	}
 	for _, t := range now.tokens {
 		if find(before, t.ID) >= 0 {
 			continue
 		}
-		add("TOKEN_ADDED", t, nil, "token %s was made, for nodes that may do: %s; usable %s", t.ID, roleWords[t.Role], tokenBounds(t))
+		add("TOKEN_ADDED", t, nil, "token %s was created for nodes that may %s; usable %s", t.ID, roleWords[t.Role], tokenBounds(t))
 		if joined := now.joined(t.ID, before); t.Uses != nil && len(joined) > 0 {
 			add("TOKEN_USED", t, joined, "%s joined with token %s, usable %s", strings.Join(joined, ", "), t.ID, tokenBounds(t))
 		}
@@ -96,7 +96,7 @@ func tokenEvents(before, now admissions) (out []clusterEvent) {
 			continue
 		}
 		told[m.Token] = true
-		add("TOKEN_USED", leader.TokenView{ID: m.Token, Uses: new(uint32)}, joined, "%s joined with token %s, which was made a moment before and is used up", strings.Join(joined, ", "), m.Token)
+		add("TOKEN_USED", leader.TokenView{ID: m.Token, Uses: new(uint32)}, joined, "%s joined with token %s, which was just created and is used up", strings.Join(joined, ", "), m.Token)
 	}
 	return out
 }
@@ -104,10 +104,10 @@ func tokenEvents(before, now admissions) (out []clusterEvent) {
 // authorityEvents is what became of the authority.
 func authorityEvents(before, now leader.AuthorityView) (out []clusterEvent) {
 	add := func(text string) {
-		out = append(out, clusterEvent{Type: "AUTHORITY_CHANGED", Authority: &now, text: "authority " + text})
+		out = append(out, clusterEvent{Type: "AUTHORITY_CHANGED", Authority: &now, text: "CA " + text})
 	}
 	if now.Number != before.Number {
-		add(fmt.Sprintf("%d (%s) is the only one: what was signed before it counts no more", now.Number, now.Fingerprint))
+		add(fmt.Sprintf("%d (%s) is now the only CA: certificates signed by earlier CAs are no longer valid", now.Number, now.Fingerprint))
 	}
 	if text := describeRotation(now); text != "" && text != describeRotation(before) {
 		add(text)

@@ -44,17 +44,17 @@ func TestTokenEventsTellWhatBecameOfThem(t *testing.T) {
 	}{
 		{"nothing", before, nil},
 		{"one is made", admissions{append(without(""), leader.TokenView{ID: "new", Role: "worker", Uses: uses(1)}), before.members},
-			[]string{"TOKEN_ADDED token new was made, for nodes that may do: run tasks, never vote; usable once, for ever"}},
+			[]string{"TOKEN_ADDED token new was created for nodes that may run tasks but not vote; usable once, with no expiry"}},
 		{"its only use", admissions{without("once"), with(member("three", "once"))}, []string{"TOKEN_USED three joined with token once, which is used up"}},
 		{"not its only use", admissions{append(without("thrice"), leader.TokenView{ID: "thrice", Uses: uses(1)}), with(member("three", "thrice"), member("four", "thrice"))},
-			[]string{"TOKEN_USED three, four joined with token thrice, usable once, for ever"}},
-		{"used, then revoked", admissions{without("thrice"), with(member("three", "thrice"))}, []string{"TOKEN_REVOKED token thrice is revoked"}},
-		{"revoked, for any number of uses", admissions{without("open"), with(member("three", "open"))}, []string{"TOKEN_REVOKED token open is revoked"}},
+			[]string{"TOKEN_USED three, four joined with token thrice, usable once, with no expiry"}},
+		{"used, then revoked", admissions{without("thrice"), with(member("three", "thrice"))}, []string{"TOKEN_REVOKED token thrice was revoked"}},
+		{"revoked, for any number of uses", admissions{without("open"), with(member("three", "open"))}, []string{"TOKEN_REVOKED token open was revoked"}},
 		{"made and used up since", admissions{before.tokens, with(member("three", "brief"))},
-			[]string{"TOKEN_USED three joined with token brief, which was made a moment before and is used up"}},
+			[]string{"TOKEN_USED three joined with token brief, which was just created and is used up"}},
 		{"made and used since", admissions{append(without(""), leader.TokenView{ID: "new", Role: "worker", Uses: uses(1)}), with(member("three", "new"))},
-			[]string{"TOKEN_ADDED token new was made, for nodes that may do: run tasks, never vote; usable once, for ever", "TOKEN_USED three joined with token new, usable once, for ever"}},
-		{"too old", admissions{without("short"), before.members}, []string{"TOKEN_EXPIRED token short is too old to be used"}},
+			[]string{"TOKEN_ADDED token new was created for nodes that may run tasks but not vote; usable once, with no expiry", "TOKEN_USED three joined with token new, usable once, with no expiry"}},
+		{"too old", admissions{without("short"), before.members}, []string{"TOKEN_EXPIRED token short expired"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if got := texts(t, tokenEvents(before, c.now)); !slices.Equal(got, c.want) {
@@ -101,7 +101,7 @@ func TestTokensAndMembersAreOfOneMoment(t *testing.T) {
 		},
 			[]string{"TOKEN_USED one joined with token once, which is used up"}},
 		{func() { members = append(members[:1:1], peers.MemberInfo{Peer: "2", Name: "two", Token: "brief"}) }, nil},
-		{func() {}, []string{"TOKEN_USED two joined with token brief, which was made a moment before and is used up"}},
+		{func() {}, []string{"TOKEN_USED two joined with token brief, which was just created and is used up"}},
 	} {
 		then = c.then
 		now, err := read(t.Context())
@@ -126,10 +126,10 @@ func TestAuthorityEventsTellEachStep(t *testing.T) {
 		got = append(got, texts(t, authorityEvents(views[i], views[i+1]))...)
 	}
 	want := []string{
-		"AUTHORITY_CHANGED authority 1 (bb) follows: members are told of it",
-		"AUTHORITY_CHANGED authority 1 (bb) follows: it makes the certificates, and those of 0 count until 2030-01-02 03:04:05",
-		"AUTHORITY_CHANGED authority 1 (bb) follows: it makes the certificates, and those of 0 count until 2030-01-02 02:04:05",
-		"AUTHORITY_CHANGED authority 1 (bb) is the only one: what was signed before it counts no more",
+		"AUTHORITY_CHANGED CA 1 (bb) is next: it is being distributed to members",
+		"AUTHORITY_CHANGED CA 1 (bb) is next: it signs new certificates, and certificates of CA 0 are valid until 2030-01-02 03:04:05",
+		"AUTHORITY_CHANGED CA 1 (bb) is next: it signs new certificates, and certificates of CA 0 are valid until 2030-01-02 02:04:05",
+		"AUTHORITY_CHANGED CA 1 (bb) is now the only CA: certificates signed by earlier CAs are no longer valid",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q", got)

@@ -19,12 +19,12 @@ import (
 
 func daemonCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "daemon", Short: "Run this node", GroupID: "node", Args: cobra.NoArgs,
-		Long: `Runs this node until it is told to stop (SIGTERM or Ctrl-C). Tasks run on without
-it; a daemon started again in the same directory finds them.
+		Use: "daemon", Short: "Run the daemon on this node", GroupID: "node", Args: cobra.NoArgs,
+		Long: `Runs the node's daemon until it receives SIGTERM or Ctrl-C. Tasks keep running when the daemon
+stops, and a daemon restarted with the same directory recovers them.
 
-Each flag is a setting, too: in the configuration file with _ for -, and in the
-environment, as MUSTER_MESH_PORT.`,
+Settings can be given as flags, in the configuration file or in the environment. For example,
+--mesh-port is mesh_port in the file and MUSTER_MESH_PORT in the environment.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			cfg, err := settings.Read(c)
 			if err != nil {
@@ -36,13 +36,13 @@ environment, as MUSTER_MESH_PORT.`,
 			}
 			err = runDaemon(c, cfg, level)
 			if errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0 {
-				return fmt.Errorf("%w: the daemon runs containers, and so must run as root", err)
+				return fmt.Errorf("%w: the daemon must run as root to start containers", err)
 			}
 			return err
 		},
 	}
 	settings.AddAllFlags(c)
-	c.Flags().String("log-level", "info", "debug, info, warn or error")
+	c.Flags().String("log-level", "info", "log level: debug, info, warn or error")
 	return c
 }
 
@@ -54,7 +54,7 @@ func runDaemon(c *cobra.Command, cfg config.Config, level string) error {
 	}
 	defer closeLog()
 	if _, err := node.Membership(cfg); errors.Is(err, identity.ErrNoIdentity) {
-		return fmt.Errorf("%s is in no cluster yet: found one with `muster init%[2]s`, or join one with `muster join%[2]s TOKEN`", cfg.Dir, settings.SameNode(c))
+		return fmt.Errorf("%s does not belong to a cluster yet: create one with `muster init%[2]s`, or join one with `muster join%[2]s TOKEN`", cfg.Dir, settings.SameNode(c))
 	}
 	unlock, err := lock.Dir(cfg.Dir)
 	if err != nil {
@@ -76,11 +76,11 @@ func runDaemon(c *cobra.Command, cfg config.Config, level string) error {
 		}
 		switch err := n.Run(c.Context()); {
 		case errors.Is(err, node.ErrEpoch):
-			log.Info("the node begins anew, in the cluster's new epoch")
+			log.Info("restarting node in the cluster's new epoch")
 		case errors.Is(err, node.ErrLost):
-			log.Info("the node begins anew, without its log of the quorum")
+			log.Info("restarting node without its Raft log")
 		case errors.Is(err, node.ErrLeft):
-			log.Info("the node has left its cluster, as it was told to")
+			log.Info("node left the cluster on request")
 			return nil
 		default:
 			return err

@@ -54,21 +54,26 @@ func devCommand() *cobra.Command {
 	var nodes int
 	var dir string
 	c := &cobra.Command{
-		Use: "dev", Short: "Run a whole cluster on this machine, until Ctrl-C", GroupID: "node", Args: cobra.NoArgs,
-		Long: `Starts daemons as processes on 127.0.0.1, 127.0.0.2, … with the standard ports
-and keeps them until Ctrl-C, which ends them and their tasks. With --dir the
-cluster is kept in that directory and goes on there the next time; without, it
-lives in a temporary one. The daemons get no MUSTER_… variables: to try a setting,
-end one and start it again with its muster.yaml and a flag, as is printed at the start.`,
+		Use: "dev", Short: "Run a development cluster on this machine", GroupID: "node", Args: cobra.NoArgs,
+		Example: `  muster dev
+  muster dev --nodes 5 --dir /var/tmp/muster-dev`,
+		Long: `Starts a development cluster of daemons on 127.0.0.1, 127.0.0.2, … with the default ports. Ctrl-C
+stops the daemons and their tasks.
+
+With --dir, the cluster's state is kept in that directory and reused on the next run. Otherwise a
+temporary directory is used.
+
+The daemons do not inherit MUSTER_… environment variables. To try a setting, stop one daemon and
+restart it with its muster.yaml and an extra flag. The command for this is printed at startup.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if nodes < 1 || nodes > devMax {
-				return fmt.Errorf("nodes: %d is not between 1 and %d", nodes, devMax)
+				return fmt.Errorf("invalid --nodes %d: must be between 1 and %d", nodes, devMax)
 			}
 			return runDev(c, dir, nodes)
 		},
 	}
-	c.Flags().IntVar(&nodes, "nodes", 3, "how many nodes")
-	c.Flags().StringVar(&dir, "dir", "", "directory to keep the cluster in (default: a temporary one)")
+	c.Flags().IntVar(&nodes, "nodes", 3, "number of nodes")
+	c.Flags().StringVar(&dir, "dir", "", "directory for the cluster's state (default: a temporary directory)")
 	output.AddFlag(c)
 	return c
 }
@@ -113,7 +118,7 @@ func runDev(c *cobra.Command, dir string, count int) (err error) {
 		}
 	}
 	defer func() { err = errors.Join(err, stopDev(out, cluster)) }()
-	fmt.Fprintf(out, "starting a cluster of %d in %s …\n", count, dir)
+	fmt.Fprintf(out, "starting a %d-node cluster in %s …\n", count, dir)
 	if err := startDev(ctx, cluster); err != nil {
 		return err
 	}
@@ -162,7 +167,7 @@ func (n *devNode) free() error {
 	for _, address := range []string{n.cfg.API, n.cfg.AgentAPI} {
 		l, err := net.Listen("tcp", address)
 		if errors.Is(err, syscall.EADDRINUSE) {
-			return fmt.Errorf("%s is in use: end the muster that runs there (make down, or Ctrl-C where it was started), or go on with it: %s nodes", address, os.Args[0])
+			return fmt.Errorf("%s is in use: stop the muster that is running there (make down, or Ctrl-C in its terminal), or keep using it: %s nodes", address, os.Args[0])
 		}
 		if err != nil {
 			return err
@@ -238,7 +243,7 @@ func (n *devNode) start() error {
 func (n *devNode) failure() error {
 	select {
 	case <-n.exited:
-		return fmt.Errorf("%s ended (%w); the end of its log:\n%s", n.cfg.Name, exitOf(n.err), tail(n.cfg.LogFile, logTail))
+		return fmt.Errorf("%s exited (%w); last lines of its log:\n%s", n.cfg.Name, exitOf(n.err), tail(n.cfg.LogFile, logTail))
 	default:
 		return nil
 	}
@@ -326,7 +331,7 @@ func watchDev(ctx context.Context, out io.Writer, cluster []*devNode) error {
 			return nil
 		case n := <-ended:
 			if ctx.Err() == nil {
-				fmt.Fprintf(out, "%s ended (%v); start it again with: %s daemon --config %s\n", n.cfg.Name, exitOf(n.err), os.Args[0], n.file)
+				fmt.Fprintf(out, "%s exited (%v); start it again with: %s daemon --config %s\n", n.cfg.Name, exitOf(n.err), os.Args[0], n.file)
 			}
 		}
 	}

@@ -34,7 +34,7 @@ func showDev(c *cobra.Command, cluster []*devNode, leader string) error {
 		p.Line("")
 		p.Line("Frameworks may connect to any of the APIs. In another terminal:")
 		p.Line("  %[1]s run -- echo hello        %[1]s nodes        %[1]s tasks        %[1]s usage", os.Args[0])
-		p.Line("A daemon that was killed is started again with: %s daemon --config %s", os.Args[0], cluster[0].file)
-		p.Line("Ctrl-C ends the cluster and its tasks.")
+		p.Line("To restart a daemon that was killed: %s daemon --config %s", os.Args[0], cluster[0].file)
+		p.Line("Ctrl-C stops the cluster and its tasks.")
 	})
 }

@@ -22,7 +22,9 @@ import (
 
 func initCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "init", Short: "Found a cluster with this node as its first member", GroupID: "node", Args: cobra.NoArgs,
+		Use: "init", Short: "Create a cluster with this node as its first member", GroupID: "node", Args: cobra.NoArgs,
+		Example: `  muster init --cluster production
+  muster daemon`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			cfg, err := settings.Read(c)
 			if err != nil {
@@ -34,22 +36,22 @@ func initCommand() *cobra.Command {
 			}
 			token, err := node.Init(cfg, name)
 			if errors.Is(err, identity.ErrHasIdentity) {
-				return fmt.Errorf("%s is a member of a cluster already: start it with `%s`", cfg.Dir, settings.DaemonLine(c))
+				return fmt.Errorf("%s is already a member of a cluster: start it with `%s`", cfg.Dir, settings.DaemonLine(c))
 			}
 			if err != nil {
 				return err
 			}
 			return output.Show(c, map[string]string{"cluster": name, "cluster_id": token.Cluster(), "dir": cfg.Dir, "token": token.String()}, func(out *output.Printer) {
-				out.Line("Founded cluster %q (%s) in %s.", name, token.Cluster(), cfg.Dir)
+				out.Line("Created cluster %q (%s) in %s.", name, token.Cluster(), cfg.Dir)
 				out.Line("")
 				out.Line("Start this node:      %s", settings.DaemonLine(c))
 				out.Line("Add another node:     muster join %s", token)
 				out.Line("")
-				out.Line("Who holds the token can join: keep it secret.")
+				out.Line("Anyone who has the token can join the cluster. Keep it secret.")
 			})
 		},
 	}
-	c.Flags().String("cluster", "muster", "name of the cluster, for people")
+	c.Flags().String("cluster", "muster", "display name of the cluster")
 	settings.AddFlags(c, "dir", "name", "listen", "mesh_port", "advertise_ip", "advertise_port", "region")
 	output.AddFlag(c)
 	return c
@@ -57,14 +59,18 @@ func initCommand() *cobra.Command {
 
 func joinCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "join TOKEN", Short: "Make this node a member of a cluster", GroupID: "node", Args: ask.Some("TOKEN"),
-		Long: `Asks the members named in the token, and those found on the local network, to
-admit this node. A member must be running. The token comes from muster init or muster token create.
+		Use: "join TOKEN", Short: "Join this node to an existing cluster", GroupID: "node", Args: ask.Some("TOKEN"),
+		Example: `  muster join TOKEN
+  muster daemon`,
+		Long: `Joins this node to a cluster, using a token from "muster init" or "muster token create". It contacts
+the members listed in the token and those found on the local network. At least one member must be
+running.
 
-A node that is a member already learns from a token of its cluster where others are now: for one
-that was away while all that it had met moved. One that was removed becomes a new member.
+If the node is already a member, the command updates its addresses of the other members from the
+token. Use this when they all changed addresses while the node was offline. A node that was removed
+joins as a new member.
 
-The settings given here are used here alone: give them to the daemon too, or write them to the
+Settings given to this command are not saved. Pass them to the daemon too, or put them in the
 configuration file.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			cfg, err := settings.Read(c)
@@ -72,7 +78,7 @@ configuration file.`,
 				return err
 			}
 			token := strings.Join(strings.Fields(strings.Join(args, "")), "") // lines break it where it is copied from
-			fmt.Fprintln(os.Stderr, "asking the cluster to admit this node …")
+			fmt.Fprintln(os.Stderr, "joining the cluster …")
 			namesakes, err := node.Join(c.Context(), cfg, token)
 			if errors.Is(err, identity.ErrHasIdentity) {
 				if err = meetAgain(c, cfg, token); !errors.Is(err, host.ErrRemoved) {
@@ -83,7 +89,7 @@ configuration file.`,
 				namesakes, err = joinAnew(c.Context(), cfg, token)
 			}
 			if errors.Is(err, identity.ErrTokenRefused) {
-				return fmt.Errorf("%w: `muster token create` on a member makes another", err)
+				return fmt.Errorf("%w: run `muster token create` on a member to get a new token", err)
 			}
 			if err != nil {
 				return err
@@ -128,17 +134,17 @@ func joinAnew(ctx context.Context, cfg config.Config, token string) ([]join.Name
 func meetAgain(c *cobra.Command, cfg config.Config, token string) error {
 	unlock, err := lock.Dir(cfg.Dir)
 	if err != nil {
-		return fmt.Errorf("%s is a member of a cluster already, and can be told where others are only while its daemon is stopped: %w", cfg.Dir, err)
+		return fmt.Errorf("%s is already a member of a cluster, and its member addresses can be updated only while its daemon is stopped: %w", cfg.Dir, err)
 	}
 	defer unlock()
 	found, err := node.Meet(c.Context(), cfg, token)
 	if errors.Is(err, identity.ErrOtherCluster) || errors.Is(err, identity.ErrBadToken) {
-		return fmt.Errorf("%s is a member of a cluster already: start it with `%s` (%w)", cfg.Dir, settings.DaemonLine(c), err)
+		return fmt.Errorf("%s is already a member of a cluster: start it with `%s` (%w)", cfg.Dir, settings.DaemonLine(c), err)
 	}
 	if err != nil {
 		return err
 	}
 	return output.Show(c, map[string]any{"dir": cfg.Dir, "name": cfg.Name, "met": found}, func(out *output.Printer) {
-		out.Line("%s was a member already, and has met %d others at the token's addresses. Start it:  %s", cfg.Name, found, settings.DaemonLine(c))
+		out.Line("%s is already a member, and reached %d other members at the token's addresses. Start it:  %s", cfg.Name, found, settings.DaemonLine(c))
 	})
 }

@@ -16,11 +16,11 @@ import (
 func openLog(file, level string) (log *slog.Logger, end func(), err error) {
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(level)); err != nil {
-		return nil, nil, fmt.Errorf("log-level: %q is none of debug, info, warn, error", level)
+		return nil, nil, fmt.Errorf("invalid --log-level %q: must be debug, info, warn or error", level)
 	}
 	out := &logFile{path: file, file: os.Stderr}
 	if err := out.reopen(); err != nil {
-		return nil, nil, fmt.Errorf("log file: %w", err)
+		return nil, nil, fmt.Errorf("failed to open the log file: %w", err)
 	}
 	log = slog.New(slog.NewTextHandler(&impatient{out: out}, &slog.HandlerOptions{Level: l}))
 	hangups, over := make(chan os.Signal, 1), make(chan struct{})
@@ -32,9 +32,9 @@ func openLog(file, level string) (log *slog.Logger, end func(), err error) {
 			select {
 			case <-hangups:
 				if err := out.reopen(); err != nil {
-					log.Error("the log file stays the old one", "err", err)
+					log.Error("failed to reopen log file, still using the old one", "err", err)
 				}
-				log.Info("hangup: the log goes on; settings are read when the daemon starts")
+				log.Info("received SIGHUP; settings are not reloaded until the daemon restarts")
 			case <-over:
 				return
 			}
@@ -61,7 +61,7 @@ func (w *impatient) Write(line []byte) (int, error) {
 	}
 	var text []byte
 	if w.dropped > 0 {
-		text = fmt.Appendf(text, "time=%s level=WARN msg=\"the log took nothing for a while\" dropped_lines=%d\n", time.Now().Format(time.RFC3339), w.dropped)
+		text = fmt.Appendf(text, "time=%s level=WARN msg=\"dropped log lines while log output was blocked\" dropped_lines=%d\n", time.Now().Format(time.RFC3339), w.dropped)
 	}
 	text = append(text, line...)
 	done := make(chan error, 1)

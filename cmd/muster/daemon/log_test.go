@@ -30,7 +30,7 @@ func TestAHangupOpensTheLogAnew(t *testing.T) {
 	}
 	for end := time.Now().Add(10 * time.Second); ; {
 		body, err := os.ReadFile(file)
-		if strings.Contains(string(body), "hangup") {
+		if strings.Contains(string(body), "SIGHUP") {
 			break
 		}
 		if time.Now().After(end) {

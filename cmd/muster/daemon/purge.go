@@ -19,9 +19,9 @@ var cleanupSettings = []string{
 func purgeCommand() *cobra.Command {
 	var grace time.Duration
 	c := &cobra.Command{
-		Use: "purge", Short: "End the tasks that a stopped daemon has left running", GroupID: "node", Args: cobra.NoArgs,
-		Long: `Tasks outlive their daemon, so that it can be upgraded under them. Where it is
-not to be started again, purge ends them. It refuses to while the daemon runs.`,
+		Use: "purge", Short: "Kill the tasks that a stopped daemon left running", GroupID: "node", Args: cobra.NoArgs,
+		Long: `Tasks keep running when their daemon stops, so that the daemon can be upgraded. Use purge to kill
+them if the daemon will not be restarted. The command fails while the daemon is running.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			// Package removal and shutdown run this command, so mistakes in other settings must not stop it.
 			cfg, err := settings.ReadSubset(c, cleanupSettings...)
@@ -47,11 +47,11 @@ not to be started again, purge ends them. It refuses to while the daemon runs.`,
 			if err != nil {
 				return err
 			}
-			return output.Show(c, map[string]int{"containers": n}, func(out *output.Printer) { out.Line("Ended %d containers.", n) })
+			return output.Show(c, map[string]int{"containers": n}, func(out *output.Printer) { out.Line("Removed %d containers.", n) })
 		},
 	}
 	settings.AddFlags(c, "dir")
-	c.Flags().DurationVar(&grace, "grace", 0, "ask tasks to end, and give them so long")
+	c.Flags().DurationVar(&grace, "grace", 0, "send SIGTERM first and wait this long before killing tasks")
 	output.AddFlag(c)
 	return c
 }

@@ -19,23 +19,25 @@ func recoverCommand() *cobra.Command {
 	var confirm string
 	var gone bool
 	c := &cobra.Command{
-		Use: "recover", Short: "Go on with this node's registry after the quorum was lost for good", GroupID: "node", Args: cobra.NoArgs,
-		Long: `A cluster decides only with a majority of its voters. One that comes back is all that it takes, and
-nothing is to be done. Where a majority is lost for good, an operator chooses one of the
-voters and standbys that are left, whose registry is that of the cluster from then on.
+		Use: "recover", Short: "Recover the cluster from this node after a permanent loss of quorum", GroupID: "node", Args: cobra.NoArgs,
+		Long: `A cluster needs a majority of its voters. If a majority can come back, wait for it: no recovery is
+needed. If it is permanently lost, choose one of the remaining voters or standbys. Its copy of the
+replicated state becomes the cluster's state.
 
-On each of them: stop the daemon, and look at what the node keeps, and at who answers, with ` + "`muster recover`" + `.
-On the one with the highest term, and among these the highest index:
+1. On each remaining voter and standby, stop the daemon and run "muster recover". It shows the
+node's term and index and which members respond, and changes nothing.
+
+2. On the node with the highest term (and among those, the highest index), run:
 
     muster recover --confirm CLUSTER
 
-and start its daemon, and then the others. They join the new quorum by themselves, and so
-do the old voters should they come back: what they say of before is not heeded, and
-what only they had decided is lost.
+3. Start that node's daemon, and then the others. They join the new quorum automatically, as do old
+voters that come back. Changes that only those old voters had are lost.
 
-So it asks the other members first, and refuses where they have a leader, or would have one with this node.
-Where the machines of most voters are silent, they may be lost, or this node cut off from them while they go
-on: somebody has to look after them, and then say that they are gone, when asked or with --gone.`,
+The command first contacts the other members, and refuses to recover if they have a leader or could
+elect one together with this node. If the machines of most voters do not respond, they may still be
+running behind a network partition. Check them, and then confirm that they are gone, at the prompt
+or with --gone.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			cfg, unlock, err := stopped(c)
 			if err != nil {
@@ -44,13 +46,13 @@ on: somebody has to look after them, and then say that they are gone, when asked
 			defer unlock()
 			kept, err := recovery.ReadKept(cfg)
 			if errors.Is(err, consensus.ErrNoLog) {
-				return fmt.Errorf("%s: %w: recover on a node that was a voter or a standby, or `muster snapshot restore` here", cfg.Dir, err)
+				return fmt.Errorf("%s: %w: run this command on a former voter or standby, or use `muster snapshot restore` on this node", cfg.Dir, err)
 			}
 			if err != nil {
 				return err
 			}
 			if confirm != "" && confirm != kept.Cluster {
-				return fmt.Errorf("--confirm %s: the cluster is called %q", confirm, kept.Cluster)
+				return fmt.Errorf("--confirm %s does not match the cluster name %q", confirm, kept.Cluster)
 			}
 			others, err := recovery.AskOthers(c.Context(), cfg, kept)
 			if err != nil {
@@ -70,8 +72,8 @@ on: somebody has to look after them, and then say that they are gone, when asked
 			return showEpoch(c, cfg, epoch)
 		},
 	}
-	c.Flags().StringVar(&confirm, "confirm", "", "name of the cluster, to say that the majority of its voters is lost for good")
-	c.Flags().BoolVar(&gone, "gone", false, "the voters that are silent were looked after, and are gone for good")
+	c.Flags().StringVar(&confirm, "confirm", "", "cluster name, to confirm that a majority of its voters is permanently lost")
+	c.Flags().BoolVar(&gone, "gone", false, "confirm that you have checked the unresponsive voters and they are permanently gone")
 	settings.AddFlags(c, "dir")
 	output.AddFlag(c)
 	return c
@@ -85,11 +87,11 @@ func sayGone(c *cobra.Command, cluster string, verdict error, gone bool) error {
 	case gone:
 		return nil
 	case !someoneIsThere():
-		return fmt.Errorf("%w. If somebody has looked after them, and they are gone for good, say so: muster recover%s --confirm %s --gone", verdict, settings.SameNode(c), cluster)
+		return fmt.Errorf("%w. If you have checked that they are permanently gone, run: muster recover%s --confirm %s --gone", verdict, settings.SameNode(c), cluster)
 	}
-	answer, err := typed(fmt.Sprintf("%v.\nHas somebody looked after them, and are they gone for good? Then type gone: ", verdict))
+	answer, err := typed(fmt.Sprintf("%v.\nIf you have checked that they are permanently gone, type gone: ", verdict))
 	if err == nil && answer != "gone" {
-		err = errors.New("nothing is changed")
+		err = errors.New("aborted: nothing was changed")
 	}
 	return err
 }
@@ -112,26 +114,26 @@ type keptView struct {
 
 func showKept(c *cobra.Command, k *recovery.Kept, others recovery.Others, verdict error) error {
 	return output.Show(c, keptView{k, others}, func(out *output.Printer) {
-		out.Line("%s keeps the registry of cluster %q: term %d, index %d, epoch %d, %d agents.", k.Node, k.Cluster, k.Term, k.Index, k.Epoch, k.Agents)
-		out.Line("Voters then: %s. Standbys: %s.", orNone(k.Voters), orNone(k.Standbys))
-		out.Line("Of the other voters answer: %s. Without a daemon: %s. Silent: %s.", orNone(others.Answering), orNone(others.Stopped), orNone(others.Silent))
+		out.Line("%s has the replicated state of cluster %q: term %d, index %d, epoch %d, %d agents.", k.Node, k.Cluster, k.Term, k.Index, k.Epoch, k.Agents)
+		out.Line("Last known voters: %s. Standbys: %s.", orNone(k.Voters), orNone(k.Standbys))
+		out.Line("Other voters that respond: %s. Daemon stopped: %s. Unresponsive: %s.", orNone(others.Answering), orNone(others.Stopped), orNone(others.Silent))
 		if len(others.Unplaced) > 0 {
-			out.Line("Not asked, for this node does not know where they are: %s.", orNone(others.Unplaced))
+			out.Line("Not contacted because their addresses are unknown: %s.", orNone(others.Unplaced))
 		}
 		out.Line("")
-		out.Line("Nothing is changed yet. If a majority of these voters can still come back, let them.")
+		out.Line("Nothing has been changed. If a majority of these voters can still come back, wait for them.")
 		how := fmt.Sprintf("muster recover%s --confirm %s", settings.SameNode(c), k.Cluster)
 		switch {
 		case errors.Is(verdict, recovery.ErrUnsure):
 			out.Line("%s.", capital(verdict.Error()))
-			out.Line("Look after them, or ask somebody who is there. If they live, mend the way to them, and nothing is lost.")
-			out.Line("If they are gone for good, and no other node has a higher term or index:  %s --gone", how)
+			out.Line("Check those machines. If they are running, restore the network to them, and nothing is lost.")
+			out.Line("If they are permanently gone and no other node has a higher term or index, run:  %s --gone", how)
 		case verdict != nil:
 			out.Line("%s.", capital(verdict.Error()))
 		case len(k.Voters) == 1 && k.Voters[0] == k.Node:
-			out.Line("This node is the only voter, and leads as soon as its daemon is started: there is nothing to recover.")
+			out.Line("This node is the only voter and becomes the leader when its daemon starts: there is nothing to recover.")
 		default:
-			out.Line("If not, and no other node has a higher term or index:  %s", how)
+			out.Line("Otherwise, if no other node has a higher term or index, run:  %s", how)
 		}
 	})
 }

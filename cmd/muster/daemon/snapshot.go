@@ -21,9 +21,14 @@ import (
 
 func snapshotCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "snapshot", Short: "Save the cluster's registry to a file, and go on from one", GroupID: "operate",
-		Long: `A snapshot is enough to go on from when all machines are lost: it holds the registry, the cluster's keys,
-and where its members were. Keep it, and what opens it, where no machine of the cluster is lost with them.`,
+		Use: "snapshot", Short: "Save and restore snapshots of the replicated state", GroupID: "operate",
+		Example: `  muster snapshot key snapshot.key
+  muster snapshot save backup.snap --key snapshot.key
+  muster snapshot restore backup.snap --key snapshot.key --confirm CLUSTER`,
+		Long: `A snapshot is enough to restore the cluster after all machines are lost. It contains the replicated
+state, the cluster's keys and the addresses of its members.
+
+Store snapshots and their decryption key outside the cluster.`,
 	}
 	c.AddCommand(snapshotKeyCommand(), snapshotSaveCommand(), snapshotRestoreCommand())
 	return c
@@ -31,16 +36,16 @@ and where its members were. Keep it, and what opens it, where no machine of the 
 
 func snapshotKeyCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "key FILE", Short: "Make a key pair: the public key seals snapshots, FILE opens them", Args: ask.One("FILE"),
+		Use: "key FILE", Short: "Create a key pair for encrypting snapshots and write the secret key to FILE", Args: ask.One("FILE"),
 		RunE: func(c *cobra.Command, args []string) error {
 			public, err := snapshot.NewKey(args[0])
 			if err != nil {
 				return err
 			}
 			return output.Show(c, map[string]string{"file": args[0], "public": public}, func(out *output.Printer) {
-				out.Line("%s opens what is sealed for %s", args[0], public)
+				out.Line("Wrote the secret key to %s. Public key: %s", args[0], public)
 				out.Line("")
-				out.Line("Nodes need the public key alone (setting snapshot_key). Keep the file elsewhere: without it the snapshots are worth nothing.")
+				out.Line("Nodes need only the public key (setting snapshot_key). Store the file outside the cluster: snapshots cannot be decrypted without it.")
 			})
 		},
 	}
@@ -49,7 +54,7 @@ func snapshotKeyCommand() *cobra.Command {
 }
 
 func snapshotSaveCommand() *cobra.Command {
-	c := ask.Command("save FILE", "Save the registry: members, agents, frameworks, quotas, weights, maintenance", ask.One("FILE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := ask.Command("save FILE", "Save the replicated state: members, agents, frameworks, quotas, weights, maintenance", ask.One("FILE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		key, sealed, err := sealingKey(c)
 		if err != nil {
 			return err
@@ -73,18 +78,20 @@ func snapshotSaveCommand() *cobra.Command {
 		return output.Show(c, map[string]any{"file": args[0], "bytes": len(body), "sealed": sealed}, func(out *output.Printer) {
 			switch {
 			case key.IsPassphrase():
-				out.Line("Saved %d bytes to %s, sealed. Its passphrase opens it.", len(body), args[0])
+				out.Line("Saved %d bytes to %s, encrypted with the passphrase.", len(body), args[0])
 			case sealed:
-				out.Line("Saved %d bytes to %s, sealed. The secret key opens it.", len(body), args[0])
+				out.Line("Saved %d bytes to %s, encrypted. Restoring it requires the secret key.", len(body), args[0])
 			default:
-				out.Line("Saved %d bytes to %s. The key with which members are admitted is in it: keep it as you keep secrets, or seal it with --key.", len(body), args[0])
+				out.Line("Saved %d bytes to %s, unencrypted. It contains the key that admits members: keep it secret, or encrypt it with --key.", len(body), args[0])
 			}
 		})
 	})
-	c.Long = `Saves what the cluster has decided, with its keys and the addresses of its members. --key seals it: a public
-key of muster snapshot key or age-keygen, or a file with a key, or with a passphrase in its first line. At a
-terminal a passphrase is asked for; a script that names no key has the registry saved as it is.`
-	addKeyFlag(c, "what to seal it with: a public key, or a file with a key or a passphrase")
+	c.Long = `Saves the replicated state, the cluster's keys and the addresses of its members to FILE.
+
+--key encrypts the snapshot. It takes a public key from "muster snapshot key" or age-keygen, or a
+file that contains a key or has a passphrase on its first line. Without a key, the command prompts
+for a passphrase in a terminal, and otherwise saves the snapshot unencrypted.`
+	addKeyFlag(c, "encryption key: a public key, or a file that contains a key or a passphrase")
 	return c
 }
 
@@ -99,7 +106,7 @@ func addKeyFlag(c *cobra.Command, help string) {
 func givenKey(c *cobra.Command) (snapshot.Key, bool, error) {
 	text, err := ask.FlagOrEnv(c, "key", keyVariable, "")
 	if err == nil && text == "" && c.Flags().Changed("key") { // as of a variable that is not set
-		err = errors.New(`--key "": want a public key, or a file with a key or a passphrase`)
+		err = errors.New("--key is empty: expecting a public key, or a file that contains a key or a passphrase")
 	}
 	if err != nil || text == "" {
 		return snapshot.Key{}, false, err
@@ -114,7 +121,7 @@ func spareKey(c *cobra.Command, file string) error {
 	key, noFile := os.Stat(text)
 	to, isNew := os.Stat(file)
 	if noFile == nil && isNew == nil && os.SameFile(key, to) {
-		return fmt.Errorf("%s is the key, without which no snapshot opens: name another file to save to", file)
+		return fmt.Errorf("refusing to overwrite the key file %s: save the snapshot to another file", file)
 	}
 	return err
 }
@@ -125,13 +132,13 @@ func sealingKey(c *cobra.Command) (snapshot.Key, bool, error) {
 	if given || err != nil || !someoneIsThere() {
 		return key, given, err
 	}
-	text, err := typedSecret("Passphrase to seal it with (none: whoever reads the file can join the cluster, and lead it): ")
+	text, err := typedSecret("Encryption passphrase (if empty, anyone who reads the file can join and lead the cluster): ")
 	if err != nil || text == "" {
 		return key, false, err
 	}
-	again, err := typedSecret("The same again: ")
+	again, err := typedSecret("Repeat the passphrase: ")
 	if err == nil && again != text {
-		err = errors.New("those were two different passphrases: nothing is saved")
+		err = errors.New("the passphrases do not match: nothing was saved")
 	}
 	if err != nil {
 		return key, false, err
@@ -151,7 +158,7 @@ func openSnapshot(c *cobra.Command, file string) (*registry.State, error) {
 		return nil, err
 	}
 	if sealed, passphrase := snapshot.Sealed(raw); sealed && passphrase && !given && someoneIsThere() {
-		text, err := typedSecret("Passphrase of " + file + ": ")
+		text, err := typedSecret("Passphrase for " + file + ": ")
 		if err == nil {
 			key, err = snapshot.Passphrase(text)
 		}
@@ -161,7 +168,7 @@ func openSnapshot(c *cobra.Command, file string) (*registry.State, error) {
 	}
 	body, err := key.Open(raw)
 	if errors.Is(err, snapshot.ErrNoKey) {
-		err = fmt.Errorf("%w: say with --key which file has the secret key, or the passphrase", err)
+		err = fmt.Errorf("%w: use --key to specify the file that contains the secret key or the passphrase", err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
@@ -176,14 +183,17 @@ func openSnapshot(c *cobra.Command, file string) (*registry.State, error) {
 func snapshotRestoreCommand() *cobra.Command {
 	var confirm string
 	c := &cobra.Command{
-		Use: "restore FILE", Short: "Go on with a saved registry on this node, whose daemon is stopped", Args: ask.One("FILE"),
-		Long: `Makes this node the only voter of the cluster, with a registry that was saved. A new machine becomes a member
-of the cluster by it, if no member answers that the cluster goes on: it is for when all machines are lost. The
-cluster stays who it was, and members and agents that come back find it; the handbook's page "recovery" has
-the whole path.
+		Use: "restore FILE", Short: "Restore a snapshot on this node while its daemon is stopped", Args: ask.One("FILE"),
+		Long: `Restores a snapshot and makes this node the cluster's only voter. The daemon must be stopped.
 
-On a member it takes the cluster back to what was saved. Like muster recover, it begins a new epoch: what was decided
-since the registry was saved is lost, but who was removed since stays out.`,
+On a new machine, use this after all machines were lost. The machine becomes a member, unless an
+existing member reports that the cluster is still running. The cluster keeps its identity, so
+members and agents that come back reconnect to it. See the "recovery" page of the manual for the
+full procedure.
+
+On an existing member, this rolls the cluster back to the snapshot. Like "muster recover", it starts
+a new epoch. All changes made after the snapshot are lost, but members that were removed since then
+stay removed.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			cfg, unlock, err := stopped(c)
 			if err != nil {
@@ -195,7 +205,7 @@ since the registry was saved is lost, but who was removed since stays out.`,
 				return err
 			}
 			if name := saved.Cluster().GetName(); confirm != name {
-				return fmt.Errorf("%s holds the registry of cluster %q, with %d agents; to give up what was decided since: --confirm %s", args[0], name, len(saved.Agents()), name)
+				return fmt.Errorf("%s is a snapshot of cluster %q with %d agents; to restore it and discard all later changes, add --confirm %s", args[0], name, len(saved.Agents()), name)
 			}
 			restored, err := recovery.Restore(c.Context(), cfg, saved)
 			if err != nil {
@@ -204,8 +214,8 @@ since the registry was saved is lost, but who was removed since stays out.`,
 			return output.Show(c, restored, func(out *output.Printer) { printRestored(out, c, restored) })
 		},
 	}
-	c.Flags().StringVar(&confirm, "confirm", "", "name of the cluster, to say that what was decided since is given up")
-	addKeyFlag(c, "what opens it: a file with the secret key, or with the passphrase in its first line")
+	c.Flags().StringVar(&confirm, "confirm", "", "cluster name, to confirm that all changes made after the snapshot are discarded")
+	addKeyFlag(c, "decryption key: a file that contains the secret key, or the passphrase on its first line")
 	settings.AddFlags(c, "dir", "name")
 	output.AddFlag(c)
 	return c
@@ -213,18 +223,18 @@ since the registry was saved is lost, but who was removed since stays out.`,
 
 func printRestored(out *output.Printer, c *cobra.Command, restored recovery.Restored) {
 	if len(restored.Silent) > 0 {
-		out.Line("Silent from here, and taken for lost: %s.", orNone(restored.Silent))
-		out.Line("If they live and this machine is merely cut off, do NOT start its daemon: when they meet, all that was decided since the snapshot is undone.")
+		out.Line("Unreachable from this machine and assumed lost: %s.", orNone(restored.Silent))
+		out.Line("If they are running and only this machine is cut off, do NOT start its daemon: when they reconnect, all changes made after the snapshot will be lost.")
 		out.Line("")
 	}
 	if restored.New != "" {
-		out.Line("This machine is a member of the cluster now, as %s. Members that are left are looked for where they were.", restored.New)
-		out.Line("To add others, once it runs:  muster token create")
+		out.Line("This machine is now a member of the cluster, as %s. It will look for remaining members at their last known addresses.", restored.New)
+		out.Line("To add nodes once it is running:  muster token create")
 	} else {
-		out.Line("Still shut out, for they were removed since: %s.", orNone(restored.KeptOut))
+		out.Line("Members that were removed after the snapshot and stay removed: %s.", orNone(restored.KeptOut))
 	}
 	if !restored.Tokens {
-		out.Line("This node has no log that tells which tokens have ended since: muster token list")
+		out.Line("This node has no Raft log, so tokens revoked or used up after the snapshot may be valid again. Check: muster token list")
 	}
 	printEpoch(out, c, restored.Epoch)
 }

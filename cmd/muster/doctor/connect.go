@@ -42,5 +42,5 @@ func checkAPIError(c *cobra.Command, nodes *client.Client, err error) finding {
 	case ok && status.Code == http.StatusUnauthorized:
 		return finding{Check: "api", Verdict: trouble, What: "the daemon rejects the credentials of " + principal, Do: setCredentials}
 	}
-	return finding{Check: "api", Verdict: trouble, What: ask.Explain(err, nodes).Error(), Do: "give its address with --api"}
+	return finding{Check: "api", Verdict: trouble, What: ask.Explain(err, nodes).Error(), Do: "specify the daemon's address with --api"}
 }

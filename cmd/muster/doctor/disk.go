@@ -18,7 +18,7 @@ import (
 // writeFlag has the program write to a directory, and do nothing else.
 const writeFlag = "write-to"
 
-var errHangs = errors.New("it answers neither yes nor no")
+var errHangs = errors.New("a test write timed out")
 
 // tryDisk says why a directory cannot be written to, nil if it can. A process of its own tries it: the kernel does not
 // let go of one that a dead disk holds.
@@ -67,7 +67,7 @@ func writeTo(dir string) {
 // judgeDisk says what a disk that cannot be written to means.
 func judgeDisk(cfg config.Config, err error) finding {
 	f := finding{Check: "disk", Verdict: trouble, What: fmt.Sprintf("the disk of %s cannot be written to: %v", cfg.Dir, err)}
-	f.Do = "see `dmesg`: the kernel stops writing to a disk that fails. Others replace this node's tasks meanwhile; mend the disk or mount it anew, and start the daemon again"
+	f.Do = "check `dmesg` for disk errors; repair or remount the disk, then restart the daemon. Until then, this node's tasks are replaced on other nodes"
 	if err.Error() == unix.ENOSPC.Error() {
 		f.What, f.Do = fmt.Sprintf("the disk of %s is full", cfg.Dir), roomWanted
 	}

@@ -31,9 +31,11 @@ import (
 func Command() *cobra.Command {
 	var write string
 	c := &cobra.Command{
-		Use: "doctor", Short: "Say what is wrong with this node, and what to do", GroupID: "ask", Args: cobra.NoArgs,
-		Long: `Looks at this node's membership and machine, at its daemon, and at what that knows of the cluster.
-It starts two containers, as tasks have them, and leaves nothing of them. It exits with 1 where something does not work, and with 0 after mere warnings.`,
+		Use: "doctor", Short: "Diagnose problems with this node and suggest fixes", GroupID: "ask", Args: cobra.NoArgs,
+		Long: `Checks this node's membership, machine and daemon, and the daemon's view of the cluster. It starts
+two test containers and removes them afterwards.
+
+The exit code is 1 if a check fails, and 0 if there are only warnings.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if write != "" {
 				writeTo(write)
@@ -60,9 +62,9 @@ It starts two containers, as tasks have them, and leaves nothing of them. It exi
 			case 0:
 				return nil
 			case 1:
-				return errors.New("one thing does not work")
+				return errors.New("1 check failed")
 			}
-			return fmt.Errorf("%d things do not work", troubles)
+			return fmt.Errorf("%d checks failed", troubles)
 		},
 	}
 	settings.AddFlags(c, "dir", "api", "agent_api")
@@ -145,7 +147,7 @@ func examineDaemon(c *cobra.Command, cfg config.Config) []finding {
 	var busy lock.BusyError
 	switch {
 	case err == nil:
-		return []finding{{Check: "daemon", Verdict: trouble, What: "it does not run", Do: "start it: muster daemon, or systemctl start muster; its log says why it ended"}}
+		return []finding{{Check: "daemon", Verdict: trouble, What: "not running", Do: "start it with `muster daemon` or `systemctl start muster`; check its log for why it stopped"}}
 	case !errors.As(err, &busy):
 		return []finding{{Check: "daemon", Verdict: trouble, What: err.Error()}}
 	}
@@ -156,7 +158,7 @@ func examineDaemon(c *cobra.Command, cfg config.Config) []finding {
 func askDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 	var found []finding
 	if pid != 0 {
-		found = append(found, finding{Check: "daemon", Verdict: fine, What: fmt.Sprintf("it runs as process %d", pid)})
+		found = append(found, finding{Check: "daemon", Verdict: fine, What: fmt.Sprintf("running as process %d", pid)})
 	}
 	nodes, err := connect(c, cfg)
 	if err != nil {
@@ -167,12 +169,12 @@ func askDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 	err = nodes.GetJSON(atOnce, "/muster/v1/nodes", &view)
 	cancel()
 	if errors.Is(err, context.DeadlineExceeded) && pid == 0 {
-		return []finding{{Check: "daemon", Verdict: trouble, What: fmt.Sprintf("it does not answer within %v either", daemonAnswers), Do: "start it again when the disk answers: the tasks run on"}}
+		return []finding{{Check: "daemon", Verdict: trouble, What: fmt.Sprintf("no response within %v", daemonAnswers), Do: "restart the daemon once the disk responds; tasks keep running"}}
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		return []finding{{
-			Check: "daemon", Verdict: trouble, What: fmt.Sprintf("it runs as process %d, and does not answer within %v", pid, daemonAnswers),
-			Do: fmt.Sprintf("see what keeps it: `ps -o stat,wchan,cmd %[1]d` (T is stopped: kill -CONT %[1]d), a full machine, a dead disk; else start it again, the tasks run on", pid),
+			Check: "daemon", Verdict: trouble, What: fmt.Sprintf("running as process %d, but no response within %v", pid, daemonAnswers),
+			Do: fmt.Sprintf("check `ps -o stat,wchan,cmd %[1]d` (state T means stopped: kill -CONT %[1]d), the machine's load and its disk; otherwise restart the daemon, and tasks keep running", pid),
 		}}
 	}
 	if err != nil {
@@ -201,8 +203,8 @@ func askDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 func judgeAnnounced(a node.AnnouncedView) finding {
 	f := finding{Check: "announce", Verdict: fine, What: fmt.Sprintf("%s is the leader at %s", a.Node, a.Place)}
 	if !a.Kept {
-		f.Verdict, f.What = warning, strings.TrimSuffix(fmt.Sprintf("%s leads, and is not announced at %s: %s", a.Node, a.Place, a.Error), ": ")
-		f.Do = "start ZooKeeper, or mend the way to it: clients that know zk:// alone find nobody; all others are not concerned"
+		f.Verdict, f.What = warning, strings.TrimSuffix(fmt.Sprintf("%s is the leader but is not announced at %s: %s", a.Node, a.Place, a.Error), ": ")
+		f.Do = "start ZooKeeper or restore the network to it; only clients that find the leader through zk:// are affected"
 	}
 	return f
 }
@@ -226,9 +228,9 @@ const clocksApart = 10 * time.Second
 
 // judgeClocks names the clocks that are far from most others.
 func judgeClocks(self identity.PeerID, clocks []node.ClockView) finding {
-	f := finding{Check: "clocks", Verdict: fine, What: "those of all nodes that answer agree"}
+	f := finding{Check: "clocks", Verdict: fine, What: "the clocks of all responding nodes agree"}
 	if len(clocks) < 2 {
-		f.What = "there is no other to compare this one with"
+		f.What = "no other node to compare with"
 		return f
 	}
 	clocks = slices.Clone(clocks)
@@ -253,11 +255,11 @@ func judgeClocks(self identity.PeerID, clocks []node.ClockView) finding {
 		if c.Peer == self {
 			name = "this node"
 		}
-		off = append(off, fmt.Sprintf("that of %s is %s %s the others", name, ahead, where))
+		off = append(off, fmt.Sprintf("the clock of %s is %s %s the others", name, ahead, where))
 	}
 	if len(off) > 0 {
 		f.Verdict, f.What = warning, strings.Join(off, "; ")
-		f.Do = "run an NTP client there: tokens, certificates, offers and maintenance go by the clock"
+		f.Do = "run an NTP client on those nodes: tokens, certificates, offers and maintenance depend on the clock"
 	}
 	return f
 }
@@ -279,27 +281,27 @@ func examineMembers(view peers.NodesView) finding {
 	}
 	if len(refusing) > 0 && view.Leader != "" { // one member's word, while the cluster goes on with this node
 		return finding{
-			Check: "members", Verdict: warning, What: fmt.Sprintf("%s of %d others turn this node away, %s", strings.Join(refusing, ", "), len(view.Nodes)-1, reason),
-			Do: "the others do not: run `muster doctor` there, and look at its clock first",
+			Check: "members", Verdict: warning, What: fmt.Sprintf("%s (of %d other members) rejected this node, %s", strings.Join(refusing, ", "), len(view.Nodes)-1, reason),
+			Do: "the other members accept it: run `muster doctor` on the rejecting nodes, and check their clocks first",
 		}
 	}
 	if len(refusing) > 0 {
 		return finding{
-			Check: "members", Verdict: trouble, What: fmt.Sprintf("%s of %d others turn this node away, %s", strings.Join(refusing, ", "), len(view.Nodes)-1, reason),
-			Do: "stop its daemon and join again with a new token, in an empty directory if it is a copy of another",
+			Check: "members", Verdict: trouble, What: fmt.Sprintf("%s (of %d other members) rejected this node, %s", strings.Join(refusing, ", "), len(view.Nodes)-1, reason),
+			Do: "stop the daemon and join again with a new token; if this node is a copy of another, use an empty directory",
 		}
 	}
 	if !met && view.Leader == "" { // a lone member leads itself
 		return finding{
-			Check: "members", Verdict: trouble, What: "no other is where this node met it last" + inBrackets(silent),
-			Do: "start their daemons, or see that TCP and UDP port 5055 gets through; if all have other addresses now, name one of them with the setting bootstrap",
+			Check: "members", Verdict: trouble, What: "no other member responds at its last known address" + inBrackets(silent),
+			Do: "start their daemons, or check that TCP and UDP port 5055 is reachable; if all their addresses changed, set bootstrap to one of the new addresses",
 		}
 	}
-	f := finding{Check: "members", Verdict: fine, What: fmt.Sprintf("%d are known, and all answer", len(view.Nodes))}
+	f := finding{Check: "members", Verdict: fine, What: fmt.Sprintf("all %d members respond", len(view.Nodes))}
 	if len(silent) > 0 {
 		f.Verdict = warning
-		f.What = fmt.Sprintf("%d of %d are silent: %s", len(silent), len(view.Nodes), strings.Join(silent, ", "))
-		f.Do = "start their daemons, or see that TCP and UDP port 5055 gets through; for those that are gone for good: muster node remove"
+		f.What = fmt.Sprintf("%d of %d members are unresponsive: %s", len(silent), len(view.Nodes), strings.Join(silent, ", "))
+		f.Do = "start their daemons, or check that TCP and UDP port 5055 is reachable; remove permanently lost members with `muster node remove`"
 	}
 	return f
 }
@@ -327,7 +329,7 @@ func judgeVersions(nodes []peers.NodeView) []finding {
 	}
 	return []finding{{
 		Check: "versions", Verdict: warning, What: strings.Join(others, "; ") + "; most run " + usual,
-		Do: "finish the upgrade: what only the new version knows is refused until all have it",
+		Do: "finish the upgrade: new features are rejected until all nodes run the new version",
 	}}
 }
 
@@ -344,13 +346,13 @@ func leaderless(view peers.NodesView) finding {
 	f := finding{Check: "quorum", Verdict: trouble}
 	switch others := slices.ContainsFunc(view.Nodes, func(n peers.NodeView) bool { return n.Alive && !n.Self }); {
 	case view.TurnedAway():
-		f.What = "no leader is known: others may have one, and turn this node away"
+		f.What = "no leader is known: the other members may have one, but they reject this node"
 	case others || len(view.Nodes) < 2:
-		f.What = "no leader is known: the nodes that answer decide nothing, but tasks run on"
-		f.Do = "start the voters that are silent, or mend the way to them: they may have a leader. Only if somebody has seen that most of them are lost for good: muster recover"
+		f.What = "no leader is known: the responding nodes cannot make changes, but tasks keep running"
+		f.Do = "start the unresponsive voters or restore the network to them: they may have a leader. Use `muster recover` only after confirming that a majority is permanently lost"
 	default:
-		f.What = "no other member answers: this node is cut off, or all others are down; its tasks run on"
-		f.Do = "ask at another member, `muster quorum`. If there is a leader, mend the way to it, and nothing is lost; if not, start the others"
+		f.What = "no other member responds: this node is cut off, or all others are down; its tasks keep running"
+		f.Do = "run `muster quorum` on another member. If it has a leader, restore the network to it, and nothing is lost; otherwise start the other members"
 	}
 	return f
 }
@@ -374,21 +376,21 @@ func examineQuorum(c *cobra.Command, nodes *client.Client, view peers.NodesView)
 	}
 	spare := answering - (len(q.Voters)/2 + 1)
 	if spare < 0 {
-		f.What = fmt.Sprintf("%d of %d voters answer: the cluster decides nothing, but tasks run on", answering, len(q.Voters))
-		f.Do = "start the voters that are silent, or mend the way to them"
+		f.What = fmt.Sprintf("%d of %d voters respond: the cluster cannot make changes, but tasks keep running", answering, len(q.Voters))
+		f.Do = "start the unresponsive voters or restore the network to them"
 		return f
 	}
 	f.Verdict = fine
-	f.What = fmt.Sprintf("%s leads in term %d; %d of %d voters answer, and %d more may fail", leader, q.Term, answering, len(q.Voters), spare)
+	f.What = fmt.Sprintf("%s is the leader in term %d; %d of %d voters respond, and %d more may fail", leader, q.Term, answering, len(q.Voters), spare)
 	switch {
 	case spare == 0 && len(q.Voters) > 1:
-		f.Verdict, f.Do = warning, "bring the silent voters back, or add nodes: one more failure stops the cluster"
+		f.Verdict, f.Do = warning, "bring the unresponsive voters back, or add nodes: one more failure stops the cluster"
 	case len(q.Voters) == 1 && len(view.Nodes) > 2 && alive(view) <= 2:
-		f.Verdict, f.Do = warning, "bring the silent nodes back, or add others: with three that run the cluster survives the loss of one"
+		f.Verdict, f.Do = warning, "bring the unresponsive nodes back, or add nodes: a cluster of three running nodes survives the loss of one"
 	case len(q.Voters) == 1 && len(view.Nodes) > 2:
-		f.Verdict, f.Do = warning, "wait some seconds: two of the other nodes are about to get a vote; `muster quorum` says why not"
+		f.Verdict, f.Do = warning, "wait a few seconds for two more nodes to become voters; if they do not, see `muster quorum`"
 	case len(q.Voters) == 1:
-		f.Verdict, f.Do = warning, "with three nodes the cluster survives the loss of one"
+		f.Verdict, f.Do = warning, "add nodes: a cluster of three nodes survives the loss of one"
 	}
 	return f
 }
@@ -416,7 +418,7 @@ func examineAgent(c *cobra.Command, nodes *client.Client, view peers.NodesView, 
 		return f
 	}
 	if self.NoTasks {
-		f.What = "none: this node is for votes alone"
+		f.What = "none: this node only votes and runs no tasks"
 		return f
 	}
 	if !led {
@@ -431,7 +433,7 @@ func examineAgent(c *cobra.Command, nodes *client.Client, view peers.NodesView, 
 		f.What = "registered"
 		if s := states(self); s != "" {
 			f.Verdict, f.What = warning, s
-			f.Do = "`muster agents` tells more; one that was drained or deactivated is back with `muster reactivate`"
+			f.Do = "see `muster agents`; if the node was drained or deactivated, run `muster reactivate`"
 		}
 	}
 	return f

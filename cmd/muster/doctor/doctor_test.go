@@ -20,9 +20,9 @@ func TestAClockThatDiffersIsNamed(t *testing.T) {
 	}{
 		"alone":                     {[]node.ClockView{at("me", 0)}, ""},
 		"all agree":                 {[]node.ClockView{at("me", 0), at("b", time.Second), at("c", 4*time.Second)}, ""},
-		"this one is behind":        {[]node.ClockView{at("me", -2*time.Hour), at("b", 0), at("c", 0)}, "that of this node is 2h0m0s behind the others"},
-		"another is ahead":          {[]node.ClockView{at("me", 0), at("b", time.Minute), at("c", 0)}, "that of b is 1m0s ahead of the others"},
-		"the other of two is ahead": {[]node.ClockView{at("b", time.Minute), at("me", 0)}, "that of b is 1m0s ahead of the others"},
+		"this one is behind":        {[]node.ClockView{at("me", -2*time.Hour), at("b", 0), at("c", 0)}, "the clock of this node is 2h0m0s behind the others"},
+		"another is ahead":          {[]node.ClockView{at("me", 0), at("b", time.Minute), at("c", 0)}, "the clock of b is 1m0s ahead of the others"},
+		"the other of two is ahead": {[]node.ClockView{at("b", time.Minute), at("me", 0)}, "the clock of b is 1m0s ahead of the others"},
 	} {
 		f := judgeClocks("me", c.clocks)
 		if (f.Verdict == fine) != (c.want == "") || !strings.Contains(f.What, c.want) {
@@ -42,7 +42,7 @@ func TestWhoMeetsNobodyIsToldOfBootstrap(t *testing.T) {
 	if f := examineMembers(peers.NodesView{Nodes: []peers.NodeView{self, {Name: "b"}, {Peer: "c"}}}); !strings.Contains(f.What, "(b, c)") || !strings.Contains(f.Do, "bootstrap") {
 		t.Errorf("one that was started alone: %+v", f)
 	}
-	if f := examineMembers(peers.NodesView{Leader: "me", Nodes: []peers.NodeView{self, {Name: "b"}}}); f.Verdict != warning || !strings.HasSuffix(f.What, "1 of 2 are silent: b") {
+	if f := examineMembers(peers.NodesView{Leader: "me", Nodes: []peers.NodeView{self, {Name: "b"}}}); f.Verdict != warning || !strings.HasSuffix(f.What, "1 of 2 members are unresponsive: b") {
 		t.Errorf("a member that did not come back: %+v", f)
 	}
 }
@@ -59,9 +59,9 @@ func TestWhoIsCutOffIsNotToldToRecover(t *testing.T) {
 		view peers.NodesView
 		want string
 	}{
-		"no other answers":    {nodes(true, false, false), "ask at another member"},
-		"some others answer":  {nodes(true, true, false, false), "Only if somebody has seen"},
-		"there are no others": {nodes(true), "start the voters"},
+		"no other answers":    {nodes(true, false, false), "on another member"},
+		"some others answer":  {nodes(true, true, false, false), "only after confirming"},
+		"there are no others": {nodes(true), "start the unresponsive voters"},
 	} {
 		f := leaderless(c.view)
 		if f.Verdict != trouble || !strings.Contains(f.Do, c.want) || name == "no other answers" && strings.Contains(f.Do, "recover") {
@@ -72,7 +72,7 @@ func TestWhoIsCutOffIsNotToldToRecover(t *testing.T) {
 
 func TestALeaderThatZooKeeperDoesNotHaveIsAWarning(t *testing.T) {
 	a := node.AnnouncedView{Node: "n1", Place: "zk://a:2181/mesos", Error: "no server answers"}
-	if f := judgeAnnounced(a); f.Verdict != warning || f.What != "n1 leads, and is not announced at zk://a:2181/mesos: no server answers" || f.Do == "" {
+	if f := judgeAnnounced(a); f.Verdict != warning || f.What != "n1 is the leader but is not announced at zk://a:2181/mesos: no server answers" || f.Do == "" {
 		t.Errorf("%+v", f)
 	}
 	a.Kept = true

@@ -41,7 +41,7 @@ const (
 	scarceTime = 60 * 24 * time.Hour // of a certificate
 )
 
-const roomWanted = "make room: until then tasks are not started, those that end are told of later, and a leader that cannot write gives up its lead"
+const roomWanted = "free up disk space: until then, tasks cannot start, task exits are reported late, and a leader that cannot write steps down"
 
 // examineMachine looks at what a node needs from its machine, whether its daemon runs or not.
 func examineMachine(cfg config.Config) []finding {
@@ -52,16 +52,16 @@ func examineMachine(cfg config.Config) []finding {
 
 // examineSecrecy tells where secrets cross a network as they are.
 func examineSecrecy(cfg config.Config) finding {
-	f := finding{Check: "secrecy", Verdict: fine, What: "the APIs answer this machine alone"}
+	f := finding{Check: "secrecy", Verdict: fine, What: "the APIs accept only local connections"}
 	for _, listen := range []string{cfg.API, cfg.AgentAPI} {
 		ap, err := netip.ParseAddrPort(listen)
 		switch {
 		case err != nil || ap.Addr().IsLoopback():
 		case cfg.TLSOnly:
-			f.What = "other machines call the APIs over TLS alone"
+			f.What = "the APIs require TLS from other machines"
 		default:
-			f.Verdict, f.What = warning, "other machines may call "+listen+" in the clear, with their secrets"
-			f.Do = "have clients use https:// (`muster ca export` gives them the authority), then set tls_only: true"
+			f.Verdict, f.What = warning, "other machines can send credentials to "+listen+" without TLS"
+			f.Do = "switch clients to https:// (`muster ca export` prints the CA certificate), then set tls_only: true"
 			return f
 		}
 	}
@@ -73,18 +73,18 @@ func examineIdentity(cfg config.Config) finding {
 	c, err := node.Membership(cfg)
 	switch {
 	case errors.Is(err, identity.ErrNoIdentity):
-		f.Verdict, f.What = trouble, cfg.Dir+" is in no cluster"
-		f.Do = "found one with `muster init`, or join one with `muster join TOKEN`"
+		f.Verdict, f.What = trouble, cfg.Dir+" does not belong to a cluster"
+		f.Do = "create one with `muster init`, or join one with `muster join TOKEN`"
 	case err != nil:
 		f.Verdict, f.What, f.Do = trouble, err.Error(), "restore the identity directory, or remove it and join again"
 	case time.Now().Before(c.NotBefore):
-		f.Verdict, f.What = warning, "this clock is behind: the certificate of "+c.Name+" was signed "+c.NotBefore.Add(identity.Skew).Format(time.DateOnly)
+		f.Verdict, f.What = warning, "this machine's clock is behind: the certificate of "+c.Name+" was signed "+c.NotBefore.Add(identity.Skew).Format(time.DateOnly)
 		f.Do = "run an NTP client"
 	case time.Now().After(c.NotAfter):
-		f.Verdict, f.What, f.Do = trouble, "the certificate of "+c.Name+" expired "+c.NotAfter.Format(time.DateOnly), "look at this machine's clock; if that is right, join again with a token"
+		f.Verdict, f.What, f.Do = trouble, "the certificate of "+c.Name+" expired "+c.NotAfter.Format(time.DateOnly), "check this machine's clock; if it is correct, join again with a new token"
 	case time.Until(c.NotAfter) < scarceTime:
-		f.Verdict, f.What = warning, "the certificate of "+c.Name+" ends "+c.NotAfter.Format(time.DateOnly)
-		f.Do = "the daemon renews it by the leader: see that it runs and finds one"
+		f.Verdict, f.What = warning, "the certificate of "+c.Name+" expires "+c.NotAfter.Format(time.DateOnly)
+		f.Do = "the daemon renews it through the leader: check that the daemon is running and has a leader"
 	default:
 		f.Verdict, f.What = fine, fmt.Sprintf("%s is a member of cluster %s until %s", c.Name, c.Cluster, c.NotAfter.Format(time.DateOnly))
 	}
@@ -101,29 +101,29 @@ func examineDisk(cfg config.Config) finding {
 		err = unix.Statfs(dir, &s)
 	}
 	if err != nil {
-		f.Verdict, f.What, f.Do = trouble, fmt.Sprintf("%s: %v", dir, err), "name another directory with --dir"
+		f.Verdict, f.What, f.Do = trouble, fmt.Sprintf("%s: %v", dir, err), "choose another directory with --dir"
 		return f
 	}
 	free, size := float64(s.Bavail)*float64(s.Bsize), float64(s.Blocks)*float64(s.Bsize)
 	if s.Files > 0 && s.Ffree < s.Files/100 {
 		f.Verdict, f.What = trouble, fmt.Sprintf("the disk of %s is full: %d of its %d inodes are free", cfg.Dir, s.Ffree, s.Files)
-		f.Do = "remove files: until then tasks are not started"
+		f.Do = "delete files: tasks cannot start until inodes are free"
 		return f
 	}
-	f.Verdict, f.What = fine, fmt.Sprintf("%.1f of %.1f GB are free below %s", free/1e9, size/1e9, cfg.Dir)
+	f.Verdict, f.What = fine, fmt.Sprintf("%.1f of %.1f GB are free in %s", free/1e9, size/1e9, cfg.Dir)
 	switch {
 	case free < fullDisk:
 		f.Verdict, f.What = trouble, fmt.Sprintf("the disk of %s is full: %.1f MB are free", cfg.Dir, free/1e6)
 		f.Do = roomWanted
 	case free < scarceDisk*size:
-		f.Verdict, f.Do = warning, "make room: on a full disk tasks are not started, and a leader that cannot write gives up its lead"
+		f.Verdict, f.Do = warning, "free up disk space: on a full disk, tasks cannot start and a leader that cannot write steps down"
 	}
 	return f
 }
 
 func examineRights() finding {
 	if os.Geteuid() != 0 {
-		return finding{"rights", trouble, "this is not root", "run the daemon as root: it makes containers"}
+		return finding{"rights", trouble, "not running as root", "run the daemon as root so that it can start containers"}
 	}
 	return finding{Check: "rights", Verdict: fine, What: "root"}
 }
@@ -139,15 +139,15 @@ func examineCgroups() finding {
 		have, err := os.ReadFile("/sys/fs/cgroup/cgroup.controllers")
 		for _, want := range []string{"cpu", "memory", "pids"} {
 			if err == nil && !strings.Contains(" "+string(have), " "+want) && !strings.HasPrefix(string(have), want) {
-				f.Verdict, f.What, f.Do = trouble, "version 2 without the controller "+want, "enable it on the kernel's command line, or give it to this service (Delegate=yes)"
+				f.Verdict, f.What, f.Do = trouble, "version 2 without the controller "+want, "enable it on the kernel command line, or delegate it to the systemd service (Delegate=yes)"
 			}
 		}
 	default:
 		f.What = "version 1"
 		if _, err := os.Stat("/sys/fs/cgroup/unified/cgroup.procs"); err == nil {
-			f.What = "version 1, with the unified hierarchy beside it"
+			f.What = "version 1, with the unified hierarchy also mounted"
 		} else {
-			f.Verdict, f.Do = warning, "mount cgroup2 at /sys/fs/cgroup/unified: eBPF measures by it"
+			f.Verdict, f.Do = warning, "mount cgroup2 at /sys/fs/cgroup/unified: eBPF metrics require it"
 		}
 	}
 	return f
@@ -155,7 +155,7 @@ func examineCgroups() finding {
 
 func examineBTF() finding {
 	if _, err := os.Stat("/sys/kernel/btf/vmlinux"); err != nil {
-		return finding{"eBPF", warning, "the kernel has no BTF: tasks are measured from cgroup files, more coarsely", "boot a kernel with CONFIG_DEBUG_INFO_BTF"}
+		return finding{"eBPF", warning, "the kernel has no BTF: task metrics come from cgroup files and are less detailed", "boot a kernel with CONFIG_DEBUG_INFO_BTF"}
 	}
 	return finding{Check: "eBPF", Verdict: fine, What: "the kernel has BTF"}
 }
@@ -164,7 +164,7 @@ func examineOverlay() finding {
 	kinds, err := os.ReadFile("/proc/filesystems")
 	modules, _ := filepath.Glob("/lib/modules/*/kernel/fs/overlayfs/*") // a kernel without modules has none
 	if err == nil && !strings.Contains(string(kinds), "\toverlay\n") && len(modules) == 0 {
-		return finding{"images", trouble, "the kernel has no overlayfs", "containers of images need it: boot a kernel that has it, or modprobe overlay"}
+		return finding{"images", trouble, "the kernel has no overlayfs", "container images require it: run `modprobe overlay`, or boot a kernel that has it"}
 	}
 	return finding{Check: "images", Verdict: fine, What: "the kernel has overlayfs"}
 }
@@ -174,9 +174,9 @@ func examineClock() finding {
 	state, err := unix.Adjtimex(&unix.Timex{})
 	switch {
 	case err != nil:
-		return finding{"clock", warning, "its state is not known: " + err.Error(), ""}
+		return finding{"clock", warning, "failed to read the synchronization state: " + err.Error(), ""}
 	case state == unsynchronized:
-		return finding{"clock", warning, "it is not synchronized", "run an NTP client: certificates, offers and maintenance go by the clock"}
+		return finding{"clock", warning, "not synchronized", "run an NTP client: certificates, offers and maintenance depend on the clock"}
 	}
-	return finding{Check: "clock", Verdict: fine, What: "it is synchronized"}
+	return finding{Check: "clock", Verdict: fine, What: "synchronized"}
 }

@@ -26,14 +26,14 @@ func examineSnapshots(c *cobra.Command, nodes *client.Client, cfg config.Config)
 }
 
 func judgeSnapshots(overdue time.Duration, oneDisk bool) finding {
-	f := finding{Check: "snapshots", Verdict: fine, What: "they are saved when they should be"}
+	f := finding{Check: "snapshots", Verdict: fine, What: "snapshots are saved on schedule"}
 	switch {
 	case overdue > time.Minute:
-		f.Verdict, f.What = trouble, fmt.Sprintf("none was saved for %s longer than it should", output.Duration(overdue))
-		f.Do = "the daemon's log says why: the directory is full, not to be written to, or of a server that does not answer"
+		f.Verdict, f.What = trouble, fmt.Sprintf("the next snapshot is overdue by %s", output.Duration(overdue))
+		f.Do = "see the daemon's log: snapshot_dir may be full, not writable, or on an unresponsive server"
 	case oneDisk:
-		f.Verdict, f.What = warning, "they are kept on the disk of the node's data, and lost with it"
-		f.Do = "see that what should be mounted at snapshot_dir is, or name a directory of another machine's disk"
+		f.Verdict, f.What = warning, "snapshots are on the same disk as the node's data and would be lost with it"
+		f.Do = "check that the intended file system is mounted at snapshot_dir, or set it to a directory on another machine's disk"
 	}
 	return f
 }

@@ -13,7 +13,7 @@ import (
 var files embed.FS
 
 // ErrNone: this muster can run no containers.
-var ErrNone = errors.New("muster was built without a shim: build cmd/muster-shim into cmd/muster/embedded first, or muster with cgo")
+var ErrNone = errors.New("muster was built without a shim: build cmd/muster-shim into cmd/muster/embedded first, or build muster with cgo")
 
 // Shim returns the program to give to runc.Config. Nil is this process's own:
 // tasks run all the same, but not beside a lean shim.

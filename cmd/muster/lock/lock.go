@@ -19,18 +19,18 @@ type BusyError struct {
 }
 
 func (e BusyError) Error() string {
-	return fmt.Sprintf("a daemon already runs in %s (process %d): stop it first", e.dir, e.PID)
+	return fmt.Sprintf("a daemon is already running in %s (process %d): stop it first", e.dir, e.PID)
 }
 
 // Dir makes this process the only one that works in a node's directory, and
 // leaves its ID there. The lock goes with the process, however it ends.
 func Dir(dir string) (unlock func(), err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, fmt.Errorf("directory: %w", err)
+		return nil, fmt.Errorf("failed to create the node directory: %w", err)
 	}
 	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("directory: %w", err)
+		return nil, fmt.Errorf("failed to open the lock file: %w", err)
 	}
 	err = take(f)
 	if errors.Is(err, unix.EWOULDBLOCK) {
@@ -71,7 +71,7 @@ func Held(dir string) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("directory: %w", err)
+		return fmt.Errorf("failed to open the lock file: %w", err)
 	}
 	defer f.Close()
 	err = unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB)

@@ -30,12 +30,12 @@ func findGPUs(cfg config.Config, log *slog.Logger) (*gpu.Driver, error) {
 			}
 			return err
 		}); err != nil {
-			log.Warn("not all of the GPUs' driver is loaded", "err", err)
+			log.Warn("failed to load part of the GPU driver", "err", err)
 		}
 	}
 	d, err := gpu.Find("/")
 	if err != nil {
-		return nil, fmt.Errorf("GPUs: %w", err)
+		return nil, fmt.Errorf("failed to discover GPUs: %w", err)
 	}
 	for _, err := range d.Skipped {
 		log.Warn("skipped a CDI specification or device", "err", err)
@@ -56,7 +56,7 @@ func choose(d *gpu.Driver, numbers string, offered int64) error {
 		}
 	}
 	if offered > int64(len(d.GPUs)) {
-		return fmt.Errorf("%w: resources: gpus:%d, but of this machine's GPUs %d are to be used (setting nvidia_gpu_devices)", config.ErrConfig, offered, len(d.GPUs))
+		return fmt.Errorf("%w: resources: gpus:%d exceeds the %d GPUs available on this machine (see the setting nvidia_gpu_devices)", config.ErrConfig, offered, len(d.GPUs))
 	}
 	return nil
 }

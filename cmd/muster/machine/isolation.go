@@ -31,7 +31,7 @@ func present(name, list, file string) ([]int, error) {
 	}
 	for _, n := range want {
 		if !slices.Contains(have, n) {
-			return nil, fmt.Errorf("%s: %q names %d; this machine has %s", name, list, n, online)
+			return nil, fmt.Errorf("%s: %q includes %d, but this machine has only %s", name, list, n, online)
 		}
 	}
 	return want, nil
@@ -46,10 +46,10 @@ func isolation(s config.Isolation) (runc.Config, error) {
 		return c, fmt.Errorf("pids_limit: %d is negative", s.PidsLimit)
 	}
 	if s.SeccompProfile != "" && s.SeccompDir == "" {
-		return c, fmt.Errorf("seccomp_profile_name: needs seccomp_config_dir, where %q is", s.SeccompProfile)
+		return c, fmt.Errorf("seccomp_profile_name: %q requires seccomp_config_dir to be set", s.SeccompProfile)
 	}
 	if c.Cgroup = strings.Trim(s.CgroupRoot, "/"); c.Cgroup != "" && !filepath.IsLocal(c.Cgroup) {
-		return c, fmt.Errorf("cgroups_root: %q is not the path of a cgroup", s.CgroupRoot)
+		return c, fmt.Errorf("cgroups_root: %q is not a valid cgroup path", s.CgroupRoot)
 	}
 	var err error
 	if c.CPUs, err = present("cpuset_cpus", s.CPUs, "/sys/devices/system/cpu/online"); err != nil {
@@ -129,7 +129,7 @@ func capabilities(setting, text string) (*mesos.CapabilityInfo, error) {
 		name = strings.TrimPrefix(strings.ToUpper(strings.TrimSpace(name)), "CAP_")
 		number, ok := mesos.CapabilityInfo_Capability_value[name]
 		if !ok || number == 0 {
-			return nil, fmt.Errorf("%s: %q is no capability", setting, name)
+			return nil, fmt.Errorf("%s: unknown capability %q", setting, name)
 		}
 		info.Capabilities = append(info.Capabilities, mesos.CapabilityInfo_Capability(number))
 	}
@@ -144,5 +144,5 @@ func bytesOf(key, text string) (int64, error) {
 	if n, err := setting.Size(text); err == nil && n > 0 {
 		return n, nil
 	}
-	return 0, fmt.Errorf("%s: %q is no size, such as 64MB", key, text)
+	return 0, fmt.Errorf("%s: invalid size %q: expecting a value such as 64MB", key, text)
 }

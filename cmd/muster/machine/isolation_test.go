@@ -34,19 +34,19 @@ func TestIsolationIsRead(t *testing.T) {
 
 func TestBadIsolationIsRefusedBySetting(t *testing.T) {
 	for setting, s := range map[string]config.Isolation{
-		"effective_capabilities":               {EffectiveCapabilities: "CHOWN,FLY"},
-		"bounding_capabilities":                {BoundingCapabilities: `{"caps":[]}`},
-		"seccomp_profile_name":                 {SeccompProfile: "x"},
-		"disallow_sharing_agent_pid_namespace": {NoSharedPIDs: "maybe"},
-		"disallow_sharing_agent_ipc_namespace": {NoSharedIPC: "maybe"},
-		"default_container_shm_size":           {ShmSize: "64"},
-		"allowed_devices":                      {AllowedDevices: "/dev/null"},
-		"cgroups_limit_swap":                   {LimitSwap: "2"},
-		"pids_limit":                           {PidsLimit: -1},
-		"cpuset_cpus":                          {CPUs: "0-"},
-		"cpuset_cpus: \"0,65535\" names 65535": {CPUs: "0,65535"},
-		"cpuset_mems":                          {Mems: "1-0"},
-		"cgroups_root":                         {CgroupRoot: "../other"},
+		"effective_capabilities":                  {EffectiveCapabilities: "CHOWN,FLY"},
+		"bounding_capabilities":                   {BoundingCapabilities: `{"caps":[]}`},
+		"seccomp_profile_name":                    {SeccompProfile: "x"},
+		"disallow_sharing_agent_pid_namespace":    {NoSharedPIDs: "maybe"},
+		"disallow_sharing_agent_ipc_namespace":    {NoSharedIPC: "maybe"},
+		"default_container_shm_size":              {ShmSize: "64"},
+		"allowed_devices":                         {AllowedDevices: "/dev/null"},
+		"cgroups_limit_swap":                      {LimitSwap: "2"},
+		"pids_limit":                              {PidsLimit: -1},
+		"cpuset_cpus":                             {CPUs: "0-"},
+		"cpuset_cpus: \"0,65535\" includes 65535": {CPUs: "0,65535"},
+		"cpuset_mems":                             {Mems: "1-0"},
+		"cgroups_root":                            {CgroupRoot: "../other"},
 	} {
 		if _, err := isolation(s); err == nil || !strings.Contains(err.Error(), setting) {
 			t.Errorf("%s: %v", setting, err)

@@ -31,7 +31,7 @@ func openDriver(cfg config.Config, gpus *gpu.Driver, log *slog.Logger) (*runc.Dr
 		return nil, err
 	}
 	if shim == nil {
-		log.Warn("this program carries no lean shim and starts itself beside every task: build it with make")
+		log.Warn("no embedded shim, so every task starts a full copy of this binary; build with make to embed it")
 	}
 	c, err := driverConfig(cfg, shim)
 	if err != nil {
@@ -90,7 +90,7 @@ func openNames(cfg config.Config, log *slog.Logger) *names.Server {
 // Open builds what runs and measures tasks on the real machine.
 func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 	if what, do := unfit(cfg.Dir); what != "" {
-		log.Warn("tasks will miss something", "what", what, "do", do)
+		log.Warn("node directory does not support all tasks", "what", what, "do", do)
 	}
 	gpus, err := findGPUs(cfg, log)
 	if err != nil {
@@ -111,7 +111,7 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 	}
 	var source telemetry.Source
 	if source, err = bpf.Open(log); err != nil {
-		log.Warn("tasks are measured from cgroup files: eBPF is not available", "err", err)
+		log.Warn("eBPF is not available, collecting task metrics from cgroup files", "err", err)
 		source = cgroup.New()
 	}
 	fetcher, err := openFetcher(cfg)
@@ -121,7 +121,7 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 	done := func() {
 		images.Close()
 		if err := errors.Join(server.Close(), source.Close(), driver.Close()); err != nil {
-			log.Warn("not closed well", "err", err)
+			log.Warn("failed to shut down cleanly", "err", err)
 		}
 	}
 	// Fetching comes before volumes: a volume may name a fetched file, and creates a directory if its path is missing.

@@ -29,10 +29,10 @@ func unfit(dir string) (what, do string) {
 	case err != nil:
 		return "", ""
 	case s.Type == unix.OVERLAYFS_SUPER_MAGIC:
-		return dir + " is on overlayfs, as all is in a container without a volume for it: the kernel mounts no images there",
-			"have dir on another file system; where muster runs in a container, on a volume"
+		return dir + " is on overlayfs, as in a container without a volume, so the kernel cannot mount images there",
+			"set dir to a directory on another file system; if muster runs in a container, use a volume"
 	case s.Flags&unix.ST_NOEXEC != 0:
-		return dir + " is mounted noexec: what tasks fetch or build in their sandboxes cannot be run", "mount it without noexec"
+		return dir + " is mounted noexec, so tasks cannot execute files in their sandboxes", "mount it without noexec"
 	}
 	return "", ""
 }
@@ -43,7 +43,7 @@ func unfit(dir string) (what, do string) {
 func Try(ctx context.Context, cfg config.Config) (what, do string, err error) {
 	program, err := embedded.Shim()
 	if err != nil || program == nil || os.Geteuid() != 0 {
-		return "not tried: that needs root, and a muster that was built with make", "", nil
+		return "not checked: requires root and a muster binary built with make", "", nil
 	}
 	home := cfg.Dir
 	for home != "/" {
@@ -58,7 +58,7 @@ func Try(ctx context.Context, cfg config.Config) (what, do string, err error) {
 		}
 		return "tasks will fail: " + err.Error(), "", err
 	}
-	return "one of an image ran, and a program out of a sandbox", "", nil
+	return "ran a test container from an image and one from a sandbox", "", nil
 }
 
 func tryIn(ctx context.Context, cfg config.Config, home string, program io.ReaderAt) (err error) {
@@ -95,11 +95,11 @@ func tryIn(ctx context.Context, cfg config.Config, home string, program io.Reade
 	}
 	spec := isolate.Spec{ID: "image", Sandbox: sandbox, Resources: resources, Command: nothing("/" + state.Name), Root: &isolate.Root{Layers: []string{layer}, Scratch: scratch}}
 	if err := try(ctx, driver, spec); err != nil {
-		return fmt.Errorf("a container of an image: %w", err)
+		return fmt.Errorf("failed to run a container from an image: %w", err)
 	}
 	spec.ID, spec.Command, spec.Root = "sandbox", nothing(isolate.SandboxPath+"/"+state.Name), nil
 	if err := try(ctx, driver, spec); err != nil {
-		return fmt.Errorf("a program in a sandbox: %w", err)
+		return fmt.Errorf("failed to run a binary from a sandbox: %w", err)
 	}
 	return nil
 }
@@ -125,7 +125,7 @@ func try(ctx context.Context, driver *runc.Driver, spec isolate.Spec) error {
 		exit, err = driver.Wait(ctx, spec.ID)
 	}
 	if err == nil && (exit.Code != 0 || exit.Signal != 0 || exit.Lost) {
-		err = fmt.Errorf("it ended with code %d, signal %d %s", exit.Code, exit.Signal, exit.Message)
+		err = fmt.Errorf("exited with code %d, signal %d %s", exit.Code, exit.Signal, exit.Message)
 	}
 	if gone := driver.Destroy(context.WithoutCancel(ctx), spec.ID); !errors.Is(gone, isolate.ErrUnknownContainer) {
 		err = errors.Join(err, gone)

@@ -21,10 +21,13 @@ import (
 // Command prints settings.
 func Command() *cobra.Command {
 	c := &cobra.Command{
-		Use: "migrate [PATH…] [-- FLAG…]", Short: "Print settings that do what flags of Mesos did", GroupID: "operate",
-		Long: `Reads the flags of mesos-master and mesos-agent and prints muster's settings, with a word for each flag that has
-none. A PATH is a folder with a file for each flag, as /etc/mesos-master, a file of variables, as /etc/default/mesos, or a unit
-of systemd. Without any, what this machine has is read. It changes nothing.`,
+		Use: "migrate [PATH…] [-- FLAG…]", Short: "Convert Mesos flags to muster settings", GroupID: "operate",
+		Long: `Reads the flags of mesos-master and mesos-agent and prints the equivalent muster settings, with a
+comment for each flag that has no equivalent. It changes nothing.
+
+PATH is a directory with one file per flag (such as /etc/mesos-master), a file of environment
+variables (such as /etc/default/mesos), or a systemd unit. Without arguments, it reads this
+machine's Mesos configuration.`,
 		Example: `  muster migrate > /etc/muster/muster.yaml
   muster migrate -- mesos-agent --ip=10.0.0.7 --attributes=rack:a`,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -97,7 +100,7 @@ func convert(all []given) *result {
 			r.set(g, name, set[name], &err)
 		}
 		if err != nil {
-			r.note(g, "NOT TAKEN OVER: %v", err)
+			r.note(g, "NOT CONVERTED: %v", err)
 		}
 	}
 	for setting, names := range map[string][3]string{
@@ -125,7 +128,7 @@ func (r *result) set(g given, name, value string, err *error) {
 		return
 	}
 	if was, twice := r.Settings[name]; twice && was != value {
-		*err = fmt.Errorf("%s is %s already", name, was)
+		*err = fmt.Errorf("%s is already set to %s", name, was)
 		return
 	}
 	var trial config.Config
@@ -146,10 +149,10 @@ func (r *result) write(w io.Writer) error {
 		b.Write(text)
 	}
 	if api := r.Settings["api"]; api != "" && !strings.HasPrefix(api, "127.") && r.Settings["secrets"] == "" {
-		r.Notes = append(r.Notes, "api: it can be reached from other hosts, for which the daemon wants `secrets`: a file of principals and secrets, in Mesos's JSON or a pair a line")
+		r.Notes = append(r.Notes, "api: the address is reachable from other hosts, so the daemon requires `secrets`: a file of principals and secrets, in Mesos's JSON format or one pair per line")
 	}
 	if len(r.Notes) > 0 {
-		b.WriteString("\n# What has no setting, and why:\n")
+		b.WriteString("\n# Flags without an equivalent setting:\n")
 	}
 	for _, note := range r.Notes {
 		output.Fprintf(&b, "# %s\n", note)

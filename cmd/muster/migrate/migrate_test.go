@@ -59,7 +59,7 @@ func TestFlagsBecomeSettings(t *testing.T) {
 	if !maps.Equal(got, want) {
 		t.Errorf("settings %v, want %v", got, want)
 	}
-	for _, note := range []string{"zk=zk://10.0.0.1:2181/mesos", "agent_subsystems=memory", "unheard=1", "Mesos has no such flag", "wants `secrets`"} {
+	for _, note := range []string{"zk=zk://10.0.0.1:2181/mesos", "agent_subsystems=memory", "unheard=1", "Mesos has no such flag", "requires `secrets`"} {
 		if !strings.Contains(text, note) {
 			t.Errorf("no word of %s:\n%s", note, text)
 		}
@@ -68,7 +68,7 @@ func TestFlagsBecomeSettings(t *testing.T) {
 
 func TestWhatCannotBeTakenOverIsSaid(t *testing.T) {
 	got, text := printed(t, commandLine("", []string{"mesos-master", "--offer_timeout=soon", "--domain={\"fault_domain\":{\"region\":{\"name\":\"eu\"},\"zone\":{\"name\":\"a\"}}}", "--quorum=x"}))
-	if !maps.Equal(got, map[string]string{"region": "eu", "zone": "a"}) || strings.Count(text, "NOT TAKEN OVER") != 2 {
+	if !maps.Equal(got, map[string]string{"region": "eu", "zone": "a"}) || strings.Count(text, "NOT CONVERTED") != 2 {
 		t.Errorf("%v:\n%s", got, text)
 	}
 }
@@ -128,10 +128,10 @@ func TestTheHandbookHasAllFlags(t *testing.T) {
 	}
 }
 
-// answer is what the page says of a flag; one that goes "as" another says the same.
+// answer is what the page says of a flag; a flag that refers to another with "see" gets that one's text.
 func answer(t *testing.T, name string) string {
 	r := rules[name]
-	if other := strings.Trim(strings.TrimPrefix(r.why, "as "), "`"); r.set == "" && rules[other].why != "" {
+	if other := strings.Trim(strings.TrimPrefix(r.why, "see "), "`"); r.set == "" && rules[other].why != "" {
 		return answer(t, other)
 	}
 	if r.set == "" {

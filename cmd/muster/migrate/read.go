@@ -184,7 +184,7 @@ func found(environ []string) (out []given, err error) {
 		}
 	}
 	if len(out) == 0 {
-		return nil, fmt.Errorf("this machine has no flags of Mesos, neither in %s … nor in the environment: name files, folders, or the flags after --", folders[0])
+		return nil, fmt.Errorf("no Mesos flags found in %s … or in the environment: specify files or directories, or pass the flags after --", folders[0])
 	}
 	return out, nil
 }

@@ -25,7 +25,7 @@ func ShowMessage(c *cobra.Command, m proto.Message, table func(*Printer)) error 
 
 // AddFlag adds -o to a command.
 func AddFlag(c *cobra.Command) {
-	c.Flags().StringP("output", "o", "table", "table or json")
+	c.Flags().StringP("output", "o", "table", "output format: table or json")
 	_ = c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp)) // the flag exists
 }
 
@@ -33,7 +33,7 @@ func AddFlag(c *cobra.Command) {
 func JSON(c *cobra.Command) (bool, error) {
 	format, err := c.Flags().GetString("output")
 	if err == nil && format != "json" && format != "table" {
-		err = fmt.Errorf("output: %q is neither table nor json", format)
+		err = fmt.Errorf("invalid --output %q: must be table or json", format)
 	}
 	return format == "json", err
 }
@@ -84,6 +84,6 @@ func (p *Printer) Columns(rows [][]string) {
 	rows, leftOut := fit(rows, cmp.Or(p.Width, Width(p.W)), p.spare)
 	_, p.Err = io.WriteString(p.W, align(rows))
 	if len(leftOut) > 0 && p.Width == 0 {
-		p.Line("\nnot shown: %s; a wider terminal has room, and so has a pipe", strings.Join(slices.Compact(leftOut), ", "))
+		p.Line("\ncolumns not shown: %s; widen the terminal or pipe the output to see them", strings.Join(slices.Compact(leftOut), ", "))
 	}
 }

@@ -74,9 +74,9 @@ func Agent(ctx context.Context, nodes *client.Client, text string) (Target, erro
 		case other != nil:
 			return forgotten(ctx, nodes, text, err)
 		case n.Hostname == "":
-			return Target{}, fmt.Errorf("which agent is that of node %s is not told by the version that still runs here: name the agent by its host or ID, as `muster agents` shows them", n.Name)
+			return Target{}, fmt.Errorf("cannot find the agent of node %s because the queried node runs an older version: use the agent's host name or ID from `muster agents`", n.Name)
 		case n.Role == "gateway" || time.Now().After(deadline):
-			return Target{}, fmt.Errorf("node %s has no agent: it runs no tasks, or is not registered yet", n.Called())
+			return Target{}, fmt.Errorf("node %s has no agent: it does not run tasks, or has not registered yet", n.Called())
 		}
 		select {
 		case <-time.After(lookAgain):

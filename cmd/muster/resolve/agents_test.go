@@ -34,7 +34,7 @@ func TestMachinesAreNamedByNodesHostsAndIPs(t *testing.T) {
 			t.Errorf("%q, taken for a host: %v", text, err)
 		}
 	}
-	if _, err := Machines(list, []string{"/"}, true); err == nil || !strings.Contains(err.Error(), "names no machine") {
+	if _, err := Machines(list, []string{"/"}, true); err == nil || !strings.Contains(err.Error(), "invalid machine") {
 		t.Error("/ names a machine")
 	}
 }

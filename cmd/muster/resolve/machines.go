@@ -34,7 +34,7 @@ func Machines(list []Target, words []string, unknown bool) (out []Machine, err e
 			}
 			m.ID.Hostname = &host
 		} else if ip == "" {
-			return nil, fmt.Errorf("%q names no machine: expecting NODE, HOST/IP or /IP", w)
+			return nil, fmt.Errorf("invalid machine %q: expecting NODE, HOST/IP or /IP", w)
 		}
 		for _, t := range list {
 			if (name == "" || strings.EqualFold(t.Hostname, m.ID.GetHostname())) && (ip == "" || t.agentIP == ip) {

@@ -24,7 +24,7 @@ func API(c *cobra.Command, nodes *client.Client, id string) (*client.Client, err
 			return agent, err
 		}
 		if time.Now().After(deadline) {
-			return nil, fmt.Errorf("agent %s cannot be asked: it is not registered now, and no node tells that it is its own", id)
+			return nil, fmt.Errorf("cannot reach agent %s: it is not registered, and no known node runs it", id)
 		}
 		select {
 		case <-time.After(lookAgain):
@@ -71,7 +71,7 @@ func reach(c *cobra.Command, nodes *client.Client, id string) (*client.Client, e
 
 // Answers returns why an agent does not answer.
 func Answers(ctx context.Context, agent *client.Client) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, spreading, errors.New("the agent does not answer in time"))
+	ctx, cancel := context.WithTimeoutCause(ctx, spreading, errors.New("timed out waiting for the agent to respond"))
 	defer cancel()
 	body, err := agent.Download(ctx, "/health")
 	if err != nil {

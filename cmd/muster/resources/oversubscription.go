@@ -23,10 +23,10 @@ import (
 
 func oversubscriptionCommand() *cobra.Command {
 	var back time.Duration
-	c := ask.Command("oversubscription [NODE]", "Show what nodes lend of what their tasks do not use, and what was done to those who borrow it", cobra.MaximumNArgs(1),
+	c := ask.Command("oversubscription [NODE]", "Show revocable resources and QoS corrections on each node", cobra.MaximumNArgs(1),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if back < 0 || back > telemetry.Day {
-				return fmt.Errorf("since: %v is not between 0 and the %v that nodes keep", back, telemetry.Day)
+				return fmt.Errorf("invalid --since %v: must be between 0 and %v", back, telemetry.Day)
 			}
 			views, err := ask.Each[node.OversubscriptionView](c, nodes, strings.Join(args, ""), "/muster/v1/oversubscription",
 				url.Values{"since": {cmp.Or(back, time.Hour).String()}})
@@ -36,13 +36,20 @@ func oversubscriptionCommand() *cobra.Command {
 			return output.Show(c, views, func(out *output.Printer) { printLending(out, views, back) })
 		})
 	c.GroupID = "ask"
-	c.Long = `Shows of each node what it has (total), what of it firm tasks were allocated, use,
-and are predicted to use at most (peak), what is offered beside that as revocable
-(lent), what of that is allocated (borrowed) and used; how often firm tasks suffered
-from it (violations), the share of predictions that they exceeded within the horizon,
-in means of a step (missed), and what was done to revocable tasks (corrections). --since shows how all that went.`
+	c.Long = `Shows how each node oversubscribes its CPUs and memory, and the latest QoS corrections applied to
+revocable tasks.
+
+  CPUS, MEM   total resources of the node
+  ALLOCATED   allocated to non-revocable tasks, followed by their usage
+  PEAK        predicted peak usage of non-revocable tasks
+  LENT        additional resources offered as revocable
+  BORROWED    revocable resources that are allocated, followed by their usage
+  SUFFERED    number of QoS violations of non-revocable tasks
+  MISSED      share of predictions exceeded within the horizon (usage averaged per step)
+
+Use --since to show the history.`
 	c.Example = "  muster oversubscription --since 1h\n  muster oversubscription rack1-a --since 24h -o json"
-	c.Flags().Var((*setting.Span)(&back), "since", "show the past, too, so far back: at most a day")
+	c.Flags().Var((*setting.Span)(&back), "since", "also show the history for this period, up to 24h")
 	return c
 }
 
@@ -112,7 +119,7 @@ func crowded(v node.OversubscriptionView) string {
 	if !v.On || n.Revocable.CPUs > 0 || n.Machine.CPUs == 0 || idle <= max(0, n.Machine.CPUs-n.System-n.Predicted.CPUs-unallocated) {
 		return ""
 	}
-	return fmt.Sprintf("%s lends no CPUs: what is no task keeps %.2f of the machine's %g busy. If that may yield to tasks, set oversubscription_system_cpus.", v.Node, n.System, n.Machine.CPUs)
+	return fmt.Sprintf("%s offers no revocable CPUs: processes outside tasks use %.2f of the machine's %g CPUs. If they may yield to tasks, set oversubscription_system_cpus.", v.Node, n.System, n.Machine.CPUs)
 }
 
 // historyWidth is how many columns the past takes.

@@ -26,7 +26,7 @@ type reservationView struct {
 
 // reservationCommand is a command that makes or ends reservations of one role on one node.
 func reservationCommand(use, short, state, done string, call func(c *cobra.Command, h holding, role string, want resource.Set) (*master.Call, error)) *cobra.Command {
-	return ask.Change(use+" NODE ROLE RESOURCES", short, ask.Words("NODE", "ROLE", "RESOURCES, as cpus:2,mem:512,ports:[31000-31010]"),
+	return ask.Change(use+" NODE ROLE RESOURCES", short, ask.Words("NODE", "ROLE", "RESOURCES (such as cpus:2,mem:512,ports:[31000-31010])"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			want, err := wanted(args[2])
 			if err != nil {
@@ -49,10 +49,10 @@ func reservationCommand(use, short, state, done string, call func(c *cobra.Comma
 }
 
 func reserveCommand() *cobra.Command {
-	c := reservationCommand("reserve", "Reserve some of a node to a role", "reserved", "reserved to",
+	c := reservationCommand("reserve", "Reserve resources on a node for a role", "reserved", "reserved for",
 		func(c *cobra.Command, h holding, role string, want resource.Set) (*master.Call, error) {
 			if what := missing(want, h.unused().Unreserved(), "unreserved and not in use"); what != "" {
-				return nil, fmt.Errorf("%s has %s: `muster resources %s` shows who has the rest", h.label(), what, h.label())
+				return nil, fmt.Errorf("%s has %s: see `muster resources %s` for what is reserved or in use", h.label(), what, h.label())
 			}
 			principal, err := ask.FlagOrEnv(c, "principal", "MUSTER_PRINCIPAL", "")
 			if err != nil {
@@ -71,13 +71,15 @@ func reserveCommand() *cobra.Command {
 				ReserveResources: &master.Call_ReserveResources{AgentId: h.AgentID(), Resources: reserved.Proto()},
 			}, nil
 		})
-	c.Long = "Only frameworks of the role, or of roles below it, are offered what is reserved. It is taken\n" +
-		"from what is not in use, and from offers. The reservation carries the principal that calls."
+	c.Example = `  muster reserve node1 db cpus:2,mem:4096,disk:10000`
+	c.Long = `Reserves resources on a node. Only frameworks in the role or its sub-roles are offered them. The
+resources must not be in use; outstanding offers are rescinded if necessary. The reservation records
+the caller's principal.`
 	return c
 }
 
 func unreserveCommand() *cobra.Command {
-	c := reservationCommand("unreserve", "Give back some of what is reserved to a role on a node", "unreserved", "taken back from",
+	c := reservationCommand("unreserve", "Release resources that are reserved for a role on a node", "unreserved", "released from",
 		func(_ *cobra.Command, h holding, role string, want resource.Set) (*master.Call, error) {
 			found, err := reservations(h, role, want)
 			if err != nil {
@@ -88,8 +90,8 @@ func unreserveCommand() *cobra.Command {
 				UnreserveResources: &master.Call_UnreserveResources{AgentId: h.AgentID(), Resources: found},
 			}, nil
 		})
-	c.Long = "Reservations that frameworks made count too; those that the node's settings make (static)\n" +
-		"and those that tasks or volumes use do not."
+	c.Long = `Releases dynamic reservations, including those that frameworks made. It cannot release static
+reservations from the node's settings, or resources that tasks or volumes use.`
 	return c
 }
 
@@ -115,8 +117,8 @@ func reservations(h holding, role string, want resource.Set) ([]*mesos.Resource,
 			}
 		}
 	}
-	if what := missing(want, want.Sub(left), fmt.Sprintf("reserved to %s and not in use", role)); what != "" {
-		return nil, fmt.Errorf("%s has %s: `muster resources %s` shows its reservations; end the tasks that use them, or `muster volume destroy`", h.label(), what, h.label())
+	if what := missing(want, want.Sub(left), fmt.Sprintf("reserved for %s and not in use", role)); what != "" {
+		return nil, fmt.Errorf("%s has %s: see `muster resources %s` for its reservations; stop the tasks that use them, or run `muster volume destroy`", h.label(), what, h.label())
 	}
 	return out, nil
 }
@@ -138,7 +140,7 @@ func missing(want, has resource.Set, how string) string {
 
 // wanted reads "cpus:2,mem:512,ports:[31000-31010]" as unreserved resources.
 func wanted(text string) (resource.Set, error) {
-	const example = "expecting some as cpus:2,mem:512,ports:[31000-31010]"
+	const example = "expecting a list such as cpus:2,mem:512,ports:[31000-31010]"
 	inside := false // brackets, where a comma parts ranges
 	parted := strings.Map(func(c rune) rune {
 		if inside = c == '[' || c == '{' || inside && c != ']' && c != '}'; c == ',' && !inside {
@@ -153,9 +155,9 @@ func wanted(text string) (resource.Set, error) {
 		case err != nil:
 			return out, fmt.Errorf("RESOURCES: %s: %w", example, err)
 		case one.Empty():
-			return out, fmt.Errorf("RESOURCES: %q is nothing: %s", token, example)
+			return out, fmt.Errorf("RESOURCES: %q is empty or zero: %s", token, example)
 		case !one.Plain():
-			return out, fmt.Errorf("RESOURCES: %q is more than a name and an amount: %s", token, example)
+			return out, fmt.Errorf("RESOURCES: %q must be only a name and an amount: %s", token, example)
 		}
 		out = out.Add(one)
 	}

@@ -54,9 +54,9 @@ func TestPortsAreFoundInReservations(t *testing.T) {
 		t.Errorf("%v, %v; want %v", got, err, want)
 	}
 	for text, want := range map[string]string{
-		"cpus:4":         "S1 has cpus:3 reserved to web and not in use, less than 4",
-		"ports:[9-11]":   "S1 has no ports:[9-10] reserved to web and not in use",
-		"licences:{a,b}": "S1 has no licences:{a, b} reserved to web and not in use",
+		"cpus:4":         "S1 has cpus:3 reserved for web and not in use, less than 4",
+		"ports:[9-11]":   "S1 has no ports:[9-10] reserved for web and not in use",
+		"licences:{a,b}": "S1 has no licences:{a, b} reserved for web and not in use",
 	} {
 		if _, err := reservations(h, "web", parsed(t, text)); err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", text, err, want)

@@ -84,7 +84,7 @@ func holdingOf(c *cobra.Command, nodes *client.Client, text string) (holding, er
 	case err != nil:
 		return holding{}, err
 	case len(list) == 0:
-		return holding{}, fmt.Errorf("the agent of %s is not registered: try again when it is; see `muster nodes`", text)
+		return holding{}, fmt.Errorf("the agent of %s is not registered: check `muster nodes` and try again", text)
 	}
 	return list[0], nil
 }
@@ -213,7 +213,7 @@ func all(by map[string]float64, ports string) string {
 }
 
 func resourcesCommand() *cobra.Command {
-	c := ask.Command("resources [NODE]", "Show what nodes have, what is reserved to whom, and the volumes", cobra.MaximumNArgs(1),
+	c := ask.Command("resources [NODE]", "Show the resources, reservations and volumes of nodes", cobra.MaximumNArgs(1),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			var list []holding
 			var err error

@@ -46,7 +46,7 @@ func readRoles(c *cobra.Command, nodes *client.Client) ([]roleView, error) {
 }
 
 func rolesCommand() *cobra.Command {
-	return ask.Query("roles", "List the roles, what they may have and what they have", func(c *cobra.Command, nodes *client.Client) error {
+	return ask.Query("roles", "List resource roles with their weights, quotas and usage", func(c *cobra.Command, nodes *client.Client) error {
 		roles, err := readRoles(c, nodes)
 		if err != nil {
 			return err
@@ -79,13 +79,13 @@ func amounts(by map[string]float64, zeros bool) string {
 }
 
 func quotaCommand() *cobra.Command {
-	c := &cobra.Command{Use: "quota", Short: "Show and set what roles are guaranteed and may have at most", GroupID: "use"}
+	c := &cobra.Command{Use: "quota", Short: "Manage the resource guarantees and limits of roles", GroupID: "use"}
 	c.AddCommand(quotaShowCommand(), quotaSetCommand(), quotaRemoveCommand())
 	return c
 }
 
 func quotaShowCommand() *cobra.Command {
-	return ask.Command("show [ROLE]", "Show the quotas, or that of one role", cobra.MaximumNArgs(1),
+	return ask.Command("show [ROLE]", "Show all quotas, or the quota of one role", cobra.MaximumNArgs(1),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			roles, err := readRoles(c, nodes)
 			if err != nil {
@@ -113,10 +113,10 @@ func quotaShowCommand() *cobra.Command {
 func quotaSetCommand() *cobra.Command {
 	var guarantee, limit string
 	var force bool
-	c := ask.Command("set ROLE", "Set the quota of a role, for all below it together", ask.One("ROLE"),
+	c := ask.Command("set ROLE", "Set the quota of a role, including its sub-roles", ask.One("ROLE"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			if guarantee == "" && limit == "" {
-				return fmt.Errorf("give --guarantee, --limit or both, as cpus:4,mem:4096; `muster quota remove %s` removes the quota", args[0])
+				return fmt.Errorf("specify --guarantee, --limit or both, such as --limit cpus:4,mem:4096; to remove the quota, run `muster quota remove %s`", args[0])
 			}
 			config := &quota.QuotaConfig{Role: proto.String(args[0])}
 			var err error
@@ -137,9 +137,10 @@ func quotaSetCommand() *cobra.Command {
 			}
 			return output.ShowMessage(c, config, func(out *output.Printer) { out.Line("The quota of %s is set.", args[0]) })
 		})
-	c.Flags().StringVar(&guarantee, "guarantee", "", "what is kept for the role, as cpus:4,mem:4096")
-	c.Flags().StringVar(&limit, "limit", "", "what the role may have at most, as cpus:4,mem:4096")
-	c.Flags().BoolVar(&force, "force", false, "even if the cluster has less, the role has more, or no agent has such resources")
+	c.Example = `  muster quota set batch --guarantee cpus:4,mem:4096 --limit cpus:16,mem:32768`
+	c.Flags().StringVar(&guarantee, "guarantee", "", "resources guaranteed to the role, such as cpus:4,mem:4096")
+	c.Flags().StringVar(&limit, "limit", "", "maximum resources of the role, such as cpus:4,mem:4096")
+	c.Flags().BoolVar(&force, "force", false, "set the quota even if it exceeds the cluster's capacity, is below current usage, or names unknown resources")
 	return c
 }
 
@@ -155,7 +156,7 @@ func checkNames(c *cobra.Command, nodes *client.Client, force bool, q *quota.Quo
 		return err
 	}
 	if unusual = unusualNames(q, r.GetGetAgents().GetAgents()); len(unusual) > 0 {
-		return fmt.Errorf("no agent has any %s; the usual names are %s; --force sets the quota all the same",
+		return fmt.Errorf("no agent has the resource %s; the standard names are %s; use --force to set the quota anyway",
 			strings.Join(unusual, ", "), strings.Join(usualNames, ", "))
 	}
 	return nil
@@ -212,8 +213,8 @@ func quotaRemoveCommand() *cobra.Command {
 }
 
 func weightCommand() *cobra.Command {
-	c := &cobra.Command{Use: "weight", Short: "Set by how much more than others roles are offered", GroupID: "use"}
-	c.AddCommand(ask.Command("set ROLE WEIGHT", "Set the weight of a role: its fair share is that of so many roles", weightArgs,
+	c := &cobra.Command{Use: "weight", Short: "Manage the fair-share weights of roles", GroupID: "use"}
+	c.AddCommand(ask.Command("set ROLE WEIGHT", "Set the weight of a role; its fair share is proportional to the weight", weightArgs,
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			weight, err := strconv.ParseFloat(args[1], 64)
 			if err != nil {

@@ -18,9 +18,11 @@ import (
 
 func volumeCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "volume", Short: "Make, resize and destroy persistent volumes", GroupID: "operate",
-		Long: `A volume is made of disk that is reserved to a role, on one node, and is offered
-to the frameworks of that role until it is destroyed. See ` + "`muster resources`" + ` for those there are.`,
+		Use: "volume", Short: "Create, resize and destroy persistent volumes", GroupID: "operate",
+		Example: `  muster reserve node1 db disk:1024
+  muster volume create node1 db data 1024`,
+		Long: `A persistent volume is created on one node from disk space that is reserved for a role. It is
+offered to that role's frameworks until it is destroyed. "muster resources" lists the volumes.`,
 	}
 	commands := []*cobra.Command{
 		volumeCreateCommand(), volumeDestroyCommand(), volumeResizeCommand(), volumeAcceptCommand(),
@@ -54,7 +56,7 @@ func changeVolume(c *cobra.Command, nodes *client.Client, h holding, volume *mes
 
 func volumeCreateCommand() *cobra.Command {
 	var path string
-	c := ask.Change("create NODE ROLE ID SIZE_MB", "Make a volume of disk that is reserved to a role", ask.Words("NODE", "ROLE", "ID", "SIZE_MB"),
+	c := ask.Change("create NODE ROLE ID SIZE_MB", "Create a volume from disk space that is reserved for a role", ask.Words("NODE", "ROLE", "ID", "SIZE_MB"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			role, id := args[1], args[2]
 			size, err := megabytes(args[3])
@@ -66,7 +68,7 @@ func volumeCreateCommand() *cobra.Command {
 				return err
 			}
 			if _, err := volumeOf(h, id, role); err == nil {
-				return fmt.Errorf("%s has a volume %s of %s already: give another ID, or `muster volume resize %s %s %g --role %s`", h.label(), id, role, h.label(), id, size, role)
+				return fmt.Errorf("%s already has a volume %s of %s: choose another ID, or run `muster volume resize %s %s %g --role %s`", h.label(), id, role, h.label(), id, size, role)
 			}
 			volume, err := reservedDisk(h, role, size)
 			if err != nil {
@@ -88,7 +90,7 @@ func volumeCreateCommand() *cobra.Command {
 				CreateVolumes: &master.Call_CreateVolumes{AgentId: h.AgentID(), Volumes: []*mesos.Resource{volume}},
 			})
 		})
-	c.Flags().StringVar(&path, "path", "", "where a task finds it, in its sandbox or absolute (default: ID)")
+	c.Flags().StringVar(&path, "path", "", "mount path in the container, absolute or relative to the sandbox (default: ID)")
 	return c
 }
 
@@ -100,7 +102,7 @@ func reservedDisk(h holding, role string, size float64) (*mesos.Resource, error)
 			return sized(r, size), nil
 		}
 	}
-	return nil, fmt.Errorf("%s has %g MB of disk reserved to %s that is free, less than %g: `muster reserve %s %s disk:%g` reserves more",
+	return nil, fmt.Errorf("%s has %g MB of free disk reserved for %s, less than %g: reserve more with `muster reserve %s %s disk:%g`",
 		h.label(), most, role, size, h.label(), role, size-most)
 }
 
@@ -108,7 +110,7 @@ func volumeDestroyCommand() *cobra.Command {
 	return oneVolumeCommand("destroy NODE ID", "Destroy a volume and all data in it; its disk stays reserved", ask.Words("NODE", "ID"),
 		func(c *cobra.Command, nodes *client.Client, h holding, volume *mesos.Resource, _ []string) error {
 			if h.uses(volume) {
-				return fmt.Errorf("volume %s of %s is in use: end the tasks that use it first; see `muster tasks`", volume.GetDisk().GetPersistence().GetId(), h.label())
+				return fmt.Errorf("volume %s of %s is in use: stop the tasks that use it first; see `muster tasks`", volume.GetDisk().GetPersistence().GetId(), h.label())
 			}
 			return changeVolume(c, nodes, h, volume, "destroyed", &master.Call{
 				Type:           master.Call_DESTROY_VOLUMES.Enum(),
@@ -118,7 +120,7 @@ func volumeDestroyCommand() *cobra.Command {
 }
 
 func volumeResizeCommand() *cobra.Command {
-	return oneVolumeCommand("resize NODE ID SIZE_MB", "Grow or shrink a volume, out of and into what is reserved like it", ask.Words("NODE", "ID", "SIZE_MB"),
+	return oneVolumeCommand("resize NODE ID SIZE_MB", "Grow or shrink a volume within its reservation", ask.Words("NODE", "ID", "SIZE_MB"),
 		func(c *cobra.Command, nodes *client.Client, h holding, volume *mesos.Resource, args []string) error {
 			size, err := megabytes(args[2])
 			if err != nil {
@@ -136,9 +138,9 @@ func resize(h holding, volume *mesos.Resource, size float64) (*master.Call, erro
 	id, has, role := volume.GetDisk().GetPersistence().GetId(), volume.GetScalar().GetValue(), volume.LastReservation().GetRole()
 	switch {
 	case size == has:
-		return nil, fmt.Errorf("volume %s of %s has %g MB already", id, h.label(), has)
+		return nil, fmt.Errorf("volume %s of %s is already %g MB", id, h.label(), has)
 	case h.uses(volume):
-		return nil, fmt.Errorf("volume %s of %s is in use: end the tasks that use it first; see `muster tasks`", id, h.label())
+		return nil, fmt.Errorf("volume %s of %s is in use: stop the tasks that use it first; see `muster tasks`", id, h.label())
 	case size < has:
 		return &master.Call{Type: master.Call_SHRINK_VOLUME.Enum(), ShrinkVolume: &master.Call_ShrinkVolume{
 			AgentId: h.AgentID(), Volume: volume, Subtract: &mesos.Value_Scalar{Value: proto.Float64(has - size)},
@@ -154,7 +156,7 @@ func resize(h holding, volume *mesos.Resource, size float64) (*master.Call, erro
 		return nil, err
 	}
 	if !h.unused().Contains(need) {
-		return nil, fmt.Errorf("%s has less than %g MB of free disk reserved to %s like volume %s: `muster reserve %s %s disk:%g`, as the same principal, reserves more",
+		return nil, fmt.Errorf("%s has less than %g MB of free disk for %s in the reservation of volume %s: run `muster reserve %s %s disk:%g` as the same principal to reserve more",
 			h.label(), size-has, role, id, h.label(), role, size-has)
 	}
 	return &master.Call{Type: master.Call_GROW_VOLUME.Enum(), GrowVolume: &master.Call_GrowVolume{
@@ -176,7 +178,7 @@ func oneVolumeCommand(use, short string, args cobra.PositionalArgs, do func(c *c
 		}
 		return do(c, nodes, h, volume, args)
 	})
-	c.Flags().StringVar(&role, "role", "", "whose volume, where several roles have one of that ID")
+	c.Flags().StringVar(&role, "role", "", "role of the volume, if several roles have a volume with this ID")
 	return c
 }
 
@@ -187,7 +189,7 @@ func volumeOf(h holding, id, role string) (*mesos.Resource, error) {
 		switch {
 		case r.GetDisk().GetPersistence().GetId() != id || role != "" && role != of:
 		case found != nil:
-			return nil, fmt.Errorf("%s has a volume %s of %s and one of %s: say which with --role", h.label(), id, found.LastReservation().GetRole(), of)
+			return nil, fmt.Errorf("%s has a volume %s of %s and one of %s: select one with --role", h.label(), id, found.LastReservation().GetRole(), of)
 		default:
 			found = r
 		}

@@ -22,10 +22,15 @@ import (
 // Commands are those of this package.
 func Commands() []*cobra.Command {
 	c := &cobra.Command{
-		Use: "service", Short: "Keep services running", GroupID: "use",
-		Long: `A service is a command or image of which the cluster keeps so many instances running: it places them on nodes,
-checks their health, replaces what is lost, and rolls out changes. Its definition is a file in JSON or YAML, with the fields of
-Marathon's apps.`,
+		Use: "service", Short: "Run and manage long-running services", GroupID: "use",
+		Example: `  muster service run web.yaml
+  muster service scale web 5
+  muster service logs --follow web`,
+		Long: `A service is a command or container image that the cluster keeps running with a given number of
+instances. The cluster places the instances on nodes, checks their health, replaces failed ones, and
+rolls out changes.
+
+A service is defined in a JSON or YAML file that has the fields of a Marathon app.`,
 	}
 	c.AddCommand(runCommand(), planCommand(), listCommand(), showCommand(), scaleCommand(), restartCommand(), rollbackCommand(), stopCommand(), logsCommand(),
 		volumesCommand(), attachCommand(), wipeCommand())
@@ -79,10 +84,10 @@ func getApp(c *cobra.Command, nodes *client.Client, id string) (*marathon.App, e
 }
 
 func scaleCommand() *cobra.Command {
-	return changing(command("scale SERVICE N", "Change how many instances a service has", ask.Words("SERVICE", "N"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	return changing(command("scale SERVICE N", "Change the number of instances of a service", ask.Words("SERVICE", "N"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		n, err := strconv.Atoi(args[1])
 		if err != nil || n < 0 {
-			return fmt.Errorf("%q is no number of instances", args[1])
+			return fmt.Errorf("invalid number of instances %q: must be an integer of 0 or more", args[1])
 		}
 		if _, err := getApp(c, nodes, args[0]); err != nil {
 			return err
@@ -92,32 +97,32 @@ func scaleCommand() *cobra.Command {
 }
 
 func restartCommand() *cobra.Command {
-	return changing(command("restart SERVICE", "Start all instances of a service anew, one after the other", ask.One("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	return changing(command("restart SERVICE", "Restart all instances of a service with a rolling restart", ask.One("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		return change(c, nodes, http.MethodPost, appPath(args[0])+"/restart", nil)
 	}))
 }
 
 func rollbackCommand() *cobra.Command {
-	r := changing(command("rollback SERVICE [VERSION]", "Go back to an earlier definition of a service", cobra.RangeArgs(1, 2), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	r := changing(command("rollback SERVICE [VERSION]", "Roll a service back to an earlier version", cobra.RangeArgs(1, 2), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		var known struct{ Versions []string }
 		if err := nodes.GetJSON(c.Context(), appPath(args[0])+"/versions"+withPods, &known); err != nil {
 			return err
 		}
 		if len(args) == 1 {
 			if len(known.Versions) < 2 {
-				return errors.New("the service has no earlier definition")
+				return errors.New("the service has no earlier version to roll back to")
 			}
 			args = append(args, known.Versions[1])
 		}
 		return change(c, nodes, http.MethodPut, appPath(args[0]), map[string]string{"version": args[1]})
 	}))
-	r.Long = "Goes back to the definition before the present one, or to that of VERSION: `muster service show` lists them."
+	r.Long = "Rolls a service back to its previous version, or to VERSION. `muster service show` lists the versions."
 	return r
 }
 
 // changing adds the flags of commands that change services.
 func changing(c *cobra.Command) *cobra.Command {
-	c.Flags().BoolP("detach", "d", false, "do not wait until the change is carried out")
+	c.Flags().BoolP("detach", "d", false, "do not wait for the deployment to finish")
 	return c
 }
 
@@ -130,7 +135,7 @@ type deployed struct {
 }
 
 func (d deployed) printDetached(out *output.Printer) {
-	out.Line("deployment %s is under way: `muster service list` shows how far", d.DeploymentID)
+	out.Line("deployment %s started: see `muster service list` for its progress", d.DeploymentID)
 }
 
 // change asks for a change, which takes the place of what is under way for the service, and follows it.

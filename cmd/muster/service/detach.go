@@ -53,7 +53,7 @@ func (d Detached) definition() (map[string]any, error) {
 	for _, pair := range d.Env {
 		name, value, ok := strings.Cut(pair, "=")
 		if !ok || name == "" {
-			return nil, fmt.Errorf("env: %q is not NAME=value", pair)
+			return nil, fmt.Errorf("invalid --env %q: expecting NAME=value", pair)
 		}
 		env[name] = value
 	}
@@ -95,7 +95,7 @@ func (d Detached) ports() (ports []any, fixed bool, err error) {
 		if numbered {
 			n, err := strconv.Atoi(number)
 			if err != nil || n < 1 || n > 65535 {
-				return nil, false, fmt.Errorf("port: %q is not NAME or NAME=NUMBER", text)
+				return nil, false, fmt.Errorf("invalid --port %q: expecting NAME or NAME=NUMBER, with a number from 1 to 65535", text)
 			}
 			fixed = true
 			p[map[bool]string{true: "containerPort", false: "port"}[d.Own]] = n

@@ -65,7 +65,7 @@ func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
 		}
 		select {
 		case <-c.Context().Done():
-			return fmt.Errorf("%w: the deployment goes on without this command", context.Cause(c.Context()))
+			return fmt.Errorf("%w: the deployment continues in the background", context.Cause(c.Context()))
 		case <-time.After(lookEvery):
 		}
 	}
@@ -77,7 +77,7 @@ func outcome(c *cobra.Command, nodes *client.Client, change deployed, apps []str
 		switch a, err := getApp(c, nodes, id); {
 		case err != nil: // it was deleted
 		case a.Version > change.Version:
-			return fmt.Errorf("%s: the change did not come about: another has taken its place, or it was undone", id)
+			return fmt.Errorf("%s: the deployment did not complete: it was superseded or rolled back", id)
 		case a.Quarantine != "" && a.Version == change.Version && a.Running < a.Instances:
 			return fmt.Errorf("%s is quarantined: %s", id, a.Quarantine)
 		}
@@ -141,7 +141,7 @@ func state(a *marathon.App) string {
 	}
 	text := fmt.Sprintf("%d of %d ready", ready, a.Instances)
 	if old > 0 {
-		text += fmt.Sprintf(", %d of the version before", old)
+		text += fmt.Sprintf(", %d on an older version", old)
 	}
 	if a.Quarantine != "" {
 		return text + "; quarantined: " + a.Quarantine
@@ -156,7 +156,7 @@ func state(a *marathon.App) string {
 		text += "; " + starting
 	}
 	if f := a.LastFailure; f != nil && ready < a.Instances && f.Version >= a.VersionInfo.LastConfigChange {
-		text += "; the last failure, on " + f.Host + ": " + f.Message
+		text += "; last failure on " + f.Host + ": " + f.Message
 	}
 	return text
 }
@@ -179,7 +179,7 @@ func whyWaiting(q marathon.QueueItem) string {
 		return delayed
 	}
 	if len(q.Unused) == 0 {
-		return "no node has been offered yet: `muster explain` may tell why"
+		return "no offers received yet: see `muster explain`"
 	}
 	never, parts := true, []string(nil)
 	for _, u := range q.Unused {

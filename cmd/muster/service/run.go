@@ -15,7 +15,7 @@ import (
 
 func runCommand() *cobra.Command {
 	var inTurn bool
-	c := changing(command("run FILE…", "Run what files define, and wait until it does", ask.Some("FILE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := changing(command("run FILE…", "Create or update services from files and wait until they are ready", ask.Some("FILE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		list, err := readDefinitions(c, args)
 		if err != nil {
 			return err
@@ -36,9 +36,9 @@ func runCommand() *cobra.Command {
 		return nil
 	}))
 	deffile.AddFlags(c)
-	c.Flags().BoolVar(&inTurn, "in-turn", false, "change one service after the other, as they stand in the files, each when the one before works")
+	c.Flags().BoolVar(&inTurn, "in-turn", false, "deploy the services one at a time in file order, waiting for each to become ready")
 	c.MarkFlagsMutuallyExclusive("in-turn", "detach")
-	c.Flags().Duration("undo-after", 0, "change back what does not run by then, as 5m (default: never)")
+	c.Flags().Duration("undo-after", 0, "roll back if the deployment has not finished within this time, such as 5m (default: never)")
 	c.Long = `Creates or updates the services that the files define. Only services whose definition has changed are deployed.
 
 A file contains one service, pod or group, or a list of them, in JSON or YAML; - is standard input.

@@ -19,7 +19,7 @@ import (
 )
 
 func listCommand() *cobra.Command {
-	return command("list", "List the services", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
+	return command("list", "List services", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
 		var all struct {
 			Apps []marathon.App `json:"apps"`
 		}
@@ -43,7 +43,7 @@ func listCommand() *cobra.Command {
 				case waits:
 					status = "waits: " + strings.TrimPrefix(text, "; ")
 					if f := a.LastFailure; f != nil && text == "; "+delayed {
-						status += "; the last one, on " + f.Host + ": " + f.Message
+						status += "; last failure on " + f.Host + ": " + f.Message
 					}
 				case len(a.Deployments) > 0:
 					status = "is changed: " + state(&a)

@@ -39,8 +39,7 @@ func stop(c *cobra.Command, nodes *client.Client, args []string) error {
 			return fmt.Errorf("%s: %w", id, explained(err))
 		}
 		if a.Resident() && !wipe {
-			return fmt.Errorf("%s: it has data in volumes: --wipe deletes that, too; "+
-				"`muster service scale` to 0 stops the service and keeps the data", id)
+			return fmt.Errorf("%s has data in persistent volumes: use --wipe to delete the data too, or `muster service scale` to 0 to stop the service and keep the data", id)
 		}
 		if !slices.Contains(ids, a.ID) {
 			ids = append(ids, a.ID)

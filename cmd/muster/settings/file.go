@@ -90,7 +90,7 @@ func decode(name, format string, text []byte) (map[string]any, func(path ...stri
 	case err != nil || len(documents) == 0:
 		return nil, wholeFile, err
 	case len(documents) > 1:
-		return nil, nil, fmt.Errorf("%s: expecting one set of settings, not several", documents[1].Position())
+		return nil, nil, fmt.Errorf("%s: the configuration file must contain only one document", documents[1].Position())
 	}
 	return documents[0].Fields, documents[0].Position, nil
 }
@@ -121,7 +121,7 @@ func suggest(key string) string {
 	if meant := app.ClosestName(key, keys); meant != "" {
 		return fmt.Sprintf("did you mean %q?", meant)
 	}
-	return "`muster daemon --help` lists them, with _ for -"
+	return "see `muster daemon --help` for all settings (write _ instead of - in the file)"
 }
 
 // stringFields are the string fields of the settings that take Mesos's JSON, such as acls.

@@ -59,9 +59,9 @@ func TestWhatCannotBeMeantIsRefusedWithAnExample(t *testing.T) {
 		"fetcher_cache_size: 64": `fetcher_cache_size: "64" in muster.yaml: a size needs a unit, as 64MB`,
 		"no_mdns: perhaps":       `no_mdns: "perhaps" in muster.yaml: expecting yes or no`,
 		"offer_timeuot: 5m":      `muster.yaml:1: unknown setting "offer_timeuot"; did you mean "offer_timeout"?`,
-		"zone: a\ncolour: red":   "muster.yaml:2: unknown setting \"colour\"; `muster daemon --help` lists them, with _ for -",
+		"zone: a\ncolour: red":   "muster.yaml:2: unknown setting \"colour\"; see `muster daemon --help` for all settings (write _ instead of - in the file)",
 		"Zone: a\nzone: b":       "muster.yaml:2: zone is set twice, in different letter case",
-		"zone: a\n---\nname: b":  "muster.yaml:3: expecting one set of settings, not several",
+		"zone: a\n---\nname: b":  "muster.yaml:3: the configuration file must contain only one document",
 		"dir: [a, b]":            "muster.yaml:1: dir: expecting one value, as /var/lib/muster",
 		"voters: 4":              "voters: 4 is not an odd number up to 15",
 	} {
@@ -77,7 +77,7 @@ func TestWhatCannotBeMeantIsRefusedWithAnExample(t *testing.T) {
 
 func TestAZeroThatIsTheDefaultIsSaidToBe(t *testing.T) {
 	cfg, said, err := read(t, "muster.yaml", "gc_delay: 0\nadvertise_port: 0\n", "--pids-limit=0")
-	if err != nil || cfg.GCDelay > time.Second || cfg.PidsLimit != 4096 || said != "muster: pids_limit: 0 in --pids-limit stands for the default, 4096\n" {
+	if err != nil || cfg.GCDelay > time.Second || cfg.PidsLimit != 4096 || said != "muster: pids_limit: 0 in --pids-limit selects the default value, 4096\n" {
 		t.Errorf("%v, %d, %q, %v", cfg.GCDelay, cfg.PidsLimit, said, err)
 	}
 }

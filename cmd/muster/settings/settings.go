@@ -88,7 +88,7 @@ func usage(c *cobra.Command) error {
 		isSetting[f.Name] = true
 		part.AddFlag(f)
 	}
-	begin("Besides")
+	begin("Other flags")
 	part.SortFlags = true
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		if !isSetting[f.Name] {
@@ -153,7 +153,7 @@ func merge(c *cobra.Command, file string, values map[string]string, only []strin
 			return cfg, fmt.Errorf("%w: %s: %q in %s: %w", config.ErrConfig, s.Key, text, from, err)
 		}
 		if text != "" && s.Unset(&cfg) && s.Default != "" {
-			output.Notef(c, "muster: %s: %s in %s stands for the default, %s", s.Key, text, from, s.Default)
+			output.Notef(c, "muster: %s: %s in %s selects the default value, %s", s.Key, text, from, s.Default)
 		}
 	}
 	cfg.Version, cfg.File = c.Root().Version, file

@@ -20,22 +20,23 @@ import (
 func replayCommand() *cobra.Command {
 	var o replayOptions
 	c := &cobra.Command{
-		Use: "replay FILE", Short: "Decide again what a recording tells of", GroupID: "node", Args: ask.One("recording"),
-		Long: `Reads a recording that a daemon with --record DIR has made of one leadership,
-gives its inputs to a master in this process, and prints each with what it led to.
-What was decided is compared with what was decided then: the first step that
-differs ends the replay, with exit code 1. Nothing else happens: no node is asked.
+		Use: "replay FILE", Short: "Replay a recording of a leader's decisions", GroupID: "node", Args: ask.One("recording"),
+		Long: `Replays a recording of one leader term, made by a daemon with --record DIR. It feeds the recorded
+inputs to an in-process master and prints each input with its effects. It does not contact any node.
 
-FILE is the first part, which ends with .000.rec; others beside it are found. A
-recording that was cut short, as by kill -9, is replayed to its last whole step.`,
+The replay stops with exit code 1 at the first step whose effects differ from the recording.
+
+FILE is the first part of the recording, which ends in .000.rec. The other parts are read from the
+same directory. A truncated recording, for example after kill -9, is replayed up to its last
+complete step.`,
 		Example: `  muster replay 20261124T063012-term-3-1b9d6bcd.000.rec
   muster replay FILE --verify
   muster replay FILE --until 1200 -o json | tail -1`,
 		RunE: func(c *cobra.Command, args []string) error { return o.replay(c, args[0]) },
 	}
-	c.Flags().BoolVar(&o.verify, "verify", false, "print only whether all was decided as recorded")
+	c.Flags().BoolVar(&o.verify, "verify", false, "print only whether the replay matches the recording")
 	c.Flags().Uint64Var(&o.until, "until", 0, "stop after step N (default: at the end)")
-	c.Flags().StringVar(&o.effects, "effects", "", "file for the bytes of all effects, to compare replays")
+	c.Flags().StringVar(&o.effects, "effects", "", "write the encoded effects to this file, for comparing replays")
 	_ = c.MarkFlagFilename("effects") // the flag exists
 	output.AddFlag(c)
 	return c
@@ -72,7 +73,7 @@ func (o replayOptions) replay(c *cobra.Command, file string) (err error) {
 		return fmt.Errorf("%s: %w", file, err)
 	}
 	if v, version := r.Header.GetVersion(), c.Root().Version; v != version {
-		output.Notef(c, "muster: recorded by version %s, replayed by %s: what differs may do so because of that", v, version)
+		output.Notef(c, "muster: recorded by version %s, replayed by %s: this may cause differences", v, version)
 	}
 	out, err := newTrace(c, o, re.Began())
 	if err != nil {
@@ -92,7 +93,7 @@ func (o replayOptions) steps(r *recording.Reader, re *replay.Player, out *trace,
 		s, err := r.Next()
 		switch {
 		case errors.Is(err, io.EOF) && r.End == nil:
-			sum.Truncated, sum.End = true, "it has no end: its daemon was killed, or records it still"
+			sum.Truncated, sum.End = true, "the recording is incomplete: its daemon was killed or is still recording"
 			return nil
 		case errors.Is(err, io.EOF):
 			sum.End = r.End.GetReason()
@@ -121,7 +122,7 @@ func (o replayOptions) steps(r *recording.Reader, re *replay.Player, out *trace,
 			return err
 		}
 	}
-	sum.End = fmt.Sprintf("asked to stop after step %d", o.until)
+	sum.End = fmt.Sprintf("stopped after step %d as requested", o.until)
 	return nil
 }
 
@@ -143,7 +144,7 @@ func newTrace(c *cobra.Command, o replayOptions, began time.Time) (*trace, error
 	t := &trace{out: bufio.NewWriter(c.OutOrStdout()), json: asJSON, quiet: o.verify, describe: replay.Lines{Since: began}}
 	if o.effects != "" {
 		if t.file, err = os.Create(o.effects); err != nil {
-			return nil, fmt.Errorf("effects: %w", err)
+			return nil, fmt.Errorf("failed to create the effects file: %w", err)
 		}
 		t.effects = bufio.NewWriter(t.file)
 	}
@@ -163,7 +164,7 @@ type tracedStep struct {
 func (t *trace) step(p replay.Played, effects []byte) error {
 	if t.effects != nil {
 		if _, err := t.effects.Write(effects); err != nil {
-			return fmt.Errorf("effects: %w", err)
+			return fmt.Errorf("failed to write the effects file: %w", err)
 		}
 	}
 	if t.quiet {

@@ -18,7 +18,7 @@ import (
 )
 
 func simulateCommand() *cobra.Command {
-	c := &cobra.Command{Use: "simulate", Short: "Replay real traces of usage, without a cluster", GroupID: "use"}
+	c := &cobra.Command{Use: "simulate", Short: "Run simulations on usage traces, without a cluster", GroupID: "use"}
 	c.AddCommand(simulateOversubscription())
 	return c
 }
@@ -34,19 +34,23 @@ func simulateOversubscription() *cobra.Command {
 	var s simulation
 	c := &cobra.Command{
 		Use:   "oversubscription --trace FILE…",
-		Short: "Compare what estimators would have freed of what tasks were allocated, and how often they would have erred",
-		Long: `Replays what tasks really used. At each step every estimator predicts what the
-tasks of each machine will use at most within the horizon:
-  savings     Σ(limit − predicted) / Σ limit
-  violation   the real peak within the horizon exceeds what was predicted
-  severity    (peak − predicted) / peak, of violations
-The first part of each trace tunes the classical estimators; the rest judges all.
+		Short: "Compare the savings and error rates of oversubscription estimators on usage traces",
+		Long: `Replays recorded task usage. At each step, every estimator predicts the peak usage of each machine's
+tasks within the horizon. The report shows:
 
-Traces are the published files of Azure V1, Bitbrains and PlanetLab, or CSV with
-the columns task,[node,]time,cpu_used,cpu_limit[,mem_used,mem_limit], gzip'd or
-not: see deploy/docs/oversubscription.md; ` + "`muster usage export`" + ` writes that of your
-nodes. Unless the trace says on which node each task ran, machines, placement,
-arrivals and lifetimes are made up, by the seed.`,
+  savings     Σ(limit − predicted) / Σ limit
+  violation   the actual peak within the horizon exceeds the prediction
+  severity    (peak − predicted) / peak, for violations
+
+The first part of each trace tunes the classical estimators. The rest is used to evaluate all
+estimators.
+
+A trace is a published Azure V1, Bitbrains or PlanetLab file, or a CSV file with the columns
+task,[node,]time,cpu_used,cpu_limit[,mem_used,mem_limit], optionally gzipped. "muster usage export"
+writes such a file for your nodes. See deploy/docs/oversubscription.md.
+
+Unless the trace names the node of each task, the machines, placement, arrivals and lifetimes are
+generated from --seed.`,
 		Example: "  muster simulate oversubscription --trace usage.csv --machines 20 --cores 48 --closed-loop --svg savings.svg",
 		Args:    cobra.ArbitraryArgs, // --trace *.csv
 		RunE: func(c *cobra.Command, files []string) error {
@@ -56,19 +60,19 @@ arrivals and lifetimes are made up, by the seed.`,
 	}
 	s.cfg.Placement.Lifetime, s.cfg.Estimate.Horizon = oversubscription.DefaultLifetime, oversubscription.DefaultHorizon
 	f := c.Flags()
-	f.StringSliceVar(&s.traces, "trace", nil, "file of usage; more may follow")
-	f.IntVar(&s.cfg.Placement.Machines, "machines", 0, "machines (default: as many as hold all tasks)")
-	f.Float64Var(&s.cfg.Placement.Cores, "cores", 48, "CPUs of each machine")
-	f.Float64Var(&s.cfg.Placement.Lasting, "lasting", 0.5, "share of tasks that run as long as their series")
+	f.StringSliceVar(&s.traces, "trace", nil, "usage trace file; more files may follow as arguments")
+	f.IntVar(&s.cfg.Placement.Machines, "machines", 0, "number of machines (default: enough for all tasks)")
+	f.Float64Var(&s.cfg.Placement.Cores, "cores", 48, "CPUs per machine")
+	f.Float64Var(&s.cfg.Placement.Lasting, "lasting", 0.5, "fraction of tasks that run for their whole time series")
 	f.Var((*setting.Span)(&s.cfg.Placement.Lifetime), "lifetime", "mean lifetime of the other tasks")
-	f.BoolVar(&s.cfg.Placement.Anew, "anew", false, "make up machines and placement also where the trace names the node of each task")
-	f.Uint64Var(&s.cfg.Placement.Seed, "seed", 1, "of the placement")
-	f.IntVar(&s.cfg.Runs, "runs", 1, "placements to replay, by successive seeds")
+	f.BoolVar(&s.cfg.Placement.Anew, "anew", false, "generate machines and placement even if the trace names the node of each task")
+	f.Uint64Var(&s.cfg.Placement.Seed, "seed", 1, "random seed for the placement")
+	f.IntVar(&s.cfg.Runs, "runs", 1, "number of placements to replay, with consecutive seeds")
 	f.Var((*setting.Span)(&s.cfg.Estimate.Horizon), "horizon", "how far ahead the peak is predicted")
-	f.Float64Var(&s.cfg.Estimate.Target, "target", 0.01, "share of predictions that the real peak may exceed")
-	f.Float64Var(&s.cfg.Tuning, "tuning", 1./3, "share of each trace that tunes and is not judged")
-	f.BoolVar(&s.cfg.Closed, "closed-loop", false, "also run revocable tasks in what is predicted to be free")
-	f.StringVar(&s.svg, "svg", "", "file for a drawing of savings against violations")
+	f.Float64Var(&s.cfg.Estimate.Target, "target", 0.01, "fraction of predictions that the actual peak may exceed")
+	f.Float64Var(&s.cfg.Tuning, "tuning", 1./3, "fraction of each trace that is used for tuning instead of evaluation")
+	f.BoolVar(&s.cfg.Closed, "closed-loop", false, "also run revocable tasks on the capacity that is predicted to be free")
+	f.StringVar(&s.svg, "svg", "", "write a chart of savings against violations to this SVG file")
 	acceptTraining(f)
 	output.AddFlag(c)
 	return c
@@ -90,7 +94,7 @@ func acceptTraining(f *pflag.FlagSet) {
 
 func (s *simulation) run(c *cobra.Command) error {
 	if len(s.traces) == 0 {
-		return fmt.Errorf("trace: name at least one file: see `%s --help`", c.CommandPath())
+		return fmt.Errorf("--trace requires at least one file: see `%s --help`", c.CommandPath())
 	}
 	if err := s.check(); err != nil {
 		return err
@@ -112,21 +116,21 @@ func (s *simulation) run(c *cobra.Command) error {
 func (s *simulation) check() error {
 	switch {
 	case !(s.cfg.Estimate.Target > 0 && s.cfg.Estimate.Target < 1):
-		return fmt.Errorf("target: %g is not between 0 and 1", s.cfg.Estimate.Target)
+		return fmt.Errorf("invalid --target %g: must be between 0 and 1", s.cfg.Estimate.Target)
 	case s.cfg.Estimate.Horizon <= 0 || s.cfg.Estimate.Horizon > estimate.History/2:
-		return fmt.Errorf("horizon: %v is not between 0 and %v", s.cfg.Estimate.Horizon, estimate.History/2)
+		return fmt.Errorf("invalid --horizon %v: must be between 0 and %v", s.cfg.Estimate.Horizon, estimate.History/2)
 	case !(s.cfg.Tuning > 0 && s.cfg.Tuning < 1):
-		return fmt.Errorf("tuning: %g is not between 0 and 1", s.cfg.Tuning)
+		return fmt.Errorf("invalid --tuning %g: must be between 0 and 1", s.cfg.Tuning)
 	case !(s.cfg.Placement.Cores > 0):
-		return fmt.Errorf("cores: %g is not above 0", s.cfg.Placement.Cores)
+		return fmt.Errorf("invalid --cores %g: must be greater than 0", s.cfg.Placement.Cores)
 	case s.cfg.Placement.Machines < 0:
-		return fmt.Errorf("machines: %d is below 0", s.cfg.Placement.Machines)
+		return fmt.Errorf("invalid --machines %d: must not be negative", s.cfg.Placement.Machines)
 	case s.cfg.Runs < 1:
-		return fmt.Errorf("runs: %d is below 1", s.cfg.Runs)
+		return fmt.Errorf("invalid --runs %d: must be at least 1", s.cfg.Runs)
 	case !(s.cfg.Placement.Lasting > 0 && s.cfg.Placement.Lasting <= 1):
-		return fmt.Errorf("lasting: %g is not between 0 and 1", s.cfg.Placement.Lasting)
+		return fmt.Errorf("invalid --lasting %g: must be between 0 and 1", s.cfg.Placement.Lasting)
 	case s.cfg.Placement.Lifetime <= 0:
-		return fmt.Errorf("lifetime: %v is not above 0", s.cfg.Placement.Lifetime)
+		return fmt.Errorf("invalid --lifetime %v: must be greater than 0", s.cfg.Placement.Lifetime)
 	}
 	_, err := os.Stat(filepath.Dir(s.svg)) // before minutes go by
 	return err
@@ -149,10 +153,10 @@ func printSimulation(out *output.Printer, r *oversubscription.Report) {
 		if g.Shape != nil {
 			out.Line("%s: %d tasks on %d machines, %d steps", g.Title(), g.Shape.Tasks, g.Shape.Machines, g.Shape.Steps)
 			if g.Shape.Steps < day {
-				out.Line("Less than a day: too little to tell estimators by")
+				out.Line("Less than a day of data: too short to compare estimators")
 			}
 			if n := g.Shape.Unplaced; n > 0 {
-				out.Line("Not placed, for want of room: %d runs of tasks", n)
+				out.Line("Not placed for lack of capacity: %d task runs", n)
 			}
 			if g.Shape.Recorded {
 				out.Line("As recorded: machines, placement, lifetimes")
@@ -160,7 +164,7 @@ func printSimulation(out *output.Printer, r *oversubscription.Report) {
 				out.Line("Synthetic: %s", strings.Join(append([]string{"machines, placement, lifetimes"}, g.Synthetic...), "; "))
 			}
 		} else {
-			out.Line("Pooled: the mean of all of the above, one parameter for all")
+			out.Line("Pooled: the mean of all traces above, with one shared parameter")
 		}
 		var rows [][]string
 		for _, row := range g.Rows {
@@ -174,7 +178,7 @@ func printSimulation(out *output.Printer, r *oversubscription.Report) {
 				fmt.Sprintf("%.2f", row.SeverityP50), fmt.Sprintf("%.2f", row.SeverityP99), note})
 		}
 		out.Table(head, rows)
-		out.Line("Learned saves %s than the best as tuned, %s than the best in hindsight; look at their violations too.\n", points(g.OverTuned), points(g.OverHindsight))
+		out.Line("The learned estimator saves %s than the best tuned estimator, and %s than the best in hindsight. Compare their violations too.\n", points(g.OverTuned), points(g.OverHindsight))
 	}
 	if len(r.Closed) > 0 {
 		printLoops(out, r.Closed)
@@ -190,7 +194,7 @@ func points(d oversubscription.Figure) string {
 }
 
 func printLoops(out *output.Printer, loops []oversubscription.Loop) {
-	out.Line("Closed loop: revocable tasks (synthetic) in all that is predicted to be free")
+	out.Line("Closed loop: synthetic revocable tasks use all capacity that is predicted to be free")
 	var rows [][]string
 	for _, l := range loops {
 		rows = append(rows, []string{l.Title(), l.Estimator, l.Parameter,

@@ -27,10 +27,13 @@ func attachCommand() *cobra.Command {
 	var a attachment
 	var framework, keys string
 	c := &cobra.Command{
-		Use: "attach [-i] [-t] TASK", Short: "Read and write the terminal of a task", GroupID: "use", Args: ask.One("TASK"),
-		Long: `Prints what a task writes from now on, and with -i has it read what this command reads, until it ends.
-The task was launched with a terminal: its ContainerInfo has tty_info. The exit code is the task's.
-With -it the keys of --detach-keys leave the task alone again; without, Ctrl-C does.`,
+		Use: "attach [-i] [-t] TASK", Short: "Attach to the terminal of a running task", GroupID: "use", Args: ask.One("TASK"),
+		Long: `Streams a task's output from now until the task exits, and exits with the task's exit code. With -i,
+also forwards standard input to the task. The task must have been launched with a terminal (tty_info
+in its ContainerInfo).
+
+To detach and leave the task running, press Ctrl-C. With -it, press the --detach-keys sequence
+instead.`,
 		Example: `  muster attach -it shell.5c0878e6`,
 		RunE: func(c *cobra.Command, args []string) error {
 			var err error
@@ -39,7 +42,7 @@ With -it the keys of --detach-keys leave the task alone again; without, Ctrl-C d
 				return err
 			}
 			if a.terminal && !a.input {
-				return errors.New("-t hands this terminal to the task, which takes -i too")
+				return errors.New("-t requires -i")
 			}
 			nodes, err := ask.Connect(c)
 			if err != nil {
@@ -52,10 +55,10 @@ With -it the keys of --detach-keys leave the task alone again; without, Ctrl-C d
 			return a.run(c, agent, id)
 		},
 	}
-	c.Flags().BoolVarP(&a.input, "stdin", "i", false, "the task reads what this command reads")
-	c.Flags().BoolVarP(&a.terminal, "tty", "t", false, "this terminal is the task's: all keys go to it, and its size is this one's")
-	c.Flags().StringVar(&keys, "detach-keys", "ctrl-p,ctrl-q", `keys that leave the task alone, with -t; "": none do`)
-	c.Flags().StringVar(&framework, "framework", "", "the task's framework, by its ID, the start or end of it, or its name (default: any)")
+	c.Flags().BoolVarP(&a.input, "stdin", "i", false, "forward standard input to the task")
+	c.Flags().BoolVarP(&a.terminal, "tty", "t", false, "forward all keys and the terminal size to the task (requires -i)")
+	c.Flags().StringVar(&keys, "detach-keys", "ctrl-p,ctrl-q", "key sequence that detaches when -t is set; \"\" disables it")
+	c.Flags().StringVar(&framework, "framework", "", "framework of the task: an ID, ID prefix or suffix, or name (default: any)")
 	ask.AddFlags(c)
 	return c
 }
@@ -86,12 +89,12 @@ func (a attachment) run(c *cobra.Command, agent *client.Client, id *mesos.Contai
 	err = out.Copy(c.OutOrStdout(), c.ErrOrStderr())
 	switch why := context.Cause(ctx); {
 	case errors.Is(why, errDetached), c.Context().Err() != nil:
-		output.Fprintf(c.ErrOrStderr(), "\r\nmuster: detached from %s, which goes on\r\n", a.task)
+		output.Fprintf(c.ErrOrStderr(), "\r\nmuster: detached from %s, which is still running\r\n", a.task)
 		return nil
 	case why != nil:
 		return a.refused(why, agent)
 	case err != nil:
-		return fmt.Errorf("output of task %s: %w", a.task, brokenOff(c.Context(), agent, err))
+		return fmt.Errorf("failed to read the output of task %s: %w", a.task, brokenOff(c.Context(), agent, err))
 	}
 	return <-ended
 }
@@ -113,7 +116,7 @@ func (a attachment) feed(c *cobra.Command, cancel context.CancelCauseFunc, agent
 // refused says what to do about a task that cannot be attached to.
 func (a attachment) refused(err error, agent *client.Client) error {
 	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusBadRequest {
-		return fmt.Errorf("task %s: %w (muster logs -f follows any task, muster exec runs a command in it)", a.task, err)
+		return fmt.Errorf("task %s: %w (use `muster logs -f` to follow its output, or `muster exec` to run a command in it)", a.task, err)
 	}
 	return ask.Explain(err, agent)
 }
@@ -124,7 +127,7 @@ func (a attachment) end(ctx context.Context, agent *client.Client, id *mesos.Con
 		Type: agentv1.Call_WAIT_CONTAINER.Enum(), WaitContainer: &agentv1.Call_WaitContainer{ContainerId: id},
 	})
 	if err != nil {
-		return fmt.Errorf("how task %s ended is not known: %w", a.task, err)
+		return fmt.Errorf("failed to get the exit status of task %s: %w", a.task, err)
 	}
 	w := r.GetWaitContainer()
 	return commandEnd(w.ExitStatus, w.GetMessage(), "task "+a.task)

@@ -25,7 +25,7 @@ func parseKeys(s string) ([]byte, error) {
 		case !ctrl && len(key) == 1 && key[0] > ' ' && key[0] < 0x7f:
 			keys = append(keys, key[0])
 		default:
-			return nil, fmt.Errorf("detach-keys: %q is neither a character nor ctrl- and one of a-z @ [ \\ ] ^ _", key)
+			return nil, fmt.Errorf("invalid --detach-keys entry %q: must be a single character, or ctrl- followed by one of a-z @ [ \\ ] ^ _", key)
 		}
 	}
 	return keys, nil

@@ -27,13 +27,14 @@ func execCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "exec [-i] [-t] TASK -- CMD [ARG…]", Short: "Run a command in the container of a task", GroupID: "use", Args: func(c *cobra.Command, args []string) error {
 			if len(args) < 2 {
-				return fmt.Errorf("expecting a TASK and what to run in it: see `%s --help`", c.CommandPath())
+				return fmt.Errorf("expecting a TASK and a command: see `%s --help`", c.CommandPath())
 			}
 			return nil
 		},
-		Long: `Runs CMD beside a running task: it sees the task's files, processes and network, has its rights and
-limits, and ends when this command does. The exit code is CMD's. TASK is an ID, an end of one that no
-other task has, or a name that no other has.`,
+		Long: `Runs CMD in the container of a running task and exits with CMD's exit code. CMD shares the task's
+files, processes, network, privileges and resource limits. It is killed when this command exits.
+
+TASK is a task ID, a unique ID suffix, or a unique task name.`,
 		Example: `  muster exec web.5c0878e6 -- ps
   muster exec -it web.5c0878e6 -- sh`,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -53,9 +54,9 @@ other task has, or a name that no other has.`,
 		},
 	}
 	c.Flags().SetInterspersed(false) // what follows TASK is CMD's
-	c.Flags().BoolVarP(&input, "stdin", "i", false, "CMD reads what this command reads")
-	c.Flags().BoolVarP(&terminal, "tty", "t", false, "CMD has a terminal")
-	c.Flags().StringVar(&framework, "framework", "", "the task's framework, by its ID, the start or end of it, or its name (default: any)")
+	c.Flags().BoolVarP(&input, "stdin", "i", false, "forward standard input to CMD")
+	c.Flags().BoolVarP(&terminal, "tty", "t", false, "allocate a terminal for CMD")
+	c.Flags().StringVar(&framework, "framework", "", "framework of the task: an ID, ID prefix or suffix, or name (default: any)")
 	ask.AddFlags(c)
 	return c
 }
@@ -67,7 +68,7 @@ func containerOf(c *cobra.Command, nodes *client.Client, framework, id string) (
 		return nil, nil, err
 	}
 	if t.GetState() != mesos.TaskState_TASK_RUNNING {
-		return nil, nil, fmt.Errorf("task %s is in state %s: commands run in running tasks only", id, t.GetState())
+		return nil, nil, fmt.Errorf("task %s is in state %s: exec requires a running task", id, t.GetState())
 	}
 	var container *mesos.ContainerID
 	for _, s := range t.GetStatuses() {
@@ -76,7 +77,7 @@ func containerOf(c *cobra.Command, nodes *client.Client, framework, id string) (
 		}
 	}
 	if container == nil {
-		return nil, nil, fmt.Errorf("task %s: its container is not known", id)
+		return nil, nil, fmt.Errorf("task %s has not reported a container ID", id)
 	}
 	agent, err := resolve.API(c, nodes, t.GetAgentId().GetValue())
 	return agent, container, err
@@ -119,7 +120,7 @@ func runSession(c *cobra.Command, agent *client.Client, parent *mesos.ContainerI
 	case c.Context().Err() != nil:
 		return exitError{fmt.Errorf("interrupted: %s was killed", argv[0]), 130}
 	case err != nil:
-		return fmt.Errorf("output of %s: %w", argv[0], brokenOff(c.Context(), agent, err))
+		return fmt.Errorf("failed to read the output of %s: %w", argv[0], brokenOff(c.Context(), agent, err))
 	}
 	return sessionEnd(ctx, agent, id, argv[0])
 }
@@ -149,7 +150,7 @@ func sessionEnd(ctx context.Context, agent *client.Client, id *mesos.ContainerID
 		Type: agentv1.Call_WAIT_NESTED_CONTAINER.Enum(), WaitNestedContainer: &agentv1.Call_WaitNestedContainer{ContainerId: id},
 	})
 	if err != nil {
-		return fmt.Errorf("how %s ended is not known: %w", name, err)
+		return fmt.Errorf("failed to get the exit status of %s: %w", name, err)
 	}
 	w := r.GetWaitNestedContainer()
 	return commandEnd(w.ExitStatus, w.GetMessage(), name)
@@ -164,9 +165,9 @@ func commandEnd(exit *int32, message, name string) error {
 	status := unix.WaitStatus(*exit)
 	switch {
 	case status.Signaled():
-		return exitError{fmt.Errorf("%s was ended by %s", name, unix.SignalName(status.Signal())), 128 + int(status.Signal())}
+		return exitError{fmt.Errorf("%s was killed by %s", name, unix.SignalName(status.Signal())), 128 + int(status.Signal())}
 	case status.ExitStatus() != 0:
-		return exitError{fmt.Errorf("%s ended with %d", name, status.ExitStatus()), status.ExitStatus()}
+		return exitError{fmt.Errorf("%s exited with status %d", name, status.ExitStatus()), status.ExitStatus()}
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ import (
 
 func explainCommand() *cobra.Command {
 	var role, agent string
-	c := ask.Command("explain FRAMEWORK", "Say why a framework is not offered more", ask.One("FRAMEWORK"),
+	c := ask.Command("explain FRAMEWORK", "Explain why a framework is not offered more resources", ask.One("FRAMEWORK"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			list, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
 			if err != nil {
@@ -45,12 +45,14 @@ func explainCommand() *cobra.Command {
 			return showExplanation(c, nodes, query)
 		})
 	c.GroupID = "ask"
-	c.Long = `Says why a framework is not offered more, now: what the code that makes offers
-says of each agent, for each of the framework's roles.
+	c.Example = `  muster explain spark
+  muster explain spark --role batch --agent node2`
+	c.Long = `Explains why a framework is not being offered more resources. For each of the framework's roles, it
+shows the allocator's current decision about each agent.
 
-FRAMEWORK is an ID, the start or end of one, or a name that only one has.`
-	c.Flags().StringVar(&role, "role", "", "one of its roles (default: all)")
-	c.Flags().StringVar(&agent, "agent", "", "one agent, by its ID, the end of that, its host name or its node's name (default: all)")
+FRAMEWORK is a framework ID, a unique ID prefix or suffix, or a unique name.`
+	c.Flags().StringVar(&role, "role", "", "show only this role of the framework (default: all)")
+	c.Flags().StringVar(&agent, "agent", "", "show only this agent: an ID, ID suffix, host name or node name (default: all)")
 	return c
 }
 
@@ -61,20 +63,20 @@ func showExplanation(c *cobra.Command, nodes *client.Client, query url.Values) e
 	}
 	var e protocol.Explanation
 	if err := mesos.UnmarshalJSON(text, &e); err != nil {
-		return fmt.Errorf("explanation: %w", err)
+		return fmt.Errorf("failed to decode the explanation: %w", err)
 	}
 	return output.Show(c, text, func(out *output.Printer) {
 		f := e.GetFrameworks()[0]
 		out.Line("%s (%s) is %s.", f.GetId(), f.GetName(), f.GetState())
 		for _, r := range f.GetRequests() {
-			out.Line("It asked for %s.", requested(r))
+			out.Line("It requested %s.", requested(r))
 		}
 		for _, r := range e.GetRoles() {
 			out.Line("")
 			printRole(out, r)
 		}
 		if n := e.GetAwaitedAgents(); n > 0 {
-			out.Line("\nAgents that have not come back since the leader changed: %d.", n)
+			out.Line("\nAgents that have not re-registered since the leader changed: %d.", n)
 		}
 	})
 }

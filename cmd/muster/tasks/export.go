@@ -32,14 +32,13 @@ type export struct {
 func usageExportCommand() *cobra.Command {
 	var e export
 	c := &cobra.Command{
-		Use: "export", Short: "Write what tasks used over the last day, as CSV", Args: cobra.NoArgs,
-		Long: `Writes what the tasks of the nodes used in each five minutes of the last day, with
-what they were allocated: those that run, and those that ended. Revocable tasks are
-left out. The format is the one that
+		Use: "export", Short: "Export the last 24 hours of task resource usage as CSV", Args: cobra.NoArgs,
+		Long: `Exports the resource usage and allocation of running and finished tasks for the last 24 hours, in
+five-minute samples. Revocable tasks are not included.
 
-  muster simulate oversubscription --trace FILE
+To estimate how much oversubscription would have freed on these nodes, pass the file to:
 
-reads, which then tells what oversubscription would have freed on these nodes.`,
+    muster simulate oversubscription --trace FILE`,
 		Example: `  muster usage export -o usage.csv.gz
   muster usage export --node rack1-a --node rack1-b > usage.csv`,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -50,7 +49,7 @@ reads, which then tells what oversubscription would have freed on these nodes.`,
 			return ask.Explain(e.write(c, nodes), nodes)
 		},
 	}
-	c.Flags().StringSliceVar(&e.nodes, "node", nil, "node to ask, by name or peer ID; may be repeated (default: all that answer)")
+	c.Flags().StringSliceVar(&e.nodes, "node", nil, "node to export, by name or peer ID; may be repeated (default: all reachable nodes)")
 	c.Flags().StringVarP(&e.file, "output", "o", "-", "file to write, compressed if its name ends with .gz; - is standard output")
 	_ = c.MarkFlagFilename("output") // the flag exists
 	ask.AddFlags(c)
@@ -69,7 +68,7 @@ func (e *export) write(c *cobra.Command, nodes *client.Client) (err error) {
 	}
 	f, err := os.CreateTemp(filepath.Dir(e.file), "."+filepath.Base(e.file)+"-*")
 	if err != nil {
-		return fmt.Errorf("output: %w", err)
+		return fmt.Errorf("failed to create the output file: %w", err)
 	}
 	defer func() {
 		if err != nil {
@@ -125,7 +124,7 @@ func (e *export) copy(c *cobra.Command, nodes *client.Client, from []source, to 
 		return err
 	}
 	if p.samples == 0 {
-		return errors.New("no node has a history: no task has run lately where one answers")
+		return errors.New("no node has usage history: no task has run recently on a reachable node")
 	}
 	output.Fprintf(p.to, "%d samples of %d tasks on %d nodes\n", p.samples, p.tasks, p.nodes)
 	return nil
@@ -146,7 +145,7 @@ func (p *progress) node(ctx context.Context, nodes *client.Client, s source, out
 	body, err := nodes.Download(ctx, ask.OfNode("/muster/v1/usage/history", s.peer, nil))
 	var status *client.StatusError
 	if s.mayMiss && errors.As(err, &status) && status.Code == http.StatusServiceUnavailable {
-		output.Fprintf(p.to, "muster: left out: %s\n", status.Text)
+		output.Fprintf(p.to, "muster: skipped: %s\n", status.Text)
 		return nil
 	}
 	if err != nil {
@@ -159,7 +158,7 @@ func (p *progress) node(ctx context.Context, nodes *client.Client, s source, out
 		text := lines.Text()
 		if n == 0 {
 			if text != strings.Join(telemetry.CSVHeader, ",") {
-				return fmt.Errorf("node %s answers in another format, %q: its version is not this one", s.name, text)
+				return fmt.Errorf("node %s returned the unexpected CSV header %q: it runs a different version of muster", s.name, text)
 			}
 			continue
 		}
@@ -180,10 +179,10 @@ func (p *progress) node(ctx context.Context, nodes *client.Client, s source, out
 		}
 	}
 	if err := lines.Err(); err != nil {
-		return fmt.Errorf("node %s: its history ends in the middle: %w", s.name, cmp.Or(context.Cause(ctx), err))
+		return fmt.Errorf("node %s: usage history is truncated: %w", s.name, cmp.Or(context.Cause(ctx), err))
 	}
 	if p.samples == before {
-		output.Fprintf(p.to, "muster: node %s has no history: no task has run there lately\n", s.name)
+		output.Fprintf(p.to, "muster: node %s has no usage history: no task has run there recently\n", s.name)
 		return nil
 	}
 	p.nodes++

@@ -65,8 +65,8 @@ func pickTask(tasks *master.Response_GetTasks, framework, text string) (*mesos.T
 		label   func(*mesos.Task) string
 		several string
 	}{
-		{func(t *mesos.Task) string { return t.GetTaskId().GetValue() }, "%d frameworks have a task %q: name one with --framework"},
-		{(*mesos.Task).GetName, "%d tasks are called %q: name one by its ID"},
+		{func(t *mesos.Task) string { return t.GetTaskId().GetValue() }, "%d frameworks have a task %q: select one with --framework"},
+		{(*mesos.Task).GetName, "%d tasks are named %q: select one by its ID"},
 	} {
 		for _, list := range [][]*mesos.Task{tasks.GetTasks(), tasks.GetUnreachableTasks(), tasks.GetCompletedTasks()} {
 			var found []*mesos.Task

@@ -17,7 +17,7 @@ import (
 
 func frameworksCommand() *cobra.Command {
 	var all bool
-	c := ask.Query("frameworks", "List the frameworks", func(c *cobra.Command, nodes *client.Client) error {
+	c := ask.Query("frameworks", "List frameworks", func(c *cobra.Command, nodes *client.Client) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
 		if err != nil {
 			return err
@@ -42,13 +42,13 @@ func frameworksCommand() *cobra.Command {
 			}
 		})
 	})
-	c.Flags().BoolVarP(&all, "all", "a", false, "show completed frameworks too")
+	c.Flags().BoolVarP(&all, "all", "a", false, "include completed frameworks")
 	c.AddCommand(frameworkShowCommand(), frameworkTeardownCommand())
 	return c
 }
 
 func frameworkShowCommand() *cobra.Command {
-	return ask.Command("show FRAMEWORK", "Show a framework, named by its ID, the start or end of it, or its name", ask.One("FRAMEWORK"),
+	return ask.Command("show FRAMEWORK", "Show a framework by ID, ID prefix or suffix, or name", ask.One("FRAMEWORK"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			frameworks, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
 			if err != nil {
@@ -96,7 +96,7 @@ func printFramework(out *output.Printer, f *master.Response_GetFrameworks_Framew
 	rows = slices.DeleteFunc(rows, func(r []string) bool { return r[1] == "" })
 	out.Columns(rows)
 	if f.GetUnregisteredTime() == nil && !f.GetConnected() {
-		out.Line("\nIts scheduler is away. Its tasks run on until it is back, or has been away for the failover timeout: `muster frameworks teardown %s` ends them now.", info.GetId().GetValue())
+		out.Line("\nThe scheduler is disconnected. Its tasks keep running until the failover timeout expires. To kill them now, run `muster frameworks teardown %s`.", info.GetId().GetValue())
 	}
 	rows = nil
 	list := slices.Concat(tasks.GetTasks(), tasks.GetUnreachableTasks())
@@ -123,7 +123,7 @@ func printFramework(out *output.Printer, f *master.Response_GetFrameworks_Framew
 }
 
 func frameworkTeardownCommand() *cobra.Command {
-	return ask.Command("teardown FRAMEWORK", "End a framework and all its tasks; its ID may not return", ask.One("FRAMEWORK"),
+	return ask.Command("teardown FRAMEWORK", "Remove a framework and kill all its tasks; its ID cannot be reused", ask.One("FRAMEWORK"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
 			r, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
 			if err != nil {
@@ -140,7 +140,7 @@ func frameworkTeardownCommand() *cobra.Command {
 				return err
 			}
 			return output.Show(c, map[string]string{"framework_id": id.GetValue()}, func(out *output.Printer) {
-				out.Line("Framework %s (%s) is torn down.", id.GetValue(), f.GetFrameworkInfo().GetName())
+				out.Line("Framework %s (%s) was torn down.", id.GetValue(), f.GetFrameworkInfo().GetName())
 			})
 		})
 }
@@ -164,7 +164,7 @@ func findFramework(r *master.Response_GetFrameworks, text string, completed bool
 	}
 	switch len(found) {
 	case 0:
-		return nil, fmt.Errorf("no framework is %q: `muster frameworks` lists them", text)
+		return nil, fmt.Errorf("framework %q not found: see `muster frameworks`", text)
 	case 1:
 		return found[0], nil
 	}
@@ -172,7 +172,7 @@ func findFramework(r *master.Response_GetFrameworks, text string, completed bool
 	for _, f := range found {
 		ids = append(ids, f.GetFrameworkInfo().GetId().GetValue())
 	}
-	return nil, fmt.Errorf("%q may be any of %d frameworks: name one of %s", text, len(ids), strings.Join(ids, ", "))
+	return nil, fmt.Errorf("%q matches %d frameworks: use one of %s", text, len(ids), strings.Join(ids, ", "))
 }
 
 func frameworkState(f *master.Response_GetFrameworks_Framework) string {

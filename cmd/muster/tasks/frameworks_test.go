@@ -22,7 +22,7 @@ func TestFrameworksAreFoundByIDAndName(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"ab-0000": "ab-0000", "cd": "cd-0010", "0001": "ab-0001", "web": "ab-0000", "old": "ab-0002",
-		"db": "any of 2 frameworks: name one of ab-0001, cd-0010", "ab": "any of 3", "10": `no framework is "10"`, "": "no framework is",
+		"db": "matches 2 frameworks: use one of ab-0001, cd-0010", "ab": "matches 3", "10": `framework "10" not found`, "": "not found",
 	} {
 		f, err := findFramework(all, text, true)
 		got := f.GetFrameworkInfo().GetId().GetValue()

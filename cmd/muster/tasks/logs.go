@@ -31,10 +31,13 @@ func logsCommand() *cobra.Command {
 	var follow, stderr bool
 	var framework string
 	c := &cobra.Command{
-		Use: "logs TASK", Short: "Print what a task has written", GroupID: "use", Args: ask.One("TASK"),
-		Long: `Prints what a task has written to its standard output, from the oldest that its agent keeps: what was
-rotated to stdout.1 and so on, and then stdout. TASK is an ID, an end of one that no other task has, or a
-name that no other has. The output of a task that has ended is there for as long as its sandbox.`,
+		Use: "logs TASK", Short: "Print the output of a task", GroupID: "use", Args: ask.One("TASK"),
+		Example: `  muster logs web.5c0878e6
+  muster logs --follow --stderr web.5c0878e6`,
+		Long: `Prints a task's standard output, starting with the oldest rotated file that its agent still has. The
+output of a finished task is available until its sandbox is deleted.
+
+TASK is a task ID, a unique ID suffix, or a unique task name.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			nodes, err := ask.Connect(c)
 			if err != nil {
@@ -51,9 +54,9 @@ name that no other has. The output of a task that has ended is there for as long
 			return ask.Explain(err, nodes)
 		},
 	}
-	c.Flags().BoolVarP(&follow, "follow", "f", false, "go on until the task ends")
-	c.Flags().BoolVar(&stderr, "stderr", false, "print its standard error instead")
-	c.Flags().StringVar(&framework, "framework", "", "the task's framework, by its ID, the start or end of it, or its name (default: any)")
+	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new output until the task exits")
+	c.Flags().BoolVar(&stderr, "stderr", false, "print standard error instead of standard output")
+	c.Flags().StringVar(&framework, "framework", "", "framework of the task: an ID, ID prefix or suffix, or name (default: any)")
 	ask.AddFlags(c)
 	return c
 }
@@ -79,7 +82,7 @@ func PrintLog(c *cobra.Command, nodes *client.Client, framework, id, name string
 	}
 	n, err := agent.Follow(c.Context(), sandboxFile(t, name), wholeFile, c.OutOrStdout(), followEvery, done)
 	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusNotFound && t.GetState().Terminal() {
-		return fmt.Errorf("what task %s has written is gone: its agent removes the sandboxes of tasks that have ended after gc_delay, or earlier if the disk fills", t.GetTaskId().GetValue())
+		return fmt.Errorf("the output of task %s has been deleted: agents remove the sandboxes of finished tasks after gc_delay, or sooner when the disk fills up", t.GetTaskId().GetValue())
 	}
 	if err != nil || n > 0 {
 		return err
@@ -92,12 +95,12 @@ func PrintLog(c *cobra.Command, nodes *client.Client, framework, id, name string
 
 // silence says what there is to know of a task that has written nothing.
 func silence(t *mesos.Task, name string) string {
-	text := fmt.Sprintf("nothing is in its %s; the task is %s", name, taskState(t))
+	text := fmt.Sprintf("%s is empty; the task is %s", name, taskState(t))
 	if why := whyNot(t); why != "" {
 		text += ": " + why
 	}
 	if name == "stdout" {
-		text += " (--stderr may tell more)"
+		text += " (try --stderr)"
 	}
 	return text
 }

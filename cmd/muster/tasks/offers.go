@@ -13,7 +13,7 @@ import (
 )
 
 func offersCommand() *cobra.Command {
-	return ask.Query("offers", "List the outstanding offers", func(c *cobra.Command, nodes *client.Client) error {
+	return ask.Query("offers", "List outstanding resource offers", func(c *cobra.Command, nodes *client.Client) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_FRAMEWORKS)
 		if err != nil {
 			return err

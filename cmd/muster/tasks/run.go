@@ -29,11 +29,13 @@ import (
 func runCommand() *cobra.Command {
 	var o runOptions
 	c := &cobra.Command{
-		Use: "run [flags] [--] [CMD [ARG…]]", Short: "Run a command as tasks and wait for them", GroupID: "use",
-		Long: `Subscribes as a framework, launches CMD as one or more tasks, shows their states
-as they change, and ends when they have: with 0 if all finished, with 1 if not.
-Ctrl-C kills them. Without CMD an image's own command is run. With --detach the
-cluster keeps them running as a service, see ` + "`muster service`.",
+		Use: "run [flags] [--] [CMD [ARG…]]", Short: "Run a command as one or more tasks and wait for them", GroupID: "use",
+		Long: `Launches CMD as one or more tasks, prints their state changes, and waits for them to exit. The exit
+code is 0 if all tasks finish successfully and 1 otherwise. Ctrl-C kills the tasks. The command
+registers as a framework while it runs.
+
+With --image and no CMD, the image's default command runs. With --detach, the cluster keeps the
+tasks running as a service; see "muster service".`,
 		Example: `  muster run -- echo hello
   muster run --follow --shell -- 'for i in 1 2 3; do echo $i; sleep 1; done'
   muster run --instances 20 --cpus 0.1 --mem 32 -- sleep 60
@@ -42,14 +44,14 @@ cluster keeps them running as a service, see ` + "`muster service`.",
   muster run --detach --instances 3 --port http --check / --shell -- 'python3 -m http.server $PORT_HTTP'`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 && (o.image == "" || o.shell) {
-				return errors.New("what is to be run? For example: muster run -- echo hello")
+				return errors.New("no command given; for example: muster run -- echo hello")
 			}
 			o.argv = args
 			if o.detach {
 				return o.serve(c)
 			}
 			if len(o.ports) > 0 || o.check != "" {
-				return errors.New("--port and --check are for services: add --detach")
+				return errors.New("--port and --check require --detach")
 			}
 			nodes, err := ask.Connect(c)
 			if err != nil {
@@ -68,22 +70,22 @@ cluster keeps them running as a service, see ` + "`muster service`.",
 	}
 	f := c.Flags()
 	f.SetInterspersed(false) // what follows CMD is CMD's
-	f.Float64Var(&o.cpus, "cpus", 0.1, "CPUs of each task")
-	f.Float64Var(&o.mem, "mem", 64, "memory of each task, in MB")
-	f.Float64Var(&o.disk, "disk", 0, "disk of each task, in MB; 0 asks for none")
-	f.StringVar(&o.name, "name", "", "name of the tasks (default: the command's)")
-	f.IntVarP(&o.instances, "instances", "n", 1, "how many tasks")
-	f.StringArrayVarP(&o.env, "env", "e", nil, "NAME=value for the tasks' environment; may be repeated")
-	f.StringVar(&o.user, "user", "", "user to run as (default: you, or whom the image names where you are root)")
-	f.StringVar(&o.role, "role", "*", "role to get offers for")
-	f.StringVar(&o.image, "image", "", "image to run them in, as registry/name:tag (default: the host's files, read-only)")
-	f.StringVar(&o.network, "network", "", "network of their own: muster, or that of a CNI configuration (default: the host's)")
-	f.BoolVar(&o.revocable, "revocable", false, "run on CPUs that nodes lend and take back: tasks may be slowed down, stopped and ended for others")
-	f.BoolVar(&o.shell, "shell", false, "CMD is one line for /bin/sh")
-	f.BoolVarP(&o.follow, "follow", "f", false, "print what the tasks write")
-	f.BoolVarP(&o.detach, "detach", "d", false, "keep them running as a service, and replace those that end")
-	f.StringArrayVar(&o.ports, "port", nil, "NAME of a port that a service gets as $PORT_NAME, or NAME=NUMBER; may be repeated")
-	f.StringVar(&o.check, "check", "", "how a service's health is checked: the path of a page, or a command")
+	f.Float64Var(&o.cpus, "cpus", 0.1, "CPUs per task")
+	f.Float64Var(&o.mem, "mem", 64, "memory per task, in MB")
+	f.Float64Var(&o.disk, "disk", 0, "disk space per task, in MB; 0 requests none")
+	f.StringVar(&o.name, "name", "", "task name (default: the command name)")
+	f.IntVarP(&o.instances, "instances", "n", 1, "number of tasks")
+	f.StringArrayVarP(&o.env, "env", "e", nil, "set an environment variable as NAME=value; may be repeated")
+	f.StringVar(&o.user, "user", "", "user to run as (default: the current user, or the image's user if you are root)")
+	f.StringVar(&o.role, "role", "*", "resource role to request offers for")
+	f.StringVar(&o.image, "image", "", "container image, as registry/name:tag (default: the host's file system, read-only)")
+	f.StringVar(&o.network, "network", "", "container network: muster, or the name of a CNI network (default: the host network)")
+	f.BoolVar(&o.revocable, "revocable", false, "use revocable (oversubscribed) CPUs; tasks may be throttled, frozen or killed in favor of other tasks")
+	f.BoolVar(&o.shell, "shell", false, "run CMD with /bin/sh -c")
+	f.BoolVarP(&o.follow, "follow", "f", false, "print the output of the tasks")
+	f.BoolVarP(&o.detach, "detach", "d", false, "run the tasks as a service, which replaces tasks that exit")
+	f.StringArrayVar(&o.ports, "port", nil, "service port as NAME or NAME=NUMBER, passed in $PORT_NAME; may be repeated (requires --detach)")
+	f.StringVar(&o.check, "check", "", "health check: an HTTP path or a command (requires --detach)")
 	ask.AddFlags(c)
 	output.AddFlag(c)
 	return c
@@ -92,7 +94,7 @@ cluster keeps them running as a service, see ` + "`muster service`.",
 // serve has the cluster keep the tasks running.
 func (o runOptions) serve(c *cobra.Command) error {
 	if o.revocable || o.follow || o.network != "" && o.network != "muster" {
-		return errors.New("a service takes neither --revocable nor --follow, and no network but muster")
+		return errors.New("--detach cannot be combined with --revocable, --follow, or a --network other than muster")
 	}
 	nodes, err := ask.Connect(c)
 	if err != nil {
@@ -135,13 +137,13 @@ type runTask struct {
 
 func newRun(c *cobra.Command, nodes *client.Client, o runOptions) (*run, error) {
 	if o.instances < 1 {
-		return nil, fmt.Errorf("instances: %d is less than 1", o.instances)
+		return nil, fmt.Errorf("--instances must be at least 1, got %d", o.instances)
 	}
 	if o.cpus <= 0 || o.mem <= 0 {
-		return nil, errors.New("cpus and mem must be more than 0")
+		return nil, errors.New("--cpus and --mem must be greater than 0")
 	}
 	if o.disk < 0 {
-		return nil, fmt.Errorf("disk: %g is less than 0", o.disk)
+		return nil, fmt.Errorf("--disk must not be negative, got %g", o.disk)
 	}
 	if o.owner = o.user; o.owner == "" {
 		u, err := user.Current()
@@ -201,7 +203,7 @@ func (r *run) run(ctx context.Context) error {
 	r.logs.Wait()
 	switch {
 	case errors.Is(err, client.ErrLeft):
-		return exitError{fmt.Errorf("interrupted, but the cluster does not answer: the tasks run until it gives up their framework, or `muster frameworks teardown %s`", r.id), 130}
+		return exitError{fmt.Errorf("interrupted, but the cluster is unreachable: the tasks keep running until the framework's failover timeout expires; to kill them sooner, run `muster frameworks teardown %s`", r.id), 130}
 	case ctx.Err() != nil && len(r.tasks) == 0:
 		return exitError{errors.New("interrupted: no task was launched"), 130}
 	case ctx.Err() != nil:
@@ -209,7 +211,7 @@ func (r *run) run(ctx context.Context) error {
 	case err != nil:
 		return err
 	case r.failed > 0:
-		return fmt.Errorf("%d of %d tasks did not finish", r.failed, r.o.instances)
+		return fmt.Errorf("%d of %d tasks did not finish successfully", r.failed, r.o.instances)
 	}
 	return nil
 }
@@ -218,10 +220,10 @@ func (r *run) run(ctx context.Context) error {
 func (r *run) whyWaiting(ctx context.Context) string {
 	var view peers.NodesView
 	if err := r.nodes.GetJSON(ctx, "/muster/v1/nodes", &view); err == nil && ask.LeaderName(view) == "" {
-		return "no leader is known, so nothing is offered: `muster quorum` says what it takes"
+		return "no leader is known, so no resources are offered: see `muster quorum`"
 	}
 	if r.o.revocable {
-		return fmt.Sprintf("still waiting for a node that lends %s: `muster oversubscription` shows what each lends; only daemons with --oversubscription on do", r.need)
+		return fmt.Sprintf("still waiting for a revocable offer with %s: see `muster oversubscription`; only daemons with --oversubscription on offer revocable resources", r.need)
 	}
 	return fmt.Sprintf("still waiting for an offer with %s: see `muster agents` and `muster offers`", r.need)
 }
@@ -233,7 +235,7 @@ func (r *run) lost(err error) {
 		r.away = time.Now()
 	case !r.awayTold && time.Since(r.away) > 2*time.Second:
 		r.awayTold = true
-		r.out.note("the connection is lost, and is tried again for a minute; the tasks run on (%v)", err)
+		r.out.note("connection lost, retrying for one minute; the tasks keep running (%v)", err)
 	}
 }
 
@@ -241,7 +243,7 @@ func (r *run) handle(ctx context.Context, s *client.Session, e *scheduler.Event)
 	switch e.GetType() {
 	case scheduler.Event_SUBSCRIBED:
 		if r.awayTold {
-			r.out.note("connected again")
+			r.out.note("reconnected")
 		}
 		r.id, r.away, r.awayTold = s.FrameworkID().GetValue(), time.Time{}, false
 	case scheduler.Event_OFFERS:
@@ -359,13 +361,13 @@ func (r *run) follow(ctx context.Context, s *client.Session, t *runTask, id stri
 	r.logs.Go(func() {
 		agent, err := resolve.API(r.cmd, r.nodes, t.agent)
 		if err != nil {
-			r.out.note("%s: its output cannot be followed: %v", t.name, ask.Explain(err, r.nodes))
+			r.out.note("%s: failed to follow its output: %v", t.name, ask.Explain(err, r.nodes))
 			return
 		}
 		for name, out := range map[string]io.Writer{"stdout": stdout, "stderr": r.cmd.ErrOrStderr()} {
 			r.logs.Go(func() {
 				if _, err := agent.Follow(ctx, path+name, wholeFile, out, followEvery, t.done); err != nil && ctx.Err() == nil {
-					r.out.note("%s: its %s cannot be followed: %v", t.name, name, ask.Explain(err, agent))
+					r.out.note("%s: failed to follow its %s: %v", t.name, name, ask.Explain(err, agent))
 				}
 			})
 		}

@@ -38,7 +38,7 @@ func TestTasksAreFoundByIDOrByAnUnsharedName(t *testing.T) {
 	}
 	for _, c := range []struct{ framework, text, want, refused string }{
 		{"", "web.1", "web.1", ""}, {"", "web", "web.1", ""}, {"", "web.0", "web.0", ""}, {"", "cron", "old", ""}, {"F2", "db", "db.2", ""}, {"F2", "same", "same", ""},
-		{"", "db", "", "2 tasks are called"}, {"", "same", "", "2 frameworks have"}, {"", "nobody", "", "no task"}, {"F2", "web", "", "no task"},
+		{"", "db", "", "2 tasks are named"}, {"", "same", "", "2 frameworks have"}, {"", "nobody", "", "no task"}, {"F2", "web", "", "no task"},
 	} {
 		got, err := pickTask(tasks, c.framework, c.text)
 		if c.refused == "" && (err != nil || got.GetTaskId().GetValue() != c.want) || c.refused != "" && (err == nil || !strings.Contains(err.Error(), c.refused)) {
@@ -63,6 +63,6 @@ func TestAnImageMayBringTheCommand(t *testing.T) {
 		t.Errorf("%v, %v", c, err)
 	}
 	if got := o.taskName(); got != "web" {
-		t.Errorf("its tasks are called %q", got)
+		t.Errorf("its tasks are named %q", got)
 	}
 }

@@ -96,7 +96,7 @@ func (o runOptions) command() (*mesos.CommandInfo, error) {
 	for _, pair := range o.env {
 		name, value, ok := strings.Cut(pair, "=")
 		if !ok || name == "" {
-			return nil, fmt.Errorf("env: %q is not NAME=value", pair)
+			return nil, fmt.Errorf("invalid --env %q: expecting NAME=value", pair)
 		}
 		c.Environment = cmp.Or(c.Environment, &mesos.Environment{})
 		c.Environment.Variables = append(c.Environment.Variables, &mesos.Environment_Variable{Name: &name, Value: &value})

@@ -47,13 +47,13 @@ const stopping = "stopping"
 func stopCommand() *cobra.Command {
 	var framework string
 	var noWait bool
-	c := ask.Command("stop TASK…", "End tasks of any framework, on any node", ask.Some("TASK"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	c := ask.Command("stop TASK…", "Stop tasks of any framework", ask.Some("TASK"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		list, err := tasksToStop(c.Context(), nodes, framework, args)
 		if err != nil {
 			return err
 		}
 		for _, s := range list {
-			output.Notef(c, "ending %s", s)
+			output.Notef(c, "stopping %s", s)
 			if err := s.order(c.Context(), nodes); err != nil {
 				return fmt.Errorf("task %s: %w", s.Task, err)
 			}
@@ -72,14 +72,18 @@ func stopCommand() *cobra.Command {
 		})
 	})
 	c.GroupID = "operate"
-	c.Long = `Ends tasks of any framework, on any node, and says how they ended. TASK is an ID, an end of one that no
-other has, or a name that no other task has. Unless all are found, none is ended.
+	c.Example = `  muster stop web.5c0878e6
+  muster stop --framework spark --no-wait 17 18`
+	c.Long = `Stops tasks of any framework, on any node, and prints their final states. TASK is a task ID, a
+unique ID suffix, or a unique task name. If any TASK is not found, no task is stopped.
 
-The framework of a task hears of its end, and may start another: to end a service, take it from its
-framework; to end all that a framework runs, see muster frameworks teardown. Of a pod all tasks end.
-A task whose agent is away ends when that is back.`
-	c.Flags().StringVar(&framework, "framework", "", "the tasks' framework, by its ID, the start or end of it, or its name (default: any)")
-	c.Flags().BoolVar(&noWait, "no-wait", false, "do not wait until they have ended")
+The task's framework is notified and may start a replacement. To stop a service for good, remove it
+from its framework. To stop all tasks of a framework, use "muster frameworks teardown".
+
+Stopping one task of a pod stops the whole pod. A task on an unreachable agent is stopped when the
+agent reconnects.`
+	c.Flags().StringVar(&framework, "framework", "", "framework of the tasks: an ID, ID prefix or suffix, or name (default: any)")
+	c.Flags().BoolVar(&noWait, "no-wait", false, "do not wait for the tasks to stop")
 	return c
 }
 
@@ -182,7 +186,7 @@ func (s *stopped) order(ctx context.Context, nodes *client.Client) error {
 			return err
 		}
 		if status.Text == "404 page not found" {
-			return errors.New("the version of the node that is asked cannot end a single task: upgrade it, or name another with --api")
+			return errors.New("this node runs an older version that cannot stop individual tasks: upgrade it, or choose another node with --api")
 		}
 		if live, err := liveTasks(ctx, nodes); err == nil && !s.isActive(live) {
 			return nil // it has ended by itself
@@ -219,11 +223,11 @@ func (s *stopped) wait(c *cobra.Command, nodes *client.Client) error {
 			return nil
 		}
 		if away != nil && !told && c.Context().Err() == nil {
-			output.Notef(c, "%s ends when its agent is back: %v", s.Task, away)
+			output.Notef(c, "%s will be stopped when its agent reconnects: %v", s.Task, away)
 			told = true
 		}
 		if pause(c.Context()) != nil {
-			return fmt.Errorf("interrupted: task %s has not ended yet, but will", s.Task)
+			return fmt.Errorf("interrupted: task %s has not stopped yet, but the request stays in effect", s.Task)
 		}
 	}
 }

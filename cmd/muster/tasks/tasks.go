@@ -18,7 +18,7 @@ import (
 
 func tasksCommand() *cobra.Command {
 	var all bool
-	c := ask.Query("tasks", "List the tasks", func(c *cobra.Command, nodes *client.Client) error {
+	c := ask.Query("tasks", "List tasks", func(c *cobra.Command, nodes *client.Client) error {
 		r, err := nodes.Get(c.Context(), master.Call_GET_TASKS)
 		if err != nil {
 			return err
@@ -64,11 +64,11 @@ func tasksCommand() *cobra.Command {
 				out.Line("\n%d completed: muster tasks --all", n)
 			}
 			if n := len(awaited); n > 0 {
-				out.Line("\n%d agents have yet to tell the new leader what they run: muster agents", n)
+				out.Line("\n%d agents have not reported their tasks to the new leader yet: see muster agents", n)
 			}
 		})
 	})
-	c.Flags().BoolVarP(&all, "all", "a", false, "show completed tasks too")
+	c.Flags().BoolVarP(&all, "all", "a", false, "include completed tasks")
 	return c
 }
 

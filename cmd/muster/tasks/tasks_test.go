@@ -30,11 +30,11 @@ func TestTasksSayWhatIsWrongWithThem(t *testing.T) {
 
 func TestLogsOfTasksThatWroteNothingSayWhy(t *testing.T) {
 	task := &mesos.Task{State: mesos.TaskState_TASK_FAILED.Enum(), Statuses: []*mesos.TaskStatus{{Message: proto.String("no image x:1")}}}
-	if got, want := silence(task, "stdout"), "nothing is in its stdout; the task is FAILED: no image x:1 (--stderr may tell more)"; got != want {
+	if got, want := silence(task, "stdout"), "stdout is empty; the task is FAILED: no image x:1 (try --stderr)"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	task = &mesos.Task{State: mesos.TaskState_TASK_STARTING.Enum()}
-	if got, want := silence(task, "stderr"), "nothing is in its stderr; the task is STARTING"; got != want {
+	if got, want := silence(task, "stderr"), "stderr is empty; the task is STARTING"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -21,15 +21,15 @@ import (
 func ownTerminal() (*mesos.ContainerInfo, func(), error) {
 	fd := int(os.Stdin.Fd())
 	if !term.IsTerminal(fd) {
-		return nil, nil, errors.New("-t needs a terminal as standard input")
+		return nil, nil, errors.New("-t requires standard input to be a terminal")
 	}
 	columns, rows, err := term.GetSize(fd)
 	if err != nil {
-		return nil, nil, fmt.Errorf("size of the terminal: %w", err)
+		return nil, nil, fmt.Errorf("failed to get the terminal size: %w", err)
 	}
 	before, err := term.MakeRaw(fd)
 	if err != nil {
-		return nil, nil, fmt.Errorf("terminal: %w", err)
+		return nil, nil, fmt.Errorf("failed to put the terminal in raw mode: %w", err)
 	}
 	size := &mesos.TTYInfo_WindowSize{Rows: proto.Uint32(uint32(rows)), Columns: proto.Uint32(uint32(columns))}
 	info := &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), TtyInfo: &mesos.TTYInfo{WindowSize: size}}

@@ -14,7 +14,7 @@ import (
 )
 
 func usageCommand() *cobra.Command {
-	c := ask.Query("usage", "Show what the running tasks really use", func(c *cobra.Command, nodes *client.Client) error {
+	c := ask.Query("usage", "Show the resource usage of running tasks", func(c *cobra.Command, nodes *client.Client) error {
 		views, err := ask.Each[node.UsageView](c, nodes, "", "/muster/v1/usage", nil)
 		if err != nil {
 			return err
@@ -30,8 +30,8 @@ func usageCommand() *cobra.Command {
 			out.Table([]string{"TASK", "NODE", "CPUS", "MINUTE", "MAX", "DAY P99", "CPU TIME", "THROTTLED", "WAITED", "FOR OTHERS", "P99 WAIT", "SWITCHES", "MEM", "READ", "WRITTEN", "NET RX/TX", "BY"}, rows)
 		})
 	})
-	c.Long = `Shows what the running tasks really use. The row of a pod is what its tasks use
-together; theirs are below it, indented, and no more than parts of it.`
+	c.Long = `Shows the measured resource usage of running tasks. A pod's row is the total of its tasks, which are
+listed below it, indented.`
 	c.AddCommand(usageExportCommand())
 	return c
 }

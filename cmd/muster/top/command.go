@@ -20,13 +20,13 @@ func Command() *cobra.Command {
 	var once bool
 	var by string
 	var every time.Duration
-	c := ask.Query("top", "Show, as it changes, which nodes and tasks use most", func(c *cobra.Command, nodes *client.Client) error {
+	c := ask.Query("top", "Show live resource usage of nodes and tasks", func(c *cobra.Command, nodes *client.Client) error {
 		o, err := parseOrder(by)
 		if err != nil {
 			return err
 		}
 		if every < leastPause {
-			return errors.New("every: " + every.String() + " is less than " + leastPause.String())
+			return errors.New("--every " + every.String() + " is below the minimum of " + leastPause.String())
 		}
 		asJSON, err := output.JSON(c)
 		if err != nil {
@@ -43,14 +43,17 @@ func Command() *cobra.Command {
 		u.sort(o)
 		return output.Show(c, u, func(p *output.Printer) { u.show(p, 0) })
 	})
-	c.Long = `Shows what nodes and tasks use, beside what was allocated, and for nodes what there is. CPUs are those kept
-busy over the last seconds; memory is what tasks cannot do without. A pod is one row.
+	c.Example = `  muster top
+  muster top --once --sort mem`
+	c.Long = `Shows the CPU and memory usage of nodes and tasks next to their allocations, and the capacity of
+each node. CPU usage is averaged over the last few seconds, and memory usage is the working set. A
+pod is shown as one row.
 
-In a terminal it goes on until q or Ctrl-C: c sorts by CPU, m by memory, n by name. Elsewhere, or with
---once or -o json, it prints all rows once.`
+In a terminal, the display refreshes until you press q or Ctrl-C. Press c to sort by CPU, m by
+memory, or n by name. Outside a terminal, or with --once or -o json, all rows are printed once.`
 	c.Flags().BoolVar(&once, "once", false, "print all rows once")
-	c.Flags().StringVar(&by, "sort", string(byCPU), "cpu, mem or name")
-	c.Flags().DurationVar(&every, "every", 2*time.Second, "how often to look")
+	c.Flags().StringVar(&by, "sort", string(byCPU), "sort order: cpu, mem or name")
+	c.Flags().DurationVar(&every, "every", 2*time.Second, "refresh interval")
 	_ = c.RegisterFlagCompletionFunc("sort", cobra.FixedCompletions([]string{string(byCPU), string(byMem), string(byName)}, cobra.ShellCompDirectiveNoFileComp)) // the flag exists
 	return c
 }

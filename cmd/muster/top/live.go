@@ -43,7 +43,7 @@ func live(ctx context.Context, nodes *client.Client, out *os.File, by order, eve
 	if in := int(os.Stdin.Fd()); term.IsTerminal(in) {
 		before, err := term.MakeRaw(in)
 		if err != nil {
-			return fmt.Errorf("terminal: %w", err)
+			return fmt.Errorf("failed to put the terminal in raw mode: %w", err)
 		}
 		defer func() { _ = term.Restore(in, before) }() // what is left of a terminal that is gone
 		keys = pressed(ctx)
@@ -127,7 +127,7 @@ func watch(ctx context.Context, nodes *client.Client, every time.Duration) <-cha
 func (s *screen) draw() error {
 	width, height, err := term.GetSize(int(s.out.Fd()))
 	if err != nil {
-		return fmt.Errorf("size of the terminal: %w", err)
+		return fmt.Errorf("failed to get the terminal size: %w", err)
 	}
 	var text bytes.Buffer
 	p := &output.Printer{W: &text, Width: width}
@@ -135,7 +135,7 @@ func (s *screen) draw() error {
 		p.Line("%s: %d nodes, %d tasks, by %s   (c: CPU, m: memory, n: name, q: quit)", s.use.Cluster, len(s.use.Nodes), len(s.use.Tasks), s.by)
 	}
 	if s.err != nil {
-		p.Line("no answer: %v", s.err)
+		p.Line("failed to refresh: %v", s.err)
 	}
 	if s.use != nil {
 		p.Line("")

@@ -117,7 +117,7 @@ func parseOrder(s string) (order, error) {
 	if o := order(s); o == byCPU || o == byMem || o == byName {
 		return o, nil
 	}
-	return "", fmt.Errorf("sort: %q is none of cpu, mem and name", s)
+	return "", fmt.Errorf("invalid --sort %q: must be cpu, mem or name", s)
 }
 
 // sort has who uses most come first, and the same order each time of those that use the same.
