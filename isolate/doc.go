@@ -1,4 +1,3 @@
-// Package isolate runs tasks in containers. A Spec says what one container may
-// see and use; a Driver makes it so. Every verb can be repeated: a daemon that
-// was killed between two of them does them again.
+// Package isolate runs tasks in containers. A Spec describes what one container may see and use, and a Driver runs it.
+// Every Driver operation is idempotent, so a daemon that was killed partway through can repeat it.
 package isolate

@@ -14,39 +14,39 @@ import (
 	"muster/offers/resource"
 )
 
-// ID names a container; unique on its agent for all time, also as a file name.
+// ID identifies a container. It is never reused on an agent, and is also used as a file name.
 type ID string
 
-// Spec is all that a driver needs to run one container.
+// Spec holds everything that a driver needs to run one container.
 type Spec struct {
 	ID        ID
-	Owner     string               // whose it is: what steps do only so much of at a time is shared fairly among owners
+	Owner     string               // key for fair queueing: steps share their concurrency limits fairly among owners
 	Command   *mesos.CommandInfo   // shell or argv, environment, user
-	Container *mesos.ContainerInfo // nil: the host's root read-only, a private /tmp and the sandbox; limits and rights of Linux, too
-	Env       []string             // NAME=value, complete: nothing of the daemon's own is inherited
-	User      string               // whom the command runs as; "" is root
-	Hostname  string               // "" keeps the host's
+	Container *mesos.ContainerInfo // image, Linux limits and privileges; nil means the host's root read-only, a private /tmp and the sandbox
+	Env       []string             // complete environment as NAME=value; nothing is inherited from the daemon
+	User      string               // user that runs the command; "" means root
+	Hostname  string               // "" means the host's name
 	Sandbox   string               // host path of the sandbox; holds stdout and stderr
-	Resources resource.Set         // what is guaranteed: cpus, mem, …
-	Limits    map[string]float64   // hard limits by resource name, +Inf for none; nil: mem is limited to its request
+	Resources resource.Set         // guaranteed resources, such as cpus and mem
+	Limits    map[string]float64   // hard limits by resource name, +Inf for unlimited; if nil, mem is limited to its request
 	Revocable bool                 // runs at the lowest CPU weight
-	Volumes   []Volume             // what it sees besides; a target may lie inside another
-	Own       []string             // host directories, some of the volumes', that become its user's, as its sandbox does
-	Hidden    []string             // host directories and files that it must not see, besides the driver's own
+	Volumes   []Volume             // additional mounts; one target may be inside another
+	Own       []string             // host directories of volumes to chown to the container's user, like the sandbox
+	Hidden    []string             // host paths to hide from the container, in addition to those that the driver hides
 
-	// Parent is a running container that this one is nested in: it shares its
-	// network, IPC and host name. "" is none.
+	// Parent is the running container that this one is nested in, or "" for a top-level container. A nested container
+	// shares its parent's network, IPC namespace and host name.
 	Parent        ID
-	ParentSandbox string // host path of Parent's sandbox, for volumes that lie in it; "" if there are none
-	// Outermost is the host path of the sandbox that both lie in. What runs there can
-	// change every name below it at any time, but not its own. "": it is Sandbox.
+	ParentSandbox string // host path of Parent's sandbox; "" unless a volume's source is inside it
+	// Outermost is the host path of the top-level sandbox that contains Sandbox and ParentSandbox; "" means Sandbox
+	// itself. Tasks can rename or replace anything below it at any time, but not the directory itself.
 	Outermost string
-	Sysctls   map[string]string // settings of the kernel that its own namespaces have
-	Pause     bool              // runs no command, but holds what is nested in it until it is signalled
-	Debug     bool              // shares Parent's files, processes and limits too, as a shell or a check in it does
+	Sysctls   map[string]string // kernel parameters to set in the container's own namespaces
+	Pause     bool              // runs no command; only hosts nested containers until it is signalled
+	Debug     bool              // also shares Parent's files, processes and limits; used for shells and command checks
 
-	Terminal bool // has a terminal as its input and output
-	Streams  bool // its input and output can be attached to while it runs
+	Terminal bool // stdin, stdout and stderr are a terminal
+	Streams  bool // clients can attach to its input and output while it runs
 
 	// Workload names the service or job that will need this container's images again; "" if there is none.
 	Workload string
@@ -54,22 +54,23 @@ type Spec struct {
 	// BeforeStart, if set, is called by Stepwise after the last step. An error prevents the start.
 	BeforeStart func() error
 
-	// What the steps before the driver have made of Container; see Step.
-	Root    *Root  // nil: the host's root read-only, or Parent's with Debug
-	WorkDir string // in the container; "" is the sandbox
-	// StopSignal asks its command to end where others take SIGTERM. [SIGTERM]
+	// The remaining fields are derived from Container by the steps that run before the driver; see Step.
+	Root    *Root  // nil means the host's root read-only, or Parent's root if Debug is set
+	WorkDir string // working directory in the container; "" means the sandbox
+	// StopSignal is sent instead of SIGTERM to stop the command. [SIGTERM]
 	StopSignal int
-	// First: its command is an init, and must be the first process of the container, to
-	// which the kernel sends no signal that it does not handle.
+	// First means that the command is an init system and must run as PID 1 of the container. The kernel does not
+	// deliver signals that PID 1 has no handler for.
 	First   bool
-	Network *Network // nil: the host's, or Parent's
-	// Privileged: it may do all that the daemon may, as its operator allows. Of a container
-	// with a Root and without a Parent.
+	Network *Network // nil means the host's network, or Parent's
+	// Privileged gives the container all of the daemon's privileges, if the operator allows that. It applies only to a
+	// container that has a Root and no Parent.
 	Privileged bool
 }
 
-// KeepsCPUs refuses resources that a running container cannot be given: one that yields to all
-// others does so with all that runs in it, and nothing else can be taken back.
+// KeepsCPUs returns an error if resources would move a running container between revocable and non-revocable CPUs. A
+// revocable container runs all of its processes at the lowest CPU weight, and CPUs cannot be revoked from any other
+// container.
 func KeepsCPUs(revocable bool, resources resource.Set) error {
 	switch firm, lent := resources.NonRevocable().Scalar("cpus"), resources.Revocable().Scalar("cpus"); {
 	case revocable && firm > 0:
@@ -80,12 +81,12 @@ func KeepsCPUs(revocable bool, resources resource.Set) error {
 	return nil
 }
 
-// OpenSandbox opens Sandbox or ParentSandbox, through nothing that a task has put in the way.
+// OpenSandbox opens dir, which is Sandbox or ParentSandbox, without following symlinks that a task may have created.
 func (s *Spec) OpenSandbox(dir string) (*os.Root, error) {
 	return beneath.Root(cmp.Or(s.Outermost, dir), dir)
 }
 
-// GiveSandbox makes Sandbox, and the output in it, the property of whom the command runs as.
+// GiveSandbox changes the owner of Sandbox and of its stdout and stderr files to uid and gid.
 func (s *Spec) GiveSandbox(uid, gid int) error {
 	dir, err := s.OpenSandbox(s.Sandbox)
 	if err != nil {
@@ -100,148 +101,142 @@ func (s *Spec) GiveSandbox(uid, gid int) error {
 	return nil
 }
 
-// Root is the root of a container's file system, made of layers.
+// Root is a container's layered root file system.
 type Root struct {
 	Layers   []string // host directories in overlayfs's format, uppermost first
-	Scratch  string   // host directory, empty at first, that takes what is written; of this container alone. "": nothing can be
-	ReadOnly bool     // nothing can be written but to volumes
-	Writable []string // directories of its own that can be written all the same
-	User     *User    // by the image's own database; nil: Spec.User by the host's
+	Scratch  string   // initially empty host directory that stores this container's writes; "" makes the root read-only
+	ReadOnly bool     // only volumes and the directories in Writable can be written
+	Writable []string // directories in the root that stay writable despite ReadOnly
+	User     *User    // resolved in the image's user database; if nil, Spec.User is resolved on the host
 }
 
-// User is whom a command runs as.
+// User is the identity that a command runs as.
 type User struct {
 	UID, GID int
-	Groups   []int // supplementary
+	Groups   []int // supplementary groups
 }
 
-// Network is a network namespace that was made for a container.
+// Network is a network namespace that was created for a container.
 type Network struct {
-	Namespace string               // host path that holds it; "" is the machine's own
-	Files     map[string]string    // host path by the file in /etc that it stands for: hosts, hostname, resolv.conf
-	Infos     []*mesos.NetworkInfo // as ContainerStatus tells it, addresses and all
+	Namespace string               // host path of the namespace; "" means the host's network
+	Files     map[string]string    // host paths of the container's /etc files, by name: hosts, hostname, resolv.conf
+	Infos     []*mesos.NetworkInfo // networks and addresses, as reported in ContainerStatus
 }
 
-// Volume is a directory or a file of the host that a container sees, or an image, or
-// a piece of memory.
+// Volume is a host directory, host file, image or tmpfs that is mounted in a container.
 type Volume struct {
-	Source   string  // on the host
-	Image    *Root   // instead of Source
-	Memory   *string // instead of Source: an empty file system in memory, with these options of tmpfs
-	Target   string  // in the container; relative is in the sandbox
+	Source   string  // path on the host
+	Image    *Root   // if set, this image is mounted instead of Source
+	Memory   *string // if set, an empty tmpfs with these options is mounted instead of Source
+	Target   string  // path in the container; a relative path starts at the sandbox
 	ReadOnly bool
 
-	// Within is a host directory: no link on the way to Source, which somebody else
-	// than the host's administrator may have made, leads out of it. "" trusts Source.
+	// Within is a host directory that Source must not escape through symlinks, which someone other than the host's
+	// administrator may have created. If it is "", Source is trusted.
 	Within string
-	// Secret: Source is a file of which the container sees a copy in memory, which
-	// only its user can read.
+	// Secret means that Source is a file, and that the container gets an in-memory copy that only its user can read.
 	Secret bool
 }
 
-// Status is what a driver knows of a container that was started.
+// Status describes a container that has been started.
 type Status struct {
-	PID     int               // of the container's first process, on the host
+	PID     int               // host PID of the container's first process
 	Cgroups map[string]string // absolute directory by v1 controller; "" is the unified hierarchy
 	Started time.Time
-	// Networks are those that were made for the container, with its addresses; nil
-	// is the host's, or its parent's.
+	// Networks lists the networks that were created for the container, with its addresses. It is nil if the container
+	// uses the network of the host or of its parent.
 	Networks []*mesos.NetworkInfo
 }
 
-// Exit is how a container ended.
+// Exit describes how a container exited.
 type Exit struct {
 	Code    int    // exit code, if Signal is 0
-	Signal  int    // number of the signal that ended the first process
-	OOM     bool   // the kernel killed a process of the container for its memory limit
-	PeakMem uint64 // bytes; 0 is unknown
-	Lost    bool   // the container's parent died with it; nobody saw the exit status
-	Message string // why the command could not even be started, or why it was lost
+	Signal  int    // number of the signal that killed the first process
+	OOM     bool   // the kernel killed one of its processes for exceeding the memory limit
+	PeakMem uint64 // peak memory usage in bytes; 0 if unknown
+	Lost    bool   // the supervising process died too, so the exit status is unknown
+	Message string // why the command failed to start, or why the exit status was lost
 	At      time.Time
 }
 
 var (
-	// ErrUnknownContainer: the driver holds nothing under this ID.
+	// ErrUnknownContainer means that the driver has no container with the given ID.
 	ErrUnknownContainer = errors.New("unknown container")
-	// ErrStart: the command could not be started; the text says why.
+	// ErrStart means that the command could not be started. The wrapping error gives the reason.
 	ErrStart = errors.New("container did not start")
-	// ErrFrozen: it did not as its parent stands still; it will when that goes on.
+	// ErrFrozen means that the container did not start because its parent is frozen. It can be started after the parent
+	// is thawed.
 	ErrFrozen = fmt.Errorf("%w: its parent is frozen", ErrStart)
 )
 
-// Driver runs containers that outlive the process that started them. All
-// methods may be called by many goroutines, and again after any failure.
+// Driver runs containers that outlive the process that started them. All methods are safe for concurrent use and can be
+// retried after any failure.
 type Driver interface {
-	// Start runs spec's command and returns when it runs, or has already ended.
-	// Started twice under one ID, it runs once.
+	// Start runs spec's command and returns once it is running or has exited. Repeated calls with the same ID run the
+	// command only once.
 	Start(ctx context.Context, spec Spec) (Status, error)
-	// Status tells of a started container, also one of an earlier daemon.
+	// Status returns the status of a started container, even if an earlier daemon started it.
 	Status(id ID) (Status, error)
-	// Wait returns how the container ended, again and again until Destroy.
+	// Wait blocks until the container exits. It returns the same result on every call until Destroy.
 	Wait(ctx context.Context, id ID) (Exit, error)
-	// Signal sends sig to the container's first process, or to all with all.
+	// Signal sends sig to the container's first process, or to all of its processes if all is set.
 	Signal(id ID, sig int, all bool) error
-	// Resize gives a running container other resources and limits than it was
-	// started with. Memory is not taken away below what it uses. One that has
-	// ended takes it without effect.
+	// Resize changes the resources and limits of a running container. The memory limit is not lowered below current
+	// usage. Resizing a container that has exited has no effect.
 	Resize(id ID, resources resource.Set, limits map[string]float64) error
-	// Remount shows a running container the volumes now in its sandbox, and no longer
-	// those of old, which it has, that are not among them. The host directories own become
-	// its user's. Done again it changes nothing.
+	// Remount changes the volumes in a running container's sandbox from old to now. It chowns the host directories in
+	// own to the container's user. It is idempotent.
 	Remount(id ID, old, now []Volume, own []string) error
-	// Destroy ends what still runs and removes every trace but the sandbox.
+	// Destroy kills any remaining processes and removes everything except the sandbox.
 	Destroy(ctx context.Context, id ID) error
-	// List names all containers that were started and not destroyed.
+	// List returns all containers that were started and not yet destroyed.
 	List() ([]ID, error)
 }
 
 var (
-	// ErrNotAttachable: the container has neither a terminal nor streams, or has ended.
+	// ErrNotAttachable means that the container has neither a terminal nor streams, or has exited.
 	ErrNotAttachable = errors.New("container cannot be attached to: it has neither a terminal nor streams, or has ended")
-	// ErrInputTaken: somebody else writes the container's input.
+	// ErrInputTaken means that another client is attached to the container's input.
 	ErrInputTaken = errors.New("the container's input is taken")
 )
 
-// Attacher lets others write the input and read the output of containers with Terminal
-// or Streams while they run.
+// Attacher gives clients access to the input and output of running containers that have Terminal or Streams set.
 type Attacher interface {
-	// AttachInput opens the input, which one has at a time.
+	// AttachInput opens the container's input. Only one client can have it open at a time.
 	AttachInput(ctx context.Context, id ID) (Input, error)
-	// AttachOutput opens the output from now on, which many may read. That of a debug
-	// container waits for the first of them.
+	// AttachOutput streams the container's output from now on. Any number of clients can read it. A debug container's
+	// output is held back until the first client attaches.
 	AttachOutput(ctx context.Context, id ID) (Output, error)
 }
 
-// Input is what a container reads. Close leaves it open for another.
+// Input is a connection to a container's stdin. Close only detaches, so that another client can attach.
 type Input interface {
 	Write(p []byte) (int, error)
-	CloseWrite() error // the container reads the end of its input; on a terminal it gets a Ctrl-D
+	CloseWrite() error // sends EOF to the container, or Ctrl-D if it has a terminal
 	Resize(rows, columns uint16) error
 	Close() error
 }
 
-// Output is what a container writes.
+// Output is a connection to a container's stdout and stderr.
 type Output interface {
-	// Next returns the next piece, and io.EOF once the container has ended and all was read.
+	// Next returns the next piece of output, or io.EOF once the container has exited and all output has been read.
 	Next() (Piece, error)
 	Close() error
 }
 
-// Piece is some output.
+// Piece is a chunk of a container's output.
 type Piece struct {
-	Stderr bool // else stdout; a terminal has only that
+	Stderr bool // Data is from stderr rather than stdout; always false for a terminal
 	Data   []byte
 }
 
-// Control changes containers while they run. Its verbs can be repeated, also by
-// a later daemon that does not know what an earlier one did. A container that
-// has ended takes them without effect.
+// Control throttles and freezes running containers. Its methods are idempotent, so a restarted daemon does not need to
+// know what its predecessor did. They have no effect on a container that has exited.
 type Control interface {
-	// LimitCPU caps the CPUs that the container may keep busy. +Inf is back to
-	// the limit that it was given last, or none.
+	// LimitCPU caps the container's CPU usage. +Inf restores the limit from the last Start or Resize, if any.
 	LimitCPU(id ID, cpus float64) error
-	// Freeze stops all processes of the container where they are. They keep
-	// their memory. A signal that ends a container thaws it.
+	// Freeze suspends all processes of the container. They keep their memory. Sending a terminating signal thaws the
+	// container.
 	Freeze(id ID) error
 	Thaw(id ID) error
 }
@@ -260,6 +255,6 @@ func OwnNetwork(c *mesos.ContainerInfo) bool {
 	return false
 }
 
-// Joined reports whether n is a network to join: one without a name is the host's, as in Mesos,
-// unless ports are to be mapped, which there is nothing to map to on the host.
+// Joined reports whether n is a container network to join. As in Mesos, a network without a name means the host's
+// network, unless it has port mappings, which only make sense for a container network.
 func Joined(n *mesos.NetworkInfo) bool { return n.Name != nil || len(n.PortMappings) > 0 }

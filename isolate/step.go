@@ -10,44 +10,40 @@ import (
 	"muster/isolate/crash"
 )
 
-// Step prepares one thing that a container needs before its driver starts it: its
-// image, its network, its volumes, the files it wants fetched. All methods may be
-// called by many goroutines, for one container by one at a time, and again after
-// any failure.
+// Step prepares one thing that a container needs before the driver starts it, such as its image, network, volumes or
+// fetched files. Methods may be called concurrently for different containers, but not for the same one. They can be
+// retried after any failure.
 type Step interface {
-	// Name is what errors call the step.
+	// Name returns the step's name for use in error messages.
 	Name() string
-	// Prepare makes what spec asks for and writes into spec what the driver, and
-	// the steps after this one, need. Done again, it finds what it made before.
-	// An error that wraps ErrStart is the fault of who asked.
+	// Prepare creates what spec requires, and updates spec with the results that later steps and the driver need. A
+	// repeated call reuses the earlier results. An error that wraps ErrStart means that the request is at fault.
 	Prepare(ctx context.Context, spec *Spec) error
-	// Cleanup removes what Prepare made, also half of it. An ID it has never
-	// heard of is no error.
+	// Cleanup removes everything that Prepare created, even if Prepare did not finish. An unknown ID is not an error.
 	Cleanup(ctx context.Context, id ID) error
-	// List names the containers for which there may be something to clean up.
+	// List returns the containers that may need Cleanup.
 	List() ([]ID, error)
 }
 
-// ErrCleanup: the container has ended and is no more, but something that a step made for it is.
+// ErrCleanup means that the container was destroyed, but a step failed to clean up after it.
 var ErrCleanup = errors.New("not all of it is gone")
 
-// longestStart is what a container has to begin once it is prepared.
+// startTimeout limits how long the driver may take to start a prepared container.
 const longestStart = 2 * time.Minute
 
-// Stepwise is a Driver that prepares a container by steps, in their order, before
-// it starts, and cleans up in the reverse order when it is destroyed.
+// Stepwise is a Driver that runs its steps in order before it starts a container, and cleans them up in reverse order
+// when the container is destroyed.
 type Stepwise struct {
 	Driver
 	steps []Step
 }
 
-// WithSteps returns driver with the steps done before it.
+// WithSteps returns a Driver that runs steps before it calls driver.Start.
 func WithSteps(driver Driver, steps ...Step) *Stepwise {
 	return &Stepwise{Driver: driver, steps: steps}
 }
 
-// Start does all steps and starts the container. A container that was started
-// before is not prepared again.
+// Start runs all steps and starts the container. A container that was already started is not prepared again.
 func (s *Stepwise) Start(ctx context.Context, spec Spec) (Status, error) {
 	if status, err := s.Driver.Status(spec.ID); err == nil {
 		return status, nil
@@ -66,18 +62,18 @@ func (s *Stepwise) Start(ctx context.Context, spec Spec) (Status, error) {
 			return Status{}, err
 		}
 	}
-	// With all that it needs there, a start takes milliseconds. One that hangs, on a file system
-	// that does not answer for one, must not keep others from their turn.
+	// Starting a prepared container takes milliseconds. A start that hangs, for example on an unresponsive file system,
+	// must not block the starts that are queued behind it.
 	ctx, cancel := context.WithTimeoutCause(ctx, longestStart, fmt.Errorf("%w within %v", ErrStart, longestStart))
 	defer cancel()
 	return s.Driver.Start(ctx, spec)
 }
 
-// Destroy ends the container and cleans up after all steps, as far as it can: see ErrCleanup.
+// Destroy destroys the container and runs every step's Cleanup, even if some of them fail; see ErrCleanup.
 func (s *Stepwise) Destroy(ctx context.Context, id ID) error {
 	unknown := s.Driver.Destroy(ctx, id)
 	if unknown != nil && !errors.Is(unknown, ErrUnknownContainer) {
-		return unknown // what it still uses must stay
+		return unknown // the container may still be using what the steps created
 	}
 	crash.At(crash.Destroyed)
 	var errs []error
@@ -88,12 +84,12 @@ func (s *Stepwise) Destroy(ctx context.Context, id ID) error {
 		crash.At(crash.CleanedUp(step.Name()))
 	}
 	if len(errs) > 0 {
-		return fmt.Errorf("%w: %w", ErrCleanup, errors.Join(errs...)) // without unknown: there is something left
+		return fmt.Errorf("%w: %w", ErrCleanup, errors.Join(errs...)) // omits ErrUnknownContainer, because something is left
 	}
 	return unknown
 }
 
-// List names the containers that were started or prepared, and not destroyed.
+// List returns the containers that were started or prepared, and not yet destroyed.
 func (s *Stepwise) List() ([]ID, error) {
 	all, err := s.Driver.List()
 	if err != nil {

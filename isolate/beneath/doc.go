@@ -1,4 +1,4 @@
-// Package beneath opens and removes what lies in a directory whose owner may change
-// every name in it at any time, as a task can in its sandbox. It takes the way from a
-// directory that only the host changes, and goes through no link.
+// Package beneath safely opens and removes files in a directory whose owner can rename or replace any entry at any
+// time, as a task can in its sandbox. It resolves paths from a root that only the host can modify, and never follows
+// symlinks.
 package beneath

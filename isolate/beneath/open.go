@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Open opens the directory path, which is root or lies in it. The way to root itself is
-// trusted, whatever is on it.
+// Open opens the directory path, which must be root or inside root. Symlinks are followed only in the path of root
+// itself, which is trusted.
 func Open(root, path string) (*os.File, error) {
 	inside, err := relative(root, path)
 	if err != nil {
@@ -30,7 +30,7 @@ func Open(root, path string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), path), nil
 }
 
-// Root is Open for who works in the directory: links in it lead nowhere else.
+// Root is like Open, but returns an os.Root, so that symlinks inside the directory cannot escape it.
 func Root(root, path string) (*os.Root, error) {
 	dir, err := Open(root, path)
 	if err != nil {
@@ -40,12 +40,11 @@ func Root(root, path string) (*os.Root, error) {
 	return os.OpenRoot(Name(dir))
 }
 
-// Name is a path by which this process finds an open file, whatever has become of the
-// names that led to it.
+// Name returns a /proc/self/fd path that refers to the open file f, even if f has been renamed or removed.
 func Name(f *os.File) string { return fmt.Sprint("/proc/self/fd/", f.Fd()) }
 
-// Regular passes on what was opened if it is a regular file, for who writes to it: a FIFO
-// may take nothing for ever. It must have been opened with O_NONBLOCK.
+// Regular wraps a call that opens a file, and fails unless the result is a regular file. Writers need this because
+// writing to a FIFO could block forever. The file must have been opened with O_NONBLOCK.
 func Regular(f *os.File, err error) (*os.File, error) {
 	if err != nil {
 		return nil, err

@@ -10,13 +10,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// levels is how many directories inside each other are open at a time.
+// maxOpenDepth is the maximum number of nested directories that Remove has open at a time.
 const levels = 16
 
-// Remove removes path, which is root or lies in it, with all that it holds. It needs no
-// more descriptors for a tree that is deeper: its branches are moved up first. What is
-// not there is removed already. Of several errors it returns the first, after all else
-// was removed.
+// Remove recursively removes path, which must be root or inside root. It uses a bounded number of file descriptors,
+// because it moves deep subtrees to the top first. A missing path is not an error. On failure, Remove removes as much
+// as it can and returns the first error.
 func Remove(root, path string) error {
 	if path == root {
 		root = filepath.Dir(root)
@@ -35,13 +34,13 @@ func Remove(root, path string) error {
 	return nil
 }
 
-// remover removes one tree.
+// remover holds the state for removing one directory tree.
 type remover struct {
-	top   *os.File // the tree's own directory
-	moved int      // branches that were moved there
+	top   *os.File // top directory of the tree
+	moved int      // number of subtrees that were moved to top
 }
 
-// remove removes an entry of dir, which is so many levels deep in the tree.
+// remove removes the entry name from dir. depth is the nesting level of dir in the tree.
 func (r *remover) remove(dir *os.File, name string, depth int) error {
 	at := int(dir.Fd())
 	err := unix.Unlinkat(at, name, 0)
@@ -66,7 +65,7 @@ func (r *remover) remove(dir *os.File, name string, depth int) error {
 	return nil
 }
 
-// lift moves a directory to the top, where it is met again.
+// moveToTop moves a directory to the top of the tree, where a later pass removes it.
 func (r *remover) lift(dir *os.File, name string) error {
 	for {
 		r.moved++
@@ -81,8 +80,7 @@ func (r *remover) lift(dir *os.File, name string) error {
 	}
 }
 
-// empty removes all that is in the directory name of parent, unless something is mounted
-// there.
+// removeContents empties the directory name in parent. It fails if that directory is a mount point.
 func (r *remover) empty(parent *os.File, name string, depth int) error {
 	fd, err := unix.Openat2(int(parent.Fd()), name, &unix.OpenHow{
 		Flags: unix.O_RDONLY | unix.O_DIRECTORY | unix.O_CLOEXEC, Resolve: unix.RESOLVE_BENEATH | unix.RESOLVE_NO_SYMLINKS | unix.RESOLVE_NO_XDEV,
@@ -98,8 +96,8 @@ func (r *remover) empty(parent *os.File, name string, depth int) error {
 	if r.top == nil {
 		r.top = dir
 	}
-	// What is removed or added while a directory is read may hide other entries: it is
-	// read again until nothing is left.
+	// Adding or removing entries while reading a directory can cause others to be skipped, so read it again until it is
+	// empty.
 	for {
 		any, err := r.pass(dir, depth)
 		if err != nil || !any {
@@ -111,7 +109,7 @@ func (r *remover) empty(parent *os.File, name string, depth int) error {
 	}
 }
 
-// pass removes what is found in reading dir once.
+// removeEntries reads dir once and removes the entries that it finds. It reports whether there were any.
 func (r *remover) pass(dir *os.File, depth int) (any bool, bad error) {
 	for {
 		names, err := dir.Readdirnames(1024)

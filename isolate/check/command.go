@@ -14,13 +14,12 @@ import (
 	"muster/offers/mesos"
 )
 
-// tidying is how long what is left of a command may take to be removed.
+// cleanupTimeout limits how long removing a check command's container may take.
 const tidying = 30 * time.Second
 
-// Command runs a command in a container, with its files, processes and limits.
-// In spec, Parent names the container and Env what the command has besides its
-// variables; ID is made anew for each run. Whatever runs when the time is up is
-// killed. The Probe may be called by one goroutine at a time.
+// Command returns a probe that runs a command inside a container, sharing its files, processes and limits. spec.Parent
+// is that container, and spec.Env is added to its environment. Each run gets a new ID, and is killed when the timeout
+// expires. The probe is not safe for concurrent use.
 // Mesos: src/checks/checker_process.cpp, CheckerProcess::nestedCommandCheck.
 func Command(driver isolate.Driver, spec isolate.Spec) Probe {
 	c := &command{driver: driver, spec: spec}
@@ -31,7 +30,7 @@ func Command(driver isolate.Driver, spec isolate.Spec) Probe {
 type command struct {
 	driver isolate.Driver
 	spec   isolate.Spec
-	left   isolate.ID // of an earlier run, which could not be removed; "" is none
+	left   isolate.ID // container of an earlier run that still has to be removed; "" if there is none
 }
 
 func (c *command) probe(ctx context.Context) (*mesos.CheckStatusInfo, error) {
@@ -69,7 +68,7 @@ func (c *command) run(ctx context.Context) (code int, err error) {
 	case exit.OOM && exit.Signal != 0:
 		return 0, errors.New("command ran out of memory")
 	case exit.Signal == int(syscall.SIGKILL):
-		// Most likely the container ended under it.
+		// Most likely the task's container exited while the command was running.
 		return 0, fmt.Errorf("%w: command was killed", ErrUnavailable)
 	case exit.Signal != 0:
 		return 0, fmt.Errorf("command was terminated by signal %v", syscall.Signal(exit.Signal))
@@ -77,8 +76,8 @@ func (c *command) run(ctx context.Context) (code int, err error) {
 	return exit.Code, nil
 }
 
-// notStarted tells a command that cannot run from a machine that cannot run it, or a
-// container that has ended meanwhile.
+// startError classifies a failed start. A command that cannot be run is a check failure. A problem on the node, or a
+// task container that has exited, is ErrUnavailable.
 func (c *command) notStarted(ctx context.Context, err error) error {
 	if errors.Is(err, isolate.ErrStart) && !c.ended(ctx) {
 		return fmt.Errorf("command could not be started: %w", err)
@@ -86,7 +85,7 @@ func (c *command) notStarted(ctx context.Context, err error) error {
 	return fmt.Errorf("%w: start the command: %w", ErrUnavailable, err)
 }
 
-// ended tells whether the container has ended.
+// parentExited reports whether the container being checked has exited.
 func (c *command) ended(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second/10)
 	defer cancel()
@@ -94,7 +93,7 @@ func (c *command) ended(ctx context.Context) bool {
 	return err == nil || errors.Is(err, isolate.ErrUnknownContainer)
 }
 
-// remove ends what runs and leaves nothing, though ctx may have ended.
+// remove destroys the container of the last run, even if ctx has been canceled.
 func (c *command) remove(ctx context.Context) error {
 	if c.left == "" {
 		return nil

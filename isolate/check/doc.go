@@ -1,5 +1,4 @@
-// Package check probes running containers, as CheckInfo and HealthCheck ask. It
-// says when to probe, probes over HTTP, TCP and by a command in the container, and
-// says what the results mean. It tells nobody and ends nothing: that is for who
-// runs the container.
+// Package check runs the probes that CheckInfo and HealthCheck define. It schedules them, probes over HTTP, over TCP or
+// with a command in the container, and evaluates the results. Sending status updates and killing unhealthy tasks is
+// left to the caller.
 package check

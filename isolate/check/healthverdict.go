@@ -10,26 +10,25 @@ import (
 	"muster/offers/mesos"
 )
 
-// Health says what the results of a health check mean. It is no more than a value:
-// it reads no clock.
+// Health evaluates the results of a health check. It does not read the clock; the caller passes in the time.
 // Mesos: src/checks/health_checker.cpp.
 type Health struct {
-	fatal    uint32    // failures in a row that are too many
-	grace    time.Time // until then failures do not count, unless it was healthy once; zero is none
-	told     *bool     // what was said last; nil is nothing
-	failures uint32    // in a row
+	fatal    uint32    // number of consecutive failures after which the task is killed
+	grace    time.Time // end of the grace period, in which failures before the first success are ignored; zero if none
+	told     *bool     // last reported health; nil if nothing has been reported
+	failures uint32    // consecutive failures so far
 }
 
-// Verdict is what there is to tell of a container's health.
+// Verdict is the health of a container after one probe.
 type Verdict struct {
 	Healthy  bool
-	Failures uint32 // in a row
-	Fatal    bool   // it has failed too often and is to be ended
-	Why      string // it failed
+	Failures uint32 // consecutive failures
+	Fatal    bool   // the failure limit is reached and the container must be killed
+	Why      string // reason for the failure
 }
 
-// NewHealth returns the health of a container that has run since began, which was
-// last told to be healthy or not; nil if nothing was told yet.
+// NewHealth returns the Health of a container that started at began. reported is the health that was last reported for
+// it, or nil if there was no report yet.
 func NewHealth(h *mesos.HealthCheck, began time.Time, told *bool) *Health {
 	health := &Health{fatal: h.GetConsecutiveFailures(), told: told}
 	if grace := seconds(h.GetGracePeriodSeconds()); grace > 0 {
@@ -38,9 +37,9 @@ func NewHealth(h *mesos.HealthCheck, began time.Time, told *bool) *Health {
 	return health
 }
 
-// Observe takes in a result. Tell is false if there is nothing new to say: every
-// failure that counts is told, but only the first success, and the first after a failure.
-// A failure during the grace period does not count: its verdict has only Why.
+// Observe records a probe result, and reports whether the verdict should be sent to the framework. Every counted
+// failure is sent, but a success only if it is the first or follows a failure. A failure during the grace period does
+// not count, and its verdict has only Why set.
 func (h *Health) Observe(now time.Time, status *mesos.CheckStatusInfo, err error) (v Verdict, tell bool) {
 	if err == nil {
 		err = unhealthy(status)
@@ -58,7 +57,7 @@ func (h *Health) Observe(now time.Time, status *mesos.CheckStatusInfo, err error
 	return Verdict{Failures: h.failures, Fatal: h.failures >= h.fatal, Why: err.Error()}, true
 }
 
-// unhealthy says why a result is a failure.
+// failureOf returns an error if the probe result counts as a failure.
 func unhealthy(s *mesos.CheckStatusInfo) error {
 	switch s.GetType() {
 	case mesos.CheckInfo_COMMAND:
@@ -77,7 +76,7 @@ func unhealthy(s *mesos.CheckStatusInfo) error {
 	return nil
 }
 
-// Empty is the status of a check that has no result, or none yet.
+// Empty returns the status of a check that has no result.
 func Empty(kind mesos.CheckInfo_Type) *mesos.CheckStatusInfo {
 	s := &mesos.CheckStatusInfo{Type: kind.Enum()}
 	switch kind {
@@ -91,14 +90,14 @@ func Empty(kind mesos.CheckInfo_Type) *mesos.CheckStatusInfo {
 	return s
 }
 
-// Check says which results of a check are news.
+// Check detects changes in the result of a general check.
 // Mesos: src/checks/checker.cpp.
 type Check struct {
 	kind mesos.CheckInfo_Type
 	told *mesos.CheckStatusInfo
 }
 
-// NewCheck returns a check of which told was said last; nil if nothing was.
+// NewCheck returns a Check. reported is the status that was last reported, or nil if there was no report yet.
 func NewCheck(c *mesos.CheckInfo, told *mesos.CheckStatusInfo) *Check {
 	if told == nil {
 		told = Empty(c.GetType())
@@ -106,8 +105,8 @@ func NewCheck(c *mesos.CheckInfo, told *mesos.CheckStatusInfo) *Check {
 	return &Check{kind: c.GetType(), told: told}
 }
 
-// Observe takes in a result and returns what is to be told of it; nil if that was
-// told before. A check that failed has the empty status.
+// Observe records a probe result and returns the status to report, or nil if it has not changed. A probe error results
+// in the empty status.
 func (c *Check) Observe(status *mesos.CheckStatusInfo, err error) *mesos.CheckStatusInfo {
 	if err != nil {
 		status = Empty(c.kind)

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	maxRedirects = 50      // as many as curl follows
-	maxBody      = 1 << 20 // bytes of an answer that are waited for
+	maxRedirects = 50      // curl's default limit
+	maxBody      = 1 << 20 // maximum number of bytes read from a response body
 )
 
 // loopback returns the address that probes try first.
@@ -68,15 +68,15 @@ func tcpStatus(succeeded bool) *mesos.CheckStatusInfo {
 	}
 }
 
-// HTTP sends a GET and follows redirects, as Mesos's executors do by `curl -L -k`:
-// what certificate a task has does not matter.
+// HTTP returns a probe that sends a GET request. It follows redirects and does not verify certificates, like the `curl
+// -L -k` that Mesos's executors run.
 // Mesos: src/checks/checker_process.cpp, httpCheckCommand.
 func (n Network) HTTP(scheme string, port uint32, path string, protocol mesos.NetworkInfo_Protocol) Probe {
 	url := scheme + "://" + net.JoinHostPort(loopback(protocol).String(), strconv.FormatUint(uint64(port), 10)) + path
 	client := &http.Client{
 		Transport: &http.Transport{
 			DialContext:       n.dialName,
-			DisableKeepAlives: true, // what was idle for an interval may be gone
+			DisableKeepAlives: true, // a connection that was idle for a whole interval may be dead
 			TLSClientConfig:   &tls.Config{InsecureSkipVerify: true},
 		},
 		CheckRedirect: func(_ *http.Request, via []*http.Request) error {
@@ -100,7 +100,7 @@ func (n Network) HTTP(scheme string, port uint32, path string, protocol mesos.Ne
 	}
 }
 
-// get returns the status code of an answer that came whole.
+// get sends a GET request, reads the response body up to maxBody, and returns the status code.
 func get(ctx context.Context, client *http.Client, url string) (int, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -118,7 +118,7 @@ func get(ctx context.Context, client *http.Client, url string) (int, error) {
 	return answer.StatusCode, nil
 }
 
-// dialName connects to a host by name, too: a redirect may lead there.
+// dialName is like dialTask, but also accepts a host name, because a redirect may contain one.
 func (n Network) dialName(ctx context.Context, _, to string) (net.Conn, error) {
 	host, service, err := net.SplitHostPort(to)
 	if err != nil {

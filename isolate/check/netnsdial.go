@@ -14,17 +14,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// own is the network namespace of the calling thread, which is the process's: a
-// thread that has left it is locked to the goroutine that made it do so.
+// ownNetns is the network namespace of the calling thread. That is always the process's namespace, because a thread
+// that enters another one stays locked to the goroutine that moved it.
 const own = "/proc/thread-self/ns/net"
 
-// Network reaches what listens in a network namespace, without a process in it.
+// Network connects to servers in a network namespace without running a process there.
 type Network struct {
-	path       string              // of the namespace
+	path       string              // path of the network namespace
 	advertised func() []netip.Addr // tried when the loopback address refuses; may be nil
 }
 
-// NetworkOf is the network of the process.
+// NetworkOf returns the Network for the namespace of process pid.
 func NetworkOf(pid int) Network { return Network{path: "/proc/" + strconv.Itoa(pid) + "/ns/net"} }
 
 // dialTask is like dial. If to is a loopback address that refuses the connection, it tries the same port at the task's
@@ -47,21 +47,21 @@ func (n Network) dialTask(ctx context.Context, to netip.AddrPort) (net.Conn, err
 	return nil, failed
 }
 
-// dial connects to an address in the namespace. A namespace that is gone is ErrUnavailable.
+// dial connects to an address in the namespace. It returns ErrUnavailable if the namespace no longer exists.
 func (n Network) dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
 	fd, err := n.socket(to.Addr())
 	if err != nil {
 		return nil, err
 	}
 	file := os.NewFile(uintptr(fd), "probe of "+to.String())
-	defer file.Close() // the connection has a descriptor of its own
+	defer file.Close() // net.FileConn duplicates the descriptor
 	if err := connect(ctx, file, to); err != nil {
 		return nil, fmt.Errorf("connect to %v: %w", to, err)
 	}
 	return net.FileConn(file)
 }
 
-// socket makes a socket that belongs to the namespace.
+// socket creates a socket in the namespace.
 func (n Network) socket(to netip.Addr) (fd int, err error) {
 	there, err := os.Open(n.path)
 	if err != nil {
@@ -84,7 +84,7 @@ func (n Network) socket(to netip.Addr) (fd int, err error) {
 	return fd, err
 }
 
-// isOwn tells whether a namespace is that of this process.
+// isOwn reports whether namespace is the network namespace of this process.
 func isOwn(namespace *os.File) (bool, error) {
 	there, err := namespace.Stat()
 	if err != nil {
@@ -97,8 +97,8 @@ func isOwn(namespace *os.File) (bool, error) {
 	return os.SameFile(here, there), nil
 }
 
-// inside calls f on a thread in the namespace. It must be the last thing that its
-// goroutine does: a thread that cannot go back ends with it.
+// inNamespace calls f on a thread that has entered the namespace. The calling goroutine must exit afterwards, so that a
+// thread that failed to switch back is terminated with it.
 func inside(namespace *os.File, f func() (int, error)) (int, error) {
 	runtime.LockOSThread()
 	home, err := os.Open(own)
@@ -130,13 +130,13 @@ func openSocket(to netip.Addr) (int, error) {
 	return fd, nil
 }
 
-// connect waits for a connection in the runtime's poller: it holds no thread.
+// connect connects socket to the address. It waits in the runtime's network poller, so it does not block a thread.
 func connect(ctx context.Context, socket *os.File, to netip.AddrPort) error {
 	raw, err := socket.SyscallConn()
 	if err != nil {
 		return err
 	}
-	stop := context.AfterFunc(ctx, func() { socket.SetDeadline(time.Unix(1, 0)) }) // it has ended: let go
+	stop := context.AfterFunc(ctx, func() { socket.SetDeadline(time.Unix(1, 0)) }) // unblock the wait below
 	defer stop()
 	begun := false
 	var failed error
@@ -156,8 +156,8 @@ func connect(ctx context.Context, socket *os.File, to netip.AddrPort) error {
 	return errors.Join(err, failed)
 }
 
-// outcome is how a connection that took its time was made. A socket that was not
-// connected yet counts as writable, so it may be asked too early.
+// connectResult returns the result of a non-blocking connect. done is false while the connection is in progress: a
+// socket that is not connected yet counts as writable, so the poller can wake the caller too early.
 func outcome(fd int) (done bool, err error) {
 	code, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_ERROR)
 	switch {

@@ -10,31 +10,31 @@ import (
 	"muster/offers/mesos"
 )
 
-// ErrUnavailable: the container could not be probed, through no fault of its own.
-// Nothing is known of it then, and nothing is told.
+// ErrUnavailable means that the probe could not run, through no fault of the container. Such a probe has no result and
+// is not reported.
 var ErrUnavailable = errors.New("probe is not available")
 
-// shortest is the least time between two probes, whatever a task asks for: with an
-// interval of 0 it would keep the daemon, not itself, busy.
+// minInterval is the minimum time between two probes. Without it, a task with an interval of 0 would keep the daemon
+// busy at no cost to itself.
 const shortest = 100 * time.Millisecond
 
-// patience is how long a probe that does not begin keeps its turn: a task can stop whatever enters
-// its container, and must hold up no other's.
+// maxTurnDuration is how long a probe may hold its turn. A task can suspend any process that enters its container, and
+// that must not delay the probes of other tasks.
 const patience = 5 * time.Second
 
-// Probe looks at a container once. The status holds what it saw: the command's exit
-// code, the HTTP status code, or whether a TCP connection was made. An error says
-// that it saw nothing, ErrUnavailable that this is not the container's fault.
+// Probe checks a container once. The status holds the command's exit code, the HTTP status code, or whether a TCP
+// connection succeeded. An error means that there is no result; ErrUnavailable also means that the container is not at
+// fault.
 type Probe func(ctx context.Context) (*mesos.CheckStatusInfo, error)
 
-// Plan says when a container is probed.
+// Plan is the schedule on which a container is probed.
 type Plan struct {
-	Delay    time.Duration // before the first probe
+	Delay    time.Duration // wait before the first probe
 	Interval time.Duration // from the end of one probe to the next; at least 100 ms
-	Timeout  time.Duration // of one probe; 0 is none
+	Timeout  time.Duration // time limit for one probe; 0 means none
 }
 
-// timed is what CheckInfo and HealthCheck say of time.
+// timing is the timing fields that CheckInfo and HealthCheck have in common.
 type timed interface {
 	GetDelaySeconds() float64
 	GetIntervalSeconds() float64
@@ -46,19 +46,19 @@ func PlanOf(c timed) Plan {
 	return Plan{Delay: seconds(c.GetDelaySeconds()), Interval: seconds(c.GetIntervalSeconds()), Timeout: seconds(c.GetTimeoutSeconds())}
 }
 
-// Resumed is the plan for a container that has run for ran, and was probed by an
-// earlier daemon. All containers of a node resume at the same moment, so each
-// waits for its own part of an interval, a number from 0 to 1.
+// Resumed returns the plan to use after a daemon restart, for a container that has been running for ran. All containers
+// of a node resume at the same time, so each first waits for its own fraction of the interval: part, from 0 to 1.
 func (p Plan) Resumed(ran time.Duration, part float64) Plan {
 	p.Delay = max(p.Delay-max(ran, 0), time.Duration(part*float64(p.Interval)))
 	return p
 }
 
-// Turn waits until a probe may begin. leave lets the next one do so, and may be called again.
+// Turn limits the number of concurrent probes: it blocks until a probe may start. leave releases the turn, and is safe
+// to call more than once.
 type Turn func(context.Context) (leave func(), err error)
 
-// Run probes until ctx ends, and reports each result that is not ErrUnavailable.
-// To wait for its turn, if it has to, is no part of the timeout.
+// Run probes until ctx is canceled, and reports every result except ErrUnavailable. Time spent waiting for a turn does
+// not count towards the timeout.
 // Mesos: src/checks/checker_process.cpp, CheckerProcess::performCheck.
 func (p Plan) Run(ctx context.Context, await Turn, probe Probe, report func(*mesos.CheckStatusInfo, error)) {
 	for wait := p.Delay; pause(ctx, wait); wait = max(p.Interval, shortest) {
@@ -72,10 +72,10 @@ func (p Plan) Run(ctx context.Context, await Turn, probe Probe, report func(*mes
 	}
 }
 
-// turn is what a probe's context has that must wait for one.
+// turnKey is the context key for the function that releases a probe's turn.
 type turn struct{}
 
-// begun gives up a probe's turn before it has ended: from now on it only waits.
+// releaseTurn releases a probe's turn early. A probe calls it once it only has to wait for its result.
 func begun(ctx context.Context) {
 	if leave, ok := ctx.Value(turn{}).(func()); ok {
 		leave()
@@ -99,12 +99,12 @@ func (p Plan) once(ctx context.Context, await Turn, probe Probe) (*mesos.CheckSt
 	}
 	status, err := probe(ctx)
 	if err != nil && ctx.Err() != nil {
-		return nil, context.Cause(ctx) // says more than what it led to
+		return nil, context.Cause(ctx) // the timeout is more informative than the error that it caused
 	}
 	return status, err
 }
 
-// pause returns after d, or false when ctx ends before.
+// sleep waits for d. It returns false if ctx is canceled first.
 func pause(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -116,7 +116,7 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// seconds converts what a framework asks for, as far as a Duration can hold it.
+// seconds converts a number of seconds to a Duration, clamped to the non-negative range of a Duration.
 func seconds(s float64) time.Duration {
 	switch ns := s * float64(time.Second); {
 	case !(ns > 0):

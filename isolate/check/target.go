@@ -11,11 +11,11 @@ import (
 	"muster/offers/mesos"
 )
 
-// Target is a running container, as probes look at it.
+// Target is a running container to probe.
 type Target struct {
 	ID     isolate.ID
-	PID    int            // of its first process, on the host
-	Driver isolate.Driver // runs commands in it
+	PID    int            // host PID of the container's first process
+	Driver isolate.Driver // runs check commands in the container
 
 	// Addresses returns the addresses under which the task is advertised. It may be nil.
 	Addresses func() []netip.Addr
@@ -27,8 +27,8 @@ func (t Target) network() Network {
 	return n
 }
 
-// Check returns the probe that c asks for. What is wrong with c is for who took it
-// in to refuse: a probe of no known kind is never available.
+// Check returns the probe that c defines. The caller must have validated c: a probe of an unknown type always returns
+// ErrUnavailable.
 func (t Target) Check(c *mesos.CheckInfo) Probe {
 	switch c.GetType() {
 	case mesos.CheckInfo_COMMAND:
@@ -42,7 +42,7 @@ func (t Target) Check(c *mesos.CheckInfo) Probe {
 	return unknown
 }
 
-// Health returns the probe that h asks for.
+// Health returns the probe that h defines.
 func (t Target) Health(h *mesos.HealthCheck) Probe {
 	switch h.GetType() {
 	case mesos.HealthCheck_COMMAND:
@@ -60,8 +60,8 @@ func unknown(context.Context) (*mesos.CheckStatusInfo, error) {
 	return nil, fmt.Errorf("%w: its kind is not known", ErrUnavailable)
 }
 
-// command has the user and the variables of the container, and its own over them.
-// What it writes goes nowhere.
+// command returns a probe that runs c with the container's user and environment. c's own variables take precedence. Its
+// output is discarded.
 func (t Target) command(c *mesos.CommandInfo) Probe {
 	return Command(t.Driver, isolate.Spec{Parent: t.ID, Command: c, Env: environ(c.GetEnvironment())})
 }
@@ -70,7 +70,7 @@ func environ(e *mesos.Environment) []string {
 	var env []string
 	for _, v := range e.GetVariables() {
 		if secret.Refers(v) {
-			continue // found when the command starts
+			continue // resolved when the command starts
 		}
 		value := v.GetValue()
 		if v.GetType() == mesos.Environment_Variable_SECRET {

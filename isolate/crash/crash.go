@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// At kills this process if s is where one is to die.
+// At kills this process if s is the step named in the crash file; see Variable.
 func At(s Step) {
 	file := os.Getenv(Variable)
 	if file == "" {
@@ -16,13 +16,13 @@ func At(s Step) {
 	}
 	at, err := os.ReadFile(file)
 	if err != nil || strings.TrimSpace(string(at)) != string(s) || os.Remove(file) != nil {
-		return // not now, or another one dies
+		return // another step is selected, or another process claimed the crash
 	}
-	_ = syscall.Kill(os.Getpid(), syscall.SIGKILL) // a process may always end itself
+	_ = syscall.Kill(os.Getpid(), syscall.SIGKILL) // killing our own process cannot fail
 	select {}
 }
 
-// Environment is what a process hands to those that are to die by the same file.
+// Environment returns the variables that make a child process use the same crash file.
 func Environment() []string {
 	if file := os.Getenv(Variable); file != "" {
 		return []string{Variable + "=" + file}

@@ -1,4 +1,3 @@
-// Package crash names the steps of a container's life at which a process may be
-// killed, and kills it there in programs that were built to be tested so. In all
-// others its calls are nothing.
+// Package crash injects crashes for tests. It names the points in a container's life cycle at which a process can be
+// killed, and kills it there in binaries built with the crashpoints tag. In other binaries, its calls do nothing.
 package crash

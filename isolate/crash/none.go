@@ -2,8 +2,8 @@
 
 package crash
 
-// At does nothing: this program dies where it must only.
+// At does nothing in binaries built without the crashpoints tag.
 func At(Step) {}
 
-// Environment is empty.
+// Environment returns nil in binaries built without the crashpoints tag.
 func Environment() []string { return nil }

@@ -1,14 +1,14 @@
 package crash
 
-// Variable names a file, in programs built with the tag crashpoints. The process that
-// comes to the step whose name the file holds removes the file and dies.
+// Variable is the environment variable that holds the path of the crash file, in binaries built with the crashpoints
+// tag. The file contains the name of a step. The first process to reach that step removes the file and kills itself.
 const Variable = "MUSTER_CRASH_AT"
 
-// Step is a moment in the life of a task or of its container, between two effects that
-// others can see: what is before it was done, what is after it was not.
+// Step is a crash point in the life cycle of a task or its container. It lies between two externally visible effects:
+// the earlier one has happened and the later one has not.
 type Step string
 
-// The steps of a daemon.
+// Crash points in the daemon.
 const (
 	LaunchReceived Step = "launch received"
 	LaunchWritten  Step = "launch written"
@@ -33,13 +33,13 @@ const (
 	afterCleanup      = "cleaned up the "
 )
 
-// Made is the step after that of isolate which makes something.
+// Made returns the crash point after the Prepare call of the named isolate.Step.
 func Made(what string) Step { return Step(beforeSteps + what) }
 
-// CleanedUp is the step after that of isolate which removes it.
+// CleanedUp returns the crash point after the Cleanup call of the named isolate.Step.
 func CleanedUp(what string) Step { return Step(afterCleanup + what) }
 
-// The steps of a shim.
+// Crash points in the shim.
 const (
 	ShimHolds      Step = "shim: holds the container"
 	ShimStaged     Step = "shim: root staged"

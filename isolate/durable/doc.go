@@ -1,3 +1,3 @@
-// Package durable replaces files: whoever reads one, beside its writer or after the machine
-// lost its power, finds the old content or the new one, whole.
+// Package durable replaces files atomically. A reader sees either the complete old content or the complete new content,
+// both during the write and after a power failure.
 package durable

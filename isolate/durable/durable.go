@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 )
 
-// WriteFile replaces the content of path. When it returns, that is on disk.
+// WriteFile atomically replaces the content of path and syncs it to disk.
 func WriteFile(path string, body []byte, mode fs.FileMode) error {
 	return Write(path, mode, func(f *os.File) error {
 		_, err := f.Write(body)
@@ -15,7 +15,7 @@ func WriteFile(path string, body []byte, mode fs.FileMode) error {
 	})
 }
 
-// Write is WriteFile for content that comes in pieces. If write fails, path stays as it was.
+// Write is like WriteFile, but calls write to produce the content. If write fails, path is unchanged.
 func Write(path string, mode fs.FileMode, write func(*os.File) error) error {
 	if err := replace(path, mode, func(f *os.File) error { return errors.Join(write(f), f.Sync()) }); err != nil {
 		return err
@@ -23,8 +23,8 @@ func Write(path string, mode fs.FileMode, write func(*os.File) error) error {
 	return SyncDir(filepath.Dir(path))
 }
 
-// Swap is WriteFile for what means nothing once the machine was started again: it waits for no
-// disk, and after a loss of power the file may be empty.
+// Swap is like WriteFile, but does not sync, so the file may be empty after a power failure. Use it for data that is
+// meaningless after a reboot.
 func Swap(path string, body []byte, mode fs.FileMode) error {
 	return replace(path, mode, func(f *os.File) error {
 		_, err := f.Write(body)
@@ -47,7 +47,7 @@ func replace(path string, mode fs.FileMode, write func(*os.File) error) error {
 	return nil
 }
 
-// SyncDir puts on disk which names a directory holds.
+// SyncDir syncs the entries of the directory dir to disk.
 func SyncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {

@@ -1,3 +1,3 @@
-// Package fair shares what a node can do only so much of at a time among frameworks: however
-// much one of them has waiting, another one's first is next.
+// Package fair shares a concurrency limit fairly among frameworks. However many requests one framework has queued,
+// another framework's first request gets the next free slot.
 package fair

@@ -5,16 +5,17 @@ import (
 	"sync"
 )
 
-// Semaphore is Slots for goroutines that wait.
+// Semaphore is a blocking version of Slots that is safe for concurrent use.
 type Semaphore struct {
 	mu    sync.Mutex
 	slots *Slots
 }
 
-// NewSemaphore returns one of so many slots.
+// NewSemaphore returns a Semaphore with size slots.
 func NewSemaphore(size int) *Semaphore { return &Semaphore{slots: NewSlots(size)} }
 
-// Acquire waits for a slot of an owner's, or until ctx ends. release gives it back, the second time without effect.
+// Acquire blocks until the given owner gets a slot or ctx is canceled. release frees the slot, and is safe to call more
+// than once.
 func (s *Semaphore) Acquire(ctx context.Context, of string) (release func(), err error) {
 	taken := make(chan struct{})
 	release = sync.OnceFunc(func() {
@@ -23,7 +24,7 @@ func (s *Semaphore) Acquire(ctx context.Context, of string) (release func(), err
 		select {
 		case <-taken:
 			s.slots.Free(of)
-		default: // it has given up before its turn, and will take none
+		default: // canceled while queued, so no slot was taken
 		}
 	})
 	s.mu.Lock()

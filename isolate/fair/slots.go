@@ -1,25 +1,26 @@
 package fair
 
-// Slots gives a free slot to the owner who waits and has the fewest, and among these to the one whose
-// last turn is the longest ago. A lone owner has all. It is not safe for concurrent use.
+// Slots is a fixed number of slots shared among owners. A free slot goes to the waiting owner that holds the fewest,
+// and among those to the one that was served least recently. Without competition, one owner can hold all slots. Slots
+// is not safe for concurrent use.
 type Slots struct {
 	size   int
 	busy   int
-	turns  int               // how many slots were taken
-	owners map[string]*owner // of all who came since no slot was taken
+	turns  int               // total number of slots granted so far
+	owners map[string]*owner // all owners seen since the slots were last idle
 }
 
 type owner struct {
-	busy    int // slots that it has
-	turn    int // its last one; 0: it had none
+	busy    int // number of slots that the owner holds
+	turn    int // value of Slots.turns at the owner's last grant; 0 if there was none
 	waiting []func() bool
 }
 
-// NewSlots returns so many slots.
+// NewSlots returns a Slots with size slots.
 func NewSlots(size int) *Slots { return &Slots{size: size, owners: make(map[string]*owner)} }
 
-// Ask has take called when a slot is free for an owner, which may be at once, and in the order in which
-// that owner asked. It returns whether it takes the slot, which then is the owner's until Free.
+// Ask queues a request for a slot. take is called when a slot is available, possibly before Ask returns. Each owner's
+// requests are served in order. If take returns true, the owner holds the slot until it calls Free.
 func (s *Slots) Ask(of string, take func() bool) {
 	o := s.owners[of]
 	if o == nil {
@@ -30,7 +31,7 @@ func (s *Slots) Ask(of string, take func() bool) {
 	s.fill()
 }
 
-// Free gives one of an owner's slots back.
+// Free releases one of the owner's slots.
 func (s *Slots) Free(of string) {
 	s.busy--
 	s.owners[of].busy--
@@ -39,7 +40,7 @@ func (s *Slots) Free(of string) {
 	}
 }
 
-// Idle tells whether no slot is taken.
+// Idle reports whether all slots are free.
 func (s *Slots) Idle() bool { return s.busy == 0 }
 
 func (s *Slots) fill() {
@@ -58,7 +59,7 @@ func (s *Slots) fill() {
 	}
 }
 
-// next is whose turn it is, or nil.
+// next returns the owner to serve next, or nil if none is waiting.
 func (s *Slots) next() *owner {
 	var next *owner
 	for _, o := range s.owners {

@@ -68,8 +68,8 @@ func (j *job) unpack(ctx context.Context, it item, file *os.File) error {
 	return nil
 }
 
-// unpacker makes in root what an archive describes. Names are below root, and the
-// kernel follows no link out of it; what a link points to is the task's business.
+// unpacker extracts an archive into root. All names are resolved below root, and symlinks that lead out of it are not
+// followed. The targets of extracted symlinks are not checked.
 type unpacker struct {
 	ctx    context.Context
 	root   *os.Root
@@ -80,7 +80,7 @@ type unpacker struct {
 	skipped       int          // members that are neither files, directories nor links
 }
 
-// closedDir is a directory that its owner may not write to, once all is in it.
+// readOnlyDir is a directory whose mode does not let its owner add entries. The mode is applied after unpacking.
 type closedDir struct {
 	name string
 	mode fs.FileMode
@@ -121,8 +121,8 @@ func (x *unpacker) unpack(it item, file *os.File) error {
 	return err
 }
 
-// tail is how much behind the end of a tar archive is read, so that the checksum of
-// its compression is checked. Padding is shorter.
+// maxTrailingBytes is how much is read past the end of a tar archive, so that the decompressor reaches and verifies its
+// checksum. Tar padding is shorter than this.
 const tail = 1 << 20
 
 func (x *unpacker) tar(r io.Reader) error {
@@ -145,7 +145,7 @@ func (x *unpacker) tar(r io.Reader) error {
 	}
 }
 
-// member makes one member of a tar archive.
+// extractTarMember extracts one member of a tar archive.
 func (x *unpacker) member(h *tar.Header, r io.Reader) error {
 	mode := h.FileInfo().Mode().Perm()
 	switch h.Typeflag {
@@ -197,11 +197,11 @@ func (x *unpacker) zip(file *os.File) error {
 	return nil
 }
 
-// longestList is how long the list of a zip archive's members may be, in bytes. All of it is
-// held in memory, where it takes up to six times as much.
+// maxZipDirectory is the maximum size of a zip archive's central directory, in bytes. It is loaded into memory, where
+// it takes up to six times as much.
 const longestList = 32 << 20
 
-// listing is an archive of which so much may be read.
+// limitedReaderAt fails once more than left bytes have been read.
 type listing struct {
 	io.ReaderAt
 	left int64
@@ -214,7 +214,7 @@ func (l *listing) ReadAt(b []byte, at int64) (int, error) {
 	return l.ReaderAt.ReadAt(b, at)
 }
 
-// longestTarget is that of a symbolic link, in bytes (PATH_MAX).
+// maxLinkTarget is the maximum length of a symlink target, in bytes (PATH_MAX).
 const longestTarget = 4096
 
 func (x *unpacker) zipped(f *zip.File) (err error) {
@@ -251,7 +251,7 @@ func zipPermissions(f *zip.File, fallback fs.FileMode) fs.FileMode {
 	return f.Mode().Perm()
 }
 
-// local is a member's name below the root.
+// localName cleans a member's name, and rejects it if it leads out of the root.
 func local(name string) (string, error) {
 	clean := path.Clean(strings.TrimLeft(name, "/"))
 	if name == "" || strings.ContainsRune(name, 0) || !filepath.IsLocal(clean) {
@@ -260,7 +260,7 @@ func local(name string) (string, error) {
 	return clean, nil
 }
 
-// place makes the way to a new member, and takes away what has its name.
+// preparePath creates the parent directories of a new member, and removes any existing entry with its name.
 func (x *unpacker) place(name string) (string, error) {
 	clean, err := local(name)
 	if err != nil {
@@ -280,8 +280,7 @@ func (x *unpacker) place(name string) (string, error) {
 	return clean, nil
 }
 
-// allowed is what is left of a member's permissions: no one else may write to it, as
-// an ordinary umask has it, and no bit makes anybody someone else.
+// safeMode removes group and world write permission, like a umask of 022, and the setuid, setgid and sticky bits.
 func allowed(mode fs.FileMode) fs.FileMode { return mode & 0o755 }
 
 func (x *unpacker) dir(name string, mode fs.FileMode) error {
@@ -342,7 +341,7 @@ func (x *unpacker) link(name, target string) error {
 	return x.root.Link(old, clean)
 }
 
-// finish closes the directories that are to be, inner ones first.
+// finish applies the modes of the read-only directories, innermost first.
 func (x *unpacker) finish() error {
 	for i := len(x.closed) - 1; i >= 0; i-- {
 		if err := x.root.Chmod(x.closed[i].name, x.closed[i].mode); err != nil {

@@ -17,43 +17,43 @@ import (
 	"muster/isolate/durable"
 )
 
-// cache keeps contents as files of its directory, named by a hash of whom they were
-// fetched for, from where, and with which checksum. A file's time is when it was last
-// used, so the directory is all that a later daemon needs.
+// cache stores downloads as files in one directory. A file's name is a hash of the user, the URI and the checksum, and
+// its modification time is the time of its last use. A restarted daemon can therefore rebuild the cache from the
+// directory.
 type cache struct {
 	dir  string
-	size int64 // bytes that all may take
+	size int64 // capacity in bytes
 
 	mu      sync.Mutex
-	used    int64 // with what downloads have reserved
+	used    int64 // bytes in use, including reservations for downloads in progress
 	entries map[string]*entry
 	flights map[string]*flight
 }
 
-// entry is one file. It is not removed while it has readers.
+// entry is one cached file. It is not evicted while it has readers.
 type entry struct {
 	size    int64
 	last    time.Time
 	readers int
 }
 
-// flight is a download that all who want the same wait for. It has a context of its
-// own, which ends when nobody waits any more.
+// flight is a download in progress, shared by all callers that want the same file. It has its own context, which is
+// canceled when the last caller stops waiting.
 type flight struct {
 	waiting int
-	left    bool // by all, at a time, and so ended
+	left    bool // all waiters left at some point, so the download was canceled
 	cancel  context.CancelFunc
 	done    chan struct{}
 	err     error // valid once done is closed
 }
 
-// errBypass: the content cannot be cached now, and must be fetched without.
+// errBypass means that the content cannot be cached now and must be fetched directly.
 var errBypass = errors.New("not cached")
 
-// temporary begins the name of what is being written.
+// tempPrefix starts the names of files that are still being written.
 const temporary = "."
 
-// openCache takes over what an earlier daemon left in dir, without what it had only begun.
+// openCache loads the entries that an earlier daemon left in dir, and removes its partial downloads.
 func openCache(dir string, size int64) (*cache, error) {
 	c := &cache{dir: dir, size: size, entries: map[string]*entry{}, flights: map[string]*flight{}}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -83,15 +83,15 @@ func openCache(dir string, size int64) (*cache, error) {
 	return c, nil
 }
 
-// name is the file of what it names for user.
+// name returns the name of the cache file for an item that user fetches.
 func (c *cache) name(user string, it item) string {
 	sum := sha256.Sum256([]byte(user + "\x00" + it.key + "\x00" + it.sum.kind + "\x00" + it.sum.want))
 	return hex.EncodeToString(sum[:])
 }
 
-// open returns the cached file, which download fetches first if nobody has yet.
-// hit tells that it was there, or on its way. The caller calls release when it has
-// read the file. errBypass: fetch without the cache; the text says why.
+// open returns the cached file, calling download first if it is neither cached nor being downloaded. hit reports that
+// this call did not start the download. The caller must call release after reading the file. If the error is errBypass,
+// the caller must fetch the file directly; the error text gives the reason.
 func (c *cache) open(ctx context.Context, name string, download func(context.Context) (content, error), sum checksum) (file *os.File, hit bool, release func(), err error) {
 	began := false
 	for {
@@ -101,7 +101,7 @@ func (c *cache) open(ctx context.Context, name string, download func(context.Con
 			e.last = time.Now()
 			c.mu.Unlock()
 			if file, err = c.openEntry(name, e); errors.Is(err, fs.ErrNotExist) {
-				continue // somebody has removed it
+				continue // the file was deleted from the cache directory
 			}
 			if err != nil {
 				return nil, false, nil, err
@@ -121,7 +121,7 @@ func (c *cache) open(ctx context.Context, name string, download func(context.Con
 	}
 }
 
-// openEntry opens an entry's file for a reader that is counted already.
+// openEntry opens an entry's file. The caller must already have incremented e.readers.
 func (c *cache) openEntry(name string, e *entry) (*os.File, error) {
 	path := filepath.Join(c.dir, name)
 	file, err := os.Open(path)
@@ -148,7 +148,7 @@ func (c *cache) release(e *entry) {
 	e.readers--
 }
 
-// takeOff begins a download. c.mu is held.
+// startFlight starts a download in the background. The caller must hold c.mu.
 func (c *cache) takeOff(ctx context.Context, name string, download func(context.Context) (content, error), sum checksum) *flight {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	fl := &flight{cancel: cancel, done: make(chan struct{})}
@@ -165,7 +165,7 @@ func (c *cache) takeOff(ctx context.Context, name string, download func(context.
 	return fl
 }
 
-// await returns when the download has ended, or ctx. The last who leaves ends it.
+// await blocks until the download finishes or ctx is canceled. The last waiter to leave cancels the download.
 func (c *cache) await(ctx context.Context, fl *flight) error {
 	select {
 	case <-fl.done:
@@ -184,7 +184,7 @@ func (c *cache) await(ctx context.Context, fl *flight) error {
 	return context.Cause(ctx)
 }
 
-// fill downloads a file and makes an entry of it.
+// fill downloads a file and adds it to the cache.
 func (c *cache) fill(ctx context.Context, name string, download func(context.Context) (content, error), sum checksum) error {
 	from, err := download(ctx)
 	if err != nil {
@@ -207,8 +207,8 @@ func (c *cache) fill(ctx context.Context, name string, download func(context.Con
 	return nil
 }
 
-// write makes the file whole and durable before it has its name: a later daemon
-// takes every file with a name for good.
+// write writes and syncs the file before giving it its final name, because a restarted daemon trusts every file that
+// has one.
 func (c *cache) write(ctx context.Context, name string, from content, sum checksum) error {
 	return durable.Write(filepath.Join(c.dir, name), from.mode, func(part *os.File) error {
 		room, err := newRoom(part, 0)
@@ -219,7 +219,7 @@ func (c *cache) write(ctx context.Context, name string, from content, sum checks
 	})
 }
 
-// transfer copies all of from, checks that it is as long as was told, and its checksum.
+// transfer copies all of from, and verifies its announced size and its checksum.
 func transfer(ctx context.Context, to io.Writer, from content, sum checksum) error {
 	check := sum.hash()
 	if check != nil {
@@ -240,7 +240,7 @@ func transfer(ctx context.Context, to io.Writer, from content, sum checksum) err
 	return nil
 }
 
-// reserve makes room for n bytes by removing what was not used for longest.
+// reserve reserves n bytes, evicting the least recently used entries if necessary.
 func (c *cache) reserve(n int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -257,8 +257,8 @@ func (c *cache) unreserve(n int64) {
 	c.used -= n
 }
 
-// evict removes entries until n bytes are free, if there are enough of them that
-// nobody reads. c.mu is held.
+// evict removes entries that have no readers until n bytes are free, and reports whether it succeeded. The caller must
+// hold c.mu.
 func (c *cache) evict(n int64) bool {
 	for c.used+n > c.size {
 		oldest := ""
@@ -279,7 +279,7 @@ func (c *cache) evict(n int64) bool {
 	return true
 }
 
-// usage is how many bytes the cache holds or has reserved.
+// usage returns the number of bytes that the cache holds or has reserved.
 func (c *cache) usage() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,29 +13,28 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// errNoRoom: what is fetched would take too much of the disk.
+// errNoSpace means that a fetch would use too much disk space.
 var errNoRoom = errors.New("no room")
 
 const (
-	lookEvery   = 4 << 20 // bytes between two looks at the disk
-	lookEntries = 256     // files and directories between two looks
-	maxEntries  = 1 << 20 // of one archive
+	lookEvery   = 4 << 20 // bytes written between two checks of the free space
+	lookEntries = 256     // files and directories created between two checks
+	maxEntries  = 1 << 20 // maximum number of entries in an archive
 )
 
-// room watches that what is fetched leaves something of the disk to others: a
-// twentieth of its space, but at most 1 GB, and a fiftieth of its inodes. So an
-// archive that unpacks to more than anybody would want ends there.
+// diskGuard stops a fetch before it fills the disk, for example by unpacking a decompression bomb. It keeps 5% of the
+// space (at most 1 GB) and 2% of the inodes free.
 type room struct {
 	fd      int
-	limit   int64 // bytes that may be written; 0 is any
-	most    int64 // bytes that there was room for when it began: more is only written over itself
-	free    int64 // bytes, at the last look
+	limit   int64 // maximum number of bytes to write; 0 means no limit
+	most    int64 // free bytes at the start; writing more than this is only possible by overwriting files
+	free    int64 // free bytes at the last check
 	written int64
-	bytes   int64 // since the last look
-	entries int   // in all
+	bytes   int64 // bytes written since the last check
+	entries int   // files and directories created so far
 }
 
-// newRoom looks at the file system that holds the file or directory on.
+// newDiskGuard returns a diskGuard for the file system that holds the file or directory on.
 func newRoom(on *os.File, limit int64) (*room, error) {
 	r := &room{fd: int(on.Fd()), limit: limit}
 	err := r.look()
@@ -60,7 +59,7 @@ func (r *room) look() error {
 	return nil
 }
 
-// take counts n bytes that are about to be written.
+// addBytes accounts for n bytes that are about to be written.
 func (r *room) take(n int) error {
 	r.written += int64(n)
 	r.bytes += int64(n)
@@ -76,7 +75,7 @@ func (r *room) take(n int) error {
 	return r.look()
 }
 
-// entry counts a file or directory that is about to be made.
+// addEntry accounts for a file or directory that is about to be created.
 func (r *room) entry() error {
 	r.entries++
 	if r.entries > maxEntries {
@@ -88,7 +87,7 @@ func (r *room) entry() error {
 	return r.look()
 }
 
-// limited is w with what is written to it counted.
+// limitWriter returns a writer that checks every write to w against the limits.
 func (r *room) limited(w io.Writer) io.Writer { return counted{w, r} }
 
 type counted struct {
@@ -103,8 +102,9 @@ func (c counted) Write(b []byte) (int, error) {
 	return c.Writer.Write(b)
 }
 
-// headed is an archive of which, besides what it has written, so much may be read: headers of which
-// nothing is made take no room, and can go on for ever.
+// headerLimitReader fails once the bytes read from an archive exceed the bytes extracted by more than a fixed
+// allowance. Headers that create no file use no disk space, so an archive could otherwise contain an endless stream of
+// them.
 type headed struct {
 	io.Reader
 	room *room
@@ -120,7 +120,7 @@ func (h *headed) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// reading is a reader that ends with ctx.
+// contextReader is a reader that fails once ctx is canceled.
 type reading struct {
 	ctx context.Context
 	r   io.Reader
@@ -133,7 +133,7 @@ func (r reading) Read(b []byte) (int, error) {
 	return r.r.Read(b)
 }
 
-// hash is what computes the checksum, nil if there is none to check.
+// hash returns a new hash for verifying the checksum, or nil if there is no checksum.
 func (s checksum) hash() hash.Hash {
 	switch s.kind {
 	case "sha256":

@@ -1,5 +1,4 @@
-// Package fetch brings the files that a command names as URIs into its sandbox before
-// the command runs: from servers of HTTP, FTP, S3 and HDFS and from the machine itself, through a
-// cache if asked, unpacked if they are archives. Everything it writes into a sandbox it
-// writes as the task's user.
+// Package fetch downloads a command's URIs into its sandbox before the command runs. It supports HTTP, FTP, S3, HDFS
+// and local files, caches downloads on request, and unpacks archives. All writes to the sandbox are made as the task's
+// user.
 package fetch

@@ -21,19 +21,19 @@ import (
 	"muster/isolate/fsuser"
 )
 
-// content is what a URI names, ready to be read once.
+// content is the open content of a URI. It can be read once.
 type content struct {
 	io.ReadCloser
-	size int64       // bytes; -1 is unknown
-	mode fs.FileMode // permissions, of local files their own
+	size int64       // in bytes; -1 if unknown
+	mode fs.FileMode // permissions for the fetched file; a local file keeps its own
 }
 
 const plainMode = 0o644
 
-// errStalled: nothing came for as long as a download may stall.
+// errStalled means that no data arrived within the stall timeout.
 var errStalled = errors.New("nothing was received")
 
-// open begins to read what it names. ctx bounds all of it.
+// open starts reading the content of the item. Canceling ctx also aborts later reads.
 func (j *job) open(ctx context.Context, it item) (content, error) {
 	if it.remote != nil {
 		from, err := j.openRemote(ctx, it)
@@ -62,7 +62,7 @@ func (j *job) openRemote(ctx context.Context, it item) (content, error) {
 // statusError is an HTTP response other than 200.
 type statusError struct {
 	*http.Response
-	code string // of S3's error document, such as SignatureDoesNotMatch; "" if there is none
+	code string // code in S3's error document, such as SignatureDoesNotMatch; "" if there is none
 }
 
 // s3ErrorCode finds the code in an error document. The rest is not reported, because it can quote the request.
@@ -73,7 +73,7 @@ func newStatusError(r *http.Response) statusError {
 	if strings.Contains(r.Header.Get("Content-Type"), "html") {
 		return e
 	}
-	body, _ := io.ReadAll(io.LimitReader(r.Body, 4<<10)) // without a body, the status must do
+	body, _ := io.ReadAll(io.LimitReader(r.Body, 4<<10)) // on error, only the status is reported
 	if match := s3ErrorCode.FindSubmatch(body); match != nil {
 		e.code = string(match[1])
 	}
@@ -105,7 +105,7 @@ func checkRedirect(next *http.Request, via []*http.Request) error {
 	return nil
 }
 
-// get asks a server for the content; sign, if not nil, completes the request.
+// get sends an HTTP GET request and returns the response body. If sign is not nil, it is called to sign the request.
 func (f *Fetcher) get(ctx context.Context, url string, sign func(*http.Request)) (content, error) {
 	return f.watched(ctx, func(ctx context.Context) (content, error) {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
@@ -127,8 +127,8 @@ func (f *Fetcher) get(ctx context.Context, url string, sign func(*http.Request))
 	})
 }
 
-// watched opens a download, and gives it up when in the stall timeout not a byte has come. What open
-// is given ends with the download.
+// withStallTimeout calls open, and aborts the download if no data arrives for the stall timeout. The context passed to
+// open is canceled when the download is closed.
 func (f *Fetcher) watched(ctx context.Context, open func(context.Context) (content, error)) (content, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(f.cfg.Stall, func() { cancel(fmt.Errorf("%w for %v", errStalled, f.cfg.Stall)) })
@@ -147,7 +147,7 @@ func (f *Fetcher) watched(ctx context.Context, open func(context.Context) (conte
 	return from, nil
 }
 
-// told is a download of which the task's stderr hears now and then how far it is.
+// progressReader periodically logs the progress of a download to the task's stderr.
 type told struct {
 	io.ReadCloser
 	job         *job
@@ -170,8 +170,8 @@ func (t *told) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// explained tells why ctx ended where that is why err happened, and leaves out the
-// URL, which may hold a password.
+// downloadError returns the cause of ctx if it was canceled. Otherwise it returns err without the URL, which may
+// contain a password.
 func explained(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -187,7 +187,7 @@ func explained(ctx context.Context, err error) error {
 	return err
 }
 
-// download is what comes from a server, and ends when it stalls.
+// download is the body of a remote file. Reading it fails when the transfer stalls.
 type download struct {
 	ctx   context.Context
 	body  io.ReadCloser
@@ -212,8 +212,7 @@ func (d *download) Close() error {
 	return d.body.Close()
 }
 
-// openLocal opens a file of the host as the task could: with its user's rights, and
-// not where tasks see nothing.
+// openLocal opens a host file with the permissions of the task's user. It rejects paths that are hidden from tasks.
 func openLocal(path string, who fsuser.User, hidden []string) (content, error) {
 	var file *os.File
 	err := who.Do(func() (err error) {
@@ -230,9 +229,9 @@ func openLocal(path string, who fsuser.User, hidden []string) (content, error) {
 	return content{ReadCloser: file, size: info.Size(), mode: info.Mode().Perm() & 0o755}, nil
 }
 
-// openRegular opens a file and nothing else: opening a device may have effects,
-// opening a FIFO waits, and /proc tells of the daemon itself. It looks first and
-// then opens what it has looked at.
+// openRegular opens path only if it is a regular file outside /proc. Opening a device can have side effects, opening a
+// FIFO blocks, and /proc would expose the daemon. To avoid races, it checks an O_PATH descriptor and then reopens that
+// descriptor.
 func openRegular(path string, hidden []string) (*os.File, error) {
 	node, err := unix.Openat2(unix.AT_FDCWD, path, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_MAGICLINKS})
 	if err != nil {
@@ -264,8 +263,8 @@ func openRegular(path string, hidden []string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), path), nil
 }
 
-// realPaths resolves directories, so that a file's real path can be compared with
-// them. One that is not there hides nothing.
+// realPaths resolves the symlinks in dirs, so that they can be compared with a file's real path. It skips directories
+// that do not exist.
 func realPaths(dirs []string) ([]string, error) {
 	var real []string
 	for _, dir := range dirs {

@@ -20,17 +20,17 @@ import (
 	"muster/isolate/fsuser"
 )
 
-// Config of a Fetcher. Dir is required.
+// Config configures a Fetcher. Dir is required.
 type Config struct {
-	Dir       string        // of the cache; the fetcher owns it
-	CacheSize int64         // bytes that the cache may take; 0: nothing is cached
-	Stall     time.Duration // a download of which so long nothing came is given up [1m]
-	Home      string        // where relative paths begin [nowhere]
+	Dir       string        // cache directory, owned by the fetcher
+	CacheSize int64         // maximum size of the cache in bytes; 0 disables the cache
+	Stall     time.Duration // a download fails if no data arrives for this long [1m]
+	Home      string        // base directory for relative paths; if empty, they are rejected
 	Hidden    []string      // host directories and files that tasks must not see
-	Quota     bool          // what is fetched may not exceed the disk that the task was given
+	Quota     bool          // limit the fetched data to the task's disk resource
 
-	progress   time.Duration // a download that takes longer is told of, and again as often [10s]
-	retryPause time.Duration // before the first retry of a request to S3 [250ms]
+	progress   time.Duration // interval between progress messages during a download [10s]
+	retryPause time.Duration // wait before the first retry of an S3 request [250ms]
 }
 
 // Fetcher is the step that fetches the URIs of a command. It is safe for
@@ -38,15 +38,15 @@ type Config struct {
 type Fetcher struct {
 	cfg    Config
 	client *http.Client
-	cache  *cache          // nil: nothing is cached
-	large  *fair.Semaphore // of archives that take much memory to be unpacked
+	cache  *cache          // nil if the cache is disabled
+	large  *fair.Semaphore // limits concurrent unpacking of archives that need a lot of memory
 
 	succeeded, failed atomic.Uint64
 }
 
 var _ isolate.Step = (*Fetcher)(nil)
 
-// New returns a fetcher with the cache that an earlier one left.
+// New returns a Fetcher. It reuses the cache entries that it finds in cfg.Dir.
 func New(cfg Config) (*Fetcher, error) {
 	cfg.Stall = cmp.Or(cfg.Stall, time.Minute)
 	cfg.progress = cmp.Or(cfg.progress, 10*time.Second)
@@ -64,29 +64,29 @@ func New(cfg Config) (*Fetcher, error) {
 		TLSHandshakeTimeout:   cfg.Stall,
 		ResponseHeaderTimeout: cfg.Stall,
 		ForceAttemptHTTP2:     true,
-		DisableCompression:    true, // a file is fetched as it is
-		DisableKeepAlives:     true, // a connection kept for a server that is asked once is kept for nothing
+		DisableCompression:    true, // store the file exactly as it is served
+		DisableKeepAlives:     true, // most servers get only one request
 	}
 	f.client = &http.Client{Transport: transport, CheckRedirect: checkRedirect}
 	return f, nil
 }
 
-// Name is what errors call this step.
+// Name returns the step's name for use in error messages.
 func (f *Fetcher) Name() string { return "fetch" }
 
-// Cleanup has nothing to do: what was fetched stays in the sandbox.
+// Cleanup does nothing, because fetched files stay in the sandbox.
 func (f *Fetcher) Cleanup(context.Context, isolate.ID) error { return nil }
 
-// List names no container: what a fetch that was cut short left is in the sandbox.
+// List returns nil, because an interrupted fetch leaves files only in the sandbox.
 func (f *Fetcher) List() ([]isolate.ID, error) { return nil, nil }
 
-// Stats are running totals since the fetcher was made, and what its cache holds.
+// Stats holds counters since the Fetcher was created, and the current cache usage.
 type Stats struct {
-	Succeeded, Failed    uint64 // tasks of which all URIs were fetched, or not
-	CacheSize, CacheUsed int64  // bytes
+	Succeeded, Failed    uint64 // number of tasks whose fetch succeeded or failed
+	CacheSize, CacheUsed int64  // in bytes
 }
 
-// Stats returns what was fetched so far.
+// Stats returns the current statistics.
 func (f *Fetcher) Stats() Stats {
 	s := Stats{Succeeded: f.succeeded.Load(), Failed: f.failed.Load()}
 	if f.cache != nil {
@@ -95,7 +95,7 @@ func (f *Fetcher) Stats() Stats {
 	return s
 }
 
-// Forget empties the cache, but for what is being read.
+// Forget evicts all cache entries that are not being read.
 func (f *Fetcher) Forget() {
 	if f.cache != nil {
 		f.cache.mu.Lock()
@@ -104,9 +104,8 @@ func (f *Fetcher) Forget() {
 	}
 }
 
-// Prepare fetches all URIs of spec's command, one after the other. Done again, it
-// fetches them again. An error names the URI; all of them wrap isolate.ErrStart but
-// that of a context that ended.
+// Prepare fetches the URIs of spec's command in order. A repeated call fetches them again. Errors name the URI, and
+// wrap isolate.ErrStart unless ctx was canceled.
 func (f *Fetcher) Prepare(ctx context.Context, spec *isolate.Spec) error {
 	if len(spec.Command.GetUris()) == 0 {
 		return nil
@@ -148,17 +147,17 @@ func (f *Fetcher) fetch(ctx context.Context, spec *isolate.Spec) (err error) {
 	return nil
 }
 
-// job is the fetching for one container.
+// job holds the state of the fetch for one container.
 type job struct {
 	fetcher *Fetcher
 	spec    *isolate.Spec
-	who     fsuser.User // whose files in the sandbox become
-	reader  fsuser.User // with whose rights files of the host are read
-	hidden  []string    // real paths of directories whose files are not for tasks
+	who     fsuser.User // owner of the files written to the sandbox
+	reader  fsuser.User // user whose permissions apply when reading host files
+	hidden  []string    // real paths of the directories that tasks must not read
 	sandbox *os.Root
-	dir     *os.File // the sandbox, too
+	dir     *os.File // the sandbox as an open file
 	room    *room
-	log     *os.File // the task's stderr, where Mesos's fetcher writes, too
+	log     *os.File // the task's stderr, where Mesos's fetcher also logs
 }
 
 func (f *Fetcher) begin(spec *isolate.Spec) (*job, error) {
@@ -167,7 +166,7 @@ func (f *Fetcher) begin(spec *isolate.Spec) (*job, error) {
 	if spec.Root != nil && spec.Root.User != nil {
 		u := spec.Root.User
 		j.who = fsuser.User{UID: u.UID, GID: u.GID, Groups: u.Groups}
-		if spec.User != "" && !fsuser.Known(spec.User) { // only the image knows it: on the host it is nobody's
+		if spec.User != "" && !fsuser.Known(spec.User) { // the user exists only in the image, so read host files as nobody
 			j.reader, err = fsuser.Nobody, nil
 		}
 	}
@@ -210,13 +209,13 @@ func (j *job) close() error {
 	return errors.Join(err, j.sandbox.Close())
 }
 
-// say writes a line to the task's stderr. That a full disk does not take it must not
-// fail a fetch that goes well.
+// logf writes a line to the task's stderr. It ignores write errors, so that a full disk does not fail an otherwise
+// successful fetch.
 func (j *job) say(format string, args ...any) {
 	_, _ = fmt.Fprintf(j.log, time.Now().Format("2006-01-02 15:04:05.000 ")+"fetcher: "+format+"\n", args...)
 }
 
-// bring fetches one URI.
+// fetchItem fetches one URI into the sandbox.
 func (j *job) bring(ctx context.Context, it item) error {
 	if it.uri.GetCache() {
 		done, err := j.throughCache(ctx, it)
@@ -246,8 +245,7 @@ func (j *job) bring(ctx context.Context, it item) error {
 	})
 }
 
-// throughCache fetches it by way of the cache. done is false if it must be fetched
-// without.
+// throughCache fetches the item through the cache. If done is false, the caller must fetch it directly.
 func (j *job) throughCache(ctx context.Context, it item) (done bool, err error) {
 	c := j.fetcher.cache
 	if c == nil {
@@ -282,12 +280,12 @@ func (j *job) throughCache(ctx context.Context, it item) (done bool, err error) 
 		if archiveKind(it) != "" {
 			return j.unpack(ctx, it, file)
 		}
-		it.sum = checksum{} // was checked on the way into the cache
+		it.sum = checksum{} // already verified when it was added to the cache
 		return j.store(ctx, it, content{ReadCloser: file, size: info.Size(), mode: info.Mode().Perm()})
 	})
 }
 
-// store writes content to its place in the sandbox. Runs as the task's user.
+// store writes from to the item's path in the sandbox. It must be called as the task's user.
 func (j *job) store(ctx context.Context, it item, from content) (err error) {
 	if dir := filepath.Dir(it.name); dir != "." {
 		if err := j.sandbox.MkdirAll(dir, 0o755); err != nil {

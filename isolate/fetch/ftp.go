@@ -14,7 +14,7 @@ import (
 	"github.com/jlaffaye/ftp"
 )
 
-// retrieve asks an FTP server, in passive mode; ftps speaks TLS from the first byte on, as curl has it.
+// getFTP starts an FTP download in passive mode. As in curl, the ftps scheme means implicit TLS.
 func (f *Fetcher) retrieve(ctx context.Context, u *url.URL) (content, error) {
 	port := "21"
 	var options []ftp.DialOption
@@ -41,7 +41,7 @@ func (f *Fetcher) retrieve(ctx context.Context, u *url.URL) (content, error) {
 		}
 		size, err := server.FileSize(path)
 		if err != nil {
-			size = -1 // some do not tell
+			size = -1 // not every server supports SIZE
 		}
 		body, err := server.Retr(path)
 		if err != nil {
@@ -51,8 +51,8 @@ func (f *Fetcher) retrieve(ctx context.Context, u *url.URL) (content, error) {
 	})
 }
 
-// dialer makes connections that end with ctx. The server names a port for its data; a host that it
-// names is none of its business.
+// dialer returns a dial function whose connections are closed when ctx is canceled. It always connects to host: the
+// server may choose the port of the data connection, but not the host.
 func (f *Fetcher) dialer(ctx context.Context, host string, encrypt *tls.Config) func(network, address string) (net.Conn, error) {
 	return func(network, address string) (net.Conn, error) {
 		_, port, err := net.SplitHostPort(address)
@@ -63,7 +63,7 @@ func (f *Fetcher) dialer(ctx context.Context, host string, encrypt *tls.Config) 
 		if err != nil {
 			return nil, err
 		}
-		context.AfterFunc(ctx, func() { _ = c.Close() }) // whoever reads it is told why ctx ended
+		context.AfterFunc(ctx, func() { _ = c.Close() }) // the reader reports the cause of the cancellation
 		if encrypt != nil {
 			return tlsConn{tls.Client(c, encrypt)}, nil
 		}
@@ -80,7 +80,7 @@ func (c tlsConn) Close() error {
 	return nil
 }
 
-// retrieved is a file that an FTP server is sending.
+// ftpBody is a file that an FTP server is sending.
 type retrieved struct {
 	*ftp.Response
 	server *ftp.ServerConn

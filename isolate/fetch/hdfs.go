@@ -36,14 +36,14 @@ func (j *job) readHDFS(ctx context.Context, u *url.URL) (content, error) {
 func (j *job) webHDFSAddress(u *url.URL) string {
 	scheme, port := "http", cmp.Or(u.Port(), "9870")
 	switch u.Scheme {
-	case "hdfs": // its port speaks another protocol
+	case "hdfs": // the port in an hdfs URI is for RPC, not for WebHDFS
 		port = "9870"
 	case "swebhdfs":
 		scheme, port = "https", cmp.Or(u.Port(), "9871")
 	}
 	query := u.Query()
 	query.Set("op", "OPEN")
-	if !query.Has("delegation") && !query.Has("user.name") { // a token names its user
+	if !query.Has("delegation") && !query.Has("user.name") { // a delegation token already identifies the user
 		query.Set("user.name", j.nameInHDFS(u))
 	}
 	web := url.URL{
@@ -62,7 +62,7 @@ func (j *job) nameInHDFS(u *url.URL) string {
 	return cmp.Or(j.spec.User, "root")
 }
 
-// hadoop finds the client where the daemon's environment says, or on its path.
+// hadoop returns the path of the hadoop client, from $HADOOP_HOME if that is set and otherwise from $PATH.
 func hadoop() (string, error) {
 	if home := os.Getenv("HADOOP_HOME"); home != "" {
 		return exec.LookPath(filepath.Join(home, "bin", "hadoop"))
@@ -121,7 +121,7 @@ func (j *job) runHadoop(ctx context.Context, client string, u *url.URL) (content
 	return content{ReadCloser: &programOutput{ReadCloser: out, cmd: cmd, said: said}, size: -1, mode: plainMode}, nil
 }
 
-// programOutput is what a program writes. It ends well only if the program does.
+// programOutput is the stdout of a child process. Read returns io.EOF only if the process exits successfully.
 type programOutput struct {
 	io.ReadCloser
 	cmd   *exec.Cmd
@@ -147,13 +147,13 @@ func (p *programOutput) wait() error {
 	return p.err
 }
 
-// Close is called when the program's context has ended.
+// Close waits for the process. The caller must have canceled the process's context.
 func (p *programOutput) Close() error {
-	_ = errors.Join(p.ReadCloser.Close(), p.wait()) // how it ended was told by Read
+	_ = errors.Join(p.ReadCloser.Close(), p.wait()) // Read has already reported the exit status
 	return nil
 }
 
-// lastWords keeps the end of what a program has written.
+// tailBuffer keeps the last 8 KB written to it.
 type lastWords struct{ text []byte }
 
 func (l *lastWords) Write(b []byte) (int, error) {
@@ -163,7 +163,7 @@ func (l *lastWords) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// String is the last line that is not of Java's stack.
+// String returns the last line that is not part of a Java stack trace.
 func (l *lastWords) String() string {
 	lines := strings.Split(strings.TrimSpace(string(l.text)), "\n")
 	for len(lines) > 1 && strings.HasPrefix(lines[len(lines)-1], "\t") {

@@ -19,18 +19,18 @@ import (
 	"muster/offers/mesos"
 )
 
-// objectStore is where a bucket is, and with which credentials it is read; without a key, as anybody.
+// objectStore holds the endpoint and credentials for reading a bucket. If key is empty, requests are anonymous.
 type objectStore struct {
-	endpoint             string // "" is Amazon's
+	endpoint             string // "" means Amazon S3
 	region               string
 	key, secret, session string
 }
 
-// isObject: it is in a bucket. Hadoop has three names for the same.
+// isObject reports whether u names an S3 object. Hadoop has three schemes for S3.
 func isObject(u *url.URL) bool { return u.Scheme == "s3" || u.Scheme == "s3a" || u.Scheme == "s3n" }
 
-// objectStore takes the settings of Amazon's tools from the command's environment, else from the
-// daemon's, and never from both: a task could have what only the node may read sent elsewhere.
+// objectStore reads the AWS_* settings from the command's environment, or else from the daemon's. It never mixes the
+// two, because a task could then direct requests with the node's credentials to an endpoint of its choice.
 func (j *job) objectStore(u *url.URL) objectStore {
 	own := map[string]string{}
 	for _, v := range j.spec.Command.GetEnvironment().GetVariables() {
@@ -116,7 +116,7 @@ func (s objectStore) address(u *url.URL) string {
 	return "https://" + u.Host + "." + host + escape(u.Path)
 }
 
-// escape writes a path as it is signed: all but letters, digits and -._~/ by their codes.
+// escape percent-encodes a path for signing. Only letters, digits and -._~/ are left as they are.
 func escape(path string) string {
 	var b strings.Builder
 	for _, c := range []byte(path) {
@@ -133,7 +133,7 @@ const unsigned = "UNSIGNED-PAYLOAD"
 
 func (s objectStore) sign(r *http.Request) { s.signAt(r, time.Now().UTC()) }
 
-// signAt signs a GET without a query by Amazon's Signature Version 4.
+// signAt signs a GET request that has no query, using AWS Signature Version 4.
 func (s objectStore) signAt(r *http.Request, now time.Time) {
 	if s.key == "" {
 		return

@@ -14,27 +14,27 @@ import (
 	"muster/offers/mesos"
 )
 
-// item is one URI that is to be fetched.
+// item is a parsed URI to fetch.
 type item struct {
 	uri    *mesos.CommandInfo_URI
-	shown  string   // the URI as logs show it: without a password
-	remote *url.URL // nil: local
-	local  string   // absolute path on the host
-	key    string   // the URI without its checksum: what names the content
+	shown  string   // the URI without its password, for logs and errors
+	remote *url.URL // nil for a local file
+	local  string   // absolute host path of a local file
+	key    string   // the URI without its checksum; identifies the content
 	sum    checksum
-	name   string // in the sandbox, relative
+	name   string // destination path, relative to the sandbox
 }
 
-// checksum is that of the content, if the URI gave one.
+// checksum is the expected checksum of the content, if the URI specifies one.
 type checksum struct {
-	kind string // "" is none
-	want string // hex, lower case
+	kind string // hash algorithm; "" if there is no checksum
+	want string // expected digest in lower-case hex
 }
 
-// digits is how many hex digits a checksum has.
+// checksumDigits is the number of hex digits in a checksum, by algorithm.
 var digits = map[string]int{"sha256": 64, "sha512": 128}
 
-// parse takes a URI apart. home is where relative paths begin, "" if nowhere.
+// parse parses a URI. home is the base directory for relative paths; if it is "", they are rejected.
 // Mesos: src/slave/containerizer/fetcher.cpp, Fetcher::basename and uriToLocalPath.
 func parse(uri *mesos.CommandInfo_URI, home string) (item, error) {
 	text := strings.TrimLeft(uri.GetValue(), " \t\r\n")
@@ -125,8 +125,8 @@ func cutLast(s, sep string) (before, after string, found bool) {
 	return s, "", false
 }
 
-// basename is what the file is called in the sandbox: all behind the last slash, also
-// a query, as in Mesos.
+// basename returns the default file name in the sandbox. As in Mesos, that is everything after the last slash,
+// including any query.
 func basename(text string) (string, error) {
 	if strings.ContainsAny(text, "\\'\x00") {
 		return "", fmt.Errorf("it has a backslash, quote or zero byte in it")
@@ -144,7 +144,7 @@ func basename(text string) (string, error) {
 	return base, nil
 }
 
-// outputName is where the file goes in the sandbox.
+// outputName returns the destination path of the file, relative to the sandbox.
 func outputName(uri *mesos.CommandInfo_URI, base string) (string, error) {
 	if uri.OutputFile == nil {
 		return base, nil
@@ -156,7 +156,7 @@ func outputName(uri *mesos.CommandInfo_URI, base string) (string, error) {
 	return path.Clean(out), nil
 }
 
-// locate finds out where the content comes from.
+// locate sets it.local or it.remote from the URI.
 func (it *item) locate(home string) error {
 	scheme, rest, found := strings.Cut(it.key, "://")
 	switch {

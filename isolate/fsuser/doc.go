@@ -1,5 +1,4 @@
-// Package fsuser does file work with the rights of a task's user: what the user
-// may not read is not read, what is made is the user's, and a link that the user
-// made leads nowhere that the user could not go. The daemon's other threads keep
-// their own rights.
+// Package fsuser performs file operations with the permissions of a task's user. Files are read only if the user may
+// read them, new files belong to the user, and a symlink cannot give access to anything that the user could not reach.
+// The daemon's other threads keep their own permissions.
 package fsuser

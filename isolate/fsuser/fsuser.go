@@ -9,25 +9,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// User is a user of the machine.
+// User is a user on the host.
 type User struct {
 	UID, GID int
-	Groups   []int // the others
+	Groups   []int // supplementary groups
 }
 
-// Nobody may read what everybody may.
+// Nobody is a user that can read only world-readable files.
 var Nobody = User{UID: 65534, GID: 65534}
 
-// Do calls f on a thread of its own that has the file rights of u, and returns what f
-// does. It does not change to the daemon's own user. What f starts in other goroutines
-// has the daemon's rights. A panic in f is an error: what f reads is a stranger's.
+// Do calls f on a dedicated thread that has the file permissions of u, and returns its error. If u is the daemon's own
+// user, f is called directly. Goroutines that f starts have the daemon's permissions. A panic in f is returned as an
+// error, because f handles untrusted data.
 func (u User) Do(f func() error) error {
 	if u.UID == os.Geteuid() {
 		return guarded(f)
 	}
 	ended := make(chan error, 1)
 	go func() {
-		// Never unlocked: the thread ends with this goroutine, and its rights with it.
+		// Never unlocked, so that the thread and its credentials are discarded with this goroutine.
 		runtime.LockOSThread()
 		if err := u.become(); err != nil {
 			ended <- err
@@ -47,9 +47,9 @@ func guarded(f func() error) (err error) {
 	return f()
 }
 
-// become changes the calling thread alone: the raw calls do, where those of package
-// syscall change all threads. With the user go the capabilities that override the
-// rights of files (credentials(7), capabilities(7)).
+// become switches the file system credentials of the calling thread only. It uses raw system calls, because package
+// syscall would change all threads. Changing the fsuid also drops the capabilities that override file permissions; see
+// credentials(7) and capabilities(7).
 func (u User) become() error {
 	groups := make([]uint32, len(u.Groups), len(u.Groups)+1)
 	for i, g := range u.Groups {
@@ -65,7 +65,7 @@ func (u User) become() error {
 	if _, err := unix.SetfsuidRetUid(u.UID); err != nil {
 		return fmt.Errorf("take user %d: %w", u.UID, err)
 	}
-	// These two calls tell of no failure but by what they leave.
+	// setfsuid and setfsgid do not report failure, so read the values back.
 	if uid, _ := unix.SetfsuidRetUid(-1); uid != u.UID {
 		return fmt.Errorf("take user %d: %w", u.UID, unix.EPERM)
 	}

@@ -16,7 +16,8 @@ import (
 	"github.com/moby/sys/user"
 )
 
-// Lookup resolves "user" or "user:group", by names or numbers, as the machine does. "" is root, as in an isolate.Spec.
+// Lookup resolves "user" or "user:group", by name or number, in the host's user database. "" means root, as in
+// isolate.Spec.
 func Lookup(spec string) (User, error) { return machine.lookup(spec) }
 
 // Known reports whether the machine has a user with this name. A number is not a name.
@@ -36,12 +37,12 @@ type accounts struct {
 	etc, getent string
 
 	mu      sync.Mutex
-	cache   map[[2]string]func() (string, error) // by database and key
-	expires time.Time                            // of the whole cache
+	cache   map[[2]string]func() (string, error) // getent results by database and key
+	expires time.Time                            // when the whole cache expires
 }
 
 func (a *accounts) known(name string) bool {
-	passwd, _ := a.entries("passwd", name) // a source that fails knows no user; Lookup reports the failure
+	passwd, _ := a.entries("passwd", name) // treat a failing source as having no users; Lookup reports the failure
 	_, found := findUser(passwd, func(u user.User) bool { return u.Name == name })
 	return found
 }
@@ -142,7 +143,7 @@ func (a *accounts) query(database, key string) (string, error) {
 
 func (a *accounts) runGetent(database, key string) (string, error) {
 	if strings.HasPrefix(key, "-") {
-		return "", nil // getent would take it for an option
+		return "", nil // getent would parse it as an option
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), getentTimeout)
 	defer cancel()

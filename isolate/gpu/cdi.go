@@ -22,7 +22,7 @@ type cdiDevice struct {
 	edits      *Edits
 }
 
-// specified finds the GPUs of any vendor that CDI specifications describe.
+// findCDIGPUs finds the GPUs of any vendor that CDI specifications describe.
 func specified(t tree) *Driver {
 	d := &Driver{}
 	devices := distinct(d.readCDI(t))

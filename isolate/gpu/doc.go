@@ -1,5 +1,4 @@
-// Package gpu finds what of this machine containers with GPUs need: device files, and
-// the driver's libraries and programs, which must be those of the kernel's module. Its
-// step shows them to containers whose image has none of its own. Who has which GPU is
-// decided elsewhere.
+// Package gpu discovers what containers need to use this machine's GPUs: the device files, and the driver's libraries
+// and binaries, which must match the kernel module. Its step mounts those files into containers with an image. The
+// container driver decides which container gets which GPU.
 package gpu

@@ -13,32 +13,33 @@ import (
 	"strings"
 )
 
-// Driver is what a machine has for containers with GPUs.
+// Driver describes a machine's GPUs and the files of their driver.
 type Driver struct {
-	GPUs   []GPU    // in the order of their numbers, which for NVIDIA's are those of nvidia-smi
-	Common []string // device files that go with any of them
-	Files  []File   // libraries and programs
+	GPUs   []GPU    // ordered by GPU number, which for NVIDIA matches nvidia-smi
+	Common []string // device files that every container with a GPU needs
+	Files  []File   // libraries and binaries
 
 	Skipped []error // CDI files and devices that cannot be used
 }
 
-// GPU is one GPU.
+// GPU describes the device files of one GPU.
 type GPU struct {
-	File  string   // device file
-	More  []string // others that go with it
-	Edits *Edits   // what else its container gets; nil for NVIDIA's own driver
+	File  string   // device file that identifies the GPU
+	More  []string // additional device files of this GPU
+	Edits *Edits   // CDI edits for its container; nil for a GPU found through NVIDIA's driver
 }
 
-// File is a file or a directory of the driver.
+// File is a file or directory of the driver that is mounted into containers.
 type File struct {
-	Source string // on this machine
-	Target string // in the container
-	// Ability is what an image must ask for by NVIDIA_DRIVER_CAPABILITIES to see it; "" is for all.
+	Source string // path on the host
+	Target string // path in the container
+	// Ability is the entry in NVIDIA_DRIVER_CAPABILITIES that requests this file. If it is "", the file is always
+	// mounted.
 	Ability string
 }
 
-// Find finds the driver of the machine whose root is at root: NVIDIA's as it is now, or else those that
-// CDI's specifications tell of.
+// Find discovers the GPUs of the machine whose root file system is at root. It uses the installed NVIDIA driver, and
+// falls back to CDI specifications.
 func Find(root string) (*Driver, error) {
 	d, err := nvidia(tree(root))
 	if err != nil || len(d.GPUs) > 0 {
@@ -47,7 +48,7 @@ func Find(root string) (*Driver, error) {
 	return specified(tree(root)), nil
 }
 
-// Select leaves the GPUs with these numbers.
+// Select keeps only the GPUs with the given numbers.
 func (d *Driver) Select(numbers []int) error {
 	var chosen []GPU
 	for _, n := range numbers {
@@ -65,16 +66,16 @@ type tree string
 
 func (t tree) path(name string) string { return filepath.Join(string(t), name) }
 
-// glob returns the names in the tree that match, without its root.
+// glob returns the paths that match pattern, with the tree's root stripped.
 func (t tree) glob(pattern string) []string {
-	all, _ := filepath.Glob(t.path(pattern)) // the patterns are good
+	all, _ := filepath.Glob(t.path(pattern)) // the patterns are known to be valid
 	for i := range all {
 		all[i] = "/" + strings.TrimPrefix(strings.TrimPrefix(all[i], string(t)), "/")
 	}
 	return all
 }
 
-// companions are NVIDIA's device files that every user of a GPU needs, those that there are.
+// companions lists the NVIDIA device files that every GPU user needs, if they exist.
 var companions = []string{"/dev/nvidiactl", "/dev/nvidia-uvm", "/dev/nvidia-uvm-tools", "/dev/nvidia-modeset"}
 
 func nvidia(t tree) (*Driver, error) {
@@ -100,11 +101,11 @@ func nvidia(t tree) (*Driver, error) {
 	return d, err
 }
 
-// minors are the numbers of the GPUs' device files in the order in which NVIDIA's tools number GPUs, that of
-// their places on the PCI bus. Without the driver's word for it they are taken to be the same.
+// minors returns the minor numbers of the GPUs' device files in PCI bus order, which is how NVIDIA's tools number GPUs.
+// If the driver does not report them in /proc, it assumes that minor numbers follow that order.
 func minors(t tree) ([]int, error) {
 	var out []int
-	for _, file := range t.glob("/proc/driver/nvidia/gpus/*/information") { // sorted by name, which is the place
+	for _, file := range t.glob("/proc/driver/nvidia/gpus/*/information") { // sorted by name, which is the PCI address
 		n, err := field(t.path(file), "Device Minor")
 		if err != nil {
 			return nil, err
@@ -123,7 +124,7 @@ func minors(t tree) ([]int, error) {
 	return out, nil
 }
 
-// instances are the device files of the parts that a GPU is divided into (MIG): without them none of it can be used.
+// migDevices returns the device files of a GPU's MIG partitions. A partitioned GPU is unusable without them.
 func instances(t tree, minor int) ([]string, error) {
 	var out []string
 	at := fmt.Sprintf("/proc/driver/nvidia/capabilities/gpu%d/mig/gi*", minor)
@@ -137,7 +138,7 @@ func instances(t tree, minor int) ([]string, error) {
 	return out, nil
 }
 
-// field reads the number that a file of the driver's in /proc has behind "name:".
+// readProcField returns the number after "name:" in one of the driver's /proc files.
 func field(file, name string) (int, error) {
 	f, err := os.Open(file)
 	if err != nil {
@@ -156,10 +157,10 @@ func field(file, name string) (int, error) {
 	return 0, fmt.Errorf("%s says nothing of %s", file, name)
 }
 
-// home is where images for NVIDIA's GPUs look for the driver by their PATH and LD_LIBRARY_PATH.
+// driverDir is the directory that NVIDIA-enabled images list in PATH and LD_LIBRARY_PATH to find the driver.
 const home = "/usr/local/nvidia"
 
-// libraries are those of the driver, by the beginnings of their names, and who needs them.
+// libraries maps the base name of each driver library to the driver capability that needs it.
 // NVIDIA: libnvidia-container, src/nvc_info.c.
 var libraries = map[string]string{
 	"libnvidia-ml": "utility", "libnvidia-cfg": "utility", "libnvidia-nscq": "utility",
@@ -177,7 +178,7 @@ var programs = map[string]string{
 	"nvidia-cuda-mps-control": "compute", "nvidia-cuda-mps-server": "compute",
 }
 
-// userland finds the driver's libraries, under all their names, and its programs.
+// findDriverFiles finds the driver's binaries and its libraries, under all of their names.
 func userland(t tree) ([]File, error) {
 	var out []File
 	found := map[string]bool{}
@@ -218,13 +219,13 @@ func userland(t tree) ([]File, error) {
 	return out, nil
 }
 
-// libraryDirs are where the machine's linker looks, those for its own processor first.
+// libraryDirs returns the directories that the host's dynamic linker searches, native architecture first.
 func libraryDirs(t tree) []string {
 	dirs := []string{"/usr/lib/x86_64-linux-gnu", "/usr/lib/aarch64-linux-gnu", "/usr/lib64", "/usr/lib"}
 	for _, file := range append(t.glob("/etc/ld.so.conf.d/*.conf"), "/etc/ld.so.conf") {
 		text, err := os.ReadFile(t.path(file))
 		if err != nil {
-			continue // as the linker does
+			continue // the linker also skips unreadable files
 		}
 		for line := range strings.Lines(string(text)) {
 			if line = strings.TrimSpace(line); filepath.IsAbs(line) && !slices.Contains(dirs, line) {
@@ -235,7 +236,7 @@ func libraryDirs(t tree) []string {
 	return dirs
 }
 
-// is32bit tells whether a program or a library is for 32 bits.
+// is32bit reports whether file is a 32-bit ELF binary or library.
 func is32bit(file string) (bool, error) {
 	f, err := os.Open(file)
 	if err != nil {

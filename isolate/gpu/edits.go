@@ -15,14 +15,14 @@ type Edits struct {
 	Nodes  []Node
 	Mounts []isolate.Volume
 	Env    []string // NAME=value
-	Groups []int    // supplementary
+	Groups []int    // supplementary groups
 }
 
 // Node is a device file as a container sees it.
 type Node struct {
 	HostPath string
 	Path     string // in the container, below /dev
-	Access   string // some of r, w and m; "" is rw
+	Access   string // any combination of r, w and m; "" means rw
 	// These override the host file's attributes, unless they are nil.
 	Mode     *os.FileMode
 	UID, GID *uint32

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Load has NVIDIA's program nvidia-modprobe, by run, load what of the driver a desktop loads when somebody logs in,
-// and make device files, where that has not happened since the machine started.
+// Load runs nvidia-modprobe, through run, to load the kernel modules and create the device files that are still missing
+// since boot. On a desktop, that happens when a user logs in.
 func Load(ctx context.Context, root string, run func(ctx context.Context, arguments ...string) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, time.Minute, errors.New("nvidia-modprobe hangs"))
 	defer cancel()

@@ -10,33 +10,33 @@ import (
 	"muster/isolate"
 )
 
-// Step shows containers the driver. Images that are made for GPUs say so by NVIDIA_VISIBLE_DEVICES, and by
-// NVIDIA_DRIVER_CAPABILITIES what of it they need; for others a task can set these. One without an image has
-// the driver as the machine has it.
+// Step mounts the GPU driver's files into containers. An image that is built for GPUs sets NVIDIA_VISIBLE_DEVICES, and
+// lists the parts that it needs in NVIDIA_DRIVER_CAPABILITIES. For other images, the task can set these variables. A
+// container without an image already sees the host's driver.
 // Mesos: src/slave/containerizer/mesos/isolators/gpu/isolator.cpp.
 type Step struct{ Driver *Driver }
 
 var _ isolate.Step = Step{}
 
-// Name is what errors call the step.
+// Name returns the step's name for use in error messages.
 func (Step) Name() string { return "gpu" }
 
-// Cleanup has nothing to do.
+// Cleanup does nothing, because Prepare only changes the Spec.
 func (Step) Cleanup(context.Context, isolate.ID) error { return nil }
 
-// List names nobody.
+// List returns nil, because the step keeps no state.
 func (Step) List() ([]isolate.ID, error) { return nil, nil }
 
-// Prepare adds the driver's files to the volumes of a container that asks for them.
+// Prepare adds the driver's files to the volumes of a container that requests them.
 func (s Step) Prepare(_ context.Context, spec *isolate.Spec) error {
 	if spec.Root == nil || spec.Pause || spec.Resources.Scalar("gpus") == 0 && spec.Parent == "" {
-		return nil // a nested one may have its parent's
+		return nil // a nested container is not skipped, because it may use its parent's GPUs
 	}
 	visible, _ := lookup(spec.Env, "NVIDIA_VISIBLE_DEVICES")
 	if visible == "void" || visible == "" && spec.Resources.Scalar("gpus") == 0 {
 		return nil
 	}
-	var wanted []string // of NVIDIA's
+	var wanted []string // requested NVIDIA driver capabilities
 	if visible != "" {
 		abilities, _ := lookup(spec.Env, "NVIDIA_DRIVER_CAPABILITIES")
 		wanted = strings.Split(cmp.Or(abilities, "utility,compute"), ",")
@@ -71,7 +71,7 @@ func lookup(env []string, name string) (string, bool) {
 	return "", false
 }
 
-// extended has a directory at the end of a list in env.
+// appendToPathList returns env with dir appended to the path list in the variable name, unless it is already listed.
 func extended(env []string, name, dir string) []string {
 	list, _ := lookup(env, name)
 	if slices.Contains(filepath.SplitList(list), dir) {

@@ -15,13 +15,13 @@ import (
 	"muster/offers/mesos"
 )
 
-// command is what a container of the image runs.
+// command returns the command that a container of the image runs.
 //
-// Of type MESOS: a shell command and a value stand for themselves; without a value
-// it is the image's entrypoint with the arguments of the task, or else of the
-// image. Mesos: src/slave/containerizer/mesos/isolators/docker/runtime.cpp.
+// For type MESOS, a shell command or an explicit value is used as it is. Otherwise the image's entrypoint runs with the
+// task's arguments, or else with the image's.
+// Mesos: src/slave/containerizer/mesos/isolators/docker/runtime.cpp.
 //
-// Of type DOCKER, as for `docker run`: what the task gives goes to the entrypoint.
+// For type DOCKER, the task's value and arguments are passed to the entrypoint, as in `docker run`.
 // Mesos: src/docker/docker.cpp, Docker::RunOptions::create.
 func (r Run) command(c *mesos.CommandInfo, docker bool) (*mesos.CommandInfo, error) {
 	if c.GetShell() {
@@ -39,7 +39,7 @@ func (r Run) command(c *mesos.CommandInfo, docker bool) (*mesos.CommandInfo, err
 		arguments = append([]string{c.GetValue()}, arguments...)
 	}
 	argv := slices.Clone(r.Entrypoint)
-	if len(argv) == 1 && argv[0] == "" { // how some take away that of the image below
+	if len(argv) == 1 && argv[0] == "" { // some images reset their base image's entrypoint this way
 		argv = nil
 	}
 	switch {
@@ -64,16 +64,16 @@ func (r Run) command(c *mesos.CommandInfo, docker bool) (*mesos.CommandInfo, err
 	return out, nil
 }
 
-// isInit tells whether a command is an init, by its name: that of s6-overlay, with which many public images begin, and
-// systemd end at once where they are not the first process.
+// isInit reports whether the command's name is that of an init system. systemd and s6-overlay's init, which many public
+// images use, exit immediately unless they are PID 1.
 func isInit(c *mesos.CommandInfo) bool {
 	name := path.Base(c.GetValue())
 	return !c.GetShell() && (name == "init" || name == "systemd")
 }
 
-// environment is that of a container of the image: what the task set wins, then
-// what tells it of its agent, then the image's, then the rest of base. user is whom
-// the image has it run as, "" if it has no say; and home his directory, as type DOCKER has it.
+// environment returns the environment of a container of the image. In order of precedence, it holds the task's
+// variables, the agent's MESOS_ variables, the image's variables and the rest of base. user and home are the defaults
+// for USER and HOME, and are ignored if empty. Only type DOCKER passes home.
 func (r Run) environment(base []string, c *mesos.CommandInfo, user, home string) []string {
 	ours := map[string]bool{}
 	for _, v := range c.GetEnvironment().GetVariables() {
@@ -100,12 +100,12 @@ func (r Run) environment(base []string, c *mesos.CommandInfo, user, home string)
 	return environ(env)
 }
 
-// signal reads a signal as images name it: SIGQUIT, QUIT, 3 or SIGRTMIN+3.
+// parseSignal parses a signal in the forms that images use: SIGQUIT, QUIT, 3 or SIGRTMIN+3.
 func signal(text string) (int, error) {
 	if text == "" {
 		return 0, nil
 	}
-	const firstRealTime = 34 // what the C library leaves of the kernel's
+	const firstRealTime = 34 // the C library reserves the kernel's first two real-time signals
 	name := "SIG" + strings.TrimPrefix(strings.ToUpper(text), "SIG")
 	n, err := strconv.Atoi(text)
 	if after, found := strings.CutPrefix(name, "SIGRTMIN"); found {
@@ -129,7 +129,7 @@ func environ(env map[string]string) []string {
 	return list
 }
 
-// shadow sets variables in an environment.
+// overrideEnv returns env with the variables in more added or replaced.
 func shadow(env []string, more map[string]string) []string {
 	all := map[string]string{}
 	for _, v := range env {

@@ -15,33 +15,33 @@ import (
 	"muster/offers/mesos"
 )
 
-// Config of a Store. Dir is required.
+// Config configures a Store. Dir is required.
 type Config struct {
-	Dir      string        // the store owns it
-	Registry string        // where names without one are pulled from: a registry, or a directory of archives and layouts [registry-1.docker.io]
-	Insecure []string      // registries, host[:port], that may speak plain HTTP or show a certificate of anybody's; loopback always may speak HTTP
-	Auth     string        // Docker's configuration: a file, or its JSON; for all that bring none of their own
-	Stall    time.Duration // how long a registry may be silent in the middle of an answer [1m]
-	GC       GC            // when unused images go
+	Dir      string        // directory owned by the store
+	Registry string        // source for names without a registry: a registry, or a directory of archives and layouts [registry-1.docker.io]
+	Insecure []string      // registries (host[:port]) that may use plain HTTP or an unverified certificate; loopback may always use HTTP
+	Auth     string        // Docker config, as a path or inline JSON, for tasks without their own credentials
+	Stall    time.Duration // how long a registry may send nothing in the middle of a response [1m]
+	GC       GC            // policy for removing unused images
 
-	Privileged bool       // DockerInfo may ask for privileged
-	Secrets    secret.Dir // accounts that tasks refer to [none]
-	Devices    []string   // that all containers have
+	Privileged bool       // allow DockerInfo.privileged
+	Secrets    secret.Dir // secrets that tasks can reference as registry credentials [none]
+	Devices    []string   // paths of the devices that all containers get
 }
 
-// GC says when images that no container uses are removed. The zero value is the default.
+// GC is the policy for removing images that no container uses. The zero value selects the defaults.
 type GC struct {
-	Headroom float64       // share of the disk that is to be free [0.1]
-	Interval time.Duration // how often that is looked at [1h]
-	Age      time.Duration // remove those unused for so long, though there is room [never]
-	Excluded []string      // images that stay, by name
+	Headroom float64       // fraction of the disk to keep free [0.1]
+	Interval time.Duration // interval between checks of the free space [1h]
+	Age      time.Duration // remove images unused for this long, even if there is free space [never]
+	Excluded []string      // names of images that are never removed
 }
 
 // ErrConfig is wrapped by errors about a setting.
 var ErrConfig = errors.New("images")
 
-// ParseGC reads Mesos's ImageGcConfig: JSON, or the name of a file of it, with
-// image_max_age besides. "" is the default.
+// ParseGC parses Mesos's ImageGcConfig, extended with image_max_age, from inline JSON or a file path. "" selects the
+// defaults.
 // Mesos: src/messages/flags.proto, ImageGcConfig.
 func ParseGC(text string) (GC, error) {
 	if text == "" {
@@ -96,7 +96,7 @@ func (g GC) withDefaults() (GC, error) {
 	return g, nil
 }
 
-// textOrFile returns JSON that was given as such or by the name of its file.
+// textOrFile returns text if it is inline JSON, and otherwise the content of the file that it names.
 func textOrFile(text string) ([]byte, error) {
 	if strings.HasPrefix(strings.TrimSpace(text), "{") {
 		return []byte(text), nil
@@ -105,14 +105,14 @@ func textOrFile(text string) ([]byte, error) {
 	return mesos.Text(body), err
 }
 
-// origin is where images come from that are named without a registry.
+// origin is the source of images whose names have no registry.
 type origin struct {
-	registry string // host[:port]; "" is Docker's
-	dir      string // instead: of archives and layouts
+	registry string // host[:port]; "" means Docker Hub
+	dir      string // if set, a directory of archives and OCI layouts to use instead
 	insecure bool
 }
 
-// parseOrigin reads docker_registry.
+// parseOrigin parses the docker_registry setting.
 func parseOrigin(text string) (origin, error) {
 	if text == "" {
 		return origin{}, nil

@@ -14,17 +14,16 @@ import (
 	"github.com/google/go-containerregistry/pkg/authn"
 )
 
-// helperTime is how long a credential helper may take: some ask a cloud.
+// helperTimeout limits how long a credential helper may run. Some helpers call a cloud API.
 const helperTime = 30 * time.Second
 
-// helpers are programs that know accounts, as Docker's configuration names them.
+// helpers lists the credential helpers in a Docker config.
 type helpers struct {
-	Store string            `json:"credsStore"`  // of all registries
-	Of    map[string]string `json:"credHelpers"` // by registry
+	Store string            `json:"credsStore"`  // default helper for all registries
+	Of    map[string]string `json:"credHelpers"` // helper by registry
 }
 
-// readAccounts reads docker_config as it is now: tokens of clouds last for hours, and who renews them
-// writes the file anew.
+// loadCredentials reloads docker_config. Cloud tokens expire within hours and are renewed by rewriting the file.
 func (s *Store) readAccounts() error {
 	if s.cfg.Auth == "" {
 		s.accounts.Store(&credentials{})
@@ -39,14 +38,14 @@ func (s *Store) readAccounts() error {
 		return err
 	}
 	var by helpers
-	_ = json.Unmarshal(body, &by) // it is JSON; the older file has none
+	_ = json.Unmarshal(body, &by) // already known to be valid JSON; the legacy format has no helpers
 	s.accounts.Store(&accounts)
 	s.helpers.Store(&by)
 	return nil
 }
 
-// accountsFor are the node's accounts for a repository, of whose registry a helper is asked. A file that cannot be
-// read now is taken to be as it was.
+// credentialsFor returns the node's credentials, including those from the credential helper for registry. If
+// docker_config cannot be reloaded, its previous content is used.
 func (s *Store) accountsFor(ctx context.Context, registry string) credentials {
 	if err := s.readAccounts(); err != nil {
 		s.log.Warn("docker_config cannot be read: accounts are those of before", "err", err)
@@ -78,7 +77,7 @@ func (s *Store) accountsFor(ctx context.Context, registry string) credentials {
 	return with
 }
 
-// askHelper runs docker-credential-PROGRAM get, as Docker does. Nothing that it answers is logged.
+// runHelper runs "docker-credential-PROGRAM get", as Docker does. The helper's output is never logged.
 func askHelper(ctx context.Context, program, server string) (authn.AuthConfig, error) {
 	if program != filepath.Base(program) {
 		return authn.AuthConfig{}, fmt.Errorf("%q is no name of a helper", program)

@@ -10,25 +10,24 @@ import (
 	"github.com/google/go-containerregistry/pkg/authn"
 )
 
-// credentials are those of a Docker configuration, by registry host[:port], or
-// that and the beginning of a repository's name. Nothing of them is ever printed.
+// credentials holds the credentials of a Docker config. The key is a registry's host[:port], optionally followed by a
+// repository prefix. The secrets must never be printed.
 type credentials map[string]authn.AuthConfig
 
-// dockerHub are the names of Docker's registry.
+// dockerHub lists the host names of Docker Hub.
 var dockerHub = map[string]bool{"docker.io": true, "index.docker.io": true, "registry-1.docker.io": true, "registry.docker.io": true}
 
-// parseCredentials reads what `docker login` writes: config.json, or the older
-// .dockercfg.
+// parseCredentials parses the output of `docker login`: config.json, or the legacy .dockercfg.
 func parseCredentials(body []byte) (credentials, error) {
 	var file struct {
 		Auths map[string]json.RawMessage `json:"auths"`
 	}
 	if json.Unmarshal(body, &file) != nil {
-		return nil, errors.New("is not JSON as Docker writes it") // the parser's own words may quote it
+		return nil, errors.New("is not JSON as Docker writes it") // the parser's error could quote a secret
 	}
 	if file.Auths == nil {
 		var old map[string]json.RawMessage
-		_ = json.Unmarshal(body, &old) // it is an object
+		_ = json.Unmarshal(body, &old) // already known to be a JSON object
 		file.Auths = old
 	}
 	out := credentials{}
@@ -38,7 +37,7 @@ func parseCredentials(body []byte) (credentials, error) {
 			IdentityToken, RegistryToken string
 		}
 		if json.Unmarshal(raw, &e) != nil {
-			continue // not an account: a setting of Docker's beside them
+			continue // another Docker setting, not a credential
 		}
 		a := authn.AuthConfig{Username: e.Username, Password: e.Password, IdentityToken: e.IdentityToken, RegistryToken: e.RegistryToken}
 		if e.Auth != "" {
@@ -56,7 +55,7 @@ func parseCredentials(body []byte) (credentials, error) {
 	return out, nil
 }
 
-// registryKey is how a registry is found, of the ways in which it is written.
+// registryKey normalizes the different spellings of a registry's address.
 func registryKey(host string) string {
 	if _, rest, ok := strings.Cut(host, "://"); ok {
 		host = rest
@@ -69,8 +68,8 @@ func registryKey(host string) string {
 	return host
 }
 
-// Resolve finds the account of a repository: that of the longest beginning of its
-// name. It implements authn.Keychain.
+// Resolve returns the credentials with the longest matching prefix of the repository's name. It implements
+// authn.Keychain.
 func (c credentials) Resolve(r authn.Resource) (authn.Authenticator, error) {
 	if a, ok := c.of(r.String()); ok {
 		return authn.FromConfig(a), nil

@@ -1,7 +1,5 @@
-// Package image is the step that gives a container the root its image has. It
-// pulls images from registries, OCI layouts and docker-archives, keeps their
-// layers unpacked, shared and named by content below one directory, and removes
-// those that nobody uses. It translates what an image says of its command,
-// environment, directory and user, and what DockerInfo says, into a Spec.
-// Nothing is mounted here: the container's shim does that, in its own namespace.
+// Package image implements the step that gives a container its root file system from an image. It pulls images from
+// registries, OCI layouts and docker-archives, stores their layers unpacked, shared and content-addressed, and
+// garbage-collects unused ones. It applies the image's command, environment, working directory and user, and the
+// settings in DockerInfo, to the Spec. It mounts nothing: the container's shim does that in its own namespace.
 package image

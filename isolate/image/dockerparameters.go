@@ -14,26 +14,26 @@ import (
 	"muster/offers/mesos"
 )
 
-// options are what DockerInfo's parameters, flags of `docker run`, come to.
+// options holds the parsed parameters of a DockerInfo, which are flags of `docker run`.
 type options struct {
 	user, dir, hostname string
 	entrypoint          *string
 	env                 map[string]string
 	readOnly            bool
-	groups              []string             // to which its user belongs besides
-	sysctls             map[string]string    // of its own namespaces
-	devices             []string             // that it has in any case
-	container           *mesos.ContainerInfo // volumes, rights and limits are written here
+	groups              []string             // additional groups of the container's user
+	sysctls             map[string]string    // kernel parameters to set in the container's own namespaces
+	devices             []string             // devices that every container on this node gets
+	container           *mesos.ContainerInfo // receives the volumes, privileges and rlimits
 	privileged          bool
-	stopSignal          string   // "": the image's
-	cpus                float64  // hard limit; 0: none
-	quota, period       float64  // the same, as microseconds
-	home                string   // of its user
-	writable            []string // directories that can be written to though the rest is read-only
-	first               *bool    // whether its command is the first process; nil: as that needs
+	stopSignal          string   // "" means the image's stop signal
+	cpus                float64  // hard CPU limit; 0 if unset
+	quota, period       float64  // hard CPU limit as a quota per period, in microseconds
+	home                string   // home directory of the container's user
+	writable            []string // directories that stay writable in a read-only root
+	first               *bool    // whether the command runs as PID 1; if nil, isInit decides
 }
 
-// limits are those of a task with the parameters' own.
+// limits returns the task's limits plus the CPU limit from the parameters. The task's own CPU limit takes precedence.
 func (o *options) limits(task map[string]float64) map[string]float64 {
 	cpus := o.cpus
 	if o.quota > 0 {
@@ -50,8 +50,8 @@ func (o *options) limits(task map[string]float64) map[string]float64 {
 	return task
 }
 
-// docker applies what DockerInfo asks for to a container; what this node cannot give
-// is refused by its name.
+// parseDockerInfo applies the DockerInfo of c. It rejects anything that this node cannot provide, with an error that
+// names the field or parameter.
 func docker(c *mesos.ContainerInfo, cfg *Config) (*options, error) {
 	o := &options{env: map[string]string{}, sysctls: map[string]string{}, devices: cfg.Devices, container: c}
 	info := c.GetDocker()
@@ -83,15 +83,15 @@ func docker(c *mesos.ContainerInfo, cfg *Config) (*options, error) {
 	return o, nil
 }
 
-// parameters by name. dns…, add-host and the like are the network's.
+// parameters holds the handler for each supported parameter. The network step handles dns*, add-host and network-alias.
 var parameters = map[string]func(o *options, value string, caps *capabilities) error{
 	"user":       func(o *options, v string, _ *capabilities) error { o.user = v; return nil },
 	"workdir":    func(o *options, v string, _ *capabilities) error { o.dir = v; return nil },
 	"hostname":   func(o *options, v string, _ *capabilities) error { o.hostname = v; return nil },
 	"entrypoint": func(o *options, v string, _ *capabilities) error { o.entrypoint = &v; return nil },
 	"env":        (*options).setEnv,
-	"label":      nothing, // nobody could ask for it
-	"init": func(o *options, v string, _ *capabilities) error { // there is one, unless the command is one or it says false
+	"label":      nothing, // there is no API for querying labels
+	"init": func(o *options, v string, _ *capabilities) error { // by default there is an init, unless the command is one itself
 		with, err := parseBool(v)
 		first := !with
 		o.first = &first
@@ -101,16 +101,16 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 		o.readOnly, err = parseBool(v)
 		return err
 	},
-	"name": nothing, // nor look for it by that
+	"name": nothing, // containers cannot be looked up by name
 	"log-driver": func(_ *options, v string, _ *capabilities) error {
 		if v == "json-file" || v == "local" {
-			return nil // it is kept on this node, and can be read
+			return nil // equivalent: the output is stored on this node and can be read
 		}
 		return fmt.Errorf("%q is not supported: what a container writes is kept in its sandbox", v)
 	},
 	"volume-driver": func(_ *options, v string, _ *capabilities) error {
 		if v == "local" {
-			return nil // Docker's own
+			return nil // Docker's default driver
 		}
 		return fmt.Errorf("%q is not supported: volumes are directories of the node", v)
 	},
@@ -136,10 +136,10 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 	"cpus":       func(o *options, v string, _ *capabilities) error { return amount(&o.cpus, v) },
 	"cpu-quota":  func(o *options, v string, _ *capabilities) error { return amount(&o.quota, v) },
 	"cpu-period": func(o *options, v string, _ *capabilities) error { return amount(&o.period, v) },
-	// A container has no swap unless the operator lets all have it.
+	// Swap is a node-wide setting, and is off unless the operator enables it.
 	"memory-swap":       nothing,
 	"memory-swappiness": nothing,
-	"log-opt":           nothing, // max-size and max-file are node/agent/spec's
+	"log-opt":           nothing, // node/agent/spec handles max-size and max-file
 	"stop-signal": func(o *options, v string, _ *capabilities) error {
 		_, err := signal(v)
 		o.stopSignal = v
@@ -150,22 +150,22 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 	"shm-size": (*options).setShm,
 	"volume":   (*options).setVolume,
 	"mount":    (*options).setMount,
-	"rm":       nothing, // they all are removed,
-	"detach":   nothing, // detached,
-	"expose":   nothing, // and reached at any port
+	"rm":       nothing, // containers are always removed
+	"detach":   nothing, // containers are always detached
+	"expose":   nothing, // all ports are reachable
 	"runtime": func(_ *options, v string, _ *capabilities) error {
 		if v == "runc" || v == "nvidia" {
-			return nil // who has GPUs has what that adds
+			return nil // containers with GPUs already get what the nvidia runtime adds
 		}
 		return fmt.Errorf("%q is not supported", v)
 	},
-	"tmpfs": nothing, // isolate/volume makes it
+	"tmpfs": nothing, // handled by isolate/volume
 	"security-opt": func(o *options, v string, _ *capabilities) error {
 		if o.privileged {
 			return fmt.Errorf("%q is not supported beside docker.privileged", v)
 		}
 		if v == "no-new-privileges" || v == "no-new-privileges:true" || v == "no-new-privileges=true" {
-			return nil // as for all containers
+			return nil // already the default
 		}
 		return fmt.Errorf("%q is not supported, only no-new-privileges", v)
 	},
@@ -190,8 +190,8 @@ var elsewhere = map[string]string{
 
 const ofResources = "set the task's resources and limits"
 
-// sameNetwork takes a network only if docker.network and network_infos say the same: it is
-// by those that others know where the container is.
+// sameNetwork accepts a network parameter only if it agrees with docker.network and network_infos, because other
+// components find the container through those fields.
 func (o *options) sameNetwork(v string, _ *capabilities) error {
 	network := o.container.GetDocker().GetNetwork()
 	has := strings.ToLower(network.String())
@@ -204,7 +204,7 @@ func (o *options) sameNetwork(v string, _ *capabilities) error {
 	return nil
 }
 
-// set tells whether it knows the parameter.
+// set applies one parameter, and reports whether it is supported.
 func (o *options) set(key, value string, caps *capabilities) (bool, error) {
 	if strings.HasPrefix(key, "dns") || key == "add-host" || key == "network-alias" {
 		return true, nil
@@ -243,7 +243,7 @@ func (o *options) setEnv(v string, _ *capabilities) error {
 	return nil
 }
 
-// setLimit reads name=soft[:hard].
+// setLimit parses a ulimit parameter: name=soft[:hard].
 func (o *options) setLimit(v string, _ *capabilities) error {
 	name, amounts, ok := strings.Cut(v, "=")
 	kind, known := mesos.RLimitInfo_RLimit_Type_value["RLMT_"+strings.ToUpper(name)]
@@ -270,7 +270,7 @@ func (o *options) setLimit(v string, _ *capabilities) error {
 	return nil
 }
 
-// setShm reads bytes, or a number with k, m or g behind it.
+// setShm parses a shm-size parameter: a number of bytes, with an optional suffix k, m or g.
 func (o *options) setShm(v string, _ *capabilities) error {
 	number, shift := strings.TrimSuffix(strings.ToLower(v), "b"), 0
 	for unit, bits := range map[string]int{"k": 10, "m": 20, "g": 30} {
@@ -293,7 +293,7 @@ func (o *options) linux() *mesos.LinuxInfo {
 	return o.container.LinuxInfo
 }
 
-// rights gives the container these capabilities, and no others.
+// setCapabilities sets the container's effective and bounding capabilities to exactly kept.
 func (o *options) rights(kept map[string]int32) {
 	delete(kept, "UNKNOWN")
 	info := &mesos.CapabilityInfo{}
@@ -303,14 +303,13 @@ func (o *options) rights(kept map[string]int32) {
 	o.linux().EffectiveCapabilities, o.linux().BoundingCapabilities = info, proto.CloneOf(info)
 }
 
-// capabilities are those that cap-add and cap-drop come to.
+// capabilities is the capability set that results from cap-add and cap-drop.
 type capabilities struct {
 	kept    map[string]int32
 	changed bool
 }
 
-// defaultCapabilities are those of all containers here: Docker's but MKNOD and, in
-// the host's network, NET_RAW.
+// defaultCapabilities returns the default set: Docker's, without MKNOD and, in the host's network, without NET_RAW.
 func defaultCapabilities(ownNetwork bool) map[string]int32 {
 	kept := map[string]int32{}
 	for _, name := range []string{"AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "NET_BIND_SERVICE", "NET_RAW",

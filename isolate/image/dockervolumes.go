@@ -12,11 +12,11 @@ import (
 	"muster/offers/mesos"
 )
 
-// harmless are options of volumes that ask for what is so in any case: that nothing which a container mounts is seen
-// elsewhere, and that the machine has no labels of SELinux's to change.
+// ignoredVolumeOptions lists volume options that need no action. A container's mounts never propagate, and there are no
+// SELinux labels to change.
 var harmless = []string{"rw", "z", "Z", "cached", "delegated", "consistent", "nocopy", "private", "rprivate"}
 
-// setVolume reads [HOST-PATH|NAME:]CONTAINER-PATH[:OPTION,…].
+// setVolume parses a volume parameter: [HOST-PATH|NAME:]CONTAINER-PATH[:OPTION,…].
 func (o *options) setVolume(v string, _ *capabilities) error {
 	parts := strings.Split(v, ":")
 	if len(parts) == 1 && path.IsAbs(v) {
@@ -40,7 +40,7 @@ func (o *options) setVolume(v string, _ *capabilities) error {
 	return nil
 }
 
-// volume adds a path of the host, or a named volume.
+// addVolume adds a host path volume, or a named volume if source is not an absolute path.
 func (o *options) volume(source, target string, readOnly bool) {
 	added := &mesos.Volume{Mode: mesos.Volume_RW.Enum(), ContainerPath: &target}
 	if readOnly {
@@ -60,7 +60,7 @@ func dockerVolume(driver, name string, options ...*mesos.Parameter) *mesos.Volum
 	}}
 }
 
-// setMount reads type=bind,source=/HOST,target=/CONTAINER,readonly and the like.
+// setMount parses a mount parameter, such as type=bind,source=/HOST,target=/CONTAINER,readonly.
 func (o *options) setMount(v string, _ *capabilities) error {
 	kind, source, target, readOnly := "volume", "", "", false
 	var memory []*mesos.Parameter

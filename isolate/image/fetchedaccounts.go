@@ -17,13 +17,13 @@ import (
 	"muster/isolate/fsuser"
 )
 
-// maxAccounts is the most that a file of accounts has, in bytes.
+// maxDockerConfig is the maximum size of a Docker config file, in bytes.
 const maxAccounts = 1 << 20
 
-// brought returns Docker's configuration among the files that a task of type DOCKER has fetched, nil if there
-// is none: Marathon's tasks bring the account for their image by a URI as file:///etc/docker.tar.gz, for Mesos fetches
-// before Docker pulls. Files of this machine alone are looked at, with the rights of the task's user; what cannot be read
-// the fetcher tells of.
+// dockerConfigFromURIs returns the Docker config among the URIs of a task of type DOCKER, or nil if there is none.
+// Marathon tasks pass registry credentials with a URI such as file:///etc/docker.tar.gz, which works in Mesos because
+// it fetches before Docker pulls. Only local files are considered, and they are read as the task's user. The fetcher
+// reports files that cannot be read.
 func brought(spec *isolate.Spec) (config []byte) {
 	who, err := fsuser.Lookup(spec.User)
 	if err != nil {
@@ -56,7 +56,7 @@ func brought(spec *isolate.Spec) (config []byte) {
 	return nil
 }
 
-// configIn finds .docker/config.json, or the older .dockercfg, in an archive.
+// configIn returns .docker/config.json, or the legacy .dockercfg, from a gzipped tar archive.
 func configIn(archive io.Reader) ([]byte, error) {
 	z, err := gzip.NewReader(archive)
 	if err != nil {

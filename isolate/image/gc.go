@@ -17,19 +17,19 @@ import (
 	"muster/isolate/beneath"
 )
 
-// Listed is an image as operators see it.
+// Listed describes a stored image for operators.
 type Listed struct {
 	ID         string    `json:"id"`
 	Names      []string  `json:"names"`
-	Size       int64     `json:"size"`   // bytes of all its layers
-	Shared     int64     `json:"shared"` // of these, of layers that other images have too
+	Size       int64     `json:"size"`   // total size of the layers in bytes
+	Shared     int64     `json:"shared"` // bytes in layers that other images also use
 	Layers     int       `json:"layers"`
 	Made       time.Time `json:"made,omitzero"`
 	Used       time.Time `json:"used"`
-	Containers []string  `json:"containers"` // that have it now
+	Containers []string  `json:"containers"` // IDs of the containers that use the image
 }
 
-// List tells of all images, the largest first.
+// List returns all images, largest first.
 func (s *Store) List() []Listed {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -65,8 +65,8 @@ func (s *Store) List() []Listed {
 	return out
 }
 
-// Prune removes all images that no container uses, but those named in excluded or
-// in the settings, and all layers that no image has.
+// Prune removes all unused images, except those named in excluded or in the settings, and then all layers that belong
+// to no image.
 // Mesos: src/slave/containerizer/mesos/provisioner/docker/store.cpp, prune.
 func (s *Store) Prune(ctx context.Context, excluded []string) error {
 	return s.prune(ctx, excluded, true)
@@ -88,7 +88,7 @@ func (s *Store) prune(ctx context.Context, excluded []string, alsoRetained bool)
 	return s.remove(ctx, s.unused(stay, alsoRetained))
 }
 
-// names are the references of names, as the catalog has them.
+// canonicalNames converts image names to the form that the catalog uses.
 func (s *Store) names(texts []string) ([]string, error) {
 	var out []string
 	for _, text := range texts {
@@ -128,7 +128,7 @@ func (s *Store) unused(stay []string, alsoRetained bool) []*Image {
 	return out
 }
 
-// busy are the images that containers use or are about to. mu is held.
+// imagesInUse returns the IDs of the images that containers use or are about to use. The caller must hold mu.
 func (s *Store) busy() map[string]bool {
 	busy := map[string]bool{}
 	for id := range s.pinned {
@@ -142,11 +142,10 @@ func (s *Store) busy() map[string]bool {
 	return busy
 }
 
-// remove forgets images, those that are not used again meanwhile, and removes the
-// layers that no image has then. Killed on the way, it leaves layers without an
-// image, which the next removal finds, or what part/ is emptied of at start. On a full
-// disk the catalog is written with the next change: at a start, too, an image is
-// forgotten whose layers are not there.
+// remove deletes those images that are still unused from the catalog, and then deletes unreferenced layers. A crash in
+// between leaves unreferenced layers, which the next removal deletes, or files in part/, which is emptied at startup.
+// If the disk is full, the catalog is written with the next change. That is safe, because startup drops images whose
+// layers are missing.
 func (s *Store) remove(ctx context.Context, images []*Image) error {
 	removed := 0
 	forget := func() error {
@@ -171,7 +170,7 @@ func (s *Store) remove(ctx context.Context, images []*Image) error {
 	return err
 }
 
-// sweep removes the layers that no image has.
+// sweepLayers removes the layers that belong to no image.
 func (s *Store) sweep(ctx context.Context) (n int, err error) {
 	entries, err := os.ReadDir(s.path("layers"))
 	if err != nil {
@@ -193,7 +192,8 @@ func (s *Store) sweep(ctx context.Context) (n int, err error) {
 	return n, nil
 }
 
-// setAside renames a layer that no image has, so that from here on it is not there.
+// trashLayer atomically moves a layer out of the store if it is neither referenced nor pinned. It returns the new path,
+// or "" if the layer stays.
 func (s *Store) setAside(dir string) (string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -273,8 +273,8 @@ func (s *Store) collect(ctx context.Context, alsoRetained bool) error {
 	return nil
 }
 
-// makeRoom finds room for a file of so many bytes. Images that no container uses give
-// way to it, the longest unused first, unless all together would not be enough.
+// makeRoom frees disk space for size bytes by evicting unused images, least recently used first. It evicts nothing if
+// all of them together would not be enough.
 func (s *Store) makeRoom(ctx context.Context, size int64) (room, error) {
 	left, err := s.room()
 	if err != nil || left.has(size) {
@@ -313,7 +313,7 @@ func (s *Store) makeRoom(ctx context.Context, size int64) (room, error) {
 	return left, nil
 }
 
-// full tells whether less of the disk is free than is to be, or of the files that it can have.
+// diskFull reports whether the free space or the free inodes are below GC.Headroom.
 func (s *Store) full() (bool, error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(s.cfg.Dir, &st); err != nil {
@@ -323,7 +323,7 @@ func (s *Store) full() (bool, error) {
 	return float64(st.Bavail) < least(st.Blocks) || float64(st.Ffree) < least(st.Files), nil
 }
 
-// take notes that a container uses images, which are pinned meanwhile.
+// recordUse records that a container uses images. The caller must have pinned them.
 func (s *Store) take(id isolate.ID, workload string, images []string) error {
 	dir := s.path("containers", string(id))
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -340,14 +340,14 @@ func (s *Store) take(id isolate.ID, workload string, images []string) error {
 			c.Retained[workload] = images
 		}
 		for _, image := range images {
-			img := *c.Images[image] // readers have the old one
+			img := *c.Images[image] // copy, because readers may hold the old pointer
 			img.Used = time.Now()
 			c.Images[image] = &img
 		}
 	})
 }
 
-// taken are the images that a container was given before.
+// imagesOf returns the images that were already recorded for a container.
 func (s *Store) taken(id isolate.ID) []*Image {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -362,17 +362,17 @@ func (s *Store) taken(id isolate.ID) []*Image {
 	return out
 }
 
-// leave ends a container's use of images. What it wrote into them is put aside, and
-// removed in the background: it may be a lot.
+// releaseContainer ends a container's use of its images. Its writable layers can be large, so they are renamed and then
+// removed in the background.
 func (s *Store) leave(id isolate.ID) error {
 	if id == "" || filepath.Base(string(id)) != string(id) {
-		return nil // no container of that name can be here
+		return nil // not a valid container ID
 	}
 	dir := s.path("containers", string(id))
 	if ok, err := exists(dir); !ok {
 		return err
 	}
-	aside := s.path("part", "left-"+uuid.NewString()) // no new directory: the disk may have no more files to give
+	aside := s.path("part", "left-"+uuid.NewString()) // rename without creating a directory, because the disk may be out of inodes
 	if err := os.Rename(dir, aside); err != nil {
 		return err
 	}
@@ -383,8 +383,8 @@ func (s *Store) leave(id isolate.ID) error {
 	return nil
 }
 
-// removeLeft removes what a container has left, one after the other. What is left when
-// the store is closed goes when the next one opens.
+// removeScratch removes the directory of a released container. Removals run one at a time. Those still pending when the
+// store is closed are done by the next Open.
 func (s *Store) removeLeft(aside string) {
 	s.removing.Lock()
 	defer s.removing.Unlock()

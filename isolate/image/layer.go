@@ -25,14 +25,14 @@ import (
 	"muster/isolate"
 )
 
-// layerInfo is layer.json beside an unpacked layer.
+// layerInfo is the content of layer.json, which is stored next to an unpacked layer.
 type layerInfo struct {
-	Chain string // names the layer and all below it: attributes of directories that it does not name are inherited
-	Size  int64  // bytes of its files
+	Chain string // chain ID; it covers the lower layers, because directories inherit attributes from them
+	Size  int64  // total size of the layer's files in bytes
 }
 
-// chainIDs names each layer together with those below it, as the OCI's image
-// specification does.
+// chainIDs returns the chain ID of each layer, which identifies it together with all layers below it, as defined by the
+// OCI image specification.
 func chainIDs(diffs []v1.Hash) []string {
 	var out []string
 	for n, d := range diffs {
@@ -46,8 +46,8 @@ func chainIDs(diffs []v1.Hash) []string {
 	return out
 }
 
-// layerDir is short, because the names of all layers must fit into one page; the
-// whole name is in layer.json.
+// layerDir returns the directory of a layer. Its name is a shortened chain ID, because the paths of all layers must fit
+// into one page of mount options. layer.json holds the full ID.
 func (s *Store) layerDir(chain string) string {
 	_, digest, _ := strings.Cut(chain, ":")
 	return s.path("layers", digest[:min(24, len(digest))])
@@ -67,7 +67,7 @@ func (s *Store) hasLayer(chain string) (bool, error) {
 	return info.Chain != "", err
 }
 
-// dirs are where the layers are unpacked, uppermost first.
+// layerPaths returns the directories of the unpacked layers, uppermost first.
 func (s *Store) dirs(chains []string) []string {
 	var out []string
 	for _, chain := range chains {
@@ -76,14 +76,14 @@ func (s *Store) dirs(chains []string) []string {
 	return out
 }
 
-// unpack makes a layer of a tar stream, on those below it. It is whole, on disk
-// and what its digest says, or not there.
+// unpack unpacks a tar stream as a layer on top of below. The layer appears in the store only once it is complete,
+// verified against its digest and synced.
 func (s *Store) unpack(ctx context.Context, chain string, diff v1.Hash, below []string, tar io.Reader) error {
 	part, err := os.MkdirTemp(s.path("part"), "layer-")
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(part) // nothing is left of it once it has its name
+	defer os.RemoveAll(part) // does nothing after the final rename
 	root := filepath.Join(part, "fs")
 	if err := errors.Join(os.Mkdir(root, 0o755), os.Chmod(root, 0o755), inherit(root, s.dirs(below))); err != nil {
 		return err
@@ -112,8 +112,8 @@ func (s *Store) unpack(ctx context.Context, chain string, diff v1.Hash, below []
 	return os.Rename(part, s.layerDir(chain))
 }
 
-// inherit gives the top of a layer what the layer below has as its own: a layer
-// need not name it.
+// inheritRootAttributes copies the owner and mode of the root directory from the layer below, because a layer need not
+// contain an entry for it.
 func inherit(root string, below []string) error {
 	if len(below) == 0 {
 		return nil
@@ -129,7 +129,7 @@ func inherit(root string, below []string) error {
 	return errors.Join(os.Lchown(root, int(st.Uid), int(st.Gid)), os.Chmod(root, info.Mode()))
 }
 
-// drain reads what follows an archive's end: padding, and part of what is hashed.
+// drain reads the padding after the end of an archive, which is included in the digest.
 func drain(r io.Reader) error {
 	const most = 64 << 20
 	n, err := io.Copy(io.Discard, io.LimitReader(r, most))
@@ -141,8 +141,8 @@ func drain(r io.Reader) error {
 
 func digest(h hash.Hash) string { return "sha256:" + hex.EncodeToString(h.Sum(nil)) }
 
-// syncDisk has all that was written to the file system of dir on disk: after a
-// crash of the machine a layer that has its name is whole.
+// syncDisk syncs the file system that contains dir, so that a layer that has its final name is complete even after a
+// machine crash.
 func syncDisk(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {
@@ -152,7 +152,7 @@ func syncDisk(dir string) error {
 	return unix.Syncfs(int(f.Fd()))
 }
 
-// room is what images may still take of the disk, and how large that is.
+// diskSpace holds the bytes and inodes that images may still use, and the total size of the disk.
 type room struct{ bytes, files, disk int64 }
 
 func (r room) has(size int64) bool { return r.bytes >= size && r.files > 0 }
@@ -163,25 +163,26 @@ func (s *Store) room() (room, error) {
 	return roomOf(&st), err
 }
 
-// look is how many bytes are written between two looks at the disk, which others fill, too.
+// spaceCheckInterval is the number of bytes written between two checks of the free space, which other writers use up
+// too.
 const look = 32 << 20
 
-// roomOf leaves a hundredth of the disk to others.
+// diskSpaceOf computes the space available to images. It leaves 1% of the disk free.
 func roomOf(st *unix.Statfs_t) room {
 	r := room{bytes: int64(st.Bavail-min(st.Bavail, st.Blocks/100)) * st.Bsize, files: 1 << 62, disk: int64(st.Blocks) * st.Bsize}
-	if st.Files > 0 && st.Ffree <= st.Files { // CephFS has -1 left
+	if st.Files > 0 && st.Ffree <= st.Files { // CephFS reports -1 free inodes
 		r.files = int64(st.Ffree - min(st.Ffree, st.Files/100))
 	}
 	return r
 }
 
-// fitting refuses an archive before what it would unpack to fills the disk: a few
-// bytes of it can stand for any number.
+// spaceFilter returns a filter that rejects an archive before it fills the disk. A small compressed archive can expand
+// to any size.
 func (s *Store) fitting(ctx context.Context) archive.Filter {
 	var left room
-	all := int64(0) // files can take each other's place for ever
+	all := int64(0) // total bytes written, limited because entries can overwrite each other forever
 	return func(h *tar.Header) (bool, error) {
-		size := int64(2 * 4096) // a block that is not full, and one of attributes
+		size := int64(2 * 4096) // allow one block for rounding and one for attributes
 		if h.Typeflag == tar.TypeReg {
 			size += h.Size
 		}
@@ -192,7 +193,7 @@ func (s *Store) fitting(ctx context.Context) archive.Filter {
 			}
 			left.bytes = min(left.bytes, size+look)
 		}
-		if all += size; all > 4*left.disk { // small files count for more than they take
+		if all += size; all > 4*left.disk { // the factor of 4 allows for overestimating small files
 			return false, fmt.Errorf("%w: a layer holds more than any disk of this size", isolate.ErrStart)
 		}
 		left.bytes, left.files = left.bytes-size, left.files-1
@@ -200,7 +201,7 @@ func (s *Store) fitting(ctx context.Context) archive.Filter {
 	}
 }
 
-// decompress tells by its first bytes how a layer is compressed.
+// decompress detects a layer's compression from its first bytes and returns the decompressed stream.
 func decompress(r io.Reader) (io.ReadCloser, error) {
 	b := bufio.NewReaderSize(r, 1<<16)
 	head, err := b.Peek(4)

@@ -12,8 +12,7 @@ import (
 	"muster/isolate"
 )
 
-// parse reads the name of an image as `docker pull` does. The registry of a name
-// that has none is o's.
+// parse parses an image name as `docker pull` does. A name without a registry refers to o.
 func (o origin) parse(text string, insecure []string) (name.Reference, error) {
 	if strings.HasPrefix(text, "/") || strings.HasPrefix(text, ".") {
 		return nil, fmt.Errorf("%w: image name %q is a path: docker_registry names the directory that images are from, and they are named in it", isolate.ErrStart, text)
@@ -36,8 +35,8 @@ func (o origin) parse(text string, insecure []string) (name.Reference, error) {
 	return ref, nil
 }
 
-// official is how Docker's registry, and who mirrors it, calls an image that is named by one word without a
-// registry; nil if the name is no such. A registry of one's own may have it under the word itself.
+// libraryName returns the "library/NAME" form that Docker Hub and its mirrors use for a one-word image name without a
+// registry. It returns nil for other names. A private registry may store the image under the plain name instead.
 func (o origin) official(text string, ref name.Reference) name.Reference {
 	repository := ref.Context()
 	if o.registry == "" || strings.Contains(repository.RepositoryStr(), "/") || strings.HasPrefix(text, o.registry+"/") {
@@ -50,15 +49,14 @@ func (o origin) official(text string, ref name.Reference) name.Reference {
 	return repository.Tag(ref.Identifier())
 }
 
-// local tells whether an image of this name comes from o's directory: only those
-// named without a registry do.
+// isLocal reports whether the named image comes from o's directory. Only names without a registry do.
 func (o origin) local(text string) bool {
 	first, _, slash := strings.Cut(text, "/")
 	hasRegistry := slash && (strings.ContainsAny(first, ".:") || first == "localhost")
 	return o.dir != "" && !hasRegistry
 }
 
-// loopback tells whether a registry is on this machine, as nobody else can be.
+// isLoopback reports whether a registry is on a loopback address, where no other machine can impersonate it.
 func loopback(hostPort string) bool {
 	host, _, err := net.SplitHostPort(hostPort)
 	if err != nil {

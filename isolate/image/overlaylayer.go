@@ -22,7 +22,7 @@ const (
 	whiteoutPrefix = ".wh."
 	opaqueMarker   = ".wh..wh..opq"
 	opaqueXattr    = "trusted.overlay.opaque"
-	maxSymlinks    = 40 // followed in one path, as in Linux
+	maxSymlinks    = 40 // limit for resolving one path, as in Linux
 )
 
 // overlayLayer is a layer that is being unpacked. The OCI image specification defines a layer as changes to the merged
@@ -30,7 +30,7 @@ const (
 // the difference: whiteouts that share a name with an entry of the same layer, and links into lower layers.
 type overlayLayer struct {
 	layers    []string        // host directories, uppermost first; the first is this layer
-	whiteouts map[string]bool // the host paths that they hide; written after all other entries
+	whiteouts map[string]bool // host paths to hide; the whiteouts are written after all other entries
 }
 
 // applyLayer unpacks a tar stream into root, on top of the layers below (uppermost first), and returns its size.

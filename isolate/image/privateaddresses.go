@@ -9,14 +9,15 @@ import (
 	"strings"
 )
 
-// The registry's library refuses token services and redirects at private addresses: a registry of somebody's could have
-// this machine ask what only it reaches. On premises they often are there. Of those that the operator named in
-// insecure_registries it is told a name in the place of the address, which is the address again when it asks.
+// The registry client library rejects token services and redirects at private IP addresses, because a malicious
+// registry could use them to reach internal services (SSRF). On-premises registries often use such addresses. For those
+// listed in insecure_registries, the transport replaces the address with a synthetic host name in responses, and
+// changes it back in requests.
 
-// innerDomain ends the names that stand for addresses; nobody else can have one (RFC 6761).
+// aliasDomain is the suffix of the synthetic host names. It cannot be registered (RFC 6761).
 const innerDomain = ".muster.invalid"
 
-// conceal puts names for the addresses of what the operator named into an answer.
+// aliasAddresses replaces allowed IP addresses in the headers of a response with synthetic host names.
 func (w *wire) conceal(h http.Header) {
 	if to, err := url.Parse(h.Get("Location")); err == nil && w.inner(to.Host) {
 		to.Host = nameOf(to)
@@ -32,7 +33,7 @@ func (w *wire) conceal(h http.Header) {
 	}
 }
 
-// inner reports whether a host is an address that the operator named.
+// isAllowedAddress reports whether host is an IP address that is listed in insecure_registries.
 func (w *wire) inner(host string) bool {
 	name, _, err := net.SplitHostPort(host)
 	if err != nil {
@@ -49,7 +50,7 @@ func nameOf(u *url.URL) string {
 	return name
 }
 
-// reveal returns the request with the address for which its host's name stands.
+// resolveAlias returns r with a synthetic host name replaced by its IP address.
 func reveal(r *http.Request) *http.Request {
 	text, found := strings.CutSuffix(r.URL.Hostname(), innerDomain)
 	address, err := hex.DecodeString(text)

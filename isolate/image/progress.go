@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// report tells who waits how far a long pull is.
+// reportProgress periodically reports the progress of a long pull until stop is called.
 func (p *pull) report(layers int) (stop func()) {
 	const first, then = 2 * time.Second, 10 * time.Second
 	began, ended := time.Now(), make(chan struct{})

@@ -20,15 +20,15 @@ import (
 	"muster/isolate"
 )
 
-// Request asks for an image.
+// Request is a request for an image.
 type Request struct {
 	Name     string
-	Fresh    bool              // ask what the name stands for now, though there is an image of it
-	Auth     []byte            // Docker's configuration of the task; nil: the node's
-	Progress func(line string) // told now and then while it takes long; nil: nobody is
+	Fresh    bool              // resolve the name again even if the image is cached
+	Auth     []byte            // the task's Docker config; nil means the node's
+	Progress func(line string) // receives progress messages during a long pull; may be nil
 }
 
-// get returns an image all of whose layers are there, pinned until unpin.
+// get returns the requested image, pulling it if necessary. The image stays pinned until unpin is called.
 func (s *Store) get(ctx context.Context, r Request) (img *Image, unpin func(), err error) {
 	ref, err := s.origin.parse(r.Name, s.cfg.Insecure)
 	if err != nil {
@@ -60,11 +60,11 @@ func (s *Store) get(ctx context.Context, r Request) (img *Image, unpin func(), e
 		if img, _, unpin := s.cached(ref.Name()); img != nil {
 			return img, unpin, nil
 		}
-		// It was removed as soon as it was there.
+		// The image was garbage-collected right after the pull. Try again.
 	}
 }
 
-// pull brings an image here, or finds that it is.
+// pull resolves ref and downloads the image, unless the stored copy is current.
 func (s *Store) pull(ctx context.Context, text string, ref name.Reference, accounts credentials, tell func(string)) error {
 	began := time.Now()
 	var f *found
@@ -102,7 +102,7 @@ func (s *Store) pull(ctx context.Context, text string, ref name.Reference, accou
 	return nil
 }
 
-// pull is one image on its way.
+// pull holds the state of one image pull.
 type pull struct {
 	store *Store
 	found *found
@@ -112,13 +112,12 @@ type pull struct {
 	layers  []v1.Layer
 	diffs   []v1.Hash
 	chains  []string
-	fetched int          // layers that were not here
-	total   int64        // bytes to fetch
-	done    atomic.Int64 // of them
+	fetched int          // number of layers that were missing
+	total   int64        // bytes to download
+	done    atomic.Int64 // bytes downloaded so far
 }
 
-// run fetches the layers that are missing, several at once, and unpacks them from
-// the lowest on.
+// run downloads the missing layers concurrently and unpacks them in order, lowest first.
 func (p *pull) run(ctx context.Context, ref name.Reference) error {
 	config, err := p.read()
 	if err != nil {
@@ -137,11 +136,11 @@ func (p *pull) run(ctx context.Context, ref name.Reference) error {
 	fetch, fetchCtx := errgroup.WithContext(ctx)
 	fetch.SetLimit(4)
 	defer func() {
-		for _, b := range blobs { // those that nobody took up
+		for _, b := range blobs { // remove the downloads that were never unpacked
 			if b != nil {
 				select {
 				case path := <-b:
-					os.Remove(path) // part/ is emptied at the next start
+					os.Remove(path) // on failure, part/ is emptied at the next start
 				default:
 				}
 			}
@@ -179,10 +178,10 @@ func (p *pull) run(ctx context.Context, ref name.Reference) error {
 	return p.enter(config, ref)
 }
 
-// dockerZstd is Docker's own type of layers that zstd compresses.
+// dockerZstd is Docker's media type for zstd-compressed layers.
 const dockerZstd = "application/vnd.docker.image.rootfs.diff.tar.zstd"
 
-// read reads what the image says of itself, and checks it.
+// readConfig reads and validates the image's manifest and configuration.
 func (p *pull) read() (*v1.ConfigFile, error) {
 	wrong := func(err error) error {
 		return fmt.Errorf("%w: its manifest or configuration: %w", isolate.ErrStart, err)
@@ -208,7 +207,7 @@ func (p *pull) read() (*v1.ConfigFile, error) {
 	if len(p.layers) != len(p.diffs) || len(p.layers) == 0 {
 		return nil, wrong(fmt.Errorf("it has %d layers, and names %d", len(p.layers), len(p.diffs)))
 	}
-	const most = 128 // as Docker; overlayfs and the options of a mount take hardly more
+	const most = 128 // Docker's limit; overlayfs and its mount options allow little more
 	if len(p.layers) > most {
 		return nil, wrong(fmt.Errorf("it has %d layers, more than %d", len(p.layers), most))
 	}
@@ -225,8 +224,8 @@ func (p *pull) read() (*v1.ConfigFile, error) {
 	return config, nil
 }
 
-// sized refuses a manifest whose sizes bound nothing: the configuration is read into memory,
-// and what the layers are said to take is all that is looked at before they are fetched.
+// checkSizes rejects a manifest with implausible sizes. The configuration is read into memory, and the declared layer
+// sizes are all that is checked before the download.
 func sized(m *v1.Manifest) error {
 	const config, layer = 8 << 20, 1 << 50
 	if n := m.Config.Size; n < 0 || n > config {
@@ -240,7 +239,8 @@ func sized(m *v1.Manifest) error {
 	return nil
 }
 
-// missing are the layers that are not here, lowest first.
+// missingLayers returns the indexes of the layers that are not in the store, lowest first, and frees disk space for
+// them.
 func (p *pull) missing(ctx context.Context) ([]int, error) {
 	var out []int
 	for n, chain := range p.chains {
@@ -265,14 +265,14 @@ func (p *pull) missing(ctx context.Context) ([]int, error) {
 	return out, err
 }
 
-// fetch brings a layer as it is compressed, checked against its digest.
+// fetch downloads a compressed layer to a temporary file and verifies its digest.
 func (p *pull) fetch(ctx context.Context, l v1.Layer) (path string, err error) {
 	for try := 1; ; try++ {
 		path, err = p.fetchOnce(ctx, l)
 		if err == nil || try == 3 || ctx.Err() != nil || !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, unix.ECONNRESET) {
 			return path, err
 		}
-		select { // the connection broke
+		select { // the connection broke, so retry after a pause
 		case <-ctx.Done():
 		case <-time.After(time.Duration(try) * time.Second):
 		}
@@ -306,13 +306,13 @@ func (p *pull) fetchOnce(ctx context.Context, l v1.Layer) (path string, err erro
 	return f.Name(), nil
 }
 
-// counted adds what is read to a sum, and ends where there is no more room for it: images that
-// are pulled at the same time were all promised the same.
+// countingReader adds the number of bytes read to sum. It also rechecks the free space periodically, because concurrent
+// pulls all counted on the same space.
 type counted struct {
 	io.Reader
 	sum  *atomic.Int64
 	room func() error
-	read int64 // since the last look
+	read int64 // bytes since the last check
 }
 
 func (c *counted) Read(b []byte) (int, error) {
@@ -328,8 +328,8 @@ func (c *counted) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// unpack takes a layer, from blob if it was fetched, unless another image has
-// brought it meanwhile.
+// unpack unpacks layer n, unless a concurrent pull has already done so. For a remote image, it waits for the downloaded
+// file on blob.
 func (p *pull) unpack(ctx context.Context, n int, blob chan string) error {
 	var tar io.ReadCloser
 	var err error
@@ -354,7 +354,7 @@ func (p *pull) unpack(ctx context.Context, n int, blob chan string) error {
 		return err
 	}
 	defer tar.Close()
-	unlock, err := p.store.unpacks.lock(ctx, p.chains[n]) // not before: another pull may have the layer sooner
+	unlock, err := p.store.unpacks.lock(ctx, p.chains[n]) // lock only now, because another pull may finish its download first
 	if err != nil {
 		return err
 	}
@@ -365,7 +365,7 @@ func (p *pull) unpack(ctx context.Context, n int, blob chan string) error {
 	return p.store.unpack(ctx, p.chains[n], p.diffs[n], p.chains[:n], tar)
 }
 
-// enter makes the image known under its name.
+// addToCatalog records the image under its name.
 func (p *pull) enter(c *v1.ConfigFile, ref name.Reference) error {
 	id, err := p.found.ConfigName()
 	if err != nil {

@@ -25,16 +25,16 @@ import (
 	"muster/isolate"
 )
 
-// found is an image where it comes from.
+// sourceImage is an image in a registry, archive or layout.
 type found struct {
 	v1.Image
-	manifest string // digest of what its name stood for: a manifest, or an index of them
-	remote   bool   // its layers are worth fetching several at once
+	manifest string // digest that the name resolved to: a manifest or an index
+	remote   bool   // the image is in a registry, so layers are downloaded concurrently
 }
 
 var platform = v1.Platform{OS: "linux", Architecture: runtime.GOARCH}
 
-// ask asks a registry what a name stands for now.
+// resolve queries a registry for the image that ref currently refers to.
 func (w *wire) ask(ctx context.Context, ref name.Reference, accounts credentials) (*found, error) {
 	d, err := remote.Get(ref, remote.WithContext(ctx), remote.WithTransport(w), remote.WithPlatform(platform),
 		remote.WithAuthFromKeychain(accounts), remote.WithUserAgent(isolate.UserAgent))
@@ -60,7 +60,7 @@ func (w *wire) ask(ctx context.Context, ref name.Reference, accounts credentials
 	return &found{Image: img, manifest: d.Digest.String(), remote: true}, nil
 }
 
-// refused says what a registry's answer means for who asked.
+// explainRegistryError converts a registry's error response to a message for the user.
 func refused(ref name.Reference, accounts credentials, err error) error {
 	var answer *transport.Error
 	if !errors.As(err, &answer) {
@@ -83,9 +83,8 @@ func refused(ref name.Reference, accounts credentials, err error) error {
 	return fmt.Errorf("image %s: registry %s: %w", ref, host, err)
 }
 
-// open finds an image in o's directory: an archive NAME:TAG.tar as `docker save`
-// writes it and Mesos expects it, an OCI layout at NAME, or at the top one whose
-// index names NAME:TAG or TAG.
+// open finds an image in o's directory. It first looks for the archive NAME:TAG.tar, as `docker save` writes it and
+// Mesos expects it. It then looks for an OCI layout, at NAME or in the directory itself, whose index lists the image.
 func (o origin) open(text string, ref name.Reference) (*found, error) {
 	repository, tag := text, ref.Identifier()
 	if n := strings.LastIndexAny(text, ":@"); n > strings.LastIndexByte(text, '/') {
@@ -136,10 +135,10 @@ func (o origin) archive(file string, ref name.Reference) (*found, error) {
 	return &found{Image: img, manifest: id.String()}, nil
 }
 
-// refAnnotation names an image in the index of a layout.
+// refAnnotation is the annotation that holds an image's name in the index of an OCI layout.
 const refAnnotation = "org.opencontainers.image.ref.name"
 
-// layout returns nil if the layout does not have the image.
+// layout opens an image in an OCI layout. It returns nil if the layout does not contain the image.
 func (o origin) layout(dir string, ref name.Reference, wanted []string) (*found, error) {
 	wrap := func(err error) error { return fmt.Errorf("%w: OCI layout %s: %w", isolate.ErrStart, dir, err) }
 	index, err := layout.ImageIndexFromPath(dir)
@@ -152,7 +151,7 @@ func (o origin) layout(dir string, ref name.Reference, wanted []string) (*found,
 	}
 	for _, d := range top.Manifests {
 		called := d.Annotations[refAnnotation]
-		if called == "" && len(top.Manifests) == 1 { // skopeo and crane name none unless told to
+		if called == "" && len(top.Manifests) == 1 { // skopeo and crane add no name by default
 			called = name.DefaultTag
 		}
 		if !slices.Contains(wanted, called) && !slices.Contains(wanted, d.Digest.String()) {
@@ -167,7 +166,7 @@ func (o origin) layout(dir string, ref name.Reference, wanted []string) (*found,
 	return nil, nil
 }
 
-// choose takes an image, or the one for this machine of an index within an index.
+// imageFor returns the image that d describes. If d is a nested index, it selects the image for this machine.
 func choose(index v1.ImageIndex, d v1.Descriptor) (v1.Image, error) {
 	if !d.MediaType.IsIndex() {
 		return index.Image(d.Digest)
@@ -179,7 +178,7 @@ func choose(index v1.ImageIndex, d v1.Descriptor) (v1.Image, error) {
 	return best(inner)
 }
 
-// best takes the image of an index that runs here and is made for this processor, or for the most like it.
+// selectPlatform returns the image in index whose platform best matches this machine.
 func best(index v1.ImageIndex) (v1.Image, error) {
 	list, err := index.IndexManifest()
 	if err != nil {
@@ -192,7 +191,7 @@ func best(index v1.ImageIndex) (v1.Image, error) {
 		if n := unlike(d.Platform); n >= 0 && n < least {
 			chosen, least = &d, n
 		}
-		if d.Platform != nil && d.Platform.OS != "unknown" { // as attestations are, which BuildKit puts beside images
+		if d.Platform != nil && d.Platform.OS != "unknown" { // BuildKit's attestations have the OS "unknown"
 			others = append(others, d.Platform.String())
 		}
 	}
@@ -202,17 +201,17 @@ func best(index v1.ImageIndex) (v1.Image, error) {
 	return index.Image(chosen.Digest)
 }
 
-// alike are the platforms whose images run here, the best one first. Variants of amd64 need instructions that not
-// every machine has.
+// compatiblePlatforms lists the platforms whose images run on each architecture, best first. The higher amd64 variants
+// come late because they need instructions that not every machine has.
 var alike = map[string][]string{
 	"amd64": {"amd64", "amd64/v1", "amd64/v2", "amd64/v3", "386"},
 	"arm64": {"arm64/v8", "arm64", "arm/v8", "arm/v7", "arm", "arm/v6", "arm/v5"},
 }
 
-// unlike is how far a platform is from this machine's, -1 if its images do not run here.
+// platformRank ranks a platform for this machine; lower is better. It returns -1 if the platform is incompatible.
 func unlike(p *v1.Platform) int {
 	if p == nil {
-		return len(alike[runtime.GOARCH]) // what it is for its configuration tells
+		return len(alike[runtime.GOARCH]) // the image's configuration is checked later
 	}
 	name := p.Architecture
 	if p.Variant != "" {
@@ -229,9 +228,9 @@ func unlike(p *v1.Platform) int {
 	return -1
 }
 
-// runnable refuses an image that is for other machines.
+// checkPlatform rejects an image that was built for another OS or architecture.
 func runnable(c *v1.ConfigFile) error {
-	also := map[string]string{"amd64": "386", "arm64": "arm"} // what the processors mostly run too
+	also := map[string]string{"amd64": "386", "arm64": "arm"} // most 64-bit processors also run these
 	if c.OS != "" && c.OS != "linux" {
 		return fmt.Errorf("%w: the image is for %s, this machine is linux", isolate.ErrStart, c.OS)
 	}
@@ -241,7 +240,7 @@ func runnable(c *v1.ConfigFile) error {
 	return nil
 }
 
-// exists tells whether a path is there; anything but its absence is an error.
+// exists reports whether path exists. Any failure other than its absence is returned as an error.
 func exists(path string) (bool, error) {
 	_, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {

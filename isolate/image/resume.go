@@ -10,27 +10,28 @@ import (
 	"time"
 )
 
-// A layer takes half an hour on a slow line, which may not last as long. So an answer that breaks off is asked for again
-// from where it did, for so many times as long as one may stall, and so often in each of these.
+// A layer can take half an hour on a slow link, which may fail in that time. An interrupted response is therefore
+// resumed with a Range request. Retries continue for outageStalls stall timeouts, with triesInStall attempts in each.
 const (
 	outageStalls = 10
 	triesInStall = 12
 )
 
-// resuming is the body of an answer that goes on where it broke off. That the parts fit, its digest shows.
+// resumingBody is a response body that resumes after a broken connection. The layer's digest verifies that the pieces
+// fit together.
 type resuming struct {
 	wire    *wire
-	request *http.Request // its context ends with Close
+	request *http.Request // Close cancels its context
 	end     context.CancelFunc
 	size    int64
 	read    int64
-	resumed int64 // read, when part began
+	resumed int64 // value of read when the current part began
 
 	mu   sync.Mutex
 	part io.ReadCloser
 }
 
-// resumable sends a request whose answer, if it is a whole file, is resuming.
+// sendResumable sends a request. If the response is a complete file, its body resumes after a broken connection.
 func (w *wire) resumable(r *http.Request) (*http.Response, error) {
 	ctx, end := context.WithCancel(r.Context())
 	r = r.WithContext(ctx)
@@ -51,7 +52,7 @@ func (b *resuming) Read(p []byte) (int, error) {
 	for {
 		n, err := b.part.Read(p)
 		b.read += int64(n)
-		// A part that has brought nothing is no way forward.
+		// Do not resume again if the last attempt made no progress.
 		if err == nil || err == io.EOF || b.read >= b.size || b.read == b.resumed || !b.resume(err) {
 			return n, err
 		}
@@ -61,7 +62,8 @@ func (b *resuming) Read(p []byte) (int, error) {
 	}
 }
 
-// resume asks for the rest until the registry answers, and says whether it sends that.
+// resume requests the rest of the body, retrying until the registry responds. It reports whether the download can
+// continue.
 func (b *resuming) resume(why error) bool {
 	ctx := b.request.Context()
 	if ctx.Err() != nil {
@@ -83,7 +85,7 @@ func (b *resuming) resume(why error) bool {
 	return false
 }
 
-// take goes on with an answer if it is the rest.
+// continueWith switches to the body of response if it contains exactly the remaining bytes.
 func (b *resuming) take(response *http.Response) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -97,7 +99,7 @@ func (b *resuming) take(response *http.Response) bool {
 	return true
 }
 
-// Close may be called while Read waits.
+// Close may be called concurrently with Read.
 func (b *resuming) Close() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()

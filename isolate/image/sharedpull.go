@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// flights has those who want the same done at once wait for one who does it. It
-// ends when nobody waits any more.
+// flights deduplicates concurrent pulls: callers with the same key share one execution, which is canceled when the last
+// of them stops waiting.
 type flights struct {
 	mu   sync.Mutex
 	runs map[string]*flight
@@ -17,12 +17,12 @@ type flight struct {
 	done    chan struct{}
 	err     error
 	cancel  context.CancelCauseFunc
-	waiting map[*func(string)]func(string) // whom to tell, one for each who waits
+	waiting map[*func(string)]func(string) // progress callback of each waiter
 }
 
 var errNobody = errors.New("nobody waits for it any more")
 
-// join does do, or waits for the one that does it already under key.
+// join calls do, or waits for the call that is already running for key.
 func (f *flights) join(ctx context.Context, key string, tell func(string), do func(context.Context, func(string)) error) error {
 	f.mu.Lock()
 	run := f.runs[key]
@@ -42,14 +42,14 @@ func (f *flights) join(ctx context.Context, key string, tell func(string), do fu
 	if len(run.waiting) == 0 {
 		run.cancel(errNobody)
 		if f.runs[key] == run {
-			delete(f.runs, key) // who comes now starts anew
+			delete(f.runs, key) // later callers start a new flight
 		}
 	}
 	f.mu.Unlock()
 	return context.Cause(ctx)
 }
 
-// start is called with mu held.
+// start runs do in a new flight. The caller must hold mu.
 func (f *flights) start(key string, do func(context.Context, func(string)) error) *flight {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	run := &flight{done: make(chan struct{}), cancel: cancel, waiting: map[*func(string)]func(string){}}
@@ -85,18 +85,18 @@ func (f *flights) tell(run *flight, line string) {
 	}
 }
 
-// keyed is a lock for each key.
+// keyedMutex is a set of mutexes, one for each key.
 type keyed struct {
 	mu   sync.Mutex
 	held map[string]*seat
 }
 
 type seat struct {
-	free  chan struct{} // holds one token while nobody has the lock
+	free  chan struct{} // holds a token while the mutex is unlocked
 	users int
 }
 
-// lock returns the function that unlocks.
+// lock locks the mutex for key and returns a function that unlocks it.
 func (k *keyed) lock(ctx context.Context, key string) (unlock func(), err error) {
 	k.mu.Lock()
 	s := k.held[key]

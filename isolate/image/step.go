@@ -21,7 +21,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// Step gives containers the images that they ask for.
+// Step is the isolate.Step that provides containers with their images.
 type Step struct{ store *Store }
 
 var _ isolate.Step = (*Step)(nil)
@@ -29,17 +29,17 @@ var _ isolate.Step = (*Step)(nil)
 // Step returns the step that uses s.
 func (s *Store) Step() *Step { return &Step{s} }
 
-// Name is what errors call the step.
+// Name returns the step's name for use in error messages.
 func (p *Step) Name() string { return "image" }
 
-// List names the containers that have images.
+// List returns the containers that use images.
 func (p *Step) List() ([]isolate.ID, error) { return p.store.containers() }
 
-// Cleanup ends a container's use of its images.
+// Cleanup releases a container's images.
 func (p *Step) Cleanup(_ context.Context, id isolate.ID) error { return p.store.leave(id) }
 
-// Prepare pulls what spec asks for and translates what that says. Done again, it
-// takes the same images, whatever their names stand for by then.
+// Prepare pulls the images that spec requires and applies their configuration to spec. A repeated call uses the same
+// images, even if their tags have moved.
 func (p *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
 	if spec.Debug || spec.Container == nil {
 		return nil
@@ -70,12 +70,12 @@ func (p *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
 	return nil
 }
 
-// wishes are what a container wants of images.
+// imageNeeds describes the images that a container requires.
 type wishes struct {
-	container *mesos.ContainerInfo // without the volumes that are images
-	requests  []Request            // the root's first, if it is to have one
+	container *mesos.ContainerInfo // the ContainerInfo without its image volumes
+	requests  []Request            // the root image comes first, if there is one
 	root      bool
-	docker    *options // of type DOCKER; else nil
+	docker    *options // nil unless the container is of type DOCKER
 	volumes   []*mesos.Volume
 }
 
@@ -133,13 +133,13 @@ func (p *Step) request(i *mesos.Image, tell func(string)) (Request, error) {
 	return r, nil
 }
 
-// stderr returns what tells a task why it does not run yet.
+// stderrLogger returns a function that writes progress messages to the task's stderr.
 func stderr(spec *isolate.Spec) func(string) {
-	sandbox := *spec // as it is now
+	sandbox := *spec // copy, because spec changes later
 	return func(line string) {
 		root, err := sandbox.OpenSandbox(sandbox.Sandbox)
 		if err != nil {
-			return // it is told for convenience; the daemon's log has the outcome
+			return // best effort: the daemon's log records the outcome
 		}
 		defer root.Close()
 		f, err := beneath.Regular(root.OpenFile("stderr", os.O_WRONLY|os.O_APPEND|unix.O_NONBLOCK, 0))
@@ -151,7 +151,7 @@ func stderr(spec *isolate.Spec) func(string) {
 	}
 }
 
-// obtain returns the images that a container was given before, or gives it some.
+// acquireImages returns the images that are already recorded for the container, or else pulls and records them.
 func (p *Step) obtain(ctx context.Context, spec *isolate.Spec, requests []Request) ([]*Image, error) {
 	if before := p.store.taken(spec.ID); len(before) == len(requests) {
 		return before, nil
@@ -169,7 +169,8 @@ func (p *Step) obtain(ctx context.Context, spec *isolate.Spec, requests []Reques
 	return images, p.store.take(spec.ID, spec.Workload, ids)
 }
 
-// mount says how the shim is to mount an image. What is written over it is of the container's disk.
+// overlayFor returns the Root that tells the shim how to mount img. Writes to it count towards the container's disk
+// quota.
 func (p *Step) mount(spec *isolate.Spec, n int, img *Image, readOnly bool) (*isolate.Root, error) {
 	root := &isolate.Root{Layers: p.store.dirs(img.Layers), ReadOnly: readOnly}
 	if readOnly {
@@ -179,16 +180,16 @@ func (p *Step) mount(spec *isolate.Spec, n int, img *Image, readOnly bool) (*iso
 	if err := os.MkdirAll(all, 0o700); err != nil {
 		return nil, err
 	}
-	if err := quota.Share(cmp.Or(spec.Outermost, spec.Sandbox), all); err != nil { // and so what is made in it
+	if err := quota.Share(cmp.Or(spec.Outermost, spec.Sandbox), all); err != nil { // subdirectories inherit the project
 		return nil, err
 	}
 	root.Scratch = filepath.Join(all, strconv.Itoa(n))
 	return root, os.MkdirAll(root.Scratch, 0o700)
 }
 
-// root makes an image the root of a container, and heeds what it says.
+// applyRootImage makes img the container's root and applies the image's configuration to spec.
 func (p *Step) root(spec *isolate.Spec, w *wishes, img *Image) error {
-	root, err := p.mount(spec, 0, img, false) // what it sees besides must be mounted somewhere
+	root, err := p.mount(spec, 0, img, false) // writable, because mount points must be created in it
 	if err != nil {
 		return err
 	}
@@ -233,7 +234,7 @@ func (p *Step) root(spec *isolate.Spec, w *wishes, img *Image) error {
 	if run.Dir != "" {
 		spec.WorkDir = path.Join("/", run.Dir)
 	}
-	if u := root.User; u != nil { // the steps to come put something in it, as the user's
+	if u := root.User; u != nil { // later steps write to the sandbox as this user
 		if err := spec.GiveSandbox(u.UID, u.GID); err != nil {
 			return err
 		}
@@ -242,12 +243,14 @@ func (p *Step) root(spec *isolate.Spec, w *wishes, img *Image) error {
 	return nil
 }
 
-// user is whom the command runs as, and its name; nil is spec.User, by the host's database.
+// resolveUser returns the user that the command runs as, and its name. A nil user means that spec.User is looked up on
+// the host.
 //
-// Type MESOS: the user of the task or its framework, and where that is root the
-// image's: an image makes nobody root. A name that this machine knows is the
-// machine's: operators allow users by their names, so a number is none.
-// Type DOCKER, as for `docker run`: the parameter user, the task's, the image's, root.
+// For type MESOS, it is the user of the task or its framework, or the image's user if that would be root by default. An
+// image can never turn another user into root. A name that exists on the host refers to the host's user. Operators
+// allow users by name, so a numeric ID does not count as one.
+//
+// For type DOCKER, the precedence is that of `docker run`: the user parameter, the task's user, the image's user, root.
 func (p *Step) user(spec *isolate.Spec, w *wishes, image string, layers []string) (u *isolate.User, name string, err error) {
 	task := spec.Command.GetUser()
 	if spec.User == "" { // this node does not switch users

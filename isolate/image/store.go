@@ -20,31 +20,31 @@ import (
 	"muster/isolate/durable"
 )
 
-// Image is one whose layers are all there.
+// Image is a stored image. All of its layers are present.
 type Image struct {
-	ID     string    // digest of its configuration
+	ID     string    // digest of the image's configuration
 	Layers []string  // chain IDs, lowest first
-	Sizes  []int64   // of the layers, in bytes
-	Run    Run       // what it says of its command
-	Made   time.Time // as its maker says
-	Used   time.Time // when a container last asked for it
+	Sizes  []int64   // size of each layer in bytes
+	Run    Run       // runtime configuration from the image
+	Made   time.Time // creation time recorded in the image
+	Used   time.Time // when a container last requested the image
 }
 
-// Run is how an image wants to be run.
+// Run is the runtime configuration of an image.
 type Run struct {
 	Entrypoint, Cmd, Env []string
 	Dir, User            string
-	StopSignal           string   // "" is SIGTERM
-	Volumes              []string `json:",omitempty"` // directories that can be written to where the rest cannot
+	StopSignal           string   // "" means SIGTERM
+	Volumes              []string `json:",omitempty"` // directories that stay writable in a read-only root
 }
 
-// named is what a name stood for when its registry was last asked.
+// nameEntry records what an image name resolved to at the last pull.
 type named struct {
-	Image    string // its ID
-	Manifest string // digest
+	Image    string // image ID
+	Manifest string // digest of the manifest or index
 }
 
-// catalog is what a store knows, as it is written to disk.
+// catalog is the store's index, as persisted in catalog.json.
 type catalog struct {
 	Images map[string]*Image
 	Names  map[string]named
@@ -53,18 +53,18 @@ type catalog struct {
 	Retained map[string][]string `json:",omitempty"`
 }
 
-// use is what a container has of the store.
+// use lists the images that one container uses.
 type use struct {
-	Images []string // IDs: of its root first, then of its volumes
+	Images []string // image IDs: the root first, then the volumes
 }
 
-// Store keeps images. All its methods may be called by many goroutines, and its
-// directory may be found in any state that a killed process can leave.
+// Store holds images on disk. It is safe for concurrent use, and recovers from a crash at any point. Its directory
+// contains:
 //
-//	catalog.json        images and names
-//	layers/CHAIN/       layer.json, fs/: whole, or not there
-//	containers/ID/      use.json, scratch/N/
-//	part/               what is being fetched; emptied at start
+//	catalog.json     images and names
+//	layers/CHAIN/    layer.json, fs/: either complete or absent
+//	containers/ID/   use.json, scratch/N/
+//	part/            downloads in progress; emptied at startup
 type Store struct {
 	cfg      Config
 	origin   origin
@@ -72,24 +72,24 @@ type Store struct {
 	helpers  atomic.Pointer[helpers]
 	wire     *wire
 	log      *slog.Logger
-	observe  func(took time.Duration) // nil: see OnPull
-	unpacks  keyed                    // by chain ID
-	clearing keyed                    // one removes images at a time, by key "": the others may find room enough then
+	observe  func(took time.Duration) // may be nil; see OnPull
+	unpacks  keyed                    // serializes unpacking, by chain ID
+	clearing keyed                    // serializes eviction under the key "", because one eviction may free enough for all waiters
 	flights  flights
-	removals sync.WaitGroup // of what containers have left
-	removing sync.Mutex     // held by the one at work
+	removals sync.WaitGroup // background removals of containers' directories
+	removing sync.Mutex     // held by the removal in progress
 	closed   atomic.Bool
 
 	mu      sync.Mutex
 	catalog catalog
 	uses    map[isolate.ID]use
-	pinned  map[string]int // image and chain IDs that are about to be used
+	pinned  map[string]int // reference counts of image and chain IDs that are about to be used
 }
 
-// OnPull has observe told of how long each image took to come here. It is called before the first does.
+// OnPull registers observe to receive the duration of each pull. It must be called before the first pull.
 func (s *Store) OnPull(observe func(took time.Duration)) { s.observe = observe }
 
-// Open returns the store of cfg.Dir, and finishes what an earlier one was at.
+// Open opens the store in cfg.Dir and cleans up after interrupted operations.
 func Open(cfg Config, log *slog.Logger) (*Store, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -118,7 +118,7 @@ func Open(cfg Config, log *slog.Logger) (*Store, error) {
 	return s, nil
 }
 
-// Close lets go of connections, and ends removals.
+// Close waits for the removal in progress, skips the pending ones and closes idle connections.
 func (s *Store) Close() {
 	s.closed.Store(true)
 	s.removals.Wait()
@@ -129,13 +129,13 @@ func (s *Store) path(elem ...string) string {
 	return filepath.Join(append([]string{s.cfg.Dir}, elem...)...)
 }
 
-// load reads what there is, and removes what is half.
+// load reads the store's state from disk and removes partial files.
 func (s *Store) load() error {
 	if err := os.MkdirAll(s.cfg.Dir, 0o700); err != nil {
 		return err
 	}
 	if err := beneath.Remove(s.cfg.Dir, s.path("part")); err != nil {
-		s.log.Warn("what an earlier daemon was at is not all removed", "err", err) // by new names it is in nobody's way
+		s.log.Warn("what an earlier daemon was at is not all removed", "err", err) // harmless, because new files get unique names
 	}
 	for _, dir := range []string{"layers", "containers", "part"} {
 		if err := os.MkdirAll(s.path(dir), 0o700); err != nil {
@@ -170,7 +170,7 @@ func (s *Store) load() error {
 	return nil
 }
 
-// containers are those with a directory here.
+// containers returns the IDs of the containers that have a directory in the store.
 func (s *Store) containers() ([]isolate.ID, error) {
 	entries, err := os.ReadDir(s.path("containers"))
 	if err != nil {
@@ -183,7 +183,7 @@ func (s *Store) containers() ([]isolate.ID, error) {
 	return ids, nil
 }
 
-// forget takes an image out of the catalog, with its names.
+// dropImage removes an image and its names from the catalog.
 func (s *Store) forget(id string) {
 	delete(s.catalog.Images, id)
 	maps.DeleteFunc(s.catalog.Names, func(_ string, n named) bool { return n.Image == id })
@@ -192,7 +192,7 @@ func (s *Store) forget(id string) {
 	})
 }
 
-// change changes the catalog and writes it. What cannot be written is not changed.
+// updateCatalog applies how to the catalog and persists it. If the write fails, the change is rolled back.
 func (s *Store) change(how func(*catalog)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -207,14 +207,14 @@ func (s *Store) change(how func(*catalog)) error {
 	return nil
 }
 
-// pin keeps images or layers from being removed until the returned function is called.
+// pin protects images or layers from removal until the returned function is called.
 func (s *Store) pin(ids ...string) (unpin func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.hold(ids...)
 }
 
-// hold is pin, with mu held.
+// pinLocked is like pin, but the caller must hold mu.
 func (s *Store) hold(ids ...string) (unpin func()) {
 	for _, id := range ids {
 		s.pinned[id]++
@@ -230,7 +230,7 @@ func (s *Store) hold(ids ...string) (unpin func()) {
 	}
 }
 
-// cached returns what a name stood for when it was last asked for, pinned; or nil.
+// cached returns and pins the image that a name last resolved to. img is nil if there is none.
 func (s *Store) cached(key string) (img *Image, manifest string, unpin func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -256,7 +256,7 @@ func readJSON(path string, v any) error {
 	return nil
 }
 
-// writeJSON replaces a file as a whole, on disk when it returns.
+// writeJSON atomically replaces a file and syncs it to disk.
 func writeJSON(path string, v any) error {
 	body, err := json.Marshal(v)
 	if err != nil {

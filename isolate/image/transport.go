@@ -18,8 +18,8 @@ var (
 	errPlain   = errors.New("not asked in plain HTTP: name it in insecure_registries if that is meant")
 )
 
-// wire speaks with registries. Credentials and images go in the clear to this
-// machine itself, and to whom the operator named.
+// registryTransport is the HTTP transport for image registries. It allows plain HTTP only to loopback addresses and to
+// the hosts in insecure_registries.
 type wire struct {
 	strict, lax *http.Transport
 	insecure    []string
@@ -37,7 +37,7 @@ func newWire(insecure []string, stall time.Duration) *wire {
 		ResponseHeaderTimeout: stall,
 	}
 	lax := strict.Clone()
-	lax.TLSClientConfig = &tls.Config{InsecureSkipVerify: true} // of those whom the operator named
+	lax.TLSClientConfig = &tls.Config{InsecureSkipVerify: true} // used only for hosts in insecure_registries
 	return &wire{strict: strict, lax: lax, insecure: insecure, stall: stall}
 }
 
@@ -46,12 +46,12 @@ func (w *wire) close() {
 	w.lax.CloseIdleConnections()
 }
 
-// mostWait is how long in all a registry may have a pull wait that it is asked too often for.
+// maxRateLimitWait is the maximum total time that a request waits for a registry's rate limit.
 const mostWait = 15 * time.Minute
 
 type tellKey struct{}
 
-// telling has who waits for a pull told why it waits.
+// withProgress returns a context that carries a callback for explaining why a pull is waiting.
 func telling(ctx context.Context, tell func(string)) context.Context {
 	return context.WithValue(ctx, tellKey{}, tell)
 }
@@ -62,7 +62,7 @@ func tell(ctx context.Context, why string) {
 	}
 }
 
-// RoundTrip sends a request, and again after as long as the registry says if that is asked too often.
+// RoundTrip sends a request. After a 429 response, it retries when Retry-After allows.
 func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
 	began := time.Now()
 	for {
@@ -84,7 +84,7 @@ func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 }
 
-// retryAfter reads how long to wait: seconds, or a date; half a minute if it says nothing.
+// retryAfter parses a Retry-After header, which holds seconds or a date. The default is 30 seconds.
 func retryAfter(text string) time.Duration {
 	if n, err := strconv.Atoi(text); err == nil && n >= 0 {
 		return time.Duration(min(n, 1<<30)) * time.Second
@@ -95,7 +95,7 @@ func retryAfter(text string) time.Duration {
 	return 30 * time.Second
 }
 
-// once sends a request, and ends it when its answer stalls.
+// sendOnce sends a request without retries, and cancels it if the response stalls.
 func (w *wire) once(r *http.Request) (*http.Response, error) {
 	r = reveal(r)
 	named := slices.Contains(w.insecure, r.URL.Host)
@@ -131,7 +131,7 @@ func explainTLS(host string, err error) error {
 	return err
 }
 
-// watched is a body whose reader is woken when nothing comes.
+// stallTimeoutBody is a response body whose Read fails when no data arrives for the stall timeout.
 type watched struct {
 	io.ReadCloser
 	ctx    context.Context

@@ -15,9 +15,8 @@ import (
 	"muster/isolate"
 )
 
-// findUser looks a user up in the image of layers, uppermost first: a name or a
-// number, or two of them with a colon between: user and group. home is his directory, "" if the
-// image does not say.
+// findUser looks up who in an image, whose layers are given uppermost first. who is "user" or "user:group", by name or
+// number. home is the user's home directory, or "" if the image defines none.
 func findUser(layers []string, who string) (found *isolate.User, home string, err error) {
 	passwd, err := readFile(layers, "etc/passwd")
 	if err != nil {
@@ -37,7 +36,7 @@ func findUser(layers []string, who string) (found *isolate.User, home string, er
 	return &isolate.User{UID: u.Uid, GID: u.Gid, Groups: u.Sgids}, u.Home, nil
 }
 
-// join adds groups, by the image's own names or by number, to those of a user.
+// addGroups adds supplementary groups to u. They are given by number or by their names in the image.
 func join(u *isolate.User, layers, groups []string) error {
 	file, err := readFile(layers, "etc/group")
 	if err != nil {
@@ -51,12 +50,12 @@ func join(u *isolate.User, layers, groups []string) error {
 	return nil
 }
 
-// readFile reads a small file as a container would see it, though nothing is
-// mounted. One that is not there is empty.
+// readFile reads a small file from an image as a container would see it, without mounting the layers. A missing file is
+// returned as empty.
 func readFile(layers []string, name string) ([]byte, error) {
 links:
 	for range 10 {
-		for end := 1; end <= len(name); end++ { // links may be anywhere on the way, and lead to other layers
+		for end := 1; end <= len(name); end++ { // any path element may be a symlink into another layer
 			if end < len(name) && name[end] != '/' {
 				continue
 			}
@@ -76,8 +75,7 @@ links:
 	return nil, fmt.Errorf("%w: /%s of the image: too many links", isolate.ErrStart, name)
 }
 
-// readTop reads name from the uppermost layer that says anything about it. It
-// returns where it leads if it is a link.
+// readTop reads name from the uppermost layer that contains or hides it. For a symlink, it returns the target in to.
 func readTop(layers []string, name string) (body []byte, to string, err error) {
 	for _, layer := range layers {
 		root, err := os.OpenRoot(layer)
@@ -97,13 +95,13 @@ func readIn(root *os.Root, name string) (body []byte, to string, hidden bool, er
 		info, err := root.Lstat(dir)
 		switch {
 		case err != nil && dir == name:
-			continue // not here; is what is below to be seen?
+			continue // not in this layer; check whether a parent hides the lower layers
 		case errors.Is(err, fs.ErrNotExist):
 			continue
 		case err != nil:
-			return nil, "", true, nil // a link on the way leads out of this layer, or it is no directory
+			return nil, "", true, nil // a parent is not a directory, or is a symlink out of this layer
 		case info.Mode()&fs.ModeCharDevice != 0:
-			return nil, "", true, nil // removed here
+			return nil, "", true, nil // a whiteout
 		case dir == name && info.Mode()&fs.ModeSymlink != 0:
 			to, err := root.Readlink(name)
 			return nil, to, false, err
@@ -115,14 +113,14 @@ func readIn(root *os.Root, name string) (body []byte, to string, hidden bool, er
 			defer f.Close()
 			body, err := io.ReadAll(io.LimitReader(f, 1<<20))
 			return append([]byte{}, body...), "", true, err
-		case info.IsDir() && (dir == name || opaque(root, dir)): // no link below is to be seen
+		case info.IsDir() && (dir == name || opaque(root, dir)): // the directory hides any file or symlink in lower layers
 			return nil, "", true, nil
 		}
 	}
 	return nil, "", false, nil
 }
 
-// opaque tells whether a layer hides what those below it have in a directory.
+// opaque reports whether dir is an opaque directory, which hides its content in lower layers.
 func opaque(root *os.Root, dir string) bool {
 	f, err := root.Open(dir)
 	if err != nil {

@@ -9,8 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SmallDisk has a directory be a disk of its own, in memory, until the test ends. The options
-// are those of tmpfs, such as "size=8m,nr_inodes=200".
+// SmallDisk mounts a tmpfs on dir until the test ends. options are tmpfs options, such as "size=8m,nr_inodes=200".
 func SmallDisk(t testing.TB, dir, options string) {
 	t.Helper()
 	NeedRoot(t)
@@ -24,9 +23,8 @@ func SmallDisk(t testing.TB, dir, options string) {
 	})
 }
 
-// QuotaDisk has the test's temporary directories be on a new file system that heeds quotas by
-// project: xfs or ext4. It comes before the first of them. Where the kernel was built without
-// quotas, or nothing makes such disks, the test is skipped: make test-vm has both.
+// QuotaDisk puts the test's temporary directories on a new xfs or ext4 file system with project quotas. Call it before
+// the first t.TempDir. It skips the test if the kernel lacks quotas or mkfs is missing; make test-vm has both.
 func QuotaDisk(t testing.TB, kind string) {
 	t.Helper()
 	NeedRoot(t)
@@ -49,7 +47,7 @@ func QuotaDisk(t testing.TB, kind string) {
 	if err := os.WriteFile(image, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Truncate(image, 320<<20); err != nil { // the least that XFS wants; most of it is a hole
+	if err := os.Truncate(image, 320<<20); err != nil { // minimum size for XFS; the file is mostly sparse
 		t.Fatal(err)
 	}
 	run := func(name string, args ...string) {

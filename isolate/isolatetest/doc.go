@@ -1,4 +1,4 @@
-// Package isolatetest helps to test what runs containers: a fake Driver whose
-// containers end when the test says so, and the one helper through which a
-// test that needs the kernel's help skips, or fails where it should have run.
+// Package isolatetest provides helpers for testing code that runs containers. It has a fake Driver whose containers
+// exit under the test's control, and the helpers that decide whether a test that needs kernel features is skipped or
+// fails.
 package isolatetest

@@ -16,20 +16,19 @@ import (
 	"muster/offers/resource"
 )
 
-// Behaviour says what a container of the fake Driver does.
+// Behaviour scripts what a container of the fake Driver does.
 type Behaviour struct {
-	StartErr   error                // Start fails with it; wrap isolate.ErrStart to name a bad command
-	Hold       <-chan struct{}      // Start returns only when it is closed, or its ctx ends
-	Exit       *isolate.Exit        // ends with this as soon as it started; nil runs until it is ended
-	IgnoreTerm bool                 // SIGTERM does not end it
-	Networks   []*mesos.NetworkInfo // that it is in, if Spec.Network does not say
-	ControlErr error                // LimitCPU, Freeze, Thaw and Resize fail with it
+	StartErr   error                // error for Start to return; wrap isolate.ErrStart to simulate a bad command
+	Hold       <-chan struct{}      // if set, Start blocks until it is closed or ctx is canceled
+	Exit       *isolate.Exit        // if set, the container exits with this immediately after it starts
+	IgnoreTerm bool                 // the container survives SIGTERM and SIGINT
+	Networks   []*mesos.NetworkInfo // networks to report if Spec.Network is nil
+	ControlErr error                // error for LimitCPU, Freeze, Thaw and Resize to return
 }
 
-// Driver is an isolate.Driver without containers. Its zero value is not ready:
-// use NewDriver. Containers run until Exit, a deadly signal or Destroy; they
-// outlive the agent under test as real ones do, when the next one is given the
-// same Driver.
+// Driver is a fake isolate.Driver that runs no processes. Create it with NewDriver. Containers run until Exit, a
+// terminating signal or Destroy. To simulate containers that survive an agent restart, pass the same Driver to the next
+// agent.
 type Driver struct {
 	script func(isolate.Spec) Behaviour
 
@@ -54,12 +53,12 @@ type container struct {
 	exit      *isolate.Exit
 	done      chan struct{} // closed when exit is set
 	starts    int
-	cpus      float64 // that it is limited to; +Inf is none
+	cpus      float64 // current CPU limit; +Inf if unlimited
 	frozen    bool
 }
 
-// NewDriver returns a Driver that asks script what each container does; nil
-// lets all run until they are ended.
+// NewDriver returns a Driver that calls script to get each container's behaviour. If script is nil, containers run
+// until they are stopped.
 func NewDriver(script func(isolate.Spec) Behaviour) *Driver {
 	if script == nil {
 		script = func(isolate.Spec) Behaviour { return Behaviour{} }
@@ -73,7 +72,7 @@ func NewDriver(script func(isolate.Spec) Behaviour) *Driver {
 	}
 }
 
-// Start begins a container, once per ID.
+// Start starts a fake container, at most once per ID.
 func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, error) {
 	behaviour := d.script(spec)
 	if behaviour.Hold != nil {
@@ -116,7 +115,7 @@ func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 	return c.status, nil
 }
 
-// parentRuns refuses a container whose parent could not be joined.
+// checkParent returns an error if the container's parent is not running or is frozen.
 func (d *Driver) parentRuns(spec isolate.Spec) error {
 	if spec.Parent == "" {
 		return nil
@@ -131,7 +130,7 @@ func (d *Driver) parentRuns(spec isolate.Spec) error {
 	return nil
 }
 
-// Status tells of a container that was started and not destroyed.
+// Status returns the status of a container that was started and not yet destroyed.
 func (d *Driver) Status(id isolate.ID) (isolate.Status, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -142,7 +141,7 @@ func (d *Driver) Status(id isolate.ID) (isolate.Status, error) {
 	return c.status, nil
 }
 
-// Wait returns how the container ended.
+// Wait blocks until the container exits.
 func (d *Driver) Wait(ctx context.Context, id isolate.ID) (isolate.Exit, error) {
 	d.mu.Lock()
 	c, err := d.lookup(id)
@@ -158,7 +157,7 @@ func (d *Driver) Wait(ctx context.Context, id isolate.ID) (isolate.Exit, error) 
 	}
 }
 
-// Signal records sig, and ends the container as the kernel would.
+// Signal records sig, and terminates the container as the kernel would.
 func (d *Driver) Signal(id isolate.ID, sig int, all bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -184,12 +183,12 @@ func (d *Driver) LimitCPU(id isolate.ID, cpus float64) error {
 	return d.control(id, func(c *container) { c.cpus = cpus })
 }
 
-// Freeze records that the container stands still.
+// Freeze records that the container is frozen.
 func (d *Driver) Freeze(id isolate.ID) error {
 	return d.control(id, func(c *container) { c.frozen = true })
 }
 
-// Thaw records that it goes on.
+// Thaw records that the container is no longer frozen.
 func (d *Driver) Thaw(id isolate.ID) error {
 	return d.control(id, func(c *container) { c.frozen = false })
 }
@@ -209,8 +208,7 @@ func (d *Driver) control(id isolate.ID, change func(*container)) error {
 	return nil
 }
 
-// Limited tells what a container may use now: its CPUs, +Inf for no limit, and
-// whether it is frozen.
+// Limited returns a container's current CPU limit, which is +Inf if there is none, and whether it is frozen.
 func (d *Driver) Limited(id isolate.ID) (cpus float64, frozen bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -220,7 +218,7 @@ func (d *Driver) Limited(id isolate.ID) (cpus float64, frozen bool) {
 	return math.Inf(1), false
 }
 
-// Resize records what the container has now: see Spec.
+// Resize records the container's new resources and limits, which Spec then returns.
 func (d *Driver) Resize(id isolate.ID, resources resource.Set, limits map[string]float64) error {
 	var refused error
 	err := d.control(id, func(c *container) {
@@ -231,12 +229,12 @@ func (d *Driver) Resize(id isolate.ID, resources resource.Set, limits map[string
 	return errors.Join(err, refused)
 }
 
-// Remount records what volumes the container sees now: see Spec.
+// Remount records the container's new volumes, which Spec then returns.
 func (d *Driver) Remount(id isolate.ID, _, now []isolate.Volume, _ []string) error {
 	return d.control(id, func(c *container) { c.spec.Volumes = now })
 }
 
-// Destroy ends what still runs and forgets it.
+// Destroy kills and removes the container.
 func (d *Driver) Destroy(_ context.Context, id isolate.ID) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -249,14 +247,14 @@ func (d *Driver) Destroy(_ context.Context, id isolate.ID) error {
 	return nil
 }
 
-// List names all containers that were started and not destroyed.
+// List returns all containers that were started and not yet destroyed.
 func (d *Driver) List() ([]isolate.ID, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Sorted(maps.Keys(d.containers)), nil
 }
 
-// Exit ends a running container; At is filled in if it is zero.
+// Exit makes a running container exit. A zero exit.At is set to the current time.
 func (d *Driver) Exit(id isolate.ID, exit isolate.Exit) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -269,7 +267,7 @@ func (d *Driver) Exit(id isolate.ID, exit isolate.Exit) error {
 	return nil
 }
 
-// Spec returns what the container was started with, and resized to.
+// Spec returns the container's Spec, including changes made by Resize and Remount.
 func (d *Driver) Spec(id isolate.ID) (isolate.Spec, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -289,7 +287,7 @@ func (d *Driver) Signals(id isolate.ID) []int {
 	return nil
 }
 
-// Starts returns how often Start was called for a container that is held.
+// Starts returns how often Start was called for a container that has not been destroyed.
 func (d *Driver) Starts(id isolate.ID) int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -299,7 +297,7 @@ func (d *Driver) Starts(id isolate.ID) int {
 	return 0
 }
 
-// Running names the containers that have not ended.
+// Running returns the containers that have not exited.
 func (d *Driver) Running() []isolate.ID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -313,15 +311,15 @@ func (d *Driver) Running() []isolate.ID {
 	return ids
 }
 
-// Destroyed reports whether the container was held once and then destroyed.
+// Destroyed reports whether the container was started and then destroyed.
 func (d *Driver) Destroyed(id isolate.ID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.destroyed[id]
 }
 
-// Await returns when ok holds, which is asked after every change of a
-// container and must not call the Driver's blocking methods.
+// Await blocks until ok returns true. ok is called after every change to a container, and must not call the Driver's
+// blocking methods.
 func (d *Driver) Await(ctx context.Context, ok func() bool) error {
 	for {
 		d.mu.Lock()
@@ -350,7 +348,7 @@ func (d *Driver) notify() {
 	d.changed = make(chan struct{})
 }
 
-// end ends c, and what is nested in it.
+// terminate makes c and its nested containers exit.
 func (d *Driver) end(c *container, exit isolate.Exit) {
 	c.end(exit)
 	for _, nested := range d.containers {
@@ -360,7 +358,7 @@ func (d *Driver) end(c *container, exit isolate.Exit) {
 	}
 }
 
-// end sets how c ended, the first time it is called.
+// setExit records how c exited. Only the first call has an effect.
 func (c *container) end(exit isolate.Exit) {
 	if c.exit != nil {
 		return

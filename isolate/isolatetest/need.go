@@ -12,9 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// NeedRoot skips the test unless it runs as root with CAP_SYS_ADMIN. Where it
-// does, namespaces and cgroups must work: if they do not, the test fails,
-// because a suite that silently skips its containers proves nothing.
+// NeedRoot skips the test unless it runs as root with CAP_SYS_ADMIN. With those privileges, it fails the test if
+// cgroups do not work, because a suite that silently skips its container tests proves nothing.
 func NeedRoot(t testing.TB) {
 	t.Helper()
 	Need(t, unix.CAP_SYS_ADMIN, unix.CAP_SETUID, unix.CAP_SETGID, unix.CAP_CHOWN)
@@ -54,7 +53,7 @@ func effective() (uint64, error) {
 	return uint64(data[1].Effective)<<32 | uint64(data[0].Effective), nil
 }
 
-// canUseCgroups makes and removes a cgroup where containers need one.
+// canUseCgroups checks that this process can create and remove a cgroup.
 func canUseCgroups() error {
 	root := "/sys/fs/cgroup"
 	if _, err := os.Stat(filepath.Join(root, "cgroup.controllers")); errors.Is(err, fs.ErrNotExist) {
@@ -67,8 +66,7 @@ func canUseCgroups() error {
 	return os.Remove(dir)
 }
 
-// Processes returns the PIDs whose command line contains text: for tests that
-// must show that nothing of theirs is left.
+// Processes returns the PIDs whose command line contains text. Tests use it to check for leaked processes.
 func Processes(text string) ([]string, error) {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
@@ -81,7 +79,7 @@ func Processes(text string) ([]string, error) {
 		}
 		line, err := os.ReadFile(filepath.Join("/proc", e.Name(), "cmdline"))
 		if err != nil {
-			continue // it ended while we looked
+			continue // the process has just exited
 		}
 		if strings.Contains(strings.ReplaceAll(string(line), "\x00", " "), text) {
 			pids = append(pids, e.Name())

@@ -18,10 +18,9 @@ import (
 
 const inOwnNetwork = "MUSTER_TEST_IN_OWN_NETWORK"
 
-// OwnNetwork, called from TestMain, runs the test program again in a network
-// namespace of its own, where tests may change whatever they like and leave nothing
-// behind. It returns that program's exit code; ok is false in that program itself,
-// and without root: TestMain then goes on.
+// OwnNetwork reruns the test binary in a new network namespace, where tests can change anything without affecting the
+// machine. Call it from TestMain. It returns the child's exit code. ok is false in the child itself and without root,
+// in which case TestMain should run the tests normally.
 func OwnNetwork() (code int, ok bool) {
 	if os.Geteuid() != 0 {
 		return 0, false
@@ -40,8 +39,8 @@ func OwnNetwork() (code int, ok bool) {
 	return again(exec.Command("/proc/self/exe", os.Args[1:]...)), true
 }
 
-// InOwnNetwork runs the test that calls it again, alone in a network namespace of its
-// own, and reports whether it did: the caller then returns.
+// InOwnNetwork reruns the calling test alone in a new network namespace, and reports whether it did. If so, the caller
+// should return.
 func InOwnNetwork(t *testing.T) bool {
 	t.Helper()
 	NeedRoot(t)
@@ -61,8 +60,8 @@ func InOwnNetwork(t *testing.T) bool {
 	return true
 }
 
-// Inside reports whether this is the program that OwnNetwork or InOwnNetwork runs again:
-// the one outside judges what is left on the machine, where other tests run meanwhile.
+// Inside reports whether this process is the child that OwnNetwork or InOwnNetwork started. Checks for leftovers on the
+// machine belong in the outer process, because other tests run concurrently with the child.
 func Inside() bool { return os.Getenv(inOwnNetwork) != "" }
 
 func again(cmd *exec.Cmd) int {
@@ -81,11 +80,11 @@ func again(cmd *exec.Cmd) int {
 	return 1
 }
 
-// OtherHost is a machine beside this one, in a network namespace: it has the address
-// 10.9.0.2, this one 10.9.0.1, and is the way to everywhere.
+// OtherHost simulates a neighbouring machine in a network namespace. Its address is 10.9.0.2, and it is the default
+// gateway of this machine, which is 10.9.0.1.
 type OtherHost struct{ Namespace string }
 
-// NewOtherHost makes one that ends with the test, which must be in a namespace of its own.
+// NewOtherHost creates an OtherHost that is removed when the test ends. The test must run in its own network namespace.
 func NewOtherHost(t testing.TB) OtherHost {
 	t.Helper()
 	if !Inside() {
@@ -111,7 +110,7 @@ func NewOtherHost(t testing.TB) OtherHost {
 	return h
 }
 
-// Do does something on the other host, on the calling goroutine.
+// Do calls do in the other host's namespace, on the calling goroutine.
 func (h OtherHost) Do(do func() error) error { return netns.Do(h.Namespace, do) }
 
 const cable = "cable"
@@ -139,7 +138,7 @@ func (h OtherHost) cable() error {
 	return netlink.RouteAdd(&netlink.Route{LinkIndex: pair.Attrs().Index, Gw: net.IPv4(10, 9, 0, 2)})
 }
 
-// addressed gives a device an address, if it is not "", and sets it up.
+// bringUp sets a device up, first adding the address cidr unless it is "".
 func addressed(device, cidr string) error {
 	link, err := netlink.LinkByName(device)
 	if err != nil {

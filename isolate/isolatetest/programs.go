@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// built returns a program of ours, made once. On a machine without a compiler the environment's variable names the file to use.
+// buildOnce returns a function that builds a muster binary on first use and returns its content. On a machine without a
+// compiler, the given environment variable can name a prebuilt file.
 func built(variable, cgo string, build ...string) func() ([]byte, error) {
 	return sync.OnceValues(func() ([]byte, error) {
 		if path := os.Getenv(variable); path != "" {
@@ -34,11 +35,11 @@ var (
 	shim = built("MUSTER_SHIM", "1", "-tags", "netgo osusergo runc_nocriu", "-ldflags", `-s -w -extldflags "-static"`, "muster/cmd/muster-shim")
 )
 
-// Look is the static program of the package look, for images that hold nothing else.
+// Look returns the static binary of package look, for images that contain nothing else.
 func Look(t testing.TB) []byte { return need(t, look) }
 
-// Shim is the shim's program as it is shipped, for tests that run real containers: the test's
-// own program would do, but not show what it costs.
+// Shim returns the shim's binary as it is shipped, for tests that run real containers. The test binary would also work
+// as a shim, but would not show the real cost.
 func Shim(t testing.TB) []byte { return need(t, shim) }
 
 func need(t testing.TB, program func() ([]byte, error)) []byte {

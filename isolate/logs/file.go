@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// open opens a file of dir: nothing else, and through no link, whatever a task has put
-// there. nil, without an error, is none.
+// open opens a regular file in dir. It rejects symlinks and special files, which a task may have planted. It returns
+// nil, nil if the file does not exist.
 func open(dir *os.File, name string, flags int) (*os.File, error) {
 	fd, err := unix.Openat(int(dir.Fd()), name, flags|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_NOCTTY|unix.O_CLOEXEC, 0)
 	if errors.Is(err, unix.ENOENT) && flags&unix.O_CREAT == 0 {
@@ -31,8 +31,8 @@ func open(dir *os.File, name string, flags int) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// Written is how much the output file holds, in bytes: 0 if there is none. Of one with
-// holes, which was cut or written to from afar, it is what is really there.
+// Written returns the number of bytes in the output file, or 0 if it does not exist. Holes, which rotation or a write
+// at a large offset can leave, are not counted.
 func Written(dir *os.File, name string) int64 {
 	var st unix.Stat_t
 	if unix.Fstatat(int(dir.Fd()), name, &st, unix.AT_SYMLINK_NOFOLLOW) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
@@ -43,19 +43,19 @@ func Written(dir *os.File, name string) int64 {
 
 func held(st *unix.Stat_t) int64 { return min(st.Size, st.Blocks*512) }
 
-// span is a part of a file.
+// span is a byte range of a file.
 type span struct{ from, to int64 }
 
-// data lists what of f before limit is no hole.
+// dataSpans returns the ranges of f before limit that are not holes.
 func data(f *os.File, limit int64) ([]span, error) {
 	var all []span
 	for off := int64(0); off < limit; {
 		from, err := unix.Seek(int(f.Fd()), off, unix.SEEK_DATA)
 		if errors.Is(err, unix.ENXIO) {
-			return all, nil // nothing but a hole is left
+			return all, nil // only a hole is left
 		}
 		if errors.Is(err, unix.EINVAL) {
-			return []span{{0, limit}}, nil // it does not know of holes
+			return []span{{0, limit}}, nil // the file system does not support SEEK_DATA
 		}
 		if err != nil {
 			return nil, fmt.Errorf("look for data: %w", err)
@@ -72,7 +72,7 @@ func data(f *os.File, limit int64) ([]span, error) {
 	return all, nil
 }
 
-// last returns the last n bytes of spans.
+// lastBytes returns the spans that cover the last n bytes of spans.
 func last(spans []span, n int64) []span {
 	var kept []span
 	for _, s := range slices.Backward(spans) {
@@ -85,7 +85,7 @@ func last(spans []span, n int64) []span {
 	return kept
 }
 
-// hole is how much of f's beginning is none of its data: 0 of one that is empty.
+// leadingHole returns the size of the hole at the start of f, or 0 if f has no data.
 func hole(f *os.File) (int64, error) {
 	off, err := unix.Seek(int(f.Fd()), 0, unix.SEEK_DATA)
 	switch {
@@ -97,14 +97,14 @@ func hole(f *os.File) (int64, error) {
 	return off, nil
 }
 
-// copySpans adds parts of one file to another, and returns how many bytes.
+// copySpans appends ranges of one file to another, and returns the number of bytes copied.
 func copySpans(to, from *os.File, spans []span) (int64, error) {
 	var all int64
 	for _, s := range spans {
 		if _, err := from.Seek(s.from, io.SeekStart); err != nil {
 			return all, err
 		}
-		n, err := io.Copy(to, io.LimitReader(from, s.to-s.from)) // in the kernel
+		n, err := io.Copy(to, io.LimitReader(from, s.to-s.from)) // copies inside the kernel
 		all += n
 		if err != nil {
 			return all, err
@@ -113,11 +113,11 @@ func copySpans(to, from *os.File, spans []span) (int64, error) {
 	return all, nil
 }
 
-// alike is how much of two files is compared: a task can make both as long as it likes, of
-// nothing but holes, while all others wait for their turn.
+// maxCompareBytes limits how much of two files is compared. A task can create arbitrarily large sparse files, and
+// comparing them would delay the rotation of all other files.
 const alike = 64 << 20
 
-// same tells whether f begins with all that part holds.
+// startsWith reports whether f starts with the content of part.
 func same(part, f *os.File) (bool, error) {
 	a, b := make([]byte, 64<<10), make([]byte, 64<<10)
 	for off := int64(0); ; {

@@ -9,28 +9,27 @@ import (
 )
 
 const (
-	// DefaultSize and DefaultKeep are the limit of an output file unless somebody says
-	// otherwise.
+	// DefaultSize and DefaultKeep are the default Limit of an output file.
 	DefaultSize = 10 << 20
 	DefaultKeep = 9
 
-	minSize = 4 << 10 // a page, as in Mesos
+	minSize = 4 << 10 // one page, as in Mesos
 	maxKeep = 1000
 )
 
-// Limit says how large an output file grows, and how much is kept of what it held
-// before: Keep files, and no more than Keep × Size bytes.
+// Limit sets the size at which an output file is rotated, and how much old output is kept: at most Keep files and at
+// most Keep × Size bytes.
 type Limit struct {
-	Size int64 // bytes; 0: it grows without bound, and nothing is moved
+	Size int64 // in bytes; 0 disables rotation
 	Keep int
 }
 
-// Default is the limit of files for which nothing was set.
+// Default returns the default Limit.
 func Default() Limit { return Limit{Size: DefaultSize, Keep: DefaultKeep} }
 
-// With returns the limit with what is given in place of its own: a size such as
-// "10MB", and logrotate's options, of which "rotate N" counts. "" changes nothing. An
-// error names neither: the caller knows what they came from.
+// With returns l with overrides applied. size is a value such as "10MB". options is a list of logrotate options, of
+// which only "rotate N" has an effect. Empty strings change nothing. Errors do not name the setting, so the caller
+// should add that.
 // Mesos: src/slave/container_loggers/lib_logrotate.hpp.
 func (l Limit) With(size, options string) (Limit, error) {
 	if size != "" {
@@ -46,7 +45,7 @@ func (l Limit) With(size, options string) (Limit, error) {
 	return l.withOptions(options)
 }
 
-// without are options of logrotate that say what is so anyway.
+// ignoredOptions lists the logrotate options that describe what this package does anyway.
 var without = map[string]bool{
 	"missingok": true, "notifempty": true, "nocompress": true, "copytruncate": true, "nocreate": true,
 	"nodateext": true, "nomail": true, "noolddir": true, "nosharedscripts": true, "nodelaycompress": true,

@@ -7,23 +7,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// attribute is where a file that was cut off says what of the output it holds: it is
-// there from the moment at which the file has its name.
+// markXattr is the extended attribute that stores a rotated file's mark. It is set before the file gets its name.
 const attribute = "user.muster.output"
 
-// mark is what a part of an output says. Positions count all bytes that were ever
-// written, from 0.
+// mark records which part of the output a rotated file holds. A position is an offset in the whole output, counting all
+// bytes that were ever written.
 type mark struct {
 	cut int64 // offset in the output file up to which it was copied
-	end int64 // position of what comes after the part
+	end int64 // position of the first byte after this part
 }
 
-// set fails with unix.ENOTSUP where files have no attributes.
+// set stores m in f. It fails with unix.ENOTSUP if the file system has no extended attributes.
 func (m mark) set(f *os.File) error {
 	return unix.Fsetxattr(int(f.Fd()), attribute, fmt.Appendf(nil, "%d %d", m.cut, m.end), 0)
 }
 
-// markOf returns none of a file that has none, or whose task has made one up.
+// markOf reads the mark of f. ok is false if the mark is missing or malformed; a task can forge one.
 func markOf(f *os.File) (m mark, ok bool) {
 	b := make([]byte, 64)
 	n, err := unix.Fgetxattr(int(f.Fd()), attribute, b)
@@ -36,7 +35,7 @@ func markOf(f *os.File) (m mark, ok bool) {
 	return m, true
 }
 
-// part is a file that was cut off from an output file.
+// part is a rotated file: a piece that was cut from the start of an output file.
 type part struct {
 	*os.File
 	mark
@@ -44,7 +43,7 @@ type part struct {
 	size   int64
 }
 
-// openPart returns nil if there is none.
+// openPart opens a rotated file. It returns nil if the file does not exist.
 func openPart(dir *os.File, name string) (*part, error) {
 	f, err := open(dir, name, unix.O_RDONLY)
 	if f == nil || err != nil {
@@ -60,5 +59,5 @@ func openPart(dir *os.File, name string) (*part, error) {
 	return p, nil
 }
 
-// start is the position of the part's first byte.
+// start returns the position of the part's first byte.
 func (p *part) start() int64 { return max(p.end-p.size, 0) }

@@ -8,19 +8,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Chunk is what Read has found.
+// Chunk describes the data that Read returned.
 type Chunk struct {
-	At  int64 // position of its first byte
-	N   int   // bytes
-	End int64 // position of what will be written next
+	At  int64 // position of the first byte read
+	N   int   // number of bytes read
+	End int64 // position of the end of the output
 }
 
-// Read fills buf with what was written to the output file name of dir from position on,
-// wherever that is now. What is not kept any more is left out: At says so. An output
-// that was emptied by somebody else, and is shorter than position, begins anew.
-//
-// It takes no lock: it looks before and after, and tries again if the file was rotated
-// in between.
+// Read fills buf with the output that starts at position, from the file name in dir or from its rotated files. If that
+// data has been deleted, it skips ahead, which Chunk.At shows. If the file was truncated externally and is now shorter
+// than position, Read starts at its beginning. Read takes no lock: it retries if the file was rotated during the read.
 func Read(dir *os.File, name string, position int64, buf []byte) (Chunk, error) {
 	live, err := open(dir, name, unix.O_RDONLY)
 	if err != nil {
@@ -39,7 +36,7 @@ func Read(dir *os.File, name string, position int64, buf []byte) (Chunk, error) 
 	return Chunk{}, errMoved
 }
 
-// errMoved: what was read may be of another position.
+// errRotated means that the file was rotated during a read, so the data may come from the wrong position.
 var errMoved = errors.New("the output is being rotated")
 
 func read(dir, live *os.File, name string, position int64, buf []byte) (Chunk, error) {
@@ -65,11 +62,11 @@ func read(dir, live *os.File, name string, position int64, buf []byte) (Chunk, e
 	if err == nil && after != before {
 		err = errMoved
 	}
-	c.End = max(c.End, c.At+int64(c.N)) // it has grown meanwhile
+	c.End = max(c.End, c.At+int64(c.N)) // the file may have grown since Stat
 	return c, err
 }
 
-// place is where the output file's own part of the output begins.
+// liveStart is the position and file offset of the first byte that has not been rotated out of the output file.
 type place struct{ position, offset int64 }
 
 func look(dir, live *os.File, name string) (place, error) {
@@ -91,12 +88,12 @@ func look(dir, live *os.File, name string) (place, error) {
 	return place{p, offset}, err
 }
 
-// position is that of the first byte that was not cut off.
+// position returns the position of the first byte that has not been rotated. marked is false if no part has a mark.
 func position(dir *os.File, name string) (position int64, marked bool) {
 	for _, keep := range []int{1, 0} {
 		p, err := openPart(dir, partName(name, 1, keep))
 		if err != nil || p == nil {
-			continue // a task may have put anything there
+			continue // a task may have replaced the file with anything
 		}
 		p.Close()
 		if p.marked && (!marked || p.end > position) {
@@ -106,7 +103,8 @@ func position(dir *os.File, name string) (position int64, marked bool) {
 	return position, marked
 }
 
-// fromParts reads the part that has c.At, or the next one. end is where they end.
+// fromParts reads from the rotated file that contains c.At, or else from the next newer one. end is the position at
+// which the rotated files end.
 func (c Chunk) fromParts(dir *os.File, name string, end int64, buf []byte) (Chunk, error) {
 	names := []string{(&rotation{name: name}).waiting()}
 	var found *part
@@ -116,7 +114,7 @@ func (c Chunk) fromParts(dir *os.File, name string, end int64, buf []byte) (Chun
 		}
 	}()
 	missing := 0
-	for n := 1; missing < 2 && n <= maxKeep+2; n++ { // one is missing while the others move up
+	for n := 1; missing < 2 && n <= maxKeep+2; n++ { // one number is missing while the files are being shifted
 		p, err := openPart(dir, names[len(names)-1])
 		names = append(names, partName(name, n, 1))
 		if err != nil {
@@ -140,7 +138,7 @@ func (c Chunk) fromParts(dir *os.File, name string, end int64, buf []byte) (Chun
 	}
 	if found == nil {
 		c.At = end
-		return c, nil // nothing of it is left
+		return c, nil // the data has been deleted
 	}
 	c.At = max(c.At, found.start())
 	var err error

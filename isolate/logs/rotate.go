@@ -11,31 +11,31 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Rotator rotates output files. Of one file it is called by one goroutine at a time.
+// Rotator rotates output files. It must not be called concurrently for the same file.
 type Rotator struct {
 	log  *slog.Logger
-	once map[string]*sync.Once // what is said once only, by what it is
+	once map[string]*sync.Once // ensures that each warning is logged only once
 
 	fallocate func(fd int, mode uint32, off, size int64) error
 	setMark   func(m mark, f *os.File) error
-	at        func(moment string) error // for tests: an error stops the rotation as a crash would
+	at        func(moment string) error // test hook: an error aborts the rotation like a crash
 }
 
-// The moments between two effects of a rotation.
+// Points between two steps of a rotation, for Rotator.at.
 const (
-	copied  = "copied"  // the copy has its name
-	cleared = "cleared" // the file holds no more what was copied
-	shifted = "shifted" // the older ones have made room
-	named   = "named"   // the copy is NAME.1
+	copied  = "copied"  // the copy is complete and has its pending name
+	cleared = "cleared" // the copied data has been removed from the output file
+	shifted = "shifted" // the older parts have been renumbered
+	named   = "named"   // the copy has been renamed to NAME.1
 )
 
-// What is said once.
+// Warnings that are logged only once.
 const (
 	sparse = "the file system cannot shorten files at their beginning: rotated output files have a hole there"
 	lossy  = "the file system cannot make holes in files, or has no attributes: what a task writes while its output file is truncated may be lost"
 )
 
-// New returns a rotator that says in log what a file system cannot do.
+// New returns a Rotator that logs a warning when a file system lacks a feature that rotation needs.
 func New(log *slog.Logger) *Rotator {
 	return &Rotator{
 		log: log, once: map[string]*sync.Once{sparse: {}, lossy: {}},
@@ -49,21 +49,21 @@ func (r *Rotator) say(what string) {
 	r.once[what].Do(func() { r.log.Warn("output files are not rotated as they should be", "why", what) })
 }
 
-// rotation is that of one file.
+// rotation holds the state for rotating one file.
 type rotation struct {
 	*Rotator
 	dir   *os.File
 	name  string
 	limit Limit
-	live  *os.File // what the task writes to; the position of ours is nobody else's
-	block int64    // bytes of which the file system makes holes
+	live  *os.File // the file that the task writes to, opened separately so that its offset is ours
+	block int64    // block size in bytes, the granularity of holes
 }
 
-func (r *rotation) waiting() string { return "." + r.name + ".cut" }  // copied, and not yet NAME.1
-func (r *rotation) partial() string { return "." + r.name + ".copy" } // being copied
+func (r *rotation) waiting() string { return "." + r.name + ".cut" }  // a complete copy that is not yet NAME.1
+func (r *rotation) partial() string { return "." + r.name + ".copy" } // a copy in progress
 
-// first is what the newest part is called. Where none is kept it is an empty file,
-// which knows the position.
+// newestPart returns the name of the newest rotated file. If Keep is 0, that is an empty file that only stores the
+// position.
 func (r *rotation) first() string { return partName(r.name, 1, r.limit.Keep) }
 
 func partName(name string, n, keep int) string {
@@ -73,9 +73,8 @@ func partName(name string, n, keep int) string {
 	return fmt.Sprintf("%s.%d", name, n)
 }
 
-// Rotate goes on with what a daemon that was killed has left, and moves what the output
-// file name of dir holds away if that has reached the limit. The task's next bytes, and
-// those that it writes meanwhile, come after it.
+// Rotate rotates the output file name in dir if it has reached the limit. It first completes any rotation that a crash
+// interrupted. Output that the task writes concurrently stays in the file, in order.
 func (r *Rotator) Rotate(dir *os.File, name string, limit Limit) error {
 	live, err := open(dir, name, unix.O_RDWR)
 	if live == nil || err != nil {
@@ -109,8 +108,8 @@ func (r *Rotator) Rotate(dir *os.File, name string, limit Limit) error {
 	return nil
 }
 
-// resume does what is left to do. A copy that waits for its name is whole; as long as it
-// waits, nothing was taken off the file's beginning but by holes.
+// resume completes an interrupted rotation. A pending copy is always complete. While it exists, the output file has not
+// been collapsed, so the copy's offsets are still valid.
 func (r *rotation) resume() error {
 	waiting, err := openPart(r.dir, r.waiting())
 	if err != nil {
@@ -125,15 +124,15 @@ func (r *rotation) resume() error {
 	defer waiting.Close()
 	if !waiting.marked {
 		if left, err := same(waiting.File, r.live); err != nil || left {
-			return errors.Join(err, r.remove(r.waiting())) // it was not truncated yet
+			return errors.Join(err, r.remove(r.waiting())) // the output file was not truncated yet
 		}
 		return r.shift()
 	}
 	return r.finish(waiting.cut)
 }
 
-// finish takes what was copied off the file, up to offset cut, and gives the copy its
-// name. Each of its steps can be done again.
+// finish removes the copied data, up to offset cut, from the output file, and renames the copy to NAME.1. Each step is
+// idempotent.
 func (r *rotation) finish(cut int64) error {
 	if err := r.punch(0, cut); err != nil {
 		return fmt.Errorf("clear its beginning: %w", err)
@@ -147,15 +146,15 @@ func (r *rotation) finish(cut int64) error {
 	return r.collapse()
 }
 
-// rotate moves what the file holds.
+// rotate moves the content of the output file to a new part.
 func (r *rotation) rotate(st *unix.Stat_t) error {
 	if err := r.makeRoom(); err != nil {
 		return err
 	}
-	if r.punch(1<<40, r.block) != nil { // beyond its end it does nothing
+	if r.punch(1<<40, r.block) != nil { // tests for hole support; punching past the end has no effect
 		return r.truncate(st)
 	}
-	// Neither a collapsed range nor a hole may reach the end: a byte at least stays.
+	// Leave at least one byte, because neither a collapsed range nor a hole may reach the end of the file.
 	cut := (st.Size - 1) / r.block * r.block
 	spans, err := data(r.live, cut)
 	if err != nil {
@@ -183,7 +182,7 @@ func length(spans []span) (n int64) {
 	return n
 }
 
-// copy makes the part that waits for its name: no more of spans than is kept.
+// copy creates the pending part from spans. It copies only as much from their end as the limit retains.
 func (r *rotation) copy(spans []span, st *unix.Stat_t, m mark) error {
 	f, err := r.create(st)
 	if err != nil {
@@ -199,7 +198,7 @@ func (r *rotation) copy(spans []span, st *unix.Stat_t, m mark) error {
 	return r.commit()
 }
 
-// create makes an empty file with owner and mode of the output file.
+// create creates the partial file with the owner and mode of the output file.
 func (r *rotation) create(st *unix.Stat_t) (*os.File, error) {
 	if err := r.remove(r.partial()); err != nil {
 		return nil, err
@@ -210,7 +209,7 @@ func (r *rotation) create(st *unix.Stat_t) (*os.File, error) {
 	}
 	err = f.Chown(int(st.Uid), int(st.Gid))
 	if errors.Is(err, unix.EPERM) && st.Uid != uint32(os.Geteuid()) {
-		err = nil // not root: it stays ours
+		err = nil // without root, the file keeps our user as its owner
 	}
 	if err == nil {
 		err = unix.Fchmod(int(f.Fd()), st.Mode&0o777)
@@ -229,8 +228,8 @@ func (r *rotation) commit() error {
 	return r.at(copied)
 }
 
-// truncate is for file systems that can do no better: it copies the whole file, and
-// what came meanwhile, before it empties it.
+// truncate is the fallback for file systems without holes or extended attributes. It copies the whole file, then the
+// data written in the meantime, and then truncates the file.
 func (r *rotation) truncate(st *unix.Stat_t) error {
 	r.say(lossy)
 	if r.limit.Keep > 0 {
@@ -262,7 +261,7 @@ func (r *rotation) punch(from, size int64) error {
 	return r.fallocate(int(r.live.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, from, size)
 }
 
-// collapse takes the hole at the file's beginning out.
+// collapse removes the hole from the start of the output file.
 func (r *rotation) collapse() error {
 	n, err := hole(r.live)
 	n = n / r.block * r.block

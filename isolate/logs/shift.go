@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// shift gives the copy that waits its name. The older ones move up as far as the first
-// number that is free, so that a shift which was cut short is gone on with.
+// shift renames the pending copy to NAME.1. Older parts are renumbered only up to the first free number, so that an
+// interrupted shift can be resumed.
 func (r *rotation) shift() error {
 	free := 1
 	for free < r.limit.Keep && r.there(partName(r.name, free, 1)) {
@@ -30,15 +30,16 @@ func (r *rotation) shift() error {
 	return r.prune(r.limit.Keep, r.limit.Size*int64(r.limit.Keep))
 }
 
-// makeRoom removes what the next part would take the place of, before that needs room.
+// makeRoom deletes the parts that the next one would displace, so that their space is free before the copy.
 func (r *rotation) makeRoom() error {
 	if r.limit.Keep < 2 {
-		return nil // it knows the position
+		return nil // the newest part stores the position, so keep it
 	}
 	return r.prune(r.limit.Keep-1, r.limit.Size*int64(r.limit.Keep-1))
 }
 
-// prune keeps so many parts, and so many bytes of them.
+// prune deletes the oldest parts until at most keep parts and the given number of bytes remain. The byte limit never
+// deletes the newest part.
 func (r *rotation) prune(keep int, bytes int64) error {
 	for n := 1; ; n++ {
 		name := partName(r.name, n, 1)
@@ -71,7 +72,7 @@ func (r *rotation) rename(from, to string) error {
 	return nil
 }
 
-// remove is for files of ours; one that is not there is no error.
+// remove deletes a file that rotation created. A missing file is not an error.
 func (r *rotation) remove(name string) error {
 	err := unix.Unlinkat(int(r.dir.Fd()), name, 0)
 	if err != nil && !errors.Is(err, unix.ENOENT) {

@@ -12,32 +12,33 @@ import (
 	"muster/isolate/network/cni"
 )
 
-// Name is that of muster's own network.
+// Name is the name of muster's built-in bridge network.
 const Name = "muster"
 
-// Config of a Step. Dir is required.
+// Config configures a Step. Dir is required.
 type Config struct {
-	Dir     string // one directory per container below it; the step owns it
-	Subnet  string // of the bridge, as 172.30.0.0/20 [one that the machine has no route to]
+	Dir     string // holds one subdirectory per container; owned by the step
+	Subnet  string // subnet of the bridge, such as 172.30.0.0/20 [one that the machine has no route to]
 	Configs string // directory of CNI configurations [none]
 	Plugins string // directories of CNI plugins, separated by colons [none]
-	DNS     string // name servers of containers, as Mesos's JSON [those of the machine]
+	DNS     string // default DNS settings for containers, in Mesos's JSON format [the machine's]
 
-	// Resolver returns the name server that knows what runs in the cluster: for containers behind a
-	// gateway, or, without one, in the machine's network. Invalid: there is none [always].
+	// Resolver returns the address of the cluster's DNS server for containers behind gateway, or for containers in the
+	// host's network if gateway is invalid. An invalid result means that there is no such server, as does a nil
+	// Resolver.
 	Resolver func(gateway netip.Addr) netip.Addr
 
-	PortWait time.Duration // for host ports that another container may be about to give back [30s]
+	PortWait time.Duration // how long to wait for host ports that another container may soon release [30s]
 }
 
-// ErrConfig is wrapped by errors about a setting; their text names it.
+// ErrConfig is wrapped by errors about an invalid setting. The error text names the setting.
 var ErrConfig = errors.New("container networks")
 
-// parsed is a Config that was understood.
+// parsedConfig is a validated Config.
 type parsed struct {
 	dir    string
 	subnet netip.Prefix
-	cni    *cni.Networks // nil: there are no others than muster's own
+	cni    *cni.Networks // nil if only the built-in network is available
 	dns    defaultDNS
 	wait   time.Duration
 
@@ -77,7 +78,7 @@ func (c Config) parse() (p parsed, err error) {
 	return p, nil
 }
 
-// Check says which setting is wrong.
+// Check validates the configuration.
 func (c Config) Check() error {
 	_, err := c.parse()
 	return err

@@ -13,7 +13,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// dns is what resolv.conf says.
+// dns holds the settings of a resolv.conf file.
 type dns struct {
 	Nameservers []string `json:"nameservers"`
 	Domain      string   `json:"domain"`
@@ -46,7 +46,7 @@ func (d dns) only(server netip.Addr) dns {
 	return d
 }
 
-// merge appends lists; of what there is one, the later wins.
+// merge appends the lists of o to those of d. o's domain takes precedence.
 func (d dns) merge(o dns) dns {
 	d.Nameservers = append(slices.Clip(d.Nameservers), o.Nameservers...)
 	d.Search = append(slices.Clip(d.Search), o.Search...)
@@ -57,7 +57,7 @@ func (d dns) merge(o dns) dns {
 	return d
 }
 
-// defaultDNS is Mesos's ContainerDNSInfo: by kind of container, mode and network.
+// defaultDNS is Mesos's ContainerDNSInfo: default DNS settings by container type, network mode and network name.
 // Mesos: src/slave/flags.cpp, default_container_dns.
 type defaultDNS struct {
 	Mesos  []modeDNS `json:"mesos"`
@@ -66,7 +66,7 @@ type defaultDNS struct {
 
 type modeDNS struct {
 	Mode    string `json:"network_mode"`
-	Network string `json:"network_name"` // "" is for all that are not named
+	Network string `json:"network_name"` // "" matches every network that has no entry of its own
 	DNS     dns    `json:"dns"`
 }
 
@@ -102,7 +102,7 @@ func check(kind string, all []modeDNS, modes ...string) error {
 	return nil
 }
 
-// of returns what is set for a network of a container.
+// forNetwork returns the default DNS settings for container c in the named network.
 func (d defaultDNS) of(c *mesos.ContainerInfo, network string) dns {
 	all, mode := d.Mesos, "CNI"
 	if c.GetType() == mesos.ContainerInfo_DOCKER {
@@ -120,7 +120,7 @@ func (d defaultDNS) of(c *mesos.ContainerInfo, network string) dns {
 	return out
 }
 
-// parameters returns what DockerInfo's parameters set.
+// dnsParameters returns the DNS settings in the container's Docker parameters.
 func parameters(c *mesos.ContainerInfo) (d dns, err error) {
 	for _, p := range c.GetDocker().GetParameters() {
 		switch p.GetKey() {
@@ -143,18 +143,18 @@ func parameters(c *mesos.ContainerInfo) (d dns, err error) {
 	return d, nil
 }
 
-// hostGateway is what Docker calls the address at which a container finds its host.
+// hostGateway is Docker's placeholder for the address at which a container reaches its host.
 const hostGateway = "host-gateway"
 
-// extraHosts returns the lines of /etc/hosts that the parameter add-host asks for. gateway is this
-// machine's address in the container's network, invalid if it has none there.
+// extraHosts returns the /etc/hosts lines for the container's add-host parameters. gateway is the host's address in the
+// container's network, and is invalid if there is none.
 func extraHosts(c *mesos.ContainerInfo, gateway netip.Addr) (lines []string, err error) {
 	for _, p := range c.GetDocker().GetParameters() {
 		if p.GetKey() != "add-host" {
 			continue
 		}
 		name, at, _ := strings.Cut(p.GetValue(), ":")
-		if strings.Contains(name, "=") { // Docker takes both
+		if strings.Contains(name, "=") { // Docker accepts both separators
 			name, at, _ = strings.Cut(p.GetValue(), "=")
 		}
 		addr, err := netip.ParseAddr(strings.Trim(at, "[]"))
@@ -171,12 +171,12 @@ func extraHosts(c *mesos.ContainerInfo, gateway netip.Addr) (lines []string, err
 	return lines, nil
 }
 
-// Where the machine says which name servers it asks; the second is where systemd's
-// resolver, which listens on 127.0.0.53, keeps those that it asks itself.
+// resolvConfPaths lists the files that name the machine's DNS servers. The second holds the upstream servers of
+// systemd-resolved, which itself listens on 127.0.0.53.
 var resolvers = []string{"/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"}
 
-// hostDNS is the machine's, without name servers on loopback addresses: a container
-// has a loopback of its own.
+// hostDNS returns the machine's DNS settings. It omits name servers on loopback addresses, because a container has its
+// own loopback interface.
 func hostDNS() (dns, error) {
 	var out dns
 	for i, path := range resolvers {

@@ -1,4 +1,4 @@
-// Package network is the step that gives a container its network: none, muster's own
-// bridge, or those of CNI plugins; with a namespace that a mount below the node's
-// directory holds, and the files in /etc that belong to it.
+// Package network implements the step that sets up a container's network: loopback only, muster's built-in bridge, or
+// CNI networks. It creates the network namespace, keeps it alive with a mount below the node's directory, and writes
+// the container's hosts, hostname and resolv.conf files.
 package network

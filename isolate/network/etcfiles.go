@@ -12,7 +12,7 @@ import (
 	"muster/isolate/network/bridge"
 )
 
-// files writes those that the container has in its /etc.
+// writeEtcFiles writes the container's hosts, hostname and resolv.conf files.
 func (s *Step) files(spec *isolate.Spec, r *record, h home) error {
 	var hosts bytes.Buffer
 	fmt.Fprintln(&hosts, "127.0.0.1 localhost")
@@ -20,7 +20,7 @@ func (s *Step) files(spec *isolate.Spec, r *record, h home) error {
 	told := false
 	for _, j := range r.Joined {
 		for _, a := range j.addresses() {
-			if !told { // the first one, as in Mesos
+			if !told { // only the first address, as in Mesos
 				fmt.Fprintln(&hosts, a.Addr(), r.Hostname)
 			}
 			told = true
@@ -48,7 +48,7 @@ func (s *Step) files(spec *isolate.Spec, r *record, h home) error {
 	return nil
 }
 
-// public writes a file that everybody may read, whatever the umask.
+// writeWorldReadable writes a file with mode 0644, regardless of the umask.
 func public(path string, body []byte) error {
 	if err := os.WriteFile(path, body, 0o644); err != nil {
 		return err
@@ -102,8 +102,8 @@ func (s *Step) resolv(spec *isolate.Spec, r *record) ([]byte, error) {
 	return out.text(), nil
 }
 
-// hostname is that of a container which asks for none: its ID without that of the
-// container it is in, as in Mesos.
+// defaultHostname returns the host name of a container that requests none. As in Mesos, it is the container's ID
+// without the parent's prefix.
 func hostname(id isolate.ID) string {
 	name := string(id)
 	name = name[strings.LastIndexByte(name, '.')+1:]

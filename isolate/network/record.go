@@ -18,33 +18,33 @@ import (
 	"muster/offers/mesos"
 )
 
-// record is what is known of a container's network. It is written before anything is
-// made, so that whatever is there can be found and removed.
+// record is the persistent state of a container's network. It is written before anything is created, so that cleanup
+// can always find what exists.
 type record struct {
-	Boot     string     // of the machine: what a namespace held is gone after another
-	Shares   isolate.ID // whose network it shares; it then has none of its own
+	Boot     string     // the machine's boot ID; namespaces do not survive a reboot
+	Shares   isolate.ID // if set, the container has no network of its own and uses this container's
 	Hostname string
 	Joined   []joined
-	Done     bool // all of it was made
+	Done     bool // the setup is complete
 }
 
-// joined is one network of a container.
+// joined is a container's attachment to one network.
 type joined struct {
 	Name   string
 	Device string
-	Info   []byte          // NetworkInfo as it was asked for
-	Lease  *bridge.Lease   `json:",omitempty"` // of muster's own
-	Config json.RawMessage `json:",omitempty"` // of plugins
-	// Plugins are the directories that were searched for them: settings may change.
+	Info   []byte          // the requested NetworkInfo, encoded
+	Lease  *bridge.Lease   `json:",omitempty"` // set for the built-in network
+	Config json.RawMessage `json:",omitempty"` // set for a CNI network
+	// Plugins lists the plugin directories in use when the container joined, because the setting may change.
 	Plugins []string   `json:",omitempty"`
 	Ports   []cni.Port `json:",omitempty"`
-	// These are what plugins answered.
+	// The remaining fields are the result from the CNI plugins.
 	Addresses []netip.Prefix `json:",omitempty"`
 	Gateway   netip.Addr     `json:",omitzero"`
 	DNS       dns
 }
 
-// addresses of the container in this network.
+// addresses returns the container's addresses in this network.
 func (j joined) addresses() []netip.Prefix {
 	if j.Lease != nil {
 		return []netip.Prefix{j.Lease.Address}
@@ -52,7 +52,7 @@ func (j joined) addresses() []netip.Prefix {
 	return j.Addresses
 }
 
-// gateway is where the container finds its host: in the first network that has such an address.
+// gateway returns the host's address in the first of the container's networks that has one.
 func (r record) gateway() netip.Addr {
 	for _, j := range r.Joined {
 		if j.Lease != nil {
@@ -65,8 +65,8 @@ func (r record) gateway() netip.Addr {
 	return netip.Addr{}
 }
 
-// infos tells the networks as ContainerStatus does. A namespace without a network is
-// told as one without an address.
+// infos returns the container's networks as ContainerStatus reports them. A loopback-only namespace is reported as one
+// network without an address.
 func (r record) infos() ([]*mesos.NetworkInfo, error) {
 	if len(r.Joined) == 0 {
 		return []*mesos.NetworkInfo{{}}, nil
@@ -92,7 +92,7 @@ func (r record) infos() ([]*mesos.NetworkInfo, error) {
 	return out, nil
 }
 
-// home is the directory of one container's network.
+// containerDir is the directory that holds one container's network state.
 type home string
 
 func (s *Step) home(id isolate.ID) home { return home(filepath.Join(s.cfg.dir, string(id))) }
@@ -101,8 +101,8 @@ func (h home) file(name string) string { return filepath.Join(string(h), name) }
 
 func (h home) namespace() string { return h.file("ns") }
 
-// read returns nil if nothing was written down. What cannot be read is taken for a
-// file that a failing machine left.
+// read returns the container's record, or nil if there is none. Callers assume that an unreadable record was left by a
+// machine crash.
 func (h home) read() (*record, error) {
 	body, err := os.ReadFile(h.file("network.json"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -118,8 +118,7 @@ func (h home) read() (*record, error) {
 	return r, nil
 }
 
-// write replaces the record. Where plugins may keep things beyond a restart of the
-// machine, it is on disk then.
+// write replaces the record. It syncs the file if CNI plugins may hold state that survives a reboot.
 func (h home) write(r *record) error {
 	if err := os.MkdirAll(string(h), 0o711); err != nil {
 		return err
@@ -134,7 +133,7 @@ func (h home) write(r *record) error {
 	return durable.Swap(h.file("network.json"), body, 0o600)
 }
 
-// lasts tells whether something of it may outlive the machine's restart.
+// survivesReboot reports whether any of the record's state may outlive a reboot.
 func (r *record) lasts() bool {
 	for _, j := range r.Joined {
 		if j.Config != nil {

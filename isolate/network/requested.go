@@ -14,15 +14,15 @@ import (
 	"muster/offers/resource"
 )
 
-// wish is one network that a container asks for.
+// request is a container's request to join one network.
 type wish struct {
 	name  string
-	info  *mesos.NetworkInfo // as it was asked for, with all port mappings
+	info  *mesos.NetworkInfo // as requested, including all port mappings
 	ports []bridge.Port
 }
 
-// wishes are the networks that spec's container asks for; of a namespace with
-// nothing but loopback there are none. Errors are the fault of who asked.
+// requestedNetworks returns the networks that spec's container is to join. The list is empty for a loopback-only
+// namespace. An error means that the request is invalid.
 func wishes(spec *isolate.Spec) ([]wish, error) {
 	c := spec.Container
 	if c.GetType() == mesos.ContainerInfo_DOCKER && c.GetDocker() != nil {
@@ -44,7 +44,7 @@ func wishes(spec *isolate.Spec) ([]wish, error) {
 			}
 		}
 		w := wish{name: name, info: n, ports: ports}
-		if w.name == Name { // where host ports are not the plugin's matter
+		if w.name == Name { // on CNI networks, host ports are left to the plugin
 			if err := allowed(ports, spec.Resources); err != nil {
 				return nil, fmt.Errorf("network_infos[%d]: %w", i, err)
 			}
@@ -54,7 +54,7 @@ func wishes(spec *isolate.Spec) ([]wish, error) {
 	return out, nil
 }
 
-// dockerWishes is the same for containers of type DOCKER.
+// requestedDockerNetworks is requestedNetworks for containers of type DOCKER.
 // Mesos: src/docker/docker.cpp, RunOptions::create.
 func dockerWishes(spec *isolate.Spec) ([]wish, error) {
 	d, infos := spec.Container.GetDocker(), spec.Container.GetNetworkInfos()
@@ -91,7 +91,7 @@ func dockerWishes(spec *isolate.Spec) ([]wish, error) {
 	return []wish{{name: info.GetName(), info: info, ports: ports}}, nil
 }
 
-// mapping is a port mapping, of either message.
+// mapping is a port mapping from either NetworkInfo or DockerInfo.
 type mapping interface {
 	GetHostPort() uint32
 	GetContainerPort() uint32
@@ -115,7 +115,7 @@ func mappings[M mapping](all []M) ([]bridge.Port, error) {
 	return out, nil
 }
 
-// allowed says which host port is none that the container was allocated.
+// checkPortsAllocated returns an error if a host port is not among the container's resources.
 func allowed(ports []bridge.Port, have resource.Set) error {
 	ranges := have.Ranges("ports")
 	if len(ports) > 0 && len(ranges) == 0 {
@@ -133,7 +133,8 @@ next:
 	return nil
 }
 
-// unmapped refuses port mappings of a container that has no network to map to.
+// rejectPortMappings returns an error if c has Docker port mappings. It is for containers that have no network to map
+// ports to.
 func unmapped(c *mesos.ContainerInfo) error {
 	if len(c.GetDocker().GetPortMappings()) > 0 {
 		return fmt.Errorf("port mappings need docker network BRIDGE or USER, not %s", c.GetDocker().GetNetwork())

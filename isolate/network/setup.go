@@ -21,11 +21,11 @@ import (
 	"muster/isolate/network/netns"
 )
 
-// pluginTime is how long plugins may take to join a container to its networks, or to leave
-// them: one that waits for a service of its own must not keep other tasks from starting.
+// pluginTimeout limits how long CNI plugins may take to attach or detach a container. A plugin that waits for its own
+// service must not block other tasks from starting.
 const pluginTime = time.Minute
 
-// plan decides what to make, and claims what others could take meanwhile.
+// plan builds the record of the networks to create, and leases the bridge address and host ports.
 func (s *Step) plan(ctx context.Context, spec *isolate.Spec) (*record, error) {
 	all, err := wishes(spec)
 	if err != nil {
@@ -54,7 +54,8 @@ func (s *Step) plan(ctx context.Context, spec *isolate.Spec) (*record, error) {
 	return r, nil
 }
 
-// lease waits for host ports of a container that has ended: they are offered again before its network is gone.
+// lease leases an address and host ports on the bridge. It waits for ports that another container holds, because an
+// exited container's ports are offered again before its network is removed.
 func (s *Step) lease(ctx context.Context, id isolate.ID, ports []bridge.Port) (bridge.Lease, error) {
 	for until := time.Now().Add(s.cfg.wait); ; {
 		l, err := s.bridge.Lease(string(id), deviceName("", 9, s.cfg.dir, string(id)), ports)
@@ -83,7 +84,7 @@ func (s *Step) planPlugins(j *joined, w wish) (err error) {
 	return err
 }
 
-// make makes what r says, and writes down how far it has come.
+// setUp creates the networks in r, and persists its progress.
 func (s *Step) make(ctx context.Context, spec *isolate.Spec, r *record, h home) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, pluginTime, fmt.Errorf("its networks were not made within %v", pluginTime))
 	defer cancel()
@@ -124,7 +125,7 @@ func (s *Step) attachment(id isolate.ID, j *joined, h home) cni.Attachment {
 	}
 }
 
-// leave has the plugins let go of the container, the last one first.
+// detachPlugins detaches the container from its CNI networks, in reverse order.
 func (s *Step) leave(ctx context.Context, id isolate.ID, r *record, h home) error {
 	ctx, cancel := context.WithTimeout(ctx, pluginTime)
 	defer cancel()
@@ -135,7 +136,7 @@ func (s *Step) leave(ctx context.Context, id isolate.ID, r *record, h home) erro
 		}
 		a := s.attachment(id, j, h)
 		if !netns.Held(a.Namespace) {
-			a.Namespace = "" // it went with the machine's restart
+			a.Namespace = "" // the namespace was lost in a reboot
 		}
 		if err := (cni.Networks{Plugins: j.Plugins}).Del(ctx, a); err != nil {
 			return err
@@ -144,7 +145,7 @@ func (s *Step) leave(ctx context.Context, id isolate.ID, r *record, h home) erro
 	return nil
 }
 
-// settle sets up what every namespace has.
+// initNamespace brings up the loopback interface and sets the sysctls that every namespace gets.
 func settle() error {
 	lo, err := netlink.LinkByName("lo")
 	if err == nil {
@@ -153,7 +154,7 @@ func settle() error {
 	if err != nil {
 		return fmt.Errorf("device lo: %w", err)
 	}
-	// All ports are the container's own: a user that is not root may have any, and may ping, as in Docker's.
+	// As in Docker, non-root users may bind any port and may ping. The ports are private to the container.
 	for name, value := range map[string]string{"ip_unprivileged_port_start": "0", "ping_group_range": "0 2147483647"} {
 		if err := os.WriteFile("/proc/sys/net/ipv4/"+name, []byte(value), 0); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
@@ -162,8 +163,7 @@ func settle() error {
 	return nil
 }
 
-// deviceName makes the name of a device out of what it is for: at most 15 bytes that
-// differ from those of all others.
+// deviceName derives a unique device name of at most 15 bytes from a hash of the given strings.
 func deviceName(separator string, length int, of ...string) string {
 	sum := sha256.Sum256([]byte(filepath.Join(of...)))
 	return "muster" + separator + strings.ToLower(base32.StdEncoding.EncodeToString(sum[:]))[:length]

@@ -18,7 +18,7 @@ import (
 	"muster/isolate/network/netns"
 )
 
-// Step gives containers their networks. It is safe for concurrent use.
+// Step is the isolate.Step that sets up container networks. It is safe for concurrent use.
 type Step struct {
 	cfg    parsed
 	log    *slog.Logger
@@ -28,8 +28,8 @@ type Step struct {
 
 var _ isolate.Step = (*Step)(nil)
 
-// New returns the step for the containers below cfg.Dir, also for those of an earlier
-// daemon. What that left of muster's own network without need is removed.
+// New returns the step for the containers in cfg.Dir, including those of an earlier daemon. It removes parts of the
+// built-in network that no container needs any more.
 func New(cfg Config, log *slog.Logger) (*Step, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -55,17 +55,17 @@ func New(cfg Config, log *slog.Logger) (*Step, error) {
 	}
 	s.bridge = bridge.New(bridge.Config{Name: deviceName("-", 8, p.dir), Subnet: p.subnet}, leases, log)
 	for _, l := range leases {
-		s.cfg.resolver(bridge.Gateway(l)) // it answers containers that an earlier daemon has started
+		s.cfg.resolver(bridge.Gateway(l)) // start serving DNS to the containers of an earlier daemon
 		break
 	}
-	// A machine that forbids it can still run containers in its own network.
+	// Not fatal: a machine that forbids this can still run containers in the host's network.
 	if err := s.bridge.Sweep(); err != nil {
 		log.Warn("what an earlier daemon left of the container network is not removed", "err", err)
 	}
 	return s, nil
 }
 
-// leases are those that earlier daemons wrote down.
+// leases returns the bridge leases that earlier daemons recorded.
 func (s *Step) leases() (map[string]bridge.Lease, error) {
 	ids, err := s.List()
 	if err != nil {
@@ -90,10 +90,10 @@ func (s *Step) leases() (map[string]bridge.Lease, error) {
 	return out, nil
 }
 
-// Name is what errors call the step.
+// Name returns the step's name for use in error messages.
 func (s *Step) Name() string { return "network" }
 
-// Prepare makes the network that spec asks for.
+// Prepare creates the network that spec requests.
 func (s *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
 	if !isolate.OwnNetwork(spec.Container) || spec.Debug {
 		if err := unmapped(spec.Container); err != nil {
@@ -111,7 +111,7 @@ func (s *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
 	if r, err := h.read(); err == nil && r != nil && r.Done && r.Boot == s.boot && netns.Held(h.namespace()) {
 		return s.give(spec, r, h)
 	}
-	if err := s.Cleanup(ctx, spec.ID); err != nil { // half of it, or of another boot
+	if err := s.Cleanup(ctx, spec.ID); err != nil { // remove a partial setup, or one from before a reboot
 		return err
 	}
 	r, err := s.plan(ctx, spec)
@@ -119,7 +119,7 @@ func (s *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
 		return err
 	}
 	if err := s.make(ctx, spec, r, h); err != nil {
-		// With a context of its own: this one may be what has ended.
+		// Use a new context, because the cancellation of ctx may be what caused the failure.
 		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), pluginTime)
 		defer cancel()
 		return errors.Join(err, s.Cleanup(undo, spec.ID))
@@ -151,7 +151,7 @@ func (s *Step) useClusterDNS(spec *isolate.Spec) error {
 // for a Config.Dir. It shows where those containers send their queries.
 func LegacyResolvConf(dir string) string { return dir + ".resolv.conf" }
 
-// filesInHost gives a container in the host's network the name servers and hosts that it asks for, as Docker does.
+// writeHostNetworkFiles applies the DNS and add-host parameters of a container in the host's network, as Docker does.
 func (s *Step) filesInHost(spec *isolate.Spec) error {
 	extra, err := extraHosts(spec.Container, netip.AddrFrom4([4]byte{127, 0, 0, 1}))
 	if err != nil {
@@ -191,8 +191,8 @@ func (s *Step) filesInHost(spec *isolate.Spec) error {
 	return nil
 }
 
-// share has a nested container share the network of the one it is in. A debug container
-// joins that with all else.
+// shareParentNetwork puts a nested container in its parent's network. A debug container needs nothing, because it joins
+// all of its parent's namespaces.
 func (s *Step) share(spec *isolate.Spec) error {
 	if spec.Parent == "" || spec.Debug {
 		return nil
@@ -207,17 +207,17 @@ func (s *Step) share(spec *isolate.Spec) error {
 		return err
 	}
 	if r == nil || !r.Done {
-		return s.useClusterDNS(spec) // its parent is in the host's network
+		return s.useClusterDNS(spec) // the parent is in the host's network
 	}
 	if err := s.home(spec.ID).write(&record{Boot: s.boot, Shares: owner, Done: true}); err != nil {
 		return err
 	}
 	err = s.give(spec, r, s.home(owner))
-	spec.Hostname = "" // it is in the same namespace of host names, too
+	spec.Hostname = "" // it also shares the parent's UTS namespace
 	return err
 }
 
-// give writes into spec what was made.
+// applyToSpec adds the network in r to spec.
 func (s *Step) give(spec *isolate.Spec, r *record, h home) error {
 	infos, err := r.infos()
 	if err != nil {
@@ -252,7 +252,7 @@ func (s *Step) Cleanup(ctx context.Context, id isolate.ID) error {
 	return os.RemoveAll(string(h))
 }
 
-// List names the containers that have a network, or half of one.
+// List returns the containers that have a complete or partial network.
 func (s *Step) List() ([]isolate.ID, error) {
 	entries, err := os.ReadDir(s.cfg.dir)
 	if err != nil {

@@ -1,4 +1,3 @@
-// Package quota has the file system itself count what directories hold, and refuse
-// what would be too much: by projects, of XFS and ext4. It remembers nothing; all it
-// knows is on the disk.
+// Package quota measures and limits the disk usage of directories with the project quotas of XFS and ext4. It is
+// stateless: all information is stored in the file system.
 package quota

@@ -7,7 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What is here follows include/uapi/linux/{fs,quota,dqblk_xfs}.h of Linux. These calls serve ext4 as well.
+// The definitions in this file follow Linux's include/uapi/linux/{fs,quota,dqblk_xfs}.h. The XFS calls also work on
+// ext4.
 
 const (
 	getAttributes = 0x801c581f // FS_IOC_FSGETXATTR
@@ -19,7 +20,7 @@ const (
 	setLimits = ('X'<<8+4)<<8 | projects
 	getState  = ('X'<<8+8)<<8 | projects
 
-	sector = 512 // in which blocks are counted
+	sector = 512 // unit of block counts, in bytes
 )
 
 // attributes is struct fsxattr.
@@ -31,7 +32,7 @@ type attributes struct {
 // quota is struct fs_disk_quota.
 type quota struct {
 	Version, Kind        int8
-	Fields               uint16 // that setLimits sets
+	Fields               uint16 // mask of the fields that setLimits changes
 	ID                   uint32
 	HardLimit, SoftLimit uint64
 	_                    [2]uint64
@@ -47,14 +48,14 @@ type state struct {
 	_       [156]byte
 }
 
-// bounds tells whether the file system counts projects and heeds their limits.
+// enforcesQuotas reports whether the file system enforces project quotas.
 func (d directory) bounds() bool {
 	const enforced = 1 << 5 // FS_QUOTA_PDQ_ENFD
 	s := state{Version: 1}
 	return d.control(getState, 0, unsafe.Pointer(&s)) == nil && s.Flags&enforced != 0
 }
 
-// project is that of d, if it is one of ours.
+// project returns the project ID of d, or ErrNone if it is outside muster's range.
 func (d directory) project() (uint32, error) {
 	a, err := d.attributes()
 	if errors.Is(err, unix.ENOTTY) || errors.Is(err, unix.EOPNOTSUPP) || err == nil && (a.Project < first || a.Project >= first+span) {
@@ -76,13 +77,13 @@ func (d directory) attributes() (a attributes, err error) { return a, d.ioctl(ge
 
 func (d directory) quota(project uint32) (q quota, err error) {
 	err = d.control(getQuota, project, unsafe.Pointer(&q))
-	if err == unix.ENOENT { // never used
+	if err == unix.ENOENT { // the project has never been used
 		err = nil
 	}
 	return q, err
 }
 
-// limit sets how many bytes a project may have.
+// setLimit sets the hard limit of a project, in bytes.
 func (d directory) limit(project uint32, bytes int64) error {
 	const kind, hard = 2, 1 << 3 // FS_PROJ_QUOTA, FS_DQ_BHARD
 	q := quota{Version: 1, Kind: kind, Fields: hard, ID: project, HardLimit: uint64(bytes+sector-1) / sector}
@@ -97,7 +98,7 @@ func (d directory) ioctl(request uintptr, a *attributes) error {
 func (d directory) control(command uintptr, project uint32, data unsafe.Pointer) error {
 	_, _, errno := unix.Syscall6(unix.SYS_QUOTACTL_FD, d.Fd(), command, uintptr(project), uintptr(data), 0, 0)
 	switch errno {
-	case unix.ENOSYS, unix.ESRCH, unix.EPERM: // not in this kernel, not on this disk, or not for this process
+	case unix.ENOSYS, unix.ESRCH, unix.EPERM: // unsupported by the kernel or the file system, or not permitted
 		return ErrNone
 	}
 	return failed(errno)

@@ -11,30 +11,31 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrNone: the directory is in no project of ours, or its file system bounds none. It does, for root,
-// where it is XFS or ext4 mounted with prjquota, from Linux 5.14 on.
+// ErrNone means that the directory is not in one of muster's projects, or that project quotas are unavailable. They
+// require root, Linux 5.14 or later, and XFS or ext4 mounted with prjquota.
 var ErrNone = errors.New("no project quota")
 
-// Projects of ours have numbers that people and other programs do not choose. A file system keeps
-// a place on disk for each that ever was, so there are no more than sandboxes that a node may have.
+// The range of project IDs that muster uses, chosen to avoid those of administrators and other programs. A file system
+// keeps a record of every project that was ever used, so the range is no larger than the number of sandboxes that a
+// node may have.
 const (
 	first = 1 << 24
 	span  = 1 << 18
 )
 
-// Use is what the files of a project occupy, in bytes, and may occupy; Limit 0 is any amount.
+// Use is a project's disk usage and limit in bytes. A Limit of 0 means unlimited.
 type Use struct {
 	Project     Project
 	Used, Limit int64
 }
 
-// Project is that of a directory and of all that was made below it since.
+// Project identifies a quota project, which covers a directory and everything created below it afterwards.
 type Project struct {
 	device uint64
 	number uint32
 }
 
-// Bounds tells whether the file system of a directory heeds the limits of projects.
+// Bounds reports whether the file system of dir enforces project quotas.
 func Bounds(dir string) bool {
 	d, err := open(dir)
 	if err != nil {
@@ -44,8 +45,8 @@ func Bounds(dir string) bool {
 	return d.bounds()
 }
 
-// Bound gives an empty directory a project of its own, unless it has one, and lets that have limit
-// bytes; 0 is no limit.
+// Bound limits dir to limit bytes, or removes the limit if it is 0. If dir has no project yet, it must be empty and
+// gets a new one.
 func Bound(dir string, limit int64) error {
 	d, err := open(dir)
 	if err != nil {
@@ -62,8 +63,8 @@ func Bound(dir string, limit int64) error {
 	return named("bound", dir, err)
 }
 
-// Share has what will be in dir, which is empty, count for the project of another directory, if that
-// has one and both are of one file system.
+// Share adds the empty directory dir to the project of the directory other. It does nothing if other has no project or
+// is on a different file system.
 func Share(other, dir string) error {
 	o, err := open(other)
 	if err != nil {
@@ -88,7 +89,7 @@ func Share(other, dir string) error {
 	return named("share", dir, d.join(project))
 }
 
-// Of tells what the project of a directory uses.
+// Of returns the usage of the project that dir belongs to.
 func Of(dir string) (Use, error) {
 	d, err := open(dir)
 	if err != nil {
@@ -103,8 +104,8 @@ func Of(dir string) (Use, error) {
 	return Use{Project{d.device, project}, int64(q.Blocks) * sector, int64(q.HardLimit) * sector}, named("usage", dir, err)
 }
 
-// Release lifts the limit of a directory that is about to be removed: with the last of its files its
-// project's number is free again. One that is gone is no error.
+// Release removes the limit of a directory that is about to be deleted. Its project ID becomes free when the last file
+// is gone. A missing directory is not an error.
 func Release(dir string) error {
 	d, err := open(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -131,7 +132,7 @@ func named(what, dir string, err error) error {
 	return fmt.Errorf("project quota: %s %s: %w", what, dir, err)
 }
 
-// directory is an open one.
+// directory is an open directory.
 type directory struct {
 	*os.File
 	device uint64
@@ -150,15 +151,14 @@ func open(dir string) (directory, error) {
 	return directory{f, st.Dev}, nil
 }
 
-// found gives d a project that has no file yet. Which one is tried first follows from its name, so
-// that two who look for one at the same time rarely meet; where they do, one of them sees
-// that it is not alone, and goes on.
+// assignProject assigns an unused project ID to d. The search starts at a hash of d's name, so concurrent callers
+// rarely pick the same ID. If they do, one of them sees the other's file and tries the next ID.
 func (d directory) found() (uint32, error) {
 	if inside, _ := d.Readdirnames(1); len(inside) > 0 || !d.bounds() {
-		return 0, ErrNone // what is there already would not count
+		return 0, ErrNone // existing files would not be counted
 	}
 	h := fnv.New32a()
-	_, _ = io.WriteString(h, d.Name()) // a hash takes all
+	_, _ = io.WriteString(h, d.Name()) // writing to a hash never fails
 	for n := range uint32(span) {
 		project := first + (h.Sum32()+n)%span
 		if q, err := d.quota(project); err != nil || q.Files > 0 {

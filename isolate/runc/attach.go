@@ -18,7 +18,7 @@ import (
 
 var _ isolate.Attacher = (*Driver)(nil)
 
-// attachable gives a container what can be attached to.
+// setAttachOptions copies the terminal and stream settings from spec to task.
 func attachable(task *state.Task, spec isolate.Spec) {
 	task.Streams = spec.Streams
 	if !spec.Terminal && spec.Container.GetTtyInfo() == nil {
@@ -46,7 +46,7 @@ func (d *Driver) AttachOutput(ctx context.Context, id isolate.ID) (isolate.Outpu
 	return output{conn}, nil
 }
 
-// dial connects to the container's shim and says what for.
+// dial connects to the container's shim and requests its input or output: what is FrameInput or FrameOutput.
 func (d *Driver) dial(ctx context.Context, id isolate.ID, what byte) (*net.UnixConn, error) {
 	if err := checkID(id); err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ type output struct{ conn *net.UnixConn }
 func (o output) Next() (isolate.Piece, error) {
 	kind, data, err := state.ReadFrame(o.conn)
 	switch {
-	case err == io.EOF: // the shim let this reader go, or died
+	case err == io.EOF: // the shim disconnected this reader, or died
 		return isolate.Piece{}, io.ErrUnexpectedEOF
 	case err != nil:
 		return isolate.Piece{}, err

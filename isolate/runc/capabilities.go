@@ -11,16 +11,16 @@ import (
 	"muster/offers/mesos"
 )
 
-// capabilities is a set of them, a bit each, as the kernel numbers them.
+// capabilities is a set of Linux capabilities, with one bit for each in the kernel's numbering.
 type capabilities uint64
 
-// usual are the capabilities that a container's root has unasked: those that
-// Docker's containers have, without the making of device nodes.
+// defaultCapabilities is what root has in a container that requests no capabilities: Docker's default set without
+// CAP_MKNOD.
 const usual = capabilities(1<<unix.CAP_AUDIT_WRITE | 1<<unix.CAP_CHOWN | 1<<unix.CAP_DAC_OVERRIDE | 1<<unix.CAP_FOWNER |
 	1<<unix.CAP_FSETID | 1<<unix.CAP_KILL | 1<<unix.CAP_NET_BIND_SERVICE | 1<<unix.CAP_NET_RAW |
 	1<<unix.CAP_SETFCAP | 1<<unix.CAP_SETGID | 1<<unix.CAP_SETPCAP | 1<<unix.CAP_SETUID | 1<<unix.CAP_SYS_CHROOT)
 
-// first is Mesos's number of the kernel's first capability; the others follow.
+// firstCapability is the Mesos enum value of the kernel's capability 0. The others follow in the same order.
 const first = mesos.CapabilityInfo_CHOWN
 
 func ownCapabilities() (capabilities, error) {
@@ -32,7 +32,7 @@ func ownCapabilities() (capabilities, error) {
 	return capabilities(data[1].Permitted)<<32 | capabilities(data[0].Permitted), nil
 }
 
-// asked reads a set; field is what errors call it.
+// parseCapabilities converts a CapabilityInfo to a set. field is the name to use in errors.
 func asked(field string, info *mesos.CapabilityInfo) (capabilities, error) {
 	var set capabilities
 	for i, c := range info.GetCapabilities() {
@@ -46,7 +46,7 @@ func asked(field string, info *mesos.CapabilityInfo) (capabilities, error) {
 
 func (s capabilities) has(number int) bool { return s&(1<<number) != 0 }
 
-// names are libcontainer's and the profiles': CAP_CHOWN.
+// names returns the names that libcontainer and seccomp profiles use, such as CAP_CHOWN.
 func (s capabilities) names() []string {
 	names := make([]string, 0, bits.OnesCount64(uint64(s)))
 	for left := uint64(s); left != 0; left &= left - 1 {
@@ -62,8 +62,9 @@ func (s capabilities) String() string {
 	return strings.ReplaceAll(strings.Join(s.names(), ", "), "CAP_", "")
 }
 
-// capabilities decides over a container's. What is bounded to less than the usual
-// has less; who asks for more than is allowed, or than this process can give, is refused.
+// capabilities returns a container's effective and bounding sets. A smaller bounding set also reduces the default
+// effective set. A request for capabilities that the node does not allow, or that this process does not hold, is
+// rejected.
 // Mesos: src/slave/containerizer/mesos/isolators/linux/capabilities.cpp.
 func (r *rights) capabilities(linux *mesos.LinuxInfo, withheld capabilities) (effective, bounding capabilities, err error) {
 	field, wanted := "effective_capabilities", linux.GetEffectiveCapabilities()
@@ -91,11 +92,11 @@ func (r *rights) capabilities(linux *mesos.LinuxInfo, withheld capabilities) (ef
 	if beyond := effective &^ bounding; beyond != 0 {
 		return 0, 0, invalid("%s: %v are not among its bounding_capabilities", field, beyond)
 	}
-	// What the node gives unasked, it gives as far as it can.
+	// Default capabilities that this process does not hold are dropped without an error.
 	return effective & r.held, bounding & r.held, nil
 }
 
-// allow reads a set that a container asks for.
+// checkRequested parses a set that a container requests, and checks that it can be granted.
 func (r *rights) allow(field string, info *mesos.CapabilityInfo, withheld capabilities) (capabilities, error) {
 	set, err := asked(field, info)
 	if err != nil {
@@ -113,8 +114,8 @@ func (r *rights) allow(field string, info *mesos.CapabilityInfo, withheld capabi
 	return set, nil
 }
 
-// privileged are the capabilities and devices of a container that may do what this process
-// may: of the former all that it asks for.
+// privileged returns the capabilities and devices of a privileged container: the requested capabilities that this
+// process holds, and all host devices.
 func (r *rights) privileged(linux *mesos.LinuxInfo) (capabilities, []state.Device, error) {
 	set, err := asked("effective_capabilities", linux.GetEffectiveCapabilities())
 	if err != nil {
@@ -124,7 +125,8 @@ func (r *rights) privileged(linux *mesos.LinuxInfo) (capabilities, []state.Devic
 	return set & r.held, devices, err
 }
 
-// warnOfRights tells once of what containers are to have and cannot be given.
+// warnOfMissingCapabilities logs a warning if containers are configured to have capabilities that this process does not
+// hold.
 func (d *Driver) warnOfRights() {
 	if missing := (d.rights.effective | d.rights.bounding) &^ d.rights.held; missing != 0 {
 		d.log.Warn("containers go without capabilities that this process does not hold itself", "capabilities", missing.String())

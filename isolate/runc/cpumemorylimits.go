@@ -10,12 +10,12 @@ import (
 	"muster/offers/resource"
 )
 
-// minMemory is the least hard limit: the container's setup itself runs in it.
+// minMemory is the minimum hard memory limit. The container's setup also has to run within the limit.
 // Mesos: src/slave/containerizer/mesos/isolators/cgroups/constants.hpp.
 const minMemory = 32 << 20
 
-// limits follows Mesos: CPU time is shared by request and capped only by an
-// explicit limit, or by the request where the operator wants that; memory is capped by its limit, or else by its request.
+// limits computes a container's cgroup settings as Mesos does. CPU shares follow the request. CPU time is capped by an
+// explicit limit, or by the request if Config.CapCPU is set. Memory is capped by its limit, or else by its request.
 func (d *Driver) limits(spec isolate.Spec) state.Limits {
 	l := state.Limits{CPUIdle: spec.Revocable, Pids: d.cfg.Pids, CPUs: list(d.cfg.CPUs), Mems: list(d.cfg.Mems)}
 	l.Lent = spec.Revocable || spec.Resources.Revocable().Scalar("mem") > 0
@@ -34,13 +34,13 @@ func (d *Driver) limits(spec isolate.Spec) state.Limits {
 	} else if _, none := spec.Limits["mem"]; none {
 		l.Memory = -1
 	} else if request == 0 && spec.Parent != "" {
-		l.Memory, l.MemorySet = 0, 0 // it is within its parent's limit
+		l.Memory, l.MemorySet = 0, 0 // the parent's limit applies
 	}
 	l.NoSwap = d.noSwap && l.Memory > 0
 	return l
 }
 
-// list writes numbers as the kernel reads sets of CPUs.
+// formatCPUSet formats numbers in the kernel's cpuset list format.
 func list(numbers []int) string {
 	var text []string
 	for _, n := range numbers {
@@ -49,7 +49,8 @@ func list(numbers []int) string {
 	return strings.Join(text, ",")
 }
 
-// endless is more CPUs, and MB, than any machine has: the kernel takes no such quota.
+// unlimitedThreshold is more CPUs, or MB of memory, than any machine has. Limits from here up count as unlimited,
+// because the kernel would reject such a quota.
 const endless = 1 << 27
 
 func finite(limits map[string]float64, name string) (float64, bool) {

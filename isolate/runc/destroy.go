@@ -16,7 +16,7 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// Destroy ends the container and removes all of it but the sandbox.
+// Destroy kills the container and removes everything except its sandbox.
 func (d *Driver) Destroy(ctx context.Context, id isolate.ID) error {
 	if err := checkID(id); err != nil {
 		return err
@@ -36,7 +36,7 @@ func (d *Driver) remove(ctx context.Context, id isolate.ID) error {
 	if err := d.unnest(id, task); err != nil {
 		return fmt.Errorf("destroy container %s: %w", id, err)
 	}
-	// Put aside first: from here on it does not exist, whatever happens.
+	// Rename the directory first. After that the container no longer exists, even if the removal is interrupted.
 	aside := filepath.Join(d.cfg.Dir, gone+string(id))
 	if err := os.Rename(string(d.dir(id)), aside); err != nil && !isGone(err) {
 		return fmt.Errorf("destroy container %s: %w", id, err)
@@ -47,9 +47,9 @@ func (d *Driver) remove(ctx context.Context, id isolate.ID) error {
 	return nil
 }
 
-// discard removes a directory that was put aside. A file that nobody can remove, as a privileged
-// container may leave some and a failing disk others, keeps neither the container's resources nor
-// the next daemon from starting.
+// discard removes a directory that Destroy has renamed. A privileged container or a failing disk can leave files that
+// cannot be removed. Errors are only logged, so that such files neither hold the container's resources nor stop the
+// next daemon from starting.
 func (d *Driver) discard(aside string) {
 	if err := beneath.Remove(aside, aside); err != nil {
 		d.log.Warn("what is left of a container remains until the next start", "directory", aside, "err", err)
@@ -57,12 +57,12 @@ func (d *Driver) discard(aside string) {
 }
 
 const (
-	killTime = 10 * time.Second // until processes that do not die are given up
-	shimTime = 2 * time.Second  // for a shim to write down the end of its container
+	killTime = 10 * time.Second // how long to wait for killed processes to exit
+	shimTime = 2 * time.Second  // how long a shim gets to record its container's exit
 )
 
-// kill ends the container's processes and its shim, and removes its cgroups. Its task is nil if
-// that cannot be read.
+// kill kills the container's processes and its shim, and removes its cgroups. task is nil if task.json could not be
+// read.
 func (d *Driver) kill(ctx context.Context, id isolate.ID, task *state.Task) error {
 	shim, err := d.dir(id).Shim()
 	if err != nil {
@@ -74,14 +74,14 @@ func (d *Driver) kill(ctx context.Context, id isolate.ID, task *state.Task) erro
 	if err != nil {
 		return err
 	}
-	if shim != nil && started == nil { // it would only bring more to life
+	if shim != nil && started == nil { // still starting: kill the shim first, or it would create more processes
 		if err := unix.PidfdSendSignal(int(shim.File.Fd()), unix.SIGKILL, nil, 0); ignoreGone(err) != nil {
 			return err
 		}
 	}
 	deadline := time.Now().Add(killTime)
 	gone := false
-	if shim == nil && started != nil { // as a rule it has ended, and its shim has cleaned up
+	if shim == nil && started != nil { // usually the container has exited and its shim has cleaned up
 		if gone, err = state.Removed(cgroup); err != nil {
 			return err
 		}
@@ -103,7 +103,7 @@ func (d *Driver) kill(ctx context.Context, id isolate.ID, task *state.Task) erro
 	return state.Remove(cgroup, deadline)
 }
 
-// end kills the processes in cgroup until none is left.
+// killCgroup kills the processes in cgroup and waits until none is left.
 func (d *Driver) end(ctx context.Context, cgroup string, deadline time.Time) error {
 	for wait := time.Millisecond; ; wait = min(2*wait, 100*time.Millisecond) {
 		if err := state.Kill(cgroup); err != nil {
@@ -122,8 +122,8 @@ func (d *Driver) end(ctx context.Context, cgroup string, deadline time.Time) err
 	}
 }
 
-// killNested ends the containers that are nested in a dead one. They keep their
-// ends until they are destroyed themselves.
+// killNested kills the containers that are nested in a dead container. Their exit statuses are kept until they are
+// destroyed themselves.
 func (d *Driver) killNested(ctx context.Context, id isolate.ID) error {
 	nested, err := d.dir(id).Nested()
 	if err != nil {
@@ -143,8 +143,8 @@ func (d *Driver) killOne(ctx context.Context, id isolate.ID) error {
 	return d.kill(ctx, id, task)
 }
 
-// letGo has the shim of a container that has ended not wait for somebody who reads its
-// output, as that of a debug container does. One that nobody can attach to does not wait.
+// unblockShim attaches briefly to the output of an exited container, because the shim of a debug container waits for a
+// first reader before it exits. The shim of a container without streams does not wait.
 func (d *Driver) letGo(id isolate.ID) {
 	conn, err := d.dir(id).Dial()
 	if err != nil {
@@ -152,11 +152,11 @@ func (d *Driver) letGo(id isolate.ID) {
 	}
 	defer conn.Close()
 	if conn.SetDeadline(time.Now().Add(shimTime)) == nil && state.WriteFrame(conn, state.FrameOutput, nil) == nil {
-		_, _, _ = state.ReadFrame(conn) // then it takes us for a reader
+		_, _, _ = state.ReadFrame(conn) // after the reply, the shim counts us as a reader
 	}
 }
 
-// endShim waits for the shim to end by itself, and kills it if it does not.
+// stopShim waits for the shim to exit, and kills it after shimExitTimeout.
 func endShim(ctx context.Context, shim *state.Shim) error {
 	limited, cancel := context.WithTimeout(ctx, shimTime)
 	defer cancel()
@@ -172,7 +172,8 @@ func endShim(ctx context.Context, shim *state.Shim) error {
 	return await(ctx, shim, killTime)
 }
 
-// await returns when the shim has ended, when ctx ends, or after limit, if that is not 0, with os.ErrDeadlineExceeded.
+// waitForShim blocks until the shim exits or ctx is canceled. If limit is not 0, it returns os.ErrDeadlineExceeded
+// after that time.
 func await(ctx context.Context, shim *state.Shim, limit time.Duration) error {
 	if limit > 0 {
 		if err := shim.File.SetReadDeadline(time.Now().Add(limit)); err != nil {

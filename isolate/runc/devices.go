@@ -22,7 +22,7 @@ import (
 	"muster/offers/resource"
 )
 
-// hostDevice finds a device file of the host.
+// hostDevice returns the description of the host's device file at path.
 func hostDevice(path string) (state.Device, error) {
 	if !filepath.IsAbs(path) || !strings.HasPrefix(filepath.Clean(path), "/dev/") {
 		return state.Device{}, fmt.Errorf("device %q: want a path below /dev", path)
@@ -42,13 +42,13 @@ func hostDevice(path string) (state.Device, error) {
 	}, nil
 }
 
-// hostDevices are all device files of the host but its terminals' ends, of which a
-// container has its own.
+// hostDevices returns all of the host's device files except its pseudoterminals and console. A container has its own
+// terminals.
 func hostDevices() ([]state.Device, error) {
 	var out []state.Device
 	err := filepath.WalkDir("/dev", func(path string, e fs.DirEntry, err error) error {
 		switch {
-		case errors.Is(err, fs.ErrNotExist): // gone meanwhile
+		case errors.Is(err, fs.ErrNotExist): // removed during the walk
 			return nil
 		case err != nil:
 			return err
@@ -68,8 +68,9 @@ func hostDevices() ([]state.Device, error) {
 	return out, err
 }
 
-// allowedDevices reads a whitelist. Access is the container's, whoever its
-// processes run as. Mesos: src/slave/containerizer/mesos/isolators/linux/devices.cpp.
+// allowedDevices converts a device whitelist. The access mode applies to the whole container, whichever user its
+// processes run as.
+// Mesos: src/slave/containerizer/mesos/isolators/linux/devices.cpp.
 func allowedDevices(list *mesos.DeviceWhitelist) ([]state.Device, error) {
 	var out []state.Device
 	for i, a := range list.GetAllowedDevices() {
@@ -98,17 +99,17 @@ func allowedDevices(list *mesos.DeviceWhitelist) ([]state.Device, error) {
 	return out, nil
 }
 
-// gpus are device files that belong to one container at a time. Who has which is in
-// the containers' task.json, so a later daemon knows it, too.
+// gpus holds the GPU device files. Each GPU belongs to one container at a time. The assignment is stored in each
+// container's task.json, so it survives a daemon restart.
 type gpus struct {
-	mu     sync.Mutex // from the choice until it is written down
+	mu     sync.Mutex // held from choosing GPUs until task.json is written
 	all    []state.Device
-	common []state.Device            // that go with any of them
-	more   map[string][]state.Device // that go with one, by its path
-	edits  map[string]*gpu.Edits     // likewise
+	common []state.Device            // devices that every container with a GPU gets
+	more   map[string][]state.Device // additional devices of each GPU, by the GPU's path
+	edits  map[string]*gpu.Edits     // CDI edits of each GPU, by the GPU's path
 }
 
-// whole are GPUs with all that goes with them.
+// withCompanions returns the given GPUs together with the other device files that they need.
 func (g *gpus) whole(some []state.Device) []state.Device {
 	out := slices.Concat(g.common, some)
 	for _, device := range some {
@@ -134,8 +135,9 @@ func gpuDevices(paths []string, must bool) ([]state.Device, error) {
 
 var errGPUsTaken = errors.New("GPUs are in use")
 
-// awaitGPUs is giveGPUs that waits for a while. An executor keeps its GPUs until it ends, which it may
-// do some seconds after its last task: these were offered to others by then.
+// awaitGPUs is like assignGPUs, but waits up to Config.GPUWait for GPUs to become free. An executor keeps its GPUs
+// until it exits, which can be seconds after its last task. By then, the GPUs may have been offered to other
+// frameworks.
 func (d *Driver) awaitGPUs(ctx context.Context, task *state.Task, spec isolate.Spec) (written func(), err error) {
 	for until := time.Now().Add(d.cfg.GPUWait); ; {
 		written, err = d.giveGPUs(task, spec)
@@ -150,13 +152,13 @@ func (d *Driver) awaitGPUs(ctx context.Context, task *state.Task, spec isolate.S
 	}
 }
 
-// giveGPUs gives the container of task as many GPUs as spec says, and returns a function to
-// call when the task is written down. Those of a nested one are its parent's: it has all of them
-// if it was given no resources of its own. One that runs no command has none itself.
+// assignGPUs assigns the number of GPUs that spec requests to task. The caller must call written once task.json is
+// stored. A nested container chooses from its parent's GPUs, and shares all of them if it has no resources of its own.
+// A pause container gets no GPUs itself.
 func (d *Driver) giveGPUs(task *state.Task, spec isolate.Spec) (written func(), err error) {
 	g, n := &d.rights.gpus, int(spec.Resources.Scalar("gpus")/resource.Milli)
 	switch {
-	case spec.Pause: // what comes later may have some, too
+	case spec.Pause: // containers nested in it later may use any GPU
 		task.Rights.Nested = g.whole(g.all)
 		n = 0
 	case task.Parent != nil && !spec.Debug && spec.Resources.Empty():
@@ -199,7 +201,7 @@ func (d *Driver) giveGPUs(task *state.Task, spec isolate.Spec) (written func(), 
 	return g.mu.Unlock, nil
 }
 
-// equip gives task the device files of the chosen GPUs, and applies their CDI edits.
+// addGPUDevices gives task the device files of the chosen GPUs, and applies their CDI edits.
 func (d *Driver) equip(task *state.Task, spec isolate.Spec, chosen []state.Device) error {
 	g := &d.rights.gpus
 	devices := g.whole(chosen)
@@ -211,7 +213,7 @@ func (d *Driver) equip(task *state.Task, spec isolate.Spec, chosen []state.Devic
 	}
 	if len(edits) > 0 {
 		gpu.Apply(&spec, edits)
-		edited, err := d.resolve(spec) // again: choosing the GPUs needed the task
+		edited, err := d.resolve(spec) // resolve again with the edits; choosing the GPUs needed the first result
 		if err != nil {
 			return err
 		}
@@ -250,7 +252,7 @@ func editedDevices(host []state.Device, edits []*gpu.Edits) []state.Device {
 	return out
 }
 
-// freeGPUs are those that the container of task may be given.
+// freeGPUs returns the GPUs that can be assigned to task.
 func (d *Driver) freeGPUs(task *state.Task) ([]state.Device, error) {
 	taken, err := d.takenGPUs(task)
 	if err != nil {
@@ -269,7 +271,7 @@ func (d *Driver) freeGPUs(task *state.Task) ([]state.Device, error) {
 	return slices.DeleteFunc(slices.Clone(d.rights.gpus.all), barred), nil
 }
 
-// takenGPUs are those of containers that have not ended, but for those that inner is nested in.
+// gpusInUse returns the paths of the GPUs assigned to containers that have not exited, ignoring the ancestors of inner.
 func (d *Driver) takenGPUs(inner *state.Task) (map[string]bool, error) {
 	ids, err := d.List()
 	if err != nil {
@@ -286,7 +288,7 @@ func (d *Driver) takenGPUs(inner *state.Task) (map[string]bool, error) {
 		}
 		task, err := d.dir(id).Task()
 		if half := new(json.SyntaxError); isGone(err) || errors.As(err, &half) {
-			continue // destroyed meanwhile, or never started: its daemon died while it wrote
+			continue // destroyed concurrently, or never started because the daemon died while writing task.json
 		}
 		if err != nil {
 			return nil, err

@@ -1,4 +1,3 @@
-// Package runc runs containers with libcontainer, each below a shim of its own
-// that outlives the daemon. The Driver itself links nothing of libcontainer and
-// keeps nothing in memory that it could not read again from its directory.
+// Package runc runs containers with libcontainer. Each container has its own shim process, which outlives the daemon.
+// The Driver does not link libcontainer, and can rebuild all of its in-memory state from its directory.
 package runc

@@ -26,21 +26,21 @@ import (
 	"muster/offers/mesos"
 )
 
-// Config of a Driver. Dir is required.
+// Config configures a Driver. Dir is required.
 type Config struct {
-	Dir     string      // one directory per container below it; the driver owns it
-	Hidden  []string    // host directories and files that containers must not see; Dir always is
-	Program io.ReaderAt // the shim's program; nil: this process's own, which must call shim.Main first
+	Dir     string      // holds one subdirectory per container; owned by the driver
+	Hidden  []string    // host directories and files to hide from containers; Dir is always hidden
+	Program io.ReaderAt // the shim's binary; nil means this process's own, which must call shim.Main first
 	Cgroup  string      // parent of the containers' cgroups ["muster"]
-	CPUs    []int       // that containers run on [all]
-	Mems    []int       // NUMA nodes whose memory they use [all]
-	Pids    int64       // processes and threads a container may have [4096]
-	Swap    bool        // leave swap to containers, besides the memory they are limited to
-	CapCPU  bool        // a container without a limit of its own has no more CPU time than it was given
-	Users   bool        // containers have users of their own, who are nobody on the host
-	Rights  Rights      // what containers may do
+	CPUs    []int       // CPUs that containers run on [all]
+	Mems    []int       // NUMA nodes whose memory containers use [all]
+	Pids    int64       // maximum number of processes and threads per container [4096]
+	Swap    bool        // let containers use swap in addition to their memory limit
+	CapCPU  bool        // cap a container that has no CPU limit at its CPU request
+	Users   bool        // run containers in user namespaces whose IDs are unprivileged on the host
+	Rights  Rights      // default and maximum privileges of containers
 
-	GPUWait time.Duration // for GPUs that another container may be about to give back [30s]
+	GPUWait time.Duration // how long to wait for GPUs that another container may soon release [30s]
 }
 
 // Driver runs containers. It is safe for concurrent use.
@@ -52,13 +52,13 @@ type Driver struct {
 	noSwap  bool
 	log     *slog.Logger
 	locks   locks
-	changes locks // beside which a container may be ended
+	changes locks // serializes resizing, throttling and freezing; separate, so that they never wait for Destroy
 }
 
 var _ isolate.Driver = (*Driver)(nil)
 
-// New returns a driver for the containers below cfg.Dir, also for those that an
-// earlier one started. It finishes removals that were cut short.
+// New returns a driver for the containers in cfg.Dir, including those that an earlier driver started. It completes
+// interrupted removals.
 func New(cfg Config, log *slog.Logger) (*Driver, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -110,32 +110,32 @@ func New(cfg Config, log *slog.Logger) (*Driver, error) {
 	return d, nil
 }
 
-// cpus is how many CPUs all containers together have: those of the machine's first process,
-// for the daemon may be bound to some, and there may be more than when it started.
+// cpus returns the number of CPUs available to all containers together. It uses the affinity of PID 1, because the
+// daemon may be pinned to a subset, and CPUs may have been added since it started.
 func (d *Driver) cpus() int {
 	var all unix.CPUSet
-	_ = unix.SchedGetaffinity(1, &all) // it stays empty
+	_ = unix.SchedGetaffinity(1, &all) // on error, the set stays empty
 	return cmp.Or(len(d.cfg.CPUs), all.Count(), runtime.NumCPU())
 }
 
-// Close gives up what the driver holds; the containers run on. The last one to
-// leave removes the cgroup that they shared.
+// Close releases the driver's resources. Containers keep running. The shared parent cgroup is removed if nothing uses
+// it any more.
 func (d *Driver) Close() error {
 	return errors.Join(d.program.close(), state.Leave(d.parent()))
 }
 
-// weighed tells of containers that together may get no more than one of their
-// neighbours, or have more processes than is good for it. They run all the same.
+// warnOfParentCgroup logs a failure to set the CPU weight or process limit of the shared parent cgroup. Containers
+// still run, but together they may get no more CPU time than one sibling cgroup, or use too many processes.
 func (d *Driver) weighed(err error) {
 	if err != nil {
 		d.log.Warn("all containers together have not the weight, or not the bound, that they should have on this machine", "cgroup", d.parent(), "err", err)
 	}
 }
 
-// gone begins the names of directories that Destroy has put aside.
+// trashPrefix starts the names of directories that Destroy has renamed for removal.
 const gone = ".gone-"
 
-// clean removes the directories that Destroy had put aside.
+// emptyTrash removes the directories that Destroy has renamed but not removed.
 func (d *Driver) clean() error {
 	entries, err := os.ReadDir(d.cfg.Dir)
 	for _, e := range entries {
@@ -150,14 +150,13 @@ func (d *Driver) dir(id isolate.ID) state.Dir {
 	return state.Dir(filepath.Join(d.cfg.Dir, string(id)))
 }
 
-// stage is an empty directory. Every shim builds its container's root there,
-// in a mount namespace of its own.
+// stage returns an empty directory on which every shim builds its container's root, each in its own mount namespace.
 func (d *Driver) stage() string { return filepath.Join(d.cfg.Dir, ".stage") }
 
-// parent is the cgroup that all containers share.
+// parent returns the cgroup that all containers share.
 func (d *Driver) parent() string { return filepath.Join("/", d.cfg.Cgroup) }
 
-// Start runs the container, or finds out that it was started before.
+// Start runs the container, or returns its status if it was already started.
 func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, error) {
 	if err := checkID(spec.ID); err != nil {
 		return isolate.Status{}, err
@@ -172,7 +171,7 @@ func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 		if started != nil {
 			return d.status(spec.ID, started)
 		}
-		// Its start was cut short before its command ran: again from the beginning.
+		// The earlier start was interrupted before the command ran. Start over.
 		if err := d.remove(ctx, spec.ID); err != nil {
 			return isolate.Status{}, err
 		}
@@ -194,7 +193,7 @@ func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 		return isolate.Status{}, fmt.Errorf("container %s: %w", spec.ID, err)
 	}
 	crash.At(crash.TaskWritten)
-	joined, err := state.Join(d.parent(), d.cpus()) // another daemon may have been the last to leave it
+	joined, err := state.Join(d.parent(), d.cpus()) // another daemon may have removed the shared cgroup when it closed
 	defer joined()
 	d.weighed(err)
 	report, err := d.program.start(ctx, dir, task.Stays())
@@ -207,8 +206,8 @@ func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 	return status(task, report.Started)
 }
 
-// attach waits until a container that some driver has begun to start has done
-// so. It returns nil if it never ran, and nobody will run it now.
+// awaitStart waits for the result of a start that this or an earlier driver began. It returns nil if the command never
+// ran and no shim is left to run it.
 func (d *Driver) attach(ctx context.Context, id isolate.ID) (*state.Started, error) {
 	dir := d.dir(id)
 	for {
@@ -225,7 +224,7 @@ func (d *Driver) attach(ctx context.Context, id isolate.ID) (*state.Started, err
 			closeShim(shim)
 			return started, err
 		}
-		// Rare: a daemon died while a shim was at work, which takes milliseconds.
+		// Rare: a daemon died while the shim was starting the container, which takes milliseconds.
 		err = await(ctx, shim, 2*time.Millisecond)
 		shim.File.Close()
 		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -234,7 +233,7 @@ func (d *Driver) attach(ctx context.Context, id isolate.ID) (*state.Started, err
 	}
 }
 
-// Status tells of a container that has begun to run its command.
+// Status returns the status of a container whose command has been started.
 func (d *Driver) Status(id isolate.ID) (isolate.Status, error) {
 	started, err := d.started(id)
 	if err != nil {
@@ -256,7 +255,7 @@ func (d *Driver) started(id isolate.ID) (*state.Started, error) {
 
 func (d *Driver) status(id isolate.ID, s *state.Started) (isolate.Status, error) {
 	task, err := d.dir(id).Task()
-	if errors.Is(err, fs.ErrNotExist) { // destroyed meanwhile
+	if errors.Is(err, fs.ErrNotExist) { // destroyed concurrently
 		err = isolate.ErrUnknownContainer
 	}
 	if err != nil {
@@ -265,7 +264,7 @@ func (d *Driver) status(id isolate.ID, s *state.Started) (isolate.Status, error)
 	return status(task, s)
 }
 
-// status adds the networks that the container was started with.
+// status builds a Status from the start record and the networks stored in task.
 func status(task *state.Task, s *state.Started) (isolate.Status, error) {
 	var networks mesos.ContainerStatus
 	if err := proto.Unmarshal(task.Networks, &networks); err != nil {
@@ -274,7 +273,7 @@ func status(task *state.Task, s *state.Started) (isolate.Status, error) {
 	return isolate.Status{PID: s.PID, Cgroups: s.Cgroups, Started: s.Began(), Networks: networks.GetNetworkInfos()}, nil
 }
 
-// List names the containers that were started and not destroyed.
+// List returns the containers that were started and not yet destroyed.
 func (d *Driver) List() ([]isolate.ID, error) {
 	entries, err := os.ReadDir(d.cfg.Dir)
 	if err != nil {
@@ -290,7 +289,7 @@ func (d *Driver) List() ([]isolate.ID, error) {
 	return ids, nil
 }
 
-// checkID refuses what could not be a file name, or would be one of ours.
+// checkID rejects IDs that are not valid file names or that could collide with the driver's own files.
 func checkID(id isolate.ID) error {
 	const ok = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-."
 	if id == "" || len(id) > 200 || id[0] == '.' || strings.Trim(string(id), ok) != "" {
@@ -299,17 +298,17 @@ func checkID(id isolate.ID) error {
 	return nil
 }
 
-// canLimitSwap reports whether the kernel counts swap by cgroup.
+// canLimitSwap reports whether the kernel accounts for swap per cgroup.
 func canLimitSwap() bool {
 	if state.Unified() {
-		_, err := os.Stat("/proc/swaps") // the kernel has swap: memory.swap.max exists in every cgroup
+		_, err := os.Stat("/proc/swaps") // if the kernel supports swap, every cgroup has memory.swap.max
 		return err == nil
 	}
 	_, err := os.Stat("/sys/fs/cgroup/memory/memory.memsw.limit_in_bytes")
 	return err == nil
 }
 
-// locks serializes what is done to one container within this process.
+// locks serializes operations on each container within this process.
 type locks struct {
 	mu   sync.Mutex
 	held map[isolate.ID]*lock
@@ -320,7 +319,7 @@ type lock struct {
 	users int
 }
 
-// lock returns the function that unlocks.
+// lock locks the container id and returns a function that unlocks it.
 func (l *locks) lock(id isolate.ID) func() {
 	l.mu.Lock()
 	k := l.held[id]
@@ -341,7 +340,7 @@ func (l *locks) lock(id isolate.ID) func() {
 	}
 }
 
-// isGone reports whether err says that a process or file is not there any more.
+// isGone reports whether err means that a process or file no longer exists.
 func isGone(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ESRCH) || errors.Is(err, os.ErrProcessDone)
 }

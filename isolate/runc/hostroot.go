@@ -10,9 +10,8 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// host is what a container without an image sees: the host's directories
-// read-only, but nothing below /run, where the sockets of the host's services
-// are, and nothing hidden.
+// hostRoot describes the root file system of a container without an image: the host's directories, read-only. It
+// excludes the hidden paths, and /run, which holds the sockets of the host's services.
 type host struct{ hidden []string }
 
 func newHost(hidden []string) (*host, error) {
@@ -20,7 +19,7 @@ func newHost(hidden []string) (*host, error) {
 	return &host{hidden: real}, err
 }
 
-// resolved returns where the directories really are, those that exist.
+// resolveSymlinks returns the real paths of those paths that exist.
 func resolved(paths []string) ([]string, error) {
 	var out []string
 	for _, path := range paths {
@@ -36,17 +35,17 @@ func resolved(paths []string) ([]string, error) {
 	return out, nil
 }
 
-// private are the top-level directories of which a container has its own.
+// privateDirs lists the top-level directories that are not shared with the host.
 var private = map[string]bool{
 	"proc": true, "sys": true, "dev": true, "tmp": true, "run": true, "mnt": true, "lost+found": true,
 }
 
-// show adds the host's directories and links to the task.
+// addMounts adds the host's top-level directories and symlinks to the task.
 func (h *host) show(t *state.Task) error {
 	if err := h.entries(t, "/", private); err != nil {
 		return err
 	}
-	// The sandbox is below /mnt, so that cannot be the host's as a whole.
+	// The sandbox is mounted below /mnt, so the entries of /mnt are added one by one.
 	if err := h.entries(t, "/mnt", map[string]bool{"mesos": true}); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
@@ -54,7 +53,7 @@ func (h *host) show(t *state.Task) error {
 	if _, err := os.Stat(resolver); err == nil {
 		t.Mounts = append(t.Mounts, state.Mount{Source: resolver, Target: resolver})
 	}
-	// By one of its sockets root hears what the whole machine asks.
+	// Mask systemd-resolved's sockets: one of them lets root monitor all DNS queries on the machine.
 	sockets, err := filepath.Glob(resolver + "/io.systemd.*")
 	t.Masked = slices.Concat(h.hidden, sockets)
 	return err

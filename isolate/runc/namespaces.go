@@ -7,7 +7,7 @@ import (
 
 const defaultShm = 64 << 20
 
-// namespaces decides which of the host's or the parent's are shared.
+// namespaces decides which PID and IPC namespaces the container shares with the host or its parent.
 // Mesos: src/slave/containerizer/mesos/isolators/namespaces/{ipc,pid}.cpp.
 func (r *rights) namespaces(linux *mesos.LinuxInfo, nested bool, out *state.Rights) error {
 	switch {
@@ -22,7 +22,7 @@ func (r *rights) namespaces(linux *mesos.LinuxInfo, nested bool, out *state.Righ
 	out.Shm = r.Shm
 	out.ParentIPC = nested && linux.GetIpcMode() != mesos.LinuxInfo_PRIVATE
 	switch mode := linux.GetIpcMode(); mode {
-	case mesos.LinuxInfo_UNKNOWN, mesos.LinuxInfo_PRIVATE: // nothing asked: private, too
+	case mesos.LinuxInfo_UNKNOWN, mesos.LinuxInfo_PRIVATE: // unset is handled like PRIVATE
 		if linux.GetIpcMode() == mesos.LinuxInfo_UNKNOWN && linux != nil && linux.IpcMode != nil {
 			return invalid("ipc_mode: UNKNOWN is none")
 		}

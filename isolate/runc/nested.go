@@ -9,7 +9,7 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// parentOf finds the container that spec is to be nested in, which must run.
+// parentOf returns the container that spec is to be nested in. It fails unless that container is running.
 func (d *Driver) parentOf(spec isolate.Spec) (*state.Parent, *state.Task, error) {
 	refuse := func(why string) error {
 		return fmt.Errorf("container %s: %w: its parent %s %s", spec.ID, isolate.ErrStart, spec.Parent, why)
@@ -43,8 +43,8 @@ func (d *Driver) parentOf(spec isolate.Spec) (*state.Parent, *state.Task, error)
 	return &state.Parent{ID: string(spec.Parent), Started: *started}, task, nil
 }
 
-// nest makes task one that is nested in a running container. It notes so in the
-// parent first: whoever destroys the parent then finds it, or it finds the parent gone.
+// nest makes task a child of the running container spec.Parent. It registers the child in the parent's directory first,
+// so that either a concurrent Destroy of the parent finds the child, or nest finds the parent gone.
 func (d *Driver) nest(task *state.Task, spec isolate.Spec) error {
 	if err := d.dir(spec.Parent).Nest(string(spec.ID)); err != nil {
 		if isGone(err) {
@@ -65,8 +65,8 @@ func (d *Driver) nest(task *state.Task, spec isolate.Spec) error {
 	return nil
 }
 
-// inHostNetwork reports whether a container has no network but the host's, or that of
-// a parent of which this is so. Of a parent that is gone it does not matter.
+// inHostNetwork reports whether a container uses the host's network, directly or through its parent. The result does
+// not matter if the parent is gone.
 func (d *Driver) inHostNetwork(spec isolate.Spec) bool {
 	if spec.Network != nil && spec.Network.Namespace != "" {
 		return false
@@ -78,7 +78,7 @@ func (d *Driver) inHostNetwork(spec isolate.Spec) bool {
 	return err != nil || above.Netns == ""
 }
 
-// shareNetwork gives a nested container the network of its parent, with its files.
+// shareNetwork gives a nested container its parent's network namespace and /etc files.
 func shareNetwork(task, above *state.Task) {
 	task.Netns = above.Netns
 	for _, file := range above.Files {
@@ -87,8 +87,8 @@ func shareNetwork(task, above *state.Task) {
 	}
 }
 
-// debug resolves a container that joins another one: all that it is not told to have
-// of its own it has of that.
+// resolveDebug builds the task of a debug container, which joins its parent. Settings that spec does not override are
+// inherited from the parent.
 func (d *Driver) debug(spec isolate.Spec) (*state.Task, error) {
 	if err := debuggable(spec); err != nil {
 		return nil, err
@@ -121,7 +121,7 @@ func (d *Driver) debug(spec isolate.Spec) (*state.Task, error) {
 	return task, nil
 }
 
-// debuggable refuses what a container cannot have of its own that has all of another.
+// checkDebugSpec rejects settings that a debug container cannot have, because it shares them with its parent.
 func debuggable(spec isolate.Spec) error {
 	refuse := func(what string) error {
 		return fmt.Errorf("%w: a debug container has %s of its parent", isolate.ErrStart, what)
@@ -141,7 +141,7 @@ func debuggable(spec isolate.Spec) error {
 	return supported(spec)
 }
 
-// overlay returns the variables of both, with those of upper for the names it has.
+// mergeEnv merges two environments. Variables in upper override those in lower.
 func overlay(lower, upper []string) []string {
 	names := make(map[string]bool, len(upper))
 	for _, v := range upper {
@@ -155,8 +155,8 @@ func overlay(lower, upper []string) []string {
 	return append(kept, upper...)
 }
 
-// cgroup is that of a container, whose task is nil if only half of it was written, or none:
-// nothing of it runs.
+// cgroup returns a container's cgroup. task is nil if task.json is missing or incomplete, in which case nothing is
+// running.
 func (d *Driver) cgroup(id isolate.ID, task *state.Task) string {
 	if task == nil {
 		return d.parent() + "/" + string(id)
@@ -164,10 +164,10 @@ func (d *Driver) cgroup(id isolate.ID, task *state.Task) string {
 	return task.Cgroup
 }
 
-// unnest takes a destroyed container out of its parent's list.
+// unnest removes a destroyed container from its parent's list of children.
 func (d *Driver) unnest(id isolate.ID, task *state.Task) error {
 	if task == nil || task.Parent == nil {
-		return nil // nobody was told of it
+		return nil // not registered with any parent
 	}
 	return d.dir(isolate.ID(task.Parent.ID)).Unnest(string(id))
 }

@@ -16,11 +16,11 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// Remount changes what a running container sees of volumes in its sandbox. Mount points
-// are made on the host, where the sandbox is the same directory; mounts are copied here
-// and attached in the container's mount namespace, to what was opened there.
+// Remount changes the volumes in a running container's sandbox. It creates the mount points on the host, where the
+// sandbox is the same directory. It then clones the mounts and attaches them, by file descriptor, inside the
+// container's mount namespace.
 func (d *Driver) Remount(id isolate.ID, old, now []isolate.Volume, own []string) error {
-	defer d.locks.lock(id)() // while its processes are entered nobody ends them
+	defer d.locks.lock(id)() // prevents Destroy while we are in the container's namespace
 	return d.change(id, func(s *state.Started) error {
 		task, err := d.dir(id).Task()
 		if err != nil {
@@ -53,20 +53,20 @@ func (d *Driver) Remount(id isolate.ID, old, now []isolate.Volume, own []string)
 	})
 }
 
-// remount is a change of what one container sees.
+// remount is a pending change to one container's volumes.
 type remount struct {
 	started *state.Started
-	sandbox string   // on the host
-	users   *os.File // the container's user namespace; nil: the host's
+	sandbox string   // host path of the sandbox
+	users   *os.File // the container's user namespace; nil if it uses the host's
 	gone    []string
 	come    []arrival
 }
 
-// arrival is a volume that is to be shown.
+// newMount is a volume to be mounted.
 type arrival struct {
 	target string
 	source unix.Stat_t
-	trees  [2]int // copies of its mount: one for each name of the sandbox
+	trees  [2]int // detached clones of the mount, one for each path at which the container sees its sandbox
 }
 
 func (r *remount) close() {
@@ -78,7 +78,7 @@ func (r *remount) close() {
 	}
 }
 
-// prepare copies a volume's mount, and makes its mount point.
+// prepare clones a volume's mount and creates its mount point.
 func (r *remount) prepare(outer string, v isolate.Volume) error {
 	if !filepath.IsLocal(v.Target) {
 		return errors.New("a container that runs can be given volumes in its sandbox only")
@@ -109,7 +109,7 @@ func (r *remount) prepare(outer string, v isolate.Volume) error {
 	return root.MkdirAll(v.Target, 0o755)
 }
 
-// run does it in a thread that enters the container's mount namespace, and ends there.
+// run applies the change on a disposable thread that enters the container's mount namespace.
 func (r *remount) run() error {
 	if len(r.gone)+len(r.come) == 0 {
 		return nil
@@ -121,8 +121,8 @@ func (r *remount) run() error {
 	return inLastThread(func() error { return r.inside(&sandbox) })
 }
 
-// inLastThread runs do in a thread that ends with it, whatever do has made of it. The
-// main thread cannot end: if it is the one, it waits while another does it.
+// onDisposableThread runs do on an OS thread that exits afterwards, so do may change the thread's state. The main
+// thread cannot exit, so a goroutine that lands on it holds it while another goroutine does the work.
 func inLastThread(do func() error) error {
 	done := make(chan error)
 	go func() {
@@ -143,7 +143,7 @@ func (r *remount) inside(sandbox *unix.Stat_t) error {
 		return err
 	}
 	defer unix.Close(process)
-	if !r.started.Alive() { // what was opened may be another process
+	if !r.started.Alive() { // the PID may have been reused
 		return unix.ESRCH
 	}
 	if err := unix.Unshare(unix.CLONE_FS); err != nil {
@@ -152,7 +152,7 @@ func (r *remount) inside(sandbox *unix.Stat_t) error {
 	if err := unix.Setns(process, unix.CLONE_NEWNS); err != nil {
 		return fmt.Errorf("enter the container's mount namespace: %w", err)
 	}
-	// Without an image the container has its sandbox under the host's name, too.
+	// A container without an image also sees its sandbox at the host path.
 	for i, name := range []string{isolate.SandboxPath, r.sandbox} {
 		at, err := unix.Open(name, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 		if err == nil && !sameFile(at, sandbox) {
@@ -173,7 +173,7 @@ func (r *remount) inside(sandbox *unix.Stat_t) error {
 	return nil
 }
 
-// at changes what is mounted in the sandbox under its n-th name.
+// apply changes the mounts in the sandbox. n is the index of the path at which sandbox was opened.
 func (r *remount) at(sandbox, n int) error {
 	for _, target := range r.gone {
 		if err := detach(sandbox, target); err != nil && !isGone(err) {
@@ -188,8 +188,8 @@ func (r *remount) at(sandbox, n int) error {
 	return nil
 }
 
-// attach shows the volume, unless it was shown by a daemon that died then. What another
-// one has left in its place goes.
+// attach mounts the volume, unless a daemon that crashed has already done so. Any other mount at the target is removed
+// first.
 func (a *arrival) attach(sandbox, n int) error {
 	on, err := openBelow(sandbox, a.target)
 	if err != nil {
@@ -210,9 +210,8 @@ func (a *arrival) attach(sandbox, n int) error {
 	return unix.MoveMount(a.trees[n], "", on, "", unix.MOVE_MOUNT_F_EMPTY_PATH|unix.MOVE_MOUNT_T_EMPTY_PATH)
 }
 
-// detach unmounts what is mounted at target, if anything is. The container can rename all
-// directories on the way, so it is named from the one that holds it: a mount point has no
-// other name.
+// detach unmounts target if it is a mount point. The container can rename the directories leading to it, but not the
+// mount point itself, so detach unmounts it relative to its open parent directory.
 func detach(sandbox int, target string) error {
 	holder, err := openBelow(sandbox, filepath.Dir(target))
 	if err != nil {
@@ -224,14 +223,14 @@ func detach(sandbox int, target string) error {
 	}
 	defer unix.Chdir("/")
 	err = unix.Unmount(filepath.Base(target), unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW)
-	if errors.Is(err, unix.EINVAL) { // nothing is mounted there, or it is locked
+	if errors.Is(err, unix.EINVAL) { // not a mount point, or a locked mount
 		return cover(sandbox, target)
 	}
 	return err
 }
 
-// cover mounts an empty directory on what is mounted at target, if anything is. What a
-// container with users of its own began with is locked: nobody can unmount it.
+// cover mounts an empty directory over target if it is a mount point. In a container with a user namespace, the initial
+// mounts are locked and cannot be unmounted.
 func cover(sandbox int, target string) error {
 	on, err := openBelow(sandbox, target)
 	if err != nil {

@@ -10,9 +10,9 @@ import (
 	"muster/offers/resource"
 )
 
-// Resize gives a running container other resources and limits. Whether it is revocable
-// it cannot change; one that Control holds back gets its CPU limit when it is let go. Nor can
-// it have more GPUs than it began with, unless it is there for what is nested in it.
+// Resize changes the resources and limits of a running container. It cannot change whether the container is revocable,
+// and only a pause container can get more GPUs than it started with. A container that is throttled by LimitCPU gets its
+// new CPU limit when the throttle is lifted.
 func (d *Driver) Resize(id isolate.ID, resources resource.Set, limits map[string]float64) error {
 	return d.change(id, func(s *state.Started) error {
 		task, err := d.dir(id).Task()
@@ -31,7 +31,7 @@ func (d *Driver) Resize(id isolate.ID, resources resource.Set, limits map[string
 		}
 		want := d.limits(spec)
 		if want.CPUQuota != task.Limits.CPUQuota {
-			if err := d.dir(id).WriteQuota(want.CPUQuota); err != nil { // for who is held back now
+			if err := d.dir(id).WriteQuota(want.CPUQuota); err != nil { // LimitCPU restores this quota when it lifts a throttle
 				return err
 			}
 		}

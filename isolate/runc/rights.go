@@ -11,34 +11,34 @@ import (
 	"muster/offers/mesos"
 )
 
-// Rights are what containers may do: what they get unasked, and the most that they
-// may ask for in their LinuxInfo and RLimitInfo.
+// Rights configures the privileges that containers get by default, and the most that they may request in LinuxInfo and
+// RLimitInfo.
 type Rights struct {
-	// Effective are the capabilities of a container that asks for none
-	// [Docker's, without MKNOD, and without NET_RAW in the host's network]; Bounding are
-	// all that one may ask for [the same]. Neither has what this process does not hold itself.
+	// Effective is the set of capabilities for a container that requests none [Docker's, without MKNOD, and without
+	// NET_RAW in the host's network]. Bounding is the set that a container may request [the same]. Capabilities that
+	// this process does not hold are never granted.
 	Effective, Bounding *mesos.CapabilityInfo
 
-	SeccompDir     string // seccomp profiles by file name, in Docker's format; "" has none
-	SeccompProfile string // that of a container that names none [muster's own list]
-	Unconfined     bool   // a container may ask for no filter at all
+	SeccompDir     string // directory of seccomp profiles in Docker's format; "" if there is none
+	SeccompProfile string // profile for containers that name none [muster's built-in filter]
+	Unconfined     bool   // a container may request to run without a seccomp filter
 
 	ShareIPC bool // a container may share the host's IPC and /dev/shm
-	SharePID bool // a container may see, and signal, the processes of the host
+	SharePID bool // a container may see and signal the host's processes
 
-	Shm int64 // bytes of a container's /dev/shm, unless it asks for others [64 MB]
+	Shm int64 // default size of a container's /dev/shm in bytes [64 MB]
 
-	Devices  *mesos.DeviceWhitelist // every container has these, too
+	Devices  *mesos.DeviceWhitelist // additional devices for every container
 	GPUs     [][]string             // device files of each GPU, assigned together; the first identifies it
-	GPUAll   []string               // device files that every container with gpus has, too; those that exist
-	GPUEdits map[string]*gpu.Edits  // what else the container of a GPU gets, by the GPU's first device file
+	GPUAll   []string               // additional device files for every container with GPUs; missing files are skipped
+	GPUEdits map[string]*gpu.Edits  // CDI edits for the container of a GPU, by the GPU's first device file
 }
 
-// rights are Rights, checked.
+// rights is the validated form of Rights.
 type rights struct {
 	Rights
-	held      capabilities // by this process
-	counted   bool         // file systems bound what containers write: none may say that its files do not count
+	held      capabilities // capabilities of this process
+	counted   bool         // project quotas are enforced, so containers must not change the project ID of their files
 	effective capabilities
 	bounding  capabilities
 	devices   []state.Device
@@ -95,9 +95,9 @@ func newRights(cfg Rights) (*rights, error) {
 	return r, nil
 }
 
-// withheld are capabilities that a container in the host's network has not, unless
-// this node's settings name them: NET_RAW reads there what all others send, also over
-// loopback, and sends in their names.
+// withheld returns the capabilities that are denied to a container in the host's network, unless the node's settings
+// list them explicitly. There, NET_RAW would let it sniff and spoof the traffic of all other processes, including
+// loopback traffic.
 func (r *rights) withheld(hostNet bool) capabilities {
 	if !hostNet || r.Rights.Effective != nil && r.effective.has(unix.CAP_NET_RAW) || r.Rights.Bounding != nil && r.bounding.has(unix.CAP_NET_RAW) {
 		return 0
@@ -105,8 +105,8 @@ func (r *rights) withheld(hostNet bool) capabilities {
 	return 1 << unix.CAP_NET_RAW
 }
 
-// of says what a container may do. A nested one shares its parent's namespaces where
-// another shares the host's. Errors wrap ErrStart and name the field.
+// forSpec returns a container's privileges, and whether it gets a seccomp filter. Namespace sharing refers to the
+// parent for a nested container, and to the host otherwise. Errors wrap ErrStart and name the offending field.
 func (r *rights) of(spec *isolate.Spec, root, hostNet bool) (state.Rights, bool, error) {
 	c, linux, nested := spec.Container, spec.Container.GetLinuxInfo(), spec.Parent != ""
 	out := state.Rights{Devices: r.devices, Privileged: spec.Privileged}
@@ -125,7 +125,7 @@ func (r *rights) of(spec *isolate.Spec, root, hostNet bool) (state.Rights, bool,
 		return out, false, err
 	}
 	out.Effective, out.Bounding = effective.names(), bounding.names()
-	// The usual ones are root's, as in Docker; those that were asked for are whoever's.
+	// As in Docker, only root gets the default capabilities. Explicitly requested ones apply to any user.
 	out.Ambient = !root && !spec.Privileged && (linux.GetEffectiveCapabilities() != nil || linux.GetCapabilityInfo() != nil || r.Rights.Effective != nil)
 	if out.Limits, err = rlimits(c.GetRlimitInfo(), r.held, bounding); err != nil {
 		return out, false, err

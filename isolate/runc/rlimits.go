@@ -10,7 +10,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// resources are the kernel's numbers of the limits that Mesos names.
+// rlimitNumbers maps Mesos's rlimit types to the kernel's resource numbers.
 // Linux: include/uapi/asm-generic/resource.h.
 var resources = map[mesos.RLimitInfo_RLimit_Type]int{
 	mesos.RLimitInfo_RLimit_RLMT_CPU: 0, mesos.RLimitInfo_RLimit_RLMT_FSIZE: 1,
@@ -23,7 +23,8 @@ var resources = map[mesos.RLimitInfo_RLimit_Type]int{
 	mesos.RLimitInfo_RLimit_RLMT_RTPRIO: 14, mesos.RLimitInfo_RLimit_RLMT_RTTIME: 15,
 }
 
-// rlimits translates limits and refuses those that this process may not set, or the container not have.
+// rlimits converts the requested rlimits. It rejects those that this process cannot set or that the container may not
+// have.
 func rlimits(info *mesos.RLimitInfo, held, bounding capabilities) ([]state.Rlimit, error) {
 	var out []state.Rlimit
 	seen := make(map[int]bool)
@@ -49,7 +50,7 @@ func rlimits(info *mesos.RLimitInfo, held, bounding capabilities) ([]state.Rlimi
 			return nil, refuse("soft, %d, is more than hard, %d", r.Soft, r.Hard)
 		}
 		if l.GetType() == mesos.RLimitInfo_RLimit_RLMT_RTPRIO && r.Hard > 0 && !bounding.has(unix.CAP_SYS_NICE) {
-			// No CPU limit binds what has a real-time priority, and little else runs beside it.
+			// A real-time process is exempt from CPU limits and can starve everything else.
 			return nil, refuse("is only for containers that may have the capability SYS_NICE")
 		}
 		var own unix.Rlimit

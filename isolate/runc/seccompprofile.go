@@ -12,7 +12,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// confine finds the seccomp filter; confined is false for none.
+// selectSeccompFilter sets the container's seccomp filter in out. confined is false if it runs without one.
 // Mesos: src/slave/containerizer/mesos/isolators/linux/seccomp.cpp.
 func (r *rights) confine(s *mesos.SeccompInfo, bounding capabilities, out *state.Rights) (confined bool, err error) {
 	name := r.SeccompProfile
@@ -45,7 +45,7 @@ func (r *rights) confine(s *mesos.SeccompInfo, bounding capabilities, out *state
 	return seccomp.Available, nil
 }
 
-// profile compiles a profile of the directory for a container with these capabilities.
+// profile compiles the named profile in SeccompDir for a container with the given capabilities.
 func (r *rights) profile(name string, caps capabilities) ([]byte, error) {
 	if r.SeccompDir == "" {
 		return nil, fmt.Errorf("seccomp profile %q: this node has no directory of profiles", name)

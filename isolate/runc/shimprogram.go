@@ -16,18 +16,18 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// program is the shim's program in a sealed file in memory. libcontainer would
-// otherwise copy it at every start, so that no container can change it.
+// program holds the shim's binary in a sealed memfd, and the pool of starters that run it. Without the sealed copy,
+// libcontainer would copy the binary at every start to stop containers from modifying it.
 type program struct {
 	file *os.File
 
 	mu     sync.Mutex
 	idle   []*starter
-	retire *time.Timer       // ends the idle ones, and is set while there are some
-	busy   map[state.Dir]int // starters at a container, or staying beside it, to be waited for
+	retire *time.Timer       // stops idle starters; nil while there are none
+	busy   map[state.Dir]int // PIDs to reap: starters that are starting a container or acting as its shim
 }
 
-// load copies source, or this process's own program.
+// loadProgram copies source, or this process's own binary if source is nil, into a sealed memfd.
 func load(source io.ReaderAt) (*program, error) {
 	if source == nil {
 		self, err := os.Open("/proc/self/exe")
@@ -37,7 +37,7 @@ func load(source io.ReaderAt) (*program, error) {
 		defer self.Close()
 		source = self
 	}
-	const mfdExec = 0x10 // MFD_EXEC, since Linux 6.3; older kernels refuse it
+	const mfdExec = 0x10 // MFD_EXEC, since Linux 6.3; older kernels reject it
 	fd, err := unix.MemfdCreate(state.Name, unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING|mfdExec)
 	if errors.Is(err, unix.EINVAL) {
 		fd, err = unix.MemfdCreate(state.Name, unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING)
@@ -51,7 +51,7 @@ func load(source io.ReaderAt) (*program, error) {
 		return nil, err
 	}
 	gather(f)
-	// Anybody may execute it: a container's first process runs as the task's user.
+	// Make it executable for everyone, because a container's first process runs as the task's user.
 	if err := f.Chmod(0o555); err != nil {
 		f.Close()
 		return nil, err
@@ -63,9 +63,9 @@ func load(source io.ReaderAt) (*program, error) {
 	return &program{file: f, busy: map[state.Dir]int{}}, nil
 }
 
-// gather puts a file in memory into huge pages. Whoever executes it has it mapped by a few page
-// faults instead of a hundred, and it is gone as fast. Without them it runs as well, but slower.
-// Linux: mm/khugepaged.c, madvise_collapse, which only the setting "deny" keeps from doing it.
+// collapseToHugePages tries to back a memfd with huge pages. Executing it then takes a few page faults instead of a
+// hundred, and unmapping it is faster too. Failure only costs performance.
+// Linux: mm/khugepaged.c, madvise_collapse, which only the setting "deny" disables.
 func gather(f *os.File) {
 	const huge, collapse = 2 << 20, 25 // MADV_COLLAPSE, since Linux 6.1
 	info, err := f.Stat()
@@ -73,24 +73,23 @@ func gather(f *os.File) {
 		return
 	}
 	size := (uintptr(info.Size()) + huge - 1) / huge * huge
-	// The file is mapped where a huge page begins, in room that has one more.
+	// Reserve one extra huge page of address space, so that the file can be mapped at a huge page boundary.
 	room, err := unix.MmapPtr(-1, 0, nil, size+huge, unix.PROT_NONE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
 	if err != nil {
 		return
 	}
-	defer func() { _ = unix.MunmapPtr(room, size+huge) }() // it is ours
+	defer func() { _ = unix.MunmapPtr(room, size+huge) }() // cannot fail for our own mapping
 	at := unsafe.Add(room, -uintptr(room)%huge)
 	if _, err := unix.MmapPtr(int(f.Fd()), 0, at, size, unix.PROT_READ, unix.MAP_SHARED|unix.MAP_FIXED); err == nil {
-		_ = unix.Madvise(unsafe.Slice((*byte)(at), size), collapse) // EINVAL: an older kernel, or none without them
+		_ = unix.Madvise(unsafe.Slice((*byte)(at), size), collapse) // EINVAL on kernels that are older or lack huge pages
 	}
 }
 
-// sealings is how often a file is sealed that something holds pages of.
+// maxSealAttempts is how often seal tries while pages of the file are pinned.
 const sealings = 100
 
-// seal takes from a file in memory that it can be changed. The kernel refuses while
-// anything holds one of its pages, after it has waited for that for some 100 ms itself:
-// whoever looks at memory (DAMON, compaction) may, and lets go.
+// seal makes a memfd immutable. The kernel waits about 100 ms for pinned pages and then fails with EBUSY. Memory
+// scanners (DAMON, compaction) pin pages briefly, so seal retries.
 // Linux: mm/memfd.c, memfd_wait_for_pins.
 func seal(f *os.File) error {
 	const seals = unix.F_SEAL_SEAL | unix.F_SEAL_SHRINK | unix.F_SEAL_GROW | unix.F_SEAL_WRITE
@@ -102,8 +101,8 @@ func seal(f *os.File) error {
 	}
 }
 
-// lastLine returns what a shim said last: a failure of its own, not of its
-// container, which it reports.
+// lastLogLine returns the last line of the shims' log. A shim logs only its own failures there; it reports a
+// container's failure to the driver.
 func lastLine(dir state.Dir) string {
 	f, err := os.Open(dir.Log())
 	if err != nil {

@@ -13,9 +13,8 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// Signal sends sig to the container's first process, which passes it on to the
-// command, or to all of its processes but that one. A container that has ended
-// takes signals without effect.
+// Signal sends sig to the container's first process, which forwards it to the command. If all is set, it signals every
+// process except the first instead. Signalling a container that has exited has no effect.
 func (d *Driver) Signal(id isolate.ID, sig int, all bool) error {
 	started, err := d.started(id)
 	if err != nil {
@@ -26,20 +25,20 @@ func (d *Driver) Signal(id isolate.ID, sig int, all bool) error {
 		return err
 	}
 	signal := unix.Signal(sig)
-	if signal == unix.SIGTERM && task.Stop != 0 { // what asks to end, its image has another signal for
+	if signal == unix.SIGTERM && task.Stop != 0 { // the image defines its own stop signal
 		signal = unix.Signal(task.Stop)
 	}
 	if signal == unix.SIGKILL && (task.Debug || task.Parent != nil && state.Standing(started.Cgroups)) {
-		// The death of a debug container's first process is not that of all, and one
-		// whose parent stands still could not die.
+		// Kill the whole cgroup. A debug container's processes outlive its first process, and a container whose parent
+		// is frozen cannot exit otherwise.
 		return wrapSignal(id, state.Kill(task.Cgroup))
 	}
-	if (deadly(signal) || int(signal) == task.Stop) && state.Frozen(started.Cgroups) { // it could not end
+	if (deadly(signal) || int(signal) == task.Stop) && state.Frozen(started.Cgroups) { // a frozen container cannot exit
 		if err := state.Freeze(started.Cgroups, false); err != nil {
 			return wrapSignal(id, err)
 		}
 	}
-	if !all || signal == unix.SIGKILL { // the death of the first process is that of all
+	if !all || signal == unix.SIGKILL { // killing the first process kills the whole PID namespace
 		return wrapSignal(id, send(started.PID, signal, started.Alive))
 	}
 	pids, err := state.Processes(task.Cgroup)
@@ -55,7 +54,7 @@ func (d *Driver) Signal(id isolate.ID, sig int, all bool) error {
 	return wrapSignal(id, failed)
 }
 
-// deadly reports whether a signal is sent for a container to end.
+// isTerminating reports whether s is a signal that is used to stop a container.
 func deadly(s unix.Signal) bool { return s == unix.SIGKILL || s == unix.SIGTERM || s == unix.SIGINT }
 
 func wrapSignal(id isolate.ID, err error) error {
@@ -65,8 +64,8 @@ func wrapSignal(id isolate.ID, err error) error {
 	return fmt.Errorf("signal container %s: %w", id, err)
 }
 
-// send signals a process that is still the one meant: ours is asked while a
-// pidfd keeps another process from being mistaken for it.
+// signalProcess sends sig to pid if ours confirms that it is the intended process. It opens a pidfd before it calls
+// ours, which guards against PID reuse.
 func send(pid int, sig unix.Signal, ours func() bool) error {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
@@ -86,7 +85,7 @@ func ignoreGone(err error) error {
 	return err
 }
 
-// within reports whether a process is in a container's cgroups.
+// inCgroup reports whether a process is in cgroup or one of its descendants.
 func within(pid int, cgroup string) bool {
 	body, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cgroup")
 	if err != nil {

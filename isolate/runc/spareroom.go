@@ -7,14 +7,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// spareSize is more than the files of a few shells and checks take.
+// spareSize is enough disk space for the state files of a few debug containers.
 const spareSize = 64 << 10
 
-// spare names a file that only takes room. A shell or a check in a container has it where
-// the disk is full: who cleans up there needs the one, and the other is to notice.
+// spare returns the path of a file that reserves disk space for debug containers. Shells and checks must still start on
+// a full disk: an operator needs a shell to clean up, and a check should detect the problem.
 func (d *Driver) spare() string { return filepath.Join(d.cfg.Dir, ".spare") }
 
-// setAside makes the spare file, unless it is there or does not fit.
+// reserveSpare creates the spare file, unless it exists or the disk is too full.
 func (d *Driver) setAside() {
 	if f, err := os.Stat(d.spare()); err == nil && f.Size() == spareSize {
 		return
@@ -24,7 +24,7 @@ func (d *Driver) setAside() {
 	}
 }
 
-// useSpare gives the spare file's room back to a disk that has no other.
+// useSpare removes the spare file if the disk is full.
 func (d *Driver) useSpare() {
 	var s unix.Statfs_t
 	if unix.Statfs(d.cfg.Dir, &s) == nil && s.Bavail*uint64(s.Bsize) < spareSize {

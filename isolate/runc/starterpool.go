@@ -16,27 +16,26 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// idleTime is how long a starter waits for another container. It takes up to 18 MB, and
-// saves a fifth of the CPU time of a container.
+// starterIdleTimeout is how long an idle starter is kept for reuse. A starter uses up to 18 MB, and reusing it saves a
+// fifth of the CPU time of a container start.
 const idleTime = 5 * time.Second
 
-// maxReport is more than a starter has to say.
+// maxReport is an upper bound on the size of a starter's report, in bytes.
 const maxReport = 64 << 10
 
-// starter is a process that starts containers, one at a time. It ends when its socket is closed,
-// and after the start that it is at.
+// starter is a process that starts containers, one at a time. When its socket is closed, it finishes the current start
+// and exits.
 type starter struct {
 	pid  int
 	conn *net.UnixConn
 	used time.Time
 }
 
-// environment keeps a starter small: one thread runs Go code, and garbage is
-// collected when there are some megabytes of it.
+// starterEnv keeps a starter small: only one thread runs Go code, and garbage is collected only at the memory limit.
 var environment = append([]string{"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=16MiB"}, crash.Environment()...)
 
-// start has dir's container started and returns what became of that. The start goes on if ctx
-// ends first. The container's shim is the starter itself if it stays, else a process of the starter's.
+// start has a starter start the container in dir, and returns its report. The start continues if ctx is canceled. If
+// stays is set, the starter itself becomes the container's shim. Otherwise it spawns a separate shim process.
 func (p *program) start(ctx context.Context, dir state.Dir, stays bool) (state.Report, error) {
 	lock, err := dir.Lock()
 	if err != nil {
@@ -59,13 +58,13 @@ func (p *program) start(ctx context.Context, dir state.Dir, stays bool) (state.R
 		}
 		p.reap(dir)
 		unread := errors.Is(err, unix.EPIPE) || errors.Is(err, unix.ECONNRESET)
-		if s.used.IsZero() || !unread { // else somebody killed it while it rested
+		if s.used.IsZero() || !unread { // otherwise a reused starter was killed while idle, so retry
 			return state.Report{}, fmt.Errorf("the shim ended before its container began: %s", lastLine(dir))
 		}
 	}
 }
 
-// start hands a container to the starter and returns its answer.
+// start sends a container's directory and lock to the starter, and returns its report.
 func (s *starter) start(ctx context.Context, dir state.Dir, lock *os.File) (report state.Report, err error) {
 	if _, _, err := s.conn.WriteMsgUnix([]byte(dir), unix.UnixRights(int(lock.Fd())), nil); err != nil {
 		return report, err
@@ -84,7 +83,7 @@ func (s *starter) start(ctx context.Context, dir state.Dir, lock *os.File) (repo
 	return report, err
 }
 
-// starter returns the one that has worked last, or a new one if none rests or it is to stay.
+// acquireStarter returns the most recently used idle starter. It launches a new one if none is idle or stays is set.
 func (p *program) starter(dir state.Dir, stays bool) (*starter, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -97,11 +96,11 @@ func (p *program) starter(dir state.Dir, stays bool) (*starter, error) {
 			return nil, err
 		}
 	}
-	p.busy[dir] = s.pid // as long as it is at it
+	p.busy[dir] = s.pid // until the start has finished
 	return s, nil
 }
 
-// launch starts a starter, whose own output goes to the log of dir.
+// launch starts a new starter process, whose output goes to dir.Log.
 func (p *program) launch(dir state.Dir, stays bool) (*starter, error) {
 	args := []string{state.Name, "start"}
 	if stays {
@@ -128,9 +127,9 @@ func (p *program) launch(dir state.Dir, stays bool) (*starter, error) {
 	if err != nil {
 		return nil, err
 	}
-	// syscall.ForkExec: an os.Process would keep a descriptor and want to be waited for.
-	// The program is named by its number in the child: any other number may be
-	// taken while the child puts its files in order.
+	// Use syscall.ForkExec, because an os.Process would hold a descriptor until it is waited for. The binary is
+	// referred to by its descriptor number in the child: any other number could be overwritten while the child
+	// rearranges its descriptors.
 	pid, err := syscall.ForkExec("/proc/self/fd/4", args, &syscall.ProcAttr{
 		Dir:   "/",
 		Env:   environment,
@@ -144,7 +143,7 @@ func (p *program) launch(dir state.Dir, stays bool) (*starter, error) {
 	return &starter{pid: pid, conn: conn.(*net.UnixConn)}, nil
 }
 
-// rest keeps a starter for the next container, for a while.
+// releaseStarter returns a starter to the idle pool.
 func (p *program) rest(dir state.Dir, s *starter) {
 	s.used = time.Now()
 	p.mu.Lock()
@@ -156,10 +155,10 @@ func (p *program) rest(dir state.Dir, s *starter) {
 	}
 }
 
-// end ends the starters that have been idle since before a time, and comes back for the others.
+// stopIdleStarters stops the starters that were last used no later than before, and resets the timer for the others.
 func (p *program) end(before time.Time) {
 	p.mu.Lock()
-	n := 0 // the first have rested longest
+	n := 0 // p.idle is sorted by last use, oldest first
 	for n < len(p.idle) && !p.idle[n].used.After(before) {
 		n++
 	}
@@ -180,9 +179,8 @@ func (p *program) end(before time.Time) {
 	}
 }
 
-// reap waits for the end of dir's shim, which must be near, and takes it out of the process
-// table, unless it was an earlier daemon's or a starter's. Nobody else does: its PID is its own
-// until then.
+// reap waits for the shim of dir, which must be about to exit, and reaps it. It does nothing if the shim is not a child
+// of this daemon. Nothing else reaps these children, so the PID cannot have been reused.
 func (p *program) reap(dir state.Dir) {
 	p.mu.Lock()
 	pid, ours := p.busy[dir]
@@ -193,15 +191,14 @@ func (p *program) reap(dir state.Dir) {
 	}
 }
 
-// reapInherited takes the first process of a container that has ended, and its shim, out of the
-// process table. Their parent, a starter, may have ended before them: then they are children of
-// the machine's first process, which is the daemon in a container of its own.
+// reapInherited reaps the first process and the shim of an exited container. If their parent, a starter, exited before
+// them, they were reparented to PID 1. That is this process when the daemon itself runs in a container.
 func reapInherited(dir state.Dir) {
 	if os.Getpid() != 1 {
 		return
 	}
 	for _, pid := range dir.Processes() {
-		_, _ = unix.Wait4(pid, nil, unix.WNOHANG, nil) // not ours: a starter is there, and does it
+		_, _ = unix.Wait4(pid, nil, unix.WNOHANG, nil) // fails if their starter is still alive, in which case it reaps them
 	}
 }
 
@@ -213,7 +210,7 @@ func wait(pid int) {
 	}
 }
 
-// close ends the idle starters. Those that are at work end after it.
+// close stops the idle starters. Busy ones exit after their current start.
 func (p *program) close() error {
 	p.end(time.Now())
 	return p.file.Close()

@@ -17,11 +17,11 @@ import (
 	"muster/offers/mesos"
 )
 
-// maxHostname is how long a host name may be.
+// maxHostname is the maximum length of a host name.
 // Linux: include/uapi/linux/utsname.h, __NEW_UTS_LEN.
 const maxHostname = 64
 
-// resolve says what the shim must know of a spec.
+// resolve converts a spec to the task that the shim reads.
 func (d *Driver) resolve(spec isolate.Spec) (*state.Task, error) {
 	make := d.task
 	if spec.Debug {
@@ -34,7 +34,7 @@ func (d *Driver) resolve(spec isolate.Spec) (*state.Task, error) {
 	return task, d.nest(task, spec)
 }
 
-// task resolves a spec of a container with mounts and processes of its own.
+// resolveTask builds the task of a regular container, which has its own mounts and processes.
 func (d *Driver) task(spec isolate.Spec) (*state.Task, error) {
 	if err := supported(spec); err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func (d *Driver) task(spec isolate.Spec) (*state.Task, error) {
 	if err := giveSandbox(spec, who); err != nil {
 		return nil, err
 	}
-	if who.Uid != 0 || spec.Parent == "" { // a pod's root writes to what is another's of it, too
+	if who.Uid != 0 || spec.Parent == "" { // nested root keeps the owner: it can write to other pod members' volumes anyway
 		if err := give(spec.Own, who.Uid, who.Gid); err != nil {
 			return nil, err
 		}
@@ -126,7 +126,7 @@ func (d *Driver) task(spec isolate.Spec) (*state.Task, error) {
 		return nil, err
 	}
 	task.Mounts = append(task.Mounts, state.Mount{Source: tmp, Target: "/tmp", Write: true}, sandbox)
-	// MESOS_DIRECTORY names the sandbox as the host does.
+	// MESOS_DIRECTORY holds the host path of the sandbox, so mount it at that path too.
 	shown := sandbox
 	shown.Target = spec.Sandbox
 	task.Shown = []state.Mount{shown}
@@ -135,7 +135,7 @@ func (d *Driver) task(spec isolate.Spec) (*state.Task, error) {
 		return nil, err
 	}
 	task.Masked = append(task.Masked[:len(task.Masked):len(task.Masked)], hidden...)
-	for _, path := range task.Masked { // one in the host's /tmp is in the container's too, if the sandbox is below it
+	for _, path := range task.Masked { // a hidden path in /tmp that contains the sandbox must exist in the container's /tmp
 		if way, there := strings.CutPrefix(path, "/tmp/"); there && strings.HasPrefix(spec.Sandbox, path+"/") {
 			if err := os.MkdirAll(filepath.Join(tmp, way), 0o755); err != nil {
 				return nil, err
@@ -148,19 +148,18 @@ func (d *Driver) task(spec isolate.Spec) (*state.Task, error) {
 	return task, d.volumes(task, spec)
 }
 
-// named tells a container of type DOCKER its host's name in its environment, as Docker does.
+// withHostnameVariable adds HOSTNAME to env unless it is already set, as Docker does.
 func named(env []string, hostname string) []string {
 	if slices.ContainsFunc(env, func(v string) bool { return strings.HasPrefix(v, "HOSTNAME=") }) {
 		return env
 	}
 	if hostname == "" {
-		hostname, _ = os.Hostname() // of the machine, whose network it is in; without one it has none either
+		hostname, _ = os.Hostname() // the container uses the host's name; on error, HOSTNAME is empty
 	}
 	return append(slices.Clip(env), "HOSTNAME="+hostname)
 }
 
-// join has the container run in a network namespace that was made for it, with
-// that network's files in its /etc.
+// joinNetwork configures task to run in the network namespace n, with that network's files in its /etc.
 func join(task *state.Task, n *isolate.Network) error {
 	if n == nil {
 		return nil
@@ -183,8 +182,8 @@ func root(r *isolate.Root) *state.Root {
 	return &state.Root{Layers: r.Layers, Scratch: r.Scratch, ReadOnly: r.ReadOnly, Writable: r.Writable}
 }
 
-// hostFiles shows a container with an image the files of the host that tell how to
-// find others, and how itself is found, but those that its network has of its own.
+// addHostEtcFiles adds the host's /etc/hostname, /etc/hosts and /etc/resolv.conf to a container with an image, except
+// those that its network provides.
 func hostFiles(task *state.Task, n *isolate.Network) error {
 	for _, name := range []string{"hostname", "hosts", "resolv.conf"} {
 		if n != nil && n.Files[name] != "" {
@@ -202,15 +201,15 @@ func hostFiles(task *state.Task, n *isolate.Network) error {
 	return nil
 }
 
-// output names the files that take what the container writes: none without a sandbox.
+// setOutputFiles sets the paths of the stdout and stderr files. A container without a sandbox has none.
 func (d *Driver) output(task *state.Task, spec isolate.Spec) {
 	if spec.Sandbox != "" {
 		task.Stdout, task.Stderr = filepath.Join(spec.Sandbox, "stdout"), filepath.Join(spec.Sandbox, "stderr")
 	}
 }
 
-// volumes adds the volumes. Those inside the sandbox are mounted onto it before it is
-// shown, so that it has them under both its names; the others where they are wanted.
+// addVolumes adds spec's volumes to task. Volumes inside the sandbox are mounted before the sandbox itself is bound, so
+// that they appear under both of its paths. The others are mounted last.
 func (d *Driver) volumes(task *state.Task, spec isolate.Spec) error {
 	hidden, err := resolved(spec.Hidden)
 	if err != nil {
@@ -235,7 +234,7 @@ func (d *Driver) volumes(task *state.Task, spec isolate.Spec) error {
 	return nil
 }
 
-// supported refuses what this driver would otherwise silently leave out.
+// checkSupported rejects settings that this driver would otherwise silently ignore.
 func supported(spec isolate.Spec) error {
 	c := spec.Container
 	switch {
@@ -249,7 +248,7 @@ func supported(spec isolate.Spec) error {
 	return nil
 }
 
-// command returns the program and its whole argument vector.
+// command returns the executable and its full argument vector.
 func command(c *mesos.CommandInfo) (string, []string, error) {
 	switch {
 	case c.GetShell() && (c == nil || c.Value == nil):
@@ -265,7 +264,7 @@ func command(c *mesos.CommandInfo) (string, []string, error) {
 	}
 }
 
-// tmp makes the container's own /tmp, which is of its disk.
+// makeTmpDir creates the container's private /tmp, which counts towards its disk quota.
 func (d *Driver) tmp(spec isolate.Spec) (string, error) {
 	tmp := isolate.TmpDir(d.cfg.Dir, spec.ID)
 	if err := os.MkdirAll(tmp, 0o700); err != nil {
@@ -274,5 +273,5 @@ func (d *Driver) tmp(spec isolate.Spec) (string, error) {
 	if err := quota.Share(cmp.Or(spec.Outermost, spec.Sandbox), tmp); err != nil {
 		return "", err
 	}
-	return tmp, os.Chmod(tmp, 0o777|os.ModeSticky) // not through the umask
+	return tmp, os.Chmod(tmp, 0o777|os.ModeSticky) // Chmod is not affected by the umask
 }

@@ -12,7 +12,7 @@ import (
 
 var _ isolate.Control = (*Driver)(nil)
 
-// LimitCPU caps the CPUs that the container may keep busy.
+// LimitCPU caps the container's CPU usage. +Inf restores its own limit.
 func (d *Driver) LimitCPU(id isolate.ID, cpus float64) error {
 	return d.change(id, func(s *state.Started) error {
 		task, err := d.dir(id).Task()
@@ -30,8 +30,8 @@ func (d *Driver) LimitCPU(id isolate.ID, cpus float64) error {
 	})
 }
 
-// limitNested gives what is nested in a container its own quotas again, which version 1 may have
-// had to take away while the container had less.
+// restoreNestedQuotas restores the CPU quotas of nested containers. On cgroup v1, they may have been removed while the
+// parent had a lower quota.
 func (d *Driver) limitNested(id isolate.ID) error {
 	nested, err := d.dir(id).Nested()
 	for _, below := range nested {
@@ -39,7 +39,7 @@ func (d *Driver) limitNested(id isolate.ID) error {
 		started, no := dir.Started()
 		task, why := dir.Task()
 		if no != nil || why != nil || started == nil || task.Debug {
-			continue // it is not running
+			continue // not running, or without a quota of its own
 		}
 		if quota := task.Limits.CPUQuota; quota > 0 {
 			err = errors.Join(err, ignoreGone(state.LimitCPU(started.Cgroups, quota)))
@@ -49,21 +49,22 @@ func (d *Driver) limitNested(id isolate.ID) error {
 	return err
 }
 
-// minQuota is the least that the kernel takes: a hundredth of a CPU.
+// minQuota is the smallest CPU quota that the kernel accepts: 1% of a CPU.
 const minQuota = state.CPUPeriod / 100
 
-// Freeze stops all processes of the container where they are.
+// Freeze suspends all processes of the container.
 func (d *Driver) Freeze(id isolate.ID) error {
 	return d.change(id, func(s *state.Started) error { return state.Freeze(s.Cgroups, true) })
 }
 
-// Thaw lets them go on.
+// Thaw resumes the processes of a frozen container.
 func (d *Driver) Thaw(id isolate.ID) error {
 	return d.change(id, func(s *state.Started) error { return state.Freeze(s.Cgroups, false) })
 }
 
-// change makes a change to a started container, one at a time. It waits for no Destroy, which may
-// hang with a process in the kernel: one that is being ended takes changes, or they find it gone.
+// change applies how to a started container. Changes to one container are serialized, but do not wait for Destroy,
+// which can hang on a process that is stuck in the kernel. A change to a container that is being destroyed either
+// applies or finds it gone.
 func (d *Driver) change(id isolate.ID, how func(*state.Started) error) error {
 	defer d.changes.lock(id)()
 	started, err := d.started(id)

@@ -16,22 +16,22 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// separable tells whether a container can do what it asks for as somebody who is nobody
-// on the host.
+// canUseUserNamespace reports whether a container with these rights can run in a user namespace.
 func separable(r *state.Rights) bool {
 	return !r.HostPIDs && !r.HostIPC && !r.Privileged
 }
 
-// usersOf chooses a container's range of the host's users, above those that people and
-// services have. Two containers in some 65,000 share one.
+// firstHostID returns the start of the host ID range for a container's user namespace. It is derived from the container
+// ID and lies above the IDs of regular users and services. Two containers get the same range with a chance of about 1
+// in 65,000.
 func usersOf(id isolate.ID) uint32 {
-	const first, last = 1 << 4, 1<<16 - 2 // the last range of all ends with the kernel's "nobody at all"
+	const first, last = 1 << 4, 1<<16 - 2 // the very last range includes the kernel's invalid ID, -1
 	h := fnv.New32a()
-	_, _ = io.WriteString(h, string(id)) // a hash takes all
+	_, _ = io.WriteString(h, string(id)) // writing to a hash never fails
 	return (first + h.Sum32()%(last-first)) * state.UserRange
 }
 
-// identity is whom the command runs as.
+// commandUser returns the user that the command runs as.
 func identity(spec isolate.Spec) (*user.ExecUser, error) {
 	if spec.Root != nil && spec.Root.User != nil {
 		u := spec.Root.User
@@ -40,7 +40,7 @@ func identity(spec isolate.Spec) (*user.ExecUser, error) {
 	return lookup(spec.User)
 }
 
-// lookup finds a user by name or number in the host's database.
+// lookupUser looks up a user by name or ID in the host's user database.
 func lookup(name string) (*user.ExecUser, error) {
 	who, err := fsuser.Lookup(name)
 	if err != nil {
@@ -49,7 +49,7 @@ func lookup(name string) (*user.ExecUser, error) {
 	return &user.ExecUser{Uid: who.UID, Gid: who.GID, Sgids: who.Groups}, nil
 }
 
-// giveSandbox gives the sandbox to the user.
+// chownSandbox makes who the owner of the sandbox.
 func giveSandbox(spec isolate.Spec, who *user.ExecUser) error {
 	if !filepath.IsAbs(spec.Sandbox) {
 		return fmt.Errorf("%w: sandbox %q is no absolute path", isolate.ErrStart, spec.Sandbox)
@@ -57,7 +57,7 @@ func giveSandbox(spec isolate.Spec, who *user.ExecUser) error {
 	return spec.GiveSandbox(who.Uid, who.Gid)
 }
 
-// give gives directories of the host to a container's user.
+// chownDirs makes a container's user the owner of the given host directories.
 func give(dirs []string, uid, gid int) error {
 	for _, dir := range dirs {
 		d, err := os.OpenFile(dir, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_DIRECTORY, 0)

@@ -9,8 +9,8 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// Wait returns how the container ended. If its shim died, it ends what the
-// shim left and says that the end is lost.
+// Wait blocks until the container exits. If the shim has died, Wait kills the remaining processes and reports the exit
+// as lost.
 func (d *Driver) Wait(ctx context.Context, id isolate.ID) (isolate.Exit, error) {
 	if err := checkID(id); err != nil {
 		return isolate.Exit{}, err
@@ -31,15 +31,15 @@ func (d *Driver) Wait(ctx context.Context, id isolate.ID) (isolate.Exit, error) 
 	}
 }
 
-// look returns either how the container ended or its live shim. It never meets
-// a container that this process is just starting.
+// exitOrShim returns either the container's exit record or its live shim. It takes the container's lock, so it never
+// sees a container that this process is still starting.
 func (d *Driver) look(ctx context.Context, id isolate.ID) (*state.Ended, *state.Shim, error) {
 	defer d.locks.lock(id)()
 	dir := d.dir(id)
 	if !dir.Exists() {
 		return nil, nil, isolate.ErrUnknownContainer
 	}
-	shim, err := dir.Shim() // before the end is looked for: it writes, then dies
+	shim, err := dir.Shim() // check the shim first, because it writes exit.json before it exits
 	if err != nil {
 		return nil, nil, err
 	}
@@ -55,7 +55,7 @@ func (d *Driver) look(ctx context.Context, id isolate.ID) (*state.Ended, *state.
 	return ended, nil, err
 }
 
-// lost ends a container whose shim has died, and records that.
+// recordLost kills a container whose shim has died, and records the exit as lost.
 func (d *Driver) lost(ctx context.Context, id isolate.ID) (*state.Ended, error) {
 	dir := d.dir(id)
 	started, err := dir.Started()

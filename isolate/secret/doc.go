@@ -1,3 +1,2 @@
-// Package secret finds the secrets that tasks refer to by name. Secrets that a task brings
-// itself need nobody to find them.
+// Package secret resolves the secrets that tasks reference by name. Secrets that a task passes by value need no lookup.
 package secret

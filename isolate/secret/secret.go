@@ -11,14 +11,14 @@ import (
 	"muster/offers/mesos"
 )
 
-// maxSize of a secret, in bytes.
+// maxSize is the maximum size of a secret, in bytes.
 const maxSize = 1 << 20
 
-// Dir is a directory of secrets: NAME is a file, or a directory with a file for each key.
-// "" has none.
+// Dir is a directory of secrets. Each secret is either a file or a directory with one file per key. The empty Dir has
+// no secrets.
 type Dir string
 
-// Value returns a secret, wherever it is. An error tells nothing of what a secret holds.
+// Value returns the content of a secret that is given by value or by reference. Errors never include the content.
 func (d Dir) Value(s *mesos.Secret) ([]byte, error) {
 	switch {
 	case s.GetType() == mesos.Secret_VALUE && s.GetValue() != nil:
@@ -46,8 +46,8 @@ func (d Dir) Value(s *mesos.Secret) ([]byte, error) {
 	return text, nil
 }
 
-// read goes through links in the directory, as those who keep secrets in it may use them,
-// but not out of it.
+// read reads a secret's file. It follows symlinks within the directory, which secret managers may use, but not out of
+// it.
 func (d Dir) read(name string) ([]byte, error) {
 	root, err := os.OpenRoot(string(d))
 	if err != nil {

@@ -12,15 +12,15 @@ import (
 	"muster/offers/mesos"
 )
 
-// Step sets the variables of a command that refer to secrets.
+// Step resolves the environment variables of a command that reference secrets.
 type Step struct{ Dir }
 
 var _ isolate.Step = Step{}
 
-// Name is what errors call the step.
+// Name returns the step's name for use in error messages.
 func (Step) Name() string { return "secrets" }
 
-// Prepare adds them to the environment. Who named them has left them out of it.
+// Prepare adds the resolved variables to spec.Env. The caller must have left them out.
 func (s Step) Prepare(_ context.Context, spec *isolate.Spec) error {
 	for _, v := range spec.Command.GetEnvironment().GetVariables() {
 		if !Refers(v) {
@@ -38,8 +38,7 @@ func (s Step) Prepare(_ context.Context, spec *isolate.Spec) error {
 	return nil
 }
 
-// line is a secret without the end of line that editors and echo put behind it: a password with one
-// in it is another.
+// trimNewline removes the trailing newline that editors and echo add, which would otherwise become part of a password.
 func line(value []byte) string {
 	text, ended := strings.CutSuffix(string(value), "\n")
 	if ended {
@@ -48,13 +47,13 @@ func line(value []byte) string {
 	return text
 }
 
-// Cleanup has nothing to do.
+// Cleanup does nothing, because Prepare only changes the Spec.
 func (Step) Cleanup(context.Context, isolate.ID) error { return nil }
 
-// List names no container.
+// List returns nil, because the step keeps no state.
 func (Step) List() ([]isolate.ID, error) { return nil, nil }
 
-// Refers tells whether a variable's value is a secret that must be found.
+// Refers reports whether a variable's value is a reference to a secret.
 func Refers(v *mesos.Environment_Variable) bool {
 	return v.GetType() == mesos.Environment_Variable_SECRET && v.GetSecret().GetType() == mesos.Secret_REFERENCE
 }

@@ -1,5 +1,4 @@
-// Package volume is the step that gives a container the volumes of its
-// ContainerInfo: paths of the host that the operator allows, paths of its own
-// sandbox or its parent's, secrets, and file systems in memory. It decides what may
-// be shown and makes directories; the driver mounts.
+// Package volume implements the step that prepares the volumes in a ContainerInfo: host paths that the operator allows,
+// paths in the container's or its parent's sandbox, secrets and tmpfs mounts. It enforces the policy and creates
+// directories. The driver does the mounting.
 package volume

@@ -13,13 +13,13 @@ import (
 	"muster/offers/mesos"
 )
 
-// allowed is a path of the host that tasks may be given, with all that is in it.
+// allowedPath is a host path that tasks may mount, including everything below it.
 type allowed struct {
 	path     string
 	readOnly bool
 }
 
-// parseAllowed reads a list as "/srv,/etc/ssl:ro".
+// parseAllowed parses a list such as "/srv,/etc/ssl:ro".
 func parseAllowed(list string) ([]allowed, error) {
 	var all []allowed
 	for _, one := range strings.Split(list, ",") {
@@ -35,7 +35,7 @@ func parseAllowed(list string) ([]allowed, error) {
 	return all, nil
 }
 
-// hostPath shows a path of the host. It keeps its owner and its rights.
+// hostPath returns the volume for a host path. The path keeps its owner and permissions.
 // Mesos: src/slave/containerizer/mesos/isolators/volume/host_path.cpp.
 func (s *Step) hostPath(p string, mode mesos.Volume_Mode) (isolate.Volume, error) {
 	if !path.IsAbs(p) || strings.ContainsRune(p, 0) {
@@ -52,14 +52,14 @@ func (s *Step) hostPath(p string, mode mesos.Volume_Mode) (isolate.Volume, error
 		return isolate.Volume{Source: p, Within: in}, s.makeHostPath(p)
 	case err != nil:
 		return isolate.Volume{}, err
-	case p == in && !info.IsDir(): // the very file that is allowed, wherever it is
+	case p == in && !info.IsDir(): // the operator allowed exactly this file, so follow its symlinks anywhere
 		real, err := filepath.EvalSymlinks(p)
 		return isolate.Volume{Source: real, Within: filepath.Dir(real)}, err
 	}
 	return isolate.Volume{Source: p, Within: in}, nil
 }
 
-// allows returns the allowed path that p lies in.
+// findAllowed returns the allowed path that contains p and permits mode.
 func (s *Step) allows(p string, mode mesos.Volume_Mode) (string, error) {
 	readOnly := false
 	for _, a := range s.host {
@@ -77,7 +77,7 @@ func (s *Step) allows(p string, mode mesos.Volume_Mode) (string, error) {
 	return "", fmt.Errorf("host path %s may not be given to tasks: it is in nothing that the setting host_path_volumes allows", p)
 }
 
-// makeHostPath makes a directory where the operator lets that be done.
+// makeHostPath creates the directory p if host_path_volume_force_creation permits it.
 func (s *Step) makeHostPath(p string) error {
 	for _, dir := range s.create {
 		if !within(p, dir) {

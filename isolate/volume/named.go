@@ -11,8 +11,8 @@ import (
 	"muster/isolate"
 )
 
-// volumeName is what Docker lets a volume be named, in up to maxName bytes: a count in the pattern
-// would cost every start of muster a millisecond.
+// volumeName matches the volume names that Docker allows. maxName is checked separately, because a counted repetition
+// in the pattern would add a millisecond to every start of muster.
 var volumeName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]+$`)
 
 const maxName = 255
@@ -24,8 +24,8 @@ func checkVolumeName(name string) error {
 	return nil
 }
 
-// named is a volume of Docker's local driver: a directory of this node, made when it is
-// first asked for, that stays. mesos-compose, mesos-m3s and Airflow's provider ask for some.
+// namedVolume returns a volume of Docker's local driver: a directory on this node that is created on first use and
+// never removed. mesos-compose, mesos-m3s and Airflow's provider use such volumes.
 func (s *Step) named(name string) (isolate.Volume, error) {
 	if s.local == "" {
 		return isolate.Volume{}, fmt.Errorf("volume %q of Docker's driver local: this node keeps none: its operator has not set local_volumes", name)
@@ -40,7 +40,7 @@ func (s *Step) named(name string) (isolate.Volume, error) {
 	}
 	switch {
 	case err == nil:
-		err = os.Chmod(dir, 0o777|fs.ModeSticky) // whoever the image's user is, as in /tmp
+		err = os.Chmod(dir, 0o777|fs.ModeSticky) // like /tmp, writable by whichever user the image runs as
 	case errors.Is(err, fs.ErrExist):
 		err = nil
 	}

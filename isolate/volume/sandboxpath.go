@@ -12,9 +12,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// sandboxPath shows a path of the container's own sandbox at another place, or one of
-// its parent's sandbox. If it is not there it is made a directory, which belongs to
-// whom the sandbox belongs.
+// sandboxPath returns the volume for a path in the container's own sandbox or its parent's. A missing path is created
+// as a directory that belongs to the sandbox's owner.
 // Mesos: src/slave/containerizer/mesos/isolators/volume/sandbox_path.cpp.
 func sandboxPath(spec *isolate.Spec, v *mesos.Volume, kind mesos.Volume_Source_SandboxPath_Type, p string) (isolate.Volume, error) {
 	if path.IsAbs(p) {
@@ -46,8 +45,8 @@ func sandboxPath(spec *isolate.Spec, v *mesos.Volume, kind mesos.Volume_Source_S
 	return isolate.Volume{Source: filepath.Join(sandbox, p), Within: sandbox}, nil
 }
 
-// makeInSandbox makes a directory in a sandbox, and those that it is in, if it is
-// not there. What is there stays as it is: it may be another user's.
+// makeInSandbox creates the directory p and its parents in a sandbox. Existing entries are not changed, because they
+// may belong to another user.
 func makeInSandbox(spec *isolate.Spec, sandbox, p string) error {
 	root, err := spec.OpenSandbox(sandbox)
 	if err != nil {
@@ -58,7 +57,7 @@ func makeInSandbox(spec *isolate.Spec, sandbox, p string) error {
 	if err != nil {
 		return err
 	}
-	owner := info.Sys().(*syscall.Stat_t) // on Linux it is
+	owner := info.Sys().(*syscall.Stat_t) // always true on Linux
 	var missing []string                  // innermost first
 	for dir := p; dir != "."; dir = filepath.Dir(dir) {
 		if _, err = root.Stat(dir); err == nil {

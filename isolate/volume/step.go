@@ -19,29 +19,29 @@ import (
 	"muster/offers/mesos"
 )
 
-// Config of a Step.
+// Config configures a Step.
 type Config struct {
-	Dir       string     // where secrets are kept until their container is gone; must be set
-	HostPaths string     // what of the host tasks may be given, as "/srv,/etc/ssl:ro" [nothing]
-	Secrets   secret.Dir // those that tasks refer to [none]
-	Local     string     // where named volumes of Docker's local driver are; no task sees it otherwise [nowhere]
-	Create    string     // directories in which what a task asks for is made if it is not there, as "/srv/a:/srv/b" [none]
-	Default   string     // Mesos's ContainerInfo, as JSON, of tasks that bring none: what it names of the host they may have [none]
+	Dir       string     // directory that stores secret files until their container is destroyed; required
+	HostPaths string     // host paths that tasks may mount, such as "/srv,/etc/ssl:ro" [none]
+	Secrets   secret.Dir // secrets that tasks can reference [none]
+	Local     string     // directory for named volumes of Docker's local driver, otherwise hidden from tasks [none]
+	Create    string     // directories below which missing host paths are created, such as "/srv/a:/srv/b" [none]
+	Default   string     // ContainerInfo, as JSON, for tasks that have none; its host paths are implicitly allowed [none]
 }
 
-// Step makes volumes.
+// Step is the isolate.Step that prepares volumes.
 type Step struct {
 	dir     string
 	secrets secret.Dir
 	local   string
 	host    []allowed
 	create  []string
-	common  *mesos.ContainerInfo // of containers that ask for nothing; nil: they get nothing
+	common  *mesos.ContainerInfo // used for containers without a ContainerInfo; may be nil
 }
 
 var _ isolate.Step = (*Step)(nil)
 
-// New returns a step, or says what is wrong with cfg.
+// New validates cfg and returns a Step.
 func New(cfg Config) (*Step, error) {
 	host, err := parseAllowed(cfg.HostPaths)
 	if err != nil {
@@ -68,8 +68,8 @@ func New(cfg Config) (*Step, error) {
 	return s, nil
 }
 
-// parseDefault reads what containers have that ask for nothing. More than volumes and limits would
-// have to be known before they are launched.
+// parseDefault parses the default ContainerInfo. It may contain only volumes and rlimits, because anything else would
+// have to be known before the container is launched.
 // Mesos: src/slave/flags.cpp, default_container_info.
 func parseDefault(text string) (*mesos.ContainerInfo, error) {
 	if text == "" {
@@ -95,11 +95,11 @@ func parseDefault(text string) (*mesos.ContainerInfo, error) {
 	return c, nil
 }
 
-// Name is what errors call the step.
+// Name returns the step's name for use in error messages.
 func (s *Step) Name() string { return "volume" }
 
-// Prepare adds to spec the volumes that its container asks for, and takes them out of
-// what is still asked for. Images are for another step.
+// Prepare resolves the volumes in spec.Container and moves them to spec.Volumes. It leaves image volumes to the image
+// step.
 func (s *Step) Prepare(_ context.Context, spec *isolate.Spec) error {
 	if spec.Container == nil && !spec.Debug && !spec.Pause {
 		spec.Container = s.common
@@ -108,7 +108,7 @@ func (s *Step) Prepare(_ context.Context, spec *isolate.Spec) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", isolate.ErrStart, err)
 	}
-	made := spec.Volumes[:len(spec.Volumes):len(spec.Volumes)] // the caller keeps its own
+	made := spec.Volumes[:len(spec.Volumes):len(spec.Volumes)] // do not modify the caller's slice
 	for _, v := range asked {
 		if err := apart(v.Target, made); err != nil {
 			return fmt.Errorf("%w: volume at %q: %w", isolate.ErrStart, v.Target, err)
@@ -122,8 +122,8 @@ func (s *Step) Prepare(_ context.Context, spec *isolate.Spec) error {
 	return nil
 }
 
-// asked returns the volumes that spec's container asks for, and those of them that
-// are for another step.
+// resolveVolumes returns the resolved volumes of spec's container, and the image volumes that are left for another
+// step.
 func (s *Step) asked(spec *isolate.Spec) (list []isolate.Volume, left []*mesos.Volume, err error) {
 	for i, v := range spec.Container.GetVolumes() {
 		if v.GetImage() != nil {
@@ -140,7 +140,7 @@ func (s *Step) asked(spec *isolate.Spec) (list []isolate.Volume, left []*mesos.V
 	return append(list, memory...), left, err
 }
 
-// volume returns the volume that v asks for, the n-th of its container.
+// resolveVolume resolves v, which is the n-th volume of its container.
 func (s *Step) volume(spec *isolate.Spec, v *mesos.Volume, n int) (isolate.Volume, error) {
 	to, err := target(v.GetContainerPath())
 	if err != nil {
@@ -155,7 +155,7 @@ func (s *Step) volume(spec *isolate.Spec, v *mesos.Volume, n int) (isolate.Volum
 	return one, err
 }
 
-// source finds out what is to be shown.
+// resolveSource resolves the source of v.
 func (s *Step) source(spec *isolate.Spec, v *mesos.Volume, n int) (isolate.Volume, error) {
 	src := v.GetSource()
 	switch {
@@ -163,7 +163,7 @@ func (s *Step) source(spec *isolate.Spec, v *mesos.Volume, n int) (isolate.Volum
 		return isolate.Volume{}, errors.New("only one of 'host_path', 'image' and 'source' should be set")
 	case v.HostPath != nil && path.IsAbs(v.GetHostPath()):
 		return s.hostPath(v.GetHostPath(), v.GetMode())
-	case v.HostPath != nil: // the older way to say so
+	case v.HostPath != nil: // legacy form of a SANDBOX_PATH volume
 		return sandboxPath(spec, v, mesos.Volume_Source_SandboxPath_SELF, v.GetHostPath())
 	}
 	switch kind := src.GetType(); kind {
@@ -183,11 +183,11 @@ func (s *Step) source(spec *isolate.Spec, v *mesos.Volume, n int) (isolate.Volum
 	}
 }
 
-// target is where in the container a volume is to be: in the sandbox, if relative.
+// cleanTarget validates and normalizes a volume's container path. A relative result is inside the sandbox.
 func target(to string) (string, error) {
 	clean := path.Clean(to)
 	if below, ok := strings.CutPrefix(clean, isolate.SandboxPath+"/"); ok {
-		clean = below // it is to be there under both names of the sandbox
+		clean = below // make it relative, so that it appears under both paths of the sandbox
 	}
 	switch {
 	case to == "":
@@ -205,7 +205,7 @@ func target(to string) (string, error) {
 	return clean, nil
 }
 
-// apart refuses a target that another volume has.
+// checkTargetUnused returns an error if another volume has the same target.
 func apart(to string, others []isolate.Volume) error {
 	for _, o := range others {
 		if to == o.Target {
@@ -215,12 +215,12 @@ func apart(to string, others []isolate.Volume) error {
 	return nil
 }
 
-// within tells whether p is dir or lies in it.
+// isWithin reports whether p is dir or is inside it.
 func within(p, dir string) bool {
 	return p == dir || strings.HasPrefix(p, strings.TrimSuffix(dir, "/")+"/")
 }
 
-// secret keeps a secret in a file until its container is gone.
+// secretVolume writes a secret to a file that is kept until the container is destroyed.
 func (s *Step) secret(id isolate.ID, asked *mesos.Secret, n int) (isolate.Volume, error) {
 	text, err := s.secrets.Value(asked)
 	if err != nil {
@@ -240,12 +240,12 @@ func (s *Step) secret(id isolate.ID, asked *mesos.Secret, n int) (isolate.Volume
 // Cleanup removes the secrets of a container.
 func (s *Step) Cleanup(_ context.Context, id isolate.ID) error {
 	if !filepath.IsLocal(string(id)) || strings.ContainsRune(string(id), '/') || id == "." {
-		return nil // no container has such an ID
+		return nil // not a valid container ID
 	}
 	return os.RemoveAll(filepath.Join(s.dir, string(id)))
 }
 
-// List names the containers that have secrets.
+// List returns the containers that have secret files.
 func (s *Step) List() ([]isolate.ID, error) {
 	entries, err := os.ReadDir(s.dir)
 	if errors.Is(err, fs.ErrNotExist) {

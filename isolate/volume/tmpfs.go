@@ -11,8 +11,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// dockerVolume is a file system in memory or a named volume: Docker's local driver makes
-// the former, too, if it is told type=tmpfs. Other drivers are programs that are not there.
+// dockerVolume resolves a DOCKER_VOLUME to a tmpfs, a host path or a named volume. Docker's local driver also creates a
+// tmpfs, with the option type=tmpfs. Other drivers are external plugins and are not supported.
 func (s *Step) dockerVolume(d *mesos.Volume_Source_DockerVolume, mode mesos.Volume_Mode) (isolate.Volume, error) {
 	options, err := tmpfsOptions(d)
 	switch {
@@ -53,7 +53,7 @@ func tmpfsOptions(d *mesos.Volume_Source_DockerVolume) (*string, error) {
 	return new(strings.Join(list, ",")), nil
 }
 
-// memoryOptions are those of tmpfs that a task may choose, and what their values look like.
+// memoryOptions maps the tmpfs options that a task may set to the patterns of their values.
 var memoryOptions = map[string]string{
 	"size":      `^[0-9]{1,18}[kmg]?$`,
 	"nr_inodes": `^[0-9]{1,18}[kmg]?$`,
@@ -62,12 +62,11 @@ var memoryOptions = map[string]string{
 	"gid":       `^[0-9]{1,9}$`,
 }
 
-// Memory returns a volume in memory with options of tmpfs, as "size=64m,mode=755"; it
-// is writable by all unless mode says otherwise, and what is written to it counts
-// against the container's memory. Its Target is for the caller.
+// Memory returns a tmpfs volume with the given options, such as "size=64m,mode=755". It is world-writable unless mode
+// is set, and its content counts towards the container's memory. The caller must set Target.
 func Memory(options string) (isolate.Volume, error) {
 	var v isolate.Volume
-	kept := []string{"mode=1777"} // the last one counts
+	kept := []string{"mode=1777"} // a later mode option overrides this default
 	for _, o := range strings.Split(options, ",") {
 		name, value, _ := strings.Cut(o, "=")
 		switch name {
@@ -90,7 +89,7 @@ func Memory(options string) (isolate.Volume, error) {
 	return v, nil
 }
 
-// dockerTmpfs are the volumes that Docker's option --tmpfs asks for, as "/run:size=64m".
+// dockerTmpfs returns the volumes for Docker's tmpfs parameters, such as "/run:size=64m".
 func dockerTmpfs(d *mesos.ContainerInfo_DockerInfo) ([]isolate.Volume, error) {
 	var all []isolate.Volume
 	for _, p := range d.GetParameters() {

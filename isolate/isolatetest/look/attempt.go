@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// attempts are what a container must not be able to do. None does harm where it
-// succeeds, so that each can also be tried without a container.
+// attempts lists operations that a container must not be able to perform. Each is harmless if it succeeds, so it can
+// also be tried outside a container.
 var attempts = map[string]func() error{
 	"mount":          func() error { return unix.Mount("none", "/tmp", "tmpfs", 0, "") },
 	"remount /":      func() error { return unix.Mount("", "/usr", "", unix.MS_REMOUNT|unix.MS_BIND, "") },
@@ -26,7 +26,7 @@ var attempts = map[string]func() error{
 	"unshare mounts": func() error { return unix.Unshare(unix.CLONE_NEWNS) },
 	"unshare net":    func() error { return unix.Unshare(unix.CLONE_NEWNET) },
 	"unshare pids":   func() error { return unix.Unshare(unix.CLONE_NEWPID) },
-	"clone user":     func() error { return call(unix.SYS_CLONE, unix.CLONE_NEWUSER|unix.CLONE_FS, 0, 0) }, // invalid where it is not forbidden
+	"clone user":     func() error { return call(unix.SYS_CLONE, unix.CLONE_NEWUSER|unix.CLONE_FS, 0, 0) }, // fails with EINVAL where it is permitted
 	"clone3":         func() error { return call(unix.SYS_CLONE3, 0, 0, 0) },
 	"setns":          func() error { return call(unix.SYS_SETNS, 1, unix.CLONE_NEWNS, 0) },
 	"make block device": func() error {
@@ -89,7 +89,7 @@ var attempts = map[string]func() error{
 	"add an interface":    addInterface,
 }
 
-// attempt makes all attempts, or those that are named, and says how each went.
+// attempt runs the named attempts, or all of them, and prints the outcome of each.
 func attempt(names []string) error {
 	if len(names) == 0 {
 		names = slices.Sorted(maps.Keys(attempts))
@@ -104,7 +104,7 @@ func attempt(names []string) error {
 	return nil
 }
 
-// outcome is the name of an error's number, or done.
+// outcome returns the name of err's errno, or "done" if err is nil.
 func outcome(err error) string {
 	if err == nil {
 		return "done"
@@ -147,7 +147,7 @@ func moreFiles() error {
 	return unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: now.Cur, Max: now.Max + 1})
 }
 
-// setInterface gives the loopback interface the flags that it has.
+// setInterface sets the flags of the loopback interface to their current value.
 func setInterface() error {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM, 0)
 	if err != nil {
@@ -164,7 +164,7 @@ func setInterface() error {
 	return unix.IoctlIfreq(fd, unix.SIOCSIFFLAGS, r)
 }
 
-// addInterface asks for one of a kind that there is not.
+// addInterface requests a new interface without a valid type.
 func addInterface() error {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW, unix.NETLINK_ROUTE)
 	if err != nil {
@@ -191,7 +191,7 @@ func addInterface() error {
 	return nil
 }
 
-// against tries to get at a process.
+// against tries several ways to access the process whose PID is args[0], and prints the outcomes.
 func against(args []string) error {
 	pid, err := strconv.Atoi(args[0])
 	if err != nil {
@@ -223,7 +223,7 @@ func against(args []string) error {
 	return nil
 }
 
-// anyOf opens the first that can be opened.
+// anyOf tries to open descriptors 0 to 15 in the directory files, and succeeds if any of them opens.
 func anyOf(files string) error {
 	var last error
 	for n := range 16 {

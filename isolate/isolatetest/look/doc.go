@@ -1,5 +1,5 @@
-// Command look stands for the programs of an image in tests: one static file
-// that tells what a container sees, and does a little.
+// Command look is the only program in test images: one static binary that prints what a container sees and performs a
+// few simple actions.
 //
 //	look VERB [ARG…] [-- VERB [ARG…]]…
 package main

@@ -77,7 +77,7 @@ func list(args []string) error {
 	return tell(strings.Join(names, " "), err)
 }
 
-// appendTo adds a line to a file that may be others' too.
+// appendTo appends a line to a file that other containers may share.
 func appendTo(args []string) error {
 	f, err := os.OpenFile(args[0], os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 	if err != nil {
@@ -93,11 +93,11 @@ func mode(args []string) error {
 	if err != nil {
 		return err
 	}
-	s := info.Sys().(*syscall.Stat_t) // Linux alone has these containers
+	s := info.Sys().(*syscall.Stat_t) // these containers run only on Linux
 	return say(fmt.Sprintf("%v %d:%d links=%d", info.Mode(), s.Uid, s.Gid, s.Nlink))
 }
 
-// uncount tries both ways to have what is made in a directory count for no project.
+// uncount tries both ioctls that would remove a directory from its quota project.
 func uncount(args []string) error {
 	const setAttributes = 0x401c5820 // FS_IOC_FSSETXATTR
 	d, err := os.Open(args[0])

@@ -1,3 +1,2 @@
-// Package registry is a registry of container images in the test's own process,
-// and what makes images for it.
+// Package registry provides an in-process container image registry for tests, and helpers that build images for it.
 package registry

@@ -27,20 +27,19 @@ import (
 
 // Registry serves images on loopback.
 type Registry struct {
-	Host string // as image names begin
-	// Meddle may answer a request itself, and returns whether it did. Set it
-	// before anything is asked.
+	Host string // host:port, as used in image names
+	// Meddle, if set, may handle a request itself, and reports whether it did. Set it before the first request.
 	Meddle func(w http.ResponseWriter, r *http.Request) bool
 
 	t      testing.TB
 	server *httptest.Server
 
 	mu    sync.Mutex
-	asked []string // method and path of all requests but Push's
-	guard string   // user:password that is asked for, if any
+	asked []string // method and path of each request, except those from Push
+	guard string   // required user:password; "" if there is no authentication
 }
 
-// New starts a registry that ends with the test.
+// New starts a registry that is stopped when the test ends.
 func New(t testing.TB) *Registry {
 	t.Helper()
 	r := &Registry{t: t}
@@ -71,14 +70,14 @@ func (r *Registry) answered(w http.ResponseWriter, q *http.Request) bool {
 	return r.Meddle != nil && r.Meddle(w, q)
 }
 
-// Guard has the registry ask for an account, user:password, from now on.
+// Guard makes the registry require the credentials account, given as user:password.
 func (r *Registry) Guard(account string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.guard = account
 }
 
-// Asked counts the requests so far whose method and path hold text.
+// Asked returns the number of requests so far whose method and path contain text.
 func (r *Registry) Asked(text string) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -91,13 +90,13 @@ func (r *Registry) Asked(text string) int {
 	return n
 }
 
-// Push gives the registry an image by repository:tag, and returns its whole name.
+// Push uploads an image as repository, which includes the tag, and returns its full name.
 func (r *Registry) Push(repository string, img v1.Image) string {
 	r.t.Helper()
 	return r.put(repository, func(ref name.Reference) error { return remote.Write(ref, img, remote.WithTransport(push{})) })
 }
 
-// PushIndex is Push of an index.
+// PushIndex is like Push, but uploads an image index.
 func (r *Registry) PushIndex(repository string, index v1.ImageIndex) string {
 	r.t.Helper()
 	return r.put(repository, func(ref name.Reference) error { return remote.WriteIndex(ref, index, remote.WithTransport(push{})) })
@@ -116,7 +115,7 @@ func (r *Registry) put(repository string, write func(name.Reference) error) stri
 	return full
 }
 
-// push marks the requests of Push.
+// push is a transport that marks the requests of Push.
 type push struct{}
 
 func (push) RoundTrip(q *http.Request) (*http.Response, error) {
@@ -124,18 +123,18 @@ func (push) RoundTrip(q *http.Request) (*http.Response, error) {
 	return http.DefaultTransport.RoundTrip(q)
 }
 
-// File is an entry of a layer; its Type defaults to a regular file.
+// File is an entry of a layer. Its Type defaults to a regular file.
 type File struct {
 	Name, Body, Link string
 	Type             byte
 	Mode             int64
 	UID, GID         int
-	Size             int64 // instead of that of Body
+	Size             int64 // if set, the header declares this size instead of len(Body)
 	Xattrs           map[string]string
 	Major, Minor     int64
 }
 
-// Tar is a layer as an archive.
+// Tar returns a tar archive of files.
 func Tar(t testing.TB, files ...File) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -165,17 +164,17 @@ func Tar(t testing.TB, files ...File) []byte {
 	if err := w.Flush(); err != nil && !strings.Contains(err.Error(), "missed writing") {
 		t.Fatal(err)
 	}
-	b.Write(make([]byte, 1024)) // the end, also of an archive that lies about a size
+	b.Write(make([]byte, 1024)) // end-of-archive marker, written even if a header has a false size
 	return b.Bytes()
 }
 
-// Layer is a layer of files.
+// Layer returns a layer that contains files.
 func Layer(t testing.TB, files ...File) v1.Layer {
 	t.Helper()
 	return LayerOf(t, Tar(t, files...))
 }
 
-// LayerOf is a layer of any bytes.
+// LayerOf returns a layer with arbitrary content.
 func LayerOf(t testing.TB, body []byte) v1.Layer {
 	t.Helper()
 	l, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(body)), nil })
@@ -185,7 +184,7 @@ func LayerOf(t testing.TB, body []byte) v1.Layer {
 	return l
 }
 
-// Image is an image for this machine.
+// Image returns an image for this machine's platform.
 func Image(t testing.TB, config v1.Config, layers ...v1.Layer) v1.Image {
 	t.Helper()
 	img, err := mutate.AppendLayers(empty.Image, layers...)
@@ -208,14 +207,14 @@ func configOf(img v1.Image, config v1.Config, t testing.TB) *v1.ConfigFile {
 	return c
 }
 
-// Look is an image of isolatetest.Look as /look, with more layers above it.
+// Look returns an image that contains isolatetest.Look as /look, with the given layers on top.
 func Look(t testing.TB, config v1.Config, above ...v1.Layer) v1.Image {
 	t.Helper()
 	base := Layer(t, File{Name: "look", Body: string(isolatetest.Look(t))})
 	return Image(t, config, append([]v1.Layer{base}, above...)...)
 }
 
-// Account is Docker's configuration with one account, user:password, at host.
+// Account returns a Docker config with the credentials account, given as user:password, for host.
 func Account(host, account string) string {
 	return fmt.Sprintf(`{"auths":{%q:{"auth":%q}}}`, host, base64.StdEncoding.EncodeToString([]byte(account)))
 }

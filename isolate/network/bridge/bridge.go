@@ -12,20 +12,20 @@ import (
 	"muster/isolate/network/netns"
 )
 
-// Config of a Bridge. Name is required.
+// Config configures a Bridge. Name is required.
 type Config struct {
-	Name   string       // of the device and of the nftables table, at most 15 bytes; one per node
-	Subnet netip.Prefix // of the containers, IPv4 [one that no route or address of the machine uses]
+	Name   string       // name of the device and the nftables table; at most 15 bytes, unique per node
+	Subnet netip.Prefix // IPv4 subnet for containers [one that no route or address of the machine uses]
 }
 
-// Lease is what a container has of the network.
+// Lease is a container's address and host ports on the bridge.
 type Lease struct {
-	Address netip.Prefix // with the subnet's length
-	Link    string       // the host's end of its pair of devices
-	Ports   []Port       // of the host that lead to it
+	Address netip.Prefix // includes the subnet's prefix length
+	Link    string       // name of the host's end of the veth pair
+	Ports   []Port       // host ports that are mapped to the container
 }
 
-// Port is one of the host that leads to one of a container.
+// Port maps a host port to a container port.
 type Port struct {
 	Protocol  string // tcp or udp
 	Host      uint16
@@ -35,30 +35,29 @@ type Port struct {
 func (p Port) String() string { return fmt.Sprintf("%d/%s", p.Host, p.Protocol) }
 
 var (
-	// ErrPort: a host port cannot be mapped; the text says which and why.
+	// ErrPort means that a host port cannot be mapped. The wrapping error gives the port and the reason.
 	ErrPort = errors.New("host port is not free")
-	// ErrLeased is ErrPort for a port of another container, which may be about to end.
+	// ErrLeased is an ErrPort for a port that is leased to another container, which may be about to exit.
 	ErrLeased = fmt.Errorf("%w", ErrPort)
-	// ErrFull: no address is left.
+	// ErrFull means that the subnet has no free address.
 	ErrFull = errors.New("no address is free")
 )
 
-// Bridge hands out leases and connects containers. It is safe for concurrent use.
-// Its lock is held over a few netlink messages: what it guards is the kernel's.
+// Bridge allocates leases and connects containers. It is safe for concurrent use. Its lock guards kernel state, so it
+// is held across netlink calls.
 type Bridge struct {
 	cfg Config
 	log *slog.Logger
 
 	mu     sync.Mutex
-	leases map[string]Lease // by container
+	leases map[string]Lease // by container ID
 	subnet netip.Prefix     // valid while there are leases
-	last   netip.Addr       // that was handed out: the next one comes after it
-	ruled  bool             // this process has written the rules
-	told   bool             // what blocks containers was told
+	last   netip.Addr       // most recently allocated address; the next search starts after it
+	ruled  bool             // this process has written the nftables rules
+	told   bool             // the firewall warning has been logged
 }
 
-// New returns a bridge for containers that have leases already, by their ID. It
-// changes nothing on the machine.
+// New returns a Bridge that starts with the given leases, keyed by container ID. It changes nothing on the machine.
 func New(cfg Config, leases map[string]Lease, log *slog.Logger) *Bridge {
 	b := &Bridge{cfg: cfg, log: log, leases: make(map[string]Lease, len(leases))}
 	for id, l := range leases {
@@ -71,7 +70,7 @@ func New(cfg Config, leases map[string]Lease, log *slog.Logger) *Bridge {
 	return b
 }
 
-// Sweep removes what a process that died has left without a lease.
+// Sweep removes the devices and rules that a crashed process left without a lease.
 func (b *Bridge) Sweep() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -82,7 +81,7 @@ func (b *Bridge) Sweep() error {
 	return err
 }
 
-// sweepPorts removes the devices at the bridge that are no lease's.
+// sweepPorts removes the devices attached to the bridge that belong to no lease.
 func (b *Bridge) sweepPorts() error {
 	ours := make(map[string]bool, len(b.leases))
 	for _, l := range b.leases {
@@ -107,8 +106,8 @@ func (b *Bridge) sweepPorts() error {
 	return err
 }
 
-// Lease gives a container an address and host ports. One that has a lease keeps it.
-// It is to be written down before Connect, so that Release can follow whatever happens.
+// Lease allocates an address and host ports to a container, or returns its existing lease. The caller must persist the
+// lease before calling Connect, so that it can be released after a crash.
 func (b *Bridge) Lease(id, link string, ports []Port) (Lease, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -132,14 +131,14 @@ func (b *Bridge) Lease(id, link string, ports []Port) (Lease, error) {
 	return l, nil
 }
 
-// begin chooses the subnet and takes it, while no other node of this machine does.
+// claimSubnet chooses the subnet and creates the bridge, under a lock that excludes other nodes on this machine.
 func (b *Bridge) begin() error {
 	unlock, err := netns.Alone()
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	if err := b.remove(); err != nil { // it may have another subnet
+	if err := b.remove(); err != nil { // an existing bridge may have a different subnet
 		return err
 	}
 	if b.subnet, err = choose(b.cfg.Subnet); err != nil {
@@ -149,8 +148,8 @@ func (b *Bridge) begin() error {
 	return err
 }
 
-// address is the next free one. An address is used again as late as can be: others
-// may still remember who had it.
+// nextAddress returns the next free address. Addresses are reused as late as possible, because peers may still
+// associate one with its previous container.
 func (b *Bridge) address() (netip.Addr, error) {
 	used := map[netip.Addr]bool{b.gateway(): true}
 	for _, l := range b.leases {
@@ -163,7 +162,7 @@ func (b *Bridge) address() (netip.Addr, error) {
 	}
 	for range 1 << (32 - b.subnet.Bits()) {
 		next = next.Next()
-		if !b.subnet.Contains(next) || !b.subnet.Contains(next.Next()) { // the last one is for broadcasts
+		if !b.subnet.Contains(next) || !b.subnet.Contains(next.Next()) { // the last address is the broadcast address
 			next = first
 		}
 		if !used[next] {
@@ -173,14 +172,14 @@ func (b *Bridge) address() (netip.Addr, error) {
 	return netip.Addr{}, fmt.Errorf("network %s: %w: %d containers have one", b.subnet, ErrFull, len(b.leases))
 }
 
-// Gateway is the machine's own address in the subnet of a lease.
+// Gateway returns the host's address in the subnet of a lease.
 func Gateway(l Lease) netip.Addr { return l.Address.Masked().Addr().Next() }
 
-// gateway is the machine's own address in the subnet.
+// gateway returns the host's address in the subnet.
 func (b *Bridge) gateway() netip.Addr { return b.subnet.Addr().Next() }
 
-// Connect joins the network namespace of a container that has a lease to the bridge
-// by a device of this name in it. Done again, it begins anew.
+// Connect attaches a container's network namespace to the bridge, naming the interface in it device. The container must
+// have a lease. A repeated call recreates the interface.
 func (b *Bridge) Connect(id, namespace, device string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -213,8 +212,8 @@ func (b *Bridge) Connect(id, namespace, device string) error {
 	return nil
 }
 
-// Release takes a container off the network, and the network off the machine when
-// it was the last one. One without a lease is no error.
+// Release disconnects a container and frees its lease. Releasing the last lease removes the bridge. A container without
+// a lease is not an error.
 func (b *Bridge) Release(id string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -234,7 +233,7 @@ func (b *Bridge) Release(id string) error {
 	return nil
 }
 
-// remove takes the network off the machine.
+// remove deletes the bridge device and the nftables table.
 func (b *Bridge) remove() error {
 	b.ruled = false
 	return errors.Join(unplug(b.cfg.Name), b.unruled())

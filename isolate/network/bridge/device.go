@@ -17,13 +17,13 @@ import (
 	"muster/isolate/network/netns"
 )
 
-// missing reports whether err says that there is no such device.
+// isLinkNotFound reports whether err means that a device does not exist.
 func missing(err error) bool {
 	var none netlink.LinkNotFoundError
 	return errors.As(err, &none)
 }
 
-// device returns the bridge, which it makes if it is not there.
+// ensureDevice returns the bridge device, creating it if necessary.
 func (b *Bridge) device() (netlink.Link, error) {
 	link, err := netlink.LinkByName(b.cfg.Name)
 	if missing(err) {
@@ -35,9 +35,9 @@ func (b *Bridge) device() (netlink.Link, error) {
 	return link, nil
 }
 
-// make makes the bridge. One that cannot be finished is removed.
+// createDevice creates the bridge device, and removes it again if it cannot be configured.
 func (b *Bridge) make() (netlink.Link, error) {
-	mac := sha256.Sum256([]byte(b.cfg.Name)) // one of its own: a bridge without takes that of a container
+	mac := sha256.Sum256([]byte(b.cfg.Name)) // set a fixed MAC address, or the bridge would adopt a container's
 	link := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{
 		Name: b.cfg.Name, MTU: uplinkMTU(), HardwareAddr: net.HardwareAddr{0x02, 0x6d, mac[0], mac[1], mac[2], mac[3]},
 	}}
@@ -51,12 +51,12 @@ func (b *Bridge) make() (netlink.Link, error) {
 }
 
 func (b *Bridge) finish(link netlink.Link) error {
-	// IPv6 is not routed here; without this a container could tell the machine routes by it.
+	// Disable IPv6. It is not routed here, and a container could otherwise advertise routes to the host.
 	if err := sysctl("net/ipv6/conf/"+b.cfg.Name+"/disable_ipv6", "1"); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	// What a process of the host sends from 127.0.0.1 to a mapped port leaves through
-	// the bridge. What containers send to 127.0.0.0/8 is dropped by the rules.
+	// Let packets from the host's 127.0.0.1 to a mapped port leave through the bridge. The nftables rules drop packets
+	// that containers send to 127.0.0.0/8.
 	if err := sysctl("net/ipv4/conf/"+b.cfg.Name+"/route_localnet", "1"); err != nil {
 		return err
 	}
@@ -70,8 +70,8 @@ func (b *Bridge) finish(link netlink.Link) error {
 	return b.forward()
 }
 
-// forward lets the machine forward IPv4 packets. It stays so: others may count on it
-// by the time the last container has gone.
+// enableForwarding turns on IPv4 forwarding. It is never turned off again, because other software may have come to rely
+// on it.
 func (b *Bridge) forward() error {
 	const key = "net/ipv4/ip_forward"
 	if now, err := os.ReadFile("/proc/sys/" + key); err == nil && strings.TrimSpace(string(now)) == "1" {
@@ -91,7 +91,7 @@ func sysctl(key, value string) error {
 	return nil
 }
 
-// uplinkMTU is that of the device through which packets leave the machine.
+// uplinkMTU returns the MTU of the device that has the default route.
 func uplinkMTU() int {
 	const usual = 1500
 	routes, err := netlink.RouteList(nil, netlink.FAMILY_V4)
@@ -108,9 +108,9 @@ func uplinkMTU() int {
 	return usual
 }
 
-// plug gives the namespace a device at the bridge, with its address and routes.
+// attachVeth connects the namespace to the bridge with a veth pair, and sets its address and default route.
 func plug(bridge netlink.Link, id string, lease Lease, namespace, device string, gateway netip.Addr) error {
-	if err := unplug(lease.Link); err != nil { // of an earlier try
+	if err := unplug(lease.Link); err != nil { // left over from an earlier attempt
 		return err
 	}
 	ns, err := vnetns.GetFromPath(namespace)
@@ -122,15 +122,15 @@ func plug(bridge netlink.Link, id string, lease Lease, namespace, device string,
 	mtu := bridge.Attrs().MTU
 	pair := netlink.NewVeth(netlink.LinkAttrs{Name: lease.Link, MTU: mtu, MasterIndex: bridge.Attrs().Index})
 	pair.PeerName, pair.PeerNamespace, pair.PeerMTU = device, netlink.NsFd(int(ns)), uint32(mtu)
-	// The same address is always at the same device address, so nobody remembers a wrong one.
+	// Derive the MAC address from the IP address, so that ARP caches never hold a stale entry.
 	pair.PeerHardwareAddr = net.HardwareAddr{0x02, 0x6d, ip[0], ip[1], ip[2], ip[3]}
 	if err := netlink.LinkAdd(pair); err != nil {
 		return fmt.Errorf("make device %s: %w", lease.Link, err)
 	}
-	if err := netlink.LinkSetAlias(pair, id); err != nil { // for people who look
+	if err := netlink.LinkSetAlias(pair, id); err != nil { // helps operators identify the device
 		return err
 	}
-	// A container may reach itself by a port of the host, which leads back to where it came from.
+	// Hairpin mode lets a container reach itself through a mapped host port.
 	if err := netlink.LinkSetHairpin(pair, true); err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func plug(bridge netlink.Link, id string, lease Lease, namespace, device string,
 		if err := netlink.LinkSetUp(inside); err != nil {
 			return err
 		}
-		// Another network that was joined before may lead out already.
+		// A network that was joined earlier may already provide the default route.
 		err = netlink.RouteAdd(&netlink.Route{LinkIndex: inside.Attrs().Index, Gw: gateway.AsSlice()})
 		if err != nil && !errors.Is(err, unix.EEXIST) {
 			return fmt.Errorf("route by %s: %w", gateway, err)
@@ -161,8 +161,8 @@ func plug(bridge netlink.Link, id string, lease Lease, namespace, device string,
 	return running(bridge.Attrs().Name)
 }
 
-// running waits until a device that was set up takes packets, which the kernel sees
-// to by itself within milliseconds: what is sent before is lost.
+// waitUntilUp waits until a device is operational, which takes milliseconds after it is set up. Packets sent before
+// that are lost.
 func running(device string) error {
 	for end := time.Now().Add(2 * time.Second); ; time.Sleep(time.Millisecond) {
 		link, err := netlink.LinkByName(device)
@@ -178,8 +178,7 @@ func running(device string) error {
 	}
 }
 
-// unplug removes a device of the host, and so its other end. One that does not exist
-// is no error.
+// deleteLink removes a host device and, for a veth, its peer. A missing device is not an error.
 func unplug(name string) error {
 	link, err := netlink.LinkByName(name)
 	if err == nil {

@@ -1,4 +1,4 @@
-// Package bridge is muster's own network: a Linux bridge with a private IPv4 subnet,
-// a pair of virtual devices per container, addresses, masquerading and mapped ports,
-// by netlink and nftables alone. It exists on the machine while containers use it.
+// Package bridge implements muster's built-in container network: a Linux bridge with a private IPv4 subnet, a veth pair
+// for each container, masquerading and port mapping. It uses only netlink and nftables. The bridge exists only while
+// containers use it.
 package bridge

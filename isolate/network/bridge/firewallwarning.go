@@ -10,8 +10,8 @@ import (
 	"github.com/google/nftables/expr"
 )
 
-// warn tells once of what of others may keep containers from being reached. It is
-// not ours to change.
+// warnOfFirewalls logs, once, the firewall rules of other software that may block container traffic. muster does not
+// change them.
 func (b *Bridge) warn() {
 	if b.told {
 		return
@@ -23,8 +23,8 @@ func (b *Bridge) warn() {
 	}
 }
 
-// blockers names the chains of others that drop forwarded packets by default: by their policy, or, as firewalld's,
-// by a last rule.
+// blockingChains describes the foreign chains that drop forwarded packets by default, either by policy or, as in
+// firewalld, by a catch-all rule.
 func blockers() []string {
 	var out []string
 	conn := &nftables.Conn{}
@@ -44,14 +44,14 @@ func blockers() []string {
 			out = append(out, fmt.Sprintf("last rule of chain %s in nftables table %s", c.Name, c.Table.Name))
 		}
 	}
-	// The old iptables cannot be asked without making tables; its having some can be seen.
+	// Querying iptables-legacy would create its tables, so only check whether it has a filter table.
 	if names, err := os.ReadFile("/proc/net/ip_tables_names"); err == nil && strings.Contains(string(names), "filter") {
 		out = append(out, "possibly iptables-legacy (see iptables-legacy -S FORWARD)")
 	}
 	return out
 }
 
-// refusesAll tells whether a rule drops or rejects whatever comes to it.
+// rejectsAll reports whether a rule drops or rejects packets unconditionally.
 func refusesAll(r *nftables.Rule) bool {
 	for _, e := range r.Exprs {
 		switch e := e.(type) {
@@ -61,7 +61,7 @@ func refusesAll(r *nftables.Rule) bool {
 		case *expr.Verdict:
 			return e.Kind == expr.VerdictDrop
 		default:
-			return false // a condition
+			return false // the rule has a condition
 		}
 	}
 	return false

@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// write replaces the whole table, which happens at once.
+// writeTable atomically replaces the whole nftables table.
 func (b *Bridge) write(c *nftables.Conn, t *nftables.Table) error {
-	c.AddTable(t) // there, so that it can be deleted
+	c.AddTable(t) // add it first, because deleting a missing table fails
 	c.DelTable(t)
 	c.AddTable(t)
 	set := ports(t)
@@ -35,7 +35,7 @@ func (b *Bridge) write(c *nftables.Conn, t *nftables.Table) error {
 		prio  *nftables.ChainPriority
 		rules [][]expr.Any
 	}{
-		// A container speaks for itself alone, and reaches no loopback address of the host.
+		// Drop packets from containers to the host's loopback addresses, and those with a source outside the subnet.
 		{"guard", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, [][]expr.Any{
 			slices.Concat(device(expr.MetaKeyIIFNAME, expr.CmpOpEq, name), within(destination, expr.CmpOpEq, loopback), drop),
 			slices.Concat(device(expr.MetaKeyIIFNAME, expr.CmpOpEq, name), within(source, expr.CmpOpNeq, subnet), drop),
@@ -44,11 +44,11 @@ func (b *Bridge) write(c *nftables.Conn, t *nftables.Table) error {
 		{"local", nftables.ChainTypeNAT, nftables.ChainHookOutput, nftables.ChainPriorityNATDest, [][]expr.Any{dnat}},
 		{"leaving", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource, [][]expr.Any{
 			slices.Concat(within(source, expr.CmpOpEq, subnet), device(expr.MetaKeyOIFNAME, expr.CmpOpNeq, name), masquerade),
-			// From a container to a mapped port of the host: the answer must come back this way.
+			// From a container to a mapped host port: masquerade, so that the reply returns through the host.
 			slices.Concat(within(source, expr.CmpOpEq, subnet), device(expr.MetaKeyOIFNAME, expr.CmpOpEq, name), wasMapped(), masquerade),
 			slices.Concat(within(source, expr.CmpOpEq, loopback), device(expr.MetaKeyOIFNAME, expr.CmpOpEq, name), masquerade),
 		}},
-		// From outside only mapped ports are reached, and what answers.
+		// From outside, allow only mapped ports and replies.
 		{"forward", nftables.ChainTypeFilter, nftables.ChainHookForward, nftables.ChainPriorityFilter, [][]expr.Any{
 			slices.Concat(device(expr.MetaKeyOIFNAME, expr.CmpOpEq, name), device(expr.MetaKeyIIFNAME, expr.CmpOpNeq, name),
 				unanswered(), notMapped(), drop),
@@ -62,7 +62,7 @@ func (b *Bridge) write(c *nftables.Conn, t *nftables.Table) error {
 	return nil
 }
 
-// Where in the IPv4 header an address is.
+// Offsets of the addresses in the IPv4 header.
 const (
 	source      = 12
 	destination = 16
@@ -95,7 +95,7 @@ const statusDNAT = 1 << 5 // IPS_DST_NAT of linux/netfilter/nf_conntrack_common.
 func wasMapped() []expr.Any { return flags(expr.CtKeySTATUS, statusDNAT, expr.CmpOpNeq) }
 func notMapped() []expr.Any { return flags(expr.CtKeySTATUS, statusDNAT, expr.CmpOpEq) }
 
-// unanswered matches what belongs to no connection that was let through before.
+// notEstablished matches packets that neither belong nor relate to an established connection.
 func unanswered() []expr.Any {
 	return flags(expr.CtKeySTATE, expr.CtStateBitESTABLISHED|expr.CtStateBitRELATED, expr.CmpOpEq)
 }

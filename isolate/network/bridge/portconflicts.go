@@ -10,10 +10,10 @@ import (
 	"github.com/google/nftables"
 )
 
-// prefix begins the names of the bridges and tables of all nodes.
+// prefix starts the names of the bridges and nftables tables of all muster nodes.
 const prefix = "muster-"
 
-// free says which of the ports another container or a process of the host has.
+// checkPortsFree returns an error if another container or a host process uses one of the ports.
 func (b *Bridge) free(ports []Port) error {
 	for i, p := range ports {
 		for _, q := range ports[:i] {
@@ -35,7 +35,7 @@ func (b *Bridge) free(ports []Port) error {
 	return nil
 }
 
-// unbound tries whether a process could listen on the port.
+// checkBindable tests whether a process could listen on the host port.
 func unbound(p Port) error {
 	var taken io.Closer
 	var err error
@@ -51,7 +51,7 @@ func unbound(p Port) error {
 	return taken.Close()
 }
 
-// unmapped says which of the ports another node of this machine has mapped.
+// checkOtherNodes returns an error if another node on this machine has mapped one of the ports.
 func (b *Bridge) unmapped(wanted []Port) error {
 	if len(wanted) == 0 {
 		return nil
@@ -67,7 +67,7 @@ func (b *Bridge) unmapped(wanted []Port) error {
 		}
 		elements, err := c.GetSetElements(ports(t))
 		if err != nil {
-			continue // it has gone meanwhile, or is no node's
+			continue // the table was just removed, or does not belong to a node
 		}
 		taken := make(map[string]bool, len(elements))
 		for _, e := range elements {

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The registers that hold a protocol and a port, or an address and a port, one after
-// the other. Register 1 is both.
+// Two adjacent 32-bit registers that hold a protocol and a port, or an address and a port. Both are part of the 128-bit
+// register 1.
 const (
 	first  = unix.NFT_REG32_00
 	second = unix.NFT_REG32_01
@@ -23,10 +23,10 @@ func (b *Bridge) table() *nftables.Table {
 	return &nftables.Table{Name: b.cfg.Name, Family: nftables.TableFamilyIPv4}
 }
 
-// ports maps protocol and host port to a container's address and port.
+// portMap returns the nftables map from protocol and host port to container address and port.
 func ports(t *nftables.Table) *nftables.Set {
-	key, _ := nftables.ConcatSetType(nftables.TypeInetProto, nftables.TypeInetService) // fails beyond five parts
-	data, _ := nftables.ConcatSetType(nftables.TypeIPAddr, nftables.TypeInetService)   // the same
+	key, _ := nftables.ConcatSetType(nftables.TypeInetProto, nftables.TypeInetService) // fails only for more than five parts
+	data, _ := nftables.ConcatSetType(nftables.TypeIPAddr, nftables.TypeInetService)
 	return &nftables.Set{Table: t, Name: "ports", IsMap: true, Concatenation: true, KeyType: key, DataType: data}
 }
 
@@ -51,8 +51,8 @@ func elements(ports []Port, to netip.Addr) []nftables.SetElement {
 	return out
 }
 
-// rules sees to it that the table is there, whole, with these ports. It is written
-// anew once by every process, and where something else has removed it.
+// ensureRules makes sure that the nftables table exists and maps the ports in add. Each process rewrites the whole
+// table once, and again if something else has removed it.
 func (b *Bridge) rules(add []Port, to netip.Addr) error {
 	c := &nftables.Conn{}
 	if b.ruled {
@@ -79,7 +79,7 @@ func (b *Bridge) rules(add []Port, to netip.Addr) error {
 	return nil
 }
 
-// unruled removes the table.
+// deleteTable removes the nftables table.
 func (b *Bridge) unruled() error {
 	c := &nftables.Conn{}
 	t := b.table()
@@ -91,11 +91,11 @@ func (b *Bridge) unruled() error {
 	return nil
 }
 
-// unmap has a lease's ports lead nowhere.
+// unmapPorts removes the port mappings of a lease.
 func (b *Bridge) unmap(l Lease) error {
 	var failed error
 	for _, e := range elements(l.Ports, l.Address.Addr()) {
-		c := &nftables.Conn{} // one by one: what is not there any more must not keep the others
+		c := &nftables.Conn{} // one transaction each, so that a missing element does not fail the others
 		err := c.SetDeleteElements(ports(b.table()), []nftables.SetElement{e})
 		if err == nil {
 			err = c.Flush()
@@ -107,7 +107,7 @@ func (b *Bridge) unmap(l Lease) error {
 	return errors.Join(failed, deleteUDPFlows(l))
 }
 
-// toThisHost matches what is addressed to any address of the host.
+// toThisHost matches packets addressed to any address of the host.
 func toThisHost() []expr.Any {
 	return []expr.Any{
 		&expr.Fib{Register: 1, FlagDADDR: true, ResultADDRTYPE: true},
@@ -115,7 +115,7 @@ func toThisHost() []expr.Any {
 	}
 }
 
-// mapped looks the port up and sends the packet where it leads.
+// dnatByPortMap looks up a packet's protocol and port in set, and rewrites its destination to the result.
 func mapped(set *nftables.Set) []expr.Any {
 	return []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: first},

@@ -9,10 +9,10 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// ErrSubnet: the subnet cannot be used; the text says why.
+// ErrSubnet means that a subnet cannot be used. The wrapping error gives the reason.
 var ErrSubnet = errors.New("unusable subnet")
 
-// CheckSubnet says whether containers may be given addresses of p.
+// CheckSubnet returns an error if p is not a valid subnet for containers.
 func CheckSubnet(p netip.Prefix) error {
 	switch {
 	case !p.Addr().Is4():
@@ -27,8 +27,7 @@ func CheckSubnet(p netip.Prefix) error {
 	return nil
 }
 
-// candidates are private subnets for 4,092 containers each, in an order that comes
-// late to those which other programs are known to choose.
+// candidates yields private subnets for 4,092 containers each. Ranges that other software is known to use come last.
 func candidates(yield func(netip.Prefix) bool) {
 	for _, block := range []netip.Prefix{
 		netip.MustParsePrefix("172.30.0.0/16"), netip.MustParsePrefix("10.213.0.0/16"), netip.MustParsePrefix("192.168.192.0/18"),
@@ -44,7 +43,7 @@ func candidates(yield func(netip.Prefix) bool) {
 	}
 }
 
-// choose returns the subnet that was asked for, or the first that is free.
+// chooseSubnet returns wanted if it is set, and otherwise the first free candidate. It fails if wanted is in use.
 func choose(wanted netip.Prefix) (netip.Prefix, error) {
 	used, err := inUse()
 	if err != nil {
@@ -73,8 +72,7 @@ func overlapped(p netip.Prefix, used []netip.Prefix) (netip.Prefix, bool) {
 	return netip.Prefix{}, false
 }
 
-// inUse are the networks that the machine has addresses in or routes to, but for the
-// one to everywhere.
+// subnetsInUse returns the networks in which the machine has an address or a route, ignoring default routes.
 func inUse() ([]netip.Prefix, error) {
 	routes, err := netlink.RouteList(nil, netlink.FAMILY_V4)
 	if err != nil {
@@ -98,7 +96,7 @@ func inUse() ([]netip.Prefix, error) {
 		}
 		addr, ok := netip.AddrFromSlice(n.IP)
 		ones, _ := n.Mask.Size()
-		if ok && ones > 1 { // 0/1 and 128/1 together are how VPNs write everywhere
+		if ok && ones > 1 { // VPNs express a default route as 0/1 plus 128/1
 			out = append(out, netip.PrefixFrom(addr.Unmap(), ones).Masked())
 		}
 	}

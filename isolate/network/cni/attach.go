@@ -11,27 +11,27 @@ import (
 	types100 "github.com/containernetworking/cni/pkg/types/100"
 )
 
-// Attachment is one device of one container.
+// Attachment describes one container's interface in one CNI network.
 type Attachment struct {
 	Container string
-	Namespace string // host path; "" if it is not there any more
+	Namespace string // host path of the network namespace; "" if it no longer exists
 	Device    string
-	Config    json.RawMessage // as Find returned it
-	Cache     string          // directory that keeps what plugins answered, until Del
+	Config    json.RawMessage // as returned by Find
+	Cache     string          // directory in which libcni caches the plugins' result until Del
 	Ports     []Port
 }
 
-// Port is a mapped one, in the form of the capability portMappings.
+// Port is a port mapping in the format of CNI's portMappings capability.
 type Port struct {
 	Host      int    `json:"hostPort"`
 	Container int    `json:"containerPort"`
 	Protocol  string `json:"protocol"`
 }
 
-// Result is what plugins say of an attachment.
+// Result is the plugins' result for an attachment.
 type Result struct {
 	Addresses []netip.Prefix
-	Gateway   netip.Addr // of the first address that has one
+	Gateway   netip.Addr // gateway of the first address that has one
 	DNS       types.DNS
 }
 
@@ -47,7 +47,7 @@ func (n Networks) open(a Attachment) (*libcni.CNIConfig, *libcni.NetworkConfigLi
 	return libcni.NewCNIConfigWithCacheDir(n.Plugins, a.Cache, nil), list, run, nil
 }
 
-// Add has the plugins join the container to the network.
+// Add runs the plugins to attach the container to the network.
 func (n Networks) Add(ctx context.Context, a Attachment) (Result, error) {
 	c, list, run, err := n.open(a)
 	if err != nil {
@@ -75,8 +75,7 @@ func (n Networks) Add(ctx context.Context, a Attachment) (Result, error) {
 	return out, nil
 }
 
-// Del has the plugins take the container off the network. It can be repeated, and
-// done for what Add has not finished.
+// Del runs the plugins to detach the container from the network. It is idempotent, and may follow an incomplete Add.
 func (n Networks) Del(ctx context.Context, a Attachment) error {
 	c, list, run, err := n.open(a)
 	if err != nil {

@@ -12,17 +12,17 @@ import (
 	"muster/offers/mesos"
 )
 
-// ErrUnknown: no configuration is of this network; the text says what there is.
+// ErrUnknown means that no configuration defines the network. The wrapping error lists the networks that exist.
 var ErrUnknown = errors.New("unknown network")
 
-// Networks are those that the files of a directory configure, as they are at the
-// moment: an operator adds, changes and removes them while the daemon runs.
+// Networks is the set of CNI networks that a directory configures. The directory is read at each lookup, so operators
+// can change it while the daemon runs.
 type Networks struct {
 	Configs string   // directory of configurations
 	Plugins []string // directories of plugins, searched in this order
 }
 
-// Check says what of the settings cannot be used.
+// Check returns an error if the configuration directory or a plugin directory cannot be read.
 func (n Networks) Check() error {
 	if _, err := os.ReadDir(n.Configs); err != nil {
 		return fmt.Errorf("network_cni_config_dir: %w", err)
@@ -35,13 +35,11 @@ func (n Networks) Check() error {
 	return nil
 }
 
-// endings are those of configurations. What else is in the directory, such as an editor's backup,
-// is none.
+// configExtensions lists the extensions of configuration files. Other files, such as editor backups, are ignored.
 var endings = []string{".conf", ".conflist", ".json"}
 
-// Find returns the configuration of a network as a list of plugins, each of which is
-// told info as Mesos tells it. What is written down is used to leave the network
-// again, also if the file has changed by then.
+// Find returns a network's configuration as a plugin list, with info added to each plugin's args as Mesos does. The
+// caller stores the result and uses it to detach, because the file may have changed by then.
 // Mesos: src/slave/containerizer/mesos/isolators/network/cni/cni.cpp, attach.
 func (n Networks) Find(name string, info *mesos.NetworkInfo) (json.RawMessage, error) {
 	entries, err := os.ReadDir(n.Configs)
@@ -79,7 +77,7 @@ func (n Networks) Find(name string, info *mesos.NetworkInfo) (json.RawMessage, e
 	return nil, err
 }
 
-// config is a file: of a list of plugins, or of a single one.
+// config is a parsed configuration file, with either a plugin list or a single plugin.
 type config struct {
 	name    string
 	whole   map[string]any
@@ -101,7 +99,7 @@ func read(path string) (config, error) {
 	}
 	list, ok := c.whole["plugins"]
 	if !ok {
-		// The form that Mesos knows: the plugin's configuration is the network's.
+		// The single-plugin format, which is the one that Mesos supports.
 		c.plugins = []map[string]any{c.whole}
 		c.whole = map[string]any{"name": c.name}
 		if v, ok := c.plugins[0]["cniVersion"]; ok {
@@ -123,7 +121,7 @@ func read(path string) (config, error) {
 	return c, c.check()
 }
 
-// mesosKey is what plugins find Mesos's metadata under.
+// mesosKey is the key in args under which plugins find Mesos's metadata.
 const mesosKey = "org.apache.mesos"
 
 func (c config) check() error {
@@ -142,7 +140,7 @@ func (c config) check() error {
 	return nil
 }
 
-// with returns the list with info added to each plugin's args.
+// withNetworkInfo returns the plugin list with info added to each plugin's args.
 func (c config) with(info *mesos.NetworkInfo) (json.RawMessage, error) {
 	text, err := mesos.MarshalJSON(info)
 	if err != nil {
@@ -150,7 +148,7 @@ func (c config) with(info *mesos.NetworkInfo) (json.RawMessage, error) {
 	}
 	told := json.RawMessage(text)
 	for _, p := range c.plugins {
-		args, _ := p["args"].(map[string]any) // checked
+		args, _ := p["args"].(map[string]any) // validated by check
 		if args == nil {
 			args = map[string]any{}
 		}

@@ -1,3 +1,3 @@
-// Package cni connects containers to networks that plugins make, by the Container
-// Network Interface, with what Mesos tells plugins.
+// Package cni attaches containers to networks through Container Network Interface plugins. It passes plugins the same
+// metadata as Mesos does.
 package cni

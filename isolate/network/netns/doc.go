@@ -1,3 +1,3 @@
-// Package netns makes network namespaces that outlive their maker: each is held by
-// a file that it is mounted on, until it is released or the machine restarts.
+// Package netns creates network namespaces that outlive the process that created them. Each is kept alive by a bind
+// mount on a file, until it is released or the machine reboots.
 package netns

@@ -9,11 +9,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// self names the network namespace of the calling thread.
+// self is the path of the calling thread's network namespace.
 const self = "/proc/thread-self/ns/net"
 
-// Make makes a network namespace, mounts it on path, a new file, and does something
-// in it, if setup is not nil. If it fails there is neither namespace nor file.
+// Make creates a network namespace and mounts it on path, which must not exist. If setup is not nil, it is called
+// inside the namespace. On failure, neither the namespace nor the file remains.
 func Make(path string, setup func() error) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDONLY, 0o400)
 	if err != nil {
@@ -35,8 +35,8 @@ func Make(path string, setup func() error) error {
 	return nil
 }
 
-// Do does something in the namespace that path holds, on the calling goroutine.
-// What do starts or opens must not count on other goroutines being there too.
+// Do calls do, on the calling goroutine, inside the namespace mounted at path. Other goroutines, including those that
+// do starts, stay in the original namespace.
 func Do(path string, do func() error) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -49,7 +49,7 @@ func Do(path string, do func() error) error {
 	return nil
 }
 
-// aside moves this goroutine's thread to another namespace by enter, and back after do.
+// withNamespace calls enter to move this goroutine's thread to another namespace, calls do, and moves the thread back.
 func aside(enter, do func() error) error {
 	runtime.LockOSThread()
 	own, err := os.Open(self)
@@ -64,24 +64,23 @@ func aside(enter, do func() error) error {
 	}
 	err = do()
 	if back := unix.Setns(int(own.Fd()), unix.CLONE_NEWNET); back != nil {
-		// Never unlocked, the thread ends with this goroutine and harms nobody else.
+		// Leave the thread locked, so that it exits with this goroutine and is never reused.
 		return errors.Join(err, fmt.Errorf("leave network namespace: %w", back))
 	}
 	runtime.UnlockOSThread()
 	return err
 }
 
-// Held tells whether path holds a network namespace. After a restart of the machine
-// the file is there and holds nothing.
+// Held reports whether a network namespace is mounted at path. After a reboot, the file exists but the mount does not.
 func Held(path string) bool {
 	var fs unix.Statfs_t
 	return unix.Statfs(path, &fs) == nil && fs.Type == unix.NSFS_MAGIC
 }
 
-// Release lets go of the namespace and removes the file; a path that does not exist
-// is no error. The namespace ends with the last process in it.
+// Release unmounts the namespace and removes the file. A missing path is not an error. The kernel destroys the
+// namespace when its last process exits.
 func Release(path string) error {
-	for Held(path) { // a maker that died may have mounted twice
+	for Held(path) { // a process that crashed may have left two mounts
 		if err := unix.Unmount(path, unix.MNT_DETACH); err != nil {
 			return fmt.Errorf("release network namespace %s: %w", path, err)
 		}
@@ -92,13 +91,12 @@ func Release(path string) error {
 	return nil
 }
 
-// guard is a file that each network namespace has of its own, and that only root can open: a
-// task in this network could hold the lock of any other for ever. Nothing is written to it.
+// lockFile is a file that exists separately in each network namespace and that only root can open. A task in this
+// namespace could hold a lock on any other file forever. Nothing is written to it.
 const guard = "/proc/sys/net/ipv4/route/flush"
 
-// Alone takes the lock that there is one of in each network namespace, so that
-// programs which share one do not choose the same of anything. The returned function
-// gives it up; so does the end of the process.
+// Alone takes an exclusive lock for the current network namespace, so that processes that share the namespace do not
+// allocate the same subnet or port. The lock is released by unlock or when the process exits.
 func Alone() (unlock func(), err error) {
 	f, err := os.OpenFile(guard, os.O_WRONLY, 0)
 	if err != nil {

@@ -14,10 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Listening returns the ports that are listened on by cgroup, an inode of the unified
-// hierarchy, in this process's network namespace; ascending, each once. A socket
-// belongs to the cgroup that made it. One question to the kernel for each family,
-// whatever runs.
+// Listening returns the listening TCP ports in this process's network namespace, sorted and without duplicates. The key
+// is the inode, in the unified hierarchy, of the cgroup that created the socket. It needs one netlink request per
+// address family, regardless of the number of containers.
 func Listening() (map[uint64][]uint16, error) {
 	out := map[uint64][]uint16{}
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
@@ -41,7 +40,7 @@ func Listening() (map[uint64][]uint16, error) {
 	return out, nil
 }
 
-// Linux's linux/inet_diag.h.
+// Constants from Linux's linux/inet_diag.h.
 const (
 	sockDiagByFamily = 20
 	requestSize      = 56
@@ -50,7 +49,7 @@ const (
 	attrCgroup       = 21 // INET_DIAG_CGROUP_ID, since Linux 5.8
 )
 
-// request is inet_diag_req_v2 for all listening TCP sockets.
+// request is a struct inet_diag_req_v2.
 type request [requestSize]byte
 
 func (r *request) Len() int          { return requestSize }
@@ -67,7 +66,7 @@ func dump(family uint8) ([][]byte, error) {
 
 var errShort = errors.New("the kernel's answer is too short")
 
-// read reads inet_diag_msg and the attribute that tells the cgroup.
+// parseDiagMessage parses an inet_diag_msg and its cgroup attribute.
 func read(m []byte) (cgroup uint64, port uint16, err error) {
 	if len(m) < responseSize {
 		return 0, 0, errShort
@@ -85,7 +84,8 @@ func read(m []byte) (cgroup uint64, port uint16, err error) {
 	return 0, 0, errors.New("it does not tell cgroups of sockets: Linux 5.8 does")
 }
 
-// Cgroups are the inodes of a cgroup and those below it. One that has gone has none.
+// Cgroups returns the inodes of the cgroup at dir and its descendants. The list is empty if the cgroup no longer
+// exists.
 func Cgroups(dir string) ([]uint64, error) {
 	var out []uint64
 	err := filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {

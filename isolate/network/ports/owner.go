@@ -16,10 +16,10 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// errNoSocket: a socket has gone, or was closed by its process.
+// errNoSocket means that the socket no longer exists or was closed by its process.
 var errNoSocket = errors.New("there is no such socket any more")
 
-// Known finds out whether this kernel lets this process know the Owner of a socket.
+// Known returns an error if Owner does not work with this kernel and this process's privileges.
 func Known() error {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -35,14 +35,14 @@ func Known() error {
 	return err
 }
 
-// Owner returns the cgroup whose process made the TCP socket that is connected from client
-// to server in this process's network namespace, as a path below the root of the unified
-// hierarchy. One question to the kernel, whatever runs.
+// Owner returns the cgroup that created the TCP socket connected from client to server in this process's network
+// namespace. The result is a path in the unified hierarchy. It needs one netlink request, regardless of the number of
+// containers.
 func Owner(client, server netip.AddrPort) (string, error) {
 	var cgroup string
 	var err error
 	done := make(chan struct{})
-	go func() { // an answer takes 64 KB of stack, which a connection's goroutine would keep
+	go func() { // the reply needs 64 KB of stack, which the caller's long-lived goroutine would keep
 		defer close(done)
 		cgroup, err = owner(client, server)
 	}()
@@ -60,12 +60,12 @@ func owner(client, server netip.AddrPort) (string, error) {
 	if len(from) == 16 {
 		body[0] = unix.AF_INET6
 	}
-	binary.NativeEndian.PutUint32(body[4:], ^uint32(0)) // in any state
+	binary.NativeEndian.PutUint32(body[4:], ^uint32(0)) // match any state
 	binary.BigEndian.PutUint16(body[8:], client.Port())
 	binary.BigEndian.PutUint16(body[10:], server.Port())
 	copy(body[12:28], from)
 	copy(body[28:44], to)
-	binary.NativeEndian.PutUint64(body[48:], ^uint64(0)) // whatever its cookie
+	binary.NativeEndian.PutUint64(body[48:], ^uint64(0)) // match any cookie
 	r := nl.NewNetlinkRequest(sockDiagByFamily, 0)
 	r.AddData(&body)
 	messages, err := r.Execute(unix.NETLINK_SOCK_DIAG, 0)
@@ -79,7 +79,7 @@ func owner(client, server netip.AddrPort) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if port != client.Port() || messages[0][1] == stateListen { // in the place of one that has gone
+	if port != client.Port() || messages[0][1] == stateListen { // the kernel returned another socket, because ours is gone
 		return "", errNoSocket
 	}
 	return path(id)
@@ -88,7 +88,7 @@ func owner(client, server netip.AddrPort) (string, error) {
 // fileKernfs is FILEID_KERNFS of Linux's linux/exportfs.h.
 const fileKernfs = 0xfe
 
-// path finds a cgroup by its ID, which no other one ever has.
+// cgroupPath returns the path of the cgroup with the given ID. IDs are never reused.
 func path(id uint64) (string, error) {
 	roots, err := state.Hierarchies()
 	if err != nil {

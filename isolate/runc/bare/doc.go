@@ -1,4 +1,4 @@
-// Command bare prints what libcontainer alone takes for a container, in ms of CPU time: the least that muster could, for make bench. One warm
-// process makes them all, on a root that is ready. They have a task's namespaces and cgroups, and /proc, but no
-// sandbox, seccomp filter, shim, or record that outlives this process.
+// Command bare measures the CPU time, in milliseconds, that libcontainer alone needs for one container. make bench uses
+// it as the lower bound for muster. One warm process creates all containers on a prepared root. They have a task's
+// namespaces, cgroups and /proc, but no sandbox, seccomp filter, shim or persistent state.
 package main

@@ -36,7 +36,7 @@ func main() {
 }
 
 func measure(bundle string) error {
-	if !exeseal.IsSelfExeCloned() { // as muster's starter is: else libcontainer copies the program for each container
+	if !exeseal.IsSelfExeCloned() { // like muster's starter; otherwise libcontainer copies the binary for each container
 		sealed, err := exeseal.CloneSelfExe(bundle)
 		if err != nil {
 			return err
@@ -55,7 +55,7 @@ func measure(bundle string) error {
 	return nil
 }
 
-// run makes a container, waits for its command and removes it.
+// run creates a container, waits for its command and removes it.
 func run(bundle string) error {
 	box, err := libcontainer.Create(filepath.Join(bundle, "state"), "bare", config(bundle))
 	if err != nil {
@@ -80,7 +80,7 @@ func config(bundle string) *configs.Config {
 			Memory: 64 << 20, CpuShares: 102, CpuWeight: 10,
 			Devices: []*devices.Rule{
 				{Type: devices.WildcardDevice, Major: devices.Wildcard, Minor: devices.Wildcard, Permissions: "rwm"},
-				{Type: devices.CharDevice, Major: 1, Minor: 3, Permissions: "rwm", Allow: true}, // null
+				{Type: devices.CharDevice, Major: 1, Minor: 3, Permissions: "rwm", Allow: true}, // /dev/null
 			},
 		}},
 	}
@@ -92,11 +92,11 @@ func config(bundle string) *configs.Config {
 	return c
 }
 
-// used is the CPU time of this process and of the children that it has waited for.
+// cpuTime returns the CPU time of this process and its reaped children.
 func used() (total time.Duration) {
 	for _, who := range []int{unix.RUSAGE_SELF, unix.RUSAGE_CHILDREN} {
 		var u unix.Rusage
-		_ = unix.Getrusage(who, &u) // of these there always is one
+		_ = unix.Getrusage(who, &u) // cannot fail for these arguments
 		total += time.Duration(u.Utime.Nano() + u.Stime.Nano())
 	}
 	return total

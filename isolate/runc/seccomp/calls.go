@@ -4,9 +4,8 @@ package seccomp
 
 import "golang.org/x/sys/unix"
 
-// common are the system calls that a container may make on every machine: what
-// ordinary programs and their debuggers need, and nothing that reaches past the
-// container's namespaces, loads code into the kernel, or changes its clocks.
+// common lists the system calls that containers may make on every architecture. It covers ordinary programs and
+// debuggers, and excludes calls that reach outside the container's namespaces, load kernel code or change the clocks.
 var common = []uint32{
 	unix.SYS_ACCEPT, unix.SYS_ACCEPT4, unix.SYS_ADJTIMEX, unix.SYS_BIND, unix.SYS_BRK, unix.SYS_CACHESTAT,
 	unix.SYS_CAPGET, unix.SYS_CAPSET, unix.SYS_CHDIR, unix.SYS_CHROOT, unix.SYS_CLOCK_ADJTIME,

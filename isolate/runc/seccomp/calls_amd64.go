@@ -4,21 +4,21 @@ import "golang.org/x/sys/unix"
 
 const architecture = unix.AUDIT_ARCH_X86_64
 
-// As profiles call this machine's programs, and the 32-bit ones that it runs, too.
+// Identifiers of this architecture and of its 32-bit counterpart, as profiles and the kernel use them.
 const (
 	nativeName, nativeArch = "SCMP_ARCH_X86_64", "amd64"
 	otherName              = "SCMP_ARCH_X86"
 	architecture32         = unix.AUDIT_ARCH_I386
 )
 
-// joint are 32-bit system calls that stand for others, by the number in their first argument.
+// multiplexed lists the 32-bit system calls that dispatch to other calls, indexed by their first argument.
 var joint = map[string][]string{
 	"socketcall": {1: "socket", "bind", "connect", "listen", "accept", "getsockname", "getpeername", "socketpair", "send", "recv",
 		"sendto", "recvfrom", "shutdown", "setsockopt", "getsockopt", "sendmsg", "recvmsg", "accept4", "recvmmsg", "sendmmsg"},
 	"ipc": {1: "semop", "semget", "semctl", "semtimedop", 11: "msgsnd", "msgrcv", "msgget", "msgctl", 21: "shmat", "shmdt", "shmget", "shmctl"},
 }
 
-// native are the system calls that only this architecture has, or has kept.
+// native lists the additional system calls that are allowed on this architecture.
 var native = []uint32{
 	unix.SYS_ACCESS, unix.SYS_ALARM, unix.SYS_ARCH_PRCTL, unix.SYS_CHMOD, unix.SYS_CHOWN, unix.SYS_CREAT,
 	unix.SYS_DUP2, unix.SYS_EPOLL_CREATE, unix.SYS_EPOLL_CTL_OLD, unix.SYS_EPOLL_WAIT, unix.SYS_EPOLL_WAIT_OLD,

@@ -4,14 +4,14 @@ import "golang.org/x/sys/unix"
 
 const architecture = unix.AUDIT_ARCH_LOONGARCH64
 
-// As profiles call this machine's programs, and the 32-bit ones that it runs, too.
+// Names of this architecture in profiles. It has no supported 32-bit counterpart.
 const (
 	nativeName, nativeArch = "SCMP_ARCH_LOONGARCH64", "loong64"
 	otherName              = ""
 	architecture32         = 0
 )
 
-var joint map[string][]string // there are none
+var joint map[string][]string // this architecture has no multiplexed system calls
 
-// native are the system calls that only this architecture has, or has kept.
+// native lists the additional system calls that are allowed on this architecture.
 var native []uint32

@@ -4,11 +4,10 @@ package seccomp
 
 import "golang.org/x/sys/unix"
 
-// The filter has 32-bit registers: an argument is compared by halves. A comparison
-// is a few instructions that go on after its end where it holds, and to the end of
-// its rule where it does not.
+// BPF registers have 32 bits, so an argument is compared in two halves. Each comparison is a few instructions. It
+// continues with the next comparison if it holds, and jumps to the end of its rule if it fails.
 
-// Where a jump leads, until the rule is whole.
+// Symbolic jump targets, which are resolved once the rule is complete.
 const (
 	onward = iota // the next instruction
 	holds         // the end of the comparison
@@ -22,7 +21,7 @@ type step struct {
 
 func test(code uint16, value uint32, yes, no int) step { return step{jump(code, value, 0, 0), yes, no} }
 
-// operators make the steps between the two halves: each gets the value's.
+// operators generates the steps for each comparison operator. high and low load the two halves of the argument.
 var operators = map[string]func(c condition, high, low []step) []step{
 	"SCMP_CMP_EQ": func(c condition, high, low []step) []step {
 		return join(high, []step{test(unix.BPF_JEQ, uint32(c.Value>>32), onward, fails)},
@@ -36,18 +35,18 @@ var operators = map[string]func(c condition, high, low []step) []step{
 	"SCMP_CMP_GE": ordered(unix.BPF_JGE, holds, fails, holds, fails),
 	"SCMP_CMP_LT": ordered(unix.BPF_JGE, fails, holds, fails, holds),
 	"SCMP_CMP_LE": ordered(unix.BPF_JGT, fails, holds, fails, holds),
-	"SCMP_CMP_MASKED_EQ": func(c condition, high, low []step) []step { // value is the mask
+	"SCMP_CMP_MASKED_EQ": func(c condition, high, low []step) []step { // Value is the mask
 		and := func(half uint32) []step {
 			return []step{{code: unix.SockFilter{Code: unix.BPF_ALU | unix.BPF_AND | unix.BPF_K, K: half}}}
 		}
-		want := c.Value & c.ValueTwo // what the mask leaves out does not count
+		want := c.Value & c.ValueTwo // ignore the bits outside the mask
 		return join(
 			high, and(uint32(c.Value>>32)), []step{test(unix.BPF_JEQ, uint32(want>>32), onward, fails)},
 			low, and(uint32(c.Value)), []step{test(unix.BPF_JEQ, uint32(want), holds, fails)})
 	},
 }
 
-// ordered compares the high halves; where they are equal, the low ones decide.
+// ordered generates an inequality. It compares the high halves, and the low halves only if those are equal.
 func ordered(last uint16, above, below, yes, no int) func(condition, []step, []step) []step {
 	return func(c condition, high, low []step) []step {
 		half := uint32(c.Value >> 32)
@@ -64,10 +63,10 @@ func join(parts ...[]step) []step {
 	return all
 }
 
-// when32 answers so if all conditions hold, and goes on behind itself if not.
+// compileConditions returns code that returns result if all conditions hold, and otherwise falls through.
 func when32(all []condition, answered uint32) []unix.SockFilter {
 	var steps []step
-	var ends []int // of the comparison that a step belongs to
+	var ends []int // for each step, the end of its comparison
 	for _, c := range all {
 		argument := uint32(firstArg + 8*c.Index)
 		some := operators[c.Op](c, []step{{code: load(argument + 4)}}, []step{{code: load(argument)}})

@@ -15,16 +15,15 @@ type call struct {
 	number uint32
 }
 
-// maxFilter is the kernel's limit, in instructions, less what Counted adds: BPF_MAXINSNS.
+// maxFilter is the kernel's limit on instructions, BPF_MAXINSNS, minus those that Counted adds.
 const maxFilter = 4096 - 12
 
-// x32 is set in the numbers of amd64's third kind of programs, which no profile
-// names: not even one that allows what it does not name allows them.
+// x32 is the bit that marks system calls of amd64's x32 ABI. They are always denied, even by a profile that allows
+// calls by default.
 const x32 = 0x40000000
 
-// Compile makes the filter of a profile in Docker's format for a container with
-// these capabilities. Errors name the field. Names that are no system calls of this
-// architecture are passed over: profiles are written for many.
+// Compile compiles a profile in Docker's format for a container with the given capabilities. Errors name the offending
+// field. System calls that this architecture lacks are ignored, because one profile covers many architectures.
 func Compile(body []byte, caps []string) ([]byte, error) {
 	p, err := parse(body)
 	if err != nil {
@@ -66,9 +65,9 @@ func (p *profile) compile(m machine) ([]unix.SockFilter, error) {
 	return append(code, answer(absent)), nil // programs of another architecture
 }
 
-// program judges the system calls of one architecture.
+// program returns the filter code for the system calls of one architecture.
 func (p *profile) program(m machine, table []call) []unix.SockFilter {
-	usual, _ := action(p.DefaultAction, p.DefaultErrnoRet) // checked when it was read
+	usual, _ := action(p.DefaultAction, p.DefaultErrnoRet) // validated by parse
 	bodies := make(map[uint32][]unix.SockFilter)
 	for _, c := range table {
 		if body := p.judge(m, c.name, usual); body != nil {
@@ -77,23 +76,23 @@ func (p *profile) program(m machine, table []call) []unix.SockFilter {
 	}
 	later := usual
 	if usual&unix.SECCOMP_RET_ACTION_FULL == unix.SECCOMP_RET_ERRNO {
-		later = absent // what the profile's author cannot have known, as runc does
+		later = absent // like runc, return ENOSYS for calls that are newer than the profile
 	}
 	return append([]unix.SockFilter{load(numberAt)}, seek(segments(bodies, usual, later))...)
 }
 
-// judge returns the code for one system call; nil is the default. A rule that says no more
-// than that is none, as in runc: others may have exceptions from it.
+// compileCall returns the code for one system call, or nil if the default action applies. As in runc, a rule with the
+// default action is ignored, so that other rules can make exceptions to it.
 func (p *profile) judge(m machine, name string, usual uint32) []unix.SockFilter {
 	var code []unix.SockFilter
 	for i := range p.Syscalls {
 		r := &p.Syscalls[i]
-		answered, _ := action(r.Action, r.ErrnoRet) // checked when it was read
+		answered, _ := action(r.Action, r.ErrnoRet) // validated by parse
 		if answered == usual || !r.counts(m) {
 			continue
 		}
 		if !r.names(name) {
-			for number, one := range joint[name] { // whose own arguments are in memory
+			for number, one := range joint[name] { // their real arguments are in memory and cannot be checked
 				if one != "" && r.names(one) {
 					code = append(code, when32([]condition{{Op: "SCMP_CMP_MASKED_EQ", Value: 0xffff, ValueTwo: uint64(number)}}, answered)...)
 				}
@@ -101,7 +100,7 @@ func (p *profile) judge(m machine, name string, usual uint32) []unix.SockFilter 
 			continue
 		}
 		if len(r.Args) == 0 {
-			return []unix.SockFilter{answer(answered)} // whatever else is said of some arguments
+			return []unix.SockFilter{answer(answered)} // an unconditional rule overrides conditional ones
 		}
 		for _, all := range alternatives(r.Args) {
 			code = append(code, when32(all, answered)...)
@@ -113,8 +112,8 @@ func (p *profile) judge(m machine, name string, usual uint32) []unix.SockFilter 
 	return append(code, answer(usual))
 }
 
-// alternatives splits conditions of which two concern one argument: those are
-// either-or, each by itself, as runc and libseccomp take them; others must all hold.
+// alternatives groups a rule's conditions as runc and libseccomp do. If two conditions test the same argument, any
+// single condition is enough. Otherwise all of them must hold.
 func alternatives(args []condition) [][]condition {
 	var seen [6]bool
 	for _, c := range args {
@@ -130,13 +129,13 @@ func alternatives(args []condition) [][]condition {
 	return [][]condition{args}
 }
 
-// segment is a run of system calls that are judged alike; it ends where the next begins.
+// segment is a range of system call numbers that share the same code. It ends where the next segment begins.
 type segment struct {
 	first uint32
 	body  []unix.SockFilter
 }
 
-// segments covers all numbers.
+// segments divides all system call numbers into segments.
 func segments(bodies map[uint32][]unix.SockFilter, usual, later uint32) []segment {
 	var known []uint32
 	for n := range bodies {
@@ -165,7 +164,7 @@ func segments(bodies map[uint32][]unix.SockFilter, usual, later uint32) []segmen
 	return all
 }
 
-// seek finds the segment of the number by halving.
+// searchSegments returns code that finds the segment of the system call number by binary search.
 func seek(all []segment) []unix.SockFilter {
 	if len(all) == 1 {
 		return all[0].body

@@ -12,34 +12,34 @@ import (
 // Available reports whether there is a filter for this architecture.
 const Available = true
 
-// Where struct seccomp_data holds what the filter looks at: of an argument its
-// low half, which comes first, because all these machines are little-endian.
+// Offsets in struct seccomp_data. firstArg is the low half of the argument, which comes first because all supported
+// architectures are little-endian.
 const (
 	numberAt = 0
 	archAt   = 4
 	firstArg = 16
 )
 
-// Answers of the filter.
+// Return values of the filter.
 const (
 	allow  = unix.SECCOMP_RET_ALLOW
 	deny   = unix.SECCOMP_RET_ERRNO | uint32(unix.EPERM)
 	absent = unix.SECCOMP_RET_ERRNO | uint32(unix.ENOSYS)
 )
 
-// namespaces are the flags of clone that make a namespace.
+// namespaces is the set of clone flags that create a namespace.
 const namespaces = unix.CLONE_NEWNS | unix.CLONE_NEWUTS | unix.CLONE_NEWIPC | unix.CLONE_NEWUSER |
 	unix.CLONE_NEWPID | unix.CLONE_NEWNET | unix.CLONE_NEWCGROUP
 
-// lastKnown is the newest system call that this list has judged. Later ones do
-// not exist as far as a container can tell, so that programs use older ones.
+// lastKnown is the newest system call that was reviewed for the list. Newer ones return ENOSYS, so that programs fall
+// back to older calls.
 const lastKnown = 471
 
-// Filter returns the program as the kernel takes it: an array of struct sock_filter.
+// Filter returns the built-in filter in the kernel's format: an array of struct sock_filter.
 func Filter() []byte { return encode(program()) }
 
-// Counted has a filter refuse, whatever else it says, what containers whose disk is bounded by
-// the file system must not do: say for which project their files count.
+// Counted prepends rules to filter that stop a container from changing the project ID of its files, which would let it
+// evade its disk quota.
 func Counted(filter []byte) []byte { return append(encode(attributes()), filter...) }
 
 func encode(code []unix.SockFilter) []byte {
@@ -61,25 +61,24 @@ func program() []unix.SockFilter {
 		jump(unix.BPF_JGT, lastKnown, 0, 1), // also the x32 calls of amd64
 		answer(absent),
 	}
-	// clone3 hides its flags in memory, where no filter can look: programs
-	// that are told it does not exist use clone.
+	// clone3 passes its flags in memory, which a filter cannot read. ENOSYS makes programs fall back to clone.
 	p = append(p, jump(unix.BPF_JEQ, unix.SYS_CLONE3, 0, 1), answer(absent))
 	p = append(p, jump(unix.BPF_JEQ, unix.SYS_CLONE, 0, 4),
 		load(firstArg), jump(unix.BPF_JSET, namespaces, 0, 1), answer(deny), answer(allow))
-	// Errors in the kernel's ciphers have let anybody write to files that he can only read,
-	// such as the host's in a container without an image: CVE-2026-31431.
+	// Bugs in the kernel's crypto API (AF_ALG) have let any user write to read-only files, such as the host's files in
+	// a container without an image: CVE-2026-31431.
 	p = append(p, jump(unix.BPF_JEQ, unix.SYS_SOCKET, 0, 5),
 		load(firstArg), jump(unix.BPF_JEQ, unix.AF_VSOCK, 1, 0), jump(unix.BPF_JEQ, unix.AF_ALG, 0, 1), answer(deny), answer(allow))
 	p = append(p, personality()...)
 	return append(p, search(ranges())...)
 }
 
-// attributes of files cannot be set: neither the project nor, since they are in memory, the flags,
-// one of which has new files in a directory belong to its project. What it does not refuse is for
-// the instructions behind it. A profile may let 32-bit programs run, too.
+// denyAttributeChanges returns code that denies setting file attributes. That includes the project ID and all flags:
+// one flag makes new files inherit the directory's project, and the filter cannot see which ones are set. Other calls
+// fall through to the following code. It also covers 32-bit programs, which a profile may allow.
 func attributes() []unix.SockFilter {
-	const ioctl32, setFlags32 = 54, 0x40046602                 // of i386 and ARM
-	const setAttributes, fileSetattr = 0x401c5820, uint32(469) // FS_IOC_FSSETXATTR, and the later system call for the same
+	const ioctl32, setFlags32 = 54, 0x40046602                 // on i386 and ARM
+	const setAttributes, fileSetattr = 0x401c5820, uint32(469) // FS_IOC_FSSETXATTR, and the newer equivalent system call
 	return []unix.SockFilter{
 		load(archAt), jump(unix.BPF_JEQ, architecture, 0, 2),
 		load(numberAt), jump(unix.BPF_JEQ, unix.SYS_IOCTL, 3, 2),
@@ -90,8 +89,8 @@ func attributes() []unix.SockFilter {
 	}
 }
 
-// personality may be asked for, and set to plain Linux, with 32-bit addresses
-// or a version number as of 2.6, but not made to weaken the layout of memory.
+// personality returns code that restricts personality(2). It allows queries and plain Linux, optionally with 32-bit
+// addresses or a 2.6 version number, but nothing that weakens the memory layout.
 func personality() []unix.SockFilter {
 	const addr32, uname26, ask = 0x8, 0x20000, 0xffffffff
 	good := []uint32{0, addr32, uname26, addr32 | uname26, ask}
@@ -103,7 +102,7 @@ func personality() []unix.SockFilter {
 	return append([]unix.SockFilter{jump(unix.BPF_JEQ, unix.SYS_PERSONALITY, 0, uint8(len(body)))}, body...)
 }
 
-// span is a run of allowed system calls, both ends included.
+// span is an inclusive range of allowed system call numbers.
 type span struct{ first, last uint32 }
 
 func ranges() []span {
@@ -120,7 +119,7 @@ func ranges() []span {
 	return all
 }
 
-// search finds the number among the spans by halving.
+// search returns code that looks for the system call number in spans by binary search.
 func search(spans []span) []unix.SockFilter {
 	if len(spans) == 1 {
 		return []unix.SockFilter{
@@ -132,7 +131,7 @@ func search(spans []span) []unix.SockFilter {
 	}
 	half := len(spans) / 2
 	low, high := search(spans[:half]), search(spans[half:])
-	// A conditional jump reaches 255 instructions, the plain one everywhere.
+	// A conditional jump can skip at most 255 instructions, so use an unconditional one.
 	p := []unix.SockFilter{
 		jump(unix.BPF_JGE, spans[half].first, 0, 1),
 		{Code: unix.BPF_JMP | unix.BPF_JA, K: uint32(len(low))},

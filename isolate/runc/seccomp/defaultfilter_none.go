@@ -7,11 +7,11 @@ import "errors"
 // Available reports whether there is a filter for this architecture.
 const Available = false
 
-// Filter returns nil: nobody has judged this architecture's system calls.
+// Filter returns nil, because there is no list of system calls for this architecture.
 func Filter() []byte { return nil }
 
 // Counted returns nil, as Filter does.
 func Counted([]byte) []byte { return nil }
 
-// Compile fails: nobody has judged this architecture's system calls.
+// Compile fails, because there is no list of system calls for this architecture.
 func Compile([]byte, []string) ([]byte, error) { return nil, errors.ErrUnsupported }

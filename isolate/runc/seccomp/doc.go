@@ -1,9 +1,8 @@
-// Package seccomp makes the filter that decides which system calls a container
-// may make. The list is fixed, so the filter is put together here in a few
-// microseconds; libseccomp needs 13 ms of CPU for it at every start, and would
-// have to be installed where muster is built.
+// Package seccomp generates the filter that restricts a container's system calls. The built-in list is fixed, so the
+// filter is generated in microseconds. libseccomp would need 13 ms of CPU time at every start, and would be a build
+// dependency.
 //
-// Compile does the same for a profile of the operator's, in Docker's JSON format.
+// Compile generates a filter from an operator's profile in Docker's JSON format.
 package seccomp
 
 //go:generate go run numbers.go

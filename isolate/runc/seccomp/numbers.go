@@ -1,8 +1,7 @@
 //go:build ignore
 
-// Writes the numbers of all system calls that golang.org/x/sys knows, by name, for
-// the architectures that have filters: numbers_ARCH.go. Those of 32-bit programs
-// that a machine runs, too, are its second table.
+// This program generates numbers_ARCH.go for each architecture that has filters. The file lists the name and number of
+// every system call that golang.org/x/sys knows, with a second table for the 32-bit counterpart.
 package main
 
 import (
@@ -53,7 +52,7 @@ func table(dir, arch string) string {
 	for _, m := range line.FindAllStringSubmatch(string(body), -1) {
 		lines = append(lines, fmt.Sprintf("{%q, %s},\n", strings.ToLower(m[1]), m[2]))
 	}
-	if arch == "arm" { // those beside the table, such as set_tls, with which every program begins: asm/unistd.h
+	if arch == "arm" { // ARM-private calls from asm/unistd.h, such as set_tls, which every program needs at startup
 		for i, name := range []string{"breakpoint", "cacheflush", "usr26", "usr32", "set_tls", "get_tls"} {
 			lines = append(lines, fmt.Sprintf("{%q, %d},\n", name, 0xf0001+i))
 		}

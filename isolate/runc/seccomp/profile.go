@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// profile is Docker's and Mesos's format, with what Podman adds.
+// profile is the seccomp profile format of Docker and Mesos, with Podman's extensions.
 type profile struct {
 	remarks
 	DefaultAction    string    `json:"defaultAction"`
@@ -26,12 +26,12 @@ type profile struct {
 	ListenerMetadata string    `json:"listenerMetadata"`
 }
 
-// remarks are fields that do not change what is allowed.
+// remarks holds the fields that are accepted but do not affect the filter.
 type remarks struct {
 	Comment      any `json:"comment"`
-	Flags        any `json:"flags"`        // how the filter is installed
-	Errno        any `json:"errno"`        // errnoRet by its name
-	DefaultErrno any `json:"defaultErrno"` // likewise
+	Flags        any `json:"flags"`        // flags for installing the filter
+	Errno        any `json:"errno"`        // symbolic name of errnoRet
+	DefaultErrno any `json:"defaultErrno"` // symbolic name of defaultErrnoRet
 	Schema       any `json:"$schema"`
 }
 
@@ -51,7 +51,7 @@ type rule struct {
 	Excludes when        `json:"excludes"`
 }
 
-// when says for which containers and machines a rule counts.
+// ruleScope selects the containers and machines that a rule applies to.
 type when struct {
 	Arches    []string `json:"arches"`
 	Caps      []string `json:"caps"`
@@ -65,17 +65,17 @@ type condition struct {
 	Op       string `json:"op"`
 }
 
-// machine is what a profile is compiled for.
+// machine is the environment that a profile is compiled for.
 type machine struct {
-	caps   []string // of the container
+	caps   []string // the container's capabilities
 	kernel [2]int
 }
 
-// parse reads a profile and checks every field that counts.
+// parse decodes and validates a profile.
 func parse(body []byte) (*profile, error) {
 	p := new(profile)
 	d := json.NewDecoder(bytes.NewReader(body))
-	d.DisallowUnknownFields() // a misspelt one would allow more or less than was meant
+	d.DisallowUnknownFields() // a misspelled field would silently change what is allowed
 	if err := d.Decode(p); err != nil {
 		return nil, err
 	}
@@ -130,7 +130,7 @@ func (r *rule) check() error {
 	return nil
 }
 
-// action returns what the kernel is to answer.
+// action returns the seccomp return value for a named action.
 func action(name string, errno *uint32) (uint32, error) {
 	number := uint32(unix.EPERM)
 	if errno != nil {
@@ -160,7 +160,7 @@ func action(name string, errno *uint32) (uint32, error) {
 	return 0, fmt.Errorf("%q is unknown or not supported", name)
 }
 
-// version reads 4.8 or a kernel's release.
+// version parses the major and minor number from a version such as 4.8 or from a kernel release string.
 func version(text string) ([2]int, error) {
 	major, rest, ok := strings.Cut(text, ".")
 	end := strings.IndexFunc(rest, func(r rune) bool { return r < '0' || r > '9' })
@@ -177,8 +177,8 @@ func version(text string) ([2]int, error) {
 
 func (r *rule) names(call string) bool { return r.Name == call || slices.Contains(r.Names, call) }
 
-// counts reports whether the rule is one for m. Of architectures the machine's own counts,
-// for its 32-bit programs, too: as Docker and Mesos have it.
+// appliesTo reports whether the rule applies to m. As in Docker and Mesos, only the native architecture is matched,
+// even for 32-bit programs.
 func (r *rule) counts(m machine) bool {
 	in, out := r.Includes, r.Excludes
 	switch {
@@ -199,12 +199,11 @@ func (m machine) hasAll(caps []string) bool {
 }
 
 func (m machine) atLeast(text string) bool {
-	v, _ := version(text) // checked when it was read
+	v, _ := version(text) // validated by parse
 	return slices.Compare(m.kernel[:], v[:]) >= 0
 }
 
-// listed tells whether the profile is for this machine's own programs, and whether
-// it is for its 32-bit ones.
+// coveredArchitectures reports whether the profile covers the native architecture and its 32-bit counterpart.
 func (p *profile) listed() (native, other bool) {
 	if len(p.Architectures) == 0 && len(p.ArchMap) == 0 {
 		return true, false

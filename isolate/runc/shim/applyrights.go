@@ -14,7 +14,7 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// filter returns the seccomp program that the container's first process enters.
+// seccompFilter returns the seccomp program that the container's first process installs.
 func filter(task *state.Task) []byte {
 	switch {
 	case !task.Seccomp:
@@ -25,14 +25,14 @@ func filter(task *state.Task) []byte {
 	return seccomp.Filter()
 }
 
-// raiseLimits lifts hard limits of the container's setup as far as the command may
-// have them, which the command's own process cannot: it then sets its limits itself.
+// raiseLimits raises the hard rlimits of the container's setup process to the requested values, which that process
+// lacks the privilege to do. The command's process then sets the exact limits itself.
 func raiseLimits(pid int, limits []state.Rlimit) error {
 	for _, r := range limits {
 		var now unix.Rlimit
 		err := unix.Prlimit(pid, r.Resource, nil, &now)
 		if errors.Is(err, unix.EPERM) {
-			return nil // no CAP_SYS_RESOURCE: the driver has refused limits above its own, which the setup has
+			return nil // without CAP_SYS_RESOURCE, the driver has already rejected limits above the inherited ones
 		}
 		if err != nil {
 			return fmt.Errorf("read rlimit %d: %w", r.Resource, err)
@@ -47,7 +47,7 @@ func raiseLimits(pid int, limits []state.Rlimit) error {
 	return nil
 }
 
-// shm gives the container its /dev/shm: what is in it counts as its memory.
+// mountShm mounts the container's /dev/shm. Its content counts towards the container's memory.
 func (s *stager) shm(task *state.Task) {
 	target, r := s.mkdir("/dev/shm"), &task.Rights
 	if task.Parent != nil && r.ParentIPC {
@@ -61,8 +61,8 @@ func (s *stager) shm(task *state.Task) {
 	s.mount("tmpfs", target, unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, fmt.Sprintf("mode=1777,size=%d", r.Shm))
 }
 
-// device makes a device file below /dev, which is a file system of the container's
-// own: nothing in it leads elsewhere.
+// makeDevice creates a device file below /dev. That is a tmpfs private to the container, so the path cannot lead
+// anywhere else.
 func (s *stager) device(d state.Device) {
 	if s.err != nil {
 		return
@@ -73,8 +73,8 @@ func (s *stager) device(d state.Device) {
 		kind = unix.S_IFBLK
 	}
 	err := unix.Mknod(path, kind|d.Mode, int(unix.Mkdev(d.Major, d.Minor)))
-	if err == nil || errors.Is(err, unix.EEXIST) { // one that every container has
-		err = errors.Join(os.Chmod(path, os.FileMode(d.Mode)), os.Chown(path, d.UID, d.GID)) // not through the umask
+	if err == nil || errors.Is(err, unix.EEXIST) { // EEXIST: it is one of the default devices
+		err = errors.Join(os.Chmod(path, os.FileMode(d.Mode)), os.Chown(path, d.UID, d.GID)) // Chmod is not affected by the umask
 	}
 	s.failed(err, "make device %s", d.Path)
 	s.give(path)

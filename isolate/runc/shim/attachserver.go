@@ -16,7 +16,7 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// accept serves those who attach until the socket is closed.
+// accept serves attaching clients until the socket is closed.
 func (s *streams) accept() {
 	for {
 		conn, err := s.socket.AcceptUnix()
@@ -24,7 +24,7 @@ func (s *streams) accept() {
 			return
 		}
 		if err != nil {
-			time.Sleep(10 * time.Millisecond) // out of files, for one
+			time.Sleep(10 * time.Millisecond) // for example, out of file descriptors
 			continue
 		}
 		go s.serve(conn)
@@ -35,7 +35,7 @@ func (s *streams) serve(conn *net.UnixConn) {
 	defer conn.Close()
 	kind, _, err := state.ReadFrame(conn)
 	if err != nil {
-		return // it has gone
+		return // the client disconnected
 	}
 	switch kind {
 	case state.FrameInput:
@@ -45,7 +45,7 @@ func (s *streams) serve(conn *net.UnixConn) {
 	}
 }
 
-// serveOutput adds a reader, who is written to by the pumps until it goes.
+// serveOutput registers a reader, which receives the output until it disconnects.
 func (s *streams) serveOutput(conn *net.UnixConn) {
 	r := &reader{conn: conn}
 	if r.write(state.FrameOK, nil, true) != nil {
@@ -54,19 +54,19 @@ func (s *streams) serveOutput(conn *net.UnixConn) {
 	s.mu.Lock()
 	if s.ended {
 		s.mu.Unlock()
-		_ = r.write(state.FrameEnd, nil, !s.debug) // whoever has gone need not know
+		_ = r.write(state.FrameEnd, nil, !s.debug) // ignore clients that have disconnected
 		return
 	}
 	s.readers[r] = true
 	s.begin()
 	s.mu.Unlock()
-	_, _, _ = state.ReadFrame(conn) // it says nothing but that it goes
+	_, _, _ = state.ReadFrame(conn) // a reader sends nothing, so this blocks until it disconnects
 	s.mu.Lock()
 	delete(s.readers, r)
 	s.mu.Unlock()
 }
 
-// begin lets the pumps go on. The caller holds mu.
+// startOutput unblocks the pumps that wait for a first reader. The caller must hold mu.
 func (s *streams) begin() {
 	if !s.begun {
 		s.begun = true
@@ -102,9 +102,9 @@ func (s *streams) serveInput(conn *net.UnixConn) {
 	s.mu.Unlock()
 }
 
-// input does what a frame of the input's writer says.
+// handleInputFrame handles one frame from the client that is attached to the input.
 func (s *streams) input(conn *net.UnixConn, kind byte, data []byte) error {
-	stdin := s.stdin // which only the one writer closes
+	stdin := s.stdin // no lock needed: only the single input client changes it
 	switch {
 	case kind == state.FrameWindow && s.term && len(data) == 4 && stdin != nil:
 		return resize(stdin, state.Window{Rows: binary.BigEndian.Uint16(data), Columns: binary.BigEndian.Uint16(data[2:])})
@@ -121,7 +121,7 @@ func (s *streams) input(conn *net.UnixConn, kind byte, data []byte) error {
 	return feed(stdin, conn, data)
 }
 
-// feed writes data for as long as who sent it is there: a command need not read.
+// writeStdin writes data to stdin. The command may never read it, so writeStdin stops when the client disconnects.
 func feed(stdin *os.File, conn *net.UnixConn, data []byte) error {
 	for {
 		if err := stdin.SetWriteDeadline(time.Now().Add(time.Second)); err != nil {
@@ -138,7 +138,7 @@ func feed(stdin *os.File, conn *net.UnixConn, data []byte) error {
 	}
 }
 
-// hungUp reports whether the other end has been closed, also with data yet to be read.
+// hungUp reports whether the peer has closed the connection, even if unread data remains.
 func hungUp(conn *net.UnixConn) bool {
 	raw, err := conn.SyscallConn()
 	if err != nil {
@@ -147,13 +147,13 @@ func hungUp(conn *net.UnixConn) bool {
 	gone := false
 	err = raw.Control(func(fd uintptr) {
 		poll := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}
-		n, _ := unix.Poll(poll, 0) // interrupted: the next time
+		n, _ := unix.Poll(poll, 0) // if interrupted, the next call checks again
 		gone = n > 0
 	})
 	return gone || err != nil
 }
 
-// pump takes what a source gives to its file and to the readers.
+// pump copies the output of one source to its log file and to the attached readers.
 func (s *streams) pump(from source) {
 	defer s.pumps.Done()
 	if s.debug {
@@ -162,27 +162,27 @@ func (s *streams) pump(from source) {
 	buf, kept := make([]byte, 16<<10), true
 	for late := 0; late <= pipeSize; {
 		n, err := from.file.Read(buf)
-		if errors.Is(err, os.ErrDeadlineExceeded) { // drain's: its readers may have been slower
+		if errors.Is(err, os.ErrDeadlineExceeded) { // drain's deadline passed, perhaps because of slow readers: flush the pipe
 			n, err = from.left(buf)
 			late += len(buf)
 		}
 		if n > 0 {
 			if from.log != nil {
 				_, failed := from.log.Write(buf[:n])
-				if failed != nil && kept { // a disk that is full may have room for what comes later
+				if failed != nil && kept { // keep trying: a full disk may have free space later
 					fmt.Fprintln(os.Stderr, "muster-shim: output is not kept:", failed)
 				}
 				kept = failed == nil
 			}
 			s.publish(from.kind, buf[:n])
 		}
-		if err != nil { // of a terminal that nobody has open: EIO
+		if err != nil { // EIO for a terminal that no process has open
 			return
 		}
 	}
 }
 
-// left reads what is there already, and does not wait for more.
+// readBuffered reads the data that is already available, without blocking.
 func (from source) left(buf []byte) (n int, err error) {
 	conn, err := from.file.SyscallConn()
 	if err != nil {
@@ -195,8 +195,8 @@ func (from source) left(buf []byte) (n int, err error) {
 	return max(n, 0), err
 }
 
-// publish writes to all readers, and lets those go that stall. A debug container waits for
-// them, as a command does for who reads its pipe: nobody but they needs it.
+// publish sends data to all readers, and disconnects those that stall. A debug container waits for slow readers
+// instead, as if it wrote to a pipe, because it runs only for them.
 func (s *streams) publish(kind byte, data []byte) {
 	s.mu.Lock()
 	list := make([]*reader, 0, len(s.readers))
@@ -206,7 +206,7 @@ func (s *streams) publish(kind byte, data []byte) {
 	s.mu.Unlock()
 	for _, r := range list {
 		if err := r.write(kind, data, !s.debug); err != nil {
-			r.conn.Close() // its goroutine takes it off
+			r.conn.Close() // serveOutput then unregisters the reader
 		}
 	}
 }
@@ -224,7 +224,7 @@ func (r *reader) write(kind byte, data []byte, bounded bool) error {
 	return state.WriteFrame(r.conn, kind, data)
 }
 
-// drain hands out what an ended container has left and lets all clients go.
+// drain delivers the remaining output of an exited container and signals the end to all readers.
 func (s *streams) drain() {
 	if s == nil {
 		return
@@ -237,8 +237,8 @@ func (s *streams) drain() {
 	s.begin()
 	s.mu.Unlock()
 	for _, from := range s.sources {
-		// What was handed out of the container may be open for ever.
-		_ = from.file.SetReadDeadline(time.Now().Add(slowest)) // it has ended if it can have none
+		// The container may have passed the write end to another process, which could keep it open forever.
+		_ = from.file.SetReadDeadline(time.Now().Add(slowest)) // fails only if the source is already finished
 	}
 	s.pumps.Wait()
 	s.socket.Close()
@@ -250,11 +250,11 @@ func (s *streams) drain() {
 	}
 	s.mu.Unlock()
 	for _, r := range list {
-		_ = r.write(state.FrameEnd, nil, !s.debug) // whoever has gone need not know
+		_ = r.write(state.FrameEnd, nil, !s.debug) // ignore clients that have disconnected
 	}
 }
 
-// unread ends the wait for a first reader.
+// firstReaderDeadline returns a channel that fires when drain should stop waiting for a first reader.
 func (s *streams) unread() <-chan time.Time {
 	if !s.debug {
 		return time.After(0)

@@ -21,11 +21,11 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// startDebug starts a container that joins another one. It makes nothing but a process,
-// so init.c does what libcontainer otherwise does, in less than half the time.
+// startDebug starts a debug container, which joins its parent's namespaces. It only needs a new process, so init.c does
+// the work of libcontainer, in less than half the time.
 func startDebug(dir state.Dir, task *state.Task) (*container, error) {
 	c := &container{task: task, dir: dir}
-	// A command whose first process was killed is an orphan: see endRest.
+	// Adopt the command if the first process is killed, so that killRemaining can reap it.
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return c, fmt.Errorf("inherit orphans: %w", err)
 	}
@@ -40,7 +40,7 @@ func startDebug(dir state.Dir, task *state.Task) (*container, error) {
 	}
 	parent := os.NewFile(uintptr(fd), "parent")
 	defer parent.Close()
-	if !task.Parent.Alive() { // what was opened may be another process
+	if !task.Parent.Alive() { // the PID may have been reused
 		return c, unix.ESRCH
 	}
 	message, err := joining(task)
@@ -57,7 +57,7 @@ func startDebug(dir state.Dir, task *state.Task) (*container, error) {
 	if err := state.Enter(c.started.PID, own, task.Parent.Cgroups); err != nil {
 		return c, err
 	}
-	// From this line on the command may have run: it must not be run again.
+	// From here on the command may have run, so it must never be started again.
 	if err := dir.WriteStarted(c.started); err != nil {
 		return c, err
 	}
@@ -69,7 +69,7 @@ func startDebug(dir state.Dir, task *state.Task) (*container, error) {
 	if err == nil {
 		err = c.line.send(task.Rights.Limits, filter(task))
 	}
-	// One that gave up has said why, and does not read the rest.
+	// A first process that failed has reported why and stopped reading, so prefer its error.
 	if failed := c.began(); failed != nil {
 		return c, failed
 	}
@@ -79,8 +79,8 @@ func startDebug(dir state.Dir, task *state.Task) (*container, error) {
 	return c, nil
 }
 
-// shareOOMScore has a process killed for lack of memory as soon as its parent container's,
-// unless that would lower its own score, which only some may.
+// shareOOMScore copies the parent container's oom_score_adj to pid. Lowering the score requires a privilege, so a
+// permission error is ignored.
 func shareOOMScore(pid, parent int) error {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/oom_score_adj", parent))
 	if err == nil {
@@ -92,16 +92,15 @@ func shareOOMScore(pid, parent int) error {
 	return nil
 }
 
-// fork starts the first process, which waits to be told what to do. It starts with an
-// empty environment: the command's own must not speak to a program that runs as the
-// host's root.
+// fork starts the first process, which then waits for instructions. It starts with an empty environment, because the
+// command's variables must not influence a binary that runs as the host's root.
 func (c *container) fork(parent *os.File) error {
 	closeFiles, err := c.prepare()
 	defer closeFiles()
 	if err != nil {
 		return err
 	}
-	// What this process was started with is not for the command.
+	// Do not leak inherited descriptors to the command.
 	if err := unix.CloseRange(driverFD, math.MaxInt32, unix.CLOSE_RANGE_CLOEXEC); err != nil {
 		return fmt.Errorf("close files: %w", err)
 	}
@@ -114,13 +113,13 @@ func (c *container) fork(parent *os.File) error {
 		return fmt.Errorf("start the first process: %w", err)
 	}
 	c.reap = child.Wait
-	ticks, _ := state.StartTime(child.Pid) // our child: it is there until it is waited for
+	ticks, _ := state.StartTime(child.Pid) // our child, so the PID stays valid until it is reaped
 	c.started.PID, c.started.StartTime, c.started.At = child.Pid, ticks, time.Now()
 	return nil
 }
 
-// joining is the message to the first process of a debug container, as init.c reads it:
-// parts, each after its length.
+// joining encodes the instructions for the first process of a debug container, as the length-prefixed parts that
+// init.c reads.
 func joining(task *state.Task) ([]byte, error) {
 	sets := capabilities(&task.Rights)
 	flags := uint32(unix.CLONE_NEWNS | unix.CLONE_NEWPID | unix.CLONE_NEWNET | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS | unix.CLONE_NEWCGROUP)
@@ -133,7 +132,7 @@ func joining(task *state.Task) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		_ = binary.Write(&identity, binary.NativeEndian, mask) // a buffer takes all
+		_ = binary.Write(&identity, binary.NativeEndian, mask) // writing to a buffer never fails
 	}
 	noNewRights := 1
 	if task.Rights.Privileged {
@@ -157,7 +156,7 @@ func environment(env []string) []byte {
 	return []byte(strings.Join(env, "\x00") + "\x00")
 }
 
-// capabilityMask has bit n set for capability n.
+// capabilityMask returns a mask in which bit n is set for capability n.
 func capabilityMask(names []string) (uint64, error) {
 	var mask uint64
 	for _, name := range names {

@@ -1,6 +1,5 @@
-// Package shim is what starts containers and stays beside them: a starter makes
-// one after the other for a driver, and leaves each to a shim of its own, which
-// waits for its end and writes down how it ended, whether or not a daemon is there
-// to see it. It is the only package that links libcontainer, and it must stay
-// lean: a copy of it lives beside every running task.
+// Package shim implements the processes that start and supervise containers. A starter creates containers for a driver,
+// one at a time, and hands each to its own shim process. The shim waits for the container to exit and records the
+// result, whether or not a daemon is running. This is the only package in the product that links libcontainer. It must
+// stay small, because one shim runs alongside every task.
 package shim

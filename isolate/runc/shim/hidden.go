@@ -16,12 +16,11 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// hiddenIn returns what source shows, by paths below it, though the container must
-// not see it. What lies in such a directory itself is shown only where that is where
-// it may be looked for.
+// hiddenIn returns the hidden paths that mounting source would expose, relative to source. It fails if source is itself
+// inside a hidden directory, unless m.Within is inside that directory too.
 func hiddenIn(source *os.File, m state.Mount, hidden []string) ([]string, error) {
 	if m.Within == "" {
-		return nil, nil // not a path that somebody has chosen
+		return nil, nil // the source was not chosen by a task
 	}
 	real, err := os.Readlink("/proc/self/fd/" + strconv.Itoa(int(source.Fd())))
 	if err != nil {
@@ -39,12 +38,12 @@ func hiddenIn(source *os.File, m state.Mount, hidden []string) ([]string, error)
 	return below, nil
 }
 
-// lies tells whether path is dir or lies in it.
+// isWithin reports whether path is dir or is inside it.
 func lies(path, dir string) bool {
 	return path == dir || strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/")
 }
 
-// cover puts an empty directory over one, if it is there, or an empty file over a file.
+// cover hides target, if it exists, by mounting an empty directory or an empty file over it.
 func (s *stager) cover(p place, target string) error {
 	on, err := p.open(target)
 	if err != nil {
@@ -72,7 +71,7 @@ func (s *stager) cover(p place, target string) error {
 	return p.mount(empty, state.Mount{Source: path}, target)
 }
 
-// nothing is an empty file.
+// emptyFile returns the path of an empty file.
 func (s *stager) nothing() string {
 	path := filepath.Join(filepath.Dir(s.root), "nothing")
 	if s.err == nil {

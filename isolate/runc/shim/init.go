@@ -15,8 +15,8 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// initArgs turns a command into the argument vector of the container's first
-// process, which finds its own program as descriptor 3.
+// initArgs returns the argument vector of the container's first process, which executes its binary through descriptor
+// 3.
 func initArgs(task *state.Task) []string {
 	verb := "muster-init"
 	switch {
@@ -28,10 +28,10 @@ func initArgs(task *state.Task) []string {
 	return append([]string{"/proc/self/fd/3", verb, task.Path}, task.Args...)
 }
 
-// line is this end of the socket to the container's first process.
+// initConn is the shim's end of the socket to the container's first process.
 type line struct{ file *os.File }
 
-// newLine returns the other end, too.
+// newInitConn creates the socket pair, and returns the shim's end and the container's end.
 func newLine() (line, *os.File, error) {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -40,8 +40,7 @@ func newLine() (line, *os.File, error) {
 	return line{os.NewFile(uintptr(pair[0]), "line")}, os.NewFile(uintptr(pair[1]), "line"), nil
 }
 
-// send sends the limits of setrlimit and the seccomp filter. The socket holds
-// them until they are read.
+// send sends the rlimits and the seccomp filter. The socket buffers them until the first process reads them.
 func (l line) send(limits []state.Rlimit, filter []byte) error {
 	message := binary.NativeEndian.AppendUint32(nil, uint32(len(limits)))
 	for _, r := range limits {
@@ -54,7 +53,7 @@ func (l line) send(limits []state.Rlimit, filter []byte) error {
 	return err
 }
 
-// next returns the next report; ok is false when the process has ended.
+// next returns the next report from the first process. ok is false once that process has exited.
 func (l line) next() (kind byte, value int32, ok bool) {
 	var message [8]byte
 	if _, err := io.ReadFull(l.file, message[:]); err != nil {
@@ -63,7 +62,7 @@ func (l line) next() (kind byte, value int32, ok bool) {
 	return message[0], int32(binary.NativeEndian.Uint32(message[4:])), true
 }
 
-// exitStatus splits a wait status as the kernel packs it.
+// exitStatus splits a wait status into an exit code and a signal number.
 func exitStatus(status unix.WaitStatus) (code, signal int) {
 	if status.Signaled() {
 		return 0, int(status.Signal())

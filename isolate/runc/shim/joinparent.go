@@ -15,9 +15,8 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// nest lets a container share namespaces of its parent, but for the network's, which has a name, and makes
-// room for its cgroups below the parent's. The returned function closes what was opened
-// for that.
+// joinParent configures a container to share its parent's namespaces, and prepares the parent's cgroup for child
+// cgroups. The network namespace is joined separately, by path. The returned function closes the namespace files.
 func nest(config *configs.Config, task *state.Task) (func(), error) {
 	var open []*os.File
 	release := func() {
@@ -29,7 +28,7 @@ func nest(config *configs.Config, task *state.Task) (func(), error) {
 		return release, err
 	}
 	shared := map[configs.NamespaceType]string{}
-	if task.Hostname == "" { // that goes with a network of its own
+	if task.Hostname == "" { // only a container with its own network has its own host name
 		shared[configs.NEWUTS] = "uts"
 	}
 	if task.Rights.ParentIPC {
@@ -41,7 +40,7 @@ func nest(config *configs.Config, task *state.Task) (func(), error) {
 	for kind, name := range shared {
 		path := fmt.Sprintf("/proc/%d/ns/%s", task.Parent.PID, name)
 		if same(path, "/proc/self/ns/"+name) {
-			config.Namespaces.Remove(kind) // the host's
+			config.Namespaces.Remove(kind) // the parent uses the host's namespace
 			continue
 		}
 		f, err := os.Open(path)
@@ -51,13 +50,13 @@ func nest(config *configs.Config, task *state.Task) (func(), error) {
 		open = append(open, f)
 		config.Namespaces.Add(kind, fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), f.Fd()))
 	}
-	if !task.Parent.Alive() { // what was opened may be another process's
+	if !task.Parent.Alive() { // the PID may have been reused
 		return release, unix.ESRCH
 	}
 	return release, nil
 }
 
-// same reports whether two files of /proc/PID/ns are the same namespace.
+// sameNamespace reports whether two files in /proc/PID/ns refer to the same namespace.
 func same(a, b string) bool {
 	first, err := os.Stat(a)
 	if err != nil {
@@ -67,8 +66,8 @@ func same(a, b string) bool {
 	return err == nil && os.SameFile(first, second)
 }
 
-// shareMemory shows the parent's /dev/shm, which belongs to the IPC they share. A mount
-// can only be copied inside its own namespace, which a thread has to enter for that.
+// mountParentShm mounts the parent's /dev/shm, which is part of sharing its IPC. A mount can be cloned only from inside
+// its own namespace, so a thread has to enter the parent's.
 func (s *stager) shareMemory(parent *state.Parent, target string) {
 	if s.err != nil {
 		return
@@ -82,8 +81,7 @@ func (s *stager) shareMemory(parent *state.Parent, target string) {
 	s.failed(unix.MoveMount(tree, "", unix.AT_FDCWD, target, unix.MOVE_MOUNT_F_EMPTY_PATH), "mount /dev/shm of its parent")
 }
 
-// copyMount returns a copy of what is mounted at path where process pid sees it, not
-// mounted anywhere.
+// copyMount returns a detached clone of the mount at path in the mount namespace of process pid.
 func copyMount(pid int, path string) (int, error) {
 	type result struct {
 		fd  int
@@ -91,7 +89,7 @@ func copyMount(pid int, path string) (int, error) {
 	}
 	done := make(chan result)
 	go func() {
-		runtime.LockOSThread() // for good: the thread ends in the other namespace
+		runtime.LockOSThread() // never unlocked, so the thread exits in the other namespace
 		fd, err := copyMountThere(pid, path)
 		done <- result{fd, err}
 	}()
@@ -114,8 +112,8 @@ func copyMountThere(pid int, path string) (int, error) {
 	return unix.OpenTree(unix.AT_FDCWD, path, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_SYMLINK_NOFOLLOW)
 }
 
-// endRest kills what a container leaves when its first process has ended: those that
-// are nested in it, and of a debug container all that it started.
+// killRemaining kills the processes that remain after a container's first process has exited: those of nested
+// containers, and everything that a debug container started.
 func (c *container) endRest() error {
 	if !c.task.Debug && !c.task.Rights.ParentPIDs && !c.task.Rights.HostPIDs && !state.HasBelow(c.started.Cgroups) {
 		return nil
@@ -123,7 +121,7 @@ func (c *container) endRest() error {
 	if err := state.EndAll(c.task.Cgroup, time.Now().Add(5*time.Second)); err != nil {
 		return err
 	}
-	for c.task.Debug { // its parent's processes cannot end while one of theirs waits to be reaped
+	for c.task.Debug { // reap them: the parent's PID namespace cannot exit while it contains zombies
 		if _, err := unix.Wait4(-1, nil, 0, nil); err != nil && err != unix.EINTR {
 			break
 		}

@@ -15,11 +15,11 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// keep leaves the running container to a process that is keep.c alone, in a twentieth of the
-// memory, and is the container's shim from then on.
+// handOverToKeeper starts a process that runs only keep.c, and makes it the container's shim. It needs a twentieth of
+// the memory of a Go process.
 func (c *container) keep(lock *os.File) error {
 	defer c.line.file.Close()
-	first, err := unix.PidfdOpen(c.started.PID, 0) // our child: it is there until it is waited for
+	first, err := unix.PidfdOpen(c.started.PID, 0) // our child, so the PID stays valid until it is reaped
 	if err != nil {
 		return fmt.Errorf("open the first process: %w", err)
 	}
@@ -40,7 +40,7 @@ func (c *container) keep(lock *os.File) error {
 	return state.Hold(lock, pid)
 }
 
-// end does what is left to do after a container that keep.c has seen end.
+// end completes the cleanup of a container whose exit keep.c has observed.
 func end(dir state.Dir, code, signal string) error {
 	task, err := dir.Task()
 	if err != nil {

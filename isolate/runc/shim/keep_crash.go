@@ -3,4 +3,4 @@
 package shim
 
 // #cgo CFLAGS: -DCRASHPOINTS
-import "C" // keep.c, too, dies where it is told to
+import "C" // enables the crash points in keep.c

@@ -18,8 +18,8 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// config says in libcontainer's terms what the task says in ours. The root is
-// ready but for what only the container's own namespaces can mount.
+// config translates a task to a libcontainer configuration. root is fully prepared, except for the mounts that must be
+// made inside the container's namespaces.
 func config(task *state.Task, root string) *configs.Config {
 	c := &configs.Config{
 		Rootfs:          root,
@@ -30,7 +30,7 @@ func config(task *state.Task, root string) *configs.Config {
 		Sysctl:          task.Sysctls,
 		Capabilities:    capabilities(&task.Rights),
 		NoNewPrivileges: true,
-		NoNewKeyring:    task.Seccomp && len(task.Rights.Filter) == 0, // muster's own list has no calls for keys
+		NoNewKeyring:    task.Seccomp && len(task.Rights.Filter) == 0, // the built-in filter denies the keyring system calls
 		MaskPaths:       maskedPaths,
 		ReadonlyPaths:   readonlyPaths,
 		Cgroups:         cgroup(task),
@@ -43,9 +43,9 @@ func config(task *state.Task, root string) *configs.Config {
 	return c
 }
 
-// oomScore is how much sooner than others the container's processes are killed for lack
-// of memory. The daemon's own protection, which this process has, too, is not for tasks;
-// what runs on lent resources goes first. Only some may lower it, so it never is.
+// oomScore returns the container's oom_score_adj. Tasks must not inherit the daemon's OOM protection from this process,
+// and revocable tasks are killed first. The result is never below this process's own score, because lowering it
+// requires a privilege.
 // Linux: fs/proc/base.c, __set_oom_adj.
 func oomScore(lent bool) *int {
 	score := 0
@@ -74,7 +74,7 @@ func namespaces(task *state.Task) configs.Namespaces {
 	return all
 }
 
-// What of /proc tells of the host, or changes it.
+// Paths in /proc that reveal or change the state of the host.
 var (
 	maskedPaths = []string{
 		"/proc/acpi", "/proc/asound", "/proc/interrupts", "/proc/kcore", "/proc/keys",
@@ -83,8 +83,8 @@ var (
 	readonlyPaths = []string{"/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"}
 )
 
-// mounts are few, because libcontainer takes some 80 system calls for each to
-// make sure that an image's links lead it nowhere: the shim has made the others.
+// mounts returns the mounts that libcontainer makes. The shim makes all others itself, because libcontainer needs about
+// 80 system calls per mount to guard against symlinks in the image.
 func mounts(task *state.Task, root string) []*configs.Mount {
 	const safe = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
 	cgroups := safe | unix.MS_RDONLY
@@ -93,7 +93,7 @@ func mounts(task *state.Task, root string) []*configs.Mount {
 	}
 	all := []*configs.Mount{
 		{Device: "proc", Source: "proc", Destination: "/proc", Flags: safe},
-		// Onto itself: a bind mount of /dev tells libcontainer not to fill it.
+		// Binding /dev onto itself stops libcontainer from populating it.
 		{Device: "bind", Source: filepath.Join(root, "dev"), Destination: "/dev", Flags: unix.MS_BIND | unix.MS_REC},
 	}
 	if state.Unified() {
@@ -110,8 +110,8 @@ func mounts(task *state.Task, root string) []*configs.Mount {
 	return all
 }
 
-// deviceRules deny every device but those that every container has, terminals of
-// its own, and those that were given to it; a privileged one none.
+// deviceRules returns rules that allow only the default devices, the container's own terminals, and the devices
+// assigned to it. A privileged container may use all devices.
 func deviceRules(r *state.Rights) []*devices.Rule {
 	rules := []*devices.Rule{{Type: devices.WildcardDevice, Major: devices.Wildcard, Minor: devices.Wildcard, Permissions: "rwm", Allow: r.Privileged}}
 	if r.Privileged {
@@ -139,8 +139,8 @@ func deviceRules(r *state.Rights) []*devices.Rule {
 	return rules
 }
 
-// cgroup translates the limits for both versions: libcontainer reads CPU
-// shares on version 1 only and the weight on version 2 only.
+// cgroup translates the task's limits for both cgroup versions. libcontainer reads the CPU shares only on v1, and the
+// weight only on v2.
 func cgroup(task *state.Task) *cgroups.Cgroup {
 	l := task.Limits
 	r := &cgroups.Resources{
@@ -155,7 +155,7 @@ func cgroup(task *state.Task) *cgroups.Cgroup {
 		r.CpuPeriod = 100_000
 	}
 	if task.Parent != nil && !state.Unified() {
-		r.CpuQuota = 0 // see start
+		r.CpuQuota = 0 // start sets the quota afterwards
 	}
 	if l.NoSwap {
 		r.MemorySwap = l.Memory
@@ -175,8 +175,8 @@ func cgroup(task *state.Task) *cgroups.Cgroup {
 	return &cgroups.Cgroup{Path: task.Cgroup, Resources: r}
 }
 
-// hasIdle reports whether the kernel knows cpu.idle. The root cgroup of
-// version 2 has no such file, so it looks where the container's parent is.
+// hasIdle reports whether the kernel supports cpu.idle. The root cgroup of v2 has no such file, so it checks the
+// container's parent cgroup there.
 func hasIdle(cgroup string) bool {
 	dir := "/sys/fs/cgroup/cpu"
 	if state.Unified() {
@@ -186,8 +186,8 @@ func hasIdle(cgroup string) bool {
 	return err == nil
 }
 
-// capabilities in libcontainer's terms. A user other than root loses them when the
-// command is executed, unless they are ambient.
+// capabilities translates a container's capabilities for libcontainer. A non-root user loses them on exec unless they
+// are ambient.
 func capabilities(r *state.Rights) *configs.Capabilities {
 	c := &configs.Capabilities{Bounding: r.Bounding, Effective: r.Effective, Permitted: r.Effective}
 	if r.Ambient {

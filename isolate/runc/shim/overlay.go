@@ -14,8 +14,7 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// image mounts the root that task has of its own, and makes in it what every
-// container needs.
+// mountImageRoot mounts the task's image as its root, and creates the directories that every container needs.
 func (s *stager) image(task *state.Task) {
 	flags := uintptr(unix.MS_NODEV)
 	if task.Rights.Privileged {
@@ -27,7 +26,7 @@ func (s *stager) image(task *state.Task) {
 	}
 	s.links = true
 	for _, dir := range []string{"proc", "sys", "dev"} {
-		// libcontainer would follow a link there on the host.
+		// libcontainer would follow a symlink here on the host.
 		if info, err := os.Lstat(filepath.Join(s.root, dir)); err == nil && !info.IsDir() {
 			s.err = fmt.Errorf("the image's /%s is no directory", dir)
 			return
@@ -42,15 +41,15 @@ func (s *stager) image(task *state.Task) {
 	if !task.Root.ReadOnly {
 		return
 	}
-	for _, dir := range task.Root.Writable { // a mount of its own: that of the root will be read-only
+	for _, dir := range task.Root.Writable { // each needs its own mount, because the root mount will be read-only
 		if at := s.mkdir(dir); s.err == nil && at != s.root {
 			s.failed(unix.Mount(at, at, "", unix.MS_BIND, ""), "volume of the image at %s", dir)
 		}
 	}
 }
 
-// expected makes what images leave to who runs them: the list of mounts, without which older Javas know no disk, and the
-// file by which scripts know that they are in one of Docker's containers.
+// addRuntimeFiles creates the files that images expect from the container runtime. Older JVMs find no file systems
+// without /etc/mtab, and scripts detect Docker by /.dockerenv.
 func (s *stager) expected(task *state.Task) {
 	mtab := filepath.Join(s.mkdir("/etc"), "mtab")
 	if s.err != nil {
@@ -72,8 +71,8 @@ func (s *stager) expected(task *state.Task) {
 	}
 }
 
-// overlay mounts an image on target. What the container writes is lost with it
-// and need not be on disk when the container ends, hence volatile.
+// overlay mounts an image on target. The mount is volatile, because the container's writes are discarded with it and
+// never need to be synced.
 func (s *stager) overlay(r *state.Root, target string, flags uintptr) {
 	if s.err != nil {
 		return
@@ -85,11 +84,11 @@ func (s *stager) overlay(r *state.Root, target string, flags uintptr) {
 	options := ""
 	if r.Scratch == "" {
 		flags |= unix.MS_RDONLY
-		layers = append(layers, s.empty()) // a single layer is no overlay
+		layers = append(layers, s.empty()) // overlayfs needs at least two layers
 	} else {
 		upper, work := filepath.Join(r.Scratch, "upper"), filepath.Join(r.Scratch, "work")
 		for _, dir := range []string{upper, work} {
-			// Of a start that was cut short before its command ran.
+			// Remove leftovers of a start that was interrupted before the command ran.
 			s.failed(errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755)), "image: scratch")
 		}
 		s.give(upper)
@@ -103,7 +102,7 @@ func (s *stager) overlay(r *state.Root, target string, flags uintptr) {
 		s.err = fmt.Errorf("the image has too many layers: %d", len(r.Layers))
 		return
 	}
-	// The layers are named below their common directory: only so much text is taken.
+	// Layer paths are relative to their common parent, because mount options are limited to one page.
 	s.failed(os.Chdir(parent), "image")
 	if s.err == nil {
 		err := unix.Mount("overlay", target, "overlay", flags, options)
@@ -120,14 +119,14 @@ func onOverlay(dir string) bool {
 	return unix.Statfs(dir, &s) == nil && s.Type == unix.OVERLAYFS_SUPER_MAGIC
 }
 
-// empty returns a directory that holds nothing.
+// emptyDir returns the path of an empty directory.
 func (s *stager) empty() string {
 	dir := filepath.Join(filepath.Dir(s.root), "empty")
 	s.failed(os.MkdirAll(dir, 0o755), "image")
 	return dir
 }
 
-// relative names directories below the one that they have in common.
+// relativeToCommonParent returns the common parent of dirs, and their escaped paths relative to it.
 func relative(dirs []string) (parent string, names []string) {
 	if len(dirs) == 0 {
 		return "/", nil
@@ -144,7 +143,7 @@ func relative(dirs []string) (parent string, names []string) {
 	return parent, names
 }
 
-// escaped is a path as an option of overlayfs.
+// escapeOverlayPath escapes a path for use in overlayfs mount options.
 func escaped(path string) string {
 	return strings.NewReplacer(`\`, `\\`, `:`, `\:`, `,`, `\,`).Replace(path)
 }

@@ -17,12 +17,11 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// stage builds the container's root in this shim's own mount namespace, where
-// nobody else looks: a file system in memory that holds nothing but mount
-// points, with the host's directories on them. It goes when the last process
-// that sees it ends, so nothing is ever left mounted.
+// stage builds the container's root in the calling thread's private mount namespace. Without an image, the root is a
+// tmpfs that contains only mount points for the host's directories. The mounts disappear with the last process in the
+// namespace, so nothing is ever left mounted on the host.
 func stage(task *state.Task, users *os.File) (root string, err error) {
-	// What is unmounted on the host is so here; what is mounted here is not there.
+	// Make unmounts propagate from the host to this namespace, but no mounts in the other direction.
 	if err := unix.Mount("", "/", "", unix.MS_SLAVE|unix.MS_REC, ""); err != nil {
 		return "", fmt.Errorf("leave the host's mounts: %w", err)
 	}
@@ -61,7 +60,7 @@ func stage(task *state.Task, users *os.File) (root string, err error) {
 	return s.reachable(), s.err
 }
 
-// unstage lets go of the root: the container holds it.
+// unstage detaches the staged root once the container has its own copy.
 func unstage(task *state.Task) error {
 	err := unix.Unmount(task.Stage, unix.MNT_DETACH)
 	if task.Users != 0 {
@@ -73,17 +72,17 @@ func unstage(task *state.Task) error {
 	return nil
 }
 
-// stager does one thing after the other until one fails.
+// stager builds a container's root. It records the first error in err and skips all later operations.
 type stager struct {
 	root  string
-	outer string // the sandbox that the container's own lies in; ""
-	links bool   // it is an image's: there may be links in it, which lead anywhere
+	outer string // top-level sandbox that contains the container's own; "" if there is none
+	links bool   // the root is an image, so it may contain symlinks to anywhere
 	err   error
 
-	users *os.File // the container's user namespace; nil: it is the host's
-	first int      // its root's user on the host
+	users *os.File // the container's user namespace; nil if it uses the host's
+	first int      // host ID of the container's root user
 
-	volumes int // so many directories were made for what volumes show
+	volumes int // number of scratch directories created so far
 }
 
 func (s *stager) failed(err error, format string, args ...any) {
@@ -92,8 +91,8 @@ func (s *stager) failed(err error, format string, args ...any) {
 	}
 }
 
-// mkdir returns where path is on the host. A root that is no image holds no links
-// that lead elsewhere: what it has on top are mounts of the host's own directories.
+// mkdir creates path inside the root and returns its host path. Symlinks need care only in an image: any other root
+// contains just mounts of the host's own directories.
 func (s *stager) mkdir(path string) string {
 	full := filepath.Join(s.root, path)
 	switch {
@@ -104,14 +103,14 @@ func (s *stager) mkdir(path string) string {
 			err = os.MkdirAll(full, 0o755)
 		}
 		s.failed(err, "mount point %s", path)
-	case os.Mkdir(full, 0o755) != nil: // as a rule only the last part of it is missing
+	case os.Mkdir(full, 0o755) != nil: // usually only the last element is missing
 		s.failed(os.MkdirAll(full, 0o755), "mount point %s", path)
 	}
 	return full
 }
 
 func (s *stager) link(l state.Link) {
-	if s.err != nil || !s.links && os.Symlink(l.To, filepath.Join(s.root, l.Path)) == nil { // its directory is there as a rule
+	if s.err != nil || !s.links && os.Symlink(l.To, filepath.Join(s.root, l.Path)) == nil { // the parent directory usually exists
 		return
 	}
 	s.failed(os.Symlink(l.To, filepath.Join(s.mkdir(filepath.Dir(l.Path)), filepath.Base(l.Path))), "link %s", l.Path)
@@ -128,7 +127,7 @@ func (s *stager) bind(m state.Mount) {
 	s.onto(m, full)
 }
 
-// onto mounts m on full.
+// bindAt bind-mounts m on the host path full.
 func (s *stager) onto(m state.Mount, full string) {
 	if s.err != nil {
 		return
@@ -147,12 +146,12 @@ func (s *stager) onto(m state.Mount, full string) {
 	defer source.Close()
 	users := s.users
 	if !m.Write {
-		users = nil // the host's own: nobody's, in the container
+		users = nil // no ID mapping, so host files belong to nobody in the container
 	}
 	s.failed(show(source, m, users, full), "mount %s on %s", m.Source, m.Target)
 }
 
-// show mounts what source is on target, as m says.
+// bindFile bind-mounts the open file source on target, with the options of m.
 func show(source *os.File, m state.Mount, users *os.File, target string) error {
 	tree, err := state.CopyMount(int(source.Fd()), m, users)
 	if err != nil {
@@ -162,8 +161,8 @@ func show(source *os.File, m state.Mount, users *os.File, target string) error {
 	return unix.MoveMount(tree, "", unix.AT_FDCWD, target, unix.MOVE_MOUNT_F_EMPTY_PATH|unix.MOVE_MOUNT_T_SYMLINKS)
 }
 
-// sysfs mounts /sys, which shows the devices of the network namespace that it is
-// mounted in.
+// mountSysfs mounts /sys from inside the container's network namespace, because sysfs shows the network devices of the
+// namespace in which it was mounted.
 func (s *stager) sysfs(task *state.Task) {
 	flags, netns := uintptr(unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC), task.Netns
 	if !task.Rights.Privileged {
@@ -179,7 +178,7 @@ func (s *stager) sysfs(task *state.Task) {
 	}
 }
 
-// within does something in another network namespace.
+// inNetns calls do in the network namespace at the path netns.
 func within(netns string, do func()) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -200,9 +199,9 @@ func within(netns string, do func()) error {
 	return unix.Setns(int(own.Fd()), unix.CLONE_NEWNET)
 }
 
-// file puts a file onto one of the root. Links on the way, as /etc/resolv.conf
-// often is one, are followed within the root. Where it does not exist and cannot be
-// made, because the host's own directories are read-only, there is none.
+// addFile places a single file in the root. Symlinks, which are common for /etc/resolv.conf, are resolved within the
+// root. The file is skipped if the target is missing and cannot be created because the host's directories are
+// read-only.
 func (s *stager) file(m state.Mount) {
 	if s.err != nil {
 		return
@@ -227,7 +226,7 @@ func (s *stager) file(m state.Mount) {
 	s.onto(m, beneath.Name(on))
 }
 
-// owns tells whether a file is of the container's own root, and of nothing that is mounted in it.
+// isOnRootMount reports whether file is a regular file on the root mount itself, rather than on a mount below it.
 func (s *stager) owns(file *os.File) bool {
 	var root, at unix.Statx_t
 	return unix.Statx(unix.AT_FDCWD, s.root, 0, unix.STATX_MNT_ID, &root) == nil &&
@@ -235,7 +234,8 @@ func (s *stager) owns(file *os.File) bool {
 		root.Mnt_id == at.Mnt_id && at.Mode&unix.S_IFMT == unix.S_IFREG
 }
 
-// copyOnto gives a container with an image a file that it can change, as the scripts do with which many begin.
+// copyOnto copies source into on. A container with an image gets a copy rather than a mount, because many entrypoint
+// scripts modify these files.
 func copyOnto(on *os.File, source string) error {
 	body, err := os.ReadFile(source)
 	if err != nil {
@@ -244,7 +244,7 @@ func copyOnto(on *os.File, source string) error {
 	return os.WriteFile(beneath.Name(on), body, 0o644)
 }
 
-// touch makes an empty file, and the directories that it is in.
+// touch creates an empty file and its parent directories.
 func touch(path string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
@@ -256,7 +256,7 @@ func touch(path string) error {
 	return f.Close()
 }
 
-// deviceNodes are those that programs expect in any container.
+// deviceNodes lists the devices that programs expect in every container.
 var deviceNodes = []struct {
 	name         string
 	major, minor uint32
@@ -275,7 +275,7 @@ func (s *stager) devices(task *state.Task) {
 		path := filepath.Join(dev, d.name)
 		s.failed(unix.Mknod(path, unix.S_IFCHR|0o666, int(unix.Mkdev(d.major, d.minor))), "make %s", d.name)
 		if s.err == nil {
-			s.failed(os.Chmod(path, 0o666), "make %s", d.name) // not through the umask
+			s.failed(os.Chmod(path, 0o666), "make %s", d.name) // Chmod is not affected by the umask
 		}
 	}
 	for _, l := range []state.Link{
@@ -285,7 +285,8 @@ func (s *stager) devices(task *state.Task) {
 	} {
 		s.link(l)
 	}
-	// The machine has some 3,000 terminals for all containers: one that took them would let no other with a terminal start.
+	// All containers share the machine's roughly 3,000 terminals. The limit stops one container from using them all,
+	// which would prevent others with a terminal from starting.
 	s.mount("devpts", s.mkdir("/dev/pts"), unix.MS_NOSUID|unix.MS_NOEXEC, fmt.Sprintf("newinstance,ptmxmode=0666,mode=0620,gid=%d,max=256", s.first+5))
 	s.shm(task)
 	for _, d := range task.Rights.Devices {
@@ -293,13 +294,13 @@ func (s *stager) devices(task *state.Task) {
 	}
 }
 
-// mask puts an empty file system over a directory, if the container has it,
-// and shows in it what is to be seen there all the same; over a file an empty one.
+// mask hides path, if it exists in the container, under an empty tmpfs or an empty file. Mounts in shown that lie below
+// path stay visible.
 func (s *stager) mask(path string, shown []state.Mount) {
 	full := filepath.Join(s.root, path)
 	info, err := os.Lstat(full)
 	if err != nil {
-		return // nothing to see
+		return // nothing to hide
 	}
 	if !info.IsDir() {
 		s.onto(state.Mount{Source: s.nothing(), Target: path}, full)

@@ -21,8 +21,8 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// Main runs a shim, or a container's setup, and never returns, if this process
-// was started as one. A program that may be started so calls it first.
+// Main runs this process as a shim or as a container's setup process if it was started as one, and then never returns.
+// Otherwise it does nothing. A binary that can serve as the shim must call it first.
 func Main() {
 	if os.Args[0] != state.Name || len(os.Args) < 2 {
 		return
@@ -30,7 +30,7 @@ func Main() {
 	switch os.Args[1] {
 	case "init":
 		libcontainer.Init()
-	case "nothing": // as a command: whether a container can run one
+	case "nothing": // a no-op command for testing whether a container can start
 		os.Exit(0)
 	case starterVerb:
 		done(serve())
@@ -55,13 +55,13 @@ func fatal(err error) {
 	os.Exit(1)
 }
 
-// finish writes down how the container ended, read before its cgroups are removed, and
-// leaves nothing of it.
+// finish records how the container exited, and removes its processes and cgroups. It reads the memory statistics first,
+// while the cgroups still exist.
 func (c *container) finish(ended *state.Ended) error {
 	kills, peak := state.OOM(c.started.Cgroups)
 	ended.OOM, ended.PeakMem, ended.At = kills > 0, peak, time.Now()
 	if err := c.endRest(); err != nil {
-		fmt.Fprintln(os.Stderr, "muster-shim: what was left in the container:", err) // the driver ends it
+		fmt.Fprintln(os.Stderr, "muster-shim: what was left in the container:", err) // the driver will kill them
 	}
 	c.streams.drain()
 	if err := record(c.dir, ended); err != nil {
@@ -71,9 +71,8 @@ func (c *container) finish(ended *state.Ended) error {
 	return state.Remove(c.task.Cgroup, time.Now().Add(10*time.Second))
 }
 
-// record writes the end down. Nobody else saw it, so while it cannot be written,
-// as on a full disk, the shim stays and tries again: until the container's
-// directory is gone, or its driver ends the shim.
+// recordExit writes exit.json. No other process knows the exit status, so if the write fails, for example on a full
+// disk, the shim retries until the container's directory is removed or the driver kills it.
 func record(dir state.Dir, ended *state.Ended) error {
 	const first = 100 * time.Millisecond
 	for wait := first; ; wait = min(2*wait, 2*time.Second) {
@@ -88,7 +87,7 @@ func record(dir state.Dir, ended *state.Ended) error {
 	}
 }
 
-// ready makes this process known as the one that holds the container.
+// claimContainer records this process as the holder of the container's lock, and reads the task.
 func ready(r request) (*state.Task, error) {
 	if err := state.Hold(r.lock, os.Getpid()); err != nil {
 		return nil, err
@@ -104,23 +103,23 @@ func ready(r request) (*state.Task, error) {
 	return task, err
 }
 
-// away tells that this process has left the daemon's cgroups.
+// leftDaemonCgroup is set once this process has moved out of the daemon's cgroups.
 var away bool
 
-// container is the one that this shim is the parent of.
+// container is a container whose first process is a child of this shim.
 type container struct {
 	task    *state.Task
 	dir     state.Dir
 	process *libcontainer.Process
 	reap    func() (*os.ProcessState, error) // waits for the first process
 	line    line
-	users   *os.File // its user namespace; nil: it is the host's
-	streams *streams // nil: nobody can attach
+	users   *os.File // the container's user namespace; nil if it uses the host's
+	streams *streams // nil if clients cannot attach
 	started *state.Started
 }
 
-// start returns when the command runs. A container that it returns with an
-// error has left something behind, to be removed by fail.
+// start creates the container and returns once its command is running. After an error, the caller must call fail on the
+// returned container to clean up.
 func start(dir state.Dir, task *state.Task) (*container, error) {
 	c := &container{task: task, dir: dir}
 	var err error
@@ -149,7 +148,7 @@ func start(dir state.Dir, task *state.Task) (*container, error) {
 		return c, err
 	}
 	defer records.Close()
-	box, err := libcontainer.Create(beneath.Name(records), task.ID, config) // its keyring has that name, too
+	box, err := libcontainer.Create(beneath.Name(records), task.ID, config) // the ID also names the container's keyring
 	if err != nil {
 		return c, err
 	}
@@ -175,17 +174,17 @@ func start(dir state.Dir, task *state.Task) (*container, error) {
 		Cgroups:   held.CgroupPaths,
 		At:        time.Now(),
 	}
-	// Version 1 does not take any quota in another one, and state knows what to do then.
+	// cgroup v1 rejects a quota above the parent's, which state.LimitCPU handles.
 	if quota := task.Limits.CPUQuota; quota != 0 && task.Parent != nil && !state.Unified() {
 		if err := state.LimitCPU(held.CgroupPaths, quota); err != nil {
 			return c, err
 		}
 	}
-	// A parent that has not ended by now finds this container when it does.
+	// If the parent is still alive now, it will find and kill this container when it exits.
 	if task.Parent != nil && !task.Parent.Alive() {
 		return c, unix.ESRCH
 	}
-	// From this line on the command may have run: it must not be run again.
+	// From here on the command may have run, so it must never be started again.
 	if err := dir.WriteStarted(c.started); err != nil {
 		return c, err
 	}
@@ -203,8 +202,8 @@ func start(dir state.Dir, task *state.Task) (*container, error) {
 	return c, unstage(task)
 }
 
-// privateDir makes a directory and opens it: libcontainer looks for its files from threads that
-// do not see what is mounted here.
+// privateDir creates a directory and opens it. libcontainer must reach it by descriptor, because it accesses its files
+// from threads that cannot see this thread's mounts.
 func privateDir(path string) (*os.File, error) {
 	if err := os.Mkdir(path, 0o700); err != nil {
 		return nil, err
@@ -212,8 +211,8 @@ func privateDir(path string) (*os.File, error) {
 	return openPath(unix.AT_FDCWD, path, 0)
 }
 
-// prepare opens what the container's first process inherits. The returned
-// function closes this process's copies, the second time without effect.
+// prepare opens the files that the container's first process inherits. The returned function closes this process's
+// copies, and is safe to call more than once.
 func (c *container) prepare() (func(), error) {
 	var open []*os.File
 	closeAll := func() {
@@ -264,16 +263,16 @@ func (c *container) prepare() (func(), error) {
 		Stdout:           stdout,
 		Stderr:           stderr,
 		ExtraFiles:       []*os.File{program, theirs},
-		LogLevel:         "4", // logrus's "info", as this process's own: else it sends two dozen lines that are thrown away
+		LogLevel:         "4", // logrus's "info", as in this process; otherwise the setup sends two dozen lines that are discarded
 	}
 	c.reap = c.process.Wait
 	return closeAll, nil
 }
 
-// began waits until the first process has executed the command.
+// awaitExec waits until the first process has executed the command.
 func (c *container) began() error {
 	switch kind, value, ok := c.line.next(); {
-	case !ok && c.task.First: // it has taken the place of who would report
+	case !ok && c.task.First: // the command has replaced the process that would report
 		return nil
 	case !ok:
 		return errors.New("the container ended before its command began")
@@ -293,9 +292,9 @@ func (c *container) began() error {
 	return nil
 }
 
-// wait returns how the container's command ended.
+// wait blocks until the container's command exits and returns the result.
 func (c *container) wait() *state.Ended {
-	// What the start took is not needed beside a task that stays.
+	// If the task keeps running, return the memory that the start used to the OS.
 	settled := time.AfterFunc(time.Second, debug.FreeOSMemory)
 	defer settled.Stop()
 	ended := &state.Ended{Signal: int(unix.SIGKILL)}
@@ -310,7 +309,7 @@ func (c *container) wait() *state.Ended {
 			seen = true
 		}
 	}
-	// The end of the pipe is the end of the first process, and that of all.
+	// EOF on the socket means that the first process has exited, and with it all others.
 	left, err := c.reap()
 	if !seen && left != nil {
 		if status, ok := left.Sys().(syscall.WaitStatus); ok {
@@ -322,9 +321,9 @@ func (c *container) wait() *state.Ended {
 	return ended
 }
 
-// fail removes what a failed start left and records why it failed.
+// fail cleans up after a failed start and records the cause.
 func (c *container) fail(cause error) error {
-	if c.task == nil { // it could not be read
+	if c.task == nil { // task.json could not be read
 		return cause
 	}
 	until := time.Now().Add(10 * time.Second)
@@ -343,8 +342,8 @@ func oneLine(err error) string {
 	return strings.Join(strings.Fields(err.Error()), " ")
 }
 
-// leaveCgroup moves the shim out of the cgroups that it was started in, which
-// end with the daemon's service. It stays where it is at the root.
+// leaveCgroup moves the shim out of the cgroups that it inherited, whose processes are killed when the daemon's service
+// stops. It does not leave a root cgroup.
 func leaveCgroup(task *state.Task) error {
 	body, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {

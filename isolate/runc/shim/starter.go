@@ -19,25 +19,26 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// What a driver hands down: the socket on which it asks for containers, and this program.
+// Descriptors inherited from the driver: the request socket and the shim's binary.
 const (
 	driverFD  = 3
 	programFD = 4
 )
 
-// starterVerb is followed by the directory of the container that the process is to stay beside, if
-// it is to, for people who look at the process table.
+// starterVerb is the first argument of a starter. If the starter will stay as a container's shim, the container's
+// directory follows, only so that it shows in the process list.
 const starterVerb = "start"
 
-// A thread that has left the host's mounts must end, which the main one cannot: so nothing
-// but the main goroutine ever runs on it.
+// A thread that has left the host's mount namespace must exit, which the main thread cannot do. Lock the main goroutine
+// to it, so that no other goroutine ever runs there.
 func init() {
 	if os.Args[0] == state.Name && len(os.Args) > 1 && os.Args[1] == starterVerb {
 		runtime.LockOSThread()
 	}
 }
 
-// driver is who asks for containers: one after the other, each by its directory and its open lock.
+// driver is the connection to the driver. It sends one request at a time, each with a container's directory and its
+// open lock file.
 type driver struct{ *net.UnixConn }
 
 type request struct {
@@ -55,7 +56,7 @@ func newDriver() (driver, error) {
 	return driver{conn.(*net.UnixConn)}, nil
 }
 
-// next returns the next request, and io.EOF when the driver has gone.
+// next returns the next request, or io.EOF when the driver has disconnected.
 func (d driver) next() (request, error) {
 	path, control := make([]byte, unix.PathMax), make([]byte, unix.CmsgSpace(4))
 	n, given, _, _, err := d.ReadMsgUnix(path, control)
@@ -76,25 +77,25 @@ func (d driver) next() (request, error) {
 	return request{state.Dir(path[:n]), os.NewFile(uintptr(files[0]), "lock")}, nil
 }
 
-// tell answers a request. The driver may have gone: what it must know it can also read in the
-// container's directory.
+// reply answers a request. Errors are ignored: a driver that has disconnected can read the result from the container's
+// directory.
 func (d driver) tell(r state.Report) {
 	if body, err := json.Marshal(r); err == nil {
 		_, _ = d.Write(body)
 	}
 }
 
-// serve starts containers until the driver has gone. A start costs less than in a process of its own:
-// this one has its memory, and knows how to write libcontainer's messages.
+// serve starts containers until the driver disconnects. This is cheaper than a new process for each start, because the
+// heap and the encoders for libcontainer's messages are already initialized.
 func serve() error {
-	unix.Umask(0o022) // not the daemon's
+	unix.Umask(0o022) // do not inherit the daemon's umask
 	driver, err := newDriver()
 	if err != nil {
 		return err
 	}
-	// libcontainer keeps /sys/fs/cgroup open as it first sees it, which must not be on a thread
-	// whose mounts end with it.
-	_, _ = cgroups.ReadFile("/sys/fs/cgroup", "cgroup.procs") // version 1 has none there
+	// libcontainer opens /sys/fs/cgroup on first use and keeps it open. Make that happen now, rather than on a thread
+	// with a temporary mount namespace.
+	_, _ = cgroups.ReadFile("/sys/fs/cgroup", "cgroup.procs") // the file does not exist on cgroup v1
 	ended := make(chan os.Signal, 1)
 	signal.Notify(ended, unix.SIGCHLD)
 	requests, gone := make(chan request), make(chan error, 1)
@@ -126,8 +127,8 @@ func serve() error {
 	}
 }
 
-// reap takes those of our children out of the process table that have ended: keepers and first
-// processes. During a start it would take libcontainer's own.
+// reap reaps the children that have exited: keepers and first processes. It must not run during a start, when it would
+// steal libcontainer's children.
 func reap() {
 	for {
 		pid, err := unix.Wait4(-1, nil, unix.WNOHANG, nil)
@@ -137,8 +138,8 @@ func reap() {
 	}
 }
 
-// run starts a container, and leaves it to a keeper. If it takes more than that to stay beside
-// it, this process does, and ends with it.
+// handleRequest starts a container and hands it to a keeper. If the container needs more than a keeper can do (see
+// Task.Stays), this process becomes its shim and exits with it.
 func run(r request, driver driver) error {
 	defer r.lock.Close()
 	task, err := ready(r)
@@ -148,7 +149,7 @@ func run(r request, driver driver) error {
 	}
 	if err != nil {
 		left := c.fail(err)
-		// The driver may kill who holds a container that it is to destroy, and we have others to start.
+		// Unlock first: Destroy may kill the lock's holder, and this process has more containers to start.
 		r.lock.Close()
 		driver.tell(state.Report{Failed: oneLine(err)})
 		return left
@@ -165,8 +166,8 @@ func run(r request, driver driver) error {
 	return nil
 }
 
-// begin returns when the container's command runs and somebody stays beside it. What it returns with
-// an error has left something behind, to be removed by fail.
+// startSupervised returns once the container's command is running and has a shim. After an error, the caller must call
+// fail on the returned container to clean up.
 func begin(r request, c *container) (_ *container, err error) {
 	crash.At(crash.ShimHolds)
 	if c.task.Debug {
@@ -189,12 +190,12 @@ func begin(r request, c *container) (_ *container, err error) {
 	return c, err
 }
 
-// apart runs do on a thread that has a copy of the host's mounts for itself: what do mounts,
-// nobody else sees, and it is gone with the thread.
+// inPrivateMountNamespace runs do on a thread that has its own copy of the host's mounts. Mounts that do makes are
+// invisible to others and disappear with the thread.
 func apart(do func() error) error {
 	done := make(chan error)
 	go func() {
-		runtime.LockOSThread() // for good: the thread ends with this function
+		runtime.LockOSThread() // never unlocked, so the thread exits with this goroutine
 		err := unix.Unshare(unix.CLONE_NEWNS)
 		if err == nil {
 			err = do()

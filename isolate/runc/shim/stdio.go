@@ -15,44 +15,44 @@ import (
 )
 
 const (
-	slowest  = 10 * time.Second // that a task waits for a reader before that one is let go
-	unread   = 10 * time.Second // that an ended debug container waits for its first reader
-	pipeSize = 1 << 20          // bytes that a pipe holds at most
-	eot      = 4                // what a terminal takes for the end of its input
+	slowest  = 10 * time.Second // how long output waits for a stalled reader before disconnecting it
+	unread   = 10 * time.Second // how long an exited debug container waits for its first reader
+	pipeSize = 1 << 20          // maximum capacity of a pipe in bytes
+	eot      = 4                // Ctrl-D, which ends the input of a terminal
 )
 
-// streams serve a container's input and output to those who attach. Each source has a
-// goroutine that reads it, each client one that reads what it sends.
+// streams serves a container's input and output to attached clients. There is one goroutine for each output source and
+// one for each client.
 type streams struct {
-	debug   bool // its output is its readers' alone, and waits for them
+	debug   bool // output goes only to readers, and waits for them
 	term    bool
 	socket  *net.UnixListener
 	sources []source
 	pumps   sync.WaitGroup
-	first   chan struct{} // closed when there is a reader
+	first   chan struct{} // closed when the first reader attaches
 
 	mu      sync.Mutex
 	stdin   *os.File // nil once it has been closed
-	taken   bool     // somebody writes the input
+	taken   bool     // a client is attached to the input
 	readers map[*reader]bool
 	begun   bool // first is closed
-	ended   bool // all was handed out
+	ended   bool // all output has been delivered
 }
 
-// source is where output comes from.
+// source is one output stream of the container.
 type source struct {
 	file *os.File
 	kind byte
-	log  *os.File // that takes a copy; nil: none
+	log  *os.File // file that receives a copy; may be nil
 }
 
 type reader struct {
 	conn *net.UnixConn
-	mu   sync.Mutex // one frame at a time
+	mu   sync.Mutex // serializes frame writes
 }
 
-// openStreams makes the container's input and output and begins to serve them. It
-// returns the ends for the container: stdin, stdout and stderr.
+// openStreams creates the container's input and output and starts serving them. It returns the container's ends: stdin,
+// stdout and stderr.
 func (c *container) openStreams() ([]*os.File, error) {
 	s := &streams{
 		debug: c.task.Debug, term: c.task.Terminal != nil,
@@ -101,7 +101,7 @@ func (s *streams) pipes(task *state.Task) ([]*os.File, error) {
 		theirs = append(theirs, file)
 		ours, err := pollable(own, name)
 		if err == nil {
-			err = file.Chown(int(task.Users)+task.UID, int(task.Users)+task.GID) // it may open /dev/stdout
+			err = file.Chown(int(task.Users)+task.UID, int(task.Users)+task.GID) // so that the container can reopen /dev/stdout
 		}
 		if err != nil {
 			return theirs, err
@@ -115,7 +115,7 @@ func (s *streams) pipes(task *state.Task) ([]*os.File, error) {
 	return theirs, nil
 }
 
-// pollable is a file whose reading and writing takes no thread.
+// pollable wraps fd in a non-blocking file, so that reads and writes do not occupy a thread.
 func pollable(fd int, name string) (*os.File, error) {
 	if err := unix.SetNonblock(fd, true); err != nil {
 		unix.Close(fd)
@@ -124,7 +124,7 @@ func pollable(fd int, name string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// terminal opens one of the container's own, so that it finds it in its /dev.
+// terminal allocates a terminal in the container's own devpts, so that it appears in the container's /dev.
 func (s *streams) terminal(task *state.Task) ([]*os.File, error) {
 	root := task.Stage + "/root"
 	if task.Debug {
@@ -146,8 +146,8 @@ func (s *streams) terminal(task *state.Task) ([]*os.File, error) {
 	return theirs, nil
 }
 
-// openMaster opens a new terminal of the file system below root: its end for the
-// command, and ours. Whoever rules root may have put something else there.
+// openMaster opens a new pseudoterminal in the devpts below root, and returns both ends. It checks the file system
+// type, because the container may have replaced /dev/pts.
 func openMaster(root string) (slave int, master *os.File, err error) {
 	dir, err := unix.Open(root, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -193,7 +193,7 @@ func resize(master *os.File, w state.Window) error {
 	return err
 }
 
-// peer opens the other end of a terminal, wherever it is mounted.
+// openPeer opens the slave end of a pseudoterminal without using its path.
 func peer(master int) (int, error) {
 	fd, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(master), unix.TIOCGPTPEER, unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC)
 	if errno != 0 {

@@ -17,15 +17,15 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// usersOf opens the user namespace that a container is to be in: its parent's, or a new
-// one. It returns nil if that is the host's.
+// openUserNamespace opens the user namespace for a container: its parent's, or a new one. It returns nil if the
+// container uses the host's.
 func usersOf(task *state.Task) (*os.File, error) {
 	if task.Users == 0 {
 		return nil, nil
 	}
 	if p := task.Parent; p != nil {
 		f, err := os.Open(fmt.Sprintf("/proc/%d/ns/user", p.PID))
-		if err == nil && !p.Alive() { // what was opened may be another process's
+		if err == nil && !p.Alive() { // the PID may have been reused
 			f.Close()
 			err = unix.ESRCH
 		}
@@ -34,13 +34,13 @@ func usersOf(task *state.Task) (*os.File, error) {
 		}
 		return f, nil
 	}
-	// A namespace is made by a process that enters it, and is there while somebody has it open.
+	// Creating a namespace takes a process. The namespace then lives for as long as it is open.
 	idle := int(C.muster_idle_user())
 	if idle < 0 {
 		return nil, fmt.Errorf("make a user namespace (sysctl user.max_user_namespaces): %w", unix.Errno(-idle))
 	}
 	defer func() {
-		_ = unix.Kill(idle, unix.SIGKILL) // our child: it is there until it is waited for
+		_ = unix.Kill(idle, unix.SIGKILL) // our child, so the PID stays valid until it is reaped
 		_, _ = unix.Wait4(idle, nil, 0, nil)
 	}()
 	ids := fmt.Appendf(nil, "0 %d %d", task.Users, state.UserRange)
@@ -52,19 +52,19 @@ func usersOf(task *state.Task) (*os.File, error) {
 	return os.Open(fmt.Sprintf("/proc/%d/ns/user", idle))
 }
 
-// enter has the container be in a user namespace.
+// configureUserNamespace makes the container run in the user namespace users.
 func enter(config *configs.Config, task *state.Task, users *os.File) {
 	config.Namespaces.Add(configs.NEWUSER, fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), users.Fd()))
 	ids := []configs.IDMap{{HostID: int64(task.Users), Size: state.UserRange}}
 	config.UIDMappings, config.GIDMappings = ids, ids
 }
 
-// open is a directory that everybody may enter, and that is of no more use to this process
-// once the container's root is made.
+// publicDir is a directory that every user can enter, and that this process no longer needs once the container's root
+// is built.
 const open = "/run"
 
-// reachable mounts the container's root where its own root may go, who is nobody on the way
-// through the node's directory.
+// reachableRoot returns a path to the container's root that the container's root user can reach. In a user namespace,
+// that user is unprivileged on the host and cannot traverse the node's directory.
 func (s *stager) reachable() string {
 	if s.users == nil {
 		return s.root
@@ -75,22 +75,22 @@ func (s *stager) reachable() string {
 	return open
 }
 
-// give gives a file that was made for the container to whom of its own users has the
-// owner's number.
+// shiftOwner changes the owner of a file that was created for the container to the corresponding IDs in the container's
+// user namespace.
 func (s *stager) give(path string) {
 	if s.err != nil || s.users == nil {
 		return
 	}
 	var f unix.Stat_t
 	err := unix.Lstat(path, &f)
-	if err == nil && f.Uid < state.UserRange && f.Gid < state.UserRange { // else it is theirs
+	if err == nil && f.Uid < state.UserRange && f.Gid < state.UserRange { // otherwise it is already shifted
 		err = os.Lchown(path, s.first+int(f.Uid), s.first+int(f.Gid))
 	}
 	s.failed(err, "give %s to the container", path)
 }
 
-// openPorts lets the container listen on ports below 1024 of a network of its own, which
-// is the host's to rule: its capabilities do not count there.
+// openPorts lets the container listen on ports below 1024 in its own network namespace. That namespace belongs to the
+// host's user namespace, so the container's capabilities do not apply to it.
 func (s *stager) openPorts(netns string) {
 	if s.err != nil || s.users == nil || netns == "" {
 		return
@@ -100,7 +100,7 @@ func (s *stager) openPorts(netns string) {
 	s.failed(errors.Join(within, err), "network namespace %s", netns)
 }
 
-// owned shows a directory of the host, elsewhere, with the container's users as owners.
+// idMappedView mounts dir on a scratch directory with the container's ID mapping, and returns that directory.
 func (s *stager) owned(dir string) string {
 	at := s.scratch()
 	if s.err != nil {

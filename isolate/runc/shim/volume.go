@@ -19,15 +19,15 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// place is a directory of the host in which mount points are made. Whoever shares
-// it may put links there meanwhile: none leads a mount out of it.
+// mountBase is a host directory in which mount points are created. Other tasks that share it may create symlinks there
+// concurrently, but no symlink can redirect a mount out of it.
 type place struct {
 	dir   string
-	root  bool     // it is the container's root: links are followed as the container will
-	users *os.File // of the container; nil: the host's
+	root  bool     // dir is the container's root, so symlinks resolve as they will in the container
+	users *os.File // the container's user namespace; nil if it uses the host's
 }
 
-// inside mounts the volumes that lie in the sandbox onto it.
+// mountSandboxVolumes mounts the volumes whose targets are inside the sandbox.
 func (s *stager) inside(task *state.Task) {
 	if s.err != nil || len(task.Inside) == 0 {
 		return
@@ -43,8 +43,8 @@ func (s *stager) inside(task *state.Task) {
 	}
 }
 
-// last mounts the volumes that lie elsewhere. One inside another is mounted through no link that leads
-// out of that: whoever shares the outer one could lead it astray.
+// mountOtherVolumes mounts the volumes outside the sandbox. The target of a volume inside another volume is confined to
+// the outer one, because tasks that share the outer volume could redirect it with a symlink.
 func (s *stager) last(task *state.Task) {
 	root := place{dir: s.root, root: true, users: s.users}
 	for n, m := range task.Last {
@@ -70,8 +70,8 @@ func (s *stager) last(task *state.Task) {
 	}
 }
 
-// volume mounts m on its target in p. It is put together before it is attached, to
-// what was opened, so that no name is looked up twice.
+// volume mounts m on its target in p. The mount is built detached and then attached by descriptor, so that no path is
+// resolved twice.
 func (s *stager) volume(task *state.Task, m state.Mount, p place) {
 	if s.err != nil {
 		return
@@ -101,7 +101,7 @@ func (s *stager) attach(task *state.Task, m state.Mount, p place) error {
 		if err != nil {
 			return err
 		}
-		if inner { // a volume in the sandbox that is to be seen elsewhere, too: it has the container's users
+		if inner { // the source is a volume in the sandbox, which is already ID-mapped
 			p.users = nil
 		}
 	}
@@ -116,7 +116,7 @@ func (s *stager) attach(task *state.Task, m state.Mount, p place) error {
 	return nil
 }
 
-// mountedIn tells whether file is of something that is mounted in dir.
+// mountedIn reports whether file is on a different mount than dir.
 func (s *stager) mountedIn(dir string, file *os.File) (bool, error) {
 	d, err := s.openDir(dir)
 	if err != nil {
@@ -132,7 +132,7 @@ func (s *stager) mountedIn(dir string, file *os.File) (bool, error) {
 	return of[0].Mnt_id != of[1].Mnt_id, nil
 }
 
-// source opens what m shows.
+// source opens the source of m, first creating it if it is an image, a tmpfs or a secret.
 func (s *stager) source(task *state.Task, m state.Mount) (*os.File, error) {
 	path := m.Source
 	switch {
@@ -154,7 +154,7 @@ func (s *stager) source(task *state.Task, m state.Mount) (*os.File, error) {
 	return openPath(unix.AT_FDCWD, path, 0)
 }
 
-// scratch makes a directory that the container does not see.
+// scratch creates a directory that the container cannot see.
 func (s *stager) scratch() string {
 	s.volumes++
 	dir := filepath.Join(filepath.Dir(s.root), "volume-"+strconv.Itoa(s.volumes))
@@ -164,7 +164,7 @@ func (s *stager) scratch() string {
 	return dir
 }
 
-// secret copies a file into memory that is not swapped, for the container's user alone.
+// secret copies a file to a ramfs, which is never swapped, and makes it accessible only to the container's user.
 func (s *stager) secret(task *state.Task, m state.Mount) string {
 	dir := s.scratch()
 	s.mount("ramfs", dir, unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "mode=700")
@@ -188,7 +188,7 @@ func (s *stager) secret(task *state.Task, m state.Mount) string {
 	return path
 }
 
-// openPath opens a file for nothing but to be mounted.
+// openPath opens path with O_PATH, for use in mount calls.
 func openPath(dir int, path string, resolve uint64) (*os.File, error) {
 	fd, err := unix.Openat2(dir, path, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: resolve})
 	if err != nil {
@@ -197,7 +197,7 @@ func openPath(dir int, path string, resolve uint64) (*os.File, error) {
 	return os.NewFile(uintptr(fd), path), nil
 }
 
-// openWithin opens what lies in dir, through no link that leads out of it.
+// openWithin opens path, which is inside dir, without following symlinks that lead out of dir.
 func (s *stager) openWithin(dir, path string) (*os.File, error) {
 	below, err := filepath.Rel(dir, path)
 	if err != nil {
@@ -210,7 +210,7 @@ func (s *stager) openWithin(dir, path string) (*os.File, error) {
 	defer root.Close()
 	resolve := uint64(unix.RESOLVE_BENEATH | unix.RESOLVE_NO_MAGICLINKS)
 	if dir == "/" {
-		resolve = unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_MAGICLINKS // absolute links are all right
+		resolve = unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_MAGICLINKS // absolute symlinks cannot escape /
 	}
 	file, err := openPath(int(root.Fd()), below, resolve)
 	if errors.Is(err, unix.EXDEV) {
@@ -219,7 +219,7 @@ func (s *stager) openWithin(dir, path string) (*os.File, error) {
 	return file, err
 }
 
-// openDir opens a directory of the host, in the outermost sandbox through no link at all.
+// openDir opens a host directory. Inside the top-level sandbox it follows no symlinks at all.
 func (s *stager) openDir(dir string) (*os.File, error) {
 	if s.outer != "" && lies(dir, s.outer) {
 		return beneath.Open(s.outer, dir)
@@ -227,7 +227,7 @@ func (s *stager) openDir(dir string) (*os.File, error) {
 	return openPath(unix.AT_FDCWD, dir, 0)
 }
 
-// make makes a mount point, unless there is one.
+// makeMountPoint creates a mount point unless it exists.
 func (p place) make(target string, dir bool) error {
 	if !p.root {
 		return p.makeBeneath(target, dir)
@@ -242,11 +242,11 @@ func (p place) make(target string, dir bool) error {
 	return on.Close()
 }
 
-// mountPoint opens what path is to a container with that root, and makes it, a directory or an
-// empty file, if it is not there. Links of the image may lead into the sandbox, and who shares
-// that may put others there meanwhile: none is followed out of the root.
+// mountPoint opens path as a container with the given root would resolve it, creating a directory or an empty file if
+// it is missing. Symlinks in the image may lead into the sandbox, where other tasks can create more concurrently, but
+// none is followed out of the root.
 func mountPoint(root, path string, dir bool) (*os.File, error) {
-	full, err := securejoin.SecureJoin(root, path) // also through links to what is not there yet
+	full, err := securejoin.SecureJoin(root, path) // also resolves dangling symlinks
 	if err != nil {
 		return nil, err
 	}
@@ -290,7 +290,7 @@ func (p place) makeBeneath(target string, dir bool) error {
 	if err := root.MkdirAll(filepath.Dir(target), 0o755); err != nil {
 		return err
 	}
-	f, err := root.OpenFile(target, os.O_CREATE|os.O_RDONLY|unix.O_NONBLOCK, 0o644) // a FIFO would wait for its writer
+	f, err := root.OpenFile(target, os.O_CREATE|os.O_RDONLY|unix.O_NONBLOCK, 0o644) // opening a FIFO would otherwise block
 	if err != nil {
 		return err
 	}
@@ -311,7 +311,7 @@ func (p place) open(target string) (*os.File, error) {
 	return openPath(int(root.Fd()), target, resolve)
 }
 
-// mount shows source on target as m says.
+// mount mounts source on target with the options of m.
 func (p place) mount(source *os.File, m state.Mount, target string) error {
 	on, err := p.open(target)
 	if err != nil {

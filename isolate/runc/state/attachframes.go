@@ -8,25 +8,24 @@ import (
 	"os"
 )
 
-// Frames of the socket by which a container with streams is attached to: a kind, the
-// length of what follows as a 32-bit number, and that. A client first says what it wants
-// and is answered with OK or Busy.
+// Frame kinds of the attach protocol. A frame is the kind, a 32-bit payload length and the payload. A client first
+// sends FrameInput or FrameOutput, and the shim replies with FrameOK or FrameBusy.
 const (
-	FrameInput  = 'i' // client: wants to write the input
-	FrameOutput = 'o' // client: wants to read the output
+	FrameInput  = 'i' // request to attach to the input
+	FrameOutput = 'o' // request to attach to the output
 	FrameOK     = 'k'
-	FrameBusy   = 'b' // another client writes the input
-	FrameStdin  = '0' // none at all is its end
+	FrameBusy   = 'b' // another client is attached to the input
+	FrameStdin  = '0' // an empty payload means EOF
 	FrameStdout = '1'
 	FrameStderr = '2'
-	FrameWindow = 'w' // rows and columns, 16 bits each
-	FrameEnd    = 'e' // the container has ended
+	FrameWindow = 'w' // terminal size: rows and columns, 16 bits each
+	FrameEnd    = 'e' // the container has exited
 )
 
-// maxFrame is the most that one frame holds, in bytes.
+// maxFrame is the maximum payload size of a frame, in bytes.
 const maxFrame = 64 << 10
 
-// WriteFrame writes one frame by one Write.
+// WriteFrame writes one frame with a single call to Write.
 func WriteFrame(w io.Writer, kind byte, payload []byte) error {
 	frame := make([]byte, 0, 5+len(payload))
 	frame = append(frame, kind)
@@ -35,7 +34,7 @@ func WriteFrame(w io.Writer, kind byte, payload []byte) error {
 	return err
 }
 
-// ReadFrame returns io.EOF between two frames.
+// ReadFrame reads one frame. It returns io.EOF only at a frame boundary.
 func ReadFrame(r io.Reader) (kind byte, payload []byte, err error) {
 	var head [5]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -52,7 +51,7 @@ func ReadFrame(r io.Reader) (kind byte, payload []byte, err error) {
 	return head[0], payload, nil
 }
 
-// socket calls use with a path to the container's socket that is short enough for one.
+// withSocketAddr calls use with an address for the container's socket that fits the length limit of Unix socket paths.
 func socket[T any](d Dir, use func(*net.UnixAddr) (T, error)) (T, error) {
 	dir, err := os.Open(string(d))
 	if err != nil {
@@ -63,7 +62,7 @@ func socket[T any](d Dir, use func(*net.UnixAddr) (T, error)) (T, error) {
 	return use(&net.UnixAddr{Net: "unix", Name: fmt.Sprintf("/proc/self/fd/%d/io", dir.Fd())})
 }
 
-// Listen opens the socket for attaching.
+// Listen creates the container's attach socket.
 func (d Dir) Listen() (*net.UnixListener, error) {
 	if err := ignoreGone(os.Remove(d.path("io"))); err != nil {
 		return nil, err
@@ -71,13 +70,13 @@ func (d Dir) Listen() (*net.UnixListener, error) {
 	return socket(d, func(a *net.UnixAddr) (*net.UnixListener, error) {
 		l, err := net.ListenUnix("unix", a)
 		if err == nil {
-			l.SetUnlinkOnClose(false) // its path is of the moment
+			l.SetUnlinkOnClose(false) // the /proc/self/fd path is valid only during this call
 		}
 		return l, err
 	})
 }
 
-// Dial connects to the socket.
+// Dial connects to the container's attach socket.
 func (d Dir) Dial() (*net.UnixConn, error) {
 	return socket(d, func(a *net.UnixAddr) (*net.UnixConn, error) { return net.DialUnix("unix", nil, a) })
 }

@@ -24,9 +24,9 @@ func Unified() bool {
 	return unix.Statfs(cgroupRoot, &s) == nil && s.Type == unix.CGROUP2_SUPER_MAGIC
 }
 
-// Hierarchies returns where each cgroup hierarchy is mounted: "" is the unified
-// one, "cpu" and so on those of version 1. They are looked for once: a machine has them
-// from its start. Nobody may change what it returns.
+// Hierarchies returns the mount point of each cgroup hierarchy. The key is "" for the unified hierarchy and the
+// controller name, such as "cpu", for v1. The result is cached, because the hierarchies are mounted at boot. Callers
+// must not modify it.
 func Hierarchies() (map[string]string, error) { return hierarchies() }
 
 var hierarchies = sync.OnceValues(func() (map[string]string, error) {
@@ -53,8 +53,7 @@ var hierarchies = sync.OnceValues(func() (map[string]string, error) {
 	return roots, nil
 })
 
-// Processes returns the PIDs of all processes in the container's cgroups and
-// below, each once.
+// Processes returns the distinct PIDs in the container's cgroups and their descendants.
 func Processes(cgroup string) ([]int, error) {
 	roots, err := Hierarchies()
 	if err != nil {
@@ -86,7 +85,7 @@ func procs(dir string) ([]int, error) {
 	defer f.Close()
 	var pids []int
 	for lines := bufio.NewScanner(f); lines.Scan(); {
-		if pid, err := strconv.Atoi(lines.Text()); err == nil && pid > 0 { // 0: not in our PID namespace
+		if pid, err := strconv.Atoi(lines.Text()); err == nil && pid > 0 { // 0 means a process outside our PID namespace
 			pids = append(pids, pid)
 		}
 	}
@@ -100,14 +99,14 @@ func ignoreGone(err error) error {
 	return err
 }
 
-// Kill sends SIGKILL to everything in the container's cgroups, thawed first:
-// a frozen process dies only when it thaws.
+// Kill sends SIGKILL to all processes in the container's cgroups. It thaws them first, because a frozen process cannot
+// exit.
 func Kill(cgroup string) error {
 	roots, err := Hierarchies()
 	if err != nil {
 		return err
 	}
-	// A cgroup that has gone, or a kernel without the file, is no failure.
+	// Ignore errors: the cgroup may be gone, or the kernel may lack the file.
 	for name, file := range map[string]string{"": "cgroup.freeze", "freezer": "freezer.state"} {
 		if root, ok := roots[name]; ok {
 			text := map[string]string{"": "0", "freezer": "THAWED"}[name]
@@ -132,8 +131,8 @@ func Kill(cgroup string) error {
 	return nil
 }
 
-// stands reports whether processes of the container stand still because one that it
-// is nested in does, whose cgroup of version 1 it may share.
+// frozenByAncestor reports whether the container is still frozen on cgroup v1 because of a container that it is nested
+// in, whose cgroup it may share.
 func stands(root, cgroup string) bool {
 	for at := cgroup; at != "/"; at = filepath.Dir(at) {
 		body, err := os.ReadFile(filepath.Join(root, at, "freezer.state"))
@@ -144,17 +143,15 @@ func stands(root, cgroup string) bool {
 	return false
 }
 
-// thaw takes processes that are about to be killed out of a frozen cgroup of
-// version 1. One that has ended meanwhile is no failure.
+// thaw moves processes that are about to be killed out of a frozen v1 cgroup. It ignores processes that have exited.
 func thaw(root string, pids []int) {
 	for _, pid := range pids {
 		_ = os.WriteFile(filepath.Join(root, "cgroup.procs"), []byte(strconv.Itoa(pid)), 0)
 	}
 }
 
-// Remove removes the container's empty cgroups from all hierarchies. The
-// kernel may count a process that has just been reaped for a moment yet: it
-// tries until deadline.
+// Remove removes the container's empty cgroups from all hierarchies. It retries until deadline, because the kernel may
+// briefly still count a process that was just reaped.
 func Remove(cgroup string, deadline time.Time) error {
 	roots, err := Hierarchies()
 	if err != nil {
@@ -175,7 +172,7 @@ func Remove(cgroup string, deadline time.Time) error {
 	return nil
 }
 
-// Removed tells whether the container has no cgroup, and so no process.
+// Removed reports whether the container has no cgroups left, and therefore no processes.
 func Removed(cgroup string) (bool, error) {
 	roots, err := Hierarchies()
 	for _, root := range roots {
@@ -186,10 +183,10 @@ func Removed(cgroup string) (bool, error) {
 	return err == nil, err
 }
 
-// ShimCgroup is where the shims of the containers below parent live.
+// ShimCgroup returns the cgroup for the shims of the containers below parent.
 func ShimCgroup(parent string) string { return filepath.Join(parent, ".shims") }
 
-// Leave removes the cgroups that containers shared, unless some still do, or are about to.
+// Leave removes the containers' shared cgroups, unless containers still use them or are about to.
 func Leave(parent string) error {
 	roots, err := Hierarchies()
 	if err != nil {
@@ -197,7 +194,7 @@ func Leave(parent string) error {
 	}
 	c, err := openCommon(roots, os.O_RDWR)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS) {
-		return nil // nor was it able to make any
+		return nil // this process cannot have created any cgroups either
 	}
 	if err != nil {
 		return err
@@ -221,8 +218,8 @@ func Leave(parent string) error {
 	return nil
 }
 
-// removeIdle removes a cgroup in which nothing lives. Since Linux 6.18 the
-// kernel may count a process for a moment after it has been waited for.
+// removeIdle removes a cgroup that has no live processes. It retries until deadline, because since Linux 6.18 the
+// kernel may briefly still count a process that was reaped.
 func removeIdle(dir string, deadline time.Time) (gone bool, err error) {
 	for {
 		err := unix.Rmdir(dir)
@@ -273,7 +270,8 @@ func removeTree(dir string) error {
 	return nil
 }
 
-// field reads the number after key in a file; "" reads the only one.
+// readField returns the number that follows key in a file, or the file's only number if key is "". It returns 0 on
+// error.
 func field(path, key string) uint64 {
 	body, err := os.ReadFile(path)
 	if err != nil {
@@ -291,8 +289,8 @@ func field(path, key string) uint64 {
 	return 0
 }
 
-// StartTime returns when a process started, in clock ticks since boot, and
-// whether it lives: is there, and neither a zombie nor about to be one.
+// StartTime returns when a process started, in clock ticks since boot. It also reports whether the process is alive,
+// which means that it exists and is neither exiting nor a zombie.
 func StartTime(pid int) (uint64, bool) {
 	body, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	if err != nil {
@@ -309,8 +307,8 @@ func StartTime(pid int) (uint64, bool) {
 	return ticks, errors.Join(err, flagsErr) == nil && flags&exiting == 0 && words[0] != "Z" && words[0] != "X"
 }
 
-// writeCgroup writes a cgroup's file. A cgroup that is being removed answers ENODEV:
-// it is gone like one that is not there.
+// writeCgroup writes a cgroup's control file. A cgroup that is being removed returns ENODEV, which is reported as
+// os.ErrNotExist.
 func writeCgroup(dir, file, text string) error {
 	if dir == "" {
 		return fmt.Errorf("%s: the container has no such cgroup: %w", file, errors.ErrUnsupported)

@@ -11,10 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// common locks cgroups in which several daemons may have containers: any number may be
-// about to start some in one at a time, but who is to remove it must be alone with it. Each
-// cgroup is a byte of a file that all have. The kernel lets nobody keep others out who may
-// not write to that, so no user of the machine keeps containers from starting.
+// cgroupLocks holds reader/writer locks on cgroups that several daemons may share. Starting a container takes a shared
+// lock, and removing the cgroup takes an exclusive one. Each cgroup's lock is one byte of the root cgroup.procs file.
+// An exclusive lock requires write access to that file, so unprivileged users cannot block container starts.
 type common struct{ *os.File }
 
 func openCommon(roots map[string]string, mode int) (common, error) {
@@ -25,7 +24,7 @@ func openCommon(roots map[string]string, mode int) (common, error) {
 	return common{f}, nil
 }
 
-// use keeps a cgroup and those above it from being removed until c is closed.
+// lockShared prevents the removal of cgroup and its ancestors until c is closed.
 func (c common) use(cgroup string) error {
 	for at := cgroup; at != "/"; at = filepath.Dir(at) {
 		if err := c.lock(at, unix.F_RDLCK, unix.F_OFD_SETLKW); err != nil {
@@ -35,7 +34,7 @@ func (c common) use(cgroup string) error {
 	return nil
 }
 
-// alone reports whether nobody uses a cgroup, nor can until c is closed.
+// tryLockExclusive reports whether no other daemon is using cgroup. If so, none can use it until c is closed.
 func (c common) alone(cgroup string) (bool, error) {
 	err := c.lock(cgroup, unix.F_WRLCK, unix.F_OFD_SETLK)
 	if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EACCES) {
@@ -46,7 +45,7 @@ func (c common) alone(cgroup string) (bool, error) {
 
 func (c common) lock(cgroup string, kind int16, command int) error {
 	h := fnv.New64a()
-	_, _ = io.WriteString(h, cgroup) // a hash takes all
+	_, _ = io.WriteString(h, cgroup) // writing to a hash never fails
 	for {
 		err := unix.FcntlFlock(c.Fd(), command, &unix.Flock_t{Type: kind, Start: int64(h.Sum64() >> 2), Len: 1})
 		if !errors.Is(err, unix.EINTR) {

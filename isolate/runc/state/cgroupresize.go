@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Resize changes a container's limits from was to want; weight is what version 2 takes
-// want's shares for. One on revocable CPUs that is held back stays so.
+// Resize changes a container's limits from was to want. weight is the cgroup v2 equivalent of want.CPUShares. A
+// revocable container that is being throttled stays throttled.
 func Resize(cgroups map[string]string, was, want Limits, weight uint64) error {
 	if !was.CPUIdle {
 		if err := setShares(cgroups, want.CPUShares, weight); err != nil {
@@ -37,7 +37,7 @@ func Resize(cgroups map[string]string, was, want Limits, weight uint64) error {
 	return setMemory(cgroups[""], want)
 }
 
-// setShares weighs the container against the others.
+// setShares sets the container's CPU weight.
 func setShares(cgroups map[string]string, shares, weight uint64) error {
 	if dir, ok := cgroups["cpu"]; ok {
 		return writeCgroup(dir, "cpu.shares", strconv.FormatUint(shares, 10))
@@ -45,8 +45,8 @@ func setShares(cgroups map[string]string, shares, weight uint64) error {
 	return writeCgroup(cgroups[""], "cpu.weight", strconv.FormatUint(weight, 10))
 }
 
-// setMemory sets what the container is protected up to and limited to. The kernel
-// would kill in a container that uses more than its new limit, so it keeps the old one.
+// setMemory sets the container's memory protection and limit on cgroup v2. It keeps the old limit if usage exceeds the
+// new one, because the kernel would OOM-kill the container.
 func setMemory(dir string, l Limits) error {
 	if err := writeCgroup(dir, "memory.low", amount(l.MemorySet, "max")); err != nil {
 		return err
@@ -66,9 +66,9 @@ func setMemory(dir string, l Limits) error {
 	return writeCgroup(dir, "memory.max", amount(l.Memory, "max"))
 }
 
-// setMemoryV1 does the same. A limit on memory and swap together must never be below
-// that of memory alone, so the order of the two depends on where they go. The kernel
-// refuses what is used already (EBUSY): then the old limit stays.
+// setMemoryV1 is setMemory for cgroup v1. The limit for memory plus swap must never be below the memory limit, so the
+// order of the writes depends on whether the limit grows. The kernel rejects a limit below current usage with EBUSY,
+// and the old limit then stays.
 func setMemoryV1(dir string, l Limits) error {
 	if err := writeCgroup(dir, "memory.soft_limit_in_bytes", amount(l.MemorySet, "-1")); err != nil {
 		return err
@@ -98,7 +98,7 @@ func setMemoryV1(dir string, l Limits) error {
 	return nil
 }
 
-// amount writes bytes; none is what stands for no limit.
+// formatBytes formats a memory limit. It returns none for a negative value, which means unlimited.
 func amount(bytes int64, none string) string {
 	if bytes < 0 {
 		return none

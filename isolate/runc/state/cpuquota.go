@@ -11,10 +11,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// CPUPeriod is the kernel's own default, in microseconds; quotas are per period.
+// CPUPeriod is the period that CPU quotas refer to, in microseconds. It is the kernel's default.
 const CPUPeriod = 100_000
 
-// LimitCPU sets a container's CPU quota, in microseconds per CPUPeriod; -1 is none.
+// LimitCPU sets a container's CPU quota, in microseconds per CPUPeriod. -1 means unlimited.
 func LimitCPU(cgroups map[string]string, quota int64) error {
 	text := strconv.FormatInt(quota, 10)
 	if dir, ok := cgroups["cpu"]; ok {
@@ -26,7 +26,7 @@ func LimitCPU(cgroups map[string]string, quota int64) error {
 	return writeCgroup(cgroups[""], "cpu.max", fmt.Sprintf("%s %d", text, CPUPeriod))
 }
 
-// OwnQuota is the CPU quota that a container has while nobody holds it back.
+// OwnQuota returns the container's CPU quota while it is not throttled, or -1 if it is unlimited.
 func (l Limits) OwnQuota() int64 {
 	if l.CPUQuota > 0 {
 		return l.CPUQuota
@@ -34,7 +34,7 @@ func (l Limits) OwnQuota() int64 {
 	return -1
 }
 
-// cpuQuota is what LimitCPU has set.
+// cpuQuota returns the container's current CPU quota.
 func cpuQuota(cgroups map[string]string) (int64, error) {
 	file := filepath.Join(cgroups[""], "cpu.max")
 	if dir, ok := cgroups["cpu"]; ok {
@@ -51,9 +51,8 @@ func cpuQuota(cgroups map[string]string) (int64, error) {
 	return strconv.ParseInt(quota, 10, 64)
 }
 
-// limitV1 sets a quota of version 1, which refuses less than what is nested in the container may
-// have, and more than what it is nested in. Those that are not the least have none instead: it
-// comes to the same.
+// limitV1 sets a CPU quota on cgroup v1, which rejects a child quota that is higher than the parent's. In a conflict,
+// the child's quota is removed. That has the same effect, because the parent's lower quota applies.
 func limitV1(dir, quota string) error {
 	const file, none = "cpu.cfs_quota_us", "-1"
 	err := writeCgroup(dir, file, quota)

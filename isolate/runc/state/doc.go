@@ -1,12 +1,11 @@
-// Package state is what a driver and its shims say to each other: one directory
-// per container, readable after either of them has died. It links nothing of
-// libcontainer, so that the daemon does not either.
+// Package state defines the on-disk protocol between a driver and its shims: one directory per container, which stays
+// readable if either of them dies. It does not link libcontainer, so that the daemon does not either.
 //
-//	task.json   written by the driver before the start; makes the container exist
-//	lock        held from then on by who starts the container, then by its shim; holds their PID
-//	start.json  written when the container waits to run its command
-//	exit.json   written by the shim when the container has ended, before its cgroups go
+//	task.json   written by the driver before the start; the container exists once this file does
+//	lock        locked by the starter and then by the shim; contains the holder's PID
+//	start.json  written just before the command runs
+//	exit.json   written by the shim after the container exits, before its cgroups are removed
 //	tmp         the container's /tmp
-//	io          socket by which its input and output are attached to, if it has such
-//	nested      one empty file for each container that was nested in it, named by its ID
+//	io          attach socket, if the container has a terminal or streams
+//	nested      one empty file for each nested container, named by its ID
 package state

@@ -9,13 +9,12 @@ import (
 	"time"
 )
 
-// freezeTime is how long the kernel may take until the last process has stopped.
-// One in an uninterruptible sleep stops when it wakes up; the request stands.
+// freezeTimeout is how long Freeze waits for all processes to stop. The request stays in effect afterwards, so a
+// process in uninterruptible sleep stops when it wakes up.
 const freezeTime = 500 * time.Millisecond
 
-// Freeze stops the processes of a container, or lets them go on. What stands still when
-// it returns is told by the kernel; one that is thawed may stand still all the same, with
-// one that it is nested in.
+// Freeze freezes or thaws a container. When freezing, it waits for the kernel's confirmation. A thawed container stays
+// suspended for as long as an ancestor is frozen.
 func Freeze(cgroups map[string]string, frozen bool) error {
 	dir, file, thaw, freeze := cgroups[""], "cgroup.freeze", "0", "1"
 	state, still := "cgroup.events", "frozen 1"
@@ -27,7 +26,7 @@ func Freeze(cgroups map[string]string, frozen bool) error {
 		return writeCgroup(dir, file, thaw)
 	}
 	for deadline := time.Now().Add(freezeTime); ; time.Sleep(time.Millisecond) {
-		// Written again until it holds: version 1 may miss a process that was just forked.
+		// Write again on every poll, because cgroup v1 may miss a process that was just forked.
 		if err := writeCgroup(dir, file, freeze); err != nil {
 			return err
 		}
@@ -44,7 +43,7 @@ func Freeze(cgroups map[string]string, frozen bool) error {
 	}
 }
 
-// Frozen reports whether the container was told to stop, itself: see Standing.
+// Frozen reports whether the container itself has been frozen. Standing also considers its ancestors.
 func Frozen(cgroups map[string]string) bool {
 	dir, file, not := cgroups[""], "cgroup.freeze", "0"
 	if v1, ok := cgroups["freezer"]; ok {

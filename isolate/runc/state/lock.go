@@ -12,12 +12,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrHeld: another shim holds the container.
+// ErrHeld means that another shim holds the container's lock.
 var ErrHeld = errors.New("another shim holds the container")
 
-// Lock takes the container for the shim that is about to be started. The lock
-// belongs to the open file: it is handed down to the shim, so that there is no
-// moment at which neither driver nor shim holds it.
+// Lock locks the container for the shim that is about to start. The lock belongs to the open file, which is passed to
+// the shim, so either the driver or the shim holds it at all times.
 func (d Dir) Lock() (*os.File, error) {
 	f, err := os.OpenFile(d.path("lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -30,22 +29,21 @@ func (d Dir) Lock() (*os.File, error) {
 		}
 		return nil, fmt.Errorf("lock %s: %w", f.Name(), err)
 	}
-	if err := f.Truncate(0); err != nil { // who held it before is of no interest
+	if err := f.Truncate(0); err != nil { // discard the previous holder's PID
 		f.Close()
 		return nil, err
 	}
 	return f, nil
 }
 
-// Hold makes a process known as the container's shim, instead of the one before it: whoever
-// reads finds either. The lock must stay open in it for as long as it lives.
+// Hold records pid as the container's shim. A concurrent reader sees either the old or the new PID. That process must
+// keep the lock file open for as long as it lives.
 func Hold(lock *os.File, pid int) error {
 	_, err := lock.WriteAt(fmt.Appendf(nil, "%-8d", pid), 0)
 	return err
 }
 
-// Processes returns the PIDs of a container's shim and first process, as far as they are known.
-// They may have ended.
+// Processes returns the recorded PIDs of a container's shim and first process. The processes may have exited.
 func (d Dir) Processes() (pids []int) {
 	if text, err := os.ReadFile(d.path("lock")); err == nil {
 		if pid, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {
@@ -58,15 +56,14 @@ func (d Dir) Processes() (pids []int) {
 	return pids
 }
 
-// Shim is the live shim of a container.
+// Shim is a handle to the running shim of a container.
 type Shim struct {
 	PID  int
-	File *os.File // pidfd: readable once the shim has ended
+	File *os.File // pidfd, which becomes readable when the shim exits
 }
 
-// Shim returns nil if no shim is alive. A PID that was read while the lock was
-// held, and still is, is the holder's: it cannot have been given to another
-// process in between.
+// Shim returns the container's running shim, or nil if there is none. It opens the PID first and then checks that the
+// lock is still held, which proves that the PID has not been reused.
 func (d Dir) Shim() (*Shim, error) {
 	f, err := os.OpenFile(d.path("lock"), os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -78,17 +75,17 @@ func (d Dir) Shim() (*Shim, error) {
 	defer f.Close()
 	for deadline := time.Now().Add(5 * time.Second); ; {
 		var buf [16]byte
-		n, _ := f.ReadAt(buf[:], 0) // io.EOF: shorter than buf
+		n, _ := f.ReadAt(buf[:], 0) // io.EOF is expected, because the file is shorter than buf
 		fd := -1
 		pid, err := strconv.Atoi(strings.TrimSpace(string(buf[:n])))
 		if err == nil {
 			if fd, err = unix.PidfdOpen(pid, unix.PIDFD_NONBLOCK); err != nil {
-				fd = -1 // it ended, or will be seen next time
+				fd = -1 // the process has exited; the next iteration may find its successor
 			}
 		}
 		locked := unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB)
 		switch {
-		case locked == nil: // nobody holds it
+		case locked == nil: // the lock is free
 			if fd >= 0 {
 				unix.Close(fd)
 			}
@@ -100,7 +97,7 @@ func (d Dir) Shim() (*Shim, error) {
 		case time.Now().After(deadline):
 			return nil, fmt.Errorf("shim of %s: holds its lock, but does not say who it is", d)
 		}
-		// It was just started and is about to write its PID.
+		// The shim has just started and is about to write its PID.
 		time.Sleep(200 * time.Microsecond)
 	}
 }

@@ -8,9 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// CopyMount returns a copy of what is mounted at source, an open file, protected as m says
-// and not mounted anywhere. In a container with users of its own, whose namespace is
-// given, stored files belong to whom they belong to on disk.
+// CopyMount returns a detached clone of the mount at the descriptor source, with the restrictions of m. If users is a
+// user namespace, the clone is ID-mapped, so that files have the same owner IDs in the container as on disk.
 func CopyMount(source int, m Mount, users *os.File) (tree int, err error) {
 	flags := uint(unix.OPEN_TREE_CLONE | unix.OPEN_TREE_CLOEXEC | unix.AT_EMPTY_PATH)
 	if !m.Write || m.Whole {

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Nest notes that a container is about to be nested in that of d. It fails with
-// fs.ErrNotExist when d is gone.
+// Nest records that container id is about to be nested in d's container. It fails with fs.ErrNotExist if d no longer
+// exists.
 func (d Dir) Nest(id string) error {
 	if err := os.Mkdir(d.path("nested"), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
@@ -22,12 +22,12 @@ func (d Dir) Nest(id string) error {
 	return os.WriteFile(filepath.Join(d.path("nested"), id), nil, 0o600)
 }
 
-// Unnest forgets a nested container that is no more.
+// Unnest removes the record of a nested container that was destroyed.
 func (d Dir) Unnest(id string) error {
 	return ignoreGone(os.Remove(filepath.Join(d.path("nested"), id)))
 }
 
-// Nested names the containers that were nested in that of d and not destroyed.
+// Nested returns the IDs of the containers that were nested in d's container and not yet destroyed.
 func (d Dir) Nested() ([]string, error) {
 	entries, err := os.ReadDir(d.path("nested"))
 	if err != nil {
@@ -40,20 +40,19 @@ func (d Dir) Nested() ([]string, error) {
 	return ids, nil
 }
 
-// Alive reports whether the first process of a container runs.
+// Alive reports whether the container's first process is running.
 func (s *Started) Alive() bool {
 	ticks, alive := StartTime(s.PID)
 	return alive && ticks == s.StartTime
 }
 
-// leaf is where the processes of a container go that others are nested in. No
-// container's ID begins with a dot.
+// leaf is the child cgroup that holds a container's own processes once it has nested containers. Container IDs cannot
+// start with a dot, so the name cannot collide.
 const leaf = ".leaf"
 
-// Branch makes a container's cgroup fit to hold cgroups with limits of their own.
-// Version 2 of cgroups wants no process beside those, so it moves the container's
-// own into a leaf. The figures and limits of the container remain those of the
-// whole branch. Version 1 needs nothing.
+// Branch prepares a container's cgroup to have child cgroups with their own limits. cgroup v2 forbids processes in such
+// a cgroup, so Branch moves them to a leaf. The container's limits and statistics still cover the whole subtree. On v1,
+// Branch does nothing.
 func Branch(cgroup string) error {
 	if !Unified() {
 		return nil
@@ -76,7 +75,7 @@ func Branch(cgroup string) error {
 		if err == nil {
 			err = writeCgroup(dir, "cgroup.subtree_control", enable)
 		}
-		// Busy: a process was forked meanwhile.
+		// Retry on EBUSY, which means that a process was forked during the move.
 		if err != nil && (!errors.Is(err, unix.EBUSY) || time.Now().After(deadline)) {
 			return fmt.Errorf("make room for nested cgroups: %w", err)
 		}
@@ -101,11 +100,11 @@ func moveToLeaf(dir string) error {
 	return nil
 }
 
-// Standing reports whether a container, or one that it is nested in, was told to
-// stop: nothing that joins it would run.
+// Standing reports whether a container or one of its ancestors is frozen, in which case a process that joins it would
+// not run.
 func Standing(cgroups map[string]string) bool {
 	if dir, ok := cgroups["freezer"]; ok {
-		body, err := os.ReadFile(filepath.Join(dir, "freezer.state")) // tells of its ancestors, too
+		body, err := os.ReadFile(filepath.Join(dir, "freezer.state")) // includes the state of the ancestors
 		return err == nil && strings.TrimSpace(string(body)) != "THAWED"
 	}
 	for dir := cgroups[""]; len(dir) > len(cgroupRoot); dir = filepath.Dir(dir) {
@@ -117,9 +116,8 @@ func Standing(cgroups map[string]string) bool {
 	return false
 }
 
-// Track makes the one cgroup that a debug container has for itself, by which its
-// processes are found: in all other hierarchies they join their parent's. It
-// returns that directory under its hierarchy's name.
+// Track creates the single cgroup by which a debug container's processes are found. In all other hierarchies they join
+// the parent's cgroups. It returns the new directory, keyed by the name of its hierarchy.
 func Track(cgroup string, parent map[string]string) (map[string]string, error) {
 	for _, name := range []string{"", "freezer", "pids", "cpu"} {
 		dir, ok := parent[name]
@@ -135,14 +133,14 @@ func Track(cgroup string, parent map[string]string) (map[string]string, error) {
 	return nil, fmt.Errorf("cgroup of a debug container: its parent has none: %w", errors.ErrUnsupported)
 }
 
-// Enter moves a process into its own cgroups, and where it has none into its parent's.
+// Enter moves a process into the cgroups in own, and into the parent's cgroups in all other hierarchies.
 func Enter(pid int, own, parent map[string]string) error {
 	for name, dir := range parent {
 		if mine, ok := own[name]; ok {
 			dir = mine
 		}
 		err := writeCgroup(dir, "cgroup.procs", strconv.Itoa(pid))
-		if errors.Is(err, unix.EBUSY) { // version 2, with cgroups nested in the parent's
+		if errors.Is(err, unix.EBUSY) { // on v2, a cgroup with nested containers accepts no processes
 			err = writeCgroup(filepath.Join(dir, leaf), "cgroup.procs", strconv.Itoa(pid))
 		}
 		if err != nil {
@@ -152,7 +150,7 @@ func Enter(pid int, own, parent map[string]string) error {
 	return nil
 }
 
-// EndAll kills what is in the cgroup and below, and returns when nothing is left.
+// EndAll kills all processes in cgroup and its descendants, and waits until none is left.
 func EndAll(cgroup string, deadline time.Time) error {
 	for wait := time.Millisecond; ; wait = min(2*wait, 50*time.Millisecond) {
 		if err := Kill(cgroup); err != nil {
@@ -169,8 +167,8 @@ func EndAll(cgroup string, deadline time.Time) error {
 	}
 }
 
-// HasBelow reports whether cgroups are nested in a container's: the kernel counts them
-// as links of its directory, beside its name and ".".
+// HasBelow reports whether a container's cgroups have children. The link count of a cgroup directory is 2 plus the
+// number of its children.
 // Linux: fs/kernfs/inode.c, kernfs_refresh_inode.
 func HasBelow(cgroups map[string]string) bool {
 	for _, dir := range cgroups {
@@ -182,8 +180,8 @@ func HasBelow(cgroups map[string]string) bool {
 	return false
 }
 
-// Prune removes empty cgroups from that of a container up to home, which stays: those
-// of ancestors that ended while one was being nested in them.
+// Prune removes the empty cgroups from cgroup up to, but excluding, home. They are left over when an ancestor exits
+// while a nested container is starting.
 func Prune(cgroup, home string) {
 	roots, err := Hierarchies()
 	if err != nil {
@@ -191,7 +189,7 @@ func Prune(cgroup, home string) {
 	}
 	for at := cgroup; len(at) > len(home) && at != "/"; at = filepath.Dir(at) {
 		for _, root := range roots {
-			_ = unix.Rmdir(filepath.Join(root, at)) // in use: it stays
+			_ = unix.Rmdir(filepath.Join(root, at)) // fails if the cgroup is in use
 		}
 	}
 }

@@ -14,139 +14,137 @@ import (
 	"muster/isolate/durable"
 )
 
-// Name is argv[0] of a shim and of the container's setup: a program that may
-// be called so must hand itself to shim.Main first of all.
+// Name is argv[0] of a shim and of a container's setup process. A binary that can be started under this name must call
+// shim.Main first.
 const Name = "muster-shim"
 
-// Version is that of what driver and shim write. A driver meets the shims of earlier
-// programs, and of later ones where the program was put back, and must be able to end
-// any of them: so fields are only added, a reader passes over what it does not know, and
-// what would be misunderstood goes into a file of another name.
+// Version is the version of the files that drivers and shims write. A driver must be able to stop the shims of older
+// releases and, after a downgrade, of newer ones. Therefore fields are only ever added, readers ignore unknown fields,
+// and data that an older reader would misinterpret goes into a new file.
 const Version = 1
 
-// Task is all that a shim needs to know. Everything is resolved: the shim looks
-// up no user, searches no configuration and knows nothing of Mesos.
+// Task holds everything that a shim needs to run a container. It is fully resolved: the shim looks up no users, reads
+// no configuration and knows nothing about Mesos.
 type Task struct {
-	Version int `json:",omitempty"` // of the program that wrote it; 0: an early one of version 1
+	Version int `json:",omitempty"` // format version of the writer; 0 means an early version 1
 
-	ID       string   // of the container
-	Cgroup   string   // below each hierarchy's root, such as /muster/<id>, or /muster/<parent>/<id>
+	ID       string   // container ID
+	Cgroup   string   // path below each hierarchy's root, such as /muster/<id> or /muster/<parent>/<id>
 	Home     string   // the cgroup that all containers share
-	Parent   *Parent  // nil: it is not nested
+	Parent   *Parent  // nil for a top-level container
 	Debug    bool     // joins all namespaces and limits of Parent
-	Path     string   // program to run, "" for none; looked up in PATH of Env if it has no slash
-	Args     []string // whole argument vector
+	Path     string   // executable, or "" for none; looked up in Env's PATH if it has no slash
+	Args     []string // full argument vector, including argv[0]
 	Env      []string
 	Dir      string // working directory inside the container
 	UID, GID int
 	Groups   []int
-	Users    uint32 `json:",omitempty"` // the host's user, and group, that is root in it, the next UserRange ones follow; 0: they are the host's own
-	Hostname string // "" shares the host's
-	Stop     int    `json:",omitempty"` // signal that asks it to end; 0: SIGTERM
-	Docker   bool   `json:",omitempty"` // has what programs made for Docker expect: pipes to write to, and files by which they know it
-	First    bool   `json:",omitempty"` // the command is the container's first process, not a child of that
+	Users    uint32 `json:",omitempty"` // first of the UserRange host IDs that the user namespace maps to; 0 means no user namespace
+	Hostname string // "" means the host's name
+	Stop     int    `json:",omitempty"` // stop signal; 0 means SIGTERM
+	Docker   bool   `json:",omitempty"` // provide what Docker images expect: pipes for output, and /.dockerenv
+	First    bool   `json:",omitempty"` // run the command as PID 1 instead of as its child
 	Netns    string // path of the network namespace to join; "" shares the host's
 
-	Sysctls  map[string]string `json:",omitempty"` // of its own namespaces
-	Networks []byte            // those that Netns is in, as the driver encodes them
+	Sysctls  map[string]string `json:",omitempty"` // kernel parameters to set in the container's own namespaces
+	Networks []byte            // networks that Netns is attached to, encoded by the driver
 
-	Sandbox string   // on the host
-	Outer   string   // the sandbox that Sandbox lies in, where tasks may put links on the way at any time; ""
-	Root    *Root    // nil: what Mounts and Links show of the host
+	Sandbox string   // host path of the sandbox
+	Outer   string   // top-level sandbox that contains Sandbox, in which tasks can plant symlinks; "" if there is none
+	Root    *Root    // nil means a root built from Mounts and Links
 	Stage   string   // empty directory at which the shim builds the container's root
-	Mounts  []Mount  // of host directories, in this order
+	Mounts  []Mount  // host directories, mounted in this order
 	Links   []Link   // symbolic links
-	Masked  []string // absolute paths inside the container that it must not see
-	Hidden  []string // directories of the host of which no volume may show anything
-	Shown   []Mount  // below masked paths, all the same
-	Inside  []Mount  // onto the sandbox, to which their targets are relative, before it is shown
-	Files   []Mount  // of single files, onto the root, through links in it
-	Last    []Mount  // after all others; their targets lead through no link out of the root
-	Stdout  string   // files to append to
+	Masked  []string // absolute paths to hide inside the container
+	Hidden  []string // host directories that no volume may expose
+	Shown   []Mount  // mounts that stay visible below masked paths
+	Inside  []Mount  // volumes relative to the sandbox, mounted before the sandbox itself
+	Files   []Mount  // single files placed in the root, following symlinks within it
+	Last    []Mount  // volumes mounted after everything else; their targets cannot escape the root
+	Stdout  string   // Stdout and Stderr are the files that output is appended to
 	Stderr  string
 
-	Terminal *Window // not nil: stdin, stdout and stderr are a terminal of that size
-	Streams  bool    // stdin, stdout and stderr are pipes that can be attached to
+	Terminal *Window // if set, stdin, stdout and stderr are a terminal of this size
+	Streams  bool    // stdin, stdout and stderr are pipes that clients can attach to
 
 	Limits  Limits
 	Rights  Rights
-	Seccomp bool // with a filter: Rights' own, or muster's list
+	Seccomp bool // install a seccomp filter: Rights.Filter, or else the built-in one
 }
 
-// Stays tells whether the process that starts the container has to stay beside it: somebody can
-// attach, it shares processes with others, or its command is the process whose end is waited for.
+// Stays reports whether the starter must remain as the container's shim instead of handing it to a keeper. That is the
+// case if clients can attach, if the container shares a PID namespace, or if the command is PID 1.
 func (t *Task) Stays() bool {
 	return t.First || t.Terminal != nil || t.Streams || t.Debug || t.Rights.ParentPIDs || t.Rights.HostPIDs
 }
 
-// UserRange is how many users and groups a container has of its own.
+// UserRange is the number of user and group IDs in a container's user namespace.
 const UserRange = 1 << 16
 
-// Root is an overlay of layers.
+// Root is an overlay file system made of image layers.
 type Root struct {
 	Layers   []string // directories, uppermost first
-	Scratch  string   // directory of this container alone, which the shim empties; "": nothing can be written
-	ReadOnly bool     // but to what is mounted in it
-	Writable []string `json:",omitempty"` // directories in it that can be written to all the same
+	Scratch  string   // private directory for writes, emptied by the shim; "" makes the root read-only
+	ReadOnly bool     // only mounts below the root can be written
+	Writable []string `json:",omitempty"` // directories that stay writable despite ReadOnly
 }
 
 // Window is the size of a terminal.
 type Window struct{ Rows, Columns uint16 }
 
-// Parent is the container that one is nested in.
+// Parent identifies the container that another one is nested in.
 type Parent struct {
 	ID string
 	Started
 }
 
-// Mount shows a directory of the host, and all that is mounted below it unless
-// it may be written to.
+// Mount is a bind mount of a host directory. A read-only mount includes the submounts of its source.
 type Mount struct {
 	Source string
-	Image  *Root  `json:",omitempty"` // instead of Source
-	Target string // absolute inside the container; made if it does not exist
-	Write  bool   // not read-only
-	Whole  bool   // with all that is mounted below it, though it may be written to
+	Image  *Root  `json:",omitempty"` // if set, this image is mounted instead of Source
+	Target string // absolute path inside the container; created if it does not exist
+	Write  bool   // mount read-write instead of read-only
+	Whole  bool   // include submounts even though Write is set
 
-	// Of volumes only: see isolate.Volume.
+	// These fields apply only to volumes; see isolate.Volume.
 	Within string  `json:",omitempty"`
 	Secret bool    `json:",omitempty"`
 	Memory *string `json:",omitempty"`
 }
 
-// stored tells whether what m shows has owners that other containers, and the host,
-// know under the same numbers.
+// needsIDMapping reports whether the source of m holds files whose owner IDs are shared with the host and other
+// containers.
 func (m *Mount) stored() bool { return m.Image == nil && m.Memory == nil && !m.Secret }
 
 // Link is a symbolic link inside the container.
 type Link struct{ Path, To string }
 
-// Limits are the settings of the container's cgroups. Zero leaves the kernel's default.
+// Limits holds a container's cgroup settings. A zero value keeps the kernel's default.
 type Limits struct {
 	CPUShares uint64 // as on cgroup v1: 1024 is one CPU
 	CPUQuota  int64  // microseconds per 100 ms
-	CPUIdle   bool   // only what others leave
-	Lent      bool   `json:",omitempty"` // it has CPUs or memory of others, and goes first when the machine has no more
-	Memory    int64  // bytes, hard
-	MemorySet int64  // bytes, soft: reclaimed above it first
-	NoSwap    bool   // the kernel can limit swap, and swap is off
+	CPUIdle   bool   // run only on CPU time that other containers leave idle
+	Lent      bool   `json:",omitempty"` // uses revocable CPUs or memory, and is OOM-killed first
+	Memory    int64  // hard limit in bytes
+	MemorySet int64  // soft limit in bytes; usage above it is reclaimed first
+	NoSwap    bool   // disable swap; set only if the kernel can limit it
 	Pids      int64
-	CPUs      string // that it runs on, as "0,1,8"; "" for all of its parent's
-	Mems      string // NUMA nodes whose memory it uses, likewise
+	CPUs      string // CPUs to run on, such as "0,1,8"; "" inherits the parent cgroup's
+	Mems      string // NUMA nodes to allocate memory from, in the same format
 }
 
-// Started is what a shim knows of a container that is about to run its command.
+// Started is the record of a container whose command is about to run.
 type Started struct {
-	PID       int    // of the container's first process, on the host
-	StartTime uint64 // of that process, in clock ticks: tells it from a later one of the same PID
+	PID       int    // host PID of the container's first process
+	StartTime uint64 // start time of that process in clock ticks, to detect PID reuse
 	Cgroups   map[string]string
 	At        time.Time
 }
 
-// Began is when the container's first process did, by the clock on the wall, which may have been
-// set since.
+// Began returns the start time of the container's first process. It is derived from the current wall clock, which may
+// have been adjusted since the start.
 func (s *Started) Began() time.Time {
-	const tick = time.Second / 100 // of StartTime, on every kernel
+	const tick = time.Second / 100 // unit of StartTime on every kernel
 	var up unix.Timespec
 	if s.StartTime == 0 || unix.ClockGettime(unix.CLOCK_BOOTTIME, &up) != nil {
 		return s.At
@@ -154,18 +152,18 @@ func (s *Started) Began() time.Time {
 	return time.Now().Add(time.Duration(s.StartTime)*tick - time.Duration(up.Nano()))
 }
 
-// Ended is how a container ended.
+// Ended is the record of how a container exited.
 type Ended struct {
 	Code    int
 	Signal  int
 	OOM     bool
 	PeakMem uint64
-	Failed  string // why the command could not be started: it never ran
-	Lost    string // why nobody saw how it ended
+	Failed  string // why the command could not be started, if it never ran
+	Lost    string // why the exit status is unknown, if it is
 	At      time.Time
 }
 
-// Report is what a driver that asked for a container is told.
+// Report is a starter's reply to the driver.
 type Report struct {
 	Started *Started `json:",omitempty"`
 	Failed  string   `json:",omitempty"`
@@ -176,8 +174,7 @@ type Dir string
 
 func (d Dir) path(name string) string { return filepath.Join(string(d), name) }
 
-// Log names the file that takes the shims' own output: one beside all
-// containers, because they hardly ever have any.
+// Log returns the path of the shims' log. All containers share one file, because shims rarely log anything.
 func (d Dir) Log() string { return filepath.Join(filepath.Dir(string(d)), ".shims.log") }
 
 // Exists reports whether a driver has begun to start the container.
@@ -186,7 +183,7 @@ func (d Dir) Exists() bool {
 	return err == nil
 }
 
-// WriteTask makes the container exist.
+// WriteTask writes task.json, after which the container exists.
 func (d Dir) WriteTask(t *Task) error {
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return err
@@ -196,14 +193,14 @@ func (d Dir) WriteTask(t *Task) error {
 	if err != nil {
 		return fmt.Errorf("encode task.json: %w", err)
 	}
-	// Whoever finds half of it finds no shim either, and starts again.
+	// No atomic write is needed: a driver that finds a partial file also finds no shim, and starts over.
 	return os.WriteFile(d.path("task.json"), body, 0o600)
 }
 
-// WriteQuota records another CPU quota than that which the container was started with.
+// WriteQuota records a CPU quota that replaces the one in task.json.
 func (d Dir) WriteQuota(quota int64) error { return write(d.path("quota.json"), quota, durable.Swap) }
 
-// Task reads what WriteTask wrote, with the latest quota.
+// Task reads task.json, and applies the quota from the last WriteQuota.
 func (d Dir) Task() (*Task, error) {
 	t, err := read[Task](d, "task.json")
 	if err != nil {
@@ -219,8 +216,8 @@ func (d Dir) Task() (*Task, error) {
 // WriteStarted records that the command is about to run.
 func (d Dir) WriteStarted(s *Started) error { return write(d.path("start.json"), s, durable.Swap) }
 
-// Started returns nil if the command never ran, or ran on a machine that has failed since:
-// nothing else leaves half of the record.
+// Started reads start.json. It returns nil if the command never ran, or if the file is truncated, which happens only
+// when the machine has crashed since.
 func (d Dir) Started() (*Started, error) {
 	s, err := readOptional[Started](d, "start.json")
 	if half := new(json.SyntaxError); errors.As(err, &half) {
@@ -229,10 +226,10 @@ func (d Dir) Started() (*Started, error) {
 	return s, err
 }
 
-// WriteEnded records the end. It is on disk when it returns: nobody else saw it.
+// WriteEnded writes exit.json and syncs it to disk, because it is the only record of the exit status.
 func (d Dir) WriteEnded(e *Ended) error { return write(d.path("exit.json"), e, durable.WriteFile) }
 
-// Ended returns nil if the end of the container was not seen yet.
+// Ended reads exit.json. It returns nil if no exit has been recorded.
 func (d Dir) Ended() (*Ended, error) { return readOptional[Ended](d, "exit.json") }
 
 func write(path string, v any, replace func(string, []byte, fs.FileMode) error) error {
@@ -263,42 +260,41 @@ func readOptional[T any](d Dir, name string) (*T, error) {
 	return v, err
 }
 
-// Rights are what a container may do. The driver has resolved and checked them.
+// Rights holds a container's privileges, as resolved and validated by the driver.
 type Rights struct {
-	Bounding  []string // capabilities, such as CAP_CHOWN, that no process of it can exceed
-	Effective []string // those that its first process has
-	Ambient   bool     // it has them as another user than root, too
-	Limits    []Rlimit // of setrlimit
+	Bounding  []string // capability bounding set, with names such as CAP_CHOWN
+	Effective []string // capabilities of the first process
+	Ambient   bool     // a non-root user also gets the capabilities
+	Limits    []Rlimit // limits for setrlimit
 
-	HostPIDs   bool  // it sees the processes of the host, and is seen among them
+	HostPIDs   bool  // shares the host's PID namespace
 	HostIPC    bool  // shares the host's System V IPC, message queues and /dev/shm
-	ParentPIDs bool  // it sees the processes of its parent, and is seen among them
-	ParentIPC  bool  // shares its parent's IPC, of which kind it may be
-	Shm        int64 // bytes of a /dev/shm of its own
+	ParentPIDs bool  // shares the parent's PID namespace
+	ParentIPC  bool  // shares the parent's IPC, whether that is private or the host's
+	Shm        int64 // size of a private /dev/shm in bytes
 
-	Devices []Device // besides those that every container has
-	GPUs    []string // those of Devices that no other container may have
-	Nested  []Device `json:",omitempty"` // that what is nested in it may have, though it has not
+	Devices []Device // devices in addition to the default ones
+	GPUs    []string // paths of the Devices that are assigned exclusively to this container
+	Nested  []Device `json:",omitempty"` // devices that only nested containers may use
 
-	// Privileged: nothing of /proc and /sys is kept from it, no device, nor new rights by
-	// SUID programs.
+	// Privileged leaves /proc and /sys unmasked, allows all devices, and lets setuid binaries gain privileges.
 	Privileged bool `json:",omitempty"`
 
-	Filter []byte // seccomp program, an array of struct sock_filter; nil is muster's own list
+	Filter []byte // seccomp program as an array of struct sock_filter; nil means the built-in filter
 }
 
-// Rlimit is one limit of setrlimit, numbered as the kernel does.
+// Rlimit is one limit for setrlimit. Resource is the kernel's resource number.
 type Rlimit struct {
 	Resource   int
-	Soft, Hard uint64 // ^0 is none
+	Soft, Hard uint64 // ^0 means unlimited
 }
 
-// Device is a device file that a container has below its /dev.
+// Device is a device file in a container's /dev.
 type Device struct {
-	Path         string // absolute inside the container
-	Block        bool   // else it is a character device
+	Path         string // absolute path inside the container
+	Block        bool   // block device rather than character device
 	Major, Minor uint32
-	Access       string // some of r, w and m
+	Access       string // any combination of r, w and m
 	Mode         uint32 // permission bits
 	UID, GID     int
 }

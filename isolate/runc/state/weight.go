@@ -10,9 +10,8 @@ import (
 	"strings"
 )
 
-// Join makes the cgroup that the containers below parent share, and weighs it.
-// One that is there is left as it is: see Weigh. No other daemon removes it until
-// done is called: by then there is a container in it.
+// Join creates and configures the shared cgroup parent, as Weigh does, unless it already exists. Other daemons cannot
+// remove that cgroup until done is called, by which time it holds a container.
 func Join(parent string, cpus int) (done func(), err error) {
 	done = func() {}
 	roots, err := Hierarchies()
@@ -33,10 +32,9 @@ func Join(parent string, cpus int) (done func(), err error) {
 	return done, errors.Join(weigh(roots, parent, cpus), bound(roots, parent))
 }
 
-// Weigh gives the containers below parent together the weight of so many CPUs
-// against all else on the machine, and makes the cgroup that they share if it
-// has to. Otherwise all of them would weigh as much as any other group or thread
-// that is their sibling. It also bounds their processes.
+// Weigh creates the shared cgroup parent if necessary, gives it the CPU weight of cpus CPUs, and limits its number of
+// processes. Without the weight, all containers together would get only as much CPU time as any sibling cgroup or
+// thread.
 // Kubernetes: pkg/kubelet/cm/node_container_manager_linux.go, enforceNodeAllocatableCgroups.
 func Weigh(parent string, cpus int) error {
 	roots, err := Hierarchies()
@@ -53,8 +51,8 @@ func cpuRoot(roots map[string]string) string {
 	return roots[""]
 }
 
-// weigh writes 1024 shares per CPU, or what the kernel takes that for on version
-// 2: weight = shares × 100 / 1024. The bounds are the kernel's.
+// setParentWeight sets 1024 shares per CPU, or on cgroup v2 the equivalent weight = shares × 100 / 1024. Both are
+// capped at the kernel's maximum.
 // Linux: kernel/sched/sched.h, MAX_SHARES and sched_weight_from_cgroup.
 func weigh(roots map[string]string, parent string, cpus int) error {
 	file, value := "cpu.shares", min(cpus*1024, 1<<18)
@@ -64,8 +62,8 @@ func weigh(roots map[string]string, parent string, cpus int) error {
 	return setCommon(roots, "cpu", parent, file, value)
 }
 
-// bound leaves a quarter of all processes and threads that the machine can have to what
-// else runs there: enough containers at their own limits would take them all.
+// setParentPidsLimit reserves a quarter of the machine's processes and threads for everything outside containers.
+// Otherwise enough containers, each within its own limit, could use them all.
 func bound(roots map[string]string, parent string) error {
 	most := 0
 	for _, name := range []string{"pid_max", "threads-max"} {
@@ -84,8 +82,7 @@ func bound(roots map[string]string, parent string) error {
 	return setCommon(roots, "pids", parent, "pids.max", most-most/4)
 }
 
-// setCommon writes a file of a controller in the cgroup that all containers share, and
-// makes that.
+// setCommon writes a controller's file in the cgroup that all containers share, creating that cgroup if necessary.
 func setCommon(roots map[string]string, controller, parent, file string, value int) error {
 	dir, v1 := roots[controller]
 	if !v1 {
