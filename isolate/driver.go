@@ -72,10 +72,10 @@ type Spec struct {
 // revocable container runs all of its processes at the lowest CPU weight, and CPUs cannot be revoked from any other
 // container.
 func KeepsCPUs(revocable bool, resources resource.Set) error {
-	switch firm, lent := resources.NonRevocable().Scalar("cpus"), resources.Revocable().Scalar("cpus"); {
-	case revocable && firm > 0:
+	switch nonRevocableCPUs, revocableCPUs := resources.NonRevocable().Scalar("cpus"), resources.Revocable().Scalar("cpus"); {
+	case revocable && nonRevocableCPUs > 0:
 		return errors.New("a container that began on revocable cpus has no others")
-	case !revocable && lent > 0:
+	case !revocable && revocableCPUs > 0:
 		return errors.New("a container that did not begin on revocable cpus has none")
 	}
 	return nil

@@ -28,7 +28,7 @@ import (
 	"muster/offers/resource"
 )
 
-// docker runs images as `docker run` does.
+// docker is a test helper that runs images like `docker run`.
 type docker struct {
 	t      *testing.T
 	driver isolate.Driver
@@ -60,7 +60,7 @@ func newDocker(t *testing.T) *docker {
 	return &docker{t: t, driver: isolate.WithSteps(driver, store.Step()), dir: dir}
 }
 
-// run returns what the image's command writes, with these arguments and parameters as key=value.
+// run runs an image with the given arguments and key=value parameters, and returns its output.
 func (d *docker) run(name, arguments string, parameters ...string) string {
 	d.t.Helper()
 	d.n++
@@ -91,13 +91,13 @@ func (d *docker) run(name, arguments string, parameters ...string) string {
 	}
 	out, failed := os.ReadFile(filepath.Join(sandbox, "stdout"))
 	if err != nil || failed != nil || exit.Code != 0 || exit.Signal != 0 {
-		complaints, _ := os.ReadFile(filepath.Join(sandbox, "stderr")) // if there are any
+		complaints, _ := os.ReadFile(filepath.Join(sandbox, "stderr")) // may not exist
 		d.t.Errorf("%s ended with %+v, %v, %v: %s", name, exit, err, failed, complaints)
 	}
 	return strings.ReplaceAll(strings.TrimSpace(string(out)), "\n", "; ")
 }
 
-// packed is a layer compressed by zstd, as newer builders make them.
+// packed returns a zstd-compressed layer, as newer builders create them.
 func packed(t *testing.T, kind types.MediaType, files ...registry.File) v1.Layer {
 	t.Helper()
 	var b bytes.Buffer
@@ -122,9 +122,9 @@ type zstdLayer struct {
 func (l zstdLayer) DiffID() (v1.Hash, error)             { return l.plain.DiffID() }
 func (l zstdLayer) Uncompressed() (io.ReadCloser, error) { return l.plain.Uncompressed() }
 
-// Images as the public ones are made, by their configurations and layers. What their commands see is what `docker run`
-// shows them.
-func TestOrdinaryImagesRunAsByDocker(t *testing.T) {
+// The images imitate the configurations and layers of popular public images. Their commands must see what they would
+// see under `docker run`.
+func TestCommonImagesBehaveAsUnderDocker(t *testing.T) {
 	r, d := registry.New(t), newDocker(t)
 	file := func(name, body string) registry.File { return registry.File{Name: name, Body: body} }
 	accounts := registry.Layer(t,

@@ -29,7 +29,7 @@ type Step interface {
 var ErrCleanup = errors.New("not all of it is gone")
 
 // startTimeout limits how long the driver may take to start a prepared container.
-const longestStart = 2 * time.Minute
+const startTimeout = 2 * time.Minute
 
 // Stepwise is a Driver that runs its steps in order before it starts a container, and cleans them up in reverse order
 // when the container is destroyed.
@@ -64,7 +64,7 @@ func (s *Stepwise) Start(ctx context.Context, spec Spec) (Status, error) {
 	}
 	// Starting a prepared container takes milliseconds. A start that hangs, for example on an unresponsive file system,
 	// must not block the starts that are queued behind it.
-	ctx, cancel := context.WithTimeoutCause(ctx, longestStart, fmt.Errorf("%w within %v", ErrStart, longestStart))
+	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("%w within %v", ErrStart, startTimeout))
 	defer cancel()
 	return s.Driver.Start(ctx, spec)
 }

@@ -13,7 +13,7 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-// step notes what is asked of it, and fails at it if told to.
+// step is a fake Step that records its calls and fails those listed in broken.
 type step struct {
 	name   string
 	did    *[]string
@@ -37,11 +37,11 @@ func (s *step) Cleanup(_ context.Context, id isolate.ID) error { return s.do("cl
 
 func (s *step) List() ([]isolate.ID, error) { return s.held, s.broken["list"] }
 
-func TestStepsGoBeforeTheDriverAndCleanUpBackwards(t *testing.T) {
+func TestStepsRunInOrderAndCleanUpInReverse(t *testing.T) {
 	var did []string
 	fake := isolatetest.NewDriver(nil)
 	d := isolate.WithSteps(fake, &step{name: "image", did: &did}, &step{name: "network", did: &did})
-	for range 2 { // a container that runs is not prepared again
+	for range 2 { // a running container is not prepared again
 		if _, err := d.Start(t.Context(), isolate.Spec{ID: "c"}); err != nil {
 			t.Fatal(err)
 		}
@@ -55,7 +55,7 @@ func TestStepsGoBeforeTheDriverAndCleanUpBackwards(t *testing.T) {
 	}
 }
 
-func TestAStepThatFailsKeepsTheContainerFromStarting(t *testing.T) {
+func TestFailedStepPreventsStart(t *testing.T) {
 	var did []string
 	fake := isolatetest.NewDriver(nil)
 	full := errors.New("disk full")
@@ -77,7 +77,7 @@ func TestAStepThatFailsKeepsTheContainerFromStarting(t *testing.T) {
 	}
 }
 
-func TestAStartThatHangsIsGivenUp(t *testing.T) {
+func TestHungStartTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := isolate.WithSteps(isolatetest.NewDriver(func(isolate.Spec) isolatetest.Behaviour {
 			return isolatetest.Behaviour{Hold: make(chan struct{})}
@@ -88,12 +88,12 @@ func TestAStartThatHangsIsGivenUp(t *testing.T) {
 	})
 }
 
-// unknowing holds no container.
+// unknowing is a driver that knows no containers.
 type unknowing struct{ isolate.Driver }
 
 func (unknowing) Destroy(context.Context, isolate.ID) error { return isolate.ErrUnknownContainer }
 
-func TestWhatIsLeftOfAnUnknownContainerIsNotForgotten(t *testing.T) {
+func TestCleanupErrorOverridesUnknownContainer(t *testing.T) {
 	var did []string
 	busy := errors.New("busy")
 	broken := map[string]error{"clean": busy}
@@ -107,7 +107,7 @@ func TestWhatIsLeftOfAnUnknownContainerIsNotForgotten(t *testing.T) {
 	}
 }
 
-func TestWhatWasOnlyPreparedIsListed(t *testing.T) {
+func TestListIncludesPreparedContainers(t *testing.T) {
 	fake := isolatetest.NewDriver(nil)
 	d := isolate.WithSteps(fake, &step{name: "network", held: []isolate.ID{"b", "a"}})
 	if _, err := fake.Start(t.Context(), isolate.Spec{ID: "b"}); err != nil {

@@ -22,7 +22,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func TestNoLinkIsFollowed(t *testing.T) {
+func TestOpenAndRemoveFollowNoSymlinks(t *testing.T) {
 	root, outside := t.TempDir(), t.TempDir()
 	must(t, os.MkdirAll(filepath.Join(root, "a/b"), 0o755))
 	must(t, os.MkdirAll(filepath.Join(outside, "b"), 0o755))
@@ -53,8 +53,7 @@ func TestNoLinkIsFollowed(t *testing.T) {
 	}
 }
 
-// deep makes a directory with n others in each other, and files beside them, which no
-// path is long enough to name.
+// deep creates n nested directories with files in them. The tree is too deep for any path to name its bottom.
 func deep(t *testing.T, n int) string {
 	t.Helper()
 	top := filepath.Join(t.TempDir(), "tree")
@@ -73,9 +72,9 @@ func deep(t *testing.T, n int) string {
 	return top
 }
 
-func TestADeepTreeIsRemovedWithFewDescriptors(t *testing.T) {
+func TestRemoveDeepTreeUsesFewDescriptors(t *testing.T) {
 	top := deep(t, 2000)
-	must(t, os.WriteFile(filepath.Join(top, ".1"), nil, 0o600)) // a name that is made on the way
+	must(t, os.WriteFile(filepath.Join(top, ".1"), nil, 0o600)) // collides with a name that Remove generates
 	var old syscall.Rlimit
 	must(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &old))
 	low := syscall.Rlimit{Cur: 100, Max: old.Max}
@@ -88,11 +87,11 @@ func TestADeepTreeIsRemovedWithFewDescriptors(t *testing.T) {
 	}
 }
 
-func TestAWideTreeIsRemovedAndNothingElse(t *testing.T) {
+func TestRemoveWideTreeLeavesOtherFiles(t *testing.T) {
 	dir, outside := t.TempDir(), t.TempDir()
 	top := filepath.Join(dir, "tree")
 	must(t, os.WriteFile(filepath.Join(outside, "kept"), nil, 0o600))
-	for i := range 1100 { // more than are read at once
+	for i := range 1100 { // more than one batch of directory entries
 		must(t, os.MkdirAll(filepath.Join(top, fmt.Sprint(i%2), fmt.Sprint(i)), 0o755))
 	}
 	must(t, os.Symlink(outside, filepath.Join(top, "1/link")))

@@ -11,7 +11,7 @@ import (
 )
 
 // maxOpenDepth is the maximum number of nested directories that Remove has open at a time.
-const levels = 16
+const maxOpenDepth = 16
 
 // Remove recursively removes path, which must be root or inside root. It uses a bounded number of file descriptors,
 // because it moves deep subtrees to the top first. A missing path is not an error. On failure, Remove removes as much
@@ -53,10 +53,10 @@ func (r *remover) remove(dir *os.File, name string, depth int) error {
 	if !errors.Is(err, unix.ENOTEMPTY) && !errors.Is(err, unix.EEXIST) {
 		return &os.PathError{Op: "remove", Path: name, Err: err}
 	}
-	if depth == levels {
-		return r.lift(dir, name)
+	if depth == maxOpenDepth {
+		return r.moveToTop(dir, name)
 	}
-	if err := r.empty(dir, name, depth+1); err != nil {
+	if err := r.removeContents(dir, name, depth+1); err != nil {
 		return err
 	}
 	if err := unix.Unlinkat(at, name, unix.AT_REMOVEDIR); err != nil && !errors.Is(err, unix.ENOENT) {
@@ -66,7 +66,7 @@ func (r *remover) remove(dir *os.File, name string, depth int) error {
 }
 
 // moveToTop moves a directory to the top of the tree, where a later pass removes it.
-func (r *remover) lift(dir *os.File, name string) error {
+func (r *remover) moveToTop(dir *os.File, name string) error {
 	for {
 		r.moved++
 		err := unix.Renameat2(int(dir.Fd()), name, int(r.top.Fd()), fmt.Sprint(".", r.moved), unix.RENAME_NOREPLACE)
@@ -81,7 +81,7 @@ func (r *remover) lift(dir *os.File, name string) error {
 }
 
 // removeContents empties the directory name in parent. It fails if that directory is a mount point.
-func (r *remover) empty(parent *os.File, name string, depth int) error {
+func (r *remover) removeContents(parent *os.File, name string, depth int) error {
 	fd, err := unix.Openat2(int(parent.Fd()), name, &unix.OpenHow{
 		Flags: unix.O_RDONLY | unix.O_DIRECTORY | unix.O_CLOEXEC, Resolve: unix.RESOLVE_BENEATH | unix.RESOLVE_NO_SYMLINKS | unix.RESOLVE_NO_XDEV,
 	})
@@ -99,7 +99,7 @@ func (r *remover) empty(parent *os.File, name string, depth int) error {
 	// Adding or removing entries while reading a directory can cause others to be skipped, so read it again until it is
 	// empty.
 	for {
-		any, err := r.pass(dir, depth)
+		any, err := r.removeEntries(dir, depth)
 		if err != nil || !any {
 			return err
 		}
@@ -110,7 +110,7 @@ func (r *remover) empty(parent *os.File, name string, depth int) error {
 }
 
 // removeEntries reads dir once and removes the entries that it finds. It reports whether there were any.
-func (r *remover) pass(dir *os.File, depth int) (any bool, bad error) {
+func (r *remover) removeEntries(dir *os.File, depth int) (any bool, bad error) {
 	for {
 		names, err := dir.Readdirnames(1024)
 		for _, name := range names {

@@ -15,7 +15,7 @@ import (
 )
 
 // cleanupTimeout limits how long removing a check command's container may take.
-const tidying = 30 * time.Second
+const cleanupTimeout = 30 * time.Second
 
 // Command returns a probe that runs a command inside a container, sharing its files, processes and limits. spec.Parent
 // is that container, and spec.Env is added to its environment. Each run gets a new ID, and is killed when the timeout
@@ -28,9 +28,9 @@ func Command(driver isolate.Driver, spec isolate.Spec) Probe {
 }
 
 type command struct {
-	driver isolate.Driver
-	spec   isolate.Spec
-	left   isolate.ID // container of an earlier run that still has to be removed; "" if there is none
+	driver   isolate.Driver
+	spec     isolate.Spec
+	leftover isolate.ID // container of an earlier run that still has to be removed; "" if there is none
 }
 
 func (c *command) probe(ctx context.Context) (*mesos.CheckStatusInfo, error) {
@@ -38,7 +38,7 @@ func (c *command) probe(ctx context.Context) (*mesos.CheckStatusInfo, error) {
 		return nil, err
 	}
 	c.spec.ID = isolate.ID("check-" + uuid.NewString())
-	c.left = c.spec.ID
+	c.leftover = c.spec.ID
 	code, err := c.run(ctx)
 	if no := c.remove(ctx); err == nil {
 		err = no
@@ -54,9 +54,9 @@ func (c *command) probe(ctx context.Context) (*mesos.CheckStatusInfo, error) {
 // run returns the command's exit code.
 func (c *command) run(ctx context.Context) (code int, err error) {
 	if _, err := c.driver.Start(ctx, c.spec); err != nil {
-		return 0, c.notStarted(ctx, err)
+		return 0, c.startError(ctx, err)
 	}
-	begun(ctx)
+	releaseTurn(ctx)
 	exit, err := c.driver.Wait(ctx, c.spec.ID)
 	switch {
 	case err != nil:
@@ -78,15 +78,15 @@ func (c *command) run(ctx context.Context) (code int, err error) {
 
 // startError classifies a failed start. A command that cannot be run is a check failure. A problem on the node, or a
 // task container that has exited, is ErrUnavailable.
-func (c *command) notStarted(ctx context.Context, err error) error {
-	if errors.Is(err, isolate.ErrStart) && !c.ended(ctx) {
+func (c *command) startError(ctx context.Context, err error) error {
+	if errors.Is(err, isolate.ErrStart) && !c.parentExited(ctx) {
 		return fmt.Errorf("command could not be started: %w", err)
 	}
 	return fmt.Errorf("%w: start the command: %w", ErrUnavailable, err)
 }
 
 // parentExited reports whether the container being checked has exited.
-func (c *command) ended(ctx context.Context) bool {
+func (c *command) parentExited(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second/10)
 	defer cancel()
 	_, err := c.driver.Wait(ctx, c.spec.Parent)
@@ -95,14 +95,14 @@ func (c *command) ended(ctx context.Context) bool {
 
 // remove destroys the container of the last run, even if ctx has been canceled.
 func (c *command) remove(ctx context.Context) error {
-	if c.left == "" {
+	if c.leftover == "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidying)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
-	if err := c.driver.Destroy(ctx, c.left); err != nil && !errors.Is(err, isolate.ErrUnknownContainer) {
+	if err := c.driver.Destroy(ctx, c.leftover); err != nil && !errors.Is(err, isolate.ErrUnknownContainer) {
 		return fmt.Errorf("%w: remove the command: %w", ErrUnavailable, err)
 	}
-	c.left = ""
+	c.leftover = ""
 	return nil
 }

@@ -20,7 +20,7 @@ import (
 
 var parent = isolate.Spec{Parent: "task"}
 
-// driver runs the container that commands are to run in; they do what script says.
+// driver returns a fake driver with a running task container. script controls the check commands.
 func driver(t *testing.T, script func(isolate.Spec) isolatetest.Behaviour) *isolatetest.Driver {
 	t.Helper()
 	d := isolatetest.NewDriver(func(s isolate.Spec) isolatetest.Behaviour {
@@ -41,7 +41,7 @@ func ends(t *testing.T, exit isolate.Exit) *isolatetest.Driver {
 
 func runs(isolate.Spec) isolatetest.Behaviour { return isolatetest.Behaviour{} }
 
-// wantNoneLeft fails if a command was left behind.
+// wantNoneLeft fails the test if a command's container was left behind.
 func wantNoneLeft(t *testing.T, d *isolatetest.Driver) {
 	t.Helper()
 	if left, _ := d.List(); len(left) != 1 {
@@ -49,7 +49,7 @@ func wantNoneLeft(t *testing.T, d *isolatetest.Driver) {
 	}
 }
 
-func TestCommandOfAContainerThatHasEndedIsUnavailable(t *testing.T) {
+func TestCommandProbeOfExitedContainerIsUnavailable(t *testing.T) {
 	d := driver(t, runs)
 	if err := d.Exit(parent.Parent, isolate.Exit{}); err != nil {
 		t.Fatal(err)
@@ -65,13 +65,13 @@ func TestCommandOfAContainerThatHasEndedIsUnavailable(t *testing.T) {
 	}
 }
 
-func TestCommandsEndBecomesAResult(t *testing.T) {
+func TestCommandProbeTranslatesExitStatus(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		exit isolate.Exit
 		code int32
 		err  string
-		free bool // unavailable
+		free bool // expect ErrUnavailable
 	}{
 		{"code", isolate.Exit{Code: 3}, 3, "", false},
 		{"signal", isolate.Exit{Signal: 11}, 0, "segmentation fault", false},
@@ -94,7 +94,7 @@ func TestCommandsEndBecomesAResult(t *testing.T) {
 	}
 }
 
-func TestCommandThatDoesNotStart(t *testing.T) {
+func TestCommandProbeClassifiesStartErrors(t *testing.T) {
 	for _, c := range []struct {
 		err  error
 		free bool
@@ -106,7 +106,7 @@ func TestCommandThatDoesNotStart(t *testing.T) {
 	}
 }
 
-func TestCommandIsKilledWhenItsTimeIsUp(t *testing.T) {
+func TestCommandProbeIsKilledOnTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := driver(t, runs)
 		_, reports := probed(t, Plan{Timeout: 2 * time.Second, Interval: time.Hour}, nil, time.Minute, Command(d, parent))
@@ -117,7 +117,7 @@ func TestCommandIsKilledWhenItsTimeIsUp(t *testing.T) {
 	})
 }
 
-// stuck refuses to remove containers as long as it says.
+// stuck is a driver whose Destroy fails the given number of times.
 type stuck struct {
 	*isolatetest.Driver
 	times int
@@ -130,7 +130,7 @@ func (s *stuck) Destroy(ctx context.Context, id isolate.ID) error {
 	return s.Driver.Destroy(ctx, id)
 }
 
-func TestCommandRunsOnlyWhenTheLastIsGone(t *testing.T) {
+func TestCommandProbeWaitsForRemovalOfPreviousRun(t *testing.T) {
 	d := &stuck{Driver: ends(t, isolate.Exit{}), times: 2}
 	probe := Command(d, parent)
 	for i, free := range []bool{true, true, false} {
@@ -141,7 +141,7 @@ func TestCommandRunsOnlyWhenTheLastIsGone(t *testing.T) {
 	wantNoneLeft(t, d.Driver)
 }
 
-func TestCommandHasItsVariablesAndTheContainersUser(t *testing.T) {
+func TestCommandProbeHasOwnEnvAndContainerUser(t *testing.T) {
 	var got isolate.Spec
 	d := driver(t, func(s isolate.Spec) isolatetest.Behaviour {
 		got = s
@@ -169,7 +169,7 @@ func TestCommandHasItsVariablesAndTheContainersUser(t *testing.T) {
 	}
 }
 
-func TestCheckOfNoKnownKindIsUnavailable(t *testing.T) {
+func TestCheckOfUnknownTypeIsUnavailable(t *testing.T) {
 	for _, probe := range []Probe{Target{}.Check(&mesos.CheckInfo{}), Target{}.Health(&mesos.HealthCheck{})} {
 		if _, err := probe(t.Context()); !errors.Is(err, ErrUnavailable) {
 			t.Error(err)
@@ -177,9 +177,8 @@ func TestCheckOfNoKnownKindIsUnavailable(t *testing.T) {
 	}
 }
 
-// A command that hangs has no others wait for their turn, which is to start, be it that it
-// does not begin.
-func TestACommandThatHangsHoldsNobodyUp(t *testing.T) {
+// A command that hangs, before or after it starts, must not keep other probes waiting for a turn.
+func TestHungCommandDoesNotBlockOtherProbes(t *testing.T) {
 	for name, begins := range map[string]bool{"runs": true, "does not begin": false} {
 		synctest.Test(t, func(t *testing.T) {
 			var hangs isolatetest.Behaviour

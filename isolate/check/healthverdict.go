@@ -13,10 +13,10 @@ import (
 // Health evaluates the results of a health check. It does not read the clock; the caller passes in the time.
 // Mesos: src/checks/health_checker.cpp.
 type Health struct {
-	fatal    uint32    // number of consecutive failures after which the task is killed
-	grace    time.Time // end of the grace period, in which failures before the first success are ignored; zero if none
-	told     *bool     // last reported health; nil if nothing has been reported
-	failures uint32    // consecutive failures so far
+	maxFailures uint32    // number of consecutive failures after which the task is killed
+	grace       time.Time // end of the grace period, in which failures before the first success are ignored; zero if none
+	reported    *bool     // last reported health; nil if nothing has been reported
+	failures    uint32    // consecutive failures so far
 }
 
 // Verdict is the health of a container after one probe.
@@ -29,8 +29,8 @@ type Verdict struct {
 
 // NewHealth returns the Health of a container that started at began. reported is the health that was last reported for
 // it, or nil if there was no report yet.
-func NewHealth(h *mesos.HealthCheck, began time.Time, told *bool) *Health {
-	health := &Health{fatal: h.GetConsecutiveFailures(), told: told}
+func NewHealth(h *mesos.HealthCheck, began time.Time, reported *bool) *Health {
+	health := &Health{maxFailures: h.GetConsecutiveFailures(), reported: reported}
 	if grace := seconds(h.GetGracePeriodSeconds()); grace > 0 {
 		health.grace = began.Add(grace)
 	}
@@ -40,25 +40,25 @@ func NewHealth(h *mesos.HealthCheck, began time.Time, told *bool) *Health {
 // Observe records a probe result, and reports whether the verdict should be sent to the framework. Every counted
 // failure is sent, but a success only if it is the first or follows a failure. A failure during the grace period does
 // not count, and its verdict has only Why set.
-func (h *Health) Observe(now time.Time, status *mesos.CheckStatusInfo, err error) (v Verdict, tell bool) {
+func (h *Health) Observe(now time.Time, status *mesos.CheckStatusInfo, err error) (v Verdict, report bool) {
 	if err == nil {
-		err = unhealthy(status)
+		err = failureOf(status)
 	}
 	if err == nil {
-		tell = h.told == nil || !*h.told
-		h.told, h.failures = proto.Bool(true), 0
-		return Verdict{Healthy: true}, tell
+		report = h.reported == nil || !*h.reported
+		h.reported, h.failures = proto.Bool(true), 0
+		return Verdict{Healthy: true}, report
 	}
-	if h.told == nil && !now.After(h.grace) {
+	if h.reported == nil && !now.After(h.grace) {
 		return Verdict{Why: err.Error()}, false
 	}
 	h.failures++
-	h.told = proto.Bool(false)
-	return Verdict{Failures: h.failures, Fatal: h.failures >= h.fatal, Why: err.Error()}, true
+	h.reported = proto.Bool(false)
+	return Verdict{Failures: h.failures, Fatal: h.failures >= h.maxFailures, Why: err.Error()}, true
 }
 
 // failureOf returns an error if the probe result counts as a failure.
-func unhealthy(s *mesos.CheckStatusInfo) error {
+func failureOf(s *mesos.CheckStatusInfo) error {
 	switch s.GetType() {
 	case mesos.CheckInfo_COMMAND:
 		if code := s.GetCommand().GetExitCode(); code != 0 {
@@ -93,16 +93,16 @@ func Empty(kind mesos.CheckInfo_Type) *mesos.CheckStatusInfo {
 // Check detects changes in the result of a general check.
 // Mesos: src/checks/checker.cpp.
 type Check struct {
-	kind mesos.CheckInfo_Type
-	told *mesos.CheckStatusInfo
+	kind     mesos.CheckInfo_Type
+	reported *mesos.CheckStatusInfo
 }
 
 // NewCheck returns a Check. reported is the status that was last reported, or nil if there was no report yet.
-func NewCheck(c *mesos.CheckInfo, told *mesos.CheckStatusInfo) *Check {
-	if told == nil {
-		told = Empty(c.GetType())
+func NewCheck(c *mesos.CheckInfo, reported *mesos.CheckStatusInfo) *Check {
+	if reported == nil {
+		reported = Empty(c.GetType())
 	}
-	return &Check{kind: c.GetType(), told: told}
+	return &Check{kind: c.GetType(), reported: reported}
 }
 
 // Observe records a probe result and returns the status to report, or nil if it has not changed. A probe error results
@@ -111,9 +111,9 @@ func (c *Check) Observe(status *mesos.CheckStatusInfo, err error) *mesos.CheckSt
 	if err != nil {
 		status = Empty(c.kind)
 	}
-	if proto.Equal(status, c.told) {
+	if proto.Equal(status, c.reported) {
 		return nil
 	}
-	c.told = status
+	c.reported = status
 	return status
 }

@@ -12,14 +12,14 @@ import (
 	"muster/offers/mesos"
 )
 
-// TestHealth plays results, + and - by the second in which they come, and names what is told.
+// TestHealth feeds one result per second to Health and checks which verdicts are reported.
 func TestHealth(t *testing.T) {
 	yes, no := proto.Bool(true), proto.Bool(false)
 	for _, c := range []struct {
 		name    string
 		h       *mesos.HealthCheck
 		told    *bool
-		results string // + success, - failure; one a second
+		results string // + is a success and - a failure, one per second
 		want    string
 	}{
 		{"first success and first after a failure", &mesos.HealthCheck{}, nil, "+++-+", "0+ 3-1 4+"},
@@ -53,7 +53,7 @@ func TestHealth(t *testing.T) {
 	}
 }
 
-func TestWhatIsUnhealthy(t *testing.T) {
+func TestHealthClassifiesProbeResults(t *testing.T) {
 	http := func(code uint32) *mesos.CheckStatusInfo {
 		return &mesos.CheckStatusInfo{Type: mesos.CheckInfo_HTTP.Enum(), Http: &mesos.CheckStatusInfo_Http{StatusCode: &code}}
 	}
@@ -76,7 +76,7 @@ func TestWhatIsUnhealthy(t *testing.T) {
 	}
 }
 
-func TestCheckTellsChangesOnly(t *testing.T) {
+func TestCheckReportsOnlyChanges(t *testing.T) {
 	c := NewCheck(&mesos.CheckInfo{Type: mesos.CheckInfo_COMMAND.Enum()}, nil)
 	failed := errors.New("timed out")
 	for i, step := range []struct {
@@ -84,7 +84,7 @@ func TestCheckTellsChangesOnly(t *testing.T) {
 		err    error
 		want   *mesos.CheckStatusInfo
 	}{
-		{nil, failed, nil}, // nothing was known before either
+		{nil, failed, nil}, // same as the initial empty status
 		{exited(0), nil, exited(0)}, {exited(0), nil, nil}, {exited(3), nil, exited(3)},
 		{nil, failed, Empty(mesos.CheckInfo_COMMAND)}, {nil, failed, nil}, {exited(3), nil, exited(3)},
 	} {
@@ -97,7 +97,7 @@ func TestCheckTellsChangesOnly(t *testing.T) {
 	}
 }
 
-func TestEmptyStatusNamesItsKind(t *testing.T) {
+func TestEmptyStatusHasCheckType(t *testing.T) {
 	for kind, want := range map[mesos.CheckInfo_Type]string{
 		mesos.CheckInfo_COMMAND: `{"type":"COMMAND","command":{}}`, mesos.CheckInfo_HTTP: `{"type":"HTTP","http":{}}`, mesos.CheckInfo_TCP: `{"type":"TCP","tcp":{}}`,
 	} {

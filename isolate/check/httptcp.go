@@ -107,15 +107,15 @@ func get(ctx context.Context, client *http.Client, url string) (int, error) {
 		return 0, err
 	}
 	request.Header.Set("User-Agent", isolate.UserAgent)
-	answer, err := client.Do(request)
+	response, err := client.Do(request)
 	if err != nil {
 		return 0, err
 	}
-	defer answer.Body.Close()
-	if _, err := io.CopyN(io.Discard, answer.Body, maxBody); err != nil && !errors.Is(err, io.EOF) {
+	defer response.Body.Close()
+	if _, err := io.CopyN(io.Discard, response.Body, maxBody); err != nil && !errors.Is(err, io.EOF) {
 		return 0, fmt.Errorf("GET %s: read the answer: %w", url, err)
 	}
-	return answer.StatusCode, nil
+	return response.StatusCode, nil
 }
 
 // dialName is like dialTask, but also accepts a host name, because a redirect may contain one.

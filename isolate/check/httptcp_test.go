@@ -22,8 +22,8 @@ import (
 
 const v4, v6 = mesos.NetworkInfo_IPv4, mesos.NetworkInfo_IPv6
 
-// here is not NetworkOf this process: its main thread may be the one that namespace locks.
-func here() Network { return Network{path: own} }
+// here returns the test's own network. It avoids NetworkOf, because namespace may have moved the main thread.
+func here() Network { return Network{path: ownNetns} }
 
 func portOf(t *testing.T, s *httptest.Server) uint32 {
 	t.Helper()
@@ -38,7 +38,7 @@ func portOf(t *testing.T, s *httptest.Server) uint32 {
 	return uint32(port)
 }
 
-// closedPort is one that nobody listens on.
+// closedPort returns a port that nothing listens on.
 func closedPort(t *testing.T) uint32 {
 	t.Helper()
 	l, err := net.Listen("tcp4", "127.0.0.1:0")
@@ -74,7 +74,7 @@ func TestHTTPProbe(t *testing.T) {
 		name, scheme string
 		port         uint32
 		path         string
-		code         uint32 // 0: fails
+		code         uint32 // 0 means that the probe fails
 		err          string
 	}{
 		{"code", "http", portOf(t, plain), "/teapot?a=b", 418, ""},
@@ -105,12 +105,12 @@ func TestHTTPProbe(t *testing.T) {
 	}
 }
 
-func TestHTTPProbeOfASilentServerTimesOut(t *testing.T) {
+func TestHTTPProbeOfUnresponsiveServerTimesOut(t *testing.T) {
 	l, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close() // accepts nothing: the kernel does
+	defer l.Close() // never accepts, but the kernel completes the handshake
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if s, err := here().HTTP("http", uint32(l.Addr().(*net.TCPAddr).Port), "/", v4)(ctx); err == nil {
@@ -125,7 +125,7 @@ func TestTCPProbe(t *testing.T) {
 	}{{"tcp4", v4}, {"tcp6", v6}} {
 		l, err := net.Listen(c.network, net.JoinHostPort(loopback(c.protocol).String(), "0"))
 		if err != nil {
-			t.Logf("%s: %v", c.network, err) // no IPv6 here
+			t.Logf("%s: %v", c.network, err) // IPv6 is unavailable
 			continue
 		}
 		port := uint32(l.Addr().(*net.TCPAddr).Port)
@@ -171,7 +171,7 @@ func TestProbesReachAdvertisedAddress(t *testing.T) {
 	}
 }
 
-func TestTCPProbeThatGetsNoAnswerTimesOut(t *testing.T) {
+func TestTCPProbeOfUnresponsiveServerTimesOut(t *testing.T) {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -185,7 +185,7 @@ func TestTCPProbeThatGetsNoAnswerTimesOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	port := name.(*unix.SockaddrInet4).Port
-	for range 8 { // fill the queue of those who wait to be accepted
+	for range 8 { // fill the accept queue
 		ctx, cancel := context.WithTimeoutCause(t.Context(), 100*time.Millisecond, errors.New("too late"))
 		conn, err := here().dial(ctx, netip.AddrPortFrom(loopback(v4), uint16(port)))
 		if err == nil {
@@ -219,7 +219,7 @@ func TestProbesEnterTheNetworkOfTheContainer(t *testing.T) {
 	}
 }
 
-// namespace makes a network namespace in which a server answers, and returns its path.
+// namespace creates a network namespace with a server in it, and returns its path and the server's port.
 func namespace(t *testing.T) (path string, port uint32) {
 	t.Helper()
 	type made struct {
@@ -229,7 +229,7 @@ func namespace(t *testing.T) (path string, port uint32) {
 	}
 	ready := make(chan made)
 	go func() {
-		runtime.LockOSThread() // and never unlock: the thread ends with the namespace
+		runtime.LockOSThread() // never unlocked, so the thread exits instead of being reused
 		var m made
 		defer func() { ready <- m }()
 		if m.err = unix.Unshare(unix.CLONE_NEWNET); m.err != nil {
@@ -238,7 +238,7 @@ func namespace(t *testing.T) (path string, port uint32) {
 		if m.err = loopbackUp(); m.err != nil {
 			return
 		}
-		if m.fd, m.err = unix.Open(own, unix.O_RDONLY|unix.O_CLOEXEC, 0); m.err == nil {
+		if m.fd, m.err = unix.Open(ownNetns, unix.O_RDONLY|unix.O_CLOEXEC, 0); m.err == nil {
 			m.l, m.err = net.Listen("tcp4", "127.0.0.1:0")
 		}
 	}()
@@ -266,7 +266,7 @@ func loopbackUp() error {
 	return unix.IoctlIfreq(fd, unix.SIOCSIFFLAGS, lo)
 }
 
-func TestNetworkThatIsGoneIsUnavailable(t *testing.T) {
+func TestProbeOfMissingNamespaceIsUnavailable(t *testing.T) {
 	n := NetworkOf(1 << 30)
 	if _, err := n.TCP(80, v4)(t.Context()); !errors.Is(err, ErrUnavailable) {
 		t.Errorf("TCP: %v", err)
@@ -276,7 +276,7 @@ func TestNetworkThatIsGoneIsUnavailable(t *testing.T) {
 	}
 }
 
-// BenchmarkTCP is what one probe of a task costs.
+// BenchmarkTCP measures the cost of one TCP probe.
 func BenchmarkTCP(b *testing.B) {
 	l, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
@@ -299,10 +299,10 @@ func BenchmarkTCP(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
-	b.ReportMetric(float64(cpu(b)-before)/float64(b.N), "cpu-ns/op") // with what the server uses
+	b.ReportMetric(float64(cpu(b)-before)/float64(b.N), "cpu-ns/op") // includes the server's CPU time
 }
 
-// cpu is what this process has used, in nanoseconds.
+// cpu returns the CPU time of this process in nanoseconds.
 func cpu(b *testing.B) int64 {
 	var u unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &u); err != nil {

@@ -16,7 +16,7 @@ import (
 
 // ownNetns is the network namespace of the calling thread. That is always the process's namespace, because a thread
 // that enters another one stays locked to the goroutine that moved it.
-const own = "/proc/thread-self/ns/net"
+const ownNetns = "/proc/thread-self/ns/net"
 
 // Network connects to servers in a network namespace without running a process there.
 type Network struct {
@@ -78,7 +78,7 @@ func (n Network) socket(to netip.Addr) (fd int, err error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		fd, err = inside(there, func() (int, error) { return openSocket(to) })
+		fd, err = inNamespace(there, func() (int, error) { return openSocket(to) })
 	}()
 	<-done
 	return fd, err
@@ -90,7 +90,7 @@ func isOwn(namespace *os.File) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	here, err := os.Stat(own)
+	here, err := os.Stat(ownNetns)
 	if err != nil {
 		return false, err
 	}
@@ -99,9 +99,9 @@ func isOwn(namespace *os.File) (bool, error) {
 
 // inNamespace calls f on a thread that has entered the namespace. The calling goroutine must exit afterwards, so that a
 // thread that failed to switch back is terminated with it.
-func inside(namespace *os.File, f func() (int, error)) (int, error) {
+func inNamespace(namespace *os.File, f func() (int, error)) (int, error) {
 	runtime.LockOSThread()
-	home, err := os.Open(own)
+	home, err := os.Open(ownNetns)
 	if err != nil {
 		runtime.UnlockOSThread()
 		return -1, fmt.Errorf("%w: %w", ErrUnavailable, err)
@@ -147,7 +147,7 @@ func connect(ctx context.Context, socket *os.File, to netip.AddrPort) error {
 			return !errors.Is(failed, unix.EINPROGRESS)
 		}
 		var done bool
-		done, failed = outcome(int(fd))
+		done, failed = connectResult(int(fd))
 		return done
 	})
 	if ctx.Err() != nil {
@@ -158,7 +158,7 @@ func connect(ctx context.Context, socket *os.File, to netip.AddrPort) error {
 
 // connectResult returns the result of a non-blocking connect. done is false while the connection is in progress: a
 // socket that is not connected yet counts as writable, so the poller can wake the caller too early.
-func outcome(fd int) (done bool, err error) {
+func connectResult(fd int) (done bool, err error) {
 	code, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_ERROR)
 	switch {
 	case err != nil:

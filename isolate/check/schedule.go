@@ -16,11 +16,11 @@ var ErrUnavailable = errors.New("probe is not available")
 
 // minInterval is the minimum time between two probes. Without it, a task with an interval of 0 would keep the daemon
 // busy at no cost to itself.
-const shortest = 100 * time.Millisecond
+const minInterval = 100 * time.Millisecond
 
 // maxTurnDuration is how long a probe may hold its turn. A task can suspend any process that enters its container, and
 // that must not delay the probes of other tasks.
-const patience = 5 * time.Second
+const maxTurnDuration = 5 * time.Second
 
 // Probe checks a container once. The status holds the command's exit code, the HTTP status code, or whether a TCP
 // connection succeeded. An error means that there is no result; ErrUnavailable also means that the container is not at
@@ -35,14 +35,14 @@ type Plan struct {
 }
 
 // timing is the timing fields that CheckInfo and HealthCheck have in common.
-type timed interface {
+type timing interface {
 	GetDelaySeconds() float64
 	GetIntervalSeconds() float64
 	GetTimeoutSeconds() float64
 }
 
 // PlanOf returns the plan of a CheckInfo or HealthCheck.
-func PlanOf(c timed) Plan {
+func PlanOf(c timing) Plan {
 	return Plan{Delay: seconds(c.GetDelaySeconds()), Interval: seconds(c.GetIntervalSeconds()), Timeout: seconds(c.GetTimeoutSeconds())}
 }
 
@@ -61,8 +61,8 @@ type Turn func(context.Context) (leave func(), err error)
 // not count towards the timeout.
 // Mesos: src/checks/checker_process.cpp, CheckerProcess::performCheck.
 func (p Plan) Run(ctx context.Context, await Turn, probe Probe, report func(*mesos.CheckStatusInfo, error)) {
-	for wait := p.Delay; pause(ctx, wait); wait = max(p.Interval, shortest) {
-		status, err := p.once(ctx, await, probe)
+	for wait := p.Delay; sleep(ctx, wait); wait = max(p.Interval, minInterval) {
+		status, err := p.probeOnce(ctx, await, probe)
 		if ctx.Err() != nil {
 			return
 		}
@@ -73,24 +73,24 @@ func (p Plan) Run(ctx context.Context, await Turn, probe Probe, report func(*mes
 }
 
 // turnKey is the context key for the function that releases a probe's turn.
-type turn struct{}
+type turnKey struct{}
 
 // releaseTurn releases a probe's turn early. A probe calls it once it only has to wait for its result.
-func begun(ctx context.Context) {
-	if leave, ok := ctx.Value(turn{}).(func()); ok {
+func releaseTurn(ctx context.Context) {
+	if leave, ok := ctx.Value(turnKey{}).(func()); ok {
 		leave()
 	}
 }
 
-func (p Plan) once(ctx context.Context, await Turn, probe Probe) (*mesos.CheckStatusInfo, error) {
+func (p Plan) probeOnce(ctx context.Context, await Turn, probe Probe) (*mesos.CheckStatusInfo, error) {
 	if await != nil {
 		leave, err := await(ctx)
 		if err != nil {
 			return nil, err
 		}
 		defer leave()
-		defer time.AfterFunc(patience, leave).Stop()
-		ctx = context.WithValue(ctx, turn{}, leave)
+		defer time.AfterFunc(maxTurnDuration, leave).Stop()
+		ctx = context.WithValue(ctx, turnKey{}, leave)
 	}
 	if p.Timeout > 0 {
 		var cancel context.CancelFunc
@@ -105,7 +105,7 @@ func (p Plan) once(ctx context.Context, await Turn, probe Probe) (*mesos.CheckSt
 }
 
 // sleep waits for d. It returns false if ctx is canceled first.
-func pause(ctx context.Context, d time.Duration) bool {
+func sleep(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {

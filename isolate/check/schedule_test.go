@@ -20,7 +20,7 @@ func exited(code int32) *mesos.CheckStatusInfo {
 	return &mesos.CheckStatusInfo{Type: mesos.CheckInfo_COMMAND.Enum(), Command: &mesos.CheckStatusInfo_Command{ExitCode: &code}}
 }
 
-// turnOf is a turn for each token that turns has room for.
+// turnOf returns a Turn that allows as many concurrent probes as turns has capacity.
 func turnOf(turns chan struct{}) Turn {
 	return func(ctx context.Context) (func(), error) {
 		select {
@@ -32,7 +32,7 @@ func turnOf(turns chan struct{}) Turn {
 	}
 }
 
-// probed runs a plan for a while and returns when probe was called, and what was reported when.
+// probed runs a plan for d, and returns the times of the probe calls and the timestamped reports.
 func probed(t *testing.T, p Plan, await Turn, d time.Duration, probe Probe) (calls []time.Duration, reports []string) {
 	t.Helper()
 	begun := time.Now()
@@ -47,7 +47,7 @@ func probed(t *testing.T, p Plan, await Turn, d time.Duration, probe Probe) (cal
 	return calls, reports
 }
 
-func TestDefaultsAreThoseOfMesos(t *testing.T) {
+func TestPlanDefaultsMatchMesos(t *testing.T) {
 	want := Plan{Delay: 15 * time.Second, Interval: 10 * time.Second, Timeout: 20 * time.Second}
 	for name, got := range map[string]Plan{"check": PlanOf(&mesos.CheckInfo{}), "health check": PlanOf(&mesos.HealthCheck{})} {
 		if got != want {
@@ -70,14 +70,14 @@ func TestIntervalIsCountedFromTheEndOfAProbe(t *testing.T) {
 		if want := []time.Duration{5 * time.Second, 17 * time.Second, 29 * time.Second}; !slices.Equal(calls, want) {
 			t.Errorf("probed at %v, want %v", calls, want)
 		}
-		// What was under way at the end is not reported.
+		// The probe that was still running at the end is not reported.
 		if want := []string{"7s 1 <nil>", "19s 1 <nil>"}; !slices.Equal(reports, want) {
 			t.Errorf("reported %v, want %v", reports, want)
 		}
 	})
 }
 
-func TestTimeoutEndsAProbe(t *testing.T) {
+func TestTimeoutCancelsProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := Plan{Interval: time.Hour, Timeout: 3 * time.Second}
 		_, reports := probed(t, p, nil, time.Minute, func(ctx context.Context) (*mesos.CheckStatusInfo, error) {
@@ -90,7 +90,7 @@ func TestTimeoutEndsAProbe(t *testing.T) {
 	})
 }
 
-func TestNoTimeoutAndNoIntervalAreBounded(t *testing.T) {
+func TestZeroIntervalAndTimeoutDoNotBusyLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls, _ := probed(t, Plan{}, nil, time.Second, func(context.Context) (*mesos.CheckStatusInfo, error) { return exited(0), nil })
 		if len(calls) > 11 {
@@ -121,7 +121,7 @@ func TestUnavailableIsNotReported(t *testing.T) {
 	})
 }
 
-func TestWaitingForATurnIsNoPartOfTheTimeout(t *testing.T) {
+func TestTimeoutExcludesWaitForTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := make(chan struct{}, 1)
 		turns <- struct{}{}

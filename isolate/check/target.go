@@ -39,7 +39,7 @@ func (t Target) Check(c *mesos.CheckInfo) Probe {
 	case mesos.CheckInfo_TCP:
 		return t.network().TCP(c.GetTcp().GetPort(), mesos.NetworkInfo_IPv4)
 	}
-	return unknown
+	return unknownProbe
 }
 
 // Health returns the probe that h defines.
@@ -53,10 +53,10 @@ func (t Target) Health(h *mesos.HealthCheck) Probe {
 	case mesos.HealthCheck_TCP:
 		return t.network().tcpHealth(h.GetTcp().GetPort(), h.GetTcp().GetProtocol())
 	}
-	return unknown
+	return unknownProbe
 }
 
-func unknown(context.Context) (*mesos.CheckStatusInfo, error) {
+func unknownProbe(context.Context) (*mesos.CheckStatusInfo, error) {
 	return nil, fmt.Errorf("%w: its kind is not known", ErrUnavailable)
 }
 

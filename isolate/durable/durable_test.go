@@ -9,7 +9,7 @@ import (
 	"muster/isolate/durable"
 )
 
-func TestAFileIsReplacedWholeOrNotAtAll(t *testing.T) {
+func TestWritesAreAtomic(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "state.json")
 	for name, write := range map[string]func(string, []byte, os.FileMode) error{"WriteFile": durable.WriteFile, "Swap": durable.Swap} {

@@ -16,19 +16,19 @@ func NewSemaphore(size int) *Semaphore { return &Semaphore{slots: NewSlots(size)
 
 // Acquire blocks until the given owner gets a slot or ctx is canceled. release frees the slot, and is safe to call more
 // than once.
-func (s *Semaphore) Acquire(ctx context.Context, of string) (release func(), err error) {
+func (s *Semaphore) Acquire(ctx context.Context, ownerID string) (release func(), err error) {
 	taken := make(chan struct{})
 	release = sync.OnceFunc(func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		select {
 		case <-taken:
-			s.slots.Free(of)
+			s.slots.Free(ownerID)
 		default: // canceled while queued, so no slot was taken
 		}
 	})
 	s.mu.Lock()
-	s.slots.Ask(of, func() bool {
+	s.slots.Ask(ownerID, func() bool {
 		if ctx.Err() != nil {
 			return false
 		}

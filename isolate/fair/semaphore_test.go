@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// work holds a slot for a second, and returns how long it has waited for it.
+// work holds a slot for one second, and returns how long it waited for it.
 func work(t *testing.T, s *Semaphore, of string) time.Duration {
 	asked := time.Now()
 	release, err := s.Acquire(t.Context(), of)
@@ -22,7 +22,7 @@ func work(t *testing.T, s *Semaphore, of string) time.Duration {
 	return waited
 }
 
-func TestAnotherOwnersFirstIsNext(t *testing.T) {
+func TestSemaphoreServesNewOwnerBeforeBacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewSemaphore(2)
 		for range 100 {
@@ -38,7 +38,7 @@ func TestAnotherOwnersFirstIsNext(t *testing.T) {
 	})
 }
 
-func TestWhoGivesUpKeepsNoSlot(t *testing.T) {
+func TestCanceledAcquireHoldsNoSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewSemaphore(1)
 		go work(t, s, "a")

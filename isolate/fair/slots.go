@@ -21,20 +21,20 @@ func NewSlots(size int) *Slots { return &Slots{size: size, owners: make(map[stri
 
 // Ask queues a request for a slot. take is called when a slot is available, possibly before Ask returns. Each owner's
 // requests are served in order. If take returns true, the owner holds the slot until it calls Free.
-func (s *Slots) Ask(of string, take func() bool) {
-	o := s.owners[of]
+func (s *Slots) Ask(ownerID string, take func() bool) {
+	o := s.owners[ownerID]
 	if o == nil {
 		o = &owner{}
-		s.owners[of] = o
+		s.owners[ownerID] = o
 	}
 	o.waiting = append(o.waiting, take)
 	s.fill()
 }
 
 // Free releases one of the owner's slots.
-func (s *Slots) Free(of string) {
+func (s *Slots) Free(ownerID string) {
 	s.busy--
-	s.owners[of].busy--
+	s.owners[ownerID].busy--
 	if s.fill(); s.Idle() {
 		clear(s.owners)
 	}

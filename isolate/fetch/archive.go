@@ -44,7 +44,7 @@ const largeAtOnce = 4
 
 // unpack unpacks an archive into the sandbox. It runs as the task's user.
 func (j *job) unpack(ctx context.Context, it item, file *os.File) error {
-	x := &unpacker{ctx: ctx, root: j.sandbox, room: j.room}
+	x := &unpacker{ctx: ctx, root: j.sandbox, guard: j.guard}
 	release := func() {}
 	defer func() { release() }()
 	x.reserveMemory = sync.OnceValue(func() error {
@@ -62,26 +62,26 @@ func (j *job) unpack(ctx context.Context, it item, file *os.File) error {
 		return fmt.Errorf("unpack: %w", err)
 	}
 	if x.skipped > 0 {
-		j.say("Skipped %d devices, FIFOs or sockets in '%s'", x.skipped, it.shown)
+		j.logf("Skipped %d devices, FIFOs or sockets in '%s'", x.skipped, it.redacted)
 	}
-	j.say("Unpacked '%s' into the sandbox directory", it.shown)
+	j.logf("Unpacked '%s' into the sandbox directory", it.redacted)
 	return nil
 }
 
 // unpacker extracts an archive into root. All names are resolved below root, and symlinks that lead out of it are not
 // followed. The targets of extracted symlinks are not checked.
 type unpacker struct {
-	ctx    context.Context
-	root   *os.Root
-	room   *room
-	closed []closedDir
+	ctx          context.Context
+	root         *os.Root
+	guard        *diskGuard
+	readOnlyDirs []readOnlyDir
 
 	reserveMemory func() error // waits for one of the largeAtOnce slots; idempotent
 	skipped       int          // members that are neither files, directories nor links
 }
 
 // readOnlyDir is a directory whose mode does not let its owner add entries. The mode is applied after unpacking.
-type closedDir struct {
+type readOnlyDir struct {
 	name string
 	mode fs.FileMode
 }
@@ -89,7 +89,7 @@ type closedDir struct {
 // unpack detects an archive's format from its content, as Mesos does with libarchive. The name decides only whether a
 // file is unpacked, and the format of content without a signature.
 func (x *unpacker) unpack(it item, file *os.File) error {
-	from, kind := bufio.NewReader(reading{x.ctx, file}), archiveKind(it)
+	from, kind := bufio.NewReader(contextReader{x.ctx, file}), archiveKind(it)
 	if kind == "gz" { // a single file, even if it is an archive
 		z, err := gzip.NewReader(from)
 		if err != nil {
@@ -114,7 +114,7 @@ func (x *unpacker) unpack(it item, file *os.File) error {
 	if _, err := from.Peek(1); err != nil {
 		return fmt.Errorf("the archive has no content: %w", err)
 	}
-	err := x.tar(&headed{from, x.room, maxEntries * 4096})
+	err := x.tar(&headerLimitReader{from, x.guard, maxEntries * 4096})
 	if found != "tar" && (errors.Is(err, tar.ErrHeader) || errors.Is(err, io.ErrUnexpectedEOF)) {
 		return fmt.Errorf("it is neither a tar nor a zip archive (extract: false keeps the file as it is): %w", err)
 	}
@@ -123,14 +123,14 @@ func (x *unpacker) unpack(it item, file *os.File) error {
 
 // maxTrailingBytes is how much is read past the end of a tar archive, so that the decompressor reaches and verifies its
 // checksum. Tar padding is shorter than this.
-const tail = 1 << 20
+const maxTrailingBytes = 1 << 20
 
 func (x *unpacker) tar(r io.Reader) error {
 	archive := tar.NewReader(r)
 	for {
 		h, err := archive.Next()
 		if errors.Is(err, io.EOF) {
-			_, err = io.CopyN(io.Discard, r, tail)
+			_, err = io.CopyN(io.Discard, r, maxTrailingBytes)
 			if errors.Is(err, io.EOF) {
 				err = nil
 			}
@@ -139,14 +139,14 @@ func (x *unpacker) tar(r io.Reader) error {
 		if err != nil {
 			return err
 		}
-		if err := x.member(h, archive); err != nil {
+		if err := x.extractTarMember(h, archive); err != nil {
 			return fmt.Errorf("%q: %w", h.Name, err)
 		}
 	}
 }
 
 // extractTarMember extracts one member of a tar archive.
-func (x *unpacker) member(h *tar.Header, r io.Reader) error {
+func (x *unpacker) extractTarMember(h *tar.Header, r io.Reader) error {
 	mode := h.FileInfo().Mode().Perm()
 	switch h.Typeflag {
 	case tar.TypeXGlobalHeader:
@@ -161,7 +161,7 @@ func (x *unpacker) member(h *tar.Header, r io.Reader) error {
 		return x.link(h.Name, h.Linkname)
 	case tar.TypeFifo, tar.TypeChar, tar.TypeBlock:
 		x.skipped++
-		return x.room.entry()
+		return x.guard.addEntry()
 	}
 	return fmt.Errorf("it is neither a file, directory nor link, and so not unpacked")
 }
@@ -174,7 +174,7 @@ func (x *unpacker) zip(file *os.File) error {
 	if err != nil {
 		return err
 	}
-	from := &listing{ReaderAt: file, left: longestList}
+	from := &limitedReaderAt{ReaderAt: file, left: maxZipDirectory}
 	archive, err := zip.NewReader(from, info.Size())
 	if err != nil {
 		return err
@@ -190,7 +190,7 @@ func (x *unpacker) zip(file *os.File) error {
 		})
 	}
 	for _, f := range archive.File {
-		if err := x.zipped(f); err != nil {
+		if err := x.extractZipMember(f); err != nil {
 			return fmt.Errorf("%q: %w", f.Name, err)
 		}
 	}
@@ -199,25 +199,25 @@ func (x *unpacker) zip(file *os.File) error {
 
 // maxZipDirectory is the maximum size of a zip archive's central directory, in bytes. It is loaded into memory, where
 // it takes up to six times as much.
-const longestList = 32 << 20
+const maxZipDirectory = 32 << 20
 
 // limitedReaderAt fails once more than left bytes have been read.
-type listing struct {
+type limitedReaderAt struct {
 	io.ReaderAt
 	left int64
 }
 
-func (l *listing) ReadAt(b []byte, at int64) (int, error) {
+func (l *limitedReaderAt) ReadAt(b []byte, at int64) (int, error) {
 	if l.left -= int64(len(b)); l.left < 0 {
-		return 0, fmt.Errorf("%w: the list of its members is longer than %d MB", errNoRoom, longestList>>20)
+		return 0, fmt.Errorf("%w: the list of its members is longer than %d MB", errNoSpace, maxZipDirectory>>20)
 	}
 	return l.ReaderAt.ReadAt(b, at)
 }
 
 // maxLinkTarget is the maximum length of a symlink target, in bytes (PATH_MAX).
-const longestTarget = 4096
+const maxLinkTarget = 4096
 
-func (x *unpacker) zipped(f *zip.File) (err error) {
+func (x *unpacker) extractZipMember(f *zip.File) (err error) {
 	if f.Mode().IsDir() {
 		return x.dir(f.Name, zipPermissions(f, 0o755))
 	}
@@ -226,10 +226,10 @@ func (x *unpacker) zipped(f *zip.File) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
-	from := reading{x.ctx, r}
+	from := contextReader{x.ctx, r}
 	switch {
 	case f.Mode()&fs.ModeSymlink != 0:
-		target, err := io.ReadAll(io.LimitReader(from, longestTarget))
+		target, err := io.ReadAll(io.LimitReader(from, maxLinkTarget))
 		if err != nil {
 			return err
 		}
@@ -252,7 +252,7 @@ func zipPermissions(f *zip.File, fallback fs.FileMode) fs.FileMode {
 }
 
 // localName cleans a member's name, and rejects it if it leads out of the root.
-func local(name string) (string, error) {
+func localName(name string) (string, error) {
 	clean := path.Clean(strings.TrimLeft(name, "/"))
 	if name == "" || strings.ContainsRune(name, 0) || !filepath.IsLocal(clean) {
 		return "", errors.New("its name leads out of the sandbox")
@@ -261,12 +261,12 @@ func local(name string) (string, error) {
 }
 
 // preparePath creates the parent directories of a new member, and removes any existing entry with its name.
-func (x *unpacker) place(name string) (string, error) {
-	clean, err := local(name)
+func (x *unpacker) preparePath(name string) (string, error) {
+	clean, err := localName(name)
 	if err != nil {
 		return "", err
 	}
-	if err := x.room.entry(); err != nil {
+	if err := x.guard.addEntry(); err != nil {
 		return "", err
 	}
 	if dir := path.Dir(clean); dir != "." {
@@ -281,28 +281,28 @@ func (x *unpacker) place(name string) (string, error) {
 }
 
 // safeMode removes group and world write permission, like a umask of 022, and the setuid, setgid and sticky bits.
-func allowed(mode fs.FileMode) fs.FileMode { return mode & 0o755 }
+func safeMode(mode fs.FileMode) fs.FileMode { return mode & 0o755 }
 
 func (x *unpacker) dir(name string, mode fs.FileMode) error {
-	clean, err := local(name)
+	clean, err := localName(name)
 	if err != nil || clean == "." {
 		return err
 	}
-	if err := x.room.entry(); err != nil {
+	if err := x.guard.addEntry(); err != nil {
 		return err
 	}
 	if err := x.root.MkdirAll(clean, 0o755); err != nil {
 		return err
 	}
-	if mode = allowed(mode); mode&0o300 != 0o300 {
-		x.closed = append(x.closed, closedDir{clean, mode})
+	if mode = safeMode(mode); mode&0o300 != 0o300 {
+		x.readOnlyDirs = append(x.readOnlyDirs, readOnlyDir{clean, mode})
 		mode |= 0o700
 	}
 	return x.root.Chmod(clean, mode)
 }
 
 func (x *unpacker) file(name string, mode fs.FileMode, modified time.Time, r io.Reader) (err error) {
-	clean, err := x.place(name)
+	clean, err := x.preparePath(name)
 	if err != nil {
 		return err
 	}
@@ -310,15 +310,15 @@ func (x *unpacker) file(name string, mode fs.FileMode, modified time.Time, r io.
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(x.room.limited(to), r)
-	if err = errors.Join(err, to.Chmod(allowed(mode)), to.Close()); err != nil || modified.IsZero() {
+	_, err = io.Copy(x.guard.limitWriter(to), r)
+	if err = errors.Join(err, to.Chmod(safeMode(mode)), to.Close()); err != nil || modified.IsZero() {
 		return err
 	}
 	return x.root.Chtimes(clean, modified, modified)
 }
 
 func (x *unpacker) symlink(name, target string) error {
-	clean, err := x.place(name)
+	clean, err := x.preparePath(name)
 	if err != nil {
 		return err
 	}
@@ -326,15 +326,15 @@ func (x *unpacker) symlink(name, target string) error {
 }
 
 func (x *unpacker) link(name, target string) error {
-	old, err := local(target)
+	old, err := localName(target)
 	if err != nil {
 		return fmt.Errorf("link to %q: %w", target, err)
 	}
-	if same, err := local(name); err == nil && same == old { // GNU tar writes this for a file that is named twice
+	if same, err := localName(name); err == nil && same == old { // GNU tar writes this for a file that is named twice
 		_, err := x.root.Lstat(old)
 		return err
 	}
-	clean, err := x.place(name)
+	clean, err := x.preparePath(name)
 	if err != nil {
 		return err
 	}
@@ -343,8 +343,8 @@ func (x *unpacker) link(name, target string) error {
 
 // finish applies the modes of the read-only directories, innermost first.
 func (x *unpacker) finish() error {
-	for i := len(x.closed) - 1; i >= 0; i-- {
-		if err := x.root.Chmod(x.closed[i].name, x.closed[i].mode); err != nil {
+	for i := len(x.readOnlyDirs) - 1; i >= 0; i-- {
+		if err := x.root.Chmod(x.readOnlyDirs[i].name, x.readOnlyDirs[i].mode); err != nil {
 			return err
 		}
 	}

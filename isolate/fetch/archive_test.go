@@ -26,7 +26,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// tarball is what is in members, in their order; "name@target" is a link.
+// tarball returns a tar archive of members, in order.
 func tarball(t *testing.T, members ...*tar.Header) []byte {
 	t.Helper()
 	var out bytes.Buffer
@@ -77,7 +77,7 @@ func gzipped(t *testing.T, b []byte) []byte {
 	return out.Bytes()
 }
 
-// piped is b as a program of the machine compresses it.
+// piped returns b as compressed by the named program.
 func piped(t *testing.T, b []byte, program string) []byte {
 	t.Helper()
 	c := exec.Command(program, "-c")
@@ -139,12 +139,12 @@ func TestArchivesAreUnpacked(t *testing.T) {
 			if kept := err == nil; kept == cache {
 				t.Errorf("%s, cached %v: the archive itself is there: %v", name, cache, kept)
 			}
-			_ = os.Chmod(filepath.Join(s.Sandbox, "closed"), 0o755) // to be removed
+			_ = os.Chmod(filepath.Join(s.Sandbox, "closed"), 0o755) // so that the cleanup can remove it
 		}
 	}
 }
 
-func TestOneFileIsUnpackedToItsName(t *testing.T) {
+func TestGzipFileIsUnpackedWithoutExtension(t *testing.T) {
 	site := newSite(t, map[string][]byte{"/f.txt.gz": gzipped(t, []byte("content"))})
 	s := spec(t, uri(site.URL+"/f.txt.gz"))
 	prepare(t, newFetcher(t, 0), s)
@@ -159,7 +159,7 @@ func TestOneFileIsUnpackedToItsName(t *testing.T) {
 	}
 }
 
-func TestNoArchiveReachesOutOfTheSandbox(t *testing.T) {
+func TestArchivesCannotEscapeSandbox(t *testing.T) {
 	outside := t.TempDir()
 	target := filepath.Join(outside, "target")
 	if err := os.WriteFile(target, []byte("safe"), 0o644); err != nil {
@@ -184,7 +184,7 @@ func TestNoArchiveReachesOutOfTheSandbox(t *testing.T) {
 			t.Errorf("%s: outside is %q, %v", what, got, err)
 		}
 	}
-	// A link itself is replaced, not what it leads to; an absolute name is one inside.
+	// A member replaces a symlink rather than its target, and an absolute name is relative to the sandbox.
 	site := newSite(t, map[string][]byte{"/a.tar": tarball(t, link(tar.TypeSymlink, "l", target), file("l", "mine"), file("/abs", "mine"))})
 	s := spec(t, uri(site.URL+"/a.tar"))
 	prepare(t, newFetcher(t, 0), s)
@@ -195,14 +195,14 @@ func TestNoArchiveReachesOutOfTheSandbox(t *testing.T) {
 	}
 }
 
-func TestABombEndsAtWhatTheTaskWasGiven(t *testing.T) {
+func TestArchiveBombStopsAtDiskQuota(t *testing.T) {
 	bomb := gzipped(t, make([]byte, 8<<20))
 	site := newSite(t, map[string][]byte{"/bomb.gz": bomb})
 	f := newFetcher(t, 0)
 	f.cfg.Quota = true
 	s := spec(t, uri(site.URL+"/bomb.gz"))
 	s.Resources = disk(t, 1)
-	if err := f.Prepare(t.Context(), s); !errors.Is(err, errNoRoom) || !strings.Contains(err.Error(), "1 MB of disk") {
+	if err := f.Prepare(t.Context(), s); !errors.Is(err, errNoSpace) || !strings.Contains(err.Error(), "1 MB of disk") {
 		t.Errorf("%v", err)
 	}
 	if info, err := os.Stat(filepath.Join(s.Sandbox, "bomb")); err == nil && info.Size() > 1<<20 {
@@ -210,39 +210,39 @@ func TestABombEndsAtWhatTheTaskWasGiven(t *testing.T) {
 	}
 }
 
-// One whose members take each other's place never fills the disk.
-func TestAnArchiveHoldsNoMoreThanThereIsRoomFor(t *testing.T) {
+// An archive whose members overwrite each other never fills the disk, so it needs a separate limit.
+func TestArchiveIsLimitedToInitialFreeSpace(t *testing.T) {
 	s := spec(t)
 	isolatetest.SmallDisk(t, s.Sandbox, "size=64m")
 	body := strings.Repeat("\x00", 36<<20)
 	site := newSite(t, map[string][]byte{"/a.tar.gz": gzipped(t, tarball(t, file("same", body), file("same", body)))})
 	s.Command.Uris = []*mesos.CommandInfo_URI{uri(site.URL + "/a.tar.gz")}
-	if err := newFetcher(t, 0).Prepare(t.Context(), s); !errors.Is(err, errNoRoom) {
+	if err := newFetcher(t, 0).Prepare(t.Context(), s); !errors.Is(err, errNoSpace) {
 		t.Errorf("%v", err)
 	}
 }
 
-func TestManyFilesInOneArchiveAreBounded(t *testing.T) {
-	r := &room{entries: maxEntries}
-	if err := r.entry(); !errors.Is(err, errNoRoom) {
+func TestArchiveEntryCountIsLimited(t *testing.T) {
+	r := &diskGuard{entries: maxEntries}
+	if err := r.addEntry(); !errors.Is(err, errNoSpace) {
 		t.Errorf("%v", err)
 	}
 }
 
-// The list of a zip archive is held in memory: it must not be as long as its disk has room for.
-func TestTheListOfAnArchiveIsBounded(t *testing.T) {
+// A zip archive's directory is held in memory, so its size needs a tighter limit than the disk.
+func TestZipDirectorySizeIsLimited(t *testing.T) {
 	member := append([]byte("PK\x01\x02"), make([]byte, 43)...)
-	member[28] = 1 // byte of its name
-	list := bytes.Repeat(member, longestList/len(member)+100)
+	member[28] = 1 // length of the member's name
+	list := bytes.Repeat(member, maxZipDirectory/len(member)+100)
 	end := binary.LittleEndian.AppendUint32(append([]byte("PK\x05\x06"), make([]byte, 8)...), uint32(len(list)))
 	site := newSite(t, map[string][]byte{"/a.zip": slices.Concat(list, end, make([]byte, 6))})
-	if err := newFetcher(t, 0).Prepare(t.Context(), spec(t, uri(site.URL+"/a.zip"))); !errors.Is(err, errNoRoom) {
+	if err := newFetcher(t, 0).Prepare(t.Context(), spec(t, uri(site.URL+"/a.zip"))); !errors.Is(err, errNoSpace) {
 		t.Errorf("%v", err)
 	}
 }
 
-// Nor may a hundred tasks have a hundred of them held at once.
-func TestFewLargeArchivesAreUnpackedAtATime(t *testing.T) {
+// The number of archives that are held in memory concurrently is limited too.
+func TestConcurrentLargeArchivesAreLimited(t *testing.T) {
 	f := newFetcher(t, 0)
 	for range largeAtOnce {
 		if _, err := f.large.Acquire(t.Context(), "another"); err != nil {

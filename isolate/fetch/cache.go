@@ -40,18 +40,18 @@ type entry struct {
 // flight is a download in progress, shared by all callers that want the same file. It has its own context, which is
 // canceled when the last caller stops waiting.
 type flight struct {
-	waiting int
-	left    bool // all waiters left at some point, so the download was canceled
-	cancel  context.CancelFunc
-	done    chan struct{}
-	err     error // valid once done is closed
+	waiting   int
+	abandoned bool // all waiters left at some point, so the download was canceled
+	cancel    context.CancelFunc
+	done      chan struct{}
+	err       error // valid once done is closed
 }
 
 // errBypass means that the content cannot be cached now and must be fetched directly.
 var errBypass = errors.New("not cached")
 
 // tempPrefix starts the names of files that are still being written.
-const temporary = "."
+const tempPrefix = "."
 
 // openCache loads the entries that an earlier daemon left in dir, and removes its partial downloads.
 func openCache(dir string, size int64) (*cache, error) {
@@ -68,7 +68,7 @@ func openCache(dir string, size int64) (*cache, error) {
 		switch {
 		case err != nil:
 			return nil, err
-		case strings.HasPrefix(file.Name(), temporary):
+		case strings.HasPrefix(file.Name(), tempPrefix):
 			if err := os.Remove(filepath.Join(dir, file.Name())); err != nil {
 				return nil, err
 			}
@@ -111,11 +111,11 @@ func (c *cache) open(ctx context.Context, name string, download func(context.Con
 		fl := c.flights[name]
 		if fl == nil {
 			began = true
-			fl = c.takeOff(ctx, name, download, sum)
+			fl = c.startFlight(ctx, name, download, sum)
 		}
 		fl.waiting++
 		c.mu.Unlock()
-		if err := c.await(ctx, fl); err != nil && (ctx.Err() != nil || !fl.left) {
+		if err := c.await(ctx, fl); err != nil && (ctx.Err() != nil || !fl.abandoned) {
 			return nil, false, nil, err
 		}
 	}
@@ -149,7 +149,7 @@ func (c *cache) release(e *entry) {
 }
 
 // startFlight starts a download in the background. The caller must hold c.mu.
-func (c *cache) takeOff(ctx context.Context, name string, download func(context.Context) (content, error), sum checksum) *flight {
+func (c *cache) startFlight(ctx context.Context, name string, download func(context.Context) (content, error), sum checksum) *flight {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	fl := &flight{cancel: cancel, done: make(chan struct{})}
 	c.flights[name] = fl
@@ -175,7 +175,7 @@ func (c *cache) await(ctx context.Context, fl *flight) error {
 	c.mu.Lock()
 	fl.waiting--
 	last := fl.waiting == 0
-	fl.left = fl.left || last
+	fl.abandoned = fl.abandoned || last
 	c.mu.Unlock()
 	if last {
 		fl.cancel()
@@ -211,11 +211,11 @@ func (c *cache) fill(ctx context.Context, name string, download func(context.Con
 // has one.
 func (c *cache) write(ctx context.Context, name string, from content, sum checksum) error {
 	return durable.Write(filepath.Join(c.dir, name), from.mode, func(part *os.File) error {
-		room, err := newRoom(part, 0)
+		room, err := newDiskGuard(part, 0)
 		if err != nil {
 			return err
 		}
-		return transfer(ctx, room.limited(part), from, sum)
+		return transfer(ctx, room.limitWriter(part), from, sum)
 	})
 }
 
@@ -225,7 +225,7 @@ func transfer(ctx context.Context, to io.Writer, from content, sum checksum) err
 	if check != nil {
 		to = io.MultiWriter(to, check)
 	}
-	n, err := io.Copy(to, reading{ctx, from})
+	n, err := io.Copy(to, contextReader{ctx, from})
 	if err != nil {
 		return err
 	}

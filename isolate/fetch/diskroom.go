@@ -14,35 +14,35 @@ import (
 )
 
 // errNoSpace means that a fetch would use too much disk space.
-var errNoRoom = errors.New("no room")
+var errNoSpace = errors.New("no room")
 
 const (
-	lookEvery   = 4 << 20 // bytes written between two checks of the free space
-	lookEntries = 256     // files and directories created between two checks
-	maxEntries  = 1 << 20 // maximum number of entries in an archive
+	checkEveryBytes   = 4 << 20 // bytes written between two checks of the free space
+	checkEveryEntries = 256     // files and directories created between two checks
+	maxEntries        = 1 << 20 // maximum number of entries in an archive
 )
 
 // diskGuard stops a fetch before it fills the disk, for example by unpacking a decompression bomb. It keeps 5% of the
 // space (at most 1 GB) and 2% of the inodes free.
-type room struct {
-	fd      int
-	limit   int64 // maximum number of bytes to write; 0 means no limit
-	most    int64 // free bytes at the start; writing more than this is only possible by overwriting files
-	free    int64 // free bytes at the last check
-	written int64
-	bytes   int64 // bytes written since the last check
-	entries int   // files and directories created so far
+type diskGuard struct {
+	fd          int
+	limit       int64 // maximum number of bytes to write; 0 means no limit
+	initialFree int64 // free bytes at the start; writing more than this is only possible by overwriting files
+	free        int64 // free bytes at the last check
+	written     int64
+	bytes       int64 // bytes written since the last check
+	entries     int   // files and directories created so far
 }
 
 // newDiskGuard returns a diskGuard for the file system that holds the file or directory on.
-func newRoom(on *os.File, limit int64) (*room, error) {
-	r := &room{fd: int(on.Fd()), limit: limit}
-	err := r.look()
-	r.most = r.free
+func newDiskGuard(on *os.File, limit int64) (*diskGuard, error) {
+	r := &diskGuard{fd: int(on.Fd()), limit: limit}
+	err := r.checkFreeSpace()
+	r.initialFree = r.free
 	return r, err
 }
 
-func (r *room) look() error {
+func (r *diskGuard) checkFreeSpace() error {
 	r.bytes = 0
 	var s unix.Statfs_t
 	if err := unix.Fstatfs(r.fd, &s); err != nil {
@@ -50,53 +50,53 @@ func (r *room) look() error {
 	}
 	size := int64(s.Frsize)
 	r.free = int64(s.Bavail) * size
-	if left := min(int64(s.Blocks)*size/20, 1<<30); r.free < left+lookEvery {
-		return fmt.Errorf("%w: less than %d MB of the disk would stay free: %w", errNoRoom, left>>20, unix.ENOSPC)
+	if left := min(int64(s.Blocks)*size/20, 1<<30); r.free < left+checkEveryBytes {
+		return fmt.Errorf("%w: less than %d MB of the disk would stay free: %w", errNoSpace, left>>20, unix.ENOSPC)
 	}
 	if s.Files > 0 && s.Ffree < s.Files/50 {
-		return fmt.Errorf("%w: of the disk's inodes less than a fiftieth would stay free: %w", errNoRoom, unix.ENOSPC)
+		return fmt.Errorf("%w: of the disk's inodes less than a fiftieth would stay free: %w", errNoSpace, unix.ENOSPC)
 	}
 	return nil
 }
 
 // addBytes accounts for n bytes that are about to be written.
-func (r *room) take(n int) error {
+func (r *diskGuard) addBytes(n int) error {
 	r.written += int64(n)
 	r.bytes += int64(n)
 	if r.limit > 0 && r.written > r.limit {
-		return fmt.Errorf("%w: it takes more than the %d MB of disk that the task was given", errNoRoom, r.limit>>20)
+		return fmt.Errorf("%w: it takes more than the %d MB of disk that the task was given", errNoSpace, r.limit>>20)
 	}
-	if r.written > r.most {
-		return fmt.Errorf("%w: it takes more than the %d MB that were free", errNoRoom, r.most>>20)
+	if r.written > r.initialFree {
+		return fmt.Errorf("%w: it takes more than the %d MB that were free", errNoSpace, r.initialFree>>20)
 	}
-	if r.bytes < lookEvery {
+	if r.bytes < checkEveryBytes {
 		return nil
 	}
-	return r.look()
+	return r.checkFreeSpace()
 }
 
 // addEntry accounts for a file or directory that is about to be created.
-func (r *room) entry() error {
+func (r *diskGuard) addEntry() error {
 	r.entries++
 	if r.entries > maxEntries {
-		return fmt.Errorf("%w: it has more than %d files", errNoRoom, maxEntries)
+		return fmt.Errorf("%w: it has more than %d files", errNoSpace, maxEntries)
 	}
-	if r.entries%lookEntries != 0 {
+	if r.entries%checkEveryEntries != 0 {
 		return nil
 	}
-	return r.look()
+	return r.checkFreeSpace()
 }
 
 // limitWriter returns a writer that checks every write to w against the limits.
-func (r *room) limited(w io.Writer) io.Writer { return counted{w, r} }
+func (r *diskGuard) limitWriter(w io.Writer) io.Writer { return guardedWriter{w, r} }
 
-type counted struct {
+type guardedWriter struct {
 	io.Writer
-	room *room
+	guard *diskGuard
 }
 
-func (c counted) Write(b []byte) (int, error) {
-	if err := c.room.take(len(b)); err != nil {
+func (c guardedWriter) Write(b []byte) (int, error) {
+	if err := c.guard.addBytes(len(b)); err != nil {
 		return 0, err
 	}
 	return c.Writer.Write(b)
@@ -105,15 +105,15 @@ func (c counted) Write(b []byte) (int, error) {
 // headerLimitReader fails once the bytes read from an archive exceed the bytes extracted by more than a fixed
 // allowance. Headers that create no file use no disk space, so an archive could otherwise contain an endless stream of
 // them.
-type headed struct {
+type headerLimitReader struct {
 	io.Reader
-	room *room
-	left int64
+	guard *diskGuard
+	left  int64
 }
 
-func (h *headed) Read(b []byte) (int, error) {
-	if h.left+h.room.written < 0 {
-		return 0, fmt.Errorf("%w: it has hardly anything but headers", errNoRoom)
+func (h *headerLimitReader) Read(b []byte) (int, error) {
+	if h.left+h.guard.written < 0 {
+		return 0, fmt.Errorf("%w: it has hardly anything but headers", errNoSpace)
 	}
 	n, err := h.Reader.Read(b)
 	h.left -= int64(n)
@@ -121,12 +121,12 @@ func (h *headed) Read(b []byte) (int, error) {
 }
 
 // contextReader is a reader that fails once ctx is canceled.
-type reading struct {
+type contextReader struct {
 	ctx context.Context
 	r   io.Reader
 }
 
-func (r reading) Read(b []byte) (int, error) {
+func (r contextReader) Read(b []byte) (int, error) {
 	if r.ctx.Err() != nil {
 		return 0, context.Cause(r.ctx)
 	}

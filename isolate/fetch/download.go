@@ -39,7 +39,7 @@ func (j *job) open(ctx context.Context, it item) (content, error) {
 		from, err := j.openRemote(ctx, it)
 		if err == nil {
 			began := time.Now()
-			from.ReadCloser = &told{ReadCloser: from.ReadCloser, job: j, shown: it.shown, size: from.size, began: began, last: began}
+			from.ReadCloser = &progressReader{ReadCloser: from.ReadCloser, job: j, shown: it.redacted, size: from.size, began: began, last: began}
 		}
 		return from, err
 	}
@@ -52,7 +52,7 @@ func (j *job) openRemote(ctx context.Context, it item) (content, error) {
 	case isObject(it.remote):
 		return j.getObject(ctx, it.remote)
 	case scheme == "ftp", scheme == "ftps":
-		return j.fetcher.retrieve(ctx, it.remote)
+		return j.fetcher.getFTP(ctx, it.remote)
 	case scheme == "http", scheme == "https":
 		return j.fetcher.get(ctx, it.remote.String(), nil)
 	}
@@ -107,7 +107,7 @@ func checkRedirect(next *http.Request, via []*http.Request) error {
 
 // get sends an HTTP GET request and returns the response body. If sign is not nil, it is called to sign the request.
 func (f *Fetcher) get(ctx context.Context, url string, sign func(*http.Request)) (content, error) {
-	return f.watched(ctx, func(ctx context.Context) (content, error) {
+	return f.withStallTimeout(ctx, func(ctx context.Context) (content, error) {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 		if err != nil {
 			return content{}, errors.New("it is not a valid URL")
@@ -129,7 +129,7 @@ func (f *Fetcher) get(ctx context.Context, url string, sign func(*http.Request))
 
 // withStallTimeout calls open, and aborts the download if no data arrives for the stall timeout. The context passed to
 // open is canceled when the download is closed.
-func (f *Fetcher) watched(ctx context.Context, open func(context.Context) (content, error)) (content, error) {
+func (f *Fetcher) withStallTimeout(ctx context.Context, open func(context.Context) (content, error)) (content, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(f.cfg.Stall, func() { cancel(fmt.Errorf("%w for %v", errStalled, f.cfg.Stall)) })
 	stop := func() {
@@ -138,7 +138,7 @@ func (f *Fetcher) watched(ctx context.Context, open func(context.Context) (conte
 	}
 	from, err := open(ctx)
 	if err != nil {
-		err = explained(ctx, err)
+		err = downloadError(ctx, err)
 		stop()
 		return content{}, err
 	}
@@ -148,7 +148,7 @@ func (f *Fetcher) watched(ctx context.Context, open func(context.Context) (conte
 }
 
 // progressReader periodically logs the progress of a download to the task's stderr.
-type told struct {
+type progressReader struct {
 	io.ReadCloser
 	job         *job
 	shown       string
@@ -156,7 +156,7 @@ type told struct {
 	began, last time.Time
 }
 
-func (t *told) Read(b []byte) (int, error) {
+func (t *progressReader) Read(b []byte) (int, error) {
 	n, err := t.ReadCloser.Read(b)
 	t.done += int64(n)
 	if now := time.Now(); now.Sub(t.last) >= t.job.fetcher.cfg.progress {
@@ -165,14 +165,14 @@ func (t *told) Read(b []byte) (int, error) {
 		if t.size > 0 {
 			of = fmt.Sprintf(" of %d", t.size>>20)
 		}
-		t.job.say("Fetched %d%s MB of '%s' in %v", t.done>>20, of, t.shown, now.Sub(t.began).Round(time.Second))
+		t.job.logf("Fetched %d%s MB of '%s' in %v", t.done>>20, of, t.shown, now.Sub(t.began).Round(time.Second))
 	}
 	return n, err
 }
 
 // downloadError returns the cause of ctx if it was canceled. Otherwise it returns err without the URL, which may
 // contain a password.
-func explained(ctx context.Context, err error) error {
+func downloadError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}

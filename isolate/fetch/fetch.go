@@ -128,19 +128,19 @@ func (f *Fetcher) fetch(ctx context.Context, spec *isolate.Spec) (err error) {
 	for _, uri := range spec.Command.GetUris() {
 		it, err := parse(uri, f.cfg.Home)
 		if err != nil {
-			return fmt.Errorf("failed to fetch '%s': %w", it.shown, err)
+			return fmt.Errorf("failed to fetch '%s': %w", it.redacted, err)
 		}
 		items = append(items, it)
 	}
-	job, err := f.begin(spec)
+	job, err := f.newJob(spec)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, job.close()) }()
 	for _, it := range items {
-		if err := job.bring(ctx, it); err != nil {
-			err = fmt.Errorf("failed to fetch '%s': %w", it.shown, err)
-			job.say("%v", err)
+		if err := job.fetchItem(ctx, it); err != nil {
+			err = fmt.Errorf("failed to fetch '%s': %w", it.redacted, err)
+			job.logf("%v", err)
 			return err
 		}
 	}
@@ -151,21 +151,21 @@ func (f *Fetcher) fetch(ctx context.Context, spec *isolate.Spec) (err error) {
 type job struct {
 	fetcher *Fetcher
 	spec    *isolate.Spec
-	who     fsuser.User // owner of the files written to the sandbox
+	owner   fsuser.User // owner of the files written to the sandbox
 	reader  fsuser.User // user whose permissions apply when reading host files
 	hidden  []string    // real paths of the directories that tasks must not read
 	sandbox *os.Root
 	dir     *os.File // the sandbox as an open file
-	room    *room
+	guard   *diskGuard
 	log     *os.File // the task's stderr, where Mesos's fetcher also logs
 }
 
-func (f *Fetcher) begin(spec *isolate.Spec) (*job, error) {
+func (f *Fetcher) newJob(spec *isolate.Spec) (*job, error) {
 	who, err := fsuser.Lookup(spec.User)
-	j := &job{fetcher: f, spec: spec, who: who, reader: who}
+	j := &job{fetcher: f, spec: spec, owner: who, reader: who}
 	if spec.Root != nil && spec.Root.User != nil {
 		u := spec.Root.User
-		j.who = fsuser.User{UID: u.UID, GID: u.GID, Groups: u.Groups}
+		j.owner = fsuser.User{UID: u.UID, GID: u.GID, Groups: u.Groups}
 		if spec.User != "" && !fsuser.Known(spec.User) { // the user exists only in the image, so read host files as nobody
 			j.reader, err = fsuser.Nobody, nil
 		}
@@ -186,10 +186,10 @@ func (f *Fetcher) begin(spec *isolate.Spec) (*job, error) {
 	if f.cfg.Quota {
 		limit = spec.Resources.Scalar("disk") * (1 << 20) / 1000
 	}
-	if j.room, err = newRoom(j.dir, limit); err != nil {
+	if j.guard, err = newDiskGuard(j.dir, limit); err != nil {
 		return nil, errors.Join(err, j.close())
 	}
-	err = j.who.Do(func() (err error) {
+	err = j.owner.Do(func() (err error) {
 		j.log, err = beneath.Regular(j.sandbox.OpenFile("stderr", os.O_CREATE|os.O_WRONLY|os.O_APPEND|syscall.O_NONBLOCK, 0o644))
 		return err
 	})
@@ -211,25 +211,25 @@ func (j *job) close() error {
 
 // logf writes a line to the task's stderr. It ignores write errors, so that a full disk does not fail an otherwise
 // successful fetch.
-func (j *job) say(format string, args ...any) {
+func (j *job) logf(format string, args ...any) {
 	_, _ = fmt.Fprintf(j.log, time.Now().Format("2006-01-02 15:04:05.000 ")+"fetcher: "+format+"\n", args...)
 }
 
 // fetchItem fetches one URI into the sandbox.
-func (j *job) bring(ctx context.Context, it item) error {
+func (j *job) fetchItem(ctx context.Context, it item) error {
 	if it.uri.GetCache() {
 		done, err := j.throughCache(ctx, it)
 		if done || err != nil {
 			return err
 		}
 	}
-	j.say("Fetching '%s' directly into the sandbox directory", it.shown)
+	j.logf("Fetching '%s' directly into the sandbox directory", it.redacted)
 	from, err := j.open(ctx, it)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
-	return j.who.Do(func() error {
+	return j.owner.Do(func() error {
 		if err := j.store(ctx, it, from); err != nil {
 			return err
 		}
@@ -249,7 +249,7 @@ func (j *job) bring(ctx context.Context, it item) error {
 func (j *job) throughCache(ctx context.Context, it item) (done bool, err error) {
 	c := j.fetcher.cache
 	if c == nil {
-		j.say("Not cached: this agent has no cache")
+		j.logf("Not cached: this agent has no cache")
 		return false, nil
 	}
 	if it.remote != nil && isObject(it.remote) { // only callers with the same credentials share an entry
@@ -259,7 +259,7 @@ func (j *job) throughCache(ctx context.Context, it item) (done bool, err error) 
 	download := func(ctx context.Context) (content, error) { return j.open(ctx, it) }
 	file, hit, release, err := c.open(ctx, c.name(j.spec.User, it), download, it.sum)
 	if errors.Is(err, errBypass) {
-		j.say("%v: '%s'", err, it.shown)
+		j.logf("%v: '%s'", err, it.redacted)
 		return false, nil
 	}
 	if err != nil {
@@ -268,15 +268,15 @@ func (j *job) throughCache(ctx context.Context, it item) (done bool, err error) 
 	defer release()
 	defer file.Close()
 	if hit {
-		j.say("Fetching '%s' from the cache", it.shown)
+		j.logf("Fetching '%s' from the cache", it.redacted)
 	} else {
-		j.say("Fetching '%s' through the cache", it.shown)
+		j.logf("Fetching '%s' through the cache", it.redacted)
 	}
 	info, err := file.Stat()
 	if err != nil {
 		return false, err
 	}
-	return true, j.who.Do(func() error {
+	return true, j.owner.Do(func() error {
 		if archiveKind(it) != "" {
 			return j.unpack(ctx, it, file)
 		}
@@ -296,7 +296,7 @@ func (j *job) store(ctx context.Context, it item, from content) (err error) {
 	if err != nil {
 		return err
 	}
-	err = transfer(ctx, j.room.limited(to), from, it.sum)
+	err = transfer(ctx, j.guard.limitWriter(to), from, it.sum)
 	if err == nil {
 		mode := from.mode
 		if it.uri.GetExecutable() {
@@ -307,6 +307,6 @@ func (j *job) store(ctx context.Context, it item, from content) (err error) {
 	if err = errors.Join(err, to.Close()); err != nil {
 		return errors.Join(err, j.sandbox.Remove(it.name))
 	}
-	j.say("Fetched '%s' to '%s'", it.shown, it.name)
+	j.logf("Fetched '%s' to '%s'", it.redacted, it.name)
 	return nil
 }

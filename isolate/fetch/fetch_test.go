@@ -29,7 +29,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// site is a server of files that counts what it is asked for.
+// site is a file server that counts requests.
 type site struct {
 	*httptest.Server
 	files map[string][]byte
@@ -70,7 +70,7 @@ func cached(value string) *mesos.CommandInfo_URI {
 	return &mesos.CommandInfo_URI{Value: &value, Cache: proto.Bool(true)}
 }
 
-// spec is that of a container in a new sandbox, run by the tests' own user.
+// spec returns the Spec of a container with a new sandbox that runs as the test's own user.
 func spec(t *testing.T, uris ...*mesos.CommandInfo_URI) *isolate.Spec {
 	return &isolate.Spec{
 		ID: "c", Sandbox: t.TempDir(), User: strconv.Itoa(os.Geteuid()),
@@ -127,7 +127,7 @@ func sha256Of(content string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-func TestWhatCannotBeFetchedIsNamed(t *testing.T) {
+func TestFetchErrorsNameTheURI(t *testing.T) {
 	site := newSite(t, map[string][]byte{"/f": []byte("content"), "/bad.tar": []byte("no archive"), "/bad.tar.gz": []byte("no archive")})
 	out := func(name string) *mesos.CommandInfo_URI {
 		u := uri(site.URL + "/f")
@@ -179,7 +179,7 @@ func TestWhatCannotBeFetchedIsNamed(t *testing.T) {
 	}
 }
 
-func TestTheDaemonsFilesAreNotFetched(t *testing.T) {
+func TestHiddenFilesAreNotFetched(t *testing.T) {
 	hidden := t.TempDir()
 	key := filepath.Join(hidden, "key")
 	way := filepath.Join(t.TempDir(), "way")
@@ -228,7 +228,7 @@ func TestLocalFilesAreReadAsTheUser(t *testing.T) {
 	}
 }
 
-func TestUserWhomOnlyTheImageKnows(t *testing.T) {
+func TestFetchAsUserThatExistsOnlyInImage(t *testing.T) {
 	isolatetest.Need(t, unix.CAP_SETUID, unix.CAP_CHOWN)
 	site := newSite(t, map[string][]byte{"/f": []byte("x")})
 	f := newFetcher(t, 0)
@@ -242,7 +242,7 @@ func TestUserWhomOnlyTheImageKnows(t *testing.T) {
 	if err := unix.Stat(filepath.Join(s.Sandbox, "f"), &st); err != nil || st.Uid != 700 || st.Gid != 701 {
 		t.Errorf("what was fetched belongs to %d:%d, %v", st.Uid, st.Gid, err)
 	}
-	// Somebody else may have its number on the host.
+	// The same ID may belong to a different user on the host.
 	private := filepath.Join(t.TempDir(), "private")
 	if err := errors.Join(os.WriteFile(private, nil, 0o600), os.Chown(private, 700, 701)); err != nil {
 		t.Fatal(err)
@@ -255,7 +255,7 @@ func TestUserWhomOnlyTheImageKnows(t *testing.T) {
 	}
 }
 
-func TestASecondFetchComesFromTheCache(t *testing.T) {
+func TestSecondFetchUsesCache(t *testing.T) {
 	site := newSite(t, map[string][]byte{"/f": []byte("content")})
 	f := newFetcher(t, 1<<20)
 	for range 3 {
@@ -266,14 +266,14 @@ func TestASecondFetchComesFromTheCache(t *testing.T) {
 	if n := site.asked.Load(); n != 1 {
 		t.Errorf("asked %d times", n)
 	}
-	again, err := New(f.cfg) // a later daemon
+	again, err := New(f.cfg) // simulate a daemon restart
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := spec(t, cached(site.URL+"/f"))
 	prepare(t, again, s)
 	other := spec(t, cached(site.URL+"/f"))
-	other.User = "" // root: its own copy
+	other.User = "" // root gets a separate cache entry
 	if os.Geteuid() == 0 {
 		prepare(t, again, other)
 	}
@@ -285,7 +285,7 @@ func TestASecondFetchComesFromTheCache(t *testing.T) {
 	}
 }
 
-func TestManyWhoWantTheSameShareADownload(t *testing.T) {
+func TestConcurrentFetchesShareOneDownload(t *testing.T) {
 	asked, go_on := make(chan struct{}, 10), make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked <- struct{}{}
@@ -296,7 +296,7 @@ func TestManyWhoWantTheSameShareADownload(t *testing.T) {
 	f := newFetcher(t, 1<<20)
 	var all sync.WaitGroup
 	first, leave := context.WithCancel(t.Context())
-	all.Go(func() { // who began it leaves: the others get it all the same
+	all.Go(func() { // the first caller cancels, and the others still get the file
 		if err := f.Prepare(first, spec(t, cached(server.URL+"/f"))); !errors.Is(err, context.Canceled) {
 			t.Errorf("who left: %v", err)
 		}
@@ -326,8 +326,8 @@ func TestManyWhoWantTheSameShareADownload(t *testing.T) {
 	}
 }
 
-// Who comes while a download is being ended, because all others have left, begins a new one.
-func TestWhoComesAsTheLastOneLeavesGetsTheFile(t *testing.T) {
+// A caller that arrives while an abandoned download is being canceled starts a new one.
+func TestCacheRestartsAbandonedDownload(t *testing.T) {
 	c, err := openCache(t.TempDir(), 1000)
 	if err != nil {
 		t.Fatal(err)
@@ -342,7 +342,7 @@ func TestWhoComesAsTheLastOneLeavesGetsTheFile(t *testing.T) {
 	quick := func(context.Context) (content, error) {
 		return content{ReadCloser: io.NopCloser(strings.NewReader("text")), size: 4, mode: plainMode}, nil
 	}
-	awaited := func() { // the others are in real time
+	awaited := func() { // poll, because the other goroutines run in real time
 		for yes := false; !yes; time.Sleep(time.Millisecond) {
 			c.mu.Lock()
 			yes = c.flights["x"] != nil && c.flights["x"].waiting == 1
@@ -376,7 +376,7 @@ func TestWhoComesAsTheLastOneLeavesGetsTheFile(t *testing.T) {
 	}
 }
 
-func TestTheCacheKeepsWhatWasUsedLast(t *testing.T) {
+func TestCacheEvictsLeastRecentlyUsed(t *testing.T) {
 	site := newSite(t, map[string][]byte{"/a": make([]byte, 400), "/b": make([]byte, 400), "/c": make([]byte, 400), "/big": make([]byte, 1001)})
 	f := newFetcher(t, 1000)
 	get := func(name string) {
@@ -387,23 +387,23 @@ func TestTheCacheKeepsWhatWasUsedLast(t *testing.T) {
 	}
 	get("a")
 	get("b")
-	get("a") // b is the oldest now
-	get("c") // and goes
+	get("a") // b is now the least recently used
+	get("c") // evicts b
 	get("a")
 	if n := site.asked.Load(); n != 3 {
 		t.Errorf("asked %d times for a, b, a, c, a", n)
 	}
-	get("big") // fits in no cache: fetched without
+	get("big") // larger than the cache, so it is fetched directly
 	if u := f.Stats().CacheUsed; u != 800 {
 		t.Errorf("cache holds %d bytes", u)
 	}
 	s := spec(t, cached(site.URL+"/a?chunked=1"))
-	site.files["/a"] = make([]byte, 100_000) // too long for net/http to tell its length
+	site.files["/a"] = make([]byte, 100_000) // too long for net/http to send a Content-Length
 	prepare(t, f, s)
 	if u := f.Stats().CacheUsed; u != 800 {
 		t.Errorf("cache holds %d bytes after a download of unknown size", u)
 	}
-	// What is being read stays, and its room is not given away.
+	// An entry that is being read is not evicted.
 	it, err := parse(cached(site.URL+"/c"), "")
 	if err != nil {
 		t.Fatal(err)
@@ -423,7 +423,7 @@ func TestTheCacheKeepsWhatWasUsedLast(t *testing.T) {
 	}
 }
 
-func TestADownloadThatStallsIsGivenUp(t *testing.T) {
+func TestStalledDownloadTimesOut(t *testing.T) {
 	end := make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/body" {
@@ -448,7 +448,7 @@ func TestADownloadThatStallsIsGivenUp(t *testing.T) {
 	}
 }
 
-func TestAFetchEndsWithItsContext(t *testing.T) {
+func TestFetchStopsWhenContextIsCanceled(t *testing.T) {
 	asked, end := make(chan struct{}, 2), make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { asked <- struct{}{}; <-end }))
 	defer server.Close()
@@ -464,8 +464,8 @@ func TestAFetchEndsWithItsContext(t *testing.T) {
 	}
 }
 
-// A download that takes long is told of while it goes on, also on its way into the cache.
-func TestLongDownloadsAreToldOf(t *testing.T) {
+// A long download logs its progress, even if it goes through the cache.
+func TestLongDownloadsLogProgress(t *testing.T) {
 	site := newSite(t, map[string][]byte{"/big": make([]byte, 3<<20)})
 	f := newFetcher(t, 10<<20)
 	f.cfg.progress = time.Nanosecond
@@ -479,8 +479,8 @@ func TestLongDownloadsAreToldOf(t *testing.T) {
 	}
 }
 
-// Who shares an outer sandbox can put anything in the way of a file that is on its way.
-func TestAPipeThatNobodyReadsHoldsNoFetchUp(t *testing.T) {
+// A task that shares an outer sandbox can plant anything at the destination of a download.
+func TestFIFOAtDestinationDoesNotBlockFetch(t *testing.T) {
 	site := newSite(t, map[string][]byte{"/f": make([]byte, 1<<20)})
 	s := spec(t, uri(site.URL+"/f"))
 	pipe := filepath.Join(s.Sandbox, "f")

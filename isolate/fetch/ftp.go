@@ -15,7 +15,7 @@ import (
 )
 
 // getFTP starts an FTP download in passive mode. As in curl, the ftps scheme means implicit TLS.
-func (f *Fetcher) retrieve(ctx context.Context, u *url.URL) (content, error) {
+func (f *Fetcher) getFTP(ctx context.Context, u *url.URL) (content, error) {
 	port := "21"
 	var options []ftp.DialOption
 	var encrypt *tls.Config
@@ -31,7 +31,7 @@ func (f *Fetcher) retrieve(ctx context.Context, u *url.URL) (content, error) {
 	}
 	// The path starts in the login directory. A second slash, or %2F, makes it absolute (RFC 1738, 3.2.2).
 	path := strings.TrimPrefix(u.Path, "/")
-	return f.watched(ctx, func(ctx context.Context) (content, error) {
+	return f.withStallTimeout(ctx, func(ctx context.Context) (content, error) {
 		server, err := ftp.Dial(address, append(options, ftp.DialWithDialFunc(f.dialer(ctx, u.Hostname(), encrypt)))...)
 		if err != nil {
 			return content{}, err
@@ -47,7 +47,7 @@ func (f *Fetcher) retrieve(ctx context.Context, u *url.URL) (content, error) {
 		if err != nil {
 			return content{}, errors.Join(err, server.Quit())
 		}
-		return content{ReadCloser: retrieved{body, server}, size: size, mode: plainMode}, nil
+		return content{ReadCloser: ftpBody{body, server}, size: size, mode: plainMode}, nil
 	})
 }
 
@@ -81,13 +81,13 @@ func (c tlsConn) Close() error {
 }
 
 // ftpBody is a file that an FTP server is sending.
-type retrieved struct {
+type ftpBody struct {
 	*ftp.Response
 	server *ftp.ServerConn
 }
 
 // Read returns io.EOF only if the server confirms the transfer. An aborted transfer closes the data connection, too.
-func (r retrieved) Read(b []byte) (int, error) {
+func (r ftpBody) Read(b []byte) (int, error) {
 	n, err := r.Response.Read(b)
 	if !errors.Is(err, io.EOF) {
 		return n, err
@@ -102,7 +102,7 @@ func (r retrieved) Read(b []byte) (int, error) {
 }
 
 // Close ignores errors: Read has reported the outcome, and the server may have hung up.
-func (r retrieved) Close() error {
+func (r ftpBody) Close() error {
 	_ = errors.Join(r.Response.Close(), r.server.Quit())
 	return nil
 }

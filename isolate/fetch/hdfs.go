@@ -24,7 +24,7 @@ func (j *job) readHDFS(ctx context.Context, u *url.URL) (content, error) {
 	switch {
 	case isWebHDFS(u.Scheme):
 	case err == nil:
-		return j.fetcher.watched(ctx, func(ctx context.Context) (content, error) { return j.runHadoop(ctx, client, u) })
+		return j.fetcher.withStallTimeout(ctx, func(ctx context.Context) (content, error) { return j.runHadoop(ctx, client, u) })
 	case u.Scheme != "hdfs":
 		return content{}, unsupportedScheme(u.Scheme)
 	case u.Host == "":
@@ -109,8 +109,8 @@ func (j *job) runHadoop(ctx context.Context, client string, u *url.URL) (content
 		cmd.SysProcAttr.Credential = as
 	}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) } // a script has children
-	said := &lastWords{}
-	cmd.Stderr = said
+	stderr := &tailBuffer{}
+	cmd.Stderr = stderr
 	out, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -118,23 +118,23 @@ func (j *job) runHadoop(ctx context.Context, client string, u *url.URL) (content
 	if err != nil {
 		return content{}, fmt.Errorf("hadoop: %w", err)
 	}
-	return content{ReadCloser: &programOutput{ReadCloser: out, cmd: cmd, said: said}, size: -1, mode: plainMode}, nil
+	return content{ReadCloser: &programOutput{ReadCloser: out, cmd: cmd, stderr: stderr}, size: -1, mode: plainMode}, nil
 }
 
 // programOutput is the stdout of a child process. Read returns io.EOF only if the process exits successfully.
 type programOutput struct {
 	io.ReadCloser
-	cmd   *exec.Cmd
-	said  *lastWords
-	ended bool
-	err   error
+	cmd    *exec.Cmd
+	stderr *tailBuffer
+	ended  bool
+	err    error
 }
 
 func (p *programOutput) Read(b []byte) (int, error) {
 	n, err := p.ReadCloser.Read(b)
 	if errors.Is(err, io.EOF) {
 		if bad := p.wait(); bad != nil {
-			return n, fmt.Errorf("hadoop: %w: %s", bad, p.said)
+			return n, fmt.Errorf("hadoop: %w: %s", bad, p.stderr)
 		}
 	}
 	return n, err
@@ -154,9 +154,9 @@ func (p *programOutput) Close() error {
 }
 
 // tailBuffer keeps the last 8 KB written to it.
-type lastWords struct{ text []byte }
+type tailBuffer struct{ text []byte }
 
-func (l *lastWords) Write(b []byte) (int, error) {
+func (l *tailBuffer) Write(b []byte) (int, error) {
 	const longest = 8 << 10
 	l.text = append(l.text, b...)
 	l.text = append([]byte(nil), l.text[max(0, len(l.text)-longest):]...)
@@ -164,7 +164,7 @@ func (l *lastWords) Write(b []byte) (int, error) {
 }
 
 // String returns the last line that is not part of a Java stack trace.
-func (l *lastWords) String() string {
+func (l *tailBuffer) String() string {
 	lines := strings.Split(strings.TrimSpace(string(l.text)), "\n")
 	for len(lines) > 1 && strings.HasPrefix(lines[len(lines)-1], "\t") {
 		lines = lines[:len(lines)-1]

@@ -14,7 +14,7 @@ func Precheck(uri *mesos.CommandInfo_URI) error {
 		err = unsupportedScheme(it.remote.Scheme)
 	}
 	if err != nil {
-		return fmt.Errorf("fetch %q: %w", it.shown, err)
+		return fmt.Errorf("fetch %q: %w", it.redacted, err)
 	}
 	return nil
 }

@@ -70,7 +70,7 @@ func (j *job) getObject(ctx context.Context, u *url.URL) (content, error) {
 		status.StatusCode != http.StatusNotFound && status.code != "AccessDenied" {
 		return from, err
 	}
-	j.say("No object has the key %q; trying %q", u.Path[1:], decoded[1:])
+	j.logf("No object has the key %q; trying %q", u.Path[1:], decoded[1:])
 	return j.fetcher.getKey(ctx, &url.URL{Host: u.Host, Path: decoded}, &s)
 }
 

@@ -16,13 +16,13 @@ import (
 
 // item is a parsed URI to fetch.
 type item struct {
-	uri    *mesos.CommandInfo_URI
-	shown  string   // the URI without its password, for logs and errors
-	remote *url.URL // nil for a local file
-	local  string   // absolute host path of a local file
-	key    string   // the URI without its checksum; identifies the content
-	sum    checksum
-	name   string // destination path, relative to the sandbox
+	uri      *mesos.CommandInfo_URI
+	redacted string   // the URI without its password, for logs and errors
+	remote   *url.URL // nil for a local file
+	local    string   // absolute host path of a local file
+	key      string   // the URI without its checksum; identifies the content
+	sum      checksum
+	name     string // destination path, relative to the sandbox
 }
 
 // checksum is the expected checksum of the content, if the URI specifies one.
@@ -32,13 +32,13 @@ type checksum struct {
 }
 
 // checksumDigits is the number of hex digits in a checksum, by algorithm.
-var digits = map[string]int{"sha256": 64, "sha512": 128}
+var checksumDigits = map[string]int{"sha256": 64, "sha512": 128}
 
 // parse parses a URI. home is the base directory for relative paths; if it is "", they are rejected.
 // Mesos: src/slave/containerizer/fetcher.cpp, Fetcher::basename and uriToLocalPath.
 func parse(uri *mesos.CommandInfo_URI, home string) (item, error) {
 	text := strings.TrimLeft(uri.GetValue(), " \t\r\n")
-	it := item{uri: uri, shown: redact(text)}
+	it := item{uri: uri, redacted: redact(text)}
 	if brokenUserinfo(text) {
 		return it, errors.New("it is not a valid URL: in a user name or password, write / as %2F, ? as %3F, " +
 			"# as %23 and % as %25")
@@ -108,7 +108,7 @@ func cutChecksum(text string) (rest string, sum checksum, err error) {
 		return text, sum, nil
 	}
 	kind, value, found := strings.Cut(fragment, "=")
-	size, known := digits[strings.ToLower(kind)]
+	size, known := checksumDigits[strings.ToLower(kind)]
 	if !found || !known {
 		return text, sum, nil
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestChecksumsAreTakenOutOfTheName(t *testing.T) {
+func TestChecksumIsNotPartOfFileName(t *testing.T) {
 	for text, want := range map[string]string{
 		"http://h/f#sha256=" + sha256Of(""):                                 "f",
 		"http://h/f#SHA512=" + sha256Of("") + strings.ToUpper(sha256Of("")): "f",
@@ -26,8 +26,8 @@ func TestPasswordsOfInvalidURLsStayHidden(t *testing.T) {
 		"https://u:hush?hush@h/f", "https://u:12#hush@h/f", "https://u:hush/a@hush@h/f",
 	} {
 		it, err := parse(uri(text), "")
-		if err == nil || !strings.Contains(err.Error(), "%2F") || strings.Contains(it.shown+err.Error(), "hush") {
-			t.Errorf("%s is shown as %s, with error %v", text, it.shown, err)
+		if err == nil || !strings.Contains(err.Error(), "%2F") || strings.Contains(it.redacted+err.Error(), "hush") {
+			t.Errorf("%s is shown as %s, with error %v", text, it.redacted, err)
 		}
 	}
 	for text, shown := range map[string]string{

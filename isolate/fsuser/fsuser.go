@@ -23,7 +23,7 @@ var Nobody = User{UID: 65534, GID: 65534}
 // error, because f handles untrusted data.
 func (u User) Do(f func() error) error {
 	if u.UID == os.Geteuid() {
-		return guarded(f)
+		return callRecovering(f)
 	}
 	ended := make(chan error, 1)
 	go func() {
@@ -33,12 +33,12 @@ func (u User) Do(f func() error) error {
 			ended <- err
 			return
 		}
-		ended <- guarded(f)
+		ended <- callRecovering(f)
 	}()
 	return <-ended
 }
 
-func guarded(f func() error) (err error) {
+func callRecovering(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("panic: %v", p)

@@ -24,7 +24,7 @@ func open(path string) error {
 	return f.Close()
 }
 
-func TestWhatTheUserMayNotReadIsNotRead(t *testing.T) {
+func TestDoEnforcesReadPermissions(t *testing.T) {
 	isolatetest.Need(t, unix.CAP_SETUID, unix.CAP_SETGID)
 	nobody, err := Lookup("nobody")
 	if err != nil {
@@ -55,20 +55,20 @@ func TestWhatTheUserMayNotReadIsNotRead(t *testing.T) {
 	if err := member.Do(func() error { return open(shared) }); err != nil {
 		t.Errorf("a member of its group: %v", err)
 	}
-	for range 50 { // no thread of the daemon's has kept the user
+	for range 50 { // no thread may have kept the user's credentials
 		if err := open(secret); err != nil {
 			t.Fatalf("the daemon itself: %v", err)
 		}
 	}
 }
 
-func TestWhatIsMadeIsTheUsers(t *testing.T) {
+func TestDoCreatesFilesOwnedByUser(t *testing.T) {
 	isolatetest.Need(t, unix.CAP_SETUID, unix.CAP_SETGID, unix.CAP_CHOWN)
 	dir := t.TempDir()
 	if err := os.Chown(dir, 1234, 5678); err != nil {
 		t.Fatal(err)
 	}
-	root, err := os.OpenRoot(dir) // the way to it need not be the user's
+	root, err := os.OpenRoot(dir) // opened first, because the user may not be able to reach it
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func TestWhatIsMadeIsTheUsers(t *testing.T) {
 	}
 }
 
-func TestAPanicIsAnError(t *testing.T) {
+func TestDoReturnsPanicAsError(t *testing.T) {
 	for _, u := range []User{{UID: os.Geteuid()}, {UID: 65534, GID: 65534}} {
 		if u.UID != os.Geteuid() && os.Geteuid() != 0 {
 			continue
@@ -95,7 +95,7 @@ func TestAPanicIsAnError(t *testing.T) {
 	}
 }
 
-func TestNamesAndNumbersAreUsers(t *testing.T) {
+func TestLookupAcceptsNamesAndNumbers(t *testing.T) {
 	if u, err := Lookup(""); err != nil || u.UID != 0 {
 		t.Errorf(`"": %+v %v`, u, err)
 	}

@@ -23,7 +23,7 @@ type cdiDevice struct {
 }
 
 // findCDIGPUs finds the GPUs of any vendor that CDI specifications describe.
-func specified(t tree) *Driver {
+func findCDIGPUs(t tree) *Driver {
 	d := &Driver{}
 	devices := distinct(d.readCDI(t))
 	users := map[string]int{}

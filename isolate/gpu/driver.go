@@ -45,7 +45,7 @@ func Find(root string) (*Driver, error) {
 	if err != nil || len(d.GPUs) > 0 {
 		return d, err
 	}
-	return specified(tree(root)), nil
+	return findCDIGPUs(tree(root)), nil
 }
 
 // Select keeps only the GPUs with the given numbers.
@@ -86,7 +86,7 @@ func nvidia(t tree) (*Driver, error) {
 	}
 	for _, minor := range minors {
 		g := GPU{File: fmt.Sprint("/dev/nvidia", minor)}
-		if g.More, err = instances(t, minor); err != nil {
+		if g.More, err = migDevices(t, minor); err != nil {
 			return nil, err
 		}
 		d.GPUs = append(d.GPUs, g)
@@ -97,7 +97,7 @@ func nvidia(t tree) (*Driver, error) {
 	for _, file := range companions {
 		d.Common = append(d.Common, t.glob(file)...)
 	}
-	d.Files, err = userland(t)
+	d.Files, err = findDriverFiles(t)
 	return d, err
 }
 
@@ -106,7 +106,7 @@ func nvidia(t tree) (*Driver, error) {
 func minors(t tree) ([]int, error) {
 	var out []int
 	for _, file := range t.glob("/proc/driver/nvidia/gpus/*/information") { // sorted by name, which is the PCI address
-		n, err := field(t.path(file), "Device Minor")
+		n, err := readProcField(t.path(file), "Device Minor")
 		if err != nil {
 			return nil, err
 		}
@@ -125,11 +125,11 @@ func minors(t tree) ([]int, error) {
 }
 
 // migDevices returns the device files of a GPU's MIG partitions. A partitioned GPU is unusable without them.
-func instances(t tree, minor int) ([]string, error) {
+func migDevices(t tree, minor int) ([]string, error) {
 	var out []string
 	at := fmt.Sprintf("/proc/driver/nvidia/capabilities/gpu%d/mig/gi*", minor)
 	for _, file := range append(t.glob(at+"/access"), t.glob(at+"/ci*/access")...) {
-		n, err := field(t.path(file), "DeviceFileMinor")
+		n, err := readProcField(t.path(file), "DeviceFileMinor")
 		if err != nil {
 			return nil, err
 		}
@@ -139,7 +139,7 @@ func instances(t tree, minor int) ([]string, error) {
 }
 
 // readProcField returns the number after "name:" in one of the driver's /proc files.
-func field(file, name string) (int, error) {
+func readProcField(file, name string) (int, error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return 0, err
@@ -158,7 +158,7 @@ func field(file, name string) (int, error) {
 }
 
 // driverDir is the directory that NVIDIA-enabled images list in PATH and LD_LIBRARY_PATH to find the driver.
-const home = "/usr/local/nvidia"
+const driverDir = "/usr/local/nvidia"
 
 // libraries maps the base name of each driver library to the driver capability that needs it.
 // NVIDIA: libnvidia-container, src/nvc_info.c.
@@ -179,7 +179,7 @@ var programs = map[string]string{
 }
 
 // findDriverFiles finds the driver's binaries and its libraries, under all of their names.
-func userland(t tree) ([]File, error) {
+func findDriverFiles(t tree) ([]File, error) {
 	var out []File
 	found := map[string]bool{}
 	add := func(dir, name, below, ability string) error {
@@ -194,7 +194,7 @@ func userland(t tree) ([]File, error) {
 			return err
 		}
 		found[name] = true
-		out = append(out, File{Source: source, Target: filepath.Join(home, below, name), Ability: ability})
+		out = append(out, File{Source: source, Target: filepath.Join(driverDir, below, name), Ability: ability})
 		return nil
 	}
 	for _, dir := range libraryDirs(t) {

@@ -13,7 +13,7 @@ import (
 	"muster/offers/resource"
 )
 
-// machine makes a tree of files, by path; "->X" is a link to X.
+// machine creates a file tree from a map of paths to contents. "->X" is a symlink to X.
 func machine(t *testing.T, files map[string]string) string {
 	t.Helper()
 	root := t.TempDir()
@@ -32,7 +32,7 @@ func machine(t *testing.T, files map[string]string) string {
 	return root
 }
 
-// divided is a machine with two GPUs, of which the tools' first has the second device file and the other is divided.
+// divided is a machine with two GPUs. GPU 0 has minor number 1, and the other GPU has MIG partitions.
 var divided = map[string]string{
 	"proc/driver/nvidia/gpus/0000:17:00.0/information":        "Model: \t\t A\nDevice Minor: \t 1\n",
 	"proc/driver/nvidia/gpus/0000:65:00.0/information":        "Model: \t\t B\nDevice Minor: \t 0\n",
@@ -45,7 +45,7 @@ var divided = map[string]string{
 	"usr/bin/nvidia-smi": "smi",
 }
 
-func TestTheDriverIsFoundAsItIs(t *testing.T) {
+func TestFindDiscoversNVIDIADriver(t *testing.T) {
 	root := machine(t, divided)
 	got, err := Find(root)
 	if err != nil {
@@ -71,7 +71,7 @@ func TestTheDriverIsFoundAsItIs(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotLoadedIs(t *testing.T) {
+func TestLoadCreatesMissingDevices(t *testing.T) {
 	files := map[string]string{}
 	for name, text := range divided {
 		if !strings.HasPrefix(name, "dev/") || name == "dev/nvidia-caps/nvidia-cap13" {
@@ -95,7 +95,7 @@ func TestWhatIsNotLoadedIs(t *testing.T) {
 	}
 }
 
-func TestOtherGPUsAreThoseOfCDI(t *testing.T) {
+func TestFindFallsBackToCDI(t *testing.T) {
 	got, err := Find(machine(t, map[string]string{
 		"etc/cdi/nic.json": `{"kind":"x.com/nic",
             "devices":[{"name":"0","containerEdits":{"deviceNodes":[{"path":"/dev/n"}]}}]}`,
@@ -151,14 +151,14 @@ containerEdits:
 	}
 }
 
-func TestImagesGetWhatTheyAskFor(t *testing.T) {
+func TestStepMountsRequestedDriverCapabilities(t *testing.T) {
 	d, err := Find(machine(t, divided))
 	if err != nil {
 		t.Fatal(err)
 	}
 	const lib, bin = "/usr/local/nvidia/lib64/", "/usr/local/nvidia/bin/"
 	for _, c := range []struct {
-		gpus, env, want string // the files' names, and the lists of directories
+		gpus, env, want string // want lists the mounted files and the path variables
 	}{
 		{"gpus:1", "NVIDIA_VISIBLE_DEVICES=all PATH=/bin", "nvidia-smi libcuda.so.1 libcuda.so.535.1 libnvidia-ml.so.1 LD_LIBRARY_PATH=/usr/local/nvidia/lib64 PATH=/bin:/usr/local/nvidia/bin"},
 		{"gpus:1", "NVIDIA_VISIBLE_DEVICES=all NVIDIA_DRIVER_CAPABILITIES=video LD_LIBRARY_PATH=/usr/local/nvidia/lib64:/x", "libnvidia-encode.so.1 LD_LIBRARY_PATH=/usr/local/nvidia/lib64:/x"},

@@ -50,7 +50,7 @@ func Apply(spec *isolate.Spec, edits []*Edits) {
 			}
 			spec.Volumes = append(slices.Clip(spec.Volumes), m)
 			if strings.Contains(filepath.Base(m.Target), ".so") { // instead of the hook that runs ldconfig
-				spec.Env = extended(spec.Env, "LD_LIBRARY_PATH", filepath.Dir(m.Target))
+				spec.Env = appendToPathList(spec.Env, "LD_LIBRARY_PATH", filepath.Dir(m.Target))
 			}
 		}
 	}

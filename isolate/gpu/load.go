@@ -28,7 +28,7 @@ func Load(ctx context.Context, root string, run func(ctx context.Context, argume
 		}
 		at := fmt.Sprintf("/proc/driver/nvidia/capabilities/gpu%d/mig/gi*", minor)
 		for _, file := range append(t.glob(at+"/access"), t.glob(at+"/ci*/access")...) {
-			n, err := field(t.path(file), "DeviceFileMinor")
+			n, err := readProcField(t.path(file), "DeviceFileMinor")
 			if err != nil {
 				return err
 			}

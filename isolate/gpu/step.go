@@ -52,11 +52,11 @@ func (s Step) Prepare(_ context.Context, spec *isolate.Spec) error {
 		volumes = append(volumes, isolate.Volume{Source: f.Source, Target: f.Target, ReadOnly: true})
 		dirs[filepath.Dir(f.Target)] = true
 		if strings.Contains(filepath.Base(f.Target), ".so") {
-			spec.Env = extended(spec.Env, "LD_LIBRARY_PATH", filepath.Dir(f.Target))
+			spec.Env = appendToPathList(spec.Env, "LD_LIBRARY_PATH", filepath.Dir(f.Target))
 		}
 	}
-	if dirs[home+"/bin"] {
-		spec.Env = extended(spec.Env, "PATH", home+"/bin")
+	if dirs[driverDir+"/bin"] {
+		spec.Env = appendToPathList(spec.Env, "PATH", driverDir+"/bin")
 	}
 	spec.Volumes = volumes
 	return nil
@@ -72,7 +72,7 @@ func lookup(env []string, name string) (string, bool) {
 }
 
 // appendToPathList returns env with dir appended to the path list in the variable name, unless it is already listed.
-func extended(env []string, name, dir string) []string {
+func appendToPathList(env []string, name, dir string) []string {
 	list, _ := lookup(env, name)
 	if slices.Contains(filepath.SplitList(list), dir) {
 		return env

@@ -101,7 +101,7 @@ func (r Run) environment(base []string, c *mesos.CommandInfo, user, home string)
 }
 
 // parseSignal parses a signal in the forms that images use: SIGQUIT, QUIT, 3 or SIGRTMIN+3.
-func signal(text string) (int, error) {
+func parseSignal(text string) (int, error) {
 	if text == "" {
 		return 0, nil
 	}
@@ -130,7 +130,7 @@ func environ(env map[string]string) []string {
 }
 
 // overrideEnv returns env with the variables in more added or replaced.
-func shadow(env []string, more map[string]string) []string {
+func overrideEnv(env []string, more map[string]string) []string {
 	all := map[string]string{}
 	for _, v := range env {
 		name, value, _ := strings.Cut(v, "=")

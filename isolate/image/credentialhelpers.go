@@ -15,7 +15,7 @@ import (
 )
 
 // helperTimeout limits how long a credential helper may run. Some helpers call a cloud API.
-const helperTime = 30 * time.Second
+const helperTimeout = 30 * time.Second
 
 // helpers lists the credential helpers in a Docker config.
 type helpers struct {
@@ -24,7 +24,7 @@ type helpers struct {
 }
 
 // loadCredentials reloads docker_config. Cloud tokens expire within hours and are renewed by rewriting the file.
-func (s *Store) readAccounts() error {
+func (s *Store) loadCredentials() error {
 	if s.cfg.Auth == "" {
 		s.accounts.Store(&credentials{})
 		return nil
@@ -46,8 +46,8 @@ func (s *Store) readAccounts() error {
 
 // credentialsFor returns the node's credentials, including those from the credential helper for registry. If
 // docker_config cannot be reloaded, its previous content is used.
-func (s *Store) accountsFor(ctx context.Context, registry string) credentials {
-	if err := s.readAccounts(); err != nil {
+func (s *Store) credentialsFor(ctx context.Context, registry string) credentials {
+	if err := s.loadCredentials(); err != nil {
 		s.log.Warn("docker_config cannot be read: accounts are those of before", "err", err)
 	}
 	accounts, by := *s.accounts.Load(), s.helpers.Load()
@@ -66,7 +66,7 @@ func (s *Store) accountsFor(ctx context.Context, registry string) credentials {
 	if program == "" {
 		return accounts
 	}
-	a, err := askHelper(ctx, program, server)
+	a, err := runHelper(ctx, program, server)
 	if err != nil {
 		s.log.Warn("a credential helper has no account", "registry", registry, "helper", program, "err", err)
 		return accounts
@@ -78,11 +78,11 @@ func (s *Store) accountsFor(ctx context.Context, registry string) credentials {
 }
 
 // runHelper runs "docker-credential-PROGRAM get", as Docker does. The helper's output is never logged.
-func askHelper(ctx context.Context, program, server string) (authn.AuthConfig, error) {
+func runHelper(ctx context.Context, program, server string) (authn.AuthConfig, error) {
 	if program != filepath.Base(program) {
 		return authn.AuthConfig{}, fmt.Errorf("%q is no name of a helper", program)
 	}
-	ctx, cancel := context.WithTimeout(ctx, helperTime)
+	ctx, cancel := context.WithTimeout(ctx, helperTimeout)
 	defer cancel()
 	c := exec.CommandContext(ctx, "docker-credential-"+program, "get")
 	c.Stdin = strings.NewReader(server)

@@ -20,8 +20,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// A cloud's tokens last for hours: who renews them writes the file anew, or has a program that knows them.
-func TestAccountsAreThoseOfNow(t *testing.T) {
+// Cloud tokens expire within hours, and are renewed by rewriting the file or through a credential helper.
+func TestCredentialsAreReloadedForEachPull(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "config.json")
 	write := func(name, text string, mode os.FileMode) {
@@ -38,7 +38,7 @@ func TestAccountsAreThoseOfNow(t *testing.T) {
 	for registry, want := range map[string]authn.AuthConfig{
 		"a.example": {Username: "ann", Password: "new"}, "b.example": {Username: "bob", Password: "of https://b.example"},
 	} {
-		if got, _ := s.accountsFor(t.Context(), registry).of(registry + "/x"); got != want {
+		if got, _ := s.credentialsFor(t.Context(), registry).of(registry + "/x"); got != want {
 			t.Errorf("%s: an account of %q that is not the one of now", registry, got.Username)
 		}
 	}
@@ -48,13 +48,13 @@ func TestAccountsAreThoseOfNow(t *testing.T) {
 	for registry, want := range map[string]string{
 		"a.example": "of a.example", "index.docker.io": "of https://index.docker.io/v1/",
 	} {
-		if got, _ := s.accountsFor(t.Context(), registry).of(registry + "/x"); got.Password != want {
+		if got, _ := s.credentialsFor(t.Context(), registry).of(registry + "/x"); got.Password != want {
 			t.Errorf("%s: password %q, want %q", registry, got.Password, want)
 		}
 	}
 }
 
-func TestARegistryIsAskedAgainWhenItSays(t *testing.T) {
+func TestRateLimitedRequestHonorsRetryAfter(t *testing.T) {
 	asked := 0
 	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if asked++; asked == 1 {
@@ -63,10 +63,10 @@ func TestARegistryIsAskedAgainWhenItSays(t *testing.T) {
 		}
 	}))
 	defer registry.Close()
-	w := newWire(nil, time.Minute)
+	w := newRegistryTransport(nil, time.Minute)
 	defer w.close()
 	var told []string
-	r, err := http.NewRequestWithContext(telling(t.Context(), func(line string) { told = append(told, line) }), http.MethodGet, registry.URL, nil)
+	r, err := http.NewRequestWithContext(withProgress(t.Context(), func(line string) { told = append(told, line) }), http.MethodGet, registry.URL, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,16 +82,16 @@ func TestARegistryIsAskedAgainWhenItSays(t *testing.T) {
 	}
 }
 
-func TestSignalsAreReadAsImagesNameThem(t *testing.T) {
+func TestParseSignalAcceptsImageFormats(t *testing.T) {
 	for text, want := range map[string]int{"": 0, "SIGQUIT": 3, "quit": 3, "15": 15, "SIGRTMIN+3": 37, "SIGFLY": -1, "65": -1, "SIGRTMIN+x": -1} {
-		if got, err := signal(text); (err != nil) != (want < 0) || err == nil && got != want {
+		if got, err := parseSignal(text); (err != nil) != (want < 0) || err == nil && got != want {
 			t.Errorf("%q: %d, %v", text, got, err)
 		}
 	}
 }
 
-// As PaaSTA has them.
-func TestParametersThatHaveAnEqualHere(t *testing.T) {
+// These are the parameters that PaaSTA sets.
+func TestPaaSTADockerParametersAreAccepted(t *testing.T) {
 	c := &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{}}
 	for _, p := range [][2]string{
 		{"memory-swap", "1024m"}, {"cpu-period", "100000"}, {"cpu-quota", "1000000"}, {"label", "paasta_service=x"}, {"init", "true"}, {"cap-drop", "SETPCAP"},
@@ -99,7 +99,7 @@ func TestParametersThatHaveAnEqualHere(t *testing.T) {
 	} {
 		c.Docker.Parameters = append(c.Docker.Parameters, &mesos.Parameter{Key: &p[0], Value: &p[1]})
 	}
-	o, err := docker(c, &Config{})
+	o, err := parseDockerInfo(c, &Config{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,8 +111,8 @@ func TestParametersThatHaveAnEqualHere(t *testing.T) {
 	}
 }
 
-// As Marathon's tasks bring the account for their image.
-func TestATaskMayBringItsAccount(t *testing.T) {
+// This is how Marathon tasks pass registry credentials.
+func TestDockerConfigIsReadFromTaskURIs(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "docker.tar.gz")
 	f, err := os.Create(file)
 	if err != nil {
@@ -134,16 +134,16 @@ func TestATaskMayBringItsAccount(t *testing.T) {
 		}
 		return &isolate.Spec{Command: c}
 	}
-	if got := string(brought(uris("http://x/docker.tar.gz", "/nonexistent/docker.tar.gz", "file://"+file))); got != config {
+	if got := string(dockerConfigFromURIs(uris("http://x/docker.tar.gz", "/nonexistent/docker.tar.gz", "file://"+file))); got != config {
 		t.Errorf("%q", got)
 	}
-	if got := brought(uris("http://x/docker.tar.gz", "/etc/passwd")); got != nil {
+	if got := dockerConfigFromURIs(uris("http://x/docker.tar.gz", "/etc/passwd")); got != nil {
 		t.Errorf("%q", got)
 	}
 }
 
-// On premises a registry's token service often is at an address of a private network.
-func TestATokenServiceMayBeWhereTheOperatorSays(t *testing.T) {
+// An on-premises registry often has its token service at a private address.
+func TestTokenServiceAtListedPrivateAddressIsAllowed(t *testing.T) {
 	r := registry.New(t)
 	image := r.Push("guarded", registry.Image(t, v1.Config{}, users(t)))
 	tokens := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(`{"token":"t"}`)) }))

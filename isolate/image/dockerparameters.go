@@ -52,7 +52,7 @@ func (o *options) limits(task map[string]float64) map[string]float64 {
 
 // parseDockerInfo applies the DockerInfo of c. It rejects anything that this node cannot provide, with an error that
 // names the field or parameter.
-func docker(c *mesos.ContainerInfo, cfg *Config) (*options, error) {
+func parseDockerInfo(c *mesos.ContainerInfo, cfg *Config) (*options, error) {
 	o := &options{env: map[string]string{}, sysctls: map[string]string{}, devices: cfg.Devices, container: c}
 	info := c.GetDocker()
 	caps := capabilities{kept: defaultCapabilities(isolate.OwnNetwork(c))}
@@ -69,7 +69,7 @@ func docker(c *mesos.ContainerInfo, cfg *Config) (*options, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%w: docker.parameters: %s: %w", isolate.ErrStart, p.GetKey(), err)
 		}
-		if why := elsewhere[p.GetKey()]; why != "" {
+		if why := parameterAlternatives[p.GetKey()]; why != "" {
 			return nil, fmt.Errorf("%w: docker.parameters: %s: not supported: %s", isolate.ErrStart, p.GetKey(), why)
 		}
 		if !known {
@@ -78,7 +78,7 @@ func docker(c *mesos.ContainerInfo, cfg *Config) (*options, error) {
 		}
 	}
 	if caps.changed {
-		o.rights(caps.kept)
+		o.setCapabilities(caps.kept)
 	}
 	return o, nil
 }
@@ -90,7 +90,7 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 	"hostname":   func(o *options, v string, _ *capabilities) error { o.hostname = v; return nil },
 	"entrypoint": func(o *options, v string, _ *capabilities) error { o.entrypoint = &v; return nil },
 	"env":        (*options).setEnv,
-	"label":      nothing, // there is no API for querying labels
+	"label":      ignoreParameter, // there is no API for querying labels
 	"init": func(o *options, v string, _ *capabilities) error { // by default there is an init, unless the command is one itself
 		with, err := parseBool(v)
 		first := !with
@@ -101,7 +101,7 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 		o.readOnly, err = parseBool(v)
 		return err
 	},
-	"name": nothing, // containers cannot be looked up by name
+	"name": ignoreParameter, // containers cannot be looked up by name
 	"log-driver": func(_ *options, v string, _ *capabilities) error {
 		if v == "json-file" || v == "local" {
 			return nil // equivalent: the output is stored on this node and can be read
@@ -133,15 +133,15 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 		return nil
 	},
 	"ulimit":     (*options).setLimit,
-	"cpus":       func(o *options, v string, _ *capabilities) error { return amount(&o.cpus, v) },
-	"cpu-quota":  func(o *options, v string, _ *capabilities) error { return amount(&o.quota, v) },
-	"cpu-period": func(o *options, v string, _ *capabilities) error { return amount(&o.period, v) },
+	"cpus":       func(o *options, v string, _ *capabilities) error { return parseAmount(&o.cpus, v) },
+	"cpu-quota":  func(o *options, v string, _ *capabilities) error { return parseAmount(&o.quota, v) },
+	"cpu-period": func(o *options, v string, _ *capabilities) error { return parseAmount(&o.period, v) },
 	// Swap is a node-wide setting, and is off unless the operator enables it.
-	"memory-swap":       nothing,
-	"memory-swappiness": nothing,
-	"log-opt":           nothing, // node/agent/spec handles max-size and max-file
+	"memory-swap":       ignoreParameter,
+	"memory-swappiness": ignoreParameter,
+	"log-opt":           ignoreParameter, // node/agent/spec handles max-size and max-file
 	"stop-signal": func(o *options, v string, _ *capabilities) error {
-		_, err := signal(v)
+		_, err := parseSignal(v)
 		o.stopSignal = v
 		return err
 	},
@@ -150,16 +150,16 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 	"shm-size": (*options).setShm,
 	"volume":   (*options).setVolume,
 	"mount":    (*options).setMount,
-	"rm":       nothing, // containers are always removed
-	"detach":   nothing, // containers are always detached
-	"expose":   nothing, // all ports are reachable
+	"rm":       ignoreParameter, // containers are always removed
+	"detach":   ignoreParameter, // containers are always detached
+	"expose":   ignoreParameter, // all ports are reachable
 	"runtime": func(_ *options, v string, _ *capabilities) error {
 		if v == "runc" || v == "nvidia" {
 			return nil // containers with GPUs already get what the nvidia runtime adds
 		}
 		return fmt.Errorf("%q is not supported", v)
 	},
-	"tmpfs": nothing, // handled by isolate/volume
+	"tmpfs": ignoreParameter, // handled by isolate/volume
 	"security-opt": func(o *options, v string, _ *capabilities) error {
 		if o.privileged {
 			return fmt.Errorf("%q is not supported beside docker.privileged", v)
@@ -171,11 +171,11 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 	},
 }
 
-func nothing(*options, string, *capabilities) error { return nil }
+func ignoreParameter(*options, string, *capabilities) error { return nil }
 
-// elsewhere has advice for unsupported parameters that have an alternative. Users of frameworks, services and jobs
+// parameterAlternatives has advice for unsupported parameters that have an alternative. Users of frameworks, services and jobs
 // all read it, so it avoids field names.
-var elsewhere = map[string]string{
+var parameterAlternatives = map[string]string{
 	"cpu-shares": ofResources, "memory": ofResources, "memory-reservation": ofResources,
 	"gpus":         ofResources,
 	"stop-timeout": "set the task's kill grace period",
@@ -216,7 +216,7 @@ func (o *options) set(key, value string, caps *capabilities) (bool, error) {
 	return true, set(o, value, caps)
 }
 
-func amount(to *float64, v string) (err error) {
+func parseAmount(to *float64, v string) (err error) {
 	if *to, err = strconv.ParseFloat(v, 64); err != nil || !(*to >= 0 && *to < 1e12) {
 		return fmt.Errorf("%q is no amount", v)
 	}
@@ -294,7 +294,7 @@ func (o *options) linux() *mesos.LinuxInfo {
 }
 
 // setCapabilities sets the container's effective and bounding capabilities to exactly kept.
-func (o *options) rights(kept map[string]int32) {
+func (o *options) setCapabilities(kept map[string]int32) {
 	delete(kept, "UNKNOWN")
 	info := &mesos.CapabilityInfo{}
 	for _, name := range slices.Sorted(maps.Keys(kept)) {

@@ -14,7 +14,7 @@ import (
 
 // ignoredVolumeOptions lists volume options that need no action. A container's mounts never propagate, and there are no
 // SELinux labels to change.
-var harmless = []string{"rw", "z", "Z", "cached", "delegated", "consistent", "nocopy", "private", "rprivate"}
+var ignoredVolumeOptions = []string{"rw", "z", "Z", "cached", "delegated", "consistent", "nocopy", "private", "rprivate"}
 
 // setVolume parses a volume parameter: [HOST-PATH|NAME:]CONTAINER-PATH[:OPTION,…].
 func (o *options) setVolume(v string, _ *capabilities) error {
@@ -27,7 +27,7 @@ func (o *options) setVolume(v string, _ *capabilities) error {
 	if len(parts) == 3 {
 		for _, option := range strings.Split(parts[2], ",") {
 			readOnly = readOnly || option == "ro"
-			if option != "ro" && !slices.Contains(harmless, option) {
+			if option != "ro" && !slices.Contains(ignoredVolumeOptions, option) {
 				return fmt.Errorf("%q: option %q is not supported", v, option)
 			}
 		}
@@ -36,12 +36,12 @@ func (o *options) setVolume(v string, _ *capabilities) error {
 	if len(parts) != 2 || parts[0] == "" || !path.IsAbs(parts[1]) {
 		return fmt.Errorf("%q is not /HOST:/CONTAINER[:ro] or NAME:/CONTAINER[:ro]", v)
 	}
-	o.volume(parts[0], parts[1], readOnly)
+	o.addVolume(parts[0], parts[1], readOnly)
 	return nil
 }
 
 // addVolume adds a host path volume, or a named volume if source is not an absolute path.
-func (o *options) volume(source, target string, readOnly bool) {
+func (o *options) addVolume(source, target string, readOnly bool) {
 	added := &mesos.Volume{Mode: mesos.Volume_RW.Enum(), ContainerPath: &target}
 	if readOnly {
 		added.Mode = mesos.Volume_RO.Enum()
@@ -78,7 +78,7 @@ func (o *options) setMount(v string, _ *capabilities) error {
 		case "tmpfs-size", "tmpfs-mode":
 			memory = append(memory, &mesos.Parameter{Key: proto.String(strings.TrimPrefix(name, "tmpfs-")), Value: &value})
 		case "bind-propagation", "consistency":
-			if !slices.Contains(harmless, value) {
+			if !slices.Contains(ignoredVolumeOptions, value) {
 				return fmt.Errorf("%q: %s is not supported", v, option)
 			}
 		default:
@@ -93,7 +93,7 @@ func (o *options) setMount(v string, _ *capabilities) error {
 	case kind == "volume" && source == "":
 		o.writable = append(o.writable, target)
 	case kind == "volume" && !path.IsAbs(source), kind == "bind" && path.IsAbs(source):
-		o.volume(source, target, readOnly)
+		o.addVolume(source, target, readOnly)
 	default:
 		return fmt.Errorf("%q is no mount of type bind, volume or tmpfs", v)
 	}

@@ -16,7 +16,7 @@ func TestTLSErrorsMentionInsecureRegistries(t *testing.T) {
 	selfSigned.Config.ErrorLog = log.New(io.Discard, "", 0)
 	selfSigned.StartTLS()
 	defer selfSigned.Close()
-	w := newWire(nil, time.Minute)
+	w := newRegistryTransport(nil, time.Minute)
 	defer w.close()
 	for _, s := range []*httptest.Server{plain, selfSigned} {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+s.Listener.Addr().String()+"/v2/", nil)

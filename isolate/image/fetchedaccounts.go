@@ -18,13 +18,13 @@ import (
 )
 
 // maxDockerConfig is the maximum size of a Docker config file, in bytes.
-const maxAccounts = 1 << 20
+const maxDockerConfig = 1 << 20
 
 // dockerConfigFromURIs returns the Docker config among the URIs of a task of type DOCKER, or nil if there is none.
 // Marathon tasks pass registry credentials with a URI such as file:///etc/docker.tar.gz, which works in Mesos because
 // it fetches before Docker pulls. Only local files are considered, and they are read as the task's user. The fetcher
 // reports files that cannot be read.
-func brought(spec *isolate.Spec) (config []byte) {
+func dockerConfigFromURIs(spec *isolate.Spec) (config []byte) {
 	who, err := fsuser.Lookup(spec.User)
 	if err != nil {
 		return nil
@@ -45,7 +45,7 @@ func brought(spec *isolate.Spec) (config []byte) {
 			if packed {
 				config, err = configIn(f)
 			} else {
-				config, err = io.ReadAll(io.LimitReader(f, maxAccounts))
+				config, err = io.ReadAll(io.LimitReader(f, maxDockerConfig))
 			}
 			return err
 		})
@@ -62,14 +62,14 @@ func configIn(archive io.Reader) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	files := tar.NewReader(io.LimitReader(z, 8*maxAccounts))
+	files := tar.NewReader(io.LimitReader(z, 8*maxDockerConfig))
 	for {
 		h, err := files.Next()
 		if err != nil {
 			return nil, err
 		}
 		if name := path.Clean(h.Name); name == ".docker/config.json" || name == ".dockercfg" {
-			body, err := io.ReadAll(io.LimitReader(files, maxAccounts))
+			body, err := io.ReadAll(io.LimitReader(files, maxDockerConfig))
 			return bytes.TrimSpace(body), err
 		}
 	}

@@ -76,11 +76,11 @@ func (s *Store) Prune(ctx context.Context, excluded []string) error {
 func (s *Store) PruneUnretained(ctx context.Context) error { return s.prune(ctx, nil, false) }
 
 func (s *Store) prune(ctx context.Context, excluded []string, alsoRetained bool) error {
-	stay, err := s.names(append(slices.Clone(excluded), s.cfg.GC.Excluded...))
+	stay, err := s.canonicalNames(append(slices.Clone(excluded), s.cfg.GC.Excluded...))
 	if err != nil {
 		return err
 	}
-	unlock, err := s.clearing.lock(ctx, "")
+	unlock, err := s.evictLock.lock(ctx, "")
 	if err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (s *Store) prune(ctx context.Context, excluded []string, alsoRetained bool)
 }
 
 // canonicalNames converts image names to the form that the catalog uses.
-func (s *Store) names(texts []string) ([]string, error) {
+func (s *Store) canonicalNames(texts []string) ([]string, error) {
 	var out []string
 	for _, text := range texts {
 		ref, err := s.origin.parse(text, s.cfg.Insecure)
@@ -106,7 +106,7 @@ func (s *Store) names(texts []string) ([]string, error) {
 func (s *Store) unused(stay []string, alsoRetained bool) []*Image {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	busy := s.busy()
+	busy := s.imagesInUse()
 	for _, name := range stay {
 		if n, ok := s.catalog.Names[name]; ok {
 			busy[n.Image] = true
@@ -129,7 +129,7 @@ func (s *Store) unused(stay []string, alsoRetained bool) []*Image {
 }
 
 // imagesInUse returns the IDs of the images that containers use or are about to use. The caller must hold mu.
-func (s *Store) busy() map[string]bool {
+func (s *Store) imagesInUse() map[string]bool {
 	busy := map[string]bool{}
 	for id := range s.pinned {
 		busy[id] = true
@@ -151,10 +151,10 @@ func (s *Store) remove(ctx context.Context, images []*Image) error {
 	forget := func() error {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		busy := s.busy()
+		busy := s.imagesInUse()
 		for _, img := range images {
 			if !busy[img.ID] {
-				s.forget(img.ID)
+				s.dropImage(img.ID)
 				removed++
 			}
 		}
@@ -163,7 +163,7 @@ func (s *Store) remove(ctx context.Context, images []*Image) error {
 	if err := forget(); err != nil && !errors.Is(err, unix.ENOSPC) {
 		return fmt.Errorf("images: %w", err)
 	}
-	layers, err := s.sweep(ctx)
+	layers, err := s.sweepLayers(ctx)
 	if removed > 0 || layers > 0 {
 		s.log.Info("unused images removed", "images", removed, "layers", layers)
 	}
@@ -171,7 +171,7 @@ func (s *Store) remove(ctx context.Context, images []*Image) error {
 }
 
 // sweepLayers removes the layers that belong to no image.
-func (s *Store) sweep(ctx context.Context) (n int, err error) {
+func (s *Store) sweepLayers(ctx context.Context) (n int, err error) {
 	entries, err := os.ReadDir(s.path("layers"))
 	if err != nil {
 		return 0, fmt.Errorf("images: %w", err)
@@ -180,7 +180,7 @@ func (s *Store) sweep(ctx context.Context) (n int, err error) {
 		if ctx.Err() != nil {
 			return n, context.Cause(ctx)
 		}
-		aside, err := s.setAside(e.Name())
+		aside, err := s.trashLayer(e.Name())
 		if err == nil && aside != "" {
 			n++
 			err = os.RemoveAll(aside)
@@ -194,7 +194,7 @@ func (s *Store) sweep(ctx context.Context) (n int, err error) {
 
 // trashLayer atomically moves a layer out of the store if it is neither referenced nor pinned. It returns the new path,
 // or "" if the layer stays.
-func (s *Store) setAside(dir string) (string, error) {
+func (s *Store) trashLayer(dir string) (string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, img := range s.catalog.Images {
@@ -229,7 +229,7 @@ func (s *Store) Run(ctx context.Context) error {
 		case <-tick.C:
 			err := s.collect(ctx, stillFull)
 			if err == nil {
-				stillFull, err = s.full()
+				stillFull, err = s.diskFull()
 			}
 			if err != nil && ctx.Err() == nil {
 				s.log.Warn("failed to remove unused images", "err", err)
@@ -246,11 +246,11 @@ func (s *Store) Collect(ctx context.Context) error { return s.collect(ctx, false
 func (s *Store) CollectRetained(ctx context.Context) error { return s.collect(ctx, true) }
 
 func (s *Store) collect(ctx context.Context, alsoRetained bool) error {
-	stay, err := s.names(s.cfg.GC.Excluded)
+	stay, err := s.canonicalNames(s.cfg.GC.Excluded)
 	if err != nil {
 		return err
 	}
-	unlock, err := s.clearing.lock(ctx, "")
+	unlock, err := s.evictLock.lock(ctx, "")
 	if err != nil {
 		return err
 	}
@@ -262,7 +262,7 @@ func (s *Store) collect(ctx context.Context, alsoRetained bool) error {
 		}
 	}
 	for _, img := range s.unused(stay, alsoRetained) {
-		full, err := s.full()
+		full, err := s.diskFull()
 		if err != nil || !full {
 			return err
 		}
@@ -275,21 +275,21 @@ func (s *Store) collect(ctx context.Context, alsoRetained bool) error {
 
 // makeRoom frees disk space for size bytes by evicting unused images, least recently used first. It evicts nothing if
 // all of them together would not be enough.
-func (s *Store) makeRoom(ctx context.Context, size int64) (room, error) {
-	left, err := s.room()
+func (s *Store) makeRoom(ctx context.Context, size int64) (diskSpace, error) {
+	left, err := s.availableSpace()
 	if err != nil || left.has(size) {
 		return left, err
 	}
-	stay, err := s.names(s.cfg.GC.Excluded)
+	stay, err := s.canonicalNames(s.cfg.GC.Excluded)
 	if err != nil {
 		return left, err
 	}
-	unlock, err := s.clearing.lock(ctx, "")
+	unlock, err := s.evictLock.lock(ctx, "")
 	if err != nil {
 		return left, err
 	}
 	defer unlock()
-	if left, err = s.room(); err != nil || left.has(size) {
+	if left, err = s.availableSpace(); err != nil || left.has(size) {
 		return left, err
 	}
 	unused, most := s.unused(stay, true), left.bytes
@@ -302,7 +302,7 @@ func (s *Store) makeRoom(ctx context.Context, size int64) (room, error) {
 		if err := s.remove(ctx, unused[:1]); err != nil {
 			return left, err
 		}
-		if left, err = s.room(); err != nil {
+		if left, err = s.availableSpace(); err != nil {
 			return left, err
 		}
 		unused = unused[1:]
@@ -314,7 +314,7 @@ func (s *Store) makeRoom(ctx context.Context, size int64) (room, error) {
 }
 
 // diskFull reports whether the free space or the free inodes are below GC.Headroom.
-func (s *Store) full() (bool, error) {
+func (s *Store) diskFull() (bool, error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(s.cfg.Dir, &st); err != nil {
 		return false, fmt.Errorf("images: %w", err)
@@ -324,7 +324,7 @@ func (s *Store) full() (bool, error) {
 }
 
 // recordUse records that a container uses images. The caller must have pinned them.
-func (s *Store) take(id isolate.ID, workload string, images []string) error {
+func (s *Store) recordUse(id isolate.ID, workload string, images []string) error {
 	dir := s.path("containers", string(id))
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -335,7 +335,7 @@ func (s *Store) take(id isolate.ID, workload string, images []string) error {
 	s.mu.Lock()
 	s.uses[id] = use{Images: images}
 	s.mu.Unlock()
-	return s.change(func(c *catalog) {
+	return s.updateCatalog(func(c *catalog) {
 		if workload != "" {
 			c.Retained[workload] = images
 		}
@@ -348,7 +348,7 @@ func (s *Store) take(id isolate.ID, workload string, images []string) error {
 }
 
 // imagesOf returns the images that were already recorded for a container.
-func (s *Store) taken(id isolate.ID) []*Image {
+func (s *Store) imagesOf(id isolate.ID) []*Image {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var out []*Image
@@ -364,7 +364,7 @@ func (s *Store) taken(id isolate.ID) []*Image {
 
 // releaseContainer ends a container's use of its images. Its writable layers can be large, so they are renamed and then
 // removed in the background.
-func (s *Store) leave(id isolate.ID) error {
+func (s *Store) releaseContainer(id isolate.ID) error {
 	if id == "" || filepath.Base(string(id)) != string(id) {
 		return nil // not a valid container ID
 	}
@@ -376,7 +376,7 @@ func (s *Store) leave(id isolate.ID) error {
 	if err := os.Rename(dir, aside); err != nil {
 		return err
 	}
-	s.removals.Go(func() { s.removeLeft(aside) })
+	s.removals.Go(func() { s.removeScratch(aside) })
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.uses, id)
@@ -385,7 +385,7 @@ func (s *Store) leave(id isolate.ID) error {
 
 // removeScratch removes the directory of a released container. Removals run one at a time. Those still pending when the
 // store is closed are done by the next Open.
-func (s *Store) removeLeft(aside string) {
+func (s *Store) removeScratch(aside string) {
 	s.removing.Lock()
 	defer s.removing.Unlock()
 	if s.closed.Load() {

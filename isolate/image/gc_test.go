@@ -39,14 +39,14 @@ func ids(images ...*Image) (out []string) {
 	return out
 }
 
-func TestPruneKeepsWhatIsUsedOrExcluded(t *testing.T) {
+func TestPruneKeepsUsedAndExcludedImages(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	base := text(t, "a", "base")
 	image := func(name string) *Image {
 		return s.pulled(t, Request{Name: r.Push(name, registry.Image(t, v1.Config{User: name}, base, text(t, "b", name)))})
 	}
 	used, excluded, unused := image("used:1"), image("excluded:1"), image("unused:1")
-	if err := s.take("c1", "", []string{used.ID}); err != nil {
+	if err := s.recordUse("c1", "", []string{used.ID}); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Prune(t.Context(), []string{r.Host + "/excluded:1"}); err != nil {
@@ -58,7 +58,7 @@ func TestPruneKeepsWhatIsUsedOrExcluded(t *testing.T) {
 	if n := strings.Count(s.files(t), "layers/"); n != 3 {
 		t.Errorf("%d layers are left: %s", n, s.files(t))
 	}
-	// As a later daemon finds it.
+	// Reopen the store, as a restarted daemon would.
 	s = open(t, s.cfg)
 	if err := s.Prune(t.Context(), nil); err != nil {
 		t.Fatal(err)
@@ -70,7 +70,7 @@ func TestPruneKeepsWhatIsUsedOrExcluded(t *testing.T) {
 	if len(list) != 1 || !slices.Equal(list[0].Containers, []string{"c1"}) || !slices.Equal(list[0].Names, []string{r.Host + "/used:1"}) {
 		t.Errorf("list: %+v", list)
 	}
-	if err := s.leave("c1"); err != nil {
+	if err := s.releaseContainer("c1"); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Prune(t.Context(), nil); err != nil || s.files(t) != "" || len(s.ids(t)) != 0 {
@@ -81,9 +81,8 @@ func TestPruneKeepsWhatIsUsedOrExcluded(t *testing.T) {
 	}
 }
 
-// A store that was killed at any point is whole again when it is opened.
-// Two images that are pulled at once make room on a full disk together.
-func TestSeveralRemoveAtOnce(t *testing.T) {
+// Concurrent pulls may free space on a full disk at the same time.
+func TestConcurrentRemovalsSucceed(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	var layers []v1.Layer
 	for n := range 30 {
@@ -101,7 +100,7 @@ func TestSeveralRemoveAtOnce(t *testing.T) {
 	}
 }
 
-func TestWhatIsHalfIsNotUsed(t *testing.T) {
+func TestStoreRecoversFromInterruptedOperations(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	full := r.Push("x:1", registry.Image(t, v1.Config{}, text(t, "a", "1"), text(t, "b", "2")))
 	img := s.pulled(t, Request{Name: full})
@@ -113,7 +112,7 @@ func TestWhatIsHalfIsNotUsed(t *testing.T) {
 			return os.Rename(s.layerDir(img.Layers[0]), s.path("part", "gone-x"))
 		},
 		"after images were forgotten, before their layers went": func() error {
-			return writeJSON(s.path("catalog.json"), catalog{Images: map[string]*Image{}, Names: map[string]named{}})
+			return writeJSON(s.path("catalog.json"), catalog{Images: map[string]*Image{}, Names: map[string]nameEntry{}})
 		},
 		"before a container's use was written": func() error { return os.MkdirAll(s.path("containers", "c9"), 0o700) },
 		"in the middle of writing the catalog": func() error { return os.WriteFile(s.path(".catalog.json-1"), []byte("{"), 0o600) },
@@ -126,7 +125,7 @@ func TestWhatIsHalfIsNotUsed(t *testing.T) {
 			t.Errorf("%s: left %s", name, got)
 		}
 		s.pulled(t, Request{Name: full})
-		for _, dir := range s.dirs(img.Layers) {
+		for _, dir := range s.layerPaths(img.Layers) {
 			if entries, err := os.ReadDir(dir); len(entries) != 1 || err != nil {
 				t.Errorf("%s: %s holds %v, %v", name, dir, entries, err)
 			}
@@ -136,19 +135,19 @@ func TestWhatIsHalfIsNotUsed(t *testing.T) {
 	if err != nil || !slices.Equal(ids, []isolate.ID{"c9"}) {
 		t.Errorf("list: %v %v", ids, err)
 	}
-	if err := s.leave("c9"); err != nil {
+	if err := s.releaseContainer("c9"); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestOldImagesAndThoseOfAFullDiskGo(t *testing.T) {
+func TestCollectEvictsByAgeAndDiskPressure(t *testing.T) {
 	r := registry.New(t)
 	s := open(t, Config{GC: GC{Age: time.Hour, Headroom: 1e-9, Excluded: []string{r.Host + "/stays:1"}}})
 	image := func(name string) *Image {
 		return s.pulled(t, Request{Name: r.Push(name, registry.Image(t, v1.Config{User: name}, text(t, "b", name)))})
 	}
 	old, stays, young := image("old:1"), image("stays:1"), image("young:1")
-	err := s.change(func(c *catalog) {
+	err := s.updateCatalog(func(c *catalog) {
 		for _, id := range ids(old, stays) {
 			img := *c.Images[id]
 			img.Used = time.Now().Add(-2 * time.Hour)
@@ -161,7 +160,7 @@ func TestOldImagesAndThoseOfAFullDiskGo(t *testing.T) {
 	if err := s.Collect(t.Context()); err != nil || !slices.Equal(s.ids(t), ids(stays, young)) {
 		t.Errorf("by age: %v, %v", s.ids(t), err)
 	}
-	s.cfg.GC.Headroom = 0.999999 // more than can be free
+	s.cfg.GC.Headroom = 0.999999 // more than can ever be free
 	if err := s.Collect(t.Context()); err != nil || !slices.Equal(s.ids(t), ids(stays)) {
 		t.Errorf("by need: %v, %v", s.ids(t), err)
 	}
@@ -172,7 +171,7 @@ func TestImagesOfServicesAndJobsAreEvictedLast(t *testing.T) {
 	s := open(t, cfg)
 	run := func(name, workload string) *Image {
 		img := s.pulled(t, Request{Name: r.Push(name, registry.Image(t, v1.Config{User: name}, text(t, "b", name)))})
-		if err := errors.Join(s.take("c", workload, ids(img)), s.leave("c")); err != nil {
+		if err := errors.Join(s.recordUse("c", workload, ids(img)), s.releaseContainer("c")); err != nil {
 			t.Fatal(err)
 		}
 		return img
@@ -193,8 +192,8 @@ func TestImagesOfServicesAndJobsAreEvictedLast(t *testing.T) {
 	}
 }
 
-// On a disk that holds two of them, what is unused gives way, as long as that helps.
-func TestUnusedImagesMakeRoom(t *testing.T) {
+// The disk holds two images. Unused ones are evicted, but only if that frees enough space.
+func TestPullEvictsUnusedImagesForSpace(t *testing.T) {
 	dir := t.TempDir()
 	isolatetest.SmallDisk(t, dir, "size=8m")
 	r, s := registry.New(t), open(t, Config{Dir: filepath.Join(dir, "images")})
@@ -206,14 +205,14 @@ func TestUnusedImagesMakeRoom(t *testing.T) {
 	if !slices.Equal(s.ids(t), ids(first, second)) {
 		t.Errorf("what no room could be made for cost others: %v", s.ids(t))
 	}
-	if err := s.take("c", "", ids(first)); err != nil {
+	if err := s.recordUse("c", "", ids(first)); err != nil {
 		t.Fatal(err)
 	}
 	third := s.pulled(t, image("third:1", 3<<20))
 	if !slices.Equal(s.ids(t), ids(first, third)) {
 		t.Errorf("left are %v, want first and third", s.ids(t))
 	}
-	if err := s.leave("c"); err != nil {
+	if err := s.releaseContainer("c"); err != nil {
 		t.Error(err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "fill"), make([]byte, 8<<20), 0o644); !errors.Is(err, unix.ENOSPC) {
@@ -224,12 +223,12 @@ func TestUnusedImagesMakeRoom(t *testing.T) {
 	}
 }
 
-// What one removes already makes room for others, too.
-func TestRoomIsMadeForAllWhoWantIt(t *testing.T) {
+// An eviction that is already in progress also frees space for other callers.
+func TestEvictionFreesSpaceForAllWaiters(t *testing.T) {
 	dir := t.TempDir()
 	isolatetest.SmallDisk(t, dir, "size=16m")
 	r, s := registry.New(t), open(t, Config{Dir: filepath.Join(dir, "images")})
-	files := make([]registry.File, 1<<10) // which take a while to be removed
+	files := make([]registry.File, 1<<10) // many files, so that the removal takes a while
 	for i := range files {
 		files[i] = registry.File{Name: fmt.Sprint(i), Body: strings.Repeat("x", 8<<10)}
 	}
@@ -248,19 +247,19 @@ func TestRoomIsMadeForAllWhoWantIt(t *testing.T) {
 	}
 }
 
-func TestManySmallFilesLeaveRoomToOthers(t *testing.T) {
+func TestManySmallFilesDoNotFillDisk(t *testing.T) {
 	dir := t.TempDir()
 	isolatetest.SmallDisk(t, dir, "size=8m")
 	r, s := registry.New(t), open(t, Config{Dir: filepath.Join(dir, "images")})
 	files := make([]registry.File, 4<<10)
 	for i := range files {
-		files[i] = registry.File{Name: fmt.Sprint(i), Body: "x"} // which takes a block
+		files[i] = registry.File{Name: fmt.Sprint(i), Body: "x"} // each file takes a whole block
 	}
 	s.fails(t, Request{Name: r.Push("small:1", registry.Image(t, v1.Config{}, registry.Layer(t, files...)))}, "the image does not fit")
 }
 
-// One whose files take each other's place never fills the disk.
-func TestALayerComesToItsEnd(t *testing.T) {
+// A layer whose files overwrite each other never fills the disk, so it needs a separate limit.
+func TestSelfOverwritingLayerIsRejected(t *testing.T) {
 	dir := t.TempDir()
 	isolatetest.SmallDisk(t, dir, "size=16m")
 	r, s := registry.New(t), open(t, Config{Dir: filepath.Join(dir, "images")})
@@ -268,12 +267,12 @@ func TestALayerComesToItsEnd(t *testing.T) {
 	s.fails(t, Request{Name: r.Push("same:1", registry.Image(t, v1.Config{}, registry.Layer(t, slices.Repeat([]registry.File{same}, 15)...)))}, "more than any disk")
 }
 
-// Two images that are pulled at once see the same room, and a task may fill it meanwhile.
-func TestRoomIsLookedForAgain(t *testing.T) {
+// Concurrent pulls see the same free space, and a task may use it up in the meantime.
+func TestFreeSpaceIsRecheckedDuringPull(t *testing.T) {
 	dir := t.TempDir()
 	isolatetest.SmallDisk(t, dir, "size=256m")
 	s := open(t, Config{Dir: filepath.Join(dir, "images")})
-	fits := s.fitting(t.Context())
+	fits := s.spaceFilter(t.Context())
 	unpack := func(mb int) (err error) {
 		for range mb {
 			if err == nil {
@@ -282,8 +281,8 @@ func TestRoomIsLookedForAgain(t *testing.T) {
 		}
 		return err
 	}
-	fetched := counted{Reader: strings.NewReader("more"), sum: new(atomic.Int64), read: look, room: func() error {
-		_, err := s.makeRoom(t.Context(), look)
+	fetched := countingReader{Reader: strings.NewReader("more"), sum: new(atomic.Int64), read: spaceCheckInterval, checkSpace: func() error {
+		_, err := s.makeRoom(t.Context(), spaceCheckInterval)
 		return err
 	}}
 	if _, err := fetched.Read(make([]byte, 1)); err != nil || unpack(1) != nil {
@@ -292,7 +291,7 @@ func TestRoomIsLookedForAgain(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "fill"), make([]byte, 255<<20), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	fetched.read = look
+	fetched.read = spaceCheckInterval
 	if _, err := fetched.Read(make([]byte, 1)); !errors.Is(err, unix.ENOSPC) {
 		t.Errorf("fetched all the same: %v", err)
 	}
@@ -301,18 +300,18 @@ func TestRoomIsLookedForAgain(t *testing.T) {
 	}
 }
 
-func TestADiskThatDoesNotCountItsFilesHasRoom(t *testing.T) {
+func TestDiskWithoutInodeCountsHasSpace(t *testing.T) {
 	for name, test := range map[string]struct {
 		files, free uint64
 		has         bool
 	}{"ext4": {1000, 500, true}, "ext4, all but full": {1000, 10, false}, "Btrfs": {0, 0, true}, "CephFS": {1000, 1<<64 - 1, true}} {
-		if got := roomOf(&unix.Statfs_t{Blocks: 1000, Bavail: 500, Bsize: 4096, Files: test.files, Ffree: test.free}); got.has(1) != test.has {
+		if got := diskSpaceOf(&unix.Statfs_t{Blocks: 1000, Bavail: 500, Bsize: 4096, Files: test.files, Ffree: test.free}); got.has(1) != test.has {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
 }
 
-func TestImagesOfADiskThatIsFullOfFilesGo(t *testing.T) {
+func TestCollectEvictsWhenInodesRunOut(t *testing.T) {
 	dir := t.TempDir()
 	isolatetest.SmallDisk(t, dir, "size=64m,nr_inodes=200")
 	r, s := registry.New(t), open(t, Config{Dir: filepath.Join(dir, "images"), GC: GC{Headroom: .5}})
@@ -330,12 +329,12 @@ func TestImagesOfADiskThatIsFullOfFilesGo(t *testing.T) {
 	}
 }
 
-// A container that has used up the files of a disk is what can give them back.
-func TestWhatFilledTheDiskWithFilesGoes(t *testing.T) {
+// Removing a container's files must work even if that container has used all inodes.
+func TestScratchIsRemovedWithoutFreeInodes(t *testing.T) {
 	dir := t.TempDir()
 	isolatetest.SmallDisk(t, dir, "size=64m,nr_inodes=200")
 	s := open(t, Config{Dir: filepath.Join(dir, "images")})
-	if err := s.take("c", "", nil); err != nil {
+	if err := s.recordUse("c", "", nil); err != nil {
 		t.Fatal(err)
 	}
 	var err error
@@ -345,7 +344,7 @@ func TestWhatFilledTheDiskWithFilesGoes(t *testing.T) {
 	if !errors.Is(err, unix.ENOSPC) {
 		t.Fatal(err)
 	}
-	if err := s.leave("c"); err != nil {
+	if err := s.releaseContainer("c"); err != nil {
 		t.Error(err)
 	}
 	if got := s.files(t); got != "" {
@@ -353,9 +352,8 @@ func TestWhatFilledTheDiskWithFilesGoes(t *testing.T) {
 	}
 }
 
-// A mount stands for all that cannot be removed, such as files that a privileged container has
-// made immutable.
-func TestWhatCannotBeRemovedKeepsNoStoreClosed(t *testing.T) {
+// The mount simulates anything that cannot be removed, such as files that a privileged container made immutable.
+func TestOpenToleratesUnremovableFiles(t *testing.T) {
 	s := open(t, Config{})
 	held := s.path("part", "left-x", "held")
 	if err := os.MkdirAll(held, 0o755); err != nil {
@@ -365,8 +363,8 @@ func TestWhatCannotBeRemovedKeepsNoStoreClosed(t *testing.T) {
 	open(t, s.cfg)
 }
 
-// What nobody waits for any more is not pulled; what one still waits for is.
-func TestAPullEndsWithTheLastWhoWaits(t *testing.T) {
+// A pull continues while it has a waiter, and is canceled when it has none.
+func TestPullIsCanceledWhenLastWaiterLeaves(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	full := r.Push("x:1", registry.Image(t, v1.Config{}, text(t, "a", "1")))
 	asked, ended, wait := make(chan struct{}, 64), make(chan struct{}, 8), make(chan struct{})
@@ -391,13 +389,13 @@ func TestAPullEndsWithTheLastWhoWaits(t *testing.T) {
 			failed <- err
 		}()
 		for s.flights.waiting() == n {
-			time.Sleep(time.Millisecond) // the other goroutine is in real time
+			time.Sleep(time.Millisecond) // poll, because the other goroutine runs in real time
 		}
 		return cancel, failed
 	}
 	first, firstErr := ask()
 	second, secondErr := ask()
-	<-asked // there is a request that can end
+	<-asked // a request is now in progress
 	first()
 	if err := <-firstErr; err == nil || len(ended) > 0 {
 		t.Errorf("first: %v, asked no more %d times", err, len(ended))
@@ -411,7 +409,7 @@ func TestAPullEndsWithTheLastWhoWaits(t *testing.T) {
 	s.pulled(t, Request{Name: full})
 }
 
-func TestSettingsOfGarbageCollection(t *testing.T) {
+func TestGCSettingsAreParsed(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "gc.json")
 	body := `{"image_disk_headroom":0.2,"image_disk_watch_interval":{"nanoseconds":60000000000},"image_max_age":{"nanoseconds":1},
 		"excluded_images":[{"type":"DOCKER","docker":{"name":"busybox"}}]}`

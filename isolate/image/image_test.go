@@ -31,7 +31,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func open(t *testing.T, cfg Config) *Store {
 	t.Helper()
-	isolatetest.NeedRoot(t) // layers hold owners, devices and trusted attributes
+	isolatetest.NeedRoot(t) // layers contain file owners, devices and trusted attributes
 	if cfg.Dir == "" {
 		cfg.Dir = filepath.Join(t.TempDir(), "images")
 	}
@@ -43,7 +43,7 @@ func open(t *testing.T, cfg Config) *Store {
 	return s
 }
 
-// pulled gets an image and lets go of it.
+// pulled gets an image and unpins it.
 func (s *Store) pulled(t *testing.T, r Request) *Image {
 	t.Helper()
 	img, unpin, err := s.get(t.Context(), r)
@@ -54,7 +54,7 @@ func (s *Store) pulled(t *testing.T, r Request) *Image {
 	return img
 }
 
-// fails gets an image that cannot be had, and checks that nothing is left of it.
+// fails checks that getting an image fails with the error want and leaves no files behind.
 func (s *Store) fails(t *testing.T, r Request, want string) error {
 	t.Helper()
 	before := s.files(t)
@@ -68,7 +68,7 @@ func (s *Store) fails(t *testing.T, r Request, want string) error {
 	return err
 }
 
-// files are those of the store's directories, once what goes in the background has gone.
+// files lists the store's directories after the background removals have finished.
 func (s *Store) files(t *testing.T) string {
 	t.Helper()
 	s.removals.Wait()
@@ -100,7 +100,7 @@ func TestLayersAreUnpackedForAnOverlay(t *testing.T) {
 		registry.File{Name: "etc/null", Type: '3', Major: 1, Minor: 3}, registry.File{Name: "etc/link", Type: '2', Link: "/abs"})
 	upper := registry.Layer(t, registry.File{Name: "tmp/new", Body: "n"}, registry.File{Name: "etc/.wh.a"}, registry.File{Name: "var/.wh..wh..opq"})
 	img := s.pulled(t, Request{Name: r.Push("all:1", registry.Image(t, v1.Config{}, lower, upper))})
-	dirs := s.dirs(img.Layers)
+	dirs := s.layerPaths(img.Layers)
 	stat := func(path string) (st unix.Stat_t) {
 		t.Helper()
 		if err := unix.Lstat(path, &st); err != nil {
@@ -132,7 +132,7 @@ func TestLayersAreUnpackedForAnOverlay(t *testing.T) {
 	}
 }
 
-func TestAnIndexHasTheImageForThisMachine(t *testing.T) {
+func TestPullSelectsPlatformFromIndex(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	ours := registry.Image(t, v1.Config{User: "ours"}, text(t, "a", "1"))
 	other := registry.Image(t, v1.Config{User: "other"}, text(t, "a", "2"))
@@ -147,7 +147,7 @@ func TestAnIndexHasTheImageForThisMachine(t *testing.T) {
 	s.fails(t, Request{Name: r.PushIndex("many:2", index("mips"))}, platform.Architecture)
 }
 
-func TestTwoAtOncePullOnce(t *testing.T) {
+func TestConcurrentRequestsShareOnePull(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	wait := make(chan struct{})
 	r.Meddle = func(w http.ResponseWriter, q *http.Request) bool { <-wait; return false }
@@ -163,11 +163,11 @@ func TestTwoAtOncePullOnce(t *testing.T) {
 		})
 	}
 	for s.flights.waiting() < 5 {
-		time.Sleep(time.Millisecond) // the registry is another goroutine's
+		time.Sleep(time.Millisecond) // poll, because the registry runs in another goroutine
 	}
 	close(wait)
 	all.Wait()
-	if n := r.Asked("GET /v2/one/blobs/"); n != 3 { // configuration and two layers
+	if n := r.Asked("GET /v2/one/blobs/"); n != 3 { // the configuration and two layers
 		t.Errorf("asked for %d blobs", n)
 	}
 }
@@ -196,7 +196,7 @@ func TestLayersAreShared(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotItsDigestIsNotUsed(t *testing.T) {
+func TestLayerWithWrongDigestIsRejected(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	img := registry.Image(t, v1.Config{}, text(t, "a", "good"), text(t, "b", "good"))
 	full := r.Push("bad:1", img)
@@ -214,7 +214,7 @@ func TestWhatIsNotItsDigestIsNotUsed(t *testing.T) {
 	if got := s.files(t); strings.Contains(got, "part/") || len(strings.Fields(got)) > 1 {
 		t.Errorf("left %s", got)
 	}
-	r.Meddle = nil // the layer that is here is not fetched again
+	r.Meddle = nil // the layer that was stored is not fetched again
 	before := r.Asked("/blobs/")
 	s.pulled(t, Request{Name: full})
 	if n := r.Asked("/blobs/") - before; n > 3 {
@@ -222,7 +222,7 @@ func TestWhatIsNotItsDigestIsNotUsed(t *testing.T) {
 	}
 }
 
-func TestAnImageThatLiesAboutItsContentIsRefused(t *testing.T) {
+func TestImageWithWrongDiffIDIsRejected(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	img := registry.Image(t, v1.Config{}, text(t, "a", "1"))
 	c, err := img.ConfigFile()
@@ -246,9 +246,9 @@ func TestAnImageThatLiesAboutItsContentIsRefused(t *testing.T) {
 	s.fails(t, Request{Name: r.Push("foreign:1", foreign)}, "for s390x")
 }
 
-// The library takes a size of -1 for any, reads a configuration whole, and layers of a negative
-// size make room for others.
-func TestSizesThatBoundNothingAreRefused(t *testing.T) {
+// The library treats a size of -1 as unlimited and reads the configuration into memory. A negative layer size would
+// also offset the sizes of other layers.
+func TestImplausibleManifestSizesAreRejected(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	full := r.Push("endless:1", registry.Image(t, v1.Config{}, text(t, "a", "1")))
 	for want, sizes := range map[string][2]int64{
@@ -273,7 +273,7 @@ func TestSizesThatBoundNothingAreRefused(t *testing.T) {
 	}
 }
 
-// blob is a layer of an image as its registry has it.
+// blob returns the digest and size of layer n as the registry stores it.
 func blob(t *testing.T, img v1.Image, n int) (digest string, size int) {
 	t.Helper()
 	layers, err := img.Layers()
@@ -291,13 +291,13 @@ func blob(t *testing.T, img v1.Image, n int) (digest string, size int) {
 	return hash.String(), int(bytes)
 }
 
-// An archive neither leaves its directory nor fills the disk.
+// An archive can neither escape its directory nor fill the disk.
 func TestHostileArchives(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	outside := t.TempDir()
 	for n, c := range []struct {
 		files []registry.File
-		want  string // "" for one that is harmless
+		want  string // expected error; "" for a harmless archive
 	}{
 		{[]registry.File{{Name: "../../../../../../../.." + outside + "/x", Body: "1"}}, ""},
 		{[]registry.File{{Name: "d", Type: '2', Link: outside}, {Name: "d/x", Body: "1"}}, ""},
@@ -325,7 +325,7 @@ func TestHostileArchives(t *testing.T) {
 	}
 }
 
-func TestATagMoves(t *testing.T) {
+func TestMovedTagIsSeenOnlyByFreshPull(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	one := registry.Image(t, v1.Config{User: "one"}, text(t, "a", "1"))
 	full := r.Push("moves:1", one)
@@ -416,12 +416,12 @@ func TestImagesOnDisk(t *testing.T) {
 	s.fails(t, Request{Name: "none"}, "neither the archive none:latest.tar nor an OCI layout")
 	s.fails(t, Request{Name: "unnamed:4"}, "neither the archive")
 	s.fails(t, Request{Name: "../../etc/x"}, "image name")
-	r := registry.New(t) // a name with a registry is that registry's
+	r := registry.New(t) // a name with a registry bypasses the directory
 	s.pulled(t, Request{Name: r.Push("x:1", img("r"))})
 }
 
-// One that mirrors Docker's has official images in library/; a registry of one's own need not.
-func TestNamesWithoutARegistryAreTheMirrors(t *testing.T) {
+// A Docker Hub mirror has official images in library/, but a private registry need not.
+func TestUnqualifiedNamesUseConfiguredRegistry(t *testing.T) {
 	r := registry.New(t)
 	img := func(user string) v1.Image { return registry.Image(t, v1.Config{User: user}, text(t, "x", user)) }
 	r.Push("library/nginx:1", img("official"))
@@ -438,7 +438,7 @@ func TestNamesWithoutARegistryAreTheMirrors(t *testing.T) {
 	s.fails(t, Request{Name: r.Host + "/nginx:1", Fresh: true}, "has no such image")
 }
 
-func TestBadNamesAndAnswers(t *testing.T) {
+func TestBadNamesAndResponsesFail(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	s.fails(t, Request{Name: "Up:per:case"}, `image name "Up:per:case"`)
 	s.fails(t, Request{Name: ""}, `image name ""`)
@@ -458,13 +458,13 @@ func TestBadNamesAndAnswers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if answer, err := s.wire.RoundTrip(q); !errors.Is(err, errPlain) {
+		if answer, err := s.transport.RoundTrip(q); !errors.Is(err, errPlain) {
 			t.Errorf("%s was asked in the clear: %v %v", host, answer, err)
 		}
 	}
 }
 
-func TestARegistryThatFallsSilentIsGivenUp(t *testing.T) {
+func TestStalledRegistryTimesOut(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{Stall: 50 * time.Millisecond})
 	img := registry.Image(t, v1.Config{}, text(t, "a", strings.Repeat("x", 1<<16)))
 	full := r.Push("slow:1", img)
@@ -482,7 +482,7 @@ func TestARegistryThatFallsSilentIsGivenUp(t *testing.T) {
 	s.fails(t, Request{Name: full}, "stopped sending")
 }
 
-func TestOnlyLoopbackMaySpeakPlainHTTP(t *testing.T) {
+func TestOnlyLoopbackMayUsePlainHTTP(t *testing.T) {
 	for host, want := range map[string]string{"127.0.0.1:5000": "http", "127.1.2.3:5000": "http", "[::1]:5000": "http", "192.0.2.1:5000": "https", "a.example": "https"} {
 		ref, err := (origin{}).parse(host+"/x", nil)
 		if err != nil || ref.Context().Scheme() != want {
@@ -491,7 +491,7 @@ func TestOnlyLoopbackMaySpeakPlainHTTP(t *testing.T) {
 	}
 }
 
-func TestPathsAreNoImageNames(t *testing.T) {
+func TestPathsAreRejectedAsImageNames(t *testing.T) {
 	for _, text := range []string{"/srv/images/box", "./box", "../box:1"} {
 		if ref, err := (origin{}).parse(text, nil); !errors.Is(err, isolate.ErrStart) || !strings.Contains(err.Error(), "docker_registry") {
 			t.Errorf("%s: %v, %v", text, ref, err)

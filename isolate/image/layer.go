@@ -68,7 +68,7 @@ func (s *Store) hasLayer(chain string) (bool, error) {
 }
 
 // layerPaths returns the directories of the unpacked layers, uppermost first.
-func (s *Store) dirs(chains []string) []string {
+func (s *Store) layerPaths(chains []string) []string {
 	var out []string
 	for _, chain := range chains {
 		out = append([]string{filepath.Join(s.layerDir(chain), "fs")}, out...)
@@ -85,12 +85,12 @@ func (s *Store) unpack(ctx context.Context, chain string, diff v1.Hash, below []
 	}
 	defer os.RemoveAll(part) // does nothing after the final rename
 	root := filepath.Join(part, "fs")
-	if err := errors.Join(os.Mkdir(root, 0o755), os.Chmod(root, 0o755), inherit(root, s.dirs(below))); err != nil {
+	if err := errors.Join(os.Mkdir(root, 0o755), os.Chmod(root, 0o755), inheritRootAttributes(root, s.layerPaths(below))); err != nil {
 		return err
 	}
 	sum := sha256.New()
 	all := io.TeeReader(tar, sum)
-	size, err := applyLayer(ctx, root, s.dirs(below), all, s.fitting(ctx))
+	size, err := applyLayer(ctx, root, s.layerPaths(below), all, s.spaceFilter(ctx))
 	if err == nil {
 		err = drain(all)
 	}
@@ -114,7 +114,7 @@ func (s *Store) unpack(ctx context.Context, chain string, diff v1.Hash, below []
 
 // inheritRootAttributes copies the owner and mode of the root directory from the layer below, because a layer need not
 // contain an entry for it.
-func inherit(root string, below []string) error {
+func inheritRootAttributes(root string, below []string) error {
 	if len(below) == 0 {
 		return nil
 	}
@@ -153,23 +153,23 @@ func syncDisk(dir string) error {
 }
 
 // diskSpace holds the bytes and inodes that images may still use, and the total size of the disk.
-type room struct{ bytes, files, disk int64 }
+type diskSpace struct{ bytes, files, disk int64 }
 
-func (r room) has(size int64) bool { return r.bytes >= size && r.files > 0 }
+func (r diskSpace) has(size int64) bool { return r.bytes >= size && r.files > 0 }
 
-func (s *Store) room() (room, error) {
+func (s *Store) availableSpace() (diskSpace, error) {
 	var st unix.Statfs_t
 	err := unix.Statfs(s.cfg.Dir, &st)
-	return roomOf(&st), err
+	return diskSpaceOf(&st), err
 }
 
 // spaceCheckInterval is the number of bytes written between two checks of the free space, which other writers use up
 // too.
-const look = 32 << 20
+const spaceCheckInterval = 32 << 20
 
 // diskSpaceOf computes the space available to images. It leaves 1% of the disk free.
-func roomOf(st *unix.Statfs_t) room {
-	r := room{bytes: int64(st.Bavail-min(st.Bavail, st.Blocks/100)) * st.Bsize, files: 1 << 62, disk: int64(st.Blocks) * st.Bsize}
+func diskSpaceOf(st *unix.Statfs_t) diskSpace {
+	r := diskSpace{bytes: int64(st.Bavail-min(st.Bavail, st.Blocks/100)) * st.Bsize, files: 1 << 62, disk: int64(st.Blocks) * st.Bsize}
 	if st.Files > 0 && st.Ffree <= st.Files { // CephFS reports -1 free inodes
 		r.files = int64(st.Ffree - min(st.Ffree, st.Files/100))
 	}
@@ -178,8 +178,8 @@ func roomOf(st *unix.Statfs_t) room {
 
 // spaceFilter returns a filter that rejects an archive before it fills the disk. A small compressed archive can expand
 // to any size.
-func (s *Store) fitting(ctx context.Context) archive.Filter {
-	var left room
+func (s *Store) spaceFilter(ctx context.Context) archive.Filter {
+	var left diskSpace
 	all := int64(0) // total bytes written, limited because entries can overwrite each other forever
 	return func(h *tar.Header) (bool, error) {
 		size := int64(2 * 4096) // allow one block for rounding and one for attributes
@@ -191,7 +191,7 @@ func (s *Store) fitting(ctx context.Context) archive.Filter {
 			if left, err = s.makeRoom(ctx, size); err != nil {
 				return false, err
 			}
-			left.bytes = min(left.bytes, size+look)
+			left.bytes = min(left.bytes, size+spaceCheckInterval)
 		}
 		if all += size; all > 4*left.disk { // the factor of 4 allows for overestimating small files
 			return false, fmt.Errorf("%w: a layer holds more than any disk of this size", isolate.ErrStart)

@@ -29,7 +29,7 @@ func (o origin) parse(text string, insecure []string) (name.Reference, error) {
 	if strings.Trim(host, ".:") == "" {
 		return nil, fmt.Errorf("%w: image name %q: %q is no registry", isolate.ErrStart, text, host)
 	}
-	if slices.Contains(insecure, host) || loopback(host) || o.insecure && host == o.registry {
+	if slices.Contains(insecure, host) || isLoopback(host) || o.insecure && host == o.registry {
 		return name.ParseReference(text, append(options, name.Insecure)...)
 	}
 	return ref, nil
@@ -37,7 +37,7 @@ func (o origin) parse(text string, insecure []string) (name.Reference, error) {
 
 // libraryName returns the "library/NAME" form that Docker Hub and its mirrors use for a one-word image name without a
 // registry. It returns nil for other names. A private registry may store the image under the plain name instead.
-func (o origin) official(text string, ref name.Reference) name.Reference {
+func (o origin) libraryName(text string, ref name.Reference) name.Reference {
 	repository := ref.Context()
 	if o.registry == "" || strings.Contains(repository.RepositoryStr(), "/") || strings.HasPrefix(text, o.registry+"/") {
 		return nil
@@ -50,14 +50,14 @@ func (o origin) official(text string, ref name.Reference) name.Reference {
 }
 
 // isLocal reports whether the named image comes from o's directory. Only names without a registry do.
-func (o origin) local(text string) bool {
+func (o origin) isLocal(text string) bool {
 	first, _, slash := strings.Cut(text, "/")
 	hasRegistry := slash && (strings.ContainsAny(first, ".:") || first == "localhost")
 	return o.dir != "" && !hasRegistry
 }
 
 // isLoopback reports whether a registry is on a loopback address, where no other machine can impersonate it.
-func loopback(hostPort string) bool {
+func isLoopback(hostPort string) bool {
 	host, _, err := net.SplitHostPort(hostPort)
 	if err != nil {
 		host = strings.Trim(hostPort, "[]")

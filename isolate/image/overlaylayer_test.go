@@ -40,7 +40,7 @@ func TestLayersApplyToTheMergedLayersBelow(t *testing.T) {
 	s := open(t, Config{})
 	img := s.pulled(t, Request{Name: registry.New(t).Push("x:1", registry.Image(t, v1.Config{}, lower, upper))})
 	merged := t.TempDir()
-	options := "lowerdir=" + strings.Join(s.dirs(img.Layers), ":")
+	options := "lowerdir=" + strings.Join(s.layerPaths(img.Layers), ":")
 	if err := unix.Mount("muster-test", merged, "overlay", unix.MS_RDONLY, options); err != nil {
 		t.Fatal(err)
 	}

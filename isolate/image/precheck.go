@@ -20,7 +20,7 @@ func Precheck(c *mesos.ContainerInfo) (*mesos.ContainerInfo, error) {
 				permissive.Devices = append(permissive.Devices, device)
 			}
 		}
-		if _, err := docker(c, permissive); err != nil {
+		if _, err := parseDockerInfo(c, permissive); err != nil {
 			return nil, err
 		}
 	}

@@ -15,26 +15,26 @@ import (
 // changes it back in requests.
 
 // aliasDomain is the suffix of the synthetic host names. It cannot be registered (RFC 6761).
-const innerDomain = ".muster.invalid"
+const aliasDomain = ".muster.invalid"
 
 // aliasAddresses replaces allowed IP addresses in the headers of a response with synthetic host names.
-func (w *wire) conceal(h http.Header) {
-	if to, err := url.Parse(h.Get("Location")); err == nil && w.inner(to.Host) {
-		to.Host = nameOf(to)
+func (w *registryTransport) aliasAddresses(h http.Header) {
+	if to, err := url.Parse(h.Get("Location")); err == nil && w.isAllowedAddress(to.Host) {
+		to.Host = aliasOf(to)
 		h.Set("Location", to.String())
 	}
 	for i, challenge := range h.Values("WWW-Authenticate") {
 		before, rest, found := strings.Cut(challenge, `realm="`)
 		realm, after, closed := strings.Cut(rest, `"`)
-		if to, err := url.Parse(realm); found && closed && err == nil && w.inner(to.Host) {
-			to.Host = nameOf(to)
+		if to, err := url.Parse(realm); found && closed && err == nil && w.isAllowedAddress(to.Host) {
+			to.Host = aliasOf(to)
 			h.Values("WWW-Authenticate")[i] = before + `realm="` + to.String() + `"` + after
 		}
 	}
 }
 
 // isAllowedAddress reports whether host is an IP address that is listed in insecure_registries.
-func (w *wire) inner(host string) bool {
+func (w *registryTransport) isAllowedAddress(host string) bool {
 	name, _, err := net.SplitHostPort(host)
 	if err != nil {
 		name = strings.Trim(host, "[]")
@@ -42,8 +42,8 @@ func (w *wire) inner(host string) bool {
 	return net.ParseIP(name) != nil && slices.Contains(w.insecure, host)
 }
 
-func nameOf(u *url.URL) string {
-	name := hex.EncodeToString([]byte(u.Hostname())) + innerDomain
+func aliasOf(u *url.URL) string {
+	name := hex.EncodeToString([]byte(u.Hostname())) + aliasDomain
 	if port := u.Port(); port != "" {
 		name = net.JoinHostPort(name, port)
 	}
@@ -51,8 +51,8 @@ func nameOf(u *url.URL) string {
 }
 
 // resolveAlias returns r with a synthetic host name replaced by its IP address.
-func reveal(r *http.Request) *http.Request {
-	text, found := strings.CutSuffix(r.URL.Hostname(), innerDomain)
+func resolveAlias(r *http.Request) *http.Request {
+	text, found := strings.CutSuffix(r.URL.Hostname(), aliasDomain)
 	address, err := hex.DecodeString(text)
 	if !found || err != nil {
 		return r

@@ -6,7 +6,7 @@ import (
 )
 
 // reportProgress periodically reports the progress of a long pull until stop is called.
-func (p *pull) report(layers int) (stop func()) {
+func (p *pull) reportProgress(layers int) (stop func()) {
 	const first, then = 2 * time.Second, 10 * time.Second
 	began, ended := time.Now(), make(chan struct{})
 	told := make(chan struct{})
@@ -18,11 +18,11 @@ func (p *pull) report(layers int) (stop func()) {
 				return
 			case <-time.After(wait):
 				took := time.Since(began).Round(time.Second)
-				if !p.found.remote {
-					p.tell(fmt.Sprintf("unpacking image %q: %d layers, for %v so far", p.name, layers, took))
+				if !p.source.remote {
+					p.progress(fmt.Sprintf("unpacking image %q: %d layers, for %v so far", p.name, layers, took))
 					continue
 				}
-				p.tell(fmt.Sprintf("pulling image %q: %d of %d MB of %d layers after %v", p.name, p.done.Load()>>20, p.total>>20, layers, took))
+				p.progress(fmt.Sprintf("pulling image %q: %d of %d MB of %d layers after %v", p.name, p.done.Load()>>20, p.total>>20, layers, took))
 			}
 		}
 	}()

@@ -49,8 +49,8 @@ func (s *Store) get(ctx context.Context, r Request) (img *Image, unpin func(), e
 	for {
 		err := s.flights.join(ctx, key, r.Progress, func(ctx context.Context, tell func(string)) error {
 			accounts := own
-			if r.Auth == nil && !s.origin.local(r.Name) {
-				accounts = s.accountsFor(ctx, ref.Context().RegistryStr())
+			if r.Auth == nil && !s.origin.isLocal(r.Name) {
+				accounts = s.credentialsFor(ctx, ref.Context().RegistryStr())
 			}
 			return s.pull(ctx, r.Name, ref, accounts, tell)
 		})
@@ -67,14 +67,14 @@ func (s *Store) get(ctx context.Context, r Request) (img *Image, unpin func(), e
 // pull resolves ref and downloads the image, unless the stored copy is current.
 func (s *Store) pull(ctx context.Context, text string, ref name.Reference, accounts credentials, tell func(string)) error {
 	began := time.Now()
-	var f *found
+	var f *sourceImage
 	var err error
-	if s.origin.local(text) {
+	if s.origin.isLocal(text) {
 		f, err = s.origin.open(text, ref)
 	} else {
-		f, err = s.wire.ask(telling(ctx, tell), ref, accounts)
-		if other := s.origin.official(text, ref); errors.Is(err, isolate.ErrStart) && other != nil {
-			if mirrored, no := s.wire.ask(telling(ctx, tell), other, accounts); no == nil {
+		f, err = s.transport.resolve(withProgress(ctx, tell), ref, accounts)
+		if other := s.origin.libraryName(text, ref); errors.Is(err, isolate.ErrStart) && other != nil {
+			if mirrored, no := s.transport.resolve(withProgress(ctx, tell), other, accounts); no == nil {
 				f, err = mirrored, nil
 			}
 		}
@@ -87,7 +87,7 @@ func (s *Store) pull(ctx context.Context, text string, ref name.Reference, accou
 	if img != nil && manifest == f.manifest {
 		return nil
 	}
-	p := &pull{store: s, found: f, name: text, tell: tell}
+	p := &pull{store: s, source: f, name: text, progress: tell}
 	if err := p.run(ctx, ref); err != nil {
 		if errors.Is(err, unix.ENOSPC) {
 			err = fmt.Errorf("%w: there is no room for it in %s", err, s.cfg.Dir)
@@ -104,10 +104,10 @@ func (s *Store) pull(ctx context.Context, text string, ref name.Reference, accou
 
 // pull holds the state of one image pull.
 type pull struct {
-	store *Store
-	found *found
-	name  string
-	tell  func(string)
+	store    *Store
+	source   *sourceImage
+	name     string
+	progress func(string)
 
 	layers  []v1.Layer
 	diffs   []v1.Hash
@@ -119,17 +119,17 @@ type pull struct {
 
 // run downloads the missing layers concurrently and unpacks them in order, lowest first.
 func (p *pull) run(ctx context.Context, ref name.Reference) error {
-	config, err := p.read()
+	config, err := p.readConfig()
 	if err != nil {
 		return err
 	}
 	unpin := p.store.pin(p.chains...)
 	defer unpin()
-	missing, err := p.missing(ctx)
+	missing, err := p.missingLayers(ctx)
 	if err != nil {
 		return err
 	}
-	stop := p.report(len(missing))
+	stop := p.reportProgress(len(missing))
 	defer stop()
 	g, ctx := errgroup.WithContext(ctx)
 	blobs := make([]chan string, len(p.layers))
@@ -150,7 +150,7 @@ func (p *pull) run(ctx context.Context, ref name.Reference) error {
 		blobs[n] = make(chan string, 1)
 	}
 	g.Go(func() error {
-		if !p.found.remote {
+		if !p.source.remote {
 			return nil
 		}
 		for _, n := range missing {
@@ -175,32 +175,32 @@ func (p *pull) run(ctx context.Context, ref name.Reference) error {
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	return p.enter(config, ref)
+	return p.addToCatalog(config, ref)
 }
 
 // dockerZstd is Docker's media type for zstd-compressed layers.
 const dockerZstd = "application/vnd.docker.image.rootfs.diff.tar.zstd"
 
 // readConfig reads and validates the image's manifest and configuration.
-func (p *pull) read() (*v1.ConfigFile, error) {
+func (p *pull) readConfig() (*v1.ConfigFile, error) {
 	wrong := func(err error) error {
 		return fmt.Errorf("%w: its manifest or configuration: %w", isolate.ErrStart, err)
 	}
-	manifest, err := p.found.Manifest()
+	manifest, err := p.source.Manifest()
 	if err == nil {
-		err = sized(manifest)
+		err = checkSizes(manifest)
 	}
 	if err != nil {
 		return nil, wrong(err)
 	}
-	config, err := p.found.ConfigFile()
+	config, err := p.source.ConfigFile()
 	if err != nil {
 		return nil, wrong(err)
 	}
-	if err := runnable(config); err != nil {
+	if err := checkPlatform(config); err != nil {
 		return nil, err
 	}
-	if p.layers, err = p.found.Layers(); err != nil {
+	if p.layers, err = p.source.Layers(); err != nil {
 		return nil, wrong(err)
 	}
 	p.diffs = config.RootFS.DiffIDs
@@ -226,7 +226,7 @@ func (p *pull) read() (*v1.ConfigFile, error) {
 
 // checkSizes rejects a manifest with implausible sizes. The configuration is read into memory, and the declared layer
 // sizes are all that is checked before the download.
-func sized(m *v1.Manifest) error {
+func checkSizes(m *v1.Manifest) error {
 	const config, layer = 8 << 20, 1 << 50
 	if n := m.Config.Size; n < 0 || n > config {
 		return fmt.Errorf("a configuration of %d bytes: want at most %d", n, config)
@@ -241,7 +241,7 @@ func sized(m *v1.Manifest) error {
 
 // missingLayers returns the indexes of the layers that are not in the store, lowest first, and frees disk space for
 // them.
-func (p *pull) missing(ctx context.Context) ([]int, error) {
+func (p *pull) missingLayers(ctx context.Context) ([]int, error) {
 	var out []int
 	for n, chain := range p.chains {
 		ok, err := p.store.hasLayer(chain)
@@ -252,7 +252,7 @@ func (p *pull) missing(ctx context.Context) ([]int, error) {
 			continue
 		}
 		out = append(out, n)
-		if p.found.remote {
+		if p.source.remote {
 			size, err := p.layers[n].Size()
 			if err != nil {
 				return nil, err
@@ -291,8 +291,8 @@ func (p *pull) fetchOnce(ctx context.Context, l v1.Layer) (path string, err erro
 	if err != nil {
 		return "", err
 	}
-	n, err := io.Copy(f, &counted{Reader: body, sum: &p.done, room: func() error {
-		_, err := p.store.makeRoom(ctx, look)
+	n, err := io.Copy(f, &countingReader{Reader: body, sum: &p.done, checkSpace: func() error {
+		_, err := p.store.makeRoom(ctx, spaceCheckInterval)
 		return err
 	}})
 	if err = errors.Join(err, f.Close()); err != nil {
@@ -308,16 +308,16 @@ func (p *pull) fetchOnce(ctx context.Context, l v1.Layer) (path string, err erro
 
 // countingReader adds the number of bytes read to sum. It also rechecks the free space periodically, because concurrent
 // pulls all counted on the same space.
-type counted struct {
+type countingReader struct {
 	io.Reader
-	sum  *atomic.Int64
-	room func() error
-	read int64 // bytes since the last check
+	sum        *atomic.Int64
+	checkSpace func() error
+	read       int64 // bytes since the last check
 }
 
-func (c *counted) Read(b []byte) (int, error) {
-	if c.read >= look {
-		if err := c.room(); err != nil {
+func (c *countingReader) Read(b []byte) (int, error) {
+	if c.read >= spaceCheckInterval {
+		if err := c.checkSpace(); err != nil {
 			return 0, err
 		}
 		c.read = 0
@@ -333,7 +333,7 @@ func (c *counted) Read(b []byte) (int, error) {
 func (p *pull) unpack(ctx context.Context, n int, blob chan string) error {
 	var tar io.ReadCloser
 	var err error
-	if p.found.remote {
+	if p.source.remote {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -366,8 +366,8 @@ func (p *pull) unpack(ctx context.Context, n int, blob chan string) error {
 }
 
 // addToCatalog records the image under its name.
-func (p *pull) enter(c *v1.ConfigFile, ref name.Reference) error {
-	id, err := p.found.ConfigName()
+func (p *pull) addToCatalog(c *v1.ConfigFile, ref name.Reference) error {
+	id, err := p.source.ConfigName()
 	if err != nil {
 		return err
 	}
@@ -382,8 +382,8 @@ func (p *pull) enter(c *v1.ConfigFile, ref name.Reference) error {
 		}
 		img.Sizes = append(img.Sizes, info.Size)
 	}
-	return p.store.change(func(all *catalog) {
+	return p.store.updateCatalog(func(all *catalog) {
 		all.Images[img.ID] = img
-		all.Names[ref.Name()] = named{Image: img.ID, Manifest: p.found.manifest}
+		all.Names[ref.Name()] = nameEntry{Image: img.ID, Manifest: p.source.manifest}
 	})
 }

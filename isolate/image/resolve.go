@@ -26,7 +26,7 @@ import (
 )
 
 // sourceImage is an image in a registry, archive or layout.
-type found struct {
+type sourceImage struct {
 	v1.Image
 	manifest string // digest that the name resolved to: a manifest or an index
 	remote   bool   // the image is in a registry, so layers are downloaded concurrently
@@ -35,11 +35,11 @@ type found struct {
 var platform = v1.Platform{OS: "linux", Architecture: runtime.GOARCH}
 
 // resolve queries a registry for the image that ref currently refers to.
-func (w *wire) ask(ctx context.Context, ref name.Reference, accounts credentials) (*found, error) {
+func (w *registryTransport) resolve(ctx context.Context, ref name.Reference, accounts credentials) (*sourceImage, error) {
 	d, err := remote.Get(ref, remote.WithContext(ctx), remote.WithTransport(w), remote.WithPlatform(platform),
 		remote.WithAuthFromKeychain(accounts), remote.WithUserAgent(isolate.UserAgent))
 	if err != nil {
-		return nil, refused(ref, accounts, err)
+		return nil, explainRegistryError(ref, accounts, err)
 	}
 	switch d.MediaType {
 	case types.DockerManifestSchema1, types.DockerManifestSchema1Signed:
@@ -49,7 +49,7 @@ func (w *wire) ask(ctx context.Context, ref name.Reference, accounts credentials
 	if d.MediaType.IsIndex() {
 		var index v1.ImageIndex
 		if index, err = d.ImageIndex(); err == nil {
-			img, err = best(index)
+			img, err = selectPlatform(index)
 		}
 	} else {
 		img, err = d.Image()
@@ -57,11 +57,11 @@ func (w *wire) ask(ctx context.Context, ref name.Reference, accounts credentials
 	if err != nil {
 		return nil, fmt.Errorf("%w: image %s: %w", isolate.ErrStart, ref, err)
 	}
-	return &found{Image: img, manifest: d.Digest.String(), remote: true}, nil
+	return &sourceImage{Image: img, manifest: d.Digest.String(), remote: true}, nil
 }
 
 // explainRegistryError converts a registry's error response to a message for the user.
-func refused(ref name.Reference, accounts credentials, err error) error {
+func explainRegistryError(ref name.Reference, accounts credentials, err error) error {
 	var answer *transport.Error
 	if !errors.As(err, &answer) {
 		return fmt.Errorf("image %s: %w", ref, err)
@@ -85,7 +85,7 @@ func refused(ref name.Reference, accounts credentials, err error) error {
 
 // open finds an image in o's directory. It first looks for the archive NAME:TAG.tar, as `docker save` writes it and
 // Mesos expects it. It then looks for an OCI layout, at NAME or in the directory itself, whose index lists the image.
-func (o origin) open(text string, ref name.Reference) (*found, error) {
+func (o origin) open(text string, ref name.Reference) (*sourceImage, error) {
 	repository, tag := text, ref.Identifier()
 	if n := strings.LastIndexAny(text, ":@"); n > strings.LastIndexByte(text, '/') {
 		repository, _, _ = strings.Cut(text, "@")
@@ -113,7 +113,7 @@ func (o origin) open(text string, ref name.Reference) (*found, error) {
 	return nil, fmt.Errorf("%w: image %s: neither the archive %s nor an OCI layout with it is in %s (docker_registry)", isolate.ErrStart, text, archive, o.dir)
 }
 
-func (o origin) archive(file string, ref name.Reference) (*found, error) {
+func (o origin) archive(file string, ref name.Reference) (*sourceImage, error) {
 	path := filepath.Join(o.dir, file)
 	opener := func() (io.ReadCloser, error) { return os.Open(path) }
 	manifests, err := tarball.LoadManifest(opener)
@@ -132,14 +132,14 @@ func (o origin) archive(file string, ref name.Reference) (*found, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: image archive %s: %w", isolate.ErrStart, path, err)
 	}
-	return &found{Image: img, manifest: id.String()}, nil
+	return &sourceImage{Image: img, manifest: id.String()}, nil
 }
 
 // refAnnotation is the annotation that holds an image's name in the index of an OCI layout.
 const refAnnotation = "org.opencontainers.image.ref.name"
 
 // layout opens an image in an OCI layout. It returns nil if the layout does not contain the image.
-func (o origin) layout(dir string, ref name.Reference, wanted []string) (*found, error) {
+func (o origin) layout(dir string, ref name.Reference, wanted []string) (*sourceImage, error) {
 	wrap := func(err error) error { return fmt.Errorf("%w: OCI layout %s: %w", isolate.ErrStart, dir, err) }
 	index, err := layout.ImageIndexFromPath(dir)
 	if err != nil {
@@ -157,17 +157,17 @@ func (o origin) layout(dir string, ref name.Reference, wanted []string) (*found,
 		if !slices.Contains(wanted, called) && !slices.Contains(wanted, d.Digest.String()) {
 			continue
 		}
-		img, err := choose(index, d)
+		img, err := imageFor(index, d)
 		if err != nil {
 			return nil, wrap(err)
 		}
-		return &found{Image: img, manifest: d.Digest.String()}, nil
+		return &sourceImage{Image: img, manifest: d.Digest.String()}, nil
 	}
 	return nil, nil
 }
 
 // imageFor returns the image that d describes. If d is a nested index, it selects the image for this machine.
-func choose(index v1.ImageIndex, d v1.Descriptor) (v1.Image, error) {
+func imageFor(index v1.ImageIndex, d v1.Descriptor) (v1.Image, error) {
 	if !d.MediaType.IsIndex() {
 		return index.Image(d.Digest)
 	}
@@ -175,11 +175,11 @@ func choose(index v1.ImageIndex, d v1.Descriptor) (v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	return best(inner)
+	return selectPlatform(inner)
 }
 
 // selectPlatform returns the image in index whose platform best matches this machine.
-func best(index v1.ImageIndex) (v1.Image, error) {
+func selectPlatform(index v1.ImageIndex) (v1.Image, error) {
 	list, err := index.IndexManifest()
 	if err != nil {
 		return nil, err
@@ -188,7 +188,7 @@ func best(index v1.ImageIndex) (v1.Image, error) {
 	least := math.MaxInt
 	var others []string
 	for _, d := range list.Manifests {
-		if n := unlike(d.Platform); n >= 0 && n < least {
+		if n := platformRank(d.Platform); n >= 0 && n < least {
 			chosen, least = &d, n
 		}
 		if d.Platform != nil && d.Platform.OS != "unknown" { // BuildKit's attestations have the OS "unknown"
@@ -203,33 +203,33 @@ func best(index v1.ImageIndex) (v1.Image, error) {
 
 // compatiblePlatforms lists the platforms whose images run on each architecture, best first. The higher amd64 variants
 // come late because they need instructions that not every machine has.
-var alike = map[string][]string{
+var compatiblePlatforms = map[string][]string{
 	"amd64": {"amd64", "amd64/v1", "amd64/v2", "amd64/v3", "386"},
 	"arm64": {"arm64/v8", "arm64", "arm/v8", "arm/v7", "arm", "arm/v6", "arm/v5"},
 }
 
 // platformRank ranks a platform for this machine; lower is better. It returns -1 if the platform is incompatible.
-func unlike(p *v1.Platform) int {
+func platformRank(p *v1.Platform) int {
 	if p == nil {
-		return len(alike[runtime.GOARCH]) // the image's configuration is checked later
+		return len(compatiblePlatforms[runtime.GOARCH]) // the image's configuration is checked later
 	}
 	name := p.Architecture
 	if p.Variant != "" {
 		name += "/" + p.Variant
 	}
-	switch n := slices.Index(alike[runtime.GOARCH], name); {
+	switch n := slices.Index(compatiblePlatforms[runtime.GOARCH], name); {
 	case p.OS != "linux":
 		return -1
 	case n >= 0:
 		return n
 	case p.Architecture == runtime.GOARCH:
-		return len(alike[runtime.GOARCH])
+		return len(compatiblePlatforms[runtime.GOARCH])
 	}
 	return -1
 }
 
 // checkPlatform rejects an image that was built for another OS or architecture.
-func runnable(c *v1.ConfigFile) error {
+func checkPlatform(c *v1.ConfigFile) error {
 	also := map[string]string{"amd64": "386", "arm64": "arm"} // most 64-bit processors also run these
 	if c.OS != "" && c.OS != "linux" {
 		return fmt.Errorf("%w: the image is for %s, this machine is linux", isolate.ErrStart, c.OS)

@@ -19,28 +19,28 @@ const (
 
 // resumingBody is a response body that resumes after a broken connection. The layer's digest verifies that the pieces
 // fit together.
-type resuming struct {
-	wire    *wire
-	request *http.Request // Close cancels its context
-	end     context.CancelFunc
-	size    int64
-	read    int64
-	resumed int64 // value of read when the current part began
+type resumingBody struct {
+	transport *registryTransport
+	request   *http.Request // Close cancels its context
+	cancel    context.CancelFunc
+	size      int64
+	read      int64
+	resumed   int64 // value of read when the current part began
 
 	mu   sync.Mutex
 	part io.ReadCloser
 }
 
 // sendResumable sends a request. If the response is a complete file, its body resumes after a broken connection.
-func (w *wire) resumable(r *http.Request) (*http.Response, error) {
+func (w *registryTransport) sendResumable(r *http.Request) (*http.Response, error) {
 	ctx, end := context.WithCancel(r.Context())
 	r = r.WithContext(ctx)
-	response, err := w.once(r)
+	response, err := w.sendOnce(r)
 	if err != nil {
 		end()
 		return nil, err
 	}
-	b := &resuming{wire: w, request: r, end: end, part: response.Body}
+	b := &resumingBody{transport: w, request: r, cancel: end, part: response.Body}
 	if r.Method == http.MethodGet && response.StatusCode == http.StatusOK {
 		b.size = response.ContentLength
 	}
@@ -48,7 +48,7 @@ func (w *wire) resumable(r *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
-func (b *resuming) Read(p []byte) (int, error) {
+func (b *resumingBody) Read(p []byte) (int, error) {
 	for {
 		n, err := b.part.Read(p)
 		b.read += int64(n)
@@ -64,29 +64,29 @@ func (b *resuming) Read(p []byte) (int, error) {
 
 // resume requests the rest of the body, retrying until the registry responds. It reports whether the download can
 // continue.
-func (b *resuming) resume(why error) bool {
+func (b *resumingBody) resume(why error) bool {
 	ctx := b.request.Context()
 	if ctx.Err() != nil {
 		return false
 	}
-	tell(ctx, fmt.Sprintf("the download from %s broke off, and goes on when that answers again: %v", b.request.URL.Host, why))
+	notifyProgress(ctx, fmt.Sprintf("the download from %s broke off, and goes on when that answers again: %v", b.request.URL.Host, why))
 	r := b.request.Clone(ctx)
 	r.Header.Set("Range", fmt.Sprintf("bytes=%d-", b.read))
-	for began := time.Now(); time.Since(began) < outageStalls*b.wire.stall; {
-		if response, err := b.wire.once(r); err == nil {
-			return b.take(response)
+	for began := time.Now(); time.Since(began) < outageStalls*b.transport.stall; {
+		if response, err := b.transport.sendOnce(r); err == nil {
+			return b.continueWith(response)
 		}
 		select {
 		case <-ctx.Done():
 			return false
-		case <-time.After(b.wire.stall / triesInStall):
+		case <-time.After(b.transport.stall / triesInStall):
 		}
 	}
 	return false
 }
 
 // continueWith switches to the body of response if it contains exactly the remaining bytes.
-func (b *resuming) take(response *http.Response) bool {
+func (b *resumingBody) continueWith(response *http.Response) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	rest := strings.HasPrefix(response.Header.Get("Content-Range"), fmt.Sprintf("bytes %d-%d/", b.read, b.size-1))
@@ -100,9 +100,9 @@ func (b *resuming) take(response *http.Response) bool {
 }
 
 // Close may be called concurrently with Read.
-func (b *resuming) Close() error {
+func (b *resumingBody) Close() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	defer b.end()
+	defer b.cancel()
 	return b.part.Close()
 }

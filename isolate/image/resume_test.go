@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// breaking is an answer whose connection breaks after so many bytes.
+// breaking is a ResponseWriter that aborts the connection after a given number of bytes.
 type breaking struct {
 	http.ResponseWriter
 	left int
@@ -20,20 +20,20 @@ type breaking struct {
 func (b *breaking) Write(p []byte) (int, error) {
 	n, err := b.ResponseWriter.Write(p[:min(len(p), b.left)])
 	if b.left -= n; n < len(p) {
-		_ = http.NewResponseController(b.ResponseWriter).Flush() // the client may have gone
+		_ = http.NewResponseController(b.ResponseWriter).Flush() // the client may have disconnected
 		panic(http.ErrAbortHandler)
 	}
 	return n, err
 }
 
-func TestADownloadGoesOnWhereItBrokeOff(t *testing.T) {
+func TestInterruptedDownloadResumes(t *testing.T) {
 	layer := bytes.Repeat([]byte("0123456789abc"), 10_000)
 	for name, c := range map[string]struct {
 		ranges bool
 		asked  int32
 		err    error
 	}{
-		"of a registry that sends ranges": {true, 9, nil}, // five parts, and between them it is not reached
+		"of a registry that sends ranges": {true, 9, nil}, // five parts, with a failed attempt between each two
 		"of one that does not":            {false, 3, io.ErrUnexpectedEOF},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -48,7 +48,7 @@ func TestADownloadGoesOnWhereItBrokeOff(t *testing.T) {
 				http.ServeContent(&breaking{w, 30_000}, r, "layer", time.Time{}, bytes.NewReader(layer))
 			}))
 			defer server.Close()
-			w := newWire(nil, 3*time.Second)
+			w := newRegistryTransport(nil, 3*time.Second)
 			defer w.close()
 			response, err := (&http.Client{Transport: w}).Get(server.URL)
 			if err != nil {

@@ -20,7 +20,7 @@ type flight struct {
 	waiting map[*func(string)]func(string) // progress callback of each waiter
 }
 
-var errNobody = errors.New("nobody waits for it any more")
+var errNoWaiters = errors.New("nobody waits for it any more")
 
 // join calls do, or waits for the call that is already running for key.
 func (f *flights) join(ctx context.Context, key string, tell func(string), do func(context.Context, func(string)) error) error {
@@ -40,7 +40,7 @@ func (f *flights) join(ctx context.Context, key string, tell func(string), do fu
 	f.mu.Lock()
 	delete(run.waiting, seat)
 	if len(run.waiting) == 0 {
-		run.cancel(errNobody)
+		run.cancel(errNoWaiters)
 		if f.runs[key] == run {
 			delete(f.runs, key) // later callers start a new flight
 		}
@@ -58,7 +58,7 @@ func (f *flights) start(key string, do func(context.Context, func(string)) error
 	}
 	f.runs[key] = run
 	go func() {
-		err := do(ctx, func(line string) { f.tell(run, line) })
+		err := do(ctx, func(line string) { f.broadcast(run, line) })
 		f.mu.Lock()
 		run.err = err
 		if f.runs[key] == run {
@@ -71,7 +71,7 @@ func (f *flights) start(key string, do func(context.Context, func(string)) error
 	return run
 }
 
-func (f *flights) tell(run *flight, line string) {
+func (f *flights) broadcast(run *flight, line string) {
 	f.mu.Lock()
 	var all []func(string)
 	for _, tell := range run.waiting {
@@ -86,25 +86,25 @@ func (f *flights) tell(run *flight, line string) {
 }
 
 // keyedMutex is a set of mutexes, one for each key.
-type keyed struct {
+type keyedMutex struct {
 	mu   sync.Mutex
-	held map[string]*seat
+	held map[string]*keyedMutexEntry
 }
 
-type seat struct {
+type keyedMutexEntry struct {
 	free  chan struct{} // holds a token while the mutex is unlocked
 	users int
 }
 
 // lock locks the mutex for key and returns a function that unlocks it.
-func (k *keyed) lock(ctx context.Context, key string) (unlock func(), err error) {
+func (k *keyedMutex) lock(ctx context.Context, key string) (unlock func(), err error) {
 	k.mu.Lock()
 	s := k.held[key]
 	if s == nil {
-		s = &seat{free: make(chan struct{}, 1)}
+		s = &keyedMutexEntry{free: make(chan struct{}, 1)}
 		s.free <- struct{}{}
 		if k.held == nil {
-			k.held = map[string]*seat{}
+			k.held = map[string]*keyedMutexEntry{}
 		}
 		k.held[key] = s
 	}

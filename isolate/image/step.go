@@ -36,7 +36,7 @@ func (p *Step) Name() string { return "image" }
 func (p *Step) List() ([]isolate.ID, error) { return p.store.containers() }
 
 // Cleanup releases a container's images.
-func (p *Step) Cleanup(_ context.Context, id isolate.ID) error { return p.store.leave(id) }
+func (p *Step) Cleanup(_ context.Context, id isolate.ID) error { return p.store.releaseContainer(id) }
 
 // Prepare pulls the images that spec requires and applies their configuration to spec. A repeated call uses the same
 // images, even if their tags have moved.
@@ -44,24 +44,24 @@ func (p *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
 	if spec.Debug || spec.Container == nil {
 		return nil
 	}
-	w, err := p.wanted(spec)
+	w, err := p.imageNeedsOf(spec)
 	if err != nil || len(w.requests) == 0 {
 		return err
 	}
-	images, err := p.obtain(ctx, spec, w.requests)
+	images, err := p.acquireImages(ctx, spec, w.requests)
 	if err != nil {
 		return err
 	}
 	spec.Container = w.container
 	n := 0
 	if w.root {
-		if err := p.root(spec, w, images[0]); err != nil {
+		if err := p.applyRootImage(spec, w, images[0]); err != nil {
 			return err
 		}
 		n = 1
 	}
 	for i, v := range w.volumes {
-		root, err := p.mount(spec, n+i, images[n+i], v.GetMode() == mesos.Volume_RO)
+		root, err := p.overlayFor(spec, n+i, images[n+i], v.GetMode() == mesos.Volume_RO)
 		if err != nil {
 			return err
 		}
@@ -71,7 +71,7 @@ func (p *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
 }
 
 // imageNeeds describes the images that a container requires.
-type wishes struct {
+type imageNeeds struct {
 	container *mesos.ContainerInfo // the ContainerInfo without its image volumes
 	requests  []Request            // the root image comes first, if there is one
 	root      bool
@@ -79,17 +79,17 @@ type wishes struct {
 	volumes   []*mesos.Volume
 }
 
-func (p *Step) wanted(spec *isolate.Spec) (*wishes, error) {
-	w := &wishes{container: proto.CloneOf(spec.Container)}
-	tell := stderr(spec)
+func (p *Step) imageNeedsOf(spec *isolate.Spec) (*imageNeeds, error) {
+	w := &imageNeeds{container: proto.CloneOf(spec.Container)}
+	tell := stderrLogger(spec)
 	c := w.container
 	if info := c.GetDocker(); info != nil && c.GetType() == mesos.ContainerInfo_DOCKER {
 		var err error
-		if w.docker, err = docker(c, &p.store.cfg); err != nil {
+		if w.docker, err = parseDockerInfo(c, &p.store.cfg); err != nil {
 			return nil, err
 		}
 		w.root = true
-		w.requests = append(w.requests, Request{Name: info.GetImage(), Fresh: info.GetForcePullImage(), Auth: brought(spec), Progress: tell})
+		w.requests = append(w.requests, Request{Name: info.GetImage(), Fresh: info.GetForcePullImage(), Auth: dockerConfigFromURIs(spec), Progress: tell})
 	} else if image := c.GetMesos().GetImage(); image != nil {
 		r, err := p.request(image, tell)
 		if err != nil {
@@ -134,7 +134,7 @@ func (p *Step) request(i *mesos.Image, tell func(string)) (Request, error) {
 }
 
 // stderrLogger returns a function that writes progress messages to the task's stderr.
-func stderr(spec *isolate.Spec) func(string) {
+func stderrLogger(spec *isolate.Spec) func(string) {
 	sandbox := *spec // copy, because spec changes later
 	return func(line string) {
 		root, err := sandbox.OpenSandbox(sandbox.Sandbox)
@@ -152,8 +152,8 @@ func stderr(spec *isolate.Spec) func(string) {
 }
 
 // acquireImages returns the images that are already recorded for the container, or else pulls and records them.
-func (p *Step) obtain(ctx context.Context, spec *isolate.Spec, requests []Request) ([]*Image, error) {
-	if before := p.store.taken(spec.ID); len(before) == len(requests) {
+func (p *Step) acquireImages(ctx context.Context, spec *isolate.Spec, requests []Request) ([]*Image, error) {
+	if before := p.store.imagesOf(spec.ID); len(before) == len(requests) {
 		return before, nil
 	}
 	var images []*Image
@@ -166,13 +166,13 @@ func (p *Step) obtain(ctx context.Context, spec *isolate.Spec, requests []Reques
 		defer unpin()
 		images, ids = append(images, img), append(ids, img.ID)
 	}
-	return images, p.store.take(spec.ID, spec.Workload, ids)
+	return images, p.store.recordUse(spec.ID, spec.Workload, ids)
 }
 
 // overlayFor returns the Root that tells the shim how to mount img. Writes to it count towards the container's disk
 // quota.
-func (p *Step) mount(spec *isolate.Spec, n int, img *Image, readOnly bool) (*isolate.Root, error) {
-	root := &isolate.Root{Layers: p.store.dirs(img.Layers), ReadOnly: readOnly}
+func (p *Step) overlayFor(spec *isolate.Spec, n int, img *Image, readOnly bool) (*isolate.Root, error) {
+	root := &isolate.Root{Layers: p.store.layerPaths(img.Layers), ReadOnly: readOnly}
 	if readOnly {
 		return root, nil
 	}
@@ -188,8 +188,8 @@ func (p *Step) mount(spec *isolate.Spec, n int, img *Image, readOnly bool) (*iso
 }
 
 // applyRootImage makes img the container's root and applies the image's configuration to spec.
-func (p *Step) root(spec *isolate.Spec, w *wishes, img *Image) error {
-	root, err := p.mount(spec, 0, img, false) // writable, because mount points must be created in it
+func (p *Step) applyRootImage(spec *isolate.Spec, w *imageNeeds, img *Image) error {
+	root, err := p.overlayFor(spec, 0, img, false) // writable, because mount points must be created in it
 	if err != nil {
 		return err
 	}
@@ -217,7 +217,7 @@ func (p *Step) root(spec *isolate.Spec, w *wishes, img *Image) error {
 		spec.First = *w.docker.first
 	}
 	var name string
-	if root.User, name, err = p.user(spec, w, run.User, root.Layers); err != nil {
+	if root.User, name, err = p.resolveUser(spec, w, run.User, root.Layers); err != nil {
 		return err
 	}
 	home := ""
@@ -226,9 +226,9 @@ func (p *Step) root(spec *isolate.Spec, w *wishes, img *Image) error {
 	}
 	spec.Env = run.environment(spec.Env, task, name, home)
 	if w.docker != nil {
-		spec.Env = shadow(spec.Env, w.docker.env)
+		spec.Env = overrideEnv(spec.Env, w.docker.env)
 	}
-	if spec.StopSignal, err = signal(run.StopSignal); err != nil {
+	if spec.StopSignal, err = parseSignal(run.StopSignal); err != nil {
 		return err
 	}
 	if run.Dir != "" {
@@ -251,7 +251,7 @@ func (p *Step) root(spec *isolate.Spec, w *wishes, img *Image) error {
 // allow users by name, so a numeric ID does not count as one.
 //
 // For type DOCKER, the precedence is that of `docker run`: the user parameter, the task's user, the image's user, root.
-func (p *Step) user(spec *isolate.Spec, w *wishes, image string, layers []string) (u *isolate.User, name string, err error) {
+func (p *Step) resolveUser(spec *isolate.Spec, w *imageNeeds, image string, layers []string) (u *isolate.User, name string, err error) {
 	task := spec.Command.GetUser()
 	if spec.User == "" { // this node does not switch users
 		task = ""
@@ -276,7 +276,7 @@ func (p *Step) user(spec *isolate.Spec, w *wishes, image string, layers []string
 		w.docker.home = cmp.Or(home, "/")
 	}
 	if w.docker != nil && len(w.docker.groups) > 0 {
-		err = join(u, layers, w.docker.groups)
+		err = addGroups(u, layers, w.docker.groups)
 	}
 	if w.docker == nil && theirs && u.UID == 0 {
 		err = fmt.Errorf("%w: user %q is root in the image: who is to be that is called root", isolate.ErrStart, name)

@@ -21,13 +21,13 @@ import (
 	"muster/offers/mesos"
 )
 
-// Mesos's table: docs/container-image.md and docs/isolators/docker-runtime.md.
+// The cases follow the tables in Mesos's docs/container-image.md and docs/isolators/docker-runtime.md.
 func TestCommandOfTypeMesos(t *testing.T) {
 	value, sh := proto.String("value"), proto.Bool(true)
 	no := proto.Bool(false)
 	for _, c := range []struct {
 		task *mesos.CommandInfo
-		want [4]string // neither, Cmd, Entrypoint, both
+		want [4]string // for an image with neither, Cmd, Entrypoint, and both
 	}{
 		{&mesos.CommandInfo{Shell: no}, [4]string{"", "cmd 1", "entry 0", "entry 0 cmd 1"}},
 		{&mesos.CommandInfo{Shell: no, Arguments: []string{"x"}}, [4]string{"", "cmd x", "entry 0 x", "entry 0 x"}},
@@ -42,7 +42,7 @@ func TestCommandOfTypeMesos(t *testing.T) {
 	}
 }
 
-// As `docker run` has it.
+// The cases follow `docker run`.
 func TestCommandOfTypeDocker(t *testing.T) {
 	no, value := proto.Bool(false), proto.String("value")
 	for _, c := range []struct {
@@ -73,7 +73,7 @@ func table(t *testing.T, task *mesos.CommandInfo, want [4]string, docker bool) {
 	}
 }
 
-func TestEnvironmentOfATaskWins(t *testing.T) {
+func TestTaskEnvironmentOverridesImage(t *testing.T) {
 	r := Run{Env: []string{"PATH=/image", "A=image", "B=image", "MESOS_SANDBOX=/image", "MESOS_OWN=image", "bad", "=bad"}}
 	task := &mesos.CommandInfo{Environment: &mesos.Environment{Variables: []*mesos.Environment_Variable{{Name: proto.String("A"), Value: proto.String("task")}}}}
 	got := r.environment([]string{"PATH=/node", "A=task", "MESOS_SANDBOX=/mnt", "C=x=y", "USER=root"}, task, "ann", "/home/ann")
@@ -90,11 +90,11 @@ func users(t *testing.T) v1.Layer {
 		registry.File{Name: "etc/group", Body: "root:x:0:\nann:x:701:\nmore:x:702:ann\n"})
 }
 
-func TestUsersAreTheImages(t *testing.T) {
+func TestFindUserReadsImageFiles(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	dirs := func(above ...v1.Layer) []string {
 		layers := append([]v1.Layer{users(t)}, above...)
-		return s.dirs(s.pulled(t, Request{Name: r.Push("users", registry.Image(t, v1.Config{}, layers...)), Fresh: true}).Layers)
+		return s.layerPaths(s.pulled(t, Request{Name: r.Push("users", registry.Image(t, v1.Config{}, layers...)), Fresh: true}).Layers)
 	}
 	for who, want := range map[string]*isolate.User{
 		"ann": {UID: 700, GID: 701, Groups: []int{702}}, "700": {UID: 700, GID: 701, Groups: []int{702}}, "5": {UID: 5},
@@ -120,7 +120,7 @@ func TestUsersAreTheImages(t *testing.T) {
 	if got, _, err := findUser(dirs(linked), "ann"); err != nil || got.UID != 700 {
 		t.Errorf("through a link: %+v %v", got, err)
 	}
-	// Nix makes such images.
+	// Nix builds images like this.
 	store := registry.Layer(t, registry.File{Name: "store/etc/passwd", Body: "bob:x:1:1::/:/x\n"})
 	etc := registry.Layer(t, registry.File{Name: "etc", Type: '2', Link: "/store/etc"})
 	if got, _, err := findUser(dirs(store, etc), "bob"); err != nil || got.UID != 1 {
@@ -128,7 +128,7 @@ func TestUsersAreTheImages(t *testing.T) {
 	}
 }
 
-// container is a Spec that asks for an image.
+// container returns a Spec with the given ContainerInfo.
 func container(t *testing.T, c *mesos.ContainerInfo) *isolate.Spec {
 	return &isolate.Spec{ID: "c1", Container: c, Command: &mesos.CommandInfo{Shell: proto.Bool(false)}, Sandbox: t.TempDir(), Env: []string{"PATH=/node"}}
 }
@@ -143,7 +143,7 @@ func dockerImage(name string) *mesos.Image {
 
 func parameter(key, value string) *mesos.Parameter { return &mesos.Parameter{Key: &key, Value: &value} }
 
-func TestStepHeedsWhatTheImageSays(t *testing.T) {
+func TestStepAppliesImageConfig(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	step := s.Step()
 	config := v1.Config{Entrypoint: []string{"/look"}, Cmd: []string{"args"}, Env: []string{"PATH=/image"}, WorkingDir: "srv", User: "ann"}
@@ -170,7 +170,7 @@ func TestStepHeedsWhatTheImageSays(t *testing.T) {
 	if v := spec.Volumes; len(v) != 2 || !v[0].ReadOnly || v[0].Image.Scratch != "" || v[0].Target != "img" || v[1].ReadOnly || v[1].Image.Scratch == root.Scratch {
 		t.Errorf("volumes %+v", v)
 	}
-	// Done again, by a later daemon, it is the same image though the tag has moved.
+	// After a daemon restart, Prepare uses the same image even though the tag has moved.
 	r.Push("x:1", registry.Image(t, v1.Config{Cmd: []string{"moved"}}, text(t, "b", "")))
 	s = open(t, s.cfg)
 	again.Container.GetMesos().GetImage().Cached = proto.Bool(false)
@@ -187,12 +187,12 @@ func TestStepHeedsWhatTheImageSays(t *testing.T) {
 	}
 }
 
-func TestWhoATaskRunsAs(t *testing.T) {
+func TestTaskUserPrecedence(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	full := r.Push("x:1", registry.Image(t, v1.Config{Cmd: []string{"x"}, User: "ann"}, users(t)))
 	plain := r.Push("y:1", registry.Image(t, v1.Config{Cmd: []string{"x"}}, users(t)))
 	type container struct{ image, framework, task, parameter string }
-	const host = -1 // as the host says
+	const host = -1 // the user is looked up on the host
 	for _, c := range []struct {
 		container
 		mesos, docker int
@@ -238,8 +238,8 @@ func TestWhoATaskRunsAs(t *testing.T) {
 	}
 }
 
-// Who may run tasks as whom is decided by names: an image must not give them another meaning.
-func TestAnImageMakesNobodyRoot(t *testing.T) {
+// ACLs allow users by name, so an image must not be able to map a name to root.
+func TestImageCannotMapUserToRoot(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	full := r.Push("x:1", registry.Image(t, v1.Config{Cmd: []string{"x"}},
 		registry.Layer(t, registry.File{Name: "etc/passwd", Body: passwd + "toor:x:0:0::/:/x\n"})))
@@ -254,7 +254,7 @@ func TestAnImageMakesNobodyRoot(t *testing.T) {
 	}
 }
 
-func TestParametersOfDocker(t *testing.T) {
+func TestDockerParametersAreApplied(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{Devices: []string{"/dev/fuse"}})
 	full := r.Push("x:1", registry.Image(t, v1.Config{Entrypoint: []string{"e"}, Cmd: []string{"c"}, WorkingDir: "/w"}, users(t)))
 	info := &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: &full}}
@@ -323,14 +323,14 @@ func TestParametersOfDocker(t *testing.T) {
 	if _, err := prepare(parameter("security-opt", "no-new-privileges")); !errors.Is(err, isolate.ErrStart) || !strings.Contains(err.Error(), "beside docker.privileged") {
 		t.Errorf("privileged without new privileges: %v", err)
 	}
-	// Only docker's own kind of container heeds what DockerInfo says.
+	// DockerInfo applies only to containers of type DOCKER.
 	info.Type, info.Mesos = mesos.ContainerInfo_MESOS.Enum(), mesosImage(full).GetMesos()
 	if spec, err := prepare(); err != nil || spec.Privileged {
 		t.Errorf("a container of type MESOS: privileged %v, %v", spec.Privileged, err)
 	}
 }
 
-func TestImagesThatAreNotDockersAreRefused(t *testing.T) {
+func TestUnsupportedImagesAreRejected(t *testing.T) {
 	s := open(t, Config{})
 	for want, image := range map[string]*mesos.Image{
 		"Appc images are not supported": {Type: mesos.Image_APPC.Enum(), Appc: &mesos.Image_Appc{Name: proto.String("x")}},
@@ -351,21 +351,21 @@ func TestImagesThatAreNotDockersAreRefused(t *testing.T) {
 	}
 }
 
-// A task's stderr may be a link of an earlier task's making, or not be there.
-func TestProgressGoesToNothingButTheTasksStderr(t *testing.T) {
+// A task's stderr may be missing, or may be a symlink that an earlier task created.
+func TestProgressIsWrittenOnlyToRegularStderr(t *testing.T) {
 	dir, outside := t.TempDir(), filepath.Join(t.TempDir(), "x")
 	if err := os.WriteFile(outside, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	stderr(&isolate.Spec{Sandbox: dir})("one")
+	stderrLogger(&isolate.Spec{Sandbox: dir})("one")
 	if err := os.Symlink(outside, filepath.Join(dir, "stderr")); err != nil {
 		t.Fatal(err)
 	}
-	stderr(&isolate.Spec{Sandbox: dir})("two")
+	stderrLogger(&isolate.Spec{Sandbox: dir})("two")
 	if body, err := os.ReadFile(outside); len(body) > 0 || err != nil {
 		t.Errorf("wrote %q, %v", body, err)
 	}
-	full := filepath.Join(t.TempDir(), "stderr") // a FIFO of which nobody reads: it must not keep the pull
+	full := filepath.Join(t.TempDir(), "stderr") // a FIFO without a reader must not block the pull
 	if err := unix.Mkfifo(full, 0o666); err != nil {
 		t.Fatal(err)
 	}
@@ -377,20 +377,20 @@ func TestProgressGoesToNothingButTheTasksStderr(t *testing.T) {
 	for err == nil {
 		_, err = unix.Write(reader, make([]byte, 4096))
 	}
-	stderr(&isolate.Spec{Sandbox: filepath.Dir(full)})("kept")
+	stderrLogger(&isolate.Spec{Sandbox: filepath.Dir(full)})("kept")
 	own := t.TempDir()
 	if err := os.WriteFile(filepath.Join(own, "stderr"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	stderr(&isolate.Spec{Sandbox: own})("three")
+	stderrLogger(&isolate.Spec{Sandbox: own})("three")
 	if body, err := os.ReadFile(filepath.Join(own, "stderr")); string(body) != "muster: three\n" || err != nil {
 		t.Errorf("stderr %q, %v", body, err)
 	}
 }
 
-// The directory that is weighed with the sandbox counts with it, as a whole: else what is
-// written over the image would count twice.
-func TestWhatIsWrittenOverAnImageCountsWithTheSandbox(t *testing.T) {
+// The whole scratch directory belongs to the sandbox's quota project. Otherwise writes to the image would be counted
+// twice.
+func TestImageWritesCountTowardsSandboxQuota(t *testing.T) {
 	isolatetest.QuotaDisk(t, "xfs")
 	r, s := registry.New(t), open(t, Config{})
 	spec := container(t, mesosImage(r.Push("x:1", registry.Image(t, v1.Config{Cmd: []string{"/look"}}, users(t)))))

@@ -39,7 +39,7 @@ type Run struct {
 }
 
 // nameEntry records what an image name resolved to at the last pull.
-type named struct {
+type nameEntry struct {
 	Image    string // image ID
 	Manifest string // digest of the manifest or index
 }
@@ -47,7 +47,7 @@ type named struct {
 // catalog is the store's index, as persisted in catalog.json.
 type catalog struct {
 	Images map[string]*Image
-	Names  map[string]named
+	Names  map[string]nameEntry
 	// Retained holds the IDs of the images that each service or job used last, by isolate.Spec.Workload. They are
 	// evicted last: the next start needs them, and their registry may be unreachable then.
 	Retained map[string][]string `json:",omitempty"`
@@ -66,19 +66,19 @@ type use struct {
 //	containers/ID/   use.json, scratch/N/
 //	part/            downloads in progress; emptied at startup
 type Store struct {
-	cfg      Config
-	origin   origin
-	accounts atomic.Pointer[credentials]
-	helpers  atomic.Pointer[helpers]
-	wire     *wire
-	log      *slog.Logger
-	observe  func(took time.Duration) // may be nil; see OnPull
-	unpacks  keyed                    // serializes unpacking, by chain ID
-	clearing keyed                    // serializes eviction under the key "", because one eviction may free enough for all waiters
-	flights  flights
-	removals sync.WaitGroup // background removals of containers' directories
-	removing sync.Mutex     // held by the removal in progress
-	closed   atomic.Bool
+	cfg       Config
+	origin    origin
+	accounts  atomic.Pointer[credentials]
+	helpers   atomic.Pointer[helpers]
+	transport *registryTransport
+	log       *slog.Logger
+	observe   func(took time.Duration) // may be nil; see OnPull
+	unpacks   keyedMutex               // serializes unpacking, by chain ID
+	evictLock keyedMutex               // serializes eviction under the key "", because one eviction may free enough for all waiters
+	flights   flights
+	removals  sync.WaitGroup // background removals of containers' directories
+	removing  sync.Mutex     // held by the removal in progress
+	closed    atomic.Bool
 
 	mu      sync.Mutex
 	catalog catalog
@@ -96,7 +96,7 @@ func Open(cfg Config, log *slog.Logger) (*Store, error) {
 	}
 	cfg.Stall = cmp.Or(cfg.Stall, time.Minute)
 	s := &Store{cfg: cfg, log: log, uses: map[isolate.ID]use{}, pinned: map[string]int{},
-		catalog: catalog{Images: map[string]*Image{}, Names: map[string]named{}, Retained: map[string][]string{}}}
+		catalog: catalog{Images: map[string]*Image{}, Names: map[string]nameEntry{}, Retained: map[string][]string{}}}
 	var err error
 	if s.cfg.GC, err = cfg.GC.withDefaults(); err != nil {
 		return nil, err
@@ -104,14 +104,14 @@ func Open(cfg Config, log *slog.Logger) (*Store, error) {
 	if s.origin, err = parseOrigin(cfg.Registry); err != nil {
 		return nil, err
 	}
-	if err := s.readAccounts(); err != nil {
+	if err := s.loadCredentials(); err != nil {
 		return nil, fmt.Errorf("%w: docker_config: %w", ErrConfig, err)
 	}
 	insecure := cfg.Insecure
 	if s.origin.insecure {
 		insecure = append(slices.Clone(insecure), s.origin.registry)
 	}
-	s.wire = newWire(insecure, cfg.Stall)
+	s.transport = newRegistryTransport(insecure, cfg.Stall)
 	if err := s.load(); err != nil {
 		return nil, fmt.Errorf("images: %w", err)
 	}
@@ -122,7 +122,7 @@ func Open(cfg Config, log *slog.Logger) (*Store, error) {
 func (s *Store) Close() {
 	s.closed.Store(true)
 	s.removals.Wait()
-	s.wire.close()
+	s.transport.close()
 }
 
 func (s *Store) path(elem ...string) string {
@@ -151,7 +151,7 @@ func (s *Store) load() error {
 				return err
 			} else if !ok {
 				s.log.Warn("image is forgotten: a layer of it is gone", "image", id, "layer", chain)
-				s.forget(id)
+				s.dropImage(id)
 				break
 			}
 		}
@@ -184,16 +184,16 @@ func (s *Store) containers() ([]isolate.ID, error) {
 }
 
 // dropImage removes an image and its names from the catalog.
-func (s *Store) forget(id string) {
+func (s *Store) dropImage(id string) {
 	delete(s.catalog.Images, id)
-	maps.DeleteFunc(s.catalog.Names, func(_ string, n named) bool { return n.Image == id })
+	maps.DeleteFunc(s.catalog.Names, func(_ string, n nameEntry) bool { return n.Image == id })
 	maps.DeleteFunc(s.catalog.Retained, func(_ string, ids []string) bool {
 		return !slices.ContainsFunc(ids, func(id string) bool { return s.catalog.Images[id] != nil })
 	})
 }
 
 // updateCatalog applies how to the catalog and persists it. If the write fails, the change is rolled back.
-func (s *Store) change(how func(*catalog)) error {
+func (s *Store) updateCatalog(how func(*catalog)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	old := catalog{Images: maps.Clone(s.catalog.Images), Names: maps.Clone(s.catalog.Names)}
@@ -211,11 +211,11 @@ func (s *Store) change(how func(*catalog)) error {
 func (s *Store) pin(ids ...string) (unpin func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.hold(ids...)
+	return s.pinLocked(ids...)
 }
 
 // pinLocked is like pin, but the caller must hold mu.
-func (s *Store) hold(ids ...string) (unpin func()) {
+func (s *Store) pinLocked(ids ...string) (unpin func()) {
 	for _, id := range ids {
 		s.pinned[id]++
 	}
@@ -239,7 +239,7 @@ func (s *Store) cached(key string) (img *Image, manifest string, unpin func()) {
 	if img == nil {
 		return nil, "", func() {}
 	}
-	return img, n.Manifest, s.hold(img.ID)
+	return img, n.Manifest, s.pinLocked(img.ID)
 }
 
 func readJSON(path string, v any) error {

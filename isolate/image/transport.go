@@ -20,13 +20,13 @@ var (
 
 // registryTransport is the HTTP transport for image registries. It allows plain HTTP only to loopback addresses and to
 // the hosts in insecure_registries.
-type wire struct {
+type registryTransport struct {
 	strict, lax *http.Transport
 	insecure    []string
 	stall       time.Duration
 }
 
-func newWire(insecure []string, stall time.Duration) *wire {
+func newRegistryTransport(insecure []string, stall time.Duration) *registryTransport {
 	strict := &http.Transport{
 		Proxy:                 http.ProxyFromEnvironment,
 		DialContext:           (&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}).DialContext,
@@ -38,44 +38,44 @@ func newWire(insecure []string, stall time.Duration) *wire {
 	}
 	lax := strict.Clone()
 	lax.TLSClientConfig = &tls.Config{InsecureSkipVerify: true} // used only for hosts in insecure_registries
-	return &wire{strict: strict, lax: lax, insecure: insecure, stall: stall}
+	return &registryTransport{strict: strict, lax: lax, insecure: insecure, stall: stall}
 }
 
-func (w *wire) close() {
+func (w *registryTransport) close() {
 	w.strict.CloseIdleConnections()
 	w.lax.CloseIdleConnections()
 }
 
 // maxRateLimitWait is the maximum total time that a request waits for a registry's rate limit.
-const mostWait = 15 * time.Minute
+const maxRateLimitWait = 15 * time.Minute
 
-type tellKey struct{}
+type progressKey struct{}
 
 // withProgress returns a context that carries a callback for explaining why a pull is waiting.
-func telling(ctx context.Context, tell func(string)) context.Context {
-	return context.WithValue(ctx, tellKey{}, tell)
+func withProgress(ctx context.Context, tell func(string)) context.Context {
+	return context.WithValue(ctx, progressKey{}, tell)
 }
 
-func tell(ctx context.Context, why string) {
-	if say, ok := ctx.Value(tellKey{}).(func(string)); ok {
+func notifyProgress(ctx context.Context, why string) {
+	if say, ok := ctx.Value(progressKey{}).(func(string)); ok {
 		say(why)
 	}
 }
 
 // RoundTrip sends a request. After a 429 response, it retries when Retry-After allows.
-func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
+func (w *registryTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	began := time.Now()
 	for {
-		response, err := w.resumable(r)
+		response, err := w.sendResumable(r)
 		if err != nil || response.StatusCode != http.StatusTooManyRequests || r.Body != nil && r.Body != http.NoBody {
 			return response, err
 		}
 		wait := retryAfter(response.Header.Get("Retry-After"))
-		if time.Since(began)+wait > mostWait {
+		if time.Since(began)+wait > maxRateLimitWait {
 			return response, nil
 		}
 		response.Body.Close()
-		tell(r.Context(), fmt.Sprintf("registry %s is asked too often, and again in %v: one with an account may be asked more", r.URL.Host, wait))
+		notifyProgress(r.Context(), fmt.Sprintf("registry %s is asked too often, and again in %v: one with an account may be asked more", r.URL.Host, wait))
 		select {
 		case <-r.Context().Done():
 			return nil, context.Cause(r.Context())
@@ -96,10 +96,10 @@ func retryAfter(text string) time.Duration {
 }
 
 // sendOnce sends a request without retries, and cancels it if the response stalls.
-func (w *wire) once(r *http.Request) (*http.Response, error) {
-	r = reveal(r)
+func (w *registryTransport) sendOnce(r *http.Request) (*http.Response, error) {
+	r = resolveAlias(r)
 	named := slices.Contains(w.insecure, r.URL.Host)
-	if r.URL.Scheme == "http" && !named && !loopback(r.URL.Host) {
+	if r.URL.Scheme == "http" && !named && !isLoopback(r.URL.Host) {
 		return nil, fmt.Errorf("registry %s: %w", r.URL.Host, errPlain)
 	}
 	transport := w.strict
@@ -112,8 +112,8 @@ func (w *wire) once(r *http.Request) (*http.Response, error) {
 		cancel(nil)
 		return nil, explainTLS(r.URL.Host, err)
 	}
-	w.conceal(response.Header)
-	response.Body = &watched{
+	w.aliasAddresses(response.Header)
+	response.Body = &stallTimeoutBody{
 		ReadCloser: response.Body, ctx: ctx, cancel: cancel, stall: w.stall,
 		timer: time.AfterFunc(w.stall, func() { cancel(errStalled) }),
 	}
@@ -132,7 +132,7 @@ func explainTLS(host string, err error) error {
 }
 
 // stallTimeoutBody is a response body whose Read fails when no data arrives for the stall timeout.
-type watched struct {
+type stallTimeoutBody struct {
 	io.ReadCloser
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -140,7 +140,7 @@ type watched struct {
 	stall  time.Duration
 }
 
-func (b *watched) Read(p []byte) (int, error) {
+func (b *stallTimeoutBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if n > 0 {
 		b.timer.Reset(b.stall)
@@ -153,7 +153,7 @@ func (b *watched) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (b *watched) Close() error {
+func (b *stallTimeoutBody) Close() error {
 	b.timer.Stop()
 	err := b.ReadCloser.Close()
 	b.cancel(nil)

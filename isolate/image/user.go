@@ -37,7 +37,7 @@ func findUser(layers []string, who string) (found *isolate.User, home string, er
 }
 
 // addGroups adds supplementary groups to u. They are given by number or by their names in the image.
-func join(u *isolate.User, layers, groups []string) error {
+func addGroups(u *isolate.User, layers, groups []string) error {
 	file, err := readFile(layers, "etc/group")
 	if err != nil {
 		return err

@@ -91,7 +91,7 @@ func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 		c.starts++
 		return c.status, nil
 	}
-	if err := d.parentRuns(spec); err != nil {
+	if err := d.checkParent(spec); err != nil {
 		return isolate.Status{}, err
 	}
 	d.pid++
@@ -109,14 +109,14 @@ func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 	}
 	d.containers[spec.ID] = c
 	if behaviour.Exit != nil {
-		d.end(c, *behaviour.Exit)
+		d.terminate(c, *behaviour.Exit)
 	}
 	d.notify()
 	return c.status, nil
 }
 
 // checkParent returns an error if the container's parent is not running or is frozen.
-func (d *Driver) parentRuns(spec isolate.Spec) error {
+func (d *Driver) checkParent(spec isolate.Spec) error {
 	if spec.Parent == "" {
 		return nil
 	}
@@ -168,10 +168,10 @@ func (d *Driver) Signal(id isolate.ID, sig int, all bool) error {
 	c.signals = append(c.signals, sig)
 	switch syscall.Signal(sig) {
 	case syscall.SIGKILL:
-		d.end(c, isolate.Exit{Signal: sig})
+		d.terminate(c, isolate.Exit{Signal: sig})
 	case syscall.SIGTERM, syscall.SIGINT:
 		if !c.behaviour.IgnoreTerm {
-			d.end(c, isolate.Exit{Signal: sig})
+			d.terminate(c, isolate.Exit{Signal: sig})
 		}
 	}
 	d.notify()
@@ -239,7 +239,7 @@ func (d *Driver) Destroy(_ context.Context, id isolate.ID) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if c, ok := d.containers[id]; ok {
-		d.end(c, isolate.Exit{Signal: int(syscall.SIGKILL)})
+		d.terminate(c, isolate.Exit{Signal: int(syscall.SIGKILL)})
 		delete(d.containers, id)
 		d.destroyed[id] = true
 		d.notify()
@@ -262,7 +262,7 @@ func (d *Driver) Exit(id isolate.ID, exit isolate.Exit) error {
 	if err != nil {
 		return err
 	}
-	d.end(c, exit)
+	d.terminate(c, exit)
 	d.notify()
 	return nil
 }
@@ -349,17 +349,17 @@ func (d *Driver) notify() {
 }
 
 // terminate makes c and its nested containers exit.
-func (d *Driver) end(c *container, exit isolate.Exit) {
-	c.end(exit)
+func (d *Driver) terminate(c *container, exit isolate.Exit) {
+	c.setExit(exit)
 	for _, nested := range d.containers {
 		if nested.spec.Parent == c.spec.ID && nested.running {
-			d.end(nested, isolate.Exit{Signal: int(syscall.SIGKILL)})
+			d.terminate(nested, isolate.Exit{Signal: int(syscall.SIGKILL)})
 		}
 	}
 }
 
 // setExit records how c exited. Only the first call has an effect.
-func (c *container) end(exit isolate.Exit) {
+func (c *container) setExit(exit isolate.Exit) {
 	if c.exit != nil {
 		return
 	}

@@ -43,7 +43,7 @@ func TestWaitReturnsTheScriptedExitUntilDestroy(t *testing.T) {
 	}
 }
 
-func TestSignalsEndAsInTheKernel(t *testing.T) {
+func TestSignalsTerminateLikeTheKernel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := NewDriver(func(isolate.Spec) Behaviour { return Behaviour{IgnoreTerm: true} })
 		if _, err := d.Start(t.Context(), isolate.Spec{ID: "a"}); err != nil {
@@ -69,7 +69,7 @@ func TestSignalsEndAsInTheKernel(t *testing.T) {
 	})
 }
 
-func TestWhatIsNestedEndsWithItsParent(t *testing.T) {
+func TestNestedContainersExitWithParent(t *testing.T) {
 	d := NewDriver(nil)
 	for _, spec := range []isolate.Spec{{ID: "a"}, {ID: "b", Parent: "a"}, {ID: "c", Parent: "b"}} {
 		if _, err := d.Start(t.Context(), spec); err != nil {

@@ -36,7 +36,7 @@ func OwnNetwork() (code int, ok bool) {
 		}
 		return 0, false
 	}
-	return again(exec.Command("/proc/self/exe", os.Args[1:]...)), true
+	return rerunInNewNetwork(exec.Command("/proc/self/exe", os.Args[1:]...)), true
 }
 
 // InOwnNetwork reruns the calling test alone in a new network namespace, and reports whether it did. If so, the caller
@@ -54,7 +54,7 @@ func InOwnNetwork(t *testing.T) bool {
 	if testing.Verbose() {
 		args = append(args, "-test.v")
 	}
-	if code := again(exec.Command("/proc/self/exe", args...)); code != 0 {
+	if code := rerunInNewNetwork(exec.Command("/proc/self/exe", args...)); code != 0 {
 		t.Errorf("in its own network namespace: exit code %d", code)
 	}
 	return true
@@ -64,7 +64,7 @@ func InOwnNetwork(t *testing.T) bool {
 // machine belong in the outer process, because other tests run concurrently with the child.
 func Inside() bool { return os.Getenv(inOwnNetwork) != "" }
 
-func again(cmd *exec.Cmd) int {
+func rerunInNewNetwork(cmd *exec.Cmd) int {
 	cmd.Env = append(os.Environ(), inOwnNetwork+"=1")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
@@ -126,20 +126,20 @@ func (h OtherHost) cable() error {
 	if err := netlink.LinkAdd(pair); err != nil {
 		return err
 	}
-	if err := h.Do(func() error { return addressed("lo", "") }); err != nil {
+	if err := h.Do(func() error { return bringUp("lo", "") }); err != nil {
 		return err
 	}
-	if err := addressed(cable, "10.9.0.1/24"); err != nil {
+	if err := bringUp(cable, "10.9.0.1/24"); err != nil {
 		return err
 	}
-	if err := h.Do(func() error { return addressed(cable, "10.9.0.2/24") }); err != nil {
+	if err := h.Do(func() error { return bringUp(cable, "10.9.0.2/24") }); err != nil {
 		return err
 	}
 	return netlink.RouteAdd(&netlink.Route{LinkIndex: pair.Attrs().Index, Gw: net.IPv4(10, 9, 0, 2)})
 }
 
 // bringUp sets a device up, first adding the address cidr unless it is "".
-func addressed(device, cidr string) error {
+func bringUp(device, cidr string) error {
 	link, err := netlink.LinkByName(device)
 	if err != nil {
 		return err

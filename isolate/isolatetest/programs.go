@@ -10,7 +10,7 @@ import (
 
 // buildOnce returns a function that builds a muster binary on first use and returns its content. On a machine without a
 // compiler, the given environment variable can name a prebuilt file.
-func built(variable, cgo string, build ...string) func() ([]byte, error) {
+func buildOnce(variable, cgo string, build ...string) func() ([]byte, error) {
 	return sync.OnceValues(func() ([]byte, error) {
 		if path := os.Getenv(variable); path != "" {
 			return os.ReadFile(path)
@@ -31,8 +31,8 @@ func built(variable, cgo string, build ...string) func() ([]byte, error) {
 }
 
 var (
-	look = built("MUSTER_LOOK", "0", "-ldflags", "-s -w", "muster/isolate/isolatetest/look")
-	shim = built("MUSTER_SHIM", "1", "-tags", "netgo osusergo runc_nocriu", "-ldflags", `-s -w -extldflags "-static"`, "muster/cmd/muster-shim")
+	look = buildOnce("MUSTER_LOOK", "0", "-ldflags", "-s -w", "muster/isolate/isolatetest/look")
+	shim = buildOnce("MUSTER_SHIM", "1", "-tags", "netgo osusergo runc_nocriu", "-ldflags", `-s -w -extldflags "-static"`, "muster/cmd/muster-shim")
 )
 
 // Look returns the static binary of package look, for images that contain nothing else.

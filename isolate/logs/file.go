@@ -38,16 +38,16 @@ func Written(dir *os.File, name string) int64 {
 	if unix.Fstatat(int(dir.Fd()), name, &st, unix.AT_SYMLINK_NOFOLLOW) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
 		return 0
 	}
-	return held(&st)
+	return storedBytes(&st)
 }
 
-func held(st *unix.Stat_t) int64 { return min(st.Size, st.Blocks*512) }
+func storedBytes(st *unix.Stat_t) int64 { return min(st.Size, st.Blocks*512) }
 
 // span is a byte range of a file.
 type span struct{ from, to int64 }
 
 // dataSpans returns the ranges of f before limit that are not holes.
-func data(f *os.File, limit int64) ([]span, error) {
+func dataSpans(f *os.File, limit int64) ([]span, error) {
 	var all []span
 	for off := int64(0); off < limit; {
 		from, err := unix.Seek(int(f.Fd()), off, unix.SEEK_DATA)
@@ -73,7 +73,7 @@ func data(f *os.File, limit int64) ([]span, error) {
 }
 
 // lastBytes returns the spans that cover the last n bytes of spans.
-func last(spans []span, n int64) []span {
+func lastBytes(spans []span, n int64) []span {
 	var kept []span
 	for _, s := range slices.Backward(spans) {
 		if s.from = max(s.from, s.to-n); s.from < s.to {
@@ -86,7 +86,7 @@ func last(spans []span, n int64) []span {
 }
 
 // leadingHole returns the size of the hole at the start of f, or 0 if f has no data.
-func hole(f *os.File) (int64, error) {
+func leadingHole(f *os.File) (int64, error) {
 	off, err := unix.Seek(int(f.Fd()), 0, unix.SEEK_DATA)
 	switch {
 	case errors.Is(err, unix.ENXIO), errors.Is(err, unix.EINVAL):
@@ -115,13 +115,13 @@ func copySpans(to, from *os.File, spans []span) (int64, error) {
 
 // maxCompareBytes limits how much of two files is compared. A task can create arbitrarily large sparse files, and
 // comparing them would delay the rotation of all other files.
-const alike = 64 << 20
+const maxCompareBytes = 64 << 20
 
 // startsWith reports whether f starts with the content of part.
-func same(part, f *os.File) (bool, error) {
+func startsWith(part, f *os.File) (bool, error) {
 	a, b := make([]byte, 64<<10), make([]byte, 64<<10)
 	for off := int64(0); ; {
-		if off >= alike {
+		if off >= maxCompareBytes {
 			return true, nil
 		}
 		n, err := part.ReadAt(a, off)

@@ -46,7 +46,7 @@ func (l Limit) With(size, options string) (Limit, error) {
 }
 
 // ignoredOptions lists the logrotate options that describe what this package does anyway.
-var without = map[string]bool{
+var ignoredOptions = map[string]bool{
 	"missingok": true, "notifempty": true, "nocompress": true, "copytruncate": true, "nocreate": true,
 	"nodateext": true, "nomail": true, "noolddir": true, "nosharedscripts": true, "nodelaycompress": true,
 }
@@ -55,7 +55,7 @@ func (l Limit) withOptions(options string) (Limit, error) {
 	words := strings.Fields(options)
 	for i := 0; i < len(words); i++ {
 		switch {
-		case without[words[i]]:
+		case ignoredOptions[words[i]]:
 		case words[i] != "rotate":
 			return l, fmt.Errorf("option %q is not supported; rotate N is", words[i])
 		case i+1 == len(words):

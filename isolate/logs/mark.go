@@ -8,7 +8,7 @@ import (
 )
 
 // markXattr is the extended attribute that stores a rotated file's mark. It is set before the file gets its name.
-const attribute = "user.muster.output"
+const markXattr = "user.muster.output"
 
 // mark records which part of the output a rotated file holds. A position is an offset in the whole output, counting all
 // bytes that were ever written.
@@ -19,13 +19,13 @@ type mark struct {
 
 // set stores m in f. It fails with unix.ENOTSUP if the file system has no extended attributes.
 func (m mark) set(f *os.File) error {
-	return unix.Fsetxattr(int(f.Fd()), attribute, fmt.Appendf(nil, "%d %d", m.cut, m.end), 0)
+	return unix.Fsetxattr(int(f.Fd()), markXattr, fmt.Appendf(nil, "%d %d", m.cut, m.end), 0)
 }
 
 // markOf reads the mark of f. ok is false if the mark is missing or malformed; a task can forge one.
 func markOf(f *os.File) (m mark, ok bool) {
 	b := make([]byte, 64)
-	n, err := unix.Fgetxattr(int(f.Fd()), attribute, b)
+	n, err := unix.Fgetxattr(int(f.Fd()), markXattr, b)
 	if err != nil {
 		return mark{}, false
 	}

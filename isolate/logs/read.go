@@ -29,18 +29,18 @@ func Read(dir *os.File, name string, position int64, buf []byte) (Chunk, error) 
 	defer live.Close()
 	for range 100 {
 		c, err := read(dir, live, name, max(position, 0), buf)
-		if err != errMoved {
+		if err != errRotated {
 			return c, err
 		}
 	}
-	return Chunk{}, errMoved
+	return Chunk{}, errRotated
 }
 
 // errRotated means that the file was rotated during a read, so the data may come from the wrong position.
-var errMoved = errors.New("the output is being rotated")
+var errRotated = errors.New("the output is being rotated")
 
 func read(dir, live *os.File, name string, position int64, buf []byte) (Chunk, error) {
-	before, err := look(dir, live, name)
+	before, err := findLiveStart(dir, live, name)
 	if err != nil {
 		return Chunk{}, err
 	}
@@ -58,34 +58,34 @@ func read(dir, live *os.File, name string, position int64, buf []byte) (Chunk, e
 	if c.N, err = live.ReadAt(buf, before.offset+c.At-before.position); err != nil && err != io.EOF {
 		return Chunk{}, err
 	}
-	after, err := look(dir, live, name)
+	after, err := findLiveStart(dir, live, name)
 	if err == nil && after != before {
-		err = errMoved
+		err = errRotated
 	}
 	c.End = max(c.End, c.At+int64(c.N)) // the file may have grown since Stat
 	return c, err
 }
 
 // liveStart is the position and file offset of the first byte that has not been rotated out of the output file.
-type place struct{ position, offset int64 }
+type liveStart struct{ position, offset int64 }
 
-func look(dir, live *os.File, name string) (place, error) {
-	waiting, err := openPart(dir, (&rotation{name: name}).waiting())
+func findLiveStart(dir, live *os.File, name string) (liveStart, error) {
+	waiting, err := openPart(dir, (&rotation{name: name}).pendingName())
 	if err != nil {
-		return place{}, err
+		return liveStart{}, err
 	}
 	if waiting != nil {
 		defer waiting.Close()
 		if waiting.marked {
-			return place{waiting.end, waiting.cut}, nil
+			return liveStart{waiting.end, waiting.cut}, nil
 		}
 	}
 	p, marked := position(dir, name)
 	if !marked {
-		return place{}, nil
+		return liveStart{}, nil
 	}
-	offset, err := hole(live)
-	return place{p, offset}, err
+	offset, err := leadingHole(live)
+	return liveStart{p, offset}, err
 }
 
 // position returns the position of the first byte that has not been rotated. marked is false if no part has a mark.
@@ -106,7 +106,7 @@ func position(dir *os.File, name string) (position int64, marked bool) {
 // fromParts reads from the rotated file that contains c.At, or else from the next newer one. end is the position at
 // which the rotated files end.
 func (c Chunk) fromParts(dir *os.File, name string, end int64, buf []byte) (Chunk, error) {
-	names := []string{(&rotation{name: name}).waiting()}
+	names := []string{(&rotation{name: name}).pendingName()}
 	var found *part
 	defer func() {
 		if found != nil {

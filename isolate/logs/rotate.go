@@ -45,7 +45,7 @@ func New(log *slog.Logger) *Rotator {
 	}
 }
 
-func (r *Rotator) say(what string) {
+func (r *Rotator) warnOnce(what string) {
 	r.once[what].Do(func() { r.log.Warn("output files are not rotated as they should be", "why", what) })
 }
 
@@ -59,12 +59,12 @@ type rotation struct {
 	block int64    // block size in bytes, the granularity of holes
 }
 
-func (r *rotation) waiting() string { return "." + r.name + ".cut" }  // a complete copy that is not yet NAME.1
-func (r *rotation) partial() string { return "." + r.name + ".copy" } // a copy in progress
+func (r *rotation) pendingName() string { return "." + r.name + ".cut" }  // a complete copy that is not yet NAME.1
+func (r *rotation) partialName() string { return "." + r.name + ".copy" } // a copy in progress
 
 // newestPart returns the name of the newest rotated file. If Keep is 0, that is an empty file that only stores the
 // position.
-func (r *rotation) first() string { return partName(r.name, 1, r.limit.Keep) }
+func (r *rotation) newestPart() string { return partName(r.name, 1, r.limit.Keep) }
 
 func partName(name string, n, keep int) string {
 	if keep == 0 {
@@ -99,7 +99,7 @@ func (r *Rotator) Rotate(dir *os.File, name string, limit Limit) error {
 	if err := unix.Fstat(int(live.Fd()), &st); err != nil {
 		return err
 	}
-	if limit.Size == 0 || held(&st) < limit.Size {
+	if limit.Size == 0 || storedBytes(&st) < limit.Size {
 		return nil
 	}
 	if err := one.rotate(&st); err != nil {
@@ -111,7 +111,7 @@ func (r *Rotator) Rotate(dir *os.File, name string, limit Limit) error {
 // resume completes an interrupted rotation. A pending copy is always complete. While it exists, the output file has not
 // been collapsed, so the copy's offsets are still valid.
 func (r *rotation) resume() error {
-	waiting, err := openPart(r.dir, r.waiting())
+	waiting, err := openPart(r.dir, r.pendingName())
 	if err != nil {
 		return err
 	}
@@ -123,8 +123,8 @@ func (r *rotation) resume() error {
 	}
 	defer waiting.Close()
 	if !waiting.marked {
-		if left, err := same(waiting.File, r.live); err != nil || left {
-			return errors.Join(err, r.remove(r.waiting())) // the output file was not truncated yet
+		if left, err := startsWith(waiting.File, r.live); err != nil || left {
+			return errors.Join(err, r.remove(r.pendingName())) // the output file was not truncated yet
 		}
 		return r.shift()
 	}
@@ -156,7 +156,7 @@ func (r *rotation) rotate(st *unix.Stat_t) error {
 	}
 	// Leave at least one byte, because neither a collapsed range nor a hole may reach the end of the file.
 	cut := (st.Size - 1) / r.block * r.block
-	spans, err := data(r.live, cut)
+	spans, err := dataSpans(r.live, cut)
 	if err != nil {
 		return err
 	}
@@ -192,18 +192,18 @@ func (r *rotation) copy(spans []span, st *unix.Stat_t, m mark) error {
 	if err := r.setMark(m, f); err != nil {
 		return err
 	}
-	if _, err := copySpans(f, r.live, last(spans, r.limit.Size*int64(r.limit.Keep))); err != nil {
-		return fmt.Errorf("copy: %w", errors.Join(err, r.remove(r.partial())))
+	if _, err := copySpans(f, r.live, lastBytes(spans, r.limit.Size*int64(r.limit.Keep))); err != nil {
+		return fmt.Errorf("copy: %w", errors.Join(err, r.remove(r.partialName())))
 	}
 	return r.commit()
 }
 
 // create creates the partial file with the owner and mode of the output file.
 func (r *rotation) create(st *unix.Stat_t) (*os.File, error) {
-	if err := r.remove(r.partial()); err != nil {
+	if err := r.remove(r.partialName()); err != nil {
 		return nil, err
 	}
-	f, err := open(r.dir, r.partial(), unix.O_RDWR|unix.O_CREAT|unix.O_EXCL)
+	f, err := open(r.dir, r.partialName(), unix.O_RDWR|unix.O_CREAT|unix.O_EXCL)
 	if err != nil {
 		return nil, err
 	}
@@ -222,7 +222,7 @@ func (r *rotation) create(st *unix.Stat_t) (*os.File, error) {
 }
 
 func (r *rotation) commit() error {
-	if err := r.rename(r.partial(), r.waiting()); err != nil {
+	if err := r.rename(r.partialName(), r.pendingName()); err != nil {
 		return err
 	}
 	return r.at(copied)
@@ -231,7 +231,7 @@ func (r *rotation) commit() error {
 // truncate is the fallback for file systems without holes or extended attributes. It copies the whole file, then the
 // data written in the meantime, and then truncates the file.
 func (r *rotation) truncate(st *unix.Stat_t) error {
-	r.say(lossy)
+	r.warnOnce(lossy)
 	if r.limit.Keep > 0 {
 		f, err := r.create(st)
 		if err != nil {
@@ -239,7 +239,7 @@ func (r *rotation) truncate(st *unix.Stat_t) error {
 		}
 		defer f.Close()
 		if n, err := copySpans(f, r.live, []span{{0, st.Size}}); err != nil || n < st.Size {
-			return fmt.Errorf("copy: %w", errors.Join(err, r.remove(r.partial())))
+			return fmt.Errorf("copy: %w", errors.Join(err, r.remove(r.partialName())))
 		}
 		if err := r.commit(); err != nil {
 			return err
@@ -263,14 +263,14 @@ func (r *rotation) punch(from, size int64) error {
 
 // collapse removes the hole from the start of the output file.
 func (r *rotation) collapse() error {
-	n, err := hole(r.live)
+	n, err := leadingHole(r.live)
 	n = n / r.block * r.block
 	if err != nil || n == 0 {
 		return err
 	}
 	err = r.fallocate(int(r.live.Fd()), unix.FALLOC_FL_COLLAPSE_RANGE, 0, n)
 	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOSYS) {
-		r.say(sparse)
+		r.warnOnce(sparse)
 		return nil
 	}
 	if err != nil {

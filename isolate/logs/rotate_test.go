@@ -13,15 +13,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// rig is a sandbox with a task that writes numbered lines.
+// rig is a sandbox with a simulated task that writes numbered lines.
 type rig struct {
 	*Rotator
 	t       *testing.T
 	path    string
 	dir     *os.File
-	out     *os.File // as the task has it
+	out     *os.File // the task's descriptor
 	said    bytes.Buffer
-	written int // lines
+	written int // number of lines written
 }
 
 func newRig(t *testing.T) *rig {
@@ -39,14 +39,14 @@ func newRig(t *testing.T) *rig {
 	return r
 }
 
-// again is another daemon.
+// again replaces the Rotator, as a daemon restart would.
 func (r *rig) again() { r.Rotator = New(slog.New(slog.NewTextHandler(&r.said, nil))) }
 
 const lineSize = 16
 
 func line(n int) string { return fmt.Sprintf("line %010d\n", n) }
 
-// write writes so many bytes of lines.
+// write writes at least size bytes of lines.
 func (r *rig) write(size int) {
 	r.t.Helper()
 	var b strings.Builder
@@ -65,7 +65,7 @@ func (r *rig) rotate(l Limit) {
 	}
 }
 
-// text is what a person finds: the parts, oldest first, and the file.
+// text returns the content of the rotated files, oldest first, followed by the output file.
 func (r *rig) text() string {
 	r.t.Helper()
 	var all string
@@ -82,7 +82,7 @@ func (r *rig) text() string {
 	}
 }
 
-// read is what Read finds from the beginning, and where it begins.
+// read returns all output that Read finds, and the position at which it starts.
 func (r *rig) read() (text string, from int64) {
 	r.t.Helper()
 	buf := make([]byte, 5000)
@@ -104,7 +104,7 @@ func (r *rig) read() (text string, from int64) {
 	}
 }
 
-// whole checks that all lines are there, from the first that is kept.
+// whole checks that no line is missing after the first one that is kept.
 func (r *rig) whole() {
 	r.t.Helper()
 	var all strings.Builder
@@ -129,7 +129,7 @@ func (r *rig) size(name string) int64 {
 	return info.Size()
 }
 
-// refusing has the file system know none of the modes.
+// refusing simulates a file system that supports none of the given fallocate modes.
 func (r *rig) refusing(modes uint32) {
 	real := r.fallocate
 	r.fallocate = func(fd int, mode uint32, off, size int64) error {
@@ -166,7 +166,7 @@ func TestOldOutputMovesToNumberedFiles(t *testing.T) {
 	}
 }
 
-func TestABurstIsCutToWhatIsKept(t *testing.T) {
+func TestBurstIsTrimmedToRetentionLimit(t *testing.T) {
 	r := newRig(t)
 	r.write(1 << 20)
 	r.rotate(small)
@@ -193,7 +193,7 @@ func TestNothingIsKeptWithRotateZero(t *testing.T) {
 		}
 	}
 	r.write(100 << 10)
-	r.rotate(small) // another setting
+	r.rotate(small) // change the limit
 	r.write(100 << 10)
 	r.rotate(small)
 	r.whole()
@@ -202,7 +202,7 @@ func TestNothingIsKeptWithRotateZero(t *testing.T) {
 	r.whole()
 }
 
-func TestFileSystemsThatCanDoLess(t *testing.T) {
+func TestRotateFallsBackOnLimitedFileSystems(t *testing.T) {
 	for name, c := range map[string]struct {
 		modes uint32
 		says  string
@@ -241,9 +241,8 @@ func TestFileSystemsThatCanDoLess(t *testing.T) {
 
 var errCrash = errors.New("killed")
 
-// A daemon that dies at any moment leaves what the next one makes good, though the
-// task has written meanwhile.
-func TestACrashLosesNothingAndRepeatsNothing(t *testing.T) {
+// After a crash at any point, the next daemon completes the rotation, even if the task has written more.
+func TestCrashNeitherLosesNorDuplicatesOutput(t *testing.T) {
 	for name, modes := range map[string]uint32{
 		"collapsing": 0, "holes only": unix.FALLOC_FL_COLLAPSE_RANGE,
 		"truncating": unix.FALLOC_FL_COLLAPSE_RANGE | unix.FALLOC_FL_PUNCH_HOLE,
@@ -293,8 +292,8 @@ func TestACrashLosesNothingAndRepeatsNothing(t *testing.T) {
 	}
 }
 
-// The task writes all the time, and neither what is kept nor who follows misses a line.
-func TestNothingIsLostThatIsWrittenMeanwhile(t *testing.T) {
+// The task writes continuously. Neither the files nor a reader that follows them may miss a line.
+func TestConcurrentWritesAreNotLost(t *testing.T) {
 	r := newRig(t)
 	const lines = 20_000
 	done := make(chan error, 1)
@@ -346,7 +345,7 @@ func TestNothingIsLostThatIsWrittenMeanwhile(t *testing.T) {
 	}
 }
 
-func TestWhatATaskPutInTheWayIsNotFollowed(t *testing.T) {
+func TestRotateDoesNotFollowPlantedFiles(t *testing.T) {
 	secret := filepath.Join(t.TempDir(), "secret")
 	must := func(err error) {
 		t.Helper()
@@ -393,7 +392,7 @@ func TestWhatATaskPutInTheWayIsNotFollowed(t *testing.T) {
 	}
 }
 
-func TestAnOutputThatItsTaskEmptiesBeginsAnew(t *testing.T) {
+func TestReadRestartsAfterTruncation(t *testing.T) {
 	r := newRig(t)
 	r.write(100 << 10)
 	r.rotate(small)
@@ -411,9 +410,9 @@ func TestAnOutputThatItsTaskEmptiesBeginsAnew(t *testing.T) {
 	}
 }
 
-func TestWhatAFileWithHolesHoldsCounts(t *testing.T) {
+func TestHolesDoNotCountTowardsLimit(t *testing.T) {
 	r := newRig(t)
-	if err := r.out.Truncate(1 << 30); err != nil { // as one does that writes from where it was
+	if err := r.out.Truncate(1 << 30); err != nil { // as if the task wrote at its old offset after a truncation
 		t.Fatal(err)
 	}
 	r.write(30 << 10)
@@ -431,8 +430,8 @@ func TestWhatAFileWithHolesHoldsCounts(t *testing.T) {
 	}
 }
 
-// All tasks of a node have their output rotated one after the other.
-func TestEndlessFilesHoldNobodyUp(t *testing.T) {
+// A node rotates all files sequentially, so one huge sparse file must not delay the others.
+func TestHugeSparseFilesDoNotBlockRotation(t *testing.T) {
 	r := newRig(t)
 	for _, name := range []string{"stdout", ".stdout.cut"} {
 		path := filepath.Join(r.path, name)
@@ -446,7 +445,7 @@ func TestEndlessFilesHoldNobodyUp(t *testing.T) {
 	}
 }
 
-func TestLimitsAreRead(t *testing.T) {
+func TestLimitOverridesAreParsed(t *testing.T) {
 	for _, c := range []struct {
 		size, options string
 		want          Limit

@@ -10,7 +10,7 @@ import (
 // interrupted shift can be resumed.
 func (r *rotation) shift() error {
 	free := 1
-	for free < r.limit.Keep && r.there(partName(r.name, free, 1)) {
+	for free < r.limit.Keep && r.exists(partName(r.name, free, 1)) {
 		free++
 	}
 	for n := free; n > 1; n-- {
@@ -21,7 +21,7 @@ func (r *rotation) shift() error {
 	if err := r.at(shifted); err != nil {
 		return err
 	}
-	if err := r.rename(r.waiting(), r.first()); err != nil {
+	if err := r.rename(r.pendingName(), r.newestPart()); err != nil {
 		return err
 	}
 	if err := r.at(named); err != nil {
@@ -60,7 +60,7 @@ func (r *rotation) prune(keep int, bytes int64) error {
 	}
 }
 
-func (r *rotation) there(name string) bool {
+func (r *rotation) exists(name string) bool {
 	return unix.Faccessat(int(r.dir.Fd()), name, unix.F_OK, unix.AT_SYMLINK_NOFOLLOW) == nil
 }
 

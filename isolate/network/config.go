@@ -35,7 +35,7 @@ type Config struct {
 var ErrConfig = errors.New("container networks")
 
 // parsedConfig is a validated Config.
-type parsed struct {
+type parsedConfig struct {
 	dir    string
 	subnet netip.Prefix
 	cni    *cni.Networks // nil if only the built-in network is available
@@ -45,7 +45,7 @@ type parsed struct {
 	resolver func(netip.Addr) netip.Addr
 }
 
-func (c Config) parse() (p parsed, err error) {
+func (c Config) parse() (p parsedConfig, err error) {
 	if p.dir, err = filepath.Abs(cmp.Or(c.Dir, ".")); err != nil || c.Dir == "" {
 		return p, fmt.Errorf("%w: no directory: %w", ErrConfig, err)
 	}

@@ -103,7 +103,7 @@ func check(kind string, all []modeDNS, modes ...string) error {
 }
 
 // forNetwork returns the default DNS settings for container c in the named network.
-func (d defaultDNS) of(c *mesos.ContainerInfo, network string) dns {
+func (d defaultDNS) forNetwork(c *mesos.ContainerInfo, network string) dns {
 	all, mode := d.Mesos, "CNI"
 	if c.GetType() == mesos.ContainerInfo_DOCKER {
 		all, mode = d.Docker, c.GetDocker().GetNetwork().String()
@@ -121,7 +121,7 @@ func (d defaultDNS) of(c *mesos.ContainerInfo, network string) dns {
 }
 
 // dnsParameters returns the DNS settings in the container's Docker parameters.
-func parameters(c *mesos.ContainerInfo) (d dns, err error) {
+func dnsParameters(c *mesos.ContainerInfo) (d dns, err error) {
 	for _, p := range c.GetDocker().GetParameters() {
 		switch p.GetKey() {
 		case "dns":
@@ -173,13 +173,13 @@ func extraHosts(c *mesos.ContainerInfo, gateway netip.Addr) (lines []string, err
 
 // resolvConfPaths lists the files that name the machine's DNS servers. The second holds the upstream servers of
 // systemd-resolved, which itself listens on 127.0.0.53.
-var resolvers = []string{"/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"}
+var resolvConfPaths = []string{"/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"}
 
 // hostDNS returns the machine's DNS settings. It omits name servers on loopback addresses, because a container has its
 // own loopback interface.
 func hostDNS() (dns, error) {
 	var out dns
-	for i, path := range resolvers {
+	for i, path := range resolvConfPaths {
 		body, err := os.ReadFile(path)
 		if errors.Is(err, os.ErrNotExist) {
 			continue

@@ -17,9 +17,9 @@ import (
 
 func TestNameServersOnLoopbackAreReplaced(t *testing.T) {
 	dir := t.TempDir()
-	before := resolvers
-	t.Cleanup(func() { resolvers = before })
-	resolvers = []string{filepath.Join(dir, "first"), filepath.Join(dir, "second")}
+	before := resolvConfPaths
+	t.Cleanup(func() { resolvConfPaths = before })
+	resolvConfPaths = []string{filepath.Join(dir, "first"), filepath.Join(dir, "second")}
 	for name, c := range map[string]struct{ first, second, want string }{
 		"ordinary":         {"nameserver 10.0.0.1\nsearch a b\n", "nameserver 10.0.0.2\n", "nameserver 10.0.0.1\nsearch a b\n"},
 		"systemd's":        {"# x\nnameserver 127.0.0.53\nsearch a\noptions edns0\n", "nameserver 10.0.0.2\nsearch c\n", "nameserver 10.0.0.2\nsearch a\noptions edns0\n"},
@@ -29,7 +29,7 @@ func TestNameServersOnLoopbackAreReplaced(t *testing.T) {
 		"domain and trash": {"domain d\nnameserver\nnameserver x\n", "", "domain d\n"},
 	} {
 		for i, text := range []string{c.first, c.second} {
-			if err := os.WriteFile(resolvers[i], []byte(text), 0o644); err != nil {
+			if err := os.WriteFile(resolvConfPaths[i], []byte(text), 0o644); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -43,11 +43,11 @@ func TestNameServersOnLoopbackAreReplaced(t *testing.T) {
 func TestClusterDNSIsTheOnlyNameServer(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	dir := t.TempDir()
-	before := resolvers
-	t.Cleanup(func() { resolvers = before })
-	resolvers = []string{filepath.Join(dir, "machine")}
+	before := resolvConfPaths
+	t.Cleanup(func() { resolvConfPaths = before })
+	resolvConfPaths = []string{filepath.Join(dir, "machine")}
 	machine := "nameserver 10.0.0.1\nnameserver 10.0.0.2\nsearch a\noptions rotate ndots:2\n"
-	if err := os.WriteFile(resolvers[0], []byte(machine), 0o644); err != nil {
+	if err := os.WriteFile(resolvConfPaths[0], []byte(machine), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	s, err := New(Config{Dir: filepath.Join(dir, "networks"), Resolver: func(gateway netip.Addr) netip.Addr {

@@ -13,7 +13,7 @@ import (
 )
 
 // writeEtcFiles writes the container's hosts, hostname and resolv.conf files.
-func (s *Step) files(spec *isolate.Spec, r *record, h home) error {
+func (s *Step) writeEtcFiles(spec *isolate.Spec, r *record, h containerDir) error {
 	var hosts bytes.Buffer
 	fmt.Fprintln(&hosts, "127.0.0.1 localhost")
 	fmt.Fprintln(&hosts, "::1 localhost ip6-localhost ip6-loopback")
@@ -41,7 +41,7 @@ func (s *Step) files(spec *isolate.Spec, r *record, h home) error {
 		return err
 	}
 	for name, body := range map[string][]byte{"hosts": hosts.Bytes(), "hostname": []byte(r.Hostname + "\n"), "resolv.conf": resolv} {
-		if err := public(h.file(name), body); err != nil {
+		if err := writeWorldReadable(h.file(name), body); err != nil {
 			return err
 		}
 	}
@@ -49,7 +49,7 @@ func (s *Step) files(spec *isolate.Spec, r *record, h home) error {
 }
 
 // writeWorldReadable writes a file with mode 0644, regardless of the umask.
-func public(path string, body []byte) error {
+func writeWorldReadable(path string, body []byte) error {
 	if err := os.WriteFile(path, body, 0o644); err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func public(path string, body []byte) error {
 // resolv returns a container's resolv.conf. Its name servers are the first of these that exist: those in its Docker
 // parameters, those of its networks, the cluster's DNS server, the machine's.
 func (s *Step) resolv(spec *isolate.Spec, r *record) ([]byte, error) {
-	asked, err := parameters(spec.Container)
+	asked, err := dnsParameters(spec.Container)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", isolate.ErrStart, err)
 	}
@@ -68,7 +68,7 @@ func (s *Step) resolv(spec *isolate.Spec, r *record) ([]byte, error) {
 		if len(j.DNS.Nameservers) > 0 {
 			out = out.merge(j.DNS)
 		} else {
-			out = out.merge(s.cfg.dns.of(spec.Container, j.Name))
+			out = out.merge(s.cfg.dns.forNetwork(spec.Container, j.Name))
 		}
 	}
 	if len(out.Nameservers) == 0 {
@@ -104,7 +104,7 @@ func (s *Step) resolv(spec *isolate.Spec, r *record) ([]byte, error) {
 
 // defaultHostname returns the host name of a container that requests none. As in Mesos, it is the container's ID
 // without the parent's prefix.
-func hostname(id isolate.ID) string {
+func defaultHostname(id isolate.ID) string {
 	name := string(id)
 	name = name[strings.LastIndexByte(name, '.')+1:]
 	return name[:min(len(name), 63)]

@@ -93,17 +93,19 @@ func (r record) infos() ([]*mesos.NetworkInfo, error) {
 }
 
 // containerDir is the directory that holds one container's network state.
-type home string
+type containerDir string
 
-func (s *Step) home(id isolate.ID) home { return home(filepath.Join(s.cfg.dir, string(id))) }
+func (s *Step) dirOf(id isolate.ID) containerDir {
+	return containerDir(filepath.Join(s.cfg.dir, string(id)))
+}
 
-func (h home) file(name string) string { return filepath.Join(string(h), name) }
+func (h containerDir) file(name string) string { return filepath.Join(string(h), name) }
 
-func (h home) namespace() string { return h.file("ns") }
+func (h containerDir) namespace() string { return h.file("ns") }
 
 // read returns the container's record, or nil if there is none. Callers assume that an unreadable record was left by a
 // machine crash.
-func (h home) read() (*record, error) {
+func (h containerDir) read() (*record, error) {
 	body, err := os.ReadFile(h.file("network.json"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -119,7 +121,7 @@ func (h home) read() (*record, error) {
 }
 
 // write replaces the record. It syncs the file if CNI plugins may hold state that survives a reboot.
-func (h home) write(r *record) error {
+func (h containerDir) write(r *record) error {
 	if err := os.MkdirAll(string(h), 0o711); err != nil {
 		return err
 	}
@@ -127,14 +129,14 @@ func (h home) write(r *record) error {
 	if err != nil {
 		return fmt.Errorf("encode network.json: %w", err)
 	}
-	if r.lasts() {
+	if r.survivesReboot() {
 		return durable.WriteFile(h.file("network.json"), body, 0o600)
 	}
 	return durable.Swap(h.file("network.json"), body, 0o600)
 }
 
 // survivesReboot reports whether any of the record's state may outlive a reboot.
-func (r *record) lasts() bool {
+func (r *record) survivesReboot() bool {
 	for _, j := range r.Joined {
 		if j.Config != nil {
 			return true

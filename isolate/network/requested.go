@@ -15,7 +15,7 @@ import (
 )
 
 // request is a container's request to join one network.
-type wish struct {
+type request struct {
 	name  string
 	info  *mesos.NetworkInfo // as requested, including all port mappings
 	ports []bridge.Port
@@ -23,12 +23,12 @@ type wish struct {
 
 // requestedNetworks returns the networks that spec's container is to join. The list is empty for a loopback-only
 // namespace. An error means that the request is invalid.
-func wishes(spec *isolate.Spec) ([]wish, error) {
+func requestedNetworks(spec *isolate.Spec) ([]request, error) {
 	c := spec.Container
 	if c.GetType() == mesos.ContainerInfo_DOCKER && c.GetDocker() != nil {
-		return dockerWishes(spec)
+		return requestedDockerNetworks(spec)
 	}
-	var out []wish
+	var out []request
 	for i, n := range c.GetNetworkInfos() {
 		if !isolate.Joined(n) {
 			continue
@@ -43,9 +43,9 @@ func wishes(spec *isolate.Spec) ([]wish, error) {
 				return nil, fmt.Errorf("network_infos[%d]: network %q is joined twice", i, name)
 			}
 		}
-		w := wish{name: name, info: n, ports: ports}
+		w := request{name: name, info: n, ports: ports}
 		if w.name == Name { // on CNI networks, host ports are left to the plugin
-			if err := allowed(ports, spec.Resources); err != nil {
+			if err := checkPortsAllocated(ports, spec.Resources); err != nil {
 				return nil, fmt.Errorf("network_infos[%d]: %w", i, err)
 			}
 		}
@@ -56,12 +56,12 @@ func wishes(spec *isolate.Spec) ([]wish, error) {
 
 // requestedDockerNetworks is requestedNetworks for containers of type DOCKER.
 // Mesos: src/docker/docker.cpp, RunOptions::create.
-func dockerWishes(spec *isolate.Spec) ([]wish, error) {
+func requestedDockerNetworks(spec *isolate.Spec) ([]request, error) {
 	d, infos := spec.Container.GetDocker(), spec.Container.GetNetworkInfos()
 	info := &mesos.NetworkInfo{}
 	switch d.GetNetwork() {
 	case mesos.ContainerInfo_DockerInfo_NONE:
-		return nil, unmapped(spec.Container)
+		return nil, rejectPortMappings(spec.Container)
 	case mesos.ContainerInfo_DockerInfo_BRIDGE:
 		if len(infos) > 0 {
 			info = proto.CloneOf(infos[0])
@@ -83,12 +83,12 @@ func dockerWishes(spec *isolate.Spec) ([]wish, error) {
 	}
 	ports, err := mappings(info.GetPortMappings())
 	if err == nil {
-		err = allowed(ports, spec.Resources)
+		err = checkPortsAllocated(ports, spec.Resources)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return []wish{{name: info.GetName(), info: info, ports: ports}}, nil
+	return []request{{name: info.GetName(), info: info, ports: ports}}, nil
 }
 
 // mapping is a port mapping from either NetworkInfo or DockerInfo.
@@ -116,7 +116,7 @@ func mappings[M mapping](all []M) ([]bridge.Port, error) {
 }
 
 // checkPortsAllocated returns an error if a host port is not among the container's resources.
-func allowed(ports []bridge.Port, have resource.Set) error {
+func checkPortsAllocated(ports []bridge.Port, have resource.Set) error {
 	ranges := have.Ranges("ports")
 	if len(ports) > 0 && len(ranges) == 0 {
 		return errors.New("port mappings need resources of type ports")
@@ -135,7 +135,7 @@ next:
 
 // rejectPortMappings returns an error if c has Docker port mappings. It is for containers that have no network to map
 // ports to.
-func unmapped(c *mesos.ContainerInfo) error {
+func rejectPortMappings(c *mesos.ContainerInfo) error {
 	if len(c.GetDocker().GetPortMappings()) > 0 {
 		return fmt.Errorf("port mappings need docker network BRIDGE or USER, not %s", c.GetDocker().GetNetwork())
 	}

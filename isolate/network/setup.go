@@ -23,15 +23,15 @@ import (
 
 // pluginTimeout limits how long CNI plugins may take to attach or detach a container. A plugin that waits for its own
 // service must not block other tasks from starting.
-const pluginTime = time.Minute
+const pluginTimeout = time.Minute
 
 // plan builds the record of the networks to create, and leases the bridge address and host ports.
 func (s *Step) plan(ctx context.Context, spec *isolate.Spec) (*record, error) {
-	all, err := wishes(spec)
+	all, err := requestedNetworks(spec)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", isolate.ErrStart, err)
 	}
-	r := &record{Boot: s.boot, Hostname: cmp.Or(spec.Hostname, hostname(spec.ID))}
+	r := &record{Boot: s.boot, Hostname: cmp.Or(spec.Hostname, defaultHostname(spec.ID))}
 	for i, w := range all {
 		j := joined{Name: w.name, Device: fmt.Sprintf("eth%d", i)}
 		if j.Info, err = proto.Marshal(w.info); err != nil {
@@ -70,7 +70,7 @@ func (s *Step) lease(ctx context.Context, id isolate.ID, ports []bridge.Port) (b
 	}
 }
 
-func (s *Step) planPlugins(j *joined, w wish) (err error) {
+func (s *Step) planPlugins(j *joined, w request) (err error) {
 	if s.cfg.cni == nil {
 		return fmt.Errorf("%w: network %q: this node has only %q (network_cni_config_dir is not set)", isolate.ErrStart, w.name, Name)
 	}
@@ -85,13 +85,13 @@ func (s *Step) planPlugins(j *joined, w wish) (err error) {
 }
 
 // setUp creates the networks in r, and persists its progress.
-func (s *Step) make(ctx context.Context, spec *isolate.Spec, r *record, h home) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, pluginTime, fmt.Errorf("its networks were not made within %v", pluginTime))
+func (s *Step) setUp(ctx context.Context, spec *isolate.Spec, r *record, h containerDir) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, pluginTimeout, fmt.Errorf("its networks were not made within %v", pluginTimeout))
 	defer cancel()
 	if err := h.write(r); err != nil {
 		return err
 	}
-	if err := netns.Make(h.namespace(), settle); err != nil {
+	if err := netns.Make(h.namespace(), initNamespace); err != nil {
 		return err
 	}
 	for i := range r.Joined {
@@ -112,22 +112,22 @@ func (s *Step) make(ctx context.Context, spec *isolate.Spec, r *record, h home) 
 			return err
 		}
 	}
-	if err := s.files(spec, r, h); err != nil {
+	if err := s.writeEtcFiles(spec, r, h); err != nil {
 		return err
 	}
 	r.Done = true
 	return h.write(r)
 }
 
-func (s *Step) attachment(id isolate.ID, j *joined, h home) cni.Attachment {
+func (s *Step) attachment(id isolate.ID, j *joined, h containerDir) cni.Attachment {
 	return cni.Attachment{
 		Container: string(id), Namespace: h.namespace(), Device: j.Device, Config: j.Config, Cache: h.file("cni"), Ports: j.Ports,
 	}
 }
 
 // detachPlugins detaches the container from its CNI networks, in reverse order.
-func (s *Step) leave(ctx context.Context, id isolate.ID, r *record, h home) error {
-	ctx, cancel := context.WithTimeout(ctx, pluginTime)
+func (s *Step) detachPlugins(ctx context.Context, id isolate.ID, r *record, h containerDir) error {
+	ctx, cancel := context.WithTimeout(ctx, pluginTimeout)
 	defer cancel()
 	for i := len(r.Joined) - 1; i >= 0; i-- {
 		j := &r.Joined[i]
@@ -146,7 +146,7 @@ func (s *Step) leave(ctx context.Context, id isolate.ID, r *record, h home) erro
 }
 
 // initNamespace brings up the loopback interface and sets the sysctls that every namespace gets.
-func settle() error {
+func initNamespace() error {
 	lo, err := netlink.LinkByName("lo")
 	if err == nil {
 		err = netlink.LinkSetUp(lo)

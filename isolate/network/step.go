@@ -20,7 +20,7 @@ import (
 
 // Step is the isolate.Step that sets up container networks. It is safe for concurrent use.
 type Step struct {
-	cfg    parsed
+	cfg    parsedConfig
 	log    *slog.Logger
 	boot   string
 	bridge *bridge.Bridge
@@ -73,7 +73,7 @@ func (s *Step) leases() (map[string]bridge.Lease, error) {
 	}
 	out := map[string]bridge.Lease{}
 	for _, id := range ids {
-		r, err := s.home(id).read()
+		r, err := s.dirOf(id).read()
 		if err != nil {
 			s.log.Warn("what is known of a container's network is lost", "container_id", id, "err", err)
 			continue
@@ -96,20 +96,20 @@ func (s *Step) Name() string { return "network" }
 // Prepare creates the network that spec requests.
 func (s *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
 	if !isolate.OwnNetwork(spec.Container) || spec.Debug {
-		if err := unmapped(spec.Container); err != nil {
+		if err := rejectPortMappings(spec.Container); err != nil {
 			return fmt.Errorf("%w: %w", isolate.ErrStart, err)
 		}
 		if spec.Parent == "" {
 			if err := s.useClusterDNS(spec); err != nil {
 				return err
 			}
-			return s.filesInHost(spec)
+			return s.writeHostNetworkFiles(spec)
 		}
-		return s.share(spec)
+		return s.shareParentNetwork(spec)
 	}
-	h := s.home(spec.ID)
+	h := s.dirOf(spec.ID)
 	if r, err := h.read(); err == nil && r != nil && r.Done && r.Boot == s.boot && netns.Held(h.namespace()) {
-		return s.give(spec, r, h)
+		return s.applyToSpec(spec, r, h)
 	}
 	if err := s.Cleanup(ctx, spec.ID); err != nil { // remove a partial setup, or one from before a reboot
 		return err
@@ -118,13 +118,13 @@ func (s *Step) Prepare(ctx context.Context, spec *isolate.Spec) error {
 	if err != nil {
 		return err
 	}
-	if err := s.make(ctx, spec, r, h); err != nil {
+	if err := s.setUp(ctx, spec, r, h); err != nil {
 		// Use a new context, because the cancellation of ctx may be what caused the failure.
-		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), pluginTime)
+		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), pluginTimeout)
 		defer cancel()
 		return errors.Join(err, s.Cleanup(undo, spec.ID))
 	}
-	return s.give(spec, r, h)
+	return s.applyToSpec(spec, r, h)
 }
 
 // useClusterDNS gives a container in the host's network a resolv.conf that names the cluster's DNS server.
@@ -152,12 +152,12 @@ func (s *Step) useClusterDNS(spec *isolate.Spec) error {
 func LegacyResolvConf(dir string) string { return dir + ".resolv.conf" }
 
 // writeHostNetworkFiles applies the DNS and add-host parameters of a container in the host's network, as Docker does.
-func (s *Step) filesInHost(spec *isolate.Spec) error {
+func (s *Step) writeHostNetworkFiles(spec *isolate.Spec) error {
 	extra, err := extraHosts(spec.Container, netip.AddrFrom4([4]byte{127, 0, 0, 1}))
 	if err != nil {
 		return fmt.Errorf("%w: %w", isolate.ErrStart, err)
 	}
-	asked, err := parameters(spec.Container)
+	asked, err := dnsParameters(spec.Container)
 	if err != nil {
 		return fmt.Errorf("%w: %w", isolate.ErrStart, err)
 	}
@@ -177,13 +177,13 @@ func (s *Step) filesInHost(spec *isolate.Spec) error {
 	if len(files) == 0 {
 		return nil
 	}
-	h, n := s.home(spec.ID), cmp.Or(spec.Network, &isolate.Network{Files: map[string]string{}})
+	h, n := s.dirOf(spec.ID), cmp.Or(spec.Network, &isolate.Network{Files: map[string]string{}})
 	if err := os.MkdirAll(string(h), 0o711); err != nil {
 		return err
 	}
 	for name, body := range files {
 		n.Files[name] = h.file(name)
-		if err := public(h.file(name), body); err != nil {
+		if err := writeWorldReadable(h.file(name), body); err != nil {
 			return err
 		}
 	}
@@ -193,15 +193,15 @@ func (s *Step) filesInHost(spec *isolate.Spec) error {
 
 // shareParentNetwork puts a nested container in its parent's network. A debug container needs nothing, because it joins
 // all of its parent's namespaces.
-func (s *Step) share(spec *isolate.Spec) error {
+func (s *Step) shareParentNetwork(spec *isolate.Spec) error {
 	if spec.Parent == "" || spec.Debug {
 		return nil
 	}
 	owner := spec.Parent
-	r, err := s.home(owner).read()
+	r, err := s.dirOf(owner).read()
 	if err == nil && r != nil && r.Shares != "" {
 		owner = r.Shares
-		r, err = s.home(owner).read()
+		r, err = s.dirOf(owner).read()
 	}
 	if err != nil {
 		return err
@@ -209,16 +209,16 @@ func (s *Step) share(spec *isolate.Spec) error {
 	if r == nil || !r.Done {
 		return s.useClusterDNS(spec) // the parent is in the host's network
 	}
-	if err := s.home(spec.ID).write(&record{Boot: s.boot, Shares: owner, Done: true}); err != nil {
+	if err := s.dirOf(spec.ID).write(&record{Boot: s.boot, Shares: owner, Done: true}); err != nil {
 		return err
 	}
-	err = s.give(spec, r, s.home(owner))
+	err = s.applyToSpec(spec, r, s.dirOf(owner))
 	spec.Hostname = "" // it also shares the parent's UTS namespace
 	return err
 }
 
 // applyToSpec adds the network in r to spec.
-func (s *Step) give(spec *isolate.Spec, r *record, h home) error {
+func (s *Step) applyToSpec(spec *isolate.Spec, r *record, h containerDir) error {
 	infos, err := r.infos()
 	if err != nil {
 		return err
@@ -233,13 +233,13 @@ func (s *Step) give(spec *isolate.Spec, r *record, h home) error {
 
 // Cleanup removes a container's network.
 func (s *Step) Cleanup(ctx context.Context, id isolate.ID) error {
-	h := s.home(id)
+	h := s.dirOf(id)
 	r, err := h.read()
 	if err != nil {
 		s.log.Warn("what is known of a container's network is lost, and what plugins keep of it stays", "container_id", id, "err", err)
 	}
 	if r != nil {
-		if err := s.leave(ctx, id, r, h); err != nil {
+		if err := s.detachPlugins(ctx, id, r, h); err != nil {
 			return err
 		}
 	}

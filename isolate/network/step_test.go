@@ -38,7 +38,7 @@ type bench struct {
 	t    *testing.T
 	cfg  network.Config
 	log  bytes.Buffer
-	seen string // what the plugin was told
+	seen string // directory in which the plugin records its input
 }
 
 func newBench(t *testing.T) *bench {
@@ -70,7 +70,7 @@ func (b *bench) open() *network.Step {
 	return s
 }
 
-// clean cleans up and fails if something is left.
+// clean removes all networks and fails the test if anything is left.
 func (b *bench) clean() {
 	ids, err := b.List()
 	b.must(err)
@@ -149,7 +149,7 @@ func address(n *isolate.Network) string {
 	return n.Infos[0].GetIpAddresses()[0].GetIpAddress()
 }
 
-// plugin installs one, a script that notes what it is told and answers by script.
+// plugin installs a CNI plugin that records its input and then runs script.
 func (b *bench) plugin(name, script string) {
 	b.t.Helper()
 	b.must(os.WriteFile(filepath.Join(b.cfg.Plugins, name), fmt.Appendf(nil, `#!/bin/sh
@@ -166,7 +166,7 @@ func (b *bench) configure(file, text string) {
 	b.must(os.WriteFile(filepath.Join(b.cfg.Configs, file), []byte(text), 0o644))
 }
 
-func TestTheHostsNetworkNeedsNothing(t *testing.T) {
+func TestHostNetworkCreatesNoNamespace(t *testing.T) {
 	b := newBench(t)
 	for name, c := range map[string]*mesos.ContainerInfo{
 		"no container": nil, "no network": named(), "DOCKER HOST": docker(mesos.ContainerInfo_DockerInfo_HOST),
@@ -179,7 +179,7 @@ func TestTheHostsNetworkNeedsNothing(t *testing.T) {
 		}
 	}
 	b.nothing()
-	// But for what it asks for, as Docker gives it there, too.
+	// DNS and add-host parameters also apply in the host's network, as in Docker.
 	spec := b.spec("c", docker(mesos.ContainerInfo_DockerInfo_HOST, "add-host", "db:10.0.0.9", "dns", "10.0.0.1"))
 	b.must(b.Prepare(t.Context(), spec))
 	if n := spec.Network; n == nil || n.Namespace != "" || !strings.Contains(b.file(n, "hosts"), "\n10.0.0.9 db\n") || !strings.HasPrefix(b.file(n, "resolv.conf"), "nameserver 10.0.0.1\n") {
@@ -189,7 +189,7 @@ func TestTheHostsNetworkNeedsNothing(t *testing.T) {
 	b.nothing()
 }
 
-func TestANamespaceMayHaveNothingButLoopback(t *testing.T) {
+func TestDockerNoneNetworkHasOnlyLoopback(t *testing.T) {
 	b := newBench(t)
 	n := b.prepare(b.spec("c", docker(mesos.ContainerInfo_DockerInfo_NONE)))
 	b.must(netns.Do(n.Namespace, func() error {
@@ -209,7 +209,7 @@ func TestANamespaceMayHaveNothingButLoopback(t *testing.T) {
 	}
 }
 
-func TestANetworkIsMadeOnceAndFoundAgain(t *testing.T) {
+func TestPrepareReusesExistingNetwork(t *testing.T) {
 	b := newBench(t)
 	c := named(network.Name)
 	c.Hostname = proto.String("web")
@@ -225,7 +225,7 @@ func TestANetworkIsMadeOnceAndFoundAgain(t *testing.T) {
 	if !strings.Contains(b.file(n, "hosts"), address(n)+" web\n") || b.file(n, "hostname") != "web\n" {
 		t.Errorf("files %q, %q", b.file(n, "hosts"), b.file(n, "hostname"))
 	}
-	b.Step = b.open() // a later daemon
+	b.Step = b.open() // simulate a daemon restart
 	again := b.spec("one", c)
 	again.Hostname = "web"
 	if m := b.prepare(again); address(m) != address(n) || inode() != before || again.Hostname != "web" {
@@ -242,8 +242,8 @@ func TestANetworkIsMadeOnceAndFoundAgain(t *testing.T) {
 	b.nothing()
 }
 
-// Whatever a daemon that was killed had made by then, the next one finds and removes.
-func TestHalfANetworkIsRemoved(t *testing.T) {
+// The next daemon finds and removes whatever a crashed daemon had created.
+func TestPartialNetworkIsRemoved(t *testing.T) {
 	b := newBench(t)
 	spec := func() *isolate.Spec {
 		c := named(network.Name, "five")
@@ -310,7 +310,7 @@ func TestNestedContainersShareTheirParentsNetwork(t *testing.T) {
 	}
 	debug := nest("check", "p", nil)
 	debug.Debug = true
-	for _, s := range []*isolate.Spec{nest("q.a", "q", nil), debug} { // q is in the host's
+	for _, s := range []*isolate.Spec{nest("q.a", "q", nil), debug} { // q is in the host's network
 		b.must(b.Prepare(t.Context(), s))
 		if s.Network != nil || s.Hostname != "" {
 			t.Errorf("%s: %+v, %s", s.ID, s.Network, s.Hostname)
@@ -318,7 +318,7 @@ func TestNestedContainersShareTheirParentsNetwork(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeMadeIsTheFaultOfWhoAsks(t *testing.T) {
+func TestInvalidNetworkRequestsWrapErrStart(t *testing.T) {
 	b := newBench(t)
 	b.configure("five.conf", `{"name":"five","type":"five"}`)
 	b.configure("bad.conf", `{"type":"x"}`)
@@ -350,7 +350,7 @@ func TestWhatCannotBeMadeIsTheFaultOfWhoAsks(t *testing.T) {
 	b.cfg.PortWait = time.Millisecond
 	b.Step = b.open()
 	nameless := mapped(mapping(31000, 80, "tcp"))
-	nameless.NetworkInfos[0].Name = nil // is muster's own
+	nameless.NetworkInfos[0].Name = nil // selects the built-in network
 	b.prepare(b.spec("first", nameless))
 	if err := b.Prepare(t.Context(), b.spec("second", mapped(mapping(31000, 80, "tcp")))); !errors.Is(err, isolate.ErrStart) || !strings.Contains(err.Error(), "31000/tcp leads to container first") {
 		t.Errorf("a port twice: %v", err)
@@ -359,8 +359,8 @@ func TestWhatCannotBeMadeIsTheFaultOfWhoAsks(t *testing.T) {
 	b.nothing()
 }
 
-// A port is offered again as soon as its task has ended, and a framework may start the next one at once.
-func TestAPortOfWhatHasJustEndedIsWaitedFor(t *testing.T) {
+// A port is offered again as soon as its task exits, and a framework may launch the next task immediately.
+func TestPrepareWaitsForPortOfExitedContainer(t *testing.T) {
 	b := newBench(t)
 	c := named(network.Name)
 	c.NetworkInfos[0].PortMappings = []*mesos.NetworkInfo_PortMapping{mapping(31000, 80, "tcp")}
@@ -372,7 +372,7 @@ func TestAPortOfWhatHasJustEndedIsWaitedFor(t *testing.T) {
 	b.must(err)
 }
 
-func TestPluginsAreToldWhatMesosTellsThem(t *testing.T) {
+func TestPluginsReceiveMesosMetadata(t *testing.T) {
 	b := newBench(t)
 	b.configure("a.conf", `{"name":"five","type":"five","cniVersion":"1.0.0","args":{"other":1}}`)
 	b.configure("b.conflist", `{"name":"list","cniVersion":"1.0.0","plugins":[{"type":"five"},{"type":"map","capabilities":{"portMappings":true}}]}`)
@@ -410,7 +410,7 @@ func TestPluginsAreToldWhatMesosTellsThem(t *testing.T) {
 			t.Errorf("no %s in %s", want, env)
 		}
 	}
-	// It is left as it was joined, whatever has become of the configuration.
+	// DEL uses the configuration from ADD, even if the file has been removed.
 	b.must(os.Remove(filepath.Join(b.cfg.Configs, "a.conf")))
 	b.cfg.Configs, b.cfg.Plugins = "", ""
 	b.Step = b.open()
@@ -422,7 +422,7 @@ func TestPluginsAreToldWhatMesosTellsThem(t *testing.T) {
 	}
 }
 
-func TestAPluginThatFailsIsNamed(t *testing.T) {
+func TestPluginErrorsNameTheNetwork(t *testing.T) {
 	b := newBench(t)
 	b.configure("a.conf", `{"name":"five","type":"five","cniVersion":"1.0.0"}`)
 	err := b.Prepare(t.Context(), b.spec("c", named("five")))
@@ -438,7 +438,7 @@ func TestAPluginThatFailsIsNamed(t *testing.T) {
 		t.Errorf("it fails: %v", err)
 	}
 	b.nothing()
-	b.plugin("five", answer) // mended, without a new daemon
+	b.plugin("five", answer) // fix the plugin without restarting the daemon
 	b.prepare(b.spec("c", named("five")))
 }
 

@@ -49,7 +49,7 @@ type state struct {
 }
 
 // enforcesQuotas reports whether the file system enforces project quotas.
-func (d directory) bounds() bool {
+func (d directory) enforcesQuotas() bool {
 	const enforced = 1 << 5 // FS_QUOTA_PDQ_ENFD
 	s := state{Version: 1}
 	return d.control(getState, 0, unsafe.Pointer(&s)) == nil && s.Flags&enforced != 0
@@ -58,13 +58,13 @@ func (d directory) bounds() bool {
 // project returns the project ID of d, or ErrNone if it is outside muster's range.
 func (d directory) project() (uint32, error) {
 	a, err := d.attributes()
-	if errors.Is(err, unix.ENOTTY) || errors.Is(err, unix.EOPNOTSUPP) || err == nil && (a.Project < first || a.Project >= first+span) {
+	if errors.Is(err, unix.ENOTTY) || errors.Is(err, unix.EOPNOTSUPP) || err == nil && (a.Project < firstProject || a.Project >= firstProject+projectCount) {
 		return 0, ErrNone
 	}
 	return a.Project, err
 }
 
-func (d directory) join(project uint32) error {
+func (d directory) setProject(project uint32) error {
 	a, err := d.attributes()
 	if err != nil {
 		return err
@@ -84,7 +84,7 @@ func (d directory) quota(project uint32) (q quota, err error) {
 }
 
 // setLimit sets the hard limit of a project, in bytes.
-func (d directory) limit(project uint32, bytes int64) error {
+func (d directory) setLimit(project uint32, bytes int64) error {
 	const kind, hard = 2, 1 << 3 // FS_PROJ_QUOTA, FS_DQ_BHARD
 	q := quota{Version: 1, Kind: kind, Fields: hard, ID: project, HardLimit: uint64(bytes+sector-1) / sector}
 	return d.control(setLimits, project, unsafe.Pointer(&q))
@@ -92,7 +92,7 @@ func (d directory) limit(project uint32, bytes int64) error {
 
 func (d directory) ioctl(request uintptr, a *attributes) error {
 	_, _, errno := unix.Syscall(unix.SYS_IOCTL, d.Fd(), request, uintptr(unsafe.Pointer(a)))
-	return failed(errno)
+	return errnoToError(errno)
 }
 
 func (d directory) control(command uintptr, project uint32, data unsafe.Pointer) error {
@@ -101,10 +101,10 @@ func (d directory) control(command uintptr, project uint32, data unsafe.Pointer)
 	case unix.ENOSYS, unix.ESRCH, unix.EPERM: // unsupported by the kernel or the file system, or not permitted
 		return ErrNone
 	}
-	return failed(errno)
+	return errnoToError(errno)
 }
 
-func failed(errno unix.Errno) error {
+func errnoToError(errno unix.Errno) error {
 	if errno == 0 {
 		return nil
 	}

@@ -19,8 +19,8 @@ var ErrNone = errors.New("no project quota")
 // keeps a record of every project that was ever used, so the range is no larger than the number of sandboxes that a
 // node may have.
 const (
-	first = 1 << 24
-	span  = 1 << 18
+	firstProject = 1 << 24
+	projectCount = 1 << 18
 )
 
 // Use is a project's disk usage and limit in bytes. A Limit of 0 means unlimited.
@@ -42,7 +42,7 @@ func Bounds(dir string) bool {
 		return false
 	}
 	defer d.Close()
-	return d.bounds()
+	return d.enforcesQuotas()
 }
 
 // Bound limits dir to limit bytes, or removes the limit if it is 0. If dir has no project yet, it must be empty and
@@ -55,12 +55,12 @@ func Bound(dir string, limit int64) error {
 	defer d.Close()
 	project, err := d.project()
 	if errors.Is(err, ErrNone) {
-		project, err = d.found()
+		project, err = d.assignProject()
 	}
 	if err == nil {
-		err = d.limit(project, limit)
+		err = d.setLimit(project, limit)
 	}
-	return named("bound", dir, err)
+	return wrapError("bound", dir, err)
 }
 
 // Share adds the empty directory dir to the project of the directory other. It does nothing if other has no project or
@@ -76,7 +76,7 @@ func Share(other, dir string) error {
 		return nil
 	}
 	if err != nil {
-		return named("share", other, err)
+		return wrapError("share", other, err)
 	}
 	d, err := open(dir)
 	if err != nil {
@@ -86,7 +86,7 @@ func Share(other, dir string) error {
 	if d.device != o.device {
 		return nil
 	}
-	return named("share", dir, d.join(project))
+	return wrapError("share", dir, d.setProject(project))
 }
 
 // Of returns the usage of the project that dir belongs to.
@@ -98,10 +98,10 @@ func Of(dir string) (Use, error) {
 	defer d.Close()
 	project, err := d.project()
 	if err != nil {
-		return Use{}, named("usage", dir, err)
+		return Use{}, wrapError("usage", dir, err)
 	}
 	q, err := d.quota(project)
-	return Use{Project{d.device, project}, int64(q.Blocks) * sector, int64(q.HardLimit) * sector}, named("usage", dir, err)
+	return Use{Project{d.device, project}, int64(q.Blocks) * sector, int64(q.HardLimit) * sector}, wrapError("usage", dir, err)
 }
 
 // Release removes the limit of a directory that is about to be deleted. Its project ID becomes free when the last file
@@ -117,15 +117,15 @@ func Release(dir string) error {
 	defer d.Close()
 	project, err := d.project()
 	if err == nil {
-		err = d.limit(project, 0)
+		err = d.setLimit(project, 0)
 	}
 	if errors.Is(err, ErrNone) {
 		return nil
 	}
-	return named("release", dir, err)
+	return wrapError("release", dir, err)
 }
 
-func named(what, dir string, err error) error {
+func wrapError(what, dir string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -153,21 +153,21 @@ func open(dir string) (directory, error) {
 
 // assignProject assigns an unused project ID to d. The search starts at a hash of d's name, so concurrent callers
 // rarely pick the same ID. If they do, one of them sees the other's file and tries the next ID.
-func (d directory) found() (uint32, error) {
-	if inside, _ := d.Readdirnames(1); len(inside) > 0 || !d.bounds() {
+func (d directory) assignProject() (uint32, error) {
+	if inside, _ := d.Readdirnames(1); len(inside) > 0 || !d.enforcesQuotas() {
 		return 0, ErrNone // existing files would not be counted
 	}
 	h := fnv.New32a()
 	_, _ = io.WriteString(h, d.Name()) // writing to a hash never fails
-	for n := range uint32(span) {
-		project := first + (h.Sum32()+n)%span
+	for n := range uint32(projectCount) {
+		project := firstProject + (h.Sum32()+n)%projectCount
 		if q, err := d.quota(project); err != nil || q.Files > 0 {
 			if err != nil {
 				return 0, err
 			}
 			continue
 		}
-		if err := d.join(project); err != nil {
+		if err := d.setProject(project); err != nil {
 			return 0, err
 		}
 		if q, err := d.quota(project); err != nil || q.Files == 1 {

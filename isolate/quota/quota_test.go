@@ -14,7 +14,7 @@ import (
 	"muster/isolate/quota"
 )
 
-// on runs a test on every file system that counts by project.
+// on runs test on each file system that supports project quotas.
 func on(t *testing.T, test func(t *testing.T, dir string)) {
 	for _, kind := range []string{"xfs", "ext4"} {
 		t.Run(kind, func(t *testing.T) {
@@ -33,12 +33,12 @@ func mkdir(t *testing.T, path ...string) string {
 	return dir
 }
 
-// write writes so many MB as a container would, and tells whether there was room for them.
+// write writes mb megabytes as a container would, and reports whether the quota allowed it.
 func write(t *testing.T, dir, name string, mb int) bool {
 	t.Helper()
 	done := make(chan error)
 	go func() {
-		runtime.LockOSThread() // it ends with this goroutine
+		runtime.LockOSThread() // the thread exits with this goroutine
 		err := ordinary()
 		if err == nil {
 			err = os.WriteFile(filepath.Join(dir, name), make([]byte, mb<<20), 0o644)
@@ -52,7 +52,7 @@ func write(t *testing.T, dir, name string, mb int) bool {
 	return err == nil
 }
 
-// ordinary has the thread heed quotas, which ext4 does not ask of CAP_SYS_RESOURCE.
+// ordinary drops CAP_SYS_RESOURCE on this thread, because ext4 exempts that capability from quotas.
 func ordinary() error {
 	var data [2]unix.CapUserData
 	head := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
@@ -79,7 +79,7 @@ func use(t *testing.T, dir string) quota.Use {
 	return u
 }
 
-func TestWhatIsTooMuchIsRefused(t *testing.T) {
+func TestWritesBeyondLimitFail(t *testing.T) {
 	on(t, func(t *testing.T, dir string) {
 		a, b := mkdir(t, dir, "a"), mkdir(t, dir, "b")
 		bound(t, a, 4)
@@ -108,8 +108,8 @@ func TestWhatIsTooMuchIsRefused(t *testing.T) {
 	})
 }
 
-// A number is free again with the last of its files, and nothing of it stays.
-func TestNumbersAreGivenBack(t *testing.T) {
+// A project ID becomes free when its last file is deleted, and its limit does not carry over.
+func TestProjectIDsAreReused(t *testing.T) {
 	on(t, func(t *testing.T, dir string) {
 		a := mkdir(t, dir, "a")
 		bound(t, a, 1)
@@ -118,7 +118,7 @@ func TestNumbersAreGivenBack(t *testing.T) {
 		if err := os.Rename(a, aside); err != nil {
 			t.Fatal(err)
 		}
-		bound(t, mkdir(t, a), 0) // looks for the same number first
+		bound(t, mkdir(t, a), 0) // the same name tries the same ID first
 		if use(t, a).Project == before {
 			t.Error("two directories have one project")
 		}
@@ -126,7 +126,7 @@ func TestNumbersAreGivenBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		for bound(t, mkdir(t, a), 0); use(t, a).Project != before; bound(t, mkdir(t, a), 0) {
-			if err := os.Remove(a); err != nil { // XFS lets go of files a little later
+			if err := os.Remove(a); err != nil { // XFS frees inodes with a short delay
 				t.Fatal(err)
 			}
 		}
@@ -136,7 +136,7 @@ func TestNumbersAreGivenBack(t *testing.T) {
 	})
 }
 
-func TestWhatCannotBeCountedIsLeftAlone(t *testing.T) {
+func TestUncountableDirectoriesReturnErrNone(t *testing.T) {
 	on(t, func(t *testing.T, dir string) {
 		full := mkdir(t, dir, "full")
 		write(t, full, "file", 1)

@@ -19,7 +19,7 @@ import (
 var _ isolate.Attacher = (*Driver)(nil)
 
 // setAttachOptions copies the terminal and stream settings from spec to task.
-func attachable(task *state.Task, spec isolate.Spec) {
+func setAttachOptions(task *state.Task, spec isolate.Spec) {
 	task.Streams = spec.Streams
 	if !spec.Terminal && spec.Container.GetTtyInfo() == nil {
 		return

@@ -30,7 +30,7 @@ func (b *bench) writes(id isolate.ID) isolate.Input {
 	return in
 }
 
-// all reads until the container's end.
+// all reads the output until the container exits.
 func (b *bench) all(out isolate.Output) (stdout, stderr string) {
 	b.t.Helper()
 	for {
@@ -48,7 +48,7 @@ func (b *bench) all(out isolate.Output) (stdout, stderr string) {
 	}
 }
 
-func TestInputAndOutputAreAttachedTo(t *testing.T) {
+func TestAttachToInputAndOutput(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("cat; echo bad >&2; exit 3")
 	spec.Streams = true
@@ -85,7 +85,7 @@ func TestInputAndOutputAreAttachedTo(t *testing.T) {
 	}
 }
 
-func TestTerminalIsTheCommandsAndCanBeResized(t *testing.T) {
+func TestCommandHasResizableTerminal(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("read line; stty size; tty; echo got $line; sleep 1000 & wait")
 	spec.Terminal = true
@@ -108,7 +108,7 @@ func TestTerminalIsTheCommandsAndCanBeResized(t *testing.T) {
 	if !strings.Contains(text, "33 77\r\n") || !strings.Contains(text, "/dev/pts/0") {
 		t.Errorf("seen: %q", text)
 	}
-	if _, err := in.Write([]byte{3}); err != nil { // Ctrl-C: it controls the session
+	if _, err := in.Write([]byte{3}); err != nil { // Ctrl-C, which works because this is the controlling terminal
 		t.Fatal(err)
 	}
 	b.all(out)
@@ -145,9 +145,9 @@ func TestContainerWithoutStreamsIsNotAttachable(t *testing.T) {
 	}
 }
 
-// The end of one whose output nobody has asked for is seen all the same, and not waited
-// for until its shim has to be killed.
-func TestUnreadDebugContainerEndsWithItsParent(t *testing.T) {
+// The exit of a debug container is recorded even if no client has read its output, without waiting for its shim to be
+// killed.
+func TestUnreadDebugContainerExitsWithParent(t *testing.T) {
 	b := newBench(t)
 	parent := b.shell("exec sleep 1000")
 	b.start(parent)

@@ -9,14 +9,14 @@ import (
 	"muster/isolate/runc"
 )
 
-// BenchmarkContainer creates, runs and ends a container. cpu-ms is what that
-// cost in all processes, start-ms the time until its command ran.
+// BenchmarkContainer creates, runs and destroys a container. cpu-ms is the CPU time of all processes, and start-ms the
+// time until the command runs.
 func BenchmarkContainer(b *testing.B) {
 	w := newBench(b)
 	w.cycle(b, func() isolate.Spec { return w.shell("exit 0") })
 }
 
-// BenchmarkDebugContainer is what a command that looks into a container costs.
+// BenchmarkDebugContainer measures the cost of running a command inside an existing container.
 func BenchmarkDebugContainer(b *testing.B) {
 	w := newBench(b)
 	parent := w.shell("exec sleep 1000")
@@ -50,7 +50,7 @@ func (w *bench) cycle(b *testing.B, next func() isolate.Spec) {
 			b.Fatal(err)
 		}
 	}
-	if err := d.Close(); err != nil { // which ends the starter, whose time is that of its containers, too
+	if err := d.Close(); err != nil { // stops the starter, so that its CPU time and its containers' are counted
 		b.Fatal(err)
 	}
 	n := time.Duration(b.N)
@@ -58,7 +58,7 @@ func (w *bench) cycle(b *testing.B, next func() isolate.Spec) {
 	b.ReportMetric(float64(starting/n)/1e6, "start-ms/op")
 }
 
-// used is the CPU time of this process and of the children it has reaped.
+// used returns the CPU time of this process and its reaped children.
 func used(b *testing.B) time.Duration {
 	var total time.Duration
 	for _, who := range []int{syscall.RUSAGE_SELF, syscall.RUSAGE_CHILDREN} {

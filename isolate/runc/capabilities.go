@@ -16,12 +16,12 @@ type capabilities uint64
 
 // defaultCapabilities is what root has in a container that requests no capabilities: Docker's default set without
 // CAP_MKNOD.
-const usual = capabilities(1<<unix.CAP_AUDIT_WRITE | 1<<unix.CAP_CHOWN | 1<<unix.CAP_DAC_OVERRIDE | 1<<unix.CAP_FOWNER |
+const defaultCapabilities = capabilities(1<<unix.CAP_AUDIT_WRITE | 1<<unix.CAP_CHOWN | 1<<unix.CAP_DAC_OVERRIDE | 1<<unix.CAP_FOWNER |
 	1<<unix.CAP_FSETID | 1<<unix.CAP_KILL | 1<<unix.CAP_NET_BIND_SERVICE | 1<<unix.CAP_NET_RAW |
 	1<<unix.CAP_SETFCAP | 1<<unix.CAP_SETGID | 1<<unix.CAP_SETPCAP | 1<<unix.CAP_SETUID | 1<<unix.CAP_SYS_CHROOT)
 
 // firstCapability is the Mesos enum value of the kernel's capability 0. The others follow in the same order.
-const first = mesos.CapabilityInfo_CHOWN
+const firstCapability = mesos.CapabilityInfo_CHOWN
 
 func ownCapabilities() (capabilities, error) {
 	var data [2]unix.CapUserData
@@ -33,13 +33,13 @@ func ownCapabilities() (capabilities, error) {
 }
 
 // parseCapabilities converts a CapabilityInfo to a set. field is the name to use in errors.
-func asked(field string, info *mesos.CapabilityInfo) (capabilities, error) {
+func parseCapabilities(field string, info *mesos.CapabilityInfo) (capabilities, error) {
 	var set capabilities
 	for i, c := range info.GetCapabilities() {
-		if c < first || c > mesos.CapabilityInfo_CHECKPOINT_RESTORE {
+		if c < firstCapability || c > mesos.CapabilityInfo_CHECKPOINT_RESTORE {
 			return 0, fmt.Errorf("%s: capabilities[%d]: %d is no capability", field, i, c)
 		}
-		set |= 1 << (c - first)
+		set |= 1 << (c - firstCapability)
 	}
 	return set, nil
 }
@@ -50,7 +50,7 @@ func (s capabilities) has(number int) bool { return s&(1<<number) != 0 }
 func (s capabilities) names() []string {
 	names := make([]string, 0, bits.OnesCount64(uint64(s)))
 	for left := uint64(s); left != 0; left &= left - 1 {
-		names = append(names, "CAP_"+(first+mesos.CapabilityInfo_Capability(bits.TrailingZeros64(left))).String())
+		names = append(names, "CAP_"+(firstCapability+mesos.CapabilityInfo_Capability(bits.TrailingZeros64(left))).String())
 	}
 	return names
 }
@@ -76,13 +76,13 @@ func (r *rights) capabilities(linux *mesos.LinuxInfo, withheld capabilities) (ef
 	}
 	effective, bounding = r.effective&^withheld, r.effective&^withheld
 	if wanted != nil {
-		if effective, err = r.allow(field, wanted, withheld); err != nil {
+		if effective, err = r.checkRequested(field, wanted, withheld); err != nil {
 			return 0, 0, err
 		}
 		bounding = effective
 	}
 	if limit := linux.GetBoundingCapabilities(); limit != nil {
-		if bounding, err = r.allow("bounding_capabilities", limit, withheld); err != nil {
+		if bounding, err = r.checkRequested("bounding_capabilities", limit, withheld); err != nil {
 			return 0, 0, err
 		}
 		if wanted == nil {
@@ -97,8 +97,8 @@ func (r *rights) capabilities(linux *mesos.LinuxInfo, withheld capabilities) (ef
 }
 
 // checkRequested parses a set that a container requests, and checks that it can be granted.
-func (r *rights) allow(field string, info *mesos.CapabilityInfo, withheld capabilities) (capabilities, error) {
-	set, err := asked(field, info)
+func (r *rights) checkRequested(field string, info *mesos.CapabilityInfo, withheld capabilities) (capabilities, error) {
+	set, err := parseCapabilities(field, info)
 	if err != nil {
 		return 0, invalid("%w", err)
 	}
@@ -117,7 +117,7 @@ func (r *rights) allow(field string, info *mesos.CapabilityInfo, withheld capabi
 // privileged returns the capabilities and devices of a privileged container: the requested capabilities that this
 // process holds, and all host devices.
 func (r *rights) privileged(linux *mesos.LinuxInfo) (capabilities, []state.Device, error) {
-	set, err := asked("effective_capabilities", linux.GetEffectiveCapabilities())
+	set, err := parseCapabilities("effective_capabilities", linux.GetEffectiveCapabilities())
 	if err != nil {
 		return 0, nil, invalid("%w", err)
 	}
@@ -127,7 +127,7 @@ func (r *rights) privileged(linux *mesos.LinuxInfo) (capabilities, []state.Devic
 
 // warnOfMissingCapabilities logs a warning if containers are configured to have capabilities that this process does not
 // hold.
-func (d *Driver) warnOfRights() {
+func (d *Driver) warnOfMissingCapabilities() {
 	if missing := (d.rights.effective | d.rights.bounding) &^ d.rights.held; missing != 0 {
 		d.log.Warn("containers go without capabilities that this process does not hold itself", "capabilities", missing.String())
 	}

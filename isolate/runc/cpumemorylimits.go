@@ -17,7 +17,7 @@ const minMemory = 32 << 20
 // limits computes a container's cgroup settings as Mesos does. CPU shares follow the request. CPU time is capped by an
 // explicit limit, or by the request if Config.CapCPU is set. Memory is capped by its limit, or else by its request.
 func (d *Driver) limits(spec isolate.Spec) state.Limits {
-	l := state.Limits{CPUIdle: spec.Revocable, Pids: d.cfg.Pids, CPUs: list(d.cfg.CPUs), Mems: list(d.cfg.Mems)}
+	l := state.Limits{CPUIdle: spec.Revocable, Pids: d.cfg.Pids, CPUs: formatCPUSet(d.cfg.CPUs), Mems: formatCPUSet(d.cfg.Mems)}
 	l.Lent = spec.Revocable || spec.Resources.Revocable().Scalar("mem") > 0
 	cpus := spec.Resources.Scalar("cpus")
 	l.CPUShares = max(2, uint64(cpus)*1024/1000)
@@ -41,7 +41,7 @@ func (d *Driver) limits(spec isolate.Spec) state.Limits {
 }
 
 // formatCPUSet formats numbers in the kernel's cpuset list format.
-func list(numbers []int) string {
+func formatCPUSet(numbers []int) string {
 	var text []string
 	for _, n := range numbers {
 		text = append(text, strconv.Itoa(n))
@@ -51,9 +51,9 @@ func list(numbers []int) string {
 
 // unlimitedThreshold is more CPUs, or MB of memory, than any machine has. Limits from here up count as unlimited,
 // because the kernel would reject such a quota.
-const endless = 1 << 27
+const unlimitedThreshold = 1 << 27
 
 func finite(limits map[string]float64, name string) (float64, bool) {
 	v, ok := limits[name]
-	return v, ok && v < endless
+	return v, ok && v < unlimitedThreshold
 }

@@ -37,13 +37,13 @@ func (d *Driver) remove(ctx context.Context, id isolate.ID) error {
 		return fmt.Errorf("destroy container %s: %w", id, err)
 	}
 	// Rename the directory first. After that the container no longer exists, even if the removal is interrupted.
-	aside := filepath.Join(d.cfg.Dir, gone+string(id))
+	aside := filepath.Join(d.cfg.Dir, trashPrefix+string(id))
 	if err := os.Rename(string(d.dir(id)), aside); err != nil && !isGone(err) {
 		return fmt.Errorf("destroy container %s: %w", id, err)
 	}
 	crash.At(crash.PutAside)
 	d.discard(aside)
-	d.setAside()
+	d.reserveSpare()
 	return nil
 }
 
@@ -57,8 +57,8 @@ func (d *Driver) discard(aside string) {
 }
 
 const (
-	killTime = 10 * time.Second // how long to wait for killed processes to exit
-	shimTime = 2 * time.Second  // how long a shim gets to record its container's exit
+	killTimeout     = 10 * time.Second // how long to wait for killed processes to exit
+	shimExitTimeout = 2 * time.Second  // how long a shim gets to record its container's exit
 )
 
 // kill kills the container's processes and its shim, and removes its cgroups. task is nil if task.json could not be
@@ -79,7 +79,7 @@ func (d *Driver) kill(ctx context.Context, id isolate.ID, task *state.Task) erro
 			return err
 		}
 	}
-	deadline := time.Now().Add(killTime)
+	deadline := time.Now().Add(killTimeout)
 	gone := false
 	if shim == nil && started != nil { // usually the container has exited and its shim has cleaned up
 		if gone, err = state.Removed(cgroup); err != nil {
@@ -87,7 +87,7 @@ func (d *Driver) kill(ctx context.Context, id isolate.ID, task *state.Task) erro
 		}
 	}
 	if !gone {
-		if err := d.end(ctx, cgroup, deadline); err != nil {
+		if err := d.killCgroup(ctx, cgroup, deadline); err != nil {
 			return err
 		}
 	}
@@ -95,8 +95,8 @@ func (d *Driver) kill(ctx context.Context, id isolate.ID, task *state.Task) erro
 		return err
 	}
 	if shim != nil {
-		d.letGo(id)
-		if err := endShim(ctx, shim); err != nil {
+		d.unblockShim(id)
+		if err := stopShim(ctx, shim); err != nil {
 			return err
 		}
 	}
@@ -104,7 +104,7 @@ func (d *Driver) kill(ctx context.Context, id isolate.ID, task *state.Task) erro
 }
 
 // killCgroup kills the processes in cgroup and waits until none is left.
-func (d *Driver) end(ctx context.Context, cgroup string, deadline time.Time) error {
+func (d *Driver) killCgroup(ctx context.Context, cgroup string, deadline time.Time) error {
 	for wait := time.Millisecond; ; wait = min(2*wait, 100*time.Millisecond) {
 		if err := state.Kill(cgroup); err != nil {
 			return err
@@ -145,22 +145,22 @@ func (d *Driver) killOne(ctx context.Context, id isolate.ID) error {
 
 // unblockShim attaches briefly to the output of an exited container, because the shim of a debug container waits for a
 // first reader before it exits. The shim of a container without streams does not wait.
-func (d *Driver) letGo(id isolate.ID) {
+func (d *Driver) unblockShim(id isolate.ID) {
 	conn, err := d.dir(id).Dial()
 	if err != nil {
 		return
 	}
 	defer conn.Close()
-	if conn.SetDeadline(time.Now().Add(shimTime)) == nil && state.WriteFrame(conn, state.FrameOutput, nil) == nil {
+	if conn.SetDeadline(time.Now().Add(shimExitTimeout)) == nil && state.WriteFrame(conn, state.FrameOutput, nil) == nil {
 		_, _, _ = state.ReadFrame(conn) // after the reply, the shim counts us as a reader
 	}
 }
 
 // stopShim waits for the shim to exit, and kills it after shimExitTimeout.
-func endShim(ctx context.Context, shim *state.Shim) error {
-	limited, cancel := context.WithTimeout(ctx, shimTime)
+func stopShim(ctx context.Context, shim *state.Shim) error {
+	limited, cancel := context.WithTimeout(ctx, shimExitTimeout)
 	defer cancel()
-	if await(limited, shim, 0) == nil {
+	if waitForShim(limited, shim, 0) == nil {
 		return nil
 	}
 	if err := unix.PidfdSendSignal(int(shim.File.Fd()), unix.SIGKILL, nil, 0); ignoreGone(err) != nil {
@@ -169,12 +169,12 @@ func endShim(ctx context.Context, shim *state.Shim) error {
 	if err := shim.File.SetReadDeadline(time.Time{}); err != nil {
 		return err
 	}
-	return await(ctx, shim, killTime)
+	return waitForShim(ctx, shim, killTimeout)
 }
 
 // waitForShim blocks until the shim exits or ctx is canceled. If limit is not 0, it returns os.ErrDeadlineExceeded
 // after that time.
-func await(ctx context.Context, shim *state.Shim, limit time.Duration) error {
+func waitForShim(ctx context.Context, shim *state.Shim, limit time.Duration) error {
 	if limit > 0 {
 		if err := shim.File.SetReadDeadline(time.Now().Add(limit)); err != nil {
 			return err

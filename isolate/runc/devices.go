@@ -102,18 +102,18 @@ func allowedDevices(list *mesos.DeviceWhitelist) ([]state.Device, error) {
 // gpus holds the GPU device files. Each GPU belongs to one container at a time. The assignment is stored in each
 // container's task.json, so it survives a daemon restart.
 type gpus struct {
-	mu     sync.Mutex // held from choosing GPUs until task.json is written
-	all    []state.Device
-	common []state.Device            // devices that every container with a GPU gets
-	more   map[string][]state.Device // additional devices of each GPU, by the GPU's path
-	edits  map[string]*gpu.Edits     // CDI edits of each GPU, by the GPU's path
+	mu         sync.Mutex // held from choosing GPUs until task.json is written
+	all        []state.Device
+	common     []state.Device            // devices that every container with a GPU gets
+	companions map[string][]state.Device // additional devices of each GPU, by the GPU's path
+	edits      map[string]*gpu.Edits     // CDI edits of each GPU, by the GPU's path
 }
 
 // withCompanions returns the given GPUs together with the other device files that they need.
-func (g *gpus) whole(some []state.Device) []state.Device {
+func (g *gpus) withCompanions(some []state.Device) []state.Device {
 	out := slices.Concat(g.common, some)
 	for _, device := range some {
-		out = append(out, g.more[device.Path]...)
+		out = append(out, g.companions[device.Path]...)
 	}
 	return out
 }
@@ -140,7 +140,7 @@ var errGPUsTaken = errors.New("GPUs are in use")
 // frameworks.
 func (d *Driver) awaitGPUs(ctx context.Context, task *state.Task, spec isolate.Spec) (written func(), err error) {
 	for until := time.Now().Add(d.cfg.GPUWait); ; {
-		written, err = d.giveGPUs(task, spec)
+		written, err = d.assignGPUs(task, spec)
 		if !errors.Is(err, errGPUsTaken) || time.Now().After(until) {
 			return written, err
 		}
@@ -155,11 +155,11 @@ func (d *Driver) awaitGPUs(ctx context.Context, task *state.Task, spec isolate.S
 // assignGPUs assigns the number of GPUs that spec requests to task. The caller must call written once task.json is
 // stored. A nested container chooses from its parent's GPUs, and shares all of them if it has no resources of its own.
 // A pause container gets no GPUs itself.
-func (d *Driver) giveGPUs(task *state.Task, spec isolate.Spec) (written func(), err error) {
+func (d *Driver) assignGPUs(task *state.Task, spec isolate.Spec) (written func(), err error) {
 	g, n := &d.rights.gpus, int(spec.Resources.Scalar("gpus")/resource.Milli)
 	switch {
 	case spec.Pause: // containers nested in it later may use any GPU
-		task.Rights.Nested = g.whole(g.all)
+		task.Rights.Nested = g.withCompanions(g.all)
 		n = 0
 	case task.Parent != nil && !spec.Debug && spec.Resources.Empty():
 		parent, err := d.dir(isolate.ID(task.Parent.ID)).Task()
@@ -170,7 +170,7 @@ func (d *Driver) giveGPUs(task *state.Task, spec isolate.Spec) (written func(), 
 			return !slices.Contains(parent.Rights.GPUs, dev.Path)
 		})
 		if len(shared) > 0 {
-			return func() {}, d.equip(task, spec, shared)
+			return func() {}, d.addGPUDevices(task, spec, shared)
 		}
 	}
 	if n == 0 {
@@ -192,7 +192,7 @@ func (d *Driver) giveGPUs(task *state.Task, spec isolate.Spec) (written func(), 
 	if len(free) < n {
 		return nil, fmt.Errorf("%w: %w: %d gpus are wanted, and only %d of %d are free", isolate.ErrStart, errGPUsTaken, n, len(free), len(g.all))
 	}
-	if err := d.equip(task, spec, free[:n]); err != nil {
+	if err := d.addGPUDevices(task, spec, free[:n]); err != nil {
 		return nil, err
 	}
 	for _, device := range free[:n] {
@@ -202,9 +202,9 @@ func (d *Driver) giveGPUs(task *state.Task, spec isolate.Spec) (written func(), 
 }
 
 // addGPUDevices gives task the device files of the chosen GPUs, and applies their CDI edits.
-func (d *Driver) equip(task *state.Task, spec isolate.Spec, chosen []state.Device) error {
+func (d *Driver) addGPUDevices(task *state.Task, spec isolate.Spec, chosen []state.Device) error {
 	g := &d.rights.gpus
-	devices := g.whole(chosen)
+	devices := g.withCompanions(chosen)
 	var edits []*gpu.Edits
 	for _, device := range chosen {
 		if e := g.edits[device.Path]; e != nil {
@@ -254,7 +254,7 @@ func editedDevices(host []state.Device, edits []*gpu.Edits) []state.Device {
 
 // freeGPUs returns the GPUs that can be assigned to task.
 func (d *Driver) freeGPUs(task *state.Task) ([]state.Device, error) {
-	taken, err := d.takenGPUs(task)
+	taken, err := d.gpusInUse(task)
 	if err != nil {
 		return nil, err
 	}
@@ -272,7 +272,7 @@ func (d *Driver) freeGPUs(task *state.Task) ([]state.Device, error) {
 }
 
 // gpusInUse returns the paths of the GPUs assigned to containers that have not exited, ignoring the ancestors of inner.
-func (d *Driver) takenGPUs(inner *state.Task) (map[string]bool, error) {
+func (d *Driver) gpusInUse(inner *state.Task) (map[string]bool, error) {
 	ids, err := d.List()
 	if err != nil {
 		return nil, err

@@ -11,9 +11,9 @@ import (
 	projects "muster/isolate/quota"
 )
 
-// What a container writes to /tmp is of its disk, and it cannot have it count for nobody, whatever
-// else a profile of the node's own allows.
-func TestADiskThatIsBoundedIsFull(t *testing.T) {
+// Writes to /tmp count towards the container's quota. It cannot leave the project, even if the node's seccomp profile
+// allows everything.
+func TestDiskQuotaIsEnforced(t *testing.T) {
 	for _, profile := range []string{"", "all"} {
 		t.Run(profile, func(t *testing.T) {
 			isolatetest.QuotaDisk(t, "xfs")
@@ -34,8 +34,8 @@ func TestADiskThatIsBoundedIsFull(t *testing.T) {
 	}
 }
 
-// What is written over an image is of its disk, too, and all can be done with it that can be done elsewhere.
-func TestADiskThatIsBoundedHoldsWhatIsWrittenOverAnImage(t *testing.T) {
+// Writes to an image count towards the quota too, and all ordinary file operations still work there.
+func TestDiskQuotaCoversImageWrites(t *testing.T) {
 	isolatetest.QuotaDisk(t, "xfs")
 	b := newBench(t)
 	if err := projects.Bound(b.sandbox, 4<<20); err != nil {
@@ -53,7 +53,7 @@ func TestADiskThatIsBoundedHoldsWhatIsWrittenOverAnImage(t *testing.T) {
 	}
 }
 
-// What a terminal shows is kept again once there is room for it.
+// A terminal's output is logged again once the disk has free space.
 func TestOutputOfATerminalIsKeptAfterAFullDisk(t *testing.T) {
 	b := newBench(t)
 	isolatetest.SmallDisk(t, b.sandbox, "size=1m")

@@ -47,7 +47,7 @@ type Config struct {
 type Driver struct {
 	cfg     Config
 	program *program
-	host    *host
+	host    *hostRoot
 	rights  *rights
 	noSwap  bool
 	log     *slog.Logger
@@ -87,23 +87,23 @@ func New(cfg Config, log *slog.Logger) (*Driver, error) {
 	cfg.Dir = dir
 	d := &Driver{cfg: cfg, rights: rights, log: log,
 		locks: locks{held: make(map[isolate.ID]*lock)}, changes: locks{held: make(map[isolate.ID]*lock)}}
-	if d.program, err = load(cfg.Program); err != nil {
+	if d.program, err = loadProgram(cfg.Program); err != nil {
 		return nil, fmt.Errorf("shim: %w", err)
 	}
-	if d.host, err = newHost(append(cfg.Hidden, dir)); err != nil {
+	if d.host, err = newHostRoot(append(cfg.Hidden, dir)); err != nil {
 		return nil, fmt.Errorf("hidden directories: %w", err)
 	}
 	if err := os.MkdirAll(d.stage(), 0o755); err != nil {
 		return nil, err
 	}
-	rights.counted = quota.Bounds(dir)
+	rights.projectQuotas = quota.Bounds(dir)
 	d.noSwap = !cfg.Swap && canLimitSwap()
-	if err := d.clean(); err != nil {
+	if err := d.emptyTrash(); err != nil {
 		return nil, err
 	}
-	d.setAside()
-	d.weighed(state.Weigh(d.parent(), d.cpus()))
-	d.warnOfRights()
+	d.reserveSpare()
+	d.warnOfParentCgroup(state.Weigh(d.parent(), d.cpus()))
+	d.warnOfMissingCapabilities()
 	if !seccomp.Available {
 		log.Warn("containers run without seccomp: no list of system calls for this architecture", "arch", runtime.GOARCH)
 	}
@@ -126,20 +126,20 @@ func (d *Driver) Close() error {
 
 // warnOfParentCgroup logs a failure to set the CPU weight or process limit of the shared parent cgroup. Containers
 // still run, but together they may get no more CPU time than one sibling cgroup, or use too many processes.
-func (d *Driver) weighed(err error) {
+func (d *Driver) warnOfParentCgroup(err error) {
 	if err != nil {
 		d.log.Warn("all containers together have not the weight, or not the bound, that they should have on this machine", "cgroup", d.parent(), "err", err)
 	}
 }
 
 // trashPrefix starts the names of directories that Destroy has renamed for removal.
-const gone = ".gone-"
+const trashPrefix = ".gone-"
 
 // emptyTrash removes the directories that Destroy has renamed but not removed.
-func (d *Driver) clean() error {
+func (d *Driver) emptyTrash() error {
 	entries, err := os.ReadDir(d.cfg.Dir)
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), gone) {
+		if strings.HasPrefix(e.Name(), trashPrefix) {
 			d.discard(filepath.Join(d.cfg.Dir, e.Name()))
 		}
 	}
@@ -164,7 +164,7 @@ func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 	defer d.locks.lock(spec.ID)()
 	dir := d.dir(spec.ID)
 	if dir.Exists() {
-		started, err := d.attach(ctx, spec.ID)
+		started, err := d.awaitStart(ctx, spec.ID)
 		if err != nil {
 			return isolate.Status{}, err
 		}
@@ -195,7 +195,7 @@ func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 	crash.At(crash.TaskWritten)
 	joined, err := state.Join(d.parent(), d.cpus()) // another daemon may have removed the shared cgroup when it closed
 	defer joined()
-	d.weighed(err)
+	d.warnOfParentCgroup(err)
 	report, err := d.program.start(ctx, dir, task.Stays())
 	if err != nil {
 		return isolate.Status{}, fmt.Errorf("container %s: %w", spec.ID, err)
@@ -208,7 +208,7 @@ func (d *Driver) Start(ctx context.Context, spec isolate.Spec) (isolate.Status, 
 
 // awaitStart waits for the result of a start that this or an earlier driver began. It returns nil if the command never
 // ran and no shim is left to run it.
-func (d *Driver) attach(ctx context.Context, id isolate.ID) (*state.Started, error) {
+func (d *Driver) awaitStart(ctx context.Context, id isolate.ID) (*state.Started, error) {
 	dir := d.dir(id)
 	for {
 		shim, err := dir.Shim()
@@ -225,7 +225,7 @@ func (d *Driver) attach(ctx context.Context, id isolate.ID) (*state.Started, err
 			return started, err
 		}
 		// Rare: a daemon died while the shim was starting the container, which takes milliseconds.
-		err = await(ctx, shim, 2*time.Millisecond)
+		err = waitForShim(ctx, shim, 2*time.Millisecond)
 		shim.File.Close()
 		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 			return nil, err

@@ -22,7 +22,7 @@ import (
 	"muster/offers/resource"
 )
 
-// asShim never returns if this process was started as a shim, which only one with cgo can be.
+// asShim never returns if this process was started as a shim, which requires cgo.
 var asShim = func() {}
 
 func TestMain(m *testing.M) {
@@ -34,7 +34,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// bench is a driver of one test, and the cgroup below which it works.
+// bench is the driver for one test, with its own parent cgroup.
 type bench struct {
 	*runc.Driver
 	t       testing.TB
@@ -43,7 +43,7 @@ type bench struct {
 	n       int
 }
 
-// ownUsers has the containers of each new bench have users of their own.
+// ownUsers enables user namespaces for each new bench.
 var ownUsers bool
 
 func newBench(t testing.TB) *bench {
@@ -55,13 +55,13 @@ func newBench(t testing.TB) *bench {
 		Users:   ownUsers,
 		Cgroup:  fmt.Sprintf("muster/test-%d-%d", os.Getpid(), time.Now().UnixNano()),
 	}}
-	t.Cleanup(b.leftCgroups) // after the last Close
+	t.Cleanup(b.leftCgroups) // runs after the last Close
 	b.Driver = b.open()
 	t.Cleanup(b.clean)
 	return b
 }
 
-// open returns another driver for the same containers, as after a restart.
+// open returns a new driver for the same containers, as after a restart.
 func (b *bench) open() *runc.Driver {
 	b.t.Helper()
 	d, err := runc.New(b.cfg, nil)
@@ -84,7 +84,7 @@ func (b *bench) leftCgroups() {
 	}
 }
 
-// clean destroys what is left and fails if anything then is.
+// clean destroys the remaining containers and fails the test if anything is left.
 func (b *bench) clean() {
 	ids, err := b.List()
 	if err != nil {
@@ -105,7 +105,7 @@ func (b *bench) clean() {
 	}
 }
 
-// shell is a spec that runs a line of shell in half a CPU and 64 MB.
+// shell returns a Spec that runs a shell command with half a CPU and 64 MB.
 func (b *bench) shell(line string) isolate.Spec {
 	b.t.Helper()
 	b.n++
@@ -126,7 +126,7 @@ func (b *bench) shell(line string) isolate.Spec {
 	}
 }
 
-// run runs the spec to its end and returns what it wrote to stdout.
+// run runs spec until it exits, and returns its exit status and stdout.
 func (b *bench) run(spec isolate.Spec) (isolate.Exit, string) {
 	b.t.Helper()
 	if _, err := b.Start(b.t.Context(), spec); err != nil {
@@ -162,8 +162,8 @@ func (b *bench) output(spec isolate.Spec) string {
 	return string(out)
 }
 
-// The process table is not to fill with what nobody waits for: starters do.
-func TestNothingStaysInTheProcessTable(t *testing.T) {
+// Starters must reap their children, so that no zombies accumulate.
+func TestDestroyLeavesNoZombies(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("exec sleep 1000")
 	status, err := b.Start(t.Context(), spec)

@@ -21,8 +21,7 @@ import (
 	"muster/offers/resource"
 )
 
-// hostile puts the program that attempts what is forbidden into a spec's sandbox
-// and has it run line, in which it is $look.
+// hostile returns a Spec that runs line as user. The look binary is in its sandbox and available as $look.
 func (b *bench) hostile(user, line string) isolate.Spec {
 	b.t.Helper()
 	spec := b.shell("look=/mnt/mesos/sandbox/look; " + line)
@@ -33,7 +32,7 @@ func (b *bench) hostile(user, line string) isolate.Spec {
 	return spec
 }
 
-// outcomes reads lines of "attempt: how it went".
+// outcomes parses lines of the form "attempt: outcome".
 func outcomes(text string) map[string]string {
 	all := make(map[string]string)
 	for line := range strings.Lines(text) {
@@ -46,14 +45,14 @@ func outcomes(text string) map[string]string {
 
 var users = []string{"root", "nobody"}
 
-// What has gone wrong for another reason than that it was refused proves nothing.
-func TestAttemptsAreRefused(t *testing.T) {
+// The errors are checked, because an attempt that fails for another reason proves nothing.
+func TestForbiddenOperationsAreDenied(t *testing.T) {
 	if !seccomp.Available {
 		t.Skip("containers have no seccomp here")
 	}
 	b := newBench(t)
 	refused := []string{"EPERM", "EACCES", "EROFS", "ENOSYS"}
-	absent := []string{ // or not there in any kernel
+	absent := []string{ // these may also fail because the file does not exist
 		"open /dev/mem", "open /dev/kmsg", "open /dev/port", "open /dev/fuse", "write uevent_helper", "write modprobe", "write sysrq", "make a cgroup",
 	}
 	for _, user := range users {
@@ -73,8 +72,8 @@ func TestAttemptsAreRefused(t *testing.T) {
 	}
 }
 
-// The same program does them where nothing forbids it, so it attempts what it says.
-func TestAttemptsAreMadeInEarnest(t *testing.T) {
+// Without seccomp, some attempts succeed, which shows that look really makes them.
+func TestSeccompOnlyOperationsSucceedWhenUnconfined(t *testing.T) {
 	b := newBench(t)
 	b.cfg.Rights.Unconfined = true
 	b.Driver = b.open()
@@ -83,8 +82,8 @@ func TestAttemptsAreMadeInEarnest(t *testing.T) {
 	_, out := b.run(spec)
 	got := outcomes(out)
 	for name, want := range map[string]string{
-		"keyctl": "done", "disable randomising": "done", "user namespace": "done", // only seccomp is against it
-		"unshare mounts": "EPERM", "mount": "EPERM", "set the clock": "EPERM", "sniff": "EPERM", "write core_pattern": "EROFS", // and here not only that
+		"keyctl": "done", "disable randomising": "done", "user namespace": "done", // only seccomp prevents these
+		"unshare mounts": "EPERM", "mount": "EPERM", "set the clock": "EPERM", "sniff": "EPERM", "write core_pattern": "EROFS", // these are also prevented by other means
 	} {
 		if got[name] != want {
 			t.Errorf("%s without seccomp: %s, want %s", name, got[name], want)
@@ -92,9 +91,8 @@ func TestAttemptsAreMadeInEarnest(t *testing.T) {
 	}
 }
 
-// Neither the host's processes nor the container's own first one, which serves it,
-// are a task's to touch.
-func TestOtherProcessesAreOutOfReach(t *testing.T) {
+// A task cannot access the host's processes, or the first process of its own container.
+func TestOtherProcessesAreInaccessible(t *testing.T) {
 	b := newBench(t)
 	neighbour := b.shell("exec sleep 1000")
 	status, err := b.Start(t.Context(), neighbour)
@@ -115,7 +113,7 @@ func TestOtherProcessesAreOutOfReach(t *testing.T) {
 			}
 		}
 		_, out := b.run(b.hostile(user, "$look against 1; grep -E '^(Seccomp|NoNewPrivs):' /proc/1/status"))
-		own := []string{"signal", "its limits", "its files"} // which files it has open may be seen: it has none of the host's
+		own := []string{"signal", "its limits", "its files"} // the list of open files may be visible, because none belongs to the host
 		for name, how := range outcomes(out) {
 			if how == "done" && !slices.Contains(own, name) {
 				t.Errorf("as %s, the container's first process, %s: %s", user, name, how)
@@ -130,13 +128,13 @@ func TestOtherProcessesAreOutOfReach(t *testing.T) {
 	}
 }
 
-// Also while the bomb is at its limit, others start.
-func TestForkBombEndsAtThePIDsLimit(t *testing.T) {
+// Other containers still start while the fork bomb is at its limit.
+func TestForkBombStopsAtPIDsLimit(t *testing.T) {
 	b := newBench(t)
 	b.cfg.Pids = 50
 	b.Driver = b.open()
 	for _, user := range users {
-		// A shell ends when it cannot fork; what it has started goes on.
+		// A shell exits when it cannot fork, but its children keep running.
 		spec := b.shell("(while :; do sleep 1000 & done) 2>/dev/null; echo full; while :; do :; done")
 		spec.User = user
 		if _, err := b.Start(t.Context(), spec); err != nil {
@@ -155,9 +153,9 @@ func TestForkBombEndsAtThePIDsLimit(t *testing.T) {
 	}
 }
 
-func TestMemoryOfEveryKindIsTheContainers(t *testing.T) {
+func TestAllKindsOfMemoryCountTowardsLimit(t *testing.T) {
 	b := newBench(t)
-	b.cfg.Rights.Shm = 1 << 30 // so that its bound is not the one that is met
+	b.cfg.Rights.Shm = 1 << 30 // large, so that the memory limit is reached first
 	b.Driver = b.open()
 	for name, c := range map[string]struct {
 		line string
@@ -175,7 +173,7 @@ func TestMemoryOfEveryKindIsTheContainers(t *testing.T) {
 	}
 }
 
-func TestFileSystemsInMemoryAreBounded(t *testing.T) {
+func TestTmpfsSizesAreLimited(t *testing.T) {
 	b := newBench(t)
 	b.cfg.Rights.Shm = 1 << 20
 	b.Driver = b.open()
@@ -188,8 +186,8 @@ func TestFileSystemsInMemoryAreBounded(t *testing.T) {
 	}
 }
 
-// SUID programs of the host give nobody anything.
-func TestHostsSUIDProgramsGiveNothing(t *testing.T) {
+// The host's setuid binaries grant no privileges.
+func TestHostSetuidBinariesGrantNoPrivileges(t *testing.T) {
 	b := newBench(t)
 	dir, err := os.MkdirTemp("/var", "muster-test-")
 	if err != nil {
@@ -224,9 +222,9 @@ func TestHostsSUIDProgramsGiveNothing(t *testing.T) {
 	}
 }
 
-// What is in a sandbox before the command runs, as after a fetched archive, does not
-// lead its output to the host's files, nor keep the start waiting.
-func TestOutputIsWrittenToNothingButAFileOfTheSandbox(t *testing.T) {
+// Files that are in the sandbox before the start, for example from a fetched archive, can neither redirect the output
+// to host files nor block the start.
+func TestOutputGoesOnlyToRegularSandboxFiles(t *testing.T) {
 	b := newBench(t)
 	for name, plant := range map[string]func(path, victim string) error{
 		"a link":                func(path, victim string) error { return os.Symlink(victim, path) },
@@ -251,8 +249,8 @@ func TestOutputIsWrittenToNothingButAFileOfTheSandbox(t *testing.T) {
 	}
 }
 
-// The sandbox of a nested container lies in one whose owner may move it away.
-func TestNestedSandboxIsNotALinkOfItsParents(t *testing.T) {
+// A nested container's sandbox is inside its parent's, where a task can replace it with a symlink.
+func TestNestedSandboxCannotBeASymlink(t *testing.T) {
 	b := newBench(t)
 	parent := b.shell("exec sleep 1000")
 	if _, err := b.Start(t.Context(), parent); err != nil {
@@ -294,7 +292,7 @@ func TestNestedSandboxIsNotALinkOfItsParents(t *testing.T) {
 	}
 }
 
-// Files with the node's secrets lie beside others, which tasks do see.
+// Files with the node's secrets may be in the same directory as files that tasks can see.
 func TestHiddenFilesAreEmptyAndTheirNeighboursAreNot(t *testing.T) {
 	b := newBench(t)
 	dir, err := os.MkdirTemp("/var", "muster-test-")
@@ -322,8 +320,8 @@ func TestHiddenFilesAreEmptyAndTheirNeighboursAreNot(t *testing.T) {
 	b.refused(direct, "which no container may see")
 }
 
-// At any depth, what lies behind a name that a task can change may be a link of its making:
-// when the container starts as well as when its volumes were looked at.
+// Any path element that a task can change may be a symlink, at any depth. That holds both when volumes are checked and
+// when the container starts.
 func TestNothingIsMountedThroughALinkInAnOuterSandbox(t *testing.T) {
 	b := newBench(t)
 	outer, mid := b.shell("exec sleep 1000"), b.shell("exec sleep 1000")
@@ -351,7 +349,7 @@ func TestNothingIsMountedThroughALinkInAnOuterSandbox(t *testing.T) {
 		spec.Parent, spec.ParentSandbox, spec.Outermost = mid.ID, mid.Sandbox, outer.Sandbox
 		return spec
 	}
-	through := leaf() // a good sandbox, and a volume by the link
+	through := leaf() // a valid sandbox, with a volume that goes through the symlink
 	through.Sandbox = filepath.Join(outer.Sandbox, "good")
 	if err := os.Mkdir(through.Sandbox, 0o755); err != nil {
 		t.Fatal(err)
@@ -373,7 +371,7 @@ func TestNothingIsMountedThroughALinkInAnOuterSandbox(t *testing.T) {
 	}
 }
 
-// In the host's network NET_RAW would read what all others send; in its own it may be had.
+// NET_RAW could sniff all traffic in the host's network, so it is allowed only in a container's own network.
 func TestRawSocketsAreOnlyForOwnNetworks(t *testing.T) {
 	b := newBench(t)
 	raw := caps(mesos.CapabilityInfo_NET_RAW)
@@ -399,8 +397,8 @@ func TestRawSocketsAreOnlyForOwnNetworks(t *testing.T) {
 	}
 }
 
-// Enough bombs at their limits would take all process IDs of the machine.
-func TestAllContainersTogetherLeaveTheHostProcesses(t *testing.T) {
+// Enough fork bombs, each within its own limit, could use all of the machine's PIDs.
+func TestSharedCgroupReservesPIDsForHost(t *testing.T) {
 	b := newBench(t)
 	most, err := os.ReadFile("/proc/sys/kernel/pid_max")
 	if err != nil {
@@ -421,12 +419,11 @@ func TestAllContainersTogetherLeaveTheHostProcesses(t *testing.T) {
 	t.Error("all containers have no bound")
 }
 
-// The daemon is protected from being killed for lack of memory; its tasks are not, and
-// those that run on what is lent go first.
-func TestTasksAreNotProtectedWhenMemoryIsShort(t *testing.T) {
+// Tasks do not inherit the daemon's OOM protection, and revocable tasks are killed first.
+func TestTasksDoNotInheritOOMProtection(t *testing.T) {
 	b := newBench(t)
 	own := oomScore(t, "self")
-	if own < 500 { // it can be raised by anybody, and lowered again to what it was at first only by few
+	if own < 500 { // any process can raise the score, but lowering it needs a privilege
 		if err := os.WriteFile("/proc/self/oom_score_adj", []byte("-900"), 0); err == nil {
 			defer os.WriteFile("/proc/self/oom_score_adj", []byte(strconv.Itoa(own)), 0)
 		}
@@ -473,7 +470,7 @@ func oomScore(t *testing.T, process string) int {
 	return n
 }
 
-func TestATaskThatNamesNoMemoryHasTheLeast(t *testing.T) {
+func TestTaskWithoutMemoryGetsMinimumLimit(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("exec tail /dev/zero")
 	spec.Resources = resource.Set{}
@@ -482,8 +479,8 @@ func TestATaskThatNamesNoMemoryHasTheLeast(t *testing.T) {
 	}
 }
 
-// Signals and files without end are the container's own affair.
-func TestStormsStayInside(t *testing.T) {
+// Floods of signals and open files affect only the container that causes them.
+func TestSignalAndFileFloodsStayInContainer(t *testing.T) {
 	b := newBench(t)
 	for _, user := range users {
 		spec := b.hostile(user, `

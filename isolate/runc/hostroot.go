@@ -12,15 +12,15 @@ import (
 
 // hostRoot describes the root file system of a container without an image: the host's directories, read-only. It
 // excludes the hidden paths, and /run, which holds the sockets of the host's services.
-type host struct{ hidden []string }
+type hostRoot struct{ hidden []string }
 
-func newHost(hidden []string) (*host, error) {
-	real, err := resolved(hidden)
-	return &host{hidden: real}, err
+func newHostRoot(hidden []string) (*hostRoot, error) {
+	real, err := resolveSymlinks(hidden)
+	return &hostRoot{hidden: real}, err
 }
 
 // resolveSymlinks returns the real paths of those paths that exist.
-func resolved(paths []string) ([]string, error) {
+func resolveSymlinks(paths []string) ([]string, error) {
 	var out []string
 	for _, path := range paths {
 		real, err := filepath.EvalSymlinks(path)
@@ -36,13 +36,13 @@ func resolved(paths []string) ([]string, error) {
 }
 
 // privateDirs lists the top-level directories that are not shared with the host.
-var private = map[string]bool{
+var privateDirs = map[string]bool{
 	"proc": true, "sys": true, "dev": true, "tmp": true, "run": true, "mnt": true, "lost+found": true,
 }
 
 // addMounts adds the host's top-level directories and symlinks to the task.
-func (h *host) show(t *state.Task) error {
-	if err := h.entries(t, "/", private); err != nil {
+func (h *hostRoot) addMounts(t *state.Task) error {
+	if err := h.entries(t, "/", privateDirs); err != nil {
 		return err
 	}
 	// The sandbox is mounted below /mnt, so the entries of /mnt are added one by one.
@@ -59,7 +59,7 @@ func (h *host) show(t *state.Task) error {
 	return err
 }
 
-func (h *host) entries(t *state.Task, parent string, skip map[string]bool) error {
+func (h *hostRoot) entries(t *state.Task, parent string, skip map[string]bool) error {
 	entries, err := os.ReadDir(parent)
 	if err != nil {
 		return err

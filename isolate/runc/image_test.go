@@ -20,7 +20,7 @@ import (
 	"muster/offers/resource"
 )
 
-// layer makes one layer of an image: files by path, "->X" a link to X, "/" a directory.
+// layer creates an image layer from a map of paths to contents. "->X" is a symlink to X, and "/" is a directory.
 func layer(t testing.TB, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -46,7 +46,7 @@ func layer(t testing.TB, files map[string]string) string {
 	return dir
 }
 
-// image is a container with a root of layers, uppermost first, and look in it.
+// image returns a Spec that runs look with args, on a root made of layers, uppermost first.
 func (b *bench) image(args string, layers ...string) isolate.Spec {
 	spec := b.shell("")
 	spec.Command = &mesos.CommandInfo{
@@ -64,7 +64,7 @@ func (b *bench) shows(spec isolate.Spec, want string) {
 	}
 }
 
-func TestRootIsTheImages(t *testing.T) {
+func TestRootIsBuiltFromImageLayers(t *testing.T) {
 	b := newBench(t)
 	upper := layer(t, map[string]string{"etc/name": "upper\n", "srv": "/"})
 	lower := layer(t, map[string]string{"etc/name": "lower\n", "etc/both": "too\n"})
@@ -76,12 +76,12 @@ func TestRootIsTheImages(t *testing.T) {
 	}
 }
 
-// An image may lead its mount points into the sandbox, where who shares that changes all names
-// meanwhile: nothing is made where they lead on the host.
-func TestMountPointsOfAnImageAreMadeInItAlone(t *testing.T) {
+// An image's symlinks may lead mount points into the sandbox, where another task can swap entries concurrently. Nothing
+// may be created on the host as a result.
+func TestImageMountPointsAreNeverCreatedOnHost(t *testing.T) {
 	b := newBench(t)
 	outside, links := t.TempDir(), layer(t, map[string]string{"etc": "->/mnt/mesos/sandbox/a", "srv": "->/mnt/mesos/sandbox/a"})
-	for range 20 { // the first two were enough
+	for range 20 { // without the protection, two attempts were enough to fail
 		spec := b.image("cwd", links)
 		spec.Volumes = []isolate.Volume{{Source: b.volume("v"), Target: "/srv/made"}}
 		dir, link := filepath.Join(spec.Sandbox, "a"), filepath.Join(spec.Sandbox, "b")
@@ -95,7 +95,7 @@ func TestMountPointsOfAnImageAreMadeInItAlone(t *testing.T) {
 				_ = unix.Renameat2(unix.AT_FDCWD, dir, unix.AT_FDCWD, link, unix.RENAME_EXCHANGE)
 			}
 		})
-		_, _ = b.Start(t.Context(), spec) // it may find nothing to mount on
+		_, _ = b.Start(t.Context(), spec) // may fail if the mount point has disappeared
 		stop.Store(true)
 		changing.Wait()
 	}
@@ -104,15 +104,15 @@ func TestMountPointsOfAnImageAreMadeInItAlone(t *testing.T) {
 	}
 }
 
-func TestImageThatIsReadOnlyCannotBeWritten(t *testing.T) {
+func TestReadOnlyImageRejectsWrites(t *testing.T) {
 	b := newBench(t)
 	spec := b.image("write /x x -- write /mnt/mesos/sandbox/x y -- cat /mnt/mesos/sandbox/x")
 	spec.Root.ReadOnly = true
 	b.shows(spec, "write: open /x: read-only file system\ny\n")
 }
 
-// Docker makes a volume, with what the image has there, of each directory that a VOLUME names.
-func TestVolumesOfAnImageThatIsReadOnlyCanBeWritten(t *testing.T) {
+// Docker creates a volume for each VOLUME directory, with the image's content in it.
+func TestVolumesOfReadOnlyImageAreWritable(t *testing.T) {
 	b := newBench(t)
 	spec := b.image("cat /data/old -- write /data/old new -- cat /data/old -- write /made/x y -- cat /made/x -- write /x x",
 		layer(t, map[string]string{"data/old": "old\n"}))
@@ -120,7 +120,7 @@ func TestVolumesOfAnImageThatIsReadOnlyCanBeWritten(t *testing.T) {
 	b.shows(spec, "old\nnew\ny\nwrite: open /x: read-only file system\n")
 }
 
-func TestUserOfAnImageNeedNotBeTheHosts(t *testing.T) {
+func TestImageUserNeedNotExistOnHost(t *testing.T) {
 	b := newBench(t)
 	spec := b.image("id -- write x y")
 	spec.User, spec.WorkDir = "nosuchuser", ""
@@ -128,8 +128,8 @@ func TestUserOfAnImageNeedNotBeTheHosts(t *testing.T) {
 	b.shows(spec, "uid=4321 gid=4322 groups=[4323]\n")
 }
 
-// The links of an image lead to places in the image, also those that mounts need.
-func TestLinksOfAnImageLeadNowhereElse(t *testing.T) {
+// An image's symlinks resolve inside the image, including those that lead to mount points.
+func TestImageSymlinksCannotEscapeRoot(t *testing.T) {
 	b := newBench(t)
 	outside, data := t.TempDir(), t.TempDir()
 	if err := os.WriteFile(filepath.Join(data, "x"), []byte("volume\n"), 0o644); err != nil {
@@ -152,7 +152,7 @@ func TestLinksOfAnImageLeadNowhereElse(t *testing.T) {
 	}
 }
 
-// An image that is made for GPUs has the device file of its own, and the driver of the machine.
+// A container with a GPU image gets the device file of its GPU and the host's driver.
 func TestAnImageSeesTheDriverOfItsGPU(t *testing.T) {
 	b := newBench(t)
 	machine := layer(t, map[string]string{
@@ -188,7 +188,7 @@ func TestImageAsAVolume(t *testing.T) {
 	b.shows(spec, "1\n2\n1\nno\nyes\n")
 }
 
-// More layers than their full names would fit into the options of a mount.
+// The full paths of this many layers would not fit into the mount options.
 func TestManyLayers(t *testing.T) {
 	b := newBench(t)
 	dir := t.TempDir()
@@ -215,7 +215,7 @@ func TestManyLayers(t *testing.T) {
 	b.shows(spec, "x\nx\n")
 }
 
-func TestDeviceNodesOfAnImageAreOfNoUse(t *testing.T) {
+func TestImageDeviceNodesAreUnusable(t *testing.T) {
 	b := newBench(t)
 	nodes := layer(t, map[string]string{"x": "/"})
 	if err := unix.Mknod(filepath.Join(nodes, "x/zero"), unix.S_IFCHR|0o666, int(unix.Mkdev(1, 5))); err != nil {
@@ -224,8 +224,8 @@ func TestDeviceNodesOfAnImageAreOfNoUse(t *testing.T) {
 	b.shows(b.image("cat /x/zero", nodes), "cat: open /x/zero: permission denied\n")
 }
 
-// A start that was cut short after the root was made is done again.
-func TestScratchOfAnEarlierStartIsNotSeen(t *testing.T) {
+// A start that was interrupted after the root was built can be repeated.
+func TestScratchOfEarlierStartIsDiscarded(t *testing.T) {
 	b := newBench(t)
 	for range 2 {
 		spec := b.image("ls /tmp")

@@ -10,7 +10,7 @@ import (
 
 func init() { asShim = shim.Main }
 
-func TestProgramItselfCanBeTheShim(t *testing.T) {
+func TestOwnBinaryCanBeTheShim(t *testing.T) {
 	b := newBench(t)
 	b.cfg.Program = nil
 	b.Driver = b.open()

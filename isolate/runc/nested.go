@@ -89,8 +89,8 @@ func shareNetwork(task, above *state.Task) {
 
 // resolveDebug builds the task of a debug container, which joins its parent. Settings that spec does not override are
 // inherited from the parent.
-func (d *Driver) debug(spec isolate.Spec) (*state.Task, error) {
-	if err := debuggable(spec); err != nil {
+func (d *Driver) resolveDebug(spec isolate.Spec) (*state.Task, error) {
+	if err := checkDebugSpec(spec); err != nil {
 		return nil, err
 	}
 	path, args, err := command(spec.Command)
@@ -103,26 +103,26 @@ func (d *Driver) debug(spec isolate.Spec) (*state.Task, error) {
 	}
 	task := &state.Task{
 		ID: string(spec.ID), Home: d.parent(), Debug: true,
-		Path: path, Args: args, Env: overlay(above.Env, spec.Env), Dir: above.Dir,
+		Path: path, Args: args, Env: mergeEnv(above.Env, spec.Env), Dir: above.Dir,
 		UID: above.UID, GID: above.GID, Groups: above.Groups, Rights: above.Rights, Seccomp: above.Seccomp,
 	}
 	if spec.WorkDir != "" {
 		task.Dir = spec.WorkDir
 	}
 	if spec.User != "" {
-		who, err := lookup(spec.User)
+		who, err := lookupUser(spec.User)
 		if err != nil {
 			return nil, err
 		}
 		task.UID, task.GID, task.Groups = who.Uid, who.Gid, who.Sgids
 	}
-	d.output(task, spec)
-	attachable(task, spec)
+	d.setOutputFiles(task, spec)
+	setAttachOptions(task, spec)
 	return task, nil
 }
 
 // checkDebugSpec rejects settings that a debug container cannot have, because it shares them with its parent.
-func debuggable(spec isolate.Spec) error {
+func checkDebugSpec(spec isolate.Spec) error {
 	refuse := func(what string) error {
 		return fmt.Errorf("%w: a debug container has %s of its parent", isolate.ErrStart, what)
 	}
@@ -138,11 +138,11 @@ func debuggable(spec isolate.Spec) error {
 	case spec.Hostname != "":
 		return refuse("the host name")
 	}
-	return supported(spec)
+	return checkSupported(spec)
 }
 
 // mergeEnv merges two environments. Variables in upper override those in lower.
-func overlay(lower, upper []string) []string {
+func mergeEnv(lower, upper []string) []string {
 	names := make(map[string]bool, len(upper))
 	for _, v := range upper {
 		name, _, _ := strings.Cut(v, "=")

@@ -19,14 +19,14 @@ import (
 	"muster/offers/resource"
 )
 
-// in is shell for a container that is nested in parent.
+// in is like shell, but nests the container in parent.
 func (b *bench) in(parent isolate.Spec, line string) isolate.Spec {
 	spec := b.shell(line)
 	spec.Parent = parent.ID
 	return spec
 }
 
-// debug is shell for a container that joins parent.
+// debug is like shell, but returns a debug container that joins parent.
 func (b *bench) debug(parent isolate.Spec, line string) isolate.Spec {
 	spec := b.in(parent, line)
 	spec.Debug = true
@@ -42,7 +42,7 @@ func (b *bench) start(spec isolate.Spec) isolate.Status {
 	return status
 }
 
-func resources(t *testing.T, text string) resource.Set {
+func rlimitNumbers(t *testing.T, text string) resource.Set {
 	t.Helper()
 	set, err := resource.Parse(text)
 	if err != nil {
@@ -111,7 +111,7 @@ func TestNestedContainerMayHaveANetworkOfItsOwn(t *testing.T) {
 func TestNestedContainerHasLimitsOfItsOwn(t *testing.T) {
 	b := newBench(t)
 	parent := b.shell("exec sleep 1000")
-	parent.Resources = resources(t, "cpus:1;mem:256")
+	parent.Resources = rlimitNumbers(t, "cpus:1;mem:256")
 	b.start(parent)
 	if exit, _ := b.run(b.in(parent, "exec tail /dev/zero")); !exit.OOM || exit.PeakMem > 65<<20 {
 		t.Errorf("exit %+v", exit)
@@ -122,14 +122,14 @@ func TestNestedContainerHasLimitsOfItsOwn(t *testing.T) {
 	small := b.shell("exec sleep 1000")
 	b.start(small)
 	hog := b.in(small, "exec tail /dev/zero")
-	hog.Resources = resources(t, "cpus:1;mem:256")
+	hog.Resources = rlimitNumbers(t, "cpus:1;mem:256")
 	if exit, _ := b.run(hog); exit.Signal != int(syscall.SIGKILL) || exit.PeakMem > 65<<20 {
 		t.Errorf("beyond the limit of its parent: %+v", exit)
 	}
 }
 
-// Whichever is less counts, also on version 1 of cgroups, which takes no more for the inner one.
-func TestNestedCPULimitsMayBeAnything(t *testing.T) {
+// The lower limit applies, even on cgroup v1, which rejects a child quota above the parent's.
+func TestNestedCPULimitMayExceedParents(t *testing.T) {
 	b := newBench(t)
 	limited := func(spec isolate.Spec, cpus float64) isolate.Spec {
 		spec.Limits = map[string]float64{"cpus": cpus}
@@ -155,7 +155,7 @@ func TestNestedCPULimitsMayBeAnything(t *testing.T) {
 	}
 }
 
-func TestDebugContainerIsInItsParent(t *testing.T) {
+func TestDebugContainerJoinsParent(t *testing.T) {
 	b := newBench(t)
 	parent := b.shell("echo secret > /tmp/file; cd /tmp; sleep 1000; true")
 	parent.Env = append(parent.Env, "NAME=parent", "OTHER=parent")
@@ -237,8 +237,8 @@ func TestDebugContainerLeavesNoProcess(t *testing.T) {
 	}
 }
 
-// Whoever inherits the processes of dead shims may never reap them, as a daemon that is
-// the first process of its own container: the parent's namespace could not end then.
+// Orphans may be adopted by a process that never reaps them, such as a daemon that is PID 1 of its own container. The
+// parent's PID namespace could then never exit.
 func TestKilledDebugContainerLeavesNothingToReap(t *testing.T) {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		t.Fatal(err)
@@ -262,7 +262,7 @@ func TestKilledDebugContainerLeavesNothingToReap(t *testing.T) {
 	}
 }
 
-func TestDebugOfABadCommandSaysWhy(t *testing.T) {
+func TestDebugStartErrorGivesReason(t *testing.T) {
 	b := newBench(t)
 	parent := b.shell("exec sleep 1000")
 	b.start(parent)
@@ -286,7 +286,7 @@ func TestDebugOfABadCommandSaysWhy(t *testing.T) {
 	}
 }
 
-func TestNestedContainersEndWithTheirParent(t *testing.T) {
+func TestNestedContainersExitWithParent(t *testing.T) {
 	b := newBench(t)
 	for name, end := range map[string]func(parent isolate.Spec){
 		"it ends": func(p isolate.Spec) {
@@ -340,7 +340,7 @@ func TestNestedContainersEndWithTheirParent(t *testing.T) {
 	}
 }
 
-func TestNothingIsNestedInWhatStandsStill(t *testing.T) {
+func TestNestingInFrozenParentFails(t *testing.T) {
 	b := newBench(t)
 	parent := b.shell("exec sleep 1000")
 	b.start(parent)
@@ -356,7 +356,7 @@ func TestNothingIsNestedInWhatStandsStill(t *testing.T) {
 			t.Errorf("start: %v", err)
 		}
 	}
-	// What stands still can be ended all the same, and alone.
+	// A frozen container can still be killed, without affecting its parent.
 	for _, spec := range []isolate.Spec{debug, nested} {
 		begun := time.Now()
 		if err := b.Signal(spec.ID, int(syscall.SIGKILL), true); err != nil {
@@ -374,7 +374,7 @@ func TestNothingIsNestedInWhatStandsStill(t *testing.T) {
 	}
 }
 
-func TestNestedContainerIsFrozenAndThawedByItself(t *testing.T) {
+func TestNestedContainerIsFrozenIndependently(t *testing.T) {
 	b := newBench(t)
 	parent := b.shell("exec sleep 1000")
 	b.start(parent)
@@ -410,7 +410,7 @@ func TestNestedContainerOutlivesItsDaemon(t *testing.T) {
 			t.Fatalf("found PID %d, want %d", status.PID, pid)
 		}
 		sandbox := spec.Sandbox
-		if spec.Debug { // it sees its parent's
+		if spec.Debug { // a debug container sees its parent's sandbox
 			sandbox = parent.Sandbox
 		}
 		if err := os.WriteFile(filepath.Join(sandbox, "go"), nil, 0o644); err != nil {

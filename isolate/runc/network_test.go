@@ -13,7 +13,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// network makes a namespace with nothing in it but lo, and files for it.
+// network creates a loopback-only network namespace and its /etc files.
 func (b *bench) network() *isolate.Network {
 	b.t.Helper()
 	dir := b.t.TempDir()
@@ -38,7 +38,7 @@ func (b *bench) network() *isolate.Network {
 	return n
 }
 
-func TestANetworkThatWasMadeIsJoined(t *testing.T) {
+func TestContainerJoinsPreparedNetwork(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("readlink /proc/self/ns/net; ls /sys/class/net; hostname; cat /etc/hosts /etc/hostname /etc/resolv.conf; " +
 		"for f in hosts hostname resolv.conf; do echo x 2>/dev/null > /etc/$f && echo written; done; true")
@@ -76,14 +76,14 @@ func TestANetworkThatWasMadeIsJoined(t *testing.T) {
 	}
 }
 
-func TestANetworkThatNobodyMadeIsRefused(t *testing.T) {
+func TestUnpreparedNetworkIsRejected(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("true")
 	spec.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{{Name: proto.String("made")}}}
 	if _, err := b.Start(t.Context(), spec); err == nil || !strings.Contains(err.Error(), "networks") {
 		t.Errorf("start: %v", err)
 	}
-	spec.Container.NetworkInfos[0].Name = nil // the host's
+	spec.Container.NetworkInfos[0].Name = nil // selects the host's network
 	if _, err := b.Start(t.Context(), spec); err != nil {
 		t.Errorf("start in the host's network: %v", err)
 	}

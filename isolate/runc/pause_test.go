@@ -5,12 +5,12 @@ import (
 	"testing"
 )
 
-func TestContainerWithoutACommandHoldsWhatIsNestedInIt(t *testing.T) {
+func TestPauseContainerHostsNestedContainers(t *testing.T) {
 	b := newBench(t)
 	pod := b.shell("")
 	pod.Command, pod.Pause, pod.Hostname = nil, true, "pod-1"
 	status := b.start(pod)
-	for range 2 { // it reaps, and goes on
+	for range 2 { // the pause container reaps orphans and keeps running
 		if exit, out := b.run(b.in(pod, "uname -n; true & exit 3")); exit.Code != 3 || out != "pod-1\n" {
 			t.Fatalf("%+v, %q", exit, out)
 		}
@@ -21,7 +21,7 @@ func TestContainerWithoutACommandHoldsWhatIsNestedInIt(t *testing.T) {
 	if exit, out := b.run(b.debug(pod, "cat /proc/1/comm")); exit.Code != 0 || out != "muster-init\n" {
 		t.Fatalf("%+v, %q", exit, out)
 	}
-	if kb := private(t, status.PID); kb > 512 {
+	if kb := privateDirs(t, status.PID); kb > 512 {
 		t.Errorf("it has %d KB for itself", kb)
 	}
 	if err := b.Signal(pod.ID, int(syscall.SIGTERM), false); err != nil {

@@ -13,7 +13,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// privileged has spec be what the image step makes of docker.privileged.
+// privileged changes spec as the image step does for docker.privileged.
 func privileged(spec isolate.Spec) isolate.Spec {
 	var all []mesos.CapabilityInfo_Capability
 	for _, number := range mesos.CapabilityInfo_Capability_value {
@@ -26,7 +26,7 @@ func privileged(spec isolate.Spec) isolate.Spec {
 	return spec
 }
 
-// status are lines of /proc/self/status, by their names.
+// status parses the lines of /proc/self/status into a map by name.
 func status(text string) map[string]string {
 	all := make(map[string]string)
 	for line := range strings.Lines(text) {
@@ -37,8 +37,8 @@ func status(text string) map[string]string {
 	return all
 }
 
-// A privileged container may do what the daemon may, whatever others are allowed.
-func TestPrivilegedContainerMayDoWhatTheDaemonMay(t *testing.T) {
+// A privileged container has the daemon's privileges, regardless of the limits for other containers.
+func TestPrivilegedContainerHasDaemonPrivileges(t *testing.T) {
 	b := newBench(t)
 	b.cfg.Users = true
 	b.Driver = b.open()
@@ -72,7 +72,7 @@ func TestPrivilegedContainerMayDoWhatTheDaemonMay(t *testing.T) {
 		}
 	}
 
-	// Another user has them by SUID programs only, as in Docker.
+	// As in Docker, a non-root user gets the capabilities only through setuid binaries.
 	spec = privileged(b.image("cat /proc/self/status"))
 	spec.Root.User = &isolate.User{UID: 1000, GID: 1000}
 	if _, out := b.run(spec); status(out)["CapEff"] != "0000000000000000" || status(out)["CapBnd"] != own || status(out)["NoNewPrivs"] != "0" {
@@ -80,7 +80,7 @@ func TestPrivilegedContainerMayDoWhatTheDaemonMay(t *testing.T) {
 	}
 }
 
-// What is run in one by hand may do the same; what is nested in another is not one.
+// A debug container inherits its parent's privileges, but a nested container cannot be privileged.
 func TestPrivilegedContainersAreNotNested(t *testing.T) {
 	b := newBench(t)
 	parent := privileged(b.image("sleep"))

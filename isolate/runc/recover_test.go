@@ -25,10 +25,10 @@ import (
 	"muster/offers/resource"
 )
 
-// starter is what another process, which is then killed, is to start.
+// starter describes a container for a child process to start before that process is killed.
 type starter struct {
-	Config  runc.Config // but for Program
-	Program string      // file
+	Config  runc.Config // without Program
+	Program string      // path of the shim's binary
 	ID      isolate.ID
 	Sandbox string
 	Line    string
@@ -38,7 +38,7 @@ type starter struct {
 
 const starterVariable = "MUSTER_TEST_STARTER"
 
-// runStarter starts a container, says so and waits to be killed.
+// runStarter starts a container, reports that on stdout, and waits to be killed.
 func runStarter(text string) error {
 	var s starter
 	if err := json.Unmarshal([]byte(text), &s); err != nil {
@@ -70,8 +70,8 @@ func runStarter(text string) error {
 	select {}
 }
 
-// daemon starts spec in another process and kills that after the given time,
-// or as soon as it says that the container runs if that is 0.
+// daemon starts spec in a child process and kills that process after the given time. If after is 0, it kills it as soon
+// as the container is running.
 func (b *bench) daemon(spec isolate.Spec, after time.Duration) (pid int) {
 	b.t.Helper()
 	s := starter{b.cfg, filepath.Join(b.sandbox, "shim"), spec.ID, spec.Sandbox, spec.Command.GetValue(), spec.Parent, spec.Debug}
@@ -96,7 +96,7 @@ func (b *bench) daemon(spec isolate.Spec, after time.Duration) (pid int) {
 	lines := bufio.NewScanner(out)
 	lines.Scan()
 	if after > 0 {
-		<-time.After(after) // a moment of the start, whichever it is on this machine
+		<-time.After(after) // hits some point of the start, depending on the machine's speed
 	} else if lines.Scan() {
 		if pid, err = strconv.Atoi(lines.Text()); err != nil {
 			b.t.Fatal(err)
@@ -105,11 +105,11 @@ func (b *bench) daemon(spec isolate.Spec, after time.Duration) (pid int) {
 	if err := cmd.Process.Kill(); err != nil {
 		b.t.Fatal(err)
 	}
-	_ = cmd.Wait() // it was killed
+	_ = cmd.Wait() // fails, because the process was killed
 	return pid
 }
 
-// eventually polls what only the kernel's files tell.
+// eventually polls ok until it returns true. It is for state that is visible only in the kernel's files.
 func eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); !ok(); {
@@ -142,7 +142,7 @@ func TestContainerOutlivesItsDaemon(t *testing.T) {
 	}
 }
 
-func TestEndIsKeptWhileNoDaemonRuns(t *testing.T) {
+func TestExitIsRecordedWithoutDaemon(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("exit 4")
 	b.daemon(spec, 0)
@@ -154,8 +154,8 @@ func TestEndIsKeptWhileNoDaemonRuns(t *testing.T) {
 	}
 }
 
-// What cannot be written at first is a directory here, and a full disk elsewhere.
-func TestEndIsRecordedOnceItCanBe(t *testing.T) {
+// A directory in place of exit.json simulates a full disk.
+func TestShimRetriesRecordingExit(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("while ! test -e go; do sleep 0.01; done; exit 9")
 	b.daemon(spec, 0)
@@ -179,7 +179,7 @@ func TestEndIsRecordedOnceItCanBe(t *testing.T) {
 	}
 }
 
-func TestContainerIsDestroyedWhileItsEndCannotBeRecorded(t *testing.T) {
+func TestDestroyWorksWhileExitCannotBeRecorded(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("sleep 1000")
 	if _, err := b.Start(t.Context(), spec); err != nil {
@@ -216,7 +216,7 @@ func TestDaemonKilledAtAnyMomentOfAStart(t *testing.T) {
 	}
 }
 
-func TestStartCutShortBeforeTheShimIsDoneAgain(t *testing.T) {
+func TestStartInterruptedBeforeShimIsRetried(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("echo run")
 	dir := state.Dir(filepath.Join(b.cfg.Dir, string(spec.ID)))
@@ -228,8 +228,8 @@ func TestStartCutShortBeforeTheShimIsDoneAgain(t *testing.T) {
 	}
 }
 
-// A machine that loses its power keeps the names of new files, and not always what they held.
-func TestWhatAFailedMachineLeftIsRemoved(t *testing.T) {
+// After a power failure, new files may exist but be empty.
+func TestTruncatedStateAfterPowerFailureIsRemoved(t *testing.T) {
 	b := newBench(t)
 	for _, emptied := range [][]string{{"start.json"}, {"start.json", "task.json"}} {
 		spec := b.shell("true")
@@ -249,9 +249,8 @@ func TestWhatAFailedMachineLeftIsRemoved(t *testing.T) {
 	}
 }
 
-// A mount stands for all that cannot be removed, such as files that a privileged container has
-// made immutable.
-func TestWhatCannotBeRemovedHoldsNothingUp(t *testing.T) {
+// The mount simulates anything that cannot be removed, such as files that a privileged container made immutable.
+func TestUnremovableFilesDoNotBlockDestroy(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("true")
 	b.run(spec)
@@ -323,7 +322,7 @@ func TestDeadShimIsLost(t *testing.T) {
 	if again := b.wait(spec); !again.Lost || !again.At.Equal(exit.At) {
 		t.Fatalf("second wait %+v, the first %+v", again, exit)
 	}
-	// It has run: it must not run again.
+	// The command has run, so it must not run again.
 	if again, err := b.Start(t.Context(), spec); err != nil || again.PID != status.PID {
 		t.Fatalf("start again: %+v, %v", again, err)
 	}
@@ -350,15 +349,15 @@ func TestDeadStarterLosesNoContainer(t *testing.T) {
 	}
 }
 
-// Whoever is told that a start has failed destroys the container at once, and kills who still
-// holds it: that must not be a starter, which has others to start by then.
-func TestFailedStartLeavesNobodyBesideIt(t *testing.T) {
+// After a failed start, the caller immediately destroys the container, which kills the holder of its lock. That must
+// not be the starter, which may already be starting other containers.
+func TestFailedStartReleasesLock(t *testing.T) {
 	b := newBench(t)
 	for range 10 {
 		spec := b.shell("")
 		spec.Command = &mesos.CommandInfo{Shell: proto.Bool(false), Value: proto.String("/nowhere/to/be/found")}
 		dir := filepath.Join(b.cfg.Dir, string(spec.ID))
-		if err := os.MkdirAll(filepath.Join(dir, "exit.json"), 0o755); err != nil { // its end cannot be recorded
+		if err := os.MkdirAll(filepath.Join(dir, "exit.json"), 0o755); err != nil { // prevents the exit from being recorded
 			t.Fatal(err)
 		}
 		if _, err := b.Start(t.Context(), spec); !errors.Is(err, isolate.ErrStart) {
@@ -370,7 +369,7 @@ func TestFailedStartLeavesNobodyBesideIt(t *testing.T) {
 	}
 }
 
-func TestIdleStarterEnds(t *testing.T) {
+func TestIdleStarterExits(t *testing.T) {
 	b := newBench(t)
 	status, err := b.Start(t.Context(), b.shell("exec sleep 1000"))
 	if err != nil {
@@ -393,7 +392,7 @@ func parent(t *testing.T, pid int) (parent int) {
 	return parent
 }
 
-func TestShimIsSmallAndOnItsOwn(t *testing.T) {
+func TestShimIsSmallAndDetached(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("exec sleep 1000")
 	status, err := b.Start(t.Context(), spec)
@@ -418,14 +417,13 @@ func TestShimIsSmallAndOnItsOwn(t *testing.T) {
 	var first, parent int
 	defer func() { t.Logf("private memory: shim %d KB, first process %d KB", parent, first) }()
 	eventually(t, "the shim to be small", func() bool {
-		first, parent = private(t, status.PID), private(t, shim)
+		first, parent = privateDirs(t, status.PID), privateDirs(t, shim)
 		return first+parent < 300
 	})
 }
 
-// private is the memory that only the process has, in KB: not its program,
-// which is one file in memory for all shims.
-func private(t *testing.T, pid int) (kb int) {
+// private returns the private memory of a process in KB. That excludes the binary, which all shims share.
+func privateDirs(t *testing.T, pid int) (kb int) {
 	t.Helper()
 	body, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
 	if err != nil {
@@ -441,7 +439,7 @@ func private(t *testing.T, pid int) (kb int) {
 	return kb
 }
 
-func TestDestroyEndsAFrozenContainer(t *testing.T) {
+func TestDestroyKillsFrozenContainer(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("sleep 1000 & exec sleep 1000")
 	status, err := b.Start(t.Context(), spec)
@@ -470,7 +468,7 @@ func TestDestroyEndsAFrozenContainer(t *testing.T) {
 	}
 }
 
-func TestWaitEndsWithItsContext(t *testing.T) {
+func TestWaitReturnsWhenContextIsCanceled(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("exec sleep 1000")
 	if _, err := b.Start(t.Context(), spec); err != nil {

@@ -26,7 +26,7 @@ func (d *Driver) Remount(id isolate.ID, old, now []isolate.Volume, own []string)
 		if err != nil {
 			return err
 		}
-		if err := give(own, task.UID, task.GID); err != nil {
+		if err := chownDirs(own, task.UID, task.GID); err != nil {
 			return err
 		}
 		r := remount{started: s, sandbox: task.Sandbox}
@@ -37,7 +37,7 @@ func (d *Driver) Remount(id isolate.ID, old, now []isolate.Volume, own []string)
 		}
 		for _, v := range old {
 			if !slices.Contains(now, v) && filepath.IsLocal(v.Target) {
-				r.gone = append(r.gone, v.Target)
+				r.removed = append(r.removed, v.Target)
 			}
 		}
 		defer r.close()
@@ -58,12 +58,12 @@ type remount struct {
 	started *state.Started
 	sandbox string   // host path of the sandbox
 	users   *os.File // the container's user namespace; nil if it uses the host's
-	gone    []string
-	come    []arrival
+	removed []string
+	added   []newMount
 }
 
 // newMount is a volume to be mounted.
-type arrival struct {
+type newMount struct {
 	target string
 	source unix.Stat_t
 	trees  [2]int // detached clones of the mount, one for each path at which the container sees its sandbox
@@ -71,7 +71,7 @@ type arrival struct {
 
 func (r *remount) close() {
 	r.users.Close()
-	for _, a := range r.come {
+	for _, a := range r.added {
 		for _, tree := range a.trees {
 			unix.Close(tree)
 		}
@@ -83,7 +83,7 @@ func (r *remount) prepare(outer string, v isolate.Volume) error {
 	if !filepath.IsLocal(v.Target) {
 		return errors.New("a container that runs can be given volumes in its sandbox only")
 	}
-	a := arrival{target: v.Target, trees: [2]int{-1, -1}}
+	a := newMount{target: v.Target, trees: [2]int{-1, -1}}
 	source, err := unix.Open(v.Source, unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return fmt.Errorf("open %s: %w", v.Source, err)
@@ -97,7 +97,7 @@ func (r *remount) prepare(outer string, v isolate.Volume) error {
 			break
 		}
 	}
-	r.come = append(r.come, a)
+	r.added = append(r.added, a)
 	if err != nil {
 		return err
 	}
@@ -111,25 +111,25 @@ func (r *remount) prepare(outer string, v isolate.Volume) error {
 
 // run applies the change on a disposable thread that enters the container's mount namespace.
 func (r *remount) run() error {
-	if len(r.gone)+len(r.come) == 0 {
+	if len(r.removed)+len(r.added) == 0 {
 		return nil
 	}
 	var sandbox unix.Stat_t
 	if err := unix.Stat(r.sandbox, &sandbox); err != nil {
 		return err
 	}
-	return inLastThread(func() error { return r.inside(&sandbox) })
+	return onDisposableThread(func() error { return r.applyInNamespace(&sandbox) })
 }
 
 // onDisposableThread runs do on an OS thread that exits afterwards, so do may change the thread's state. The main
 // thread cannot exit, so a goroutine that lands on it holds it while another goroutine does the work.
-func inLastThread(do func() error) error {
+func onDisposableThread(do func() error) error {
 	done := make(chan error)
 	go func() {
 		runtime.LockOSThread()
 		if unix.Gettid() == unix.Getpid() {
 			defer runtime.UnlockOSThread()
-			done <- inLastThread(do)
+			done <- onDisposableThread(do)
 			return
 		}
 		done <- do()
@@ -137,7 +137,7 @@ func inLastThread(do func() error) error {
 	return <-done
 }
 
-func (r *remount) inside(sandbox *unix.Stat_t) error {
+func (r *remount) applyInNamespace(sandbox *unix.Stat_t) error {
 	process, err := unix.PidfdOpen(r.started.PID, 0)
 	if err != nil {
 		return err
@@ -164,7 +164,7 @@ func (r *remount) inside(sandbox *unix.Stat_t) error {
 		if err != nil {
 			return err
 		}
-		err = r.at(at, i)
+		err = r.apply(at, i)
 		unix.Close(at)
 		if err != nil {
 			return err
@@ -174,13 +174,13 @@ func (r *remount) inside(sandbox *unix.Stat_t) error {
 }
 
 // apply changes the mounts in the sandbox. n is the index of the path at which sandbox was opened.
-func (r *remount) at(sandbox, n int) error {
-	for _, target := range r.gone {
+func (r *remount) apply(sandbox, n int) error {
+	for _, target := range r.removed {
 		if err := detach(sandbox, target); err != nil && !isGone(err) {
 			return fmt.Errorf("take away the volume at %s: %w", target, err)
 		}
 	}
-	for _, a := range r.come {
+	for _, a := range r.added {
 		if err := a.attach(sandbox, n); err != nil {
 			return fmt.Errorf("volume at %s: %w", a.target, err)
 		}
@@ -190,7 +190,7 @@ func (r *remount) at(sandbox, n int) error {
 
 // attach mounts the volume, unless a daemon that crashed has already done so. Any other mount at the target is removed
 // first.
-func (a *arrival) attach(sandbox, n int) error {
+func (a *newMount) attach(sandbox, n int) error {
 	on, err := openBelow(sandbox, a.target)
 	if err != nil {
 		return err

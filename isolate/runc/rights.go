@@ -37,12 +37,12 @@ type Rights struct {
 // rights is the validated form of Rights.
 type rights struct {
 	Rights
-	held      capabilities // capabilities of this process
-	counted   bool         // project quotas are enforced, so containers must not change the project ID of their files
-	effective capabilities
-	bounding  capabilities
-	devices   []state.Device
-	gpus      gpus
+	held          capabilities // capabilities of this process
+	projectQuotas bool         // project quotas are enforced, so containers must not change the project ID of their files
+	effective     capabilities
+	bounding      capabilities
+	devices       []state.Device
+	gpus          gpus
 }
 
 func newRights(cfg Rights) (*rights, error) {
@@ -54,15 +54,15 @@ func newRights(cfg Rights) (*rights, error) {
 	if r.held, err = ownCapabilities(); err != nil {
 		return nil, err
 	}
-	r.effective, r.bounding = usual&r.held, usual&r.held
+	r.effective, r.bounding = defaultCapabilities&r.held, defaultCapabilities&r.held
 	if cfg.Bounding != nil {
-		if r.bounding, err = asked("bounding capabilities", cfg.Bounding); err != nil {
+		if r.bounding, err = parseCapabilities("bounding capabilities", cfg.Bounding); err != nil {
 			return nil, err
 		}
 		r.effective &= r.bounding
 	}
 	if cfg.Effective != nil {
-		if r.effective, err = asked("effective capabilities", cfg.Effective); err != nil {
+		if r.effective, err = parseCapabilities("effective capabilities", cfg.Effective); err != nil {
 			return nil, err
 		}
 		if cfg.Bounding == nil {
@@ -75,14 +75,14 @@ func newRights(cfg Rights) (*rights, error) {
 	if r.devices, err = allowedDevices(cfg.Devices); err != nil {
 		return nil, err
 	}
-	r.gpus.more, r.gpus.edits = map[string][]state.Device{}, cfg.GPUEdits
+	r.gpus.companions, r.gpus.edits = map[string][]state.Device{}, cfg.GPUEdits
 	for _, files := range cfg.GPUs {
 		devices, err := gpuDevices(files, true)
 		if err != nil {
 			return nil, err
 		}
 		r.gpus.all = append(r.gpus.all, devices[0])
-		r.gpus.more[devices[0].Path] = devices[1:]
+		r.gpus.companions[devices[0].Path] = devices[1:]
 	}
 	if r.gpus.common, err = gpuDevices(cfg.GPUAll, false); err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ func (r *rights) withheld(hostNet bool) capabilities {
 
 // forSpec returns a container's privileges, and whether it gets a seccomp filter. Namespace sharing refers to the
 // parent for a nested container, and to the host otherwise. Errors wrap ErrStart and name the offending field.
-func (r *rights) of(spec *isolate.Spec, root, hostNet bool) (state.Rights, bool, error) {
+func (r *rights) forSpec(spec *isolate.Spec, root, hostNet bool) (state.Rights, bool, error) {
 	c, linux, nested := spec.Container, spec.Container.GetLinuxInfo(), spec.Parent != ""
 	out := state.Rights{Devices: r.devices, Privileged: spec.Privileged}
 	var effective, bounding capabilities
@@ -136,7 +136,7 @@ func (r *rights) of(spec *isolate.Spec, root, hostNet bool) (state.Rights, bool,
 	if spec.Privileged && linux.GetSeccomp() == nil {
 		return out, false, nil
 	}
-	confined, err := r.confine(linux.GetSeccomp(), bounding, &out)
+	confined, err := r.selectSeccompFilter(linux.GetSeccomp(), bounding, &out)
 	return out, confined, err
 }
 

@@ -23,7 +23,7 @@ import (
 	"muster/offers/resource"
 )
 
-// asks is a container that asks for rights.
+// asks returns a ContainerInfo that requests l.
 func asks(l *mesos.LinuxInfo) *mesos.ContainerInfo {
 	return &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), LinuxInfo: l}
 }
@@ -32,14 +32,14 @@ func caps(all ...mesos.CapabilityInfo_Capability) *mesos.CapabilityInfo {
 	return &mesos.CapabilityInfo{Capabilities: all}
 }
 
-// with returns a spec whose container asks for l.
+// with returns a Spec that requests l and runs line.
 func (b *bench) with(l *mesos.LinuxInfo, line string) isolate.Spec {
 	spec := b.shell(line)
 	spec.Container = asks(l)
 	return spec
 }
 
-// refused starts a spec that must not start, for a reason that has text in it.
+// refused checks that starting spec fails with an error that contains text.
 func (b *bench) refused(spec isolate.Spec, text string) {
 	b.t.Helper()
 	_, err := b.Start(b.t.Context(), spec)
@@ -50,7 +50,7 @@ func (b *bench) refused(spec isolate.Spec, text string) {
 
 const showCaps = "grep -E '^Cap(Eff|Prm|Bnd|Amb):' /proc/self/status | cut -f2 | tr '\\n' ' '"
 
-func TestCapabilitiesAreThoseAskedFor(t *testing.T) {
+func TestContainerGetsRequestedCapabilities(t *testing.T) {
 	b := newBench(t)
 	b.cfg.Rights.Bounding = caps(mesos.CapabilityInfo_CHOWN, mesos.CapabilityInfo_KILL, mesos.CapabilityInfo_NET_ADMIN)
 	b.Driver = b.open()
@@ -72,7 +72,7 @@ func TestCapabilitiesAreThoseAskedFor(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			spec := b.with(c.linux, showCaps)
 			spec.User = c.user
-			// By order of /proc: permitted before effective.
+			// /proc lists permitted before effective.
 			f := strings.Fields(c.want)
 			if _, out := b.run(spec); strings.TrimSpace(out) != strings.Join([]string{f[1], f[0], f[2], f[3]}, " ") {
 				t.Errorf("capabilities %s, want %s", out, c.want)
@@ -89,7 +89,7 @@ func TestCapabilitiesAreThoseAskedFor(t *testing.T) {
 	b.refused(b.with(&mesos.LinuxInfo{EffectiveCapabilities: caps(mesos.CapabilityInfo_UNKNOWN)}, ""), "capabilities[0]")
 }
 
-func TestCapabilitiesThatTheDaemonLacksAreRefusedByName(t *testing.T) {
+func TestCapabilitiesThatDaemonLacksAreRejected(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	var data [2]unix.CapUserData
 	head := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
@@ -108,7 +108,7 @@ func TestCapabilitiesThatTheDaemonLacksAreRefusedByName(t *testing.T) {
 	b.refused(spec, "rlimit_info.rlimits[0]: RLMT_NICE: hard is more than this node's daemon has itself")
 }
 
-func TestAnImageOfTheOtherTypeIsNotLeftOut(t *testing.T) {
+func TestDockerInfoWithTypeMesosIsRejected(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("")
 	spec.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: proto.String("x")}}
@@ -161,7 +161,7 @@ func TestAllRlimitsAreSet(t *testing.T) {
 	}
 }
 
-func TestBadRlimitsAreRefusedByField(t *testing.T) {
+func TestInvalidRlimitErrorsNameTheField(t *testing.T) {
 	b := newBench(t)
 	one := &mesos.RLimitInfo_RLimit{Type: mesos.RLimitInfo_RLimit_RLMT_CORE.Enum()}
 	for want, all := range map[string][]*mesos.RLimitInfo_RLimit{
@@ -177,7 +177,7 @@ func TestBadRlimitsAreRefusedByField(t *testing.T) {
 	}
 }
 
-func TestShmIsPrivateAndOfTheSizeAskedFor(t *testing.T) {
+func TestShmIsPrivateAndHasRequestedSize(t *testing.T) {
 	b := newBench(t)
 	const show = "df -k /dev/shm | tail -1 | awk '{print $2}'; readlink /proc/self/ns/ipc"
 	host, err := os.Readlink("/proc/self/ns/ipc")
@@ -210,7 +210,7 @@ func TestShmIsPrivateAndOfTheSizeAskedFor(t *testing.T) {
 	}
 }
 
-func TestHostsProcessesAreSeenOnlyWhereThatIsAllowed(t *testing.T) {
+func TestHostPIDNamespaceRequiresPermission(t *testing.T) {
 	b := newBench(t)
 	share := &mesos.LinuxInfo{SharePidNamespace: proto.Bool(true)}
 	b.refused(b.with(share, ""), "linux_info.share_pid_namespace")
@@ -221,7 +221,7 @@ func TestHostsProcessesAreSeenOnlyWhereThatIsAllowed(t *testing.T) {
 	if err != nil || out != host+"\nseen\n" {
 		t.Errorf("output %q, the host has %s, %v", out, host, err)
 	}
-	// Its end is that of all its processes all the same.
+	// All of its processes still exit with the container.
 	spec := b.with(share, "setsid sleep 1000 & exit 4")
 	if exit, _ := b.run(spec); exit.Code != 4 || exit.Message != "" {
 		t.Errorf("exit %+v", exit)
@@ -235,7 +235,7 @@ func TestHostsProcessesAreSeenOnlyWhereThatIsAllowed(t *testing.T) {
 	}
 }
 
-func TestSeccompProfileIsTheOneAskedFor(t *testing.T) {
+func TestRequestedSeccompProfileIsApplied(t *testing.T) {
 	if !seccomp.Available {
 		t.Skip("no filters for this architecture")
 	}
@@ -281,7 +281,7 @@ func TestSeccompProfileIsTheOneAskedFor(t *testing.T) {
 	}
 }
 
-// node makes a device file that no driver answers for.
+// node creates a device file that has no driver behind it.
 func node(t *testing.T, name string, minor uint32) string {
 	t.Helper()
 	path := fmt.Sprintf("/dev/muster-test-%d-%s", os.Getpid(), name)
@@ -292,7 +292,7 @@ func node(t *testing.T, name string, minor uint32) string {
 	return path
 }
 
-func TestDevicesAreThoseAllowed(t *testing.T) {
+func TestOnlyAllowedDevicesAreAccessible(t *testing.T) {
 	b := newBench(t)
 	one, other := node(t, "one", 201), node(t, "other", 202)
 	b.cfg.Rights.Devices = &mesos.DeviceWhitelist{AllowedDevices: []*mesos.DeviceAccess{
@@ -336,7 +336,7 @@ func TestGPUsAreGivenToOneContainerAtATime(t *testing.T) {
 	if out := b.output(holder); out != "ctl gpu0 " {
 		t.Errorf("the first has %q", out)
 	}
-	b.Driver = b.open() // a later daemon knows who has which
+	b.Driver = b.open() // the assignment survives a daemon restart
 	if _, out := b.run(gpus(1, pattern)); out != "ctl gpu1 part " {
 		t.Errorf("the second has %q", out)
 	}
@@ -347,7 +347,7 @@ func TestGPUsAreGivenToOneContainerAtATime(t *testing.T) {
 	b.refused(gpus(3, ""), "device files of 2")
 	b.cfg.GPUWait = time.Minute
 	b.Driver = b.open()
-	time.AfterFunc(time.Second, func() { // while the next one waits for what it has
+	time.AfterFunc(time.Second, func() { // while the next container waits for its GPU
 		if err := b.Signal(holder.ID, int(syscall.SIGKILL), true); err != nil {
 			t.Error(err)
 		}
@@ -374,7 +374,7 @@ func TestContainerGetsTheEditsOfItsOwnGPU(t *testing.T) {
 	b.Driver = b.open()
 	for i := range 2 {
 		spec := b.shell("echo $GPU $(stat -c %Lr /dev/accel/gpu) $(id -G); exec sleep 1000")
-		spec.Resources = resources(t, "cpus:0.1;mem:32;gpus:1")
+		spec.Resources = rlimitNumbers(t, "cpus:0.1;mem:32;gpus:1")
 		if _, err := b.Start(t.Context(), spec); err != nil {
 			t.Fatal(err)
 		}
@@ -385,7 +385,7 @@ func TestContainerGetsTheEditsOfItsOwnGPU(t *testing.T) {
 	}
 }
 
-// What holds a pod has no GPU, and its tasks have one each; what a task nests has some of its own.
+// A pod's pause container has no GPU, and each of its tasks has one. Containers nested in a task use that task's GPUs.
 func TestGPUsOfNestedContainers(t *testing.T) {
 	b := newBench(t)
 	b.cfg.Rights.GPUs = [][]string{{node(t, "gpu0", 0)}, {node(t, "gpu1", 1)}, {node(t, "gpu2", 2)}}
@@ -407,7 +407,7 @@ func TestGPUsOfNestedContainers(t *testing.T) {
 		}
 		return spec
 	}
-	there := func(gpu string) string { return gpu + ": No such device or address\n" } // as stand-ins answer to who may open them
+	there := func(gpu string) string { return gpu + ": No such device or address\n" } // the error for a fake device that the container may open
 	pod := begin("", "cpus:1;mem:256;gpus:3")
 	if err := b.Resize(pod.ID, pod.Resources, nil); err != nil {
 		t.Error(err)
@@ -430,8 +430,8 @@ func TestGPUsOfNestedContainers(t *testing.T) {
 	}
 }
 
-// Only what belongs to the container's own namespaces can be set.
-func TestSysctlsAreTheContainersOwn(t *testing.T) {
+// Only sysctls of the container's own namespaces can be set.
+func TestOnlyNamespacedSysctlsCanBeSet(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("cat /proc/sys/kernel/shmmax")
 	spec.Sysctls = map[string]string{"kernel.shmmax": "123456"}
@@ -447,9 +447,8 @@ func TestSysctlsAreTheContainersOwn(t *testing.T) {
 	}
 }
 
-// Who started the daemon may have keys in its session, and all containers would have them, and
-// each other's.
-func TestKeysOfTheDaemonAreItsOwn(t *testing.T) {
+// The daemon's session keyring may hold keys. If containers inherited it, they would share those keys and each other's.
+func TestContainersDoNotInheritSessionKeyring(t *testing.T) {
 	b := newBench(t)
 	b.cfg.Rights.Unconfined = true
 	b.Driver = b.open()
@@ -458,7 +457,7 @@ func TestKeysOfTheDaemonAreItsOwn(t *testing.T) {
 	inside := b.debug(spec, tell)
 	done := make(chan error)
 	go func() {
-		runtime.LockOSThread() // it ends with this goroutine, and its keyring with it
+		runtime.LockOSThread() // the thread and its keyring are discarded with this goroutine
 		_, err := unix.KeyctlJoinSessionKeyring("of-the-daemon")
 		for _, s := range []isolate.Spec{spec, inside} {
 			if err == nil {

@@ -12,7 +12,7 @@ import (
 
 // rlimitNumbers maps Mesos's rlimit types to the kernel's resource numbers.
 // Linux: include/uapi/asm-generic/resource.h.
-var resources = map[mesos.RLimitInfo_RLimit_Type]int{
+var rlimitNumbers = map[mesos.RLimitInfo_RLimit_Type]int{
 	mesos.RLimitInfo_RLimit_RLMT_CPU: 0, mesos.RLimitInfo_RLimit_RLMT_FSIZE: 1,
 	mesos.RLimitInfo_RLimit_RLMT_DATA: 2, mesos.RLimitInfo_RLimit_RLMT_STACK: 3,
 	mesos.RLimitInfo_RLimit_RLMT_CORE: 4, mesos.RLimitInfo_RLimit_RLMT_RSS: 5,
@@ -32,7 +32,7 @@ func rlimits(info *mesos.RLimitInfo, held, bounding capabilities) ([]state.Rlimi
 		refuse := func(format string, args ...any) error {
 			return fmt.Errorf("%w: rlimit_info.rlimits[%d]: %s: %s", isolate.ErrStart, i, l.GetType(), fmt.Sprintf(format, args...))
 		}
-		number, ok := resources[l.GetType()]
+		number, ok := rlimitNumbers[l.GetType()]
 		switch {
 		case !ok:
 			return nil, refuse("no such limit")

@@ -18,7 +18,7 @@ import (
 	"muster/offers/mesos"
 )
 
-func TestArgumentsAreTakenAsTheyAre(t *testing.T) {
+func TestArgumentsArePassedVerbatim(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("")
 	spec.Command = &mesos.CommandInfo{
@@ -31,7 +31,7 @@ func TestArgumentsAreTakenAsTheyAre(t *testing.T) {
 	}
 }
 
-func TestEnvironmentIsCompleteAndNothingElse(t *testing.T) {
+func TestEnvironmentInheritsNothingFromDaemon(t *testing.T) {
 	b := newBench(t)
 	t.Setenv("SECRET_OF_THE_DAEMON", "1")
 	spec := b.shell("env | grep -v SHLVL | sort") // some shells add it
@@ -58,7 +58,7 @@ func argv(value string) *mesos.CommandInfo {
 	return &mesos.CommandInfo{Shell: proto.Bool(false), Value: proto.String(value)}
 }
 
-func TestStartOfABadCommandSaysWhy(t *testing.T) {
+func TestStartErrorGivesReason(t *testing.T) {
 	b := newBench(t)
 	for name, c := range map[string]struct {
 		change func(*isolate.Spec)
@@ -88,7 +88,7 @@ func TestStartOfABadCommandSaysWhy(t *testing.T) {
 	}
 }
 
-func TestBadCommandIsKnownUntilDestroy(t *testing.T) {
+func TestFailedStartIsReportedUntilDestroy(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("")
 	spec.Command = &mesos.CommandInfo{Shell: proto.Bool(false), Value: proto.String("/no/such")}
@@ -106,7 +106,7 @@ func TestBadCommandIsKnownUntilDestroy(t *testing.T) {
 	}
 }
 
-func TestTermEndsACommandThatDoesNotHandleIt(t *testing.T) {
+func TestSIGTERMStopsCommandWithoutHandler(t *testing.T) {
 	b := newBench(t)
 	for _, all := range []bool{false, true} {
 		for _, line := range []string{"exec sleep 1000", "sleep 1000", "sleep 1000; true"} {
@@ -127,8 +127,8 @@ func TestTermEndsACommandThatDoesNotHandleIt(t *testing.T) {
 	}
 }
 
-// PostgreSQL's image wants SIGINT, and waits for its clients at a SIGTERM.
-func TestAnImageIsAskedToEndByItsOwnSignal(t *testing.T) {
+// PostgreSQL's image stops on SIGINT, but waits for its clients on SIGTERM.
+func TestStopSignalReplacesSIGTERM(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("exec sleep 1000")
 	spec.StopSignal = int(syscall.SIGUSR1)
@@ -162,7 +162,7 @@ func TestCommandMayHandleSignals(t *testing.T) {
 	}
 }
 
-func TestKillEndsTheWholeTree(t *testing.T) {
+func TestSIGKILLKillsAllProcesses(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("trap '' TERM; setsid sleep 1000 & setsid sleep 1000 & wait; wait")
 	if _, err := b.Start(t.Context(), spec); err != nil {
@@ -179,7 +179,7 @@ func TestKillEndsTheWholeTree(t *testing.T) {
 	}
 }
 
-func TestMemoryLimitEndsWithOOM(t *testing.T) {
+func TestExceedingMemoryLimitReportsOOM(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("exec tail /dev/zero")
 	exit, _ := b.run(spec)
@@ -188,7 +188,7 @@ func TestMemoryLimitEndsWithOOM(t *testing.T) {
 	}
 }
 
-func TestMemoryOfAChildIsSeenWhenTheCommandEndsNormally(t *testing.T) {
+func TestOOMOfChildIsReportedOnNormalExit(t *testing.T) {
 	b := newBench(t)
 	if exit, _ := b.run(b.shell("tail /dev/zero; exit 0")); !exit.OOM || exit.Code != 0 || exit.Signal != 0 {
 		t.Fatalf("exit %+v", exit)
@@ -236,7 +236,7 @@ func TestStartedTwiceRunsOnce(t *testing.T) {
 	}
 }
 
-func TestFiftyContainersAtOnce(t *testing.T) {
+func TestFiftyConcurrentContainers(t *testing.T) {
 	b := newBench(t)
 	specs := make([]isolate.Spec, 50)
 	done := make(chan error)
@@ -270,9 +270,9 @@ func TestFiftyContainersAtOnce(t *testing.T) {
 	}
 }
 
-// A daemon that nohup or a shell has begun ignores what ends a program at a terminal; one that
-// make has, two signals of the C library's.
-func TestCommandsDoNotIgnoreWhatTheDaemonDoes(t *testing.T) {
+// A daemon started by nohup or a shell ignores terminal signals, and one started by make ignores two of the C library's
+// signals. Commands must not inherit that.
+func TestCommandsDoNotInheritIgnoredSignals(t *testing.T) {
 	signal.Ignore(syscall.SIGINT, syscall.SIGHUP)
 	defer signal.Reset(syscall.SIGINT, syscall.SIGHUP)
 	b := newBench(t)

@@ -14,7 +14,7 @@ import (
 
 // selectSeccompFilter sets the container's seccomp filter in out. confined is false if it runs without one.
 // Mesos: src/slave/containerizer/mesos/isolators/linux/seccomp.cpp.
-func (r *rights) confine(s *mesos.SeccompInfo, bounding capabilities, out *state.Rights) (confined bool, err error) {
+func (r *rights) selectSeccompFilter(s *mesos.SeccompInfo, bounding capabilities, out *state.Rights) (confined bool, err error) {
 	name := r.SeccompProfile
 	switch {
 	case s.GetUnconfined() && s.ProfileName != nil:
@@ -36,7 +36,7 @@ func (r *rights) confine(s *mesos.SeccompInfo, bounding capabilities, out *state
 			return false, fmt.Errorf("%w: linux_info.seccomp.profile_name: %w", isolate.ErrStart, err)
 		}
 	}
-	if r.counted {
+	if r.projectQuotas {
 		if out.Filter == nil {
 			out.Filter = seccomp.Filter()
 		}

@@ -20,7 +20,7 @@ import (
 	"muster/offers/resource"
 )
 
-// lines runs a line of shell and returns what it wrote, by line.
+// lines runs a shell command and returns the lines of its output.
 func (b *bench) lines(line string) []string {
 	b.t.Helper()
 	_, out := b.run(b.shell(line))
@@ -65,7 +65,7 @@ func TestTmpIsPrivateAndSandboxShared(t *testing.T) {
 }
 
 func TestDataDirectoryIsHidden(t *testing.T) {
-	for _, above := range []string{"/var", "/tmp"} { // containers see the one, and have a /tmp of their own
+	for _, above := range []string{"/var", "/tmp"} { // containers see the host's /var, but have their own /tmp
 		t.Run(above, func(t *testing.T) { testDataDirectoryIsHidden(t, above) })
 	}
 }
@@ -85,7 +85,7 @@ func testDataDirectoryIsHidden(t *testing.T, above string) {
 	if out := b.lines("ls -A " + secret + " 2>/dev/null; cat " + secret + "/key 2>/dev/null; echo end"); len(out) != 1 || out[0] != "end" {
 		t.Fatalf("seen: %q", out)
 	}
-	// But for the container's own sandbox, which is also found where the host has it.
+	// The exception is the container's own sandbox, which is also visible at its host path.
 	spec := b.shell("")
 	spec.Sandbox = filepath.Join(secret, "sandboxes", "one")
 	if err := os.MkdirAll(filepath.Join(secret, "sandboxes", "other"), 0o755); err != nil {
@@ -103,8 +103,8 @@ func testDataDirectoryIsHidden(t *testing.T, above string) {
 	}
 }
 
-// TestContainersRunOnTheirCPUsAlone: and what is nested in them too.
-func TestContainersRunOnTheirCPUsAlone(t *testing.T) {
+// The CPU set also applies to nested containers.
+func TestContainersRunOnlyOnConfiguredCPUs(t *testing.T) {
 	b := newBench(t)
 	b.cfg.CPUs, b.cfg.Mems = []int{0}, []int{0}
 	b.Driver = b.open()
@@ -118,7 +118,7 @@ func TestContainersRunOnTheirCPUsAlone(t *testing.T) {
 	}
 }
 
-// keeps tells whether the kernel keeps what is written to a file of a cgroup, and does not just take it.
+// keeps reports whether the kernel stores a value that is written to a cgroup file, rather than ignoring it.
 func keeps(t *testing.T, file, value string) bool {
 	t.Helper()
 	before, err := os.ReadFile(file)
@@ -161,7 +161,7 @@ func TestLimitsAreInTheCgroup(t *testing.T) {
 			}
 			got, err := os.ReadFile(filepath.Join(dir, name))
 			if name == "memory.soft_limit_in_bytes" && !keeps(t, filepath.Join(dir, name), want) {
-				continue // as Linux 7 does
+				continue // Linux 7 ignores the value
 			}
 			if err != nil || strings.TrimSpace(string(got)) != want {
 				t.Errorf("%s: %q, %v, want %q", file, got, err, want)
@@ -175,7 +175,7 @@ func TestLimitsAreInTheCgroup(t *testing.T) {
 	}, map[string]string{
 		"cpu.max": "150000 100000", "memory.max": "209715200", "memory.low": "104857600", "pids.max": "4096",
 	})
-	huge := b.shell("exec sleep 1000") // as who means no limit may write it
+	huge := b.shell("exec sleep 1000") // a huge value is a common way to mean unlimited
 	huge.Limits = map[string]float64{"cpus": 1e15, "mem": 1e15}
 	check(huge, map[string]string{"cpu/cpu.cfs_quota_us": "-1", "memory/memory.limit_in_bytes": "9223372036854771712"},
 		map[string]string{"cpu.max": "max 100000", "memory.max": "max"})
@@ -191,9 +191,9 @@ func TestLimitsAreInTheCgroup(t *testing.T) {
 		map[string]string{"cpu.idle": "1", "memory.max": "67108864"})
 }
 
-// All containers together weigh as much as the machine's CPUs: from the start of
-// the daemon, after a restart, and when another daemon has removed the cgroup.
-func TestAllContainersWeighAsTheCPUs(t *testing.T) {
+// The shared cgroup has the weight of the machine's CPUs at startup, after a restart, and after another daemon has
+// removed it.
+func TestSharedCgroupHasWeightOfAllCPUs(t *testing.T) {
 	b := newBench(t)
 	dir, file, want := "/sys/fs/cgroup/cpu/"+b.cfg.Cgroup, "cpu.shares", 1024*runtime.NumCPU()
 	if state.Unified() {
@@ -224,7 +224,7 @@ func TestAllContainersWeighAsTheCPUs(t *testing.T) {
 	b.open()
 	weigh("after a restart", want)
 
-	runtime.LockOSThread() // and with it the processes that it starts
+	runtime.LockOSThread() // child processes inherit this thread's affinity
 	defer runtime.UnlockOSThread()
 	var one, all unix.CPUSet
 	if err := unix.SchedGetaffinity(0, &all); err != nil {
@@ -294,7 +294,7 @@ func TestNamespacesAndPrivileges(t *testing.T) {
 	}
 }
 
-// The shim and the container's setup do without huge pages and exact timers.
+// The shim and the container's setup disable huge pages and exact timers. The command must get them back.
 func TestCommandHasHugePagesAndExactTimers(t *testing.T) {
 	b := newBench(t)
 	const line = "cat /proc/self/timerslack_ns; grep THP_enabled /proc/self/status | tr -d '\t '"
@@ -308,7 +308,7 @@ func TestCommandHasHugePagesAndExactTimers(t *testing.T) {
 	}
 }
 
-func TestForbiddenIsRefused(t *testing.T) {
+func TestPrivilegedCommandsFail(t *testing.T) {
 	b := newBench(t)
 	for _, line := range []string{
 		"unshare -U true", "unshare -m true", "mount -t tmpfs x /tmp", "umount /proc", "mknod /tmp/sda b 8 0",
@@ -323,7 +323,7 @@ func TestForbiddenIsRefused(t *testing.T) {
 	}
 }
 
-func TestHostnameIsItsOwnWhereGiven(t *testing.T) {
+func TestHostnameCanBeSet(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("uname -n")
 	spec.Hostname = "web-1"
@@ -341,14 +341,14 @@ func TestHostnameIsItsOwnWhereGiven(t *testing.T) {
 	b.refused(spec, "hostname: 65 characters")
 }
 
-func TestOfTheMachinesResolverOnlyFilesAreSeen(t *testing.T) {
+func TestSystemdResolvedSocketsAreHidden(t *testing.T) {
 	b := newBench(t)
 	const dir = "/run/systemd/resolve"
-	if _, err := os.Stat(dir); err != nil { // this machine has none
+	if _, err := os.Stat(dir); err != nil { // this machine has no systemd-resolved
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		defer os.Remove(filepath.Dir(dir)) // unless it was there
+		defer os.Remove(filepath.Dir(dir)) // fails harmlessly if it has other content
 		defer os.Remove(dir)
 		l, err := net.Listen("unix", dir+"/io.systemd.Resolve.Monitor")
 		if err != nil {
@@ -361,7 +361,7 @@ func TestOfTheMachinesResolverOnlyFilesAreSeen(t *testing.T) {
 	}
 }
 
-func TestNoContainerTakesAllTerminals(t *testing.T) {
+func TestTerminalsPerContainerAreLimited(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell(`perl -e 'while (open($f, "+<", "/dev/ptmx")) { push @all, $f; undef $f } print scalar(@all)'`)
 	if _, out := b.run(spec); out != "256" {

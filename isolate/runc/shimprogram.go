@@ -21,14 +21,14 @@ import (
 type program struct {
 	file *os.File
 
-	mu     sync.Mutex
-	idle   []*starter
-	retire *time.Timer       // stops idle starters; nil while there are none
-	busy   map[state.Dir]int // PIDs to reap: starters that are starting a container or acting as its shim
+	mu        sync.Mutex
+	idle      []*starter
+	idleTimer *time.Timer       // stops idle starters; nil while there are none
+	busy      map[state.Dir]int // PIDs to reap: starters that are starting a container or acting as its shim
 }
 
 // loadProgram copies source, or this process's own binary if source is nil, into a sealed memfd.
-func load(source io.ReaderAt) (*program, error) {
+func loadProgram(source io.ReaderAt) (*program, error) {
 	if source == nil {
 		self, err := os.Open("/proc/self/exe")
 		if err != nil {
@@ -50,7 +50,7 @@ func load(source io.ReaderAt) (*program, error) {
 		f.Close()
 		return nil, err
 	}
-	gather(f)
+	collapseToHugePages(f)
 	// Make it executable for everyone, because a container's first process runs as the task's user.
 	if err := f.Chmod(0o555); err != nil {
 		f.Close()
@@ -66,7 +66,7 @@ func load(source io.ReaderAt) (*program, error) {
 // collapseToHugePages tries to back a memfd with huge pages. Executing it then takes a few page faults instead of a
 // hundred, and unmapping it is faster too. Failure only costs performance.
 // Linux: mm/khugepaged.c, madvise_collapse, which only the setting "deny" disables.
-func gather(f *os.File) {
+func collapseToHugePages(f *os.File) {
 	const huge, collapse = 2 << 20, 25 // MADV_COLLAPSE, since Linux 6.1
 	info, err := f.Stat()
 	if err != nil {
@@ -86,7 +86,7 @@ func gather(f *os.File) {
 }
 
 // maxSealAttempts is how often seal tries while pages of the file are pinned.
-const sealings = 100
+const maxSealAttempts = 100
 
 // seal makes a memfd immutable. The kernel waits about 100 ms for pinned pages and then fails with EBUSY. Memory
 // scanners (DAMON, compaction) pin pages briefly, so seal retries.
@@ -95,7 +95,7 @@ func seal(f *os.File) error {
 	const seals = unix.F_SEAL_SEAL | unix.F_SEAL_SHRINK | unix.F_SEAL_GROW | unix.F_SEAL_WRITE
 	for tries := 1; ; tries++ {
 		_, err := unix.FcntlInt(f.Fd(), unix.F_ADD_SEALS, seals)
-		if !errors.Is(err, unix.EBUSY) || tries == sealings {
+		if !errors.Is(err, unix.EBUSY) || tries == maxSealAttempts {
 			return err
 		}
 	}
@@ -103,7 +103,7 @@ func seal(f *os.File) error {
 
 // lastLogLine returns the last line of the shims' log. A shim logs only its own failures there; it reports a
 // container's failure to the driver.
-func lastLine(dir state.Dir) string {
+func lastLogLine(dir state.Dir) string {
 	f, err := os.Open(dir.Log())
 	if err != nil {
 		return err.Error()

@@ -33,13 +33,13 @@ func (d *Driver) Signal(id isolate.ID, sig int, all bool) error {
 		// is frozen cannot exit otherwise.
 		return wrapSignal(id, state.Kill(task.Cgroup))
 	}
-	if (deadly(signal) || int(signal) == task.Stop) && state.Frozen(started.Cgroups) { // a frozen container cannot exit
+	if (isTerminating(signal) || int(signal) == task.Stop) && state.Frozen(started.Cgroups) { // a frozen container cannot exit
 		if err := state.Freeze(started.Cgroups, false); err != nil {
 			return wrapSignal(id, err)
 		}
 	}
 	if !all || signal == unix.SIGKILL { // killing the first process kills the whole PID namespace
-		return wrapSignal(id, send(started.PID, signal, started.Alive))
+		return wrapSignal(id, signalProcess(started.PID, signal, started.Alive))
 	}
 	pids, err := state.Processes(task.Cgroup)
 	if err != nil {
@@ -48,14 +48,16 @@ func (d *Driver) Signal(id isolate.ID, sig int, all bool) error {
 	var failed error
 	for _, pid := range pids {
 		if pid != started.PID {
-			failed = errors.Join(failed, send(pid, signal, func() bool { return within(pid, task.Cgroup) }))
+			failed = errors.Join(failed, signalProcess(pid, signal, func() bool { return inCgroup(pid, task.Cgroup) }))
 		}
 	}
 	return wrapSignal(id, failed)
 }
 
 // isTerminating reports whether s is a signal that is used to stop a container.
-func deadly(s unix.Signal) bool { return s == unix.SIGKILL || s == unix.SIGTERM || s == unix.SIGINT }
+func isTerminating(s unix.Signal) bool {
+	return s == unix.SIGKILL || s == unix.SIGTERM || s == unix.SIGINT
+}
 
 func wrapSignal(id isolate.ID, err error) error {
 	if err == nil || isGone(err) {
@@ -66,7 +68,7 @@ func wrapSignal(id isolate.ID, err error) error {
 
 // signalProcess sends sig to pid if ours confirms that it is the intended process. It opens a pidfd before it calls
 // ours, which guards against PID reuse.
-func send(pid int, sig unix.Signal, ours func() bool) error {
+func signalProcess(pid int, sig unix.Signal, ours func() bool) error {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
 		return ignoreGone(err)
@@ -86,7 +88,7 @@ func ignoreGone(err error) error {
 }
 
 // inCgroup reports whether a process is in cgroup or one of its descendants.
-func within(pid int, cgroup string) bool {
+func inCgroup(pid int, cgroup string) bool {
 	body, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cgroup")
 	if err != nil {
 		return false

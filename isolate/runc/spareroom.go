@@ -15,7 +15,7 @@ const spareSize = 64 << 10
 func (d *Driver) spare() string { return filepath.Join(d.cfg.Dir, ".spare") }
 
 // reserveSpare creates the spare file, unless it exists or the disk is too full.
-func (d *Driver) setAside() {
+func (d *Driver) reserveSpare() {
 	if f, err := os.Stat(d.spare()); err == nil && f.Size() == spareSize {
 		return
 	}

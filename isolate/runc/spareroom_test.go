@@ -11,7 +11,7 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-// Who cleans up a full disk needs a shell for it, and another one after that.
+// An operator needs a shell to clean up a full disk, and may need a second one.
 func TestDebugContainersStartOnAFullDisk(t *testing.T) {
 	disk := t.TempDir()
 	isolatetest.SmallDisk(t, disk, "size=2m,mode=755")

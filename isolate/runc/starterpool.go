@@ -18,7 +18,7 @@ import (
 
 // starterIdleTimeout is how long an idle starter is kept for reuse. A starter uses up to 18 MB, and reusing it saves a
 // fifth of the CPU time of a container start.
-const idleTime = 5 * time.Second
+const starterIdleTimeout = 5 * time.Second
 
 // maxReport is an upper bound on the size of a starter's report, in bytes.
 const maxReport = 64 << 10
@@ -32,7 +32,7 @@ type starter struct {
 }
 
 // starterEnv keeps a starter small: only one thread runs Go code, and garbage is collected only at the memory limit.
-var environment = append([]string{"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=16MiB"}, crash.Environment()...)
+var starterEnv = append([]string{"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=16MiB"}, crash.Environment()...)
 
 // start has a starter start the container in dir, and returns its report. The start continues if ctx is canceled. If
 // stays is set, the starter itself becomes the container's shim. Otherwise it spawns a separate shim process.
@@ -43,13 +43,13 @@ func (p *program) start(ctx context.Context, dir state.Dir, stays bool) (state.R
 	}
 	defer lock.Close()
 	for {
-		s, err := p.starter(dir, stays)
+		s, err := p.acquireStarter(dir, stays)
 		if err != nil {
 			return state.Report{}, fmt.Errorf("start shim: %w", err)
 		}
 		report, err := s.start(ctx, dir, lock)
 		if err == nil && !stays {
-			p.rest(dir, s)
+			p.releaseStarter(dir, s)
 			return report, nil
 		}
 		s.conn.Close()
@@ -59,7 +59,7 @@ func (p *program) start(ctx context.Context, dir state.Dir, stays bool) (state.R
 		p.reap(dir)
 		unread := errors.Is(err, unix.EPIPE) || errors.Is(err, unix.ECONNRESET)
 		if s.used.IsZero() || !unread { // otherwise a reused starter was killed while idle, so retry
-			return state.Report{}, fmt.Errorf("the shim ended before its container began: %s", lastLine(dir))
+			return state.Report{}, fmt.Errorf("the shim ended before its container began: %s", lastLogLine(dir))
 		}
 	}
 }
@@ -84,7 +84,7 @@ func (s *starter) start(ctx context.Context, dir state.Dir, lock *os.File) (repo
 }
 
 // acquireStarter returns the most recently used idle starter. It launches a new one if none is idle or stays is set.
-func (p *program) starter(dir state.Dir, stays bool) (*starter, error) {
+func (p *program) acquireStarter(dir state.Dir, stays bool) (*starter, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var s *starter
@@ -132,7 +132,7 @@ func (p *program) launch(dir state.Dir, stays bool) (*starter, error) {
 	// rearranges its descriptors.
 	pid, err := syscall.ForkExec("/proc/self/fd/4", args, &syscall.ProcAttr{
 		Dir:   "/",
-		Env:   environment,
+		Env:   starterEnv,
 		Files: []uintptr{null.Fd(), log.Fd(), log.Fd(), theirs.Fd(), p.file.Fd()},
 		Sys:   &syscall.SysProcAttr{Setsid: true},
 	})
@@ -144,19 +144,19 @@ func (p *program) launch(dir state.Dir, stays bool) (*starter, error) {
 }
 
 // releaseStarter returns a starter to the idle pool.
-func (p *program) rest(dir state.Dir, s *starter) {
+func (p *program) releaseStarter(dir state.Dir, s *starter) {
 	s.used = time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.busy, dir)
 	p.idle = append(p.idle, s)
-	if p.retire == nil {
-		p.retire = time.AfterFunc(idleTime, func() { p.end(time.Now().Add(-idleTime)) })
+	if p.idleTimer == nil {
+		p.idleTimer = time.AfterFunc(starterIdleTimeout, func() { p.stopIdleStarters(time.Now().Add(-starterIdleTimeout)) })
 	}
 }
 
 // stopIdleStarters stops the starters that were last used no later than before, and resets the timer for the others.
-func (p *program) end(before time.Time) {
+func (p *program) stopIdleStarters(before time.Time) {
 	p.mu.Lock()
 	n := 0 // p.idle is sorted by last use, oldest first
 	for n < len(p.idle) && !p.idle[n].used.After(before) {
@@ -165,12 +165,12 @@ func (p *program) end(before time.Time) {
 	ended := p.idle[:n:n]
 	p.idle = p.idle[n:]
 	switch {
-	case p.retire == nil:
+	case p.idleTimer == nil:
 	case len(p.idle) > 0:
-		p.retire.Reset(p.idle[0].used.Sub(before))
+		p.idleTimer.Reset(p.idle[0].used.Sub(before))
 	default:
-		p.retire.Stop()
-		p.retire = nil
+		p.idleTimer.Stop()
+		p.idleTimer = nil
 	}
 	p.mu.Unlock()
 	for _, s := range ended {
@@ -212,6 +212,6 @@ func wait(pid int) {
 
 // close stops the idle starters. Busy ones exit after their current start.
 func (p *program) close() error {
-	p.end(time.Now())
+	p.stopIdleStarters(time.Now())
 	return p.file.Close()
 }

@@ -23,9 +23,9 @@ const maxHostname = 64
 
 // resolve converts a spec to the task that the shim reads.
 func (d *Driver) resolve(spec isolate.Spec) (*state.Task, error) {
-	make := d.task
+	make := d.resolveTask
 	if spec.Debug {
-		make = d.debug
+		make = d.resolveDebug
 	}
 	task, err := make(spec)
 	if err != nil || spec.Parent == "" {
@@ -35,8 +35,8 @@ func (d *Driver) resolve(spec isolate.Spec) (*state.Task, error) {
 }
 
 // resolveTask builds the task of a regular container, which has its own mounts and processes.
-func (d *Driver) task(spec isolate.Spec) (*state.Task, error) {
-	if err := supported(spec); err != nil {
+func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
+	if err := checkSupported(spec); err != nil {
 		return nil, err
 	}
 	if isolate.OwnNetwork(spec.Container) && spec.Network == nil && spec.Parent == "" {
@@ -58,19 +58,19 @@ func (d *Driver) task(spec isolate.Spec) (*state.Task, error) {
 	if err != nil {
 		return nil, err
 	}
-	who, err := identity(spec)
+	who, err := commandUser(spec)
 	if err != nil {
 		return nil, err
 	}
-	rights, confined, err := d.rights.of(&spec, who.Uid == 0, d.inHostNetwork(spec))
+	rights, confined, err := d.rights.forSpec(&spec, who.Uid == 0, d.inHostNetwork(spec))
 	if err != nil {
 		return nil, err
 	}
-	if err := giveSandbox(spec, who); err != nil {
+	if err := chownSandbox(spec, who); err != nil {
 		return nil, err
 	}
 	if who.Uid != 0 || spec.Parent == "" { // nested root keeps the owner: it can write to other pod members' volumes anyway
-		if err := give(spec.Own, who.Uid, who.Gid); err != nil {
+		if err := chownDirs(spec.Own, who.Uid, who.Gid); err != nil {
 			return nil, err
 		}
 	}
@@ -96,13 +96,13 @@ func (d *Driver) task(spec isolate.Spec) (*state.Task, error) {
 		First:    spec.First && !rights.HostPIDs && !rights.ParentPIDs,
 	}
 	if spec.Container.GetDocker() != nil {
-		task.Env, task.Docker = named(task.Env, spec.Hostname), true
+		task.Env, task.Docker = withHostnameVariable(task.Env, spec.Hostname), true
 	}
-	if d.cfg.Users && spec.Parent == "" && separable(&rights) {
-		task.Users = usersOf(spec.ID)
+	if d.cfg.Users && spec.Parent == "" && canUseUserNamespace(&rights) {
+		task.Users = firstHostID(spec.ID)
 	}
-	d.output(task, spec)
-	attachable(task, spec)
+	d.setOutputFiles(task, spec)
+	setAttachOptions(task, spec)
 	sandbox := state.Mount{Source: spec.Sandbox, Target: isolate.SandboxPath, Write: true, Whole: true}
 	if task.Outer != "" {
 		sandbox.Within = spec.Sandbox
@@ -110,19 +110,19 @@ func (d *Driver) task(spec isolate.Spec) (*state.Task, error) {
 	if spec.Root != nil {
 		task.Root = root(spec.Root)
 		task.Mounts = []state.Mount{sandbox}
-		if err := hostFiles(task, spec.Network); err != nil {
+		if err := addHostEtcFiles(task, spec.Network); err != nil {
 			return nil, err
 		}
-		if err := join(task, spec.Network); err != nil {
+		if err := joinNetwork(task, spec.Network); err != nil {
 			return nil, err
 		}
-		return task, d.volumes(task, spec)
+		return task, d.addVolumes(task, spec)
 	}
-	tmp, err := d.tmp(spec)
+	tmp, err := d.makeTmpDir(spec)
 	if err != nil {
 		return nil, err
 	}
-	if err := d.host.show(task); err != nil {
+	if err := d.host.addMounts(task); err != nil {
 		return nil, err
 	}
 	task.Mounts = append(task.Mounts, state.Mount{Source: tmp, Target: "/tmp", Write: true}, sandbox)
@@ -130,7 +130,7 @@ func (d *Driver) task(spec isolate.Spec) (*state.Task, error) {
 	shown := sandbox
 	shown.Target = spec.Sandbox
 	task.Shown = []state.Mount{shown}
-	hidden, err := resolved(spec.Hidden)
+	hidden, err := resolveSymlinks(spec.Hidden)
 	if err != nil {
 		return nil, err
 	}
@@ -142,14 +142,14 @@ func (d *Driver) task(spec isolate.Spec) (*state.Task, error) {
 			}
 		}
 	}
-	if err := join(task, spec.Network); err != nil {
+	if err := joinNetwork(task, spec.Network); err != nil {
 		return nil, err
 	}
-	return task, d.volumes(task, spec)
+	return task, d.addVolumes(task, spec)
 }
 
 // withHostnameVariable adds HOSTNAME to env unless it is already set, as Docker does.
-func named(env []string, hostname string) []string {
+func withHostnameVariable(env []string, hostname string) []string {
 	if slices.ContainsFunc(env, func(v string) bool { return strings.HasPrefix(v, "HOSTNAME=") }) {
 		return env
 	}
@@ -160,7 +160,7 @@ func named(env []string, hostname string) []string {
 }
 
 // joinNetwork configures task to run in the network namespace n, with that network's files in its /etc.
-func join(task *state.Task, n *isolate.Network) error {
+func joinNetwork(task *state.Task, n *isolate.Network) error {
 	if n == nil {
 		return nil
 	}
@@ -184,13 +184,13 @@ func root(r *isolate.Root) *state.Root {
 
 // addHostEtcFiles adds the host's /etc/hostname, /etc/hosts and /etc/resolv.conf to a container with an image, except
 // those that its network provides.
-func hostFiles(task *state.Task, n *isolate.Network) error {
+func addHostEtcFiles(task *state.Task, n *isolate.Network) error {
 	for _, name := range []string{"hostname", "hosts", "resolv.conf"} {
 		if n != nil && n.Files[name] != "" {
 			continue
 		}
 		path := filepath.Join("/etc", name)
-		real, err := resolved([]string{path})
+		real, err := resolveSymlinks([]string{path})
 		if err != nil {
 			return err
 		}
@@ -202,7 +202,7 @@ func hostFiles(task *state.Task, n *isolate.Network) error {
 }
 
 // setOutputFiles sets the paths of the stdout and stderr files. A container without a sandbox has none.
-func (d *Driver) output(task *state.Task, spec isolate.Spec) {
+func (d *Driver) setOutputFiles(task *state.Task, spec isolate.Spec) {
 	if spec.Sandbox != "" {
 		task.Stdout, task.Stderr = filepath.Join(spec.Sandbox, "stdout"), filepath.Join(spec.Sandbox, "stderr")
 	}
@@ -210,8 +210,8 @@ func (d *Driver) output(task *state.Task, spec isolate.Spec) {
 
 // addVolumes adds spec's volumes to task. Volumes inside the sandbox are mounted before the sandbox itself is bound, so
 // that they appear under both of its paths. The others are mounted last.
-func (d *Driver) volumes(task *state.Task, spec isolate.Spec) error {
-	hidden, err := resolved(spec.Hidden)
+func (d *Driver) addVolumes(task *state.Task, spec isolate.Spec) error {
+	hidden, err := resolveSymlinks(spec.Hidden)
 	if err != nil {
 		return err
 	}
@@ -235,7 +235,7 @@ func (d *Driver) volumes(task *state.Task, spec isolate.Spec) error {
 }
 
 // checkSupported rejects settings that this driver would otherwise silently ignore.
-func supported(spec isolate.Spec) error {
+func checkSupported(spec isolate.Spec) error {
 	c := spec.Container
 	switch {
 	case spec.Root == nil && c.GetType() == mesos.ContainerInfo_MESOS && c.GetDocker() != nil:
@@ -265,7 +265,7 @@ func command(c *mesos.CommandInfo) (string, []string, error) {
 }
 
 // makeTmpDir creates the container's private /tmp, which counts towards its disk quota.
-func (d *Driver) tmp(spec isolate.Spec) (string, error) {
+func (d *Driver) makeTmpDir(spec isolate.Spec) (string, error) {
 	tmp := isolate.TmpDir(d.cfg.Dir, spec.ID)
 	if err := os.MkdirAll(tmp, 0o700); err != nil {
 		return "", err

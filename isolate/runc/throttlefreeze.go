@@ -26,13 +26,13 @@ func (d *Driver) LimitCPU(id isolate.ID, cpus float64) error {
 		if err := state.LimitCPU(s.Cgroups, quota); err != nil || state.Unified() {
 			return err
 		}
-		return d.limitNested(id)
+		return d.restoreNestedQuotas(id)
 	})
 }
 
 // restoreNestedQuotas restores the CPU quotas of nested containers. On cgroup v1, they may have been removed while the
 // parent had a lower quota.
-func (d *Driver) limitNested(id isolate.ID) error {
+func (d *Driver) restoreNestedQuotas(id isolate.ID) error {
 	nested, err := d.dir(id).Nested()
 	for _, below := range nested {
 		dir := d.dir(isolate.ID(below))
@@ -44,7 +44,7 @@ func (d *Driver) limitNested(id isolate.ID) error {
 		if quota := task.Limits.CPUQuota; quota > 0 {
 			err = errors.Join(err, ignoreGone(state.LimitCPU(started.Cgroups, quota)))
 		}
-		err = errors.Join(err, d.limitNested(isolate.ID(below)))
+		err = errors.Join(err, d.restoreNestedQuotas(isolate.ID(below)))
 	}
 	return err
 }

@@ -14,7 +14,7 @@ import (
 	"muster/isolate/runc/state"
 )
 
-// quota reads a container's CPU quota in either layout.
+// quota returns a container's CPU quota in either cgroup layout.
 func quota(t *testing.T, s isolate.Status) string {
 	t.Helper()
 	file := filepath.Join(s.Cgroups["cpu"], "cpu.cfs_quota_us")
@@ -29,7 +29,7 @@ func quota(t *testing.T, s isolate.Status) string {
 	return first
 }
 
-// cpuTime reads what the kernel's accounting says of a container.
+// cpuTime returns the kernel's CPU accounting for a container.
 func cpuTime(t *testing.T, s isolate.Status) string {
 	t.Helper()
 	file := filepath.Join(s.Cgroups["cpuacct"], "cpuacct.usage")
@@ -61,7 +61,7 @@ func TestCPULimitChangesWhileItRuns(t *testing.T) {
 			cpus float64
 			want string
 		}{{0.25, "25000"}, {0.25, "25000"}, {1.5, "150000"}, {0, "1000"}, {math.Inf(1), c.none}, {math.Inf(1), c.none}} {
-			if err := b.open().LimitCPU(c.spec.ID, step.cpus); err != nil { // any daemon can
+			if err := b.open().LimitCPU(c.spec.ID, step.cpus); err != nil { // a new driver, as after a restart
 				t.Fatal(err)
 			}
 			if got := quota(t, s); got != step.want {
@@ -75,7 +75,7 @@ func TestCPULimitChangesWhileItRuns(t *testing.T) {
 func TestResizeLiftsAndRestoresMemoryLimit(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("exec sleep 1000")
-	spec.Resources = resources(t, "cpus:0.5;mem:32")
+	spec.Resources = rlimitNumbers(t, "cpus:0.5;mem:32")
 	s, err := b.Start(t.Context(), spec)
 	if err != nil {
 		t.Fatal(err)
@@ -97,18 +97,17 @@ func TestResizeLiftsAndRestoresMemoryLimit(t *testing.T) {
 	}
 }
 
-// A pod on revocable CPUs that gets another task may use what that may, too, but not while it is
-// held back.
+// A revocable pod that gets another task also gets a higher CPU limit, but not while it is throttled.
 func TestResizedContainerKeepsNoOldCPULimit(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("exec sleep 1000")
-	spec.Revocable, spec.Resources, spec.Limits = true, resources(t, "cpus{REV}:0.5;mem:32"), map[string]float64{"cpus": 0.7}
+	spec.Revocable, spec.Resources, spec.Limits = true, rlimitNumbers(t, "cpus{REV}:0.5;mem:32"), map[string]float64{"cpus": 0.7}
 	s, err := b.Start(t.Context(), spec)
 	if err != nil {
 		t.Fatal(err)
 	}
 	resize := func(cpus float64) error {
-		return b.open().Resize(spec.ID, resources(t, "cpus{REV}:1;mem:32"), map[string]float64{"cpus": cpus})
+		return b.open().Resize(spec.ID, rlimitNumbers(t, "cpus{REV}:1;mem:32"), map[string]float64{"cpus": cpus})
 	}
 	limit := func(cpus float64) error { return b.open().LimitCPU(spec.ID, cpus) }
 	for i, step := range []struct {
@@ -125,7 +124,7 @@ func TestResizedContainerKeepsNoOldCPULimit(t *testing.T) {
 	}
 }
 
-func TestFrozenContainerStandsStillUntilItThaws(t *testing.T) {
+func TestFrozenContainerUsesNoCPUUntilThawed(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("while :; do :; done")
 	spec.Revocable = true
@@ -135,14 +134,14 @@ func TestFrozenContainerStandsStillUntilItThaws(t *testing.T) {
 	}
 	used := func() bool {
 		from := cpuTime(t, s)
-		time.Sleep(50 * time.Millisecond) // what the kernel does meanwhile is the test
+		time.Sleep(50 * time.Millisecond) // give the container time to use CPU
 		return cpuTime(t, s) != from
 	}
-	for range 2 { // by a daemon, and again by the next
+	for range 2 { // a restarted daemon may freeze it again
 		if err := b.open().Freeze(spec.ID); err != nil {
 			t.Fatal(err)
 		}
-		// The kernel stops each process where it next can, on a busy machine somewhat later.
+		// Each process stops at its next opportunity, which can take a while on a busy machine.
 		eventually(t, "the container to stand still", func() bool { return !used() })
 		if !state.Frozen(s.Cgroups) {
 			t.Error("it stands still, and is not frozen")
@@ -159,8 +158,8 @@ func TestFrozenContainerStandsStillUntilItThaws(t *testing.T) {
 	}
 }
 
-// Who holds containers back watches over others, too, and cannot wait for one that does not end.
-func TestControlDoesNotWaitForTheEnd(t *testing.T) {
+// The caller that throttles containers manages many of them, and must not block on one that hangs in Destroy.
+func TestControlDoesNotWaitForDestroy(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("exec sleep 1000")
 	s := b.start(spec)
@@ -187,7 +186,7 @@ func TestControlDoesNotWaitForTheEnd(t *testing.T) {
 	}
 }
 
-func TestFrozenContainerCanBeEnded(t *testing.T) {
+func TestFrozenContainerCanBeKilled(t *testing.T) {
 	b := newBench(t)
 	for name, end := range map[string]func(isolate.ID) error{
 		"SIGTERM": func(id isolate.ID) error { return b.Signal(id, int(syscall.SIGTERM), true) },

@@ -17,14 +17,14 @@ import (
 )
 
 // canUseUserNamespace reports whether a container with these rights can run in a user namespace.
-func separable(r *state.Rights) bool {
+func canUseUserNamespace(r *state.Rights) bool {
 	return !r.HostPIDs && !r.HostIPC && !r.Privileged
 }
 
 // firstHostID returns the start of the host ID range for a container's user namespace. It is derived from the container
 // ID and lies above the IDs of regular users and services. Two containers get the same range with a chance of about 1
 // in 65,000.
-func usersOf(id isolate.ID) uint32 {
+func firstHostID(id isolate.ID) uint32 {
 	const first, last = 1 << 4, 1<<16 - 2 // the very last range includes the kernel's invalid ID, -1
 	h := fnv.New32a()
 	_, _ = io.WriteString(h, string(id)) // writing to a hash never fails
@@ -32,16 +32,16 @@ func usersOf(id isolate.ID) uint32 {
 }
 
 // commandUser returns the user that the command runs as.
-func identity(spec isolate.Spec) (*user.ExecUser, error) {
+func commandUser(spec isolate.Spec) (*user.ExecUser, error) {
 	if spec.Root != nil && spec.Root.User != nil {
 		u := spec.Root.User
 		return &user.ExecUser{Uid: u.UID, Gid: u.GID, Sgids: u.Groups}, nil
 	}
-	return lookup(spec.User)
+	return lookupUser(spec.User)
 }
 
 // lookupUser looks up a user by name or ID in the host's user database.
-func lookup(name string) (*user.ExecUser, error) {
+func lookupUser(name string) (*user.ExecUser, error) {
 	who, err := fsuser.Lookup(name)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", isolate.ErrStart, err)
@@ -50,7 +50,7 @@ func lookup(name string) (*user.ExecUser, error) {
 }
 
 // chownSandbox makes who the owner of the sandbox.
-func giveSandbox(spec isolate.Spec, who *user.ExecUser) error {
+func chownSandbox(spec isolate.Spec, who *user.ExecUser) error {
 	if !filepath.IsAbs(spec.Sandbox) {
 		return fmt.Errorf("%w: sandbox %q is no absolute path", isolate.ErrStart, spec.Sandbox)
 	}
@@ -58,7 +58,7 @@ func giveSandbox(spec isolate.Spec, who *user.ExecUser) error {
 }
 
 // chownDirs makes a container's user the owner of the given host directories.
-func give(dirs []string, uid, gid int) error {
+func chownDirs(dirs []string, uid, gid int) error {
 	for _, dir := range dirs {
 		d, err := os.OpenFile(dir, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_DIRECTORY, 0)
 		if err == nil {

@@ -10,19 +10,19 @@ import (
 	"muster/isolate"
 )
 
-// What containers can do they can also as users who are nobody on the host.
-func TestContainersWithTheirOwnUsers(t *testing.T) {
+// Container features also work inside a user namespace.
+func TestContainersInUserNamespaces(t *testing.T) {
 	ownUsers = true
 	defer func() { ownUsers = false }()
 	t.Run("root is nobody on the host", rootIsNobody)
 	t.Run("a layer belongs to root", layerIsRoots)
 	t.Run("all ports of a network are free", portsAreFree)
 	for name, test := range map[string]func(*testing.T){
-		"user": TestCommandRunsAsTheUser, "nested": TestNestedContainerSharesNetworkIPCAndHostName, "terminal": TestTerminalIsTheCommandsAndCanBeResized,
-		"volumes": TestVolumesComeAndGoWhileAContainerRuns, "memory": TestVolumesInMemory, "secrets": TestSecretIsForItsUserAloneAndInMemory,
-		"twice":    TestAVolumeOfTheSandboxIsSeenElsewhereToo,
+		"user": TestCommandRunsAsTheUser, "nested": TestNestedContainerSharesNetworkIPCAndHostName, "terminal": TestCommandHasResizableTerminal,
+		"volumes": TestRemountChangesVolumesOfRunningContainer, "memory": TestVolumesInMemory, "secrets": TestSecretIsPrivateAndInMemory,
+		"twice":    TestSandboxVolumeCanBeMountedElsewhere,
 		"cgroups":  TestContainerReadsButCannotRaiseItsMemoryLimit,
-		"attempts": TestAttemptsAreRefused, "debug": TestDebugContainerHoldsItsOutputForItsReader,
+		"attempts": TestForbiddenOperationsAreDenied, "debug": TestDebugContainerHoldsItsOutputForItsReader,
 	} {
 		t.Run(name, test)
 	}

@@ -11,7 +11,7 @@ import (
 	"muster/isolate"
 )
 
-// volume makes a directory of the host with a file in it.
+// volume creates a host directory with a file in it.
 func (b *bench) volume(name string) string {
 	b.t.Helper()
 	dir := filepath.Join(b.t.TempDir(), name)
@@ -24,9 +24,9 @@ func (b *bench) volume(name string) string {
 	return dir
 }
 
-func TestVolumesAreWhereTheTaskWantsThem(t *testing.T) {
+func TestVolumesAreMountedAtTargets(t *testing.T) {
 	b := newBench(t)
-	hidden, err := os.MkdirTemp("/var", "muster-test-") // /tmp is not the host's
+	hidden, err := os.MkdirTemp("/var", "muster-test-") // not in /tmp, which containers do not share with the host
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,8 +57,8 @@ func TestVolumesAreWhereTheTaskWantsThem(t *testing.T) {
 	}
 }
 
-// As Docker does it, whatever their order; and none is led out of the one that it is in.
-func TestVolumesMayLieInsideEachOther(t *testing.T) {
+// As in Docker, nested volumes work in any order. A symlink cannot redirect the inner volume out of the outer one.
+func TestVolumesCanBeNested(t *testing.T) {
 	b := newBench(t)
 	outer, inner, led := b.volume("outer"), b.volume("inner"), b.volume("led")
 	if err := os.Symlink("/srv-of-task/elsewhere", filepath.Join(outer, "link")); err != nil {
@@ -81,8 +81,8 @@ func TestVolumesMayLieInsideEachOther(t *testing.T) {
 	}
 }
 
-// Whoever shares the sandbox that a nested one lies in may be there first.
-func TestAPipeWhereAVolumeIsToBeHoldsNoStartUp(t *testing.T) {
+// A task that shares the outer sandbox may have planted a FIFO at the mount point.
+func TestFIFOAtMountPointDoesNotBlockStart(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("cat file")
 	spec.Volumes = []isolate.Volume{{Source: filepath.Join(b.volume("v"), "file"), Target: "file"}}
@@ -94,8 +94,8 @@ func TestAPipeWhereAVolumeIsToBeHoldsNoStartUp(t *testing.T) {
 	}
 }
 
-// The user may be known to the image alone: nobody but the driver can give it a volume.
-func TestVolumesBecomeTheirUsers(t *testing.T) {
+// The user may exist only in the image, so only the driver can chown a volume to it.
+func TestVolumesAreChownedToContainerUser(t *testing.T) {
 	b := newBench(t)
 	data, later, others := b.volume("data"), b.volume("later"), b.volume("others")
 	spec := b.shell("touch data/x && echo mine; touch others/x 2>/dev/null || echo not; until touch later/x 2>/dev/null; do sleep 0.1; done")
@@ -112,8 +112,8 @@ func TestVolumesBecomeTheirUsers(t *testing.T) {
 	}
 }
 
-// Tasks of a pod may have one volume and different users: root writes to it whosever it is.
-func TestANestedRootLeavesVolumesToOthers(t *testing.T) {
+// The tasks of a pod may share a volume but run as different users. Root can write to it without owning it.
+func TestNestedRootDoesNotChownVolumes(t *testing.T) {
 	b := newBench(t)
 	pod := b.shell("exec sleep 1000")
 	b.start(pod)
@@ -128,8 +128,8 @@ func TestANestedRootLeavesVolumesToOthers(t *testing.T) {
 	}
 }
 
-// Frameworks show a volume of the sandbox where a program wants it.
-func TestAVolumeOfTheSandboxIsSeenElsewhereToo(t *testing.T) {
+// Frameworks also mount a sandbox volume at the path where a program expects it.
+func TestSandboxVolumeCanBeMountedElsewhere(t *testing.T) {
 	b := newBench(t)
 	kept := b.volume("kept")
 	spec := b.shell("echo more >> /srv-of-task/file; cat kept/file; stat -c %U /srv-of-task/file")
@@ -140,7 +140,7 @@ func TestAVolumeOfTheSandboxIsSeenElsewhereToo(t *testing.T) {
 	}
 }
 
-func TestVolumeTargetLeadsOutOfTheRootThroughNoLink(t *testing.T) {
+func TestVolumeTargetCannotEscapeRoot(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("cat /run/muster-test-volume/file")
 	spec.Volumes = []isolate.Volume{{Source: b.volume("v"), Target: "/var/run/muster-test-volume"}}
@@ -183,7 +183,7 @@ func TestVolumesMayBeFiles(t *testing.T) {
 	}
 }
 
-func TestNoLinkLeadsToTheSourceOfAVolume(t *testing.T) {
+func TestVolumeSourceCannotEscapeThroughSymlink(t *testing.T) {
 	b := newBench(t)
 	dir := b.volume("v")
 	for name, to := range map[string]string{"out": "/etc", "up": "../..", "in": "./deep"} {
@@ -206,8 +206,8 @@ func TestNoLinkLeadsToTheSourceOfAVolume(t *testing.T) {
 	}
 }
 
-// Another container that shares the sandbox may put a link where a mount point is to be.
-func TestNoLinkInTheSandboxLeadsAVolumeOutOfIt(t *testing.T) {
+// Another container that shares the sandbox may plant a symlink at a mount point.
+func TestVolumeTargetCannotEscapeSandbox(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("true")
 	outside := b.volume("outside")
@@ -223,7 +223,7 @@ func TestNoLinkInTheSandboxLeadsAVolumeOutOfIt(t *testing.T) {
 	}
 }
 
-func TestVolumeDoesNotShowWhatIsHidden(t *testing.T) {
+func TestVolumeDoesNotExposeHiddenPaths(t *testing.T) {
 	b := newBench(t)
 	dir := b.volume("v")
 	secret := filepath.Join(dir, "deep", "secret")
@@ -258,7 +258,7 @@ func TestVolumesInMemory(t *testing.T) {
 	}
 }
 
-func TestSecretIsForItsUserAloneAndInMemory(t *testing.T) {
+func TestSecretIsPrivateAndInMemory(t *testing.T) {
 	b := newBench(t)
 	file := filepath.Join(b.volume("v"), "file")
 	spec := b.shell("stat -c '%a %U' key /key-of-task; stat -f -c %T key; cat key; echo more > /key-of-task; cat /key-of-task; echo x > key || echo read-only")
@@ -286,11 +286,11 @@ func TestHiddenDirectoriesOfASpecAreNotSeen(t *testing.T) {
 	}
 }
 
-// A volume comes into a container that runs, under both names of its sandbox, and goes
-// again; nothing that the container does with names leads it elsewhere.
-func TestVolumesComeAndGoWhileAContainerRuns(t *testing.T) {
+// A volume can be added to and removed from a running container, under both paths of its sandbox. The container cannot
+// redirect it by renaming or with symlinks.
+func TestRemountChangesVolumesOfRunningContainer(t *testing.T) {
 	b := newBench(t)
-	hidden, err := os.MkdirTemp("/var", "muster-test-") // /tmp is not the host's
+	hidden, err := os.MkdirTemp("/var", "muster-test-") // not in /tmp, which containers do not share with the host
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -322,7 +322,7 @@ func TestVolumesComeAndGoWhileAContainerRuns(t *testing.T) {
 	}
 	both := []isolate.Volume{first, second}
 	change([]isolate.Volume{first}, both)
-	change(nil, both) // as a daemon does that knows nothing of it
+	change(nil, both) // repeated, as by a restarted daemon
 	sees("cat a/one/file a/two/file "+spec.Sandbox+"/a/two/file; touch a/two/x 2>/dev/null || echo no; echo w > a/one/w", "one\ntwo\ntwo\nno\n")
 	if body, err := os.ReadFile(filepath.Join(one, "w")); string(body) != "w\n" {
 		t.Errorf("written %q, %v", body, err)
@@ -330,7 +330,7 @@ func TestVolumesComeAndGoWhileAContainerRuns(t *testing.T) {
 	change(both, []isolate.Volume{second})
 	sees("ls a/one "+spec.Sandbox+"/a/one a/two/file", "a/two/file\n\n"+spec.Sandbox+"/a/one:\n\na/one:\n")
 	moved := isolate.Volume{Source: one, Target: "a/two"}
-	change(nil, []isolate.Volume{moved}) // in the place of one that nobody has taken away
+	change(nil, []isolate.Volume{moved}) // replaces a mount that was never removed
 	sees("cat a/two/file", "one\n")
 	for _, target := range []string{"/srv/x", "links/out/x", "../x"} {
 		if err := b.Remount(spec.ID, nil, []isolate.Volume{{Source: one, Target: target}}, nil); err == nil {

@@ -16,14 +16,14 @@ func (d *Driver) Wait(ctx context.Context, id isolate.ID) (isolate.Exit, error) 
 		return isolate.Exit{}, err
 	}
 	for {
-		ended, shim, err := d.look(ctx, id)
+		ended, shim, err := d.exitOrShim(ctx, id)
 		if err != nil {
 			return isolate.Exit{}, fmt.Errorf("wait for container %s: %w", id, err)
 		}
 		if ended != nil {
 			return exit(ended), nil
 		}
-		err = await(ctx, shim, 0)
+		err = waitForShim(ctx, shim, 0)
 		shim.File.Close()
 		if err != nil {
 			return isolate.Exit{}, err
@@ -33,7 +33,7 @@ func (d *Driver) Wait(ctx context.Context, id isolate.ID) (isolate.Exit, error) 
 
 // exitOrShim returns either the container's exit record or its live shim. It takes the container's lock, so it never
 // sees a container that this process is still starting.
-func (d *Driver) look(ctx context.Context, id isolate.ID) (*state.Ended, *state.Shim, error) {
+func (d *Driver) exitOrShim(ctx context.Context, id isolate.ID) (*state.Ended, *state.Shim, error) {
 	defer d.locks.lock(id)()
 	dir := d.dir(id)
 	if !dir.Exists() {
@@ -51,12 +51,12 @@ func (d *Driver) look(ctx context.Context, id isolate.ID) (*state.Ended, *state.
 	if shim != nil {
 		return nil, shim, nil
 	}
-	ended, err = d.lost(ctx, id)
+	ended, err = d.recordLost(ctx, id)
 	return ended, nil, err
 }
 
 // recordLost kills a container whose shim has died, and records the exit as lost.
-func (d *Driver) lost(ctx context.Context, id isolate.ID) (*state.Ended, error) {
+func (d *Driver) recordLost(ctx context.Context, id isolate.ID) (*state.Ended, error) {
 	dir := d.dir(id)
 	started, err := dir.Started()
 	if err != nil {

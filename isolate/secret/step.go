@@ -33,13 +33,13 @@ func (s Step) Prepare(_ context.Context, spec *isolate.Spec) error {
 		if err != nil {
 			return fmt.Errorf("%w: environment variable %s: %w", isolate.ErrStart, v.GetName(), err)
 		}
-		spec.Env = append(slices.Clip(spec.Env), v.GetName()+"="+line(value))
+		spec.Env = append(slices.Clip(spec.Env), v.GetName()+"="+trimNewline(value))
 	}
 	return nil
 }
 
 // trimNewline removes the trailing newline that editors and echo add, which would otherwise become part of a password.
-func line(value []byte) string {
+func trimNewline(value []byte) string {
 	text, ended := strings.CutSuffix(string(value), "\n")
 	if ended {
 		text = strings.TrimSuffix(text, "\r")

@@ -14,14 +14,14 @@ import (
 )
 
 // allowedPath is a host path that tasks may mount, including everything below it.
-type allowed struct {
+type allowedPath struct {
 	path     string
 	readOnly bool
 }
 
 // parseAllowed parses a list such as "/srv,/etc/ssl:ro".
-func parseAllowed(list string) ([]allowed, error) {
-	var all []allowed
+func parseAllowed(list string) ([]allowedPath, error) {
+	var all []allowedPath
 	for _, one := range strings.Split(list, ",") {
 		if one = strings.TrimSpace(one); one == "" {
 			continue
@@ -30,7 +30,7 @@ func parseAllowed(list string) ([]allowed, error) {
 		if p, _ = strings.CutSuffix(p, ":rw"); !path.IsAbs(p) {
 			return nil, fmt.Errorf("%q is no absolute path, with :ro behind it or not", one)
 		}
-		all = append(all, allowed{path.Clean(p), ro})
+		all = append(all, allowedPath{path.Clean(p), ro})
 	}
 	return all, nil
 }
@@ -42,7 +42,7 @@ func (s *Step) hostPath(p string, mode mesos.Volume_Mode) (isolate.Volume, error
 		return isolate.Volume{}, fmt.Errorf("path %q in HOST_PATH volume is not absolute", p)
 	}
 	p = path.Clean(p)
-	in, err := s.allows(p, mode)
+	in, err := s.findAllowed(p, mode)
 	if err != nil {
 		return isolate.Volume{}, err
 	}
@@ -60,11 +60,11 @@ func (s *Step) hostPath(p string, mode mesos.Volume_Mode) (isolate.Volume, error
 }
 
 // findAllowed returns the allowed path that contains p and permits mode.
-func (s *Step) allows(p string, mode mesos.Volume_Mode) (string, error) {
+func (s *Step) findAllowed(p string, mode mesos.Volume_Mode) (string, error) {
 	readOnly := false
 	for _, a := range s.host {
 		switch {
-		case !within(p, a.path):
+		case !isWithin(p, a.path):
 		case a.readOnly && mode != mesos.Volume_RO:
 			readOnly = true
 		default:
@@ -80,7 +80,7 @@ func (s *Step) allows(p string, mode mesos.Volume_Mode) (string, error) {
 // makeHostPath creates the directory p if host_path_volume_force_creation permits it.
 func (s *Step) makeHostPath(p string) error {
 	for _, dir := range s.create {
-		if !within(p, dir) {
+		if !isWithin(p, dir) {
 			continue
 		}
 		if err := os.MkdirAll(dir, 0o755); err != nil {

@@ -25,8 +25,8 @@ func checkVolumeName(name string) error {
 }
 
 // namedVolume returns a volume of Docker's local driver: a directory on this node that is created on first use and
-// never removed. mesos-compose, mesos-m3s and Airflow's provider use such volumes.
-func (s *Step) named(name string) (isolate.Volume, error) {
+// then persists. mesos-compose, mesos-m3s and Airflow's provider use such volumes.
+func (s *Step) namedVolume(name string) (isolate.Volume, error) {
 	if s.local == "" {
 		return isolate.Volume{}, fmt.Errorf("volume %q of Docker's driver local: this node keeps none: its operator has not set local_volumes", name)
 	}

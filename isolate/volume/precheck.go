@@ -21,9 +21,9 @@ func Precheck(c *mesos.ContainerInfo) error {
 		if v.GetSource().GetSandboxPath() != nil { // the agent mounts a pod's own volumes without this step
 			continue
 		}
-		to, err := target(v.GetContainerPath())
+		to, err := cleanTarget(v.GetContainerPath())
 		if err == nil {
-			err = errors.Join(apart(to, mounted), precheckSource(v))
+			err = errors.Join(checkTargetUnused(to, mounted), precheckSource(v))
 		}
 		if err != nil {
 			return fmt.Errorf("volume at %q: %w", v.GetContainerPath(), err)

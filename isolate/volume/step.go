@@ -31,12 +31,12 @@ type Config struct {
 
 // Step is the isolate.Step that prepares volumes.
 type Step struct {
-	dir     string
-	secrets secret.Dir
-	local   string
-	host    []allowed
-	create  []string
-	common  *mesos.ContainerInfo // used for containers without a ContainerInfo; may be nil
+	dir              string
+	secrets          secret.Dir
+	local            string
+	host             []allowedPath
+	create           []string
+	defaultContainer *mesos.ContainerInfo // used for containers without a ContainerInfo; may be nil
 }
 
 var _ isolate.Step = (*Step)(nil)
@@ -57,12 +57,12 @@ func New(cfg Config) (*Step, error) {
 		}
 		s.create = append(s.create, path.Clean(dir))
 	}
-	if s.common, err = parseDefault(cfg.Default); err != nil {
+	if s.defaultContainer, err = parseDefault(cfg.Default); err != nil {
 		return nil, fmt.Errorf("default_container_info: %w", err)
 	}
-	for _, v := range s.common.GetVolumes() {
+	for _, v := range s.defaultContainer.GetVolumes() {
 		if p := cmp.Or(v.GetHostPath(), v.GetSource().GetHostPath().GetPath()); path.IsAbs(p) {
-			s.host = append(s.host, allowed{path.Clean(p), v.GetMode() == mesos.Volume_RO})
+			s.host = append(s.host, allowedPath{path.Clean(p), v.GetMode() == mesos.Volume_RO})
 		}
 	}
 	return s, nil
@@ -102,15 +102,15 @@ func (s *Step) Name() string { return "volume" }
 // step.
 func (s *Step) Prepare(_ context.Context, spec *isolate.Spec) error {
 	if spec.Container == nil && !spec.Debug && !spec.Pause {
-		spec.Container = s.common
+		spec.Container = s.defaultContainer
 	}
-	asked, left, err := s.asked(spec)
+	asked, left, err := s.resolveVolumes(spec)
 	if err != nil {
 		return fmt.Errorf("%w: %w", isolate.ErrStart, err)
 	}
 	made := spec.Volumes[:len(spec.Volumes):len(spec.Volumes)] // do not modify the caller's slice
 	for _, v := range asked {
-		if err := apart(v.Target, made); err != nil {
+		if err := checkTargetUnused(v.Target, made); err != nil {
 			return fmt.Errorf("%w: volume at %q: %w", isolate.ErrStart, v.Target, err)
 		}
 		made = append(made, v)
@@ -124,13 +124,13 @@ func (s *Step) Prepare(_ context.Context, spec *isolate.Spec) error {
 
 // resolveVolumes returns the resolved volumes of spec's container, and the image volumes that are left for another
 // step.
-func (s *Step) asked(spec *isolate.Spec) (list []isolate.Volume, left []*mesos.Volume, err error) {
+func (s *Step) resolveVolumes(spec *isolate.Spec) (list []isolate.Volume, left []*mesos.Volume, err error) {
 	for i, v := range spec.Container.GetVolumes() {
 		if v.GetImage() != nil {
 			left = append(left, v)
 			continue
 		}
-		one, err := s.volume(spec, v, i)
+		one, err := s.resolveVolume(spec, v, i)
 		if err != nil {
 			return nil, nil, fmt.Errorf("volume at %q: %w", v.GetContainerPath(), err)
 		}
@@ -141,22 +141,22 @@ func (s *Step) asked(spec *isolate.Spec) (list []isolate.Volume, left []*mesos.V
 }
 
 // resolveVolume resolves v, which is the n-th volume of its container.
-func (s *Step) volume(spec *isolate.Spec, v *mesos.Volume, n int) (isolate.Volume, error) {
-	to, err := target(v.GetContainerPath())
+func (s *Step) resolveVolume(spec *isolate.Spec, v *mesos.Volume, n int) (isolate.Volume, error) {
+	to, err := cleanTarget(v.GetContainerPath())
 	if err != nil {
 		return isolate.Volume{}, err
 	}
 	if spec.Debug {
 		return isolate.Volume{}, errors.New("a debug container has the volumes of its parent")
 	}
-	one, err := s.source(spec, v, n)
+	one, err := s.resolveSource(spec, v, n)
 	one.Target = to
 	one.ReadOnly = one.ReadOnly || v.GetMode() == mesos.Volume_RO
 	return one, err
 }
 
 // resolveSource resolves the source of v.
-func (s *Step) source(spec *isolate.Spec, v *mesos.Volume, n int) (isolate.Volume, error) {
+func (s *Step) resolveSource(spec *isolate.Spec, v *mesos.Volume, n int) (isolate.Volume, error) {
 	src := v.GetSource()
 	switch {
 	case v.HostPath != nil && src != nil:
@@ -175,7 +175,7 @@ func (s *Step) source(spec *isolate.Spec, v *mesos.Volume, n int) (isolate.Volum
 	case mesos.Volume_Source_SANDBOX_PATH:
 		return sandboxPath(spec, v, src.GetSandboxPath().GetType(), src.GetSandboxPath().GetPath())
 	case mesos.Volume_Source_SECRET:
-		return s.secret(spec.ID, src.GetSecret(), n)
+		return s.secretVolume(spec.ID, src.GetSecret(), n)
 	case mesos.Volume_Source_DOCKER_VOLUME:
 		return s.dockerVolume(src.GetDockerVolume(), v.GetMode())
 	default:
@@ -184,7 +184,7 @@ func (s *Step) source(spec *isolate.Spec, v *mesos.Volume, n int) (isolate.Volum
 }
 
 // cleanTarget validates and normalizes a volume's container path. A relative result is inside the sandbox.
-func target(to string) (string, error) {
+func cleanTarget(to string) (string, error) {
 	clean := path.Clean(to)
 	if below, ok := strings.CutPrefix(clean, isolate.SandboxPath+"/"); ok {
 		clean = below // make it relative, so that it appears under both paths of the sandbox
@@ -198,7 +198,7 @@ func target(to string) (string, error) {
 		return "", errors.New("container_path is not a path below the sandbox or the root")
 	}
 	for _, own := range []string{"/proc", "/sys", "/dev"} {
-		if within(clean, own) && clean != "/dev/shm" {
+		if isWithin(clean, own) && clean != "/dev/shm" {
 			return "", fmt.Errorf("container_path is in %s, which is the container's own", own)
 		}
 	}
@@ -206,7 +206,7 @@ func target(to string) (string, error) {
 }
 
 // checkTargetUnused returns an error if another volume has the same target.
-func apart(to string, others []isolate.Volume) error {
+func checkTargetUnused(to string, others []isolate.Volume) error {
 	for _, o := range others {
 		if to == o.Target {
 			return errors.New("another volume is there, too")
@@ -216,12 +216,12 @@ func apart(to string, others []isolate.Volume) error {
 }
 
 // isWithin reports whether p is dir or is inside it.
-func within(p, dir string) bool {
+func isWithin(p, dir string) bool {
 	return p == dir || strings.HasPrefix(p, strings.TrimSuffix(dir, "/")+"/")
 }
 
 // secretVolume writes a secret to a file that is kept until the container is destroyed.
-func (s *Step) secret(id isolate.ID, asked *mesos.Secret, n int) (isolate.Volume, error) {
+func (s *Step) secretVolume(id isolate.ID, asked *mesos.Secret, n int) (isolate.Volume, error) {
 	text, err := s.secrets.Value(asked)
 	if err != nil {
 		return isolate.Volume{}, err

@@ -59,7 +59,7 @@ func spec(t *testing.T, volumes ...*mesos.Volume) *isolate.Spec {
 	return &isolate.Spec{ID: "c1", Sandbox: t.TempDir(), Container: &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: volumes}}
 }
 
-// prepared returns the one volume that comes of v.
+// prepared runs Prepare for v and returns the resulting volume.
 func prepared(t *testing.T, s *Step, v *mesos.Volume) (isolate.Volume, *isolate.Spec, error) {
 	t.Helper()
 	sp := spec(t, v)
@@ -102,7 +102,7 @@ func TestHostPathsMustBeAllowed(t *testing.T) {
 	for _, c := range []struct {
 		path string
 		mode mesos.Volume_Mode
-		in   string // what is allowed; "" is refused
+		in   string // the allowed path that matches; "" if the volume is rejected
 		why  string
 	}{
 		{data, rw, data, ""}, {data + "/deep", ro, data, ""}, {data + "/./deep/../deep/", rw, data, ""},
@@ -119,19 +119,19 @@ func TestHostPathsMustBeAllowed(t *testing.T) {
 		wants(t, got, isolate.Volume{Source: filepath.Clean(c.path), Within: c.in, Target: "x", ReadOnly: c.mode == ro}, err)
 	}
 	_, _, err := prepared(t, step(t, "", ""), host("/etc", "x", ro))
-	refused(t, err, "host_path_volumes") // nothing is allowed unless somebody says so
+	refused(t, err, "host_path_volumes") // nothing is allowed by default
 	got, _, err := prepared(t, step(t, "/", ""), host("/etc", "x", ro))
 	wants(t, got, isolate.Volume{Source: "/etc", Within: "/", Target: "x", ReadOnly: true}, err)
 }
 
-func TestOlderWayToNameAHostPath(t *testing.T) {
+func TestLegacyHostPathField(t *testing.T) {
 	got, _, err := prepared(t, step(t, "/etc", ""), &mesos.Volume{Mode: ro.Enum(), ContainerPath: proto.String("/conf"), HostPath: proto.String("/etc")})
 	wants(t, got, isolate.Volume{Source: "/etc", Within: "/etc", Target: "/conf", ReadOnly: true}, err)
 	got, sp, err := prepared(t, step(t, "", ""), &mesos.Volume{Mode: rw.Enum(), ContainerPath: proto.String("/cache"), HostPath: proto.String("own")})
 	wants(t, got, isolate.Volume{Source: filepath.Join(sp.Sandbox, "own"), Within: sp.Sandbox, Target: "/cache"}, err)
 }
 
-func TestAllowedFileIsTheFileItLeadsTo(t *testing.T) {
+func TestAllowedFileSymlinkIsResolved(t *testing.T) {
 	dir := t.TempDir()
 	real, link := filepath.Join(dir, "real", "file"), filepath.Join(dir, "link")
 	if err := errors.Join(os.Mkdir(filepath.Dir(real), 0o755), os.WriteFile(real, nil, 0o644), os.Symlink("real/file", link)); err != nil {
@@ -141,7 +141,7 @@ func TestAllowedFileIsTheFileItLeadsTo(t *testing.T) {
 	wants(t, got, isolate.Volume{Source: real, Within: filepath.Dir(real), Target: "/etc/x", ReadOnly: true}, err)
 }
 
-func TestHostPathsAreMadeWhereTheOperatorLetsThem(t *testing.T) {
+func TestHostPathsAreCreatedOnlyWhereAllowed(t *testing.T) {
 	dir := t.TempDir()
 	s := step(t, dir, dir+"/made:"+dir+"/too")
 	if _, _, err := prepared(t, s, host(dir+"/made/a/b", "x", rw)); err != nil {
@@ -206,7 +206,7 @@ func TestSandboxPaths(t *testing.T) {
 	}
 }
 
-func TestLinkInASandboxMakesNothingOutsideOfIt(t *testing.T) {
+func TestSandboxSymlinkCreatesNothingOutside(t *testing.T) {
 	s, outside := step(t, "", ""), t.TempDir()
 	sp := spec(t, inSandbox(mesos.Volume_Source_SandboxPath_PARENT, "link/made", "data"))
 	sp.Parent, sp.ParentSandbox = "c0", t.TempDir()
@@ -219,7 +219,7 @@ func TestLinkInASandboxMakesNothingOutsideOfIt(t *testing.T) {
 	}
 }
 
-func TestWhatIsMadeInASandboxIsItsOwners(t *testing.T) {
+func TestCreatedSandboxPathsBelongToSandboxOwner(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	sp := spec(t, inSandbox(mesos.Volume_Source_SandboxPath_SELF, "a/b", "/data"))
 	there := filepath.Join(sp.Sandbox, "a")
@@ -243,7 +243,7 @@ func TestWhatIsMadeInASandboxIsItsOwners(t *testing.T) {
 func TestSecretsAreKeptUntilTheirContainerIsGone(t *testing.T) {
 	s := step(t, "", "")
 	sp := spec(t, asSecret("one", "a"), asSecret("two", "/run/b"))
-	for range 2 { // done again, it finds what is there
+	for range 2 { // Prepare is idempotent
 		again := *sp
 		if err := s.Prepare(t.Context(), &again); err != nil {
 			t.Fatal(err)
@@ -286,7 +286,7 @@ func TestMemory(t *testing.T) {
 	s := step(t, "", "")
 	for _, c := range []struct {
 		volume  *mesos.Volume
-		options string // "" is refused
+		options string // "" if the volume is rejected
 		why     string
 	}{
 		{docker("tmpfs", "/cache"), "mode=1777", ""},
@@ -316,7 +316,7 @@ func TestMemory(t *testing.T) {
 	refused(t, s.Prepare(t.Context(), sp), `parameter tmpfs of DockerInfo: "run": that is no absolute path`)
 }
 
-func TestNamedVolumesStay(t *testing.T) {
+func TestNamedVolumesPersist(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "volumes")
 	s, err := New(Config{Dir: t.TempDir(), Local: dir})
 	if err != nil {
@@ -365,7 +365,7 @@ func TestTargets(t *testing.T) {
 	}
 }
 
-func TestTwoVolumesAreNotInOnePlace(t *testing.T) {
+func TestDuplicateTargetsAreRejected(t *testing.T) {
 	sp := spec(t, host("/etc", "/a/b", ro), host("/etc", "/a", ro), host("/etc", "/a/", ro))
 	refused(t, step(t, "/etc", "").Prepare(t.Context(), sp), `volume at "/a": another volume is there`)
 	sp = spec(t, host("/etc", "data/x", ro), host("/etc", "data", ro))
@@ -373,7 +373,7 @@ func TestTwoVolumesAreNotInOnePlace(t *testing.T) {
 	refused(t, step(t, "/etc", "").Prepare(t.Context(), sp), `volume at "data": another volume is there`)
 }
 
-func TestContainersThatAskForNothingGetTheDefault(t *testing.T) {
+func TestDefaultContainerInfoIsApplied(t *testing.T) {
 	open := func(text string) (*Step, error) { return New(Config{Dir: t.TempDir(), Default: text}) }
 	s, err := open(`{"type":"MESOS","volumes":[{"host_path":"/etc","container_path":"/shared","mode":"RO"},{"host_path":"own","container_path":"/own","mode":"RW"}]}`)
 	if err != nil {
@@ -403,7 +403,7 @@ func TestContainersThatAskForNothingGetTheDefault(t *testing.T) {
 	}
 }
 
-func TestImagesAreLeftAndTheCallersSpecIsNotChanged(t *testing.T) {
+func TestPrepareSkipsImagesAndKeepsCallersSpec(t *testing.T) {
 	image := &mesos.Volume{Mode: ro.Enum(), ContainerPath: proto.String("/i"), Image: &mesos.Image{Type: mesos.Image_DOCKER.Enum()}}
 	asked := spec(t, image, host("/etc", "/a", ro))
 	sp := *asked
@@ -419,7 +419,7 @@ func TestImagesAreLeftAndTheCallersSpecIsNotChanged(t *testing.T) {
 	}
 }
 
-func TestWhatNobodyMakesIsRefusedByName(t *testing.T) {
+func TestUnsupportedVolumesAreRejected(t *testing.T) {
 	csi := &mesos.Volume{Mode: rw.Enum(), ContainerPath: proto.String("/a"), Source: &mesos.Volume_Source{Type: mesos.Volume_Source_CSI_VOLUME.Enum()}}
 	_, _, err := prepared(t, step(t, "", ""), csi)
 	refused(t, err, `volume at "/a": source.type CSI_VOLUME is not supported`)

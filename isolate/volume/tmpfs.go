@@ -23,7 +23,7 @@ func (s *Step) dockerVolume(d *mesos.Volume_Source_DockerVolume, mode mesos.Volu
 	case path.IsAbs(d.GetName()): // mesos-compose names host paths this way, as Docker allows
 		return s.hostPath(d.GetName(), mode)
 	}
-	return s.named(d.GetName())
+	return s.namedVolume(d.GetName())
 }
 
 // tmpfsOptions returns the mount options of a volume in memory, nil for a volume on disk, or an error for an
@@ -102,7 +102,7 @@ func dockerTmpfs(d *mesos.ContainerInfo_DockerInfo) ([]isolate.Volume, error) {
 			err = errors.New("that is no absolute path")
 		}
 		if err == nil {
-			v.Target, err = target(to)
+			v.Target, err = cleanTarget(to)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("parameter tmpfs of DockerInfo: %q: %w", p.GetValue(), err)

@@ -49,12 +49,12 @@ type Bridge struct {
 	cfg Config
 	log *slog.Logger
 
-	mu     sync.Mutex
-	leases map[string]Lease // by container ID
-	subnet netip.Prefix     // valid while there are leases
-	last   netip.Addr       // most recently allocated address; the next search starts after it
-	ruled  bool             // this process has written the nftables rules
-	told   bool             // the firewall warning has been logged
+	mu           sync.Mutex
+	leases       map[string]Lease // by container ID
+	subnet       netip.Prefix     // valid while there are leases
+	last         netip.Addr       // most recently allocated address; the next search starts after it
+	rulesWritten bool             // this process has written the nftables rules
+	warned       bool             // the firewall warning has been logged
 }
 
 // New returns a Bridge that starts with the given leases, keyed by container ID. It changes nothing on the machine.
@@ -88,7 +88,7 @@ func (b *Bridge) sweepPorts() error {
 		ours[l.Link] = true
 	}
 	bridge, err := netlink.LinkByName(b.cfg.Name)
-	if missing(err) {
+	if isLinkNotFound(err) {
 		return nil
 	}
 	if err != nil {
@@ -100,7 +100,7 @@ func (b *Bridge) sweepPorts() error {
 	}
 	for _, l := range links {
 		if l.Attrs().MasterIndex == bridge.Attrs().Index && !ours[l.Attrs().Name] {
-			err = errors.Join(err, unplug(l.Attrs().Name))
+			err = errors.Join(err, deleteLink(l.Attrs().Name))
 		}
 	}
 	return err
@@ -114,15 +114,15 @@ func (b *Bridge) Lease(id, link string, ports []Port) (Lease, error) {
 	if l, ok := b.leases[id]; ok {
 		return l, nil
 	}
-	if err := b.free(ports); err != nil {
+	if err := b.checkPortsFree(ports); err != nil {
 		return Lease{}, err
 	}
 	if len(b.leases) == 0 {
-		if err := b.begin(); err != nil {
+		if err := b.claimSubnet(); err != nil {
 			return Lease{}, err
 		}
 	}
-	addr, err := b.address()
+	addr, err := b.nextAddress()
 	if err != nil {
 		return Lease{}, err
 	}
@@ -132,7 +132,7 @@ func (b *Bridge) Lease(id, link string, ports []Port) (Lease, error) {
 }
 
 // claimSubnet chooses the subnet and creates the bridge, under a lock that excludes other nodes on this machine.
-func (b *Bridge) begin() error {
+func (b *Bridge) claimSubnet() error {
 	unlock, err := netns.Alone()
 	if err != nil {
 		return err
@@ -141,16 +141,16 @@ func (b *Bridge) begin() error {
 	if err := b.remove(); err != nil { // an existing bridge may have a different subnet
 		return err
 	}
-	if b.subnet, err = choose(b.cfg.Subnet); err != nil {
+	if b.subnet, err = chooseSubnet(b.cfg.Subnet); err != nil {
 		return err
 	}
-	_, err = b.device()
+	_, err = b.ensureDevice()
 	return err
 }
 
 // nextAddress returns the next free address. Addresses are reused as late as possible, because peers may still
 // associate one with its previous container.
-func (b *Bridge) address() (netip.Addr, error) {
+func (b *Bridge) nextAddress() (netip.Addr, error) {
 	used := map[netip.Addr]bool{b.gateway(): true}
 	for _, l := range b.leases {
 		used[l.Address.Addr()] = true
@@ -192,23 +192,23 @@ func (b *Bridge) Connect(id, namespace, device string) error {
 		return err
 	}
 	defer unlock()
-	if err := b.unmapped(lease.Ports); err != nil {
+	if err := b.checkOtherNodes(lease.Ports); err != nil {
 		return err
 	}
-	bridge, err := b.device()
+	bridge, err := b.ensureDevice()
 	if err != nil {
 		return err
 	}
-	if err := b.rules(lease.Ports, lease.Address.Addr()); err != nil {
+	if err := b.ensureRules(lease.Ports, lease.Address.Addr()); err != nil {
 		return err
 	}
-	if err := plug(bridge, id, lease, namespace, device, b.gateway()); err != nil {
+	if err := attachVeth(bridge, id, lease, namespace, device, b.gateway()); err != nil {
 		return fmt.Errorf("connect to bridge %s: %w", b.cfg.Name, err)
 	}
 	if err := deleteUDPFlows(lease); err != nil {
 		b.log.Warn("UDP clients that are already sending may not reach the container", "container_id", id, "err", err)
 	}
-	b.warn()
+	b.warnOfFirewalls()
 	return nil
 }
 
@@ -221,7 +221,7 @@ func (b *Bridge) Release(id string) error {
 	if !ok {
 		return nil
 	}
-	if err := errors.Join(b.unmap(lease), unplug(lease.Link)); err != nil {
+	if err := errors.Join(b.unmapPorts(lease), deleteLink(lease.Link)); err != nil {
 		return err
 	}
 	if len(b.leases) == 1 {
@@ -235,6 +235,6 @@ func (b *Bridge) Release(id string) error {
 
 // remove deletes the bridge device and the nftables table.
 func (b *Bridge) remove() error {
-	b.ruled = false
-	return errors.Join(unplug(b.cfg.Name), b.unruled())
+	b.rulesWritten = false
+	return errors.Join(deleteLink(b.cfg.Name), b.deleteTable())
 }

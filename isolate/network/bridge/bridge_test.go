@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// host is this machine, with another one beside it.
+// host is a bridge on this machine, with a simulated neighbouring machine.
 type host struct {
 	*bridge.Bridge
 	t      *testing.T
@@ -40,7 +40,7 @@ type host struct {
 	log    bytes.Buffer
 	dir    string
 	leases map[string]bridge.Lease
-	other  string // the namespace of the other machine, 10.9.0.2; this one is 10.9.0.1
+	other  string // namespace of the other machine, 10.9.0.2; this one is 10.9.0.1
 }
 
 func newHost(t *testing.T) *host {
@@ -64,7 +64,7 @@ func (h *host) open() *bridge.Bridge {
 	return bridge.New(h.cfg, h.leases, slog.New(slog.NewTextHandler(&h.log, nil)))
 }
 
-// clean releases everything and fails if something is left.
+// clean releases all leases and fails the test if anything is left.
 func (h *host) clean() {
 	for id := range h.leases {
 		h.must(h.Release(id))
@@ -74,7 +74,7 @@ func (h *host) clean() {
 	}
 }
 
-// kernel lists what there is of a bridge network.
+// kernel describes the bridge network's current state in the kernel.
 func (h *host) kernel() string {
 	h.t.Helper()
 	links, err := netlink.LinkList()
@@ -109,7 +109,7 @@ func (h *host) namespace(name string) string {
 	return path
 }
 
-// container connects a new one and returns its namespace.
+// container connects a new container and returns its namespace.
 func (h *host) container(id string, ports ...bridge.Port) string {
 	h.t.Helper()
 	ns := h.namespace(id)
@@ -120,7 +120,7 @@ func (h *host) container(id string, ports ...bridge.Port) string {
 	return ns
 }
 
-// serve answers in a namespace, by TCP and UDP, with who it is and who asked.
+// serve runs TCP and UDP servers in a namespace. They reply with who and the client's address.
 func (h *host) serve(ns, who string, port uint16) {
 	h.t.Helper()
 	at := fmt.Sprintf("0.0.0.0:%d", port)
@@ -143,7 +143,7 @@ func (h *host) serve(ns, who string, port uint16) {
 			if err != nil {
 				return
 			}
-			c.Read(make([]byte, 1)) // closing with a question unread would reset the connection
+			c.Read(make([]byte, 1)) // closing with unread data would reset the connection
 			c.Write(answer(c.RemoteAddr()))
 			c.Close()
 		}
@@ -159,11 +159,11 @@ func (h *host) serve(ns, who string, port uint16) {
 	}()
 }
 
-// ask asks from a namespace, "" for the machine's own.
+// ask sends a request from a namespace, or from the host if ns is "", and returns the reply.
 func (h *host) ask(ns, network, at string) (answer string, err error) {
 	h.t.Helper()
 	do := func() error {
-		// The kernel may drop the first packet of a device that has just come up, and tries again after a second.
+		// The kernel may drop the first packet on a device that has just come up, and retransmits after a second.
 		c, err := net.DialTimeout(network, at, 2*time.Second)
 		if err != nil {
 			return err
@@ -215,9 +215,9 @@ func TestUDPClientReachesAPortThatIsMappedLater(t *testing.T) {
 	}
 }
 
-func TestAMappedPortIsReachedFromEverywhere(t *testing.T) {
+func TestMappedPortIsReachableFromEverywhere(t *testing.T) {
 	h := newHost(t)
-	h.must(os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("0"), 0)) // a new namespace has it from the machine's first
+	h.must(os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("0"), 0)) // a new namespace inherits the value from the initial one
 	web := h.container("web", bridge.Port{Protocol: "tcp", Host: 31000, Container: 80}, bridge.Port{Protocol: "udp", Host: 31000, Container: 80})
 	peer := h.container("peer")
 	h.serve(web, "web", 80)
@@ -249,7 +249,7 @@ func TestAMappedPortIsReachedFromEverywhere(t *testing.T) {
 	}
 }
 
-func TestContainersReachOthersAsTheirHost(t *testing.T) {
+func TestOutboundTrafficIsMasqueraded(t *testing.T) {
 	h := newHost(t)
 	c := h.container("c")
 	h.serve(h.other, "other", 7000)
@@ -267,7 +267,7 @@ func TestContainersReachOthersAsTheirHost(t *testing.T) {
 	}))
 }
 
-func TestWhatListensOnLoopbackIsOutOfReach(t *testing.T) {
+func TestHostLoopbackIsUnreachableFromContainers(t *testing.T) {
 	h := newHost(t)
 	c := h.container("c")
 	gateway := h.leases["c"].Address.Masked().Addr().Next()
@@ -279,7 +279,7 @@ func TestWhatListensOnLoopbackIsOutOfReach(t *testing.T) {
 			t.Errorf("%s is reached from a container", at)
 		}
 	}
-	// As root with more rights than containers have, one may route by the bridge.
+	// A root user with more capabilities than containers have could route loopback addresses through the bridge.
 	h.must(netns.Do(c, func() error {
 		lo, err := netlink.LinkByName("lo")
 		if err != nil {
@@ -301,7 +301,7 @@ func TestWhatListensOnLoopbackIsOutOfReach(t *testing.T) {
 	}
 }
 
-func TestUnmappedPortsAreOutOfReachOfOtherHosts(t *testing.T) {
+func TestUnmappedPortsAreUnreachableFromOtherHosts(t *testing.T) {
 	h := newHost(t)
 	c := h.container("c")
 	h.serve(c, "c", 80)
@@ -319,7 +319,7 @@ func TestUnmappedPortsAreOutOfReachOfOtherHosts(t *testing.T) {
 	}
 }
 
-func TestAPortIsMappedOnce(t *testing.T) {
+func TestConflictingHostPortsAreRejected(t *testing.T) {
 	h := newHost(t)
 	tcp := bridge.Port{Protocol: "tcp", Host: 31000, Container: 80}
 	h.container("a", tcp)
@@ -344,10 +344,10 @@ func TestAPortIsMappedOnce(t *testing.T) {
 	refused(neighbour, "d", "another node on this machine, whose bridge is muster-test", tcp)
 	h.must(neighbour.Release("d"))
 	delete(h.leases, "d")
-	h.container("e", bridge.Port{Protocol: "udp", Host: 31000, Container: 80}) // another protocol is another port
+	h.container("e", bridge.Port{Protocol: "udp", Host: 31000, Container: 80}) // the same number with another protocol is a different port
 }
 
-func TestAnAddressIsUsedAgainLate(t *testing.T) {
+func TestAddressesAreReusedAsLateAsPossible(t *testing.T) {
 	h := newHost(t)
 	h.cfg.Subnet = netip.MustParsePrefix("10.77.0.0/29") // .2 to .6
 	h.Bridge = h.open()
@@ -377,7 +377,7 @@ func TestAnAddressIsUsedAgainLate(t *testing.T) {
 	}
 }
 
-func TestSubnetsInUseAreNotTaken(t *testing.T) {
+func TestSubnetsInUseAreNotChosen(t *testing.T) {
 	h := newHost(t)
 	h.cfg.Subnet = netip.MustParsePrefix("10.9.0.0/16")
 	if _, err := h.open().Lease("a", "x", nil); !errors.Is(err, bridge.ErrSubnet) || !strings.Contains(err.Error(), "10.9.0.0/24") {
@@ -394,18 +394,18 @@ func TestSubnetsInUseAreNotTaken(t *testing.T) {
 	}
 }
 
-func TestWhatAnEarlierProcessLeftIsTakenUpOrSwept(t *testing.T) {
+func TestRestartAdoptsLeasesAndSweepsTheRest(t *testing.T) {
 	h := newHost(t)
 	web := h.container("web", bridge.Port{Protocol: "tcp", Host: 31000, Container: 80})
 	h.container("lost")
 	h.serve(web, "web", 80)
-	delete(h.leases, "lost") // it was not written down
+	delete(h.leases, "lost") // simulate a lease that was never persisted
 	h.Bridge = h.open()
 	h.must(h.Sweep())
 	if got := h.kernel(); strings.Contains(got, "musterxlost") {
 		t.Errorf("not swept: %s", got)
 	}
-	// Somebody else's cleaning up does not last.
+	// The rules are restored after other software flushes them.
 	(&nftables.Conn{}).FlushRuleset()
 	c := &nftables.Conn{}
 	c.FlushRuleset()
@@ -418,10 +418,10 @@ func TestWhatAnEarlierProcessLeftIsTakenUpOrSwept(t *testing.T) {
 	delete(h.leases, "next")
 	h.leases = map[string]bridge.Lease{}
 	h.Bridge = h.open()
-	h.must(h.Sweep()) // clean then sees that nothing is left
+	h.must(h.Sweep()) // clean then checks that nothing is left
 }
 
-func TestOthersRulesAreToldNotTouched(t *testing.T) {
+func TestForeignFirewallRulesAreLoggedNotChanged(t *testing.T) {
 	h := newHost(t)
 	c := &nftables.Conn{}
 	table := c.AddTable(&nftables.Table{Name: "filter", Family: nftables.TableFamilyIPv4})
@@ -449,7 +449,7 @@ func TestOthersRulesAreToldNotTouched(t *testing.T) {
 	}
 }
 
-func TestASubnetIsChecked(t *testing.T) {
+func TestCheckSubnetRejectsInvalidSubnets(t *testing.T) {
 	for text, want := range map[string]string{
 		"10.1.0.0/16": "", "10.1.0.1/16": "begins with 10.1.0.0/16", "fd00::/64": "not IPv4", "10.0.0.0/30": "length",
 		"127.0.0.0/8": "no network", "224.0.0.0/8": "no network",

@@ -18,16 +18,16 @@ import (
 )
 
 // isLinkNotFound reports whether err means that a device does not exist.
-func missing(err error) bool {
+func isLinkNotFound(err error) bool {
 	var none netlink.LinkNotFoundError
 	return errors.As(err, &none)
 }
 
 // ensureDevice returns the bridge device, creating it if necessary.
-func (b *Bridge) device() (netlink.Link, error) {
+func (b *Bridge) ensureDevice() (netlink.Link, error) {
 	link, err := netlink.LinkByName(b.cfg.Name)
-	if missing(err) {
-		link, err = b.make()
+	if isLinkNotFound(err) {
+		link, err = b.createDevice()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("bridge %s: %w", b.cfg.Name, err)
@@ -36,7 +36,7 @@ func (b *Bridge) device() (netlink.Link, error) {
 }
 
 // createDevice creates the bridge device, and removes it again if it cannot be configured.
-func (b *Bridge) make() (netlink.Link, error) {
+func (b *Bridge) createDevice() (netlink.Link, error) {
 	mac := sha256.Sum256([]byte(b.cfg.Name)) // set a fixed MAC address, or the bridge would adopt a container's
 	link := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{
 		Name: b.cfg.Name, MTU: uplinkMTU(), HardwareAddr: net.HardwareAddr{0x02, 0x6d, mac[0], mac[1], mac[2], mac[3]},
@@ -44,13 +44,13 @@ func (b *Bridge) make() (netlink.Link, error) {
 	if err := netlink.LinkAdd(link); err != nil {
 		return nil, err
 	}
-	if err := b.finish(link); err != nil {
+	if err := b.configureDevice(link); err != nil {
 		return nil, errors.Join(err, netlink.LinkDel(link))
 	}
 	return link, nil
 }
 
-func (b *Bridge) finish(link netlink.Link) error {
+func (b *Bridge) configureDevice(link netlink.Link) error {
 	// Disable IPv6. It is not routed here, and a container could otherwise advertise routes to the host.
 	if err := sysctl("net/ipv6/conf/"+b.cfg.Name+"/disable_ipv6", "1"); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -67,12 +67,12 @@ func (b *Bridge) finish(link netlink.Link) error {
 	if err := netlink.LinkSetUp(link); err != nil {
 		return err
 	}
-	return b.forward()
+	return b.enableForwarding()
 }
 
 // enableForwarding turns on IPv4 forwarding. It is never turned off again, because other software may have come to rely
 // on it.
-func (b *Bridge) forward() error {
+func (b *Bridge) enableForwarding() error {
 	const key = "net/ipv4/ip_forward"
 	if now, err := os.ReadFile("/proc/sys/" + key); err == nil && strings.TrimSpace(string(now)) == "1" {
 		return nil
@@ -109,8 +109,8 @@ func uplinkMTU() int {
 }
 
 // attachVeth connects the namespace to the bridge with a veth pair, and sets its address and default route.
-func plug(bridge netlink.Link, id string, lease Lease, namespace, device string, gateway netip.Addr) error {
-	if err := unplug(lease.Link); err != nil { // left over from an earlier attempt
+func attachVeth(bridge netlink.Link, id string, lease Lease, namespace, device string, gateway netip.Addr) error {
+	if err := deleteLink(lease.Link); err != nil { // left over from an earlier attempt
 		return err
 	}
 	ns, err := vnetns.GetFromPath(namespace)
@@ -153,17 +153,17 @@ func plug(bridge netlink.Link, id string, lease Lease, namespace, device string,
 		if err != nil && !errors.Is(err, unix.EEXIST) {
 			return fmt.Errorf("route by %s: %w", gateway, err)
 		}
-		return running(device)
+		return waitUntilUp(device)
 	})
 	if err != nil {
 		return err
 	}
-	return running(bridge.Attrs().Name)
+	return waitUntilUp(bridge.Attrs().Name)
 }
 
 // waitUntilUp waits until a device is operational, which takes milliseconds after it is set up. Packets sent before
 // that are lost.
-func running(device string) error {
+func waitUntilUp(device string) error {
 	for end := time.Now().Add(2 * time.Second); ; time.Sleep(time.Millisecond) {
 		link, err := netlink.LinkByName(device)
 		if err != nil {
@@ -179,12 +179,12 @@ func running(device string) error {
 }
 
 // deleteLink removes a host device and, for a veth, its peer. A missing device is not an error.
-func unplug(name string) error {
+func deleteLink(name string) error {
 	link, err := netlink.LinkByName(name)
 	if err == nil {
 		err = netlink.LinkDel(link)
 	}
-	if err != nil && !missing(err) && !errors.Is(err, unix.ENODEV) {
+	if err != nil && !isLinkNotFound(err) && !errors.Is(err, unix.ENODEV) {
 		return fmt.Errorf("remove device %s: %w", name, err)
 	}
 	return nil

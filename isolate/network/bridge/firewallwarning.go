@@ -12,12 +12,12 @@ import (
 
 // warnOfFirewalls logs, once, the firewall rules of other software that may block container traffic. muster does not
 // change them.
-func (b *Bridge) warn() {
-	if b.told {
+func (b *Bridge) warnOfFirewalls() {
+	if b.warned {
 		return
 	}
-	b.told = true
-	for _, what := range blockers() {
+	b.warned = true
+	for _, what := range blockingChains() {
 		b.log.Warn("containers may not be reached, nor reach others: forwarded packets are dropped unless this bridge is accepted there",
 			"by", what, "bridge", b.cfg.Name)
 	}
@@ -25,7 +25,7 @@ func (b *Bridge) warn() {
 
 // blockingChains describes the foreign chains that drop forwarded packets by default, either by policy or, as in
 // firewalld, by a catch-all rule.
-func blockers() []string {
+func blockingChains() []string {
 	var out []string
 	conn := &nftables.Conn{}
 	chains, err := conn.ListChains()
@@ -40,7 +40,7 @@ func blockers() []string {
 		}
 		if c.Policy != nil && *c.Policy == nftables.ChainPolicyDrop {
 			out = append(out, fmt.Sprintf("policy of chain %s in nftables table %s", c.Name, c.Table.Name))
-		} else if rules, err := conn.GetRules(c.Table, c); err == nil && slices.ContainsFunc(rules, refusesAll) {
+		} else if rules, err := conn.GetRules(c.Table, c); err == nil && slices.ContainsFunc(rules, rejectsAll) {
 			out = append(out, fmt.Sprintf("last rule of chain %s in nftables table %s", c.Name, c.Table.Name))
 		}
 	}
@@ -52,7 +52,7 @@ func blockers() []string {
 }
 
 // rejectsAll reports whether a rule drops or rejects packets unconditionally.
-func refusesAll(r *nftables.Rule) bool {
+func rejectsAll(r *nftables.Rule) bool {
 	for _, e := range r.Exprs {
 		switch e := e.(type) {
 		case *expr.Counter, *expr.Log:

@@ -11,11 +11,11 @@ import (
 )
 
 // writeTable atomically replaces the whole nftables table.
-func (b *Bridge) write(c *nftables.Conn, t *nftables.Table) error {
+func (b *Bridge) writeTable(c *nftables.Conn, t *nftables.Table) error {
 	c.AddTable(t) // add it first, because deleting a missing table fails
 	c.DelTable(t)
 	c.AddTable(t)
-	set := ports(t)
+	set := portMap(t)
 	var all []nftables.SetElement
 	for _, l := range b.leases {
 		all = append(all, elements(l.Ports, l.Address.Addr())...)
@@ -27,7 +27,7 @@ func (b *Bridge) write(c *nftables.Conn, t *nftables.Table) error {
 	loopback := netip.MustParsePrefix("127.0.0.0/8")
 	drop := []expr.Any{&expr.Verdict{Kind: expr.VerdictDrop}}
 	masquerade := []expr.Any{&expr.Masq{}}
-	dnat := slices.Concat(toThisHost(), mapped(set))
+	dnat := slices.Concat(toThisHost(), dnatByPortMap(set))
 	for _, chain := range []struct {
 		name  string
 		kind  nftables.ChainType
@@ -51,7 +51,7 @@ func (b *Bridge) write(c *nftables.Conn, t *nftables.Table) error {
 		// From outside, allow only mapped ports and replies.
 		{"forward", nftables.ChainTypeFilter, nftables.ChainHookForward, nftables.ChainPriorityFilter, [][]expr.Any{
 			slices.Concat(device(expr.MetaKeyOIFNAME, expr.CmpOpEq, name), device(expr.MetaKeyIIFNAME, expr.CmpOpNeq, name),
-				unanswered(), notMapped(), drop),
+				notEstablished(), notMapped(), drop),
 		}},
 	} {
 		at := c.AddChain(&nftables.Chain{Table: t, Name: chain.name, Type: chain.kind, Hooknum: chain.hook, Priority: chain.prio})
@@ -96,6 +96,6 @@ func wasMapped() []expr.Any { return flags(expr.CtKeySTATUS, statusDNAT, expr.Cm
 func notMapped() []expr.Any { return flags(expr.CtKeySTATUS, statusDNAT, expr.CmpOpEq) }
 
 // notEstablished matches packets that neither belong nor relate to an established connection.
-func unanswered() []expr.Any {
+func notEstablished() []expr.Any {
 	return flags(expr.CtKeySTATE, expr.CtStateBitESTABLISHED|expr.CtStateBitRELATED, expr.CmpOpEq)
 }

@@ -14,7 +14,7 @@ import (
 const prefix = "muster-"
 
 // checkPortsFree returns an error if another container or a host process uses one of the ports.
-func (b *Bridge) free(ports []Port) error {
+func (b *Bridge) checkPortsFree(ports []Port) error {
 	for i, p := range ports {
 		for _, q := range ports[:i] {
 			if p.Host == q.Host && p.Protocol == q.Protocol {
@@ -28,7 +28,7 @@ func (b *Bridge) free(ports []Port) error {
 				}
 			}
 		}
-		if err := unbound(p); err != nil {
+		if err := checkBindable(p); err != nil {
 			return fmt.Errorf("%w: %s is used by a process of this machine: %w", ErrPort, p, err)
 		}
 	}
@@ -36,7 +36,7 @@ func (b *Bridge) free(ports []Port) error {
 }
 
 // checkBindable tests whether a process could listen on the host port.
-func unbound(p Port) error {
+func checkBindable(p Port) error {
 	var taken io.Closer
 	var err error
 	at := ":" + strconv.Itoa(int(p.Host))
@@ -52,7 +52,7 @@ func unbound(p Port) error {
 }
 
 // checkOtherNodes returns an error if another node on this machine has mapped one of the ports.
-func (b *Bridge) unmapped(wanted []Port) error {
+func (b *Bridge) checkOtherNodes(wanted []Port) error {
 	if len(wanted) == 0 {
 		return nil
 	}
@@ -65,7 +65,7 @@ func (b *Bridge) unmapped(wanted []Port) error {
 		if t.Name == b.cfg.Name || !strings.HasPrefix(t.Name, prefix) {
 			continue
 		}
-		elements, err := c.GetSetElements(ports(t))
+		elements, err := c.GetSetElements(portMap(t))
 		if err != nil {
 			continue // the table was just removed, or does not belong to a node
 		}

@@ -24,7 +24,7 @@ func (b *Bridge) table() *nftables.Table {
 }
 
 // portMap returns the nftables map from protocol and host port to container address and port.
-func ports(t *nftables.Table) *nftables.Set {
+func portMap(t *nftables.Table) *nftables.Set {
 	key, _ := nftables.ConcatSetType(nftables.TypeInetProto, nftables.TypeInetService) // fails only for more than five parts
 	data, _ := nftables.ConcatSetType(nftables.TypeIPAddr, nftables.TypeInetService)
 	return &nftables.Set{Table: t, Name: "ports", IsMap: true, Concatenation: true, KeyType: key, DataType: data}
@@ -53,21 +53,21 @@ func elements(ports []Port, to netip.Addr) []nftables.SetElement {
 
 // ensureRules makes sure that the nftables table exists and maps the ports in add. Each process rewrites the whole
 // table once, and again if something else has removed it.
-func (b *Bridge) rules(add []Port, to netip.Addr) error {
+func (b *Bridge) ensureRules(add []Port, to netip.Addr) error {
 	c := &nftables.Conn{}
-	if b.ruled {
+	if b.rulesWritten {
 		t, err := c.ListTableOfFamily(b.cfg.Name, nftables.TableFamilyIPv4)
-		b.ruled = err == nil && t != nil
+		b.rulesWritten = err == nil && t != nil
 	}
 	t := b.table()
 	var err error
-	if b.ruled {
+	if b.rulesWritten {
 		if len(add) == 0 {
 			return nil
 		}
-		err = c.SetAddElements(ports(t), elements(add, to))
+		err = c.SetAddElements(portMap(t), elements(add, to))
 	} else {
-		err = b.write(c, t)
+		err = b.writeTable(c, t)
 	}
 	if err == nil {
 		err = c.Flush()
@@ -75,12 +75,12 @@ func (b *Bridge) rules(add []Port, to netip.Addr) error {
 	if err != nil {
 		return fmt.Errorf("nftables table %s: %w", b.cfg.Name, err)
 	}
-	b.ruled = true
+	b.rulesWritten = true
 	return nil
 }
 
 // deleteTable removes the nftables table.
-func (b *Bridge) unruled() error {
+func (b *Bridge) deleteTable() error {
 	c := &nftables.Conn{}
 	t := b.table()
 	c.AddTable(t)
@@ -92,11 +92,11 @@ func (b *Bridge) unruled() error {
 }
 
 // unmapPorts removes the port mappings of a lease.
-func (b *Bridge) unmap(l Lease) error {
+func (b *Bridge) unmapPorts(l Lease) error {
 	var failed error
 	for _, e := range elements(l.Ports, l.Address.Addr()) {
 		c := &nftables.Conn{} // one transaction each, so that a missing element does not fail the others
-		err := c.SetDeleteElements(ports(b.table()), []nftables.SetElement{e})
+		err := c.SetDeleteElements(portMap(b.table()), []nftables.SetElement{e})
 		if err == nil {
 			err = c.Flush()
 		}
@@ -116,7 +116,7 @@ func toThisHost() []expr.Any {
 }
 
 // dnatByPortMap looks up a packet's protocol and port in set, and rewrites its destination to the result.
-func mapped(set *nftables.Set) []expr.Any {
+func dnatByPortMap(set *nftables.Set) []expr.Any {
 	return []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: first},
 		&expr.Payload{DestRegister: second, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2},

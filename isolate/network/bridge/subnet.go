@@ -44,8 +44,8 @@ func candidates(yield func(netip.Prefix) bool) {
 }
 
 // chooseSubnet returns wanted if it is set, and otherwise the first free candidate. It fails if wanted is in use.
-func choose(wanted netip.Prefix) (netip.Prefix, error) {
-	used, err := inUse()
+func chooseSubnet(wanted netip.Prefix) (netip.Prefix, error) {
+	used, err := subnetsInUse()
 	if err != nil {
 		return netip.Prefix{}, err
 	}
@@ -73,7 +73,7 @@ func overlapped(p netip.Prefix, used []netip.Prefix) (netip.Prefix, bool) {
 }
 
 // subnetsInUse returns the networks in which the machine has an address or a route, ignoring default routes.
-func inUse() ([]netip.Prefix, error) {
+func subnetsInUse() ([]netip.Prefix, error) {
 	routes, err := netlink.RouteList(nil, netlink.FAMILY_V4)
 	if err != nil {
 		return nil, fmt.Errorf("list routes: %w", err)

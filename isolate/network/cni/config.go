@@ -36,7 +36,7 @@ func (n Networks) Check() error {
 }
 
 // configExtensions lists the extensions of configuration files. Other files, such as editor backups, are ignored.
-var endings = []string{".conf", ".conflist", ".json"}
+var configExtensions = []string{".conf", ".conflist", ".json"}
 
 // Find returns a network's configuration as a plugin list, with info added to each plugin's args as Mesos does. The
 // caller stores the result and uses it to detach, because the file may have changed by then.
@@ -49,7 +49,7 @@ func (n Networks) Find(name string, info *mesos.NetworkInfo) (json.RawMessage, e
 	var found config
 	var others, broken, files []string
 	for _, e := range entries {
-		if e.IsDir() || !slices.Contains(endings, filepath.Ext(e.Name())) || strings.HasPrefix(e.Name(), ".") {
+		if e.IsDir() || !slices.Contains(configExtensions, filepath.Ext(e.Name())) || strings.HasPrefix(e.Name(), ".") {
 			continue
 		}
 		c, err := read(filepath.Join(n.Configs, e.Name()))
@@ -65,7 +65,7 @@ func (n Networks) Find(name string, info *mesos.NetworkInfo) (json.RawMessage, e
 	switch len(files) {
 	case 0:
 	case 1:
-		return found.with(info)
+		return found.withNetworkInfo(info)
 	default:
 		return nil, fmt.Errorf("network %q: %s has it in several files: %s", name, n.Configs, strings.Join(files, ", "))
 	}
@@ -141,7 +141,7 @@ func (c config) check() error {
 }
 
 // withNetworkInfo returns the plugin list with info added to each plugin's args.
-func (c config) with(info *mesos.NetworkInfo) (json.RawMessage, error) {
+func (c config) withNetworkInfo(info *mesos.NetworkInfo) (json.RawMessage, error) {
 	text, err := mesos.MarshalJSON(info)
 	if err != nil {
 		return nil, fmt.Errorf("network %q: encode: %w", c.name, err)

@@ -9,7 +9,7 @@ import (
 	"muster/offers/mesos"
 )
 
-func TestOnlyConfigurationsAreRead(t *testing.T) {
+func TestFindIgnoresNonConfigFiles(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) {
 		t.Helper()

@@ -20,7 +20,7 @@ func Make(path string, setup func() error) error {
 		return fmt.Errorf("network namespace: %w", err)
 	}
 	f.Close()
-	err = aside(func() error { return unix.Unshare(unix.CLONE_NEWNET) }, func() error {
+	err = withNamespace(func() error { return unix.Unshare(unix.CLONE_NEWNET) }, func() error {
 		if err := unix.Mount(self, path, "", unix.MS_BIND, ""); err != nil {
 			return fmt.Errorf("hold it: %w", err)
 		}
@@ -43,14 +43,14 @@ func Do(path string, do func() error) error {
 		return fmt.Errorf("network namespace: %w", err)
 	}
 	defer f.Close()
-	if err := aside(func() error { return unix.Setns(int(f.Fd()), unix.CLONE_NEWNET) }, do); err != nil {
+	if err := withNamespace(func() error { return unix.Setns(int(f.Fd()), unix.CLONE_NEWNET) }, do); err != nil {
 		return fmt.Errorf("in network namespace %s: %w", path, err)
 	}
 	return nil
 }
 
 // withNamespace calls enter to move this goroutine's thread to another namespace, calls do, and moves the thread back.
-func aside(enter, do func() error) error {
+func withNamespace(enter, do func() error) error {
 	runtime.LockOSThread()
 	own, err := os.Open(self)
 	if err != nil {
@@ -93,12 +93,12 @@ func Release(path string) error {
 
 // lockFile is a file that exists separately in each network namespace and that only root can open. A task in this
 // namespace could hold a lock on any other file forever. Nothing is written to it.
-const guard = "/proc/sys/net/ipv4/route/flush"
+const lockFile = "/proc/sys/net/ipv4/route/flush"
 
 // Alone takes an exclusive lock for the current network namespace, so that processes that share the namespace do not
 // allocate the same subnet or port. The lock is released by unlock or when the process exits.
 func Alone() (unlock func(), err error) {
-	f, err := os.OpenFile(guard, os.O_WRONLY, 0)
+	f, err := os.OpenFile(lockFile, os.O_WRONLY, 0)
 	if err != nil {
 		return nil, fmt.Errorf("lock of the network namespace: %w", err)
 	}

@@ -30,7 +30,7 @@ func links(t *testing.T) []string {
 	return names
 }
 
-func TestANamespaceIsThereUntilItIsReleased(t *testing.T) {
+func TestNamespacePersistsUntilReleased(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	path := filepath.Join(t.TempDir(), "ns")
 	before := links(t)
@@ -40,7 +40,7 @@ func TestANamespaceIsThereUntilItIsReleased(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = netns.Release(path) }) // where the test has failed
+	t.Cleanup(func() { _ = netns.Release(path) }) // in case the test fails early
 	if !netns.Held(path) {
 		t.Error("not held")
 	}
@@ -63,7 +63,7 @@ func TestANamespaceIsThereUntilItIsReleased(t *testing.T) {
 	}
 }
 
-func TestANamespaceThatCannotBeSetUpIsNotThere(t *testing.T) {
+func TestFailedSetupLeavesNoNamespace(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	path := filepath.Join(t.TempDir(), "ns")
 	broken := errors.New("broken")
@@ -75,7 +75,7 @@ func TestANamespaceThatCannotBeSetUpIsNotThere(t *testing.T) {
 	}
 }
 
-func TestOneAtATimeIsAlone(t *testing.T) {
+func TestAloneIsExclusive(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	unlock, err := netns.Alone()
 	if err != nil {
@@ -98,8 +98,8 @@ func TestOneAtATimeIsAlone(t *testing.T) {
 	(<-second)()
 }
 
-// A task in the host's network can open what names that, whoever it runs as.
-func TestATaskCannotKeepTheLock(t *testing.T) {
+// Any task in the host's network can open the namespace's file, whichever user it runs as.
+func TestTaskCannotHoldNamespaceLock(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	theirs, err := os.Open("/proc/self/ns/net")
 	if err != nil {
@@ -129,7 +129,7 @@ func TestATaskCannotKeepTheLock(t *testing.T) {
 	}
 }
 
-func TestEachNetworkHasALockOfItsOwn(t *testing.T) {
+func TestEachNamespaceHasItsOwnLock(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	unlock, err := netns.Alone()
 	if err != nil {

@@ -25,7 +25,7 @@ func Listening() (map[uint64][]uint16, error) {
 			return nil, fmt.Errorf("list listening sockets: %w", err)
 		}
 		for _, m := range messages {
-			cgroup, port, err := read(m)
+			cgroup, port, err := parseDiagMessage(m)
 			if err != nil {
 				return nil, fmt.Errorf("list listening sockets: %w", err)
 			}
@@ -67,7 +67,7 @@ func dump(family uint8) ([][]byte, error) {
 var errShort = errors.New("the kernel's answer is too short")
 
 // parseDiagMessage parses an inet_diag_msg and its cgroup attribute.
-func read(m []byte) (cgroup uint64, port uint16, err error) {
+func parseDiagMessage(m []byte) (cgroup uint64, port uint16, err error) {
 	if len(m) < responseSize {
 		return 0, 0, errShort
 	}

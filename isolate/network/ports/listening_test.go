@@ -21,7 +21,7 @@ func TestMain(m *testing.M) {
 	if port := os.Getenv("LISTEN"); port != "" {
 		l, err := net.Listen("tcp", ":"+port)
 		fmt.Println(err)
-		io.Copy(io.Discard, os.Stdin) // until we are killed
+		io.Copy(io.Discard, os.Stdin) // block until the test kills this process
 		l.Close()
 	}
 	goleak.VerifyTestMain(m)
@@ -38,7 +38,7 @@ func unified(t *testing.T) string {
 	return ""
 }
 
-func TestSocketsAreToldByCgroup(t *testing.T) {
+func TestListeningGroupsPortsByCgroup(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	outer, err := os.MkdirTemp(unified(t), "muster-probe-")
 	if err != nil {
@@ -93,7 +93,7 @@ func TestSocketsAreToldByCgroup(t *testing.T) {
 	}
 }
 
-func TestACgroupThatHasGoneHasNone(t *testing.T) {
+func TestCgroupsOfMissingDirectoryIsEmpty(t *testing.T) {
 	if inodes, err := ports.Cgroups("/sys/fs/cgroup/muster-none"); err != nil || len(inodes) != 0 {
 		t.Errorf("%v, %v", inodes, err)
 	}

@@ -75,21 +75,21 @@ func owner(client, server netip.AddrPort) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	id, port, err := read(messages[0])
+	id, port, err := parseDiagMessage(messages[0])
 	if err != nil {
 		return "", err
 	}
 	if port != client.Port() || messages[0][1] == stateListen { // the kernel returned another socket, because ours is gone
 		return "", errNoSocket
 	}
-	return path(id)
+	return cgroupPath(id)
 }
 
 // fileKernfs is FILEID_KERNFS of Linux's linux/exportfs.h.
 const fileKernfs = 0xfe
 
 // cgroupPath returns the path of the cgroup with the given ID. IDs are never reused.
-func path(id uint64) (string, error) {
+func cgroupPath(id uint64) (string, error) {
 	roots, err := state.Hierarchies()
 	if err != nil {
 		return "", err

@@ -43,7 +43,7 @@ func TestOwnerOfASocket(t *testing.T) {
 		if got, err := ports.Owner(client, server); err != nil || got != own {
 			t.Errorf("%s: %q, %v, want %q", at, got, err, own)
 		}
-		if err := c.(*net.TCPConn).SetLinger(0); err != nil { // nothing is left of it
+		if err := c.(*net.TCPConn).SetLinger(0); err != nil { // close without leaving a TIME_WAIT socket
 			t.Fatal(err)
 		}
 		c.Close()

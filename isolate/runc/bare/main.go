@@ -44,13 +44,13 @@ func measure(bundle string) error {
 		return unix.Exec(fmt.Sprint("/proc/self/fd/", sealed.Fd()), os.Args, []string{"GOMAXPROCS=1"})
 	}
 	for range rounds {
-		before := used()
+		before := cpuTime()
 		for range each {
 			if err := run(bundle); err != nil {
 				return err
 			}
 		}
-		fmt.Println((used() - before).Seconds() * 1e3 / each)
+		fmt.Println((cpuTime() - before).Seconds() * 1e3 / each)
 	}
 	return nil
 }
@@ -93,7 +93,7 @@ func config(bundle string) *configs.Config {
 }
 
 // cpuTime returns the CPU time of this process and its reaped children.
-func used() (total time.Duration) {
+func cpuTime() (total time.Duration) {
 	for _, who := range []int{unix.RUSAGE_SELF, unix.RUSAGE_CHILDREN} {
 		var u unix.Rusage
 		_ = unix.Getrusage(who, &u) // cannot fail for these arguments

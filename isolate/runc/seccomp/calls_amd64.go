@@ -12,7 +12,7 @@ const (
 )
 
 // multiplexed lists the 32-bit system calls that dispatch to other calls, indexed by their first argument.
-var joint = map[string][]string{
+var multiplexed = map[string][]string{
 	"socketcall": {1: "socket", "bind", "connect", "listen", "accept", "getsockname", "getpeername", "socketpair", "send", "recv",
 		"sendto", "recvfrom", "shutdown", "setsockopt", "getsockopt", "sendmsg", "recvmsg", "accept4", "recvmmsg", "sendmmsg"},
 	"ipc": {1: "semop", "semget", "semctl", "semtimedop", 11: "msgsnd", "msgrcv", "msgget", "msgctl", 21: "shmat", "shmdt", "shmget", "shmctl"},

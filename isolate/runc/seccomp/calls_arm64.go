@@ -11,7 +11,7 @@ const (
 	architecture32         = unix.AUDIT_ARCH_ARM
 )
 
-var joint map[string][]string // this architecture has no multiplexed system calls
+var multiplexed map[string][]string // this architecture has no multiplexed system calls
 
 // native lists the additional system calls that are allowed on this architecture.
 var native = []uint32{

@@ -64,7 +64,7 @@ func join(parts ...[]step) []step {
 }
 
 // compileConditions returns code that returns result if all conditions hold, and otherwise falls through.
-func when32(all []condition, answered uint32) []unix.SockFilter {
+func compileConditions(all []condition, result uint32) []unix.SockFilter {
 	var steps []step
 	var ends []int // for each step, the end of its comparison
 	for _, c := range all {
@@ -89,5 +89,5 @@ func when32(all []condition, answered uint32) []unix.SockFilter {
 		s.code.Jt, s.code.Jf = to(s.yes), to(s.no)
 		code = append(code, s.code)
 	}
-	return append(code, answer(answered))
+	return append(code, answer(result))
 }

@@ -48,7 +48,7 @@ func Compile(body []byte, caps []string) ([]byte, error) {
 }
 
 func (p *profile) compile(m machine) ([]unix.SockFilter, error) {
-	native, other := p.listed()
+	native, other := p.coveredArchitectures()
 	if !native {
 		return nil, fmt.Errorf("archMap: %s, this machine's, is not there", nativeName)
 	}
@@ -70,7 +70,7 @@ func (p *profile) program(m machine, table []call) []unix.SockFilter {
 	usual, _ := action(p.DefaultAction, p.DefaultErrnoRet) // validated by parse
 	bodies := make(map[uint32][]unix.SockFilter)
 	for _, c := range table {
-		if body := p.judge(m, c.name, usual); body != nil {
+		if body := p.compileCall(m, c.name, usual); body != nil {
 			bodies[c.number] = body
 		}
 	}
@@ -78,23 +78,23 @@ func (p *profile) program(m machine, table []call) []unix.SockFilter {
 	if usual&unix.SECCOMP_RET_ACTION_FULL == unix.SECCOMP_RET_ERRNO {
 		later = absent // like runc, return ENOSYS for calls that are newer than the profile
 	}
-	return append([]unix.SockFilter{load(numberAt)}, seek(segments(bodies, usual, later))...)
+	return append([]unix.SockFilter{load(numberAt)}, searchSegments(segments(bodies, usual, later))...)
 }
 
 // compileCall returns the code for one system call, or nil if the default action applies. As in runc, a rule with the
 // default action is ignored, so that other rules can make exceptions to it.
-func (p *profile) judge(m machine, name string, usual uint32) []unix.SockFilter {
+func (p *profile) compileCall(m machine, name string, usual uint32) []unix.SockFilter {
 	var code []unix.SockFilter
 	for i := range p.Syscalls {
 		r := &p.Syscalls[i]
 		answered, _ := action(r.Action, r.ErrnoRet) // validated by parse
-		if answered == usual || !r.counts(m) {
+		if answered == usual || !r.appliesTo(m) {
 			continue
 		}
 		if !r.names(name) {
-			for number, one := range joint[name] { // their real arguments are in memory and cannot be checked
+			for number, one := range multiplexed[name] { // their real arguments are in memory and cannot be checked
 				if one != "" && r.names(one) {
-					code = append(code, when32([]condition{{Op: "SCMP_CMP_MASKED_EQ", Value: 0xffff, ValueTwo: uint64(number)}}, answered)...)
+					code = append(code, compileConditions([]condition{{Op: "SCMP_CMP_MASKED_EQ", Value: 0xffff, ValueTwo: uint64(number)}}, answered)...)
 				}
 			}
 			continue
@@ -103,7 +103,7 @@ func (p *profile) judge(m machine, name string, usual uint32) []unix.SockFilter 
 			return []unix.SockFilter{answer(answered)} // an unconditional rule overrides conditional ones
 		}
 		for _, all := range alternatives(r.Args) {
-			code = append(code, when32(all, answered)...)
+			code = append(code, compileConditions(all, answered)...)
 		}
 	}
 	if code == nil {
@@ -165,12 +165,12 @@ func segments(bodies map[uint32][]unix.SockFilter, usual, later uint32) []segmen
 }
 
 // searchSegments returns code that finds the segment of the system call number by binary search.
-func seek(all []segment) []unix.SockFilter {
+func searchSegments(all []segment) []unix.SockFilter {
 	if len(all) == 1 {
 		return all[0].body
 	}
 	half := len(all) / 2
-	low, high := seek(all[:half]), seek(all[half:])
+	low, high := searchSegments(all[:half]), searchSegments(all[half:])
 	p := []unix.SockFilter{
 		jump(unix.BPF_JGE, all[half].first, 0, 1),
 		{Code: unix.BPF_JMP | unix.BPF_JA, K: uint32(len(low))},

@@ -40,7 +40,7 @@ func Filter() []byte { return encode(program()) }
 
 // Counted prepends rules to filter that stop a container from changing the project ID of its files, which would let it
 // evade its disk quota.
-func Counted(filter []byte) []byte { return append(encode(attributes()), filter...) }
+func Counted(filter []byte) []byte { return append(encode(denyAttributeChanges()), filter...) }
 
 func encode(code []unix.SockFilter) []byte {
 	out := make([]byte, 0, 8*len(code))
@@ -76,7 +76,7 @@ func program() []unix.SockFilter {
 // denyAttributeChanges returns code that denies setting file attributes. That includes the project ID and all flags:
 // one flag makes new files inherit the directory's project, and the filter cannot see which ones are set. Other calls
 // fall through to the following code. It also covers 32-bit programs, which a profile may allow.
-func attributes() []unix.SockFilter {
+func denyAttributeChanges() []unix.SockFilter {
 	const ioctl32, setFlags32 = 54, 0x40046602                 // on i386 and ARM
 	const setAttributes, fileSetattr = 0x401c5820, uint32(469) // FS_IOC_FSSETXATTR, and the newer equivalent system call
 	return []unix.SockFilter{

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// run is the kernel's interpreter for the instructions that the filter has.
+// run emulates the kernel's BPF interpreter for the instructions that the built-in filter uses.
 func run(t *testing.T, code []unix.SockFilter, arch, number, arg uint32) uint32 {
 	t.Helper()
 	var a uint32
@@ -46,7 +46,7 @@ func run(t *testing.T, code []unix.SockFilter, arch, number, arg uint32) uint32 
 	return 0
 }
 
-func TestEveryNumberIsAnsweredAsTheListSays(t *testing.T) {
+func TestFilterMatchesAllowList(t *testing.T) {
 	judged := []uint32{unix.SYS_CLONE, unix.SYS_CLONE3, unix.SYS_SOCKET, unix.SYS_PERSONALITY}
 	for number := uint32(0); number <= lastKnown; number++ {
 		if slices.Contains(judged, number) {
@@ -62,7 +62,7 @@ func TestEveryNumberIsAnsweredAsTheListSays(t *testing.T) {
 	}
 }
 
-func TestArgumentsAndStrangersAreJudged(t *testing.T) {
+func TestFilterChecksArgumentsAndArchitecture(t *testing.T) {
 	for name, c := range map[string]struct{ arch, number, arg, want uint32 }{
 		"a thread":                {architecture, unix.SYS_CLONE, unix.CLONE_VM | unix.CLONE_THREAD, allow},
 		"a user namespace":        {architecture, unix.SYS_CLONE, unix.CLONE_NEWUSER, deny},
@@ -86,9 +86,9 @@ func TestArgumentsAndStrangersAreJudged(t *testing.T) {
 	}
 }
 
-// Whose disk is counted may do all that others may, also by a profile, but for setting what it counts for.
-func TestAttributesOfCountedFilesStay(t *testing.T) {
-	all := append(attributes(), answer(allow))
+// With project quotas, a container can do everything that it otherwise could, except change the project of its files.
+func TestQuotaFilterDeniesAttributeChanges(t *testing.T) {
+	all := append(denyAttributeChanges(), answer(allow))
 	for _, c := range []struct{ arch, number, arg, want uint32 }{
 		{architecture, unix.SYS_IOCTL, unix.FS_IOC_SETFLAGS, deny}, {architecture, unix.SYS_IOCTL, 0x401c5820, deny}, {architecture, 469, 0, deny},
 		{architecture, unix.SYS_IOCTL, unix.FS_IOC_GETFLAGS, allow}, {architecture, unix.SYS_IOCTL, unix.TCGETS, allow},
@@ -100,7 +100,7 @@ func TestAttributesOfCountedFilesStay(t *testing.T) {
 			t.Errorf("%+v: %#x", c, got)
 		}
 	}
-	if own := append(attributes(), program()...); run(t, own, architecture, unix.SYS_MOUNT, 0) != deny || run(t, own, architecture, unix.SYS_IOCTL, 0) != allow {
+	if own := append(denyAttributeChanges(), program()...); run(t, own, architecture, unix.SYS_MOUNT, 0) != deny || run(t, own, architecture, unix.SYS_IOCTL, 0) != allow {
 		t.Error("what is behind it does not count")
 	}
 }

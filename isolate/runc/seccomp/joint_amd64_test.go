@@ -2,8 +2,8 @@ package seccomp
 
 import "testing"
 
-// What a rule names is also refused to those who come to it by another number.
-func TestCallsThatStandForOthersAreJudgedAsThose(t *testing.T) {
+// A rule also applies when its system call is made through socketcall or ipc.
+func TestRulesApplyToMultiplexedCalls(t *testing.T) {
 	code := compiled(t, `{"defaultAction":"SCMP_ACT_ALLOW","architectures":["`+nativeName+`","`+otherName+`"],"syscalls":[
 		{"names":["connect","shmat"],"action":"SCMP_ACT_ERRNO"}]}`, machine{})
 	const socketcall, ipc = 102, 117

@@ -47,12 +47,12 @@ type rule struct {
 	Action   string      `json:"action"`
 	ErrnoRet *uint32     `json:"errnoRet"`
 	Args     []condition `json:"args"`
-	Includes when        `json:"includes"`
-	Excludes when        `json:"excludes"`
+	Includes ruleScope   `json:"includes"`
+	Excludes ruleScope   `json:"excludes"`
 }
 
 // ruleScope selects the containers and machines that a rule applies to.
-type when struct {
+type ruleScope struct {
 	Arches    []string `json:"arches"`
 	Caps      []string `json:"caps"`
 	MinKernel string   `json:"minKernel"`
@@ -117,7 +117,7 @@ func (r *rule) check() error {
 			return fmt.Errorf("args[%d].op: %q is none", i, c.Op)
 		}
 	}
-	for field, w := range map[string]when{"includes": r.Includes, "excludes": r.Excludes} {
+	for field, w := range map[string]ruleScope{"includes": r.Includes, "excludes": r.Excludes} {
 		if _, err := version(w.MinKernel); w.MinKernel != "" && err != nil {
 			return fmt.Errorf("%s.minKernel: %w", field, err)
 		}
@@ -179,7 +179,7 @@ func (r *rule) names(call string) bool { return r.Name == call || slices.Contain
 
 // appliesTo reports whether the rule applies to m. As in Docker and Mesos, only the native architecture is matched,
 // even for 32-bit programs.
-func (r *rule) counts(m machine) bool {
+func (r *rule) appliesTo(m machine) bool {
 	in, out := r.Includes, r.Excludes
 	switch {
 	case len(in.Arches) > 0 && !slices.Contains(in.Arches, nativeArch):
@@ -204,7 +204,7 @@ func (m machine) atLeast(text string) bool {
 }
 
 // coveredArchitectures reports whether the profile covers the native architecture and its 32-bit counterpart.
-func (p *profile) listed() (native, other bool) {
+func (p *profile) coveredArchitectures() (native, other bool) {
 	if len(p.Architectures) == 0 && len(p.ArchMap) == 0 {
 		return true, false
 	}

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// interpret is the kernel's interpreter for the instructions of compiled profiles.
+// interpret emulates the kernel's BPF interpreter for the instructions of compiled profiles.
 func interpret(t *testing.T, code []unix.SockFilter, arch, number uint32, args ...uint64) uint32 {
 	t.Helper()
 	memory := map[uint32]uint32{numberAt: number, archAt: arch}
@@ -65,7 +65,7 @@ func compiled(t *testing.T, body string, m machine) []unix.SockFilter {
 	return code
 }
 
-func TestComparisonsAreOfSixtyFourBits(t *testing.T) {
+func TestComparisonsUseAll64Bits(t *testing.T) {
 	const edge = 1<<32 + 5
 	values := []uint64{0, 4, 5, 6, 1 << 32, edge - 1, edge, edge + 1, 2 << 32, 1<<63 + 5, ^uint64(0)}
 	for op, holds := range map[string]func(uint64) bool{
@@ -88,7 +88,7 @@ func TestComparisonsAreOfSixtyFourBits(t *testing.T) {
 	}
 }
 
-func TestConditionsAreJoinedAsInRunc(t *testing.T) {
+func TestConditionsAreCombinedAsInRunc(t *testing.T) {
 	code := compiled(t, `{"defaultAction":"SCMP_ACT_ERRNO","syscalls":[
 		{"names":["read"],"action":"SCMP_ACT_ALLOW","args":[{"index":0,"op":"SCMP_CMP_EQ","value":1},{"index":1,"op":"SCMP_CMP_EQ","value":2}]},
 		{"names":["write"],"action":"SCMP_ACT_ALLOW","args":[{"index":0,"op":"SCMP_CMP_EQ","value":1},{"index":0,"op":"SCMP_CMP_EQ","value":2}]},
@@ -121,7 +121,7 @@ func TestConditionsAreJoinedAsInRunc(t *testing.T) {
 	}
 }
 
-func TestRulesCountForSomeContainersAndMachines(t *testing.T) {
+func TestRulesHonorIncludesAndExcludes(t *testing.T) {
 	const body = `{"defaultAction":"SCMP_ACT_ERRNO","defaultErrnoRet":38,"syscalls":[
 		{"names":["mount","no_such_call"],"action":"SCMP_ACT_ALLOW","includes":{"caps":["CAP_SYS_ADMIN"]}},
 		{"names":["bpf"],"action":"SCMP_ACT_ERRNO","errnoRet":7,"excludes":{"caps":["CAP_BPF"]}},
@@ -150,7 +150,7 @@ func TestRulesCountForSomeContainersAndMachines(t *testing.T) {
 	}
 }
 
-func TestProgramsOfTheOtherWidthAreJudgedByTheirOwnNumbers(t *testing.T) {
+func Test32BitProgramsUseTheirOwnSyscallNumbers(t *testing.T) {
 	if len(numbers32) == 0 {
 		t.Skip("this architecture runs no 32-bit programs")
 	}
@@ -167,9 +167,9 @@ func TestProgramsOfTheOtherWidthAreJudgedByTheirOwnNumbers(t *testing.T) {
 	}
 }
 
-// Docker leaves out rules that say what is so anyway, takes EPERM for an error without a
-// number, and of architectures knows the machine's alone.
-func TestRulesMeanWhatTheyDoToDocker(t *testing.T) {
+// Docker ignores rules that repeat the default action, uses EPERM if a rule has no errno, and matches only the native
+// architecture.
+func TestRuleSemanticsMatchDocker(t *testing.T) {
 	code := compiled(t, `{"defaultAction":"SCMP_ACT_ERRNO","defaultErrnoRet":38,"architectures":["`+nativeName+`","`+otherName+`"],"syscalls":[
 		{"names":["ptrace"],"action":"SCMP_ACT_ERRNO","errnoRet":38},
 		{"names":["ptrace"],"action":"SCMP_ACT_ALLOW","args":[{"index":0,"op":"SCMP_CMP_MASKED_EQ","value":15,"valueTwo":241}]},
@@ -191,7 +191,7 @@ func TestRulesMeanWhatTheyDoToDocker(t *testing.T) {
 	}
 }
 
-func TestBadProfilesAreRefusedByField(t *testing.T) {
+func TestInvalidProfileErrorsNameTheField(t *testing.T) {
 	for body, want := range map[string]string{
 		`{`:               "unexpected EOF",
 		`{"syscalls":[]}`: "defaultAction: is missing",
@@ -215,8 +215,8 @@ func TestBadProfilesAreRefusedByField(t *testing.T) {
 	}
 }
 
-// The profile in the format of Docker's own, with what it has of everything.
-func TestDockersFormatFitsTheKernel(t *testing.T) {
+// The test profile has the format of Docker's default profile and uses all of its features.
+func TestDockerProfileFitsKernelLimit(t *testing.T) {
 	body, err := os.ReadFile("testdata/profile.json")
 	if err != nil {
 		t.Fatal(err)

@@ -15,7 +15,7 @@ import (
 )
 
 // seccompFilter returns the seccomp program that the container's first process installs.
-func filter(task *state.Task) []byte {
+func seccompFilter(task *state.Task) []byte {
 	switch {
 	case !task.Seccomp:
 		return nil
@@ -48,14 +48,14 @@ func raiseLimits(pid int, limits []state.Rlimit) error {
 }
 
 // mountShm mounts the container's /dev/shm. Its content counts towards the container's memory.
-func (s *stager) shm(task *state.Task) {
+func (s *stager) mountShm(task *state.Task) {
 	target, r := s.mkdir("/dev/shm"), &task.Rights
 	if task.Parent != nil && r.ParentIPC {
-		s.shareMemory(task.Parent, target)
+		s.mountParentShm(task.Parent, target)
 		return
 	}
 	if r.HostIPC {
-		s.onto(state.Mount{Source: "/dev/shm", Target: "/dev/shm", Write: true}, target)
+		s.bindAt(state.Mount{Source: "/dev/shm", Target: "/dev/shm", Write: true}, target)
 		return
 	}
 	s.mount("tmpfs", target, unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, fmt.Sprintf("mode=1777,size=%d", r.Shm))
@@ -63,7 +63,7 @@ func (s *stager) shm(task *state.Task) {
 
 // makeDevice creates a device file below /dev. That is a tmpfs private to the container, so the path cannot lead
 // anywhere else.
-func (s *stager) device(d state.Device) {
+func (s *stager) makeDevice(d state.Device) {
 	if s.err != nil {
 		return
 	}
@@ -76,6 +76,6 @@ func (s *stager) device(d state.Device) {
 	if err == nil || errors.Is(err, unix.EEXIST) { // EEXIST: it is one of the default devices
 		err = errors.Join(os.Chmod(path, os.FileMode(d.Mode)), os.Chown(path, d.UID, d.GID)) // Chmod is not affected by the umask
 	}
-	s.failed(err, "make device %s", d.Path)
-	s.give(path)
+	s.recordError(err, "make device %s", d.Path)
+	s.shiftOwner(path)
 }

@@ -58,7 +58,7 @@ func (s *streams) serveOutput(conn *net.UnixConn) {
 		return
 	}
 	s.readers[r] = true
-	s.begin()
+	s.startOutput()
 	s.mu.Unlock()
 	_, _, _ = state.ReadFrame(conn) // a reader sends nothing, so this blocks until it disconnects
 	s.mu.Lock()
@@ -67,7 +67,7 @@ func (s *streams) serveOutput(conn *net.UnixConn) {
 }
 
 // startOutput unblocks the pumps that wait for a first reader. The caller must hold mu.
-func (s *streams) begin() {
+func (s *streams) startOutput() {
 	if !s.begun {
 		s.begun = true
 		close(s.first)
@@ -94,7 +94,7 @@ func (s *streams) serveInput(conn *net.UnixConn) {
 		var kind byte
 		var data []byte
 		if kind, data, err = state.ReadFrame(conn); err == nil {
-			err = s.input(conn, kind, data)
+			err = s.handleInputFrame(conn, kind, data)
 		}
 	}
 	s.mu.Lock()
@@ -103,7 +103,7 @@ func (s *streams) serveInput(conn *net.UnixConn) {
 }
 
 // handleInputFrame handles one frame from the client that is attached to the input.
-func (s *streams) input(conn *net.UnixConn, kind byte, data []byte) error {
+func (s *streams) handleInputFrame(conn *net.UnixConn, kind byte, data []byte) error {
 	stdin := s.stdin // no lock needed: only the single input client changes it
 	switch {
 	case kind == state.FrameWindow && s.term && len(data) == 4 && stdin != nil:
@@ -111,18 +111,18 @@ func (s *streams) input(conn *net.UnixConn, kind byte, data []byte) error {
 	case kind != state.FrameStdin || stdin == nil:
 		return nil
 	case len(data) == 0 && s.term:
-		return feed(stdin, conn, []byte{eot})
+		return writeStdin(stdin, conn, []byte{eot})
 	case len(data) == 0:
 		s.mu.Lock()
 		s.stdin = nil
 		s.mu.Unlock()
 		return stdin.Close()
 	}
-	return feed(stdin, conn, data)
+	return writeStdin(stdin, conn, data)
 }
 
 // writeStdin writes data to stdin. The command may never read it, so writeStdin stops when the client disconnects.
-func feed(stdin *os.File, conn *net.UnixConn, data []byte) error {
+func writeStdin(stdin *os.File, conn *net.UnixConn, data []byte) error {
 	for {
 		if err := stdin.SetWriteDeadline(time.Now().Add(time.Second)); err != nil {
 			return err
@@ -163,7 +163,7 @@ func (s *streams) pump(from source) {
 	for late := 0; late <= pipeSize; {
 		n, err := from.file.Read(buf)
 		if errors.Is(err, os.ErrDeadlineExceeded) { // drain's deadline passed, perhaps because of slow readers: flush the pipe
-			n, err = from.left(buf)
+			n, err = from.readBuffered(buf)
 			late += len(buf)
 		}
 		if n > 0 {
@@ -183,7 +183,7 @@ func (s *streams) pump(from source) {
 }
 
 // readBuffered reads the data that is already available, without blocking.
-func (from source) left(buf []byte) (n int, err error) {
+func (from source) readBuffered(buf []byte) (n int, err error) {
 	conn, err := from.file.SyscallConn()
 	if err != nil {
 		return 0, err
@@ -216,7 +216,7 @@ func (r *reader) write(kind byte, data []byte, bounded bool) error {
 	defer r.mu.Unlock()
 	var until time.Time
 	if bounded {
-		until = time.Now().Add(slowest)
+		until = time.Now().Add(readerTimeout)
 	}
 	if err := r.conn.SetWriteDeadline(until); err != nil {
 		return err
@@ -231,14 +231,14 @@ func (s *streams) drain() {
 	}
 	select {
 	case <-s.first:
-	case <-s.unread():
+	case <-s.firstReaderDeadline():
 	}
 	s.mu.Lock()
-	s.begin()
+	s.startOutput()
 	s.mu.Unlock()
 	for _, from := range s.sources {
 		// The container may have passed the write end to another process, which could keep it open forever.
-		_ = from.file.SetReadDeadline(time.Now().Add(slowest)) // fails only if the source is already finished
+		_ = from.file.SetReadDeadline(time.Now().Add(readerTimeout)) // fails only if the source is already finished
 	}
 	s.pumps.Wait()
 	s.socket.Close()
@@ -255,9 +255,9 @@ func (s *streams) drain() {
 }
 
 // firstReaderDeadline returns a channel that fires when drain should stop waiting for a first reader.
-func (s *streams) unread() <-chan time.Time {
+func (s *streams) firstReaderDeadline() <-chan time.Time {
 	if !s.debug {
 		return time.After(0)
 	}
-	return time.After(unread)
+	return time.After(firstReaderTimeout)
 }

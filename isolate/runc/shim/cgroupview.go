@@ -68,9 +68,9 @@ func (s *stager) makeCgroupMountPoints() {
 		return
 	}
 	for _, h := range hierarchies {
-		s.failed(os.Mkdir(filepath.Join(target, h.dir), 0o755), "mount point of cgroup hierarchy %s", h.dir)
+		s.recordError(os.Mkdir(filepath.Join(target, h.dir), 0o755), "mount point of cgroup hierarchy %s", h.dir)
 		for _, name := range h.links {
-			s.failed(os.Symlink(h.dir, filepath.Join(target, name)), "link to cgroup hierarchy %s", h.dir)
+			s.recordError(os.Symlink(h.dir, filepath.Join(target, name)), "link to cgroup hierarchy %s", h.dir)
 		}
 	}
 	s.mount("", target, flags|unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY, "")

@@ -65,12 +65,12 @@ func startDebug(dir state.Dir, task *state.Task) (*container, error) {
 	if err := raiseLimits(c.started.PID, task.Rights.Limits); err != nil {
 		return c, err
 	}
-	_, err = c.line.file.Write(message)
+	_, err = c.conn.file.Write(message)
 	if err == nil {
-		err = c.line.send(task.Rights.Limits, filter(task))
+		err = c.conn.send(task.Rights.Limits, seccompFilter(task))
 	}
 	// A first process that failed has reported why and stopped reading, so prefer its error.
-	if failed := c.began(); failed != nil {
+	if failed := c.awaitExec(); failed != nil {
 		return c, failed
 	}
 	if err != nil {
@@ -123,7 +123,7 @@ func (c *container) fork(parent *os.File) error {
 func joining(task *state.Task) ([]byte, error) {
 	sets := capabilities(&task.Rights)
 	flags := uint32(unix.CLONE_NEWNS | unix.CLONE_NEWPID | unix.CLONE_NEWNET | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS | unix.CLONE_NEWCGROUP)
-	if user := fmt.Sprintf("/proc/%d/ns/user", task.Parent.PID); !same(user, "/proc/self/ns/user") {
+	if user := fmt.Sprintf("/proc/%d/ns/user", task.Parent.PID); !sameNamespace(user, "/proc/self/ns/user") {
 		flags |= unix.CLONE_NEWUSER
 	}
 	var identity bytes.Buffer

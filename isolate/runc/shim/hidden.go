@@ -29,9 +29,9 @@ func hiddenIn(source *os.File, m state.Mount, hidden []string) ([]string, error)
 	var below []string
 	for _, dir := range hidden {
 		switch {
-		case lies(real, dir) && !lies(m.Within, dir):
+		case isWithin(real, dir) && !isWithin(m.Within, dir):
 			return nil, fmt.Errorf("%s is in %s, which no container may see", m.Source, dir)
-		case lies(dir, real) && dir != real:
+		case isWithin(dir, real) && dir != real:
 			below = append(below, strings.TrimPrefix(dir, real))
 		}
 	}
@@ -39,12 +39,12 @@ func hiddenIn(source *os.File, m state.Mount, hidden []string) ([]string, error)
 }
 
 // isWithin reports whether path is dir or is inside it.
-func lies(path, dir string) bool {
+func isWithin(path, dir string) bool {
 	return path == dir || strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/")
 }
 
 // cover hides target, if it exists, by mounting an empty directory or an empty file over it.
-func (s *stager) cover(p place, target string) error {
+func (s *stager) cover(p mountBase, target string) error {
 	on, err := p.open(target)
 	if err != nil {
 		return ignoreAbsent(err)
@@ -58,7 +58,7 @@ func (s *stager) cover(p place, target string) error {
 		path = s.scratch()
 		s.mount("tmpfs", path, 0, "mode=755,size=64k,nr_inodes=64")
 	} else {
-		path = s.nothing()
+		path = s.emptyFile()
 	}
 	if s.err != nil {
 		return s.err
@@ -72,10 +72,10 @@ func (s *stager) cover(p place, target string) error {
 }
 
 // emptyFile returns the path of an empty file.
-func (s *stager) nothing() string {
+func (s *stager) emptyFile() string {
 	path := filepath.Join(filepath.Dir(s.root), "nothing")
 	if s.err == nil {
-		s.failed(touch(path), "empty file")
+		s.recordError(touch(path), "empty file")
 	}
 	return path
 }

@@ -29,19 +29,19 @@ func initArgs(task *state.Task) []string {
 }
 
 // initConn is the shim's end of the socket to the container's first process.
-type line struct{ file *os.File }
+type initConn struct{ file *os.File }
 
 // newInitConn creates the socket pair, and returns the shim's end and the container's end.
-func newLine() (line, *os.File, error) {
+func newInitConn() (initConn, *os.File, error) {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
-		return line{}, nil, fmt.Errorf("socket pair: %w", err)
+		return initConn{}, nil, fmt.Errorf("socket pair: %w", err)
 	}
-	return line{os.NewFile(uintptr(pair[0]), "line")}, os.NewFile(uintptr(pair[1]), "line"), nil
+	return initConn{os.NewFile(uintptr(pair[0]), "line")}, os.NewFile(uintptr(pair[1]), "line"), nil
 }
 
 // send sends the rlimits and the seccomp filter. The socket buffers them until the first process reads them.
-func (l line) send(limits []state.Rlimit, filter []byte) error {
+func (l initConn) send(limits []state.Rlimit, filter []byte) error {
 	message := binary.NativeEndian.AppendUint32(nil, uint32(len(limits)))
 	for _, r := range limits {
 		message = binary.NativeEndian.AppendUint64(message, uint64(r.Resource))
@@ -54,7 +54,7 @@ func (l line) send(limits []state.Rlimit, filter []byte) error {
 }
 
 // next returns the next report from the first process. ok is false once that process has exited.
-func (l line) next() (kind byte, value int32, ok bool) {
+func (l initConn) next() (kind byte, value int32, ok bool) {
 	var message [8]byte
 	if _, err := io.ReadFull(l.file, message[:]); err != nil {
 		return 0, 0, false

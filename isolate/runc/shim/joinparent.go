@@ -17,7 +17,7 @@ import (
 
 // joinParent configures a container to share its parent's namespaces, and prepares the parent's cgroup for child
 // cgroups. The network namespace is joined separately, by path. The returned function closes the namespace files.
-func nest(config *configs.Config, task *state.Task) (func(), error) {
+func joinParent(config *configs.Config, task *state.Task) (func(), error) {
 	var open []*os.File
 	release := func() {
 		for _, f := range open {
@@ -39,7 +39,7 @@ func nest(config *configs.Config, task *state.Task) (func(), error) {
 	}
 	for kind, name := range shared {
 		path := fmt.Sprintf("/proc/%d/ns/%s", task.Parent.PID, name)
-		if same(path, "/proc/self/ns/"+name) {
+		if sameNamespace(path, "/proc/self/ns/"+name) {
 			config.Namespaces.Remove(kind) // the parent uses the host's namespace
 			continue
 		}
@@ -57,7 +57,7 @@ func nest(config *configs.Config, task *state.Task) (func(), error) {
 }
 
 // sameNamespace reports whether two files in /proc/PID/ns refer to the same namespace.
-func same(a, b string) bool {
+func sameNamespace(a, b string) bool {
 	first, err := os.Stat(a)
 	if err != nil {
 		return false
@@ -68,17 +68,17 @@ func same(a, b string) bool {
 
 // mountParentShm mounts the parent's /dev/shm, which is part of sharing its IPC. A mount can be cloned only from inside
 // its own namespace, so a thread has to enter the parent's.
-func (s *stager) shareMemory(parent *state.Parent, target string) {
+func (s *stager) mountParentShm(parent *state.Parent, target string) {
 	if s.err != nil {
 		return
 	}
 	tree, err := copyMount(parent.PID, "/dev/shm")
 	if err != nil {
-		s.failed(err, "shared memory of its parent %s", parent.ID)
+		s.recordError(err, "shared memory of its parent %s", parent.ID)
 		return
 	}
 	defer unix.Close(tree)
-	s.failed(unix.MoveMount(tree, "", unix.AT_FDCWD, target, unix.MOVE_MOUNT_F_EMPTY_PATH), "mount /dev/shm of its parent")
+	s.recordError(unix.MoveMount(tree, "", unix.AT_FDCWD, target, unix.MOVE_MOUNT_F_EMPTY_PATH), "mount /dev/shm of its parent")
 }
 
 // copyMount returns a detached clone of the mount at path in the mount namespace of process pid.
@@ -114,7 +114,7 @@ func copyMountThere(pid int, path string) (int, error) {
 
 // killRemaining kills the processes that remain after a container's first process has exited: those of nested
 // containers, and everything that a debug container started.
-func (c *container) endRest() error {
+func (c *container) killRemaining() error {
 	if !c.task.Debug && !c.task.Rights.ParentPIDs && !c.task.Rights.HostPIDs && !state.HasBelow(c.started.Cgroups) {
 		return nil
 	}

@@ -17,8 +17,8 @@ import (
 
 // handOverToKeeper starts a process that runs only keep.c, and makes it the container's shim. It needs a twentieth of
 // the memory of a Go process.
-func (c *container) keep(lock *os.File) error {
-	defer c.line.file.Close()
+func (c *container) handOverToKeeper(lock *os.File) error {
+	defer c.conn.file.Close()
 	first, err := unix.PidfdOpen(c.started.PID, 0) // our child, so the PID stays valid until it is reaped
 	if err != nil {
 		return fmt.Errorf("open the first process: %w", err)
@@ -31,7 +31,7 @@ func (c *container) keep(lock *os.File) error {
 		&syscall.ProcAttr{
 			Dir:   "/",
 			Env:   os.Environ(),
-			Files: []uintptr{0, 1, 2, c.line.file.Fd(), lock.Fd(), uintptr(first)},
+			Files: []uintptr{0, 1, 2, c.conn.file.Fd(), lock.Fd(), uintptr(first)},
 			Sys:   &syscall.SysProcAttr{Setsid: true},
 		})
 	if err != nil {

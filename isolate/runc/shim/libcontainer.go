@@ -47,9 +47,9 @@ func config(task *state.Task, root string) *configs.Config {
 // and revocable tasks are killed first. The result is never below this process's own score, because lowering it
 // requires a privilege.
 // Linux: fs/proc/base.c, __set_oom_adj.
-func oomScore(lent bool) *int {
+func oomScore(revocable bool) *int {
 	score := 0
-	if lent {
+	if revocable {
 		score = 1000
 	}
 	if text, err := os.ReadFile("/proc/self/oom_score_adj"); err == nil {

@@ -15,7 +15,7 @@ import (
 )
 
 // mountImageRoot mounts the task's image as its root, and creates the directories that every container needs.
-func (s *stager) image(task *state.Task) {
+func (s *stager) mountImageRoot(task *state.Task) {
 	flags := uintptr(unix.MS_NODEV)
 	if task.Rights.Privileged {
 		flags = 0
@@ -34,39 +34,39 @@ func (s *stager) image(task *state.Task) {
 		s.mkdir("/" + dir)
 	}
 	if _, err := os.Lstat(filepath.Join(s.root, "tmp")); errors.Is(err, os.ErrNotExist) {
-		s.failed(os.Chmod(s.mkdir("/tmp"), 0o777|os.ModeSticky), "make /tmp")
+		s.recordError(os.Chmod(s.mkdir("/tmp"), 0o777|os.ModeSticky), "make /tmp")
 	}
-	s.give(s.mkdir(task.Dir))
-	s.expected(task)
+	s.shiftOwner(s.mkdir(task.Dir))
+	s.addRuntimeFiles(task)
 	if !task.Root.ReadOnly {
 		return
 	}
 	for _, dir := range task.Root.Writable { // each needs its own mount, because the root mount will be read-only
 		if at := s.mkdir(dir); s.err == nil && at != s.root {
-			s.failed(unix.Mount(at, at, "", unix.MS_BIND, ""), "volume of the image at %s", dir)
+			s.recordError(unix.Mount(at, at, "", unix.MS_BIND, ""), "volume of the image at %s", dir)
 		}
 	}
 }
 
 // addRuntimeFiles creates the files that images expect from the container runtime. Older JVMs find no file systems
 // without /etc/mtab, and scripts detect Docker by /.dockerenv.
-func (s *stager) expected(task *state.Task) {
+func (s *stager) addRuntimeFiles(task *state.Task) {
 	mtab := filepath.Join(s.mkdir("/etc"), "mtab")
 	if s.err != nil {
 		return
 	}
 	if err := os.Symlink("/proc/mounts", mtab); !errors.Is(err, os.ErrExist) {
-		s.failed(err, "make /etc/mtab")
+		s.recordError(err, "make /etc/mtab")
 	}
 	if task.Docker {
 		path := filepath.Join(s.root, ".dockerenv")
 		f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o755)
 		if err == nil {
 			err = f.Close()
-			s.give(path)
+			s.shiftOwner(path)
 		}
 		if !errors.Is(err, os.ErrExist) {
-			s.failed(err, "make /.dockerenv")
+			s.recordError(err, "make /.dockerenv")
 		}
 	}
 }
@@ -77,22 +77,22 @@ func (s *stager) overlay(r *state.Root, target string, flags uintptr) {
 	if s.err != nil {
 		return
 	}
-	parent, layers := relative(r.Layers)
+	parent, layers := relativeToCommonParent(r.Layers)
 	if s.users != nil {
-		parent = s.owned(parent)
+		parent = s.idMappedView(parent)
 	}
 	options := ""
 	if r.Scratch == "" {
 		flags |= unix.MS_RDONLY
-		layers = append(layers, s.empty()) // overlayfs needs at least two layers
+		layers = append(layers, s.emptyDir()) // overlayfs needs at least two layers
 	} else {
 		upper, work := filepath.Join(r.Scratch, "upper"), filepath.Join(r.Scratch, "work")
 		for _, dir := range []string{upper, work} {
 			// Remove leftovers of a start that was interrupted before the command ran.
-			s.failed(errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755)), "image: scratch")
+			s.recordError(errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755)), "image: scratch")
 		}
-		s.give(upper)
-		options = ",upperdir=" + escaped(upper) + ",workdir=" + escaped(work) + ",volatile"
+		s.shiftOwner(upper)
+		options = ",upperdir=" + escapeOverlayPath(upper) + ",workdir=" + escapeOverlayPath(work) + ",volatile"
 	}
 	if s.err != nil {
 		return
@@ -103,14 +103,14 @@ func (s *stager) overlay(r *state.Root, target string, flags uintptr) {
 		return
 	}
 	// Layer paths are relative to their common parent, because mount options are limited to one page.
-	s.failed(os.Chdir(parent), "image")
+	s.recordError(os.Chdir(parent), "image")
 	if s.err == nil {
 		err := unix.Mount("overlay", target, "overlay", flags, options)
 		if errors.Is(err, unix.EINVAL) && r.Scratch != "" && onOverlay(r.Scratch) {
 			err = errors.New("the node keeps it on overlayfs, where the kernel mounts none: its operator must have dir on another file system")
 		}
-		s.failed(err, "mount image on %s", target)
-		s.failed(os.Chdir("/"), "image")
+		s.recordError(err, "mount image on %s", target)
+		s.recordError(os.Chdir("/"), "image")
 	}
 }
 
@@ -120,14 +120,14 @@ func onOverlay(dir string) bool {
 }
 
 // emptyDir returns the path of an empty directory.
-func (s *stager) empty() string {
+func (s *stager) emptyDir() string {
 	dir := filepath.Join(filepath.Dir(s.root), "empty")
-	s.failed(os.MkdirAll(dir, 0o755), "image")
+	s.recordError(os.MkdirAll(dir, 0o755), "image")
 	return dir
 }
 
 // relativeToCommonParent returns the common parent of dirs, and their escaped paths relative to it.
-func relative(dirs []string) (parent string, names []string) {
+func relativeToCommonParent(dirs []string) (parent string, names []string) {
 	if len(dirs) == 0 {
 		return "/", nil
 	}
@@ -138,12 +138,12 @@ func relative(dirs []string) (parent string, names []string) {
 		}
 	}
 	for _, dir := range dirs {
-		names = append(names, escaped(strings.TrimPrefix(strings.TrimPrefix(dir, parent), "/")))
+		names = append(names, escapeOverlayPath(strings.TrimPrefix(strings.TrimPrefix(dir, parent), "/")))
 	}
 	return parent, names
 }
 
 // escapeOverlayPath escapes a path for use in overlayfs mount options.
-func escaped(path string) string {
+func escapeOverlayPath(path string) string {
 	return strings.NewReplacer(`\`, `\\`, `:`, `\:`, `,`, `\,`).Replace(path)
 }

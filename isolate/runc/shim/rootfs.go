@@ -25,11 +25,11 @@ func stage(task *state.Task, users *os.File) (root string, err error) {
 	if err := unix.Mount("", "/", "", unix.MS_SLAVE|unix.MS_REC, ""); err != nil {
 		return "", fmt.Errorf("leave the host's mounts: %w", err)
 	}
-	s := stager{root: filepath.Join(task.Stage, "root"), outer: task.Outer, users: users, first: int(task.Users)}
+	s := stager{root: filepath.Join(task.Stage, "root"), outer: task.Outer, users: users, rootID: int(task.Users)}
 	s.mount("tmpfs", task.Stage, unix.MS_NOSUID, "mode=755,size=4m")
 	if task.Root != nil {
 		s.mkdir("/")
-		s.image(task)
+		s.mountImageRoot(task)
 	} else {
 		for _, dir := range []string{"/proc", "/run", "/tmp", "/mnt"} {
 			s.mkdir(dir)
@@ -38,12 +38,12 @@ func stage(task *state.Task, users *os.File) (root string, err error) {
 	for _, l := range task.Links {
 		s.link(l)
 	}
-	s.inside(task)
+	s.mountSandboxVolumes(task)
 	for _, m := range task.Mounts {
 		s.bind(m)
 	}
-	s.devices(task)
-	s.sysfs(task)
+	s.populateDev(task)
+	s.mountSysfs(task)
 	s.makeCgroupMountPoints()
 	s.openPorts(task.Netns)
 	masked := task.Masked
@@ -54,17 +54,17 @@ func stage(task *state.Task, users *os.File) (root string, err error) {
 		s.mask(path, task.Shown)
 	}
 	for _, m := range task.Files {
-		s.file(m)
+		s.addFile(m)
 	}
-	s.last(task)
-	return s.reachable(), s.err
+	s.mountOtherVolumes(task)
+	return s.reachableRoot(), s.err
 }
 
 // unstage detaches the staged root once the container has its own copy.
 func unstage(task *state.Task) error {
 	err := unix.Unmount(task.Stage, unix.MNT_DETACH)
 	if task.Users != 0 {
-		err = errors.Join(err, unix.Unmount(open, unix.MNT_DETACH))
+		err = errors.Join(err, unix.Unmount(publicDir, unix.MNT_DETACH))
 	}
 	if err != nil {
 		return fmt.Errorf("let go of the container's root: %w", err)
@@ -79,13 +79,13 @@ type stager struct {
 	links bool   // the root is an image, so it may contain symlinks to anywhere
 	err   error
 
-	users *os.File // the container's user namespace; nil if it uses the host's
-	first int      // host ID of the container's root user
+	users  *os.File // the container's user namespace; nil if it uses the host's
+	rootID int      // host ID of the container's root user
 
 	volumes int // number of scratch directories created so far
 }
 
-func (s *stager) failed(err error, format string, args ...any) {
+func (s *stager) recordError(err error, format string, args ...any) {
 	if s.err == nil && err != nil {
 		s.err = fmt.Errorf(format+": %w", append(args, err)...)
 	}
@@ -102,9 +102,9 @@ func (s *stager) mkdir(path string) string {
 		if full, err = securejoin.SecureJoin(s.root, path); err == nil {
 			err = os.MkdirAll(full, 0o755)
 		}
-		s.failed(err, "mount point %s", path)
+		s.recordError(err, "mount point %s", path)
 	case os.Mkdir(full, 0o755) != nil: // usually only the last element is missing
-		s.failed(os.MkdirAll(full, 0o755), "mount point %s", path)
+		s.recordError(os.MkdirAll(full, 0o755), "mount point %s", path)
 	}
 	return full
 }
@@ -113,22 +113,22 @@ func (s *stager) link(l state.Link) {
 	if s.err != nil || !s.links && os.Symlink(l.To, filepath.Join(s.root, l.Path)) == nil { // the parent directory usually exists
 		return
 	}
-	s.failed(os.Symlink(l.To, filepath.Join(s.mkdir(filepath.Dir(l.Path)), filepath.Base(l.Path))), "link %s", l.Path)
+	s.recordError(os.Symlink(l.To, filepath.Join(s.mkdir(filepath.Dir(l.Path)), filepath.Base(l.Path))), "link %s", l.Path)
 }
 
 func (s *stager) mount(kind, target string, flags uintptr, data string) {
 	if s.err == nil {
-		s.failed(unix.Mount(kind, target, kind, flags, data), "mount %s on %s", kind, target)
+		s.recordError(unix.Mount(kind, target, kind, flags, data), "mount %s on %s", kind, target)
 	}
 }
 
 func (s *stager) bind(m state.Mount) {
 	full := s.mkdir(m.Target)
-	s.onto(m, full)
+	s.bindAt(m, full)
 }
 
 // bindAt bind-mounts m on the host path full.
-func (s *stager) onto(m state.Mount, full string) {
+func (s *stager) bindAt(m state.Mount, full string) {
 	if s.err != nil {
 		return
 	}
@@ -140,7 +140,7 @@ func (s *stager) onto(m state.Mount, full string) {
 		source, err = openPath(unix.AT_FDCWD, m.Source, 0)
 	}
 	if err != nil {
-		s.failed(err, "mount %s", m.Target)
+		s.recordError(err, "mount %s", m.Target)
 		return
 	}
 	defer source.Close()
@@ -148,11 +148,11 @@ func (s *stager) onto(m state.Mount, full string) {
 	if !m.Write {
 		users = nil // no ID mapping, so host files belong to nobody in the container
 	}
-	s.failed(show(source, m, users, full), "mount %s on %s", m.Source, m.Target)
+	s.recordError(bindFile(source, m, users, full), "mount %s on %s", m.Source, m.Target)
 }
 
 // bindFile bind-mounts the open file source on target, with the options of m.
-func show(source *os.File, m state.Mount, users *os.File, target string) error {
+func bindFile(source *os.File, m state.Mount, users *os.File, target string) error {
 	tree, err := state.CopyMount(int(source.Fd()), m, users)
 	if err != nil {
 		return err
@@ -163,7 +163,7 @@ func show(source *os.File, m state.Mount, users *os.File, target string) error {
 
 // mountSysfs mounts /sys from inside the container's network namespace, because sysfs shows the network devices of the
 // namespace in which it was mounted.
-func (s *stager) sysfs(task *state.Task) {
+func (s *stager) mountSysfs(task *state.Task) {
 	flags, netns := uintptr(unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC), task.Netns
 	if !task.Rights.Privileged {
 		flags |= unix.MS_RDONLY
@@ -174,12 +174,12 @@ func (s *stager) sysfs(task *state.Task) {
 		return
 	}
 	if s.err == nil {
-		s.failed(within(netns, func() { s.mount("sysfs", target, flags, "") }), "network namespace %s", netns)
+		s.recordError(inNetns(netns, func() { s.mount("sysfs", target, flags, "") }), "network namespace %s", netns)
 	}
 }
 
 // inNetns calls do in the network namespace at the path netns.
-func within(netns string, do func()) error {
+func inNetns(netns string, do func()) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	own, err := os.Open("/proc/thread-self/ns/net")
@@ -202,7 +202,7 @@ func within(netns string, do func()) error {
 // addFile places a single file in the root. Symlinks, which are common for /etc/resolv.conf, are resolved within the
 // root. The file is skipped if the target is missing and cannot be created because the host's directories are
 // read-only.
-func (s *stager) file(m state.Mount) {
+func (s *stager) addFile(m state.Mount) {
 	if s.err != nil {
 		return
 	}
@@ -211,23 +211,23 @@ func (s *stager) file(m state.Mount) {
 		return
 	}
 	if err != nil {
-		s.failed(err, "file %s", m.Target)
+		s.recordError(err, "file %s", m.Target)
 		return
 	}
 	defer on.Close()
-	if s.links && s.owns(on) {
+	if s.links && s.isOnRootMount(on) {
 		err := copyOnto(on, m.Source)
 		if err == nil && s.users != nil {
-			err = os.Chown(beneath.Name(on), s.first, s.first)
+			err = os.Chown(beneath.Name(on), s.rootID, s.rootID)
 		}
-		s.failed(err, "file %s", m.Target)
+		s.recordError(err, "file %s", m.Target)
 		return
 	}
-	s.onto(m, beneath.Name(on))
+	s.bindAt(m, beneath.Name(on))
 }
 
 // isOnRootMount reports whether file is a regular file on the root mount itself, rather than on a mount below it.
-func (s *stager) owns(file *os.File) bool {
+func (s *stager) isOnRootMount(file *os.File) bool {
 	var root, at unix.Statx_t
 	return unix.Statx(unix.AT_FDCWD, s.root, 0, unix.STATX_MNT_ID, &root) == nil &&
 		unix.Statx(int(file.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_MNT_ID|unix.STATX_TYPE, &at) == nil &&
@@ -264,18 +264,18 @@ var deviceNodes = []struct {
 	{"null", 1, 3}, {"zero", 1, 5}, {"full", 1, 7}, {"random", 1, 8}, {"urandom", 1, 9}, {"tty", 5, 0},
 }
 
-func (s *stager) devices(task *state.Task) {
+func (s *stager) populateDev(task *state.Task) {
 	dev := s.mkdir("/dev")
 	s.mount("tmpfs", dev, unix.MS_NOSUID|unix.MS_NOEXEC, "mode=755,size=64k")
-	s.give(dev)
+	s.shiftOwner(dev)
 	for _, d := range deviceNodes {
 		if s.err != nil {
 			return
 		}
 		path := filepath.Join(dev, d.name)
-		s.failed(unix.Mknod(path, unix.S_IFCHR|0o666, int(unix.Mkdev(d.major, d.minor))), "make %s", d.name)
+		s.recordError(unix.Mknod(path, unix.S_IFCHR|0o666, int(unix.Mkdev(d.major, d.minor))), "make %s", d.name)
 		if s.err == nil {
-			s.failed(os.Chmod(path, 0o666), "make %s", d.name) // Chmod is not affected by the umask
+			s.recordError(os.Chmod(path, 0o666), "make %s", d.name) // Chmod is not affected by the umask
 		}
 	}
 	for _, l := range []state.Link{
@@ -287,10 +287,10 @@ func (s *stager) devices(task *state.Task) {
 	}
 	// All containers share the machine's roughly 3,000 terminals. The limit stops one container from using them all,
 	// which would prevent others with a terminal from starting.
-	s.mount("devpts", s.mkdir("/dev/pts"), unix.MS_NOSUID|unix.MS_NOEXEC, fmt.Sprintf("newinstance,ptmxmode=0666,mode=0620,gid=%d,max=256", s.first+5))
-	s.shm(task)
+	s.mount("devpts", s.mkdir("/dev/pts"), unix.MS_NOSUID|unix.MS_NOEXEC, fmt.Sprintf("newinstance,ptmxmode=0666,mode=0620,gid=%d,max=256", s.rootID+5))
+	s.mountShm(task)
 	for _, d := range task.Rights.Devices {
-		s.device(d)
+		s.makeDevice(d)
 	}
 }
 
@@ -303,7 +303,7 @@ func (s *stager) mask(path string, shown []state.Mount) {
 		return // nothing to hide
 	}
 	if !info.IsDir() {
-		s.onto(state.Mount{Source: s.nothing(), Target: path}, full)
+		s.bindAt(state.Mount{Source: s.emptyFile(), Target: path}, full)
 		return
 	}
 	const flags = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
@@ -314,6 +314,6 @@ func (s *stager) mask(path string, shown []state.Mount) {
 		}
 	}
 	if s.err == nil {
-		s.failed(unix.Mount("", full, "", flags|unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY, ""), "mask %s", path)
+		s.recordError(unix.Mount("", full, "", flags|unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY, ""), "mask %s", path)
 	}
 }

@@ -33,17 +33,17 @@ func Main() {
 	case "nothing": // a no-op command for testing whether a container can start
 		os.Exit(0)
 	case starterVerb:
-		done(serve())
+		exitWith(serve())
 	case "end":
 		if len(os.Args) != 5 {
 			fatal(errors.New("usage: muster-shim end DIRECTORY CODE SIGNAL"))
 		}
-		done(end(state.Dir(os.Args[2]), os.Args[3], os.Args[4]))
+		exitWith(end(state.Dir(os.Args[2]), os.Args[3], os.Args[4]))
 	}
 	fatal(fmt.Errorf("unknown verb %q", os.Args[1]))
 }
 
-func done(err error) {
+func exitWith(err error) {
 	if err != nil {
 		fatal(err)
 	}
@@ -60,11 +60,11 @@ func fatal(err error) {
 func (c *container) finish(ended *state.Ended) error {
 	kills, peak := state.OOM(c.started.Cgroups)
 	ended.OOM, ended.PeakMem, ended.At = kills > 0, peak, time.Now()
-	if err := c.endRest(); err != nil {
+	if err := c.killRemaining(); err != nil {
 		fmt.Fprintln(os.Stderr, "muster-shim: what was left in the container:", err) // the driver will kill them
 	}
 	c.streams.drain()
-	if err := record(c.dir, ended); err != nil {
+	if err := recordExit(c.dir, ended); err != nil {
 		return fmt.Errorf("record the end: %w", err)
 	}
 	crash.At(crash.ShimEndWritten)
@@ -73,7 +73,7 @@ func (c *container) finish(ended *state.Ended) error {
 
 // recordExit writes exit.json. No other process knows the exit status, so if the write fails, for example on a full
 // disk, the shim retries until the container's directory is removed or the driver kills it.
-func record(dir state.Dir, ended *state.Ended) error {
+func recordExit(dir state.Dir, ended *state.Ended) error {
 	const first = 100 * time.Millisecond
 	for wait := first; ; wait = min(2*wait, 2*time.Second) {
 		err := dir.WriteEnded(ended)
@@ -88,7 +88,7 @@ func record(dir state.Dir, ended *state.Ended) error {
 }
 
 // claimContainer records this process as the holder of the container's lock, and reads the task.
-func ready(r request) (*state.Task, error) {
+func claimContainer(r request) (*state.Task, error) {
 	if err := state.Hold(r.lock, os.Getpid()); err != nil {
 		return nil, err
 	}
@@ -96,15 +96,15 @@ func ready(r request) (*state.Task, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !away {
+	if !leftDaemonCgroup {
 		err = leaveCgroup(task)
-		away = err == nil
+		leftDaemonCgroup = err == nil
 	}
 	return task, err
 }
 
 // leftDaemonCgroup is set once this process has moved out of the daemon's cgroups.
-var away bool
+var leftDaemonCgroup bool
 
 // container is a container whose first process is a child of this shim.
 type container struct {
@@ -112,7 +112,7 @@ type container struct {
 	dir     state.Dir
 	process *libcontainer.Process
 	reap    func() (*os.ProcessState, error) // waits for the first process
-	line    line
+	conn    initConn
 	users   *os.File // the container's user namespace; nil if it uses the host's
 	streams *streams // nil if clients cannot attach
 	started *state.Started
@@ -123,7 +123,7 @@ type container struct {
 func start(dir state.Dir, task *state.Task) (*container, error) {
 	c := &container{task: task, dir: dir}
 	var err error
-	if c.users, err = usersOf(task); err != nil {
+	if c.users, err = openUserNamespace(task); err != nil {
 		return c, err
 	}
 	defer c.users.Close()
@@ -134,10 +134,10 @@ func start(dir state.Dir, task *state.Task) (*container, error) {
 	crash.At(crash.ShimStaged)
 	config := config(task, root)
 	if c.users != nil {
-		enter(config, task, c.users)
+		configureUserNamespace(config, task, c.users)
 	}
 	if task.Parent != nil {
-		release, err := nest(config, task)
+		release, err := joinParent(config, task)
 		defer release()
 		if err != nil {
 			return c, err
@@ -157,7 +157,7 @@ func start(dir state.Dir, task *state.Task) (*container, error) {
 	if err != nil {
 		return c, err
 	}
-	if err := c.line.send(task.Rights.Limits, filter(task)); err != nil {
+	if err := c.conn.send(task.Rights.Limits, seccompFilter(task)); err != nil {
 		return c, fmt.Errorf("send the seccomp filter: %w", err)
 	}
 	if err := box.Start(c.process); err != nil {
@@ -196,7 +196,7 @@ func start(dir state.Dir, task *state.Task) (*container, error) {
 		return c, err
 	}
 	closeFiles()
-	if err := c.began(); err != nil {
+	if err := c.awaitExec(); err != nil {
 		return c, err
 	}
 	return c, unstage(task)
@@ -245,12 +245,12 @@ func (c *container) prepare() (func(), error) {
 		stderr = take(c.output(c.task.Stderr))
 	}
 	program := take(os.Open("/proc/self/exe"))
-	ours, theirs, failed := newLine()
+	ours, theirs, failed := newInitConn()
 	take(theirs, failed)
 	if err != nil {
 		return closeAll, err
 	}
-	c.line = ours
+	c.conn = ours
 	c.process = &libcontainer.Process{
 		Init:             true,
 		Args:             initArgs(c.task),
@@ -270,8 +270,8 @@ func (c *container) prepare() (func(), error) {
 }
 
 // awaitExec waits until the first process has executed the command.
-func (c *container) began() error {
-	switch kind, value, ok := c.line.next(); {
+func (c *container) awaitExec() error {
+	switch kind, value, ok := c.conn.next(); {
 	case !ok && c.task.First: // the command has replaced the process that would report
 		return nil
 	case !ok:
@@ -300,7 +300,7 @@ func (c *container) wait() *state.Ended {
 	ended := &state.Ended{Signal: int(unix.SIGKILL)}
 	seen := false
 	for {
-		kind, value, ok := c.line.next()
+		kind, value, ok := c.conn.next()
 		if !ok {
 			break
 		}

@@ -79,7 +79,7 @@ func (d driver) next() (request, error) {
 
 // reply answers a request. Errors are ignored: a driver that has disconnected can read the result from the container's
 // directory.
-func (d driver) tell(r state.Report) {
+func (d driver) reply(r state.Report) {
 	if body, err := json.Marshal(r); err == nil {
 		_, _ = d.Write(body)
 	}
@@ -112,7 +112,7 @@ func serve() error {
 	for {
 		select {
 		case r := <-requests:
-			if err := run(r, driver); err != nil {
+			if err := handleRequest(r, driver); err != nil {
 				fmt.Fprintln(os.Stderr, "muster-shim:", err)
 			}
 		case <-ended:
@@ -140,21 +140,21 @@ func reap() {
 
 // handleRequest starts a container and hands it to a keeper. If the container needs more than a keeper can do (see
 // Task.Stays), this process becomes its shim and exits with it.
-func run(r request, driver driver) error {
+func handleRequest(r request, driver driver) error {
 	defer r.lock.Close()
-	task, err := ready(r)
+	task, err := claimContainer(r)
 	c := &container{task: task, dir: r.dir}
 	if err == nil {
-		c, err = begin(r, c)
+		c, err = startSupervised(r, c)
 	}
 	if err != nil {
 		left := c.fail(err)
 		// Unlock first: Destroy may kill the lock's holder, and this process has more containers to start.
 		r.lock.Close()
-		driver.tell(state.Report{Failed: oneLine(err)})
+		driver.reply(state.Report{Failed: oneLine(err)})
 		return left
 	}
-	driver.tell(state.Report{Started: c.started})
+	driver.reply(state.Report{Started: c.started})
 	crash.At(crash.ShimReported)
 	if !task.Stays() {
 		return nil
@@ -162,18 +162,18 @@ func run(r request, driver driver) error {
 	driver.Close()
 	ended := c.wait()
 	crash.At(crash.ShimSaw)
-	done(c.finish(ended))
+	exitWith(c.finish(ended))
 	return nil
 }
 
 // startSupervised returns once the container's command is running and has a shim. After an error, the caller must call
 // fail on the returned container to clean up.
-func begin(r request, c *container) (_ *container, err error) {
+func startSupervised(r request, c *container) (_ *container, err error) {
 	crash.At(crash.ShimHolds)
 	if c.task.Debug {
 		c, err = startDebug(r.dir, c.task)
 	} else {
-		err = apart(func() (err error) {
+		err = inPrivateMountNamespace(func() (err error) {
 			c, err = start(r.dir, c.task)
 			return err
 		})
@@ -181,7 +181,7 @@ func begin(r request, c *container) (_ *container, err error) {
 	if err == nil {
 		crash.At(crash.ShimBegan)
 		if !c.task.Stays() {
-			err = c.keep(r.lock)
+			err = c.handOverToKeeper(r.lock)
 		}
 	}
 	if p := c.task.Parent; err != nil && p != nil && !p.Alive() {
@@ -192,7 +192,7 @@ func begin(r request, c *container) (_ *container, err error) {
 
 // inPrivateMountNamespace runs do on a thread that has its own copy of the host's mounts. Mounts that do makes are
 // invisible to others and disappear with the thread.
-func apart(do func() error) error {
+func inPrivateMountNamespace(do func() error) error {
 	done := make(chan error)
 	go func() {
 		runtime.LockOSThread() // never unlocked, so the thread exits with this goroutine

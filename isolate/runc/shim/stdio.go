@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	slowest  = 10 * time.Second // how long output waits for a stalled reader before disconnecting it
-	unread   = 10 * time.Second // how long an exited debug container waits for its first reader
-	pipeSize = 1 << 20          // maximum capacity of a pipe in bytes
-	eot      = 4                // Ctrl-D, which ends the input of a terminal
+	readerTimeout      = 10 * time.Second // how long output waits for a stalled reader before disconnecting it
+	firstReaderTimeout = 10 * time.Second // how long an exited debug container waits for its first reader
+	pipeSize           = 1 << 20          // maximum capacity of a pipe in bytes
+	eot                = 4                // Ctrl-D, which ends the input of a terminal
 )
 
 // streams serves a container's input and output to attached clients. There is one goroutine for each output source and
@@ -169,7 +169,7 @@ func openMaster(root string) (slave int, master *os.File, err error) {
 		err = unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0)
 	}
 	if err == nil {
-		slave, err = peer(fd)
+		slave, err = openPeer(fd)
 	}
 	if err != nil {
 		unix.Close(fd)
@@ -194,7 +194,7 @@ func resize(master *os.File, w state.Window) error {
 }
 
 // openPeer opens the slave end of a pseudoterminal without using its path.
-func peer(master int) (int, error) {
+func openPeer(master int) (int, error) {
 	fd, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(master), unix.TIOCGPTPEER, unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC)
 	if errno != 0 {
 		return 0, errno

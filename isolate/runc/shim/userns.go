@@ -19,7 +19,7 @@ import (
 
 // openUserNamespace opens the user namespace for a container: its parent's, or a new one. It returns nil if the
 // container uses the host's.
-func usersOf(task *state.Task) (*os.File, error) {
+func openUserNamespace(task *state.Task) (*os.File, error) {
 	if task.Users == 0 {
 		return nil, nil
 	}
@@ -53,7 +53,7 @@ func usersOf(task *state.Task) (*os.File, error) {
 }
 
 // configureUserNamespace makes the container run in the user namespace users.
-func enter(config *configs.Config, task *state.Task, users *os.File) {
+func configureUserNamespace(config *configs.Config, task *state.Task, users *os.File) {
 	config.Namespaces.Add(configs.NEWUSER, fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), users.Fd()))
 	ids := []configs.IDMap{{HostID: int64(task.Users), Size: state.UserRange}}
 	config.UIDMappings, config.GIDMappings = ids, ids
@@ -61,32 +61,32 @@ func enter(config *configs.Config, task *state.Task, users *os.File) {
 
 // publicDir is a directory that every user can enter, and that this process no longer needs once the container's root
 // is built.
-const open = "/run"
+const publicDir = "/run"
 
 // reachableRoot returns a path to the container's root that the container's root user can reach. In a user namespace,
 // that user is unprivileged on the host and cannot traverse the node's directory.
-func (s *stager) reachable() string {
+func (s *stager) reachableRoot() string {
 	if s.users == nil {
 		return s.root
 	}
 	if s.err == nil {
-		s.failed(unix.Mount(s.root, open, "", unix.MS_BIND|unix.MS_REC, ""), "mount the container's root on %s", open)
+		s.recordError(unix.Mount(s.root, publicDir, "", unix.MS_BIND|unix.MS_REC, ""), "mount the container's root on %s", publicDir)
 	}
-	return open
+	return publicDir
 }
 
 // shiftOwner changes the owner of a file that was created for the container to the corresponding IDs in the container's
 // user namespace.
-func (s *stager) give(path string) {
+func (s *stager) shiftOwner(path string) {
 	if s.err != nil || s.users == nil {
 		return
 	}
 	var f unix.Stat_t
 	err := unix.Lstat(path, &f)
 	if err == nil && f.Uid < state.UserRange && f.Gid < state.UserRange { // otherwise it is already shifted
-		err = os.Lchown(path, s.first+int(f.Uid), s.first+int(f.Gid))
+		err = os.Lchown(path, s.rootID+int(f.Uid), s.rootID+int(f.Gid))
 	}
-	s.failed(err, "give %s to the container", path)
+	s.recordError(err, "give %s to the container", path)
 }
 
 // openPorts lets the container listen on ports below 1024 in its own network namespace. That namespace belongs to the
@@ -96,21 +96,21 @@ func (s *stager) openPorts(netns string) {
 		return
 	}
 	var err error
-	within := within(netns, func() { err = os.WriteFile("/proc/sys/net/ipv4/ip_unprivileged_port_start", []byte("0"), 0) })
-	s.failed(errors.Join(within, err), "network namespace %s", netns)
+	enterErr := inNetns(netns, func() { err = os.WriteFile("/proc/sys/net/ipv4/ip_unprivileged_port_start", []byte("0"), 0) })
+	s.recordError(errors.Join(enterErr, err), "network namespace %s", netns)
 }
 
 // idMappedView mounts dir on a scratch directory with the container's ID mapping, and returns that directory.
-func (s *stager) owned(dir string) string {
+func (s *stager) idMappedView(dir string) string {
 	at := s.scratch()
 	if s.err != nil {
 		return at
 	}
 	source, err := openPath(unix.AT_FDCWD, dir, 0)
 	if err == nil {
-		err = show(source, state.Mount{Source: dir}, s.users, at)
+		err = bindFile(source, state.Mount{Source: dir}, s.users, at)
 		source.Close()
 	}
-	s.failed(err, "image")
+	s.recordError(err, "image")
 	return at
 }

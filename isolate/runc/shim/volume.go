@@ -21,36 +21,36 @@ import (
 
 // mountBase is a host directory in which mount points are created. Other tasks that share it may create symlinks there
 // concurrently, but no symlink can redirect a mount out of it.
-type place struct {
+type mountBase struct {
 	dir   string
 	root  bool     // dir is the container's root, so symlinks resolve as they will in the container
 	users *os.File // the container's user namespace; nil if it uses the host's
 }
 
 // mountSandboxVolumes mounts the volumes whose targets are inside the sandbox.
-func (s *stager) inside(task *state.Task) {
+func (s *stager) mountSandboxVolumes(task *state.Task) {
 	if s.err != nil || len(task.Inside) == 0 {
 		return
 	}
 	sandbox, err := s.openDir(task.Sandbox)
 	if err != nil {
-		s.failed(err, "sandbox")
+		s.recordError(err, "sandbox")
 		return
 	}
 	defer sandbox.Close()
 	for _, m := range task.Inside {
-		s.volume(task, m, place{dir: beneath.Name(sandbox), users: s.users})
+		s.volume(task, m, mountBase{dir: beneath.Name(sandbox), users: s.users})
 	}
 }
 
 // mountOtherVolumes mounts the volumes outside the sandbox. The target of a volume inside another volume is confined to
 // the outer one, because tasks that share the outer volume could redirect it with a symlink.
-func (s *stager) last(task *state.Task) {
-	root := place{dir: s.root, root: true, users: s.users}
+func (s *stager) mountOtherVolumes(task *state.Task) {
+	root := mountBase{dir: s.root, root: true, users: s.users}
 	for n, m := range task.Last {
 		outer := ""
 		for _, o := range task.Last[:n] {
-			if lies(m.Target, o.Target) && len(o.Target) > len(outer) {
+			if isWithin(m.Target, o.Target) && len(o.Target) > len(outer) {
 				outer = o.Target
 			}
 		}
@@ -60,26 +60,26 @@ func (s *stager) last(task *state.Task) {
 		}
 		dir, err := root.open(outer)
 		if err != nil {
-			s.failed(err, "volume at %s", outer)
+			s.recordError(err, "volume at %s", outer)
 			return
 		}
 		inner := m
 		inner.Target = strings.TrimPrefix(m.Target, outer+"/")
-		s.volume(task, inner, place{dir: beneath.Name(dir), users: s.users})
+		s.volume(task, inner, mountBase{dir: beneath.Name(dir), users: s.users})
 		dir.Close()
 	}
 }
 
 // volume mounts m on its target in p. The mount is built detached and then attached by descriptor, so that no path is
 // resolved twice.
-func (s *stager) volume(task *state.Task, m state.Mount, p place) {
+func (s *stager) volume(task *state.Task, m state.Mount, p mountBase) {
 	if s.err != nil {
 		return
 	}
-	s.failed(s.attach(task, m, p), "volume at %s", m.Target)
+	s.recordError(s.attach(task, m, p), "volume at %s", m.Target)
 }
 
-func (s *stager) attach(task *state.Task, m state.Mount, p place) error {
+func (s *stager) attach(task *state.Task, m state.Mount, p mountBase) error {
 	source, err := s.source(task, m)
 	if err != nil {
 		return err
@@ -93,7 +93,7 @@ func (s *stager) attach(task *state.Task, m state.Mount, p place) error {
 	if err != nil {
 		return err
 	}
-	if err := p.make(m.Target, info.IsDir()); err != nil {
+	if err := p.makeMountPoint(m.Target, info.IsDir()); err != nil {
 		return fmt.Errorf("mount point: %w", err)
 	}
 	if p.users != nil && m.Within == task.Sandbox {
@@ -142,7 +142,7 @@ func (s *stager) source(task *state.Task, m state.Mount) (*os.File, error) {
 	case m.Memory != nil:
 		path = s.scratch()
 		s.mount("tmpfs", path, 0, *m.Memory)
-		s.give(path)
+		s.shiftOwner(path)
 	case m.Secret:
 		path = s.secret(task, m)
 	case m.Within != "":
@@ -159,7 +159,7 @@ func (s *stager) scratch() string {
 	s.volumes++
 	dir := filepath.Join(filepath.Dir(s.root), "volume-"+strconv.Itoa(s.volumes))
 	if s.err == nil {
-		s.failed(os.Mkdir(dir, 0o700), "scratch")
+		s.recordError(os.Mkdir(dir, 0o700), "scratch")
 	}
 	return dir
 }
@@ -183,8 +183,8 @@ func (s *stager) secret(task *state.Task, m state.Mount) string {
 	if err == nil {
 		err = os.Chown(path, task.UID, task.GID)
 	}
-	s.failed(err, "secret")
-	s.give(path)
+	s.recordError(err, "secret")
+	s.shiftOwner(path)
 	return path
 }
 
@@ -221,14 +221,14 @@ func (s *stager) openWithin(dir, path string) (*os.File, error) {
 
 // openDir opens a host directory. Inside the top-level sandbox it follows no symlinks at all.
 func (s *stager) openDir(dir string) (*os.File, error) {
-	if s.outer != "" && lies(dir, s.outer) {
+	if s.outer != "" && isWithin(dir, s.outer) {
 		return beneath.Open(s.outer, dir)
 	}
 	return openPath(unix.AT_FDCWD, dir, 0)
 }
 
 // makeMountPoint creates a mount point unless it exists.
-func (p place) make(target string, dir bool) error {
+func (p mountBase) makeMountPoint(target string, dir bool) error {
 	if !p.root {
 		return p.makeBeneath(target, dir)
 	}
@@ -278,7 +278,7 @@ func mountPoint(root, path string, dir bool) (*os.File, error) {
 	return os.NewFile(uintptr(fd), path), nil
 }
 
-func (p place) makeBeneath(target string, dir bool) error {
+func (p mountBase) makeBeneath(target string, dir bool) error {
 	root, err := os.OpenRoot(p.dir)
 	if err != nil {
 		return err
@@ -298,7 +298,7 @@ func (p place) makeBeneath(target string, dir bool) error {
 }
 
 // open opens a mount point.
-func (p place) open(target string) (*os.File, error) {
+func (p mountBase) open(target string) (*os.File, error) {
 	root, err := openPath(unix.AT_FDCWD, p.dir, 0)
 	if err != nil {
 		return nil, err
@@ -312,7 +312,7 @@ func (p place) open(target string) (*os.File, error) {
 }
 
 // mount mounts source on target with the options of m.
-func (p place) mount(source *os.File, m state.Mount, target string) error {
+func (p mountBase) mount(source *os.File, m state.Mount, target string) error {
 	on, err := p.open(target)
 	if err != nil {
 		return err

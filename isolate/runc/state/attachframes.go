@@ -52,7 +52,7 @@ func ReadFrame(r io.Reader) (kind byte, payload []byte, err error) {
 }
 
 // withSocketAddr calls use with an address for the container's socket that fits the length limit of Unix socket paths.
-func socket[T any](d Dir, use func(*net.UnixAddr) (T, error)) (T, error) {
+func withSocketAddr[T any](d Dir, use func(*net.UnixAddr) (T, error)) (T, error) {
 	dir, err := os.Open(string(d))
 	if err != nil {
 		var none T
@@ -67,7 +67,7 @@ func (d Dir) Listen() (*net.UnixListener, error) {
 	if err := ignoreGone(os.Remove(d.path("io"))); err != nil {
 		return nil, err
 	}
-	return socket(d, func(a *net.UnixAddr) (*net.UnixListener, error) {
+	return withSocketAddr(d, func(a *net.UnixAddr) (*net.UnixListener, error) {
 		l, err := net.ListenUnix("unix", a)
 		if err == nil {
 			l.SetUnlinkOnClose(false) // the /proc/self/fd path is valid only during this call
@@ -78,5 +78,5 @@ func (d Dir) Listen() (*net.UnixListener, error) {
 
 // Dial connects to the container's attach socket.
 func (d Dir) Dial() (*net.UnixConn, error) {
-	return socket(d, func(a *net.UnixAddr) (*net.UnixConn, error) { return net.DialUnix("unix", nil, a) })
+	return withSocketAddr(d, func(a *net.UnixAddr) (*net.UnixConn, error) { return net.DialUnix("unix", nil, a) })
 }

@@ -120,7 +120,7 @@ func Kill(cgroup string) error {
 	if err != nil {
 		return err
 	}
-	if root, ok := roots["freezer"]; ok && stands(root, cgroup) {
+	if root, ok := roots["freezer"]; ok && frozenByAncestor(root, cgroup) {
 		thaw(root, pids)
 	}
 	for _, pid := range pids {
@@ -133,7 +133,7 @@ func Kill(cgroup string) error {
 
 // frozenByAncestor reports whether the container is still frozen on cgroup v1 because of a container that it is nested
 // in, whose cgroup it may share.
-func stands(root, cgroup string) bool {
+func frozenByAncestor(root, cgroup string) bool {
 	for at := cgroup; at != "/"; at = filepath.Dir(at) {
 		body, err := os.ReadFile(filepath.Join(root, at, "freezer.state"))
 		if err == nil {
@@ -192,7 +192,7 @@ func Leave(parent string) error {
 	if err != nil {
 		return err
 	}
-	c, err := openCommon(roots, os.O_RDWR)
+	c, err := openCgroupLocks(roots, os.O_RDWR)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS) {
 		return nil // this process cannot have created any cgroups either
 	}
@@ -203,7 +203,7 @@ func Leave(parent string) error {
 	deadline := time.Now().Add(time.Second)
 	for _, root := range roots {
 		for path := ShimCgroup(parent); path != "/"; path = filepath.Dir(path) {
-			gone, err := c.alone(path)
+			gone, err := c.tryLockExclusive(path)
 			if gone {
 				gone, err = removeIdle(filepath.Join(root, path), deadline)
 			}
@@ -272,7 +272,7 @@ func removeTree(dir string) error {
 
 // readField returns the number that follows key in a file, or the file's only number if key is "". It returns 0 on
 // error.
-func field(path, key string) uint64 {
+func readField(path, key string) uint64 {
 	body, err := os.ReadFile(path)
 	if err != nil {
 		return 0

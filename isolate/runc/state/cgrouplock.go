@@ -14,18 +14,18 @@ import (
 // cgroupLocks holds reader/writer locks on cgroups that several daemons may share. Starting a container takes a shared
 // lock, and removing the cgroup takes an exclusive one. Each cgroup's lock is one byte of the root cgroup.procs file.
 // An exclusive lock requires write access to that file, so unprivileged users cannot block container starts.
-type common struct{ *os.File }
+type cgroupLocks struct{ *os.File }
 
-func openCommon(roots map[string]string, mode int) (common, error) {
+func openCgroupLocks(roots map[string]string, mode int) (cgroupLocks, error) {
 	f, err := os.OpenFile(filepath.Join(cpuRoot(roots), "cgroup.procs"), mode, 0)
 	if err != nil {
-		return common{}, fmt.Errorf("lock cgroups: %w", err)
+		return cgroupLocks{}, fmt.Errorf("lock cgroups: %w", err)
 	}
-	return common{f}, nil
+	return cgroupLocks{f}, nil
 }
 
 // lockShared prevents the removal of cgroup and its ancestors until c is closed.
-func (c common) use(cgroup string) error {
+func (c cgroupLocks) lockShared(cgroup string) error {
 	for at := cgroup; at != "/"; at = filepath.Dir(at) {
 		if err := c.lock(at, unix.F_RDLCK, unix.F_OFD_SETLKW); err != nil {
 			return fmt.Errorf("lock cgroup %s: %w", at, err)
@@ -35,7 +35,7 @@ func (c common) use(cgroup string) error {
 }
 
 // tryLockExclusive reports whether no other daemon is using cgroup. If so, none can use it until c is closed.
-func (c common) alone(cgroup string) (bool, error) {
+func (c cgroupLocks) tryLockExclusive(cgroup string) (bool, error) {
 	err := c.lock(cgroup, unix.F_WRLCK, unix.F_OFD_SETLK)
 	if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EACCES) {
 		return false, nil
@@ -43,7 +43,7 @@ func (c common) alone(cgroup string) (bool, error) {
 	return err == nil, err
 }
 
-func (c common) lock(cgroup string, kind int16, command int) error {
+func (c cgroupLocks) lock(cgroup string, kind int16, command int) error {
 	h := fnv.New64a()
 	_, _ = io.WriteString(h, cgroup) // writing to a hash never fails
 	for {

@@ -48,10 +48,10 @@ func setShares(cgroups map[string]string, shares, weight uint64) error {
 // setMemory sets the container's memory protection and limit on cgroup v2. It keeps the old limit if usage exceeds the
 // new one, because the kernel would OOM-kill the container.
 func setMemory(dir string, l Limits) error {
-	if err := writeCgroup(dir, "memory.low", amount(l.MemorySet, "max")); err != nil {
+	if err := writeCgroup(dir, "memory.low", formatBytes(l.MemorySet, "max")); err != nil {
 		return err
 	}
-	used, err := readAmount(dir, "memory.current")
+	used, err := readBytes(dir, "memory.current")
 	if err != nil {
 		return err
 	}
@@ -63,35 +63,35 @@ func setMemory(dir string, l Limits) error {
 			return err
 		}
 	}
-	return writeCgroup(dir, "memory.max", amount(l.Memory, "max"))
+	return writeCgroup(dir, "memory.max", formatBytes(l.Memory, "max"))
 }
 
 // setMemoryV1 is setMemory for cgroup v1. The limit for memory plus swap must never be below the memory limit, so the
 // order of the writes depends on whether the limit grows. The kernel rejects a limit below current usage with EBUSY,
 // and the old limit then stays.
 func setMemoryV1(dir string, l Limits) error {
-	if err := writeCgroup(dir, "memory.soft_limit_in_bytes", amount(l.MemorySet, "-1")); err != nil {
+	if err := writeCgroup(dir, "memory.soft_limit_in_bytes", formatBytes(l.MemorySet, "-1")); err != nil {
 		return err
 	}
 	const withSwap = "memory.memsw.limit_in_bytes"
 	files := []string{"memory.limit_in_bytes"}
 	if l.NoSwap {
 		files = append(files, withSwap)
-		now, err := readAmount(dir, "memory.limit_in_bytes")
+		now, err := readBytes(dir, "memory.limit_in_bytes")
 		if err != nil {
 			return err
 		}
 		if l.Memory < 0 || l.Memory > now {
 			files[0], files[1] = files[1], files[0]
 		}
-	} else if _, err := readAmount(dir, withSwap); err == nil { // the kernel accounts for swap
+	} else if _, err := readBytes(dir, withSwap); err == nil { // the kernel accounts for swap
 		// The previous limits may have included swap.
 		if err := writeCgroup(dir, withSwap, "-1"); err != nil {
 			return err
 		}
 	}
 	for _, file := range files {
-		if err := writeCgroup(dir, file, amount(l.Memory, "-1")); err != nil && !errors.Is(err, unix.EBUSY) {
+		if err := writeCgroup(dir, file, formatBytes(l.Memory, "-1")); err != nil && !errors.Is(err, unix.EBUSY) {
 			return err
 		}
 	}
@@ -99,14 +99,14 @@ func setMemoryV1(dir string, l Limits) error {
 }
 
 // formatBytes formats a memory limit. It returns none for a negative value, which means unlimited.
-func amount(bytes int64, none string) string {
+func formatBytes(bytes int64, none string) string {
 	if bytes < 0 {
 		return none
 	}
 	return strconv.FormatInt(bytes, 10)
 }
 
-func readAmount(dir, file string) (int64, error) {
+func readBytes(dir, file string) (int64, error) {
 	body, err := os.ReadFile(filepath.Join(dir, file))
 	if err != nil {
 		return 0, err

@@ -14,7 +14,7 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-// unified is a cgroup of version 2, on the machine whose controllers may be of version 1.
+// unified creates a cgroup v2 directory, even on a machine whose controllers are on v1.
 func unified(t *testing.T) string {
 	t.Helper()
 	isolatetest.NeedRoot(t)
@@ -30,7 +30,7 @@ func unified(t *testing.T) string {
 			if err := os.Remove(dir); err != nil {
 				t.Error(err)
 			}
-			_ = os.Remove(filepath.Dir(dir)) // works for the last user of it
+			_ = os.Remove(filepath.Dir(dir)) // succeeds only for its last user
 		})
 		return dir
 	}
@@ -38,7 +38,7 @@ func unified(t *testing.T) string {
 	return ""
 }
 
-// frozen is what the kernel says of a cgroup: all that is in it stands still.
+// frozen reports whether the kernel says that all processes in a cgroup are frozen.
 func frozen(t *testing.T, dir string) bool {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(dir, "cgroup.events"))
@@ -48,7 +48,7 @@ func frozen(t *testing.T, dir string) bool {
 	return strings.Contains(string(text), "frozen 1")
 }
 
-func TestFreezeOfVersion2StopsWhatRuns(t *testing.T) {
+func TestFreezeSuspendsProcessesOnCgroupV2(t *testing.T) {
 	dir := unified(t)
 	cgroups := map[string]string{"": dir}
 	cmd := exec.Command("sleep", "1000")
@@ -56,13 +56,13 @@ func TestFreezeOfVersion2StopsWhatRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() {
-		_ = cmd.Process.Kill() // also a frozen one ends
-		_ = cmd.Wait()         // by that signal
+		_ = cmd.Process.Kill() // SIGKILL also works on a frozen process
+		_ = cmd.Wait()         // fails, because the process was killed
 	}()
 	if err := os.WriteFile(filepath.Join(dir, "cgroup.procs"), fmt.Append(nil, cmd.Process.Pid), 0); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []bool{true, true, false} { // doing it again changes nothing
+	for _, want := range []bool{true, true, false} { // freezing is idempotent
 		if err := Freeze(cgroups, want); err != nil {
 			t.Fatal(err)
 		}
@@ -77,7 +77,7 @@ func TestFreezeOfVersion2StopsWhatRuns(t *testing.T) {
 	}
 }
 
-func TestQuotaOfVersion2(t *testing.T) {
+func TestCPUQuotaOnCgroupV2(t *testing.T) {
 	dir := t.TempDir()
 	for quota, want := range map[int64]string{50_000: "50000 100000", -1: "max 100000"} {
 		if err := LimitCPU(map[string]string{"": dir}, quota); err != nil {
@@ -90,11 +90,11 @@ func TestQuotaOfVersion2(t *testing.T) {
 			t.Errorf("%d is read as %d, %v", quota, got, err)
 		}
 	}
-	// A kernel takes it too, where the CPU controller is of version 2.
+	// Also test against the real kernel if the CPU controller is on cgroup v2.
 	dir = unified(t)
 	parent := filepath.Dir(dir)
 	for _, above := range []string{filepath.Dir(parent), parent} {
-		_ = os.WriteFile(filepath.Join(above, "cgroup.subtree_control"), []byte("+cpu"), 0) // refused where it is of version 1
+		_ = os.WriteFile(filepath.Join(above, "cgroup.subtree_control"), []byte("+cpu"), 0) // fails if the controller is on v1
 	}
 	if _, err := os.Stat(filepath.Join(dir, "cpu.max")); errors.Is(err, fs.ErrNotExist) && !Unified() {
 		t.Skip("the CPU controller is of version 1 here")

@@ -11,7 +11,7 @@ import (
 
 // freezeTimeout is how long Freeze waits for all processes to stop. The request stays in effect afterwards, so a
 // process in uninterruptible sleep stops when it wakes up.
-const freezeTime = 500 * time.Millisecond
+const freezeTimeout = 500 * time.Millisecond
 
 // Freeze freezes or thaws a container. When freezing, it waits for the kernel's confirmation. A thawed container stays
 // suspended for as long as an ancestor is frozen.
@@ -25,7 +25,7 @@ func Freeze(cgroups map[string]string, frozen bool) error {
 	if !frozen {
 		return writeCgroup(dir, file, thaw)
 	}
-	for deadline := time.Now().Add(freezeTime); ; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(freezeTimeout); ; time.Sleep(time.Millisecond) {
 		// Write again on every poll, because cgroup v1 may miss a process that was just forked.
 		if err := writeCgroup(dir, file, freeze); err != nil {
 			return err

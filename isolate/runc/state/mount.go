@@ -26,7 +26,7 @@ func CopyMount(source int, m Mount, users *os.File) (tree int, err error) {
 		unix.Close(tree)
 		return -1, fmt.Errorf("protect %s: %w", m.Source, err)
 	}
-	if users == nil || !m.stored() {
+	if users == nil || !m.needsIDMapping() {
 		return tree, nil
 	}
 	attr = unix.MountAttr{Attr_set: unix.MOUNT_ATTR_IDMAP, Userns_fd: uint64(users.Fd())}

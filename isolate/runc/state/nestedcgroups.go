@@ -64,7 +64,7 @@ func Branch(cgroup string) error {
 	}
 	all := strings.Fields(string(controllers))
 	enable := "+" + strings.Join(all, " +")
-	for deadline := time.Now().Add(freezeTime); len(all) > 0; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(freezeTimeout); len(all) > 0; time.Sleep(time.Millisecond) {
 		on, err := os.ReadFile(filepath.Join(dir, "cgroup.subtree_control"))
 		if err == nil && len(strings.Fields(string(on))) == len(all) {
 			return nil

@@ -5,7 +5,7 @@ import "path/filepath"
 // OOM returns the number of OOM kills in the container, and its peak memory usage in bytes. Both are 0 if unknown.
 func OOM(cgroups map[string]string) (kills, peak uint64) {
 	killed, most := MemoryFiles(cgroups)
-	return field(killed, "oom_kill"), field(most, "")
+	return readField(killed, "oom_kill"), readField(most, "")
 }
 
 // MemoryFiles returns the files that OOM reads: the one with the "oom_kill" counter, and the one with the peak usage.

@@ -114,7 +114,7 @@ type Mount struct {
 
 // needsIDMapping reports whether the source of m holds files whose owner IDs are shared with the host and other
 // containers.
-func (m *Mount) stored() bool { return m.Image == nil && m.Memory == nil && !m.Secret }
+func (m *Mount) needsIDMapping() bool { return m.Image == nil && m.Memory == nil && !m.Secret }
 
 // Link is a symbolic link inside the container.
 type Link struct{ Path, To string }

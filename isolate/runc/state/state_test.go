@@ -42,8 +42,8 @@ func TestRecordsAreReadBack(t *testing.T) {
 	}
 }
 
-// testdata/v1 was written by the first version: a driver meets the shims of earlier ones.
-// What a later one added is passed over.
+// A driver must work with the shims of other releases. testdata/v1 was written by the first version, and fields from
+// later versions are ignored.
 func TestRecordsOfOtherVersionsAreRead(t *testing.T) {
 	for _, added := range []string{"", `,"Version":2,"Added":{"by":"a later version"}`} {
 		d := Dir(t.TempDir())
@@ -73,7 +73,7 @@ func TestRecordsOfOtherVersionsAreRead(t *testing.T) {
 	}
 }
 
-func TestHalfARecordIsAnError(t *testing.T) {
+func TestTruncatedExitRecordIsAnError(t *testing.T) {
 	d := Dir(t.TempDir())
 	if err := os.WriteFile(d.path("exit.json"), []byte(`{"Code":`), 0o600); err != nil {
 		t.Fatal(err)
@@ -83,7 +83,7 @@ func TestHalfARecordIsAnError(t *testing.T) {
 	}
 }
 
-func TestLockOutlivesWhoeverTookIt(t *testing.T) {
+func TestLockIsInheritedByShim(t *testing.T) {
 	d := Dir(t.TempDir())
 	if shim, err := d.Shim(); shim != nil || err != nil {
 		t.Fatalf("shim %v, %v", shim, err)
@@ -95,7 +95,7 @@ func TestLockOutlivesWhoeverTookIt(t *testing.T) {
 	if _, err := d.Lock(); !errors.Is(err, ErrHeld) {
 		t.Fatalf("second lock: %v", err)
 	}
-	// A child that holds it and says so, as a shim does.
+	// Start a child that holds the lock and writes its PID, as a shim does.
 	child := exec.Command("sh", "-c", "printf $$ >&3; exec sleep 1000")
 	child.ExtraFiles = []*os.File{lock}
 	if err := child.Start(); err != nil {
@@ -124,7 +124,7 @@ func TestLockOutlivesWhoeverTookIt(t *testing.T) {
 	}
 }
 
-func TestStartTimeTellsProcessesApart(t *testing.T) {
+func TestStartTimeIdentifiesProcess(t *testing.T) {
 	mine, alive := StartTime(os.Getpid())
 	if !alive || mine == 0 {
 		t.Fatalf("own start time %d, %v", mine, alive)
@@ -134,8 +134,8 @@ func TestStartTimeTellsProcessesApart(t *testing.T) {
 	}
 }
 
-// A node without a clock of its own knows the time only some time after its first tasks have begun.
-func TestContainerBeganWhenItDidWhateverTheClockSaidThen(t *testing.T) {
+// A node without a hardware clock may learn the time only after its first tasks have started.
+func TestBeganIsCorrectAfterClockStep(t *testing.T) {
 	var up unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &up); err != nil {
 		t.Fatal(err)

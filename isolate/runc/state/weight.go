@@ -18,18 +18,18 @@ func Join(parent string, cpus int) (done func(), err error) {
 	if err != nil {
 		return done, err
 	}
-	c, err := openCommon(roots, os.O_RDONLY)
+	c, err := openCgroupLocks(roots, os.O_RDONLY)
 	if err != nil {
 		return done, err
 	}
 	done = func() { c.Close() }
-	if err := c.use(ShimCgroup(parent)); err != nil {
+	if err := c.lockShared(ShimCgroup(parent)); err != nil {
 		return done, err
 	}
 	if _, err := os.Stat(filepath.Join(cpuRoot(roots), parent)); !errors.Is(err, fs.ErrNotExist) {
 		return done, err
 	}
-	return done, errors.Join(weigh(roots, parent, cpus), bound(roots, parent))
+	return done, errors.Join(setParentWeight(roots, parent, cpus), setParentPidsLimit(roots, parent))
 }
 
 // Weigh creates the shared cgroup parent if necessary, gives it the CPU weight of cpus CPUs, and limits its number of
@@ -41,7 +41,7 @@ func Weigh(parent string, cpus int) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(weigh(roots, parent, cpus), bound(roots, parent))
+	return errors.Join(setParentWeight(roots, parent, cpus), setParentPidsLimit(roots, parent))
 }
 
 func cpuRoot(roots map[string]string) string {
@@ -54,7 +54,7 @@ func cpuRoot(roots map[string]string) string {
 // setParentWeight sets 1024 shares per CPU, or on cgroup v2 the equivalent weight = shares × 100 / 1024. Both are
 // capped at the kernel's maximum.
 // Linux: kernel/sched/sched.h, MAX_SHARES and sched_weight_from_cgroup.
-func weigh(roots map[string]string, parent string, cpus int) error {
+func setParentWeight(roots map[string]string, parent string, cpus int) error {
 	file, value := "cpu.shares", min(cpus*1024, 1<<18)
 	if _, v1 := roots["cpu"]; !v1 {
 		file, value = "cpu.weight", min(cpus*100, 10_000)
@@ -64,7 +64,7 @@ func weigh(roots map[string]string, parent string, cpus int) error {
 
 // setParentPidsLimit reserves a quarter of the machine's processes and threads for everything outside containers.
 // Otherwise enough containers, each within its own limit, could use them all.
-func bound(roots map[string]string, parent string) error {
+func setParentPidsLimit(roots map[string]string, parent string) error {
 	most := 0
 	for _, name := range []string{"pid_max", "threads-max"} {
 		text, err := os.ReadFile("/proc/sys/kernel/" + name)

@@ -9,8 +9,8 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-// Of several daemons on one machine one may stop, and be the last to leave the cgroup that all
-// share, just when another one is about to start a container in it.
+// With several daemons on one machine, one may stop and try to remove the shared cgroup just as another is about to
+// start a container in it.
 func TestCgroupStaysWhileAContainerIsAboutToStartInIt(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	parent := fmt.Sprintf("/muster/test-join-%d", os.Getpid())
@@ -39,7 +39,7 @@ func TestCgroupStaysWhileAContainerIsAboutToStartInIt(t *testing.T) {
 	}
 }
 
-func TestWeightIsThatOfTheCPUs(t *testing.T) {
+func TestWeightScalesWithCPUs(t *testing.T) {
 	for _, c := range []struct {
 		controller, file string
 		cpus             int
@@ -53,7 +53,7 @@ func TestWeightIsThatOfTheCPUs(t *testing.T) {
 		{"", "cpu.weight", 300, "10000"},
 	} {
 		root := t.TempDir()
-		if err := weigh(map[string]string{c.controller: root, "memory": "/nowhere"}, "/muster/a", c.cpus); err != nil {
+		if err := setParentWeight(map[string]string{c.controller: root, "memory": "/nowhere"}, "/muster/a", c.cpus); err != nil {
 			t.Fatal(err)
 		}
 		got, err := os.ReadFile(filepath.Join(root, "muster/a", c.file))
