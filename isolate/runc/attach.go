@@ -46,7 +46,7 @@ func (d *Driver) AttachOutput(ctx context.Context, id isolate.ID) (isolate.Outpu
 	return output{conn}, nil
 }
 
-// dial connects to the container's shim and requests its input or output: what is FrameInput or FrameOutput.
+// dial connects to the container's shim and sends the request what, FrameInput or FrameOutput.
 func (d *Driver) dial(ctx context.Context, id isolate.ID, what byte) (*net.UnixConn, error) {
 	if err := checkID(id); err != nil {
 		return nil, err

@@ -14,7 +14,7 @@ import (
 // capabilities is a set of Linux capabilities, with one bit for each in the kernel's numbering.
 type capabilities uint64
 
-// defaultCapabilities is what root has in a container that requests no capabilities: Docker's default set without
+// defaultCapabilities is root's set in a container that requests no capabilities: Docker's default set without
 // CAP_MKNOD.
 const defaultCapabilities = capabilities(1<<unix.CAP_AUDIT_WRITE | 1<<unix.CAP_CHOWN | 1<<unix.CAP_DAC_OVERRIDE | 1<<unix.CAP_FOWNER |
 	1<<unix.CAP_FSETID | 1<<unix.CAP_KILL | 1<<unix.CAP_NET_BIND_SERVICE | 1<<unix.CAP_NET_RAW |

@@ -42,7 +42,7 @@ func (b *bench) start(spec isolate.Spec) isolate.Status {
 	return status
 }
 
-func rlimitNumbers(t *testing.T, text string) resource.Set {
+func resources(t *testing.T, text string) resource.Set {
 	t.Helper()
 	set, err := resource.Parse(text)
 	if err != nil {
@@ -111,7 +111,7 @@ func TestNestedContainerMayHaveANetworkOfItsOwn(t *testing.T) {
 func TestNestedContainerHasLimitsOfItsOwn(t *testing.T) {
 	b := newBench(t)
 	parent := b.shell("exec sleep 1000")
-	parent.Resources = rlimitNumbers(t, "cpus:1;mem:256")
+	parent.Resources = resources(t, "cpus:1;mem:256")
 	b.start(parent)
 	if exit, _ := b.run(b.in(parent, "exec tail /dev/zero")); !exit.OOM || exit.PeakMem > 65<<20 {
 		t.Errorf("exit %+v", exit)
@@ -122,7 +122,7 @@ func TestNestedContainerHasLimitsOfItsOwn(t *testing.T) {
 	small := b.shell("exec sleep 1000")
 	b.start(small)
 	hog := b.in(small, "exec tail /dev/zero")
-	hog.Resources = rlimitNumbers(t, "cpus:1;mem:256")
+	hog.Resources = resources(t, "cpus:1;mem:256")
 	if exit, _ := b.run(hog); exit.Signal != int(syscall.SIGKILL) || exit.PeakMem > 65<<20 {
 		t.Errorf("beyond the limit of its parent: %+v", exit)
 	}

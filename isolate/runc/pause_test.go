@@ -21,7 +21,7 @@ func TestPauseContainerHostsNestedContainers(t *testing.T) {
 	if exit, out := b.run(b.debug(pod, "cat /proc/1/comm")); exit.Code != 0 || out != "muster-init\n" {
 		t.Fatalf("%+v, %q", exit, out)
 	}
-	if kb := privateDirs(t, status.PID); kb > 512 {
+	if kb := private(t, status.PID); kb > 512 {
 		t.Errorf("it has %d KB for itself", kb)
 	}
 	if err := b.Signal(pod.ID, int(syscall.SIGTERM), false); err != nil {

@@ -417,13 +417,13 @@ func TestShimIsSmallAndDetached(t *testing.T) {
 	var first, parent int
 	defer func() { t.Logf("private memory: shim %d KB, first process %d KB", parent, first) }()
 	eventually(t, "the shim to be small", func() bool {
-		first, parent = privateDirs(t, status.PID), privateDirs(t, shim)
+		first, parent = private(t, status.PID), private(t, shim)
 		return first+parent < 300
 	})
 }
 
 // private returns the private memory of a process in KB. That excludes the binary, which all shims share.
-func privateDirs(t *testing.T, pid int) (kb int) {
+func private(t *testing.T, pid int) (kb int) {
 	t.Helper()
 	body, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
 	if err != nil {

@@ -374,7 +374,7 @@ func TestContainerGetsTheEditsOfItsOwnGPU(t *testing.T) {
 	b.Driver = b.open()
 	for i := range 2 {
 		spec := b.shell("echo $GPU $(stat -c %Lr /dev/accel/gpu) $(id -G); exec sleep 1000")
-		spec.Resources = rlimitNumbers(t, "cpus:0.1;mem:32;gpus:1")
+		spec.Resources = resources(t, "cpus:0.1;mem:32;gpus:1")
 		if _, err := b.Start(t.Context(), spec); err != nil {
 			t.Fatal(err)
 		}

@@ -75,7 +75,7 @@ func TestCPULimitChangesWhileItRuns(t *testing.T) {
 func TestResizeLiftsAndRestoresMemoryLimit(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("exec sleep 1000")
-	spec.Resources = rlimitNumbers(t, "cpus:0.5;mem:32")
+	spec.Resources = resources(t, "cpus:0.5;mem:32")
 	s, err := b.Start(t.Context(), spec)
 	if err != nil {
 		t.Fatal(err)
@@ -101,13 +101,13 @@ func TestResizeLiftsAndRestoresMemoryLimit(t *testing.T) {
 func TestResizedContainerKeepsNoOldCPULimit(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("exec sleep 1000")
-	spec.Revocable, spec.Resources, spec.Limits = true, rlimitNumbers(t, "cpus{REV}:0.5;mem:32"), map[string]float64{"cpus": 0.7}
+	spec.Revocable, spec.Resources, spec.Limits = true, resources(t, "cpus{REV}:0.5;mem:32"), map[string]float64{"cpus": 0.7}
 	s, err := b.Start(t.Context(), spec)
 	if err != nil {
 		t.Fatal(err)
 	}
 	resize := func(cpus float64) error {
-		return b.open().Resize(spec.ID, rlimitNumbers(t, "cpus{REV}:1;mem:32"), map[string]float64{"cpus": cpus})
+		return b.open().Resize(spec.ID, resources(t, "cpus{REV}:1;mem:32"), map[string]float64{"cpus": cpus})
 	}
 	limit := func(cpus float64) error { return b.open().LimitCPU(spec.ID, cpus) }
 	for i, step := range []struct {

@@ -49,7 +49,7 @@ func lookupUser(name string) (*user.ExecUser, error) {
 	return &user.ExecUser{Uid: who.UID, Gid: who.GID, Sgids: who.Groups}, nil
 }
 
-// chownSandbox makes who the owner of the sandbox.
+// chownSandbox makes the given user the owner of the sandbox.
 func chownSandbox(spec isolate.Spec, who *user.ExecUser) error {
 	if !filepath.IsAbs(spec.Sandbox) {
 		return fmt.Errorf("%w: sandbox %q is no absolute path", isolate.ErrStart, spec.Sandbox)
