@@ -3,7 +3,7 @@ SHIM    := cmd/muster/embedded/muster-shim
 COMMIT  := $(shell git describe --always --dirty --exclude '*' 2>/dev/null || echo unknown)
 LDFLAGS := -s -w -X main.commit=$(COMMIT)
 # What starts no goroutine: the race detector has nothing to find, and takes ten times as long.
-ALONE   := ./offers ./offers/allocator ./offers/mesos ./telemetry/estimate ./node/sim/oversubscription ./node/frameworks/simulation
+ALONE   := ./offers ./offers/allocator ./offers/mesos ./telemetry/estimate ./telemetry/replay ./node/frameworks/simulation
 
 .PHONY: all build install dist package package-arm64 clients java test test-vm test-service faults simulate faults-data lint demo up down bench generate deps clean
 

@@ -26,8 +26,8 @@ import (
 
 	"muster/isolate"
 	"muster/isolate/isolatetest"
+	"muster/node/admin"
 	"muster/node/config"
-	"muster/node/leader"
 	"muster/node/link"
 	"muster/node/peers"
 	"muster/offers/registry"
@@ -147,7 +147,7 @@ type attacker struct {
 // steal joins an attacker with the given role.
 func (p *testLeader) steal(role string) *attacker {
 	p.t.Helper()
-	token, err := p.leader.NewToken(p.t.Context(), leader.TokenOrder{Role: role, Uses: 1})
+	token, err := p.leader.NewToken(p.t.Context(), admin.TokenOrder{Role: role, Uses: 1})
 	if err != nil {
 		p.t.Fatal(err)
 	}
@@ -225,7 +225,7 @@ func TestStolenMemberHasLimitedAdminAccess(t *testing.T) {
 		c.ACLs = `{"permissive": false, "manage_cluster": [{"principals": {"values": ["ops"]}, "nodes": {"type": "ANY"}}]}`
 	})
 	spare := p.steal(registry.RoleWorker)
-	victim := leader.MembersPath + "/" + string(spare.ID()) + "?force=1"
+	victim := admin.MembersPath + "/" + string(spare.ID()) + "?force=1"
 	const ops, guess, framework = "ops:hunter2", "ops:hunter3", "web:framework"
 	for _, role := range []string{registry.RoleWorker, registry.RoleGateway} {
 		s := p.steal(role)
@@ -233,23 +233,23 @@ func TestStolenMemberHasLimitedAdminAccess(t *testing.T) {
 			method, path, body, credentials string
 			want                            int
 		}{
-			{"GET", leader.RegistryPath, "", "", 403},
-			{"GET", leader.RegistryPath, "", ops, 403},
-			{"POST", leader.AuthorityPath + "/rotate", "{}", ops, 403},
-			{"POST", leader.AuthorityPath + "/retire", "", ops, 403},
-			{"POST", leader.TokensPath, `{"role":"voter"}`, "", 403},
-			{"POST", leader.TokensPath, `{"role":"worker"}`, guess, 403},
-			{"POST", leader.TokensPath, `{"role":"worker"}`, framework, 403},
-			{"POST", leader.TokensPath, `{"role":"voter"}`, ops, 403},
-			{"POST", leader.TokensPath, `{}`, ops, 403},
-			{"DELETE", leader.TokensPath + "/00000000", "", "", 403},
+			{"GET", admin.RegistryPath, "", "", 403},
+			{"GET", admin.RegistryPath, "", ops, 403},
+			{"POST", admin.AuthorityPath + "/rotate", "{}", ops, 403},
+			{"POST", admin.AuthorityPath + "/retire", "", ops, 403},
+			{"POST", admin.TokensPath, `{"role":"voter"}`, "", 403},
+			{"POST", admin.TokensPath, `{"role":"worker"}`, guess, 403},
+			{"POST", admin.TokensPath, `{"role":"worker"}`, framework, 403},
+			{"POST", admin.TokensPath, `{"role":"voter"}`, ops, 403},
+			{"POST", admin.TokensPath, `{}`, ops, 403},
+			{"DELETE", admin.TokensPath + "/00000000", "", "", 403},
 			{"DELETE", victim, "", "", 403},
 			{"DELETE", victim, "", guess, 403},
-			{"GET", leader.TokensPath, "", "", 200},
-			{"GET", leader.MembersPath, "", "", 200},
-			{"GET", leader.AuthorityPath, "", "", 200},
-			{"POST", leader.TokensPath, `{"role":"worker","uses":1}`, ops, 200},
-			{"DELETE", leader.TokensPath + "/00000000", "", ops, 404},
+			{"GET", admin.TokensPath, "", "", 200},
+			{"GET", admin.MembersPath, "", "", 200},
+			{"GET", admin.AuthorityPath, "", "", 200},
+			{"POST", admin.TokensPath, `{"role":"worker","uses":1}`, ops, 200},
+			{"DELETE", admin.TokensPath + "/00000000", "", ops, 404},
 		} {
 			status, answer := s.request(c.method, c.path, c.body, c.credentials)
 			if status != c.want {
@@ -259,7 +259,7 @@ func TestStolenMemberHasLimitedAdminAccess(t *testing.T) {
 				t.Errorf("%s %s tells the authority's key", c.method, c.path)
 			}
 		}
-		leave, err := http.NewRequestWithContext(t.Context(), "DELETE", "http://leader"+leader.MembersPath+"/"+string(s.ID())+"?force=1", nil)
+		leave, err := http.NewRequestWithContext(t.Context(), "DELETE", "http://leader"+admin.MembersPath+"/"+string(s.ID())+"?force=1", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -274,7 +274,7 @@ func TestStolenMemberHasLimitedAdminAccess(t *testing.T) {
 		t.Error("a member was removed by another")
 	}
 	// A node that may vote can obtain the key anyway, so its own authentication of the operator is sufficient.
-	if status, answer := p.steal(registry.RoleAny).request("GET", leader.RegistryPath, "", ""); status != 200 {
+	if status, answer := p.steal(registry.RoleAny).request("GET", admin.RegistryPath, "", ""); status != 200 {
 		t.Errorf("by way of a node that may vote: %d %s", status, answer)
 	}
 }
@@ -299,16 +299,16 @@ func TestProxiedAgentAPIRequiresSameCredentials(t *testing.T) {
 		{open, "GET", "/state", "", "", 200},
 		{open, "POST", "/api/v1", health, "", 200},
 		{open, "POST", "/api/v1/executor", "{}", "", 404},
-		{open, "GET", leader.RegistryPath, "", "", 404},
-		{open, "POST", leader.TokensPath, "{}", "", 404},
+		{open, "GET", admin.RegistryPath, "", "", 404},
+		{open, "POST", admin.TokensPath, "{}", "", 404},
 		{open, "POST", leavePath, "", "", 404},
-		{open, "GET", peers.AgentsPath + "/one" + leader.RegistryPath, "", "", 404},
+		{open, "GET", peers.AgentsPath + "/one" + admin.RegistryPath, "", "", 404},
 		{closed, "GET", "/state", "", "", 401},
 		{closed, "GET", "/state", "", "ops:hunter3", 401},
 		{closed, "GET", "/state", "", "web:framework", 200},
 		{closed, "POST", "/api/v1", louder, "web:framework", 403},
 		{closed, "POST", "/api/v1", louder, "ops:hunter2", 200},
-		{closed, "GET", leader.RegistryPath, "", "ops:hunter2", 404},
+		{closed, "GET", admin.RegistryPath, "", "ops:hunter2", 404},
 	} {
 		s := c.of.stolen
 		if s == nil {

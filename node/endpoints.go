@@ -7,9 +7,9 @@ import (
 	"net/url"
 	"time"
 
+	"muster/node/admin"
 	"muster/node/api"
 	"muster/node/api/browse"
-	"muster/node/leader"
 	"muster/node/peers"
 	"muster/offers/acl"
 	"muster/p2p/identity"
@@ -53,7 +53,7 @@ func (n *Node) serveMembers(ctx context.Context) error {
 	}
 	mux.Handle("GET "+browse.Path+"{what}", n.browse(nil)) // only for callers that may view everything
 	mux.Handle("GET "+clusterMetricsPath, peers.Report(n.clusterMetricsView))
-	return api.Serve(ctx, n.mesh.Listener(peers.TellProtocol), leader.FromMembers(mux), peers.TellAtOnce, nil, n.log)
+	return api.Serve(ctx, n.mesh.Listener(peers.TellProtocol), admin.FromMembers(mux), peers.TellAtOnce, nil, n.log)
 }
 
 // serveAgent serves requests to this node's agent API that other members forward.
@@ -77,7 +77,7 @@ func (n *Node) musterHandlers() map[string]http.Handler {
 	}
 	maps.Copy(out, n.leader.ForFrameworks())
 	out["POST "+leavePath] = n.requireAction(acl.ManageCluster, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		leader.Answer(w, struct{}{}, n.Leave())
+		admin.Answer(w, struct{}{}, n.Leave())
 	}))
 	maps.Copy(out, n.peers.AgentAPIs(n.remoteAgentAPI))
 	maps.Copy(out, n.names.Handlers(n.cfg.Version))

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"muster/consensus/elect"
-	"muster/node/leader"
+	"muster/node/admin"
 	"muster/p2p/host"
 )
 
@@ -28,11 +28,11 @@ func (n *Node) Leave() error {
 		return nil
 	}
 	if running := n.runningTasks(); running > 0 {
-		return fmt.Errorf("%w: %d tasks run here: end them first, as `muster leave --drain` does", leader.ErrRefused, running)
+		return fmt.Errorf("%w: %d tasks run here: end them first, as `muster leave --drain` does", admin.ErrRefused, running)
 	}
 	if !n.hasOtherEligibleVoter() {
 		return fmt.Errorf("%w: no other member that may vote answers, and the cluster cannot be without: start or add one first; "+
-			"to end the cluster, stop its daemons and `muster purge`", leader.ErrRefused)
+			"to end the cluster, stop its daemons and `muster purge`", admin.ErrRefused)
 	}
 	if n.isLeaving.CompareAndSwap(false, true) {
 		n.leaving <- struct{}{}

@@ -10,7 +10,7 @@ import (
 	"muster/node/agent"
 	"muster/node/api"
 	"muster/node/config"
-	"muster/node/names"
+	"muster/node/dns"
 	"muster/node/peers"
 	"muster/offers/registry"
 	"muster/telemetry"
@@ -24,7 +24,7 @@ type Machine struct {
 	Source   telemetry.Source
 	Fetched  func() fetch.Stats // returns the fetcher's statistics; nil if there is no fetcher
 	Images   ImageStore         // nil if containers with images are not supported
-	Names    *names.Server      // nil if this node does not serve DNS
+	Names    *dns.Server        // nil if this node does not serve DNS
 
 	// Spare evicts data that is cached for future tasks. If all is true it evicts everything that is unused, otherwise
 	// only enough to relieve the disk. It is nil if nothing is cached.

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/consensus"
+	"muster/node/admin"
 	"muster/node/config"
-	"muster/node/leader"
 	"muster/offers/registry"
 	"muster/p2p/identity"
 	"muster/p2p/join"
@@ -27,7 +27,7 @@ func Init(cfg config.Config, cluster string) (identity.Token, error) {
 	if err != nil {
 		return identity.Token{}, fmt.Errorf("found the quorum: %w", err)
 	}
-	if err := q.Bootstrap(initClusterOp(f, cfg.Region), leader.AdmitMember(f.Peer, cfg.Name, nil)); err != nil {
+	if err := q.Bootstrap(initClusterOp(f, cfg.Region), admin.AdmitMember(f.Peer, cfg.Name, nil)); err != nil {
 		return identity.Token{}, fmt.Errorf("found the quorum: %w", err)
 	}
 	return identity.NewToken(f.CACertificate, f.Secret, cfg.MeshAddresses()), nil

@@ -9,8 +9,8 @@ import (
 	"net/netip"
 	"strings"
 
+	"muster/node/dns"
 	"muster/node/frameworks/services"
-	"muster/node/names"
 	"muster/node/peers"
 	"muster/offers/registry"
 	"muster/telemetry/metrics"
@@ -22,11 +22,11 @@ const instanceIndexesPath = "/muster/v1/instance-indexes"
 // nameSource provides the state from which DNS records are built.
 type nameSource struct {
 	node    *Node
-	lookups names.Lookups
+	lookups dns.Lookups
 }
 
 func (n *Node) newNameSource() *nameSource {
-	return &nameSource{node: n, lookups: names.Lookups{
+	return &nameSource{node: n, lookups: dns.Lookups{
 		Indexes: n.fetchInstanceIndexes, Log: n.log,
 		Host: func(ctx context.Context, hostname string) ([]netip.Addr, error) {
 			return net.DefaultResolver.LookupNetIP(ctx, "ip", hostname)
@@ -36,16 +36,16 @@ func (n *Node) newNameSource() *nameSource {
 
 func (s *nameSource) HasLeader() bool { return s.node.peers.Leadership().Leader != "" }
 
-func (s *nameSource) Cluster(ctx context.Context) (names.Cluster, error) {
+func (s *nameSource) Cluster(ctx context.Context) (dns.Cluster, error) {
 	n := s.node
 	v, err := n.views.Snapshot(ctx)
 	if err != nil {
-		return names.Cluster{}, err
+		return dns.Cluster{}, err
 	}
-	c := names.Cluster{View: v, Awaited: n.views.Awaited(v), NameServer: n.machine.Names.For(netip.Addr{})}
+	c := dns.Cluster{View: v, Awaited: n.views.Awaited(v), NameServer: n.machine.Names.For(netip.Addr{})}
 	leader, byHostname := n.peers.Leadership().Leader, map[string]netip.Addr{}
 	for _, d := range n.mesh.Directory().Nodes() {
-		m := names.Machine{
+		m := dns.Machine{
 			Agent: d.Labels[peers.AgentLabel], Address: peers.MachineAddress(d),
 			Leads: d.Peer == leader, Local: d.Peer == n.mesh.ID(), NoVote: !registry.MayVote(d.Labels[peers.RoleLabel]),
 		}

@@ -17,25 +17,25 @@ import (
 
 	"muster/consensus"
 	"muster/consensus/elect"
+	"muster/node/admin"
 	"muster/node/agent"
 	"muster/node/agent/oversubscribe"
 	"muster/node/agent/precheck"
-	"muster/node/announce"
 	"muster/node/api"
 	"muster/node/api/agentapi"
 	"muster/node/api/files"
 	"muster/node/api/masterapi"
 	"muster/node/auth"
 	"muster/node/config"
+	"muster/node/dns"
 	"muster/node/frameworks/placement"
 	"muster/node/gateway"
-	"muster/node/leader"
 	"muster/node/link"
 	"muster/node/master"
-	"muster/node/names"
 	"muster/node/peers"
 	"muster/node/recording"
-	"muster/node/secure"
+	"muster/node/tlscert"
+	"muster/node/zookeeper"
 	"muster/offers/acl"
 	"muster/offers/mesos"
 	"muster/offers/protocol"
@@ -58,7 +58,7 @@ type Node struct {
 	verbosity         *api.Verbosity // controls the level of log
 	quorum            *consensus.Quorum
 	peers             *peers.Peers
-	leader            *leader.Leader
+	leader            *admin.Leader
 	registrar         *registrar
 	snapshots         *snapshotSchedule // nil if periodic snapshots are disabled
 	master            *master.Master
@@ -70,14 +70,14 @@ type Node struct {
 	auth              *auth.Callers // nil if authentication is disabled
 	tokens            *auth.Tokens  // signs and verifies API tokens; nil if no key is configured
 	certificate       certificates
-	issued            *secure.Issued // nil if the operator supplies the TLS certificate
+	issued            *tlscert.Issued // nil if the operator supplies the TLS certificate
 	gateway           *gateway.Gateway
 	gateways          *link.Uplink[*protocol.GatewayToMaster, *protocol.MasterToGateway]
 	views             *link.Views
-	announcer         *announce.Announcer    // nil if ZooKeeper registration is disabled
+	announcer         *zookeeper.Announcer   // nil if ZooKeeper registration is disabled
 	pendingMasterInfo chan *mesos.MasterInfo // the MasterInfo to register in ZooKeeper; capacity 1
 	announcing        sync.WaitGroup
-	names             *names.Book
+	names             *dns.Book
 	services          *schedulers
 	acls              *acl.Rules
 	taskPolicy        placement.Policy
@@ -135,11 +135,11 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	}
 	n.registrar = &registrar{Registry: n.quorum, took: n.metrics.Timer("registrar/state_store"), slow: n.metrics.Counter("registrar/state_store_slow"), written: n.logCommitted}
 	if cfg.Announce != "" {
-		place, err := announce.Parse(cfg.Announce)
+		place, err := zookeeper.Parse(cfg.Announce)
 		if err != nil {
 			return nil, fmt.Errorf("%w: announce: %w", config.ErrConfig, err)
 		}
-		n.announcer = announce.New(place, log)
+		n.announcer = zookeeper.New(place, log)
 	}
 	run, late := n.metrics.Timer("allocator/mesos/allocation_run"), n.metrics.Timer("allocator/mesos/allocation_run_latency")
 	n.master = master.New(master.Config{Allocated: func(waited, took time.Duration) { late.Observe(waited); run.Observe(took) }, Core: policy, Info: n.leaderInfo, LastHeard: n.lastSeenOfDeadMembers, Ended: func() []*mesos.Task { return n.views.Ended() }, Record: recording.Config{
@@ -148,7 +148,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	if err := n.readCredentials(); err != nil {
 		return nil, err
 	}
-	n.leader = leader.New(n.mesh, n.quorum, n.peers, n.master, n.auth, n.acls, log)
+	n.leader = admin.New(n.mesh, n.quorum, n.peers, n.master, n.auth, n.acls, log)
 	// The agent and the gateway each have their own link to the current leader.
 	self := string(n.mesh.ID())
 	locator := leaderLocator{n.mesh.Directory()}
@@ -174,7 +174,7 @@ func New(cfg config.Config, m Machine, log *slog.Logger) (*Node, error) {
 	if n.registers {
 		n.agentID.Store(n.agent.State().Agent.GetId().GetValue())
 	}
-	n.names = names.NewBook(n.newNameSource())
+	n.names = dns.NewBook(n.newNameSource())
 	if m.Names != nil {
 		m.Names.Answer(n.names)
 	}

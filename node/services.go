@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"muster/node/admin"
 	"muster/node/api"
 	"muster/node/api/browse"
 	"muster/node/api/masterapi"
@@ -26,7 +27,6 @@ import (
 	"muster/node/frameworks/runner"
 	"muster/node/frameworks/services"
 	"muster/node/frameworks/services/marathon"
-	"muster/node/leader"
 	"muster/node/peers"
 	"muster/offers/acl"
 	"muster/offers/mesos"
@@ -151,7 +151,7 @@ func (n *Node) serveServices(ctx context.Context) error {
 		return api.Serve(ctx, n.services.local, masterapi.Local(n.gateway, acl.Services), maxConcurrentServiceCalls, nil, n.log)
 	})
 	g.Go(func() error {
-		return api.Serve(ctx, n.mesh.Listener(servicesProtocol), leader.FromMembers(http.HandlerFunc(n.serviceCallOfMember)), maxConcurrentServiceCalls, nil, n.log)
+		return api.Serve(ctx, n.mesh.Listener(servicesProtocol), admin.FromMembers(http.HandlerFunc(n.serviceCallOfMember)), maxConcurrentServiceCalls, nil, n.log)
 	})
 	return g.Wait()
 }
@@ -169,12 +169,12 @@ func (n *Node) serviceHandlers() map[string]http.Handler {
 }
 
 func (n *Node) serviceCallOfMember(w http.ResponseWriter, r *http.Request) {
-	if err := n.leader.IsMember(leader.Asker(r.Context())); err != nil {
+	if err := n.leader.IsMember(admin.Asker(r.Context())); err != nil {
 		http.Error(w, err.Error(), http.StatusForbidden)
 		return
 	}
 	if !n.services.run.Leading() {
-		http.Error(w, leader.ErrNotLeading.Error(), http.StatusMisdirectedRequest)
+		http.Error(w, admin.ErrNotLeading.Error(), http.StatusMisdirectedRequest)
 		return
 	}
 	if r.URL.Path == instanceIndexesPath {

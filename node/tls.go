@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"muster/node/config"
-	"muster/node/secure"
+	"muster/node/tlscert"
 	"muster/offers/registry"
 	"muster/p2p/directory"
 	"muster/telemetry/metrics"
@@ -38,11 +38,11 @@ type certificates interface {
 // openTLS loads the node's TLS certificate.
 func (n *Node) openTLS() (err error) {
 	if n.cfg.TLSCert == "" {
-		n.issued, err = secure.Kept(n.cfg.TLSDir())
+		n.issued, err = tlscert.Kept(n.cfg.TLSDir())
 		n.certificate = n.issued
 		return err
 	}
-	if n.certificate, err = secure.Open(n.cfg.TLSCert, n.cfg.TLSKey, n.log); err != nil {
+	if n.certificate, err = tlscert.Open(n.cfg.TLSCert, n.cfg.TLSKey, n.log); err != nil {
 		return fmt.Errorf("%w: tls_cert, tls_key: %w", config.ErrConfig, err)
 	}
 	return nil
@@ -50,7 +50,7 @@ func (n *Node) openTLS() (err error) {
 
 // withTLS wraps l so that it serves TLS to clients that start a TLS handshake, and plain HTTP to the others.
 func (n *Node) withTLS(l net.Listener) net.Listener {
-	return secure.Listener(l, &tls.Config{
+	return tlscert.Listener(l, &tls.Config{
 		MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"},
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return n.certificate.Certificate() },
 	})
@@ -174,7 +174,7 @@ func (n *Node) certificateNames(fullName string) []string {
 	for _, a := range config.InterfaceAddresses() {
 		names = append(names, a.String())
 	}
-	return secure.Names(names)
+	return tlscert.Names(names)
 }
 
 // roots serves the CA certificates that clients need to verify this cluster's nodes.
@@ -185,7 +185,7 @@ func (n *Node) roots(w http.ResponseWriter, _ *http.Request) {
 	}
 	pem := n.issued.Roots()
 	if pem == nil {
-		http.Error(w, secure.ErrNone.Error(), http.StatusServiceUnavailable)
+		http.Error(w, tlscert.ErrNone.Error(), http.StatusServiceUnavailable)
 		return
 	}
 	w.Header().Set("Content-Type", "application/x-pem-file")

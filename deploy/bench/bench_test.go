@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/node/sim"
+	"muster/deploy/bench/sim"
 )
 
 var small = sim.Decline{Agents: 30, Frameworks: 10}

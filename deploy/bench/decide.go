@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/node/sim"
+	"muster/deploy/bench/sim"
 )
 
 // taken is what one run of a workload took. Times are in milliseconds.

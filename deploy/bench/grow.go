@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"muster/node/sim"
+	"muster/deploy/bench/sim"
 )
 
 // growth are the sizes at which it is looked at how cost grows. The first one is

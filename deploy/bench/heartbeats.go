@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	"muster/deploy/bench/sim"
 	"muster/deploy/e2e/cluster"
-	"muster/node/sim"
 )
 
 const (

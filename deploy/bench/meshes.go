@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"muster/node/sim"
+	"muster/deploy/bench/sim"
 )
 
 // meshes measures so many nodes' meshes in one process: how long until all know all,

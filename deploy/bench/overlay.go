@@ -29,7 +29,7 @@ func overlay(nodes int) func(context.Context, *machine) (outcome, error) {
 		}
 		defer os.RemoveAll(dir)
 		program := filepath.Join(dir, "sim.test")
-		if out, err := exec.CommandContext(ctx, "go", "test", "-c", "-o", program, "./node/sim").CombinedOutput(); err != nil {
+		if out, err := exec.CommandContext(ctx, "go", "test", "-c", "-o", program, "./deploy/bench/sim").CombinedOutput(); err != nil {
 			return o, fmt.Errorf("%w: %s", err, bytes.TrimSpace(out))
 		}
 		cmd := exec.CommandContext(ctx, program, "-test.run", "^TestOverlay$", "-test.timeout", "0", "-nodes", strconv.Itoa(nodes))

@@ -6,8 +6,8 @@ import (
 	"net"
 	"time"
 
+	"muster/deploy/bench/sim"
 	"muster/deploy/e2e/browser"
-	"muster/node/sim"
 )
 
 const (

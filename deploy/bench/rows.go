@@ -45,7 +45,7 @@ func growRows() []row {
 			dir: "./node/frameworks/jobs", name: "BenchmarkScaling/%s/%d", unit: "ns/op", time: "1x",
 		}, 1000, "scheduled", "backlog", "chain"),
 		scalingRow("grow/dns-records", benchmark{
-			dir: "./node/names", name: "BenchmarkBuild/%s=%d", unit: "cpu-ns/op",
+			dir: "./node/dns", name: "BenchmarkBuild/%s=%d", unit: "cpu-ns/op",
 		}, 1000, "instances"),
 	}
 }

@@ -10,11 +10,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"muster/node/sim/oversubscription"
+	"muster/telemetry/replay"
 )
 
 // sampleTraces are what the repository carries along.
-const sampleTraces = "node/sim/oversubscription/testdata"
+const sampleTraces = "telemetry/replay/testdata"
 
 // placements of the tasks on machines that are replayed.
 const placements = 5
@@ -34,19 +34,19 @@ func savings(ctx context.Context, _ *machine) (outcome, error) {
 	if len(files) == 0 {
 		return outcome{}, cannot("no *csv* file in %s", dir)
 	}
-	traces, err := oversubscription.Read(files)
+	traces, err := replay.Read(files)
 	if err != nil {
 		return outcome{}, err
 	}
 	o := outcome{notes: []string{"traces: " + which}}
-	var reports [placements]*oversubscription.Report
+	var reports [placements]*replay.Report
 	replays, ctx := errgroup.WithContext(ctx)
 	replays.SetLimit(runtime.GOMAXPROCS(0))
 	for seed := range reports {
 		replays.Go(func() (err error) {
-			cfg := oversubscription.Config{}
+			cfg := replay.Config{}
 			cfg.Placement.Seed = uint64(seed + 1)
-			reports[seed], err = oversubscription.Run(ctx, traces, cfg)
+			reports[seed], err = replay.Run(ctx, traces, cfg)
 			return err
 		})
 	}

@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"muster/node/sim"
+	"muster/deploy/bench/sim"
 )
 
 // failover measures a new leader to which 40,000 agents come back.

@@ -8,7 +8,7 @@ import (
 	"runtime/debug"
 	"time"
 
-	"muster/node/sim"
+	"muster/deploy/bench/sim"
 )
 
 func serviceRows() []row {

@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"slices"
 
-	"muster/node/sim"
+	"muster/deploy/bench/sim"
 )
 
 // tenfoldGoal is how many times more CPU time ten times the services, instances, jobs or DNS records may take.

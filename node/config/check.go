@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"muster/isolate/volume"
-	"muster/node/secure"
 	"muster/node/setting"
+	"muster/node/tlscert"
 	"muster/offers/registry"
 	"muster/offers/resource"
 )
@@ -133,7 +133,7 @@ func (c Config) checkTLS() error {
 		return fmt.Errorf("%w: tls_names: %d names, at most %d are allowed", ErrConfig, len(names), maxTLSNames)
 	}
 	for _, name := range names {
-		if len(secure.Names([]string{name})) == 0 {
+		if len(tlscert.Names([]string{name})) == 0 {
 			return fmt.Errorf("%w: tls_names: %q is neither a host name nor an IP address", ErrConfig, name)
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"runtime"
 	"time"
 
-	"muster/node/pages"
+	"muster/node/hugepages"
 )
 
 const (
@@ -29,7 +29,7 @@ func MakeRoom(agents int) {
 		return
 	}
 	ballast := make([]byte, size)
-	pages.Prefer(make([]byte, size))
+	hugepages.Prefer(make([]byte, size))
 	runtime.GC()
 	time.AfterFunc(ballastLifetime, func() { runtime.KeepAlive(ballast) })
 }

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/consensus"
+	"muster/node/admin"
 	"muster/node/config"
-	"muster/node/leader"
 	"muster/offers/registry"
 	"muster/p2p/directory"
 	"muster/p2p/identity"
@@ -129,7 +129,7 @@ func beginEpoch(cfg config.Config, peer identity.PeerID, authority identity.Auth
 // trustedAuthority returns the issuing CA in state, or an error if this node does not trust it, since then other
 // members would not either. A snapshot from before a CA rotation contains a key that is no longer valid.
 func trustedAuthority(cfg config.Config, state *registry.State) (identity.Authority, error) {
-	authority := leader.AuthorityOf(state)
+	authority := admin.AuthorityOf(state)
 	for _, handover := range [][]byte{state.Succession().GetHandover(), state.Rotation().GetHandover()} {
 		if len(handover) == 0 {
 			continue

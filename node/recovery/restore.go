@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/consensus"
+	"muster/node/admin"
 	"muster/node/config"
-	"muster/node/leader"
 	"muster/offers/registry"
 	"muster/p2p/directory"
 	"muster/p2p/identity"
@@ -114,7 +114,7 @@ func readmit(cfg config.Config, saved *registry.State) error {
 
 // voter returns the operation that admits a node with the right to vote.
 func voter(p identity.PeerID, name string) *registry.Op {
-	op := leader.AdmitMember(p, name, nil)
+	op := admin.AdmitMember(p, name, nil)
 	op.GetAdmitMember().Role = proto.String(registry.RoleAny)
 	return op
 }
@@ -133,7 +133,7 @@ func restoreOnNewNode(cfg config.Config, saved *registry.State, least uint64) (u
 	if err := saved.Apply(voter(p, cfg.Name)); err != nil {
 		return 0, err
 	}
-	epoch, err := beginEpoch(cfg, p, leader.AuthorityOf(saved), saved, least)
+	epoch, err := beginEpoch(cfg, p, admin.AuthorityOf(saved), saved, least)
 	if err != nil {
 		return 0, err
 	}
@@ -145,7 +145,7 @@ func restoreOnNewNode(cfg config.Config, saved *registry.State, least uint64) (u
 
 // issueMembership issues a membership to a peer, using the CA in a snapshot.
 func issueMembership(saved *registry.State, p identity.PeerID, name string) (identity.Membership, error) {
-	authority, change := leader.AuthorityOf(saved), saved.Succession()
+	authority, change := admin.AuthorityOf(saved), saved.Succession()
 	certificate, err := authority.Certify(p, name, registry.RoleAny)
 	m := identity.Membership{
 		CACertificate: authority.CACertificate, Certificate: certificate, Secret: identity.NewSecret(), // matches no join token

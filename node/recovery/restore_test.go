@@ -9,8 +9,8 @@ import (
 
 	"muster/consensus"
 	"muster/node"
+	"muster/node/admin"
 	"muster/node/config"
-	"muster/node/leader"
 	"muster/offers/registry"
 	"muster/p2p/identity"
 )
@@ -68,7 +68,7 @@ func TestRestoreOnSurvivingWorker(t *testing.T) {
 	}
 	m, err := issueMembership(saved, p, "worker")
 	if err == nil {
-		m.Certificate, err = leader.AuthorityOf(saved).Certify(p, "worker", registry.RoleWorker)
+		m.Certificate, err = admin.AuthorityOf(saved).Certify(p, "worker", registry.RoleWorker)
 	}
 	if err == nil {
 		err = identity.Install(cfg.IdentityDir(), m)
@@ -102,7 +102,7 @@ func TestSurvivingMemberTrustsRestoredNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	next, handover, err := leader.AuthorityOf(saved).Succeed()
+	next, handover, err := admin.AuthorityOf(saved).Succeed()
 	if err != nil {
 		t.Fatal(err)
 	}

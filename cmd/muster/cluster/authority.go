@@ -11,8 +11,8 @@ import (
 
 	"muster/cmd/muster/ask"
 	"muster/cmd/muster/output"
+	"muster/node/admin"
 	"muster/node/client"
-	"muster/node/leader"
 	"muster/node/setting"
 )
 
@@ -26,7 +26,7 @@ func caCommand() *cobra.Command {
 
 func caShowCommand() *cobra.Command {
 	return ask.Command("show", "Show the cluster CA and the progress of a rotation", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
-		var v leader.AuthorityView
+		var v admin.AuthorityView
 		if err := nodes.GetJSON(c.Context(), authorityPath, &v); err != nil {
 			return err
 		}
@@ -51,11 +51,11 @@ func caExportCommand() *cobra.Command {
 }
 
 func caRotateCommand() *cobra.Command {
-	overlap := leader.DefaultOverlap
+	overlap := admin.DefaultOverlap
 	c := ask.Command("rotate", "Rotate the CA key that signs member certificates", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
-		var v leader.AuthorityView
+		var v admin.AuthorityView
 		seconds := overlap.Seconds()
-		if err := nodes.SendJSON(c.Context(), http.MethodPost, authorityPath+"/rotate", leader.RotateOrder{Overlap: &seconds}, &v); err != nil {
+		if err := nodes.SendJSON(c.Context(), http.MethodPost, authorityPath+"/rotate", admin.RotateOrder{Overlap: &seconds}, &v); err != nil {
 			return err
 		}
 		return showAuthority(c, v)
@@ -77,7 +77,7 @@ retired as soon as all live members have new certificates.`
 
 func caRetireCommand() *cobra.Command {
 	c := ask.Command("retire", "End the overlap of a CA rotation early", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
-		var v leader.AuthorityView
+		var v admin.AuthorityView
 		if err := nodes.SendJSON(c.Context(), http.MethodPost, authorityPath+"/retire", nil, &v); err != nil {
 			return err
 		}
@@ -88,7 +88,7 @@ that are offline at that time must join again with a new token.`
 	return c
 }
 
-func showAuthority(c *cobra.Command, v leader.AuthorityView) error {
+func showAuthority(c *cobra.Command, v admin.AuthorityView) error {
 	return output.Show(c, v, func(out *output.Printer) {
 		since := "since the cluster was created"
 		if !v.Since.IsZero() {
@@ -118,11 +118,11 @@ func showAuthority(c *cobra.Command, v leader.AuthorityView) error {
 }
 
 // describeRotation says how far a change of the authority is, "" if there is none.
-func describeRotation(v leader.AuthorityView) string {
+func describeRotation(v admin.AuthorityView) string {
 	switch r := v.Rotation; {
 	case r == nil:
 		return ""
-	case r.Step == leader.StepIntroduced:
+	case r.Step == admin.StepIntroduced:
 		return fmt.Sprintf("%d (%s) is next: it is being distributed to members", r.Number, r.Fingerprint)
 	default:
 		return fmt.Sprintf("%d (%s) is next: it signs new certificates, and certificates of CA %d are valid until %s",

@@ -13,8 +13,8 @@ import (
 
 	"muster/cmd/muster/ask"
 	"muster/cmd/muster/output"
+	"muster/node/admin"
 	"muster/node/client"
-	"muster/node/leader"
 	"muster/node/peers"
 	"muster/offers/mesos"
 	"muster/offers/mesos/master"
@@ -71,7 +71,7 @@ func printEvents(c *cobra.Command, nodes *client.Client) error {
 	})
 	watching.Go(func() { following("tokens", watch(ctx, readAdmissions(nodes), tokenEvents, tell)) })
 	watching.Go(func() {
-		following("the CA", watch(ctx, readJSON[leader.AuthorityView](nodes, authorityPath), authorityEvents, tell))
+		following("the CA", watch(ctx, readJSON[admin.AuthorityView](nodes, authorityPath), authorityEvents, tell))
 	})
 	for opened := false; ; opened = true {
 		err := readEvents(ctx, nodes, func(e *master.Event) error { return tell(describeEvent(e), e) })

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"muster/cmd/muster/output"
+	"muster/node/admin"
 	"muster/node/client"
-	"muster/node/leader"
 	"muster/node/peers"
 	"muster/p2p/identity"
 )
@@ -18,13 +18,13 @@ import (
 // clusterEvent is a change of the cluster itself: of its nodes, of who leads, of its tokens
 // or of its authority.
 type clusterEvent struct {
-	Type      string                `json:"type"`
-	Node      *peers.NodeView       `json:"node,omitempty"`
-	Leader    identity.PeerID       `json:"leader,omitempty"`
-	Term      uint64                `json:"term,omitempty"`
-	Token     *leader.TokenView     `json:"token,omitempty"`  // without its secret, which no list has
-	Joined    []string              `json:"joined,omitempty"` // with the token: names
-	Authority *leader.AuthorityView `json:"authority,omitempty"`
+	Type      string               `json:"type"`
+	Node      *peers.NodeView      `json:"node,omitempty"`
+	Leader    identity.PeerID      `json:"leader,omitempty"`
+	Term      uint64               `json:"term,omitempty"`
+	Token     *admin.TokenView     `json:"token,omitempty"`  // without its secret, which no list has
+	Joined    []string             `json:"joined,omitempty"` // with the token: names
+	Authority *admin.AuthorityView `json:"authority,omitempty"`
 	text      string
 }
 

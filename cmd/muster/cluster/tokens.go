@@ -12,8 +12,8 @@ import (
 
 	"muster/cmd/muster/ask"
 	"muster/cmd/muster/output"
+	"muster/node/admin"
 	"muster/node/client"
-	"muster/node/leader"
 	"muster/node/setting"
 )
 
@@ -33,8 +33,8 @@ func tokenCreateCommand() *cobra.Command {
 	var uses uint32
 	var role string
 	c := ask.Command("create", "Create a join token", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
-		var t leader.TokenView
-		order := leader.TokenOrder{Role: role, Uses: uses, TTL: ttl.Seconds()}
+		var t admin.TokenView
+		order := admin.TokenOrder{Role: role, Uses: uses, TTL: ttl.Seconds()}
 		if err := nodes.SendJSON(c.Context(), http.MethodPost, tokensPath, order, &t); err != nil {
 			return err
 		}
@@ -63,7 +63,7 @@ var roleWords = map[string]string{
 }
 
 // tokenBounds says in words how far a token goes.
-func tokenBounds(t leader.TokenView) string {
+func tokenBounds(t admin.TokenView) string {
 	text := "any number of times"
 	if t.Uses != nil {
 		text = strconv.Itoa(int(*t.Uses)) + " more times"
@@ -79,7 +79,7 @@ func tokenBounds(t leader.TokenView) string {
 
 func tokenListCommand() *cobra.Command {
 	return ask.Command("list", "List valid join tokens, without their secrets", cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error {
-		var list []leader.TokenView
+		var list []admin.TokenView
 		if err := nodes.GetJSON(c.Context(), tokensPath, &list); err != nil {
 			return err
 		}

@@ -9,14 +9,14 @@ import (
 	"strings"
 	"time"
 
+	"muster/node/admin"
 	"muster/node/client"
-	"muster/node/leader"
 	"muster/node/peers"
 )
 
 // admissions are the tokens that can be used, and who joined with which, at one moment.
 type admissions struct {
-	tokens  []leader.TokenView
+	tokens  []admin.TokenView
 	members []peers.MemberInfo
 }
 
@@ -24,7 +24,7 @@ type admissions struct {
 // is not to be taken for a revocation. It asks though no token has changed, for one may have
 // been made and used up since.
 func readAdmissions(nodes *client.Client) func(context.Context) (admissions, error) {
-	tokens, members := readJSON[[]leader.TokenView](nodes, tokensPath), readJSON[[]peers.MemberInfo](nodes, membersPath)
+	tokens, members := readJSON[[]admin.TokenView](nodes, tokensPath), readJSON[[]peers.MemberInfo](nodes, membersPath)
 	var last admissions
 	return func(ctx context.Context) (admissions, error) {
 		for {
@@ -57,11 +57,11 @@ func (a admissions) joined(token string, since admissions) (names []string) {
 // tokenEvents is what became of tokens. That one was used is told of those whose uses are
 // counted; who joined with another is in `muster node list`.
 func tokenEvents(before, now admissions) (out []clusterEvent) {
-	add := func(kind string, t leader.TokenView, joined []string, format string, args ...any) {
+	add := func(kind string, t admin.TokenView, joined []string, format string, args ...any) {
 		out = append(out, clusterEvent{Type: kind, Token: &t, Joined: joined, text: fmt.Sprintf(format, args...)})
 	}
 	find := func(a admissions, id string) int {
-		return slices.IndexFunc(a.tokens, func(t leader.TokenView) bool { return t.ID == id })
+		return slices.IndexFunc(a.tokens, func(t admin.TokenView) bool { return t.ID == id })
 	}
 	for _, was := range before.tokens {
 		joined := now.joined(was.ID, before)
@@ -96,13 +96,13 @@ func tokenEvents(before, now admissions) (out []clusterEvent) {
 			continue
 		}
 		told[m.Token] = true
-		add("TOKEN_USED", leader.TokenView{ID: m.Token, Uses: new(uint32)}, joined, "%s joined with token %s, which was just created and is used up", strings.Join(joined, ", "), m.Token)
+		add("TOKEN_USED", admin.TokenView{ID: m.Token, Uses: new(uint32)}, joined, "%s joined with token %s, which was just created and is used up", strings.Join(joined, ", "), m.Token)
 	}
 	return out
 }
 
 // authorityEvents is what became of the authority.
-func authorityEvents(before, now leader.AuthorityView) (out []clusterEvent) {
+func authorityEvents(before, now admin.AuthorityView) (out []clusterEvent) {
 	add := func(text string) {
 		out = append(out, clusterEvent{Type: "AUTHORITY_CHANGED", Authority: &now, text: "CA " + text})
 	}

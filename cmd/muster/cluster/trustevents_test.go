@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"muster/node/admin"
 	"muster/node/client"
-	"muster/node/leader"
 	"muster/node/peers"
 )
 
@@ -30,11 +30,11 @@ func TestTokenEventsTellWhatBecameOfThem(t *testing.T) {
 		return peers.MemberInfo{Peer: name, Name: name, Token: token}
 	}
 	before := admissions{
-		[]leader.TokenView{{ID: "once", Uses: uses(1)}, {ID: "thrice", Uses: uses(3)}, {ID: "open"}, {ID: "short", Expires: time.Now()}},
+		[]admin.TokenView{{ID: "once", Uses: uses(1)}, {ID: "thrice", Uses: uses(3)}, {ID: "open"}, {ID: "short", Expires: time.Now()}},
 		[]peers.MemberInfo{member("one", "open"), member("two", "thrice")},
 	}
-	without := func(id string) []leader.TokenView {
-		return slices.DeleteFunc(slices.Clone(before.tokens), func(v leader.TokenView) bool { return v.ID == id })
+	without := func(id string) []admin.TokenView {
+		return slices.DeleteFunc(slices.Clone(before.tokens), func(v admin.TokenView) bool { return v.ID == id })
 	}
 	with := func(more ...peers.MemberInfo) []peers.MemberInfo { return slices.Concat(before.members, more) }
 	for _, c := range []struct {
@@ -43,16 +43,16 @@ func TestTokenEventsTellWhatBecameOfThem(t *testing.T) {
 		want []string
 	}{
 		{"nothing", before, nil},
-		{"one is made", admissions{append(without(""), leader.TokenView{ID: "new", Role: "worker", Uses: uses(1)}), before.members},
+		{"one is made", admissions{append(without(""), admin.TokenView{ID: "new", Role: "worker", Uses: uses(1)}), before.members},
 			[]string{"TOKEN_ADDED token new was created for nodes that may run tasks but not vote; usable once, with no expiry"}},
 		{"its only use", admissions{without("once"), with(member("three", "once"))}, []string{"TOKEN_USED three joined with token once, which is used up"}},
-		{"not its only use", admissions{append(without("thrice"), leader.TokenView{ID: "thrice", Uses: uses(1)}), with(member("three", "thrice"), member("four", "thrice"))},
+		{"not its only use", admissions{append(without("thrice"), admin.TokenView{ID: "thrice", Uses: uses(1)}), with(member("three", "thrice"), member("four", "thrice"))},
 			[]string{"TOKEN_USED three, four joined with token thrice, usable once, with no expiry"}},
 		{"used, then revoked", admissions{without("thrice"), with(member("three", "thrice"))}, []string{"TOKEN_REVOKED token thrice was revoked"}},
 		{"revoked, for any number of uses", admissions{without("open"), with(member("three", "open"))}, []string{"TOKEN_REVOKED token open was revoked"}},
 		{"made and used up since", admissions{before.tokens, with(member("three", "brief"))},
 			[]string{"TOKEN_USED three joined with token brief, which was just created and is used up"}},
-		{"made and used since", admissions{append(without(""), leader.TokenView{ID: "new", Role: "worker", Uses: uses(1)}), with(member("three", "new"))},
+		{"made and used since", admissions{append(without(""), admin.TokenView{ID: "new", Role: "worker", Uses: uses(1)}), with(member("three", "new"))},
 			[]string{"TOKEN_ADDED token new was created for nodes that may run tasks but not vote; usable once, with no expiry", "TOKEN_USED three joined with token new, usable once, with no expiry"}},
 		{"too old", admissions{without("short"), before.members}, []string{"TOKEN_EXPIRED token short expired"}},
 	} {
@@ -68,7 +68,7 @@ func TestTokenEventsTellWhatBecameOfThem(t *testing.T) {
 // token that nobody has seen.
 func TestTokensAndMembersAreOfOneMoment(t *testing.T) {
 	one := uint32(1)
-	tokens, members := []leader.TokenView{{ID: "once", Uses: &one}}, []peers.MemberInfo{}
+	tokens, members := []admin.TokenView{{ID: "once", Uses: &one}}, []peers.MemberInfo{}
 	then := func() {} // once the members are read
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var answer any = tokens
@@ -97,7 +97,7 @@ func TestTokensAndMembersAreOfOneMoment(t *testing.T) {
 	}{
 		{func() {}, nil},
 		{func() {
-			tokens, members = []leader.TokenView{}, []peers.MemberInfo{{Peer: "1", Name: "one", Token: "once"}}
+			tokens, members = []admin.TokenView{}, []peers.MemberInfo{{Peer: "1", Name: "one", Token: "once"}}
 		},
 			[]string{"TOKEN_USED one joined with token once, which is used up"}},
 		{func() { members = append(members[:1:1], peers.MemberInfo{Peer: "2", Name: "two", Token: "brief"}) }, nil},
@@ -114,12 +114,12 @@ func TestTokensAndMembersAreOfOneMoment(t *testing.T) {
 
 func TestAuthorityEventsTellEachStep(t *testing.T) {
 	ends := time.Date(2030, 1, 2, 3, 4, 5, 0, time.Local)
-	step := func(name string, ends time.Time) leader.AuthorityView {
-		return leader.AuthorityView{Fingerprint: "aa", Rotation: &leader.RotationView{Number: 1, Fingerprint: "bb", Step: name, Ends: ends}}
+	step := func(name string, ends time.Time) admin.AuthorityView {
+		return admin.AuthorityView{Fingerprint: "aa", Rotation: &admin.RotationView{Number: 1, Fingerprint: "bb", Step: name, Ends: ends}}
 	}
-	views := []leader.AuthorityView{
-		{Fingerprint: "aa"}, step(leader.StepIntroduced, time.Time{}), step(leader.StepIssuing, ends), step(leader.StepIssuing, ends),
-		step(leader.StepIssuing, ends.Add(-time.Hour)), {Number: 1, Fingerprint: "bb"},
+	views := []admin.AuthorityView{
+		{Fingerprint: "aa"}, step(admin.StepIntroduced, time.Time{}), step(admin.StepIssuing, ends), step(admin.StepIssuing, ends),
+		step(admin.StepIssuing, ends.Add(-time.Hour)), {Number: 1, Fingerprint: "bb"},
 	}
 	var got []string
 	for i := range views[1:] {

@@ -18,7 +18,7 @@ import (
 	"muster/isolate/volume"
 	"muster/node"
 	"muster/node/config"
-	"muster/node/names"
+	"muster/node/dns"
 	"muster/telemetry"
 	"muster/telemetry/bpf"
 	"muster/telemetry/cgroup"
@@ -56,7 +56,7 @@ func driverConfig(cfg config.Config, shim io.ReaderAt) (runc.Config, error) {
 }
 
 // openSteps builds what is done before a container of the real machine starts.
-func openSteps(cfg config.Config, server *names.Server, log *slog.Logger) ([]isolate.Step, error) {
+func openSteps(cfg config.Config, server *dns.Server, log *slog.Logger) ([]isolate.Step, error) {
 	networks, err := network.New(network.Config{
 		Dir: cfg.NetworkDir(), Subnet: cfg.Subnet, Configs: cfg.CNIConfigs, Plugins: cfg.CNIPlugins, DNS: cfg.ContainerDNS, Resolver: server.For,
 	}, log)
@@ -71,12 +71,12 @@ func openSteps(cfg config.Config, server *names.Server, log *slog.Logger) ([]iso
 }
 
 // openNames starts the DNS server. If its address is taken, the node runs without one and openNames returns nil.
-func openNames(cfg config.Config, log *slog.Logger) *names.Server {
+func openNames(cfg config.Config, log *slog.Logger) *dns.Server {
 	at, err := cfg.NameServer()
 	if err != nil || !at.IsValid() {
 		return nil // Defaults has said which
 	}
-	server, err := names.NewServer(names.Config{
+	server, err := dns.NewServer(dns.Config{
 		Address: at, Explicit: cfg.DNS != "", ResolvConf: "/etc/resolv.conf",
 		LegacyResolvConf: network.LegacyResolvConf(cfg.NetworkDir()),
 	}, log)

@@ -14,8 +14,8 @@ import (
 	"muster/cmd/muster/ask"
 	"muster/cmd/muster/output"
 	"muster/node/client"
+	"muster/node/dns"
 	"muster/node/frameworks/services/marathon"
-	"muster/node/names"
 )
 
 func listCommand() *cobra.Command {
@@ -102,7 +102,7 @@ func showCommand() *cobra.Command {
 }
 
 func dnsNames(a *marathon.App) string {
-	return fmt.Sprintf("%s (instance 0: %s)", names.ServiceName(a.ID), names.InstanceName(a.ID, 0))
+	return fmt.Sprintf("%s (instance 0: %s)", dns.ServiceName(a.ID), dns.InstanceName(a.ID, 0))
 }
 
 func printTasks(out *output.Printer, tasks []marathon.Task) {

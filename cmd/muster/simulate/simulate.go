@@ -13,8 +13,8 @@ import (
 
 	"muster/cmd/muster/output"
 	"muster/node/setting"
-	"muster/node/sim/oversubscription"
 	"muster/telemetry/estimate"
+	"muster/telemetry/replay"
 )
 
 func simulateCommand() *cobra.Command {
@@ -25,7 +25,7 @@ func simulateCommand() *cobra.Command {
 
 // simulation is what the flags of the replay say.
 type simulation struct {
-	cfg    oversubscription.Config
+	cfg    replay.Config
 	traces []string
 	svg    string
 }
@@ -58,7 +58,7 @@ generated from --seed.`,
 			return s.run(c)
 		},
 	}
-	s.cfg.Placement.Lifetime, s.cfg.Estimate.Horizon = oversubscription.DefaultLifetime, oversubscription.DefaultHorizon
+	s.cfg.Placement.Lifetime, s.cfg.Estimate.Horizon = replay.DefaultLifetime, replay.DefaultHorizon
 	f := c.Flags()
 	f.StringSliceVar(&s.traces, "trace", nil, "usage trace file; more files may follow as arguments")
 	f.IntVar(&s.cfg.Placement.Machines, "machines", 0, "number of machines (default: enough for all tasks)")
@@ -99,11 +99,11 @@ func (s *simulation) run(c *cobra.Command) error {
 	if err := s.check(); err != nil {
 		return err
 	}
-	traces, err := oversubscription.Read(s.traces)
+	traces, err := replay.Read(s.traces)
 	if err != nil {
 		return err
 	}
-	report, err := oversubscription.Run(c.Context(), traces, s.cfg)
+	report, err := replay.Run(c.Context(), traces, s.cfg)
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func writeFile(name string, write func(io.Writer) error) error {
 // day is how many steps of a trace, five minutes each, make one.
 const day = 24 * 12
 
-func printSimulation(out *output.Printer, r *oversubscription.Report) {
+func printSimulation(out *output.Printer, r *replay.Report) {
 	head := []string{"ESTIMATOR", "PARAMETER", "SAVINGS", "95 %", "VIOLATIONS", "95 %", "SEVERITY P50", "P99", ""}
 	for _, g := range append(r.Groups, r.Pooled) {
 		if g.Shape != nil {
@@ -186,14 +186,14 @@ func printSimulation(out *output.Printer, r *oversubscription.Report) {
 }
 
 // points writes a difference of savings, with its interval, in words.
-func points(d oversubscription.Figure) string {
+func points(d replay.Figure) string {
 	if d.Value < 0 {
 		return fmt.Sprintf("%.1f points less (%.1f to %.1f)", -100*d.Value, -100*d.High, -100*d.Low)
 	}
 	return fmt.Sprintf("%.1f points more (%.1f to %.1f)", 100*d.Value, 100*d.Low, 100*d.High)
 }
 
-func printLoops(out *output.Printer, loops []oversubscription.Loop) {
+func printLoops(out *output.Printer, loops []replay.Loop) {
 	out.Line("Closed loop: synthetic revocable tasks use all capacity that is predicted to be free")
 	var rows [][]string
 	for _, l := range loops {

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"muster/node/pages"
+	"muster/node/hugepages"
 )
 
 // Each new chunk is as large as all previous ones together, within these bounds.
@@ -77,12 +77,12 @@ func (s *chunks) chunk(n int) ([]byte, error) {
 	defer s.mu.Unlock()
 	size := min(max(s.size, minChunk), maxChunk)
 	if n > size {
-		size = (n + pages.Huge - 1) / pages.Huge * pages.Huge
+		size = (n + hugepages.Huge - 1) / hugepages.Huge * hugepages.Huge
 	}
 	chunk := s.free.take(n)
 	if chunk == nil {
 		var err error
-		if chunk, err = pages.Map(size); err != nil {
+		if chunk, err = hugepages.Map(size); err != nil {
 			return nil, err
 		}
 	}
@@ -121,8 +121,8 @@ func (l *freeList) give(chunks [][]byte) {
 
 func (l *freeList) cut() {
 	for l.size > l.most {
-		if err := pages.Unmap(l.chunks[0]); err != nil {
-			panic(err) // unreachable: every chunk came from pages.Map
+		if err := hugepages.Unmap(l.chunks[0]); err != nil {
+			panic(err) // unreachable: every chunk came from hugepages.Map
 		}
 		l.size -= len(l.chunks[0])
 		l.chunks = l.chunks[1:]

@@ -1,0 +1,269 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/consensus"
+	"muster/offers/registry"
+	"muster/p2p/identity"
+)
+
+// An operator starts a rotation of the cluster's CA, and the leader advances it step by step. Each step is committed to
+// the replicated state before it takes effect, so a new leader resumes where the previous one stopped.
+
+const (
+	AuthorityPath = "/muster/v1/authority"
+
+	// DefaultOverlap is how long certificates from the old CA remain valid alongside those from the new one.
+	DefaultOverlap = 7 * 24 * time.Hour
+
+	authorityTick = time.Second
+	recentlySeen  = 10 * time.Second // members seen this recently block a step; a new leader also waits this long
+)
+
+// AuthorityOf returns the CA that currently issues certificates.
+func AuthorityOf(s *registry.State) identity.Authority {
+	certificate, key := s.Issuing()
+	return identity.Authority{CACertificate: certificate, CAKey: key}
+}
+
+// nextOf returns the new CA of a rotation.
+func nextOf(r *registry.Rotation) identity.Authority {
+	return identity.Authority{CACertificate: r.GetCaCertificate(), CAKey: r.GetCaKey()}
+}
+
+// AuthorityView is the response of GET /muster/v1/authority.
+type AuthorityView struct {
+	Number      uint64        `json:"number"` // the number of earlier CAs
+	Fingerprint string        `json:"fingerprint"`
+	Since       time.Time     `json:"since,omitzero"` // unset for the cluster's first CA
+	Rotation    *RotationView `json:"rotation,omitempty"`
+}
+
+// Steps of a rotation.
+const (
+	StepIntroduced = "introduced" // the new CA is being distributed to the members
+	StepIssuing    = "issuing"    // the new CA issues certificates, and both CAs are trusted
+)
+
+// RotationView describes a CA rotation that is in progress.
+type RotationView struct {
+	Number      uint64           `json:"number"`
+	Fingerprint string           `json:"fingerprint"`
+	Step        string           `json:"step"`
+	Began       time.Time        `json:"began"`
+	Ends        time.Time        `json:"ends,omitzero"` // end of the overlap; set in StepIssuing
+	Overlap     float64          `json:"overlap"`       // seconds
+	Behind      []AuthorityLater `json:"behind"`        // members that have not completed the current step
+}
+
+// AuthorityLater describes a member that has not completed the current step of a CA rotation.
+type AuthorityLater struct {
+	Name     string    `json:"name"`
+	Peer     string    `json:"peer"`
+	Alive    bool      `json:"alive"` // the rotation waits for live members
+	LastSeen time.Time `json:"last_seen,omitzero"`
+}
+
+// RotateOrder is the request body of POST /muster/v1/authority/rotate.
+type RotateOrder struct {
+	Overlap *float64 `json:"overlap"` // seconds [a week]
+}
+
+func (l *Leader) authorityEndpoints() map[string]endpoint {
+	return map[string]endpoint{
+		"GET " + AuthorityPath: {may: everyMember, do: func(*http.Request) (any, error) { return l.authority() }},
+		"POST " + AuthorityPath + "/rotate": {do: func(r *http.Request) (any, error) {
+			var o RotateOrder
+			if err := decodeRequest(r, &o); err != nil {
+				return nil, err
+			}
+			return l.rotate(r.Context(), o)
+		}},
+		"POST " + AuthorityPath + "/retire": {do: func(r *http.Request) (any, error) { return l.retireSoon(r.Context()) }},
+	}
+}
+
+func (l *Leader) authority() (AuthorityView, error) {
+	var view AuthorityView
+	var r *registry.Rotation
+	l.quorum.Read(func(s *registry.State) {
+		r = s.Rotation()
+		a := identity.Authority{CACertificate: s.Cluster().GetCaCertificate()}
+		view.Number, view.Fingerprint = a.Number(), a.Fingerprint()
+		if at := s.Succession().GetTime(); at != 0 {
+			view.Since = time.Unix(0, at).UTC()
+		}
+	})
+	if r == nil {
+		return view, nil
+	}
+	v := &RotationView{
+		Number: r.GetNumber(), Fingerprint: nextOf(r).Fingerprint(), Step: StepIntroduced, Began: time.Unix(0, r.GetBegan()).UTC(),
+		Overlap: time.Duration(r.GetOverlap()).Seconds(), Behind: l.laggingMembers(r),
+	}
+	if r.Issued != nil {
+		v.Step, v.Ends = StepIssuing, time.Unix(0, r.GetIssued()+r.GetOverlap()).UTC()
+	}
+	view.Rotation = v
+	return view, nil
+}
+
+// laggingMembers returns the members that have not reported completing the rotation's current step.
+func (l *Leader) laggingMembers(r *registry.Rotation) []AuthorityLater {
+	out := []AuthorityLater{}
+	for _, m := range l.peers.Members() {
+		d, known := l.mesh.Directory().Node(identity.PeerID(m.Peer))
+		has := d.Trusts
+		if r.Issued != nil {
+			has = d.Signer
+		}
+		if !known || has < r.GetNumber() {
+			out = append(out, AuthorityLater{Name: m.Name, Peer: m.Peer, Alive: m.Alive, LastSeen: d.LastSeen})
+		}
+	}
+	return out
+}
+
+// rotate starts a CA rotation.
+func (l *Leader) rotate(ctx context.Context, o RotateOrder) (AuthorityView, error) {
+	overlap := DefaultOverlap
+	if o.Overlap != nil {
+		const longest = 365 * 24 * 3600
+		if !(*o.Overlap >= 0 && *o.Overlap <= longest) {
+			return AuthorityView{}, fmt.Errorf("%w: overlap: %v seconds are not between 0 and a year", ErrRefused, *o.Overlap)
+		}
+		overlap = time.Duration(*o.Overlap * float64(time.Second))
+	}
+	var now identity.Authority
+	l.quorum.Read(func(s *registry.State) { now = AuthorityOf(s) })
+	next, handover, err := now.Succeed()
+	if err != nil {
+		return AuthorityView{}, err
+	}
+	op := &registry.BeginRotation{Rotation: &registry.Rotation{
+		Number: proto.Uint64(next.Number()), CaCertificate: next.CACertificate, CaKey: next.CAKey, Handover: handover,
+		Began: proto.Int64(time.Now().UnixNano()), Overlap: proto.Int64(int64(overlap)),
+	}}
+	if err := l.Propose(ctx, &registry.Op{Op: &registry.Op_BeginRotation{BeginRotation: op}}); err != nil {
+		return AuthorityView{}, err
+	}
+	l.log.Info("the authority is to be changed", "next", next.Number(), "fingerprint", next.Fingerprint(), "overlap", overlap)
+	l.Announce(ctx)
+	return l.authority()
+}
+
+// retireSoon ends the overlap early. The old CA is retired as soon as no live member depends on it.
+func (l *Leader) retireSoon(ctx context.Context) (AuthorityView, error) {
+	var r *registry.Rotation
+	l.quorum.Read(func(s *registry.State) { r = s.Rotation() })
+	if r == nil {
+		return AuthorityView{}, fmt.Errorf("%w: no change of the authority is under way", ErrRefused)
+	}
+	op := &registry.ShortenOverlap{Number: r.Number, Overlap: proto.Int64(0)}
+	if err := l.Propose(ctx, &registry.Op{Op: &registry.Op_ShortenOverlap{ShortenOverlap: op}}); err != nil {
+		return AuthorityView{}, err
+	}
+	return l.authority()
+}
+
+// ChangeAuthority runs until ctx is canceled. While this node is the leader, it advances any CA rotation and readmits
+// members that a recovery dropped from the replicated state.
+func (l *Leader) ChangeAuthority(ctx context.Context) error {
+	tick := time.NewTicker(authorityTick)
+	defer tick.Stop()
+	var since time.Time // when this node became the leader
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+		if _, term := l.master.Leading(); term == 0 {
+			since = time.Time{}
+			continue
+		}
+		if since.IsZero() {
+			since = time.Now()
+		}
+		err := l.advanceRotation(ctx, time.Since(since) < recentlySeen)
+		if err != nil && ctx.Err() == nil && !errors.Is(err, consensus.ErrNotLeader) {
+			l.log.Warn("the change of the authority does not go on yet", "err", err)
+		}
+		if err := l.readmitLostMembers(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, consensus.ErrNotLeader) {
+			l.log.Warn("a member of before the recovery is not taken back yet", "err", err)
+		}
+	}
+}
+
+// advanceRotation performs the rotation's next step if it is due. fresh means that this node has only just become the
+// leader and does not know yet which members are alive.
+func (l *Leader) advanceRotation(ctx context.Context, fresh bool) error {
+	var r *registry.Rotation
+	var recovery *registry.Recovery
+	l.quorum.Read(func(s *registry.State) { r, recovery = s.Rotation(), s.Recovery() })
+	if r == nil || l.mustWaitForMembers(r) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	var op *registry.Op
+	var err error
+	now := time.Now()
+	switch {
+	case r.Issued == nil:
+		op, err = startIssuingOp(r, recovery, now)
+	case fresh, now.UnixNano() < r.GetIssued()+r.GetOverlap():
+		return nil
+	default:
+		op, err = retireAuthority(r, now)
+	}
+	if err != nil {
+		return err
+	}
+	if err := l.Propose(ctx, op); err != nil {
+		return err
+	}
+	l.log.Info("the change of the authority goes on", "next", r.GetNumber(), "retired", r.Issued != nil)
+	l.Announce(ctx)
+	return nil
+}
+
+// mustWaitForMembers reports whether a lagging member is alive or was seen recently.
+func (l *Leader) mustWaitForMembers(r *registry.Rotation) bool {
+	for _, m := range l.laggingMembers(r) {
+		if m.Alive || time.Since(m.LastSeen) < recentlySeen {
+			return true
+		}
+	}
+	return false
+}
+
+// startIssuingOp returns the operation that makes the new CA the issuer. The new CA also re-signs the mandate of the
+// latest recovery.
+func startIssuingOp(r *registry.Rotation, recovery *registry.Recovery, now time.Time) (*registry.Op, error) {
+	op := &registry.IssueAnew{Number: r.Number, Time: proto.Int64(now.UnixNano())}
+	if recovery != nil {
+		var err error
+		if op.Mandate, err = nextOf(r).Mandate(recovery.GetEpoch(), identity.PeerID(recovery.GetPeerId())); err != nil {
+			return nil, err
+		}
+	}
+	return &registry.Op{Op: &registry.Op_IssueAnew{IssueAnew: op}}, nil
+}
+
+func retireAuthority(r *registry.Rotation, now time.Time) (*registry.Op, error) {
+	retirement, err := nextOf(r).Retire()
+	if err != nil {
+		return nil, err
+	}
+	return &registry.Op{Op: &registry.Op_RetireAuthority{RetireAuthority: &registry.RetireAuthority{
+		Number: r.Number, Retirement: retirement, Time: proto.Int64(now.UnixNano()),
+	}}}, nil
+}

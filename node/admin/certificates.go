@@ -1,0 +1,91 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/node/peers"
+	"muster/node/tlscert"
+	"muster/offers/registry"
+	"muster/p2p/directory"
+	"muster/p2p/identity"
+)
+
+const certifyPath = "/muster/v1/certify" // served only to members
+
+// certifyOrder is a member's request for a TLS certificate, and certified is the response.
+type (
+	certifyOrder struct {
+		Key   []byte   `json:"key"` // public key in PKIX form
+		Names []string `json:"names"`
+	}
+	certified struct {
+		Certificate []byte `json:"certificate"`
+		Roots       []byte `json:"roots"` // PEM-encoded CA certificates for clients to trust
+	}
+)
+
+// Certify asks the leader to issue a TLS certificate for this node's HTTP APIs. key is the public key in PKIX form. It
+// returns the certificate, and the PEM-encoded CA certificates that clients should trust.
+func (l *Leader) Certify(ctx context.Context, key []byte, names []string) (certificate, roots []byte, err error) {
+	got, err := callLeader[certified](ctx, l, l.certify, http.MethodPost, certifyPath, certifyOrder{Key: key, Names: names})
+	return got.Certificate, got.Roots, err
+}
+
+// certify signs a certificate for a member's APIs.
+func (l *Leader) certify(r *http.Request) (any, error) {
+	var o certifyOrder
+	if err := decodeRequest(r, &o); err != nil {
+		return nil, err
+	}
+	if !l.isTrustedSource(r) {
+		o.Names = withoutOthersNames(l.mesh.Directory().Nodes(), identity.PeerID(Asker(r.Context())), o.Names)
+	}
+	var all []identity.Authority
+	l.quorum.Read(func(s *registry.State) {
+		all = append(all, AuthorityOf(s), identity.Authority{CACertificate: s.Cluster().GetCaCertificate(), CAKey: s.Cluster().GetCaKey()})
+		if r := s.Rotation(); r != nil {
+			all = append(all, nextOf(r))
+		}
+	})
+	var out certified
+	var seen []uint64
+	for i, one := range all {
+		if i > 0 && slices.Contains(seen, one.Number()) {
+			continue
+		}
+		seen = append(seen, one.Number())
+		a, err := tlscert.NewAuthority(l.mesh.ClusterName(), one.Number(), one.CAKey)
+		if err != nil {
+			return nil, err
+		}
+		if i == 0 {
+			if out.Certificate, err = a.Certify(o.Key, o.Names, time.Now()); err != nil {
+				return nil, fmt.Errorf("%w: %w", ErrRefused, err)
+			}
+		}
+		out.Roots = append(out.Roots, a.PEM()...)
+	}
+	return out, nil
+}
+
+// withoutOthersNames removes leader.mesos and the names and addresses of other members from names, so that a member
+// without the right to vote cannot impersonate them. Members that may vote are exempt, because they can obtain the CA
+// key anyway.
+func withoutOthersNames(members []directory.Node, peer identity.PeerID, names []string) []string {
+	return slices.DeleteFunc(names, func(name string) bool {
+		if strings.EqualFold(name, "leader.mesos") {
+			return true
+		}
+		ip, err := netip.ParseAddr(name)
+		return (err != nil || !ip.IsLoopback()) && slices.ContainsFunc(members, func(d directory.Node) bool {
+			c := peers.CalledAs(d)
+			return d.Peer != peer && (strings.EqualFold(c.Name, name) || strings.EqualFold(c.Hostname, name) || c.Address == name)
+		})
+	})
+}

@@ -1,0 +1,201 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/consensus"
+	"muster/node/peers"
+	"muster/offers/registry"
+	"muster/p2p/identity"
+)
+
+const MembersPath = "/muster/v1/members"
+
+func (l *Leader) memberEndpoints() map[string]endpoint {
+	return map[string]endpoint{
+		"GET " + MembersPath: {may: everyMember, do: func(*http.Request) (any, error) { return l.peers.Members(), nil }},
+		"DELETE " + MembersPath + "/{peer}": {may: operatorOnly, do: func(r *http.Request) (any, error) {
+			m, err := peers.Pick(l.peers.Members(), peers.MemberInfo.Called, r.PathValue("peer"))
+			if err != nil {
+				return nil, fmt.Errorf("%w: %w", ErrRefused, err)
+			}
+			return struct{}{}, l.removeMember(r.Context(), identity.PeerID(m.Peer), r.URL.Query().Get("force") != "")
+		}},
+	}
+}
+
+// Admit admits a joining node and returns its membership certificate. It runs on the leader.
+func (l *Leader) Admit(ctx context.Context, r identity.AdmitRequest) ([]byte, error) {
+	var cluster *registry.InitCluster
+	var authority identity.Authority
+	var token *registry.Token
+	var err error
+	l.quorum.Read(func(s *registry.State) {
+		if cluster = s.Cluster(); cluster != nil {
+			authority = AuthorityOf(s)
+			token, err = s.TokenOf(string(r.Peer), r.Token, time.Now())
+		}
+	})
+	if cluster == nil {
+		return nil, errors.New("the registry is not here yet")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", identity.ErrTokenRefused, err)
+	}
+	authority.SecretHash, authority.Role = token.GetSecretHash(), token.GetRole()
+	certificate, err := authority.Sign(r)
+	if err != nil {
+		return nil, err
+	}
+	op := AdmitMember(r.Peer, r.Name, r.Addresses)
+	op.GetAdmitMember().TokenId, op.GetAdmitMember().Role = token.Id, token.Role
+	switch err := l.Propose(ctx, op); {
+	case errors.Is(err, registry.ErrUnknown), errors.Is(err, registry.ErrRemoved):
+		return nil, fmt.Errorf("%w: %w", identity.ErrTokenRefused, err)
+	case err != nil:
+		return nil, fmt.Errorf("admit %s: %w", r.Name, err)
+	}
+	l.log.Info("member admitted", "peer", r.Peer, "name", r.Name, "role", token.GetRole(), "token", token.GetId())
+	return certificate, nil
+}
+
+// Renew issues a new membership certificate to a member. It runs on the leader.
+func (l *Leader) Renew(_ context.Context, p identity.PeerID) ([]byte, error) {
+	var cluster *registry.InitCluster
+	var m *registry.AdmitMember
+	var authority identity.Authority
+	l.quorum.Read(func(s *registry.State) { cluster, m, authority = s.Cluster(), s.Member(string(p)), AuthorityOf(s) })
+	if cluster == nil || m == nil {
+		return nil, fmt.Errorf("renew the certificate of %s: %w", p, identity.ErrNotMember)
+	}
+	return authority.Certify(p, m.GetName(), m.GetRole())
+}
+
+// releaseTime is the timeout for removing a member from the Raft configuration. It is shorter than requestTimeout, so
+// that the client receives the result.
+const releaseTime = 3 * time.Second
+
+// removeMember removes a member, first from the quorum and then from the cluster. Unless force is set, a live member
+// must leave on its own initiative. If the member is this node, it transfers leadership, and the forwarding node
+// retries the request with the new leader.
+func (l *Leader) removeMember(ctx context.Context, p identity.PeerID, force bool) error {
+	var member *registry.AdmitMember
+	var left int
+	l.quorum.Read(func(s *registry.State) { member, left = s.Member(string(p)), len(s.Members()) })
+	node, _ := l.mesh.Directory().Node(p)
+	name := cmp.Or(node.Name, member.GetName())
+	switch {
+	case member == nil:
+		return fmt.Errorf("%w: peer %s is no member", ErrRefused, p)
+	case left == 1:
+		return fmt.Errorf("%w: %s is the last member; to end the cluster, stop its daemon and `muster purge`", ErrRefused, name)
+	case p == l.mesh.ID() && !force:
+		return fmt.Errorf("%w: %s leads the cluster: run `muster leave` there, or force it", ErrRefused, name)
+	case l.inQuorum(p) && node.Alive && !force:
+		return fmt.Errorf("%w: %s is alive and in the quorum: run `muster leave` there, or force it", ErrRefused, name)
+	case node.Alive && node.Labels[peers.LeavingLabel] == "" && !force:
+		return fmt.Errorf("%w: %s is alive: run `muster leave` there, or force it", ErrRefused, name)
+	}
+	if err := l.release(ctx, p); err != nil {
+		return fmt.Errorf("%s is not removed: %w", name, err)
+	}
+	op := &registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: &registry.RemoveMember{PeerId: proto.String(string(p))}}}
+	if err := l.Propose(ctx, op); err != nil {
+		return err
+	}
+	l.log.Info("member removed", "peer", p, "name", name, "force", force)
+	l.Announce(ctx)
+	return nil
+}
+
+// release removes a member from the Raft configuration. This must happen before the member is banned. Otherwise it
+// would still count as a voter, and the remaining voters might never again have the majority needed to remove it.
+func (l *Leader) release(ctx context.Context, p identity.PeerID) error {
+	ctx, cancel := context.WithTimeout(ctx, releaseTime)
+	defer cancel()
+	err := l.quorum.Release(ctx, string(p))
+	if errors.Is(err, consensus.ErrNeeded) {
+		return fmt.Errorf("%w: %w: start the voters that are silent, or remove first those that are gone for good; `muster quorum` shows them", ErrRefused, err)
+	}
+	return err
+}
+
+// inQuorum reports whether a node is a voter or a standby (a non-voter that replicates the log).
+func (l *Leader) inQuorum(p identity.PeerID) bool {
+	s := l.quorum.Status()
+	for _, m := range slices.Concat(s.Voters, s.Standbys) {
+		if m.ID == string(p) {
+			return true
+		}
+	}
+	return false
+}
+
+// AskToLeave asks the leader to remove this node from the cluster. It succeeds only after the node has left the quorum.
+func (l *Leader) AskToLeave(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodDelete, MembersPath+"/"+string(l.mesh.ID()), nil)
+	if err != nil {
+		return err
+	}
+	response, err := l.peers.AskLeader(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return errors.New(response.Status)
+	}
+	return nil
+}
+
+// AdmitMember returns the operation that makes a node a member.
+func AdmitMember(p identity.PeerID, name string, addresses []string) *registry.Op {
+	return &registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: &registry.AdmitMember{
+		PeerId: proto.String(string(p)), Name: proto.String(name), Addresses: addresses, Joined: proto.Int64(time.Now().UnixNano()),
+	}}}
+}
+
+// readmitLostMembers readmits the members that are missing from the replicated state because it was recovered from a
+// snapshot or log that predates their joining. Their certificates prove their membership: they were issued before the
+// recovery, by the CA that is still the issuer.
+func (l *Leader) readmitLostMembers(ctx context.Context) error {
+	var lost []*registry.Op
+	nodes := l.mesh.Directory().Nodes()
+	l.quorum.Read(func(s *registry.State) {
+		if s.Recovery() == nil {
+			return
+		}
+		recovered, authority := time.Unix(0, s.Recovery().GetTime()), AuthorityOf(s).Number()
+		for _, d := range nodes {
+			c := l.mesh.CertificateOf(d.Peer)
+			if c == nil || s.Member(string(d.Peer)) != nil || s.MemberRemoved(string(d.Peer)) {
+				continue
+			}
+			if at, by := c.Issued(); at.Before(recovered) && by == authority {
+				op := AdmitMember(d.Peer, c.Name, d.Addresses)
+				op.GetAdmitMember().Role = proto.String(c.Role)
+				lost = append(lost, op)
+			}
+		}
+	})
+	for _, op := range lost {
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		err := l.Propose(ctx, op)
+		cancel()
+		if err != nil {
+			return err
+		}
+		l.log.Info("member taken back, who joined before the recovery", "peer", op.GetAdmitMember().GetPeerId(), "name", op.GetAdmitMember().GetName())
+	}
+	return nil
+}

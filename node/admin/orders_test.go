@@ -1,0 +1,9 @@
+package admin
+
+import "testing"
+
+func TestTimeoutMapsTo503(t *testing.T) {
+	if got := httpStatus(errTimeout); got != 503 {
+		t.Errorf("status %d", got)
+	}
+}

@@ -1,0 +1,47 @@
+package admin
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net/http"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/consensus"
+	"muster/offers/registry"
+	"muster/p2p/identity"
+)
+
+const RegistryPath = "/muster/v1/registry"
+
+// SavedRegistry returns a snapshot of the leader's current replicated state.
+func (l *Leader) SavedRegistry(ctx context.Context) ([]byte, error) {
+	saved, err := callLeader[savedRegistry](ctx, l, l.saveRegistry, http.MethodGet, RegistryPath, nil)
+	return saved.Registry, err
+}
+
+// savedRegistry is a snapshot of the leader's replicated state. It contains the CA key and must be stored securely.
+type savedRegistry struct {
+	Registry []byte `json:"registry"`
+}
+
+// saveRegistry creates a snapshot. It includes the members' current addresses, so that a node that restores the
+// snapshot can find them.
+func (l *Leader) saveRegistry(*http.Request) (any, error) {
+	state := l.quorum.State()
+	for _, m := range state.Members() {
+		d, known := l.mesh.Directory().Node(identity.PeerID(m.GetPeerId()))
+		if !known || len(d.Addresses) == 0 {
+			continue
+		}
+		now := proto.CloneOf(m)
+		now.Addresses = d.Addresses
+		if err := state.Apply(&registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: now}}); err != nil {
+			return nil, errors.Join(errors.New("the members' addresses"), err)
+		}
+	}
+	var b bytes.Buffer
+	err := consensus.Save(&b, state)
+	return savedRegistry{b.Bytes()}, err
+}

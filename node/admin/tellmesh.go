@@ -1,0 +1,54 @@
+package admin
+
+import (
+	"context"
+
+	"muster/consensus"
+	"muster/offers/registry"
+	"muster/p2p/directory"
+	"muster/p2p/identity"
+)
+
+// Announce publishes this node's leadership and the list of voters to the mesh.
+func (l *Leader) Announce(ctx context.Context) {
+	s := l.quorum.Status()
+	if s.Role != consensus.Leader || ctx.Err() != nil {
+		return
+	}
+	told := directory.Leadership{Term: s.Term, Leader: l.mesh.ID(), Removed: l.removedMembers()}
+	var authority identity.Authority
+	l.quorum.Read(func(s *registry.State) {
+		told.Epoch, told.Mandate = s.Recovery().GetEpoch(), s.Recovery().GetMandate()
+		addCAState(&told, s)
+		authority = AuthorityOf(s)
+	})
+	var err error
+	if told.Warrant, err = authority.Warrant(told.Epoch, told.Term, told.Leader); err != nil {
+		l.log.Error("leadership not announced", "term", s.Term, "err", err)
+		return
+	}
+	for _, v := range s.Voters {
+		told.Voters = append(told.Voters, identity.PeerID(v.ID))
+	}
+	if err := l.mesh.Announce(told); err != nil {
+		l.log.Warn("leadership not announced", "term", s.Term, "err", err)
+	}
+}
+
+// addCAState adds the state of the CA, which members need, to a leadership announcement.
+func addCAState(l *directory.Leadership, s *registry.State) {
+	l.Handover, l.Retirement = s.Succession().GetHandover(), s.Succession().GetRetirement()
+	if r := s.Rotation(); r != nil {
+		l.Handover = r.GetHandover()
+	}
+	l.Issuing = AuthorityOf(s).Number()
+}
+
+func (l *Leader) removedMembers() (out []identity.PeerID) {
+	l.quorum.Read(func(s *registry.State) {
+		for _, p := range s.RemovedMembers(registry.MaxRemovedMembers) {
+			out = append(out, identity.PeerID(p))
+		}
+	})
+	return out
+}

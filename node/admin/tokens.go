@@ -1,0 +1,117 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"muster/offers/registry"
+	"muster/p2p/identity"
+)
+
+const TokensPath = "/muster/v1/tokens"
+
+// TokenView describes a join token to an operator. The secret token itself is returned only when it is created.
+type TokenView struct {
+	ID      string    `json:"id"`
+	Role    string    `json:"role"`
+	Uses    *uint32   `json:"uses,omitempty"` // remaining uses; nil means unlimited
+	Expires time.Time `json:"expires,omitzero"`
+	Created time.Time `json:"created,omitzero"`
+	Token   string    `json:"token,omitempty"`
+}
+
+// TokenOrder is the request body of POST /muster/v1/tokens.
+type TokenOrder struct {
+	Role string  `json:"role"` // any, voter, worker or gateway [any]
+	Uses uint32  `json:"uses"` // 0 means unlimited
+	TTL  float64 `json:"ttl"`  // seconds; 0 means no expiry
+}
+
+func (l *Leader) tokenEndpoints() map[string]endpoint {
+	return map[string]endpoint{
+		"GET " + TokensPath: {may: everyMember, do: func(*http.Request) (any, error) { return l.tokens(), nil }},
+		"POST " + TokensPath: {may: operatorOnly, do: func(r *http.Request) (any, error) {
+			var o TokenOrder
+			if err := decodeRequest(r, &o); err != nil {
+				return nil, err
+			}
+			// The forwarding member can read the new token, so it must not be able to escalate its own role with it.
+			if registry.MayVote(o.Role) && !l.isTrustedSource(r) {
+				return nil, fmt.Errorf("%w: it may not vote, and so makes no token for who may: ask a node that may, or for --role %s or %s", errForwardingDenied, registry.RoleWorker, registry.RoleGateway)
+			}
+			return l.NewToken(r.Context(), o)
+		}},
+		"DELETE " + TokensPath + "/{id}": {may: operatorOnly, do: func(r *http.Request) (any, error) {
+			return struct{}{}, l.revokeToken(r.Context(), r.PathValue("id"))
+		}},
+	}
+}
+
+func tokenView(t *registry.Token) TokenView {
+	v := TokenView{ID: t.GetId(), Role: t.GetRole(), Uses: t.Uses}
+	if t.Expires != nil {
+		v.Expires = time.Unix(0, t.GetExpires()).UTC()
+	}
+	if t.Created != nil {
+		v.Created = time.Unix(0, t.GetCreated()).UTC()
+	}
+	return v
+}
+
+// tokens returns the join tokens that have not expired.
+func (l *Leader) tokens() []TokenView {
+	out := []TokenView{}
+	now := time.Now().UnixNano()
+	l.quorum.Read(func(s *registry.State) {
+		for _, t := range s.Tokens() {
+			if t.Expires == nil || t.GetExpires() > now {
+				out = append(out, tokenView(t))
+			}
+		}
+	})
+	return out
+}
+
+// NewToken creates a join token.
+func (l *Leader) NewToken(ctx context.Context, o TokenOrder) (TokenView, error) {
+	if o.Role == "" {
+		o.Role = registry.RoleAny
+	}
+	const longest = 10 * 365 * 24 * 3600
+	switch {
+	case !registry.ValidRole(o.Role):
+		return TokenView{}, fmt.Errorf("%w: role: %q is none of any, voter, worker, gateway", ErrRefused, o.Role)
+	case !(o.TTL >= 0 && o.TTL <= longest):
+		return TokenView{}, fmt.Errorf("%w: ttl: %v seconds are not between 0 and ten years", ErrRefused, o.TTL)
+	}
+	secret := identity.NewSecret()
+	hash, now := identity.HashSecret(secret), time.Now()
+	t := &registry.Token{
+		Id: proto.String(registry.TokenID(hash)), SecretHash: hash, Role: proto.String(o.Role), Created: proto.Int64(now.UnixNano()),
+	}
+	if o.Uses > 0 {
+		t.Uses = proto.Uint32(o.Uses)
+	}
+	if o.TTL > 0 {
+		t.Expires = proto.Int64(now.Add(time.Duration(o.TTL * float64(time.Second))).UnixNano())
+	}
+	if err := l.Propose(ctx, &registry.Op{Op: &registry.Op_AddToken{AddToken: &registry.AddToken{Token: t}}}); err != nil {
+		return TokenView{}, err
+	}
+	l.log.Info("token made", "token", t.GetId(), "role", o.Role, "uses", o.Uses, "ttl", o.TTL)
+	v := tokenView(t)
+	v.Token = l.mesh.TokenWith(secret).String()
+	return v, nil
+}
+
+func (l *Leader) revokeToken(ctx context.Context, id string) error {
+	err := l.Propose(ctx, &registry.Op{Op: &registry.Op_RevokeToken{RevokeToken: &registry.RevokeToken{Id: &id}}})
+	if err == nil {
+		l.log.Info("token revoked", "token", id)
+	}
+	return err
+}

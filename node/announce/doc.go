@@ -1,2 +1,0 @@
-// Package announce registers the leader in ZooKeeper, as Mesos masters do, for clients that discover the master there.
-package announce

@@ -1,0 +1,194 @@
+package dns
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+type fakeSource struct {
+	cluster          Cluster
+	noLeader, stalls atomic.Bool
+	calls            atomic.Int32
+}
+
+func (s *fakeSource) HasLeader() bool { return !s.noLeader.Load() }
+
+func (s *fakeSource) Cluster(ctx context.Context) (Cluster, error) {
+	s.calls.Add(1)
+	if s.noLeader.Load() || s.stalls.Load() {
+		<-ctx.Done()
+		return Cluster{}, ctx.Err()
+	}
+	return s.cluster, nil
+}
+
+func runBook(t *testing.T, source Source) *Book {
+	t.Helper()
+	b := NewBook(source)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		if err := b.Run(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+	t.Cleanup(wg.Wait)
+	return b
+}
+
+func TestBookKeepsItsLastRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		source := &fakeSource{cluster: example(t)}
+		b := runBook(t, source)
+		query := func(situation string, wait time.Duration) *Records {
+			t.Helper()
+			began := time.Now()
+			r, err := b.Records(t.Context())
+			if err != nil || time.Since(began) != wait {
+				t.Fatalf("%s: %v after %v, want records after %v", situation, err, time.Since(began), wait)
+			}
+			return r
+		}
+		first := query("first query", 0)
+		time.Sleep(time.Hour)
+		if source.calls.Load() != 1 {
+			t.Error("an idle book was refreshed")
+		}
+		last := query("after an idle hour", 0)
+		if last == first {
+			t.Error("stale records were served although the leader responds")
+		}
+
+		source.stalls.Store(true)
+		time.Sleep(freshFor)
+		query("the leader stalls", warmWait)
+		query("the refresh is still pending", 0)
+
+		source.noLeader.Store(true)
+		time.Sleep(24 * time.Hour)
+		if query("a day without a leader", 0) != last {
+			t.Error("the records changed without a leader")
+		}
+
+		source.noLeader.Store(false)
+		source.stalls.Store(false)
+		if query("the leader is back", 0) == last {
+			t.Error("the records were not refreshed")
+		}
+	})
+}
+
+func TestWaitingClientDoesNotDelayOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		source := &fakeSource{}
+		source.noLeader.Store(true)
+		b := runBook(t, source)
+		var wg sync.WaitGroup
+		for _, timeout := range []time.Duration{time.Hour, time.Second} {
+			wg.Go(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), timeout)
+				defer cancel()
+				began := time.Now()
+				if _, err := b.Records(ctx); err == nil || time.Since(began) != min(timeout, refreshTimeout) {
+					t.Errorf("timeout %v: %v after %v", timeout, err, time.Since(began))
+				}
+			})
+			synctest.Wait()
+		}
+		wg.Wait()
+	})
+}
+
+func TestHTTPAPIMatchesMesosDNS(t *testing.T) {
+	mux := http.NewServeMux()
+	for pattern, h := range runBook(t, &fakeSource{cluster: example(t)}).Handlers("1") {
+		mux.Handle(pattern, h)
+	}
+	get := func(path string) string {
+		w := httptest.NewRecorder()
+		mux.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
+		return strings.TrimSpace(w.Body.String())
+	}
+	const srv = "_http._api-shop._tcp.marathon.mesos."
+	target := "api-shop-" + hash("api.1") + "-s2.marathon.mesos."
+	found := `[{"service":"` + srv + `","host":"` + target + `","ip":"192.168.7.7","port":"80"}]`
+	for path, want := range map[string]string{
+		"/v1/hosts/web.marathon.mesos":     `[{"host":"web.marathon.mesos.","ip":"10.0.0.1"}]`,
+		"/v1/hosts/web.*.marathon.mesos":   `[{"host":"web.marathon.mesos.","ip":"10.0.0.1"}]`,
+		"/v1/hosts/nobody.mesos.":          `[{"host":"","ip":""}]`,
+		"/v1/services/" + srv:              found,
+		"/v1/services/_nobody._tcp.mesos.": `[{"service":"","host":"","ip":"","port":""}]`,
+	} {
+		if got := get(path); got != want {
+			t.Errorf("%s: got %s, want %s", path, got, want)
+		}
+	}
+	var enumerated struct{ Frameworks []Framework }
+	err := json.Unmarshal([]byte(get("/v1/enumerate")), &enumerated)
+	if err != nil || len(enumerated.Frameworks) != 3 || len(enumerated.Frameworks[0].Tasks) != 13 {
+		t.Errorf("/v1/enumerate: %s, %v", get("/v1/enumerate"), err)
+	}
+	var zone struct {
+		Domain  string
+		Records struct{ As, SRVs map[string][]string }
+	}
+	err = json.Unmarshal([]byte(get("/v1/axfr")), &zone)
+	if err != nil || zone.Domain != "mesos" || strings.Join(zone.Records.As["leader.mesos."], " ") != "10.0.0.1" ||
+		strings.Join(zone.Records.SRVs[srv], " ") != target+":80" {
+		t.Errorf("/v1/axfr: %+v, %v", zone, err)
+	}
+}
+
+func TestIndexesAreFetchedOnlyForUnlabelledTasks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fetches, fails := 0, false
+		l := Lookups{Log: slog.New(slog.DiscardHandler), Indexes: func(context.Context) (map[string]int, error) {
+			if fetches++; fails {
+				return nil, errors.New("no leader")
+			}
+			return map[string]int{"old": 3}, nil
+		}}
+		events := []string{framework("f", "marathon", ""), task("new", "db", 1, "RUNNING", indexed("0"))}
+		if l.InstanceIndexes(t.Context(), viewOf(t, events...)); fetches != 0 {
+			t.Error("indexes were fetched although all tasks are labelled")
+		}
+		v := viewOf(t, append(events, task("old", "db", 1, "RUNNING", ""))...)
+		for _, want := range []int{1, 1, 2, 2} {
+			if got := l.InstanceIndexes(t.Context(), v); got["old"] != 3 || fetches != want {
+				t.Errorf("got %v after %d fetches, want %d fetches", got, fetches, want)
+			}
+			fails = true
+			time.Sleep(lookupTTL / 2)
+		}
+	})
+}
+
+func TestFrameworkHostnamesAreResolvedOnce(t *testing.T) {
+	var lookups atomic.Int32
+	external, node := netip.MustParseAddr("10.0.0.9"), netip.MustParseAddr("10.0.0.1")
+	l := Lookups{Host: func(context.Context, string) ([]netip.Addr, error) {
+		lookups.Add(1)
+		return []netip.Addr{external}, nil
+	}}
+	v := viewOf(t, framework("f", "a", `hostname: "driver"`), framework("g", "b", `hostname: "Node"`),
+		framework("h", "c", `hostname: "10.0.0.9"`), framework("i", "d", ""))
+	for range 2 {
+		got := l.Hostnames(t.Context(), v, map[string]netip.Addr{"node": node})
+		if len(got) != 3 || got["driver"][0] != external || got["Node"][0] != node || got["10.0.0.9"][0] != external {
+			t.Errorf("got %v", got)
+		}
+	}
+	if lookups.Load() != 1 {
+		t.Errorf("%d lookups", lookups.Load())
+	}
+}

@@ -1,0 +1,126 @@
+package dns
+
+import (
+	"log/slog"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/miekg/dns"
+)
+
+const (
+	forwardTimeout = 2 * time.Second // for one name server
+	maxForwards    = 256             // concurrent queries
+	// preferFor is how long the server that responded is asked before unresponsive ones. The machine's order then
+	// applies again, because its first server may know names that the others do not.
+	preferFor = time.Minute
+)
+
+// forwarder sends queries for names outside the zone to the machine's name servers.
+type forwarder struct {
+	servers  func() []netip.Addr // in the machine's order
+	exchange func(network string, q *dns.Msg, server netip.Addr) (*dns.Msg, error)
+	log      *slog.Logger
+	slots    chan struct{}
+
+	mu          sync.Mutex
+	preferred   netip.Addr
+	preferUntil time.Time
+	failing     bool // no server responded to the last query
+	warned      time.Time
+}
+
+func newForwarder(servers func() []netip.Addr, log *slog.Logger) *forwarder {
+	return &forwarder{servers: servers, exchange: exchange, log: log, slots: make(chan struct{}, maxForwards)}
+}
+
+func exchange(network string, q *dns.Msg, server netip.Addr) (*dns.Msg, error) {
+	c := dns.Client{Net: network, Timeout: forwardTimeout, UDPSize: dns.MaxMsgSize}
+	reply, _, err := c.Exchange(q, netip.AddrPortFrom(server, port).String())
+	return reply, err
+}
+
+// forward tries the servers in turn. Like glibc, it continues after REFUSED, SERVFAIL and NOTIMP.
+func (f *forwarder) forward(network string, q *dns.Msg) *dns.Msg {
+	select {
+	case f.slots <- struct{}{}:
+		defer func() { <-f.slots }()
+	default:
+		return failure(q, dns.RcodeServerFailure)
+	}
+	servers := f.ordered()
+	var last *dns.Msg
+	for i, server := range servers {
+		reply, err := f.exchange(network, q, server)
+		if err != nil {
+			f.log.Debug("failed to forward a DNS query", "server", server, "err", err)
+			continue
+		}
+		if last == nil && i > 0 {
+			f.prefer(server)
+		}
+		last = reply
+		if !slices.Contains([]int{dns.RcodeRefused, dns.RcodeServerFailure, dns.RcodeNotImplemented}, reply.Rcode) {
+			break
+		}
+	}
+	f.setFailing(last == nil, servers)
+	if last == nil {
+		return failure(q, dns.RcodeServerFailure)
+	}
+	return last
+}
+
+// ordered returns the servers, starting at the preferred one.
+func (f *forwarder) ordered() []netip.Addr {
+	servers := f.servers()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if i := slices.Index(servers, f.preferred); i > 0 && time.Now().Before(f.preferUntil) {
+		return slices.Concat(servers[i:], servers[:i])
+	}
+	return servers
+}
+
+func (f *forwarder) prefer(server netip.Addr) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.preferred, f.preferUntil = server, time.Now().Add(preferFor)
+}
+
+// setFailing records whether forwarding fails, and warns when it begins to, at most once a minute: one unresolvable
+// name among others can make it alternate.
+func (f *forwarder) setFailing(failing bool, servers []netip.Addr) {
+	f.mu.Lock()
+	warn := failing && !f.failing && time.Since(f.warned) > time.Minute
+	if f.failing = failing; warn {
+		f.warned = time.Now()
+	}
+	f.mu.Unlock()
+	if warn {
+		f.log.Warn("none of the machine's name servers responds: tasks cannot resolve names outside .mesos",
+			"servers", servers)
+	}
+}
+
+func (f *forwarder) isFailing() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.failing
+}
+
+// nameServers returns the name servers in a resolv.conf file; none if it cannot be read.
+func nameServers(file string) (servers []netip.Addr) {
+	c, err := dns.ClientConfigFromFile(file)
+	if err != nil {
+		return nil
+	}
+	for _, text := range c.Servers {
+		if ip, err := netip.ParseAddr(text); err == nil {
+			servers = append(servers, ip.Unmap())
+		}
+	}
+	return servers
+}

@@ -1,0 +1,121 @@
+package dns
+
+import (
+	"context"
+	"log/slog"
+	"net/netip"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"muster/offers/view"
+)
+
+const (
+	lookupTimeout     = time.Second // for all lookups of one kind in one refresh
+	lookupTTL         = time.Minute
+	lookupRetry       = 2 * time.Second // for instance indexes that were missing
+	concurrentLookups = 16
+)
+
+// Lookups fetches and caches the parts of a Cluster that are not in the leader's view. It is not safe for concurrent
+// use. A failed lookup leaves the previous result in place.
+type Lookups struct {
+	Host    func(ctx context.Context, hostname string) ([]netip.Addr, error)
+	Indexes func(ctx context.Context) (map[string]int, error) // by task ID
+	Log     *slog.Logger
+
+	hosts          map[string]resolvedHost
+	indexes        map[string]int
+	indexesFetched time.Time
+}
+
+type resolvedHost struct {
+	addrs []netip.Addr
+	at    time.Time
+}
+
+// Hostnames returns the addresses of the frameworks' hostnames. nodes has the addresses of the cluster's own machines
+// by lower-case hostname; DNS often does not know those.
+func (l *Lookups) Hostnames(ctx context.Context, v *view.View, nodes map[string]netip.Addr) map[string][]netip.Addr {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	out, external := map[string][]netip.Addr{}, map[string]bool{}
+	for _, f := range v.Frameworks() {
+		name := f.GetFrameworkInfo().GetHostname()
+		if ip, err := netip.ParseAddr(name); err == nil {
+			out[name] = []netip.Addr{ip.Unmap()}
+		} else if ip := nodes[strings.ToLower(name)]; ip.IsValid() && name != "" {
+			out[name] = []netip.Addr{ip}
+		} else if name != "" {
+			external[name] = true
+		}
+	}
+	var (
+		g     errgroup.Group
+		mu    sync.Mutex
+		hosts = map[string]resolvedHost{}
+	)
+	g.SetLimit(concurrentLookups)
+	for name := range external {
+		g.Go(func() error {
+			host := l.resolve(ctx, name)
+			mu.Lock()
+			defer mu.Unlock()
+			hosts[name], out[name] = host, host.addrs
+			return nil
+		})
+	}
+	_ = g.Wait() // no goroutine returns an error
+	l.hosts = hosts
+	return out
+}
+
+func (l *Lookups) resolve(ctx context.Context, name string) resolvedHost {
+	host := l.hosts[name]
+	if time.Since(host.at) < lookupTTL {
+		return host
+	}
+	addrs, err := l.Host(ctx, name)
+	if err != nil {
+		l.Log.Debug("failed to resolve a framework's hostname", "hostname", name, "err", err)
+		return resolvedHost{host.addrs, time.Now()}
+	}
+	for i, a := range addrs {
+		addrs[i] = a.Unmap()
+	}
+	return resolvedHost{addrs, time.Now()}
+}
+
+// InstanceIndexes returns the indexes of the service tasks that an earlier release started without the index label.
+// It fetches them only while such tasks run.
+func (l *Lookups) InstanceIndexes(ctx context.Context, v *view.View) map[string]int {
+	needed, ttl := false, lookupTTL
+	for _, f := range v.Frameworks() {
+		if f.GetFrameworkInfo().GetName() != ServicesFramework {
+			continue
+		}
+		for _, t := range v.Tasks(f.GetFrameworkInfo().GetId().GetValue()) {
+			if _, labelled := labelledIndex(t); !labelled && fitnessOf(t) != unfit {
+				needed = true
+				if _, known := l.indexes[t.GetTaskId().GetValue()]; !known {
+					ttl = lookupRetry
+				}
+			}
+		}
+	}
+	if !needed || time.Since(l.indexesFetched) < ttl {
+		return l.indexes
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	if indexes, err := l.Indexes(ctx); err != nil {
+		l.Log.Debug("failed to fetch the indexes of service instances", "err", err)
+	} else {
+		l.indexes = indexes
+	}
+	l.indexesFetched = time.Now()
+	return l.indexes
+}

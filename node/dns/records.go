@@ -1,0 +1,230 @@
+package dns
+
+import (
+	"fmt"
+	"net/netip"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"muster/offers/mesos"
+	"muster/offers/view"
+)
+
+// Cluster is the state from which records are built.
+type Cluster struct {
+	View       *view.View
+	Awaited    []*mesos.Task           // tasks of agents that have not re-registered with a new leader yet
+	Machines   []Machine               // nodes that are alive
+	Indexes    map[string]int          // by task ID, instance indexes of service tasks that have no label for it
+	Hostnames  map[string][]netip.Addr // addresses of the frameworks' hostnames
+	NameServer netip.Addr              // at which this node answers DNS
+}
+
+// Machine is a node of the cluster.
+type Machine struct {
+	Agent   string     // ID; "" if it has none
+	Address netip.Addr // at which other machines reach it
+	API     uint16     // port of the cluster's API
+	Leads   bool
+	NoVote  bool // its node role is worker or gateway, so it never leads
+	Local   bool // it is this node
+}
+
+// Service is the target of an SRV record.
+type Service struct {
+	Host string // with the zone and its final dot
+	Port uint16
+}
+
+func (s Service) String() string { return s.Host + ":" + strconv.Itoa(int(s.Port)) }
+
+// Records is the zone at one moment. Names are in lower case and have a final dot.
+type Records struct {
+	hosts      map[string][]netip.Addr
+	services   map[string][]Service
+	ancestors  map[string]bool // of the names that have records
+	frameworks []Framework
+}
+
+// Framework, Task and Record list the records by owner, in the format of Mesos-DNS's /v1/enumerate.
+type (
+	Framework struct {
+		Tasks []*Task `json:"tasks"`
+		Name  string  `json:"name"`
+	}
+	Task struct {
+		Name    string   `json:"name"`
+		ID      string   `json:"id"`
+		Records []Record `json:"records"`
+	}
+	Record struct {
+		Name string `json:"name"`
+		Host string `json:"host"`
+		Type string `json:"rtype"`
+	}
+)
+
+const nameServer = "ns1." + Zone
+
+// reserved matches the names of the cluster itself, to which no framework may add an address.
+var reserved = regexp.MustCompile(`^(leader|master\d*|slave|ns1)$`)
+
+type builder struct {
+	*Records
+	cluster Cluster
+	agents  map[string]Machine
+
+	// See insert.
+	manyHosts    map[entry[netip.Addr]]bool
+	manyServices map[entry[Service]]bool
+}
+
+// Build returns the records of a cluster, in time proportional to their number.
+// Mesos-DNS: records/generator.go.
+func Build(c Cluster) *Records {
+	// Growing the map is a large part of the cost. An instance of a service in a group has six names of its own.
+	expected := 0
+	for run := range c.View.TaskRuns() {
+		expected += 6 * len(run)
+	}
+	b := builder{
+		Records: &Records{
+			hosts: make(map[string][]netip.Addr, expected), services: map[string][]Service{},
+			ancestors: map[string]bool{Zone: true}, frameworks: []Framework{},
+		},
+		cluster: c, agents: map[string]Machine{},
+		manyHosts: map[entry[netip.Addr]]bool{}, manyServices: map[entry[Service]]bool{},
+	}
+	b.addMachines()
+	awaited := map[string][]*mesos.Task{}
+	for _, t := range c.Awaited {
+		id := t.GetFrameworkId().GetValue()
+		awaited[id] = append(awaited[id], t)
+	}
+	for _, f := range c.View.Frameworks() {
+		info := f.GetFrameworkInfo()
+		id, domain := info.GetId().GetValue(), dotted(info.GetName())
+		b.addScheduler(info, domain)
+		tasks := b.addTasks(append(c.View.Tasks(id), awaited[id]...), domain)
+		b.frameworks = append(b.frameworks, Framework{Name: info.GetName(), Tasks: tasks})
+	}
+	b.addBuiltInScheduler(ServicesFramework)
+	b.addBuiltInScheduler(jobsFramework)
+	return b.Records
+}
+
+func (b *builder) addMachines() {
+	b.addHost(nil, nameServer, b.cluster.NameServer)
+	masters := 0
+	for _, m := range b.cluster.Machines {
+		if !m.NoVote {
+			b.addHost(nil, "master."+Zone, m.Address)
+			b.addHost(nil, fmt.Sprintf("master%d.%s", masters, Zone), m.Address)
+			b.addService(nil, "_master._tcp."+Zone, Service{"master." + Zone, m.API})
+			masters++
+		}
+		if m.Leads {
+			b.addHost(nil, "leader."+Zone, m.Address)
+			b.addService(nil, "_leader._tcp."+Zone, Service{"leader." + Zone, m.API})
+			b.addService(nil, "_leader._udp."+Zone, Service{"leader." + Zone, m.API})
+		}
+		if m.Agent != "" {
+			b.agents[m.Agent] = m
+		}
+	}
+	for _, a := range b.cluster.View.Agents() {
+		b.addHost(nil, "slave."+Zone, b.agents[a.GetAgentInfo().GetId().GetValue()].Address)
+		b.addService(nil, "_slave._tcp."+Zone, Service{"slave." + Zone, uint16(a.GetAgentInfo().GetPort())})
+	}
+}
+
+// addScheduler adds the address of a framework's scheduler. Mesos-DNS takes the port from the scheduler's libprocess
+// address, which HTTP frameworks do not have, so the port of the web UI is used.
+func (b *builder) addScheduler(info *mesos.FrameworkInfo, domain string) {
+	if reserved.MatchString(domain) {
+		return
+	}
+	name := domain + "." + Zone
+	for _, a := range b.cluster.Hostnames[info.GetHostname()] {
+		b.addHost(nil, name, a)
+	}
+	if u, err := url.Parse(info.GetWebuiUrl()); err == nil && b.hosts[name] != nil {
+		if port, err := strconv.ParseUint(u.Port(), 10, 16); err == nil {
+			b.addService(nil, "_framework._tcp."+name, Service{name, uint16(port)})
+		}
+	}
+}
+
+// addBuiltInScheduler points a framework's name at all nodes, since each serves its API, unless an external framework
+// has that name and an address.
+func (b *builder) addBuiltInScheduler(domain string) {
+	name := domain + "." + Zone
+	if b.hosts[name] != nil {
+		return
+	}
+	// Clients of Mesos-DNS take the first address from /v1/hosts for the scheduler's leader.
+	if at := slices.IndexFunc(b.cluster.Machines, func(m Machine) bool { return m.Leads }); at >= 0 {
+		b.addHost(nil, name, b.cluster.Machines[at].Address)
+	}
+	for _, m := range b.cluster.Machines {
+		b.addHost(nil, name, m.Address)
+		b.addService(nil, "_framework._tcp."+name, Service{name, m.API})
+	}
+}
+
+func (b *builder) addHost(owner *Task, name string, at netip.Addr) {
+	if at.IsValid() && isValidName(name) && insert(b.hosts, b.manyHosts, name, at) {
+		b.noteAdded(owner, Record{name, at.String(), addressType(at)})
+	}
+}
+
+func (b *builder) addService(owner *Task, name string, at Service) {
+	if isValidName(name) && isValidName(at.Host) && insert(b.services, b.manyServices, name, at) {
+		b.noteAdded(owner, Record{name, at.String(), "SRV"})
+	}
+}
+
+type entry[V comparable] struct {
+	name  string
+	value V
+}
+
+// insert appends a value to a name's list and reports whether it was new. Most names have few values, so only those
+// beyond the first few are also kept in a set.
+func insert[V comparable](lists map[string][]V, overflow map[entry[V]]bool, name string, value V) bool {
+	const few = 4
+	list := lists[name]
+	if slices.Contains(list[:min(len(list), few)], value) || len(list) > few && overflow[entry[V]{name, value}] {
+		return false
+	}
+	if len(list) >= few {
+		overflow[entry[V]{name, value}] = true
+	}
+	lists[name] = append(list, value)
+	return true
+}
+
+// noteAdded records the ancestors of a new record's name, and lists the record under its owner.
+func (b *builder) noteAdded(owner *Task, r Record) {
+	for _, name, _ := strings.Cut(r.Name, "."); !b.ancestors[name]; _, name, _ = strings.Cut(name, ".") {
+		b.ancestors[name] = true // the zone is already there and ends the loop
+	}
+	if owner != nil {
+		owner.Records = append(owner.Records, r)
+	}
+}
+
+// exists reports whether a name or any name below it has records.
+func (r *Records) exists(name string) bool {
+	return r.hosts[name] != nil || r.services[name] != nil || r.ancestors[name]
+}
+
+func addressType(a netip.Addr) string {
+	if a.Is4() {
+		return "A"
+	}
+	return "AAAA"
+}

@@ -1,0 +1,236 @@
+package dns
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/miekg/dns"
+	"golang.org/x/sys/unix"
+)
+
+const port = 53
+
+var (
+	// defaultAddress is a loopback address that no common resolver uses.
+	defaultAddress = netip.AddrFrom4([4]byte{127, 0, 0, 153})
+	localhost      = netip.AddrFrom4([4]byte{127, 0, 0, 1})
+)
+
+// Config says where a Server listens.
+type Config struct {
+	Address    netip.Addr // on this machine
+	Explicit   bool       // the operator chose Address; otherwise it yields to the machine's own resolver
+	ResolvConf string     // the machine's resolv.conf
+	// LegacyResolvConf is the file that earlier releases gave to tasks: their own address, then a copy of ResolvConf.
+	LegacyResolvConf string
+}
+
+// addresses returns the address that tasks are given, and optionally a second one for the machine's own programs and
+// for tasks that an earlier release started.
+func (c Config) addresses() (primary, secondary netip.Addr) {
+	legacy := nameServers(c.LegacyResolvConf)
+	// The operator has pointed the machine at muster if its file named the address while muster was listening there.
+	pointsAtUs := len(legacy) > 0 && legacy[0] == c.Address && slices.Contains(legacy[1:], c.Address)
+	switch {
+	case c.Explicit:
+		return c.Address, netip.Addr{}
+	case slices.Contains(nameServers(c.ResolvConf), c.Address) && !pointsAtUs:
+		return defaultAddress, netip.Addr{}
+	case c.Address == localhost: // a resolver may claim it later, and tasks must outlast that
+		return defaultAddress, localhost
+	}
+	return c.Address, netip.Addr{}
+}
+
+// Server answers queries for the zone, and forwards others to the machine's name servers.
+type Server struct {
+	address    netip.Addr // for tasks in the host's network
+	resolvConf string
+	book       atomic.Pointer[Book]
+	forwarder  *forwarder
+	log        *slog.Logger
+
+	mu       sync.Mutex
+	open     map[netip.Addr][]*dns.Server
+	udpOnly  []netip.Addr // addresses whose TCP port waits for the machine's resolver to start
+	tcpTried time.Time
+	closed   bool
+}
+
+// NewServer returns a server that is listening. It answers SERVFAIL for the zone until it has a book.
+func NewServer(cfg Config, log *slog.Logger) (*Server, error) {
+	primary, secondary := cfg.addresses()
+	s := &Server{address: primary, resolvConf: cfg.ResolvConf, log: log, open: map[netip.Addr][]*dns.Server{}}
+	s.forwarder = newForwarder(s.upstreams, log)
+	if secondary.IsValid() {
+		if err := s.listen(secondary); err != nil {
+			log.Info("DNS is not served on an optional address", "address", secondary, "err", err)
+		}
+	} else if primary != cfg.Address {
+		log.Info("leaving an address to the resolver in resolv.conf; set dns to it if it is meant to be muster",
+			"address", cfg.Address, "dns", primary)
+	}
+	if err := s.listen(primary); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	s.retryTCP()
+	if len(s.upstreams()) == 0 {
+		log.Warn("no name server to forward to: tasks cannot resolve names outside .mesos", "file", cfg.ResolvConf)
+	}
+	return s, nil
+}
+
+// Answer makes the server answer from a book.
+func (s *Server) Answer(b *Book) { s.book.Store(b) }
+
+// For returns the address at which containers behind a gateway reach the server, and listens there. Without a
+// gateway, it returns the address for the host's network. The result is invalid if there is no server.
+func (s *Server) For(gateway netip.Addr) netip.Addr {
+	if s == nil {
+		return netip.Addr{}
+	}
+	if !gateway.IsValid() {
+		return s.address
+	}
+	if err := s.listen(gateway); err != nil {
+		s.log.Warn("bridged containers cannot resolve .mesos names", "gateway", gateway, "err", err)
+		return netip.Addr{}
+	}
+	return gateway
+}
+
+// Forwarding returns how many name servers there are to forward to, and whether none responded to the last query.
+func (s *Server) Forwarding() (servers int, failing bool) {
+	return len(s.upstreams()), s.forwarder.isFailing()
+}
+
+// upstreams returns the machine's name servers other than this one. The file may change while the daemon runs.
+func (s *Server) upstreams() []netip.Addr {
+	servers := nameServers(s.resolvConf)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.DeleteFunc(servers, func(a netip.Addr) bool { return s.open[a] != nil })
+}
+
+// listen serves an address, which the machine need not have yet. It is idempotent.
+//
+// A resolver on localhost may bind all addresses, as dnsmasq does by default. The kernel lets that coexist with a UDP
+// socket that has SO_REUSEADDR, but with no TCP listener. TCP therefore waits until that resolver has started.
+func (s *Server) listen(at netip.Addr) error {
+	shared := at != localhost && slices.ContainsFunc(s.upstreams(), func(a netip.Addr) bool {
+		return a == localhost || a == netip.IPv6Loopback()
+	})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed || s.open[at] != nil {
+		return nil
+	}
+	address := netip.AddrPortFrom(at, port).String()
+	packets, err := listenConfig(shared).ListenPacket(context.Background(), "udp", address)
+	if err != nil {
+		return fmt.Errorf("dns: %w", err)
+	}
+	if shared {
+		s.udpOnly, s.tcpTried = append(s.udpOnly, at), time.Time{}
+	} else if err := s.listenTCP(at); err != nil {
+		return errors.Join(err, packets.Close())
+	}
+	const never = 24 * time.Hour // a read that times out only wakes the daemon
+	s.serve(at, &dns.Server{PacketConn: packets, ReadTimeout: never, UDPSize: maxQuerySize})
+	return nil
+}
+
+// listenTCP is called with the lock held.
+func (s *Server) listenTCP(at netip.Addr) error {
+	streams, err := listenConfig(false).Listen(context.Background(), "tcp", netip.AddrPortFrom(at, port).String())
+	if err != nil {
+		return fmt.Errorf("dns: %w", err)
+	}
+	s.serve(at, &dns.Server{Listener: streams})
+	return nil
+}
+
+// retryTCP opens the TCP ports that listen has deferred, if the machine's resolver has started. Every query calls
+// it, and clients use TCP only after a truncated response over UDP.
+func (s *Server) retryTCP() {
+	s.mu.Lock()
+	due := len(s.udpOnly) > 0 && time.Since(s.tcpTried) >= time.Second
+	if due {
+		s.tcpTried = time.Now()
+	}
+	s.mu.Unlock()
+	if !due {
+		return
+	}
+	resolver, err := net.DialTimeout("tcp", netip.AddrPortFrom(localhost, port).String(), 100*time.Millisecond)
+	if err != nil {
+		return // not started yet
+	}
+	_ = resolver.Close() // nothing was sent
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, at := range s.udpOnly {
+		if err := s.listenTCP(at); err != nil {
+			s.log.Warn("DNS is served over UDP only: the machine's resolver listens on all addresses", "err", err)
+		}
+	}
+	s.udpOnly = nil
+}
+
+func listenConfig(reuse bool) *net.ListenConfig {
+	return &net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
+		var err error
+		controlErr := c.Control(func(fd uintptr) {
+			if err = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_FREEBIND, 1); err == nil && reuse {
+				err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
+			}
+		})
+		return errors.Join(controlErr, err)
+	}}
+}
+
+// serve starts a server that Close stops. It is called with the lock held.
+func (s *Server) serve(at netip.Addr, server *dns.Server) {
+	started, stopped := make(chan struct{}), make(chan struct{})
+	server.Handler, server.NotifyStartedFunc = s, func() { close(started) }
+	go func() {
+		defer close(stopped)
+		if err := server.ActivateAndServe(); err != nil {
+			s.log.Warn("DNS server stopped", "address", at, "err", err)
+		}
+	}()
+	select {
+	case <-started:
+		s.open[at] = append(s.open[at], server)
+	case <-stopped:
+	}
+}
+
+// Close stops listening permanently.
+func (s *Server) Close() (err error) {
+	if s == nil {
+		return nil
+	}
+	s.mu.Lock()
+	var all []*dns.Server
+	if !s.closed {
+		for _, servers := range s.open {
+			all = append(all, servers...)
+		}
+	}
+	s.closed, s.udpOnly = true, nil
+	s.mu.Unlock() // Shutdown waits for handlers, which take the lock
+	for _, server := range all {
+		err = errors.Join(err, server.Shutdown())
+	}
+	return err
+}

@@ -1,0 +1,212 @@
+package dns
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strconv"
+
+	"muster/offers/mesos"
+	"muster/offers/resource"
+)
+
+const (
+	instanceLabel = "MUSTER_INSTANCE" // the task label that holds an instance's stable index
+	bridgeNetwork = "muster"          // its addresses are valid only on the task's own machine
+	maxPorts      = 100               // of one task that get SRV records
+)
+
+// fitness orders the tasks that share a name. The name resolves only to the fittest. If none is healthy, it resolves
+// to all that run, because they may have to find each other before they can become healthy.
+type fitness int
+
+const (
+	unfit    fitness = iota
+	starting         // only its instance name resolves, so that a process can look itself up as it starts
+	stopping         // only its instance name resolves, so that it can hand over its work
+	running
+	healthy
+)
+
+func fitnessOf(t *mesos.Task) fitness {
+	switch t.GetState() {
+	case mesos.TaskState_TASK_RUNNING:
+		if t.HealthCheck == nil || lastRunning(t).GetHealthy() {
+			return healthy
+		}
+		return running
+	case mesos.TaskState_TASK_KILLING:
+		if lastRunning(t) != nil {
+			return stopping
+		}
+	case mesos.TaskState_TASK_STAGING, mesos.TaskState_TASK_STARTING:
+		if usesMachineAddress(t) {
+			return starting
+		}
+	}
+	return unfit
+}
+
+// usesMachineAddress reports whether a task that does not run yet is certain to be reached at its machine's address.
+// That is not known for a task in its executor's network.
+func usesMachineAddress(t *mesos.Task) bool {
+	docker := t.GetContainer().GetDocker()
+	unmapped := func(n *mesos.NetworkInfo) bool { return n.GetName() != "" && len(n.GetPortMappings()) == 0 }
+	return t.ExecutorId == nil && !slices.ContainsFunc(t.GetContainer().GetNetworkInfos(), unmapped) &&
+		(docker.GetNetwork() == mesos.ContainerInfo_DockerInfo_HOST || len(docker.GetPortMappings()) > 0)
+}
+
+// lastRunning returns the newest TASK_RUNNING status of a task, or nil.
+func lastRunning(t *mesos.Task) (last *mesos.TaskStatus) {
+	for _, s := range t.GetStatuses() {
+		if s.GetState() == mesos.TaskState_TASK_RUNNING && (last == nil || s.GetTimestamp() >= last.GetTimestamp()) {
+			last = s
+		}
+	}
+	return last
+}
+
+// labelledIndex returns the instance index in a task's labels.
+func labelledIndex(t *mesos.Task) (index int, ok bool) {
+	for _, l := range slices.Backward(t.GetLabels().GetLabels()) {
+		if l.GetKey() == instanceLabel {
+			index, err := strconv.Atoi(l.GetValue())
+			return index, err == nil && index >= 0
+		}
+	}
+	return 0, false
+}
+
+// group identifies the tasks that share a name: all of a service, or those of one of its instances.
+type group struct {
+	name  string
+	index int // wholeService, or an instance's index
+}
+
+const wholeService = -1
+
+func (b *builder) groupsOf(t *mesos.Task, domain string) (service, instance group) {
+	name := cmp.Or(t.GetDiscovery().GetName(), t.GetName())
+	index, ok := labelledIndex(t)
+	if !ok && domain == ServicesFramework {
+		index, ok = b.cluster.Indexes[t.GetTaskId().GetValue()]
+	}
+	if !ok {
+		index = wholeService
+	}
+	return group{name, wholeService}, group{name, index}
+}
+
+// addTasks adds the records of one framework's tasks.
+func (b *builder) addTasks(tasks []*mesos.Task, domain string) []*Task {
+	tasks = slices.DeleteFunc(tasks, func(t *mesos.Task) bool {
+		_, alive := b.agents[t.GetAgentId().GetValue()]
+		return !alive || fitnessOf(t) == unfit
+	})
+	best := map[group]fitness{}
+	for _, t := range tasks {
+		service, instance := b.groupsOf(t, domain)
+		fit := fitnessOf(t)
+		best[service], best[instance] = max(best[service], fit), max(best[instance], fit)
+	}
+	listed := []*Task{}
+	for _, t := range tasks {
+		out := &Task{Name: t.GetName(), ID: t.GetTaskId().GetValue(), Records: make([]Record, 0, 16)}
+		service, instance := b.groupsOf(t, domain)
+		fit := fitnessOf(t)
+		for _, name := range taskNames(t) {
+			if fit >= running && fit == best[service] {
+				b.addTask(out, t, name, domain)
+			}
+			if instance.index != wholeService && fit == best[instance] {
+				for _, a := range b.addresses(t) {
+					b.addHost(out, strconv.Itoa(instance.index)+"."+name+"."+domain+"."+Zone, a)
+				}
+			}
+		}
+		if len(out.Records) > 0 {
+			listed = append(listed, out)
+		}
+	}
+	return listed
+}
+
+// taskNames returns a task's names below its framework's. A discovery name counts with hyphens and with its dots.
+func taskNames(t *mesos.Task) []string {
+	all := []string{label(t.GetName())}
+	if name := t.GetDiscovery().GetName(); name != "" {
+		all = slices.Compact([]string{label(name), dotted(name)})
+	}
+	return slices.DeleteFunc(all, func(name string) bool { return name == "" })
+}
+
+// addTask adds a task's address and SRV records under one of its names.
+func (b *builder) addTask(out *Task, t *mesos.Task, name, domain string) {
+	own, onAgent := "."+domain+"."+Zone, "."+domain+".slave."+Zone
+	unique := uniqueName(name, out.ID, t.GetAgentId().GetValue())
+	for _, a := range b.addresses(t) {
+		b.addHost(out, name+own, a)
+		b.addHost(out, unique+own, a)
+	}
+	machine := b.agents[t.GetAgentId().GetValue()].Address
+	b.addHost(out, name+onAgent, machine)
+	b.addHost(out, unique+onAgent, machine)
+
+	discoverable, both := t.GetDiscovery().GetName() != "", []string{"._tcp", "._udp"}
+	for _, port := range allocatedPorts(t) {
+		for _, protocol := range both {
+			b.addService(out, "_"+name+protocol+onAgent, Service{unique + onAgent, port})
+			if !discoverable {
+				b.addService(out, "_"+name+protocol+own, Service{unique + onAgent, port})
+			}
+		}
+	}
+	if !discoverable {
+		return
+	}
+	for _, p := range t.GetDiscovery().GetPorts().GetPorts() {
+		protocols, at := both, Service{unique + own, uint16(p.GetNumber())}
+		if one := label(p.GetProtocol()); one != "" {
+			protocols = []string{"._" + one}
+		}
+		for _, protocol := range protocols {
+			b.addService(out, "_"+name+protocol+own, at)
+			if port := label(p.GetName()); port != "" {
+				b.addService(out, "_"+port+"._"+name+protocol+own, at)
+			}
+		}
+	}
+}
+
+// addresses returns the addresses of a task's containers. It returns the machine's instead if the task is in the
+// host's network, has host ports mapped to it, or is behind another machine's bridge.
+func (b *builder) addresses(t *mesos.Task) (out []netip.Addr) {
+	machine := b.agents[t.GetAgentId().GetValue()]
+	for _, n := range lastRunning(t).GetContainerStatus().GetNetworkInfos() {
+		if n.GetName() == "" || len(n.GetPortMappings()) > 0 || n.GetName() == bridgeNetwork && !machine.Local {
+			continue
+		}
+		for _, a := range n.GetIpAddresses() {
+			if ip, err := netip.ParseAddr(a.GetIpAddress()); err == nil {
+				out = append(out, ip.Unmap())
+			}
+		}
+	}
+	if len(out) == 0 {
+		return []netip.Addr{machine.Address}
+	}
+	return out
+}
+
+func allocatedPorts(t *mesos.Task) (out []uint16) {
+	set, err := resource.FromProto(t.GetResources())
+	if err != nil {
+		return nil // the leader has validated them
+	}
+	for _, r := range set.Ranges("ports") {
+		for p := r.Begin; p <= r.End && len(out) < maxPorts; p++ {
+			out = append(out, uint16(p))
+		}
+	}
+	return out
+}

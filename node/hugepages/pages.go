@@ -1,0 +1,42 @@
+package hugepages
+
+import (
+	"fmt"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// Huge is the size of a huge page in bytes.
+const Huge = 2 << 20
+
+// Prefer advises the kernel to back the aligned part of room with huge pages. A kernel without huge pages rejects the
+// advice, which is harmless.
+func Prefer(room []byte) {
+	if len(room) == 0 {
+		return
+	}
+	skip := int(-uintptr(unsafe.Pointer(&room[0])) % Huge)
+	if whole := (len(room) - skip) / Huge * Huge; whole > 0 {
+		_ = unix.Madvise(room[skip:skip+whole], unix.MADV_HUGEPAGE)
+	}
+}
+
+// Map allocates memory outside the Go heap, so the garbage collector neither counts nor scans it. The memory must not
+// be accessed after Unmap.
+func Map(size int) ([]byte, error) {
+	room, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
+	if err != nil {
+		return nil, fmt.Errorf("map %d bytes: %w", size, err)
+	}
+	Prefer(room)
+	return room, nil
+}
+
+// Unmap immediately releases memory that was returned by Map.
+func Unmap(room []byte) error {
+	if err := unix.Munmap(room); err != nil {
+		return fmt.Errorf("unmap %d bytes: %w", len(room), err)
+	}
+	return nil
+}

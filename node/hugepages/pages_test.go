@@ -1,0 +1,25 @@
+package hugepages
+
+import "testing"
+
+// TestMemoryIsWritable writes to heap and mapped memory, with sizes from less than a page to more than a huge page.
+func TestMemoryIsWritable(t *testing.T) {
+	for _, size := range []int{1, 4096, 3*Huge + 1} {
+		room, err := Map(size)
+		if err != nil {
+			t.Fatal(err)
+		}
+		heap := make([]byte, size)
+		Prefer(heap)
+		for i := range size {
+			if room[i] != 0 || heap[i] != 0 {
+				t.Fatalf("byte %d of %d is not 0", i, size)
+			}
+			room[i], heap[i] = 1, 1
+		}
+		if err := Unmap(room); err != nil {
+			t.Error(err)
+		}
+	}
+	Prefer(nil)
+}

@@ -1,4 +1,0 @@
-// Package leader implements the administrative operations that only the leader can perform. It admits, certifies and
-// removes members, creates join tokens, rotates the cluster's CA, and stores variables for frameworks. Any node accepts
-// these requests and forwards them to the leader.
-package leader

@@ -1,9 +1,0 @@
-package leader
-
-import "testing"
-
-func TestTimeoutMapsTo503(t *testing.T) {
-	if got := httpStatus(errTimeout); got != 503 {
-		t.Errorf("status %d", got)
-	}
-}

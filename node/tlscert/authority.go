@@ -1,0 +1,130 @@
+package tlscert
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/hkdf"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"math/big"
+	"net/netip"
+	"regexp"
+	"slices"
+	"time"
+)
+
+// Authority is the CA for the nodes' HTTP certificates. Its key is derived from the cluster's CA key, so every leader
+// computes the same one and nothing else has to be stored. It uses ECDSA because browsers and older Java versions do
+// not support Ed25519.
+type Authority struct {
+	certificate *x509.Certificate
+	key         *ecdsa.PrivateKey
+}
+
+// Validity is the lifetime of a node's certificate. Nodes renew it long before it expires.
+const Validity = 90 * 24 * time.Hour
+
+// The validity of a root starts far in the past, because machines without a battery-backed clock boot with an old date.
+var (
+	rootFrom  = time.Date(2001, 1, 1, 0, 0, 0, 0, time.UTC)
+	rootUntil = time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)
+)
+
+// NewAuthority derives the CA from the cluster's private CA key. number is the number of CA rotations so far.
+func NewAuthority(cluster string, number uint64, key []byte) (*Authority, error) {
+	if len(key) == 0 {
+		return nil, errors.New("this node does not hold the authority's key")
+	}
+	a := &Authority{}
+	for i := byte(0); a.key == nil; i++ { // retry, because one in 2^32 scalars is not a valid key
+		scalar, err := hkdf.Key(sha256.New, key, nil, "muster: authority of HTTP certificates "+string('0'+rune(i)), 32)
+		if err != nil {
+			return nil, err
+		}
+		a.key, _ = ecdsa.ParseRawPrivateKey(elliptic.P256(), scalar)
+	}
+	name := "muster cluster " + cluster
+	if number > 0 {
+		name = fmt.Sprintf("%s, authority %d", name, number)
+	}
+	public, err := x509.MarshalPKIXPublicKey(&a.key.PublicKey)
+	if err != nil {
+		return nil, err
+	}
+	id := sha256.Sum256(public)
+	root := &x509.Certificate{
+		SerialNumber: new(big.Int).SetBytes(id[:16]), SubjectKeyId: id[:20],
+		Subject: pkix.Name{CommonName: name}, NotBefore: rootFrom, NotAfter: rootUntil,
+		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
+	}
+	// Without a random source the signature is deterministic (RFC 6979), so every leader makes the same bytes.
+	raw, err := x509.CreateCertificate(nil, root, root, &a.key.PublicKey, a.key)
+	if err != nil {
+		return nil, err
+	}
+	a.certificate, err = x509.ParseCertificate(raw)
+	return a, err
+}
+
+// PEM returns the CA certificate that clients need to verify nodes.
+func (a *Authority) PEM() []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.certificate.Raw})
+}
+
+const maxNames = 64 // per certificate
+
+const maxHostName = 253 // characters
+
+var hostNameForm = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_.-]*[A-Za-z0-9_])?$`)
+
+func isHostName(name string) bool { return len(name) <= maxHostName && hostNameForm.MatchString(name) }
+
+// Names returns the entries of list that are valid in a certificate, without duplicates and limited to maxNames.
+func Names(list []string) (out []string) {
+	for _, name := range list {
+		if ip, err := netip.ParseAddr(name); err == nil {
+			name = ip.WithZone("").String()
+		} else if !isHostName(name) {
+			continue
+		}
+		if !slices.Contains(out, name) && len(out) < maxNames {
+			out = append(out, name)
+		}
+	}
+	return out
+}
+
+// Certify issues a certificate for a node's public key, in PKIX form, and for the given host names and IP addresses.
+func (a *Authority) Certify(public []byte, names []string, now time.Time) ([]byte, error) {
+	key, err := x509.ParsePKIXPublicKey(public)
+	if err != nil {
+		return nil, fmt.Errorf("public key: %w", err)
+	}
+	if len(names) == 0 || len(names) > maxNames {
+		return nil, fmt.Errorf("%d names, not 1 to %d", len(names), maxNames)
+	}
+	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
+	if err != nil {
+		return nil, err
+	}
+	leaf := &x509.Certificate{
+		SerialNumber: serial, Subject: pkix.Name{CommonName: names[0]},
+		NotBefore: now.Add(-24 * time.Hour), NotAfter: now.Add(Validity), // backdated to allow for clock skew
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+	}
+	for _, name := range names {
+		if ip, err := netip.ParseAddr(name); err == nil {
+			leaf.IPAddresses = append(leaf.IPAddresses, ip.WithZone("").AsSlice())
+		} else if isHostName(name) {
+			leaf.DNSNames = append(leaf.DNSNames, name)
+		} else {
+			return nil, fmt.Errorf("%q is neither a host name nor an IP address", name)
+		}
+	}
+	return x509.CreateCertificate(rand.Reader, leaf, a.certificate, key, a.key)
+}

@@ -1,0 +1,120 @@
+package tlscert
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"muster/isolate/durable"
+)
+
+// ErrNone means that the cluster has not issued a certificate to this node yet.
+var ErrNone = errors.New("this node has no TLS certificate yet: whoever leads the cluster gives it one within seconds")
+
+// Issued holds the certificate that the cluster has issued to a node. It is stored on disk, because there may be no
+// leader when the daemon restarts.
+type Issued struct {
+	dir string
+
+	mu      sync.Mutex
+	current *tls.Certificate
+	roots   []byte
+	pending *ecdsa.PrivateKey // the key for which a certificate has been requested
+}
+
+const (
+	ownFile   = "tls.pem" // certificate and key
+	rootsFile = "ca.pem"
+)
+
+// Kept loads the certificate that is stored in dir, if there is one.
+func Kept(dir string) (*Issued, error) {
+	i := &Issued{dir: dir}
+	own, err := os.ReadFile(filepath.Join(dir, ownFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return i, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if i.roots, err = os.ReadFile(filepath.Join(dir, rootsFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	if pair, err := tls.X509KeyPair(own, own); err == nil { // a damaged certificate is requested again
+		i.current = &pair
+	}
+	return i, nil
+}
+
+// Certificate returns the node's certificate, or ErrNone.
+func (i *Issued) Certificate() (*tls.Certificate, error) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.current == nil {
+		return nil, ErrNone
+	}
+	return i.current, nil
+}
+
+// Roots returns the PEM-encoded CA certificates that clients should trust, or nil if none are known yet.
+func (i *Issued) Roots() []byte {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.roots
+}
+
+// Due reports whether a new certificate should be requested, because there is none or a third of its lifetime has
+// passed.
+func (i *Issued) Due(now time.Time) bool {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.current == nil || i.roots == nil || i.current.Leaf.NotAfter.Sub(now) < Validity*2/3
+}
+
+// Key generates the key for the next certificate and returns its public key.
+func (i *Issued) Key() ([]byte, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	i.mu.Lock()
+	i.pending = key
+	i.mu.Unlock()
+	return x509.MarshalPKIXPublicKey(&key.PublicKey)
+}
+
+// Take stores the certificate for the most recent Key, and the CA certificates that clients should trust.
+func (i *Issued) Take(certificate, roots []byte) error {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	key, err := x509.MarshalPKCS8PrivateKey(i.pending)
+	if err != nil {
+		return err
+	}
+	own := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	pair, err := tls.X509KeyPair(own, own)
+	if err != nil {
+		return fmt.Errorf("the certificate that the leader made: %w", err)
+	}
+	if !x509.NewCertPool().AppendCertsFromPEM(roots) {
+		return errors.New("the leader named no authority")
+	}
+	if err := os.MkdirAll(i.dir, 0o700); err != nil {
+		return err
+	}
+	if err := errors.Join(durable.WriteFile(filepath.Join(i.dir, rootsFile), roots, 0o644), durable.WriteFile(filepath.Join(i.dir, ownFile), own, 0o600)); err != nil {
+		return err
+	}
+	i.current, i.roots = &pair, roots
+	return nil
+}

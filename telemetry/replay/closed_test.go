@@ -1,0 +1,36 @@
+package replay
+
+import (
+	"testing"
+	"time"
+
+	"muster/telemetry/estimate"
+)
+
+// TestATaskThatEndsOverloadsNothing: who borrowed of what it was allocated has to go, but
+// nobody wanted more than there was. One that begins to use what was lent does.
+func TestATaskThatEndsOverloadsNothing(t *testing.T) {
+	const begins, ends, steps = 20, 10, 30
+	task := func(use func(step int) float32) *Task {
+		series := make([]float32, steps)
+		for i := range series {
+			series[i] = use(i)
+		}
+		return &Task{Limit: estimate.Amounts{estimate.CPU: 4}, Used: [estimate.Kinds][]float32{estimate.CPU: series}}
+	}
+	idle := task(func(int) float32 { return 0 })
+	busy := task(func(step int) float32 { return float32(4 * min(step/begins, 1)) })
+	w := &world{trace: &Trace{Step: 5 * time.Minute, Kinds: []estimate.Kind{estimate.CPU}}, steps: steps,
+		machines: [][]run{{{id: "a", task: idle, to: ends}, {id: "b", task: busy, to: steps}}}}
+	s := newShop(w, 0, estimate.Config{}, 1)
+	for step := range steps {
+		evicted := s.evicted
+		s.step(step, estimate.Share{Of: .1}, true)
+		if step == ends && (s.evicted == evicted || s.overloads.short > 0) {
+			t.Errorf("as a task ended %d were evicted, and %v steps are overloads", s.evicted-evicted, s.overloads.short)
+		}
+	}
+	if s.overloads.short != 1 {
+		t.Errorf("%v steps are overloads", s.overloads.short)
+	}
+}

@@ -1,0 +1,282 @@
+package replay
+
+import (
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/telemetry/estimate"
+)
+
+// Bounds of a user's file.
+const (
+	csvStep  = 5 * time.Minute
+	maxSteps = 366 * 24 * 12 // a year
+	held     = 12            // steps for which a sample may stand, until the next
+)
+
+// columns of a user's file, by the resource they tell of.
+var usedColumns = [estimate.Kinds]string{"cpu_used", "mem_used"}
+var limitColumns = [estimate.Kinds]string{"cpu_limit", "mem_limit"}
+
+// most is what one task can have: CPUs as the kernel knows, and bytes. More is of another unit,
+// and the closed loop would fill it with revocable tasks of one CPU each.
+var most = estimate.Amounts{estimate.CPU: 8192, estimate.Mem: 1e18}
+
+// csvReader reads a user's file: a header, then one sample a line, of any task.
+// Samples within five minutes are averaged; one that is followed by the next within an
+// hour tells of all the time between.
+type csvReader struct {
+	file    *lines
+	rows    *csv.Reader
+	columns map[string]int
+	kinds   []estimate.Kind
+	tasks   map[string]*csvTask
+	order   []*csvTask
+	cells   int
+	utc     bool  // times are dates, not seconds
+	first   int64 // slot of all samples
+	last    int64
+	marks   decimalMarks
+	rare    int // samples that follow the one before after more than held, less all others
+}
+
+// csvTask is a task up to its latest slot, whose samples are still added up.
+type csvTask struct {
+	Task
+	start int64 // first slot
+	sum   estimate.Amounts
+	count [estimate.Kinds]int
+}
+
+// lines lets only so much of a file be read for one line: an open quote reaches to its end.
+type lines struct {
+	from io.Reader
+	left int
+}
+
+func (l *lines) Read(p []byte) (int, error) {
+	if l.left <= 0 {
+		return 0, errLong
+	}
+	n, err := l.from.Read(p[:min(len(p), l.left)])
+	l.left -= n
+	return n, err
+}
+
+// readCSV reads from the heading on; above is how many lines are above it.
+func readCSV(r io.Reader, comma rune, above int) (*Trace, error) {
+	file := &lines{r, maxLine}
+	c := &csvReader{file: file, rows: csv.NewReader(file), columns: map[string]int{}, tasks: map[string]*csvTask{}, first: math.MaxInt64}
+	c.rows.Comma = comma
+	c.rows.ReuseRecord = true
+	c.rows.TrimLeadingSpace = comma != '\t' // it would swallow empty cells between tabs
+	if err := c.header(); err != nil {
+		return nil, fmt.Errorf("line %d: %w", above+1, err)
+	}
+	for line := 1; ; {
+		c.file.left = maxLine
+		f, err := c.rows.Read()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		for i := range f {
+			f[i] = strings.TrimSpace(f[i])
+		}
+		if (err == nil || errors.Is(err, csv.ErrFieldCount)) && strings.Join(f, "") == "" { // a row of empty cells
+			continue
+		}
+		if err != nil {
+			return nil, fmt.Errorf("below line %d: %w", above+line, err)
+		}
+		if line == 1 {
+			_, err := strconv.ParseFloat(strings.Replace(f[c.columns["time"]], ",", ".", 1), 64)
+			c.utc = err != nil
+		}
+		line, _ = c.rows.FieldPos(0)
+		if err := c.normalizeNumbers(f); err != nil {
+			return nil, fmt.Errorf("line %d: %w", above+line, err)
+		}
+		if err := c.sample(f); err != nil {
+			return nil, fmt.Errorf("line %d: %w", above+line, err)
+		}
+	}
+	if err := c.marks.check(); err != nil {
+		return nil, err
+	}
+	if len(c.order) == 0 {
+		return nil, errors.New("no samples below the header")
+	}
+	return c.trace()
+}
+
+func (c *csvReader) header() error {
+	head, err := c.rows.Read()
+	if err != nil {
+		return err
+	}
+	for i, name := range head {
+		name = columnName(name)
+		if _, twice := c.columns[name]; twice && name != "" { // spreadsheets save empty columns
+			return fmt.Errorf("column %q is there twice", name)
+		}
+		c.columns[name] = i
+	}
+	if _, ok := c.columns["time"]; !ok {
+		return errors.New("no column time")
+	}
+	for k := range estimate.Kinds {
+		_, used := c.columns[usedColumns[k]]
+		_, limit := c.columns[limitColumns[k]]
+		switch {
+		case used && limit:
+			c.kinds = append(c.kinds, k)
+		case used:
+			return fmt.Errorf("column %s without %s", usedColumns[k], limitColumns[k])
+		case limit:
+			return fmt.Errorf("column %s without %s", limitColumns[k], usedColumns[k])
+		}
+	}
+	if !slices.Contains(c.kinds, estimate.CPU) {
+		return errors.New("no columns cpu_used and cpu_limit: machines are filled by what is allocated of their CPUs")
+	}
+	return nil
+}
+
+func (c *csvReader) sample(f []string) error {
+	slot, err := c.slot(f[c.columns["time"]])
+	if err != nil {
+		return err
+	}
+	if f[c.columns["task"]] == "" {
+		return errors.New("task: empty")
+	}
+	if c.first, c.last = min(c.first, slot), max(c.last, slot); c.last-c.first >= maxSteps {
+		return fmt.Errorf("time %q: more than a year from the earliest sample to the latest", f[c.columns["time"]])
+	}
+	t := c.run(f, slot)
+	at, length := slot-t.start, int64(t.Len())
+	if at < 0 || at < length-1 {
+		return fmt.Errorf("time %q: task %q has a later sample above; its samples must be in the order of time", f[c.columns["time"]], t.Name)
+	}
+	if c.cells += int(max(0, at+1-length)) * len(c.kinds); c.cells > maxCells {
+		return errMuch
+	}
+	for _, k := range c.kinds {
+		t.extend(k, at)
+		if err := t.add(f[c.columns[usedColumns[k]]], f[c.columns[limitColumns[k]]], k, at); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// run is whose sample a line is. On another node, or after a long time without lines, it is
+// a task of its own.
+func (c *csvReader) run(f []string, slot int64) *csvTask {
+	name, node := f[c.columns["task"]], ""
+	if at, ok := c.columns["node"]; ok && f[at] != "" {
+		node = strings.Clone(f[at])
+		name += "@" + node
+	}
+	t := c.tasks[name]
+	if t != nil {
+		if slot-t.start < int64(t.Len())+held {
+			c.rare--
+			return t
+		}
+		c.rare++
+	}
+	t = &csvTask{Task: Task{Name: strings.Clone(name), Node: node}, start: slot}
+	c.tasks[t.Name] = t
+	c.order = append(c.order, t)
+	c.cells += taskCells
+	return t
+}
+
+// extend makes room up to a slot; the latest sample stands until then.
+func (t *csvTask) extend(k estimate.Kind, at int64) {
+	for length := int64(len(t.Used[k])); length <= at; length++ {
+		v := missing
+		if length > 0 && length < at {
+			v = t.Used[k][length-1]
+		}
+		t.Used[k] = append(t.Used[k], v)
+		t.sum[k], t.count[k] = 0, 0
+	}
+}
+
+// add takes one resource's use and limit; a use that is empty was not measured.
+func (t *csvTask) add(used, limit string, k estimate.Kind, at int64) error {
+	if used != "" {
+		v, err := strconv.ParseFloat(used, 64)
+		if err != nil || !(v >= 0 && v <= most[k]) {
+			return fmt.Errorf("%s: %q is not an amount from 0 to %g", usedColumns[k], used, most[k])
+		}
+		t.sum[k] += v
+		t.count[k]++
+		t.Used[k][at] = float32(t.sum[k] / float64(t.count[k]))
+	}
+	if limit != "" {
+		v, err := strconv.ParseFloat(limit, 64)
+		if err != nil || !(v >= 0 && v <= most[k]) {
+			return fmt.Errorf("%s: %q is not an amount from 0 to %g", limitColumns[k], limit, most[k])
+		}
+		t.Limit[k] = max(t.Limit[k], v)
+	}
+	return nil
+}
+
+// slot is which five minutes a time falls into.
+func (c *csvReader) slot(text string) (int64, error) {
+	if c.utc {
+		at, err := parseTime(text)
+		if err != nil {
+			return 0, fmt.Errorf("time: %q is neither a number of seconds nor like 2006-01-02T15:04:05Z, as the first", text)
+		}
+		return at.Unix() / int64(csvStep/time.Second), nil
+	}
+	v, err := strconv.ParseFloat(text, 64)
+	if err != nil || !(v >= 0 && v < 1e12) {
+		return 0, fmt.Errorf("time: %q is not a number of seconds of 0 or more", text)
+	}
+	return int64(v / csvStep.Seconds()), nil
+}
+
+// plausible refuses percent where CPUs belong: for a while tasks use more than they were allocated,
+// but not all of them together several times as much.
+func (c *csvReader) plausible() error {
+	var used, limit float64
+	for _, t := range c.order {
+		for _, v := range t.Used[estimate.CPU] {
+			if v >= 0 && t.Limit[estimate.CPU] > 0 {
+				used, limit = used+float64(v), limit+t.Limit[estimate.CPU]
+			}
+		}
+	}
+	if limit > 0 && used > 4*limit {
+		return fmt.Errorf("cpu_used: all tasks together use %.0f times what they were allocated: expecting CPUs, as 0.62 for 31 %% of 2", used/limit)
+	}
+	return nil
+}
+
+func (c *csvReader) trace() (*Trace, error) {
+	if c.rare > 0 {
+		return nil, fmt.Errorf("most samples are more than %v after the one before: too rare to tell of peaks", held*csvStep)
+	}
+	if err := c.plausible(); err != nil {
+		return nil, err
+	}
+	out := &Trace{Name: "csv", Step: csvStep, Kinds: c.kinds}
+	for _, t := range c.order {
+		t.Start = int(t.start - c.first)
+		out.Tasks = append(out.Tasks, t.Task)
+	}
+	return out, nil
+}

@@ -1,0 +1,340 @@
+package replay
+
+import (
+	"bufio"
+	"bytes"
+	"compress/gzip"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/runes"
+	"golang.org/x/text/transform"
+
+	"muster/telemetry/estimate"
+)
+
+// Bounds of a file, so that it fits into memory.
+const (
+	maxLine   = 1 << 21 // bytes: a year in steps of 5 minutes fits
+	maxCells  = 1 << 28 // values of all tasks, of 4 bytes
+	taskCells = 64      // as many values take the room of a task without any
+)
+
+var (
+	errLong = fmt.Errorf("a line of more than %d bytes, or a quote without its end", maxLine)
+	errMuch = fmt.Errorf("more than %d values", maxCells)
+)
+
+// Read reads traces from files, gzip'd or not, and finds out their formats. Two
+// files of the same VMs, one of CPU and one of memory, make one trace.
+func Read(names []string) ([]*Trace, error) {
+	var out, memory []*Trace
+	for _, name := range names {
+		t, err := readFile(name)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		if t.Kinds[0] == estimate.Mem {
+			memory = append(memory, t)
+			continue
+		}
+		if !slices.ContainsFunc(out, func(other *Trace) bool { return other.add(t) }) {
+			out = append(out, t)
+		}
+	}
+	for _, m := range memory {
+		if !slices.ContainsFunc(out, func(t *Trace) bool { return t.Name == m.Name && len(t.Kinds) == 1 && t.join(m) }) {
+			return nil, fmt.Errorf("%s: this is memory alone: name the file of the same VMs' CPU too", m.Files[0].Name)
+		}
+	}
+	return out, nil
+}
+
+const bitbrains = "bitbrains"
+
+func readFile(name string) (*Trace, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if err := countValues(f); err != nil {
+		return nil, err
+	}
+	sum := sha256.New()
+	t, err := read(io.TeeReader(f, sum))
+	if err != nil {
+		return nil, err
+	}
+	if !t.tells() {
+		return nil, errors.New("no use was measured, or nothing was allocated")
+	}
+	if _, err := io.Copy(sum, f); err != nil { // what the reader left
+		return nil, err
+	}
+	t.called(name)
+	t.Files = []File{{filepath.Base(name), hex.EncodeToString(sum.Sum(nil))}}
+	return t, nil
+}
+
+// countValues refuses what would not fit before any of it is read: a megabyte may unpack to hundreds of millions
+// of values.
+func countValues(f *os.File) error {
+	b, err := unpacked(f)
+	if err != nil {
+		return err
+	}
+	buf, n := make([]byte, 1<<20), 0
+	for err == nil && n <= maxCells {
+		var got int
+		got, err = b.Read(buf)
+		n += bytes.Count(buf[:got], []byte(","))
+	}
+	if n > maxCells {
+		return errMuch
+	}
+	_, err = f.Seek(0, io.SeekStart) // what is wrong with the file its reader says
+	return err
+}
+
+// unpacked reads a file that may be gzip'd.
+func unpacked(r io.Reader) (*bufio.Reader, error) {
+	b := bufio.NewReaderSize(r, 64<<10)
+	if magic, err := b.Peek(2); err == nil && magic[0] == 0x1f && magic[1] == 0x8b {
+		z, err := gzip.NewReader(b)
+		if err != nil {
+			return nil, err
+		}
+		b = bufio.NewReaderSize(z, 64<<10)
+	}
+	return b, nil
+}
+
+// read reads one file in whatever format it is.
+func read(r io.Reader) (*Trace, error) {
+	b, err := unpacked(r)
+	if err != nil {
+		return nil, err
+	}
+	b = bufio.NewReaderSize(transform.NewReader(b, unicode.BOMOverride(transform.Nop)), 64<<10) // spreadsheets write UTF-16, too
+	first, err := b.Peek(4 << 10)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	if bytes.Contains(first, []byte("\r")) && !bytes.Contains(first, []byte("\n")) { // Excel's "CSV (Macintosh)"
+		first = bytes.ReplaceAll(first, []byte("\r"), []byte("\n"))
+		b = bufio.NewReader(transform.NewReader(b, runes.Map(func(r rune) rune {
+			if r == '\r' {
+				return '\n'
+			}
+			return r
+		})))
+	}
+	above := 0
+	for line := range strings.Lines(string(first)) {
+		if comma := heads(line); comma != 0 {
+			b.Discard(above) // was peeked at
+			return readCSV(b, comma, strings.Count(string(first[:above]), "\n"))
+		}
+		above += len(line)
+	}
+	line, _, _ := strings.Cut(string(first), "\n")
+	if s := sourceOf(strings.TrimSpace(line)); s != nil {
+		return s.read(b)
+	}
+	return readSeries(b)
+}
+
+// heads returns what separates the columns if a line is the heading of a user's file, or else 0.
+func heads(line string) rune {
+	for _, comma := range ",;\t" {
+		names := map[string]bool{}
+		for name := range strings.SplitSeq(line, string(comma)) {
+			names[columnName(name)] = true
+		}
+		if names["task"] && len(names) > 1 {
+			return comma
+		}
+	}
+	return 0
+}
+
+// columnName is a column's name however it is written.
+func columnName(text string) string {
+	return strings.ToLower(strings.Trim(strings.TrimSpace(text), `"`))
+}
+
+// format is one of the published ones: a task a line, `;` between fields, the
+// last of which is its series.
+type format struct {
+	name      string
+	fits      func(f []string) bool
+	task      func(f []string) (Task, float64, error) // with what to multiply values by
+	kind      estimate.Kind
+	synthetic []string
+}
+
+var formats = []format{
+	{
+		name: bitbrains, kind: estimate.CPU, // vm;cores;capacity_MHz;permille
+		fits: func(f []string) bool { return len(f) == 4 },
+		task: func(f []string) (Task, float64, error) {
+			cores, err := amount(f[1])
+			if err == nil && cores > most[estimate.CPU] {
+				err = fmt.Errorf("%q are more CPUs than a machine has", f[1])
+			}
+			return Task{Name: f[0], Limit: estimate.Amounts{estimate.CPU: cores}}, cores / 1000, err
+		},
+	}, {
+		name: bitbrains, kind: estimate.Mem, // vm;capacity_MB;percent
+		fits: func(f []string) bool { return len(f) == 3 && !isDay(f[0]) },
+		task: func(f []string) (Task, float64, error) {
+			mb, err := amount(f[1])
+			return Task{Name: f[0], Limit: estimate.Amounts{estimate.Mem: mb * 1e6}}, mb * 1e4, err
+		},
+	}, {
+		name: "planetlab", kind: estimate.CPU, // day;vm;percent
+		fits: func(f []string) bool { return len(f) == 3 && isDay(f[0]) },
+		task: func(f []string) (Task, float64, error) {
+			return Task{Name: f[0] + "/" + f[1], Limit: estimate.Amounts{estimate.CPU: 1}}, 0.01, nil
+		},
+		synthetic: []string{"a limit of 1 CPU each", "the days follow each other, each VM-day at an hour of its own"},
+	}, {
+		name: "azure", kind: estimate.CPU, // vm;permille
+		fits: func(f []string) bool { return len(f) == 2 },
+		task: func(f []string) (Task, float64, error) {
+			cores := azureCores(f[0])
+			return Task{Name: f[0], Limit: estimate.Amounts{estimate.CPU: cores}}, cores / 1000, nil
+		},
+		synthetic: []string{"1 to 8 cores each"},
+	},
+}
+
+// isDay tells a date such as 20110303 from a VM's number.
+func isDay(s string) bool {
+	_, err := time.Parse("20060102", s)
+	return err == nil
+}
+
+// azureCores makes up a VM's cores from its name.
+func azureCores(vm string) float64 {
+	h := fnv.New64a()
+	h.Write([]byte(vm)) // never fails
+	return []float64{1, 2, 2, 4, 4, 8}[rand.New(rand.NewPCG(h.Sum64(), 0)).IntN(6)]
+}
+
+func amount(s string) (float64, error) {
+	v, err := strconv.ParseFloat(s, 64)
+	if err != nil || !(v >= 0 && v < 1e15) {
+		return 0, fmt.Errorf("%q is not an amount of 0 or more", s)
+	}
+	return v, nil
+}
+
+func readSeries(r io.Reader) (*Trace, error) {
+	lines := bufio.NewScanner(r)
+	lines.Buffer(make([]byte, 64<<10), maxLine)
+	var t *Trace
+	var of *format
+	days := map[string]int{}
+	cells := 0
+	for n := 1; lines.Scan(); n++ {
+		if strings.TrimSpace(lines.Text()) == "" {
+			continue
+		}
+		f := strings.Split(lines.Text(), ";")
+		if of == nil {
+			i := slices.IndexFunc(formats, func(g format) bool { return g.fits(f) })
+			if i < 0 {
+				return nil, fmt.Errorf("line %d: %d fields between semicolons fit no known format, and there is no heading of a CSV file with the columns task and time", n, len(f))
+			}
+			of = &formats[i]
+			t = &Trace{Name: of.name, Step: 5 * time.Minute, Kinds: []estimate.Kind{of.kind}, Synthetic: of.synthetic}
+		}
+		if !of.fits(f) {
+			return nil, fmt.Errorf("line %d: not in the format of the first line", n)
+		}
+		task, scale, err := of.task(f)
+		if err == nil {
+			task.Used[of.kind], err = series(f[len(f)-1], scale)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("line %d: %w", n, err)
+		}
+		if isDay(f[0]) {
+			if _, ok := days[f[0]]; !ok {
+				days[f[0]] = len(days)
+			}
+			task.Start = days[f[0]]*288 + startOf(task.Name)
+		}
+		if cells += task.Len() + taskCells; cells > maxCells {
+			return nil, fmt.Errorf("line %d: %w", n, errMuch)
+		}
+		t.Tasks = append(t.Tasks, task)
+	}
+	if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) {
+		return nil, errLong
+	} else if err != nil {
+		return nil, err
+	}
+	if t == nil {
+		return nil, errors.New("empty")
+	}
+	return t, nil
+}
+
+// startOf makes up at which step of a day a VM-day begins.
+func startOf(name string) int {
+	h := fnv.New64a()
+	h.Write([]byte(name))
+	return rand.New(rand.NewPCG(h.Sum64(), 1)).IntN(288)
+}
+
+func series(text string, scale float64) ([]float32, error) {
+	values := strings.Split(text, ",")
+	out := make([]float32, len(values))
+	for i, s := range values {
+		if s == "" {
+			out[i] = missing
+			continue
+		}
+		v, err := strconv.ParseFloat(s, 64)
+		if err != nil || !(v >= 0 && v < 1e9) {
+			return nil, fmt.Errorf("value %d: %q is not a use of 0 or more", i+1, s)
+		}
+		out[i] = float32(v * scale)
+	}
+	return out, nil
+}
+
+// join adds what a file of memory tells of a trace's VMs. One that it does not name was allocated
+// none. It returns false if the files have no VM in common.
+func (t *Trace) join(mem *Trace) (joined bool) {
+	of := map[string]*Task{}
+	for i := range mem.Tasks {
+		of[mem.Tasks[i].Name] = &mem.Tasks[i]
+	}
+	for i := range t.Tasks {
+		task := &t.Tasks[i]
+		if m := of[task.Name]; m != nil && m.Len() == task.Len() {
+			task.Used[estimate.Mem], task.Limit[estimate.Mem] = m.Used[estimate.Mem], m.Limit[estimate.Mem]
+			joined = true
+		}
+	}
+	if joined {
+		t.Kinds, t.Files = append(t.Kinds, estimate.Mem), append(t.Files, mem.Files...)
+	}
+	return joined
+}

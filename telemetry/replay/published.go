@@ -1,0 +1,153 @@
+package replay
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"muster/telemetry/estimate"
+)
+
+// source is a trace as its publisher has it: a sample a line. Those with a file for each VM, which
+// is called by it, are one trace together.
+type source struct {
+	name      string
+	comma     string                                      // "": a line is one value
+	width     int                                         // values of a line
+	heading   string                                      // how the first line begins; "": it is a sample
+	row       func(f []string, nth int) (usersRow, error) // of the samples, from 0
+	kinds     []estimate.Kind
+	perVM     bool
+	synthetic []string
+}
+
+// usersRow are the columns of a user's file.
+type usersRow struct{ task, time, cpuUsed, cpuLimit, memUsed, memLimit string }
+
+var sources = []source{
+	{
+		name: "azure", comma: ",", width: 5, kinds: []estimate.Kind{estimate.CPU}, // seconds,vm,min,max,avg in percent
+		row: func(f []string, _ int) (usersRow, error) {
+			cores := azureCores(f[1])
+			used, err := amount(f[4])
+			return usersRow{task: f[1], time: f[0], cpuUsed: decimal(used * cores / 100), cpuLimit: decimal(cores)}, err
+		},
+		synthetic: []string{"1 to 8 cores each"},
+	}, {
+		// time;cores;MHz;MHz used;% used;KB;KB used;… The time is in seconds, though the heading says ms.
+		name: bitbrains, comma: ";", width: 11, heading: "Timestamp", kinds: []estimate.Kind{estimate.CPU, estimate.Mem}, perVM: true,
+		row: func(f []string, _ int) (usersRow, error) {
+			cores, err := amount(f[1])
+			percent, err2 := amount(f[4])
+			memory, err3 := amount(f[5])
+			used, err4 := amount(f[6])
+			return usersRow{
+				task: "vm", time: f[0], cpuUsed: decimal(percent * cores / 100), cpuLimit: f[1], memUsed: decimal(used * 1024), memLimit: decimal(memory * 1024),
+			}, errors.Join(err, err2, err3, err4)
+		},
+	}, {
+		name: "planetlab", width: 1, kinds: []estimate.Kind{estimate.CPU}, perVM: true, // percent, every five minutes
+		row: func(f []string, nth int) (usersRow, error) {
+			used, err := amount(f[0])
+			return usersRow{task: "vm", time: strconv.Itoa(nth * int(csvStep.Seconds())), cpuUsed: decimal(used / 100), cpuLimit: "1"}, err
+		},
+		synthetic: []string{"a limit of 1 CPU each"},
+	},
+}
+
+func isNumber(s string) bool {
+	_, err := strconv.ParseFloat(s, 64)
+	return err == nil
+}
+
+func decimal(v float64) string { return strconv.FormatFloat(v, 'g', -1, 64) }
+
+// fields are those of a line of a source.
+func (s source) fields(line string) []string {
+	f := []string{line}
+	if s.comma != "" {
+		f = strings.Split(line, s.comma)
+	}
+	for i := range f {
+		f[i] = strings.TrimSpace(f[i])
+	}
+	return f
+}
+
+// sourceOf is the one that a file's first line fits, nil if there is none.
+func sourceOf(first string) *source {
+	for i := range sources {
+		s := &sources[i]
+		f := s.fields(first)
+		if len(f) == s.width && (s.heading == "" && isNumber(f[0]) || s.heading != "" && strings.HasPrefix(f[0], s.heading)) {
+			return s
+		}
+	}
+	return nil
+}
+
+// read reads a source as if it were a user's file.
+func (s *source) read(r io.Reader) (*Trace, error) {
+	c := &csvReader{tasks: map[string]*csvTask{}, first: math.MaxInt64, kinds: s.kinds, columns: map[string]int{
+		"task": 0, "time": 1, usedColumns[estimate.CPU]: 2, limitColumns[estimate.CPU]: 3, usedColumns[estimate.Mem]: 4, limitColumns[estimate.Mem]: 5,
+	}}
+	lines := bufio.NewScanner(r)
+	lines.Buffer(make([]byte, 64<<10), maxLine)
+	samples := 0
+	for n := 1; lines.Scan(); n++ {
+		f := s.fields(lines.Text())
+		if strings.TrimSpace(lines.Text()) == "" || n == 1 && s.heading != "" {
+			continue
+		}
+		if len(f) != s.width {
+			return nil, fmt.Errorf("line %d: not in the format of the first line", n)
+		}
+		row, err := s.row(f, samples)
+		samples++
+		if err == nil {
+			err = c.sample([]string{row.task, row.time, row.cpuUsed, row.cpuLimit, row.memUsed, row.memLimit})
+		}
+		if err != nil {
+			return nil, fmt.Errorf("line %d: %w", n, err)
+		}
+	}
+	if err := lines.Err(); err != nil {
+		return nil, err
+	}
+	t, err := c.trace()
+	if err != nil {
+		return nil, err
+	}
+	t.Name, t.Synthetic, t.perVM, t.from = s.name, s.synthetic, s.perVM, c.first
+	return t, nil
+}
+
+// called names the only VM of a file.
+func (t *Trace) called(file string) {
+	for i := range t.Tasks {
+		if t.perVM {
+			t.Tasks[i].Name = strings.TrimSuffix(filepath.Base(file), filepath.Ext(file))
+		}
+	}
+}
+
+// add takes in another VM of the same trace.
+func (t *Trace) add(o *Trace) bool {
+	if !t.perVM || !o.perVM || t.Name != o.Name {
+		return false
+	}
+	first := min(t.from, o.from)
+	for _, part := range []*Trace{t, o} {
+		for i := range part.Tasks {
+			part.Tasks[i].Start += int(part.from - first)
+		}
+		part.from = first
+	}
+	t.Tasks, t.Files = append(t.Tasks, o.Tasks...), append(t.Files, o.Files...)
+	return true
+}
