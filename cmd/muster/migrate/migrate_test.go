@@ -100,13 +100,13 @@ func TestTheHandbookHasAllFlags(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const mark = "## Each flag\n"
+	const mark = "## Flag reference\n"
 	before, _, ok := strings.Cut(string(text), mark)
 	if !ok {
 		t.Fatalf("%s has no %q", page, mark)
 	}
 	var b strings.Builder
-	b.WriteString(before + mark + "\nThose of mesos-master and mesos-agent that are not named here are settings of the same name.\n\n| flag | muster |\n|---|---|\n")
+	b.WriteString(before + mark + "\nIf a flag of mesos-master or mesos-agent is not listed here, muster has a setting with the same name.\n\n| flag | muster |\n|---|---|\n")
 	var answers []string
 	flags := map[string][]string{} // by what becomes of them
 	for _, name := range slices.Sorted(maps.Keys(rules)) {

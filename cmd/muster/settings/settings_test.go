@@ -15,26 +15,18 @@ var update = flag.Bool("update", false, "write deploy/docs/settings.md")
 // TestTheHandbookHasAllSettings keeps the page in step with what the daemon takes.
 func TestTheHandbookHasAllSettings(t *testing.T) {
 	const page = "../../../deploy/docs/settings.md"
+	old, err := os.ReadFile(page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	introduction, _, _ := strings.Cut(string(old), "\n## ") // the only part that is not generated
 	var b strings.Builder
-	b.WriteString(`# Settings
-
-In ` + "`/etc/muster/muster.yaml`" + `, or the file that ` + "`--config`" + ` names; then variables such as ` + "`MUSTER_MESH_PORT`" + `; then flags such as
-` + "`--mesh-port`" + `. The latter win. An unknown key is an error.
-
-Text settings keep exactly what you type, so a zone called 1.10 or a node called 007 needs no quotes in YAML.
-
-Durations are written ` + "`300s`, `5m` or `14d`" + `, sizes ` + "`64MB`" + `; Mesos's ` + "`5mins`" + ` is one, too. Lists may be lists of YAML, and Mesos's JSON may stand there
-as it is, or as ` + "`file:///etc/muster/acls.json`" + `. ` + "`~`" + ` is the home directory of whoever starts muster.
-
-    api: 0.0.0.0:5050
-    secrets: /etc/muster/secrets
-    zone: west-1
-`)
+	b.WriteString(introduction)
 	section := ""
 	for _, s := range config.Settings() {
 		if s.Section != section {
 			section = s.Section
-			fmt.Fprintf(&b, "\n## %s\n\n| setting | what it says |\n|---|---|\n", section)
+			fmt.Fprintf(&b, "\n## %s\n\n| setting | description |\n|---|---|\n", section)
 		}
 		fmt.Fprintf(&b, "| `%s` | %s |\n", s.Key, strings.ReplaceAll(s.Help(), "|", `\|`))
 	}

@@ -1,6 +1,6 @@
-# HDFS on three machines that have Java and Hadoop's jars in /opt/hadoop/libs:
+# Runs HDFS on three machines. Each needs Java, and Hadoop's jars in /opt/hadoop/libs.
 #   muster service run hdfs.yaml
-# Its files, for what runs in the cluster: hdfs://namenode.marathon.mesos:31020/
+# Tasks in the cluster reach the file system at hdfs://namenode.marathon.mesos:31020/
 - id: /namenode
   env: {CLASSPATH: ".:/opt/hadoop/libs/*"}
   cmd: |
@@ -12,8 +12,8 @@
     PROPERTIES
     set -- -Dfs.defaultFS=hdfs://0.0.0.0:$PORT_FILES -Ddfs.namenode.http-address=0.0.0.0:$PORT_PAGES \
       -Ddfs.namenode.name.dir=file://$PWD/data/names -Ddfs.namenode.datanode.registration.ip-hostname-check=false
-    mkdir -p webapps/hdfs # the jars have no pages, and want to know where
-    if ! [ -e data/formatted ]; then # the first start, or one that was cut off
+    mkdir -p webapps/hdfs # Hadoop requires this directory, but the jars contain no web UI
+    if ! [ -e data/formatted ]; then # first start, or initialization was interrupted
       java org.apache.hadoop.hdfs.server.namenode.NameNode "$@" -format -force && touch data/formatted || exit
     fi
     exec java -Xmx512m org.apache.hadoop.hdfs.server.namenode.NameNode "$@"

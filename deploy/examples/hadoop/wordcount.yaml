@@ -1,11 +1,11 @@
-# A MapReduce job of Hadoop's examples, each night: how often each word is in /texts of hdfs.yaml
+# Runs Hadoop's example word count every night, on the directory /texts of the file system in hdfs.yaml.
 #   muster job run wordcount.yaml
 id: wordcount
 run:
   env: {CLASSPATH: ".:/opt/hadoop/libs/*"}
   cmd: |
     echo '<configuration><property><name>fs.defaultFS</name><value>hdfs://namenode.marathon.mesos:31020</value></property></configuration>' >core-site.xml
-    java org.apache.hadoop.fs.FsShell -rm -r -f /words && # what was cut off
+    java org.apache.hadoop.fs.FsShell -rm -r -f /words && # remove the output of an earlier run
       exec java -Xmx512m org.apache.hadoop.examples.ExampleDriver wordcount /texts /words
   cpus: 1
   mem: 1024

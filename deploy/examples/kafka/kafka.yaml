@@ -1,6 +1,6 @@
-# A Kafka cluster of three brokers on three machines that have Java and Kafka's jars in /opt/kafka/libs:
+# Runs three Kafka brokers on three machines. Each needs Java, and Kafka's jars in /opt/kafka/libs.
 #   muster service run kafka.yaml
-# Clients that run in the cluster: bootstrap.servers=kafka-1.marathon.mesos:31092,kafka-2.marathon.mesos:31092
+# Clients in the cluster use bootstrap.servers=kafka-1.marathon.mesos:31092,kafka-2.marathon.mesos:31092
 - &broker
   id: /kafka-1
   cmd: |

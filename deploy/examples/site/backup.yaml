@@ -1,9 +1,9 @@
-# Each night all of the database, as SQL:
+# Dumps the whole database as SQL every night. The dump is the output of the job.
 #   muster job run backup.yaml
 #   muster job logs backup >shop.sql
 id: backup
 run:
-  cmd: pg_dump -h db.marathon.mesos -p 31032 -U shop shop   # … | aws s3 cp - s3://backups/shop.sql has them elsewhere, too
+  cmd: pg_dump -h db.marathon.mesos -p 31032 -U shop shop   # to upload it, append: | aws s3 cp - s3://backups/shop.sql
   env: {PGPASSWORD: change-me}
   cpus: 0.2
   mem: 128

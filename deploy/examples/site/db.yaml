@@ -1,4 +1,4 @@
-# PostgreSQL of Debian (apt install postgresql), whose data stay when it ends:
+# Runs Debian's PostgreSQL (apt install postgresql) with a persistent volume for its data.
 #   muster service run db.yaml
 #   psql -h db.marathon.mesos -p 31032 -U shop shop
 id: /db
@@ -6,7 +6,7 @@ user: postgres
 env: {PGPASSWORD: change-me}
 cmd: |
   PATH=$(echo /usr/lib/postgresql/*/bin):$PATH
-  if ! [ -d data/db ]; then # the first start, or one that was cut off
+  if ! [ -d data/db ]; then # first start, or initialization was interrupted
     rm -rf data/new && echo "$PGPASSWORD" >password
     initdb --pgdata data/new --username shop --pwfile password --auth scram-sha-256 --encoding UTF8 --locale C.UTF-8 &&
       echo "host all all all scram-sha-256" >>data/new/pg_hba.conf &&

@@ -1,4 +1,4 @@
-# On each of three machines a HAProxy (apt install haproxy) that leads from port 31080 to all healthy instances of /web:
+# Runs HAProxy (apt install haproxy) on three machines. It forwards port 31080 to the healthy instances of /web.
 #   muster service run proxy.yaml
 id: /proxy
 instances: 3

@@ -1,4 +1,4 @@
-# Three instances of a shop in Python, which needs psql of Debian (apt install postgresql-client):
+# Runs three instances of a web shop written in Python. It needs psql (apt install postgresql-client).
 #   muster service run web.yaml
 id: /web
 instances: 3
@@ -23,4 +23,4 @@ cpus: 0.2
 mem: 128
 portDefinitions: [{name: http}]
 healthChecks: [{protocol: HTTP, path: /health, intervalSeconds: 5}]
-shutdownDelaySeconds: 10 # an update ends no request
+shutdownDelaySeconds: 10 # lets clients switch to other instances during an update
