@@ -15,7 +15,7 @@ import (
 // determines which slots need a new task. It keeps no record of progress, so it continues correctly after any event.
 func (s *Scheduler) converge(now time.Time, sv *Service) {
 	defer s.quarantineOnPanic(sv)
-	sv.open, sv.missing, sv.steady = nil, 0, false
+	sv.open, sv.missing, sv.steady, sv.deferred = nil, 0, false, 0
 	s.checkDefinition(sv)
 	if s.releaseIfDeleted(sv); sv.App == nil && len(sv.Instances) == 0 {
 		s.updateWaiting(now, sv)

@@ -67,11 +67,12 @@ type Service struct {
 
 // convergence is what converge last determined about a service. None of it is stored.
 type convergence struct {
-	open    []*slot // existing slots in which a task may start
-	missing int     // new slots in which a task may start
-	steady  bool    // no instance is being replaced or stopped
-	unready int     // slots without a ready instance; valid while steady
-	timer   *timers.Timer
+	open     []*slot // existing slots in which a task may start
+	missing  int     // new slots in which a task may start
+	steady   bool    // no instance is being replaced or stopped
+	unready  int     // slots without a ready instance; valid while steady
+	deferred int     // status updates since the last converge; see convergeSoon
+	timer    *timers.Timer
 
 	since    time.Time                    // when it began to wait for offers
 	roles    []string                     // whose offers it waits for

@@ -59,7 +59,7 @@ func (s *Scheduler) handleStatus(now time.Time, status *mesos.TaskStatus) {
 	}
 	if len(i.Members) > 0 || !i.sameAs(&before) {
 		s.storeInstance(i)
-		s.noteProgress(sv, &before, i)
+		s.noteProgress(now, sv, &before, i)
 	}
 }
 
@@ -125,7 +125,7 @@ func (s *Scheduler) applyStatus(now time.Time, sv *Service, i *Instance, status 
 
 // noteProgress schedules converge after a status update, unless the update cannot change its result. This keeps the
 // cost of starting a service linear in the number of its instances.
-func (s *Scheduler) noteProgress(sv *Service, before, i *Instance) {
+func (s *Scheduler) noteProgress(now time.Time, sv *Service, before, i *Instance) {
 	if sv.steady && !i.Failing && i.Unreachable.IsZero() && before.Unreachable.IsZero() {
 		switch was, is := sv.ready(before), sv.ready(i); {
 		case is && !was:
@@ -137,7 +137,26 @@ func (s *Scheduler) noteProgress(sv *Service, before, i *Instance) {
 			return
 		}
 	}
-	s.changed[sv.id] = true
+	s.convergeSoon(now, sv)
+}
+
+// converge visits all instances of a service, so running it for each status update would make an update of a large
+// service quadratic. For such a service it runs after a twentieth of its instances have reported, or after a delay
+// that is proportional to its size.
+const (
+	largeService     = 200
+	delayPerInstance = 50 * time.Microsecond
+)
+
+// convergeSoon schedules converge after a change that leaves the service's open slots valid.
+func (s *Scheduler) convergeSoon(now time.Time, sv *Service) {
+	size := len(sv.Instances)
+	if sv.deferred++; size < largeService || sv.deferred >= size/20 {
+		s.changed[sv.id] = true
+	} else if sv.deferred == 1 { // converge arms the timer again
+		s.timers.Stop(sv.timer)
+		sv.timer = s.timers.Set(now.Add(time.Duration(size)*delayPerInstance), func() { s.changed[sv.id] = true })
+	}
 }
 
 // sameAs reports whether nothing has changed that the next leader needs to know.
@@ -180,6 +199,10 @@ func (s *Scheduler) handleTaskEnd(now time.Time, sv *Service, i *Instance, statu
 		s.wipe(sv, i)
 	case i.resident() && state == mesos.TaskState_TASK_GONE_BY_OPERATOR:
 		s.abandon(sv, i)
+	case !i.Killed.IsZero() && !s.changed[sv.id]:
+		s.suspend(sv, i)
+		delete(s.changed, sv.id)
+		s.convergeSoon(now, sv)
 	default:
 		s.suspend(sv, i)
 	}
