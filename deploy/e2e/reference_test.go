@@ -1,0 +1,86 @@
+package e2e
+
+import (
+	"net/http"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+var codeSpanPattern = regexp.MustCompile("`([^`]+)`")
+
+// referenceRows returns the second cell of each table row of a manual page, keyed by each code span in its first cell.
+func referenceRows(t *testing.T, page string) map[string]string {
+	t.Helper()
+	text, err := os.ReadFile("../docs/" + page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows := map[string]string{}
+	for line := range strings.Lines(string(text)) {
+		if cells := strings.Split(line, "|"); strings.HasPrefix(line, "| `") {
+			for _, span := range codeSpanPattern.FindAllStringSubmatch(cells[1], -1) {
+				rows[span[1]] = strings.TrimSpace(cells[2])
+			}
+		}
+	}
+	return rows
+}
+
+func TestMetricsPageListsEveryExportedMetric(t *testing.T) {
+	t.Parallel()
+	d := newCluster(t, 1).settled()
+	d.muster("quota", "set", "web", "--limit", "cpus:1", "--api", d.API())
+	d.muster("run", "--detach", "--api", d.API(), "--", "sleep", "600")
+
+	var patterns []string
+	placeholder := regexp.MustCompile(`[A-Z]+`)
+	syntax := strings.NewReplacer("RESOURCE", "(cpus|mem|disk|gpus)", "{", "(", ",", "|", "}", ")")
+	for name, kind := range referenceRows(t, "metrics.md") {
+		patterns = append(patterns, placeholder.ReplaceAllString(syntax.Replace(name), `\w+`)+" "+kind)
+	}
+	documented := regexp.MustCompile("^(" + strings.Join(patterns, "|") + ")$")
+
+	_, text := get(t, "http://"+d.API()+"/metrics?legacy=false")
+	exported := regexp.MustCompile(`(?m)^# TYPE muster_(.*)`).FindAllStringSubmatch(text, -1)
+	if len(exported) == 0 {
+		t.Fatalf("no metrics in:\n%s", text)
+	}
+	for _, metric := range exported {
+		if !documented.MatchString(metric[1]) {
+			t.Errorf("metrics.md lacks %s", metric[1])
+		}
+	}
+}
+
+// TestAPIPageMatchesRoutes checks that the page lists every endpoint in /help, and that the fixed paths it lists exist.
+func TestAPIPageMatchesRoutes(t *testing.T) {
+	t.Parallel()
+	d := newCluster(t, 1).settled()
+	rows := referenceRows(t, "api.md")
+	for _, address := range []string{d.API(), d.AgentAPI()} {
+		_, help := get(t, "http://"+address+"/help")
+		endpoints := regexp.MustCompile("(?m)^> `(?:/master|/slave\\(1\\))?(/[^`]+)`").FindAllStringSubmatch(help, -1)
+		if len(endpoints) == 0 {
+			t.Fatalf("no endpoints in:\n%s", help)
+		}
+		for _, endpoint := range endpoints {
+			if rows[endpoint[1]] == "" {
+				t.Errorf("api.md lacks %s", endpoint[1])
+			}
+		}
+	}
+	for path, methods := range rows {
+		if !strings.Contains(methods, "GET") || path != strings.ToLower(path) || path == "/v2/events" {
+			continue // changes state, has a placeholder, or streams
+		}
+		code, body := get(t, "http://"+d.API()+path)
+		if code == http.StatusNotFound {
+			code, body = get(t, "http://"+d.AgentAPI()+path)
+		}
+		if code == http.StatusNotFound || code == http.StatusMethodNotAllowed {
+			t.Errorf("GET %s: %d %s", path, code, body)
+		}
+	}
+}
