@@ -17,7 +17,7 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// again starts a daemon anew with other settings.
+// again kills the daemon and restarts it with the given arguments.
 func (d *daemon) again(args ...string) {
 	d.t.Helper()
 	d.Kill()
@@ -25,8 +25,8 @@ func (d *daemon) again(args ...string) {
 	d.start()
 }
 
-// An agent of another region is for frameworks that know regions; it starts again with
-// less and with other attributes, as the same agent, and its tasks run on.
+// An agent in a remote region is offered only to region-aware frameworks. When it restarts with fewer resources and
+// different attributes, it keeps its identity and its tasks.
 func TestAnotherRegionAndAnAgentThatChanges(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
@@ -79,7 +79,7 @@ func TestAnotherRegionAndAnAgentThatChanges(t *testing.T) {
 	}
 }
 
-// A PATH disk is divided into volumes; a MOUNT disk is one volume, whole. Tasks write on both.
+// A PATH disk can be divided into volumes, while a MOUNT disk becomes a single volume. Tasks can write to both.
 func TestVolumesOnOtherDisks(t *testing.T) {
 	t.Parallel()
 	mounted, divided := t.TempDir(), t.TempDir()
@@ -138,7 +138,7 @@ func at(v *mesos.Volume, path string) *mesos.Volume {
 	return v
 }
 
-// With split_offers two frameworks that have nothing share the one agent.
+// With split_offers, two frameworks that hold no resources yet share a single agent.
 func TestALargeAgentIsSplit(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -160,8 +160,8 @@ func TestALargeAgentIsSplit(t *testing.T) {
 	}
 }
 
-// What was reserved and made of an agent's resources is kept whatever its settings say:
-// with too little it does not start and says what is lacking, with other settings it does.
+// An agent keeps its reservations and volumes when its settings change. If the new resources cannot cover them, it does
+// not start and reports what is missing.
 func TestAgentKeepsWhatIsReservedWhenSettingsChange(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)

@@ -18,7 +18,7 @@ var (
 	metricNames = regexp.MustCompile(`\bmuster_\w+`)
 )
 
-// TestTheAlertRulesFire: each of them, and none where all is well, by what muster.rules.test.yaml makes up.
+// Every alert rule fires on the synthetic series in muster.rules.test.yaml, and none fires on healthy series.
 func TestTheAlertRulesFire(t *testing.T) {
 	t.Parallel()
 	out, err := exec.Command("../../bin/clients/promtool", "test", "rules", observability+"muster.rules.test.yaml").CombinedOutput()
@@ -33,7 +33,7 @@ func TestTheAlertRulesFire(t *testing.T) {
 	}
 }
 
-// TestNodesTellWhatAlertsAndTheDashboardShow: a name that no node tells would never alarm anybody.
+// Nodes export every metric that the alerts and the dashboard use. An alert on a missing metric would never fire.
 func TestNodesTellWhatAlertsAndTheDashboardShow(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -16,11 +16,11 @@ import (
 	"muster/deploy/e2e/cluster"
 )
 
-// Clients that look for masters in ZooKeeper find the leader there, and the next one once it has died. The servers'
-// absence changes nothing but that, and is told.
+// Clients that detect masters through ZooKeeper find the leader there, and its successor after a failover. A ZooKeeper
+// outage is reported and affects only the announcement.
 func TestLeaderIsAnnouncedInZooKeeper(t *testing.T) {
 	t.Parallel()
-	address := fmt.Sprintf("127.94.%d.%d:2181", os.Getpid()>>8&255, os.Getpid()&255) // which nothing else has
+	address := fmt.Sprintf("127.94.%d.%d:2181", os.Getpid()>>8&255, os.Getpid()&255) // unique to this process
 	place := "zk://" + address + "/site/mesos"
 	c := clusterOf(t, cluster.Config{Nodes: 3, Args: []string{"--announce", place}})
 	leader := c.settled()
@@ -31,7 +31,7 @@ func TestLeaderIsAnnouncedInZooKeeper(t *testing.T) {
 		t.Errorf("what doctor asks for: %s", told)
 	}
 	startZooKeeper(t, address)
-	await(t, "word of the server", func() bool { return strings.Contains(leader.Tail(1<<20), `"this leader is announced"`) }) // which answers everybody then
+	await(t, "word of the server", func() bool { return strings.Contains(leader.Tail(1<<20), `"this leader is announced"`) }) // the server is now accepting clients
 	conn, events, err := zk.Connect([]string{address}, 10*time.Second, zk.WithLogInfo(false))
 	if err != nil {
 		t.Fatal(err)
@@ -42,10 +42,10 @@ func TestLeaderIsAnnouncedInZooKeeper(t *testing.T) {
 		}
 	}()
 	found := func(label string) (last string) {
-		names, _, _ := conn.Children("/site/mesos") // there may be none yet
+		names, _, _ := conn.Children("/site/mesos") // the node may not exist yet
 		for _, name := range names {
 			if strings.HasPrefix(name, label) {
-				data, _, _ := conn.Get("/site/mesos/" + name) // it may be gone
+				data, _, _ := conn.Get("/site/mesos/" + name) // the node may have been deleted
 				last = string(data)
 			}
 		}
@@ -68,7 +68,7 @@ func TestLeaderIsAnnouncedInZooKeeper(t *testing.T) {
 	await(t, "the next leader alone", func() bool { return strings.Contains(found("json.info_"), `"pid":"master@`+next.API()) })
 }
 
-// startZooKeeper runs the one that Spark brings along.
+// startZooKeeper runs the ZooKeeper server that is bundled with Spark.
 func startZooKeeper(t *testing.T, address string) {
 	t.Helper()
 	host, port, _ := net.SplitHostPort(address)

@@ -9,7 +9,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// authority is what `muster ca show` tells.
+// authority is the output of `muster ca show`.
 type authority struct {
 	Number   uint64 `json:"number"`
 	Rotation *struct {
@@ -27,9 +27,8 @@ func (d *daemon) authority() (a authority) {
 	return a
 }
 
-// TestTheAuthorityIsChangedWhileTasksRun: the leader dies half-way and the next one goes
-// on; a member that was away comes back within the overlap; then the old key is worth
-// nothing, in tokens and in registries that were saved before.
+// The leader dies during a CA rotation and its successor completes it. A member that was down rejoins within the
+// overlap period. Afterwards, tokens and snapshots that depend on the old key are rejected.
 func TestTheAuthorityIsChangedWhileTasksRun(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 4)
@@ -62,7 +61,7 @@ func TestTheAuthorityIsChangedWhileTasksRun(t *testing.T) {
 		return false
 	})
 	leader.muster("ca", "rotate", "--overlap", "1h", "--api", c.other(leader).API())
-	leader.Kill() // wherever the change is
+	leader.Kill() // at an arbitrary step of the rotation
 	for _, args := range []string{"ca rotate", "ca rotate --overlap -1s"} {
 		if _, err := command(append(strings.Fields(args), "--api", c.other(leader).API())...); err == nil {
 			t.Errorf("%s, while one is under way", args)

@@ -16,19 +16,19 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// badCall is a request and what is said of it.
+// badCall is an invalid request and its expected response.
 type badCall struct {
 	name   string
-	method string // POST
+	method string // defaults to POST
 	header map[string]string
 	body   string
 	code   int
-	text   string // within the answer; "" for an empty one
+	text   string // expected substring of the response body; "" expects an empty body
 }
 
 const mediaJSON, mediaProtobuf, streamHeader = "application/json", "application/x-protobuf", "Mesos-Stream-Id"
 
-// with makes a header of JSON's media type and pairs.
+// with returns headers with a JSON Content-Type and the given key-value pairs.
 func with(pairs ...string) map[string]string {
 	h := map[string]string{"Content-Type": mediaJSON}
 	for i := 0; i < len(pairs); i += 2 {
@@ -116,7 +116,7 @@ func refused(t *testing.T, url string, rows []badCall) {
 	}
 }
 
-// notSubscribed: a framework whose stream has ended is known, but may not call.
+// notSubscribed checks that a framework whose stream has closed is still known, but that its calls are rejected.
 func notSubscribed(t *testing.T, url string) {
 	t.Helper()
 	r, err := http.Post(url, mediaJSON, strings.NewReader(
@@ -141,7 +141,7 @@ func notSubscribed(t *testing.T, url string) {
 	}
 }
 
-// garbage speaks no HTTP.
+// garbage sends data that is not valid HTTP.
 func garbage(t *testing.T, d *daemon) {
 	t.Helper()
 	for name, text := range map[string]string{
@@ -154,7 +154,7 @@ func garbage(t *testing.T, d *daemon) {
 			t.Fatal(err)
 		}
 		_ = conn.SetDeadline(time.Now().Add(patience))
-		_, _ = conn.Write([]byte(text)) // it may be cut short
+		_, _ = conn.Write([]byte(text)) // the server may close the connection early
 		if r, err := http.ReadResponse(bufio.NewReader(conn), nil); err == nil && r.StatusCode/100 != 4 {
 			t.Errorf("%s: %s", name, r.Status)
 		}
@@ -162,8 +162,8 @@ func garbage(t *testing.T, d *daemon) {
 	}
 }
 
-// Mesos tells a framework what is wrong with its subscription by an ERROR event
-// on a stream that was answered 200, and closes it.
+// badSubscriptions checks that, as in Mesos, an invalid subscription gets status 200 and an ERROR event, after which
+// the stream is closed.
 func badSubscriptions(t *testing.T, d *daemon) {
 	url := "http://" + d.API() + "/api/v1/scheduler"
 	info := func(rest string) string { return `{"user":"root","name":"x"` + rest + `}` }
@@ -180,7 +180,7 @@ func badSubscriptions(t *testing.T, d *daemon) {
 			t.Fatal(err)
 		}
 		end := time.AfterFunc(patience, func() { r.Body.Close() })
-		b, err := io.ReadAll(r.Body) // to the end: the stream is closed
+		b, err := io.ReadAll(r.Body) // returns because the server closes the stream
 		end.Stop()
 		r.Body.Close()
 		if r.StatusCode != http.StatusOK || err != nil || !bytes.Contains(b, []byte(`"type":"ERROR"`)) || !bytes.Contains(b, []byte(row.text)) {
@@ -206,7 +206,7 @@ func badOperatorCalls(t *testing.T, d *daemon) {
 	}
 }
 
-// unknownTasks is a RECONCILE of n tasks that nobody knows: it is answered by n updates.
+// unknownTasks returns a RECONCILE call for n unknown tasks, which produces n status updates.
 func unknownTasks(n int) *scheduler.Call {
 	list := make([]*scheduler.Call_Reconcile_Task, n)
 	for i := range list {

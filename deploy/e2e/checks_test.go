@@ -14,8 +14,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// answers is a server on this machine's loopback address, which tasks share, and the
-// status code that it answers with.
+// answers starts an HTTP server on the loopback address, which tasks share with the host. The server responds with the
+// status stored in code.
 func answers(t *testing.T) (port uint32, code *atomic.Int32) {
 	code = new(atomic.Int32)
 	code.Store(http.StatusOK)
@@ -29,7 +29,7 @@ func answers(t *testing.T) (port uint32, code *atomic.Int32) {
 	return uint32(s.Listener.Addr().(*net.TCPAddr).Port), code
 }
 
-// hears waits until the last status of a task is as it should be.
+// hears waits until the latest status of a task satisfies ok.
 func (f *framework) hears(task, what string, ok func(*mesos.TaskStatus) bool) {
 	f.t.Helper()
 	await(f.t, task+": "+what, func() bool {
@@ -38,7 +38,7 @@ func (f *framework) hears(task, what string, ok func(*mesos.TaskStatus) bool) {
 	})
 }
 
-// HTTP and TCP are probed by the daemon itself; who fails is told of and killed.
+// checksOverTheNetwork tests HTTP and TCP checks, which the daemon runs itself. A failing task is reported and killed.
 func checksOverTheNetwork(t *testing.T, d *daemon) {
 	f := subscribe(t, d, client.JSON, nil)
 	port, code := answers(t)
@@ -66,7 +66,7 @@ func checksOverTheNetwork(t *testing.T, d *daemon) {
 	}
 }
 
-// Commands see the files of their task.
+// checksByCommand tests that check commands can see their task's files.
 func checksByCommand(t *testing.T, d *daemon) {
 	f := subscribe(t, d, client.Protobuf, nil)
 	f.begin("job", "sleep 1000", func(info *mesos.TaskInfo) {

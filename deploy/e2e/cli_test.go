@@ -15,7 +15,7 @@ import (
 	"muster/node/client"
 )
 
-// program is the command line, run beside the test.
+// program is a muster command that runs in the background.
 type program struct {
 	t        *testing.T
 	cmd      *exec.Cmd
@@ -34,7 +34,7 @@ func begin(t *testing.T, args ...string) *program {
 		t.Fatal(err)
 	}
 	go func() {
-		_ = p.cmd.Wait() // how it ended is asked by exit
+		_ = p.cmd.Wait() // exit reads the exit code
 		close(p.done)
 	}()
 	t.Cleanup(func() {
@@ -44,7 +44,7 @@ func begin(t *testing.T, args ...string) *program {
 	return p
 }
 
-// exit waits for the program's end and returns its code.
+// exit waits for the program to exit and returns its exit code.
 func (p *program) exit() int {
 	p.t.Helper()
 	await(p.t, strings.Join(p.cmd.Args, " "), func() bool {
@@ -58,7 +58,7 @@ func (p *program) exit() int {
 	return p.cmd.ProcessState.ExitCode()
 }
 
-// run is `muster run` at d.
+// run starts `muster run` against d.
 func (d *daemon) run(args ...string) *program {
 	d.t.Helper()
 	return begin(d.t, append([]string{"run", "--api", d.API(), "--mem", "32"}, args...)...)
@@ -93,7 +93,7 @@ func runEnds(t *testing.T, d *daemon) {
 	}
 }
 
-// A task of muster run has the disk that it was given, and no more.
+// A task started by `muster run` is limited to the disk space that it requested.
 func TestRunAsksForDisk(t *testing.T) {
 	t.Parallel()
 	d := clusterOf(t, cluster.Config{Args: []string{"--enforce-container-disk-quota", "--container-disk-watch-interval", "100ms"}}).nodes[0]
@@ -101,7 +101,7 @@ func TestRunAsksForDisk(t *testing.T) {
 	for disk, want := range map[string]int{"0": 0, "5": 1, "50": 0} {
 		command := fill
 		if want != 0 {
-			command += " && sleep 1000" // until somebody looks
+			command += " && sleep 1000" // keep running until disk usage is checked
 		}
 		if p := d.run("--disk", disk, "--shell", "--", command); p.exit() != want {
 			t.Errorf("with %s MB of disk: %s", disk, p.err.String())
@@ -185,7 +185,7 @@ func eventsTell(t *testing.T, d *daemon) {
 		return strings.Contains(text.out.String(), "1 agents") && strings.Contains(lines.out.String(), "SUBSCRIBED")
 	})
 	f := subscribe(t, d, client.Protobuf, nil)
-	f.launchOne("told", "exit 0") // over before anybody could see it run
+	f.launchOne("told", "exit 0") // exits before it can be observed running
 	await(t, "its end", func() bool {
 		return strings.Contains(text.out.String(), "task told of "+f.id()+": TASK_FINISHED (Command exited with status 0)") &&
 			strings.Contains(lines.out.String(), `"TASK_FINISHED"`)

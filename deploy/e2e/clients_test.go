@@ -20,7 +20,7 @@ func TestThirdPartyFrameworkRunsThroughEveryPeer(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	watched := watch(t, c.nodes[1])
-	// The watcher tells nothing until something happens: not that it listens.
+	// The watcher prints nothing until an event occurs, so generate events until it has subscribed.
 	await(t, "the first event in the operator's stream", func() bool {
 		msh(t, c.nodes[0])
 		return watched.String() != ""
@@ -29,7 +29,7 @@ func TestThirdPartyFrameworkRunsThroughEveryPeer(t *testing.T) {
 	finished := 0.0
 	for _, d := range c.nodes {
 		msh(t, d)
-		n, err := d.Metric(t.Context(), "master/tasks_finished") // 0 but of the leader
+		n, err := d.Metric(t.Context(), "master/tasks_finished") // 0 except on the leader
 		if err != nil {
 			t.Error(err)
 		}
@@ -41,7 +41,7 @@ func TestThirdPartyFrameworkRunsThroughEveryPeer(t *testing.T) {
 	await(t, "the tasks in the operator's event stream", func() bool { return strings.Count(watched.String(), "TASK_FINISHED") >= before+3 })
 }
 
-// msh runs a task by a third-party framework, which is to succeed.
+// msh runs a task through a third-party framework and expects it to succeed.
 func msh(t *testing.T, d *daemon) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -62,9 +62,9 @@ func TestThirdPartyFrameworkHearsOfAFailure(t *testing.T) {
 	}
 }
 
-// A framework of mesos-go alone is offered no more than its role's quota, reserves, makes a
-// volume and launches in one ACCEPT, is offered the volume when its task has ended, reads
-// from it what that has written, and is asked to leave when the machine is to be maintained.
+// A mesos-go framework is offered no more than its role's quota. It reserves, creates a volume and launches a task in
+// one ACCEPT call, is offered the volume after the task exits, and reads the data back. It receives an inverse offer
+// when maintenance is scheduled.
 func TestThirdPartyPipeline(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -88,7 +88,7 @@ func TestThirdPartyPipeline(t *testing.T) {
 	}
 }
 
-// An operator's tool of mesos-go alone drains an agent on which a framework of it has a task.
+// A mesos-go operator tool drains an agent that runs a task of a mesos-go framework.
 func TestThirdPartyDrain(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -111,7 +111,7 @@ func TestThirdPartyDrain(t *testing.T) {
 	}
 }
 
-// operator runs the third-party operator's tool.
+// operator runs the third-party operator tool.
 func operator(t *testing.T, d *daemon, args ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -123,7 +123,7 @@ func operator(t *testing.T, d *daemon, args ...string) string {
 	return string(out)
 }
 
-// buffer may be written and read at once.
+// buffer is a bytes.Buffer that is safe for concurrent use.
 type buffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -159,7 +159,7 @@ func watch(t *testing.T, d *daemon) *buffer {
 	return out
 }
 
-// The protocol by hand, as curl would speak it: JSON both ways.
+// The scheduler API works with plain HTTP requests and JSON in both directions, as with curl.
 func TestJSONByHand(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)

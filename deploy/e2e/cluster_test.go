@@ -19,26 +19,26 @@ const (
 	patience = cluster.Patience
 )
 
-// testCluster is a cluster whose failures are a test's.
+// testCluster wraps a cluster and turns its errors into test failures.
 type testCluster struct {
 	*cluster.Cluster
 	t     *testing.T
 	nodes []*daemon
 }
 
-// daemon is one node of it.
+// daemon is one node of a testCluster.
 type daemon struct {
 	*cluster.Daemon
 	t *testing.T
 }
 
-// newCluster starts n nodes that have settled; they end with the test.
+// newCluster starts n nodes and waits for them to settle. They are stopped when the test ends.
 func newCluster(t *testing.T, n int) *testCluster {
 	t.Helper()
 	return clusterOf(t, cluster.Config{Nodes: n})
 }
 
-// clusterOf is newCluster with nodes that are not the usual ones.
+// clusterOf is like newCluster with a custom configuration.
 func clusterOf(t *testing.T, cfg cluster.Config) *testCluster {
 	t.Helper()
 	isolatetest.NeedRoot(t)
@@ -96,7 +96,7 @@ func (c *testCluster) node(found *cluster.Daemon, err error) *daemon {
 	return nil
 }
 
-// start runs the daemon again.
+// start restarts a stopped daemon.
 func (d *daemon) start() {
 	d.t.Helper()
 	if err := d.Start(); err != nil {
@@ -104,13 +104,13 @@ func (d *daemon) start() {
 	}
 }
 
-// muster runs the command line and returns what it printed; it must succeed.
+// muster runs a muster command that must succeed, and returns its output.
 func (d *daemon) muster(args ...string) []byte {
 	d.t.Helper()
 	return output(d.t, args...)
 }
 
-// command runs the command line; the error holds what it wrote to standard error.
+// command runs a muster command. A returned error includes its standard error.
 func command(args ...string) ([]byte, error) {
 	return cluster.Run(context.Background(), binary, args...)
 }
@@ -135,12 +135,12 @@ func awaitFor(t *testing.T, most time.Duration, what string, ok func() bool) {
 	}
 }
 
-// at returns a client of address, with the credentials that the command line would use.
+// at returns a client for address, with the credentials that the CLI would use.
 func (d *daemon) at(address string, format client.Format) *client.Client {
 	d.t.Helper()
 	cfg := client.Config{Address: address, Format: format, Principal: os.Getenv("MUSTER_PRINCIPAL"), Secret: os.Getenv("MUSTER_SECRET")}
 	c, err := client.New(cfg)
-	if d.Host != nil { // its addresses are known there alone
+	if d.Host != nil { // its addresses are reachable only from that host
 		c, err = d.Client(cfg)
 	}
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// volumeAt asks for a volume of one source.
+// volumeAt returns a volume that mounts source at the container path to.
 func volumeAt(to string, mode mesos.Volume_Mode, source *mesos.Volume_Source) *mesos.Volume {
 	return &mesos.Volume{ContainerPath: &to, Mode: mode.Enum(), Source: source}
 }
@@ -27,7 +27,7 @@ func withVolumes(volumes ...*mesos.Volume) func(*mesos.TaskInfo) {
 	}
 }
 
-// A task gets every kind of volume, and nothing of the host that the operator did not name.
+// A task can mount every kind of volume, but only host paths that the operator has allowed.
 func TestVolumesOfContainers(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)

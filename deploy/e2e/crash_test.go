@@ -20,14 +20,14 @@ import (
 	"muster/offers/mesos"
 )
 
-// death is a step at which a daemon, or a shim, is killed.
+// death is a crash point at which a daemon or a shim is killed.
 type death struct {
 	step crash.Step
-	kill bool            // while the task is killed
-	shim mesos.TaskState // a shim dies, and its task ends so; 0: the daemon does
+	kill bool            // the step occurs while the task is being killed
+	shim mesos.TaskState // expected task state if the shim dies; 0 if the daemon dies
 }
 
-// deaths are in the order of a task's life.
+// deaths lists the crash points in the order of a task's lifecycle.
 var deaths = []death{
 	{step: crash.LaunchReceived}, {step: crash.LaunchWritten}, {step: crash.SandboxMade},
 	{step: crash.Made("image")}, {step: crash.Made("network")}, {step: crash.Made("volume")}, {step: crash.Made("fetch")},
@@ -42,28 +42,28 @@ var deaths = []death{
 	{step: crash.ShimSaw, shim: mesos.TaskState_TASK_FAILED}, {step: crash.ShimEndWritten, shim: mesos.TaskState_TASK_FINISHED},
 }
 
-// podDeaths are those that differ for a task in a pod.
+// podDeaths lists the crash points that behave differently for a task in a pod.
 var podDeaths = []death{
 	{step: crash.LaunchWritten}, {step: crash.ShimStarted}, {step: crash.Started}, {step: crash.Signalled, kill: true},
 	{step: crash.EndSeen}, {step: crash.EndWritten},
 	{step: crash.ShimCreated, shim: mesos.TaskState_TASK_FAILED}, {step: crash.ShimEndWritten, shim: mesos.TaskState_TASK_FINISHED},
 }
 
-// crashTest is a framework at one node, and another node that dies and comes back.
+// crashTest has a framework on one node, and a victim node that crashes and restarts.
 type crashTest struct {
 	*testing.T
 	victim *daemon
 	f      *framework
 	image  string
-	file   string // names the step at which the victim, or a shim of it, dies
-	side   string // where each run of a task writes a line to a file of the task's name
+	file   string // file that names the step at which the victim or its shim dies
+	side   string // directory in which each run of a task appends a line to a file named after the task
 	uri    string
 	n      int
-	before map[string]bool // what is there of the task that runs all the time
+	before map[string]bool // host resources that belong to the long-running tasks
 }
 
-// A daemon, or a shim, that is killed at any step of a task's life leaves nothing, and
-// its framework hears of one end of each task, which has run at most once.
+// Killing a daemon or a shim at any step of a task's lifecycle leaks nothing. Each task runs at most once, and its
+// framework receives exactly one terminal state.
 func TestDaemonKilledAtEveryStep(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -88,7 +88,7 @@ func TestDaemonKilledAtEveryStep(t *testing.T) {
 	k.victim.Kill()
 	k.victim.Env = []string{crash.Variable + "=" + k.file}
 	k.victim.start()
-	k.f = subscribe(t, c.settled(), client.Protobuf, nil) // now: else it may take an offer of before
+	k.f = subscribe(t, c.settled(), client.Protobuf, nil) // subscribe only now, to avoid stale offers
 	steady, pod := k.launch("sleep", false), k.launch("sleep", true)
 	o := k.f.offer(k.victim.IP)
 	own := task(o, "custom", "")
@@ -114,13 +114,13 @@ func TestDaemonKilledAtEveryStep(t *testing.T) {
 		}
 	}
 	await(t, "the end of the executor's task", func() bool {
-		_ = k.f.send(own.GetAgentId(), "e", "finish custom") // until it has subscribed to the last daemon
+		_ = k.f.send(own.GetAgentId(), "e", "finish custom") // retried until the executor has resubscribed
 		return k.f.status("custom").GetState() == mesos.TaskState_TASK_FINISHED
 	})
 }
 
-// launch starts a task with an image, a volume, something to fetch and, unless it is one
-// of a pod, a network of its own, at the victim. It writes its line and does verb.
+// launch starts a task on the victim with an image, a volume, a URI to fetch and, unless it is in a pod, its own
+// network. The task records its run and then executes verb.
 func (k *crashTest) launch(verb string, pod bool) (id string) {
 	k.Helper()
 	armed := !k.died()
@@ -134,7 +134,7 @@ func (k *crashTest) launch(verb string, pod bool) (id string) {
 	}
 }
 
-// died says whether somebody has come to the step that was named.
+// died reports whether a process has reached the armed crash point.
 func (k *crashTest) died() bool {
 	_, err := os.Stat(k.file)
 	return os.IsNotExist(err)
@@ -161,7 +161,7 @@ func (k *crashTest) try(verb string, pod bool) (id string) {
 	return id
 }
 
-// arm names the step at which whoever comes to it dies.
+// arm sets the crash point. The next process that reaches it dies.
 func (k *crashTest) arm(s crash.Step) {
 	if err := os.WriteFile(k.file+".new", []byte(s), 0o644); err != nil {
 		k.Fatal(err)
@@ -204,7 +204,7 @@ func (k *crashTest) dies(t *testing.T, d death, pod bool) {
 	}
 }
 
-// over waits for the end of a task, of which nothing is left.
+// over waits until a task has terminated and its resources are cleaned up.
 func (k *crashTest) over(id string) {
 	k.Helper()
 	k.f.end(id)
@@ -224,7 +224,7 @@ func (k *crashTest) over(id string) {
 	}
 }
 
-// runs is how often a task has written its line.
+// runs returns how many times a task has run.
 func (k *crashTest) runs(id string) int {
 	text, err := os.ReadFile(filepath.Join(k.side, id))
 	if err != nil && !os.IsNotExist(err) {
@@ -233,7 +233,7 @@ func (k *crashTest) runs(id string) int {
 	return strings.Count(string(text), "ran\n")
 }
 
-// left is what was made since the beginning and is there.
+// left returns the host resources that were created during the test and still exist.
 func (k *crashTest) left() (left []string) {
 	for what := range k.made() {
 		if !k.before[what] {
@@ -243,11 +243,11 @@ func (k *crashTest) left() (left []string) {
 	return left
 }
 
-// made is all that the victim has on the machine for its containers.
+// made returns all host resources that the victim holds for its containers.
 func (k *crashTest) made() map[string]bool {
 	found := map[string]bool{}
 	add := func(what, pattern string) {
-		list, _ := filepath.Glob(pattern) // the pattern is good
+		list, _ := filepath.Glob(pattern) // the pattern is valid
 		for _, name := range list {
 			found[what+" "+name] = true
 		}
@@ -269,7 +269,7 @@ func (k *crashTest) made() map[string]bool {
 			found["mount "+line] = true
 		}
 	}
-	devices, err := net.Interfaces() // of the test's own network namespace
+	devices, err := net.Interfaces() // in the test's own network namespace
 	if err != nil {
 		k.Fatal(err)
 	}

@@ -53,7 +53,7 @@ func TestCredentialsAreAsked(t *testing.T) {
 	}
 }
 
-// Two principals, and ACLs as Mesos takes them: each does what is his, and no more.
+// With two principals and ACLs in the Mesos format, each principal can do only what the ACLs allow.
 func TestPrincipalsDoWhatTheACLsAllow(t *testing.T) {
 	c := newCluster(t, 1)
 	d := c.nodes[0]
@@ -112,10 +112,10 @@ func TestPrincipalsDoWhatTheACLsAllow(t *testing.T) {
 		}
 	}
 	keep("ann", "a")
-	keep("bob", "b") // whose variable of that name is another
+	keep("bob", "b") // bob's variable of the same name is separate
 }
 
-// An API that other hosts reach is not served to everybody.
+// An API that other hosts can reach requires credentials.
 func TestAnOpenAPIWantsCredentials(t *testing.T) {
 	t.Parallel()
 	_, err := command("daemon", "--dir", t.TempDir(), "--api", "0.0.0.0:5050")
@@ -124,7 +124,7 @@ func TestAnOpenAPIWantsCredentials(t *testing.T) {
 	}
 }
 
-// healthy waits until the daemon answers, whoever asks.
+// healthy waits until the daemon's unauthenticated health endpoint responds.
 func (d *daemon) healthy() {
 	d.t.Helper()
 	await(d.t, "the daemon", func() bool {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// What the handbook says of curl is true: it is run as it stands there.
+// The curl examples in the manual work exactly as written.
 func TestTheHandbookByCurl(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)

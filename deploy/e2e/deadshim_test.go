@@ -16,25 +16,25 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// shims are the processes beside a node's containers, by container.
+// shims returns the PIDs of a node's shims, keyed by container.
 func (d *daemon) shims() map[string]int {
 	d.t.Helper()
 	found := map[string]int{}
-	locks, _ := filepath.Glob(filepath.Join(d.Dir, "containers", "*", "lock")) // the pattern is good
+	locks, _ := filepath.Glob(filepath.Join(d.Dir, "containers", "*", "lock")) // the pattern is valid
 	for _, lock := range locks {
 		text, err := os.ReadFile(lock)
 		if err != nil {
-			continue // it has just ended
+			continue // the container has just exited
 		}
 		pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
-		if err == nil && strings.Contains(arguments(fmt.Sprint("/proc/", pid)), d.Dir) { // else it has ended
+		if err == nil && strings.Contains(arguments(fmt.Sprint("/proc/", pid)), d.Dir) { // otherwise the shim has exited
 			found[filepath.Base(filepath.Dir(lock))] = pid
 		}
 	}
 	return found
 }
 
-// killShim kills the one beside a container.
+// killShim kills the shim of a container.
 func (d *daemon) killShim(id *mesos.ContainerID) {
 	d.t.Helper()
 	name := id.Path()
@@ -47,8 +47,8 @@ func (d *daemon) killShim(id *mesos.ContainerID) {
 	}
 }
 
-// ofEveryKind launches a task of each kind, and a container nested in one, and returns
-// the processes of the tasks by task, and the nested container's ID as calls name it.
+// ofEveryKind launches one task of each kind and a nested container. It returns the PIDs keyed by task, and the nested
+// container's ID in the form that API calls use.
 func (f *framework) ofEveryKind(t *testing.T, d *daemon, suffix string) (pids map[string]int, nested string) {
 	t.Helper()
 	o := f.wants(2, 1024, false)
@@ -72,7 +72,7 @@ func (f *framework) ofEveryKind(t *testing.T, d *daemon, suffix string) (pids ma
 	return pids, nested
 }
 
-// lost waits for the end of tasks whose shims were killed, and of their processes.
+// lost waits until tasks whose shims were killed are terminal and their processes have exited.
 func (f *framework) lost(pids map[string]int, ids ...string) {
 	f.t.Helper()
 	f.end(ids...)
@@ -89,7 +89,7 @@ func (f *framework) lost(pids map[string]int, ids ...string) {
 	}
 }
 
-// hasNoContainer waits until nothing is left of any.
+// hasNoContainer waits until all of the daemon's containers are removed.
 func (d *daemon) hasNoContainer() {
 	d.t.Helper()
 	await(d.t, "no container", func() bool {
@@ -103,8 +103,8 @@ func (d *daemon) hasNoContainer() {
 	})
 }
 
-// Whose shim is killed, alone or with the daemon, has ended: its framework is told, and
-// no process and no container of it is left.
+// A task terminates when its shim is killed, with or without the daemon. Its framework is notified, and no process or
+// container is left.
 func TestDeadShims(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -123,7 +123,7 @@ func TestDeadShims(t *testing.T) {
 	f.lost(pids, "beside-1")
 	d.hasNoContainer()
 
-	// The pod's own, and then all others while no daemon runs.
+	// Kill the pod's shim, and then all other shims while the daemon is down.
 	pids, _ = f.ofEveryKind(t, d, "-2")
 	d.killShim(f.status("in-pod-2").GetContainerStatus().GetContainerId().GetParent())
 	f.lost(pids, "in-pod-2", "beside-2")

@@ -13,14 +13,14 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-// A whole cluster by one command, in a network of its own: it takes addresses
-// that may be in use on this machine.
+// `muster dev` starts a whole cluster. The test uses its own network namespace because the addresses may be in use on
+// this machine.
 func TestDevelopmentCluster(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	ownNetwork(t)
 	dir := t.TempDir()
 	var seen string
-	for range 2 { // the second time it goes on where it was
+	for range 2 { // the second run resumes the existing cluster
 		dev := begin(t, "dev", "--nodes", "2", "--dir", dir)
 		await(t, "two nodes", func() bool {
 			select {
@@ -92,9 +92,9 @@ func output(t *testing.T, args ...string) []byte {
 	return out
 }
 
-// about lists the processes and mounts that name a directory.
+// about lists the processes and mounts that refer to a directory.
 func about(dir string) (found []string) {
-	processes, _ := filepath.Glob("/proc/[0-9]*/cmdline") // some end meanwhile
+	processes, _ := filepath.Glob("/proc/[0-9]*/cmdline") // processes may exit concurrently
 	for _, p := range processes {
 		if text, err := os.ReadFile(p); err == nil && strings.Contains(string(text), dir) {
 			found = append(found, strings.ReplaceAll(string(text), "\x00", " "))
@@ -107,8 +107,8 @@ func about(dir string) (found []string) {
 	return found
 }
 
-// ownNetwork moves this goroutine's thread, and what it starts, into a network
-// namespace of its own. The thread ends with the test.
+// ownNetwork moves this goroutine's thread, and the processes that it starts, into a new network namespace. The thread
+// exits when the test ends.
 func ownNetwork(t *testing.T) {
 	t.Helper()
 	runtime.LockOSThread()

@@ -16,7 +16,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// quorumReport is what the command line tells of the quorum.
+// quorumReport is the quorum status that the CLI prints.
 type quorumReport struct {
 	Node, Role, Leader string
 	Term               uint64
@@ -33,15 +33,15 @@ func (d *daemon) quorum() (q quorumReport) {
 	return q
 }
 
-// A voter's log is damaged while it is down, and its disk is full when it is back: it
-// says both, harms nobody, and votes again when it has room.
+// A voter restarts with a corrupt log and a full disk. It reports both problems, does not disrupt the cluster, and
+// votes again once it has free space.
 func TestAVoterWithADamagedLogAndAFullDiskComesBack(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.settled()
 	victim := c.other(leader)
 	leader.muster("weight", "set", "web", "3", "--api", leader.API())
-	// How far the log has reached is noted every second, and when it ends in order.
+	// The log's last index is recorded every second and on a clean shutdown.
 	if err := victim.Signal(unix.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +61,7 @@ func TestAVoterWithADamagedLogAndAFullDiskComesBack(t *testing.T) {
 	if !strings.Contains(own, leader.Name) {
 		t.Errorf("what it tells of the quorum: %s", own)
 	}
-	leader.muster("weight", "set", "db", "5", "--api", leader.API()) // the others decide on
+	leader.muster("weight", "set", "db", "5", "--api", leader.API()) // the other voters still commit
 
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
@@ -79,7 +79,7 @@ func TestAVoterWithADamagedLogAndAFullDiskComesBack(t *testing.T) {
 		}
 		return false
 	})
-	leader.Kill() // it counts: the other alone is no majority
+	leader.Kill() // the remaining majority now depends on the victim's vote
 	now := c.settled()
 	if text := string(now.muster("roles", "--api", now.API())); !strings.Contains(text, "web") || !strings.Contains(text, "db") {
 		t.Errorf("roles: %s", text)
@@ -103,8 +103,7 @@ func damage(t *testing.T, dir string) {
 	}
 }
 
-// onSmallDisk moves a directory to a file system of its own and fills that. It
-// returns what fills it.
+// onSmallDisk moves a directory to its own file system and fills it. It returns the path of the filler file.
 func onSmallDisk(t *testing.T, dir string) (ballast string) {
 	t.Helper()
 	was := dir + ".was"
@@ -134,8 +133,7 @@ func onSmallDisk(t *testing.T, dir string) (ballast string) {
 	return ballast
 }
 
-// A leader that is frozen, not dead, keeps nobody waiting; and when it goes on, which
-// it does in the belief that it leads, it does no harm.
+// A frozen leader is replaced. When it resumes, still acting as the leader, it causes no damage.
 func TestAFrozenLeaderIsReplacedAndDoesNoHarm(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -177,7 +175,7 @@ func TestAFrozenLeaderIsReplacedAndDoesNoHarm(t *testing.T) {
 	if now == leader {
 		t.Fatal("the leader that was frozen leads")
 	}
-	f.offered(leader.IP, true) // its agent is back with the next one
+	f.offered(leader.IP, true) // its agent has re-registered with the new leader
 	after := f.launch(leader.IP, "after", 2, "exit 0")
 	f.in(mesos.TaskState_TASK_FINISHED, after...)
 	all := slices.Concat(before, during)
@@ -197,7 +195,7 @@ func TestAFrozenLeaderIsReplacedAndDoesNoHarm(t *testing.T) {
 	}
 }
 
-// leaderOf is the ID of the leadership that made an offer.
+// leaderOf returns the part of an offer's ID that identifies the leader's term.
 func leaderOf(o *mesos.Offer) string {
 	id := o.GetId().GetValue()
 	return id[:strings.LastIndex(id, "-")]

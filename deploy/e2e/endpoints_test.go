@@ -17,8 +17,8 @@ import (
 	"muster/node/client"
 )
 
-// lacks says which of the keys, as a.b of nested objects, v has not. Of an array
-// one element must have what follows.
+// lacks returns the keys that are missing from v. A key is a dotted path through nested objects. In an array, at least
+// one element must contain the rest of the path.
 func lacks(v any, keys ...string) (missing []string) {
 	for _, key := range keys {
 		if !has(v, strings.Split(key, ".")) {
@@ -85,7 +85,7 @@ func oldEndpoints(t *testing.T, d *daemon) {
 	}
 }
 
-// shapes are what tools rely on beyond names.
+// shapes checks the value formats that tools rely on.
 func shapes(t *testing.T, d *daemon, f *framework) {
 	var state struct {
 		Leader string
@@ -151,7 +151,7 @@ func agentEndpoints(t *testing.T, d *daemon) {
 	}
 }
 
-// A task is not to read, by way of the daemon, what it may not read itself.
+// confinement checks that a task cannot use the daemon to read files that it cannot read itself.
 func confinement(t *testing.T, d *daemon) {
 	f := subscribe(t, d, client.Protobuf, nil)
 	f.begin("other", "echo secret-of-another > kept; sleep 1000")
@@ -207,7 +207,7 @@ func confinement(t *testing.T, d *daemon) {
 	}
 }
 
-// fifoIsNoTrap checks that the task made a fifo, which an open without care would wait on.
+// fifoIsNoTrap checks that the task created a FIFO, on which a naive open would block.
 func fifoIsNoTrap(t *testing.T, d *daemon, f *framework) {
 	var st unix.Stat_t
 	if err := unix.Lstat(filepath.Join(d.sandbox(f.id(), "thief"), "fifo"), &st); err != nil || st.Mode&unix.S_IFMT != unix.S_IFIFO {

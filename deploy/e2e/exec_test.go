@@ -13,7 +13,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// execIn runs `muster exec` and returns what it wrote and its exit code.
+// execIn runs `muster exec` and returns its output and exit code.
 func (d *daemon) execIn(stdin string, args ...string) (stdout, stderr string, code int) {
 	d.t.Helper()
 	c := exec.Command(binary, append([]string{"exec", "--api", d.API()}, args...)...)
@@ -21,11 +21,11 @@ func (d *daemon) execIn(stdin string, args ...string) (stdout, stderr string, co
 	c.Stdin, c.Stdout, c.Stderr = strings.NewReader(stdin), &out, &err
 	begun := time.AfterFunc(patience, func() { _ = c.Process.Kill() })
 	defer begun.Stop()
-	_ = c.Run() // its code says it
+	_ = c.Run() // the exit code is returned below
 	return out.String(), err.String(), c.ProcessState.ExitCode()
 }
 
-// commandsRunInTasks enters a task's container, from another node as from its own.
+// `muster exec` enters a task's container, both from the task's node and from another node.
 func TestCommandsRunInTasks(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
@@ -59,7 +59,7 @@ func TestCommandsRunInTasks(t *testing.T) {
 			t.Errorf("exec %v: %q, code %d", bad.args, errs, code)
 		}
 	}
-	// Twenty at once, and one whose client vanishes.
+	// Run twenty commands concurrently, and one whose client disconnects.
 	ended := make(chan string, 20)
 	for range cap(ended) {
 		go func() {
@@ -85,8 +85,8 @@ func TestCommandsRunInTasks(t *testing.T) {
 	}
 }
 
-// readLater runs `muster exec` and reads what it writes only after longer than a task
-// waits for those who attach. It hands out how many bytes came.
+// readLater runs `muster exec` and delays reading its output for longer than a task waits for attached clients. The
+// channel delivers the number of bytes read.
 func (d *daemon) readLater(args ...string) <-chan int64 {
 	d.t.Helper()
 	c := exec.Command(binary, append([]string{"exec", "--api", d.API()}, args...)...)
@@ -99,14 +99,14 @@ func (d *daemon) readLater(args ...string) <-chan int64 {
 	}
 	read := make(chan int64, 1)
 	time.AfterFunc(12*time.Second, func() {
-		n, _ := io.Copy(io.Discard, out) // what is missing says it
+		n, _ := io.Copy(io.Discard, out) // an error shows up as a short count
 		_ = c.Wait()
 		read <- n
 	})
 	return read
 }
 
-// running tells whether this machine runs a sleep of that many seconds.
+// running reports whether a `sleep seconds` process exists on this machine.
 func running(seconds string) bool {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {

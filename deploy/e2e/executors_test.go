@@ -17,8 +17,8 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// custom makes a task one of the custom executor that the clients hold. It is fetched,
-// for a container does not see where this is cloned: it may be below /tmp.
+// custom makes a task use the custom executor from bin/clients. The executor is fetched, because the checkout may be
+// under /tmp, which containers cannot see.
 func custom(t *testing.T, id string) func(*mesos.TaskInfo) {
 	t.Helper()
 	path, err := filepath.Abs(filepath.Join(clients, "executor"))
@@ -62,13 +62,13 @@ func (f *framework) heard(text string) bool {
 	return false
 }
 
-// A custom executor runs two tasks in one container, talks with its framework through
-// another node, lives on when its daemon is killed, and fails with its tasks.
+// A custom executor runs two tasks in one container, exchanges messages with its framework through another node, and
+// survives a daemon crash. Its tasks fail when it fails.
 func TestCustomExecutor(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	leader := c.settled()
-	home := c.other(leader) // which dies: neither the framework's stream nor the leader is to end with it
+	home := c.other(leader) // this node is killed, so it must not be the leader or carry the framework's stream
 	f := subscribe(t, leader, client.Protobuf, nil)
 	launch := func(id string) {
 		o := f.offer(home.IP)
@@ -99,7 +99,7 @@ func TestCustomExecutor(t *testing.T) {
 	home.Kill()
 	home.start()
 	await(t, "a message through the new daemon", func() bool {
-		_ = f.send(agent, "e", "again") // until its agent is back
+		_ = f.send(agent, "e", "again") // retried until the agent is back
 		return f.heard("again")
 	})
 	f.tell(agent, "e", "finish t1")
@@ -120,7 +120,7 @@ func TestCustomExecutor(t *testing.T) {
 	await(t, "FAILURE of the executor", func() bool { return f.count(func() int { return int(f.failed.GetStatus()) }) == 3<<8 })
 }
 
-// With credentials asked for, an executor may act by its token for itself only.
+// When authentication is required, an executor's token authorizes calls for that executor only.
 func TestExecutorShowsItsToken(t *testing.T) {
 	c := newCluster(t, 1)
 	d := c.nodes[0]
@@ -162,7 +162,7 @@ func TestExecutorShowsItsToken(t *testing.T) {
 	t.Errorf("there is no token in %q", env)
 }
 
-// A framework and an executor of mesos-go that know nothing of muster.
+// The unmodified example framework and executor of mesos-go work with muster.
 func TestThirdPartyExecutor(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// A framework says which hosts it wants, changes its mind, and people ask why it
-// hears of nothing: all by hand, as curl would.
+// A framework sets and updates offer constraints, and the explain endpoint shows why it gets no offers. The test uses
+// plain HTTP, as with curl.
 func TestConstraintsAndExplanations(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
@@ -77,7 +77,7 @@ func TestConstraintsAndExplanations(t *testing.T) {
 	}
 }
 
-// until reads events up to one of the kind and returns what it carries.
+// until reads events until one has the given type, and returns its payload.
 func until(next func() map[string]any, kind string) map[string]any {
 	for {
 		if e := next(); e["type"] == kind {

@@ -19,7 +19,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// farMachines is machines on sites that are so far from each other, there and back; 1 % of packets get lost.
+// farMachines creates machines with the given round-trip times between them and 1% packet loss.
 func farMachines(t *testing.T, trip func(i, j int) time.Duration, names ...string) []*machine {
 	t.Helper()
 	return machinesOver(t, hosts.NewDistance(0, 0.01), trip, names...)
@@ -68,7 +68,7 @@ func TestALeaderLastsBetweenFarSites(t *testing.T) {
 	f.in(mesos.TaskState_TASK_RUNNING, before...)
 }
 
-// What takes many round trips, or longer than a small request may.
+// Operations that need many round trips, or more time than a small request is allowed, succeed over high-latency links.
 func TestAllGetsThroughBetweenFarSites(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -100,7 +100,7 @@ func TestAllGetsThroughBetweenFarSites(t *testing.T) {
 	})
 }
 
-// A cluster has grown on two sites. Whoever leads, a node of its own site votes in place of a far one.
+// In a cluster that spans two sites, a node at the leader's site replaces a remote voter.
 func TestVotersNearEachOtherArePreferred(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -126,7 +126,7 @@ func allBut(all []*machine, one *machine) []*machine {
 	return slices.DeleteFunc(slices.Clone(all), func(m *machine) bool { return m == one })
 }
 
-// The lines carry half a megabit a second. What is large takes its time, through any node, and holds up nothing else.
+// On 0.5 Mbit/s links, large transfers complete through any node and do not block other traffic.
 func TestWhatIsLargeSharesAThinLine(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -171,7 +171,8 @@ func TestWhatIsLargeSharesAThinLine(t *testing.T) {
 	}
 }
 
-// lastingTerm returns the first term that lasts so long: the first ones do not know the distance yet.
+// lastingTerm returns the first Raft term that lasts for the given duration. Early terms can be short because the
+// latency has not been measured yet.
 func lastingTerm(t *testing.T, asked *machine, long time.Duration) (term uint64) {
 	t.Helper()
 	since := time.Now()

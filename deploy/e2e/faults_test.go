@@ -9,8 +9,7 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-// Some twenty seconds of faults, the same at each run; deploy/faults runs for as long as
-// one likes.
+// This test injects about twenty seconds of faults with a fixed seed. Use deploy/faults for longer runs.
 func TestFaultsBreakNoPromise(t *testing.T) {
 	t.Parallel()
 	isolatetest.NeedRoot(t)

@@ -20,7 +20,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// packed is a program in a compressed archive.
+// packed returns a gzipped tar archive that contains one executable.
 func packed(t *testing.T, name, program string) []byte {
 	t.Helper()
 	var out bytes.Buffer
@@ -41,8 +41,8 @@ func packed(t *testing.T, name, program string) []byte {
 	return out.Bytes()
 }
 
-// A task's program comes from a web server, is checked against its checksum and
-// unpacked; the second task, also after a restart of the daemon, has it from the cache.
+// A task's archive is downloaded, verified against its checksum and extracted. A second task gets it from the cache,
+// even after a daemon restart.
 func TestProgramIsFetchedOnce(t *testing.T) {
 	t.Parallel()
 	archive := packed(t, "tools/greet", "#!/bin/sh\necho good day\n")
@@ -79,7 +79,7 @@ func TestProgramIsFetchedOnce(t *testing.T) {
 	d.Kill()
 	d.start()
 	c.settled()
-	f = subscribe(t, d, client.JSON, nil) // the other's stream ended with the daemon
+	f = subscribe(t, d, client.JSON, nil) // the previous stream closed with the daemon
 	f.launchOne("second", "tools/greet", with(good))
 	f.in(mesos.TaskState_TASK_FINISHED, "second")
 	d.wrote(f.id(), "second", "stderr", "from the cache")
@@ -93,7 +93,7 @@ func TestProgramIsFetchedOnce(t *testing.T) {
 			t.Errorf("%s: %v %v, want %v", name, got, err, want)
 		}
 	}
-	unseen := map[string]string{} // by containers, whose own directories are in their place
+	unseen := map[string]string{} // host files that are hidden by a container's own mounts
 	for _, dir := range []string{"/run", "/dev/shm"} {
 		f, err := os.CreateTemp(dir, "muster-test-")
 		if err != nil {
@@ -107,7 +107,7 @@ func TestProgramIsFetchedOnce(t *testing.T) {
 	}
 	wrong := server.URL + "/tools.tar.gz#sha256=" + strings.Repeat("0", 64)
 	for id, uri := range map[string]string{"wrong": wrong, "missing": server.URL + "/none", "ftp": "ftp://host/f", "secret": "/etc/shadow", "key": "file://" + d.Dir + "/identity", "service": unseen["/run"], "memory": unseen["/dev/shm"],
-		"kernel": "/sys/kernel/uevent_seqnum", "api": "http://" + d.AgentAPI() + "/state", "leader": "http://" + d.API() + "/state"} { // which the task may not ask itself
+		"kernel": "/sys/kernel/uevent_seqnum", "api": "http://" + d.AgentAPI() + "/state", "leader": "http://" + d.API() + "/state"} { // the task itself may not call these APIs
 		f.launchOne(id, "true", with(uri))
 		f.in(mesos.TaskState_TASK_FAILED, id)
 		if s := f.status(id); s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED || !strings.Contains(s.GetMessage(), uri) {

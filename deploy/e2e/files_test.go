@@ -13,8 +13,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// A disk that has to be all free leaves nothing of a task that has ended; what runs
-// keeps its sandbox.
+// With a disk headroom of 100%, sandboxes of finished tasks are deleted and those of running tasks are kept.
 func TestSandboxesGoWhenTheDiskIsNeeded(t *testing.T) {
 	c := newCluster(t, 1)
 	d := c.nodes[0]
@@ -38,8 +37,7 @@ func TestSandboxesGoWhenTheDiskIsNeeded(t *testing.T) {
 	})
 }
 
-// A task that writes more than its disk is ended; one that stays within it runs, and
-// what it uses is told.
+// A task that exceeds its disk quota is killed. A task within its quota keeps running, and its usage is reported.
 func TestDiskHogIsEnded(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)

@@ -22,15 +22,15 @@ import (
 const (
 	idlers  = 10_000
 	readers = 4
-	bound   = 512 << 20 // bytes of a daemon that bears all of it
+	bound   = 512 << 20 // limit for the daemon's memory under the full load, in bytes
 )
 
-// Whatever others do, a framework at work goes on, and the daemon stays small.
+// flood checks that misbehaving clients neither block a working framework nor inflate the daemon's memory.
 func flood(t *testing.T, d *daemon) {
 	f := subscribe(t, d, client.Protobuf, nil)
 	burst(t, f)
 	before := d.rss()
-	// One that reads again in time is told what waited, and comes to an end.
+	// A client that resumes reading in time receives the queued events, followed by the end of the stream.
 	if _, err := io.Copy(io.Discard, slowReader(t, d, dial(t, d)).Body); err != nil {
 		t.Errorf("the stream of a slow reader: %v", err)
 	}
@@ -51,7 +51,7 @@ func flood(t *testing.T, d *daemon) {
 	if max(crowded, full) > bound {
 		t.Errorf("the daemon takes %d MB", max(crowded, full)>>20)
 	}
-	for _, r := range slow { // half a minute later they are cut off, sooner or later than here
+	for _, r := range slow { // the server disconnects them after 30 seconds, before or after this read
 		if _, err := io.Copy(io.Discard, r.Body); err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Errorf("the stream of a slow reader does not end: %v", err)
 		}
@@ -61,8 +61,7 @@ func flood(t *testing.T, d *daemon) {
 	}
 }
 
-// burst asks for more answers at once than any queue on their way holds: they come
-// as fast as the client reads.
+// burst requests more updates in one call than any queue can hold. They must arrive as fast as the client reads them.
 func burst(t *testing.T, f *framework) {
 	t.Helper()
 	const n = 40_000
@@ -79,7 +78,7 @@ func burst(t *testing.T, f *framework) {
 	}
 }
 
-// neverRead opens streams that are full and will not be read.
+// neverRead opens streams whose buffers fill up and are never read.
 func neverRead(t *testing.T, d *daemon) (list []net.Conn) {
 	t.Helper()
 	for range readers {
@@ -103,8 +102,8 @@ func dial(t *testing.T, d *daemon) net.Conn {
 	return conn
 }
 
-// established reports whether the other side of a connection, on this machine,
-// has not closed it. A peer that does not read cannot be told.
+// established reports whether the server side of a local connection is still open. It checks /proc because a client
+// that does not read cannot see the close.
 func established(t *testing.T, conn net.Conn) bool {
 	t.Helper()
 	text, err := os.ReadFile("/proc/net/tcp")
@@ -115,7 +114,7 @@ func established(t *testing.T, conn net.Conn) bool {
 	local := fmt.Sprintf(":%04X", conn.LocalAddr().(*net.TCPAddr).Port)
 	remote := fmt.Sprintf(":%04X", conn.RemoteAddr().(*net.TCPAddr).Port)
 	for line := range strings.Lines(string(text)) {
-		f := strings.Fields(line) // its local address is our remote one
+		f := strings.Fields(line) // the server's local address is our remote address
 		if len(f) > 3 && strings.HasSuffix(f[1], remote) && strings.HasSuffix(f[2], local) && f[3] == state {
 			return true
 		}
@@ -127,7 +126,7 @@ func rename(id string) func(*mesos.TaskInfo) {
 	return func(info *mesos.TaskInfo) { info.TaskId = &mesos.TaskID{Value: &id} }
 }
 
-// idle opens connections that say nothing, or nothing more after a request.
+// idle opens connections that send nothing, half a request, or a single request.
 func idle(t *testing.T, d *daemon) {
 	t.Helper()
 	for i := range idlers {
@@ -146,8 +145,7 @@ func idle(t *testing.T, d *daemon) {
 	}
 }
 
-// slowReader subscribes, reads until it knows who it is, asks for far more events
-// than may wait, and never reads again.
+// slowReader subscribes, reads its framework ID, requests far more events than can be queued, and stops reading.
 func slowReader(t *testing.T, d *daemon, conn net.Conn) *http.Response {
 	t.Helper()
 	body := `{"type":"SUBSCRIBE","subscribe":{"framework_info":{"user":"root","name":"slow","role":"slow","capabilities":[{"type":"PARTITION_AWARE"}]},"suppressed_roles":["slow"]}}`
@@ -169,7 +167,7 @@ func slowReader(t *testing.T, d *daemon, conn net.Conn) *http.Response {
 	return r
 }
 
-// flooded has events sent to a framework until its stream is dropped.
+// flooded generates events for a framework until its stream is dropped.
 func flooded(t *testing.T, d *daemon, framework, stream string) {
 	t.Helper()
 	call := unknownTasks(5000)
@@ -188,7 +186,7 @@ func flooded(t *testing.T, d *daemon, framework, stream string) {
 	})
 }
 
-// rss is the daemon's resident memory in bytes.
+// rss returns the daemon's resident memory in bytes.
 func (d *daemon) rss() int64 {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", d.PID()))
 	if err != nil {

@@ -14,28 +14,27 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// framework is a scheduler of the tests: it holds one stream, remembers all it is
-// told, and acknowledges what it should.
+// framework is a test scheduler. It holds one stream, records all events and acknowledges updates.
 type framework struct {
 	t       *testing.T
 	session *client.Session
 	cancel  context.CancelFunc
-	ended   chan struct{} // closed when the stream has ended
+	ended   chan struct{} // closed when the stream has closed
 
 	mu         sync.Mutex
 	subscribed int
 	offers     map[string]*mesos.Offer
 	rescinded  int
-	states     map[string][]mesos.TaskState // by task, as they came
+	states     map[string][]mesos.TaskState // states by task, in order of arrival
 	last       map[string]*mesos.TaskStatus
-	ends       map[string]map[string]bool // by task, the UUIDs of terminal states
+	ends       map[string]map[string]bool // UUIDs of terminal updates, by task
 	failures   int
-	failed     *scheduler.Event_Failure // the last one
-	messages   []string                 // of executors
-	inverse    *mesos.InverseOffer      // the last one
+	failed     *scheduler.Event_Failure // latest FAILURE event
+	messages   []string                 // messages from executors
+	inverse    *mesos.InverseOffer      // latest inverse offer
 }
 
-// subscribe connects a new framework at d; mend may change its info.
+// subscribe connects a new framework to d. If mend is not nil, it can modify the FrameworkInfo.
 func subscribe(t *testing.T, d *daemon, format client.Format, mend func(*mesos.FrameworkInfo)) *framework {
 	t.Helper()
 	info := &mesos.FrameworkInfo{
@@ -77,7 +76,7 @@ func (f *framework) listen(ctx context.Context) {
 		}
 		f.note(e)
 		if s := e.GetUpdateOperationStatus().GetStatus(); s.GetUuid() != nil {
-			_ = f.session.Call(ctx, &scheduler.Call{ // what is not acknowledged comes again
+			_ = f.session.Call(ctx, &scheduler.Call{ // unacknowledged updates are resent
 				Type: scheduler.Call_ACKNOWLEDGE_OPERATION_STATUS.Enum(),
 				AcknowledgeOperationStatus: &scheduler.Call_AcknowledgeOperationStatus{
 					AgentId: s.GetAgentId(), Uuid: s.GetUuid().GetValue(), OperationId: s.GetOperationId(),
@@ -86,7 +85,7 @@ func (f *framework) listen(ctx context.Context) {
 		}
 		if status := e.GetUpdate().GetStatus(); len(status.GetUuid()) > 0 {
 			if err := f.session.Acknowledge(ctx, status); err != nil && ctx.Err() == nil {
-				f.t.Logf("acknowledge %s: %v", status.GetTaskId().GetValue(), err) // it is sent again
+				f.t.Logf("acknowledge %s: %v", status.GetTaskId().GetValue(), err) // the update is resent
 			}
 		}
 	}
@@ -132,7 +131,7 @@ func (f *framework) count(read func() int) int {
 	return read()
 }
 
-// teardown ends the framework and its tasks.
+// teardown removes the framework and kills its tasks.
 func (f *framework) teardown() {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
@@ -144,10 +143,10 @@ func (f *framework) teardown() {
 	<-f.ended
 }
 
-// offer waits for an offer, of an agent if one is named by its host, and takes it.
+// offer waits for an offer and removes it from the outstanding offers. A non-empty host selects the agent.
 func (f *framework) offer(host string) *mesos.Offer {
 	f.t.Helper()
-	return f.offerWith(host, 1) // not one of what a small task left: tests launch several
+	return f.offerWith(host, 1) // skip small leftover offers, because tests launch several tasks
 }
 
 func (f *framework) offerWith(host string, cpus float64) *mesos.Offer {
@@ -200,7 +199,7 @@ func (f *framework) launch(host, prefix string, n int, command string) []string 
 	return ids
 }
 
-// in waits until all tasks were last told to be in state.
+// in waits until the latest update of every task has the given state.
 func (f *framework) in(state mesos.TaskState, ids ...string) {
 	f.t.Helper()
 	await(f.t, fmt.Sprintf("%d tasks in %v", len(ids), state), func() bool {
@@ -215,7 +214,7 @@ func (f *framework) in(state mesos.TaskState, ids ...string) {
 	})
 }
 
-// end waits until all tasks were told to have ended, however.
+// end waits until every task has reached any terminal state.
 func (f *framework) end(ids ...string) {
 	f.t.Helper()
 	var missing []string

@@ -14,8 +14,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// What one node shows and refuses at its front door. The cases share its cluster,
-// and come one after the other: each has the node's offers for itself.
+// These subtests check what a single node's APIs serve and reject. They share one cluster and run sequentially, so that
+// each gets all of the node's offers.
 func TestFrontDoor(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -51,7 +51,7 @@ func TestFrontDoor(t *testing.T) {
 		{"a crowd of connections and slow readers is borne", flood},
 	} {
 		t.Run(one.name, func(t *testing.T) {
-			own := *d // its failures are this case's
+			own := *d // a copy that reports failures to this subtest
 			own.t = t
 			one.test(t, &own)
 		})
@@ -66,7 +66,7 @@ func TestFrontDoor(t *testing.T) {
 	}
 }
 
-// send makes one HTTP request as it is told, without compression.
+// send makes one HTTP request with the given headers and without compression.
 func send(t *testing.T, method, url string, header map[string]string, body io.Reader) (code int, got http.Header, text string) {
 	t.Helper()
 	r, err := http.NewRequest(method, url, body)
@@ -95,7 +95,7 @@ func get(t *testing.T, url string) (code int, text string) {
 	return code, text
 }
 
-// sandbox is where a task of d works.
+// sandbox returns the sandbox directory of a task on d.
 func (d *daemon) sandbox(framework, task string) string {
 	d.t.Helper()
 	found, err := filepath.Glob(filepath.Join(d.Dir, "agent", "slaves", "*", "frameworks", framework, "executors", task, "runs", "latest"))
@@ -113,7 +113,7 @@ func (d *daemon) touch(framework, task, name string) {
 	}
 }
 
-// wrote waits until a task's file holds all of the texts, and returns what it holds.
+// wrote waits until a file in a task's sandbox contains all texts, and returns its contents.
 func (d *daemon) wrote(framework, task, name string, texts ...string) string {
 	d.t.Helper()
 	file := filepath.Join(d.sandbox(framework, task), name)
@@ -155,16 +155,16 @@ func (f *framework) launchAt(host, id, command string, mend ...func(*mesos.TaskI
 	}
 }
 
-// id is the framework's.
+// id returns the framework ID.
 func (f *framework) id() string { return f.session.FrameworkID().GetValue() }
 
-// saw is the states that a task went through.
+// saw returns the states that a task went through.
 func (f *framework) saw(id string) []mesos.TaskState {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var out []mesos.TaskState
 	for _, s := range f.states[id] {
-		if len(out) == 0 || out[len(out)-1] != s { // an update may come again
+		if len(out) == 0 || out[len(out)-1] != s { // updates may be delivered twice
 			out = append(out, s)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// fill takes all that is left of the disk at dir, and returns what gives it back.
+// fill uses up the free space of the file system at dir, and returns a function that frees it.
 func fill(t *testing.T, dir string) (room func()) {
 	t.Helper()
 	name := filepath.Join(dir, "fill")
@@ -42,8 +42,8 @@ func fill(t *testing.T, dir string) (room func()) {
 	}
 }
 
-// While its disk is full a node is not offered, and says why; tasks that end meanwhile,
-// of every kind, also while no daemon runs, are told of when there is room.
+// A node with a full disk is not offered and reports the reason. Tasks of any kind that exit in that time, even while
+// the daemon is down, are reported once there is free space.
 func TestNodeWithAFullDisk(t *testing.T) {
 	t.Parallel()
 	isolatetest.NeedRoot(t)
@@ -66,7 +66,7 @@ func TestNodeWithAFullDisk(t *testing.T) {
 	room := fill(t, dir)
 	d.touch(f.id(), "plain", "go")
 	touch(t, d.podFile(f.id(), "nested", "go"))
-	f.tell(f.status("custom").GetAgentId(), "e", "finish custom") // its update goes into what is set aside
+	f.tell(f.status("custom").GetAgentId(), "e", "finish custom") // its update is written to the reserved space
 	f.in(mesos.TaskState_TASK_FINISHED, "custom")
 	d.isFull()
 	out, err := command("doctor", "--dir", d.Dir, "--api", d.API(), "-o", "json")

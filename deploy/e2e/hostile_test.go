@@ -14,8 +14,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// Tasks that do their worst, as root and as nobody, while a neighbour goes on with
-// its work and the daemon with its own. Single attempts: isolate/runc, hostile_test.go.
+// hostile runs malicious tasks as root and as nobody, and checks that a neighbouring task and the daemon keep working.
+// Individual attacks are tested in hostile_test.go of isolate/runc.
 func hostile(t *testing.T, d *daemon) {
 	pid := d.PID()
 	f := subscribe(t, d, client.Protobuf, nil)
@@ -31,7 +31,7 @@ func hostile(t *testing.T, d *daemon) {
 			f.begin(id, command, as)
 			return id
 		}
-		bomb := "bomb-of-" + user // ends by itself, of its memory
+		bomb := "bomb-of-" + user // runs until it exceeds its memory limit
 		f.launchOne(bomb, "b() { b | b & }; b; tail /dev/zero", as)
 		flood := start("flood", "head -c 40M /dev/zero; echo flooded >&2; sleep 1000")
 		storm := start("storm", fmt.Sprintf(
@@ -47,7 +47,7 @@ func hostile(t *testing.T, d *daemon) {
 			t.Errorf("a task of %s has signalled the host's processes", user)
 		}
 		out := d.wrote(f.id(), thief, "stdout")
-		if strings.ReplaceAll(out, "agent\n", "") != "looked\n" { // the way to its own sandbox is there, and nothing else
+		if strings.ReplaceAll(out, "agent\n", "") != "looked\n" { // only the path to its own sandbox is visible
 			t.Errorf("a task of %s has read from the data directory:\n%s", user, out)
 		}
 		beside := "beside-those-of-" + user
@@ -73,14 +73,13 @@ func hostile(t *testing.T, d *daemon) {
 	}
 }
 
-// steps counts what the neighbour has done.
+// steps returns the neighbouring task's progress count.
 func steps(t *testing.T, d *daemon, framework string) int {
 	return strings.Count(d.wrote(framework, "neighbour", "stdout"), "step\n")
 }
 
-// abstract fails if the daemon takes connections where the network namespace is all
-// that protects: tasks share the host's. Sockets of datagrams, as loggers have them to
-// send from, read nothing.
+// abstract fails the test if the daemon listens on an abstract Unix socket. Only the network namespace protects such a
+// socket, and tasks share the host's. Datagram sockets are allowed because loggers only send on them.
 func abstract(t *testing.T, d *daemon) {
 	t.Helper()
 	own := make(map[string]bool)
@@ -89,7 +88,7 @@ func abstract(t *testing.T, d *daemon) {
 		t.Fatalf("the daemon's files: %v, %v", files, err)
 	}
 	for _, file := range files {
-		if to, err := os.Readlink(file); err == nil { // some are closed meanwhile
+		if to, err := os.Readlink(file); err == nil { // files may be closed concurrently
 			own[strings.Trim(strings.TrimPrefix(to, "socket:"), "[]")] = true
 		}
 	}
@@ -105,12 +104,12 @@ func abstract(t *testing.T, d *daemon) {
 	}
 }
 
-// What a task nests two deep in itself lies behind names that it may change: a link there
-// leads neither a volume, nor an output, nor a removal onto the host.
+// nestedEscape checks that a task cannot reach the host through the directories of its nested containers. The task can
+// replace them with symlinks, which volume mounts, output files and cleanup must not follow.
 func nestedEscape(t *testing.T, d *daemon) {
 	f := subscribe(t, d, client.JSON, nil)
 	f.begin("outer", "sleep 1000")
-	victim := t.TempDir() // stands for the host's root
+	victim := t.TempDir() // stands in for the host's root directory
 	for _, dir := range []string{"etc", "containers/leaf"} {
 		if err := os.MkdirAll(filepath.Join(victim, dir), 0o755); err != nil {
 			t.Fatal(err)
@@ -147,8 +146,8 @@ func nestedEscape(t *testing.T, d *daemon) {
 	}
 }
 
-// Where nobody needs credentials, tasks in the host's network do, also those that hang up
-// at once: without them one could tear down every framework.
+// callsOfTasks checks that tasks on the host network need credentials even when other local clients do not. This
+// includes tasks that disconnect immediately. Otherwise a task could tear down every framework.
 func callsOfTasks(t *testing.T, d *daemon) {
 	f := subscribe(t, d, client.JSON, nil)
 	f.begin("caller", fmt.Sprintf(`

@@ -19,7 +19,7 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// imageTask is a task that runs what its image says.
+// imageTask returns a task that runs its image's entrypoint.
 func imageTask(o *mesos.Offer, id string, c *mesos.ContainerInfo, arguments ...string) *mesos.TaskInfo {
 	t := task(o, id, "")
 	t.Command = &mesos.CommandInfo{Shell: proto.Bool(false), Arguments: arguments, Environment: &mesos.Environment{
@@ -44,8 +44,8 @@ func dockerImage(name string, parameters ...string) *mesos.ContainerInfo {
 	return &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: info}
 }
 
-// Tasks of both types of container run images of a registry as these want to be
-// run, pulled once for all; those that cannot be had say why.
+// Both container types run images from an image registry according to the image configuration. Each image is pulled
+// once, and failed pulls report the reason.
 func TestTasksRunImages(t *testing.T) {
 	t.Parallel()
 	r := registry.New(t)
@@ -90,7 +90,7 @@ func TestTasksRunImages(t *testing.T) {
 		t.Errorf("two tasks at once fetched %d blobs, want a configuration and two layers", n)
 	}
 
-	// The tag moves: seen by whom asks for it.
+	// Move the tag. Only tasks that disable the cache see the new image.
 	r.Push("tests/look:1", registry.Look(t, v1.Config{Entrypoint: []string{"/look", "moved"}}))
 	fresh := mesosImage(full)
 	fresh.GetMesos().GetImage().Cached = proto.Bool(false)
@@ -104,7 +104,7 @@ func TestTasksRunImages(t *testing.T) {
 		return c
 	}
 	fresh.GetMesos().GetImage().GetDocker().Config = private("ann:s3cret").GetMesos().GetImage().GetDocker().GetConfig()
-	// Those without the right account first: what another has pulled is anybody's who names it.
+	// Try invalid credentials first, because any task can use an image once it has been pulled.
 	run(of("wrong", private("ann:wr0ng")), of("nobody", private("")),
 		of("privileged", &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: &full, Privileged: proto.Bool(true)}}))
 	f.in(mesos.TaskState_TASK_FAILED, "wrong", "nobody", "privileged")
@@ -124,7 +124,7 @@ func TestTasksRunImages(t *testing.T) {
 		}
 	}
 
-	// Those in use outlive the daemon's kill and a prune; the others go.
+	// Images in use survive a daemon crash and a prune. Unused images are deleted.
 	run(of("stays", mesosImage(full), "--", "sleep"))
 	f.in(mesos.TaskState_TASK_RUNNING, "stays")
 	d.again(append(d.Args, "--allow-privileged")...)
@@ -153,7 +153,7 @@ func TestTasksRunImages(t *testing.T) {
 	if out := d.wrote(g.id(), "mighty", "stdout", "clock: "); !strings.Contains(out, "NoNewPrivs:\t0\n") || !strings.Contains(out, "mount: done\n") || !strings.Contains(out, "clock: EPERM\n") {
 		t.Errorf("a privileged task saw\n%s", out)
 	}
-	// By the operator: the stream ended with the daemon.
+	// Tear down through the operator API, because the stream closed with the daemon.
 	for _, f := range []*framework{f, g} {
 		end := &master.Call{Type: master.Call_TEARDOWN.Enum(), Teardown: &master.Call_Teardown{FrameworkId: f.session.FrameworkID()}}
 		if _, err := d.at(d.API(), client.JSON).Master(t.Context(), end); err != nil {

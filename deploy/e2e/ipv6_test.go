@@ -10,8 +10,8 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-// TestAClusterOverIPv6: two hosts have nothing but IPv6, one has both; the API listens on
-// [::1]. The token names addresses of IPv6, and all that is told of nodes is one.
+// Two hosts are IPv6-only and one is dual-stack, and the API listens on [::1]. The join token and the reported node
+// addresses use IPv6.
 func TestAClusterOverIPv6(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -57,7 +57,7 @@ func TestAClusterOverIPv6(t *testing.T) {
 			t.Errorf("%+v", n)
 		}
 	}
-	for _, h := range all { // from each, to wherever it fits
+	for _, h := range all { // submit a task from each host; it may run on any node
 		out := h.must(append([]string{"run", "--cpus", "1", "--mem", "32", "-o", "json"}, append(api, "--", "true")...)...)
 		if !strings.Contains(string(out), "TASK_FINISHED") {
 			t.Errorf("%s: %s", h.name, out)

@@ -21,13 +21,13 @@ import (
 
 const (
 	library = "../../bin/libmesos.so"
-	java    = "../../bin/java" // what deploy/e2e/java/install.sh has put there
+	java    = "../../bin/java" // installed by deploy/e2e/java/install.sh
 	first   = "mesos-0.9.0-incubating"
-	stated  = "mesos-0.13.0" // the first with org.apache.mesos.state
+	stated  = "mesos-0.13.0" // the first version with org.apache.mesos.state
 	last    = "mesos-1.11.0"
 )
 
-// absolute is a path that another program is given, of something that was built or installed.
+// absolute returns the absolute path of a built or installed file, which must exist.
 func absolute(t *testing.T, path string) string {
 	t.Helper()
 	path, err := filepath.Abs(path)
@@ -40,7 +40,7 @@ func absolute(t *testing.T, path string) string {
 	return path
 }
 
-// inJava makes a command of the tests' Java classes for a version of org.apache.mesos.
+// inJava returns a command that runs the test Java classes with the given version of org.apache.mesos.
 func inJava(t *testing.T, ctx context.Context, version string, args ...string) *exec.Cmd {
 	t.Helper()
 	cmd := exec.CommandContext(ctx, "java", append([]string{"-Xmx64m", "-cp", absolute(t, filepath.Join(java, version)) + "/*"}, args...)...)
@@ -49,8 +49,7 @@ func inJava(t *testing.T, ctx context.Context, version string, args ...string) *
 	return cmd
 }
 
-// Frameworks that were built with the first and the last org.apache.mesos run their tasks, by an
-// executor of their own too.
+// Frameworks built against the oldest and the newest org.apache.mesos run tasks, including with a custom executor.
 func TestFrameworksInJava(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
@@ -77,7 +76,7 @@ func TestFrameworksInJava(t *testing.T) {
 	}
 }
 
-// What frameworks keep by the first and the last org.apache.mesos.state is right while the leader is killed.
+// State stored through the oldest and the newest org.apache.mesos.state stays correct when the leader is killed.
 func TestStateInJava(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -104,8 +103,8 @@ func TestStateInJava(t *testing.T) {
 	}
 }
 
-// keeper starts the framework that keeps its state, and returns when two threads of it have changed the same
-// variable. What it returns has it end, and returns what it printed.
+// keeper starts the Keeper framework and returns once two of its threads have changed the same variable. The returned
+// function stops the framework and returns its output.
 func keeper(t *testing.T, ctx context.Context, version string, args ...string) (end func() string) {
 	t.Helper()
 	cmd, log := inJava(t, ctx, version, append([]string{"Keeper"}, args...)...), &buffer{}
@@ -129,10 +128,10 @@ func keeper(t *testing.T, ctx context.Context, version string, args ...string) (
 	}
 }
 
-// Spark counts right on three nodes, through one that does not lead, while the leader is killed.
+// Spark, connected through a follower, computes the correct result on three nodes while the leader is killed.
 func TestSparkCountsWhileTheLeaderDies(t *testing.T) {
 	t.Parallel()
-	c := clusterOf(t, cluster.Config{Nodes: 3, Resources: "cpus:1;mem:2048;disk:4096"}) // room for one executor each
+	c := clusterOf(t, cluster.Config{Nodes: 3, Resources: "cpus:1;mem:2048;disk:4096"}) // one executor fits on each node
 	leader := c.settled()
 	spark := visible(t, absolute(t, filepath.Join(java, "spark")))
 	ctx, cancel := context.WithTimeout(t.Context(), 8*patience)
@@ -159,7 +158,7 @@ func TestSparkCountsWhileTheLeaderDies(t *testing.T) {
 			t.Logf("Spark:\n%s", log)
 		}
 	}()
-	lines := bufio.NewScanner(out) // ends with ctx: Spark takes longer to start than what is waited for else
+	lines := bufio.NewScanner(out) // bounded by ctx, because Spark takes longer to start than the usual timeout
 	count := func(when string) {
 		t.Helper()
 		if lines.Scan(); lines.Text() != "counted be:1200 not:600 or:600 to:1200" {
@@ -184,7 +183,7 @@ func TestSparkCountsWhileTheLeaderDies(t *testing.T) {
 	}
 }
 
-// visible returns a directory with the files of dir that tasks see: they have a /tmp of their own.
+// visible returns dir, or a copy of it if dir is under /tmp. Tasks have a private /tmp.
 func visible(t *testing.T, dir string) string {
 	t.Helper()
 	if !strings.HasPrefix(dir, os.TempDir()+"/") {
@@ -199,7 +198,7 @@ func visible(t *testing.T, dir string) string {
 			t.Error(err)
 		}
 	})
-	for _, how := range []string{"-al", "-a"} { // links, if it is the same disk
+	for _, how := range []string{"-al", "-a"} { // try hard links first
 		out, copied := exec.Command("cp", how, dir+"/.", to).CombinedOutput()
 		if err = copied; err == nil {
 			return to
@@ -232,7 +231,7 @@ func busy(t *testing.T, d *daemon) int {
 	return len(agents)
 }
 
-// The library loads where glibc 2.17 is, of 2012, and has every native method of the drivers.
+// The library loads with glibc 2.17 (from 2012) and exports every native method of the drivers.
 func TestTheLibraryIsWhole(t *testing.T) {
 	t.Parallel()
 	f, err := elf.Open(absolute(t, library))
@@ -292,8 +291,8 @@ func TestTheLibraryIsWhole(t *testing.T) {
 	}
 }
 
-// nativeNames are the symbols by which Java finds each native method that javap lists, without the
-// types of its parameters and with them.
+// nativeNames returns the short and the long JNI symbol of each native method in a javap listing. The long symbol
+// includes the parameter types.
 func nativeNames(class, listing string) (names [][2]string) {
 	mangle := strings.NewReplacer("_", "_1", ";", "_2", "[", "_3", "$", "_00024", "/", "_", ".", "_").Replace
 	lines := strings.Split(listing, "\n")
@@ -310,7 +309,7 @@ func nativeNames(class, listing string) (names [][2]string) {
 	return names
 }
 
-// cmd/libmesos/jvm.h has Java's functions where a JDK has them.
+// The function table offsets in cmd/libmesos/jvm.h match those of the JDK.
 func TestTablesAreJavas(t *testing.T) {
 	t.Parallel()
 	javac, err := exec.LookPath("javac")

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// A job that runs when its leader dies runs on, once, and its output is there at the end.
+// A job keeps running when the leader dies. It runs only once, and its output is available afterwards.
 func TestAJobOutlivesItsLeader(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)

@@ -12,7 +12,7 @@ func TestStrangersAreRefused(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	d := c.nodes[0]
-	token := field(t, d.muster("init", "--dir", t.TempDir(), "--listen", d.IP, "-o", "json"), "token") // another cluster's, for this node's address
+	token := field(t, d.muster("init", "--dir", t.TempDir(), "--listen", d.IP, "-o", "json"), "token") // another cluster's token that points to this node's address
 	join := func(token, want string) {
 		t.Helper()
 		dir := t.TempDir()
@@ -50,7 +50,7 @@ func TestStrangersAreRefused(t *testing.T) {
 	}
 }
 
-// tampered is a token with another secret and a checksum that fits.
+// tampered returns the token with a different secret and a valid checksum.
 func tampered(t *testing.T, token string) string {
 	t.Helper()
 	const prefix, digest, checksum = "muster2-", 32, 4

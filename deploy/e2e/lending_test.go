@@ -20,20 +20,18 @@ import (
 	"muster/offers/mesos"
 )
 
-// borrowers is the cgroup of the tasks of these tests. Those of other packages' tests, which may
-// run at the same time, are its siblings.
+// borrowers is the cgroup for the tasks of these tests. Concurrent tests of other packages use sibling cgroups.
 var borrowers = fmt.Sprintf("muster/test-lending-%d", os.Getpid())
 
-// lender starts one node that reserves for role web most of two CPUs and six of seven units
-// of memory, in MB, and lends what web does not use. Whatever else the machine has or does, two CPUs are
-// what is counted, and muster's tasks have them: tests ask what the node decides,
-// not whether the machine is quiet.
+// lender starts one node with oversubscription enabled. Role web reserves 1.8 of two CPUs and six of seven units of
+// memory; unit is in MB. The node counts only two CPUs, on which muster's tasks have priority, so the results do not
+// depend on other load on the machine.
 func lender(t *testing.T, unit uint64, settings ...string) *daemon {
 	t.Helper()
 	if runtime.NumCPU() < 2 {
 		t.Skip("needs two CPUs: one for the tasks that suffer, one for those that are lent the rest")
 	}
-	t.Setenv("MUSTER_CGROUPS_ROOT", borrowers) // also of who purges the node
+	t.Setenv("MUSTER_CGROUPS_ROOT", borrowers) // also inherited by `muster purge`
 	resources := fmt.Sprintf("cpus(web):1.8;cpus:0.2;mem(web):%d;mem:%d;disk:4096", 6*unit, unit)
 	c := clusterOf(t, cluster.Config{Resources: resources, Args: append([]string{
 		"--oversubscription", "on", "--oversubscription-estimator", "share", "--oversubscription-step", "1s", "--oversubscription-horizon", "10s",
@@ -42,7 +40,7 @@ func lender(t *testing.T, unit uint64, settings ...string) *daemon {
 	return c.settled()
 }
 
-// outweigh gives muster's tasks precedence over all else that this machine does.
+// outweigh gives muster's tasks CPU priority over everything else on this machine.
 func outweigh(t *testing.T) {
 	t.Helper()
 	restore, err := cluster.Outweigh(borrowers)
@@ -56,7 +54,7 @@ func outweigh(t *testing.T) {
 	})
 }
 
-// part is some of what an offer holds, of the revocable part or of the other.
+// part returns the given amount of a revocable or non-revocable resource from an offer.
 func part(o *mesos.Offer, name string, amount float64, revocable bool) *mesos.Resource {
 	for _, r := range o.GetResources() {
 		if r.GetName() == name && (r.GetRevocable() != nil) == revocable && r.GetScalar().GetValue() >= amount {
@@ -68,7 +66,7 @@ func part(o *mesos.Offer, name string, amount float64, revocable bool) *mesos.Re
 	return nil
 }
 
-// wants is an offer that holds some revocable resources, or some others.
+// wants waits for an offer with at least the given revocable or non-revocable resources.
 func (f *framework) wants(cpus, mem float64, revocable bool) *mesos.Offer {
 	f.t.Helper()
 	var found *mesos.Offer
@@ -87,7 +85,7 @@ func (f *framework) wants(cpus, mem float64, revocable bool) *mesos.Offer {
 	return found
 }
 
-// job is a task with its resources.
+// job returns a task with the given resources.
 func job(o *mesos.Offer, id, command string, resources ...*mesos.Resource) *mesos.TaskInfo {
 	info := task(o, id, command)
 	info.Resources = resources
@@ -104,7 +102,7 @@ func (f *framework) run(o *mesos.Offer, tasks ...*mesos.TaskInfo) {
 	}
 }
 
-// tell has a task go on that waits for its pipe.
+// tell unblocks a task that is waiting on its named pipe.
 func (d *daemon) tell(f *framework, task string) {
 	d.t.Helper()
 	pipe := filepath.Join(d.sandbox(f.id(), task), "go")
@@ -119,10 +117,10 @@ func (d *daemon) tell(f *framework, task string) {
 	if err != nil {
 		d.t.Fatal(err)
 	}
-	d.t.Cleanup(func() { w.Close() }) // it may not have read yet
+	d.t.Cleanup(func() { w.Close() }) // keep it open, because the task may not have read yet
 }
 
-// lending is /muster/v1/oversubscription.
+// lending is the response of /muster/v1/oversubscription.
 type lending struct {
 	Now struct {
 		Machine       amounts
@@ -147,12 +145,12 @@ type amounts struct {
 func (d *daemon) lending() (v lending) {
 	d.t.Helper()
 	if err := d.JSON(d.t.Context(), "/muster/v1/oversubscription", &v); err != nil {
-		d.t.Logf("oversubscription: %v", err) // asked again by who waits
+		d.t.Logf("oversubscription: %v", err) // the caller retries
 	}
 	return v
 }
 
-// place is where an action, on a task if one is named, is in the record; -1 if not.
+// place returns the index of the first correction with the given action, or -1. A non-empty task must match too.
 func (l lending) place(action, task string) int {
 	for i, c := range l.Corrections {
 		if c.Action == action && (task == "" || c.Task == task) {
@@ -162,7 +160,7 @@ func (l lending) place(action, task string) int {
 	return -1
 }
 
-// idle tells whether the CPU controller gives a task only what nobody else wants.
+// idle describes how the CPU controller restricts a task to otherwise idle CPU time, if it does.
 func (d *daemon) idle(task string) (how string) {
 	d.t.Helper()
 	var u struct {
@@ -212,7 +210,7 @@ const (
 	spinning = "exec taskset -c %d sh -c 'while :; do :; done'"
 )
 
-// batch is a framework that takes what may be taken back.
+// batch subscribes a framework that accepts revocable resources.
 func batch(t *testing.T, d *daemon) *framework {
 	return subscribe(t, d, client.Protobuf, func(info *mesos.FrameworkInfo) {
 		info.Capabilities = append(info.Capabilities, &mesos.FrameworkInfo_Capability{Type: mesos.FrameworkInfo_Capability_REVOCABLE_RESOURCES.Enum()})
@@ -223,7 +221,7 @@ func owner(t *testing.T, d *daemon) *framework {
 	return subscribe(t, d, client.JSON, func(info *mesos.FrameworkInfo) { info.Roles = []string{"web"} })
 }
 
-// unhurt wants the owner's tasks never to have been anything but running.
+// unhurt checks that the tasks were only ever starting or running.
 func (f *framework) unhurt(ids ...string) {
 	f.t.Helper()
 	for _, id := range ids {
@@ -235,7 +233,7 @@ func (f *framework) unhurt(ids ...string) {
 	}
 }
 
-// evicted waits for a task's end, and wants it to have been preempted.
+// evicted waits for a task to terminate and checks that it was preempted.
 func (f *framework) evicted(id, why string) {
 	f.t.Helper()
 	f.in(mesos.TaskState_TASK_GONE, id)
@@ -244,10 +242,9 @@ func (f *framework) evicted(id, why string) {
 	}
 }
 
-// What role web has reserved and does not use is lent; the tasks that borrow it run
-// on what nobody wants. When web's tasks wait for CPUs, no more is lent at once,
-// and the borrowers are limited, frozen and, the youngest first, evicted. Web loses
-// nothing that it has reserved, and none of its tasks.
+// Resources that role web has reserved but does not use are offered as revocable, and revocable tasks run on idle CPU
+// time. When web's tasks wait for CPU, revocable offers stop immediately, and revocable tasks are throttled, frozen and
+// evicted, youngest first. Web keeps its reservation and all of its tasks.
 func TestLentCPUsAreTakenBackWhenTheirOwnersWait(t *testing.T) {
 	d := lender(t, 1024)
 	web := owner(t, d)
@@ -255,9 +252,8 @@ func TestLentCPUsAreTakenBackWhenTheirOwnersWait(t *testing.T) {
 	if part(o, "cpus", 0.001, true) != nil {
 		t.Fatalf("a framework without the capability is offered %v", o.GetResources())
 	}
-	// Those that will be busy have little weight: the kernel divides that of all containers
-	// among the CPUs as they weigh there, and the borrowers, which weigh nearly nothing, are
-	// to have some of the second beside whatever else wants it.
+	// The busy tasks get a low CPU weight. The kernel divides the total container weight among the CPUs in proportion
+	// to the weights on each, and the nearly weightless revocable tasks must still get time on the second CPU.
 	web.run(o, job(o, "server", waiting+fmt.Sprintf(spinning, 0), part(o, "cpus", 0.02, false), part(o, "mem", 64, false)),
 		job(o, "rival", waiting+fmt.Sprintf(spinning, 0), part(o, "cpus", 0.02, false), part(o, "mem", 64, false)),
 		job(o, "spare", "sleep 100000", part(o, "cpus", 1.76, false), part(o, "mem", 3072, false)))
@@ -280,19 +276,19 @@ func TestLentCPUsAreTakenBackWhenTheirOwnersWait(t *testing.T) {
 	if how := d.idle("server"); how != "" {
 		t.Errorf("the owner's task has the lowest %s", how)
 	}
-	b.wants(0.01, 0, true) // it is taken from the list, and stays open
+	b.wants(0.01, 0, true) // removes the offer from the list without declining it
 	rescinded := b.count(func() int { return b.rescinded })
 
-	// Some of what they use is what they may keep. If that were little, they would be idle
-	// then, and nobody would suffer through them.
+	// Revocable tasks keep a fraction of their usage when throttled. If their usage were low, they would then be nearly
+	// idle and would not interfere with the server.
 	await(t, "the borrowers to keep a CPU busy", func() bool { return d.lending().Now.RevocableUsed.CPUs > 0.8 })
 	burst := time.Now()
 	d.tell(web, "server")
 	d.tell(web, "rival")
-	// The older may never have to: held as low as they are by now, the borrowers can be seen not to
-	// be what the server waits for.
+	// The older task may never be frozen: once throttled this far, the revocable tasks can be ruled out as the cause of
+	// the server's waiting.
 	await(t, "the younger borrower to stand still", func() bool { return d.lending().place("freeze", "young") >= 0 })
-	// The server waits no longer: had it gone on, nobody would be evicted for it.
+	// Stop the contention. If the server kept waiting despite the freeze, no task would be evicted for it.
 	if err := web.session.Kill(t.Context(), &mesos.TaskID{Value: proto.String("rival")}, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -326,11 +322,11 @@ func TestLentCPUsAreTakenBackWhenTheirOwnersWait(t *testing.T) {
 	if n := b.count(func() int { return b.rescinded }); n == rescinded {
 		t.Error("an offer of what is no longer lent was not rescinded")
 	}
-	web.wants(0.02, 0, false) // what was reserved is there for its owner
+	web.wants(0.02, 0, false) // the reservation is still offered to its role
 	web.unhurt("server", "spare")
 }
 
-// scalarOf sums the revocable resources of a kind in an offer, or the others.
+// scalarOf sums the revocable or the non-revocable resources with the given name in an offer.
 func scalarOf(o *mesos.Offer, name string, revocable bool) (sum float64) {
 	for _, r := range o.GetResources() {
 		if r.GetName() == name && (r.GetRevocable() != nil) == revocable {

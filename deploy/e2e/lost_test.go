@@ -13,7 +13,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// An agent that is lost takes its offers with it, and comes back with its tasks.
+// The offers of a lost agent are rescinded, and its tasks are still running when it returns.
 func TestLostAgentReturnsWithItsTasks(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -63,7 +63,7 @@ func (d *daemon) signal(s unix.Signal) {
 	}
 }
 
-// offered waits until the framework holds an offer of host, or none.
+// offered waits until the framework holds an offer from host or, if want is false, holds none.
 func (f *framework) offered(host string, want bool) {
 	f.t.Helper()
 	await(f.t, map[bool]string{true: "an offer of ", false: "the end of the offers of "}[want]+host, func() bool {
@@ -78,8 +78,7 @@ func (f *framework) offered(host string, want bool) {
 	})
 }
 
-// Without a majority nothing is decided and nothing is lost: calls are told so,
-// tasks run on, and one voter that returns is enough.
+// Without a quorum, calls fail with an explanation and tasks keep running. One returning voter restores service.
 func TestMajorityLost(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -126,7 +125,7 @@ func TestMajorityLost(t *testing.T) {
 		t.Errorf("SUBSCRIBED came %d times", n)
 	}
 
-	// After a loss of power nobody that runs has ever heard the one that stays away.
+	// Simulate a power failure, after which no running node has ever had contact with the missing voter.
 	leader.Kill()
 	last.Kill()
 	leader.start()

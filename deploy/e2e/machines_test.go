@@ -24,15 +24,15 @@ import (
 	"muster/offers/mesos"
 )
 
-// machine is a host as its users set it up: muster finds the machine's name, has /var/lib/muster
-// to itself, and takes the default settings, so both APIs of all machines are on 127.0.0.1.
+// machine is a host set up as a user would do it: muster uses the hostname, a private /var/lib/muster and the default
+// settings. Both APIs of every machine therefore listen on 127.0.0.1.
 type machine struct {
 	*host
 	address string
-	daemon  *daemon // as frameworks of the test see it
+	daemon  *daemon // handle for connecting test frameworks
 }
 
-// machines makes a cluster as the README says, args being further arguments of the daemons.
+// machines creates a cluster by following the README. args are extra daemon arguments.
 func machines(t *testing.T, args []string, names ...string) (all []*machine) {
 	t.Helper()
 	dir := t.TempDir()
@@ -44,7 +44,7 @@ func machines(t *testing.T, args []string, names ...string) (all []*machine) {
 	return all
 }
 
-// foundCluster has the first machine found a cluster, and the others join it.
+// foundCluster initializes a cluster on the first machine and joins the others to it.
 func foundCluster(t *testing.T, all []*machine, args ...string) {
 	t.Helper()
 	var token string
@@ -60,7 +60,7 @@ func foundCluster(t *testing.T, all []*machine, args ...string) {
 	}
 }
 
-// newMachine makes one on which muster has never run, plugged into the wan.
+// newMachine creates a machine without muster state and connects it to the wan bridge.
 func newMachine(t *testing.T, dir, name, address string) *machine {
 	t.Helper()
 	m := unplugged(t, dir, name, address)
@@ -78,7 +78,7 @@ func unplugged(t *testing.T, dir, name, address string) *machine {
 	return m
 }
 
-// own runs the command line where the machine's files are.
+// own runs a muster command with the machine's files. The command must succeed.
 func (m *machine) own(args ...string) []byte {
 	m.t.Helper()
 	out, err := m.tries(args...)
@@ -88,7 +88,7 @@ func (m *machine) own(args ...string) []byte {
 	return out
 }
 
-// tries is own for what may fail: the error has what was written to standard error.
+// tries is like own for commands that may fail. The error includes the standard error.
 func (m *machine) tries(args ...string) (out []byte, err error) {
 	err = m.Do(func() (err error) {
 		out, err = m.Command(m.dir, built(m.t), args...).Output()
@@ -116,7 +116,7 @@ func built(t *testing.T) string {
 	return path
 }
 
-// begin runs the daemon; the test's end stops it, and ends what it ran.
+// begin starts the daemon. Test cleanup stops the daemon and its tasks.
 func (m *machine) begin(args ...string) {
 	m.t.Helper()
 	log, err := os.OpenFile(m.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
@@ -143,7 +143,7 @@ func (m *machine) begin(args ...string) {
 	})
 }
 
-// sit is the function of that name, on the machine.
+// sit runs muster in a terminal on the machine.
 func (m *machine) sit(args ...string) (p *typist) {
 	m.t.Helper()
 	if err := m.Do(func() error { p = sit(m.t, 30, 90, args...); return nil }); err != nil {
@@ -152,7 +152,7 @@ func (m *machine) sit(args ...string) (p *typist) {
 	return p
 }
 
-// beside runs the command line on the machine, beside the test.
+// beside starts a muster command in the background on the machine.
 func (m *machine) beside(args ...string) (p *program) {
 	m.t.Helper()
 	if err := m.Do(func() error { p = begin(m.t, args...); return nil }); err != nil {
@@ -161,7 +161,7 @@ func (m *machine) beside(args ...string) (p *program) {
 	return p
 }
 
-// settle waits until all machines know a leader with whom all agents are registered.
+// settle waits until all machines agree on a leader and all agents are registered with it.
 func settle(t *testing.T, all []*machine) (leader *machine) {
 	t.Helper()
 	await(t, "the machines to settle", func() bool {
@@ -180,7 +180,7 @@ func settle(t *testing.T, all []*machine) (leader *machine) {
 	return leader
 }
 
-// types runs the command line on the machine, which reads stdin, and returns what it wrote, or why it failed.
+// types runs a muster command on the machine with the given stdin, and returns its output or its error text.
 func (m *machine) types(stdin string, args ...string) string {
 	m.t.Helper()
 	c := exec.Command(binary, args...)
@@ -193,7 +193,7 @@ func (m *machine) types(stdin string, args ...string) string {
 	return string(out) + errorText(err)
 }
 
-// reads returns what the machine's API has at a path.
+// reads fetches path from the machine's API.
 func (m *machine) reads(path string) string {
 	m.t.Helper()
 	c, err := m.daemon.Client(client.Config{Principal: os.Getenv("MUSTER_PRINCIPAL"), Secret: os.Getenv("MUSTER_SECRET")})
@@ -213,7 +213,8 @@ func (m *machine) reads(path string) string {
 	return string(text)
 }
 
-// occupy has each machine run two tasks, its own by name: one that says so, and a shell at a terminal.
+// occupy launches two tasks on each machine, named after it: one prints the machine's name, and the other is a shell
+// with a TTY.
 func occupy(t *testing.T, f *framework, all []*machine) {
 	t.Helper()
 	for _, m := range all {
@@ -229,7 +230,7 @@ func occupy(t *testing.T, f *framework, all []*machine) {
 	for _, m := range all {
 		f.in(mesos.TaskState_TASK_RUNNING, "of-"+m.name, "shell-"+m.name)
 	}
-	// The rest is for others.
+	// Release the remaining resources to other frameworks.
 	if err := f.session.Suppress(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -240,14 +241,14 @@ func occupy(t *testing.T, f *framework, all []*machine) {
 	}
 }
 
-// outstanding are the offers that nobody has taken.
+// outstanding returns the offers that have not been used.
 func (f *framework) outstanding() map[string]*mesos.Offer {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return maps.Clone(f.offers)
 }
 
-// TestEveryMachineReachesTheTasksOfAll: with default settings, by every command that is about a task or an agent.
+// With default settings, every task and agent command works from every machine for the tasks of every other.
 func TestEveryMachineReachesTheTasksOfAll(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -261,7 +262,7 @@ func TestEveryMachineReachesTheTasksOfAll(t *testing.T) {
 	commands := []struct {
 		name string
 		do   func(from *machine, of string) string
-		want string // in which % is the machine that is meant
+		want string // % stands for the target machine
 	}{
 		{"logs", func(m *machine, of string) string { return m.types("", "logs", "of-"+of) }, "out of %\n"},
 		{"logs --stderr", func(m *machine, of string) string { return m.types("", "logs", "--stderr", "of-"+of) }, "error of %\n"},
@@ -291,7 +292,7 @@ func TestEveryMachineReachesTheTasksOfAll(t *testing.T) {
 			}
 		}
 	}
-	if got := all[1].reads("/muster/v1/explain?framework=" + f.id() + "&agent=aachen"); !strings.Contains(got, `"frameworks":[{`) { // there are few in a second
+	if got := all[1].reads("/muster/v1/explain?framework=" + f.id() + "&agent=aachen"); !strings.Contains(got, `"frameworks":[{`) { // these requests are rate-limited
 		t.Errorf("explain: %s", got)
 	}
 	t.Run("streams", func(t *testing.T) {
@@ -314,7 +315,7 @@ func TestEveryMachineReachesTheTasksOfAll(t *testing.T) {
 		}
 	})
 	t.Run("run --follow", func(t *testing.T) {
-		most := fmt.Sprint(0.6 * float64(runtime.NumCPU())) // so that each machine has one
+		most := fmt.Sprint(0.6 * float64(runtime.NumCPU())) // forces one task per machine
 		for _, from := range all {
 			got := from.types("", "run", "--follow", "-n", "3", "--cpus", most, "--mem", "32", "--shell", "--", "echo ran; exec sleep 0.1")
 			if strings.Count(got, "ran\n") != 3 {
@@ -337,7 +338,7 @@ func TestEveryMachineReachesTheTasksOfAll(t *testing.T) {
 				t.Errorf("%s deactivated %s, and %s has %q", from.name, to, other.name, got)
 			}
 			from.must("reactivate", to)
-			if got := from.types("", "stop", "--no-wait", "shell-"+to); got != "shell-"+to+" stopping\n" { // a shell takes its time
+			if got := from.types("", "stop", "--no-wait", "shell-"+to); got != "shell-"+to+" stopping\n" { // the shell is slow to exit
 				t.Errorf("stop at %s of a task of %s: %q", from.name, to, got)
 			}
 		}
@@ -368,8 +369,8 @@ func TestEveryMachineReachesTheTasksOfAll(t *testing.T) {
 	})
 }
 
-// TestAMachineThatDiesIsMissed: what was connected with it ends and says why; and though it led, all tell at once
-// that it is awaited, and what it ran.
+// When a machine dies, sessions connected to it close with a reason. Even if it was the leader, all nodes immediately
+// list it as waiting to re-register, along with its tasks.
 func TestAMachineThatDiesIsMissed(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -384,7 +385,7 @@ func TestAMachineThatDiesIsMissed(t *testing.T) {
 		m, err := rest[0].daemon.Members(t.Context())
 		return err == nil && len(m.Voters()) == 3
 	})
-	most := fmt.Sprint(0.6 * float64(runtime.NumCPU())) // so that each machine has one
+	most := fmt.Sprint(0.6 * float64(runtime.NumCPU())) // forces one task per machine
 	rest[0].must("run", "-n", "3", "--name", "past", "--cpus", most, "--mem", "32", "--", "sleep", "0.1")
 	ended := func(when string) {
 		t.Helper()
@@ -430,7 +431,7 @@ func TestAMachineThatDiesIsMissed(t *testing.T) {
 		t.Errorf("after its return: %q", got)
 	}
 	ended("after its return")
-	// A machine whose cable is pulled says nothing more, not even that it ends.
+	// A partitioned machine cannot even close its connections.
 	session = rest[0].beside("exec", "of-"+dies.name, "--", "sh", "-c", "echo begun; exec sleep 1000")
 	await(t, "the command", func() bool { return session.out.String() == "begun\n" })
 	dies.cut(netip.MustParseAddr(rest[0].address), netip.MustParseAddr(rest[1].address))
@@ -439,8 +440,7 @@ func TestAMachineThatDiesIsMissed(t *testing.T) {
 	}
 }
 
-// TestAgentsWantTheirCredentialsFromAfar: by way of another node a principal may do to an agent what
-// it may do there, and nobody else anything.
+// An agent enforces the same credentials and ACLs for requests that are forwarded by another node.
 func TestAgentsWantTheirCredentialsFromAfar(t *testing.T) {
 	if isolatetest.InOwnNetwork(t) {
 		return

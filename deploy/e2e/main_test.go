@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	leaving = 20 * time.Second // how long the traces of other tests on the machine may take to vanish
+	leaving = 20 * time.Second // time allowed for other tests on this machine to clean up
 	glance  = 20 * time.Millisecond
 )
 
-// TestMain fails the run if it left anything on the machine that was not there before.
+// TestMain fails the run if the tests leak anything on the machine.
 func TestMain(m *testing.M) {
 	if os.Getenv(withoutPrograms) != "" {
 		fmt.Fprintln(os.Stderr, becomeWithoutPrograms(os.Args[1:]))
@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// remaining is what was not there before and stays.
+// remaining returns the traces that are not in before and do not disappear in time.
 func remaining(before map[string]bool) map[string]bool {
 	left := traces()
 	for what := range before {
@@ -53,14 +53,14 @@ func remaining(before map[string]bool) map[string]bool {
 	return left
 }
 
-// traces lists what muster may leave on a machine.
+// traces lists the host resources that muster could leak.
 func traces() map[string]bool {
 	found := map[string]bool{}
 	processes(found)
 	mounts(found)
 	cgroups(found)
 	names := func(what, pattern string) {
-		list, _ := filepath.Glob(pattern) // the pattern is good
+		list, _ := filepath.Glob(pattern) // the pattern is valid
 		for _, name := range list {
 			found[what+" "+name] = true
 		}
@@ -68,7 +68,7 @@ func traces() map[string]bool {
 	names("interface", "/sys/class/net/muster*")
 	names("network namespace", "/run/netns/*")
 	names("directory", filepath.Join(os.TempDir(), "muster-dev-*"))
-	if rules, err := exec.Command("nft", "list", "ruleset").Output(); err == nil { // where there is nft
+	if rules, err := exec.Command("nft", "list", "ruleset").Output(); err == nil { // nft may not be installed
 		for line := range strings.Lines(string(rules)) {
 			if strings.Contains(line, "muster") {
 				found["nftables "+strings.TrimSpace(line)] = true
@@ -78,16 +78,16 @@ func traces() map[string]bool {
 	return found
 }
 
-// tests is where the directories of this and other tests lie.
+// tests is the path prefix of all tests' temporary directories.
 var tests = filepath.Join(os.TempDir(), "Test")
 
 // processes finds the daemons of this checkout, and the shims of tests.
 func processes(found map[string]bool) {
 	own, err := filepath.Abs(binary)
 	if err != nil {
-		panic(err) // no working directory: nothing can be tested
+		panic(err) // the tests cannot run without a working directory
 	}
-	list, _ := filepath.Glob("/proc/[0-9]*") // a process may end meanwhile
+	list, _ := filepath.Glob("/proc/[0-9]*") // processes may exit concurrently
 	for _, p := range list {
 		exe, _ := os.Readlink(filepath.Join(p, "exe"))
 		args := arguments(p)
@@ -97,13 +97,13 @@ func processes(found map[string]bool) {
 	}
 }
 
-// arguments are those of the process in /proc, "" if it has ended.
+// arguments returns the command line of a /proc/PID directory, or "" if the process has exited.
 func arguments(process string) string {
 	text, _ := os.ReadFile(filepath.Join(process, "cmdline"))
 	return strings.TrimSpace(strings.ReplaceAll(string(text), "\x00", " "))
 }
 
-// others are the arguments of all processes that are not about tests.
+// others returns the command lines of all processes that are unrelated to tests.
 func others() string {
 	var all strings.Builder
 	list, _ := filepath.Glob("/proc/[0-9]*")
@@ -127,14 +127,13 @@ func mounts(found map[string]bool) {
 	}
 }
 
-// cgroups finds the cgroups of containers, but those of other packages' tests and
-// those that the shim of another cluster on this machine holds, and the one that
-// contains them where it is empty: it is to go with the last of them.
+// cgroups finds container cgroups, except those of other packages' tests and of other clusters on this machine. It also
+// reports an empty parent cgroup, which should be removed with its last container.
 func cgroups(found map[string]bool) {
 	held := others()
 	_ = filepath.WalkDir("/sys/fs/cgroup", func(p string, d fs.DirEntry, err error) error {
 		if err != nil || !d.IsDir() {
-			return nil // cgroups of others come and go
+			return nil // unrelated cgroups may be removed concurrently
 		}
 		name := filepath.Base(p)
 		container := filepath.Base(filepath.Dir(p)) == "muster" && name != ".shims" && !strings.HasPrefix(name, "test-")

@@ -28,7 +28,7 @@ func (d *daemon) newToken(args ...string) (t token) {
 	return t
 }
 
-// join makes a member in a directory of its own, and starts no daemon.
+// join joins a new member in a temporary directory without starting its daemon.
 func (d *daemon) join(text string) (dir string, err error) {
 	dir = filepath.Join(d.t.TempDir(), "node")
 	_, err = command("join", text, "--dir", dir, "--no-mdns", "--name", "newcomer")
@@ -70,7 +70,7 @@ func TestTokensHaveBounds(t *testing.T) {
 	refused(revoked.Token, "revoked")
 	var list []token
 	parse(t, d.muster("token", "list", "--api", d.API(), "-o", "json"), &list)
-	if len(list) != 1 { // that of the founding
+	if len(list) != 1 { // only the token from `muster init`
 		t.Errorf("listed: %+v", list)
 	}
 	d.muster("token", "revoke", list[0].ID, "--api", d.API())
@@ -94,7 +94,7 @@ func TestEventsTellOfTokensAndTheAuthority(t *testing.T) {
 		await(t, what, func() bool { return strings.Contains(told.out.String(), what) })
 	}
 	await(t, "events of tokens", func() bool {
-		d.newToken() // until it watches
+		d.newToken() // generate events until the watcher has subscribed
 		return strings.Contains(told.out.String(), "TOKEN_ADDED")
 	})
 	once := d.newToken()
@@ -110,8 +110,7 @@ func TestEventsTellOfTokensAndTheAuthority(t *testing.T) {
 	}
 }
 
-// TestANodeLeavesAndAnotherIsShutOut: what votes hands that over, and leaves no trace;
-// what was removed by force is served by nobody.
+// A voter that leaves hands over its vote and is removed completely. A forcibly removed node is rejected by all others.
 func TestANodeLeavesAndAnotherIsShutOut(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 4)
@@ -153,7 +152,7 @@ func TestANodeLeavesAndAnotherIsShutOut(t *testing.T) {
 	}
 }
 
-// TestALeaderIsShutOutByForce: it may be stolen, so nobody can have it leave.
+// A leader can be removed without its cooperation, because its machine may have been stolen.
 func TestALeaderIsShutOutByForce(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -193,7 +192,7 @@ func TestALeaderIsShutOutByForce(t *testing.T) {
 	}
 }
 
-// TestANodeChangesItsNameAndRole: tasks that it has are known until they end, and it gets no other.
+// After a node changes its name and role, its existing tasks are tracked until they exit, and it gets no new ones.
 func TestANodeChangesItsNameAndRole(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
@@ -219,8 +218,7 @@ func TestANodeChangesItsNameAndRole(t *testing.T) {
 	f.in(mesos.TaskState_TASK_KILLED, "left")
 }
 
-// TestTheQuorumIsNotGivenAway: a voter is shut out only where the others are a quorum
-// without it, and the last node that may vote does not leave.
+// A voter can be removed only if the others form a quorum without it. The last node that can vote cannot leave.
 func TestTheQuorumIsNotGivenAway(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -231,7 +229,7 @@ func TestTheQuorumIsNotGivenAway(t *testing.T) {
 		return err
 	}
 	await(t, "the refusal to remove the second of two", func() bool {
-		leader := c.settled() // it may change
+		leader := c.settled() // the leader may change
 		err := remove(c.other(leader), leader, "--force")
 		if err == nil {
 			t.Fatal("the second voter of two that answer was removed")
@@ -255,10 +253,10 @@ func TestTheQuorumIsNotGivenAway(t *testing.T) {
 	if _, err := command("leave", "--api", last.API()); err == nil || !strings.Contains(err.Error(), "no other member that may vote answers") {
 		t.Errorf("the last one leaves: %v", err)
 	}
-	last.newToken() // it still decides
+	last.newToken() // it can still commit
 }
 
-// TestADrainedNodeGivesUpTheLead: who is to be out of service does not decide meanwhile.
+// A leader that is drained for maintenance transfers its leadership.
 func TestADrainedNodeGivesUpTheLead(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -317,7 +315,7 @@ func TestDoctorNamesWhatIsWrong(t *testing.T) {
 	}
 }
 
-// TestACopyOfTheLeadersDiskIsTurnedAway: both machines have one identity, and the copy has the leader's log.
+// A node started from a copy of the leader's disk is rejected, although it has the leader's identity and log.
 func TestACopyOfTheLeadersDiskIsTurnedAway(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -328,7 +326,7 @@ func TestACopyOfTheLeadersDiskIsTurnedAway(t *testing.T) {
 	}
 	twin := *leader.Daemon
 	twin.IP, twin.Dir, twin.Log = leader.IP[:strings.LastIndex(leader.IP, ".")]+".9", leader.Dir+"-copy", leader.Log+"-copy"
-	twin.Args = append(slices.Clone(twin.Args), "--bootstrap", c.other(leader).IP+":5055") // the leader may not have stored yet whom it met
+	twin.Args = append(slices.Clone(twin.Args), "--bootstrap", c.other(leader).IP+":5055") // the leader may not have stored its peers yet
 	if out, err := exec.Command("cp", "-a", leader.Dir, twin.Dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
@@ -348,7 +346,7 @@ func TestACopyOfTheLeadersDiskIsTurnedAway(t *testing.T) {
 	}
 }
 
-// TestALostQuorumIsNotTakenForOne: nobody announces that there is no leader any more.
+// Nodes detect the loss of a quorum themselves, because no leader is left to announce it.
 func TestALostQuorumIsNotTakenForOne(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// without says of the metrics that Mesos documents why some have no meaning here, by what their names begin with.
+// without maps prefixes of documented Mesos metrics to the reason why they are absent here.
 var without = map[string]string{
 	"resource_providers/":                 "agents have no providers of CSI volumes",
 	"volume_gid_manager/":                 "a task's user owns its volumes",
@@ -18,8 +18,8 @@ var without = map[string]string{
 	"containerizer/mesos/provisioner/":    "likewise",
 }
 
-// documentedMetrics checks that a node tells all metrics of docs/monitoring.md, of the cluster by its leader's word. There is a
-// framework with a task, and a role with a quota.
+// documentedMetrics checks that a node exports all metrics in Mesos's docs/monitoring.md; cluster-wide values come from
+// the leader. It needs a framework with a task and a role with a quota.
 func documentedMetrics(t *testing.T, d *daemon) {
 	t.Helper()
 	documented, err := os.ReadFile("testdata/mesos-metrics.txt")

@@ -14,7 +14,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// TestTasksFindEachOtherByName: with default settings, from the machine's network and from one of their own.
+// With default settings, task names resolve both on the host network and on a container network.
 func TestTasksFindEachOtherByName(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {

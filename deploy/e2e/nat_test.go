@@ -18,25 +18,25 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-// host is a machine: a network namespace, and the daemon that runs in it.
+// host is a network namespace and the daemon that runs in it.
 type host struct {
 	*hosts.Host
 	t        *testing.T
 	name     string
 	dir, log string
-	args     []string // of the daemon, besides those that all have
-	mdns     bool     // it looks for members on its network
+	args     []string // extra daemon arguments
+	mdns     bool     // enables mDNS discovery
 	cmd      *exec.Cmd
 }
 
-// newHost makes a machine without a network; it ends with the test.
+// newHost creates an unconnected host, which is released when the test ends.
 func newHost(t *testing.T, dir, name string) *host {
 	t.Helper()
 	h, err := hosts.New(dir, name)
 	return keep(t, h, err, dir)
 }
 
-// router makes a host that hides a site behind its own address.
+// router creates a NAT router with the given public address.
 func router(t *testing.T, dir, name, address string) *host {
 	t.Helper()
 	h, err := hosts.Router(dir, name, address, "wan")
@@ -56,8 +56,7 @@ func keep(t *testing.T, h *hosts.Host, err error, dir string) *host {
 	return &host{Host: h, t: t, name: h.Name, dir: filepath.Join(dir, h.Name), log: filepath.Join(dir, h.Name+".log")}
 }
 
-// wan is the switch that all sites and public hosts are plugged into, in the
-// namespace of the test.
+// wan creates the bridge that connects all routers and public hosts, in the test's network namespace.
 func wan(t *testing.T) {
 	t.Helper()
 	if err := hosts.Bridge("wan", ""); err != nil {
@@ -65,7 +64,7 @@ func wan(t *testing.T) {
 	}
 }
 
-// plug is hosts.Host.Plug; at is nil for what is in the test's namespace.
+// plug calls hosts.Host.Plug. A nil at selects a bridge in the test's namespace.
 func (h *host) plug(device, cidr, via string, at *host, bridge string) {
 	h.t.Helper()
 	var there *hosts.Host
@@ -77,7 +76,7 @@ func (h *host) plug(device, cidr, via string, at *host, bridge string) {
 	}
 }
 
-// muster runs the command line on the host.
+// muster runs a muster command on the host.
 func (h *host) muster(args ...string) (out []byte, err error) {
 	err = h.Do(func() error {
 		out, err = cluster.Run(h.t.Context(), binary, args...)
@@ -103,7 +102,7 @@ func (h *host) tail() string {
 	return string(text[max(0, len(text)-4000):])
 }
 
-// start runs the daemon; the test's end stops it.
+// start starts the daemon. Test cleanup stops it.
 func (h *host) start(cpus int) {
 	h.t.Helper()
 	log, err := os.Create(h.log)
@@ -132,14 +131,14 @@ func (h *host) start(cpus int) {
 	})
 }
 
-// kill ends the daemon as a crash does.
+// kill simulates a daemon crash.
 func (h *host) kill() {
 	_ = h.cmd.Process.Kill()
 	_ = h.cmd.Wait()
 	h.cmd = nil
 }
 
-// members are as the host tells, none while it does not answer.
+// members returns the host's view of the membership, which is empty if the daemon does not respond.
 func (h *host) members(args ...string) (m cluster.Members) {
 	if out, err := h.muster(append([]string{"nodes", "-o", "json"}, args...)...); err != nil || json.Unmarshal(out, &m) != nil {
 		return cluster.Members{}
@@ -147,7 +146,7 @@ func (h *host) members(args ...string) (m cluster.Members) {
 	return m
 }
 
-// sees says whether the host knows a leader and that exactly these nodes are alive.
+// sees reports whether the host knows a leader and considers exactly the named nodes alive.
 func (h *host) sees(names []string, args ...string) bool {
 	m := h.members(args...)
 	var alive []string
@@ -160,7 +159,7 @@ func (h *host) sees(names []string, args ...string) bool {
 	return slices.Contains(alive, m.LeaderName()) && slices.Equal(alive, names)
 }
 
-// Two sites hide behind NATs that let nothing in, with the same addresses inside.
+// Two sites use the same private addresses, behind NATs that block incoming connections.
 func TestSitesBehindNATAreOneCluster(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -206,8 +205,8 @@ func TestSitesBehindNATAreOneCluster(t *testing.T) {
 	crosses(t, a[1])
 }
 
-// TestSitesBehindNATPunchThrough: two sites whose NATs keep a port get a connection of
-// their own; one whose NAT gives each connection another port stays with the relay.
+// Two sites with port-preserving NATs connect directly by hole punching. A site behind a symmetric NAT keeps using the
+// relay.
 func TestSitesBehindNATPunchThrough(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -248,7 +247,7 @@ func TestSitesBehindNATPunchThrough(t *testing.T) {
 	whole(t, all, "a-1", "b-1", "c-1", "public")
 }
 
-// public makes hosts on the switch, numbered from 1, that form one cluster.
+// public creates a cluster of hosts on the wan bridge, with addresses numbered from 1.
 func public(t *testing.T, args []string, names ...string) (all []*host, addresses []netip.Addr) {
 	t.Helper()
 	dir := t.TempDir()
@@ -276,7 +275,7 @@ func public(t *testing.T, args []string, names ...string) (all []*host, addresse
 	return all, addresses
 }
 
-// cut has a host and others not hear each other.
+// cut partitions the host from the given addresses in both directions.
 func (h *host) cut(others ...netip.Addr) {
 	h.t.Helper()
 	if err := h.Cut(others, others); err != nil {
@@ -284,8 +283,7 @@ func (h *host) cut(others ...netip.Addr) {
 	}
 }
 
-// TestSitesThatLoseEachOtherMeetByAThird: the leader and another site do not hear each
-// other any more, and a third hears both.
+// When the leader and another site are partitioned, they connect through a third site that reaches both.
 func TestSitesThatLoseEachOtherMeetByAThird(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -298,20 +296,20 @@ func TestSitesThatLoseEachOtherMeetByAThird(t *testing.T) {
 	crosses(t, all[0])
 }
 
-// TestALeaderThatReachesFewHandsOver: the same where nobody relays, for all say that they
-// can be dialled.
+// A leader that reaches few nodes transfers its leadership. There are no relays, because all nodes are configured as
+// publicly reachable.
 func TestALeaderThatReachesFewHandsOver(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
 	}
 	all, addresses := public(t, []string{"--reachability", "public", "--heartbeat", "300ms"}, "a-1", "a-2", "b-1", "b-2", "b-3")
-	// leader is the number of the one that they name, -1 without one.
+	// leader returns the index of the leader in all, or -1.
 	leader := func(m cluster.Members) int {
 		return slices.IndexFunc(all, func(h *host) bool { return h.name == m.LeaderName() })
 	}
 	var lost []netip.Addr
-	var from, hub int // the leader, and the voter that hears it
+	var from, hub int // the leader, and the voter that stays connected to it
 	await(t, "three voters", func() bool {
 		m := all[0].members()
 		from = leader(m)
@@ -330,8 +328,7 @@ func TestALeaderThatReachesFewHandsOver(t *testing.T) {
 	crosses(t, all[hub])
 }
 
-// TestMembersFindEachOtherOnTheirNetwork: by multicast DNS a node joins, and one that
-// remembers nobody returns, though the addresses that they were given lead nowhere.
+// With mDNS, a node can join and a node without stored peers can rejoin, even though their known addresses are stale.
 func TestMembersFindEachOtherOnTheirNetwork(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -345,7 +342,7 @@ func TestMembersFindEachOtherOnTheirNetwork(t *testing.T) {
 	b.plug("eth0", "198.18.0.2/24", "", nil, "wan")
 	var founded struct{ Token string }
 	parse(t, a.must("init", "--dir", a.dir, "--name", a.name, "-o", "json"), &founded)
-	// The founder moves before anybody has met it.
+	// The first node changes its address before any peer has connected.
 	if err := a.Readdress("eth0", "198.18.0.3/24"); err != nil {
 		t.Fatal(err)
 	}
@@ -364,7 +361,7 @@ func TestMembersFindEachOtherOnTheirNetwork(t *testing.T) {
 	a.start(1)
 	b.start(4)
 	whole(t, []*host{a, b}, "a-1", "b-1")
-	// Both are given other addresses while they run, which libp2p looks at once a minute.
+	// Both addresses change while the daemons run. libp2p checks its addresses once a minute.
 	if err := a.Readdress("eth0", "198.18.0.6/24"); err != nil {
 		t.Fatal(err)
 	}
@@ -379,7 +376,7 @@ func TestMembersFindEachOtherOnTheirNetwork(t *testing.T) {
 	whole(t, []*host{a, b}, "a-1", "b-1")
 }
 
-// via is how the host is connected with a node.
+// via returns how the host is connected to the named node.
 func (h *host) via(name string) string {
 	out, err := h.muster("nodes", "-o", "json")
 	if err != nil {
@@ -397,7 +394,7 @@ func (h *host) via(name string) string {
 	return ""
 }
 
-// whole waits until all see each other.
+// whole waits until every host sees exactly the named nodes.
 func whole(t *testing.T, all []*host, names ...string) {
 	t.Helper()
 	for _, h := range all {
@@ -405,7 +402,7 @@ func whole(t *testing.T, all []*host, names ...string) {
 	}
 }
 
-// crosses runs a task from a host of site a which fits nowhere but on site b's.
+// crosses submits a task at site a that fits only on the host at site b.
 func crosses(t *testing.T, from *host) {
 	t.Helper()
 	out := from.must("run", "--cpus", "3", "--mem", "32", "-o", "json", "--", "true")

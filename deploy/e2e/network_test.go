@@ -18,14 +18,14 @@ import (
 	"muster/offers/mesos"
 )
 
-// in joins a task to networks.
+// in attaches a task to networks.
 func in(networks ...*mesos.NetworkInfo) func(*mesos.TaskInfo) {
 	return func(info *mesos.TaskInfo) {
 		info.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: networks}
 	}
 }
 
-// withPorts gives a task ports of the host.
+// withPorts gives a task a range of host ports.
 func withPorts(begin, end uint64) func(*mesos.TaskInfo) {
 	return func(info *mesos.TaskInfo) {
 		info.Resources = append(info.Resources, &mesos.Resource{
@@ -35,13 +35,13 @@ func withPorts(begin, end uint64) func(*mesos.TaskInfo) {
 	}
 }
 
-// serving answers every connection to the port with what it is told and who asks.
+// serving returns a command that replies to every connection on port with answer and the client's address.
 func serving(port int, answer string) string {
 	return fmt.Sprintf(`exec perl -MIO::Socket::INET -e '$s = IO::Socket::INET->new(Listen => 5, LocalPort => %d, ReuseAddr => 1) or die "listen: $!";
 $| = 1; print "serving\n"; while ($c = $s->accept) { print $c "%s to ".$c->peerhost; close $c }'`, port, answer)
 }
 
-// asking prints what each address answers, and what keeps it from answering.
+// asking returns a command that prints each address's reply or connection error.
 func asking(addresses ...string) string {
 	return fmt.Sprintf(`exec perl -MIO::Socket::INET -e 'for (@ARGV) { $s = IO::Socket::INET->new(PeerAddr => $_, Timeout => 2);
 print "$_: ", $s ? join("", <$s>) : "no: $@", "\n" }' %s`, strings.Join(addresses, " "))
@@ -57,8 +57,7 @@ func hear(at string) (string, error) {
 	return string(body), err
 }
 
-// plugin is a CNI plugin that waits for the file go before it answers for the first time, and
-// takes nothing down while there is the file stuck.
+// plugin is a CNI plugin. ADD blocks until the file "go" exists, and DEL fails while the file "stuck" exists.
 const plugin = `#!/bin/sh
 echo "$CNI_COMMAND" >> %[1]s/calls
 [ "$CNI_COMMAND" = DEL ] && { [ ! -e %[1]s/stuck ]; exit; }
@@ -100,7 +99,7 @@ func TestTasksInNetworksOfTheirOwn(t *testing.T) {
 		left, err := os.ReadDir(filepath.Join(d.Dir, "networks"))
 		mounts, _ := os.ReadFile("/proc/self/mounts")
 		devices, _ := net.Interfaces()
-		return err == nil && len(left) == 0 && !strings.Contains(string(mounts), d.Dir) && len(devices) == 2 // lo and the cable
+		return err == nil && len(left) == 0 && !strings.Contains(string(mounts), d.Dir) && len(devices) == 2 // lo and the link to the other host
 	})
 }
 
@@ -133,7 +132,7 @@ func mappedPort(t *testing.T, d *daemon, f *framework, other isolatetest.OtherHo
 	if err != nil {
 		t.Errorf("from another host: %v", err)
 	}
-	// Another container reaches it, but not what listens on loopback addresses.
+	// Another container can reach the task, but not the host's loopback listeners.
 	gateway := strings.TrimSuffix(address, address[strings.LastIndex(address, "."):]) + ".1"
 	f.launchOne("peer", asking("10.9.0.1:31000", address+":80", d.API(), "127.0.0.1:5050", gateway+":5050", "10.9.0.1:5051")+"; cat /etc/hosts",
 		in(&mesos.NetworkInfo{Name: proto.String("muster")}))

@@ -13,7 +13,7 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// stubborn ignores what asks it to end.
+// stubborn is a command that ignores SIGTERM.
 const stubborn = "trap '' TERM; while :; do sleep 1; done"
 
 func TestDrainingOutlivesItsLeader(t *testing.T) {
@@ -52,7 +52,7 @@ func TestMachinesGoDownAndComeUp(t *testing.T) {
 	f.in(mesos.TaskState_TASK_RUNNING, ids...)
 	api := []string{"--api", leader.API()}
 	leader.muster(append([]string{"maintenance", "schedule", other.IP, "--at", "1h", "--for", "30m"}, api...)...)
-	var asked *mesos.InverseOffer // the newest that was answered: another leader asks anew
+	var asked *mesos.InverseOffer // latest inverse offer that was accepted; a new leader sends another
 	await(t, "the answer in the status", func() bool {
 		f.mu.Lock()
 		last := f.inverse

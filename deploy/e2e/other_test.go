@@ -9,11 +9,11 @@ import (
 	"testing"
 )
 
-// otherVersion is the commit that ends the version of otherMuster.
+// otherVersion is the commit suffix in the version of otherMuster.
 const otherVersion = "other"
 
-// otherMuster is a second program of the same sources: it is of another version, and it
-// and its shims can be told to die at a step.
+// otherMuster returns a second binary built from the same sources, with a different version and with crash points
+// enabled in the daemon and its shims.
 func otherMuster(t *testing.T) string {
 	t.Helper()
 	program, err := buildOther()
@@ -29,7 +29,7 @@ var buildOther = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	top, program, shim, overlay := filepath.Dir(bin), filepath.Join(bin, "muster-other"), filepath.Join(bin, "muster-other-shim"), filepath.Join(bin, "muster-other.json")
-	// The shim of the program under test stays where it is embedded from.
+	// Use a build overlay so that the embedded shim of the main binary is not overwritten.
 	replace := fmt.Sprintf(`{"Replace":{%q:%q}}`, filepath.Join(top, "cmd/muster/embedded/muster-shim"), shim)
 	if err := os.WriteFile(overlay, []byte(replace), 0o644); err != nil {
 		return "", err

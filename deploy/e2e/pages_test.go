@@ -11,9 +11,9 @@ import (
 	"muster/isolate/isolatetest"
 )
 
-// look opens a window of a browser, and keeps a picture of what it showed last where MUSTER_PICTURES says.
+// look opens a browser window. If MUSTER_PICTURES names a directory, a final screenshot is saved there.
 func look(t *testing.T, width, height int) *browser.Browser {
-	b, err := browser.Start(context.WithoutCancel(t.Context()), width, height) // until the test is cleaned up
+	b, err := browser.Start(context.WithoutCancel(t.Context()), width, height) // the browser must live until cleanup
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +30,7 @@ func look(t *testing.T, width, height int) *browser.Browser {
 	return b
 }
 
-// visitor is somebody who has nothing but the pages of one node.
+// visitor is a user who has access only to one node's web UI.
 type visitor struct {
 	*browser.Browser
 	t  *testing.T
@@ -44,7 +44,7 @@ func (o *visitor) must(err error) {
 	}
 }
 
-// asks goes from the overview by clicks, three at most, to where the answer is seen.
+// asks starts at the overview, follows at most three clicks, and expects the answer on the page.
 func (o *visitor) asks(question string, clicks []string, answer ...string) {
 	o.t.Run(question, func(t *testing.T) {
 		at := &visitor{o.Browser, t, o.at}
@@ -102,7 +102,7 @@ func TestPages(t *testing.T) {
 	o.logsIn()
 }
 
-// works finds a task by its name, types into a terminal beside it, and ends it.
+// works searches for a task by name, opens a terminal in it, and stops it.
 func (o *visitor) works() {
 	o.must(o.Type("/speaker" + browser.Enter))
 	o.must(o.Click("Terminal"))
@@ -115,7 +115,7 @@ func (o *visitor) works() {
 	o.must(o.Sees("killed by operator"))
 }
 
-// deploys looks after a service and a job.
+// deploys manages a service and a job in the web UI.
 func (o *visitor) deploys() {
 	for kind, definition := range map[string]string{
 		"service": `{"id": "/shop/web", "cmd": "sleep 1000", "cpus": 0.1, "mem": 32}`,
@@ -129,7 +129,7 @@ func (o *visitor) deploys() {
 	o.asks("does the backup work", []string{"Jobs", "backup", "Run now"}, "succeeded")
 }
 
-// logsIn shows that a node with credentials tells nothing before it has them.
+// logsIn checks that a node that requires credentials shows nothing before login.
 func (o *visitor) logsIn() {
 	secrets := filepath.Join(o.t.TempDir(), "secrets")
 	o.must(os.WriteFile(secrets, []byte("ops sesame\n"), 0o600))
@@ -144,5 +144,5 @@ func (o *visitor) logsIn() {
 			o.must(o.Sees("do not fit"))
 		}
 	}
-	o.must(o.Sees("shop_web", "Log out ops")) // of all tasks this one comes back if it was on the lost node
+	o.must(o.Sees("shop_web", "Log out ops")) // this task is replaced even if it ran on the lost node
 }

@@ -16,7 +16,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// group launches tasks as a pod, each with a command; mend may change them.
+// group launches a pod with one task per command. The mend functions can modify the tasks.
 func (f *framework) group(executor string, commands map[string]string, mend ...func(*mesos.TaskInfo)) {
 	f.t.Helper()
 	o := f.offer("")
@@ -33,7 +33,7 @@ func (f *framework) group(executor string, commands map[string]string, mend ...f
 	}
 }
 
-// podOf launches tasks in a pod.
+// podOf returns an operation that launches the tasks as a pod.
 func podOf(o *mesos.Offer, executor string, infos ...*mesos.TaskInfo) *mesos.Offer_Operation {
 	e := &mesos.ExecutorInfo{Type: mesos.ExecutorInfo_DEFAULT.Enum(), ExecutorId: &mesos.ExecutorID{Value: &executor}}
 	for name, v := range map[string]float64{"cpus": 0.05, "mem": 32, "disk": 10} {
@@ -44,7 +44,7 @@ func podOf(o *mesos.Offer, executor string, infos ...*mesos.TaskInfo) *mesos.Off
 		Executor: e, TaskGroup: &mesos.TaskGroupInfo{Tasks: infos}}}
 }
 
-// share shows a directory of the executor's sandbox as /mnt/mesos/sandbox/shared.
+// share mounts a directory of the executor's sandbox at /mnt/mesos/sandbox/shared.
 func share(info *mesos.TaskInfo) {
 	info.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: []*mesos.Volume{{
 		Mode: mesos.Volume_RW.Enum(), ContainerPath: proto.String("shared"), Source: &mesos.Volume_Source{
@@ -52,14 +52,13 @@ func share(info *mesos.TaskInfo) {
 				Type: mesos.Volume_Source_SandboxPath_PARENT.Enum(), Path: proto.String("shared")}}}}}
 }
 
-// podFile is a file of a task of the executor pod, by the name that Mesos's default
-// executor gives the sandbox.
+// podFile returns the path of a task's file under the executor "pod", in the layout of the Mesos default executor.
 func (d *daemon) podFile(framework, task, name string) string {
 	d.t.Helper()
 	return filepath.Join(d.sandbox(framework, "pod"), "tasks", task, name)
 }
 
-// podWrote waits until a file of a pod's task holds text, and returns all of it.
+// podWrote waits until a file of a pod's task contains text, and returns its contents.
 func (d *daemon) podWrote(framework, task, name, text string) (all string) {
 	d.t.Helper()
 	await(d.t, name+" of "+task, func() bool {
@@ -186,7 +185,7 @@ func podMeasured(t *testing.T, d *daemon) {
 	}
 }
 
-// nestedByHand speaks as curl would.
+// nestedByHand tests the nested container API with plain HTTP, as with curl.
 func nestedByHand(t *testing.T, d *daemon) {
 	f := subscribe(t, d, client.Protobuf, nil)
 	f.group("pod", map[string]string{"long": "hostname > name; sleep 1000"}, share)

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// podStatus is what the API tells of a pod.
+// podStatus is a pod's status as returned by the API.
 type podStatus struct {
 	Status    string
 	Instances []struct {
@@ -21,11 +21,11 @@ type podStatus struct {
 }
 
 func (d *daemon) pod(id string) (s podStatus) {
-	_ = d.JSON(d.t.Context(), "/v2/pods/"+id+"::status", &s) // in between it is none
+	_ = d.JSON(d.t.Context(), "/v2/pods/"+id+"::status", &s) // a transient error yields an empty status
 	return s
 }
 
-// Containers that belong together are a service as any other: they are healthy, replaced and scaled as one.
+// A pod behaves like any other service: its containers are health-checked, replaced and scaled as a unit.
 func TestAPodIsAService(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -80,7 +80,7 @@ volumes: [{name: between}]
 	d.muster("service", "stop", "shop/pod", "--api", d.API())
 }
 
-// When all instances fail their checks at once, as with what they all need, they run on.
+// When all instances fail their health checks together, for example because of a shared dependency, none is killed.
 func TestAStormKillsNoService(t *testing.T) {
 	t.Parallel()
 	d := newCluster(t, 1).settled()

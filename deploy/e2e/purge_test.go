@@ -16,9 +16,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// A task in a network of its own with a secret and an image, a pod and a custom executor are left by
-// a daemon that dies. Purge ends them, and leaves nothing of them on the machine; the
-// next daemon tells how they ended.
+// A crashed daemon leaves behind a pod, a custom executor, and a task with a network, a secret and an image. Purge
+// kills them and removes all their resources, and the next daemon reports their terminal states.
 func TestPurgeLeavesNothing(t *testing.T) {
 	if isolatetest.InOwnNetwork(t) {
 		return
@@ -58,11 +57,11 @@ func TestPurgeLeavesNothing(t *testing.T) {
 	c.settled()
 	f = subscribe(t, d, client.Protobuf, func(info *mesos.FrameworkInfo) { info.Id = f.session.FrameworkID() })
 	f.in(mesos.TaskState_TASK_FAILED, "networked", "custom", "asked")
-	f.end("a", "b") // the first that is missed fails, and takes the other with it if that was not missed yet
+	f.end("a", "b") // the first task found missing fails, which kills the other unless it is already known to be missing
 	d.spotless(t, links)
 }
 
-// interfaces is how many the network namespace of the test has.
+// interfaces returns the number of interfaces in the test's network namespace.
 func interfaces(t *testing.T) int {
 	t.Helper()
 	list, err := net.Interfaces()
@@ -72,7 +71,7 @@ func interfaces(t *testing.T) int {
 	return len(list)
 }
 
-// entries is how many of its containers a daemon's directory for one purpose names.
+// entries returns the number of container entries in a subdirectory of the daemon's data directory.
 func entries(t *testing.T, d *daemon, dir string) (n int) {
 	t.Helper()
 	list, err := os.ReadDir(filepath.Join(d.Dir, dir))

@@ -12,8 +12,8 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// A role gets its limit and no more: while its tasks run, after its framework has
-// changed, and under the next leader, until the limit is raised.
+// A role stays within its quota limit while its tasks run, after its framework is updated, and after a leader failover,
+// until the limit is raised.
 func TestQuotaHoldsARoleUnderTwoLeaders(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -33,7 +33,7 @@ func TestQuotaHoldsARoleUnderTwoLeaders(t *testing.T) {
 	by("POST", "/api/v1", update("0.1", "64", ""), http.StatusOK, "")
 
 	f := subscribe(t, near, client.JSON, func(info *mesos.FrameworkInfo) { info.Roles = []string{"held"} })
-	// Tasks of the leader's own agent would not be known to the next one.
+	// Avoid the leader's own agent, because the next leader would not know its tasks.
 	o := f.offerWith("", 0)
 	if o.GetHostname() == leader.IP {
 		if err := f.session.Call(t.Context(), &scheduler.Call{Type: scheduler.Call_DECLINE.Enum(), Decline: &scheduler.Call_Decline{
@@ -52,7 +52,7 @@ func TestQuotaHoldsARoleUnderTwoLeaders(t *testing.T) {
 	by("GET", "/roles", "", http.StatusOK, `"consumed":{"cpus":0.1,"gpus":0.0,"mem":64.0,"disk":0.0}`)
 	by("POST", "/api/v1", update("0.05", "32", ""), http.StatusBadRequest, "use 'force'")
 
-	// The rest of the cluster is for any role but this one.
+	// The rest of the cluster is offered only to other roles.
 	roles := func(names ...string) {
 		t.Helper()
 		info := `{"user":"root","name":"changed","failover_timeout":600,"id":{"value":"` + f.id() + `"},"roles":["` + strings.Join(names, `","`) + `"],
@@ -103,7 +103,7 @@ func TestQuotaHoldsARoleUnderTwoLeaders(t *testing.T) {
 	})
 }
 
-// scalar returns how much there is of one kind in an offer.
+// scalar returns the total amount of the named resource in an offer.
 func scalar(o *mesos.Offer, name string) (amount float64) {
 	for _, r := range o.GetResources() {
 		if r.GetName() == name {
@@ -113,7 +113,7 @@ func scalar(o *mesos.Offer, name string) (amount float64) {
 	return amount
 }
 
-// offeredOnlyTo waits for n offers beside those known before. All must be for one role.
+// offeredOnlyTo waits for n offers that are not in before, and checks that all are allocated to role.
 func (f *framework) offeredOnlyTo(role string, n int, before map[string]bool) map[string]bool {
 	f.t.Helper()
 	ids := map[string]bool{}

@@ -13,15 +13,14 @@ import (
 	"muster/offers/mesos"
 )
 
-// replayed is what `muster replay --verify -o json` says.
+// replayed is the output of `muster replay --verify -o json`.
 type replayed struct {
 	Steps, Effects, Checked uint64
 	Truncated               bool
 	Difference, End         string
 }
 
-// What every leader of a cluster decided, under load and with kills, is decided
-// again from its recording, to the byte.
+// Replaying each leader's recording reproduces its decisions byte for byte, including under load and with kills.
 func TestRecordedDecisionsReplay(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -45,7 +44,7 @@ func TestRecordedDecisionsReplay(t *testing.T) {
 		if err := leader.Start(); err != nil {
 			t.Fatal(err)
 		}
-		f.teardown() // with the next leader: the next framework is to have the offers
+		f.teardown() // through the next leader, to free the offers for the next framework
 	}
 	c.settled()
 	files, err := filepath.Glob(filepath.Join(dir, "*", "*.000.rec"))
@@ -63,7 +62,7 @@ func TestRecordedDecisionsReplay(t *testing.T) {
 			t.Errorf("%s: %+v", file, first)
 		}
 		again := out + "2"
-		replay(t, file, again, "--until", strconv.FormatUint(first.Steps, 10)) // the leader's goes on
+		replay(t, file, again, "--until", strconv.FormatUint(first.Steps, 10)) // the current leader's recording is still growing
 		if a, b := read(t, out), read(t, again); a != b || len(a) == 0 {
 			t.Errorf("%s: two replays differ: %d and %d bytes", file, len(a), len(b))
 		}

@@ -10,8 +10,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// TestTheRegistryOutlivesItsQuorum: of three voters two are lost for good; an operator
-// goes on with the third, and one of the lost that comes back all the same joins in.
+// Two of three voters are lost, and an operator recovers the cluster from the third. A lost voter that returns later
+// joins the recovered cluster.
 func TestTheRegistryOutlivesItsQuorum(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -57,7 +57,7 @@ func TestTheRegistryOutlivesItsQuorum(t *testing.T) {
 	start(t, c.nodes[1])
 	await(t, "three voters", func() bool { m, err := last.Members(t.Context()); return err == nil && len(m.Voters()) == 3 })
 
-	// And from the file, on one that is stopped: what came after is given up.
+	// Restore the snapshot on a stopped node. Changes made after the snapshot are lost.
 	last.muster("weight", "set", "db", "5", "--api", last.API())
 	for _, d := range c.nodes {
 		d.Kill()
@@ -78,7 +78,8 @@ func TestTheRegistryOutlivesItsQuorum(t *testing.T) {
 	}
 }
 
-// TestWhoJoinedAfterTheRegistryWasSavedIsTakenBack: its certificate counts, and nobody has to go there.
+// A node that joined after a snapshot was saved rejoins the restored cluster automatically, because its certificate is
+// valid.
 func TestWhoJoinedAfterTheRegistryWasSavedIsTakenBack(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -101,7 +102,7 @@ func TestWhoJoinedAfterTheRegistryWasSavedIsTakenBack(t *testing.T) {
 	c.settled()
 }
 
-// TestOfSeveralRecoveriesOneCounts: operators on all sides of a cut may each have gone on with a node of theirs.
+// Operators on each side of a partition may each recover from their own node. Only one recovery wins.
 func TestOfSeveralRecoveriesOneCounts(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -110,7 +111,7 @@ func TestOfSeveralRecoveriesOneCounts(t *testing.T) {
 	}
 	epochs := map[uint64]bool{}
 	for _, d := range c.nodes {
-		for n := len(epochs); len(epochs) == n; { // chance may give two the same
+		for n := len(epochs); len(epochs) == n; { // retry if two random epochs collide
 			var begun struct{ Epoch uint64 }
 			parse(t, d.muster("recover", "--dir", d.Dir, "--confirm", "muster", "-o", "json"), &begun)
 			epochs[begun.Epoch] = true

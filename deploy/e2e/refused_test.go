@@ -17,14 +17,13 @@ import (
 	"muster/offers/mesos"
 )
 
-// withoutPrograms is set in the environment of this test's own binary when it is to
-// become the program named by its arguments, on a kernel that lets no eBPF program
-// see anything.
+// withoutPrograms is an environment variable. When it is set, the test binary blocks the attachment of eBPF programs
+// and executes its arguments.
 const withoutPrograms = "MUSTER_E2E_WITHOUT_PROGRAMS"
 
-// becomeWithoutPrograms does that; it returns only if it cannot.
+// becomeWithoutPrograms installs the seccomp filter and executes args. It returns only on failure.
 func becomeWithoutPrograms(args []string) error {
-	const attach, link = 17, 28 // BPF_RAW_TRACEPOINT_OPEN, BPF_LINK_CREATE; what devices of containers take on cgroup v2 is neither
+	const attach, link = 17, 28 // BPF_RAW_TRACEPOINT_OPEN, BPF_LINK_CREATE; cgroup v2 device filters use neither
 	load := func(at uint32) unix.SockFilter {
 		return unix.SockFilter{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: at}
 	}
@@ -36,8 +35,8 @@ func becomeWithoutPrograms(args []string) error {
 	}
 	refuse := answer(unix.SECCOMP_RET_ERRNO | uint32(unix.EPERM))
 	filter := []unix.SockFilter{
-		load(0), skipUnless(unix.SYS_BPF, 5), // the call's number
-		load(16), skipUnless(attach, 1), refuse, // its first argument
+		load(0), skipUnless(unix.SYS_BPF, 5), // syscall number
+		load(16), skipUnless(attach, 1), refuse, // first syscall argument
 		skipUnless(link, 1), refuse,
 		answer(unix.SECCOMP_RET_ALLOW),
 	}
@@ -48,8 +47,8 @@ func becomeWithoutPrograms(args []string) error {
 	return syscall.Exec(args[0], args, os.Environ())
 }
 
-// A kernel that refuses eBPF costs the daemon one warning and some figures. Tasks are
-// measured from their cgroups' files, in the same place, and lent all the same.
+// If the kernel denies eBPF, the daemon logs one warning and omits some metrics. It measures tasks from cgroup files
+// instead, and oversubscription still works.
 func TestRefusedProgramsCostOneWarning(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	self, err := os.Executable()

@@ -12,8 +12,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// TestALostClusterIsRestoredOnANewMachine walks the handbook's page "recovery": all voters are lost for good,
-// and what is left is a snapshot elsewhere, its key, and a worker that still runs a task.
+// This test follows the manual's "recovery" page. All voters are lost permanently; only an off-site snapshot, its key
+// and a worker with a running task remain.
 func TestALostClusterIsRestoredOnANewMachine(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -53,7 +53,7 @@ func TestALostClusterIsRestoredOnANewMachine(t *testing.T) {
 	}
 	bonn.kill()
 	for _, m := range all {
-		m.cut(netip.MustParseAddr("198.18.0.3"), netip.MustParseAddr("198.18.0.4")) // not even their machines answer
+		m.cut(netip.MustParseAddr("198.18.0.3"), netip.MustParseAddr("198.18.0.4")) // the hosts are unreachable too
 	}
 	await(t, "the worker to miss its leader", func() bool { return trier.members().LeaderName() == "" })
 
@@ -93,7 +93,7 @@ func TestALostClusterIsRestoredOnANewMachine(t *testing.T) {
 	var token struct{ Token string }
 	parse(t, essen.must("token", "create", "-o", "json"), &token)
 	neuss := newMachine(t, filepath.Dir(koeln.dir), "neuss", "198.18.0.5")
-	// Where the cluster lives, a new machine joins it, and does not begin another.
+	// While the cluster is alive, a new machine must join it instead of restoring a second cluster.
 	if _, err := neuss.tries(restore...); err == nil || !strings.Contains(err.Error(), "muster join") {
 		t.Errorf("restored beside the cluster: %v", err)
 	}
@@ -102,13 +102,13 @@ func TestALostClusterIsRestoredOnANewMachine(t *testing.T) {
 	alive = append(alive, neuss)
 	settle(t, alive)
 
-	// A machine that was assumed lost comes back with its disk: it is one of the members again.
+	// A machine that was assumed lost returns with its disk and becomes a member again.
 	bonn.cut()
 	bonn.begin()
 	settle(t, append(alive, bonn))
 }
 
-// TestANodeThatIsCutOffUndoesNothing: its operator is sent to the others, and what they decide meanwhile stays.
+// A partitioned node refers its operator to the other nodes, and does not undo their changes when it returns.
 func TestANodeThatIsCutOffUndoesNothing(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -158,7 +158,7 @@ func must(t *testing.T, args ...string) []byte {
 	return out
 }
 
-// snapshots are those that a node keeps in a folder, the oldest first.
+// snapshots returns a node's snapshot files in folder, oldest first.
 func snapshots(t *testing.T, folder, node string) []string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(folder, "muster-"+node+"-*"))

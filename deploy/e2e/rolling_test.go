@@ -16,8 +16,7 @@ import (
 
 const earlierVersion = "v0.0.0-earlier"
 
-// earlierMuster is the program that the commit before this one makes, or one that MUSTER_EARLIER
-// names, such as that of a release.
+// earlierMuster returns a binary built from the previous commit, or the one named by MUSTER_EARLIER, such as a release.
 func earlierMuster(t *testing.T) string {
 	t.Helper()
 	if program := os.Getenv("MUSTER_EARLIER"); program != "" {
@@ -38,8 +37,8 @@ func earlierMuster(t *testing.T) string {
 	return filepath.Join(dir, "bin/muster")
 }
 
-// A cluster of the version before is upgraded node by node. At each step, whoever leads,
-// both versions run tasks, keep what operators decide, and lose nothing of before.
+// A cluster is upgraded from the previous version one node at a time. At each step, regardless of the leader, both
+// versions run tasks, store operator changes and keep the existing state.
 func TestVersionsWorkBesideEachOther(t *testing.T) {
 	t.Parallel()
 	isolatetest.NeedRoot(t)
@@ -87,7 +86,7 @@ func TestVersionsWorkBesideEachOther(t *testing.T) {
 	}
 	works(0)
 	for i, d := range c.nodes {
-		if i == 0 { // its framework goes to a node that has yet to be upgraded
+		if i == 0 { // move the framework to a node that is not upgraded yet
 			f.cancel()
 			<-f.ended
 		}

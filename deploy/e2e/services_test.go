@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// service is what the API tells of one.
+// service is a service's status as returned by the API.
 type service struct {
 	Instances   int `json:"instances"`
 	Healthy     int `json:"tasksHealthy"`
@@ -21,14 +21,14 @@ type service struct {
 
 type instance struct{ ID, Host, State string }
 
-// service asks a node for a service; while the cluster has no leader it is none.
+// service queries the node for a service. It returns the zero value while the cluster has no leader.
 func (d *daemon) service(id string) service {
 	var answer struct{ App service }
-	_ = d.JSON(d.t.Context(), "/v2/apps/"+id, &answer) // see above
+	_ = d.JSON(d.t.Context(), "/v2/apps/"+id, &answer) // an error yields the zero value
 	return answer.App
 }
 
-// A service keeps its instances whatever dies: the leader, an instance, a node. None but what died is started anew.
+// A service keeps its instance count when the leader, an instance or a node dies. Only dead instances are replaced.
 func TestAServiceOutlivesItsLeader(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -79,13 +79,13 @@ healthChecks: [{protocol: COMMAND, command: {value: test -e up}, delaySeconds: 0
 
 	other.muster("service", "stop", "shop/web", "--api", other.API())
 	for id, pid := range pids {
-		if arguments(fmt.Sprint("/proc/", pid)) != "" { // which an ended one has none of, though its number may still be taken
+		if arguments(fmt.Sprint("/proc/", pid)) != "" { // an exited process has no arguments, even if its PID still exists
 			t.Errorf("%s runs after the end of its service", id)
 		}
 	}
 }
 
-// What a service has written to its volume is there for its next instance, and goes only when that is asked for.
+// A service's volume is passed to its next instance, and is deleted only on request.
 func TestAServiceKeepsItsData(t *testing.T) {
 	t.Parallel()
 	d := newCluster(t, 1).settled()

@@ -8,7 +8,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// Any node will do, and the shell knows what the cluster has.
+// The CLI works through any node that is up, and shell completion lists the cluster's objects.
 func TestCommandsGoOnWithoutANode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)

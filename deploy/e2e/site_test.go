@@ -22,8 +22,8 @@ import (
 
 const site = "../examples/site/"
 
-// TestTheSiteOfASmallCompany: the handbook's web service, nightly job and database, on three machines with default
-// settings. An update ends no request, and a machine that dies takes nothing along.
+// The manual's web service, nightly job and database run on three machines with default settings. An update drops no
+// requests, and a machine failure loses no data.
 func TestTheSiteOfASmallCompany(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -66,8 +66,8 @@ func TestTheSiteOfASmallCompany(t *testing.T) {
 	})
 }
 
-// web is the example's file with another greeting. On a machine that is busy with other tests a request may take
-// longer than the 10 s of the example.
+// web returns a copy of the example file with a different greeting. It also raises the example's 10 s limit, which a
+// request can exceed on a busy test machine.
 func web(t *testing.T, greeting string) (file string) {
 	t.Helper()
 	text, err := os.ReadFile(site + "web.yaml")
@@ -82,7 +82,7 @@ func web(t *testing.T, greeting string) (file string) {
 	return file
 }
 
-// updateUnderLoad has clients ask the web service while it gets a new version: by DNS, and by way of a machine's proxy.
+// updateUnderLoad deploys a new version of the web service while clients call it through DNS and through a proxy.
 func updateUnderLoad(t *testing.T, all []*machine) {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
@@ -91,7 +91,7 @@ func updateUnderLoad(t *testing.T, all []*machine) {
 	asked := make([]visits, 2*len(all))
 	for i := range asked {
 		asked[i].m, asked[i].proxied = all[i/2], i%2 == 1
-		await(t, "an answer", func() bool { _, err := asked[i].get(); return err == nil }) // a proxy has to find them first
+		await(t, "an answer", func() bool { _, err := asked[i].get(); return err == nil }) // the proxy must discover the instances first
 		clients.Go(func() { asked[i].load(ctx) })
 	}
 	var before, now struct{ App service }
@@ -99,7 +99,7 @@ func updateUnderLoad(t *testing.T, all []*machine) {
 		t.Fatal(err)
 	}
 	all[0].must("service", "run", "--detach", web(t, "Hello"))
-	old := func(states ...string) bool { // there are old instances, in another state than these
+	old := func(states ...string) bool { // reports whether any old instance is in none of these states
 		now.App = service{}
 		return all[0].daemon.JSON(t.Context(), "/v2/apps/web", &now) != nil || slices.ContainsFunc(now.App.Tasks, func(i instance) bool {
 			return !slices.Contains(states, i.State) && slices.ContainsFunc(before.App.Tasks, func(b instance) bool { return b.ID == i.ID })
@@ -116,19 +116,19 @@ func updateUnderLoad(t *testing.T, all []*machine) {
 	}
 }
 
-// visits are those of one client of the web service, which keeps DNS's answers for as long as they hold.
+// visits records the requests of one web client, which caches DNS answers for their TTL.
 type visits struct {
 	m       *machine
-	proxied bool // it asks the machine's proxy
+	proxied bool // connect through the machine's proxy
 	at      []string
 	until   time.Time
-	answers map[string]int // by the first word
+	answers map[string]int // number of responses, by their first word
 	failed  []string
 }
 
 const answersHold = 5 * time.Second // the TTL
 
-// load asks some times a second.
+// load sends a few requests per second until ctx is done.
 func (v *visits) load(ctx context.Context) {
 	v.answers = map[string]int{}
 	pace := time.NewTicker(300 * time.Millisecond)
@@ -154,7 +154,7 @@ var number = regexp.MustCompile(`visitor (\d+)`)
 func (v *visits) visitor(t *testing.T) int {
 	t.Helper()
 	var n int
-	await(t, "an answer", func() bool { // names and addresses may be some seconds old
+	await(t, "an answer", func() bool { // DNS records may be a few seconds stale
 		text, err := v.get()
 		if found := number.FindStringSubmatch(text); err == nil && found != nil {
 			n, err = strconv.Atoi(found[1])
@@ -185,7 +185,7 @@ func (v *visits) get() (string, error) {
 	return string(text), err
 }
 
-// find asks the machine's name server for the addresses and ports.
+// find looks up the service's addresses and ports at the machine's DNS server.
 func (v *visits) find() error {
 	dns := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return v.m.daemon.Dial(ctx, network, "127.0.0.1:53")

@@ -8,7 +8,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// An operator ends tasks of a framework that is not his, on another node than he asks.
+// An operator stops a framework's tasks through a node other than the one that runs them.
 func TestOperatorsStopTasks(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)

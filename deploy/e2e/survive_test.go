@@ -22,7 +22,7 @@ func TestFrameworkKeepsItsStreamWhenTheLeaderIsKilled(t *testing.T) {
 	f := subscribe(t, gateway, client.Protobuf, nil)
 	before := f.launch(gateway.IP, "before", 3, "sleep 1000")
 	f.in(mesos.TaskState_TASK_RUNNING, before...)
-	held := f.offer("") // is to be rescinded
+	held := f.offer("") // must be rescinded after the failover
 	f.mu.Lock()
 	f.offers[held.GetId().GetValue()] = held
 	rescinds := f.rescinded
@@ -52,7 +52,7 @@ func TestFrameworkKeepsItsStreamWhenTheLeaderIsKilled(t *testing.T) {
 	reconciles(t, f, before...)
 }
 
-// reconciles asks for tasks that run, explicitly, and wants that answered.
+// reconciles requests explicit reconciliation of running tasks and waits for the updates.
 func reconciles(t *testing.T, f *framework, ids ...string) {
 	t.Helper()
 	answers := func() int {
@@ -74,8 +74,8 @@ func reconciles(t *testing.T, f *framework, ids ...string) {
 	await(t, "the answers to a reconciliation", func() bool { return f.count(answers) == len(ids) })
 }
 
-// A leader that dies right after its 202 may not have told the agent of the task.
-// Whatever happened, the framework hears of every task.
+// A leader that dies right after responding with 202 may not have sent the task to the agent. The framework must
+// receive a status for every task regardless.
 func TestEveryTaskAcceptedAroundAKillGetsAStatus(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -89,7 +89,7 @@ func TestEveryTaskAcceptedAroundAKillGetsAStatus(t *testing.T) {
 		err := f.session.Accept(ctx, 0, []*mesos.OfferID{o.GetId()}, client.Launch(task(o, id, "exit 0")))
 		cancel()
 		if err != nil {
-			t.Logf("%s: %v", id, err) // it may have been taken or not: the framework was not told
+			t.Logf("%s: %v", id, err) // the outcome of this call is unknown
 			if len(ids) < 10 {
 				t.Fatal("before the kill")
 			}
@@ -100,7 +100,7 @@ func TestEveryTaskAcceptedAroundAKillGetsAStatus(t *testing.T) {
 		}
 	}
 	t.Logf("%d tasks were accepted", len(ids))
-	leader.start() // some of the tasks are its agent's
+	leader.start() // some of the tasks run on its agent
 	c.settled()
 	f.end(ids...)
 }
@@ -127,7 +127,7 @@ func TestTasksSurviveTheirDaemon(t *testing.T) {
 			t.Fatalf("process %d died with the daemon", pid)
 		}
 	}
-	for _, task := range brief { // they end while no daemon runs
+	for _, task := range brief { // these exit while the daemon is down
 		d.touch(id.GetValue(), task, "go")
 	}
 	await(t, "the brief tasks' end", func() bool {
@@ -150,12 +150,12 @@ func TestTasksSurviveTheirDaemon(t *testing.T) {
 		}
 	}
 	reconciles(t, again, long...)
-	if out := string(d.muster("logs", "said", "--api", d.API())); out != "hello\n" { // its agent alone knows it
+	if out := string(d.muster("logs", "said", "--api", d.API())); out != "hello\n" { // only the agent still knows this task
 		t.Errorf("the log of a task that had ended before: %q", out)
 	}
 }
 
-// pids are the processes of a daemon's running tasks, by task.
+// pids returns the PIDs of a daemon's running tasks, keyed by task.
 func pids(t *testing.T, d *daemon) map[string]int {
 	t.Helper()
 	out := map[string]int{}
@@ -178,8 +178,8 @@ func pids(t *testing.T, d *daemon) map[string]int {
 	return out
 }
 
-// The next leader hears what a framework wants from the node that carries its stream, and
-// that one from the leader before.
+// A framework's offer settings survive a failover. The old leader sends them to the node that carries the framework's
+// stream, and that node passes them to the new leader.
 func TestWhatWasSaidAtAnotherNodeOutlivesTheLeader(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -191,7 +191,7 @@ func TestWhatWasSaidAtAnotherNodeOutlivesTheLeader(t *testing.T) {
 	if code, text := post(t, "http://"+leader.API()+"/api/v1/scheduler", f.session.ID(), `{"type": "SUPPRESS", "framework_id": {"value": "`+id+`"}}`); code != http.StatusAccepted {
 		t.Fatal(code, text)
 	}
-	if err := f.session.Reconcile(t.Context()); err != nil { // its answer follows what the gateway is told of the other call
+	if err := f.session.Reconcile(t.Context()); err != nil { // its response is ordered after the gateway's update for the previous call
 		t.Fatal(err)
 	}
 	leader.Kill()
@@ -211,8 +211,8 @@ func TestWhatWasSaidAtAnotherNodeOutlivesTheLeader(t *testing.T) {
 	}
 }
 
-// A framework that asks for no failover timeout ends with its scheduler, and not with the
-// node that carried its stream.
+// A framework without a failover timeout is removed when its scheduler disconnects, but not when the node that carries
+// its stream dies.
 func TestTasksOutliveTheNodeOfTheirFrameworksStream(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -240,7 +240,7 @@ func TestTasksOutliveTheNodeOfTheirFrameworksStream(t *testing.T) {
 	}
 }
 
-// connected reports whether the leader knows a framework as one with a stream; it must know it.
+// connected reports whether the leader lists a framework as connected. The framework must exist.
 func connected(t *testing.T, d *daemon, id string) bool {
 	t.Helper()
 	var state struct {

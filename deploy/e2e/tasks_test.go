@@ -112,7 +112,7 @@ func teardown(t *testing.T, d *daemon) {
 	for _, u := range found {
 		gone(t, u.PID)
 	}
-	<-f.ended // by the cluster
+	<-f.ended // the cluster closes the stream
 }
 
 func gone(t *testing.T, pid int) {
@@ -152,8 +152,8 @@ func tasksOf(t *testing.T, d *daemon, ids ...string) map[string]used {
 	return out
 }
 
-// measured compares with the kernel's own accounts once the task is idle again:
-// both then stand still. What was measured before it held its memory is waited out.
+// measured compares reported usage with the kernel's accounting once the task is idle and both are stable. It skips
+// samples from before the task allocated its memory.
 func measured(t *testing.T, d *daemon) {
 	f := subscribe(t, d, client.Protobuf, nil)
 	const held = 16 << 20 // bytes
@@ -175,13 +175,13 @@ func measured(t *testing.T, d *daemon) {
 	if got.MemTotal > 32<<20 || got.WorkingSet > got.MemTotal || got.Allocated != 32<<20 || got.Processes < 2 {
 		t.Errorf("%+v", got)
 	}
-	// Idle, it uses no more: what is told is no estimate that grows by itself.
+	// The task must really be idle for the comparison to be valid.
 	if again := cpuOf(t, got.ContainerID); again-kernel > 0.05 {
 		t.Errorf("the task is not idle: %.3f s, then %.3f s", kernel, again)
 	}
 }
 
-// cpuOf is a container's CPU time by the kernel's account, in seconds.
+// cpuOf returns a container's CPU time in seconds, as accounted by the kernel.
 func cpuOf(t *testing.T, container string) float64 {
 	t.Helper()
 	read := func(pattern string) string {

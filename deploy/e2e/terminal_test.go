@@ -18,18 +18,18 @@ import (
 	"muster/offers/mesos"
 )
 
-// typist is somebody at a terminal in which muster runs.
+// typist simulates a user who runs muster in a terminal.
 type typist struct {
 	t    *testing.T
 	cmd  *exec.Cmd
-	keys *os.File // the terminal's other side
+	keys *os.File // master side of the pseudo-terminal
 	done chan struct{}
 
 	mu    sync.Mutex
 	shown bytes.Buffer
 }
 
-// sit runs muster in a terminal of so many rows and columns.
+// sit runs muster in a terminal of the given size.
 func sit(t *testing.T, rows, columns uint16, args ...string) *typist {
 	t.Helper()
 	must := func(err error) {
@@ -54,11 +54,11 @@ func sit(t *testing.T, rows, columns uint16, args ...string) *typist {
 	must(p.cmd.Start())
 	go func() {
 		defer close(p.done)
-		_, _ = io.Copy(p, keys) // until the last process has left the terminal
+		_, _ = io.Copy(p, keys) // until the last process closes the terminal
 	}()
 	t.Cleanup(func() {
 		_ = p.cmd.Process.Kill()
-		_ = p.cmd.Wait() // it may have been waited for
+		_ = p.cmd.Wait() // exit may have called Wait already
 		<-p.done
 		keys.Close()
 	})
@@ -84,7 +84,7 @@ func (p *typist) resize(rows, columns uint16) {
 	}
 }
 
-// types types a line, and waits until the screen shows what it answers.
+// types sends keys and waits until the screen shows want.
 func (p *typist) types(keys, want string) {
 	p.t.Helper()
 	if _, err := p.keys.WriteString(keys); err != nil {
@@ -98,7 +98,7 @@ func (p *typist) sees(want string) {
 	await(p.t, fmt.Sprintf("%q on a screen", want), func() bool { return strings.Contains(p.screen(), want) })
 }
 
-// exit waits for the program's end and returns its code.
+// exit waits for the program to exit and returns its exit code.
 func (p *typist) exit() int {
 	p.t.Helper()
 	await(p.t, strings.Join(p.cmd.Args, " "), func() bool {
@@ -109,12 +109,11 @@ func (p *typist) exit() int {
 			return false
 		}
 	})
-	_ = p.cmd.Wait() // its code says it
+	_ = p.cmd.Wait() // the exit code is returned below
 	return p.cmd.ProcessState.ExitCode()
 }
 
-// TestTerminals sits at terminals in which a shell runs in a task, and in which a task
-// itself does.
+// TestTerminals tests interactive sessions, both with a shell started inside a task and with a task that has a TTY.
 func TestTerminals(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
@@ -136,7 +135,7 @@ func TestTerminals(t *testing.T) {
 		p := sit(t, 30, 90, append(append([]string{"exec"}, api...), "-it", "plain", "--", "sh")...)
 		p.types("stty size; echo on $TERM.\n", "30 90\r\non vt102.")
 		p.resize(41, 77)
-		// Keys may overtake the signal that tells of the new size.
+		// Key presses may arrive before the resize signal.
 		p.types("until stty size | grep -q '41 77'; do sleep .05; done; echo re''sized\n", "resized")
 		p.types("sleep 4322; echo after\n", "sleep 4322")
 		await(t, "the command that is interrupted", func() bool { return running("4322") })

@@ -17,12 +17,11 @@ import (
 )
 
 const (
-	callers = 64  // of the noisy framework, each of which calls again at once
-	asked   = 100 // calls of the quiet one, one after the other
+	callers = 64  // goroutines of the noisy framework, each calling in a tight loop
+	asked   = 100 // sequential calls of the quiet framework
 )
 
-// A framework that calls as fast as it can is told to slow down; one that does not is
-// served as if it were alone, whichever node both of them call.
+// A framework that calls as fast as it can is throttled. A quiet framework is unaffected, whichever node both call.
 func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
 	t.Setenv("MUSTER_FRAMEWORK_QPS", "50")
 	t.Setenv("MUSTER_FRAMEWORK_CAPACITY", "200")
@@ -70,8 +69,8 @@ func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
 		close(flood)
 		flooding.Wait()
 		h.CloseIdleConnections()
-		// Each of the noisy framework's connections gets about as much as the quiet one's only one;
-		// behind a queue of theirs it would get a part of that.
+		// Each noisy connection should get about the same throughput as the quiet framework's single connection. The
+		// quiet framework would get much less if it were queued behind the noisy calls.
 		if share := float64(during) / asked; share > 4*callers {
 			t.Errorf("%.0f calls of the noisy framework were answered for each of the quiet one", share)
 		} else {
@@ -94,8 +93,7 @@ func TestNoisyFrameworkIsThrottledAndAQuietOneIsServed(t *testing.T) {
 	}
 }
 
-// revived makes one call of a framework and returns the answer, with the seconds after
-// which it may be made again.
+// revived sends a REVIVE call and returns the status code, the Retry-After value in seconds and the body.
 func revived(h *http.Client, d *daemon, f *framework) (code, again int, text string) {
 	body := fmt.Sprintf(`{"type":"REVIVE","framework_id":{"value":"%s"}}`, f.id())
 	r, err := http.NewRequest(http.MethodPost, "http://"+d.API()+"/api/v1/scheduler", strings.NewReader(body))
@@ -113,6 +111,6 @@ func revived(h *http.Client, d *daemon, f *framework) (code, again int, text str
 	if err != nil {
 		return 0, 0, err.Error()
 	}
-	again, _ = strconv.Atoi(resp.Header.Get("Retry-After")) // none: 0
+	again, _ = strconv.Atoi(resp.Header.Get("Retry-After")) // 0 if absent
 	return resp.StatusCode, again, string(said)
 }

@@ -11,8 +11,7 @@ import (
 	"muster/node/client"
 )
 
-// TestOtherMachinesCallOverTLS: who has one file trusts each node's API, and where the operator wants it so nothing
-// crosses the network in the clear.
+// One CA file is enough to trust every node's API, and the operator can require TLS for all network traffic.
 func TestOtherMachinesCallOverTLS(t *testing.T) {
 	if isolatetest.InOwnNetwork(t) {
 		return
@@ -25,7 +24,7 @@ func TestOtherMachinesCallOverTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := machines(t, []string{"--api", "0.0.0.0:5050", "--secrets", secrets, "--tls-only", "--tls-names", "mesos.example.org"}, "koeln", "bonn")
-	for _, m := range all { // one has its certificate of itself, one of the leader
+	for _, m := range all { // one node issues its own certificate, and the other gets one from the leader
 		await(t, "the certificate of "+m.name, func() bool {
 			text := m.types("", "ca", "export")
 			if !strings.HasPrefix(text, "-----BEGIN CERTIFICATE-----") {

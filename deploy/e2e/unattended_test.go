@@ -18,9 +18,10 @@ import (
 	"muster/offers/mesos"
 )
 
-// What goes wrong on a site that nobody watches, with default settings.
+// These tests cover failures in an unattended cluster with default settings.
 
-// A leader's machine dies, and its successor's daemon is killed 55 s later: the third leader does not begin to wait anew.
+// The leader's machine dies, and its successor is killed 55 s later. The third leader does not restart the agent's
+// timeout.
 func TestOneClockGivesASilentAgentUp(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
@@ -96,7 +97,7 @@ func TestABurstHoldsUpNobodyElse(t *testing.T) {
 	}
 	first := other.launch("", "first", 1, "sleep 1000")
 	other.in(mesos.TaskState_TASK_RUNNING, first...)
-	for some := range slices.Chunk(ids, 50) { // each within the patience of a busy machine
+	for some := range slices.Chunk(ids, 50) { // in chunks, so that each wait fits the timeout on a busy machine
 		bursts.in(mesos.TaskState_TASK_FINISHED, some...)
 	}
 	before := 0
@@ -121,7 +122,7 @@ func TestASilentFrameworkHoldsLittle(t *testing.T) {
 	silent.offered("koeln", true)
 	silent.offered("bonn", true)
 	comes := subscribe(t, all[1].daemon, client.Protobuf, nil)
-	comes.offered("koeln", true) // long before five minutes are over
+	comes.offered("koeln", true) // well within five minutes
 	comes.offered("bonn", true)
 	comes.teardown()
 	held := func() int { return silent.count(func() int { return len(silent.offers) }) }

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// systemd reads the package's units, and finds nothing to complain of. It goes on starting a daemon that
-// cannot begin yet, and tasks have the limit of open files by which old programs size their tables.
+// systemd accepts the packaged units without warnings. The units keep restarting a daemon that cannot start yet, and
+// give tasks an open-file limit that suits old programs, which size their tables by it.
 func TestSystemdTakesTheUnits(t *testing.T) {
 	t.Parallel()
 	program, err := filepath.Abs(binary)

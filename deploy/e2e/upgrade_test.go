@@ -15,9 +15,8 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// A node goes on with another program, and back to the one before: by SIGTERM and by
-// kill -9, under tasks of every kind. Each stays the process that it was, beside the
-// shim that it was started with, and does what the new daemon says.
+// A node is upgraded after SIGTERM and downgraded after SIGKILL while tasks of every kind run. Each task keeps its
+// process and its original shim, and the new daemon can control it.
 func TestProgramIsReplacedUnderTasks(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -54,12 +53,12 @@ func TestProgramIsReplacedUnderTasks(t *testing.T) {
 			}
 		}
 	}
-	replace(otherMuster(t), otherVersion, func() { _ = d.Signal(syscall.SIGTERM) }) // Died tells
+	replace(otherMuster(t), otherVersion, func() { _ = d.Signal(syscall.SIGTERM) }) // Died verifies the exit
 	more, _ := f.ofEveryKind(t, d, "-other")
 	maps.Copy(pids, more)
 	shims = d.shims()
 	await(t, "a message through the other daemon", func() bool {
-		_ = f.send(f.status("custom-old").GetAgentId(), "e-old", "hello") // until the executor has subscribed anew
+		_ = f.send(f.status("custom-old").GetAgentId(), "e-old", "hello") // retried until the executor has resubscribed
 		return f.heard("hello")
 	})
 	replace(binary, "", d.Kill)
@@ -79,7 +78,7 @@ func TestProgramIsReplacedUnderTasks(t *testing.T) {
 			f.kill(id + suffix)
 			f.in(mesos.TaskState_TASK_KILLED, id+suffix)
 		}
-		f.in(mesos.TaskState_TASK_KILLED, "beside"+suffix) // with its group: a KILL might find it gone, and be told so
+		f.in(mesos.TaskState_TASK_KILLED, "beside"+suffix) // killed with its group; an explicit KILL might find it already gone
 		await(t, "the executor", func() bool {
 			_ = f.send(f.status("custom"+suffix).GetAgentId(), "e"+suffix, "finish custom"+suffix)
 			return f.status("custom"+suffix).GetState() == mesos.TaskState_TASK_FINISHED
@@ -89,7 +88,7 @@ func TestProgramIsReplacedUnderTasks(t *testing.T) {
 	f.in(mesos.TaskState_TASK_FINISHED, "next")
 }
 
-// kill ends a task at once.
+// kill kills a task without a grace period.
 func (f *framework) kill(id string) {
 	f.t.Helper()
 	policy := &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: proto.Int64(0)}}

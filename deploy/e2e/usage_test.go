@@ -21,8 +21,7 @@ type lend struct {
 	Past []struct{ Time time.Time }
 }
 
-// An operator takes what his nodes' tasks used, through any of them, and asks what
-// oversubscription would have freed.
+// An operator exports task usage through any node and replays it to estimate the savings from oversubscription.
 func TestUsageIsExportedAndReplayed(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -64,7 +63,7 @@ func TestUsageIsExportedAndReplayed(t *testing.T) {
 			t.Errorf("%s: %+v", g.Resource, g.Shape)
 		}
 		for _, r := range g.Rows {
-			// All use a quarter of what they were allocated.
+			// Every task uses a quarter of its allocation.
 			if r.Estimator == "oracle" && (r.Savings.Value < .7 || r.Savings.Value > .8) {
 				t.Errorf("%s: %.3f could have been saved", g.Resource, r.Savings.Value)
 			}
@@ -108,10 +107,10 @@ func TestUsageIsExportedAndReplayed(t *testing.T) {
 		t.Errorf("without %s: %+v, %v", other.Name, all, err)
 	}
 	other.start()
-	c.settled() // so that it can be told to end its tasks
+	c.settled() // so that cleanup can stop its tasks
 }
 
-// remember writes a usage history of tasks that ran for a day, and ended.
+// remember writes a usage history of finished tasks that each ran for a day.
 func remember(t *testing.T, file string, tasks int) {
 	t.Helper()
 	var text bytes.Buffer

@@ -12,7 +12,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// Tasks of every kind run with users of their own, and their daemon finds them again.
+// Tasks of every kind run in their own user namespaces, and are recovered after a daemon restart.
 func TestTasksWithUsersOfTheirOwn(t *testing.T) {
 	t.Parallel()
 	c := clusterOf(t, cluster.Config{Nodes: 1, Args: []string{"--user-namespaces", "on"}})

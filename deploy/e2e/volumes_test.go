@@ -18,7 +18,7 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// dynamically returns resources that are reserved at run time.
+// dynamically returns a dynamically reserved resource.
 func dynamically(role, name string, amount float64) *mesos.Resource {
 	return &mesos.Resource{
 		Name: proto.String(name), Type: mesos.Value_SCALAR.Enum(), Scalar: &mesos.Value_Scalar{Value: &amount},
@@ -35,8 +35,8 @@ func persistent(role, id string, amount float64) *mesos.Resource {
 	return r
 }
 
-// A volume is made and used in one ACCEPT, outlives its task, the daemon and the
-// leader, is found by a later task, and gone with DESTROY.
+// A volume is created and used in one ACCEPT call. It outlives its task, the daemon and the leader, is available to a
+// later task, and is removed by DESTROY.
 func TestVolumeOutlivesTasksDaemonAndLeader(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -76,7 +76,7 @@ func TestVolumeOutlivesTasksDaemonAndLeader(t *testing.T) {
 	g.in(mesos.TaskState_TASK_FINISHED, "reads")
 	home.wrote(g.id(), "reads", "stdout", "kept\n")
 
-	// The operator removes it, by the older endpoint; while offers hold it they are in the way.
+	// Destroy the volume through the v0 endpoint. Retry, because the request conflicts with outstanding offers.
 	body, err := json.Marshal([]any{json.RawMessage(asJSON(t, volume))})
 	if err != nil {
 		t.Fatal(err)
@@ -98,8 +98,7 @@ func TestVolumeOutlivesTasksDaemonAndLeader(t *testing.T) {
 	})
 }
 
-// Two tasks that run at the same time see one shared volume: each ends only when it has
-// read what the other wrote.
+// Two concurrent tasks share one volume. Each exits only after it has read what the other wrote.
 func TestTasksMeetInASharedVolume(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -128,7 +127,7 @@ func TestTasksMeetInASharedVolume(t *testing.T) {
 	d.wrote(f.id(), "two", "stdout", "of one\n")
 }
 
-// An operator reserves, makes a volume of it, resizes and destroys it and gives all back.
+// An operator reserves resources, creates, resizes and destroys a volume, and unreserves the resources.
 func TestOperatorReservesAndMakesVolumes(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -218,7 +217,7 @@ func (f *framework) convert(o *mesos.Offer, ops ...*mesos.Offer_Operation) {
 	}
 }
 
-// offerOf waits for an offer of a node that has a volume, or for one after it.
+// offerOf waits for an offer from host that contains the volume, or for a later offer.
 func (f *framework) offerOf(host, volume string) (found *mesos.Offer) {
 	f.t.Helper()
 	await(f.t, "an offer of volume "+volume, func() bool {

@@ -17,21 +17,21 @@ import (
 	"time"
 )
 
-// patience is how long a page may take to show what is expected.
+// patience is the timeout for a page to show the expected content.
 const patience = 3 * time.Minute
 
-// Browser is one window.
+// Browser controls one browser window.
 type Browser struct {
 	ctx     context.Context
 	driver  *exec.Cmd
-	dir     string // all that the browser writes
-	session string // its address
-	Clicks  int    // that were made since the last Open
+	dir     string // temporary directory for the browser's files
+	session string // URL of the WebDriver session
+	Clicks  int    // number of clicks since the last Open
 }
 
 var started = regexp.MustCompile(`started successfully on port (\d+)`)
 
-// Start opens a window of so many pixels. ctx bounds its life.
+// Start opens a window of the given size in pixels. The browser is killed when ctx is done.
 func Start(ctx context.Context, width, height int) (*Browser, error) {
 	dir, err := os.MkdirTemp("", "muster-browser-")
 	if err != nil {
@@ -51,7 +51,7 @@ func Start(ctx context.Context, width, height int) (*Browser, error) {
 	lines := bufio.NewScanner(out)
 	for lines.Scan() {
 		if port := started.FindStringSubmatch(lines.Text()); port != nil {
-			go func() { _, _ = io.Copy(io.Discard, out) }() // until it ends
+			go func() { _, _ = io.Copy(io.Discard, out) }() // until chromedriver exits
 			if err := b.open("http://127.0.0.1:"+port[1], width, height); err != nil {
 				return nil, errors.Join(err, b.Close())
 			}
@@ -62,13 +62,13 @@ func Start(ctx context.Context, width, height int) (*Browser, error) {
 }
 
 func (b *Browser) open(driver string, width, height int) error {
-	// Without the flags about background networking it looks for hosts of its makers.
+	// The background networking flags stop Chromium from contacting its vendor's servers.
 	args := []string{
 		"--headless", "--disable-gpu", "--disable-dev-shm-usage", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync",
 		"--user-data-dir=" + b.dir, fmt.Sprintf("--window-size=%d,%d", width, height),
 	}
 	if os.Geteuid() == 0 {
-		args = append(args, "--no-sandbox") // else it refuses to run as root
+		args = append(args, "--no-sandbox") // required to run as root
 	}
 	options := map[string]any{"args": args}
 	if path, err := exec.LookPath("chromium"); err == nil {
@@ -83,13 +83,13 @@ func (b *Browser) open(driver string, width, height int) error {
 	return err
 }
 
-// Close ends the browser, and removes what it wrote.
+// Close stops the browser and removes its temporary files.
 func (b *Browser) Close() error {
-	_ = b.call(http.MethodDelete, "", nil, nil) // lets it end in order; else it is killed
+	_ = b.call(http.MethodDelete, "", nil, nil) // try a graceful exit before killing it
 	err := b.kill()
 	_ = b.driver.Wait() // it was killed
 	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
-		gone := os.RemoveAll(b.dir) // one of its processes may still write there
+		gone := os.RemoveAll(b.dir) // a browser process may still be writing there
 		if gone == nil || time.Now().After(end) {
 			return errors.Join(err, gone)
 		}
@@ -132,13 +132,13 @@ func (b *Browser) call(method, path string, body, into any) error {
 	return json.Unmarshal(answer.Value, into)
 }
 
-// Open goes to an address.
+// Open navigates to a URL.
 func (b *Browser) Open(address string) error {
 	b.Clicks = 0
 	return b.call(http.MethodPost, "/url", map[string]string{"url": address}, nil)
 }
 
-// Run runs a script in the page, which may await, and returns what it returns.
+// Run executes a script in the page and decodes its return value into into. The script may use await.
 func (b *Browser) Run(script string, into any, args ...any) error {
 	if args == nil {
 		args = []any{}
@@ -147,12 +147,12 @@ func (b *Browser) Run(script string, into any, args ...any) error {
 	return b.call(http.MethodPost, "/execute/async", map[string]any{"script": whole, "args": args}, into)
 }
 
-// DevTools calls one of the browser's own methods.
+// DevTools calls a Chrome DevTools Protocol method.
 func (b *Browser) DevTools(method string, params map[string]any, into any) error {
 	return b.call(http.MethodPost, "/goog/cdp/execute", map[string]any{"cmd": method, "params": params}, into)
 }
 
-// Busy is for how long the page's thread has worked since DevTools called Performance.enable.
+// Busy returns how long the page's thread has been busy since Performance.enable was called through DevTools.
 func (b *Browser) Busy() (time.Duration, error) {
 	var answer struct {
 		Metrics []struct {
@@ -180,7 +180,7 @@ func (b *Browser) until(what, script string, args ...any) error {
 			return nil
 		}
 		if time.Now().After(end) {
-			text, _ := b.Text() // for the message alone
+			text, _ := b.Text() // only used in the error message
 			return fmt.Errorf("%s: not in %v; the page says:\n%s", what, patience, text)
 		}
 		select {
@@ -191,22 +191,22 @@ func (b *Browser) until(what, script string, args ...any) error {
 	}
 }
 
-// Sees waits until all texts are to be seen.
+// Sees waits until all texts are visible on the page.
 func (b *Browser) Sees(texts ...string) error {
 	return b.until(fmt.Sprintf("sees %q", texts), `const all = document.body?.innerText ?? ""; return args[0].every(t => all.includes(t))`, texts)
 }
 
-// Shows waits until a part of the page, by its CSS selector, has a text.
+// Shows waits until the element that matches a CSS selector contains text.
 func (b *Browser) Shows(selector string) error {
 	return b.until("shows "+selector, `return !!document.querySelector(args[0])?.innerText.trim()`, selector)
 }
 
-// Text is all that is to be seen.
+// Text returns the visible text of the page.
 func (b *Browser) Text() (text string, err error) {
 	return text, b.Run(`return document.body.innerText`, &text)
 }
 
-// Click clicks at the first link, button or fold that shows a text, once there is one.
+// Click waits for a link, button or summary element whose label starts with text, and clicks the first one.
 func (b *Browser) Click(text string) error {
 	b.Clicks++
 	return b.until(fmt.Sprintf("click at %q", text), `
@@ -216,7 +216,7 @@ func (b *Browser) Click(text string) error {
 		return all.length > 0`, text)
 }
 
-// Type presses keys, one after another, where the focus is.
+// Type sends keys, one at a time, to the focused element.
 func (b *Browser) Type(keys string) error {
 	var actions []map[string]string
 	for _, k := range keys {
@@ -225,13 +225,13 @@ func (b *Browser) Type(keys string) error {
 	return b.call(http.MethodPost, "/actions", map[string]any{"actions": []any{map[string]any{"type": "key", "id": "keys", "actions": actions}}}, nil)
 }
 
-// Keys that have no sign, for Type.
+// WebDriver codes of non-printing keys, for use with Type.
 const (
 	Tab   = "\ue004"
 	Enter = "\ue007"
 )
 
-// Picture takes one of the window.
+// Picture saves a screenshot of the window as a PNG file.
 func (b *Browser) Picture(file string) error {
 	var text string
 	if err := b.call(http.MethodGet, "/screenshot", nil, &text); err != nil {

@@ -1,3 +1,3 @@
-// Package browser drives a headless Chromium as a person does: by what is to be seen on a page,
-// by clicks and by keys. It speaks WebDriver with Debian's chromedriver.
+// Package browser drives a headless Chromium the way a user does: through visible text, clicks and key presses. It uses
+// the WebDriver protocol with Debian's chromedriver.
 package browser

@@ -14,40 +14,40 @@ import (
 	"time"
 )
 
-// Config of a Cluster. Muster and Dir are required.
+// Config configures a Cluster. Muster and Dir are required. Defaults are in brackets.
 type Config struct {
-	Muster    string   // the program
-	Dir       string   // where the nodes' directories and logs go; the caller's to remove
-	Nodes     int      // [1]
-	Voters    int      // that a whole quorum has, where there are nodes enough [3]
-	Hosts     []Host   // the machines of the nodes, as many [all on this one, on loopback addresses of their own]
-	Resources string   // that each node offers [cpus:8;mem:4096;disk:4096]
-	Args      []string // of each daemon, besides those that all have
-	Env       []string // of each daemon, besides this process's
+	Muster    string   // path of the muster binary
+	Dir       string   // parent of the nodes' directories and logs; the caller removes it
+	Nodes     int      // number of nodes [1]
+	Voters    int      // expected number of voters, given enough nodes [3]
+	Hosts     []Host   // one host per node [this machine, with one loopback address per node]
+	Resources string   // resources that each node offers [cpus:8;mem:4096;disk:4096]
+	Args      []string // extra arguments for each daemon
+	Env       []string // extra environment variables for each daemon
 }
 
 // Cluster is a set of daemons.
 type Cluster struct {
 	Daemons []*Daemon
-	Token   string // with which nodes join
+	Token   string // join token
 	cfg     Config
 }
 
-// Patience bounds every wait for something that must happen. It is long because
-// the machine may be busy: what is slow is shown by benchmarks.
+// Patience is the timeout for any event that must happen. It is long because the machine may be busy; benchmarks, not
+// tests, detect slowness.
 const Patience = 60 * time.Second
 
 const (
 	glance = 5 * time.Millisecond
-	atOnce = 8 // daemons are started before it is waited until all those that run have found each other
+	atOnce = 8 // number of daemons to start before waiting for the cluster to settle
 )
 
-// ErrLeft: something of a cluster is still there, and may be mounted in its directory.
+// ErrLeft indicates that cleanup failed. The cluster's directory may still contain mounts.
 var ErrLeft = errors.New("not all of the cluster could be ended")
 
-// Start founds a cluster by the command line and joins all nodes to it. It
-// returns when all know the leader, all agents are registered, and as many nodes
-// vote as should. What a failed Start has begun, it ends.
+// Start creates a cluster with the muster CLI and joins all nodes to it. It returns when all nodes know the leader, all
+// agents are registered and the cluster has the expected number of voters. On failure, it stops everything that it
+// started.
 func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	cfg.Nodes = max(cfg.Nodes, len(cfg.Hosts), 1)
 	if cfg.Voters == 0 {
@@ -94,7 +94,7 @@ func (c *Cluster) found(ctx context.Context) error {
 		return err
 	}
 	for i, d := range c.Daemons[1:] {
-		if i%atOnce == atOnce-1 { // as who installs a large cluster: daemons that all start at once on one machine keep each other from it
+		if i%atOnce == atOnce-1 { // start in batches, because daemons that start together on one machine starve each other
 			if _, err := c.Settled(ctx); err != nil {
 				return err
 			}
@@ -110,9 +110,8 @@ func (c *Cluster) found(ctx context.Context) error {
 	return err
 }
 
-// Settled waits until all running daemons name the same running leader, their
-// agents are registered with it, and, if none is missing, the quorum is whole. It
-// returns the leader.
+// Settled waits until all running daemons agree on a running leader and their agents are registered with it. If no
+// daemon is down, it also waits for the expected number of voters. It returns the leader.
 func (c *Cluster) Settled(ctx context.Context) (leader *Daemon, err error) {
 	var lacks string
 	err = Await(ctx, "the cluster to settle", func() bool {
@@ -125,7 +124,7 @@ func (c *Cluster) Settled(ctx context.Context) (leader *Daemon, err error) {
 	return leader, nil
 }
 
-// look tells who leads, and what the cluster lacks to be settled.
+// look returns the leader and, if the cluster has not settled, a description of what is missing.
 func (c *Cluster) look(ctx context.Context) (leader *Daemon, lacks string) {
 	if leader = c.agreed(ctx); leader == nil {
 		return nil, "a leader that all know"
@@ -135,7 +134,7 @@ func (c *Cluster) look(ctx context.Context) (leader *Daemon, lacks string) {
 		return nil, fmt.Sprintf("agents: %v of %d are active (%v)", n, running, err)
 	}
 	if running < len(c.Daemons) {
-		return leader, "" // a dead voter without a replacement remains one
+		return leader, "" // a dead voter stays a voter unless it can be replaced
 	}
 	voters := max(1, min(running-(running+1)%2, c.cfg.Voters))
 	if m, err := leader.Members(ctx); err != nil || len(m.Voters()) != voters {
@@ -144,7 +143,7 @@ func (c *Cluster) look(ctx context.Context) (leader *Daemon, lacks string) {
 	return leader, ""
 }
 
-// agreed returns the leader that all running daemons name; nil if there is none.
+// agreed returns the leader that all running daemons agree on, or nil.
 func (c *Cluster) agreed(ctx context.Context) *Daemon {
 	name := ""
 	for i, d := range c.Running() {
@@ -162,7 +161,7 @@ func (c *Cluster) agreed(ctx context.Context) *Daemon {
 	return nil
 }
 
-// Running returns the daemons whose processes have not ended.
+// Running returns the daemons whose processes have not exited.
 func (c *Cluster) Running() []*Daemon {
 	var out []*Daemon
 	for _, d := range c.Daemons {
@@ -183,7 +182,7 @@ func (c *Cluster) Other(d *Daemon) (*Daemon, error) {
 	return nil, fmt.Errorf("no daemon runs but %s", d.Name)
 }
 
-// Stop ends the daemons, and then what they ran: a daemon leaves its tasks. An error wraps ErrLeft.
+// Stop stops the daemons and then purges their tasks, which outlive a daemon. Any error wraps ErrLeft.
 func (c *Cluster) Stop() error {
 	var errs []error
 	for _, d := range c.Daemons {
@@ -201,7 +200,7 @@ func (c *Cluster) Stop() error {
 			errs = append(errs, fmt.Errorf("%s does not stop", d.Name))
 			d.Kill()
 		}
-		_, err := d.Run(context.Background(), "purge", "--dir", d.Dir) // also if some did not stop in time
+		_, err := d.Run(context.Background(), "purge", "--dir", d.Dir) // even if a daemon did not stop in time
 		errs = append(errs, err)
 	}
 	if err := errors.Join(errs...); err != nil {
@@ -210,7 +209,7 @@ func (c *Cluster) Stop() error {
 	return nil
 }
 
-// Logs returns the ends of the daemons' logs as an error, to be joined to another.
+// Logs returns the tails of the daemons' logs as an error, for use with errors.Join.
 func (c *Cluster) Logs() error {
 	var errs []error
 	for _, d := range c.Daemons {
@@ -219,13 +218,13 @@ func (c *Cluster) Logs() error {
 	return errors.Join(errs...)
 }
 
-// Await asks ok until it says yes; another process's progress can only be looked at. Most of the
-// time it leaves to those that it waits for.
+// Await polls ok until it returns true, because polling is the only way to observe another process. It sleeps most of
+// the time to leave the CPU to that process.
 func Await(ctx context.Context, what string, ok func() bool) error {
 	return AwaitFor(ctx, Patience, what, ok)
 }
 
-// AwaitFor is Await for what takes long by design.
+// AwaitFor is like Await with a custom timeout, for operations that are slow by design.
 func AwaitFor(ctx context.Context, most time.Duration, what string, ok func() bool) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, most, fmt.Errorf("waited %v in vain for %s", most, what))
 	defer cancel()
@@ -242,7 +241,8 @@ func AwaitFor(ctx context.Context, most time.Duration, what string, ok func() bo
 	}
 }
 
-// Pause waits for a time that is itself what is wanted, such as one at rest; who waits for an event has Await.
+// Pause sleeps for d or until ctx is done. Use it when the duration itself matters, such as an idle period; use Await
+// to wait for an event.
 func Pause(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
@@ -252,7 +252,7 @@ func Pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Run runs the command line to its end; the error holds what it wrote to standard error.
+// Run runs a muster command to completion. A returned error includes the command's standard error.
 func Run(ctx context.Context, muster string, args ...string) ([]byte, error) {
 	var out, stderr bytes.Buffer
 	ctx, cancel := context.WithTimeout(ctx, 2*Patience)
@@ -265,7 +265,7 @@ func Run(ctx context.Context, muster string, args ...string) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// Run runs the command line on the daemon's machine.
+// Run runs a muster command on the daemon's host.
 func (d *Daemon) Run(ctx context.Context, args ...string) ([]byte, error) {
 	var out []byte
 	err := d.on(func() (err error) {

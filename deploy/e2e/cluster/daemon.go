@@ -13,25 +13,25 @@ import (
 	"muster/node/client"
 )
 
-// Daemon is one node, as a process. It may be killed and started again.
+// Daemon is the process of one node. It can be killed and restarted.
 type Daemon struct {
 	Name, IP, Dir string
-	Log           string   // a file: what all its processes wrote
-	Args          []string // for the next Start, besides those that all have
-	Env           []string // for the next Start, besides this process's
-	Muster        string   // the program of the next Start
-	Host          Host     // the machine that it runs on [this one]
+	Log           string   // path of the log file, shared across restarts
+	Args          []string // extra arguments for the next Start
+	Env           []string // extra environment variables for the next Start
+	Muster        string   // binary for the next Start
+	Host          Host     // host to run on [this machine]
 	resources     string
-	cmd           *exec.Cmd     // nil until it is started
-	done          chan struct{} // closed when the process has ended
+	cmd           *exec.Cmd     // nil until the first Start
+	done          chan struct{} // closed when the process has exited
 }
 
-// Host is a machine beside this one.
+// Host is a simulated machine.
 type Host interface {
-	Do(do func() error) error // does something there, on the calling goroutine
+	Do(do func() error) error // runs do on the host, on the calling goroutine
 }
 
-// on does something on the daemon's machine.
+// on runs do on the daemon's host.
 func (d *Daemon) on(do func() error) error {
 	if d.Host == nil {
 		return do()
@@ -39,15 +39,15 @@ func (d *Daemon) on(do func() error) error {
 	return d.Host.Do(do)
 }
 
-// Members is who is in the cluster, as one node knows it.
+// Members is one node's view of the cluster membership.
 type Members struct {
 	ClusterID string   `json:"cluster_id"`
-	Leader    string   `json:"leader"` // its peer ID
+	Leader    string   `json:"leader"` // peer ID of the leader
 	Term      uint64   `json:"term"`
 	Nodes     []Member `json:"nodes"`
 }
 
-// Member is one of them.
+// Member is one node in Members.
 type Member struct {
 	Peer    string `json:"peer"`
 	Name    string `json:"name"`
@@ -56,7 +56,7 @@ type Member struct {
 	Version string `json:"version"`
 }
 
-// LeaderName is "" if no leader is known.
+// LeaderName returns the leader's name, or "" if no leader is known.
 func (m Members) LeaderName() string {
 	for _, n := range m.Nodes {
 		if n.Peer == m.Leader {
@@ -66,7 +66,7 @@ func (m Members) LeaderName() string {
 	return ""
 }
 
-// Voters returns the names of those who vote, the leader among them.
+// Voters returns the names of the voters, including the leader.
 func (m Members) Voters() []string {
 	var out []string
 	for _, n := range m.Nodes {
@@ -77,16 +77,16 @@ func (m Members) Voters() []string {
 	return out
 }
 
-// API is the address of the cluster's API at this node.
+// API returns the address of this node's cluster API.
 func (d *Daemon) API() string { return d.IP + ":5050" }
 
-// AgentAPI is the address of this node's agent API.
+// AgentAPI returns the address of this node's agent API.
 func (d *Daemon) AgentAPI() string { return d.IP + ":5051" }
 
-// PID is the process's, also after it has ended.
+// PID returns the process ID, even after the process has exited.
 func (d *Daemon) PID() int { return d.cmd.Process.Pid }
 
-// Start runs the daemon; it returns at once.
+// Start starts the daemon and does not wait for it to become ready.
 func (d *Daemon) Start() error {
 	log, err := os.OpenFile(d.Log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
@@ -102,31 +102,31 @@ func (d *Daemon) Start() error {
 	cmd := exec.Command(d.Muster, append(args, d.Args...)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = append(os.Environ(), d.Env...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is for whoever started it
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C must reach only the parent
 	if err := d.on(cmd.Start); err != nil {
 		return fmt.Errorf("start %s: %w", d.Name, err)
 	}
 	done := make(chan struct{})
 	go func() {
-		_ = cmd.Wait() // how it ended is seen by what it did
+		_ = cmd.Wait() // callers do not need the exit status
 		close(done)
 	}()
 	d.cmd, d.done = cmd, done
 	return nil
 }
 
-// Died waits until the daemon has ended by itself.
+// Died waits until the daemon exits.
 func (d *Daemon) Died(ctx context.Context) error {
 	return Await(ctx, d.Name+" to die", func() bool { return !d.Running() })
 }
 
-// Kill ends the daemon at once, as a crash does.
+// Kill simulates a crash by sending SIGKILL, and waits for the daemon to exit.
 func (d *Daemon) Kill() {
-	_ = d.cmd.Process.Kill() // it may have ended
+	_ = d.cmd.Process.Kill() // it may have exited already
 	<-d.done
 }
 
-// Stop ends the daemon as a service manager does.
+// Stop sends SIGTERM, like a service manager, and waits for the daemon to exit.
 func (d *Daemon) Stop() error {
 	d.terminate()
 	select {
@@ -142,11 +142,11 @@ func (d *Daemon) Signal(s os.Signal) error { return d.cmd.Process.Signal(s) }
 
 func (d *Daemon) terminate() {
 	if d.Running() {
-		_ = d.Signal(syscall.SIGTERM) // it may have ended
+		_ = d.Signal(syscall.SIGTERM) // it may have exited already
 	}
 }
 
-// Running tells whether the process has not ended.
+// Running reports whether the process has started and not yet exited.
 func (d *Daemon) Running() bool {
 	if d.cmd == nil {
 		return false
@@ -159,7 +159,7 @@ func (d *Daemon) Running() bool {
 	}
 }
 
-// Members asks the daemon who is in the cluster.
+// Members queries the daemon for the cluster membership.
 func (d *Daemon) Members(ctx context.Context) (m Members, err error) {
 	err = d.JSON(ctx, "/muster/v1/nodes", &m)
 	return m, err
@@ -178,7 +178,7 @@ func (d *Daemon) Metric(ctx context.Context, name string) (float64, error) {
 	return v, nil
 }
 
-// JSON reads what the daemon's API has at path.
+// JSON fetches path from the daemon's API and decodes the response.
 func (d *Daemon) JSON(ctx context.Context, path string, into any) error {
 	c, err := d.Client(client.Config{})
 	if err != nil {
@@ -190,8 +190,7 @@ func (d *Daemon) JSON(ctx context.Context, path string, into any) error {
 	return c.GetJSON(ctx, path, into)
 }
 
-// Client returns a client of the daemon's API, which works on the daemon's machine. What
-// cfg says of the address is replaced.
+// Client returns an API client that connects from the daemon's host. It overrides cfg.Address.
 func (d *Daemon) Client(cfg client.Config) (*client.Client, error) {
 	cfg.Address = d.API()
 	if d.Host != nil {
@@ -200,7 +199,8 @@ func (d *Daemon) Client(cfg client.Config) (*client.Client, error) {
 	return client.New(cfg)
 }
 
-// Dial connects to an IP address from the daemon's machine: the socket is made on this goroutine.
+// Dial connects from the daemon's host. The address must be an IP address, so that the socket is created on this
+// goroutine.
 func (d *Daemon) Dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
 	err = d.Host.Do(func() error {
 		conn, err = (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, network, address)

@@ -1,4 +1,3 @@
-// Package cluster starts real daemons as processes of this machine and ends them
-// and all they ran. Tests and benchmarks of the built program stand on it. It
-// judges nothing: what goes wrong is an error.
+// Package cluster runs real daemons as local processes and cleans up after them and their tasks. Tests and benchmarks
+// of the muster binary use it. It makes no assertions and returns all failures as errors.
 package cluster

@@ -11,10 +11,9 @@ import (
 	"time"
 )
 
-// Outweigh gives the containers below a cgroup precedence over all else that this machine
-// does, so that what is seen of tasks is not the doing of strangers. It works while there
-// are containers; restore takes it back. Each daemon that starts weighs the containers of
-// all anew, so it is said again and again.
+// Outweigh gives the containers below a cgroup CPU priority over everything else on this machine, so that unrelated
+// processes do not distort measurements. It has an effect only while containers exist; restore undoes it. The weights
+// are written repeatedly because every daemon resets them when it starts.
 func Outweigh(cgroup string) (restore func() error, err error) {
 	root, file, most := "/sys/fs/cgroup/cpu", "cpu.shares", "262144"
 	if _, err := os.Stat("/sys/fs/cgroup/cgroup.controllers"); err == nil {
@@ -48,7 +47,7 @@ func Outweigh(cgroup string) (restore func() error, err error) {
 	}, nil
 }
 
-// weigh writes into files of cgroups. They may have gone with the last container.
+// weigh writes cgroup files. It ignores cgroups that were removed with their last container.
 func weigh(files map[string]string) error {
 	for path, text := range files {
 		err := os.WriteFile(path, []byte(text), 0)

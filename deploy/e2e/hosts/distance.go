@@ -12,49 +12,50 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Distance lies between machines of far sites. It is made of this process, which carries
-// what they send to each other, for not every kernel has a network that delays (netem).
+// Distance simulates a wide-area network between hosts. This process forwards the packets, because not every kernel has
+// netem.
 type Distance struct {
 	delay time.Duration
 	loss  float64
 
 	mu    sync.Mutex
 	sites map[netip.Addr]*os.File
-	apart map[[2]netip.Addr]time.Duration // what packets take between two, if it is not delay
-	rate  int                             // bytes a second from one machine to another; 0: any
+	apart map[[2]netip.Addr]time.Duration // one-way delay per pair of hosts; overrides delay
+	rate  int                             // bytes per second from one host to another; 0 means unlimited
 	work  sync.WaitGroup
 }
 
-// buffered is how long packets wait for a thin line at most; those that would wait longer are lost.
+// buffered is the longest time that a packet is queued on a rate-limited link. Packets that would wait longer are
+// dropped.
 const buffered = 250 * time.Millisecond
 
-// packet is on its way until it arrives.
+// packet is an IP packet in transit.
 type packet struct {
 	arrives time.Time
 	to      *os.File
 	data    []byte
 }
 
-// NewDistance has each packet take so long one way, and a share of them get lost.
+// NewDistance returns a network with the given one-way delay and packet loss ratio.
 func NewDistance(delay time.Duration, loss float64) *Distance {
 	return &Distance{delay: delay, loss: loss, sites: map[netip.Addr]*os.File{}, apart: map[[2]netip.Addr]time.Duration{}}
 }
 
-// Apart has packets between two machines take so long one way, from now on.
+// Apart sets the one-way delay between two hosts.
 func (d *Distance) Apart(a, b netip.Addr, delay time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.apart[[2]netip.Addr{a, b}], d.apart[[2]netip.Addr{b, a}] = delay, delay
 }
 
-// Thin has each way between two machines carry so many bytes a second, from now on.
+// Thin limits each direction of each link to rate bytes per second.
 func (d *Distance) Thin(rate int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.rate = rate
 }
 
-// Plug connects a machine, which has this IPv4 address then, with all others.
+// Plug connects a host to the network and assigns it an IPv4 address.
 func (d *Distance) Plug(h *Host, cidr string) error {
 	prefix, err := netip.ParsePrefix(cidr)
 	if err != nil {
@@ -80,7 +81,7 @@ func (d *Distance) Plug(h *Host, cidr string) error {
 	return nil
 }
 
-// tunnel makes a device in the calling thread's namespace: its file has what is sent there.
+// tunnel creates a TUN device in the calling thread's network namespace and returns its file.
 func tunnel(name string) (*os.File, error) {
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -98,10 +99,10 @@ func tunnel(name string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// send puts on its way what a site sends to others, until the site is closed. Each has a way of its own:
-// on one, packets arrive in order.
+// send forwards the packets that a site sends until the site is closed. Each destination has its own queue, which
+// preserves packet order.
 func (d *Distance) send(site *os.File) {
-	ways, busy := map[netip.Addr]chan packet{}, map[netip.Addr]time.Time{} // until when
+	ways, busy := map[netip.Addr]chan packet{}, map[netip.Addr]time.Time{} // per destination: the queue, and when the link becomes free
 	defer func() {
 		for _, way := range ways {
 			close(way)
@@ -116,7 +117,7 @@ func (d *Distance) send(site *os.File) {
 		if n < 20 || buffer[0]>>4 != 4 || rand.Float64() < d.loss {
 			continue
 		}
-		from, _ := netip.AddrFromSlice(buffer[sourceOffset : sourceOffset+4]) // it has four bytes
+		from, _ := netip.AddrFromSlice(buffer[sourceOffset : sourceOffset+4]) // four bytes are always valid
 		to, _ := netip.AddrFromSlice(buffer[destinationOffset : destinationOffset+4])
 		d.mu.Lock()
 		other, delay, rate := d.sites[to], d.delay, d.rate
@@ -140,7 +141,7 @@ func (d *Distance) send(site *os.File) {
 		}
 		select {
 		case way <- packet{time.Now().Add(queued + delay), other, append([]byte(nil), buffer[:n]...)}:
-		default: // a line that is full loses packets, too
+		default: // a full queue drops packets
 		}
 	}
 }
@@ -148,11 +149,11 @@ func (d *Distance) send(site *os.File) {
 func deliver(way <-chan packet) {
 	for p := range way {
 		time.Sleep(time.Until(p.arrives))
-		_, _ = p.to.Write(p.data) // a site that has gone hears nothing
+		_, _ = p.to.Write(p.data) // the destination may have been closed
 	}
 }
 
-// Close cuts all machines off.
+// Close disconnects all hosts.
 func (d *Distance) Close() error {
 	d.mu.Lock()
 	var err error

@@ -1,5 +1,4 @@
-// Package hosts makes machines of this one: network namespaces that are plugged to
-// bridges, hide behind NATs, and do not hear each other where a test says so. The
-// caller's network namespace is where the bridges are that it makes: it should be one
-// of its own. Nothing here judges: what goes wrong is an error.
+// Package hosts simulates machines with network namespaces. Hosts can be connected to bridges, placed behind NAT and
+// partitioned. Bridges are created in the caller's network namespace, which should be a private one. The package makes
+// no assertions and returns all failures as errors.
 package hosts

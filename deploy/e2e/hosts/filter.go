@@ -11,15 +11,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Router makes a machine that hides a site, 192.168.1.0/24, behind its own address on
-// the bridge: what the site sends leaves from there, and only answers come in. The site
-// is plugged to its bridge "lan" by way of 192.168.1.1; its own device is "out".
+// Router creates a NAT router for the private network 192.168.1.0/24. Outgoing traffic uses the router's address on
+// bridge, and only replies are let in. Private hosts connect to the router's bridge "lan" and use the gateway
+// 192.168.1.1. The external device is "out".
 func Router(dir, name, cidr, bridge string) (*Host, error) {
 	return routerWith(dir, name, cidr, bridge, &expr.Masq{})
 }
 
-// SymmetricRouter is a Router that gives each connection a port outside by chance, so
-// that nobody can be told where the site will be seen.
+// SymmetricRouter is like Router, but gives each connection a random external port, so peers cannot predict it.
 func SymmetricRouter(dir, name, cidr, bridge string) (*Host, error) {
 	return routerWith(dir, name, cidr, bridge, &expr.Masq{FullyRandom: true})
 }
@@ -47,7 +46,7 @@ func routerWith(dir, name, cidr, bridge string, nat *expr.Masq) (*Host, error) {
 	return h, nil
 }
 
-// hide sets the rules of a NAT in the namespace of the calling thread.
+// hide installs the NAT rules in the calling thread's network namespace.
 func hide(nat *expr.Masq) error {
 	c, err := nftables.New()
 	if err != nil {
@@ -76,15 +75,14 @@ func hide(nat *expr.Masq) error {
 	return c.Flush()
 }
 
-// offsets of addresses in an IPv4 header
+// Offsets of the addresses in an IPv4 header.
 const (
 	sourceOffset      = 12
 	destinationOffset = 16
 )
 
-// Cut drops what comes to the machine from, and what it sends to, these IPv4 addresses,
-// and nothing else any more: it replaces the Cut before. Nobody is told of a packet
-// that is dropped.
+// Cut silently drops the host's incoming packets from the IPv4 addresses in from, and its outgoing packets to those in
+// to. It replaces the rules of any previous Cut.
 func (h *Host) Cut(from, to []netip.Addr) error {
 	err := h.Do(func() error {
 		c, err := nftables.New()
@@ -92,7 +90,7 @@ func (h *Host) Cut(from, to []netip.Addr) error {
 			return err
 		}
 		table := c.AddTable(&nftables.Table{Family: nftables.TableFamilyIPv4, Name: "cut"})
-		c.DelTable(table) // what it held before goes; one that is not there cannot be deleted
+		c.DelTable(table) // clear old rules; AddTable above ensures that the table exists
 		if len(from)+len(to) > 0 {
 			c.AddTable(table)
 			drop(c, table, "in", nftables.ChainHookInput, sourceOffset, from)

@@ -13,13 +13,13 @@ import (
 	"muster/isolate/network/netns"
 )
 
-// Host is a machine: a network namespace.
+// Host is a simulated machine, implemented as a network namespace.
 type Host struct {
-	Name      string // of its cable at the other end too: at most 15 bytes
-	Namespace string // the file that holds it
+	Name      string // also names the bridge end of its veth pair, so at most 15 bytes
+	Namespace string // file that keeps the namespace alive
 }
 
-// New makes a machine that is connected with nothing; dir is to hold its namespace.
+// New creates an unconnected host and stores its namespace file in dir.
 func New(dir, name string) (*Host, error) {
 	h := &Host{Name: name, Namespace: filepath.Join(dir, name+".net")}
 	if err := netns.Make(h.Namespace, func() error { return Up("lo", "") }); err != nil {
@@ -28,14 +28,13 @@ func New(dir, name string) (*Host, error) {
 	return h, nil
 }
 
-// Release ends the machine once no process is on it.
+// Release releases the namespace. The kernel destroys it once no process uses it.
 func (h *Host) Release() error { return netns.Release(h.Namespace) }
 
-// Do does something on the machine, on the calling goroutine.
+// Do runs do in the host's network namespace, on the calling goroutine.
 func (h *Host) Do(do func() error) error { return netns.Do(h.Namespace, do) }
 
-// Up gives a device of the calling thread's namespace an address, if it is not "",
-// and sets it up.
+// Up brings up a device in the calling thread's network namespace. It assigns the address cidr unless that is empty.
 func Up(device, cidr string) error {
 	link, err := netlink.LinkByName(device)
 	if err != nil {
@@ -47,7 +46,7 @@ func Up(device, cidr string) error {
 			return err
 		}
 		if addr.IP.To4() == nil {
-			addr.Flags = unix.IFA_F_NODAD // it can be used at once
+			addr.Flags = unix.IFA_F_NODAD // skip duplicate address detection, so the address is usable immediately
 		}
 		if err := netlink.AddrAdd(link, addr); err != nil {
 			return fmt.Errorf("%s: %w", device, err)
@@ -56,7 +55,7 @@ func Up(device, cidr string) error {
 	return netlink.LinkSetUp(link)
 }
 
-// Bridge makes a switch in the calling thread's namespace.
+// Bridge creates a bridge in the calling thread's network namespace.
 func Bridge(name, cidr string) error {
 	if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: name}}); err != nil {
 		return fmt.Errorf("bridge %s: %w", name, err)
@@ -64,9 +63,8 @@ func Bridge(name, cidr string) error {
 	return Up(name, cidr)
 }
 
-// Plug connects the machine by a device of this name to a bridge, which is in the
-// caller's namespace or on another machine, gives it an address there, and a way to
-// everywhere else if via is not "".
+// Plug connects the host to a bridge through a new device with the address cidr. The bridge is on the host at, or in
+// the caller's namespace if at is nil. A non-empty via becomes the default gateway.
 func (h *Host) Plug(device, cidr, via string, at *Host, bridge string) error {
 	connect := func() error { return h.cable(device, bridge) }
 	if at != nil {
@@ -106,7 +104,7 @@ func (h *Host) cable(device, bridge string) error {
 	return Up(h.Name, "")
 }
 
-// Readdress gives a device another address instead of those that it has.
+// Readdress replaces the addresses of a device with cidr.
 func (h *Host) Readdress(device, cidr string) error {
 	err := h.Do(func() error {
 		link, err := netlink.LinkByName(device)

@@ -11,14 +11,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Kill ends all processes of this name on the machine at once; those of all names as a loss of power does, but for
-// containers with networks of their own.
+// Kill kills all processes on the host that have the given name. An empty name simulates a power failure by killing
+// every process, except those in containers with their own network namespace.
 func (h *Host) Kill(name string) error {
 	var own unix.Stat_t
 	if err := unix.Stat(h.Namespace, &own); err != nil {
 		return fmt.Errorf("kill on %s: %w", h.Name, err)
 	}
-	for found := true; found; found = found && name == "" { // they start others meanwhile
+	for found := true; found; found = found && name == "" { // repeat, because processes may fork concurrently
 		found = false
 		processes, err := os.ReadDir("/proc")
 		if err != nil {
@@ -38,7 +38,7 @@ func (h *Host) Kill(name string) error {
 	return nil
 }
 
-// on tells whether a process is in a network namespace.
+// on reports whether a process is in a network namespace.
 func on(pid int, namespace unix.Stat_t) bool {
 	var at unix.Stat_t
 	err := unix.Stat(fmt.Sprintf("/proc/%d/ns/net", pid), &at)
@@ -48,7 +48,7 @@ func on(pid int, namespace unix.Stat_t) bool {
 func nameOf(pid int) string {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
 	if err != nil {
-		return "" // it has ended
+		return "" // the process has exited
 	}
 	return strings.TrimSpace(string(text))
 }

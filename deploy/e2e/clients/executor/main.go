@@ -1,7 +1,6 @@
-// Command executor is a custom executor made of the standard library alone: it speaks
-// the executor API in JSON. Its tasks run until a message of the framework says
-// "finish ID"; "exit N" ends it with that status; any other message is sent back. It
-// outlives its agent's daemon and then says what was not acknowledged.
+// Command executor is a custom executor that uses only the standard library and speaks the executor API in JSON. The
+// framework message "finish ID" finishes a task, "exit N" makes the executor exit with status N, and any other message
+// is echoed. The executor survives a restart of its agent and then resends unacknowledged tasks and updates.
 package main
 
 import (
@@ -22,12 +21,12 @@ import (
 
 type object = map[string]any
 
-// program is what the executor knows. One goroutine owns it.
+// program is the executor's state. It is owned by one goroutine.
 type program struct {
 	url, token string
 	self       object            // executor_id and framework_id
-	tasks      map[string]object // of which no update was acknowledged
-	updates    map[string]object // not acknowledged, by UUID
+	tasks      map[string]object // tasks without an acknowledged update
+	updates    map[string]object // unacknowledged updates, by UUID
 }
 
 func main() {
@@ -45,7 +44,7 @@ func main() {
 	}
 }
 
-// follow subscribes and does what it is told until the stream ends.
+// follow subscribes and handles events until the stream closes.
 func (p *program) follow() error {
 	var tasks, updates []object
 	for _, t := range p.tasks {
@@ -71,7 +70,7 @@ func (p *program) follow() error {
 		}
 		log.Print("event ", e["type"])
 		if err := p.handle(e); err != nil {
-			log.Print(err) // it is said again with the next subscription
+			log.Print(err) // the update is resent with the next subscription
 		}
 	}
 }
@@ -147,7 +146,7 @@ func (p *program) update(task, state string) error {
 	return p.call("UPDATE", object{"status": status})
 }
 
-// call makes a call that is to be accepted.
+// call sends a call and returns an error unless the status is 202 Accepted.
 func (p *program) call(kind string, payload object) error {
 	r, err := p.post(kind, payload)
 	if err != nil {
@@ -181,7 +180,7 @@ func (p *program) post(kind string, payload object) (*http.Response, error) {
 	return http.DefaultClient.Do(r)
 }
 
-// at is a value inside others.
+// at returns the value at path in nested JSON objects.
 func at(v any, path ...string) any {
 	for _, name := range path {
 		v = v.(object)[name]

@@ -1,8 +1,8 @@
-// Command operator is an operator's tool made of mesos-go alone. It gives a role a quota:
+// Command operator is an operator tool that uses only mesos-go. It sets a role's quota:
 //
 //	operator -master HOST:PORT quota ROLE CPUS MEM
 //
-// or drains the cluster's first agent, and ends when that is drained:
+// or drains the cluster's first agent and exits when the drain is complete:
 //
 //	operator -master HOST:PORT drain
 package main
@@ -79,7 +79,7 @@ func (o operator) drain(ctx context.Context) error {
 	}
 }
 
-// agent returns the first.
+// agent returns the cluster's first agent.
 func (o operator) agent(ctx context.Context) (*master.Response_GetAgents_Agent, error) {
 	answer, err := o.sender.Send(ctx, calls.NonStreaming(calls.GetAgents()))
 	if err != nil {

@@ -1,8 +1,7 @@
-// Command pipeline is a framework made of mesos-go alone: in one ACCEPT it reserves
-// resources, makes a volume of some and launches a task that writes to it. When the
-// volume is offered again a second task reads what the first has written, and runs until
-// the framework is asked to leave its machine. Each step that worked is a line on
-// standard output; the exit code is 0 when all did.
+// Command pipeline is a framework that uses only mesos-go. In one ACCEPT call it reserves resources, creates a volume
+// and launches a task that writes to the volume. When the volume is offered again, a second task reads the data and
+// runs until the framework receives an inverse offer. Each successful step prints a line to standard output. The exit
+// code is 0 if all steps succeed.
 package main
 
 import (
@@ -63,13 +62,13 @@ func run(ctx context.Context, master, role string) error {
 	return calls.CallNoData(ctx, p.caller, &scheduler.Call{Type: scheduler.Call_TEARDOWN})
 }
 
-// pipeline is how far the framework has come.
+// pipeline tracks the framework's progress.
 type pipeline struct {
 	caller calls.Caller
 	role   string
 	began  bool // the first task was launched
-	wrote  bool // it has finished
-	reads  bool // the second was launched
+	wrote  bool // the first task has finished
+	reads  bool // the second task was launched
 	done   bool
 }
 
@@ -94,7 +93,7 @@ func (p *pipeline) event(ctx context.Context, e *scheduler.Event) error {
 	return nil
 }
 
-// offer begins with any offer, and goes on with one that has the volume.
+// offer launches the first task on any offer, and the second task on an offer that contains the volume.
 func (p *pipeline) offer(ctx context.Context, o mesos.Offer) error {
 	accept := func(ops ...mesos.Offer_Operation) error {
 		call := calls.Accept(calls.OfferOperations(ops).WithOffers(o.ID)).With(calls.RefuseSeconds(1e9))
@@ -144,7 +143,7 @@ func (p *pipeline) update(ctx context.Context, s mesos.TaskStatus) error {
 	return nil
 }
 
-// reserve returns the resources as they are when they are reserved dynamically.
+// reserve marks the resources as dynamically reserved for the framework's role.
 func (p *pipeline) reserve(rs ...mesos.Resource) []mesos.Resource {
 	for i := range rs {
 		rs[i].Reservations = []mesos.Resource_ReservationInfo{{Type: mesos.Resource_ReservationInfo_DYNAMIC.Enum(), Role: &p.role}}
