@@ -1,0 +1,103 @@
+package layering
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var (
+	markdownLink    = regexp.MustCompile(`\]\(([^()\s]+)(?:\s+"[^"]*")?\)`)
+	markdownHeading = regexp.MustCompile(`^#{1,6} +(.*)`)
+	markdownCode    = regexp.MustCompile("`[^`]*`")
+	notInAnchor     = regexp.MustCompile(`[^\pL\pN _-]`)
+)
+
+// markdownPage holds the relative links of a Markdown file and the anchors of its headings.
+type markdownPage struct {
+	links, anchors []string
+}
+
+// parseMarkdown skips fenced code blocks and inline code. It derives anchors from headings as GitHub does.
+func parseMarkdown(text string) markdownPage {
+	var page markdownPage
+	fenced := false
+	repeats := map[string]int{}
+	for line := range strings.Lines(text) {
+		line = strings.TrimRight(line, " \r\n")
+		if strings.HasPrefix(strings.TrimSpace(line), "```") {
+			fenced = !fenced
+		}
+		if fenced {
+			continue
+		}
+		if m := markdownHeading.FindStringSubmatch(line); m != nil {
+			title := strings.ToLower(markdownLink.ReplaceAllString(m[1], ""))
+			base := strings.ReplaceAll(notInAnchor.ReplaceAllString(title, ""), " ", "-")
+			anchor := base
+			if n := repeats[base]; n > 0 {
+				anchor = fmt.Sprintf("%s-%d", base, n)
+			}
+			repeats[base]++
+			page.anchors = append(page.anchors, anchor)
+		}
+		for _, m := range markdownLink.FindAllStringSubmatch(markdownCode.ReplaceAllString(line, ""), -1) {
+			if !strings.Contains(m[1], ":") {
+				page.links = append(page.links, m[1])
+			}
+		}
+	}
+	return page
+}
+
+func TestParseMarkdownFindsLinksAndAnchors(t *testing.T) {
+	page := parseMarkdown("# Marathon's `v2` API\n[`a`](a.md#b), [c](https://example.org), `f[T](x)`\n" +
+		"```\n# comment\n[d](d.md)\n```\n## Limits\n## Limits\n![e](e.png \"title\")\n")
+	if want := []string{"a.md#b", "e.png"}; !slices.Equal(page.links, want) {
+		t.Errorf("links = %q, want %q", page.links, want)
+	}
+	if want := []string{"marathons-v2-api", "limits", "limits-1"}; !slices.Equal(page.anchors, want) {
+		t.Errorf("anchors = %q, want %q", page.anchors, want)
+	}
+}
+
+func TestMarkdownLinksResolve(t *testing.T) {
+	pages := map[string]markdownPage{}
+	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		name := d.Name()
+		if d.IsDir() && path != root && (name[0] == '.' || name == "bin" || name == "node_modules") {
+			return filepath.SkipDir
+		}
+		if d.IsDir() || filepath.Ext(name) != ".md" {
+			return nil
+		}
+		text, err := os.ReadFile(path)
+		pages[path] = parseMarkdown(string(text))
+		return err
+	})
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("found %d Markdown files: %v", len(pages), err)
+	}
+	for path, page := range pages {
+		for _, link := range page.links {
+			file, anchor, _ := strings.Cut(link, "#")
+			target := path
+			if file != "" {
+				target = filepath.Join(filepath.Dir(path), file)
+			}
+			if _, err := os.Stat(target); err != nil {
+				t.Errorf("%s: link %s: %v", path, link, err)
+			} else if linked, ok := pages[target]; ok && anchor != "" && !slices.Contains(linked.anchors, anchor) {
+				t.Errorf("%s: link %s: no such heading", path, link)
+			}
+		}
+	}
+}
