@@ -1,5 +1,5 @@
-# Alerts about clusters of muster, for Prometheus. Each cluster is a job whose name begins with muster. The handbook's page
-# "monitoring" says how its metrics are collected; muster.rules.test.yaml fires each rule.
+# Prometheus alerts for muster. Each cluster is a Prometheus job whose name starts with "muster". See docs/monitoring.md
+# for how to collect the metrics. muster.rules.test.yaml tests each rule.
 groups:
   - name: muster
     rules:
@@ -8,8 +8,8 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: "Its daemon is down, or out of reach from here. `muster nodes` at another node says since when it is silent."
+          summary: "{{ $labels.instance }} is not responding"
+          description: "The daemon is down or Prometheus cannot reach it. Run `muster nodes` on another node to see when it was last seen."
 
       - alert: MusterNoLeader
         expr: sum by (job) (muster_master_elected) == 0
@@ -17,52 +17,52 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} has no leader"
-          description: "Tasks run on; nothing new is decided. `muster quorum` says which voters have to answer: start them, or mend the way to them."
+          description: "Running tasks continue, but nothing new is scheduled. Run `muster quorum` to see which voters are needed, then start them or restore their network connection."
 
       - alert: MusterVoterSeesNoLeader
         expr: muster_registrar_log_leaderless_secs > 60 and on (job) sum by (job) (muster_master_elected) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is cut off from the leader"
-          description: "It votes, and has seen no leader for {{ $value | humanizeDuration }}, though there is one. Mend the way between them: there is nothing to recover."
+          description: "This voter has not seen a leader for {{ $value | humanizeDuration }}, although the cluster has one. Restore the network connection between them. The cluster does not need recovery."
 
       - alert: MusterVotersSilent
         expr: muster_registrar_log_voters_silent > 0 and on (job, instance) muster_master_elected == 1
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} voters of {{ $labels.job }} are silent"
-          description: "Others take their places where there are any. `muster doctor` says how many more may fail."
+          summary: "{{ $value }} voters of {{ $labels.job }} are unresponsive"
+          description: "Other nodes replace them if any are available. Run `muster doctor` to see how many more failures the cluster can tolerate."
 
       - alert: MusterLeaderChangesOften
         expr: changes(muster_registrar_log_term[15m]) > 3 and on (job, instance) muster_master_elected == 1
         labels: {severity: warning}
         annotations:
-          summary: "the leaders of {{ $labels.job }} do not last"
-          description: "{{ $value }} terms in 15 minutes; each takes all offers back. Voters lose packets, or are too busy to answer: `muster quorum` shows them."
+          summary: "the leader of {{ $labels.job }} changes frequently"
+          description: "The Raft term changed {{ $value }} times in 15 minutes, and each leader change rescinds all offers. Voters may be overloaded or losing packets. Check them with `muster quorum`."
 
       - alert: MusterAgentsAwaited
         expr: muster_master_slaves_awaited > 0
         for: 30s
         labels: {severity: info}
         annotations:
-          summary: "{{ $value }} agents of {{ $labels.job }} are awaited"
-          description: "They have not come to the new leader, and are given up after 75 s of silence. `muster agents` names them."
+          summary: "{{ $value }} agents of {{ $labels.job }} have not re-registered"
+          description: "The agents have not re-registered with the new leader and will be marked unreachable after 75 seconds. Run `muster agents` to list them."
 
       - alert: MusterAgentsUnreachable
         expr: muster_master_slaves_unreachable > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} agents of {{ $labels.job }} are unreachable"
-          description: "Their tasks are, too. `muster agents` names them. One that will not come back: `muster gone NODE`."
+          description: "Tasks on these agents are also unreachable. Run `muster agents` to list the agents. If one will not come back, run `muster gone NODE`."
 
       - alert: MusterDiskUnusable
         expr: muster_slave_disk_unusable > 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "the disk of {{ $labels.instance }} is full, takes no writes, or hangs"
-          description: "No task starts there, and it gives up its vote. `muster doctor` there says which, and what to do."
+          summary: "the disk of {{ $labels.instance }} is full, not writable or unresponsive"
+          description: "The node cannot start tasks and stops being a voter. Run `muster doctor` on the node to see the cause and the fix."
 
       - alert: MusterVolumeUnavailable
         expr: muster_slave_volumes_unavailable > 0
@@ -100,35 +100,35 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} writes slowly to the registry"
-          description: "Writes take more than a second: its disk, those of the other voters, or the way between them is ailing."
+          summary: "writes to the replicated state are slow on {{ $labels.instance }}"
+          description: "Writes take more than a second. Check the disks of all voters and the network between them."
 
       - alert: MusterRegistryStalled
         expr: muster_registrar_stalled_secs > 60
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has written nothing to the registry for {{ $value | humanizeDuration }}, though writes wait"
-          description: "No agent or framework is admitted meanwhile. `muster quorum` shows which voters lag: look after their disks, and the way to them."
+          summary: "writes to the replicated state have been stalled on {{ $labels.instance }} for {{ $value | humanizeDuration }}"
+          description: "No agent or framework can register until writes resume. Run `muster quorum` to see which voters lag, then check their disks and network connections."
 
       - alert: MusterTLSCertificateEnds
         expr: muster_tls_certificate_remaining_secs < 7 * 86400
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "the HTTPS certificate of {{ $labels.instance }} is valid for {{ $value | humanizeDuration }} more"
-          description: "Replace the files of tls_cert and tls_key: they are read without a restart. A node without them has not been able to renew its own by the leader."
+          summary: "the HTTPS certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: "Replace the tls_cert and tls_key files; they are reloaded without a restart. If these settings are not set, the node has failed to renew its certificate with the leader."
 
       - alert: MusterCertificateEnds
         expr: muster_mesh_certificate_remaining_secs < 60 * 86400
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is a member for {{ $value | humanizeDuration }} more"
-          description: "It renews its certificate by the leader long before, and has not been able to. `muster doctor` there says more."
+          summary: "the membership certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: "The node should have renewed its certificate with the leader by now, but has failed to. Run `muster doctor` on the node for details."
 
       - alert: MusterSnapshotOverdue
         expr: muster_snapshots_overdue_secs > 600
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has saved no snapshot for {{ $value | humanizeDuration }} longer than it should"
-          description: "Its log says why. Without one the cluster cannot be restored when all machines are lost."
+          summary: "the snapshot on {{ $labels.instance }} is overdue by {{ $value | humanizeDuration }}"
+          description: "Check the node's log for the cause. Without a snapshot, the cluster cannot be restored if all machines are lost."
