@@ -18,23 +18,23 @@ import (
 // Files holds the settings for fetching, rotating and garbage-collecting the files of tasks.
 type Files struct {
 	_              struct{}      `section:"Files of tasks"`
-	CacheSize      string        `key:"fetcher_cache_size" kind:"size" default:"2GB" example:"2GB" help:"of files that URIs ask to have cached, as {}; 0B: nothing is cached"`
-	CacheDir       string        `key:"fetcher_cache_dir" kind:"dir" unset:"fetch below dir" help:"where they are kept"`
-	FetchStall     time.Duration `key:"fetcher_stall_timeout" default:"1m" help:"a download of which so long nothing comes is given up"`
-	FrameworksHome string        `key:"frameworks_home" kind:"dir" unset:"none" help:"directory where relative paths of URIs begin"`
+	CacheSize      string        `key:"fetcher_cache_size" kind:"size" default:"2GB" example:"2GB" help:"maximum size of the cache for fetched URIs, such as {}; 0B disables the cache"`
+	CacheDir       string        `key:"fetcher_cache_dir" kind:"dir" unset:"the fetch subdirectory of dir" help:"directory of the cache for fetched URIs"`
+	FetchStall     time.Duration `key:"fetcher_stall_timeout" default:"1m" help:"abort a download that receives no data for this long"`
+	FrameworksHome string        `key:"frameworks_home" kind:"dir" unset:"none" help:"base directory for URIs that are relative paths"`
 
 	// Log rotation. Variables such as CONTAINER_LOGGER_MAX_STDOUT_SIZE in a command's environment override these.
-	MaxStdout     string        `key:"max_stdout_size" kind:"size" default:"10MB" example:"10MB" help:"at which a task's stdout becomes stdout.1, as {}; 0B: never"`
-	MaxStderr     string        `key:"max_stderr_size" kind:"size" default:"10MB" help:"the same of stderr"`
-	StdoutOptions string        `key:"logrotate_stdout_options" default:"rotate 9" help:"how many stdout.1, stdout.2 … are kept"`
-	StderrOptions string        `key:"logrotate_stderr_options" default:"rotate 9" help:"the same of stderr"`
-	GCDelay       time.Duration `key:"gc_delay" default:"168h" zero:"1ns" help:"that sandboxes of what has ended are kept on an empty disk"`
-	GCHeadroom    string        `key:"gc_disk_headroom" default:"0.1" help:"share of the disk that is to stay free: they are kept for gc_delay × max(0, 1 - headroom - usage)"`
-	DiskInterval  time.Duration `key:"disk_watch_interval" default:"1m" help:"how often that is looked at"`
-	EnforceDisk   bool          `key:"enforce_container_disk_quota" help:"nobody has more disk than allocated: the file system refuses it (XFS and ext4 with prjquota), or who has is ended"`
-	KillDisk      bool          `key:"xfs_kill_containers" help:"with enforce-container-disk-quota, end who has more disk than allocated also where the file system could refuse it"`
-	DiskReserve   string        `key:"disk_reserve" default:"0.05" help:"share of the disk: with less free, the container with the most on it that it was not allocated is ended; 0: never"`
-	DiskLookEvery time.Duration `key:"container_disk_watch_interval" unset:"15s" help:"how often sandboxes and volumes are measured; given, without enforce-container-disk-quota, too"`
+	MaxStdout     string        `key:"max_stdout_size" kind:"size" default:"10MB" example:"10MB" help:"size at which a task's stdout is rotated to stdout.1, such as {}; 0B disables rotation"`
+	MaxStderr     string        `key:"max_stderr_size" kind:"size" default:"10MB" help:"size at which a task's stderr is rotated to stderr.1; 0B disables rotation"`
+	StdoutOptions string        `key:"logrotate_stdout_options" default:"rotate 9" help:"number of rotated stdout files to keep, in logrotate syntax"`
+	StderrOptions string        `key:"logrotate_stderr_options" default:"rotate 9" help:"number of rotated stderr files to keep, in logrotate syntax"`
+	GCDelay       time.Duration `key:"gc_delay" default:"168h" zero:"1ns" help:"maximum time to keep the sandboxes of finished tasks; they are deleted sooner as the disk fills up"`
+	GCHeadroom    string        `key:"gc_disk_headroom" default:"0.1" help:"fraction of the disk to keep free; sandboxes are kept for gc_delay × max(0, 1 - headroom - usage)"`
+	DiskInterval  time.Duration `key:"disk_watch_interval" default:"1m" help:"how often disk usage is checked for sandbox garbage collection"`
+	EnforceDisk   bool          `key:"enforce_container_disk_quota" help:"enforce disk allocations: writes fail on XFS and ext4 with prjquota; on other file systems the container is killed"`
+	KillDisk      bool          `key:"xfs_kill_containers" help:"with enforce_container_disk_quota, kill containers that exceed their disk allocation even if the file system could reject the writes"`
+	DiskReserve   string        `key:"disk_reserve" default:"0.05" help:"fraction of the disk that must stay free; below it, the container that most exceeds its disk allocation is killed; 0 disables this"`
+	DiskLookEvery time.Duration `key:"container_disk_watch_interval" unset:"15s" help:"how often the disk usage of sandboxes and volumes is measured; if set, it is measured even without enforce_container_disk_quota"`
 }
 
 // Fetcher returns the configuration of the fetcher.

@@ -14,15 +14,15 @@ import (
 // Networks holds the settings for container networking.
 type Networks struct {
 	_             struct{}      `section:"Networks of containers"`
-	Subnet        string        `key:"container_subnet" unset:"one that the machine has no route to" example:"172.30.0.0/20" help:"subnet of the container network muster, as {}"`
+	Subnet        string        `key:"container_subnet" unset:"a subnet that the machine has no route to" example:"172.30.0.0/20" help:"subnet of the built-in container network named muster, such as {}"`
 	CNIConfigs    string        `key:"network_cni_config_dir" kind:"dir" unset:"none" help:"directory of CNI network configurations"`
 	CNIPlugins    string        `key:"network_cni_plugins_dir" list:":" unset:"none" help:"directories of CNI plugins, separated by colons"`
 	DNS           string        `key:"dns" unset:"127.0.0.153, and 127.0.0.1 unless resolv.conf names it; api if that is another address in 127.0.0.0/8" help:"IP address on which this node serves DNS to its tasks, on port 53; off disables DNS"`
-	ContainerDNS  string        `key:"default_container_dns" kind:"json" unset:"those of the machine" example:"{\"mesos\":[{\"network_mode\":\"CNI\",\"dns\":{\"nameservers\":[\"10.0.0.1\"]}}]}" help:"name servers of containers in networks of their own, as Mesos's JSON: {}"`
-	EnforcePorts  bool          `key:"enforce_container_ports" help:"end tasks in the host's network that listen on TCP ports which they were not allocated"`
-	PortsInterval time.Duration `key:"container_ports_watch_interval" default:"30s" help:"how often what they listen on is looked at"`
-	OwnPortsOnly  bool          `key:"check_agent_port_range_only" help:"they may listen on ports that the node does not offer"`
-	PortsRange    string        `key:"container_ports_isolated_range" unset:"all ports must be allocated" example:"[0-35000]" help:"they may listen on ports outside of this range, as {}"`
+	ContainerDNS  string        `key:"default_container_dns" kind:"json" unset:"the host's DNS servers" example:"{\"mesos\":[{\"network_mode\":\"CNI\",\"dns\":{\"nameservers\":[\"10.0.0.1\"]}}]}" help:"DNS servers for containers with their own network namespace, as Mesos JSON: {}"`
+	EnforcePorts  bool          `key:"enforce_container_ports" help:"kill tasks on the host network that listen on TCP ports not allocated to them"`
+	PortsInterval time.Duration `key:"container_ports_watch_interval" default:"30s" help:"how often the listening ports of tasks are checked"`
+	OwnPortsOnly  bool          `key:"check_agent_port_range_only" help:"with enforce_container_ports, check only the ports that this node offers"`
+	PortsRange    string        `key:"container_ports_isolated_range" unset:"all ports must be allocated" example:"[0-35000]" help:"with enforce_container_ports, check only the ports in this range, such as {}"`
 }
 
 // PortRules returns the rules for the ports that tasks in the host network may listen on.

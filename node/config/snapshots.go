@@ -11,10 +11,10 @@ import (
 // Snapshots holds the settings for periodic snapshots of the replicated state.
 type Snapshots struct {
 	_                struct{}      `section:"Snapshots of the registry"`
-	SnapshotDir      string        `key:"snapshot_dir" kind:"dir" unset:"none are saved" help:"directory in which this node keeps snapshots, to restore the cluster from when all machines are lost: of a disk elsewhere"`
-	SnapshotKey      string        `key:"snapshot_key" help:"public key that seals them, or a file with it: muster snapshot key makes one"`
-	SnapshotInterval time.Duration `key:"snapshot_interval" default:"6h" help:"how often one is saved"`
-	SnapshotsKept    int           `key:"snapshots_kept" default:"28" help:"how many of this node's are kept"`
+	SnapshotDir      string        `key:"snapshot_dir" kind:"dir" unset:"no snapshots" help:"directory in which this node saves snapshots for restoring the cluster after all machines are lost; put it on remote storage"`
+	SnapshotKey      string        `key:"snapshot_key" help:"public key that encrypts snapshots, or a file that contains it; create one with muster snapshot key"`
+	SnapshotInterval time.Duration `key:"snapshot_interval" default:"6h" help:"how often a snapshot is saved"`
+	SnapshotsKept    int           `key:"snapshots_kept" default:"28" help:"number of this node's snapshots to keep"`
 }
 
 // SealingKey returns the key that encrypts periodic snapshots.
