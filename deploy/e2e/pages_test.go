@@ -85,15 +85,15 @@ func TestPages(t *testing.T) {
 	near.muster("stop", "victim", "--api", near.API())
 
 	o := &visitor{look(t, 1400, 900), t, near}
-	o.asks("why is it pending", []string{"Framework dreamer"}, "Why it gets no more offers")
+	o.asks("why is it pending", []string{"Framework dreamer"}, "Why it is not receiving more offers")
 	o.must(o.Shows(".explained p"))
 	o.asks("what did it print", []string{"Tasks", "speaker"}, "the answer is 42")
 	o.asks("why did it fail", []string{"Task failure"}, "exited with status 3", "no such table")
 	o.asks("who ended it", []string{"Tasks", "Ended", "victim"}, "killed by operator")
 	o.asks("what uses the memory", []string{"Tasks", "glutton"}, "Memory", "allocated 200 MiB")
-	o.asks("who leads", []string{"Quorum"}, " leads since term", "3 of 3 voters answer")
+	o.asks("who leads", []string{"Quorum"}, " is the leader in term", "3 of 3 voters are responding")
 	o.asks("who has how much", []string{"Roles"}, "Share", "MiB")
-	o.asks("what may it have", []string{"Frameworks", "speaker"}, "Why it gets no more offers")
+	o.asks("what may it have", []string{"Frameworks", "speaker"}, "Why it is not receiving more offers")
 	o.asks("what happened", []string{"Events"}, "victim", "killed", "registered")
 	o.works()
 	o.deploys()
@@ -141,7 +141,7 @@ func (o *visitor) logsIn() {
 		o.must(o.Run(`const first = document.querySelector(".login input"); first.focus(); first.select()`, nil))
 		o.must(o.Type("ops" + browser.Tab + secret + browser.Enter))
 		if secret == "wrong" {
-			o.must(o.Sees("do not fit"))
+			o.must(o.Sees("Invalid principal or secret"))
 		}
 	}
 	o.must(o.Sees("shop_web", "Log out ops")) // this task is replaced even if it ran on the lost node

@@ -53,7 +53,7 @@ export function Act(p: Props) {
           >
             {p.fields}
             <button type="button" onClick={() => dialog.current?.close()}>
-              Leave it
+              Cancel
             </button>
             <button class={kind} disabled={busy}>
               {p.sure}

@@ -50,7 +50,7 @@ export async function ask(path: string, init: RequestInit = {}): Promise<Respons
     answer = await fetch(path, { ...init, headers, credentials: "omit", cache: "no-store" });
   } catch (e) {
     if (init.signal?.aborted) throw e;
-    throw new Failure(0, "This node does not answer. Its daemon may be restarting, or the network is down.");
+    throw new Failure(0, "This node is not responding. Its daemon may be restarting, or the network is down.");
   }
   if (answer.status === 401) {
     if (!credentials) tabs.postMessage({});

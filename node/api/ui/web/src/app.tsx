@@ -34,7 +34,7 @@ const places: [path: string, title: string, also?: string[]][] = [
   ["offers", "Offers"],
   ["events", "Events"],
   ["quorum", "Quorum"],
-  ["lending", "Lending"],
+  ["lending", "Oversubscription"],
 ];
 
 function view([what = "", a = "", b = "", ...more]: string[], overview: Polled<Told>): ComponentChildren {
@@ -78,7 +78,7 @@ function view([what = "", a = "", b = "", ...more]: string[], overview: Polled<T
   }
   return (
     <p class="none">
-      There is nothing at this address. <a href="#/">To the overview</a>
+      Page not found. <a href="#/">Go to the overview</a>
     </p>
   );
 }
@@ -98,7 +98,7 @@ function App() {
   return (
     <>
       <a class="skip" href="#main" onClick={e => (e.preventDefault(), document.getElementById("main")?.focus())}>
-        To the content
+        Skip to content
       </a>
       <Top path={path} overview={overview} />
       <main id="main" tabIndex={-1}>
@@ -114,7 +114,7 @@ class Guard extends Component<{ children: ComponentChildren }, { broken?: string
     return { broken: String(e) };
   }
   override render() {
-    return this.state.broken ? <p class="problem">This view is broken, which is a fault of these pages: {this.state.broken}</p> : this.props.children;
+    return this.state.broken ? <p class="problem">This view failed because of a bug in the web UI: {this.state.broken}</p> : this.props.children;
   }
 }
 
@@ -147,7 +147,7 @@ function Top({ path, overview: { value: o, failure } }: { path: string[]; overvi
             <a href={to([place].filter(Boolean))} aria-current={here === place || also?.includes(here) ? "page" : undefined}>
               {title}
               {place === "" && wrong > 0 && (
-                <span class="badge" title={`${wrong} to look at`}>
+                <span class="badge" title={`Problems: ${wrong}`}>
                   {wrong}
                 </span>
               )}
@@ -166,7 +166,7 @@ function Top({ path, overview: { value: o, failure } }: { path: string[]; overvi
             failure.message
           ) : (
             <>
-              Nobody leads. Tasks run on; what is shown is of <Clock at={o!.old!} />. <a href="#/quorum">See who votes</a>
+              The cluster has no leader. Tasks keep running. Showing data from <Clock at={o!.old!} />. <a href="#/quorum">View the quorum</a>
             </>
           )}
         </div>
@@ -189,7 +189,7 @@ function LogIn() {
       session.changed();
     } catch (e) {
       const f = failureOf(e);
-      fail(f.status === 401 ? new Failure(401, "This principal and secret do not fit.") : f);
+      fail(f.status === 401 ? new Failure(401, "Invalid principal or secret.") : f);
     }
   };
   return (

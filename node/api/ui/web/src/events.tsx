@@ -5,7 +5,7 @@ import type { EventRow } from "./things";
 const columns: Column<EventRow>[] = [
   { title: "Time", sort: "time", cell: e => <Clock at={e.time} /> },
   {
-    title: "What",
+    title: "Subject",
     cell: e =>
       e.kind === "task" ? (
         <TaskLink framework={e.framework!} id={e.task!} />
@@ -22,13 +22,13 @@ const columns: Column<EventRow>[] = [
   { title: "State", cell: e => <State of={e.what} /> },
   { title: "Node", minor: true, cell: e => e.kind === "task" && <NodeLink id={e.agent!} name={e.node!} /> },
   { title: "Framework", minor: true, cell: e => e.kind === "task" && <FrameworkLink id={e.framework!} name={e.framework_name!} /> },
-  { title: "Why", has: e => e.why, cell: e => <span class="why">{e.why}</span> },
+  { title: "Reason", has: e => e.why, cell: e => <span class="why">{e.why}</span> },
 ];
 
 const keyOf = (e: EventRow) => `${e.time} ${e.kind} ${e.task ?? e.agent ?? e.framework} ${e.what}`;
 
 export function EventList(p: { plain?: boolean; limit?: number; query?: Record<string, string | undefined> }) {
-  return <List<EventRow> what="events" caption="Events" columns={columns} keyOf={keyOf} none="Nothing has happened yet." {...p} />;
+  return <List<EventRow> what="events" caption="Events" columns={columns} keyOf={keyOf} none="No events yet." {...p} />;
 }
 
 export function Events() {

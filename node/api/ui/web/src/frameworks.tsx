@@ -41,7 +41,7 @@ export function OneFramework({ id }: { id: string }) {
   const { value, failure } = useRows<FrameworkRow>("frameworks", { id });
   const f = value?.rows[0];
   if (!value) return failure ? <Problem failure={failure} /> : <Loading />;
-  if (!f) return <p class="none">There is no such framework, or it left so long ago that it is forgotten.</p>;
+  if (!f) return <p class="none">Framework not found. It may have been removed from the history.</p>;
   const over = f.state === "completed";
   return (
     <>
@@ -59,13 +59,13 @@ export function OneFramework({ id }: { id: string }) {
           {number(f.allocated.cpus)} CPUs, {megabytes(f.allocated.mem)}
         </Fact>
         <Fact name="Tasks">
-          {number(f.tasks)}, <a href={to(["ended"], { framework: f.id })}>those that ended</a>
+          {number(f.tasks)}, <a href={to(["ended"], { framework: f.id })}>view finished tasks</a>
         </Fact>
         <Fact name="Principal">{f.principal}</Fact>
         <Fact name="User">{f.user}</Fact>
-        <Fact name="Runs on">{f.hostname}</Fact>
-        <Fact name="Its own page">{f.webui && /^https?:\/\//.test(f.webui) && <a href={f.webui}>{f.webui}</a>}</Fact>
-        <Fact name="May be away for">{!!f.failover_timeout && span(f.failover_timeout)}</Fact>
+        <Fact name="Host">{f.hostname}</Fact>
+        <Fact name="Web UI">{f.webui && /^https?:\/\//.test(f.webui) && <a href={f.webui}>{f.webui}</a>}</Fact>
+        <Fact name="Failover timeout">{!!f.failover_timeout && span(f.failover_timeout)}</Fact>
         <Fact name="ID">
           <code>{f.id}</code>
         </Fact>
@@ -77,10 +77,10 @@ export function OneFramework({ id }: { id: string }) {
         </Section>
       )}
       <Section title="Tasks">
-        <TaskList plain without="Framework" query={{ framework: f.id }} none="None runs." />
+        <TaskList plain without="Framework" query={{ framework: f.id }} none="No running tasks." />
       </Section>
-      <Section title="Ended">
-        <TaskList plain without="Framework" limit={20} query={{ framework: f.id, ended: "1" }} none="None has ended lately." />
+      <Section title="Finished tasks">
+        <TaskList plain without="Framework" limit={20} query={{ framework: f.id, ended: "1" }} none="No recently finished tasks." />
       </Section>
     </>
   );
@@ -129,7 +129,7 @@ function Why({ framework }: { framework: string }) {
     };
   }, [framework, turn]);
   return (
-    <Section title="Why it gets no more offers" aside={<button onClick={() => again(n => n + 1)}>Ask again</button>}>
+    <Section title="Why it is not receiving more offers" aside={<button onClick={() => again(n => n + 1)}>Refresh</button>}>
       <Problem failure={failure} />
       {told?.roles?.map(r => (
         <div class="explained" key={r.role}>

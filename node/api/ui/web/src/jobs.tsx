@@ -42,19 +42,19 @@ function inZone(time: Date, timeZone: string): string {
 const columns: Column<JobRow>[] = [
   { title: "Job", sort: "id", cell: j => <JobLink id={j.id} /> },
   { title: "State", sort: "state", cell: j => <State of={j.problem ? "quarantined" : j.state} /> },
-  { title: "Last ended", sort: "ended", figures: true, cell: j => <Ago at={j.ended} /> },
+  { title: "Last finished", sort: "ended", figures: true, cell: j => <Ago at={j.ended} /> },
   { title: "Succeeded", figures: true, cell: j => number(j.succeeded) },
   { title: "Failed", figures: true, cell: j => number(j.failed) },
   { title: "Skipped", figures: true, has: j => j.skipped, cell: j => number(j.skipped ?? 0) },
-  { title: "Why", has: j => j.problem, cell: j => <span class="why">{j.problem}</span> },
-  { title: "Due next", sort: "due", has: j => j.due, cell: j => j.due && <Due at={j.due} zone={j.zone ?? "UTC"} /> },
+  { title: "Reason", has: j => j.problem, cell: j => <span class="why">{j.problem}</span> },
+  { title: "Next run", sort: "due", has: j => j.due, cell: j => j.due && <Due at={j.due} zone={j.zone ?? "UTC"} /> },
 ];
 
 export function Jobs() {
   return (
     <>
       <h1>Jobs</h1>
-      <List<JobRow> what="jobs" caption="Jobs" columns={columns} keyOf={j => j.id} every={3000} none="There is no job. One is a file away: muster job run FILE" />
+      <List<JobRow> what="jobs" caption="Jobs" columns={columns} keyOf={j => j.id} every={3000} none="No jobs. Create one with: muster job run FILE" />
     </>
   );
 }
@@ -62,7 +62,7 @@ export function Jobs() {
 export function OneJob({ id }: { id: string }) {
   const { value: j, failure } = usePoll<Job>(at(id) + embed);
   const { value: frameworks } = usePoll<Rows<FrameworkRow>>("muster/v1/browse/frameworks?search=metronome", 10_000);
-  if (failure?.status === 404) return <p class="none">There is no job {id}: it never was, or it was removed.</p>;
+  if (failure?.status === 404) return <p class="none">Job {id} not found. It may have been removed.</p>;
   if (!j) return failure ? <Problem failure={failure} /> : <Loading />;
   const named = frameworks?.rows.filter(f => f.name === "metronome") ?? [];
   const framework = (named.find(f => f.state !== "completed") ?? named[0])?.id;
@@ -80,17 +80,17 @@ export function OneJob({ id }: { id: string }) {
       {j.description && <p class="intro">{j.description}</p>}
       <Facts>
         <Fact name="Quarantined">{j.problem}</Fact>
-        <Fact name="Runs">{(r.cmd || r.args?.length) && <code>{r.cmd || r.args?.join(" ")}</code>}</Fact>
+        <Fact name="Command">{(r.cmd || r.args?.length) && <code>{r.cmd || r.args?.join(" ")}</code>}</Fact>
         <Fact name="Image">{r.docker?.image ?? r.ucr?.image.id}</Fact>
-        <Fact name="Needs">
+        <Fact name="Resources">
           {number(r.cpus)} CPUs, {megabytes(r.mem)}
           {!!r.disk && `, ${megabytes(r.disk)} disk`}
           {!!r.gpus && `, ${r.gpus} GPUs`}
         </Fact>
-        <Fact name="Due next">{j.schedules.some(s => s.enabled && s.nextRunAt) && <Next of={j} />}</Fact>
+        <Fact name="Next run">{j.schedules.some(s => s.enabled && s.nextRunAt) && <Next of={j} />}</Fact>
         <Fact name="Schedule">{j.schedules.length > 0 && j.schedules.map(s => <span class="port">{`${s.cron} ${s.timezone}${s.enabled ? "" : " (off)"}`}</span>)}</Fact>
-        <Fact name="After">{!!j.dependencies?.length && j.dependencies.map(d => <JobLink id={d.id} />)}</Fact>
-        <Fact name="After a failure">{r.restart.policy === "ON_FAILURE" && "it starts again"}</Fact>
+        <Fact name="Depends on">{!!j.dependencies?.length && j.dependencies.map(d => <JobLink id={d.id} />)}</Fact>
+        <Fact name="On failure">{r.restart.policy === "ON_FAILURE" && "restart"}</Fact>
         <Fact name="User">{r.user}</Fact>
       </Facts>
       <Section title="Runs">
@@ -115,10 +115,10 @@ const states: Record<string, string> = { INITIAL: "waits", STARTING: "starting",
 const runs: Column<Run>[] = [
   { title: "Run", cell: r => r.id },
   { title: "State", cell: r => <State of={r.state} /> },
-  { title: "Began", figures: true, cell: r => <Clock at={r.began} /> },
-  { title: "Took", figures: true, cell: r => (r.ended ? span(r.ended - r.began) : <Ago at={r.began} />) },
+  { title: "Started", figures: true, cell: r => <Clock at={r.began} /> },
+  { title: "Duration", figures: true, cell: r => (r.ended ? span(r.ended - r.began) : <Ago at={r.began} />) },
   { title: "Tasks", cell: r => r.tasks.map(t => (r.framework ? <TaskLink framework={r.framework} id={t}>{t.split(".").at(-1)!.slice(0, 8)}</TaskLink> : t)) },
-  { title: "Stop", has: r => !r.ended, cell: r => !r.ended && <Act title="Stop" danger after="Stopping …" question="Stop this run?" sure="Stop the run" work={() => send("POST", `${at(r.job)}/runs/${encodeURIComponent(r.id)}/actions/stop`)}>Its tasks end, and the run counts as failed.</Act> },
+  { title: "Stop", has: r => !r.ended, cell: r => !r.ended && <Act title="Stop" danger after="Stopping …" question="Stop this run?" sure="Stop the run" work={() => send("POST", `${at(r.job)}/runs/${encodeURIComponent(r.id)}/actions/stop`)}>Its tasks are killed, and the run counts as failed.</Act> },
 ];
 
 function Runs({ of: j, framework }: { of: Job; framework: string | undefined }) {
@@ -129,5 +129,5 @@ function Runs({ of: j, framework }: { of: Job; framework: string | undefined }) 
     ...past(j.history.successfulFinishedRuns, "succeeded"),
     ...past(j.history.failedFinishedRuns, "failed"),
   ].sort((a, b) => b.began - a.began);
-  return rows.length > 0 ? <Table caption="Runs" rows={rows} columns={runs} keyOf={r => r.id} /> : <p class="none">It has not run yet.</p>;
+  return rows.length > 0 ? <Table caption="Runs" rows={rows} columns={runs} keyOf={r => r.id} /> : <p class="none">This job has not run yet.</p>;
 }

@@ -49,7 +49,7 @@ const lines: Line[] = [
   { title: "allocated", color: "dim" },
   { title: "used", color: "accent", fill: true },
 ];
-const lentLines: Line[] = [...lines, { title: "expected at most", color: "accent", dash: [4, 3] }, { title: "lent", color: "warn" }, { title: "used of that", color: "warn", fill: true }];
+const lentLines: Line[] = [...lines, { title: "predicted peak", color: "accent", dash: [4, 3] }, { title: "revocable", color: "warn" }, { title: "revocable in use", color: "warn", fill: true }];
 
 /** Lent shows a node's past. */
 export function Lent({ node, title }: { node: string; title: string }) {
@@ -67,7 +67,7 @@ export function Lent({ node, title }: { node: string; title: string }) {
     <Section
       title={title}
       aside={
-        <span class="choice" role="group" aria-label="How far back">
+        <span class="choice" role="group" aria-label="Time range">
           {(Object.keys(spans) as (keyof typeof spans)[]).map(s => (
             <button aria-pressed={s === since} onClick={() => choose(s)}>
               {s}
@@ -91,15 +91,15 @@ export function Lending() {
   const corrections = value.nodes.flatMap(r => (r.corrections ?? []).map(c => ({ ...c, node: r.node, peer: r.peer }))).sort((a, b) => Date.parse(b.time) - Date.parse(a.time));
   const chosen = value.nodes.find(r => r.peer === picked) ?? value.nodes.find(r => r.on);
   const on = value.nodes.some(r => r.on);
-  const amounts: [string, keyof Sample][] = [["Allocated", "allocated"], ["Used", "used"], ...(on ? ([["Lent", "revocable"], ["Borrowed", "revocable_allocated"]] as [string, keyof Sample][]) : [])];
+  const amounts: [string, keyof Sample][] = [["Allocated", "allocated"], ["Used", "used"], ...(on ? ([["Revocable", "revocable"], ["Revocable allocated", "revocable_allocated"]] as [string, keyof Sample][]) : [])];
   return (
     <>
-      <h1>Lending</h1>
-      <p class="intro">What tasks were allocated and do not use is lent to others as revocable, and taken back when it is needed.</p>
-      {!on && <p class="none">No node lends anything: the setting “oversubscription” is off.</p>}
+      <h1>Oversubscription</h1>
+      <p class="intro">Resources that are allocated but unused are offered to other tasks as revocable resources, and reclaimed when needed.</p>
+      {!on && <p class="none">No node offers revocable resources, because the “oversubscription” setting is off.</p>}
       <div class="scroll">
         <table>
-          <caption>Nodes that lend</caption>
+          <caption>Nodes with oversubscription</caption>
           <thead>
             <tr>
               <th scope="col">Node</th>
@@ -128,7 +128,7 @@ export function Lending() {
                   <a href={to(["node", r.peer])}>{r.node}</a>
                   {r !== chosen && (
                     <button class="link" onClick={() => pick(r.peer)}>
-                      its past
+                      history
                     </button>
                   )}
                 </td>
@@ -142,7 +142,7 @@ export function Lending() {
                 })}
                 {on && (
                   <>
-                    <td>{r.on ? r.qos ? <State of={r.now.qos_level} /> : "off" : <span class="dim">lends nothing</span>}</td>
+                    <td>{r.on ? r.qos ? <State of={r.now.qos_level} /> : "off" : <span class="dim">no revocable resources</span>}</td>
                     <td class="figures">{r.totals.violations}×</td>
                     <td class="figures">{r.now.corrections}×</td>
                   </>
@@ -162,7 +162,7 @@ export function Lending() {
       </div>
       {chosen && <Lent key={chosen.peer} node={chosen.peer} title={chosen.node} />}
       {corrections.length > 0 && (
-        <Section title="Taken back">
+        <Section title="Reclaimed">
           <div class="scroll">
             <table>
               <caption>Corrections</caption>

@@ -55,7 +55,7 @@ export function List<R extends { mark?: string }>(p: Props<R>) {
       {!value ? (
         !failure && <Loading />
       ) : value.rows.length === 0 ? (
-        <p class="none">{value.total > 0 && !p.plain ? "Nothing fits this search and filter." : p.none}</p>
+        <p class="none">{value.total > 0 && !p.plain ? "No results match the search and filter." : p.none}</p>
       ) : (
         <Table {...p} rows={value.rows} sort={sort} by={sortBy} />
       )}
@@ -63,7 +63,7 @@ export function List<R extends { mark?: string }>(p: Props<R>) {
         <p class="rest">
           {number(value.rows.length)} of {number(value.matched)}
           {!p.plain && limit < 1000 && <button onClick={() => change({ limit: String(Math.min(1000, limit + 2 * step)) })}>Show more</button>}
-          {!p.plain && limit >= 1000 && " – search or filter to see the others"}
+          {!p.plain && limit >= 1000 && " – search or filter to see more"}
         </p>
       )}
     </div>

@@ -12,7 +12,7 @@ export function OneNode({ id }: { id: string }) {
   const n = value?.rows[0];
   const { value: usage } = usePoll<Usage>(n && n.state !== "silent" ? `muster/v1/usage?node=${encodeURIComponent(id)}` : null, 3000);
   if (!value) return failure ? <Problem failure={failure} /> : <Loading />;
-  if (!n) return <p class="none">There is no such node: it may have left the cluster.</p>;
+  if (!n) return <p class="none">Node not found. It may have left the cluster.</p>;
   return (
     <>
       <div class="title">
@@ -25,14 +25,14 @@ export function OneNode({ id }: { id: string }) {
       </div>
       <Problem failure={failure} />
       {n.ill && <p class="reason bad">{n.ill}</p>}
-      {n.state === "silent" && <p class="reason bad">The other nodes do not hear it. Its machine, its network or its daemon is down; its tasks may run on.</p>}
+      {n.state === "silent" && <p class="reason bad">This node is not responding to other nodes. Its machine, network or daemon is down. Its tasks may still be running.</p>}
       <Facts>
         <Fact name="CPUs">{n.total && <Taken of={n.allocated} total={n.total} which="cpus" />}</Fact>
         <Fact name="Memory">{n.total && <Taken of={n.allocated} total={n.total} which="mem" />}</Fact>
         <Fact name="Disk">{n.total?.disk && `${megabytes(n.allocated?.disk ?? 0)} of ${megabytes(n.total.disk)}`}</Fact>
         <Fact name="GPUs">{n.total?.gpus && `${number(n.allocated?.gpus ?? 0)} of ${number(n.total.gpus)}`}</Fact>
         <Fact name="Offered">{n.offered && (n.offered.cpus > 0 || n.offered.mem > 0) && `${number(n.offered.cpus)} CPUs, ${megabytes(n.offered.mem)}`}</Fact>
-        <Fact name="In the quorum">{n.role}</Fact>
+        <Fact name="Quorum role">{n.role}</Fact>
         <Fact name="Host name">{n.hostname}</Fact>
         <Fact name="Address">{n.address}</Fact>
         <Fact name="Zone">{n.zone}</Fact>
@@ -45,10 +45,10 @@ export function OneNode({ id }: { id: string }) {
       {n.agent && (
         <>
           <Section title="Tasks">
-            <TaskList plain without="Node" query={{ agent: n.agent }} none="None runs here." />
+            <TaskList plain without="Node" query={{ agent: n.agent }} none="No running tasks on this node." />
           </Section>
-          <Section title="Ended here">
-            <TaskList plain without="Node" limit={20} query={{ agent: n.agent, ended: "1" }} none="None has ended here lately." />
+          <Section title="Finished tasks">
+            <TaskList plain without="Node" limit={20} query={{ agent: n.agent, ended: "1" }} none="No recently finished tasks on this node." />
           </Section>
         </>
       )}
@@ -62,9 +62,9 @@ function Users({ tasks }: { tasks: TaskUsage[] }) {
   const top = [...tasks].filter(t => !t.pod).sort((a, b) => (by === "mem" ? b.mem_working_set_bytes - a.mem_working_set_bytes : b.cpus - a.cpus));
   return (
     <Section
-      title="What uses it"
+      title="Usage by task"
       aside={
-        <span class="choice" role="group" aria-label="Sorted by">
+        <span class="choice" role="group" aria-label="Sort by">
           <button aria-pressed={by === "mem"} onClick={() => set("mem")}>
             memory
           </button>
@@ -76,7 +76,7 @@ function Users({ tasks }: { tasks: TaskUsage[] }) {
     >
       <div class="scroll">
         <table>
-          <caption>What uses it</caption>
+          <caption>Usage by task</caption>
           <thead>
             <tr>
               <th scope="col">Task</th>
@@ -127,7 +127,7 @@ function Orders({ node }: { node: NodeRow }) {
       {off ? (
         <button onClick={() => call("REACTIVATE_AGENT")}>Reactivate</button>
       ) : (
-        <button title={`Ends the tasks of ${node.name}, and gives it no new ones`} onClick={() => confirm(`Drain ${node.name}? Its ${node.tasks} tasks end, and it gets no new ones until it is reactivated.`) && call("DRAIN_AGENT")}>
+        <button title={`Stop all tasks on ${node.name} and prevent new ones from starting`} onClick={() => confirm(`Drain ${node.name}? Its ${node.tasks} tasks will be stopped, and no new tasks will start on it until it is reactivated.`) && call("DRAIN_AGENT")}>
           Drain
         </button>
       )}

@@ -10,7 +10,7 @@ const columns: Column<NodeRow>[] = [
     cell: n => (
       <>
         <NodeLink id={n.agent ?? n.peer!} name={n.name} />
-        {n.self && <span class="tag">this one</span>}
+        {n.self && <span class="tag">this node</span>}
       </>
     ),
   },
@@ -22,7 +22,7 @@ const columns: Column<NodeRow>[] = [
   { title: "Memory", sort: "mem", cell: n => <Taken of={n.allocated} total={n.total} which="mem" /> },
   { title: "Zone", sort: "zone", minor: true, has: n => n.zone, cell: n => n.zone },
   { title: "Version", sort: "version", minor: true, cell: n => <span class="dim">{n.version}</span> },
-  { title: "What is wrong", has: n => n.ill, cell: n => <span class="why bad">{n.ill}</span> },
+  { title: "Problem", has: n => n.ill, cell: n => <span class="why bad">{n.ill}</span> },
 ];
 
 const keyOf = (n: NodeRow) => n.agent ?? n.peer ?? n.name;

@@ -16,14 +16,14 @@ const columns: Column<OfferRow>[] = [
 const keyOf = (o: OfferRow) => o.id;
 
 export function OfferList(p: { plain?: boolean; limit?: number; without?: string; query?: Record<string, string | undefined> }) {
-  return <List<OfferRow> what="offers" caption="Offers" columns={columns} keyOf={keyOf} none="No offer is out: all is used, or was declined for now." {...p} />;
+  return <List<OfferRow> what="offers" caption="Offers" columns={columns} keyOf={keyOf} none="No outstanding offers. All resources are in use or were recently declined." {...p} />;
 }
 
 export function Offers() {
   return (
     <>
       <h1>Offers</h1>
-      <p class="intro">What frameworks were offered and have not answered yet.</p>
+      <p class="intro">Offers that frameworks have not yet accepted or declined.</p>
       <OfferList />
     </>
   );

@@ -81,12 +81,12 @@ export function Text({ agent, path, live, label }: { agent: string; path: string
   useLayoutEffect(() => {
     if (atEnd.current && box.current) box.current.scrollTop = box.current.scrollHeight;
   }, [shown]);
-  if (failure && !shown) return failure.status === 404 ? <p class="none">There is no such output: it was not begun, or its node has removed it.</p> : <Problem failure={failure} />;
+  if (failure && !shown) return failure.status === 404 ? <p class="none">No output found. The task has not started, or its node has deleted the output.</p> : <Problem failure={failure} />;
   const clean = shown?.text.replace(escapes, "") ?? "";
   return (
     <>
       <Problem failure={failure} />
-      {shown && shown.start > 0 && <p class="dim above">{bytes(shown.start)} before this are not shown; “Download” has what is kept.</p>}
+      {shown && shown.start > 0 && <p class="dim above">{bytes(shown.start)} of earlier output is not shown. Use “Download” to get all retained output.</p>}
       <pre
         class="output"
         ref={box}
@@ -97,7 +97,7 @@ export function Text({ agent, path, live, label }: { agent: string; path: string
           atEnd.current = b.scrollHeight - b.scrollTop - b.clientHeight < 20;
         }}
       >
-        {clean || (shown ? <span class="dim">{live ? "Nothing was written yet." : "Nothing was written."}</span> : "…")}
+        {clean || (shown ? <span class="dim">{live ? "No output yet." : "No output."}</span> : "…")}
       </pre>
     </>
   );
@@ -135,7 +135,7 @@ export function Output({ task, live, failed }: { task: Task; live: boolean; fail
     <section>
       <header>
         <h2>Output</h2>
-        <span class="choice" role="group" aria-label="Which output">
+        <span class="choice" role="group" aria-label="Output stream">
           {["stdout", "stderr"].map(n => (
             <button aria-pressed={n === name} onClick={() => choose(n)}>
               {n}

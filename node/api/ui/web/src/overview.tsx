@@ -13,8 +13,8 @@ export function Overview({ told: { value: o, failure } }: { told: Polled<Told> }
   return (
     <>
       <h1 class="visually-hidden">Overview</h1>
-      <section class={`trouble ${wrong.length ? "some" : "none"}`} aria-label="What is wrong">
-        <h2>{wrong.length ? `${plural(wrong.length, "thing")} to look at` : o.nodes.up ? "All is well" : "No node is here yet"}</h2>
+      <section class={`trouble ${wrong.length ? "some" : "none"}`} aria-label="Problems">
+        <h2>{wrong.length ? plural(wrong.length, "problem") : o.nodes.up ? "No problems" : "No nodes yet"}</h2>
         {o.trouble.length > 0 && (
           <ul>
             {o.trouble.slice(0, 12).map(t => (
@@ -31,11 +31,11 @@ export function Overview({ told: { value: o, failure } }: { told: Polled<Told> }
       <div class="tiles">
         <Amount title="CPUs" part={o.allocated.cpus} more={o.offered.cpus} whole={o.total.cpus} text={v => number(v, 1)} free={free("cpus")} />
         <Amount title="Memory" part={o.allocated.mem} more={o.offered.mem} whole={o.total.mem} text={megabytes} free={free("mem")} />
-        <Counts title="Tasks" of={o.tasks} at="tasks" none="no tasks run" />
+        <Counts title="Tasks" of={o.tasks} at="tasks" none="no running tasks" />
         <Counts title="Nodes" of={o.nodes} at="nodes" none="no nodes" />
-        <Counts title="Frameworks" of={o.frameworks} at="frameworks" none="none is connected" />
+        <Counts title="Frameworks" of={o.frameworks} at="frameworks" none="none connected" />
       </div>
-      <Section title="Lately" aside={<a href={to(["events"])}>All events</a>}>
+      <Section title="Recent events" aside={<a href={to(["events"])}>All events</a>}>
         <EventList plain limit={12} />
       </Section>
     </>

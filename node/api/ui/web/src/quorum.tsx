@@ -46,8 +46,8 @@ export function Quorum() {
       <h1>Quorum</h1>
       <p class={leader ? "intro" : "reason bad"}>
         {leader
-          ? `${name(leader)} leads since term ${q.term}. ${answering} of ${q.voters.length} voters answer; ${Math.floor(q.voters.length / 2) + 1} must.`
-          : `Nobody leads: ${answering} of ${q.voters.length} voters answer, and ${Math.floor(q.voters.length / 2) + 1} must. Tasks run on; nothing new starts.`}
+          ? `${name(leader)} is the leader in term ${q.term}. ${answering} of ${q.voters.length} voters are responding (${Math.floor(q.voters.length / 2) + 1} required).`
+          : `No leader: ${answering} of ${q.voters.length} voters are responding (${Math.floor(q.voters.length / 2) + 1} required). Running tasks continue, but no new tasks start.`}
       </p>
       <Problem failure={failure} />
       {q.fault && <p class="reason bad">{q.fault}</p>}
@@ -57,7 +57,7 @@ export function Quorum() {
             <caption>Members of the quorum</caption>
             <thead>
               <tr>
-                {["Node", "Is", "State", "Zone", "Behind", "Up for", "Why it was chosen"].map(t => (
+                {["Node", "Role", "State", "Zone", "Lag", "Uptime", "Selection reason"].map(t => (
                   <th scope="col">{t}</th>
                 ))}
               </tr>
@@ -92,7 +92,7 @@ export function Quorum() {
         <Section title="Changes">
           <div class="scroll">
             <table>
-              <caption>Changes of the quorum</caption>
+              <caption>Quorum changes</caption>
               <tbody>
                 {q.events.toReversed().map((e, i) => (
                   <tr key={i}>

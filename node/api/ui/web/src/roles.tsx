@@ -24,7 +24,7 @@ function Quota({ of: r }: { of: RoleRow }) {
         const limited = r.limit?.[name] !== undefined;
         const assured = r.guarantee?.[name];
         const unit = name === "mem" ? "" : ` ${name}`;
-        const rest = `${text(name, most)}${unit}${limited ? "" : " assured, or more"}${limited && assured ? `, ${text(name, assured)} assured` : ""}`;
+        const rest = `${text(name, most)}${unit}${limited ? "" : " guaranteed, no limit"}${limited && assured ? `, ${text(name, assured)} assured` : ""}`;
         return (
           <span class="taken line" key={name}>
             <Meter part={has} whole={most} label={`${text(name, has)} of ${rest}`} />
@@ -63,7 +63,7 @@ export function Roles() {
   return (
     <>
       <h1>Roles</h1>
-      <List<RoleRow> what="roles" caption="Roles" columns={columns} keyOf={keyOf} none="No role is in use, or none that you may see." />
+      <List<RoleRow> what="roles" caption="Roles" columns={columns} keyOf={keyOf} none="No roles are in use, or you do not have permission to view them." />
     </>
   );
 }
@@ -87,13 +87,13 @@ export function OneRole({ name }: { name: string }) {
           <Fact name="Reserved">{amounts(r.reserved)}</Fact>
         </Facts>
       ) : (
-        <p class="none">This role is not in use, or you may not see it.</p>
+        <p class="none">This role is not in use, or you do not have permission to view it.</p>
       )}
       <Section title="Frameworks">
         <FrameworkList plain query={{ role: name }} />
       </Section>
       <Section title="Tasks">
-        <TaskList plain query={{ role: name }} none="None runs." />
+        <TaskList plain query={{ role: name }} none="No running tasks." />
       </Section>
     </>
   );

@@ -105,8 +105,8 @@ export function Search() {
       />
       <kbd aria-hidden="true">/</kbd>
       {text.trim() && (
-        <ul id="hits" role="listbox" aria-label="Found">
-          {hits.length === 0 && <li class="dim">{found.text === text ? "Nothing of that name." : "…"}</li>}
+        <ul id="hits" role="listbox" aria-label="Search results">
+          {hits.length === 0 && <li class="dim">{found.text === text ? "No results." : "…"}</li>}
           {hits.map((h, i) => (
             <li key={h.href} id={`hit${i}`} role="option" aria-selected={i === at}>
               <a href={h.href} onClick={close} tabIndex={-1}>

@@ -16,7 +16,7 @@ export function OneService({ id }: { id: string }) {
   const { value: info } = usePoll<{ frameworkId: string }>("v2/info", 30_000);
   const framework = info?.frameworkId ?? "";
   const columns = useMemo(() => instances(framework), [framework]);
-  if (failure?.status === 404) return <p class="none">There is no service {id}: it never was, or it was stopped.</p>;
+  if (failure?.status === 404) return <p class="none">Service {id} not found. It may have been stopped.</p>;
   if (!value) return failure ? <Problem failure={failure} /> : <Loading />;
   const { app: a, state, why } = value;
   const last = a.lastTaskFailure;
@@ -35,10 +35,10 @@ export function OneService({ id }: { id: string }) {
       <div class="sides">
         <div>
           <Facts>
-            <Fact name="Runs">{(a.cmd || a.args?.length) && <code>{a.cmd || a.args?.join(" ")}</code>}</Fact>
+            <Fact name="Command">{(a.cmd || a.args?.length) && <code>{a.cmd || a.args?.join(" ")}</code>}</Fact>
             <Fact name="Image">{a.container?.docker?.image}</Fact>
             <Fact name="Containers">{a.pod?.containers.map(c => c.name).join(", ")}</Fact>
-            <Fact name="Each needs">
+            <Fact name="Resources per instance">
               {number(a.cpus)} CPUs, {megabytes(a.mem)}
               {!!a.disk && `, ${megabytes(a.disk)} disk`}
               {!!a.gpus && `, ${a.gpus} GPUs`}
@@ -46,7 +46,7 @@ export function OneService({ id }: { id: string }) {
             <Fact name="User">{a.user}</Fact>
             <Fact name="Role">{a.role && <RoleLink name={a.role} />}</Fact>
             <Fact name="Framework">{framework && <FrameworkLink id={framework} name="marathon" />}</Fact>
-            <Fact name="Needs first">{!!a.dependencies?.length && a.dependencies.map(d => <ServiceLink id={d} />)}</Fact>
+            <Fact name="Depends on">{!!a.dependencies?.length && a.dependencies.map(d => <ServiceLink id={d} />)}</Fact>
             <Fact name="Labels">{Object.keys(a.labels ?? {}).length > 0 && Object.entries(a.labels!).map(([k, v]) => <code>{`${k}=${v} `}</code>)}</Fact>
           </Facts>
           {last && (
@@ -66,7 +66,7 @@ export function OneService({ id }: { id: string }) {
         <div>
           {a.deployments.length > 0 && <Deployments of={a.id} />}
           <Section title="Instances">
-            <List<Instance> plain what="instances" caption="Instances" query={{ service: id }} limit={1000} columns={columns} keyOf={i => i.id} none="None runs." />
+            <List<Instance> plain what="instances" caption="Instances" query={{ service: id }} limit={1000} columns={columns} keyOf={i => i.id} none="No running instances." />
           </Section>
         </div>
       </div>
@@ -89,7 +89,7 @@ const instances = (framework: string): Column<Instance>[] => [
   { title: "Node", sort: "host", cell: i => <NodeLink id={i.slaveId} name={i.host} /> },
   { title: "Index", figures: true, cell: i => i.index },
   { title: "Ports", has: i => i.ports.length, cell: i => i.ports.map(p => <a href={`http://${i.host.includes(":") ? `[${i.host}]` : i.host}:${p}/`}>{p}</a>) },
-  { title: "Version", has: i => i.old, cell: i => i.old && <span class="dim">the one before</span> },
+  { title: "Version", has: i => i.old, cell: i => i.old && <span class="dim">previous</span> },
 ];
 
 function Actions({ of: a }: { of: App }) {
@@ -99,18 +99,18 @@ function Actions({ of: a }: { of: App }) {
       <Act
         title="Scale"
         question={`How many instances of ${a.id}?`}
-        sure="Scale it"
+        sure="Scale the service"
         work={form => send("PUT", change(a.id), { instances: Number(form.get("instances")) })}
         fields={<input name="instances" type="number" min="0" step="1" required value={a.instances} aria-label="Instances" />}
       >
-        With 0 it ends, and stays known.
+        Scaling to 0 stops all instances but keeps the service definition.
       </Act>
-      <Act title="Restart" question={`Restart ${a.id}?`} sure="Restart it" work={() => send("POST", change(a.id, "/restart"))}>
-        Its instances are replaced by new ones, as its upgrade strategy says.
+      <Act title="Restart" question={`Restart ${a.id}?`} sure="Restart the service" work={() => send("POST", change(a.id, "/restart"))}>
+        Its instances are replaced according to its upgrade strategy.
       </Act>
       <Act title="Stop" danger after="Stopping …" question={`Stop ${a.id}?`} sure="Stop the service" work={() => send("DELETE", change(a.id))}>
-        Its instances end, and the service is forgotten with its versions.
-        {data && <b> The data in its volumes is deleted, too. Scale it to 0 to keep them.</b>}
+        All instances are stopped, and the service and its version history are deleted.
+        {data && <b> The data in its volumes is also deleted. To keep the data, scale the service to 0 instead.</b>}
       </Act>
     </span>
   );
@@ -128,7 +128,7 @@ function Deployments({ of: id }: { of: string }) {
       {value
         ?.filter(d => [...d.affectedApps, ...d.affectedPods].includes(id))
         .map(d => (
-          <Section key={d.id} title="Is changed" aside={<Act title="Undo" after="Going back …" work={() => send("DELETE", `v2/deployments/${encodeURIComponent(d.id)}`)} />}>
+          <Section key={d.id} title="Deployment in progress" aside={<Act title="Roll back" after="Rolling back …" work={() => send("DELETE", `v2/deployments/${encodeURIComponent(d.id)}`)} />}>
             <ol class="steps">
               {d.steps.map((step, i) => (
                 <li aria-current={i + 1 === d.currentStep ? "step" : undefined}>
@@ -139,7 +139,7 @@ function Deployments({ of: id }: { of: string }) {
                     </>
                   ))}
                   {step.actions.length > shown && ` and ${step.actions.length - shown} more`}
-                  <span class="dim">{i + 1 < d.currentStep ? " · done" : i + 1 === d.currentStep ? " · under way" : ""}</span>
+                  <span class="dim">{i + 1 < d.currentStep ? " · done" : i + 1 === d.currentStep ? " · in progress" : ""}</span>
                 </li>
               ))}
             </ol>
@@ -159,11 +159,11 @@ function Versions({ of: a }: { of: App }) {
         {list.slice(0, shown).map(v => (
           <li key={v}>
             <Clock at={secondsOf(v)} />
-            {v === a.version ? <span class="dim">this one</span> : <Act title="Go back to this one" work={() => send("PUT", change(a.id), { version: v })} />}
+            {v === a.version ? <span class="dim">current</span> : <Act title="Roll back to this version" work={() => send("PUT", change(a.id), { version: v })} />}
           </li>
         ))}
       </ul>
-      {list.length > shown && <p class="rest">{list.length - shown} older ones: muster service rollback</p>}
+      {list.length > shown && <p class="rest">{list.length - shown} older versions are available with: muster service rollback</p>}
     </Section>
   );
 }

@@ -8,14 +8,14 @@ const columns: Column<ServiceRow>[] = [
   { title: "State", sort: "state", cell: s => <State of={s.state} /> },
   { title: "Ready", sort: "ready", figures: true, cell: s => `${s.ready}/${s.instances}` },
   { title: "Changed", sort: "changed", figures: true, cell: s => <Ago at={s.changed} /> },
-  { title: "Why", has: s => s.why, cell: s => <span class="why">{s.why}</span> },
+  { title: "Reason", has: s => s.why, cell: s => <span class="why">{s.why}</span> },
 ];
 
 export function Services() {
   return (
     <>
       <h1>Services</h1>
-      <List<ServiceRow> what="services" caption="Services" columns={columns} keyOf={s => s.id} every={3000} none="There is no service. One is a file away: muster service run FILE" />
+      <List<ServiceRow> what="services" caption="Services" columns={columns} keyOf={s => s.id} every={3000} none="No services. Create one with: muster service run FILE" />
     </>
   );
 }

@@ -46,7 +46,7 @@ export function OneTask({ framework, id }: { framework: string; id: string }) {
             </Fact>
             <Fact name="Framework">
               <FrameworkLink id={row.framework} name={row.framework_name} />
-              {value.framework_gone && <span class="dim"> (has left)</span>}
+              {value.framework_gone && <span class="dim"> (removed)</span>}
             </Fact>
             <Fact name={row.framework_name === "marathon" ? "Service" : "Job"}>{ownerOf(row)}</Fact>
             <Fact name="Role">{row.role && <RoleLink name={row.role} />}</Fact>
@@ -54,7 +54,7 @@ export function OneTask({ framework, id }: { framework: string; id: string }) {
               {number(row.cpus)} CPUs, {megabytes(row.mem)}
               {!!row.disk && `, ${megabytes(row.disk)} disk`}
               {!!row.gpus && `, ${row.gpus} GPUs`}
-              {!!row.revocable_cpus && <span class="dim"> (CPUs that others leave)</span>}
+              {!!row.revocable_cpus && <span class="dim"> (revocable CPUs)</span>}
             </Fact>
             <Fact name="Ports">
               {ports(task)}
@@ -82,7 +82,7 @@ export function OneTask({ framework, id }: { framework: string; id: string }) {
 function States({ list, over }: { list: Status[]; over: boolean }) {
   if (list.length === 0) return null;
   return (
-    <Section title="States">
+    <Section title="Status history">
       <ol class="states">
         {list.map((s, i) => {
           const next = list[i + 1]?.timestamp ?? (over ? undefined : Date.now() / 1000);
@@ -137,7 +137,7 @@ function Stop({ task, node }: { task: Task; node: string }) {
   const stop = () => send("POST", "muster/v1/kill", { framework_id: task.framework_id, task_id: task.task_id });
   return (
     <Act title="Stop" danger after="Stopping …" work={stop} question="Stop this task?" sure="Stop the task">
-      <b>{task.task_id.value}</b> on <b>{node}</b> ends. Its framework hears of it, and may start another.
+      <b>{task.task_id.value}</b> on <b>{node}</b> will be killed. Its framework is notified and may start a replacement.
     </Act>
   );
 }
@@ -179,8 +179,8 @@ function Shell({ agent, container }: { agent: string; container: ContainerID }) 
       <button onClick={() => setOpen(n => n + 1)}>Terminal</button>
       <dialog class="terminal" ref={dialog} aria-label="Terminal" onClose={() => setOpen(0)} onCancel={e => e.preventDefault() /* Escape is for the shell */}>
         <header>
-          <span role="status">{said || "A shell in the task's container. It ends when this is closed."}</span>
-          {said && <button onClick={() => setOpen(n => n + 1)}>Again</button>}
+          <span role="status">{said || "A shell in the task's container. It exits when you close this dialog."}</span>
+          {said && <button onClick={() => setOpen(n => n + 1)}>Reconnect</button>}
           <button onClick={() => dialog.current?.close()}>Close</button>
         </header>
         <div class="screen" ref={box} />

@@ -12,7 +12,7 @@ const columns: Column<TaskRow>[] = [
   { title: "Framework", sort: "framework", minor: true, cell: t => <FrameworkLink id={t.framework} name={t.framework_name} /> },
   { title: "CPUs", sort: "cpus", figures: true, minor: true, cell: t => number(t.cpus) },
   { title: "Memory", sort: "mem", figures: true, minor: true, cell: t => megabytes(t.mem) },
-  { title: "Why", has: t => t.why, cell: t => <span class="why">{t.why}</span> },
+  { title: "Reason", has: t => t.why, cell: t => <span class="why">{t.why}</span> },
 ];
 
 const keyOf = (t: TaskRow) => t.framework + "/" + t.id;
@@ -28,7 +28,7 @@ export function Tasks({ ended }: { ended: boolean }) {
     <>
       <div class="title">
         <h1>Tasks</h1>
-        <nav class="tabs" aria-label="Which tasks">
+        <nav class="tabs" aria-label="Task filter">
           <a href={to(["tasks"], { framework })} aria-current={ended ? undefined : "page"}>
             Live
           </a>
@@ -37,7 +37,7 @@ export function Tasks({ ended }: { ended: boolean }) {
           </a>
         </nav>
       </div>
-      <TaskList key={String(ended)} query={{ ended: ended ? "1" : undefined, framework, role: query.get("role") ?? undefined }} none={ended ? "No task has ended lately." : "No tasks run. Try one: muster run -- echo hello"} />
+      <TaskList key={String(ended)} query={{ ended: ended ? "1" : undefined, framework, role: query.get("role") ?? undefined }} none={ended ? "No recently finished tasks." : "No running tasks. Try one: muster run -- echo hello"} />
     </>
   );
 }

@@ -47,7 +47,7 @@ export function open(box: HTMLElement, parent: ContainerID, command: string, sen
         const piece = JSON.parse(record) as ProcessIO;
         if (piece.data?.data) term.write(Uint8Array.from(atob(piece.data.data), c => c.charCodeAt(0)));
       }
-      ended("The command has ended.");
+      ended("The command has exited.");
     })
     .catch((e: unknown) => {
       if (!stop.signal.aborted) ended(e instanceof Error ? e.message : String(e));

@@ -62,7 +62,7 @@ export function Use({ agent, container, now, began }: { agent: string; container
   return (
     <section>
       <header>
-        <h2>Use</h2>
+        <h2>Resource usage</h2>
       </header>
       <div class="charts">
         <Chart title="CPUs" times={times} lines={cpuLines} values={[all.map(p => p.cpus), flat(now.cpus_allocated)]} unit={v => number(v)} />
@@ -70,8 +70,8 @@ export function Use({ agent, container, now, began }: { agent: string; container
       </div>
       <Facts>
         <Fact name="CPU time">{span(now.cpu_seconds)}</Fact>
-        <Fact name="Held back by its limit">{now.throttled_seconds > 0 && span(now.throttled_seconds)}</Fact>
-        <Fact name="Waited for a CPU">{now.run_queue_seconds >= 1 && span(now.run_queue_seconds)}</Fact>
+        <Fact name="CPU throttled">{now.throttled_seconds > 0 && span(now.throttled_seconds)}</Fact>
+        <Fact name="CPU wait time">{now.run_queue_seconds >= 1 && span(now.run_queue_seconds)}</Fact>
         <Fact name="Read, written">
           {bytes(now.read_bytes)}, {bytes(now.write_bytes)}
         </Fact>
