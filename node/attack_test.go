@@ -333,11 +333,11 @@ func TestLinksRequireMembership(t *testing.T) {
 		may  func(string) error
 		want string
 	}{
-		{"a gateway's agent", string(gateway.ID()), p.leader.RunsTasks, "does not let it run tasks"},
+		{"a gateway's agent", string(gateway.ID()), p.leader.RunsTasks, "not allowed to run tasks"},
 		{"a gateway", string(gateway.ID()), p.leader.IsMember, ""},
 		{"the founder's agent", string(p.mesh.ID()), p.leader.RunsTasks, ""},
-		{"a stranger's agent", "12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA", p.leader.RunsTasks, "no member"},
-		{"a stranger", "12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA", p.leader.IsMember, "no member"},
+		{"a stranger's agent", "12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA", p.leader.RunsTasks, "a member of the cluster"},
+		{"a stranger", "12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA", p.leader.IsMember, "a member of the cluster"},
 	} {
 		err := c.may(c.peer)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {

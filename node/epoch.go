@@ -11,7 +11,7 @@ import (
 
 // ErrEpoch is returned by Run when the node learns that its cluster has been recovered into a new epoch. The caller
 // must create a new Node, which then joins the new quorum.
-var ErrEpoch = errors.New("the cluster was recovered, and goes on in a new epoch")
+var ErrEpoch = errors.New("the cluster was recovered and continues in a new epoch")
 
 // adoptEpoch moves the Raft log of the previous epoch aside, where an operator can inspect it, and persists the new
 // epoch.
@@ -23,26 +23,26 @@ func (n *Node) adoptEpoch() error {
 		err = os.Rename(n.cfg.QuorumDir(), aside)
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("put the old log aside: %w", err)
+		return fmt.Errorf("move the old Raft log aside: %w", err)
 	}
 	return identity.SetEpoch(n.cfg.IdentityDir(), l.Epoch)
 }
 
 // ErrLost is returned by Run when the node's Raft log was damaged. The caller must create a new Node, to which the
 // leader then replicates the log again.
-var ErrLost = errors.New("the quorum's log was damaged and put aside")
+var ErrLost = errors.New("the Raft log was damaged and has been moved aside")
 
 // moveDamagedLog moves a damaged Raft log aside if other members may have an intact copy. If this is the only copy, it
 // is left untouched for the operator.
 func (n *Node) moveDamagedLog(damage error) error {
 	if !n.mesh.Met() {
-		return fmt.Errorf("%w; no other node can give it again: `muster snapshot restore` goes on from a saved registry", damage)
+		return fmt.Errorf("%w; no other node has a copy: use `muster snapshot restore` to restore the cluster from a snapshot", damage)
 	}
 	aside, err := consensus.PutAside(n.cfg.QuorumDir())
 	if err != nil {
 		return errors.Join(damage, err)
 	}
-	n.log.Error("the quorum's log is damaged: it is put aside, and the leader fills it again, which gives this node its vote back; if no other node has it, and so none leads, use muster recover where one has",
+	n.log.Error("the Raft log is damaged and is being moved aside; this node votes again once the leader has resent the log; if no leader can be elected, run muster recover on a node that has a copy",
 		"aside", aside, "err", damage)
 	return ErrLost
 }

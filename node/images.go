@@ -32,7 +32,7 @@ type Pruned struct {
 // pruneImages serves POST /muster/v1/images/prune?exclude=NAME&…
 func (n *Node) pruneImages(w http.ResponseWriter, r *http.Request) {
 	if n.machine.Images == nil {
-		http.Error(w, "this node keeps no images", http.StatusNotImplemented)
+		http.Error(w, "this node has no image store", http.StatusNotImplemented)
 		return
 	}
 	// Pruning large images takes a long time, so send the response headers immediately.

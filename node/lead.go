@@ -46,7 +46,7 @@ func (n *Node) announceLoop(ctx context.Context) error {
 		n.updateViewRetention()
 		if l, ok := n.mesh.Directory().Leadership(); ok && l.Leader != n.mesh.ID() {
 			if l.Epoch > n.epoch { // this node's Raft log is obsolete
-				n.log.Warn("the cluster was recovered without this node's quorum, whose log is put aside", "epoch", l.Epoch, "leader", l.Leader)
+				n.log.Warn("the cluster was recovered without this node; moving its obsolete Raft log aside", "epoch", l.Epoch, "leader", l.Leader)
 				return ErrEpoch
 			}
 			voters := make([]string, len(l.Voters))

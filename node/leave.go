@@ -28,11 +28,11 @@ func (n *Node) Leave() error {
 		return nil
 	}
 	if running := n.runningTasks(); running > 0 {
-		return fmt.Errorf("%w: %d tasks run here: end them first, as `muster leave --drain` does", admin.ErrRefused, running)
+		return fmt.Errorf("%w: %d tasks are running on this node: stop them first, or use `muster leave --drain`", admin.ErrRefused, running)
 	}
 	if !n.hasOtherEligibleVoter() {
-		return fmt.Errorf("%w: no other member that may vote answers, and the cluster cannot be without: start or add one first; "+
-			"to end the cluster, stop its daemons and `muster purge`", admin.ErrRefused)
+		return fmt.Errorf("%w: no other member that may vote is responding, and the cluster needs one: start or add one first; "+
+			"to delete the cluster, stop its daemons and run `muster purge`", admin.ErrRefused)
 	}
 	if n.isLeaving.CompareAndSwap(false, true) {
 		n.leaving <- struct{}{}
@@ -73,7 +73,7 @@ func (n *Node) watchLeave(ctx context.Context) error {
 		if err := n.mesh.Publish(n.record()); err != nil || ctx.Err() != nil {
 			return err
 		}
-		n.log.Warn("not leaving any more: no other member that may vote answers")
+		n.log.Warn("canceled leaving the cluster: no other member that may vote is responding")
 	}
 }
 
@@ -95,7 +95,7 @@ func (n *Node) leave(ctx context.Context) bool {
 		if err == nil || errors.Is(err, host.ErrRemoved) {
 			return true
 		}
-		n.log.Debug("not out yet", "err", err)
+		n.log.Debug("failed to leave the cluster; retrying", "err", err)
 		if n.hasOtherEligibleVoter() {
 			last = time.Now()
 		} else if time.Since(last) > leaveTimeout {

@@ -85,7 +85,7 @@ func (n *Node) cpus() []int {
 	}
 	cpus, err := telemetry.CPUs()
 	if err != nil {
-		n.log.Warn("the daemon's own CPUs are taken for the machine's", "err", err)
+		n.log.Warn("failed to detect the machine's CPUs; using the CPUs available to the daemon", "err", err)
 	}
 	return cpus
 }

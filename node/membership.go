@@ -25,10 +25,10 @@ func Init(cfg config.Config, cluster string) (identity.Token, error) {
 	}
 	q, err := consensus.New(consensus.Config{Node: string(f.Peer), Dir: cfg.QuorumDir()}, consensus.Transport{Dial: noDial, Listener: noListener{}})
 	if err != nil {
-		return identity.Token{}, fmt.Errorf("found the quorum: %w", err)
+		return identity.Token{}, fmt.Errorf("bootstrap the quorum: %w", err)
 	}
 	if err := q.Bootstrap(initClusterOp(f, cfg.Region), admin.AdmitMember(f.Peer, cfg.Name, nil)); err != nil {
-		return identity.Token{}, fmt.Errorf("found the quorum: %w", err)
+		return identity.Token{}, fmt.Errorf("bootstrap the quorum: %w", err)
 	}
 	return identity.NewToken(f.CACertificate, f.Secret, cfg.MeshAddresses()), nil
 }

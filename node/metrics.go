@@ -170,7 +170,7 @@ func (n *Node) fetchClusterMetrics(ctx context.Context) map[string]float64 {
 		err = json.Unmarshal(body, &out)
 	}
 	if err != nil {
-		n.log.Debug("the leader does not tell the cluster's figures", "err", err) // older versions lack the route
+		n.log.Debug("failed to get cluster metrics from the leader", "err", err) // older versions lack the route
 		return nil
 	}
 	return out

@@ -314,7 +314,7 @@ func (n *Node) runQuorum(ctx context.Context) error {
 func openFiles() (int, error) {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
-		return 0, fmt.Errorf("limit of open files: %w", err)
+		return 0, fmt.Errorf("open file limit: %w", err)
 	}
 	return int(min(limit.Cur, 1<<20)), nil
 }
@@ -326,7 +326,7 @@ func (n *Node) watchMesh(ctx context.Context, ended chan error) error {
 		return nil
 	case err := <-ended:
 		ended <- nil
-		return errors.Join(errors.New("the mesh ended"), err)
+		return errors.Join(errors.New("the mesh network stopped"), err)
 	}
 }
 
@@ -353,7 +353,7 @@ func (n *Node) handlers() (masterAPI, agentAPI http.Handler) {
 	n.caller = caller
 	if cfg.Auth == nil && !n.cfg.TaskCalls {
 		if unknown != nil {
-			n.log.Warn("tasks in the host's network can call this node's APIs, which need no credentials: give it secrets", "err", unknown)
+			n.log.Warn("tasks on the host network can call this node's APIs without credentials; set secrets to require authentication", "err", unknown)
 		}
 		cfg.RefuseTasks = caller != nil
 	}

@@ -44,14 +44,14 @@ func (n *Node) oversubscription(query url.Values) (any, error) {
 	if text := query.Get("since"); text != "" {
 		back, err := setting.Duration(text)
 		if err != nil || back < 0 || back > telemetry.Day {
-			return nil, fmt.Errorf("since: %q is no duration from 0 to the %v that are kept, such as 1h", text, telemetry.Day)
+			return nil, fmt.Errorf("since: %q must be a duration between 0 and the retention period of %v, such as 1h", text, telemetry.Day)
 		}
 		r = r.Since(r.Now.At.Add(-back))
 	}
 	if text := query.Get("points"); text != "" {
 		points, err := strconv.Atoi(text)
 		if err != nil || points < 1 {
-			return nil, fmt.Errorf("points: %q is no number above 0", text)
+			return nil, fmt.Errorf("points: %q must be a number greater than 0", text)
 		}
 		r = r.Thin(points)
 	}

@@ -81,7 +81,7 @@ func (n *Node) logCommitted(op *registry.Op) {
 	if c := op.GetFrameworkConnected(); c.GetSilent() {
 		id, name := c.GetFrameworkId().GetValue(), ""
 		n.quorum.Read(func(s *registry.State) { name = s.Framework(id).GetInfo().GetName() })
-		n.log.Warn("framework does not answer its offers: it is offered one agent at a time until it does", "framework_id", id, "name", name)
+		n.log.Warn("framework is not responding to offers; offering it one agent at a time until it does", "framework_id", id, "name", name)
 	}
 }
 
@@ -93,5 +93,5 @@ func (n *Node) logAgentUnreachable(id string) {
 	if d, known := n.mesh.Directory().Node(identity.PeerID(a.GetPeerId())); known && !d.Alive {
 		facts = append(facts, "silent_for", time.Since(d.LastSeen).Round(time.Second))
 	}
-	n.log.Warn("agent given up: its tasks are unreachable until it is back", facts...)
+	n.log.Warn("agent marked unreachable; its tasks are unreachable until it re-registers", facts...)
 }

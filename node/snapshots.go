@@ -72,14 +72,14 @@ func (n *Node) snapshotLoop(ctx context.Context) error {
 				why = errno.Error() // omit the file name, which differs on each attempt
 			}
 			if why != complained {
-				n.log.Warn("no snapshot of the registry is saved; it is tried again", "dir", k.folder.Dir, "err", err)
+				n.log.Warn("failed to save snapshot; will retry", "dir", k.folder.Dir, "err", err)
 			}
 			complained, pause = why, min(snapshotRetry, k.interval)
 		default:
 			k.saved.Inc()
 			k.dueIn(k.interval)
 			complained, pause = "", k.interval
-			n.log.Info("snapshot of the registry saved", "file", file)
+			n.log.Info("snapshot saved", "file", file)
 		}
 	}
 }

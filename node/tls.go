@@ -63,7 +63,7 @@ func (n *Node) requireTLS(h http.Handler) http.Handler {
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.TLS == nil && !n.isLocal(r) {
-			http.Error(w, "this node answers other machines over TLS alone: use https://"+r.Host, http.StatusForbidden)
+			http.Error(w, "this node requires TLS for requests from other machines: use https://"+r.Host, http.StatusForbidden)
 			return
 		}
 		h.ServeHTTP(w, r)
@@ -116,7 +116,7 @@ func (n *Node) renewCertificateLoop(ctx context.Context) error {
 				wait = certifyRetry
 			}
 			if !warned && ctx.Err() == nil && l.Leader != "" {
-				n.log.Warn("the TLS certificate of the HTTP APIs is not made yet", "err", err)
+				n.log.Warn("failed to obtain a TLS certificate for the HTTP APIs", "err", err)
 				warned = true
 			}
 			continue
@@ -180,7 +180,7 @@ func (n *Node) certificateNames(fullName string) []string {
 // roots serves the CA certificates that clients need to verify this cluster's nodes.
 func (n *Node) roots(w http.ResponseWriter, _ *http.Request) {
 	if n.issued == nil {
-		http.Error(w, "this node shows a certificate of its operator (tls_cert): trust who signed that", http.StatusNotFound)
+		http.Error(w, "this node uses a certificate provided by its operator (tls_cert): trust the CA that signed it", http.StatusNotFound)
 		return
 	}
 	pem := n.issued.Roots()

@@ -115,7 +115,7 @@ type UsedView struct {
 func (n *Node) containerUsageHistory(query url.Values) (any, error) {
 	id := query.Get("id")
 	if id == "" {
-		return nil, fmt.Errorf("id: expecting that of a container, as /muster/v1/usage tells it")
+		return nil, fmt.Errorf("id: expected a container ID, as listed by /muster/v1/usage")
 	}
 	last, day := n.oversubscriber.History().Steps(id)
 	out := UsedView{Last: last, Step: telemetry.StepLen.Seconds(), CPUs: make([]*float64, len(day)), Mem: make([]*float64, len(day))}

@@ -25,13 +25,13 @@ func TestLeaderIsAnnouncedInZooKeeper(t *testing.T) {
 	c := clusterOf(t, cluster.Config{Nodes: 3, Args: []string{"--announce", place}})
 	leader := c.settled()
 	await(t, "word of the silent server", func() bool {
-		return strings.Contains(leader.Tail(1<<20), "this leader is not announced")
+		return strings.Contains(leader.Tail(1<<20), "failed to announce the leader in ZooKeeper")
 	})
 	if _, told := get(t, "http://"+c.other(leader).API()+"/muster/v1/announced?node="+leader.Name); !strings.Contains(told, `"kept":false`) || !strings.Contains(told, "could not connect") {
 		t.Errorf("what doctor asks for: %s", told)
 	}
 	startZooKeeper(t, address)
-	await(t, "word of the server", func() bool { return strings.Contains(leader.Tail(1<<20), `"this leader is announced"`) }) // the server is now accepting clients
+	await(t, "word of the server", func() bool { return strings.Contains(leader.Tail(1<<20), `"announced the leader in ZooKeeper"`) }) // the server is now accepting clients
 	conn, events, err := zk.Connect([]string{address}, 10*time.Second, zk.WithLogInfo(false))
 	if err != nil {
 		t.Fatal(err)

@@ -100,7 +100,7 @@ func TestTheAuthorityIsChangedWhileTasksRun(t *testing.T) {
 	for _, d := range c.nodes {
 		d.Kill()
 	}
-	if _, err := command("snapshot", "restore", saved, "--dir", next.Dir, "--confirm", "muster"); err == nil || !strings.Contains(err.Error(), "before the authority was changed") {
+	if _, err := command("snapshot", "restore", saved, "--dir", next.Dir, "--confirm", "muster"); err == nil || !strings.Contains(err.Error(), "before a CA rotation") {
 		t.Errorf("a registry of before: %v", err)
 	}
 	next.muster("recover", "--dir", next.Dir, "--confirm", "muster")

@@ -119,7 +119,7 @@ func TestPrincipalsDoWhatTheACLsAllow(t *testing.T) {
 func TestAnOpenAPIWantsCredentials(t *testing.T) {
 	t.Parallel()
 	_, err := command("daemon", "--dir", t.TempDir(), "--api", "0.0.0.0:5050")
-	if err == nil || !strings.Contains(err.Error(), "give credentials") {
+	if err == nil || !strings.Contains(err.Error(), "set secrets to require API credentials") {
 		t.Errorf("%v", err)
 	}
 }

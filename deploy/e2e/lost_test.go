@@ -139,7 +139,7 @@ func TestMajorityLost(t *testing.T) {
 	if err := leader.JSON(t.Context(), "/muster/v1/oversubscription?node=*", &all); err != nil || len(all.Away) != 1 {
 		t.Fatalf("away are %+v, %v", all.Away, err)
 	}
-	if err := leader.JSON(t.Context(), "/muster/v1/oversubscription?node="+all.Away[0].Node, &all); err == nil || !strings.Contains(err.Error(), "is silent") {
+	if err := leader.JSON(t.Context(), "/muster/v1/oversubscription?node="+all.Away[0].Node, &all); err == nil || !strings.Contains(err.Error(), "unresponsive") {
 		t.Errorf("asked by its name: %v", err)
 	}
 }

@@ -435,7 +435,7 @@ func TestAMachineThatDiesIsMissed(t *testing.T) {
 	session = rest[0].beside("exec", "of-"+dies.name, "--", "sh", "-c", "echo begun; exec sleep 1000")
 	await(t, "the command", func() bool { return session.out.String() == "begun\n" })
 	dies.cut(netip.MustParseAddr(rest[0].address), netip.MustParseAddr(rest[1].address))
-	if code := session.exit(); code == 0 || !strings.Contains(session.err.String(), "node "+dies.name+" is silent since") {
+	if code := session.exit(); code == 0 || !strings.Contains(session.err.String(), "node "+dies.name+" has been unresponsive since") {
 		t.Errorf("a command on a machine that fell silent ends with %d: %s", code, session.err.String())
 	}
 }

@@ -119,7 +119,7 @@ func TestANodeLeavesAndAnotherIsShutOut(t *testing.T) {
 	f.launchAt(leader.IP, "led", "sleep 1000")
 	f.in(mesos.TaskState_TASK_RUNNING, "led")
 	_, err := command("leave", "--api", leader.API())
-	if err == nil || !strings.Contains(err.Error(), "1 tasks run here") {
+	if err == nil || !strings.Contains(err.Error(), "1 tasks are running on this node") {
 		t.Fatalf("leave under a task: %v", err)
 	}
 	leader.muster("leave", "--drain", "--api", leader.API())
@@ -167,7 +167,7 @@ func TestALeaderIsShutOutByForce(t *testing.T) {
 	if err := remove(c.other(leader)); err == nil || !strings.Contains(err.Error(), "leads the cluster") {
 		t.Errorf("not forced: %v", err)
 	}
-	if err := remove(leader, "--force"); err == nil || !strings.Contains(err.Error(), "ask another node") {
+	if err := remove(leader, "--force"); err == nil || !strings.Contains(err.Error(), "use another node") {
 		t.Errorf("asked itself: %v", err)
 	}
 	other := c.other(leader)
@@ -234,7 +234,7 @@ func TestTheQuorumIsNotGivenAway(t *testing.T) {
 		if err == nil {
 			t.Fatal("the second voter of two that answer was removed")
 		}
-		return strings.Contains(err.Error(), "the quorum cannot do without it: start the voters that are silent")
+		return strings.Contains(err.Error(), "the quorum cannot do without it: start the unresponsive voters")
 	})
 	await(t, "the removal of the dead one", func() bool { return remove(dead, c.settled()) == nil })
 	await(t, "the removal of another", func() bool {
@@ -250,7 +250,7 @@ func TestTheQuorumIsNotGivenAway(t *testing.T) {
 	if names := last.members(); len(names) != 1 {
 		t.Errorf("members: %v", names)
 	}
-	if _, err := command("leave", "--api", last.API()); err == nil || !strings.Contains(err.Error(), "no other member that may vote answers") {
+	if _, err := command("leave", "--api", last.API()); err == nil || !strings.Contains(err.Error(), "no other member that may vote is responding") {
 		t.Errorf("the last one leaves: %v", err)
 	}
 	last.newToken() // it can still commit

@@ -61,8 +61,8 @@ func TestALostClusterIsRestoredOnANewMachine(t *testing.T) {
 		args []string
 		want string
 	}{
-		{nil, "it is sealed"},
-		{[]string{"--key", pair.Public}, "a public key opens nothing"},
+		{nil, "the snapshot is encrypted"},
+		{[]string{"--key", pair.Public}, "a public key cannot decrypt"},
 		{[]string{"--key", key}, "--confirm muster"},
 	} {
 		if _, err := essen.tries(append([]string{"snapshot", "restore", saved}, c.args...)...); err == nil || !strings.Contains(err.Error(), c.want) {

@@ -65,7 +65,7 @@ func TestOneClockGivesASilentAgentUp(t *testing.T) {
 	if time.Since(died) < 60*time.Second || time.Since(changed) >= 75*time.Second {
 		t.Errorf("given up %v after its death, and %v after the second leader's", time.Since(died), time.Since(changed))
 	}
-	await(t, "the log to say so", func() bool { return strings.Contains(rest[0].tail()+rest[1].tail(), `msg="agent given up`) })
+	await(t, "the log to say so", func() bool { return strings.Contains(rest[0].tail()+rest[1].tail(), `msg="agent marked unreachable`) })
 	await(t, "the job to have failed", says("FAILED", "job", "show", "there"))
 	await(t, "the agent to be named", says("unreachable or gone: "+dies.name, "agents"))
 	if n, err := third.daemon.Metric(t.Context(), "registrar/log/voters_silent"); err != nil || n != 1 {

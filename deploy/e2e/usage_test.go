@@ -92,7 +92,7 @@ func TestUsageIsExportedAndReplayed(t *testing.T) {
 	other.Kill()
 	await(t, "its silence", func() bool {
 		_, err := export("--node", other.Name)
-		return err != nil && strings.Contains(err.Error(), "node "+other.Name+" is silent since")
+		return err != nil && strings.Contains(err.Error(), "node "+other.Name+" has been unresponsive since")
 	})
 	if _, err := export("-o", file); err == nil || !strings.Contains(err.Error(), "no node has usage history") || !strings.Contains(err.Error(), "skipped: node "+other.Name) {
 		t.Errorf("the nodes without tasks: %v", err)

@@ -137,7 +137,7 @@ func (l *Leader) rotate(ctx context.Context, o RotateOrder) (AuthorityView, erro
 	if o.Overlap != nil {
 		const longest = 365 * 24 * 3600
 		if !(*o.Overlap >= 0 && *o.Overlap <= longest) {
-			return AuthorityView{}, fmt.Errorf("%w: overlap: %v seconds are not between 0 and a year", ErrRefused, *o.Overlap)
+			return AuthorityView{}, fmt.Errorf("%w: overlap: %v seconds is not between 0 and one year", ErrRefused, *o.Overlap)
 		}
 		overlap = time.Duration(*o.Overlap * float64(time.Second))
 	}
@@ -154,7 +154,7 @@ func (l *Leader) rotate(ctx context.Context, o RotateOrder) (AuthorityView, erro
 	if err := l.Propose(ctx, &registry.Op{Op: &registry.Op_BeginRotation{BeginRotation: op}}); err != nil {
 		return AuthorityView{}, err
 	}
-	l.log.Info("the authority is to be changed", "next", next.Number(), "fingerprint", next.Fingerprint(), "overlap", overlap)
+	l.log.Info("CA rotation started", "next", next.Number(), "fingerprint", next.Fingerprint(), "overlap", overlap)
 	l.Announce(ctx)
 	return l.authority()
 }
@@ -164,7 +164,7 @@ func (l *Leader) retireSoon(ctx context.Context) (AuthorityView, error) {
 	var r *registry.Rotation
 	l.quorum.Read(func(s *registry.State) { r = s.Rotation() })
 	if r == nil {
-		return AuthorityView{}, fmt.Errorf("%w: no change of the authority is under way", ErrRefused)
+		return AuthorityView{}, fmt.Errorf("%w: no CA rotation is in progress", ErrRefused)
 	}
 	op := &registry.ShortenOverlap{Number: r.Number, Overlap: proto.Int64(0)}
 	if err := l.Propose(ctx, &registry.Op{Op: &registry.Op_ShortenOverlap{ShortenOverlap: op}}); err != nil {
@@ -194,10 +194,10 @@ func (l *Leader) ChangeAuthority(ctx context.Context) error {
 		}
 		err := l.advanceRotation(ctx, time.Since(since) < recentlySeen)
 		if err != nil && ctx.Err() == nil && !errors.Is(err, consensus.ErrNotLeader) {
-			l.log.Warn("the change of the authority does not go on yet", "err", err)
+			l.log.Warn("failed to advance the CA rotation", "err", err)
 		}
 		if err := l.readmitLostMembers(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, consensus.ErrNotLeader) {
-			l.log.Warn("a member of before the recovery is not taken back yet", "err", err)
+			l.log.Warn("failed to readmit a member that joined before the recovery", "err", err)
 		}
 	}
 }
@@ -230,7 +230,7 @@ func (l *Leader) advanceRotation(ctx context.Context, fresh bool) error {
 	if err := l.Propose(ctx, op); err != nil {
 		return err
 	}
-	l.log.Info("the change of the authority goes on", "next", r.GetNumber(), "retired", r.Issued != nil)
+	l.log.Info("CA rotation advanced", "next", r.GetNumber(), "retired", r.Issued != nil)
 	l.Announce(ctx)
 	return nil
 }

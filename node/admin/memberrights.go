@@ -16,9 +16,9 @@ import (
 // privileges, unless it carries the operator's credentials.
 
 var (
-	errNoMember = errors.New("it is no member of the cluster any more")
+	errNoMember = errors.New("it is no longer a member of the cluster")
 	// errForwardingDenied means that the member that forwarded a request is not authorized to do so.
-	errForwardingDenied = errors.New("not by way of this node")
+	errForwardingDenied = errors.New("this node is not allowed to forward the request")
 )
 
 // Registered returns a member's entry in the replicated state, or nil if peer is not a member.
@@ -42,7 +42,7 @@ func (l *Leader) RunsTasks(peer string) error {
 		return errNoMember
 	}
 	if !registry.RunsTasks(m.GetRole()) {
-		return fmt.Errorf("its membership does not let it run tasks: its role is %s", m.GetRole())
+		return fmt.Errorf("it is not allowed to run tasks: its node role is %s", m.GetRole())
 	}
 	return nil
 }
@@ -88,16 +88,16 @@ func (l *Leader) authorizeForwarder(o endpoint, r *http.Request) error {
 	case o.may == everyMember, registry.MayVote(m.GetRole()), r.PathValue("peer") == peer:
 		return nil
 	case o.may == votersOnly, l.auth == nil:
-		return fmt.Errorf("%w: its role is %s: ask a node that may vote", errForwardingDenied, m.GetRole())
+		return fmt.Errorf("%w: its role is %s: send the request to a node that may vote", errForwardingDenied, m.GetRole())
 	}
 	who, err := l.auth.Authenticate(r)
 	if err != nil {
-		return fmt.Errorf("%w: its role is %s: the leader wants credentials that it knows, or ask a node that may vote", errForwardingDenied, m.GetRole())
+		return fmt.Errorf("%w: its role is %s: provide credentials that the leader accepts, or send the request to a node that may vote", errForwardingDenied, m.GetRole())
 	}
 	if err := l.acls.Authorize(who, acl.ManageCluster); err != nil {
 		return fmt.Errorf("%w: %w", errForwardingDenied, err)
 	}
-	l.log.Info("order by way of a member that may not vote", "order", r.Pattern, "principal", who, "name", m.GetName())
+	l.log.Info("accepted admin request forwarded by a member that may not vote", "order", r.Pattern, "principal", who, "name", m.GetName())
 	return nil
 }
 

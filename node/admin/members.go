@@ -45,7 +45,7 @@ func (l *Leader) Admit(ctx context.Context, r identity.AdmitRequest) ([]byte, er
 		}
 	})
 	if cluster == nil {
-		return nil, errors.New("the registry is not here yet")
+		return nil, errors.New("the replicated state is not available on this node yet")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", identity.ErrTokenRefused, err)
@@ -94,18 +94,18 @@ func (l *Leader) removeMember(ctx context.Context, p identity.PeerID, force bool
 	name := cmp.Or(node.Name, member.GetName())
 	switch {
 	case member == nil:
-		return fmt.Errorf("%w: peer %s is no member", ErrRefused, p)
+		return fmt.Errorf("%w: peer %s is not a member of the cluster", ErrRefused, p)
 	case left == 1:
-		return fmt.Errorf("%w: %s is the last member; to end the cluster, stop its daemon and `muster purge`", ErrRefused, name)
+		return fmt.Errorf("%w: %s is the last member; to delete the cluster, stop its daemon and run `muster purge`", ErrRefused, name)
 	case p == l.mesh.ID() && !force:
-		return fmt.Errorf("%w: %s leads the cluster: run `muster leave` there, or force it", ErrRefused, name)
+		return fmt.Errorf("%w: %s leads the cluster: run `muster leave` on that node, or use --force", ErrRefused, name)
 	case l.inQuorum(p) && node.Alive && !force:
-		return fmt.Errorf("%w: %s is alive and in the quorum: run `muster leave` there, or force it", ErrRefused, name)
+		return fmt.Errorf("%w: %s is alive and in the quorum: run `muster leave` on that node, or use --force", ErrRefused, name)
 	case node.Alive && node.Labels[peers.LeavingLabel] == "" && !force:
-		return fmt.Errorf("%w: %s is alive: run `muster leave` there, or force it", ErrRefused, name)
+		return fmt.Errorf("%w: %s is alive: run `muster leave` on that node, or use --force", ErrRefused, name)
 	}
 	if err := l.release(ctx, p); err != nil {
-		return fmt.Errorf("%s is not removed: %w", name, err)
+		return fmt.Errorf("%s was not removed: %w", name, err)
 	}
 	op := &registry.Op{Op: &registry.Op_RemoveMember{RemoveMember: &registry.RemoveMember{PeerId: proto.String(string(p))}}}
 	if err := l.Propose(ctx, op); err != nil {
@@ -123,7 +123,7 @@ func (l *Leader) release(ctx context.Context, p identity.PeerID) error {
 	defer cancel()
 	err := l.quorum.Release(ctx, string(p))
 	if errors.Is(err, consensus.ErrNeeded) {
-		return fmt.Errorf("%w: %w: start the voters that are silent, or remove first those that are gone for good; `muster quorum` shows them", ErrRefused, err)
+		return fmt.Errorf("%w: %w: start the unresponsive voters, or first remove those that are permanently lost; `muster quorum` lists them", ErrRefused, err)
 	}
 	return err
 }
@@ -195,7 +195,7 @@ func (l *Leader) readmitLostMembers(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		l.log.Info("member taken back, who joined before the recovery", "peer", op.GetAdmitMember().GetPeerId(), "name", op.GetAdmitMember().GetName())
+		l.log.Info("readmitted a member that joined before the recovery", "peer", op.GetAdmitMember().GetPeerId(), "name", op.GetAdmitMember().GetName())
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ var (
 	// ErrNotLeading means that the request requires the leader and this node is not the leader.
 	ErrNotLeading = fmt.Errorf("this node is %w", consensus.ErrNotLeader)
 	// errTimeout is the cause with which a request is canceled after requestTimeout.
-	errTimeout = errors.New("the quorum does not answer in time: it may or may not be done")
+	errTimeout = errors.New("timed out waiting for the quorum: the request may or may not have been applied")
 	// ErrRefused is wrapped by errors that are caused by an invalid request.
 	ErrRefused = errors.New("refused")
 )
@@ -177,7 +177,7 @@ func (l *Leader) executeOrForward(o endpoint, body []byte, w http.ResponseWriter
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
 	if named, err := l.peers.Find(ctx, r.PathValue("peer")); err == nil && r.PathValue("peer") != "" && named.Peer == l.mesh.ID() && r.URL.Query().Get("force") != "" {
-		http.Error(w, "refused: who is shut out does not hear the answer: ask another node, or run `muster leave`", http.StatusBadRequest)
+		http.Error(w, "refused: a node cannot force its own removal, because it would not receive the response: use another node, or run `muster leave`", http.StatusBadRequest)
 		return
 	}
 	for {
@@ -203,7 +203,7 @@ func (l *Leader) executeOrForward(o endpoint, body []byte, w http.ResponseWriter
 		select {
 		case <-time.After(50 * time.Millisecond):
 		case <-ctx.Done():
-			http.Error(w, "no leader stays long enough: `muster quorum` tells more", http.StatusServiceUnavailable)
+			http.Error(w, "the leader keeps changing: run `muster quorum` for details", http.StatusServiceUnavailable)
 			return
 		}
 	}

@@ -38,7 +38,7 @@ func (l *Leader) saveRegistry(*http.Request) (any, error) {
 		now := proto.CloneOf(m)
 		now.Addresses = d.Addresses
 		if err := state.Apply(&registry.Op{Op: &registry.Op_AdmitMember{AdmitMember: now}}); err != nil {
-			return nil, errors.Join(errors.New("the members' addresses"), err)
+			return nil, errors.Join(errors.New("restore the addresses of members"), err)
 		}
 	}
 	var b bytes.Buffer

@@ -24,14 +24,14 @@ func (l *Leader) Announce(ctx context.Context) {
 	})
 	var err error
 	if told.Warrant, err = authority.Warrant(told.Epoch, told.Term, told.Leader); err != nil {
-		l.log.Error("leadership not announced", "term", s.Term, "err", err)
+		l.log.Error("failed to announce leadership", "term", s.Term, "err", err)
 		return
 	}
 	for _, v := range s.Voters {
 		told.Voters = append(told.Voters, identity.PeerID(v.ID))
 	}
 	if err := l.mesh.Announce(told); err != nil {
-		l.log.Warn("leadership not announced", "term", s.Term, "err", err)
+		l.log.Warn("failed to announce leadership", "term", s.Term, "err", err)
 	}
 }
 

@@ -41,7 +41,7 @@ func (l *Leader) tokenEndpoints() map[string]endpoint {
 			}
 			// The forwarding member can read the new token, so it must not be able to escalate its own role with it.
 			if registry.MayVote(o.Role) && !l.isTrustedSource(r) {
-				return nil, fmt.Errorf("%w: it may not vote, and so makes no token for who may: ask a node that may, or for --role %s or %s", errForwardingDenied, registry.RoleWorker, registry.RoleGateway)
+				return nil, fmt.Errorf("%w: a node that may not vote cannot create a join token for a voter: use a node that may vote, or --role %s or %s", errForwardingDenied, registry.RoleWorker, registry.RoleGateway)
 			}
 			return l.NewToken(r.Context(), o)
 		}},
@@ -84,9 +84,9 @@ func (l *Leader) NewToken(ctx context.Context, o TokenOrder) (TokenView, error) 
 	const longest = 10 * 365 * 24 * 3600
 	switch {
 	case !registry.ValidRole(o.Role):
-		return TokenView{}, fmt.Errorf("%w: role: %q is none of any, voter, worker, gateway", ErrRefused, o.Role)
+		return TokenView{}, fmt.Errorf("%w: role: %q must be any, voter, worker or gateway", ErrRefused, o.Role)
 	case !(o.TTL >= 0 && o.TTL <= longest):
-		return TokenView{}, fmt.Errorf("%w: ttl: %v seconds are not between 0 and ten years", ErrRefused, o.TTL)
+		return TokenView{}, fmt.Errorf("%w: ttl: %v seconds is not between 0 and ten years", ErrRefused, o.TTL)
 	}
 	secret := identity.NewSecret()
 	hash, now := identity.HashSecret(secret), time.Now()

@@ -50,7 +50,7 @@ func (l *Leader) owner(r *http.Request) (string, error) {
 	}
 	principal, err := l.auth.Authenticate(r)
 	if err != nil {
-		return "", fmt.Errorf("%w: the leader wants credentials that it knows", errForwardingDenied)
+		return "", fmt.Errorf("%w: provide credentials that the leader accepts", errForwardingDenied)
 	}
 	return principal, nil
 }

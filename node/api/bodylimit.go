@@ -37,7 +37,7 @@ type countedBody struct {
 
 func (b *countedBody) Read(p []byte) (int, error) {
 	if b.size > fairBody && b.memory.Load() > bodiesBytes {
-		return 0, fmt.Errorf("%w: more than %d MB are being read", gateway.ErrTooManyCalls, bodiesBytes>>20)
+		return 0, fmt.Errorf("%w: request bodies in progress exceed %d MB", gateway.ErrTooManyCalls, bodiesBytes>>20)
 	}
 	n, err := b.ReadCloser.Read(p[:min(len(p), fairBody)])
 	b.size += int64(n)

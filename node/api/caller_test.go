@@ -43,7 +43,7 @@ func TestRequestsFromTasksAreRejected(t *testing.T) {
 		{"root", nil, "POST /api/v1", elsewhere, 403, "not nested"},
 		{"root", nil, "POST /api/v1/executor", message, 202, ""},
 		{"root", nil, "POST /api/v1/executor", strings.Replace(message, `"e"`, `"other"`, 1), 403, "not that of executor 'other'"},
-		{"", errors.New("gone"), "GET /state", "", 503, "cannot be told from a task: gone"},
+		{"", errors.New("gone"), "GET /state", "", 503, "whether the caller is a task: gone"},
 		{"", errors.New("gone"), "POST /api/v1/executor", message, 503, "gone"},
 	} {
 		asked := 0

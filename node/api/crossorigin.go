@@ -17,7 +17,7 @@ func rejectCrossOrigin(cfg Config, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		err := others.Check(r)
 		if err == nil && cfg.Auth == nil && r.Header.Get("Origin") != "" && r.Method != http.MethodGet && !isIPOrLocalhost(r.Host) {
-			err = fmt.Errorf("it came to '%s': use the node's IP address or localhost", r.Host)
+			err = fmt.Errorf("the request was sent to host '%s': use the node's IP address or localhost", r.Host)
 		}
 		if err != nil {
 			WriteError(w, Refuse(http.StatusForbidden, "A web page may change nothing here unless it is this node's: %v", err))

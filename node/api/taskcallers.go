@@ -30,7 +30,7 @@ type callerKey struct{}
 
 // errUnknownCaller means that the caller's container could not be determined. The caller may be a task, or the machine
 // may be out of file descriptors. The result is cached per connection, so the client must reconnect.
-var errUnknownCaller = errors.New("who calls cannot be told from a task")
+var errUnknownCaller = errors.New("cannot determine whether the caller is a task")
 
 // WithCaller adds a lazy lookup of the connection's container to ctx. The lookup runs once, on first use.
 func WithCaller(ctx context.Context, conn net.Conn, c Caller) context.Context {

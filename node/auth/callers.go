@@ -25,9 +25,9 @@ func (c *Callers) Authenticate(r *http.Request) (principal string, err error) {
 		case err != nil:
 			return "", err
 		case claims.Container != "":
-			return "", fmt.Errorf("%w: it is an executor's, which may ask its own agent alone", ErrToken)
+			return "", fmt.Errorf("%w: an executor's token is valid only for its own agent", ErrToken)
 		case claims.Subject == "":
-			return "", fmt.Errorf("%w: it names no principal by its claim 'sub'", ErrToken)
+			return "", fmt.Errorf("%w: its 'sub' claim does not name a principal", ErrToken)
 		}
 		return claims.Subject, nil
 	}

@@ -15,19 +15,19 @@ func TestCredentialsFileIsParsed(t *testing.T) {
 		wrong string // expected in the error; "" means no error
 	}{
 		"pairs, blanks and comments": {"# who\n\n  a\t s1  \nb s2\r\n", ""},
-		"nobody":                     {"# nobody\n", "there is no principal"},
-		"no secret":                  {"a s1\nb\n", "credentials: line 2: expecting a principal and its secret"},
+		"nobody":                     {"# nobody\n", "no credentials found"},
+		"no secret":                  {"a s1\nb\n", "credentials: line 2: expected a principal and its secret"},
 		"too much":                   {"a s1 x\n", "line 1"},
-		"twice":                      {"a s1\na s2\n", `credentials: line 2: principal "a" is there twice`},
-		"a colon":                    {"a:b s\n", "holds a colon"},
+		"twice":                      {"a s1\na s2\n", `credentials: line 2: principal "a" is listed twice`},
+		"a colon":                    {"a:b s\n", "must not contain a colon"},
 		"a hash":                     {"a sha256:e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855\nb s2\n", ""},
 		"half a hash":                {"a sha256:e3b0c44298fc1c149afbf4c8996fb924\n", "credentials: line 1: expecting 64 hexadecimal digits"},
 		"Mesos's JSON":               {"\uFEFF" + `{"credentials":[{"principal":"marathon","secret":"m s"},{"principal":"ops","secret":"o"}]}`, ""},
 		"no secret in it":            {`{"credentials":[{"principal":"a"}]}`, "credentials[0]: expecting a principal and its secret"},
 		"other JSON":                 {`{"principals":[]}`, `expecting JSON as {"credentials"`},
-		"the heading of a table":     {"principal secret\nops s3cret\n", "line 1: this is the heading"},
+		"the heading of a table":     {"principal secret\nops s3cret\n", "line 1: this looks like a table header"},
 		"a hash in capitals":         {"a SHA256:41242B9FAE56FAD4E6E77DFE33CB18D1C3FC583F988CF25EF9F2D9BE0D440BBB\nb s2\n", ""},
-		"a hash of htpasswd":         {"a $2y$05$x\n", `the secret of "a" is a hash of another kind`},
+		"a hash of htpasswd":         {"a $2y$05$x\n", `the secret of "a" uses an unsupported hash`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "secrets")

@@ -52,7 +52,7 @@ func read(text []byte) (*Basic, error) {
 		err = b.readLines(string(text))
 	}
 	if err == nil && len(b.digests) == 0 {
-		err = errors.New("there is no principal")
+		err = errors.New("no credentials found")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCredentials, err)
@@ -90,10 +90,10 @@ func (b *Basic) readLines(text string) error {
 			continue
 		}
 		if len(fields) != 2 {
-			return fmt.Errorf("line %d: expecting a principal and its secret, with a blank between them", n)
+			return fmt.Errorf("line %d: expected a principal and its secret, separated by a space", n)
 		}
 		if len(b.digests) == 0 && strings.EqualFold(fields[0], "principal") && strings.EqualFold(fields[1], "secret") {
-			return fmt.Errorf("line %d: this is the heading of a table, and would be a login: remove it", n)
+			return fmt.Errorf("line %d: this looks like a table header, but would be accepted as a login: remove it", n)
 		}
 		if err := b.add(credential{fields[0], fields[1]}); err != nil {
 			return fmt.Errorf("line %d: %w", n, err)
@@ -104,14 +104,14 @@ func (b *Basic) readLines(text string) error {
 
 func (b *Basic) add(c credential) error {
 	if strings.Contains(c.Principal, ":") { // not allowed in HTTP Basic user names
-		return fmt.Errorf("principal %q holds a colon", c.Principal)
+		return fmt.Errorf("principal %q must not contain a colon", c.Principal)
 	}
 	if _, twice := b.digests[c.Principal]; twice {
-		return fmt.Errorf("principal %q is there twice", c.Principal)
+		return fmt.Errorf("principal %q is listed twice", c.Principal)
 	}
 	for _, begin := range foreign {
 		if strings.HasPrefix(c.Secret, begin) {
-			return fmt.Errorf("the secret of %q is a hash of another kind (%s…): give the secret, or sha256: and its SHA-256 in hex", c.Principal, begin)
+			return fmt.Errorf("the secret of %q uses an unsupported hash (%s…): use the plain secret, or sha256: followed by its SHA-256 in hex", c.Principal, begin)
 		}
 	}
 	digest := sha256.Sum256([]byte(c.Secret))

@@ -70,7 +70,7 @@ func TokensFromFile(name, audience string) (*Tokens, error) {
 	}
 	bare := bytes.TrimRight(key, "\r\n")
 	if len(bare) < minKey {
-		return nil, fmt.Errorf("%s: a key has %d bytes or more, and this has %d: make one by `openssl rand -hex 32`", name, minKey, len(bare))
+		return nil, fmt.Errorf("%s: the key must have at least %d bytes, but has %d: generate one with `openssl rand -hex 32`", name, minKey, len(bare))
 	}
 	return &Tokens{
 		key: key, keys: jwt.VerificationKeySet{Keys: []jwt.VerificationKey{key, bare}},
@@ -91,7 +91,7 @@ func (t *Tokens) Read(token string) (Claims, error) {
 	var c Claims
 	_, err := t.parser.ParseWithClaims(token, &c, func(token *jwt.Token) (any, error) {
 		if token.Header["crit"] != nil {
-			return nil, errors.New("it asks for extensions by 'crit'")
+			return nil, errors.New("its 'crit' header requires unsupported extensions")
 		}
 		return t.keys, nil
 	})
@@ -114,11 +114,11 @@ func reason(err error, c Claims) error {
 	case errors.Is(err, jwt.ErrTokenExpired):
 		return fmt.Errorf("it expired at %s", c.ExpiresAt.UTC().Format(time.RFC3339))
 	case errors.Is(err, jwt.ErrTokenNotValidYet):
-		return errors.New("it is not valid yet: see its 'nbf', and this node's clock")
+		return errors.New("it is not valid yet: check its 'nbf' claim and this node's clock")
 	case errors.Is(err, jwt.ErrTokenMalformed):
-		return errors.New("it is no JSON Web Token")
+		return errors.New("it is not a JSON Web Token")
 	case errors.Is(err, jwt.ErrTokenSignatureInvalid):
-		return errors.New("it is not signed by HS256 with the key in jwt_secret_key")
+		return errors.New("it is not signed with HS256 and the key in jwt_secret_key")
 	}
 	return err
 }

@@ -86,7 +86,7 @@ func (a *acks) send(ctx context.Context, status *mesos.TaskStatus) {
 			return
 		}
 		if !Temporary(err) {
-			a.log.Warn("status not acknowledged", "task_id", status.GetTaskId().GetValue(), "err", err)
+			a.log.Warn("failed to acknowledge status update", "task_id", status.GetTaskId().GetValue(), "err", err)
 			return
 		}
 		select {

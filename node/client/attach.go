@@ -54,13 +54,13 @@ func (o *Output) Copy(stdout, stderr io.Writer) error {
 		case err == io.EOF:
 			return nil
 		case errors.Is(err, io.ErrUnexpectedEOF):
-			return fmt.Errorf("the agent cut it off: it has stopped, or a task waited too long for this reader (%w)", err)
+			return fmt.Errorf("the agent closed the stream because it stopped or because this client read too slowly (%w)", err)
 		case err != nil:
 			return err
 		}
 		var p agent.ProcessIO
 		if err := proto.Unmarshal(record, &p); err != nil {
-			return fmt.Errorf("output of a container: %w", err)
+			return fmt.Errorf("read container output: %w", err)
 		}
 		to := stdout
 		if p.GetData().GetType() == agent.ProcessIO_Data_STDERR {

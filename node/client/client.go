@@ -126,7 +126,7 @@ func tlsConfigForCA(ca string) (*tls.Config, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("certificate authority: %s holds no certificate in PEM form", ca)
+		return nil, fmt.Errorf("certificate authority: %s contains no PEM certificate", ca)
 	}
 	return &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}, nil
 }
@@ -317,7 +317,7 @@ func readBody(ctx context.Context, resp *http.Response) ([]byte, error) {
 	case err != nil:
 		return nil, fmt.Errorf("%w: read answer: %w", ErrDisconnected, err)
 	case len(body) > maxBody:
-		return nil, fmt.Errorf("read answer: more than %d bytes", maxBody)
+		return nil, fmt.Errorf("read response: larger than %d bytes", maxBody)
 	}
 	return body, nil
 }

@@ -51,7 +51,7 @@ func (r *Refusal) Unwrap() error { return ErrRefused }
 
 // ErrLeft indicates that Run returned without completing the requested teardown. The framework and its tasks remain
 // until the failover timeout expires.
-var ErrLeft = errors.New("framework not torn down")
+var ErrLeft = errors.New("framework was not torn down")
 
 const (
 	firstBackoff    = 100 * time.Millisecond
@@ -67,7 +67,7 @@ const (
 // launch call that may have taken effect. Handle receives the responses as updates, so it may see the same state twice.
 func Run(ctx context.Context, f Framework, nodes ...*Client) error {
 	if len(nodes) == 0 {
-		return errors.New("run framework: no node")
+		return errors.New("run framework: no node address given")
 	}
 	if f.Patience == 0 {
 		f.Patience = time.Minute
@@ -88,7 +88,7 @@ func Run(ctx context.Context, f Framework, nodes ...*Client) error {
 		case !shouldResubscribe(err):
 			return fmt.Errorf("run framework: %w", err)
 		case time.Since(r.lost) > f.Patience:
-			return fmt.Errorf("run framework: no session for %s: %w", f.Patience, err)
+			return fmt.Errorf("run framework: not subscribed for %s: %w", f.Patience, err)
 		}
 		r.Log.Info("session lost", "node", node.Address(), "err", err)
 		if r.Lost != nil {
@@ -194,7 +194,7 @@ func (r *runner) discoverNodes(ctx context.Context, node *Client) <-chan []*Clie
 	go func() {
 		others, err := node.Others(ctx)
 		if err != nil {
-			r.Log.Debug("other nodes not learnt", "node", node.Address(), "err", err)
+			r.Log.Debug("failed to discover other nodes", "node", node.Address(), "err", err)
 			others = known
 		}
 		learnt <- others
@@ -215,7 +215,7 @@ func (r *runner) leave(ctx context.Context, s *Session) {
 	}
 	err := s.Teardown(last)
 	if r.tornDown = err == nil; !r.tornDown {
-		r.Log.Warn("framework not torn down", "framework_id", s.FrameworkID().GetValue(), "err", err)
+		r.Log.Warn("framework was not torn down", "framework_id", s.FrameworkID().GetValue(), "err", err)
 	}
 }
 
@@ -274,6 +274,6 @@ func (r *runner) reconcile(ctx context.Context, s *Session) {
 		return
 	}
 	if err := s.Reconcile(ctx, doubtful...); err != nil {
-		r.Log.Info("tasks not asked for", "tasks", len(doubtful), "err", err)
+		r.Log.Info("failed to request task reconciliation", "tasks", len(doubtful), "err", err)
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // ErrFrozen indicates that a node accepts connections but does not respond.
-var ErrFrozen = errors.New("it stands still")
+var ErrFrozen = errors.New("the node is unresponsive")
 
 // probingTransport cancels requests to a node that has stopped responding. Some calls legitimately take a long time, so
 // requests have no deadline. Instead, the transport probes the node's /health endpoint while a request is pending.
@@ -28,7 +28,7 @@ func (w probingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	defer answered()
 	go func() {
 		if w.frozen(waiting, r.URL.Scheme+"://"+r.URL.Host+"/health") {
-			giveUp(fmt.Errorf("%w: no answer within %v", ErrFrozen, 2*w.patience))
+			giveUp(fmt.Errorf("%w: no response within %v", ErrFrozen, 2*w.patience))
 		}
 	}()
 	response, err := w.next.RoundTrip(r.WithContext(call))

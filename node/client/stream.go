@@ -14,7 +14,7 @@ import (
 )
 
 // ErrSilent is returned when a stream has received nothing, not even a heartbeat, for Config.Silence.
-var ErrSilent = errors.New("stream is silent")
+var ErrSilent = errors.New("stream timed out waiting for a heartbeat")
 
 // ErrClosed is returned after a stream has been closed locally.
 var ErrClosed = errors.New("stream is closed")
@@ -64,7 +64,7 @@ func (s *Stream[E, P]) Next() (P, error) {
 	case err != nil && s.ended() != nil:
 		return nil, s.ended()
 	case err == io.EOF:
-		return nil, fmt.Errorf("%w: the node ended the stream", ErrDisconnected)
+		return nil, fmt.Errorf("%w: the node closed the stream", ErrDisconnected)
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrDisconnected, err)
 	}

@@ -18,7 +18,7 @@ type Variable struct {
 }
 
 // ErrStale indicates that a variable has changed since it was read.
-var ErrStale = errors.New("it was changed meanwhile")
+var ErrStale = errors.New("it was modified concurrently")
 
 // Variables returns the names and versions of all variables in a space, which is a path that acts as a namespace.
 func (c *Client) Variables(ctx context.Context, space string) (list []Variable, err error) {

@@ -15,14 +15,14 @@ import (
 // checkAddresses validates the settings that determine how other nodes reach this one.
 func (c Config) checkAddresses() error {
 	if c.Reachability != "" && !slices.Contains([]string{"auto", "public", "private"}, c.Reachability) {
-		return fmt.Errorf("%w: reachability: %q is neither auto nor public nor private", ErrConfig, c.Reachability)
+		return fmt.Errorf("%w: reachability: %q must be auto, public or private", ErrConfig, c.Reachability)
 	}
 	if c.AdvertisePort < 0 || c.AdvertisePort > 65535 {
 		return fmt.Errorf("%w: advertise_port: %d is not a port", ErrConfig, c.AdvertisePort)
 	}
 	for name, address := range map[string]string{"advertise_api": c.AdvertiseAPI, "advertise_agent_api": c.AdvertiseAgentAPI} {
 		if ap, err := netip.ParseAddrPort(address); address != "" && (err != nil || ap.Addr().IsUnspecified() || ap.Port() == 0) {
-			return fmt.Errorf("%w: %s: %q is not the ip:port of a machine, as 203.0.113.5:5050", ErrConfig, name, address)
+			return fmt.Errorf("%w: %s: %q must be a specific IP address and port, such as 203.0.113.5:5050", ErrConfig, name, address)
 		}
 	}
 	for _, a := range c.BootstrapAddresses() {
@@ -32,12 +32,12 @@ func (c Config) checkAddresses() error {
 	}
 	if c.AdvertiseIP == "" {
 		if c.AdvertisePort != 0 && c.AdvertisePort != c.MeshPort {
-			return fmt.Errorf("%w: advertise_port: it needs advertise_ip", ErrConfig)
+			return fmt.Errorf("%w: advertise_port: requires advertise_ip", ErrConfig)
 		}
 		return nil
 	}
 	if ip, err := netip.ParseAddr(c.AdvertiseIP); err != nil || ip.IsUnspecified() {
-		return fmt.Errorf("%w: advertise_ip: %q is not an IP address that others can dial", ErrConfig, c.AdvertiseIP)
+		return fmt.Errorf("%w: advertise_ip: %q is not an IP address that other nodes can connect to", ErrConfig, c.AdvertiseIP)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func (c Config) Defaults() (Config, error) {
 	}
 	host, err := os.Hostname()
 	if err != nil {
-		return c, fmt.Errorf("%w: the host's name: %w", ErrConfig, err)
+		return c, fmt.Errorf("%w: get hostname: %w", ErrConfig, err)
 	}
 	if c.Dir, err = filepath.Abs(c.Dir); err != nil {
 		return c, fmt.Errorf("%w: dir: %w", ErrConfig, err)
@@ -55,11 +55,11 @@ func (c Config) Defaults() (Config, error) {
 			return c, fmt.Errorf("%w: %s: %q is not ip:port", ErrConfig, name, addr)
 		}
 		if !ap.Addr().IsLoopback() && c.Secrets == "" {
-			return c, fmt.Errorf("%w: %s: %s can be reached from other hosts: give credentials (secrets), or listen on 127.0.0.1", ErrConfig, name, addr)
+			return c, fmt.Errorf("%w: %s: %s can be reached from other hosts: set secrets to require API credentials, or listen on 127.0.0.1", ErrConfig, name, addr)
 		}
 	}
 	if c.ExecutorReregistration > maxReregistration {
-		return c, fmt.Errorf("%w: executor_reregistration_timeout: %v is more than %v", ErrConfig, c.ExecutorReregistration, maxReregistration)
+		return c, fmt.Errorf("%w: executor_reregistration_timeout: %v exceeds the maximum of %v", ErrConfig, c.ExecutorReregistration, maxReregistration)
 	}
 	if c.Record != "" {
 		if c.Record, err = filepath.Abs(c.Record); err != nil {
@@ -70,10 +70,10 @@ func (c Config) Defaults() (Config, error) {
 		return c, fmt.Errorf("%w: record_limit: %d is negative", ErrConfig, c.RecordLimit)
 	}
 	if !registry.ValidRole(c.Role) {
-		return c, fmt.Errorf("%w: role: %q is none of any, voter, worker, gateway", ErrConfig, c.Role)
+		return c, fmt.Errorf("%w: role: %q must be any, voter, worker or gateway", ErrConfig, c.Role)
 	}
 	if c.Voters < 1 || c.Voters > MaxVoters || c.Voters%2 == 0 {
-		return c, fmt.Errorf("%w: voters: %d is not an odd number up to %d", ErrConfig, c.Voters, MaxVoters)
+		return c, fmt.Errorf("%w: voters: %d must be an odd number no greater than %d", ErrConfig, c.Voters, MaxVoters)
 	}
 	if _, err := volume.New(c.Volumes()); err != nil {
 		return c, fmt.Errorf("%w: %w", ErrConfig, err)
@@ -115,7 +115,7 @@ func (c Config) checkResources() error {
 	}
 	for _, r := range set.Ranges("ports") {
 		if r.End > math.MaxUint16 {
-			return fmt.Errorf("%w: resources: ports:[%d-%d]: the last port is %d", ErrConfig, r.Begin, r.End, math.MaxUint16)
+			return fmt.Errorf("%w: resources: ports:[%d-%d]: the highest valid port is %d", ErrConfig, r.Begin, r.End, math.MaxUint16)
 		}
 	}
 	return nil
@@ -123,12 +123,12 @@ func (c Config) checkResources() error {
 
 func (c Config) checkTLS() error {
 	if (c.TLSCert == "") != (c.TLSKey == "") {
-		return fmt.Errorf("%w: tls_cert and tls_key: one is useless without the other", ErrConfig)
+		return fmt.Errorf("%w: tls_cert and tls_key: both must be set together", ErrConfig)
 	}
 	names := c.ExtraTLSNames()
 	switch {
 	case len(names) > 0 && c.TLSCert != "":
-		return fmt.Errorf("%w: tls_names: it has no effect on the certificate in tls_cert", ErrConfig)
+		return fmt.Errorf("%w: tls_names: cannot be used with tls_cert, because it applies only to certificates that the cluster issues", ErrConfig)
 	case len(names) > maxTLSNames:
 		return fmt.Errorf("%w: tls_names: %d names, at most %d are allowed", ErrConfig, len(names), maxTLSNames)
 	}

@@ -60,7 +60,7 @@ type Config struct {
 	FrameworkCapacity int      `key:"framework_capacity" unset:"4 times framework_qps" help:"maximum burst of calls for each framework"`
 	RateLimits        string   `key:"rate_limits" kind:"json" example:"{\"limits\":[{\"principal\":\"p\",\"qps\":10,\"capacity\":100}]}" help:"rate limits shared by all frameworks of a principal, as Mesos JSON: {}"`
 
-	_                 struct{}      `section:"Agents, as the leader sees them"`
+	_                 struct{}      `section:"Agent failure detection"`
 	PingTimeout       time.Duration `key:"agent_ping_timeout" default:"15s" help:"interval at which the leader expects a heartbeat from each agent"`
 	PingTimeouts      int           `key:"max_agent_ping_timeouts" default:"5" help:"number of missed heartbeats after which an agent is marked unreachable"`
 	ReregisterTimeout time.Duration `key:"agent_reregister_timeout" unset:"agent_ping_timeout times max_agent_ping_timeouts, 75s" help:"time an agent has to re-register after a lost connection or a leader change"`
@@ -94,7 +94,7 @@ type Config struct {
 	RecordEffects      bool          `key:"record_effects" help:"record the full result of each decision, not only its hash, so that muster replay can show both the recorded and the replayed result"`
 	RecordLimit        int           `key:"record_limit" default:"1024" help:"maximum total size of recordings in MB; the oldest are deleted first"`
 
-	_                  struct{}      `section:"Lending what is not used"`
+	_                  struct{}      `section:"Oversubscription"`
 	Oversubscription   string        `key:"oversubscription" kind:"switch" default:"off" help:"offer resources that are allocated but unused as revocable resources: on or off"`
 	Estimator          string        `key:"oversubscription_estimator" default:"learned" help:"estimator that predicts the peak usage of tasks: learned adapts to its past errors, noop offers no revocable resources"`
 	EstimateFixed      string        `key:"oversubscription_fixed" list:";" example:"cpus:2;mem:1024" help:"amount of allocated resources that the fixed estimator offers as revocable, regardless of usage, such as {}"`

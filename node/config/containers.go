@@ -76,7 +76,7 @@ func (c Config) ContainerEnvironment() (map[string]string, error) {
 	}
 	for name, value := range env {
 		if name == "" || strings.ContainsAny(name, "=\x00") || strings.Contains(value, "\x00") {
-			return nil, fmt.Errorf("%w: executor_environment_variables: %q cannot be an environment variable", ErrConfig, name)
+			return nil, fmt.Errorf("%w: executor_environment_variables: %q has an invalid name or value", ErrConfig, name)
 		}
 	}
 	return env, nil

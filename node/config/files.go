@@ -17,7 +17,7 @@ import (
 
 // Files holds the settings for fetching, rotating and garbage-collecting the files of tasks.
 type Files struct {
-	_              struct{}      `section:"Files of tasks"`
+	_              struct{}      `section:"Task files and disk usage"`
 	CacheSize      string        `key:"fetcher_cache_size" kind:"size" default:"2GB" example:"2GB" help:"maximum size of the cache for fetched URIs, such as {}; 0B disables the cache"`
 	CacheDir       string        `key:"fetcher_cache_dir" kind:"dir" unset:"the fetch subdirectory of dir" help:"directory of the cache for fetched URIs"`
 	FetchStall     time.Duration `key:"fetcher_stall_timeout" default:"1m" help:"abort a download that receives no data for this long"`

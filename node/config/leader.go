@@ -64,7 +64,7 @@ func (c Config) MasterConfig() (offers.Config, error) {
 		"max_unreachable_tasks_per_framework": c.MaxUnreachableTasks,
 	} {
 		if n > math.MaxInt32 {
-			return out, fmt.Errorf("%w: %s: %d is more than can be kept", ErrConfig, name, n)
+			return out, fmt.Errorf("%w: %s: %d is too large", ErrConfig, name, n)
 		}
 	}
 	for name, n := range map[string]int{
@@ -84,7 +84,7 @@ func (c Config) MasterConfig() (offers.Config, error) {
 	for text := range strings.SplitSeq(c.MinAllocatable, "|") {
 		q, err := resource.ParseQuantities(text)
 		if err == nil && q.Empty() {
-			err = errors.New("an alternative asks for nothing")
+			err = errors.New("each alternative must name at least one resource")
 		}
 		if err != nil {
 			return out, fmt.Errorf("%w: min_allocatable_resources: %q: %w", ErrConfig, text, err)
@@ -112,7 +112,7 @@ func weights(text string) (map[string]float64, error) {
 		}
 		w, err := strconv.ParseFloat(value, 64)
 		if err != nil || !(w > 0) || math.IsInf(w, 1) {
-			return nil, fmt.Errorf("%q: expecting a role and its positive weight, as in web=2", pair)
+			return nil, fmt.Errorf("%q: expected a role and a positive weight, such as web=2", pair)
 		}
 		out[role] = w
 	}
@@ -127,11 +127,11 @@ func removalInterval(text string) (time.Duration, error) {
 	count, span, _ := strings.Cut(text, "/")
 	n, err := strconv.Atoi(count)
 	if err != nil || n < 1 {
-		return 0, fmt.Errorf("%q is no limit: expecting a count of agents and a duration, as in 1/10m", text)
+		return 0, fmt.Errorf("invalid rate limit %q: expected a number of agents and a duration, such as 1/10m", text)
 	}
 	d, err := setting.Duration(span)
 	if err != nil || d <= 0 {
-		return 0, fmt.Errorf("%q is no limit: expecting a count of agents and a duration, as in 1/10m", text)
+		return 0, fmt.Errorf("invalid rate limit %q: expected a number of agents and a duration, such as 1/10m", text)
 	}
 	return d / time.Duration(n), nil
 }
@@ -142,7 +142,7 @@ func (c Config) acls() (*acl.Rules, error) {
 	case c.ACLs == "":
 		return nil, nil
 	case c.Secrets == "":
-		return nil, errors.New("without secrets everybody may call himself anything")
+		return nil, errors.New("requires secrets, because without authentication a caller can claim any principal")
 	}
 	return acl.Parse([]byte(c.ACLs))
 }

@@ -13,7 +13,7 @@ import (
 
 // Networks holds the settings for container networking.
 type Networks struct {
-	_             struct{}      `section:"Networks of containers"`
+	_             struct{}      `section:"Container networks"`
 	Subnet        string        `key:"container_subnet" unset:"a subnet that the machine has no route to" example:"172.30.0.0/20" help:"subnet of the built-in container network named muster, such as {}"`
 	CNIConfigs    string        `key:"network_cni_config_dir" kind:"dir" unset:"none" help:"directory of CNI network configurations"`
 	CNIPlugins    string        `key:"network_cni_plugins_dir" list:":" unset:"none" help:"directories of CNI plugins, separated by colons"`
@@ -36,7 +36,7 @@ func (n Networks) PortRules() (limitation.PortRules, error) {
 	}
 	set, err := resource.Parse("ports:" + n.PortsRange)
 	if err != nil || !strings.HasPrefix(n.PortsRange, "[") {
-		return r, fmt.Errorf("%w: container_ports_isolated_range: %q is not as [1-1024]: %v", ErrConfig, n.PortsRange, err)
+		return r, fmt.Errorf("%w: container_ports_isolated_range: %q is not a port range such as [1-1024]: %v", ErrConfig, n.PortsRange, err)
 	}
 	r.Range = set.Ranges("ports")
 	return r, nil
@@ -58,7 +58,7 @@ func (c Config) NameServer() (netip.Addr, error) {
 	}
 	ip, err := netip.ParseAddr(c.DNS)
 	if err != nil || !ip.Is4() || ip.IsUnspecified() {
-		return ip, fmt.Errorf("%w: dns: %q is neither an IPv4 address of this machine nor off", ErrConfig, c.DNS)
+		return ip, fmt.Errorf("%w: dns: %q must be an IPv4 address of this machine, or off", ErrConfig, c.DNS)
 	}
 	return ip, nil
 }

@@ -18,7 +18,7 @@ func onOff(name, value string, unset bool) (on bool, err error) {
 		return unset, nil
 	}
 	if on, err = setting.Bool(value); err != nil {
-		return false, fmt.Errorf("%w: %s: %q is neither on nor off", ErrConfig, name, value)
+		return false, fmt.Errorf("%w: %s: %q must be on or off", ErrConfig, name, value)
 	}
 	return on, nil
 }
@@ -44,18 +44,18 @@ func (c Config) OversubscriptionConfig() (oversubscribe.Config, error) {
 		"oversubscription_target": c.EstimateTarget, "qos_memory_high": c.MemoryHigh,
 	} {
 		if !(v >= 0 && v < 1) {
-			return oversubscribe.Config{}, fmt.Errorf("%w: %s: %v is no share from 0 to below 1", ErrConfig, name, v)
+			return oversubscribe.Config{}, fmt.Errorf("%w: %s: %v must be at least 0 and less than 1", ErrConfig, name, v)
 		}
 	}
-	margin, err := amount("oversubscription_margin", c.LendMargin, "share from 0 to below 1", 1)
+	margin, err := amount("oversubscription_margin", c.LendMargin, "fraction of at least 0 and less than 1", 1)
 	if err != nil {
 		return oversubscribe.Config{}, err
 	}
-	memory, err := amount("oversubscription_mem_share", c.LendMem, "share from 0 to below 1", 1)
+	memory, err := amount("oversubscription_mem_share", c.LendMem, "fraction of at least 0 and less than 1", 1)
 	if err != nil {
 		return oversubscribe.Config{}, err
 	}
-	system, err := amount("oversubscription_system_cpus", c.SystemCPUs, "number of CPUs; leave it out to have them measured", math.Inf(1))
+	system, err := amount("oversubscription_system_cpus", c.SystemCPUs, "number of CPUs; omit it to measure them automatically", math.Inf(1))
 	if err != nil {
 		return oversubscribe.Config{}, err
 	}
@@ -73,14 +73,14 @@ func (c Config) fixed() (lent estimate.Amounts, err error) {
 		if named {
 			return lent, fmt.Errorf(`%w: %s: expecting what the estimator fixed lends, as "cpus:2;mem:1024"`, ErrConfig, field)
 		}
-		return lent, fmt.Errorf("%w: %s: is for oversubscription_estimator: fixed alone", ErrConfig, field)
+		return lent, fmt.Errorf("%w: %s: requires oversubscription_estimator: fixed", ErrConfig, field)
 	}
 	set, err := resource.Parse(c.EstimateFixed)
 	if err != nil {
 		return lent, fmt.Errorf("%w: %s: %w", ErrConfig, field, err)
 	}
 	if rest := set.Without("cpus", "mem"); !rest.Empty() || !set.Plain() {
-		return lent, fmt.Errorf("%w: %s: %s: expecting cpus and mem alone, unreserved", ErrConfig, field, c.EstimateFixed)
+		return lent, fmt.Errorf("%w: %s: %s: only unreserved cpus and mem are allowed", ErrConfig, field, c.EstimateFixed)
 	}
 	lent[estimate.CPU] = float64(set.Scalar("cpus")) / resource.Milli
 	lent[estimate.Mem] = float64(set.Scalar("mem")) / resource.Milli * (1 << 20)
@@ -94,7 +94,7 @@ func amount(name, value, what string, below float64) (*float64, error) {
 	}
 	v, err := strconv.ParseFloat(value, 64)
 	if err != nil || !(v >= 0 && v < below) {
-		return nil, fmt.Errorf("%w: %s: %q is no %s", ErrConfig, name, value, what)
+		return nil, fmt.Errorf("%w: %s: %q is not a %s", ErrConfig, name, value, what)
 	}
 	return &v, nil
 }

@@ -54,7 +54,7 @@ func parseRates(text string) (map[string]ratelimit.Rate, ratelimit.Rate, error) 
 	d.DisallowUnknownFields()
 	err := d.Decode(&limits)
 	if err == nil && d.Decode(&struct{}{}) != io.EOF {
-		err = errors.New("there is more behind the object")
+		err = errors.New("unexpected data after the JSON object")
 	}
 	if err != nil {
 		return nil, none, fmt.Errorf(`expecting JSON as in {"limits":[{"principal":"p","qps":10,"capacity":100}]}: %w`, err)
@@ -62,7 +62,7 @@ func parseRates(text string) (map[string]ratelimit.Rate, ratelimit.Rate, error) 
 	of := map[string]ratelimit.Rate{}
 	for _, l := range limits.Limits {
 		if l.Principal == "" {
-			return nil, none, errors.New("limits: one has no principal")
+			return nil, none, errors.New("limits: an entry has no principal")
 		}
 		if _, twice := of[l.Principal]; twice {
 			return nil, none, fmt.Errorf("limits: principal '%s' is named twice", l.Principal)
@@ -82,12 +82,12 @@ func parseRates(text string) (map[string]ratelimit.Rate, ratelimit.Rate, error) 
 func rate(qps *float64, capacity *int) (ratelimit.Rate, error) {
 	if qps == nil {
 		if capacity != nil {
-			return ratelimit.Rate{}, errors.New("a capacity needs a qps")
+			return ratelimit.Rate{}, errors.New("capacity requires qps")
 		}
 		return ratelimit.Rate{}, nil
 	}
 	if !(*qps > 0) {
-		return ratelimit.Rate{}, fmt.Errorf("qps: %g is not positive; without one there is no limit", *qps)
+		return ratelimit.Rate{}, fmt.Errorf("qps: %g is not positive; omit qps for no limit", *qps)
 	}
 	r := ratelimit.Rate{QPS: *qps, Capacity: int(math.Ceil(min(*qps, math.MaxInt32)))}
 	if capacity != nil {
@@ -97,7 +97,7 @@ func rate(qps *float64, capacity *int) (ratelimit.Rate, error) {
 		return r, fmt.Errorf("capacity: %d is not positive", r.Capacity)
 	}
 	if year := (365 * 24 * time.Hour).Seconds(); float64(r.Capacity)/r.QPS > year {
-		return r, fmt.Errorf("capacity: at %g calls a second, %d are more than those of a year", r.QPS, r.Capacity)
+		return r, fmt.Errorf("capacity: at %g calls per second, a capacity of %d takes more than a year to refill", r.QPS, r.Capacity)
 	}
 	return r, nil
 }

@@ -29,13 +29,13 @@ func TestRateLimitsAreParsed(t *testing.T) {
 func TestInvalidRateLimitsAreRejected(t *testing.T) {
 	for text, want := range map[string]string{
 		`p=5`:                         "expecting JSON",
-		`{"limits":[]} x`:             "there is more",
+		`{"limits":[]} x`:             "unexpected data",
 		`{"limit":[]}`:                "limit",
-		`{"limits":[{"qps":5}]}`:      "one has no principal",
+		`{"limits":[{"qps":5}]}`:      "an entry has no principal",
 		`{"aggregate_default_qps":0}`: "aggregate_default: qps: 0 is not positive",
-		`{"limits":[{"principal":"p","capacity":5}]}`:                    "'p': a capacity needs a qps",
+		`{"limits":[{"principal":"p","capacity":5}]}`:                    "'p': capacity requires qps",
 		`{"limits":[{"principal":"p","qps":1,"capacity":0}]}`:            "'p': capacity: 0 is not positive",
-		`{"limits":[{"principal":"p","qps":0.00001,"capacity":100000}]}`: "more than those of a year",
+		`{"limits":[{"principal":"p","qps":0.00001,"capacity":100000}]}`: "more than a year to refill",
 		`{"limits":[{"principal":"p"},{"principal":"p"}]}`:               "'p' is named twice",
 	} {
 		_, err := (Config{RateLimits: text}).MasterConfig()

@@ -10,7 +10,7 @@ import (
 
 // Snapshots holds the settings for periodic snapshots of the replicated state.
 type Snapshots struct {
-	_                struct{}      `section:"Snapshots of the registry"`
+	_                struct{}      `section:"Snapshots"`
 	SnapshotDir      string        `key:"snapshot_dir" kind:"dir" unset:"no snapshots" help:"directory in which this node saves snapshots for restoring the cluster after all machines are lost; put it on remote storage"`
 	SnapshotKey      string        `key:"snapshot_key" help:"public key that encrypts snapshots, or a file that contains it; create one with muster snapshot key"`
 	SnapshotInterval time.Duration `key:"snapshot_interval" default:"6h" help:"how often a snapshot is saved"`
@@ -24,13 +24,13 @@ func (c Snapshots) SealingKey() (snapshot.Key, error) {
 	case c.SnapshotDir == "":
 		return key, nil
 	case c.SnapshotKey == "":
-		return key, fmt.Errorf("%w: snapshot_dir: the cluster's keys are in a snapshot: name a public key that seals it in snapshot_key; muster snapshot key makes one", ErrConfig)
+		return key, fmt.Errorf("%w: snapshot_dir: requires snapshot_key, because snapshots contain the cluster's keys and must be encrypted; create a key with `muster snapshot key`", ErrConfig)
 	case c.SnapshotInterval < time.Second || c.SnapshotsKept < 1:
-		return key, fmt.Errorf("%w: snapshot_interval, snapshots_kept: %v and %d: want at least 1s and 1", ErrConfig, c.SnapshotInterval, c.SnapshotsKept)
+		return key, fmt.Errorf("%w: snapshot_interval, snapshots_kept: got %v and %d, but the minimums are 1s and 1", ErrConfig, c.SnapshotInterval, c.SnapshotsKept)
 	}
 	key, err := snapshot.ReadKey(c.SnapshotKey)
 	if err == nil && key.IsPassphrase() {
-		err = errors.New("a passphrase is for people, and would take 256 MB each time: muster snapshot key makes a key")
+		err = errors.New("a passphrase cannot be used for automatic snapshots, because each would need 256 MB of memory; create a key with `muster snapshot key`")
 	}
 	if err != nil {
 		return key, fmt.Errorf("%w: snapshot_key: %w", ErrConfig, err)

@@ -76,7 +76,7 @@ func NewServer(cfg Config, log *slog.Logger) (*Server, error) {
 			log.Info("DNS is not served on an optional address", "address", secondary, "err", err)
 		}
 	} else if primary != cfg.Address {
-		log.Info("leaving an address to the resolver in resolv.conf; set dns to it if it is meant to be muster",
+		log.Info("not serving DNS on an address that resolv.conf lists as a resolver; set dns to that address if muster should serve it",
 			"address", cfg.Address, "dns", primary)
 	}
 	if err := s.listen(primary); err != nil {

@@ -85,7 +85,7 @@ func (g *Gateway) acquirePermits(of limitKey, n, bound int) error {
 	defer g.mu.Unlock()
 	if g.limits[of]+n > bound {
 		g.counts.Throttled++
-		return fmt.Errorf("%w: %d %s, or fewer large ones: wait for answers, or try again in 1 s", ErrTooManyCalls, bound, of.kind)
+		return fmt.Errorf("%w: the limit is %d %s, or fewer if they are large: wait for responses, or try again in 1 s", ErrTooManyCalls, bound, of.kind)
 	}
 	g.limits[of] += n
 	return nil

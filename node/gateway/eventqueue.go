@@ -123,7 +123,7 @@ func (q *eventQueue) push(e *scheduler.Event) error {
 	}
 	crowded := q.memory.Load() > memoryBytes && q.bytes > fairBytes
 	if len(q.queue) >= sessionEvents || q.bytes > sessionBytes || crowded {
-		return fmt.Errorf("%w: %d events, %d bytes wait", ErrSlowClient, len(q.queue), q.bytes)
+		return fmt.Errorf("%w: %d events (%d bytes) are queued", ErrSlowClient, len(q.queue), q.bytes)
 	}
 	size := proto.Size(e)
 	q.queue = append(q.queue, queued{event: e, size: size})

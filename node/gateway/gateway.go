@@ -34,9 +34,9 @@ var (
 	// ErrLeaderLost means that the leader was lost before it responded. The call may or may not have taken effect.
 	ErrLeaderLost = errors.New("the leader was lost before it answered: the call may or may not have taken effect")
 	// ErrStopping cancels pending requests when the daemon shuts down.
-	ErrStopping = errors.New("this node is stopping: ask another one; what was asked for may or may not have taken effect")
+	ErrStopping = errors.New("this node is stopping: retry on another node; the call may or may not have taken effect")
 	// ErrTooManyCalls means that the call exceeds a concurrency limit. It can be retried shortly.
-	ErrTooManyCalls = errors.New("too many calls are under way at this node")
+	ErrTooManyCalls = errors.New("too many calls are in progress on this node")
 	// ErrSlowClient means that the client reads its event stream too slowly.
 	ErrSlowClient = errors.New("client is too slow for its event stream")
 
@@ -258,7 +258,7 @@ func closedByGateway(why error) bool {
 // the gateway resends its state on the next link.
 func (g *Gateway) notifyLeader(m *protocol.GatewayToMaster) {
 	if err := g.up.Send(m); err != nil {
-		g.log.Debug("message to the leader not sent", "err", err)
+		g.log.Debug("failed to send message to the leader", "err", err)
 	}
 }
 

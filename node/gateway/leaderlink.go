@@ -88,7 +88,7 @@ func (g *Gateway) Receive(m *protocol.MasterToGateway) error {
 		}
 	case *protocol.MasterToGateway_Heartbeat, nil: // nil is a message type from a newer version
 	default:
-		return fmt.Errorf("unknown message %T of the leader", m)
+		return fmt.Errorf("unknown message type %T from the leader", m)
 	}
 	return nil
 }

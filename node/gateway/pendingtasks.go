@@ -58,7 +58,7 @@ func (g *Gateway) trackTasks(id uint64, c *inflight) {
 		}}
 	})
 	if missed > 0 {
-		g.log.Warn("accepted tasks not remembered: too many are unheard of", "framework_id", c.call.GetFrameworkId().GetValue(), "tasks", missed)
+		g.log.Warn("cannot track accepted tasks: too many are still waiting for a status update", "framework_id", c.call.GetFrameworkId().GetValue(), "tasks", missed)
 	}
 }
 

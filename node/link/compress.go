@@ -51,7 +51,7 @@ func inflate(body []byte) ([]byte, error) {
 	case err != nil:
 		return nil, fmt.Errorf("inflate: %w", err)
 	case len(burst) > maxDeflateSize:
-		return nil, fmt.Errorf("%w: more than %d bytes when inflated", errLarge, maxDeflateSize)
+		return nil, fmt.Errorf("%w: more than %d bytes after decompression", errLarge, maxDeflateSize)
 	}
 	return burst, nil
 }

@@ -43,7 +43,7 @@ type Port[In, Out proto.Message] interface {
 }
 
 // ErrNotLeading means that the node is not the leader, or is not ready to act as the leader yet.
-var ErrNotLeading = errors.New("this node does not lead")
+var ErrNotLeading = errors.New("this node is not the leader")
 
 // sender is the sending side of a link: a queue that one goroutine empties.
 type sender[M proto.Message] struct {

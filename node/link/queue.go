@@ -9,14 +9,14 @@ import (
 )
 
 // ErrSlow means that the other side could not keep up, and its link has been closed.
-var ErrSlow = errors.New("peer is too slow for its queue")
+var ErrSlow = errors.New("send queue is full because the peer is too slow")
 
 // ErrClosed means that the link is closed.
 var ErrClosed = errors.New("link is closed")
 
 // ErrFull means that a message between a framework and an executor was dropped because too many are queued. Delivery of
 // these messages is best-effort, so the link stays open.
-var ErrFull = errors.New("too many messages of frameworks and executors wait")
+var ErrFull = errors.New("too many framework and executor messages are queued")
 
 // maxMessages limits the bytes of framework and executor messages that are queued on one link. Their senders are not
 // rate limited, and each message can be megabytes in size.

@@ -15,7 +15,7 @@ import (
 var ErrWatchEnded = errors.New("watch ended")
 
 // errReplicaEnded means that the leadership term to which the view belonged is over.
-var errReplicaEnded = errors.New("this view is no longer kept")
+var errReplicaEnded = errors.New("the cluster view is outdated because the leader's term is over")
 
 // watchSize is the maximum number of queued events per watcher.
 const watchSize = 65536

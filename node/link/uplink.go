@@ -202,7 +202,7 @@ func (l *attempt[Out, In]) watch(ctx context.Context) {
 		changed := l.locator.Changed()
 		now, ok := l.locator.Leader()
 		if term := l.term.Load(); ok && now.Term >= term && now != (Leadership{l.leader.Peer, term}) {
-			l.abort(fmt.Errorf("%s leads in term %d", now.Peer, now.Term))
+			l.abort(fmt.Errorf("%s is the leader in term %d", now.Peer, now.Term))
 			return
 		}
 		select {
@@ -250,9 +250,9 @@ func (l *attempt[Out, In]) exchangeHellos(f *frames) error {
 	case hello.Refused != nil:
 		return fmt.Errorf("%w: %s", ErrRefused, hello.GetRefused())
 	case hello.GetTerm() > l.leader.Term+maxAhead:
-		return fmt.Errorf("%w: it claims to lead in term %d, %d was announced", ErrRefused, hello.GetTerm(), l.leader.Term)
+		return fmt.Errorf("%w: it claims to be the leader in term %d, but term %d was announced", ErrRefused, hello.GetTerm(), l.leader.Term)
 	case hello.GetTerm() < l.leader.Term:
-		return fmt.Errorf("%w: it leads in term %d, not in %d", ErrRefused, hello.GetTerm(), l.leader.Term)
+		return fmt.Errorf("%w: it is the leader in term %d, not in term %d", ErrRefused, hello.GetTerm(), l.leader.Term)
 	}
 	l.term.Store(hello.GetTerm())
 	return nil

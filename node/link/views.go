@@ -15,7 +15,7 @@ import (
 )
 
 // ErrArriving means that a reader timed out while the leader's view was being transferred. Waiting longer will succeed.
-var ErrArriving = errors.New("the leader's view is on its way")
+var ErrArriving = errors.New("the cluster view is still being transferred from the leader")
 
 // Leading returns the leader's own replica and term while this node is the leader, and nil otherwise.
 type Leading func() (*Replica, uint64)
@@ -70,7 +70,7 @@ func NewViews(self string, locator Compass, dial Dial, leading Leading, log *slo
 type noPort struct{}
 
 func (noPort) Open(string, Sender[*protocol.ViewEvent]) (uint64, Receiver[*protocol.Seek], error) {
-	return 0, nil, errors.New("the leader reads its own view")
+	return 0, nil, errors.New("the leader does not replicate its own view")
 }
 
 // Snapshot returns the current leader's view, which must not be modified. It waits for one until ctx is canceled.
@@ -140,7 +140,7 @@ func readWhenComplete[T any](ctx context.Context, v *Views, read func(*Replica, 
 		if err = context.Cause(ctx); v.received.Load() > received {
 			err = errors.Join(ErrArriving, err)
 		}
-		return out, nil, fmt.Errorf("no view of the cluster: %w", err)
+		return out, nil, fmt.Errorf("the cluster view is unavailable: %w", err)
 	}
 }
 

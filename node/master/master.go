@@ -133,7 +133,7 @@ func (m *Master) Gateways() link.Port[*protocol.GatewayToMaster, *protocol.Maste
 var errTermEnded = errors.New("leadership ended")
 
 // errCoreFailed means that the core panicked on an internal input, such as a timer tick.
-var errCoreFailed = errors.New("the core failed")
+var errCoreFailed = errors.New("the master core failed")
 
 // core is the state machine that makes the decisions. offers.Master implements it.
 type core interface {
@@ -259,7 +259,7 @@ func (r *leaderTerm) recoverPanic(now time.Time, in offers.Input) {
 		return
 	}
 	r.recorder.Step(now, in, nil, true)
-	r.m.log.Error("the core failed on an input, which is dropped", "input", fmt.Sprintf("%T", in), "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
+	r.m.log.Error("the master core failed to process an input; dropping the input", "input", fmt.Sprintf("%T", in), "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
 	switch in := in.(type) {
 	case offers.FromAgent:
 		r.disconnect(offers.Disconnect{Link: in.Link, Reason: "the leader failed on its message"})
@@ -315,7 +315,7 @@ func (r *leaderTerm) logSendError(err error, l offers.Link) {
 	case errors.Is(err, link.ErrSlow):
 		r.m.log.Warn("link dropped", "link", uint64(l), "err", err)
 	case err != nil:
-		r.m.log.Debug("message not taken by the link", "link", uint64(l), "err", err)
+		r.m.log.Debug("failed to queue message on the link", "link", uint64(l), "err", err)
 	}
 }
 

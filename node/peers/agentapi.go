@@ -117,15 +117,15 @@ func (c *relayWriter) Unwrap() http.ResponseWriter { return c.ResponseWriter }
 // unresponsiveError returns the error for a member that is known to be down.
 func unresponsiveError(d directory.Node) error {
 	if d.LastSeen.IsZero() {
-		return fmt.Errorf("node %s is silent: is its daemon running?", d.Name)
+		return fmt.Errorf("node %s is unresponsive: is its daemon running?", d.Name)
 	}
-	return fmt.Errorf("node %s is silent since %s: is its daemon running?", d.Name, d.LastSeen.UTC().Format(time.RFC3339))
+	return fmt.Errorf("node %s has been unresponsive since %s: is its daemon running?", d.Name, d.LastSeen.UTC().Format(time.RFC3339))
 }
 
 // forwardingError returns the error for a request to a member that has failed with err.
 func forwardingError(d directory.Node, err error) error {
 	if errors.Is(err, host.ErrNoProtocol) {
-		return fmt.Errorf("node %s cannot be asked through another: its version is older", d.Name)
+		return fmt.Errorf("node %s runs an older version that does not accept forwarded requests", d.Name)
 	}
-	return fmt.Errorf("node %s does not answer: %w", d.Name, err)
+	return fmt.Errorf("node %s is not responding: %w", d.Name, err)
 }

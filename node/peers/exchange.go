@@ -14,7 +14,7 @@ import (
 // connectTime is how long a request waits for a connection. All connections to the member may be in use.
 const connectTime = 30 * time.Second
 
-var errLate = errors.New("it takes too long")
+var errLate = errors.New("request timed out")
 
 // Exchange sends a request to a member. Once connected, the member must begin its response within patience, plus the
 // time needed to transfer the body to it and from there to the voters. Reading the response has no timeout, because the

@@ -170,9 +170,9 @@ func (p *Peers) AskJSON(ctx context.Context, what *url.URL, to directory.Node) (
 	case response.StatusCode != http.StatusOK:
 		return nil, fmt.Errorf("node %s: %s", to.Name, strings.TrimSpace(string(body)))
 	case len(body) > maxReportSize:
-		return nil, fmt.Errorf("node %s answers more than %d MB: ask for less, or it alone", to.Name, maxReportSize>>20)
+		return nil, fmt.Errorf("the response of node %s exceeds %d MB: request less data, or query that node directly", to.Name, maxReportSize>>20)
 	case !json.Valid(body):
-		return nil, fmt.Errorf("node %s answers what is no JSON", to.Name)
+		return nil, fmt.Errorf("node %s returned invalid JSON", to.Name)
 	}
 	return body, nil
 }

@@ -33,7 +33,7 @@ func Open(file string) (*Reader, error) {
 	if named {
 		r.base = base
 		if part > 0 {
-			return nil, fmt.Errorf("%s is part %d of a recording, which is read from its beginning: %s", file, part, filepath.Join(r.dir, partName(base, 0)))
+			return nil, fmt.Errorf("%s is part %d of a recording; start with the first part: %s", file, part, filepath.Join(r.dir, partName(base, 0)))
 		}
 	}
 	h, err := r.open(file)
@@ -42,7 +42,7 @@ func Open(file string) (*Reader, error) {
 	}
 	r.Header = h
 	if h.GetPart() != 0 {
-		return nil, errors.Join(fmt.Errorf("%s is part %d of a recording, which is read from its beginning", file, h.GetPart()), r.Close())
+		return nil, errors.Join(fmt.Errorf("%s is part %d of a recording; start with the first part", file, h.GetPart()), r.Close())
 	}
 	return r, nil
 }
@@ -70,7 +70,7 @@ func (r *Reader) open(file string) (*record.Header, error) {
 	r.in, r.at, r.size = bufio.NewReaderSize(r.file, 256<<10), int64(len(record.Magic)), info.Size()
 	magic := make([]byte, len(record.Magic))
 	if _, err := io.ReadFull(r.in, magic); err != nil || string(magic) != record.Magic {
-		return nil, fmt.Errorf("%s is no recording", file)
+		return nil, fmt.Errorf("%s is not a recording", file)
 	}
 	e, err := r.next()
 	if err != nil {
@@ -81,7 +81,7 @@ func (r *Reader) open(file string) (*record.Header, error) {
 	case h == nil:
 		return nil, fmt.Errorf("%s: %w: it does not begin with a header", file, record.ErrDamaged)
 	case h.GetFormat() > record.Format:
-		return nil, fmt.Errorf("%s: %w: it is %d, and this version (which reads up to %d) is older than muster %s, which recorded it",
+		return nil, fmt.Errorf("%s: %w: the file has format %d, but this version reads only up to %d; use muster %s, which recorded it",
 			file, record.ErrFormat, h.GetFormat(), record.Format, h.GetVersion())
 	}
 	return h, nil
@@ -108,7 +108,7 @@ func (r *Reader) Next() (*record.Step, error) {
 			r.End = e.End
 			return nil, io.EOF
 		default:
-			return nil, fmt.Errorf("%s: %w: an entry that this version does not know", r.file.Name(), record.ErrFormat)
+			return nil, fmt.Errorf("%s: %w: it contains an entry that this version does not support", r.file.Name(), record.ErrFormat)
 		}
 	}
 }
@@ -151,7 +151,7 @@ func (r *Reader) next() (*record.Entry, error) {
 		size += int64(binary.LittleEndian.Uint32(b))
 	}
 	if r.at+size > r.size {
-		return nil, fmt.Errorf("%s: %w: it ends within an entry, at byte %d", r.file.Name(), record.ErrTruncated, r.size)
+		return nil, fmt.Errorf("%s: %w: it is truncated in the middle of an entry, at byte %d", r.file.Name(), record.ErrTruncated, r.size)
 	}
 	if int64(cap(r.frame)) < size {
 		r.frame = make([]byte, size)

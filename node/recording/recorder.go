@@ -35,8 +35,8 @@ func (c Config) withDefaults() Config {
 }
 
 var (
-	errOverflow = errors.New("steps come faster than they can be written")
-	errLimit    = errors.New("the recording alone has reached the limit of all recordings")
+	errOverflow = errors.New("steps arrive faster than they can be written to disk")
+	errLimit    = errors.New("this recording has reached the total size limit (record_limit)")
 )
 
 // Recorder records one leadership term. A nil Recorder records nothing.
@@ -101,7 +101,7 @@ func (r *Recorder) Run() {
 	}
 	err := r.record()
 	if err != nil {
-		r.log.Warn("recording ended early", "dir", r.cfg.Dir, "steps", r.files.steps, "err", err)
+		r.log.Warn("recording stopped early", "dir", r.cfg.Dir, "steps", r.files.steps, "err", err)
 	} else {
 		r.log.Info("recording ended", "dir", r.cfg.Dir, "steps", r.files.steps)
 	}

@@ -145,7 +145,7 @@ func TestRecordingIsSplitIntoParts(t *testing.T) {
 	if err != nil || steps != int(l.rec.number) || end == nil {
 		t.Fatalf("%d steps of %d, %v, %v", steps, l.rec.number, end, err)
 	}
-	if _, err := Open(files[2]); err == nil || !strings.Contains(err.Error(), "read from its beginning: "+only(t, dir)) {
+	if _, err := Open(files[2]); err == nil || !strings.Contains(err.Error(), "start with the first part: "+only(t, dir)) {
 		t.Fatal(err)
 	}
 }
@@ -170,7 +170,7 @@ func TestSizeLimitDeletesOldRecordingsThenEndsCurrent(t *testing.T) {
 		t.Error(err)
 	}
 	steps, _, end, err := play(t, only(t, dir))
-	if err != nil || steps == 0 || steps >= int(l.rec.number) || end.GetReason() != errLimit.Error() || !strings.Contains(log, "recording ended early") {
+	if err != nil || steps == 0 || steps >= int(l.rec.number) || end.GetReason() != errLimit.Error() || !strings.Contains(log, "recording stopped early") {
 		t.Fatalf("%d steps of %d, %v, %v\n%s", steps, l.rec.number, end, err, log)
 	}
 	files, _ := filepath.Glob(filepath.Join(dir, "*.rec"))
@@ -209,7 +209,7 @@ func TestWriteFailureEndsOnlyRecording(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := newScenario(t, Config{Dir: dir}).run()
-	if log := l.agents(10).end(); !strings.Contains(log, "recording ended early") {
+	if log := l.agents(10).end(); !strings.Contains(log, "recording stopped early") {
 		t.Fatal(log)
 	}
 }
@@ -259,7 +259,7 @@ func TestRecordingOfALaterFormatIsRefused(t *testing.T) {
 	if err := os.WriteFile(file, []byte("something else"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(file); err == nil || !strings.Contains(err.Error(), "is no recording") {
+	if _, err := Open(file); err == nil || !strings.Contains(err.Error(), "is not a recording") {
 		t.Fatal(err)
 	}
 }

@@ -182,7 +182,7 @@ func (o *Others) addResult(p identity.PeerID, a visited, state *registry.State, 
 var ErrLives = errors.New("the cluster is not lost")
 
 // ErrUnsure means that a majority of the voters may still be running where this node cannot reach them.
-var ErrUnsure = errors.New("this node may merely be cut off")
+var ErrUnsure = errors.New("this node may only be cut off from the others")
 
 // Judge returns an error if the node with the local state k must not start a new epoch. The error is ErrLives or
 // ErrUnsure. Only an operator who has checked the unreachable voters can override ErrUnsure.
@@ -195,11 +195,11 @@ func (o Others) Judge(k *Kept) error {
 	case o.Refused != "":
 		return fmt.Errorf("%w: %s", ErrLives, o.Refused)
 	case o.Leader != "":
-		return fmt.Errorf("%w: start this node's daemon, and it does too", o.leaderError())
+		return fmt.Errorf("%w: start this node's daemon to rejoin the cluster", o.leaderError())
 	case len(o.Answering) > 0 && present >= majority:
-		return fmt.Errorf("%w: %s answers, and with this node that is a majority of the voters: start this node's daemon", ErrLives, strings.Join(o.Answering, ", "))
+		return fmt.Errorf("%w: %s is responding, which together with this node is a majority of the voters: start this node's daemon", ErrLives, strings.Join(o.Answering, ", "))
 	case len(o.Silent) >= majority:
-		return fmt.Errorf("%w: a majority of the voters is silent from here (%s), and what they decide without this node would be lost", ErrUnsure, strings.Join(o.Silent, ", "))
+		return fmt.Errorf("%w: a majority of the voters is unreachable from here (%s); any changes they commit without this node would be lost", ErrUnsure, strings.Join(o.Silent, ", "))
 	}
 	return nil
 }
@@ -207,9 +207,9 @@ func (o Others) Judge(k *Kept) error {
 // leaderError returns an ErrLives error that names the leader. Members may still report a leader that has just stopped.
 func (o Others) leaderError() error {
 	if o.Reached {
-		return fmt.Errorf("%w: %s answers, and follows %s", ErrLives, o.HeardFrom, o.Leader)
+		return fmt.Errorf("%w: %s is responding and follows the leader %s", ErrLives, o.HeardFrom, o.Leader)
 	}
-	return fmt.Errorf("%w: %s answers, and follows %s (who does not answer from here: if it ended just now, try again in ten seconds)", ErrLives, o.HeardFrom, o.Leader)
+	return fmt.Errorf("%w: %s is responding and follows the leader %s (which is unreachable from here: if it has just stopped, try again in ten seconds)", ErrLives, o.HeardFrom, o.Leader)
 }
 
 // addressesOf returns the members' addresses from the replicated state.

@@ -92,9 +92,9 @@ func recoverWith(cfg config.Config, state *registry.State, least uint64) (uint64
 	cluster := state.Cluster()
 	switch {
 	case id.Cluster != cluster.GetClusterId():
-		return 0, fmt.Errorf("the registry is of cluster %s, this node is a member of %s", cluster.GetClusterId(), id.Cluster)
+		return 0, fmt.Errorf("the replicated state belongs to cluster %s, but this node is a member of %s", cluster.GetClusterId(), id.Cluster)
 	case state.Member(string(id.Peer)) == nil:
-		return 0, fmt.Errorf("the registry does not know this node (%s) as a member", id.Peer)
+		return 0, fmt.Errorf("the replicated state does not list this node (%s) as a member", id.Peer)
 	}
 	authority, err := trustedAuthority(cfg, state)
 	if err != nil {
@@ -143,7 +143,7 @@ func trustedAuthority(cfg config.Config, state *registry.State) (identity.Author
 		return authority, err
 	}
 	if !ok {
-		return authority, fmt.Errorf("the registry is of authority %d of the cluster (%s), which this node does not believe: was the registry saved before the authority was changed?",
+		return authority, fmt.Errorf("the replicated state uses CA %d of the cluster (%s), which this node does not trust: was it saved before a CA rotation?",
 			authority.Number(), authority.Fingerprint())
 	}
 	return authority, nil

@@ -181,7 +181,7 @@ func askAsVisitor(ctx context.Context, cfg config.Config, saved *registry.State)
 		err = identity.Install(dir, m)
 	}
 	if err != nil {
-		return Others{}, fmt.Errorf("the authority of the saved registry: %w", err)
+		return Others{}, fmt.Errorf("load the CA from the snapshot: %w", err)
 	}
 	var voters []string // all eligible voters, because a snapshot does not list the actual ones
 	for _, m := range saved.Members() {
@@ -197,9 +197,9 @@ func askAsVisitor(ctx context.Context, cfg config.Config, saved *registry.State)
 func (o Others) checkClusterLost() error {
 	switch {
 	case o.Leader != "":
-		return fmt.Errorf("%w: make this machine a member with `muster join`; to go back to what was saved, restore it on a member", o.leaderError())
+		return fmt.Errorf("%w: add this machine with `muster join`; to roll back to the snapshot, restore it on an existing member", o.leaderError())
 	case len(o.Keeping) > 0:
-		return fmt.Errorf("%w: %s answers, and keeps a later registry than the saved one: go on with that, by `muster recover` there; to give it up, stop that daemon first",
+		return fmt.Errorf("%w: %s is responding and has newer state than the snapshot: run `muster recover` there to keep that state, or stop that daemon first to discard it",
 			ErrLives, strings.Join(o.Keeping, ", "))
 	}
 	return nil

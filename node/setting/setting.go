@@ -162,13 +162,13 @@ func (s Setting) read(text string) (any, error) {
 	case s.typ.Kind() == reflect.Int:
 		n, err := strconv.ParseInt(text, 0, strconv.IntSize)
 		if err != nil {
-			return nil, fmt.Errorf("expecting a whole number, as %s", s.like("3"))
+			return nil, fmt.Errorf("expected a whole number, such as %s", s.like("3"))
 		}
 		return int(n), nil
 	case s.typ.Kind() == reflect.Float64:
 		x, err := strconv.ParseFloat(text, 64)
 		if err != nil {
-			return nil, fmt.Errorf("expecting a number, as %s", s.like("0.5"))
+			return nil, fmt.Errorf("expected a number, such as %s", s.like("0.5"))
 		}
 		return x, nil
 	}
@@ -179,7 +179,7 @@ func (s Setting) read(text string) (any, error) {
 	case "switch":
 		on, err := Bool(text)
 		if err != nil {
-			return nil, errors.New("expecting on or off")
+			return nil, errors.New("expected on or off")
 		}
 		return map[bool]string{true: "on", false: "off"}[on], nil
 	case "size":
@@ -244,7 +244,7 @@ func (s Setting) Text(value any) (string, error) {
 			return strings.Join(pairs, s.list), nil
 		}
 	}
-	return "", fmt.Errorf("expecting one value, as %s", quoted(s.like("text")))
+	return "", fmt.Errorf("expected a single value, such as %s", quoted(s.like("text")))
 }
 
 // Defaults sets each unset field of config, a pointer to a T, to its default.

@@ -96,11 +96,11 @@ func TestValuesAreRead(t *testing.T) {
 		value any
 		want  string
 	}{
-		{"wait", 300, "a duration needs a unit, as 300s"}, {"keep", 2.5, "expecting a whole number, as 50"},
-		{"on", "maybe", "expecting on or off"}, {"loud", "perhaps", "expecting yes or no"}, {"memory", 64, "a size needs a unit, as 64MB"},
-		{"dir", "~ann/x", "expecting a path from / or from ~/: homes of others are not looked up"},
-		{"dir", []any{"a"}, "expecting one value, as text"}, {"roles", []any{[]any{"a"}}, "expecting one value, as text"},
-		{"share", "half", "expecting a number, as 0.5"}, {"wait", "file:///nonexistent", "open /nonexistent: no such file or directory"}, {"roles", map[string]any{}, `expecting one value, as "web,db"`},
+		{"wait", 300, "a duration needs a unit, such as 300s"}, {"keep", 2.5, "expected a whole number, such as 50"},
+		{"on", "maybe", "expected on or off"}, {"loud", "perhaps", "expected yes or no"}, {"memory", 64, "a size needs a unit, such as 64MB"},
+		{"dir", "~ann/x", "paths that start with ~user are not supported: use an absolute path or ~/"},
+		{"dir", []any{"a"}, "expected a single value, such as text"}, {"roles", []any{[]any{"a"}}, "expected a single value, such as text"},
+		{"share", "half", "expected a number, such as 0.5"}, {"wait", "file:///nonexistent", "open /nonexistent: no such file or directory"}, {"roles", map[string]any{}, `expected a single value, such as "web,db"`},
 	} {
 		text, err := known[c.key].Text(c.value)
 		if err == nil {

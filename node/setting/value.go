@@ -40,7 +40,7 @@ func Duration(text string) (time.Duration, error) {
 		return d, nil
 	}
 	if _, err := strconv.ParseFloat(text, 64); err == nil {
-		return 0, fmt.Errorf("a duration needs a unit, as %ss", text)
+		return 0, fmt.Errorf("a duration needs a unit, such as %ss", text)
 	}
 	sum, rest := 0., strings.TrimPrefix(text, "-")
 	for rest != "" {
@@ -48,12 +48,12 @@ func Duration(text string) (time.Duration, error) {
 		x, err := strconv.ParseFloat(number, 64)
 		at := slices.IndexFunc(spans, func(s span) bool { return s.called(word) })
 		if err != nil || at < 0 {
-			return 0, errors.New("expecting a duration, as 300s, 5m or 14d")
+			return 0, errors.New("expected a duration, such as 300s, 5m or 14d")
 		}
 		sum, rest = sum+x*float64(spans[at].unit), after
 	}
 	if text == "" || text == "-" || sum >= math.MaxInt64 {
-		return 0, errors.New("expecting a duration, as 300s, 5m or 14d")
+		return 0, errors.New("expected a duration, such as 300s, 5m or 14d")
 	}
 	if strings.HasPrefix(text, "-") {
 		sum = -sum
@@ -100,20 +100,20 @@ func Size(text string) (int64, error) {
 	number, unit, rest := amount(strings.ToLower(strings.TrimSpace(text)))
 	x, err := strconv.ParseFloat(number, 64)
 	if err != nil || rest != "" {
-		return 0, errors.New("expecting a size, as 64MB")
+		return 0, errors.New("expected a size, such as 64MB")
 	}
 	if unit == "" && x != 0 {
-		return 0, fmt.Errorf("a size needs a unit, as %sMB", number)
+		return 0, fmt.Errorf("a size needs a unit, such as %sMB", number)
 	}
 	power := 0
 	if unit != "" && unit != "b" {
 		letter := strings.TrimSuffix(strings.TrimSuffix(unit, "ib"), "b")
 		if power = strings.Index("kmgt", letter) + 1; len(letter) != 1 || power == 0 {
-			return 0, errors.New("expecting a size in B, KB, MB, GB or TB, as 64MB")
+			return 0, errors.New("expected a size in B, KB, MB, GB or TB, such as 64MB")
 		}
 	}
 	if x = math.Round(math.Ldexp(x, 10*power)); x >= math.MaxInt64 {
-		return 0, errors.New("is more than can be counted")
+		return 0, errors.New("size is too large")
 	}
 	return int64(x), nil
 }
@@ -163,7 +163,7 @@ func Bool(text string) (bool, error) {
 	case "no", "n", "false", "f", "off", "0":
 		return false, nil
 	}
-	return false, errors.New("expecting yes or no")
+	return false, errors.New("expected yes or no")
 }
 
 // Home expands a leading ~ in path to the home directory.
@@ -173,7 +173,7 @@ func Home(path string) (string, error) {
 		return path, nil
 	}
 	if rest != "" && rest[0] != '/' {
-		return "", errors.New("expecting a path from / or from ~/: homes of others are not looked up")
+		return "", errors.New("paths that start with ~user are not supported: use an absolute path or ~/")
 	}
 	home, err := os.UserHomeDir()
 	return filepath.Join(home, rest), err

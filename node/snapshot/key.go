@@ -26,11 +26,11 @@ type Key struct {
 
 var (
 	// ErrNoKey means that the snapshot is encrypted and no key was given.
-	ErrNoKey = errors.New("it is sealed")
+	ErrNoKey = errors.New("the snapshot is encrypted")
 	// ErrWrongKey means that the snapshot is encrypted with a different key or passphrase.
-	ErrWrongKey = errors.New("it is sealed, and not for this key")
+	ErrWrongKey = errors.New("the snapshot is encrypted with a different key or passphrase")
 	// ErrPublic means that a public key was given for decryption.
-	ErrPublic = errors.New("a public key opens nothing: name the file of the secret one")
+	ErrPublic = errors.New("a public key cannot decrypt a snapshot: specify the private key file")
 )
 
 const (
@@ -97,7 +97,7 @@ func secret(text string) (Key, error) {
 		}
 	}
 	if err == nil && len(k.seals) < len(opens) {
-		err = errors.New("only keys of the kind X25519 seal snapshots")
+		err = errors.New("only X25519 keys can encrypt snapshots")
 	}
 	return k, err
 }
@@ -126,7 +126,7 @@ func (k Key) IsPassphrase() bool { return k.slow }
 // NewKey generates a key pair. It writes the secret key to a new file and returns the public key.
 func NewKey(file string) (string, error) {
 	if _, err := os.Lstat(file); err == nil {
-		return "", fmt.Errorf("%s: %w: snapshots may be sealed for what it holds", file, os.ErrExist)
+		return "", fmt.Errorf("%s: %w: not overwriting it, because snapshots may be encrypted with this key", file, os.ErrExist)
 	}
 	pair, err := age.GenerateX25519Identity()
 	if err != nil {

@@ -51,7 +51,7 @@ func (k Key) Open(raw []byte) ([]byte, error) {
 		body, err = io.ReadAll(r)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("it is damaged: %w", err)
+		return nil, fmt.Errorf("the snapshot is damaged: %w", err)
 	}
 	return body, nil
 }

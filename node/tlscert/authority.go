@@ -38,7 +38,7 @@ var (
 // NewAuthority derives the CA from the cluster's private CA key. number is the number of CA rotations so far.
 func NewAuthority(cluster string, number uint64, key []byte) (*Authority, error) {
 	if len(key) == 0 {
-		return nil, errors.New("this node does not hold the authority's key")
+		return nil, errors.New("this node does not have the CA's private key")
 	}
 	a := &Authority{}
 	for i := byte(0); a.key == nil; i++ { // retry, because one in 2^32 scalars is not a valid key
@@ -106,7 +106,7 @@ func (a *Authority) Certify(public []byte, names []string, now time.Time) ([]byt
 		return nil, fmt.Errorf("public key: %w", err)
 	}
 	if len(names) == 0 || len(names) > maxNames {
-		return nil, fmt.Errorf("%d names, not 1 to %d", len(names), maxNames)
+		return nil, fmt.Errorf("got %d names, expected 1 to %d", len(names), maxNames)
 	}
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {

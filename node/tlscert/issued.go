@@ -19,7 +19,7 @@ import (
 )
 
 // ErrNone means that the cluster has not issued a certificate to this node yet.
-var ErrNone = errors.New("this node has no TLS certificate yet: whoever leads the cluster gives it one within seconds")
+var ErrNone = errors.New("this node has no TLS certificate yet: the leader normally issues one within seconds")
 
 // Issued holds the certificate that the cluster has issued to a node. It is stored on disk, because there may be no
 // leader when the daemon restarts.
@@ -104,10 +104,10 @@ func (i *Issued) Take(certificate, roots []byte) error {
 	own := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
 	pair, err := tls.X509KeyPair(own, own)
 	if err != nil {
-		return fmt.Errorf("the certificate that the leader made: %w", err)
+		return fmt.Errorf("invalid certificate from the leader: %w", err)
 	}
 	if !x509.NewCertPool().AppendCertsFromPEM(roots) {
-		return errors.New("the leader named no authority")
+		return errors.New("the leader returned no CA certificate")
 	}
 	if err := os.MkdirAll(i.dir, 0o700); err != nil {
 		return err

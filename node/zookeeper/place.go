@@ -17,7 +17,7 @@ type Place struct {
 // Parse parses a location in the format of the Mesos flag --zk. Mesos: src/zookeeper/url.cpp.
 func Parse(text string) (Place, error) {
 	wrong := func(why string) (Place, error) {
-		return Place{}, fmt.Errorf("%s: expecting it as zk://host:2181,host:2181/mesos", why)
+		return Place{}, fmt.Errorf("%s: expected a URL such as zk://host:2181,host:2181/mesos", why)
 	}
 	rest, is := strings.CutPrefix(strings.TrimSpace(text), "zk://")
 	if !is {

@@ -27,8 +27,8 @@ const (
 
 var (
 	errExpired = errors.New("the session has expired")
-	errDeleted = errors.New("its record in ZooKeeper was deleted or changed")
-	errSilent  = errors.New("no server answers")
+	errDeleted = errors.New("the leader's record in ZooKeeper was deleted or changed")
+	errSilent  = errors.New("no ZooKeeper server is responding")
 )
 
 // Announcer maintains the leader's record in ZooKeeper. It works in the background, so ZooKeeper never delays the
@@ -101,9 +101,9 @@ func (a *Announcer) setState(kept bool, err error) {
 	switch {
 	case same:
 	case kept:
-		a.log.Info("this leader is announced", "at", a.place.String())
+		a.log.Info("announced the leader in ZooKeeper", "at", a.place.String())
 	case err != nil:
-		a.log.Warn("this leader is not announced: clients that know zk:// alone do not find it", "at", a.place.String(), "err", err)
+		a.log.Warn("failed to announce the leader in ZooKeeper; clients that use only zk:// cannot find it", "at", a.place.String(), "err", err)
 	}
 }
 
@@ -171,7 +171,7 @@ func (a *Announcer) runSession(ctx context.Context, info *mesos.MasterInfo) erro
 	case event = <-watches[1]:
 	}
 	if event.Type == zk.EventNotWatching {
-		return fmt.Errorf("the session has ended: %w", event.Err)
+		return fmt.Errorf("the ZooKeeper session was closed: %w", event.Err)
 	}
 	return errDeleted
 }
@@ -198,7 +198,7 @@ func resolve(
 	if all := slices.Concat(found...); len(all) > 0 {
 		return all, nil
 	}
-	return nil, fmt.Errorf("no server's name resolves: %w", errors.Join(errs...))
+	return nil, fmt.Errorf("failed to resolve any ZooKeeper server: %w", errors.Join(errs...))
 }
 
 // serverConn tracks the connection to a server so that it can be closed. The ZooKeeper client would wait more than a

@@ -55,22 +55,22 @@ func TestFilesAreReadInTheFormatsThatPeopleHave(t *testing.T) {
 
 func TestWhatCannotBeMeantIsRefusedWithAnExample(t *testing.T) {
 	for text, want := range map[string]string{
-		"offer_timeout: 300":     `offer_timeout: "300" in muster.yaml: a duration needs a unit, as 300s`,
-		"fetcher_cache_size: 64": `fetcher_cache_size: "64" in muster.yaml: a size needs a unit, as 64MB`,
-		"no_mdns: perhaps":       `no_mdns: "perhaps" in muster.yaml: expecting yes or no`,
+		"offer_timeout: 300":     `offer_timeout: "300" in muster.yaml: a duration needs a unit, such as 300s`,
+		"fetcher_cache_size: 64": `fetcher_cache_size: "64" in muster.yaml: a size needs a unit, such as 64MB`,
+		"no_mdns: perhaps":       `no_mdns: "perhaps" in muster.yaml: expected yes or no`,
 		"offer_timeuot: 5m":      `muster.yaml:1: unknown setting "offer_timeuot"; did you mean "offer_timeout"?`,
 		"zone: a\ncolour: red":   "muster.yaml:2: unknown setting \"colour\"; see `muster daemon --help` for all settings (write _ instead of - in the file)",
 		"Zone: a\nzone: b":       "muster.yaml:2: zone is set twice, in different letter case",
 		"zone: a\n---\nname: b":  "muster.yaml:3: the configuration file must contain only one document",
-		"dir: [a, b]":            "muster.yaml:1: dir: expecting one value, as /var/lib/muster",
-		"voters: 4":              "voters: 4 is not an odd number up to 15",
+		"dir: [a, b]":            "muster.yaml:1: dir: expected a single value, such as /var/lib/muster",
+		"voters: 4":              "voters: 4 must be an odd number no greater than 15",
 	} {
 		_, _, err := read(t, "muster.yaml", text)
 		if err == nil || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("%s\n got %v\nwant %s", text, err, want)
 		}
 	}
-	if _, _, err := read(t, "muster.yaml", "", "--offer-timeout", "300"); err == nil || !strings.HasSuffix(err.Error(), "a duration needs a unit, as 300s") {
+	if _, _, err := read(t, "muster.yaml", "", "--offer-timeout", "300"); err == nil || !strings.HasSuffix(err.Error(), "a duration needs a unit, such as 300s") {
 		t.Error(err)
 	}
 }

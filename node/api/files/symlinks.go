@@ -13,7 +13,7 @@ import (
 )
 
 // errOutside means that a symlink points outside its sandbox.
-var errOutside = errors.New("leads out of the sandbox")
+var errOutside = errors.New("path leads out of the sandbox")
 
 // openWithin opens the file or directory at the relative path inside, below dir. The kernel confines path resolution,
 // including symlinks, to dir, so a task cannot escape by changing files concurrently. Other file types are rejected

@@ -38,7 +38,7 @@ func Parse(values url.Values) (Query, error) {
 		if text := values.Get(name); text != "" {
 			n, err := strconv.Atoi(text)
 			if err != nil || n < 0 {
-				return q, fmt.Errorf("%w: %s: %q is no count", ErrQuery, name, text)
+				return q, fmt.Errorf("%w: %s: %q is not a non-negative integer", ErrQuery, name, text)
 			}
 			*to = n
 		}

@@ -43,7 +43,7 @@ func (m *masterAPI) oldDriver(_ http.ResponseWriter, r *http.Request) error {
 	const way = "this framework runs with Mesos's own libmesos.so, whose protocol is not spoken here: have it load muster's, by MESOS_NATIVE_JAVA_LIBRARY or in the place of Mesos's"
 	m.driver.Do(func() {
 		if m.cfg.Log != nil {
-			m.cfg.Log.Warn("a framework cannot subscribe", "from", r.RemoteAddr, "why", way)
+			m.cfg.Log.Warn("failed to subscribe framework", "from", r.RemoteAddr, "why", way)
 		}
 	})
 	return api.Refuse(http.StatusNotImplemented, "%s", way)

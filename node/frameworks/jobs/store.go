@@ -109,7 +109,7 @@ func (s *Scheduler) loadJob(id string, value []byte) error {
 	var stored record
 	err := json.Unmarshal(value, &stored)
 	if err == nil && (stored.Job == nil || stored.Job.ID != id) {
-		err = errors.New("it has no job with this ID")
+		err = errors.New("the record contains no job with this ID")
 	}
 	j := newJob()
 	s.jobs[id] = j

@@ -50,14 +50,14 @@ const frameworkKey = "framework"
 const maxSleep = time.Minute
 
 // ErrAway means that this node is not the leader. The request had no effect.
-var ErrAway = errors.New("the scheduler does not run here")
+var ErrAway = errors.New("the scheduler is not running on this node")
 
 // ErrNotStored means that a request could not be committed. It had no effect, unless the error says that this is
 // unknown.
 var ErrNotStored = errors.New("not stored")
 
 // errOutcomeUnknown means that the leadership ended before the commit was confirmed.
-var errOutcomeUnknown = fmt.Errorf("%w, or not known to be: the request may or may not have been applied", ErrNotStored)
+var errOutcomeUnknown = fmt.Errorf("%w, or lost leadership: the request may or may not have been applied", ErrNotStored)
 
 // Runner runs a Core while its node leads.
 type Runner[C Core[E], E any] struct {

@@ -39,7 +39,7 @@ func (s *Scheduler) loadService(id string, value []byte) {
 		r.Active = r.App
 	}
 	if err == nil && (r.App != nil && r.App.ID != id || r.Active != nil && r.Active.ID != id) {
-		err = errors.New("it has another ID")
+		err = errors.New("the stored definition has a different ID")
 	}
 	sv := &Service{id: id, Instances: map[string]*Instance{}}
 	s.services[id] = sv
