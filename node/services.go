@@ -209,7 +209,7 @@ func (n *Node) serviceCall(w http.ResponseWriter, r *http.Request) {
 		case err == nil:
 			response.Body.Close()
 		case r.Method != http.MethodGet && !client.Untaken(err) && !errors.Is(err, peers.ErrNoLeader):
-			writeUnavailable(w, "the leader was lost: what was asked for may or may not be done: "+err.Error())
+			writeUnavailable(w, "the leader was lost: the request may or may not have been applied: "+err.Error())
 			return
 		}
 		select {

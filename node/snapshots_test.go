@@ -12,7 +12,7 @@ func TestPeriodicSnapshotsRequireKey(t *testing.T) {
 	for text, s := range map[string]config.Snapshots{
 		"snapshot_key":        {SnapshotDir: "/mnt"},
 		"no such file":        {SnapshotDir: "/mnt", SnapshotKey: "/is/not/there", SnapshotInterval: 1e9, SnapshotsKept: 1},
-		"the minimums are":       {SnapshotDir: "/mnt", SnapshotKey: "age1", SnapshotInterval: 1e9},
+		"the minimums are":    {SnapshotDir: "/mnt", SnapshotKey: "age1", SnapshotInterval: 1e9},
 		"malformed recipient": {SnapshotDir: "/mnt", SnapshotKey: "age1", SnapshotInterval: 1e9, SnapshotsKept: 1},
 	} {
 		if _, err := s.SealingKey(); !errors.Is(err, config.ErrConfig) || !strings.Contains(err.Error(), text) {

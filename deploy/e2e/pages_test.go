@@ -98,7 +98,7 @@ func TestPages(t *testing.T) {
 	o.works()
 	o.deploys()
 	lost.Kill()
-	o.asks("which node is ill", nil, "Node "+lost.Name+" is silent")
+	o.asks("which node is ill", nil, "Node "+lost.Name+" is unresponsive")
 	o.logsIn()
 }
 

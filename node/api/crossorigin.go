@@ -20,7 +20,7 @@ func rejectCrossOrigin(cfg Config, h http.Handler) http.Handler {
 			err = fmt.Errorf("the request was sent to host '%s': use the node's IP address or localhost", r.Host)
 		}
 		if err != nil {
-			WriteError(w, Refuse(http.StatusForbidden, "A web page may change nothing here unless it is this node's: %v", err))
+			WriteError(w, Refuse(http.StatusForbidden, "Cross-origin requests may not make changes: %v", err))
 			return
 		}
 		h.ServeHTTP(w, r)

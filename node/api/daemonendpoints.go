@@ -25,7 +25,7 @@ func (c Config) MetricValues(r *http.Request, set *metrics.Set) (map[string]floa
 	if text := r.URL.Query().Get("timeout"); text != "" {
 		d, err := setting.Duration(text)
 		if err != nil || d < 0 {
-			return nil, Refuse(http.StatusBadRequest, "Invalid timeout '%s': expecting a duration as 5secs.", text)
+			return nil, Refuse(http.StatusBadRequest, "Invalid timeout '%s': expecting a duration such as 5secs.", text)
 		}
 		wait = d
 	}

@@ -68,14 +68,14 @@ func TestMesosDebugEndpoints(t *testing.T) {
 		{master, "GET /registrar(1)/registry", 200, `"unreachable":{"slaves":[{"id":{"value":"S3"},"timestamp":{"nanoseconds":7}}]}`},
 		{master, "GET /files/debug", 200, "{}"},
 		{agent, "GET /slave(1)/containerizer/debug", 200, `{"pending":[{"operation":"launch","args":{"containerId":"c-wait"}}]}`},
-		{master, "GET /profiler/start?duration=1secs", 501, "/profiler/start is not supported: "}, {agent, "GET /memory-profiler/download/raw", 501, "Mesos's own program"},
+		{master, "GET /profiler/start?duration=1secs", 501, "/profiler/start is not supported: "}, {agent, "GET /memory-profiler/download/raw", 501, "the Mesos binary"},
 		{master, "GET /monitor/statistics", 404, "/monitor/statistics is of this node's agent: ask at 127.0.0.1:5051"}, {master, "GET /slave(1)/state", 404, "127.0.0.1:5051"},
-		{agent, "GET /roles", 404, "/roles is of the cluster"}, {agent, "GET /nothing", 404, "There is no /nothing here: /help"}, {agent, "GET /muster/v1/nothing", 404, "404 page not found"},
+		{agent, "GET /roles", 404, "/roles is of the cluster"}, {agent, "GET /nothing", 404, "Endpoint /nothing not found: see /help"}, {agent, "GET /muster/v1/nothing", 404, "404 page not found"},
 		{master, "GET /muster/v1/kill", 405, "Expecting one of { 'POST' }"}, {master, "POST /hierarchical-allocator(1)/offer_constraints_debug", 405, "Expecting one of { 'GET' }"},
 	} {
 		wantSingle(t, do(c.handler, request(c.line, "")), c.code, c.has)
 	}
-	wantSingle(t, do(master, request("GET /logging/toggle?level=1&duration=1hrs", "", "Sec-Fetch-Site: cross-site")), 403, "other sites")
+	wantSingle(t, do(master, request("GET /logging/toggle?level=1&duration=1hrs", "", "Sec-Fetch-Site: cross-site")), 403, "Cross-origin")
 }
 
 func TestDebugEndpointsEnforceACLs(t *testing.T) {

@@ -47,8 +47,8 @@ func TestExplain(t *testing.T) {
 		{"", 200, `{"frameworks":[{"id":"F1","suppressed_roles":["dev"]}]}`},
 		{"?framework=F9", 404, "framework: none"},
 		{"?framework=busy", 429, "try again"},
-		{"?role=dev", 400, "framework: role and agent are of one framework's explanation: name it"},
-		{"?framwork=F1", 400, "framwork: unknown parameter; framework, role and agent are known"},
+		{"?role=dev", 400, "framework: required when role or agent is given"},
+		{"?framwork=F1", 400, "framwork: unknown parameter; valid parameters are framework, role and agent"},
 	} {
 		got := do(w.handler, request("GET /muster/v1/explain"+test.query, ""))
 		if got.Code != test.code || got.Body.String() != test.text {

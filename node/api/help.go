@@ -18,59 +18,59 @@ func (e endpoint) String() string { return "/" + strings.Trim(e.process+e.path, 
 // SharedEndpoints lists the endpoints that both masters and agents serve. Mesos: 3rdparty/libprocess and
 // src/files/files.cpp.
 var SharedEndpoints = []endpoint{
-	{"files", "/browse", "Lists a directory of a sandbox: ?path="},
-	{"files", "/debug", "Names the paths that the other endpoints of files know."},
-	{"files", "/download", "Gives a file of a sandbox, or the daemon's log, as a whole: ?path="},
-	{"files", "/read", "Reads a part of a file: ?path= &offset= &length="},
-	{"help", "", "Tells of all endpoints, as JSON by ?format=json."},
-	{"logging", "/toggle", "Tells the log's level, or has it say more for a time: ?level=1&duration=10mins"},
-	{"metrics", "/snapshot", "Tells all metrics by Mesos's names."},
-	{"system", "/stats.json", "Tells the machine's load and memory."},
-	{"version", "", "Tells the version."},
+	{"files", "/browse", "Lists a sandbox directory: ?path="},
+	{"files", "/debug", "Lists the virtual paths that the /files endpoints serve."},
+	{"files", "/download", "Downloads a sandbox file or the daemon's log: ?path="},
+	{"files", "/read", "Reads part of a file: ?path= &offset= &length="},
+	{"help", "", "Lists all endpoints; use ?format=json for JSON."},
+	{"logging", "/toggle", "Returns the log level, or raises it temporarily: ?level=1&duration=10mins"},
+	{"metrics", "/snapshot", "Returns all metrics under their Mesos names."},
+	{"system", "/stats.json", "Returns the machine's load and memory usage."},
+	{"version", "", "Returns the version."},
 }
 
 // MasterEndpoints lists the endpoints of the Mesos master, which every node serves.
 var MasterEndpoints = []endpoint{
-	{"hierarchical-allocator(1)", "/offer_constraints_debug", "Tells which agents the offer constraints of frameworks leave out."},
-	{"master", "/api/v1", "Takes the calls of the operator API: POST."},
-	{"master", "/api/v1/scheduler", "Takes the calls of frameworks: POST."},
-	{"master", "/create-volumes", "Makes persistent volumes of reserved resources: POST slaveId= &volumes="},
+	{"hierarchical-allocator(1)", "/offer_constraints_debug", "Lists the agents that each framework's offer constraints exclude."},
+	{"master", "/api/v1", "Accepts operator API calls: POST."},
+	{"master", "/api/v1/scheduler", "Accepts scheduler API calls from frameworks: POST."},
+	{"master", "/create-volumes", "Creates persistent volumes on reserved resources: POST slaveId= &volumes="},
 	{"master", "/destroy-volumes", "Removes persistent volumes: POST slaveId= &volumes="},
-	{"master", "/flags", "Tells the daemon's settings."},
+	{"master", "/flags", "Returns the daemon's settings."},
 	{"master", "/frameworks", "Lists the frameworks: ?framework_id="},
-	{"master", "/health", "Answers 200 while the daemon runs."},
-	{"master", "/machine/down", "Takes machines out of service that a schedule names: POST."},
-	{"master", "/machine/up", "Brings them back: POST."},
-	{"master", "/maintenance/schedule", "Tells when machines are out of service, or changes it: POST."},
-	{"master", "/maintenance/status", "Tells which machines are, or are about to be."},
-	{"master", "/quota", "Tells what roles are guaranteed; POST sets it, DELETE /quota/ROLE removes it."},
-	{"master", "/redirect", "Redirects to the leader, though every node answers for the cluster."},
-	{"master", "/reserve", "Reserves resources to a role: POST slaveId= &resources="},
-	{"master", "/roles", "Lists the roles with what they have."},
+	{"master", "/health", "Returns 200 while the daemon is running."},
+	{"master", "/machine/down", "Starts scheduled maintenance, taking machines out of service: POST."},
+	{"master", "/machine/up", "Ends maintenance, returning machines to service: POST."},
+	{"master", "/maintenance/schedule", "Returns the maintenance schedule; POST replaces it."},
+	{"master", "/maintenance/status", "Lists the machines that are down or draining for maintenance."},
+	{"master", "/quota", "Returns the quotas of roles; POST sets one, DELETE /quota/ROLE removes it."},
+	{"master", "/redirect", "Redirects to the leader. This is optional, because every node serves the cluster API."},
+	{"master", "/reserve", "Reserves resources for a role: POST slaveId= &resources="},
+	{"master", "/roles", "Lists the roles and their resources."},
 	{"master", "/slaves", "Lists the agents: ?slave_id="},
-	{"master", "/state", "Tells everything about the cluster."},
-	{"master", "/state-summary", "Tells of agents and frameworks how many tasks they have."},
+	{"master", "/state", "Returns the full state of the cluster."},
+	{"master", "/state-summary", "Returns task counts per agent and per framework."},
 	{"master", "/tasks", "Lists tasks: ?limit= &offset= &order= &framework_id= &task_id="},
-	{"master", "/teardown", "Ends a framework and its tasks: POST frameworkId="},
-	{"master", "/unreserve", "Gives back what is reserved: POST slaveId= &resources="},
-	{"master", "/weights", "Tells the weights of roles; PUT changes them."},
-	{"registrar(1)", "/registry", "Tells what a new leader begins with."},
+	{"master", "/teardown", "Removes a framework and kills its tasks: POST frameworkId="},
+	{"master", "/unreserve", "Releases reserved resources: POST slaveId= &resources="},
+	{"master", "/weights", "Returns the weights of roles; PUT updates them."},
+	{"registrar(1)", "/registry", "Returns the replicated state from which a new leader starts."},
 }
 
 // AgentEndpoints lists the endpoints of the Mesos agent.
 var AgentEndpoints = []endpoint{
-	{"slave(1)", "/api/v1", "Takes the calls of the agent's operator API: POST."},
-	{"slave(1)", "/api/v1/executor", "Takes the calls of executors: POST."},
-	{"slave(1)", "/containerizer/debug", "Names the containers that are being launched or ended."},
-	{"slave(1)", "/containers", "Lists the containers with what they use."},
-	{"slave(1)", "/flags", "Tells the daemon's settings."},
-	{"slave(1)", "/health", "Answers 200 while the daemon runs."},
-	{"slave(1)", "/monitor/statistics", "Tells what containers use."},
-	{"slave(1)", "/state", "Tells everything about the agent."},
+	{"slave(1)", "/api/v1", "Accepts agent operator API calls: POST."},
+	{"slave(1)", "/api/v1/executor", "Accepts executor API calls: POST."},
+	{"slave(1)", "/containerizer/debug", "Lists the containers that are being launched or destroyed."},
+	{"slave(1)", "/containers", "Lists the containers and their resource usage."},
+	{"slave(1)", "/flags", "Returns the daemon's settings."},
+	{"slave(1)", "/health", "Returns 200 while the daemon is running."},
+	{"slave(1)", "/monitor/statistics", "Returns the resource usage of containers."},
+	{"slave(1)", "/state", "Returns the full state of the agent."},
 }
 
 // profilers explains why the profiling endpoints of Mesos's C++ binary are not supported.
-const profilers = "it profiles Mesos's own program. `perf top -p PID` shows what this one does, and go_memstats_… of /metrics what memory it has"
+const profilers = "it profiles the Mesos binary. Use `perf top -p PID` for muster's CPU usage, and go_memstats_… in /metrics for its memory usage"
 
 // Fallback registers the handler for paths that have no route. Requests for an endpoint of the node's other API get an
 // error with that API's address. All other requests are passed to next.
@@ -107,7 +107,7 @@ func NotFound(w http.ResponseWriter, r *http.Request) {
 		WriteBody(w, http.StatusNotFound, TextPlain, []byte("404 page not found\n"))
 		return
 	}
-	WriteError(w, Refuse(http.StatusNotFound, "There is no %s here: /help names what there is", r.URL.Path))
+	WriteError(w, Refuse(http.StatusNotFound, "Endpoint %s not found: see /help for the list of endpoints", r.URL.Path))
 }
 
 // Help serves /help, /help/PROCESS and /help/PROCESS/NAME.

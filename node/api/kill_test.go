@@ -30,7 +30,7 @@ func TestAnOperatorKillsATask(t *testing.T) {
 	}{
 		{`{"framework_id":{"value":"F"},"task_id":{"value":"t1"},"kill_policy":{"grace_period":{"nanoseconds":5}}}`, 202, ""},
 		{`{"framework_id":{"value":"F"},"task_id":{"value":"t2"}}`, 404, "no such task"},
-		{`{"framework_id":{"value":"old"},"task_id":{"value":"t1"}}`, 501, "the leader's version cannot end a single task: upgrade it"},
+		{`{"framework_id":{"value":"old"},"task_id":{"value":"t1"}}`, 501, "the leader's version does not support killing a single task: upgrade it"},
 		{`{"task_id":{"value":"t1"}}`, 400, "Expecting 'framework_id' to be present"},
 		{`{"framework_id":{"value":"F"}}`, 400, "Expecting 'task_id' to be present"},
 		{`{`, 400, "Failed to parse body into JSON: unexpected end of JSON input at byte 1"},

@@ -76,15 +76,15 @@ func (c Config) toggleLog(w http.ResponseWriter, r *http.Request) error {
 	case level == "":
 		return Refuse(http.StatusBadRequest, "Expecting 'level=value' in query.")
 	case r.Header.Get("Sec-Fetch-Site") == "cross-site": // any web page can trigger a GET with an image tag
-		return Refuse(http.StatusForbidden, "Web pages of other sites may change nothing here.")
+		return Refuse(http.StatusForbidden, "Cross-origin requests may not make changes.")
 	}
 	n, err := strconv.ParseUint(level, 10, 31)
 	if err != nil {
-		return Refuse(http.StatusBadRequest, "Invalid level '%s': expecting a whole number, as 1.", level)
+		return Refuse(http.StatusBadRequest, "Invalid level '%s': expecting a whole number, such as 1.", level)
 	}
 	d, err := setting.Duration(lasts)
 	if err != nil || d < 0 {
-		return Refuse(http.StatusBadRequest, "Invalid duration '%s': expecting one as 10secs or 15mins.", lasts)
+		return Refuse(http.StatusBadRequest, "Invalid duration '%s': expecting a duration such as 10secs or 15mins.", lasts)
 	}
 	return c.SetLogLevel(w, r, &master.Call_SetLoggingLevel{
 		Level: proto.Uint32(uint32(n)), Duration: &mesos.DurationInfo{Nanoseconds: proto.Int64(d.Nanoseconds())},

@@ -136,7 +136,7 @@ func WriteJSON(w http.ResponseWriter, r *http.Request, body ...[]byte) error {
 	media := MediaJSON
 	if callback := r.URL.Query().Get("jsonp"); callback != "" {
 		if r.Header.Get("Sec-Fetch-Site") == "cross-site" { // browsers send this header to loopback and TLS addresses
-			return Refuse(http.StatusForbidden, "Web pages of other sites may not read this by jsonp.")
+			return Refuse(http.StatusForbidden, "Cross-origin requests may not use jsonp.")
 		}
 		if len(callback) > 128 || !callbackName.MatchString(callback) {
 			return Refuse(http.StatusBadRequest, "Failed to parse jsonp: '%s' is not the name of a function.", callback)

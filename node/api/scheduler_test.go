@@ -157,7 +157,7 @@ func TestThrottledClientsGetRetryAfter(t *testing.T) {
 			code       int
 			text       string
 		}{
-			"a scheduler's call": {"POST /api/v1/scheduler", revive, []string{jsonType, "Mesos-Stream-Id: T"}, 429, "too many calls are in progress on this node: 256 calls for streams not known here"},
+			"a scheduler's call": {"POST /api/v1/scheduler", revive, []string{jsonType, "Mesos-Stream-Id: T"}, 429, "too many calls are in progress on this node: the limit is 256 calls for streams not known here"},
 			"a SUBSCRIBE":        {"POST /api/v1/scheduler", subscribeJSON, []string{jsonType}, 503, "256 SUBSCRIBE calls that wait for an answer"},
 			"an operator's call": {"POST /api/v1", `{"type":"TEARDOWN","teardown":{"framework_id":{"value":"F"}}}`, []string{jsonType}, 429, "256 calls of operators"},
 		} {

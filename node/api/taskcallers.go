@@ -60,7 +60,7 @@ func rejectTasks(cfg Config, h http.Handler) http.Handler {
 		container, err := cfg.CallingContainer(r)
 		if err == nil && container != "" {
 			err = Refuse(http.StatusForbidden, "Tasks may not call this API without credentials, and this call comes from container %s. "+
-				"Give nodes the setting 'secrets' and this task a principal, or let all tasks call by 'allow_calls_of_tasks'", container)
+				"Set 'secrets' on the nodes and give this task credentials, or set 'allow_calls_of_tasks' to allow all tasks", container)
 		}
 		if strings.HasPrefix(r.UserAgent(), isolate.UserAgent) {
 			err = Refuse(http.StatusForbidden, "Tasks may not call this API without credentials, nor have this node fetch from it")

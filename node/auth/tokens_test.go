@@ -54,7 +54,7 @@ func TestOnlyValidSignedTokensAreAccepted(t *testing.T) {
 		"our audience":               {with("aud", []string{"billing", "muster"}), "ops", ""},
 		"another audience":           {with("aud", "billing"), "", `is ["billing"] and does not include "muster"`},
 		"empty audience":             {with("aud", []string{}), "", "does not include"},
-		"upper-case claim":           {sign(t, jwt.SigningMethodHS256, []byte(key), "", jwt.MapClaims{"SUB": "ops"}), "", "no principal"},
+		"upper-case claim":           {sign(t, jwt.SigningMethodHS256, []byte(key), "", jwt.MapClaims{"SUB": "ops"}), "", "does not name a principal"},
 		"issuer's clock ahead":       {with("nbf", time.Now().Add(30*time.Second).Unix()), "ops", ""},
 		"just expired":               {with("exp", time.Now().Add(-2*time.Second).Unix()), "", "it expired"},
 		"right":                      {good, "ops", ""},
@@ -112,7 +112,7 @@ func TestShortKeyIsRejected(t *testing.T) {
 	if err := os.WriteFile(name, []byte("secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := TokensFromFile(name, "muster"); err == nil || !strings.Contains(err.Error(), "this has 6") {
+	if _, err := TokensFromFile(name, "muster"); err == nil || !strings.Contains(err.Error(), "but has 6") {
 		t.Error(err)
 	}
 }

@@ -262,9 +262,9 @@ func (r *leaderTerm) recoverPanic(now time.Time, in offers.Input) {
 	r.m.log.Error("the master core failed to process an input; dropping the input", "input", fmt.Sprintf("%T", in), "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
 	switch in := in.(type) {
 	case offers.FromAgent:
-		r.disconnect(offers.Disconnect{Link: in.Link, Reason: "the leader failed on its message"})
+		r.disconnect(offers.Disconnect{Link: in.Link, Reason: "the leader failed to process its message"})
 	case offers.FromGateway:
-		r.disconnect(offers.Disconnect{Link: in.Link, Reason: "the leader failed on its message"})
+		r.disconnect(offers.Disconnect{Link: in.Link, Reason: "the leader failed to process its message"})
 	default:
 		r.cancel(errCoreFailed)
 	}

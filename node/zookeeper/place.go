@@ -27,7 +27,7 @@ func Parse(text string) (Place, error) {
 	if at := strings.LastIndex(rest, "@"); at >= 0 {
 		p.auth, rest = rest[:at], rest[at+1:]
 		if user, _, pair := strings.Cut(p.auth, ":"); !pair || user == "" {
-			return wrong("what comes before @ is not user:secret")
+			return wrong("the part before @ is not user:secret")
 		}
 	}
 	servers, below, _ := strings.Cut(rest, "/")

@@ -43,12 +43,12 @@ func (h *agentAPI) launchSession(w http.ResponseWriter, r *http.Request, call *a
 		return err
 	}
 	if h.cfg.Attacher == nil {
-		return api.Refuse(http.StatusNotImplemented, "containers of this agent cannot be attached to")
+		return api.Refuse(http.StatusNotImplemented, "this agent does not support attaching to containers")
 	}
 	ctx := clearDeadlines(w, r)
 	known, err := h.agent.LaunchSession(ctx, launch)
 	if known {
-		return api.Refuse(http.StatusConflict, "container %s is known already", c.GetContainerId().Path())
+		return api.Refuse(http.StatusConflict, "container %s already exists", c.GetContainerId().Path())
 	}
 	if err != nil && ctx.Err() == nil {
 		return containerError(err) // no container exists, or it belongs to another call
@@ -267,7 +267,7 @@ func feedInput(to isolate.Input, call *agentv1.Call_AttachContainerInput) error 
 // attachable returns the driver's ID for a container, or an error if attaching is not supported.
 func (h *agentAPI) attachable(ctx context.Context, id *mesos.ContainerID) (isolate.ID, error) {
 	if h.cfg.Attacher == nil {
-		return "", api.Refuse(http.StatusNotImplemented, "containers of this agent cannot be attached to")
+		return "", api.Refuse(http.StatusNotImplemented, "this agent does not support attaching to containers")
 	}
 	at, err := h.agent.ContainerID(ctx, id)
 	if err != nil {

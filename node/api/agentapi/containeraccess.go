@@ -116,7 +116,7 @@ func (h *agentAPI) mayLaunch(r *http.Request, call *agentv1.Call_LaunchContainer
 // src/authorizer/local/authorizer.cpp, LocalImplicitExecutorObjectApprover.
 func (h *agentAPI) ownContainer(id *mesos.ContainerID) error {
 	if id.GetParent() == nil || id.Chain()[0] != h.executor {
-		return api.Refuse(http.StatusForbidden, "Container %s is not nested in that of the executor that asks", id.Path())
+		return api.Refuse(http.StatusForbidden, "Container %s is not nested in the calling executor's container", id.Path())
 	}
 	return nil
 }

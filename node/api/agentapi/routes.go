@@ -114,7 +114,7 @@ func (h *agentAPI) call(w http.ResponseWriter, r *http.Request) error {
 		return do(h, w, r, &call)
 	}
 	if h.executor != "" {
-		return api.Refuse(http.StatusForbidden, "An executor may not call %s, but only about containers nested in its own", call.GetType())
+		return api.Refuse(http.StatusForbidden, "An executor may not call %s; it may only make calls about containers nested in its own", call.GetType())
 	}
 	if call.GetType() == agentv1.Call_PRUNE_IMAGES && h.cfg.Images != nil {
 		return h.pruneImages(r, &call)

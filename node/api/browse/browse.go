@@ -124,7 +124,7 @@ func (b *browser) serve(w http.ResponseWriter, r *http.Request) error {
 	what := r.PathValue("what")
 	answer := endpoints[what]
 	if answer == nil {
-		return api.Refuse(http.StatusNotFound, "there is nothing called %q to browse", what)
+		return api.Refuse(http.StatusNotFound, "unknown list %q", what)
 	}
 	q, err := listing.Parse(r.URL.Query())
 	if err != nil {

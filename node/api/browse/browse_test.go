@@ -172,7 +172,7 @@ func TestOverviewListsProblemsBySeverity(t *testing.T) {
 	for _, x := range o.Trouble {
 		told = append(told, x.Level+" "+x.What)
 	}
-	want := []string{"bad Node node-b is silent", "warn 9 tasks of name of F0: failed", "warn Task sick is unhealthy"}
+	want := []string{"bad Node node-b is unresponsive", "warn 9 tasks of name of F0: failed", "warn Task sick is unhealthy"}
 	if len(told) < 3 || !slices.Equal(told[:3], want) {
 		t.Errorf("%q, want %q", told, want)
 	}
@@ -209,7 +209,7 @@ func TestLastViewIsServedWithoutLeader(t *testing.T) {
 	r.cfg.Snapshot = func(ctx context.Context) (*view.View, error) { return now(ctx) }
 	r.handler = New(r.cfg)
 	var o overview
-	if code := r.get("overview", &o); code != http.StatusOK || o.Nodes[silent] != 1 || o.Trouble[0].What != "Nobody leads" {
+	if code := r.get("overview", &o); code != http.StatusOK || o.Nodes[silent] != 1 || o.Trouble[0].What != "The cluster has no leader" {
 		t.Errorf("%d %+v", code, o)
 	}
 	var tasks listing.List

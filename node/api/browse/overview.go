@@ -60,7 +60,7 @@ func (c *cluster) overview(listing.Query) (any, error) {
 	}
 	if !c.old.IsZero() {
 		out.Leader, out.Old = "", float64(c.old.Unix())
-		out.Trouble = append(out.Trouble, problem{Level: "bad", Kind: "quorum", What: "Nobody leads", Why: "too few voters answer: tasks run on, and nothing new starts", Since: out.Old})
+		out.Trouble = append(out.Trouble, problem{Level: "bad", Kind: "quorum", What: "The cluster has no leader", Why: "too few voters are responding: running tasks continue, but no new tasks start", Since: out.Old})
 	}
 	out.Trouble = append(out.Trouble, c.nodeProblems(out)...)
 	out.Trouble = append(out.Trouble, c.taskProblems(out)...)
@@ -84,27 +84,27 @@ func (c *cluster) nodeProblems(out *overview) []problem {
 		t := problem{Kind: "node", ID: cmp.Or(r.Agent, r.Peer), State: r.State, Since: r.Since, Level: "bad"}
 		switch r.State {
 		case silent:
-			t.What = fmt.Sprintf("Node %s is silent", r.Name)
-			t.Why = "the others do not hear it: its machine, its network or its daemon is down"
+			t.What = fmt.Sprintf("Node %s is unresponsive", r.Name)
+			t.Why = "other nodes cannot reach it: its machine, network or daemon is down"
 		case unreachable:
-			t.What, t.Since = fmt.Sprintf("Node %s was given up", r.Name), 0
+			t.What, t.Since = fmt.Sprintf("Node %s is unreachable", r.Name), 0
 			t.Why = "its tasks are lost unless it comes back"
 		case awaited:
-			t.What, t.Level, t.Since = fmt.Sprintf("Node %s is awaited", r.Name), "warn", 0
-			t.Why = "it has not come to the new leader yet"
+			t.What, t.Level, t.Since = fmt.Sprintf("Node %s has not re-registered", r.Name), "warn", 0
+			t.Why = "it has not connected to the new leader yet"
 		case draining, drained, deactivated:
 			t.What, t.Level, t.Since = fmt.Sprintf("Node %s is %s", r.Name, r.State), "info", 0
-			t.Why = "it gets no new tasks"
+			t.Why = "no new tasks are scheduled on it"
 		default:
 			if r.Ill == "" {
 				continue
 			}
-			t.What, t.Why, t.Level, t.Since = fmt.Sprintf("Node %s is ill", r.Name), r.Ill, "warn", 0
+			t.What, t.Why, t.Level, t.Since = fmt.Sprintf("Node %s is unhealthy", r.Name), r.Ill, "warn", 0
 		}
 		add(by, t.State, t)
 	}
 	return summarize(by, func(t problem, n int) problem {
-		words := map[string]string{silent: "are silent", unreachable: "were given up", up: "are ill"}
+		words := map[string]string{silent: "are unresponsive", unreachable: "are unreachable", up: "are unhealthy"}
 		t.What = fmt.Sprintf("%d nodes %s", n, cmp.Or(words[t.State], "are "+t.State))
 		t.Kind, t.ID = "nodes", ""
 		if t.State == up {
@@ -168,9 +168,9 @@ func (c *cluster) taskProblems(out *overview) []problem {
 			t.What = "Task " + t.ID + " " + ends[e.GetState()]
 		case e.GetState() == mesos.TaskState_TASK_UNREACHABLE:
 			t.What, t.Level = "Task "+t.ID+" is unreachable", "bad"
-			t.Why = "its node was given up; it may run on there"
+			t.Why = "its node is unreachable; the task may still be running there"
 		case (state == "staging" || state == "starting") && since > 0 && now-since > slowStartSecs:
-			t.What = "Task " + t.ID + " does not run yet"
+			t.What = "Task " + t.ID + " is not running yet"
 		default:
 			return
 		}
@@ -189,7 +189,7 @@ var badEnd = map[mesos.TaskState]bool{
 
 var ends = map[mesos.TaskState]string{
 	mesos.TaskState_TASK_FAILED: "failed", mesos.TaskState_TASK_LOST: "was lost", mesos.TaskState_TASK_ERROR: "could not be launched",
-	mesos.TaskState_TASK_DROPPED: "never started", mesos.TaskState_TASK_GONE: "went with its node",
+	mesos.TaskState_TASK_DROPPED: "never started", mesos.TaskState_TASK_GONE: "was lost with its node",
 }
 
 // frameworkProblems counts the frameworks by state, and reports those that are disconnected or have no tasks.
@@ -201,12 +201,12 @@ func (c *cluster) frameworkProblems(out *overview) (list []problem) {
 		t := problem{Kind: "framework", ID: r.ID, State: r.State, Since: r.Since, Level: "warn"}
 		switch {
 		case r.State == "disconnected":
-			t.What = "Framework " + r.Name + " is away"
-			if t.Why = "its tasks run on"; r.Failover > 0 {
-				t.Why += fmt.Sprintf("; it has %.0f s to come back", r.Failover)
+			t.What = "Framework " + r.Name + " is disconnected"
+			if t.Why = "its tasks keep running"; r.Failover > 0 {
+				t.Why += fmt.Sprintf("; it has %.0f s to reconnect", r.Failover)
 			}
 		case r.State == "connected" && r.Tasks == 0 && now-r.Since > idleFrameworkSecs:
-			t.What, t.Why, t.Level = "Framework "+r.Name+" has no task", "it wants none, or waits for an offer that is large enough", "info"
+			t.What, t.Why, t.Level = "Framework "+r.Name+" has no tasks", "it has nothing to launch, or is waiting for a large enough offer", "info"
 		default:
 			continue
 		}

@@ -251,7 +251,7 @@ func (c *cluster) task(q listing.Query) (any, error) {
 		}
 	}
 	if found.Task == nil {
-		return nil, api.Refuse(http.StatusNotFound, "task %s of framework %s: not found: it never was, or ended so long ago that it is forgotten", id, framework)
+		return nil, api.Refuse(http.StatusNotFound, "task %s of framework %s: not found: it does not exist, or has been removed from the task history", id, framework)
 	}
 	text, err := mesos.MarshalJSON(found.Task)
 	if err != nil {

@@ -19,7 +19,7 @@ func (m *masterAPI) explain(w http.ResponseWriter, r *http.Request) error {
 	query := r.URL.Query()
 	for name := range query {
 		if name != "framework" && name != "role" && name != "agent" && name != "jsonp" {
-			return api.Refuse(http.StatusBadRequest, "%s: unknown parameter; framework, role and agent are known", name)
+			return api.Refuse(http.StatusBadRequest, "%s: unknown parameter; valid parameters are framework, role and agent", name)
 		}
 	}
 	what := &protocol.Explain{Principal: proto.String(api.Principal(r))}
@@ -40,7 +40,7 @@ func (m *masterAPI) explain(w http.ResponseWriter, r *http.Request) error {
 		what.Role = proto.String(query.Get("role"))
 	}
 	if what.Framework == nil && (what.Role != nil || what.Agent != nil) {
-		return api.Refuse(http.StatusBadRequest, "framework: role and agent are of one framework's explanation: name it")
+		return api.Refuse(http.StatusBadRequest, "framework: required when role or agent is given")
 	}
 	reply, err := m.gateway.Explain(r.Context(), what)
 	if err != nil {

@@ -25,7 +25,7 @@ func (m *masterAPI) kill(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if reply.Code == http.StatusBadRequest { // an older leader expects a Mesos call
-		return api.Refuse(http.StatusNotImplemented, "the leader's version cannot end a single task: upgrade it")
+		return api.Refuse(http.StatusNotImplemented, "the leader's version does not support killing a single task: upgrade it")
 	}
 	writeReply(w, reply)
 	return nil

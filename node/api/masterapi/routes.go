@@ -40,7 +40,7 @@ type masterAPI struct {
 // oldDriver rejects requests from Mesos's own C++ library. That library ignores the response and retries forever, so
 // the reason is also logged.
 func (m *masterAPI) oldDriver(_ http.ResponseWriter, r *http.Request) error {
-	const way = "this framework runs with Mesos's own libmesos.so, whose protocol is not spoken here: have it load muster's, by MESOS_NATIVE_JAVA_LIBRARY or in the place of Mesos's"
+	const way = "this framework uses Mesos's own libmesos.so, whose protocol muster does not support: load muster's library instead, by setting MESOS_NATIVE_JAVA_LIBRARY or replacing the file"
 	m.driver.Do(func() {
 		if m.cfg.Log != nil {
 			m.cfg.Log.Warn("failed to subscribe framework", "from", r.RemoteAddr, "why", way)
