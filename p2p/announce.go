@@ -34,7 +34,7 @@ func (m *Mesh) Publish(r directory.Record) error {
 // known. Call it again when the voters change. The mesh must be running.
 func (m *Mesh) Announce(l directory.Leadership) error {
 	if !m.host.Up() {
-		return errors.New("announce: the mesh does not run yet")
+		return errors.New("announce: the mesh is not running yet")
 	}
 	l = l.Clone()
 	if m.applyRotation(l.Handover, nil) { // the warrant may be signed by the CA that this handover introduces
@@ -139,15 +139,15 @@ func (m *Mesh) announceLoop(ctx context.Context, g *gossip) error {
 		case <-m.announceNow:
 		case <-m.reach.Changed():
 			if err := m.announceRecord(); err != nil {
-				m.log.Warn("record not announced", "err", err)
+				m.log.Warn("failed to announce node record", "err", err)
 			}
 		case <-lead.C:
 			if err := m.announceLeadership(); err != nil && !errors.Is(err, directory.ErrStale) {
-				m.log.Warn("leadership not announced", "err", err)
+				m.log.Warn("failed to announce leadership", "err", err)
 			}
 		case <-record.C:
 			if err := m.announceRecord(); err != nil {
-				m.log.Warn("record not announced", "err", err)
+				m.log.Warn("failed to announce node record", "err", err)
 			}
 			every := m.directory.Interval()
 			if len(soon) > 0 {
@@ -171,7 +171,7 @@ func (m *Mesh) announceLoop(ctx context.Context, g *gossip) error {
 			}
 			sent[i] = a.Sequence
 			if err := g.topic.Publish(ctx, a.Raw); err != nil && ctx.Err() == nil {
-				m.log.Warn("announcement not sent", "err", err)
+				m.log.Warn("failed to send announcement", "err", err)
 			}
 		}
 	}

@@ -73,7 +73,7 @@ func (m *Mesh) exchange(ctx context.Context, with peer.ID) bool {
 	defer cancel()
 	s, err := m.host.Open(ctx, with, exchangeProtocol)
 	if err != nil {
-		m.log.Debug("directory not exchanged", "peer", identity.PeerOf(with), "err", err)
+		m.log.Debug("failed to sync peer directory", "peer", identity.PeerOf(with), "err", err)
 		return false
 	}
 	select { // run one exchange at a time, or every peer would send a new node the whole directory
@@ -119,7 +119,7 @@ func (m *Mesh) syncAnnouncements(s host.Stream, indexes func() ([]byte, error)) 
 		err = s.SetDeadline(time.Now().Add(exchangeTimeout))
 	}
 	if err != nil {
-		m.log.Debug("directory not exchanged", "peer", s.RemotePeer(), "err", err)
+		m.log.Debug("failed to sync peer directory", "peer", s.RemotePeer(), "err", err)
 		_ = s.Reset()
 		return false
 	}
@@ -127,7 +127,7 @@ func (m *Mesh) syncAnnouncements(s host.Stream, indexes func() ([]byte, error)) 
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		if err := writeAll(s, news); err != nil {
-			m.log.Debug("directory not sent", "peer", s.RemotePeer(), "err", err)
+			m.log.Debug("failed to send peer directory", "peer", s.RemotePeer(), "err", err)
 			_ = s.Reset()
 			return
 		}
@@ -168,9 +168,9 @@ func (m *Mesh) receive(s host.Stream) (whole bool) {
 		switch {
 		case err == nil, errors.Is(err, directory.ErrStale), errors.Is(err, directory.ErrTakeover), errors.Is(err, identity.ErrNoWarrant), errors.Is(err, identity.ErrUnknownSigner), errors.Is(err, directory.ErrLeap):
 		case errors.Is(err, identity.ErrNotMember), errors.Is(err, host.ErrRemoved):
-			m.log.Debug("announcement passed over", "peer", s.RemotePeer(), "err", err)
+			m.log.Debug("ignoring announcement", "peer", s.RemotePeer(), "err", err)
 		default:
-			m.log.Debug("directory exchange broken off", "peer", s.RemotePeer(), "err", err)
+			m.log.Debug("peer directory sync interrupted", "peer", s.RemotePeer(), "err", err)
 			_ = s.Reset()
 			return false
 		}

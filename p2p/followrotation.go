@@ -19,7 +19,7 @@ func (m *Mesh) applyRotation(introduced, retired []byte) (news bool) {
 	case errors.Is(err, identity.ErrRetired):
 		poke(m.renewing)
 	case errors.Is(err, identity.ErrRival) && m.invalidLog.Allow(m.id.Peer, time.Now()):
-		m.log.Error("two authorities claim to be the cluster's next: one was not made by its leader", "err", err)
+		m.log.Error("conflicting CA rotations: one of the two new CAs was not created by the cluster's leader", "err", err)
 	case errors.Is(err, identity.ErrNotStored): // retried when the announcement is repeated
 		m.log.Error("the authority's change is not followed yet", "err", err)
 	}
@@ -28,7 +28,7 @@ func (m *Mesh) applyRotation(introduced, retired []byte) (news bool) {
 	}
 	if news {
 		oldest, newest := m.id.Authorities()
-		m.log.Info("the cluster's authority changes", "newest", newest, "oldest", oldest)
+		m.log.Info("cluster CA rotation updated", "newest", newest, "oldest", oldest)
 	}
 	return news
 }
@@ -56,7 +56,7 @@ func (m *Mesh) certificateOutdated() bool {
 
 func (m *Mesh) republishRecord() {
 	if err := m.announceRecord(); err != nil {
-		m.log.Warn("record not announced", "err", err)
+		m.log.Warn("failed to announce node record", "err", err)
 	}
 	poke(m.announceNow)
 }

@@ -197,7 +197,7 @@ func (m *Mesh) bootstrap(ctx context.Context, addr string) error {
 	defer cancel()
 	info, err := host.WhoIsAt(ctx, m.host.Libp2p(), addr, m.cfg.transports())
 	if err != nil {
-		m.log.Debug("nobody at bootstrap address", "address", addr, "err", err)
+		m.log.Debug("failed to connect to bootstrap address", "address", addr, "err", err)
 		return err
 	}
 	if info.ID == m.self {
@@ -237,7 +237,7 @@ func (m *Mesh) watchLiveness(ctx context.Context) error {
 				busy[p] = since
 				continue
 			}
-			m.log.Info("peer is silent, connection closed", "peer", p)
+			m.log.Info("closing connection to unresponsive peer", "peer", p)
 			m.host.Go(func(context.Context) { _ = m.host.Libp2p().Network().ClosePeer(id) })
 		}
 		select {

@@ -28,7 +28,7 @@ func (m *Mesh) advertiseMDNS(ctx context.Context) error {
 		if !moved {
 			return nil
 		}
-		m.log.Info("this node has other addresses", "before", at, "now", host.Dialable(m.host.Libp2p().Addrs()))
+		m.log.Info("node addresses changed", "before", at, "now", host.Dialable(m.host.Libp2p().Addrs()))
 		m.republishRecord()
 	}
 }
@@ -54,11 +54,11 @@ func (m *Mesh) startMDNS() (stop func()) {
 		m.noteSeen(info)
 	}))
 	if err := s.Start(); err != nil {
-		m.log.Info("no discovery by multicast DNS", "err", err)
+		m.log.Info("multicast DNS discovery is unavailable", "err", err)
 	}
 	return func() {
 		if err := s.Close(); err != nil {
-			m.log.Debug("multicast DNS not ended well", "err", err)
+			m.log.Debug("failed to stop multicast DNS", "err", err)
 		}
 	}
 }

@@ -79,7 +79,7 @@ func New(cfg Config) (*Mesh, error) {
 		id.VerifyWith(cfg.Verify)
 	}
 	if err := id.Certificate().Check(id.Peer, time.Now()); err != nil {
-		return nil, fmt.Errorf("mesh: this node's certificate: %w; with a token it can join again", err)
+		return nil, fmt.Errorf("mesh: this node's certificate: %w; rejoin the cluster with a token", err)
 	}
 	if cfg.Name == "" {
 		cfg.Name = id.Certificate().Name
@@ -97,7 +97,7 @@ func New(cfg Config) (*Mesh, error) {
 		return nil, fmt.Errorf("mesh: %w", err)
 	}
 	if removed, err := m.directory.Restore(cfg.Dir); err != nil { // not fatal: the leader announces it again
-		m.log.Warn("what was heard of the leadership is not read", "err", err)
+		m.log.Warn("failed to load saved leadership", "err", err)
 	} else {
 		m.host.Remove(removed)
 	}
@@ -166,7 +166,7 @@ func (m *Mesh) handleHostEvent(e host.Event) {
 // handlers to return.
 func (m *Mesh) Run(ctx context.Context) error {
 	if m.started.Swap(true) {
-		return errors.New("mesh: run twice")
+		return errors.New("mesh: Run was called twice")
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer m.savePeers()

@@ -18,7 +18,7 @@ const (
 func (m *Mesh) loadPeers() {
 	known, err := directory.LoadPeers(m.cfg.Dir)
 	if err != nil {
-		m.log.Warn("remembered peers not read", "err", err)
+		m.log.Warn("failed to load saved peers", "err", err)
 	}
 	for p, addrs := range known {
 		id, err := p.Decode()
@@ -60,6 +60,6 @@ func (m *Mesh) savePeers() {
 		return
 	}
 	if err := directory.SavePeers(m.cfg.Dir, known); err != nil {
-		m.log.Warn("peers not remembered", "err", err)
+		m.log.Warn("failed to save peers", "err", err)
 	}
 }

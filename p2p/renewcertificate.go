@@ -54,7 +54,7 @@ func (m *Mesh) renewCertificateLoop(ctx context.Context) error {
 			m.log.Info("certificate renewed", "until", m.id.Certificate().NotAfter, "authority", by)
 			m.republishRecord() // announce the new certificate
 		default:
-			m.log.Warn("certificate not renewed yet", "until", m.id.Certificate().NotAfter, "err", err)
+			m.log.Warn("failed to renew certificate, will retry", "until", m.id.Certificate().NotAfter, "err", err)
 			due = time.Now().Add(pause)
 			if pause = min(2*pause, renewPauseMax); m.certificateOutdated() {
 				pause = min(pause, renewPause)

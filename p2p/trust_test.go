@@ -127,7 +127,7 @@ func TestCARotationWithRunningMembers(t *testing.T) {
 		t.Errorf("the cluster's ID is %s, was %s", got, cluster)
 	}
 
-	if err := join.Join(t.Context(), t.TempDir(), ch.token(ch.old), joinConfig()); err == nil || !strings.Contains(err.Error(), "authority of cluster") {
+	if err := join.Join(t.Context(), t.TempDir(), ch.token(ch.old), joinConfig()); err == nil || !strings.Contains(err.Error(), "CA of cluster") {
 		t.Errorf("with a token of before: %v", err)
 	}
 	var j journal
@@ -136,7 +136,7 @@ func TestCARotationWithRunningMembers(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, stop := runUntil(t, p2p.Config{Dir: away, Bootstrap: c.Mesh(0).Token().Addresses, NoQUIC: true, Log: j.log()})
-	j.eventually(t, "has retired; with a new token the node can join again")
+	j.eventually(t, "has retired; rejoin with a new token")
 	stop()
 	<-ctx
 	if err := join.Join(t.Context(), away, ch.token(ch.old), joinConfig()); !errors.Is(err, identity.ErrHasIdentity) {

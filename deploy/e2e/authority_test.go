@@ -91,7 +91,7 @@ func TestTheAuthorityIsChangedWhileTasksRun(t *testing.T) {
 	if s := f.status("stays").GetState(); s != mesos.TaskState_TASK_RUNNING {
 		t.Errorf("the task is %v", s)
 	}
-	if _, err := next.join(old.Token); err == nil || !strings.Contains(err.Error(), "has changed since the token was made") {
+	if _, err := next.join(old.Token); err == nil || !strings.Contains(err.Error(), "was rotated after the token was created") {
 		t.Errorf("a token of the old authority: %v", err)
 	}
 	if _, err := next.join(next.newToken().Token); err != nil {

@@ -371,7 +371,7 @@ func TestMembersFindEachOtherOnTheirNetwork(t *testing.T) {
 	moved := time.Now()
 	await(t, "most of that minute", func() bool { return time.Since(moved) > 50*time.Second })
 	for _, h := range []*host{a, b} {
-		await(t, h.name+" to notice", func() bool { return strings.Contains(h.tail(), "has other addresses") })
+		await(t, h.name+" to notice", func() bool { return strings.Contains(h.tail(), "node addresses changed") })
 	}
 	whole(t, []*host{a, b}, "a-1", "b-1")
 }

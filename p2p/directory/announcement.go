@@ -102,7 +102,7 @@ func Unseal(id *identity.Identity, raw []byte, now time.Time) (*Announcement, er
 func (a *Announcement) check(id *identity.Identity) error {
 	switch {
 	case (a.Record == nil) == (a.Leadership == nil):
-		return errors.New("announcement: either a record or a leadership")
+		return errors.New("announcement must contain either a node record or a leadership claim")
 	case a.Record != nil:
 		return CheckRecord(a.Record, a.Addresses)
 	default:
@@ -123,19 +123,19 @@ func CheckRecord(r *Record, addresses []string) error {
 		return fmt.Errorf("record: %w", err)
 	}
 	if max(len(r.API), len(r.AgentAPI), len(r.Version)) > maxLabel {
-		return fmt.Errorf("record: a text of more than %d bytes", maxLabel)
+		return fmt.Errorf("node record: a text field exceeds %d bytes", maxLabel)
 	}
 	if len(addresses) > MaxAddresses || len(r.Labels) > maxLabels {
 		return fmt.Errorf("record: more than %d addresses or %d labels", MaxAddresses, maxLabels)
 	}
 	for k, v := range r.Labels {
 		if len(k) > maxLabel || len(v) > maxLabel {
-			return fmt.Errorf("record: a label of more than %d bytes", maxLabel)
+			return fmt.Errorf("node record: a label exceeds %d bytes", maxLabel)
 		}
 	}
 	for _, a := range addresses {
 		if len(a) > 2*identity.MaxName {
-			return fmt.Errorf("record: an address of %d bytes", len(a))
+			return fmt.Errorf("node record: invalid address length of %d bytes", len(a))
 		}
 		if _, err := ma.NewMultiaddr(a); err != nil {
 			return fmt.Errorf("record: %w", err)

@@ -18,7 +18,7 @@ import (
 const MaxNodes = 1 << 14
 
 // ErrStale means that an announcement is a duplicate or is older than the one in the directory.
-var ErrStale = errors.New("known already, or older than what is known")
+var ErrStale = errors.New("duplicate or outdated announcement")
 
 // Node is this node's view of one cluster member.
 type Node struct {

@@ -25,8 +25,8 @@ const (
 
 // Reasons for rejecting a leadership announcement.
 var (
-	ErrTakeover = errors.New("not a voter of the leadership that is known, whose leader is alive")
-	ErrLeap     = errors.New("its term is out of reach of the one that is known")
+	ErrTakeover = errors.New("the sender is not a voter under the current leader, which is still alive")
+	ErrLeap     = errors.New("its term is too far ahead of the current term")
 )
 
 // Leadership is the information that the leader announces to all nodes.
@@ -60,15 +60,15 @@ func (l *Leadership) Check(signer identity.PeerID) error {
 	case l.Leader != signer:
 		return fmt.Errorf("leadership: signed by %s, not by its leader %.64q", signer, l.Leader)
 	case !slices.Contains(l.Voters, l.Leader):
-		return errors.New("leadership: the leader is none of the voters")
+		return errors.New("leadership: the leader is not a voter")
 	case len(l.Voters) > MaxVoters || len(l.Silent) > maxSilent || len(l.RemovedSum) > sha256.Size:
-		return fmt.Errorf("leadership: more than %d voters or %d silent members", MaxVoters, maxSilent)
+		return fmt.Errorf("leadership: more than %d voters or %d unresponsive members", MaxVoters, maxSilent)
 	case l.Term > maxTerm:
-		return fmt.Errorf("leadership: term %d leaves none for the next leader", l.Term)
+		return fmt.Errorf("leadership: term %d is too large", l.Term)
 	}
 	for _, p := range slices.Concat(l.Voters, l.Silent) {
 		if len(p) > maxLabel {
-			return fmt.Errorf("leadership: a peer ID of %d bytes", len(p))
+			return fmt.Errorf("leadership: invalid peer ID length of %d bytes", len(p))
 		}
 	}
 	return nil

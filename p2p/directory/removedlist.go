@@ -38,7 +38,7 @@ func (r *removedMembers) get() (raw, sum []byte) {
 // set stores and decodes an encoded list. It returns an error if the list does not match the digest sum.
 func (r *removedMembers) set(raw, sum []byte) ([]identity.PeerID, error) {
 	if !bytes.Equal(SumOf(raw), sum) {
-		return nil, errors.New("another list of removed members than the leader's")
+		return nil, errors.New("the list of removed members differs from the leader's")
 	}
 	var list []identity.PeerID
 	if err := json.Unmarshal(raw, &list); err != nil {
@@ -59,7 +59,7 @@ func (r *removedMembers) replace(list []identity.PeerID) (sum []byte, news bool,
 	}
 	raw, err := json.Marshal(list)
 	if err == nil && len(raw) > MaxRemovedList {
-		err = fmt.Errorf("%d removed members are too many", len(list))
+		err = fmt.Errorf("too many removed members (%d)", len(list))
 	}
 	if err != nil {
 		return nil, false, err

@@ -36,7 +36,7 @@ func (s savedLeadership) store(dir string) error {
 		err = durable.WriteFile(filepath.Join(dir, leadershipFile), raw, 0o600)
 	}
 	if err != nil {
-		return fmt.Errorf("remember the leadership: %w", err)
+		return fmt.Errorf("save leadership: %w", err)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func (h *Host) onConnected(n network.Network, c network.Conn) {
 	}
 	if c.Stat().Direction != network.DirOutbound {
 		if p := c.RemotePeer(); !h.unauthenticated.add(c.ID(), caller{p, origin(c)}, h.isKnownPeer) {
-			h.log.Debug("too many connections of strangers, one is closed", "peer", identity.PeerOf(p))
+			h.log.Debug("too many unauthenticated connections, closing one", "peer", identity.PeerOf(p))
 			h.Go(func(context.Context) { _ = c.CloseWithError(network.ConnRateLimited) })
 		}
 		return
@@ -128,7 +128,7 @@ func (h *Host) CloseStrangers() {
 	now := time.Now()
 	for _, c := range h.libp2p.Network().Conns() {
 		if now.Sub(c.Stat().Opened) > unauthenticatedTimeout && !h.roster.member(c.RemotePeer(), now) {
-			h.log.Debug("stranger's connection closed", "peer", identity.PeerOf(c.RemotePeer()))
+			h.log.Debug("closed unauthenticated connection", "peer", identity.PeerOf(c.RemotePeer()))
 			_ = c.Close()
 		}
 	}
@@ -139,7 +139,7 @@ func (h *Host) CloseStrangers() {
 func (h *Host) preferDirect(p peer.ID) {
 	for _, c := range h.libp2p.Network().ConnsToPeer(p) {
 		if IsRelayed(c.RemoteMultiaddr()) {
-			h.log.Debug("direct connection replaces a relay's", "peer", identity.PeerOf(p))
+			h.log.Debug("replacing relayed connection with direct connection", "peer", identity.PeerOf(p))
 			_ = c.Close()
 		}
 	}
@@ -174,7 +174,7 @@ func (h *Host) Disconnect(p identity.PeerID) {
 		return
 	}
 	if err := h.libp2p.Network().ClosePeer(id); err != nil {
-		h.log.Debug("not disconnected well", "peer", p, "err", err)
+		h.log.Debug("failed to disconnect peer", "peer", p, "err", err)
 	}
 }
 

@@ -54,7 +54,7 @@ func (h *Host) rejectDuplicate(conn network.Conn, theirs Hello) error {
 			continue // both sides dialled at the same time
 		}
 		if err == nil && running.Process != 0 && !slices.Contains(known.duplicates, running.Process) {
-			h.log.Warn("two machines have the same identity, the later one is turned away", "peer", identity.PeerOf(p))
+			h.log.Warn("two machines have the same node identity, rejecting the one that connected later", "peer", identity.PeerOf(p))
 			if !startedBefore(theirs, running) {
 				h.roster.markDuplicate(p, theirs.Process)
 				return ErrTwin

@@ -8,9 +8,9 @@ var (
 	ErrRemoved     = errors.New("was removed from the cluster")
 	ErrTwin        = errors.New("another machine has the same identity, and used it first")
 	ErrUnreachable = errors.New("peer unreachable")
-	ErrNoProtocol  = errors.New("the peer does not speak this protocol")
+	ErrNoProtocol  = errors.New("the peer does not support this protocol")
 	ErrClosed      = errors.New("mesh closed")
 	ErrNoLeader    = errors.New("the cluster has no leader at the moment")
 
-	errTooManyUnauthenticated = errors.New("too many streams of peers that have proven nothing")
+	errTooManyUnauthenticated = errors.New("too many streams from unauthenticated peers")
 )

@@ -176,7 +176,7 @@ func (h *Host) answerHello(s network.Stream) {
 	if theirs.Joining {
 		mine.Introduction = h.id.IntroductionFor(theirs.Digest)
 		if err := WriteFrame(s, MaxHello, mine); err != nil {
-			h.log.Debug("hello of a joiner not answered", "peer", identity.PeerOf(p), "err", err)
+			h.log.Debug("failed to reply to the handshake of a joining node", "peer", identity.PeerOf(p), "err", err)
 		}
 		return
 	}
@@ -196,7 +196,7 @@ func (h *Host) answerHello(s network.Stream) {
 		h.TurnAway(p, verdict)
 		closeIfDuplicate(s, verdict)
 	case err != nil:
-		h.log.Debug("greeting broken off", "peer", identity.PeerOf(p), "err", err)
+		h.log.Debug("handshake interrupted", "peer", identity.PeerOf(p), "err", err)
 	case last.Refusal != nil:
 		h.refusedBy(p, last.Refusal.Err())
 	default:

@@ -168,7 +168,7 @@ func (h *Host) Close() {
 	h.mu.Unlock()
 	if l != nil {
 		if err := l.Close(); err != nil {
-			h.log.Warn("mesh not closed well", "err", err)
+			h.log.Warn("failed to close mesh host", "err", err)
 		}
 	}
 	h.tasks.Wait()

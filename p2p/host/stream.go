@@ -191,7 +191,7 @@ func (l *listener) enqueue(_ context.Context, s Stream) {
 		case l.queue <- s:
 			return
 		default:
-			l.host.log.Warn("too many streams wait to be accepted", "protocol", l.name, "peer", s.RemotePeer())
+			l.host.log.Warn("too many streams are waiting to be accepted", "protocol", l.name, "peer", s.RemotePeer())
 		}
 	}
 	_ = s.Reset()

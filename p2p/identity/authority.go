@@ -76,7 +76,7 @@ func newAuthority(name string, now time.Time) (certificate []byte, key ed25519.P
 // mintAuthority generates a key for a, and returns the self-signed certificate and the key.
 func mintAuthority(a authority) (certificate []byte, key ed25519.PrivateKey, err error) {
 	if a.PublicKey, key, err = ed25519.GenerateKey(rand.Reader); err != nil {
-		return nil, nil, fmt.Errorf("mint the authority: %w", err)
+		return nil, nil, fmt.Errorf("create CA: %w", err)
 	}
 	certificate, err = sign(key, authorityContext, a)
 	return certificate, key, err
@@ -89,10 +89,10 @@ func parseAuthority(raw []byte) (*authority, error) {
 		return nil, fmt.Errorf("authority certificate: %w", err)
 	}
 	if !s.verify(a.PublicKey, authorityContext) {
-		return nil, errors.New("authority certificate: bad signature")
+		return nil, errors.New("CA certificate: invalid signature")
 	}
 	if (a.Number > 0) != (a.Cluster != "") {
-		return nil, errors.New("authority certificate: it has a number or a cluster, not both")
+		return nil, errors.New("CA certificate: number and cluster must be set together")
 	}
 	a.raw = raw
 	return a, nil

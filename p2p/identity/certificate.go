@@ -111,7 +111,7 @@ func SignCertificate(caCertificate, caKey []byte, peer PeerID, name, role string
 		return nil, fmt.Errorf("sign certificate: %w", err)
 	}
 	if len(caKey) != ed25519.PrivateKeySize || !ed25519.PrivateKey(caKey).Public().(ed25519.PublicKey).Equal(ed25519.PublicKey(ca.PublicKey)) {
-		return nil, errors.New("sign certificate: the key is not the authority's")
+		return nil, errors.New("sign certificate: the key does not belong to the CA")
 	}
 	if validity == 0 {
 		validity = DefaultValidity
@@ -129,10 +129,10 @@ func SignCertificate(caCertificate, caKey []byte, peer PeerID, name, role string
 // CheckName returns an error unless a node or cluster name is printable and has a valid length.
 func CheckName(name string) error {
 	if name == "" || len(name) > MaxName {
-		return fmt.Errorf("name of %d bytes: it must have 1 to %d", len(name), MaxName)
+		return fmt.Errorf("name is %d bytes long, must be 1 to %d", len(name), MaxName)
 	}
 	if strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) || r == unicode.ReplacementChar }) {
-		return fmt.Errorf("name %q: not printable", name)
+		return fmt.Errorf("name %q contains non-printable characters", name)
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ func EnsureKey(dir string) (ed25519.PrivateKey, PeerID, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		_, key, err := ed25519.GenerateKey(rand.Reader)
 		if err != nil {
-			return nil, "", fmt.Errorf("make node key: %w", err)
+			return nil, "", fmt.Errorf("generate node key: %w", err)
 		}
 		if err := durable.WriteFile(path, key, 0o600); err != nil {
 			return nil, "", fmt.Errorf("store node key: %w", err)

@@ -39,7 +39,7 @@ func (t Token) Prove(p PeerID, i Introduction) (*Trust, error) {
 	switch {
 	case digest(i.CACertificate) == t.Digest:
 	case i.Cluster == t.Cluster():
-		return nil, fmt.Errorf("%w: the authority of cluster %s has changed since the token was made; a new one is needed", ErrOtherCluster, i.Cluster)
+		return nil, fmt.Errorf("%w: the CA of cluster %s was rotated after the token was created; create a new token", ErrOtherCluster, i.Cluster)
 	default:
 		return nil, fmt.Errorf("peer %s %w than the token's (its cluster: %.64q)", p, ErrOtherCluster, i.Cluster)
 	}

@@ -49,7 +49,7 @@ func CheckProof(raw []byte, cluster string, p PeerID, name string) ([]byte, erro
 		return nil, fmt.Errorf("%w: claim: %w", ErrTokenRefused, err)
 	}
 	if !s.verify(j.Key, proofContext) || j.Cluster != cluster || j.Peer != p || j.Name != name {
-		return nil, fmt.Errorf("%w: what was signed is not this request", ErrTokenRefused)
+		return nil, fmt.Errorf("%w: the signature does not match this request", ErrTokenRefused)
 	}
 	return hashKey(j.Key), nil
 }

@@ -29,11 +29,11 @@ const (
 
 var (
 	// ErrRival means that two different CAs claim to be the cluster's next CA.
-	ErrRival = errors.New("there is another authority of the same number")
+	ErrRival = errors.New("a different CA with the same number already exists")
 	// ErrNotStored means that a rotation step was not applied because it could not be written to disk.
-	ErrNotStored = errors.New("what is new of the authority is not stored")
+	ErrNotStored = errors.New("failed to store the CA update")
 	// ErrRetired means that a certificate was signed by a CA that is no longer trusted.
-	ErrRetired = fmt.Errorf("%w: it is of an authority that this cluster has retired; with a new token the node can join again (muster token create, muster join)", ErrNotMember)
+	ErrRetired = fmt.Errorf("%w: it was issued by a CA that this cluster has retired; rejoin with a new token (muster token create, muster join)", ErrNotMember)
 )
 
 // handover is the document that introduces a new CA. It is signed by the previous CA.
@@ -58,23 +58,23 @@ func (t *Trust) withHandover(raw []byte) (*Trust, error) {
 	}
 	by, ok := t.signer(s, handoverContext)
 	if !ok || h.Cluster != t.cluster {
-		return t, errors.New("handover: not signed by an authority that this node believes")
+		return t, errors.New("handover: not signed by a trusted CA")
 	}
 	next, err := parseAuthority(h.Next)
 	if err != nil {
 		return t, fmt.Errorf("handover: %w", err)
 	}
 	if next.cluster() != t.cluster || next.Number != by.Number+1 {
-		return t, fmt.Errorf("handover: authority %d of cluster %.64q does not follow authority %d of %q", next.Number, next.cluster(), by.Number, t.cluster)
+		return t, fmt.Errorf("handover: CA %d of cluster %.64q is not the successor of CA %d of %q", next.Number, next.cluster(), by.Number, t.cluster)
 	}
 	if known := t.byNumber(next.Number); known != nil {
 		if !bytes.Equal(known.raw, next.raw) {
-			return t, fmt.Errorf("handover to authority %d: %w", next.Number, ErrRival)
+			return t, fmt.Errorf("handover to CA %d: %w", next.Number, ErrRival)
 		}
 		return t, nil
 	}
 	if len(t.known) >= maxTrustedCAs {
-		return t, fmt.Errorf("handover: more than %d authorities", maxTrustedCAs)
+		return t, fmt.Errorf("handover: more than %d CAs", maxTrustedCAs)
 	}
 	u := *t
 	u.known = append(slices.Clone(t.known), next)
@@ -91,7 +91,7 @@ func (t *Trust) withRetirement(raw []byte) (*Trust, error) {
 	}
 	by, ok := t.signer(s, retirementContext)
 	if !ok || r.Cluster != t.cluster || by.Number != r.Number {
-		return t, errors.New("retirement: not signed by an authority that this node believes")
+		return t, errors.New("retirement: not signed by a trusted CA")
 	}
 	i := slices.Index(t.known, by)
 	if i == 0 {

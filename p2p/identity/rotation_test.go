@@ -28,7 +28,7 @@ func TestOnlyFirstSuccessorCAIsTrusted(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := identity.Teach(dir, second); err == nil || !strings.Contains(err.Error(), "another authority of the same number") {
+	if err := identity.Teach(dir, second); err == nil || !strings.Contains(err.Error(), "a different CA with the same number") {
 		t.Errorf("the rival: %v", err)
 	}
 	for name, c := range map[string]struct {

@@ -67,7 +67,7 @@ func trustOf(m Membership) (*Trust, error) {
 			return nil, err
 		}
 		if a.cluster() != t.cluster {
-			return nil, fmt.Errorf("authority certificate %d is of cluster %q, not of %q", a.Number, a.cluster(), t.cluster)
+			return nil, fmt.Errorf("CA certificate %d belongs to cluster %q, not %q", a.Number, a.cluster(), t.cluster)
 		}
 		t.known = append(t.known, a)
 	}

@@ -13,11 +13,11 @@ import (
 const warrantContext = "muster warrant 1\x00"
 
 // ErrNoWarrant means that the node that announced a leadership is not authorized to lead.
-var ErrNoWarrant = errors.New("no warrant of the cluster's authority")
+var ErrNoWarrant = errors.New("no valid warrant from the cluster CA")
 
 // ErrUnknownSigner means that a document was not signed by a trusted CA. The signer may be a new CA that this node does
 // not know yet.
-var ErrUnknownSigner = errors.New("not signed by an authority that this node believes")
+var ErrUnknownSigner = errors.New("not signed by a trusted CA")
 
 type warrant struct {
 	Cluster string `json:"cluster"`

@@ -114,7 +114,7 @@ func (srv *Server) handleJoin(ctx context.Context, s network.Stream) {
 		err = host.ReadFrame(s, maxJoinRequest, &r)
 	}
 	if err != nil {
-		srv.log.Debug("unreadable request to join", "peer", identity.PeerOf(p), "err", err)
+		srv.log.Debug("malformed join request", "peer", identity.PeerOf(p), "err", err)
 		_ = s.Reset()
 		return
 	}
@@ -138,7 +138,7 @@ func (srv *Server) handleJoin(ctx context.Context, s network.Stream) {
 		srv.log.Debug("joiner answered", "peer", r.Peer, "name", r.Name)
 	}
 	if err := host.WriteFrame(s, maxAdmission, response); err != nil {
-		srv.log.Debug("joiner not answered", "peer", r.Peer, "err", err)
+		srv.log.Debug("failed to reply to joining node", "peer", r.Peer, "err", err)
 	}
 }
 
@@ -161,7 +161,7 @@ func (srv *Server) handleForwardedJoin(ctx context.Context, s host.Stream) {
 		response.Refusal = host.RefusalOf(err)
 	}
 	if err := host.WriteFrame(s, maxAdmission, response); err != nil {
-		srv.log.Debug("relayed request not answered", "peer", s.RemotePeer(), "err", err)
+		srv.log.Debug("failed to reply to relayed join request", "peer", s.RemotePeer(), "err", err)
 	}
 }
 
@@ -209,7 +209,7 @@ func (srv *Server) admitLocally(ctx context.Context, r admitRequest) ([]byte, er
 	admitter := srv.admitter
 	srv.mu.Unlock()
 	if admitter == nil {
-		return nil, fmt.Errorf("%w: this node does not lead", host.ErrNoLeader)
+		return nil, fmt.Errorf("%w: this node is not the leader", host.ErrNoLeader)
 	}
 	if err := identity.CheckName(r.Name); err != nil {
 		return nil, fmt.Errorf("%w: %w", identity.ErrTokenRefused, err)

@@ -72,7 +72,7 @@ func Join(ctx context.Context, dir, token string, cfg Config) error {
 	j := &joiner{host: h, token: t, self: self, name: name, cfg: cfg, log: cfg.Log}
 	a, err := j.run(ctx)
 	if cerr := h.Close(); cerr != nil {
-		cfg.Log.Debug("joining host not closed well", "err", cerr)
+		cfg.Log.Debug("failed to close the temporary host used for joining", "err", cerr)
 	}
 	if err != nil {
 		return fmt.Errorf("join cluster %s: %w", t.Cluster(), err)
@@ -110,7 +110,7 @@ type joiner struct {
 
 // run tries the candidate members in rounds, until the node is admitted, is permanently rejected, or times out.
 func (j *joiner) run(ctx context.Context) (admission, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, j.cfg.Timeout, fmt.Errorf("nobody admitted this node within %s: the daemon of a member must run, and its port be reached from here", j.cfg.Timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, j.cfg.Timeout, fmt.Errorf("no member admitted this node within %s: check that a member's daemon is running and that its port is reachable from this machine", j.cfg.Timeout))
 	defer cancel()
 	near := make(chan peer.AddrInfo, 16)
 	looked := make(chan struct{})
@@ -175,7 +175,7 @@ func (j *joiner) browseMDNS(ctx context.Context, near chan<- peer.AddrInfo) {
 		}
 	})
 	if err != nil {
-		j.log.Debug("no discovery by multicast DNS", "err", err)
+		j.log.Debug("multicast DNS discovery is unavailable", "err", err)
 	}
 }
 

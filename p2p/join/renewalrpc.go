@@ -46,7 +46,7 @@ func (srv *Server) handleRenewal(ctx context.Context, s host.Stream) {
 	}
 	err = errors.Join(s.SetDeadline(time.Now().Add(admitTimeout)), host.WriteFrame(s, maxAdmission, response))
 	if err != nil {
-		srv.log.Debug("renewal not answered", "peer", s.RemotePeer(), "err", err)
+		srv.log.Debug("failed to reply to certificate renewal request", "peer", s.RemotePeer(), "err", err)
 	}
 }
 
@@ -55,7 +55,7 @@ func (srv *Server) renewLocally(ctx context.Context, p identity.PeerID) ([]byte,
 	admitter := srv.admitter
 	srv.mu.Unlock()
 	if admitter == nil {
-		return nil, fmt.Errorf("%w: this node does not lead", host.ErrNoLeader)
+		return nil, fmt.Errorf("%w: this node is not the leader", host.ErrNoLeader)
 	}
 	certificate, err := admitter.Renew(ctx, p)
 	if err != nil {

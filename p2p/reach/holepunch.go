@@ -182,7 +182,7 @@ func (r *Reach) respondToPunch(ctx context.Context, s host.Stream, p peer.ID) er
 func (r *Reach) dialSimultaneously(ctx context.Context, p peer.ID, at observed, asClient bool) error {
 	addrs := at.quic()
 	if len(addrs) == 0 {
-		return errors.New("the peer knows no address of its own outside")
+		return errors.New("the peer does not know its external address")
 	}
 	ctx, cancel := context.WithTimeout(ctx, punchDial)
 	defer cancel()
@@ -194,7 +194,7 @@ func (r *Reach) dialSimultaneously(ctx context.Context, p peer.ID, at observed, 
 	if _, err := r.host.Libp2p().Network().DialPeer(ctx, p); err != nil {
 		return fmt.Errorf("%w: %w", host.ErrUnreachable, err)
 	}
-	r.log.Info("a direct connection was made through NATs", "peer", identity.PeerOf(p))
+	r.log.Info("established direct connection through NAT", "peer", identity.PeerOf(p))
 	return nil
 }
 
@@ -219,7 +219,7 @@ func (r *Reach) observe(ctx context.Context) (observed, error) {
 			errs = append(errs, err)
 		}
 	}
-	return observed{}, fmt.Errorf("no relay tells this node's address outside: %w", errors.Join(errs...))
+	return observed{}, fmt.Errorf("no relay reported this node's external address: %w", errors.Join(errs...))
 }
 
 func (r *Reach) observeAt(ctx context.Context, sw *swarm.Swarm, relay peer.ID, at ma.Multiaddr) (observed, error) {
@@ -272,6 +272,6 @@ func (r *Reach) answerObserve(_ context.Context, s host.Stream) {
 	}
 	err = errors.Join(s.SetDeadline(time.Now().Add(host.DialTimeout)), host.WriteFrame(s, maxPunchFrame, o))
 	if err != nil {
-		r.log.Debug("not told where it is seen", "peer", s.RemotePeer(), "err", err)
+		r.log.Debug("failed to send a peer its observed address", "peer", s.RemotePeer(), "err", err)
 	}
 }

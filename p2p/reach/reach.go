@@ -87,7 +87,7 @@ func New(cfg Config, self peer.ID, h *host.Host, d *directory.Directory) (*Reach
 		"": directory.ReachUnknown, reachAuto: directory.ReachUnknown, reachPublic: directory.ReachDirect, reachPrivate: directory.ReachRelayed,
 	}[cfg.Setting]
 	if !ok {
-		return nil, fmt.Errorf("reachability: %q is neither %s nor %s nor %s", cfg.Setting, reachAuto, reachPublic, reachPrivate)
+		return nil, fmt.Errorf("invalid reachability %q: must be %s, %s or %s", cfg.Setting, reachAuto, reachPublic, reachPrivate)
 	}
 	r := &Reach{
 		host: h, directory: d, self: self, log: cfg.Log, noQUIC: cfg.NoQUIC, wake: make(chan struct{}, 1), changed: make(chan struct{}, 1),
@@ -231,7 +231,7 @@ func (r *Reach) updateVerdict() bool {
 	r.last = verdict
 	r.mu.Unlock()
 	if verdict != before {
-		r.log.Info("how others reach this node", "reachability", string(verdict), "can", yes, "cannot", no)
+		r.log.Info("node reachability changed", "reachability", string(verdict), "can", yes, "cannot", no)
 	}
 	return verdict != before
 }
@@ -249,7 +249,7 @@ func (r *Reach) requestDialBack(ctx context.Context, p peer.ID) byte {
 	defer cancel()
 	s, err := r.host.Open(ctx, p, reachProtocol)
 	if err != nil {
-		r.log.Debug("not asked whether it reaches this node", "peer", identity.PeerOf(p), "err", err)
+		r.log.Debug("failed to request reachability check from peer", "peer", identity.PeerOf(p), "err", err)
 		return cannotTell
 	}
 	defer s.Close()
@@ -273,7 +273,7 @@ func (r *Reach) answerReach(ctx context.Context, s host.Stream) {
 		_, err = s.Write([]byte{r.dialBack(ctx, p)})
 	}
 	if err != nil {
-		r.log.Debug("not told whether this node reaches it", "peer", s.RemotePeer(), "err", err)
+		r.log.Debug("failed to send reachability result to peer", "peer", s.RemotePeer(), "err", err)
 		_ = s.Reset()
 	}
 }

@@ -95,7 +95,7 @@ func (r *Reach) reserve(ctx context.Context, now time.Time) (changed bool) {
 			continue
 		}
 		if !has {
-			r.log.Info("reachable by a relay", "relay", identity.PeerOf(c.id))
+			r.log.Info("node is reachable through a relay", "relay", identity.PeerOf(c.id))
 		}
 		held[c.id] = reservation{conn: c.conn, renew: now.Add(reservedFor / 2)}
 		r.addReservation(c.id, held[c.id])
