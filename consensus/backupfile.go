@@ -30,12 +30,12 @@ func Load(r io.Reader) (*registry.State, error) {
 	}
 	group, ok := bytes.CutPrefix(raw, savedMagic)
 	if !ok || len(group) < groupHeader || group[0] != groupVersion {
-		return nil, errors.New("it is no saved registry of muster, or of a newer version")
+		return nil, errors.New("not a muster backup file, or written by a newer version")
 	}
 	want := bytes.Clone(group[1:groupHeader])
 	seal(group)
 	if !bytes.Equal(want, group[1:groupHeader]) {
-		return nil, errors.New("it is damaged: the checksum is wrong")
+		return nil, errors.New("the file is damaged: checksum mismatch")
 	}
 	return registry.Decode(group[groupHeader:])
 }

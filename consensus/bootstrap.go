@@ -13,7 +13,7 @@ import (
 // calls it, once, before Run. A second call returns ErrBootstrapped.
 func (q *Quorum) Bootstrap(ops ...*registry.Op) error {
 	if q.started.Load() {
-		return errors.New("bootstrap: the quorum is running already")
+		return errors.New("bootstrap: the quorum is already running")
 	}
 	trial := registry.NewState()
 	for _, op := range ops {

@@ -37,7 +37,7 @@ func (q *Quorum) compactLoop(ctx context.Context, r *raft.Raft) {
 		}
 		err = errors.Join(err, q.reloadConfig(r, func(rc *raft.ReloadableConfig) { rc.TrailingLogs = trailingLogs }))
 		if err != nil && ctx.Err() == nil {
-			q.cfg.Log.Warn("the quorum's log is not cut", "err", err)
+			q.cfg.Log.Warn("failed to compact the Raft log", "err", err)
 		}
 	}
 }

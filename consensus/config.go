@@ -20,7 +20,7 @@ var (
 	ErrBusy = errors.New("too many operations are pending")
 	// ErrUncertain means that leadership was lost while the operation was in flight. The operation may already be
 	// committed, or the next leader may still commit it.
-	ErrUncertain = errors.New("leadership lost before the operation's fate was known")
+	ErrUncertain = errors.New("leadership was lost before the outcome of the operation was known")
 	// ErrDeposed is the cancellation cause of OnLead's context when this node loses leadership.
 	ErrDeposed = errors.New("no longer the leader")
 	// ErrStopped is the cancellation cause of OnLead's context when Run shuts down.
@@ -79,9 +79,9 @@ type Transport struct {
 func (c Config) withDefaults() (Config, error) {
 	switch {
 	case c.Node == "":
-		return c, errors.New("consensus: no node ID")
+		return c, errors.New("consensus: node ID is required")
 	case c.Dir == "":
-		return c, errors.New("consensus: no folder")
+		return c, errors.New("consensus: data directory is required")
 	case c.Voters != 0 && (c.Voters < 0 || c.Voters%2 == 0):
 		return c, fmt.Errorf("consensus: %d voters: want an odd number", c.Voters)
 	case c.Heartbeat != 0 && c.Heartbeat < 20*time.Millisecond:

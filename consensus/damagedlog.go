@@ -19,7 +19,7 @@ const lostFile = "lost"
 const asideDir = "damaged"
 
 // errLost is returned when Raft tries to store a vote while lostFile exists.
-var errLost = errors.New("this node's log was lost: it does not vote before the leader has taken its vote and given it back")
+var errLost = errors.New("this node's Raft log was lost; it will not vote until the leader has demoted it and promoted it again")
 
 // PutAside moves the corrupt log and snapshots of a stopped node to a subdirectory of dir, replacing earlier ones, and
 // returns its path. The node can then rejoin with an empty log, which the leader fills. Because the node no longer
@@ -28,7 +28,7 @@ var errLost = errors.New("this node's log was lost: it does not vote before the 
 func PutAside(dir string) (aside string, err error) {
 	aside = filepath.Join(dir, asideDir)
 	if err := errors.Join(markLost(dir), os.MkdirAll(aside, 0o700)); err != nil {
-		return "", fmt.Errorf("put the damaged log aside: %w", err)
+		return "", fmt.Errorf("move the damaged log aside: %w", err)
 	}
 	for _, part := range []string{"log", "snapshots"} {
 		from, to := filepath.Join(dir, part), filepath.Join(aside, part)
@@ -36,7 +36,7 @@ func PutAside(dir string) (aside string, err error) {
 			continue
 		}
 		if err := errors.Join(os.RemoveAll(to), os.Rename(from, to)); err != nil {
-			return "", fmt.Errorf("put the damaged log aside: %w", err)
+			return "", fmt.Errorf("move the damaged log aside: %w", err)
 		}
 	}
 	return aside, durable.SyncDir(dir)

@@ -90,7 +90,7 @@ func (s *store) verify() error {
 			return fmt.Errorf("%w: entry %d: %w", ErrDamaged, i, err)
 		}
 		if e.Index != i {
-			return fmt.Errorf("%w: entry %d says that it is entry %d", ErrDamaged, i, e.Index)
+			return fmt.Errorf("%w: entry %d has index %d", ErrDamaged, i, e.Index)
 		}
 		if err := verify(&e); err != nil {
 			return err
@@ -160,7 +160,7 @@ func (s *store) checkHighWater() error {
 		last = max(last, snaps[0].Index)
 	}
 	if last < held {
-		return fmt.Errorf("%w: the log ends at entry %d, but has reached %d", ErrDamaged, last, held)
+		return fmt.Errorf("%w: the log ends at entry %d, but previously reached entry %d", ErrDamaged, last, held)
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func (q *Quorum) timeoutLoop(ctx context.Context, r *raft.Raft, c *raftTransport
 		// down.
 		election := d + 3*q.trips.maxRTT(raft.ServerID(q.cfg.Node), votersOf(r))
 		if err := q.reloadConfig(r, func(rc *raft.ReloadableConfig) { rc.HeartbeatTimeout, rc.ElectionTimeout = d, election }); err != nil {
-			q.cfg.Log.Warn("election timeout not set", "err", err)
+			q.cfg.Log.Warn("failed to set election timeout", "err", err)
 			return
 		}
 		current = d

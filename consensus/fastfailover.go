@@ -84,6 +84,6 @@ func (s *fastFailover) startElection() {
 	if s.raft.CurrentTerm() > s.term && !s.next { // this node has voted for another; wait for its first heartbeat
 		return
 	}
-	s.q.cfg.Log.Debug("the leader's process has ended", "peer", string(s.dead))
+	s.q.cfg.Log.Debug("leader process exited", "peer", string(s.dead))
 	s.q.standForElection(s.raft, s.trans)
 }

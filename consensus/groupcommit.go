@@ -47,7 +47,7 @@ func decodeGroup(b []byte) ([]*registry.Op, error) {
 	for len(b) > 0 {
 		n, w := binary.Uvarint(b)
 		if w <= 0 || n > uint64(len(b)-w) {
-			return nil, fmt.Errorf("%w: operation %d is cut off", errMalformed, len(ops))
+			return nil, fmt.Errorf("%w: operation %d is truncated", errMalformed, len(ops))
 		}
 		op, err := registry.DecodeOp(b[w : w+int(n)])
 		if err != nil {

@@ -96,7 +96,7 @@ func (q *Quorum) saveHistoryLoop(ctx context.Context) {
 				err = durable.WriteFile(filepath.Join(q.cfg.Dir, historyFile), b, 0o600)
 			}
 			if err != nil {
-				q.cfg.Log.Debug("events not kept", "err", err)
+				q.cfg.Log.Debug("failed to save quorum events", "err", err)
 			}
 		}
 	}

@@ -84,11 +84,11 @@ func (l *leaderMonitor) suspendIfDiskHangs() bool {
 		return hangs
 	}
 	if !hangs {
-		l.q.cfg.Log.Info("the disk answers again", "dir", l.q.cfg.Dir)
+		l.q.cfg.Log.Info("disk is responding again", "dir", l.q.cfg.Dir)
 		l.q.setFault(nil)
 		return false
 	}
-	l.q.cfg.Log.Error("the disk hangs: the quorum goes on without this node until it answers", "dir", l.q.cfg.Dir)
+	l.q.cfg.Log.Error("disk is unresponsive; this node is out of the quorum until it recovers", "dir", l.q.cfg.Dir)
 	l.q.setFault(ErrHangs)
 	if l.current != nil {
 		l.current.cancel(ErrDeposed)
@@ -141,7 +141,7 @@ func (l *leaderMonitor) stopLeading(cause error) {
 	l.current = nil
 	n.finish(cause)
 	l.q.recordEvent(Event{Term: n.term, What: LeadsNoMore, Reason: cause.Error()})
-	l.q.cfg.Log.Debug("leading no more", "term", n.term, "err", cause)
+	l.q.cfg.Log.Debug("no longer leading", "term", n.term, "err", cause)
 	l.q.signal()
 }
 
@@ -159,9 +159,9 @@ func (l *leaderMonitor) run(n *leadership) {
 		}
 		l.runOnLead(n)
 		if n.ctx.Err() == nil {
-			log.Warn("the leader's work ended early: giving leadership away")
+			log.Warn("leader routine exited early, transferring leadership")
 			if err := n.await(func(time.Duration) raft.Future { return l.raft.LeadershipTransfer() }, 0); err != nil {
-				log.Info("leadership not handed over", "err", err)
+				log.Info("failed to transfer leadership", "err", err)
 			}
 			pause(n.ctx, time.Second)
 		}

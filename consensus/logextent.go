@@ -25,7 +25,7 @@ func (q *Quorum) highWaterLoop(ctx context.Context, r *raft.Raft, s *store) {
 		case <-tick.C:
 		}
 		if err := s.recordHighWater(r.AppliedIndex()); err != nil {
-			q.cfg.Log.Warn("the log's reach was not noted", "err", err)
+			q.cfg.Log.Warn("failed to record the last Raft log index", "err", err)
 		}
 		if !s.lost.Load() {
 			continue
@@ -55,10 +55,10 @@ func (q *Quorum) caughtUpAsStandby(r *raft.Raft) bool {
 
 func (q *Quorum) allowVoting(s *store) {
 	if err := s.clearLost(); err != nil {
-		q.cfg.Log.Warn("that the log is whole again was not noted", "err", err)
+		q.cfg.Log.Warn("failed to record that the Raft log has recovered", "err", err)
 		return
 	}
-	q.cfg.Log.Info("the lost log is whole again, and this node may vote")
+	q.cfg.Log.Info("Raft log recovered, this node can vote again")
 	q.recordEvent(Event{What: WholeAgain})
 	q.signal()
 }

@@ -273,7 +273,7 @@ func (l *leaderMonitor) change(n *leadership, c elect.Change, v elect.View) {
 		return
 	default:
 		e.Err = err.Error()
-		log.Warn("quorum not changed", "err", err)
+		log.Warn("failed to change quorum membership", "err", err)
 	}
 	l.q.recordEvent(e)
 	l.q.signal()

@@ -134,7 +134,7 @@ func reportResults(group []proposal, f raft.ApplyFuture) {
 		}
 	}
 	if err == nil && len(each) != len(group) {
-		err = fmt.Errorf("%w: %d answers for %d operations", errMalformed, len(each), len(group))
+		err = fmt.Errorf("%w: got %d results for %d operations", errMalformed, len(each), len(group))
 	}
 	for i, g := range group {
 		if err != nil {

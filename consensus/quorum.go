@@ -113,7 +113,7 @@ func (q *Quorum) Changed() <-chan struct{} {
 func (q *Quorum) onConfiguration(index uint64) {
 	if run := q.running.Load(); run != nil {
 		if err := run.store.recordHighWater(index); err != nil {
-			q.cfg.Log.Warn("the log's reach was not noted", "err", err)
+			q.cfg.Log.Warn("failed to record the last Raft log index", "err", err)
 		}
 	}
 	q.signal()
@@ -171,7 +171,7 @@ func (q *Quorum) standForElection(r *raft.Raft, trans *raftTransport) {
 		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(addr),
 	}}
 	if err := trans.TimeoutNow(id, addr, req, &raft.TimeoutNowResponse{}); err != nil {
-		q.cfg.Log.Debug("election not brought forward", "err", err)
+		q.cfg.Log.Debug("failed to trigger early election", "err", err)
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 const termsApart = 1_000_000
 
 // ErrNoLog means that the data directory contains no Raft log.
-var ErrNoLog = errors.New("this node keeps no log of the quorum")
+var ErrNoLog = errors.New("this node has no Raft log")
 
 // Kept describes the Raft data stored on a stopped node.
 type Kept struct {

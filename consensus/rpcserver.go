@@ -27,7 +27,7 @@ const (
 	maxTermIncrease = 1 << 44
 )
 
-var errWrongSender = errors.New("it claims to be another")
+var errWrongSender = errors.New("the sender ID does not match the authenticated peer")
 
 // rpcServer validates incoming RPCs and passes them to Raft.
 type rpcServer struct {
@@ -101,7 +101,7 @@ func (in *rpcServer) dispatch(rpc raft.RPC) (response raft.RPCResponse, ok bool)
 	rpc.RespChan = responses
 	if entries, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && isHeartbeat(entries) {
 		if !in.dispatchHeartbeat(rpc) {
-			return raft.RPCResponse{Error: errors.New("raft does not run")}, true
+			return raft.RPCResponse{Error: errors.New("raft is not running")}, true
 		}
 	} else {
 		if bid, ok := rpc.Command.(*raft.RequestVoteRequest); ok && bid.LeadershipTransfer && in.streams.onCandidate != nil {

@@ -14,10 +14,10 @@ import (
 // again, the node resumes from the data on disk.
 func (q *Quorum) Run(ctx context.Context) error {
 	if q.started.Swap(true) {
-		return errors.New("consensus: run was called before")
+		return errors.New("consensus: Run was called twice")
 	}
 	if err := q.history.open(q.cfg.Dir); err != nil {
-		q.cfg.Log.Warn("earlier events not read", "err", err)
+		q.cfg.Log.Warn("failed to load saved quorum events", "err", err)
 	}
 	var keeper sync.WaitGroup
 	noting, noted := context.WithCancel(context.WithoutCancel(ctx)) // outlives ctx to record the loss of leadership
@@ -25,19 +25,19 @@ func (q *Quorum) Run(ctx context.Context) error {
 	defer keeper.Wait()
 	defer noted()
 	if err := q.loadFit(); err != nil {
-		q.cfg.Log.Warn("the distance of voters not read", "err", err)
+		q.cfg.Log.Warn("failed to load saved election timeout scale", "err", err)
 	}
 	front := newSharedListener(q.tr.Listener)
 	err := q.runWithRestarts(ctx, front)
 	for errors.Is(err, ErrStorage) && ctx.Err() == nil {
-		q.cfg.Log.Error("the quorum goes on without this node until its folder can be written to", "dir", q.cfg.Dir, "err", err)
+		q.cfg.Log.Error("data directory is not writable; this node is out of the quorum until it is", "dir", q.cfg.Dir, "err", err)
 		q.recordEvent(Event{What: OutOfService, Err: err.Error()})
 		q.setFault(err)
 		if waitUntilWritable(ctx, q.cfg.Dir) != nil {
 			err = nil
 			break
 		}
-		q.cfg.Log.Info("the folder can be written to again", "dir", q.cfg.Dir)
+		q.cfg.Log.Info("data directory is writable again", "dir", q.cfg.Dir)
 		q.recordEvent(Event{What: BackAgain})
 		err = q.runWithRestarts(ctx, front)
 	}
@@ -49,7 +49,7 @@ func (q *Quorum) Run(ctx context.Context) error {
 
 // errRescale stops a Raft instance so that it can be restarted with new timeouts. Raft reads its lease timeout only at
 // startup.
-var errRescale = errors.New("the quorum's timeouts change")
+var errRescale = errors.New("adjusting Raft timeouts")
 
 // runWithRestarts calls runRaft, and calls it again each time the timeouts change.
 func (q *Quorum) runWithRestarts(ctx context.Context, front *sharedListener) (err error) {
@@ -162,7 +162,7 @@ func (q *Quorum) serve(ctx context.Context, lead *leaderMonitor, store *store) (
 	if r.State() == raft.Leader && !q.isOnlyVoter(r) {
 		// Transfer leadership, so that the other voters do not have to wait for a timeout.
 		if err := r.LeadershipTransfer().Error(); err != nil {
-			q.cfg.Log.Info("leadership not handed over", "err", err)
+			q.cfg.Log.Info("failed to transfer leadership", "err", err)
 		}
 	}
 	stop()

@@ -110,7 +110,7 @@ func (q *Quorum) saveFit(fit float64) {
 		err = durable.WriteFile(filepath.Join(q.cfg.Dir, fitFile), b, 0o600)
 	}
 	if err != nil {
-		q.cfg.Log.Warn("the distance of voters not noted", "err", err)
+		q.cfg.Log.Warn("failed to save election timeout scale", "err", err)
 	}
 }
 
@@ -161,6 +161,6 @@ func (q *Quorum) updateTimeoutScale(r *raft.Raft, now time.Time) bool {
 	if next.fit != before.fit {
 		q.saveFit(next.fit)
 	}
-	q.cfg.Log.Info("the quorum's timeouts change", "heartbeat", q.timing().Heartbeat, "term", t.term)
+	q.cfg.Log.Info("adjusting Raft timeouts", "heartbeat", q.timing().Heartbeat, "term", t.term)
 	return true
 }

@@ -13,15 +13,15 @@ func (t *planner) dropVoter() Change {
 			}
 			switch {
 			case dead && !t.eligible(m.ID):
-				return Change{Remove, m.ID, "dead, and may not vote any more"}
+				return Change{Remove, m.ID, "dead, and no longer eligible to vote"}
 			case dead && t.voters > t.target:
 				return Change{Remove, m.ID, fmt.Sprintf("dead, and %d voters are enough", t.target)}
 			case dead && replaceable:
-				return Change{Remove, m.ID, "dead, and a standby can take its place"}
+				return Change{Remove, m.ID, "dead, and a standby can replace it"}
 			case !dead && !t.eligible(m.ID):
-				return Change{Demote, m.ID, "may not vote any more"}
+				return Change{Demote, m.ID, "no longer eligible to vote"}
 			case !dead && t.nodes[m.ID].Lost:
-				return Change{Demote, m.ID, "has lost its log, and may vote when it holds it again"}
+				return Change{Demote, m.ID, "has lost its log, and can vote again once it has caught up"}
 			}
 		}
 	}

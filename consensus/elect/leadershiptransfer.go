@@ -16,11 +16,11 @@ func (t *planner) transferLeadership() Change {
 	reason := "the leader is draining"
 	switch {
 	case barred:
-		reason = "the leader may not vote any more"
+		reason = "the leader is no longer eligible to vote"
 	case self.Draining:
 	case t.Calm:
 		fits = t.betterConnected
-		reason = fmt.Sprintf("the leader reaches %d members, and this one twice as many or more", self.Reaches)
+		reason = fmt.Sprintf("the leader reaches only %d members, and this node reaches at least twice as many", self.Reaches)
 	default:
 		return Change{}
 	}

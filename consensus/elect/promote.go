@@ -50,7 +50,7 @@ func (t *planner) improvement(n Node) (why string, now bool) {
 			return "a voter is draining", true
 		case v.Draining != n.Draining:
 		case v.Relayed && !n.Relayed:
-			why = "all can dial it, which is not so of every voter"
+			why = "it is directly reachable by all nodes, unlike some voters"
 		case v.Relayed == n.Relayed && zones[v.Zone] > zones[n.Zone]+1:
 			why = fmt.Sprintf("%d voters share a failure domain", zones[v.Zone])
 		case v.Relayed == n.Relayed && n.muchCloser(v) && t.mayMove(zones, v.Zone, n.Zone):

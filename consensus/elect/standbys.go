@@ -9,9 +9,9 @@ func (t *planner) dropStandby() Change {
 		switch {
 		case m.Voter:
 		case !t.eligible(m.ID):
-			return Change{Remove, m.ID, "may not be a standby any more"}
+			return Change{Remove, m.ID, "no longer eligible to be a standby"}
 		case !m.Alive && replaceable:
-			return Change{Remove, m.ID, "dead, and another node can take its place"}
+			return Change{Remove, m.ID, "dead, and another node can replace it"}
 		}
 	}
 	return Change{}
