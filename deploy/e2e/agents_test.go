@@ -176,7 +176,7 @@ func TestAgentKeepsWhatIsReservedWhenSettingsChange(t *testing.T) {
 	if err := d.Died(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if log := d.Tail(2000); !strings.Contains(log, "do not fit the resources any more") || !strings.Contains(log, "has not got disk:1488") {
+	if log := d.Tail(2000); !strings.Contains(log, "no longer fit the configured resources") || !strings.Contains(log, "which lacks disk:1488") {
 		t.Errorf("it ended with %s", log)
 	}
 	d.Args = []string{"--resources", "cpus:4;mem:2048;disk:4096;gold:3", "--attributes", "rack:b"}

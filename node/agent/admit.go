@@ -48,7 +48,7 @@ func (a *Agent) runTasks(m *protocol.RunTask) {
 	for _, info := range m.GetTasks() {
 		key := checkpoint.Key{Framework: f.ID, Task: info.GetTaskId().GetValue()}
 		if known := a.work.Tasks[key]; known != nil {
-			a.log.Warn("task is known already and not started again", "framework_id", f.ID, "task_id", key.Task, "state", known.State().String())
+			a.log.Warn("ignoring launch of a task that already exists", "framework_id", f.ID, "task_id", key.Task, "state", known.State().String())
 			continue
 		}
 		t := a.newTask(f, info, m.GetExecutor())
@@ -127,7 +127,7 @@ func (a *Agent) validateTask(t *workload.Task, m *protocol.RunTask) *rejection {
 	case t.Framework.Shutdown:
 		return dropTask(t.Framework, mesos.TaskStatus_REASON_FRAMEWORK_REMOVED, "the framework was removed")
 	case info.GetAgentId().GetValue() != a.work.AgentID:
-		return dropTask(t.Framework, mesos.TaskStatus_REASON_AGENT_UNKNOWN, "task is for agent %s, this is %q", info.GetAgentId().GetValue(), a.work.AgentID)
+		return dropTask(t.Framework, mesos.TaskStatus_REASON_AGENT_UNKNOWN, "task is for agent %s, but this agent is %q", info.GetAgentId().GetValue(), a.work.AgentID)
 	}
 	if rejected := checkSupported(t); rejected != nil {
 		return rejected
@@ -155,14 +155,14 @@ func (a *Agent) checkCapacity(tasks []*workload.Task) *rejection {
 		needed, revocable = needed.Add(t.Claim.Resources), revocable.Add(t.Claim.Revocable)
 	}
 	if !a.inventory.WillFit(needed, waiting) {
-		return dropTask(e.Framework, mesos.TaskStatus_REASON_INVALID_OFFERS, "task needs %v, but of the agent's %v tasks already use %v", needed, a.inventory.Total, a.inventory.Used())
+		return dropTask(e.Framework, mesos.TaskStatus_REASON_INVALID_OFFERS, "task needs %v, but the agent has %v, of which tasks already use %v", needed, a.inventory.Total, a.inventory.Used())
 	}
 	if !a.inventory.HasRevocable(revocable) {
-		return dropTask(e.Framework, mesos.TaskStatus_REASON_INVALID_OFFERS, "task needs %v, but the agent lends only %v now, of which tasks already use %v", revocable, a.inventory.Revocable, a.inventory.RevocableUsed())
+		return dropTask(e.Framework, mesos.TaskStatus_REASON_INVALID_OFFERS, "task needs %v, but the agent's revocable resources are now only %v, of which tasks already use %v", revocable, a.inventory.Revocable, a.inventory.RevocableUsed())
 	}
 	for _, t := range tasks {
 		if all := t.Claim.All; !a.inventory.Has(all) {
-			return dropTask(e.Framework, mesos.TaskStatus_REASON_INVALID_OFFERS, "task needs %v, which the agent's %v do not have", all.Unallocate(), a.inventory.Total)
+			return dropTask(e.Framework, mesos.TaskStatus_REASON_INVALID_OFFERS, "task needs %v, which is not contained in the agent's resources %v", all.Unallocate(), a.inventory.Total)
 		}
 	}
 	return nil
@@ -174,7 +174,7 @@ func checkSupported(t *workload.Task) *rejection {
 	info, id := t.Info(), t.Key.Task
 	switch {
 	case !sandbox.FileName(id) || !sandbox.FileName(t.Framework.ID):
-		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "task ID %q of framework %q cannot name a directory", id, t.Framework.ID)
+		return invalidTask(mesos.TaskStatus_REASON_TASK_INVALID, "task ID %q of framework %q is not a valid directory name", id, t.Framework.ID)
 	case !t.Executor.AgentManaged():
 		return nil // a custom executor interprets the task itself
 	case info.GetCommand() == nil:

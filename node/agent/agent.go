@@ -217,7 +217,7 @@ func (a *Agent) Run(ctx context.Context) error {
 // Connected notifies the agent of a new link to the leader of the given term.
 func (a *Agent) Connected(term uint64) {
 	if err := a.checkTerm(term); err != nil {
-		a.log.Warn("leader of a past term ignored", "term", term, "err", err)
+		a.log.Warn("ignoring leader from an earlier term", "term", term, "err", err)
 		return
 	}
 	a.loop.Post(a.connected)
@@ -231,7 +231,7 @@ func (a *Agent) Disconnected() { a.loop.Post(a.disconnected) }
 // term than its link is also rejected, because accepting that term would lock out every leader of a lower term.
 func (a *Agent) Receive(m *protocol.MasterToAgent) error {
 	if seen := a.term.Load(); m.GetTerm() > seen {
-		return fmt.Errorf("agent: a message of term %d in term %d", m.GetTerm(), seen)
+		return fmt.Errorf("agent: received a message from term %d in term %d", m.GetTerm(), seen)
 	}
 	if err := a.checkTerm(m.GetTerm()); err != nil {
 		return err
@@ -277,7 +277,7 @@ func (a *Agent) handle(m *protocol.MasterToAgent) {
 	case *protocol.MasterToAgent_Heartbeat:
 		a.clusterMargins.Store(m.Heartbeat.GetMarginOffsets())
 	default:
-		a.log.Warn("unknown message of the leader ignored", "type", fmt.Sprintf("%T", m))
+		a.log.Warn("ignoring unknown message from the leader", "type", fmt.Sprintf("%T", m))
 	}
 }
 

@@ -92,7 +92,7 @@ func (c *customExecutor) volumeConflict(t *workload.Task) string {
 			}
 		}
 		if path.IsAbs(v.Target) && c.e.State >= workload.ExecutorStarting && !slices.Contains(c.e.Size.Volumes, v) {
-			return fmt.Sprintf("its volume is to be mounted at %q, but an executor that runs can be given volumes in its sandbox only", v.Target)
+			return fmt.Sprintf("cannot mount the volume at %q: a running executor can only be given volumes inside its sandbox", v.Target)
 		}
 	}
 	return ""
@@ -156,7 +156,7 @@ func (c *customExecutor) terminate(v verdict.Verdict) {
 	if c.e.Exited() || c.e.Stop != nil && c.e.Stop.Verdict != nil {
 		return
 	}
-	c.a.log.Warn("executor is ended", "framework_id", c.e.Framework.ID, "executor_id", c.e.ID, "reason", v.Message)
+	c.a.log.Warn("stopping executor", "framework_id", c.e.Framework.ID, "executor_id", c.e.ID, "reason", v.Message)
 	c.stop(0, &v)
 }
 
@@ -213,7 +213,7 @@ func (c *customExecutor) killNow() {
 			}
 		}
 		c.a.retainResources(c.e.ContainerID(), has, left)
-		c.a.executorExited(c.e, isolate.Exit{Lost: true, Message: "it was killed, but does not end: " + left.Error()})
+		c.a.executorExited(c.e, isolate.Exit{Lost: true, Message: "it was killed, but has not exited: " + left.Error()})
 	})
 }
 
@@ -307,7 +307,7 @@ func (c *customExecutor) RecoverExecutor(rebooted bool) {
 	case rebooted:
 		a.terminateExecutor(e, verdict.MachineRestarted(), isolate.Exit{Lost: true})
 	case c.session == unsubscribed && !e.Live():
-		a.executorExited(e, isolate.Exit{Lost: true, Message: "it was not needed any more"})
+		a.executorExited(e, isolate.Exit{Lost: true, Message: "it was no longer needed"})
 	default:
 		a.inventory.Take(e.Claim)
 		for _, t := range e.Sorted() {
@@ -360,11 +360,11 @@ func (c *customExecutor) reattached(s isolate.Status, measured bool, err error) 
 		return
 	}
 	if errors.Is(err, isolate.ErrUnknownContainer) {
-		c.a.executorExited(c.e, isolate.Exit{Lost: true, Message: "its container was gone when the agent came back"})
+		c.a.executorExited(c.e, isolate.Exit{Lost: true, Message: "its container no longer existed when the agent restarted"})
 		return
 	}
 	if err != nil { // the container may still be running; Wait will report its exit
-		c.a.log.Warn("status of a container is not known", "container_id", c.e.ContainerID(), "err", err)
+		c.a.log.Warn("failed to get container status", "container_id", c.e.ContainerID(), "err", err)
 	}
 	c.attached(s, measured, c.a.cfg.Reregistration, verdict.ByAgent(verdict.Gone(c.e.Framework.Info), mesos.TaskStatus_REASON_EXECUTOR_REREGISTRATION_TIMEOUT,
 		"Executor did not reregister within "+mesos.FormatDuration(c.a.cfg.Reregistration)))

@@ -41,7 +41,7 @@ func (a *Agent) markDiskDead() {
 		return
 	}
 	a.diskDead = true
-	a.log.Warn("the disk takes no writes: what becomes of tasks is told without being written down", "directory", a.cfg.Dir, "err", a.journalErr)
+	a.log.Warn("disk is not writable; sending task status updates without checkpointing them", "directory", a.cfg.Dir, "err", a.journalErr)
 	for _, t := range a.work.Sorted() {
 		if t.Delivery.Acknowledged {
 			a.advanceWithoutCheckpoint(t)

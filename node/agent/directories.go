@@ -54,7 +54,7 @@ func (a *Agent) sandboxDir(e *workload.Executor, container string) string {
 // freeDiskSpace deletes all unused data, including finished sandboxes of any age. It runs in a job.
 func (a *Agent) freeDiskSpace(ctx context.Context) {
 	if err := a.cfg.Disk.Spare(ctx, true); err != nil {
-		a.log.Warn("no room on the disk, and what nobody needs remains", "err", err)
+		a.log.Warn("disk is full and unused files could not be removed", "err", err)
 	}
 	a.collector.MakeRoom(ctx)
 }

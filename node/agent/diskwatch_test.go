@@ -114,7 +114,7 @@ func TestTooDeepTreeExceedsQuota(t *testing.T) {
 		}
 		time.Sleep(16 * time.Second)
 		r.settle()
-		if s := r.last("t"); !strings.Contains(s.GetMessage(), "cannot be measured: directories are more than 256 deep") {
+		if s := r.last("t"); !strings.Contains(s.GetMessage(), "cannot be measured: directories are nested more than 256 levels deep") {
 			t.Errorf("%v", s)
 		}
 	})
@@ -153,7 +153,7 @@ func TestDiskReserveKillsLargestExcessFirst(t *testing.T) {
 		free.Store(9 << 20)
 		time.Sleep(6 * time.Second)
 		expect("worst")
-		if m := r.last("worst").GetMessage(); !strings.Contains(m, "nearly full (9 MB are free), and this container has 5 MB on it, where it was allocated 0 MB") {
+		if m := r.last("worst").GetMessage(); !strings.Contains(m, "nearly full (9 MB are free), and this container uses 5 MB but was allocated 0 MB") {
 			t.Errorf("told %q", m)
 		}
 		time.Sleep(time.Minute)

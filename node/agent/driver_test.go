@@ -143,7 +143,7 @@ func TestStuckContainerTimesOutAndKeepsResources(t *testing.T) {
 		r.readyWith(&flaky{Driver: r.driver, ignoreSignals: true, destroy: 12}, nil)
 		defer func() {
 			r.end()
-			if n := strings.Count(log.String(), "cannot be destroyed yet"); n != 1 {
+			if n := strings.Count(log.String(), "failed to destroy container"); n != 1 {
 				t.Errorf("that it cannot be destroyed is logged %d times", n)
 			}
 		}()
@@ -158,7 +158,7 @@ func TestStuckContainerTimesOutAndKeepsResources(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		r.settle()
 		r.wantStates("stuck", starting, runs, wasKilled)
-		if m := r.last("stuck").GetMessage(); m != "Command was killed, but does not end: not now" {
+		if m := r.last("stuck").GetMessage(); m != "Command was killed, but has not exited: not now" {
 			t.Errorf("told %q", m)
 		}
 		r.launch(f, needs(command("early"), "cpus:3;mem:64"))

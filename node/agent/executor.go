@@ -92,7 +92,7 @@ func (a *Agent) checkNewExecutor(e *workload.Executor) *rejection {
 	}
 	switch {
 	case !sandbox.FileName(e.ID):
-		return bad("executor ID %q cannot name a directory", e.ID)
+		return bad("executor ID %q is not a valid directory name", e.ID)
 	case e.AgentManaged() && info.GetContainer().GetTtyInfo() != nil:
 		return bad("a default executor cannot have a terminal")
 	case e.AgentManaged():
@@ -101,15 +101,15 @@ func (a *Agent) checkNewExecutor(e *workload.Executor) *rejection {
 	case spec.Unusable(info.GetCommand()) != "":
 		return bad("%s", spec.Unusable(info.GetCommand()))
 	case isolate.OwnNetwork(info.GetContainer()) && isLoopback(a.cfg.Local):
-		return bad("executor %q asks for a network of its own, from where it cannot reach this agent's API at %s: "+
-			"the agent must be told to listen elsewhere (agent_api)", e.ID, a.cfg.Local)
+		return bad("executor %q requests its own network, from which it cannot reach this agent's API at %s: "+
+			"configure the agent to listen on another address (agent_api)", e.ID, a.cfg.Local)
 	}
 	var err error
 	if e.Claim, err = inventory.NewClaim(a.cfg.Dir, "executor", info.GetResources()); err != nil {
 		return bad("%v", err)
 	}
 	if all := e.Claim.All; !a.inventory.Has(all) {
-		return dropTask(e.Framework, mesos.TaskStatus_REASON_INVALID_OFFERS, "executor needs %v, which the agent's %v do not have", all.Unallocate(), a.inventory.Total)
+		return dropTask(e.Framework, mesos.TaskStatus_REASON_INVALID_OFFERS, "executor needs %v, which is not contained in the agent's resources %v", all.Unallocate(), a.inventory.Total)
 	}
 	return nil
 }

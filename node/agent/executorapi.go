@@ -25,8 +25,8 @@ var (
 	ErrUnknownFramework = errors.New("Framework cannot be found")  //lint:ignore ST1005 clients expect this exact Mesos message
 	ErrUnknownExecutor  = errors.New("Executor cannot be found")   //lint:ignore ST1005 likewise
 	ErrNotSubscribed    = errors.New("Executor is not subscribed") //lint:ignore ST1005 likewise
-	ErrOtherExecutor    = errors.New("the token is another executor's")
-	ErrUnheard          = errors.New("too many updates of the task wait to be acknowledged by its framework")
+	ErrOtherExecutor    = errors.New("the token belongs to another executor")
+	ErrUnheard          = errors.New("too many status updates for the task are waiting for the framework's acknowledgement")
 )
 
 // Subscribe opens an executor's event stream. token is the executor's authentication token, or "" if authentication is
@@ -232,7 +232,7 @@ func (c *customExecutor) update(s *mesos.TaskStatus) error {
 	a := c.a
 	t := c.e.Tasks[checkpoint.Key{Framework: c.e.Framework.ID, Task: s.GetTaskId().GetValue()}]
 	if t == nil {
-		a.log.Debug("status of a task that is over, or never was the executor's, ignored",
+		a.log.Debug("ignoring status update for a task that has finished or does not belong to the executor",
 			"framework_id", c.e.Framework.ID, "executor_id", c.e.ID, "task_id", s.GetTaskId().GetValue())
 		c.events.Acknowledge(s)
 		return nil
@@ -250,7 +250,7 @@ func (c *customExecutor) update(s *mesos.TaskStatus) error {
 		return nil
 	}
 	if t.Phase != workload.Running {
-		a.log.Warn("status of a task that has ended, or was not given to the executor, ignored", "framework_id", c.e.Framework.ID,
+		a.log.Warn("ignoring status update for a task that has terminated or was not delivered to the executor", "framework_id", c.e.Framework.ID,
 			"executor_id", c.e.ID, "task_id", t.Key.Task, "state", s.GetState().String())
 		c.events.Acknowledge(s)
 		return nil
@@ -275,7 +275,7 @@ func (c *customExecutor) update(s *mesos.TaskStatus) error {
 // forward sends the framework a message. Delivery is best effort.
 func (c *customExecutor) forward(data []byte) {
 	if !c.a.link.Registered || c.e.Framework.Shutdown {
-		c.a.log.Debug("message of an executor dropped", "framework_id", c.e.Framework.ID, "executor_id", c.e.ID)
+		c.a.log.Debug("dropping message from executor", "framework_id", c.e.Framework.ID, "executor_id", c.e.ID)
 		return
 	}
 	c.a.link.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_ExecutorMessage{ExecutorMessage: &protocol.ExecutorMessage{
@@ -291,7 +291,7 @@ const maxStatus = 3 << 20
 func (c *customExecutor) fillStatus(t *workload.Task, s *mesos.TaskStatus) *mesos.TaskStatus {
 	if size := proto.Size(s); size > maxStatus {
 		s = &mesos.TaskStatus{TaskId: s.TaskId, State: s.State, Uuid: s.Uuid, Timestamp: s.Timestamp, Reason: s.Reason, Healthy: s.Healthy,
-			Message: proto.String(fmt.Sprintf("The executor's update had %d bytes, and an agent takes %d: its data, message and labels are left out", size, maxStatus))}
+			Message: proto.String(fmt.Sprintf("The executor's update was %d bytes, over the agent's limit of %d: its data, message and labels were dropped", size, maxStatus))}
 	} else {
 		s = proto.CloneOf(s)
 	}
@@ -329,7 +329,7 @@ func (c *customExecutor) closeStream() {
 // Message forwards a framework message to the executor. The message is dropped if the executor is disconnected.
 func (c *customExecutor) Message(data []byte) {
 	if c.events == nil || c.e.Stop != nil {
-		c.a.log.Debug("message to an executor that is not connected dropped", "framework_id", c.e.Framework.ID, "executor_id", c.e.ID)
+		c.a.log.Debug("dropping message to disconnected executor", "framework_id", c.e.Framework.ID, "executor_id", c.e.ID)
 		return
 	}
 	c.events.Message(data)

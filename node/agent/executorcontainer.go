@@ -81,7 +81,7 @@ func (a *Agent) resizeExecutor(e *workload.Executor, then func()) bool {
 			a.loop.Post(func() {
 				e.Resizing, e.Size = false, want
 				if err != nil && e.Running() {
-					a.log.Warn("container does not get what it is to have", "container_id", e.ContainerID(), "err", err)
+					a.log.Warn("failed to update container resources", "container_id", e.ContainerID(), "err", err)
 					a.dropWaitingTasks(e, err)
 				}
 				then()

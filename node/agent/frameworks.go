@@ -82,5 +82,5 @@ func (a *Agent) frameworkMessage(m *protocol.FrameworkMessage) {
 		return
 	}
 	a.counts.ToNobody.Add(1)
-	a.log.Debug("message to an executor dropped", "framework_id", m.GetFrameworkId().GetValue(), "executor_id", m.GetExecutorId().GetValue())
+	a.log.Debug("dropping message to executor", "framework_id", m.GetFrameworkId().GetValue(), "executor_id", m.GetExecutorId().GetValue())
 }

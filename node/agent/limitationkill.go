@@ -100,9 +100,9 @@ func (a limitedContainers) SetDiskFull(full bool) {
 	}
 	a.diskFull = full
 	if full {
-		a.log.Warn("disk is full: this agent is not offered until there is room", "directory", a.cfg.Dir)
+		a.log.Warn("disk is full; this agent's resources are not offered until space is freed", "directory", a.cfg.Dir)
 	} else {
-		a.log.Info("there is room on the disk again", "directory", a.cfg.Dir)
+		a.log.Info("disk has free space again", "directory", a.cfg.Dir)
 	}
 	a.reportCapacityChange()
 }

@@ -294,7 +294,7 @@ func TestTaskGetsItsVolumesAndWaitsForThem(t *testing.T) {
 		task.Resources = append(task.Resources, v)
 		r.launch(frameworkInfo(), task)
 		r.settle()
-		if s := r.last("t2"); s.GetState() != mesos.TaskState_TASK_LOST || !strings.Contains(s.GetMessage(), "do not have") {
+		if s := r.last("t2"); s.GetState() != mesos.TaskState_TASK_LOST || !strings.Contains(s.GetMessage(), "is not contained in") {
 			t.Errorf("%v", s)
 		}
 		r.end()
@@ -493,7 +493,7 @@ func TestChangedResourcesMustCoverReservations(t *testing.T) {
 		r.end()
 		cfg := r.cfg
 		cfg.Resources = "cpus:2;mem:100;disk:500;ports:[1-2]"
-		if _, err := New(cfg, r.driver, nil, r.world, r.log); err == nil || !strings.Contains(err.Error(), "has not got cpus:1") {
+		if _, err := New(cfg, r.driver, nil, r.world, r.log); err == nil || !strings.Contains(err.Error(), "which lacks cpus:1") {
 			t.Errorf("an agent with too few cpus: %v", err)
 		}
 	})

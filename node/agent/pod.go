@@ -187,5 +187,5 @@ func (p *pod) Preempt(why string) {
 
 // Message drops the message, because a default executor has no process that could receive it.
 func (p *pod) Message([]byte) {
-	p.a.log.Debug("message to a default executor dropped", "framework_id", p.e.Framework.ID, "executor_id", p.e.ID)
+	p.a.log.Debug("dropping message to default executor", "framework_id", p.e.Framework.ID, "executor_id", p.e.ID)
 }

@@ -42,7 +42,7 @@ func (a *Agent) recover() {
 		a.saveAgent() // written after the terminal updates of the previous boot's tasks, so that none is restarted
 	}
 	if len(a.work.Frameworks) > 0 {
-		a.log.Info("tasks of an earlier agent taken up", "agent_id", a.work.AgentID, "tasks", len(a.work.Tasks), "rebooted", rebooted)
+		a.log.Info("recovered tasks from the previous agent run", "agent_id", a.work.AgentID, "tasks", len(a.work.Tasks), "rebooted", rebooted)
 	}
 }
 
@@ -124,7 +124,7 @@ func (a *Agent) destroyOrphans(ids []isolate.ID) {
 	}
 	for _, id := range slices.Backward(ids) { // in reverse, so that nested containers precede their parents
 		if !owned[id] {
-			a.log.Info("container without a task is destroyed", "container_id", id)
+			a.log.Info("destroying orphaned container", "container_id", id)
 			a.destroy(supervise.Container{ID: id}, false, nil)
 		}
 	}
@@ -166,7 +166,7 @@ func (a *Agent) restart(t *workload.Task) {
 	}
 	if !a.inventory.WillFit(t.Claim.Resources, a.waitingClaims()) {
 		a.finishTask(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_INVALID_OFFERS,
-			fmt.Sprintf("task needs %v, but of the agent's %v tasks already use %v", t.Claim.Resources, a.inventory.Total, a.inventory.Used())))
+			fmt.Sprintf("task needs %v, but the agent has %v, of which tasks already use %v", t.Claim.Resources, a.inventory.Total, a.inventory.Used())))
 		return
 	}
 	a.claimOrWait(t)
@@ -195,10 +195,10 @@ func (a *Agent) reattached(t *workload.Task, s isolate.Status, measured bool, er
 	case errors.Is(err, isolate.ErrUnknownContainer) && t.Kill != nil && !t.Was(mesos.TaskState_TASK_RUNNING):
 		a.neverStarted(t)
 	case errors.Is(err, isolate.ErrUnknownContainer):
-		a.containerLost(t, "its container was gone when the agent came back")
+		a.containerLost(t, "its container no longer existed when the agent restarted")
 	default:
 		// The container may still be running. Wait will report its exit.
-		a.log.Warn("status of a container is not known", "container_id", t.ContainerID(), "err", err)
+		a.log.Warn("failed to get container status", "container_id", t.ContainerID(), "err", err)
 		a.attached(t, s, measured)
 	}
 }

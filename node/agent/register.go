@@ -144,12 +144,12 @@ func (a *Agent) handleRegistered(m *protocol.Registered) {
 	}
 	id := m.GetAgentId().GetValue()
 	if !sandbox.FileName(id) {
-		a.log.Error("leader gave the agent an ID that it cannot bear", "agent_id", id)
+		a.log.Error("leader assigned an invalid agent ID", "agent_id", id)
 		return
 	}
 	if id != a.work.AgentID {
 		if a.work.AgentID != "" {
-			a.log.Warn("leader gave the agent another ID", "agent_id", id, "before", a.work.AgentID)
+			a.log.Warn("leader assigned a different agent ID", "agent_id", id, "before", a.work.AgentID)
 		}
 		a.work.AgentID = id
 		a.saveAgent()
@@ -204,11 +204,11 @@ func (a *Agent) handleRefused(m *protocol.Refused) {
 	a.link.Registered = false
 	a.link.Refused = m.GetMessage()
 	if !m.GetGone() {
-		a.log.Error("leader refused this agent", "agent_id", a.work.AgentID, "err", m.GetMessage())
+		a.log.Error("leader rejected this agent", "agent_id", a.work.AgentID, "err", m.GetMessage())
 		a.publishLink()
 		return
 	}
-	a.log.Error("this agent was marked gone: its tasks are ended and its ID is forgotten", "agent_id", a.work.AgentID, "err", m.GetMessage())
+	a.log.Error("this agent was marked gone; killing its tasks and discarding its ID", "agent_id", a.work.AgentID, "err", m.GetMessage())
 	a.publishLink()
 	a.purging = true
 	for _, e := range a.work.Executors() {

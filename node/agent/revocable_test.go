@@ -31,7 +31,7 @@ func TestRevocableTaskMustFitThePool(t *testing.T) {
 		defer r.end()
 		f := frameworkInfo(mesos.FrameworkInfo_Capability_PARTITION_AWARE)
 		r.launch(f, revocableTask("early", "1"))
-		if s := r.last("early"); s.GetState() != mesos.TaskState_TASK_DROPPED || !strings.Contains(s.GetMessage(), "lends only {} now") {
+		if s := r.last("early"); s.GetState() != mesos.TaskState_TASK_DROPPED || !strings.Contains(s.GetMessage(), "are now only {}") {
 			t.Errorf("nothing is lent: %v", s)
 		}
 		r.agent.SetRevocable(revocable("cpus{REV}:1.5"))

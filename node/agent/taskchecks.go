@@ -23,7 +23,7 @@ func (a *Agent) beginChecks(t *workload.Task, resumed bool) {
 	a.prober.Begin(&t.Checks, t.Key.Framework, t.Info(), target, container.Started, resumed, func(about mesos.TaskStatus_Reason) {
 		isHealthCheck := about == mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED
 		if isHealthCheck && t.Checks.Why != "" {
-			a.log.Info("task is not healthy", "framework_id", t.Key.Framework, "task_id", t.Key.Task, "why", t.Checks.Why)
+			a.log.Info("task is unhealthy", "framework_id", t.Key.Framework, "task_id", t.Key.Task, "why", t.Checks.Why)
 		}
 		a.reportChecks(t, about)
 		if isHealthCheck && t.Checks.Fatal(t.Info()) {

@@ -81,7 +81,7 @@ func (a *Agent) persistKill(t *workload.Task, write func(func(error), ...*checkp
 	writeTimeout := a.loop.After(deadDiskTimeout, proceed)
 	write(func(err error) {
 		if err != nil {
-			a.log.Warn("kill not checkpointed", "framework_id", t.Key.Framework, "task_id", t.Key.Task, "err", err)
+			a.log.Warn("failed to checkpoint task kill", "framework_id", t.Key.Framework, "task_id", t.Key.Task, "err", err)
 		}
 		writeTimeout.Stop()
 		a.loop.Post(proceed)
@@ -158,6 +158,6 @@ func (a *Agent) killNow(t *workload.Task) {
 				return
 			}
 			a.retainResources(t.ContainerID(), t.Info().GetResources(), left)
-			a.finishTask(t, t.Killed(fmt.Sprintf("Command was killed, but does not end: %v", left)))
+			a.finishTask(t, t.Killed(fmt.Sprintf("Command was killed, but has not exited: %v", left)))
 		})
 }

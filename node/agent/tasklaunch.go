@@ -119,7 +119,7 @@ func (a *Agent) startOrWait(t *workload.Task) {
 	default:
 		t.Enter(workload.WaitingForResources)
 		if !a.failIfImpossible(t) {
-			a.log.Info("task waits for its volumes, or for resources of a removed framework", "framework_id", t.Key.Framework, "task_id", t.Key.Task)
+			a.log.Info("task is waiting for its volumes, or for a removed framework's resources to be released", "framework_id", t.Key.Framework, "task_id", t.Key.Task)
 		}
 	}
 }
@@ -150,7 +150,7 @@ func (a *Agent) failIfImpossible(t *workload.Task) bool {
 		return true
 	}
 	a.finishTask(t, verdict.ByAgent(verdict.Dropped(t.Framework.Info), mesos.TaskStatus_REASON_INVALID_OFFERS,
-		fmt.Sprintf("task needs %v, which the agent's %v do not have", needs.Unallocate(), a.inventory.Total)))
+		fmt.Sprintf("task needs %v, which is not contained in the agent's resources %v", needs.Unallocate(), a.inventory.Total)))
 	return true
 }
 
@@ -172,7 +172,7 @@ func (a *Agent) start(t *workload.Task) {
 			return err
 		}
 		if err := sandbox.LinkTask(*spec, t.Key.Task); err != nil {
-			a.log.Warn("sandbox cannot be found by its task's ID", "task_id", t.Key.Task, "err", err)
+			a.log.Warn("failed to link sandbox by task ID", "task_id", t.Key.Task, "err", err)
 		}
 		return nil
 	}, func(s isolate.Status, measured bool, err error) { a.startDone(t, s, measured, err) })

@@ -203,12 +203,12 @@ func TestInvalidTasksAreRejected(t *testing.T) {
 		{"too much", frameworkInfo(), func(i *mesos.TaskInfo) { needs(i, "cpus:5") }, nil, lost, "already use"},
 		{"too much, partition aware", frameworkInfo(aware), func(i *mesos.TaskInfo) { needs(i, "ports:[1-2]") }, nil, drop, "already use"},
 		{"another agent", frameworkInfo(), func(i *mesos.TaskInfo) { i.AgentId = &mesos.AgentID{Value: proto.String("S9")} }, nil, lost, "S9"},
-		{"group", frameworkInfo(), func(*mesos.TaskInfo) {}, group, erroneous, "cannot name a directory"},
+		{"group", frameworkInfo(), func(*mesos.TaskInfo) {}, group, erroneous, "is not a valid directory name"},
 		{"executor", frameworkInfo(), func(i *mesos.TaskInfo) { i.Executor, i.Command = bare, nil }, nil, erroneous, "no command"},
 		{"nothing to run", frameworkInfo(), func(i *mesos.TaskInfo) { i.Command = nil }, nil, erroneous, "neither"},
 		{"health check", frameworkInfo(), func(i *mesos.TaskInfo) {
 			i.HealthCheck = &mesos.HealthCheck{Command: &mesos.CommandInfo{Environment: &mesos.Environment{Variables: []*mesos.Environment_Variable{{Name: proto.String("A=")}}}}}
-		}, nil, erroneous, `health check: "A=" cannot name`},
+		}, nil, erroneous, `health check: "A=" is not a valid`},
 		{"check", frameworkInfo(), func(i *mesos.TaskInfo) {
 			i.Check = &mesos.CheckInfo{Command: &mesos.CheckInfo_Command{Command: &mesos.CommandInfo{Environment: &mesos.Environment{Variables: []*mesos.Environment_Variable{
 				{Name: proto.String("S"), Type: mesos.Environment_Variable_SECRET.Enum()}}}}}}

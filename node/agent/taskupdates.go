@@ -39,7 +39,7 @@ func (a *Agent) onUpdatePersisted(t *workload.Task, u *workload.Update) func(err
 			return
 		}
 		// This happens only if the agent is stopping or the record can never be written.
-		a.log.Error("status update not checkpointed", "framework_id", t.Key.Framework, "task_id", t.Key.Task,
+		a.log.Error("failed to checkpoint status update", "framework_id", t.Key.Framework, "task_id", t.Key.Task,
 			"state", u.Status.GetState().String(), "err", err)
 	}
 }
@@ -107,7 +107,7 @@ func (a *Agent) acknowledge(m *protocol.Acknowledge) {
 	}
 	u := t.Updates[t.Acked]
 	if !a.canSend(u) || !bytes.Equal(u.Status.GetUuid(), m.GetUuid()) {
-		a.log.Debug("acknowledgement of another update ignored", "framework_id", t.Key.Framework, "task_id", t.Key.Task)
+		a.log.Debug("ignoring acknowledgement of a different status update", "framework_id", t.Key.Framework, "task_id", t.Key.Task)
 		return
 	}
 	if u.Status.GetState().Terminal() {

@@ -7,7 +7,7 @@ func (a *Agent) checkTerm(term uint64) error {
 	for {
 		seen := a.term.Load()
 		if term < seen {
-			return fmt.Errorf("agent: term %d, but %d was heard of: %w", term, seen, ErrStaleTerm)
+			return fmt.Errorf("agent: term %d is older than the known term %d: %w", term, seen, ErrStaleTerm)
 		}
 		if term == seen || a.term.CompareAndSwap(seen, term) {
 			return nil

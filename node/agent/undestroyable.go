@@ -91,7 +91,7 @@ func (a *Agent) restoreLeftovers(all map[string]*checkpoint.Lingering) {
 			a.persistLeftover(id, inventory.Leftover{})
 			continue
 		}
-		a.inventory.SetLeftover(id, inventory.Leftover{Has: has, Why: cmp.Or(l.GetReason(), "it does not end")})
+		a.inventory.SetLeftover(id, inventory.Leftover{Has: has, Why: cmp.Or(l.GetReason(), "it has not exited")})
 	}
 }
 

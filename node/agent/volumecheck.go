@@ -58,7 +58,7 @@ func (a *Agent) AcceptVolume(name string) (dir string, err error) {
 	if dir, err = a.volumes.Accept(name); err != nil {
 		return "", err
 	}
-	a.log.Warn("operator accepted the present directory of a volume or disk", "name", name, "dir", dir)
+	a.log.Warn("operator accepted the current directory of a volume or disk", "name", name, "dir", dir)
 	a.volumes.Check()
 	return dir, nil
 }

@@ -221,7 +221,7 @@ func (s *Containers) admit(call *agentv1.Call_LaunchContainer, session bool) (*c
 		case !parent.Running:
 			return nil, fmt.Errorf("%w: Parent container %s is not running", ErrLaunch, id.GetParent().Path())
 		case len(live) >= MaxNested:
-			return nil, fmt.Errorf("%w: %d containers run in %s already", ErrLaunch, MaxNested, id.Chain()[0])
+			return nil, fmt.Errorf("%w: %d containers are already running in %s", ErrLaunch, MaxNested, id.Chain()[0])
 		}
 		directory, user = sandbox.Nested(parent.Directory, id.GetValue()), parent.User
 	}
@@ -302,7 +302,7 @@ func (s *Containers) exited(c *container, exit isolate.Exit, err error) {
 	}
 	s.Journal.Append(func(err error) {
 		if err != nil {
-			s.Log.Error("end of a container not checkpointed", "container_id", c.path, "err", err)
+			s.Log.Error("failed to checkpoint container exit", "container_id", c.path, "err", err)
 		}
 		s.Loop.Post(finish)
 	}, &checkpoint.Record{Record: &checkpoint.Record_ContainerEnded{ContainerEnded: &checkpoint.ContainerEnded{
@@ -338,7 +338,7 @@ func (s *Containers) EndWithin(path string) {
 
 var (
 	errKilled      = errors.New("container was killed")
-	errParentEnded = errors.New("the container that it is nested in has ended")
+	errParentEnded = errors.New("its parent container has exited")
 )
 
 // ForgetWithin deletes the records of the containers nested in a top-level container that has been removed.

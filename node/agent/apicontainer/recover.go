@@ -45,7 +45,7 @@ func (s *Containers) reattach(c *container) {
 			s.attached(c, status, measured)
 			return
 		}
-		s.exited(c, isolate.Exit{Lost: true, Message: "container was gone when the agent came back"}, nil)
+		s.exited(c, isolate.Exit{Lost: true, Message: "container no longer existed when the agent restarted"}, nil)
 	})
 }
 

@@ -14,14 +14,14 @@ const writeTimeout = 10 * time.Second
 
 func (j *Journal) recordFailure(err error) {
 	if j.failing == nil {
-		j.log.Error("journal cannot be written; tasks are not started until it can", "path", j.path, "err", err)
+		j.log.Error("failed to write journal; no tasks will start until it is writable", "path", j.path, "err", err)
 	}
 	j.failing = err
 	j.setHealth(0, err) // on every failure, because the cause can change from a full disk to a dead one
 }
 
 func (j *Journal) recordRecovery() {
-	j.log.Info("journal is written again", "path", j.path)
+	j.log.Info("journal is writable again", "path", j.path)
 	j.failing = nil
 	j.setHealth(0, nil)
 }

@@ -35,7 +35,7 @@ func appendFrame(b []byte, r *Record) ([]byte, error) {
 	}
 	body := b[start+headSize:]
 	if len(body) > maxRecord {
-		return b[:start], fmt.Errorf("encode record: %d bytes are more than %d", len(body), maxRecord)
+		return b[:start], fmt.Errorf("encode record: size of %d bytes exceeds the limit of %d", len(body), maxRecord)
 	}
 	binary.LittleEndian.PutUint32(b[start:], uint32(len(body)))
 	binary.LittleEndian.PutUint32(b[start+4:], crc32.Checksum(body, castagnoli))
@@ -49,7 +49,7 @@ func replay(b []byte, s *State) (good int, err error) {
 		return 0, nil
 	}
 	if string(b[:min(len(b), len(magic))]) != magic {
-		return 0, fmt.Errorf("no journal of muster: %w", ErrCorrupt)
+		return 0, fmt.Errorf("not a muster journal: %w", ErrCorrupt)
 	}
 	good = len(magic)
 	for {

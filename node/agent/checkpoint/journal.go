@@ -106,7 +106,7 @@ func (j *Journal) load() error {
 		return err
 	}
 	if torn := b[good:]; len(torn) > 0 {
-		j.log.Warn("journal ends in a torn write", "path", j.path, "bytes", len(torn), "kept_in", j.path+".torn")
+		j.log.Warn("journal ends with an incomplete write", "path", j.path, "bytes", len(torn), "kept_in", j.path+".torn")
 		if err := replaceFile(j.path+".torn", torn); err != nil {
 			return err
 		}

@@ -36,7 +36,7 @@ func (j *Journal) reserveSpace() bool {
 	}
 	want := j.size + reserve + maxBatch
 	if err := j.file.Reserve(want); err != nil {
-		j.recordFailure(fmt.Errorf("set disk space aside: %w", err))
+		j.recordFailure(fmt.Errorf("reserve disk space: %w", err))
 		return false
 	}
 	j.reserved = want
@@ -128,7 +128,7 @@ func (j *Journal) commit(b []byte) error {
 			back = j.file.Sync()
 		}
 		if back != nil {
-			err = fmt.Errorf("%w; and cut off what was written: %w", err, back)
+			err = fmt.Errorf("%w; truncate the partial write: %w", err, back)
 		}
 		return err
 	}
@@ -145,14 +145,14 @@ func (j *Journal) compact() {
 	for _, r := range j.state.Records() {
 		var err error
 		if b, err = appendFrame(b, r); err != nil {
-			j.log.Error("journal cannot be compacted", "path", j.path, "err", err)
+			j.log.Error("failed to compact journal", "path", j.path, "err", err)
 			j.compacted = j.size
 			return
 		}
 	}
 	f, err := putFile(j.path, b)
 	if err != nil {
-		j.log.Warn("journal cannot be compacted", "path", j.path, "err", err)
+		j.log.Warn("failed to compact journal", "path", j.path, "err", err)
 		j.compacted = j.size // retry after the journal has doubled again
 		return
 	}
@@ -160,7 +160,7 @@ func (j *Journal) compact() {
 	j.useFile(f, int64(len(b)))
 	j.renamed = true
 	if err := old.Close(); err != nil {
-		j.log.Warn("old journal cannot be closed", "err", err)
+		j.log.Warn("failed to close old journal", "err", err)
 	}
 }
 

@@ -80,7 +80,7 @@ func (p *Prober) Begin(c *Checks, framework string, task *mesos.TaskInfo, target
 						notify(mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED)
 						return
 					}
-					p.log.Info("task is not healthy", "framework_id", framework, "task_id", task.GetTaskId().GetValue(),
+					p.log.Info("task is unhealthy", "framework_id", framework, "task_id", task.GetTaskId().GetValue(),
 						"why", c.Why)
 					c.Why = "" // keep it out of the updates of a general check
 				})
@@ -111,7 +111,7 @@ func (p *Prober) probe(ctx context.Context, plan check.Plan, turn check.Turn, ta
 			if !errors.Is(err, check.ErrUnavailable) || ctx.Err() != nil { // a timeout counts as a result
 				unavailable = 0
 			} else if unavailable++; unavailable == 2 { // a single failure is normal when the container exits
-				p.log.Warn("container cannot be probed, and nothing is told of it", "container_id", target.ID, "err", err)
+				p.log.Warn("failed to probe container; no check result will be reported", "container_id", target.ID, "err", err)
 			}
 			return s, err
 		}, func(s *mesos.CheckStatusInfo, err error) {

@@ -54,7 +54,7 @@ func (l *Link) Send(m *protocol.AgentToMaster) bool {
 		return false
 	}
 	if err := l.uplink.Send(m); err != nil {
-		l.log.Debug("message not taken by the link", "type", fmt.Sprintf("%T", m.GetMessage()), "err", err)
+		l.log.Debug("failed to send message to the leader", "type", fmt.Sprintf("%T", m.GetMessage()), "err", err)
 		return false
 	}
 	return true

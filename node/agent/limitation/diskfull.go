@@ -63,10 +63,10 @@ func Largest(measured []*Allotment, disk Room, fileShare int64) *Excess {
 	if worst == nil || worst.used-worst.Limit < disk.Size/100 {
 		return nil
 	}
-	why := fmt.Sprintf("The node's disk is nearly full (%d MB are free), and this container has %d MB on it, where it was allocated %d MB",
+	why := fmt.Sprintf("The node's disk is nearly full (%d MB are free), and this container uses %d MB but was allocated %d MB",
 		disk.Free>>20, worst.used>>20, worst.Limit>>20)
 	if fileShare > 0 {
-		why += fmt.Sprintf("; the disk lacks inodes, so each file counts as %d KB", fileShare>>10)
+		why += fmt.Sprintf("; the disk is low on inodes, so each file counts as %d KB", fileShare>>10)
 	}
 	x := worst.excess(why)
 	return &x

@@ -189,7 +189,7 @@ func (m *Allotment) measure(ctx context.Context, least int64, log *slog.Logger) 
 			continue
 		}
 		if err != nil {
-			log.Debug("what a directory holds is not all known", "directory", dir, "err", err)
+			log.Debug("failed to measure the full disk usage of a directory", "directory", dir, "err", err)
 		}
 		m.used, m.tooDeep, m.bounded = m.used+used, m.tooDeep || errors.Is(err, errTooDeep), false
 	}

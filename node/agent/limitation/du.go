@@ -11,7 +11,7 @@ import (
 // maxDepth is the maximum directory depth that is measured. Each level holds a file descriptor.
 const maxDepth = 256
 
-var errTooDeep = fmt.Errorf("directories are more than %d deep", maxDepth)
+var errTooDeep = fmt.Errorf("directories are nested more than %d levels deep", maxDepth)
 
 // usageOf returns the bytes that the files under dir occupy. It does not follow symbolic links or cross file systems.
 // It counts hard-linked files once, and every file as at least least bytes. On error it returns the partial sum. It

@@ -110,7 +110,7 @@ func (w *Watcher) watchPorts() {
 			found, err := w.Ports.Listeners(dirs)
 			w.Loop.Post(func() {
 				if err != nil {
-					w.Log.Warn("what tasks listen on is not known", "err", err)
+					w.Log.Warn("failed to list the ports that tasks listen on", "err", err)
 				}
 				w.enforcePorts(found, before)
 				w.watchPorts()
@@ -161,7 +161,7 @@ func (w *Watcher) watchReserve(next time.Time) {
 				err = w.Disk.SpareRetained(w.Loop.Context())
 			}
 			if err != nil && w.Loop.Context().Err() == nil {
-				w.Log.Warn("disk is nearly full, and what nobody needs remains", "err", err)
+				w.Log.Warn("disk is nearly full and unused files could not be removed", "err", err)
 			}
 			w.Loop.Post(func() { w.Containers.Sweep(func() { w.killIfStillFull(next) }) })
 		})
@@ -199,7 +199,7 @@ func (w *Watcher) killLargest(x *Excess) time.Duration {
 	if x == nil {
 		return 12 * reserveInterval // measuring is expensive, and tasks are not the cause
 	}
-	w.Log.Warn("disk is nearly full: the container with the most on it that it was not allocated is ended", "container_id", x.Container, "reason", x.Message)
+	w.Log.Warn("disk is nearly full; killing the container that most exceeds its disk allocation", "container_id", x.Container, "reason", x.Message)
 	w.Containers.End(*x)
 	w.evictRetainedAt = time.Now().Add(w.Patience + retainedGrace)
 	return w.Patience

@@ -23,7 +23,7 @@ func Attributes(text string) ([]*mesos.Attribute, error) {
 		name, value, ok := strings.Cut(one, ":")
 		name, value = strings.TrimSpace(name), strings.TrimSpace(value)
 		if !ok || name == "" || value == "" {
-			return nil, fmt.Errorf("agent: attribute %q is not name:value", one)
+			return nil, fmt.Errorf("agent: invalid attribute %q: expected name:value", one)
 		}
 		a, err := parseAttribute(name, value)
 		if err != nil {

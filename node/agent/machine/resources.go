@@ -88,9 +88,9 @@ func leaveToSystem(total, kept uint64) uint64 {
 func validateConfigured(s resource.Set) error {
 	switch made := s.Converted(); {
 	case !made.Empty():
-		return fmt.Errorf("%s: dynamic reservations and persistent volumes are made by operations, not by settings", made)
+		return fmt.Errorf("%s: dynamic reservations and persistent volumes must be created by operations, not in settings", made)
 	case !s.Revocable().Empty():
-		return fmt.Errorf("%s: what is revocable is measured, not set", s.Revocable())
+		return fmt.Errorf("%s: revocable resources are estimated from usage and cannot be configured", s.Revocable())
 	case len(s.AllocatedRoles()) > 0:
 		return fmt.Errorf("allocation_info must not be set")
 	case s.Scalar("gpus")%resource.Milli != 0:
@@ -139,8 +139,8 @@ func WithOperations(own resource.Set, made []*mesos.Resource) (resource.Set, err
 	}
 	from := set.Original()
 	if !own.Contains(from) {
-		return resource.Set{}, fmt.Errorf("agent: reservations and volumes that were made here (%s) do not fit the resources any more: they need %s of %s, "+
-			"which has not got %s. Set resources that have it, or start with the former ones and unreserve and destroy first",
+		return resource.Set{}, fmt.Errorf("agent: existing reservations and volumes (%s) no longer fit the configured resources: they need %s of %s, "+
+			"which lacks %s. Configure resources that include it, or restart with the previous resources and first remove the reservations and volumes",
 			set, from, own, from.Sub(own))
 	}
 	return own.Sub(from).Add(set), nil

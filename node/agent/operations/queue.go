@@ -95,7 +95,7 @@ func (q *Queue) Apply(m *protocol.ApplyOperation, agentID string, gone bool) {
 		err = fmt.Errorf("the agent was marked gone")
 	}
 	if err != nil {
-		q.Log.Error("operation cannot be applied", "operation", m.GetInfo().GetType().String(), "err", err)
+		q.Log.Error("failed to apply operation", "operation", m.GetInfo().GetType().String(), "err", err)
 		q.drop(m.GetOperationUuid(), err.Error())
 		return
 	}
@@ -244,7 +244,7 @@ func (q *Queue) destroyed(o *operation, err error) {
 		q.finish(o)
 		return
 	}
-	q.Log.Error("volume cannot be removed yet", "operation_id", o.msg.GetInfo().GetId().GetValue(), "err", err)
+	q.Log.Error("failed to remove volume, will retry", "operation_id", o.msg.GetInfo().GetId().GetValue(), "err", err)
 	q.Loop.After(10*time.Second, func() {
 		o.begun = false
 		q.Next()
@@ -298,7 +298,7 @@ func (q *Queue) fail(o *operation, err error) {
 	q.Inventory.Total = q.Inventory.Settled
 	q.reportFailure(o, err.Error())
 	for _, next := range queue[1:] {
-		q.enqueue(next, "an operation before it failed: ")
+		q.enqueue(next, "an earlier operation failed: ")
 	}
 	q.publish()
 	q.Changed()

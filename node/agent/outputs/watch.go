@@ -150,5 +150,5 @@ func (w *Watch) rotate(f *watched) {
 		return
 	}
 	f.failed = true
-	w.log.Warn("output file cannot be rotated", "directory", f.dir, "file", f.name, "err", err)
+	w.log.Warn("failed to rotate output file", "directory", f.dir, "file", f.name, "err", err)
 }

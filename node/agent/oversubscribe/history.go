@@ -16,7 +16,7 @@ func (o *Oversubscriber) setAside(err error) {
 	if rerr := os.Rename(o.cfg.File, kept); rerr != nil {
 		err = errors.Join(err, rerr)
 	}
-	o.log.Warn("usage of an earlier time is not remembered, or not all; its file is set aside", "file", kept, "err", err)
+	o.log.Warn("failed to load some or all of the usage history; moving its file aside", "file", kept, "err", err)
 }
 
 // storable is state that can be saved in the history file.
@@ -45,7 +45,7 @@ func (o *Oversubscriber) save() {
 	for name, s := range o.states() {
 		text, err := s.MarshalBinary()
 		if err != nil {
-			o.warn("learned", "what was learned or lent is not kept for the next start", "what", name, "err", err)
+			o.warn("learned", "failed to save oversubscription state", "what", name, "err", err)
 			continue
 		}
 		learned[name] = text
@@ -61,7 +61,7 @@ func (o *Oversubscriber) awaitSave() {
 		return
 	}
 	if err := <-o.writing; err != nil {
-		o.warn("history", "usage is not kept for the next start", "err", err)
+		o.warn("history", "failed to save usage history", "err", err)
 	} else {
 		delete(o.warned, "history")
 	}

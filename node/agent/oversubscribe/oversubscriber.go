@@ -97,7 +97,7 @@ func (o *Oversubscriber) Run(ctx context.Context) error {
 	for name, s := range o.states() {
 		if text, ok := learned[name]; ok {
 			if err := s.UnmarshalBinary(text); err != nil {
-				o.log.Warn("what was learned or lent is not remembered", "what", name, "err", err)
+				o.log.Warn("failed to load oversubscription state", "what", name, "err", err)
 			}
 		}
 	}

@@ -59,7 +59,7 @@ func (o *Oversubscriber) protectFirm() {
 	o.protect.readTime = time.Since(began)
 	machine, merr := o.machine()
 	if err = errors.Join(err, merr); err != nil {
-		o.warn("pulse", "firm tasks are not watched, and nothing more is lent: what is used cannot be read", "err", err)
+		o.warn("pulse", "failed to read resource usage; QoS protection and further oversubscription are paused", "err", err)
 		o.withhold(true)
 		return
 	}

@@ -53,7 +53,7 @@ func (o *Oversubscriber) restrainAll(d qos.Decision) {
 		if err := failed[i]; err == nil {
 			done[t.ID] = t
 		} else if !errors.Is(err, isolate.ErrUnknownContainer) {
-			o.warn("control", "a revocable task cannot be held back", "container_id", t.ID, "err", err)
+			o.warn("control", "failed to restrict revocable task", "container_id", t.ID, "err", err)
 		}
 	}
 	for id := range o.protect.done {
@@ -102,7 +102,7 @@ func reasonFor(d qos.Decision, id string) string {
 			return a.Reason
 		}
 	}
-	return "others need what it borrowed"
+	return "other tasks need its revocable resources"
 }
 
 // logCorrection logs a QoS action and adds it to the report.
@@ -117,6 +117,6 @@ func (o *Oversubscriber) logCorrection(a qos.Action, tasks []*state.Task) {
 			c.Cause = id
 		}
 	}
-	o.log.Info("revocable tasks corrected", "action", c.Action, "task_id", c.TaskID, "framework_id", c.FrameworkID, "reason", c.Reason)
+	o.log.Info("applied QoS corrections to revocable tasks", "action", c.Action, "task_id", c.TaskID, "framework_id", c.FrameworkID, "reason", c.Reason)
 	o.published.addCorrection(c)
 }

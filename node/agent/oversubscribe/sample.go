@@ -116,7 +116,7 @@ func (o *Oversubscriber) use(t *state.Task, before map[string]reading) (use tele
 func (o *Oversubscriber) measureMachine(m *Sample) {
 	now, err := o.machine()
 	if err != nil {
-		o.warn("machine", "the machine's own use is not known: it is taken to be as before", "err", err)
+		o.warn("machine", "failed to read machine usage; using the previous sample", "err", err)
 		m.keepMachine(o.now)
 		return
 	}

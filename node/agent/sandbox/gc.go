@@ -52,7 +52,7 @@ func (c Collection) WithDefaults() Collection {
 func (c Collection) Age(dir string) (time.Duration, error) {
 	usage, err := c.Usage(dir)
 	if err != nil {
-		return 0, fmt.Errorf("use of the disk of %s: %w", dir, err)
+		return 0, fmt.Errorf("read disk usage of %s: %w", dir, err)
 	}
 	return time.Duration(float64(c.Delay) * max(0, 1-*c.Headroom-usage)), nil
 }
@@ -158,7 +158,7 @@ func (s *Sandboxes) Collect(ctx context.Context, found []Old, inUse func(path st
 		}
 		if err := s.remove(root, old.Path); err != nil {
 			c.Failed++
-			log.Warn("old sandbox is not removed", "directory", filepath.Join(s.work, old.Path), "err", err)
+			log.Warn("failed to remove old sandbox", "directory", filepath.Join(s.work, old.Path), "err", err)
 			continue
 		}
 		c.Removed++
@@ -189,7 +189,7 @@ func checkUnmounted(dir string) error {
 	}
 	for line := range strings.Lines(string(mounts)) {
 		if fields := strings.Fields(line); len(fields) > 4 && volume.Within(fields[4], dir) {
-			return fmt.Errorf("something is mounted at %s", fields[4])
+			return fmt.Errorf("%s is a mount point", fields[4])
 		}
 	}
 	return nil

@@ -52,7 +52,7 @@ func (c *Collector) Sweep(done func()) {
 	c.loop.Spawn(func() {
 		found, err := c.sandboxes.Find()
 		if err != nil {
-			c.log.Warn("old sandboxes are not all found", "err", err)
+			c.log.Warn("failed to list all old sandboxes", "err", err)
 		}
 		c.loop.Post(func() {
 			after := c.used()
@@ -80,7 +80,7 @@ func (c *Collector) remove(found []Old, inUse func(path string) bool) {
 	case err == nil:
 		c.pending.Store(all.Pending)
 	case ctx.Err() == nil:
-		c.log.Warn("old sandboxes are not removed", "err", err)
+		c.log.Warn("failed to remove old sandboxes", "err", err)
 	}
 }
 
@@ -126,7 +126,7 @@ func (c *Collector) Retire(dir string) {
 	c.retiring[inside] = true
 	c.touchPool.Do("", func() {
 		if err := c.sandboxes.touch(inside); err != nil {
-			c.log.Warn("sandbox is not dated, and may be removed early", "directory", inside, "err", err)
+			c.log.Warn("failed to update sandbox timestamp; it may be removed early", "directory", inside, "err", err)
 		}
 		c.loop.Post(func() { delete(c.retiring, inside) })
 	})

@@ -41,7 +41,7 @@ func (s *Sandboxes) Make(spec isolate.Spec, user string) error {
 // Bound sets a quota of the given size on dir if the file system supports it. 0 means no limit.
 func (s *Sandboxes) Bound(dir string, bytes int64) {
 	if err := s.disk.Bound(dir, bytes); err != nil {
-		s.log.Warn("disk is not bounded by the file system", "directory", dir, "err", err)
+		s.log.Warn("disk limit is not enforced by the file system", "directory", dir, "err", err)
 	}
 }
 
@@ -165,7 +165,7 @@ func (s *Sandboxes) chown(root *os.Root, user string, paths ...string) error {
 	}
 	for _, p := range paths {
 		if err := root.Lchown(p, uid, gid); err != nil {
-			return fmt.Errorf("give %s to user %q: %w", filepath.Join(root.Name(), p), user, err)
+			return fmt.Errorf("change owner of %s to user %q: %w", filepath.Join(root.Name(), p), user, err)
 		}
 	}
 	return nil

@@ -34,7 +34,7 @@ func WrongShares(c *mesos.ContainerInfo) string {
 		case !filepath.IsLocal(p) || first == ".":
 			return fmt.Sprintf("volume %q: sandbox_path.path %q is not a path below its parent's sandbox", target, p)
 		case first == "containers" || first == "tasks":
-			return fmt.Sprintf("volume %q: sandbox_path.path %q holds the sandboxes of other containers", target, p)
+			return fmt.Sprintf("volume %q: sandbox_path.path %q contains the sandboxes of other containers", target, p)
 		case path.Clean(target) == "." || path.Clean(target) == "/" || !path.IsAbs(target) && !filepath.IsLocal(target):
 			return fmt.Sprintf("volume: container_path %q is not a path below the sandbox or the root", target)
 		}

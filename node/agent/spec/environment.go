@@ -107,11 +107,11 @@ func Unusable(c *mesos.CommandInfo) string {
 		name := v.GetName()
 		switch {
 		case name == "" || strings.ContainsAny(name, "=\x00"):
-			return fmt.Sprintf("%q cannot name an environment variable", name)
+			return fmt.Sprintf("%q is not a valid environment variable name", name)
 		case v.GetType() == mesos.Environment_Variable_SECRET && v.GetSecret().GetValue() == nil && !secret.Refers(v):
 			return fmt.Sprintf("environment variable %s has no secret", name)
 		case strings.Contains(variable(v), "\x00"):
-			return fmt.Sprintf("environment variable %s has a value that holds a zero byte", name)
+			return fmt.Sprintf("the value of environment variable %s contains a null byte", name)
 		}
 	}
 	if _, err := (outputs.Rules{}).For(Variables(c)); err != nil {

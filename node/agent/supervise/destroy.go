@@ -18,7 +18,7 @@ const (
 func (s *Supervisor) Signal(c Container, sig syscall.Signal) {
 	s.controls.Do(c.Owner, func() {
 		if err := s.driver.Signal(c.ID, int(sig), true); err != nil && !errors.Is(err, isolate.ErrUnknownContainer) {
-			s.log.Warn("container cannot be signalled", "container_id", c.ID, "signal", int(sig), "err", err)
+			s.log.Warn("failed to signal container", "container_id", c.ID, "signal", int(sig), "err", err)
 		}
 		crash.At(crash.Signalled)
 	})
@@ -32,7 +32,7 @@ func (s *Supervisor) ForceKill(c Container, alive func() bool, setTimer func(*ti
 	s.Signal(c, syscall.SIGKILL)
 	setTimer(s.loop.After(forceAfter, func() {
 		if alive() {
-			s.log.Warn("container survived SIGKILL and is destroyed", "container_id", c.ID)
+			s.log.Warn("container survived SIGKILL, destroying it", "container_id", c.ID)
 			s.retryDestroy(c, until, alive, setTimer, gone)
 		}
 	}))
@@ -51,10 +51,10 @@ func (s *Supervisor) retryDestroy(c Container, until time.Time, alive func() boo
 			case err == nil || errors.Is(err, isolate.ErrUnknownContainer):
 				gone(nil)
 			case time.Now().After(until):
-				s.log.Error("container does not end and is given up", "container_id", c.ID, "err", err)
+				s.log.Error("container did not exit, giving up on it", "container_id", c.ID, "err", err)
 				gone(err)
 			default:
-				s.log.Error("container cannot be ended", "container_id", c.ID, "err", err)
+				s.log.Error("failed to stop container", "container_id", c.ID, "err", err)
 				setTimer(s.loop.After(forceAfter, func() { s.retryDestroy(c, until, alive, setTimer, gone) }))
 			}
 		})
@@ -87,7 +87,7 @@ func (s *Supervisor) destroy(c Container, tried func(error), logged string) {
 	}
 	s.counts.DestroyFailures.Add(1)
 	if err.Error() != logged {
-		s.log.Warn("container cannot be destroyed yet", "container_id", c.ID, "err", err)
+		s.log.Warn("failed to destroy container, will retry", "container_id", c.ID, "err", err)
 	}
 	s.loop.After(forceAfter, func() {
 		s.retries.Do(c.Owner, func() { s.destroy(c, tried, err.Error()) })
@@ -101,7 +101,7 @@ func (s *Supervisor) List(done func([]isolate.ID)) {
 		switch {
 		case s.loop.Context().Err() != nil:
 		case err != nil:
-			s.log.Error("containers of an earlier agent cannot be listed yet", "err", err)
+			s.log.Error("failed to list containers from the previous agent run, will retry", "err", err)
 			s.loop.After(10*time.Second, func() { s.List(done) })
 		default:
 			s.loop.Post(func() { done(ids) })

@@ -40,7 +40,7 @@ func (s *Supervisor) AwaitExit(id isolate.ID, ended func(isolate.Exit, error)) {
 				})
 				return
 			}
-			s.log.Warn("container cannot be waited for", "container_id", id, "err", err)
+			s.log.Warn("failed to wait for container", "container_id", id, "err", err)
 			select {
 			case <-ctx.Done():
 				return

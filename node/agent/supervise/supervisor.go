@@ -72,7 +72,7 @@ func (s *Supervisor) Start(owner string, spec isolate.Spec, prepare func(*isolat
 	return s.startIn(s.starts, spec, done, func(ctx context.Context) (isolate.Status, bool, error) {
 		status, measured, err := s.start(ctx, spec, prepare)
 		if errors.Is(err, unix.ENOSPC) {
-			s.log.Info("no room on the disk for a container: old files go", "container_id", spec.ID, "err", err)
+			s.log.Info("not enough disk space for container, removing old files", "container_id", spec.ID, "err", err)
 			s.makeRoom(ctx)
 			return s.start(ctx, spec, prepare)
 		}
@@ -157,7 +157,7 @@ func (s *Supervisor) measure(id isolate.ID, status isolate.Status, nested bool) 
 		return false // the container has already exited
 	}
 	if err != nil {
-		s.log.Warn("container is not measured", "container_id", id, "err", err)
+		s.log.Warn("failed to monitor container usage", "container_id", id, "err", err)
 		return false
 	}
 	return true

@@ -30,7 +30,7 @@ func (e Executor) OfTasks(exit isolate.Exit) Verdict {
 		v.Message = "Failed to launch container: " + exit.Message
 	case e.Left: // Mesos: src/master/master.cpp, Master::disconnect
 		v = ByAgent(Gone(e.Framework), mesos.TaskStatus_REASON_AGENT_DISCONNECTED,
-			"The agent's daemon was away, and its framework does not checkpoint: the executor has ended")
+			"Executor exited while the agent's daemon was down, because its framework does not use checkpointing")
 	case exit.Lost || exit.Message != "":
 		v.Message += ": " + exit.Message
 	default:

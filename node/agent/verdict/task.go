@@ -46,7 +46,7 @@ func outOfMemory(task *mesos.TaskInfo, nested bool, exit isolate.Exit) Verdict {
 	}
 	v.Message = fmt.Sprintf("Memory limit of %s exceeded, %s", whose, spec.Describe(exit))
 	if exit.PeakMem > 0 {
-		v.Message += fmt.Sprintf("; at most %d MB were used", exit.PeakMem>>20)
+		v.Message += fmt.Sprintf("; peak usage was %d MB", exit.PeakMem>>20)
 	}
 	return v
 }

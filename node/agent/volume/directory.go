@@ -33,7 +33,7 @@ func (v Volume) makeDirectory() error {
 	}
 	defer d.Close()
 	if left, _ := d.Readdirnames(1); len(left) > 0 {
-		return fmt.Errorf("make volume: %s is not empty: move away what it holds", v.Dir)
+		return fmt.Errorf("create volume: %s is not empty: move its contents elsewhere", v.Dir)
 	}
 	for dir := v.Dir; filepath.Base(dir) != "volumes"; dir = filepath.Dir(dir) {
 		if err := durable.SyncDir(dir); err != nil {
