@@ -74,9 +74,9 @@ type Spec struct {
 func KeepsCPUs(revocable bool, resources resource.Set) error {
 	switch nonRevocableCPUs, revocableCPUs := resources.NonRevocable().Scalar("cpus"), resources.Revocable().Scalar("cpus"); {
 	case revocable && nonRevocableCPUs > 0:
-		return errors.New("a container that began on revocable cpus has no others")
+		return errors.New("a container that started with revocable cpus cannot be given non-revocable cpus")
 	case !revocable && revocableCPUs > 0:
-		return errors.New("a container that did not begin on revocable cpus has none")
+		return errors.New("a container that started without revocable cpus cannot be given any")
 	}
 	return nil
 }
@@ -195,9 +195,9 @@ type Driver interface {
 
 var (
 	// ErrNotAttachable means that the container has neither a terminal nor streams, or has exited.
-	ErrNotAttachable = errors.New("container cannot be attached to: it has neither a terminal nor streams, or has ended")
+	ErrNotAttachable = errors.New("cannot attach to container: it has no terminal or streams, or has exited")
 	// ErrInputTaken means that another client is attached to the container's input.
-	ErrInputTaken = errors.New("the container's input is taken")
+	ErrInputTaken = errors.New("the container's input is taken by another client")
 )
 
 // Attacher gives clients access to the input and output of running containers that have Terminal or Streams set.

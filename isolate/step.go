@@ -26,7 +26,7 @@ type Step interface {
 }
 
 // ErrCleanup means that the container was destroyed, but a step failed to clean up after it.
-var ErrCleanup = errors.New("not all of it is gone")
+var ErrCleanup = errors.New("cleanup is incomplete")
 
 // startTimeout limits how long the driver may take to start a prepared container.
 const startTimeout = 2 * time.Minute

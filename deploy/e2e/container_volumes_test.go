@@ -84,8 +84,8 @@ func TestVolumesOfContainers(t *testing.T) {
 		return err == nil && len(left) == 0
 	})
 	for name, c := range map[string]struct{ path, why string }{
-		"outside": {"/etc", "host path /etc may not be given to tasks: it is in nothing that the setting host_path_volumes allows"},
-		"through": {data + "/link", "leads out of " + data},
+		"outside": {"/etc", "host path /etc is not allowed on this node: add it to the host_path_volumes setting"},
+		"through": {data + "/link", "points outside " + data},
 		"writes":  {conf, "read-only (setting host_path_volumes), but mode is RW"},
 	} {
 		f.launchOne(name, "true", withVolumes(volumeAt("host", mesos.Volume_RW, hostPath(c.path))))

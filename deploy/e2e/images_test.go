@@ -112,7 +112,7 @@ func TestTasksRunImages(t *testing.T) {
 	f.in(mesos.TaskState_TASK_FINISHED, "fresh", "saved", "right")
 	d.wrote(f.id(), "fresh", "stdout", "/look moved\n")
 	d.wrote(f.id(), "saved", "stdout", "/look args\n")
-	for id, why := range map[string]string{"wrong": `it refuses the account of user "ann"`, "nobody": "401 Unauthorized by registry " + r.Host, "privileged": "allow_privileged"} {
+	for id, why := range map[string]string{"wrong": `it rejected the credentials of user "ann"`, "nobody": "401 Unauthorized by registry " + r.Host, "privileged": "allow_privileged"} {
 		if s := f.status(id); !strings.Contains(s.GetMessage(), why) || s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_LAUNCH_FAILED {
 			t.Errorf("%s: %v", id, s)
 		}

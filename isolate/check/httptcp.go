@@ -113,7 +113,7 @@ func get(ctx context.Context, client *http.Client, url string) (int, error) {
 	}
 	defer response.Body.Close()
 	if _, err := io.CopyN(io.Discard, response.Body, maxBody); err != nil && !errors.Is(err, io.EOF) {
-		return 0, fmt.Errorf("GET %s: read the answer: %w", url, err)
+		return 0, fmt.Errorf("GET %s: read response: %w", url, err)
 	}
 	return response.StatusCode, nil
 }

@@ -84,7 +84,7 @@ func TestHTTPProbe(t *testing.T) {
 		{"redirect without a place", "http", portOf(t, plain), "/nowhere", 304, ""},
 		{"redirects without end", "http", portOf(t, plain), "/round", 0, "redirected more than 50 times"},
 		{"no path", "http", portOf(t, plain), "", 404, ""},
-		{"half an answer", "http", portOf(t, plain), "/cut", 0, "read the answer"},
+		{"half an answer", "http", portOf(t, plain), "/cut", 0, "read response"},
 		{"nobody listens", "http", closedPort(t), "/", 0, "connection refused"},
 		{"not HTTPS", "https", portOf(t, plain), "/", 0, "HTTP response"},
 		{"no such port", "http", 70000, "/", 0, "port 70000 does not exist"},

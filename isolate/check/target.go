@@ -57,7 +57,7 @@ func (t Target) Health(h *mesos.HealthCheck) Probe {
 }
 
 func unknownProbe(context.Context) (*mesos.CheckStatusInfo, error) {
-	return nil, fmt.Errorf("%w: its kind is not known", ErrUnavailable)
+	return nil, fmt.Errorf("%w: unknown check type", ErrUnavailable)
 }
 
 // command returns a probe that runs c with the container's user and environment. c's own variables take precedence. Its

@@ -163,7 +163,7 @@ func (x *unpacker) extractTarMember(h *tar.Header, r io.Reader) error {
 		x.skipped++
 		return x.guard.addEntry()
 	}
-	return fmt.Errorf("it is neither a file, directory nor link, and so not unpacked")
+	return fmt.Errorf("not unpacked: it is not a file, directory or link")
 }
 
 func (x *unpacker) zip(file *os.File) error {
@@ -255,7 +255,7 @@ func zipPermissions(f *zip.File, fallback fs.FileMode) fs.FileMode {
 func localName(name string) (string, error) {
 	clean := path.Clean(strings.TrimLeft(name, "/"))
 	if name == "" || strings.ContainsRune(name, 0) || !filepath.IsLocal(clean) {
-		return "", errors.New("its name leads out of the sandbox")
+		return "", errors.New("its path escapes the sandbox")
 	}
 	return clean, nil
 }

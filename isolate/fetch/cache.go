@@ -78,7 +78,7 @@ func openCache(dir string, size int64) (*cache, error) {
 		}
 	}
 	if !c.evict(0) {
-		return nil, fmt.Errorf("%s holds more than its %d bytes, and it cannot be removed", dir, size)
+		return nil, fmt.Errorf("cache %s exceeds its limit of %d bytes, and its files cannot be removed", dir, size)
 	}
 	return c, nil
 }
@@ -192,10 +192,10 @@ func (c *cache) fill(ctx context.Context, name string, download func(context.Con
 	}
 	defer from.Close()
 	if from.size < 0 {
-		return fmt.Errorf("%w: the server does not tell its size", errBypass)
+		return fmt.Errorf("%w: the server did not report the file size", errBypass)
 	}
 	if !c.reserve(from.size) {
-		return fmt.Errorf("%w: the cache of %d bytes has no room for %d", errBypass, c.size, from.size)
+		return fmt.Errorf("%w: the cache of %d bytes has no space for %d more", errBypass, c.size, from.size)
 	}
 	if err := c.write(ctx, name, from, sum); err != nil {
 		c.unreserve(from.size)

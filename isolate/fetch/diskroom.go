@@ -51,10 +51,10 @@ func (r *diskGuard) checkFreeSpace() error {
 	size := int64(s.Frsize)
 	r.free = int64(s.Bavail) * size
 	if left := min(int64(s.Blocks)*size/20, 1<<30); r.free < left+checkEveryBytes {
-		return fmt.Errorf("%w: less than %d MB of the disk would stay free: %w", errNoSpace, left>>20, unix.ENOSPC)
+		return fmt.Errorf("%w: less than %d MB of disk space would remain free: %w", errNoSpace, left>>20, unix.ENOSPC)
 	}
 	if s.Files > 0 && s.Ffree < s.Files/50 {
-		return fmt.Errorf("%w: of the disk's inodes less than a fiftieth would stay free: %w", errNoSpace, unix.ENOSPC)
+		return fmt.Errorf("%w: less than 2%% of the disk's inodes would remain free: %w", errNoSpace, unix.ENOSPC)
 	}
 	return nil
 }
@@ -64,10 +64,10 @@ func (r *diskGuard) addBytes(n int) error {
 	r.written += int64(n)
 	r.bytes += int64(n)
 	if r.limit > 0 && r.written > r.limit {
-		return fmt.Errorf("%w: it takes more than the %d MB of disk that the task was given", errNoSpace, r.limit>>20)
+		return fmt.Errorf("%w: it exceeds the %d MB of disk allocated to the task", errNoSpace, r.limit>>20)
 	}
 	if r.written > r.initialFree {
-		return fmt.Errorf("%w: it takes more than the %d MB that were free", errNoSpace, r.initialFree>>20)
+		return fmt.Errorf("%w: it exceeds the %d MB of free disk space", errNoSpace, r.initialFree>>20)
 	}
 	if r.bytes < checkEveryBytes {
 		return nil
@@ -113,7 +113,7 @@ type headerLimitReader struct {
 
 func (h *headerLimitReader) Read(b []byte) (int, error) {
 	if h.left+h.guard.written < 0 {
-		return 0, fmt.Errorf("%w: it has hardly anything but headers", errNoSpace)
+		return 0, fmt.Errorf("%w: it consists almost entirely of headers", errNoSpace)
 	}
 	n, err := h.Reader.Read(b)
 	h.left -= int64(n)

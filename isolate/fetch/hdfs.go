@@ -28,7 +28,7 @@ func (j *job) readHDFS(ctx context.Context, u *url.URL) (content, error) {
 	case u.Scheme != "hdfs":
 		return content{}, unsupportedScheme(u.Scheme)
 	case u.Host == "":
-		return content{}, fmt.Errorf("it names no host, and there is no hadoop client that would know one: %w", err)
+		return content{}, fmt.Errorf("the URI has no host, and no hadoop client is available to supply a default: %w", err)
 	}
 	return j.fetcher.get(ctx, j.webHDFSAddress(u), nil)
 }

@@ -129,17 +129,17 @@ func cutLast(s, sep string) (before, after string, found bool) {
 // including any query.
 func basename(text string) (string, error) {
 	if strings.ContainsAny(text, "\\'\x00") {
-		return "", fmt.Errorf("it has a backslash, quote or zero byte in it")
+		return "", fmt.Errorf("it contains a backslash, quote or null byte")
 	}
 	base := path.Base(text)
 	if _, rest, found := strings.Cut(text, "://"); found {
 		_, file, found := strings.Cut(rest, "/")
 		if base = path.Base(text); !found || file == "" || strings.HasSuffix(file, "/") {
-			return "", fmt.Errorf("it names no file")
+			return "", fmt.Errorf("it has no file name")
 		}
 	}
 	if base == "." || base == ".." || base == "/" {
-		return "", fmt.Errorf("it names no file")
+		return "", fmt.Errorf("it has no file name")
 	}
 	return base, nil
 }
@@ -163,15 +163,15 @@ func (it *item) locate(home string) error {
 	case !found && path.IsAbs(it.key):
 		it.local = path.Clean(it.key)
 	case !found && home == "":
-		return fmt.Errorf("it is a relative path, and this agent has no directory for such files (frameworks_home)")
+		return fmt.Errorf("it is a relative path, but frameworks_home is not set on this agent")
 	case !found && !filepath.IsLocal(it.key):
-		return fmt.Errorf("the path leads out of the agent's frameworks_home")
+		return fmt.Errorf("the path escapes the agent's frameworks_home")
 	case !found:
 		it.local = path.Join(home, it.key)
 	case strings.EqualFold(scheme, "file"):
 		file := strings.TrimPrefix(rest, "localhost")
 		if !path.IsAbs(file) {
-			return fmt.Errorf("a file URI has an absolute path of this machine, as file:///path")
+			return fmt.Errorf("a file URI must have an absolute path on this machine, such as file:///path")
 		}
 		it.local = path.Clean(file)
 	default:
@@ -185,7 +185,7 @@ var schemes = []string{"http", "https", "ftp", "ftps", "hdfs", "webhdfs", "swebh
 
 // unsupportedScheme is the error for a scheme that needs the hadoop client where there is none.
 func unsupportedScheme(scheme string) error {
-	return fmt.Errorf("this agent does not fetch from %s: without a hadoop client it supports %s, file and plain paths",
+	return fmt.Errorf("this agent cannot fetch from %s: without a hadoop client it supports %s, file and plain paths",
 		scheme, strings.Join(schemes, ", "))
 }
 

@@ -57,7 +57,7 @@ func (u User) become() error {
 	}
 	at := unsafe.Pointer(unsafe.SliceData(append(groups, 0)))
 	if _, _, errno := unix.RawSyscall(unix.SYS_SETGROUPS, uintptr(len(groups)), uintptr(at), 0); errno != 0 {
-		return fmt.Errorf("take the groups of user %d: %w", u.UID, errno)
+		return fmt.Errorf("set the groups of user %d: %w", u.UID, errno)
 	}
 	if _, err := unix.SetfsgidRetGid(u.GID); err != nil {
 		return fmt.Errorf("take group %d: %w", u.GID, err)

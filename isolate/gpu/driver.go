@@ -149,12 +149,12 @@ func readProcField(file, name string) (int, error) {
 		if key, value, ok := strings.Cut(lines.Text(), ":"); ok && strings.TrimSpace(key) == name {
 			n, err := strconv.Atoi(strings.TrimSpace(value))
 			if err != nil {
-				return 0, fmt.Errorf("%s: %s: %q is no number", file, name, value)
+				return 0, fmt.Errorf("%s: %s: %q is not a number", file, name, value)
 			}
 			return n, nil
 		}
 	}
-	return 0, fmt.Errorf("%s says nothing of %s", file, name)
+	return 0, fmt.Errorf("%s does not mention %s", file, name)
 }
 
 // driverDir is the directory that NVIDIA-enabled images list in PATH and LD_LIBRARY_PATH to find the driver.

@@ -26,7 +26,7 @@ import (
 func (r Run) command(c *mesos.CommandInfo, docker bool) (*mesos.CommandInfo, error) {
 	if c.GetShell() {
 		if c == nil || c.Value == nil {
-			return nil, fmt.Errorf("%w: a shell command needs a value; set command.shell to false for what the image runs by itself", isolate.ErrStart)
+			return nil, fmt.Errorf("%w: a shell command needs a value; set command.shell to false to run the image's default command", isolate.ErrStart)
 		}
 		return c, nil
 	}
@@ -54,7 +54,7 @@ func (r Run) command(c *mesos.CommandInfo, docker bool) (*mesos.CommandInfo, err
 		argv = append(argv, r.Cmd...)
 	}
 	if len(argv) == 0 || argv[0] == "" {
-		return nil, fmt.Errorf("%w: neither the task nor its image says what to run: the image has no entrypoint and no command", isolate.ErrStart)
+		return nil, fmt.Errorf("%w: no command to run: the task sets none, and the image has no entrypoint and no command", isolate.ErrStart)
 	}
 	out := proto.CloneOf(c)
 	if out == nil {
@@ -115,7 +115,7 @@ func parseSignal(text string) (int, error) {
 		n, err = int(unix.SignalNum(name)), nil
 	}
 	if err != nil || n < 1 || n > 64 {
-		return 0, fmt.Errorf("%w: %q is no signal by which to stop", isolate.ErrStart, text)
+		return 0, fmt.Errorf("%w: %q is not a valid stop signal", isolate.ErrStart, text)
 	}
 	return n, nil
 }

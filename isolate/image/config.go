@@ -86,11 +86,11 @@ func (g GC) withDefaults() (GC, error) {
 	case !(g.Headroom >= 0 && g.Headroom < 1):
 		return g, fmt.Errorf("%w: image_gc_config: image_disk_headroom %v is not between 0 and 1", ErrConfig, g.Headroom)
 	case g.Interval < 0 || g.Age < 0:
-		return g, fmt.Errorf("%w: image_gc_config: a duration is negative", ErrConfig)
+		return g, fmt.Errorf("%w: image_gc_config: durations must not be negative", ErrConfig)
 	}
 	for _, name := range g.Excluded {
 		if name == "" {
-			return g, fmt.Errorf("%w: image_gc_config: excluded_images: an image without docker.name", ErrConfig)
+			return g, fmt.Errorf("%w: image_gc_config: excluded_images: every image needs docker.name", ErrConfig)
 		}
 	}
 	return g, nil
@@ -121,7 +121,7 @@ func parseOrigin(text string) (origin, error) {
 		if info, err := os.Stat(dir); err != nil {
 			return origin{}, fmt.Errorf("%w: docker_registry: %w", ErrConfig, err)
 		} else if !info.IsDir() {
-			return origin{}, fmt.Errorf("%w: docker_registry: %s is no directory", ErrConfig, dir)
+			return origin{}, fmt.Errorf("%w: docker_registry: %s is not a directory", ErrConfig, dir)
 		}
 		return origin{dir: dir}, nil
 	}
@@ -138,7 +138,7 @@ func parseOrigin(text string) (origin, error) {
 	case u.Scheme != "https" && u.Scheme != "http":
 		return wrong("is neither http nor https")
 	case u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "":
-		return wrong("is no registry")
+		return wrong("is not a valid registry")
 	}
 	if dockerHub[u.Host] {
 		return origin{}, nil

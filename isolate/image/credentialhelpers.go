@@ -48,7 +48,7 @@ func (s *Store) loadCredentials() error {
 // docker_config cannot be reloaded, its previous content is used.
 func (s *Store) credentialsFor(ctx context.Context, registry string) credentials {
 	if err := s.loadCredentials(); err != nil {
-		s.log.Warn("docker_config cannot be read: accounts are those of before", "err", err)
+		s.log.Warn("failed to read docker_config; using the previous credentials", "err", err)
 	}
 	accounts, by := *s.accounts.Load(), s.helpers.Load()
 	if by == nil {
@@ -68,7 +68,7 @@ func (s *Store) credentialsFor(ctx context.Context, registry string) credentials
 	}
 	a, err := runHelper(ctx, program, server)
 	if err != nil {
-		s.log.Warn("a credential helper has no account", "registry", registry, "helper", program, "err", err)
+		s.log.Warn("failed to get credentials from credential helper", "registry", registry, "helper", program, "err", err)
 		return accounts
 	}
 	// As in Docker, the helper wins over an entry in auths, which may be left from before it was set up.
@@ -80,7 +80,7 @@ func (s *Store) credentialsFor(ctx context.Context, registry string) credentials
 // runHelper runs "docker-credential-PROGRAM get", as Docker does. The helper's output is never logged.
 func runHelper(ctx context.Context, program, server string) (authn.AuthConfig, error) {
 	if program != filepath.Base(program) {
-		return authn.AuthConfig{}, fmt.Errorf("%q is no name of a helper", program)
+		return authn.AuthConfig{}, fmt.Errorf("%q is not a valid credential helper name", program)
 	}
 	ctx, cancel := context.WithTimeout(ctx, helperTimeout)
 	defer cancel()
@@ -93,7 +93,7 @@ func runHelper(ctx context.Context, program, server string) (authn.AuthConfig, e
 	}
 	var said struct{ Username, Secret string }
 	if json.Unmarshal(bytes.TrimSpace(body), &said) != nil || said.Secret == "" {
-		return authn.AuthConfig{}, fmt.Errorf("docker-credential-%s get: it names no secret", program)
+		return authn.AuthConfig{}, fmt.Errorf("docker-credential-%s get: the response contains no secret", program)
 	}
 	if said.Username == "<token>" {
 		return authn.AuthConfig{IdentityToken: said.Secret}, nil

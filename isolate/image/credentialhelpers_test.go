@@ -71,7 +71,7 @@ func TestRateLimitedRequestHonorsRetryAfter(t *testing.T) {
 		t.Fatal(err)
 	}
 	answer, err := w.RoundTrip(r)
-	if err != nil || answer.StatusCode != http.StatusOK || asked != 2 || len(told) != 1 || !strings.Contains(told[0], "asked too often") {
+	if err != nil || answer.StatusCode != http.StatusOK || asked != 2 || len(told) != 1 || !strings.Contains(told[0], "rate limiting") {
 		t.Fatalf("%v, %v, asked %d times, told %q", answer, err, asked, told)
 	}
 	answer.Body.Close()

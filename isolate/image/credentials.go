@@ -23,7 +23,7 @@ func parseCredentials(body []byte) (credentials, error) {
 		Auths map[string]json.RawMessage `json:"auths"`
 	}
 	if json.Unmarshal(body, &file) != nil {
-		return nil, errors.New("is not JSON as Docker writes it") // the parser's error could quote a secret
+		return nil, errors.New("is not a valid Docker config JSON file") // the parser's error could quote a secret
 	}
 	if file.Auths == nil {
 		var old map[string]json.RawMessage

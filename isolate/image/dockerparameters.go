@@ -60,7 +60,7 @@ func parseDockerInfo(c *mesos.ContainerInfo, cfg *Config) (*options, error) {
 	case info.GetVolumeDriver() != "":
 		return nil, fmt.Errorf("%w: docker.volume_driver is not supported", isolate.ErrStart)
 	case info.GetPrivileged() && !cfg.Privileged:
-		return nil, fmt.Errorf("%w: docker.privileged is not allowed on this node: its operator has not set allow_privileged; linux_info names single capabilities", isolate.ErrStart)
+		return nil, fmt.Errorf("%w: docker.privileged is not allowed on this node: set allow_privileged on the node, or request individual capabilities in linux_info", isolate.ErrStart)
 	case info.GetPrivileged():
 		o.privileged, caps = true, capabilities{kept: maps.Clone(mesos.CapabilityInfo_Capability_value), changed: true}
 	}
@@ -73,7 +73,7 @@ func parseDockerInfo(c *mesos.ContainerInfo, cfg *Config) (*options, error) {
 			return nil, fmt.Errorf("%w: docker.parameters: %s: not supported: %s", isolate.ErrStart, p.GetKey(), why)
 		}
 		if !known {
-			return nil, fmt.Errorf("%w: docker.parameters: %q is not supported; these are: %s", isolate.ErrStart, p.GetKey(),
+			return nil, fmt.Errorf("%w: docker.parameters: %q is not supported; supported parameters: %s", isolate.ErrStart, p.GetKey(),
 				strings.Join(slices.Sorted(maps.Keys(parameters)), ", "))
 		}
 	}
@@ -128,7 +128,7 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 	"device": func(o *options, v string, _ *capabilities) error {
 		from, to, _ := strings.Cut(v, ":")
 		if to, _, _ = strings.Cut(to, ":"); !o.privileged && !slices.Contains(o.devices, from) || strings.HasPrefix(to, "/") && to != from {
-			return fmt.Errorf("%q is not among the devices that containers of this node have: its operator names them in allowed_devices", v)
+			return fmt.Errorf("%q is not an allowed device on this node: add it to the allowed_devices setting", v)
 		}
 		return nil
 	},
@@ -162,7 +162,7 @@ var parameters = map[string]func(o *options, value string, caps *capabilities) e
 	"tmpfs": ignoreParameter, // handled by isolate/volume
 	"security-opt": func(o *options, v string, _ *capabilities) error {
 		if o.privileged {
-			return fmt.Errorf("%q is not supported beside docker.privileged", v)
+			return fmt.Errorf("%q cannot be combined with docker.privileged", v)
 		}
 		if v == "no-new-privileges" || v == "no-new-privileges:true" || v == "no-new-privileges=true" {
 			return nil // already the default
@@ -199,7 +199,7 @@ func (o *options) sameNetwork(v string, _ *capabilities) error {
 		has = o.container.GetNetworkInfos()[0].GetName()
 	}
 	if v != has {
-		return fmt.Errorf("%q contradicts docker.network, which says %q", v, has)
+		return fmt.Errorf("%q conflicts with docker.network, which is %q", v, has)
 	}
 	return nil
 }
@@ -218,7 +218,7 @@ func (o *options) set(key, value string, caps *capabilities) (bool, error) {
 
 func parseAmount(to *float64, v string) (err error) {
 	if *to, err = strconv.ParseFloat(v, 64); err != nil || !(*to >= 0 && *to < 1e12) {
-		return fmt.Errorf("%q is no amount", v)
+		return fmt.Errorf("%q is not a valid amount", v)
 	}
 	return nil
 }
@@ -280,7 +280,7 @@ func (o *options) setShm(v string, _ *capabilities) error {
 	}
 	n, err := strconv.ParseUint(number, 10, 32)
 	if err != nil || n == 0 {
-		return fmt.Errorf("%q is no size", v)
+		return fmt.Errorf("%q is not a valid size", v)
 	}
 	o.linux().ShmSize = proto.Uint32(uint32(max(1, n<<shift>>20)))
 	return nil
@@ -332,7 +332,7 @@ func (c *capabilities) change(name string, add bool) error {
 	case name == "ALL":
 		c.kept = map[string]int32{}
 	case !known || number == 0:
-		return fmt.Errorf("%q is no capability", name)
+		return fmt.Errorf("%q is not a known capability", name)
 	case add:
 		c.kept[name] = number
 	default:

@@ -95,7 +95,7 @@ func (o *options) setMount(v string, _ *capabilities) error {
 	case kind == "volume" && !path.IsAbs(source), kind == "bind" && path.IsAbs(source):
 		o.addVolume(source, target, readOnly)
 	default:
-		return fmt.Errorf("%q is no mount of type bind, volume or tmpfs", v)
+		return fmt.Errorf("%q is not a mount of type bind, volume or tmpfs", v)
 	}
 	return nil
 }

@@ -308,7 +308,7 @@ func (s *Store) makeRoom(ctx context.Context, size int64) (diskSpace, error) {
 		unused = unused[1:]
 	}
 	if !left.has(size) {
-		return left, fmt.Errorf("the image does not fit: %w", unix.ENOSPC)
+		return left, fmt.Errorf("not enough disk space for the image: %w", unix.ENOSPC)
 	}
 	return left, nil
 }
@@ -392,6 +392,6 @@ func (s *Store) removeScratch(aside string) {
 		return
 	}
 	if err := beneath.Remove(aside, aside); err != nil {
-		s.log.Warn("what a container wrote into its image remains until the next start", "directory", aside, "err", err)
+		s.log.Warn("failed to remove a container's writable layer; it will be removed at the next start", "directory", aside, "err", err)
 	}
 }

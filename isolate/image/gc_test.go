@@ -201,7 +201,7 @@ func TestPullEvictsUnusedImagesForSpace(t *testing.T) {
 		return Request{Name: r.Push(name, registry.Image(t, v1.Config{User: name}, text(t, name, strings.Repeat("x", size))))}
 	}
 	first, second := s.pulled(t, image("first:1", 3<<20)), s.pulled(t, image("second:1", 3<<20))
-	s.fails(t, image("huge:1", 16<<20), "the image does not fit")
+	s.fails(t, image("huge:1", 16<<20), "not enough disk space for the image")
 	if !slices.Equal(s.ids(t), ids(first, second)) {
 		t.Errorf("what no room could be made for cost others: %v", s.ids(t))
 	}
@@ -255,7 +255,7 @@ func TestManySmallFilesDoNotFillDisk(t *testing.T) {
 	for i := range files {
 		files[i] = registry.File{Name: fmt.Sprint(i), Body: "x"} // each file takes a whole block
 	}
-	s.fails(t, Request{Name: r.Push("small:1", registry.Image(t, v1.Config{}, registry.Layer(t, files...)))}, "the image does not fit")
+	s.fails(t, Request{Name: r.Push("small:1", registry.Image(t, v1.Config{}, registry.Layer(t, files...)))}, "not enough disk space for the image")
 }
 
 // A layer whose files overwrite each other never fills the disk, so it needs a separate limit.
@@ -264,7 +264,7 @@ func TestSelfOverwritingLayerIsRejected(t *testing.T) {
 	isolatetest.SmallDisk(t, dir, "size=16m")
 	r, s := registry.New(t), open(t, Config{Dir: filepath.Join(dir, "images")})
 	same := registry.File{Name: "same", Body: strings.Repeat("x", 5<<20)}
-	s.fails(t, Request{Name: r.Push("same:1", registry.Image(t, v1.Config{}, registry.Layer(t, slices.Repeat([]registry.File{same}, 15)...)))}, "more than any disk")
+	s.fails(t, Request{Name: r.Push("same:1", registry.Image(t, v1.Config{}, registry.Layer(t, slices.Repeat([]registry.File{same}, 15)...)))}, "too large for this disk")
 }
 
 // Concurrent pulls see the same free space, and a task may use it up in the meantime.
@@ -430,7 +430,7 @@ func TestGCSettingsAreParsed(t *testing.T) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
-	for text, want := range map[string]string{"ftp://x": "neither http", "https://a/b": "no registry", "/no/such": "no such file", "/etc/passwd": "no directory"} {
+	for text, want := range map[string]string{"ftp://x": "neither http", "https://a/b": "not a valid registry", "/no/such": "no such file", "/etc/passwd": "not a directory"} {
 		if _, err := parseOrigin(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("docker_registry %s: %v", text, err)
 		}

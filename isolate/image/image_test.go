@@ -235,7 +235,7 @@ func TestImageWithWrongDiffIDIsRejected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.fails(t, Request{Name: r.Push("lies:1", lies)}, "its image says"); !errors.Is(err, isolate.ErrStart) {
+	if err := s.fails(t, Request{Name: r.Push("lies:1", lies)}, "the image specifies"); !errors.Is(err, isolate.ErrStart) {
 		t.Errorf("whose fault: %v", err)
 	}
 	c.RootFS.DiffIDs, c.Architecture = nil, "s390x"
@@ -252,10 +252,10 @@ func TestImplausibleManifestSizesAreRejected(t *testing.T) {
 	r, s := registry.New(t), open(t, Config{})
 	full := r.Push("endless:1", registry.Image(t, v1.Config{}, text(t, "a", "1")))
 	for want, sizes := range map[string][2]int64{
-		"a configuration of -1 bytes":            {-1, 1},
-		"a configuration of 1099511627776 bytes": {1 << 40, 1},
-		"layer 1 has -1 bytes":                   {1, -1},
-		"layer 1 has 9223372036854775807 bytes":  {1, math.MaxInt64},
+		"the configuration is -1 bytes":                            {-1, 1},
+		"the configuration is 1099511627776 bytes":                 {1 << 40, 1},
+		"layer 1 has an invalid size of -1 bytes":                  {1, -1},
+		"layer 1 has an invalid size of 9223372036854775807 bytes": {1, math.MaxInt64},
 	} {
 		r.Meddle = func(w http.ResponseWriter, q *http.Request) bool {
 			if !strings.Contains(q.URL.Path, "/manifests/") {
@@ -356,8 +356,8 @@ func TestPrivateRegistry(t *testing.T) {
 	full := r.Push("private/x:1", registry.Image(t, v1.Config{}, text(t, "a", "1")))
 	r.Guard("ann:s3cret")
 	s := open(t, Config{})
-	s.fails(t, Request{Name: full}, "401 Unauthorized by registry "+r.Host+": there is no account")
-	err := s.fails(t, Request{Name: full, Auth: []byte(registry.Account(r.Host, "ann:wr0ng"))}, `401 Unauthorized by registry `+r.Host+`: it refuses the account of user "ann"`)
+	s.fails(t, Request{Name: full}, "401 Unauthorized by registry "+r.Host+": no credentials")
+	err := s.fails(t, Request{Name: full, Auth: []byte(registry.Account(r.Host, "ann:wr0ng"))}, `401 Unauthorized by registry `+r.Host+`: it rejected the credentials of user "ann"`)
 	if strings.Contains(err.Error(), "wr0ng") {
 		t.Errorf("the password is told: %v", err)
 	}

@@ -57,7 +57,7 @@ func (s *Store) layer(chain string) (layerInfo, error) {
 	var info layerInfo
 	err := readJSON(filepath.Join(s.layerDir(chain), "layer.json"), &info)
 	if err == nil && info.Chain != "" && info.Chain != chain {
-		err = fmt.Errorf("layers %s and %s have one name", info.Chain, chain)
+		err = fmt.Errorf("layers %s and %s have the same name", info.Chain, chain)
 	}
 	return info, err
 }
@@ -101,7 +101,7 @@ func (s *Store) unpack(ctx context.Context, chain string, diff v1.Hash, below []
 		return fmt.Errorf("unpack: %w", err)
 	}
 	if got := digest(sum); got != diff.String() {
-		return fmt.Errorf("%w: the layer is %s, its image says %s", isolate.ErrStart, got, diff)
+		return fmt.Errorf("%w: the layer's digest is %s, but the image specifies %s", isolate.ErrStart, got, diff)
 	}
 	if err := writeJSON(filepath.Join(part, "layer.json"), layerInfo{Chain: chain, Size: size}); err != nil {
 		return err
@@ -134,7 +134,7 @@ func drain(r io.Reader) error {
 	const most = 64 << 20
 	n, err := io.Copy(io.Discard, io.LimitReader(r, most))
 	if err == nil && n == most {
-		err = fmt.Errorf("%w: a layer goes on after its end", isolate.ErrStart)
+		err = fmt.Errorf("%w: a layer has trailing data", isolate.ErrStart)
 	}
 	return err
 }
@@ -194,7 +194,7 @@ func (s *Store) spaceFilter(ctx context.Context) archive.Filter {
 			left.bytes = min(left.bytes, size+spaceCheckInterval)
 		}
 		if all += size; all > 4*left.disk { // the factor of 4 allows for overestimating small files
-			return false, fmt.Errorf("%w: a layer holds more than any disk of this size", isolate.ErrStart)
+			return false, fmt.Errorf("%w: a layer is too large for this disk", isolate.ErrStart)
 		}
 		left.bytes, left.files = left.bytes-size, left.files-1
 		return true, nil

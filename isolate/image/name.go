@@ -15,7 +15,7 @@ import (
 // parse parses an image name as `docker pull` does. A name without a registry refers to o.
 func (o origin) parse(text string, insecure []string) (name.Reference, error) {
 	if strings.HasPrefix(text, "/") || strings.HasPrefix(text, ".") {
-		return nil, fmt.Errorf("%w: image name %q is a path: docker_registry names the directory that images are from, and they are named in it", isolate.ErrStart, text)
+		return nil, fmt.Errorf("%w: image name %q is a path: set docker_registry to the image directory and use a name relative to it", isolate.ErrStart, text)
 	}
 	var options []name.Option
 	if o.registry != "" {
@@ -27,7 +27,7 @@ func (o origin) parse(text string, insecure []string) (name.Reference, error) {
 	}
 	host := ref.Context().RegistryStr()
 	if strings.Trim(host, ".:") == "" {
-		return nil, fmt.Errorf("%w: image name %q: %q is no registry", isolate.ErrStart, text, host)
+		return nil, fmt.Errorf("%w: image name %q: %q is not a valid registry", isolate.ErrStart, text, host)
 	}
 	if slices.Contains(insecure, host) || isLoopback(host) || o.insecure && host == o.registry {
 		return name.ParseReference(text, append(options, name.Insecure)...)

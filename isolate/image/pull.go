@@ -90,7 +90,7 @@ func (s *Store) pull(ctx context.Context, text string, ref name.Reference, accou
 	p := &pull{store: s, source: f, name: text, progress: tell}
 	if err := p.run(ctx, ref); err != nil {
 		if errors.Is(err, unix.ENOSPC) {
-			err = fmt.Errorf("%w: there is no room for it in %s", err, s.cfg.Dir)
+			err = fmt.Errorf("%w: not enough disk space in %s", err, s.cfg.Dir)
 		}
 		return fmt.Errorf("image %s: %w", text, err)
 	}
@@ -205,7 +205,7 @@ func (p *pull) readConfig() (*v1.ConfigFile, error) {
 	}
 	p.diffs = config.RootFS.DiffIDs
 	if len(p.layers) != len(p.diffs) || len(p.layers) == 0 {
-		return nil, wrong(fmt.Errorf("it has %d layers, and names %d", len(p.layers), len(p.diffs)))
+		return nil, wrong(fmt.Errorf("it has %d layers, but its configuration lists %d", len(p.layers), len(p.diffs)))
 	}
 	const most = 128 // Docker's limit; overlayfs and its mount options allow little more
 	if len(p.layers) > most {
@@ -217,7 +217,7 @@ func (p *pull) readConfig() (*v1.ConfigFile, error) {
 			return nil, wrong(err)
 		}
 		if kind != dockerZstd && (!kind.IsLayer() || !kind.IsDistributable()) {
-			return nil, wrong(fmt.Errorf("layer %d is %s, which no container can have as a file system", n+1, kind))
+			return nil, wrong(fmt.Errorf("layer %d has media type %s, which is not a container file system", n+1, kind))
 		}
 	}
 	p.chains = chainIDs(p.diffs)
@@ -229,11 +229,11 @@ func (p *pull) readConfig() (*v1.ConfigFile, error) {
 func checkSizes(m *v1.Manifest) error {
 	const config, layer = 8 << 20, 1 << 50
 	if n := m.Config.Size; n < 0 || n > config {
-		return fmt.Errorf("a configuration of %d bytes: want at most %d", n, config)
+		return fmt.Errorf("the configuration is %d bytes, over the limit of %d", n, config)
 	}
 	for i, l := range m.Layers {
 		if l.Size < 0 || l.Size > layer {
-			return fmt.Errorf("layer %d has %d bytes, which none can have", i+1, l.Size)
+			return fmt.Errorf("layer %d has an invalid size of %d bytes", i+1, l.Size)
 		}
 	}
 	return nil

@@ -43,7 +43,7 @@ func (w *registryTransport) resolve(ctx context.Context, ref name.Reference, acc
 	}
 	switch d.MediaType {
 	case types.DockerManifestSchema1, types.DockerManifestSchema1Signed:
-		return nil, fmt.Errorf("%w: image %s has a manifest of Docker's schema 1, which is not supported: push it again with a newer Docker", isolate.ErrStart, ref)
+		return nil, fmt.Errorf("%w: image %s has an unsupported Docker schema 1 manifest: push it again with a newer Docker", isolate.ErrStart, ref)
 	}
 	var img v1.Image
 	if d.MediaType.IsIndex() {
@@ -69,14 +69,14 @@ func explainRegistryError(ref name.Reference, accounts credentials, err error) e
 	host := ref.Context().RegistryStr()
 	switch answer.StatusCode {
 	case http.StatusUnauthorized, http.StatusForbidden:
-		why := "there is no account for it in the image's docker.config, which only type MESOS has, nor in this node's docker_config"
+		why := "no credentials for it were found in this node's docker_config or in the image's docker.config (type MESOS only)"
 		if a, ok := accounts.of(ref.Context().Name()); ok {
-			why = fmt.Sprintf("it refuses the account of user %q", a.Username)
+			why = fmt.Sprintf("it rejected the credentials of user %q", a.Username)
 		}
 		return fmt.Errorf("%w: image %s: %d %s by registry %s: %s", isolate.ErrStart, ref, answer.StatusCode,
 			http.StatusText(answer.StatusCode), host, why)
 	case http.StatusTooManyRequests:
-		return fmt.Errorf("image %s: registry %s allows no more requests now: an account for it in docker_config may be allowed more", ref, host)
+		return fmt.Errorf("image %s: registry %s is rate limiting requests; adding credentials for it to docker_config may raise the limit", ref, host)
 	case http.StatusNotFound:
 		return fmt.Errorf("%w: image %s: registry %s has no such image, tag or digest", isolate.ErrStart, ref, host)
 	}
@@ -126,7 +126,7 @@ func (o origin) archive(file string, ref name.Reference) (*sourceImage, error) {
 		img, err = tarball.Image(opener, tag)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: image archive %s, read as one of docker save: %w", isolate.ErrStart, path, err)
+		return nil, fmt.Errorf("%w: read image archive %s in docker save format: %w", isolate.ErrStart, path, err)
 	}
 	id, err := img.ConfigName()
 	if err != nil {
@@ -196,7 +196,7 @@ func selectPlatform(index v1.ImageIndex) (v1.Image, error) {
 		}
 	}
 	if chosen == nil {
-		return nil, fmt.Errorf("it holds no image for %s, but for %s", platform, strings.Join(others, ", "))
+		return nil, fmt.Errorf("it contains no image for %s, only for %s", platform, strings.Join(others, ", "))
 	}
 	return index.Image(chosen.Digest)
 }

@@ -69,7 +69,7 @@ func (b *resumingBody) resume(why error) bool {
 	if ctx.Err() != nil {
 		return false
 	}
-	notifyProgress(ctx, fmt.Sprintf("the download from %s broke off, and goes on when that answers again: %v", b.request.URL.Host, why))
+	notifyProgress(ctx, fmt.Sprintf("the download from %s was interrupted and will resume when the server responds: %v", b.request.URL.Host, why))
 	r := b.request.Clone(ctx)
 	r.Header.Set("Range", fmt.Sprintf("bytes=%d-", b.read))
 	for began := time.Now(); time.Since(began) < outageStalls*b.transport.stall; {

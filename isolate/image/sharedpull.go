@@ -20,7 +20,7 @@ type flight struct {
 	waiting map[*func(string)]func(string) // progress callback of each waiter
 }
 
-var errNoWaiters = errors.New("nobody waits for it any more")
+var errNoWaiters = errors.New("no task is waiting for the image any more")
 
 // join calls do, or waits for the call that is already running for key.
 func (f *flights) join(ctx context.Context, key string, tell func(string), do func(context.Context, func(string)) error) error {

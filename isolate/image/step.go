@@ -118,7 +118,7 @@ func (p *Step) imageNeedsOf(spec *isolate.Spec) (*imageNeeds, error) {
 func (p *Step) request(i *mesos.Image, tell func(string)) (Request, error) {
 	switch {
 	case i.GetType() == mesos.Image_APPC:
-		return Request{}, fmt.Errorf("%w: Appc images are not supported: type DOCKER is for Docker's and OCI's", isolate.ErrStart)
+		return Request{}, fmt.Errorf("%w: Appc images are not supported: use type DOCKER for Docker and OCI images", isolate.ErrStart)
 	case i.GetDocker() == nil:
 		return Request{}, fmt.Errorf("%w: an image of type DOCKER needs its docker.name", isolate.ErrStart)
 	}
@@ -279,7 +279,7 @@ func (p *Step) resolveUser(spec *isolate.Spec, w *imageNeeds, image string, laye
 		err = addGroups(u, layers, w.docker.groups)
 	}
 	if w.docker == nil && theirs && u.UID == 0 {
-		err = fmt.Errorf("%w: user %q is root in the image: who is to be that is called root", isolate.ErrStart, name)
+		err = fmt.Errorf("%w: user %q maps to root in the image: to run as root, set the user to root", isolate.ErrStart, name)
 	}
 	if name, _, _ = strings.Cut(name, ":"); name == "0" {
 		name = "root"

@@ -291,7 +291,7 @@ func TestDockerParametersAreApplied(t *testing.T) {
 	for asked, want := range map[string]string{
 		"volume=/a:/b:ro,Z": "/a /b RO", "volume=data:/b": "data /b RW", "mount=type=bind,src=/a,dst=/b,readonly": "/a /b RO",
 		"mount=source=data,target=/b": "data /b RW", "mount=type=tmpfs,target=/b,tmpfs-size=1m": "tmpfs size=1m /b RW",
-		"volume=/b": "", "volume=/a:/b:rshared": "rshared", "mount=type=bind,source=a,target=/b": "no mount of type", "mount=type=tmpfs": "no target", "mount=target=/b,x=1": `"x" is not supported`,
+		"volume=/b": "", "volume=/a:/b:rshared": "rshared", "mount=type=bind,source=a,target=/b": "not a mount of type", "mount=type=tmpfs": "no target", "mount=target=/b,x=1": `"x" is not supported`,
 	} {
 		key, value, _ := strings.Cut(asked, "=")
 		spec, err := prepare(parameter(key, value))
@@ -320,7 +320,7 @@ func TestDockerParametersAreApplied(t *testing.T) {
 	if caps := spec.Container.GetLinuxInfo().GetEffectiveCapabilities().GetCapabilities(); !spec.Privileged || len(caps) < 35 || slices.Contains(caps, mesos.CapabilityInfo_SYS_TIME) {
 		t.Errorf("privileged: %+v", spec)
 	}
-	if _, err := prepare(parameter("security-opt", "no-new-privileges")); !errors.Is(err, isolate.ErrStart) || !strings.Contains(err.Error(), "beside docker.privileged") {
+	if _, err := prepare(parameter("security-opt", "no-new-privileges")); !errors.Is(err, isolate.ErrStart) || !strings.Contains(err.Error(), "combined with docker.privileged") {
 		t.Errorf("privileged without new privileges: %v", err)
 	}
 	// DockerInfo applies only to containers of type DOCKER.

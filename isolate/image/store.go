@@ -135,7 +135,7 @@ func (s *Store) load() error {
 		return err
 	}
 	if err := beneath.Remove(s.cfg.Dir, s.path("part")); err != nil {
-		s.log.Warn("what an earlier daemon was at is not all removed", "err", err) // harmless, because new files get unique names
+		s.log.Warn("failed to remove partial image downloads", "err", err) // harmless, because new files get unique names
 	}
 	for _, dir := range []string{"layers", "containers", "part"} {
 		if err := os.MkdirAll(s.path(dir), 0o700); err != nil {
@@ -150,7 +150,7 @@ func (s *Store) load() error {
 			if ok, err := s.hasLayer(chain); err != nil {
 				return err
 			} else if !ok {
-				s.log.Warn("image is forgotten: a layer of it is gone", "image", id, "layer", chain)
+				s.log.Warn("discarding cached image because a layer is missing", "image", id, "layer", chain)
 				s.dropImage(id)
 				break
 			}

@@ -14,8 +14,8 @@ import (
 )
 
 var (
-	errStalled = errors.New("the registry stopped sending")
-	errPlain   = errors.New("not asked in plain HTTP: name it in insecure_registries if that is meant")
+	errStalled = errors.New("the registry stopped sending data")
+	errPlain   = errors.New("plain HTTP is not allowed: add the registry to insecure_registries to allow it")
 )
 
 // registryTransport is the HTTP transport for image registries. It allows plain HTTP only to loopback addresses and to
@@ -75,7 +75,7 @@ func (w *registryTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 			return response, nil
 		}
 		response.Body.Close()
-		notifyProgress(r.Context(), fmt.Sprintf("registry %s is asked too often, and again in %v: one with an account may be asked more", r.URL.Host, wait))
+		notifyProgress(r.Context(), fmt.Sprintf("registry %s is rate limiting requests, retrying in %v; authenticated clients may have a higher limit", r.URL.Host, wait))
 		select {
 		case <-r.Context().Done():
 			return nil, context.Cause(r.Context())

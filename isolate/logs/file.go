@@ -22,7 +22,7 @@ func open(dir *os.File, name string, flags int) (*os.File, error) {
 	}
 	var st unix.Stat_t
 	if err = unix.Fstat(fd, &st); err == nil && st.Mode&unix.S_IFMT != unix.S_IFREG {
-		err = errors.New("is no file")
+		err = errors.New("is not a regular file")
 	}
 	if err != nil {
 		unix.Close(fd)

@@ -38,7 +38,7 @@ func (l Limit) With(size, options string) (Limit, error) {
 		case err != nil:
 			return l, err
 		case n != 0 && n < minSize:
-			return l, fmt.Errorf("%q is less than a page, %d bytes, and not 0, which is no limit", size, minSize)
+			return l, fmt.Errorf("%q is too small: must be at least one page (%d bytes), or 0 for no limit", size, minSize)
 		}
 		l.Size = n
 	}
@@ -57,14 +57,14 @@ func (l Limit) withOptions(options string) (Limit, error) {
 		switch {
 		case ignoredOptions[words[i]]:
 		case words[i] != "rotate":
-			return l, fmt.Errorf("option %q is not supported; rotate N is", words[i])
+			return l, fmt.Errorf("option %q is not supported; only rotate N is supported", words[i])
 		case i+1 == len(words):
-			return l, fmt.Errorf("rotate needs the number of files that are kept")
+			return l, fmt.Errorf("rotate requires the number of files to keep")
 		default:
 			i++
 			n, err := strconv.Atoi(words[i])
 			if err != nil || n < 0 || n > maxKeep {
-				return l, fmt.Errorf("rotate %s: the number of files is from 0 to %d", words[i], maxKeep)
+				return l, fmt.Errorf("rotate %s: the number of files must be between 0 and %d", words[i], maxKeep)
 			}
 			l.Keep = n
 		}

@@ -31,8 +31,8 @@ const (
 
 // Warnings that are logged only once.
 const (
-	sparse = "the file system cannot shorten files at their beginning: rotated output files have a hole there"
-	lossy  = "the file system cannot make holes in files, or has no attributes: what a task writes while its output file is truncated may be lost"
+	sparse = "the file system cannot remove the start of a file; rotated output files will begin with a hole"
+	lossy  = "the file system does not support hole punching or extended attributes; output written during log rotation may be lost"
 )
 
 // New returns a Rotator that logs a warning when a file system lacks a feature that rotation needs.
@@ -46,7 +46,7 @@ func New(log *slog.Logger) *Rotator {
 }
 
 func (r *Rotator) warnOnce(what string) {
-	r.once[what].Do(func() { r.log.Warn("output files are not rotated as they should be", "why", what) })
+	r.once[what].Do(func() { r.log.Warn("failed to rotate output files", "why", what) })
 }
 
 // rotation holds the state for rotating one file.
@@ -86,7 +86,7 @@ func (r *Rotator) Rotate(dir *os.File, name string, limit Limit) error {
 		return err
 	}
 	if st.Nlink != 1 {
-		return fmt.Errorf("%s has several names", name)
+		return fmt.Errorf("%s has multiple hard links", name)
 	}
 	var fs unix.Statfs_t
 	if err := unix.Fstatfs(int(live.Fd()), &fs); err != nil {

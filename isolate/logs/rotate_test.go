@@ -207,7 +207,7 @@ func TestRotateFallsBackOnLimitedFileSystems(t *testing.T) {
 		modes uint32
 		says  string
 	}{
-		"holes only": {unix.FALLOC_FL_COLLAPSE_RANGE, "have a hole"},
+		"holes only": {unix.FALLOC_FL_COLLAPSE_RANGE, "begin with a hole"},
 		"truncating": {unix.FALLOC_FL_COLLAPSE_RANGE | unix.FALLOC_FL_PUNCH_HOLE, "may be lost"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -64,7 +64,7 @@ func (c Config) parse() (p parsedConfig, err error) {
 		}
 	}
 	if (c.Configs == "") != (c.Plugins == "") {
-		return p, fmt.Errorf("%w: network_cni_config_dir and network_cni_plugins_dir: one needs the other", ErrConfig)
+		return p, fmt.Errorf("%w: network_cni_config_dir and network_cni_plugins_dir must be set together", ErrConfig)
 	}
 	if c.Configs != "" {
 		p.cni = &cni.Networks{Configs: c.Configs, Plugins: filepath.SplitList(c.Plugins)}

@@ -86,16 +86,16 @@ func check(kind string, all []modeDNS, modes ...string) error {
 	seen := map[string]bool{}
 	for i, m := range all {
 		if !slices.Contains(modes, m.Mode) {
-			return fmt.Errorf("%s[%d]: network_mode %q is none of %v", kind, i, m.Mode, modes)
+			return fmt.Errorf("%s[%d]: network_mode %q must be one of %v", kind, i, m.Mode, modes)
 		}
 		key := m.Mode + " " + m.Network
 		if seen[key] {
-			return fmt.Errorf("%s[%d]: a second one for network_mode %s, network_name %q", kind, i, m.Mode, m.Network)
+			return fmt.Errorf("%s[%d]: duplicate entry for network_mode %s, network_name %q", kind, i, m.Mode, m.Network)
 		}
 		seen[key] = true
 		for _, n := range m.DNS.Nameservers {
 			if _, err := netip.ParseAddr(n); err != nil {
-				return fmt.Errorf("%s[%d]: nameserver %q is no IP address", kind, i, n)
+				return fmt.Errorf("%s[%d]: nameserver %q is not an IP address", kind, i, n)
 			}
 		}
 	}
@@ -126,7 +126,7 @@ func dnsParameters(c *mesos.ContainerInfo) (d dns, err error) {
 		switch p.GetKey() {
 		case "dns":
 			if _, err := netip.ParseAddr(p.GetValue()); err != nil {
-				return d, fmt.Errorf("docker parameter dns: %q is no IP address", p.GetValue())
+				return d, fmt.Errorf("docker parameter dns: %q is not an IP address", p.GetValue())
 			}
 			d.Nameservers = append(d.Nameservers, p.GetValue())
 		case "dns-search":
@@ -134,10 +134,10 @@ func dnsParameters(c *mesos.ContainerInfo) (d dns, err error) {
 		case "dns-opt", "dns-option":
 			d.Options = append(d.Options, p.GetValue())
 		case "network-alias":
-			return d, fmt.Errorf("docker parameter network-alias is not supported: nobody could look %q up", p.GetValue())
+			return d, fmt.Errorf("docker parameter network-alias is not supported: %q would not be resolvable", p.GetValue())
 		}
 		if strings.ContainsAny(p.GetValue(), "\n\r") && strings.HasPrefix(p.GetKey(), "dns") {
-			return d, fmt.Errorf("docker parameter %s: %q has several lines", p.GetKey(), p.GetValue())
+			return d, fmt.Errorf("docker parameter %s: %q must not contain line breaks", p.GetKey(), p.GetValue())
 		}
 	}
 	return d, nil

@@ -86,7 +86,7 @@ func (s *Step) resolv(spec *isolate.Spec, r *record) ([]byte, error) {
 			host = host.only(cluster)
 		}
 		if len(host.Nameservers) == 0 && len(asked.Nameservers) == 0 && len(r.Joined) > 0 {
-			s.log.Warn("a container has no name server: those of this machine listen on loopback addresses; set default_container_dns", "container_id", spec.ID)
+			s.log.Warn("container has no name server because this machine's name servers are on loopback addresses; set default_container_dns", "container_id", spec.ID)
 		}
 		out = host
 	}

@@ -70,7 +70,7 @@ func requestedDockerNetworks(spec *isolate.Spec) ([]request, error) {
 	case mesos.ContainerInfo_DockerInfo_USER:
 		switch {
 		case len(infos) != 1:
-			return nil, fmt.Errorf("docker network USER needs one of network_infos, there are %d", len(infos))
+			return nil, fmt.Errorf("docker network USER requires exactly one entry in network_infos, got %d", len(infos))
 		case infos[0].GetName() == "":
 			return nil, errors.New("docker network USER needs the name of a network in network_infos")
 		}
@@ -107,7 +107,7 @@ func mappings[M mapping](all []M) ([]bridge.Port, error) {
 		}
 		for name, port := range map[string]uint32{"host_port": m.GetHostPort(), "container_port": m.GetContainerPort()} {
 			if port == 0 || port > 65535 {
-				return nil, fmt.Errorf("port_mappings[%d]: %s %d is not a port", i, name, port)
+				return nil, fmt.Errorf("port_mappings[%d]: %s %d is not a valid port", i, name, port)
 			}
 		}
 		out = append(out, bridge.Port{Protocol: protocol, Host: uint16(m.GetHostPort()), Container: uint16(m.GetContainerPort())})

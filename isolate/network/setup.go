@@ -86,7 +86,7 @@ func (s *Step) planPlugins(j *joined, w request) (err error) {
 
 // setUp creates the networks in r, and persists its progress.
 func (s *Step) setUp(ctx context.Context, spec *isolate.Spec, r *record, h containerDir) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, pluginTimeout, fmt.Errorf("its networks were not made within %v", pluginTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, pluginTimeout, fmt.Errorf("network setup timed out after %v", pluginTimeout))
 	defer cancel()
 	if err := h.write(r); err != nil {
 		return err

@@ -60,7 +60,7 @@ func New(cfg Config, log *slog.Logger) (*Step, error) {
 	}
 	// Not fatal: a machine that forbids this can still run containers in the host's network.
 	if err := s.bridge.Sweep(); err != nil {
-		log.Warn("what an earlier daemon left of the container network is not removed", "err", err)
+		log.Warn("failed to clean up the container network from the previous daemon run", "err", err)
 	}
 	return s, nil
 }
@@ -75,7 +75,7 @@ func (s *Step) leases() (map[string]bridge.Lease, error) {
 	for _, id := range ids {
 		r, err := s.dirOf(id).read()
 		if err != nil {
-			s.log.Warn("what is known of a container's network is lost", "container_id", id, "err", err)
+			s.log.Warn("failed to read a container's network state", "container_id", id, "err", err)
 			continue
 		}
 		if r == nil {
@@ -236,7 +236,7 @@ func (s *Step) Cleanup(ctx context.Context, id isolate.ID) error {
 	h := s.dirOf(id)
 	r, err := h.read()
 	if err != nil {
-		s.log.Warn("what is known of a container's network is lost, and what plugins keep of it stays", "container_id", id, "err", err)
+		s.log.Warn("failed to read a container's network state; CNI plugin resources will not be released", "container_id", id, "err", err)
 	}
 	if r != nil {
 		if err := s.detachPlugins(ctx, id, r, h); err != nil {

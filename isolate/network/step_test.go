@@ -331,16 +331,16 @@ func TestInvalidNetworkRequestsWrapErrStart(t *testing.T) {
 	host.Docker.PortMappings = []*mesos.ContainerInfo_DockerInfo_PortMapping{{HostPort: proto.Uint32(31000), ContainerPort: proto.Uint32(80)}}
 	for want, c := range map[string]*mesos.ContainerInfo{
 		`"nosuch": ` + b.cfg.Configs + ` has ["five"], and cannot be read: bad.conf: name: missing`: named("nosuch"),
-		`network "muster" is joined twice`:                    named(network.Name, network.Name),
-		"host port 80 is not among the task's resources":      mapped(mapping(80, 80, "tcp")),
-		`port_mappings[0]: protocol "sctp"`:                   mapped(mapping(31000, 80, "sctp")),
-		"container_port 70000 is not a port":                  mapped(mapping(31000, 70000, "tcp")),
-		"31000/tcp is mapped twice":                           mapped(mapping(31000, 80, "tcp"), mapping(31000, 81, "TCP")),
-		"need docker network BRIDGE or USER, not HOST":        host,
-		"docker network USER needs one of network_infos":      docker(mesos.ContainerInfo_DockerInfo_USER),
-		`docker parameter dns: "nameserver" is no IP address`: docker(mesos.ContainerInfo_DockerInfo_BRIDGE, "dns", "nameserver"),
-		`docker parameter add-host: "x" is not name:address`:  docker(mesos.ContainerInfo_DockerInfo_BRIDGE, "add-host", "x"),
-		"network-alias is not supported":                      docker(mesos.ContainerInfo_DockerInfo_BRIDGE, "network-alias", "x"),
+		`network "muster" is joined twice`:                        named(network.Name, network.Name),
+		"host port 80 is not among the task's resources":          mapped(mapping(80, 80, "tcp")),
+		`port_mappings[0]: protocol "sctp"`:                       mapped(mapping(31000, 80, "sctp")),
+		"container_port 70000 is not a valid port":                mapped(mapping(31000, 70000, "tcp")),
+		"31000/tcp is mapped twice":                               mapped(mapping(31000, 80, "tcp"), mapping(31000, 81, "TCP")),
+		"need docker network BRIDGE or USER, not HOST":            host,
+		"docker network USER requires exactly one entry":          docker(mesos.ContainerInfo_DockerInfo_USER),
+		`docker parameter dns: "nameserver" is not an IP address`: docker(mesos.ContainerInfo_DockerInfo_BRIDGE, "dns", "nameserver"),
+		`docker parameter add-host: "x" is not name:address`:      docker(mesos.ContainerInfo_DockerInfo_BRIDGE, "add-host", "x"),
+		"network-alias is not supported":                          docker(mesos.ContainerInfo_DockerInfo_BRIDGE, "network-alias", "x"),
 	} {
 		err := b.Prepare(t.Context(), b.spec("c", c))
 		if !errors.Is(err, isolate.ErrStart) || !strings.Contains(fmt.Sprint(err), want) {
@@ -352,7 +352,7 @@ func TestInvalidNetworkRequestsWrapErrStart(t *testing.T) {
 	nameless := mapped(mapping(31000, 80, "tcp"))
 	nameless.NetworkInfos[0].Name = nil // selects the built-in network
 	b.prepare(b.spec("first", nameless))
-	if err := b.Prepare(t.Context(), b.spec("second", mapped(mapping(31000, 80, "tcp")))); !errors.Is(err, isolate.ErrStart) || !strings.Contains(err.Error(), "31000/tcp leads to container first") {
+	if err := b.Prepare(t.Context(), b.spec("second", mapped(mapping(31000, 80, "tcp")))); !errors.Is(err, isolate.ErrStart) || !strings.Contains(err.Error(), "31000/tcp is already mapped to container first") {
 		t.Errorf("a port twice: %v", err)
 	}
 	b.must(b.Cleanup(t.Context(), "first"))
@@ -484,14 +484,14 @@ func TestHostsCanBeAdded(t *testing.T) {
 func TestSettingsAreChecked(t *testing.T) {
 	dir := t.TempDir()
 	for want, c := range map[string]network.Config{
-		"container_subnet":        {Subnet: "10.0.0.1/8"},
-		"one needs the other":     {Configs: dir},
-		"network_cni_config_dir":  {Configs: filepath.Join(dir, "none"), Plugins: dir},
-		"network_cni_plugins_dir": {Configs: dir, Plugins: filepath.Join(dir, "none")},
-		`network_mode "HOST" is`:  {DNS: `{"mesos":[{"network_mode":"HOST"}]}`},
-		"unknown field":           {DNS: `{"mesoss":[]}`},
-		`nameserver "x"`:          {DNS: `{"mesos":[{"network_mode":"CNI","dns":{"nameservers":["x"]}}]}`},
-		"a second one":            {DNS: `{"docker":[{"network_mode":"BRIDGE"},{"network_mode":"BRIDGE"}]}`},
+		"container_subnet":         {Subnet: "10.0.0.1/8"},
+		"must be set together":     {Configs: dir},
+		"network_cni_config_dir":   {Configs: filepath.Join(dir, "none"), Plugins: dir},
+		"network_cni_plugins_dir":  {Configs: dir, Plugins: filepath.Join(dir, "none")},
+		`network_mode "HOST" must`: {DNS: `{"mesos":[{"network_mode":"HOST"}]}`},
+		"unknown field":            {DNS: `{"mesoss":[]}`},
+		`nameserver "x"`:           {DNS: `{"mesos":[{"network_mode":"CNI","dns":{"nameservers":["x"]}}]}`},
+		"duplicate entry":          {DNS: `{"docker":[{"network_mode":"BRIDGE"},{"network_mode":"BRIDGE"}]}`},
 	} {
 		c.Dir = dir
 		if err := c.Check(); !errors.Is(err, network.ErrConfig) || !strings.Contains(err.Error(), want) {

@@ -174,5 +174,5 @@ func (d directory) assignProject() (uint32, error) {
 			return project, err
 		}
 	}
-	return 0, errors.New("all projects are taken")
+	return 0, errors.New("no free project quota IDs")
 }

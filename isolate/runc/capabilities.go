@@ -37,7 +37,7 @@ func parseCapabilities(field string, info *mesos.CapabilityInfo) (capabilities, 
 	var set capabilities
 	for i, c := range info.GetCapabilities() {
 		if c < firstCapability || c > mesos.CapabilityInfo_CHECKPOINT_RESTORE {
-			return 0, fmt.Errorf("%s: capabilities[%d]: %d is no capability", field, i, c)
+			return 0, fmt.Errorf("%s: capabilities[%d]: %d is not a known capability", field, i, c)
 		}
 		set |= 1 << (c - firstCapability)
 	}
@@ -70,7 +70,7 @@ func (r *rights) capabilities(linux *mesos.LinuxInfo, withheld capabilities) (ef
 	field, wanted := "effective_capabilities", linux.GetEffectiveCapabilities()
 	if old := linux.GetCapabilityInfo(); old != nil {
 		if wanted != nil {
-			return 0, 0, invalid("capability_info: only one of it and effective_capabilities can be given")
+			return 0, 0, invalid("capability_info and effective_capabilities cannot both be set")
 		}
 		field, wanted = "capability_info", old
 	}
@@ -103,13 +103,13 @@ func (r *rights) checkRequested(field string, info *mesos.CapabilityInfo, withhe
 		return 0, invalid("%w", err)
 	}
 	if beyond := set &^ r.bounding; beyond != 0 {
-		return 0, invalid("%s: %v are not allowed here; allowed are %v", field, beyond, r.bounding)
+		return 0, invalid("%s: %v are not allowed on this node; allowed capabilities: %v", field, beyond, r.bounding)
 	}
 	if beyond := set & withheld; beyond != 0 {
-		return 0, invalid("%s: %v are not allowed here in the host's network", field, beyond)
+		return 0, invalid("%s: %v are not allowed on this node with host networking", field, beyond)
 	}
 	if beyond := set &^ r.held; beyond != 0 {
-		return 0, invalid("%s: this node's daemon does not hold %v itself, and cannot give it", field, beyond)
+		return 0, invalid("%s: cannot grant %v, which this node's daemon does not have", field, beyond)
 	}
 	return set, nil
 }
@@ -129,6 +129,6 @@ func (r *rights) privileged(linux *mesos.LinuxInfo) (capabilities, []state.Devic
 // hold.
 func (d *Driver) warnOfMissingCapabilities() {
 	if missing := (d.rights.effective | d.rights.bounding) &^ d.rights.held; missing != 0 {
-		d.log.Warn("containers go without capabilities that this process does not hold itself", "capabilities", missing.String())
+		d.log.Warn("containers will run without the capabilities that the daemon itself lacks", "capabilities", missing.String())
 	}
 }

@@ -52,7 +52,7 @@ func (d *Driver) remove(ctx context.Context, id isolate.ID) error {
 // next daemon from starting.
 func (d *Driver) discard(aside string) {
 	if err := beneath.Remove(aside, aside); err != nil {
-		d.log.Warn("what is left of a container remains until the next start", "directory", aside, "err", err)
+		d.log.Warn("failed to clean up container; will retry at the next start", "directory", aside, "err", err)
 	}
 }
 
@@ -114,7 +114,7 @@ func (d *Driver) killCgroup(ctx context.Context, cgroup string, deadline time.Ti
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("%d processes do not end: %v", len(left), left)
+			return fmt.Errorf("%d processes did not exit: %v", len(left), left)
 		}
 		if err := sleep(ctx, wait); err != nil {
 			return err

@@ -92,7 +92,7 @@ func allowedDevices(list *mesos.DeviceWhitelist) ([]state.Device, error) {
 			d.Access += "m"
 		}
 		if d.Access == "" {
-			return nil, fmt.Errorf("allowed devices: allowed_devices[%d]: access: none of read, write and mknod", i)
+			return nil, fmt.Errorf("allowed devices: allowed_devices[%d]: access: set at least one of read, write and mknod", i)
 		}
 		out = append(out, d)
 	}
@@ -177,7 +177,7 @@ func (d *Driver) assignGPUs(task *state.Task, spec isolate.Spec) (written func()
 		return func() {}, nil
 	}
 	if n > len(g.all) {
-		return nil, fmt.Errorf("%w: the container was given %d gpus, but this node has device files of %d", isolate.ErrStart, n, len(g.all))
+		return nil, fmt.Errorf("%w: the container was allocated %d gpus, but this node has device files for only %d", isolate.ErrStart, n, len(g.all))
 	}
 	g.mu.Lock()
 	defer func() {
@@ -190,7 +190,7 @@ func (d *Driver) assignGPUs(task *state.Task, spec isolate.Spec) (written func()
 		return nil, err
 	}
 	if len(free) < n {
-		return nil, fmt.Errorf("%w: %w: %d gpus are wanted, and only %d of %d are free", isolate.ErrStart, errGPUsTaken, n, len(free), len(g.all))
+		return nil, fmt.Errorf("%w: %w: %d gpus were requested, but only %d of %d are free", isolate.ErrStart, errGPUsTaken, n, len(free), len(g.all))
 	}
 	if err := d.addGPUDevices(task, spec, free[:n]); err != nil {
 		return nil, err

@@ -105,7 +105,7 @@ func New(cfg Config, log *slog.Logger) (*Driver, error) {
 	d.warnOfParentCgroup(state.Weigh(d.parent(), d.cpus()))
 	d.warnOfMissingCapabilities()
 	if !seccomp.Available {
-		log.Warn("containers run without seccomp: no list of system calls for this architecture", "arch", runtime.GOARCH)
+		log.Warn("containers will run without seccomp: no system call list for this architecture", "arch", runtime.GOARCH)
 	}
 	return d, nil
 }
@@ -128,7 +128,7 @@ func (d *Driver) Close() error {
 // still run, but together they may get no more CPU time than one sibling cgroup, or use too many processes.
 func (d *Driver) warnOfParentCgroup(err error) {
 	if err != nil {
-		d.log.Warn("all containers together have not the weight, or not the bound, that they should have on this machine", "cgroup", d.parent(), "err", err)
+		d.log.Warn("failed to set the weight or limit of the parent cgroup of all containers", "cgroup", d.parent(), "err", err)
 	}
 }
 

@@ -317,7 +317,7 @@ func TestHiddenFilesAreEmptyAndTheirNeighboursAreNot(t *testing.T) {
 	}
 	direct := b.shell("cat /mnt/volume")
 	direct.Volumes = []isolate.Volume{{Source: filepath.Join(dir, "secrets"), Within: "/var", Target: "/mnt/volume"}}
-	b.refused(direct, "which no container may see")
+	b.refused(direct, "hidden from containers")
 }
 
 // Any path element that a task can change may be a symlink, at any depth. That holds both when volumes are checked and
@@ -375,8 +375,8 @@ func TestNothingIsMountedThroughALinkInAnOuterSandbox(t *testing.T) {
 func TestRawSocketsAreOnlyForOwnNetworks(t *testing.T) {
 	b := newBench(t)
 	raw := caps(mesos.CapabilityInfo_NET_RAW)
-	b.refused(b.with(&mesos.LinuxInfo{EffectiveCapabilities: raw}, ""), "NET_RAW are not allowed here in the host's network")
-	b.refused(b.with(&mesos.LinuxInfo{BoundingCapabilities: raw}, ""), "NET_RAW are not allowed here in the host's network")
+	b.refused(b.with(&mesos.LinuxInfo{EffectiveCapabilities: raw}, ""), "NET_RAW are not allowed on this node with host networking")
+	b.refused(b.with(&mesos.LinuxInfo{BoundingCapabilities: raw}, ""), "NET_RAW are not allowed on this node with host networking")
 	own := b.shell("")
 	own.Network, own.Command.Value = b.network(), proto.String(showCaps+"; sleep 1000")
 	if _, err := b.Start(t.Context(), own); err != nil {

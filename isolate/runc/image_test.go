@@ -146,7 +146,7 @@ func TestImageSymlinksCannotEscapeRoot(t *testing.T) {
 	}
 	for _, dir := range []string{"dev", "proc", "sys"} {
 		spec := b.image("ls /", layer(t, map[string]string{dir: "->/etc"}))
-		if _, err := b.Start(t.Context(), spec); err == nil || !strings.Contains(err.Error(), "/"+dir+" is no directory") {
+		if _, err := b.Start(t.Context(), spec); err == nil || !strings.Contains(err.Error(), "/"+dir+" is not a directory") {
 			t.Errorf("/%s is a link: %v", dir, err)
 		}
 	}

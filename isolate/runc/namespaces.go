@@ -15,7 +15,7 @@ func (r *rights) namespaces(linux *mesos.LinuxInfo, nested bool, out *state.Righ
 		out.ParentPIDs = true
 	case linux.GetSharePidNamespace():
 		if !r.SharePID {
-			return invalid("share_pid_namespace: sharing the agent's PID namespace is not allowed here")
+			return invalid("share_pid_namespace: sharing the agent's PID namespace is not allowed on this node")
 		}
 		out.HostPIDs = true
 	}
@@ -24,27 +24,27 @@ func (r *rights) namespaces(linux *mesos.LinuxInfo, nested bool, out *state.Righ
 	switch mode := linux.GetIpcMode(); mode {
 	case mesos.LinuxInfo_UNKNOWN, mesos.LinuxInfo_PRIVATE: // unset is handled like PRIVATE
 		if linux.GetIpcMode() == mesos.LinuxInfo_UNKNOWN && linux != nil && linux.IpcMode != nil {
-			return invalid("ipc_mode: UNKNOWN is none")
+			return invalid("ipc_mode: UNKNOWN is not a valid mode")
 		}
 		if linux != nil && linux.ShmSize != nil {
 			if linux.GetShmSize() == 0 {
-				return invalid("shm_size: 0 MB is none")
+				return invalid("shm_size: must be greater than 0 MB")
 			}
 			out.Shm = int64(linux.GetShmSize()) << 20
 		}
 	case mesos.LinuxInfo_SHARE_PARENT:
 		if linux.ShmSize != nil {
-			return invalid("shm_size: only a container whose ipc_mode is PRIVATE has a /dev/shm of its own")
+			return invalid("shm_size: requires ipc_mode PRIVATE")
 		}
 		if nested {
 			return nil
 		}
 		if !r.ShareIPC {
-			return invalid("ipc_mode: sharing the agent's IPC namespace is not allowed here")
+			return invalid("ipc_mode: sharing the agent's IPC namespace is not allowed on this node")
 		}
 		out.HostIPC = true
 	default:
-		return invalid("ipc_mode: %d is none", mode)
+		return invalid("ipc_mode: %d is not a valid mode", mode)
 	}
 	return nil
 }

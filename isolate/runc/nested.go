@@ -36,7 +36,7 @@ func (d *Driver) parentOf(spec isolate.Spec) (*state.Parent, *state.Task, error)
 	case ended != nil || !started.Alive():
 		return nil, nil, refuse("has ended")
 	case task.Debug:
-		return nil, nil, refuse("is a debug container, in which nothing can be nested")
+		return nil, nil, refuse("is a debug container, which cannot have nested containers")
 	case state.Standing(started.Cgroups):
 		return nil, nil, fmt.Errorf("container %s: %w, or one that it is nested in: %s", spec.ID, isolate.ErrFrozen, spec.Parent)
 	}

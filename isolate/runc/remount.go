@@ -81,7 +81,7 @@ func (r *remount) close() {
 // prepare clones a volume's mount and creates its mount point.
 func (r *remount) prepare(outer string, v isolate.Volume) error {
 	if !filepath.IsLocal(v.Target) {
-		return errors.New("a container that runs can be given volumes in its sandbox only")
+		return errors.New("a running container can only be given volumes inside its sandbox")
 	}
 	a := newMount{target: v.Target, trees: [2]int{-1, -1}}
 	source, err := unix.Open(v.Source, unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
@@ -177,7 +177,7 @@ func (r *remount) applyInNamespace(sandbox *unix.Stat_t) error {
 func (r *remount) apply(sandbox, n int) error {
 	for _, target := range r.removed {
 		if err := detach(sandbox, target); err != nil && !isGone(err) {
-			return fmt.Errorf("take away the volume at %s: %w", target, err)
+			return fmt.Errorf("unmount the volume at %s: %w", target, err)
 		}
 	}
 	for _, a := range r.added {

@@ -23,7 +23,7 @@ func (d *Driver) Resize(id isolate.ID, resources resource.Set, limits map[string
 			return err
 		}
 		if n := int(resources.Scalar("gpus") / resource.Milli); n > len(task.Rights.GPUs) && task.Path != "" {
-			return fmt.Errorf("%d gpus are wanted, but a container that runs keeps those that it began with, which are %d", n, len(task.Rights.GPUs))
+			return fmt.Errorf("cannot change to %d gpus: a running container keeps the %d that it started with", n, len(task.Rights.GPUs))
 		}
 		spec := isolate.Spec{Resources: resources, Limits: limits, Revocable: task.Limits.CPUIdle}
 		if task.Parent != nil {

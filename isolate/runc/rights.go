@@ -70,7 +70,7 @@ func newRights(cfg Rights) (*rights, error) {
 		}
 	}
 	if beyond := r.effective &^ r.bounding; beyond != 0 {
-		return nil, fmt.Errorf("effective capabilities: %v are not among the bounding ones, %v", beyond, r.bounding)
+		return nil, fmt.Errorf("effective capabilities %v are not in the bounding set %v", beyond, r.bounding)
 	}
 	if r.devices, err = allowedDevices(cfg.Devices); err != nil {
 		return nil, err
@@ -118,7 +118,7 @@ func (r *rights) forSpec(spec *isolate.Spec, root, hostNet bool) (state.Rights, 
 	} else {
 		effective, bounding, err = r.capabilities(linux, r.withheld(hostNet))
 		if err != nil && c.GetType() == mesos.ContainerInfo_DOCKER {
-			err = fmt.Errorf("%w (asked for by docker.parameters: cap-add)", err)
+			err = fmt.Errorf("%w (requested by docker.parameters: cap-add)", err)
 		}
 	}
 	if err != nil {

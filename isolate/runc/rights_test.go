@@ -79,13 +79,13 @@ func TestContainerGetsRequestedCapabilities(t *testing.T) {
 			}
 		})
 	}
-	b.refused(b.with(&mesos.LinuxInfo{EffectiveCapabilities: caps(mesos.CapabilityInfo_SYS_ADMIN)}, ""), "linux_info.effective_capabilities: SYS_ADMIN are not allowed here")
+	b.refused(b.with(&mesos.LinuxInfo{EffectiveCapabilities: caps(mesos.CapabilityInfo_SYS_ADMIN)}, ""), "linux_info.effective_capabilities: SYS_ADMIN are not allowed on this node")
 	docker := b.with(&mesos.LinuxInfo{EffectiveCapabilities: caps(mesos.CapabilityInfo_SYS_ADMIN)}, "")
 	docker.Container.Type = mesos.ContainerInfo_DOCKER.Enum()
-	b.refused(docker, "(asked for by docker.parameters: cap-add)")
+	b.refused(docker, "(requested by docker.parameters: cap-add)")
 	b.refused(b.with(&mesos.LinuxInfo{BoundingCapabilities: caps(mesos.CapabilityInfo_SYS_ADMIN)}, ""), "linux_info.bounding_capabilities: SYS_ADMIN")
 	b.refused(b.with(&mesos.LinuxInfo{BoundingCapabilities: caps(), EffectiveCapabilities: caps(mesos.CapabilityInfo_KILL)}, ""), "KILL are not among its bounding_capabilities")
-	b.refused(b.with(&mesos.LinuxInfo{CapabilityInfo: caps(), EffectiveCapabilities: caps()}, ""), "only one of")
+	b.refused(b.with(&mesos.LinuxInfo{CapabilityInfo: caps(), EffectiveCapabilities: caps()}, ""), "cannot both be set")
 	b.refused(b.with(&mesos.LinuxInfo{EffectiveCapabilities: caps(mesos.CapabilityInfo_UNKNOWN)}, ""), "capabilities[0]")
 }
 
@@ -102,17 +102,17 @@ func TestCapabilitiesThatDaemonLacksAreRejected(t *testing.T) {
 	b := newBench(t)
 	b.cfg.Rights.Bounding = caps(mesos.CapabilityInfo_SYS_RESOURCE)
 	b.Driver = b.open()
-	b.refused(b.with(&mesos.LinuxInfo{EffectiveCapabilities: caps(mesos.CapabilityInfo_SYS_RESOURCE)}, ""), "does not hold SYS_RESOURCE itself")
+	b.refused(b.with(&mesos.LinuxInfo{EffectiveCapabilities: caps(mesos.CapabilityInfo_SYS_RESOURCE)}, ""), "cannot grant SYS_RESOURCE")
 	spec := b.shell("")
 	spec.Container = limit(mesos.RLimitInfo_RLimit_RLMT_NICE, 20, 40)
-	b.refused(spec, "rlimit_info.rlimits[0]: RLMT_NICE: hard is more than this node's daemon has itself")
+	b.refused(spec, "rlimit_info.rlimits[0]: RLMT_NICE: hard limit exceeds the daemon's own")
 }
 
 func TestDockerInfoWithTypeMesosIsRejected(t *testing.T) {
 	b := newBench(t)
 	spec := b.shell("")
 	spec.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{Image: proto.String("x")}}
-	b.refused(spec, "container.docker is for type DOCKER")
+	b.refused(spec, "container.docker requires type DOCKER")
 }
 
 func limit(kind mesos.RLimitInfo_RLimit_Type, soft, hard uint64) *mesos.ContainerInfo {
@@ -165,11 +165,11 @@ func TestInvalidRlimitErrorsNameTheField(t *testing.T) {
 	b := newBench(t)
 	one := &mesos.RLimitInfo_RLimit{Type: mesos.RLimitInfo_RLimit_RLMT_CORE.Enum()}
 	for want, all := range map[string][]*mesos.RLimitInfo_RLimit{
-		"rlimit_info.rlimits[1]: RLMT_CORE: is given twice":                         {one, one},
-		"rlimit_info.rlimits[0]: UNKNOWN: no such limit":                            {{}},
-		"rlimit_info.rlimits[0]: RLMT_CORE: needs both":                             {{Type: one.Type, Soft: proto.Uint64(1)}},
-		"rlimit_info.rlimits[0]: RLMT_CORE: soft, 2, is more than":                  {{Type: one.Type, Soft: proto.Uint64(2), Hard: proto.Uint64(1)}},
-		"RLMT_RTPRIO: is only for containers that may have the capability SYS_NICE": {{Type: mesos.RLimitInfo_RLimit_RLMT_RTPRIO.Enum()}},
+		"rlimit_info.rlimits[1]: RLMT_CORE: is given twice":       {one, one},
+		"rlimit_info.rlimits[0]: UNKNOWN: no such limit":          {{}},
+		"rlimit_info.rlimits[0]: RLMT_CORE: needs both":           {{Type: one.Type, Soft: proto.Uint64(1)}},
+		"rlimit_info.rlimits[0]: RLMT_CORE: soft limit 2 exceeds": {{Type: one.Type, Soft: proto.Uint64(2), Hard: proto.Uint64(1)}},
+		"RLMT_RTPRIO: requires the capability SYS_NICE":           {{Type: mesos.RLimitInfo_RLimit_RLMT_RTPRIO.Enum()}},
 	} {
 		spec := b.shell("")
 		spec.Container = &mesos.ContainerInfo{RlimitInfo: &mesos.RLimitInfo{Rlimits: all}}
@@ -268,7 +268,7 @@ func TestRequestedSeccompProfileIsApplied(t *testing.T) {
 	b.refused(b.with(named("absent"), ""), `linux_info.seccomp.profile_name: seccomp profile "absent": no such file`)
 	b.refused(b.with(named("../../etc/passwd"), ""), "linux_info.seccomp.profile_name")
 	b.refused(b.with(&mesos.LinuxInfo{Seccomp: &mesos.SeccompInfo{}}, ""), "needs a profile_name")
-	b.refused(b.with(&mesos.LinuxInfo{Seccomp: &mesos.SeccompInfo{Unconfined: proto.Bool(true), ProfileName: proto.String("x")}}, ""), "although unconfined")
+	b.refused(b.with(&mesos.LinuxInfo{Seccomp: &mesos.SeccompInfo{Unconfined: proto.Bool(true), ProfileName: proto.String("x")}}, ""), "profile_name and unconfined")
 
 	b.cfg.Rights.SeccompProfile = "no-sync"
 	b.Driver = b.open()
@@ -340,11 +340,11 @@ func TestGPUsAreGivenToOneContainerAtATime(t *testing.T) {
 	if _, out := b.run(gpus(1, pattern)); out != "ctl gpu1 part " {
 		t.Errorf("the second has %q", out)
 	}
-	b.refused(gpus(2, ""), "2 gpus are wanted, and only 1 of 2 are free")
-	if err := b.Resize(holder.ID, gpus(2, "").Resources, nil); err == nil || !strings.Contains(err.Error(), "keeps those that it began with, which are 1") {
+	b.refused(gpus(2, ""), "2 gpus were requested, but only 1 of 2 are free")
+	if err := b.Resize(holder.ID, gpus(2, "").Resources, nil); err == nil || !strings.Contains(err.Error(), "keeps the 1 that it started with") {
 		t.Errorf("a second GPU for one that runs: %v", err)
 	}
-	b.refused(gpus(3, ""), "device files of 2")
+	b.refused(gpus(3, ""), "device files for only 2")
 	b.cfg.GPUWait = time.Minute
 	b.Driver = b.open()
 	time.AfterFunc(time.Second, func() { // while the next container waits for its GPU

@@ -47,18 +47,18 @@ func rlimits(info *mesos.RLimitInfo, held, bounding capabilities) ([]state.Rlimi
 			r.Soft, r.Hard = l.GetSoft(), l.GetHard()
 		}
 		if r.Soft > r.Hard {
-			return nil, refuse("soft, %d, is more than hard, %d", r.Soft, r.Hard)
+			return nil, refuse("soft limit %d exceeds hard limit %d", r.Soft, r.Hard)
 		}
 		if l.GetType() == mesos.RLimitInfo_RLimit_RLMT_RTPRIO && r.Hard > 0 && !bounding.has(unix.CAP_SYS_NICE) {
 			// A real-time process is exempt from CPU limits and can starve everything else.
-			return nil, refuse("is only for containers that may have the capability SYS_NICE")
+			return nil, refuse("requires the capability SYS_NICE")
 		}
 		var own unix.Rlimit
 		if err := unix.Getrlimit(number, &own); err != nil {
 			return nil, refuse("%v", err)
 		}
 		if r.Hard > own.Max && !held.has(unix.CAP_SYS_RESOURCE) {
-			return nil, refuse("hard is more than this node's daemon has itself, %d, and may give", own.Max)
+			return nil, refuse("hard limit exceeds the daemon's own hard limit of %d", own.Max)
 		}
 		out = append(out, r)
 	}

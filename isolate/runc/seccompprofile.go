@@ -18,9 +18,9 @@ func (r *rights) selectSeccompFilter(s *mesos.SeccompInfo, bounding capabilities
 	name := r.SeccompProfile
 	switch {
 	case s.GetUnconfined() && s.ProfileName != nil:
-		return false, invalid("seccomp: profile_name is given although unconfined is set")
+		return false, invalid("seccomp: profile_name and unconfined cannot both be set")
 	case s.GetUnconfined() && !r.Unconfined:
-		return false, invalid("seccomp: unconfined is not allowed here (setting allow_unconfined_seccomp)")
+		return false, invalid("seccomp: unconfined is not allowed on this node (setting allow_unconfined_seccomp)")
 	case s.GetUnconfined():
 		return false, nil
 	case s != nil && s.GetProfileName() == "":
@@ -29,7 +29,7 @@ func (r *rights) selectSeccompFilter(s *mesos.SeccompInfo, bounding capabilities
 		name = s.GetProfileName()
 	}
 	if !seccomp.Available && name != "" {
-		return false, invalid("seccomp: this node's architecture, %s, has no filters", runtime.GOARCH)
+		return false, invalid("seccomp: not supported on this node's architecture, %s", runtime.GOARCH)
 	}
 	if name != "" {
 		if out.Filter, err = r.profile(name, bounding); err != nil {
@@ -48,7 +48,7 @@ func (r *rights) selectSeccompFilter(s *mesos.SeccompInfo, bounding capabilities
 // profile compiles the named profile in SeccompDir for a container with the given capabilities.
 func (r *rights) profile(name string, caps capabilities) ([]byte, error) {
 	if r.SeccompDir == "" {
-		return nil, fmt.Errorf("seccomp profile %q: this node has no directory of profiles", name)
+		return nil, fmt.Errorf("seccomp profile %q: this node has no profile directory configured", name)
 	}
 	dir, err := os.OpenRoot(r.SeccompDir)
 	if err != nil {

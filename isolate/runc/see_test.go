@@ -338,7 +338,7 @@ func TestHostnameCanBeSet(t *testing.T) {
 		t.Fatalf("hostname %q, the host's is %q", out, name)
 	}
 	spec.ID, spec.Hostname = "long", strings.Repeat("x", 65)
-	b.refused(spec, "hostname: 65 characters")
+	b.refused(spec, "hostname is 65 characters")
 }
 
 func TestSystemdResolvedSocketsAreHidden(t *testing.T) {

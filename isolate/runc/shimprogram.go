@@ -117,7 +117,7 @@ func lastLogLine(dir state.Dir) string {
 	}
 	n, err := io.ReadFull(f, tail[:])
 	if n == 0 {
-		return fmt.Sprintf("and said nothing (%v)", err)
+		return fmt.Sprintf("with no output (%v)", err)
 	}
 	lines := strings.Split(strings.TrimSpace(string(tail[:n])), "\n")
 	return lines[len(lines)-1]

@@ -59,7 +59,7 @@ func (p *program) start(ctx context.Context, dir state.Dir, stays bool) (state.R
 		p.reap(dir)
 		unread := errors.Is(err, unix.EPIPE) || errors.Is(err, unix.ECONNRESET)
 		if s.used.IsZero() || !unread { // otherwise a reused starter was killed while idle, so retry
-			return state.Report{}, fmt.Errorf("the shim ended before its container began: %s", lastLogLine(dir))
+			return state.Report{}, fmt.Errorf("the shim exited before its container started: %s", lastLogLine(dir))
 		}
 	}
 }

@@ -43,13 +43,13 @@ func (d *Driver) resolveTask(spec isolate.Spec) (*state.Task, error) {
 		return nil, fmt.Errorf("%w: container networks are not supported", isolate.ErrStart)
 	}
 	if spec.Parent != "" && spec.Hostname != "" && spec.Network == nil {
-		return nil, fmt.Errorf("%w: a nested container has the host name of its parent, unless it has a network of its own", isolate.ErrStart)
+		return nil, fmt.Errorf("%w: a nested container cannot set a host name unless it has its own network", isolate.ErrStart)
 	}
 	if len(spec.Hostname) > maxHostname {
-		return nil, fmt.Errorf("%w: hostname: %d characters are more than %d", isolate.ErrStart, len(spec.Hostname), maxHostname)
+		return nil, fmt.Errorf("%w: hostname is %d characters long, over the limit of %d", isolate.ErrStart, len(spec.Hostname), maxHostname)
 	}
 	if spec.Parent != "" && spec.Privileged {
-		return nil, fmt.Errorf("%w: docker.privileged: a nested container cannot have more rights than its parent", isolate.ErrStart)
+		return nil, fmt.Errorf("%w: docker.privileged: a nested container cannot have more privileges than its parent", isolate.ErrStart)
 	}
 	path, args, err := "", []string{"pause"}, error(nil)
 	if !spec.Pause {
@@ -228,7 +228,7 @@ func (d *Driver) addVolumes(task *state.Task, spec isolate.Spec) error {
 		case filepath.IsLocal(v.Target):
 			task.Inside = append(task.Inside, m)
 		default:
-			return fmt.Errorf("%w: volume at %s: that is not in the sandbox", isolate.ErrStart, v.Target)
+			return fmt.Errorf("%w: volume at %s: the path is outside the sandbox", isolate.ErrStart, v.Target)
 		}
 	}
 	return nil
@@ -239,7 +239,7 @@ func checkSupported(spec isolate.Spec) error {
 	c := spec.Container
 	switch {
 	case spec.Root == nil && c.GetType() == mesos.ContainerInfo_MESOS && c.GetDocker() != nil:
-		return fmt.Errorf("%w: container.docker is for type DOCKER; an image for type MESOS is named in container.mesos.image", isolate.ErrStart)
+		return fmt.Errorf("%w: container.docker requires type DOCKER; for type MESOS, set the image in container.mesos.image", isolate.ErrStart)
 	case spec.Root == nil && (c.GetDocker() != nil || c.GetMesos().GetImage() != nil):
 		return fmt.Errorf("%w: container images are not supported", isolate.ErrStart)
 	case len(c.GetVolumes()) > 0:
@@ -256,7 +256,7 @@ func command(c *mesos.CommandInfo) (string, []string, error) {
 	case c.GetShell():
 		return "/bin/sh", []string{"sh", "-c", c.GetValue()}, nil
 	case c.GetValue() == "":
-		return "", nil, fmt.Errorf("%w: a command needs the program to run as its value", isolate.ErrStart)
+		return "", nil, fmt.Errorf("%w: command.value must be set to the executable to run", isolate.ErrStart)
 	case len(c.GetArguments()) == 0:
 		return c.GetValue(), []string{c.GetValue()}, nil
 	default:

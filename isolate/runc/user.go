@@ -52,7 +52,7 @@ func lookupUser(name string) (*user.ExecUser, error) {
 // chownSandbox makes the given user the owner of the sandbox.
 func chownSandbox(spec isolate.Spec, who *user.ExecUser) error {
 	if !filepath.IsAbs(spec.Sandbox) {
-		return fmt.Errorf("%w: sandbox %q is no absolute path", isolate.ErrStart, spec.Sandbox)
+		return fmt.Errorf("%w: sandbox %q is not an absolute path", isolate.ErrStart, spec.Sandbox)
 	}
 	return spec.GiveSandbox(who.Uid, who.Gid)
 }
@@ -65,7 +65,7 @@ func chownDirs(dirs []string, uid, gid int) error {
 			err = errors.Join(d.Chown(uid, gid), d.Close())
 		}
 		if err != nil {
-			return fmt.Errorf("give a volume to user %d: %w", uid, err)
+			return fmt.Errorf("change the owner of a volume to user %d: %w", uid, err)
 		}
 	}
 	return nil

@@ -160,7 +160,7 @@ func TestVolumeNeedsItsMountPoint(t *testing.T) {
 	spec := b.shell("true")
 	spec.Volumes = []isolate.Volume{{Source: b.volume("v"), Target: "/etc/muster-test-volume"}}
 	_, err := b.Start(t.Context(), spec)
-	if err == nil || !strings.Contains(err.Error(), "volume at /etc/muster-test-volume: mount point: there is none") {
+	if err == nil || !strings.Contains(err.Error(), "volume at /etc/muster-test-volume: mount point: it does not exist") {
 		t.Errorf("Start: %v", err)
 	}
 	if _, err := os.Lstat("/etc/muster-test-volume"); err == nil {
@@ -195,7 +195,7 @@ func TestVolumeSourceCannotEscapeThroughSymlink(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ path, why string }{
-		{"out", "leads out of " + dir}, {"out/ssl", "leads out of " + dir}, {"up", "leads out of " + dir}, {"in/er", ""}, {"absent", "no such file"},
+		{"out", "points outside " + dir}, {"out/ssl", "points outside " + dir}, {"up", "points outside " + dir}, {"in/er", ""}, {"absent", "no such file"},
 	} {
 		spec := b.shell("ls -d data")
 		spec.Volumes = []isolate.Volume{{Source: filepath.Join(dir, c.path), Target: "data", Within: dir}}
@@ -239,7 +239,7 @@ func TestVolumeDoesNotExposeHiddenPaths(t *testing.T) {
 	spec = b.shell("true")
 	spec.Hidden = []string{secret}
 	spec.Volumes = []isolate.Volume{{Source: filepath.Join(secret, "er"), Target: "data", Within: dir}}
-	if _, err := b.Start(t.Context(), spec); err == nil || !strings.Contains(err.Error(), "no container may see") {
+	if _, err := b.Start(t.Context(), spec); err == nil || !strings.Contains(err.Error(), "hidden from containers") {
 		t.Errorf("Start: %v", err)
 	}
 }

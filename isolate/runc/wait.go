@@ -64,7 +64,7 @@ func (d *Driver) recordLost(ctx context.Context, id isolate.ID) (*state.Ended, e
 	}
 	ended := &state.Ended{Lost: "the container's shim died", At: time.Now()}
 	if started == nil {
-		ended.Lost = "the container's shim died before the command began"
+		ended.Lost = "the container's shim died before the command started"
 	} else {
 		kills, peak := state.OOM(started.Cgroups)
 		ended.OOM, ended.PeakMem = kills > 0, peak

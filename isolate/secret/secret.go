@@ -24,7 +24,7 @@ func (d Dir) Value(s *mesos.Secret) ([]byte, error) {
 	case s.GetType() == mesos.Secret_VALUE && s.GetValue() != nil:
 		return s.GetValue().GetData(), nil
 	case s.GetType() != mesos.Secret_REFERENCE || s.GetReference() == nil:
-		return nil, errors.New("a secret needs its value, or its reference")
+		return nil, errors.New("a secret must have a value or a reference")
 	}
 	name := s.GetReference().GetName()
 	if key := s.GetReference().GetKey(); key != "" {
@@ -59,7 +59,7 @@ func (d Dir) read(name string) ([]byte, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() {
-		return nil, errors.New("it is no file: a key is missing")
+		return nil, errors.New("it is not a file: a key is missing")
 	}
 	f, err := root.Open(name)
 	if err != nil {

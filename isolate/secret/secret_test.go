@@ -51,7 +51,7 @@ func TestSecretsAreFoundByNameAndKey(t *testing.T) {
 		{d, reference("db", ""), "", "a key is missing"},
 		{d, reference("db", "user"), "", "not in this node's secret_dir"},
 		{d, reference("..", "outside"), "", "cannot be resolved"},
-		{d, &mesos.Secret{}, "", "needs its value"},
+		{d, &mesos.Secret{}, "", "must have a value"},
 	} {
 		got, err := c.from.Value(c.s)
 		if string(got) != c.want || (err == nil) != (c.why == "") || err != nil && !strings.Contains(err.Error(), c.why) {

@@ -28,7 +28,7 @@ func (s Step) Prepare(_ context.Context, spec *isolate.Spec) error {
 		}
 		value, err := s.Value(v.GetSecret())
 		if err == nil && bytes.IndexByte(value, 0) >= 0 {
-			err = errors.New("the secret holds a zero byte")
+			err = errors.New("the secret contains a null byte")
 		}
 		if err != nil {
 			return fmt.Errorf("%w: environment variable %s: %w", isolate.ErrStart, v.GetName(), err)

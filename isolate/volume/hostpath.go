@@ -28,7 +28,7 @@ func parseAllowed(list string) ([]allowedPath, error) {
 		}
 		p, ro := strings.CutSuffix(one, ":ro")
 		if p, _ = strings.CutSuffix(p, ":rw"); !path.IsAbs(p) {
-			return nil, fmt.Errorf("%q is no absolute path, with :ro behind it or not", one)
+			return nil, fmt.Errorf("%q is not an absolute path with an optional :ro suffix", one)
 		}
 		all = append(all, allowedPath{path.Clean(p), ro})
 	}
@@ -72,9 +72,9 @@ func (s *Step) findAllowed(p string, mode mesos.Volume_Mode) (string, error) {
 		}
 	}
 	if readOnly {
-		return "", fmt.Errorf("host path %s may be given to tasks read-only (setting host_path_volumes), but mode is %v", p, mode)
+		return "", fmt.Errorf("host path %s may only be mounted read-only (setting host_path_volumes), but mode is %v", p, mode)
 	}
-	return "", fmt.Errorf("host path %s may not be given to tasks: it is in nothing that the setting host_path_volumes allows", p)
+	return "", fmt.Errorf("host path %s is not allowed on this node: add it to the host_path_volumes setting", p)
 }
 
 // makeHostPath creates the directory p if host_path_volume_force_creation permits it.
@@ -84,11 +84,11 @@ func (s *Step) makeHostPath(p string) error {
 			continue
 		}
 		if err := os.MkdirAll(dir, 0o755); err != nil {
-			return fmt.Errorf("make host path: %w", err)
+			return fmt.Errorf("create host path: %w", err)
 		}
 		root, err := os.OpenRoot(dir)
 		if err != nil {
-			return fmt.Errorf("make host path: %w", err)
+			return fmt.Errorf("create host path: %w", err)
 		}
 		defer root.Close()
 		below, err := filepath.Rel(dir, p)
@@ -96,9 +96,9 @@ func (s *Step) makeHostPath(p string) error {
 			err = root.MkdirAll(below, 0o755)
 		}
 		if err != nil {
-			return fmt.Errorf("make host path %s: %w", p, err)
+			return fmt.Errorf("create host path %s: %w", p, err)
 		}
 		return nil
 	}
-	return fmt.Errorf("host path %s does not exist, and is in nothing in which the setting host_path_volume_force_creation has it made", p)
+	return fmt.Errorf("host path %s does not exist: create it, or add it to the host_path_volume_force_creation setting", p)
 }

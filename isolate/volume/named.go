@@ -19,7 +19,7 @@ const maxName = 255
 
 func checkVolumeName(name string) error {
 	if len(name) > maxName || !volumeName.MatchString(name) {
-		return fmt.Errorf("%q is no name of a volume", name)
+		return fmt.Errorf("%q is not a valid volume name", name)
 	}
 	return nil
 }
@@ -28,7 +28,7 @@ func checkVolumeName(name string) error {
 // then persists. mesos-compose, mesos-m3s and Airflow's provider use such volumes.
 func (s *Step) namedVolume(name string) (isolate.Volume, error) {
 	if s.local == "" {
-		return isolate.Volume{}, fmt.Errorf("volume %q of Docker's driver local: this node keeps none: its operator has not set local_volumes", name)
+		return isolate.Volume{}, fmt.Errorf("volume %q uses Docker's local driver, but local_volumes is not set on this node", name)
 	}
 	if err := checkVolumeName(name); err != nil {
 		return isolate.Volume{}, err

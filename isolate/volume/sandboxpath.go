@@ -20,7 +20,7 @@ func sandboxPath(spec *isolate.Spec, v *mesos.Volume, kind mesos.Volume_Source_S
 		return isolate.Volume{}, fmt.Errorf("path '%s' in SANDBOX_PATH volume is absolute", p)
 	}
 	if p = path.Clean(p); !filepath.IsLocal(p) {
-		return isolate.Volume{}, fmt.Errorf("path '%s' in SANDBOX_PATH volume leads out of the sandbox", p)
+		return isolate.Volume{}, fmt.Errorf("path '%s' in SANDBOX_PATH volume escapes the sandbox", p)
 	}
 	sandbox := ""
 	switch kind {
@@ -40,7 +40,7 @@ func sandboxPath(spec *isolate.Spec, v *mesos.Volume, kind mesos.Volume_Source_S
 		return isolate.Volume{}, errors.New("unknown SANDBOX_PATH volume type")
 	}
 	if err := makeInSandbox(spec, sandbox, p); err != nil {
-		return isolate.Volume{}, fmt.Errorf("make '%s' in the sandbox: %w", p, err)
+		return isolate.Volume{}, fmt.Errorf("create '%s' in the sandbox: %w", p, err)
 	}
 	return isolate.Volume{Source: filepath.Join(sandbox, p), Within: sandbox}, nil
 }

@@ -53,7 +53,7 @@ func New(cfg Config) (*Step, error) {
 			continue
 		}
 		if !path.IsAbs(dir) {
-			return nil, fmt.Errorf("host_path_volume_force_creation: %q is no absolute path", dir)
+			return nil, fmt.Errorf("host_path_volume_force_creation: %q is not an absolute path", dir)
 		}
 		s.create = append(s.create, path.Clean(dir))
 	}
@@ -85,11 +85,11 @@ func parseDefault(text string) (*mesos.ContainerInfo, error) {
 		rest.Mesos = nil
 	}
 	if proto.Size(rest) > 0 || c.GetType() != mesos.ContainerInfo_MESOS {
-		return nil, errors.New("only volumes and rlimit_info of type MESOS can be given to all")
+		return nil, errors.New("only volumes and rlimit_info of type MESOS can be set as defaults for all containers")
 	}
 	for _, v := range c.GetVolumes() {
 		if v.GetImage() != nil {
-			return nil, fmt.Errorf("volume at %q: an image cannot be given to all", v.GetContainerPath())
+			return nil, fmt.Errorf("volume at %q: an image volume cannot be a default for all containers", v.GetContainerPath())
 		}
 	}
 	return c, nil
@@ -147,7 +147,7 @@ func (s *Step) resolveVolume(spec *isolate.Spec, v *mesos.Volume, n int) (isolat
 		return isolate.Volume{}, err
 	}
 	if spec.Debug {
-		return isolate.Volume{}, errors.New("a debug container has the volumes of its parent")
+		return isolate.Volume{}, errors.New("a debug container shares its parent's volumes and cannot have its own")
 	}
 	one, err := s.resolveSource(spec, v, n)
 	one.Target = to
@@ -169,7 +169,7 @@ func (s *Step) resolveSource(spec *isolate.Spec, v *mesos.Volume, n int) (isolat
 	switch kind := src.GetType(); kind {
 	case mesos.Volume_Source_HOST_PATH:
 		if src.GetHostPath().GetMountPropagation().GetMode() == mesos.MountPropagation_BIDIRECTIONAL {
-			return isolate.Volume{}, errors.New("mount_propagation BIDIRECTIONAL is not supported: nothing that a container mounts is seen by the host")
+			return isolate.Volume{}, errors.New("mount_propagation BIDIRECTIONAL is not supported: a container's mounts never propagate to the host")
 		}
 		return s.hostPath(src.GetHostPath().GetPath(), v.GetMode())
 	case mesos.Volume_Source_SANDBOX_PATH:
@@ -193,13 +193,13 @@ func cleanTarget(to string) (string, error) {
 	case to == "":
 		return "", errors.New("container_path is empty")
 	case strings.ContainsRune(to, 0):
-		return "", errors.New("container_path holds a zero byte")
+		return "", errors.New("container_path contains a null byte")
 	case clean == "." || clean == "/" || clean == isolate.SandboxPath || !path.IsAbs(clean) && !filepath.IsLocal(clean):
 		return "", errors.New("container_path is not a path below the sandbox or the root")
 	}
 	for _, own := range []string{"/proc", "/sys", "/dev"} {
 		if isWithin(clean, own) && clean != "/dev/shm" {
-			return "", fmt.Errorf("container_path is in %s, which is the container's own", own)
+			return "", fmt.Errorf("container_path is inside %s, which is reserved for the container", own)
 		}
 	}
 	return clean, nil
@@ -209,7 +209,7 @@ func cleanTarget(to string) (string, error) {
 func checkTargetUnused(to string, others []isolate.Volume) error {
 	for _, o := range others {
 		if to == o.Target {
-			return errors.New("another volume is there, too")
+			return errors.New("another volume is mounted at the same path")
 		}
 	}
 	return nil

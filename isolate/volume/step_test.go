@@ -107,7 +107,7 @@ func TestHostPathsMustBeAllowed(t *testing.T) {
 	}{
 		{data, rw, data, ""}, {data + "/deep", ro, data, ""}, {data + "/./deep/../deep/", rw, data, ""},
 		{config, ro, config, ""}, {config, rw, "", "host_path_volumes), but mode is RW"},
-		{filepath.Join(dir, "database"), ro, "", "host path " + filepath.Join(dir, "database") + " may not be given to tasks: it is in nothing that the setting host_path_volumes allows"},
+		{filepath.Join(dir, "database"), ro, "", "host path " + filepath.Join(dir, "database") + " is not allowed on this node: add it to the host_path_volumes setting"},
 		{data + "/../database", ro, "", "host_path_volumes"}, {"/", ro, "", "host_path_volumes"}, {"/etc", ro, "", "host_path_volumes"},
 		{data + "/absent", rw, "", "does not exist"}, {"data", rw, "", "not absolute"},
 	} {
@@ -164,8 +164,8 @@ func TestSettingsAreChecked(t *testing.T) {
 		cfg Config
 		why string
 	}{
-		{Config{HostPaths: "srv"}, `host_path_volumes: "srv" is no absolute path`}, {Config{HostPaths: "/srv,:ro"}, `":ro" is no absolute path`},
-		{Config{Create: "/a:b"}, `host_path_volume_force_creation: "b" is no absolute path`},
+		{Config{HostPaths: "srv"}, `host_path_volumes: "srv" is not an absolute path`}, {Config{HostPaths: "/srv,:ro"}, `":ro" is not an absolute path`},
+		{Config{Create: "/a:b"}, `host_path_volume_force_creation: "b" is not an absolute path`},
 	} {
 		_, err := New(c.cfg)
 		refused(t, err, c.why)
@@ -195,7 +195,7 @@ func TestSandboxPaths(t *testing.T) {
 	}{
 		{self, "a", "data", "", "'container_path' is relative for SANDBOX_PATH volume SELF type"},
 		{self, "/a", "/data", "", "path '/a' in SANDBOX_PATH volume is absolute"},
-		{self, "../a", "/data", "", "leads out of the sandbox"}, {self, "b/../../a", "/data", "", "leads out of the sandbox"},
+		{self, "../a", "/data", "", "escapes the sandbox"}, {self, "b/../../a", "/data", "", "escapes the sandbox"},
 		{parent, "a", "data", "", "PARENT type only works for nested container"},
 		{parent, "a", "data", "c0", "failed to locate the sandbox for the parent container"},
 		{mesos.Volume_Source_SandboxPath_UNKNOWN, "a", "/data", "", "unknown SANDBOX_PATH volume type"},
@@ -293,8 +293,8 @@ func TestMemory(t *testing.T) {
 		{docker("tmpfs", "/cache", "size", "64m", "mode", "700"), "mode=1777,size=64m,mode=700", ""},
 		{docker("local", "/cache", "type", "tmpfs", "device", "tmpfs", "o", "size=1G,uid=7,nodev"), "mode=1777,size=1g,uid=7", ""},
 		{docker("local", "/cache", "type", "nfs"), "", `driver "local" is not supported`}, {docker("local", "/cache"), "", "local_volumes"}, {docker("rexray", "/cache"), "", `driver "rexray" is not supported`},
-		{docker("tmpfs", "/cache", "size", "lots"), "", `tmpfs option size: "lots" is no value`},
-		{docker("tmpfs", "/cache", "size", "1,mode=7777777"), "", "no value"},
+		{docker("tmpfs", "/cache", "size", "lots"), "", `tmpfs option size: invalid value "lots"`},
+		{docker("tmpfs", "/cache", "size", "1,mode=7777777"), "", "invalid value"},
 		{docker("tmpfs", "/cache", "huge", "always"), "", `tmpfs option "huge" is not supported`},
 	} {
 		got, _, err := prepared(t, s, c.volume)
@@ -313,7 +313,7 @@ func TestMemory(t *testing.T) {
 	}
 	wants(t, sp.Volumes[0], isolate.Volume{Memory: proto.String("mode=1777,size=1m"), Target: "/run/x", ReadOnly: true}, nil)
 	*sp.Container.Docker.Parameters[1].Value = "run"
-	refused(t, s.Prepare(t.Context(), sp), `parameter tmpfs of DockerInfo: "run": that is no absolute path`)
+	refused(t, s.Prepare(t.Context(), sp), `parameter tmpfs of DockerInfo: "run": not an absolute path`)
 }
 
 func TestNamedVolumesPersist(t *testing.T) {
@@ -340,12 +340,12 @@ func TestNamedVolumesPersist(t *testing.T) {
 		v := docker("local", "/data")
 		v.Source.DockerVolume.Name = &name
 		_, _, err := prepared(t, s, v)
-		refused(t, err, "no name of a volume")
+		refused(t, err, "not a valid volume name")
 	}
 	path := docker("local", "/data")
 	path.Source.DockerVolume.Name = proto.String("/etc")
 	_, _, err = prepared(t, s, path)
-	refused(t, err, "host path /etc may not be given to tasks")
+	refused(t, err, "host path /etc is not allowed on this node")
 	got, _, err := prepared(t, step(t, "/etc", ""), path)
 	wants(t, got, isolate.Volume{Source: "/etc", Within: "/etc", Target: "/data"}, err)
 }
@@ -354,7 +354,7 @@ func TestTargets(t *testing.T) {
 	for _, c := range []struct{ to, want, why string }{
 		{"a/b", "a/b", ""}, {"/a//b/", "/a/b", ""}, {"/mnt/mesos/sandbox/a", "a", ""}, {"/dev/shm", "/dev/shm", ""},
 		{"", "", "empty"}, {".", "", "below the sandbox or the root"}, {"/", "", "below"}, {"../a", "", "below"}, {"/mnt/mesos/sandbox", "", "below"},
-		{"/proc/sys", "", "the container's own"}, {"/dev", "", "the container's own"}, {"/sys", "", "the container's own"}, {"a\x00b", "", "zero byte"},
+		{"/proc/sys", "", "reserved for the container"}, {"/dev", "", "reserved for the container"}, {"/sys", "", "reserved for the container"}, {"a\x00b", "", "null byte"},
 	} {
 		got, _, err := prepared(t, step(t, "/etc", ""), host("/etc", c.to, ro))
 		if c.why != "" {
@@ -367,10 +367,10 @@ func TestTargets(t *testing.T) {
 
 func TestDuplicateTargetsAreRejected(t *testing.T) {
 	sp := spec(t, host("/etc", "/a/b", ro), host("/etc", "/a", ro), host("/etc", "/a/", ro))
-	refused(t, step(t, "/etc", "").Prepare(t.Context(), sp), `volume at "/a": another volume is there`)
+	refused(t, step(t, "/etc", "").Prepare(t.Context(), sp), `volume at "/a": another volume is mounted`)
 	sp = spec(t, host("/etc", "data/x", ro), host("/etc", "data", ro))
 	sp.Volumes = []isolate.Volume{{Source: "/persistent", Target: "data"}}
-	refused(t, step(t, "/etc", "").Prepare(t.Context(), sp), `volume at "data": another volume is there`)
+	refused(t, step(t, "/etc", "").Prepare(t.Context(), sp), `volume at "data": another volume is mounted`)
 }
 
 func TestDefaultContainerInfoIsApplied(t *testing.T) {
@@ -395,7 +395,7 @@ func TestDefaultContainerInfoIsApplied(t *testing.T) {
 	refused(t, err, "read-only")
 	for text, why := range map[string]string{
 		`{"type":"MESOS","hostname":"x"}`: "only volumes", `{"type":"DOCKER","docker":{"image":"x"}}`: "only volumes", `{"volumes":[]}`: "type",
-		`{"type":"MESOS","volumes":[{"mode":"RO","container_path":"/x","image":{"type":"DOCKER","docker":{"name":"x"}}}]}`: "an image cannot",
+		`{"type":"MESOS","volumes":[{"mode":"RO","container_path":"/x","image":{"type":"DOCKER","docker":{"name":"x"}}}]}`: "an image volume cannot",
 	} {
 		if _, err := open(text); err == nil || !strings.Contains(err.Error(), why) || !strings.Contains(err.Error(), "default_container_info") {
 			t.Errorf("%s: %v", text, err)

@@ -40,7 +40,7 @@ func tmpfsOptions(d *mesos.Volume_Source_DockerVolume) (*string, error) {
 	case local && (path.IsAbs(d.GetName()) || len(options) == 0):
 		return nil, nil
 	default:
-		return nil, fmt.Errorf("DOCKER_VOLUME of driver %q is not supported, but of tmpfs, and of local without options or with type=tmpfs", driver)
+		return nil, fmt.Errorf("DOCKER_VOLUME driver %q is not supported: use tmpfs, or local with no options or with type=tmpfs", driver)
 	}
 	list := strings.Split(options["o"], ",")
 	for _, p := range d.GetDriverOptions().GetParameter() {
@@ -79,7 +79,7 @@ func Memory(options string) (isolate.Volume, error) {
 				return isolate.Volume{}, fmt.Errorf("tmpfs option %q is not supported", name)
 			}
 			if value = strings.ToLower(value); !regexp.MustCompile(pattern).MatchString(value) {
-				return isolate.Volume{}, fmt.Errorf("tmpfs option %s: %q is no value of it", name, value)
+				return isolate.Volume{}, fmt.Errorf("tmpfs option %s: invalid value %q", name, value)
 			}
 			kept = append(kept, name+"="+value)
 		}
@@ -99,7 +99,7 @@ func dockerTmpfs(d *mesos.ContainerInfo_DockerInfo) ([]isolate.Volume, error) {
 		to, options, _ := strings.Cut(p.GetValue(), ":")
 		v, err := Memory(options)
 		if err == nil && !strings.HasPrefix(to, "/") {
-			err = errors.New("that is no absolute path")
+			err = errors.New("not an absolute path")
 		}
 		if err == nil {
 			v.Target, err = cleanTarget(to)

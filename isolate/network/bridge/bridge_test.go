@@ -334,14 +334,14 @@ func TestConflictingHostPortsAreRejected(t *testing.T) {
 			t.Errorf("%s: %v, want %q", id, err, want)
 		}
 	}
-	refused(h.Bridge, "b", "31000/tcp leads to container a", tcp)
+	refused(h.Bridge, "b", "31000/tcp is already mapped to container a", tcp)
 	refused(h.Bridge, "twice", "31001/tcp is mapped twice", bridge.Port{Protocol: "tcp", Host: 31001, Container: 1}, bridge.Port{Protocol: "tcp", Host: 31001, Container: 2})
 	l, err := net.Listen("tcp4", "127.0.0.1:31002")
 	h.must(err)
 	defer l.Close()
 	refused(h.Bridge, "c", "31002/tcp is used by a process", bridge.Port{Protocol: "tcp", Host: 31002, Container: 1})
 	neighbour := bridge.New(bridge.Config{Name: "muster-next"}, nil, slog.New(slog.DiscardHandler))
-	refused(neighbour, "d", "another node on this machine, whose bridge is muster-test", tcp)
+	refused(neighbour, "d", "another node on this machine (bridge muster-test", tcp)
 	h.must(neighbour.Release("d"))
 	delete(h.leases, "d")
 	h.container("e", bridge.Port{Protocol: "udp", Host: 31000, Container: 80}) // the same number with another protocol is a different port
@@ -451,8 +451,8 @@ func TestForeignFirewallRulesAreLoggedNotChanged(t *testing.T) {
 
 func TestCheckSubnetRejectsInvalidSubnets(t *testing.T) {
 	for text, want := range map[string]string{
-		"10.1.0.0/16": "", "10.1.0.1/16": "begins with 10.1.0.0/16", "fd00::/64": "not IPv4", "10.0.0.0/30": "length",
-		"127.0.0.0/8": "no network", "224.0.0.0/8": "no network",
+		"10.1.0.0/16": "", "10.1.0.1/16": "network address is 10.1.0.0/16", "fd00::/64": "not IPv4", "10.0.0.0/30": "length",
+		"127.0.0.0/8": "not a unicast network", "224.0.0.0/8": "not a unicast network",
 	} {
 		err := bridge.CheckSubnet(netip.MustParsePrefix(text))
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {

@@ -80,7 +80,7 @@ func (b *Bridge) enableForwarding() error {
 	if err := sysctl(key, "1"); err != nil {
 		return err
 	}
-	b.log.Warn("this machine forwards IPv4 packets from now on: sysctl net.ipv4.ip_forward was 0", "bridge", b.cfg.Name)
+	b.log.Warn("enabled IPv4 forwarding on this machine (sysctl net.ipv4.ip_forward was 0)", "bridge", b.cfg.Name)
 	return nil
 }
 
@@ -173,7 +173,7 @@ func waitUntilUp(device string) error {
 			return nil
 		}
 		if time.Now().After(end) {
-			return fmt.Errorf("device %s does not come up: it is %s", device, link.Attrs().OperState)
+			return fmt.Errorf("device %s did not come up: its state is %s", device, link.Attrs().OperState)
 		}
 	}
 }

@@ -18,7 +18,7 @@ func (b *Bridge) warnOfFirewalls() {
 	}
 	b.warned = true
 	for _, what := range blockingChains() {
-		b.log.Warn("containers may not be reached, nor reach others: forwarded packets are dropped unless this bridge is accepted there",
+		b.log.Warn("the firewall drops forwarded packets; containers may have no connectivity until it accepts traffic on this bridge",
 			"by", what, "bridge", b.cfg.Name)
 	}
 }

@@ -24,7 +24,7 @@ func (b *Bridge) checkPortsFree(ports []Port) error {
 		for id, l := range b.leases {
 			for _, q := range l.Ports {
 				if p.Host == q.Host && p.Protocol == q.Protocol {
-					return fmt.Errorf("%w: %s leads to container %s", ErrLeased, p, id)
+					return fmt.Errorf("%w: %s is already mapped to container %s", ErrLeased, p, id)
 				}
 			}
 		}
@@ -75,7 +75,7 @@ func (b *Bridge) checkOtherNodes(wanted []Port) error {
 		}
 		for _, p := range wanted {
 			if taken[string(portKey(p))] {
-				return fmt.Errorf("%w: %s leads to a container of another node on this machine, whose bridge is %s", ErrPort, p, t.Name)
+				return fmt.Errorf("%w: %s is already mapped to a container of another node on this machine (bridge %s)", ErrPort, p, t.Name)
 			}
 		}
 	}

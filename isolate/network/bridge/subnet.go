@@ -18,11 +18,11 @@ func CheckSubnet(p netip.Prefix) error {
 	case !p.Addr().Is4():
 		return fmt.Errorf("%w: %s is not IPv4", ErrSubnet, p)
 	case p != p.Masked():
-		return fmt.Errorf("%w: %s: the address has bits beyond the prefix, which begins with %s", ErrSubnet, p, p.Masked())
+		return fmt.Errorf("%w: %s has host bits set; the network address is %s", ErrSubnet, p, p.Masked())
 	case p.Bits() < 8 || p.Bits() > 29:
-		return fmt.Errorf("%w: %s: the length is not within 8 and 29", ErrSubnet, p)
+		return fmt.Errorf("%w: %s: the prefix length must be between 8 and 29", ErrSubnet, p)
 	case p.Addr().IsLoopback() || p.Addr().IsMulticast() || p.Addr().IsUnspecified():
-		return fmt.Errorf("%w: %s is no network of hosts", ErrSubnet, p)
+		return fmt.Errorf("%w: %s is not a unicast network", ErrSubnet, p)
 	}
 	return nil
 }
@@ -51,7 +51,7 @@ func chooseSubnet(wanted netip.Prefix) (netip.Prefix, error) {
 	}
 	if wanted.IsValid() {
 		if p, ok := overlapped(wanted, used); ok {
-			return netip.Prefix{}, fmt.Errorf("%w: %s overlaps %s, which this machine has an address in or a route to", ErrSubnet, wanted, p)
+			return netip.Prefix{}, fmt.Errorf("%w: %s overlaps %s, an existing address or route on this machine", ErrSubnet, wanted, p)
 		}
 		return wanted, nil
 	}
@@ -60,7 +60,7 @@ func chooseSubnet(wanted netip.Prefix) (netip.Prefix, error) {
 			return p, nil
 		}
 	}
-	return netip.Prefix{}, fmt.Errorf("%w: this machine has routes to all that containers could be given: name one (container_subnet)", ErrSubnet)
+	return netip.Prefix{}, fmt.Errorf("%w: every default container subnet overlaps a route on this machine: set container_subnet", ErrSubnet)
 }
 
 func overlapped(p netip.Prefix, used []netip.Prefix) (netip.Prefix, bool) {

@@ -59,7 +59,7 @@ func (n Networks) Add(ctx context.Context, a Attachment) (Result, error) {
 	}
 	got, err := types100.NewResultFromResult(raw)
 	if err != nil {
-		return Result{}, fmt.Errorf("CNI network %q: what the plugin answered: %w", list.Name, err)
+		return Result{}, fmt.Errorf("CNI network %q: invalid plugin response: %w", list.Name, err)
 	}
 	out := Result{DNS: got.DNS}
 	for _, ip := range got.IPs {

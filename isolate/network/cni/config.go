@@ -67,7 +67,7 @@ func (n Networks) Find(name string, info *mesos.NetworkInfo) (json.RawMessage, e
 	case 1:
 		return found.withNetworkInfo(info)
 	default:
-		return nil, fmt.Errorf("network %q: %s has it in several files: %s", name, n.Configs, strings.Join(files, ", "))
+		return nil, fmt.Errorf("network %q: defined by several files in %s: %s", name, n.Configs, strings.Join(files, ", "))
 	}
 	slices.Sort(others)
 	err = fmt.Errorf("%w %q: %s has %q", ErrUnknown, name, n.Configs, others)
@@ -134,7 +134,7 @@ func (c config) check() error {
 			return fmt.Errorf("plugins[%d]: args: not an object", i)
 		}
 		if _, taken := args[mesosKey]; taken {
-			return fmt.Errorf("plugins[%d]: args: %s is not for configurations to set", i, mesosKey)
+			return fmt.Errorf("plugins[%d]: args: %s is reserved and must not be set", i, mesosKey)
 		}
 	}
 	return nil

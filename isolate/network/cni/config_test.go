@@ -30,7 +30,7 @@ func TestFindIgnoresNonConfigFiles(t *testing.T) {
 		t.Errorf("%s, %v", told, err)
 	}
 	write("10-web-old.conf", of("old"))
-	if _, err := n.Find("web", info); err == nil || !strings.HasSuffix(err.Error(), "several files: 10-web-old.conf, 10-web.conf") {
+	if _, err := n.Find("web", info); err == nil || !strings.HasSuffix(err.Error(), "several files in "+n.Configs+": 10-web-old.conf, 10-web.conf") {
 		t.Error(err)
 	}
 }

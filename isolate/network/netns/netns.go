@@ -30,7 +30,7 @@ func Make(path string, setup func() error) error {
 		return setup()
 	})
 	if err != nil {
-		return errors.Join(fmt.Errorf("make network namespace: %w", err), Release(path))
+		return errors.Join(fmt.Errorf("create network namespace: %w", err), Release(path))
 	}
 	return nil
 }

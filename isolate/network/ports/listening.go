@@ -64,7 +64,7 @@ func dump(family uint8) ([][]byte, error) {
 	return r.Execute(unix.NETLINK_SOCK_DIAG, 0)
 }
 
-var errShort = errors.New("the kernel's answer is too short")
+var errShort = errors.New("the kernel's response is too short")
 
 // parseDiagMessage parses an inet_diag_msg and its cgroup attribute.
 func parseDiagMessage(m []byte) (cgroup uint64, port uint16, err error) {
@@ -81,7 +81,7 @@ func parseDiagMessage(m []byte) (cgroup uint64, port uint16, err error) {
 			return binary.NativeEndian.Uint64(a.Value), port, nil
 		}
 	}
-	return 0, 0, errors.New("it does not tell cgroups of sockets: Linux 5.8 does")
+	return 0, 0, errors.New("the kernel does not report the cgroups of sockets (requires Linux 5.8 or later)")
 }
 
 // Cgroups returns the inodes of the cgroup at dir and its descendants. The list is empty if the cgroup no longer

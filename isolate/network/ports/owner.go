@@ -17,7 +17,7 @@ import (
 )
 
 // errNoSocket means that the socket no longer exists or was closed by its process.
-var errNoSocket = errors.New("there is no such socket any more")
+var errNoSocket = errors.New("the socket no longer exists")
 
 // Known returns an error if Owner does not work with this kernel and this process's privileges.
 func Known() error {

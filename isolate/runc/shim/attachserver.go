@@ -170,7 +170,7 @@ func (s *streams) pump(from source) {
 			if from.log != nil {
 				_, failed := from.log.Write(buf[:n])
 				if failed != nil && kept { // keep trying: a full disk may have free space later
-					fmt.Fprintln(os.Stderr, "muster-shim: output is not kept:", failed)
+					fmt.Fprintln(os.Stderr, "muster-shim: failed to save output:", failed)
 				}
 				kept = failed == nil
 			}

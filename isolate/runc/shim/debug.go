@@ -74,7 +74,7 @@ func startDebug(dir state.Dir, task *state.Task) (*container, error) {
 		return c, failed
 	}
 	if err != nil {
-		return c, fmt.Errorf("tell the first process what to do: %w", err)
+		return c, fmt.Errorf("send the configuration to the init process: %w", err)
 	}
 	return c, nil
 }
@@ -87,7 +87,7 @@ func shareOOMScore(pid, parent int) error {
 		err = os.WriteFile(fmt.Sprintf("/proc/%d/oom_score_adj", pid), text, 0)
 	}
 	if err != nil && !errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("share its parent's place among those killed for lack of memory: %w", err)
+		return fmt.Errorf("inherit the parent's OOM score adjustment: %w", err)
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func (c *container) fork(parent *os.File) error {
 		Dir: "/", Env: []string{}, Files: append(files, parent), Sys: &syscall.SysProcAttr{Setsid: true},
 	})
 	if err != nil {
-		return fmt.Errorf("start the first process: %w", err)
+		return fmt.Errorf("start the init process: %w", err)
 	}
 	c.reap = child.Wait
 	ticks, _ := state.StartTime(child.Pid) // our child, so the PID stays valid until it is reaped
@@ -168,7 +168,7 @@ func capabilityMask(names []string) (uint64, error) {
 			}
 		}
 		if !found {
-			return 0, fmt.Errorf("capability %s is not known", name)
+			return 0, fmt.Errorf("unknown capability %s", name)
 		}
 	}
 	return mask, nil

@@ -30,7 +30,7 @@ func hiddenIn(source *os.File, m state.Mount, hidden []string) ([]string, error)
 	for _, dir := range hidden {
 		switch {
 		case isWithin(real, dir) && !isWithin(m.Within, dir):
-			return nil, fmt.Errorf("%s is in %s, which no container may see", m.Source, dir)
+			return nil, fmt.Errorf("%s is inside %s, which is hidden from containers", m.Source, dir)
 		case isWithin(dir, real) && dir != real:
 			below = append(below, strings.TrimPrefix(dir, real))
 		}

@@ -21,7 +21,7 @@ func (c *container) handOverToKeeper(lock *os.File) error {
 	defer c.conn.file.Close()
 	first, err := unix.PidfdOpen(c.started.PID, 0) // our child, so the PID stays valid until it is reaped
 	if err != nil {
-		return fmt.Errorf("open the first process: %w", err)
+		return fmt.Errorf("open the init process: %w", err)
 	}
 	defer unix.Close(first)
 	kills, peak := state.MemoryFiles(c.started.Cgroups)

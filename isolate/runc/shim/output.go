@@ -69,7 +69,7 @@ func openOutput(path, dir string) (*os.File, error) {
 		err = unix.SetNonblock(fd, false)
 	}
 	if err == nil && s.Mode&unix.S_IFMT != unix.S_IFREG {
-		err = fmt.Errorf("output %s: is no file", path)
+		err = fmt.Errorf("output %s: not a regular file", path)
 	}
 	if err != nil {
 		unix.Close(fd)

@@ -28,7 +28,7 @@ func (s *stager) mountImageRoot(task *state.Task) {
 	for _, dir := range []string{"proc", "sys", "dev"} {
 		// libcontainer would follow a symlink here on the host.
 		if info, err := os.Lstat(filepath.Join(s.root, dir)); err == nil && !info.IsDir() {
-			s.err = fmt.Errorf("the image's /%s is no directory", dir)
+			s.err = fmt.Errorf("the image's /%s is not a directory", dir)
 			return
 		}
 		s.mkdir("/" + dir)
@@ -107,7 +107,7 @@ func (s *stager) overlay(r *state.Root, target string, flags uintptr) {
 	if s.err == nil {
 		err := unix.Mount("overlay", target, "overlay", flags, options)
 		if errors.Is(err, unix.EINVAL) && r.Scratch != "" && onOverlay(r.Scratch) {
-			err = errors.New("the node keeps it on overlayfs, where the kernel mounts none: its operator must have dir on another file system")
+			err = errors.New("the node's data directory is on overlayfs, which cannot hold another overlay mount: set dir to a path on another file system")
 		}
 		s.recordError(err, "mount image on %s", target)
 		s.recordError(os.Chdir("/"), "image")

@@ -67,7 +67,7 @@ func unstage(task *state.Task) error {
 		err = errors.Join(err, unix.Unmount(publicDir, unix.MNT_DETACH))
 	}
 	if err != nil {
-		return fmt.Errorf("let go of the container's root: %w", err)
+		return fmt.Errorf("detach the container's root: %w", err)
 	}
 	return nil
 }

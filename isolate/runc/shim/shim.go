@@ -61,11 +61,11 @@ func (c *container) finish(ended *state.Ended) error {
 	kills, peak := state.OOM(c.started.Cgroups)
 	ended.OOM, ended.PeakMem, ended.At = kills > 0, peak, time.Now()
 	if err := c.killRemaining(); err != nil {
-		fmt.Fprintln(os.Stderr, "muster-shim: what was left in the container:", err) // the driver will kill them
+		fmt.Fprintln(os.Stderr, "muster-shim: failed to clean up the container:", err) // the driver will kill them
 	}
 	c.streams.drain()
 	if err := recordExit(c.dir, ended); err != nil {
-		return fmt.Errorf("record the end: %w", err)
+		return fmt.Errorf("record the exit status: %w", err)
 	}
 	crash.At(crash.ShimEndWritten)
 	return state.Remove(c.task.Cgroup, time.Now().Add(10*time.Second))
@@ -81,7 +81,7 @@ func recordExit(dir state.Dir, ended *state.Ended) error {
 			return err
 		}
 		if wait == first {
-			fmt.Fprintln(os.Stderr, "muster-shim: the end is not recorded yet:", err)
+			fmt.Fprintln(os.Stderr, "muster-shim: failed to record the exit status, will retry:", err)
 		}
 		time.Sleep(wait)
 	}
@@ -275,7 +275,7 @@ func (c *container) awaitExec() error {
 	case !ok && c.task.First: // the command has replaced the process that would report
 		return nil
 	case !ok:
-		return errors.New("the container ended before its command began")
+		return errors.New("the container exited before its command started")
 	case kind == 'N':
 		return fmt.Errorf("join the namespaces of its parent %s: %w", c.task.Parent.ID, unix.Errno(value))
 	case kind == 'D':
@@ -285,7 +285,7 @@ func (c *container) awaitExec() error {
 	case kind == 'E':
 		return fmt.Errorf("exec %q: %w", c.task.Path, unix.Errno(value))
 	case kind == 'F':
-		return fmt.Errorf("enter the seccomp filter: %w", unix.Errno(value))
+		return fmt.Errorf("apply the seccomp filter: %w", unix.Errno(value))
 	case kind == 'L':
 		return fmt.Errorf("set the container's rlimits: %w", unix.Errno(value))
 	}
@@ -316,7 +316,7 @@ func (c *container) wait() *state.Ended {
 			ended.Code, ended.Signal = exitStatus(unix.WaitStatus(status))
 		}
 	} else if !seen {
-		ended.Failed = fmt.Sprintf("the container's end was not seen: %v", err)
+		ended.Failed = fmt.Sprintf("failed to observe the container's exit: %v", err)
 	}
 	return ended
 }

@@ -185,7 +185,7 @@ func startSupervised(r request, c *container) (_ *container, err error) {
 		}
 	}
 	if p := c.task.Parent; err != nil && p != nil && !p.Alive() {
-		err = fmt.Errorf("its parent %s has ended: %w", p.ID, err)
+		err = fmt.Errorf("its parent %s has exited: %w", p.ID, err)
 	}
 	return c, err
 }

@@ -37,7 +37,7 @@ func openUserNamespace(task *state.Task) (*os.File, error) {
 	// Creating a namespace takes a process. The namespace then lives for as long as it is open.
 	idle := int(C.muster_idle_user())
 	if idle < 0 {
-		return nil, fmt.Errorf("make a user namespace (sysctl user.max_user_namespaces): %w", unix.Errno(-idle))
+		return nil, fmt.Errorf("create a user namespace (sysctl user.max_user_namespaces): %w", unix.Errno(-idle))
 	}
 	defer func() {
 		_ = unix.Kill(idle, unix.SIGKILL) // our child, so the PID stays valid until it is reaped

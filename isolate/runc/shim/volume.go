@@ -110,7 +110,7 @@ func (s *stager) attach(task *state.Task, m state.Mount, p mountBase) error {
 	}
 	for _, below := range hidden {
 		if err := s.cover(p, filepath.Join(m.Target, below)); err != nil {
-			return fmt.Errorf("hide what it must not show: %w", err)
+			return fmt.Errorf("mask hidden paths: %w", err)
 		}
 	}
 	return nil
@@ -214,7 +214,7 @@ func (s *stager) openWithin(dir, path string) (*os.File, error) {
 	}
 	file, err := openPath(int(root.Fd()), below, resolve)
 	if errors.Is(err, unix.EXDEV) {
-		return nil, fmt.Errorf("a link in %s leads out of %s", path, dir)
+		return nil, fmt.Errorf("a symbolic link in %s points outside %s", path, dir)
 	}
 	return file, err
 }
@@ -234,7 +234,7 @@ func (p mountBase) makeMountPoint(target string, dir bool) error {
 	}
 	on, err := mountPoint(p.dir, target, dir)
 	if errors.Is(err, unix.EROFS) {
-		return fmt.Errorf("there is none, and the container cannot have one made in a directory that it sees read-only: %w", err)
+		return fmt.Errorf("it does not exist and cannot be created in a read-only directory: %w", err)
 	}
 	if err != nil {
 		return err

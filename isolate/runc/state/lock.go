@@ -95,7 +95,7 @@ func (d Dir) Shim() (*Shim, error) {
 		case !errors.Is(locked, unix.EWOULDBLOCK):
 			return nil, fmt.Errorf("lock %s: %w", f.Name(), locked)
 		case time.Now().After(deadline):
-			return nil, fmt.Errorf("shim of %s: holds its lock, but does not say who it is", d)
+			return nil, fmt.Errorf("shim of %s: holds the lock, but has not recorded its identity", d)
 		}
 		// The shim has just started and is about to write its PID.
 		time.Sleep(200 * time.Microsecond)

@@ -161,7 +161,7 @@ func EndAll(cgroup string, deadline time.Time) error {
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("%d processes do not end: %v", len(left), left)
+			return fmt.Errorf("%d processes did not exit: %v", len(left), left)
 		}
 		time.Sleep(wait)
 	}
