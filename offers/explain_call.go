@@ -46,7 +46,7 @@ func (m *Master) explain(l cluster.Link, msg *protocol.Explain) {
 	roles := f.Roles
 	if msg.Role != nil {
 		if roles = []string{msg.GetRole()}; !f.HasRoles(roles) {
-			refuse(cluster.StatusBadRequest, fmt.Sprintf("role: framework %s does not subscribe to '%s', but to %s", f.ID, msg.GetRole(), formatSet(f.Roles)))
+			refuse(cluster.StatusBadRequest, fmt.Sprintf("role: framework %s is not subscribed to '%s'; its roles are %s", f.ID, msg.GetRole(), formatSet(f.Roles)))
 			return
 		}
 	}
@@ -58,11 +58,11 @@ func (m *Master) explain(l cluster.Link, msg *protocol.Explain) {
 		}
 	}
 	if len(roles) > explain.MaxLooks {
-		refuse(cluster.StatusBadRequest, fmt.Sprintf("role: name one of the framework's %d roles", len(roles)))
+		refuse(cluster.StatusBadRequest, fmt.Sprintf("role: specify one of the framework's %d roles", len(roles)))
 		return
 	}
 	if !m.explains.Allow(m.Now, len(roles)) {
-		m.RefuseNow(l, msg.GetCallId(), fmt.Sprintf("more than %d explanations in a second", explain.MaxLooks), time.Second)
+		m.RefuseNow(l, msg.GetCallId(), fmt.Sprintf("rate limit exceeded: more than %d explanations per second", explain.MaxLooks), time.Second)
 		return
 	}
 	e := &explanation{m, f, agent}
@@ -87,7 +87,7 @@ func (m *Master) findFramework(name string) (*cluster.Framework, error) {
 			found = append(found, f.ID)
 		}
 	}
-	id, err := uniqueMatch(found, name, "framework", "no framework has the ID or the name")
+	id, err := uniqueMatch(found, name, "framework", "no framework has the ID or name")
 	return m.Frameworks[id], err
 }
 
@@ -99,7 +99,7 @@ func (m *Master) findAgent(name string) (string, error) {
 	}
 	switch was := m.Registry.Agent(name); {
 	case m.Recovered[name] != nil:
-		return "", mesos.Errorf("agent: %s has not come back since the leader changed", name)
+		return "", mesos.Errorf("agent: %s has not re-registered since the leader changed", name)
 	case was.GetStatus() == registry.Agent_UNREACHABLE:
 		return "", mesos.Errorf("agent: %s is unreachable", name)
 	case was.GetStatus() == registry.Agent_GONE:
@@ -111,7 +111,7 @@ func (m *Master) findAgent(name string) (string, error) {
 			found = append(found, a.ID)
 		}
 	}
-	return uniqueMatch(found, name, "agent", "no registered agent has the ID or the host name")
+	return uniqueMatch(found, name, "agent", "no registered agent has the ID or host name")
 }
 
 // uniqueMatch returns the only element of found, or an error if name matched nothing or is ambiguous.
@@ -122,7 +122,7 @@ func uniqueMatch(found []string, name, what, none string) (string, error) {
 	case 1:
 		return found[0], nil
 	}
-	return "", mesos.Errorf("%s: '%s' may be any of %s", what, name, formatTruncatedSet(found))
+	return "", mesos.Errorf("%s: '%s' is ambiguous; it matches %s", what, name, formatTruncatedSet(found))
 }
 
 // formatTruncatedSet is like formatSet, but shows at most five names.

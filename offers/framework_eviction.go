@@ -29,7 +29,7 @@ func (m *Master) evictIdleFrameworks(info *mesos.FrameworkInfo) error {
 		}
 	}
 	if need > gain {
-		return mesos.Errorf("no room for %d bytes of FrameworkInfo: the frameworks that are connected or run something take %d of %d",
+		return mesos.Errorf("cannot store %d bytes of FrameworkInfo: frameworks that are connected or have running tasks already use %d of %d",
 			cluster.WeightOf(info), m.Config.FrameworkMemory+need-gain-cluster.WeightOf(info), m.Config.FrameworkMemory)
 	}
 	slices.SortFunc(idle, func(a, b *cluster.Framework) int {

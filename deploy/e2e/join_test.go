@@ -28,7 +28,7 @@ func TestStrangersAreRefused(t *testing.T) {
 	join(token[:len(token)-3], "damaged or incomplete")
 	join(token, "another cluster")
 	own := c.Token
-	join(tampered(t, own), "revoked or used up, or is not of this cluster")
+	join(tampered(t, own), "revoked or used up, or belongs to another cluster")
 	if log := d.logged(); !strings.Contains(log, "revoked or used up") {
 		t.Errorf("the daemon tells nothing of the wrong secret: %s", log)
 	}

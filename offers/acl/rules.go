@@ -79,12 +79,12 @@ func Parse(text []byte) (*Rules, error) {
 // checkEnforceable rejects a rule that would have no effect.
 func checkEnforceable(do Action, objects Entity) error {
 	if do == registerAgents && objects.Type == "NONE" {
-		return errors.New("agents register as members of the cluster: tokens and members' roles say who does")
+		return errors.New("agents register as cluster members, which is controlled by join tokens and node roles")
 	}
 	if do == GetEndpoints && objects.some() {
 		for _, path := range objects.Values {
 			if !slices.Contains(endpoints, path) {
-				return fmt.Errorf("%q is not an authorizable path: these are %s", path, strings.Join(endpoints, ", "))
+				return fmt.Errorf("%q is not an authorizable path; valid paths: %s", path, strings.Join(endpoints, ", "))
 			}
 		}
 	}

@@ -11,7 +11,7 @@ func TestParseRejectsUnenforceableACLs(t *testing.T) {
 		`{"permissive":"no"}`: "permissive",
 		`{"run_task":[]}`:     "run_task: there are none of this name",
 		`{"get_endpoints":[{"principals":{"type":"ANY"},"paths":{"values":["/state"]}}]}`: `get_endpoints[0]: paths: "/state" is not an authorizable path`,
-		`{"register_agents":[{"principals":{"type":"ANY"},"agents":{"type":"NONE"}}]}`:    "register_agents[0]: agents: agents register as members",
+		`{"register_agents":[{"principals":{"type":"ANY"},"agents":{"type":"NONE"}}]}`:    "register_agents[0]: agents: agents register as cluster members",
 		`{"run_tasks":{}}`: "run_tasks",
 		`{"run_tasks":[{"principals":{"type":"ANY"}}]}`:                                            "run_tasks[0]: expecting 'principals' and 'users'",
 		`{"run_tasks":[{"principals":{"type":"ANY"},"roles":{"type":"ANY"}}]}`:                     "run_tasks[0]",

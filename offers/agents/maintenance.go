@@ -34,7 +34,7 @@ func (m *Lifecycle) UpdateSchedule(l cluster.Link, id uint64, call *master.Call_
 	for i, w := range schedule.GetWindows() {
 		// Reject timestamps in seconds or milliseconds. Read as nanoseconds, they fall in 1970.
 		if at := w.GetUnavailability().GetStart().GetNanoseconds(); at >= 1e9 && at < int64(365*24*time.Hour) {
-			m.Reply(l, id, cluster.StatusBadRequest, fmt.Sprintf("windows[%d].unavailability.start.nanoseconds: %d is in 1970: expecting nanoseconds since then, as 1798093889000000000", i, at))
+			m.Reply(l, id, cluster.StatusBadRequest, fmt.Sprintf("windows[%d].unavailability.start.nanoseconds: %d is in 1970: expected nanoseconds since the Unix epoch, such as 1798093889000000000", i, at))
 			return
 		}
 	}

@@ -174,7 +174,7 @@ func (m *Lifecycle) reregister(l *cluster.Connection, a *cluster.Agent, reg *pro
 		l.Agent = nil
 		m.agentUnlinked(a)
 	} else {
-		m.closeLink(a, "replaced by a newer link of the same agent")
+		m.closeLink(a, "replaced by a newer connection from the same agent")
 	}
 	m.Timers.Stop(a.Absence)
 	if m.applyAgentInfo(a, l, reg) {

@@ -55,7 +55,7 @@ func (m *Lifecycle) cancelRemoval(id string) {
 // claim the same agent, the newest one wins.
 func (m *Lifecycle) deferRegistration(l *cluster.Connection, id string, reg *protocol.Register) {
 	if old := m.waiting[id]; old != nil && old != l {
-		m.Disconnect(old.ID, "replaced by a newer link of the same agent")
+		m.Disconnect(old.ID, "replaced by a newer connection from the same agent")
 	}
 	l.Registration = &cluster.PendingRegistration{Reg: reg, On: id}
 	m.waiting[id] = l

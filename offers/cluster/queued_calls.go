@@ -34,7 +34,7 @@ func (q *callQueue) Add(f *Framework, l Link, msg *protocol.Call) bool {
 		return false
 	}
 	if len(f.QueuedCalls) >= MaxQueuedCalls {
-		q.Reply(l, msg.GetCallId(), StatusUnavailable, fmt.Sprintf("%d calls wait already for the stream of framework %s to be announced", MaxQueuedCalls, f.ID))
+		q.Reply(l, msg.GetCallId(), StatusUnavailable, fmt.Sprintf("%d calls are already waiting for the stream of framework %s to be announced", MaxQueuedCalls, f.ID))
 		return true
 	}
 	f.QueuedCalls = append(f.QueuedCalls, queuedCall{l, msg})

@@ -21,10 +21,10 @@ const (
 
 // inactiveDetails explains, for each inactive standing, why the framework receives no offers.
 var inactiveDetails = map[Standing]string{
-	Away:         "the node that holds its event stream has lost the leader: it is offered nothing until that is back",
-	Awaited:      "the leader is new, and the node that holds its event stream has not announced it yet",
-	Admitting:    "its subscription is on its way into the registry",
-	Disconnected: "it has no event stream: it is offered nothing until it subscribes again",
+	Away:         "the node that serves its event stream has lost contact with the leader; offers resume when it reconnects",
+	Awaited:      "the leader has changed, and the node that serves its event stream has not re-announced it yet",
+	Admitting:    "its subscription is still being written to the replicated state",
+	Disconnected: "it has no event stream; offers resume when it subscribes again",
 }
 
 // Situation holds the conditions that affect all offers for one role of a framework, regardless of agent resources.
@@ -49,7 +49,7 @@ func (s Situation) Obstacles() []*protocol.Explanation_Finding {
 		add("suppressed", "it has suppressed offers for the role, until it sends REVIVE")
 	}
 	if s.Awaiting > 0 {
-		add("awaiting_agents", fmt.Sprintf("nobody is offered anything until %s back after the change of leaders", pluralize(s.Awaiting, "more agent is", "more agents are")))
+		add("awaiting_agents", fmt.Sprintf("all offers are paused until %s back after the leader change", pluralize(s.Awaiting, "more agent is", "more agents are")))
 	}
 	if s.Agents == 0 {
 		add("no_agents", "no agent is registered")

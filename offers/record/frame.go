@@ -46,7 +46,7 @@ func Append(dst []byte, e *Entry) ([]byte, error) {
 	}
 	body := out[at+frameHead:]
 	if len(body) > maxFrame {
-		return dst[:at], fmt.Errorf("encode entry: %d bytes are more than a frame holds", len(body))
+		return dst[:at], fmt.Errorf("encode entry: %d bytes exceed the maximum frame size", len(body))
 	}
 	binary.LittleEndian.PutUint32(out[at:], uint32(len(body)))
 	binary.LittleEndian.PutUint32(out[at+4:], crc32.Checksum(body, castagnoli))

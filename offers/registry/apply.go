@@ -90,7 +90,7 @@ func (s *State) apply(op *Op) error {
 	case *Op_ExpungeVariable:
 		return s.expungeVariable(o.ExpungeVariable)
 	default:
-		return fmt.Errorf("%w: no operation that this version knows is set", ErrInvalid)
+		return fmt.Errorf("%w: the operation is empty or unknown to this version", ErrInvalid)
 	}
 }
 

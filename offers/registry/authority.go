@@ -95,7 +95,7 @@ func (s *State) retireAuthority(o *RetireAuthority) error {
 	case err != nil:
 		return err
 	case r.Issued == nil:
-		return fmt.Errorf("retire authority: %w: authority %d makes no certificates yet", ErrInvalid, o.GetNumber())
+		return fmt.Errorf("retire authority: %w: CA %d is not issuing certificates yet", ErrInvalid, o.GetNumber())
 	case len(o.GetRetirement()) == 0:
 		return missing("retire authority", "retirement")
 	}

@@ -10,7 +10,7 @@ import (
 // must not be proposed until every node that stores the registry supports it.
 
 // ErrTooNew is returned when an operation is rejected because a member's version would skip it.
-var ErrTooNew = errors.New("not all members of the quorum know this operation yet: upgrade them first")
+var ErrTooNew = errors.New("some quorum members do not support this operation yet: upgrade them first")
 
 // CommonKind is the newest kind that every version supports.
 const CommonKind = 30

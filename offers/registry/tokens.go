@@ -20,7 +20,7 @@ func (s *State) Token(secretHash []byte, now time.Time) (*Token, error) {
 		t = s.foundingToken()
 	}
 	if t == nil || string(t.GetSecretHash()) != string(secretHash) {
-		return nil, fmt.Errorf("token: %w: it was revoked or used up, or is not of this cluster", ErrUnknown)
+		return nil, fmt.Errorf("token: %w: it was revoked or used up, or belongs to another cluster", ErrUnknown)
 	}
 	if t.Expires != nil && now.UnixNano() >= t.GetExpires() {
 		return nil, fmt.Errorf("token %s: %w: it expired %s", t.GetId(), ErrInvalid, time.Unix(0, t.GetExpires()).UTC().Format(time.RFC3339))
@@ -68,9 +68,9 @@ func (s *State) addToken(o *AddToken) error {
 	case len(t.GetSecretHash()) == 0:
 		return missing("add token", "token.secret_hash")
 	case t.GetId() != TokenID(t.GetSecretHash()):
-		return fmt.Errorf("add token: %w: token.id %q is not that of its hash", ErrInvalid, t.GetId())
+		return fmt.Errorf("add token: %w: token.id %q does not match its hash", ErrInvalid, t.GetId())
 	case !ValidRole(t.GetRole()):
-		return fmt.Errorf("add token: %w: token.role %q is none of any, voter, worker, gateway", ErrInvalid, t.GetRole())
+		return fmt.Errorf("add token: %w: token.role %q must be one of any, voter, worker, gateway", ErrInvalid, t.GetRole())
 	case s.tokens[t.GetId()] != nil || t.GetId() == s.foundingTokenID():
 		return fmt.Errorf("add token %s: it %w", t.GetId(), ErrExists)
 	}
@@ -80,7 +80,7 @@ func (s *State) addToken(o *AddToken) error {
 		}
 	}
 	if len(s.tokens) >= maxTokens {
-		return fmt.Errorf("add token: %w: there are %d already; revoke some", ErrInvalid, len(s.tokens))
+		return fmt.Errorf("add token: %w: %d tokens already exist; revoke some first", ErrInvalid, len(s.tokens))
 	}
 	s.tokens[t.GetId()] = t
 	return nil

@@ -21,8 +21,8 @@ const (
 )
 
 var (
-	ErrStale = errors.New("was changed meanwhile")
-	ErrFull  = errors.New("more than is kept")
+	ErrStale = errors.New("was modified concurrently")
+	ErrFull  = errors.New("storage limit exceeded")
 )
 
 // VariableKey uniquely identifies a variable.
@@ -117,13 +117,13 @@ func (s *State) checkVariableLimits(key VariableKey, more int, v *Variable) erro
 	now := s.usageByPrincipal[key.Principal]
 	switch {
 	case sizeOf(v) > MaxVariable:
-		return fmt.Errorf("%w: it has %d bytes, and %d are the most", ErrFull, sizeOf(v), MaxVariable)
+		return fmt.Errorf("%w: it is %d bytes, over the limit of %d", ErrFull, sizeOf(v), MaxVariable)
 	case s.variables[key] == nil && now.variables >= MaxVariables:
 		return fmt.Errorf("%w: principal %q has %d variables already", ErrFull, key.Principal, now.variables)
 	case more > 0 && now.bytes+more > MaxKept:
-		return fmt.Errorf("%w: the variables of principal %q would have %d bytes, and %d are the most", ErrFull, key.Principal, now.bytes+more, MaxKept)
+		return fmt.Errorf("%w: the variables of principal %q would total %d bytes, over the limit of %d", ErrFull, key.Principal, now.bytes+more, MaxKept)
 	case more > 0 && s.variableBytes+more > MaxAllKept:
-		return fmt.Errorf("%w: the variables of all principals would have %d bytes, and %d are the most", ErrFull, s.variableBytes+more, MaxAllKept)
+		return fmt.Errorf("%w: the variables of all principals would total %d bytes, over the limit of %d", ErrFull, s.variableBytes+more, MaxAllKept)
 	}
 	return nil
 }

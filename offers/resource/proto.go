@@ -183,7 +183,7 @@ func (s Set) PreRefinement() ([]*mesos.Resource, error) {
 				r.Reservation = &mesos.Resource_ReservationInfo{Principal: from.Principal, Labels: from.Labels}
 			}
 		default:
-			return nil, fmt.Errorf("%w: %s has no form without refinement", ErrReservation, r.GetName())
+			return nil, fmt.Errorf("%w: %s cannot be expressed without reservation refinement", ErrReservation, r.GetName())
 		}
 	}
 	return out, nil

@@ -230,7 +230,7 @@ func TestValidateNamesTheField(t *testing.T) {
 	scalar := `type:SCALAR scalar{value:1} `
 	for _, c := range []struct{ text, want string }{
 		{`name:"" ` + scalar, `name is empty`},
-		{`name:"x" type:SCALAR`, `exactly the scalar must be set`},
+		{`name:"x" type:SCALAR`, `type SCALAR requires scalar`},
 		{`name:"x" type:TEXT`, `unsupported type TEXT`},
 		{`name:"cpus" type:SET set{item:"a"}`, `type must be SCALAR`},
 		{`name:"x" type:SCALAR scalar{value:-1}`, `negative or below 0.001`},
@@ -240,7 +240,7 @@ func TestValidateNamesTheField(t *testing.T) {
 		{`name:"x" type:RANGES ranges{range{begin:2 end:1}}`, `begins after its end`},
 		{`name:"x" type:RANGES ranges{range{begin:3 end:9} range{begin:1 end:4}}`, `ranges overlap`},
 		{`name:"x" type:SET set{item:"a" item:"a"}`, `duplicated elements`},
-		{`name:"cpus" disk{} ` + scalar, `disk: must be set for disks only`},
+		{`name:"cpus" disk{} ` + scalar, `disk: can only be set for disk resources`},
 		{`name:"disk" shared{} ` + scalar, `only persistent volumes can be shared`},
 		{`name:"disk" disk{source{type:RAW mount{}}} ` + scalar, `neither mount nor path`},
 		{`name:"disk" disk{source{type:UNKNOWN}} ` + scalar, `disk.source.type`},
@@ -252,7 +252,7 @@ func TestValidateNamesTheField(t *testing.T) {
 		{`name:"cpus" reservations{type:STATIC role:"a"} reservations{type:STATIC role:"a/b"} ` + scalar, `cannot be STATIC`},
 		{`name:"cpus" reservations{type:STATIC role:"a"} reservations{type:DYNAMIC role:"b"} ` + scalar, `not a refinement`},
 		{`name:"cpus" role:"b" reservations{type:STATIC role:"a"} ` + scalar, `does not match the role`},
-		{`name:"cpus" role:"a" reservations{type:DYNAMIC role:"a"} ` + scalar, `set both or none`},
+		{`name:"cpus" role:"a" reservations{type:DYNAMIC role:"a"} ` + scalar, `set both or neither`},
 	} {
 		err := Validate(messages(t, c.text))
 		if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), c.want) {

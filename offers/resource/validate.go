@@ -64,17 +64,17 @@ func validateValue(r *mesos.Resource) error {
 	switch r.GetType() {
 	case mesos.Value_SCALAR:
 		if r.Scalar == nil || r.Ranges != nil || r.Set != nil {
-			return errors.New("exactly the scalar must be set for type SCALAR")
+			return errors.New("type SCALAR requires scalar and no other value")
 		}
 		return validateScalar(r.Scalar.GetValue())
 	case mesos.Value_RANGES:
 		if r.Scalar != nil || r.Ranges == nil || r.Set != nil {
-			return errors.New("exactly the ranges must be set for type RANGES")
+			return errors.New("type RANGES requires ranges and no other value")
 		}
 		return validateRanges(r.Ranges.GetRange())
 	case mesos.Value_SET:
 		if r.Scalar != nil || r.Ranges != nil || r.Set == nil {
-			return errors.New("exactly the set must be set for type SET")
+			return errors.New("type SET requires set and no other value")
 		}
 		items := slices.Sorted(slices.Values(r.Set.GetItem()))
 		if len(slices.Compact(items)) != len(r.Set.GetItem()) {
@@ -130,7 +130,7 @@ func validateDisk(r *mesos.Resource) error {
 		return nil
 	}
 	if r.GetName() != baseNames[disk] {
-		return errors.New("disk: must be set for disks only")
+		return errors.New("disk: can only be set for disk resources")
 	}
 	source := r.Disk.Source
 	if source == nil {
@@ -203,13 +203,13 @@ func validateStack(r *mesos.Resource) error {
 	case r.Role == nil && r.Reservation == nil:
 		return nil
 	case len(r.Reservations) > 1:
-		return errors.New("reservations: role and reservation must not be set beside more than one")
+		return errors.New("reservations: role and reservation must not be set when there are multiple reservations")
 	case r.Role != nil && r.GetRole() != first.GetRole():
 		return fmt.Errorf("role: %q does not match the role %q of reservations", r.GetRole(), first.GetRole())
 	case !dynamic && r.Reservation != nil:
-		return errors.New("reservation: must not be set beside a STATIC one in reservations")
+		return errors.New("reservation: must not be set when reservations contains a STATIC reservation")
 	case dynamic && (r.Role == nil || r.Reservation == nil):
-		return errors.New("role, reservation: set both or none beside a DYNAMIC one in reservations")
+		return errors.New("role, reservation: set both or neither when reservations contains a DYNAMIC reservation")
 	case dynamic && r.Reservation.GetPrincipal() != first.GetPrincipal():
 		return errors.New("reservation.principal: does not match that of reservations")
 	case dynamic && !sameLabels(r.Reservation.Labels, first.Labels):
