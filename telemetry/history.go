@@ -136,7 +136,7 @@ func (h *History) Observe(at time.Time, id string, u Use) {
 	if p == nil {
 		if len(h.tasks) >= h.max {
 			if !h.warnedFull {
-				h.log.Warn("usage of more tasks is not remembered", "tasks", h.max)
+				h.log.Warn("usage history is full, not recording more tasks", "tasks", h.max)
 			}
 			h.warnedFull = true
 			return

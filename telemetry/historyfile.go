@@ -35,7 +35,7 @@ type savedTask struct {
 }
 
 // ErrHistoryVersion is returned when the history file was written by a newer version.
-var ErrHistoryVersion = errors.New("usage history of a later version")
+var ErrHistoryVersion = errors.New("usage history was written by a newer version")
 
 // Save atomically writes the daily history of all tasks to a file. It also stores learned, the state that other
 // components derived from the same samples. Readings after the last complete step are not saved.

@@ -58,7 +58,7 @@ func readMachine(proc string, cpus []int) (Machine, error) {
 	m := Machine{At: time.Now()}
 	stat, err := os.ReadFile(filepath.Join(proc, "stat"))
 	if err != nil {
-		return m, fmt.Errorf("read the machine's use: %w", err)
+		return m, fmt.Errorf("read machine usage: %w", err)
 	}
 	if err := m.readCPUs(string(stat), cpus); err != nil {
 		return m, fmt.Errorf("read %s/stat: %w", proc, err)
@@ -113,7 +113,7 @@ func (m *Machine) readCPUs(stat string, of []int) error {
 		}
 	}
 	if m.CPUs == 0 {
-		return errors.New("no CPU is there")
+		return errors.New("no CPUs found")
 	}
 	return nil
 }
@@ -123,7 +123,7 @@ func (m *Machine) readCPUs(stat string, of []int) error {
 func parseBusyTime(line string) (time.Duration, error) {
 	f := strings.Fields(line)
 	if len(f) < 8 {
-		return 0, fmt.Errorf("%q is no line of CPU times", line)
+		return 0, fmt.Errorf("invalid CPU times line %q", line)
 	}
 	var sum uint64
 	for _, i := range []int{1, 2, 3, 6, 7} {

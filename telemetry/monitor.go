@@ -174,7 +174,7 @@ func (m *Monitor) poll() {
 	defer m.mu.Unlock()
 	if err != nil {
 		if !m.failing {
-			m.log.Warn("containers cannot be measured", "source", m.src.Name(), "err", err)
+			m.log.Warn("failed to measure container usage", "source", m.src.Name(), "err", err)
 		}
 		m.failing = true
 		return

@@ -6,7 +6,7 @@ import (
 )
 
 // ErrVanished is returned when a container's cgroup does not exist or has been removed.
-var ErrVanished = errors.New("cgroup has vanished")
+var ErrVanished = errors.New("cgroup no longer exists")
 
 // Container identifies a container that a Source should measure.
 type Container struct {

@@ -292,7 +292,7 @@ func TestLentCPUsAreTakenBackWhenTheirOwnersWait(t *testing.T) {
 	if err := web.session.Kill(t.Context(), &mesos.TaskID{Value: proto.String("rival")}, nil); err != nil {
 		t.Fatal(err)
 	}
-	b.evicted("young", "Preempted: frozen, and of ")
+	b.evicted("young", "Preempted: frozen; revocable tasks request ")
 	var l lending
 	await(t, "the record of it", func() bool { l = d.lending(); return l.place("evict", "young") >= 0 })
 	for i, action := range []string{"withhold", "limit", "freeze", "evict"} {

@@ -19,7 +19,7 @@ import (
 func TestLoadFailureDisablesOnlyItsMetric(t *testing.T) {
 	openOrSkip(t) // skips the test if eBPF is unavailable
 	for _, c := range []struct{ program, warns string }{
-		{usageProgFlush, "usage of running tasks shows late"},
+		{usageProgFlush, "usage of running tasks will be reported with a delay"},
 		{usageProgMarkVictim, ""}, // no warning, because cgroup files report OOM kills
 		{usageProgIngress, "network traffic is not measured"},
 		{usageProgEgress, "network traffic is not measured"},

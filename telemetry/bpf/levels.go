@@ -17,7 +17,7 @@ import (
 const maxLevels = 4
 
 // ErrLevels is returned when containers would be at more distinct depths of the cgroup tree than the programs check.
-var ErrLevels = errors.New("containers at too many depths of the cgroup tree")
+var ErrLevels = errors.New("containers are at too many different depths of the cgroup tree")
 
 // hierarchy describes the cgroup2 tree as this process sees it.
 type hierarchy struct {

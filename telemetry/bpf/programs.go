@@ -63,7 +63,7 @@ func load(cgroupRoot string, o options, log *slog.Logger) (_ *programs, err erro
 	}
 	if p.flush, err = p.program(usageProgFlush); err != nil {
 		p.flush = nil
-		log.Warn("usage of running tasks shows late", "err", err)
+		log.Warn("usage of running tasks will be reported with a delay", "err", err)
 	}
 	if err := p.attach(usageProgMarkVictim, tracing); err != nil {
 		log.Debug("oom kills are read from cgroup files", "err", err)

@@ -45,7 +45,7 @@ type counters struct {
 func (p *programs) counters() (*counters, error) {
 	mem, err := p.usages.Memory()
 	if err != nil {
-		return nil, fmt.Errorf("see what the programs count: %w", err)
+		return nil, fmt.Errorf("map the eBPF counters: %w", err)
 	}
 	return &counters{p.cpus, int(p.usages.MaxEntries()) / p.cpus, mem, p.flush}, nil
 }

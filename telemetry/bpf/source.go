@@ -26,8 +26,8 @@ const filesBudget = 8 * time.Millisecond
 
 // These errors are reasons why the programs cannot measure a container.
 var (
-	errFull    = errors.New("more containers than the programs have room for")
-	errOutside = errors.New("not in the tree of cgroup2")
+	errFull    = errors.New("too many containers for the eBPF maps")
+	errOutside = errors.New("not in the cgroup2 hierarchy")
 )
 
 // Source measures containers with eBPF programs. It is safe for concurrent use.
@@ -125,7 +125,7 @@ func (s *Source) Add(c telemetry.Container) error {
 	err = s.insert(n)
 	if errors.Is(err, errFull) || errors.Is(err, ErrLevels) || errors.Is(err, errOutside) {
 		if !s.warnedFallback {
-			s.log.Warn("some containers are measured from their cgroup files: no program can count them", "container_id", n.id, "err", err)
+			s.log.Warn("eBPF cannot measure some containers, falling back to cgroup files", "container_id", n.id, "err", err)
 		}
 		s.warnedFallback = true
 		return s.addWithoutCounters(n, c)
@@ -202,10 +202,10 @@ func (s *Source) allocatePlace(n *container) error {
 	}
 	err := s.p.places.Update(n.key, uint32(place), ebpf.UpdateNoExist)
 	if errors.Is(err, ebpf.ErrKeyExist) {
-		return errors.New("its cgroup is that of another container")
+		return errors.New("its cgroup belongs to another container")
 	}
 	if err != nil {
-		return fmt.Errorf("tell the programs of its cgroup: %w", err)
+		return fmt.Errorf("add its cgroup to the eBPF map: %w", err)
 	}
 	n.place, s.places[place] = place, n
 	return nil
@@ -254,7 +254,7 @@ func (s *Source) publish() error {
 	}
 	for _, version := range []uint32{s.version, s.version + 1} {
 		if err := s.p.globals.Put(uint32(0), globals{list, version}); err != nil {
-			return fmt.Errorf("tell the programs where containers are: %w", err)
+			return fmt.Errorf("write the container cgroup levels to the eBPF map: %w", err)
 		}
 	}
 	s.version++
@@ -284,7 +284,7 @@ func (s *Source) remove(id string) {
 func (s *Source) releasePlace(n *container) {
 	s.levels.remove(n.level)
 	if err := errors.Join(s.p.places.Delete(n.key), s.counters.reset(n.place, usage{}), s.publish()); err != nil {
-		s.log.Warn("a removed container is still counted", "container_id", n.id, "err", err)
+		s.log.Warn("failed to remove container from the eBPF maps", "container_id", n.id, "err", err)
 	}
 	s.places[n.place] = nil
 	n.place = 0
@@ -298,7 +298,7 @@ func (s *Source) Read() (map[string]telemetry.Sample, error) {
 	s.refreshFiles()
 	if cpus, err := presentCPUs(); !s.warnedAddedCPUs && err == nil && cpus > s.counters.cpus {
 		s.warnedAddedCPUs = true
-		s.log.Warn("CPUs were added, and what tasks do there is not measured until this daemon is started again")
+		s.log.Warn("CPUs were added; usage on them is not measured until the daemon restarts")
 	}
 	if err := s.counters.flush(); err != nil {
 		return nil, err

@@ -42,7 +42,7 @@ func (t *threads) update() (waited time.Duration, switches uint64, err error) {
 		}
 	}
 	if f.err != nil {
-		return 0, 0, fmt.Errorf("read what threads waited: %w", f.err)
+		return 0, 0, fmt.Errorf("read thread wait times: %w", f.err)
 	}
 	for tid, st := range now {
 		before := t.seen[tid]

@@ -31,12 +31,12 @@ func Named(name string, cfg Config) (Estimator, error) {
 		return Max{Sigma{N: 3}, Percentiles{Of: 0.996}}, nil
 	case "fixed":
 		if cfg.Fixed == (Amounts{}) {
-			return nil, errors.New("estimator: fixed needs to be told how much")
+			return nil, errors.New("estimator: fixed requires an amount of resources")
 		}
 		return Fixed{cfg.Fixed}, nil
 	}
 	known := slices.Sorted(slices.Values(Names))
-	return nil, fmt.Errorf("estimator: %q is none of %s", name, strings.Join(known, ", "))
+	return nil, fmt.Errorf("estimator: %q must be one of %s", name, strings.Join(known, ", "))
 }
 
 // An Estimator predicts peak usage from a Node's history. An estimator that learns must be used for only one node and

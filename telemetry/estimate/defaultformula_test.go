@@ -310,7 +310,7 @@ func TestVersion1StateKeepsHistoryButNotOffsets(t *testing.T) {
 	}
 	l.SetPeers(Offsets{Nodes: 1, Sum: Amounts{1, 1}})
 	before := l.Predict(n)
-	if err := l.UnmarshalBinary(text); !errors.Is(err, ErrState) || !strings.Contains(err.Error(), "version 1 means something else") {
+	if err := l.UnmarshalBinary(text); !errors.Is(err, ErrState) || !strings.Contains(err.Error(), "version 1 is incompatible") {
 		t.Errorf("what corrected the forests: %v", err)
 	}
 	if l.Predict(n) != before || l.peers.Nodes != 1 {

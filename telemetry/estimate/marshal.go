@@ -62,7 +62,7 @@ func (n *Node) UnmarshalBinary(text []byte) error {
 		next.tasks = append(next.tasks, t)
 	}
 	if !slices.IsSortedFunc(next.tasks, func(a, b *task) int { return strings.Compare(a.id, b.id) }) {
-		r.fail("its tasks are not in order")
+		r.fail("its tasks are not sorted")
 	}
 	if r.err == nil {
 		*n = *next
@@ -93,7 +93,7 @@ func (u *usage) read(r *reader) {
 	u.age, u.unmeasured = int(r.uint()), int(r.uint())
 	u.sum, u.count, u.now = r.float(), int(r.uint()), r.float()
 	if u.age < 0 || u.unmeasured < 0 || u.count < 0 {
-		r.fail("it counts below 0")
+		r.fail("it contains a negative count")
 	}
 	for range r.count(u.past.size) {
 		u.past.push(float64(r.float32()))
@@ -107,7 +107,7 @@ func (u *usage) read(r *reader) {
 	}
 	u.week.steps = int(steps)
 	if seen := u.past.len() > 0; seen != (len(u.week.ring) > 0) || u.age > 0 && !seen {
-		r.fail("a task is known that was not measured")
+		r.fail("it contains a task with no measurements")
 	}
 }
 
@@ -170,17 +170,17 @@ func (r *reader) header(of, version byte) {
 	switch {
 	case r.err != nil:
 	case h[0] != of:
-		r.fail("it is of something else")
+		r.fail("it has an unrecognized format")
 	case h[1] < version:
-		r.fail(fmt.Sprintf("version %d means something else", h[1]))
+		r.fail(fmt.Sprintf("version %d is incompatible", h[1]))
 	case h[1] > version:
-		r.fail(fmt.Sprintf("version %d is not known", h[1]))
+		r.fail(fmt.Sprintf("unknown version %d", h[1]))
 	}
 }
 
 func (r *reader) bytes(n int) []byte {
 	if n > len(r.rest) {
-		r.fail("it is cut short")
+		r.fail("it is truncated")
 	}
 	if r.err != nil {
 		return nil
@@ -193,7 +193,7 @@ func (r *reader) bytes(n int) []byte {
 func (r *reader) uint() uint64 {
 	v, n := binary.Uvarint(r.rest)
 	if n <= 0 {
-		r.fail("it is cut short")
+		r.fail("it is truncated")
 		return 0
 	}
 	r.rest = r.rest[n:]

@@ -179,7 +179,7 @@ func (c *Controller) assignTargets(l *Look, d *Decision) {
 	// Once the limit on total CPU usage is enforced, lower the quota if non-revocable usage has risen.
 	if room := max(c.availableCPUs(l), minTaskQuota*float64(len(l.Revocable))); c.level >= Tightened && room < .9*c.quota && l.At-c.lastAdjustment >= actionInterval {
 		c.quota, c.lastAdjustment = room, l.At
-		d.addAction(Action{Kind: Limit, CPUs: room, Reason: fmt.Sprintf("all else keeps %.2f CPUs busy now; revocable tasks may keep %.2f", c.nonRevocableUse, room)})
+		d.addAction(Action{Kind: Limit, CPUs: room, Reason: fmt.Sprintf("other workloads now use %.2f CPUs; revocable tasks are limited to %.2f", c.nonRevocableUse, room)})
 	}
 	sum := 0.
 	for _, r := range c.running(l) {

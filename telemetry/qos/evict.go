@@ -23,7 +23,7 @@ func (c *Controller) evictFrozen(l *Look, d *Decision) {
 		if !c.frozen[r.ID] {
 			continue
 		}
-		c.evict(r, l, d, Action{Reason: fmt.Sprintf("frozen, and of %.2f CPUs that revocable tasks ask for %.2f find no room beside the %.2f that all else keeps busy",
+		c.evict(r, l, d, Action{Reason: fmt.Sprintf("frozen; revocable tasks request %.2f CPUs, of which %.2f do not fit alongside the %.2f used by other workloads",
 			deficit+c.availableCPUs(l), deficit, c.nonRevocableUse)})
 		deficit -= r.Request
 	}

@@ -52,6 +52,6 @@ func (c *Controller) memoryPressure(l *Look, d *Decision) {
 		}
 		freed += r.Mem
 		c.memory.evicted, c.memory.acted = l.At, true
-		c.evict(r, l, d, Action{Reason: fmt.Sprintf("%s; its end frees %d MB", reason, r.Mem>>20)})
+		c.evict(r, l, d, Action{Reason: fmt.Sprintf("%s; evicting it frees %d MB", reason, r.Mem>>20)})
 	}
 }

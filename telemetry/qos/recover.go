@@ -30,7 +30,7 @@ func (c *Controller) recover(l *Look, d *Decision) {
 		return
 	}
 	before := len(d.Actions)
-	why := fmt.Sprintf("no firm task has suffered for %s", quiet.Round(100*time.Millisecond))
+	why := fmt.Sprintf("no non-revocable task has been slowed down for %s", quiet.Round(100*time.Millisecond))
 	switch {
 	case len(c.frozen) > 0:
 		c.thaw(l, d, why)
@@ -52,7 +52,7 @@ func (c *Controller) resume(d *Decision, why string) {
 
 // releaseAll lifts all restrictions immediately. It is called when no non-revocable task is left to protect.
 func (c *Controller) releaseAll(l *Look, d *Decision) {
-	const why = "there is no firm task any more"
+	const why = "no non-revocable tasks remain"
 	for _, r := range c.notEvicted(l) {
 		if c.frozen[r.ID] {
 			d.addAction(Action{Kind: Thaw, Task: r.ID, Reason: why})
@@ -77,7 +77,7 @@ func (c *Controller) thaw(l *Look, d *Decision, why string) {
 		asked += r.Request
 	}
 	if c.detector.waitsWhileIdle(c.cause) {
-		why, room = "its standing still was of no use to who waited", math.Inf(1)
+		why, room = "freezing it did not help the delayed tasks", math.Inf(1)
 	}
 	more := len(running) + 1
 	for _, r := range c.notEvicted(l) {
@@ -111,5 +111,5 @@ func (c *Controller) relax(l *Look, d *Decision, why string) {
 		return
 	}
 	c.quota = to
-	d.addAction(Action{Kind: Relax, CPUs: to, Reason: fmt.Sprintf("%s; revocable tasks may keep %.2f CPUs busy", why, to)})
+	d.addAction(Action{Kind: Relax, CPUs: to, Reason: fmt.Sprintf("%s; revocable tasks are limited to %.2f CPUs", why, to)})
 }

@@ -9,12 +9,12 @@ import (
 func (c *Controller) throttle(to float64, l *Look, d *Decision, why *violation) {
 	if !c.withhold {
 		c.withhold = true
-		d.addAction(Action{Kind: Withhold, Cause: why.task, Reason: why.String() + "; nothing revocable is offered meanwhile"})
+		d.addAction(Action{Kind: Withhold, Cause: why.task, Reason: why.String() + "; revocable offers are paused"})
 	}
 	to = max(to, minTaskQuota*float64(len(c.running(l))))
 	before := c.quota
 	c.quota, c.lastAction = to, l.At
-	d.addAction(Action{Kind: Limit, CPUs: to, Cause: why.task, Reason: fmt.Sprintf("%s; revocable tasks kept %.2f CPUs busy and may keep %.2f%s",
+	d.addAction(Action{Kind: Limit, CPUs: to, Cause: why.task, Reason: fmt.Sprintf("%s; revocable tasks used %.2f CPUs and are now limited to %.2f%s",
 		why, c.use, to, formatPreviousQuota(before))})
 	c.detector.resetWindows()
 }
