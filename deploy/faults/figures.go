@@ -10,7 +10,7 @@ import (
 	"muster/deploy/faults/history"
 )
 
-// figures are a few lines about what happened.
+// figures returns a short summary of a history.
 func figures(records []history.Record) string {
 	faults, ops, ends := map[string]int{}, map[string]int{}, map[string]int{}
 	ended, terms := map[string]string{}, map[uint64]bool{}

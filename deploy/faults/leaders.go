@@ -12,16 +12,16 @@ import (
 	"muster/deploy/faults/schedule"
 )
 
-// lasting is how long a fault may still be why a leader is lost after it is over: streams have to be made anew.
+// lasting is how long after its end a fault can still explain a leader change, because streams must be reopened.
 const lasting = 10 * time.Second
 
-// spell is a fault from its beginning to its end.
+// spell is a fault with its start and end times.
 type spell struct {
 	history.Fault
 	from, until time.Duration
 }
 
-// spells are the faults of a history in the order of their beginnings. One without an end lasts no time.
+// spells returns the faults of a history, ordered by start time. A fault without an end record has zero duration.
 func spells(records []history.Record) (all []spell) {
 	open := map[string]int{}
 	for _, r := range records {
@@ -40,15 +40,16 @@ func spells(records []history.Record) (all []spell) {
 	return all
 }
 
-// change is that a leadership followed another.
+// change is a change of leader.
 type change struct {
-	at         time.Duration // when a node knew of it
+	at         time.Duration // when a node first reported it
 	term       uint64
-	from, to   int // the leaders
+	from, to   int // node indexes of the old and the new leader
 	understood bool
 }
 
-// changes are those of leaders. One is understood if a fault met the leader, or all other voters, not long before.
+// changes returns the leader changes in a history. A change is understood if a recent fault affected the leader or all
+// other voters.
 func changes(records []history.Record) (all []change) {
 	faults := spells(records)
 	leads, term := -1, uint64(0)
@@ -67,7 +68,7 @@ func changes(records []history.Record) (all []change) {
 				others[n] = true
 			}
 		}
-		c.understood = c.understood || len(others) > 1 // of three voters
+		c.understood = c.understood || len(others) > 1 // assumes three voters
 		if leads >= 0 {
 			all = append(all, c)
 		}
@@ -76,13 +77,13 @@ func changes(records []history.Record) (all []change) {
 	return all
 }
 
-// outage is how long no leader made offers after one was lost.
+// outage classifies a gap in offers by the kind of fault and the round-trip time.
 type outage struct {
 	kind string
 	trip time.Duration
 }
 
-// outages are those of leaders that a fault met while there was no other.
+// outages returns how long offers stopped after each fault that hit the leader while no other fault was active.
 func outages(records []history.Record) map[outage][]time.Duration {
 	found := map[outage][]time.Duration{}
 	faults, known, leads := spells(records), map[string]bool{}, -1
@@ -110,7 +111,7 @@ func outages(records []history.Record) map[outage][]time.Duration {
 	return found
 }
 
-// leaderships says how leaders changed, and how long offers failed to come.
+// leaderships summarizes the leader changes and the resulting gaps in offers.
 func leaderships(records []history.Record) string {
 	all := changes(records)
 	text := fmt.Sprintf("leaders: %d changes", len(all))
@@ -123,7 +124,7 @@ func leaderships(records []history.Record) string {
 	kinds := slices.SortedFunc(maps.Keys(took), func(a, b outage) int { return cmp.Or(strings.Compare(a.kind, b.kind), cmp.Compare(a.trip, b.trip)) })
 	for _, o := range kinds {
 		if k := schedule.Kind(o.kind); k != schedule.Kill && k != schedule.Freeze && k != schedule.Cut {
-			continue // the leader is not lost, or not for long
+			continue // these faults interrupt the leader only briefly, if at all
 		}
 		times := slices.Sorted(slices.Values(took[o]))
 		text += fmt.Sprintf("\noffers again after %s of the leader, the others %v apart: %.2f s, at most %.2f s (%d times)",

@@ -27,7 +27,7 @@ func TestLeadersThatChangeWithoutAFaultAreTold(t *testing.T) {
 		leads(0, 0, 2), offered(0, "a"),
 		fault(20*second, "kill", false, 0), leads(21*second, 1, 3), offered(22*second, "b"), fault(23*second, "kill", true, 0),
 		leads(50*second, 2, 4), offered(50*second, "c"),
-		fault(80*second, "kill", false, 1), fault(81*second, "cut", false, 0), leads(82*second, 2, 5), // which has lost both others
+		fault(80*second, "kill", false, 1), fault(81*second, "cut", false, 0), leads(82*second, 2, 5), // the leader has lost both other voters
 		leads(83*second, -1, 6), offered(83*second, "d"),
 	})
 	if !strings.HasPrefix(got, "leaders: 3 changes; without a fault at 50s, from node 1 to 2 in term 4\n") {

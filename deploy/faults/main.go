@@ -25,7 +25,7 @@ func main() {
 	}
 }
 
-// errBroken is that promises were broken; which, has been printed.
+// errBroken indicates that invariants were violated. The details have already been printed.
 var errBroken = errors.New("promises were broken")
 
 type options struct {
@@ -85,7 +85,7 @@ func parse(args []string, out io.Writer) (o options, err error) {
 	return o, nil
 }
 
-// start runs the program with these arguments.
+// start is the program's entry point, with its arguments and output as parameters.
 func start(args []string, out io.Writer) error {
 	o, err := parse(args, os.Stderr)
 	if errors.Is(err, flag.ErrHelp) {
@@ -105,7 +105,7 @@ func start(args []string, out io.Writer) error {
 	return run(ctx, o, out)
 }
 
-// recheck checks a history that was kept.
+// recheck checks a saved history file.
 func recheck(file string, out io.Writer) error {
 	f, err := os.Open(file)
 	if err != nil {
@@ -119,7 +119,7 @@ func recheck(file string, out io.Writer) error {
 	return verdict(out, records)
 }
 
-// verdict prints figures of a history and what was broken.
+// verdict prints a summary of a history and its violations.
 func verdict(out io.Writer, records []history.Record) error {
 	fmt.Fprintln(out, figures(records))
 	fmt.Fprintln(out, builtinFigures(records))

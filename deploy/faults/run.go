@@ -24,21 +24,22 @@ import (
 )
 
 const (
-	disk      = 96                     // MB of each node
-	watch     = 500 * time.Millisecond // how often daemons that ended are looked for
-	nag       = time.Second            // how often frameworks kill
-	silence   = 35 * time.Second       // after which a stream is taken for lost: two heartbeats
+	disk      = 96                     // disk size per node, in MB
+	watch     = 500 * time.Millisecond // interval between checks for exited daemons
+	nag       = time.Second            // interval at which frameworks kill tasks
+	silence   = 35 * time.Second       // stream timeout: two heartbeats
 	operators = 2
-	settle    = 3 * time.Minute // after the faults, for everything to work again
+	settle    = 3 * time.Minute // time allowed for recovery after the faults
 )
 
-// daemonArgs have agents given up, and quotas enforced again, while a fault lasts.
+// daemonArgs shortens timeouts so that agents are marked unreachable, and quota enforcement resumes, while a fault is
+// still active.
 var daemonArgs = []string{
 	"--agent-ping-timeout", "2s", "--max-agent-ping-timeouts", "4", "--agent-reregister-timeout", "1m",
 	"--allocator-recovery-timeout", "10s", "--gc-delay", "1m",
 }
 
-// trial is one run.
+// trial holds the state of one run.
 type trial struct {
 	options
 	out        io.Writer
@@ -50,7 +51,7 @@ type trial struct {
 	requests   sync.WaitGroup    // waits for builtin.Run
 }
 
-// run makes the cluster, has it used and broken, and checks what it did.
+// run creates the cluster, runs the workload and the faults, and checks the history.
 func run(ctx context.Context, o options, out io.Writer) (err error) {
 	if o.dir == "" {
 		o.dir, err = os.MkdirTemp("", "muster-faults-")
@@ -89,7 +90,7 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 	return verdict(out, records)
 }
 
-// play has the cluster used while it meets the faults, and then waits until all is well.
+// play runs the workload during the faults and then waits for the cluster to recover.
 func (t *trial) play(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -106,12 +107,12 @@ func (t *trial) play(ctx context.Context) error {
 	}
 	stop()
 	if failed := users.Wait(); failed != nil {
-		return failed // which is why the rest was broken off, if it was
+		return failed // the root cause of any cancellation
 	}
 	return err
 }
 
-// use starts everyone who uses the cluster or looks at it.
+// use starts the workloads and observers.
 func (t *trial) use(ctx, writing context.Context, users *errgroup.Group) error {
 	last := &atomic.Int64{}
 	for i := range t.options.frameworks {
@@ -154,7 +155,7 @@ func (t *trial) use(ctx, writing context.Context, users *errgroup.Group) error {
 	return nil
 }
 
-// tend looks after daemons and long tasks.
+// tend periodically restarts exited daemons and kills long-running tasks.
 func (t *trial) tend(ctx context.Context) error {
 	look, kill := time.NewTicker(watch), time.NewTicker(nag)
 	defer look.Stop()
@@ -179,7 +180,7 @@ func (t *trial) tend(ctx context.Context) error {
 	}
 }
 
-// breakThings follows the schedule.
+// breakThings injects the scheduled faults.
 func (t *trial) breakThings(ctx context.Context) error {
 	begin := time.Now()
 	for _, s := range schedule.Steps(schedule.New(t.seed, schedule.Config{Nodes: t.nodes, Duration: t.duration, Kinds: t.kinds})) {
@@ -200,13 +201,13 @@ func (t *trial) breakThings(ctx context.Context) error {
 			return fmt.Errorf("%v: %w", s.Event, err)
 		}
 		if s.Event.Kind == schedule.Restore {
-			begin = begin.Add(time.Since(begin.Add(s.At))) // it takes as long as it takes, and the rest comes after it
+			begin = begin.Add(time.Since(begin.Add(s.At))) // shift the remaining steps by the time that this one took
 		}
 	}
 	return cluster.Pause(ctx, time.Until(begin.Add(t.duration)))
 }
 
-// do makes a fault, or ends it.
+// do starts or ends a fault.
 func (t *trial) do(ctx context.Context, s schedule.Step, f *history.Fault) error {
 	if s.Event.Kind == schedule.Restore && s.Over {
 		r, err := t.world.Restore(ctx)
@@ -225,7 +226,7 @@ func (t *trial) do(ctx context.Context, s schedule.Step, f *history.Fault) error
 	return err
 }
 
-// mend ends all faults, and sees everything settle and all tasks end.
+// mend ends all faults, and waits for the cluster to settle and all tasks to terminate.
 func (t *trial) mend(ctx context.Context, stopWriting func()) error {
 	if err := t.world.Heal(); err != nil {
 		return err
@@ -239,7 +240,7 @@ func (t *trial) mend(ctx context.Context, stopWriting func()) error {
 		t.stuck("the cluster does not settle: " + err.Error())
 	}
 	stopWriting()
-	if err := cluster.Pause(ctx, workload.Longest); err != nil { // for the last write to be answered
+	if err := cluster.Pause(ctx, workload.Longest); err != nil { // let the last write complete
 		return err
 	}
 	t.operators[0].ReadAll(ctx)
@@ -285,7 +286,7 @@ func (t *trial) await(ctx context.Context, failure string, try func() error) {
 
 func (t *trial) stuck(what string) { t.log.Add(history.Record{Stuck: &history.Stuck{What: what}}) }
 
-// awaitEnds has the frameworks finish, and waits until no container is left.
+// awaitEnds tells the frameworks to finish and waits until no container is left.
 func (t *trial) awaitEnds(ctx context.Context) {
 	var left []string
 	for end := time.Now().Add(settle); ; {
@@ -294,7 +295,7 @@ func (t *trial) awaitEnds(ctx context.Context) {
 			left = append(left, f.Finish()...)
 		}
 		for _, d := range t.world.Daemons {
-			containers, _ := filepath.Glob(filepath.Join(d.Dir, "containers", "[^.]*")) // the pattern is good
+			containers, _ := filepath.Glob(filepath.Join(d.Dir, "containers", "[^.]*")) // the pattern is valid
 			left = append(left, containers...)
 		}
 		if len(left) == 0 || time.Now().After(end) || cluster.Pause(ctx, watch) != nil {
@@ -306,7 +307,7 @@ func (t *trial) awaitEnds(ctx context.Context) {
 	}
 }
 
-// countRuns notes how often each task has run.
+// countRuns records how many times each task ran.
 func (t *trial) countRuns() error {
 	files, err := os.ReadDir(t.world.Side)
 	if err != nil {

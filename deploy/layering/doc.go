@@ -1,3 +1,3 @@
-// Package layering holds the test that keeps the folders honest: what may import
-// what, what the core may use, and who alone imports the large libraries.
+// Package layering tests the source tree's dependency rules: which folders may import which, which packages the pure
+// core may use, and which single folder may import each large library.
 package layering

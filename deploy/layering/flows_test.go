@@ -12,8 +12,7 @@ import (
 	"testing"
 )
 
-// flowsPage shows how calls travel through the code, as functions by their folder,
-// receiver and name.
+// flowsPage documents call paths through the code. It names functions by folder, receiver and name.
 const flowsPage = root + "/deploy/docs/flows.md"
 
 var function = regexp.MustCompile(`\b((?:offers|consensus|p2p|isolate|telemetry|node|cmd)[a-z0-9/]*)\.((?:[A-Za-z][A-Za-z0-9]*\.)?[A-Za-z][A-Za-z0-9]*)\b`)
@@ -43,14 +42,14 @@ func TestFunctionsOfTheFlowsExist(t *testing.T) {
 	}
 }
 
-// functionsOf lists what a folder declares, methods as Receiver.Name.
+// functionsOf lists the functions that a folder declares. Methods have the form Receiver.Name.
 func functionsOf(t *testing.T, dir string) []string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(root, dir, "*.go"))
 	if err != nil || len(files) == 0 {
 		t.Errorf("no Go files in %s, %v", dir, err)
 	}
-	names := []string{""} // not nil: the folder was read
+	names := []string{""} // non-nil marks the folder as read
 	for _, file := range files {
 		if strings.HasSuffix(file, "_test.go") {
 			continue

@@ -14,18 +14,17 @@ import (
 	"testing"
 )
 
-// root is the module's directory, seen from this one.
+// root is the module's directory, relative to this one.
 const root = "../.."
 
-// topLevel names everything that may stand at the top, dot-files aside.
+// topLevel lists the allowed top-level entries, apart from dot-files.
 var topLevel = []string{
 	"offers", "consensus", "p2p", "isolate", "telemetry", "node", "cmd", "deploy",
 	"README.md", "Makefile", "go.mod", "go.sum", "LICENSE",
 }
 
-// mayImport gives for each folder the folders of ours that it may import, tests
-// included. A folder may always import itself and what lies below it. The
-// longest matching name counts.
+// mayImport maps each folder to the folders of this module that it and its tests may import. A folder may always import
+// itself and its subfolders. The longest matching key applies.
 var mayImport = map[string][]string{
 	"offers":             {"offers/acl", "offers/agents", "offers/allocator", "offers/capability", "offers/cluster", "offers/constraints", "offers/explain", "offers/mesos", "offers/operation", "offers/outbox", "offers/protocol", "offers/ratelimit", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/view"},
 	"offers/agents":      {"offers/allocator", "offers/cluster", "offers/mesos", "offers/protocol", "offers/registry", "offers/resource", "offers/task", "offers/validate", "offers/view"},
@@ -133,16 +132,16 @@ var mayImport = map[string][]string{
 	"deploy":           {"node/client", "node/recordio", "offers/mesos", "isolate/isolatetest", "isolate/crash", "isolate/network/netns"},
 }
 
-// onlyIn gives for a library the one folder that may import it.
+// onlyIn maps a library to the only folder that may import it.
 var onlyIn = map[string]string{
 	"github.com/opencontainers/runc": "isolate/runc",
 	"github.com/cilium/ebpf":         "telemetry/bpf",
 	"github.com/hashicorp/raft":      "consensus",
 	"github.com/libp2p":              "p2p",
-	"github.com/mesos/mesos-go":      "offers/mesos", // a comparison, in tests
+	"github.com/mesos/mesos-go":      "offers/mesos", // only for comparison tests
 }
 
-// pureFolders decide without doing; offers with all that is below it.
+// pureFolders lists the folders that must be free of side effects. "offers" includes its subfolders.
 var pureFolders = []string{
 	"offers", "telemetry/estimate", "node/frameworks/app", "node/frameworks/placement", "node/frameworks/runner/driver",
 	"node/frameworks/services", "node/frameworks/jobs", "node/frameworks/jobs/cron",
@@ -299,7 +298,7 @@ func TestTheCoreIsPure(t *testing.T) {
 		}
 		for _, i := range s.imports {
 			if i == "sync/atomic" && below(s.dir, "offers/mesos") {
-				continue // its table of plans for JSON: computed once, the same whoever computes it
+				continue // its JSON encoding cache is computed once and is deterministic
 			}
 			if !below(i, "muster/offers") && !slices.Contains(pureFolders, strings.TrimPrefix(i, "muster/")) && !below(i, "google.golang.org/protobuf") && !slices.Contains(pure, i) {
 				t.Errorf("%s imports %s: %s is pure", s.file, i, folder)

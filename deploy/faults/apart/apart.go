@@ -12,15 +12,15 @@ import (
 
 const inside = "MUSTER_FAULTS_INSIDE"
 
-// Inside tells whether this is the program that Run has started.
+// Inside reports whether this process was started by Run.
 func Inside() bool { return os.Getenv(inside) != "" }
 
-// Run runs this program again with these arguments, and returns when that has ended.
+// Run re-executes this binary with args in new namespaces and waits for it to exit.
 func Run(args []string, out io.Writer) error {
 	if os.Geteuid() != 0 {
 		return errors.New("namespaces and containers need root")
 	}
-	runtime.LockOSThread() // the child is told when this thread ends
+	runtime.LockOSThread() // Pdeathsig fires when this thread exits
 	defer runtime.UnlockOSThread()
 	cmd := exec.Command("/proc/self/exe", args...)
 	cmd.Env = append(os.Environ(), inside+"=1")
@@ -39,7 +39,7 @@ func Run(args []string, out io.Writer) error {
 	for {
 		select {
 		case s := <-signals:
-			_ = cmd.Process.Signal(s) // it may have ended
+			_ = cmd.Process.Signal(s) // it may have exited already
 		case err := <-ended:
 			return err
 		}

@@ -1,3 +1,3 @@
-// Package apart runs a program in a network and a mount namespace of its own: several runs
-// stand side by side, and all that one makes ends with it.
+// Package apart runs a program in its own network and mount namespaces. Several runs can coexist, and their devices and
+// mounts disappear when they exit.
 package apart

@@ -8,7 +8,7 @@ import (
 	"muster/deploy/faults/history"
 )
 
-// Violation is a promise that was not kept. Invariants are those of the design, I1 to I10.
+// Violation describes a broken invariant. I1 to I10 refer to the invariants of the design.
 type Violation struct {
 	Invariant string
 	What      string
@@ -16,8 +16,8 @@ type Violation struct {
 
 func (v Violation) String() string { return v.Invariant + ": " + v.What }
 
-// All checks everything. The history must be complete: the faults over, the tasks
-// ended, how often each ran noted.
+// All runs every check. The history must be complete: all faults are over, all tasks have terminated, and their run
+// counts are recorded.
 func All(records []history.Record) []Violation {
 	var out []Violation
 	for _, check := range []func([]history.Record) []Violation{tasks, Registry, leaders, loads, ends, volumes, jobRuns} {
@@ -26,7 +26,7 @@ func All(records []history.Record) []Violation {
 	return out
 }
 
-// leaders checks that a term has one leader, and that no node goes back to an older term (I1).
+// leaders checks that each term has one leader, and that no node returns to an older term (I1).
 func leaders(records []history.Record) (out []Violation) {
 	type life struct{ node, life int }
 	of, newest := map[uint64]string{}, map[life]uint64{}
@@ -48,7 +48,7 @@ func leaders(records []history.Record) (out []Violation) {
 	return out
 }
 
-// loads checks that no agent is given away more than once (I2).
+// loads checks that no agent's resources are overcommitted (I2).
 func loads(records []history.Record) (out []Violation) {
 	for _, r := range records {
 		l := r.Load
@@ -65,8 +65,8 @@ func loads(records []history.Record) (out []Violation) {
 	return out
 }
 
-// ends checks that no daemon ended by itself, but by what the design says ends it, and
-// that after the faults everything went on.
+// ends checks that no daemon exited on its own unless its disk was full, and that the cluster recovered after the
+// faults.
 func ends(records []history.Record) (out []Violation) {
 	for _, r := range records {
 		if d := r.Died; d != nil && !d.Full {

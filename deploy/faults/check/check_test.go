@@ -14,8 +14,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// good is a history in which all promises are kept: a task that ended, one that was
-// killed, one that never ran, and a key that was written twice.
+// good returns a valid history. It includes a task that finished, one that was killed, one that never ran, and a key
+// that was written twice.
 func good() []history.Record {
 	n := time.Duration(0)
 	at := func(r history.Record) history.Record {
@@ -34,7 +34,7 @@ func good() []history.Record {
 		at(history.Record{Launch: &history.Launch{Task: "a", Want: "TASK_FINISHED", Accepted: true}}),
 		status("a", "TASK_STARTING", "1", false),
 		status("a", "TASK_RUNNING", "2", false),
-		status("a", "TASK_RUNNING", "2", false), // again, as it was not acknowledged
+		status("a", "TASK_RUNNING", "2", false), // resent because it was not acknowledged
 		status("a", "TASK_FINISHED", "3", true),
 		at(history.Record{Launch: &history.Launch{Task: "b", Accepted: true}}),
 		status("b", "TASK_RUNNING", "4", false),
@@ -42,9 +42,9 @@ func good() []history.Record {
 		status("b", "TASK_KILLED", "5", true),
 		at(history.Record{Launch: &history.Launch{Task: "c", Want: "TASK_FINISHED", Err: "no leader"}}),
 		at(history.Record{Status: &history.Status{Task: "c", State: "TASK_DROPPED", End: true}}),
-		at(history.Record{Status: &history.Status{Task: "b", State: "TASK_GONE", End: true}}), // it was asked for after its end
+		at(history.Record{Status: &history.Status{Task: "b", State: "TASK_GONE", End: true}}), // reconciled after it terminated
 		at(history.Record{Launch: &history.Launch{Task: "e", Want: "TASK_FINISHED", Err: "no leader"}}),
-		at(history.Record{Status: &history.Status{Task: "e", State: "TASK_GONE", End: true}}), // as it was never launched
+		at(history.Record{Status: &history.Status{Task: "e", State: "TASK_GONE", End: true}}), // it was never launched
 		op(history.Op{Key: "k", Write: true, Value: 1}),
 		op(history.Op{Key: "k", Value: 1, Fresh: true}),
 		op(history.Op{Key: "k", Write: true, Value: 2, Node: 1, Err: "the leader was lost"}),
@@ -65,7 +65,7 @@ func TestGoodHistoryBreaksNoPromise(t *testing.T) {
 	}
 }
 
-// Each of these spoils the good history in one way that must be seen, by its promise.
+// Each case corrupts the valid history in one way, which must be reported under the right invariant.
 func TestEveryBrokenPromiseIsSeen(t *testing.T) {
 	without := func(match func(history.Record) bool) func([]history.Record) []history.Record {
 		return func(r []history.Record) []history.Record { return slices.DeleteFunc(r, match) }
@@ -127,7 +127,6 @@ func TestEveryBrokenPromiseIsSeen(t *testing.T) {
 	}
 }
 
-// TestARestoreMayLoseWhatCameAfterTheSnapshot: and no more than that.
 func TestARestoreMayLoseWhatCameAfterTheSnapshot(t *testing.T) {
 	second := time.Second
 	write := func(at time.Duration, value int64) history.Record {
@@ -146,12 +145,12 @@ func TestARestoreMayLoseWhatCameAfterTheSnapshot(t *testing.T) {
 	if broken := check.All(append(slices.Clone(lost), read(1))); len(broken) > 0 {
 		t.Error(broken)
 	}
-	for _, value := range []int64{0, 2} { // what came before is lost, or what came after is there
+	for _, value := range []int64{0, 2} { // 0 loses a write from before the snapshot; 2 keeps one from after it
 		if broken := check.All(append(slices.Clone(lost), read(value))); len(broken) != 1 || broken[0].Invariant != "I4" {
 			t.Errorf("reads %d: %v", value, broken)
 		}
 	}
-	// A snapshot makes no node's copy newer.
+	// Saving a snapshot does not make any node's replica newer.
 	copied := slices.Insert(slices.Clone(lost), 4, history.Record{At: 7 * second, Op: &history.Op{Key: "k", Value: 1, Node: 1, Call: 6 * second}})
 	copied[len(copied)-1].Fault = &history.Fault{Kind: "restore", Over: true, Restored: &history.Restored{From: 2 * second, To: 5500 * time.Millisecond, Back: 10 * second}}
 	if broken := check.All(append(copied, read(1))); len(broken) > 0 {
@@ -163,7 +162,7 @@ func TestARestoreMayLoseWhatCameAfterTheSnapshot(t *testing.T) {
 	}
 }
 
-// A cluster that seldom answers leaves many writes of which nobody knows what became of them.
+// A cluster that rarely responds leaves many writes with an unknown outcome.
 func TestWritesThatNobodyReadDoNotHideABrokenPromise(t *testing.T) {
 	r := good()
 	for i := range 60 {
@@ -178,7 +177,7 @@ func TestWritesThatNobodyReadDoNotHideABrokenPromise(t *testing.T) {
 	}
 }
 
-// A node that answers a write late may have its copy from before another's, which was answered meanwhile.
+// A node that acknowledges a write late may not have seen a newer write that another node has already acknowledged.
 func TestAReadMayBeAsOldAsWhatItsNodeHasAnswered(t *testing.T) {
 	ms := time.Millisecond
 	write := func(value int64, node int, asked, answered time.Duration) history.Record {

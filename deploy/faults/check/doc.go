@@ -1,2 +1,2 @@
-// Package check says what in a history a cluster must not do. It is pure.
+// Package check finds invariant violations in a recorded history. It performs no I/O.
 package check

@@ -13,19 +13,19 @@ import (
 	"muster/deploy/faults/schedule"
 )
 
-// patience bounds the search for an order of one key's operations.
+// patience is the timeout for the linearizability check of one key.
 const patience = time.Minute
 
-// key is what the registry holds of a key, and what was saved of it.
+// key is the model's state for one key: its current value and its value in the snapshot.
 type key struct{ value, saved int64 }
 
-// saving and restoring are what happens to all keys at once.
+// saving and restoring are snapshot operations, which apply to all keys.
 type (
 	saving    struct{}
 	restoring struct{}
 )
 
-// register is one key: it holds the value that was written last, unless the registry is taken back to one that was saved.
+// register models one key. It holds the last written value until a snapshot is restored.
 var register = porcupine.Model{
 	Init: func() any { return key{} },
 	Step: func(state, input, _ any) (bool, any) {
@@ -46,19 +46,20 @@ var register = porcupine.Model{
 	DescribeOperation: func(input, _ any) string { return fmt.Sprintf("%+v", input) },
 }
 
-// Registry checks that the operations on each key are linearizable (I4). A node answers
-// reads from a copy, which is never older than what it has answered: so a read begins,
-// for this check, when the write was asked for that its node has answered last, and what was
-// there before that write is stale. One that is marked fresh begins when it was asked. A write of which nobody knows what
-// became of it may take effect at any later time, or never. One whose value nobody has read
-// is left out: that changes nothing for the others, and each would double the search.
-// What was written after the registry was saved may be gone once that is restored, but nothing before.
+// Registry checks that the operations on each key of the replicated state are linearizable (I4).
+//
+// A node serves reads from its replica, which is at least as new as the last write that the node acknowledged. The
+// check therefore treats a read as starting when that write was requested. A read marked Fresh starts when it was sent.
+//
+// A write with an unknown outcome may take effect at any later time, or never. If its value was never read it is
+// omitted, because it cannot affect the result and would double the search space. A restore may lose writes made after
+// the snapshot, but no earlier ones.
 func Registry(records []history.Record) (out []Violation) {
 	type value struct {
 		key   string
 		value int64
 	}
-	seen := map[value]time.Duration{} // when it was known first that it had been written
+	seen := map[value]time.Duration{} // when each value was first known to be written
 	for _, r := range records {
 		if op := r.Op; op != nil && op.Err == "" {
 			if v := (value{op.Key, op.Value}); seen[v] == 0 {
@@ -73,7 +74,7 @@ func Registry(records []history.Record) (out []Violation) {
 	}
 	answered := map[place][]written{}
 	restores := restoresOf(records)
-	for _, r := range records { // in the order of their answers
+	for _, r := range records { // in order of their responses
 		op := r.Op
 		if op == nil || op.No || op.Err != "" && !(op.Write && seen[value{op.Key, op.Value}] > 0) {
 			continue
@@ -105,10 +106,10 @@ func Registry(records []history.Record) (out []Violation) {
 	return out
 }
 
-// written is a write that a node has answered.
+// written holds the request and response times of an acknowledged write.
 type written struct{ asked, answered time.Duration }
 
-// lastWritten is when the latest write was asked for that had been answered by then.
+// lastWritten returns the latest request time of the writes that were acknowledged by the given time.
 func lastWritten(all []written, by time.Duration) (asked time.Duration) {
 	for _, w := range all {
 		if w.answered <= by {
@@ -118,7 +119,7 @@ func lastWritten(all []written, by time.Duration) (asked time.Duration) {
 	return asked
 }
 
-// lastBack is when the registry had been taken back last by then: no node knows what was there before.
+// lastBack returns the end of the last restore before the given time. No node has state from before that restore.
 func lastBack(restores []porcupine.Operation, by time.Duration) (at time.Duration) {
 	for _, r := range restores {
 		if _, is := r.Input.(restoring); is && time.Duration(r.Return) <= by {
@@ -128,7 +129,7 @@ func lastBack(restores []porcupine.Operation, by time.Duration) (at time.Duratio
 	return at
 }
 
-// restoresOf are what restores do to each key.
+// restoresOf returns the snapshot operations in a history, which apply to every key.
 func restoresOf(records []history.Record) (ops []porcupine.Operation) {
 	var lost time.Duration
 	for _, r := range records {

@@ -9,7 +9,7 @@ import (
 	"muster/deploy/faults/history"
 )
 
-// States as Mesos names them.
+// Mesos task states.
 const (
 	finished = "TASK_FINISHED"
 	failed   = "TASK_FAILED"
@@ -18,22 +18,22 @@ const (
 	gone     = "TASK_GONE"
 )
 
-// rank orders what an agent says of a task in the course of its life.
+// rank orders the non-terminal states that an agent reports during a task's lifecycle.
 var rank = map[string]int{"TASK_STAGING": 1, "TASK_STARTING": 2, "TASK_RUNNING": 3, "TASK_KILLING": 4}
 
 const terminalRank = 5
 
-// life is all that is known of a task.
+// life is the recorded history of one task.
 type life struct {
 	launch history.Launch
-	asked  bool // to be killed
+	asked  bool // a kill was requested
 	told   []history.Status
 	run    history.Run
-	ended  time.Duration // when its framework was told of its end; 0: never
-	lost   bool          // with all machines
+	ended  time.Duration // when the framework received a terminal state; 0 if never
+	lost   bool          // all machines were lost during its lifetime
 }
 
-// lives gathers what is known of each task.
+// lives groups the records by task.
 func lives(records []history.Record) map[string]*life {
 	all := map[string]*life{}
 	var losses []time.Duration
@@ -79,7 +79,7 @@ func tasks(records []history.Record) (out []Violation) {
 		}
 		l.once(add)
 		l.ordered(add)
-		if !l.lost { // else there is nobody who knows how it ended
+		if !l.lost { // the outcome of a lost task is unknown
 			l.endedAsTold(add)
 		}
 	}
@@ -99,15 +99,15 @@ func (l *life) states() (out []string) {
 
 type adder func(invariant, format string, args ...any)
 
-// once: a task never runs twice (I5).
+// once checks that a task never runs twice (I5).
 func (l *life) once(add adder) {
 	if l.run.Times > 1 {
 		add("I5", "it ran twice")
 	}
 }
 
-// ordered: what an agent says comes in order, each of it once or the same again, and
-// nothing after the end (I3).
+// ordered checks that an agent's updates arrive in order, that repeats are identical, and that none follows a terminal
+// state (I3).
 func (l *life) ordered(add adder) {
 	seen, newest, end := map[string]bool{}, 0, ""
 	for _, s := range l.told {
@@ -132,9 +132,9 @@ func (l *life) ordered(add adder) {
 	}
 }
 
-// endedAsTold: its framework is told how a task ended: as it did (I3, I5), and of every task
-// that was taken or ran (I8). What its agent says of the end counts before what a leader
-// answers: to a question about what has ended, or was never launched, that is TASK_GONE.
+// endedAsTold checks that the framework receives the correct terminal state (I3, I5) for every task that was accepted
+// or ran (I8). The agent's update takes precedence over the leader's, because the leader answers TASK_GONE when a
+// finished or unknown task is reconciled.
 func (l *life) endedAsTold(add adder) {
 	var end *history.Status
 	ran := false

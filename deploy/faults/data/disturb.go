@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// disturb kills something again and again while the workload works: the instance of a machine, the daemon of one,
-// the leader's, or all of a machine at once, which is then away for a while; or it has a service started anew. All is healthy again before the next.
+// disturb injects faults while the workload runs. It kills an instance, a daemon, the leader or a whole machine, which
+// then stays down for a while, or it restarts a service. It waits for all services to be healthy before each fault.
 func (s *site) disturb(ctx context.Context, duration time.Duration) error {
 	begin := time.Now()
 	for time.Since(begin) < duration {

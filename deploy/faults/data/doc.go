@@ -1,8 +1,8 @@
-// Data has Kafka, or HDFS with MapReduce, run as services with volumes on a cluster whose daemons, machines and
-// processes are killed, by the files of deploy/examples:
+// Data runs Kafka, or HDFS with MapReduce, as services with volumes while it kills daemons, machines and processes. It
+// uses the definitions in deploy/examples:
 //
 //	make faults-data DATA='--duration 10m kafka'
 //	make faults-data DATA='--duration 10m hadoop'
 //
-// It fails if an acknowledged message or a block is lost, or a job has counted wrong.
+// It fails if an acknowledged message or a block is lost, or if a job computes a wrong result.
 package main

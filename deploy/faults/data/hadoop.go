@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// count has Hadoop's example count the words of ten more files each time, each word as often as there are files, and
-// prints whether it did. What fails while something is killed is done again.
+// count is a script that runs Hadoop's word count in a loop, adding ten files each time. It prints whether every word's
+// count equals the number of files. Steps that fail during a fault are retried.
 const count = `
 export CLASSPATH='.:/opt/hadoop/libs/*'
 echo '<configuration><property><name>fs.defaultFS</name><value>hdfs://namenode.marathon.mesos:31020</value></property></configuration>' >core-site.xml
@@ -33,10 +33,10 @@ while :; do
   n=$((n + 1))
 done`
 
-// blocks are the lines of a check that tell of them.
+// blocks matches the block summary lines of an HDFS check.
 var blocks = regexp.MustCompile(`(?m)^.*(Total blocks|Missing blocks|Corrupt blocks|path '/' is).*$`)
 
-// hadoop has texts stored and counted while machines die, and wants all blocks there in the end.
+// hadoop stores files and counts their words while machines fail, and checks that no block is lost.
 func hadoop(ctx context.Context, s *site, duration time.Duration) error {
 	small := []string{"-Xmx512m", "-Xmx128m", "[hostname, UNIQUE]", "[hostname, UNIQUE], [hostname, UNLIKE, " + client + "]"}
 	if err := s.start(ctx, "deploy/examples/hadoop/hdfs.yaml", small...); err != nil {
@@ -56,7 +56,7 @@ func hadoop(ctx context.Context, s *site, duration time.Duration) error {
 		return err
 	}
 	right, wrong := strings.Count(string(counted), "right\n"), strings.Count(string(counted), "wrong\n")
-	// The example's own file, too.
+	// Also run the example's own job definition.
 	if _, err := s.muster(ctx, "job", "run", "deploy/examples/hadoop/wordcount.yaml"); err != nil {
 		return err
 	}

@@ -13,12 +13,12 @@ const (
 	brokers   = "--bootstrap-server kafka-1.marathon.mesos:31092,kafka-2.marathon.mesos:31092,kafka-3.marathon.mesos:31092 "
 )
 
-// kafka has numbers written to a topic while brokers die, and wants each of them back that was acknowledged.
+// kafka writes numbers to a topic while brokers fail, and checks that every acknowledged number can be read back.
 func kafka(ctx context.Context, s *site, duration time.Duration) error {
 	if err := s.start(ctx, "deploy/examples/kafka/kafka.yaml", "-Xmx512m", "-Xmx192m"); err != nil {
 		return err
 	}
-	// It ends with the faults, and prints what all replicas that count have.
+	// The producer runs until the faults end, and prints the values that all in-sync replicas acknowledged.
 	produce := kafkaJava + "VerifiableProducer " + brokers + `--topic numbers --throughput 200 --acks -1 | sed -un 's/.*producer_send_success.*"value":"\([0-9]*\)".*/\1/p'`
 	if err := s.begin(ctx, "produce", "trap : TERM; "+produce+"; exit 0"); err != nil {
 		return err

@@ -17,7 +17,7 @@ import (
 	"muster/deploy/faults/apart"
 )
 
-// workloads are what keeps data, by the names of their jars and examples.
+// workloads maps the name of a jar directory and example to its workload.
 var workloads = map[string]func(context.Context, *site, time.Duration) error{"kafka": kafka, "hadoop": hadoop}
 
 func main() {
@@ -46,14 +46,14 @@ func main() {
 	}
 }
 
-// fetch brings the jars, where that can be done: there is no network but its own later.
+// fetch downloads the jars. It must run before the program enters its own network namespace.
 func fetch(what string) error {
 	cmd := exec.Command("deploy/faults/data/install.sh", what)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	return cmd.Run()
 }
 
-// run has a workload work on a cluster of its own.
+// run runs a workload on a new cluster.
 func run(ctx context.Context, what string, seed uint64, duration time.Duration) (err error) {
 	jars, err := filepath.Abs(filepath.Join("bin/java", what))
 	if err != nil {
@@ -80,7 +80,7 @@ func run(ctx context.Context, what string, seed uint64, duration time.Duration) 
 	return errors.Join(workloads[what](ctx, s, duration), s.close())
 }
 
-// install shows jars where the examples look for them, in this program's mount namespace alone.
+// install mounts the jars where the examples expect them, only in this program's mount namespace.
 func install(jars, at string) error {
 	if err := unix.Mount("none", filepath.Dir(at), "tmpfs", 0, "mode=755"); err != nil {
 		return err

@@ -16,20 +16,20 @@ import (
 )
 
 const (
-	machines = 4 // the last is for clients, and only its daemon dies
+	machines = 4 // the last machine runs the clients; only its daemon is killed
 	client   = "node4"
-	patience = 10 * time.Minute // for Java to start again on a busy machine
+	patience = 10 * time.Minute // long enough for a JVM to restart on a busy machine
 )
 
-// site is a cluster of machines, each with a network of its own.
+// site is a cluster whose machines each have their own network namespace.
 type site struct {
 	*cluster.Cluster
 	dir    string
 	hosts  []*hosts.Host
 	random *rand.Rand
-	faults map[string]int // how many there were of each kind
+	faults map[string]int // number of injected faults, by kind
 
-	services []string // that run
+	services []string // IDs of the running services
 }
 
 func newSite(ctx context.Context, dir string, seed uint64) (*site, error) {
@@ -64,7 +64,7 @@ func (s *site) release() (err error) {
 
 func (s *site) close() error { return errors.Join(s.Stop(), s.release()) }
 
-// muster runs the command line on the clients' machine; the error has what it wrote to standard error.
+// muster runs a muster command on the client machine. A returned error includes its standard error.
 func (s *site) muster(ctx context.Context, args ...string) (out []byte, err error) {
 	last := len(s.hosts) - 1
 	err = s.hosts[last].Do(func() error {
@@ -74,7 +74,7 @@ func (s *site) muster(ctx context.Context, args ...string) (out []byte, err erro
 	return out, err
 }
 
-// start runs the services of an example, changed for small machines, and waits until they work.
+// start runs the services of an example, scaled down for small machines, and waits until they are healthy.
 func (s *site) start(ctx context.Context, file string, changes ...string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -91,7 +91,7 @@ func (s *site) start(ctx context.Context, file string, changes ...string) error 
 	return s.healthy(ctx)
 }
 
-// healthy waits until all services have all their instances.
+// healthy waits until all instances of all services are healthy.
 func (s *site) healthy(ctx context.Context) error {
 	return s.await(ctx, "all instances to be healthy", func() bool {
 		var all struct {
@@ -115,7 +115,7 @@ func (s *site) healthy(ctx context.Context) error {
 	})
 }
 
-// json asks the clients' machine, while it answers.
+// json fetches path from the client machine's API.
 func (s *site) json(ctx context.Context, path string, into any) error {
 	return s.Daemons[len(s.Daemons)-1].JSON(ctx, path, into)
 }
@@ -131,7 +131,7 @@ func (s *site) await(ctx context.Context, what string, ok func() bool) error {
 	return nil
 }
 
-// begin runs a line of shell as a job on the clients' machine.
+// begin starts a shell command as a job on the client machine.
 func (s *site) begin(ctx context.Context, name, line string) error {
 	job := map[string]any{"id": name, "run": map[string]any{
 		"cmd": line, "cpus": 0.5, "mem": 1024, "disk": 0,
@@ -152,7 +152,7 @@ func (s *site) begin(ctx context.Context, name, line string) error {
 	return err
 }
 
-// end waits for a job's end and returns what it wrote; one that has failed is an error.
+// end waits for a job to finish and returns its output. It returns an error if the job failed.
 func (s *site) end(ctx context.Context, name string) (string, error) {
 	var failed int
 	err := s.await(ctx, "the job "+name, func() bool {
@@ -175,7 +175,7 @@ func (s *site) end(ctx context.Context, name string) (string, error) {
 	return string(out), err
 }
 
-// work runs a line of shell to its end and returns what it wrote.
+// work runs a shell command as a job and returns its output.
 func (s *site) work(ctx context.Context, name, line string) (string, error) {
 	if err := s.begin(ctx, name, line); err != nil {
 		return "", err

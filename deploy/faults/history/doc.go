@@ -1,4 +1,3 @@
-// Package history is what happened to a cluster under faults, as it was seen from
-// outside: a sequence of records, kept in memory and as lines of JSON in a file, so that
-// it can be checked again.
+// Package history records the externally visible behaviour of a cluster under faults. Records are kept in memory and
+// written to a file as JSON lines, so that they can be checked again later.
 package history

@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// Record is one thing that was done or seen; one of its pointers is set.
+// Record is one action or observation. Exactly one of its pointer fields is set.
 type Record struct {
-	At time.Duration `json:"at"` // since the beginning; of what took time: its end
+	At time.Duration `json:"at"` // time since the start of the run; for an operation, its completion time
 
 	Fault      *Fault      `json:"fault,omitempty"`
 	Op         *Op         `json:"op,omitempty"`
@@ -30,113 +30,114 @@ type Record struct {
 	Note       *Note       `json:"note,omitempty"`
 }
 
-// Fault begins or ends.
+// Fault records the start or the end of a fault.
 type Fault struct {
 	Kind  string `json:"kind"`
 	Nodes []int  `json:"nodes,omitempty"`
 	Over  bool   `json:"over,omitempty"`
-	Err   string `json:"err,omitempty"` // it could not be made
+	Err   string `json:"err,omitempty"` // set if the fault could not be injected
 
-	Restored *Restored `json:"restored,omitempty"` // at the end of a restore
+	Restored *Restored `json:"restored,omitempty"` // set at the end of a restore
 
-	Trip time.Duration `json:"trip,omitempty"` // there and back between the nearest two of the nodes that it leaves alone, where they are far
+	Trip time.Duration `json:"trip,omitempty"` // round-trip time between the two closest unaffected nodes, if latency is simulated
 }
 
-// Restored is which registry a restore brought back: one that was saved after From and before To. Nobody has read it before Back.
+// Restored describes a restore. The snapshot was saved between From and To, and the restored state was not read before
+// Back.
 type Restored struct {
 	From time.Duration `json:"from"`
 	To   time.Duration `json:"to"`
 	Back time.Duration `json:"back"`
 }
 
-// Op is an operator's call about one key of the registry. A value of 0 is that of a
-// key which was never written; written values differ from each other.
+// Op is an operator's read or write of one key in the replicated state. Written values are unique, and 0 means that the
+// key was never written.
 type Op struct {
 	Key   string        `json:"key"`
 	Write bool          `json:"write,omitempty"`
-	Value int64         `json:"value"` // what was written, or read
+	Value int64         `json:"value"` // the value written or read
 	Node  int           `json:"node"`
-	Call  time.Duration `json:"call"`            // when it was made; its record is of when it was answered
-	Err   string        `json:"err,omitempty"`   // nobody knows what became of it; of a read: it says nothing
-	No    bool          `json:"no,omitempty"`    // it was refused, and has changed nothing
-	Fresh bool          `json:"fresh,omitempty"` // a read that must tell what is so when it is made
+	Call  time.Duration `json:"call"`            // request time; Record.At is the response time
+	Err   string        `json:"err,omitempty"`   // set if the outcome is unknown; such a read is ignored
+	No    bool          `json:"no,omitempty"`    // the call was rejected and changed nothing
+	Fresh bool          `json:"fresh,omitempty"` // the read must return the current value
 }
 
-// Launch is a task that was asked for.
+// Launch records a request to launch a task.
 type Launch struct {
 	Task     string `json:"task"`
 	Host     string `json:"host"`
-	Want     string `json:"want"`           // how it ends if nobody kills it: a TaskState, or "" if it does not end
-	Accepted bool   `json:"accepted"`       // the ACCEPT was answered 202
-	Err      string `json:"err,omitempty"`  // it was not, and may have been taken
-	Call     int64  `json:"call,omitempty"` // in ns since the beginning
+	Want     string `json:"want"`           // expected terminal TaskState unless it is killed; "" if it runs forever
+	Accepted bool   `json:"accepted"`       // the ACCEPT call returned 202
+	Err      string `json:"err,omitempty"`  // the call failed, but may have taken effect
+	Call     int64  `json:"call,omitempty"` // request time in ns since the start of the run
 }
 
-// Kill is that a task was to be killed, whether the call was answered or not.
+// Kill records a request to kill a task, whether or not the call succeeded.
 type Kill struct {
 	Task string `json:"task"`
 }
 
-// Status is what a framework was told of a task.
+// Status records a status update that a framework received.
 type Status struct {
 	Task    string `json:"task"`
 	State   string `json:"state"`
-	Agent   bool   `json:"agent,omitempty"`  // it is the agent that says so, in its stream of updates
-	UUID    string `json:"uuid,omitempty"`   // of the update
-	Reason  string `json:"reason,omitempty"` // as Mesos names it
+	Agent   bool   `json:"agent,omitempty"`  // the update comes from the agent's update stream
+	UUID    string `json:"uuid,omitempty"`   // identifies the update
+	Reason  string `json:"reason,omitempty"` // Mesos reason name
 	Message string `json:"message,omitempty"`
 	End     bool   `json:"end,omitempty"` // the state is terminal
 }
 
-// Subscribed is that a framework has a session (again).
+// Subscribed records that a framework subscribed or resubscribed.
 type Subscribed struct {
 	Framework string `json:"framework"`
 	Node      string `json:"node"`
 }
 
-// Offered is that a framework has its first offer of a leader.
+// Offered records a framework's first offer from a new leader.
 type Offered struct {
 	Framework string `json:"framework"`
-	Master    string `json:"master"` // one leadership
+	Master    string `json:"master"` // identifies the leader's term
 }
 
-// Sight is who leads as one node knows it.
+// Sight records one node's view of the leader.
 type Sight struct {
 	Node   int    `json:"node"`
-	Life   int    `json:"life"` // how often the node was started before
+	Life   int    `json:"life"` // number of times that the node has been restarted
 	Leader string `json:"leader"`
-	Leads  int    `json:"leads"` // the same as a node, -1 if the one that is asked does not know its name
+	Leads  int    `json:"leads"` // node index of the leader; -1 if the observed node does not know its name
 	Term   uint64 `json:"term"`
 }
 
-// Load is what an agent is believed to have and to have given away, as a node tells.
+// Load records an agent's total, allocated and offered resources as reported by one node.
 type Load struct {
 	Node      int              `json:"node"`
 	Agent     string           `json:"agent"`
-	Total     map[string]int64 `json:"total"` // thousandths
+	Total     map[string]int64 `json:"total"` // in thousandths
 	Allocated map[string]int64 `json:"allocated"`
 	Offered   map[string]int64 `json:"offered"`
 }
 
-// Died is a daemon that ended by itself.
+// Died records that a daemon exited on its own.
 type Died struct {
 	Node int    `json:"node"`
-	Full bool   `json:"full,omitempty"` // its disk was full then
-	Last string `json:"last,omitempty"` // the end of its log
+	Full bool   `json:"full,omitempty"` // its disk was full at the time
+	Last string `json:"last,omitempty"` // tail of its log
 }
 
-// Run is how often a task has run, as it has noted itself; seen at the end.
+// Run records how many times a task ran, according to the task's own log. It is collected at the end of a run.
 type Run struct {
 	Task  string `json:"task"`
 	Times int    `json:"times"`
 }
 
-// Stuck is what should have happened after all faults were over, and did not.
+// Stuck records something that failed to recover after all faults had ended.
 type Stuck struct {
 	What string `json:"what"`
 }
 
-// Log collects records from any goroutine.
+// Log collects records. It is safe for concurrent use.
 type Log struct {
 	mu      sync.Mutex
 	begin   time.Time
@@ -145,18 +146,18 @@ type Log struct {
 	err     error
 }
 
-// NewLog begins now, and writes each record to out too.
+// NewLog returns a Log whose clock starts now and that also writes each record to out.
 func NewLog(out io.Writer) *Log {
 	return &Log{begin: time.Now(), out: json.NewEncoder(out)}
 }
 
-// Now is the time since the beginning.
+// Now returns the time since the Log was created.
 func (l *Log) Now() time.Duration { return time.Since(l.begin) }
 
-// When is a moment as records tell it.
+// When converts t to the time since the Log was created.
 func (l *Log) When(t time.Time) time.Duration { return max(0, t.Sub(l.begin)) }
 
-// Add stamps a record and keeps it.
+// Add timestamps a record and appends it.
 func (l *Log) Add(r Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -165,14 +166,14 @@ func (l *Log) Add(r Record) {
 	l.err = errors.Join(l.err, l.out.Encode(r))
 }
 
-// Records returns all of them, and whether one could not be written.
+// Records returns a copy of all records, and any errors from writing them.
 func (l *Log) Records() ([]Record, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return append([]Record{}, l.records...), l.err
 }
 
-// Read reads what a Log has written.
+// Read parses the output of a Log.
 func Read(in io.Reader) ([]Record, error) {
 	var out []Record
 	d := json.NewDecoder(bufio.NewReader(in))

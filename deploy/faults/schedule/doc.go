@@ -1,3 +1,2 @@
-// Package schedule decides which faults a cluster meets when. It is pure: the same seed
-// and Config give the same events.
+// Package schedule generates fault schedules. It is deterministic: the same seed and Config produce the same events.
 package schedule

@@ -9,61 +9,61 @@ import (
 	"time"
 )
 
-// Kind of a fault.
+// Kind is a type of fault.
 type Kind string
 
-// The faults. All but Readdress and Upgrade last.
+// The fault kinds. All except Readdress and Upgrade have a start and an end.
 const (
-	Kill      Kind = "kill"      // the daemon is killed, and started again at the end
-	KillAll   Kind = "kill-all"  // so are all daemons
+	Kill      Kind = "kill"      // kills the daemon, and restarts it at the end
+	KillAll   Kind = "kill-all"  // like Kill, for all daemons
 	Freeze    Kind = "freeze"    // SIGSTOP, and SIGCONT at the end
-	Cut       Kind = "cut"       // the nodes and the others do not hear each other
-	Deafen    Kind = "deafen"    // the nodes do not hear the others, who hear them
-	Mute      Kind = "mute"      // the others do not hear the nodes, who hear them
-	Part      Kind = "part"      // two nodes do not hear each other, and all others hear both
-	Readdress Kind = "readdress" // the NAT in front of the last node has another address
-	Fill      Kind = "fill"      // the node's disk is full
-	Upgrade   Kind = "upgrade"   // each node in turn is stopped, and started as the other version
-	Restore   Kind = "restore"   // all machines are lost, and at the end the cluster comes back from a snapshot on new ones
+	Cut       Kind = "cut"       // partitions the nodes from the others in both directions
+	Deafen    Kind = "deafen"    // drops packets from the others to the nodes
+	Mute      Kind = "mute"      // drops packets from the nodes to the others
+	Part      Kind = "part"      // partitions two nodes from each other only
+	Readdress Kind = "readdress" // changes the address of the last node's NAT router
+	Fill      Kind = "fill"      // fills the node's disk
+	Upgrade   Kind = "upgrade"   // restarts each node in turn with the other version
+	Restore   Kind = "restore"   // destroys all machines, and at the end restores a snapshot on new ones
 )
 
-// All are the kinds, the frequent ones more than once.
+// All lists every kind. Repeated kinds are chosen more often.
 var All = []Kind{Kill, Kill, Kill, KillAll, Freeze, Freeze, Cut, Cut, Deafen, Mute, Part, Part, Readdress, Fill, Fill, Upgrade, Restore}
 
-// Event is a fault. Its end is at At+For.
+// Event is a scheduled fault that lasts from At to At+For.
 type Event struct {
 	At, For time.Duration
 	Kind    Kind
-	Nodes   []int // from 0, in order
+	Nodes   []int // sorted, zero-based node indexes
 }
 
 func (e Event) String() string {
 	return fmt.Sprintf("%8s %-9s %v for %s", e.At.Round(time.Millisecond), e.Kind, e.Nodes, e.For.Round(time.Millisecond))
 }
 
-// End is when it is over.
+// End returns the time at which the fault ends.
 func (e Event) End() time.Duration { return e.At + e.For }
 
-// Config of a schedule.
+// Config configures a schedule.
 type Config struct {
 	Nodes    int
-	Duration time.Duration // all faults are over by then
-	Kinds    []Kind        // to choose from [All]
+	Duration time.Duration // all faults end within this time
+	Kinds    []Kind        // kinds to choose from [All]
 }
 
 const (
-	shortest, longest = time.Second, 14 * time.Second // of a fault
-	apart             = 5 * time.Second               // mean time from the beginning of one to that of the next
-	together          = 2                             // so many faults at a time at most
-	stretch           = time.Minute                   // without a rest
-	rest              = 12 * time.Second              // without a fault, so that something gets done
-	turn              = 6 * time.Second               // of one node in an upgrade
-	restored          = 5                             // of so many stretches the last has a restore and nothing else
-	lost              = 3 * time.Second               // without any machine
+	shortest, longest = time.Second, 14 * time.Second // range of fault durations
+	apart             = 5 * time.Second               // mean interval between fault starts
+	together          = 2                             // maximum number of concurrent faults
+	stretch           = time.Minute                   // length of a period with faults
+	rest              = 12 * time.Second              // fault-free pause between periods, so that the workload makes progress
+	turn              = 6 * time.Second               // time per node in an upgrade
+	restored          = 5                             // every fifth period contains only a restore
+	lost              = 3 * time.Second               // time without any machine before a restore
 )
 
-// New draws a schedule. No node has two faults of its process at a time, and paths are
-// broken in one way at a time, for their ends do not mix; everything else may meet.
+// New generates a schedule. A node has at most one process fault at a time, and at most one network fault is active,
+// because ending one would end the other. All other faults may overlap.
 func New(seed uint64, cfg Config) []Event {
 	if len(cfg.Kinds) == 0 {
 		cfg.Kinds = All
@@ -76,7 +76,7 @@ func New(seed uint64, cfg Config) []Event {
 			at += stretch + rest - into
 		}
 		e := d.draw(at)
-		// A fault must be over before the rest that it is in front of, and before the end.
+		// A fault must end before the next pause and before the end of the schedule.
 		limit := min(cfg.Duration, at-at%(stretch+rest)+stretch)
 		if e.End() <= limit && d.fits(e) && !(restores && isRestored(at)) {
 			d.events = append(d.events, e)
@@ -89,10 +89,10 @@ func New(seed uint64, cfg Config) []Event {
 	return d.events
 }
 
-// isRestored says whether a time is in a stretch with a restore.
+// isRestored reports whether a time falls in a period that is reserved for a restore.
 func isRestored(at time.Duration) bool { return at/(stretch+rest)%restored == restored-1 }
 
-// restore has all restores that end in time: in each stretch if nothing else is wanted.
+// restore adds the restores that fit in the schedule. If Restore is the only kind, every period gets one.
 func (d *drawer) restore() {
 	all := make([]int, d.Nodes)
 	for i := range all {
@@ -138,7 +138,7 @@ func (d *drawer) draw(at time.Duration) Event {
 	return e
 }
 
-// process says whether a fault is one of daemons' processes; path, one between nodes.
+// process reports whether a fault affects daemon processes, and path whether it affects the network.
 func (k Kind) process() bool { return k == Kill || k == KillAll || k == Freeze || k == Upgrade }
 func (k Kind) path() bool    { return k == Cut || k == Deafen || k == Mute || k == Part }
 
@@ -157,15 +157,15 @@ func (d *drawer) fits(e Event) bool {
 	return n < together
 }
 
-// Step is the beginning or the end of an event, or one node's turn of an upgrade.
+// Step is the start or end of an event, or the upgrade of one node.
 type Step struct {
 	At    time.Duration
 	Event Event
-	Node  int  // whose turn it is, in an upgrade
-	Over  bool // the event ends; one that does not last, and an upgrade, has no end
+	Node  int  // the node to upgrade
+	Over  bool // the event ends; instantaneous events and upgrades have no end step
 }
 
-// Steps are those of events, in order.
+// Steps returns the steps of the events in time order.
 func Steps(events []Event) (steps []Step) {
 	for _, e := range events {
 		switch e.Kind {
@@ -183,7 +183,7 @@ func Steps(events []Event) (steps []Step) {
 	return steps
 }
 
-// Parse reads kinds as "kill,cut".
+// Parse parses a comma-separated list of kinds, such as "kill,cut".
 func Parse(text string) (kinds []Kind, err error) {
 	for name := range strings.SplitSeq(text, ",") {
 		if name == "" {

@@ -29,7 +29,7 @@ func main() {
 	}
 }
 
-// run starts a cluster, and has it killed node by node while Spark works.
+// run starts a cluster and kills one node at a time while Spark runs.
 func run(ctx context.Context, seed uint64, duration time.Duration, spark string) (err error) {
 	dir, err := os.MkdirTemp("/var/tmp", "muster-spark-")
 	if err != nil {
@@ -85,8 +85,8 @@ func submit(ctx context.Context, at, spark, library, dir, job string, duration t
 	return cmd, cmd.Start()
 }
 
-// disturb kills the leader, or another node, and brings it back, until Spark has ended. Now and then a
-// node is away for so long that its tasks are declared lost.
+// disturb kills and restarts the leader or another node until Spark exits. Occasionally a node stays down long enough
+// for its tasks to be declared lost.
 func disturb(c *cluster.Cluster, random *rand.Rand, ended <-chan error) error {
 	for kills := 0; ; kills++ {
 		if over, err := wait(ended, time.Duration(20+random.IntN(40))*time.Second); over {

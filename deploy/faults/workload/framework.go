@@ -18,45 +18,44 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// Framework launches tasks at any node until it is told to finish, and then waits for
-// the ends of all.
+// Framework launches tasks through any node until Finish is called, and then waits for all of them to terminate.
 type Framework struct {
 	Name  string
-	Side  string // the directory on the machine where tasks note that they run
+	Side  string // host directory in which tasks record their runs
 	Log   *history.Log
 	Seed  uint64
-	Open  int              // tasks at a time at most [8]
-	Nodes []*client.Client // in the order in which it tries them
+	Open  int              // maximum number of concurrent tasks [8]
+	Nodes []*client.Client // nodes to connect to, in order of preference
 
-	mu        sync.Mutex // guards what follows: Handle runs on another goroutine than Finish
+	mu        sync.Mutex // guards the fields below; Handle and Finish run on different goroutines
 	random    *rand.Rand
 	launched  int
 	open      map[string]*work
 	finishing bool
 	session   *client.Session
-	master    string // of the latest offers
+	master    string // leader that sent the latest offers
 }
 
-// work is a task that has not ended.
+// work is a task that has not terminated.
 type work struct {
 	agent   *mesos.AgentID
-	doubted bool      // nobody knows whether its ACCEPT was taken, and it was not heard of
-	lasts   bool      // it does not end by itself
-	lost    bool      // with its machine: its end is asked for until it is told
-	until   time.Time // when it is to be killed
-	asked   time.Time // when it was last told to end, or asked for
+	doubted bool      // the outcome of its ACCEPT is unknown, and no update has arrived
+	lasts   bool      // it runs until it is killed
+	lost    bool      // its machine was lost; it is reconciled until a terminal state arrives
+	until   time.Time // when to kill it
+	asked   time.Time // when it was last killed or reconciled
 }
 
-// Longest is how long a call takes at most.
+// Longest is the maximum duration of a call.
 const Longest = callTimeout
 
 const (
 	callTimeout = 15 * time.Second // longer than a gateway waits for a leader
-	again       = 5 * time.Second  // after which a kill, or a question, is repeated
-	wait        = 0.5              // seconds for which offers are declined
+	again       = 5 * time.Second  // retry interval for kills and reconciliation
+	wait        = 0.5              // refuse_seconds for declined offers
 )
 
-// Run works until ctx ends.
+// Run runs the framework until ctx is done.
 func (f *Framework) Run(ctx context.Context) error {
 	f.random = rand.New(rand.NewPCG(f.Seed, 2))
 	f.open = map[string]*work{}
@@ -96,10 +95,10 @@ func (f *Framework) handle(ctx context.Context, s *client.Session, e *scheduler.
 			f.offer(ctx, s, o)
 		}
 	}
-	return nil // a call that failed is noted; if the session is over, that is seen by its stream
+	return nil // failed calls are recorded, and a lost session is detected on the stream
 }
 
-// noteMaster notes the first offers of a leader, whose name their IDs begin with.
+// noteMaster records the first offer from each leader. Offer IDs start with the leader's ID.
 func (f *Framework) noteMaster(offers []*mesos.Offer) {
 	for _, o := range offers {
 		id := o.GetId().GetValue()
@@ -126,15 +125,16 @@ func (f *Framework) update(s *mesos.TaskStatus) {
 	f.Log.Add(history.Record{Status: status})
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if w := f.open[id]; w != nil { // one that is unreachable may never have run: the next leader does not know of it
+	if w := f.open[id]; w != nil { // an unreachable task may never have run, and the next leader would not know it
 		w.doubted = s.GetState() == mesos.TaskState_TASK_UNREACHABLE
 	}
-	if s.GetState().Terminal() || s.GetState() == mesos.TaskState_TASK_UNKNOWN { // which comes of what a restored cluster never heard of
+	if s.GetState().Terminal() || s.GetState() == mesos.TaskState_TASK_UNKNOWN { // a restored cluster reports TASK_UNKNOWN for tasks newer than its snapshot
 		delete(f.open, id)
 	}
 }
 
-// Lost has the framework ask for all its tasks: the machines were lost, and who was to tell of them.
+// Lost makes the framework reconcile all its tasks. Call it after all machines were lost, since no agent is left to
+// report on them.
 func (f *Framework) Lost() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -143,11 +143,11 @@ func (f *Framework) Lost() {
 	}
 }
 
-// offer takes an offer, or leaves it.
+// offer accepts or declines an offer.
 func (f *Framework) offer(ctx context.Context, s *client.Session, o *mesos.Offer) {
 	tasks := f.choose(o)
 	if len(tasks) == 0 {
-		_ = s.Decline(ctx, wait, o.GetId()) // else it is rescinded some time
+		_ = s.Decline(ctx, wait, o.GetId()) // on failure, the offer is eventually rescinded
 		return
 	}
 	var infos []*mesos.TaskInfo
@@ -170,13 +170,13 @@ func (f *Framework) offer(ctx context.Context, s *client.Session, o *mesos.Offer
 	}
 }
 
-// plan is a task that is to be launched.
+// plan is a task to launch and its expected terminal state.
 type plan struct {
 	info *mesos.TaskInfo
 	want string
 }
 
-// choose draws the tasks that are launched with an offer.
+// choose generates random tasks to launch on an offer.
 func (f *Framework) choose(o *mesos.Offer) (tasks []plan) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -206,7 +206,7 @@ func (f *Framework) choose(o *mesos.Offer) (tasks []plan) {
 	return tasks
 }
 
-const cpus = 0.1 // of one task
+const cpus = 0.1 // per task
 
 func task(o *mesos.Offer, id, command, side string) *mesos.TaskInfo {
 	scalar := func(name string, v float64) *mesos.Resource {
@@ -223,9 +223,8 @@ func task(o *mesos.Offer, id, command, side string) *mesos.TaskInfo {
 	}
 }
 
-// Tend tells tasks to end that do not by themselves, when their time has come or the
-// framework finishes, and asks for those of which nobody knows whether they were taken.
-// It is to be called now and then.
+// Tend kills long-running tasks when they are due or the framework is finishing, and reconciles tasks whose launch is
+// in doubt. Call it periodically.
 func (f *Framework) Tend(ctx context.Context) {
 	s, kill, unsure := f.due(time.Now())
 	if s == nil {
@@ -235,10 +234,10 @@ func (f *Framework) Tend(ctx context.Context) {
 	defer cancel()
 	for id, agent := range kill {
 		f.Log.Add(history.Record{Kill: &history.Kill{Task: id}})
-		_ = s.Kill(ctx, &mesos.TaskID{Value: &id}, agent) // it is repeated until the task has ended
+		_ = s.Kill(ctx, &mesos.TaskID{Value: &id}, agent) // retried until the task terminates
 	}
 	if len(unsure) > 0 {
-		_ = s.Reconcile(ctx, unsure...) // so is this
+		_ = s.Reconcile(ctx, unsure...) // also retried
 	}
 }
 
@@ -262,8 +261,8 @@ func (f *Framework) due(now time.Time) (s *client.Session, kill map[string]*meso
 	return f.session, kill, unsure
 }
 
-// Finish has the framework launch nothing more and end all tasks. It returns which have
-// not ended.
+// Finish makes the framework stop launching tasks and kill the existing ones. It returns the tasks that have not
+// terminated yet.
 func (f *Framework) Finish() (left []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

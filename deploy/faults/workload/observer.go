@@ -12,24 +12,23 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// Observer looks at one node: whom it takes for the leader, and what it says that
-// agents have given away.
+// Observer polls one node for its view of the leader and of the agents' allocations.
 type Observer struct {
 	Log  *history.Log
 	Node int
 	At   *client.Client
-	Life func() int // how often the node was started again
+	Life func() int // returns the node's restart count
 
-	Names []string // of all nodes
+	Names []string // names of all nodes
 }
 
 const (
 	glance    = 500 * time.Millisecond
-	look      = 2 * time.Second // how long an answer may take
-	everySome = 4               // glances, and it asks for the agents too
+	look      = 2 * time.Second // request timeout
+	everySome = 4               // agents are queried on every fourth poll
 )
 
-// Run looks until ctx ends.
+// Run polls until ctx is done.
 func (o *Observer) Run(ctx context.Context) error {
 	tick := time.NewTicker(glance)
 	defer tick.Stop()
@@ -46,8 +45,8 @@ func (o *Observer) Run(ctx context.Context) error {
 	}
 }
 
-// sight notes who leads. A node that does not answer says nothing; nor does one that
-// was started again meanwhile.
+// sight records the node's view of the leader. It records nothing if the node does not respond or restarts during the
+// request.
 func (o *Observer) sight(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, look)
 	defer cancel()
@@ -74,7 +73,8 @@ func (o *Observer) loads(ctx context.Context) {
 	}
 }
 
-// amounts adds up scalars, in thousandths. Revocable ones are lent, not given away.
+// amounts sums the scalar resources by name, in thousandths. It skips revocable resources, which are oversubscribed by
+// design.
 func amounts(list []*mesos.Resource) map[string]int64 {
 	out := map[string]int64{}
 	for _, r := range list {

@@ -19,17 +19,17 @@ import (
 	"muster/offers/mesos/quota"
 )
 
-// Operator writes and reads keys of the registry, at any node.
+// Operator reads and writes keys of the replicated state through random nodes.
 type Operator struct {
 	Log   *history.Log
 	Seed  uint64
 	Nodes []*client.Client
-	Last  *atomic.Int64 // the value that was written last, shared by all operators
+	Last  *atomic.Int64 // last value written, shared by all operators
 }
 
 const (
-	pause = 400 * time.Millisecond // between two operations of one operator
-	epoch = 40 * time.Second       // after which other keys are used: few operations of a key are soon checked
+	pause = 400 * time.Millisecond // interval between one operator's operations
+	epoch = 40 * time.Second       // interval for switching to new keys; short histories are faster to check
 )
 
 // Kinds of keys.
@@ -37,7 +37,7 @@ var kinds = []string{"weight", "quota"}
 
 func key(kind string, epoch int) string { return fmt.Sprintf("%s-%d", kind, epoch) }
 
-// Run works until ctx ends.
+// Run issues operations until ctx is done.
 func (o *Operator) Run(ctx context.Context) error {
 	random := rand.New(rand.NewPCG(o.Seed, 3))
 	tick := time.NewTicker(pause)
@@ -59,7 +59,7 @@ func (o *Operator) Run(ctx context.Context) error {
 	}
 }
 
-// ReadAll reads all keys that were written so far at all nodes; what it reads must be what is so.
+// ReadAll reads every key written so far from every node. These reads must return current values.
 func (o *Operator) ReadAll(ctx context.Context) {
 	for e := range int(o.Log.Now()/epoch) + 1 {
 		for _, kind := range kinds {

@@ -1,4 +1,3 @@
-// Package world is a cluster of real daemons on machines of their own, network
-// namespaces with small disks, and the faults that it meets. It must run in a network
-// namespace and a mount namespace of its own.
+// Package world runs a cluster of real daemons and injects faults into it. Each node has its own network namespace and
+// a small disk. The caller must run in private network and mount namespaces.
 package world

@@ -14,7 +14,7 @@ import (
 	"muster/deploy/faults/schedule"
 )
 
-// Do does one step of a schedule.
+// Do executes one step of a schedule.
 func (w *World) Do(s schedule.Step) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -35,13 +35,13 @@ func (w *World) Do(s schedule.Step) error {
 		return w.each(s, w.fill, w.drain)
 	case schedule.Upgrade:
 		return w.upgrade(s.Node)
-	case schedule.Restore: // its end is Restore
+	case schedule.Restore: // the caller ends this fault with World.Restore
 		return w.each(s, w.lose, func(int) error { return nil })
 	}
 	return fmt.Errorf("no such fault: %s", s.Event.Kind)
 }
 
-// each does begin, or at the end of the fault end, to its nodes.
+// each calls begin for each node of the fault, or end if the step ends the fault.
 func (w *World) each(s schedule.Step, begin, end func(int) error) error {
 	do := begin
 	if s.Over {
@@ -69,7 +69,7 @@ func (w *World) start(i int) error {
 	return w.Daemons[i].Start()
 }
 
-// signal does nothing to a daemon that has ended: that is seen by Ended.
+// signal sends a signal to a daemon. It skips a daemon that has exited; Ended reports those.
 func (w *World) signal(i int, s syscall.Signal) error {
 	if !w.Daemons[i].Running() {
 		return nil
@@ -77,7 +77,7 @@ func (w *World) signal(i int, s syscall.Signal) error {
 	return w.Daemons[i].Signal(s)
 }
 
-// upgrade stops a daemon as its service manager does, and starts the other version.
+// upgrade stops a daemon gracefully and starts the other version.
 func (w *World) upgrade(i int) error {
 	d := w.Daemons[i]
 	w.down[i] = true
@@ -94,7 +94,7 @@ func (w *World) upgrade(i int) error {
 	return w.start(i)
 }
 
-// filter breaks the paths that are to be broken, and no others.
+// filter makes every host's packet filter match the current partition.
 func (w *World) filter() error {
 	var errs []error
 	for i, h := range w.hosts {
@@ -117,7 +117,7 @@ func (w *World) filter() error {
 	return errors.Join(errs...)
 }
 
-// readdress gives the NAT another address, as providers do.
+// readdress changes the NAT router's public address, as an ISP might.
 func (w *World) readdress() error {
 	if w.router == nil {
 		return nil
@@ -131,7 +131,7 @@ func (w *World) readdress() error {
 
 func (w *World) ballast(i int) string { return filepath.Join(w.dir(i), "ballast") }
 
-// fill leaves nothing free on the node's disk.
+// fill uses up all free space on the node's disk.
 func (w *World) fill(i int) error {
 	w.full[i] = true
 	f, err := os.OpenFile(w.ballast(i), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
@@ -139,7 +139,7 @@ func (w *World) fill(i int) error {
 		return err
 	}
 	if err != nil {
-		return nil // not even this fits
+		return nil // the disk is already full
 	}
 	defer f.Close()
 	for size := 1 << 20; size >= 1<<12; size /= 2 {
@@ -153,19 +153,19 @@ func (w *World) fill(i int) error {
 	return nil
 }
 
-// drain gives the room back, and starts a daemon that the full disk has ended.
+// drain frees the disk space, and restarts the daemon if the full disk made it exit.
 func (w *World) drain(i int) error {
 	w.full[i] = false
 	if err := os.Remove(w.ballast(i)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if w.down[i] { // it was killed, and will be started at the end of that
+	if w.down[i] { // a kill fault is active and restarts it later
 		return nil
 	}
 	return w.start(i)
 }
 
-// Heal ends all faults that last.
+// Heal ends all active faults.
 func (w *World) Heal() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -178,15 +178,14 @@ func (w *World) Heal() error {
 	return errors.Join(errs...)
 }
 
-// Life is how often the node was started again.
+// Life returns how many times the node has been restarted.
 func (w *World) Life(i int) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.lives[i]
 }
 
-// Ended returns the daemons that have ended by themselves since it was asked last. Those
-// whose disk is not full are started again.
+// Ended returns the daemons that exited on their own since the last call. It restarts those whose disk is not full.
 func (w *World) Ended() (out []history.Died, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

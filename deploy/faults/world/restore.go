@@ -18,13 +18,14 @@ import (
 const (
 	saveEvery = 5 * time.Second
 	savesKept = "3"
-	stamp     = "20060102T150405Z" // in the name of a snapshot
+	stamp     = "20060102T150405Z" // time format in snapshot file names
 )
 
-// backups are what is not lost with the machines: sealed snapshots, and what opens them.
+// backups locates the encrypted snapshots and their key, which survive the loss of the machines.
 type backups struct{ dir, key string }
 
-// newBackups makes the key, and says how daemons are told to save: by variables, which other versions need not know.
+// newBackups creates the key and returns environment variables that enable snapshots. Unlike flags, unknown variables
+// are ignored by other versions.
 func newBackups(ctx context.Context, cfg Config) (b backups, env []string, err error) {
 	b = backups{dir: filepath.Join(cfg.Dir, "snapshots"), key: filepath.Join(cfg.Dir, "snapshots.key")}
 	out, err := cluster.Run(ctx, cfg.Muster, "snapshot", "key", b.key, "-o", "json")
@@ -41,10 +42,10 @@ func newBackups(ctx context.Context, cfg Config) (b backups, env []string, err e
 	}, nil
 }
 
-// Restored is which registry a restore brought back: one that was read after From and before To. It was there again at Back.
+// Restored describes a restore. The snapshot was taken between From and To, and the state was available again at Back.
 type Restored struct{ From, To, Back time.Time }
 
-// latest is the newest snapshot, read after its node had saved the one before.
+// latest returns the newest snapshot. Its state was read after the same node saved its previous snapshot.
 func (b backups) latest() (file string, r Restored, err error) {
 	files, err := filepath.Glob(filepath.Join(b.dir, "*.snapshot"))
 	if err != nil || len(files) == 0 {
@@ -65,7 +66,7 @@ func (b backups) latest() (file string, r Restored, err error) {
 		}
 		before = at
 	}
-	r.To = r.To.Add(time.Second) // names have no fractions
+	r.To = r.To.Add(time.Second) // file names are truncated to seconds
 	return file, r, nil
 }
 
@@ -76,7 +77,7 @@ func savedBy(file string) (node string, at time.Time, err error) {
 	return name[:max(0, i)], at, err
 }
 
-// lose ends all that runs on a machine at once, and empties its disk. The next one has the version under test.
+// lose kills everything on a machine and wipes its disk. The replacement runs the version under test.
 func (w *World) lose(i int) error {
 	w.down[i] = true
 	w.Daemons[i].Kill()
@@ -84,7 +85,7 @@ func (w *World) lose(i int) error {
 	if err := w.hosts[i].Kill(""); err != nil {
 		return err
 	}
-	// What is left on this machine is no part of the lost one: mounts, cgroups.
+	// Remove the mounts and cgroups that the simulated machine left on the real one.
 	if _, err := w.Daemons[i].Run(context.Background(), "purge", "--dir", w.Daemons[i].Dir); err != nil {
 		return err
 	}
@@ -94,8 +95,8 @@ func (w *World) lose(i int) error {
 	return w.disk(i)
 }
 
-// Restore has new machines, at the places of the lost ones, go on with the newest snapshot. It returns when the lost
-// ones are shut out and all has settled.
+// Restore restores the newest snapshot on new machines that replace the lost ones. It returns when the lost members are
+// removed and the cluster has settled.
 func (w *World) Restore(ctx context.Context) (r Restored, err error) {
 	file, r, err := w.saved.latest()
 	if err != nil {
@@ -140,7 +141,7 @@ func (w *World) Restore(ctx context.Context) (r Restored, err error) {
 	return r, err
 }
 
-// insist repeats what an operator does until it succeeds: on a busy machine a young cluster may lose its leader.
+// insist retries an operator command until it succeeds, because a new cluster may lose its leader on a busy machine.
 func insist(ctx context.Context, do func() error) (err error) {
 	late := cluster.Await(ctx, "what an operator does after a restore", func() bool {
 		err = do()
@@ -152,7 +153,7 @@ func insist(ctx context.Context, do func() error) (err error) {
 	return nil
 }
 
-// members are the peer IDs of all that the registry knows.
+// members returns the peer IDs of all members in the replicated state.
 func (w *World) members(ctx context.Context) (peers []string, err error) {
 	var all []struct{ Peer string }
 	err = w.Daemons[0].JSON(ctx, "/muster/v1/members", &all)
@@ -176,7 +177,7 @@ func (w *World) join(ctx context.Context, i int) error {
 	return err
 }
 
-// shutOut removes a lost member, unless an earlier attempt has.
+// shutOut removes a lost member. It succeeds if an earlier attempt already removed it.
 func (w *World) shutOut(ctx context.Context, peer string) error {
 	_, refused := w.Daemons[0].Run(ctx, "node", "remove", peer, "--force")
 	if refused == nil {

@@ -18,60 +18,60 @@ import (
 	"muster/node/client"
 )
 
-// Config of a World. All but Other and Args are required.
+// Config configures a World. Defaults are in brackets.
 type Config struct {
-	Muster string   // the program
-	Other  string   // another version of it, for upgrades [none: they are restarts]
-	Dir    string   // for everything that the daemons keep, and their logs; the caller's to remove
-	Nodes  int      // the last is behind a NAT if there are at least four
-	Far    bool     // they are on sites 50 to 400 ms apart, there and back, and 1 % of packets get lost; none has a NAT
-	Line   int      // KB a second that a line between far sites carries [any]
-	Disk   int      // MB of each node's
-	Args   []string // of each daemon, besides those that all have
+	Muster string   // path of the muster binary
+	Other  string   // binary of another version, for upgrades [none: upgrades are restarts]
+	Dir    string   // directory for the daemons' data and logs; the caller removes it
+	Nodes  int      // number of nodes; with four or more, the last is behind a NAT
+	Far    bool     // simulates round-trip times of 50 to 400 ms and 1% packet loss, without a NAT
+	Line   int      // bandwidth between sites in KB/s, with Far [unlimited]
+	Disk   int      // disk size per node, in MB
+	Args   []string // extra arguments for each daemon
 }
 
 const (
 	bridge = "wan"
-	fewest = 4 // nodes, for one of them to be behind a NAT
+	fewest = 4 // minimum number of nodes for one to be behind a NAT
 )
 
-// Between sites that are far: there and back, and the share of packets that get lost.
+// Round-trip times between sites when Config.Far is set.
 var farTrips = [...]time.Duration{200 * time.Millisecond, 50 * time.Millisecond, 400 * time.Millisecond}
 
 const (
 	farLoss  = 0.01
-	learning = 15 * time.Second // how long voters take to learn how far they are from each other, and to find a leader that lasts
+	learning = 15 * time.Second // time for the voters to measure their latency and elect a stable leader
 )
 
-// World is a running cluster. Its methods may be called from several goroutines.
+// World is a running cluster. It is safe for concurrent use.
 type World struct {
 	*cluster.Cluster
-	Side string // a directory where tasks write that they run; tasks find it at /side
+	Side string // directory in which tasks record their runs, mounted at /side
 
 	cfg    Config
 	hosts  []*hosts.Host
 	router *hosts.Host
-	natted int // how many addresses the router has had
+	natted int // counter that selects the router's current address
 	far    *hosts.Distance
 	saved  backups
 
-	mu    sync.Mutex // held while daemons start and end, not while they work
-	down  []bool     // the daemon is killed, and to be started again
-	full  []bool     // its disk is full
-	lives []int      // how often it was started again
-	ended []int      // the life, from 1, whose end on a full disk was told
+	mu    sync.Mutex // held while daemons are started or stopped
+	down  []bool     // the daemon was killed and awaits a restart
+	full  []bool     // the node's disk is full
+	lives []int      // restart count per node
+	ended []int      // last incarnation (from 1) whose exit on a full disk was reported
 	cut   cuts
 }
 
-// cuts are the paths that are broken.
+// cuts describes the current network partition.
 type cuts struct {
 	nodes   []int
-	in, out bool // the nodes do not hear the others; the others do not hear them
-	among   bool // the others are the rest of these nodes, not those besides
+	in, out bool // drop the nodes' incoming and outgoing packets, respectively
+	among   bool // partition the nodes from each other instead of from the rest
 }
 
-// New makes the machines and starts the daemons, and returns when they have settled. What a
-// failed New has made, it removes.
+// New creates the machines, starts the daemons and waits for them to settle. On failure, it removes everything that it
+// created.
 func New(ctx context.Context, cfg Config) (*World, error) {
 	w := &World{
 		cfg: cfg, Side: filepath.Join(cfg.Dir, "side"),
@@ -164,10 +164,10 @@ func (w *World) plug(i int) error {
 func (w *World) name(i int) string { return fmt.Sprintf("node%d", i+1) }
 func (w *World) dir(i int) string  { return filepath.Join(w.cfg.Dir, w.name(i)) }
 
-// hidden says whether the node is behind the NAT.
+// hidden reports whether the node is behind the NAT.
 func (w *World) hidden(i int) bool { return !w.cfg.Far && w.cfg.Nodes >= fewest && i == w.cfg.Nodes-1 }
 
-// address is that from which the others hear the node.
+// address returns the node's address as seen by the other nodes.
 func (w *World) address(i int) netip.Addr {
 	if w.hidden(i) {
 		return netip.AddrFrom4([4]byte{198, 18, 0, byte(100 + w.natted)})
@@ -175,7 +175,7 @@ func (w *World) address(i int) netip.Addr {
 	return netip.AddrFrom4([4]byte{198, 18, 0, byte(i + 1)})
 }
 
-// Trip is how long it takes there and back between the nearest two of the nodes that are not among these.
+// Trip returns the round-trip time between the two closest nodes that are not in without.
 func (w *World) Trip(without []int) (least time.Duration) {
 	for i := range w.cfg.Nodes {
 		for j := range i {
@@ -190,7 +190,7 @@ func (w *World) Trip(without []int) (least time.Duration) {
 	return least
 }
 
-// Names are those of all nodes.
+// Names returns the names of all nodes.
 func (w *World) Names() (names []string) {
 	for _, d := range w.Daemons {
 		names = append(names, d.Name)
@@ -198,7 +198,7 @@ func (w *World) Names() (names []string) {
 	return names
 }
 
-// Clients returns a client of each node.
+// Clients returns one client per node.
 func (w *World) Clients(cfg client.Config) (out []*client.Client, err error) {
 	for _, d := range w.Daemons {
 		c, err := d.Client(cfg)
@@ -210,7 +210,7 @@ func (w *World) Clients(cfg client.Config) (out []*client.Client, err error) {
 	return out, nil
 }
 
-// Close ends the daemons and all they ran, and removes the machines.
+// Close stops the daemons and their tasks, and removes the machines.
 func (w *World) Close() error {
 	return errors.Join(w.Heal(), w.Stop(), w.remove())
 }
