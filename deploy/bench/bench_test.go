@@ -15,7 +15,7 @@ import (
 
 var small = sim.Decline{Agents: 30, Frameworks: 10}
 
-func TestRowNamesAreUniqueAndRowsWhole(t *testing.T) {
+func TestRowsAreUniqueAndComplete(t *testing.T) {
 	seen := map[string]bool{}
 	for _, r := range rows() {
 		if seen[r.name] || r.unit == "" || r.goal <= 0 || r.better != lower && r.better != higher || r.measure == nil {
@@ -57,7 +57,7 @@ func TestQuantilesInterpolate(t *testing.T) {
 }
 
 // Goals are ratios: on a machine where the reference takes half, so must muster.
-func TestGoalMovesWithAReferenceThatIsMeasuredHere(t *testing.T) {
+func TestGoalScalesWithLocalReference(t *testing.T) {
 	r := row{name: "x", unit: "ms", goal: 40, better: lower, reference: reference{"runc", 107}}
 	r.measure = func(context.Context, *machine) (outcome, error) {
 		return outcome{samples: []float64{25}, reference: 53.5}, nil
@@ -68,7 +68,7 @@ func TestGoalMovesWithAReferenceThatIsMeasuredHere(t *testing.T) {
 	}
 }
 
-func TestARowIsMeasuredLeftOutOrFailed(t *testing.T) {
+func TestRowIsMeasuredSkippedOrFailed(t *testing.T) {
 	give := func(o outcome, err error) func(context.Context, *machine) (outcome, error) {
 		return func(context.Context, *machine) (outcome, error) { return o, err }
 	}
@@ -127,7 +127,7 @@ func squeeze(text string) string {
 	return strings.Join(lines, "\n")
 }
 
-func TestFiguresOfGoBenchmarksAreRead(t *testing.T) {
+func TestGoBenchmarkOutputIsParsed(t *testing.T) {
 	b := benchmark{name: "BenchmarkX/10", unit: "ms/op", scale: 1000}
 	got, err := b.figures("goos: linux\nBenchmarkX/10-2   \t 5\t 123 ns/op\t 0.5 ms/op\nBenchmarkX/10-2 4 120 ns/op 0.25 ms/op\nBenchmarkX/100-2 4 120 ns/op 9 ms/op\nPASS\n")
 	if err != nil || !slices.Equal(got, []float64{500, 250}) {
@@ -142,7 +142,7 @@ func TestFiguresOfGoBenchmarksAreRead(t *testing.T) {
 	}
 }
 
-func TestWorkloadsOfTheCoreExist(t *testing.T) {
+func TestCoreWorkloadsExist(t *testing.T) {
 	if err := runWorkload("none"); err == nil {
 		t.Error("an unknown workload ran")
 	}
@@ -169,7 +169,7 @@ func TestProcessesAreRead(t *testing.T) {
 	}
 }
 
-func TestPercentileOfWrkIsRead(t *testing.T) {
+func TestWrkPercentileIsParsed(t *testing.T) {
 	text := "  Latency Distribution\n     90%    4.64ms\n     99%   %s\n  6106 requests in 3.01s, 16.35MB read\n"
 	for said, want := range map[string]float64{"67.25ms": 67.25, "860.00us": .86, "1.02s": 1020} {
 		if got, err := slowest(strings.Replace(text, "%s", said, 1)); err != nil || got != want {

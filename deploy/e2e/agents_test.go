@@ -27,7 +27,7 @@ func (d *daemon) again(args ...string) {
 
 // An agent in a remote region is offered only to region-aware frameworks. When it restarts with fewer resources and
 // different attributes, it keeps its identity and its tasks.
-func TestAnotherRegionAndAnAgentThatChanges(t *testing.T) {
+func TestRemoteRegionAndAgentReconfiguration(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	near, far := c.nodes[0], c.nodes[1]
@@ -139,7 +139,7 @@ func at(v *mesos.Volume, path string) *mesos.Volume {
 }
 
 // With split_offers, two frameworks that hold no resources yet share a single agent.
-func TestALargeAgentIsSplit(t *testing.T) {
+func TestSplitOffersSharesAgent(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	d := c.nodes[0]
@@ -162,7 +162,7 @@ func TestALargeAgentIsSplit(t *testing.T) {
 
 // An agent keeps its reservations and volumes when its settings change. If the new resources cannot cover them, it does
 // not start and reports what is missing.
-func TestAgentKeepsWhatIsReservedWhenSettingsChange(t *testing.T) {
+func TestAgentKeepsReservationsWhenSettingsChange(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	d := c.nodes[0]

@@ -19,7 +19,7 @@ var (
 )
 
 // Every alert rule fires on the synthetic series in muster.rules.test.yaml, and none fires on healthy series.
-func TestTheAlertRulesFire(t *testing.T) {
+func TestAlertRulesFire(t *testing.T) {
 	t.Parallel()
 	out, err := exec.Command("../../bin/clients/promtool", "test", "rules", observability+"muster.rules.test.yaml").CombinedOutput()
 	if err != nil {
@@ -34,7 +34,7 @@ func TestTheAlertRulesFire(t *testing.T) {
 }
 
 // Nodes export every metric that the alerts and the dashboard use. An alert on a missing metric would never fire.
-func TestNodesTellWhatAlertsAndTheDashboardShow(t *testing.T) {
+func TestAlertAndDashboardMetricsAreExported(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	var pair struct{ Public string }

@@ -94,7 +94,7 @@ func runEnds(t *testing.T, d *daemon) {
 }
 
 // A task started by `muster run` is limited to the disk space that it requested.
-func TestRunAsksForDisk(t *testing.T) {
+func TestRunEnforcesRequestedDisk(t *testing.T) {
 	t.Parallel()
 	d := clusterOf(t, cluster.Config{Args: []string{"--enforce-container-disk-quota", "--container-disk-watch-interval", "100ms"}}).nodes[0]
 	const fill = "head -c 20000000 /dev/zero > much"

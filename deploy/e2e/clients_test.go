@@ -52,7 +52,7 @@ func msh(t *testing.T, d *daemon) {
 	}
 }
 
-func TestThirdPartyFrameworkHearsOfAFailure(t *testing.T) {
+func TestThirdPartyFrameworkSeesTaskFailure(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -160,7 +160,7 @@ func watch(t *testing.T, d *daemon) *buffer {
 }
 
 // The scheduler API works with plain HTTP requests and JSON in both directions, as with curl.
-func TestJSONByHand(t *testing.T) {
+func TestSchedulerAPIOverPlainJSON(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	url := "http://" + c.other(c.settled()).API() + "/api/v1/scheduler"

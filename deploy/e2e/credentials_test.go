@@ -11,7 +11,7 @@ import (
 	"muster/offers/mesos"
 )
 
-func TestCredentialsAreAsked(t *testing.T) {
+func TestCredentialsAreRequired(t *testing.T) {
 	c := newCluster(t, 1)
 	d := c.nodes[0]
 	secrets := filepath.Join(t.TempDir(), "secrets")
@@ -54,7 +54,7 @@ func TestCredentialsAreAsked(t *testing.T) {
 }
 
 // With two principals and ACLs in the Mesos format, each principal can do only what the ACLs allow.
-func TestPrincipalsDoWhatTheACLsAllow(t *testing.T) {
+func TestACLsRestrictPrincipals(t *testing.T) {
 	c := newCluster(t, 1)
 	d := c.nodes[0]
 	file := filepath.Join(t.TempDir(), "secrets")
@@ -116,7 +116,7 @@ func TestPrincipalsDoWhatTheACLsAllow(t *testing.T) {
 }
 
 // An API that other hosts can reach requires credentials.
-func TestAnOpenAPIWantsCredentials(t *testing.T) {
+func TestPublicAPIRequiresCredentials(t *testing.T) {
 	t.Parallel()
 	_, err := command("daemon", "--dir", t.TempDir(), "--api", "0.0.0.0:5050")
 	if err == nil || !strings.Contains(err.Error(), "set secrets to require API credentials") {

@@ -9,7 +9,7 @@ import (
 )
 
 // The curl examples in the manual work exactly as written.
-func TestTheHandbookByCurl(t *testing.T) {
+func TestManualCurlExamples(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	text, err := os.ReadFile("../docs/curl.md")

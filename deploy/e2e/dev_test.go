@@ -66,7 +66,7 @@ func TestDevelopmentCluster(t *testing.T) {
 	}
 }
 
-func TestADevelopmentClusterIsReadyWhenItCanLoseANode(t *testing.T) {
+func TestDevClusterIsReadyWithThreeVoters(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	ownNetwork(t)
 	dev := begin(t, "dev", "--nodes", "3", "--dir", t.TempDir())

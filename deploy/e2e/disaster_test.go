@@ -35,7 +35,7 @@ func (d *daemon) quorum() (q quorumReport) {
 
 // A voter restarts with a corrupt log and a full disk. It reports both problems, does not disrupt the cluster, and
 // votes again once it has free space.
-func TestAVoterWithADamagedLogAndAFullDiskComesBack(t *testing.T) {
+func TestVoterRecoversFromCorruptLogAndFullDisk(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.settled()
@@ -134,7 +134,7 @@ func onSmallDisk(t *testing.T, dir string) (ballast string) {
 }
 
 // A frozen leader is replaced. When it resumes, still acting as the leader, it causes no damage.
-func TestAFrozenLeaderIsReplacedAndDoesNoHarm(t *testing.T) {
+func TestFrozenLeaderIsReplacedSafely(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.settled()

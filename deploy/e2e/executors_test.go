@@ -121,7 +121,7 @@ func TestCustomExecutor(t *testing.T) {
 }
 
 // When authentication is required, an executor's token authorizes calls for that executor only.
-func TestExecutorShowsItsToken(t *testing.T) {
+func TestExecutorAuthenticatesWithToken(t *testing.T) {
 	c := newCluster(t, 1)
 	d := c.nodes[0]
 	secrets := filepath.Join(t.TempDir(), "secrets")

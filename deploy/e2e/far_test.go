@@ -48,7 +48,7 @@ func machinesOver(t *testing.T, distance *hosts.Distance, trip func(i, j int) ti
 	return all
 }
 
-func TestALeaderLastsBetweenFarSites(t *testing.T) {
+func TestLeaderIsStableWithHighLatency(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
@@ -69,7 +69,7 @@ func TestALeaderLastsBetweenFarSites(t *testing.T) {
 }
 
 // Operations that need many round trips, or more time than a small request is allowed, succeed over high-latency links.
-func TestAllGetsThroughBetweenFarSites(t *testing.T) {
+func TestOperationsSucceedWithHighLatency(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
@@ -127,7 +127,7 @@ func allBut(all []*machine, one *machine) []*machine {
 }
 
 // On 0.5 Mbit/s links, large transfers complete through any node and do not block other traffic.
-func TestWhatIsLargeSharesAThinLine(t *testing.T) {
+func TestLargeTransfersShareSlowLink(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return

@@ -14,7 +14,7 @@ import (
 )
 
 // With a disk headroom of 100%, sandboxes of finished tasks are deleted and those of running tasks are kept.
-func TestSandboxesGoWhenTheDiskIsNeeded(t *testing.T) {
+func TestSandboxesAreDeletedUnderDiskPressure(t *testing.T) {
 	c := newCluster(t, 1)
 	d := c.nodes[0]
 	d.again("--gc-disk-headroom", "1", "--disk-watch-interval", "100ms")
@@ -38,7 +38,7 @@ func TestSandboxesGoWhenTheDiskIsNeeded(t *testing.T) {
 }
 
 // A task that exceeds its disk quota is killed. A task within its quota keeps running, and its usage is reported.
-func TestDiskHogIsEnded(t *testing.T) {
+func TestTaskOverDiskQuotaIsKilled(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	d := c.nodes[0]

@@ -16,7 +16,7 @@ import (
 
 // These subtests check what a single node's APIs serve and reject. They share one cluster and run sequentially, so that
 // each gets all of the node's offers.
-func TestFrontDoor(t *testing.T) {
+func TestSingleNodeAPI(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	d := c.nodes[0]

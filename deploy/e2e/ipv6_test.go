@@ -12,7 +12,7 @@ import (
 
 // Two hosts are IPv6-only and one is dual-stack, and the API listens on [::1]. The join token and the reported node
 // addresses use IPv6.
-func TestAClusterOverIPv6(t *testing.T) {
+func TestClusterOverIPv6(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return

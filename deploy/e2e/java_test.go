@@ -232,7 +232,7 @@ func busy(t *testing.T, d *daemon) int {
 }
 
 // The library loads with glibc 2.17 (from 2012) and exports every native method of the drivers.
-func TestTheLibraryIsWhole(t *testing.T) {
+func TestLibmesosExportsAllNativeMethods(t *testing.T) {
 	t.Parallel()
 	f, err := elf.Open(absolute(t, library))
 	if err != nil {

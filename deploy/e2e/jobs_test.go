@@ -8,7 +8,7 @@ import (
 )
 
 // A job keeps running when the leader dies. It runs only once, and its output is available afterwards.
-func TestAJobOutlivesItsLeader(t *testing.T) {
+func TestJobSurvivesLeaderFailure(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.settled()

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestStrangersAreRefused(t *testing.T) {
+func TestInvalidJoinTokensAreRejected(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	d := c.nodes[0]

@@ -245,7 +245,7 @@ func (f *framework) evicted(id, why string) {
 // Resources that role web has reserved but does not use are offered as revocable, and revocable tasks run on idle CPU
 // time. When web's tasks wait for CPU, revocable offers stop immediately, and revocable tasks are throttled, frozen and
 // evicted, youngest first. Web keeps its reservation and all of its tasks.
-func TestLentCPUsAreTakenBackWhenTheirOwnersWait(t *testing.T) {
+func TestRevocableCPUIsReclaimedUnderContention(t *testing.T) {
 	d := lender(t, 1024)
 	web := owner(t, d)
 	o := web.wants(1.8, 6144, false)

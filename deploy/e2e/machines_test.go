@@ -249,7 +249,7 @@ func (f *framework) outstanding() map[string]*mesos.Offer {
 }
 
 // With default settings, every task and agent command works from every machine for the tasks of every other.
-func TestEveryMachineReachesTheTasksOfAll(t *testing.T) {
+func TestTaskCommandsWorkFromEveryNode(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
@@ -371,7 +371,7 @@ func TestEveryMachineReachesTheTasksOfAll(t *testing.T) {
 
 // When a machine dies, sessions connected to it close with a reason. Even if it was the leader, all nodes immediately
 // list it as waiting to re-register, along with its tasks.
-func TestAMachineThatDiesIsMissed(t *testing.T) {
+func TestMachineFailureIsReported(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
@@ -441,7 +441,7 @@ func TestAMachineThatDiesIsMissed(t *testing.T) {
 }
 
 // An agent enforces the same credentials and ACLs for requests that are forwarded by another node.
-func TestAgentsWantTheirCredentialsFromAfar(t *testing.T) {
+func TestForwardedAgentRequestsNeedCredentials(t *testing.T) {
 	if isolatetest.InOwnNetwork(t) {
 		return
 	}

@@ -45,7 +45,7 @@ func (d *daemon) members() (names []string) {
 	return names
 }
 
-func TestTokensHaveBounds(t *testing.T) {
+func TestTokenLimitsAreEnforced(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	d := c.nodes[2] // any node
@@ -85,7 +85,7 @@ func TestTokensHaveBounds(t *testing.T) {
 	}
 }
 
-func TestEventsTellOfTokensAndTheAuthority(t *testing.T) {
+func TestEventsReportTokenAndCAChanges(t *testing.T) {
 	t.Parallel()
 	d := newCluster(t, 1).nodes[0]
 	told := begin(t, "events", "-o", "json", "--api", d.API())
@@ -111,7 +111,7 @@ func TestEventsTellOfTokensAndTheAuthority(t *testing.T) {
 }
 
 // A voter that leaves hands over its vote and is removed completely. A forcibly removed node is rejected by all others.
-func TestANodeLeavesAndAnotherIsShutOut(t *testing.T) {
+func TestNodeLeaveAndForcedRemoval(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 4)
 	leader := c.settled()
@@ -153,7 +153,7 @@ func TestANodeLeavesAndAnotherIsShutOut(t *testing.T) {
 }
 
 // A leader can be removed without its cooperation, because its machine may have been stolen.
-func TestALeaderIsShutOutByForce(t *testing.T) {
+func TestLeaderCanBeForciblyRemoved(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.settled()
@@ -193,7 +193,7 @@ func TestALeaderIsShutOutByForce(t *testing.T) {
 }
 
 // After a node changes its name and role, its existing tasks are tracked until they exit, and it gets no new ones.
-func TestANodeChangesItsNameAndRole(t *testing.T) {
+func TestNodeChangesNameAndRole(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	leader := c.settled()
@@ -219,7 +219,7 @@ func TestANodeChangesItsNameAndRole(t *testing.T) {
 }
 
 // A voter can be removed only if the others form a quorum without it. The last node that can vote cannot leave.
-func TestTheQuorumIsNotGivenAway(t *testing.T) {
+func TestNodeRemovalPreservesQuorum(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	dead := c.other(c.settled())
@@ -257,7 +257,7 @@ func TestTheQuorumIsNotGivenAway(t *testing.T) {
 }
 
 // A leader that is drained for maintenance transfers its leadership.
-func TestADrainedNodeGivesUpTheLead(t *testing.T) {
+func TestDrainedNodeTransfersLeadership(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.settled()
@@ -268,7 +268,7 @@ func TestADrainedNodeGivesUpTheLead(t *testing.T) {
 	})
 }
 
-func TestDoctorNamesWhatIsWrong(t *testing.T) {
+func TestDoctorReportsProblems(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	d := c.settled()
@@ -316,7 +316,7 @@ func TestDoctorNamesWhatIsWrong(t *testing.T) {
 }
 
 // A node started from a copy of the leader's disk is rejected, although it has the leader's identity and log.
-func TestACopyOfTheLeadersDiskIsTurnedAway(t *testing.T) {
+func TestCloneOfLeaderIsRejected(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.settled()
@@ -347,7 +347,7 @@ func TestACopyOfTheLeadersDiskIsTurnedAway(t *testing.T) {
 }
 
 // Nodes detect the loss of a quorum themselves, because no leader is left to announce it.
-func TestALostQuorumIsNotTakenForOne(t *testing.T) {
+func TestQuorumLossIsDetected(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.settled()

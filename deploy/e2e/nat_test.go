@@ -284,7 +284,7 @@ func (h *host) cut(others ...netip.Addr) {
 }
 
 // When the leader and another site are partitioned, they connect through a third site that reaches both.
-func TestSitesThatLoseEachOtherMeetByAThird(t *testing.T) {
+func TestPartitionedSitesConnectThroughRelay(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
@@ -298,7 +298,7 @@ func TestSitesThatLoseEachOtherMeetByAThird(t *testing.T) {
 
 // A leader that reaches few nodes transfers its leadership. There are no relays, because all nodes are configured as
 // publicly reachable.
-func TestALeaderThatReachesFewHandsOver(t *testing.T) {
+func TestPoorlyConnectedLeaderTransfersLeadership(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return
@@ -329,7 +329,7 @@ func TestALeaderThatReachesFewHandsOver(t *testing.T) {
 }
 
 // With mDNS, a node can join and a node without stored peers can rejoin, even though their known addresses are stale.
-func TestMembersFindEachOtherOnTheirNetwork(t *testing.T) {
+func TestMembersDiscoverEachOtherByMDNS(t *testing.T) {
 	t.Parallel()
 	if isolatetest.InOwnNetwork(t) {
 		return

@@ -26,7 +26,7 @@ func (d *daemon) pod(id string) (s podStatus) {
 }
 
 // A pod behaves like any other service: its containers are health-checked, replaced and scaled as a unit.
-func TestAPodIsAService(t *testing.T) {
+func TestPodRunsAsService(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	d := c.settled()
@@ -81,7 +81,7 @@ volumes: [{name: between}]
 }
 
 // When all instances fail their health checks together, for example because of a shared dependency, none is killed.
-func TestAStormKillsNoService(t *testing.T) {
+func TestMassHealthCheckFailureKillsNoInstance(t *testing.T) {
 	t.Parallel()
 	d := newCluster(t, 1).settled()
 	needed, err := net.Listen("tcp", "127.0.0.1:0")

@@ -14,7 +14,7 @@ import (
 
 // A role stays within its quota limit while its tasks run, after its framework is updated, and after a leader failover,
 // until the limit is raised.
-func TestQuotaHoldsARoleUnderTwoLeaders(t *testing.T) {
+func TestQuotaLimitSurvivesFailover(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.settled()

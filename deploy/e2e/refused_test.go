@@ -49,7 +49,7 @@ func becomeWithoutPrograms(args []string) error {
 
 // If the kernel denies eBPF, the daemon logs one warning and omits some metrics. It measures tasks from cgroup files
 // instead, and oversubscription still works.
-func TestRefusedProgramsCostOneWarning(t *testing.T) {
+func TestDeniedEBPFLogsOneWarning(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	self, err := os.Executable()
 	if err != nil {

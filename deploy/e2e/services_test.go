@@ -29,7 +29,7 @@ func (d *daemon) service(id string) service {
 }
 
 // A service keeps its instance count when the leader, an instance or a node dies. Only dead instances are replaced.
-func TestAServiceOutlivesItsLeader(t *testing.T) {
+func TestServiceSurvivesLeaderFailure(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.settled()
@@ -86,7 +86,7 @@ healthChecks: [{protocol: COMMAND, command: {value: test -e up}, delaySeconds: 0
 }
 
 // A service's volume is passed to its next instance, and is deleted only on request.
-func TestAServiceKeepsItsData(t *testing.T) {
+func TestServiceKeepsItsData(t *testing.T) {
 	t.Parallel()
 	d := newCluster(t, 1).settled()
 	file := filepath.Join(t.TempDir(), "db.json")

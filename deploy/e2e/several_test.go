@@ -9,7 +9,7 @@ import (
 )
 
 // The CLI works through any node that is up, and shell completion lists the cluster's objects.
-func TestCommandsGoOnWithoutANode(t *testing.T) {
+func TestCommandsFailOverToAnotherNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.settled()

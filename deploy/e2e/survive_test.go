@@ -180,7 +180,7 @@ func pids(t *testing.T, d *daemon) map[string]int {
 
 // A framework's offer settings survive a failover. The old leader sends them to the node that carries the framework's
 // stream, and that node passes them to the new leader.
-func TestWhatWasSaidAtAnotherNodeOutlivesTheLeader(t *testing.T) {
+func TestForwardedCallsSurviveFailover(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.settled()

@@ -10,7 +10,7 @@ import (
 
 // systemd accepts the packaged units without warnings. The units keep restarting a daemon that cannot start yet, and
 // give tasks an open-file limit that suits old programs, which size their tables by it.
-func TestSystemdTakesTheUnits(t *testing.T) {
+func TestSystemdAcceptsUnits(t *testing.T) {
 	t.Parallel()
 	program, err := filepath.Abs(binary)
 	if err != nil {

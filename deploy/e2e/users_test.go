@@ -13,7 +13,7 @@ import (
 )
 
 // Tasks of every kind run in their own user namespaces, and are recovered after a daemon restart.
-func TestTasksWithUsersOfTheirOwn(t *testing.T) {
+func TestTasksInUserNamespaces(t *testing.T) {
 	t.Parallel()
 	c := clusterOf(t, cluster.Config{Nodes: 1, Args: []string{"--user-namespaces", "on"}})
 	d := c.nodes[0]

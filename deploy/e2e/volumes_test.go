@@ -99,7 +99,7 @@ func TestVolumeOutlivesTasksDaemonAndLeader(t *testing.T) {
 }
 
 // Two concurrent tasks share one volume. Each exits only after it has read what the other wrote.
-func TestTasksMeetInASharedVolume(t *testing.T) {
+func TestTasksShareVolume(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	d := c.settled()

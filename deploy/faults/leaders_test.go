@@ -12,7 +12,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestLeadersThatChangeWithoutAFaultAreTold(t *testing.T) {
+func TestUnexplainedLeaderChangesAreReported(t *testing.T) {
 	second := time.Second
 	leads := func(at time.Duration, node int, term uint64) history.Record {
 		return history.Record{At: at, Sight: &history.Sight{Leads: node, Term: term}}

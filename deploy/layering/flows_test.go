@@ -17,7 +17,7 @@ const flowsPage = root + "/deploy/docs/flows.md"
 
 var function = regexp.MustCompile(`\b((?:offers|consensus|p2p|isolate|telemetry|node|cmd)[a-z0-9/]*)\.((?:[A-Za-z][A-Za-z0-9]*\.)?[A-Za-z][A-Za-z0-9]*)\b`)
 
-func TestFunctionsOfTheFlowsExist(t *testing.T) {
+func TestFunctionsInFlowsPageExist(t *testing.T) {
 	page, err := os.ReadFile(flowsPage)
 	if err != nil {
 		t.Fatal(err)

@@ -240,7 +240,7 @@ func longest(rules map[string][]string, dir string) string {
 
 func below(dir, folder string) bool { return dir == folder || strings.HasPrefix(dir, folder+"/") }
 
-func TestNothingUnknownAtTheTop(t *testing.T) {
+func TestNoUnknownTopLevelEntries(t *testing.T) {
 	entries, err := os.ReadDir(root)
 	if err != nil {
 		t.Fatal(err)
@@ -256,7 +256,7 @@ func TestNothingUnknownAtTheTop(t *testing.T) {
 	}
 }
 
-func TestFoldersImportOnlyWhatTheyMay(t *testing.T) {
+func TestImportsFollowLayeringRules(t *testing.T) {
 	for _, s := range sources(t) {
 		rule := longest(mayImport, s.dir)
 		if rule == "" {
@@ -287,7 +287,7 @@ func TestLargeLibrariesHaveOneImporter(t *testing.T) {
 	}
 }
 
-func TestTheCoreIsPure(t *testing.T) {
+func TestCoreIsPure(t *testing.T) {
 	for _, s := range sources(t) {
 		folder := s.dir
 		if below(s.dir, "offers") {
@@ -310,7 +310,7 @@ func TestTheCoreIsPure(t *testing.T) {
 	}
 }
 
-func TestEachPackageSaysWhatItIsFor(t *testing.T) {
+func TestEveryPackageIsDocumented(t *testing.T) {
 	seen := map[string]bool{}
 	for _, s := range sources(t) {
 		if !s.test && !s.generated {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestOnlyCrashesOfTheRaceDetectorAreTriedAgain(t *testing.T) {
+func TestOnlyRaceDetectorCrashesAreRetried(t *testing.T) {
 	const crash = "==123==FATAL: ThreadSanitizer: CHECK failed: tsan_rtl.cpp:346 \"((0)) != (0)\"\nexit status 66\n"
 	for name, c := range map[string]struct {
 		output  string

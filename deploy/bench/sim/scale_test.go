@@ -9,7 +9,7 @@ import (
 
 var smallFailover = Failover{Agents: 150, Tasks: 3, Frameworks: 7, Ended: 2}
 
-func TestAllAgentsComeBack(t *testing.T) {
+func TestAllAgentsReregister(t *testing.T) {
 	took, err := smallFailover.Run()
 	if err != nil || took <= 0 {
 		t.Fatal(took, err)
@@ -25,7 +25,7 @@ func TestAgentsAreAdmittedByThreeVoters(t *testing.T) {
 	}
 }
 
-func TestStateIsReadWhole(t *testing.T) {
+func TestStateResponseIsComplete(t *testing.T) {
 	s, err := State{Failover: smallFailover}.Start()
 	if err != nil {
 		t.Fatal(err)
@@ -41,7 +41,7 @@ func TestStateIsReadWhole(t *testing.T) {
 	}
 }
 
-func TestWhatIsDeclinedIsOfferedAgainWhileOthersRead(t *testing.T) {
+func TestDeclinedResourcesAreReofferedDuringReads(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	report, err := Interference{Failover: Failover{Agents: 100, Tasks: 2, Frameworks: 20}, Every: time.Millisecond, For: 200 * time.Millisecond, Turns: 5}.Run(ctx)
@@ -51,7 +51,7 @@ func TestWhatIsDeclinedIsOfferedAgainWhileOthersRead(t *testing.T) {
 	}
 }
 
-func TestWhatAnEventTakesInAClusterThatGrows(t *testing.T) {
+func TestEventCostAsClusterGrows(t *testing.T) {
 	small, err := Growth{Agents: 100, Frameworks: 60, Events: 20}.Run()
 	if err != nil {
 		t.Fatal(err)

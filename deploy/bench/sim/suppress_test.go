@@ -19,7 +19,7 @@ func TestSuppressedFrameworksAreNotOffered(t *testing.T) {
 	}
 }
 
-func TestWhatAgentsLendIsOffered(t *testing.T) {
+func TestRevocableResourcesAreOffered(t *testing.T) {
 	if r, err := (AddUpdate{Agents: 50, Frameworks: 10}).Run(); err != nil {
 		t.Errorf("%+v, %v", r, err)
 	}

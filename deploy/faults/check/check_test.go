@@ -59,14 +59,14 @@ func good() []history.Record {
 	}
 }
 
-func TestGoodHistoryBreaksNoPromise(t *testing.T) {
+func TestValidHistoryHasNoViolations(t *testing.T) {
 	if broken := check.All(good()); len(broken) > 0 {
 		t.Fatal(broken)
 	}
 }
 
 // Each case corrupts the valid history in one way, which must be reported under the right invariant.
-func TestEveryBrokenPromiseIsSeen(t *testing.T) {
+func TestEveryViolationIsDetected(t *testing.T) {
 	without := func(match func(history.Record) bool) func([]history.Record) []history.Record {
 		return func(r []history.Record) []history.Record { return slices.DeleteFunc(r, match) }
 	}
@@ -127,7 +127,7 @@ func TestEveryBrokenPromiseIsSeen(t *testing.T) {
 	}
 }
 
-func TestARestoreMayLoseWhatCameAfterTheSnapshot(t *testing.T) {
+func TestRestoreMayLoseOnlyWritesAfterSnapshot(t *testing.T) {
 	second := time.Second
 	write := func(at time.Duration, value int64) history.Record {
 		return history.Record{At: at, Op: &history.Op{Key: "k", Write: true, Value: value, Call: at - 1}}
@@ -163,7 +163,7 @@ func TestARestoreMayLoseWhatCameAfterTheSnapshot(t *testing.T) {
 }
 
 // A cluster that rarely responds leaves many writes with an unknown outcome.
-func TestWritesThatNobodyReadDoNotHideABrokenPromise(t *testing.T) {
+func TestUnreadWritesDoNotHideViolations(t *testing.T) {
 	r := good()
 	for i := range 60 {
 		r = append(r, history.Record{At: time.Second, Op: &history.Op{Key: "k", Write: true, Value: int64(100 + i), Err: "no answer", Call: time.Second}})
@@ -178,7 +178,7 @@ func TestWritesThatNobodyReadDoNotHideABrokenPromise(t *testing.T) {
 }
 
 // A node that acknowledges a write late may not have seen a newer write that another node has already acknowledged.
-func TestAReadMayBeAsOldAsWhatItsNodeHasAnswered(t *testing.T) {
+func TestReadMayBeAsOldAsNodesLastWrite(t *testing.T) {
 	ms := time.Millisecond
 	write := func(value int64, node int, asked, answered time.Duration) history.Record {
 		return history.Record{At: answered, Op: &history.Op{Key: "k", Write: true, Value: value, Node: node, Call: asked}}

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestTheSameSeedGivesTheSameSchedule(t *testing.T) {
+func TestSameSeedGivesSameSchedule(t *testing.T) {
 	cfg := Config{Nodes: 5, Duration: 10 * time.Minute}
 	a, b, c := New(7, cfg), New(7, cfg), New(8, cfg)
 	if !reflect.DeepEqual(a, b) {
@@ -20,7 +20,7 @@ func TestTheSameSeedGivesTheSameSchedule(t *testing.T) {
 	}
 }
 
-func TestEveryKindComes(t *testing.T) {
+func TestEveryFaultKindOccurs(t *testing.T) {
 	seen := map[Kind]int{}
 	for _, e := range New(1, Config{Nodes: 5, Duration: time.Hour}) {
 		seen[e.Kind]++
@@ -33,7 +33,7 @@ func TestEveryKindComes(t *testing.T) {
 	t.Log(seen)
 }
 
-func TestFaultsAreOverInTimeAndDoNotMix(t *testing.T) {
+func TestFaultsEndInTimeAndDoNotConflict(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		cfg := Config{Nodes: rapid.IntRange(1, 7).Draw(t, "nodes"), Duration: time.Duration(rapid.IntRange(1, 600).Draw(t, "seconds")) * time.Second}
 		events := New(rapid.Uint64().Draw(t, "seed"), cfg)
@@ -60,7 +60,7 @@ func TestFaultsAreOverInTimeAndDoNotMix(t *testing.T) {
 	})
 }
 
-func TestAnUpgradeIsATurnOfEachNode(t *testing.T) {
+func TestUpgradeHasOneStepPerNode(t *testing.T) {
 	var turns []int
 	for _, s := range Steps([]Event{{At: time.Second, Kind: Upgrade, Nodes: []int{0, 1, 2}, For: 3 * turn}}) {
 		turns = append(turns, s.Node)
