@@ -56,7 +56,7 @@ func TestQuantilesInterpolate(t *testing.T) {
 	}
 }
 
-// Goals are ratios: on a machine where the reference takes half, so must muster.
+// Goals are ratios: if the reference takes half as long on this machine, so must muster.
 func TestGoalScalesWithLocalReference(t *testing.T) {
 	r := row{name: "x", unit: "ms", goal: 40, better: lower, reference: reference{"runc", 107}}
 	r.measure = func(context.Context, *machine) (outcome, error) {
@@ -118,7 +118,7 @@ FAILED: x/empty: nothing was measured
 	}
 }
 
-// squeeze makes the text independent of how wide columns are.
+// squeeze collapses whitespace so that comparisons ignore column widths.
 func squeeze(text string) string {
 	var lines []string
 	for line := range strings.Lines(text) {

@@ -14,16 +14,16 @@ import (
 	"muster/node/client"
 )
 
-// plenty is what each node claims to have, so that all tasks of a row may run at
-// once. The tasks of these rows hardly use anything.
+// plenty is the resources that each node advertises, so that all tasks of a row can run concurrently. The tasks use
+// almost none of them.
 const plenty = "cpus:128;mem:131072;disk:65536"
 
-// withCluster runs do with a cluster that is up, and ends it and all it ran.
+// withCluster starts a cluster, calls do, and then stops the cluster and its tasks.
 func withCluster(ctx context.Context, m *machine, nodes int, do func(c *cluster.Cluster) error) (err error) {
 	return withClusterOf(ctx, m, cluster.Config{Nodes: nodes, Resources: plenty}, do)
 }
 
-// withClusterOf is withCluster with more to say about the nodes.
+// withClusterOf is like withCluster with a custom configuration.
 func withClusterOf(ctx context.Context, m *machine, cfg cluster.Config, do func(c *cluster.Cluster) error) (err error) {
 	if _, err := os.Stat(m.muster); err != nil {
 		return cannot("the program is not built: run make build (%v)", err)
@@ -67,14 +67,14 @@ func withFramework(ctx context.Context, d *cluster.Daemon, do func(f *framework)
 	return do(f)
 }
 
-// onOneNode is both, with one daemon.
+// onOneNode calls do with a single-node cluster and a subscribed framework.
 func onOneNode(ctx context.Context, m *machine, do func(d *cluster.Daemon, f *framework) error) error {
 	return withCluster(ctx, m, 1, func(c *cluster.Cluster) error {
 		return withFramework(ctx, c.Daemons[0], func(f *framework) error { return do(c.Daemons[0], f) })
 	})
 }
 
-// usage is /muster/v1/usage: the tasks that a node runs and measures.
+// usage is the response of /muster/v1/usage, which lists a node's running tasks.
 type usage struct {
 	Source string `json:"source"`
 	Tasks  []struct {
@@ -107,10 +107,10 @@ func running(ctx context.Context, d *cluster.Daemon, n int) (pids map[string]int
 	return pids, err
 }
 
-// clock is the unit of CPU time in /proc, by the ABI of all architectures of ours.
+// clock is the unit of CPU time in /proc. The ABI fixes it on all supported architectures.
 const clock = 10 * time.Millisecond
 
-// cpuTime is what a process has used, and if asked for its children and theirs.
+// cpuTime returns the CPU time of a process, optionally including all its descendants.
 func cpuTime(pid int, children bool) (time.Duration, error) {
 	f, err := stat(pid)
 	if err != nil {
@@ -118,7 +118,7 @@ func cpuTime(pid int, children bool) (time.Duration, error) {
 	}
 	fields := f[11:13] // utime and stime, see proc_pid_stat(5)
 	if children {
-		fields = f[11:15] // and those of ended children
+		fields = f[11:15] // plus cutime and cstime of exited children
 	}
 	var total time.Duration
 	for _, s := range fields {
@@ -133,9 +133,9 @@ func cpuTime(pid int, children bool) (time.Duration, error) {
 	}
 	processes, err := filepath.Glob("/proc/[0-9]*")
 	for _, path := range processes {
-		child, _ := strconv.Atoi(filepath.Base(path)) // it is a number
+		child, _ := strconv.Atoi(filepath.Base(path)) // the name is numeric
 		if p, err := parent(child); err != nil || p != pid {
-			continue // another's, or it has ended
+			continue // not a child, or already exited
 		}
 		if used, err := cpuTime(child, true); err == nil {
 			total += used
@@ -152,13 +152,13 @@ func parent(pid int) (int, error) {
 	return strconv.Atoi(f[1])
 }
 
-// stat returns the fields of /proc/PID/stat from the state on.
+// stat returns the fields of /proc/PID/stat, starting with the process state.
 func stat(pid int) ([]string, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return nil, err
 	}
-	// The name before them may hold anything, also parentheses.
+	// The command name before these fields may contain any character, including parentheses.
 	f := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
 	if len(f) < 15 {
 		return nil, fmt.Errorf("/proc/%d/stat: %q", pid, text)

@@ -16,11 +16,11 @@ import (
 	"muster/deploy/bench/sim"
 )
 
-// taken is what one run of a workload took. Times are in milliseconds.
+// taken is the result of one run of a workload. Times are in milliseconds.
 type taken struct {
-	Samples []float64 // what the row tells of
+	Samples []float64 // the row's main measurement
 	Also    []figure
-	Peak    float64 // MB
+	Peak    float64 // peak memory in MB
 }
 
 type figure struct {
@@ -28,8 +28,8 @@ type figure struct {
 	Samples []float64
 }
 
-// workloads of the core. Each run is a process of its own with one core: peaks
-// of memory do not mix, and garbage is collected within what is measured.
+// workloads maps names to workloads of the core. Each run is a separate process on one CPU core, so peak memory is
+// measured per run and garbage collection counts towards the time.
 var workloads = map[string]func() (taken, error){
 	"decline-10k-1k":     func() (taken, error) { return decline(sim.Decline{Agents: 10_000, Frameworks: 1000}) },
 	"decline-20k-2k":     func() (taken, error) { return decline(sim.Decline{Agents: 20_000, Frameworks: 2000}) },
@@ -50,11 +50,11 @@ var workloads = map[string]func() (taken, error){
 	"services-1000":      func() (taken, error) { return servicesAtSize(1000) },
 }
 
-// parallel are the workloads of more than the core: they have all of the machine's.
+// parallel lists the workloads that involve more than the core and may use all CPUs.
 var parallel = []string{"register-10k", "read-interference", "heartbeats-1k", "heartbeats-10k", "meshes-50", "page-first-paint", "page-update", "services-1000"}
 
-// decline measures the cycle after each round of declines, and then a round in
-// which what is declined is offered to the next at once.
+// decline measures the allocation cycle after each round of declines, and then a round in which declined resources are
+// reoffered immediately.
 func decline(w sim.Decline) (taken, error) {
 	report, err := w.Run()
 	if err != nil {
@@ -66,7 +66,7 @@ func decline(w sim.Decline) (taken, error) {
 		out.Samples = append(out.Samples, r.Cycle.Seconds()*1e3)
 		declines.Samples = append(declines.Samples, r.Declines.Seconds()*1e3)
 	}
-	out.Peak, err = peakMemory() // of the workload as it is defined
+	out.Peak, err = peakMemory() // read now to exclude the extra round below
 	if err != nil {
 		return taken{}, err
 	}
@@ -101,7 +101,7 @@ func quotas(part func(sim.QuotaReport) time.Duration) (taken, error) {
 	}}, err
 }
 
-// multiFramework measures placements a second until all tasks run.
+// multiFramework measures placements per second until all tasks run.
 func multiFramework() (taken, error) {
 	r, err := sim.MultiFramework{}.Run()
 	if err == nil && r.Tasks < r.Wanted {
@@ -116,7 +116,7 @@ func multiFramework() (taken, error) {
 	}}, err
 }
 
-// freed measures single events, after each framework was given time to refuse.
+// freed measures the time from freeing resources to their next offer, after a few rounds of declines.
 func freed(w sim.Decline, events int) (taken, error) {
 	r, err := w.Start()
 	if err != nil {
@@ -140,7 +140,7 @@ func freed(w sim.Decline, events int) (taken, error) {
 	return out, err
 }
 
-// workload measures a row by runs of one workload.
+// workload returns a measure function that runs the named workload several times.
 func workload(name string, runs int) func(context.Context, *machine) (outcome, error) {
 	return func(ctx context.Context, _ *machine) (outcome, error) {
 		var all outcome
@@ -165,7 +165,7 @@ func workload(name string, runs int) func(context.Context, *machine) (outcome, e
 		for _, n := range names {
 			notes = append(notes, n+" "+quantity(median(also[n]), "ms"))
 		}
-		if len(all.samples) >= 100 { // single events, not rounds
+		if len(all.samples) >= 100 { // the samples are single events, not rounds
 			notes = append(notes, "99th percentile "+quantity(quantile(all.samples, 0.99), "ms"))
 		}
 		all.notes = []string{strings.Join(notes, ", ")}
@@ -194,7 +194,7 @@ func startWorkload(ctx context.Context, name string) (taken, error) {
 	return t, nil
 }
 
-// runWorkload is the process of one run.
+// runWorkload runs one workload in the child process.
 func runWorkload(name string) error {
 	do := workloads[name]
 	if do == nil {
@@ -214,11 +214,10 @@ func runWorkload(name string) error {
 	return json.NewEncoder(os.Stdout).Encode(t)
 }
 
-// peakMemory is this process's largest resident memory so far, in MB.
+// peakMemory returns this process's peak resident memory in MB.
 func peakMemory() (float64, error) { return statusMB("/proc/self/status", "VmHWM") }
 
-// statusMB reads one of the kernel's figures, which are in KiB, from a file of
-// /proc. A MB is a million bytes, as in the references.
+// statusMB reads a KiB value from a /proc file and converts it to MB. As in the references, 1 MB is a million bytes.
 func statusMB(file, key string) (float64, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {

@@ -15,10 +15,10 @@ import (
 	"muster/offers/mesos"
 )
 
-// devAPI is where the first node of `muster dev` always is.
+// devAPI is the fixed address of the first node of `muster dev`.
 const devAPI = "127.0.0.1:5050"
 
-// startToFirstTask starts a cluster of one node from nothing.
+// startToFirstTask measures the time from starting a new single-node cluster to its first task.
 func startToFirstTask(ctx context.Context, m *machine) (o outcome, err error) {
 	const runs = 5
 	for _, address := range []string{devAPI, "127.0.0.1:5051", "127.0.0.1:5055"} {
@@ -38,7 +38,7 @@ func startToFirstTask(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, nil
 }
 
-// firstTask is one run: start, subscribe as soon as somebody answers, launch.
+// firstTask performs one run: it starts the cluster, subscribes as soon as the API responds, and launches a task.
 func firstTask(ctx context.Context, m *machine) (took time.Duration, err error) {
 	var out bytes.Buffer
 	cmd := exec.Command(m.muster, "dev", "--nodes", "1")
@@ -56,7 +56,7 @@ func firstTask(ctx context.Context, m *machine) (took time.Duration, err error) 
 		close(done)
 	}()
 	defer func() {
-		_ = cmd.Process.Signal(syscall.SIGINT) // it may have ended
+		_ = cmd.Process.Signal(syscall.SIGINT) // it may have exited already
 		<-done
 		if err != nil {
 			err = fmt.Errorf("%w:\n%s", err, out.Bytes())
@@ -75,7 +75,7 @@ func firstTask(ctx context.Context, m *machine) (took time.Duration, err error) 
 	return at.Sub(begin), err
 }
 
-// subscribeSoon tries until a node answers.
+// subscribeSoon retries subscribe until the node responds.
 func subscribeSoon(ctx context.Context, address string) (*framework, error) {
 	for {
 		f, err := subscribe(ctx, address)

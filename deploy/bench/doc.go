@@ -1,4 +1,4 @@
-// Command bench measures muster against its goals: every row of one table, one
-// after the other, and the same as bench.json. It measures the built program and
-// Go benchmarks of its parts. It never says of a row what it has not measured.
+// Command bench measures muster against its performance goals. It runs one benchmark (a row) at a time, prints a table
+// and writes the results to bench.json. Rows measure either the muster binary or Go benchmarks of its parts. A row that
+// was not measured gets no value.
 package main

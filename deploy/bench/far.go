@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	farTrip  = 200 * time.Millisecond // there and back
+	farTrip  = 200 * time.Millisecond // round-trip time
 	farLoss  = 0.01
 	farQuiet = 10 * time.Minute
 )
 
-// farSites has three voters far from each other left alone for a while, in which no other may
-// become the leader, and then kills the leader, as leaderKilled does.
+// farSites runs three voters over high-latency links. The leader must not change during a fault-free period. It then
+// kills the leader, as leaderKilled does.
 func farSites(ctx context.Context, m *machine) (o outcome, err error) {
 	dir, err := os.MkdirTemp("", "muster-bench-far-")
 	if err != nil {
@@ -33,7 +33,7 @@ func farSites(ctx context.Context, m *machine) (o outcome, err error) {
 		if err != nil {
 			return o, err
 		}
-		defer func() { _ = h.Release() }() // its directory could not be removed, which is told
+		defer func() { _ = h.Release() }() // a failure surfaces when the directory is removed
 		if err := between.Plug(h, fmt.Sprintf("10.77.0.%d/24", i+1)); err != nil {
 			return o, err
 		}
@@ -51,7 +51,7 @@ func farSites(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, err
 }
 
-// passQuietly says in how many terms the cluster lived for a while.
+// passQuietly leaves the cluster idle for farQuiet and returns the number of Raft terms in that period.
 func passQuietly(ctx context.Context, c *cluster.Cluster) (uint64, error) {
 	term := func() (uint64, error) {
 		leader, err := c.Settled(ctx)
@@ -61,7 +61,7 @@ func passQuietly(ctx context.Context, c *cluster.Cluster) (uint64, error) {
 		now, err := leader.Members(ctx)
 		return now.Term, err
 	}
-	if err := cluster.Pause(ctx, idleSettle); err != nil { // the first leaders do not know the distance yet
+	if err := cluster.Pause(ctx, idleSettle); err != nil { // early leaders have not measured the latency yet
 		return 0, err
 	}
 	before, err := term()

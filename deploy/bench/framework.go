@@ -15,19 +15,19 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// framework is a scheduler that notes when it was told what.
+// framework is a scheduler that records when it receives each event.
 type framework struct {
 	session *client.Session
 	client  *client.Client
 	cancel  context.CancelFunc
-	ended   chan struct{} // closed when the stream has ended
+	ended   chan struct{} // closed when the stream has closed
 
 	mu         sync.Mutex
 	changed    chan struct{} // closed at the next event
 	subscribed int
 	offers     map[string]offered
-	tasks      map[string]told // the last of each
-	err        error           // why the stream ended
+	tasks      map[string]told // latest status of each task
+	err        error           // why the stream closed
 }
 
 type offered struct {
@@ -42,7 +42,7 @@ type told struct {
 
 const frameworkPatience = time.Minute
 
-// subscribe opens the session of a new framework that can more than others; it is to be closed.
+// subscribe connects a new framework with the given extra capabilities. The caller must close it.
 func subscribe(ctx context.Context, address string, can ...mesos.FrameworkInfo_Capability_Type) (*framework, error) {
 	c, err := client.New(client.Config{Address: address})
 	if err != nil {
@@ -51,7 +51,7 @@ func subscribe(ctx context.Context, address string, can ...mesos.FrameworkInfo_C
 	return subscribeBy(ctx, c, can...)
 }
 
-// subscribeBy is subscribe by a client, which is the framework's from then on.
+// subscribeBy is like subscribe with an existing client, which the framework then owns.
 func subscribeBy(ctx context.Context, c *client.Client, can ...mesos.FrameworkInfo_Capability_Type) (*framework, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	info := &mesos.FrameworkInfo{User: proto.String("root"), Name: proto.String("bench"), FailoverTimeout: proto.Float64(600), Roles: []string{"*"}}
@@ -91,7 +91,7 @@ func (f *framework) listen(ctx context.Context) {
 			return
 		}
 		if s := e.GetUpdate().GetStatus(); len(s.GetUuid()) > 0 {
-			_ = f.session.Acknowledge(ctx, s) // what is not acknowledged comes again
+			_ = f.session.Acknowledge(ctx, s) // unacknowledged updates are resent
 		}
 	}
 }
@@ -112,7 +112,7 @@ func (f *framework) note(e *scheduler.Event, now time.Time) {
 	}
 }
 
-// await returns when ok holds, which is asked under the lock after every event.
+// await waits until ok returns true. It calls ok with the lock held after every event.
 func (f *framework) await(ctx context.Context, what string, ok func() bool) error {
 	timer := time.NewTimer(frameworkPatience)
 	defer timer.Stop()
@@ -136,8 +136,8 @@ func (f *framework) await(ctx context.Context, what string, ok func() bool) erro
 	}
 }
 
-// take waits until the offers of host, or of any agent if that is "", have so
-// many CPUs together, revocable or not, and takes them. What ended tasks free comes in small offers.
+// take waits until one agent's offers add up to the given revocable or non-revocable CPUs, and claims them. A non-empty
+// host selects the agent. Several offers may be needed because resources freed by tasks arrive in small offers.
 func (f *framework) take(ctx context.Context, host string, cpus float64, revocable bool) ([]*mesos.Offer, error) {
 	var found []*mesos.Offer
 	err := f.await(ctx, fmt.Sprintf("offers of %v cpus", cpus), func() bool {
@@ -174,17 +174,17 @@ func cpusOf(o *mesos.Offer, revocable bool) float64 {
 	return sum
 }
 
-// tasks are n tasks of one kind, to be launched on one offer.
+// tasks describes n identical tasks to launch in one call.
 type tasks struct {
-	prefix string // of their IDs
+	prefix string // prefix of the task IDs
 	n      int
 	argv   []string
-	host   string  // [any]
-	cpus   float64 // of each [0.1]
-	lent   bool    // these are revocable
+	host   string  // agent to run on [any]
+	cpus   float64 // CPUs per task [0.1]
+	lent   bool    // use revocable resources
 }
 
-// launch starts tasks, and returns their IDs and when it began to.
+// launch starts tasks and returns their IDs and the launch time.
 func (f *framework) launch(ctx context.Context, t tasks) ([]string, time.Time, error) {
 	cpus := cmp.Or(t.cpus, 0.1)
 	offers, err := f.take(ctx, t.host, float64(t.n)*cpus, t.lent)
@@ -221,12 +221,12 @@ func (f *framework) launch(ctx context.Context, t tasks) ([]string, time.Time, e
 	return ids, begin, nil
 }
 
-// reach waits until all tasks are in state and returns when the last of them
-// was told to be. A task that ends otherwise is an error.
+// reach waits until all tasks are in state and returns the time of the last such update. It fails if a task reaches
+// another terminal state.
 func (f *framework) reach(ctx context.Context, state mesos.TaskState, ids ...string) (time.Time, error) {
 	var last time.Time
 	var wrong error
-	open := ids // one after the other: to look at all after each event takes CPU from a burst that is being measured
+	open := ids // check in order; rescanning all tasks after each event would take CPU from the measured burst
 	err := f.await(ctx, fmt.Sprintf("%d tasks in %v", len(ids), state), func() bool {
 		for ; len(open) > 0; open = open[1:] {
 			s, ok := f.tasks[open[0]]
@@ -245,7 +245,7 @@ func (f *framework) reach(ctx context.Context, state mesos.TaskState, ids ...str
 	return last, errors.Join(wrong, err)
 }
 
-// reconcile asks for the tasks anew, and waits until all are told to be in state.
+// reconcile reconciles the tasks and waits until all are reported in state.
 func (f *framework) reconcile(ctx context.Context, state mesos.TaskState, ids ...string) error {
 	f.mu.Lock()
 	clear(f.tasks)
@@ -261,7 +261,7 @@ func (f *framework) reconcile(ctx context.Context, state mesos.TaskState, ids ..
 	return err
 }
 
-// kill ends tasks and waits for it.
+// kill kills tasks and waits for them to terminate.
 func (f *framework) kill(ctx context.Context, ids ...string) error {
 	for _, id := range ids {
 		if err := f.session.Kill(ctx, &mesos.TaskID{Value: &id}, nil); err != nil {
@@ -272,7 +272,7 @@ func (f *framework) kill(ctx context.Context, ids ...string) error {
 	return err
 }
 
-// unbroken is an error if the stream has ended or begun anew.
+// unbroken returns an error if the stream has closed or was reopened.
 func (f *framework) unbroken() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -285,7 +285,7 @@ func (f *framework) unbroken() error {
 	return nil
 }
 
-// close ends the framework and its tasks.
+// close tears down the framework and its tasks.
 func (f *framework) close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), frameworkPatience)
 	defer cancel()
@@ -294,10 +294,10 @@ func (f *framework) close() error {
 	return err
 }
 
-// abandon ends the connection alone.
+// abandon closes the connection without a teardown.
 func (f *framework) abandon() {
 	f.cancel()
-	_ = f.session.Close() // it may have ended
+	_ = f.session.Close() // it may be closed already
 	<-f.ended
 	f.client.Close()
 }

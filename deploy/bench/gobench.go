@@ -14,11 +14,11 @@ import (
 	"time"
 )
 
-// benchmark is a Go benchmark of a part that a row tells of.
+// benchmark is a Go benchmark that provides a row's value.
 type benchmark struct {
 	dir, name string
-	unit      string  // of the figure that is taken, as the benchmark prints it
-	scale     float64 // from that unit to the row's [1]
+	unit      string  // unit of the metric to read, as the benchmark prints it
+	scale     float64 // factor from that unit to the row's unit [1]
 	time      string  // -benchtime [1s]
 	count     int
 	oneCore   bool
@@ -29,16 +29,16 @@ func (b benchmark) measure(ctx context.Context, m *machine) (outcome, error) {
 	for part := range strings.SplitSeq(b.name, "/") {
 		patterns = append(patterns, "^"+regexp.QuoteMeta(part)+"$")
 	}
-	// On an interrupt it is let finish: only at its end does it clean up.
+	// Let the benchmark finish after an interrupt, because it cleans up only at the end.
 	whole, cancel := context.WithTimeout(context.WithoutCancel(ctx), rowPatience)
 	defer cancel()
 	cmd := exec.CommandContext(whole, "go", "test", "-run", "^$", "-bench", strings.Join(patterns, "/"), "-benchtime", cmp.Or(b.time, "1s"),
 		"-count", strconv.Itoa(b.count), b.dir)
 	cmd.Env = os.Environ()
 	if b.oneCore {
-		cmd.Env = append(cmd.Env, "GOMAXPROCS=1") // go build in it is slower, which is not measured
+		cmd.Env = append(cmd.Env, "GOMAXPROCS=1") // also slows the build, which is not measured
 	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // with go test's child, and without Ctrl-C
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // groups go test with its child and shields both from Ctrl-C
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = 10 * time.Second
 	var out bytes.Buffer
@@ -57,9 +57,9 @@ func (b benchmark) measure(ctx context.Context, m *machine) (outcome, error) {
 	return outcome{samples: samples}, nil
 }
 
-// figures reads what `go test -bench` prints.
+// figures parses the output of `go test -bench`.
 func (b benchmark) figures(text string) ([]float64, error) {
-	named := regexp.MustCompile("^" + regexp.QuoteMeta(b.name) + `(-\d+)?$`) // with the number of CPUs, unless it is one
+	named := regexp.MustCompile("^" + regexp.QuoteMeta(b.name) + `(-\d+)?$`) // the suffix is GOMAXPROCS, omitted if 1
 	var out []float64
 	for line := range strings.Lines(text) {
 		f := strings.Fields(line)
@@ -86,7 +86,7 @@ func (b benchmark) figures(text string) ([]float64, error) {
 	return nil, fmt.Errorf("%s printed no %s:\n%s", b.name, b.unit, strings.TrimSpace(text))
 }
 
-// reason is what a skipped benchmark says for itself.
+// reason returns the message of a skipped benchmark.
 func reason(text string) string {
 	_, after, _ := strings.Cut(text, "--- SKIP")
 	lines := strings.Split(after, "\n")

@@ -8,8 +8,7 @@ import (
 	"muster/deploy/bench/sim"
 )
 
-// growth are the sizes at which it is looked at how cost grows. The first one is
-// what the others are compared with.
+// growth lists the cluster sizes for the scaling rows. The first is the baseline.
 var growth = []sim.Growth{
 	{Agents: 1000, Frameworks: 1000}, {Agents: 5000, Frameworks: 1000}, {Agents: 10_000, Frameworks: 1000}, {Agents: 50_000, Frameworks: 1000},
 	{Agents: 1000, Frameworks: 6000}, {Agents: 50_000, Frameworks: 6000},
@@ -19,7 +18,7 @@ func growthName(w sim.Growth) string {
 	return fmt.Sprintf("%dk agents, %dk frameworks", w.Agents/1000, w.Frameworks/1000)
 }
 
-// growthWorkloads are the workloads of the growth rows by name.
+// growthWorkloads returns the workloads of the scaling rows by name.
 func growthWorkloads() map[string]func() (taken, error) {
 	out := map[string]func() (taken, error){}
 	for _, w := range growth {
@@ -31,8 +30,7 @@ func growthWorkloads() map[string]func() (taken, error) {
 	return out
 }
 
-// growthEvents says of each kind of event how long it took, in µs, how many
-// allocations it made and of how many bytes.
+// growthEvents measures the time in µs, the allocations and the allocated bytes of each kind of event.
 func growthEvents(w sim.Growth) (taken, error) {
 	report, err := w.Run()
 	if err != nil {
@@ -50,7 +48,7 @@ func growthEvents(w sim.Growth) (taken, error) {
 	return out, err
 }
 
-// growthCycle says how long the cycle over all agents takes, by agent, in µs.
+// growthCycle measures an allocation cycle over all agents, in µs per agent.
 func growthCycle(w sim.Decline) (taken, error) {
 	out, err := decline(w)
 	for i := range out.Samples {
@@ -60,10 +58,9 @@ func growthCycle(w sim.Decline) (taken, error) {
 	return out, err
 }
 
-// growEvents compares how long single events take in the largest cluster with the
-// smallest: a sample is the ratio of one kind. A framework that ends has more there,
-// and more frameworks are told that an agent is lost: of these two it gives figures
-// and no ratio.
+// growEvents compares the time of single events in the largest and the smallest cluster. Each sample is the ratio for
+// one kind of event. Removing a framework and losing an agent involve more work in a larger cluster, so those two are
+// reported without a ratio.
 func growEvents(ctx context.Context, _ *machine) (outcome, error) {
 	var all outcome
 	first := map[string]float64{}
@@ -87,8 +84,7 @@ func growEvents(ctx context.Context, _ *machine) (outcome, error) {
 	return all, nil
 }
 
-// growCycle compares what an agent costs in a cycle over the largest cluster with
-// what it costs in one over the smallest.
+// growCycle compares the per-agent cost of an allocation cycle in the largest and the smallest cluster.
 func growCycle(ctx context.Context, _ *machine) (outcome, error) {
 	var all outcome
 	first := 0.0

@@ -19,12 +19,12 @@ import (
 )
 
 const (
-	heartbeatsFor = 20 * time.Second // the window: each agent sends one heartbeat or two in it
-	leaderAt      = "BENCH_LEADER"   // the variable that tells the agents' process where the leader is
+	heartbeatsFor = 20 * time.Second // measurement window; each agent sends one or two heartbeats in it
+	leaderAt      = "BENCH_LEADER"   // environment variable that passes the leader's address to the agents' process
 )
 
-// heartbeats measures a leader of so many idle agents: the share of a core that its
-// process uses, in percent. The agents are another process.
+// heartbeats measures the CPU usage of a leader with the given number of idle agents, in percent of a core. The agents
+// run in a separate process.
 func heartbeats(agents int) (taken, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), rowPatience)
 	defer cancel()
@@ -81,8 +81,8 @@ func heartbeatsTaken(agents int, used time.Duration, resident float64, r sim.Hea
 	}, err
 }
 
-// attend is the agents' process: it says when all are registered, and what they saw
-// once its input ends.
+// attend runs the agents' process. It prints a line when all agents are registered, and its report when standard input
+// closes.
 func attend(agents int) error {
 	ctx, cancel := context.WithTimeout(context.Background(), rowPatience)
 	defer cancel()
@@ -97,7 +97,7 @@ func attend(agents int) error {
 	return json.NewEncoder(os.Stdout).Encode(report)
 }
 
-// farAgents is that process as the leader's sees it.
+// farAgents is the leader's handle on the agents' process.
 type farAgents struct {
 	cmd    *exec.Cmd
 	in     io.Closer
@@ -123,8 +123,8 @@ func startAgents(ctx context.Context, agents int, leader string) (*farAgents, er
 	return f, f.cmd.Start()
 }
 
-// during waits until all agents are registered and have come to rest, and returns what
-// CPU time this process uses in a while.
+// during waits until all agents are registered and idle, and returns the CPU time that this process uses over the next
+// d.
 func (f *farAgents) during(ctx context.Context, d time.Duration) (time.Duration, error) {
 	if _, err := f.out.ReadString('\n'); err != nil {
 		return 0, fmt.Errorf("the agents' process: %w", err)
@@ -154,7 +154,7 @@ func (f *farAgents) end() (report sim.HeartbeatReport, err error) {
 	return report, nil
 }
 
-// ownCPU is what this process has used.
+// ownCPU returns this process's CPU time.
 func ownCPU() (time.Duration, error) {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {

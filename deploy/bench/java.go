@@ -20,9 +20,9 @@ func javaRows() []row {
 	}
 }
 
-const javaDir = "bin/java" // what make java has put there
+const javaDir = "bin/java" // populated by `make java`
 
-// inJava is a program that finds libmesos.so, and the environment that it needs.
+// inJava returns a command whose environment lets it find libmesos.so.
 func inJava(ctx context.Context, program string, args ...string) (*exec.Cmd, error) {
 	library, err := filepath.Abs("bin/libmesos.so")
 	if err != nil {
@@ -38,8 +38,8 @@ func inJava(ctx context.Context, program string, args ...string) (*exec.Cmd, err
 	return cmd, nil
 }
 
-// javaTasks1000 has a framework in Java run 1,000 tasks, and one over plain HTTP as many, in turn: what
-// else the machine does meets both.
+// javaTasks1000 runs 1,000 tasks through a Java framework and 1,000 over plain HTTP. The two alternate so that
+// background load affects both equally.
 func javaTasks1000(ctx context.Context, m *machine) (o outcome, err error) {
 	const count, runs = 200, 5
 	var plain, java []float64
@@ -78,8 +78,8 @@ func javaTasks1000(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, err
 }
 
-// sparkFirstExecutor is from the start of Spark to the first task of its job, less what that takes
-// without a cluster.
+// sparkFirstExecutor measures the time from starting Spark to the first task of its job, minus the same time without a
+// cluster.
 func sparkFirstExecutor(ctx context.Context, m *machine) (o outcome, err error) {
 	const runs = 3
 	home, err := filepath.Abs(filepath.Join(javaDir, "spark"))

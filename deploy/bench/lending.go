@@ -18,17 +18,16 @@ import (
 )
 
 const (
-	p99Rounds = 3               // more would wait for minutes: who has disturbed again and again is lent nothing for longer each time
-	p99Window = 2 * time.Second // 10,000 requests or so: short, so that the two of a pair meet the same machine
-	p99Tries  = 40              // until the server is alone
-	quiet     = .1              // of the server's CPU is what all else may use while it is alone
+	p99Rounds = 3               // more rounds would take minutes, because repeated interference suspends oversubscription for longer each time
+	p99Window = 2 * time.Second // about 10,000 requests; short, so that both halves of a pair see the same background load
+	p99Tries  = 40              // attempts to find a window without background load
+	quiet     = .1              // maximum share of the server's CPU that background load may use in a baseline window
 )
 
-// p99Ratio is what revocable tasks cost a server that has reserved most of the
-// machine: the 99th percentile of its answers beside them, against alone. The
-// server is nginx on the first CPU, which compresses a page for each request of
-// wrk, which has the second before all others, so that it measures and does not
-// wait. The batch is two busy loops for each CPU.
+// p99Ratio measures how revocable tasks affect a server that has reserved most of the machine: the ratio of its p99
+// latency with and without them. The server is nginx on the first CPU, which compresses a page for each request. wrk
+// has top priority on the second CPU, so that its own scheduling delay is not measured. The batch load is two busy
+// loops per CPU.
 func p99Ratio(ctx context.Context, m *machine) (o outcome, err error) {
 	for _, tool := range []string{"nginx", "wrk", "taskset", "chrt"} {
 		if _, err := exec.LookPath(tool); err != nil {
@@ -47,7 +46,7 @@ func p99Ratio(ctx context.Context, m *machine) (o outcome, err error) {
 	if err != nil {
 		return o, err
 	}
-	// A node that claims twice what it has takes the same batch as tasks like any other.
+	// For comparison, a node that advertises twice its CPUs runs the same batch as non-revocable tasks.
 	blind, err := m.beside(ctx, cluster.Config{Resources: has(2 * cpus)}, false)
 	if err != nil {
 		return o, err
@@ -62,10 +61,10 @@ func p99Ratio(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, nil
 }
 
-// neighbours is what was seen of a server with and without batch tasks beside it.
+// neighbours holds a server's measurements with and without batch tasks.
 type neighbours struct {
-	alone, beside, ratios []float64 // ms, ms, and each pair's
-	useAlone, use         []float64 // share of all CPUs that tasks kept busy
+	alone, beside, ratios []float64 // p99 in ms without and with batch tasks, and the ratio of each pair
+	useAlone, use         []float64 // share of all CPUs used by tasks, without and with batch tasks
 	reactions             []string
 }
 
@@ -126,7 +125,7 @@ func (n *neighbours) measure(ctx context.Context, d *cluster.Daemon, owner *fram
 	return nil
 }
 
-// corrected notes what was done to revocable tasks since they began, and when.
+// corrected records the QoS corrections applied to revocable tasks since began, with their times.
 func (n *neighbours) corrected(ctx context.Context, d *cluster.Daemon, began time.Time) error {
 	var v struct {
 		Corrections []struct {
@@ -146,7 +145,7 @@ func (n *neighbours) corrected(ctx context.Context, d *cluster.Daemon, began tim
 	return nil
 }
 
-// nginx starts the server in its sandbox.
+// nginx returns the command that starts the server in its sandbox.
 func nginx(ip string) string {
 	conf := `daemon off; master_process off; user root; pid nginx.pid; error_log stderr; events {}
 http { access_log off; gzip on; gzip_min_length 1; gzip_types text/plain; default_type text/plain;
@@ -158,7 +157,7 @@ exec taskset -c 0 nginx -p . -c nginx.conf`
 
 var percentile99 = regexp.MustCompile(`(?m)^\s*99%\s+([\d.]+)(us|ms|s)$`)
 
-// quietLoad is load while the server is alone, which may take some tries.
+// quietLoad measures the server without batch tasks, retrying until background load is low enough.
 func quietLoad(ctx context.Context, d *cluster.Daemon) (w window, err error) {
 	for range p99Tries {
 		if w, err = load(ctx, d, 1); err != nil || w.strangers <= quiet {
@@ -168,15 +167,15 @@ func quietLoad(ctx context.Context, d *cluster.Daemon) (w window, err error) {
 	return w, cannot("in %d windows of %s the server was never alone: what is no task kept %s of its CPU busy", p99Tries, p99Window, quantity(100*w.strangers, "%"))
 }
 
-// window is what was seen while wrk asked the server.
+// window holds the measurements of one wrk run.
 type window struct {
 	p99       float64 // ms
-	use       float64 // share of all CPUs that the tasks kept busy
-	strangers float64 // share of the first CPU that the tasks did not keep busy, but something did; while the server is the only one
+	use       float64 // share of all CPUs used by tasks
+	strangers float64 // share of the first CPU used by other processes; valid only while the server is the only task
 }
 
-// load has wrk ask the server: 16 clients that each think for 2.5 ms on average.
-// So many tasks run.
+// load runs wrk against the server with 16 clients and a mean think time of 2.5 ms. count is the number of running
+// tasks.
 func load(ctx context.Context, d *cluster.Daemon, count int) (w window, err error) {
 	dir, err := os.MkdirTemp("", "muster-bench-")
 	if err != nil {
@@ -215,7 +214,7 @@ func load(ctx context.Context, d *cluster.Daemon, count int) (w window, err erro
 	return w, err
 }
 
-// busy is how long the first CPU has worked: see proc_stat(5).
+// busy returns the first CPU's busy time; see proc_stat(5).
 func busy() (sum time.Duration, err error) {
 	text, err := os.ReadFile("/proc/stat")
 	if err != nil {
@@ -226,7 +225,7 @@ func busy() (sum time.Duration, err error) {
 	if len(f) < 7 {
 		return 0, fmt.Errorf("/proc/stat: no line cpu0")
 	}
-	for _, i := range []int{0, 1, 2, 5, 6} { // user, nice, system, irq, softirq; neither idle nor waiting for disks
+	for _, i := range []int{0, 1, 2, 5, 6} { // user, nice, system, irq, softirq; excludes idle and iowait
 		ticks, err := strconv.ParseInt(f[i], 10, 64)
 		if err != nil {
 			return 0, fmt.Errorf("/proc/stat: %w", err)
@@ -236,7 +235,7 @@ func busy() (sum time.Duration, err error) {
 	return sum, nil
 }
 
-// slowest reads the 99th percentile, in ms, from what wrk printed.
+// slowest parses the 99th percentile, in ms, from wrk's output.
 func slowest(text string) (float64, error) {
 	found := percentile99.FindStringSubmatch(text)
 	if found == nil || strings.Contains(text, "Non-2xx") || strings.Contains(text, "Socket errors") {

@@ -71,8 +71,8 @@ func help() {
 	flag.PrintDefaults()
 }
 
-// choose returns the rows that match any of the patterns, all if there is none.
-// One argument may hold several patterns, as make hands them over.
+// choose returns the rows that match any pattern, or all rows if there are no patterns. An argument may contain several
+// patterns, because make passes them as one.
 func choose(all []row, args []string) ([]row, error) {
 	patterns := strings.Fields(strings.Join(args, " "))
 	if len(patterns) == 0 {
@@ -103,8 +103,7 @@ func choose(all []row, args []string) ([]row, error) {
 	return out, nil
 }
 
-// measureAll measures one row at a time, so that none disturbs another. It stops
-// when ctx ends.
+// measureAll measures one row at a time, so that rows do not interfere. It stops when ctx is done.
 func measureAll(ctx context.Context, m *machine, chosen []row) []result {
 	var out []result
 	for _, r := range chosen {
@@ -152,7 +151,7 @@ func measureOne(ctx context.Context, m *machine, r row) result {
 	return result{row: r.here(o.reference), value: value, low: low, high: high, runs: len(o.samples), notes: o.notes}
 }
 
-// rowPatience bounds one row on a machine that is busy with something else.
+// rowPatience is the default timeout for a row. It allows for a busy machine.
 const rowPatience = 10 * time.Minute
 
 // errCannot marks rows that this machine, or this user, cannot measure.
@@ -162,13 +161,13 @@ func cannot(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", errCannot, fmt.Sprintf(format, args...))
 }
 
-// machine is what is measured, and on what.
+// machine holds the binary under test and measurements that rows share.
 type machine struct {
 	muster string
-	idle   *idleUse // measured once for the rows that tell of it
+	idle   *idleUse // measured once for all idle rows
 }
 
-// describe says what the figures depend on.
+// describe returns the properties of this machine that affect the results.
 func (m *machine) describe() string {
 	var uts syscall.Utsname
 	release := ""

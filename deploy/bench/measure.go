@@ -15,8 +15,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// cpuAccuracy compares what muster says of tasks that have computed for a while
-// with what the kernel's own accounting says, once they are at rest.
+// cpuAccuracy compares muster's reported CPU time with the kernel's accounting, for tasks that computed for a while and
+// are now idle.
 func cpuAccuracy(ctx context.Context, m *machine) (o outcome, err error) {
 	const count = 6
 	err = onOneNode(ctx, m, func(d *cluster.Daemon, f *framework) error {
@@ -58,7 +58,7 @@ func cpuAccuracy(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, err
 }
 
-// allSleep tells whether every task has become the program sleep.
+// allSleep reports whether every task has executed sleep.
 func allSleep(pids map[string]int) bool {
 	for _, pid := range pids {
 		dir, _, err := cgroup(pid)
@@ -69,7 +69,7 @@ func allSleep(pids map[string]int) bool {
 	return true
 }
 
-// holds tells whether a program runs in a cgroup.
+// holds reports whether a program runs in a cgroup.
 func holds(dir, program string) bool {
 	pids, err := os.ReadFile(filepath.Join(dir, "cgroup.procs"))
 	if err != nil {
@@ -84,7 +84,7 @@ func holds(dir, program string) bool {
 	return false
 }
 
-// readAfter waits for readings of all tasks that were taken after a time.
+// readAfter waits until all tasks have a usage sample newer than after.
 func readAfter(ctx context.Context, d *cluster.Daemon, after time.Time, count int) (u usage, err error) {
 	err = cluster.Await(ctx, "fresh readings", func() bool {
 		u = usage{}
@@ -102,7 +102,7 @@ func readAfter(ctx context.Context, d *cluster.Daemon, after time.Time, count in
 	return u, err
 }
 
-// accounted is the CPU time of a process's cgroup by the kernel's accounting.
+// accounted returns the CPU time of a process's cgroup, as accounted by the kernel.
 func accounted(pid int) (time.Duration, error) {
 	dir, unified, err := cgroup(pid)
 	if err != nil {
@@ -129,8 +129,7 @@ func accounted(pid int) (time.Duration, error) {
 	return 0, fmt.Errorf("%s/cpu.stat tells no usage", dir)
 }
 
-// cgroup returns the directory that accounts for a process's CPU time, in either
-// version of cgroups.
+// cgroup returns the cgroup v1 or v2 directory that accounts for a process's CPU time.
 func cgroup(pid int) (dir string, unified bool, err error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	if err != nil {

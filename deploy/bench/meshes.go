@@ -10,8 +10,8 @@ import (
 	"muster/deploy/bench/sim"
 )
 
-// meshes measures so many nodes' meshes in one process: how long until all know all,
-// in seconds, and what a node costs.
+// meshes runs the meshes of many nodes in one process. It measures the seconds until every node knows all others, and
+// the cost per node.
 func meshes(nodes, peers int) (taken, error) {
 	if err := manyFiles(); err != nil {
 		return taken{}, err
@@ -57,8 +57,7 @@ func meshes(nodes, peers int) (taken, error) {
 	return out, err
 }
 
-// manyFiles lets this process open as many files as the system allows it: every
-// connection within it takes two.
+// manyFiles raises the open-file limit as far as possible, because each in-process connection uses two descriptors.
 func manyFiles() error {
 	l := syscall.Rlimit{Cur: 1 << 20, Max: 1 << 20}
 	if syscall.Setrlimit(syscall.RLIMIT_NOFILE, &l) == nil {

@@ -13,7 +13,7 @@ import (
 	"muster/deploy/e2e/cluster"
 )
 
-// nomadJob is a service of so many instances.
+// nomadJob is the template of a Nomad service job; its parameter is the instance count.
 const nomadJob = `job "web" {
   datacenters = ["dc1"]
   group "web" {
@@ -38,8 +38,8 @@ const nomadJob = `job "web" {
 }
 `
 
-// nomadDeploys is how many instances a second Nomad has running by raw_exec, without isolation and health
-// checks, 0 where there is no Nomad. Beside 1,000 stand 27 GB of its own processes, so it is 100.
+// nomadDeploys returns how many instances per second Nomad starts with raw_exec, without isolation or health checks, or
+// 0 if Nomad is not installed. It starts only 100, because Nomad's own processes need 27 GB for 1,000.
 func nomadDeploys(ctx context.Context) (rate float64, err error) {
 	const count = 100
 	if _, err := exec.LookPath("nomad"); err != nil {
@@ -67,9 +67,9 @@ func nomadDeploys(ctx context.Context) (rate float64, err error) {
 		return 0, err
 	}
 	defer func() {
-		_, stopped := timed(context.WithoutCancel(ctx), "nomad", "job", "stop", "-purge", "web") // it leaves what runs
-		_ = agent.Cancel()                                                                       // it may have ended
-		_ = agent.Wait()                                                                         // by the signal
+		_, stopped := timed(context.WithoutCancel(ctx), "nomad", "job", "stop", "-purge", "web") // Nomad leaves tasks running when it exits
+		_ = agent.Cancel()                                                                       // it may have exited already
+		_ = agent.Wait()                                                                         // it exits because of the signal
 		err = errors.Join(err, stopped)
 	}()
 	if err := cluster.Await(ctx, "Nomad to have a node that is ready", func() bool {
@@ -80,7 +80,7 @@ func nomadDeploys(ctx context.Context) (rate float64, err error) {
 	}
 	took, err := timed(ctx, "nomad", "job", "run", job)
 	if err != nil {
-		text, _ := os.ReadFile(log.Name()) // it is for the error alone
+		text, _ := os.ReadFile(log.Name()) // only used in the error message
 		return 0, fmt.Errorf("nomad: %w:\n%s", err, text[max(0, len(text)-2000):])
 	}
 	return count / took.Seconds(), nil

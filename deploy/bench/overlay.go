@@ -13,13 +13,13 @@ import (
 	"time"
 )
 
-// overlay measures so many nodes on a simulated network, in their own time: how long until
-// all know all. Virtual time is to be had in tests alone, so it is a test that runs them.
+// overlay measures the virtual time until every node on a simulated network knows all others. It runs a test, because
+// virtual time is available only in tests.
 func overlay(nodes int) func(context.Context, *machine) (outcome, error) {
 	return func(ctx context.Context, _ *machine) (o outcome, err error) {
 		ctx, cancel := context.WithTimeout(ctx, rowPatience)
 		defer cancel()
-		within := "/dev/shm" // every node stores what it remembers every 2 s of its time, which are few of this machine's
+		within := "/dev/shm" // every node saves its peers each 2 s of virtual time, which is very often in real time
 		if _, err := os.Stat(within); err != nil {
 			within = ""
 		}

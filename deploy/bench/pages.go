@@ -12,21 +12,20 @@ import (
 
 const (
 	pageLoads  = 5
-	watchPages = 10 * time.Second // for which each view is looked at while it changes
+	watchPages = 10 * time.Second // how long each view is observed while it updates
 )
 
-// pageViews are those that tell of the whole cluster.
+// pageViews lists the views that show the whole cluster.
 var pageViews = []string{"", "tasks", "nodes"}
 
-// painted notes in a page when its view was first drawn with what the cluster told.
+// painted is a script that records when a view is first rendered with cluster data.
 const painted = `new MutationObserver((_, o) => {
 	if (!document.querySelector("tbody tr, .tiles")) return;
 	o.disconnect();
 	requestAnimationFrame(() => setTimeout(() => { window.painted = performance.now() }));
 }).observe(document, { childList: true, subtree: true })`
 
-// looking has a browser look at a cluster of 10,000 agents and 100,000 tasks, of which 100
-// change each second.
+// looking opens a browser on a cluster of 10,000 agents and 100,000 tasks, of which 100 change each second.
 func looking(do func(b *browser.Browser, address string) ([]float64, error)) (out taken, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
@@ -46,15 +45,15 @@ func looking(do func(b *browser.Browser, address string) ([]float64, error)) (ou
 	}
 	defer func() { err = errors.Join(err, b.Close()) }()
 	address := "http://" + l.Addr().String() + "/"
-	if err := errors.Join(b.Open(address), b.Sees("10,000")); err != nil { // the cluster is there, and the browser warm
+	if err := errors.Join(b.Open(address), b.Sees("10,000")); err != nil { // wait for the cluster and warm up the browser
 		return out, err
 	}
 	out.Samples, err = do(b, address)
 	return out, err
 }
 
-// firstPaint is the time from an address to its view with what the cluster tells, in ms. Nothing
-// is kept from the load before.
+// firstPaint measures the time in ms from navigation until a view shows cluster data. Nothing is cached from the
+// previous load.
 func firstPaint(b *browser.Browser, address string) (samples []float64, err error) {
 	if err := b.DevTools("Page.addScriptToEvaluateOnNewDocument", map[string]any{"source": painted}, nil); err != nil {
 		return nil, err
@@ -73,7 +72,7 @@ func firstPaint(b *browser.Browser, address string) (samples []float64, err erro
 	return samples, nil
 }
 
-// pageUpdate is how long a second of updates keeps the page's thread busy, in ms.
+// pageUpdate measures how many ms the page's thread is busy per second of updates.
 func pageUpdate(b *browser.Browser, address string) (samples []float64, err error) {
 	for _, view := range pageViews {
 		if err := errors.Join(b.Open("about:blank"), b.Open(address+"#/"+view), b.DevTools("Performance.enable", map[string]any{}, nil), b.Sees("node-")); err != nil {

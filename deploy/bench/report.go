@@ -13,8 +13,7 @@ import (
 
 func isLeftOut(r result) bool { return errors.Is(r.err, errCannot) }
 
-// printTable prints the rows that were measured, and below them what was seen
-// beside, and why others are missing.
+// printTable prints the measured rows, followed by their notes and the reasons why other rows are missing.
 func printTable(w io.Writer, results []result) {
 	t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(t, "NAME\tMUSTER\tGOAL\tREFERENCE\tRATIO")
@@ -23,7 +22,7 @@ func printTable(w io.Writer, results []result) {
 			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", r.name, r.shown(), r.shownGoal(), r.shownReference(), r.shownRatio())
 		}
 	}
-	_ = t.Flush() // to a terminal or a pipe: who closed it does not want it
+	_ = t.Flush() // fails only if the reader has closed the output
 	for _, r := range results {
 		for _, note := range r.notes {
 			fmt.Fprintf(w, "\n%s: %s", r.name, note)
@@ -73,14 +72,14 @@ func (r result) shownRatio() string {
 	return number(r.ratio()) + "×"
 }
 
-// given is a figure that nobody measured here, as it was given.
+// given formats a value that was not measured here, without rounding it.
 func given(v float64, unit string) string {
 	return strconv.FormatFloat(v, 'f', -1, 64) + " " + unit
 }
 
 func quantity(v float64, unit string) string { return number(v) + " " + unit }
 
-// number has three digits that count.
+// number formats v with three significant digits.
 func number(v float64) string {
 	if v == 0 || math.Abs(v) >= 100 {
 		return strconv.FormatFloat(math.Round(v), 'f', -1, 64)
@@ -89,7 +88,7 @@ func number(v float64) string {
 	return strconv.FormatFloat(v, 'f', min(digits, 6), 64)
 }
 
-// rounded keeps so many digits.
+// rounded rounds v to the given number of significant digits.
 func rounded(v float64, digits int) float64 {
 	if v == 0 {
 		return 0
@@ -106,10 +105,10 @@ type record struct {
 	Goal   float64 `json:"goal"`
 	Better string  `json:"better"`
 	Runs   int     `json:"runs"`
-	Spread float64 `json:"spread"` // between the lowest and the highest of the runs
+	Spread float64 `json:"spread"` // highest sample minus lowest sample
 }
 
-const precision = 6 // digits: no clock here is better than that
+const precision = 6 // significant digits; no clock used here is more precise
 
 // writeJSON writes the rows that were measured.
 func writeJSON(file string, results []result) error {

@@ -11,34 +11,34 @@ const (
 	higher = "higher"
 )
 
-// row is one line of the table. Values, goals and references are in its unit.
+// row is one benchmark in the table. Its values, goal and reference all use its unit.
 type row struct {
 	name      string
 	unit      string
 	goal      float64
 	better    string // lower or higher
 	reference reference
-	root      bool          // it needs root, for containers or eBPF
-	worst     bool          // the value is the worst sample; otherwise their median
-	patience  time.Duration // [10m]
+	root      bool          // needs root, for containers or eBPF
+	worst     bool          // report the worst sample instead of the median
+	patience  time.Duration // timeout [10m]
 	measure   func(ctx context.Context, m *machine) (outcome, error)
 }
 
-// reference is what another system, or an earlier one, takes for the same. Of a
-// range of figures it is the one that flatters muster least.
+// reference is the result of another or an earlier system for the same workload. If that is a range, it is the end
+// least favourable to muster.
 type reference struct {
-	of    string // "" if there is none
+	of    string // name of the system; "" if there is no reference
 	value float64
 }
 
-// outcome is what a row's measuring found.
+// outcome is the raw result of measuring a row.
 type outcome struct {
 	samples   []float64
-	notes     []string // what else was seen, such as memory
-	reference float64  // what the reference takes on this machine; 0: as published
+	notes     []string // additional observations, such as memory usage
+	reference float64  // reference value measured on this machine; 0 uses the published value
 }
 
-// result is a row with its value, or why it has none.
+// result is a row with its value, or the error that prevented measuring it.
 type result struct {
 	row
 	value, low, high float64
@@ -47,7 +47,7 @@ type result struct {
 	err              error
 }
 
-// met tells whether the goal is.
+// met reports whether the value meets the goal.
 func (r result) met() bool {
 	if r.better == lower {
 		return r.value <= r.goal
@@ -55,7 +55,7 @@ func (r result) met() bool {
 	return r.value >= r.goal
 }
 
-// ratio says how many times better than the reference the value is; 0 without one.
+// ratio returns how many times better the value is than the reference, or 0 without a reference.
 func (r result) ratio() float64 {
 	switch {
 	case r.reference.of == "" || r.value <= 0:
@@ -67,8 +67,7 @@ func (r result) ratio() float64 {
 	}
 }
 
-// here is the row with its reference as measured on this machine. Goals are ratios, so its
-// goal changes with it.
+// here returns the row with a reference measured on this machine. Goals are ratios, so the goal scales with it.
 func (r row) here(measured float64) row {
 	if measured > 0 {
 		r.goal = rounded(r.goal*measured/r.reference.value, 3)
@@ -89,7 +88,7 @@ func failures(results []result) int {
 
 func median(samples []float64) float64 { return quantile(samples, 0.5) }
 
-// quantile interpolates between the samples next to the place.
+// quantile returns the q-quantile, interpolated between the two nearest samples.
 func quantile(samples []float64, q float64) float64 {
 	s := slices.Sorted(slices.Values(samples))
 	at := q * float64(len(s)-1)
@@ -102,7 +101,7 @@ func quantile(samples []float64, q float64) float64 {
 
 func bounds(samples []float64) (low, high float64) { return slices.Min(samples), slices.Max(samples) }
 
-// extreme is the worst sample.
+// extreme returns the worst sample.
 func extreme(samples []float64, better string) float64 {
 	if better == lower {
 		return slices.Max(samples)

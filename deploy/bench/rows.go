@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// rows are the goals in the order of the table. References are figures of other
-// systems on one machine of the same kind, the best of each range.
+// rows returns all rows in table order. References are the best results of other systems on a machine of the same kind.
 func rows() []row {
 	var out []row
 	for _, group := range [][]row{decideRows(), growRows(), runRows(), serviceRows(), surviveRows(), javaRows(), meshRows(), measureRows(), pageRows()} {
@@ -79,7 +78,7 @@ func surviveRows() []row {
 	}
 }
 
-// meshRows are what it takes to be one of many.
+// meshRows returns the rows that measure the cost of membership in a large cluster.
 func meshRows() []row {
 	return []row{
 		{name: "mesh/heartbeats-10k", unit: "%", goal: 50, better: lower, measure: workload("heartbeats-10k", 1)},
@@ -109,8 +108,8 @@ func measureRows() []row {
 	}
 }
 
-// poll is the CPU time of a whole reading of so many tasks: what the programs
-// counted, and the files of cgroups. One is made each second: 10 ms are 1 % of a core.
+// poll returns a row for the CPU time of one usage reading of all tasks, from eBPF counters and cgroup files. Readings
+// happen once a second, so 10 ms is 1% of a core.
 func poll(tasks int) row {
 	return row{name: fmt.Sprintf("measure/poll-%d", tasks), unit: "ms", goal: 10, better: lower, root: true,
 		measure: benchmark{dir: "./telemetry/bpf", name: fmt.Sprintf("BenchmarkRead/%d", tasks), unit: "cpu-ms/op", count: 5}.measure}

@@ -41,12 +41,12 @@ func acceptToRunning(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, err
 }
 
-// sleeping are tasks that run until they are killed.
+// sleeping returns tasks that run until they are killed.
 func sleeping(prefix string, n int) tasks {
 	return tasks{prefix: prefix, n: n, argv: []string{"/bin/sleep", "100000"}}
 }
 
-// tasks1000 submits all tasks with one call and waits for the end of the last.
+// tasks1000 submits all tasks in one call and waits for the last to finish.
 func tasks1000(ctx context.Context, m *machine) (o outcome, err error) {
 	const count, runs = 1000, 3
 	err = onOneNode(ctx, m, func(d *cluster.Daemon, f *framework) error {
@@ -77,8 +77,8 @@ func tasks1000(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, err
 }
 
-// memoryPerTask reads what belongs alone to the processes that stay beside a
-// task: the shim, and the container's init if it is of the same program.
+// memoryPerTask measures the private memory of each task's helper processes: the shim, and the container's init if it
+// is the same binary.
 func memoryPerTask(ctx context.Context, m *machine) (o outcome, err error) {
 	const count = 20
 	err = onOneNode(ctx, m, func(d *cluster.Daemon, f *framework) error {
@@ -111,8 +111,8 @@ func memoryPerTask(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, err
 }
 
-// beside returns the processes beside a task, of which first is the parent or
-// the task's own. The other is the shim, which holds the container's lock.
+// beside returns the PIDs of a task's helper processes. first is the task's process or its parent. The shim is found
+// through the container's lock file.
 func beside(d *cluster.Daemon, first int) ([]int, error) {
 	dir, _, err := cgroup(first)
 	if err != nil {
@@ -137,7 +137,7 @@ func beside(d *cluster.Daemon, first int) ([]int, error) {
 	return []int{shim, first}, nil
 }
 
-// memory sums what is private to processes, and their shares of all they have, in MB.
+// memory returns the total private memory and the total proportional set size of processes, in MB.
 func memory(pids []int) (private, share float64, err error) {
 	for _, pid := range pids {
 		file := fmt.Sprintf("/proc/%d/smaps_rollup", pid)
@@ -176,7 +176,7 @@ func commandLine(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, err
 }
 
-// timed runs a program to its end.
+// timed runs a program to completion and returns how long it took.
 func timed(ctx context.Context, program string, args ...string) (time.Duration, error) {
 	var stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, program, args...)
@@ -188,7 +188,7 @@ func timed(ctx context.Context, program string, args ...string) (time.Duration, 
 	return time.Since(begin), nil
 }
 
-// idleUse is what the daemons of an idle cluster use.
+// idleUse holds the resource usage of each daemon in an idle cluster.
 type idleUse struct {
 	rss, private []float64 // MB
 	cpu          []float64 // percent of a core
@@ -197,11 +197,11 @@ type idleUse struct {
 
 const (
 	idleNodes  = 3
-	idleSettle = 15 * time.Second // after the start
+	idleSettle = 15 * time.Second // wait after startup before measuring
 	idleWindow = 30 * time.Second
 )
 
-// idling measures it once for all rows.
+// idling measures an idle cluster once and caches the result for all rows.
 func (m *machine) idling(ctx context.Context) (*idleUse, error) {
 	if m.idle == nil {
 		u := &idleUse{}

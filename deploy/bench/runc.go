@@ -14,8 +14,8 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 )
 
-// cpuPerContainer measures muster's containers, and before and after them those of libcontainer alone and,
-// where it is installed, of runc: what a start costs is mostly the machine's doing.
+// cpuPerContainer measures the CPU time of muster's containers. Because that cost depends mostly on the machine, it
+// also measures plain libcontainer and, if installed, runc before and after.
 func cpuPerContainer(ctx context.Context, m *machine) (o outcome, err error) {
 	bundle, err := newBundle(ctx)
 	if err != nil {
@@ -43,10 +43,9 @@ func cpuPerContainer(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, nil
 }
 
-// bundle is a container for runc that does as muster's: the same command in the host's
-// network, with the programs of the host. It is the least that runc can do: one run makes,
-// starts and deletes it, without a seccomp filter, and of the host's root there is /usr alone.
-// Libcontainer alone makes its containers on the same root.
+// bundle is an OCI bundle equivalent to muster's containers: the same command, on the host network and with the host's
+// binaries. It gives runc the least possible work: one `runc run` creates, starts and deletes the container, without a
+// seccomp filter and with only /usr mounted. The plain libcontainer measurement uses the same root.
 type bundle struct {
 	dir  string
 	runs bool // runc is installed
@@ -67,23 +66,23 @@ func newBundle(ctx context.Context) (*bundle, error) {
 }
 
 func (b *bundle) remove() {
-	_ = os.RemoveAll(b.dir) // of the temporary directory
+	_ = os.RemoveAll(b.dir) // best effort; the directory is temporary
 	for _, pattern := range []string{"/sys/fs/cgroup/muster", "/sys/fs/cgroup/*/muster"} {
-		above, _ := filepath.Glob(pattern) // it is well formed
+		above, _ := filepath.Glob(pattern) // the pattern is valid
 		for _, dir := range above {
-			_ = os.Remove(dir) // runc leaves what is above its own cgroup, and others may use it
+			_ = os.Remove(dir) // runc leaves the parent cgroup behind; removal fails if it is in use
 		}
 	}
 }
 
-// fill makes the root, and builds the program that is libcontainer alone as the shim is built.
+// fill creates the root file system and builds the plain libcontainer program in the same way as the shim.
 func (b *bundle) fill(ctx context.Context) error {
 	root := filepath.Join(b.dir, "rootfs")
 	if err := os.Mkdir(root, 0o755); err != nil {
 		return err
 	}
 	var mounts []specs.Mount
-	for _, name := range []string{"bin", "lib", "lib64", "usr"} { // the first three are links into the last, or all are directories
+	for _, name := range []string{"bin", "lib", "lib64", "usr"} { // the first three are either symlinks into /usr or directories
 		if to, err := os.Readlink("/" + name); err == nil {
 			if err := os.Symlink(to, filepath.Join(root, name)); err != nil {
 				return err
@@ -104,7 +103,7 @@ func (b *bundle) fill(ctx context.Context) error {
 	return b.configure(ctx, mounts)
 }
 
-// configure writes what `runc spec` proposes, changed.
+// configure writes a modified version of the `runc spec` default configuration.
 func (b *bundle) configure(ctx context.Context, mounts []specs.Mount) error {
 	if _, err := b.runc(ctx, "spec"); err != nil {
 		return err
@@ -128,7 +127,8 @@ func (b *bundle) configure(ctx context.Context, mounts []specs.Mount) error {
 	return os.WriteFile(file, text, 0o600)
 }
 
-// sample adds what one container takes, in ms of all processes: of libcontainer alone, and of runc if there is one.
+// sample appends the CPU time in ms of one container, summed over all processes, for plain libcontainer and for runc if
+// it is installed.
 func (b *bundle) sample(ctx context.Context, bare, runc *[]float64) error {
 	out, err := exec.CommandContext(ctx, filepath.Join(b.dir, "bare"), b.dir).CombinedOutput()
 	if err != nil {
@@ -151,7 +151,7 @@ func (b *bundle) sample(ctx context.Context, bare, runc *[]float64) error {
 	return nil
 }
 
-// runc returns the CPU time of a command and of all that it waited for, in ms.
+// runc runs a runc command and returns its CPU time in ms, including the children that it waited for.
 func (b *bundle) runc(ctx context.Context, args ...string) (float64, error) {
 	cmd := exec.CommandContext(ctx, "runc", append([]string{"--root", filepath.Join(b.dir, "state")}, args...)...)
 	cmd.Dir = b.dir

@@ -13,14 +13,14 @@ import (
 	"muster/telemetry/replay"
 )
 
-// sampleTraces are what the repository carries along.
+// sampleTraces is the directory of the traces included in the repository.
 const sampleTraces = "telemetry/replay/testdata"
 
-// placements of the tasks on machines that are replayed.
+// placements is the number of different task-to-machine placements to replay.
 const placements = 5
 
-// savings replays the traces in the directory that TRACES names. It measures what
-// the learned estimator frees of what is allocated, pooled over the traces.
+// savings replays the traces in the directory $TRACES. It measures the share of allocated resources that the learned
+// estimator frees, pooled over all traces.
 func savings(ctx context.Context, _ *machine) (outcome, error) {
 	dir := os.Getenv("TRACES")
 	which := dir

@@ -9,7 +9,7 @@ import (
 	"muster/deploy/bench/sim"
 )
 
-// failover measures a new leader to which 40,000 agents come back.
+// failover measures how long 40,000 agents take to re-register with a new leader.
 func failover() (taken, error) {
 	w := sim.Failover{Agents: 40_000, Tasks: 10, Frameworks: 100}
 	took, err := w.Run()
@@ -17,7 +17,7 @@ func failover() (taken, error) {
 		return taken{}, err
 	}
 	out := taken{Samples: []float64{took.Seconds()}}
-	if out.Peak, err = peakMemory(); err != nil { // of the workload as it is defined
+	if out.Peak, err = peakMemory(); err != nil { // read now to exclude the extra run below
 		return taken{}, err
 	}
 	w.Ended = 100
@@ -28,7 +28,7 @@ func failover() (taken, error) {
 	return out, nil
 }
 
-// admission measures 10,000 new agents, in agents a second.
+// admission measures the registration of 10,000 new agents, in agents per second.
 func admission() (taken, error) {
 	dir, err := os.MkdirTemp("", "muster-bench-")
 	if err != nil {
@@ -46,9 +46,8 @@ func admission() (taken, error) {
 	return taken{Samples: []float64{agents / took.Seconds()}, Peak: peak}, err
 }
 
-// state measures reads of the whole state of 40,000 agents with 10 tasks each: the
-// slowest of all is what the row tells of, the first of its kind, which encodes
-// everything. They are so far apart that none waits for the node to have rested.
+// state measures reads of the full state of 40,000 agents with 10 tasks each. The row reports the slowest read, which
+// is the first in its format and encodes everything. Reads are spaced out so that the node does not throttle them.
 func state() (taken, error) {
 	s, err := sim.State{Failover: sim.Failover{Agents: 40_000, Tasks: 10, Frameworks: 100}, Every: time.Second}.Start()
 	if err != nil {
@@ -79,8 +78,8 @@ func state() (taken, error) {
 	return out, err
 }
 
-// interference compares the 99th percentiles of how long what is declined takes to be
-// offered again: alone, and while somebody reads the state of 10,000 agents in a loop.
+// interference compares the p99 time to reoffer declined resources with and without a client that reads the state of
+// 10,000 agents in a loop.
 func interference() (taken, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), rowPatience)
 	defer cancel()
@@ -88,8 +87,8 @@ func interference() (taken, error) {
 	if err != nil {
 		return taken{}, err
 	}
-	// Of each turn, and then their median: a cycle of the garbage collector moves the whole of
-	// the one or two that it falls into, with readers or without.
+	// Take the median of the per-turn quantiles, because a garbage collection skews the one or two turns that it
+	// overlaps, with or without readers.
 	usual := func(turns [][]time.Duration, q float64) float64 {
 		var each []float64
 		for _, turn := range turns {

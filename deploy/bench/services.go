@@ -13,8 +13,8 @@ import (
 	"muster/deploy/e2e/cluster"
 )
 
-// deploy1000 is from a file with a service to all of its instances being healthy, by the command that says
-// so. Their health checks connect to this program: what 1,000 servers would take is not of interest.
+// deploy1000 measures `muster service run` until all instances are healthy. The health checks connect to this process,
+// to exclude the cost of 1,000 real servers.
 func deploy1000(ctx context.Context, m *machine) (o outcome, err error) {
 	const count = 1000
 	err = withGreeter(ctx, m, func(d *cluster.Daemon, health net.Addr) error {
@@ -41,7 +41,7 @@ func deploy1000(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, err
 }
 
-// withGreeter has a cluster of one node, and an address at which health checks are answered.
+// withGreeter calls do with a single-node cluster and an address that answers TCP health checks.
 func withGreeter(ctx context.Context, m *machine, do func(d *cluster.Daemon, health net.Addr) error) error {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -52,18 +52,18 @@ func withGreeter(ctx context.Context, m *machine, do func(d *cluster.Daemon, hea
 	return withCluster(ctx, m, 1, func(c *cluster.Cluster) error { return do(c.Daemons[0], l.Addr()) })
 }
 
-// greet takes connections, and ends them.
+// greet accepts connections and closes them.
 func greet(l net.Listener) {
 	for {
 		c, err := l.Accept()
 		if err != nil {
 			return
 		}
-		_ = c.Close() // who has connected knows enough
+		_ = c.Close() // a successful connection passes the check
 	}
 }
 
-// runService writes the file of a service and has it deployed.
+// runService writes a service definition, deploys it and returns how long that took.
 func runService(ctx context.Context, d *cluster.Daemon, id string, instances int, health net.Addr) (time.Duration, error) {
 	_, port, err := net.SplitHostPort(health.String())
 	if err != nil {
@@ -84,8 +84,8 @@ healthChecks: [{protocol: MESOS_TCP, port: %s, delaySeconds: 0, intervalSeconds:
 	return timed(ctx, d.Muster, "service", "run", file, "--api", d.API())
 }
 
-// replaceInstance kills the process of an instance, and waits until another one is healthy in its place.
-// Each time it is that of another service: what fails again soon is delayed by more.
+// replaceInstance kills an instance's process and waits until its replacement is healthy. Each run uses a different
+// service, to avoid the backoff for repeated failures.
 func replaceInstance(ctx context.Context, m *machine) (o outcome, err error) {
 	const services = 7
 	err = withGreeter(ctx, m, func(d *cluster.Daemon, health net.Addr) error {
@@ -105,7 +105,7 @@ func replaceInstance(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, err
 }
 
-// instances of a service that are healthy, by their tasks' IDs.
+// instances returns the task IDs of a service's healthy instances.
 func instances(ctx context.Context, d *cluster.Daemon, id string) (healthy []string, err error) {
 	var answer struct {
 		Tasks []struct {

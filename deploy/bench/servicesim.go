@@ -19,15 +19,15 @@ func serviceRows() []row {
 	}
 }
 
-// sizes are what a leader takes for many services, in ms and MB.
+// sizes holds a leader's costs for many services, in ms and MB.
 type sizes struct {
-	deploy, deployCPU float64 // from the first call to all instances being healthy
-	again             float64 // from a new leader's beginning to its knowing all of them
-	rest              float64 // CPU a second
-	kept              float64 // more than without services, after a rest and a garbage collection
+	deploy, deployCPU float64 // from the first call until all instances are healthy
+	again             float64 // from a new leader's start until it knows all instances
+	rest              float64 // CPU time per idle second
+	kept              float64 // heap growth due to the services, after an idle period and a garbage collection
 }
 
-// servicesAtSize has a leader run services of ten instances each, on as many simulated agents.
+// servicesAtSize runs the given number of services, with ten instances each, on the same number of simulated agents.
 func servicesAtSize(services int) (out taken, err error) {
 	dir, err := os.MkdirTemp("", "muster-bench-services-")
 	if err != nil {
@@ -62,7 +62,7 @@ func servicesAtSize(services int) (out taken, err error) {
 	return out, err
 }
 
-// costs are the time and the CPU time that something takes, in ms.
+// costs returns the wall time and the CPU time of do, in ms.
 func costs(do func() error) (took, cpu float64, err error) {
 	before, err := ownCPU()
 	if err != nil {
@@ -77,7 +77,7 @@ func costs(do func() error) (took, cpu float64, err error) {
 	return took, ms(after - before), err
 }
 
-// keptMemory is what is in use after a garbage collection, in MB.
+// keptMemory returns the heap in use after a garbage collection, in MB.
 func keptMemory() float64 {
 	debug.FreeOSMemory()
 	var m runtime.MemStats

@@ -11,8 +11,8 @@ import (
 	"muster/deploy/e2e/cluster"
 )
 
-// stand1000 has 1,000 tasks stand on one node, and measures what its daemon uses meanwhile. The notes
-// tell what else they cost, from their start over a kill of the daemon to their end.
+// stand1000 runs 1,000 idle tasks on one node and measures the daemon's CPU usage. The notes report the other costs:
+// starting the tasks, restarting the daemon and stopping the tasks.
 func stand1000(ctx context.Context, m *machine) (o outcome, err error) {
 	const count = 1000
 	err = onFollower(ctx, m, func(c *cluster.Cluster, d *cluster.Daemon, f *framework) error {
@@ -47,7 +47,7 @@ func (o *outcome) note(format string, args ...any) {
 	o.notes = append(o.notes, fmt.Sprintf(format, args...))
 }
 
-// standing measures tasks that do nothing, of a daemon that had so many MB before them.
+// standing measures the cost of idle tasks. before is the daemon's memory in MB before they started.
 func (o *outcome) standing(ctx context.Context, m *machine, d *cluster.Daemon, count int, before float64) error {
 	pids, err := running(ctx, d, count)
 	if err != nil {
@@ -75,7 +75,7 @@ func (o *outcome) standing(ctx context.Context, m *machine, d *cluster.Daemon, c
 	return nil
 }
 
-// falling kills the tasks, and waits until nothing of them is left.
+// falling kills the tasks and waits until they are cleaned up.
 func (o *outcome) falling(ctx context.Context, d *cluster.Daemon, f *framework, ids []string) error {
 	traces, err := tracesOf(d)
 	if err != nil {
@@ -95,7 +95,7 @@ func rss(d *cluster.Daemon) (float64, error) {
 	return statusMB(fmt.Sprintf("/proc/%d/status", d.PID()), "VmRSS")
 }
 
-// share samples what a daemon uses of a core, in percent.
+// share samples a daemon's CPU usage in percent of a core.
 func share(ctx context.Context, d *cluster.Daemon) (samples []float64, err error) {
 	const settle, window, windows = 10 * time.Second, 5 * time.Second, 4
 	if err := cluster.Pause(ctx, settle); err != nil {
@@ -119,7 +119,7 @@ func share(ctx context.Context, d *cluster.Daemon) (samples []float64, err error
 	return samples, nil
 }
 
-// besideAll is the median of what is private to the processes beside each task, in MB.
+// besideAll returns the median private memory of a task's helper processes, in MB.
 func besideAll(d *cluster.Daemon, pids map[string]int) (float64, error) {
 	var all []float64
 	for _, pid := range pids {
@@ -136,7 +136,7 @@ func besideAll(d *cluster.Daemon, pids map[string]int) (float64, error) {
 	return median(all), nil
 }
 
-// tracesOf are the directories and cgroups of the containers that a node has.
+// tracesOf returns the directories and cgroups of a node's containers.
 func tracesOf(d *cluster.Daemon) (paths []string, err error) {
 	containers, err := filepath.Glob(filepath.Join(d.Dir, "containers", "[^.]*"))
 	if err != nil {

@@ -13,21 +13,20 @@ import (
 	"muster/offers/mesos"
 )
 
-// leaderKilled kills the leader under a framework that is subscribed at another
-// peer and holds all offers, until the first offer of the next leader is there.
-// Then the killed one comes back, for the next run.
+// leaderKilled measures the time from killing the leader to the next leader's first offer. The framework is subscribed
+// at another node and holds all offers. The killed node is restarted for the next run.
 func leaderKilled(nodes, voters int) func(ctx context.Context, m *machine) (outcome, error) {
 	return func(ctx context.Context, m *machine) (outcome, error) { return killLeaders(ctx, m, nodes, voters) }
 }
 
-// crowd is how many daemons one machine carries as if each had it for itself.
+// crowd is the number of daemons that one machine can run without significant contention.
 const crowd = 25
 
 func killLeaders(ctx context.Context, m *machine, nodes, voters int) (o outcome, err error) {
 	const runs = 5
 	cfg := cluster.Config{Nodes: nodes, Resources: plenty, Voters: voters}
 	if nodes > crowd {
-		cfg.Env = []string{"GOMAXPROCS=1"} // else the threads of all look for work on the same few cores
+		cfg.Env = []string{"GOMAXPROCS=1"} // otherwise the threads of all daemons spin on the same few cores
 	}
 	err = withClusterOf(ctx, m, cfg, func(c *cluster.Cluster) (err error) {
 		o.samples, err = killLeader(ctx, c, runs)
@@ -37,7 +36,7 @@ func killLeaders(ctx context.Context, m *machine, nodes, voters int) (o outcome,
 	return o, err
 }
 
-// killLeader kills so many leaders of a cluster, and says how many seconds it took each time until the next one offered.
+// killLeader kills the leader runs times and returns the seconds until each successor's first offer.
 func killLeader(ctx context.Context, c *cluster.Cluster, runs int) (seconds []float64, err error) {
 	for range runs {
 		leader, err := c.Settled(ctx)
@@ -63,14 +62,14 @@ func killLeader(ctx context.Context, c *cluster.Cluster, runs int) (seconds []fl
 	return seconds, nil
 }
 
-// nextOffer kills the leader and waits for an offer that is not its.
+// nextOffer kills the leader and waits for an offer from its successor.
 func (f *framework) nextOffer(ctx context.Context, leader *cluster.Daemon, agents int) (time.Duration, error) {
 	err := f.await(ctx, "the offers of all agents", func() bool { return len(f.offers) == agents })
 	if err != nil {
 		return 0, err
 	}
 	f.mu.Lock()
-	var dead string // an offer's ID begins with its leader's
+	var dead string // ID of the old leader, which prefixes its offer IDs
 	for id := range f.offers {
 		dead = id[:strings.LastIndex(id, "-")]
 	}
@@ -90,8 +89,8 @@ func (f *framework) nextOffer(ctx context.Context, leader *cluster.Daemon, agent
 	return at.Sub(begin), err
 }
 
-// rollingRestart stops one node after the other as a service manager does, each under a
-// framework that then goes to another node: from the signal to its first offer there.
+// rollingRestart gracefully stops each node in turn while a framework is connected to it. It measures the time from the
+// signal to the framework's first offer at another node.
 func rollingRestart(ctx context.Context, m *machine) (o outcome, err error) {
 	err = withCluster(ctx, m, 3, func(c *cluster.Cluster) error {
 		for i, d := range c.Daemons {
@@ -134,9 +133,8 @@ func moves(ctx context.Context, from, to *cluster.Daemon) (took time.Duration, e
 	return took, errors.Join(err, from.Stop())
 }
 
-// voterLost kills a voter that does not lead, where a fourth node may take its
-// place, until three others vote. Every run has a cluster of its own: who was
-// lost may not vote again at once.
+// voterLost kills a follower in a four-node cluster and measures the time until there are three live voters again. Each
+// run uses a new cluster, because a lost voter cannot be promoted again immediately.
 func voterLost(ctx context.Context, m *machine) (o outcome, err error) {
 	const runs = 3
 	for range runs {
@@ -176,8 +174,8 @@ func loseVoter(ctx context.Context, c *cluster.Cluster, leader *cluster.Daemon) 
 	return time.Since(begin), err
 }
 
-// daemonKilled kills a daemon under 100 tasks and starts it again at once, until
-// it watches and measures all of them again: the same processes.
+// daemonKilled kills and restarts a daemon with 100 tasks, and measures the time until it monitors the same processes
+// again.
 func daemonKilled(ctx context.Context, m *machine) (o outcome, err error) {
 	const count, runs = 100, 5
 	err = onFollower(ctx, m, func(c *cluster.Cluster, victim *cluster.Daemon, f *framework) error {
@@ -201,7 +199,7 @@ func daemonKilled(ctx context.Context, m *machine) (o outcome, err error) {
 	return o, err
 }
 
-// onFollower runs do with a daemon that may be killed: another one leads and serves the framework.
+// onFollower calls do with a daemon that is safe to kill, because another one leads and serves the framework.
 func onFollower(ctx context.Context, m *machine, do func(*cluster.Cluster, *cluster.Daemon, *framework) error) error {
 	return withCluster(ctx, m, 2, func(c *cluster.Cluster) error {
 		leader, err := c.Settled(ctx)
@@ -216,14 +214,14 @@ func onFollower(ctx context.Context, m *machine, do func(*cluster.Cluster, *clus
 	})
 }
 
-// stand has so many tasks run on d until they are killed, and says how long it took to start them.
+// stand launches count long-running tasks on d and returns their IDs and the time needed to start them.
 func (f *framework) stand(ctx context.Context, d *cluster.Daemon, count int) ([]string, time.Duration, error) {
 	ids, begin, err := f.launch(ctx, tasks{prefix: "stay", n: count, host: d.IP, argv: []string{"/bin/sleep", "100000"}})
 	if err != nil {
 		return nil, 0, err
 	}
 	var last time.Time
-	for some := range slices.Chunk(ids, 100) { // they begin in turns, and each of these may take its time
+	for some := range slices.Chunk(ids, 100) { // tasks start in batches, so each chunk gets its own timeout
 		at, err := f.reach(ctx, mesos.TaskState_TASK_RUNNING, some...)
 		if err != nil {
 			return nil, 0, err
@@ -235,7 +233,7 @@ func (f *framework) stand(ctx context.Context, d *cluster.Daemon, count int) ([]
 	return ids, last.Sub(begin), nil
 }
 
-// still makes sure that all tasks run after a daemon has come back.
+// still verifies that all tasks are running after a daemon restart.
 func (f *framework) still(ctx context.Context, c *cluster.Cluster, ids []string) error {
 	if _, err := c.Settled(ctx); err != nil {
 		return err
@@ -243,7 +241,7 @@ func (f *framework) still(ctx context.Context, c *cluster.Cluster, ids []string)
 	return f.reconcile(ctx, mesos.TaskState_TASK_RUNNING, ids...)
 }
 
-// restart returns how long a killed daemon takes to be back with all its tasks.
+// restart kills and restarts a daemon, and returns the time until it has recovered all its tasks.
 func restart(ctx context.Context, d *cluster.Daemon, count int) (time.Duration, error) {
 	before, err := running(ctx, d, count)
 	if err != nil {

@@ -118,7 +118,7 @@ func measurePhases(w sim.Services, phases func(*sim.ServicesRun) []phase) (out t
 	}
 	defer r.Close()
 	for _, p := range phases(r) {
-		runtime.GC() // the garbage of the previous phase
+		runtime.GC() // collect the previous phase's garbage
 		_, cpu, err := costs(p.run)
 		if err != nil {
 			return out, fmt.Errorf("%s: %w", p.name, err)

@@ -11,15 +11,14 @@ import (
 )
 
 const (
-	trafficRest = 8 * time.Second  // after the cluster is up
-	trafficFor  = 40 * time.Second // a node's record is told every 30 to 36 s
+	trafficRest = 8 * time.Second  // wait after startup before measuring
+	trafficFor  = 40 * time.Second // a node's record is published every 30 to 36 s
 )
 
-// trafficSizes are the clusters whose nodes' traffic is compared, the smallest first.
+// trafficSizes lists the cluster sizes to compare, smallest first.
 var trafficSizes = []int{3, 9, 25}
 
-// trafficGrowth compares what a node of the largest cluster sends while nothing is to be
-// done with one of the smallest, in bytes.
+// trafficGrowth compares the bytes that an idle node sends in the largest and the smallest cluster.
 func trafficGrowth(ctx context.Context, m *machine) (outcome, error) {
 	var all outcome
 	var first float64
@@ -40,7 +39,7 @@ func trafficGrowth(ctx context.Context, m *machine) (outcome, error) {
 
 const bytesSent, messagesSent = "bytes_sent", "messages_sent"
 
-// nodeTraffic is what a node sends in a minute, on average, by protocol and unit: mesh/gossip/bytes_sent.
+// nodeTraffic is a node's mean traffic per minute, keyed by metric name, such as mesh/gossip/bytes_sent.
 type nodeTraffic map[string]float64
 
 func (t nodeTraffic) sum(unit string) (sum float64) {
@@ -52,7 +51,7 @@ func (t nodeTraffic) sum(unit string) (sum float64) {
 	return sum
 }
 
-// note tells all, and the protocols that make up most of it.
+// note summarizes the total traffic and the protocols that account for most of it.
 func (t nodeTraffic) note(nodes int) string {
 	text := fmt.Sprintf("%d nodes: each sends %s kB and %s messages a minute", nodes, number(t.sum(bytesSent)/1e3), number(t.sum(messagesSent)))
 	var names []string
@@ -68,7 +67,7 @@ func (t nodeTraffic) note(nodes int) string {
 	return text
 }
 
-// idleTraffic measures the daemons of a cluster of n that has nothing to do.
+// idleTraffic measures the traffic of an idle cluster of n nodes.
 func idleTraffic(ctx context.Context, m *machine, n int) (t nodeTraffic, err error) {
 	err = withCluster(ctx, m, n, func(c *cluster.Cluster) error {
 		if err := cluster.Pause(ctx, trafficRest); err != nil {

@@ -1,5 +1,5 @@
-// Racetest runs `go test -race`. The race detector itself crashes now and then, in packages whose
-// tests pass thousands of times: such a package, and no other, is tested once more, and that is said.
+// Racetest runs `go test -race`. The race detector itself occasionally crashes in packages whose tests otherwise pass
+// thousands of times. Racetest reruns only those packages, once, and reports that it did.
 //
 //	go run ./deploy/racetest [-flag=value …] PACKAGE…
 package main

@@ -37,7 +37,7 @@ func split(args []string) (flags, packages []string) {
 	return args, nil
 }
 
-// test returns the packages in which the race detector crashed. The error tells of all others that failed.
+// test returns the packages in which the race detector crashed. The error reports all other failures.
 func test(flags, packages []string) (crashed []string, err error) {
 	c := exec.Command("go", append(append([]string{"test", "-race"}, flags...), packages...)...)
 	c.Stderr = os.Stderr
@@ -60,14 +60,16 @@ func test(flags, packages []string) (crashed []string, err error) {
 }
 
 var (
-	// A package's output comes in one piece, and such a line ends it.
+	// verdict matches the line that ends a package's output, which go test prints in one block.
 	verdict = regexp.MustCompile(`^(ok|FAIL|\?|---) *\t(\S+)`)
-	// What it says itself, or the runtime of a signal outside of Go's code: a nil pointer in a test is a panic.
+	// detector matches ThreadSanitizer's own errors and signals outside Go code. A nil dereference in a test is a panic
+	// and does not match.
 	detector  = regexp.MustCompile(`ThreadSanitizer: (CHECK failed|failed to)|^SIGSEGV: segmentation violation`)
 	testFault = regexp.MustCompile(`^\s*--- FAIL|^panic: |WARNING: DATA RACE|\[build failed\]`)
 )
 
-// judge reads what go test prints: the packages that only the race detector kept from passing, and how many others failed.
+// judge parses the output of go test. It returns the packages that failed only because the race detector crashed, and
+// the number of other failed packages.
 func judge(output io.Reader) (crashed []string, failed int, err error) {
 	lines := bufio.NewReader(output)
 	crash, fault := false, false

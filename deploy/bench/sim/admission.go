@@ -23,17 +23,17 @@ import (
 	"muster/offers/resource"
 )
 
-// Admission is new agents that register with a leader whose quorum is real: voters
-// with logs on disk, which speak to each other over TCP on this machine. An agent is
-// admitted when it is answered, and so when a majority has it on disk.
+// Admission is a workload in which new agents register with a leader that has a real Raft quorum. The voters keep their
+// logs on disk and communicate over local TCP. An agent counts as admitted when it gets its response, which requires a
+// majority to have stored it.
 type Admission struct {
 	Agents int
 	Voters int    // [3]
-	Under  int    // agents on their way at once [4096]
-	Dir    string // for the voters' logs
+	Under  int    // concurrent registrations [4096]
+	Dir    string // directory for the voters' logs
 }
 
-// Run returns how long all agents take.
+// Run returns the time needed to admit all agents.
 func (w Admission) Run(ctx context.Context) (time.Duration, error) {
 	if w.Voters == 0 {
 		w.Voters = 3
@@ -85,7 +85,7 @@ func (w Admission) admit(ctx context.Context, leader *master.Master) (time.Durat
 	return time.Since(begin), nil
 }
 
-// slot waits for an agent to be answered, or for the reason why it is not.
+// slot waits for one registration to complete and returns its error.
 func slot(ctx context.Context, slots chan error) error {
 	select {
 	case err := <-slots:
@@ -95,7 +95,7 @@ func slot(ctx context.Context, slots chan error) error {
 	}
 }
 
-// newcomer is the far end of a new agent's link.
+// newcomer is the agent's end of a new link.
 type newcomer struct {
 	once  sync.Once
 	slots chan error
@@ -114,7 +114,7 @@ func (n *newcomer) Close(cause error) {
 
 var _ link.Sender[*protocol.MasterToAgent] = (*newcomer)(nil)
 
-// quorum is voters in this process, each with a master that may lead.
+// quorum is a set of in-process voters, each with its own master.
 type quorum struct {
 	addresses sync.Map
 	running   sync.WaitGroup
@@ -122,7 +122,7 @@ type quorum struct {
 	mu        sync.Mutex
 }
 
-// start returns the master of the voter that leads, once all vote.
+// start starts n voters and returns the leader's master once all of them can vote.
 func (q *quorum) start(ctx context.Context, n int, dir string) (*master.Master, error) {
 	var nodes []elect.Node
 	for i := range n {
@@ -168,7 +168,7 @@ func (q *quorum) start(ctx context.Context, n int, dir string) (*master.Master, 
 		}
 		select {
 		case <-first.Changed():
-		case <-time.After(20 * time.Millisecond): // the master says nothing when it begins
+		case <-time.After(20 * time.Millisecond): // poll, because the master does not signal when it starts
 		case <-ctx.Done():
 			q.mu.Lock()
 			defer q.mu.Unlock()
@@ -177,7 +177,7 @@ func (q *quorum) start(ctx context.Context, n int, dir string) (*master.Master, 
 	}
 }
 
-// named is a connection of which is known who has opened it.
+// named is a connection that knows its dialer's name.
 type named struct {
 	net.Conn
 	by string
@@ -185,7 +185,7 @@ type named struct {
 
 func (c named) RemoteAddr() net.Addr { return &net.UnixAddr{Name: c.by} }
 
-// introduced accepts connections that begin with their dialler's name, after its length.
+// introduced accepts connections that start with the dialer's length-prefixed name.
 type introduced struct{ net.Listener }
 
 func (l introduced) Accept() (net.Conn, error) {
@@ -204,7 +204,7 @@ func (l introduced) Accept() (net.Conn, error) {
 	return named{c, string(name)}, nil
 }
 
-// transport is TCP on this machine.
+// transport returns a transport over loopback TCP.
 func (q *quorum) transport(node string) (consensus.Transport, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

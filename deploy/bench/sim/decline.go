@@ -10,23 +10,21 @@ import (
 	"muster/offers/resource"
 )
 
-// Decline is the workload in which every framework declines every offer for as
-// long as it may: all agents are offered again and again, each time to a
-// framework that has not refused them yet.
+// Decline is a workload in which every framework declines every offer with the longest possible filter. Each round
+// offers every agent to a framework that has not declined it yet.
 //
-// Each agent has cpus:24, mem:4096, disk:4096 and ports:[31000-32000], of which
-// a framework in role * uses two thirds of the cpus and half of the memory, in
-// 16 port ranges.
+// Each agent has cpus:24, mem:4096, disk:4096 and ports:[31000-32000]. A framework in role * uses two thirds of the
+// CPUs, half of the memory and 16 port ranges.
 // Mesos: src/tests/hierarchical_allocator_tests.cpp, DeclineOffers.
 type Decline struct {
 	Agents, Frameworks int
-	Rounds             int // [3]; less than Frameworks
+	Rounds             int // must be less than Frameworks [3]
 }
 
-// DeclineReport is what a run took, by the wall clock.
+// DeclineReport holds the wall-clock times of a run.
 type DeclineReport struct {
 	AddFrameworks time.Duration
-	AddAgents     time.Duration // with the offers of all that is free
+	AddAgents     time.Duration // includes offering all free resources
 	Rounds        []DeclineRound
 }
 
@@ -35,10 +33,10 @@ type DeclineRound struct {
 	Declines time.Duration
 	Cycle    time.Duration
 	Offers   int
-	Filtered int // declines so far
+	Filtered int // cumulative number of declines
 }
 
-// DeclineRun is the workload at one point. Step it with Decline and Cycle.
+// DeclineRun is a running Decline workload. Advance it with Decline and Cycle.
 type DeclineRun struct {
 	workload  Decline
 	allocator *allocator.Allocator
@@ -70,10 +68,10 @@ func (w Decline) Run() (DeclineReport, error) {
 	return r.report, nil
 }
 
-// Start adds the frameworks and the agents; all that is free is then offered.
+// Start adds the frameworks and agents, and offers all free resources.
 func (w Decline) Start() (*DeclineRun, error) { return w.start("cpus:16;mem:2014;disk:1024") }
 
-// start takes what is used of each agent, besides ports.
+// start is like Start with the given scalar resources in use on each agent.
 func (w Decline) start(scalars string) (*DeclineRun, error) {
 	total, err := resource.Parse("cpus:24;mem:4096;disk:4096;ports:[31000-32000]")
 	if err != nil {
@@ -113,7 +111,7 @@ func (r *DeclineRun) addAgents(total, used resource.Set) {
 
 func framework(i int) string { return fmt.Sprintf("framework%d", i+1) }
 
-// Decline refuses every outstanding offer for the longest time there is.
+// Decline declines every outstanding offer with the longest possible filter.
 func (r *DeclineRun) Decline() time.Duration {
 	return elapsed(func() {
 		for i := range r.offers {
@@ -134,8 +132,7 @@ func (r *DeclineRun) Cycle() (time.Duration, error) {
 	return d, r.check()
 }
 
-// DeclineAtOnce refuses every outstanding offer, and each time has what was
-// refused offered to the next at once, as a master does.
+// DeclineAtOnce declines every outstanding offer and allocates after each decline, as the master does.
 func (r *DeclineRun) DeclineAtOnce() (time.Duration, error) {
 	next := make([]allocator.Offer, 0, len(r.offers))
 	d := elapsed(func() {
@@ -148,7 +145,7 @@ func (r *DeclineRun) DeclineAtOnce() (time.Duration, error) {
 	return d, r.check()
 }
 
-// check holds that every agent is offered.
+// check verifies that every agent is offered.
 func (r *DeclineRun) check() error {
 	if len(r.offers) != r.workload.Agents {
 		return fmt.Errorf("%d offers for %d agents", len(r.offers), r.workload.Agents)
@@ -162,8 +159,7 @@ func elapsed(do func()) time.Duration {
 	return time.Since(start)
 }
 
-// FreeOne gives back what is offered of one agent and allocates; it returns how
-// long the resources took to be offered again.
+// FreeOne recovers one agent's offered resources and allocates. It returns the time until they are offered again.
 func (r *DeclineRun) FreeOne(i int) (time.Duration, error) {
 	o := &r.offers[i%len(r.offers)]
 	var next []allocator.Offer

@@ -33,8 +33,8 @@ func TestDeclineReportsEveryRound(t *testing.T) {
 	}
 }
 
-// BenchmarkDecline measures the cycle; the declines before it are reported
-// beside it. A run has three rounds, as the workload has.
+// BenchmarkDecline measures the allocation cycle and reports the preceding declines as an extra metric. A run has three
+// rounds, like the workload.
 func BenchmarkDecline(b *testing.B) {
 	for _, w := range points {
 		b.Run(w.name(), func(b *testing.B) {
@@ -52,8 +52,7 @@ func BenchmarkDecline(b *testing.B) {
 	}
 }
 
-// BenchmarkDeclineAtOnce measures a whole round in which every decline is
-// followed by the next offer at once.
+// BenchmarkDeclineAtOnce measures a full round in which each decline is immediately followed by the next offer.
 func BenchmarkDeclineAtOnce(b *testing.B) {
 	for _, w := range points {
 		b.Run(w.name(), func(b *testing.B) {
@@ -66,15 +65,15 @@ func BenchmarkDeclineAtOnce(b *testing.B) {
 	}
 }
 
-// BenchmarkFreedToOffer measures what is freed until it is offered again, in a
-// cluster where all is taken and three frameworks have refused each agent.
+// BenchmarkFreedToOffer measures the time from freeing resources to offering them, in a fully allocated cluster where
+// three frameworks have declined each agent.
 func BenchmarkFreedToOffer(b *testing.B) { benchmarkEvents(b, (*DeclineRun).FreeOne) }
 
-// BenchmarkNewAgentToOffer measures an agent that joins until it is offered.
+// BenchmarkNewAgentToOffer measures the time from adding an agent to offering it.
 func BenchmarkNewAgentToOffer(b *testing.B) { benchmarkEvents(b, (*DeclineRun).AddOne) }
 
-// BenchmarkAllRefused measures a batch, and an event on one agent, in a cluster
-// where something is free on every agent and every framework has refused it.
+// BenchmarkAllRefused measures a batch allocation and a single-agent event in a cluster where every agent has free
+// resources that every framework has declined.
 func BenchmarkAllRefused(b *testing.B) {
 	r := start(b, Decline{Agents: 2000, Frameworks: 500})
 	for len(r.offers) > 0 {

@@ -1,4 +1,3 @@
-// Package sim puts parts of muster under loads of the size of a data centre,
-// without machines: workloads as libraries, for benchmarks and for finding out
-// where time goes. It decides nothing and runs nothing.
+// Package sim provides simulated data-centre-scale workloads for parts of muster, for use in benchmarks and profiling.
+// It needs no machines, makes no scheduling decisions of its own and runs no real tasks.
 package sim

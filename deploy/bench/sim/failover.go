@@ -14,19 +14,19 @@ import (
 	"muster/offers/resource"
 )
 
-// Failover is a new leader to which every agent comes back with its tasks, whose
-// frameworks the registry knows.
+// Failover is a workload in which every agent re-registers with a new leader and reports its tasks. The frameworks are
+// already in the replicated state.
 type Failover struct {
 	Agents, Tasks, Frameworks int
-	Ended                     int // tasks of each agent that ended lately: it names them, and tells of as many as it is asked for
+	Ended                     int // recently finished tasks per agent; the agent lists them and sends details of as many as the leader requests
 }
 
-// failoverBatch is how many agents come between two looks at the time, as many as
-// the deciding goroutine takes in a row.
+// failoverBatch is the number of agents that register between two clock readings. It equals the batch size of the
+// master's event loop.
 const failoverBatch = 64
 
-// Run returns how long all agents take until the core has them. What they send is
-// made in between and not counted, as if it came out of the network.
+// Run returns the time that the core needs to register all agents. Building their messages is not counted, as if they
+// came from the network.
 func (w Failover) Run() (time.Duration, error) {
 	master.MakeRoom(w.Agents) // as a leader does
 	r, err := w.start(nil)
@@ -60,16 +60,16 @@ func (w Failover) Run() (time.Duration, error) {
 	return took, nil
 }
 
-// failoverRun is the new leader's core, which keeps its own time.
+// failoverRun is the new leader's core with a simulated clock.
 type failoverRun struct {
 	workload          Failover
 	core              *offers.Master
-	facts             *registry.State // as the registry had them
+	facts             *registry.State // initial replicated state
 	now               time.Time
 	total, each       []*mesos.Resource
-	events            func(*protocol.ViewEvent) // are told to the view; may be nil
+	events            func(*protocol.ViewEvent) // receives view events; may be nil
 	registered, tasks int
-	wanted            int // ended tasks of each agent
+	wanted            int // number of finished tasks requested from each agent
 }
 
 func (w Failover) start(events func(*protocol.ViewEvent)) (*failoverRun, error) {
@@ -114,7 +114,7 @@ func (r *failoverRun) framework(i int) *mesos.FrameworkInfo {
 	return &mesos.FrameworkInfo{Id: &mesos.FrameworkID{Value: name}, User: proto.String("u"), Name: name, FailoverTimeout: proto.Float64(1e6)}
 }
 
-// registration is what agent i says of itself.
+// registration returns the Register message of agent i.
 func (r *failoverRun) registration(i int) *protocol.AgentToMaster {
 	reg := &protocol.Register{Agent: r.agent(i), HttpAddress: proto.String("10.0.0.1:5051")}
 	framework := func(j int) *mesos.FrameworkID {
@@ -134,7 +134,7 @@ func (r *failoverRun) registration(i int) *protocol.AgentToMaster {
 	return &protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: reg}}
 }
 
-// history is what agent i tells of tasks that have ended.
+// history returns agent i's report of its finished tasks.
 func (r *failoverRun) history(i int) *protocol.AgentToMaster {
 	h := &protocol.History{}
 	for j := range min(r.workload.Ended, r.wanted) {
@@ -149,7 +149,7 @@ func (r *failoverRun) history(i int) *protocol.AgentToMaster {
 	return &protocol.AgentToMaster{Message: &protocol.AgentToMaster_History{History: h}}
 }
 
-// back lets an agent connect and register.
+// back connects and registers an agent.
 func (r *failoverRun) back(l offers.Link, m *protocol.AgentToMaster) {
 	r.step(offers.AgentConnected{Link: l})
 	r.step(offers.FromAgent{Link: l, Message: m})

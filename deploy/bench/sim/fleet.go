@@ -17,20 +17,20 @@ import (
 	"muster/offers/resource"
 )
 
-// fleet is agents whose tasks run and are healthy as soon as they are told to. They share one goroutine,
-// for a leader's own must not wait for them.
+// fleet is a set of simulated agents whose tasks become running and healthy immediately. The agents share one goroutine
+// of their own, so that they never block the leader's.
 type fleet struct {
 	each       []*obedient
-	kept       atomic.Int64 // bytes of the tasks that they remember
-	registered atomic.Int64 // how many the present leader has taken
+	kept       atomic.Int64 // bytes used by the agents' task records
+	registered atomic.Int64 // number of agents registered with the current leader
 }
 
-// obedient is one of them.
+// obedient is one simulated agent.
 type obedient struct {
 	host  string
 	total []*mesos.Resource
-	id    *mesos.AgentID // once it is registered
-	tasks [][]byte       // encoded, by the order in which they came
+	id    *mesos.AgentID // set once it is registered
+	tasks [][]byte       // encoded tasks, in launch order
 	up    link.Receiver[*protocol.AgentToMaster]
 	inbox *inbox
 	fleet *fleet
@@ -41,7 +41,7 @@ type told struct {
 	m  *protocol.MasterToAgent
 }
 
-// inbox holds what the leader has told the agents.
+// inbox queues the leader's messages to the agents.
 type inbox struct {
 	mu    sync.Mutex
 	queue []told
@@ -56,7 +56,7 @@ func (b *inbox) take() []told {
 	return list
 }
 
-// hears is the far end of an agent's link.
+// hears is the agent's end of a link.
 type hears struct{ *obedient }
 
 func (h hears) Close(error) {}
@@ -72,7 +72,7 @@ func (h hears) Send(m *protocol.MasterToAgent) error {
 	return nil
 }
 
-// come has all agents register, with the tasks that they run.
+// come registers all agents and their running tasks with the leader.
 func (f *fleet) come(ctx context.Context, running *sync.WaitGroup, w Services, leader link.Port[*protocol.AgentToMaster, *protocol.MasterToAgent]) error {
 	if f.each == nil {
 		tasks := (w.Services*w.Instances+w.Agents-1)/w.Agents + w.SpareTasks
@@ -147,7 +147,7 @@ func (a *obedient) obey(m *protocol.MasterToAgent) {
 				a.tell(m.RunTask.GetFramework().GetId(), t.TaskId, jobSteps)
 				continue
 			}
-			encoded, _ := proto.Marshal(&mesos.Task{ // it was decoded
+			encoded, _ := proto.Marshal(&mesos.Task{ // cannot fail, because the fields were just decoded
 				Name: t.Name, TaskId: t.TaskId, FrameworkId: m.RunTask.GetFramework().GetId(), AgentId: a.id, Resources: t.Resources, Discovery: t.Discovery, Labels: t.Labels,
 				State: mesos.TaskState_TASK_RUNNING.Enum(), HealthCheck: t.HealthCheck,
 			})
@@ -174,5 +174,5 @@ func (a *obedient) tell(framework *mesos.FrameworkID, task *mesos.TaskID, step i
 	s.TaskId, s.AgentId, s.Source = task, a.id, mesos.TaskStatus_SOURCE_EXECUTOR.Enum()
 	s.Uuid, s.Timestamp = make([]byte, 16), proto.Float64(float64(time.Now().UnixMilli())/1e3)
 	s.Uuid[0] = byte(step)
-	_ = a.up.Receive(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Update{Update: &protocol.Update{FrameworkId: framework, Status: s, LatestState: s.State}}}) // it fails only when the leader has ended
+	_ = a.up.Receive(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Update{Update: &protocol.Update{FrameworkId: framework, Status: s, LatestState: s.State}}}) // fails only after the leader has stopped
 }

@@ -16,30 +16,29 @@ import (
 	"muster/offers/protocol"
 )
 
-// Growth is a cluster in which all that is free is offered, and single events in it:
-// what one costs should depend on what it touches, and not on how large the cluster is.
+// Growth is a workload that measures single events in a cluster whose free resources are all offered. An event's cost
+// should depend on the objects that it affects, not on the cluster size.
 type Growth struct {
 	Agents, Frameworks int
-	Tasks              int // of each agent [2]
-	Events             int // of each kind [50]; not more than there are agents or frameworks
+	Tasks              int // tasks per agent [2]
+	Events             int // events per kind, at most the number of agents or frameworks [50]
 }
 
-// GrowthReport is what a cluster of the size costs.
+// GrowthReport holds the costs at one cluster size.
 type GrowthReport struct {
 	Events []EventCost
-	Memory uint64 // bytes of the heap that are in use once the cluster stands
+	Memory uint64 // heap bytes in use after setup
 }
 
-// EventCost is the cost of one kind of event, with the Tick that makes what offers
-// follow from it.
+// EventCost is the cost of one kind of event, including the Tick that generates the resulting offers.
 type EventCost struct {
 	Name        string
 	Took        []time.Duration
-	Allocations float64 // of one event, on average
+	Allocations float64 // mean per event
 	Bytes       float64
 }
 
-// growthRun is the core with all agents and frameworks, and its one gateway.
+// growthRun is the core with all agents and frameworks, connected through one gateway.
 type growthRun struct {
 	*failoverRun
 	calls  uint64
@@ -93,7 +92,7 @@ func (w Growth) start() (*growthRun, error) {
 	}
 	r.do(offers.Tick{})
 	r.now = r.now.Add(time.Second)
-	r.do(offers.Tick{}) // the batch: none comes while events are measured
+	r.do(offers.Tick{}) // run the batch allocation now, so that none occurs during measurement
 	if len(r.offers) != w.Agents && r.failed == nil {
 		r.failed = fmt.Errorf("%d of %d agents are offered", len(r.offers), w.Agents)
 	}
@@ -104,7 +103,7 @@ func agentLink(i int) offers.Link { return offers.Link(i + 1) }
 
 func sessionName(i int) string { return fmt.Sprint("session", i) }
 
-// do takes inputs in, and what the registry answers to them.
+// do feeds inputs to the core and commits its proposals immediately.
 func (r *growthRun) do(inputs ...offers.Input) {
 	for ; len(inputs) > 0; inputs = inputs[1:] {
 		for _, e := range r.core.Step(r.now, inputs[0]) {
@@ -118,7 +117,7 @@ func (r *growthRun) do(inputs ...offers.Input) {
 	}
 }
 
-// hear keeps the offers that are outstanding.
+// hear records outstanding offers and failed calls.
 func (r *growthRun) hear(m *protocol.MasterToGateway) {
 	for _, o := range m.GetEvent().GetEvent().GetOffers().GetOffers() {
 		r.offers[o.GetAgentId().GetValue()] = &offered{o.GetId().GetValue(), o.GetFrameworkId().GetValue(), m.GetEvent().GetSessionId()}
@@ -128,8 +127,8 @@ func (r *growthRun) hear(m *protocol.MasterToGateway) {
 	}
 }
 
-// measure lets n events happen, a millisecond apart, that concern different agents
-// and frameworks. What they are made of is not counted.
+// measure applies n events, one millisecond apart, that affect different agents and frameworks. Building the events is
+// not counted.
 func (r *growthRun) measure(name string, n int, event func(i int) []offers.Input) EventCost {
 	cost := EventCost{Name: name, Took: make([]time.Duration, 0, n)}
 	n = min(n, r.workload.Agents, r.workload.Frameworks-1)
@@ -149,7 +148,7 @@ func (r *growthRun) measure(name string, n int, event func(i int) []offers.Input
 	return cost
 }
 
-// spread is the number of the agent that event i concerns: they are all over the cluster.
+// spread returns the agent index for event i of n, evenly distributed over the cluster.
 func (r *growthRun) spread(i, n int) int { return i * (r.workload.Agents / n) % r.workload.Agents }
 
 func (r *growthRun) taskStatus(i int) []offers.Input {
@@ -194,8 +193,8 @@ func (r *growthRun) agentAdded(i int) []offers.Input {
 	}}}}
 }
 
-// agentLost is marked gone by an operator, which is what can be had without waiting
-// for its silence: its tasks end, and every framework is told.
+// agentLost marks an agent gone through the operator API, which avoids waiting for a timeout. Its tasks terminate and
+// every framework is notified.
 func (r *growthRun) agentLost(i int) []offers.Input {
 	r.calls++
 	return []offers.Input{r.fromGateway(&protocol.GatewayToMaster{Message: &protocol.GatewayToMaster_Operate{Operate: &protocol.Operate{
@@ -205,8 +204,7 @@ func (r *growthRun) agentLost(i int) []offers.Input {
 	}}})}
 }
 
-// frameworkRemoved ends a framework, whose tasks and offers are more the more agents
-// there are for each framework.
+// frameworkRemoved tears down a framework. Its number of tasks and offers grows with the agents per framework.
 func (r *growthRun) frameworkRemoved(i int) []offers.Input {
 	i = r.workload.Frameworks - 1 - i
 	return []offers.Input{r.call(&offered{framework: frameworkName(i), session: sessionName(i)}, &scheduler.Call{Type: scheduler.Call_TEARDOWN.Enum()})}

@@ -21,22 +21,21 @@ import (
 	"muster/offers/resource"
 )
 
-// Heartbeats is agents with nothing to do, each with a link of its own to one leader:
-// node/link on both sides, over TCP. The leader and the agents may be two processes, so
-// that what a leader takes is told apart from what takes the agents' place.
+// Heartbeats is a workload of idle agents, each with its own node/link connection to one leader over TCP. The leader
+// and the agents can run in separate processes, so that the leader's cost is measured in isolation.
 type Heartbeats struct {
 	Agents int
-	Every  time.Duration // a heartbeat of each, as the leader asks for [15s]
-	Answer func(n int)   // called with how many were answered so far; it does not wait [nil]
+	Every  time.Duration // heartbeat interval that the leader requests [15s]
+	Answer func(n int)   // called with the total number of answered heartbeats; must not block [nil]
 }
 
-// HeartbeatReport is what the agents saw.
+// HeartbeatReport holds the agents' measurements.
 type HeartbeatReport struct {
-	Answered []time.Duration // from when a heartbeat was due to its answer, sorted
-	Broken   int             // links that ended
+	Answered []time.Duration // sorted times from a heartbeat being due to its response
+	Broken   int             // number of links that closed unexpectedly
 }
 
-// Lead accepts agents' links at l until ctx ends. Its registry commits at once.
+// Lead accepts agents' links on l until ctx is done. Its proposals commit immediately.
 func (w Heartbeats) Lead(ctx context.Context, l net.Listener) error {
 	leader := master.New(master.Config{
 		Core: offers.Config{AgentHeartbeat: w.Every},
@@ -62,15 +61,15 @@ func (w Heartbeats) Lead(ctx context.Context, l net.Listener) error {
 	}
 }
 
-// Attend runs the agents until ctx ends, and calls ready when all are registered.
-// What came before is not in the report.
+// Attend runs the agents until ctx is done, and calls ready when all are registered. The report covers only the time
+// after that.
 func (w Heartbeats) Attend(ctx context.Context, leader string, ready func()) (HeartbeatReport, error) {
 	res, err := resource.Parse("cpus:24;mem:65536;disk:100000;ports:[31000-32000]")
 	if err != nil {
 		return HeartbeatReport{}, err
 	}
 	h := &heartbeats{news: make(chan struct{}, 1), every: cmp.Or(w.Every, 15*time.Second), answer: w.Answer}
-	links, stop := context.WithCancel(context.WithoutCancel(ctx)) // they end once the report does
+	links, stop := context.WithCancel(context.WithoutCancel(ctx)) // links stay open until the report is complete
 	var running sync.WaitGroup
 	dialing := make(chan struct{}, 64)
 	dial := func(ctx context.Context, peer, _ string) (link.Stream, error) {
@@ -99,14 +98,14 @@ func (w Heartbeats) Attend(ctx context.Context, leader string, ready func()) (He
 	return h.report, err
 }
 
-// fixed is a leader that stays.
+// fixed is a leadership that never changes.
 type fixed struct{ link.Leadership }
 
 func (f fixed) Leader() (link.Leadership, bool) { return f.Leadership, true }
-func (fixed) Followers() int                    { return 0 } // they come as the test has them come
+func (fixed) Followers() int                    { return 0 } // the test controls when agents connect
 func (f fixed) Changed() <-chan struct{}        { return nil }
 
-// heartbeats is what all agents write down.
+// heartbeats collects the results of all agents.
 type heartbeats struct {
 	every  time.Duration
 	answer func(n int)
@@ -115,7 +114,7 @@ type heartbeats struct {
 	mu         sync.Mutex
 	registered int
 	measuring  bool
-	ended      bool // links that end now do so in good order
+	ended      bool // set at shutdown, after which closed links do not count as broken
 	report     HeartbeatReport
 }
 
@@ -147,7 +146,7 @@ func (h *heartbeats) end() {
 	h.measuring, h.ended = false, true
 }
 
-// attendant is one agent, the user of its link.
+// attendant is one simulated agent and the handler of its link.
 type attendant struct {
 	h        *heartbeats
 	uplink   *link.Uplink[*protocol.AgentToMaster, *protocol.MasterToAgent]
@@ -155,13 +154,13 @@ type attendant struct {
 
 	mu    sync.Mutex
 	timer *time.Timer
-	due   time.Time // of the heartbeat that is not answered yet, zero if there is none
+	due   time.Time // due time of the unanswered heartbeat; zero if there is none
 	next  time.Time
 	known bool
 }
 
 func (a *attendant) Connected(uint64) {
-	_ = a.uplink.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: a.register}}) // its failure ends the link
+	_ = a.uplink.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Register{Register: a.register}}) // a failure closes the link
 }
 
 func (a *attendant) Receive(m *protocol.MasterToAgent) error {
@@ -176,7 +175,7 @@ func (a *attendant) Receive(m *protocol.MasterToAgent) error {
 	return nil
 }
 
-// registered begins the heartbeats, at any time within the first interval.
+// registered schedules the first heartbeat at an arbitrary point in the first interval.
 func (a *attendant) registered() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -201,12 +200,12 @@ func (a *attendant) beat() {
 	if a.timer == nil {
 		return
 	}
-	if a.due.IsZero() { // else the last one is not answered yet, and late by more with it
+	if a.due.IsZero() { // if the previous heartbeat is still unanswered, keep its due time
 		a.due = a.next
 	}
 	a.next = a.next.Add(a.h.every)
 	a.timer.Reset(time.Until(a.next))
-	_ = a.uplink.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Heartbeat{Heartbeat: &protocol.Heartbeat{}}}) // its failure ends the link
+	_ = a.uplink.Send(&protocol.AgentToMaster{Message: &protocol.AgentToMaster_Heartbeat{Heartbeat: &protocol.Heartbeat{}}}) // a failure closes the link
 }
 
 func (a *attendant) answered(now time.Time) {

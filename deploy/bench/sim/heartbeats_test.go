@@ -17,7 +17,7 @@ func TestHeartbeatsAreAnswered(t *testing.T) {
 	attending, leave := context.WithCancel(ctx)
 	defer leave()
 	w := Heartbeats{Agents: 20, Every: 200 * time.Millisecond}
-	w.Answer = func(n int) { // in all
+	w.Answer = func(n int) { // n is the total over all agents
 		if n == 2*w.Agents {
 			leave()
 		}

@@ -22,24 +22,23 @@ import (
 	"muster/offers/registry"
 )
 
-// Interference is a leader's master under a steady load: frameworks decline offers,
-// and what they decline is offered to the next at once. How long that takes is measured
-// alone, and while others read the whole state in a loop, in turns: so whatever else the
-// machine does is in both.
+// Interference is a workload in which frameworks decline offers at a steady rate and the master reoffers the resources
+// immediately. It measures that latency with and without clients that read the full state in a loop. The two cases
+// alternate, so that background load affects both.
 type Interference struct {
-	Failover               // the agents, with tasks
-	Every    time.Duration // a decline [2ms]
-	For      time.Duration // with readers and without, in all [5s]
+	Failover               // the agents and their tasks
+	Every    time.Duration // interval between declines [2ms]
+	For      time.Duration // total duration of each case [5s]
 	Turns    int           // [15]
 	Readers  int           // [1]
-	Read     Read          // [GET_STATE as protobuf]
+	Read     Read          // the request that readers send [GET_STATE as protobuf]
 }
 
-// InterferenceReport holds how long declined resources took to be offered again, by turns.
+// InterferenceReport holds the times to reoffer declined resources, grouped by turn.
 type InterferenceReport struct {
 	Alone, Read [][]time.Duration
-	Reads       int           // of all readers
-	For         time.Duration // that they read
+	Reads       int           // total over all readers
+	For         time.Duration // total time with readers
 }
 
 // Run runs the workload from beginning to end.
@@ -74,8 +73,8 @@ func (w Interference) Run(ctx context.Context) (report InterferenceReport, err e
 	return report, nil
 }
 
-// beside is one turn with readers, from when each has had a first answer: that one is
-// made at once.
+// beside runs one turn with readers. Measurement starts after each reader's first response, which is served without
+// delay.
 func (w Interference) beside(ctx context.Context, l *load, h http.Handler) (samples []time.Duration, reads int, err error) {
 	reading, done := context.WithCancel(ctx)
 	var readers, first sync.WaitGroup
@@ -103,19 +102,19 @@ func (w Interference) beside(ctx context.Context, l *load, h http.Handler) (samp
 	return samples, reads, errors.Join(append(errs, err)...)
 }
 
-// committed is a registry that takes what it is given at once.
+// committed is a replicated state that commits every proposal immediately.
 type committed struct{}
 
 func (committed) Propose(_ *registry.Op, done func(error)) { done(nil) }
 
-// load is the leader, and its gateway as the frameworks see it.
+// load is the leader and a simulated gateway for its frameworks.
 type load struct {
 	leader *master.Master
 	up     link.Receiver[*protocol.GatewayToMaster]
 
 	mu      sync.Mutex
-	offers  map[string]*offered // the newest, by agent
-	order   []string            // agents, as they were offered first
+	offers  map[string]*offered // latest offer, by agent
+	order   []string            // agents in the order of their first offer
 	begun   map[string]time.Time
 	samples []time.Duration
 	news    chan struct{}
@@ -127,7 +126,7 @@ type offered struct {
 	framework, session string
 }
 
-// begin lets agents and frameworks come, until every agent is offered.
+// begin adds the agents and frameworks, and waits until every agent is offered.
 func (w Interference) begin(ctx context.Context, running *sync.WaitGroup) (*load, error) {
 	l := &load{offers: map[string]*offered{}, begun: map[string]time.Time{}, news: make(chan struct{}, 1)}
 	r, err := w.start(nil)
@@ -183,13 +182,13 @@ func (l *load) await(ctx context.Context, ok func() bool) error {
 	}
 }
 
-// deaf is the far end of an agent's link.
+// deaf is an agent's end of a link that discards all messages.
 type deaf struct{}
 
 func (deaf) Send(*protocol.MasterToAgent) error { return nil }
 func (deaf) Close(error)                        {}
 
-// Send takes in what the frameworks are told.
+// Send handles a message from the master to the frameworks.
 func (l *load) Send(m *protocol.MasterToGateway) error {
 	now := time.Now()
 	l.mu.Lock()
@@ -223,8 +222,7 @@ func (l *load) Close(cause error) {
 	}
 }
 
-// decline declines one offer after the other at a steady pace, and returns how long
-// each took to be offered to another framework.
+// decline declines offers at a steady rate and returns the time that each took to be offered to another framework.
 func (l *load) decline(ctx context.Context, every, during time.Duration) ([]time.Duration, error) {
 	l.mu.Lock()
 	l.samples = nil
@@ -261,8 +259,8 @@ func (l *load) decline(ctx context.Context, every, during time.Duration) ([]time
 	return slices.Clone(l.samples), err
 }
 
-// sleepUntil sleeps in the kernel, as whoever waits for a message from elsewhere: Go's own timers are
-// late by up to a millisecond in an idle process, and wait for a goroutine to pause in a busy one.
+// sleepUntil sleeps in the kernel, like a thread that waits for a network message. Go timers fire up to a millisecond
+// late in an idle process, and wait for a goroutine to yield in a busy one.
 func sleepUntil(at time.Time) error {
 	for left := time.Until(at); left > 0; left = time.Until(at) {
 		t := unix.NsecToTimespec(int64(left))

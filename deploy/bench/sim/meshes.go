@@ -18,28 +18,28 @@ import (
 	"muster/p2p/identity"
 )
 
-// Meshes is so many nodes' meshes in one process, real ones over TCP on this machine. A
-// connection is two ends here, which cost twice what a node has of it.
+// Meshes is a workload that runs the real meshes of many nodes in one process, over local TCP. Both ends of each
+// connection are in this process, so a connection costs twice as much as on a real node.
 type Meshes struct {
 	Nodes int
-	Peers int           // that each stays connected with [64]
-	For   time.Duration // that they are watched at rest [20s]
-	Dir   string        // for their identities
+	Peers int           // connections that each node keeps [64]
+	For   time.Duration // length of the idle measurement [20s]
+	Dir   string        // directory for the nodes' identities
 }
 
-// meshesAtOnce are started before it is waited until all those that run know the leader.
+// meshesAtOnce is the number of nodes to start before waiting for all running nodes to know the leader.
 const meshesAtOnce = 4
 
-// MeshesReport is what they took.
+// MeshesReport holds the results of a run.
 type MeshesReport struct {
-	All    time.Duration  // from the first one's start until every one knew every one and the leader
-	Last   time.Duration  // the same, from the last one's start
-	Spread time.Duration  // from a change of one node's record until every one knew it
-	Sent   []host.Traffic // by all nodes while at rest
-	Took   time.Duration  // the time at rest
+	All    time.Duration  // from the first node's start until every node knows all others and the leader
+	Last   time.Duration  // like All, from the last node's start
+	Spread time.Duration  // from a change of one node's record until every node has it
+	Sent   []host.Traffic // traffic of all nodes during the idle period
+	Took   time.Duration  // length of the idle period
 }
 
-// Run runs the meshes; it calls rest as the time at rest begins, and again at its end.
+// Run runs the meshes. It calls rest at the start and at the end of the idle period.
 func (w Meshes) Run(ctx context.Context, rest func()) (report MeshesReport, err error) {
 	c, err := w.prepare()
 	if err != nil {
@@ -53,7 +53,7 @@ func (w Meshes) Run(ctx context.Context, rest func()) (report MeshesReport, err 
 	begin := time.Now()
 	last := begin
 	if err := startAll(ctx, stop, &running, c, func(i int) (err error) {
-		if i%meshesAtOnce == 0 { // more would be late for each other, all in one process
+		if i%meshesAtOnce == 0 { // larger batches would time out, because all nodes share one process
 			err = everyone(ctx, all[:i+1], func(d *directory.Directory) bool { _, led := d.Leadership(); return led })
 		}
 		last = time.Now()
@@ -90,20 +90,20 @@ func (w Meshes) prepare() (cluster, error) {
 			address, err = freePort()
 		}
 		return p2p.Config{Listen: []string{address}, MaxPeers: w.Peers,
-			AliveTimeout: 10 * time.Second, NegotiationTimeout: 10 * time.Second}, err // one process has little time for each
+			AliveTimeout: 10 * time.Second, NegotiationTimeout: 10 * time.Second}, err // long timeouts, because all nodes share one process
 	})
 }
 
-// knownNodes are the first ones, whose addresses all know.
+// knownNodes is the number of bootstrap nodes, whose addresses all nodes know.
 const knownNodes = 4
 
-// cluster is the meshes of its nodes, and what their leader's warrant is signed with.
+// cluster holds the nodes' meshes and the CA that signs the leader's warrant.
 type cluster struct {
 	all       []*p2p.Mesh
 	authority identity.Authority
 }
 
-// found gives the nodes of a new cluster their identities, and makes their meshes.
+// found creates the identities and meshes of a new cluster's nodes.
 func found(nodes int, in string, config func(i int) (p2p.Config, error)) (c cluster, err error) {
 	var f *identity.Founding
 	var known []string
@@ -135,7 +135,7 @@ func found(nodes int, in string, config func(i int) (p2p.Config, error)) (c clus
 	return c, nil
 }
 
-// startAll runs the meshes, the first of which leads; next is called after each other.
+// startAll runs the meshes, with the first as leader. It calls next after starting each of the others.
 func startAll(ctx context.Context, stop context.CancelCauseFunc, running *sync.WaitGroup, c cluster, next func(i int) error) (err error) {
 	for i, m := range c.all {
 		running.Go(func() {
@@ -155,7 +155,7 @@ func startAll(ctx context.Context, stop context.CancelCauseFunc, running *sync.W
 	return nil
 }
 
-// enlist makes a node a member without asking anyone.
+// enlist makes a node a member by signing its certificate directly.
 func enlist(f *identity.Founding, dir, name string) error {
 	peer, err := identity.Prepare(dir)
 	if err != nil {
@@ -168,7 +168,7 @@ func enlist(f *identity.Founding, dir, name string) error {
 	return identity.Install(dir, identity.Membership{CACertificate: f.CACertificate, Certificate: certificate, Secret: f.Secret})
 }
 
-// lead lets the first node announce that it leads, with up to three voters.
+// lead announces the first node as the leader, with up to three voters.
 func (c cluster) lead(ctx context.Context) error {
 	l := directory.Leadership{Term: 1}
 	for _, m := range c.all[:min(3, len(c.all))] {
@@ -190,7 +190,7 @@ func (c cluster) announce(leader *p2p.Mesh, l directory.Leadership) (err error) 
 	return leader.Announce(l)
 }
 
-// spread changes what the last node tells of itself.
+// spread changes the last node's record and returns the time until every node has it.
 func spread(ctx context.Context, all []*p2p.Mesh) (time.Duration, error) {
 	last := all[len(all)-1]
 	begin := time.Now()
@@ -204,7 +204,7 @@ func spread(ctx context.Context, all []*p2p.Mesh) (time.Duration, error) {
 	return time.Since(begin), err
 }
 
-// everyone waits until something holds for every node's directory.
+// everyone waits until holds is true for every node's directory.
 func everyone(ctx context.Context, all []*p2p.Mesh, holds func(*directory.Directory) bool) error {
 	for i, m := range all {
 		for {
@@ -217,7 +217,7 @@ func everyone(ctx context.Context, all []*p2p.Mesh, holds func(*directory.Direct
 			case <-ctx.Done():
 				return errors.Join(context.Cause(ctx), fmt.Errorf("node %d knows %d of %d nodes", i, len(m.Directory().Nodes()), len(all)))
 			}
-			if err := pause(ctx, 5*time.Millisecond); err != nil { // many changes come at once
+			if err := pause(ctx, 5*time.Millisecond); err != nil { // coalesce bursts of changes
 				return err
 			}
 		}
@@ -242,9 +242,9 @@ func sentBy(all []*p2p.Mesh) (sum []host.Traffic) {
 	return sum
 }
 
-// since takes off what had been sent before.
+// since subtracts the counters in before from those in now.
 func since(now, before []host.Traffic) []host.Traffic {
-	for i := range now { // a protocol that was not spoken before is new, and those are few
+	for i := range now { // there are few protocols; one missing from before is new
 		for _, b := range before {
 			if b.Protocol == now[i].Protocol {
 				now[i].Sent -= b.Sent
@@ -265,7 +265,7 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// freePort is an address on this machine that nobody listens at now.
+// freePort returns a loopback address that is currently unused.
 func freePort() (string, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

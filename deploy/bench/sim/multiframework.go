@@ -9,27 +9,25 @@ import (
 	"muster/offers/resource"
 )
 
-// MultiFramework is the workload of three kinds of frameworks that launch tasks
-// until all run: 4 with 4,000 small ones each, up to 100 an offer; 500 with 5
-// each, one an offer; and 50 with 20 larger ones, up to 5 an offer. There are 80
-// agents of cpus:64 and mem:488000.
+// MultiFramework is a workload in which three kinds of frameworks launch tasks until all are running: 4 frameworks with
+// 4,000 small tasks each, up to 100 per offer; 500 with 5 tasks each, one per offer; and 50 with 20 larger tasks each,
+// up to 5 per offer. There are 80 agents with cpus:64 and mem:488000.
 //
-// A framework declines what it does not use for no time, which is until the next
-// batch, and so says that it wants no more. What it declined is offered to others at
-// once. InBatches is the original, where what is left is given back without a
-// word and offered in the next batch: who has all its tasks is offered more for
-// ever, and as it has little, first.
+// A framework declines unused resources with a zero filter, which lasts until the next batch, and they are offered to
+// other frameworks immediately. InBatches selects the original Mesos behaviour, in which unused resources are recovered
+// without a filter and offered in the next batch. A framework that has all its tasks then keeps getting offers first,
+// because its share is small.
 // Mesos: src/tests/hierarchical_allocator_benchmarks.cpp, MultiFrameworkAllocations.
 type MultiFramework struct {
 	InBatches bool
-	MaxRounds int // after which it is given up [1000]
+	MaxRounds int // number of rounds after which the run stops [1000]
 }
 
-// MultiFrameworkReport is what a run took, by the wall clock.
+// MultiFrameworkReport holds the wall-clock times and counts of a run.
 type MultiFrameworkReport struct {
 	Total      time.Duration // from the first allocation until all tasks run
-	Allocating time.Duration // of that, the allocations alone
-	Rounds     int           // batches
+	Allocating time.Duration // part of Total spent in the allocator
+	Rounds     int           // number of batch allocations
 	Offers     int
 	Tasks      int
 	Wanted     int
@@ -39,10 +37,10 @@ type launcher struct {
 	role    string
 	task    resource.Set
 	left    int // tasks to launch
-	anOffer int // at most
+	anOffer int // maximum tasks per offer
 }
 
-// Run runs the workload until all tasks run or it is given up.
+// Run runs the workload until all tasks are running or MaxRounds is reached.
 func (w MultiFramework) Run() (MultiFrameworkReport, error) {
 	if w.MaxRounds == 0 {
 		w.MaxRounds = 1000
@@ -90,7 +88,7 @@ func (w MultiFramework) Run() (MultiFrameworkReport, error) {
 	return report, nil
 }
 
-// round is what happens in one batch interval.
+// round simulates one batch interval.
 func (w MultiFramework) round(a *allocator.Allocator, now time.Time, launchers map[string]*launcher, report *MultiFrameworkReport) {
 	untilNext := time.Duration(0)
 	for {
@@ -113,8 +111,7 @@ func (w MultiFramework) round(a *allocator.Allocator, now time.Time, launchers m
 	}
 }
 
-// launch uses of an offer what it can, and returns how many tasks that is and
-// what is left.
+// launch places as many tasks as it can on an offer, and returns their number and the unused resources.
 func (l *launcher) launch(rest resource.Set) (int, resource.Set) {
 	n := 0
 	for n < min(l.anOffer, l.left) && rest.Contains(l.task) {

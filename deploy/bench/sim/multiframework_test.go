@@ -2,8 +2,7 @@ package sim
 
 import "testing"
 
-// TestAllTasksOfManyFrameworksRun holds that nobody starves behind frameworks
-// that have all they want and little of the cluster.
+// No framework starves behind frameworks that have a small share and need nothing more.
 func TestAllTasksOfManyFrameworksRun(t *testing.T) {
 	r, err := MultiFramework{}.Run()
 	if err != nil || r.Wanted != 19_500 || r.Tasks != r.Wanted || r.Rounds > 2 {

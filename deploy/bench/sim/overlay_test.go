@@ -28,12 +28,13 @@ var (
 )
 
 func TestOverlay(t *testing.T) {
-	// With half of the peers a node has two connections or three, and gossip misses some until it is said again.
+	// With half as many peers, a node has only two or three connections, and gossip misses some nodes until it is
+	// repeated.
 	w := Overlay{Nodes: 20, Peers: 15, For: time.Second, Dir: t.TempDir()}
 	if *nodes > 0 {
 		w = Overlay{Nodes: *nodes, For: *rest, Dir: w.Dir}
 	}
-	patience := 6*time.Second + time.Duration(w.Nodes)*5*time.Millisecond // the more nodes, the rarer a voter's pulses
+	patience := 6*time.Second + time.Duration(w.Nodes)*5*time.Millisecond // voters send heartbeats less often in larger clusters
 	synctest.Test(t, func(t *testing.T) {
 		r, err := w.Run(t.Context())
 		if err != nil {
@@ -50,25 +51,24 @@ func TestOverlay(t *testing.T) {
 	})
 }
 
-// Overlay is so many nodes' meshes that not each is connected with all, on a simulated
-// network. It runs under virtual time (testing/synctest): its times are those of the
-// cluster, however long this machine takes for them.
+// Overlay is a workload that runs the meshes of many partially connected nodes on a simulated network. It uses virtual
+// time (testing/synctest), so its results do not depend on this machine's speed.
 type Overlay struct {
 	Nodes  int
-	Peers  int           // that a node stays connected with where there are no more [64]
-	Starts int           // that begin in a second [100]
-	For    time.Duration // that they are watched at rest [not at all]
-	Dir    string        // for their identities
+	Peers  int           // cluster size up to which a node connects to all others [64]
+	Starts int           // nodes started per second [100]
+	For    time.Duration // length of the idle measurement [none]
+	Dir    string        // directory for the nodes' identities
 }
 
-// OverlayReport is what they took.
+// OverlayReport holds the results of a run.
 type OverlayReport struct {
-	Known  time.Duration  // from the last one's start until every one knew every one and the leader
-	Record time.Duration  // from a change of one node's record until every one knew it
-	Leader time.Duration  // from a new leader's announcement until every one knew it
-	Lost   time.Duration  // from the loss of a tenth until all voters knew who was gone
-	All    time.Duration  // the same, until all others knew
-	Sent   []host.Traffic // by all nodes while they were watched
+	Known  time.Duration  // from the last node's start until every node knows all others and the leader
+	Record time.Duration  // from a change of one node's record until every node has it
+	Leader time.Duration  // from a new leader's announcement until every node has it
+	Lost   time.Duration  // from the loss of a tenth of the nodes until all voters have detected it
+	All    time.Duration  // like Lost, until all other nodes have detected it
+	Sent   []host.Traffic // traffic of all nodes during the idle measurement
 }
 
 const overlayVoters = 3
@@ -127,9 +127,9 @@ func (w Overlay) Run(ctx context.Context) (report OverlayReport, err error) {
 	return report, err
 }
 
-// watch waits until all is at rest, and then tells what is sent.
+// watch waits until the cluster is idle and then measures its traffic.
 func (w Overlay) watch(ctx context.Context, all []*p2p.Mesh) ([]host.Traffic, error) {
-	// A new node announces itself three times, the last time so much later (p2p/announce.go).
+	// Wait for the last of a new node's three announcements (p2p/announce.go).
 	if err := pause(ctx, time.Duration(w.Nodes)*300*time.Millisecond); err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func (w Overlay) watch(ctx context.Context, all []*p2p.Mesh) ([]host.Traffic, er
 	return since(sentBy(all), before), err
 }
 
-// prepare gives every node a machine.
+// prepare creates a simulated host for every node.
 func (w Overlay) prepare() (c cluster, hosts []*p2ptest.Host, err error) {
 	network, shared := &p2ptest.Network{Delay: time.Millisecond}, new(signatures)
 	c, err = found(w.Nodes, w.Dir, func(i int) (p2p.Config, error) {
@@ -149,7 +149,7 @@ func (w Overlay) prepare() (c cluster, hosts []*p2ptest.Host, err error) {
 	return c, hosts, err
 }
 
-// succeed lets the second node lead after the first.
+// succeed transfers leadership from the first node to the second.
 func (c cluster) succeed(ctx context.Context) (time.Duration, error) {
 	second := c.all[1]
 	l, _ := second.Directory().Leadership()
@@ -169,8 +169,8 @@ func timed(ctx context.Context, all []*p2p.Mesh, holds func(*directory.Directory
 	return time.Since(begin), err
 }
 
-// signatures are those that one of the nodes has found good. Each node of a real cluster has a
-// machine to check what the others sign; here one machine would check the same for every node.
+// signatures caches verified signatures across nodes. Real nodes verify on their own machines; here one machine would
+// repeat the work for every node.
 type signatures struct {
 	mu   sync.Mutex
 	good map[[sha256.Size]byte]bool

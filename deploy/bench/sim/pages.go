@@ -20,16 +20,16 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// Pages is a cluster that browsers look at while its tasks change.
+// Pages is a workload that serves the web UI for a cluster whose tasks keep changing.
 type Pages struct {
 	Failover
 	Changes int // tasks that change each second
 }
 
-// changesEvery is how often some of them do.
+// changesEvery is the interval between batches of task changes.
 const changesEvery = 100 * time.Millisecond
 
-// Serve answers on l as a node does, from when all agents are there until ctx ends.
+// Serve registers all agents and then serves a node's API on l until ctx is done.
 func (w Pages) Serve(ctx context.Context, l net.Listener) error {
 	s, err := State{Failover: w.Failover}.Start()
 	if err != nil {
@@ -61,7 +61,7 @@ func (w Pages) members() []browse.Member {
 	return out
 }
 
-// change has tasks tell a new status, one after another.
+// change sends status updates for one task after another.
 func (w Pages) change(ctx context.Context, s *StateRun) {
 	tick := time.NewTicker(changesEvery)
 	defer tick.Stop()
@@ -76,7 +76,7 @@ func (w Pages) change(ctx context.Context, s *StateRun) {
 				status := &mesos.TaskStatus{State: old.State, Timestamp: proto.Float64(float64(now.UnixMilli()) / 1e3), Healthy: proto.Bool(next%50 != 0)}
 				old.Statuses = []*mesos.TaskStatus{status}
 				s.replica.Apply(view.TaskEvent(old, status, false))
-				next += 7919 // here and there in the cluster
+				next += 7919 // a prime stride spreads the changes over the cluster
 			}
 		}
 	}

@@ -9,23 +9,22 @@ import (
 	"muster/offers/resource"
 )
 
-// Quota is the workload in which every role has a quota, guarantee and limit
-// alike, and the cluster has more than all of them: Small roles are promised
-// half an agent, so that agents are cut in two, and Large roles two agents.
-// Agents have cpus:2, mem:2048 and disk:2048; there are Small/5 + 5*Large.
+// Quota is a workload in which every role has a quota with equal guarantee and limit, and the cluster exceeds the sum
+// of all quotas. Small roles get half an agent, which forces agents to be split, and Large roles get two agents. There
+// are Small/5 + 5*Large agents with cpus:2, mem:2048 and disk:2048.
 // Mesos: src/tests/hierarchical_allocator_benchmarks.cpp, LargeAndSmallQuota.
 type Quota struct {
 	Small, Large int
-	PerRole      int // frameworks of a role [1]
+	PerRole      int // frameworks per role [1]
 }
 
-// QuotaReport is what a run took, by the wall clock.
+// QuotaReport holds the wall-clock times of a run.
 type QuotaReport struct {
 	AddAgents     time.Duration
 	AddFrameworks time.Duration
 	SetQuotas     time.Duration
-	FullCycle     time.Duration // which meets every quota
-	EmptyCycle    time.Duration // which has nothing to give
+	FullCycle     time.Duration // the cycle that satisfies every quota
+	EmptyCycle    time.Duration // a cycle with nothing to allocate
 	Offers        int
 }
 
@@ -49,12 +48,12 @@ func (w Quota) Run() (QuotaReport, error) {
 	return r.run()
 }
 
-// NonQuota is the workload in which every role can have the same number of
-// whole agents, as Quota's are; with or without a quota of just that.
+// NonQuota is a workload in which every role can get the same number of whole agents, with or without a quota of
+// exactly that size. The agents are the same as in Quota.
 // Mesos: src/tests/hierarchical_allocator_benchmarks.cpp, NonQuotaVsQuota.
 type NonQuota struct {
 	Roles, AgentsPerRole int
-	PerRole              int // frameworks of a role [1]
+	PerRole              int // frameworks per role [1]
 	WithQuota            bool
 }
 
@@ -85,7 +84,7 @@ type quotaRun struct {
 type quotaRole struct {
 	name       string
 	frameworks []string
-	quota      resource.Quantities // guarantee and limit alike
+	quota      resource.Quantities // both guarantee and limit
 }
 
 func newQuotaRun(agents int) (*quotaRun, error) {
@@ -101,8 +100,8 @@ func (r *quotaRun) addRole(name, framework string, frameworks int, quota resourc
 	r.roles = append(r.roles, role)
 }
 
-// run goes through the steps. Nothing is allocated between the first agent and
-// the first cycle, as the allocator of the original is paused then.
+// run executes the steps. Nothing is allocated before the first cycle, because the Mesos benchmark pauses its allocator
+// until then.
 func (r *quotaRun) run() (QuotaReport, error) {
 	var report QuotaReport
 	report.AddAgents = elapsed(r.addAgents)
@@ -152,7 +151,7 @@ func (r *quotaRun) cycle() []allocator.Offer {
 	return r.allocator.Allocate(r.now)
 }
 
-// check holds that every role has its quota, neither more nor less.
+// check verifies that every role was allocated exactly its quota.
 func (r *quotaRun) check() error {
 	for _, role := range r.roles {
 		if has := r.allocator.Charged(role.name); !role.quota.Empty() && !has.Equal(role.quota) {

@@ -20,8 +20,7 @@ func TestQuotaOfWholeAgentsChangesNothing(t *testing.T) {
 	}
 }
 
-// BenchmarkQuota measures the cycle that meets every quota; what else there is
-// to measure is reported beside it.
+// BenchmarkQuota measures the cycle that satisfies every quota, and reports the other steps as extra metrics.
 func BenchmarkQuota(b *testing.B) {
 	for name, w := range map[string]Quota{
 		"30-agents": {Small: 25, Large: 5}, "300-agents": {Small: 250, Large: 50}, "3000-agents": {Small: 2500, Large: 500},
@@ -30,8 +29,7 @@ func BenchmarkQuota(b *testing.B) {
 	}
 }
 
-// BenchmarkNonQuota measures the same without and with quotas that change
-// nothing.
+// BenchmarkNonQuota measures the same cycle without quotas and with quotas that do not affect the result.
 func BenchmarkNonQuota(b *testing.B) {
 	for name, quota := range map[string]bool{"without": false, "with": true} {
 		b.Run(name, func(b *testing.B) {

@@ -24,20 +24,19 @@ import (
 	"muster/telemetry/metrics"
 )
 
-// Read is one read of a cluster's whole state over HTTP, without the network.
+// Read is an in-process HTTP request for a cluster's full state.
 type Read struct {
 	Name, Method, Path, Type, Body string
 }
 
-// Reads are those that tools make most: the operator API's in both formats, and the
-// legacy one.
+// Reads lists the most common state requests: the operator API in both formats, and the legacy endpoint.
 var Reads = []Read{
 	{"GET_STATE as protobuf", "POST", "/api/v1", "application/x-protobuf", "\x08\x09"},
 	{"GET_STATE as JSON", "POST", "/api/v1", "application/json", `{"type":"GET_STATE"}`},
 	{"/state", "GET", "/state", "", ""},
 }
 
-// Do makes the read and returns the size of the answer.
+// Do sends the request and returns the size of the response.
 func (r Read) Do(h http.Handler) (int, error) {
 	req := httptest.NewRequest(r.Method, r.Path, strings.NewReader(r.Body))
 	if r.Type != "" {
@@ -52,12 +51,12 @@ func (r Read) Do(h http.Handler) (int, error) {
 	return w.size, nil
 }
 
-// sink counts what a reader would get.
+// sink is a ResponseWriter that counts the bytes of the response.
 type sink struct {
 	header http.Header
 	code   int
 	size   int
-	text   bytes.Buffer // of an error
+	text   bytes.Buffer // body of an error response
 }
 
 func (s *sink) Header() http.Header  { return s.header }
@@ -82,33 +81,33 @@ func (v views) Watch(ctx context.Context) (*link.Watch, func(), error) {
 	return w, w.Close, nil
 }
 
-// nobody is the uplink of a gateway that only reads.
+// nobody is a stub uplink for a read-only gateway.
 type nobody struct{}
 
 func (nobody) Send(*protocol.GatewayToMaster) error { return errors.New("nobody leads") }
 
-// reader is the API of a node whose view is v.
+// reader returns the API handler of a node with the view v.
 func reader(v masterapi.Views) http.Handler {
 	cfg := api.Config{Version: &mesos.VersionInfo{Version: proto.String("sim")}}
 	return masterapi.New(cfg, gateway.New(nobody{}, func(link.Heard) {}, nil), v, files.New(nil, "", nil), metrics.New(), nil)
 }
 
-// State is a cluster that is read while it changes.
+// State is a workload that reads a cluster's state while it changes.
 type State struct {
 	Failover
-	Every time.Duration // a read comes at the earliest after the last [0]
+	Every time.Duration // minimum interval between reads [0]
 }
 
-// StateRun is a cluster all of whose agents are there.
+// StateRun is a running State workload with all agents registered.
 type StateRun struct {
 	run     *failoverRun
 	replica *link.Replica
 	handler http.Handler
 	every   time.Duration
-	links   int // that came since
+	links   int // number of links opened since Start
 }
 
-// Start lets all agents come back and their view be whole.
+// Start registers all agents and builds the complete view.
 func (w State) Start() (*StateRun, error) {
 	master.MakeRoom(w.Agents) // as a leader does
 	s := &StateRun{replica: link.NewReplica(), every: w.Every}
@@ -129,8 +128,7 @@ func (w State) Start() (*StateRun, error) {
 	return s, nil
 }
 
-// Read returns how long one read takes after an agent has come anew, and how large
-// the answer is.
+// Read re-registers one agent, then performs a read and returns its duration and response size.
 func (s *StateRun) Read(r Read) (took time.Duration, size int, err error) {
 	time.Sleep(s.every)
 	last := s.run.workload.Agents

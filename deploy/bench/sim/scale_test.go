@@ -69,7 +69,7 @@ func TestEventCostAsClusterGrows(t *testing.T) {
 	}
 }
 
-// BenchmarkFailover is a failover of 40,000 agents with 10 tasks each.
+// BenchmarkFailover measures a failover with 40,000 agents and 10 tasks each.
 func BenchmarkFailover(b *testing.B) {
 	for name, w := range map[string]Failover{
 		"40k": {Agents: 40_000, Tasks: 10, Frameworks: 100}, "40k-100-ended": {Agents: 40_000, Tasks: 10, Frameworks: 100, Ended: 100},
@@ -88,8 +88,8 @@ func BenchmarkFailover(b *testing.B) {
 	}
 }
 
-// BenchmarkState is reads of the state of 40,000 agents with 10 tasks each, a change
-// before each. They are so far apart that none waits for the node to have rested.
+// BenchmarkState measures state reads of 40,000 agents with 10 tasks each, with a change before each read. Reads are
+// spaced out so that the node does not throttle them.
 func BenchmarkState(b *testing.B) {
 	s, err := State{Failover{Agents: 40_000, Tasks: 10, Frameworks: 100}, time.Second}.Start()
 	if err != nil {

@@ -34,16 +34,17 @@ import (
 	"muster/offers/registry"
 )
 
-// Services is a leader that runs services on many agents: the master with its view, a gateway, the services'
-// scheduler and its API, and a quorum of one voter with its log on disk. Agents do at once what they are told.
+// Services is a workload in which a leader runs services on many simulated agents, which respond immediately. The
+// leader consists of the master and its view, a gateway, the service scheduler and its API, and a single voter with its
+// log on disk.
 type Services struct {
-	Services, Instances int // instances of each
-	Agents              int // which are just large enough
-	SpareTasks          int // more tasks for which each agent has room, for updates and jobs
+	Services, Instances int // number of services, and instances per service
+	Agents              int // number of agents, sized to just fit the tasks
+	SpareTasks          int // extra task capacity per agent, for updates and jobs
 	Dir                 string
 }
 
-// Start has all agents come to a first leader.
+// Start starts the first leader and registers all agents.
 func (w Services) Start(ctx context.Context) (*ServicesRun, error) {
 	r := &ServicesRun{workload: w}
 	r.ctx, r.end = context.WithCancel(ctx)
@@ -58,10 +59,10 @@ func (w Services) Start(ctx context.Context) (*ServicesRun, error) {
 	return r, nil
 }
 
-// ServicesRun is the cluster.
+// ServicesRun is a running Services workload.
 type ServicesRun struct {
 	workload Services
-	ctx      context.Context // of the quorum
+	ctx      context.Context // lifetime of the quorum
 	end      context.CancelFunc
 	voting   sync.WaitGroup
 	quorum   *consensus.Quorum
@@ -70,7 +71,7 @@ type ServicesRun struct {
 	leader   *serviceLeader
 }
 
-// vote starts the quorum, and returns when it takes operations.
+// vote starts the quorum and waits until it accepts operations.
 func (r *ServicesRun) vote() (err error) {
 	leads := make(chan struct{}, 1)
 	none, err := net.Listen("tcp", "127.0.0.1:0")
@@ -97,17 +98,17 @@ func (r *ServicesRun) vote() (err error) {
 	}
 }
 
-// Own is how many bytes the agents take, which are in this process and no part of a leader.
+// Own returns the bytes used by the simulated agents, which must not be counted as the leader's memory.
 func (r *ServicesRun) Own() int64 { return r.agents.kept.Load() }
 
-// Close ends all of it.
+// Close stops the leader and the quorum.
 func (r *ServicesRun) Close() {
 	r.depose()
 	r.end()
 	r.voting.Wait()
 }
 
-// serviceLeader is what is lost with a leader.
+// serviceLeader holds the components that a failover replaces.
 type serviceLeader struct {
 	running sync.WaitGroup
 	end     context.CancelFunc
@@ -125,8 +126,8 @@ func (r *ServicesRun) depose() {
 	}
 }
 
-// Lead puts a new leader in the place of the one that there is, and has all agents come to it. It returns when
-// it knows them and each instance, and has heard of it.
+// Lead replaces the current leader and re-registers all agents. It returns when the new leader knows all agents and has
+// a status for every instance.
 func (r *ServicesRun) Lead() error {
 	r.depose()
 	r.term++
@@ -159,9 +160,9 @@ func (r *ServicesRun) Lead() error {
 		}
 		time.Sleep(time.Millisecond)
 	}
-	l.running.Go(func() { _ = up.Run(ctx, gateway) }) // until it is deposed
+	l.running.Go(func() { _ = up.Run(ctx, gateway) }) // runs until the leader is replaced
 	l.running.Go(func() {
-		_ = api.Serve(ctx, listener, masterapi.Local(gateway, acl.Services), 100, nil, nil) // likewise
+		_ = api.Serve(ctx, listener, masterapi.Local(gateway, acl.Services), 100, nil, nil) // runs until the leader is replaced
 	})
 	l.running.Go(func() { l.run.Lead(ctx) })
 	l.running.Go(func() { l.jobs.Lead(ctx) })

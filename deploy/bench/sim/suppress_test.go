@@ -25,7 +25,7 @@ func TestRevocableResourcesAreOffered(t *testing.T) {
 	}
 }
 
-// BenchmarkSuppress measures the cycle, the mean of five.
+// BenchmarkSuppress measures the mean of five allocation cycles.
 func BenchmarkSuppress(b *testing.B) {
 	for name, extreme := range map[string]bool{"fifths": false, "extreme": true} {
 		b.Run(name, func(b *testing.B) {
@@ -44,7 +44,7 @@ func BenchmarkSuppress(b *testing.B) {
 	}
 }
 
-// BenchmarkAddUpdate measures all agents' updates, each with its offers.
+// BenchmarkAddUpdate measures updating all agents, including the resulting offers.
 func BenchmarkAddUpdate(b *testing.B) {
 	updates := time.Duration(0)
 	for range b.N {
@@ -57,22 +57,21 @@ func BenchmarkAddUpdate(b *testing.B) {
 	b.ReportMetric(float64(updates.Nanoseconds())/float64(b.N), "updates-ns")
 }
 
-// Suppress is the workload in which frameworks give back every offer without a
-// filter and suppress: a fifth of them after each of five rounds, or, if
-// Extreme, 99 of a hundred before the first. Agents are those of Decline, with a
-// little less of memory in use.
+// Suppress is a workload in which frameworks return every offer without a filter and then suppress offers. A fifth of
+// them suppress after each of five rounds or, if Extreme is set, 99% before the first. The agents are as in Decline,
+// with less memory in use.
 // Mesos: src/tests/hierarchical_allocator_tests.cpp, SuppressOffers, ExtremeSuppressOffers.
 type Suppress struct {
 	Agents, Frameworks int
 	Extreme            bool
 }
 
-// SuppressRound is one round: all offers are given back, then one allocation.
+// SuppressRound measures one round: recovering all offers, followed by one allocation.
 type SuppressRound struct {
 	Recover    time.Duration
 	Cycle      time.Duration
 	Offers     int
-	Suppressed int // frameworks, so far
+	Suppressed int // cumulative number of suppressed frameworks
 }
 
 // Run runs the five rounds.
@@ -113,19 +112,18 @@ func (w Suppress) Run() ([]SuppressRound, error) {
 	return rounds, nil
 }
 
-// AddUpdate is the workload in which agents join and then each lends revocable
-// resources on top, all of which is offered and never given back.
+// AddUpdate is a workload in which agents join and then each adds revocable resources. All resources are offered and
+// never returned.
 // Mesos: src/tests/hierarchical_allocator_tests.cpp, AddAndUpdateSlave.
 type AddUpdate struct{ Agents, Frameworks int }
 
-// AddUpdateReport is what a run took, by the wall clock, with the offers made.
+// AddUpdateReport holds the wall-clock times of a run and the number of offers.
 type AddUpdateReport struct {
 	AddFrameworks, AddAgents, UpdateAgents time.Duration
 	Offers                                 int
 }
 
-// Run runs the workload; offers are made after each event, as by a master that
-// has nothing else to do.
+// Run runs the workload. It allocates after each event, as an otherwise idle master does.
 func (w AddUpdate) Run() (AddUpdateReport, error) {
 	sets := map[string]resource.Set{}
 	for name, text := range map[string]string{
