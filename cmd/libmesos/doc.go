@@ -1,6 +1,6 @@
-// Libmesos is libmesos.so: the drivers of org.apache.mesos, by which Spark and other frameworks in
-// Java know Mesos, speaking the HTTP API of muster's nodes. java.c carries calls and callbacks
-// between Java and Go, natives.c names the methods, and package driver does what they mean.
+// Libmesos builds libmesos.so, which implements the native methods of org.apache.mesos on top of muster's HTTP API.
+// Spark and other Java frameworks load it in place of Mesos's library. java.c passes calls and callbacks between Java
+// and Go, natives.c declares the native methods, and package driver implements them.
 package main
 
-func main() {} // what a shared library must have, and nobody calls
+func main() {} // required for a shared library, and never called

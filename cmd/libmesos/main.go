@@ -14,14 +14,14 @@ import (
 	"muster/cmd/libmesos/driver"
 )
 
-// libmesosNew makes the object of a Java class, given the fields of its Java half.
+// libmesosNew creates the Go object for a Java class from the fields of the Java object.
 //
 //export libmesosNew
 func libmesosNew(class *C.char, fields unsafe.Pointer, size C.size_t) C.uintptr_t {
 	return C.uintptr_t(cgo.NewHandle(driver.New(C.GoString(class), driver.Parse(C.GoBytes(fields, C.int(size))))))
 }
 
-// libmesosCall does what a native method is named for, and returns the driver's status.
+// libmesosCall runs the named native method and returns the driver's status.
 //
 //export libmesosCall
 func libmesosCall(object C.uintptr_t, method *C.char, parameters unsafe.Pointer, size C.size_t) C.int32_t {
@@ -29,7 +29,7 @@ func libmesosCall(object C.uintptr_t, method *C.char, parameters unsafe.Pointer,
 	return C.int32_t(o.Call(C.GoString(method), driver.Parse(C.GoBytes(parameters, C.int(size)))))
 }
 
-// libmesosDelete ends an object whose Java half is no more.
+// libmesosDelete closes an object whose Java counterpart has been finalized.
 //
 //export libmesosDelete
 func libmesosDelete(object C.uintptr_t) {
@@ -38,8 +38,8 @@ func libmesosDelete(object C.uintptr_t) {
 	h.Delete()
 }
 
-// libmesosEnter returns the callbacks of an object for the one thread that makes them, 0 if it
-// has one, or needs none yet.
+// libmesosEnter returns a handle to an object's callback queue for the thread that will run the callbacks. It returns 0
+// if the object already has such a thread.
 //
 //export libmesosEnter
 func libmesosEnter(object C.uintptr_t) C.uintptr_t {
@@ -50,8 +50,8 @@ func libmesosEnter(object C.uintptr_t) C.uintptr_t {
 	return C.uintptr_t(cgo.NewHandle(callbacks))
 }
 
-// libmesosNext waits for the next callback. It is told whether the last threw an exception, and
-// returns a block that the caller frees, NULL when there are no more.
+// libmesosNext waits for the next callback. threw reports whether the previous one threw an exception. It returns a
+// block that the caller must free, or NULL when there are no more callbacks.
 //
 //export libmesosNext
 func libmesosNext(callbacks C.uintptr_t, threw C.int, size *C.size_t) *C.char {
@@ -62,25 +62,25 @@ func libmesosNext(callbacks C.uintptr_t, threw C.int, size *C.size_t) *C.char {
 	return block(b, size)
 }
 
-// block is a copy that the caller frees.
+// block copies b to C memory, which the caller must free.
 func block(b []byte, size *C.size_t) *C.char {
 	*size = C.size_t(len(b))
 	return (*C.char)(C.CBytes(b))
 }
 
-// libmesosLeave ends the thread's use of the callbacks.
+// libmesosLeave releases the handle that libmesosEnter returned.
 //
 //export libmesosLeave
 func libmesosLeave(callbacks C.uintptr_t) { cgo.Handle(callbacks).Delete() }
 
-// libmesosState makes the state of a class, given the parameters of its initialize.
+// libmesosState creates the Go state for a Java class from the parameters of its initialize method.
 //
 //export libmesosState
 func libmesosState(class *C.char, parameters unsafe.Pointer, size C.size_t) C.uintptr_t {
 	return C.uintptr_t(cgo.NewHandle(driver.NewState(C.GoString(class), driver.Parse(C.GoBytes(parameters, C.int(size))))))
 }
 
-// libmesosAsk has a state do what a native method is named for. libmesosForget ends the use of what it returns.
+// libmesosAsk starts the named operation on a state. The caller must release the returned handle with libmesosForget.
 //
 //export libmesosAsk
 func libmesosAsk(state C.uintptr_t, method *C.char, parameters unsafe.Pointer, size C.size_t) C.uintptr_t {
@@ -88,8 +88,8 @@ func libmesosAsk(state C.uintptr_t, method *C.char, parameters unsafe.Pointer, s
 	return C.uintptr_t(cgo.NewHandle(s.Ask(C.GoString(method), driver.Parse(C.GoBytes(parameters, C.int(size))))))
 }
 
-// libmesosAnswer waits so many nanoseconds, for ever if negative, and returns a block that the caller
-// frees, NULL if the answer is not there.
+// libmesosAnswer waits up to wait nanoseconds for an operation, or indefinitely if wait is negative. It returns a block
+// that the caller must free, or NULL on timeout.
 //
 //export libmesosAnswer
 func libmesosAnswer(answer C.uintptr_t, wait C.int64_t, size *C.size_t) *C.char {

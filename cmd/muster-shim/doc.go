@@ -1,3 +1,2 @@
-// Command muster-shim starts containers and stays beside them. It is not for people:
-// muster carries it inside itself.
+// Command muster-shim starts a container and supervises it. It is embedded in muster and is not run by users.
 package main

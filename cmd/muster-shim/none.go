@@ -2,4 +2,4 @@
 
 package main
 
-func start() {} // this program cannot be a shim
+func start() {} // a binary built without cgo cannot act as a shim

@@ -1,3 +1,3 @@
-// Command muster is a node of a cluster and its command line: `muster daemon`
-// runs a node, every other command founds, joins, asks or uses a cluster.
+// Command muster is both the cluster's daemon and its CLI. `muster daemon` runs a node; the other commands create,
+// join, inspect or use a cluster.
 package main

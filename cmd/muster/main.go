@@ -16,7 +16,7 @@ import (
 
 func main() {
 	embedded.Main()
-	// Most commands are over before there is garbage worth the while.
+	// Most commands exit before garbage collection pays off, so collect less often during the first second.
 	usual := debug.SetGCPercent(400)
 	time.AfterFunc(time.Second, func() { debug.SetGCPercent(usual) })
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
@@ -32,7 +32,7 @@ func main() {
 	}
 }
 
-// exitCode is 1 but for errors that bring their own, such as that of a task run here.
+// exitCode returns the error's own exit code, such as that of a command run by `muster exec`, or else 1.
 func exitCode(err error) int {
 	var e interface{ ExitCode() int }
 	if errors.As(err, &e) {

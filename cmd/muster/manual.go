@@ -12,7 +12,7 @@ import (
 	"muster/cmd/muster/ask"
 )
 
-// manualCommand writes the pages of the manual. Packages bring them, so it is for who makes one.
+// manualCommand returns the hidden command that generates man pages. It is used to build packages.
 func manualCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "manual DIR", Short: "Write man pages to a directory", Args: ask.One("DIR"), Hidden: true,
@@ -27,8 +27,8 @@ func manualCommand() *cobra.Command {
 	}
 }
 
-// layOut makes Markdown of what commands say of themselves, with a list of those below them: lines in
-// columns stay lines.
+// formatManPage rewrites the help text of c and its subcommands as Markdown and appends a list of subcommands.
+// Paragraphs with aligned columns become code blocks.
 func layOut(c *cobra.Command) {
 	c.DisableAutoGenTag = true
 	var list strings.Builder

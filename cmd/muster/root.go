@@ -21,7 +21,7 @@ import (
 	"muster/cmd/muster/top"
 )
 
-// root is the command line. Commands are grouped as their users come to them.
+// root returns the root command with all subcommands, grouped by purpose.
 func root() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "muster",
@@ -41,7 +41,7 @@ Run a command:            muster run -- echo hello`,
 	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		return fmt.Errorf("%w: see `%s --help`", err, c.CommandPath())
 	})
-	// Flags are written as settings are, too, and as Mesos's are: --docker_registry.
+	// Accept underscores in flag names (--docker_registry), as in settings and in Mesos's flags.
 	c.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		return pflag.NormalizedName(settings.FlagOf(name))
 	})
@@ -60,12 +60,12 @@ Run a command:            muster run -- echo hello`,
 	return c
 }
 
-// misnamed is an error for what is no command below one that only holds others: cobra would
-// print the help, and call it a success.
+// checkSubcommand returns an error for an unknown subcommand of a command group. Without it, cobra prints the help and
+// exits with 0.
 func misnamed(c *cobra.Command, args []string) error {
 	holder, rest, err := c.Find(args)
 	if err != nil || holder == c || holder.Runnable() || len(rest) == 0 || strings.HasPrefix(rest[0], "-") {
-		return nil // nothing is wrong, or cobra says it
+		return nil // valid, or cobra reports the error itself
 	}
 	return fmt.Errorf("unknown command %q for %q: see `%s --help`", rest[0], holder.CommandPath(), holder.CommandPath())
 }

@@ -7,11 +7,11 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Parameters are what Java gave to a native method, or the fields that its constructor has filled:
-// for each, by position, a value or those of a collection.
+// Parameters holds the arguments of a native method, or the fields that a Java constructor has set. Each position maps
+// to one value, or to the elements of a collection.
 type Parameters map[uint32][][]byte
 
-// Parse reads the parameters that the C half has written; see block.h.
+// Parse decodes the parameters that the C code has encoded. See block.h.
 func Parse(block []byte) Parameters {
 	p := Parameters{}
 	for len(block) >= 8 {
@@ -52,13 +52,13 @@ func (p Parameters) string(i uint32) string {
 	return ""
 }
 
-// message reads a message of the API's first version as the same of v1: the numbers of their fields
-// agree. What is missing is found when it is sent.
+// message decodes a v0 API message as its v1 equivalent, which has the same field numbers. Missing required fields are
+// detected when the message is sent.
 func message[M proto.Message](p Parameters, i uint32, m M) (M, error) {
 	return m, proto.UnmarshalOptions{AllowPartial: true}.Unmarshal(p.bytes(i), m)
 }
 
-// messages reads those of a collection.
+// messages decodes a collection of messages.
 func messages[E any, M interface {
 	*E
 	proto.Message
@@ -73,10 +73,10 @@ func messages[E any, M interface {
 	return list, nil
 }
 
-// callback is what a method of the framework is called with; see callback in java.c.
+// callback is an encoded call to a method of the framework. See callback in java.c.
 type callback struct {
-	field, holder string // the driver's field that holds the framework's object, and its type
-	method, as    string // the method, and the type by which it is given the driver
+	field, holder string // the Java driver's field that holds the framework object, and the field's type
+	method, as    string // the method name, and the type of its driver parameter
 	signature     string
 	items         []byte
 	err           error
@@ -96,7 +96,7 @@ func (c *callback) marshal(kind byte, m proto.Message) {
 	c.add(kind, b)
 }
 
-// message adds a parameter of a class of messages, such as org.apache.mesos.Protos$Offer.
+// message adds a protobuf parameter of the given Java class, such as org.apache.mesos.Protos$Offer.
 func (c *callback) message(class string, m proto.Message) *callback {
 	c.signature += reference(class)
 	c.add('c', []byte(class))
@@ -122,7 +122,7 @@ func (c *callback) string(s string) *callback {
 	return c
 }
 
-// units is a text as Java has it.
+// encodeUTF16 encodes s as UTF-16 in native byte order, as JNI expects.
 func units(s string) (b []byte) {
 	for _, unit := range utf16.Encode([]rune(s)) {
 		b = binary.NativeEndian.AppendUint16(b, unit)
@@ -130,7 +130,7 @@ func units(s string) (b []byte) {
 	return b
 }
 
-// list adds a java.util.List of messages of a class.
+// list adds a java.util.List of messages of the given class.
 func list[M proto.Message](c *callback, class string, all []M) *callback {
 	c.signature += "Ljava/util/List;"
 	c.add('c', []byte(class))
@@ -141,14 +141,14 @@ func list[M proto.Message](c *callback, class string, all []M) *callback {
 	return c
 }
 
-// block is the callback as the C half reads it.
+// block encodes the callback for the C code.
 func (c *callback) block() []byte {
 	head := callback{}
 	head.add('=', []byte(c.field+"\x00"+reference(c.holder)+"\x00"+c.method+"\x00("+reference(c.as)+c.signature+")V\x00"))
 	return append(head.items, c.items...)
 }
 
-// reference is a class as the Java machine writes it in a signature.
+// typeDescriptor returns the JVM type descriptor of a class.
 func reference(class string) string {
 	b := []byte("L" + class + ";")
 	for i := range b {

@@ -5,23 +5,23 @@ import (
 	"sync"
 )
 
-// Callbacks are what Java is to be told, in order. One thread of the Java machine takes them, by
-// Next, one at a time. They begin open and end for good.
+// Callbacks is an ordered queue of calls to Java. A single JVM thread consumes it with Next, one call at a time. Once
+// closed, it cannot be reopened.
 type Callbacks struct {
 	mu      sync.Mutex
 	news    sync.Cond
 	waiting []*call
-	now     *call // that the thread is at
+	now     *call // the callback that the thread is running
 	entered bool
-	ended   bool          // nothing is added any more
-	over    chan struct{} // closed when the thread has made the last
+	ended   bool          // no more callbacks are accepted
+	over    chan struct{} // closed when the thread has run the last callback
 }
 
-// call is a callback, and what became of it.
+// call is a queued callback and its result.
 type call struct {
 	block []byte
-	made  chan struct{} // closed when it has returned, or will never be made
-	ok    bool          // it has returned without an exception; read after made
+	made  chan struct{} // closed when the callback has returned or was dropped
+	ok    bool          // the callback returned without an exception; valid once made is closed
 }
 
 func newCallbacks() *Callbacks {
@@ -30,7 +30,7 @@ func newCallbacks() *Callbacks {
 	return c
 }
 
-// Enter says whether the caller is to start the thread, which is so once.
+// Enter reports whether the caller should start the callback thread. It returns true only once.
 func (c *Callbacks) Enter() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -39,7 +39,8 @@ func (c *Callbacks) Enter() bool {
 	return first
 }
 
-// Next waits for the next callback, after the last, which may have thrown. It returns nil at the end.
+// Next completes the previous callback, which threw an exception if threw is set, and waits for the next one. It
+// returns nil when the queue is closed and empty.
 func (c *Callbacks) Next(threw bool) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -60,7 +61,7 @@ func (c *Callbacks) Next(threw bool) []byte {
 	return c.now.block
 }
 
-// tell adds a callback and returns it; one that comes after the end is not made.
+// enqueue adds a callback to the queue. If the queue is closed, the callback is dropped.
 func (c *Callbacks) tell(cb *callback) *call {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -74,7 +75,7 @@ func (c *Callbacks) tell(cb *callback) *call {
 	return made
 }
 
-// done waits until the callback was made, and says whether it was, without an exception.
+// wait blocks until the callback has run, and reports whether it returned without an exception.
 func (c *call) done(ctx context.Context) bool {
 	select {
 	case <-c.made:
@@ -84,7 +85,7 @@ func (c *call) done(ctx context.Context) bool {
 	}
 }
 
-// end drops what was not taken yet, and leaves last, if there is any, to be made.
+// close drops all pending callbacks. If last is not nil, it becomes the final callback.
 func (c *Callbacks) end(last *callback) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// schedulerCall is the call that a method of MesosSchedulerDriver stands for.
+// schedulerCall converts a MesosSchedulerDriver method call to a v1 scheduler call.
 func schedulerCall(method string, p Parameters) (*scheduler.Call, error) {
 	make, ok := schedulerCalls[method]
 	if !ok {
@@ -57,7 +57,7 @@ var schedulerCalls = map[string]func(Parameters, *scheduler.Call) error{
 	"acknowledgeStatusUpdate": func(p Parameters, c *scheduler.Call) error {
 		status, err := message(p, 0, &mesos.TaskStatus{})
 		if len(status.GetUuid()) == 0 {
-			return err // it asks for no answer
+			return err // a status without a UUID needs no acknowledgement
 		}
 		c.Type, c.Acknowledge = scheduler.Call_ACKNOWLEDGE.Enum(), &scheduler.Call_Acknowledge{
 			AgentId: status.GetAgentId(), TaskId: status.GetTaskId(), Uuid: status.GetUuid(),
@@ -90,7 +90,7 @@ var schedulerCalls = map[string]func(Parameters, *scheduler.Call) error{
 	},
 }
 
-// launchTasks without a task declines.
+// launchTasks builds an ACCEPT call, or a DECLINE call if there are no tasks.
 func launchTasks(p Parameters, c *scheduler.Call) error {
 	if len(p[1]) == 0 {
 		return decline(Parameters{0: p[0], 1: p[2]}, c)
@@ -111,7 +111,7 @@ func decline(p Parameters, c *scheduler.Call) error {
 	return errors.Join(bad, worse)
 }
 
-// complete fills in what Mesos's driver fills in: who runs the framework, and where.
+// fillDefaults sets the framework's user and host name if they are empty, as Mesos's driver does.
 func complete(info *mesos.FrameworkInfo) {
 	if info.GetUser() == "" {
 		name := os.Getenv("USER")
@@ -125,7 +125,7 @@ func complete(info *mesos.FrameworkInfo) {
 	}
 }
 
-// launched are the tasks that a call launches.
+// launched returns the tasks that a call launches.
 func launched(call *scheduler.Call) (tasks []*mesos.TaskInfo) {
 	for _, op := range call.GetAccept().GetOperations() {
 		tasks = append(append(tasks, op.GetLaunch().GetTaskInfos()...), op.GetLaunchGroup().GetTaskGroup().GetTasks()...)

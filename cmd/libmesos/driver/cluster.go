@@ -15,8 +15,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// clusterStore keeps variables in the cluster, where Mesos has them in ZooKeeper. ZooKeeper's hosts
-// stand for nodes, as for the drivers.
+// clusterStore stores variables in the cluster, where Mesos would use ZooKeeper. As in the drivers, ZooKeeper's hosts
+// are assumed to be muster nodes.
 type clusterStore struct {
 	space string
 	log   *slog.Logger
@@ -26,12 +26,12 @@ type clusterStore struct {
 	warned      atomic.Bool
 
 	mu    sync.Mutex
-	nodes []*client.Client // the one in use first
-	asked *client.Client   // for the others
+	nodes []*client.Client // known nodes; the first is in use
+	asked *client.Client   // the node that was last queried for the list of nodes
 }
 
-// newClusterStore takes what ZooKeeperState and LogState are given. Of the schemes of credentials digest
-// has what nodes want: principal:secret.
+// newClusterStore creates a store from the arguments of ZooKeeperState or LogState. It supports only the digest
+// authentication scheme, whose credentials have the form principal:secret.
 func newClusterStore(servers, path, scheme, credentials string) (*clusterStore, error) {
 	var credential mesos.Credential
 	if scheme != "" {
@@ -76,8 +76,9 @@ func (s *clusterStore) close() error {
 	return nil
 }
 
-// call asks one node after another until one has answered. It says whether an earlier one may have done
-// it unheard. After an attempt whose time was up the next has twice as much: a large variable takes minutes on a thin line.
+// call tries nodes in turn until one responds. again reports whether an earlier attempt may have taken effect without a
+// response. The timeout doubles after each attempt that times out, because a large variable takes minutes on a slow
+// link.
 func (s *clusterStore) call(ctx context.Context, do func(context.Context, *client.Client) error) (again bool, err error) {
 	patience := callTimeout
 	for wait := 50 * time.Millisecond; ; wait = min(2*wait, 2*time.Second) {
@@ -108,13 +109,13 @@ func (s *clusterStore) call(ctx context.Context, do func(context.Context, *clien
 	}
 }
 
-// unknown: the node, or the leader, is of a version that keeps no variables yet.
+// isUnsupported reports whether err means that the node or the leader runs a version that cannot store variables.
 func unknown(err error) bool {
 	s := (*client.StatusError)(nil)
 	return errors.As(err, &s) && s.Code == http.StatusNotFound
 }
 
-// learn asks a node for the others, once it is the one in use.
+// discoverNodes fetches the list of other nodes, once each time the node in use changes.
 func (s *clusterStore) learn(ctx context.Context, node *client.Client) {
 	s.mu.Lock()
 	known := s.asked == node
@@ -125,14 +126,14 @@ func (s *clusterStore) learn(ctx context.Context, node *client.Client) {
 	}
 	others, err := node.Others(ctx)
 	if err != nil {
-		return // those that were given are known
+		return // keep the nodes that are already known
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.nodes = append(append([]*client.Client{node}, others...), s.given...)
 }
 
-// pass has the next node asked from now on.
+// rotate switches to the next node if failed is the one in use.
 func (s *clusterStore) pass(failed *client.Client) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -167,7 +168,7 @@ func (s *clusterStore) remove(ctx context.Context, v client.Variable) (bool, err
 	if !again {
 		return false, nil
 	}
-	now, err := s.get(ctx, v.Name) // perhaps it was this that removed it
+	now, err := s.get(ctx, v.Name) // an earlier attempt may have removed it
 	return now.Version == "", err
 }
 

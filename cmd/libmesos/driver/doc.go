@@ -1,4 +1,4 @@
-// Package driver is what stands behind the native methods of org.apache.mesos: the drivers of the
-// first API, for schedulers and executors, and the v1 API's Mesos. It takes their calls and hands
-// out callbacks as bytes, and knows nothing of Java but the names of classes and methods.
+// Package driver implements the native methods of org.apache.mesos: the v0 scheduler and executor drivers, and the v1
+// Mesos interface. It receives calls and returns callbacks as bytes, and knows only the names of Java classes and
+// methods.
 package driver

@@ -8,16 +8,16 @@ import (
 	"sync"
 )
 
-// Object is the Go half of a Java object.
+// Object is the Go counterpart of a Java object.
 type Object interface {
-	// Call does what a native method is named for. It waits only in stop and join.
+	// Call runs the named native method. Only stop and join wait for the cluster.
 	Call(method string, p Parameters) Status
 	Callbacks() *Callbacks
-	// Close ends what the object does, as if the program had ended.
+	// Close stops all activity of the object, as if the process had exited.
 	Close()
 }
 
-// New returns the object of a class, given the fields of its Java half.
+// New creates the Object for a Java class from the fields of the Java object.
 func New(class string, fields Parameters) Object {
 	switch class {
 	case "MesosSchedulerDriver":
@@ -31,7 +31,7 @@ func New(class string, fields Parameters) Object {
 // Status is org.apache.mesos.Protos.Status.
 type Status int32
 
-// The states of a driver, in their order.
+// The states of a driver, in lifecycle order.
 const (
 	NotStarted Status = iota + 1
 	Running
@@ -41,12 +41,12 @@ const (
 
 const protos = "org.apache.mesos.Protos$"
 
-// life is what both drivers have in common: they are started, perhaps aborted, and stopped.
+// lifecycle is the state that all drivers share: they are started, possibly aborted, and stopped.
 type life struct {
 	mu        sync.Mutex
 	status    Status
 	callbacks *Callbacks
-	ctx       context.Context // of all that the driver does; it has no caller that would hand one down
+	ctx       context.Context // scopes all work of the driver; Java callers cannot pass a context
 	cancel    context.CancelFunc
 }
 
@@ -70,7 +70,8 @@ func (l *life) now() Status {
 	return l.status
 }
 
-// turn changes the status if it is one of those, and returns what it was.
+// transition sets the status to to if it is currently one of from. It returns the previous status and whether it
+// changed.
 func (l *life) turn(to Status, from ...Status) (was Status, turned bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -84,7 +85,7 @@ func (l *life) turn(to Status, from ...Status) (was Status, turned bool) {
 	return was, false
 }
 
-// join waits until the last callback was made: a driver that is over makes none.
+// join waits until the last callback has run, so that no callback follows its return.
 func (l *life) join() Status {
 	if l.now() == NotStarted {
 		return NotStarted
@@ -93,8 +94,8 @@ func (l *life) join() Status {
 	return l.now()
 }
 
-// logger writes to standard error, as Mesos's library does, what is of a level or above, and as
-// little as it was told to.
+// logger returns a logger that writes to standard error at the given level or above. Like Mesos's library, it honors
+// MESOS_QUIET and MESOS_LOGGING_LEVEL.
 func logger(level slog.Level) *slog.Logger {
 	if quiet := os.Getenv("MESOS_QUIET"); quiet == "1" || strings.EqualFold(quiet, "true") {
 		return slog.New(slog.DiscardHandler)

@@ -12,12 +12,13 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// to is a callback of org.apache.mesos.Scheduler.
+// schedulerCallback returns a callback to a method of org.apache.mesos.Scheduler.
 func to(method string) *callback {
 	return &callback{field: "scheduler", holder: "org.apache.mesos.Scheduler", method: method, as: "org.apache.mesos.SchedulerDriver"}
 }
 
-// failure tells of an error. What the cluster says is passed on as it is, for some frameworks heed it.
+// failure returns the error callback for err. A message from the cluster is passed on unchanged, because some
+// frameworks match on its text.
 func (d *schedulerDriver) failure(err error) *callback {
 	if r := (*client.Refusal)(nil); errors.As(err, &r) {
 		return to("error").string(r.Message)
@@ -33,7 +34,7 @@ func (d *schedulerDriver) statusUpdate(status *mesos.TaskStatus) *callback {
 	return to("statusUpdate").message(protos+"TaskStatus", status)
 }
 
-// lost is told that there is no session, again and again until there is one.
+// onDisconnect is called repeatedly while there is no session.
 func (d *schedulerDriver) lost(err error) {
 	if d.session.Swap(nil) != nil {
 		if d.now() == Running {
@@ -44,14 +45,14 @@ func (d *schedulerDriver) lost(err error) {
 	}
 }
 
-// handle has Java told of an event, and waits until it was.
+// handle delivers an event to Java and waits for the callback to return.
 func (d *schedulerDriver) handle(ctx context.Context, s *client.Session, e *scheduler.Event) error {
 	switch e.GetType() {
 	case scheduler.Event_SUBSCRIBED:
 		d.session.Store(s)
 		d.log.Info("subscribed", "framework_id", s.FrameworkID().GetValue(), "node", s.Node())
 		d.tell(ctx, d.subscribed(e.GetSubscribed()))
-		d.put(&job{}) // what was kept
+		d.put(&job{}) // send the calls that were deferred while disconnected
 	case scheduler.Event_OFFERS:
 		offers := e.GetOffers().GetOffers()
 		d.held.add(offers)
@@ -85,7 +86,8 @@ func (d *schedulerDriver) subscribed(s *scheduler.Event_Subscribed) *callback {
 	return to("registered").message(protos+"FrameworkID", s.GetFrameworkId()).message(protos+"MasterInfo", s.GetMasterInfo())
 }
 
-// tell says whether the framework has taken it, and the driver still runs. An exception aborts it.
+// notify runs a callback and reports whether it succeeded and the driver is still running. An exception aborts the
+// driver.
 func (d *schedulerDriver) tell(ctx context.Context, c *callback) bool {
 	if d.callbacks.tell(c).done(ctx) {
 		return d.now() == Running
@@ -96,7 +98,7 @@ func (d *schedulerDriver) tell(ctx context.Context, c *callback) bool {
 	return false
 }
 
-// offers are those that the framework holds. It is safe for concurrent use.
+// offers is the set of offers that the framework holds. It is safe for concurrent use.
 type offers struct {
 	mu   sync.Mutex
 	held map[string]bool
@@ -126,7 +128,7 @@ func (o *offers) answered(call *scheduler.Call) {
 	o.remove(call.GetDecline().GetOfferIds()...)
 }
 
-// take returns them all, and holds none any more.
+// removeAll empties the set and returns the offer IDs.
 func (o *offers) take() (ids []*mesos.OfferID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -18,8 +18,8 @@ import (
 	"muster/offers/mesos/executor"
 )
 
-// executorDriver is org.apache.mesos.MesosExecutorDriver. The environment names its agent and
-// itself. A status is kept until the agent has acknowledged it, over any number of streams.
+// executorDriver implements org.apache.mesos.MesosExecutorDriver. It reads its identity and its agent's address from
+// the environment. It keeps each status update until the agent acknowledges it, across reconnections.
 type executorDriver struct {
 	life
 	log       *slog.Logger
@@ -31,7 +31,7 @@ type executorDriver struct {
 }
 
 const (
-	executorSilence = time.Hour + 15*time.Minute // over two heartbeats
+	executorSilence = time.Hour + 15*time.Minute // longer than two heartbeat intervals
 	recoveryTimeout = 15 * time.Minute           // Mesos's default
 )
 
@@ -76,7 +76,7 @@ func (d *executorDriver) Call(method string, p Parameters) Status {
 	return Running
 }
 
-// complete fills in what the agent wants to know of each status.
+// fillStatus sets the fields that the agent requires in every status update.
 func (d *executorDriver) complete(status *mesos.TaskStatus) {
 	id := uuid.New()
 	status.Uuid = id[:]
@@ -104,7 +104,7 @@ func (d *executorDriver) start() Status {
 	return Running
 }
 
-// stop waits until the agent has all that was sent: the program may end at once.
+// stop waits until the agent has received all pending calls, because the process may exit immediately afterwards.
 func (d *executorDriver) stop() Status {
 	was, turned := d.turn(Stopped, Running, Aborted)
 	if !turned {
@@ -128,7 +128,7 @@ func (d *executorDriver) abort(last *callback) Status {
 	return Aborted
 }
 
-// run keeps the executor subscribed, also while its agent is started again.
+// run keeps the executor subscribed, including across agent restarts.
 func (d *executorDriver) run(agent *client.Client) {
 	defer agent.Close()
 	patience, ok := mesos.ParseDuration(d.getenv("MESOS_RECOVERY_TIMEOUT"))
@@ -167,7 +167,7 @@ func (d *executorDriver) shutdown() {
 	d.abort(nil)
 }
 
-// subscribe serves one stream until it ends, and says whether it began.
+// subscribe handles one event stream until it ends, and reports whether the subscription succeeded.
 func (d *executorDriver) subscribe(agent *client.Client, again bool) (subscribed bool, err error) {
 	ctx, cancel := context.WithCancel(d.ctx)
 	defer cancel()
@@ -196,7 +196,7 @@ func (d *executorDriver) subscribe(agent *client.Client, again bool) (subscribed
 	}
 }
 
-// send sends what the executor says, in order, as long as the stream stands.
+// send sends the executor's calls in order until the stream ends.
 func (d *executorDriver) send(ctx context.Context, agent *client.Client) {
 	for {
 		call := d.out.next(ctx)
@@ -207,7 +207,7 @@ func (d *executorDriver) send(ctx context.Context, agent *client.Client) {
 		for wait := 100 * time.Millisecond; client.Temporary(err) && ctx.Err() == nil; wait = min(2*wait, 2*time.Second) {
 			select {
 			case <-ctx.Done():
-				return // a status goes with the next subscription
+				return // a status update is resent with the next subscription
 			case <-time.After(wait):
 			}
 			err = agent.Executor(ctx, call)
@@ -222,7 +222,7 @@ func (d *executorDriver) send(ctx context.Context, agent *client.Client) {
 	}
 }
 
-// told is a callback of org.apache.mesos.Executor.
+// executorCallback returns a callback to a method of org.apache.mesos.Executor.
 func told(method string) *callback {
 	return &callback{field: "executor", holder: "org.apache.mesos.Executor", method: method, as: "org.apache.mesos.ExecutorDriver"}
 }
@@ -238,7 +238,7 @@ func (d *executorDriver) handle(e *executor.Event, again bool) error {
 		if again {
 			c = told("reregistered")
 		}
-		// The first jars insist on webui_hostname, which is no more.
+		// Old Mesos jars require the webui_hostname field, which has since been removed.
 		agent := protowire.AppendBytes(protowire.AppendTag(nil, 2, protowire.BytesType), nil)
 		s.GetAgentInfo().ProtoReflect().SetUnknown(append(s.GetAgentInfo().ProtoReflect().GetUnknown(), agent...))
 		c.message(protos+"SlaveInfo", s.GetAgentInfo())

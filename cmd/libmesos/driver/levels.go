@@ -13,10 +13,10 @@ import (
 	"muster/node/client"
 )
 
-// levels keeps variables in a LevelDB on this machine, as Mesos does: a database of Mesos's goes on
-// being used. Mesos: src/state/leveldb.cpp.
+// levelDBStore stores variables in a local LevelDB in Mesos's format, so existing databases keep working. Mesos:
+// src/state/leveldb.cpp.
 type levels struct {
-	mu sync.Mutex // between reading and writing
+	mu sync.Mutex // makes the version check and the write atomic
 	db *leveldb.DB
 }
 

@@ -17,11 +17,10 @@ import (
 // Chronos have one setting for both their state and a real ZooKeeper.
 const nodesVariable = "MUSTER_NODES"
 
-// masters are the addresses of the nodes that a framework's setting for Mesos's masters names, in
-// each form that Mesos and Spark take: host:port, several with commas between, mesos://…,
-// master@host:port, zk://host:port,…/path, file:///path of a file that holds one of these. Where
-// ZooKeeper is named its hosts stand for nodes, by their usual port: those are the machines that
-// were the masters. nodesVariable overrides that.
+// masters parses a framework's Mesos master setting and returns node addresses. It accepts every form that Mesos and
+// Spark do: host:port, a comma-separated list, mesos://…, master@host:port, zk://host:port,…/path, and file:///path for
+// a file that contains one of these. ZooKeeper's hosts are assumed to be muster nodes on the default port, because
+// those machines were usually the masters. nodesVariable overrides that.
 func masters(setting string) ([]string, error) {
 	text := strings.TrimSpace(setting)
 	if path, ok := strings.CutPrefix(text, "file://"); ok {
@@ -36,7 +35,7 @@ func masters(setting string) ([]string, error) {
 		setting, text = nodesVariable+"="+nodes, nodes
 	}
 	scheme := ""
-	if on := os.Getenv("LIBPROCESS_SSL_ENABLED"); on == "1" || on == "true" { // as Mesos's library is told
+	if on := os.Getenv("LIBPROCESS_SSL_ENABLED"); on == "1" || on == "true" { // the variable that enables TLS in Mesos's library
 		scheme = "https://"
 	}
 	for _, s := range []string{"http://", "https://"} {
@@ -46,7 +45,7 @@ func masters(setting string) ([]string, error) {
 	}
 	text, keeper := strings.CutPrefix(text, "zk://")
 	text, _, _ = strings.Cut(text, "/")
-	text = text[strings.LastIndex(text, "@")+1:] // ZooKeeper's credentials, or the name of libprocess
+	text = text[strings.LastIndex(text, "@")+1:] // drop ZooKeeper credentials or the libprocess name
 	var nodes []string
 	for host := range strings.SplitSeq(text, ",") {
 		if host = strings.TrimSpace(host); host == "" {
@@ -73,8 +72,8 @@ func masters(setting string) ([]string, error) {
 	return nodes, nil
 }
 
-// clients are those of the nodes that a setting names. Who has no setting for credentials can give
-// them as to the command line.
+// clients returns clients for the nodes in a master setting. Without a credential, it uses the same environment
+// variables as the CLI.
 func clients(setting string, credential *mesos.Credential) ([]*client.Client, error) {
 	nodes, err := masters(setting)
 	if err != nil {

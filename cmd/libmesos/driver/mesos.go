@@ -15,12 +15,12 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// v1Mesos is org.apache.mesos.v1.scheduler.V1Mesos, and V0Mesos: the framework subscribes by itself
-// whenever it is connected, and is given each event. It works from its making on.
+// v1Mesos implements V1Mesos and V0Mesos of org.apache.mesos.v1.scheduler. The framework subscribes itself after each
+// connection, and receives every event. The object starts connecting as soon as it is created.
 type v1Mesos struct {
 	life
 	log       *slog.Logger
-	info      *mesos.FrameworkInfo // of V0Mesos, which subscribes as what it was made with; else nil
+	info      *mesos.FrameworkInfo // the FrameworkInfo that a V0Mesos was created with and subscribes with; nil for V1Mesos
 	queue     chan *scheduler.Call
 	reconnect chan struct{}
 }
@@ -47,7 +47,7 @@ func (m *v1Mesos) Call(method string, p Parameters) Status {
 	if method == "reconnect" {
 		select {
 		case m.reconnect <- struct{}{}:
-		default: // it is told already
+		default: // a reconnect is already pending
 		}
 		return Running
 	}
@@ -71,12 +71,12 @@ func (m *v1Mesos) tell(method string, e *scheduler.Event) *call {
 	return m.callbacks.tell(c)
 }
 
-// fail tells the framework of an error as the cluster would.
+// fail delivers err to the framework as an ERROR event.
 func (m *v1Mesos) fail(err error) {
 	m.tell("received", &scheduler.Event{Type: scheduler.Event_ERROR.Enum(), Error: &scheduler.Event_Error{Message: proto.String(err.Error())}})
 }
 
-// run connects with one node after another.
+// run connects to the nodes in turn until the object is closed.
 func (m *v1Mesos) run(given []*client.Client) {
 	nodes := given
 	for i := 0; m.ctx.Err() == nil; i++ {
@@ -101,7 +101,7 @@ func (m *v1Mesos) run(given []*client.Client) {
 	}
 }
 
-// serve makes the framework's calls at a node until the connection ends.
+// serve sends the framework's calls to a node until the connection ends.
 func (m *v1Mesos) serve(node *client.Client) error {
 	ctx, cancel := context.WithCancel(m.ctx)
 	var session *client.Session
@@ -136,7 +136,7 @@ func (m *v1Mesos) serve(node *client.Client) error {
 			switch {
 			case errors.Is(err, client.ErrDisconnected) && session == nil:
 				return err
-			case client.Temporary(err): // the framework says it again, as it must with Mesos
+			case client.Temporary(err): // the framework must retry, as with Mesos
 				m.log.Warn("call failed", "call", call.GetType(), "err", err)
 			case err != nil && ctx.Err() == nil:
 				m.fail(err)
@@ -152,7 +152,7 @@ func (m *v1Mesos) subscribe(ctx context.Context, node *client.Client, s *schedul
 	return node.Subscribe(ctx, s)
 }
 
-// read hands the events to the framework.
+// read delivers the session's events to the framework.
 func (m *v1Mesos) read(ctx context.Context, s *client.Session) error {
 	defer s.Close()
 	for {

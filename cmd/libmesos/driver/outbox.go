@@ -10,27 +10,27 @@ import (
 	"muster/offers/mesos/executor"
 )
 
-// outbox holds what an executor has said, in order: a message until it was sent, a status until the
-// agent has acknowledged it.
+// outbox is the ordered queue of an executor's calls. It keeps a message until it is sent, and a status update until
+// the agent acknowledges it.
 type outbox struct {
 	mu    sync.Mutex
 	calls []*letter
-	tasks []*mesos.TaskInfo // of which no status was acknowledged yet
-	news  chan struct{}     // holds one when there may be something to send
-	gone  chan struct{}     // holds one when something was taken off
+	tasks []*mesos.TaskInfo // tasks without an acknowledged status update
+	news  chan struct{}     // signalled when there may be a call to send
+	gone  chan struct{}     // signalled when a call is removed
 }
 
 func newOutbox() *outbox { return &outbox{news: make(chan struct{}, 1), gone: make(chan struct{}, 1)} }
 
 type letter struct {
 	call *executor.Call
-	sent bool // by this stream, or with its subscription
+	sent bool // sent on the current stream, or included in its SUBSCRIBE call
 }
 
 func wake(who chan struct{}) {
 	select {
 	case who <- struct{}{}:
-	default: // it holds one
+	default: // a signal is already pending
 	}
 }
 
@@ -47,7 +47,7 @@ func (o *outbox) launched(task *mesos.TaskInfo) {
 	o.tasks = append(o.tasks, task)
 }
 
-// next waits for a call that is to be sent; nil when ctx has ended.
+// next waits for an unsent call. It returns nil when ctx is done.
 func (o *outbox) next(ctx context.Context) *executor.Call {
 	for {
 		o.mu.Lock()
@@ -65,13 +65,13 @@ func (o *outbox) next(ctx context.Context) *executor.Call {
 	}
 }
 
-// sent is told that a call has arrived; only a status that was not refused is kept.
+// markSent records that the agent has received a call. Only a status update that was not rejected stays queued.
 func (o *outbox) sent(call *executor.Call, refused bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	i := slices.IndexFunc(o.calls, func(l *letter) bool { return l.call == call })
 	switch {
-	case i < 0: // acknowledged meanwhile
+	case i < 0: // already acknowledged
 	case refused || call.GetType() == executor.Call_MESSAGE:
 		o.calls = slices.Delete(o.calls, i, i+1)
 		wake(o.gone)
@@ -88,7 +88,7 @@ func (o *outbox) acknowledged(a *executor.Event_Acknowledged) {
 	wake(o.gone)
 }
 
-// empty waits until nothing is left, or ctx ends.
+// waitEmpty blocks until the outbox is empty or ctx is done.
 func (o *outbox) empty(ctx context.Context) {
 	for {
 		o.mu.Lock()
@@ -105,7 +105,7 @@ func (o *outbox) empty(ctx context.Context) {
 	}
 }
 
-// unacknowledged is what a new subscription tells the agent, and with it sends.
+// unacknowledged returns a SUBSCRIBE call with the unacknowledged tasks and updates, and marks those updates as sent.
 func (o *outbox) unacknowledged() *executor.Call_Subscribe {
 	o.mu.Lock()
 	defer o.mu.Unlock()

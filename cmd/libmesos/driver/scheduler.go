@@ -16,36 +16,35 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// schedulerDriver is org.apache.mesos.MesosSchedulerDriver. Java's threads put calls in a queue,
-// from which one goroutine sends them; the events of client.Run become callbacks, and Run goes on
-// when one has returned.
+// schedulerDriver implements org.apache.mesos.MesosSchedulerDriver. Java threads queue calls, and one goroutine sends
+// them. Each event from client.Run becomes a callback, and Run continues when the callback has returned.
 type schedulerDriver struct {
 	life
 	log        *slog.Logger
 	info       *mesos.FrameworkInfo
-	problem    error // in what the constructor was given
+	problem    error // error in the constructor's arguments
 	master     string
 	credential *mesos.Credential
 	suppressed []string
-	explicit   bool // the framework acknowledges by itself
-	old        bool // its jar knows no TASK_ERROR
+	explicit   bool // the framework acknowledges status updates itself
+	old        bool // the framework's jar predates TASK_ERROR
 
 	queue      chan *job
-	session    atomic.Pointer[client.Session] // nil while there is none
+	session    atomic.Pointer[client.Session] // nil while disconnected
 	registered atomic.Bool
 	held       offers
 }
 
-// job is a call to be sent; without one it only says that those before it were.
+// job is a queued call. A job without a call is a barrier that completes after the jobs before it.
 type job struct {
 	call *scheduler.Call
-	done chan struct{} // closed when it was sent, or will not be
+	done chan struct{} // closed when the call was sent or dropped
 }
 
 const (
-	maxJobs     = 1024             // that wait, before Java does
+	maxJobs     = 1024             // queued calls before Java threads block
 	callTimeout = 30 * time.Second // longer than a node waits for a leader
-	lastWords   = 5 * time.Second  // how long stop waits for what was said before, and the teardown
+	lastWords   = 5 * time.Second  // how long stop waits for pending calls and the teardown
 )
 
 func newScheduler(fields Parameters) *schedulerDriver {
@@ -78,7 +77,7 @@ func (d *schedulerDriver) Call(method string, p Parameters) Status {
 		return d.abort(d.failure(err))
 	}
 	if call.Type == nil {
-		return Running // nothing to say
+		return Running // nothing to send
 	}
 	d.held.answered(call)
 	d.put(&job{call: call})
@@ -115,8 +114,8 @@ func (d *schedulerDriver) start() Status {
 	return Running
 }
 
-// stop ends the driver, and its framework too unless another is to go on with it. It waits for that,
-// for many programs end at once.
+// stop stops the driver, and tears down the framework unless failover is set. It waits for the teardown, because many
+// programs exit immediately afterwards.
 func (d *schedulerDriver) stop(failover bool) Status {
 	was, turned := d.turn(Stopped, Running, Aborted)
 	if !turned {
@@ -136,7 +135,7 @@ func (d *schedulerDriver) stop(failover bool) Status {
 	return Stopped
 }
 
-// say waits until a job, and all before it, was done, but not for ever.
+// flush queues last and waits up to flushTimeout for it and all earlier jobs. It reports whether they completed.
 func (d *schedulerDriver) say(last *job) bool {
 	ctx, cancel := context.WithTimeout(d.ctx, lastWords)
 	defer cancel()
@@ -153,8 +152,8 @@ func (d *schedulerDriver) say(last *job) bool {
 	}
 }
 
-// abort ends the callbacks, with last if it is given. The session stays, and with it the tasks, until
-// the driver is stopped; but no offer is kept from others.
+// abort stops the callbacks, after delivering last if it is not nil. The session and the tasks remain until the driver
+// is stopped, but offers are declined and suppressed so that other frameworks get them.
 func (d *schedulerDriver) abort(last *callback) Status {
 	if was, turned := d.turn(Aborted, Running); !turned {
 		return was
@@ -167,16 +166,16 @@ func (d *schedulerDriver) abort(last *callback) Status {
 	return Aborted
 }
 
-// release declines the offers that the framework has not answered.
+// release declines all offers that the framework still holds.
 func (d *schedulerDriver) release() {
 	if ids := d.held.take(); len(ids) > 0 {
 		d.put(&job{call: &scheduler.Call{Type: scheduler.Call_DECLINE.Enum(), Decline: &scheduler.Call_Decline{OfferIds: ids}}})
 	}
 }
 
-// send sends what is put in the queue, until the driver is stopped.
+// send sends the queued calls until the driver is stopped.
 func (d *schedulerDriver) send() {
-	var kept []*job // until there is a session
+	var kept []*job // deferred until there is a session
 	for {
 		select {
 		case <-d.ctx.Done():
@@ -193,13 +192,13 @@ func (d *schedulerDriver) send() {
 	}
 }
 
-// keep adds a job in place of one that says the same.
+// appendUnique appends j, and removes any earlier job with an identical call.
 func keep(kept []*job, j *job) []*job {
 	return append(slices.DeleteFunc(kept, func(k *job) bool { return proto.Equal(k.call, j.call) }), j)
 }
 
-// deliver sends a call, unless it is to be kept for the next session. What may be said twice is
-// repeated while there is no leader.
+// deliver sends a call, and returns false if it must be deferred to the next session. Idempotent calls are retried
+// while there is no leader.
 func (d *schedulerDriver) deliver(j *job) bool {
 	for wait := 100 * time.Millisecond; j.call != nil; wait = min(2*wait, lastWords) {
 		session := d.session.Load()
@@ -230,7 +229,7 @@ func (d *schedulerDriver) deliver(j *job) bool {
 	return true
 }
 
-// lasting calls are still meant when there is a session again.
+// survivesReconnect reports whether a call is still meaningful in a later session.
 func lasting(call *scheduler.Call) bool {
 	switch call.GetType() {
 	case scheduler.Call_REVIVE, scheduler.Call_SUPPRESS, scheduler.Call_UPDATE_FRAMEWORK, scheduler.Call_KILL, scheduler.Call_TEARDOWN:
@@ -243,8 +242,8 @@ func repeatable(call *scheduler.Call) bool {
 	return call.GetType() != scheduler.Call_ACCEPT && call.GetType() != scheduler.Call_MESSAGE
 }
 
-// failed tells the framework of a call that came to nothing. If the cluster may have taken it after
-// all, Run asks for its tasks.
+// failed reports a failed call to the framework. If unclear is set, the cluster may have accepted the call, and
+// client.Run reconciles its tasks instead.
 func (d *schedulerDriver) failed(call *scheduler.Call, err error, unclear bool) {
 	d.log.Warn("call failed", "call", call.GetType(), "err", err)
 	if call.GetType() == scheduler.Call_UPDATE_FRAMEWORK {

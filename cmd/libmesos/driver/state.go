@@ -12,25 +12,25 @@ import (
 	"muster/node/client"
 )
 
-// State is org.apache.mesos.state.AbstractState: variables that are kept elsewhere.
+// State implements org.apache.mesos.state.AbstractState, a store of versioned variables.
 type State struct {
 	store  store
-	ctx    context.Context // of all that is asked of it; it has no caller that would hand one down
+	ctx    context.Context // scopes all operations; Java callers cannot pass a context
 	cancel context.CancelFunc
 	asked  sync.WaitGroup
 }
 
-// store is where variables are. It tries until ctx ends, or there is no use in it.
+// store is a storage backend for variables. Its methods retry until ctx is done or the error is permanent.
 type store interface {
 	get(ctx context.Context, name string) (client.Variable, error)
-	// set stores v; not if another than replaces is there.
+	// set stores v, unless the variable exists with a version other than replaces.
 	set(ctx context.Context, v client.Variable, replaces string) (stored bool, err error)
 	remove(ctx context.Context, v client.Variable) (removed bool, err error)
 	names(ctx context.Context) ([]string, error)
 	close() error
 }
 
-// NewState returns the state of a class, given what its initialize was given.
+// NewState creates the State for a Java class from the parameters of its initialize method.
 func NewState(class string, p Parameters) *State {
 	s := &State{}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -46,10 +46,10 @@ func NewState(class string, p Parameters) *State {
 	return s
 }
 
-// Close ends what is still asked.
+// Close cancels pending operations and closes the store in the background.
 func (s *State) Close() {
 	s.cancel()
-	go func() { // Java's finalizer is not to wait
+	go func() { // do not block Java's finalizer
 		s.asked.Wait()
 		if err := s.store.close(); err != nil {
 			logger(slog.LevelWarn).Warn("failed to close state storage", "err", err)
@@ -66,7 +66,7 @@ type Answer struct {
 	cancelled bool
 }
 
-// Ask starts the operation that a native method is named for.
+// Ask starts the operation for the named native method.
 func (s *State) Ask(method string, p Parameters) *Answer {
 	ctx, stop := context.WithCancel(s.ctx)
 	a := &Answer{stop: stop, there: make(chan struct{})}
@@ -103,7 +103,7 @@ func (a *Answer) Cancel() bool {
 // Cancelled reports whether Cancel has succeeded.
 func (a *Answer) Cancelled() bool { return a.Wait(0) != nil && a.cancelled }
 
-// Wait returns the answer as the C half reads it, nil if it is not there in time; for ever if that is negative.
+// Wait returns the result encoded for the C code, or nil on timeout. A negative wait means no timeout.
 func (a *Answer) Wait(wait time.Duration) []byte {
 	if wait < 0 {
 		<-a.there
@@ -156,7 +156,7 @@ func (s *State) do(ctx context.Context, method string, p Parameters, out *callba
 	return fmt.Errorf("unknown method %s", method)
 }
 
-// A variable's Java half holds a block of its name, version and value.
+// variable decodes the block that a Java Variable holds: its name, version and value.
 func variable(p Parameters) client.Variable {
 	return client.Variable{Name: p.string(0), Version: string(p.bytes(1)), Value: p.bytes(2)}
 }
@@ -168,7 +168,7 @@ func (c *callback) variable(v client.Variable) {
 	c.add(2, v.Value)
 }
 
-// broken is a store that was never one.
+// failedStore stands in for a store that could not be opened. Every operation returns the error.
 type broken struct{ err error }
 
 func (b broken) get(context.Context, string) (client.Variable, error) {

@@ -20,7 +20,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// AddFlags adds the flags that say which node to ask, and as whom.
+// AddFlags adds the flags that select a node and the credentials to use.
 func AddFlags(c *cobra.Command) {
 	c.Flags().String("api", "", "API address as host:port, or a comma-separated list to try in order (default $MUSTER_API, or 127.0.0.1:5050)")
 	AddCredentialFlags(c)
@@ -32,14 +32,15 @@ func AddCredentialFlags(c *cobra.Command) {
 	c.Flags().String("principal", "", "principal to authenticate as (default $MUSTER_PRINCIPAL); set its secret in $MUSTER_SECRET")
 }
 
-// Connect returns a client of the node that the flags name, of several the first that answers.
+// Connect returns a client for the node that the flags select. If they list several nodes, it uses the first one that
+// responds.
 func Connect(c *cobra.Command) (*client.Client, error) {
 	text, err := FlagOrEnv(c, "api", "MUSTER_API", "127.0.0.1:5050")
 	if err != nil {
 		return nil, err
 	}
 	addresses := strings.Split(text, ",")
-	if len(addresses) == 1 { // it need not be asked twice
+	if len(addresses) == 1 { // a single node needs no health probe
 		return ConnectTo(c, text)
 	}
 	var each []*client.Client
@@ -64,10 +65,10 @@ func withDefaultPort(address string) string {
 	return net.JoinHostPort(strings.Trim(address, "[]"), "5050")
 }
 
-// answerTime is how long a node may take to answer when others can be asked.
+// probeTimeout is how long a node may take to respond before the next one in the list is tried.
 const answerTime = 3 * time.Second
 
-// first returns the first node that answers, asked in turn.
+// firstResponsive probes the nodes in order and returns the first one that responds.
 func first(ctx context.Context, each []*client.Client) (*client.Client, error) {
 	var tried strings.Builder
 	for _, nodes := range each {
@@ -83,7 +84,7 @@ func first(ctx context.Context, each []*client.Client) (*client.Client, error) {
 	return nil, fmt.Errorf("none of the %d nodes responded: check that their daemons are running, or choose other nodes with --api%s", len(each), tried.String())
 }
 
-// answers returns why a node cannot be asked. One that wants credentials can.
+// probe checks that a node responds. A node that rejects the credentials counts as responding.
 func answers(ctx context.Context, nodes *client.Client) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, answerTime, fmt.Errorf("no response within %v", answerTime))
 	defer cancel()
@@ -97,7 +98,7 @@ func answers(ctx context.Context, nodes *client.Client) error {
 	return body.Close()
 }
 
-// patience is how long a call is waited for before its node has to show that it runs.
+// livenessCheckAfter is how long a call may be pending before the client checks that the node is still responsive.
 const patience = 5 * time.Second
 
 func ConnectTo(c *cobra.Command, address string) (*client.Client, error) {
@@ -131,8 +132,8 @@ func FlagOrEnv(c *cobra.Command, flag, env, unset string) (string, error) {
 	return unset, nil
 }
 
-// Explain says what to do where an error alone does not, and leaves out how the node was
-// asked where it has said what is wrong.
+// Explain turns a client error into a message for users. It adds advice to connection, TLS and authentication errors,
+// and omits the request details if the node gave a reason.
 func Explain(err error, nodes *client.Client) error {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return fmt.Errorf("the certificate of %s is signed by an unknown CA: run `muster ca export` on a cluster node, save the output to a file, and pass it with --ca or $MUSTER_CA", nodes.Address())
@@ -154,7 +155,7 @@ func Explain(err error, nodes *client.Client) error {
 	}
 	status := (*client.StatusError)(nil)
 	if !errors.As(err, &status) {
-		if errors.Is(err, mesos.ErrMissingRequired) { // an agent answers what it takes for one of its own calls
+		if errors.Is(err, mesos.ErrMissingRequired) { // an agent API treats the request as an incomplete agent call
 			return notTheAPI(nodes)
 		}
 		return err
@@ -175,13 +176,13 @@ func notTheAPI(nodes *client.Client) error {
 	return fmt.Errorf("%s is not the cluster API (default port 5050): choose another address with --api", nodes.Address())
 }
 
-// AgentAddress is the host:port of an agent's API, from its pid "slave(1)@host:port".
+// AgentAddress returns the host:port of an agent's API from its PID, "slave(1)@host:port".
 func AgentAddress(pid string) string {
 	_, address, _ := strings.Cut(pid, "@")
 	return address
 }
 
-// LeaderName is "" while there is no leader that is known by name.
+// LeaderName returns the name of the leader, or "" if there is no leader or its name is unknown.
 func LeaderName(v peers.NodesView) string {
 	for _, n := range v.Nodes {
 		if n.Peer == v.Leader {

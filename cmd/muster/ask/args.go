@@ -16,7 +16,7 @@ func Some(what string) cobra.PositionalArgs {
 	}
 }
 
-// Words wants one argument for each name and says which.
+// Words requires exactly one argument for each name, and lists the names in its error.
 func Words(names ...string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) != len(names) {
@@ -26,7 +26,7 @@ func Words(names ...string) cobra.PositionalArgs {
 	}
 }
 
-// One wants a single argument and says which.
+// One requires exactly one argument, and names it in its error.
 func One(what string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) != 1 {

@@ -11,19 +11,19 @@ import (
 	"muster/node/peers"
 )
 
-// Query is a command that asks one node and shows the answer.
+// Query returns a read-only command without arguments that calls one node.
 func Query(use, short string, ask func(c *cobra.Command, nodes *client.Client) error) *cobra.Command {
 	c := Command(use, short, cobra.NoArgs, func(c *cobra.Command, nodes *client.Client, _ []string) error { return ask(c, nodes) })
 	c.GroupID = "ask"
 	return c
 }
 
-// Command is a command that calls one node with what its arguments say.
+// Command returns a command that connects to a node and runs call with the arguments.
 func Command(use, short string, args cobra.PositionalArgs, call func(c *cobra.Command, nodes *client.Client, args []string) error) *cobra.Command {
 	c := &cobra.Command{
 		Use: use, Short: short, Args: args,
 		RunE: func(c *cobra.Command, args []string) error {
-			if _, err := output.JSON(c); err != nil { // before anything is changed
+			if _, err := output.JSON(c); err != nil { // reject a bad format before changing anything
 				return err
 			}
 			nodes, err := Connect(c)
@@ -38,22 +38,22 @@ func Command(use, short string, args cobra.PositionalArgs, call func(c *cobra.Co
 	return c
 }
 
-// Change is a command that changes something and says what is so then.
+// Change is like Command, for the "operate" group of commands that modify the cluster.
 func Change(use, short string, args cobra.PositionalArgs, do func(c *cobra.Command, nodes *client.Client, args []string) error) *cobra.Command {
 	c := Command(use, short, args, do)
 	c.GroupID = "operate"
 	return c
 }
 
-// OfNode is the path of what a node tells of itself, to be asked of any; * is all.
+// OfNode returns a URL path that any node forwards to the named node. The name * selects all nodes.
 func OfNode(path, name string, query url.Values) string {
 	q := url.Values{"node": {name}}
 	maps.Copy(q, query)
 	return path + "?" + q.Encode()
 }
 
-// Each asks every node the same, or only the one that is named, and says of
-// which there is no answer.
+// Each sends a GET request to every node, or to the node named by only if it is set. It prints a warning for each node
+// that does not respond.
 func Each[T any](c *cobra.Command, nodes *client.Client, only, path string, query url.Values) ([]T, error) {
 	if only != "" {
 		var v T

@@ -1,3 +1,3 @@
-// Package ask connects commands to a node of the cluster: the flags that say which one and as
-// whom, the shapes of commands that ask or change something there, and what to do about errors.
+// Package ask connects commands to a cluster node. It provides the address and credential flags, constructors for
+// commands that call a node, and user-facing error messages.
 package ask

@@ -49,9 +49,10 @@ func agentsCommand() *cobra.Command {
 	})
 }
 
-// silentNodes names those whose agents are not among the rows: GET_AGENTS leaves unreachable ones out.
+// unresponsiveNodes returns the names of unresponsive nodes whose agents are not in rows. GET_AGENTS omits unreachable
+// agents.
 func silentNodes(c *cobra.Command, nodes *client.Client, rows [][]string) (names []string) {
-	view, _ := resolve.Nodes(c.Context(), nodes) // who may not see the nodes has the agents all the same
+	view, _ := resolve.Nodes(c.Context(), nodes) // a caller who may not list nodes still gets the agents
 	for _, n := range view.Nodes {
 		if !n.Alive && n.AgentID != "" && !slices.ContainsFunc(rows, func(row []string) bool { return row[0] == n.AgentID }) {
 			names = append(names, n.Name)

@@ -117,7 +117,7 @@ func showAuthority(c *cobra.Command, v admin.AuthorityView) error {
 	})
 }
 
-// describeRotation says how far a change of the authority is, "" if there is none.
+// describeRotation describes the progress of a CA rotation, or returns "" if none is in progress.
 func describeRotation(v admin.AuthorityView) string {
 	switch r := v.Rotation; {
 	case r == nil:

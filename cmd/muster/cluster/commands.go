@@ -2,7 +2,7 @@ package cluster
 
 import "github.com/spf13/cobra"
 
-// Commands are those of this package.
+// Commands returns the commands for nodes, membership and maintenance.
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
 		nodesCommand(), agentsCommand(), imagesCommand(), quorumCommand(), eventsCommand(),

@@ -1,3 +1,3 @@
-// Package cluster has the commands about the cluster itself: its nodes, who may be one, who
-// votes, and which of them are taken out of service.
+// Package cluster implements the commands that manage the cluster itself: nodes, membership, the quorum and
+// maintenance.
 package cluster

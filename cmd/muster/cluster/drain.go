@@ -18,14 +18,14 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// steered is what commands about an agent show.
+// agentResult is the output of the commands that change an agent's state.
 type steered struct {
 	Agent    string `json:"agent_id"`
 	Hostname string `json:"hostname,omitempty"`
 	Node     string `json:"node,omitempty"`
-	Address  string `json:"address,omitempty"` // an IP of its machine
+	Address  string `json:"address,omitempty"` // an IP address of the agent's machine
 	State    string `json:"state"`
-	Tasks    int    `json:"tasks,omitempty"` // that are not over
+	Tasks    int    `json:"tasks,omitempty"` // number of non-terminal tasks
 
 	machine string
 }
@@ -34,12 +34,13 @@ func steeredTo(state string, t resolve.Target) steered {
 	return steered{Agent: t.ID, Hostname: t.Hostname, Node: t.Node, Address: t.Address, State: state, machine: t.Machine()}
 }
 
-// showSteered says which machine it is about: a name may be another's than was meant.
+// showAgentResult prints the result with the agent's machine, so that the user notices if the name matched the wrong
+// node.
 func showSteered(c *cobra.Command, s steered) error {
 	return output.Show(c, s, func(out *output.Printer) { out.Line("%s %s%s", s.Agent, s.State, after(": ", s.machine)) })
 }
 
-// after is text behind a mark, "" if there is none.
+// withPrefix returns mark+text, or "" if text is empty.
 func after(mark, text string) string {
 	if text == "" {
 		return ""
@@ -47,7 +48,7 @@ func after(mark, text string) string {
 	return mark + text
 }
 
-// agentCommand is a command that does one thing to one agent.
+// agentCommand returns a command that sends one operator call about one agent.
 func agentCommand(use, short, state string, call func(*mesos.AgentID) *master.Call) *cobra.Command {
 	return ask.Change(use+" NODE", short, ask.One("NODE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		t, err := resolve.Agent(c.Context(), nodes, args[0])
@@ -126,7 +127,7 @@ An instance with persistent volumes cannot move: it is down until the node is re
 // drainHintAfter is how long a drain may take before the command explains what it may be waiting for.
 const drainHintAfter = 15 * time.Second
 
-// waitDrained returns when the agent is drained, or gone. It tells of progress.
+// waitDrained prints progress until the agent is drained or gone.
 func waitDrained(c *cobra.Command, nodes *client.Client, t resolve.Target, gone bool) (steered, error) {
 	last, began, hinted := "", time.Now(), false
 	for {
@@ -154,7 +155,7 @@ func waitDrained(c *cobra.Command, nodes *client.Client, t resolve.Target, gone 
 	}
 }
 
-// drainState says how far an agent has come.
+// drainState returns the agent's drain state and its number of remaining tasks.
 func drainState(ctx context.Context, nodes *client.Client, t resolve.Target, gone bool) (steered, error) {
 	s := steeredTo(resolve.Away, t)
 	r, err := nodes.Get(ctx, master.Call_GET_STATE)
@@ -183,7 +184,7 @@ func drainState(ctx context.Context, nodes *client.Client, t resolve.Target, gon
 			return s, nil
 		}
 	}
-	if gone && t.Hostname != "" { // it was registered, and is no more
+	if gone && t.Hostname != "" { // it was registered before, and no longer is
 		s.State = "gone"
 	}
 	return s, nil

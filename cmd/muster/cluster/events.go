@@ -81,7 +81,7 @@ func printEvents(c *cobra.Command, nodes *client.Client) error {
 		case errors.Is(err, errNeverOpen) && !opened:
 			return err
 		case !errors.Is(err, errNeverOpen) && !errors.Is(err, client.ErrDisconnected) && !errors.Is(err, client.ErrSilent):
-			return err // it is not the stream
+			return err // not a connection error, so do not reconnect
 		}
 		output.Notef(c, "event stream interrupted, reconnecting: %v", err)
 		select {
@@ -101,7 +101,7 @@ func eventJSON(e any) ([]byte, error) {
 
 var errNeverOpen = errors.New("failed to open the event stream")
 
-// readEvents passes on events until the stream ends, or told fails.
+// readEvents calls handle for each event until the stream ends or handle fails.
 func readEvents(ctx context.Context, nodes *client.Client, told func(*master.Event) error) error {
 	stream, err := nodes.Events(ctx)
 	if err != nil {
@@ -119,7 +119,7 @@ func readEvents(ctx context.Context, nodes *client.Client, told func(*master.Eve
 	}
 }
 
-// describeEvent says what an event tells, "" for a heartbeat.
+// describeEvent formats an event as text. It returns "" for a heartbeat.
 func describeEvent(e *master.Event) string {
 	switch e.GetType() {
 	case master.Event_SUBSCRIBED:

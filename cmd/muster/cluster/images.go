@@ -45,7 +45,7 @@ func imageRows(views ...node.ImagesView) (rows [][]string) {
 	return rows
 }
 
-// imageID is as much of an image's digest as Docker shows.
+// imageID returns the first 12 hex digits of an image's digest, as Docker shows it.
 func imageID(i image.Listed) string {
 	_, hex, _ := strings.Cut(i.ID, ":")
 	return hex[:min(12, len(hex))]

@@ -61,8 +61,8 @@ The node must have no running tasks. Use --drain to stop them first.`
 	return c
 }
 
-// askLeave tells the node to leave. Tasks that were drained are over for the cluster a
-// moment before they are gone from the node.
+// requestLeave asks the node to leave. After a drain it retries, because the leader sees the tasks as terminated
+// slightly before the node has removed them.
 func askLeave(c *cobra.Command, nodes *client.Client, drained bool) error {
 	for deadline := time.Now().Add(resolve.Returning); ; {
 		err := nodes.SendJSON(c.Context(), http.MethodPost, "/muster/v1/leave", nil, nil)
@@ -78,11 +78,11 @@ func askLeave(c *cobra.Command, nodes *client.Client, drained bool) error {
 	}
 }
 
-// drainSelf ends the node's tasks. Its agent is not marked gone, for it would register
-// anew and be given others; it is gone when the node is. A node without a registered
-// agent, as of a gateway, is not drained: if it runs something all the same, it will say so.
+// drainSelf stops the node's tasks. It does not mark the agent as gone, because the node would register a new agent and
+// receive new tasks; leaving removes the agent anyway. A node without a registered agent, such as a gateway, is not
+// drained. If it still runs tasks, it rejects the request to leave.
 func drainSelf(c *cobra.Command, nodes *client.Client, self peers.NodeView) (drained bool, err error) {
-	if self.AgentID == "" && self.Hostname != "" { // which versions tell that tell of agents
+	if self.AgentID == "" && self.Hostname != "" { // only versions that report agent IDs set Hostname
 		output.Notef(c, "not drained: %s has no agent", self.Name)
 		return false, nil
 	}
@@ -100,7 +100,7 @@ func drainSelf(c *cobra.Command, nodes *client.Client, self peers.NodeView) (dra
 	return err == nil, err
 }
 
-// waitLeft returns when the node answers no more, or says why it cannot leave after all.
+// waitLeft returns when the node stops responding, or with an error if it turns out that the node cannot leave.
 func waitLeft(c *cobra.Command, nodes *client.Client) error {
 	tick := time.NewTicker(300 * time.Millisecond)
 	defer tick.Stop()
@@ -110,7 +110,7 @@ func waitLeft(c *cobra.Command, nodes *client.Client) error {
 			return errors.New("interrupted: the node is still leaving")
 		case <-tick.C:
 		}
-		err := nodes.SendJSON(c.Context(), http.MethodPost, "/muster/v1/leave", nil, nil) // again: it does nothing but answer
+		err := nodes.SendJSON(c.Context(), http.MethodPost, "/muster/v1/leave", nil, nil) // repeating the request only returns the status
 		status := (*client.StatusError)(nil)
 		switch {
 		case errors.Is(err, client.ErrFrozen):

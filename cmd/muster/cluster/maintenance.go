@@ -100,7 +100,8 @@ func unavailability(start string, length time.Duration) (*mesos.Unavailability, 
 	return u, nil
 }
 
-// begin reads a time, also as the schedule shows it, or in how long it is; "" is now.
+// parseStart parses an RFC 3339 time, a local time as the schedule prints it, or a duration from now. An empty string
+// means now.
 func begin(text string) (time.Time, error) {
 	if text == "" {
 		return time.Now(), nil
@@ -175,7 +176,7 @@ func machineCommand(use, short, state string, call func([]*mesos.MachineID) *mas
 		if err != nil {
 			return err
 		}
-		machines, err := resolve.Machines(list, args, true) // the schedule says which there are
+		machines, err := resolve.Machines(list, args, true) // the leader validates unknown names against the schedule
 		if err != nil {
 			return err
 		}
@@ -193,7 +194,7 @@ func machineCommand(use, short, state string, call func([]*mesos.MachineID) *mas
 	})
 }
 
-// identify says which machines are meant, and returns their IDs.
+// announceMachines prints the selected machines and returns their IDs.
 func identify(c *cobra.Command, machines []resolve.Machine) (ids []*mesos.MachineID) {
 	for _, m := range machines {
 		output.Notef(c, "machine %s", m)

@@ -77,8 +77,9 @@ To remove a running node, prefer "muster leave".`
 	return c
 }
 
-// removable finds the member that text names, as peers.Pick takes it. Of several with that very name it is the one that
-// is silent: a machine whose disk was replaced has joined again under its old name. Who forces it may mean one that lives.
+// memberToRemove returns the member that text selects, using the rules of peers.Pick. If several members have exactly
+// that name, it picks the only unresponsive one: typically a machine rejoined under its old name after a disk
+// replacement. With force it does not guess, because the user may mean a live member.
 func removable(list []peers.MemberInfo, text string, force bool) (peers.MemberInfo, error) {
 	m, err := peers.Pick(list, peers.MemberInfo.Called, text)
 	e := (*peers.NameError)(nil)

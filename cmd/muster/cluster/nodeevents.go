@@ -15,26 +15,25 @@ import (
 	"muster/p2p/identity"
 )
 
-// clusterEvent is a change of the cluster itself: of its nodes, of who leads, of its tokens
-// or of its authority.
+// clusterEvent is a change to the cluster's nodes, leader, join tokens or CA.
 type clusterEvent struct {
 	Type      string               `json:"type"`
 	Node      *peers.NodeView      `json:"node,omitempty"`
 	Leader    identity.PeerID      `json:"leader,omitempty"`
 	Term      uint64               `json:"term,omitempty"`
-	Token     *admin.TokenView     `json:"token,omitempty"`  // without its secret, which no list has
-	Joined    []string             `json:"joined,omitempty"` // with the token: names
+	Token     *admin.TokenView     `json:"token,omitempty"`  // never includes the secret
+	Joined    []string             `json:"joined,omitempty"` // names of the nodes that joined with Token
 	Authority *admin.AuthorityView `json:"authority,omitempty"`
 	text      string
 }
 
-// watch reads each second, and tells what is different, until ctx ends or tell fails. While
-// there is no answer it tells nothing; that this is not to be seen is an error.
+// watch calls read every second and emits the differences, until ctx is done or emit fails. It ignores failed reads,
+// except that it returns an error if the caller is not authorized.
 func watch[V any](ctx context.Context, read func(context.Context) (V, error), different func(before, now V) []clusterEvent, tell func(text string, e any) error) error {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for before := (*V)(nil); ; {
-		ask, cancel := context.WithTimeout(ctx, 10*time.Second) // it may have lost its network meanwhile
+		ask, cancel := context.WithTimeout(ctx, 10*time.Second) // the node may have become unreachable
 		now, err := read(ask)
 		cancel()
 		var status *client.StatusError
@@ -44,7 +43,7 @@ func watch[V any](ctx context.Context, read func(context.Context) (V, error), di
 		case err == nil && before != nil:
 			for _, e := range different(*before, now) {
 				if tell(e.text, e) != nil {
-					return nil // the stream of the others fails too
+					return nil // the main event stream gets the same write error and reports it
 				}
 			}
 		}
@@ -59,7 +58,7 @@ func watch[V any](ctx context.Context, read func(context.Context) (V, error), di
 	}
 }
 
-// readJSON reads what a node answers at a path.
+// readJSON returns a function that fetches and decodes the JSON at path.
 func readJSON[V any](nodes *client.Client, path string) func(context.Context) (V, error) {
 	return func(ctx context.Context) (v V, err error) {
 		err = nodes.GetJSON(ctx, path, &v)
@@ -67,7 +66,7 @@ func readJSON[V any](nodes *client.Client, path string) func(context.Context) (V
 	}
 }
 
-// nodeEvents is what is different now.
+// nodeEvents returns the events for the differences between two views of the nodes.
 func nodeEvents(before, now peers.NodesView) (out []clusterEvent) {
 	find := func(v peers.NodesView, p identity.PeerID) *peers.NodeView {
 		if i := slices.IndexFunc(v.Nodes, func(n peers.NodeView) bool { return n.Peer == p }); i >= 0 {

@@ -46,12 +46,12 @@ func nodesCommand() *cobra.Command {
 			}
 		})
 	})
-	c.Aliases = []string{"status"} // what many type first
+	c.Aliases = []string{"status"} // a command name that many users try first
 	return c
 }
 
-// silence says for how long a node is silent, as far as that is known: not of one that was not there since the
-// node that is asked was started.
+// unresponsiveState returns the STATE of an unresponsive node. The duration is unknown if the connected node has not
+// seen it since starting.
 func silence(n peers.NodeView) string {
 	if n.LastSeen.IsZero() {
 		return "silent"

@@ -19,7 +19,7 @@ import (
 	"muster/p2p/identity"
 )
 
-// eventsShown are the last ones of the table.
+// eventsShown is the number of recent events in the table.
 const eventsShown = 20
 
 func quorumCommand() *cobra.Command {
@@ -38,21 +38,21 @@ If there is no leader, it shows the view of the queried node.`
 	return c
 }
 
-// quorumReport is what muster quorum shows: the leader's view, with the events that all members remember.
+// quorumReport is the output of `muster quorum`: the leader's view, with the events that all members have recorded.
 type quorumReport struct {
 	peers.QuorumView
 	Events []quorumEvent `json:"events"`
 
-	names map[string]string // of all nodes, by peer ID
+	names map[string]string // node names by peer ID
 }
 
-// quorumEvent is an event and who remembers it.
+// quorumEvent is an event with the name of the node that recorded it.
 type quorumEvent struct {
 	By string `json:"by"`
 	peers.QuorumEvent
 }
 
-// wholeQuorum asks all that are in the quorum. Those that do not answer in time are left out.
+// fetchQuorumReport queries all members of the quorum. It skips those that do not respond in time.
 func wholeQuorum(ctx context.Context, nodes *client.Client) (quorumReport, error) {
 	var members peers.NodesView
 	if err := nodes.GetJSON(ctx, "/muster/v1/nodes", &members); err != nil {
@@ -91,7 +91,7 @@ func wholeQuorum(ctx context.Context, nodes *client.Client) (quorumReport, error
 	return report, nil
 }
 
-// quorumViews asks the members of the quorum, and the node itself, at the same time.
+// quorumViews concurrently queries the members of the quorum and the connected node.
 func quorumViews(ctx context.Context, nodes *client.Client, members peers.NodesView) (map[identity.PeerID]peers.QuorumView, error) {
 	var (
 		mu    sync.Mutex
@@ -122,7 +122,8 @@ func quorumViews(ctx context.Context, nodes *client.Client, members peers.NodesV
 	return views, fault
 }
 
-// LeaderQuorum asks the leader, if it answers: only it knows how far the others are.
+// LeaderQuorum returns the leader's view of the quorum if the leader responds, and otherwise the connected node's view.
+// Only the leader knows how far the others lag.
 func LeaderQuorum(c *cobra.Command, nodes *client.Client) (peers.QuorumView, error) {
 	report, err := wholeQuorum(c.Context(), nodes)
 	return report.QuorumView, err
@@ -164,7 +165,7 @@ func printQuorum(out *output.Printer, view quorumReport) {
 	printQuorumEvents(out, view)
 }
 
-// printHeadless says what it takes to have a leader.
+// printLeaderless explains how many voters are needed to elect a leader.
 func printHeadless(out *output.Printer, view quorumReport) {
 	alive := 0
 	for _, v := range view.Voters {

@@ -62,7 +62,7 @@ var roleWords = map[string]string{
 	"any": "vote and run tasks", "voter": "vote but not run tasks", "worker": "run tasks but not vote", "gateway": "only serve clients",
 }
 
-// tokenBounds says in words how far a token goes.
+// tokenBounds describes a token's remaining uses and its expiry.
 func tokenBounds(t admin.TokenView) string {
 	text := "any number of times"
 	if t.Uses != nil {

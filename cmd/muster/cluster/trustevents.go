@@ -14,15 +14,15 @@ import (
 	"muster/node/peers"
 )
 
-// admissions are the tokens that can be used, and who joined with which, at one moment.
+// admissions is a snapshot of the valid tokens and of the members with the tokens that they joined with.
 type admissions struct {
 	tokens  []admin.TokenView
 	members []peers.MemberInfo
 }
 
-// readAdmissions asks for the members until the tokens are the same before and after: a use
-// is not to be taken for a revocation. It asks though no token has changed, for one may have
-// been made and used up since.
+// readAdmissions returns a function that reads a consistent snapshot. It rereads the members until the tokens are the
+// same before and after, so that a used-up token is not mistaken for a revoked one. It reads the members even if the
+// tokens are unchanged, because a token may have been created and used up in between.
 func readAdmissions(nodes *client.Client) func(context.Context) (admissions, error) {
 	tokens, members := readJSON[[]admin.TokenView](nodes, tokensPath), readJSON[[]peers.MemberInfo](nodes, membersPath)
 	var last admissions
@@ -44,7 +44,7 @@ func readAdmissions(nodes *client.Client) func(context.Context) (admissions, err
 	}
 }
 
-// joined names the members that joined with a token since.
+// joined returns the names of the members that joined with token after the snapshot since.
 func (a admissions) joined(token string, since admissions) (names []string) {
 	for _, m := range a.members {
 		if m.Token == token && !slices.ContainsFunc(since.members, func(o peers.MemberInfo) bool { return o.Peer == m.Peer && o.Token == token }) {
@@ -54,8 +54,8 @@ func (a admissions) joined(token string, since admissions) (names []string) {
 	return names
 }
 
-// tokenEvents is what became of tokens. That one was used is told of those whose uses are
-// counted; who joined with another is in `muster node list`.
+// tokenEvents returns the token events between two snapshots. It reports uses only for tokens with a use limit; `muster
+// node list` shows which nodes joined with the others.
 func tokenEvents(before, now admissions) (out []clusterEvent) {
 	add := func(kind string, t admin.TokenView, joined []string, format string, args ...any) {
 		out = append(out, clusterEvent{Type: kind, Token: &t, Joined: joined, text: fmt.Sprintf(format, args...)})
@@ -74,7 +74,7 @@ func tokenEvents(before, now admissions) (out []clusterEvent) {
 		case was.Uses != nil && len(joined) >= int(*was.Uses):
 			was.Uses = new(uint32)
 			add("TOKEN_USED", was, joined, "%s, which is used up", names)
-		case !was.Expires.IsZero() && time.Until(was.Expires) < 10*time.Second: // clocks differ
+		case !was.Expires.IsZero() && time.Until(was.Expires) < 10*time.Second: // allow for clock skew
 			add("TOKEN_EXPIRED", was, nil, "token %s expired", was.ID)
 		default:
 			add("TOKEN_REVOKED", was, nil, "token %s was revoked", was.ID)
@@ -89,7 +89,7 @@ func tokenEvents(before, now admissions) (out []clusterEvent) {
 			add("TOKEN_USED", t, joined, "%s joined with token %s, usable %s", strings.Join(joined, ", "), t.ID, tokenBounds(t))
 		}
 	}
-	told := map[string]bool{"": true} // who founded the cluster had none
+	told := map[string]bool{"": true} // the node that created the cluster has no token
 	for _, m := range now.members {
 		joined := now.joined(m.Token, before)
 		if told[m.Token] || len(joined) == 0 || find(before, m.Token) >= 0 || find(now, m.Token) >= 0 {
@@ -101,7 +101,7 @@ func tokenEvents(before, now admissions) (out []clusterEvent) {
 	return out
 }
 
-// authorityEvents is what became of the authority.
+// authorityEvents returns the events for the differences between two views of the CA.
 func authorityEvents(before, now admin.AuthorityView) (out []clusterEvent) {
 	add := func(text string) {
 		out = append(out, clusterEvent{Type: "AUTHORITY_CHANGED", Authority: &now, text: "CA " + text})

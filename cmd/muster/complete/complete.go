@@ -12,19 +12,20 @@ import (
 	"muster/node/client"
 )
 
-// patience is how long somebody who has pressed a key waits for an answer at most.
+// timeout is the longest that a user waits for completions.
 const patience = time.Second
 
-// lister lists what an argument may be.
+// lister returns the possible values of an argument.
 type lister func(ctx context.Context, nodes *client.Client) ([]cobra.Completion, error)
 
-// arguments are those that the cluster knows, as commands call them in their usage.
+// arguments maps the placeholders in usage strings to their listers.
 var arguments = map[string]lister{"NODE": listNodes, "MACHINE": listNodes, "TASK": listTasks, "JOB": listJobs, "FRAMEWORK": listFrameworks, "ROLE": listRoles}
 
-// flags are those that take the same.
+// flags maps flag names to their listers.
 var flags = map[string]lister{"node": listNodes, "agent": listNodes, "framework": listFrameworks, "role": listRoles}
 
-// Add has a command, and all below it, propose what its usage names, if it asks a node.
+// Add registers completion for c and its subcommands, based on the placeholders in their usage strings. It skips
+// commands that do not call a node.
 func Add(c *cobra.Command) {
 	for _, below := range c.Commands() {
 		Add(below)
@@ -41,14 +42,14 @@ func Add(c *cobra.Command) {
 		if _, has := c.GetFlagCompletionFunc(name); has || c.Flags().Lookup(name) == nil {
 			continue
 		}
-		_ = c.RegisterFlagCompletionFunc(name, func(c *cobra.Command, _ []string, begun string) ([]cobra.Completion, cobra.ShellCompDirective) { // it exists and has none
+		_ = c.RegisterFlagCompletionFunc(name, func(c *cobra.Command, _ []string, begun string) ([]cobra.Completion, cobra.ShellCompDirective) { // the flag exists and has no completion yet
 			return propose(c, list, begun)
 		})
 	}
 }
 
-// listers reads a usage such as "exec [-i] TASK -- CMD", and returns what lists the argument at a
-// position, or nil if the cluster knows none of them.
+// listers parses a usage string such as "exec [-i] TASK -- CMD", and returns a function that gives the lister for an
+// argument position. It returns nil if no argument can be completed.
 func listers(use string) func(position int) lister {
 	var each []lister
 	repeated, known := false, false
@@ -79,8 +80,8 @@ func listers(use string) func(position int) lister {
 	}
 }
 
-// propose returns what begins as the word that is being typed. Where nobody answers in time there
-// is nothing to propose, and nothing to say.
+// suggest returns the values that start with the word being typed. If no node responds in time, it returns nothing and
+// prints no error.
 func propose(c *cobra.Command, list lister, begun string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	const directive = cobra.ShellCompDirectiveNoFileComp
 	if list == nil {

@@ -1,2 +1,2 @@
-// Package complete proposes to the shell what the cluster has: nodes, tasks, frameworks and roles.
+// Package complete provides shell completion for nodes, tasks, jobs, frameworks and roles.
 package complete

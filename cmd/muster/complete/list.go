@@ -12,7 +12,7 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// listNodes proposes names, and peer IDs where several nodes have a name.
+// listNodes returns node names, or peer IDs for nodes whose name is missing or not unique.
 func listNodes(ctx context.Context, nodes *client.Client) ([]cobra.Completion, error) {
 	var view peers.NodesView
 	if err := nodes.GetJSON(ctx, "/muster/v1/nodes", &view); err != nil {

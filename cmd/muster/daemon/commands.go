@@ -2,7 +2,7 @@ package daemon
 
 import "github.com/spf13/cobra"
 
-// Commands are those of this package.
+// Commands returns the commands that set up, run and recover a node.
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
 		initCommand(), joinCommand(), daemonCommand(), devCommand(), recoverCommand(), snapshotCommand(), purgeCommand(),

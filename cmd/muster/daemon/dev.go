@@ -42,9 +42,9 @@ func fetchNodes(ctx context.Context, address string) (peers.NodesView, error) {
 }
 
 const (
-	devMax     = 64               // nodes of a development cluster
-	devStart   = 30 * time.Second // for a development cluster to elect a leader
-	devStop    = 10 * time.Second // for a daemon to stop before it is killed
+	devMax     = 64               // maximum number of nodes
+	devStart   = 30 * time.Second // timeout for electing a leader
+	devStop    = 10 * time.Second // time a daemon has to exit before it is killed
 	devPoll    = 20 * time.Millisecond
 	logTail    = 2048 // bytes of a daemon's log shown when it fails
 	devCluster = "dev"
@@ -81,10 +81,10 @@ restart it with its muster.yaml and an extra flag. The command for this is print
 // devNode is one daemon of a development cluster.
 type devNode struct {
 	cfg    config.Config
-	file   string // its configuration
+	file   string // path of the configuration file
 	cmd    *exec.Cmd
-	exited chan struct{} // closed when the process has ended
-	err    error         // how, once exited is closed
+	exited chan struct{} // closed when the process has exited
+	err    error         // exit error; valid once exited is closed
 }
 
 func runDev(c *cobra.Command, dir string, count int) (err error) {
@@ -94,7 +94,7 @@ func runDev(c *cobra.Command, dir string, count int) (err error) {
 	} else if asJSON {
 		out = c.ErrOrStderr()
 	}
-	// Children are to die with this process, which the kernel ties to a thread.
+	// Pdeathsig fires when the thread that started a child exits, so keep this goroutine on one thread.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	if dir == "" {
@@ -162,7 +162,7 @@ func newDevNode(dir string, i int, version string) (*devNode, error) {
 	return &devNode{cfg: cfg, file: file}, os.WriteFile(file, text, 0o644)
 }
 
-// free says who is in the way, where the node's own log would not.
+// checkPorts reports an address that is already in use, with better advice than the daemon's own log would give.
 func (n *devNode) free() error {
 	for _, address := range []string{n.cfg.API, n.cfg.AgentAPI} {
 		l, err := net.Listen("tcp", address)
@@ -177,7 +177,7 @@ func (n *devNode) free() error {
 	return nil
 }
 
-// startDev founds the cluster with its first node, and joins the others to it.
+// startDev creates the cluster on the first node, joins the others to it, and starts all daemons.
 func startDev(ctx context.Context, cluster []*devNode) error {
 	first := cluster[0]
 	_, err := node.Init(first.cfg, devCluster)
@@ -212,7 +212,7 @@ func startDev(ctx context.Context, cluster []*devNode) error {
 	return nil
 }
 
-// start runs the daemon; it must be called by the thread that runDev holds.
+// start starts the daemon. It must be called on the thread that runDev has locked.
 func (n *devNode) start() error {
 	self, err := os.Executable()
 	if err != nil {
@@ -225,7 +225,7 @@ func (n *devNode) start() error {
 	defer log.Close()
 	n.cmd = exec.Command(self, "daemon", "--config", n.file)
 	n.cmd.Stderr = log
-	// MUSTER_… would win over the file: MUSTER_API is also what `muster nodes` asks.
+	// Drop MUSTER_… variables, which would override the file. MUSTER_API, for example, may be set for the CLI.
 	n.cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "MUSTER_") })
 	n.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
 	if err := n.cmd.Start(); err != nil {
@@ -239,7 +239,7 @@ func (n *devNode) start() error {
 	return nil
 }
 
-// failure tells why the daemon ended; nil while it runs.
+// failure returns why the daemon exited, or nil if it is still running.
 func (n *devNode) failure() error {
 	select {
 	case <-n.exited:
@@ -256,7 +256,7 @@ func exitOf(err error) error {
 	return err
 }
 
-// tail returns the last bytes of a file, from the beginning of a line.
+// tail returns at most the last size bytes of a file, starting at a line boundary.
 func tail(file string, size int64) string {
 	f, err := os.Open(file)
 	if err != nil {
@@ -279,8 +279,8 @@ func tail(file string, size int64) string {
 	return strings.TrimRight(text, "\n")
 }
 
-// awaitQuorum returns the leader's name once every node answers, knows it, and sees as many
-// voters as there will be: before that the loss of one node could end the cluster.
+// awaitQuorum returns the leader's name once every node responds, knows the leader, and sees the final number of
+// voters. Before that, losing one node could stop the cluster.
 func awaitQuorum(ctx context.Context, cluster []*devNode) (string, error) {
 	var leader string
 	wanted := 1
@@ -316,7 +316,7 @@ func voting(v peers.NodesView) (count int) {
 	return count
 }
 
-// watchDev waits for Ctrl-C and tells of daemons that end before it.
+// watchDev waits for Ctrl-C, and reports daemons that exit in the meantime.
 func watchDev(ctx context.Context, out io.Writer, cluster []*devNode) error {
 	ended := make(chan *devNode, len(cluster))
 	for _, n := range cluster {
@@ -335,11 +335,11 @@ func watchDev(ctx context.Context, out io.Writer, cluster []*devNode) error {
 			}
 		}
 	}
-	<-ctx.Done() // daemons may have been started again by hand
+	<-ctx.Done() // the user may have restarted daemons manually
 	return nil
 }
 
-// stopDev ends the daemons and then what they ran.
+// stopDev stops the daemons and then their tasks.
 func stopDev(out io.Writer, cluster []*devNode) error {
 	fmt.Fprintln(out, "stopping …")
 	for _, n := range cluster {
@@ -352,12 +352,12 @@ func stopDev(out io.Writer, cluster []*devNode) error {
 	return errors.Join(errs...)
 }
 
-// clear ends what n ran, and before it a daemon that was started again by hand.
+// cleanUp stops a manually restarted daemon, if there is one, and then kills the node's tasks.
 func (n *devNode) clear() error {
 	unlock, err := lock.Dir(n.cfg.Dir)
 	var busy lock.BusyError
 	if errors.As(err, &busy) && busy.PID > 0 {
-		_ = syscall.Kill(busy.PID, syscall.SIGTERM) // it may have ended
+		_ = syscall.Kill(busy.PID, syscall.SIGTERM) // it may have exited already
 		for end := time.Now().Add(devStop); errors.As(err, &busy) && time.Now().Before(end); {
 			time.Sleep(devPoll)
 			unlock, err = lock.Dir(n.cfg.Dir)
@@ -371,12 +371,12 @@ func (n *devNode) clear() error {
 	return err
 }
 
-// stop ends the daemon; one that does not listen is killed.
+// stop sends SIGTERM to the daemon, and kills it if it does not exit in time.
 func (n *devNode) stop() {
 	if n.cmd == nil || n.exited == nil {
 		return
 	}
-	_ = n.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
+	_ = n.cmd.Process.Signal(syscall.SIGTERM) // it may have exited already
 	select {
 	case <-n.exited:
 	case <-time.After(devStop):

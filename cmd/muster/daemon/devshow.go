@@ -9,7 +9,7 @@ import (
 	"muster/cmd/muster/output"
 )
 
-// devView is what muster dev tells of a node that runs.
+// devView is the output of `muster dev` for one node.
 type devView struct {
 	Name     string `json:"name"`
 	API      string `json:"api"`
@@ -19,7 +19,7 @@ type devView struct {
 	Leader   bool   `json:"leader"`
 }
 
-// showDev tells of a cluster that runs, and what can be done with it.
+// showDev prints the nodes of a running cluster and some commands to try.
 func showDev(c *cobra.Command, cluster []*devNode, leader string) error {
 	var list []devView
 	var rows [][]string

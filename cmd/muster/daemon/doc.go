@@ -1,3 +1,3 @@
-// Package daemon has the commands that work in the directory of a node on this machine:
-// they found or join a cluster, run the daemon, and mend or end what a stopped one has left.
+// Package daemon implements the commands that operate on a local node directory. They create or join a cluster, run the
+// daemon, and recover or clean up a stopped node.
 package daemon

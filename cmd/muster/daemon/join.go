@@ -77,7 +77,7 @@ configuration file.`,
 			if err != nil {
 				return err
 			}
-			token := strings.Join(strings.Fields(strings.Join(args, "")), "") // lines break it where it is copied from
+			token := strings.Join(strings.Fields(strings.Join(args, "")), "") // a pasted token may contain line breaks
 			fmt.Fprintln(os.Stderr, "joining the cluster …")
 			namesakes, err := node.Join(c.Context(), cfg, token)
 			if errors.Is(err, identity.ErrHasIdentity) {
@@ -117,7 +117,7 @@ func warnAboutNamesakes(c *cobra.Command, name string, namesakes []join.Namesake
 	}
 }
 
-// joinAnew makes a node that was shut out another member: its key can never be one again.
+// joinWithNewIdentity joins a removed node as a new member, because its old key is permanently rejected.
 func joinAnew(ctx context.Context, cfg config.Config, token string) ([]join.Namesake, error) {
 	unlock, err := lock.Dir(cfg.Dir)
 	if err != nil {
@@ -130,7 +130,7 @@ func joinAnew(ctx context.Context, cfg config.Config, token string) ([]join.Name
 	return node.Join(ctx, cfg, token)
 }
 
-// meetAgain tells a node that is a member already where others are.
+// refreshAddresses updates an existing member's addresses of the other members from a token.
 func meetAgain(c *cobra.Command, cfg config.Config, token string) error {
 	unlock, err := lock.Dir(cfg.Dir)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// openLog returns the daemon's log. SIGHUP, which logrotate sends, opens its file anew and
-// changes nothing else. end ends that.
+// openLog returns the daemon's logger. SIGHUP, which logrotate sends, reopens the log file and has no other effect.
+// Calling end stops the signal handling and closes the file.
 func openLog(file, level string) (log *slog.Logger, end func(), err error) {
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(level)); err != nil {
@@ -25,7 +25,7 @@ func openLog(file, level string) (log *slog.Logger, end func(), err error) {
 	log = slog.New(slog.NewTextHandler(&impatient{out: out}, &slog.HandlerOptions{Level: l}))
 	hangups, over := make(chan os.Signal, 1), make(chan struct{})
 	signal.Notify(hangups, syscall.SIGHUP)
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // else the daemon ends with who reads its standard error
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // otherwise the daemon dies when the reader of its standard error exits
 	go func() {
 		defer out.Close()
 		for {
@@ -43,14 +43,14 @@ func openLog(file, level string) (log *slog.Logger, end func(), err error) {
 	return log, func() { signal.Stop(hangups); close(over) }, nil
 }
 
-// logPatience is how long the daemon waits for a line of its log to be taken.
+// logWriteTimeout is how long the daemon waits for a log line to be written.
 const logPatience = time.Second
 
-// impatient drops lines while one is not taken, as by a pipe that nobody reads or a disk that hangs: the daemon
-// has to go on. Its handler calls Write for one line at a time.
+// droppingWriter drops log lines while a write is blocked, for example by a full pipe or a hung disk, so that the
+// daemon keeps running. The slog handler serializes calls to Write.
 type impatient struct {
 	out     io.Writer
-	writing chan error // has the outcome of the last line when there is one; nil: that was waited for
+	writing chan error // receives the result of a write that timed out; nil if the last write completed in time
 	dropped int
 }
 
@@ -79,7 +79,7 @@ func (w *impatient) Write(line []byte) (int, error) {
 	}
 }
 
-// logFile is a file that may be moved away while it is written to, or standard error if it has no path.
+// logFile is a log file that can be reopened after rotation. With an empty path it writes to standard error.
 type logFile struct {
 	path string
 

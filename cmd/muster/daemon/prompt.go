@@ -11,22 +11,22 @@ import (
 	"golang.org/x/term"
 )
 
-// someoneIsThere says whether a person can be asked: scripts are not.
+// isInteractive reports whether standard input and standard error are terminals, so that the user can be prompted.
 func someoneIsThere() bool {
 	return term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stderr.Fd()))
 }
 
-// typed asks for a line.
+// prompt prints a question and reads a line.
 func typed(question string) (string, error) {
 	fmt.Fprint(os.Stderr, question)
 	line, err := bufio.NewReader(os.Stdin).ReadString('\n')
 	if errors.Is(err, io.EOF) {
-		err = nil // what was typed counts
+		err = nil // accept input without a trailing newline
 	}
 	return strings.TrimSpace(line), err
 }
 
-// typedSecret asks for a line that is not shown.
+// promptSecret prints a question and reads a line without echoing it.
 func typedSecret(question string) (string, error) {
 	fmt.Fprint(os.Stderr, question)
 	line, err := term.ReadPassword(int(os.Stdin.Fd()))

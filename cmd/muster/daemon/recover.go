@@ -79,7 +79,8 @@ or with --gone.`,
 	return c
 }
 
-// sayGone has the operator say that silent voters are gone, where that is for him to say.
+// confirmGone returns verdict, unless it only says that unresponsive voters may still be alive. In that case it
+// requires the operator to confirm that they are gone, with --gone or at a prompt.
 func sayGone(c *cobra.Command, cluster string, verdict error, gone bool) error {
 	switch {
 	case !errors.Is(verdict, recovery.ErrUnsure):
@@ -96,7 +97,7 @@ func sayGone(c *cobra.Command, cluster string, verdict error, gone bool) error {
 	return err
 }
 
-// stopped locks the directory of a node whose daemon has to be stopped.
+// lockStoppedNode reads the settings and locks the node directory. It fails if the daemon is running.
 func stopped(c *cobra.Command) (config.Config, func(), error) {
 	cfg, err := settings.Read(c)
 	if err != nil {
@@ -106,7 +107,7 @@ func stopped(c *cobra.Command) (config.Config, func(), error) {
 	return cfg, unlock, err
 }
 
-// keptView is what muster recover shows before anything is changed.
+// keptView is the output of `muster recover` without --confirm.
 type keptView struct {
 	*recovery.Kept
 	Others recovery.Others `json:"others"`

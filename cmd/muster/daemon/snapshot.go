@@ -102,10 +102,10 @@ func addKeyFlag(c *cobra.Command, help string) {
 	_ = c.MarkFlagFilename("key") // the flag exists
 }
 
-// givenKey is the key that the command line or the environment names; false if neither does.
+// givenKey returns the key from --key or the environment, and false if neither is set.
 func givenKey(c *cobra.Command) (snapshot.Key, bool, error) {
 	text, err := ask.FlagOrEnv(c, "key", keyVariable, "")
-	if err == nil && text == "" && c.Flags().Changed("key") { // as of a variable that is not set
+	if err == nil && text == "" && c.Flags().Changed("key") { // for example from an unset shell variable
 		err = errors.New("--key is empty: expecting a public key, or a file that contains a key or a passphrase")
 	}
 	if err != nil || text == "" {
@@ -115,7 +115,7 @@ func givenKey(c *cobra.Command) (snapshot.Key, bool, error) {
 	return key, true, err
 }
 
-// spareKey refuses to save a snapshot over the file that opens it.
+// checkNotKeyFile prevents a snapshot from overwriting its own key file.
 func spareKey(c *cobra.Command, file string) error {
 	text, err := ask.FlagOrEnv(c, "key", keyVariable, "")
 	key, noFile := os.Stat(text)
@@ -126,7 +126,7 @@ func spareKey(c *cobra.Command, file string) error {
 	return err
 }
 
-// sealingKey is what a snapshot is to be sealed with; false if it is to stay open.
+// sealingKey returns the key to encrypt a snapshot with, and false if it is to be saved unencrypted.
 func sealingKey(c *cobra.Command) (snapshot.Key, bool, error) {
 	key, given, err := givenKey(c)
 	if given || err != nil || !someoneIsThere() {
@@ -147,7 +147,7 @@ func sealingKey(c *cobra.Command) (snapshot.Key, bool, error) {
 	return key, true, err
 }
 
-// openSnapshot reads a saved registry.
+// openSnapshot reads a snapshot file, decrypting it if necessary.
 func openSnapshot(c *cobra.Command, file string) (*registry.State, error) {
 	raw, err := os.ReadFile(file)
 	if err != nil {

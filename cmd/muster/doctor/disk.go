@@ -15,13 +15,13 @@ import (
 	"muster/node/config"
 )
 
-// writeFlag has the program write to a directory, and do nothing else.
+// writeFlag is the hidden flag that makes doctor only do a test write in a directory.
 const writeFlag = "write-to"
 
 var errHangs = errors.New("a test write timed out")
 
-// tryDisk says why a directory cannot be written to, nil if it can. A process of its own tries it: the kernel does not
-// let go of one that a dead disk holds.
+// tryDisk returns an error if a directory cannot be written to. The write runs in a child process, because a process
+// that is blocked on a dead disk cannot be killed.
 func tryDisk(dir string) error {
 	program, err := os.Executable()
 	if err != nil {
@@ -30,7 +30,7 @@ func tryDisk(dir string) error {
 	child := exec.Command(program, "doctor", "--"+writeFlag, dir)
 	out, err := os.CreateTemp("", "muster-doctor-")
 	if err != nil {
-		return nil // there is no telling
+		return nil // the check cannot run, so report no problem
 	}
 	defer out.Close()
 	defer os.Remove(out.Name())
@@ -52,7 +52,8 @@ func tryDisk(dir string) error {
 	return errors.New(strings.TrimSpace(string(text)))
 }
 
-// writeTo prints why a directory's disk takes no writes, if that is so. What lacks rights or the directory itself is told elsewhere.
+// writeTo does a test write in dir and prints the error, if any. Permission errors and a missing directory are left to
+// other checks.
 func writeTo(dir string) {
 	f, err := os.CreateTemp(dir, ".trial-")
 	if err == nil {
@@ -64,7 +65,7 @@ func writeTo(dir string) {
 	}
 }
 
-// judgeDisk says what a disk that cannot be written to means.
+// judgeDisk returns the finding for a failed test write.
 func judgeDisk(cfg config.Config, err error) finding {
 	f := finding{Check: "disk", Verdict: trouble, What: fmt.Sprintf("the disk of %s cannot be written to: %v", cfg.Dir, err)}
 	f.Do = "check `dmesg` for disk errors; repair or remount the disk, then restart the daemon. Until then, this node's tasks are replaced on other nodes"

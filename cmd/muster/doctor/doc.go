@@ -1,3 +1,3 @@
-// Package doctor says what is wrong with a node: with its membership and machine, its daemon, and the
-// cluster as that knows it. It changes nothing.
+// Package doctor diagnoses a node: its membership, machine and daemon, and the daemon's view of the cluster. It changes
+// nothing.
 package doctor

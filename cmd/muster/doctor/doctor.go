@@ -27,7 +27,7 @@ import (
 	"muster/p2p/identity"
 )
 
-// Command is muster doctor.
+// Command returns the "doctor" command.
 func Command() *cobra.Command {
 	var write string
 	c := &cobra.Command{
@@ -71,7 +71,7 @@ The exit code is 1 if a check fails, and 0 if there are only warnings.`,
 	ask.AddCredentialFlags(c)
 	c.Flags().StringVar(&write, writeFlag, "", "")
 	if err := c.Flags().MarkHidden(writeFlag); err != nil {
-		panic(err) // there is no such flag
+		panic(err) // unreachable: the flag is defined above
 	}
 	output.AddFlag(c)
 	return c
@@ -79,7 +79,7 @@ The exit code is 1 if a check fails, and 0 if there are only warnings.`,
 
 func examine(c *cobra.Command, cfg config.Config) []finding {
 	disk := tryDisk(cfg.Dir)
-	if errors.Is(disk, errHangs) { // so would whoever reads there
+	if errors.Is(disk, errHangs) { // any check that reads the directory would hang too
 		return append([]finding{judgeDisk(cfg, disk)}, askDaemon(c, cfg, 0)...)
 	}
 	if !c.Flags().Changed("dir") {
@@ -91,13 +91,13 @@ func examine(c *cobra.Command, cfg config.Config) []finding {
 		found[i] = judgeDisk(cfg, disk)
 	}
 	if found[i].Verdict != trouble {
-		found = append(found, examineContainers(c.Context(), cfg)) // else they fail for that
+		found = append(found, examineContainers(c.Context(), cfg)) // with a broken disk this check would fail too
 	}
 	return append(found, examineDaemon(c, cfg)...)
 }
 
-// dirOf is the directory of the node that is meant: without one in the usual place that of
-// the daemon that answers, such as one of `muster dev`.
+// dirOf returns the node directory to check. If the configured directory holds no node, it returns that of the
+// responding daemon, such as one started by `muster dev`.
 func dirOf(c *cobra.Command, cfg config.Config) string {
 	if _, err := node.Membership(cfg); !errors.Is(err, identity.ErrNoIdentity) {
 		return cfg.Dir
@@ -135,13 +135,14 @@ func tellFindings(out *output.Printer, found []finding) {
 	out.Table([]string{"CHECK", "VERDICT", "FOUND"}, rows)
 }
 
-// A daemon that is well answers within daemonAnswers; what it has to ask others for may take as long as doctorPatience.
+// A healthy daemon responds within daemonTimeout. All checks together, including those that query other nodes, may take
+// up to doctorTimeout.
 const (
 	daemonAnswers  = 5 * time.Second
 	doctorPatience = 30 * time.Second
 )
 
-// examineDaemon asks this node's daemon what it knows.
+// examineDaemon checks that the daemon is running, and then queries it.
 func examineDaemon(c *cobra.Command, cfg config.Config) []finding {
 	err := lock.Held(cfg.Dir)
 	var busy lock.BusyError
@@ -154,7 +155,7 @@ func examineDaemon(c *cobra.Command, cfg config.Config) []finding {
 	return askDaemon(c, cfg, busy.PID)
 }
 
-// askDaemon asks the daemon that runs as process pid, or 0 if that is not known.
+// queryDaemon runs the checks that need the daemon's API. pid is the daemon's process ID, or 0 if it is unknown.
 func askDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 	var found []finding
 	if pid != 0 {
@@ -192,14 +193,15 @@ func askDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 	found = append(found, judgeVersions(view.Nodes)...)
 	if view.Leader != "" {
 		var announced node.AnnouncedView
-		if err := nodes.GetJSON(c.Context(), ask.OfNode("/muster/v1/announced", string(view.Leader), nil), &announced); err == nil && announced.Place != "" { // older leaders tell of none
+		if err := nodes.GetJSON(c.Context(), ask.OfNode("/muster/v1/announced", string(view.Leader), nil), &announced); err == nil && announced.Place != "" { // older leaders do not report this
 			found = append(found, judgeAnnounced(announced))
 		}
 	}
 	return found
 }
 
-// judgeAnnounced says whether clients find the leader in ZooKeeper. The cluster itself does without.
+// judgeAnnounced checks that the leader is announced in ZooKeeper. A failure is only a warning, because the cluster
+// itself does not use ZooKeeper.
 func judgeAnnounced(a node.AnnouncedView) finding {
 	f := finding{Check: "announce", Verdict: fine, What: fmt.Sprintf("%s is the leader at %s", a.Node, a.Place)}
 	if !a.Kept {
@@ -209,7 +211,7 @@ func judgeAnnounced(a node.AnnouncedView) finding {
 	return f
 }
 
-// examineClocks compares the clocks of all nodes that answer.
+// examineClocks compares the clocks of all responding nodes.
 func examineClocks(c *cobra.Command, nodes *client.Client, view peers.NodesView) finding {
 	var all peers.Everyone[node.ClockView]
 	if err := nodes.GetJSON(c.Context(), ask.OfNode("/muster/v1/clock", "*", nil), &all); err != nil {
@@ -223,10 +225,10 @@ func examineClocks(c *cobra.Command, nodes *client.Client, view peers.NodesView)
 	return judgeClocks("", all.Nodes)
 }
 
-// clocksApart is how far a clock may be from most others: the answers are not of one moment.
+// maxClockSkew is how far a clock may differ from the median. It allows for the responses arriving at different times.
 const clocksApart = 10 * time.Second
 
-// judgeClocks names the clocks that are far from most others.
+// judgeClocks reports the clocks that differ from the median by more than maxClockSkew.
 func judgeClocks(self identity.PeerID, clocks []node.ClockView) finding {
 	f := finding{Check: "clocks", Verdict: fine, What: "the clocks of all responding nodes agree"}
 	if len(clocks) < 2 {
@@ -236,7 +238,7 @@ func judgeClocks(self identity.PeerID, clocks []node.ClockView) finding {
 	clocks = slices.Clone(clocks)
 	slices.SortFunc(clocks, func(a, b node.ClockView) int { return a.Time.Compare(b.Time) })
 	usual := clocks[len(clocks)/2].Time
-	if len(clocks) == 2 { // neither is the usual one: it is told how far the other is from this
+	if len(clocks) == 2 { // there is no majority, so use this node's clock as the reference
 		usual = clocks[0].Time
 		if clocks[0].Peer != self {
 			usual = clocks[1].Time
@@ -279,7 +281,7 @@ func examineMembers(view peers.NodesView) finding {
 		}
 		met = met || !n.Self && !n.LastSeen.IsZero()
 	}
-	if len(refusing) > 0 && view.Leader != "" { // one member's word, while the cluster goes on with this node
+	if len(refusing) > 0 && view.Leader != "" { // some members reject this node, but it still has a leader
 		return finding{
 			Check: "members", Verdict: warning, What: fmt.Sprintf("%s (of %d other members) rejected this node, %s", strings.Join(refusing, ", "), len(view.Nodes)-1, reason),
 			Do: "the other members accept it: run `muster doctor` on the rejecting nodes, and check their clocks first",
@@ -291,7 +293,7 @@ func examineMembers(view peers.NodesView) finding {
 			Do: "stop the daemon and join again with a new token; if this node is a copy of another, use an empty directory",
 		}
 	}
-	if !met && view.Leader == "" { // a lone member leads itself
+	if !met && view.Leader == "" { // a single-node cluster would be its own leader
 		return finding{
 			Check: "members", Verdict: trouble, What: "no other member responds at its last known address" + inBrackets(silent),
 			Do: "start their daemons, or check that TCP and UDP port 5055 is reachable; if all their addresses changed, set bootstrap to one of the new addresses",
@@ -306,7 +308,7 @@ func examineMembers(view peers.NodesView) finding {
 	return f
 }
 
-// judgeVersions names the nodes that run another version than most; nothing where all run one.
+// judgeVersions reports the nodes that do not run the most common version. It returns nil if all run the same one.
 func judgeVersions(nodes []peers.NodeView) []finding {
 	by := map[string][]string{}
 	usual := ""
@@ -340,8 +342,8 @@ func inBrackets(names []string) string {
 	return " (" + strings.Join(names, ", ") + ")"
 }
 
-// leaderless says what to do where this node knows no leader. That the cluster has none is not said: where the
-// others go on out of this node's reach, a recovery here would undo what they decide.
+// leaderless returns the finding for a node that knows no leader. It does not claim that the cluster has none: if the
+// others are running behind a partition, recovering this node would undo their changes.
 func leaderless(view peers.NodesView) finding {
 	f := finding{Check: "quorum", Verdict: trouble}
 	switch others := slices.ContainsFunc(view.Nodes, func(n peers.NodeView) bool { return n.Alive && !n.Self }); {
@@ -404,7 +406,7 @@ func alive(view peers.NodesView) (n int) {
 	return n
 }
 
-// examineAgent asks the leader of this node's agent, if there is one.
+// examineAgent checks the registration of this node's agent with the leader.
 func examineAgent(c *cobra.Command, nodes *client.Client, view peers.NodesView, led bool) finding {
 	f := finding{Check: "agent", Verdict: fine}
 	var self peers.NodeView

@@ -23,34 +23,34 @@ type verdict string
 // The verdicts of findings.
 const (
 	fine    verdict = "ok"
-	warning verdict = "warning" // it works, with less than it could
-	trouble verdict = "trouble" // it does not work
+	warning verdict = "warning" // works, but is degraded
+	trouble verdict = "trouble" // does not work
 )
 
-// finding is one thing that was looked at.
+// finding is the result of one check.
 type finding struct {
 	Check   string  `json:"check"`
 	Verdict verdict `json:"verdict"`
 	What    string  `json:"what"`
-	Do      string  `json:"do,omitempty"` // what to do about it
+	Do      string  `json:"do,omitempty"` // suggested fix
 }
 
 const (
-	scarceDisk = .05                 // share of a disk below which room is to be made
-	fullDisk   = 8 << 20             // bytes; what the checkpoint sets aside, and a task's own files
-	scarceTime = 60 * 24 * time.Hour // of a certificate
+	scarceDisk = .05                 // free fraction of the disk below which doctor warns
+	fullDisk   = 8 << 20             // bytes; enough for the checkpoint's reserve and a task's own files
+	scarceTime = 60 * 24 * time.Hour // remaining certificate lifetime below which doctor warns
 )
 
 const roomWanted = "free up disk space: until then, tasks cannot start, task exits are reported late, and a leader that cannot write steps down"
 
-// examineMachine looks at what a node needs from its machine, whether its daemon runs or not.
+// examineMachine runs the checks that do not need the daemon.
 func examineMachine(cfg config.Config) []finding {
 	return []finding{
 		examineIdentity(cfg), examineDisk(cfg), examineRights(), examineCgroups(), examineBTF(), examineOverlay(), examineClock(), examineSecrecy(cfg),
 	}
 }
 
-// examineSecrecy tells where secrets cross a network as they are.
+// examineSecrecy warns if credentials can cross the network unencrypted.
 func examineSecrecy(cfg config.Config) finding {
 	f := finding{Check: "secrecy", Verdict: fine, What: "the APIs accept only local connections"}
 	for _, listen := range []string{cfg.API, cfg.AgentAPI} {
@@ -96,7 +96,7 @@ func examineDisk(cfg config.Config) finding {
 	var s unix.Statfs_t
 	dir := cfg.Dir
 	err := unix.Statfs(dir, &s)
-	for errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) { // it is made when it is needed
+	for errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) { // the directory is created on demand, so check its parent
 		dir = filepath.Dir(dir)
 		err = unix.Statfs(dir, &s)
 	}

@@ -12,11 +12,11 @@ import (
 	"muster/node/config"
 )
 
-// examineSnapshots says whether the daemon saves the snapshots that it is to keep; nothing if it keeps none.
+// examineSnapshots checks that periodic snapshots are being saved. It returns nil if they are not configured.
 func examineSnapshots(c *cobra.Command, nodes *client.Client, cfg config.Config) []finding {
 	var told map[string]float64
 	if err := nodes.GetJSON(c.Context(), "/metrics/snapshot", &told); err != nil {
-		return nil // others say what is wrong with that
+		return nil // the check of the API reports this
 	}
 	overdue, keeps := told["snapshots/overdue_secs"]
 	if !keeps {
@@ -38,7 +38,7 @@ func judgeSnapshots(overdue time.Duration, oneDisk bool) finding {
 	return f
 }
 
-// onOneDisk tells whether both directories are there, and on one file system.
+// onOneDisk reports whether both directories exist and are on the same file system.
 func onOneDisk(a, b string) bool {
 	var x, y unix.Stat_t
 	return b != "" && unix.Stat(a, &x) == nil && unix.Stat(b, &y) == nil && x.Dev == y.Dev

@@ -1,8 +1,7 @@
-// Package embedded carries the shim inside muster: one file to install, and
-// nothing of what muster links is loaded again beside every task.
+// Package embedded embeds the shim in the muster binary. Users install a single file, and each task's shim does not
+// load all the code that muster links.
 //
-// The program muster-shim is embedded if it was built into this directory
-// before muster was. If not, muster starts itself in its place, which costs
-// memory and CPU time at every task; and a muster built without cgo, which
-// cannot do that either, runs no containers.
+// muster-shim is embedded if it was built into this directory before muster was built. Otherwise muster runs itself as
+// the shim, which costs memory and CPU time for every task. A muster built without cgo cannot do that, and so cannot
+// run containers.
 package embedded

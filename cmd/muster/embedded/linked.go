@@ -6,6 +6,6 @@ import "muster/isolate/runc/shim"
 
 const linked = true
 
-// Main runs this process as a shim, and never returns, if it was started as
-// one. It must be the first that muster's main calls.
+// Main runs the shim and never returns if this process was started as a shim. It must be the first call in muster's
+// main function.
 func Main() { shim.Main() }

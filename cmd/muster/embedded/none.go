@@ -4,5 +4,5 @@ package embedded
 
 const linked = false
 
-// Main does nothing: this program cannot be a shim.
+// Main does nothing, because a binary built without cgo cannot act as a shim.
 func Main() {}

@@ -12,11 +12,11 @@ import (
 //go:embed muster-shim*
 var files embed.FS
 
-// ErrNone: this muster can run no containers.
+// ErrNone means that this binary has no shim and cannot run containers.
 var ErrNone = errors.New("muster was built without a shim: build cmd/muster-shim into cmd/muster/embedded first, or build muster with cgo")
 
-// Shim returns the program to give to runc.Config. Nil is this process's own:
-// tasks run all the same, but not beside a lean shim.
+// Shim returns the embedded shim binary for runc.Config. It returns nil if this binary must act as its own shim, which
+// works but uses more memory per task.
 func Shim() (io.ReaderAt, error) {
 	f, err := files.Open("muster-shim")
 	switch {
@@ -27,5 +27,5 @@ func Shim() (io.ReaderAt, error) {
 	case err != nil:
 		return nil, err
 	}
-	return f.(io.ReaderAt), nil // of this package's it is one
+	return f.(io.ReaderAt), nil // embedded files implement io.ReaderAt
 }

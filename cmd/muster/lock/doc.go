@@ -1,2 +1,2 @@
-// Package lock keeps two processes from working in one node's directory.
+// Package lock prevents two processes from using the same node directory.
 package lock

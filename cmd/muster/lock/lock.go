@@ -12,18 +12,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BusyError says that another process works in a node's directory.
+// BusyError means that another process holds the lock on a node directory.
 type BusyError struct {
 	dir string
-	PID int // 0: unknown
+	PID int // 0 if unknown
 }
 
 func (e BusyError) Error() string {
 	return fmt.Sprintf("a daemon is already running in %s (process %d): stop it first", e.dir, e.PID)
 }
 
-// Dir makes this process the only one that works in a node's directory, and
-// leaves its ID there. The lock goes with the process, however it ends.
+// Dir locks a node directory exclusively and writes this process's ID to the lock file. The kernel releases the lock
+// when the process exits for any reason.
 func Dir(dir string) (unlock func(), err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("failed to create the node directory: %w", err)
@@ -49,11 +49,11 @@ func Dir(dir string) (unlock func(), err error) {
 	return func() { f.Close() }, nil
 }
 
-// orphaned is how long the lock of a killed daemon may outlive it: a child that was just being forked holds it until
-// it runs its own program.
+// orphanedLockTimeout is how long the lock of a killed daemon may outlive it. A child that was being forked holds the
+// lock until it calls exec.
 const orphaned = 2 * time.Second
 
-// take waits for the lock only where the process that took it is gone.
+// acquire locks f. It retries only if the process that took the lock no longer exists.
 func take(f *os.File) error {
 	for end := time.Now().Add(orphaned); ; time.Sleep(10 * time.Millisecond) {
 		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
@@ -63,8 +63,8 @@ func take(f *os.File) error {
 	}
 }
 
-// Held returns a BusyError if another process works in a node's directory. It writes nothing, so that it can be asked
-// of a disk that takes no writes.
+// Held returns a BusyError if another process holds the lock on a node directory. It writes nothing, so it works on a
+// disk that rejects writes.
 func Held(dir string) error {
 	f, err := os.Open(filepath.Join(dir, "lock"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -81,7 +81,7 @@ func Held(dir string) error {
 	return err
 }
 
-// holder is the process that took the lock, 0 if that is not written yet.
+// holder returns the process ID in the lock file, or 0 if it has not been written yet.
 func holder(f *os.File) (pid int) {
 	_, _ = fmt.Fscan(io.NewSectionReader(f, 0, 32), &pid)
 	return pid

@@ -1,2 +1,2 @@
-// Package machine builds what runs and measures tasks on this machine.
+// Package machine assembles the components that run and measure tasks on this machine.
 package machine

@@ -12,11 +12,11 @@ import (
 	"muster/offers/resource"
 )
 
-// findGPUs finds the GPUs that the resource gpus stands for, none where the node offers none.
+// findGPUs discovers the GPUs behind the gpus resource. It returns an empty driver if the node offers none.
 func findGPUs(cfg config.Config, log *slog.Logger) (*gpu.Driver, error) {
 	set, err := resource.Parse(cfg.Resources)
 	if err != nil {
-		return &gpu.Driver{}, nil // the agent says what is wrong
+		return &gpu.Driver{}, nil // the agent reports the invalid setting
 	}
 	offered := set.Scalar("gpus") / resource.Milli
 	if offered == 0 && cfg.GPUs == "" {
@@ -43,8 +43,8 @@ func findGPUs(cfg config.Config, log *slog.Logger) (*gpu.Driver, error) {
 	return d, choose(d, cfg.GPUs, offered)
 }
 
-// choose leaves the GPUs that the setting names, and refuses to offer more than there are: each task
-// that is given one would fail here, and be tried here again.
+// selectGPUs restricts d to the GPUs listed in numbers. It rejects offering more GPUs than exist, because tasks that
+// got a missing GPU would fail and be retried on this node.
 func choose(d *gpu.Driver, numbers string, offered int64) error {
 	if numbers != "" {
 		chosen, err := config.Isolation{}.Members("nvidia_gpu_devices", numbers)

@@ -14,7 +14,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// present reads a list of CPUs or NUMA nodes, which must be among those in the file.
+// parseOnlineSet parses a list of CPUs or NUMA nodes, and checks that all of them are listed in the sysfs file.
 func present(name, list, file string) ([]int, error) {
 	want, err := config.Isolation{}.Members(name, list)
 	if err != nil || len(want) == 0 {
@@ -37,7 +37,7 @@ func present(name, list, file string) ([]int, error) {
 	return want, nil
 }
 
-// isolation reads what containers are given, and may ask for.
+// isolation converts the isolation settings to the defaults and limits of the container driver.
 func isolation(s config.Isolation) (runc.Config, error) {
 	c := runc.Config{Pids: int64(s.PidsLimit), Rights: runc.Rights{
 		SeccompDir: s.SeccompDir, SeccompProfile: s.SeccompProfile,
@@ -96,8 +96,8 @@ func isolation(s config.Isolation) (runc.Config, error) {
 	return c, nil
 }
 
-// capabilities reads "CHOWN,KILL", with or without CAP_, "all", "none" or Mesos's
-// JSON; nil is nothing said.
+// parseCapabilities parses a list such as "CHOWN,KILL" (the CAP_ prefix is optional), "all", "none", or Mesos's JSON.
+// It returns nil for an empty string.
 func capabilities(setting, text string) (*mesos.CapabilityInfo, error) {
 	info := new(mesos.CapabilityInfo)
 	var names []string
@@ -136,7 +136,7 @@ func capabilities(setting, text string) (*mesos.CapabilityInfo, error) {
 	return info, nil
 }
 
-// bytesOf reads a size as Mesos writes it: 64MB.
+// parseSize parses a size in Mesos's format, such as 64MB, and returns it in bytes.
 func bytesOf(key, text string) (int64, error) {
 	if text == "" {
 		return 0, nil

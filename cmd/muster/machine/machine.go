@@ -24,7 +24,7 @@ import (
 	"muster/telemetry/cgroup"
 )
 
-// openDriver builds what runs tasks on the real machine.
+// openDriver creates the container driver.
 func openDriver(cfg config.Config, gpus *gpu.Driver, log *slog.Logger) (*runc.Driver, error) {
 	shim, err := embedded.Shim()
 	if err != nil {
@@ -55,7 +55,7 @@ func driverConfig(cfg config.Config, shim io.ReaderAt) (runc.Config, error) {
 	return c, nil
 }
 
-// openSteps builds what is done before a container of the real machine starts.
+// openSteps creates the network and volume steps that run before a container starts.
 func openSteps(cfg config.Config, server *dns.Server, log *slog.Logger) ([]isolate.Step, error) {
 	networks, err := network.New(network.Config{
 		Dir: cfg.NetworkDir(), Subnet: cfg.Subnet, Configs: cfg.CNIConfigs, Plugins: cfg.CNIPlugins, DNS: cfg.ContainerDNS, Resolver: server.For,
@@ -74,7 +74,7 @@ func openSteps(cfg config.Config, server *dns.Server, log *slog.Logger) ([]isola
 func openNames(cfg config.Config, log *slog.Logger) *dns.Server {
 	at, err := cfg.NameServer()
 	if err != nil || !at.IsValid() {
-		return nil // Defaults has said which
+		return nil // DNS is off, or cfg.Defaults has already reported the error
 	}
 	server, err := dns.NewServer(dns.Config{
 		Address: at, Explicit: cfg.DNS != "", ResolvConf: "/etc/resolv.conf",
@@ -87,7 +87,7 @@ func openNames(cfg config.Config, log *slog.Logger) *dns.Server {
 	return server
 }
 
-// Open builds what runs and measures tasks on the real machine.
+// Open creates the components that run and measure tasks on this machine, and a function that closes them.
 func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 	if what, do := unfit(cfg.Dir); what != "" {
 		log.Warn("node directory does not support all tasks", "what", what, "do", do)
@@ -140,7 +140,7 @@ func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
 	}, done, nil
 }
 
-// openFetcher builds what fetches the files of tasks.
+// openFetcher creates the fetcher that downloads the URIs of tasks.
 func openFetcher(cfg config.Config) (*fetch.Fetcher, error) {
 	c, err := cfg.Fetcher()
 	if err != nil {

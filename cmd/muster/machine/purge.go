@@ -17,8 +17,8 @@ import (
 	"muster/node/config"
 )
 
-// EndTasks destroys the containers of a node whose daemon has ended, and says how many. It asks them to end before,
-// and gives them so long.
+// EndTasks destroys the containers of a node whose daemon has stopped, and returns their number. If grace is positive,
+// it first sends SIGTERM and waits up to that long.
 func EndTasks(ctx context.Context, cfg config.Config, grace time.Duration) (int, error) {
 	log := slog.New(slog.DiscardHandler)
 	runner, err := openDriver(cfg, &gpu.Driver{}, log)
@@ -53,21 +53,21 @@ func EndTasks(ctx context.Context, cfg config.Config, grace time.Duration) (int,
 	return len(ids), errors.Join(errs...)
 }
 
-// ask asks containers to end, and waits for them until ctx ends.
+// terminate sends SIGTERM to containers and waits for them to exit until ctx is done.
 func ask(ctx context.Context, driver isolate.Driver, ids []isolate.ID) {
 	var asked []isolate.ID
 	for _, id := range ids {
-		if driver.Signal(id, int(unix.SIGTERM), false) == nil { // else it has none that could: it is destroyed
+		if driver.Signal(id, int(unix.SIGTERM), false) == nil { // a container that cannot be signalled is just destroyed
 			asked = append(asked, id)
 		}
 	}
 	for _, id := range asked {
-		_, _ = driver.Wait(ctx, id) // who does not end in time is destroyed, too
+		_, _ = driver.Wait(ctx, id) // the caller destroys containers that do not exit in time
 	}
 }
 
-// byDepth sorts containers by how deep they are nested, the deepest first: they use
-// the network and the files of those they are in.
+// byDepth groups containers by nesting depth, deepest first, because nested containers use their parent's network and
+// files.
 func byDepth(ids []isolate.ID) [][]isolate.ID {
 	var levels [][]isolate.ID
 	for _, id := range ids {
@@ -81,7 +81,7 @@ func byDepth(ids []isolate.ID) [][]isolate.ID {
 	return levels
 }
 
-// destroyAll destroys containers, each within a minute, and goes on where it fails.
+// destroyAll destroys containers with a timeout of one minute each. It continues after failures.
 func destroyAll(ctx context.Context, driver isolate.Driver, ids []isolate.ID) error {
 	errs := make([]error, len(ids))
 	var g errgroup.Group
@@ -96,6 +96,6 @@ func destroyAll(ctx context.Context, driver isolate.Driver, ids []isolate.ID) er
 			return nil
 		})
 	}
-	_ = g.Wait() // none of them ends the others: the errors are in errs
+	_ = g.Wait() // errors are collected in errs
 	return errors.Join(errs...)
 }

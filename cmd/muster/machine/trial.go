@@ -22,7 +22,8 @@ import (
 	"muster/offers/resource"
 )
 
-// unfit says what tasks will miss in a directory where their sandboxes and images are, and what to do.
+// checkFilesystem returns a problem and a suggested fix if the file system of dir cannot hold working sandboxes and
+// images.
 func unfit(dir string) (what, do string) {
 	var s unix.Statfs_t
 	switch err := unix.Statfs(dir, &s); {
@@ -37,9 +38,9 @@ func unfit(dir string) (what, do string) {
 	return "", ""
 }
 
-// Try runs two containers as tasks have them, below the node's directory, and leaves nothing of them: one of an
-// image, and one that runs a program out of its sandbox. It returns what came of it; with an error tasks will fail, and
-// do, if it is known, is what to do about that.
+// Try runs two test containers under the node's directory and removes them: one from an image, and one that runs a
+// binary from its sandbox. what describes the result. If err is not nil, tasks will fail too, and do suggests a fix if
+// one is known.
 func Try(ctx context.Context, cfg config.Config) (what, do string, err error) {
 	program, err := embedded.Shim()
 	if err != nil || program == nil || os.Geteuid() != 0 {
@@ -50,7 +51,7 @@ func Try(ctx context.Context, cfg config.Config) (what, do string, err error) {
 		if _, err := os.Stat(home); !errors.Is(err, fs.ErrNotExist) {
 			break
 		}
-		home = filepath.Dir(home) // it is made when it is needed
+		home = filepath.Dir(home) // the directory is created on demand, so use its parent
 	}
 	if err := tryIn(ctx, cfg, home, program); err != nil {
 		if what, do := unfit(home); what != "" {
@@ -104,7 +105,7 @@ func tryIn(ctx context.Context, cfg config.Config, home string, program io.Reade
 	return nil
 }
 
-// install writes the shim's program, which can also be asked to do nothing, needs no library and so runs anywhere.
+// install writes the shim binary to path. It suits a test container because it is static and has a no-op mode.
 func install(path string, program io.ReaderAt) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o755)
 	if err != nil {

@@ -1,2 +1,2 @@
-// Package migrate makes muster's settings of what a machine has for mesos-master and mesos-agent.
+// Package migrate converts the configuration of mesos-master and mesos-agent to muster settings.
 package migrate

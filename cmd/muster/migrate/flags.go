@@ -11,12 +11,12 @@ import (
 	"muster/node/setting"
 )
 
-// rule says what becomes of one of Mesos's flags: settings, or a reason why there is none.
+// rule describes how a Mesos flag converts to settings, or why it has no equivalent.
 type rule struct {
-	set  string                                        // the setting that does the same, "" if there is none
-	text func(value string) (string, error)            // its value, if it is another
-	why  string                                        // what to know of it, or to do instead
-	all  func(value string) (map[string]string, error) // several settings
+	set  string                                        // equivalent setting, or "" if there is none
+	text func(value string) (string, error)            // converts the value; nil keeps it unchanged
+	why  string                                        // explanation, or what to do instead
+	all  func(value string) (map[string]string, error) // converts the flag to several settings
 }
 
 func opposite(value string) (string, error) {
@@ -28,7 +28,7 @@ func always(value string) func(string) (string, error) {
 	return func(string) (string, error) { return value, nil }
 }
 
-// voters is the size of the quorum that has a majority of so many.
+// voters converts Mesos's --quorum, the size of a majority, to the number of voters.
 func voters(quorum string) (string, error) {
 	n, err := strconv.Atoi(quorum)
 	if err != nil || n < 1 {
@@ -60,7 +60,7 @@ const (
 	drf       = "resources are shared by dominant resource fairness, with weights and quotas"
 )
 
-// rules are about the flags that have no setting of the same name and meaning.
+// rules covers the flags that have no setting with the same name and meaning.
 var rules = map[string]rule{
 	"ip": {why: "part of `api` and `agent_api`"}, "port": {why: "part of `api` and `agent_api`"},
 	"advertise_ip": {why: "part of `advertise_api` and `advertise_agent_api`; muster's own `advertise_ip` applies to the mesh"}, "advertise_port": {why: "see `advertise_ip`"},
@@ -101,10 +101,10 @@ var rules = map[string]rule{
 	"xfs_project_range": {why: "unused project IDs are found automatically"}, "help": {why: "`muster daemon --help`"}, "version": {why: "`muster version`"},
 }
 
-// renamed are flags that have had another name.
+// renamed maps old Mesos flag names to their current names.
 var renamed = map[string]string{"authenticate_slaves": "authenticate_agents", "max_executors_per_slave": "max_executors_per_agent", "authenticate": "authenticate_frameworks"}
 
-// canonical is the present name of a flag.
+// canonical returns the current name of a Mesos flag.
 func canonical(name string) string {
 	name = strings.ReplaceAll(strings.ToLower(name), "-", "_")
 	if now, ok := renamed[name]; ok {
@@ -118,7 +118,7 @@ func canonical(name string) string {
 	return name
 }
 
-// settings are muster's, by name.
+// settings returns muster's settings by key.
 func settings() map[string]setting.Setting {
 	out := map[string]setting.Setting{}
 	for _, s := range config.Settings() {

@@ -18,7 +18,7 @@ import (
 	"muster/node/config"
 )
 
-// Command prints settings.
+// Command returns the "migrate" command.
 func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use: "migrate [PATH…] [-- FLAG…]", Short: "Convert Mesos flags to muster settings", GroupID: "operate",
@@ -57,21 +57,21 @@ machine's Mesos configuration.`,
 	return c
 }
 
-// result is what flags have become.
+// result is the outcome of converting flags.
 type result struct {
 	Settings map[string]string `json:"settings"`
-	Notes    []string          `json:"notes"` // of what has no setting, and why
+	Notes    []string          `json:"notes"` // flags that were not converted, with the reasons
 }
 
 func (r *result) note(g given, format string, args ...any) {
 	r.Notes = append(r.Notes, fmt.Sprintf("%s=%s (%s): ", g.name, strings.Join(strings.Fields(g.value), " "), g.from)+fmt.Sprintf(format, args...))
 }
 
-// convert says what all flags become. A node is a master and an agent in one.
+// convert converts master and agent flags to one set of settings, because a muster node has both roles.
 func convert(all []given) *result {
 	r := &result{Settings: map[string]string{}, Notes: []string{}}
 	known := settings()
-	at := map[string]string{} // by the settings that are made of two flags
+	at := map[string]string{} // IP and port flags, which are combined into address settings below
 	for _, g := range all {
 		side := map[bool]string{true: "agent_", false: ""}[g.agent]
 		switch g.name {
@@ -122,7 +122,7 @@ func convert(all []given) *result {
 	return r
 }
 
-// set takes a setting over if the daemon would.
+// set stores a setting if the daemon would accept its value, and otherwise sets *err.
 func (r *result) set(g given, name, value string, err *error) {
 	if value == "" || *err != nil {
 		return
@@ -132,7 +132,7 @@ func (r *result) set(g given, name, value string, err *error) {
 		return
 	}
 	var trial config.Config
-	if wrong := settings()[name].Set(&trial, value); wrong != nil && !errors.Is(wrong, fs.ErrNotExist) { // a file may be on the other machine
+	if wrong := settings()[name].Set(&trial, value); wrong != nil && !errors.Is(wrong, fs.ErrNotExist) { // a referenced file may exist only on the target machine
 		*err = fmt.Errorf("%s: %w", name, wrong)
 		return
 	}

@@ -13,22 +13,22 @@ import (
 	"muster/offers/mesos"
 )
 
-// given is a flag as it was found.
+// mesosFlag is a flag read from a Mesos configuration.
 type given struct {
 	name, value string
-	agent       bool   // it is an agent's, not a master's
+	agent       bool   // the flag is for mesos-agent rather than mesos-master
 	from        string // where it was found
 }
 
-// folders are where Mesos's packages have flags, a file each, and files of variables.
+// defaultPaths are the flag directories and environment files that Mesos packages use.
 var folders = []string{"/etc/mesos", "/etc/mesos-master", "/etc/mesos-slave", "/etc/mesos-agent", "/etc/default/mesos", "/etc/default/mesos-master", "/etc/default/mesos-slave", "/etc/default/mesos-agent"}
 
-// ofAgent: a file or program with such a name is about agents.
+// isAgentName reports whether a file or binary name refers to the Mesos agent.
 func ofAgent(name string) bool {
 	return strings.Contains(filepath.Base(name), "slave") || strings.Contains(filepath.Base(name), "agent")
 }
 
-// read reads folders of flags, and files of variables or command lines.
+// read reads a directory with one file per flag, or a file of variables or command lines.
 func read(path string) ([]given, error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -48,7 +48,7 @@ func read(path string) ([]given, error) {
 	var out []given
 	for _, e := range entries {
 		g := given{name: e.Name(), agent: ofAgent(path), from: filepath.Join(path, e.Name())}
-		if e.IsDir() { // attributes/rack holds a
+		if e.IsDir() { // a file attributes/rack that contains "a" means --attributes=rack:a
 			if g.value, err = parts(g.from); err != nil {
 				return nil, err
 			}
@@ -83,7 +83,7 @@ func parts(dir string) (string, error) {
 	return strings.Join(all, ";"), nil
 }
 
-// plain reads no-x as x that is off, and x without a value as on.
+// normalize converts no-x to x=false and a bare x to x=true, and canonicalizes the name.
 func (g given) plain() given {
 	if rest, ok := strings.CutPrefix(g.name, "no-"); ok && g.value == "" {
 		g.name, g.value = rest, "false"
@@ -94,7 +94,7 @@ func (g given) plain() given {
 	return g
 }
 
-// lines reads MESOS_QUORUM=2, as in files of variables, and command lines, as in units of systemd.
+// parseLines parses variable assignments such as MESOS_QUORUM=2, and command lines such as those in systemd units.
 func lines(from, text string) (out []given) {
 	s := bufio.NewScanner(strings.NewReader(strings.ReplaceAll(text, "\\\n", " ")))
 	s.Buffer(nil, 1<<20)
@@ -108,7 +108,7 @@ func lines(from, text string) (out []given) {
 			out = append(out, given{name: rest, value: unquoted(value), agent: ofAgent(from), from: from}.plain())
 			continue
 		}
-		// Mesosphere's scripts know a few names without MESOS_.
+		// Mesosphere's init scripts accept a few names without the MESOS_ prefix.
 		if assigned && slices.Contains([]string{"IP", "PORT", "CLUSTER", "ATTRIBUTES", "HOSTNAME"}, name) {
 			out = append(out, given{name: name, value: unquoted(value), agent: ofAgent(from), from: from}.plain())
 			continue
@@ -118,7 +118,7 @@ func lines(from, text string) (out []given) {
 	return out
 }
 
-// commandLine reads the flags of a program's arguments.
+// commandLine returns the flags in a command's arguments.
 func commandLine(from string, words []string) (out []given) {
 	agent := ofAgent(from)
 	for _, w := range words {
@@ -133,7 +133,7 @@ func commandLine(from string, words []string) (out []given) {
 	return out
 }
 
-// fields splits a line where a shell would.
+// fields splits a line into words, honoring shell quotes.
 func fields(line string) (out []string) {
 	var word strings.Builder
 	quote := rune(0)
@@ -166,7 +166,7 @@ func unquoted(value string) string {
 	return value
 }
 
-// found are the flags of this machine: of its packages, and of the environment.
+// discoverFlags returns the Mesos flags in this machine's default paths and in the environment.
 func found(environ []string) (out []given, err error) {
 	for _, path := range folders {
 		flags, err := read(path)

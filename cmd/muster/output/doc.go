@@ -1,2 +1,2 @@
-// Package output prints the answers of commands: tables for people, JSON for programs.
+// Package output prints command results as tables or JSON.
 package output

@@ -14,7 +14,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// ShowMessage shows an operator's response: -o json is Mesos's own JSON.
+// ShowMessage is Show for an operator API response. With -o json it prints Mesos's JSON encoding.
 func ShowMessage(c *cobra.Command, m proto.Message, table func(*Printer)) error {
 	text, err := mesos.MarshalJSON(m)
 	if err != nil {
@@ -29,7 +29,7 @@ func AddFlag(c *cobra.Command) {
 	_ = c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp)) // the flag exists
 }
 
-// JSON reports whether -o asks for JSON. What is neither that nor a table is an error.
+// JSON reports whether -o selects JSON. It returns an error for an unknown format.
 func JSON(c *cobra.Command) (bool, error) {
 	format, err := c.Flags().GetString("output")
 	if err == nil && format != "json" && format != "table" {
@@ -38,7 +38,7 @@ func JSON(c *cobra.Command) (bool, error) {
 	return format == "json", err
 }
 
-// Show prints v as JSON, or what table prints for people.
+// Show prints v as JSON if -o json is set, and otherwise calls table.
 func Show(c *cobra.Command, v any, table func(*Printer)) error {
 	asJSON, err := JSON(c)
 	if err != nil {
@@ -52,12 +52,12 @@ func Show(c *cobra.Command, v any, table func(*Printer)) error {
 	return p.Err
 }
 
-// Printer writes for people and keeps the first error.
+// Printer writes human-readable output. It records the first write error in Err.
 type Printer struct {
 	W     io.Writer
-	Width int // of its tables at most [that of W, if it is a terminal]
+	Width int // maximum table width; defaults to the width of W if it is a terminal
 	Err   error
-	spare []string // columns
+	spare []string // columns to omit when a table is too wide
 }
 
 // Line prints a line with its arguments escaped.
@@ -67,7 +67,7 @@ func (p *Printer) Line(format string, args ...any) {
 	}
 }
 
-// Table prints aligned columns below their heads.
+// Table prints aligned columns with a header row.
 func (p *Printer) Table(head []string, rows [][]string) { p.Columns(append([][]string{head}, rows...)) }
 
 // Columns prints aligned columns, no wider than the terminal if it is one.

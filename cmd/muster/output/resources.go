@@ -8,8 +8,7 @@ import (
 	"muster/offers/resource"
 )
 
-// Scalars sums resources by name, but for ranges, sets and what may be taken back: that
-// is none of what an agent has in all.
+// Scalars sums scalar resources by name. It skips revocable resources, which are not part of an agent's total.
 func Scalars(list []*mesos.Resource) map[string]float64 {
 	sums := map[string]float64{}
 	for _, r := range list {
@@ -22,7 +21,7 @@ func Scalars(list []*mesos.Resource) map[string]float64 {
 
 func Round(v float64) float64 { return float64(int64(v*100+0.5)) / 100 }
 
-// Brief writes resources on one line, those that may be taken back apart; "-" is none.
+// Brief formats resources on one line, listing revocable ones separately. It returns "-" for no resources.
 func Brief(list []*mesos.Resource) string {
 	set, err := resource.FromProto(list)
 	if err != nil || set.Empty() {

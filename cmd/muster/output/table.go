@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	gap      = 3  // between columns
-	leastRun = 9  // what is left of a word that is cut: both ends of it
-	leastEnd = 24 // how wide a last column is that is wrapped
+	gap      = 3  // spaces between columns
+	leastRun = 9  // minimum width of a truncated column, enough to show both ends of a word
+	leastEnd = 24 // minimum width of a wrapped last column
 
-	longestName = 24 // longer words are IDs
+	longestName = 24 // longer words are treated as IDs
 )
 
-// Width returns how many columns a terminal has; 0: w is none, and tables are as wide as they are.
+// Width returns the width of w in columns, or 0 if w is not a terminal. Tables have no width limit in that case.
 func Width(w io.Writer) int {
 	f, ok := w.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
@@ -31,13 +31,12 @@ func Width(w io.Writer) int {
 	return width
 }
 
-// Spare names the columns that the next tables do without where the terminal is too narrow, those
-// that matter least first.
+// Spare sets the columns that subsequent tables omit if the terminal is too narrow, least important first.
 func (p *Printer) Spare(heads ...string) { p.spare = heads }
 
-// fit makes a table no wider than a terminal. The first column says what a row is about and the last
-// one mostly why: they stay whole, that one on several lines if need be. IDs between them are cut first, in their
-// middle, since they differ at their ends; then the spare columns are left out; then whatever is widest is cut.
+// fit narrows a table to the given width. It preserves the first column, which identifies the row, and wraps the last
+// one, which usually gives a reason. It first truncates IDs in the other columns, in the middle because IDs differ at
+// their ends. It then omits the spare columns, and finally truncates the widest columns.
 func fit(rows [][]string, width int, spare []string) (fitting [][]string, leftOut []string) {
 	rows = squared(rows)
 	if width <= 0 || len(rows) == 0 || len(rows[0]) < 2 {
@@ -64,8 +63,8 @@ func fit(rows [][]string, width int, spare []string) (fitting [][]string, leftOu
 	}
 }
 
-// shrink makes the widest column narrower of those between the first and the last, until all fit; only of
-// some, unless that is nil.
+// shrink repeatedly narrows the widest column, other than the first and last, until the table fits. If some is not nil,
+// only the columns that it marks are narrowed.
 func shrink(widths []int, width int, some []bool) {
 	last := len(widths) - 1
 	for excess(widths, width) > 0 {
@@ -82,7 +81,7 @@ func shrink(widths []int, width int, some []bool) {
 	}
 }
 
-// idsOf says which columns have long words, which only programs read as a whole.
+// idColumns reports for each column whether it holds IDs: long values without spaces.
 func idsOf(rows [][]string) []bool {
 	ids := make([]bool, len(rows[0]))
 	for i := range ids {
@@ -92,7 +91,7 @@ func idsOf(rows [][]string) []bool {
 	return ids
 }
 
-// squared returns rows that all have a cell in every column.
+// padRows returns a copy of rows in which all rows have the same number of cells.
 func squared(rows [][]string) [][]string {
 	columns := 0
 	for _, row := range rows {
@@ -115,7 +114,7 @@ func widthsOf(rows [][]string) []int {
 	return widths
 }
 
-// excess is by how much a table is too wide, when its last column is wrapped.
+// excess returns by how many characters a table exceeds width when its last column is wrapped.
 func excess(widths []int, width int) int {
 	last := len(widths) - 1
 	return sum(widths[:last]) + gap*last + min(widths[last], leastEnd) - width
@@ -130,7 +129,7 @@ func sum(list []int) (all int) {
 
 func length(s string) int { return utf8.RuneCountInString(s) }
 
-// narrowed cuts what is too long for its column, and wraps the last one.
+// applyWidths truncates cells to their column's width, and wraps the last column.
 func narrowed(rows [][]string, widths []int) (out [][]string) {
 	last := len(widths) - 1
 	for _, row := range rows {
@@ -149,7 +148,7 @@ func narrowed(rows [][]string, widths []int) (out [][]string) {
 	return out
 }
 
-// cut leaves out the middle of what is too long.
+// truncateMiddle shortens s to width by replacing its middle with an ellipsis.
 func cut(s string, width int) string {
 	runes := []rune(s)
 	if len(runes) <= width || width < 1 {
@@ -159,7 +158,7 @@ func cut(s string, width int) string {
 	return string(runes[:head]) + "…" + string(runes[len(runes)-(width-1-head):])
 }
 
-// wrap breaks a text between words.
+// wrap splits s into lines at word boundaries.
 func wrap(s string, width int) (lines []string) {
 	if length(s) <= width {
 		return []string{s}

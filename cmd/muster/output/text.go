@@ -8,7 +8,7 @@ import (
 
 func Since(t time.Time) string { return Duration(time.Since(t)) }
 
-// Duration is how long something took, for people.
+// Duration formats d in seconds if it is under a minute, and otherwise rounded to minutes.
 func Duration(d time.Duration) string {
 	if d < time.Minute {
 		return fmt.Sprintf("%.0fs", max(d.Seconds(), 0))
@@ -16,7 +16,7 @@ func Duration(d time.Duration) string {
 	return strings.TrimSuffix(d.Round(time.Minute).String(), "0s")
 }
 
-// ShortID is the end of a peer's ID, where peers differ.
+// ShortID abbreviates a peer ID to its last characters, because peer IDs share a prefix.
 func ShortID(id string) string {
 	if len(id) > 8 {
 		return "…" + id[len(id)-8:]

@@ -18,23 +18,23 @@ import (
 	"muster/p2p/identity"
 )
 
-// Target is an agent that an operator names, with its node as far as that is known.
+// Target is an agent that a command refers to, with the details of its node if they are known.
 type Target struct {
 	ID, Hostname, Node string
 	Peer               identity.PeerID
-	Address            string // an IP of its machine
-	agentIP            string // that its agent's API is told to be at
+	Address            string // an IP address of the agent's machine
+	agentIP            string // IP address that the agent's API advertises
 }
 
-// AgentID is the ID in a message.
+// AgentID returns the agent's ID as a protobuf message.
 func (t Target) AgentID() *mesos.AgentID { return &mesos.AgentID{Value: proto.String(t.ID)} }
 
-// Called is what the agent's node is known by.
+// Called returns the names and IDs by which the agent's node can be selected.
 func (t Target) Called() peers.Called {
 	return peers.Called{Peer: t.Peer, Name: t.Node, Hostname: t.Hostname, Agent: t.ID, Address: t.Address}
 }
 
-// Machine says in words which machine the agent is on, "" if that is not known.
+// Machine describes the agent's machine for messages. It returns "" if the machine is unknown.
 func (t Target) Machine() string {
 	text := ""
 	for _, part := range []struct{ what, is string }{{"node", t.Node}, {"on host", t.Hostname}, {"at", t.Address}} {
@@ -50,15 +50,15 @@ func targetOf(c peers.Called) Target {
 }
 
 const (
-	// Returning is how long a node that was named may take to come back to a new leader.
+	// Returning is how long to wait for a node to re-register with a new leader.
 	Returning = 10 * time.Second
-	// spreading is how long others may take to hear which agent is a node's.
+	// gossipTimeout is how long to wait for other nodes to learn a node's agent ID.
 	spreading = 5 * time.Second
 	lookAgain = 200 * time.Millisecond
 )
 
-// Agent returns the agent that an operator names, as peers.Pick takes it. A full ID that nobody
-// has is taken as it is: of an agent whose node was forgotten.
+// Agent returns the agent that text selects, using the rules of peers.Pick. An unknown full agent ID is accepted
+// unchanged, because the agent's node may no longer be known.
 func Agent(ctx context.Context, nodes *client.Client, text string) (Target, error) {
 	for deadline := time.Now().Add(spreading); ; {
 		list, bare, err := agents(ctx, nodes)
@@ -86,11 +86,11 @@ func Agent(ctx context.Context, nodes *client.Client, text string) (Target, erro
 	}
 }
 
-// forgotten finds an agent whose node has been silent for so long that only the registry has
-// it; unknown is the error if there is none.
+// findAbsentAgent finds an agent whose node has been unresponsive for so long that only the replicated state still
+// lists it. If there is none, it returns the error unknown.
 func forgotten(ctx context.Context, nodes *client.Client, text string, unknown error) (Target, error) {
 	var members []peers.MemberInfo
-	if nodes.GetJSON(ctx, "/muster/v1/members", &members) == nil { // not everybody may see them
+	if nodes.GetJSON(ctx, "/muster/v1/members", &members) == nil { // the caller may not be authorized to list members
 		if m, err := peers.Pick(members, peers.MemberInfo.Called, text); err == nil && m.AgentID != "" {
 			return targetOf(m.Called()), nil
 		}
@@ -101,14 +101,14 @@ func forgotten(ctx context.Context, nodes *client.Client, text string, unknown e
 	return Target{}, unknown
 }
 
-// Agents returns the agents that an operator can name: those that are registered, awaited, or
-// of a node that is known.
+// Agents returns the agents that a command can select: those that are registered, are waiting to re-register, or belong
+// to a known node.
 func Agents(ctx context.Context, nodes *client.Client) ([]Target, error) {
 	list, _, err := agents(ctx, nodes)
 	return list, err
 }
 
-// agents also returns the nodes of which no agent is known.
+// agents is like Agents, and also returns the nodes that have no known agent.
 func agents(ctx context.Context, nodes *client.Client) (out []Target, bare []peers.NodeView, err error) {
 	r, err := nodes.Get(ctx, master.Call_GET_AGENTS)
 	if err != nil {
@@ -125,7 +125,7 @@ func agents(ctx context.Context, nodes *client.Client) (out []Target, bare []pee
 			continue
 		}
 		t := targetOf(n.Called())
-		t.agentIP, _, _ = net.SplitHostPort(n.AgentAPI) // none, if it has no API
+		t.agentIP, _, _ = net.SplitHostPort(n.AgentAPI) // empty if the node has no agent API
 		of[n.AgentID] = t
 	}
 	add := func(a *mesos.AgentInfo) {
@@ -140,7 +140,7 @@ func agents(ctx context.Context, nodes *client.Client) (out []Target, bare []pee
 	for _, a := range r.GetGetAgents().GetRecoveredAgents() {
 		add(a)
 	}
-	for _, n := range view.Nodes { // in their order
+	for _, n := range view.Nodes { // iterate over the slice for a stable order
 		if t, ok := of[n.AgentID]; ok {
 			out = append(out, t)
 		}
@@ -148,7 +148,7 @@ func agents(ctx context.Context, nodes *client.Client) (out []Target, bare []pee
 	return out, bare, nil
 }
 
-// Nodes returns the members of the cluster. What is no node of ours has none.
+// Nodes returns the members of the cluster. It returns an empty view if the server does not have this endpoint.
 func Nodes(ctx context.Context, nodes *client.Client) (view peers.NodesView, err error) {
 	err = nodes.GetJSON(ctx, "/muster/v1/nodes", &view)
 	if status := (*client.StatusError)(nil); errors.As(err, &status) && status.Code == http.StatusNotFound {

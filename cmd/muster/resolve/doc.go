@@ -1,2 +1,2 @@
-// Package resolve finds the agent or the machine that an argument of a command names.
+// Package resolve finds the agent or machine that a command-line argument refers to.
 package resolve

@@ -11,15 +11,15 @@ import (
 	"muster/offers/mesos"
 )
 
-// Machine is one that maintenance is about, with the nodes that are known to be on it.
+// Machine is a machine selected for maintenance, with the nodes that are known to run on it.
 type Machine struct {
 	ID    *mesos.MachineID
 	Nodes []Target
 }
 
-// Machines returns those that words name: NODE, as peers.Pick takes it, means the machine that it
-// is on, with all others there; HOST/IP and /IP are as agents tell them. A name that nobody has
-// is an error, unless it is to be taken for a host all the same.
+// Machines resolves arguments to machines. NODE, matched by peers.Pick, selects the node's machine including all other
+// nodes on it. HOST/IP and /IP match the values that agents report. A name that matches no node is an error, unless
+// unknown is set, in which case it is used as a host name.
 func Machines(list []Target, words []string, unknown bool) (out []Machine, err error) {
 	for _, w := range words {
 		name, ip, _ := strings.Cut(w, "/")
@@ -41,7 +41,7 @@ func Machines(list []Target, words []string, unknown bool) (out []Machine, err e
 				m.Nodes = append(m.Nodes, t)
 			}
 		}
-		if name == "" && !onOneHost(called(m.Nodes)) { // as 127.0.0.1 is
+		if name == "" && !onOneHost(called(m.Nodes)) { // several hosts can share an address such as 127.0.0.1
 			return nil, &peers.NameError{Text: w, Several: true, Choices: called(m.Nodes)}
 		}
 		out = append(out, m)
@@ -49,7 +49,7 @@ func Machines(list []Target, words []string, unknown bool) (out []Machine, err e
 	return out, nil
 }
 
-// hostOf returns the name of the host that a node is on.
+// hostOf returns the host name of the node that text selects.
 func hostOf(list []Target, text string, unknown bool) (string, error) {
 	t, err := peers.Pick(list, Target.Called, text)
 	var e *peers.NameError
@@ -69,12 +69,12 @@ func called(list []Target) (out []peers.Called) {
 	return out
 }
 
-// onOneHost reports whether nodes share a host, which is what its name means then.
+// onOneHost reports whether all nodes have the same host name. A name that matches them all then refers to that host.
 func onOneHost(list []peers.Called) bool {
 	return !slices.ContainsFunc(list, func(c peers.Called) bool { return !strings.EqualFold(c.Hostname, list[0].Hostname) })
 }
 
-// MachineName writes a machine as HOST, HOST/IP or /IP.
+// MachineName formats a machine ID as HOST, HOST/IP or /IP.
 func MachineName(id *mesos.MachineID) string {
 	if id.GetIp() == "" {
 		return id.GetHostname()
@@ -82,7 +82,7 @@ func MachineName(id *mesos.MachineID) string {
 	return id.GetHostname() + "/" + id.GetIp()
 }
 
-// String says which machine it is, and which nodes are on it.
+// String describes the machine and the nodes on it.
 func (m Machine) String() string {
 	text := MachineName(m.ID)
 	for i, t := range m.Nodes {

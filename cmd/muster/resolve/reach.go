@@ -15,8 +15,8 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// API returns a client of the API of the agent that has an ID, by way of the node that is
-// asked. An agent whose version cannot be asked so is asked at its address.
+// API returns a client for the API of the agent with the given ID. Requests are proxied through the connected node. If
+// an older version does not support proxying, the client connects to the agent's address directly.
 func API(c *cobra.Command, nodes *client.Client, id string) (*client.Client, error) {
 	for deadline := time.Now().Add(spreading); ; {
 		agent, err := reach(c, nodes, id)
@@ -34,7 +34,7 @@ func API(c *cobra.Command, nodes *client.Client, id string) (*client.Client, err
 	}
 }
 
-// reach is one attempt; nil: nobody is known yet that has the ID.
+// tryAgentAPI makes one attempt for API. It returns nil if no agent with that ID is known yet.
 func reach(c *cobra.Command, nodes *client.Client, id string) (*client.Client, error) {
 	view, err := Nodes(c.Context(), nodes)
 	if err != nil {
@@ -61,7 +61,7 @@ func reach(c *cobra.Command, nodes *client.Client, id string) (*client.Client, e
 		if err != nil {
 			return nil, err
 		}
-		// Its address may be another's, seen from here: 127.0.0.1 is everybody's.
+		// Verify the agent ID, because an address such as 127.0.0.1 may lead to a different agent from this machine.
 		if r, err := itself.Agent(c.Context(), &agent.Call{Type: agent.Call_GET_AGENT.Enum()}); err == nil && r.GetGetAgent().GetAgentInfo().GetId().GetValue() == id {
 			return itself, nil
 		}
@@ -69,7 +69,7 @@ func reach(c *cobra.Command, nodes *client.Client, id string) (*client.Client, e
 	return nil, nil
 }
 
-// Answers returns why an agent does not answer.
+// Answers returns an error if the agent does not respond to a health check.
 func Answers(ctx context.Context, agent *client.Client) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, spreading, errors.New("timed out waiting for the agent to respond"))
 	defer cancel()
@@ -80,8 +80,8 @@ func Answers(ctx context.Context, agent *client.Client) error {
 	return body.Close()
 }
 
-// lacks reports whether an error says that the node asked, or the agent's, is of a version that
-// does not carry what is for agents.
+// proxyUnsupported reports whether err means that the connected node or the agent's node runs a version that cannot
+// proxy agent calls.
 func lacks(err error) bool {
 	status, ok := errors.AsType[*client.StatusError](err)
 	return ok && (status.Code == http.StatusNotFound || status.Code == http.StatusNotImplemented)

@@ -17,13 +17,13 @@ import (
 )
 
 const (
-	// Away is what is said of a node whose agent is not registered.
+	// Away is the state of a node whose agent is not registered.
 	Away = "unreachable"
-	// Awaited is said of one that the leader knows by the registry and has not heard yet.
+	// Awaited is the state of an agent that is in the replicated state but has not re-registered with the leader.
 	Awaited = "awaited"
 )
 
-// AgentState says in a word what an agent is up to when it is not simply active.
+// AgentState returns a one-word state of an agent, or "" if it is active and nothing is wrong.
 func AgentState(a *master.Response_GetAgents_Agent) string {
 	drain := a.GetDrainInfo()
 	switch {
@@ -45,8 +45,8 @@ func AgentState(a *master.Response_GetAgents_Agent) string {
 	return ""
 }
 
-// AgentStates returns what is to be said of a node's agent. Without a leader there is
-// nothing, and the nodes are still worth showing.
+// AgentStates returns a function that gives the state of a node's agent. Without a leader, all states are "" instead of
+// an error, so that the nodes can still be listed.
 func AgentStates(c *cobra.Command, nodes *client.Client, view peers.NodesView) (func(peers.NodeView) string, error) {
 	unknown := func(peers.NodeView) string { return "" }
 	if ask.LeaderName(view) == "" {
@@ -81,18 +81,18 @@ func AgentStates(c *cobra.Command, nodes *client.Client, view peers.NodesView) (
 			return ""
 		case isDown(down, n):
 			return "down"
-		case n.AgentID == "" && n.Hostname == "": // the node that was asked is of a version that does not tell
+		case n.AgentID == "" && n.Hostname == "": // the connected node runs a version that does not report agents
 			return ""
 		}
 		return Away
 	}, nil
 }
 
-// isDown reports whether a node is on a machine that is down, by what its agent tells of that.
+// isDown reports whether the host name and IP of a node's agent match a machine that is down for maintenance.
 func isDown(down []*mesos.MachineID, n peers.NodeView) bool {
 	ip, _, err := net.SplitHostPort(n.AgentAPI)
 	if err != nil {
-		return false // it has no agent
+		return false // the node has no agent
 	}
 	for _, id := range down {
 		if (id.GetHostname() == "" || strings.EqualFold(id.GetHostname(), n.Hostname)) && (id.GetIp() == "" || id.GetIp() == ip) {

@@ -2,7 +2,7 @@ package resources
 
 import "github.com/spf13/cobra"
 
-// Commands are those of this package.
+// Commands returns the commands for roles, quotas, reservations, volumes and oversubscription.
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
 		resourcesCommand(), reserveCommand(), unreserveCommand(), volumeCommand(),

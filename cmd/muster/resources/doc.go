@@ -1,3 +1,2 @@
-// Package resources has the commands about who may use how much: roles, quotas, weights,
-// reservations, volumes, and what nodes lend.
+// Package resources implements the commands for roles, quotas, weights, reservations, volumes and oversubscription.
 package resources

@@ -73,7 +73,7 @@ func printLending(out *output.Printer, views []node.OversubscriptionView, back t
 	corrections(out, views)
 }
 
-// shown are the amounts of a moment, in the order of the columns.
+// sampleColumns lists the amounts of a sample in column order.
 var shown = []struct {
 	name string
 	of   func(oversubscribe.Sample) oversubscribe.Amounts
@@ -112,7 +112,8 @@ func lendingRow(v node.OversubscriptionView) []string {
 	return append(row, state, fmt.Sprintf("%d×", v.Violations.Count), fmt.Sprintf("%.1f%%", missed))
 }
 
-// crowded says why a node lends no CPUs that its tasks leave idle: others on the machine have them.
+// systemLoadHint returns a hint if a node offers no revocable CPUs because processes outside tasks use the idle ones,
+// or else "".
 func crowded(v node.OversubscriptionView) string {
 	n := v.Now
 	idle, unallocated := n.Allocated.CPUs-n.Predicted.CPUs, max(0, n.Total.CPUs-n.Allocated.CPUs)
@@ -122,10 +123,10 @@ func crowded(v node.OversubscriptionView) string {
 	return fmt.Sprintf("%s offers no revocable CPUs: processes outside tasks use %.2f of the machine's %g CPUs. If they may yield to tasks, set oversubscription_system_cpus.", v.Node, n.System, n.Machine.CPUs)
 }
 
-// historyWidth is how many columns the past takes.
+// historyWidth is the width of a history chart in characters.
 const historyWidth = 60
 
-// overTime draws one node's past, both resources on the scale of what it has.
+// printHistory draws a node's history, with CPUs and memory scaled to the node's totals.
 func overTime(out *output.Printer, v node.OversubscriptionView, back time.Duration) {
 	columns := columnsOf(slices.Concat(v.Past, []oversubscribe.Sample{v.Now}), v.Now.At.Add(-back), back)
 	draw := func(of func(oversubscribe.Sample) float64, scale float64) string {
@@ -157,8 +158,8 @@ func overTime(out *output.Printer, v node.OversubscriptionView, back time.Durati
 	out.Columns(rows)
 }
 
-// columnsOf gives each column the latest moment in it. One that is followed by the next after
-// the usual time stands until then, however narrow the columns are.
+// columnsOf assigns to each chart column the latest sample in its time range. If the next sample follows at the usual
+// interval, a sample also fills the columns up to it, so that narrow columns leave no gaps.
 func columnsOf(past []oversubscribe.Sample, from time.Time, back time.Duration) []*oversubscribe.Sample {
 	columns := make([]*oversubscribe.Sample, historyWidth)
 	at := func(t time.Time) int { return int(t.Sub(from) * historyWidth / (back + 1)) }
@@ -174,10 +175,10 @@ func columnsOf(past []oversubscribe.Sample, from time.Time, back time.Duration) 
 	return columns
 }
 
-// levels of protection, from none.
+// levels lists the QoS levels, from least to most restrictive.
 var levels = []qos.Level{qos.Calm, qos.Limited, qos.Tightened, qos.Freezing}
 
-// increments draws by how much a counter grew in each column, and says in all.
+// increments draws the increase of a counter in each column, and returns the total increase.
 func increments(columns []*oversubscribe.Sample, of func(oversubscribe.Sample) uint64) (drawn, all string) {
 	grown := make([]float64, len(columns))
 	var last *oversubscribe.Sample
@@ -186,7 +187,7 @@ func increments(columns []*oversubscribe.Sample, of func(oversubscribe.Sample) u
 		if m == nil {
 			continue
 		}
-		if last != nil && of(*m) > of(*last) { // it begins anew with the daemon
+		if last != nil && of(*m) > of(*last) { // the counter resets when the daemon restarts
 			grown[i] = float64(of(*m) - of(*last))
 		}
 		last, most, sum = m, max(most, grown[i]), sum+grown[i]
@@ -198,7 +199,7 @@ func increments(columns []*oversubscribe.Sample, of func(oversubscribe.Sample) u
 	return b.String(), fmt.Sprintf("%.0f", sum)
 }
 
-// bar is one column: · nobody looked, then from nothing to all.
+// bar returns the character for one column: a dot if there is no sample, or else a block whose height shows the value.
 func bar(m *oversubscribe.Sample, of func(oversubscribe.Sample) float64, scale float64) rune {
 	if m == nil {
 		return '·'
@@ -211,7 +212,7 @@ func bar(m *oversubscribe.Sample, of func(oversubscribe.Sample) float64, scale f
 	return bars[min(1+int(x/scale*float64(len(bars)-1)), len(bars)-1)]
 }
 
-// corrections shows the latest of all nodes.
+// printCorrections prints the most recent QoS corrections across all nodes.
 func corrections(out *output.Printer, views []node.OversubscriptionView) {
 	type at struct {
 		node string

@@ -15,7 +15,7 @@ import (
 	"muster/offers/resource"
 )
 
-// reservationView is what the commands that reserve say was done.
+// reservationView is the output of `muster reserve` and `muster unreserve`.
 type reservationView struct {
 	Agent   string             `json:"agent_id"`
 	Role    string             `json:"role"`
@@ -24,7 +24,7 @@ type reservationView struct {
 	Ports   string             `json:"ports,omitempty"`
 }
 
-// reservationCommand is a command that makes or ends reservations of one role on one node.
+// reservationCommand returns a command that reserves or unreserves resources for one role on one node.
 func reservationCommand(use, short, state, done string, call func(c *cobra.Command, h holding, role string, want resource.Set) (*master.Call, error)) *cobra.Command {
 	return ask.Change(use+" NODE ROLE RESOURCES", short, ask.Words("NODE", "ROLE", "RESOURCES (such as cpus:2,mem:512,ports:[31000-31010])"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
@@ -95,7 +95,7 @@ reservations from the node's settings, or resources that tasks or volumes use.`
 	return c
 }
 
-// reservations finds as much as want in the reservations of a role, whoever made them.
+// reservations selects the wanted resources from a role's unused dynamic reservations, regardless of their principal.
 func reservations(h holding, role string, want resource.Set) ([]*mesos.Resource, error) {
 	var out []*mesos.Resource
 	left := want
@@ -108,7 +108,7 @@ func reservations(h holding, role string, want resource.Set) ([]*mesos.Resource,
 			if err != nil {
 				return nil, err
 			}
-			take := has.Sub(has.Sub(left)) // what both hold
+			take := has.Sub(has.Sub(left)) // intersection of has and left
 			left = left.Sub(take)
 			for _, part := range take.Proto() {
 				c := proto.CloneOf(r)
@@ -123,7 +123,7 @@ func reservations(h holding, role string, want resource.Set) ([]*mesos.Resource,
 	return out, nil
 }
 
-// missing says what there is too little of, "" if there is all that is wanted.
+// describeShortage describes the first resource in want that has lacks, or returns "" if has contains all of want.
 func missing(want, has resource.Set, how string) string {
 	for _, r := range want.Proto() {
 		one := want.Named(r.GetName())
@@ -138,10 +138,10 @@ func missing(want, has resource.Set, how string) string {
 	return ""
 }
 
-// wanted reads "cpus:2,mem:512,ports:[31000-31010]" as unreserved resources.
+// parseResources parses "cpus:2,mem:512,ports:[31000-31010]" as unreserved resources.
 func wanted(text string) (resource.Set, error) {
 	const example = "expecting a list such as cpus:2,mem:512,ports:[31000-31010]"
-	inside := false // brackets, where a comma parts ranges
+	inside := false // inside brackets, a comma separates ranges or set items
 	parted := strings.Map(func(c rune) rune {
 		if inside = c == '[' || c == '{' || inside && c != ']' && c != '}'; c == ',' && !inside {
 			return ';'

@@ -19,8 +19,8 @@ import (
 	"muster/offers/resource"
 )
 
-// holding is what an agent has. What is offered is not used: an operator's call
-// takes offers back.
+// agentResources holds the total and used resources of an agent. Offered resources count as unused, because an operator
+// call rescinds offers.
 type holding struct {
 	resolve.Target
 	total, used resource.Set
@@ -28,16 +28,16 @@ type holding struct {
 
 func (h holding) unused() resource.Set { return h.total.Sub(h.used) }
 
-// label is how the node is best named in a message.
+// label returns the best available name of the node for messages.
 func (h holding) label() string { return cmp.Or(h.Node, h.Hostname, h.ID) }
 
-// reserved returns what is unused of one resource and reserved to a role, by kind of
-// reservation; no volumes, and of disks only the agent's own.
+// reserved returns the unused amounts of one resource that are reserved for a role, one per reservation. It excludes
+// volumes and disks other than the agent's root disk.
 func (h holding) reserved(role, name string) []*mesos.Resource {
 	return slices.DeleteFunc(h.unused().ReservedTo(role).Named(name).Proto(), func(r *mesos.Resource) bool { return r.Disk != nil })
 }
 
-// holdings returns what the agents have, or the one that text names.
+// listAgentResources returns the resources of all registered agents, or of the one that text selects.
 func holdings(c *cobra.Command, nodes *client.Client, text string) ([]holding, error) {
 	list, err := resolve.Agents(c.Context(), nodes)
 	if err != nil {
@@ -62,7 +62,7 @@ func holdings(c *cobra.Command, nodes *client.Client, text string) ([]holding, e
 	for _, t := range list {
 		a := agents[t.ID]
 		if a == nil {
-			continue // its agent is not registered
+			continue // the agent is not registered
 		}
 		h := holding{Target: t}
 		if h.total, err = resource.FromProto(a.GetTotalResources()); err != nil {
@@ -77,7 +77,7 @@ func holdings(c *cobra.Command, nodes *client.Client, text string) ([]holding, e
 	return out, nil
 }
 
-// holdingOf returns what the agent has that text names.
+// getAgentResources returns the resources of the agent that text selects.
 func holdingOf(c *cobra.Command, nodes *client.Client, text string) (holding, error) {
 	list, err := holdings(c, nodes, text)
 	switch {
@@ -89,19 +89,19 @@ func holdingOf(c *cobra.Command, nodes *client.Client, text string) (holding, er
 	return list[0], nil
 }
 
-// resourcesView is a holding for people and programs; amounts of memory and disk are in MB.
+// resourcesView is the output of `muster resources` for one agent. Memory and disk are in MB.
 type resourcesView struct {
 	Agent    string             `json:"agent_id"`
 	Hostname string             `json:"hostname"`
 	Node     string             `json:"node,omitempty"`
 	Total    map[string]float64 `json:"total"`
 	Free     map[string]float64 `json:"unreserved_free"`
-	Ports    string             `json:"unreserved_free_ports,omitempty"` // as 31000-31010,31020-31020
+	Ports    string             `json:"unreserved_free_ports,omitempty"` // such as 31000-31010,31020-31020
 	Reserved []reservedView     `json:"reserved"`
 	Volumes  []volumeView       `json:"volumes"`
 }
 
-// reservedView is what is reserved alike, its volumes included.
+// reservedView sums the resources that have identical reservations, including volumes.
 type reservedView struct {
 	Role      string             `json:"role"`
 	Principal string             `json:"principal,omitempty"`
@@ -109,7 +109,7 @@ type reservedView struct {
 	Static    bool               `json:"static"`
 	Amounts   map[string]float64 `json:"resources"`
 	Ports     string             `json:"ports,omitempty"`
-	Free      map[string]float64 `json:"free"` // neither used nor a volume
+	Free      map[string]float64 `json:"free"` // not in use and not part of a volume
 	FreePorts string             `json:"free_ports,omitempty"`
 }
 
@@ -118,7 +118,7 @@ type volumeView struct {
 	Role   string  `json:"role"`
 	SizeMB float64 `json:"size_mb"`
 	Path   string  `json:"container_path"`
-	Disk   string  `json:"disk,omitempty"` // what it lies on, if not on the agent's own
+	Disk   string  `json:"disk,omitempty"` // root of the PATH or MOUNT disk; empty for the root disk
 	Shared bool    `json:"shared"`
 	InUse  bool    `json:"in_use"`
 }
@@ -140,7 +140,7 @@ func (h holding) view() resourcesView {
 	return v
 }
 
-// uses reports whether somebody uses a volume.
+// uses reports whether a volume is in use.
 func (h holding) uses(volume *mesos.Resource) bool {
 	one, err := resource.FromProto([]*mesos.Resource{volume})
 	return err == nil && h.used.Contains(one)
@@ -186,7 +186,7 @@ func reservedViews(total, unused resource.Set) []reservedView {
 	return out
 }
 
-// ports writes those of a list as 31000-31010,31020-31020.
+// ports formats the port ranges in list, such as 31000-31010,31020-31020.
 func ports(list []*mesos.Resource) string {
 	var parts []string
 	for _, r := range list {
@@ -200,7 +200,7 @@ func ports(list []*mesos.Resource) string {
 	return strings.Join(parts, ",")
 }
 
-// all writes amounts and ports on one line; "-" is none.
+// formatResources formats amounts and ports on one line. It returns "-" if there are none.
 func all(by map[string]float64, ports string) string {
 	text := amounts(by, false)
 	switch {

@@ -20,7 +20,7 @@ import (
 	"muster/offers/resource"
 )
 
-// roleView is a role as /roles shows it.
+// roleView is a role in the response of /roles.
 type roleView struct {
 	Name       string             `json:"name"`
 	Weight     float64            `json:"weight"`
@@ -64,7 +64,8 @@ func rolesCommand() *cobra.Command {
 	})
 }
 
-// amounts writes quantities on one line; "-" is none. A limit of 0 is one.
+// amounts formats quantities on one line, or returns "-" if there are none. Set zeros for quotas, where a limit of 0 is
+// meaningful.
 func amounts(by map[string]float64, zeros bool) string {
 	var parts []string
 	for _, name := range slices.Sorted(maps.Keys(by)) {
@@ -144,8 +145,8 @@ func quotaSetCommand() *cobra.Command {
 	return c
 }
 
-// checkNames refuses resources that no agent has, which are likely misspelt: a limit
-// for "cpu" would hold nobody.
+// checkNames rejects resource names that no agent has, which are probably typos. A limit on "cpu", for example, would
+// have no effect.
 func checkNames(c *cobra.Command, nodes *client.Client, force bool, q *quota.QuotaConfig) error {
 	unusual := unusualNames(q, nil)
 	if force || len(unusual) == 0 {
@@ -164,8 +165,7 @@ func checkNames(c *cobra.Command, nodes *client.Client, force bool, q *quota.Quo
 
 var usualNames = []string{"cpus", "mem", "disk", "gpus"}
 
-// unusualNames returns the resources of a quota that are neither usual nor among what
-// agents have, sorted.
+// unusualNames returns the sorted resource names in a quota that are not standard and that no agent has.
 func unusualNames(q *quota.QuotaConfig, agents []*master.Response_GetAgents_Agent) []string {
 	names := map[string]bool{}
 	for _, amounts := range []map[string]*mesos.Value_Scalar{q.GetGuarantees(), q.GetLimits()} {
@@ -184,7 +184,7 @@ func unusualNames(q *quota.QuotaConfig, agents []*master.Response_GetAgents_Agen
 	return slices.Sorted(maps.Keys(names))
 }
 
-// parseAmounts reads "cpus:4,mem:4096"; "" is nothing.
+// parseAmounts parses "cpus:4,mem:4096". It returns nil for an empty string.
 func parseAmounts(text string) (map[string]*mesos.Value_Scalar, error) {
 	if text == "" {
 		return nil, nil

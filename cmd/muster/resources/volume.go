@@ -34,7 +34,7 @@ offered to that role's frameworks until it is destroyed. "muster resources" list
 	return c
 }
 
-// volumeDone is what commands about a volume show.
+// volumeResult is the output of the volume commands.
 type volumeDone struct {
 	Agent  string  `json:"agent_id"`
 	ID     string  `json:"id"`
@@ -43,7 +43,7 @@ type volumeDone struct {
 	State  string  `json:"state"`
 }
 
-// changeVolume sends a call about a volume and shows what is so then.
+// changeVolume sends an operator call for a volume and prints the result.
 func changeVolume(c *cobra.Command, nodes *client.Client, h holding, volume *mesos.Resource, state string, call *master.Call) error {
 	if _, err := nodes.Master(c.Context(), call); err != nil {
 		return err
@@ -94,7 +94,7 @@ func volumeCreateCommand() *cobra.Command {
 	return c
 }
 
-// reservedDisk returns so much of the disk that is reserved to a role, all by one reservation.
+// reservedDisk returns size MB of free disk from a single reservation of the role.
 func reservedDisk(h holding, role string, size float64) (*mesos.Resource, error) {
 	most := 0.0
 	for _, r := range h.reserved(role, "disk") {
@@ -164,7 +164,7 @@ func resize(h holding, volume *mesos.Resource, size float64) (*master.Call, erro
 	}}, nil
 }
 
-// oneVolumeCommand is a command about the volume that its first arguments, NODE and ID, name.
+// oneVolumeCommand returns a command that acts on the volume selected by its first two arguments, NODE and ID.
 func oneVolumeCommand(use, short string, args cobra.PositionalArgs, do func(c *cobra.Command, nodes *client.Client, h holding, volume *mesos.Resource, args []string) error) *cobra.Command {
 	var role string
 	c := ask.Change(use, short, args, func(c *cobra.Command, nodes *client.Client, args []string) error {

@@ -19,7 +19,7 @@ import (
 	"muster/node/frameworks/services/marathon"
 )
 
-// Commands are those of this package.
+// Commands returns the "service" command with its subcommands.
 func Commands() []*cobra.Command {
 	c := &cobra.Command{
 		Use: "service", Short: "Run and manage long-running services", GroupID: "use",
@@ -37,7 +37,7 @@ A service is defined in a JSON or YAML file that has the fields of a Marathon ap
 	return []*cobra.Command{c}
 }
 
-// explained returns an error in the words of the API, with the fields at fault, instead of its JSON.
+// formatAPIError replaces the JSON body of an API error with its message and the invalid fields.
 func explained(err error) error {
 	status, ok := errors.AsType[*client.StatusError](err)
 	if !ok {
@@ -62,19 +62,19 @@ func explained(err error) error {
 	return &client.StatusError{Code: status.Code, Text: text}
 }
 
-// command is one that calls a node and tells its errors as the API does.
+// command is ask.Command with errors formatted by formatAPIError.
 func command(use, short string, args cobra.PositionalArgs, do func(c *cobra.Command, nodes *client.Client, args []string) error) *cobra.Command {
 	return ask.Command(use, short, args, func(c *cobra.Command, nodes *client.Client, args []string) error {
 		return explained(do(c, nodes, args))
 	})
 }
 
-// appPath is where the API has a service; what is named "shop/web" or "/shop/web" is the same.
+// appPath returns the API path of a service. "shop/web" and "/shop/web" are equivalent.
 func appPath(id string) string {
 	return (&url.URL{Path: "/v2/apps" + app.Path(id, "/")}).String()
 }
 
-// withPods has the API show pods as apps, with what they are besides.
+// withPods makes the API return pods as apps, with their pod definition attached.
 const withPods = "?pods=true"
 
 func getApp(c *cobra.Command, nodes *client.Client, id string) (*marathon.App, error) {
@@ -120,13 +120,13 @@ func rollbackCommand() *cobra.Command {
 	return r
 }
 
-// changing adds the flags of commands that change services.
+// withDetachFlag adds --detach to a command that changes services.
 func changing(c *cobra.Command) *cobra.Command {
 	c.Flags().BoolP("detach", "d", false, "do not wait for the deployment to finish")
 	return c
 }
 
-// deployed is what is answered to a change.
+// deployed is the API's response to a change.
 type deployed struct {
 	DeploymentID string `json:"deploymentId"`
 	Version      string `json:"version"`
@@ -138,7 +138,8 @@ func (d deployed) printDetached(out *output.Printer) {
 	out.Line("deployment %s started: see `muster service list` for its progress", d.DeploymentID)
 }
 
-// change asks for a change, which takes the place of what is under way for the service, and follows it.
+// change submits a change, overriding any deployment in progress for the service, and waits for it unless --detach is
+// set.
 func change(c *cobra.Command, nodes *client.Client, method, path string, body any, more ...url.Values) error {
 	detach, err := c.Flags().GetBool("detach")
 	if err != nil {
@@ -168,5 +169,5 @@ func carryOut(c *cobra.Command, nodes *client.Client, method, path string, body 
 	})
 }
 
-// whole: a body holds whole definitions, and not only what changes.
+// isFullDefinition reports whether body holds complete definitions rather than a partial update.
 func whole(body any) bool { _, list := body.([]any); return list }

@@ -15,20 +15,20 @@ import (
 type Detached struct {
 	Name      string
 	Argv      []string
-	Shell     bool // Argv is one line
+	Shell     bool // Argv is a shell command line
 	User      string
 	Role      string
 	Image     string
-	Own       bool // a network of its own, behind the node's
+	Own       bool // use a bridge network instead of the host network
 	Env       []string
 	Instances int
 	CPUs      float64
 	Mem, Disk float64  // MiB
 	Ports     []string // NAME or NAME=NUMBER
-	Check     string   // the path of a page, or a command
+	Check     string   // an HTTP path or a command
 }
 
-// Run makes the service, or changes the one that has its name, and waits until it runs.
+// Run creates the service, or updates the one with the same name, and waits until it is ready.
 func (d Detached) Run(c *cobra.Command, nodes *client.Client) error {
 	definition, err := d.definition()
 	if err != nil {
@@ -85,8 +85,8 @@ func (d Detached) definition() (map[string]any, error) {
 	return out, nil
 }
 
-// ports are those of the host, or the ones that the service listens on in a network of its own. fixed: some
-// are to be as they are numbered.
+// ports returns the port definitions for the host network, or the port mappings for a bridge network. fixed reports
+// whether any port has an explicit number.
 func (d Detached) ports() (ports []any, fixed bool, err error) {
 	ports = []any{}
 	for _, text := range d.Ports {

@@ -1,3 +1,3 @@
-// Package service holds the commands for services: they speak Marathon's API, and follow what
-// a change leads to.
+// Package service implements the "muster service" commands. They call the Marathon API and follow the resulting
+// deployments.
 package service

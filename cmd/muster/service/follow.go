@@ -19,19 +19,19 @@ import (
 
 const (
 	lookEvery  = 300 * time.Millisecond
-	tellReason = 3 * time.Second // until it is said why something waits
+	tellReason = 3 * time.Second // delay before printing why a service is waiting
 )
 
-// identity is what differs between messages that say the same of two containers.
+// volatileText matches the parts of a message that vary between containers, so that repeated messages are printed once.
 var identity = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}|; the next start is delayed.*`)
 
-// noNode is said of what can never run as it is defined.
+// noNode starts the reason for a service that no node can ever run as it is defined.
 const noNode = "no node can run it, now or later: "
 
 // delayed is the reason why a service waits during its backoff.
 const delayed = "the next start is delayed after failures"
 
-// follow tells how far a deployment is until it is done.
+// follow prints the progress of a deployment until it is done.
 func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
 	told, began := map[string]string{}, time.Now()
 	for {
@@ -71,11 +71,11 @@ func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
 	}
 }
 
-// outcome says whether a deployment that is over has come about: another may have taken its place.
+// outcome returns an error if a finished deployment did not succeed, for example because another one superseded it.
 func outcome(c *cobra.Command, nodes *client.Client, change deployed, apps []string) error {
 	for _, id := range apps {
 		switch a, err := getApp(c, nodes, id); {
-		case err != nil: // it was deleted
+		case err != nil: // the service was deleted
 		case a.Version > change.Version:
 			return fmt.Errorf("%s: the deployment did not complete: it was superseded or rolled back", id)
 		case a.Quarantine != "" && a.Version == change.Version && a.Running < a.Instances:
@@ -92,7 +92,7 @@ func appsOf(list []marathon.Deployment, at int) []string {
 	return slices.Concat(list[at].AffectedApps, list[at].AffectedPods)
 }
 
-// progress prints of each service what has changed since it was told last.
+// progress prints the state of each service if it has changed since it was last printed.
 func progress(c *cobra.Command, nodes *client.Client, apps []string, told map[string]string, reasons bool) {
 	slices.Sort(apps)
 	var why map[string]string
@@ -118,7 +118,7 @@ func progress(c *cobra.Command, nodes *client.Client, apps []string, told map[st
 	}
 }
 
-// state is how much there is of a service.
+// state summarizes a service's ready instances and any problems.
 func state(a *marathon.App) string {
 	ready, old, unhealthy, cause := 0, 0, 0, ""
 	var silent []string
@@ -161,7 +161,7 @@ func state(a *marathon.App) string {
 	return text
 }
 
-// waiting says for each service that waits what for.
+// waitReasons returns, by service ID, why each queued service is waiting.
 func waiting(c *cobra.Command, nodes *client.Client) map[string]string {
 	var queue struct{ Queue []marathon.QueueItem }
 	if err := nodes.GetJSON(c.Context(), "/v2/queue?embed=lastUnusedOffers", &queue); err != nil {

@@ -271,7 +271,7 @@ func (p *logPrinter) filesOf(a *marathon.App, t marathon.Task) (files []logFile)
 	return files
 }
 
-// label tells an instance from others by its host and its port.
+// label identifies an instance by its host and first port.
 func label(t marathon.Task) string {
 	if len(t.Ports) > 0 {
 		return fmt.Sprintf("%s:%d", t.Host, t.Ports[0])
@@ -279,10 +279,10 @@ func label(t marathon.Task) string {
 	return t.Host
 }
 
-// lines writes whole lines, with a text before each.
+// lineWriter writes complete lines, each with a prefix.
 type lines struct {
 	to     io.Writer
-	mu     *sync.Mutex // of all that write to it
+	mu     *sync.Mutex // shared by all writers to the same output
 	before string
 	rest   []byte
 }
@@ -306,10 +306,10 @@ func (l *lines) print(text []byte) error {
 	return nil
 }
 
-// flush writes a last line that has no end.
+// flush writes the last line if it has no trailing newline.
 func (l *lines) flush() {
 	if len(l.rest) > 0 {
-		_ = l.print(append(l.rest, '\n')) // as a write before it
+		_ = l.print(append(l.rest, '\n')) // there is no caller to return the error to
 		l.rest = nil
 	}
 }

@@ -62,7 +62,7 @@ func listCommand() *cobra.Command {
 }
 
 func parse(stamp string) time.Time {
-	t, _ := time.Parse(time.RFC3339Nano, stamp) // the API's own
+	t, _ := time.Parse(time.RFC3339Nano, stamp) // the API always uses this format
 	return t
 }
 
@@ -129,7 +129,7 @@ func printTasks(out *output.Printer, tasks []marathon.Task) {
 	out.Table([]string{"TASK", "STATE", "HEALTH", "AGE", "AT", "INDEX"}, rows)
 }
 
-// containers are the names of a pod's.
+// containers describes a pod by the names of its containers. It returns "" for an app.
 func containers(a *marathon.App) string {
 	if a.Pod == nil {
 		return ""

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// DaemonLine is the command that starts the daemon with the settings given to c.
+// DaemonLine returns the command line that starts the daemon with the settings that were passed to c.
 func DaemonLine(c *cobra.Command) string {
 	return "muster daemon" + given(c, func(f *pflag.Flag) bool {
 		_, isSetting := f.Value.(*flagValue)
@@ -17,7 +17,7 @@ func DaemonLine(c *cobra.Command) string {
 	})
 }
 
-// SameNode are the flags that say which node it is, as they were given to c.
+// SameNode returns the --config and --dir flags that were passed to c, for use in a suggested command.
 func SameNode(c *cobra.Command) string {
 	return given(c, func(f *pflag.Flag) bool { return slices.Contains([]string{"config", "dir"}, f.Name) })
 }

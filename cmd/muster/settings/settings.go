@@ -19,7 +19,7 @@ import (
 
 const defaultFile = "/etc/muster/muster.yaml"
 
-// flagValue keeps what a flag was given, once it can be read.
+// flagValue validates a setting's flag and stores its text.
 type flagValue struct {
 	setting.Setting
 	text string
@@ -32,10 +32,10 @@ func (f *flagValue) Set(text string) error {
 	return f.Setting.Set(new(config.Config), text)
 }
 
-// AddFlags adds the flags of some settings, and the one that names the file.
+// AddFlags adds --config and the flags of the given settings.
 func AddFlags(c *cobra.Command, keys ...string) { addFlags(c, keys) }
 
-// AddAllFlags adds those of all settings, and help that has them in sections.
+// AddAllFlags adds --config and the flags of all settings, and groups them into sections in the help.
 func AddAllFlags(c *cobra.Command) {
 	addFlags(c, nil)
 	c.SetUsageFunc(usage)
@@ -52,7 +52,7 @@ func addFlags(c *cobra.Command, keys []string) {
 		if s.Type() == "bool" {
 			f.NoOptDefVal = "true"
 		}
-		switch s.Kind { // what the shell completes
+		switch s.Kind { // shell completion
 		case "dir":
 			_ = c.MarkFlagDirname(f.Name) // the flag exists
 		case "file", "jsonfile":
@@ -61,10 +61,10 @@ func addFlags(c *cobra.Command, keys []string) {
 	}
 }
 
-// FlagOf is the flag of a setting.
+// FlagOf returns the flag name of a setting.
 func FlagOf(key string) string { return strings.ReplaceAll(key, "_", "-") }
 
-// usage prints the usage of c, whose flags are all settings and some besides.
+// usage prints the usage of c, with settings grouped by section and other flags last.
 func usage(c *cobra.Command) error {
 	out := c.OutOrStderr()
 	fmt.Fprintf(out, "Usage:\n  %s\n", c.UseLine())

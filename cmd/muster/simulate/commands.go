@@ -2,7 +2,7 @@ package simulate
 
 import "github.com/spf13/cobra"
 
-// Commands are those of this package.
+// Commands returns the "replay" and "simulate" commands.
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
 		replayCommand(), simulateCommand(),

@@ -1,3 +1,3 @@
-// Package simulate has the commands that need no cluster: they decide again what was
-// recorded, and try oversubscription on traces.
+// Package simulate implements the commands that need no cluster. They replay recordings of a leader, and simulate
+// oversubscription on usage traces.
 package simulate

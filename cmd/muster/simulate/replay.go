@@ -42,22 +42,22 @@ complete step.`,
 	return c
 }
 
-// replayOptions is what `muster replay` was asked for.
+// replayOptions holds the options of `muster replay`.
 type replayOptions struct {
 	verify  bool
 	until   uint64
 	effects string
 }
 
-// replaySummary is what a replay came to.
+// replaySummary is the result of a replay.
 type replaySummary struct {
-	Recorded   string    `json:"recorded_by"` // version
+	Recorded   string    `json:"recorded_by"` // version of the daemon that made the recording
 	MasterID   string    `json:"master_id"`
 	Began      time.Time `json:"began"`
 	Steps      uint64    `json:"steps"`
 	Effects    uint64    `json:"effects"`
-	Checked    uint64    `json:"checked"` // steps whose effects the recording tells of
-	End        string    `json:"end"`     // why there is no more
+	Checked    uint64    `json:"checked"` // steps whose effects were compared with the recording
+	End        string    `json:"end"`     // why the replay stopped
 	Truncated  bool      `json:"truncated"`
 	Difference string    `json:"difference,omitempty"`
 }
@@ -87,7 +87,8 @@ func (o replayOptions) replay(c *cobra.Command, file string) (err error) {
 	return failed
 }
 
-// steps replays until there is no more to replay; its error is why that is wrong.
+// steps replays until the recording or --until ends. It returns an error if a step differs or cannot be read or
+// replayed.
 func (o replayOptions) steps(r *recording.Reader, re *replay.Player, out *trace, sum *replaySummary) error {
 	for o.until == 0 || sum.Steps < o.until {
 		s, err := r.Next()
@@ -106,7 +107,7 @@ func (o replayOptions) steps(r *recording.Reader, re *replay.Player, out *trace,
 			return err
 		}
 		p, err := re.Step(s)
-		if p.Number == 0 { // nothing was done
+		if p.Number == 0 { // the step was not executed
 			sum.End = err.Error()
 			return err
 		}
@@ -126,13 +127,13 @@ func (o replayOptions) steps(r *recording.Reader, re *replay.Player, out *trace,
 	return nil
 }
 
-// trace prints what is replayed.
+// trace prints the replayed steps.
 type trace struct {
 	out      *bufio.Writer
 	json     bool
 	quiet    bool
 	describe replay.Lines
-	file     *os.File // of the effects; nil for none
+	file     *os.File // the --effects file, or nil
 	effects  *bufio.Writer
 }
 
@@ -151,7 +152,7 @@ func newTrace(c *cobra.Command, o replayOptions, began time.Time) (*trace, error
 	return t, nil
 }
 
-// tracedStep is one step as a line of JSON.
+// tracedStep is the JSON output for one step.
 type tracedStep struct {
 	Step    uint64    `json:"step"`
 	Time    time.Time `json:"time"`

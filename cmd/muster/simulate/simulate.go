@@ -23,7 +23,7 @@ func simulateCommand() *cobra.Command {
 	return c
 }
 
-// simulation is what the flags of the replay say.
+// simulation holds the options of `muster simulate oversubscription`.
 type simulation struct {
 	cfg    replay.Config
 	traces []string
@@ -52,7 +52,7 @@ writes such a file for your nodes. See deploy/docs/oversubscription.md.
 Unless the trace names the node of each task, the machines, placement, arrivals and lifetimes are
 generated from --seed.`,
 		Example: "  muster simulate oversubscription --trace usage.csv --machines 20 --cores 48 --closed-loop --svg savings.svg",
-		Args:    cobra.ArbitraryArgs, // --trace *.csv
+		Args:    cobra.ArbitraryArgs, // allows --trace *.csv
 		RunE: func(c *cobra.Command, files []string) error {
 			s.traces = append(s.traces, files...)
 			return s.run(c)
@@ -78,8 +78,8 @@ generated from --seed.`,
 	return c
 }
 
-// acceptTraining takes the flags of an estimator that had to be trained, says that they do nothing, and
-// leaves them out of the help.
+// addDeprecatedTrainingFlags accepts the flags of an earlier estimator that needed training. They are hidden, and print
+// a warning that they have no effect.
 func acceptTraining(f *pflag.FlagSet) {
 	f.String("weights", "", "")
 	f.String("train", "", "")
@@ -87,7 +87,7 @@ func acceptTraining(f *pflag.FlagSet) {
 	f.Bool("hold-out", false, "")
 	for _, name := range []string{"weights", "train", "train-seeds", "hold-out"} {
 		if err := f.MarkDeprecated(name, "it does nothing: the estimator needs no training"); err != nil {
-			panic(err) // it was defined above
+			panic(err) // unreachable: the flag is defined above
 		}
 	}
 }
@@ -132,7 +132,7 @@ func (s *simulation) check() error {
 	case s.cfg.Placement.Lifetime <= 0:
 		return fmt.Errorf("invalid --lifetime %v: must be greater than 0", s.cfg.Placement.Lifetime)
 	}
-	_, err := os.Stat(filepath.Dir(s.svg)) // before minutes go by
+	_, err := os.Stat(filepath.Dir(s.svg)) // fail now rather than after minutes of simulation
 	return err
 }
 
@@ -144,7 +144,7 @@ func writeFile(name string, write func(io.Writer) error) error {
 	return errors.Join(write(f), f.Close())
 }
 
-// day is how many steps of a trace, five minutes each, make one.
+// day is the number of five-minute trace steps in a day.
 const day = 24 * 12
 
 func printSimulation(out *output.Printer, r *replay.Report) {
@@ -185,7 +185,7 @@ func printSimulation(out *output.Printer, r *replay.Report) {
 	}
 }
 
-// points writes a difference of savings, with its interval, in words.
+// points formats a difference in savings, and its confidence interval, in percentage points.
 func points(d replay.Figure) string {
 	if d.Value < 0 {
 		return fmt.Sprintf("%.1f points less (%.1f to %.1f)", -100*d.Value, -100*d.High, -100*d.Low)

@@ -16,7 +16,7 @@ import (
 	agentv1 "muster/offers/mesos/agent"
 )
 
-// attachment is what `muster attach` was asked for.
+// attachment holds the options of `muster attach`.
 type attachment struct {
 	task            string
 	input, terminal bool
@@ -66,7 +66,7 @@ instead.`,
 func (a attachment) run(c *cobra.Command, agent *client.Client, id *mesos.ContainerID) error {
 	ctx, cancel := context.WithCancelCause(c.Context())
 	defer cancel(nil)
-	// How it ended is not known any more once it has: it is waited for from the beginning.
+	// Start waiting now, because the exit status is no longer available once the container has exited.
 	ended := make(chan error, 1)
 	go func() { ended <- a.end(ctx, agent, id) }()
 	out, err := agent.AttachOutput(ctx, id)
@@ -99,7 +99,8 @@ func (a attachment) run(c *cobra.Command, agent *client.Client, id *mesos.Contai
 	return <-ended
 }
 
-// feed gives up with the cause when the keys are typed or somebody else has the input.
+// newInput returns the forwarder for the task's input. It calls cancel when the detach keys are typed or another client
+// already holds the input.
 func (a attachment) feed(c *cobra.Command, cancel context.CancelCauseFunc, agent *client.Client, id *mesos.ContainerID) feed {
 	f := feed{agent: agent, id: id, from: c.InOrStdin(), terminal: a.terminal, size: a.terminal}
 	if a.terminal && len(a.keys) > 0 {
@@ -113,7 +114,7 @@ func (a attachment) feed(c *cobra.Command, cancel context.CancelCauseFunc, agent
 	return f
 }
 
-// refused says what to do about a task that cannot be attached to.
+// explainError adds advice to an error from attaching to the task.
 func (a attachment) refused(err error, agent *client.Client) error {
 	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusBadRequest {
 		return fmt.Errorf("task %s: %w (use `muster logs -f` to follow its output, or `muster exec` to run a command in it)", a.task, err)
@@ -121,7 +122,7 @@ func (a attachment) refused(err error, agent *client.Client) error {
 	return ask.Explain(err, agent)
 }
 
-// end waits for the task's container and ends as that did.
+// waitExit waits for the task's container to exit and returns its exit status as an error.
 func (a attachment) end(ctx context.Context, agent *client.Client, id *mesos.ContainerID) error {
 	r, err := agent.Agent(ctx, &agentv1.Call{
 		Type: agentv1.Call_WAIT_CONTAINER.Enum(), WaitContainer: &agentv1.Call_WaitContainer{ContainerId: id},

@@ -11,8 +11,8 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// addAwaited adds the tasks of agents that the leader awaits to the unreachable ones. The leader
-// tells of them apart, and may not know them all.
+// addAwaited appends the tasks of agents that have not re-registered to the unreachable tasks. The leader reports them
+// on a separate endpoint, and may not know all of them.
 func addAwaited(ctx context.Context, nodes *client.Client, to *master.Response_GetTasks) {
 	view, err := resolve.Nodes(ctx, nodes)
 	if err != nil || view.Leader == "" {
@@ -20,7 +20,7 @@ func addAwaited(ctx context.Context, nodes *client.Client, to *master.Response_G
 	}
 	var awaited node.AwaitedView
 	if nodes.GetJSON(ctx, ask.OfNode("/muster/v1/awaited", string(view.Leader), nil), &awaited) != nil {
-		return // its version does not tell, or it has just ceased to lead
+		return // the leader runs an older version, or has just stepped down
 	}
 	for _, text := range awaited.Tasks {
 		var t mesos.Task

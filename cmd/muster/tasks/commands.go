@@ -2,7 +2,7 @@ package tasks
 
 import "github.com/spf13/cobra"
 
-// Commands are those of this package.
+// Commands returns the commands for frameworks and tasks.
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
 		runCommand(), logsCommand(), execCommand(), attachCommand(), stopCommand(),

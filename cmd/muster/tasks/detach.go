@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// errDetached: the keys were typed that leave a container alone.
+// errDetached means that the user typed the detach keys.
 var errDetached = errors.New("detached")
 
-// parseKeys reads what ends muster attach: keys with commas between them, each one
-// character or ctrl- and one. "" is none.
+// parseKeys parses --detach-keys: a comma-separated list in which each key is a character, optionally prefixed with
+// "ctrl-". An empty string yields no keys.
 func parseKeys(s string) ([]byte, error) {
 	if s == "" {
 		return nil, nil
@@ -31,20 +31,20 @@ func parseKeys(s string) ([]byte, error) {
 	return keys, nil
 }
 
-// detacher reads from until keys, at least one, come in a row. It calls detach then,
-// and ends with errDetached. What may become the keys is held back until it cannot.
+// detacher is a reader that passes input through until it sees the key sequence, which must not be empty. It then calls
+// detach and returns errDetached. Bytes that may be the start of the sequence are held back until they stop matching.
 type detacher struct {
 	from   io.Reader
 	keys   []byte
 	detach func()
 
-	held int    // how many of keys came last
-	left []byte // that was read and not returned yet
+	held int    // length of the prefix of keys matched so far
+	left []byte // bytes read but not yet returned
 	done bool
-	err  error // of from
+	err  error // error returned by from
 }
 
-// Read returns what was typed before the keys first.
+// Read returns all input that precedes the detach keys before it returns errDetached.
 func (d *detacher) Read(p []byte) (int, error) {
 	for len(d.left) == 0 {
 		if d.done {
@@ -83,7 +83,8 @@ func (d *detacher) pass(b []byte) {
 	}
 }
 
-// shorten holds the longest end of what is held that is a beginning of keys.
+// shortenMatch falls back to the longest proper suffix of the held bytes that is a prefix of keys, and releases the
+// rest.
 func (d *detacher) shorten() {
 	held := string(d.keys[:d.held])
 	for n := d.held - 1; ; n-- {

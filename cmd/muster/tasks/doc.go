@@ -1,3 +1,2 @@
-// Package tasks has the commands about frameworks and their tasks: to run one, look into it,
-// and see what it uses or waits for.
+// Package tasks implements the commands that run, stop and inspect tasks and frameworks.
 package tasks

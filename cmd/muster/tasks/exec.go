@@ -53,7 +53,7 @@ TASK is a task ID, a unique ID suffix, or a unique task name.`,
 			return runSession(c, agent, id, argv, input, terminal)
 		},
 	}
-	c.Flags().SetInterspersed(false) // what follows TASK is CMD's
+	c.Flags().SetInterspersed(false) // flags after TASK belong to CMD
 	c.Flags().BoolVarP(&input, "stdin", "i", false, "forward standard input to CMD")
 	c.Flags().BoolVarP(&terminal, "tty", "t", false, "allocate a terminal for CMD")
 	c.Flags().StringVar(&framework, "framework", "", "framework of the task: an ID, ID prefix or suffix, or name (default: any)")
@@ -61,7 +61,7 @@ TASK is a task ID, a unique ID suffix, or a unique task name.`,
 	return c
 }
 
-// containerOf returns the agent of a running task, and the task's container.
+// containerOf returns a client for the agent of a running task, and the task's container ID.
 func containerOf(c *cobra.Command, nodes *client.Client, framework, id string) (*client.Client, *mesos.ContainerID, error) {
 	t, err := findNamed(c.Context(), nodes, framework, id)
 	if err != nil {
@@ -110,7 +110,7 @@ func runSession(c *cobra.Command, agent *client.Client, parent *mesos.ContainerI
 	case input:
 		f.from = c.InOrStdin()
 	case !terminal:
-		f.from = http.NoBody // a command that reads finds the end, and does not wait for ever
+		f.from = http.NoBody // a command that reads its input gets EOF instead of blocking
 	}
 	if err := f.begin(ctx); err != nil {
 		return err
@@ -125,7 +125,7 @@ func runSession(c *cobra.Command, agent *client.Client, parent *mesos.ContainerI
 	return sessionEnd(ctx, agent, id, argv[0])
 }
 
-// notStarted says of a command that did not start no more than why, and ends as a shell does then.
+// explainStartError reduces a failure to start the command to its cause, with exit code 127 as in a shell.
 func notStarted(err error, agent *client.Client) error {
 	if status, ok := errors.AsType[*client.StatusError](err); ok {
 		if _, why, ok := strings.Cut(status.Text, isolate.ErrStart.Error()+": "); ok {
@@ -135,8 +135,8 @@ func notStarted(err error, agent *client.Client) error {
 	return ask.Explain(err, agent)
 }
 
-// brokenOff is why an agent's stream ended before its end: if its node does not answer any
-// more, that.
+// explainStreamError explains why an agent's stream ended early. If the agent no longer responds, it returns that error
+// instead of err.
 func brokenOff(ctx context.Context, agent *client.Client, err error) error {
 	if why := resolve.Answers(ctx, agent); why != nil {
 		return ask.Explain(why, agent)
@@ -144,7 +144,7 @@ func brokenOff(ctx context.Context, agent *client.Client, err error) error {
 	return err
 }
 
-// sessionEnd ends as the command did.
+// waitSession waits for the command to exit and returns its exit status as an error.
 func sessionEnd(ctx context.Context, agent *client.Client, id *mesos.ContainerID, name string) error {
 	r, err := agent.Agent(ctx, &agentv1.Call{
 		Type: agentv1.Call_WAIT_NESTED_CONTAINER.Enum(), WaitNestedContainer: &agentv1.Call_WaitNestedContainer{ContainerId: id},
@@ -156,8 +156,8 @@ func sessionEnd(ctx context.Context, agent *client.Client, id *mesos.ContainerID
 	return commandEnd(w.ExitStatus, w.GetMessage(), name)
 }
 
-// commandEnd is the error of how a command ended, by its wait status; nil status: it
-// did not run, as message says.
+// exitStatusError converts a wait status to an error, or nil for success. A nil status means that the command did not
+// run, and message gives the reason.
 func commandEnd(exit *int32, message, name string) error {
 	if exit == nil {
 		return fmt.Errorf("%s: %s", name, message)
@@ -172,7 +172,7 @@ func commandEnd(exit *int32, message, name string) error {
 	return nil
 }
 
-// exitError ends the program with a code of its own.
+// exitError is an error that sets the exit code of the process.
 type exitError struct {
 	error
 	code int

@@ -92,7 +92,8 @@ func requested(r *mesos.Request) string {
 	return text
 }
 
-// printRole prints what is said of one role: the verdict, the reasons, who has the rest.
+// printRole prints the explanation for one role: the verdict, the reasons, and the frameworks that hold the other
+// resources.
 func printRole(p *output.Printer, r *protocol.Explanation_Role) {
 	p.Line("Role %s: %s", r.GetRole(), r.GetVerdict())
 	var rows [][]string

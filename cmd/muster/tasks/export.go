@@ -23,7 +23,7 @@ import (
 	"muster/telemetry"
 )
 
-// export is what `muster usage export` was asked for.
+// export holds the options of `muster usage export`.
 type export struct {
 	nodes []string
 	file  string
@@ -56,8 +56,8 @@ To estimate how much oversubscription would have freed on these nodes, pass the 
 	return c
 }
 
-// write asks one node after the other. A file appears under its name when all of
-// it is there.
+// write exports the nodes one at a time. It writes to a temporary file and renames it, so the output file is never
+// partial.
 func (e *export) write(c *cobra.Command, nodes *client.Client) (err error) {
 	from, err := e.sources(c, nodes)
 	if err != nil {
@@ -89,7 +89,7 @@ func (e *export) write(c *cobra.Command, nodes *client.Client) (err error) {
 	return os.Rename(f.Name(), e.file)
 }
 
-// source is a node that is asked; one of all may be away.
+// source is a node to export. If the user did not name it, mayMiss is set and it is skipped when unreachable.
 type source struct {
 	name, peer string
 	mayMiss    bool
@@ -130,17 +130,17 @@ func (e *export) copy(c *cobra.Command, nodes *client.Client, from []source, to 
 	return nil
 }
 
-// progress counts what is exported and says how far it has come.
+// progress counts the exported data and prints progress messages.
 type progress struct {
 	to             io.Writer
 	told           time.Time
 	tasks, samples int
-	nodes          int // that have a history
+	nodes          int // number of nodes that had usage history
 }
 
 const progressEvery = 2 * time.Second
 
-// node copies the lines of one node; the header comes before the first of all.
+// copyNode copies the CSV rows of one node. It writes the header once, before the first row of the export.
 func (p *progress) node(ctx context.Context, nodes *client.Client, s source, out *bufio.Writer) error {
 	body, err := nodes.Download(ctx, ask.OfNode("/muster/v1/usage/history", s.peer, nil))
 	var status *client.StatusError
@@ -163,7 +163,7 @@ func (p *progress) node(ctx context.Context, nodes *client.Client, s source, out
 			continue
 		}
 		if p.samples == 0 {
-			_, _ = fmt.Fprintln(out, strings.Join(telemetry.CSVHeader, ",")) // out keeps its first error
+			_, _ = fmt.Fprintln(out, strings.Join(telemetry.CSVHeader, ",")) // out records the error for the next write
 		}
 		if _, err := fmt.Fprintln(out, text); err != nil {
 			return err

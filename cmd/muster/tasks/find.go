@@ -13,8 +13,8 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// findNamed looks up the task that an argument names: as findTask does, or by an end of its ID that
-// no other task has. Its framework, if one is named, is by findFramework.
+// findNamed resolves a TASK argument. It tries findTask first, and then a unique abbreviation of a task ID. A non-empty
+// framework is resolved with findFramework.
 func findNamed(ctx context.Context, nodes *client.Client, framework, text string) (*mesos.Task, error) {
 	if framework != "" {
 		frameworks, err := nodes.Get(ctx, master.Call_GET_FRAMEWORKS)
@@ -23,7 +23,7 @@ func findNamed(ctx context.Context, nodes *client.Client, framework, text string
 		}
 		if f, err := findFramework(frameworks.GetGetFrameworks(), framework, true); err == nil {
 			framework = f.GetFrameworkInfo().GetId().GetValue()
-		} // else agents may remember it
+		} // otherwise use it as an ID, which agents may still know
 	}
 	t, err := findTask(ctx, nodes, framework, text)
 	if !errors.Is(err, errNoTask) {
@@ -43,8 +43,7 @@ func findNamed(ctx context.Context, nodes *client.Client, framework, text string
 	return pickEnd(r.GetGetTasks().GetCompletedTasks(), framework, text)
 }
 
-// findTask looks a task up by its ID, which may be in use in several frameworks, or by its
-// name, if no other task has that.
+// findTask looks up a task by its ID or by a unique name. Several frameworks may use the same task ID.
 func findTask(ctx context.Context, nodes *client.Client, framework, id string) (*mesos.Task, error) {
 	r, err := nodes.Get(ctx, master.Call_GET_TASKS)
 	if err != nil {
@@ -115,7 +114,7 @@ func abbreviates(short, id string) bool {
 	return short != "" && strings.HasSuffix(id, short)
 }
 
-// pickEnd returns the only task whose ID text abbreviates.
+// pickByAbbreviation returns the only task whose ID text abbreviates.
 func pickEnd(list []*mesos.Task, framework, text string) (*mesos.Task, error) {
 	var found []*mesos.Task
 	for _, t := range list {
@@ -132,10 +131,10 @@ func pickEnd(list []*mesos.Task, framework, text string) (*mesos.Task, error) {
 	return nil, fmt.Errorf("the IDs of %d tasks match %q; use a longer part of one:%s", len(found), text, choices(found))
 }
 
-// mostChoices is how many tasks an error lists.
+// maxChoices is the maximum number of tasks that an error lists.
 const mostChoices = 20
 
-// choices tells of tasks that were named together, a line each.
+// formatChoices lists the tasks that match an ambiguous argument, one per line.
 func choices(list []*mesos.Task) string {
 	var out strings.Builder
 	for i, t := range list {

@@ -145,8 +145,7 @@ func frameworkTeardownCommand() *cobra.Command {
 		})
 }
 
-// findFramework returns the one framework that is meant: by its ID, the start of
-// it or its last number, or its name.
+// findFramework returns the only framework that text matches by ID, ID prefix, trailing sequence number, or name.
 func findFramework(r *master.Response_GetFrameworks, text string, completed bool) (*master.Response_GetFrameworks_Framework, error) {
 	list := r.GetFrameworks()
 	if completed {

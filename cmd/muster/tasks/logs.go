@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	followEvery = 200 * time.Millisecond // how often a followed file is looked at
+	followEvery = 200 * time.Millisecond // polling interval for a followed file
 	wholeFile   = 0
 )
 
@@ -48,7 +48,7 @@ TASK is a task ID, a unique ID suffix, or a unique task name.`,
 				name = "stderr"
 			}
 			err = PrintLog(c, nodes, framework, args[0], name, follow)
-			if follow && c.Context().Err() != nil { // Ctrl-C: it has been followed for long enough
+			if follow && c.Context().Err() != nil { // Ctrl-C is the normal way to stop following
 				return nil
 			}
 			return ask.Explain(err, nodes)
@@ -61,7 +61,7 @@ TASK is a task ID, a unique ID suffix, or a unique task name.`,
 	return c
 }
 
-// PrintLog prints what a task has written to a file of its sandbox, and goes on until it ends if it is followed.
+// PrintLog prints a file from a task's sandbox. If follow is set, it keeps printing until the task terminates.
 func PrintLog(c *cobra.Command, nodes *client.Client, framework, id, name string, follow bool) error {
 	t, err := findNamed(c.Context(), nodes, framework, id)
 	if errors.Is(err, errNoTask) {
@@ -93,7 +93,7 @@ func PrintLog(c *cobra.Command, nodes *client.Client, framework, id, name string
 	return nil
 }
 
-// silence says what there is to know of a task that has written nothing.
+// describeEmptyLog returns a note with the state of a task whose log is empty.
 func silence(t *mesos.Task, name string) string {
 	text := fmt.Sprintf("%s is empty; the task is %s", name, taskState(t))
 	if why := whyNot(t); why != "" {
@@ -105,20 +105,21 @@ func silence(t *mesos.Task, name string) string {
 	return text
 }
 
-// sandboxFile is the path of a file in the sandbox of a task, as agents take it: that of
-// its executor, if it has none of its own.
+// sandboxFile returns the path of a file in a task's sandbox for the agent's files API. A task without its own sandbox
+// uses that of its executor.
 func sandboxFile(t *mesos.Task, name string) string {
 	executor := cmp.Or(t.GetExecutorId().GetValue(), t.GetTaskId().GetValue())
 	run := "latest"
 	for _, s := range t.GetStatuses() {
-		if id := s.GetContainerStatus().GetContainerId(); id.GetParent() != nil { // of a pod
+		if id := s.GetContainerStatus().GetContainerId(); id.GetParent() != nil { // the task is part of a pod
 			run = id.GetParent().GetValue() + "/containers/" + id.GetValue()
 		}
 	}
 	return fmt.Sprintf("/frameworks/%s/executors/%s/runs/%s/%s", t.GetFrameworkId().GetValue(), executor, run, name)
 }
 
-// awaitEnd closes done when the task has ended. A leader that came after that does not know it.
+// waitTerminated closes done when the task has terminated. It also checks with the agent, because a leader elected
+// after the task terminated does not know the task.
 func awaitEnd(ctx context.Context, nodes, agent *client.Client, t *mesos.Task, done chan struct{}) {
 	defer close(done)
 	tick := time.NewTicker(time.Second)
@@ -144,7 +145,7 @@ func awaitEnd(ctx context.Context, nodes, agent *client.Client, t *mesos.Task, d
 	}
 }
 
-// endedOn are the tasks that have ended on an agent, as far as it remembers them.
+// terminatedTasks returns the terminated tasks that an agent still knows.
 func endedOn(ctx context.Context, a *client.Client) ([]*mesos.Task, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -152,7 +153,7 @@ func endedOn(ctx context.Context, a *client.Client) ([]*mesos.Task, error) {
 	return slices.Concat(r.GetGetTasks().GetTerminatedTasks(), r.GetGetTasks().GetCompletedTasks()), err
 }
 
-// findEnded looks up a task that ended before this leader came: the agents know theirs.
+// findOnAgents asks all agents for a task that terminated before the current leader was elected.
 func findEnded(c *cobra.Command, nodes *client.Client, framework, id string) (*mesos.Task, error) {
 	r, err := nodes.Get(c.Context(), master.Call_GET_AGENTS)
 	if err != nil {
@@ -166,9 +167,9 @@ func findEnded(c *cobra.Command, nodes *client.Client, framework, id string) (*m
 		asking.Go(func() error {
 			one, err := resolve.API(c, nodes, a.GetAgentInfo().GetId().GetValue())
 			if err != nil {
-				return nil // it could not give the log either
+				return nil // an unreachable agent could not serve the log either
 			}
-			ended, _ := endedOn(c.Context(), one) // as above
+			ended, _ := endedOn(c.Context(), one) // ignored for the same reason
 			mu.Lock()
 			defer mu.Unlock()
 			all.CompletedTasks = append(all.CompletedTasks, ended...)

@@ -61,7 +61,7 @@ tasks running as a service; see "muster service".`,
 			if err != nil {
 				return err
 			}
-			// A running framework waits for a lost node; one that begins is to hear at once.
+			// The framework retries lost connections, so check the node first to fail fast on a wrong address.
 			if _, err := nodes.Get(c.Context(), master.Call_GET_HEALTH); err != nil {
 				return ask.Explain(err, nodes)
 			}
@@ -69,7 +69,7 @@ tasks running as a service; see "muster service".`,
 		},
 	}
 	f := c.Flags()
-	f.SetInterspersed(false) // what follows CMD is CMD's
+	f.SetInterspersed(false) // flags after CMD belong to CMD
 	f.Float64Var(&o.cpus, "cpus", 0.1, "CPUs per task")
 	f.Float64Var(&o.mem, "mem", 64, "memory per task, in MB")
 	f.Float64Var(&o.disk, "disk", 0, "disk space per task, in MB; 0 requests none")
@@ -91,7 +91,7 @@ tasks running as a service; see "muster service".`,
 	return c
 }
 
-// serve has the cluster keep the tasks running.
+// runAsService runs the command as a service, for --detach.
 func (o runOptions) serve(c *cobra.Command) error {
 	if o.revocable || o.follow || o.network != "" && o.network != "muster" {
 		return errors.New("--detach cannot be combined with --revocable, --follow, or a --network other than muster")
@@ -116,12 +116,12 @@ type run struct {
 	cmd     *cobra.Command
 	nodes   *client.Client
 
-	id       string    // of the framework
-	away     time.Time // since when there is no session, or zero
+	id       string    // framework ID
+	away     time.Time // when the session was lost; zero while connected
 	awayTold bool
 
 	waiting []string            // names of tasks to launch
-	tasks   map[string]*runTask // launched, by task ID
+	tasks   map[string]*runTask // launched tasks, by task ID
 	failed  int
 	ended   int
 	logs    sync.WaitGroup
@@ -129,10 +129,10 @@ type run struct {
 
 type runTask struct {
 	name   string
-	agent  string // its ID
+	agent  string // agent ID
 	host   string
-	states []mesos.TaskState // as they came
-	done   chan struct{}     // closed when the task has ended
+	states []mesos.TaskState // states in the order received
+	done   chan struct{}     // closed when the task has terminated
 }
 
 func newRun(c *cobra.Command, nodes *client.Client, o runOptions) (*run, error) {
@@ -174,7 +174,7 @@ func newRun(c *cobra.Command, nodes *client.Client, o runOptions) (*run, error) 
 	return r, nil
 }
 
-// run subscribes and returns when all tasks have ended.
+// run subscribes and returns when all tasks have terminated.
 func (r *run) run(ctx context.Context) error {
 	info := &mesos.FrameworkInfo{
 		User: &r.o.owner, Name: proto.String(r.o.framework()), Roles: []string{r.o.role},
@@ -216,7 +216,7 @@ func (r *run) run(ctx context.Context) error {
 	return nil
 }
 
-// whyWaiting says what keeps the tasks waiting.
+// whyWaiting returns a hint about why no task has been launched yet.
 func (r *run) whyWaiting(ctx context.Context) string {
 	var view peers.NodesView
 	if err := r.nodes.GetJSON(ctx, "/muster/v1/nodes", &view); err == nil && ask.LeaderName(view) == "" {
@@ -228,7 +228,7 @@ func (r *run) whyWaiting(ctx context.Context) string {
 	return fmt.Sprintf("still waiting for an offer with %s: see `muster agents` and `muster offers`", r.need)
 }
 
-// lost tells once of a node that does not answer for longer than another takes to lead.
+// onDisconnect prints one notice if the connection stays down for longer than a leader election takes.
 func (r *run) lost(err error) {
 	switch {
 	case r.away.IsZero():
@@ -254,7 +254,7 @@ func (r *run) handle(ctx context.Context, s *client.Session, e *scheduler.Event)
 	return nil
 }
 
-// offered spreads tasks over the offers, launches on each what fits, and declines the rest.
+// handleOffers spreads the waiting tasks across the offers, launches those that fit, and declines unused offers.
 func (r *run) offered(ctx context.Context, s *client.Session, offers []*mesos.Offer) error {
 	places := make([]*place, len(offers))
 	for i, offer := range offers {
@@ -265,7 +265,7 @@ func (r *run) offered(ctx context.Context, s *client.Session, offers []*mesos.Of
 		places[i] = &place{offer: offer, free: free}
 	}
 	share := (len(r.waiting) + len(places) - 1) / max(len(places), 1)
-	for _, most := range []int{share, len(r.waiting)} { // evenly first, then wherever there is room
+	for _, most := range []int{share, len(r.waiting)} { // spread evenly first, then use any remaining capacity
 		for _, p := range places {
 			r.fill(p, most)
 		}
@@ -281,7 +281,7 @@ func (r *run) offered(ctx context.Context, s *client.Session, offers []*mesos.Of
 	return nil
 }
 
-// place is one offer with the tasks that are to run on it.
+// offerPlan is an offer with the tasks to launch on it.
 type place struct {
 	offer *mesos.Offer
 	free  resource.Set
@@ -295,7 +295,7 @@ func (p *place) answer(ctx context.Context, s *client.Session) error {
 	return s.Accept(ctx, 5, []*mesos.OfferID{p.offer.GetId()}, client.Launch(p.tasks...))
 }
 
-// fill adds tasks to p while they fit, up to most.
+// fill assigns waiting tasks to p while they fit, until p has most tasks.
 func (r *run) fill(p *place, most int) {
 	need := r.need.Allocate(p.offer.GetAllocationInfo().GetRole())
 	for len(r.waiting) > 0 && len(p.tasks) < most && p.free.Contains(need) {
@@ -311,7 +311,7 @@ func (r *run) fill(p *place, most int) {
 	}
 }
 
-// updated follows one task; a task that never started is launched again.
+// handleUpdate processes a status update. A task that was dropped before it started is launched again.
 func (r *run) updated(ctx context.Context, s *client.Session, status *mesos.TaskStatus) error {
 	id := status.GetTaskId().GetValue()
 	t := r.tasks[id]
@@ -351,11 +351,11 @@ func (t *runTask) end() {
 	}
 }
 
-// follow copies the task's output until the task has ended.
+// follow copies the task's output until the task has terminated.
 func (r *run) follow(ctx context.Context, s *client.Session, t *runTask, id string) {
 	path := fmt.Sprintf("/frameworks/%s/executors/%s/runs/latest/", s.FrameworkID().GetValue(), id)
 	stdout := r.cmd.OutOrStdout()
-	if r.out.json { // standard output holds nothing but JSON then
+	if r.out.json { // keep standard output valid JSON
 		stdout = r.cmd.ErrOrStderr()
 	}
 	r.logs.Go(func() {

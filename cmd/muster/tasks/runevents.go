@@ -14,8 +14,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// events tells what happens, for people on standard error, or as JSON lines on
-// standard output.
+// events prints task state changes, as text on standard error or as JSON lines on standard output.
 type events struct {
 	mu   sync.Mutex
 	out  io.Writer

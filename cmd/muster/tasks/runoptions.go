@@ -12,16 +12,16 @@ import (
 	"muster/offers/resource"
 )
 
-// runOptions is what `muster run` was asked for.
+// runOptions holds the options of `muster run`.
 type runOptions struct {
 	argv      []string
 	cpus, mem float64
-	disk      float64 // 0 is not asked for
+	disk      float64 // 0 requests no disk
 	name      string
 	instances int
 	env       []string
-	user      string // "": the owner, or whom the image names
-	owner     string // of the framework
+	user      string // if empty, the owner or the image's user
+	owner     string // the framework's user
 	role      string
 	image     string
 	network   string
@@ -29,12 +29,12 @@ type runOptions struct {
 	follow    bool
 	revocable bool
 
-	detach bool     // as a service, which alone has ports and checks
+	detach bool     // run as a service; required for ports and check
 	ports  []string // NAME or NAME=NUMBER
 	check  string
 }
 
-// need is what each task asks for.
+// taskResources returns the resources that each task requires.
 func (o runOptions) need() (resource.Set, error) {
 	need, err := resource.Parse(fmt.Sprintf("cpus:%g;mem:%g;disk:%g", o.cpus, o.mem, o.disk))
 	if err != nil || !o.revocable {
@@ -49,7 +49,7 @@ func (o runOptions) need() (resource.Set, error) {
 	return resource.FromProto(parts)
 }
 
-// framework names the run among others.
+// frameworkName returns the task name, followed by @host if the host name is known.
 func (o runOptions) framework() string {
 	name := o.taskName()
 	if host, err := os.Hostname(); err == nil {
@@ -58,7 +58,7 @@ func (o runOptions) framework() string {
 	return name
 }
 
-// taskName is the one given, or is made of the command, or the image if that is to be its own.
+// taskName returns --name, or else a name derived from the command or, without a command, from the image.
 func (o runOptions) taskName() string {
 	switch {
 	case o.name != "":
@@ -70,9 +70,9 @@ func (o runOptions) taskName() string {
 	return taskName(image[:strings.IndexAny(image+":", ":@")])
 }
 
-// taskName makes a name of a command's first word.
+// taskName derives a task name from the first word of a command.
 func taskName(word string) string {
-	word = strings.Fields(word + " task")[0] // of a line of shell
+	word = strings.Fields(word + " task")[0] // word may be a whole shell command line
 	word = word[strings.LastIndex(word, "/")+1:]
 	name := strings.Map(func(c rune) rune {
 		if c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '-' || c == '_' {
@@ -104,7 +104,7 @@ func (o runOptions) command() (*mesos.CommandInfo, error) {
 	return c, nil
 }
 
-// container says what the tasks have of their own, nil for nothing.
+// container returns the tasks' ContainerInfo, or nil if they use neither an image nor their own network.
 func (o runOptions) container() *mesos.ContainerInfo {
 	if o.image == "" && o.network == "" {
 		return nil

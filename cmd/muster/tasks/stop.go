@@ -21,7 +21,7 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// stopped is what muster stop shows of a task.
+// stopped is the output of `muster stop` for one task.
 type stopped struct {
 	Task          string `json:"task_id"`
 	Name          string `json:"name,omitempty"`
@@ -30,18 +30,18 @@ type stopped struct {
 	Agent         string `json:"agent_id"`
 	Hostname      string `json:"hostname,omitempty"`
 	Node          string `json:"node,omitempty"`
-	Address       string `json:"address,omitempty"` // an IP of its machine
-	State         string `json:"state"`             // how it ended, or "stopping"
+	Address       string `json:"address,omitempty"` // an IP address of the agent's machine
+	State         string `json:"state"`             // final state, or "stopping"
 	Message       string `json:"message,omitempty"`
 
 	machine string
 
-	// Frameworks may reuse task IDs. These fields tell the stopped task from earlier and later ones.
+	// Frameworks may reuse task IDs. These fields distinguish the stopped task from earlier and later ones.
 	container string  // "" if the task had not started
 	earlier   float64 // timestamp of the latest earlier task's last status
 }
 
-// stopping is the state of a task whose end was not waited for.
+// stopping is the state that is shown with --no-wait.
 const stopping = "stopping"
 
 func stopCommand() *cobra.Command {
@@ -87,7 +87,7 @@ agent reconnects.`
 	return c
 }
 
-// tasksToStop finds the tasks that are named, each once.
+// tasksToStop resolves the task arguments and removes duplicates.
 func tasksToStop(ctx context.Context, nodes *client.Client, framework string, names []string) ([]*stopped, error) {
 	frameworks, err := nodes.Get(ctx, master.Call_GET_FRAMEWORKS)
 	if err != nil {
@@ -143,7 +143,7 @@ func tasksToStop(ctx context.Context, nodes *client.Client, framework string, na
 	return out, nil
 }
 
-// liveTasks returns the tasks that have not ended, those of agents that are away too.
+// liveTasks returns all non-terminal tasks, including those on unreachable agents.
 func liveTasks(ctx context.Context, nodes *client.Client) ([]*mesos.Task, error) {
 	r, err := nodes.Get(ctx, master.Call_GET_TASKS)
 	if err != nil {
@@ -151,7 +151,7 @@ func liveTasks(ctx context.Context, nodes *client.Client) ([]*mesos.Task, error)
 	}
 	addAwaited(ctx, nodes, r.GetGetTasks())
 	type key struct{ framework, task string }
-	seen := map[key]bool{} // an agent may come back between the answers
+	seen := map[key]bool{} // a task appears twice if its agent re-registers between the requests
 	return slices.DeleteFunc(slices.Concat(r.GetGetTasks().GetTasks(), r.GetGetTasks().GetUnreachableTasks()), func(t *mesos.Task) bool {
 		k := key{t.GetFrameworkId().GetValue(), t.GetTaskId().GetValue()}
 		again := seen[k]
@@ -160,7 +160,7 @@ func liveTasks(ctx context.Context, nodes *client.Client) ([]*mesos.Task, error)
 	}), nil
 }
 
-// String says which task of whom it is, and where.
+// String describes the task, its framework and its machine.
 func (s *stopped) String() string {
 	text := s.Task
 	if s.Name != "" && s.Name != s.Task {
@@ -173,8 +173,8 @@ func (s *stopped) String() string {
 	return text + ": " + cmp.Or(s.machine, "agent "+s.Agent)
 }
 
-// order has the leader end the task. One that has just come may yet have to hear of it from
-// the task's agent.
+// requestKill asks the leader to kill the task. It retries while the task is not found, because a new leader learns of
+// it only when its agent re-registers.
 func (s *stopped) order(ctx context.Context, nodes *client.Client) error {
 	type id struct {
 		Value string `json:"value"`
@@ -189,7 +189,7 @@ func (s *stopped) order(ctx context.Context, nodes *client.Client) error {
 			return errors.New("this node runs an older version that cannot stop individual tasks: upgrade it, or choose another node with --api")
 		}
 		if live, err := liveTasks(ctx, nodes); err == nil && !s.isActive(live) {
-			return nil // it has ended by itself
+			return nil // the task has already terminated
 		}
 		if err := pause(ctx); err != nil {
 			return err
@@ -214,7 +214,7 @@ func (s *stopped) mayBe(t *mesos.Task) bool {
 		t.GetAgentId().GetValue() == s.Agent && (s.container == "" || container == "" || container == s.container)
 }
 
-// wait returns when the task has ended, and notes how.
+// wait blocks until the task has terminated, and records its final state.
 func (s *stopped) wait(c *cobra.Command, nodes *client.Client) error {
 	for told := false; ; {
 		t, away := s.end(c, nodes)
@@ -232,8 +232,8 @@ func (s *stopped) wait(c *cobra.Command, nodes *client.Client) error {
 	}
 }
 
-// end returns the task once it has terminated. It queries the agent first, which works without a
-// leader, and then the leader. The error is the reason why the agent did not respond.
+// findFinalState returns the task once it has terminated. It queries the agent first, which works without a leader, and
+// then the leader. The error is the reason why the agent did not respond.
 func (s *stopped) end(c *cobra.Command, nodes *client.Client) (*mesos.Task, error) {
 	var known []*mesos.Task
 	a, away := resolve.API(c, nodes, s.Agent)
@@ -289,7 +289,7 @@ func (s *stopped) findTerminated(list []*mesos.Task) (latest *mesos.Task) {
 	return latest
 }
 
-// pause waits a moment before the cluster is asked again.
+// pause sleeps between polls, or until ctx is done.
 func pause(ctx context.Context) error {
 	select {
 	case <-ctx.Done():

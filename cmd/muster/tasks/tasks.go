@@ -104,7 +104,7 @@ func taskState(t *mesos.Task) string {
 	return state
 }
 
-// whyNot is what was said last of a task that neither runs well nor has finished, in one line.
+// statusMessage returns the message of the task's last status on one line, or "" if the task finished successfully.
 func whyNot(t *mesos.Task) string {
 	if t.GetState() == mesos.TaskState_TASK_FINISHED {
 		return ""

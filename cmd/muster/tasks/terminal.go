@@ -16,8 +16,8 @@ import (
 	"muster/offers/mesos"
 )
 
-// ownTerminal hands this process's terminal over to a container: what is typed goes to
-// it unchanged. The ContainerInfo asks for a terminal of the same size.
+// makeRawTerminal puts this process's terminal in raw mode, so that keys reach the container unchanged. It returns a
+// ContainerInfo that requests a terminal of the same size, and a function that restores the terminal.
 func ownTerminal() (*mesos.ContainerInfo, func(), error) {
 	fd := int(os.Stdin.Fd())
 	if !term.IsTerminal(fd) {
@@ -33,21 +33,20 @@ func ownTerminal() (*mesos.ContainerInfo, func(), error) {
 	}
 	size := &mesos.TTYInfo_WindowSize{Rows: proto.Uint32(uint32(rows)), Columns: proto.Uint32(uint32(columns))}
 	info := &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), TtyInfo: &mesos.TTYInfo{WindowSize: size}}
-	return info, func() { _ = term.Restore(fd, before) }, nil // what is left of a terminal that is gone
+	return info, func() { _ = term.Restore(fd, before) }, nil // fails only if the terminal is gone
 }
 
-// feed gives a container what is read here and, with a terminal, its size when that
-// changes.
+// inputForwarder sends local input to a container and, with a terminal, changes of the terminal size.
 type feed struct {
 	agent    *client.Client
 	id       *mesos.ContainerID
-	from     io.Reader // nil: nothing is read
+	from     io.Reader // nil to send no input
 	terminal bool
-	size     bool            // the size is given at the beginning too: the container did not begin with it
-	over     func(err error) // called when the agent takes no more, with why; may be nil
+	size     bool            // also send the initial size, because the container started with another
+	over     func(err error) // called with the reason when the agent stops accepting input; may be nil
 }
 
-// begin goes on until ctx ends or the agent takes no more.
+// start forwards input in the background until ctx is done or the agent stops accepting it.
 func (f feed) begin(ctx context.Context) error {
 	in, err := f.agent.AttachInput(ctx, f.id)
 	if err == nil && f.size {
@@ -75,7 +74,8 @@ func (f feed) begin(ctx context.Context) error {
 	return nil
 }
 
-// readAll closes to at the end of from, not at that of ctx.
+// readAll sends the data read from from to the channel. It closes the channel when reading fails or reaches EOF, but
+// not when ctx is done.
 func readAll(ctx context.Context, from io.Reader, to chan<- []byte) {
 	for {
 		b := make([]byte, 32<<10)
@@ -114,17 +114,17 @@ func send(ctx context.Context, in *client.Input, read <-chan []byte, sizes <-cha
 		case <-ctx.Done():
 			return
 		}
-		if err != nil { // the command has ended, or this one has
+		if err != nil { // the remote command or this process is exiting
 			return
 		}
 	}
 }
 
-// sizeOf gives the container the size of this process's terminal.
+// sendSize sends the size of this process's terminal to the container.
 func sizeOf(in *client.Input) error {
 	columns, rows, err := term.GetSize(int(os.Stdin.Fd()))
 	if err != nil {
-		return nil // it is gone, as this process will be
+		return nil // the terminal is gone, so this process is about to exit
 	}
 	return in.Resize(rows, columns)
 }

@@ -48,9 +48,9 @@ func usageRow(v node.UsageView, t node.TaskUsage) []string {
 		return row
 	}
 	row[0] = "  " + row[0]
-	row[15] = "-" // the pod's network is its tasks'
+	row[15] = "-" // the tasks share the pod's network
 	if t.Switches == 0 {
-		row[8], row[9], row[10], row[11] = "-", "-", "-", "-" // counted for the pod alone
+		row[8], row[9], row[10], row[11] = "-", "-", "-", "-" // measured only for the whole pod
 	}
 	return row
 }

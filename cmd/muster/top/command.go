@@ -12,10 +12,10 @@ import (
 	"muster/node/client"
 )
 
-// leastPause is the shortest time between two looks: each asks every node.
+// minInterval is the shortest refresh interval. Each refresh queries every node.
 const leastPause = 200 * time.Millisecond
 
-// Command is muster top.
+// Command returns the "top" command.
 func Command() *cobra.Command {
 	var once bool
 	var by string

@@ -1,2 +1,2 @@
-// Package top has the command that shows, as it changes, which nodes and tasks use most.
+// Package top implements "muster top", a live view of the resource usage of nodes and tasks.
 package top

@@ -15,27 +15,27 @@ import (
 	"muster/node/client"
 )
 
-// What a terminal is told, as all have understood it since the VT220.
+// Escape sequences for VT220-compatible terminals.
 const (
-	enter    = "\x1b[?1049h\x1b[?25l" // a screen of its own, without a cursor
+	enter    = "\x1b[?1049h\x1b[?25l" // switch to the alternate screen and hide the cursor
 	leave    = "\x1b[?25h\x1b[?1049l"
 	home     = "\x1b[H"
 	lineEnd  = "\x1b[K\r\n"
 	clearEnd = "\x1b[J"
 )
 
-const interrupt = 'C' & 0x1f // Ctrl-C is a key like any other where a program reads all
+const interrupt = 'C' & 0x1f // in raw mode, Ctrl-C arrives as a byte instead of a signal
 
-// screen is what live shows, and how.
+// screen is the state of the live display.
 type screen struct {
 	out   *os.File
 	by    order
 	use   *Use
-	err   error // why use is old, or not there yet
+	err   error // error of the last refresh; use is then stale or nil
 	every time.Duration
 }
 
-// live shows what is used until somebody presses q.
+// live shows the usage and refreshes it until the user quits.
 func live(ctx context.Context, nodes *client.Client, out *os.File, by order, every time.Duration) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -45,7 +45,7 @@ func live(ctx context.Context, nodes *client.Client, out *os.File, by order, eve
 		if err != nil {
 			return fmt.Errorf("failed to put the terminal in raw mode: %w", err)
 		}
-		defer func() { _ = term.Restore(in, before) }() // what is left of a terminal that is gone
+		defer func() { _ = term.Restore(in, before) }() // fails only if the terminal is gone
 		keys = pressed(ctx)
 	}
 	resized := make(chan os.Signal, 1)
@@ -78,7 +78,8 @@ func live(ctx context.Context, nodes *client.Client, out *os.File, by order, eve
 	}
 }
 
-// pressed gives the keys. Its goroutine may be reading when the program ends: nothing interrupts that.
+// readKeys returns a channel of key presses. Its goroutine cannot be interrupted, and may still be blocked reading when
+// the process exits.
 func pressed(ctx context.Context) <-chan byte {
 	keys := make(chan byte)
 	go func() {
@@ -102,7 +103,8 @@ type glance struct {
 	err error
 }
 
-// watch looks every so often. A cluster that takes longer than that to answer is not asked again meanwhile.
+// pollUsage fetches the usage repeatedly. The interval starts after each response, so requests to a slow cluster never
+// overlap.
 func watch(ctx context.Context, nodes *client.Client, every time.Duration) <-chan glance {
 	looks := make(chan glance)
 	go func() {
@@ -123,7 +125,7 @@ func watch(ctx context.Context, nodes *client.Client, every time.Duration) <-cha
 	return looks
 }
 
-// draw writes the whole screen at once, over what is there.
+// draw overwrites the whole screen with a single write.
 func (s *screen) draw() error {
 	width, height, err := term.GetSize(int(s.out.Fd()))
 	if err != nil {
@@ -146,7 +148,7 @@ func (s *screen) draw() error {
 	return err
 }
 
-// frame is a text as a terminal is told to show it: no line is longer than that is wide, and none scrolls.
+// frame returns the escape sequences that draw text, clipped to the terminal size so that nothing wraps or scrolls.
 func frame(text []byte, width, height int) []byte {
 	out := []byte(home)
 	lines := bytes.Split(bytes.TrimSuffix(text, []byte("\n")), []byte("\n"))

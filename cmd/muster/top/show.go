@@ -9,7 +9,7 @@ import (
 	"muster/cmd/muster/output"
 )
 
-// rest is what of a list is not shown, in which most rows fit.
+// clipRows returns how many of length rows to show in at most most lines, and a note about the omitted rows.
 func rest(length, most int) (shown int, more string) {
 	if length <= most {
 		return length, ""
@@ -18,11 +18,11 @@ func rest(length, most int) (shown int, more string) {
 	return shown, fmt.Sprintf("… and %d more", length-shown)
 }
 
-// show prints the nodes and the tasks, in as many lines as there are: without a bound if that is 0.
+// show prints the node and task tables in at most the given number of lines. Zero means no limit.
 func (u *Use) show(out *output.Printer, lines int) {
 	nodes, tasks := len(u.Nodes), len(u.Tasks)
 	if lines > 0 {
-		room := max(2, lines-3-len(u.Away)) // for rows: beside two heads and an empty line
+		room := max(2, lines-3-len(u.Away)) // lines left after two headers and a blank line
 		nodes = min(nodes, max(room-tasks, room/2))
 		tasks = max(0, room-nodes)
 	}

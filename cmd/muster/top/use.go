@@ -17,7 +17,7 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// Use is what the cluster uses at one moment. The tasks of nodes that do not answer are not in it.
+// Use is a snapshot of the cluster's resource usage. It omits the tasks of unresponsive nodes.
 type Use struct {
 	Cluster string         `json:"cluster"`
 	Nodes   []NodeUse      `json:"nodes"`
@@ -25,11 +25,11 @@ type Use struct {
 	Away    []peers.Absent `json:"away"`
 }
 
-// NodeUse is what the tasks of a node use, were allocated, and could have.
+// NodeUse is the usage, allocation and capacity of a node.
 type NodeUse struct {
 	Node      string  `json:"node"`
 	Tasks     int     `json:"tasks"`
-	CPUs      float64 `json:"cpus"` // kept busy over the last seconds
+	CPUs      float64 `json:"cpus"` // average over the last few seconds
 	CPUsGiven float64 `json:"cpus_allocated"`
 	CPUsTotal float64 `json:"cpus_total"`
 	Mem       uint64  `json:"mem_bytes"`
@@ -37,7 +37,7 @@ type NodeUse struct {
 	MemTotal  uint64  `json:"mem_total_bytes"`
 }
 
-// TaskUse is what a task, or a pod, uses and was allocated.
+// TaskUse is the usage and allocation of a task or pod.
 type TaskUse struct {
 	Task      string  `json:"task_id"`
 	Framework string  `json:"framework_id"`
@@ -48,7 +48,7 @@ type TaskUse struct {
 	MemGiven  uint64  `json:"mem_allocated_bytes"`
 }
 
-// look asks all nodes what their tasks use, and the leader, if there is one, what agents have.
+// fetchUsage gets task usage from all nodes, and agent resources from the leader if there is one.
 func look(ctx context.Context, nodes *client.Client) (*Use, error) {
 	var members peers.NodesView
 	if err := nodes.GetJSON(ctx, "/muster/v1/nodes", &members); err != nil {
@@ -77,7 +77,7 @@ func add(members peers.NodesView, usage peers.Everyone[node.UsageView], agents *
 		used[v.Node] = n
 		for _, t := range v.Tasks {
 			if t.Pod != "" {
-				continue // its pod has its figures
+				continue // already included in the pod's usage
 			}
 			n.Tasks++
 			n.CPUs += t.CPUs
@@ -104,7 +104,7 @@ func add(members peers.NodesView, usage peers.Everyone[node.UsageView], agents *
 	return u
 }
 
-// order is by what rows are sorted.
+// order is the sort key for rows.
 type order string
 
 const (
@@ -120,7 +120,7 @@ func parseOrder(s string) (order, error) {
 	return "", fmt.Errorf("invalid --sort %q: must be cpu, mem or name", s)
 }
 
-// sort has who uses most come first, and the same order each time of those that use the same.
+// sort sorts nodes and tasks by descending usage, or by name. Ties are broken by name to keep the order stable.
 func (u *Use) sort(by order) {
 	compare := func(cpus [2]float64, mem [2]uint64, names [2]string) int {
 		switch by {
