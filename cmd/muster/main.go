@@ -21,7 +21,7 @@ func main() {
 	time.AfterFunc(time.Second, func() { debug.SetGCPercent(usual) })
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	c := root()
-	err := misnamed(c, os.Args[1:])
+	err := checkSubcommand(c, os.Args[1:])
 	if err == nil {
 		err = c.ExecuteContext(ctx)
 	}

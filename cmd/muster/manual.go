@@ -21,7 +21,7 @@ func manualCommand() *cobra.Command {
 				return err
 			}
 			root := c.Root()
-			layOut(root)
+			formatManPage(root)
 			return doc.GenManTree(root, &doc.GenManHeader{Section: "1", Source: "muster " + root.Version, Manual: "muster"}, args[0])
 		},
 	}
@@ -29,11 +29,11 @@ func manualCommand() *cobra.Command {
 
 // formatManPage rewrites the help text of c and its subcommands as Markdown and appends a list of subcommands.
 // Paragraphs with aligned columns become code blocks.
-func layOut(c *cobra.Command) {
+func formatManPage(c *cobra.Command) {
 	c.DisableAutoGenTag = true
 	var list strings.Builder
 	for _, below := range c.Commands() {
-		layOut(below)
+		formatManPage(below)
 		if below.IsAvailableCommand() {
 			fmt.Fprintf(&list, "%-18s %s\n", below.Name(), below.Short)
 		}

@@ -62,7 +62,7 @@ Run a command:            muster run -- echo hello`,
 
 // checkSubcommand returns an error for an unknown subcommand of a command group. Without it, cobra prints the help and
 // exits with 0.
-func misnamed(c *cobra.Command, args []string) error {
+func checkSubcommand(c *cobra.Command, args []string) error {
 	holder, rest, err := c.Find(args)
 	if err != nil || holder == c || holder.Runnable() || len(rest) == 0 || strings.HasPrefix(rest[0], "-") {
 		return nil // valid, or cobra reports the error itself

@@ -8,19 +8,19 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func TestAMisnamedCommandIsAnError(t *testing.T) {
+func TestUnknownSubcommandIsAnError(t *testing.T) {
 	for line, wrong := range map[string]bool{
 		"node": false, "node list": false, "node --help": false, "node lst": true, "token creat --ttl 1h": true, "": false,
 		"run -- node lst": false, "nodes": false,
 	} {
-		if err := misnamed(root(), strings.Fields(line)); (err != nil) != wrong {
+		if err := checkSubcommand(root(), strings.Fields(line)); (err != nil) != wrong {
 			t.Errorf("muster %s: %v", line, err)
 		}
 	}
 }
 
-// What the cluster knows the shell is proposed wherever a command takes it.
-func TestArgumentsOfTheClusterAreProposed(t *testing.T) {
+// Every command that takes a node, task, framework or role has shell completion for it.
+func TestClusterArgumentsHaveCompletion(t *testing.T) {
 	proposed := 0
 	var check func(c *cobra.Command)
 	check = func(c *cobra.Command) {
@@ -39,7 +39,7 @@ func TestArgumentsOfTheClusterAreProposed(t *testing.T) {
 	}
 }
 
-// Programs can read what commands print, but for what is a task's, a log's or a file's own text.
+// Every command supports -o json, except those that print raw task output, logs or files.
 func TestCommandsPrintJSON(t *testing.T) {
 	raw := map[string]bool{"muster logs": true, "muster exec": true, "muster attach": true, "muster daemon": true, "muster usage export": true, "muster manual": true}
 	var check func(c *cobra.Command)

@@ -98,7 +98,7 @@ func (c *callback) marshal(kind byte, m proto.Message) {
 
 // message adds a protobuf parameter of the given Java class, such as org.apache.mesos.Protos$Offer.
 func (c *callback) message(class string, m proto.Message) *callback {
-	c.signature += reference(class)
+	c.signature += typeDescriptor(class)
 	c.add('c', []byte(class))
 	c.marshal('m', m)
 	return c
@@ -118,12 +118,12 @@ func (c *callback) int(i int32) *callback {
 
 func (c *callback) string(s string) *callback {
 	c.signature += "Ljava/lang/String;"
-	c.add('s', units(s))
+	c.add('s', encodeUTF16(s))
 	return c
 }
 
 // encodeUTF16 encodes s as UTF-16 in native byte order, as JNI expects.
-func units(s string) (b []byte) {
+func encodeUTF16(s string) (b []byte) {
 	for _, unit := range utf16.Encode([]rune(s)) {
 		b = binary.NativeEndian.AppendUint16(b, unit)
 	}
@@ -144,12 +144,12 @@ func list[M proto.Message](c *callback, class string, all []M) *callback {
 // block encodes the callback for the C code.
 func (c *callback) block() []byte {
 	head := callback{}
-	head.add('=', []byte(c.field+"\x00"+reference(c.holder)+"\x00"+c.method+"\x00("+reference(c.as)+c.signature+")V\x00"))
+	head.add('=', []byte(c.field+"\x00"+typeDescriptor(c.holder)+"\x00"+c.method+"\x00("+typeDescriptor(c.as)+c.signature+")V\x00"))
 	return append(head.items, c.items...)
 }
 
 // typeDescriptor returns the JVM type descriptor of a class.
-func reference(class string) string {
+func typeDescriptor(class string) string {
 	b := []byte("L" + class + ";")
 	for i := range b {
 		if b[i] == '.' {

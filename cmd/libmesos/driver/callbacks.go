@@ -9,9 +9,9 @@ import (
 // closed, it cannot be reopened.
 type Callbacks struct {
 	mu      sync.Mutex
-	news    sync.Cond
+	changed sync.Cond
 	waiting []*call
-	now     *call // the callback that the thread is running
+	current *call // the callback that the thread is running
 	entered bool
 	ended   bool          // no more callbacks are accepted
 	over    chan struct{} // closed when the thread has run the last callback
@@ -26,7 +26,7 @@ type call struct {
 
 func newCallbacks() *Callbacks {
 	c := &Callbacks{over: make(chan struct{})}
-	c.news.L = &c.mu
+	c.changed.L = &c.mu
 	return c
 }
 
@@ -44,25 +44,25 @@ func (c *Callbacks) Enter() bool {
 func (c *Callbacks) Next(threw bool) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.now != nil {
-		c.now.ok = !threw
-		close(c.now.made)
-		c.now = nil
+	if c.current != nil {
+		c.current.ok = !threw
+		close(c.current.made)
+		c.current = nil
 	}
 	for len(c.waiting) == 0 && !c.ended {
-		c.news.Wait()
+		c.changed.Wait()
 	}
 	if len(c.waiting) == 0 {
 		close(c.over)
 		return nil
 	}
-	c.now = c.waiting[0]
+	c.current = c.waiting[0]
 	c.waiting = c.waiting[1:]
-	return c.now.block
+	return c.current.block
 }
 
 // enqueue adds a callback to the queue. If the queue is closed, the callback is dropped.
-func (c *Callbacks) tell(cb *callback) *call {
+func (c *Callbacks) enqueue(cb *callback) *call {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	made := &call{block: cb.block(), made: make(chan struct{})}
@@ -71,12 +71,12 @@ func (c *Callbacks) tell(cb *callback) *call {
 		return made
 	}
 	c.waiting = append(c.waiting, made)
-	c.news.Signal()
+	c.changed.Signal()
 	return made
 }
 
 // wait blocks until the callback has run, and reports whether it returned without an exception.
-func (c *call) done(ctx context.Context) bool {
+func (c *call) wait(ctx context.Context) bool {
 	select {
 	case <-c.made:
 		return c.ok
@@ -86,7 +86,7 @@ func (c *call) done(ctx context.Context) bool {
 }
 
 // close drops all pending callbacks. If last is not nil, it becomes the final callback.
-func (c *Callbacks) end(last *callback) {
+func (c *Callbacks) close(last *callback) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ended {
@@ -100,5 +100,5 @@ func (c *Callbacks) end(last *callback) {
 	if last != nil {
 		c.waiting = []*call{{block: last.block(), made: make(chan struct{})}}
 	}
-	c.news.Signal()
+	c.changed.Signal()
 }

@@ -80,7 +80,7 @@ var schedulerCalls = map[string]func(Parameters, *scheduler.Call) error{
 	},
 	"updateFramework": func(p Parameters, c *scheduler.Call) error {
 		info, err := message(p, 0, &mesos.FrameworkInfo{})
-		complete(info)
+		fillDefaults(info)
 		c.Type, c.UpdateFramework = scheduler.Call_UPDATE_FRAMEWORK.Enum(), &scheduler.Call_UpdateFramework{FrameworkInfo: info, SuppressedRoles: p.strings(1)}
 		if err != nil || len(p[2]) == 0 {
 			return err
@@ -112,7 +112,7 @@ func decline(p Parameters, c *scheduler.Call) error {
 }
 
 // fillDefaults sets the framework's user and host name if they are empty, as Mesos's driver does.
-func complete(info *mesos.FrameworkInfo) {
+func fillDefaults(info *mesos.FrameworkInfo) {
 	if info.GetUser() == "" {
 		name := os.Getenv("USER")
 		if u, err := user.Current(); err == nil {

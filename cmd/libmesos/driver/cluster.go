@@ -92,15 +92,15 @@ func (s *clusterStore) call(ctx context.Context, do func(context.Context, *clien
 		}
 		cancel()
 		if err == nil {
-			s.learn(ctx, node)
+			s.discoverNodes(ctx, node)
 		}
-		if ctx.Err() != nil || !client.Temporary(err) && !errors.Is(err, context.DeadlineExceeded) && !unknown(err) {
+		if ctx.Err() != nil || !client.Temporary(err) && !errors.Is(err, context.DeadlineExceeded) && !isUnsupported(err) {
 			return again, err
 		}
 		again = again || !client.Untaken(err)
 		s.log.Warn("failed to reach the state; if ZooKeeper's hosts are not muster nodes, set "+nodesVariable,
 			"node", node.Address(), "err", err)
-		s.pass(node)
+		s.rotate(node)
 		select {
 		case <-ctx.Done():
 			return again, ctx.Err()
@@ -110,13 +110,13 @@ func (s *clusterStore) call(ctx context.Context, do func(context.Context, *clien
 }
 
 // isUnsupported reports whether err means that the node or the leader runs a version that cannot store variables.
-func unknown(err error) bool {
+func isUnsupported(err error) bool {
 	s := (*client.StatusError)(nil)
 	return errors.As(err, &s) && s.Code == http.StatusNotFound
 }
 
 // discoverNodes fetches the list of other nodes, once each time the node in use changes.
-func (s *clusterStore) learn(ctx context.Context, node *client.Client) {
+func (s *clusterStore) discoverNodes(ctx context.Context, node *client.Client) {
 	s.mu.Lock()
 	known := s.asked == node
 	s.asked = node
@@ -134,7 +134,7 @@ func (s *clusterStore) learn(ctx context.Context, node *client.Client) {
 }
 
 // rotate switches to the next node if failed is the one in use.
-func (s *clusterStore) pass(failed *client.Client) {
+func (s *clusterStore) rotate(failed *client.Client) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.nodes[0] == failed {

@@ -42,7 +42,7 @@ const (
 const protos = "org.apache.mesos.Protos$"
 
 // lifecycle is the state that all drivers share: they are started, possibly aborted, and stopped.
-type life struct {
+type lifecycle struct {
 	mu        sync.Mutex
 	status    Status
 	callbacks *Callbacks
@@ -50,21 +50,21 @@ type life struct {
 	cancel    context.CancelFunc
 }
 
-func newLife() life {
+func newLifecycle() lifecycle {
 	ctx, cancel := context.WithCancel(context.Background())
-	return life{status: NotStarted, callbacks: newCallbacks(), ctx: ctx, cancel: cancel}
+	return lifecycle{status: NotStarted, callbacks: newCallbacks(), ctx: ctx, cancel: cancel}
 }
 
 // Callbacks implements Object.
-func (l *life) Callbacks() *Callbacks { return l.callbacks }
+func (l *lifecycle) Callbacks() *Callbacks { return l.callbacks }
 
 // Close implements Object.
-func (l *life) Close() {
-	l.callbacks.end(nil)
+func (l *lifecycle) Close() {
+	l.callbacks.close(nil)
 	l.cancel()
 }
 
-func (l *life) now() Status {
+func (l *lifecycle) currentStatus() Status {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.status
@@ -72,7 +72,7 @@ func (l *life) now() Status {
 
 // transition sets the status to to if it is currently one of from. It returns the previous status and whether it
 // changed.
-func (l *life) turn(to Status, from ...Status) (was Status, turned bool) {
+func (l *lifecycle) transition(to Status, from ...Status) (was Status, turned bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	was = l.status
@@ -86,12 +86,12 @@ func (l *life) turn(to Status, from ...Status) (was Status, turned bool) {
 }
 
 // join waits until the last callback has run, so that no callback follows its return.
-func (l *life) join() Status {
-	if l.now() == NotStarted {
+func (l *lifecycle) join() Status {
+	if l.currentStatus() == NotStarted {
 		return NotStarted
 	}
 	<-l.callbacks.over
-	return l.now()
+	return l.currentStatus()
 }
 
 // logger returns a logger that writes to standard error at the given level or above. Like Mesos's library, it honors

@@ -13,7 +13,7 @@ import (
 )
 
 // schedulerCallback returns a callback to a method of org.apache.mesos.Scheduler.
-func to(method string) *callback {
+func schedulerCallback(method string) *callback {
 	return &callback{field: "scheduler", holder: "org.apache.mesos.Scheduler", method: method, as: "org.apache.mesos.SchedulerDriver"}
 }
 
@@ -21,9 +21,9 @@ func to(method string) *callback {
 // frameworks match on its text.
 func (d *schedulerDriver) failure(err error) *callback {
 	if r := (*client.Refusal)(nil); errors.As(err, &r) {
-		return to("error").string(r.Message)
+		return schedulerCallback("error").string(r.Message)
 	}
-	return to("error").string(err.Error())
+	return schedulerCallback("error").string(err.Error())
 }
 
 func (d *schedulerDriver) statusUpdate(status *mesos.TaskStatus) *callback {
@@ -31,17 +31,17 @@ func (d *schedulerDriver) statusUpdate(status *mesos.TaskStatus) *callback {
 		status = proto.Clone(status).(*mesos.TaskStatus)
 		status.State = mesos.TaskState_TASK_LOST.Enum()
 	}
-	return to("statusUpdate").message(protos+"TaskStatus", status)
+	return schedulerCallback("statusUpdate").message(protos+"TaskStatus", status)
 }
 
 // onDisconnect is called repeatedly while there is no session.
-func (d *schedulerDriver) lost(err error) {
+func (d *schedulerDriver) onDisconnect(err error) {
 	if d.session.Swap(nil) != nil {
-		if d.now() == Running {
+		if d.currentStatus() == Running {
 			d.log.Info("disconnected", "err", err)
 		}
-		d.held.take()
-		d.callbacks.tell(to("disconnected"))
+		d.held.removeAll()
+		d.callbacks.enqueue(schedulerCallback("disconnected"))
 	}
 }
 
@@ -51,29 +51,29 @@ func (d *schedulerDriver) handle(ctx context.Context, s *client.Session, e *sche
 	case scheduler.Event_SUBSCRIBED:
 		d.session.Store(s)
 		d.log.Info("subscribed", "framework_id", s.FrameworkID().GetValue(), "node", s.Node())
-		d.tell(ctx, d.subscribed(e.GetSubscribed()))
+		d.notify(ctx, d.subscribed(e.GetSubscribed()))
 		d.put(&job{}) // send the calls that were deferred while disconnected
 	case scheduler.Event_OFFERS:
 		offers := e.GetOffers().GetOffers()
 		d.held.add(offers)
-		if !d.tell(ctx, list(to("resourceOffers"), protos+"Offer", offers)) {
+		if !d.notify(ctx, list(schedulerCallback("resourceOffers"), protos+"Offer", offers)) {
 			d.release()
 		}
 	case scheduler.Event_RESCIND:
 		d.held.remove(e.GetRescind().GetOfferId())
-		d.tell(ctx, to("offerRescinded").message(protos+"OfferID", e.GetRescind().GetOfferId()))
+		d.notify(ctx, schedulerCallback("offerRescinded").message(protos+"OfferID", e.GetRescind().GetOfferId()))
 	case scheduler.Event_UPDATE:
-		if !d.tell(ctx, d.statusUpdate(e.GetUpdate().GetStatus())) || d.explicit {
+		if !d.notify(ctx, d.statusUpdate(e.GetUpdate().GetStatus())) || d.explicit {
 			return client.ErrUnacknowledged
 		}
 	case scheduler.Event_MESSAGE:
 		m := e.GetMessage()
-		d.tell(ctx, to("frameworkMessage").message(protos+"ExecutorID", m.GetExecutorId()).message(protos+"SlaveID", m.GetAgentId()).bytes(m.GetData()))
+		d.notify(ctx, schedulerCallback("frameworkMessage").message(protos+"ExecutorID", m.GetExecutorId()).message(protos+"SlaveID", m.GetAgentId()).bytes(m.GetData()))
 	case scheduler.Event_FAILURE:
 		if f := e.GetFailure(); f.GetExecutorId() != nil {
-			d.tell(ctx, to("executorLost").message(protos+"ExecutorID", f.GetExecutorId()).message(protos+"SlaveID", f.GetAgentId()).int(f.GetStatus()))
+			d.notify(ctx, schedulerCallback("executorLost").message(protos+"ExecutorID", f.GetExecutorId()).message(protos+"SlaveID", f.GetAgentId()).int(f.GetStatus()))
 		} else {
-			d.tell(ctx, to("slaveLost").message(protos+"SlaveID", f.GetAgentId()))
+			d.notify(ctx, schedulerCallback("slaveLost").message(protos+"SlaveID", f.GetAgentId()))
 		}
 	}
 	return nil
@@ -81,16 +81,16 @@ func (d *schedulerDriver) handle(ctx context.Context, s *client.Session, e *sche
 
 func (d *schedulerDriver) subscribed(s *scheduler.Event_Subscribed) *callback {
 	if d.registered.Swap(true) {
-		return to("reregistered").message(protos+"MasterInfo", s.GetMasterInfo())
+		return schedulerCallback("reregistered").message(protos+"MasterInfo", s.GetMasterInfo())
 	}
-	return to("registered").message(protos+"FrameworkID", s.GetFrameworkId()).message(protos+"MasterInfo", s.GetMasterInfo())
+	return schedulerCallback("registered").message(protos+"FrameworkID", s.GetFrameworkId()).message(protos+"MasterInfo", s.GetMasterInfo())
 }
 
 // notify runs a callback and reports whether it succeeded and the driver is still running. An exception aborts the
 // driver.
-func (d *schedulerDriver) tell(ctx context.Context, c *callback) bool {
-	if d.callbacks.tell(c).done(ctx) {
-		return d.now() == Running
+func (d *schedulerDriver) notify(ctx context.Context, c *callback) bool {
+	if d.callbacks.enqueue(c).wait(ctx) {
+		return d.currentStatus() == Running
 	}
 	if ctx.Err() == nil {
 		d.abort(nil)
@@ -129,7 +129,7 @@ func (o *offers) answered(call *scheduler.Call) {
 }
 
 // removeAll empties the set and returns the offer IDs.
-func (o *offers) take() (ids []*mesos.OfferID) {
+func (o *offers) removeAll() (ids []*mesos.OfferID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for id := range o.held {

@@ -21,7 +21,7 @@ import (
 // executorDriver implements org.apache.mesos.MesosExecutorDriver. It reads its identity and its agent's address from
 // the environment. It keeps each status update until the agent acknowledges it, across reconnections.
 type executorDriver struct {
-	life
+	lifecycle
 	log       *slog.Logger
 	getenv    func(string) string
 	framework *mesos.FrameworkID
@@ -37,7 +37,7 @@ const (
 
 func newExecutor(getenv func(string) string) *executorDriver {
 	return &executorDriver{
-		life: newLife(), log: logger(slog.LevelInfo), getenv: getenv, out: newOutbox(),
+		lifecycle: newLifecycle(), log: logger(slog.LevelInfo), getenv: getenv, out: newOutbox(),
 		framework: &mesos.FrameworkID{Value: proto.String(getenv("MESOS_FRAMEWORK_ID"))},
 		id:        &mesos.ExecutorID{Value: proto.String(getenv("MESOS_EXECUTOR_ID"))},
 		agent:     &mesos.AgentID{Value: proto.String(getenv("MESOS_SLAVE_ID"))},
@@ -55,7 +55,7 @@ func (d *executorDriver) Call(method string, p Parameters) Status {
 	case "join":
 		return d.join()
 	}
-	if status := d.now(); status != Running {
+	if status := d.currentStatus(); status != Running {
 		return status
 	}
 	if method == "sendFrameworkMessage" {
@@ -71,13 +71,13 @@ func (d *executorDriver) Call(method string, p Parameters) Status {
 	if err != nil {
 		return d.abort(d.failure(err))
 	}
-	d.complete(status)
+	d.fillStatus(status)
 	d.out.add(&executor.Call{Type: executor.Call_UPDATE.Enum(), FrameworkId: d.framework, ExecutorId: d.id, Update: &executor.Call_Update{Status: status}})
 	return Running
 }
 
 // fillStatus sets the fields that the agent requires in every status update.
-func (d *executorDriver) complete(status *mesos.TaskStatus) {
+func (d *executorDriver) fillStatus(status *mesos.TaskStatus) {
 	id := uuid.New()
 	status.Uuid = id[:]
 	status.Timestamp = proto.Float64(float64(time.Now().UnixMicro()) / 1e6)
@@ -86,7 +86,7 @@ func (d *executorDriver) complete(status *mesos.TaskStatus) {
 }
 
 func (d *executorDriver) start() Status {
-	if was, turned := d.turn(Running, NotStarted); !turned {
+	if was, turned := d.transition(Running, NotStarted); !turned {
 		return was
 	}
 	endpoint := d.getenv("MESOS_AGENT_ENDPOINT")
@@ -106,13 +106,13 @@ func (d *executorDriver) start() Status {
 
 // stop waits until the agent has received all pending calls, because the process may exit immediately afterwards.
 func (d *executorDriver) stop() Status {
-	was, turned := d.turn(Stopped, Running, Aborted)
+	was, turned := d.transition(Stopped, Running, Aborted)
 	if !turned {
 		return was
 	}
-	ctx, cancel := context.WithTimeout(d.ctx, lastWords)
+	ctx, cancel := context.WithTimeout(d.ctx, flushTimeout)
 	defer cancel()
-	d.out.empty(ctx)
+	d.out.waitEmpty(ctx)
 	d.Close()
 	if was == Aborted {
 		return Aborted
@@ -121,10 +121,10 @@ func (d *executorDriver) stop() Status {
 }
 
 func (d *executorDriver) abort(last *callback) Status {
-	if was, turned := d.turn(Aborted, Running); !turned {
+	if was, turned := d.transition(Aborted, Running); !turned {
 		return was
 	}
-	d.callbacks.end(last)
+	d.callbacks.close(last)
 	return Aborted
 }
 
@@ -143,7 +143,7 @@ func (d *executorDriver) run(agent *client.Client) {
 		}
 		if subscribed {
 			registered, connected, wait = true, time.Now(), 100*time.Millisecond
-			d.callbacks.tell(told("disconnected"))
+			d.callbacks.enqueue(executorCallback("disconnected"))
 		}
 		switch {
 		case !client.Temporary(err):
@@ -163,7 +163,7 @@ func (d *executorDriver) run(agent *client.Client) {
 }
 
 func (d *executorDriver) shutdown() {
-	d.callbacks.tell(told("shutdown")).done(d.ctx)
+	d.callbacks.enqueue(executorCallback("shutdown")).wait(d.ctx)
 	d.abort(nil)
 }
 
@@ -218,25 +218,27 @@ func (d *executorDriver) send(ctx context.Context, agent *client.Client) {
 		if err != nil {
 			d.log.Error("agent rejected call", "call", call.GetType(), "err", err)
 		}
-		d.out.sent(call, err != nil)
+		d.out.markSent(call, err != nil)
 	}
 }
 
 // executorCallback returns a callback to a method of org.apache.mesos.Executor.
-func told(method string) *callback {
+func executorCallback(method string) *callback {
 	return &callback{field: "executor", holder: "org.apache.mesos.Executor", method: method, as: "org.apache.mesos.ExecutorDriver"}
 }
 
-func (d *executorDriver) failure(err error) *callback { return told("error").string(err.Error()) }
+func (d *executorDriver) failure(err error) *callback {
+	return executorCallback("error").string(err.Error())
+}
 
 func (d *executorDriver) handle(e *executor.Event, again bool) error {
 	var c *callback
 	switch e.GetType() {
 	case executor.Event_SUBSCRIBED:
 		s := e.GetSubscribed()
-		c = told("registered").message(protos+"ExecutorInfo", s.GetExecutorInfo()).message(protos+"FrameworkInfo", s.GetFrameworkInfo())
+		c = executorCallback("registered").message(protos+"ExecutorInfo", s.GetExecutorInfo()).message(protos+"FrameworkInfo", s.GetFrameworkInfo())
 		if again {
-			c = told("reregistered")
+			c = executorCallback("reregistered")
 		}
 		// Old Mesos jars require the webui_hostname field, which has since been removed.
 		agent := protowire.AppendBytes(protowire.AppendTag(nil, 2, protowire.BytesType), nil)
@@ -244,14 +246,14 @@ func (d *executorDriver) handle(e *executor.Event, again bool) error {
 		c.message(protos+"SlaveInfo", s.GetAgentInfo())
 	case executor.Event_LAUNCH:
 		d.out.launched(e.GetLaunch().GetTask())
-		c = told("launchTask").message(protos+"TaskInfo", e.GetLaunch().GetTask())
+		c = executorCallback("launchTask").message(protos+"TaskInfo", e.GetLaunch().GetTask())
 	case executor.Event_KILL:
-		c = told("killTask").message(protos+"TaskID", e.GetKill().GetTaskId())
+		c = executorCallback("killTask").message(protos+"TaskID", e.GetKill().GetTaskId())
 	case executor.Event_ACKNOWLEDGED:
 		d.out.acknowledged(e.GetAcknowledged())
 		return nil
 	case executor.Event_MESSAGE:
-		c = told("frameworkMessage").bytes(e.GetMessage().GetData())
+		c = executorCallback("frameworkMessage").bytes(e.GetMessage().GetData())
 	case executor.Event_SHUTDOWN:
 		d.shutdown()
 		return nil
@@ -260,7 +262,7 @@ func (d *executorDriver) handle(e *executor.Event, again bool) error {
 	default:
 		return nil
 	}
-	if !d.callbacks.tell(c).done(d.ctx) && d.ctx.Err() == nil {
+	if !d.callbacks.enqueue(c).wait(d.ctx) && d.ctx.Err() == nil {
 		d.abort(nil)
 	}
 	return nil

@@ -17,8 +17,8 @@ func registered() *executor.Event {
 	}}
 }
 
-// An executor's statuses outlive its agent, and stop waits until they have arrived.
-func TestAnExecutorsStatusesArrive(t *testing.T) {
+// Status updates survive an agent restart, and stop waits until the agent has received them.
+func TestExecutorResendsStatusUpdates(t *testing.T) {
 	n := serve(t)
 	env := map[string]string{
 		"MESOS_SLAVE_PID": "slave(1)@" + strings.TrimPrefix(n.url, "http://"), "MESOS_FRAMEWORK_ID": "f-0", "MESOS_EXECUTOR_ID": "e", "MESOS_SLAVE_ID": "a",
@@ -56,7 +56,7 @@ func TestAnExecutorsStatusesArrive(t *testing.T) {
 	}
 }
 
-func TestAnExecutorIsShutDown(t *testing.T) {
+func TestExecutorShutsDown(t *testing.T) {
 	n := serve(t)
 	d := newExecutor(func(name string) string { return strings.TrimPrefix(n.url, "http://") })
 	t.Cleanup(d.Close)
@@ -70,7 +70,7 @@ func TestAnExecutorIsShutDown(t *testing.T) {
 	}
 }
 
-func TestAnExecutorNeedsAnAgent(t *testing.T) {
+func TestExecutorFailsWithoutAgent(t *testing.T) {
 	d := newExecutor(func(string) string { return "" })
 	t.Cleanup(d.Close)
 	j := watch(t, d, nil)

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const patience = 20 * time.Second
 
-// java is the thread that makes the callbacks, as java.c has it.
+// java is a fake of the callback thread in java.c.
 type java struct {
 	t     *testing.T
 	heard chan string // "method class…"
@@ -54,7 +54,7 @@ func watch(t *testing.T, o Object, act func(string) bool) *java {
 	return j
 }
 
-// describe names the method of a callback and the kinds of its parameters.
+// describe formats a callback as its method name and parameter types.
 func describe(block []byte) string {
 	text := ""
 	for len(block) >= 8 {
@@ -87,7 +87,7 @@ func (j *java) hears(want ...string) {
 	}
 }
 
-// node serves both APIs; the test sends the events of its last stream.
+// node is a fake node that serves the scheduler and executor APIs. Tests send events on its latest stream.
 type node struct {
 	t      *testing.T
 	url    string
@@ -139,10 +139,10 @@ func (n *node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	n.mu.Lock()
 	n.body, n.flush, n.end = w, http.NewResponseController(w).Flush, end
 	n.mu.Unlock()
-	_ = http.NewResponseController(w).Flush() // the framework may have gone
+	_ = http.NewResponseController(w).Flush() // the framework may have disconnected
 	n.opened <- call
 	<-ctx.Done()
-	n.mu.Lock() // nobody is sending
+	n.mu.Lock() // wait for any send in progress
 	defer n.mu.Unlock()
 }
 
@@ -181,7 +181,7 @@ func next[M any](t *testing.T, from chan proto.Message) M {
 	}
 }
 
-// parameters are a block as java.c makes it: messages and strings by position, all after the second as a collection.
+// parameters encodes messages and strings by position, as java.c does. All values after the second form one collection.
 func parameters(t *testing.T, values ...any) Parameters {
 	t.Helper()
 	var c callback

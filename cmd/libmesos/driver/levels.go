@@ -15,19 +15,19 @@ import (
 
 // levelDBStore stores variables in a local LevelDB in Mesos's format, so existing databases keep working. Mesos:
 // src/state/leveldb.cpp.
-type levels struct {
+type levelDBStore struct {
 	mu sync.Mutex // makes the version check and the write atomic
 	db *leveldb.DB
 }
 
-func openLevels(path string) (*levels, error) {
+func openLevelDB(path string) (*levelDBStore, error) {
 	db, err := leveldb.OpenFile(path, nil)
-	return &levels{db: db}, err
+	return &levelDBStore{db: db}, err
 }
 
-func (l *levels) close() error { return l.db.Close() }
+func (l *levelDBStore) close() error { return l.db.Close() }
 
-func (l *levels) get(_ context.Context, name string) (client.Variable, error) {
+func (l *levelDBStore) get(_ context.Context, name string) (client.Variable, error) {
 	entry, err := l.db.Get([]byte(name), nil)
 	if errors.Is(err, leveldb.ErrNotFound) {
 		return client.Variable{Name: name}, nil
@@ -38,7 +38,7 @@ func (l *levels) get(_ context.Context, name string) (client.Variable, error) {
 	return parseEntry(entry)
 }
 
-func (l *levels) set(ctx context.Context, v client.Variable, replaces string) (bool, error) {
+func (l *levelDBStore) set(ctx context.Context, v client.Variable, replaces string) (bool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	old, err := l.get(ctx, v.Name)
@@ -52,7 +52,7 @@ func (l *levels) set(ctx context.Context, v client.Variable, replaces string) (b
 	return err == nil, err
 }
 
-func (l *levels) remove(ctx context.Context, v client.Variable) (bool, error) {
+func (l *levelDBStore) remove(ctx context.Context, v client.Variable) (bool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	old, err := l.get(ctx, v.Name)
@@ -63,7 +63,7 @@ func (l *levels) remove(ctx context.Context, v client.Variable) (bool, error) {
 	return err == nil, err
 }
 
-func (l *levels) names(context.Context) (names []string, err error) {
+func (l *levelDBStore) names(context.Context) (names []string, err error) {
 	all := l.db.NewIterator(nil, nil)
 	defer all.Release()
 	for all.Next() {

@@ -7,7 +7,7 @@ import (
 	"muster/node/client"
 )
 
-// An entry is read as it was written, and nothing else ends in a panic.
+// Entries survive a round trip, and invalid input does not cause a panic.
 func FuzzEntries(f *testing.F) {
 	const version = "6ba7b810-9dad-11d1-80b4-00c04fd430c8"
 	mesos, err := appendEntry(nil, client.Variable{Name: "n", Value: []byte("v"), Version: version})

@@ -18,7 +18,7 @@ import (
 // v1Mesos implements V1Mesos and V0Mesos of org.apache.mesos.v1.scheduler. The framework subscribes itself after each
 // connection, and receives every event. The object starts connecting as soon as it is created.
 type v1Mesos struct {
-	life
+	lifecycle
 	log       *slog.Logger
 	info      *mesos.FrameworkInfo // the FrameworkInfo that a V0Mesos was created with and subscribes with; nil for V1Mesos
 	queue     chan *scheduler.Call
@@ -26,16 +26,16 @@ type v1Mesos struct {
 }
 
 func newMesos(fields Parameters) *v1Mesos {
-	m := &v1Mesos{life: newLife(), log: logger(slog.LevelInfo), queue: make(chan *scheduler.Call, maxJobs), reconnect: make(chan struct{}, 1)}
+	m := &v1Mesos{lifecycle: newLifecycle(), log: logger(slog.LevelInfo), queue: make(chan *scheduler.Call, maxJobs), reconnect: make(chan struct{}, 1)}
 	credential, bad := message(fields, 2, &mesos.Credential{})
 	var worse error
 	if len(fields[0]) > 0 {
 		m.info, worse = message(fields, 0, &mesos.FrameworkInfo{})
-		complete(m.info)
+		fillDefaults(m.info)
 	}
 	nodes, worst := clients(fields.string(1), credential)
 	if err := errors.Join(bad, worse, worst); err != nil {
-		m.tell("connected", nil)
+		m.notify("connected", nil)
 		m.fail(err)
 		return m
 	}
@@ -63,17 +63,17 @@ func (m *v1Mesos) Call(method string, p Parameters) Status {
 	return Running
 }
 
-func (m *v1Mesos) tell(method string, e *scheduler.Event) *call {
+func (m *v1Mesos) notify(method string, e *scheduler.Event) *call {
 	c := &callback{field: "scheduler", holder: "org.apache.mesos.v1.scheduler.Scheduler", method: method, as: "org.apache.mesos.v1.scheduler.Mesos"}
 	if e != nil {
 		c.message("org.apache.mesos.v1.scheduler.Protos$Event", e)
 	}
-	return m.callbacks.tell(c)
+	return m.callbacks.enqueue(c)
 }
 
 // fail delivers err to the framework as an ERROR event.
 func (m *v1Mesos) fail(err error) {
-	m.tell("received", &scheduler.Event{Type: scheduler.Event_ERROR.Enum(), Error: &scheduler.Event_Error{Message: proto.String(err.Error())}})
+	m.notify("received", &scheduler.Event{Type: scheduler.Event_ERROR.Enum(), Error: &scheduler.Event_Error{Message: proto.String(err.Error())}})
 }
 
 // run connects to the nodes in turn until the object is closed.
@@ -90,10 +90,10 @@ func (m *v1Mesos) run(given []*client.Client) {
 			continue
 		}
 		nodes = append(slices.Clip(given), others...)
-		m.tell("connected", nil)
+		m.notify("connected", nil)
 		if err := m.serve(node); m.ctx.Err() == nil {
 			m.log.Info("disconnected", "node", node.Address(), "err", err)
-			m.tell("disconnected", nil)
+			m.notify("disconnected", nil)
 		}
 	}
 	for _, n := range given {
@@ -163,6 +163,6 @@ func (m *v1Mesos) read(ctx context.Context, s *client.Session) error {
 		if e.GetType() == scheduler.Event_SUBSCRIBED && m.info != nil {
 			m.info.Id = e.GetSubscribed().GetFrameworkId()
 		}
-		m.tell("received", e).done(ctx)
+		m.notify("received", e).wait(ctx)
 	}
 }

@@ -14,8 +14,8 @@ func subscribe(info *mesos.FrameworkInfo) *scheduler.Call {
 	return &scheduler.Call{Type: scheduler.Call_SUBSCRIBE.Enum(), Subscribe: &scheduler.Call_Subscribe{FrameworkInfo: info}}
 }
 
-// A framework of the v1 API subscribes by itself each time it is connected, and hears what a node refuses.
-func TestTheV1APIIsPassedOn(t *testing.T) {
+// A v1 framework subscribes itself after each connection, and receives an event when a node rejects a call.
+func TestV1MesosForwardsCallsAndEvents(t *testing.T) {
 	n := serve(t)
 	n.answer = func(proto.Message) int { return http.StatusBadRequest }
 	m := New("V1Mesos", parameters(t, nil, n.url))
@@ -34,8 +34,8 @@ func TestTheV1APIIsPassedOn(t *testing.T) {
 	n.hangUp()
 }
 
-// A framework of V0Mesos is what it was made with, and keeps its ID.
-func TestTheOldAPIBehindTheNew(t *testing.T) {
+// A V0Mesos subscribes with the FrameworkInfo that it was created with, and keeps its ID.
+func TestV0MesosKeepsFrameworkInfoAndID(t *testing.T) {
 	n := serve(t)
 	m := New("V0Mesos", parameters(t, &mesos.FrameworkInfo{User: proto.String("u"), Name: proto.String("made")}, n.url))
 	t.Cleanup(m.Close)
@@ -53,7 +53,7 @@ func TestTheOldAPIBehindTheNew(t *testing.T) {
 	}
 }
 
-func TestAWrongMasterIsAnEvent(t *testing.T) {
+func TestV1MesosReportsInvalidMasterAsEvent(t *testing.T) {
 	m := New("V1Mesos", parameters(t, nil, "local"))
 	j := watch(t, m, nil)
 	j.hears("connected", "received Event")

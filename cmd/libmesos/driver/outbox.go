@@ -14,7 +14,7 @@ import (
 // the agent acknowledges it.
 type outbox struct {
 	mu    sync.Mutex
-	calls []*letter
+	calls []*queuedCall
 	tasks []*mesos.TaskInfo // tasks without an acknowledged status update
 	news  chan struct{}     // signalled when there may be a call to send
 	gone  chan struct{}     // signalled when a call is removed
@@ -22,7 +22,7 @@ type outbox struct {
 
 func newOutbox() *outbox { return &outbox{news: make(chan struct{}, 1), gone: make(chan struct{}, 1)} }
 
-type letter struct {
+type queuedCall struct {
 	call *executor.Call
 	sent bool // sent on the current stream, or included in its SUBSCRIBE call
 }
@@ -37,7 +37,7 @@ func wake(who chan struct{}) {
 func (o *outbox) add(call *executor.Call) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.calls = append(o.calls, &letter{call: call})
+	o.calls = append(o.calls, &queuedCall{call: call})
 	wake(o.news)
 }
 
@@ -51,7 +51,7 @@ func (o *outbox) launched(task *mesos.TaskInfo) {
 func (o *outbox) next(ctx context.Context) *executor.Call {
 	for {
 		o.mu.Lock()
-		i := slices.IndexFunc(o.calls, func(l *letter) bool { return !l.sent })
+		i := slices.IndexFunc(o.calls, func(l *queuedCall) bool { return !l.sent })
 		if i >= 0 {
 			defer o.mu.Unlock()
 			return o.calls[i].call
@@ -66,10 +66,10 @@ func (o *outbox) next(ctx context.Context) *executor.Call {
 }
 
 // markSent records that the agent has received a call. Only a status update that was not rejected stays queued.
-func (o *outbox) sent(call *executor.Call, refused bool) {
+func (o *outbox) markSent(call *executor.Call, refused bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	i := slices.IndexFunc(o.calls, func(l *letter) bool { return l.call == call })
+	i := slices.IndexFunc(o.calls, func(l *queuedCall) bool { return l.call == call })
 	switch {
 	case i < 0: // already acknowledged
 	case refused || call.GetType() == executor.Call_MESSAGE:
@@ -83,13 +83,13 @@ func (o *outbox) sent(call *executor.Call, refused bool) {
 func (o *outbox) acknowledged(a *executor.Event_Acknowledged) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.calls = slices.DeleteFunc(o.calls, func(l *letter) bool { return bytes.Equal(l.call.GetUpdate().GetStatus().GetUuid(), a.GetUuid()) })
+	o.calls = slices.DeleteFunc(o.calls, func(l *queuedCall) bool { return bytes.Equal(l.call.GetUpdate().GetStatus().GetUuid(), a.GetUuid()) })
 	o.tasks = slices.DeleteFunc(o.tasks, func(t *mesos.TaskInfo) bool { return t.GetTaskId().GetValue() == a.GetTaskId().GetValue() })
 	wake(o.gone)
 }
 
 // waitEmpty blocks until the outbox is empty or ctx is done.
-func (o *outbox) empty(ctx context.Context) {
+func (o *outbox) waitEmpty(ctx context.Context) {
 	for {
 		o.mu.Lock()
 		left := len(o.calls)

@@ -19,7 +19,7 @@ import (
 // schedulerDriver implements org.apache.mesos.MesosSchedulerDriver. Java threads queue calls, and one goroutine sends
 // them. Each event from client.Run becomes a callback, and Run continues when the callback has returned.
 type schedulerDriver struct {
-	life
+	lifecycle
 	log        *slog.Logger
 	info       *mesos.FrameworkInfo
 	problem    error // error in the constructor's arguments
@@ -42,17 +42,17 @@ type job struct {
 }
 
 const (
-	maxJobs     = 1024             // queued calls before Java threads block
-	callTimeout = 30 * time.Second // longer than a node waits for a leader
-	lastWords   = 5 * time.Second  // how long stop waits for pending calls and the teardown
+	maxJobs      = 1024             // queued calls before Java threads block
+	callTimeout  = 30 * time.Second // longer than a node waits for a leader
+	flushTimeout = 5 * time.Second  // how long stop waits for pending calls and the teardown
 )
 
 func newScheduler(fields Parameters) *schedulerDriver {
 	info, bad := message(fields, 0, &mesos.FrameworkInfo{})
 	credential, worse := message(fields, 2, &mesos.Credential{})
-	complete(info)
+	fillDefaults(info)
 	return &schedulerDriver{
-		life: newLife(), log: logger(slog.LevelInfo), info: info, problem: errors.Join(bad, worse), master: fields.string(1), credential: credential,
+		lifecycle: newLifecycle(), log: logger(slog.LevelInfo), info: info, problem: errors.Join(bad, worse), master: fields.string(1), credential: credential,
 		explicit: len(fields[3]) > 0 && !fields.bool(3), old: len(fields[3]) == 0, suppressed: fields.strings(4),
 		queue: make(chan *job, maxJobs),
 	}
@@ -69,7 +69,7 @@ func (d *schedulerDriver) Call(method string, p Parameters) Status {
 	case "join":
 		return d.join()
 	}
-	if status := d.now(); status != Running {
+	if status := d.currentStatus(); status != Running {
 		return status
 	}
 	call, err := schedulerCall(method, p)
@@ -92,7 +92,7 @@ func (d *schedulerDriver) put(j *job) {
 }
 
 func (d *schedulerDriver) start() Status {
-	if was, turned := d.turn(Running, NotStarted); !turned {
+	if was, turned := d.transition(Running, NotStarted); !turned {
 		return was
 	}
 	nodes, err := clients(d.master, d.credential)
@@ -102,7 +102,7 @@ func (d *schedulerDriver) start() Status {
 	go d.send()
 	go func() {
 		err := client.Run(d.ctx, client.Framework{
-			Info: d.info, Handle: d.handle, Suppressed: d.suppressed, Learn: true, Patience: math.MaxInt64, Lost: d.lost, Log: logger(slog.LevelWarn),
+			Info: d.info, Handle: d.handle, Suppressed: d.suppressed, Learn: true, Patience: math.MaxInt64, Lost: d.onDisconnect, Log: logger(slog.LevelWarn),
 		}, nodes...)
 		for _, n := range nodes {
 			n.Close()
@@ -117,7 +117,7 @@ func (d *schedulerDriver) start() Status {
 // stop stops the driver, and tears down the framework unless failover is set. It waits for the teardown, because many
 // programs exit immediately afterwards.
 func (d *schedulerDriver) stop(failover bool) Status {
-	was, turned := d.turn(Stopped, Running, Aborted)
+	was, turned := d.transition(Stopped, Running, Aborted)
 	if !turned {
 		return was
 	}
@@ -125,7 +125,7 @@ func (d *schedulerDriver) stop(failover bool) Status {
 	if !failover {
 		last.call = &scheduler.Call{Type: scheduler.Call_TEARDOWN.Enum()}
 	}
-	if d.registered.Load() && !d.say(last) {
+	if d.registered.Load() && !d.flush(last) {
 		d.log.Warn("cluster did not respond; the framework and its tasks may remain until its failover timeout")
 	}
 	d.Close()
@@ -136,8 +136,8 @@ func (d *schedulerDriver) stop(failover bool) Status {
 }
 
 // flush queues last and waits up to flushTimeout for it and all earlier jobs. It reports whether they completed.
-func (d *schedulerDriver) say(last *job) bool {
-	ctx, cancel := context.WithTimeout(d.ctx, lastWords)
+func (d *schedulerDriver) flush(last *job) bool {
+	ctx, cancel := context.WithTimeout(d.ctx, flushTimeout)
 	defer cancel()
 	select {
 	case d.queue <- last:
@@ -155,10 +155,10 @@ func (d *schedulerDriver) say(last *job) bool {
 // abort stops the callbacks, after delivering last if it is not nil. The session and the tasks remain until the driver
 // is stopped, but offers are declined and suppressed so that other frameworks get them.
 func (d *schedulerDriver) abort(last *callback) Status {
-	if was, turned := d.turn(Aborted, Running); !turned {
+	if was, turned := d.transition(Aborted, Running); !turned {
 		return was
 	}
-	d.callbacks.end(last)
+	d.callbacks.close(last)
 	go func() { // the queue may be full
 		d.put(&job{call: &scheduler.Call{Type: scheduler.Call_SUPPRESS.Enum()}})
 		d.release()
@@ -168,7 +168,7 @@ func (d *schedulerDriver) abort(last *callback) Status {
 
 // release declines all offers that the framework still holds.
 func (d *schedulerDriver) release() {
-	if ids := d.held.take(); len(ids) > 0 {
+	if ids := d.held.removeAll(); len(ids) > 0 {
 		d.put(&job{call: &scheduler.Call{Type: scheduler.Call_DECLINE.Enum(), Decline: &scheduler.Call_Decline{OfferIds: ids}}})
 	}
 }
@@ -185,7 +185,7 @@ func (d *schedulerDriver) send() {
 			kept = nil
 			for _, j := range jobs {
 				if !d.deliver(j) {
-					kept = keep(kept, j)
+					kept = appendUnique(kept, j)
 				}
 			}
 		}
@@ -193,16 +193,16 @@ func (d *schedulerDriver) send() {
 }
 
 // appendUnique appends j, and removes any earlier job with an identical call.
-func keep(kept []*job, j *job) []*job {
+func appendUnique(kept []*job, j *job) []*job {
 	return append(slices.DeleteFunc(kept, func(k *job) bool { return proto.Equal(k.call, j.call) }), j)
 }
 
 // deliver sends a call, and returns false if it must be deferred to the next session. Idempotent calls are retried
 // while there is no leader.
 func (d *schedulerDriver) deliver(j *job) bool {
-	for wait := 100 * time.Millisecond; j.call != nil; wait = min(2*wait, lastWords) {
+	for wait := 100 * time.Millisecond; j.call != nil; wait = min(2*wait, flushTimeout) {
 		session := d.session.Load()
-		if session == nil && lasting(j.call) {
+		if session == nil && survivesReconnect(j.call) {
 			return false
 		}
 		err := errors.New("master disconnected")
@@ -230,7 +230,7 @@ func (d *schedulerDriver) deliver(j *job) bool {
 }
 
 // survivesReconnect reports whether a call is still meaningful in a later session.
-func lasting(call *scheduler.Call) bool {
+func survivesReconnect(call *scheduler.Call) bool {
 	switch call.GetType() {
 	case scheduler.Call_REVIVE, scheduler.Call_SUPPRESS, scheduler.Call_UPDATE_FRAMEWORK, scheduler.Call_KILL, scheduler.Call_TEARDOWN:
 		return true
@@ -259,7 +259,7 @@ func (d *schedulerDriver) failed(call *scheduler.Call, err error, unclear bool) 
 		}
 	}
 	for _, t := range launched(call) {
-		d.callbacks.tell(d.statusUpdate(&mesos.TaskStatus{
+		d.callbacks.enqueue(d.statusUpdate(&mesos.TaskStatus{
 			TaskId: t.GetTaskId(), AgentId: t.GetAgentId(), State: &state, Source: mesos.TaskStatus_SOURCE_MASTER.Enum(),
 			Reason: mesos.TaskStatus_REASON_MASTER_DISCONNECTED.Enum(), Message: proto.String(err.Error()),
 			Timestamp: proto.Float64(float64(time.Now().UnixMilli()) / 1000),

@@ -46,7 +46,7 @@ func task() *mesos.TaskInfo {
 	return &mesos.TaskInfo{Name: proto.String("t"), TaskId: id("t"), AgentId: agent}
 }
 
-// driverOf starts the driver of a framework in Java at a node.
+// driverOf starts a scheduler driver that is connected to a node.
 func driverOf(t *testing.T, n *node, implicit bool, act func(*schedulerDriver, string) bool) (*schedulerDriver, *java) {
 	t.Helper()
 	info := &mesos.FrameworkInfo{User: proto.String("me"), Name: proto.String("f")}
@@ -59,7 +59,7 @@ func driverOf(t *testing.T, n *node, implicit bool, act func(*schedulerDriver, s
 	return d, j
 }
 
-func TestASchedulerRunsATaskAndEnds(t *testing.T) {
+func TestSchedulerRunsTaskAndStops(t *testing.T) {
 	n := serve(t)
 	d, j := driverOf(t, n, true, func(d *schedulerDriver, method string) bool {
 		if method == "resourceOffers" {
@@ -95,8 +95,8 @@ func TestASchedulerRunsATaskAndEnds(t *testing.T) {
 	}
 }
 
-// What a framework says while there is no node is answered or kept; it registers anew by its ID.
-func TestASchedulerIsDisconnectedForAWhile(t *testing.T) {
+// Calls made while disconnected either fail or are deferred, and the framework re-registers with its ID.
+func TestSchedulerReregistersAfterDisconnect(t *testing.T) {
 	n := serve(t)
 	d, j := driverOf(t, n, true, nil)
 	next[*scheduler.Call](t, n.opened)
@@ -132,9 +132,9 @@ func TestASchedulerIsDisconnectedForAWhile(t *testing.T) {
 	}
 }
 
-// An exception aborts the driver: its status is not acknowledged, its offers are given back, and
-// stop can still end the framework.
-func TestAnExceptionAborts(t *testing.T) {
+// An exception aborts the driver: the status update is not acknowledged, offers are declined, and stop can still tear
+// down the framework.
+func TestCallbackExceptionAbortsDriver(t *testing.T) {
 	n := serve(t)
 	d, j := driverOf(t, n, true, func(_ *schedulerDriver, method string) bool { return method == "statusUpdate" })
 	next[*scheduler.Call](t, n.opened)
@@ -156,8 +156,9 @@ func TestAnExceptionAborts(t *testing.T) {
 	}
 }
 
-// Without implicit acknowledgements the framework says when, and again while there is no leader.
-func TestASchedulerAcknowledgesByItself(t *testing.T) {
+// Without implicit acknowledgements, the framework acknowledges updates itself, and the driver retries while there is
+// no leader.
+func TestSchedulerAcknowledgesExplicitly(t *testing.T) {
 	n := serve(t)
 	tries := 0
 	n.answer = func(proto.Message) int {
@@ -179,8 +180,8 @@ func TestASchedulerAcknowledgesByItself(t *testing.T) {
 	}
 }
 
-// Marathon forgets its ID when it hears these very words.
-func TestARefusalIsToldWordForWord(t *testing.T) {
+// Marathon matches on this exact text to discard its framework ID.
+func TestSchedulerPassesErrorTextUnchanged(t *testing.T) {
 	n := serve(t)
 	d, j := driverOf(t, n, true, nil)
 	next[*scheduler.Call](t, n.opened)
@@ -193,7 +194,7 @@ func TestARefusalIsToldWordForWord(t *testing.T) {
 	}
 }
 
-func TestAWrongMasterIsAnError(t *testing.T) {
+func TestSchedulerReportsInvalidMaster(t *testing.T) {
 	d := New("MesosSchedulerDriver", parameters(t, &mesos.FrameworkInfo{}, "file:///nowhere"))
 	j := watch(t, d, nil)
 	if s := d.Call("start", nil); s != Aborted {
@@ -203,7 +204,7 @@ func TestAWrongMasterIsAnError(t *testing.T) {
 	d.Close()
 }
 
-func TestMastersAreNamedInManyWays(t *testing.T) {
+func TestMastersParsesAllFormats(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "masters")
 	if err := os.WriteFile(file, []byte("zk://h1:2181,h2/mesos\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -221,7 +222,7 @@ func TestMastersAreNamedInManyWays(t *testing.T) {
 	}
 }
 
-func TestMastersAreCalledOverTLSAsMesossLibraryIsTold(t *testing.T) {
+func TestMastersHonorsLibprocessTLSVariables(t *testing.T) {
 	t.Setenv("LIBPROCESS_SSL_ENABLED", "true")
 	t.Setenv("LIBPROCESS_SSL_CA_FILE", filepath.Join(t.TempDir(), "none.pem"))
 	if got, err := masters("h1:5050,h2:5050"); err != nil || strings.Join(got, " ") != "https://h1:5050 https://h2:5050" {
@@ -265,7 +266,7 @@ func FuzzMasters(f *testing.F) {
 	})
 }
 
-// Every method is a call that a node takes, from what Java gives it, and from anything.
+// Every method converts its parameters to a call, and handles arbitrary input.
 func FuzzCalls(f *testing.F) {
 	var c callback
 	c.marshal(0, offered)

@@ -36,12 +36,12 @@ func NewState(class string, p Parameters) *State {
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	var err error
 	if class == "LevelDBState" {
-		s.store, err = openLevels(p.string(0))
+		s.store, err = openLevelDB(p.string(0))
 	} else {
 		s.store, err = newClusterStore(p.string(0), p.string(1), p.string(2), string(p.bytes(3)))
 	}
 	if err != nil {
-		s.store = broken{err}
+		s.store = failedStore{err}
 	}
 	return s
 }
@@ -163,18 +163,18 @@ func variable(p Parameters) client.Variable {
 
 func (c *callback) variable(v client.Variable) {
 	c.add('v', nil)
-	c.add(0, units(v.Name))
+	c.add(0, encodeUTF16(v.Name))
 	c.add(1, []byte(v.Version))
 	c.add(2, v.Value)
 }
 
 // failedStore stands in for a store that could not be opened. Every operation returns the error.
-type broken struct{ err error }
+type failedStore struct{ err error }
 
-func (b broken) get(context.Context, string) (client.Variable, error) {
+func (b failedStore) get(context.Context, string) (client.Variable, error) {
 	return client.Variable{}, b.err
 }
-func (b broken) set(context.Context, client.Variable, string) (bool, error) { return false, b.err }
-func (b broken) remove(context.Context, client.Variable) (bool, error)      { return false, b.err }
-func (b broken) names(context.Context) ([]string, error)                    { return nil, b.err }
-func (b broken) close() error                                               { return nil }
+func (b failedStore) set(context.Context, client.Variable, string) (bool, error) { return false, b.err }
+func (b failedStore) remove(context.Context, client.Variable) (bool, error)      { return false, b.err }
+func (b failedStore) names(context.Context) ([]string, error)                    { return nil, b.err }
+func (b failedStore) close() error                                               { return nil }

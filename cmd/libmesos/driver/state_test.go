@@ -13,7 +13,7 @@ import (
 	"muster/node/client"
 )
 
-// keeper is a node that has one variable, and closes the connection instead of its first answer to
+// keeper is a fake node that stores one variable. It drops the connection instead of responding to the first attempt at
 // each change.
 type keeper struct {
 	now     client.Variable
@@ -53,8 +53,8 @@ func (k *keeper) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write([]byte("{}"))
 }
 
-// A change whose answer was lost is made once, and told as made.
-func TestStateIsChangedThoughTheAnswerIsLost(t *testing.T) {
+// A change whose response was lost is applied once and reported as successful.
+func TestStateChangeSucceedsAfterLostResponse(t *testing.T) {
 	node := httptest.NewServer(&keeper{unheard: map[string]bool{}})
 	defer node.Close()
 	s, err := newClusterStore(node.URL, "/path", "", "")
@@ -82,13 +82,13 @@ func TestStateIsChangedThoughTheAnswerIsLost(t *testing.T) {
 	}
 }
 
-func TestALargeVariableGetsTheTimeThatItTakes(t *testing.T) {
+func TestStateTimeoutGrowsForLargeVariables(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := newClusterStore("127.0.0.1:5050", "/path", "", "")
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.asked = s.nodes[0] // nobody is asked for the others
+		s.asked = s.nodes[0] // skip node discovery
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		_, err = s.call(ctx, func(ctx context.Context, _ *client.Client) error {
@@ -125,7 +125,7 @@ func TestNodesCanBeNamedSeparatelyFromZooKeeper(t *testing.T) {
 }
 
 // stalledStore never finishes a get.
-type stalledStore struct{ broken }
+type stalledStore struct{ failedStore }
 
 func (stalledStore) get(ctx context.Context, _ string) (client.Variable, error) {
 	<-ctx.Done()

@@ -55,7 +55,7 @@ func Connect(c *cobra.Command) (*client.Client, error) {
 		}
 		each = append(each, nodes)
 	}
-	return first(c.Context(), each)
+	return firstResponsive(c.Context(), each)
 }
 
 func withDefaultPort(address string) string {
@@ -66,13 +66,13 @@ func withDefaultPort(address string) string {
 }
 
 // probeTimeout is how long a node may take to respond before the next one in the list is tried.
-const answerTime = 3 * time.Second
+const probeTimeout = 3 * time.Second
 
 // firstResponsive probes the nodes in order and returns the first one that responds.
-func first(ctx context.Context, each []*client.Client) (*client.Client, error) {
+func firstResponsive(ctx context.Context, each []*client.Client) (*client.Client, error) {
 	var tried strings.Builder
 	for _, nodes := range each {
-		err := answers(ctx, nodes)
+		err := probe(ctx, nodes)
 		if err == nil {
 			return nodes, nil
 		}
@@ -85,8 +85,8 @@ func first(ctx context.Context, each []*client.Client) (*client.Client, error) {
 }
 
 // probe checks that a node responds. A node that rejects the credentials counts as responding.
-func answers(ctx context.Context, nodes *client.Client) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, answerTime, fmt.Errorf("no response within %v", answerTime))
+func probe(ctx context.Context, nodes *client.Client) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, probeTimeout, fmt.Errorf("no response within %v", probeTimeout))
 	defer cancel()
 	body, err := nodes.Download(ctx, "/health")
 	if status, ok := errors.AsType[*client.StatusError](err); ok && (status.Code == http.StatusUnauthorized || status.Code == http.StatusForbidden) {
@@ -99,7 +99,7 @@ func answers(ctx context.Context, nodes *client.Client) error {
 }
 
 // livenessCheckAfter is how long a call may be pending before the client checks that the node is still responsive.
-const patience = 5 * time.Second
+const livenessCheckAfter = 5 * time.Second
 
 func ConnectTo(c *cobra.Command, address string) (*client.Client, error) {
 	principal, err := FlagOrEnv(c, "principal", "MUSTER_PRINCIPAL", "")
@@ -111,7 +111,7 @@ func ConnectTo(c *cobra.Command, address string) (*client.Client, error) {
 		ca = f.Value.String()
 	}
 	return client.New(client.Config{
-		Address: address, Principal: principal, Secret: os.Getenv("MUSTER_SECRET"), CA: ca, Patience: patience,
+		Address: address, Principal: principal, Secret: os.Getenv("MUSTER_SECRET"), CA: ca, Patience: livenessCheckAfter,
 		OnWarning: func(text string) {
 			// With that flag, deffile has already reported each unknown field with its line.
 			if !c.Flags().Changed("allow-unknown-fields") || !strings.HasPrefix(text, "ignored unknown field") {
@@ -148,7 +148,7 @@ func Explain(err error, nodes *client.Client) error {
 		return err
 	}
 	if errors.Is(err, client.ErrFrozen) {
-		return fmt.Errorf("the node at %s accepts connections but has not responded for %v; the request may still take effect. Run `muster doctor` on that machine, or choose another node with --api", nodes.Address(), 2*patience)
+		return fmt.Errorf("the node at %s accepts connections but has not responded for %v; the request may still take effect. Run `muster doctor` on that machine, or choose another node with --api", nodes.Address(), 2*livenessCheckAfter)
 	}
 	if errors.Is(err, client.ErrDisconnected) {
 		return fmt.Errorf("cannot connect to a node at %s: check that its daemon is running, or choose another node with --api (%w)", nodes.Address(), err)

@@ -14,7 +14,7 @@ import (
 	"muster/offers/mesos"
 )
 
-func TestAnErrorBeginsWithWhatTheNodeSays(t *testing.T) {
+func TestExplainStartsWithNodeMessage(t *testing.T) {
 	nodes, err := client.New(client.Config{Address: "10.0.0.1:5050"})
 	if err != nil {
 		t.Fatal(err)
@@ -44,7 +44,7 @@ func TestAnErrorBeginsWithWhatTheNodeSays(t *testing.T) {
 	}
 }
 
-func TestTheFirstNodeThatAnswersIsAsked(t *testing.T) {
+func TestConnectUsesFirstResponsiveNode(t *testing.T) {
 	answering := func(code int) string {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) }))
 		t.Cleanup(s.Close)

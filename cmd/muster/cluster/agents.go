@@ -37,7 +37,7 @@ func agentsCommand() *cobra.Command {
 			}
 			out.Spare("API", "OFFERED")
 			out.Table([]string{"AGENT", "HOST", "STATE", "CPUS", "MEM MB", "DISK MB", "OFFERED", "API"}, rows)
-			if names := silentNodes(c, nodes, rows); len(names) > 0 {
+			if names := unresponsiveNodes(c, nodes, rows); len(names) > 0 {
 				out.Line("\nUnresponsive nodes whose agents are unreachable or gone: %s. See `muster nodes`.", strings.Join(names, ", "))
 			}
 			for _, a := range r.GetGetAgents().GetAgents() {
@@ -51,7 +51,7 @@ func agentsCommand() *cobra.Command {
 
 // unresponsiveNodes returns the names of unresponsive nodes whose agents are not in rows. GET_AGENTS omits unreachable
 // agents.
-func silentNodes(c *cobra.Command, nodes *client.Client, rows [][]string) (names []string) {
+func unresponsiveNodes(c *cobra.Command, nodes *client.Client, rows [][]string) (names []string) {
 	view, _ := resolve.Nodes(c.Context(), nodes) // a caller who may not list nodes still gets the agents
 	for _, n := range view.Nodes {
 		if !n.Alive && n.AgentID != "" && !slices.ContainsFunc(rows, func(row []string) bool { return row[0] == n.AgentID }) {

@@ -19,7 +19,7 @@ import (
 )
 
 // agentResult is the output of the commands that change an agent's state.
-type steered struct {
+type agentResult struct {
 	Agent    string `json:"agent_id"`
 	Hostname string `json:"hostname,omitempty"`
 	Node     string `json:"node,omitempty"`
@@ -30,18 +30,18 @@ type steered struct {
 	machine string
 }
 
-func steeredTo(state string, t resolve.Target) steered {
-	return steered{Agent: t.ID, Hostname: t.Hostname, Node: t.Node, Address: t.Address, State: state, machine: t.Machine()}
+func newAgentResult(state string, t resolve.Target) agentResult {
+	return agentResult{Agent: t.ID, Hostname: t.Hostname, Node: t.Node, Address: t.Address, State: state, machine: t.Machine()}
 }
 
 // showAgentResult prints the result with the agent's machine, so that the user notices if the name matched the wrong
 // node.
-func showSteered(c *cobra.Command, s steered) error {
-	return output.Show(c, s, func(out *output.Printer) { out.Line("%s %s%s", s.Agent, s.State, after(": ", s.machine)) })
+func showAgentResult(c *cobra.Command, s agentResult) error {
+	return output.Show(c, s, func(out *output.Printer) { out.Line("%s %s%s", s.Agent, s.State, withPrefix(": ", s.machine)) })
 }
 
 // withPrefix returns mark+text, or "" if text is empty.
-func after(mark, text string) string {
+func withPrefix(mark, text string) string {
 	if text == "" {
 		return ""
 	}
@@ -62,7 +62,7 @@ func agentCommand(use, short, state string, call func(*mesos.AgentID) *master.Ca
 		if _, err := nodes.Master(c.Context(), request); err != nil {
 			return err
 		}
-		return showSteered(c, steeredTo(state, t))
+		return showAgentResult(c, newAgentResult(state, t))
 	})
 }
 
@@ -104,13 +104,13 @@ func drainCommand() *cobra.Command {
 			return err
 		}
 		if !wait {
-			return showSteered(c, steeredTo("draining", t))
+			return showAgentResult(c, newAgentResult("draining", t))
 		}
 		s, err := waitDrained(c, nodes, t, gone)
 		if err != nil {
 			return err
 		}
-		return showSteered(c, s)
+		return showAgentResult(c, s)
 	})
 	c.Flags().Var((*setting.Span)(&grace), "max-grace", "maximum kill grace period (default: each task's own grace period)")
 	c.Example = `  muster drain node2 --wait
@@ -128,7 +128,7 @@ An instance with persistent volumes cannot move: it is down until the node is re
 const drainHintAfter = 15 * time.Second
 
 // waitDrained prints progress until the agent is drained or gone.
-func waitDrained(c *cobra.Command, nodes *client.Client, t resolve.Target, gone bool) (steered, error) {
+func waitDrained(c *cobra.Command, nodes *client.Client, t resolve.Target, gone bool) (agentResult, error) {
 	last, began, hinted := "", time.Now(), false
 	for {
 		s, err := drainState(c.Context(), nodes, t, gone)
@@ -139,7 +139,7 @@ func waitDrained(c *cobra.Command, nodes *client.Client, t resolve.Target, gone 
 			return s, nil
 		}
 		if text := fmt.Sprintf("%s, %d tasks left", s.State, s.Tasks); text != last {
-			output.Notef(c, "%s %s%s", t.ID, text, after(": ", t.Machine()))
+			output.Notef(c, "%s %s%s", t.ID, text, withPrefix(": ", t.Machine()))
 			last = text
 		}
 		if !hinted && s.Tasks > 0 && time.Since(began) > drainHintAfter {
@@ -156,8 +156,8 @@ func waitDrained(c *cobra.Command, nodes *client.Client, t resolve.Target, gone 
 }
 
 // drainState returns the agent's drain state and its number of remaining tasks.
-func drainState(ctx context.Context, nodes *client.Client, t resolve.Target, gone bool) (steered, error) {
-	s := steeredTo(resolve.Away, t)
+func drainState(ctx context.Context, nodes *client.Client, t resolve.Target, gone bool) (agentResult, error) {
+	s := newAgentResult(resolve.Away, t)
 	r, err := nodes.Get(ctx, master.Call_GET_STATE)
 	if err != nil {
 		return s, err

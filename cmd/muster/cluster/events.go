@@ -42,7 +42,7 @@ func printEvents(c *cobra.Command, nodes *client.Client) error {
 	}
 	var one sync.Mutex
 	out := &output.Printer{W: c.OutOrStdout()}
-	tell := func(text string, e any) error {
+	emit := func(text string, e any) error {
 		one.Lock()
 		defer one.Unlock()
 		switch {
@@ -67,14 +67,14 @@ func printEvents(c *cobra.Command, nodes *client.Client) error {
 		}
 	}
 	watching.Go(func() {
-		following("nodes", watch(ctx, readJSON[peers.NodesView](nodes, "/muster/v1/nodes"), nodeEvents, tell))
+		following("nodes", watch(ctx, readJSON[peers.NodesView](nodes, "/muster/v1/nodes"), nodeEvents, emit))
 	})
-	watching.Go(func() { following("tokens", watch(ctx, readAdmissions(nodes), tokenEvents, tell)) })
+	watching.Go(func() { following("tokens", watch(ctx, readAdmissions(nodes), tokenEvents, emit)) })
 	watching.Go(func() {
-		following("the CA", watch(ctx, readJSON[admin.AuthorityView](nodes, authorityPath), authorityEvents, tell))
+		following("the CA", watch(ctx, readJSON[admin.AuthorityView](nodes, authorityPath), authorityEvents, emit))
 	})
 	for opened := false; ; opened = true {
-		err := readEvents(ctx, nodes, func(e *master.Event) error { return tell(describeEvent(e), e) })
+		err := readEvents(ctx, nodes, func(e *master.Event) error { return emit(describeEvent(e), e) })
 		switch {
 		case c.Context().Err() != nil:
 			return nil // interrupted
@@ -102,7 +102,7 @@ func eventJSON(e any) ([]byte, error) {
 var errNeverOpen = errors.New("failed to open the event stream")
 
 // readEvents calls handle for each event until the stream ends or handle fails.
-func readEvents(ctx context.Context, nodes *client.Client, told func(*master.Event) error) error {
+func readEvents(ctx context.Context, nodes *client.Client, handle func(*master.Event) error) error {
 	stream, err := nodes.Events(ctx)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errNeverOpen, err)
@@ -113,7 +113,7 @@ func readEvents(ctx context.Context, nodes *client.Client, told func(*master.Eve
 		if err != nil {
 			return err
 		}
-		if err := told(e); err != nil {
+		if err := handle(e); err != nil {
 			return err
 		}
 	}

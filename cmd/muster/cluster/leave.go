@@ -39,7 +39,7 @@ func leaveCommand() *cobra.Command {
 				return err
 			}
 		}
-		if err := askLeave(c, nodes, drain); err != nil && drain {
+		if err := requestLeave(c, nodes, drain); err != nil && drain {
 			return fmt.Errorf("%w; the node is still drained: run `muster reactivate %s` to put it back in service", err, self.Name)
 		} else if err != nil {
 			return err
@@ -63,7 +63,7 @@ The node must have no running tasks. Use --drain to stop them first.`
 
 // requestLeave asks the node to leave. After a drain it retries, because the leader sees the tasks as terminated
 // slightly before the node has removed them.
-func askLeave(c *cobra.Command, nodes *client.Client, drained bool) error {
+func requestLeave(c *cobra.Command, nodes *client.Client, drained bool) error {
 	for deadline := time.Now().Add(resolve.Returning); ; {
 		err := nodes.SendJSON(c.Context(), http.MethodPost, "/muster/v1/leave", nil, nil)
 		status := (*client.StatusError)(nil)

@@ -64,7 +64,7 @@ func scheduleCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		ids := identify(c, machines)
+		ids := announceMachines(c, machines)
 		next := without(schedule, ids)
 		if !remove {
 			u, err := unavailability(start, length)
@@ -89,7 +89,7 @@ func scheduleCommand() *cobra.Command {
 }
 
 func unavailability(start string, length time.Duration) (*mesos.Unavailability, error) {
-	at, err := begin(start)
+	at, err := parseStart(start)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func unavailability(start string, length time.Duration) (*mesos.Unavailability, 
 
 // parseStart parses an RFC 3339 time, a local time as the schedule prints it, or a duration from now. An empty string
 // means now.
-func begin(text string) (time.Time, error) {
+func parseStart(text string) (time.Time, error) {
 	if text == "" {
 		return time.Now(), nil
 	}
@@ -180,7 +180,7 @@ func machineCommand(use, short, state string, call func([]*mesos.MachineID) *mas
 		if err != nil {
 			return err
 		}
-		if _, err := nodes.Master(c.Context(), call(identify(c, machines))); err != nil {
+		if _, err := nodes.Master(c.Context(), call(announceMachines(c, machines))); err != nil {
 			if strings.Contains(err.Error(), "is not part of a maintenance schedule") || strings.Contains(err.Error(), "is not in DOWN mode") {
 				return fmt.Errorf("%w: check `muster maintenance status`, or schedule it with `muster maintenance schedule`", err)
 			}
@@ -195,7 +195,7 @@ func machineCommand(use, short, state string, call func([]*mesos.MachineID) *mas
 }
 
 // announceMachines prints the selected machines and returns their IDs.
-func identify(c *cobra.Command, machines []resolve.Machine) (ids []*mesos.MachineID) {
+func announceMachines(c *cobra.Command, machines []resolve.Machine) (ids []*mesos.MachineID) {
 	for _, m := range machines {
 		output.Notef(c, "machine %s", m)
 		ids = append(ids, m.ID)

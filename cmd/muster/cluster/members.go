@@ -50,7 +50,7 @@ func nodeRemoveCommand() *cobra.Command {
 		if err := nodes.GetJSON(c.Context(), membersPath, &list); err != nil {
 			return err
 		}
-		m, err := removable(list, args[0], force)
+		m, err := memberToRemove(list, args[0], force)
 		if err != nil {
 			return err
 		}
@@ -65,7 +65,7 @@ func nodeRemoveCommand() *cobra.Command {
 			return err
 		}
 		return output.Show(c, map[string]string{"removed": m.Peer, "name": m.Name}, func(out *output.Printer) {
-			out.Line("%s (%s%s) was removed, and its certificate is no longer accepted.", m.Name, output.ShortID(m.Peer), after(" at ", m.Address))
+			out.Line("%s (%s%s) was removed, and its certificate is no longer accepted.", m.Name, output.ShortID(m.Peer), withPrefix(" at ", m.Address))
 			out.Line("Its agent and tasks are marked as gone.")
 		})
 	})
@@ -80,7 +80,7 @@ To remove a running node, prefer "muster leave".`
 // memberToRemove returns the member that text selects, using the rules of peers.Pick. If several members have exactly
 // that name, it picks the only unresponsive one: typically a machine rejoined under its old name after a disk
 // replacement. With force it does not guess, because the user may mean a live member.
-func removable(list []peers.MemberInfo, text string, force bool) (peers.MemberInfo, error) {
+func memberToRemove(list []peers.MemberInfo, text string, force bool) (peers.MemberInfo, error) {
 	m, err := peers.Pick(list, peers.MemberInfo.Called, text)
 	e := (*peers.NameError)(nil)
 	switch {

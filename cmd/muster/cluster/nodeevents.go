@@ -29,7 +29,7 @@ type clusterEvent struct {
 
 // watch calls read every second and emits the differences, until ctx is done or emit fails. It ignores failed reads,
 // except that it returns an error if the caller is not authorized.
-func watch[V any](ctx context.Context, read func(context.Context) (V, error), different func(before, now V) []clusterEvent, tell func(text string, e any) error) error {
+func watch[V any](ctx context.Context, read func(context.Context) (V, error), diff func(before, now V) []clusterEvent, emit func(text string, e any) error) error {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for before := (*V)(nil); ; {
@@ -41,8 +41,8 @@ func watch[V any](ctx context.Context, read func(context.Context) (V, error), di
 		case errors.As(err, &status) && status.Code == http.StatusForbidden:
 			return err
 		case err == nil && before != nil:
-			for _, e := range different(*before, now) {
-				if tell(e.text, e) != nil {
+			for _, e := range diff(*before, now) {
+				if emit(e.text, e) != nil {
 					return nil // the main event stream gets the same write error and reports it
 				}
 			}

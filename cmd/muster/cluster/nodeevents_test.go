@@ -8,7 +8,7 @@ import (
 	"muster/node/peers"
 )
 
-func TestNodeEventsTellWhatIsDifferent(t *testing.T) {
+func TestNodeEventsReportChanges(t *testing.T) {
 	one := peers.NodeView{Peer: "1", Name: "one", Role: "leader", Alive: true, Version: "v1", Started: time.Unix(1, 0)}
 	two := peers.NodeView{Peer: "2", Name: "two", Role: "voter", Alive: true, Version: "v1", Started: time.Unix(1, 0)}
 	before := peers.NodesView{Leader: "1", Term: 2, Nodes: []peers.NodeView{one, two}}

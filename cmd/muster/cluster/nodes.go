@@ -27,7 +27,7 @@ func nodesCommand() *cobra.Command {
 				if n.Refuses != "" {
 					state = "turns this node away"
 				} else if !n.Alive {
-					state = silence(n)
+					state = unresponsiveState(n)
 				}
 				if n.Fault != "" {
 					state += ", out of the quorum: " + n.Fault
@@ -52,7 +52,7 @@ func nodesCommand() *cobra.Command {
 
 // unresponsiveState returns the STATE of an unresponsive node. The duration is unknown if the connected node has not
 // seen it since starting.
-func silence(n peers.NodeView) string {
+func unresponsiveState(n peers.NodeView) string {
 	if n.LastSeen.IsZero() {
 		return "silent"
 	}

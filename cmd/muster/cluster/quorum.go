@@ -24,7 +24,7 @@ const eventsShown = 20
 
 func quorumCommand() *cobra.Command {
 	c := ask.Query("quorum", "Show the state of the Raft quorum", func(c *cobra.Command, nodes *client.Client) error {
-		view, err := wholeQuorum(c.Context(), nodes)
+		view, err := fetchQuorumReport(c.Context(), nodes)
 		if err != nil {
 			return err
 		}
@@ -53,7 +53,7 @@ type quorumEvent struct {
 }
 
 // fetchQuorumReport queries all members of the quorum. It skips those that do not respond in time.
-func wholeQuorum(ctx context.Context, nodes *client.Client) (quorumReport, error) {
+func fetchQuorumReport(ctx context.Context, nodes *client.Client) (quorumReport, error) {
 	var members peers.NodesView
 	if err := nodes.GetJSON(ctx, "/muster/v1/nodes", &members); err != nil {
 		return quorumReport{}, err
@@ -125,7 +125,7 @@ func quorumViews(ctx context.Context, nodes *client.Client, members peers.NodesV
 // LeaderQuorum returns the leader's view of the quorum if the leader responds, and otherwise the connected node's view.
 // Only the leader knows how far the others lag.
 func LeaderQuorum(c *cobra.Command, nodes *client.Client) (peers.QuorumView, error) {
-	report, err := wholeQuorum(c.Context(), nodes)
+	report, err := fetchQuorumReport(c.Context(), nodes)
 	return report.QuorumView, err
 }
 
@@ -137,7 +137,7 @@ func printQuorum(out *output.Printer, view quorumReport) {
 		out.Line("This node's Raft log was corrupt and has been set aside. The node votes again once the leader has restored the log.\n")
 	}
 	if view.Leader == "" {
-		printHeadless(out, view)
+		printLeaderless(out, view)
 	} else {
 		out.Line("Term %d, log %d entries, %d applied here (%s).\n", view.Term, view.LastIndex, view.Applied, view.Role)
 	}
@@ -166,7 +166,7 @@ func printQuorum(out *output.Printer, view quorumReport) {
 }
 
 // printLeaderless explains how many voters are needed to elect a leader.
-func printHeadless(out *output.Printer, view quorumReport) {
+func printLeaderless(out *output.Printer, view quorumReport) {
 	alive := 0
 	for _, v := range view.Voters {
 		if v.Alive {

@@ -89,13 +89,13 @@ func tokenEvents(before, now admissions) (out []clusterEvent) {
 			add("TOKEN_USED", t, joined, "%s joined with token %s, usable %s", strings.Join(joined, ", "), t.ID, tokenBounds(t))
 		}
 	}
-	told := map[string]bool{"": true} // the node that created the cluster has no token
+	reported := map[string]bool{"": true} // the node that created the cluster has no token
 	for _, m := range now.members {
 		joined := now.joined(m.Token, before)
-		if told[m.Token] || len(joined) == 0 || find(before, m.Token) >= 0 || find(now, m.Token) >= 0 {
+		if reported[m.Token] || len(joined) == 0 || find(before, m.Token) >= 0 || find(now, m.Token) >= 0 {
 			continue
 		}
-		told[m.Token] = true
+		reported[m.Token] = true
 		add("TOKEN_USED", admin.TokenView{ID: m.Token, Uses: new(uint32)}, joined, "%s joined with token %s, which was just created and is used up", strings.Join(joined, ", "), m.Token)
 	}
 	return out

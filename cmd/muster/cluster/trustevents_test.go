@@ -24,7 +24,7 @@ func texts(t *testing.T, events []clusterEvent) (out []string) {
 	return out
 }
 
-func TestTokenEventsTellWhatBecameOfThem(t *testing.T) {
+func TestTokenEventsReportLifecycle(t *testing.T) {
 	uses := func(n uint32) *uint32 { return &n }
 	member := func(name, token string) peers.MemberInfo {
 		return peers.MemberInfo{Peer: name, Name: name, Token: token}
@@ -64,12 +64,11 @@ func TestTokenEventsTellWhatBecameOfThem(t *testing.T) {
 	}
 }
 
-// A node joins after the members are read and before the tokens are; and another with a
-// token that nobody has seen.
-func TestTokensAndMembersAreOfOneMoment(t *testing.T) {
+// One node joins between the reads of members and tokens. Another joins with a token that no read has seen.
+func TestReadAdmissionsReturnsConsistentSnapshot(t *testing.T) {
 	one := uint32(1)
 	tokens, members := []admin.TokenView{{ID: "once", Uses: &one}}, []peers.MemberInfo{}
-	then := func() {} // once the members are read
+	then := func() {} // runs after the members are read
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var answer any = tokens
 		if r.URL.Path == membersPath {
@@ -112,7 +111,7 @@ func TestTokensAndMembersAreOfOneMoment(t *testing.T) {
 	}
 }
 
-func TestAuthorityEventsTellEachStep(t *testing.T) {
+func TestAuthorityEventsReportEachRotationStep(t *testing.T) {
 	ends := time.Date(2030, 1, 2, 3, 4, 5, 0, time.Local)
 	step := func(name string, ends time.Time) admin.AuthorityView {
 		return admin.AuthorityView{Fingerprint: "aa", Rotation: &admin.RotationView{Number: 1, Fingerprint: "bb", Step: name, Ends: ends}}
@@ -136,8 +135,8 @@ func TestAuthorityEventsTellEachStep(t *testing.T) {
 	}
 }
 
-// Who may not see something is told so, once.
-func TestWatchEndsWhereItMayNotRead(t *testing.T) {
+// An authorization error ends the watch, so it is reported only once.
+func TestWatchStopsWhenForbidden(t *testing.T) {
 	refused := &client.StatusError{Code: http.StatusForbidden}
 	err := watch(t.Context(), func(context.Context) (int, error) { return 0, refused }, nil, nil)
 	if err != error(refused) {

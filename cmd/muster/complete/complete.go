@@ -13,7 +13,7 @@ import (
 )
 
 // timeout is the longest that a user waits for completions.
-const patience = time.Second
+const timeout = time.Second
 
 // lister returns the possible values of an argument.
 type lister func(ctx context.Context, nodes *client.Client) ([]cobra.Completion, error)
@@ -35,7 +35,7 @@ func Add(c *cobra.Command) {
 	}
 	if wanted := listers(c.Use); c.ValidArgsFunction == nil && wanted != nil {
 		c.ValidArgsFunction = func(c *cobra.Command, args []string, begun string) ([]cobra.Completion, cobra.ShellCompDirective) {
-			return propose(c, wanted(len(args)), begun)
+			return suggest(c, wanted(len(args)), begun)
 		}
 	}
 	for name, list := range flags {
@@ -43,7 +43,7 @@ func Add(c *cobra.Command) {
 			continue
 		}
 		_ = c.RegisterFlagCompletionFunc(name, func(c *cobra.Command, _ []string, begun string) ([]cobra.Completion, cobra.ShellCompDirective) { // the flag exists and has no completion yet
-			return propose(c, list, begun)
+			return suggest(c, list, begun)
 		})
 	}
 }
@@ -82,12 +82,12 @@ func listers(use string) func(position int) lister {
 
 // suggest returns the values that start with the word being typed. If no node responds in time, it returns nothing and
 // prints no error.
-func propose(c *cobra.Command, list lister, begun string) ([]cobra.Completion, cobra.ShellCompDirective) {
+func suggest(c *cobra.Command, list lister, begun string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	const directive = cobra.ShellCompDirectiveNoFileComp
 	if list == nil {
 		return nil, directive
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.Context(), timeout)
 	defer cancel()
 	c.SetContext(ctx)
 	nodes, err := ask.Connect(c)

@@ -16,7 +16,7 @@ import (
 	"muster/offers/mesos/master"
 )
 
-// cluster answers as a node of a small cluster does.
+// cluster is a fake node of a small cluster.
 func cluster(t *testing.T) string {
 	answers := map[master.Call_Type]string{
 		master.Call_GET_TASKS: `{"get_tasks":{"tasks":[{"name":"web","task_id":{"value":"web.1"},"framework_id":{"value":"F"},"agent_id":{"value":"S"},"state":"TASK_RUNNING"},
@@ -40,7 +40,7 @@ func cluster(t *testing.T) string {
 	return strings.TrimPrefix(s.URL, "http://")
 }
 
-func TestWhatTheClusterHasIsProposed(t *testing.T) {
+func TestCompletionSuggestsClusterObjects(t *testing.T) {
 	live, gone := cluster(t), httptest.NewServer(nil)
 	gone.Close()
 	nothing := func(*cobra.Command, *client.Client, []string) error { return nil }

@@ -113,7 +113,7 @@ func runDev(c *cobra.Command, dir string, count int) (err error) {
 		}
 	}
 	for _, n := range cluster {
-		if err := n.free(); err != nil {
+		if err := n.checkPorts(); err != nil {
 			return err
 		}
 	}
@@ -163,7 +163,7 @@ func newDevNode(dir string, i int, version string) (*devNode, error) {
 }
 
 // checkPorts reports an address that is already in use, with better advice than the daemon's own log would give.
-func (n *devNode) free() error {
+func (n *devNode) checkPorts() error {
 	for _, address := range []string{n.cfg.API, n.cfg.AgentAPI} {
 		l, err := net.Listen("tcp", address)
 		if errors.Is(err, syscall.EADDRINUSE) {
@@ -347,13 +347,13 @@ func stopDev(out io.Writer, cluster []*devNode) error {
 	}
 	var errs []error
 	for _, n := range cluster {
-		errs = append(errs, n.clear())
+		errs = append(errs, n.cleanUp())
 	}
 	return errors.Join(errs...)
 }
 
 // cleanUp stops a manually restarted daemon, if there is one, and then kills the node's tasks.
-func (n *devNode) clear() error {
+func (n *devNode) cleanUp() error {
 	unlock, err := lock.Dir(n.cfg.Dir)
 	var busy lock.BusyError
 	if errors.As(err, &busy) && busy.PID > 0 {

@@ -81,12 +81,12 @@ configuration file.`,
 			fmt.Fprintln(os.Stderr, "joining the cluster …")
 			namesakes, err := node.Join(c.Context(), cfg, token)
 			if errors.Is(err, identity.ErrHasIdentity) {
-				if err = meetAgain(c, cfg, token); !errors.Is(err, host.ErrRemoved) {
+				if err = refreshAddresses(c, cfg, token); !errors.Is(err, host.ErrRemoved) {
 					return err
 				}
 			}
 			if errors.Is(err, host.ErrRemoved) {
-				namesakes, err = joinAnew(c.Context(), cfg, token)
+				namesakes, err = joinWithNewIdentity(c.Context(), cfg, token)
 			}
 			if errors.Is(err, identity.ErrTokenRefused) {
 				return fmt.Errorf("%w: run `muster token create` on a member to get a new token", err)
@@ -118,7 +118,7 @@ func warnAboutNamesakes(c *cobra.Command, name string, namesakes []join.Namesake
 }
 
 // joinWithNewIdentity joins a removed node as a new member, because its old key is permanently rejected.
-func joinAnew(ctx context.Context, cfg config.Config, token string) ([]join.Namesake, error) {
+func joinWithNewIdentity(ctx context.Context, cfg config.Config, token string) ([]join.Namesake, error) {
 	unlock, err := lock.Dir(cfg.Dir)
 	if err != nil {
 		return nil, err
@@ -131,7 +131,7 @@ func joinAnew(ctx context.Context, cfg config.Config, token string) ([]join.Name
 }
 
 // refreshAddresses updates an existing member's addresses of the other members from a token.
-func meetAgain(c *cobra.Command, cfg config.Config, token string) error {
+func refreshAddresses(c *cobra.Command, cfg config.Config, token string) error {
 	unlock, err := lock.Dir(cfg.Dir)
 	if err != nil {
 		return fmt.Errorf("%s is already a member of a cluster, and its member addresses can be updated only while its daemon is stopped: %w", cfg.Dir, err)

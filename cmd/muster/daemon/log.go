@@ -22,7 +22,7 @@ func openLog(file, level string) (log *slog.Logger, end func(), err error) {
 	if err := out.reopen(); err != nil {
 		return nil, nil, fmt.Errorf("failed to open the log file: %w", err)
 	}
-	log = slog.New(slog.NewTextHandler(&impatient{out: out}, &slog.HandlerOptions{Level: l}))
+	log = slog.New(slog.NewTextHandler(&droppingWriter{out: out}, &slog.HandlerOptions{Level: l}))
 	hangups, over := make(chan os.Signal, 1), make(chan struct{})
 	signal.Notify(hangups, syscall.SIGHUP)
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // otherwise the daemon dies when the reader of its standard error exits
@@ -44,17 +44,17 @@ func openLog(file, level string) (log *slog.Logger, end func(), err error) {
 }
 
 // logWriteTimeout is how long the daemon waits for a log line to be written.
-const logPatience = time.Second
+const logWriteTimeout = time.Second
 
 // droppingWriter drops log lines while a write is blocked, for example by a full pipe or a hung disk, so that the
 // daemon keeps running. The slog handler serializes calls to Write.
-type impatient struct {
+type droppingWriter struct {
 	out     io.Writer
 	writing chan error // receives the result of a write that timed out; nil if the last write completed in time
 	dropped int
 }
 
-func (w *impatient) Write(line []byte) (int, error) {
+func (w *droppingWriter) Write(line []byte) (int, error) {
 	if w.writing != nil && len(w.writing) == 0 {
 		w.dropped++
 		return 0, os.ErrDeadlineExceeded
@@ -73,7 +73,7 @@ func (w *impatient) Write(line []byte) (int, error) {
 	select {
 	case err := <-done:
 		return len(line), err
-	case <-time.After(logPatience):
+	case <-time.After(logWriteTimeout):
 		w.writing = done
 		return 0, os.ErrDeadlineExceeded
 	}

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// As logrotate does it: the file is moved away, then the daemon gets SIGHUP.
-func TestAHangupOpensTheLogAnew(t *testing.T) {
+// Like logrotate, the test renames the file and then sends SIGHUP.
+func TestSIGHUPReopensLogFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "muster.log")
 	log, closeLog, err := openLog(file, "info")
 	if err != nil {
@@ -48,14 +48,14 @@ func TestAHangupOpensTheLogAnew(t *testing.T) {
 	}
 }
 
-func TestALogThatNobodyReadsHoldsNobodyUp(t *testing.T) {
+func TestBlockedLogOutputDoesNotBlockDaemon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		from, to := io.Pipe()
-		log, began := slog.New(slog.NewTextHandler(&impatient{out: to}, nil)), time.Now()
+		log, began := slog.New(slog.NewTextHandler(&droppingWriter{out: to}, nil)), time.Now()
 		for range 100 {
 			log.Info("unread")
 		}
-		if took := time.Since(began); took != logPatience {
+		if took := time.Since(began); took != logWriteTimeout {
 			t.Errorf("a hundred lines took %v", took)
 		}
 		var read bytes.Buffer

@@ -12,12 +12,12 @@ import (
 )
 
 // isInteractive reports whether standard input and standard error are terminals, so that the user can be prompted.
-func someoneIsThere() bool {
+func isInteractive() bool {
 	return term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stderr.Fd()))
 }
 
 // prompt prints a question and reads a line.
-func typed(question string) (string, error) {
+func prompt(question string) (string, error) {
 	fmt.Fprint(os.Stderr, question)
 	line, err := bufio.NewReader(os.Stdin).ReadString('\n')
 	if errors.Is(err, io.EOF) {
@@ -27,7 +27,7 @@ func typed(question string) (string, error) {
 }
 
 // promptSecret prints a question and reads a line without echoing it.
-func typedSecret(question string) (string, error) {
+func promptSecret(question string) (string, error) {
 	fmt.Fprint(os.Stderr, question)
 	line, err := term.ReadPassword(int(os.Stdin.Fd()))
 	fmt.Fprintln(os.Stderr)

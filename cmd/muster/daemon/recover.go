@@ -39,7 +39,7 @@ elect one together with this node. If the machines of most voters do not respond
 running behind a network partition. Check them, and then confirm that they are gone, at the prompt
 or with --gone.`,
 		RunE: func(c *cobra.Command, _ []string) error {
-			cfg, unlock, err := stopped(c)
+			cfg, unlock, err := lockStoppedNode(c)
 			if err != nil {
 				return err
 			}
@@ -62,7 +62,7 @@ or with --gone.`,
 			if confirm == "" {
 				return showKept(c, kept, others, verdict)
 			}
-			if err := sayGone(c, kept.Cluster, verdict, gone); err != nil {
+			if err := confirmGone(c, kept.Cluster, verdict, gone); err != nil {
 				return err
 			}
 			epoch, err := recovery.Recover(cfg, kept)
@@ -81,16 +81,16 @@ or with --gone.`,
 
 // confirmGone returns verdict, unless it only says that unresponsive voters may still be alive. In that case it
 // requires the operator to confirm that they are gone, with --gone or at a prompt.
-func sayGone(c *cobra.Command, cluster string, verdict error, gone bool) error {
+func confirmGone(c *cobra.Command, cluster string, verdict error, gone bool) error {
 	switch {
 	case !errors.Is(verdict, recovery.ErrUnsure):
 		return verdict
 	case gone:
 		return nil
-	case !someoneIsThere():
+	case !isInteractive():
 		return fmt.Errorf("%w. If you have checked that they are permanently gone, run: muster recover%s --confirm %s --gone", verdict, settings.SameNode(c), cluster)
 	}
-	answer, err := typed(fmt.Sprintf("%v.\nIf you have checked that they are permanently gone, type gone: ", verdict))
+	answer, err := prompt(fmt.Sprintf("%v.\nIf you have checked that they are permanently gone, type gone: ", verdict))
 	if err == nil && answer != "gone" {
 		err = errors.New("aborted: nothing was changed")
 	}
@@ -98,7 +98,7 @@ func sayGone(c *cobra.Command, cluster string, verdict error, gone bool) error {
 }
 
 // lockStoppedNode reads the settings and locks the node directory. It fails if the daemon is running.
-func stopped(c *cobra.Command) (config.Config, func(), error) {
+func lockStoppedNode(c *cobra.Command) (config.Config, func(), error) {
 	cfg, err := settings.Read(c)
 	if err != nil {
 		return cfg, nil, err

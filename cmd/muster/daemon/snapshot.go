@@ -59,7 +59,7 @@ func snapshotSaveCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := spareKey(c, args[0]); err != nil {
+		if err := checkNotKeyFile(c, args[0]); err != nil {
 			return err
 		}
 		var saved struct{ Registry []byte }
@@ -116,7 +116,7 @@ func givenKey(c *cobra.Command) (snapshot.Key, bool, error) {
 }
 
 // checkNotKeyFile prevents a snapshot from overwriting its own key file.
-func spareKey(c *cobra.Command, file string) error {
+func checkNotKeyFile(c *cobra.Command, file string) error {
 	text, err := ask.FlagOrEnv(c, "key", keyVariable, "")
 	key, noFile := os.Stat(text)
 	to, isNew := os.Stat(file)
@@ -129,14 +129,14 @@ func spareKey(c *cobra.Command, file string) error {
 // sealingKey returns the key to encrypt a snapshot with, and false if it is to be saved unencrypted.
 func sealingKey(c *cobra.Command) (snapshot.Key, bool, error) {
 	key, given, err := givenKey(c)
-	if given || err != nil || !someoneIsThere() {
+	if given || err != nil || !isInteractive() {
 		return key, given, err
 	}
-	text, err := typedSecret("Encryption passphrase (if empty, anyone who reads the file can join and lead the cluster): ")
+	text, err := promptSecret("Encryption passphrase (if empty, anyone who reads the file can join and lead the cluster): ")
 	if err != nil || text == "" {
 		return key, false, err
 	}
-	again, err := typedSecret("Repeat the passphrase: ")
+	again, err := promptSecret("Repeat the passphrase: ")
 	if err == nil && again != text {
 		err = errors.New("the passphrases do not match: nothing was saved")
 	}
@@ -157,8 +157,8 @@ func openSnapshot(c *cobra.Command, file string) (*registry.State, error) {
 	if err != nil {
 		return nil, err
 	}
-	if sealed, passphrase := snapshot.Sealed(raw); sealed && passphrase && !given && someoneIsThere() {
-		text, err := typedSecret("Passphrase for " + file + ": ")
+	if sealed, passphrase := snapshot.Sealed(raw); sealed && passphrase && !given && isInteractive() {
+		text, err := promptSecret("Passphrase for " + file + ": ")
 		if err == nil {
 			key, err = snapshot.Passphrase(text)
 		}
@@ -195,7 +195,7 @@ On an existing member, this rolls the cluster back to the snapshot. Like "muster
 a new epoch. All changes made after the snapshot are lost, but members that were removed since then
 stay removed.`,
 		RunE: func(c *cobra.Command, args []string) error {
-			cfg, unlock, err := stopped(c)
+			cfg, unlock, err := lockStoppedNode(c)
 			if err != nil {
 				return err
 			}

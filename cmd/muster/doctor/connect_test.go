@@ -20,7 +20,7 @@ func TestMissingCredentialsAreAWarningAndWrongOnesAFault(t *testing.T) {
 		t.Setenv("MUSTER_PRINCIPAL", principal)
 		c := Command()
 		c.SetContext(t.Context())
-		found := askDaemon(c, config.Config{API: server.Listener.Addr().String()}, 0)
+		found := queryDaemon(c, config.Config{API: server.Listener.Addr().String()}, 0)
 		if len(found) != 1 || found[0].Verdict != want || !strings.Contains(found[0].Do, "MUSTER_SECRET") {
 			t.Errorf("principal %q: got %+v, want %s", principal, found, want)
 		}

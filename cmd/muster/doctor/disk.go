@@ -41,7 +41,7 @@ func tryDisk(dir string) error {
 	}
 	go func() { ended <- child.Wait() }()
 	select {
-	case <-time.After(daemonAnswers):
+	case <-time.After(daemonTimeout):
 		return errHangs
 	case <-ended:
 	}
@@ -70,7 +70,7 @@ func judgeDisk(cfg config.Config, err error) finding {
 	f := finding{Check: "disk", Verdict: trouble, What: fmt.Sprintf("the disk of %s cannot be written to: %v", cfg.Dir, err)}
 	f.Do = "check `dmesg` for disk errors; repair or remount the disk, then restart the daemon. Until then, this node's tasks are replaced on other nodes"
 	if err.Error() == unix.ENOSPC.Error() {
-		f.What, f.Do = fmt.Sprintf("the disk of %s is full", cfg.Dir), roomWanted
+		f.What, f.Do = fmt.Sprintf("the disk of %s is full", cfg.Dir), diskFullAdvice
 	}
 	return f
 }

@@ -45,7 +45,7 @@ The exit code is 1 if a check fails, and 0 if there are only warnings.`,
 			if err != nil {
 				return err
 			}
-			ctx, cancel := context.WithTimeout(c.Context(), doctorPatience)
+			ctx, cancel := context.WithTimeout(c.Context(), doctorTimeout)
 			defer cancel()
 			c.SetContext(ctx)
 			found := examine(c, cfg)
@@ -55,7 +55,7 @@ The exit code is 1 if a check fails, and 0 if there are only warnings.`,
 					troubles++
 				}
 			}
-			if err := output.Show(c, found, func(out *output.Printer) { tellFindings(out, found) }); err != nil {
+			if err := output.Show(c, found, func(out *output.Printer) { printFindings(out, found) }); err != nil {
 				return err
 			}
 			switch troubles {
@@ -80,7 +80,7 @@ The exit code is 1 if a check fails, and 0 if there are only warnings.`,
 func examine(c *cobra.Command, cfg config.Config) []finding {
 	disk := tryDisk(cfg.Dir)
 	if errors.Is(disk, errHangs) { // any check that reads the directory would hang too
-		return append([]finding{judgeDisk(cfg, disk)}, askDaemon(c, cfg, 0)...)
+		return append([]finding{judgeDisk(cfg, disk)}, queryDaemon(c, cfg, 0)...)
 	}
 	if !c.Flags().Changed("dir") {
 		cfg.Dir = dirOf(c, cfg)
@@ -105,7 +105,7 @@ func dirOf(c *cobra.Command, cfg config.Config) string {
 	nodes, err := connect(c, cfg)
 	var told struct{ Flags map[string]string }
 	if err == nil {
-		ctx, cancel := context.WithTimeout(c.Context(), daemonAnswers)
+		ctx, cancel := context.WithTimeout(c.Context(), daemonTimeout)
 		defer cancel()
 		err = nodes.GetJSON(ctx, "/flags", &told)
 	}
@@ -124,7 +124,7 @@ func examineContainers(ctx context.Context, cfg config.Config) finding {
 	return f
 }
 
-func tellFindings(out *output.Printer, found []finding) {
+func printFindings(out *output.Printer, found []finding) {
 	var rows [][]string
 	for _, f := range found {
 		rows = append(rows, []string{f.Check, string(f.Verdict), f.What})
@@ -138,8 +138,8 @@ func tellFindings(out *output.Printer, found []finding) {
 // A healthy daemon responds within daemonTimeout. All checks together, including those that query other nodes, may take
 // up to doctorTimeout.
 const (
-	daemonAnswers  = 5 * time.Second
-	doctorPatience = 30 * time.Second
+	daemonTimeout = 5 * time.Second
+	doctorTimeout = 30 * time.Second
 )
 
 // examineDaemon checks that the daemon is running, and then queries it.
@@ -152,11 +152,11 @@ func examineDaemon(c *cobra.Command, cfg config.Config) []finding {
 	case !errors.As(err, &busy):
 		return []finding{{Check: "daemon", Verdict: trouble, What: err.Error()}}
 	}
-	return askDaemon(c, cfg, busy.PID)
+	return queryDaemon(c, cfg, busy.PID)
 }
 
 // queryDaemon runs the checks that need the daemon's API. pid is the daemon's process ID, or 0 if it is unknown.
-func askDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
+func queryDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 	var found []finding
 	if pid != 0 {
 		found = append(found, finding{Check: "daemon", Verdict: fine, What: fmt.Sprintf("running as process %d", pid)})
@@ -166,15 +166,15 @@ func askDaemon(c *cobra.Command, cfg config.Config, pid int) []finding {
 		return append(found, finding{Check: "api", Verdict: trouble, What: err.Error()})
 	}
 	var view peers.NodesView
-	atOnce, cancel := context.WithTimeout(c.Context(), daemonAnswers)
+	atOnce, cancel := context.WithTimeout(c.Context(), daemonTimeout)
 	err = nodes.GetJSON(atOnce, "/muster/v1/nodes", &view)
 	cancel()
 	if errors.Is(err, context.DeadlineExceeded) && pid == 0 {
-		return []finding{{Check: "daemon", Verdict: trouble, What: fmt.Sprintf("no response within %v", daemonAnswers), Do: "restart the daemon once the disk responds; tasks keep running"}}
+		return []finding{{Check: "daemon", Verdict: trouble, What: fmt.Sprintf("no response within %v", daemonTimeout), Do: "restart the daemon once the disk responds; tasks keep running"}}
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		return []finding{{
-			Check: "daemon", Verdict: trouble, What: fmt.Sprintf("running as process %d, but no response within %v", pid, daemonAnswers),
+			Check: "daemon", Verdict: trouble, What: fmt.Sprintf("running as process %d, but no response within %v", pid, daemonTimeout),
 			Do: fmt.Sprintf("check `ps -o stat,wchan,cmd %[1]d` (state T means stopped: kill -CONT %[1]d), the machine's load and its disk; otherwise restart the daemon, and tasks keep running", pid),
 		}}
 	}
@@ -226,7 +226,7 @@ func examineClocks(c *cobra.Command, nodes *client.Client, view peers.NodesView)
 }
 
 // maxClockSkew is how far a clock may differ from the median. It allows for the responses arriving at different times.
-const clocksApart = 10 * time.Second
+const maxClockSkew = 10 * time.Second
 
 // judgeClocks reports the clocks that differ from the median by more than maxClockSkew.
 func judgeClocks(self identity.PeerID, clocks []node.ClockView) finding {
@@ -250,7 +250,7 @@ func judgeClocks(self identity.PeerID, clocks []node.ClockView) finding {
 		if ahead < 0 {
 			ahead, where = -ahead, "behind"
 		}
-		if ahead <= clocksApart {
+		if ahead <= maxClockSkew {
 			continue
 		}
 		name := c.Node

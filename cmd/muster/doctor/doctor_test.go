@@ -10,13 +10,13 @@ import (
 	"muster/p2p/identity"
 )
 
-func TestAClockThatDiffersIsNamed(t *testing.T) {
+func TestDoctorReportsClockSkew(t *testing.T) {
 	at := func(peer string, ahead time.Duration) node.ClockView {
 		return node.ClockView{Peer: identity.PeerID(peer), Node: peer, Time: time.Unix(1e9, 0).Add(ahead)}
 	}
 	for name, c := range map[string]struct {
 		clocks []node.ClockView
-		want   string // "": all is well
+		want   string // empty if no warning is expected
 	}{
 		"alone":                     {[]node.ClockView{at("me", 0)}, ""},
 		"all agree":                 {[]node.ClockView{at("me", 0), at("b", time.Second), at("c", 4*time.Second)}, ""},
@@ -31,7 +31,7 @@ func TestAClockThatDiffersIsNamed(t *testing.T) {
 	}
 }
 
-func TestWhoMeetsNobodyIsToldOfBootstrap(t *testing.T) {
+func TestDoctorSuggestsBootstrapWhenNoMemberResponds(t *testing.T) {
 	self := peers.NodeView{Name: "me", Alive: true, Self: true}
 	if f := examineMembers(peers.NodesView{Leader: "me", Nodes: []peers.NodeView{self}}); f.Verdict != fine {
 		t.Errorf("a lone member: %+v", f)
@@ -47,8 +47,8 @@ func TestWhoMeetsNobodyIsToldOfBootstrap(t *testing.T) {
 	}
 }
 
-// TestWhoIsCutOffIsNotToldToRecover: it would undo what the others decide.
-func TestWhoIsCutOffIsNotToldToRecover(t *testing.T) {
+// Recovering a partitioned node would undo the changes that the other nodes have made.
+func TestDoctorDoesNotSuggestRecoveryWhenPartitioned(t *testing.T) {
 	nodes := func(alive ...bool) (v peers.NodesView) {
 		for i, a := range alive {
 			v.Nodes = append(v.Nodes, peers.NodeView{Alive: a, Self: i == 0})
@@ -70,7 +70,7 @@ func TestWhoIsCutOffIsNotToldToRecover(t *testing.T) {
 	}
 }
 
-func TestALeaderThatZooKeeperDoesNotHaveIsAWarning(t *testing.T) {
+func TestDoctorWarnsAboutUnannouncedLeader(t *testing.T) {
 	a := node.AnnouncedView{Node: "n1", Place: "zk://a:2181/mesos", Error: "no server answers"}
 	if f := judgeAnnounced(a); f.Verdict != warning || f.What != "n1 is the leader but is not announced at zk://a:2181/mesos: no server answers" || f.Do == "" {
 		t.Errorf("%+v", f)
@@ -81,7 +81,7 @@ func TestALeaderThatZooKeeperDoesNotHaveIsAWarning(t *testing.T) {
 	}
 }
 
-func TestOverdueSnapshotsAreTrouble(t *testing.T) {
+func TestDoctorReportsOverdueSnapshots(t *testing.T) {
 	for _, c := range []struct {
 		overdue time.Duration
 		oneDisk bool
@@ -93,7 +93,7 @@ func TestOverdueSnapshotsAreTrouble(t *testing.T) {
 	}
 }
 
-func TestWhoIsAVersionBehindIsNamed(t *testing.T) {
+func TestDoctorReportsMixedVersions(t *testing.T) {
 	nodes := []peers.NodeView{{Name: "a", Alive: true, Version: "2"}, {Name: "b", Alive: true, Version: "1"}, {Name: "c", Alive: true, Version: "2"}, {Name: "d", Version: "0"}}
 	if f := judgeVersions(nodes); len(f) != 1 || f[0].What != "b runs 1; most run 2" {
 		t.Errorf("%+v", f)

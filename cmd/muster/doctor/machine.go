@@ -36,12 +36,12 @@ type finding struct {
 }
 
 const (
-	scarceDisk = .05                 // free fraction of the disk below which doctor warns
-	fullDisk   = 8 << 20             // bytes; enough for the checkpoint's reserve and a task's own files
-	scarceTime = 60 * 24 * time.Hour // remaining certificate lifetime below which doctor warns
+	lowDiskFraction   = .05                 // free fraction of the disk below which doctor warns
+	fullDisk          = 8 << 20             // bytes; enough for the checkpoint's reserve and a task's own files
+	certExpiryWarning = 60 * 24 * time.Hour // remaining certificate lifetime below which doctor warns
 )
 
-const roomWanted = "free up disk space: until then, tasks cannot start, task exits are reported late, and a leader that cannot write steps down"
+const diskFullAdvice = "free up disk space: until then, tasks cannot start, task exits are reported late, and a leader that cannot write steps down"
 
 // examineMachine runs the checks that do not need the daemon.
 func examineMachine(cfg config.Config) []finding {
@@ -82,7 +82,7 @@ func examineIdentity(cfg config.Config) finding {
 		f.Do = "run an NTP client"
 	case time.Now().After(c.NotAfter):
 		f.Verdict, f.What, f.Do = trouble, "the certificate of "+c.Name+" expired "+c.NotAfter.Format(time.DateOnly), "check this machine's clock; if it is correct, join again with a new token"
-	case time.Until(c.NotAfter) < scarceTime:
+	case time.Until(c.NotAfter) < certExpiryWarning:
 		f.Verdict, f.What = warning, "the certificate of "+c.Name+" expires "+c.NotAfter.Format(time.DateOnly)
 		f.Do = "the daemon renews it through the leader: check that the daemon is running and has a leader"
 	default:
@@ -114,8 +114,8 @@ func examineDisk(cfg config.Config) finding {
 	switch {
 	case free < fullDisk:
 		f.Verdict, f.What = trouble, fmt.Sprintf("the disk of %s is full: %.1f MB are free", cfg.Dir, free/1e6)
-		f.Do = roomWanted
-	case free < scarceDisk*size:
+		f.Do = diskFullAdvice
+	case free < lowDiskFraction*size:
 		f.Verdict, f.Do = warning, "free up disk space: on a full disk, tasks cannot start and a leader that cannot write steps down"
 	}
 	return f

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestShimIsAProgramOrThisOneOrAClearError(t *testing.T) {
+func TestShimReturnsBinaryFallbackOrError(t *testing.T) {
 	program, err := Shim()
 	var begin [4]byte
 	if program != nil {

@@ -32,7 +32,7 @@ func Dir(dir string) (unlock func(), err error) {
 	if err != nil {
 		return nil, fmt.Errorf("failed to open the lock file: %w", err)
 	}
-	err = take(f)
+	err = acquire(f)
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		defer f.Close()
 		return nil, BusyError{dir, holder(f)}
@@ -51,11 +51,11 @@ func Dir(dir string) (unlock func(), err error) {
 
 // orphanedLockTimeout is how long the lock of a killed daemon may outlive it. A child that was being forked holds the
 // lock until it calls exec.
-const orphaned = 2 * time.Second
+const orphanedLockTimeout = 2 * time.Second
 
 // acquire locks f. It retries only if the process that took the lock no longer exists.
-func take(f *os.File) error {
-	for end := time.Now().Add(orphaned); ; time.Sleep(10 * time.Millisecond) {
+func acquire(f *os.File) error {
+	for end := time.Now().Add(orphanedLockTimeout); ; time.Sleep(10 * time.Millisecond) {
 		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 		if pid := holder(f); !errors.Is(err, unix.EWOULDBLOCK) || time.Now().After(end) || pid == 0 || unix.Kill(pid, 0) != unix.ESRCH {
 			return err

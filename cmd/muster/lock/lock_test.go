@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestTheLockOfADeadDaemonIsWaitedFor(t *testing.T) {
+func TestDirWaitsForLockOfDeadDaemon(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		childRuns, err := Dir(dir)
@@ -20,7 +20,7 @@ func TestTheLockOfADeadDaemonIsWaitedFor(t *testing.T) {
 		if _, err := Dir(dir); !errors.Is(err, BusyError{dir, os.Getpid()}) || time.Since(began) > 0 {
 			t.Errorf("beside a daemon that lives, after %v: %v", time.Since(began), err)
 		}
-		const nobody = "2147483647" // beyond the kernel's IDs
+		const nobody = "2147483647" // above the kernel's maximum process ID
 		if err := os.WriteFile(filepath.Join(dir, "lock"), []byte(nobody), 0o600); err != nil {
 			t.Fatal(err)
 		}

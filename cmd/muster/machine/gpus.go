@@ -40,12 +40,12 @@ func findGPUs(cfg config.Config, log *slog.Logger) (*gpu.Driver, error) {
 	for _, err := range d.Skipped {
 		log.Warn("skipped a CDI specification or device", "err", err)
 	}
-	return d, choose(d, cfg.GPUs, offered)
+	return d, selectGPUs(d, cfg.GPUs, offered)
 }
 
 // selectGPUs restricts d to the GPUs listed in numbers. It rejects offering more GPUs than exist, because tasks that
 // got a missing GPU would fail and be retried on this node.
-func choose(d *gpu.Driver, numbers string, offered int64) error {
+func selectGPUs(d *gpu.Driver, numbers string, offered int64) error {
 	if numbers != "" {
 		chosen, err := config.Isolation{}.Members("nvidia_gpu_devices", numbers)
 		if err != nil {

@@ -15,7 +15,7 @@ import (
 )
 
 // parseOnlineSet parses a list of CPUs or NUMA nodes, and checks that all of them are listed in the sysfs file.
-func present(name, list, file string) ([]int, error) {
+func parseOnlineSet(name, list, file string) ([]int, error) {
 	want, err := config.Isolation{}.Members(name, list)
 	if err != nil || len(want) == 0 {
 		return nil, err
@@ -52,19 +52,19 @@ func isolation(s config.Isolation) (runc.Config, error) {
 		return c, fmt.Errorf("cgroups_root: %q is not a valid cgroup path", s.CgroupRoot)
 	}
 	var err error
-	if c.CPUs, err = present("cpuset_cpus", s.CPUs, "/sys/devices/system/cpu/online"); err != nil {
+	if c.CPUs, err = parseOnlineSet("cpuset_cpus", s.CPUs, "/sys/devices/system/cpu/online"); err != nil {
 		return c, err
 	}
-	if c.Mems, err = present("cpuset_mems", s.Mems, "/sys/devices/system/node/online"); err != nil {
+	if c.Mems, err = parseOnlineSet("cpuset_mems", s.Mems, "/sys/devices/system/node/online"); err != nil {
 		return c, err
 	}
-	if c.Rights.Effective, err = capabilities("effective_capabilities", s.EffectiveCapabilities); err != nil {
+	if c.Rights.Effective, err = parseCapabilities("effective_capabilities", s.EffectiveCapabilities); err != nil {
 		return c, err
 	}
-	if c.Rights.Bounding, err = capabilities("bounding_capabilities", s.BoundingCapabilities); err != nil {
+	if c.Rights.Bounding, err = parseCapabilities("bounding_capabilities", s.BoundingCapabilities); err != nil {
 		return c, err
 	}
-	if c.Rights.Shm, err = bytesOf("default_container_shm_size", s.ShmSize); err != nil {
+	if c.Rights.Shm, err = parseSize("default_container_shm_size", s.ShmSize); err != nil {
 		return c, err
 	}
 	if s.AllowedDevices != "" {
@@ -98,7 +98,7 @@ func isolation(s config.Isolation) (runc.Config, error) {
 
 // parseCapabilities parses a list such as "CHOWN,KILL" (the CAP_ prefix is optional), "all", "none", or Mesos's JSON.
 // It returns nil for an empty string.
-func capabilities(setting, text string) (*mesos.CapabilityInfo, error) {
+func parseCapabilities(setting, text string) (*mesos.CapabilityInfo, error) {
 	info := new(mesos.CapabilityInfo)
 	var names []string
 	switch text = strings.TrimSpace(text); {
@@ -137,7 +137,7 @@ func capabilities(setting, text string) (*mesos.CapabilityInfo, error) {
 }
 
 // parseSize parses a size in Mesos's format, such as 64MB, and returns it in bytes.
-func bytesOf(key, text string) (int64, error) {
+func parseSize(key, text string) (int64, error) {
 	if text == "" {
 		return 0, nil
 	}

@@ -10,7 +10,7 @@ import (
 	"muster/offers/mesos"
 )
 
-func TestIsolationIsRead(t *testing.T) {
+func TestIsolationParsesSettings(t *testing.T) {
 	c, err := isolation(config.Isolation{
 		EffectiveCapabilities: "chown, CAP_KILL", BoundingCapabilities: `{"capabilities":["CHOWN","KILL","NET_ADMIN"]}`,
 		ShmSize: "1GB", NoSharedPIDs: "false", NoSharedIPC: "on", CgroupRoot: "/a.slice/muster", LimitSwap: "off", PidsLimit: 7, CPUs: "0,0-0", Mems: "0",
@@ -32,7 +32,7 @@ func TestIsolationIsRead(t *testing.T) {
 	}
 }
 
-func TestBadIsolationIsRefusedBySetting(t *testing.T) {
+func TestIsolationErrorsNameTheSetting(t *testing.T) {
 	for setting, s := range map[string]config.Isolation{
 		"effective_capabilities":                  {EffectiveCapabilities: "CHOWN,FLY"},
 		"bounding_capabilities":                   {BoundingCapabilities: `{"caps":[]}`},
@@ -54,7 +54,7 @@ func TestBadIsolationIsRefusedBySetting(t *testing.T) {
 	}
 }
 
-func TestGPUsAreThoseThatAreNamed(t *testing.T) {
+func TestSelectGPUsHonorsSetting(t *testing.T) {
 	for _, c := range []struct {
 		numbers string
 		offered int64
@@ -64,7 +64,7 @@ func TestGPUsAreThoseThatAreNamed(t *testing.T) {
 		{"", 3, "resources: gpus:3"}, {"0", 2, "resources: gpus:2"}, {"2", 0, "configuration: nvidia_gpu_devices: there is no GPU 2"}, {"first", 0, "nvidia_gpu_devices"},
 	} {
 		d := &gpu.Driver{GPUs: []gpu.GPU{{File: "/dev/nvidia1"}, {File: "/dev/nvidia0"}}}
-		err := choose(d, c.numbers, c.offered)
+		err := selectGPUs(d, c.numbers, c.offered)
 		var files []string
 		for _, g := range d.GPUs {
 			files = append(files, g.File)

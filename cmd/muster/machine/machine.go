@@ -89,7 +89,7 @@ func openNames(cfg config.Config, log *slog.Logger) *dns.Server {
 
 // Open creates the components that run and measure tasks on this machine, and a function that closes them.
 func Open(cfg config.Config, log *slog.Logger) (node.Machine, func(), error) {
-	if what, do := unfit(cfg.Dir); what != "" {
+	if what, do := checkFilesystem(cfg.Dir); what != "" {
 		log.Warn("node directory does not support all tasks", "what", what, "do", do)
 	}
 	gpus, err := findGPUs(cfg, log)

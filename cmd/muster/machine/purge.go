@@ -46,7 +46,7 @@ func EndTasks(ctx context.Context, cfg config.Config, grace time.Duration) (int,
 	var errs []error
 	for _, level := range byDepth(ids) {
 		if grace > 0 {
-			ask(gently, driver, level)
+			terminate(gently, driver, level)
 		}
 		errs = append(errs, destroyAll(ctx, driver, level))
 	}
@@ -54,7 +54,7 @@ func EndTasks(ctx context.Context, cfg config.Config, grace time.Duration) (int,
 }
 
 // terminate sends SIGTERM to containers and waits for them to exit until ctx is done.
-func ask(ctx context.Context, driver isolate.Driver, ids []isolate.ID) {
+func terminate(ctx context.Context, driver isolate.Driver, ids []isolate.ID) {
 	var asked []isolate.ID
 	for _, id := range ids {
 		if driver.Signal(id, int(unix.SIGTERM), false) == nil { // a container that cannot be signalled is just destroyed

@@ -24,7 +24,7 @@ import (
 
 // checkFilesystem returns a problem and a suggested fix if the file system of dir cannot hold working sandboxes and
 // images.
-func unfit(dir string) (what, do string) {
+func checkFilesystem(dir string) (what, do string) {
 	var s unix.Statfs_t
 	switch err := unix.Statfs(dir, &s); {
 	case err != nil:
@@ -54,7 +54,7 @@ func Try(ctx context.Context, cfg config.Config) (what, do string, err error) {
 		home = filepath.Dir(home) // the directory is created on demand, so use its parent
 	}
 	if err := tryIn(ctx, cfg, home, program); err != nil {
-		if what, do := unfit(home); what != "" {
+		if what, do := checkFilesystem(home); what != "" {
 			return what, do, err
 		}
 		return "tasks will fail: " + err.Error(), "", err
@@ -94,11 +94,11 @@ func tryIn(ctx context.Context, cfg config.Config, home string, program io.Reade
 	if err != nil {
 		return err
 	}
-	spec := isolate.Spec{ID: "image", Sandbox: sandbox, Resources: resources, Command: nothing("/" + state.Name), Root: &isolate.Root{Layers: []string{layer}, Scratch: scratch}}
+	spec := isolate.Spec{ID: "image", Sandbox: sandbox, Resources: resources, Command: noopCommand("/" + state.Name), Root: &isolate.Root{Layers: []string{layer}, Scratch: scratch}}
 	if err := try(ctx, driver, spec); err != nil {
 		return fmt.Errorf("failed to run a container from an image: %w", err)
 	}
-	spec.ID, spec.Command, spec.Root = "sandbox", nothing(isolate.SandboxPath+"/"+state.Name), nil
+	spec.ID, spec.Command, spec.Root = "sandbox", noopCommand(isolate.SandboxPath+"/"+state.Name), nil
 	if err := try(ctx, driver, spec); err != nil {
 		return fmt.Errorf("failed to run a binary from a sandbox: %w", err)
 	}
@@ -115,7 +115,7 @@ func install(path string, program io.ReaderAt) error {
 	return errors.Join(err, f.Close())
 }
 
-func nothing(program string) *mesos.CommandInfo {
+func noopCommand(program string) *mesos.CommandInfo {
 	return &mesos.CommandInfo{Shell: proto.Bool(false), Value: &program, Arguments: []string{state.Name, "nothing"}}
 }
 

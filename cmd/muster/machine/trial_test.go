@@ -14,12 +14,12 @@ import (
 	"muster/node/config"
 )
 
-// inMounts runs do where mounts are its own.
+// inMounts runs do in a private mount namespace.
 func inMounts(t *testing.T, do func()) {
 	t.Helper()
 	done := make(chan error)
 	go func() {
-		runtime.LockOSThread() // for good: the thread ends with its mounts
+		runtime.LockOSThread() // never unlocked, so the thread and its mounts go away afterwards
 		err := unix.Unshare(unix.CLONE_FS | unix.CLONE_NEWNS)
 		if err == nil {
 			err = unix.Mount("", "/", "", unix.MS_PRIVATE|unix.MS_REC, "")
@@ -34,7 +34,7 @@ func inMounts(t *testing.T, do func()) {
 	}
 }
 
-func TestWhereTasksMissSomethingIsNamed(t *testing.T) {
+func TestCheckFilesystemReportsUnsuitableMounts(t *testing.T) {
 	isolatetest.Need(t, unix.CAP_SYS_ADMIN)
 	dir := t.TempDir()
 	at := func(name string) string {
@@ -54,14 +54,14 @@ func TestWhereTasksMissSomethingIsNamed(t *testing.T) {
 			t.Errorf("tmpfs: %v", err)
 		}
 		for dir, want := range map[string]string{overlay: "is on overlayfs", noexec: "noexec", plain: ""} {
-			if what, do := unfit(dir); !strings.Contains(what, want) || (what == "") != (want == "") || (do == "") != (want == "") {
+			if what, do := checkFilesystem(dir); !strings.Contains(what, want) || (what == "") != (want == "") || (do == "") != (want == "") {
 				t.Errorf("%s: %q, %q", dir, what, do)
 			}
 		}
 	})
 }
 
-func TestContainersAreTriedAndLeaveNothing(t *testing.T) {
+func TestTryRunsContainersAndCleansUp(t *testing.T) {
 	isolatetest.NeedRoot(t)
 	dir := t.TempDir()
 	if err := tryIn(t.Context(), config.Config{}, dir, bytes.NewReader(isolatetest.Shim(t))); err != nil {

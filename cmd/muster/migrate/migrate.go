@@ -45,7 +45,7 @@ machine's Mesos configuration.`,
 			}
 			if len(args) == 0 {
 				var err error
-				if all, err = found(os.Environ()); err != nil {
+				if all, err = discoverFlags(os.Environ()); err != nil {
 					return err
 				}
 			}
@@ -63,12 +63,12 @@ type result struct {
 	Notes    []string          `json:"notes"` // flags that were not converted, with the reasons
 }
 
-func (r *result) note(g given, format string, args ...any) {
+func (r *result) note(g mesosFlag, format string, args ...any) {
 	r.Notes = append(r.Notes, fmt.Sprintf("%s=%s (%s): ", g.name, strings.Join(strings.Fields(g.value), " "), g.from)+fmt.Sprintf(format, args...))
 }
 
 // convert converts master and agent flags to one set of settings, because a muster node has both roles.
-func convert(all []given) *result {
+func convert(all []mesosFlag) *result {
 	r := &result{Settings: map[string]string{}, Notes: []string{}}
 	known := settings()
 	at := map[string]string{} // IP and port flags, which are combined into address settings below
@@ -123,7 +123,7 @@ func convert(all []given) *result {
 }
 
 // set stores a setting if the daemon would accept its value, and otherwise sets *err.
-func (r *result) set(g given, name, value string, err *error) {
+func (r *result) set(g mesosFlag, name, value string, err *error) {
 	if value == "" || *err != nil {
 		return
 	}

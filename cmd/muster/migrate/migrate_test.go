@@ -15,7 +15,7 @@ import (
 
 var update = flag.Bool("update", false, "write deploy/docs/from-mesos.md")
 
-func printed(t *testing.T, all []given) (settings map[string]string, text string) {
+func printed(t *testing.T, all []mesosFlag) (settings map[string]string, text string) {
 	t.Helper()
 	var b strings.Builder
 	if err := convert(all).write(&b); err != nil {
@@ -43,7 +43,7 @@ func TestFlagsBecomeSettings(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var all []given
+	var all []mesosFlag
 	for _, name := range []string{"mesos", "mesos-master", "mesos-slave", "default/mesos-slave", "unit/mesos-master.service"} {
 		flags, err := read(filepath.Join(dir, name))
 		if err != nil {
@@ -66,14 +66,14 @@ func TestFlagsBecomeSettings(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeTakenOverIsSaid(t *testing.T) {
+func TestUnconvertibleFlagsAreReported(t *testing.T) {
 	got, text := printed(t, commandLine("", []string{"mesos-master", "--offer_timeout=soon", "--domain={\"fault_domain\":{\"region\":{\"name\":\"eu\"},\"zone\":{\"name\":\"a\"}}}", "--quorum=x"}))
 	if !maps.Equal(got, map[string]string{"region": "eu", "zone": "a"}) || strings.Count(text, "NOT CONVERTED") != 2 {
 		t.Errorf("%v:\n%s", got, text)
 	}
 }
 
-// same are the documented flags that a setting of the same name stands for.
+// same lists the documented Mesos flags that have a setting with the same name.
 const same = `acls agent_ping_timeout agent_removal_rate_limit agent_reregister_timeout allocation_interval min_allocatable_resources fair_sharing_excluded_resource_names
 	max_agent_ping_timeouts max_completed_frameworks max_completed_tasks_per_framework max_unreachable_tasks_per_framework offer_timeout offer_constraints_re2_max_mem
 	offer_constraints_re2_max_program_size rate_limits registry_gc_interval registry_max_agent_age registry_max_agent_count roles weights jwt_secret_key authenticate_http_readonly hostname
@@ -93,8 +93,8 @@ func TestFlagsOfTheSameNameAreSettings(t *testing.T) {
 	}
 }
 
-// TestTheHandbookHasAllFlags keeps the page in step with the rules.
-func TestTheHandbookHasAllFlags(t *testing.T) {
+// The manual page is generated from the rules and must be up to date.
+func TestManualListsAllFlags(t *testing.T) {
 	const page = "../../../deploy/docs/from-mesos.md"
 	text, err := os.ReadFile(page)
 	if err != nil {
@@ -108,7 +108,7 @@ func TestTheHandbookHasAllFlags(t *testing.T) {
 	var b strings.Builder
 	b.WriteString(before + mark + "\nIf a flag of mesos-master or mesos-agent is not listed here, muster has a setting with the same name.\n\n| flag | muster |\n|---|---|\n")
 	var answers []string
-	flags := map[string][]string{} // by what becomes of them
+	flags := map[string][]string{} // flag names by their conversion
 	for _, name := range slices.Sorted(maps.Keys(rules)) {
 		says := answer(t, name)
 		if flags[says] == nil {
@@ -124,11 +124,11 @@ func TestTheHandbookHasAllFlags(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if b.String() != string(text) {
-		t.Errorf("%s is not what `muster migrate` does: go test ./cmd/muster/migrate -run Handbook -update", page)
+		t.Errorf("%s is not what `muster migrate` does: go test ./cmd/muster/migrate -run Manual -update", page)
 	}
 }
 
-// answer is what the page says of a flag; a flag that refers to another with "see" gets that one's text.
+// answer returns the manual's text for a flag. A flag whose rule refers to another with "see" gets the other's text.
 func answer(t *testing.T, name string) string {
 	r := rules[name]
 	if other := strings.Trim(strings.TrimPrefix(r.why, "see "), "`"); r.set == "" && rules[other].why != "" {
@@ -146,7 +146,7 @@ func answer(t *testing.T, name string) string {
 func FuzzFiles(f *testing.F) {
 	f.Add("export MESOS_IP='10.0.0.1'\n--quorum=2 --x \"y z\"\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		for _, g := range lines("mesos-slave", text) {
+		for _, g := range parseLines("mesos-slave", text) {
 			if g.name == "" && g.value == "" {
 				t.Errorf("%q has a flag without a name and a value", text)
 			}

@@ -14,22 +14,22 @@ import (
 )
 
 // mesosFlag is a flag read from a Mesos configuration.
-type given struct {
+type mesosFlag struct {
 	name, value string
 	agent       bool   // the flag is for mesos-agent rather than mesos-master
 	from        string // where it was found
 }
 
 // defaultPaths are the flag directories and environment files that Mesos packages use.
-var folders = []string{"/etc/mesos", "/etc/mesos-master", "/etc/mesos-slave", "/etc/mesos-agent", "/etc/default/mesos", "/etc/default/mesos-master", "/etc/default/mesos-slave", "/etc/default/mesos-agent"}
+var defaultPaths = []string{"/etc/mesos", "/etc/mesos-master", "/etc/mesos-slave", "/etc/mesos-agent", "/etc/default/mesos", "/etc/default/mesos-master", "/etc/default/mesos-slave", "/etc/default/mesos-agent"}
 
 // isAgentName reports whether a file or binary name refers to the Mesos agent.
-func ofAgent(name string) bool {
+func isAgentName(name string) bool {
 	return strings.Contains(filepath.Base(name), "slave") || strings.Contains(filepath.Base(name), "agent")
 }
 
 // read reads a directory with one file per flag, or a file of variables or command lines.
-func read(path string) ([]given, error) {
+func read(path string) ([]mesosFlag, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, err
@@ -39,15 +39,15 @@ func read(path string) ([]given, error) {
 		if err != nil {
 			return nil, err
 		}
-		return lines(path, string(mesos.Text(text))), nil
+		return parseLines(path, string(mesos.Text(text))), nil
 	}
 	entries, err := os.ReadDir(path)
 	if err != nil {
 		return nil, err
 	}
-	var out []given
+	var out []mesosFlag
 	for _, e := range entries {
-		g := given{name: e.Name(), agent: ofAgent(path), from: filepath.Join(path, e.Name())}
+		g := mesosFlag{name: e.Name(), agent: isAgentName(path), from: filepath.Join(path, e.Name())}
 		if e.IsDir() { // a file attributes/rack that contains "a" means --attributes=rack:a
 			if g.value, err = parts(g.from); err != nil {
 				return nil, err
@@ -62,7 +62,7 @@ func read(path string) ([]given, error) {
 		if bare, ok := strings.CutPrefix(g.name, "?"); ok { // ?no-switch_user is a flag without a value
 			g.name, g.value = bare, ""
 		}
-		out = append(out, g.plain())
+		out = append(out, g.normalize())
 	}
 	return out, nil
 }
@@ -84,7 +84,7 @@ func parts(dir string) (string, error) {
 }
 
 // normalize converts no-x to x=false and a bare x to x=true, and canonicalizes the name.
-func (g given) plain() given {
+func (g mesosFlag) normalize() mesosFlag {
 	if rest, ok := strings.CutPrefix(g.name, "no-"); ok && g.value == "" {
 		g.name, g.value = rest, "false"
 	} else if g.value == "" {
@@ -95,7 +95,7 @@ func (g given) plain() given {
 }
 
 // parseLines parses variable assignments such as MESOS_QUORUM=2, and command lines such as those in systemd units.
-func lines(from, text string) (out []given) {
+func parseLines(from, text string) (out []mesosFlag) {
 	s := bufio.NewScanner(strings.NewReader(strings.ReplaceAll(text, "\\\n", " ")))
 	s.Buffer(nil, 1<<20)
 	for s.Scan() {
@@ -105,12 +105,12 @@ func lines(from, text string) (out []given) {
 		}
 		name, value, assigned := strings.Cut(line, "=")
 		if rest, ok := strings.CutPrefix(name, "MESOS_"); assigned && ok {
-			out = append(out, given{name: rest, value: unquoted(value), agent: ofAgent(from), from: from}.plain())
+			out = append(out, mesosFlag{name: rest, value: unquoted(value), agent: isAgentName(from), from: from}.normalize())
 			continue
 		}
 		// Mesosphere's init scripts accept a few names without the MESOS_ prefix.
 		if assigned && slices.Contains([]string{"IP", "PORT", "CLUSTER", "ATTRIBUTES", "HOSTNAME"}, name) {
-			out = append(out, given{name: name, value: unquoted(value), agent: ofAgent(from), from: from}.plain())
+			out = append(out, mesosFlag{name: name, value: unquoted(value), agent: isAgentName(from), from: from}.normalize())
 			continue
 		}
 		out = append(out, commandLine(from, fields(line))...)
@@ -119,15 +119,15 @@ func lines(from, text string) (out []given) {
 }
 
 // commandLine returns the flags in a command's arguments.
-func commandLine(from string, words []string) (out []given) {
-	agent := ofAgent(from)
+func commandLine(from string, words []string) (out []mesosFlag) {
+	agent := isAgentName(from)
 	for _, w := range words {
 		if strings.HasPrefix(filepath.Base(w), "mesos-") {
-			agent = ofAgent(w)
+			agent = isAgentName(w)
 		}
 		if flag, ok := strings.CutPrefix(w, "--"); ok && flag != "" {
 			name, value, _ := strings.Cut(flag, "=")
-			out = append(out, given{name: name, value: unquoted(value), agent: agent, from: from}.plain())
+			out = append(out, mesosFlag{name: name, value: unquoted(value), agent: agent, from: from}.normalize())
 		}
 	}
 	return out
@@ -167,8 +167,8 @@ func unquoted(value string) string {
 }
 
 // discoverFlags returns the Mesos flags in this machine's default paths and in the environment.
-func found(environ []string) (out []given, err error) {
-	for _, path := range folders {
+func discoverFlags(environ []string) (out []mesosFlag, err error) {
+	for _, path := range defaultPaths {
 		flags, err := read(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -180,11 +180,11 @@ func found(environ []string) (out []given, err error) {
 	}
 	for _, v := range environ {
 		if name, value, _ := strings.Cut(v, "="); strings.HasPrefix(name, "MESOS_") {
-			out = append(out, given{name: strings.TrimPrefix(name, "MESOS_"), value: value, from: "$" + name}.plain())
+			out = append(out, mesosFlag{name: strings.TrimPrefix(name, "MESOS_"), value: value, from: "$" + name}.normalize())
 		}
 	}
 	if len(out) == 0 {
-		return nil, fmt.Errorf("no Mesos flags found in %s … or in the environment: specify files or directories, or pass the flags after --", folders[0])
+		return nil, fmt.Errorf("no Mesos flags found in %s … or in the environment: specify files or directories, or pass the flags after --", defaultPaths[0])
 	}
 	return out, nil
 }

@@ -7,7 +7,7 @@ import (
 	"muster/offers/resource"
 )
 
-func TestWhatIsLentIsNamedApart(t *testing.T) {
+func TestRevocableResourcesAreListedSeparately(t *testing.T) {
 	set, err := resource.Parse("cpus:0.2;cpus{REV}:1.3;mem:64;ports:[1-2]")
 	if err != nil {
 		t.Fatal(err)
@@ -17,7 +17,7 @@ func TestWhatIsLentIsNamedApart(t *testing.T) {
 	}
 }
 
-func TestNamesOfOthersDoNothingToATerminal(t *testing.T) {
+func TestUntrustedNamesAreEscaped(t *testing.T) {
 	out := &strings.Builder{}
 	p := &Printer{W: out}
 	name := "n\x1b[31mRED\x1b[0m\nfake line\u202e"

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	gap      = 3  // spaces between columns
-	leastRun = 9  // minimum width of a truncated column, enough to show both ends of a word
-	leastEnd = 24 // minimum width of a wrapped last column
+	gap               = 3  // spaces between columns
+	minTruncatedWidth = 9  // minimum width of a truncated column, enough to show both ends of a word
+	minLastWidth      = 24 // minimum width of a wrapped last column
 
 	longestName = 24 // longer words are treated as IDs
 )
@@ -38,14 +38,14 @@ func (p *Printer) Spare(heads ...string) { p.spare = heads }
 // one, which usually gives a reason. It first truncates IDs in the other columns, in the middle because IDs differ at
 // their ends. It then omits the spare columns, and finally truncates the widest columns.
 func fit(rows [][]string, width int, spare []string) (fitting [][]string, leftOut []string) {
-	rows = squared(rows)
+	rows = padRows(rows)
 	if width <= 0 || len(rows) == 0 || len(rows[0]) < 2 {
 		return rows, nil
 	}
 	for {
 		widths := widthsOf(rows)
 		last := len(widths) - 1
-		shrink(widths, width, idsOf(rows))
+		shrink(widths, width, idColumns(rows))
 		if last > 1 && excess(widths, width) > 0 && len(spare) > 0 {
 			if i := slices.Index(rows[0], spare[0]); i > 0 {
 				leftOut = append(leftOut, spare[0])
@@ -57,9 +57,9 @@ func fit(rows [][]string, width int, spare []string) (fitting [][]string, leftOu
 			continue
 		}
 		shrink(widths, width, nil)
-		widths[0] = max(min(widths[0], leastRun), widths[0]-max(0, excess(widths, width)))
-		widths[last] = max(min(widths[last], leastRun), min(widths[last], width-sum(widths[:last])-gap*last))
-		return narrowed(rows, widths), leftOut
+		widths[0] = max(min(widths[0], minTruncatedWidth), widths[0]-max(0, excess(widths, width)))
+		widths[last] = max(min(widths[last], minTruncatedWidth), min(widths[last], width-sum(widths[:last])-gap*last))
+		return applyWidths(rows, widths), leftOut
 	}
 }
 
@@ -70,7 +70,7 @@ func shrink(widths []int, width int, some []bool) {
 	for excess(widths, width) > 0 {
 		widest := -1
 		for i := 1; i < last; i++ {
-			if widths[i] > leastRun && (widest < 0 || widths[i] > widths[widest]) && (some == nil || some[i]) {
+			if widths[i] > minTruncatedWidth && (widest < 0 || widths[i] > widths[widest]) && (some == nil || some[i]) {
 				widest = i
 			}
 		}
@@ -82,7 +82,7 @@ func shrink(widths []int, width int, some []bool) {
 }
 
 // idColumns reports for each column whether it holds IDs: long values without spaces.
-func idsOf(rows [][]string) []bool {
+func idColumns(rows [][]string) []bool {
 	ids := make([]bool, len(rows[0]))
 	for i := range ids {
 		ids[i] = slices.ContainsFunc(rows[1:], func(row []string) bool { return length(row[i]) > longestName }) &&
@@ -92,7 +92,7 @@ func idsOf(rows [][]string) []bool {
 }
 
 // padRows returns a copy of rows in which all rows have the same number of cells.
-func squared(rows [][]string) [][]string {
+func padRows(rows [][]string) [][]string {
 	columns := 0
 	for _, row := range rows {
 		columns = max(columns, len(row))
@@ -117,7 +117,7 @@ func widthsOf(rows [][]string) []int {
 // excess returns by how many characters a table exceeds width when its last column is wrapped.
 func excess(widths []int, width int) int {
 	last := len(widths) - 1
-	return sum(widths[:last]) + gap*last + min(widths[last], leastEnd) - width
+	return sum(widths[:last]) + gap*last + min(widths[last], minLastWidth) - width
 }
 
 func sum(list []int) (all int) {
@@ -130,11 +130,11 @@ func sum(list []int) (all int) {
 func length(s string) int { return utf8.RuneCountInString(s) }
 
 // applyWidths truncates cells to their column's width, and wraps the last column.
-func narrowed(rows [][]string, widths []int) (out [][]string) {
+func applyWidths(rows [][]string, widths []int) (out [][]string) {
 	last := len(widths) - 1
 	for _, row := range rows {
 		for i := range last {
-			row[i] = cut(row[i], widths[i])
+			row[i] = truncateMiddle(row[i], widths[i])
 		}
 		lines := wrap(row[last], widths[last])
 		row[last] = lines[0]
@@ -149,7 +149,7 @@ func narrowed(rows [][]string, widths []int) (out [][]string) {
 }
 
 // truncateMiddle shortens s to width by replacing its middle with an ellipsis.
-func cut(s string, width int) string {
+func truncateMiddle(s string, width int) string {
 	runes := []rune(s)
 	if len(runes) <= width || width < 1 {
 		return s
@@ -165,7 +165,7 @@ func wrap(s string, width int) (lines []string) {
 	}
 	line := ""
 	for word := range strings.FieldsSeq(s) {
-		word = cut(word, width)
+		word = truncateMiddle(word, width)
 		switch {
 		case line == "":
 			line = word

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestATableFitsItsTerminal(t *testing.T) {
+func TestTableFitsTerminalWidth(t *testing.T) {
 	rows := [][]string{
 		{"TASK", "STATE", "FRAMEWORK", "SWITCHES", "WHY"},
 		{"web.5c0878e6", "FAILED", "816f642e-2fa6-4d73-9531-ed9cbcc3d742-0001", "12", "Command exited with status 3 after it had asked for more than it has"},
@@ -33,7 +33,7 @@ func TestATableFitsItsTerminal(t *testing.T) {
 	}
 }
 
-func TestNoLineOfATableIsTooLong(t *testing.T) {
+func TestTableLinesNeverExceedWidth(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		cell := rapid.StringMatching(`[a-zö-]{0,30}( [a-z]{1,15}){0,8}`)
 		columns := rapid.IntRange(2, 6).Draw(t, "columns")

@@ -53,14 +53,14 @@ const (
 	// Returning is how long to wait for a node to re-register with a new leader.
 	Returning = 10 * time.Second
 	// gossipTimeout is how long to wait for other nodes to learn a node's agent ID.
-	spreading = 5 * time.Second
-	lookAgain = 200 * time.Millisecond
+	gossipTimeout = 5 * time.Second
+	pollInterval  = 200 * time.Millisecond
 )
 
 // Agent returns the agent that text selects, using the rules of peers.Pick. An unknown full agent ID is accepted
 // unchanged, because the agent's node may no longer be known.
 func Agent(ctx context.Context, nodes *client.Client, text string) (Target, error) {
-	for deadline := time.Now().Add(spreading); ; {
+	for deadline := time.Now().Add(gossipTimeout); ; {
 		list, bare, err := agents(ctx, nodes)
 		if err != nil {
 			return Target{}, err
@@ -72,14 +72,14 @@ func Agent(ctx context.Context, nodes *client.Client, text string) (Target, erro
 		}
 		switch n, other := peers.Pick(bare, peers.NodeView.Called, text); {
 		case other != nil:
-			return forgotten(ctx, nodes, text, err)
+			return findAbsentAgent(ctx, nodes, text, err)
 		case n.Hostname == "":
 			return Target{}, fmt.Errorf("cannot find the agent of node %s because the queried node runs an older version: use the agent's host name or ID from `muster agents`", n.Name)
 		case n.Role == "gateway" || time.Now().After(deadline):
 			return Target{}, fmt.Errorf("node %s has no agent: it does not run tasks, or has not registered yet", n.Called())
 		}
 		select {
-		case <-time.After(lookAgain):
+		case <-time.After(pollInterval):
 		case <-ctx.Done():
 			return Target{}, context.Cause(ctx)
 		}
@@ -88,7 +88,7 @@ func Agent(ctx context.Context, nodes *client.Client, text string) (Target, erro
 
 // findAbsentAgent finds an agent whose node has been unresponsive for so long that only the replicated state still
 // lists it. If there is none, it returns the error unknown.
-func forgotten(ctx context.Context, nodes *client.Client, text string, unknown error) (Target, error) {
+func findAbsentAgent(ctx context.Context, nodes *client.Client, text string, unknown error) (Target, error) {
 	var members []peers.MemberInfo
 	if nodes.GetJSON(ctx, "/muster/v1/members", &members) == nil { // the caller may not be authorized to list members
 		if m, err := peers.Pick(members, peers.MemberInfo.Called, text); err == nil && m.AgentID != "" {

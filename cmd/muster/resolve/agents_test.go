@@ -12,7 +12,7 @@ import (
 	"muster/offers/mesos/master"
 )
 
-func TestMachinesAreNamedByNodesHostsAndIPs(t *testing.T) {
+func TestMachinesResolvesNodesHostsAndIPs(t *testing.T) {
 	list := []Target{
 		{ID: "abc-S1", Hostname: "h1", Node: "köln", Address: "10.0.0.1", agentIP: "10.0.0.1"}, {ID: "abc-S2", Hostname: "h2", Node: "bonn"}, {ID: "abc-S3", Hostname: "H2", Node: "bonn-2"},
 		{ID: "abc-S4", Hostname: "trier", Node: "aachen", agentIP: "127.0.0.1"}, {ID: "abc-S5", Hostname: "aachen", Node: "trier", agentIP: "127.0.0.1"},
@@ -39,7 +39,7 @@ func TestMachinesAreNamedByNodesHostsAndIPs(t *testing.T) {
 	}
 }
 
-func TestADownMachineIsKnownByWhatItsAgentTells(t *testing.T) {
+func TestIsDownMatchesAgentHostAndIP(t *testing.T) {
 	n := peers.NodeView{Hostname: "h1", AgentAPI: "10.0.0.1:5051"}
 	for _, c := range []struct {
 		id   *mesos.MachineID
@@ -58,7 +58,7 @@ func TestADownMachineIsKnownByWhatItsAgentTells(t *testing.T) {
 	}
 }
 
-func TestAnAgentIsNotOvercommittedByWhatItLent(t *testing.T) {
+func TestRevocableResourcesDoNotOvercommitAgent(t *testing.T) {
 	cpus := func(v float64, lent *mesos.Resource_RevocableInfo) *mesos.Resource {
 		return &mesos.Resource{Name: proto.String("cpus"), Scalar: &mesos.Value_Scalar{Value: &v}, Revocable: lent}
 	}

@@ -18,8 +18,8 @@ import (
 // API returns a client for the API of the agent with the given ID. Requests are proxied through the connected node. If
 // an older version does not support proxying, the client connects to the agent's address directly.
 func API(c *cobra.Command, nodes *client.Client, id string) (*client.Client, error) {
-	for deadline := time.Now().Add(spreading); ; {
-		agent, err := reach(c, nodes, id)
+	for deadline := time.Now().Add(gossipTimeout); ; {
+		agent, err := tryAgentAPI(c, nodes, id)
 		if err != nil || agent != nil {
 			return agent, err
 		}
@@ -27,7 +27,7 @@ func API(c *cobra.Command, nodes *client.Client, id string) (*client.Client, err
 			return nil, fmt.Errorf("cannot reach agent %s: it is not registered, and no known node runs it", id)
 		}
 		select {
-		case <-time.After(lookAgain):
+		case <-time.After(pollInterval):
 		case <-c.Context().Done():
 			return nil, context.Cause(c.Context())
 		}
@@ -35,7 +35,7 @@ func API(c *cobra.Command, nodes *client.Client, id string) (*client.Client, err
 }
 
 // tryAgentAPI makes one attempt for API. It returns nil if no agent with that ID is known yet.
-func reach(c *cobra.Command, nodes *client.Client, id string) (*client.Client, error) {
+func tryAgentAPI(c *cobra.Command, nodes *client.Client, id string) (*client.Client, error) {
 	view, err := Nodes(c.Context(), nodes)
 	if err != nil {
 		return nil, err
@@ -45,7 +45,7 @@ func reach(c *cobra.Command, nodes *client.Client, id string) (*client.Client, e
 			continue
 		}
 		through := nodes.AgentOf(string(n.Peer))
-		if err := Answers(c.Context(), through); err == nil || !lacks(err) {
+		if err := Answers(c.Context(), through); err == nil || !proxyUnsupported(err) {
 			return through, err
 		}
 	}
@@ -71,7 +71,7 @@ func reach(c *cobra.Command, nodes *client.Client, id string) (*client.Client, e
 
 // Answers returns an error if the agent does not respond to a health check.
 func Answers(ctx context.Context, agent *client.Client) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, spreading, errors.New("timed out waiting for the agent to respond"))
+	ctx, cancel := context.WithTimeoutCause(ctx, gossipTimeout, errors.New("timed out waiting for the agent to respond"))
 	defer cancel()
 	body, err := agent.Download(ctx, "/health")
 	if err != nil {
@@ -82,7 +82,7 @@ func Answers(ctx context.Context, agent *client.Client) error {
 
 // proxyUnsupported reports whether err means that the connected node or the agent's node runs a version that cannot
 // proxy agent calls.
-func lacks(err error) bool {
+func proxyUnsupported(err error) bool {
 	status, ok := errors.AsType[*client.StatusError](err)
 	return ok && (status.Code == http.StatusNotFound || status.Code == http.StatusNotImplemented)
 }

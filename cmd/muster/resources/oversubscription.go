@@ -33,7 +33,7 @@ func oversubscriptionCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return output.Show(c, views, func(out *output.Printer) { printLending(out, views, back) })
+			return output.Show(c, views, func(out *output.Printer) { printOversubscription(out, views, back) })
 		})
 	c.GroupID = "ask"
 	c.Long = `Shows how each node oversubscribes its CPUs and memory, and the latest QoS corrections applied to
@@ -53,28 +53,28 @@ Use --since to show the history.`
 	return c
 }
 
-func printLending(out *output.Printer, views []node.OversubscriptionView, back time.Duration) {
+func printOversubscription(out *output.Printer, views []node.OversubscriptionView, back time.Duration) {
 	var rows [][]string
 	for _, v := range views {
-		rows = append(rows, lendingRow(v))
+		rows = append(rows, oversubscriptionRow(v))
 	}
 	out.Spare("MISSED", "SUFFERED", "PEAK", "PEAK", "QOS", "BORROWED", "BORROWED", "ALLOCATED", "ALLOCATED")
 	out.Table([]string{"NODE", "CPUS", "ALLOCATED", "USED", "PEAK", "LENT", "BORROWED", "USED", "MEM", "ALLOCATED", "USED", "PEAK", "LENT", "BORROWED", "USED", "QOS", "SUFFERED", "MISSED"}, rows)
 	for _, v := range views {
-		if why := crowded(v); why != "" {
+		if why := systemLoadHint(v); why != "" {
 			out.Line("%s", why)
 		}
 	}
 	if back > 0 {
 		for _, v := range views {
-			overTime(out, v, back)
+			printHistory(out, v, back)
 		}
 	}
-	corrections(out, views)
+	printCorrections(out, views)
 }
 
 // sampleColumns lists the amounts of a sample in column order.
-var shown = []struct {
+var sampleColumns = []struct {
 	name string
 	of   func(oversubscribe.Sample) oversubscribe.Amounts
 }{
@@ -87,7 +87,7 @@ var shown = []struct {
 	{"revocable used", func(m oversubscribe.Sample) oversubscribe.Amounts { return m.RevocableUsed }},
 }
 
-func lendingRow(v node.OversubscriptionView) []string {
+func oversubscriptionRow(v node.OversubscriptionView) []string {
 	n, state := v.Now, v.Now.Level
 	switch {
 	case !v.On:
@@ -103,10 +103,10 @@ func lendingRow(v node.OversubscriptionView) []string {
 	}
 	f := func(x float64) string { return fmt.Sprintf("%.2f", x) }
 	row := []string{v.Node}
-	for _, a := range shown {
+	for _, a := range sampleColumns {
 		row = append(row, f(a.of(n).CPUs))
 	}
-	for _, a := range shown {
+	for _, a := range sampleColumns {
 		row = append(row, humanize.IBytes(uint64(a.of(n).Mem)))
 	}
 	return append(row, state, fmt.Sprintf("%d×", v.Violations.Count), fmt.Sprintf("%.1f%%", missed))
@@ -114,7 +114,7 @@ func lendingRow(v node.OversubscriptionView) []string {
 
 // systemLoadHint returns a hint if a node offers no revocable CPUs because processes outside tasks use the idle ones,
 // or else "".
-func crowded(v node.OversubscriptionView) string {
+func systemLoadHint(v node.OversubscriptionView) string {
 	n := v.Now
 	idle, unallocated := n.Allocated.CPUs-n.Predicted.CPUs, max(0, n.Total.CPUs-n.Allocated.CPUs)
 	if !v.On || n.Revocable.CPUs > 0 || n.Machine.CPUs == 0 || idle <= max(0, n.Machine.CPUs-n.System-n.Predicted.CPUs-unallocated) {
@@ -127,7 +127,7 @@ func crowded(v node.OversubscriptionView) string {
 const historyWidth = 60
 
 // printHistory draws a node's history, with CPUs and memory scaled to the node's totals.
-func overTime(out *output.Printer, v node.OversubscriptionView, back time.Duration) {
+func printHistory(out *output.Printer, v node.OversubscriptionView, back time.Duration) {
 	columns := columnsOf(slices.Concat(v.Past, []oversubscribe.Sample{v.Now}), v.Now.At.Add(-back), back)
 	draw := func(of func(oversubscribe.Sample) float64, scale float64) string {
 		var b strings.Builder
@@ -138,11 +138,11 @@ func overTime(out *output.Printer, v node.OversubscriptionView, back time.Durati
 	}
 	out.Line("\n%s, the last %v", v.Node, back)
 	var rows [][]string
-	for _, a := range shown[1:] {
+	for _, a := range sampleColumns[1:] {
 		cpus := func(m oversubscribe.Sample) float64 { return a.of(m).CPUs }
 		rows = append(rows, []string{"  CPUs " + a.name, draw(cpus, v.Now.Total.CPUs), fmt.Sprintf("%.2f of %.2f", cpus(v.Now), v.Now.Total.CPUs)})
 	}
-	for _, a := range shown[1:] {
+	for _, a := range sampleColumns[1:] {
 		mem := func(m oversubscribe.Sample) float64 { return a.of(m).Mem }
 		rows = append(rows, []string{"  memory " + a.name, draw(mem, v.Now.Total.Mem),
 			fmt.Sprintf("%s of %s", humanize.IBytes(uint64(mem(v.Now))), humanize.IBytes(uint64(v.Now.Total.Mem)))})
@@ -213,7 +213,7 @@ func bar(m *oversubscribe.Sample, of func(oversubscribe.Sample) float64, scale f
 }
 
 // printCorrections prints the most recent QoS corrections across all nodes.
-func corrections(out *output.Printer, views []node.OversubscriptionView) {
+func printCorrections(out *output.Printer, views []node.OversubscriptionView) {
 	type at struct {
 		node string
 		oversubscribe.Correction

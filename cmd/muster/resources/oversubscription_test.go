@@ -7,8 +7,8 @@ import (
 	"muster/node/agent/oversubscribe"
 )
 
-// Columns that are narrower than moments are apart are no gaps; where nobody looked for longer, there is one.
-func TestThePastHasGapsOnlyWhereNobodyLooked(t *testing.T) {
+// Columns narrower than the sampling interval leave no gaps, but a longer period without samples does.
+func TestHistoryHasGapsOnlyWhereSamplesAreMissing(t *testing.T) {
 	from := time.Unix(1_700_000_000, 0)
 	var past []oversubscribe.Sample
 	for s := 0; s <= 300; s += 10 {

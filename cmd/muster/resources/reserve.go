@@ -25,14 +25,14 @@ type reservationView struct {
 }
 
 // reservationCommand returns a command that reserves or unreserves resources for one role on one node.
-func reservationCommand(use, short, state, done string, call func(c *cobra.Command, h holding, role string, want resource.Set) (*master.Call, error)) *cobra.Command {
+func reservationCommand(use, short, state, done string, call func(c *cobra.Command, h agentResources, role string, want resource.Set) (*master.Call, error)) *cobra.Command {
 	return ask.Change(use+" NODE ROLE RESOURCES", short, ask.Words("NODE", "ROLE", "RESOURCES (such as cpus:2,mem:512,ports:[31000-31010])"),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
-			want, err := wanted(args[2])
+			want, err := parseResources(args[2])
 			if err != nil {
 				return err
 			}
-			h, err := holdingOf(c, nodes, args[0])
+			h, err := getAgentResources(c, nodes, args[0])
 			if err != nil {
 				return err
 			}
@@ -44,14 +44,16 @@ func reservationCommand(use, short, state, done string, call func(c *cobra.Comma
 				return err
 			}
 			v := reservationView{h.ID, args[1], state, output.Scalars(want.Proto()), ports(want.Proto())}
-			return output.Show(c, v, func(out *output.Printer) { out.Line("%s: %s %s %s", h.label(), all(v.Amounts, v.Ports), done, v.Role) })
+			return output.Show(c, v, func(out *output.Printer) {
+				out.Line("%s: %s %s %s", h.label(), formatResources(v.Amounts, v.Ports), done, v.Role)
+			})
 		})
 }
 
 func reserveCommand() *cobra.Command {
 	c := reservationCommand("reserve", "Reserve resources on a node for a role", "reserved", "reserved for",
-		func(c *cobra.Command, h holding, role string, want resource.Set) (*master.Call, error) {
-			if what := missing(want, h.unused().Unreserved(), "unreserved and not in use"); what != "" {
+		func(c *cobra.Command, h agentResources, role string, want resource.Set) (*master.Call, error) {
+			if what := describeShortage(want, h.unused().Unreserved(), "unreserved and not in use"); what != "" {
 				return nil, fmt.Errorf("%s has %s: see `muster resources %s` for what is reserved or in use", h.label(), what, h.label())
 			}
 			principal, err := ask.FlagOrEnv(c, "principal", "MUSTER_PRINCIPAL", "")
@@ -80,7 +82,7 @@ the caller's principal.`
 
 func unreserveCommand() *cobra.Command {
 	c := reservationCommand("unreserve", "Release resources that are reserved for a role on a node", "unreserved", "released from",
-		func(_ *cobra.Command, h holding, role string, want resource.Set) (*master.Call, error) {
+		func(_ *cobra.Command, h agentResources, role string, want resource.Set) (*master.Call, error) {
 			found, err := reservations(h, role, want)
 			if err != nil {
 				return nil, err
@@ -96,7 +98,7 @@ reservations from the node's settings, or resources that tasks or volumes use.`
 }
 
 // reservations selects the wanted resources from a role's unused dynamic reservations, regardless of their principal.
-func reservations(h holding, role string, want resource.Set) ([]*mesos.Resource, error) {
+func reservations(h agentResources, role string, want resource.Set) ([]*mesos.Resource, error) {
 	var out []*mesos.Resource
 	left := want
 	for _, name := range want.Names() {
@@ -117,14 +119,14 @@ func reservations(h holding, role string, want resource.Set) ([]*mesos.Resource,
 			}
 		}
 	}
-	if what := missing(want, want.Sub(left), fmt.Sprintf("reserved for %s and not in use", role)); what != "" {
+	if what := describeShortage(want, want.Sub(left), fmt.Sprintf("reserved for %s and not in use", role)); what != "" {
 		return nil, fmt.Errorf("%s has %s: see `muster resources %s` for its reservations; stop the tasks that use them, or run `muster volume destroy`", h.label(), what, h.label())
 	}
 	return out, nil
 }
 
 // describeShortage describes the first resource in want that has lacks, or returns "" if has contains all of want.
-func missing(want, has resource.Set, how string) string {
+func describeShortage(want, has resource.Set, how string) string {
 	for _, r := range want.Proto() {
 		one := want.Named(r.GetName())
 		switch {
@@ -139,7 +141,7 @@ func missing(want, has resource.Set, how string) string {
 }
 
 // parseResources parses "cpus:2,mem:512,ports:[31000-31010]" as unreserved resources.
-func wanted(text string) (resource.Set, error) {
+func parseResources(text string) (resource.Set, error) {
 	const example = "expecting a list such as cpus:2,mem:512,ports:[31000-31010]"
 	inside := false // inside brackets, a comma separates ranges or set items
 	parted := strings.Map(func(c rune) rune {

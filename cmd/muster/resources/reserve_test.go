@@ -20,19 +20,19 @@ func parsed(t *testing.T, text string) resource.Set {
 	return s
 }
 
-func TestResourcesToReserveAreRead(t *testing.T) {
-	got, err := wanted("cpus:2,ports:[31000-31002, 31005-31005],mem:512")
+func TestParseResources(t *testing.T) {
+	got, err := parseResources("cpus:2,ports:[31000-31002, 31005-31005],mem:512")
 	if want := parsed(t, "cpus:2;mem:512;ports:[31000-31002,31005-31005]"); err != nil || !got.Equal(want) {
 		t.Errorf("%v, %v; want %v", got, err, want)
 	}
 	for _, text := range []string{"", "cpus", "cpus:0", "cpus:1,", "cpus:-1", "ports:[2-1]", "ports:[1-2", "cpus(web):1", "cpus{REV}:1"} {
-		if got, err := wanted(text); err == nil {
+		if got, err := parseResources(text); err == nil {
 			t.Errorf("%q is %v", text, got)
 		}
 	}
 }
 
-// TestPortsAreFoundInReservations takes back what two principals have reserved.
+// The test unreserves resources that two principals have reserved.
 func TestPortsAreFoundInReservations(t *testing.T) {
 	by := func(principal, text string) resource.Set {
 		s, err := parsed(t, text).Reserve(&mesos.Resource_ReservationInfo{
@@ -43,7 +43,7 @@ func TestPortsAreFoundInReservations(t *testing.T) {
 		}
 		return s
 	}
-	h := holding{Target: resolve.Target{ID: "S1"}, total: parsed(t, "cpus:4;ports:[1-9]").Add(by("ann", "cpus:2;ports:[10-19]")).Add(by("bob", "cpus:1;ports:[20-29]"))}
+	h := agentResources{Target: resolve.Target{ID: "S1"}, total: parsed(t, "cpus:4;ports:[1-9]").Add(by("ann", "cpus:2;ports:[10-19]")).Add(by("bob", "cpus:1;ports:[20-29]"))}
 	h.used = by("ann", "ports:[10-10]")
 	found, err := reservations(h, "web", parsed(t, "cpus:2.5;ports:[18-21]"))
 	if err != nil {

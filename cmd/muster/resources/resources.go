@@ -21,24 +21,24 @@ import (
 
 // agentResources holds the total and used resources of an agent. Offered resources count as unused, because an operator
 // call rescinds offers.
-type holding struct {
+type agentResources struct {
 	resolve.Target
 	total, used resource.Set
 }
 
-func (h holding) unused() resource.Set { return h.total.Sub(h.used) }
+func (h agentResources) unused() resource.Set { return h.total.Sub(h.used) }
 
 // label returns the best available name of the node for messages.
-func (h holding) label() string { return cmp.Or(h.Node, h.Hostname, h.ID) }
+func (h agentResources) label() string { return cmp.Or(h.Node, h.Hostname, h.ID) }
 
 // reserved returns the unused amounts of one resource that are reserved for a role, one per reservation. It excludes
 // volumes and disks other than the agent's root disk.
-func (h holding) reserved(role, name string) []*mesos.Resource {
+func (h agentResources) reserved(role, name string) []*mesos.Resource {
 	return slices.DeleteFunc(h.unused().ReservedTo(role).Named(name).Proto(), func(r *mesos.Resource) bool { return r.Disk != nil })
 }
 
 // listAgentResources returns the resources of all registered agents, or of the one that text selects.
-func holdings(c *cobra.Command, nodes *client.Client, text string) ([]holding, error) {
+func listAgentResources(c *cobra.Command, nodes *client.Client, text string) ([]agentResources, error) {
 	list, err := resolve.Agents(c.Context(), nodes)
 	if err != nil {
 		return nil, err
@@ -58,13 +58,13 @@ func holdings(c *cobra.Command, nodes *client.Client, text string) ([]holding, e
 	for _, a := range r.GetGetAgents().GetAgents() {
 		agents[a.GetAgentInfo().GetId().GetValue()] = a
 	}
-	var out []holding
+	var out []agentResources
 	for _, t := range list {
 		a := agents[t.ID]
 		if a == nil {
 			continue // the agent is not registered
 		}
-		h := holding{Target: t}
+		h := agentResources{Target: t}
 		if h.total, err = resource.FromProto(a.GetTotalResources()); err != nil {
 			return nil, fmt.Errorf("agent %s: total resources: %w", t.ID, err)
 		}
@@ -78,13 +78,13 @@ func holdings(c *cobra.Command, nodes *client.Client, text string) ([]holding, e
 }
 
 // getAgentResources returns the resources of the agent that text selects.
-func holdingOf(c *cobra.Command, nodes *client.Client, text string) (holding, error) {
-	list, err := holdings(c, nodes, text)
+func getAgentResources(c *cobra.Command, nodes *client.Client, text string) (agentResources, error) {
+	list, err := listAgentResources(c, nodes, text)
 	switch {
 	case err != nil:
-		return holding{}, err
+		return agentResources{}, err
 	case len(list) == 0:
-		return holding{}, fmt.Errorf("the agent of %s is not registered: check `muster nodes` and try again", text)
+		return agentResources{}, fmt.Errorf("the agent of %s is not registered: check `muster nodes` and try again", text)
 	}
 	return list[0], nil
 }
@@ -123,7 +123,7 @@ type volumeView struct {
 	InUse  bool    `json:"in_use"`
 }
 
-func (h holding) view() resourcesView {
+func (h agentResources) view() resourcesView {
 	unused := h.unused()
 	v := resourcesView{
 		Agent: h.ID, Hostname: h.Hostname, Node: h.Node,
@@ -141,7 +141,7 @@ func (h holding) view() resourcesView {
 }
 
 // uses reports whether a volume is in use.
-func (h holding) uses(volume *mesos.Resource) bool {
+func (h agentResources) uses(volume *mesos.Resource) bool {
 	one, err := resource.FromProto([]*mesos.Resource{volume})
 	return err == nil && h.used.Contains(one)
 }
@@ -201,7 +201,7 @@ func ports(list []*mesos.Resource) string {
 }
 
 // formatResources formats amounts and ports on one line. It returns "-" if there are none.
-func all(by map[string]float64, ports string) string {
+func formatResources(by map[string]float64, ports string) string {
 	text := amounts(by, false)
 	switch {
 	case ports == "":
@@ -215,13 +215,13 @@ func all(by map[string]float64, ports string) string {
 func resourcesCommand() *cobra.Command {
 	c := ask.Command("resources [NODE]", "Show the resources, reservations and volumes of nodes", cobra.MaximumNArgs(1),
 		func(c *cobra.Command, nodes *client.Client, args []string) error {
-			var list []holding
+			var list []agentResources
 			var err error
 			if len(args) == 0 {
-				list, err = holdings(c, nodes, "")
+				list, err = listAgentResources(c, nodes, "")
 			} else {
-				list = make([]holding, 1)
-				list[0], err = holdingOf(c, nodes, args[0])
+				list = make([]agentResources, 1)
+				list[0], err = getAgentResources(c, nodes, args[0])
 			}
 			if err != nil {
 				return err
@@ -243,7 +243,7 @@ func resourcesCommand() *cobra.Command {
 }
 
 func (v resourcesView) rows(name string) [][]string {
-	rows := [][]string{{name, "total", "-", amounts(v.Total, false), all(v.Free, v.Ports) + " unreserved", "agent " + v.Agent}}
+	rows := [][]string{{name, "total", "-", amounts(v.Total, false), formatResources(v.Free, v.Ports) + " unreserved", "agent " + v.Agent}}
 	for _, r := range v.Reserved {
 		var details []string
 		if r.Static {
@@ -255,7 +255,7 @@ func (v resourcesView) rows(name string) [][]string {
 		for _, key := range slices.Sorted(maps.Keys(r.Labels)) {
 			details = append(details, key+"="+r.Labels[key])
 		}
-		rows = append(rows, []string{name, "reserved", r.Role, all(r.Amounts, r.Ports), all(r.Free, r.FreePorts), strings.Join(details, " ")})
+		rows = append(rows, []string{name, "reserved", r.Role, formatResources(r.Amounts, r.Ports), formatResources(r.Free, r.FreePorts), strings.Join(details, " ")})
 	}
 	for _, d := range v.Volumes {
 		free, details := "yes", "at "+d.Path

@@ -11,7 +11,7 @@ import (
 	"muster/offers/mesos/quota"
 )
 
-func TestAmountsAreReadAndWritten(t *testing.T) {
+func TestAmountsAreParsedAndFormatted(t *testing.T) {
 	got, err := parseAmounts("cpus:4,mem:0")
 	if err != nil || len(got) != 2 || got["cpus"].GetValue() != 4 || got["mem"] == nil {
 		t.Errorf("got %v, %v", got, err)

@@ -35,7 +35,7 @@ offered to that role's frameworks until it is destroyed. "muster resources" list
 }
 
 // volumeResult is the output of the volume commands.
-type volumeDone struct {
+type volumeResult struct {
 	Agent  string  `json:"agent_id"`
 	ID     string  `json:"id"`
 	Role   string  `json:"role"`
@@ -44,11 +44,11 @@ type volumeDone struct {
 }
 
 // changeVolume sends an operator call for a volume and prints the result.
-func changeVolume(c *cobra.Command, nodes *client.Client, h holding, volume *mesos.Resource, state string, call *master.Call) error {
+func changeVolume(c *cobra.Command, nodes *client.Client, h agentResources, volume *mesos.Resource, state string, call *master.Call) error {
 	if _, err := nodes.Master(c.Context(), call); err != nil {
 		return err
 	}
-	done := volumeDone{h.ID, volume.GetDisk().GetPersistence().GetId(), volume.LastReservation().GetRole(), volume.GetScalar().GetValue(), state}
+	done := volumeResult{h.ID, volume.GetDisk().GetPersistence().GetId(), volume.LastReservation().GetRole(), volume.GetScalar().GetValue(), state}
 	return output.Show(c, done, func(out *output.Printer) {
 		out.Line("%s: volume %s of %s, %g MB, %s", h.label(), done.ID, done.Role, done.SizeMB, done.State)
 	})
@@ -63,7 +63,7 @@ func volumeCreateCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			h, err := holdingOf(c, nodes, args[0])
+			h, err := getAgentResources(c, nodes, args[0])
 			if err != nil {
 				return err
 			}
@@ -95,7 +95,7 @@ func volumeCreateCommand() *cobra.Command {
 }
 
 // reservedDisk returns size MB of free disk from a single reservation of the role.
-func reservedDisk(h holding, role string, size float64) (*mesos.Resource, error) {
+func reservedDisk(h agentResources, role string, size float64) (*mesos.Resource, error) {
 	most := 0.0
 	for _, r := range h.reserved(role, "disk") {
 		if most = max(most, r.GetScalar().GetValue()); most >= size {
@@ -108,7 +108,7 @@ func reservedDisk(h holding, role string, size float64) (*mesos.Resource, error)
 
 func volumeDestroyCommand() *cobra.Command {
 	return oneVolumeCommand("destroy NODE ID", "Destroy a volume and all data in it; its disk stays reserved", ask.Words("NODE", "ID"),
-		func(c *cobra.Command, nodes *client.Client, h holding, volume *mesos.Resource, _ []string) error {
+		func(c *cobra.Command, nodes *client.Client, h agentResources, volume *mesos.Resource, _ []string) error {
 			if h.uses(volume) {
 				return fmt.Errorf("volume %s of %s is in use: stop the tasks that use it first; see `muster tasks`", volume.GetDisk().GetPersistence().GetId(), h.label())
 			}
@@ -121,7 +121,7 @@ func volumeDestroyCommand() *cobra.Command {
 
 func volumeResizeCommand() *cobra.Command {
 	return oneVolumeCommand("resize NODE ID SIZE_MB", "Grow or shrink a volume within its reservation", ask.Words("NODE", "ID", "SIZE_MB"),
-		func(c *cobra.Command, nodes *client.Client, h holding, volume *mesos.Resource, args []string) error {
+		func(c *cobra.Command, nodes *client.Client, h agentResources, volume *mesos.Resource, args []string) error {
 			size, err := megabytes(args[2])
 			if err != nil {
 				return err
@@ -134,7 +134,7 @@ func volumeResizeCommand() *cobra.Command {
 		})
 }
 
-func resize(h holding, volume *mesos.Resource, size float64) (*master.Call, error) {
+func resize(h agentResources, volume *mesos.Resource, size float64) (*master.Call, error) {
 	id, has, role := volume.GetDisk().GetPersistence().GetId(), volume.GetScalar().GetValue(), volume.LastReservation().GetRole()
 	switch {
 	case size == has:
@@ -165,10 +165,10 @@ func resize(h holding, volume *mesos.Resource, size float64) (*master.Call, erro
 }
 
 // oneVolumeCommand returns a command that acts on the volume selected by its first two arguments, NODE and ID.
-func oneVolumeCommand(use, short string, args cobra.PositionalArgs, do func(c *cobra.Command, nodes *client.Client, h holding, volume *mesos.Resource, args []string) error) *cobra.Command {
+func oneVolumeCommand(use, short string, args cobra.PositionalArgs, do func(c *cobra.Command, nodes *client.Client, h agentResources, volume *mesos.Resource, args []string) error) *cobra.Command {
 	var role string
 	c := ask.Change(use, short, args, func(c *cobra.Command, nodes *client.Client, args []string) error {
-		h, err := holdingOf(c, nodes, args[0])
+		h, err := getAgentResources(c, nodes, args[0])
 		if err != nil {
 			return err
 		}
@@ -182,7 +182,7 @@ func oneVolumeCommand(use, short string, args cobra.PositionalArgs, do func(c *c
 	return c
 }
 
-func volumeOf(h holding, id, role string) (*mesos.Resource, error) {
+func volumeOf(h agentResources, id, role string) (*mesos.Resource, error) {
 	var found *mesos.Resource
 	for _, r := range h.total.PersistentVolumes().Proto() {
 		of := r.LastReservation().GetRole()

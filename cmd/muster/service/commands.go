@@ -38,7 +38,7 @@ A service is defined in a JSON or YAML file that has the fields of a Marathon ap
 }
 
 // formatAPIError replaces the JSON body of an API error with its message and the invalid fields.
-func explained(err error) error {
+func formatAPIError(err error) error {
 	status, ok := errors.AsType[*client.StatusError](err)
 	if !ok {
 		return err
@@ -65,7 +65,7 @@ func explained(err error) error {
 // command is ask.Command with errors formatted by formatAPIError.
 func command(use, short string, args cobra.PositionalArgs, do func(c *cobra.Command, nodes *client.Client, args []string) error) *cobra.Command {
 	return ask.Command(use, short, args, func(c *cobra.Command, nodes *client.Client, args []string) error {
-		return explained(do(c, nodes, args))
+		return formatAPIError(do(c, nodes, args))
 	})
 }
 
@@ -84,7 +84,7 @@ func getApp(c *cobra.Command, nodes *client.Client, id string) (*marathon.App, e
 }
 
 func scaleCommand() *cobra.Command {
-	return changing(command("scale SERVICE N", "Change the number of instances of a service", ask.Words("SERVICE", "N"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	return withDetachFlag(command("scale SERVICE N", "Change the number of instances of a service", ask.Words("SERVICE", "N"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		n, err := strconv.Atoi(args[1])
 		if err != nil || n < 0 {
 			return fmt.Errorf("invalid number of instances %q: must be an integer of 0 or more", args[1])
@@ -97,13 +97,13 @@ func scaleCommand() *cobra.Command {
 }
 
 func restartCommand() *cobra.Command {
-	return changing(command("restart SERVICE", "Restart all instances of a service with a rolling restart", ask.One("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	return withDetachFlag(command("restart SERVICE", "Restart all instances of a service with a rolling restart", ask.One("SERVICE"), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		return change(c, nodes, http.MethodPost, appPath(args[0])+"/restart", nil)
 	}))
 }
 
 func rollbackCommand() *cobra.Command {
-	r := changing(command("rollback SERVICE [VERSION]", "Roll a service back to an earlier version", cobra.RangeArgs(1, 2), func(c *cobra.Command, nodes *client.Client, args []string) error {
+	r := withDetachFlag(command("rollback SERVICE [VERSION]", "Roll a service back to an earlier version", cobra.RangeArgs(1, 2), func(c *cobra.Command, nodes *client.Client, args []string) error {
 		var known struct{ Versions []string }
 		if err := nodes.GetJSON(c.Context(), appPath(args[0])+"/versions"+withPods, &known); err != nil {
 			return err
@@ -121,7 +121,7 @@ func rollbackCommand() *cobra.Command {
 }
 
 // withDetachFlag adds --detach to a command that changes services.
-func changing(c *cobra.Command) *cobra.Command {
+func withDetachFlag(c *cobra.Command) *cobra.Command {
 	c.Flags().BoolP("detach", "d", false, "do not wait for the deployment to finish")
 	return c
 }
@@ -145,11 +145,11 @@ func change(c *cobra.Command, nodes *client.Client, method, path string, body an
 	if err != nil {
 		return err
 	}
-	return carryOut(c, nodes, method, path, body, detach, more...)
+	return submitChange(c, nodes, method, path, body, detach, more...)
 }
 
-func carryOut(c *cobra.Command, nodes *client.Client, method, path string, body any, detach bool, more ...url.Values) error {
-	query := url.Values{"force": {"true"}, "pods": {"true"}, "partialUpdate": {strconv.FormatBool(!whole(body))}}
+func submitChange(c *cobra.Command, nodes *client.Client, method, path string, body any, detach bool, more ...url.Values) error {
+	query := url.Values{"force": {"true"}, "pods": {"true"}, "partialUpdate": {strconv.FormatBool(!isFullDefinition(body))}}
 	for _, q := range more {
 		maps.Copy(query, q)
 	}
@@ -170,4 +170,4 @@ func carryOut(c *cobra.Command, nodes *client.Client, method, path string, body 
 }
 
 // isFullDefinition reports whether body holds complete definitions rather than a partial update.
-func whole(body any) bool { _, list := body.([]any); return list }
+func isFullDefinition(body any) bool { _, list := body.([]any); return list }

@@ -34,7 +34,7 @@ func (d Detached) Run(c *cobra.Command, nodes *client.Client) error {
 	if err != nil {
 		return err
 	}
-	return explained(carryOut(c, nodes, http.MethodPut, "/v2/apps", []any{definition}, false))
+	return formatAPIError(submitChange(c, nodes, http.MethodPut, "/v2/apps", []any{definition}, false))
 }
 
 func (d Detached) definition() (map[string]any, error) {

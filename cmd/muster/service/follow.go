@@ -18,12 +18,12 @@ import (
 )
 
 const (
-	lookEvery  = 300 * time.Millisecond
-	tellReason = 3 * time.Second // delay before printing why a service is waiting
+	pollInterval = 300 * time.Millisecond
+	reasonDelay  = 3 * time.Second // delay before printing why a service is waiting
 )
 
 // volatileText matches the parts of a message that vary between containers, so that repeated messages are printed once.
-var identity = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}|; the next start is delayed.*`)
+var volatileText = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f-]{27}|; the next start is delayed.*`)
 
 // noNode starts the reason for a service that no node can ever run as it is defined.
 const noNode = "no node can run it, now or later: "
@@ -33,7 +33,7 @@ const delayed = "the next start is delayed after failures"
 
 // follow prints the progress of a deployment until it is done.
 func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
-	told, began := map[string]string{}, time.Now()
+	printed, began := map[string]string{}, time.Now()
 	for {
 		var list []marathon.Deployment
 		err := nodes.GetJSON(c.Context(), "/v2/deployments", &list)
@@ -46,7 +46,7 @@ func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
 				list[at].UndoError)
 		}
 		if err == nil && change.deleted != nil {
-			progress(c, nodes, change.deleted, told, false)
+			progress(c, nodes, change.deleted, printed, false)
 			if at < 0 || !stillDeletes(list[at]) {
 				return outcome(c, nodes, change, change.deleted)
 			}
@@ -54,11 +54,11 @@ func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
 			apps := appsOf(list, at)
 			if at < 0 {
 				apps = nil
-				for name := range told {
+				for name := range printed {
 					apps = append(apps, name)
 				}
 			}
-			progress(c, nodes, apps, told, time.Since(began) > tellReason)
+			progress(c, nodes, apps, printed, time.Since(began) > reasonDelay)
 			if at < 0 {
 				return outcome(c, nodes, change, apps)
 			}
@@ -66,7 +66,7 @@ func follow(c *cobra.Command, nodes *client.Client, change deployed) error {
 		select {
 		case <-c.Context().Done():
 			return fmt.Errorf("%w: the deployment continues in the background", context.Cause(c.Context()))
-		case <-time.After(lookEvery):
+		case <-time.After(pollInterval):
 		}
 	}
 }
@@ -93,16 +93,16 @@ func appsOf(list []marathon.Deployment, at int) []string {
 }
 
 // progress prints the state of each service if it has changed since it was last printed.
-func progress(c *cobra.Command, nodes *client.Client, apps []string, told map[string]string, reasons bool) {
+func progress(c *cobra.Command, nodes *client.Client, apps []string, printed map[string]string, reasons bool) {
 	slices.Sort(apps)
 	var why map[string]string
 	for _, id := range apps {
 		line := "gone"
 		if a, err := getApp(c, nodes, id); err == nil {
 			line = state(a)
-			if first := told[id] == ""; (first || reasons) && len(a.Deployments) > 0 {
+			if first := printed[id] == ""; (first || reasons) && len(a.Deployments) > 0 {
 				if why == nil {
-					why = waiting(c, nodes)
+					why = waitReasons(c, nodes)
 				}
 				if reasons || strings.Contains(why[id], noNode) {
 					line += why[id]
@@ -111,8 +111,8 @@ func progress(c *cobra.Command, nodes *client.Client, apps []string, told map[st
 		} else if client.Temporary(err) {
 			continue
 		}
-		if same := identity.ReplaceAllString(line, ""); told[id] != same {
-			told[id] = same
+		if same := volatileText.ReplaceAllString(line, ""); printed[id] != same {
+			printed[id] = same
 			output.Notef(c, "%s: %s", id, line)
 		}
 	}
@@ -162,7 +162,7 @@ func state(a *marathon.App) string {
 }
 
 // waitReasons returns, by service ID, why each queued service is waiting.
-func waiting(c *cobra.Command, nodes *client.Client) map[string]string {
+func waitReasons(c *cobra.Command, nodes *client.Client) map[string]string {
 	var queue struct{ Queue []marathon.QueueItem }
 	if err := nodes.GetJSON(c.Context(), "/v2/queue?embed=lastUnusedOffers", &queue); err != nil {
 		return map[string]string{}

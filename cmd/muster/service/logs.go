@@ -205,9 +205,9 @@ func (p *logPrinter) copy(f logFile, stream string, w io.Writer, done <-chan str
 	if err != nil {
 		return err
 	}
-	out := &lines{to: w, mu: &p.mu}
+	out := &lineWriter{to: w, mu: &p.mu}
 	if f.label != "" {
-		out.before = output.Escape(f.label) + "  "
+		out.prefix = output.Escape(f.label) + "  "
 	}
 	n, err := agent.Follow(p.cmd.Context(), f.dir+stream, 0, out, readInterval, done)
 	out.flush()
@@ -280,14 +280,14 @@ func label(t marathon.Task) string {
 }
 
 // lineWriter writes complete lines, each with a prefix.
-type lines struct {
+type lineWriter struct {
 	to     io.Writer
 	mu     *sync.Mutex // shared by all writers to the same output
-	before string
+	prefix string
 	rest   []byte
 }
 
-func (l *lines) Write(b []byte) (int, error) {
+func (l *lineWriter) Write(b []byte) (int, error) {
 	l.rest = append(l.rest, b...)
 	end := bytes.LastIndexByte(l.rest, '\n') + 1
 	whole := l.rest[:end]
@@ -295,11 +295,11 @@ func (l *lines) Write(b []byte) (int, error) {
 	return len(b), l.print(whole)
 }
 
-func (l *lines) print(text []byte) error {
+func (l *lineWriter) print(text []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for line := range bytes.Lines(text) {
-		if _, err := fmt.Fprintf(l.to, "%s%s", l.before, line); err != nil {
+		if _, err := fmt.Fprintf(l.to, "%s%s", l.prefix, line); err != nil {
 			return err
 		}
 	}
@@ -307,7 +307,7 @@ func (l *lines) print(text []byte) error {
 }
 
 // flush writes the last line if it has no trailing newline.
-func (l *lines) flush() {
+func (l *lineWriter) flush() {
 	if len(l.rest) > 0 {
 		_ = l.print(append(l.rest, '\n')) // there is no caller to return the error to
 		l.rest = nil

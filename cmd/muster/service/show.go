@@ -26,7 +26,7 @@ func listCommand() *cobra.Command {
 		if err := nodes.GetJSON(c.Context(), "/v2/apps"+withPods+"&embed=apps.tasks&embed=apps.lastTaskFailure", &all); err != nil {
 			return err
 		}
-		why := waiting(c, nodes)
+		why := waitReasons(c, nodes)
 		return output.Show(c, all.Apps, func(out *output.Printer) {
 			var rows [][]string
 			for _, a := range all.Apps {
@@ -54,14 +54,14 @@ func listCommand() *cobra.Command {
 				case ready < a.Instances:
 					status = "runs: " + state(&a)
 				}
-				rows = append(rows, []string{a.ID, fmt.Sprintf("%d/%d", ready, a.Instances), output.Since(parse(a.VersionInfo.LastConfigChange)), status})
+				rows = append(rows, []string{a.ID, fmt.Sprintf("%d/%d", ready, a.Instances), output.Since(parseTime(a.VersionInfo.LastConfigChange)), status})
 			}
 			out.Table([]string{"SERVICE", "READY", "CHANGED", "STATUS"}, rows)
 		})
 	})
 }
 
-func parse(stamp string) time.Time {
+func parseTime(stamp string) time.Time {
 	t, _ := time.Parse(time.RFC3339Nano, stamp) // the API always uses this format
 	return t
 }
@@ -80,7 +80,7 @@ func showCommand() *cobra.Command {
 		if err != nil && !errors.Is(err, errNoVolumeAPI) {
 			return err
 		}
-		why := waiting(c, nodes)[a.ID]
+		why := waitReasons(c, nodes)[a.ID]
 		shown := struct {
 			*marathon.App
 			Volumes []marathon.VolumeSet `json:"persistentVolumes,omitempty"`
@@ -122,7 +122,7 @@ func printTasks(out *output.Printer, tasks []marathon.Task) {
 			index = strconv.Itoa(*t.Index)
 		}
 		rows = append(rows, []string{
-			t.ID, strings.TrimPrefix(t.State, "TASK_"), health, output.Since(parse(t.StagedAt)),
+			t.ID, strings.TrimPrefix(t.State, "TASK_"), health, output.Since(parseTime(t.StagedAt)),
 			cmp.Or(strings.Join(at, " "), t.Host), index,
 		})
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 func stopCommand() *cobra.Command {
-	c := changing(command("stop SERVICE…", "Stop and delete services", ask.Some("SERVICE"), stop))
+	c := withDetachFlag(command("stop SERVICE…", "Stop and delete services", ask.Some("SERVICE"), stop))
 	c.Long = `Stops and deletes services in one deployment. If one of them cannot be deleted, none is.`
 	c.Flags().Bool("wipe", false, "also delete the data in persistent volumes")
 	return c
@@ -36,7 +36,7 @@ func stop(c *cobra.Command, nodes *client.Client, args []string) error {
 	for _, id := range args {
 		a, err := getApp(c, nodes, id)
 		if err != nil {
-			return fmt.Errorf("%s: %w", id, explained(err))
+			return fmt.Errorf("%s: %w", id, formatAPIError(err))
 		}
 		if a.Resident() && !wipe {
 			return fmt.Errorf("%s has data in persistent volumes: use --wipe to delete the data too, or `muster service scale` to 0 to stop the service and keep the data", id)
@@ -77,7 +77,7 @@ func deleteServices(c *cobra.Command, nodes *client.Client, ids []string) ([]dep
 	var started []deployed
 	for _, id := range ids {
 		if err := nodes.SendJSON(c.Context(), http.MethodDelete, appPath(id)+query, nil, &d); err != nil {
-			return nil, fmt.Errorf("%s: %w", id, explained(err))
+			return nil, fmt.Errorf("%s: %w", id, formatAPIError(err))
 		}
 		started = append(started, d)
 	}

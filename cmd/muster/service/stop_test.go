@@ -29,7 +29,7 @@ func TestStopDeletesAllServicesInOneDeployment(t *testing.T) {
 					w.WriteHeader(http.StatusMethodNotAllowed)
 				}
 				io.WriteString(w, `{"deploymentId": "d"}`)
-			case r.URL.Path == "/v2/deployments": // it continues for ever with a service of an overridden deployment
+			case r.URL.Path == "/v2/deployments": // the deployment never finishes, because it took over a service of an overridden deployment
 				io.WriteString(w, `[{"id": "d", "currentStep": 2, "steps": [{"actions": [{"action": "StopApplication"}]},
 					{"actions": [{"action": "ScaleApplication", "app": "/c"}]}]}]`)
 			case deletes != nil || strings.HasSuffix(r.URL.Path, "missing"):

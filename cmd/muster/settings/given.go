@@ -11,7 +11,7 @@ import (
 
 // DaemonLine returns the command line that starts the daemon with the settings that were passed to c.
 func DaemonLine(c *cobra.Command) string {
-	return "muster daemon" + given(c, func(f *pflag.Flag) bool {
+	return "muster daemon" + formatGivenFlags(c, func(f *pflag.Flag) bool {
 		_, isSetting := f.Value.(*flagValue)
 		return isSetting || f.Name == "config"
 	})
@@ -19,10 +19,10 @@ func DaemonLine(c *cobra.Command) string {
 
 // SameNode returns the --config and --dir flags that were passed to c, for use in a suggested command.
 func SameNode(c *cobra.Command) string {
-	return given(c, func(f *pflag.Flag) bool { return slices.Contains([]string{"config", "dir"}, f.Name) })
+	return formatGivenFlags(c, func(f *pflag.Flag) bool { return slices.Contains([]string{"config", "dir"}, f.Name) })
 }
 
-func given(c *cobra.Command, which func(*pflag.Flag) bool) (line string) {
+func formatGivenFlags(c *cobra.Command, which func(*pflag.Flag) bool) (line string) {
 	c.Flags().Visit(func(f *pflag.Flag) {
 		if which(f) {
 			line += " --" + f.Name + "=" + shellQuote(f.Value.String())

@@ -29,10 +29,10 @@ func read(t *testing.T, name, text string, flags ...string) (config.Config, stri
 	return cfg, said.String(), err
 }
 
-func TestFlagsWinOverVariablesAndTheseOverTheFile(t *testing.T) {
+func TestFlagsOverrideEnvironmentOverridesFile(t *testing.T) {
 	t.Setenv("MUSTER_ZONE", "of the variable")
 	t.Setenv("MUSTER_REGION", "of the variable")
-	t.Setenv("MUSTER_ROLES", "") // as if it were not there
+	t.Setenv("MUSTER_ROLES", "") // an empty variable counts as unset
 	cfg, said, err := read(t, "muster.yaml", "name: of the file\nzone: of the file\nregion: of the file\nroles: web\n", "--region", "of the flag", "--no-mdns")
 	if err != nil || said != "" {
 		t.Fatal(err, said)
@@ -42,7 +42,7 @@ func TestFlagsWinOverVariablesAndTheseOverTheFile(t *testing.T) {
 	}
 }
 
-func TestFilesAreReadInTheFormatsThatPeopleHave(t *testing.T) {
+func TestReadAcceptsCommonFileFormats(t *testing.T) {
 	for name, text := range map[string]string{
 		"muster.yaml": "mesh_port: 5056\nroles: [web, db]\n", "muster.conf": "mesh_port: 5056\nroles: web,db\n", "muster.YAML": "\uFEFFMesh_Port: 5056\nroles: web,db\n",
 		"muster.json": "\uFEFF{\n\t\"mesh_port\": 5056,\n\t\"roles\": [\"web\", \"db\"]\n}", "muster.toml": "mesh_port = 5056\nroles = [\"web\", \"db\"]\n",
@@ -53,7 +53,7 @@ func TestFilesAreReadInTheFormatsThatPeopleHave(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeMeantIsRefusedWithAnExample(t *testing.T) {
+func TestInvalidValuesAreRejectedWithAnExample(t *testing.T) {
 	for text, want := range map[string]string{
 		"offer_timeout: 300":     `offer_timeout: "300" in muster.yaml: a duration needs a unit, such as 300s`,
 		"fetcher_cache_size: 64": `fetcher_cache_size: "64" in muster.yaml: a size needs a unit, such as 64MB`,
@@ -75,7 +75,7 @@ func TestWhatCannotBeMeantIsRefusedWithAnExample(t *testing.T) {
 	}
 }
 
-func TestAZeroThatIsTheDefaultIsSaidToBe(t *testing.T) {
+func TestZeroThatSelectsDefaultIsReported(t *testing.T) {
 	cfg, said, err := read(t, "muster.yaml", "gc_delay: 0\nadvertise_port: 0\n", "--pids-limit=0")
 	if err != nil || cfg.GCDelay > time.Second || cfg.PidsLimit != 4096 || said != "muster: pids_limit: 0 in --pids-limit selects the default value, 4096\n" {
 		t.Errorf("%v, %d, %q, %v", cfg.GCDelay, cfg.PidsLimit, said, err)

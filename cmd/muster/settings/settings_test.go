@@ -12,8 +12,8 @@ import (
 
 var update = flag.Bool("update", false, "write deploy/docs/settings.md")
 
-// TestTheHandbookHasAllSettings keeps the page in step with what the daemon takes.
-func TestTheHandbookHasAllSettings(t *testing.T) {
+// The manual page is generated from the settings and must be up to date.
+func TestManualListsAllSettings(t *testing.T) {
 	const page = "../../../deploy/docs/settings.md"
 	old, err := os.ReadFile(page)
 	if err != nil {
@@ -40,6 +40,6 @@ func TestTheHandbookHasAllSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(text) != b.String() {
-		t.Errorf("%s is not what the daemon takes: go test ./cmd/muster/settings -run Handbook -update", page)
+		t.Errorf("%s is not what the daemon takes: go test ./cmd/muster/settings -run Manual -update", page)
 	}
 }

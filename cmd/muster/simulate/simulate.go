@@ -73,14 +73,14 @@ generated from --seed.`,
 	f.Float64Var(&s.cfg.Tuning, "tuning", 1./3, "fraction of each trace that is used for tuning instead of evaluation")
 	f.BoolVar(&s.cfg.Closed, "closed-loop", false, "also run revocable tasks on the capacity that is predicted to be free")
 	f.StringVar(&s.svg, "svg", "", "write a chart of savings against violations to this SVG file")
-	acceptTraining(f)
+	addDeprecatedTrainingFlags(f)
 	output.AddFlag(c)
 	return c
 }
 
 // addDeprecatedTrainingFlags accepts the flags of an earlier estimator that needed training. They are hidden, and print
 // a warning that they have no effect.
-func acceptTraining(f *pflag.FlagSet) {
+func addDeprecatedTrainingFlags(f *pflag.FlagSet) {
 	f.String("weights", "", "")
 	f.String("train", "", "")
 	f.Int("train-seeds", 3, "")

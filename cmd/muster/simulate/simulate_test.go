@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// Flags of the estimator that had to be trained are taken from old scripts, with a word for
-// each; the files that they name are neither read nor written.
+// Old scripts may still pass the training flags. Each prints a warning, and the files that they name are neither read
+// nor written.
 func TestTrainingFlagsDoNothing(t *testing.T) {
 	dir := t.TempDir()
 	trace, weights := filepath.Join(dir, "usage.csv"), filepath.Join(dir, "weights.json")

@@ -68,22 +68,22 @@ func (a attachment) run(c *cobra.Command, agent *client.Client, id *mesos.Contai
 	defer cancel(nil)
 	// Start waiting now, because the exit status is no longer available once the container has exited.
 	ended := make(chan error, 1)
-	go func() { ended <- a.end(ctx, agent, id) }()
+	go func() { ended <- a.waitExit(ctx, agent, id) }()
 	out, err := agent.AttachOutput(ctx, id)
 	if err != nil {
-		return a.refused(err, agent)
+		return a.explainError(err, agent)
 	}
 	defer out.Close()
 	if a.terminal {
-		_, restore, err := ownTerminal()
+		_, restore, err := makeRawTerminal()
 		if err != nil {
 			return err
 		}
 		defer restore()
 	}
 	if a.input {
-		if err := a.feed(c, cancel, agent, id).begin(ctx); err != nil {
-			return a.refused(err, agent)
+		if err := a.newInput(c, cancel, agent, id).start(ctx); err != nil {
+			return a.explainError(err, agent)
 		}
 	}
 	err = out.Copy(c.OutOrStdout(), c.ErrOrStderr())
@@ -92,21 +92,21 @@ func (a attachment) run(c *cobra.Command, agent *client.Client, id *mesos.Contai
 		output.Fprintf(c.ErrOrStderr(), "\r\nmuster: detached from %s, which is still running\r\n", a.task)
 		return nil
 	case why != nil:
-		return a.refused(why, agent)
+		return a.explainError(why, agent)
 	case err != nil:
-		return fmt.Errorf("failed to read the output of task %s: %w", a.task, brokenOff(c.Context(), agent, err))
+		return fmt.Errorf("failed to read the output of task %s: %w", a.task, explainStreamError(c.Context(), agent, err))
 	}
 	return <-ended
 }
 
 // newInput returns the forwarder for the task's input. It calls cancel when the detach keys are typed or another client
 // already holds the input.
-func (a attachment) feed(c *cobra.Command, cancel context.CancelCauseFunc, agent *client.Client, id *mesos.ContainerID) feed {
-	f := feed{agent: agent, id: id, from: c.InOrStdin(), terminal: a.terminal, size: a.terminal}
+func (a attachment) newInput(c *cobra.Command, cancel context.CancelCauseFunc, agent *client.Client, id *mesos.ContainerID) inputForwarder {
+	f := inputForwarder{agent: agent, id: id, from: c.InOrStdin(), terminal: a.terminal, size: a.terminal}
 	if a.terminal && len(a.keys) > 0 {
 		f.from = &detacher{from: os.Stdin, keys: a.keys, detach: func() { cancel(errDetached) }}
 	}
-	f.over = func(err error) {
+	f.onClose = func(err error) {
 		if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusConflict {
 			cancel(err)
 		}
@@ -115,7 +115,7 @@ func (a attachment) feed(c *cobra.Command, cancel context.CancelCauseFunc, agent
 }
 
 // explainError adds advice to an error from attaching to the task.
-func (a attachment) refused(err error, agent *client.Client) error {
+func (a attachment) explainError(err error, agent *client.Client) error {
 	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusBadRequest {
 		return fmt.Errorf("task %s: %w (use `muster logs -f` to follow its output, or `muster exec` to run a command in it)", a.task, err)
 	}
@@ -123,7 +123,7 @@ func (a attachment) refused(err error, agent *client.Client) error {
 }
 
 // waitExit waits for the task's container to exit and returns its exit status as an error.
-func (a attachment) end(ctx context.Context, agent *client.Client, id *mesos.ContainerID) error {
+func (a attachment) waitExit(ctx context.Context, agent *client.Client, id *mesos.ContainerID) error {
 	r, err := agent.Agent(ctx, &agentv1.Call{
 		Type: agentv1.Call_WAIT_CONTAINER.Enum(), WaitContainer: &agentv1.Call_WaitContainer{ContainerId: id},
 	})
@@ -131,5 +131,5 @@ func (a attachment) end(ctx context.Context, agent *client.Client, id *mesos.Con
 		return fmt.Errorf("failed to get the exit status of task %s: %w", a.task, err)
 	}
 	w := r.GetWaitContainer()
-	return commandEnd(w.ExitStatus, w.GetMessage(), "task "+a.task)
+	return exitStatusError(w.ExitStatus, w.GetMessage(), "task "+a.task)
 }

@@ -57,7 +57,7 @@ func (d *detacher) Read(p []byte) (int, error) {
 		b := make([]byte, len(p))
 		var n int
 		n, d.err = d.from.Read(b)
-		d.pass(b[:n])
+		d.scan(b[:n])
 		if d.err != nil && !d.done {
 			d.left, d.held = append(d.left, d.keys[:d.held]...), 0
 		}
@@ -67,10 +67,10 @@ func (d *detacher) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-func (d *detacher) pass(b []byte) {
+func (d *detacher) scan(b []byte) {
 	for _, c := range b {
 		for d.held > 0 && c != d.keys[d.held] {
-			d.shorten()
+			d.shortenMatch()
 		}
 		if c != d.keys[d.held] {
 			d.left = append(d.left, c)
@@ -85,7 +85,7 @@ func (d *detacher) pass(b []byte) {
 
 // shortenMatch falls back to the longest proper suffix of the held bytes that is a prefix of keys, and releases the
 // rest.
-func (d *detacher) shorten() {
+func (d *detacher) shortenMatch() {
 	held := string(d.keys[:d.held])
 	for n := d.held - 1; ; n-- {
 		if strings.HasSuffix(held, held[:n]) {

@@ -23,7 +23,7 @@ func TestKeysAreParsed(t *testing.T) {
 	}
 }
 
-func TestKeysDetachAndAllElseIsRead(t *testing.T) {
+func TestDetacherPassesInputUntilDetachKeys(t *testing.T) {
 	for _, row := range []struct {
 		keys, typed, read string
 		detached          bool

@@ -92,7 +92,7 @@ func runSession(c *cobra.Command, agent *client.Client, parent *mesos.ContainerI
 	if terminal {
 		var restore func()
 		var err error
-		if info, restore, err = ownTerminal(); err != nil {
+		if info, restore, err = makeRawTerminal(); err != nil {
 			return err
 		}
 		defer restore()
@@ -102,17 +102,17 @@ func runSession(c *cobra.Command, agent *client.Client, parent *mesos.ContainerI
 	}
 	out, err := agent.Exec(ctx, id, command, info)
 	if err != nil {
-		return notStarted(err, agent)
+		return explainStartError(err, agent)
 	}
 	defer out.Close()
-	f := feed{agent: agent, id: id, terminal: terminal}
+	f := inputForwarder{agent: agent, id: id, terminal: terminal}
 	switch {
 	case input:
 		f.from = c.InOrStdin()
 	case !terminal:
 		f.from = http.NoBody // a command that reads its input gets EOF instead of blocking
 	}
-	if err := f.begin(ctx); err != nil {
+	if err := f.start(ctx); err != nil {
 		return err
 	}
 	err = out.Copy(c.OutOrStdout(), c.ErrOrStderr())
@@ -120,13 +120,13 @@ func runSession(c *cobra.Command, agent *client.Client, parent *mesos.ContainerI
 	case c.Context().Err() != nil:
 		return exitError{fmt.Errorf("interrupted: %s was killed", argv[0]), 130}
 	case err != nil:
-		return fmt.Errorf("failed to read the output of %s: %w", argv[0], brokenOff(c.Context(), agent, err))
+		return fmt.Errorf("failed to read the output of %s: %w", argv[0], explainStreamError(c.Context(), agent, err))
 	}
-	return sessionEnd(ctx, agent, id, argv[0])
+	return waitSession(ctx, agent, id, argv[0])
 }
 
 // explainStartError reduces a failure to start the command to its cause, with exit code 127 as in a shell.
-func notStarted(err error, agent *client.Client) error {
+func explainStartError(err error, agent *client.Client) error {
 	if status, ok := errors.AsType[*client.StatusError](err); ok {
 		if _, why, ok := strings.Cut(status.Text, isolate.ErrStart.Error()+": "); ok {
 			return exitError{errors.New(why), 127}
@@ -137,7 +137,7 @@ func notStarted(err error, agent *client.Client) error {
 
 // explainStreamError explains why an agent's stream ended early. If the agent no longer responds, it returns that error
 // instead of err.
-func brokenOff(ctx context.Context, agent *client.Client, err error) error {
+func explainStreamError(ctx context.Context, agent *client.Client, err error) error {
 	if why := resolve.Answers(ctx, agent); why != nil {
 		return ask.Explain(why, agent)
 	}
@@ -145,7 +145,7 @@ func brokenOff(ctx context.Context, agent *client.Client, err error) error {
 }
 
 // waitSession waits for the command to exit and returns its exit status as an error.
-func sessionEnd(ctx context.Context, agent *client.Client, id *mesos.ContainerID, name string) error {
+func waitSession(ctx context.Context, agent *client.Client, id *mesos.ContainerID, name string) error {
 	r, err := agent.Agent(ctx, &agentv1.Call{
 		Type: agentv1.Call_WAIT_NESTED_CONTAINER.Enum(), WaitNestedContainer: &agentv1.Call_WaitNestedContainer{ContainerId: id},
 	})
@@ -153,12 +153,12 @@ func sessionEnd(ctx context.Context, agent *client.Client, id *mesos.ContainerID
 		return fmt.Errorf("failed to get the exit status of %s: %w", name, err)
 	}
 	w := r.GetWaitNestedContainer()
-	return commandEnd(w.ExitStatus, w.GetMessage(), name)
+	return exitStatusError(w.ExitStatus, w.GetMessage(), name)
 }
 
 // exitStatusError converts a wait status to an error, or nil for success. A nil status means that the command did not
 // run, and message gives the reason.
-func commandEnd(exit *int32, message, name string) error {
+func exitStatusError(exit *int32, message, name string) error {
 	if exit == nil {
 		return fmt.Errorf("%s: %s", name, message)
 	}

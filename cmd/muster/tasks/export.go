@@ -114,9 +114,9 @@ func (e *export) sources(c *cobra.Command, nodes *client.Client) (out []source, 
 
 func (e *export) copy(c *cobra.Command, nodes *client.Client, from []source, to io.Writer) error {
 	out := bufio.NewWriter(to)
-	p := &progress{to: c.ErrOrStderr(), told: time.Now()}
+	p := &progress{to: c.ErrOrStderr(), lastReport: time.Now()}
 	for _, s := range from {
-		if err := p.node(c.Context(), nodes, s, out); err != nil {
+		if err := p.copyNode(c.Context(), nodes, s, out); err != nil {
 			return errors.Join(err, out.Flush())
 		}
 	}
@@ -133,7 +133,7 @@ func (e *export) copy(c *cobra.Command, nodes *client.Client, from []source, to 
 // progress counts the exported data and prints progress messages.
 type progress struct {
 	to             io.Writer
-	told           time.Time
+	lastReport     time.Time
 	tasks, samples int
 	nodes          int // number of nodes that had usage history
 }
@@ -141,7 +141,7 @@ type progress struct {
 const progressEvery = 2 * time.Second
 
 // copyNode copies the CSV rows of one node. It writes the header once, before the first row of the export.
-func (p *progress) node(ctx context.Context, nodes *client.Client, s source, out *bufio.Writer) error {
+func (p *progress) copyNode(ctx context.Context, nodes *client.Client, s source, out *bufio.Writer) error {
 	body, err := nodes.Download(ctx, ask.OfNode("/muster/v1/usage/history", s.peer, nil))
 	var status *client.StatusError
 	if s.mayMiss && errors.As(err, &status) && status.Code == http.StatusServiceUnavailable {
@@ -173,8 +173,8 @@ func (p *progress) node(ctx context.Context, nodes *client.Client, s source, out
 			last = task
 			p.tasks++
 		}
-		if time.Since(p.told) >= progressEvery {
-			p.told = time.Now()
+		if time.Since(p.lastReport) >= progressEvery {
+			p.lastReport = time.Now()
 			output.Fprintf(p.to, "%d samples of %d tasks so far\n", p.samples, p.tasks)
 		}
 	}

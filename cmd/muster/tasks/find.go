@@ -33,14 +33,14 @@ func findNamed(ctx context.Context, nodes *client.Client, framework, text string
 	if err != nil {
 		return nil, err
 	}
-	if t, err = pickEnd(live, framework, text); !errors.Is(err, errNoTask) {
+	if t, err = pickByAbbreviation(live, framework, text); !errors.Is(err, errNoTask) {
 		return t, err
 	}
 	r, err := nodes.Get(ctx, master.Call_GET_TASKS)
 	if err != nil {
 		return nil, err
 	}
-	return pickEnd(r.GetGetTasks().GetCompletedTasks(), framework, text)
+	return pickByAbbreviation(r.GetGetTasks().GetCompletedTasks(), framework, text)
 }
 
 // findTask looks up a task by its ID or by a unique name. Several frameworks may use the same task ID.
@@ -75,7 +75,7 @@ func pickTask(tasks *master.Response_GetTasks, framework, text string) (*mesos.T
 				}
 			}
 			if found = dropEarlierRuns(found); len(found) > 1 {
-				return nil, fmt.Errorf(by.several+":%s", len(found), text, choices(found))
+				return nil, fmt.Errorf(by.several+":%s", len(found), text, formatChoices(found))
 			}
 			if len(found) == 1 {
 				return found[0], nil
@@ -115,7 +115,7 @@ func abbreviates(short, id string) bool {
 }
 
 // pickByAbbreviation returns the only task whose ID text abbreviates.
-func pickEnd(list []*mesos.Task, framework, text string) (*mesos.Task, error) {
+func pickByAbbreviation(list []*mesos.Task, framework, text string) (*mesos.Task, error) {
 	var found []*mesos.Task
 	for _, t := range list {
 		if abbreviates(text, t.GetTaskId().GetValue()) && (framework == "" || framework == t.GetFrameworkId().GetValue()) {
@@ -128,17 +128,17 @@ func pickEnd(list []*mesos.Task, framework, text string) (*mesos.Task, error) {
 	case 1:
 		return found[0], nil
 	}
-	return nil, fmt.Errorf("the IDs of %d tasks match %q; use a longer part of one:%s", len(found), text, choices(found))
+	return nil, fmt.Errorf("the IDs of %d tasks match %q; use a longer part of one:%s", len(found), text, formatChoices(found))
 }
 
 // maxChoices is the maximum number of tasks that an error lists.
-const mostChoices = 20
+const maxChoices = 20
 
 // formatChoices lists the tasks that match an ambiguous argument, one per line.
-func choices(list []*mesos.Task) string {
+func formatChoices(list []*mesos.Task) string {
 	var out strings.Builder
 	for i, t := range list {
-		if i == mostChoices {
+		if i == maxChoices {
 			fmt.Fprintf(&out, "\n  and %d more: `muster tasks` lists them", len(list)-i)
 			break
 		}

@@ -7,7 +7,7 @@ import (
 	"muster/offers/mesos"
 )
 
-func TestTasksAreFoundByAnUnsharedEnd(t *testing.T) {
+func TestTasksAreFoundByUniqueIDSuffix(t *testing.T) {
 	task := func(framework, id string) *mesos.Task {
 		return &mesos.Task{FrameworkId: &mesos.FrameworkID{Value: &framework}, TaskId: &mesos.TaskID{Value: &id}}
 	}
@@ -20,13 +20,13 @@ func TestTasksAreFoundByAnUnsharedEnd(t *testing.T) {
 		{"", "…abc1", "web.abc1", ""}, {"", "db…f1", "db.def1", ""}, {"", "0a1b", "", "no task"}, {"", "…", "", "no task"},
 		{"", "web", "", "no task"}, {"", "", "", "no task"}, {"F2", "c1", "", "no task"},
 	} {
-		got, err := pickEnd(list, c.framework, c.text)
+		got, err := pickByAbbreviation(list, c.framework, c.text)
 		if c.refused == "" && (err != nil || got.GetTaskId().GetValue() != c.want) || c.refused != "" && (err == nil || !strings.Contains(err.Error(), c.refused)) {
 			t.Errorf("%s %q: %v, %v", c.framework, c.text, got, err)
 		}
 	}
-	many := make([]*mesos.Task, mostChoices+3)
-	if text := choices(many); strings.Count(text, "\n") != mostChoices+1 || !strings.Contains(text, "and 3 more") {
+	many := make([]*mesos.Task, maxChoices+3)
+	if text := formatChoices(many); strings.Count(text, "\n") != maxChoices+1 || !strings.Contains(text, "and 3 more") {
 		t.Error(text)
 	}
 }

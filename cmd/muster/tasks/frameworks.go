@@ -105,7 +105,7 @@ func printFramework(out *output.Printer, f *master.Response_GetFrameworks_Framew
 	}
 	for _, t := range list {
 		if t.GetFrameworkId().GetValue() == info.GetId().GetValue() {
-			rows = append(rows, []string{t.GetTaskId().GetValue(), taskState(t), output.Brief(t.GetResources()), lastTime(t), whyNot(t)})
+			rows = append(rows, []string{t.GetTaskId().GetValue(), taskState(t), output.Brief(t.GetResources()), lastTime(t), statusMessage(t)})
 		}
 	}
 	if len(rows) > 0 {

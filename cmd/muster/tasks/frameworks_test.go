@@ -38,7 +38,7 @@ func TestFrameworksAreFoundByIDAndName(t *testing.T) {
 	}
 }
 
-func TestFrameworkWithoutASchedulerSaysWhatBecomesOfItsTasks(t *testing.T) {
+func TestDisconnectedFrameworkShowsFailoverHint(t *testing.T) {
 	for connected, want := range map[bool]bool{true: false, false: true} {
 		out := &strings.Builder{}
 		printFramework(&output.Printer{W: out}, &master.Response_GetFrameworks_Framework{

@@ -65,7 +65,7 @@ TASK is a task ID, a unique ID suffix, or a unique task name.`,
 func PrintLog(c *cobra.Command, nodes *client.Client, framework, id, name string, follow bool) error {
 	t, err := findNamed(c.Context(), nodes, framework, id)
 	if errors.Is(err, errNoTask) {
-		t, err = findEnded(c, nodes, framework, id)
+		t, err = findOnAgents(c, nodes, framework, id)
 	}
 	if err != nil {
 		return err
@@ -78,7 +78,7 @@ func PrintLog(c *cobra.Command, nodes *client.Client, framework, id, name string
 	if !follow || t.GetState().Terminal() {
 		close(done)
 	} else {
-		go awaitEnd(c.Context(), nodes, agent, t, done)
+		go waitTerminated(c.Context(), nodes, agent, t, done)
 	}
 	n, err := agent.Follow(c.Context(), sandboxFile(t, name), wholeFile, c.OutOrStdout(), followEvery, done)
 	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Code == http.StatusNotFound && t.GetState().Terminal() {
@@ -88,15 +88,15 @@ func PrintLog(c *cobra.Command, nodes *client.Client, framework, id, name string
 		return err
 	}
 	if now, err := findTask(c.Context(), nodes, t.GetFrameworkId().GetValue(), t.GetTaskId().GetValue()); err == nil && now.GetState() != mesos.TaskState_TASK_FINISHED {
-		output.Notef(c, "%s", silence(now, name))
+		output.Notef(c, "%s", describeEmptyLog(now, name))
 	}
 	return nil
 }
 
 // describeEmptyLog returns a note with the state of a task whose log is empty.
-func silence(t *mesos.Task, name string) string {
+func describeEmptyLog(t *mesos.Task, name string) string {
 	text := fmt.Sprintf("%s is empty; the task is %s", name, taskState(t))
-	if why := whyNot(t); why != "" {
+	if why := statusMessage(t); why != "" {
 		text += ": " + why
 	}
 	if name == "stdout" {
@@ -120,7 +120,7 @@ func sandboxFile(t *mesos.Task, name string) string {
 
 // waitTerminated closes done when the task has terminated. It also checks with the agent, because a leader elected
 // after the task terminated does not know the task.
-func awaitEnd(ctx context.Context, nodes, agent *client.Client, t *mesos.Task, done chan struct{}) {
+func waitTerminated(ctx context.Context, nodes, agent *client.Client, t *mesos.Task, done chan struct{}) {
 	defer close(done)
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -137,7 +137,7 @@ func awaitEnd(ctx context.Context, nodes, agent *client.Client, t *mesos.Task, d
 		if !errors.Is(err, errNoTask) {
 			continue
 		}
-		if ended, err := endedOn(ctx, agent); err == nil && slices.ContainsFunc(ended, func(o *mesos.Task) bool {
+		if ended, err := terminatedTasks(ctx, agent); err == nil && slices.ContainsFunc(ended, func(o *mesos.Task) bool {
 			return o.GetTaskId().GetValue() == t.GetTaskId().GetValue() && o.GetFrameworkId().GetValue() == t.GetFrameworkId().GetValue()
 		}) {
 			return
@@ -146,7 +146,7 @@ func awaitEnd(ctx context.Context, nodes, agent *client.Client, t *mesos.Task, d
 }
 
 // terminatedTasks returns the terminated tasks that an agent still knows.
-func endedOn(ctx context.Context, a *client.Client) ([]*mesos.Task, error) {
+func terminatedTasks(ctx context.Context, a *client.Client) ([]*mesos.Task, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	r, err := a.Agent(ctx, &agent.Call{Type: agent.Call_GET_TASKS.Enum()})
@@ -154,7 +154,7 @@ func endedOn(ctx context.Context, a *client.Client) ([]*mesos.Task, error) {
 }
 
 // findOnAgents asks all agents for a task that terminated before the current leader was elected.
-func findEnded(c *cobra.Command, nodes *client.Client, framework, id string) (*mesos.Task, error) {
+func findOnAgents(c *cobra.Command, nodes *client.Client, framework, id string) (*mesos.Task, error) {
 	r, err := nodes.Get(c.Context(), master.Call_GET_AGENTS)
 	if err != nil {
 		return nil, err
@@ -169,7 +169,7 @@ func findEnded(c *cobra.Command, nodes *client.Client, framework, id string) (*m
 			if err != nil {
 				return nil // an unreachable agent could not serve the log either
 			}
-			ended, _ := endedOn(c.Context(), one) // ignored for the same reason
+			ended, _ := terminatedTasks(c.Context(), one) // ignored for the same reason
 			mu.Lock()
 			defer mu.Unlock()
 			all.CompletedTasks = append(all.CompletedTasks, ended...)

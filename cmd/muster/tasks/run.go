@@ -48,7 +48,7 @@ tasks running as a service; see "muster service".`,
 			}
 			o.argv = args
 			if o.detach {
-				return o.serve(c)
+				return o.runAsService(c)
 			}
 			if len(o.ports) > 0 || o.check != "" {
 				return errors.New("--port and --check require --detach")
@@ -92,7 +92,7 @@ tasks running as a service; see "muster service".`,
 }
 
 // runAsService runs the command as a service, for --detach.
-func (o runOptions) serve(c *cobra.Command) error {
+func (o runOptions) runAsService(c *cobra.Command) error {
 	if o.revocable || o.follow || o.network != "" && o.network != "muster" {
 		return errors.New("--detach cannot be combined with --revocable, --follow, or a --network other than muster")
 	}
@@ -116,9 +116,9 @@ type run struct {
 	cmd     *cobra.Command
 	nodes   *client.Client
 
-	id       string    // framework ID
-	away     time.Time // when the session was lost; zero while connected
-	awayTold bool
+	id                 string    // framework ID
+	disconnectedAt     time.Time // when the session was lost; zero while connected
+	disconnectReported bool
 
 	waiting []string            // names of tasks to launch
 	tasks   map[string]*runTask // launched tasks, by task ID
@@ -152,7 +152,7 @@ func newRun(c *cobra.Command, nodes *client.Client, o runOptions) (*run, error) 
 		}
 		o.owner = u.Username
 	}
-	need, err := o.need()
+	need, err := o.taskResources()
 	if err != nil {
 		return nil, err
 	}
@@ -177,7 +177,7 @@ func newRun(c *cobra.Command, nodes *client.Client, o runOptions) (*run, error) 
 // run subscribes and returns when all tasks have terminated.
 func (r *run) run(ctx context.Context) error {
 	info := &mesos.FrameworkInfo{
-		User: &r.o.owner, Name: proto.String(r.o.framework()), Roles: []string{r.o.role},
+		User: &r.o.owner, Name: proto.String(r.o.frameworkName()), Roles: []string{r.o.role},
 		FailoverTimeout: proto.Float64(60),
 	}
 	for _, c := range []mesos.FrameworkInfo_Capability_Type{
@@ -191,14 +191,14 @@ func (r *run) run(ctx context.Context) error {
 	}
 	hint := time.AfterFunc(5*time.Second, func() { r.out.note("%s", r.whyWaiting(ctx)) })
 	defer hint.Stop()
-	err := client.Run(ctx, client.Framework{Info: info, Teardown: true, Lost: r.lost, Handle: func(ctx context.Context, s *client.Session, e *scheduler.Event) error {
+	err := client.Run(ctx, client.Framework{Info: info, Teardown: true, Lost: r.onDisconnect, Handle: func(ctx context.Context, s *client.Session, e *scheduler.Event) error {
 		if len(r.tasks) > 0 {
 			hint.Stop()
 		}
 		return r.handle(ctx, s, e)
 	}}, r.nodes)
 	for _, t := range r.tasks {
-		t.end()
+		t.markDone()
 	}
 	r.logs.Wait()
 	switch {
@@ -229,12 +229,12 @@ func (r *run) whyWaiting(ctx context.Context) string {
 }
 
 // onDisconnect prints one notice if the connection stays down for longer than a leader election takes.
-func (r *run) lost(err error) {
+func (r *run) onDisconnect(err error) {
 	switch {
-	case r.away.IsZero():
-		r.away = time.Now()
-	case !r.awayTold && time.Since(r.away) > 2*time.Second:
-		r.awayTold = true
+	case r.disconnectedAt.IsZero():
+		r.disconnectedAt = time.Now()
+	case !r.disconnectReported && time.Since(r.disconnectedAt) > 2*time.Second:
+		r.disconnectReported = true
 		r.out.note("connection lost, retrying for one minute; the tasks keep running (%v)", err)
 	}
 }
@@ -242,27 +242,27 @@ func (r *run) lost(err error) {
 func (r *run) handle(ctx context.Context, s *client.Session, e *scheduler.Event) error {
 	switch e.GetType() {
 	case scheduler.Event_SUBSCRIBED:
-		if r.awayTold {
+		if r.disconnectReported {
 			r.out.note("reconnected")
 		}
-		r.id, r.away, r.awayTold = s.FrameworkID().GetValue(), time.Time{}, false
+		r.id, r.disconnectedAt, r.disconnectReported = s.FrameworkID().GetValue(), time.Time{}, false
 	case scheduler.Event_OFFERS:
-		return r.offered(ctx, s, e.GetOffers().GetOffers())
+		return r.handleOffers(ctx, s, e.GetOffers().GetOffers())
 	case scheduler.Event_UPDATE:
-		return r.updated(ctx, s, e.GetUpdate().GetStatus())
+		return r.handleUpdate(ctx, s, e.GetUpdate().GetStatus())
 	}
 	return nil
 }
 
 // handleOffers spreads the waiting tasks across the offers, launches those that fit, and declines unused offers.
-func (r *run) offered(ctx context.Context, s *client.Session, offers []*mesos.Offer) error {
-	places := make([]*place, len(offers))
+func (r *run) handleOffers(ctx context.Context, s *client.Session, offers []*mesos.Offer) error {
+	places := make([]*offerPlan, len(offers))
 	for i, offer := range offers {
 		free, err := resource.FromProto(offer.GetResources())
 		if err != nil {
 			return fmt.Errorf("offer %s: %w", offer.GetId().GetValue(), err)
 		}
-		places[i] = &place{offer: offer, free: free}
+		places[i] = &offerPlan{offer: offer, free: free}
 	}
 	share := (len(r.waiting) + len(places) - 1) / max(len(places), 1)
 	for _, most := range []int{share, len(r.waiting)} { // spread evenly first, then use any remaining capacity
@@ -271,7 +271,7 @@ func (r *run) offered(ctx context.Context, s *client.Session, offers []*mesos.Of
 		}
 	}
 	for _, p := range places {
-		if err := p.answer(ctx, s); err != nil {
+		if err := p.acceptOrDecline(ctx, s); err != nil {
 			return err
 		}
 	}
@@ -282,13 +282,13 @@ func (r *run) offered(ctx context.Context, s *client.Session, offers []*mesos.Of
 }
 
 // offerPlan is an offer with the tasks to launch on it.
-type place struct {
+type offerPlan struct {
 	offer *mesos.Offer
 	free  resource.Set
 	tasks []*mesos.TaskInfo
 }
 
-func (p *place) answer(ctx context.Context, s *client.Session) error {
+func (p *offerPlan) acceptOrDecline(ctx context.Context, s *client.Session) error {
 	if len(p.tasks) == 0 {
 		return s.Decline(ctx, 5, p.offer.GetId())
 	}
@@ -296,7 +296,7 @@ func (p *place) answer(ctx context.Context, s *client.Session) error {
 }
 
 // fill assigns waiting tasks to p while they fit, until p has most tasks.
-func (r *run) fill(p *place, most int) {
+func (r *run) fill(p *offerPlan, most int) {
 	need := r.need.Allocate(p.offer.GetAllocationInfo().GetRole())
 	for len(r.waiting) > 0 && len(p.tasks) < most && p.free.Contains(need) {
 		name := r.waiting[0]
@@ -312,7 +312,7 @@ func (r *run) fill(p *place, most int) {
 }
 
 // handleUpdate processes a status update. A task that was dropped before it started is launched again.
-func (r *run) updated(ctx context.Context, s *client.Session, status *mesos.TaskStatus) error {
+func (r *run) handleUpdate(ctx context.Context, s *client.Session, status *mesos.TaskStatus) error {
 	id := status.GetTaskId().GetValue()
 	t := r.tasks[id]
 	state := status.GetState()
@@ -326,12 +326,12 @@ func (r *run) updated(ctx context.Context, s *client.Session, status *mesos.Task
 	case state == mesos.TaskState_TASK_RUNNING && r.o.follow:
 		r.follow(ctx, s, t, id)
 	case state == mesos.TaskState_TASK_DROPPED && !started:
-		t.end()
+		t.markDone()
 		delete(r.tasks, id)
 		r.waiting = append(r.waiting, t.name)
 		return s.Revive(ctx)
 	case state.Terminal():
-		t.end()
+		t.markDone()
 		r.ended++
 		if state != mesos.TaskState_TASK_FINISHED {
 			r.failed++
@@ -343,7 +343,7 @@ func (r *run) updated(ctx context.Context, s *client.Session, status *mesos.Task
 	return nil
 }
 
-func (t *runTask) end() {
+func (t *runTask) markDone() {
 	select {
 	case <-t.done:
 	default:

@@ -8,8 +8,8 @@ import (
 	"muster/offers/mesos/master"
 )
 
-func TestOnlyCPUsAreBorrowed(t *testing.T) {
-	need, err := runOptions{cpus: 1.5, mem: 64, revocable: true}.need()
+func TestOnlyCPUsAreRevocable(t *testing.T) {
+	need, err := runOptions{cpus: 1.5, mem: 64, revocable: true}.taskResources()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +28,7 @@ func TestTasksAreNamedByTheirFirstWord(t *testing.T) {
 	}
 }
 
-func TestTasksAreFoundByIDOrByAnUnsharedName(t *testing.T) {
+func TestTasksAreFoundByIDOrUniqueName(t *testing.T) {
 	task := func(framework, id, name string) *mesos.Task {
 		return &mesos.Task{FrameworkId: &mesos.FrameworkID{Value: &framework}, TaskId: &mesos.TaskID{Value: &id}, Name: &name}
 	}
@@ -47,7 +47,7 @@ func TestTasksAreFoundByIDOrByAnUnsharedName(t *testing.T) {
 	}
 }
 
-func TestTheUserOfAnImageCountsUnlessOneIsNamed(t *testing.T) {
+func TestImageUserAppliesUnlessUserIsSet(t *testing.T) {
 	for _, user := range []string{"", "root"} {
 		c, err := runOptions{argv: []string{"true"}, user: user, owner: "root"}.command()
 		if err != nil || (c.User != nil) != (user != "") || c.GetUser() != user {
@@ -56,7 +56,7 @@ func TestTheUserOfAnImageCountsUnlessOneIsNamed(t *testing.T) {
 	}
 }
 
-func TestAnImageMayBringTheCommand(t *testing.T) {
+func TestRunUsesImageCommandByDefault(t *testing.T) {
 	o := runOptions{image: "registry.example:5000/team/web:1.2@sha256:0"}
 	c, err := o.command()
 	if err != nil || c.Value != nil || len(c.GetArguments()) > 0 || c.GetShell() {

@@ -35,7 +35,7 @@ type runOptions struct {
 }
 
 // taskResources returns the resources that each task requires.
-func (o runOptions) need() (resource.Set, error) {
+func (o runOptions) taskResources() (resource.Set, error) {
 	need, err := resource.Parse(fmt.Sprintf("cpus:%g;mem:%g;disk:%g", o.cpus, o.mem, o.disk))
 	if err != nil || !o.revocable {
 		return need, err
@@ -50,7 +50,7 @@ func (o runOptions) need() (resource.Set, error) {
 }
 
 // frameworkName returns the task name, followed by @host if the host name is known.
-func (o runOptions) framework() string {
+func (o runOptions) frameworkName() string {
 	name := o.taskName()
 	if host, err := os.Hostname(); err == nil {
 		name += "@" + host

@@ -54,7 +54,7 @@ func stopCommand() *cobra.Command {
 		}
 		for _, s := range list {
 			output.Notef(c, "stopping %s", s)
-			if err := s.order(c.Context(), nodes); err != nil {
+			if err := s.requestKill(c.Context(), nodes); err != nil {
 				return fmt.Errorf("task %s: %w", s.Task, err)
 			}
 		}
@@ -112,7 +112,7 @@ func tasksToStop(ctx context.Context, nodes *client.Client, framework string, na
 	for _, name := range names {
 		t, err := pickTask(&master.Response_GetTasks{Tasks: live}, framework, name)
 		if errors.Is(err, errNoTask) {
-			t, err = pickEnd(live, framework, name)
+			t, err = pickByAbbreviation(live, framework, name)
 		}
 		if err != nil {
 			return nil, err
@@ -175,7 +175,7 @@ func (s *stopped) String() string {
 
 // requestKill asks the leader to kill the task. It retries while the task is not found, because a new leader learns of
 // it only when its agent re-registers.
-func (s *stopped) order(ctx context.Context, nodes *client.Client) error {
+func (s *stopped) requestKill(ctx context.Context, nodes *client.Client) error {
 	type id struct {
 		Value string `json:"value"`
 	}
@@ -217,9 +217,9 @@ func (s *stopped) mayBe(t *mesos.Task) bool {
 // wait blocks until the task has terminated, and records its final state.
 func (s *stopped) wait(c *cobra.Command, nodes *client.Client) error {
 	for told := false; ; {
-		t, away := s.end(c, nodes)
+		t, away := s.findFinalState(c, nodes)
 		if t != nil {
-			s.State, s.Message = taskState(t), whyNot(t)
+			s.State, s.Message = taskState(t), statusMessage(t)
 			return nil
 		}
 		if away != nil && !told && c.Context().Err() == nil {
@@ -234,7 +234,7 @@ func (s *stopped) wait(c *cobra.Command, nodes *client.Client) error {
 
 // findFinalState returns the task once it has terminated. It queries the agent first, which works without a leader, and
 // then the leader. The error is the reason why the agent did not respond.
-func (s *stopped) end(c *cobra.Command, nodes *client.Client) (*mesos.Task, error) {
+func (s *stopped) findFinalState(c *cobra.Command, nodes *client.Client) (*mesos.Task, error) {
 	var known []*mesos.Task
 	a, away := resolve.API(c, nodes, s.Agent)
 	if away == nil {

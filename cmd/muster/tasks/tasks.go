@@ -55,7 +55,7 @@ func tasksCommand() *cobra.Command {
 				}
 				rows = append(rows, []string{
 					t.GetTaskId().GetValue(), state, host[t.GetAgentId().GetValue()],
-					output.Brief(t.GetResources()), lastTime(t), cmp.Or(names[framework], framework), whyNot(t),
+					output.Brief(t.GetResources()), lastTime(t), cmp.Or(names[framework], framework), statusMessage(t),
 				})
 			}
 			out.Spare("FRAMEWORK", "RESOURCES")
@@ -105,7 +105,7 @@ func taskState(t *mesos.Task) string {
 }
 
 // statusMessage returns the message of the task's last status on one line, or "" if the task finished successfully.
-func whyNot(t *mesos.Task) string {
+func statusMessage(t *mesos.Task) string {
 	if t.GetState() == mesos.TaskState_TASK_FINISHED {
 		return ""
 	}

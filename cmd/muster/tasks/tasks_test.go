@@ -8,7 +8,7 @@ import (
 	"muster/offers/mesos"
 )
 
-func TestTasksSayWhatIsWrongWithThem(t *testing.T) {
+func TestTaskListShowsStatusMessages(t *testing.T) {
 	for _, c := range []struct {
 		status     *mesos.TaskStatus
 		state, why string
@@ -19,22 +19,22 @@ func TestTasksSayWhatIsWrongWithThem(t *testing.T) {
 		{&mesos.TaskStatus{State: mesos.TaskState_TASK_FINISHED.Enum(), Message: proto.String("status 0")}, "FINISHED", ""},
 	} {
 		task := &mesos.Task{State: c.status.State, Statuses: []*mesos.TaskStatus{{State: mesos.TaskState_TASK_STARTING.Enum()}, c.status}}
-		if state, why := taskState(task), whyNot(task); state != c.state || why != c.why {
+		if state, why := taskState(task), statusMessage(task); state != c.state || why != c.why {
 			t.Errorf("%v is %q, %q; want %q, %q", c.status, state, why, c.state, c.why)
 		}
 	}
-	if state, why := taskState(&mesos.Task{State: mesos.TaskState_TASK_STAGING.Enum()}), whyNot(&mesos.Task{}); state != "STAGING" || why != "" {
+	if state, why := taskState(&mesos.Task{State: mesos.TaskState_TASK_STAGING.Enum()}), statusMessage(&mesos.Task{}); state != "STAGING" || why != "" {
 		t.Errorf("a task without a status is %q, %q", state, why)
 	}
 }
 
-func TestLogsOfTasksThatWroteNothingSayWhy(t *testing.T) {
+func TestEmptyLogShowsTaskState(t *testing.T) {
 	task := &mesos.Task{State: mesos.TaskState_TASK_FAILED.Enum(), Statuses: []*mesos.TaskStatus{{Message: proto.String("no image x:1")}}}
-	if got, want := silence(task, "stdout"), "stdout is empty; the task is FAILED: no image x:1 (try --stderr)"; got != want {
+	if got, want := describeEmptyLog(task, "stdout"), "stdout is empty; the task is FAILED: no image x:1 (try --stderr)"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	task = &mesos.Task{State: mesos.TaskState_TASK_STARTING.Enum()}
-	if got, want := silence(task, "stderr"), "stderr is empty; the task is STARTING"; got != want {
+	if got, want := describeEmptyLog(task, "stderr"), "stderr is empty; the task is STARTING"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -18,7 +18,7 @@ import (
 
 // makeRawTerminal puts this process's terminal in raw mode, so that keys reach the container unchanged. It returns a
 // ContainerInfo that requests a terminal of the same size, and a function that restores the terminal.
-func ownTerminal() (*mesos.ContainerInfo, func(), error) {
+func makeRawTerminal() (*mesos.ContainerInfo, func(), error) {
 	fd := int(os.Stdin.Fd())
 	if !term.IsTerminal(fd) {
 		return nil, nil, errors.New("-t requires standard input to be a terminal")
@@ -37,20 +37,20 @@ func ownTerminal() (*mesos.ContainerInfo, func(), error) {
 }
 
 // inputForwarder sends local input to a container and, with a terminal, changes of the terminal size.
-type feed struct {
+type inputForwarder struct {
 	agent    *client.Client
 	id       *mesos.ContainerID
 	from     io.Reader // nil to send no input
 	terminal bool
 	size     bool            // also send the initial size, because the container started with another
-	over     func(err error) // called with the reason when the agent stops accepting input; may be nil
+	onClose  func(err error) // called with the reason when the agent stops accepting input; may be nil
 }
 
 // start forwards input in the background until ctx is done or the agent stops accepting it.
-func (f feed) begin(ctx context.Context) error {
+func (f inputForwarder) start(ctx context.Context) error {
 	in, err := f.agent.AttachInput(ctx, f.id)
 	if err == nil && f.size {
-		err = sizeOf(in)
+		err = sendSize(in)
 	}
 	if err != nil {
 		return errors.Join(err, in.Close())
@@ -67,8 +67,8 @@ func (f feed) begin(ctx context.Context) error {
 	go func() {
 		defer signal.Stop(sizes)
 		send(ctx, in, read, sizes)
-		if err := in.Close(); f.over != nil {
-			f.over(err)
+		if err := in.Close(); f.onClose != nil {
+			f.onClose(err)
 		}
 	}()
 	return nil
@@ -108,7 +108,7 @@ func send(ctx context.Context, in *client.Input, read <-chan []byte, sizes <-cha
 				err, read = in.End(), nil
 			}
 		case <-sizes:
-			err = sizeOf(in)
+			err = sendSize(in)
 		case <-in.Over():
 			return
 		case <-ctx.Done():
@@ -121,7 +121,7 @@ func send(ctx context.Context, in *client.Input, read <-chan []byte, sizes <-cha
 }
 
 // sendSize sends the size of this process's terminal to the container.
-func sizeOf(in *client.Input) error {
+func sendSize(in *client.Input) error {
 	columns, rows, err := term.GetSize(int(os.Stdin.Fd()))
 	if err != nil {
 		return nil // the terminal is gone, so this process is about to exit

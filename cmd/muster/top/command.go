@@ -13,7 +13,7 @@ import (
 )
 
 // minInterval is the shortest refresh interval. Each refresh queries every node.
-const leastPause = 200 * time.Millisecond
+const minInterval = 200 * time.Millisecond
 
 // Command returns the "top" command.
 func Command() *cobra.Command {
@@ -25,8 +25,8 @@ func Command() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if every < leastPause {
-			return errors.New("--every " + every.String() + " is below the minimum of " + leastPause.String())
+		if every < minInterval {
+			return errors.New("--every " + every.String() + " is below the minimum of " + minInterval.String())
 		}
 		asJSON, err := output.JSON(c)
 		if err != nil {
@@ -36,7 +36,7 @@ func Command() *cobra.Command {
 		if !once && !asJSON && terminal && output.Width(out) > 0 {
 			return live(c.Context(), nodes, out, o, every)
 		}
-		u, err := look(c.Context(), nodes)
+		u, err := fetchUsage(c.Context(), nodes)
 		if err != nil {
 			return err
 		}

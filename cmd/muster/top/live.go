@@ -46,12 +46,12 @@ func live(ctx context.Context, nodes *client.Client, out *os.File, by order, eve
 			return fmt.Errorf("failed to put the terminal in raw mode: %w", err)
 		}
 		defer func() { _ = term.Restore(in, before) }() // fails only if the terminal is gone
-		keys = pressed(ctx)
+		keys = readKeys(ctx)
 	}
 	resized := make(chan os.Signal, 1)
 	signal.Notify(resized, unix.SIGWINCH)
 	defer signal.Stop(resized)
-	looks := watch(ctx, nodes, every)
+	looks := pollUsage(ctx, nodes, every)
 	s := &screen{out: out, by: by, every: every}
 	fmt.Fprint(out, enter)
 	defer fmt.Fprint(out, leave)
@@ -80,7 +80,7 @@ func live(ctx context.Context, nodes *client.Client, out *os.File, by order, eve
 
 // readKeys returns a channel of key presses. Its goroutine cannot be interrupted, and may still be blocked reading when
 // the process exits.
-func pressed(ctx context.Context) <-chan byte {
+func readKeys(ctx context.Context) <-chan byte {
 	keys := make(chan byte)
 	go func() {
 		defer close(keys)
@@ -98,20 +98,20 @@ func pressed(ctx context.Context) <-chan byte {
 	return keys
 }
 
-type glance struct {
+type usageResult struct {
 	use *Use
 	err error
 }
 
 // pollUsage fetches the usage repeatedly. The interval starts after each response, so requests to a slow cluster never
 // overlap.
-func watch(ctx context.Context, nodes *client.Client, every time.Duration) <-chan glance {
-	looks := make(chan glance)
+func pollUsage(ctx context.Context, nodes *client.Client, every time.Duration) <-chan usageResult {
+	looks := make(chan usageResult)
 	go func() {
 		for {
-			u, err := look(ctx, nodes)
+			u, err := fetchUsage(ctx, nodes)
 			select {
-			case looks <- glance{u, err}:
+			case looks <- usageResult{u, err}:
 			case <-ctx.Done():
 				return
 			}

@@ -10,7 +10,7 @@ import (
 )
 
 // clipRows returns how many of length rows to show in at most most lines, and a note about the omitted rows.
-func rest(length, most int) (shown int, more string) {
+func clipRows(length, most int) (shown int, more string) {
 	if length <= most {
 		return length, ""
 	}
@@ -26,7 +26,7 @@ func (u *Use) show(out *output.Printer, lines int) {
 		nodes = min(nodes, max(room-tasks, room/2))
 		tasks = max(0, room-nodes)
 	}
-	shown, more := rest(len(u.Nodes), nodes)
+	shown, more := clipRows(len(u.Nodes), nodes)
 	var rows [][]string
 	for _, n := range u.Nodes[:shown] {
 		rows = append(rows, []string{
@@ -38,7 +38,7 @@ func (u *Use) show(out *output.Printer, lines int) {
 		out.Line("%s", more)
 	}
 	out.Line("")
-	shown, more = rest(len(u.Tasks), tasks)
+	shown, more = clipRows(len(u.Tasks), tasks)
 	rows = nil
 	for _, t := range u.Tasks[:shown] {
 		rows = append(rows, []string{t.Task, t.Node, cpus(t.CPUs), cpus(t.CPUsGiven), humanize.IBytes(t.Mem), humanize.IBytes(t.MemGiven), t.Framework})

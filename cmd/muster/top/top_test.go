@@ -23,7 +23,7 @@ func example(t *testing.T) *Use {
 		}
 		return set.Proto()
 	}
-	return add(
+	return aggregateUsage(
 		peers.NodesView{Cluster: "c", Nodes: []peers.NodeView{{Name: "idle", AgentID: "S0"}, {Name: "busy", AgentID: "S1"}, {Name: "away"}}},
 		peers.Everyone[node.UsageView]{
 			Nodes: []node.UsageView{{Node: "idle"}, {Node: "busy", Tasks: []node.TaskUsage{
@@ -48,7 +48,7 @@ func lines(u *Use, height int) []string {
 	return all
 }
 
-func TestWhoUsesMostComesFirst(t *testing.T) {
+func TestSortPutsHighestUsageFirst(t *testing.T) {
 	u := example(t)
 	u.sort(byCPU)
 	want := `NODE TASKS CPUS USED ALLOCATED OF MEM USED ALLOCATED OF
@@ -70,7 +70,7 @@ node away is silent`
 	}
 }
 
-func TestWhatIsShownFitsTheScreen(t *testing.T) {
+func TestDisplayFitsScreen(t *testing.T) {
 	u := example(t)
 	for range 50 {
 		u.Tasks = append(u.Tasks, TaskUse{Task: "t"})

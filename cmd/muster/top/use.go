@@ -49,7 +49,7 @@ type TaskUse struct {
 }
 
 // fetchUsage gets task usage from all nodes, and agent resources from the leader if there is one.
-func look(ctx context.Context, nodes *client.Client) (*Use, error) {
+func fetchUsage(ctx context.Context, nodes *client.Client) (*Use, error) {
 	var members peers.NodesView
 	if err := nodes.GetJSON(ctx, "/muster/v1/nodes", &members); err != nil {
 		return nil, err
@@ -62,10 +62,10 @@ func look(ctx context.Context, nodes *client.Client) (*Use, error) {
 	if status, ok := errors.AsType[*client.StatusError](err); err != nil && !(ok && status.Code == http.StatusServiceUnavailable) {
 		return nil, err
 	}
-	return add(members, usage, agents.GetGetAgents()), nil
+	return aggregateUsage(members, usage, agents.GetGetAgents()), nil
 }
 
-func add(members peers.NodesView, usage peers.Everyone[node.UsageView], agents *master.Response_GetAgents) *Use {
+func aggregateUsage(members peers.NodesView, usage peers.Everyone[node.UsageView], agents *master.Response_GetAgents) *Use {
 	u := &Use{Cluster: members.Cluster, Nodes: []NodeUse{}, Tasks: []TaskUse{}, Away: usage.Away}
 	of := map[string]*master.Response_GetAgents_Agent{}
 	for _, a := range agents.GetAgents() {
