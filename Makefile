@@ -2,14 +2,14 @@
 SHIM    := cmd/muster/embedded/muster-shim
 COMMIT  := $(shell git describe --always --dirty --exclude '*' 2>/dev/null || echo unknown)
 LDFLAGS := -s -w -X main.commit=$(COMMIT)
-# What starts no goroutine: the race detector has nothing to find, and takes ten times as long.
+# Packages that start no goroutines. The race detector would find nothing in them and take ten times as long.
 ALONE   := ./offers ./offers/allocator ./offers/mesos ./telemetry/estimate ./telemetry/replay ./node/frameworks/simulation
 
 .PHONY: all build install dist package package-arm64 clients java test test-vm test-service faults simulate faults-data lint demo up down bench generate deps clean
 
 all: build
 
-# bin/muster: the one binary, with the lean shim inside; bin/libmesos.so for frameworks in Java.
+# Builds bin/muster, which embeds the shim, and bin/libmesos.so for Java frameworks.
 build: deps
 	CGO_ENABLED=1 go build -tags "netgo osusergo runc_nocriu" -trimpath -ldflags '-s -w -extldflags "-static"' -o $(SHIM) ./cmd/muster-shim
 	CGO_ENABLED=0 go build -trimpath -ldflags '$(LDFLAGS)' -o bin/muster ./cmd/muster
@@ -24,38 +24,38 @@ install:
 dist:
 	deploy/dist.sh $(ARCH)
 
-# What the build and the tests need from the system.
+# Installs or lists the system packages that the build and the tests need.
 deps:
 	@deploy/deps.sh
 
-# The third-party clients of the tests, and Prometheus's tester of alert rules.
+# Builds the third-party clients for the tests, and fetches promtool for testing the alert rules.
 clients:
 	go -C deploy/e2e/clients build -o ../../../bin/clients/ tool
 	deploy/observability/promtool.sh
 
-# Spark, and the frameworks in Java of the tests: 400 MB below bin, once.
+# Installs Spark and the Java test frameworks into bin, once (400 MB).
 java:
 	@deploy/deps.sh java
 	@deploy/e2e/java/install.sh
 
-# All packages, under the race detector where there is more than one goroutine, then the built
-# program as its users meet it. All is compiled as make build or make lint have it, which vets too.
-# GORACE: else each process waits a second at its end for races of goroutines that were left behind.
+# Tests all packages, with the race detector where they use goroutines, and then runs the end-to-end tests. Build flags
+# match those of make build or make lint, which also runs vet. GORACE disables the race detector's one-second wait at
+# process exit.
 test: build clients java
 	@deploy/deps.sh test
 	CGO_ENABLED=0 go test -trimpath -vet=off -count=1 $(ALONE)
 	GORACE=atexit_sleep_ms=0 go run ./deploy/racetest -vet=off -count=1 -timeout=30m $$(go list ./... | grep -vxF "$$(go list $(ALONE) ./deploy/e2e)")
 	CGO_ENABLED=0 go test -trimpath -vet=off -count=1 -timeout 45m ./deploy/e2e
 
-# The tests of containers and measurement on a machine with nothing but cgroup v2: qemu.
+# Runs the container and telemetry tests in a qemu VM that has only cgroup v2.
 test-vm:
 	deploy/vm/run.sh '$(VM)'
 
-# The package on Debian with systemd, in qemu: from its installation to its removal.
+# Tests the Debian package with systemd in qemu, from installation to removal.
 test-service:
 	deploy/vm/service.sh
 
-# A cluster under kills, partitions, full disks and upgrades: make faults FAULTS='--seed 7 --duration 10m'.
+# Runs a cluster under kills, partitions, full disks and upgrades: make faults FAULTS='--seed 7 --duration 10m'.
 faults: build
 	go run ./deploy/faults $(FAULTS)
 
@@ -63,31 +63,31 @@ faults: build
 simulate:
 	CGO_ENABLED=0 go test -trimpath -count=1 -timeout 0 -v ./node/frameworks/simulation -run RandomHistories -histories 100000 $(SIMULATE)
 
-# Kafka or Hadoop as services, while they are killed: make faults-data DATA='--duration 10m kafka'.
+# Runs Kafka or Hadoop as services while killing them: make faults-data DATA='--duration 10m kafka'.
 faults-data: build
 	@deploy/deps.sh data
 	go run ./deploy/faults/data $(DATA)
 
-# With -race because the tests are built so: one compilation does for both.
+# Uses -race, like the tests, so that both share the build cache.
 lint:
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not gofmt'd:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	go vet -race ./...
 	GOFLAGS=-race go tool staticcheck ./...
 
-# A real cluster on this machine runs a real framework's tasks and loses its leader.
+# Starts a local cluster, runs a third-party framework's tasks and kills the leader.
 demo: build clients
 	deploy/demo.sh
 
-# bin/muster_*.deb: the program, its service, the handbook.
+# Builds bin/muster_*.deb with the binary, the systemd units and the manual.
 package: build
 	deploy/package.sh
 
-# The same for arm64, on another machine: bin/ then holds arm64's programs, until the next make build.
+# Cross-builds the arm64 package. bin/ contains arm64 binaries until the next make build.
 package-arm64:
 	deploy/deps.sh arm64
 	GOARCH=arm64 CC=aarch64-linux-gnu-gcc $(MAKE) package
 
-# A cluster of three nodes that stays: http://127.0.0.1:5050 …
+# Starts a three-node cluster in the background, with the first API at http://127.0.0.1:5050.
 up: build
 	deploy/cluster.sh up
 

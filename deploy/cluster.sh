@@ -1,5 +1,5 @@
 #!/bin/sh
-# Keeps a cluster of three nodes on this machine: cluster.sh up | down
+# Starts or stops a local three-node cluster: cluster.sh up | down
 set -eu
 cd "$(dirname "$0")/.."
 dir=.muster

@@ -1,7 +1,6 @@
 #!/bin/bash
-# A tour: three nodes on this machine run tasks for three frameworks, one of them
-# somebody else's; the tasks are measured; the leader is killed and nothing is lost.
-# Ends with 0 if all of it happened.
+# Runs tasks of three frameworks, one of them third-party, on a local three-node cluster. It then shows their usage,
+# kills the leader and checks that nothing is lost. Exits with 0 if every step succeeds.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 muster=$PWD/bin/muster
@@ -37,7 +36,7 @@ await() {
 		sleep 0.1
 	done
 }
-# what `muster nodes` says, asked at one node
+# These helpers parse the output of `muster nodes` from the node at $asked.
 asked=127.0.0.1:5050
 role() { "$muster" nodes --api "$asked" | awk -v r="$1" '$2 == r { print $1 }'; }
 address() { "$muster" nodes --api "$asked" | awk -v n="$1" '$1 == n { for (i = 1; i <= NF; i++) if ($i ~ /:5050$/) print $i }'; }

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs what muster's build and tests need on Debian, or says what is missing.
+# Installs the Debian packages that muster's build and tests need, or lists the missing ones.
 #   deps.sh            to build
 #   deps.sh test       to test, with a browser too
 #   deps.sh generate   to generate code too

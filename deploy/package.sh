@@ -1,6 +1,6 @@
 #!/bin/sh
-# Makes bin/muster_VERSION_ARCH.deb: bin/muster, its service, bin/libmesos.so, the handbook, alert rules and a
-# dashboard, the manual's pages, and what shells need to complete its commands.
+# Builds bin/muster_VERSION_ARCH.deb with bin/muster, the systemd units, bin/libmesos.so, the manual, alert rules, a
+# dashboard, man pages and shell completions.
 set -eu
 umask 022
 cd "$(dirname "$0")/.."
@@ -10,8 +10,8 @@ built=$(git log -1 --format=%cd --date=format:%Y%m%d%H%M 2>/dev/null || date +%Y
 version=$(sed 's/-/~/' cmd/muster/VERSION)+$built.$(echo "$described" | tr -- - .)
 maintainer="${DEBFULLNAME:-muster maintainers} <${DEBEMAIL:-$(git log -1 --format=%ae 2>/dev/null || echo muster@example.org)}>"
 export SOURCE_DATE_EPOCH="${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}"
-arch=${GOARCH:-$(dpkg --print-architecture)} # Debian's names of amd64 and arm64 are Go's
-muster=bin/muster # as it runs here
+arch=${GOARCH:-$(dpkg --print-architecture)} # Debian and Go use the same names for amd64 and arm64
+muster=bin/muster # command that runs the binary on this machine
 [ "$arch" = "$(dpkg --print-architecture)" ] || muster="qemu-aarch64 bin/muster"
 root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT
@@ -88,7 +88,7 @@ Description: peer-to-peer cluster for containers, services and jobs
  on Linux machines. Every node runs the same daemon, and there is no master to
  set up.
 CONTROL
-# A new program under running tasks is what the daemon is made for: it is started again, they go on.
+# An upgrade restarts the daemon. Running tasks are not affected.
 cat >"$root/DEBIAN/postinst" <<'POSTINST'
 #!/bin/sh
 set -e
@@ -103,11 +103,11 @@ set -e
 [ "$1" = remove ] || exit 0
 [ ! -d /run/systemd/system ] || deb-systemd-invoke stop muster.service
 if [ -d /run/systemd/system ] || [ -d /var/lib/muster ]; then
-	muster purge # ends the tasks that nobody would look after any more
+	muster purge # stop the tasks, which would otherwise be orphaned
 fi
 [ ! -d /run/systemd/system ] || deb-systemd-invoke stop muster-tasks.service
 PRERM
-# dpkg has removed muster.yaml by then, and nobody can tell where else it had data kept.
+# By the time postrm runs, dpkg has removed muster.yaml, so custom data directories are unknown.
 cat >"$root/DEBIAN/postrm" <<'POSTRM'
 #!/bin/sh
 set -e

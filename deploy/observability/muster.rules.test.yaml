@@ -11,7 +11,7 @@ tests:
       - {series: 'muster_master_elected{job="muster", instance="b"}', values: 0x200 0x1 1x200}
       - {series: 'muster_registrar_log_leaderless_secs{job="muster", instance="b"}', values: 0x200 2 4 0x200}
       - {series: 'muster_registrar_log_voters_silent{job="muster", instance="a"}', values: 0x100 1x2 0x300}
-      - {series: 'muster_registrar_log_voters_silent{job="muster", instance="c"}', values: 1x400} # it alone does not hear one
+      - {series: 'muster_registrar_log_voters_silent{job="muster", instance="c"}', values: 1x400} # only this node misses a voter
       - {series: 'muster_registrar_log_term{job="muster", instance="a"}', values: 7x200 8x200}
       - {series: 'muster_master_slaves_awaited{job="muster", instance="b"}', values: 0x200 3x1 0x200}
       - {series: 'muster_master_slaves_unreachable{job="muster", instance="a"}', values: 0x400}

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Puts promtool, with which the alert rules are tested, at bin/clients/promtool: that of the PATH, or Debian's without its server.
+# Provides bin/clients/promtool for testing the alert rules. It uses the one on the PATH, or extracts Debian's without
+# installing the server.
 set -eu
 cd "$(dirname "$0")/../.."
 to=$PWD/bin/clients/promtool

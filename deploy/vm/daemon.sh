@@ -1,6 +1,6 @@
 #!/bin/busybox sh
-# A whole node: the daemon starts, runs tasks, gives them and all of them together
-# what they should have in the cgroups, measures them, and leaves nothing behind.
+# Tests a complete node: the daemon starts, runs tasks, sets their own and their parent cgroup correctly, measures them
+# and cleans up.
 set -u
 fail() {
 	echo "$*"

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Unpacks Debian's cloud kernel into DIR/kernel, unless it is there; it is never installed.
+# Unpacks Debian's cloud kernel into DIR/kernel if it is not there yet. The kernel is never installed.
 #   kernel.sh DIR
 set -eu
 cd "$1"

@@ -1,13 +1,13 @@
 #!/bin/sh
-# Runs the tests that need a kernel on a machine with nothing but cgroup v2: Debian's
-# cloud kernel in qemu, without KVM, with busybox for a system.
+# Runs the kernel-dependent tests in a VM that has only cgroup v2: Debian's cloud kernel and busybox in qemu, without
+# KVM.
 #   run.sh             all of them
-#   run.sh NAME ...    only what has one of the names in the first column of deploy/vm/tests
-# It ends with 1 if a test failed, with 3 if qemu or the kernel cannot be had here.
-# VM_TESTS names another list than that, VM_TIMEOUT the seconds the machine has.
+#   run.sh NAME ...    only the named entries, from the first column of deploy/vm/tests
+# Exits with 1 if a test failed, and with 3 if qemu or the kernel is unavailable. VM_TESTS selects another test list,
+# and VM_TIMEOUT sets the VM's time limit in seconds.
 set -eu
 cd "$(dirname "$0")/../.."
-missing() { # the machine cannot be made here: 3, where a failed test is 1
+missing() { # exit code 3 distinguishes an unavailable VM from a failed test
 	echo "nothing was tested on cgroup v2: $*" >&2
 	exit 3
 }
@@ -21,8 +21,7 @@ mkdir -p "$root/bin" "$root/etc" "$root/lib" "$root/tests"
 
 deploy/vm/kernel.sh "$dir" || missing "there is no kernel"
 
-# What runs in it: the programs as they are shipped, and the tests' binaries, each with
-# its package's testdata.
+# Copy in the release binaries, and each test binary with its package's testdata.
 make -s build
 cp bin/muster "$root/bin/muster"
 cp cmd/muster/embedded/muster-shim "$root/bin/muster-shim"
@@ -31,7 +30,7 @@ matching() { [ -z "$only" ] || case " $only " in *" $1 "*) ;; *) false ;; esac; 
 compile() { # compile NAME PACKAGE PATTERN
 	to=$root/tests/$1
 	mkdir -p "$to"
-	case $2 in # as make build compiles the shim or muster, so that little is compiled again
+	case $2 in # use the flags of make build, to reuse the build cache
 	isolate/runc) CGO_ENABLED=1 go test -c -vet=off -trimpath -tags "netgo osusergo runc_nocriu" -ldflags '-s -w -extldflags "-static"' -o "$to/test" "./$2" ;;
 	*) CGO_ENABLED=0 go test -c -vet=off -trimpath -ldflags '-s -w' -o "$to/test" "./$2" ;;
 	esac
@@ -48,7 +47,7 @@ if matching daemon && [ -z "${VM_TESTS:-}" ]; then
 fi
 [ -n "$(ls "$root/tests")" ] || { echo "$tests has nothing of the name $only" >&2; exit 1; }
 cp "$(command -v busybox)" "$root/bin/busybox"
-# What makes disks with quotas, and the libraries of that.
+# Copy in the mkfs tools for file systems with quotas, and their libraries.
 for program in mkfs.xfs mkfs.ext4; do
 	file=$(command -v $program)
 	cp -L "$file" "$root/bin/"
@@ -58,7 +57,7 @@ for program in mkfs.xfs mkfs.ext4; do
 	done
 done
 cp deploy/vm/init "$root/init"
-# Modules in the order that they are loaded: each after those that it needs.
+# Kernel modules in load order, dependencies first.
 number=10
 for module in fs/overlayfs/overlay drivers/net/veth net/llc/llc net/802/stp net/bridge/bridge \
 	lib/libcrc32c net/netfilter/nfnetlink net/ipv4/netfilter/nf_defrag_ipv4 net/ipv6/netfilter/nf_defrag_ipv6 \
@@ -68,7 +67,7 @@ for module in fs/overlayfs/overlay drivers/net/veth net/llc/llc net/802/stp net/
 	net/netfilter/nf_conntrack_netlink net/ipv4/inet_diag net/ipv4/tcp_diag net/ipv4/udp_diag \
 	drivers/block/loop fs/quota/quota_tree fs/quota/quota_v2 fs/xfs/xfs; do
 	found=$(find "$dir/kernel" -path "*/kernel/$module.ko*" | head -1)
-	[ -z "$found" ] || cp "$found" "$root/lib/$number-${module##*/}.ko" # else it is built in
+	[ -z "$found" ] || cp "$found" "$root/lib/$number-${module##*/}.ko" # a missing module is built in
 	number=$((number + 1))
 done
 for user in root:0 daemon:1 nobody:65534; do
@@ -77,7 +76,7 @@ for user in root:0 daemon:1 nobody:65534; do
 done
 echo vm >"$root/etc/hostname"
 echo 127.0.0.1 localhost >"$root/etc/hosts"
-: >"$root/etc/resolv.conf" # tasks are given others in their place
+: >"$root/etc/resolv.conf" # mount point for the tasks' own copy
 (cd "$root" && find . | cpio -o -H newc --quiet | gzip -1) >"$dir/initramfs"
 
 log=$dir/log

@@ -1,5 +1,5 @@
 #!/bin/sh
-# What an operator does with the package, from its installation to its removal.
+# Exercises the package as an operator would, from installation to removal.
 set -eux
 tasks=/sys/fs/cgroup/muster
 await() { # await SECONDS WHAT COMMAND…
@@ -13,7 +13,7 @@ await() { # await SECONDS WHAT COMMAND…
 }
 passed() { echo "--- PASS: $*"; }
 pid() { pgrep -fx 'sleep 1000'; }
-limited() { # what the task may have is still so
+limited() { # checks that the task's limits are still in place
 	file=$(grep -l '^50331648$' $(find $tasks -name memory.max)) && [ "$(cat "$(dirname "$file")/pids.max")" = 4096 ] &&
 		[ "$(cat $tasks/cpu.weight)" = $((100 * $(nproc))) ]
 }

@@ -1,7 +1,7 @@
 #!/bin/sh
-# The package on a real Debian: systemd starts the daemon, and restarts, upgrades and
-# removes it under running tasks. Debian is made by debootstrap once, into bin/vm/debian.
-# Ends as run.sh does: 1 if something failed, 3 if the machine cannot be made here.
+# Tests the package on Debian with systemd: the daemon is started, restarted, upgraded and removed while tasks run.
+# debootstrap creates the system once, in bin/vm/debian. Like run.sh, it exits with 1 on failure and with 3 if the VM is
+# unavailable.
 set -eu
 cd "$(dirname "$0")/../.."
 missing() {
@@ -24,7 +24,7 @@ cp bin/muster_*_amd64.deb "$dir/debian/muster.deb"
 cp deploy/vm/service-test.sh "$dir/debian/test"
 cat >"$dir/debian/init" <<'INIT'
 #!/bin/sh
-# Nothing can be pivoted away from an initramfs, which containers need: into a file system in memory.
+# Move to a tmpfs, because containers cannot pivot_root away from an initramfs.
 mkdir /new
 mount -t tmpfs -o size=1500m,mode=755 tmpfs /new
 cp -a /bin /boot /etc /home /lib* /media /mnt /opt /root /run /sbin /srv /usr /var /muster.deb /test /new/

@@ -3,7 +3,10 @@ import org.apache.mesos.v1.Protos.*;
 import org.apache.mesos.v1.scheduler.*;
 import org.apache.mesos.v1.scheduler.Protos.*;
 
-/** A framework of the v1 API, by V1Mesos or V0Mesos: it runs one task and ends. Its arguments are the master and "0" or "1". */
+/**
+ * A v1 API framework that runs one task through V0Mesos or V1Mesos and exits.
+ * Arguments: the master, and "0" or "1".
+ */
 public class Direct implements Scheduler {
   static final FrameworkInfo INFO = FrameworkInfo.newBuilder().setUser("root").setName("direct").build();
   FrameworkID id;

@@ -5,8 +5,8 @@ import java.util.concurrent.*;
 import org.apache.mesos.state.*;
 
 /**
- * Keeps its state by org.apache.mesos.state: in the cluster, given ZooKeeper's hosts, or in a LevelDB, given
- * a directory. It counts until its input ends.
+ * Increments a counter in org.apache.mesos.state until standard input closes. The state is stored in the cluster
+ * if ZooKeeper hosts are given, or in LevelDB if a directory is given.
  */
 public class Keeper {
   final State state;
@@ -15,7 +15,7 @@ public class Keeper {
 
   public static void main(String[] args) throws Exception {
     State state = args[0].startsWith("/")
-        ? (State) Class.forName("org.apache.mesos.state.LevelDBState").getConstructor(String.class).newInstance(args[0]) // later jars have it
+        ? (State) Class.forName("org.apache.mesos.state.LevelDBState").getConstructor(String.class).newInstance(args[0]) // only in newer jars
         : args[0].startsWith("zk://")
         ? new ZooKeeperState(args[0], 10, TimeUnit.SECONDS, args[1], null, null) // as Chronos does
         : new ZooKeeperState(args[0], 10, TimeUnit.SECONDS, args[1]);
@@ -42,7 +42,7 @@ public class Keeper {
     return value.length == 0 ? 0 : Integer.parseInt(new String(value));
   }
 
-  /** Adds one, and again if another has changed it meanwhile. */
+  /** Increments a variable, retrying after a concurrent change. */
   int increment(String name) throws Exception {
     for (;;) {
       Variable v = state.fetch(name).get();

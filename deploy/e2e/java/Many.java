@@ -6,9 +6,9 @@ import org.apache.mesos.*;
 import org.apache.mesos.Protos.*;
 
 /**
- * Runs many short tasks, and says how long that took. Its arguments are the master, how many tasks, how many
- * of them at once, and, if one executor is to run them all, the files that it needs; then it also tells how
- * much memory driver and executor take meanwhile.
+ * Runs many short tasks and prints the elapsed time. Arguments: the master, the number of tasks, the concurrency
+ * and, to run all tasks in one executor, the files that the executor needs. With an executor, it also prints the
+ * memory usage of the driver and the executor.
  */
 public class Many implements Scheduler {
   final int tasks, atOnce;
@@ -30,7 +30,7 @@ public class Many implements Scheduler {
     System.exit(new MesosSchedulerDriver(many, info, args[0]).run() == Status.DRIVER_STOPPED ? 0 : 1);
   }
 
-  /** What a process has in memory, in KB. */
+  /** Returns the process's memory usage in KB. */
   static String memory() {
     try {
       for (String line : Files.readAllLines(Paths.get("/proc/self/status")))

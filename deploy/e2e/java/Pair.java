@@ -4,9 +4,9 @@ import org.apache.mesos.*;
 import org.apache.mesos.Protos.*;
 
 /**
- * A framework with an executor of its own, of what the first and the last org.apache.mesos both have: it
- * runs three tasks in one executor, talks with it, and ends. Its arguments are the master and the files
- * that the executor needs.
+ * A framework with a custom executor that uses only API common to the oldest and newest org.apache.mesos. It runs
+ * three tasks in one executor, exchanges messages with it and exits. Arguments: the master and the files that the
+ * executor needs.
  */
 public class Pair implements Scheduler {
   static final int TASKS = 3;
@@ -60,7 +60,7 @@ public class Pair implements Scheduler {
   }
 
   public void frameworkMessage(SchedulerDriver d, ExecutorID executor, SlaveID slave, byte[] data) {
-    d.sendFrameworkMessage(executor, slave, data); // the task that it names may end
+    d.sendFrameworkMessage(executor, slave, data); // lets the named task finish
   }
 
   public void offerRescinded(SchedulerDriver d, OfferID id) {}

@@ -1,6 +1,7 @@
 #!/bin/sh
-# Puts below bin/java what the tests of libmesos.so run, once: Spark by pip, the first and the last
-# org.apache.mesos:mesos, and the first with a state, by the Ivy that is in it, and the frameworks of the tests built for them.
+# Installs the dependencies of the libmesos.so tests into bin/java, once. It gets Spark with pip, and uses Spark's Ivy
+# to fetch org.apache.mesos:mesos in its oldest version, its newest, and the first with the state API. It then builds
+# the test frameworks against each.
 set -eu
 cd "$(dirname "$0")/../../.."
 to=bin/java

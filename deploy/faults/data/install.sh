@@ -1,5 +1,5 @@
 #!/bin/sh
-# install.sh kafka|hadoop: puts its jars below bin/java, once.
+# install.sh kafka|hadoop: downloads the application's jars into bin/java, once.
 set -eu
 cd "$(dirname "$0")/../../.."
 to=$PWD/bin/java/$1

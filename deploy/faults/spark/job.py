@@ -35,7 +35,7 @@ while time.time() < until:
         print("wrong:", words, total)
     executors = sc._jsc.sc().getExecutorMemoryStatus().size() - 1
     print(f"job {right + wrong}: {time.time() - began:.1f} s, {executors} executors, driver {memory()} MB", flush=True)
-    time.sleep(pause * ((right + wrong) % 4 == 0))  # long enough for executors to go
+    time.sleep(pause * ((right + wrong) % 4 == 0))  # long enough for idle executors to be released
 print(f"{right} right, {wrong} wrong", flush=True)
 sc.stop()
 sys.exit(wrong > 0)
