@@ -78,7 +78,8 @@ var (
 	// pollablePattern matches commands that are safe to repeat until the cluster has converged.
 	pollablePattern = regexp.MustCompile(`^muster (nodes|run|service (list|show|logs|scale))\b`)
 	// variablePattern matches text that differs between runs: tokens, IDs, versions, placement, ages and client ports.
-	variablePattern = regexp.MustCompile(`muster2-\S+|\(\w{16}\)|(\S+\s+)?…\w+$|instance-\S+|host\d|\b(\d+[ms])+\b|\]:\d+`)
+	variablePattern = regexp.MustCompile(
+		`muster2-\S+|\(\w{16}\)|(\S+\s+)?…\w+$|instance-\S+|host\d|\b(\d+[ms])+\b|\]:\d+`)
 )
 
 func tutorialSteps(t *testing.T) (steps []tutorialStep) {
