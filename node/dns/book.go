@@ -38,7 +38,7 @@ type Book struct {
 	mu      sync.Mutex
 	records *Records
 	built   time.Time
-	cost    time.Duration // of building records, without the wait for the cluster's state
+	cost    time.Duration // time to build the records, excluding the wait for the cluster's state
 	pending *refresh      // nil unless a refresh is requested or running
 }
 

@@ -45,7 +45,7 @@ func (s Service) String() string { return s.Host + ":" + strconv.Itoa(int(s.Port
 type Records struct {
 	hosts      map[string][]netip.Addr
 	services   map[string][]Service
-	ancestors  map[string]bool // of the names that have records
+	ancestors  map[string]bool // parent domains of the names that have records
 	frameworks []Framework
 }
 

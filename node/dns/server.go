@@ -25,7 +25,7 @@ var (
 	localhost      = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 )
 
-// Config says where a Server listens.
+// Config configures where a Server listens.
 type Config struct {
 	Address    netip.Addr // on this machine
 	Explicit   bool       // the operator chose Address; otherwise it yields to the machine's own resolver

@@ -13,7 +13,7 @@ import (
 const (
 	instanceLabel = "MUSTER_INSTANCE" // the task label that holds an instance's stable index
 	bridgeNetwork = "muster"          // its addresses are valid only on the task's own machine
-	maxPorts      = 100               // of one task that get SRV records
+	maxPorts      = 100               // maximum number of ports per task that get SRV records
 )
 
 // fitness orders the tasks that share a name. The name resolves only to the fittest. If none is healthy, it resolves

@@ -11,7 +11,7 @@ type Pod struct {
 	Containers []PodContainer `json:"containers"`
 	Volumes    []PodVolume    `json:"volumes,omitempty"`
 	Executor   Amounts        `json:"executorResources"`   // for the parent container, which holds network and volumes
-	LinuxInfo  *LinuxInfo     `json:"linuxInfo,omitempty"` // of the parent container
+	LinuxInfo  *LinuxInfo     `json:"linuxInfo,omitempty"` // applies to the parent container
 	// LegacySharedCgroups is nil in pods stored by releases that did not have the field. See SharesCgroups.
 	LegacySharedCgroups *bool `json:"legacySharedCgroups,omitempty"`
 }

@@ -22,7 +22,7 @@ const (
 	jsonScalar = jsonString | jsonNumber | jsonBool
 	jsonAny    = jsonScalar | jsonArray | jsonObject
 
-	variableTypes = jsonScalar | jsonObject // of a Variable
+	variableTypes = jsonScalar | jsonObject // JSON types that a Variable accepts
 )
 
 // A schema describes a JSON value in a definition. Schemas are derived from the Go types, so a new struct field is
@@ -30,8 +30,8 @@ const (
 type schema struct {
 	types  jsonTypes
 	enum   []string           // the allowed strings, from the struct tag "enum"; nil allows all
-	fields map[string]*schema // of an object with fixed keys
-	elem   *schema            // of an array, or of an object with arbitrary keys
+	fields map[string]*schema // field schemas of an object with fixed keys
+	elem   *schema            // element schema of an array, or of an object with arbitrary keys
 	hidden bool               // deprecated or read-only, so never suggested
 }
 

@@ -14,7 +14,7 @@ const (
 	// MaxInstances is the maximum number of instances of a service.
 	MaxInstances = 1_000_000
 
-	maxAmount      = 4e9 // of a resource; the sum over all containers and volumes stays below the master's limit
+	maxAmount      = 4e9 // per resource; keeps the sum over all containers and volumes below the master's limit
 	minAmount      = 0.001
 	maxConstraints = 100
 	// maxArgument is the length limit of one argument or environment entry in Linux (MAX_ARG_STRLEN, less the NUL).

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-const maxVolumes = 100 // of an app or a pod
+const maxVolumes = 100 // per app or pod
 
 func (a *App) validateContainer(v *violations) {
 	c := a.Container

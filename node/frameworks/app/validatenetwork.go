@@ -8,7 +8,7 @@ import (
 
 const (
 	maxPort     = 65535
-	maxPorts    = 1000 // of a service
+	maxPorts    = 1000 // per service
 	maxNetworks = 32
 )
 

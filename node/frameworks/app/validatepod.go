@@ -7,7 +7,7 @@ import (
 
 const (
 	maxContainers = 100
-	maxName       = 63 // of a container or a volume; a DNS label
+	maxName       = 63 // length of a container or volume name, which is a DNS label
 )
 
 var podName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)

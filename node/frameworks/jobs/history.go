@@ -16,7 +16,7 @@ type History struct {
 	LastSuccess time.Time `json:"lastSuccess,omitzero"`
 	LastFailure time.Time `json:"lastFailure,omitzero"`
 	LastSkip    time.Time `json:"lastSkip,omitzero"`
-	SkipReason  string    `json:"skipReason,omitempty"` // of the last skipped run
+	SkipReason  string    `json:"skipReason,omitempty"` // why the last skipped run was skipped
 	Runs        []*Run    `json:"-"`                    // in the order of finishing; replaced, never modified
 }
 

@@ -25,7 +25,7 @@ type waitingRuns struct {
 // not fit, the others are not tried, so a long backlog does not make offers expensive.
 type queue struct {
 	key     string
-	runs    list.List // of *run
+	runs    list.List // elements are *run
 	refusal string    // why the last offers were unsuitable
 }
 

@@ -40,7 +40,7 @@ type Run struct {
 	Stopped bool   `json:"stopped,omitempty"` // aborted, regardless of what its tasks report
 	Result  string `json:"result,omitempty"`  // Success or Failed, once the run has finished
 	Message string `json:"message,omitempty"` // why it failed; in a View, also why it is waiting
-	Order   int64  `json:"order,omitempty"`   // of its finishing; see Scheduler.nextOrder
+	Order   int64  `json:"order,omitempty"`   // sequence number assigned when it finished; see Scheduler.nextOrder
 }
 
 // Status returns the result of a finished run, and otherwise the state of its most advanced task.

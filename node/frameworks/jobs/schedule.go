@@ -94,7 +94,7 @@ func (t *trigger) count(after, before time.Time) (n int) {
 type clock struct {
 	Due   time.Time `json:"due"` // the schedule has been evaluated up to this time
 	Last  time.Time `json:"last,omitzero"`
-	Order int64     `json:"order,omitempty"` // of the last run's creation; see Scheduler.nextOrder
+	Order int64     `json:"order,omitempty"` // sequence number of the last run's creation; see Scheduler.nextOrder
 }
 
 // clockCorrection is the smallest backward step that counts as the correction of a wrong clock. Schedules then follow

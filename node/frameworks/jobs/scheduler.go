@@ -31,8 +31,8 @@ type Scheduler struct {
 	tasks       map[string]*run // by the IDs of active and lost tasks
 	waiting     waitingRuns
 
-	now   time.Time // of the current input, without a monotonic reading
-	last  time.Time // of the previous input, with its monotonic reading
+	now   time.Time // time of the current input, without a monotonic reading
+	last  time.Time // time of the previous input, with its monotonic reading
 	order int64     // the last result of nextOrder
 
 	dirty         []*run // to be advanced before the current input returns

@@ -104,7 +104,7 @@ func (s *Scheduler) Stats() Stats {
 type Event struct {
 	Kind     EventKind
 	Job, Run string // IDs, where they apply
-	Count    int    // of skipped runs
+	Count    int    // number of skipped runs
 	Reason   string
 }
 

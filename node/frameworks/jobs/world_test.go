@@ -261,7 +261,7 @@ func (w *world) pass(d time.Duration) {
 func (w *world) stepClock(by time.Duration) {
 	before := w.now
 	w.now = w.now.Add(by)
-	type layout struct { // of time.Time, which has no constructor for such values
+	type layout struct { // mirrors time.Time, which has no constructor for such values
 		wall      uint64
 		monotonic int64
 		zone      *time.Location

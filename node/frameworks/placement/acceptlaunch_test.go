@@ -142,7 +142,7 @@ func decodeSample(t testing.TB, body []byte) map[string]any {
 
 // slot is the place of a value in a decoded definition.
 type slot struct {
-	key    string // of the innermost object
+	key    string // key of the innermost object
 	value  any
 	set    func(any)
 	parent map[string]any // nil in an array

@@ -13,7 +13,7 @@ import (
 type Request struct {
 	App      *app.App
 	Nodes    map[string]*Node // all agents that were offered before, by agent ID
-	Failures Failures         // of this definition's tasks
+	Failures Failures         // recent failures of this definition's tasks
 	Since    time.Time        // when the definition began to wait for offers
 
 	HomeRegion string // preferred among otherwise equal agents; "" for none

@@ -14,7 +14,7 @@ import (
 // need is the amount of one scalar resource that an instance uses.
 type need struct {
 	name   string
-	reason string // of the Refusal if there is too little
+	reason string // reason in the Refusal if the offer has too little
 	milli  int64
 }
 

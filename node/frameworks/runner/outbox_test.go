@@ -13,7 +13,7 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-func TestASlowAgentHoldsUpNoOtherCall(t *testing.T) {
+func TestSlowAgentDoesNotBlockOtherCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		accept := func(ops ...*mesos.Offer_Operation) *scheduler.Call {
 			return &scheduler.Call{Accept: &scheduler.Call_Accept{Operations: ops}}

@@ -25,7 +25,7 @@ type Core[E any] interface {
 	Handle(now time.Time, e *scheduler.Event)
 	Lost(now time.Time)  // its framework was removed, and all tasks with it
 	Tick(now time.Time)  // acts on the preceding inputs and on passed deadlines
-	Deadline() time.Time // of the next Tick; zero if none is due
+	Deadline() time.Time // time of the next Tick; zero if none is due
 	Take() ([]*registry.Entry, []*scheduler.Call, []E)
 	Problems() []driver.Problem // its quarantined definitions
 }

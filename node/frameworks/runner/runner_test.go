@@ -16,7 +16,7 @@ import (
 	"muster/offers/registry"
 )
 
-// counter is a Core that remembers how often it was told to count.
+// counter is a Core that stores a count.
 type counter struct{ n, written byte }
 
 func (c *counter) Framework() *mesos.FrameworkInfo    { return nil }
@@ -34,8 +34,8 @@ func (c *counter) Take() ([]*registry.Entry, []*scheduler.Call, []string) {
 	return []*registry.Entry{{Store: proto.String("counts"), Key: proto.String("n"), Value: []byte{c.n}}}, nil, []string{"counted"}
 }
 
-// What cannot be stored has not happened: who asked is told, and the next Core does not know of it.
-func TestOnlyWhatIsStoredIsDone(t *testing.T) {
+// A change that cannot be stored has no effect: the caller gets an error, and the next Core does not see the change.
+func TestUnstoredChangeHasNoEffect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		full := errors.New("the disk is full")
 		var refuse error
@@ -107,9 +107,9 @@ func (c *wide) Take() (out []*registry.Entry, _ []*scheduler.Call, _ []string) {
 	return out, nil, nil
 }
 
-// The leader dies after each operation of a large change: all of it is stored, or nothing.
-func TestALargeChangeIsStoredAsAWhole(t *testing.T) {
-	for _, old := range []bool{false, true} { // a member does not know operations of this kind
+// A large change is stored completely or not at all, whichever operation the leader dies after.
+func TestLargeChangeIsStoredAtomically(t *testing.T) {
+	for _, old := range []bool{false, true} { // old: a member does not support this kind of operation
 		for lives := range 5 {
 			synctest.Test(t, func(t *testing.T) {
 				stored, left := registry.NewState(), lives

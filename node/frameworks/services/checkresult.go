@@ -5,7 +5,7 @@ import (
 	"muster/offers/mesos"
 )
 
-// CheckResult is what an instance's check saw last.
+// CheckResult is the latest result of an instance's check.
 type CheckResult struct {
 	Kind  string `json:"kind"` // http, tcp or command
 	Value int    `json:"value"`

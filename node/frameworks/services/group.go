@@ -11,7 +11,7 @@ import (
 type Group struct {
 	Dependencies []string `json:"dependencies,omitempty"` // inherited by all members
 	EnforceRole  bool     `json:"enforceRole,omitempty"`  // members run in the role that has the group's name
-	Version      string   `json:"version,omitempty"`      // of the last deployment that changed the group or a member
+	Version      string   `json:"version,omitempty"`      // version of the last deployment that changed the group or a member
 }
 
 // Equal reports whether two groups differ at most in their versions.

@@ -16,7 +16,7 @@ type HealthResult struct {
 	LastSuccess  time.Time `json:"lastSuccess,omitzero"` // the last that was reported
 	LastFailure  time.Time `json:"lastFailure,omitzero"`
 	Failures     int       `json:"failures,omitempty"` // consecutive ones
-	Cause        string    `json:"-"`                  // of the last failure
+	Cause        string    `json:"-"`                  // cause of the last failure
 }
 
 // noResult stands for the number of failures of a check that has no result yet.

@@ -32,7 +32,7 @@ type Instance struct {
 	Volumes   []placement.Volume `json:"volumes,omitempty"`
 	Members   []Member           `json:"members,omitempty"` // a pod's containers
 
-	State       string    `json:"state"` // of the task; TASK_STAGING until the first status update
+	State       string    `json:"state"` // task state; TASK_STAGING until the first status update
 	Staged      time.Time `json:"staged"`
 	Started     time.Time `json:"started,omitzero"`
 	Unreachable time.Time `json:"unreachable,omitzero"` // when its agent was marked unreachable
@@ -42,7 +42,7 @@ type Instance struct {
 	Since    time.Time   `json:"since,omitzero"`     // when Healthy last changed
 	Failing  bool        `json:"failing,omitempty"`  // health checks failed too often, so it is to be replaced
 	Failures int         `json:"-"`                  // consecutive health check failures
-	Cause    string      `json:"-"`                  // of the last health check failure
+	Cause    string      `json:"-"`                  // cause of the last health check failure
 	Answered int         `json:"answered,omitempty"` // the last HTTP status of the readiness check
 	Ready    bool        `json:"ready,omitempty"`    // the readiness check has succeeded once
 	Checked  CheckResult `json:"checked,omitzero"`
@@ -63,7 +63,7 @@ type Instance struct {
 	Unverified  bool      `json:"unverified,omitempty"`
 	absentSince time.Time // first offer of its agent without its Unverified volumes
 
-	evacuation   driver.Evacuation // of its agent
+	evacuation   driver.Evacuation // evacuation state of its agent
 	agentMissing bool              // while dormant: its agent is unreachable, or unknown to the leader
 	inactive     bool              // the result of Inactive at the last converge
 

@@ -26,8 +26,8 @@ import (
 
 var rewrite = flag.Bool("update", false, "rewrite the outcomes in testdata")
 
-// TestScenarios runs every testdata/*.txt: lines that start with ">" are done, and
-// what the scheduler does then stands below them.
+// TestScenarios runs every testdata/*.txt file. Lines that start with ">" are commands, and the scheduler's expected
+// actions follow each one.
 func TestScenarios(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -51,15 +51,15 @@ func TestScenarios(t *testing.T) {
 	}
 }
 
-// world is what a Scheduler sees: a registry, agents that run tasks, and time.
+// world simulates a Scheduler's environment: the replicated state, agents that run tasks, and a clock.
 type world struct {
 	t           *testing.T
 	s           *Scheduler
 	now         time.Time
 	entries     map[string][]byte
-	names       map[string]string       // short ones of tasks, by their IDs
-	ids         map[string]string       // and back
-	agents      map[string]string       // of tasks
+	names       map[string]string       // short task name by task ID
+	ids         map[string]string       // task ID by short name
+	agents      map[string]string       // agent ID by task ID
 	uses        map[string]resource.Set // reserved resources in use, by task ID
 	reserved    map[string]resource.Set // unused reserved resources, by agent ID
 	offerAgents map[string]string       // agent ID by offer ID
@@ -68,7 +68,7 @@ type world struct {
 	policy      placement.Policy
 	volumes     []string // persistence IDs
 	machines    []placement.Machine
-	infos       map[string]proto.Message // of tasks, and of pods' executors
+	infos       map[string]proto.Message // TaskInfo of each task and ExecutorInfo of each pod
 	out         strings.Builder
 }
 
@@ -78,7 +78,7 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-// lead begins a new leadership with what the registry holds.
+// lead simulates a failover by loading a new Scheduler from the stored entries.
 func (w *world) lead() {
 	s, err := New([32]byte{byte(len(w.names))}, w.entries, w.policy)
 	if err != nil {
@@ -115,9 +115,9 @@ func (w *world) do(line string) {
 	line, rest, _ := strings.Cut(line, " :: ")
 	words := strings.Fields(line)
 	switch words[0] {
-	case "run": // run [force] :: JSON: defines services anew; what has containers is a pod
+	case "run": // run [force] :: JSON: creates or replaces services; a definition with containers is a pod
 		w.define(slices.Contains(words, "force"), rest)
-	case "change": // change ID [force] [undo=DURATION] :: JSON: some fields of a service
+	case "change": // change ID [force] [undo=DURATION] :: JSON: updates some fields of a service
 		f, err := app.Parse([]byte(rest))
 		if err != nil {
 			w.say("%v", err)
@@ -140,14 +140,14 @@ func (w *world) do(line string) {
 		next := *w.s.App(words[1])
 		next.Instances = n
 		w.apply(Change{words[1]: &next}, false, nil)
-	case "machines": // machines HOST[,HOST…] RESOURCES [ATTRIBUTE=VALUE…]: what nodes have in all
+	case "machines": // machines HOST[,HOST…] RESOURCES [ATTRIBUTE=VALUE…]: sets the nodes' total resources
 		for _, o := range w.offered(words) {
 			for _, r := range o.Resources {
 				r.AllocationInfo = nil
 			}
 			w.machines = append(w.machines, placement.MachineOf(&mesos.AgentInfo{Id: o.AgentId, Hostname: o.Hostname, Resources: o.Resources, Attributes: o.Attributes}))
 		}
-	case "task": // task TASK: how its agent is told of it; pod#N is a pod's executor
+	case "task": // task TASK: prints its TaskInfo; pod#N is a pod's executor
 		text, err := mesos.MarshalJSON(w.infos[words[1]])
 		if err != nil {
 			w.t.Fatal(err)
@@ -201,11 +201,11 @@ func (w *world) do(line string) {
 			w.s.Tick(w.now)
 			w.take()
 		}
-	case "cancel": // ends the oldest deployment where it is
+	case "cancel": // cancels the oldest deployment without a rollback
 		if err := w.s.Cancel(w.now, w.s.deployments[0].ID); err != nil {
 			w.say("%v", err)
 		}
-	case "stored": // how many entries there are, without what is remembered for going back
+	case "stored": // prints the number of stored entries, excluding rollback history
 		n := 0
 		for key := range w.entries {
 			if !strings.HasPrefix(key, pastKeys) {
@@ -213,7 +213,7 @@ func (w *world) do(line string) {
 			}
 		}
 		w.say("%d", n)
-	case "lost": // lost HOST: its agent is given up
+	case "lost": // lost HOST: reports the agent as lost
 		w.handle(&scheduler.Event{Type: scheduler.Event_FAILURE.Enum(), Failure: &scheduler.Event_Failure{AgentId: &mesos.AgentID{Value: proto.String("agent-" + words[1])}}})
 	case "teardown": // the framework is removed, and subscribes again
 		w.s.Lost(w.now)
@@ -268,7 +268,7 @@ func (w *world) do(line string) {
 	case "orphan": // orphan TASK: its instance is deleted from the store, as earlier releases did
 		delete(w.entries, instanceKeys+w.ids[words[1]])
 		w.lead()
-	case "lead": // another node leads
+	case "lead": // simulates a failover
 		w.lead()
 	case "show":
 		w.show()
@@ -384,7 +384,7 @@ func (w *world) status(words []string, message string) {
 	}
 }
 
-// take stores what is to be stored and writes down what is to be done.
+// take applies the scheduler's pending writes and prints its pending calls.
 func (w *world) take() {
 	writes, calls, _ := w.s.Take()
 	for _, e := range writes {
@@ -431,7 +431,8 @@ func (w *world) take() {
 	}
 }
 
-// launched names a task, and notes what it holds. Those of a pod's containers differ by their ends.
+// launched assigns a short name to a task and records its resources. The names of a pod's containers differ in the
+// suffix end.
 func (w *world) launched(t *mesos.TaskInfo, end string) {
 	id := t.GetTaskId().GetValue()
 	w.use(t, t.GetResources())

@@ -34,7 +34,7 @@ type Scheduler struct {
 	deployments []*Deployment        // oldest first
 	stirred     map[*Deployment]bool // deployments whose current step may have finished
 	past        []past               // oldest first
-	last        time.Time            // of the latest version
+	last        time.Time            // timestamp of the latest version
 
 	tasks    map[string]*Instance // by Instance.Task
 	members  map[string]*Instance // pods' instances, by the task IDs of their containers

@@ -15,8 +15,9 @@ import (
 	"muster/offers/mesos/scheduler"
 )
 
-// What an earlier version would misunderstand is stored only when all that may lead know it.
-func TestNewerServicesAreTold(t *testing.T) {
+// A definition that earlier versions would misread must be detected, so that it is stored only once every potential
+// leader supports it.
+func TestNewerDefinitionsAreDetected(t *testing.T) {
 	for text, want := range map[string]bool{
 		`{"id":"/a","cmd":"x","labels":{"pod":"\"pod\":{"}}`:                                                                                                 false,
 		`{"id":"/a","cmd":"x","executor":"/opt/executor"}`:                                                                                                   true,
@@ -38,8 +39,9 @@ func TestNewerServicesAreTold(t *testing.T) {
 	}
 }
 
-// What earlier versions stored goes on as it was: each file of testdata/stored holds the entries of one, by its commit.
-func TestServicesOfEarlierVersionsGoOn(t *testing.T) {
+// Services stored by earlier versions keep running unchanged. Each file in testdata/stored holds the entries of one
+// version and is named after its commit.
+func TestServicesOfEarlierVersionsKeepRunning(t *testing.T) {
 	files, err := filepath.Glob("testdata/stored/*.json")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("nothing is stored: %v", err)

@@ -38,11 +38,11 @@ func newModel() model {
 
 // An attempt is a launch that a scheduler has stored: a task, or a pod's task group. It may never reach an agent.
 type attempt struct {
-	id     string // of the first task
+	id     string // ID of the first task
 	serial uint64 // orders attempts
 	owner  string // service ID or job ID
 	agent  string
-	env    map[string]string // of the first task
+	env    map[string]string // environment of the first task
 	does   string            // see process
 	mounts []*mesos.Resource // persistent volumes
 
@@ -51,11 +51,11 @@ type attempt struct {
 
 	process *process // nil until an agent has received it
 
-	reports     []report // what the scheduler was last told of each task
-	wasLost     bool     // the scheduler was once told that it is unreachable or unknown
+	reports     []report // latest status that the scheduler received for each task
+	wasLost     bool     // it was reported as unreachable or unknown at some point
 	killed      bool     // the scheduler has decided to kill it
 	killAllowed bool     // a user has asked for that
-	finished    bool     // the scheduler was told that it has succeeded
+	finished    bool     // it was reported as successful
 	superseded  bool     // the scheduler has launched another attempt in its place
 }
 
@@ -123,7 +123,7 @@ func (w *world) recordLaunches(b *batch, ownerVariable string, each func(*attemp
 	}
 }
 
-// readinessPath is the path of every generated readiness check. It tells them from general checks.
+// readinessPath is the path of every generated readiness check. It distinguishes them from general checks.
 const readinessPath = "/ready"
 
 func newAttempt(executor *mesos.ExecutorInfo, tasks []*mesos.TaskInfo) *attempt {
@@ -160,7 +160,7 @@ func (w *world) reloaded(f *framework) {
 	}
 }
 
-// frameworkLost notes that a scheduler was told that all its tasks are gone.
+// frameworkLost records that a scheduler was notified that all its tasks are gone.
 func (w *world) frameworkLost(f *framework) {
 	for _, a := range w.attempts {
 		if isJob := w.jobModels[a.owner] != nil; isJob == (f == w.jobs) {

@@ -30,7 +30,7 @@ type volume struct {
 type claim struct {
 	service   string
 	instance  string   // as the reservation's label names it
-	agent     string   // of the latest launch
+	agent     string   // agent of the latest launch
 	latest    *attempt // nil after the volume was attached to an index
 	directory *volume  // nil until a process has marked it
 	movedAt   uint64   // when a user last attached it to an index

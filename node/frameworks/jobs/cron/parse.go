@@ -16,7 +16,7 @@ type Schedule struct {
 	minutes, hours, months set
 	years                  []int // sorted; nil means every year
 
-	days            set // of the month
+	days            set // days of the month
 	daysBeforeLast  set // L is 0, L-3 is 3
 	nearestWeekdays set // 15W is 15, LW is 31
 
@@ -35,7 +35,7 @@ func (s *set) add(n int)     { *s |= 1 << n }
 type field struct {
 	name     string
 	min, max int
-	names    []string // of the values from min upwards
+	names    []string // names of the values, starting at min
 }
 
 var (

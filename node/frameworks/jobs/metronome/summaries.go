@@ -18,7 +18,7 @@ type summary struct {
 	Succeeded int     `json:"succeeded"`
 	Failed    int     `json:"failed"`
 	Due       float64 `json:"due,omitempty"`
-	Zone      string  `json:"zone,omitempty"` // of the schedule by which it is due
+	Zone      string  `json:"zone,omitempty"` // time zone of the schedule that is due next
 }
 
 func unixSeconds(t time.Time) float64 {

@@ -15,17 +15,17 @@ import (
 	"muster/node/frameworks/services"
 )
 
-// summary is a service in the lists of muster's own pages: of thousands they need few, and little of each.
+// summary is a service's entry in the web UI's lists. It is small because there may be thousands of services.
 type summary struct {
 	ID        string  `json:"id"`
 	State     string  `json:"state"` // quarantined, waits, is changed, scaled to 0, not all ready, runs
 	Why       string  `json:"why,omitempty"`
 	Ready     int     `json:"ready"`
 	Instances int     `json:"instances"`
-	Changed   float64 `json:"changed"` // when what runs did; seconds since 1970
+	Changed   float64 `json:"changed"` // time of the last configuration change, in Unix seconds
 }
 
-// summaries is GET /muster/v1/browse/services.
+// summaries handles GET /muster/v1/browse/services.
 func (a *API) summaries(w http.ResponseWriter, r *http.Request) error {
 	q, err := listing.Parse(r.URL.Query())
 	if err != nil {
@@ -67,7 +67,7 @@ func (a *API) summaries(w http.ResponseWriter, r *http.Request) error {
 	return write(w, http.StatusOK, l)
 }
 
-// overview is GET /muster/v1/browse/service?id=ID: one without its instances, of which there may be thousands.
+// overview handles GET /muster/v1/browse/service?id=ID. It omits the instances, because there may be thousands.
 func (a *API) overview(w http.ResponseWriter, r *http.Request) error {
 	var answer struct {
 		summary
@@ -87,13 +87,13 @@ func (a *API) overview(w http.ResponseWriter, r *http.Request) error {
 	return write(w, http.StatusOK, answer)
 }
 
-// instance is one in the list of a service's.
+// instance is an entry in a service's instance list.
 type instance struct {
 	Task
 	Old bool `json:"old,omitempty"` // it runs an earlier version
 }
 
-// instances is GET /muster/v1/browse/instances?service=ID.
+// instances handles GET /muster/v1/browse/instances?service=ID.
 func (a *API) instances(w http.ResponseWriter, r *http.Request) error {
 	q, err := listing.Parse(r.URL.Query())
 	if err != nil {
@@ -130,7 +130,7 @@ func (a *API) instances(w http.ResponseWriter, r *http.Request) error {
 	return write(w, http.StatusOK, l)
 }
 
-// standing is how a service does, in a word or two.
+// standing returns a short label for a service's state.
 func standing(s services.Summary) string {
 	switch {
 	case s.Problem != "":
@@ -148,7 +148,7 @@ func standing(s services.Summary) string {
 }
 
 func summaryOf(s services.Summary, machines []placement.Machine) summary {
-	changed, _ := time.Parse(time.RFC3339Nano, s.App.VersionInfo.LastConfigChange) // the scheduler's own
+	changed, _ := time.Parse(time.RFC3339Nano, s.App.VersionInfo.LastConfigChange) // the scheduler wrote it, so it is valid
 	out := summary{ID: s.App.ID, State: standing(s), Ready: s.Ready, Instances: s.App.Instances, Changed: float64(changed.UnixMilli()) / 1e3}
 	switch out.State {
 	case "quarantined":
@@ -161,7 +161,7 @@ func summaryOf(s services.Summary, machines []placement.Machine) summary {
 	return out
 }
 
-// progress says how far a service is.
+// progress describes how many of a service's instances are ready.
 func progress(s services.Summary) string {
 	text := fmt.Sprintf("%d of %d ready", s.Fresh, s.App.Instances)
 	if s.Old > 0 {
@@ -176,7 +176,7 @@ func progress(s services.Summary) string {
 	return text
 }
 
-// whyWaiting names the nodes that refused it last.
+// whyWaiting explains why a service's instances are not launched, naming the nodes that were last rejected.
 func whyWaiting(s services.Summary, machines []placement.Machine) string {
 	const named = 5
 	if f := s.LastFailure; s.Delayed && f != nil {

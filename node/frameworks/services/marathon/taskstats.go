@@ -41,7 +41,7 @@ type TaskStats struct {
 	} `json:"stats"`
 }
 
-// LifeTime says how long instances have been running.
+// LifeTime summarizes how long instances have been running.
 type LifeTime struct {
 	Average float64 `json:"averageSeconds"`
 	Median  float64 `json:"medianSeconds"`

@@ -57,8 +57,8 @@ type Task struct {
 	Region       string        `json:"region,omitempty"`
 	Zone         string        `json:"zone,omitempty"`
 	Role         string        `json:"role"`
-	Index        *int          `json:"index,omitempty"`      // of the instance; not in Marathon, nor in earlier releases
-	Containers   []Container   `json:"containers,omitempty"` // of a pod; not in Marathon
+	Index        *int          `json:"index,omitempty"`      // instance index; not in Marathon, nor in earlier releases
+	Containers   []Container   `json:"containers,omitempty"` // a pod's containers; not in Marathon
 }
 
 // Container is one container of a pod's instance.

@@ -13,7 +13,7 @@ import (
 
 // These limits keep the headers of a response below the 4 KiB that proxies such as nginx accept by default.
 const (
-	maxWarnings      = 8   // of one kind
+	maxWarnings      = 8   // per kind of warning
 	maxWarningLength = 180 // bytes, after quoting
 )
 
