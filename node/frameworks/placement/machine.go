@@ -76,7 +76,7 @@ func (m Machine) Never(a *app.App) Refusal {
 	}
 	for _, n := range needs(a, true) {
 		if all := has.Scalar(n.name); all < n.milli {
-			return refuse(n.reason, "%s: it has %g in all, and %g are needed", n.name, units(all), units(n.milli))
+			return refuse(n.reason, "%s: the node has %g in total, but %g are needed", n.name, units(all), units(n.milli))
 		}
 	}
 	if _, _, short := disks(has, a); short != "" {
@@ -85,7 +85,7 @@ func (m Machine) Never(a *app.App) Refusal {
 	for _, p := range hostPorts(a) {
 		if p > anyPort && !containsPort(has.Ranges("ports"), uint64(p)) {
 			return refuse(InsufficientPorts,
-				"port %d is none of those that it offers, %s: `resources` in its settings names them", p, has.Named("ports"))
+				"port %d is outside the node's %s; see its `resources` setting", p, has.Named("ports"))
 		}
 	}
 	return Refusal{}

@@ -249,6 +249,7 @@ func TestEveryChangeIsAuthorized(t *testing.T) {
 		{"PUT /v2/apps?dryRun=true", `[` + idle("c") + `]`, 403, "denied"},
 		{"DELETE /v2/deployments/" + id + "?force=true", "", 403, "denied"},
 		{"PUT /v2/groups/g", `{"dependencies":["/b"]}`, 403, "denied"},
+		{"POST /v2/groups", `{"id":"/empty"}`, 403, "denied"},
 		{"DELETE /v2/queue/g/a/delay", "", 403, "denied"},
 		{"DELETE /v2/leader", "", 403, "denied"},
 	}...)

@@ -129,6 +129,9 @@ func (a *API) authorizeUpdate(r *http.Request, s *services.Scheduler, u services
 			}
 		}
 	}
+	if len(affected) == 0 && len(u.Groups) > 0 { // without a service, there is no other user to check
+		affected = append(affected, &app.App{ID: slices.Min(slices.Collect(maps.Keys(u.Groups)))})
+	}
 	return a.may(r, affected...)
 }
 

@@ -165,13 +165,13 @@ func summaryOf(s services.Summary, machines []placement.Machine) summary {
 func progress(s services.Summary) string {
 	text := fmt.Sprintf("%d of %d ready", s.Fresh, s.App.Instances)
 	if s.Old > 0 {
-		text += fmt.Sprintf(", %d of the version before", s.Old)
+		text += fmt.Sprintf(", %d on an older version", s.Old)
 	}
 	if ill := services.Unhealthy(s.Ill, s.App.Instances, s.Cause); ill != "" {
 		return text + "; " + ill
 	}
 	if f := s.LastFailure; f != nil && s.Fresh < s.App.Instances && f.Version >= s.App.VersionInfo.LastConfigChange {
-		text += "; the last failure, on " + f.Host + ": " + f.Message
+		text += "; last failure on " + f.Host + ": " + f.Message
 	}
 	return text
 }
@@ -180,13 +180,13 @@ func progress(s services.Summary) string {
 func whyWaiting(s services.Summary, machines []placement.Machine) string {
 	const named = 5
 	if f := s.LastFailure; s.Delayed && f != nil {
-		return "the next start is delayed after failures; the last one, on " + f.Host + ": " + f.Message
+		return "the next start is delayed after failures; last failure on " + f.Host + ": " + f.Message
 	} else if s.Delayed {
 		return "the next start is delayed after failures"
 	}
 	all := placement.Explain(s.App, slices.Collect(maps.Values(s.Refusals)), machines, time.Time{})
 	if len(all) == 0 {
-		return "no node has been offered yet: the page of the framework marathon may tell why"
+		return "no node has been offered yet: the page of the marathon framework may show why"
 	}
 	slices.SortFunc(all, func(a, b placement.Refusal) int {
 		return cmp.Or(b.Time.Compare(a.Time), strings.Compare(a.Host, b.Host))
