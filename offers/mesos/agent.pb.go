@@ -9,12 +9,11 @@
 package mesos
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -222,12 +221,12 @@ func (AgentInfo_Capability_Type) EnumDescriptor() ([]byte, []int) {
 	return file_mesos_agent_proto_rawDescGZIP(), []int{1, 0, 0}
 }
 
-// The master that leads: for muster, the node whose core decides.
+// MasterInfo describes the leading master. In muster, this is the leader node.
 type MasterInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A UUID, new with each leadership.
+	// A UUID that changes with each leader term.
 	Id *string `protobuf:"bytes,1,req,name=id" json:"id,omitempty"`
-	// IPv4 in network byte order; address is its better successor.
+	// The IPv4 address in network byte order. Prefer the address field.
 	Ip   *uint32 `protobuf:"varint,2,req,name=ip" json:"ip,omitempty"`
 	Port *uint32 `protobuf:"varint,3,req,name=port,def=5050" json:"port,omitempty"`
 	// master@ip:port.
@@ -339,7 +338,7 @@ func (x *MasterInfo) GetCapabilities() []*MasterInfo_Capability {
 	return nil
 }
 
-// An agent as it registers. The master gives it its ID.
+// AgentInfo describes an agent at registration. The master assigns its ID.
 type AgentInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Hostname      *string                `protobuf:"bytes,1,req,name=hostname" json:"hostname,omitempty"`
@@ -429,12 +428,12 @@ func (x *AgentInfo) GetDomain() *DomainInfo {
 	return nil
 }
 
-// How an agent is to be drained; set by an operator.
+// DrainConfig holds an operator's settings for draining an agent.
 type DrainConfig struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Bounds the kill policy of every task on the agent.
+	// The upper limit on the kill grace period of every task on the agent.
 	MaxGracePeriod *DurationInfo `protobuf:"bytes,1,opt,name=max_grace_period,json=maxGracePeriod" json:"max_grace_period,omitempty"`
-	// Mark the agent gone when it is drained; it cannot come back.
+	// If true, the agent is marked gone once it is drained, and cannot re-register.
 	MarkGone *bool `protobuf:"varint,2,opt,name=mark_gone,json=markGone,def=0" json:"mark_gone,omitempty"`
 	// How long the tasks of muster's built-in schedulers may keep running, so that services can be replaced first and
 	// jobs can finish. The default is 10 minutes, or max_grace_period if that is shorter. Mesos has no such field.

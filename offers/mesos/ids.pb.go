@@ -67,7 +67,7 @@ func (x *FrameworkID) GetValue() string {
 	return ""
 }
 
-// Good for one ACCEPT or DECLINE.
+// OfferID identifies an offer. It is valid for one ACCEPT or DECLINE.
 type OfferID struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Value         *string                `protobuf:"bytes,1,req,name=value" json:"value,omitempty"`
@@ -156,7 +156,7 @@ func (x *AgentID) GetValue() string {
 	return ""
 }
 
-// Chosen by the framework; not to be used again.
+// TaskID identifies a task. The framework chooses it and should not reuse it.
 type TaskID struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Value         *string                `protobuf:"bytes,1,req,name=value" json:"value,omitempty"`
@@ -201,7 +201,7 @@ func (x *TaskID) GetValue() string {
 	return ""
 }
 
-// Chosen by the framework; unique on an agent.
+// ExecutorID identifies an executor. The framework chooses it, and it is unique on an agent.
 type ExecutorID struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Value         *string                `protobuf:"bytes,1,req,name=value" json:"value,omitempty"`
@@ -246,7 +246,7 @@ func (x *ExecutorID) GetValue() string {
 	return ""
 }
 
-// parent is set for containers nested in another.
+// ContainerID identifies a container. parent is set for nested containers.
 type ContainerID struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Value         *string                `protobuf:"bytes,1,req,name=value" json:"value,omitempty"`
@@ -483,7 +483,7 @@ func (x *MachineID) GetIp() string {
 	return ""
 }
 
-// A time since 1970.
+// TimeInfo is a point in time, measured from the Unix epoch.
 type TimeInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Nanoseconds   *int64                 `protobuf:"varint,1,req,name=nanoseconds" json:"nanoseconds,omitempty"`

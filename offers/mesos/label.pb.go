@@ -141,7 +141,7 @@ func (Environment_Variable_Type) EnumDescriptor() ([]byte, []int) {
 	return file_mesos_label_proto_rawDescGZIP(), []int{7, 0, 0}
 }
 
-// Free text of the framework or the operator; no meaning to the cluster.
+// Label is free-form metadata set by a framework or an operator. The cluster does not interpret it.
 type Label struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           *string                `protobuf:"bytes,1,req,name=key" json:"key,omitempty"`
@@ -238,7 +238,7 @@ func (x *Labels) GetLabels() []*Label {
 	return nil
 }
 
-// An option passed on as it is.
+// Parameter is a key-value option that is passed through unchanged.
 type Parameter struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           *string                `protobuf:"bytes,1,req,name=key" json:"key,omitempty"`

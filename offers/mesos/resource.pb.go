@@ -285,7 +285,7 @@ func (x *Value) GetText() *Value_Text {
 	return nil
 }
 
-// A fact about an agent, set in its configuration.
+// Attribute is a property of an agent, set in its configuration.
 type Attribute struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          *string                `protobuf:"bytes,1,req,name=name" json:"name,omitempty"`
@@ -370,7 +370,8 @@ func (x *Attribute) GetText() *Value_Text {
 	return nil
 }
 
-// Something of an agent that can be used up: cpus, mem (MB), disk (MB), gpus, ports, or what the operator names.
+// Resource is a consumable resource of an agent: cpus, mem (MB), disk (MB), gpus, ports or an operator-defined
+// resource.
 type Resource struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	ProviderId *ResourceProviderID    `protobuf:"bytes,12,opt,name=provider_id,json=providerId" json:"provider_id,omitempty"`
@@ -379,14 +380,14 @@ type Resource struct {
 	Scalar     *Value_Scalar          `protobuf:"bytes,3,opt,name=scalar" json:"scalar,omitempty"`
 	Ranges     *Value_Ranges          `protobuf:"bytes,4,opt,name=ranges" json:"ranges,omitempty"`
 	Set        *Value_Set             `protobuf:"bytes,5,opt,name=set" json:"set,omitempty"`
-	// The old form of one reservation: * is none.
+	// The legacy format for a single reservation. "*" means unreserved.
 	//
 	// Deprecated: Marked as deprecated in mesos/resource.proto.
 	Role           *string                  `protobuf:"bytes,6,opt,name=role,def=*" json:"role,omitempty"`
 	AllocationInfo *Resource_AllocationInfo `protobuf:"bytes,11,opt,name=allocation_info,json=allocationInfo" json:"allocation_info,omitempty"`
-	// The old form of a dynamic reservation.
+	// The legacy format for a dynamic reservation.
 	Reservation *Resource_ReservationInfo `protobuf:"bytes,8,opt,name=reservation" json:"reservation,omitempty"`
-	// A stack: each refines the one before.
+	// A stack of reservations, each of which refines the previous one.
 	Reservations  []*Resource_ReservationInfo `protobuf:"bytes,13,rep,name=reservations" json:"reservations,omitempty"`
 	Disk          *Resource_DiskInfo          `protobuf:"bytes,7,opt,name=disk" json:"disk,omitempty"`
 	Revocable     *Resource_RevocableInfo     `protobuf:"bytes,9,opt,name=revocable" json:"revocable,omitempty"`
@@ -574,7 +575,7 @@ func (x *Request) GetResources() []*Resource {
 	return nil
 }
 
-// A role's share, in proportion to the others'; 1 if not set.
+// WeightInfo is a role's share relative to other roles. The default weight is 1.
 type WeightInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Weight        *float64               `protobuf:"fixed64,1,req,name=weight" json:"weight,omitempty"`
@@ -695,7 +696,7 @@ func (x *Role) GetResources() []*Resource {
 	return nil
 }
 
-// A quantity; three decimals count.
+// Scalar is a quantity with a precision of three decimal places.
 type Value_Scalar struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Value         *float64               `protobuf:"fixed64,1,req,name=value" json:"value,omitempty"`
@@ -925,7 +926,7 @@ func (x *Value_Text) GetValue() string {
 	return ""
 }
 
-// The role it is offered or allocated to.
+// AllocationInfo names the role to which the resource is offered or allocated.
 type Resource_AllocationInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Role          *string                `protobuf:"bytes,1,opt,name=role" json:"role,omitempty"`
@@ -970,7 +971,7 @@ func (x *Resource_AllocationInfo) GetRole() string {
 	return ""
 }
 
-// Keeps a resource for a role.
+// ReservationInfo reserves a resource for a role.
 type Resource_ReservationInfo struct {
 	state         protoimpl.MessageState         `protogen:"open.v1"`
 	Type          *Resource_ReservationInfo_Type `protobuf:"varint,4,opt,name=type,enum=mesos.v1.Resource_ReservationInfo_Type" json:"type,omitempty"`
@@ -1099,7 +1100,8 @@ func (x *Resource_DiskInfo) GetSource() *Resource_DiskInfo_Source {
 	return nil
 }
 
-// May be taken back at any time: it is allocated to another, who does not use it now.
+// RevocableInfo marks a resource that is allocated elsewhere but currently unused. It can be reclaimed at any
+// time.
 type Resource_RevocableInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1136,7 +1138,7 @@ func (*Resource_RevocableInfo) Descriptor() ([]byte, []int) {
 	return file_mesos_resource_proto_rawDescGZIP(), []int{2, 3}
 }
 
-// May be offered again while it is used.
+// SharedInfo marks a resource that can be offered again while it is in use.
 type Resource_SharedInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1226,7 +1228,7 @@ func (x *Resource_DiskInfo_Persistence) GetPrincipal() string {
 	return ""
 }
 
-// The disk, if it is not the one of the sandbox.
+// Source identifies the disk, if it is not the one that holds the sandboxes.
 type Resource_DiskInfo_Source struct {
 	state         protoimpl.MessageState          `protogen:"open.v1"`
 	Type          *Resource_DiskInfo_Source_Type  `protobuf:"varint,1,req,name=type,enum=mesos.v1.Resource_DiskInfo_Source_Type" json:"type,omitempty"`

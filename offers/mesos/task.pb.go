@@ -633,7 +633,7 @@ func (DiscoveryInfo_Visibility) EnumDescriptor() ([]byte, []int) {
 	return file_mesos_task_proto_rawDescGZIP(), []int{13, 0}
 }
 
-// What to run; set by the framework. Either command or executor.
+// TaskInfo describes a task that a framework wants to run. Either command or executor is set.
 type TaskInfo struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Name        *string                `protobuf:"bytes,1,req,name=name" json:"name,omitempty"`
@@ -646,12 +646,13 @@ type TaskInfo struct {
 	HealthCheck *HealthCheck           `protobuf:"bytes,8,opt,name=health_check,json=healthCheck" json:"health_check,omitempty"`
 	Check       *CheckInfo             `protobuf:"bytes,13,opt,name=check" json:"check,omitempty"`
 	KillPolicy  *KillPolicy            `protobuf:"bytes,12,opt,name=kill_policy,json=killPolicy" json:"kill_policy,omitempty"`
-	// For the executor alone.
+	// Opaque data for the executor.
 	Data              []byte         `protobuf:"bytes,6,opt,name=data" json:"data,omitempty"`
 	Labels            *Labels        `protobuf:"bytes,10,opt,name=labels" json:"labels,omitempty"`
 	Discovery         *DiscoveryInfo `protobuf:"bytes,11,opt,name=discovery" json:"discovery,omitempty"`
 	MaxCompletionTime *DurationInfo  `protobuf:"bytes,14,opt,name=max_completion_time,json=maxCompletionTime" json:"max_completion_time,omitempty"`
-	// By resource name, cpus and mem; what a task may burst to above its resources. Infinity is no limit.
+	// The limits up to which the task may burst above its resources, keyed by resource name (cpus and mem).
+	// Infinity means no limit.
 	Limits map[string]*Value_Scalar `protobuf:"bytes,15,rep,name=limits" json:"limits,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The agent runs health_check and check although the task has a custom executor, which then does not receive them.
 	// Not in Mesos.
@@ -846,7 +847,7 @@ func (x *TaskGroupInfo) GetTasks() []*TaskInfo {
 	return nil
 }
 
-// A task as the master and the agents know it.
+// Task is the master's and the agent's record of a task.
 type Task struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Name        *string                `protobuf:"bytes,1,req,name=name" json:"name,omitempty"`
@@ -854,7 +855,7 @@ type Task struct {
 	FrameworkId *FrameworkID           `protobuf:"bytes,3,req,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
 	ExecutorId  *ExecutorID            `protobuf:"bytes,4,opt,name=executor_id,json=executorId" json:"executor_id,omitempty"`
 	AgentId     *AgentID               `protobuf:"bytes,5,req,name=agent_id,json=agentId" json:"agent_id,omitempty"`
-	// The latest state its agent knows.
+	// The latest state known to the task's agent.
 	State     *TaskState    `protobuf:"varint,6,req,name=state,enum=mesos.v1.TaskState" json:"state,omitempty"`
 	Resources []*Resource   `protobuf:"bytes,7,rep,name=resources" json:"resources,omitempty"`
 	Statuses  []*TaskStatus `protobuf:"bytes,8,rep,name=statuses" json:"statuses,omitempty"`
@@ -1065,7 +1066,7 @@ func (x *TaskResourceLimitation) GetResources() []*Resource {
 	return nil
 }
 
-// A change of a task, or the answer to a reconciliation.
+// TaskStatus reports a task state change or responds to a reconciliation request.
 type TaskStatus struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	TaskId     *TaskID                `protobuf:"bytes,1,req,name=task_id,json=taskId" json:"task_id,omitempty"`
@@ -1301,7 +1302,7 @@ func (x *CheckStatusInfo) GetTcp() *CheckStatusInfo_Tcp {
 	return nil
 }
 
-// A check whose result is told and has no other effect.
+// CheckInfo describes a check whose result is reported but has no other effect.
 type CheckInfo struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Type            *CheckInfo_Type        `protobuf:"varint,1,opt,name=type,enum=mesos.v1.CheckInfo_Type" json:"type,omitempty"`
@@ -1410,24 +1411,24 @@ func (x *CheckInfo) GetSecond() *CheckInfo {
 	return nil
 }
 
-// A check that has the task killed when it fails too often.
+// HealthCheck describes a check that kills the task after too many consecutive failures.
 type HealthCheck struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	DelaySeconds    *float64               `protobuf:"fixed64,2,opt,name=delay_seconds,json=delaySeconds,def=15" json:"delay_seconds,omitempty"`
 	IntervalSeconds *float64               `protobuf:"fixed64,3,opt,name=interval_seconds,json=intervalSeconds,def=10" json:"interval_seconds,omitempty"`
 	TimeoutSeconds  *float64               `protobuf:"fixed64,4,opt,name=timeout_seconds,json=timeoutSeconds,def=20" json:"timeout_seconds,omitempty"`
-	// How many have the task killed.
+	// The number of consecutive failures after which the task is killed.
 	ConsecutiveFailures *uint32 `protobuf:"varint,5,opt,name=consecutive_failures,json=consecutiveFailures,def=3" json:"consecutive_failures,omitempty"`
-	// After the start: failures do not count yet.
+	// The period after the task starts in which failures are ignored.
 	GracePeriodSeconds *float64                   `protobuf:"fixed64,6,opt,name=grace_period_seconds,json=gracePeriodSeconds,def=10" json:"grace_period_seconds,omitempty"`
 	Type               *HealthCheck_Type          `protobuf:"varint,8,opt,name=type,enum=mesos.v1.HealthCheck_Type" json:"type,omitempty"`
 	Command            *CommandInfo               `protobuf:"bytes,7,opt,name=command" json:"command,omitempty"`
 	Http               *HealthCheck_HTTPCheckInfo `protobuf:"bytes,1,opt,name=http" json:"http,omitempty"`
 	Tcp                *HealthCheck_TCPCheckInfo  `protobuf:"bytes,9,opt,name=tcp" json:"tcp,omitempty"`
-	// Mesos has neither of these two fields. Further checks: the task is healthy if all succeed.
+	// Additional checks. The task is healthy if all checks succeed. Mesos has neither this field nor leave_running.
 	Further []*HealthCheck `protobuf:"bytes,1000,rep,name=further" json:"further,omitempty"`
-	// What fails too often is not killed, but said to have by the label kill_task of its status: the
-	// framework chooses when. Of the first check alone.
+	// If true, a task that fails too many checks is not killed. Its status gets the label kill_task instead, and
+	// the framework decides when to kill it. Only the first check's setting applies.
 	LeaveRunning  *bool `protobuf:"varint,1001,opt,name=leave_running,json=leaveRunning" json:"leave_running,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1551,10 +1552,10 @@ func (x *HealthCheck) GetLeaveRunning() bool {
 
 type KillPolicy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Between SIGTERM and SIGKILL.
+	// The time between SIGTERM and SIGKILL.
 	GracePeriod *DurationInfo `protobuf:"bytes,1,opt,name=grace_period,json=gracePeriod" json:"grace_period,omitempty"`
-	// Before SIGTERM. In this time the task is TASK_KILLING, and works on for those who have yet to hear of it.
-	// Mesos has no such field.
+	// The delay before SIGTERM. During it, the task is TASK_KILLING and keeps serving clients that have not yet
+	// learned of the shutdown. Mesos has no such field.
 	ShutdownDelay *DurationInfo `protobuf:"bytes,1000,opt,name=shutdown_delay,json=shutdownDelay" json:"shutdown_delay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1604,7 +1605,7 @@ func (x *KillPolicy) GetShutdownDelay() *DurationInfo {
 	return nil
 }
 
-// A shell command (value), or a program (value) and its arguments, of which the first is its own name.
+// CommandInfo is either a shell command (value) or an executable (value) with arguments, starting with argv[0].
 type CommandInfo struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Uris        []*CommandInfo_URI     `protobuf:"bytes,1,rep,name=uris" json:"uris,omitempty"`
@@ -1612,7 +1613,7 @@ type CommandInfo struct {
 	Shell       *bool                  `protobuf:"varint,6,opt,name=shell,def=1" json:"shell,omitempty"`
 	Value       *string                `protobuf:"bytes,3,opt,name=value" json:"value,omitempty"`
 	Arguments   []string               `protobuf:"bytes,7,rep,name=arguments" json:"arguments,omitempty"`
-	// Whom it runs as; the framework's user if not set.
+	// The user to run the command as. The default is the framework's user.
 	User          *string `protobuf:"bytes,5,opt,name=user" json:"user,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1695,7 +1696,7 @@ func (x *CommandInfo) GetUser() string {
 	return ""
 }
 
-// What runs tasks on an agent for a framework.
+// ExecutorInfo describes an executor, which runs a framework's tasks on an agent.
 type ExecutorInfo struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Type        *ExecutorInfo_Type     `protobuf:"varint,15,opt,name=type,enum=mesos.v1.ExecutorInfo_Type" json:"type,omitempty"`
@@ -1709,7 +1710,7 @@ type ExecutorInfo struct {
 	Source    *string        `protobuf:"bytes,10,opt,name=source" json:"source,omitempty"`
 	Data      []byte         `protobuf:"bytes,4,opt,name=data" json:"data,omitempty"`
 	Discovery *DiscoveryInfo `protobuf:"bytes,12,opt,name=discovery" json:"discovery,omitempty"`
-	// Between SHUTDOWN and SIGKILL.
+	// The time between SHUTDOWN and SIGKILL.
 	ShutdownGracePeriod *DurationInfo `protobuf:"bytes,13,opt,name=shutdown_grace_period,json=shutdownGracePeriod" json:"shutdown_grace_period,omitempty"`
 	Labels              *Labels       `protobuf:"bytes,14,opt,name=labels" json:"labels,omitempty"`
 	unknownFields       protoimpl.UnknownFields
@@ -1951,7 +1952,7 @@ func (x *Ports) GetPorts() []*Port {
 	return nil
 }
 
-// For service discovery; the cluster passes it on.
+// DiscoveryInfo is service discovery metadata that the cluster passes through.
 type DiscoveryInfo struct {
 	state         protoimpl.MessageState    `protogen:"open.v1"`
 	Visibility    *DiscoveryInfo_Visibility `protobuf:"varint,1,req,name=visibility,enum=mesos.v1.DiscoveryInfo_Visibility" json:"visibility,omitempty"`

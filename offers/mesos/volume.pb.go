@@ -394,7 +394,7 @@ type Image struct {
 	Type   *Image_Type            `protobuf:"varint,1,req,name=type,enum=mesos.v1.Image_Type" json:"type,omitempty"`
 	Appc   *Image_Appc            `protobuf:"bytes,2,opt,name=appc" json:"appc,omitempty"`
 	Docker *Image_Docker          `protobuf:"bytes,3,opt,name=docker" json:"docker,omitempty"`
-	// An image on the agent will do; else the registry is asked each time.
+	// If true, an image cached on the agent may be used. Otherwise, the image registry is queried every time.
 	Cached        *bool `protobuf:"varint,4,opt,name=cached,def=1" json:"cached,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -463,11 +463,11 @@ func (x *Image) GetCached() bool {
 	return Default_Image_Cached
 }
 
-// A directory seen inside a container.
+// Volume is a directory mounted into a container.
 type Volume struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Mode  *Volume_Mode           `protobuf:"varint,3,req,name=mode,enum=mesos.v1.Volume_Mode" json:"mode,omitempty"`
-	// Relative paths are below the sandbox.
+	// The mount point. A relative path is resolved against the sandbox.
 	ContainerPath *string        `protobuf:"bytes,1,req,name=container_path,json=containerPath" json:"container_path,omitempty"`
 	HostPath      *string        `protobuf:"bytes,2,opt,name=host_path,json=hostPath" json:"host_path,omitempty"`
 	Image         *Image         `protobuf:"bytes,4,opt,name=image" json:"image,omitempty"`

@@ -122,7 +122,7 @@ func (x *Schedule) GetWindows() []*Window {
 	return nil
 }
 
-// The machines that are draining or down, and what frameworks have answered.
+// ClusterStatus lists the machines that are draining or down, and the frameworks' responses to inverse offers.
 type ClusterStatus struct {
 	state            protoimpl.MessageState           `protogen:"open.v1"`
 	DrainingMachines []*ClusterStatus_DrainingMachine `protobuf:"bytes,1,rep,name=draining_machines,json=drainingMachines" json:"draining_machines,omitempty"`

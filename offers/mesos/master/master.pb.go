@@ -9,18 +9,16 @@
 package master
 
 import (
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
-
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
-
 	mesos "muster/offers/mesos"
 	maintenance "muster/offers/mesos/maintenance"
 	quota "muster/offers/mesos/quota"
 	scheduler "muster/offers/mesos/scheduler"
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
 )
 
 const (
@@ -392,7 +390,7 @@ func (Event_Type) EnumDescriptor() ([]byte, []int) {
 	return file_mesos_master_master_proto_rawDescGZIP(), []int{2, 0}
 }
 
-// From an operator to the cluster. The field named like the type is set.
+// Call is a request from an operator to the cluster. The field that matches type is set.
 type Call struct {
 	state                     protoimpl.MessageState          `protogen:"open.v1"`
 	Type                      *Call_Type                      `protobuf:"varint,1,opt,name=type,enum=mesos.v1.master.Call_Type" json:"type,omitempty"`
@@ -617,7 +615,7 @@ func (x *Call) GetRemoveQuota() *Call_RemoveQuota {
 	return nil
 }
 
-// To an operator. The field named like the type is set.
+// Response is the cluster's response to a Call. The field that matches type is set.
 type Response struct {
 	state                  protoimpl.MessageState           `protogen:"open.v1"`
 	Type                   *Response_Type                   `protobuf:"varint,1,opt,name=type,enum=mesos.v1.master.Response_Type" json:"type,omitempty"`
@@ -814,7 +812,7 @@ func (x *Response) GetGetQuota() *Response_GetQuota {
 	return nil
 }
 
-// What happens in the cluster, to operators. The field named like the type is set.
+// Event notifies subscribed operators of a change in the cluster. The field that matches type is set.
 type Event struct {
 	state            protoimpl.MessageState  `protogen:"open.v1"`
 	Type             *Event_Type             `protobuf:"varint,1,opt,name=type,enum=mesos.v1.master.Event_Type" json:"type,omitempty"`
@@ -925,7 +923,7 @@ func (x *Event) GetFrameworkRemoved() *Event_FrameworkRemoved {
 
 type Call_GetMetrics struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How long to wait for metrics that take time.
+	// How long to wait for metrics that are slow to collect.
 	Timeout       *mesos.DurationInfo `protobuf:"bytes,1,opt,name=timeout" json:"timeout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -971,7 +969,7 @@ func (x *Call_GetMetrics) GetTimeout() *mesos.DurationInfo {
 type Call_SetLoggingLevel struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Level *uint32                `protobuf:"varint,1,req,name=level" json:"level,omitempty"`
-	// After which the former level is back.
+	// How long the new level applies before the previous level is restored.
 	Duration      *mesos.DurationInfo `protobuf:"bytes,2,req,name=duration" json:"duration,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1637,7 +1635,7 @@ func (x *Call_StopMaintenance) GetMachines() []*mesos.MachineID {
 	return nil
 }
 
-// Kills the tasks of an agent and keeps new ones away.
+// DrainAgent kills an agent's tasks and prevents new ones from launching on it.
 type Call_DrainAgent struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	AgentId        *mesos.AgentID         `protobuf:"bytes,1,req,name=agent_id,json=agentId" json:"agent_id,omitempty"`
@@ -1712,7 +1710,7 @@ func (x *Call_DrainAgent) GetDeadline() *durationpb.Duration {
 	return nil
 }
 
-// Makes no more offers of an agent; its tasks run on.
+// DeactivateAgent stops offering an agent's resources. Its tasks keep running.
 type Call_DeactivateAgent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	AgentId       *mesos.AgentID         `protobuf:"bytes,1,req,name=agent_id,json=agentId" json:"agent_id,omitempty"`
@@ -1803,7 +1801,7 @@ func (x *Call_ReactivateAgent) GetAgentId() *mesos.AgentID {
 
 type Call_UpdateQuota struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Even if the cluster cannot satisfy it now.
+	// If true, the quota is set even if the cluster cannot currently satisfy it.
 	Force         *bool                `protobuf:"varint,1,opt,name=force" json:"force,omitempty"`
 	QuotaConfigs  []*quota.QuotaConfig `protobuf:"bytes,2,rep,name=quota_configs,json=quotaConfigs" json:"quota_configs,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1986,7 +1984,7 @@ func (x *Call_Teardown) GetFrameworkId() *mesos.FrameworkID {
 	return nil
 }
 
-// For good: its tasks are gone, and it may not register again.
+// MarkAgentGone permanently removes an agent. Its tasks are considered gone, and it cannot re-register.
 type Call_MarkAgentGone struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	AgentId       *mesos.AgentID         `protobuf:"bytes,1,req,name=agent_id,json=agentId" json:"agent_id,omitempty"`
@@ -2418,7 +2416,7 @@ func (x *Response_GetState) GetGetAgents() *Response_GetAgents {
 type Response_GetAgents struct {
 	state  protoimpl.MessageState      `protogen:"open.v1"`
 	Agents []*Response_GetAgents_Agent `protobuf:"bytes,1,rep,name=agents" json:"agents,omitempty"`
-	// Known from before the last change of leader, and not back yet.
+	// Agents that were registered before the last leader change and have not yet re-registered.
 	RecoveredAgents []*mesos.AgentInfo `protobuf:"bytes,2,rep,name=recovered_agents,json=recoveredAgents" json:"recovered_agents,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -2800,7 +2798,7 @@ func (x *Response_GetWeights) GetWeightInfos() []*mesos.WeightInfo {
 type Response_GetMaster struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	MasterInfo *mesos.MasterInfo      `protobuf:"bytes,1,opt,name=master_info,json=masterInfo" json:"master_info,omitempty"`
-	// Seconds since 1970, as elected_time.
+	// Seconds since the Unix epoch, like elected_time.
 	StartTime     *float64 `protobuf:"fixed64,2,opt,name=start_time,json=startTime" json:"start_time,omitempty"`
 	ElectedTime   *float64 `protobuf:"fixed64,3,opt,name=elected_time,json=electedTime" json:"elected_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3006,7 +3004,7 @@ type Response_GetAgents_Agent struct {
 	ResourceProviders       []*Response_GetAgents_Agent_ResourceProvider `protobuf:"bytes,11,rep,name=resource_providers,json=resourceProviders" json:"resource_providers,omitempty"`
 	DrainInfo               *mesos.DrainInfo                             `protobuf:"bytes,13,opt,name=drain_info,json=drainInfo" json:"drain_info,omitempty"`
 	EstimatedDrainStartTime *mesos.TimeInfo                              `protobuf:"bytes,14,opt,name=estimated_drain_start_time,json=estimatedDrainStartTime" json:"estimated_drain_start_time,omitempty"`
-	// Mesos has no such field: why the agent has less than its settings say.
+	// Explains why the agent has fewer resources than configured. Mesos has no such field.
 	Withheld      []string `protobuf:"bytes,1001,rep,name=withheld" json:"withheld,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3383,7 +3381,7 @@ func (x *Response_GetExecutors_Executor) GetAgentId() *mesos.AgentID {
 	return nil
 }
 
-// The first event: the whole state.
+// Subscribed is the first event of a stream. It contains the complete state.
 type Event_Subscribed struct {
 	state                    protoimpl.MessageState `protogen:"open.v1"`
 	GetState                 *Response_GetState     `protobuf:"bytes,1,opt,name=get_state,json=getState" json:"get_state,omitempty"`
@@ -3484,7 +3482,7 @@ type Event_TaskUpdated struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	FrameworkId *mesos.FrameworkID     `protobuf:"bytes,1,req,name=framework_id,json=frameworkId" json:"framework_id,omitempty"`
 	Status      *mesos.TaskStatus      `protobuf:"bytes,2,req,name=status" json:"status,omitempty"`
-	// The latest state the agent knows; status may be older.
+	// The latest state known to the agent. The status field may be older.
 	State         *mesos.TaskState `protobuf:"varint,3,req,name=state,enum=mesos.v1.TaskState" json:"state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -144,7 +144,8 @@ func (x *QuotaRequest) GetGuarantee() []*mesos.Resource {
 	return nil
 }
 
-// By resource name. A role gets its guarantees even when others want more, and never more than its limits.
+// QuotaConfig holds a role's guarantees and limits, keyed by resource name. A role receives its guarantees even when
+// other roles want more, and never exceeds its limits.
 type QuotaConfig struct {
 	state         protoimpl.MessageState         `protogen:"open.v1"`
 	Role          *string                        `protobuf:"bytes,1,req,name=role" json:"role,omitempty"`
