@@ -9,7 +9,7 @@ import (
 
 // candidate is an estimator with its parameter.
 type candidate struct {
-	family string // that shares a parameter to tune; "" is not tuned
+	family string // group of candidates that differ only in the tuned parameter; "" if not tuned
 	name   string
 	param  string
 	make   func() estimate.Estimator
@@ -21,11 +21,11 @@ const (
 	oracle  = "oracle"
 )
 
-// families of classical estimators that are tuned, in the order of the tables.
+// families lists the tuned families of classical estimators, in the order in which reports show them.
 var families = []string{"fixed", "share", "sigma 10h", "sigma 24h", "percentiles", "max"}
 
-// candidates are all that are replayed side by side; within a family from the
-// boldest parameter to the most careful.
+// candidates returns all estimators to compare. Within a family, they are ordered from the most aggressive parameter to
+// the most conservative.
 func candidates(cfg estimate.Config) []candidate {
 	out := []candidate{{name: noop, make: func() estimate.Estimator { return estimate.Noop{} }}}
 	add := func(family, param string, e estimate.Estimator) {
@@ -54,8 +54,8 @@ func candidates(cfg estimate.Config) []candidate {
 	return append(out, candidate{name: learned, make: func() estimate.Estimator { return estimate.NewLearned(cfg) }})
 }
 
-// fixed frees the same amount at all times: a share of the most that was allocated on the
-// machine so far, because traces do not tell what else it has.
+// fixed is an estimator that frees a constant fraction of the machine's highest allocation so far. The allocation
+// stands in for the machine's capacity, which traces do not record.
 type fixed struct {
 	of   float64
 	most estimate.Amounts
@@ -72,7 +72,7 @@ func (f *fixed) Predict(n *estimate.Node) estimate.Amounts {
 
 var percentiles = []float64{0.9, 0.95, 0.97, 0.98, 0.985, 0.99, 0.993, 0.996, 1}
 
-// step is how far N is from the next that is tried.
+// step returns the distance from n to the next value of N to try.
 func step(n float64) float64 {
 	switch {
 	case n < 6:

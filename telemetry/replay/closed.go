@@ -9,48 +9,46 @@ import (
 	"muster/telemetry/estimate"
 )
 
-// Loop is what became of revocable tasks that really took what an estimator
-// predicted to be free, as many as there was room for. They, how long they run
-// and what they take are synthetic.
+// Loop is the result of a closed-loop replay, in which revocable tasks fill all capacity that an estimator predicts to
+// be free. The revocable tasks, their durations and their sizes are synthetic.
 type Loop struct {
 	Trace     string `json:"trace"`
 	Files     []File `json:"files,omitempty"`
 	Estimator string `json:"estimator"`
 	Parameter string `json:"parameter,omitempty"`
-	// Overloads is the share of the machines' steps in which all tasks together
-	// wanted more than was allocated, before that was corrected.
+	// Overloads is the fraction of machine steps in which total demand exceeded the allocation, before evictions.
 	Overloads Figure `json:"overloads"`
-	// Excess is by how much, as a share of what was allocated.
+	// ExcessP50 and ExcessP99 are percentiles of the excess demand in those steps, as a fraction of the allocation.
 	ExcessP50 float64 `json:"excess_p50"`
 	ExcessP99 float64 `json:"excess_p99"`
-	// Evictions of revocable tasks for each that came to its end.
+	// Evictions is the number of evicted revocable tasks per completed one.
 	Evictions float64 `json:"evictions"`
-	// Goodput is the work of the revocable tasks that came to their end, as a share
-	// of what the others were allocated; Lost that of the evicted.
+	// Goodput is the CPU time of completed revocable tasks, as a fraction of the CPU time allocated to non-revocable
+	// tasks. Lost is the same measure for evicted tasks.
 	Goodput Figure  `json:"goodput"`
 	Lost    float64 `json:"lost"`
 }
 
-// Title tells a loop from all others.
+// Title returns the trace's name followed by its file names.
 func (l *Loop) Title() string { return title(l.Trace, "", l.Files) }
 
-// Revocable tasks take one CPU, and 2 GB where the trace tells of memory, all the
-// time; they run for 30 minutes in the mean, and more are always waiting.
+// revocable is the constant usage of a revocable task: one CPU, and 2 GB if the trace includes memory. Such tasks run
+// for 30 minutes on average, and the queue of waiting tasks is never empty.
 var revocable = estimate.Amounts{estimate.CPU: 1, estimate.Mem: 2e9}
 
 const revocableSteps = 6
 
-// work is one revocable task.
+// work is a revocable task, with the steps at which it starts and ends.
 type work struct{ begun, end int }
 
-// shop is one machine with revocable tasks on it, in the order of their beginning.
+// shop simulates one machine that also runs revocable tasks. The tasks are ordered by start time.
 type shop struct {
 	*machine
 	r     *rand.Rand
 	tasks []work
-	had   estimate.Amounts // what the others were allocated when the latest of them were placed
+	had   estimate.Amounts // non-revocable allocation when revocable tasks were last placed
 
-	overloads, good, lost block // shares: saved of allocated, or short of steps
+	overloads, good, lost block // overloads uses short and steps; good and lost use saved and allocated
 	evicted, done         int
 	excess                []float64
 }
@@ -59,8 +57,8 @@ func newShop(w *world, m int, cfg estimate.Config, seed uint64) *shop {
 	return &shop{machine: newMachine(w, m, cfg), r: rand.New(rand.NewPCG(seed, uint64(m)))}
 }
 
-// step lets the machine's own tasks use what they do, corrects what does not fit
-// by evicting the youngest, and places new ones in what is predicted to be free.
+// step advances the machine to step t. It evicts the youngest revocable tasks until usage fits the allocation, then
+// starts new ones in the capacity that e predicts to be free. Statistics are recorded only if judged is set.
 func (s *shop) step(t int, e estimate.Estimator, judged bool) {
 	s.machine.step(t)
 	worst := s.correct(t, judged)
@@ -84,7 +82,7 @@ func (s *shop) step(t int, e estimate.Estimator, judged bool) {
 	}
 }
 
-// fits tells whether one more fits into what is predicted to be free.
+// fits reports whether another revocable task fits into the capacity that is predicted to be free.
 func (s *shop) fits(predicted estimate.Amounts) bool {
 	for _, k := range s.w.trace.Kinds {
 		if predicted[k]+float64(len(s.tasks)+1)*revocable[k] > s.node.Limit(k) {
@@ -94,9 +92,9 @@ func (s *shop) fits(predicted estimate.Amounts) bool {
 	return true
 }
 
-// correct evicts the youngest until all have what they use. It returns by how much
-// it was too much, as a share of what was allocated. That a task has ended, whose allocation
-// is none any more, overloads no machine.
+// correct evicts the youngest revocable tasks until total usage fits the allocation. It returns the excess demand
+// before eviction, as a fraction of the allocation. An allocation that shrinks because a task has finished causes
+// evictions, but does not count as an overload.
 func (s *shop) correct(t int, judged bool) (worst float64) {
 	if len(s.tasks) > 0 {
 		worst = s.over(s.had)
@@ -112,7 +110,8 @@ func (s *shop) correct(t int, judged bool) (worst float64) {
 	return worst
 }
 
-// over is by how much all tasks together want more than is allocated, or was, as a share of it.
+// over returns the excess of total demand over the allocation, as a fraction of the allocation. It uses the larger of
+// the current allocation and was, and returns the value for the worst resource.
 func (s *shop) over(was estimate.Amounts) float64 {
 	over := 0.0
 	for _, k := range s.w.trace.Kinds {
@@ -139,7 +138,7 @@ func (s *shop) finish(t int, judged bool) {
 	})
 }
 
-// byKind asks another estimator for each resource.
+// byKind is an estimator that delegates to a separate estimator for each resource.
 type byKind [estimate.Kinds]estimate.Estimator
 
 func (b byKind) Predict(n *estimate.Node) estimate.Amounts {
@@ -152,8 +151,8 @@ func (b byKind) Predict(n *estimate.Node) estimate.Amounts {
 	return out
 }
 
-// closedLoop replays a trace with revocable tasks, by the classical estimator that
-// was best on the tuning part of each resource and by the learned one.
+// closedLoop replays a trace with revocable tasks twice: with the classical estimator that performed best for each
+// resource in the tuning period, and with the learned estimator.
 func closedLoop(ctx context.Context, t *Trace, cfg Config, list []candidate, views []view) ([]Loop, error) {
 	best := make([]int, len(t.Kinds))
 	var names, params []string

@@ -7,9 +7,9 @@ import (
 	"muster/telemetry/estimate"
 )
 
-// TestATaskThatEndsOverloadsNothing: who borrowed of what it was allocated has to go, but
-// nobody wanted more than there was. One that begins to use what was lent does.
-func TestATaskThatEndsOverloadsNothing(t *testing.T) {
+// When a task finishes, the revocable tasks that used its allocation are evicted, but that is not an overload. A task
+// that starts to use its oversubscribed allocation does cause one.
+func TestFinishedTaskIsNotAnOverload(t *testing.T) {
 	const begins, ends, steps = 20, 10, 30
 	task := func(use func(step int) float32) *Task {
 		series := make([]float32, steps)

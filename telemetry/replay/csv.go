@@ -14,24 +14,24 @@ import (
 	"muster/telemetry/estimate"
 )
 
-// Bounds of a user's file.
+// Step length and limits for user-supplied CSV files.
 const (
 	csvStep  = 5 * time.Minute
 	maxSteps = 366 * 24 * 12 // a year
-	held     = 12            // steps for which a sample may stand, until the next
+	held     = 12            // maximum number of steps that one sample covers
 )
 
-// columns of a user's file, by the resource they tell of.
+// usedColumns and limitColumns are the CSV column names for each resource.
 var usedColumns = [estimate.Kinds]string{"cpu_used", "mem_used"}
 var limitColumns = [estimate.Kinds]string{"cpu_limit", "mem_limit"}
 
-// most is what one task can have: CPUs as the kernel knows, and bytes. More is of another unit,
-// and the closed loop would fill it with revocable tasks of one CPU each.
+// most is the largest amount accepted for one task: the kernel's maximum number of CPUs, and bytes of memory. A larger
+// value must be in the wrong unit, and the closed loop would try to fill it with one-CPU revocable tasks.
 var most = estimate.Amounts{estimate.CPU: 8192, estimate.Mem: 1e18}
 
-// csvReader reads a user's file: a header, then one sample a line, of any task.
-// Samples within five minutes are averaged; one that is followed by the next within an
-// hour tells of all the time between.
+// csvReader parses a user-supplied CSV file: a header, then one sample per line, with tasks in any order. Samples in
+// the same five-minute slot are averaged. If a task's next sample follows within an hour, the earlier sample fills the
+// gap.
 type csvReader struct {
 	file    *lines
 	rows    *csv.Reader
@@ -40,14 +40,14 @@ type csvReader struct {
 	tasks   map[string]*csvTask
 	order   []*csvTask
 	cells   int
-	utc     bool  // times are dates, not seconds
-	first   int64 // slot of all samples
+	utc     bool  // times are dates rather than seconds
+	first   int64 // earliest slot of any sample
 	last    int64
 	marks   decimalMarks
-	rare    int // samples that follow the one before after more than held, less all others
+	rare    int // number of gaps between samples that exceed held, minus the number that do not
 }
 
-// csvTask is a task up to its latest slot, whose samples are still added up.
+// csvTask is a task being parsed. sum and count accumulate the samples of its latest slot.
 type csvTask struct {
 	Task
 	start int64 // first slot
@@ -55,7 +55,7 @@ type csvTask struct {
 	count [estimate.Kinds]int
 }
 
-// lines lets only so much of a file be read for one line: an open quote reaches to its end.
+// lines limits the number of bytes read for one line. Otherwise an unclosed quote would consume the whole file.
 type lines struct {
 	from io.Reader
 	left int
@@ -70,7 +70,7 @@ func (l *lines) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// readCSV reads from the heading on; above is how many lines are above it.
+// readCSV parses a CSV file starting at its header. above is the number of lines that precede the header.
 func readCSV(r io.Reader, comma rune, above int) (*Trace, error) {
 	file := &lines{r, maxLine}
 	c := &csvReader{file: file, rows: csv.NewReader(file), columns: map[string]int{}, tasks: map[string]*csvTask{}, first: math.MaxInt64}
@@ -177,8 +177,7 @@ func (c *csvReader) sample(f []string) error {
 	return nil
 }
 
-// run is whose sample a line is. On another node, or after a long time without lines, it is
-// a task of its own.
+// run returns the task that a row belongs to. A different node, or a long gap between samples, starts a new task.
 func (c *csvReader) run(f []string, slot int64) *csvTask {
 	name, node := f[c.columns["task"]], ""
 	if at, ok := c.columns["node"]; ok && f[at] != "" {
@@ -200,7 +199,7 @@ func (c *csvReader) run(f []string, slot int64) *csvTask {
 	return t
 }
 
-// extend makes room up to a slot; the latest sample stands until then.
+// extend grows the series of resource k up to index at, and fills any gap with the latest sample.
 func (t *csvTask) extend(k estimate.Kind, at int64) {
 	for length := int64(len(t.Used[k])); length <= at; length++ {
 		v := missing
@@ -212,7 +211,7 @@ func (t *csvTask) extend(k estimate.Kind, at int64) {
 	}
 }
 
-// add takes one resource's use and limit; a use that is empty was not measured.
+// add records the usage and limit of one resource. An empty usage means that it was not measured.
 func (t *csvTask) add(used, limit string, k estimate.Kind, at int64) error {
 	if used != "" {
 		v, err := strconv.ParseFloat(used, 64)
@@ -233,7 +232,7 @@ func (t *csvTask) add(used, limit string, k estimate.Kind, at int64) error {
 	return nil
 }
 
-// slot is which five minutes a time falls into.
+// slot parses a time and returns the number of its five-minute slot.
 func (c *csvReader) slot(text string) (int64, error) {
 	if c.utc {
 		at, err := parseTime(text)
@@ -249,8 +248,8 @@ func (c *csvReader) slot(text string) (int64, error) {
 	return int64(v / csvStep.Seconds()), nil
 }
 
-// plausible refuses percent where CPUs belong: for a while tasks use more than they were allocated,
-// but not all of them together several times as much.
+// plausible rejects files that give CPU usage in percent instead of CPUs. A task may exceed its allocation for a while,
+// but total usage is never several times the total allocation.
 func (c *csvReader) plausible() error {
 	var used, limit float64
 	for _, t := range c.order {

@@ -1,3 +1,3 @@
-// Package replay replays what tasks really used, and what each
-// estimator would have predicted of it: how much it frees and how often it errs.
+// Package replay evaluates usage estimators on recorded traces. It reports how much capacity each estimator frees and
+// how often it underestimates the peak.
 package replay

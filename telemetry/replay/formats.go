@@ -25,11 +25,11 @@ import (
 	"muster/telemetry/estimate"
 )
 
-// Bounds of a file, so that it fits into memory.
+// Limits that keep a parsed file within memory.
 const (
-	maxLine   = 1 << 21 // bytes: a year in steps of 5 minutes fits
-	maxCells  = 1 << 28 // values of all tasks, of 4 bytes
-	taskCells = 64      // as many values take the room of a task without any
+	maxLine   = 1 << 21 // bytes; enough for a year of five-minute steps
+	maxCells  = 1 << 28 // total number of values, at 4 bytes each
+	taskCells = 64      // memory overhead of one task, counted in values
 )
 
 var (
@@ -37,8 +37,8 @@ var (
 	errMuch = fmt.Errorf("more than %d values", maxCells)
 )
 
-// Read reads traces from files, gzip'd or not, and finds out their formats. Two
-// files of the same VMs, one of CPU and one of memory, make one trace.
+// Read reads traces from files, which may be gzip-compressed, and detects their formats. A CPU file and a memory file
+// for the same VMs are merged into one trace.
 func Read(names []string) ([]*Trace, error) {
 	var out, memory []*Trace
 	for _, name := range names {
@@ -81,7 +81,7 @@ func readFile(name string) (*Trace, error) {
 	if !t.tells() {
 		return nil, errors.New("no use was measured, or nothing was allocated")
 	}
-	if _, err := io.Copy(sum, f); err != nil { // what the reader left
+	if _, err := io.Copy(sum, f); err != nil { // hash any bytes that the parser did not read
 		return nil, err
 	}
 	t.called(name)
@@ -89,8 +89,8 @@ func readFile(name string) (*Trace, error) {
 	return t, nil
 }
 
-// countValues refuses what would not fit before any of it is read: a megabyte may unpack to hundreds of millions
-// of values.
+// countValues rejects a file with too many values before it is parsed. One megabyte can decompress to hundreds of
+// millions of values.
 func countValues(f *os.File) error {
 	b, err := unpacked(f)
 	if err != nil {
@@ -105,11 +105,11 @@ func countValues(f *os.File) error {
 	if n > maxCells {
 		return errMuch
 	}
-	_, err = f.Seek(0, io.SeekStart) // what is wrong with the file its reader says
+	_, err = f.Seek(0, io.SeekStart) // read errors are reported later by the parser
 	return err
 }
 
-// unpacked reads a file that may be gzip'd.
+// unpacked returns a reader that decompresses r if it is gzip-compressed.
 func unpacked(r io.Reader) (*bufio.Reader, error) {
 	b := bufio.NewReaderSize(r, 64<<10)
 	if magic, err := b.Peek(2); err == nil && magic[0] == 0x1f && magic[1] == 0x8b {
@@ -122,13 +122,13 @@ func unpacked(r io.Reader) (*bufio.Reader, error) {
 	return b, nil
 }
 
-// read reads one file in whatever format it is.
+// read detects the format of a file and parses it.
 func read(r io.Reader) (*Trace, error) {
 	b, err := unpacked(r)
 	if err != nil {
 		return nil, err
 	}
-	b = bufio.NewReaderSize(transform.NewReader(b, unicode.BOMOverride(transform.Nop)), 64<<10) // spreadsheets write UTF-16, too
+	b = bufio.NewReaderSize(transform.NewReader(b, unicode.BOMOverride(transform.Nop)), 64<<10) // some spreadsheets write UTF-16
 	first, err := b.Peek(4 << 10)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
@@ -145,7 +145,7 @@ func read(r io.Reader) (*Trace, error) {
 	above := 0
 	for line := range strings.Lines(string(first)) {
 		if comma := heads(line); comma != 0 {
-			b.Discard(above) // was peeked at
+			b.Discard(above) // cannot fail, because Peek buffered these bytes
 			return readCSV(b, comma, strings.Count(string(first[:above]), "\n"))
 		}
 		above += len(line)
@@ -157,7 +157,7 @@ func read(r io.Reader) (*Trace, error) {
 	return readSeries(b)
 }
 
-// heads returns what separates the columns if a line is the heading of a user's file, or else 0.
+// heads returns the column separator if line is the header of a user-supplied CSV file, and 0 otherwise.
 func heads(line string) rune {
 	for _, comma := range ",;\t" {
 		names := map[string]bool{}
@@ -171,17 +171,17 @@ func heads(line string) rune {
 	return 0
 }
 
-// columnName is a column's name however it is written.
+// columnName normalizes a column name by removing whitespace and quotes and converting it to lower case.
 func columnName(text string) string {
 	return strings.ToLower(strings.Trim(strings.TrimSpace(text), `"`))
 }
 
-// format is one of the published ones: a task a line, `;` between fields, the
-// last of which is its series.
+// format describes a public data set with one task per line. Fields are separated by semicolons, and the last field is
+// the usage series.
 type format struct {
 	name      string
 	fits      func(f []string) bool
-	task      func(f []string) (Task, float64, error) // with what to multiply values by
+	task      func(f []string) (Task, float64, error) // also returns the scale factor for the series
 	kind      estimate.Kind
 	synthetic []string
 }
@@ -222,13 +222,13 @@ var formats = []format{
 	},
 }
 
-// isDay tells a date such as 20110303 from a VM's number.
+// isDay reports whether s is a date such as 20110303, as opposed to a VM number.
 func isDay(s string) bool {
 	_, err := time.Parse("20060102", s)
 	return err == nil
 }
 
-// azureCores makes up a VM's cores from its name.
+// azureCores derives a synthetic core count from a VM's name.
 func azureCores(vm string) float64 {
 	h := fnv.New64a()
 	h.Write([]byte(vm)) // never fails
@@ -295,7 +295,7 @@ func readSeries(r io.Reader) (*Trace, error) {
 	return t, nil
 }
 
-// startOf makes up at which step of a day a VM-day begins.
+// startOf derives a synthetic start step within the day from the name of a VM's daily series.
 func startOf(name string) int {
 	h := fnv.New64a()
 	h.Write([]byte(name))
@@ -319,8 +319,8 @@ func series(text string, scale float64) ([]float32, error) {
 	return out, nil
 }
 
-// join adds what a file of memory tells of a trace's VMs. One that it does not name was allocated
-// none. It returns false if the files have no VM in common.
+// join adds the series in a memory trace to the matching VMs of t. VMs that are missing from mem have no memory
+// allocation. It returns false if the traces have no VM in common.
 func (t *Trace) join(mem *Trace) (joined bool) {
 	of := map[string]*Task{}
 	for i := range mem.Tasks {

@@ -8,13 +8,13 @@ import (
 	"muster/telemetry/estimate"
 )
 
-// Config of a replay. The zero value is the default.
+// Config configures a replay. The zero value selects the defaults.
 type Config struct {
 	Placement Placement
-	Runs      int // placements that are replayed, each by a seed of its own [1]
+	Runs      int // number of placements to replay, each with its own seed [1]
 	Estimate  estimate.Config
-	Tuning    float64 // share of each trace on which parameters are chosen and machines learn [1/3]
-	Closed    bool    // run revocable tasks in what is predicted to be free
+	Tuning    float64 // initial fraction of each trace that is used for tuning and learning [1/3]
+	Closed    bool    // also run revocable tasks in the capacity that is predicted to be free
 }
 
 func (c Config) withDefaults() Config {
@@ -30,26 +30,26 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// judged is what the open loop found of one trace: tallies by candidate and
-// resource. The last candidate is the oracle.
+// judged holds the open-loop results for one trace. Its tallies are indexed by candidate and resource, and the last
+// candidate is the oracle.
 type judged struct {
 	trace   *Trace
 	tallies [][estimate.Kinds]tally
 	shape   Shape
 }
 
-// Shape tells of what a trace's replay was.
+// Shape describes the size and placement of a replayed trace.
 type Shape struct {
 	Tasks    int `json:"tasks"`
 	Machines int `json:"machines"`
-	Unplaced int `json:"unplaced"` // runs that no machine had room for, of all placements
+	Unplaced int `json:"unplaced"` // runs that fit on no machine, summed over all placements
 	Steps    int `json:"steps"`
-	// Recorded: machines, placement and lifetimes are the trace's own.
+	// Recorded is true if machines, placement and lifetimes come from the trace.
 	Recorded bool `json:"recorded"`
 }
 
-// openLoop lets all candidates predict every machine's peak, step by step, and
-// compares with what then happens. Nothing is done with the predictions.
+// openLoop has every candidate predict each machine's peak usage at every step, and compares the prediction with the
+// actual peak. The predictions do not affect the simulation.
 func openLoop(ctx context.Context, t *Trace, cfg Config, list []candidate) (*judged, error) {
 	j := &judged{trace: t, tallies: make([][estimate.Kinds]tally, len(list)+1)}
 	p := cfg.Placement
@@ -71,11 +71,11 @@ func openLoop(ctx context.Context, t *Trace, cfg Config, list []candidate) (*jud
 	return j, nil
 }
 
-// replay lets all candidates predict all machines, step by step: those that learn hear of
-// each other, as the nodes of a cluster do.
+// replay runs all candidates on all machines of w in lockstep, so that learned estimators can share their offsets after
+// each step, as the nodes of a cluster do.
 func (j *judged) replay(ctx context.Context, w *world, cfg Config, list []candidate) error {
 	machines := make([]*machine, len(w.machines))
-	estimators := make([][]estimate.Estimator, len(list)) // of each machine
+	estimators := make([][]estimate.Estimator, len(list)) // indexed by candidate, then machine
 	for i := range machines {
 		machines[i] = newMachine(w, i, cfg.Estimate)
 		for c := range list {
@@ -118,7 +118,7 @@ func (j *judged) replay(ctx context.Context, w *world, cfg Config, list []candid
 	return nil
 }
 
-// meet lets those estimators hear of each other that learn.
+// meet shares offsets among the learned estimators in machines, and ignores the others.
 func meet(machines []estimate.Estimator) {
 	var nodes []*estimate.Learned
 	for _, e := range machines {
@@ -129,9 +129,8 @@ func meet(machines []estimate.Estimator) {
 	estimate.ShareOffsets(nodes)
 }
 
-// tuned returns of each family the candidate that saved most in the groups'
-// tuning parts without falling short more often than the target; the most careful
-// one if all did.
+// tuned returns the index of the candidate in family with the highest savings whose violation rate is within target. If
+// none meets the target, it returns the one with the lowest violation rate.
 func tuned(list []candidate, family string, target float64, of func(c int) (savings, violations float64)) int {
 	best, careful, most := -1, -1, -1.0
 	for c := range list {

@@ -36,7 +36,7 @@ func TestPublishedFormats(t *testing.T) {
 	for name, c := range map[string]struct {
 		text  string
 		kind  estimate.Kind
-		limit float64 // 0: made up
+		limit float64 // 0 if the limit is synthetic
 		used  []float32
 	}{
 		"bitbrains": {"7;4;5852;500,,1000\n", estimate.CPU, 4, []float32{2, missing, 4}},
@@ -59,7 +59,7 @@ func TestPublishedFormats(t *testing.T) {
 	}
 }
 
-func TestTwoFilesOfTheSameVMsAreOneTrace(t *testing.T) {
+func TestReadMergesCPUAndMemoryFiles(t *testing.T) {
 	dir := t.TempDir()
 	cpu, mem := filepath.Join(dir, "cpu"), filepath.Join(dir, "mem")
 	if err := os.WriteFile(cpu, []byte("7;4;5852;500,250\n"), 0o600); err != nil {
@@ -76,7 +76,7 @@ func TestTwoFilesOfTheSameVMsAreOneTrace(t *testing.T) {
 	if task.Limit != (estimate.Amounts{4, 2e9}) || task.Used[estimate.CPU][1] != 1 || task.Used[estimate.Mem][0] != 1e9 {
 		t.Errorf("%+v", task)
 	}
-	// One VM is in one file alone, another has no memory.
+	// Some VMs appear in only one file, and one has no memory.
 	if err := os.WriteFile(cpu, []byte("6;4;5852;500,250\n7;4;5852;500,250\n8;1;2000;1,2\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -92,8 +92,8 @@ func TestTwoFilesOfTheSameVMsAreOneTrace(t *testing.T) {
 	}
 }
 
-// Their publishers have samples, and some of them a file for each VM.
-func TestTracesAreReadAsTheyArePublished(t *testing.T) {
+// The original data sets have one sample per line, and some have one file per VM.
+func TestReadParsesOriginalDataSets(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) string {
 		t.Helper()
@@ -127,7 +127,7 @@ func TestTracesAreReadAsTheyArePublished(t *testing.T) {
 
 const header = "task,time,cpu_used,cpu_limit,mem_used,mem_limit\n"
 
-func TestUsersCSV(t *testing.T) {
+func TestCSVAveragesSamplesAndFillsGaps(t *testing.T) {
 	trace, err := readOne(t, header+"a,600,1,4,1e9,2e9\nb,900,2,8,,\na,700,3,4,,\na,1200,0.5,4,1e9,3e9\n")
 	if err != nil {
 		t.Fatal(err)
@@ -141,7 +141,7 @@ func TestUsersCSV(t *testing.T) {
 	}
 }
 
-// utf16 is a text of letters as programs for Windows save it.
+// utf16 encodes ASCII text as UTF-16LE with a byte order mark, as Windows programs do.
 func utf16(text string) string {
 	out := []byte{0xFF, 0xFE}
 	for _, c := range []byte(text) {
@@ -150,8 +150,8 @@ func utf16(text string) string {
 	return string(out)
 }
 
-// Other programs write the same in other ways.
-func TestShapesOfCSV(t *testing.T) {
+// Each case encodes the same samples in a different CSV dialect.
+func TestCSVDialects(t *testing.T) {
 	for name, text := range map[string]string{
 		"dates":                         "task,time,cpu_used,cpu_limit\na,2026-01-02T10:00:00Z,1,4\na,2026-01-02T10:10:00Z,2,4\n",
 		"dates of a table":              "task,time,cpu_used,cpu_limit\na,2026-01-02 10:00:00,1,4\na,2026-01-02 10:10:00,2,4\n",
@@ -223,8 +223,8 @@ func TestErrorsNameFileAndLine(t *testing.T) {
 	}
 }
 
-// A quote that is never closed, or no line's end, must not bring a whole file into memory.
-func TestALineIsBounded(t *testing.T) {
+// An unclosed quote or a missing newline must not cause the whole file to be read into memory.
+func TestReadLimitsLineLength(t *testing.T) {
 	for _, text := range []string{header + "\"a,0,1,4,1,2\n", "1;2;3;4", header + "a"} {
 		endless := &io.LimitedReader{R: letters{}, N: 1 << 30}
 		_, err := read(io.MultiReader(strings.NewReader(text), endless))
@@ -263,7 +263,7 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-func TestPlacementFitsAndKeepsAll(t *testing.T) {
+func TestPlacementRespectsCapacityAndKeepsAllRuns(t *testing.T) {
 	traces, err := Read([]string{azure})
 	if err != nil {
 		t.Fatal(err)
@@ -291,13 +291,13 @@ func TestPlacementFitsAndKeepsAll(t *testing.T) {
 	}
 }
 
-// The classical estimators are replayed with the parameters, too, that muster itself gives them.
-func TestWhatADaemonOffersIsReplayed(t *testing.T) {
+// The candidates must include each classical estimator with the parameters that the daemon uses.
+func TestCandidatesIncludeDaemonEstimators(t *testing.T) {
 	n := estimate.NewNode(estimate.Config{})
 	for step := range 288 {
 		var samples []estimate.Sample
 		for task := range 5 {
-			used := float64((37*step+58*task)%288) / 288 // never the same twice
+			used := float64((37*step+58*task)%288) / 288 // a different value at every step
 			samples = append(samples, estimate.Sample{Task: fmt.Sprint(task), Used: estimate.Amounts{used, 0}, Limit: estimate.Amounts{3, 0}})
 		}
 		n.Observe(epoch.Add(time.Duration(step)*5*time.Minute), samples)
@@ -316,8 +316,8 @@ func TestWhatADaemonOffersIsReplayed(t *testing.T) {
 	}
 }
 
-// A trace that says where its tasks ran is replayed there, unless asked otherwise.
-func TestTasksRunWhereTheyRan(t *testing.T) {
+// A trace that records nodes is replayed on those nodes, unless Placement.Anew is set.
+func TestReplayUsesRecordedPlacement(t *testing.T) {
 	var text strings.Builder
 	text.WriteString("task,node,time,cpu_used,cpu_limit\n")
 	for _, task := range []string{"a,n1", "b,n2", "c,n1"} {
@@ -349,7 +349,7 @@ func TestTasksRunWhereTheyRan(t *testing.T) {
 	}
 }
 
-func TestATraceMustBeLongEnough(t *testing.T) {
+func TestRunRejectsShortTrace(t *testing.T) {
 	trace, err := readOne(t, "task,time,cpu_used,cpu_limit\na,0,1,2\na,3000,1,2\n")
 	if err != nil {
 		t.Fatal(err)
@@ -359,7 +359,7 @@ func TestATraceMustBeLongEnough(t *testing.T) {
 	}
 }
 
-func TestATaskMustFitOnAMachine(t *testing.T) {
+func TestRunRejectsOversizedTasks(t *testing.T) {
 	trace := bursts(5, 100, 50)
 	if _, err := Run(t.Context(), []*Trace{trace}, Config{Placement: Placement{Cores: 2}}); err == nil || !strings.Contains(err.Error(), "none of its tasks fits on a machine of 2 CPUs") {
 		t.Errorf("%v", err)
@@ -370,9 +370,9 @@ func TestATaskMustFitOnAMachine(t *testing.T) {
 	}
 }
 
-// TestLearnedOnTheSample holds what the learned estimator is for, on the trace
-// that it may carry along; on others it is checked by hand.
-func TestLearnedOnTheSample(t *testing.T) {
+// This test checks the learned estimator's savings and violation rate on the trace that may be redistributed with the
+// source. Other traces are checked manually.
+func TestLearnedEstimatorMeetsTargetOnSampleTrace(t *testing.T) {
 	traces, err := Read([]string{azure})
 	if err != nil {
 		t.Fatal(err)
@@ -394,7 +394,7 @@ func TestLearnedOnTheSample(t *testing.T) {
 	}
 }
 
-func TestTheSameSeedGivesTheSameReport(t *testing.T) {
+func TestReportIsDeterministic(t *testing.T) {
 	trace := bursts(20, 400, 350)
 	var first string
 	for range 2 {
@@ -421,7 +421,7 @@ func TestTheSameSeedGivesTheSameReport(t *testing.T) {
 	}
 }
 
-// bursts are tasks that lie idle and at one step, all at once, want all they have.
+// bursts returns a trace whose tasks are idle until step at, and then all use their full allocation.
 func bursts(tasks, steps, at int) *Trace {
 	t := &Trace{Name: "bursts", Step: 5 * time.Minute, Kinds: []estimate.Kind{estimate.CPU}}
 	for i := range tasks {
@@ -438,9 +438,9 @@ func bursts(tasks, steps, at int) *Trace {
 	return t
 }
 
-// TestABurstOfAllAtOnceDoesBoundedHarm: nobody can foresee it. It must be one
-// step's, no more than was freed, and nothing is placed into it afterwards.
-func TestABurstOfAllAtOnceDoesBoundedHarm(t *testing.T) {
+// No estimator can predict a simultaneous burst of all tasks. The overload must last only one step and not exceed the
+// freed capacity, and no revocable tasks may start during the burst.
+func TestSimultaneousBurstOverloadsOneStep(t *testing.T) {
 	const at = 300 // a day and an hour
 	trace := bursts(48, 400, at)
 	w := place(trace, Placement{Seed: 1, Lasting: 1})
@@ -466,7 +466,7 @@ func TestABurstOfAllAtOnceDoesBoundedHarm(t *testing.T) {
 	}
 }
 
-func TestAReplayCanBeInterrupted(t *testing.T) {
+func TestRunStopsOnCanceledContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := Run(ctx, []*Trace{bursts(4, 100, 50)}, Config{}); err == nil {

@@ -13,20 +13,20 @@ import (
 	"muster/telemetry/estimate"
 )
 
-// source is a trace as its publisher has it: a sample a line. Those with a file for each VM, which
-// is called by it, are one trace together.
+// source describes a public data set in its original format, with one sample per line. Some data sets have one file per
+// VM, named after the VM. Such files are merged into one trace.
 type source struct {
 	name      string
-	comma     string                                      // "": a line is one value
-	width     int                                         // values of a line
-	heading   string                                      // how the first line begins; "": it is a sample
-	row       func(f []string, nth int) (usersRow, error) // of the samples, from 0
+	comma     string                                      // field separator; "" if a line holds one value
+	width     int                                         // number of fields per line
+	heading   string                                      // prefix of the header line; "" if there is no header
+	row       func(f []string, nth int) (usersRow, error) // converts the nth sample, counting from 0
 	kinds     []estimate.Kind
 	perVM     bool
 	synthetic []string
 }
 
-// usersRow are the columns of a user's file.
+// usersRow is a row in the format of a user-supplied CSV file.
 type usersRow struct{ task, time, cpuUsed, cpuLimit, memUsed, memLimit string }
 
 var sources = []source{
@@ -39,7 +39,7 @@ var sources = []source{
 		},
 		synthetic: []string{"1 to 8 cores each"},
 	}, {
-		// time;cores;MHz;MHz used;% used;KB;KB used;… The time is in seconds, though the heading says ms.
+		// time;cores;MHz;MHz used;% used;KB;KB used;… The time is in seconds, although the header says ms.
 		name: bitbrains, comma: ";", width: 11, heading: "Timestamp", kinds: []estimate.Kind{estimate.CPU, estimate.Mem}, perVM: true,
 		row: func(f []string, _ int) (usersRow, error) {
 			cores, err := amount(f[1])
@@ -67,7 +67,7 @@ func isNumber(s string) bool {
 
 func decimal(v float64) string { return strconv.FormatFloat(v, 'g', -1, 64) }
 
-// fields are those of a line of a source.
+// fields splits a line into fields and trims their whitespace.
 func (s source) fields(line string) []string {
 	f := []string{line}
 	if s.comma != "" {
@@ -79,7 +79,7 @@ func (s source) fields(line string) []string {
 	return f
 }
 
-// sourceOf is the one that a file's first line fits, nil if there is none.
+// sourceOf returns the source whose format matches a file's first line, or nil if there is none.
 func sourceOf(first string) *source {
 	for i := range sources {
 		s := &sources[i]
@@ -91,7 +91,7 @@ func sourceOf(first string) *source {
 	return nil
 }
 
-// read reads a source as if it were a user's file.
+// read parses a file by converting each line to a row of a user-supplied CSV file.
 func (s *source) read(r io.Reader) (*Trace, error) {
 	c := &csvReader{tasks: map[string]*csvTask{}, first: math.MaxInt64, kinds: s.kinds, columns: map[string]int{
 		"task": 0, "time": 1, usedColumns[estimate.CPU]: 2, limitColumns[estimate.CPU]: 3, usedColumns[estimate.Mem]: 4, limitColumns[estimate.Mem]: 5,
@@ -127,7 +127,7 @@ func (s *source) read(r io.Reader) (*Trace, error) {
 	return t, nil
 }
 
-// called names the only VM of a file.
+// called names the task of a per-VM trace after its file.
 func (t *Trace) called(file string) {
 	for i := range t.Tasks {
 		if t.perVM {
@@ -136,7 +136,7 @@ func (t *Trace) called(file string) {
 	}
 }
 
-// add takes in another VM of the same trace.
+// add merges o into t if both are per-VM traces from the same data set, and reports whether it did.
 func (t *Trace) add(o *Trace) bool {
 	if !t.perVM || !o.perVM || t.Name != o.Name {
 		return false

@@ -6,13 +6,13 @@ import (
 	"muster/telemetry/estimate"
 )
 
-// epoch is when step 0 of a trace is.
+// epoch is the time of step 0 of every trace.
 var epoch = time.Unix(0, 0)
 
 // machine replays one machine step by step.
 type machine struct {
 	w       *world
-	runs    []run // not begun yet
+	runs    []run // runs that have not started yet
 	live    []run
 	node    *estimate.Node
 	samples []estimate.Sample
@@ -23,7 +23,7 @@ func newMachine(w *world, m int, cfg estimate.Config) *machine {
 	return &machine{w: w, runs: w.machines[m], node: estimate.NewNode(cfg)}
 }
 
-// step shows the node what is used in the next step of the trace, which is over then.
+// step passes the usage samples of step t to the node, and closes that step.
 func (m *machine) step(t int) {
 	live := m.live[:0]
 	for _, r := range m.live {
@@ -50,8 +50,7 @@ func (m *machine) step(t int) {
 	m.node.Close(at.Add(m.w.trace.Step))
 }
 
-// peak is the most that those of the tasks that run now use together in any of
-// the steps after t, up to the horizon.
+// peak returns the highest combined usage of the currently running tasks in the horizon steps that follow t.
 func (m *machine) peak(k estimate.Kind, t, horizon int) float64 {
 	most := 0.0
 	for s := t + 1; s <= t+horizon; s++ {
@@ -70,7 +69,7 @@ func (m *machine) peak(k estimate.Kind, t, horizon int) float64 {
 	return most
 }
 
-// horizonSteps is a Config's horizon in steps of a trace.
+// horizonSteps converts the configured horizon to trace steps, rounding up.
 func horizonSteps(cfg estimate.Config, step time.Duration) int {
 	horizon := cfg.Horizon
 	if horizon <= 0 {

@@ -8,16 +8,16 @@ import (
 	"muster/telemetry/estimate"
 )
 
-// Report of a replay.
+// Report is the result of a replay.
 type Report struct {
 	Target float64  `json:"target"`
 	Seeds  []uint64 `json:"seeds"`
 	Groups []Group  `json:"groups"`
-	Pooled Group    `json:"pooled"` // every group counts the same; one parameter for all
+	Pooled Group    `json:"pooled"` // equally weighted mean of all groups, with one parameter per family
 	Closed []Loop   `json:"closed_loop,omitempty"`
 }
 
-// Group is one resource of one trace, judged on what follows the tuning part.
+// Group holds the results for one resource of one trace, evaluated after the tuning period.
 type Group struct {
 	Trace     string   `json:"trace"`
 	Resource  string   `json:"resource,omitempty"`
@@ -25,14 +25,14 @@ type Group struct {
 	Synthetic []string `json:"synthetic,omitempty"`
 	Files     []File   `json:"files,omitempty"`
 	Rows      []Row    `json:"rows"`
-	// Learned's savings beyond those of the classical estimator and parameter that
-	// were best on the tuning part, and beyond those of the best in hindsight.
+	// OverTuned is the learned estimator's savings minus those of the classical estimator and parameter that performed
+	// best in the tuning period. OverHindsight compares with the best one in the evaluation period.
 	OverTuned     Figure  `json:"over_tuned"`
 	OverHindsight Figure  `json:"over_hindsight"`
 	Curves        []Curve `json:"curves,omitempty"`
 }
 
-// Title tells a group from all others: two months of one source differ in their files.
+// Title returns the group's name. It includes the file names, to distinguish two months of the same data set.
 func (g *Group) Title() string { return title(g.Trace, g.Resource, g.Files) }
 
 func title(trace, resource string, files []File) string {
@@ -46,31 +46,31 @@ func title(trace, resource string, files []File) string {
 	return strings.Join(words, " ")
 }
 
-// Row is one estimator.
+// Row holds the results for one estimator.
 type Row struct {
 	Estimator   string  `json:"estimator"`
 	Parameter   string  `json:"parameter,omitempty"`
 	Savings     Figure  `json:"savings"`
 	Violations  Figure  `json:"violations"`
-	SeverityP50 float64 `json:"severity_p50"` // of those predictions that fell short
+	SeverityP50 float64 `json:"severity_p50"` // median shortfall of underestimates, as a fraction of the peak
 	SeverityP99 float64 `json:"severity_p99"`
-	Best        string  `json:"best,omitempty"` // "tuned" or "hindsight": the best classical one so found
+	Best        string  `json:"best,omitempty"` // "tuned" or "hindsight" if this is the best classical estimator by that criterion
 }
 
-// Curve is what a family's parameters trade.
+// Curve shows the trade-off between savings and violations across a family's parameters.
 type Curve struct {
 	Estimator string  `json:"estimator"`
 	Points    []Point `json:"points"`
 }
 
-// Point of a Curve.
+// Point is the result for one parameter of a Curve.
 type Point struct {
 	Parameter  string  `json:"parameter"`
 	Savings    float64 `json:"savings"`
 	Violations float64 `json:"violations"`
 }
 
-// Run replays traces.
+// Run replays the traces with every candidate estimator and returns the results.
 func Run(ctx context.Context, traces []*Trace, cfg Config) (*Report, error) {
 	cfg = cfg.withDefaults()
 	list := candidates(cfg.Estimate)
@@ -119,14 +119,14 @@ func (j *judged) of(k estimate.Kind) []*tally {
 	return out
 }
 
-// view looks at one or more groups as one.
+// view aggregates the results of one or more groups.
 type view struct {
 	list   []candidate
 	cfg    Config
-	groups [][]*tally // by candidate; the last is the oracle
+	groups [][]*tally // indexed by group, then candidate; the last candidate is the oracle
 }
 
-// mean is the mean over the groups of a figure of one candidate.
+// mean returns a statistic of candidate c, averaged over the groups.
 func (v view) mean(c int, figure func(*tally) float64) float64 {
 	sum := 0.0
 	for _, g := range v.groups {
@@ -143,7 +143,7 @@ func (v view) judged(c int) (savings, violations float64) {
 	return v.mean(c, func(t *tally) float64 { return t.total().savings() }), v.mean(c, func(t *tally) float64 { return t.total().violations() })
 }
 
-// chosen returns by family the candidate that was best on the tuning part.
+// chosen returns, for each family, the candidate that performed best in the tuning period.
 func (v view) chosen() []int {
 	out := make([]int, len(families))
 	for i, family := range families {
@@ -152,8 +152,8 @@ func (v view) chosen() []int {
 	return out
 }
 
-// best returns the candidate that saves most without falling short more often
-// than the target; the one that falls short least if all do.
+// best returns the candidate with the highest savings whose violation rate is within the target. If none meets the
+// target, it returns the one with the lowest violation rate.
 func (v view) best(among []int, of func(int) (float64, float64)) int {
 	target := v.cfg.Estimate.Target
 	return slices.MaxFunc(among, func(a, b int) int {
@@ -181,7 +181,7 @@ func compare(a, b float64) int {
 	return 0
 }
 
-// group judges every family with the parameter it was tuned to, and what learns.
+// group evaluates each family with its tuned parameter, along with the learned estimator and the baselines.
 func (v view) group() Group {
 	chosen := v.chosen()
 	byTuning := v.best(chosen, v.tuning)
@@ -230,7 +230,7 @@ func (v view) row(c int) Row {
 	return r
 }
 
-// over is by how much one candidate saves more than another on the same machines.
+// over returns the difference in savings between two candidates on the same machines.
 func (v view) over(one, other int) Figure {
 	return v.bootstrap([]int{one, other}, func(b []block) float64 { return b[0].savings() - b[1].savings() })
 }
@@ -262,7 +262,7 @@ func (v view) curve(family string) Curve {
 	return out
 }
 
-// Learned is the row of the estimator that learns.
+// Learned returns the row of the learned estimator.
 func (g *Group) Learned() Row {
 	i := slices.IndexFunc(g.Rows, func(r Row) bool { return r.Estimator == learned })
 	return g.Rows[i]

@@ -10,17 +10,16 @@ import (
 	"strings"
 )
 
-// The drawing, in pixels: one panel a group; savings upwards, violations to the
-// right in powers of ten.
+// Chart layout in pixels. Each group has one panel, with savings on the y axis and violations on a logarithmic x axis.
 const (
 	panelWidth, panelHeight = 420, 330
 	plotLeft, plotTop       = 58, 52
 	plotWidth, plotHeight   = 336, 216
 	headHeight, footHeight  = 66, 60
-	leastShown, mostShown   = 1e-4, 0.3 // violations
+	leastShown, mostShown   = 1e-4, 0.3 // range of the violations axis
 )
 
-// colours of the families; readable by those who do not tell red from green.
+// colours holds one colour per family. They are distinguishable with red-green colour blindness.
 var colours = []string{"#d0b300", "#8c8c8c", "#4c78a8", "#72b7b2", "#b279a2", "#9d755d"}
 
 const (
@@ -28,9 +27,8 @@ const (
 	own              = "#d9480f" // the learned estimator
 )
 
-// WriteSVG draws savings against violations: the classical estimators with all
-// their parameters, those they were tuned to, the learned one at its target, and
-// what could have been saved at most.
+// WriteSVG plots savings against violations. It shows the classical estimators with all their parameters, the tuned
+// parameters, the learned estimator at its target, and the maximum possible savings.
 func (r *Report) WriteSVG(w io.Writer) error {
 	groups := append(slices.Clone(r.Groups), r.Pooled)
 	columns := min(len(groups), 3)
@@ -60,7 +58,7 @@ func placements(n int) string {
 	return fmt.Sprintf("%d placements; bars are bootstrap 95 %% intervals over machines", n)
 }
 
-// text writes one line; style is more attributes.
+// text writes one line of text. style holds additional SVG attributes.
 func text(b *strings.Builder, x, y float64, style, s string) {
 	fmt.Fprintf(b, `<text x="%.1f" y="%.1f" %s>%s</text>`+"\n", x, y, style, html.EscapeString(s))
 }
@@ -74,7 +72,7 @@ func (r *Report) panel(b *strings.Builder, g Group) {
 		text(b, plotLeft+plotWidth, 24, `text-anchor="end" font-size="9" fill="`+faint+`"`, g.Files[0].Name)
 	}
 	text(b, plotLeft, 40, `fill="`+faint+`"`, subtitle(g))
-	// The part beyond the target is no good.
+	// Shade the region in which violations exceed the target.
 	fmt.Fprintf(b, `<rect x="%.1f" y="%d" width="%.1f" height="%d" fill="#fdf2ec"/>`+"\n", right(r.Target), plotTop, right(mostShown)-right(r.Target), plotHeight)
 	for s := 0.0; s <= 1; s += 0.2 {
 		fmt.Fprintf(b, `<line x1="%d" x2="%d" y1="%.1f" y2="%.1f" stroke="%s"/>`+"\n", plotLeft, plotLeft+plotWidth, up(s), up(s), line)
@@ -99,7 +97,7 @@ func (r *Report) panel(b *strings.Builder, g Group) {
 	}
 }
 
-// subtitle says in a line what came out.
+// subtitle returns a one-line summary of a group's results.
 func subtitle(g Group) string {
 	said := fmt.Sprintf("learned %.3f, %+.1f points on the best as tuned", g.Learned().Savings.Value, 100*g.OverTuned.Value)
 	if g.Shape == nil {
@@ -108,8 +106,7 @@ func subtitle(g Group) string {
 	return said
 }
 
-// curve draws a family with all its parameters, and a line through those that are
-// worth having: what errs more often saves more.
+// curve draws a point for each parameter of a family, and a line through the Pareto-optimal points.
 func curve(b *strings.Builder, c Curve, colour string) {
 	points := slices.Clone(c.Points)
 	slices.SortFunc(points, func(a, b Point) int {
@@ -130,8 +127,8 @@ func curve(b *strings.Builder, c Curve, colour string) {
 	}
 }
 
-// mark draws a row that is compared: the learned estimator and the best classical
-// one with its intervals, and the oracle as a line.
+// mark draws a row: the learned estimator and the best classical one with their confidence intervals, and the oracle as
+// a line.
 func mark(b *strings.Builder, row Row) {
 	x, y := right(row.Violations.Value), up(row.Savings.Value)
 	said := fmt.Sprintf("<title>%s: savings %.3f, violations %.2f%%</title>", html.EscapeString(strings.TrimSpace(row.Estimator+" "+row.Parameter)), row.Savings.Value, 100*row.Violations.Value)
@@ -155,7 +152,7 @@ func intervals(b *strings.Builder, row Row, colour string) {
 		right(row.Violations.Low), up(row.Savings.Value), right(row.Violations.High), colour)
 }
 
-// legend names the colours and signs, on as many lines as the width asks for.
+// legend draws the key to the colours and symbols, wrapped to the width of the chart.
 func legend(b *strings.Builder, y float64, columns int) {
 	x := 0
 	entry := func(sign, name string) {

@@ -6,10 +6,10 @@ import (
 	"slices"
 )
 
-// block is what one machine adds up to.
+// block holds the totals for one machine.
 type block struct {
 	saved, allocated float64
-	short, steps     float64 // predictions that fell short, of how many
+	short, steps     float64 // number of underestimates, and of all predictions
 }
 
 func (b *block) add(o block) {
@@ -29,24 +29,24 @@ func ratio(a, b float64) float64 {
 	return a / b
 }
 
-// tally is how a candidate fared with one resource of one trace.
+// tally holds a candidate's results for one resource of one trace.
 type tally struct {
 	tuning   block
-	blocks   []block // of what is judged, by machine of each seed
-	before   int     // blocks of machines that were replayed before
+	blocks   []block // totals for the evaluation period, one per machine and seed
+	before   int     // number of blocks that belong to earlier seeds
 	severity []float64
 }
 
-// more makes room for machines that are replayed now.
+// more appends a block for each machine of the next seed.
 func (t *tally) more(machines int) {
 	t.before = len(t.blocks)
 	t.blocks = append(t.blocks, make([]block, machines)...)
 }
 
-// count adds one prediction of one of the machines that are replayed now.
+// count records one prediction for a machine of the current seed.
 func (t *tally) count(machine int, limit, predicted, peak float64, tuning bool) {
 	b := block{saved: limit - predicted, allocated: limit, steps: 1}
-	if predicted < limit && peak > predicted*(1+1e-6)+1e-9 { // beyond the rounding of what is remembered
+	if predicted < limit && peak > predicted*(1+1e-6)+1e-9 { // tolerate rounding in the stored history
 		b.short = 1
 	}
 	if tuning {
@@ -59,8 +59,7 @@ func (t *tally) count(machine int, limit, predicted, peak float64, tuning bool) 
 	}
 }
 
-// quantileOf sorts a list and returns its smallest value that at least the share
-// q of all do not exceed.
+// quantileOf sorts list in place and returns its q-quantile by the nearest-rank method.
 func quantileOf(list []float64, q float64) float64 {
 	slices.Sort(list)
 	return list[max(0, int(math.Ceil(q*float64(len(list))))-1)]
@@ -74,19 +73,19 @@ func (t *tally) total() block {
 	return sum
 }
 
-// Figure is a value and the bounds of its bootstrap 95 % interval.
+// Figure is a value with its 95% bootstrap confidence interval.
 type Figure struct {
 	Value float64 `json:"value"`
 	Low   float64 `json:"low"`
 	High  float64 `json:"high"`
 }
 
-// resamples of the bootstrap.
+// resamples is the number of bootstrap iterations.
 const resamples = 1000
 
-// bootstrap draws machines with replacement and returns the interval of a figure
-// that is made of groups of machines. As many are drawn of each group as one seed
-// has: the seeds place the same tasks anew and are not independent.
+// bootstrap computes a statistic over groups of machines, and estimates its confidence interval by resampling machines
+// with replacement. Each resample draws only as many machines from a group as a single seed has, because all seeds
+// place the same tasks and are therefore not independent.
 func bootstrap(groups [][][]block, seeds int, figure func(sums [][]block) float64) Figure {
 	r := rand.New(rand.NewPCG(1, 95))
 	sums := make([][]block, len(groups)) // by group, then candidate

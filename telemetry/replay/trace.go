@@ -8,20 +8,20 @@ import (
 	"muster/telemetry/estimate"
 )
 
-// A Trace is what tasks really used, in steps of equal length.
+// A Trace is the recorded resource usage of tasks, in steps of equal length.
 type Trace struct {
 	Name      string
 	Step      time.Duration
-	Kinds     []estimate.Kind // what it tells of
+	Kinds     []estimate.Kind // resources that the trace covers
 	Tasks     []Task
-	Synthetic []string // what is not measured but made up, in words
-	Files     []File   // one for all kinds, or one for each in their order, or for each task
+	Synthetic []string // descriptions of the properties that are generated rather than measured
+	Files     []File   // source files: one in total, one per entry of Kinds, or one per task
 
-	perVM bool  // its files are of one task each
-	from  int64 // slot of its first step, of such a file
+	perVM bool  // each file holds a single task
+	from  int64 // time slot of the first step; used to align per-VM files
 }
 
-// of are the files that tell of a kind.
+// of returns the files that contain data for resource k.
 func (t *Trace) of(k estimate.Kind) []File {
 	if at := slices.Index(t.Kinds, k); len(t.Files) == len(t.Kinds) && at >= 0 && !t.perVM {
 		return t.Files[at : at+1]
@@ -29,22 +29,22 @@ func (t *Trace) of(k estimate.Kind) []File {
 	return t.Files
 }
 
-// File is one that a trace was read from.
+// File identifies a file that a trace was read from.
 type File struct {
 	Name   string `json:"name"`
 	SHA256 string `json:"sha256"`
 }
 
-// Task is one series. A value is missing where it is NaN.
+// Task is the usage series of one task. Missing values are NaN.
 type Task struct {
 	Name  string
-	Node  string // where it ran; "" if the trace does not tell
+	Node  string // node that ran the task; "" if unknown
 	Start int    // first step
 	Limit estimate.Amounts
-	Used  [estimate.Kinds][]float32 // equally long; nil where the trace does not tell
+	Used  [estimate.Kinds][]float32 // series of equal length; nil for resources that the trace does not cover
 }
 
-// Len is how many steps the task is in the trace.
+// Len returns the number of steps in the task's series.
 func (t *Task) Len() int {
 	n := 0
 	for _, series := range t.Used {
@@ -53,8 +53,7 @@ func (t *Task) Len() int {
 	return n
 }
 
-// tells tells whether any task is known to have been allocated something of the first resource,
-// and to have used or not used it.
+// tells reports whether any task has both a positive limit and a usage sample for the trace's first resource.
 func (t *Trace) tells() bool {
 	k := t.Kinds[0]
 	return slices.ContainsFunc(t.Tasks, func(task Task) bool {
@@ -62,7 +61,7 @@ func (t *Trace) tells() bool {
 	})
 }
 
-// Steps is the length of the whole trace.
+// Steps returns the length of the trace in steps.
 func (t *Trace) Steps() int {
 	end := 0
 	for i := range t.Tasks {
@@ -71,7 +70,7 @@ func (t *Trace) Steps() int {
 	return end
 }
 
-// Placed tells whether the trace says of every task where it ran.
+// Placed reports whether the trace records a node for every task.
 func (t *Trace) Placed() bool {
 	return len(t.Tasks) > 0 && !slices.ContainsFunc(t.Tasks, func(task Task) bool { return task.Node == "" })
 }

@@ -11,18 +11,18 @@ import (
 	"muster/telemetry/estimate"
 )
 
-// Placement is how a trace's tasks come to machines. All of it is synthetic, and not
-// used for a trace that says where each of its tasks ran.
+// Placement configures the synthetic assignment of tasks to machines. It is ignored for a trace that records the node
+// of every task, unless Anew is set.
 type Placement struct {
-	Anew     bool          // place the tasks of such a trace, too
-	Machines int           // [as many as hold all that is allocated at once]
-	Cores    float64       // of each machine [48]
-	Lasting  float64       // share of tasks that run as long as their series [0.5]
-	Lifetime time.Duration // mean of the others, which are then followed by another somewhere else [72h]
+	Anew     bool          // ignore the nodes recorded in the trace
+	Machines int           // number of machines [enough for the peak allocation]
+	Cores    float64       // cores per machine [48]
+	Lasting  float64       // fraction of tasks that run for their whole series [0.5]
+	Lifetime time.Duration // mean lifetime of the other tasks, whose series then continues as a newly placed task [72h]
 	Seed     uint64
 }
 
-// Defaults that are named where they are chosen.
+// Defaults for Placement.Lifetime and for the prediction horizon.
 const (
 	DefaultLifetime = 72 * time.Hour
 	DefaultHorizon  = time.Hour
@@ -41,7 +41,7 @@ func (p Placement) withDefaults() Placement {
 	return p
 }
 
-// run is a part of a task's series that ran on one machine, in steps of the trace.
+// run is the part of a task's series that runs on one machine. from and to are trace steps, and to is exclusive.
 type run struct {
 	id       string
 	task     *Task
@@ -56,16 +56,15 @@ func (r *run) used(k estimate.Kind, step int) float64 {
 	return float64(series[step-r.task.Start])
 }
 
-// world is which machine runs what, and when.
+// world is the assignment of runs to machines over time.
 type world struct {
 	trace    *Trace
-	machines [][]run // by machine, in the order of their beginning
+	machines [][]run // runs of each machine, ordered by start time
 	steps    int
 	unplaced int
 }
 
-// place cuts the series of a trace into runs and puts each on a machine that has
-// room for what it is allocated.
+// place splits the series of a trace into runs, and assigns each run to a machine with enough unallocated CPUs.
 func place(t *Trace, p Placement) *world {
 	if t.Placed() && !p.Anew {
 		return recorded(t)
@@ -81,7 +80,7 @@ func place(t *Trace, p Placement) *world {
 	running := make([][]run, p.Machines)
 	ended := 0
 	for _, next := range runs {
-		if next.from > ended { // free what has ended by now
+		if next.from > ended { // release the CPUs of finished runs
 			ended = next.from
 			for m := range running {
 				running[m] = slices.DeleteFunc(running[m], func(o run) bool {
@@ -106,12 +105,12 @@ func place(t *Trace, p Placement) *world {
 	return w
 }
 
-// idle tells whether no machine runs anything.
+// idle reports whether no run was placed on any machine.
 func (w *world) idle() bool {
 	return !slices.ContainsFunc(w.machines, func(runs []run) bool { return len(runs) > 0 })
 }
 
-// recorded has every task run where and when it did.
+// recorded returns a world in which every task runs on the node and at the time recorded in the trace.
 func recorded(t *Trace) *world {
 	w := &world{trace: t, steps: t.Steps()}
 	number := map[string]int{}
@@ -131,7 +130,7 @@ func recorded(t *Trace) *world {
 	return w
 }
 
-// pick chooses one that fits at random; -1 if none does.
+// pick returns a random index below n that satisfies fits, or -1 if there is none.
 func pick(r *rand.Rand, n int, fits func(int) bool) int {
 	for _, m := range r.Perm(n) {
 		if fits(m) {
@@ -141,8 +140,7 @@ func pick(r *rand.Rand, n int, fits func(int) bool) int {
 	return -1
 }
 
-// cut makes runs of all series, in the order of their beginning and otherwise
-// at random.
+// cut splits all series into runs. The result is ordered by start time, with ties in random order.
 func cut(t *Trace, p Placement, r *rand.Rand) []run {
 	mean := float64(p.Lifetime) / float64(t.Step)
 	var runs []run
@@ -163,8 +161,7 @@ func cut(t *Trace, p Placement, r *rand.Rand) []run {
 	return runs
 }
 
-// machinesFor is how many machines hold what is allocated at the busiest step,
-// with some room for what does not fit together.
+// machinesFor returns the number of machines needed for the peak allocation, with 3% headroom for fragmentation.
 func machinesFor(runs []run, steps int, cores float64) int {
 	change := make([]float64, steps+1)
 	for _, r := range runs {
