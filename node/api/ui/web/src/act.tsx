@@ -1,4 +1,4 @@
-// Buttons that have the cluster do something.
+// Buttons that perform an action on the cluster.
 import type { ComponentChildren } from "preact";
 import { useId, useRef, useState } from "preact/hooks";
 import { Failure, failureOf } from "./api";
@@ -8,11 +8,11 @@ interface Props {
   title: string;
   work: (form: FormData) => Promise<unknown>;
   danger?: boolean;
-  after?: string; // what the button says once it is done, for what is done once
-  question?: string; // asked first
-  sure?: string; // the answer that does it
-  fields?: ComponentChildren; // filled in first
-  children?: ComponentChildren; // what will come of it
+  after?: string; // label after success; if set, the action can be performed only once
+  question?: string; // title of the confirmation dialog; no dialog if unset
+  sure?: string; // label of the confirmation button
+  fields?: ComponentChildren; // form fields in the dialog
+  children?: ComponentChildren; // description of the action's effect
 }
 
 export function Act(p: Props) {

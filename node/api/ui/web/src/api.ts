@@ -1,16 +1,16 @@
-// What the pages ask of the node that serves them.
+// Client for the HTTP API of the node that serves the UI.
 import { useEffect, useRef, useState } from "preact/hooks";
 
-/** Failure is an answer that is none: status 0 means that nobody answered. */
+/** Failure is a failed request. Status 0 means that there was no response. */
 export class Failure extends Error {
   constructor(readonly status: number, text: string) {
     super(text);
   }
 }
 
-/** session is who asks. It lasts as long as a tab of this node is open: a new one asks the others. */
+/** session holds the user's credentials. New tabs copy them from open tabs, so it lasts until the last tab closes. */
 export const session = {
-  wanted: false, // the node asks for credentials
+  wanted: false, // the node requires the user to sign in
   principal: sessionStorage.getItem("principal") ?? "",
   changed: () => {},
   begin(principal: string, secret: string) {
@@ -39,14 +39,14 @@ tabs.onmessage = ({ data }: MessageEvent<{ principal?: string; credentials?: str
   }
 };
 
-/** ask fetches from this node and throws a Failure unless it answers well. */
+/** ask sends a request to this node, and throws a Failure unless the response has a 2xx status. */
 export async function ask(path: string, init: RequestInit = {}): Promise<Response> {
   const headers = new Headers(init.headers);
   const credentials = sessionStorage.getItem("credentials");
   if (credentials) headers.set("Authorization", credentials);
   let answer: Response;
   try {
-    // Without "omit" the browser would ask for credentials by itself.
+    // Without "omit", the browser would show its own login prompt.
     answer = await fetch(path, { ...init, headers, credentials: "omit", cache: "no-store" });
   } catch (e) {
     if (init.signal?.aborted) throw e;
@@ -61,7 +61,7 @@ export async function ask(path: string, init: RequestInit = {}): Promise<Respons
   return answer;
 }
 
-/** reasonOf is what an error says, which is text, or JSON in the APIs of services and jobs. */
+/** reasonOf extracts the message from an error body, which is plain text, or JSON in the service and job APIs. */
 function reasonOf(text: string): string {
   try {
     const { message, details } = JSON.parse(text) as { message?: string; details?: unknown };
@@ -76,10 +76,10 @@ export async function send(method: "POST" | "PUT" | "DELETE", path: string, body
   return ask(path, { method, headers: { "Content-Type": "application/json", Accept: "application/json" }, body: JSON.stringify(body) });
 }
 
-/** ofAgent is the address of an agent's own API. */
+/** ofAgent returns the URL of an agent's API, proxied by this node. */
 export const ofAgent = (agent: string, path: string) => `muster/v1/agents/${encodeURIComponent(agent)}/${path}`;
 
-/** repeat runs work at once and then again and again while the page is seen, until stopped. */
+/** repeat runs work immediately and then periodically while the page is visible. It returns a stop function. */
 export function repeat(work: (signal: AbortSignal) => Promise<void>, every: number): () => void {
   const stop = new AbortController();
   let timer = 0;
@@ -105,11 +105,11 @@ export function repeat(work: (signal: AbortSignal) => Promise<void>, every: numb
 }
 
 export interface Told<T> {
-  value?: T; // the last that was told, also after a failure
+  value?: T; // latest successful response; retained after a failure
   failure?: Failure;
 }
 
-/** usePoll asks for path again and again. An answer that is the same as before changes nothing. */
+/** usePoll polls path. A response that equals the previous one does not cause a render. */
 export function usePoll<T>(path: string | null, every = 2000): Told<T> {
   const [told, set] = useState<Told<T> & { path?: string }>({});
   const last = useRef("");
@@ -141,7 +141,7 @@ export interface Rows<R> {
   rows: R[];
 }
 
-/** useRows follows a list. Only the rows come that are new; the others stay what they are. */
+/** useRows polls a list. The server sends only new or changed rows, and unchanged rows keep their identity. */
 export function useRows<R extends { mark?: string }>(what: string, query: Record<string, string | undefined>, every = 2000): Told<Rows<R>> & { stale: boolean } {
   const asked = new URLSearchParams(Object.entries(query).filter((e): e is [string, string] => !!e[1])).toString();
   const [told, set] = useState<Told<Rows<R>> & { asked?: string }>({});

@@ -108,7 +108,7 @@ function App() {
   );
 }
 
-/** Guard keeps a view that breaks from taking the others with it. */
+/** Guard is an error boundary that keeps an exception in one view from breaking the rest of the UI. */
 class Guard extends Component<{ children: ComponentChildren }, { broken?: string }> {
   static getDerivedStateFromError(e: unknown) {
     return { broken: String(e) };
@@ -118,7 +118,7 @@ class Guard extends Component<{ children: ComponentChildren }, { broken?: string
   }
 }
 
-/** useAny says whether a list holds anything, from when it first does. */
+/** useAny reports whether a list has ever been non-empty. It stops polling once that is true. */
 function useAny(list: string): boolean {
   const [any, found] = useState(false);
   const { value } = usePoll<{ total: number }>(any ? null : `muster/v1/browse/${list}?limit=0`, 10_000);
@@ -178,13 +178,13 @@ function Top({ path, overview: { value: o, failure } }: { path: string[]; overvi
 function LogIn() {
   const [failure, fail] = useState<Failure>();
   const first = useRef<HTMLInputElement>(null);
-  useEffect(() => first.current?.focus(), []); // autofocus is for documents that have just come
+  useEffect(() => first.current?.focus(), []); // autofocus works only on page load
   const submit = async (e: SubmitEvent) => {
     e.preventDefault();
     const form = new FormData(e.currentTarget as HTMLFormElement);
     session.begin(String(form.get("principal")), String(form.get("secret")));
     try {
-      await ask("muster/v1/clock"); // /version is told to everybody
+      await ask("muster/v1/clock"); // /version needs no credentials, so it cannot verify them
       session.wanted = false;
       session.changed();
     } catch (e) {

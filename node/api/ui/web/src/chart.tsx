@@ -1,4 +1,4 @@
-// Lines over time.
+// Time series charts.
 import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
 
@@ -12,11 +12,11 @@ export interface Line {
 
 interface Props {
   title: string;
-  times: number[]; // seconds since 1970
+  times: number[]; // Unix time in seconds
   lines: Line[];
-  values: (number | null)[][]; // of each line
+  values: (number | null)[][]; // one array per line
   unit: (v: number) => string;
-  binary?: boolean; // the unit's steps are those of memory
+  binary?: boolean; // use binary units, as for memory
   height?: number;
 }
 
@@ -66,7 +66,7 @@ const data = (p: Props) => [p.times, ...p.values] as uPlot.AlignedData;
 
 function options(p: Props, box: HTMLElement): uPlot.Options {
   const style = getComputedStyle(box);
-  // A custom property is a text with light-dark() in it; only a real one is a colour.
+  // A custom property evaluates to unresolved light-dark() text. Assign it to a real property to get the colour.
   const probe = box.appendChild(document.createElement("i"));
   const color = (name: string) => {
     probe.style.color = `var(--${name})`;
@@ -102,7 +102,7 @@ function options(p: Props, box: HTMLElement): uPlot.Options {
   return made;
 }
 
-/** tip shows the values where the pointer is. */
+/** tip shows the values under the pointer in a tooltip. */
 function tip(lines: Line[], unit: (v: number) => string): uPlot.Plugin {
   const box = document.createElement("div");
   box.className = "tip";

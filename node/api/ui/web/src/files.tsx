@@ -1,4 +1,4 @@
-// The files in a task's sandbox.
+// File browser for a task's sandbox.
 import { useEffect, useState } from "preact/hooks";
 import { ask, Failure, failureOf, ofAgent } from "./api";
 import { bytes } from "./format";

@@ -1,4 +1,4 @@
-// How amounts and times are written.
+// Formatting of amounts and times.
 export const number = (v: number, digits = 2) => v.toLocaleString("en", { maximumFractionDigits: digits });
 
 export function bytes(v: number): string {
@@ -8,7 +8,7 @@ export function bytes(v: number): string {
   return `${v < 10 && i > 0 ? v.toFixed(1).replace(".0", "") : Math.round(v)} ${units[i]}`;
 }
 
-/** megabytes writes an amount of memory or disk as Mesos counts it. */
+/** megabytes formats an amount of memory or disk given in MiB, the unit that Mesos uses. */
 export const megabytes = (v: number) => bytes(v * 2 ** 20);
 
 export function span(seconds: number): string {
@@ -21,7 +21,7 @@ export function span(seconds: number): string {
 
 export const moment = (seconds: number) => new Date(seconds * 1000).toLocaleString();
 
-/** clock is the time of day, with the day if it is another. */
+/** clock formats the time of day, and adds the date unless it is today. */
 export function clock(seconds: number): string {
   const at = new Date(seconds * 1000);
   const time = at.toLocaleTimeString("en-GB");
@@ -30,8 +30,8 @@ export function clock(seconds: number): string {
 
 export const plural = (n: number, one: string, many = one + "s") => `${number(n)} ${n === 1 ? one : many}`;
 
-/** shortID is the end of an ID, which tells it from its like. */
+/** shortID abbreviates a long ID to its last characters, which distinguish it from similar IDs. */
 export const shortID = (id: string) => (id.length > 14 ? "…" + id.slice(-8) : id);
 
-/** secondsOf reads a time of the services' and the jobs' API, whose zones have no colon. */
+/** secondsOf parses a timestamp from the service and job APIs, whose zone offsets have no colon. */
 export const secondsOf = (stamp: string) => Date.parse(stamp.replace(/([+-]\d\d)(\d\d)$/, "$1:$2")) / 1000;

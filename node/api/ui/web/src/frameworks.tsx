@@ -1,4 +1,4 @@
-// Frameworks, and why one gets no offer.
+// Framework views, including the explanation of why a framework receives no offers.
 import { useEffect, useState } from "preact/hooks";
 import { ask, Failure, failureOf, useRows } from "./api";
 import { megabytes, number, span } from "./format";
@@ -104,7 +104,7 @@ const texts = (list: Resource[] = []) =>
     .map(r => (r.name === "mem" || r.name === "disk" ? `${megabytes(r.scalar!.value)} ${r.name === "disk" ? "disk" : ""}`.trim() : `${number(r.scalar!.value)} ${r.name}`))
     .join(", ");
 
-/** Why tells what keeps a framework from offers. The leader is asked once: it has to think. */
+/** Why explains why a framework receives no offers. It does not poll, because the query is costly for the leader. */
 function Why({ framework }: { framework: string }) {
   const [told, tell] = useState<Explanation>();
   const [failure, fail] = useState<Failure>();
@@ -121,7 +121,7 @@ function Why({ framework }: { framework: string }) {
         if (stop.signal.aborted) return;
         const failure = failureOf(e);
         fail(failure);
-        if (failure.status === 429 || failure.status === 503) timer = setTimeout(again, 3000, (n: number) => n + 1); // it is busy, or there is none
+        if (failure.status === 429 || failure.status === 503) timer = setTimeout(again, 3000, (n: number) => n + 1); // the leader is busy, or there is no leader
       });
     return () => {
       clearTimeout(timer);

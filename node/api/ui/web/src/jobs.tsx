@@ -1,4 +1,4 @@
-// Jobs: what has an end, and runs when it is due.
+// Views of jobs, which run to completion on a schedule.
 import { Act } from "./act";
 import { send, usePoll, type Rows } from "./api";
 import { megabytes, number, secondsOf, span } from "./format";
@@ -10,7 +10,7 @@ const embed = "?embed=activeRuns&embed=schedules&embed=history";
 
 const at = (id: string) => `v1/jobs/${encodeURIComponent(id)}`;
 
-/** lastOf is how the last run that is over ended, and when. */
+/** lastOf returns the outcome and time of the latest finished run. */
 function lastOf({ history: h }: Job): { state: string; at: number } | undefined {
   const [good, bad] = [h.lastSuccessAt, h.lastFailureAt].map(stamp => (stamp ? secondsOf(stamp) : 0)) as [number, number];
   return good || bad ? { state: bad > good ? "failed" : "succeeded", at: Math.max(good, bad) } : undefined;
@@ -18,7 +18,7 @@ function lastOf({ history: h }: Job): { state: string; at: number } | undefined 
 
 const stateOf = (j: Job) => (j.problem ? "quarantined" : j.activeRuns.length > 0 ? "runs" : (lastOf(j)?.state ?? "has not run"));
 
-/** Next is when a job is due, by the clock of its schedule. */
+/** Next shows when a job is next due, in its schedule's time zone. */
 function Next({ of: j }: { of: Job }) {
   const due = j.schedules.filter(s => s.enabled && s.nextRunAt).sort((a, b) => secondsOf(a.nextRunAt!) - secondsOf(b.nextRunAt!))[0];
   if (!due) return null;
@@ -35,7 +35,7 @@ function inZone(time: Date, timeZone: string): string {
   try {
     return `${time.toLocaleString("en-GB", { ...form, timeZone })} ${timeZone}`;
   } catch {
-    return `${time.toLocaleString("en-GB", { ...form, timeZone: "UTC" })} UTC`; // the browser does not know the zone
+    return `${time.toLocaleString("en-GB", { ...form, timeZone: "UTC" })} UTC`; // the browser does not support the time zone
   }
 }
 

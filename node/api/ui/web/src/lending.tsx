@@ -1,4 +1,4 @@
-// What is allocated on nodes and not used, and lent as revocable.
+// Oversubscription views: allocated but unused resources that are offered as revocable.
 import { useState } from "preact/hooks";
 import { usePoll } from "./api";
 import { Chart, type Line } from "./chart";
@@ -51,7 +51,7 @@ const lines: Line[] = [
 ];
 const lentLines: Line[] = [...lines, { title: "predicted peak", color: "accent", dash: [4, 3] }, { title: "revocable", color: "warn" }, { title: "revocable in use", color: "warn", fill: true }];
 
-/** Lent shows a node's past. */
+/** Lent shows a node's oversubscription history. */
 export function Lent({ node, title }: { node: string; title: string }) {
   const [since, choose] = useState<keyof typeof spans>("1 h");
   const { value: r, failure } = usePoll<Report>(`muster/v1/oversubscription?${new URLSearchParams({ node, since: spans[since], points: "240" })}`, 10_000);

@@ -1,4 +1,4 @@
-// Lists: sorted, filtered and searched by the node that is asked.
+// Lists that the server sorts, filters and searches.
 import { memo } from "preact/compat";
 import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
@@ -9,29 +9,29 @@ import { change, useRoute } from "./route";
 
 export interface Column<R> {
   title: string;
-  sort?: string; // the name by which the node sorts it
-  figures?: boolean; // it holds numbers
-  minor?: boolean; // it is left out where there is little room
-  has?: (row: R) => unknown; // without such a row the column is left out
+  sort?: string; // sort key in the API
+  figures?: boolean; // the column is numeric
+  minor?: boolean; // hide the column on narrow screens
+  has?: (row: R) => unknown; // hide the column unless some row satisfies this
   cell: (row: R) => ComponentChildren;
 }
 
 interface Props<R> {
-  what: string; // the list's name in the API
+  what: string; // name of the list in the API
   caption: string;
   columns: Column<R>[];
   keyOf: (row: R) => string;
-  query?: Record<string, string | undefined>; // what it is a part of
-  none: ComponentChildren; // said if there is nothing
-  without?: string; // the column that would say the same in each row
-  plain?: boolean; // without search and states, as a part of a view
+  query?: Record<string, string | undefined>; // fixed filters, such as the parent object
+  none: ComponentChildren; // shown if the list is empty
+  without?: string; // column to hide because it has the same value in every row
+  plain?: boolean; // omit the search box and state filters, for embedding in another view
   limit?: number;
   every?: number;
 }
 
 const step = 100;
 
-/** List keeps its search, its order and its filter in the address, so that they can be sent to others. */
+/** List stores its search text, sort order and filter in the URL, so that the view can be shared as a link. */
 export function List<R extends { mark?: string }>(p: Props<R>) {
   const { query } = useRoute();
   const own = p.plain ? new URLSearchParams() : query;
@@ -111,7 +111,7 @@ function Head<R>({ column: c, sort, by }: { column: Column<R>; sort: string; by:
 
 const classOf = <R,>(c: Column<R>) => [c.figures && "figures", c.minor && "minor"].filter(Boolean).join(" ") || undefined;
 
-// A row that has not changed is the same object, and is not drawn again.
+// An unchanged row keeps its object identity, so it is not rendered again.
 const Row = memo(
   function Row<R>({ row, columns }: { row: R; columns: Column<R>[] }) {
     return (
@@ -127,7 +127,7 @@ const Row = memo(
   (a, b) => a.row === b.row && a.columns === b.columns,
 ) as <R>(p: { row: R; columns: Column<R>[] }) => preact.JSX.Element;
 
-/** walk moves between rows by the arrow keys. */
+/** walk moves the focus between rows with the arrow keys. */
 function walk(e: KeyboardEvent) {
   if (e.key !== "ArrowDown" && e.key !== "ArrowUp") return;
   const row = (e.target as Element).closest("tbody tr");

@@ -1,4 +1,4 @@
-// One node: how it does, what it runs, what it lends.
+// Detail view of a node: its health, tasks and oversubscription.
 import { useState } from "preact/hooks";
 import { Failure, failureOf, send, usePoll, useRows } from "./api";
 import { Lent } from "./lending";
@@ -56,7 +56,7 @@ export function OneNode({ id }: { id: string }) {
   );
 }
 
-/** Users are the tasks that use most, by what is asked most. */
+/** Users lists the tasks with the highest memory or CPU usage. */
 function Users({ tasks }: { tasks: TaskUsage[] }) {
   const [by, set] = useState<"mem" | "cpus">("mem");
   const top = [...tasks].filter(t => !t.pod).sort((a, b) => (by === "mem" ? b.mem_working_set_bytes - a.mem_working_set_bytes : b.cpus - a.cpus));

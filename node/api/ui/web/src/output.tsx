@@ -1,14 +1,14 @@
-// What a task writes, as it writes it.
+// Live view of a task's output.
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { ask, Failure, failureOf, ofAgent, repeat } from "./api";
 import { bytes } from "./format";
 import { Problem } from "./parts";
 import type { ContainerID, Task } from "./things";
 
-const tail = 64 * 1024; // bytes that are read at first
-const most = 1 << 20; // characters that are kept
+const tail = 64 * 1024; // bytes to read initially
+const most = 1 << 20; // maximum number of characters to retain
 
-/** sandboxOf is the path of a task's sandbox, as its agent takes it: that of its executor, if it has none of its own. */
+/** sandboxOf returns the agent's path of a task's sandbox, or of its executor's if the task has none. */
 export function sandboxOf(t: Task): string {
   const executor = t.executor_id?.value || t.task_id.value;
   const nested = containerOf(t);
@@ -22,8 +22,8 @@ export function containerOf(t: Task): ContainerID | undefined {
 
 interface Piece {
   text: string;
-  start: number; // position of its first byte
-  end: number; // of what will be written next
+  start: number; // file offset of the first byte
+  end: number; // file offset after the last byte
 }
 
 async function read(agent: string, path: string, position: number, length: number, signal?: AbortSignal): Promise<Piece & { data: Uint8Array }> {
@@ -33,11 +33,11 @@ async function read(agent: string, path: string, position: number, length: numbe
   return { data, text: "", start: Number(answer.headers.get("Muster-Position")), end: Number(answer.headers.get("Muster-End")) };
 }
 
-// Colours and movements of the cursor are for terminals.
+// Matches terminal escape sequences for colours and cursor movement.
 // eslint-disable-next-line no-control-regex
 const escapes = /\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[@-_])/g;
 
-/** Text follows a file while the task may write to it. */
+/** Text follows a file for as long as the task may write to it. */
 export function Text({ agent, path, live, label }: { agent: string; path: string; live: boolean; label: string }) {
   const [shown, show] = useState<{ text: string; start: number } | undefined>();
   const [failure, fail] = useState<Failure>();
@@ -103,7 +103,7 @@ export function Text({ agent, path, live, label }: { agent: string; path: string
   );
 }
 
-/** download saves a file, as credentials cannot go along with a link. */
+/** download fetches a file and saves it, because a plain link cannot carry credentials. */
 export async function download(agent: string, path: string): Promise<void> {
   const answer = await ask(ofAgent(agent, `files/download?${new URLSearchParams({ path })}`));
   const link = document.createElement("a");
@@ -120,11 +120,11 @@ export function Output({ task, live, failed }: { task: Task; live: boolean; fail
   const sandbox = sandboxOf(task);
   useEffect(() => {
     if (!failed) return;
-    // Of a task that failed, what it complained of is wanted first.
+    // For a failed task, show stderr first if it is not empty.
     const stop = new AbortController();
     read(agent, `${sandbox}/stderr`, 0, 0, stop.signal).then(
       piece => setComplains(piece.end > 0),
-      () => {}, // Text tells what is wrong
+      () => {}, // Text reports the error
     );
     return () => stop.abort();
   }, [agent, sandbox, failed]);

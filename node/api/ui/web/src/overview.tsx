@@ -1,4 +1,4 @@
-// The cluster at a glance: what is wrong comes first.
+// Cluster overview, with problems listed first.
 import type { Told as Polled } from "./api";
 import { megabytes, number, plural } from "./format";
 import { EventList } from "./events";

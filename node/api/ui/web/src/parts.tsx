@@ -1,4 +1,4 @@
-// Small things that all views are made of.
+// Small components shared by all views.
 import type { ComponentChildren } from "preact";
 import { useEffect, useReducer } from "preact/hooks";
 import type { Failure } from "./api";
@@ -16,7 +16,7 @@ export function State({ of: state }: { of: string }) {
   return <span class={`state ${tone(state)}`}>{state}</span>;
 }
 
-/** useClock draws anew every so many milliseconds, for what tells how long ago something was. */
+/** useClock renders the component again at an interval in milliseconds, to keep relative times current. */
 function useClock(every: number) {
   const [, tick] = useReducer((n: number) => n + 1, 0);
   useEffect(() => {
@@ -51,7 +51,7 @@ export const RoleLink = ({ name }: { name: string }) => <a href={to(["role", nam
 export const ServiceLink = ({ id }: { id: string }) => <a href={to(["service", ...id.split("/").filter(Boolean)])}>{"/" + id.replace(/^\//, "")}</a>;
 export const JobLink = ({ id }: { id: string }) => <a href={to(["job", id])}>{id}</a>;
 
-/** Meter shows how much of a whole is taken, and the next part of it. */
+/** Meter draws part as a fraction of whole, followed by an optional second segment. */
 export function Meter({ part, more = 0, whole, label }: { part: number; more?: number; whole: number; label: string }) {
   const percent = (v: number) => `${whole > 0 ? Math.min(100, (100 * v) / whole) : 0}%`;
   return (
@@ -62,7 +62,7 @@ export function Meter({ part, more = 0, whole, label }: { part: number; more?: n
   );
 }
 
-/** Taken is an amount of a node's, with its meter. */
+/** Taken shows how much of a node's CPUs or memory is allocated, with a meter. */
 export function Taken({ of, total, which }: { of: Amounts | undefined; total: Amounts | undefined; which: "cpus" | "mem" }) {
   if (!total) return <span class="dim">–</span>;
   const text = which === "cpus" ? (v: number) => number(v) : megabytes;
@@ -103,7 +103,7 @@ export function Section({ title, aside, children, id }: { title: ComponentChildr
   );
 }
 
-/** Trouble tells that something could not be had. */
+/** Problem shows the error of a failed request. */
 export function Problem({ failure }: { failure: Failure | undefined }) {
   if (!failure) return null;
   return (

@@ -1,4 +1,4 @@
-// Who votes, and why.
+// Quorum view: which nodes are voters, and why.
 import { usePoll } from "./api";
 import { Ago, Clock, Fact, Facts, Loading, Problem, Section, State } from "./parts";
 import { to } from "./route";

@@ -1,4 +1,4 @@
-// Roles share the cluster; a quota gives one a part of it.
+// Views of resource roles and their quotas.
 import { useRows } from "./api";
 import { megabytes, number } from "./format";
 import { FrameworkList } from "./frameworks";
@@ -14,7 +14,7 @@ const amounts = (of: Record<string, number> = {}) =>
     .map(([name, v]) => (name === "mem" ? text(name, v) : `${text(name, v)} ${name}`))
     .join(", ");
 
-/** Quota shows what a role has of what it may have at most, or is to have at least. */
+/** Quota shows a role's consumption against its limit, or against its guarantee if it has no limit. */
 function Quota({ of: r }: { of: RoleRow }) {
   const bound = { ...r.guarantee, ...r.limit };
   return (

@@ -1,4 +1,4 @@
-// Every view has an address of its own: #/tasks?state=running, #/task/FRAMEWORK/ID.
+// Routing. Every view has its own URL fragment, such as #/tasks?state=running or #/task/FRAMEWORK/ID.
 import { useEffect, useState } from "preact/hooks";
 
 export interface Route {
@@ -15,11 +15,11 @@ function decode(part: string): string {
   try {
     return decodeURIComponent(part);
   } catch {
-    return part; // typed by hand
+    return part; // invalid escape, as in a hand-typed URL
   }
 }
 
-/** to is the address of a view. */
+/** to returns the URL of a view. */
 export function to(path: string[], query: Record<string, string | undefined> = {}): string {
   const params = new URLSearchParams(Object.entries(query).filter((e): e is [string, string] => !!e[1]));
   return "#/" + path.map(encodeURIComponent).join("/") + (params.size ? "?" + params : "");
@@ -35,7 +35,7 @@ export function useRoute(): Route {
   return route;
 }
 
-/** change alters the address without a new step back. Empty values are taken out. */
+/** change updates the URL's parameters without adding a history entry. Empty values are removed. */
 export function change(values: Record<string, string>): void {
   const { path, query } = read();
   const next = Object.fromEntries(query);

@@ -1,4 +1,4 @@
-// The search for anything that has a name.
+// Global search by name.
 import { useEffect, useRef, useState } from "preact/hooks";
 import { ask, type Rows } from "./api";
 import { tone } from "./parts";
@@ -17,11 +17,11 @@ async function some<R>(what: string, search: string, signal: AbortSignal, as: (r
     const answer = await ask(`muster/v1/browse/${what}${what.includes("?") ? "&" : "?"}${new URLSearchParams({ search, limit: "6" })}`, { signal });
     return ((await answer.json()) as Rows<R>).rows.map(as);
   } catch {
-    return []; // the views say what is wrong
+    return []; // the views report the error
   }
 }
 
-/** ofLeader is some in a list that only the leader knows: while there is none, the others are not kept waiting. */
+/** ofLeader searches a list that only the leader has. It times out so that a missing leader cannot block the search. */
 const ofLeader = (what: string, kind: string, search: string, signal: AbortSignal) =>
   some<{ id: string; state: string }>(what, search, AbortSignal.any([signal, AbortSignal.timeout(1000)]), r => ({ kind, name: r.id, state: r.state, href: to([kind, ...r.id.split("/").filter(Boolean)]) }));
 
@@ -73,7 +73,7 @@ export function Search() {
     box.current?.blur();
   };
   const go = async () => {
-    const wanted = found.text === text ? hits[at] : (await find(text, new AbortController().signal))[0]; // typed faster than it was found
+    const wanted = found.text === text ? hits[at] : (await find(text, new AbortController().signal))[0]; // the results may lag behind the typed text
     if (!wanted) return;
     location.hash = wanted.href;
     close();

@@ -1,4 +1,4 @@
-// One service: its instances, what is changed about it, and what it was before.
+// Detail view of a service: its instances, deployments and earlier versions.
 import { useMemo } from "preact/hooks";
 import { Act } from "./act";
 import { send, usePoll } from "./api";
@@ -7,7 +7,7 @@ import { List, type Column } from "./list";
 import { Ago, Clock, Fact, Facts, FrameworkLink, Loading, NodeLink, Problem, RoleLink, Section, ServiceLink, State, TaskLink } from "./parts";
 import type { App, Deployment, Instance, ServiceRow } from "./things";
 
-// The API shows pods as apps if it is asked to.
+// With pods=true, the API presents pods as apps.
 const at = (id: string, below = "") => "v2/apps" + id.split("/").map(encodeURIComponent).join("/") + below + "?pods=true";
 const change = (id: string, below = "") => at(id, below) + "&force=true";
 
@@ -116,7 +116,7 @@ function Actions({ of: a }: { of: App }) {
   );
 }
 
-const shown = 8; // of what may be many
+const shown = 8; // maximum number of entries to show
 
 const words: Record<string, string> = { StartApplication: "start", StopApplication: "stop", ScaleApplication: "scale", RestartApplication: "replace the instances of" };
 

@@ -1,4 +1,4 @@
-// Services: what the cluster keeps running, and how far it is with that.
+// List of long-running services and their status.
 import { List, type Column } from "./list";
 import { Ago, ServiceLink, State } from "./parts";
 import type { ServiceRow } from "./things";

@@ -1,4 +1,4 @@
-// One task: what it is, how it does, what it says.
+// Detail view of a task: its definition, status and output.
 import { useEffect, useRef, useState } from "preact/hooks";
 import { Act } from "./act";
 import { ask, ofAgent, send, usePoll } from "./api";
@@ -78,7 +78,7 @@ export function OneTask({ framework, id }: { framework: string; id: string }) {
   );
 }
 
-/** States are told with how long each took, and who or what brought them about. */
+/** States shows a task's status history, with the duration and cause of each state. */
 function States({ list, over }: { list: Status[]; over: boolean }) {
   if (list.length === 0) return null;
   return (
@@ -142,7 +142,7 @@ function Stop({ task, node }: { task: Task; node: string }) {
   );
 }
 
-/** ownerOf links to the service or job that a task of the cluster's own schedulers belongs to. */
+/** ownerOf links to the service or job that owns a task, if a built-in scheduler launched it. */
 function ownerOf({ id, framework_name }: TaskRow) {
   const [service, instance] = id.split(".instance-");
   if (framework_name === "marathon" && instance) return <ServiceLink id={service!.replaceAll("_", "/")} />;
@@ -177,7 +177,7 @@ function Shell({ agent, container }: { agent: string; container: ContainerID }) 
   return (
     <>
       <button onClick={() => setOpen(n => n + 1)}>Terminal</button>
-      <dialog class="terminal" ref={dialog} aria-label="Terminal" onClose={() => setOpen(0)} onCancel={e => e.preventDefault() /* Escape is for the shell */}>
+      <dialog class="terminal" ref={dialog} aria-label="Terminal" onClose={() => setOpen(0)} onCancel={e => e.preventDefault() /* leave Escape to the shell */}>
         <header>
           <span role="status">{said || "A shell in the task's container. It exits when you close this dialog."}</span>
           {said && <button onClick={() => setOpen(n => n + 1)}>Reconnect</button>}

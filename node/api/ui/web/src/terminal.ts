@@ -1,4 +1,4 @@
-// A terminal in a task's container: the agent's own API, by way of this node.
+// A terminal in a task's container. It uses the agent's API, proxied by this node.
 import { FitAddon } from "@xterm/addon-fit";
 import { Terminal } from "@xterm/xterm";
 import type { ContainerID } from "./things";
@@ -9,7 +9,7 @@ interface ProcessIO {
   data?: { data?: string };
 }
 
-/** open runs a command and shows it in box until it ends, or the function that is returned is called. */
+/** open runs a command and shows it in box until it exits or the returned function is called. */
 export function open(box: HTMLElement, parent: ContainerID, command: string, send: Send, ended: (why: string) => void): () => void {
   const stop = new AbortController();
   const style = getComputedStyle(box);
@@ -59,10 +59,10 @@ export function open(box: HTMLElement, parent: ContainerID, command: string, sen
   };
 }
 
-/** feed sends what is typed in order: one request at a time, with all that came meanwhile. */
+/** feed sends input in order, one request at a time. Input typed during a request is batched into the next. */
 function feed(id: ContainerID, send: Send, signal: AbortSignal, ended: (why: string) => void): { begin: () => void; put: (io: object) => void } {
   let waiting: object[] = [];
-  let busy = true; // until the container is there
+  let busy = true; // until the container has started
   const turn = async () => {
     busy = true;
     try {
@@ -90,7 +90,7 @@ function feed(id: ContainerID, send: Send, signal: AbortSignal, ended: (why: str
 const encode = (text: string) => btoa(String.fromCharCode(...new TextEncoder().encode(text)));
 const frame = (text: string) => `${new TextEncoder().encode(text).length}\n${text}`;
 
-/** records takes a stream apart: each record has its length in bytes before it, and a line's end. */
+/** records parses a RecordIO stream, in which each record is preceded by its length in bytes and a newline. */
 async function* records(body: ReadableStream<Uint8Array>): AsyncGenerator<string> {
   const reader = body.getReader();
   let left = new Uint8Array();

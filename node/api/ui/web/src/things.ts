@@ -1,4 +1,4 @@
-// What the daemon tells: see node/api/browse and node/nodesview.go.
+// Types of the daemon's responses. See node/api/browse.
 export interface Amounts {
   cpus: number;
   mem: number;
@@ -112,7 +112,7 @@ export interface Overview {
   leader: string;
   self: string;
   elected?: number;
-  old?: number; // nobody leads, and this is how it was then
+  old?: number; // set if there is no leader: the time of this stale snapshot
   trouble: Trouble[];
   nodes: Record<string, number>;
   tasks: Record<string, number>;
@@ -202,7 +202,7 @@ export interface TaskUsage {
   processes: number;
 }
 
-/** ServiceRow is a service in a list, and how it does in the words of `muster service list`. */
+/** ServiceRow is a row of the service list. It describes the state in the same terms as `muster service list`. */
 export interface ServiceRow {
   mark?: string;
   id: string;
@@ -222,11 +222,11 @@ export interface JobRow {
   failed: number;
   due?: number;
   zone?: string;
-  problem?: string; // why it is quarantined
+  problem?: string; // reason for the quarantine
   skipped?: number;
 }
 
-// What the services' API tells, which is Marathon's: see node/frameworks/services/marathon/views.go.
+// Responses of the Marathon-compatible service API. See node/frameworks/services/marathon/views.go.
 export interface App {
   id: string;
   cmd?: string;
@@ -258,9 +258,9 @@ export interface Instance {
   state: string;
   stagedAt: string;
   index?: number;
-  old?: boolean; // it runs an earlier version
+  old?: boolean; // the instance runs an earlier version
   healthCheckResults?: { alive: boolean }[];
-  containers?: { name: string; taskId: string; state: string }[]; // of a pod
+  containers?: { name: string; taskId: string; state: string }[]; // set for pods
 }
 
 export interface Deployment {
@@ -268,13 +268,13 @@ export interface Deployment {
   affectedApps: string[];
   affectedPods: string[];
   steps: { actions: { action: string; app?: string; pod?: string }[] }[];
-  currentStep: number; // from 1
+  currentStep: number; // starts at 1
 }
 
-// What the jobs' API tells, which is Metronome's: see node/frameworks/jobs/metronome/views.go.
+// Responses of the Metronome-compatible job API. See node/frameworks/jobs/metronome/views.go.
 export interface Job {
   id: string;
-  problem?: string; // why it is quarantined
+  problem?: string; // reason for the quarantine
   description?: string;
   labels?: Record<string, string>;
   dependencies?: { id: string }[];

@@ -1,4 +1,4 @@
-// What a task uses, beside what it was allocated.
+// Charts of a task's resource usage against its allocation.
 import { useEffect, useState } from "preact/hooks";
 import { ask, repeat, usePoll } from "./api";
 import { Chart, type Line } from "./chart";
@@ -19,7 +19,7 @@ interface Before {
   mem_bytes: (number | null)[];
 }
 
-/** seen are the points of each container since this page was loaded: views come and go. */
+/** seen holds each container's samples since the page was loaded. It is global so that it outlives the views. */
 const seen = new Map<string, Point[]>();
 
 export function useUsage(agent: string, container: string | undefined): TaskUsage | undefined {
@@ -39,12 +39,12 @@ export function Use({ agent, container, now, began }: { agent: string; container
       repeat(async () => {
         try {
           const day = (await (await ask(`muster/v1/usage/container?${new URLSearchParams({ node: agent, id: container })}`)).json()) as Before;
-          // Each figure is that of a whole step, so it stands in its middle.
+          // Each value covers a whole step, so plot it at the middle of the step.
           const last = Date.parse(day.last) / 1000 + day.step_seconds / 2;
           const times = day.cpus.map((_, i) => Math.max(began, last - (day.cpus.length - 1 - i) * day.step_seconds));
           setBefore(times.map((time, i) => ({ time, cpus: day.cpus[i] ?? null, mem: day.mem_bytes[i] ?? null })).filter(p => p.cpus !== null));
         } catch {
-          setBefore([]); // of an older version: what is seen from now on has to do
+          setBefore([]); // older nodes have no history, so show only new samples
         }
       }, 300_000),
     [agent, container, began],
