@@ -1,5 +1,5 @@
-// Blocks carry what Java and Go tell each other: a row of items, each a kind and a length, of
-// 4 bytes in the machine's order, and the data.
+// A block carries data between Java and Go. It is a sequence of items, each of which has a kind, a length and the data.
+// The kind and the length are 4 bytes each, in native byte order.
 #ifndef BLOCK_H
 #define BLOCK_H
 #include <stddef.h>
@@ -17,7 +17,7 @@ struct item {
 	const char *data;
 };
 
-// Returns where the data of a new item belongs, or NULL if there is no memory.
+// block_add appends an item and returns a pointer to the space for its data, or NULL if out of memory.
 static inline char *block_add(struct block *b, uint32_t kind, uint32_t length) {
 	uint32_t head[2] = {kind, length};
 	size_t size = b->size + sizeof head + length;
@@ -34,7 +34,7 @@ static inline char *block_add(struct block *b, uint32_t kind, uint32_t length) {
 	return at + sizeof head;
 }
 
-// Reads the item at *at, which becomes that of the next; returns 0 after the last.
+// block_next reads the item at offset *at and advances *at. It returns 0 if there are no more items.
 static inline int block_next(const char *data, size_t size, size_t *at, struct item *item) {
 	uint32_t head[2];
 	if (size - *at < sizeof head)

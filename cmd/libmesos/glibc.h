@@ -1,7 +1,7 @@
-// Included everywhere, by CGO_CFLAGS, runtime/cgo too: newer C libraries than 2.31 have given these
-// functions new versions, without changing them, and what is linked there would not load on older
-// ones. So ask for the first.
-#if defined(__ASSEMBLER__) // nothing to call
+// CGO_CFLAGS includes this header in every C file, including those of runtime/cgo. glibc releases after 2.31 gave these
+// functions new symbol versions without changing them, so a library linked against them would not load on older
+// systems. This header selects the original versions.
+#if defined(__ASSEMBLER__) // assembly files call none of them
 #elif defined(__x86_64__)
 #define FIRST "GLIBC_2.2.5"
 #elif defined(__aarch64__)

@@ -7,7 +7,8 @@
 
 static JavaVM *vm;
 
-// Java asks by it whether the library is loaded: else who has called System.load himself would load it twice.
+// JNI_OnLoad sets MesosNativeLibrary.loaded. Otherwise a program that calls System.load itself would load the library
+// twice.
 NATIVE jint JNI_OnLoad(JavaVM *loader, void *reserved) {
 	JNIEnv *env;
 	vm = loader;
@@ -46,8 +47,8 @@ jobject java_call_object(JNIEnv *env, jobject object, const char *name, const ch
 	return (*env)->ExceptionCheck(env) ? NULL : result;
 }
 
-// The class named like org.apache.mesos.Protos$Offer as the object's own class sees it, whatever
-// thread asks: a thread that did not come from Java finds only the system's classes by itself.
+// find_class loads a class such as org.apache.mesos.Protos$Offer with the class loader of self. FindClass would see
+// only system classes on a thread that Java did not create.
 static jobject find_class(JNIEnv *env, jobject self, const char *name, size_t length) {
 	jchar wide[256];
 	size_t n = 0;
@@ -78,7 +79,7 @@ static int add_bytes(JNIEnv *env, struct block *b, uint32_t kind, jobject array)
 static int add_string(JNIEnv *env, struct block *b, uint32_t kind, jobject string) {
 	jint length = (*env)->GetStringLength(env, string);
 	char *to = block_add(b, kind, length * sizeof(jchar));
-	jchar *text = malloc((length + 1) * sizeof(jchar)); // aligned, which the block is not
+	jchar *text = malloc((length + 1) * sizeof(jchar)); // data in the block is not aligned
 	if (to && text) {
 		(*env)->GetStringRegion(env, string, 0, length, text);
 		memcpy(to, text, length * sizeof(jchar));
@@ -211,7 +212,7 @@ jobject java_status(JNIEnv *env, jobject self, jint status) {
 
 // From Go to Java
 
-// The class of the next messages, with its method that makes one.
+// A parser holds the class of the messages that follow, and its method that parses one.
 struct parser {
 	jobject class;
 	jmethodID parse;
@@ -244,7 +245,7 @@ static jobject new_message(JNIEnv *env, struct parser *p, struct item bytes) {
 }
 
 jobject java_string(JNIEnv *env, struct item text) {
-	jchar *copy = malloc(text.length + 1); // aligned, which the block is not
+	jchar *copy = malloc(text.length + 1); // data in the block is not aligned
 	if (!copy) {
 		out_of_memory(env);
 		return NULL;
@@ -269,10 +270,10 @@ int java_append(JNIEnv *env, jobject list, jobject one) {
 	return !(*env)->ExceptionCheck(env);
 }
 
-// Makes the callback that a block tells, on the object that a field of self holds. The first item
-// names that field, its type, the method and its signature, each with a zero behind it; then come
-// the parameters after self: c names the class of the messages that follow, m is a message, l a
-// list to which the messages e belong, b bytes, i an integer, s a string of UTF-16.
+// callback makes the call that a block describes, on the object stored in a field of self. The first item holds the
+// field's name, its type, the method and its signature, each NUL-terminated. The other items are the parameters after
+// self: c names the class of the following messages, m is a message, l starts a list whose elements are the e messages,
+// b is bytes, i an integer and s a UTF-16 string.
 static void callback(JNIEnv *env, jobject self, const char *data, size_t size) {
 	struct item item;
 	size_t at = 0;
@@ -318,7 +319,7 @@ static void callback(JNIEnv *env, jobject self, const char *data, size_t size) {
 		(*env)->CallVoidMethodA(env, target, m, parameters);
 }
 
-// What the thread of an object has; the references are global.
+// The state of an object's callback thread. The references are JNI global references.
 struct thread {
 	uintptr_t callbacks;
 	jobject self, loader;
@@ -349,17 +350,17 @@ static void use_loader(JNIEnv *env, jobject loader) {
 	if (set)
 		(*env)->CallVoidMethod(env, thread, set, loader);
 	if ((*env)->ExceptionCheck(env))
-		(*env)->ExceptionClear(env); // it goes on with the system's
+		(*env)->ExceptionClear(env); // fall back to the system class loader
 }
 
-// All callbacks of an object come from one thread, that Java knows as a daemon. It asks Go for the
-// next, so there is never a frame of Go below one of Java.
+// run makes all callbacks of one object, on a Java daemon thread. It asks Go for each callback, so there is never a Go
+// frame below a Java frame.
 static void *run(void *argument) {
 	struct thread *t = argument;
 	struct attachment as = {JNI_VERSION, "libmesos", NULL};
 	JNIEnv *env;
 	if ((*vm)->AttachCurrentThreadAsDaemon(vm, (void **)&env, &as) != 0)
-		return NULL; // Java is ending
+		return NULL; // the JVM is shutting down
 	use_loader(env, t->loader);
 	int threw = 0;
 	size_t size;

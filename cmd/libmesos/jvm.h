@@ -1,6 +1,5 @@
-// The part of the Java Native Interface that this library uses. Its specification fixes the place
-// of each function in the tables, so no JDK is needed to build; TestTablesAreJavas compares them
-// with those of one.
+// The subset of the Java Native Interface that this library uses. The JNI specification fixes the position of each
+// function in the tables, so the build needs no JDK. TestTablesAreJavas compares the tables with those of a JDK.
 #ifndef JVM_H
 #define JVM_H
 #include <stddef.h>

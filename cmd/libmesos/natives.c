@@ -1,4 +1,4 @@
-// The native methods of org.apache.mesos: each says how its parameters reach Go.
+// The native methods of org.apache.mesos. Each one specifies how its parameters are encoded for Go.
 #include "java.h"
 
 #define FIELDS(f) f, sizeof f / sizeof *f
@@ -22,7 +22,8 @@ NATIVE void Java_org_apache_mesos_MesosSchedulerDriver_initialize(JNIEnv *env, j
 
 NATIVE void Java_org_apache_mesos_MesosSchedulerDriver_finalize(JNIEnv *env, jobject self) { java_finalize(env, self, DRIVER); }
 
-// Starts a driver and its callbacks. One that fails at once has told why when it returns.
+// start starts a driver and its callback thread. If the driver aborts immediately, start waits until the error callback
+// has been delivered.
 static jobject start(JNIEnv *env, jobject self) {
 	jint status = java_call(env, self, DRIVER, "start", "");
 	java_callbacks(env, self, DRIVER, 0);
@@ -44,7 +45,7 @@ SCHEDULER(launchTasks__Ljava_util_Collection_2Ljava_util_Collection_2Lorg_apache
 SCHEDULER(acceptOffers)(JNIEnv *env, jobject self, jobject offers, jobject operations, jobject filters) { CALL("acceptOffers", "MMm", offers, operations, filters); }
 SCHEDULER(declineOffer)(JNIEnv *env, jobject self, jobject offer, jobject filters) { CALL("declineOffer", "mm", offer, filters); }
 SCHEDULER(killTask)(JNIEnv *env, jobject self, jobject task) { CALL("killTask", "m", task); }
-// Java looks for the names without a signature first, for the new methods too, so those must not exist.
+// The JVM looks up the name without a signature first, for every overload, so that name must not be defined.
 SCHEDULER(reviveOffers__)(JNIEnv *env, jobject self) { CALL("reviveOffers", ""); }
 SCHEDULER(reviveOffers__Ljava_util_Collection_2)(JNIEnv *env, jobject self, jobject roles) { CALL("reviveOffers", "S", roles); }
 SCHEDULER(suppressOffers__)(JNIEnv *env, jobject self) { CALL("suppressOffers", ""); }
@@ -68,14 +69,14 @@ EXECUTOR(join)(JNIEnv *env, jobject self) { CALL("join", ""); }
 EXECUTOR(sendStatusUpdate)(JNIEnv *env, jobject self, jobject status) { CALL("sendStatusUpdate", "m", status); }
 EXECUTOR(sendFrameworkMessage)(JNIEnv *env, jobject self, jobject data) { CALL("sendFrameworkMessage", "b", data); }
 
-// org.apache.mesos.v1.scheduler: they are at work as soon as they are made, and until they are collected.
+// org.apache.mesos.v1.scheduler: these objects are active from construction until they are garbage collected.
 
 #define V1(class, name) NATIVE void Java_org_apache_mesos_v1_scheduler_##class##Mesos_##name
 #define MESOS "__mesos"
 
 static void initialize(JNIEnv *env, jobject self) {
 	static const struct field fields[] = {
-	    {'m', "framework", "Lorg/apache/mesos/v1/Protos$FrameworkInfo;"}, // of V0Mesos
+	    {'m', "framework", "Lorg/apache/mesos/v1/Protos$FrameworkInfo;"}, // V0Mesos only
 	    {'s', "master", "Ljava/lang/String;"},
 	    {'m', "credential", "Lorg/apache/mesos/v1/Protos$Credential;"},
 	};
@@ -99,7 +100,7 @@ NATIVE jobject Java_org_apache_mesos_MesosNativeLibrary__1version(JNIEnv *env, j
 	return make ? (*env)->NewObject(env, version, make, (jlong)1, (jlong)11, (jlong)0) : NULL;
 }
 
-// org.apache.mesos.Log is Mesos's replicated log by itself. There is none.
+// org.apache.mesos.Log gives direct access to Mesos's replicated log, which muster does not support.
 
 NATIVE void Java_org_apache_mesos_Log_initialize(JNIEnv *env, jobject self) {
 	java_throw(env, "java/lang/UnsupportedOperationException",

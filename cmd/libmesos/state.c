@@ -1,5 +1,5 @@
-// The native methods of org.apache.mesos.state. A state has the handle of Go's, and so has what it is
-// asked for, which Java calls a future. A variable is a block that only Go reads.
+// The native methods of org.apache.mesos.state. Java's state objects and futures each hold a handle to a Go object. A
+// variable is a block that only Go interprets.
 #include "_cgo_export.h"
 #include "block.h"
 #include "java.h"
@@ -47,7 +47,7 @@ STATES(LogState_finalize)(JNIEnv *env, jobject self) { java_finalize(env, self, 
 
 struct variable {
 	size_t size;
-	char data[]; // items: 0 its name, 1 its version, 2 its value
+	char data[]; // item kinds: 0 is the name, 1 the version and 2 the value
 };
 
 static struct variable *variable_of(JNIEnv *env, jobject self) {
@@ -134,8 +134,9 @@ static jobject new_boolean(JNIEnv *env, int value) {
 	return value_of ? (*env)->CallStaticObjectMethod(env, class, value_of, (jint)value) : NULL;
 }
 
-// What was asked for, from a block of Go's: v a variable, whose items follow; 0 null; z a boolean; l a
-// list, whose strings follow; x why there is nothing; c it was cancelled.
+// answer converts a result block from Go to a Java object. The first item's kind is v for a variable whose items
+// follow, 0 for null, z for a boolean, l for a list whose strings follow, x for an error message, or c if the operation
+// was cancelled.
 static jobject answer(JNIEnv *env, const char *data, size_t size) {
 	struct item item;
 	size_t at = 0;
@@ -185,11 +186,11 @@ static jobject await_for(JNIEnv *env, jlong future, jlong time, jobject unit) {
 }
 
 static void forget(jlong future) {
-	if (future) // else there was an exception when it was asked for
+	if (future) // 0 if the request threw an exception
 		libmesosForget(future);
 }
 
-// Jars before 0.22 give futures back to their state; those of 0.13 know ZooKeeperState alone.
+// Jars before 0.22 pass futures to methods of the state object. Jars of 0.13 have only ZooKeeperState.
 
 #define EARLIER(class, method)                                                                                            \
 	TRUTH(class##__1_1##method##_1cancel)(JNIEnv *env, jobject self, jlong future) { return libmesosCancel(future); } \
@@ -216,7 +217,7 @@ static void forget(jlong future) {
 ASKING(AbstractState)
 ASKING(ZooKeeperState)
 
-// Later ones have classes of their own for them.
+// Later jars have a separate class for each kind of future.
 
 static jlong future_of(JNIEnv *env, jobject self) { return (*env)->GetLongField(env, self, java_handle(env, self, "future")); }
 

@@ -1,34 +1,40 @@
-// The first process of every container. It runs before the Go runtime does, so
-// that what stays in memory beside a task is a few pages of C.
+// The init process of every container. It runs before the Go runtime starts, so it adds only a few pages of memory to
+// each task.
 //
-// The kernel ignores a signal to the first process of a PID namespace that has
-// no handler for it, so the command must not be that process: SIGTERM would
-// never end it. This one starts the command, passes signals on to it, reaps
-// what is orphaned and ends with the command, which ends the namespace.
+// The kernel ignores signals to PID 1 of a namespace unless it has a handler for them, so SIGTERM would not stop a
+// command that ran as PID 1. This process starts the command, forwards signals to it, reaps orphans and exits when the
+// command does, which destroys the namespace.
 //
-// That of a debug container joins the namespaces of another container, but for
-// the PIDs, which only the command joins; see joining in debug.go.
+// As "muster-debug", it joins the namespaces of another container. Only the command enters that container's PID
+// namespace. See joining in debug.go.
 //
-// A command that is an init of its own, and ends at once where it is not the first process, takes
-// this one's place, and answers for signals and orphans itself: its end is that of the process.
+// As "muster-first", it replaces itself with the command. This is for init systems that exit unless they are PID 1. The
+// command then handles signals and orphans itself, and its exit status is that of the process.
 //
-// As "muster-pipe" it has the command write to pipes, and copies what comes to the files: scripts open
-// /dev/stdout anew, and would empty a file by that.
+// As "muster-pipe", it connects the command's output to pipes and copies from them to the log files. Scripts reopen
+// /dev/stdout, which would truncate a regular file.
 //
-// Without a command, PATH being empty, it holds what is nested in its container
-// until a signal ends it.
+// If PATH is empty, there is no command. The process then keeps the container alive for its nested containers until a
+// signal stops it.
 //
-//   argv: program "muster-init" PATH ARG0 [ARG…], or "muster-first", "muster-pipe" or "muster-debug" likewise
-//   fd 3: the program itself, closed at once
-//   fd 4: a socket to the shim. In: the number of resource limits and the
-//         limits, then the length of the seccomp filter in bytes and the filter;
-//         before them, if debugging, in the manner of the filter whom to run as,
-//         the working directory and the environment. Out: reports, each a kind
-//         and a number: 'N' errno of joining the namespaces, 'D' of the working
-//         directory, 'I' of becoming the user, 'L' of the limit, 'F' of the
-//         filter, 'E' of the exec that failed, 'S' started, 'X' wait status of
-//         the command
-//   fd 5: if debugging, a pidfd of the first process of the other container
+// argv: program MODE PATH ARG0 [ARG…], where MODE is "muster-init" or one of the modes above
+// fd 3: the binary itself, closed immediately
+// fd 4: a socket to the shim
+// fd 5: in debug mode, a pidfd of the other container's init process
+//
+// The shim sends the number of resource limits, the limits, the length of the seccomp filter in bytes, and the filter.
+// In debug mode, it first sends the identity, the working directory and the environment, each prefixed with its length.
+//
+// This process sends reports that consist of a kind and a number:
+//
+//	'N' errno from joining the namespaces
+//	'D' errno from changing the working directory
+//	'I' errno from switching the identity
+//	'L' errno from setting the limits
+//	'F' errno from installing the filter
+//	'E' errno from exec
+//	'S' the command has started
+//	'X' wait status of the command
 
 #define _GNU_SOURCE
 #include <errno.h>
@@ -77,8 +83,7 @@ static int receive(void *to, size_t size) {
 	return 0;
 }
 
-// The command's limits: they are set when all else is done, so that a small one
-// does not keep this process from its own work.
+// The command's resource limits. They are applied last, so that a low limit cannot break this process's own setup.
 static struct { uint64_t resource, soft, hard; } limits[MAX_LIMITS];
 static uint32_t limited;
 
@@ -100,7 +105,7 @@ static int limit(void) {
 	return 0;
 }
 
-// confine receives the seccomp filter and enters it; it returns an errno.
+// confine receives the seccomp filter and installs it. It returns 0 or an errno.
 static int confine(void) {
 	static struct sock_filter code[MAX_FILTER];
 	uint32_t size;
@@ -116,7 +121,7 @@ static int confine(void) {
 	return prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) ? errno : 0;
 }
 
-// part receives one part of the message, which is never freed.
+// part receives one length-prefixed part of the message into a buffer that is never freed.
 static int part(void **to, uint32_t *size) {
 	int failed = receive(size, sizeof *size);
 	if (failed)
@@ -133,8 +138,8 @@ struct identity {
 };
 enum { IDENTITY = offsetof(struct identity, groups) };
 
-// become takes on the user and the capabilities; it returns an errno. The order is
-// that of libcontainer/init_linux.go, finalizeNamespace.
+// become switches to the given user and capabilities, and returns 0 or an errno. The order of the steps follows
+// finalizeNamespace in libcontainer/init_linux.go.
 static int become(const struct identity *who, size_t groups) {
 	for (int c = 0; c < 64; c++)
 		if (!(who->bounding >> c & 1) && prctl(PR_CAPBSET_DROP, c, 0, 0, 0) && errno != EINVAL)
@@ -158,7 +163,7 @@ static int become(const struct identity *who, size_t groups) {
 	return who->no_new_rights && prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) ? errno : 0;
 }
 
-// split makes an environment of its text, each variable ended by a zero.
+// split builds an environment array from a sequence of NUL-terminated variables.
 static char **split(char *text, uint32_t size) {
 	uint32_t n = 0;
 	for (uint32_t i = 0; i < size; i++)
@@ -176,10 +181,10 @@ static void give_up(char kind, int failed) {
 	_exit(127);
 }
 
-// join makes this process one of another container.
+// join moves this process into another container.
 static void join(void) {
-	// Its members may see this process as soon as it has joined. They must find
-	// nothing in its memory or among its files.
+	// The container's processes may see this process as soon as it has joined. They must not be able to read its memory
+	// or open files.
 	prctl(PR_SET_DUMPABLE, 0);
 	void *who, *dir, *env;
 	uint32_t whoSize, dirSize, envSize;
@@ -194,8 +199,8 @@ static void join(void) {
 		failed = ENOMEM;
 	if (failed)
 		give_up('I', failed);
-	// Nor are the daemon's keys for them, should they be allowed to ask for any. Where
-	// this process may not, neither may what it starts.
+	// Leave the daemon's session keyring, in case the container may use keyctl. If this process is denied keyctl, so
+	// are its children.
 	if (syscall(SYS_keyctl, KEYCTL_JOIN_SESSION_KEYRING, NULL) < 0 && errno != ENOSYS && errno != EPERM)
 		give_up('I', errno);
 	if (setns(PARENT, ((struct identity *)who)->namespaces))
@@ -206,23 +211,23 @@ static void join(void) {
 	failed = become(who, (whoSize - IDENTITY) / sizeof(uint32_t));
 	if (failed)
 		give_up('I', failed);
-	prctl(PR_SET_DUMPABLE, 0); // not by another value of fs.suid_dumpable
+	prctl(PR_SET_DUMPABLE, 0); // changing the user resets the flag to fs.suid_dumpable
 }
 
-// What the kernel takes for a signal that has its usual effect, in any of its layouts.
+// A zeroed struct sigaction, which selects the default action in every kernel layout of that struct.
 static const long usual[8];
 
-// become_command returns an errno if its limits could not be set or it could not be
-// executed: kind is what is to be reported then.
+// become_command applies the limits and executes the command. It returns only on failure, with an errno, and sets kind
+// to the kind of report to send.
 static int become_command(const char *path, char **argv, const sigset_t *mask, volatile char *kind) {
 	setsid();
-	ioctl(0, TIOCSCTTY, 0); // if it is a terminal
+	ioctl(0, TIOCSCTTY, 0); // fails harmlessly if stdin is not a terminal
 	*kind = 'L';
 	int failed = limit();
 	if (failed)
 		return failed;
-	// A daemon that nohup, a shell or make has begun ignores some signals, and so would
-	// the command. The C library's own call leaves two of them out.
+	// A daemon started by nohup, a shell or make ignores some signals, and the command would inherit that. Use the raw
+	// system call, because the C library's wrapper excludes two signals.
 	for (int sig = 1; sig <= 64; sig++)
 		syscall(SYS_rt_sigaction, sig, usual, NULL, 8);
 	sigprocmask(SIG_SETMASK, mask, NULL);
@@ -231,8 +236,8 @@ static int become_command(const char *path, char **argv, const sigset_t *mask, v
 	return errno;
 }
 
-// start runs the command and returns its PID, or -errno. vfork: this process waits until the
-// child has executed or given up.
+// start runs the command and returns its PID, or -errno. vfork blocks this process until the child has called exec or
+// failed.
 static pid_t start(const char *path, char **argv, const sigset_t *mask, volatile char *kind) {
 	volatile int failed = 0;
 	*kind = 'E';
@@ -250,15 +255,15 @@ static pid_t start(const char *path, char **argv, const sigset_t *mask, volatile
 	return pid;
 }
 
-// output is what the command writes: from is the pipe's end, to the file.
+// output holds the pipe's read end (from) and the log file (to) for the command's stdout and stderr.
 static struct { int from, to; } output[2] = {{-1, -1}, {-1, -1}};
 
 static void pipe_output(void) {
 	for (int i = 0; i < 2; i++) {
 		int ends[2];
 		if (pipe2(ends, O_CLOEXEC))
-			continue; // to the file itself
-		fchmod(ends[1], 0666); // whoever the command becomes may open it
+			continue; // fall back to writing directly to the file
+		fchmod(ends[1], 0666); // the command may reopen it after changing its user
 		fcntl(ends[0], F_SETFL, O_NONBLOCK);
 		output[i].from = ends[0];
 		output[i].to = fcntl(i + 1, F_DUPFD_CLOEXEC, PARENT + 1);
@@ -267,21 +272,21 @@ static void pipe_output(void) {
 	}
 }
 
-// copy copies some output, and returns whether there was any.
+// copy copies one chunk of output to its log file, and returns whether there was any.
 static int copy(int i) {
 	char text[4096];
 	ssize_t n = output[i].from < 0 ? 0 : read(output[i].from, text, sizeof text);
-	if (n == 0 && output[i].from >= 0) { // nobody can write any more
+	if (n == 0 && output[i].from >= 0) { // all writers have closed the pipe
 		close(output[i].from);
 		output[i].from = -1;
 	}
 	for (ssize_t done = 0, now; done < n; done += now)
 		if ((now = write(output[i].to, text + done, n - done)) <= 0)
-			break; // as on a full disk
+			break; // for example, the disk is full
 	return n > 0;
 }
 
-// next_signal waits for one, and copies output meanwhile.
+// next_signal waits for a signal, and copies output while it waits.
 static int next_signal(int signals, const sigset_t *all) {
 	while (signals >= 0) {
 		struct pollfd ready[3] = {{signals, POLLIN, 0}, {output[0].from, POLLIN, 0}, {output[1].from, POLLIN, 0}};
@@ -311,7 +316,7 @@ static void run(enum kind as, char **argv) {
 	prctl(PR_SET_THP_DISABLE, 0, 0, 0, 0);
 	prctl(PR_SET_TIMERSLACK, 50000, 0, 0, 0); // the kernel's default
 
-	if (getpid() != 1) // among the host's processes it inherits the container's orphans all the same
+	if (getpid() != 1) // adopt the container's orphans even without a PID namespace
 		prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
 	if (as == DEBUG)
 		join();
@@ -326,8 +331,9 @@ static void run(enum kind as, char **argv) {
 	failed = confine();
 	if (failed)
 		give_up('F', failed);
-	// The command may neither look into this process through /proc nor write into its fd 4. One for Docker finds there
-	// what Docker has there: jobs of cron write to /proc/1/fd/1. By fd 4 it could say no more than that it has ended.
+	// Keep the command from inspecting this process through /proc or writing to its fd 4. Pipe mode is exempt, because
+	// Docker images expect access: cron jobs write to /proc/1/fd/1. Through fd 4, the command could at worst report
+	// that it has exited.
 	if (as != PIPE)
 		prctl(PR_SET_DUMPABLE, 0);
 	char kind;
@@ -363,7 +369,7 @@ static void run(enum kind as, char **argv) {
 				break;
 			if (pid == command) {
 				for (int i = 0, left; i < 2; i++)
-					for (left = 64; left > 0 && copy(i); left--) { // a full pipe; others may go on writing
+					for (left = 64; left > 0 && copy(i); left--) { // drain a full pipe, but stop if others keep writing
 					}
 				report('X', status);
 				_exit(WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
@@ -372,8 +378,8 @@ static void run(enum kind as, char **argv) {
 	}
 }
 
-// muster_idle_user starts a process that does nothing, in a user namespace of its own, and
-// returns its PID, or -errno. Nothing of the runtime that it is a copy of may run in it.
+// muster_idle_user starts an idle process in a new user namespace, and returns its PID or -errno. The child is a copy
+// of a Go process, so it must not run any runtime code.
 pid_t muster_idle_user(void) {
 	long pid = syscall(SYS_clone, CLONE_NEWUSER | SIGCHLD, 0, 0, 0, 0);
 	if (pid != 0)
@@ -385,10 +391,11 @@ pid_t muster_idle_user(void) {
 
 void muster_keep(int argc, char **argv); // keep.c
 
-// Huge pages would be most of what a shim and a container's setup use, and
-// take longer to clear than either lives. And the Go runtime has a thread that looks
-// around every 20 µs in a program that has just begun, which took an eighth of their CPU
-// time: the kernel may wake it up to 4 ms later. The command gets both back.
+// muster_init runs before the Go runtime and dispatches on the arguments.
+//
+// For the shim, it disables transparent huge pages. They would make up most of the memory of the shim and the container
+// setup, and take longer to clear than either runs. It also raises the timer slack to 4 ms, because a Go runtime thread
+// polls every 20 µs after startup, which took an eighth of their CPU time. Both settings are restored for the command.
 __attribute__((constructor)) static void muster_init(int argc, char **argv) {
 	if (argc >= 4 && strcmp(argv[1], "muster-init") == 0)
 		run(INIT, argv + 2);

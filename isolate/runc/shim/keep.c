@@ -1,15 +1,14 @@
-// What stays beside a task that runs: a starter executes its own program for it, and this
-// part of it runs before the Go runtime does, in a few pages. It waits for the container's
-// end, writes it down and removes the cgroups. An end that takes more, as of a container
-// with others nested in it, or on a full disk, is that of the Go program, which it executes:
-// see end in keep.go.
+// The process that stays alongside a running task. The starter re-executes its own binary, and this code runs before
+// the Go runtime starts, so it needs only a few pages of memory. It waits for the container to exit, records the exit
+// and removes the cgroups. For harder cases, such as nested containers or a full disk, it executes the Go program. See
+// end in keep.go.
 //
-//   argv: program "muster-keep" DIRECTORY OOM PEAK CGROUP…
-//         the container's directory, the files in which the kernel counts kills for lack of
-//         memory and the most memory, and its cgroups
-//   fd 3: the socket to the first process, see init.c
-//   fd 4: the container's lock
-//   fd 5: a pidfd of the first process, which is no child of this one
+// argv: program "muster-keep" DIRECTORY OOM PEAK CGROUP…
+//	DIRECTORY is the container's directory, OOM and PEAK are the kernel's files with the OOM kill count and
+//	the peak memory usage, and CGROUP… are the container's cgroups
+// fd 3: the socket to the init process, see init.c
+// fd 4: the container's lock file
+// fd 5: a pidfd of the init process, which is not a child of this process
 
 #define _GNU_SOURCE
 #include <errno.h>
@@ -43,22 +42,21 @@ static void crash_at(const char *step) {
 #endif
 }
 
-// hold makes this process known as the one that holds the container. The starter does, too,
-// but might die before.
+// hold writes this process's PID to the container's lock file. The starter also does this, but it might die first.
 static void hold(void) {
 	char text[16];
-	int size = snprintf(text, sizeof text, "%-8d", getpid()); // as state.Hold
+	int size = snprintf(text, sizeof text, "%-8d", getpid()); // same format as state.Hold
 	if (pwrite(LOCK, text, size, 0) != size)
 		dprintf(2, "muster-shim: write to a container's lock: %s\n", strerror(errno));
 }
 
-// watch returns when the first process has ended, and with it all others: how the command did,
-// or that it was killed with them.
+// watch waits until the init process has exited, and with it all other processes. It sets code and signal to the
+// command's exit status, or to SIGKILL if no status was reported.
 static void watch(int *code, int *signal) {
 	struct { char kind[4]; int32_t value; } message;
 	*code = 0, *signal = SIGKILL;
 	for (;;) {
-		ssize_t n = read(LINE, &message, sizeof message); // each is one write of the other end
+		ssize_t n = read(LINE, &message, sizeof message); // each report is sent in a single write
 		if (n < 0 && errno == EINTR)
 			continue;
 		if (n != sizeof message)
@@ -73,7 +71,8 @@ static void watch(int *code, int *signal) {
 	}
 }
 
-// figure reads the number after key in a file of the kernel's, 0 if there is none; "" reads the first.
+// figure returns the number that follows key in a cgroup file, or 0 if there is none. An empty key selects the first
+// number.
 static unsigned long long figure(const char *path, const char *key) {
 	char text[1024];
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -88,8 +87,8 @@ static unsigned long long figure(const char *path, const char *key) {
 	return 0;
 }
 
-// moment writes the time as JSON has it in Go. gmtime_r would read the machine's time zone.
-// The days since 1970 become a date of the Gregorian calendar by counting years from March.
+// moment formats the current time as Go encodes it in JSON. It avoids gmtime_r, which would load the time zone. The
+// conversion from days since 1970 to a Gregorian date treats March as the first month of the year.
 static void moment(char *to, size_t size) {
 	struct timespec now;
 	clock_gettime(CLOCK_REALTIME, &now);
@@ -103,7 +102,7 @@ static void moment(char *to, size_t size) {
 	         second / 3600, second / 60 % 60, second % 60, now.tv_nsec);
 }
 
-// sync_dir puts on disk which names the working directory holds.
+// sync_dir flushes the entries of the working directory to disk.
 static int sync_dir(void) {
 	int dir = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	int failed = dir < 0 || fsync(dir);
@@ -112,7 +111,7 @@ static int sync_dir(void) {
 	return failed;
 }
 
-// record writes exit.json, as state.Dir.WriteEnded does. It returns whether that failed.
+// record writes exit.json, like state.Dir.WriteEnded. It returns nonzero on failure.
 static int record(const char *dir, int code, int signal, int oom, unsigned long long peak) {
 	static const char unfinished[] = ".exit.json-keep";
 	char at[64], text[256];
@@ -134,7 +133,7 @@ static int record(const char *dir, int code, int signal, int oom, unsigned long 
 	return sync_dir();
 }
 
-// has_below reports whether cgroups are nested in one: see state.HasBelow.
+// has_below reports whether any of the cgroups has child cgroups. See state.HasBelow.
 static int has_below(char **cgroups) {
 	struct stat s;
 	for (; *cgroups; cgroups++)
@@ -143,7 +142,7 @@ static int has_below(char **cgroups) {
 	return 0;
 }
 
-// remove_cgroups removes them all: see state.Remove.
+// remove_cgroups removes the cgroups, retrying for up to 10 seconds. See state.Remove.
 static int remove_cgroups(char **cgroups) {
 	const long first = 1000 * 1000, most = 50 * first;
 	long left = 10 * 1000 * first;
