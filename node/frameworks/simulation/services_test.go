@@ -172,6 +172,9 @@ const drainDeadline = 10 * time.Minute
 // checkDrainKill applies the floor to a draining agent. At the deadline it may break the floor, but only if a fault or
 // the definition has prevented a replacement.
 func (w *world) checkDrainKill(p *process) {
+	if w.registry.FrameworkRemoved(p.framework.GetId().GetValue()) {
+		return // the operator's teardown kills the task, whichever message reaches the agent first
+	}
 	deadline := time.Unix(0, w.registry.Agent(p.node.id).GetDrainStart()).Add(drainDeadline)
 	if !w.now.Before(deadline) {
 		a := w.scheduler().App(p.owner)
