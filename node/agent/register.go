@@ -154,6 +154,12 @@ func (a *Agent) handleRegistered(m *protocol.Registered) {
 		a.work.AgentID = id
 		a.saveAgent()
 	}
+	if a.draining != nil && len(a.draining.config.GetSparedFrameworks()) > 0 {
+		// Only the leader ends a drain that spares tasks, and it may have forgotten this one while the agent was
+		// unreachable. If the drain is still in force, the leader's next message repeats it.
+		a.setDrain(nil)
+		a.saveAgent()
+	}
 	first := !a.link.Registered
 	a.link.Registered = true
 	a.log.Info("registered", "agent_id", a.work.AgentID, "term", a.savedTerm, "tasks", len(a.work.Tasks))

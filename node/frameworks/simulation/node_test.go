@@ -139,6 +139,9 @@ func (n *node) receive(m *protocol.MasterToAgent) {
 	switch m := m.GetMessage().(type) {
 	case *protocol.MasterToAgent_Registered:
 		n.id, n.registered = m.Registered.GetAgentId().GetValue(), true
+		if len(n.draining.GetSparedFrameworks()) > 0 {
+			n.draining = nil // the leader repeats a drain that is still in force
+		}
 		n.resend()
 	case *protocol.MasterToAgent_Refused:
 		if m.Refused.GetGone() {
