@@ -78,7 +78,7 @@ func TestLoadReadsBackupAndRejectsInvalidFiles(t *testing.T) {
 		t.Errorf("%v %v", got, err)
 	}
 	for what, raw := range map[string][]byte{
-		"no saved registry": []byte("hello"), "damaged": append(b.Bytes()[:b.Len()-1:b.Len()-1], 'x'), "newer": append(bytes.Clone(savedMagic), 9, 0, 0, 0, 0),
+		"not a muster backup": []byte("hello"), "damaged": append(b.Bytes()[:b.Len()-1:b.Len()-1], 'x'), "newer": append(bytes.Clone(savedMagic), 9, 0, 0, 0, 0),
 	} {
 		if _, err := Load(bytes.NewReader(raw)); err == nil || !strings.Contains(err.Error(), what) {
 			t.Errorf("%s: %v", what, err)

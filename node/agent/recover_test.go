@@ -84,7 +84,7 @@ func TestVanishedContainerFailsItsTask(t *testing.T) {
 		}
 		r.ready()
 		r.wantStates("a", starting, runs, failed)
-		if s := r.last("a"); s.GetReason() != mesos.TaskStatus_REASON_EXECUTOR_TERMINATED || !strings.Contains(s.GetMessage(), "gone") {
+		if s := r.last("a"); s.GetReason() != mesos.TaskStatus_REASON_EXECUTOR_TERMINATED || !strings.Contains(s.GetMessage(), "no longer existed") {
 			t.Errorf("status %v", s)
 		}
 	})

@@ -127,7 +127,7 @@ func TestExecutorCallsRequireToken(t *testing.T) {
 	r := httptest.NewRequest(http.MethodPost, "/api/v1/executor", strings.NewReader(body))
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("Authorization", "Bearer key")
-	wantSingle(t, do(h, r), 403, "another executor's")
+	wantSingle(t, do(h, r), 403, "belongs to another executor")
 }
 
 // halfBody is a request body that does not end until it is released.

@@ -153,7 +153,7 @@ func checkJSON(t *testing.T, m proto.Message) {
 		t.Fatalf("written twice, it differs: %v\n%s\n%s", err, text, again)
 	}
 	// protojson is an independent decoder and must read the same message.
-	if bytes.Contains(text, []byte(`"max_grace_period"`)) {
+	if bytes.Contains(text, []byte(`"max_grace_period"`)) || bytes.Contains(text, []byte(`"deadline"`)) {
 		return // protojson accepts durations only as text
 	}
 	other := m.ProtoReflect().New().Interface()
