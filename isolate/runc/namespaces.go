@@ -28,7 +28,7 @@ func (r *rights) namespaces(linux *mesos.LinuxInfo, nested bool, out *state.Righ
 		}
 		if linux != nil && linux.ShmSize != nil {
 			if linux.GetShmSize() == 0 {
-				return invalid("shm_size: must be greater than 0 MB")
+				return invalid("shm_size: 0 MB is invalid; the size must be greater than 0")
 			}
 			out.Shm = int64(linux.GetShmSize()) << 20
 		}
